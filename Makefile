@@ -141,9 +141,9 @@ stale: proto proto-clients manifests ## Fail if generated code, manifests or mod
 		{ echo 'the manifests are not what the chart makes: run make manifests and commit'; exit 1; }
 
 # BASE is the commit that users have: what they rely on there must go on working.
-BASE ?= 1c13591
+BASE ?= 81ade0e
 .PHONY: compatible
-compatible: ## Fail if something that users of the commit BASE (1c13591) rely on is gone: API, flags, files, routes, metrics
+compatible: ## Fail if something that users of the commit BASE (81ade0e) rely on is gone: API, flags, files, routes, metrics
 	cd deploy/check && $(GO) run ./compatible $(BASE)
 
 .PHONY: platforms

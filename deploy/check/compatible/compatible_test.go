@@ -20,9 +20,9 @@ var edits = []edit{
 	{"cmd/sluice/serve.go", `"envoy-ratelimit", true`, `"envoy-ratelimit", false`},
 	{"cmd/sluice/version.go", `StringVarP(&output, "output", "o"`, `StringVarP(&output, "output", ""`},
 	{"limiter/policy/schema.go", `"max_body"`, `"largest_body"`},
-	{"limiter/policy/schema.go", `"keys", "require_known_keys")`, `"keys", "require_known_keys", "added")`},
+	{"limiter/policy/schema.go", `"keys", "require_known_keys", `, `"keys", "require_known_keys", "added", `},
 	{"cmd/sluice/internal/gateway/load.go", `"sync_ceiling"`, `"ceiling"`},
-	{"server/admin/http.go", `"GET /livez"`, `"GET /alive"`},
+	{"server/admin/probes/probes.go", `"/livez"`, `"/alive"`},
 	{"server/metrics/readings.go", `"sluice_members"`, `"sluice_nodes"`},
 	{"server/metrics/collect.go", `[]string{"method", "code"}`, `[]string{"call", "code"}`},
 	{"server/readings.go", `"uncopied"`, `"alone"`},
@@ -39,8 +39,9 @@ policy file: tiers.max_body: is gone; it was a field
 cmd/sluice/internal/demo/policy.yaml as policy file: is refused: line 9: tiers.free.max_body: unknown field; the fields here are windows, concurrent, largest_body, shadow; it was valid, with the fingerprint 2fca49503f88ff9b
 docs/policy.yaml as policy file: is refused: line 23: tiers.free.max_body: unknown field; the fields here are windows, concurrent, largest_body, shadow; it was valid, with the fingerprint 3700e27d160a330b
 gateway file: sync_ceiling: is gone; it was a field
-docs/gateway.yaml as gateway file: is refused: line 20: policy: policy.yaml: line 23: tiers.free.max_body: unknown field; the fields here are windows, concurrent, largest_body, shadow; it was valid
+docs/gateway.yaml as gateway file: is refused: line 22: policy: policy.yaml: line 23: tiers.free.max_body: unknown field; the fields here are windows, concurrent, largest_body, shadow; it was valid
 --admin: GET /livez: is gone; it was a route
+--http: GET /livez: is gone; it was a route
 --grpc: envoy.service.ratelimit.v3.RateLimitService: is gone; it was a gRPC service
 metric sluice_calls_total: is a counter with the labels [call code]; it was a counter with the labels [code method]
 metric sluice_members: is gone; it was a gauge with the labels []
@@ -49,7 +50,7 @@ metric sluice_partitions{state="uncopied"}: is gone; it was a series
 
 func TestEachKindOfBreakIsReported(t *testing.T) {
 	ctx := t.Context()
-	dir, err := extract(ctx, "../../..", "1c13591")
+	dir, err := extract(ctx, "../../..", "81ade0e")
 	if err != nil {
 		t.Fatal(err)
 	}

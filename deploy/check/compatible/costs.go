@@ -7,7 +7,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -35,11 +34,8 @@ const (
 )
 
 // costs upgrades a cluster, node by node, while callers say what their runs have cost and make reservations. It returns a line if
-// units are counted wrongly, if an older node changes what the newer ones promise, or if costs and reservations do not work in the end.
+// a job is not granted, a cost is not settled, or units are counted wrongly.
 func costs(ctx context.Context, released, today version) (breaks []string, err error) {
-	if !today.knowsCosts() {
-		return nil, nil
-	}
 	dir, err := os.MkdirTemp("", "compatible")
 	if err != nil {
 		return nil, err
@@ -73,24 +69,10 @@ func costs(ctx context.Context, released, today version) (breaks []string, err e
 	return breaks, nil
 }
 
-// knowsCosts reports whether nodes of the version keep reservations.
-func (v version) knowsCosts() bool {
-	text, err := os.ReadFile(filepath.Join(v.dir, "proto/sluice/v1/rate_limiter.proto"))
-	return err == nil && strings.Contains(string(text), "without_slot")
-}
-
-// Phases of an upgrade: whether nodes of the released version are members.
-const (
-	mixed int32 = iota
-	lastLeaves
-	upgraded
-)
-
 // An upgrade is a cluster whose oldest nodes are replaced.
 type upgrade struct {
 	dir     string
 	started int
-	phase   atomic.Int32
 
 	mu    sync.Mutex // guards nodes
 	nodes []member
@@ -144,12 +126,7 @@ func (u *upgrade) replaceAll(ctx context.Context, today version, callers []*spen
 	if err := errors.Join(u.add(ctx, today), u.awaitRounds(ctx, callers)); err != nil {
 		return err
 	}
-	u.phase.Store(lastLeaves)
 	u.remove()
-	if err := u.awaitEach(ctx, callers, func(c *spender) bool { return c.settled.Load() }); err != nil {
-		return fmt.Errorf("no reservation is settled though all nodes are new: %w", err)
-	}
-	u.phase.Store(upgraded)
 	return u.awaitRounds(ctx, callers)
 }
 
@@ -160,25 +137,19 @@ func (u *upgrade) end() {
 	}
 }
 
-// awaitRounds waits until each caller has made some more rounds.
+// awaitRounds waits until each caller that has found no break has made some more rounds.
 func (u *upgrade) awaitRounds(ctx context.Context, callers []*spender) error {
 	until := make(map[*spender]int32)
 	for _, c := range callers {
 		until[c] = c.rounds.Load() + someRounds
 	}
-	return u.awaitEach(ctx, callers, func(c *spender) bool { return c.rounds.Load() >= until[c] })
-}
-
-// awaitEach waits until ok returns true for each caller that has found no break.
-func (u *upgrade) awaitEach(ctx context.Context, callers []*spender, ok func(*spender) bool) error {
 	return u.nodes[len(u.nodes)-1].await(ctx, func() bool {
-		return !slices.ContainsFunc(callers, func(c *spender) bool { return !c.broken.Load() && !ok(c) })
+		return !slices.ContainsFunc(callers, func(c *spender) bool { return !c.broken.Load() && c.rounds.Load() < until[c] })
 	})
 }
 
-// call makes a call with tries at one node after the other, as a gateway does, until one decides. refused says that the cluster does
-// not do such a thing while it has older nodes.
-func (u *upgrade) call(ctx context.Context, turn int32, do func(ctx context.Context, m member) error) (refused bool, err error) {
+// call makes a call with tries at one node after the other, as a gateway does, until one decides.
+func (u *upgrade) call(ctx context.Context, turn int32, do func(ctx context.Context, m member) error) error {
 	ctx, cancel := context.WithTimeout(ctx, processTimeout)
 	defer cancel()
 	for i := int(turn); ; i++ {
@@ -188,11 +159,8 @@ func (u *upgrade) call(ctx context.Context, turn int32, do func(ctx context.Cont
 		try, cancel := context.WithTimeout(ctx, time.Second)
 		err := do(try, m)
 		cancel()
-		switch s := status.Convert(err); {
-		case s.Code() == codes.Unimplemented, s.Code() == codes.Unavailable && strings.Contains(s.Message(), "need all nodes of the cluster to have this version"):
-			return true, nil
-		case err == nil || ctx.Err() != nil || s.Code() != codes.Unavailable && s.Code() != codes.DeadlineExceeded && s.Code() != codes.Canceled:
-			return false, err
+		if c := status.Code(err); ctx.Err() != nil || c != codes.Unavailable && c != codes.DeadlineExceeded && c != codes.Canceled {
+			return err
 		}
 	}
 }
@@ -203,7 +171,6 @@ type spender struct {
 	key     string
 	counted uint32 // units that the key must have used
 	rounds  atomic.Int32
-	settled atomic.Bool // a reservation was settled
 	broken  atomic.Bool
 	err     error // if broken
 }
@@ -224,18 +191,18 @@ func (s *spender) spend(ctx context.Context) {
 // job runs one, with a slot or with a reservation only.
 func (s *spender) job(ctx context.Context, withoutSlot bool) error {
 	const reserved = 5
-	turn, phase := s.rounds.Load(), s.upgrade.phase.Load()
+	turn := s.rounds.Load()
 	cost := uint32(turn % 8) // less than reserved, or more
 	run := &sluicev1.AcquireRequest{
 		Key: s.key, RunId: fmt.Sprintf("%d %v", turn, withoutSlot), TtlMs: 60_000, RequestCost: new(uint32(reserved)), WithoutSlot: withoutSlot, Attempt: uint64(turn) + 1,
 	}
 	var got *sluicev1.AcquireResponse
-	refused, err := s.upgrade.call(ctx, turn, func(ctx context.Context, m member) (err error) {
+	err := s.upgrade.call(ctx, turn, func(ctx context.Context, m member) (err error) {
 		if !withoutSlot {
 			got, err = m.Acquire(ctx, run)
 			return err
 		}
-		all, err := m.AcquireAll(ctx, &sluicev1.AcquireAllRequest{Runs: []*sluicev1.AcquireRequest{run}}) // which older nodes do not take for something else
+		all, err := m.AcquireAll(ctx, &sluicev1.AcquireAllRequest{Runs: []*sluicev1.AcquireRequest{run}}) // as clients ask for reservations
 		if err == nil {
 			got = all.GetResults()[0]
 		}
@@ -244,28 +211,21 @@ func (s *spender) job(ctx context.Context, withoutSlot bool) error {
 	switch {
 	case err != nil:
 		return fmt.Errorf("acquire: %w", err)
-	case refused && withoutSlot && phase < upgraded:
-		return nil
-	case refused || !got.GetGranted():
-		return fmt.Errorf("a job is not granted: %v (a reservation: %v, refused: %v, phase %d)", got, withoutSlot, refused, phase)
+	case !got.GetGranted():
+		return fmt.Errorf("a job is not granted: %v (a reservation: %v)", got, withoutSlot)
 	}
-	s.counted += reserved
 	var ended *sluicev1.ReleaseResponse
-	_, err = s.upgrade.call(ctx, turn+1, func(ctx context.Context, m member) (err error) {
+	err = s.upgrade.call(ctx, turn+1, func(ctx context.Context, m member) (err error) {
 		ended, err = m.Release(ctx, &sluicev1.ReleaseRequest{LeaseId: got.GetLeaseId(), Cost: &cost})
 		return err
 	})
-	switch settled := ended.GetSettled(); {
+	switch {
 	case err != nil:
 		return fmt.Errorf("release: %w", err)
-	case (settled || withoutSlot) && s.upgrade.phase.Load() == mixed:
-		return fmt.Errorf("older nodes are there, and all the same a job with a reservation (%v) is granted and settled (%v)", withoutSlot, settled)
-	case settled:
-		s.counted += cost - reserved
-		s.settled.Store(withoutSlot || s.settled.Load())
-	case phase == upgraded:
-		return errors.New("a cost does not count though there are no older nodes any more")
+	case !ended.GetSettled():
+		return fmt.Errorf("a cost is not settled: %v (a reservation: %v)", ended, withoutSlot)
 	}
+	s.counted += cost
 	return nil
 }
 
@@ -275,7 +235,7 @@ func (s *spender) check(ctx context.Context) error {
 		return s.err
 	}
 	var left uint32
-	_, err := s.upgrade.call(ctx, 0, func(ctx context.Context, m member) error {
+	err := s.upgrade.call(ctx, 0, func(ctx context.Context, m member) error {
 		a, err := m.Check(ctx, &sluicev1.CheckRequest{Key: s.key, Cost: new(uint32)})
 		left = a.GetDecision().GetRemaining()
 		return err

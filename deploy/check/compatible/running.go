@@ -18,6 +18,7 @@ tiers:
   one: {windows: [{limit: 1, per: 1h}], concurrent: 1}
   shadow: {windows: [{limit: 1, per: 1h}], concurrent: 1, shadow: true}
 default_tier: one
+call_limits: {}
 `
 
 // running compares what nodes of the two versions answer, and whether they count as one cluster.
@@ -27,13 +28,8 @@ func running(ctx context.Context, released, today version) (breaks []string, err
 		return nil, err
 	}
 	defer func() { _ = os.RemoveAll(dir) }()
-	newerPolicy, inCluster := policyText, []func(ctx context.Context, older, newer *node) ([]string, error){countApart}
-	if today.knowsCallLimits() {
-		newerPolicy += "call_limits: {}\n"
-		inCluster = append(inCluster[:0], limitsInCalls, countApart)
-	}
 	for name, text := range map[string]string{
-		"older.yaml": policyText, "newer.yaml": newerPolicy, "key": "a secret that is only for this",
+		"older.yaml": policyText, "newer.yaml": policyText, "key": "a secret that is only for this",
 	} {
 		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
 			return nil, err
@@ -62,7 +58,7 @@ func running(ctx context.Context, released, today version) (breaks []string, err
 		return nil, err
 	}
 	breaks = was.breaks(is)
-	for _, together := range inCluster {
+	for _, together := range []func(ctx context.Context, older, newer *node) ([]string, error){limitsInCalls, countApart} {
 		found, err := together(ctx, older, newer)
 		if err != nil {
 			return nil, err
@@ -70,12 +66,6 @@ func running(ctx context.Context, released, today version) (breaks []string, err
 		breaks = append(breaks, found...)
 	}
 	return breaks, nil
-}
-
-// knowsCallLimits reports whether policies of the version may have call_limits.
-func (v version) knowsCallLimits() bool {
-	text, err := os.ReadFile(filepath.Join(v.dir, "limiter/policy/schema.go"))
-	return err == nil && strings.Contains(string(text), `"call_limits"`)
 }
 
 // A node is one that runs alone or in a cluster of two.
