@@ -99,10 +99,7 @@ func (c *Client) checkDenied(ctx context.Context, s settings, req *CheckRequest,
 		return nil
 	}
 	asked = time.Now() // a node's time to answer begins when it is asked, and not with the wait for another caller's answer
-	explained := *req
-	explained.Explain = costOf(req) > 1 // unchangedFor needs the windows
-	err = c.askLimiter(ctx, s, &explained, asked, until, d)
-	d.Windows = nil
+	err = c.askLimiter(ctx, s, req, asked, until, d)
 	if probe != nil {
 		c.denials.endProbe(probe, d, asked, time.Now())
 	}

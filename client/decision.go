@@ -27,8 +27,8 @@ type Decision struct {
 	Reason Reason
 	// Exactness says how sure the answer is.
 	Exactness Exactness
-	// Cached says that the client has given this answer without asking the limiter, as it got the same about a second
-	// ago at most, or had just been given the last unit. See [WithoutDenyCache].
+	// Cached says that the client has given this answer without asking the limiter, as it learned about a second ago
+	// at most that the key has nothing left. See [WithoutDenyCache].
 	Cached bool
 	// Windows are the numbers of each window, in the order of the tier, if CheckRequest.Explain asked for them.
 	Windows []WindowState

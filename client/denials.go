@@ -20,16 +20,25 @@ const (
 	// With fewer units left than fewUnits the waiting callers ask one after the other, as most of them would be denied.
 	fewUnits = 16
 
+	// pendingWait is the wait of a denial for units that may come back at any moment, as another key may yet deny the
+	// request that took them.
+	pendingWait = 250 * time.Millisecond
+
 	// At most denialSets*denialWays denials are remembered. If more than denialWays fall into the same set, they
 	// replace each other, which only costs calls.
 	denialSets = 1 << 14
 	denialWays = 4
 )
 
-// denials is a cache of rate denials. It repeats each as long as the limiter would decide the same, so that a key which
-// is checked all the time costs the limiter about one call a second, whatever the number of callers. It holds hashes of
-// keys under a random seed, never the keys. Its methods may be called from many goroutines. A nil *denials is an empty
-// cache that remembers nothing.
+// denials remembers the keys that have nothing left, so that a flood on such a key costs the limiter about one call a
+// second, whatever the number of callers.
+//
+// The invariant: a denial is repeated only while no request of its tier can pass, so that none can change the answer.
+// That holds for the denial of one unit, until its wait ends, and not for a larger cost. What else changes the answer,
+// such as a settlement, outdates the denial if this client does it, and is otherwise noticed after renewAfter.
+//
+// It holds hashes of keys under a random seed, never the keys. Its methods may be called from many goroutines. A nil
+// *denials remembers nothing.
 type denials struct {
 	seed maphash.Seed
 	born time.Time // what counts from born is in nanoseconds
@@ -38,13 +47,13 @@ type denials struct {
 	// sets, which would wait for memory.
 	matterUntil atomic.Int64
 	sets        [denialSets]denialSet // by the key's hash, so that all denials of a key are in one set
-	// countedAt is when units of any key of the set were last counted while there were denials, from born on.
-	countedAt [denialSets]atomic.Int64
+	// changedAt is when the denials of any key of the set were last outdated, from born on.
+	changedAt [denialSets]atomic.Int64
 }
 
 type denialSet [denialWays]atomic.Pointer[denial]
 
-// A denial is the limiter's answer about one key, tier and cost. Its life from the moment when it is known:
+// A denial is the limiter's answer about one unit of a key in a tier. Its life from the moment when it is known:
 //
 //	now ─── renewAt ──────────────── validUntil ──────────── validUntil + renewAfter
 //	 all callers │ one caller (the     │ one caller asks, the   │ forgotten
@@ -53,33 +62,22 @@ type denialSet [denialWays]atomic.Pointer[denial]
 type denial struct {
 	key                 uint64 // hash of the key
 	tier                string
-	cost                uint32
 	renewAt, validUntil time.Time
-	passesAt            time.Time // when the cost will pass, as the caller was told
+	passesAt            time.Time // when a unit will pass, as the caller was told
 	decision            Decision
 
-	outdated atomic.Bool   // units of the key were counted since: it is no longer valid, whatever validUntil says
+	outdated atomic.Bool   // the units of the key may have changed since: it is no longer valid, whatever validUntil says
 	probing  atomic.Bool   // a caller asks the limiter again
 	probed   chan struct{} // closed when that caller has its answer; by then the denial is replaced or removed
 }
 
 func newDenials() *denials { return &denials{seed: maphash.MakeSeed(), born: time.Now()} }
 
-// isFor reports whether e denies what r asks for. key is the hash of r's key.
-func (e *denial) isFor(key uint64, r *CheckRequest) bool {
-	return e.key == key && e.cost == costOf(r) && e.tier == r.tier()
-}
-
 // isValid reports whether the limiter would still deny at now, with the same numbers. Only then may e be repeated.
 func (e *denial) isValid(now time.Time) bool { return now.Before(e.validUntil) && !e.outdated.Load() }
 
-// costOf returns the units that must be left for r to pass, at least 1.
-func costOf(r *CheckRequest) uint32 {
-	if r.Cost == nil {
-		return 1
-	}
-	return max(*r.Cost, 1)
-}
+// isRepeatable reports whether r asks for one unit, as a peek does too, and wants no windows.
+func isRepeatable(r *CheckRequest) bool { return (r.Cost == nil || *r.Cost <= 1) && !r.Explain }
 
 // isEmpty reports whether no denial can matter at now. It may return false for an empty cache.
 func (d *denials) isEmpty(now time.Time) bool {
@@ -93,7 +91,7 @@ func (s *denialSet) placeFor(e *denial) (place *atomic.Pointer[denial]) {
 	var first time.Time // when the denial at place ends; zero if there is none
 	for i := range s {
 		old := s[i].Load()
-		if old != nil && old.key == e.key && old.cost == e.cost && old.tier == e.tier {
+		if old != nil && old.key == e.key && old.tier == e.tier {
 			return &s[i]
 		}
 		var ends time.Time
@@ -108,15 +106,15 @@ func (s *denialSet) placeFor(e *denial) (place *atomic.Pointer[denial]) {
 }
 
 // find returns the remembered denial of r, or nil if there is none. Before you repeat the denial ask isValid: the
-// limiter may allow r by now. For a request with Explain find always returns nil.
+// limiter may allow r by now.
 func (d *denials) find(r *CheckRequest, now time.Time) *denial {
-	if d.isEmpty(now) || r.Explain {
+	if d.isEmpty(now) || !isRepeatable(r) {
 		return nil
 	}
 	key := maphash.String(d.seed, r.Key)
 	set := &d.sets[key%denialSets]
 	for i := range set {
-		if e := set[i].Load(); e != nil && e.isFor(key, r) && now.Sub(e.validUntil) <= renewAfter {
+		if e := set[i].Load(); e != nil && e.key == key && e.tier == r.tier() && now.Sub(e.validUntil) <= renewAfter {
 			return e
 		}
 	}
@@ -184,18 +182,16 @@ func (d *denials) repeatOrProbe(ctx context.Context, r *CheckRequest, deadline t
 // denied too. If few units are left, one of the others becomes the next probe. Otherwise all of them ask the limiter.
 func (d *denials) endProbe(probe *denial, answer *Decision, asked, now time.Time) {
 	allowed := answer.Decided() && answer.Allowed // and not only by the fail policy
-	if allowed && answer.Remaining == 0 && answer.Reset > 0 && probe.cost == 1 {
+	var next *denial
+	switch {
+	case allowed && answer.Remaining == 0 && answer.Reset > 0: // a shadow tier has no Reset then
 		denied := *answer
 		denied.Allowed, denied.Reason, denied.RetryAfter = false, RateLimited, answer.Reset
-		d.store(newDenial(probe.key, probe.tier, probe.cost, denied, asked, now))
-	}
-	var next *denial
-	if allowed && answer.Remaining < fewUnits {
+		d.store(newDenial(probe.key, probe.tier, denied, asked, now))
+	case allowed && answer.Remaining < fewUnits:
 		// It is not valid any more, so no caller repeats it: the first that finds it is the next probe.
-		next = &denial{
-			key: probe.key, tier: probe.tier, cost: probe.cost, validUntil: earlier(probe.validUntil, now),
-			decision: probe.decision, probed: make(chan struct{}),
-		}
+		next = &denial{key: probe.key, tier: probe.tier, validUntil: now, probed: make(chan struct{})}
+		next.outdated.Store(true)
 	}
 	set := &d.sets[probe.key%denialSets]
 	for i := range set {
@@ -204,53 +200,26 @@ func (d *denials) endProbe(probe *denial, answer *Decision, asked, now time.Time
 	close(probe.probed)
 }
 
-func earlier(a, b time.Time) time.Time {
-	if a.Before(b) {
-		return a
-	}
-	return b
-}
-
 // noteDecision must be called with each decision out that the limiter, asked at asked, has made about r, but not with
-// one by the fail policy or from this cache. It remembers a denial. If r was allowed and took units, the denials of its
-// key are outdated.
+// one by the fail policy or from this cache. It remembers the denial of one unit. If out shows that units were left, the
+// denials of the key are outdated.
 func (d *denials) noteDecision(r *CheckRequest, out *Decision, asked time.Time) {
 	switch {
-	case !out.Allowed:
-		d.remember(r, out, asked, time.Now())
-	case r.Cost == nil || *r.Cost > 0:
+	case out.Allowed || out.Remaining > 0:
 		d.noteCounted(r.Key, asked)
+	case d == nil || !isRepeatable(r) || !out.Decided():
+	case out.Reason == RateLimited && out.RetryAfter > 0 && out.RetryAfter != pendingWait:
+		e := newDenial(d.hash(r.Key), strings.Clone(r.tier()), *out, asked, time.Now())
+		e.outdated.Store(int64(asked.Sub(d.born)) < d.changedAt[e.key%denialSets].Load()) // it may be older than the change
+		d.store(e)
 	}
-}
-
-// remember stores out, a denial of r, if waiting helps: out must have the reason RateLimited and a RetryAfter. The
-// limiter was asked at asked, and the answer was known at now.
-func (d *denials) remember(r *CheckRequest, out *Decision, asked, now time.Time) {
-	if d == nil || out.Reason != RateLimited || out.RetryAfter <= 0 {
-		return
-	}
-	key := maphash.String(d.seed, r.Key)
-	e := newDenial(key, strings.Clone(r.tier()), costOf(r), *out, asked, now)
-	if int64(asked.Sub(d.born)) < d.countedAt[key%denialSets].Load() {
-		e.outdated.Store(true) // the limiter may have decided before it counted those units
-	}
-	d.store(e)
 }
 
 // noteCounted must be called when the limiter has counted units of key, or may have, for a call that was made at asked.
-// All denials of the key are outdated then, as the limiter would deny with other numbers. For a decision about a check
-// noteDecision does that.
+// A key has one history, so what passes in one tier makes the wait in another longer.
 func (d *denials) noteCounted(key string, asked time.Time) {
 	if !d.isEmpty(asked) {
 		d.outdate(d.hash(key))
-	}
-}
-
-// noteReturned must be called when the limiter has returned units of a key, or may have, as a run cost less than it had
-// taken. hash is that of the key.
-func (d *denials) noteReturned(hash uint64) {
-	if !d.isEmpty(time.Now()) {
-		d.outdate(hash)
 	}
 }
 
@@ -262,9 +231,12 @@ func (d *denials) hash(key string) uint64 {
 	return maphash.String(d.seed, key)
 }
 
-// outdate makes all denials of a key outdated. hash is that of the key, and d must not be nil.
+// outdate ends all denials of the key with this hash, also those that are on their way.
 func (d *denials) outdate(hash uint64) {
-	d.countedAt[hash%denialSets].Store(int64(time.Since(d.born)))
+	if d == nil {
+		return
+	}
+	d.changedAt[hash%denialSets].Store(int64(time.Since(d.born)))
 	set := &d.sets[hash%denialSets]
 	for i := range set {
 		if e := set[i].Load(); e != nil && e.key == hash {
@@ -275,38 +247,17 @@ func (d *denials) outdate(hash uint64) {
 
 // newDenial returns a denial that the limiter decided at some time between asked and now. The caller must pass it to
 // store. key is the hash of the key. The denial's validity counts from asked, so that no request is denied that would
-// pass. Its RetryAfter counts from now, so that no caller comes back too early. If the cost lacks several units, the
-// denial is valid only if d has its Windows, as only they say when Remaining grows.
-func newDenial(key uint64, tier string, cost uint32, d Decision, asked, now time.Time) *denial {
-	e := &denial{key: key, tier: tier, cost: cost, renewAt: now.Add(renewAfter), passesAt: now.Add(d.RetryAfter), probed: make(chan struct{})}
-	e.validUntil = earlier(asked.Add(unchangedFor(&d, cost)), e.renewAt.Add(probeWait))
-	d.Windows = nil
-	e.decision = d
-	return e
+// pass. Its RetryAfter counts from now, so that no caller comes back too early.
+func newDenial(key uint64, tier string, d Decision, asked, now time.Time) *denial {
+	return &denial{
+		key: key, tier: tier, decision: d, probed: make(chan struct{}), renewAt: now.Add(renewAfter), passesAt: now.Add(d.RetryAfter),
+		validUntil: earlier(asked.Add(d.RetryAfter), now.Add(renewAfter+probeWait)),
+	}
 }
 
-// unchangedFor returns for how long the limiter would repeat the denial d of this cost with the same numbers if no
-// other request came. cost must be at least 1. If the cost lacks one unit, the result is d.RetryAfter. If the cost
-// lacks more, Remaining grows earlier, and only d.Windows says when: without windows the result is 0.
-func unchangedFor(d *Decision, cost uint32) time.Duration {
-	if cost-1 <= d.Remaining {
-		return d.RetryAfter
-	}
-	var unchanged time.Duration
-	for _, w := range d.Windows {
-		if w.Reset > 0 && (unchanged == 0 || w.Reset < unchanged) {
-			unchanged = w.Reset
-		}
-	}
-	return unchanged
-}
-
-// store stores e if a node decided it, else it does nothing. e takes the place of an older denial of the same request.
-// If its set is full, e replaces the denial that ends first. d must not be nil.
+// store puts e in the place of an older denial of the same request. If its set is full, e replaces the denial that ends
+// first. d must not be nil.
 func (d *denials) store(e *denial) {
-	if !e.decision.Decided() {
-		return
-	}
 	d.sets[e.key%denialSets].placeFor(e).Store(e)
 	until := int64(e.validUntil.Add(renewAfter).Sub(d.born))
 	for last := d.matterUntil.Load(); last < until && !d.matterUntil.CompareAndSwap(last, until); last = d.matterUntil.Load() {

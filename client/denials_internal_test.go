@@ -16,7 +16,7 @@ func TestShadowTierDeniesNobody(t *testing.T) {
 		"no room":  {time.Minute, true},
 	} {
 		d, r, now := newDenials(), &CheckRequest{Key: "k"}, time.Now()
-		d.remember(r, &Decision{Reason: RateLimited, RetryAfter: time.Millisecond, Reset: time.Millisecond, Exactness: Exact}, now, now)
+		d.noteDecision(r, &Decision{Reason: RateLimited, RetryAfter: time.Millisecond, Reset: time.Millisecond, Exactness: Exact}, now)
 		asked := now.Add(2 * time.Millisecond)
 		probe := d.find(r, asked)
 		if probe == nil {

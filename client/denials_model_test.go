@@ -93,7 +93,8 @@ func (l *naiveLimiter) decide(req *sluicev1.CheckRequest, now time.Time, count b
 	return d
 }
 
-// Random requests: each denial that the client repeats is what the limiter would have answered.
+// Random requests of two clients: each denial that one repeats is what the limiter would have answered. With one client
+// the key also changes between tiers.
 func TestRepeatedDenialsAreWhatTheLimiterWouldSay(t *testing.T) {
 	repeated, seeds := 0, racetest.Few(100)
 	for seed := range uint64(seeds) {
@@ -104,12 +105,15 @@ func TestRepeatedDenialsAreWhatTheLimiterWouldSay(t *testing.T) {
 				"": {{20, 2 * time.Second}}, "burst": {{5, 500 * time.Millisecond}, {20, 2 * time.Second}},
 			}}
 			limiter.Decide = func(req *sluicev1.CheckRequest) *sluicev1.Decision { return model.decide(req, time.Now(), true) }
-			c := newClient(t, limiter)
-			for step := range 100 {
-				tier := []string{"", "", "burst"}[random.IntN(3)]
-				costs := []uint32{0, 1, 2, 5, 19, 20}
+			clients, tiers := []*client.Client{newClient(t, limiter)}, []string{"", "", "burst"}
+			if seed%2 == 1 {
+				clients, tiers = append(clients, newClient(t, limiter)), tiers[seed%3:][:1]
+			}
+			for step := range 200 {
+				c, tier := clients[random.IntN(len(clients))], tiers[random.IntN(len(tiers))]
+				costs := []uint32{0, 1, 1, 2, 5, 19, 20}
 				if tier != "" {
-					costs = costs[:4]
+					costs = costs[:5]
 				}
 				cost := costs[random.IntN(len(costs))]
 				now := time.Now()
@@ -154,43 +158,38 @@ func TestRepeatedDenialsAreWhatTheLimiterWouldSay(t *testing.T) {
 	}
 }
 
-// After a further request was allowed the numbers of a remembered denial are wrong.
+// What passes in a larger tier makes the wait of a remembered denial longer.
 func TestDenialIsOutdatedByWhatWasAllowedSince(t *testing.T) {
 	for name, allow := range map[string]func(*testing.T, *client.Client) error{
 		"by a check": func(t *testing.T, c *client.Client) error {
-			_, err := c.Check(t.Context(), client.CheckRequest{Key: "k", Cost: client.Cost(19)})
-			return err
-		},
-		"in another tier": func(t *testing.T, c *client.Client) error {
 			_, err := c.Check(t.Context(), client.CheckRequest{Key: "k", Tier: "large", Cost: client.Cost(19)})
 			return err
 		},
 		"by a batch": func(t *testing.T, c *client.Client) error {
-			_, err := c.CheckBatch(t.Context(), []client.CheckRequest{{Key: "k", Cost: client.Cost(19)}})
+			_, err := c.CheckBatch(t.Context(), []client.CheckRequest{{Key: "k", Tier: "large", Cost: client.Cost(19)}})
 			return err
 		},
 		"by a run": func(t *testing.T, c *client.Client) error {
-			_, err := c.Acquire(t.Context(), client.AcquireRequest{Key: "k", RunID: "r", RequestCost: client.Cost(19)})
+			_, err := c.Acquire(t.Context(), client.AcquireRequest{Key: "k", Tier: "large", RunID: "r", RequestCost: client.Cost(19)})
 			return err
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			bubble(t, func(t *testing.T, limiter *fakelimiter.Limiter) {
-				window := []naiveWindow{{20, 2 * time.Second}}
-				model := &naiveLimiter{tiers: map[string][]naiveWindow{"": window, "large": window}}
+				model := &naiveLimiter{tiers: map[string][]naiveWindow{"": {{1, 2 * time.Second}}, "large": {{20, 2 * time.Second}}}}
 				limiter.Decide = func(req *sluicev1.CheckRequest) *sluicev1.Decision { return model.decide(req, time.Now(), true) }
 				c := newClient(t, limiter)
 				mustCheck(t, c, "k")
 				pass(1500 * time.Millisecond)
-				all := client.CheckRequest{Key: "k", Cost: client.Cost(20)}
-				if d, err := c.Check(t.Context(), all); err != nil || d.Remaining != 19 || d.RetryAfter != 500*time.Millisecond {
+				one := client.CheckRequest{Key: "k"}
+				if d, err := c.Check(t.Context(), one); err != nil || d.RetryAfter != 500*time.Millisecond {
 					t.Fatalf("at first: %+v, %v", d, err)
 				}
 				if err := allow(t, c); err != nil {
 					t.Fatal(err)
 				}
 				pass(3 * time.Millisecond)
-				if d, err := c.Check(t.Context(), all); err != nil || d.Remaining != 0 || d.RetryAfter != 1997*time.Millisecond {
+				if d, err := c.Check(t.Context(), one); err != nil || d.Remaining != 0 || d.RetryAfter != 1997*time.Millisecond {
 					t.Errorf("%+v, %v; want nothing left, and 1997 ms to wait", d, err)
 				}
 			})
@@ -198,43 +197,21 @@ func TestDenialIsOutdatedByWhatWasAllowedSince(t *testing.T) {
 	}
 }
 
-// An earlier check of the same batch may take units that a remembered denial counts as left.
+// An earlier check of the same batch may make the wait of a remembered denial longer.
 func TestBatchRepeatsNoDenialAfterACheckOfTheKey(t *testing.T) {
 	bubble(t, func(t *testing.T, limiter *fakelimiter.Limiter) {
-		model := &naiveLimiter{tiers: map[string][]naiveWindow{"": {{20, 2 * time.Second}}}}
+		model := &naiveLimiter{tiers: map[string][]naiveWindow{"": {{1, 2 * time.Second}}, "large": {{20, 2 * time.Second}}}}
 		limiter.Decide = func(req *sluicev1.CheckRequest) *sluicev1.Decision { return model.decide(req, time.Now(), true) }
 		c := newClient(t, limiter)
 		mustCheck(t, c, "k")
-		all := client.CheckRequest{Key: "k", Cost: client.Cost(20)}
-		if d, err := c.Check(t.Context(), all); err != nil || d.Remaining != 19 {
+		pass(time.Second)
+		one := client.CheckRequest{Key: "k"}
+		if d, err := c.Check(t.Context(), one); err != nil || d.Allowed {
 			t.Fatalf("%+v, %v", d, err)
 		}
-		results, err := c.CheckBatch(t.Context(), []client.CheckRequest{all, {Key: "k", Cost: client.Cost(19)}, all})
-		if err != nil || results[0].Decision.Remaining != 19 || !results[1].Decision.Allowed || results[2].Decision.Remaining != 0 {
+		results, err := c.CheckBatch(t.Context(), []client.CheckRequest{one, {Key: "k", Tier: "large"}, one})
+		if err != nil || !results[0].Decision.Cached || !results[1].Decision.Allowed || results[2].Decision.RetryAfter != 2*time.Second {
 			t.Errorf("%+v, %v", results, err)
-		}
-	})
-}
-
-// A request that lacks several units is sent again only when more units are left.
-func TestLargeCostsAreRepeatedUntilMoreIsLeft(t *testing.T) {
-	bubble(t, func(t *testing.T, limiter *fakelimiter.Limiter) {
-		model := &naiveLimiter{tiers: map[string][]naiveWindow{"": {{20, 10 * time.Second}}}}
-		limiter.Decide = func(req *sluicev1.CheckRequest) *sluicev1.Decision { return model.decide(req, time.Now(), true) }
-		c := newClient(t, limiter)
-		for range 20 {
-			mustCheck(t, c, "k")
-			pass(100 * time.Millisecond)
-		}
-		calls := len(limiter.Calls("Check"))
-		for range 5000 { // 5 s, before more is left
-			if d, err := c.Check(t.Context(), client.CheckRequest{Key: "k", Cost: client.Cost(10)}); err != nil || d.Allowed || d.Remaining != 0 || d.Windows != nil {
-				t.Fatalf("%+v, %v", d, err)
-			}
-			pass(time.Millisecond)
-		}
-		if got := len(limiter.Calls("Check")) - calls; got > 7 {
-			t.Errorf("5000 checks in 5 s cost %d calls, want one a second and one more", got)
 		}
 	})
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/overten/sluice/client"
 	"github.com/overten/sluice/client/internal/fakelimiter"
+	"github.com/overten/sluice/limiter"
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
 )
 
@@ -139,25 +140,25 @@ func TestDenialEndsOnTime(t *testing.T) {
 
 // Only a request that the limiter would certainly deny again is answered from memory.
 func TestWhatTheDenyCacheAnswers(t *testing.T) {
-	denied := client.CheckRequest{Key: "k", Tier: "pro", Cost: client.Cost(3)}
+	denied := client.CheckRequest{Key: "k", Tier: "pro"}
 	for name, tt := range map[string]struct {
 		req    client.CheckRequest
 		cached bool
 	}{
 		"the same":        {denied, true},
-		"a larger cost":   {client.CheckRequest{Key: "k", Tier: "pro", Cost: client.Cost(9)}, false}, // it passes later
-		"a smaller cost":  {client.CheckRequest{Key: "k", Tier: "pro", Cost: client.Cost(2)}, false},
+		"a larger cost":   {client.CheckRequest{Key: "k", Tier: "pro", Cost: client.Cost(2)}, false}, // it passes later
 		"above the limit": {client.CheckRequest{Key: "k", Tier: "pro", Cost: client.Cost(11)}, false},
-		"a peek":          {client.CheckRequest{Key: "k", Tier: "pro", Cost: client.Cost(0)}, false},
-		"another key":     {client.CheckRequest{Key: "l", Tier: "pro", Cost: client.Cost(3)}, false},
-		"another tier":    {client.CheckRequest{Key: "k", Tier: "pr", Cost: client.Cost(3)}, false},
-		"moved border":    {client.CheckRequest{Key: "ok", Tier: "pr", Cost: client.Cost(3)}, false},
-		"explain":         {client.CheckRequest{Key: "k", Tier: "pro", Cost: client.Cost(3), Explain: true}, false},
+		"a peek":          {client.CheckRequest{Key: "k", Tier: "pro", Cost: client.Cost(0)}, true},
+		"another key":     {client.CheckRequest{Key: "l", Tier: "pro"}, false},
+		"another tier":    {client.CheckRequest{Key: "k", Tier: "pr"}, false},
+		"an organization": {client.CheckRequest{Key: "k", Tier: "@organization"}, false},
+		"moved border":    {client.CheckRequest{Key: "ok", Tier: "pr"}, false},
+		"explain":         {client.CheckRequest{Key: "k", Tier: "pro", Explain: true}, false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			bubble(t, func(t *testing.T, limiter *fakelimiter.Limiter) {
 				c := newClient(t, limiter)
-				c.Check(t.Context(), client.CheckRequest{Key: "k", Cost: client.Cost(8)})
+				c.Check(t.Context(), client.CheckRequest{Key: "k", Cost: client.Cost(10)})
 				if d, err := c.Check(t.Context(), denied); err != nil || d.Allowed {
 					t.Fatalf("%+v, %v", d, err)
 				}
@@ -172,12 +173,13 @@ func TestWhatTheDenyCacheAnswers(t *testing.T) {
 	}
 }
 
-// The denial of a request with cost 1 also answers a peek.
-func TestPeekIsDeniedAsOneUnit(t *testing.T) {
-	bubble(t, func(t *testing.T, limiter *fakelimiter.Limiter) {
-		c := newClient(t, limiter)
+// Units that a call over several keys has taken may come back at any moment.
+func TestDenialForPendingUnitsIsNotRepeated(t *testing.T) {
+	bubble(t, func(t *testing.T, fake *fakelimiter.Limiter) {
+		fake.Wait = limiter.PendingWait
+		c := newClient(t, fake)
 		exhaust(t, c, "k")
-		if d, err := c.Check(t.Context(), client.CheckRequest{Key: "k", Cost: client.Cost(0)}); err != nil || !d.Cached {
+		if d, err := c.Check(t.Context(), client.CheckRequest{Key: "k"}); err != nil || d.Cached {
 			t.Errorf("%+v, %v", d, err)
 		}
 	})

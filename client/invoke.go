@@ -77,3 +77,10 @@ func deadline(ctx context.Context, now time.Time, timeout time.Duration) time.Ti
 	}
 	return d
 }
+
+func earlier(a, b time.Time) time.Time {
+	if a.Before(b) {
+		return a
+	}
+	return b
+}

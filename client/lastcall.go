@@ -61,7 +61,7 @@ func (s *slot) release(ctx context.Context, timeout time.Duration) *Error {
 	case s.cost != nil && !res.GetSettled():
 		return errNotSettled()
 	case s.cost != nil:
-		s.client.denials.noteReturned(s.key)
+		s.client.denials.outdate(s.key)
 	}
 	return nil
 }

@@ -134,8 +134,8 @@ func WithLogger(l *slog.Logger) Option {
 
 // WithoutDenyCache sends every check to the limiter.
 //
-// Without this option the client remembers that a key was denied for its rate, and gives the same answer
-// ([Decision].Cached) to further checks of the same key, tier and cost, as long as the limiter would. About once a
-// second one of these checks is sent to the limiter. So a key that is checked all the time costs the limiter one call a
-// second, whatever the number of callers.
+// Without this option the client remembers that a key has nothing left, and gives the same answer ([Decision].Cached)
+// to further checks of the same key and tier that cost 1 or 0, until a unit is free. About once a second one of these
+// checks is sent to the limiter. So a flood on such a key costs the limiter one call a second, whatever the number of
+// callers. Checks of a larger cost are always sent.
 func WithoutDenyCache() Option { return func(o *options) { o.denials = false } }

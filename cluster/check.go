@@ -275,12 +275,10 @@ func (r *request) answerOnceCopied(i int, a peer.Answer, at limiter.Instant) {
 // answer is Unknown.
 func (r *request) forward(to, holder string, group []int, delay time.Duration) {
 	n := r.node
-	now := n.Clock()
 	calls := make([]*peer.Call, len(group))
 	for j, i := range group {
 		c := *r.calls[i]
 		c.Hops++
-		c.Explain = c.Explain || c.Kind == peer.Check && c.Cost > 1 && n.denials.deniedLately(denialKey{c.Key, c.Tier, c.Cost}, now)
 		calls[j] = &c
 	}
 	spans := n.traceForward(calls, to)
@@ -293,10 +291,7 @@ func (r *request) forward(to, holder string, group []int, delay time.Duration) {
 		spans.end(j, a)
 		n.counts.forwarded(&a)
 		if !a.Undecided || calls[j].Hops > 1 {
-			n.remember(calls[j], &a, sent, to == holder)
-			if !r.calls[i].Explain {
-				a.Windows = nil
-			}
+			n.denials.note(calls[j], &a, sent, n.Clock(), to == holder)
 			r.answer(i, a)
 			return
 		}

@@ -1,98 +1,125 @@
 package cluster
 
 import (
+	"math/rand/v2"
 	"testing"
 	"time"
 
+	"github.com/overten/sluice/cluster/peer"
 	"github.com/overten/sluice/limiter"
 )
 
-// How long a denial is repeated counts from when the holder was asked: an answer that took long once denied a key that had room
-// again.
-func TestDenialsCountFromTheAsking(t *testing.T) {
-	var d denials
-	k := denialKey{key: limiter.Key{Partition: 3}, tier: "t", cost: 1}
-	asked := limiter.Instant(time.Hour)
-	denied := limiter.Decision{Reason: limiter.ReasonRateLimited, Exactness: limiter.Exact, RetryAfter: 400 * time.Millisecond, Reset: 400 * time.Millisecond}
-	d.add(k, denied, nil, asked, asked)
-	for after, left := range map[time.Duration]time.Duration{0: 400 * time.Millisecond, 100 * time.Millisecond: 300 * time.Millisecond} {
-		if got, ok := d.find(k, asked.Add(after)); !ok || got.RetryAfter != left || got.Reset != left {
-			t.Errorf("%v after it was asked: %+v, %v", after, got, ok)
-		}
-	}
-	if got, ok := d.find(k, asked.Add(400*time.Millisecond)); ok {
-		t.Errorf("denied when it would pass: %+v", got)
-	}
-	denied.RetryAfter = time.Minute
-	d.add(k, denied, nil, asked, asked)
-	if _, ok := d.find(k, asked.Add(maxRepeatedFor)); ok {
-		t.Error("a denial is remembered for more than a second")
-	}
+// deniedFor returns the answer that nothing is left for so long.
+func deniedFor(wait time.Duration) *peer.Answer {
+	return &peer.Answer{Decision: limiter.Decision{Reason: limiter.ReasonRateLimited, Exactness: limiter.Exact, RetryAfter: wait, Reset: wait}}
 }
 
-// The waits count from when the answer came, as the holder may have decided just before: when a call had waited 0.2 s at a holder
-// without a permit, callers that got its denial again came back 0.2 s too early.
-func TestWaitsOfDenialsCountFromTheAnswer(t *testing.T) {
-	var d denials
-	k := denialKey{key: limiter.Key{Partition: 3}, tier: "t", cost: 1}
-	asked := limiter.Instant(time.Hour)
-	denied := limiter.Decision{Reason: limiter.ReasonRateLimited, Exactness: limiter.Exact, RetryAfter: time.Second, Reset: time.Second}
-	d.add(k, denied, nil, asked, asked.Add(300*time.Millisecond))
-	for after, left := range map[time.Duration]time.Duration{
-		299 * time.Millisecond: time.Second, 400 * time.Millisecond: 900 * time.Millisecond, 999*time.Millisecond + 1: 301 * time.Millisecond,
+// The holder decides at some time between the asking and the answer. A denial ends as if that was early, and its waits are as if
+// that was late.
+func TestDenialsEndEarlyAndWaitLong(t *testing.T) {
+	const ms = time.Millisecond
+	c, asked := &peer.Call{Kind: peer.Check, Tier: "t", Cost: 1}, limiter.Instant(time.Hour)
+	for _, tt := range []struct{ wait, took, after, want time.Duration }{ // want 0: not repeated
+		{400 * ms, 0, 100 * ms, 300 * ms},
+		{400 * ms, 0, 400 * ms, 0},
+		{time.Minute, 0, maxRepeatedFor, 0},
+		{time.Second, 300 * ms, 299 * ms, time.Second},
+		{time.Second, 300 * ms, 999*ms + 1, 301 * ms},
+		{time.Second, 300 * ms, time.Second, 0},
+		{limiter.PendingWait, 0, 0, 0},
 	} {
-		if got, ok := d.find(k, asked.Add(after)); !ok || got.RetryAfter != left || got.Reset != left {
-			t.Errorf("%v after it was asked: %+v, %v; want a wait of %v", after, got, ok, left)
+		var d denials
+		d.note(c, deniedFor(tt.wait), asked, asked.Add(tt.took), true)
+		if got, ok := d.find(c, asked.Add(tt.after)); ok != (tt.want > 0) || got.RetryAfter != tt.want || got.Reset != tt.want {
+			t.Errorf("%+v: %+v, %v", tt, got, ok)
 		}
-	}
-	if got, ok := d.find(k, asked.Add(time.Second)); ok {
-		t.Errorf("denied when it may pass: %+v", got)
 	}
 }
 
-// An allowance ends the key's denials, also those that were decided before it and come later.
-func TestDenialsEndWhenTheKeyIsAllowedSomething(t *testing.T) {
+// A settlement ends the key's denials, also one that was decided before it and comes later.
+func TestDenialsEndWithASettlement(t *testing.T) {
 	var d denials
-	k, other := denialKey{limiter.Key{Partition: 3}, "t", 20}, denialKey{limiter.Key{Partition: 4}, "t", 20}
-	asked := limiter.Instant(time.Hour)
-	denied := limiter.Decision{Reason: limiter.ReasonRateLimited, Exactness: limiter.Exact, Remaining: 19, RetryAfter: 500 * time.Millisecond}
-	d.add(k, denied, nil, asked, asked)
-	d.add(other, denied, nil, asked, asked)
-	d.forgetKey(k.key, asked.Add(2*time.Millisecond))
-	d.add(k, denied, nil, asked.Add(time.Millisecond), asked.Add(3*time.Millisecond)) // decided before
-	if got, ok := d.find(k, asked.Add(4*time.Millisecond)); ok {
+	c := &peer.Call{Kind: peer.Check, Tier: "t", Cost: 1}
+	other := &peer.Call{Kind: peer.Check, Key: limiter.Key{ID: limiter.IdentityOf(0, 4)}, Tier: "t", Cost: 1}
+	d.note(c, deniedFor(time.Minute), 0, 0, true)
+	d.note(other, deniedFor(time.Minute), 0, 0, true)
+	d.note(&peer.Call{Kind: peer.Release}, &peer.Answer{Settled: true}, 1, 2, true)
+	d.note(c, deniedFor(time.Minute), 1, 3, true)
+	if got, ok := d.find(c, 4); ok {
 		t.Errorf("denied with what was left before: %+v", got)
 	}
-	if _, ok := d.find(other, asked.Add(4*time.Millisecond)); !ok {
+	if _, ok := d.find(other, 4); !ok {
 		t.Error("the denial of another key is forgotten")
 	}
-	d.add(k, denied, nil, asked.Add(3*time.Millisecond), asked.Add(4*time.Millisecond))
-	if _, ok := d.find(k, asked.Add(5*time.Millisecond)); !ok {
+	d.note(c, deniedFor(time.Minute), 3, 4, true)
+	if _, ok := d.find(c, 5); !ok {
 		t.Error("a later denial is not remembered")
 	}
 }
 
-// Remaining may grow before the denied cost passes, and only the windows say when: until then the denial is repeated.
-func TestDenialsEndWhenMoreIsLeft(t *testing.T) {
-	asked := limiter.Instant(time.Hour)
-	denied := limiter.Decision{Reason: limiter.ReasonRateLimited, Exactness: limiter.Exact, Remaining: 5, RetryAfter: 500 * time.Millisecond}
-	windows := []limiter.WindowState{{Reset: 0}, {Reset: 300 * time.Millisecond}, {Reset: 200 * time.Millisecond}}
-	for _, tt := range []struct {
-		cost    uint32
-		windows []limiter.WindowState
-		want    time.Duration
-	}{{6, nil, 500 * time.Millisecond}, {7, nil, 0}, {7, windows, 200 * time.Millisecond}} {
-		var d denials
-		k := denialKey{limiter.Key{Partition: 3}, "t", tt.cost}
-		d.add(k, denied, tt.windows, asked, asked)
-		if _, ok := d.find(k, asked.Add(tt.want)); ok {
-			t.Errorf("cost %d: denied after %v", tt.cost, tt.want)
+// Two nodes forward random checks: each denial that one repeats is what the holder's table says. With one node the key also
+// changes between tiers.
+func TestRepeatedDenialsAreWhatTheHolderSays(t *testing.T) {
+	var tiers []*limiter.Tier
+	for name, windows := range [][]limiter.Window{
+		{{Limit: 20, Per: 2 * time.Second}},
+		{{Limit: 5, Per: 500 * time.Millisecond}, {Limit: 12, Per: 2 * time.Second}},
+	} {
+		tier, err := limiter.NewTier(limiter.TierSpec{Name: string(rune('a' + name)), Windows: windows})
+		if err != nil {
+			t.Fatal(err)
 		}
-		if _, ok := d.find(k, asked.Add(tt.want-1)); !ok && tt.want > 0 {
-			t.Errorf("cost %d: not denied just before %v", tt.cost, tt.want)
+		tiers = append(tiers, tier)
+	}
+	const seeds = 60
+	repeated := 0
+	for seed := range uint64(seeds) {
+		table, err := limiter.NewTable(limiter.Config{Partitions: 1, MaxKeys: 10, LargestLimit: 20})
+		if err != nil {
+			t.Fatal(err)
 		}
-		if !d.deniedLately(k, asked.Add(tt.want)) {
-			t.Errorf("cost %d: nothing says that the windows should be asked for", tt.cost)
+		nodes, asked := make([]denials, 1), tiers
+		if seed%3 < 2 {
+			nodes, asked = make([]denials, 2), tiers[seed%3:][:1]
 		}
+		random, now := rand.New(rand.NewPCG(seed, 0)), limiter.Instant(time.Hour)
+		for step := range 500 {
+			now = now.Add(time.Duration(random.IntN(40)) * time.Millisecond)
+			node, tier := &nodes[random.IntN(len(nodes))], asked[random.IntN(len(asked))]
+			c := &peer.Call{Kind: peer.Check, Key: limiter.Key{ID: limiter.IdentityOf(1, 2)}, Tier: tier.Ref(), Cost: random.Uint32N(5)}
+			want := table.Check(c.Key, tier, limiter.Cost(c.Cost), now)
+			got, ok := node.find(c, now)
+			if !ok {
+				node.note(c, &peer.Answer{Decision: want}, now, now, true)
+				continue
+			}
+			if repeated++; got != want {
+				t.Fatalf("seed %d, step %d, cost %d: repeated %+v, the holder says %+v", seed, step, c.Cost, got, want)
+			}
+		}
+	}
+	if repeated < 20*seeds {
+		t.Errorf("only %d denials were repeated", repeated)
+	}
+}
+
+// A flood on a key that has nothing left stays at the node that is asked, until that node resets the key.
+func TestDenialIsRepeatedUntilAReset(t *testing.T) {
+	l := startLinked(t, 1)
+	n := l.nodes[0]
+	away := 0
+	for n.route(limiter.PartitionID(away)).Held {
+		away++
+	}
+	l.decided(n, away, peer.Call{Kind: peer.Check, Cost: 10})
+	l.eventually("the denial is repeated", func() bool {
+		a, _ := l.decided(n, away, peer.Call{Kind: peer.Check, Cost: 1})
+		return !a.Decision.Allowed && !a.Forwarded
+	})
+	if found, err := n.Reset(t.Context(), limiter.Key{Partition: limiter.PartitionID(away)}); !found || err != nil {
+		t.Fatalf("Reset = %v, %v", found, err)
+	}
+	if a, _ := l.decided(n, away, peer.Call{Kind: peer.Check, Cost: 1}); !a.Decision.Allowed {
+		t.Errorf("after the reset: %+v", a.Decision)
 	}
 }

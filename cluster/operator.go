@@ -132,7 +132,9 @@ func (n *Node) Reset(ctx context.Context, k limiter.Key) (found bool, err error)
 	case err != nil:
 		return false, err
 	case to != "":
-		return n.transport.Reset(ctx, to, k)
+		found, err = n.transport.Reset(ctx, to, k)
+		n.denials.forget(k, n.Clock())
+		return found, err
 	}
 	return (*handler)(n).Reset(ctx, k)
 }

@@ -40,9 +40,6 @@ func (n *Node) publishLocked(p limiter.PartitionID) (changed bool) {
 		since = n.Clock()
 	}
 	cell.now.Store(&route{Route: now, permitted: permitted, since: since})
-	if now.Held && !old.Held {
-		n.denials.forgetPartition(p)
-	}
 	if old.Holder != now.Holder {
 		n.topology.setHolder(p, now.Holder)
 	}

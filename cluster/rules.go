@@ -28,7 +28,7 @@ func (n *Node) SetRules(r Rules) {
 	}
 	before := n.rules.Swap(&r)
 	n.table.SetPeriods(r.Periods)
-	n.denials.forgetAll() // some keys may have more room
+	n.denials.forgetAll(n.Clock()) // some keys may have more room
 	n.do(func(m *ownership.Machine, _ limiter.Instant) { m.LongestWindow = r.Horizon })
 	if before.Policy != r.Policy {
 		n.announce()

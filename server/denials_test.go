@@ -9,8 +9,7 @@ import (
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
 )
 
-// A node repeats recent denials of other nodes. A denial is outdated once the other node has allowed a later request of
-// the key.
+// A denial says what is left now, also if the node that is asked does not hold the key.
 func TestDenialOfAnotherNodeIsOutdatedByWhatItAllowed(t *testing.T) {
 	t.Parallel()
 	c := newNodes(t)
