@@ -153,11 +153,8 @@ func (c *Client) acquire(ctx context.Context, req AcquireRequest, asked time.Tim
 		return Grant{}, e
 	}
 	timeout := c.timeoutOf(ctx)
-	call, e := c.runLocks.lock(ctx, timeout, runKey{req.Key, req.RunID})
+	call, e := c.runLocks.lock(ctx, &req, asked, asked.Add(timeout))
 	if e != nil {
-		if req.NoJoin && !isAbandoned(ctx, asked) {
-			e = errRunning("another call for this run is under way")
-		}
 		return c.grantByPolicy(ctx, asked, e)
 	}
 	message.Attempt = call.attempt()

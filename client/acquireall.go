@@ -104,6 +104,7 @@ func (c *Client) AcquireAll(ctx context.Context, reqs ...AcquireRequest) (AllGra
 // AcquireAll does. It sets the missing run ids in reqs. asked is the present time.
 func (c *Client) acquireAll(ctx context.Context, reqs []AcquireRequest, asked time.Time) (AllGrant, error) {
 	message := &sluicev1.AcquireAllRequest{Runs: make([]*sluicev1.AcquireRequest, len(reqs))}
+	keys := make([]countedKey, len(reqs))
 	for i := range reqs {
 		reqs[i].RunID = cmp.Or(reqs[i].RunID, rand.Text())
 		run, e := reqs[i].proto()
@@ -111,10 +112,13 @@ func (c *Client) acquireAll(ctx context.Context, reqs []AcquireRequest, asked ti
 			e.Message = fmt.Sprintf("/runs/%d%s", i, e.Message)
 			return AllGrant{}, e
 		}
-		message.Runs[i] = run
+		message.Runs[i], keys[i] = run, countedKeyOf(reqs[i].Key, reqs[i].Tier)
+	}
+	if e := checkTogether("runs", keys); e != nil {
+		return AllGrant{}, e
 	}
 	timeout := c.timeoutOf(ctx)
-	calls, e := c.lockRuns(ctx, reqs, timeout)
+	calls, e := c.lockRuns(ctx, reqs, asked, asked.Add(timeout))
 	if e == nil {
 		for i, call := range calls {
 			message.Runs[i].Attempt = call.attempt()
@@ -140,19 +144,20 @@ func (c *Client) acquireAll(ctx context.Context, reqs []AcquireRequest, asked ti
 	return g, nil
 }
 
-// lockRuns takes the locks of all runs, and returns a call for each, in the order of reqs. After an error none is
-// locked. Calls for the same runs take the locks in the same order, so there is no deadlock.
-func (c *Client) lockRuns(ctx context.Context, reqs []AcquireRequest, timeout time.Duration) ([]*runCall, *Error) {
+// lockRuns takes the locks of all runs, and returns a call for each, in the order of reqs. It waits for all of
+// them together, up to until. After an error none is locked. Calls for the same runs take the locks in the same order,
+// so there is no deadlock.
+func (c *Client) lockRuns(ctx context.Context, reqs []AcquireRequest, asked, until time.Time) ([]*runCall, *Error) {
 	order := make([]int, len(reqs))
 	for i := range order {
 		order[i] = i
 	}
 	slices.SortFunc(order, func(a, b int) int {
-		return cmp.Or(cmp.Compare(reqs[a].Key, reqs[b].Key), cmp.Compare(reqs[a].RunID, reqs[b].RunID))
+		return cmp.Compare(countedKeyOf(reqs[a].Key, reqs[a].Tier), countedKeyOf(reqs[b].Key, reqs[b].Tier))
 	})
 	calls := make([]*runCall, len(reqs))
 	for _, i := range order {
-		call, e := c.runLocks.lock(ctx, timeout, runKey{reqs[i].Key, reqs[i].RunID})
+		call, e := c.runLocks.lock(ctx, &reqs[i], asked, until)
 		if e != nil {
 			for _, locked := range calls {
 				if locked != nil {
@@ -184,10 +189,7 @@ func (c *Client) askForAll(ctx context.Context, calls []*runCall, message *sluic
 	defer cancel()
 	defer context.AfterFunc(c.releasing, cancel)()
 	sent := time.Now()
-	r := route{partition: anywhere, timeout: timeout}
-	if len(reqs) > 0 {
-		r.partition = c.topology.Load().partition(reqs[0].Key)
-	}
+	r := route{partition: c.topology.Load().partition(reqs[0].Key), timeout: timeout}
 	res, e := invoke(asking, c, r, sluicev1.RateLimiterServiceClient.AcquireAll, message)
 	if e == nil && !isComplete(res, len(reqs)) {
 		e = errIncomplete("AcquireAll")

@@ -3,8 +3,10 @@ package client
 import (
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
+	"github.com/overten/sluice/limiter/contract"
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
 )
 
@@ -66,6 +68,34 @@ func (d Decision) standing() standing {
 	return standing{d.Allowed, d.Final(), d.RetryAfter, d.Remaining}
 }
 
+// maxTogether is how many keys the limiter decides together.
+const maxTogether = 8
+
+// A countedKey is what the limiter counts for. An API key and an organization of the same name are two keys.
+type countedKey string
+
+func countedKeyOf(key, tier string) countedKey {
+	if tier == "@organization" {
+		return countedKey("\xff" + key) // no key begins so, as keys are UTF-8
+	}
+	return countedKey(key)
+}
+
+// checkTogether returns the error with which the limiter would refuse to decide these keys together, or nil. list is
+// the name of their field. The client looks itself, so that such a request does not pass in an outage.
+func checkTogether(list string, keys []countedKey) *Error {
+	if len(keys) < 1 || len(keys) > maxTogether {
+		return errField(contract.ValidationError, "/"+list, fmt.Sprintf("has %d items, must have 1 to %d", len(keys), maxTogether))
+	}
+	for i, key := range keys {
+		if j := slices.Index(keys, key); j < i {
+			problem := fmt.Sprintf("is also that of %s[%d]: each item must have another", list, j)
+			return errField(contract.ValidationError, fmt.Sprintf("/%s/%d/key", list, i), problem)
+		}
+	}
+	return nil
+}
+
 // CheckAll asks whether the requests of several keys may all pass, such as those of an API key and of its organization.
 // All of them are counted, or none is. There may be 1 to 8 requests, each for another key.
 //
@@ -90,17 +120,18 @@ func (c *Client) CheckAll(ctx context.Context, reqs ...CheckRequest) (AllDecisio
 // asked is the present time.
 func (c *Client) checkAll(ctx context.Context, reqs []CheckRequest, asked time.Time) (AllDecision, error) {
 	message := &sluicev1.CheckAllRequest{Checks: make([]*sluicev1.CheckRequest, len(reqs))}
+	keys := make([]countedKey, len(reqs))
 	for i := range reqs {
 		if e := reqs[i].validate(); e != nil {
 			e.Message = fmt.Sprintf("/checks/%d%s", i, e.Message)
 			return AllDecision{}, e
 		}
-		message.Checks[i] = reqs[i].proto()
+		message.Checks[i], keys[i] = reqs[i].proto(), countedKeyOf(reqs[i].Key, reqs[i].Tier)
 	}
-	r := route{partition: anywhere, timeout: c.timeoutOf(ctx), work: time.Duration(len(reqs)) * workPerCheck}
-	if len(reqs) > 0 {
-		r.partition = c.topology.Load().partition(reqs[0].Key)
+	if e := checkTogether("checks", keys); e != nil {
+		return AllDecision{}, e
 	}
+	r := route{partition: c.topology.Load().partition(reqs[0].Key), timeout: c.timeoutOf(ctx), work: time.Duration(len(reqs)) * workPerCheck}
 	res, e := invoke(ctx, c, r, sluicev1.RateLimiterServiceClient.CheckAll, message)
 	if e == nil && len(res.GetDecisions()) != len(reqs) {
 		e = errIncomplete("CheckAll")

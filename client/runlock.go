@@ -18,7 +18,10 @@ import (
 const maxUnsettled = 1000
 
 // A runKey identifies a run.
-type runKey struct{ key, runID string }
+type runKey struct {
+	key   countedKey
+	runID string
+}
 
 // runLocks lets only one call of Acquire at a time speak to the limiter about a run. Otherwise Client.settle, which
 // frees the slot of a call whose answer was lost, could release the lease that a newer call was granted.
@@ -50,22 +53,26 @@ type runCall struct {
 	number int
 }
 
-// lock waits until no other call holds the run's lock, and takes it. The call must end by unlockAndEnd, or by unlock
-// and end. If that takes longer than timeout, or ctx ends before, lock returns an error and no call: there is nothing
-// to end.
-func (r *runLocks) lock(ctx context.Context, timeout time.Duration, key runKey) (*runCall, *Error) {
+// lock waits until no other call holds the lock of req's run, and takes it. The call must end by unlockAndEnd, or by
+// unlock and end. If the lock is not free by until, or ctx ends before, lock returns an error and no call: there is
+// nothing to end. With NoJoin that error is ErrRunning, unless the caller has abandoned the call, which it made at asked.
+func (r *runLocks) lock(ctx context.Context, req *AcquireRequest, asked, until time.Time) (*runCall, *Error) {
+	key := runKey{countedKeyOf(req.Key, req.Tier), req.RunID}
 	c := &runCall{locks: r, key: key, lock: r.use(key)}
 	select {
 	case c.lock.locked <- struct{}{}:
 	default:
-		ctx, cancel := context.WithTimeout(ctx, timeout)
+		waiting, cancel := context.WithDeadline(ctx, until)
 		defer cancel()
 		select {
 		case c.lock.locked <- struct{}{}:
-		case <-ctx.Done():
+		case <-waiting.Done():
 			c.end()
+			if req.NoJoin && !isAbandoned(ctx, asked) {
+				return nil, errRunning("another call for this run is under way")
+			}
 			return nil, &Error{
-				Code: contract.ServiceUnavailable, GRPC: codes.DeadlineExceeded, cause: ctx.Err(),
+				Code: contract.ServiceUnavailable, GRPC: codes.DeadlineExceeded, cause: waiting.Err(),
 				Message: "another call for this run is under way", RequestID: RequestID(ctx),
 			}
 		}

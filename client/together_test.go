@@ -1,17 +1,22 @@
 package client_test
 
 import (
+	"context"
 	"errors"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"google.golang.org/grpc/codes"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/overten/sluice/client"
 	"github.com/overten/sluice/client/clienttest"
 	"github.com/overten/sluice/client/internal/fakelimiter"
+	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
 )
 
 func TestSeveralKeysPassTogetherOrNotAtAll(t *testing.T) {
@@ -159,28 +164,79 @@ func TestSeveralKeysInAnOutage(t *testing.T) {
 	}
 }
 
+// A wrong request is refused at once, also if no node answers and the client fails open.
 func TestWrongRequestsForSeveralKeys(t *testing.T) {
 	bubble(t, func(t *testing.T, limiter *fakelimiter.Limiter) {
 		c := newClient(t, limiter, client.WithPolicy(client.FailOpen))
-		long := strings.Repeat("k", 257)
-		for want, reqs := range map[string][]client.CheckRequest{
-			"/checks: must have 1 to 8":     nil,
-			"/checks: a key is there twice": {{Key: "a"}, {Key: "a"}},
-			"/checks/1/key: has 257 bytes":  {{Key: "a"}, {Key: long}},
-			"/checks: must have 1 to 8\x00": slices.Repeat([]client.CheckRequest{{Key: "a"}}, 9),
+		limiter.Before("CheckAll", fakelimiter.Fail(codes.Internal))
+		limiter.Before("AcquireAll", fakelimiter.Fail(codes.Internal))
+		for want, keys := range map[string][]string{
+			"/LIST: has 0 items, must have 1 to 8": nil,
+			"/LIST: has 9 items, must have 1 to 8": strings.Split("abcdefghi", ""),
+			"/LIST/2/key: is also that of LIST[0]": {"a", "b", "a"},
+			"/LIST/1/key: has 257 bytes":           {"a", strings.Repeat("k", 257)},
 		} {
-			want, _, _ = strings.Cut(want, "\x00")
-			if d, err := c.CheckAll(t.Context(), reqs...); d.Allowed || err == nil || !strings.Contains(err.Error(), want) {
-				t.Errorf("%d checks: %+v, %v, want %q", len(reqs), d, err, want)
+			var checks []client.CheckRequest
+			var runs []client.AcquireRequest
+			for _, key := range keys {
+				checks, runs = append(checks, client.CheckRequest{Key: key}), append(runs, client.AcquireRequest{Key: key, RunID: "r"})
 			}
-		}
-		if d, err := c.CheckAll(t.Context(), client.CheckRequest{Key: "a"}, client.CheckRequest{Key: "a", Tier: "@organization"}); !d.Allowed || err != nil {
-			t.Errorf("an API key and an organization of the same name: %+v, %v", d, err)
+			began := time.Now()
+			if d, err := c.CheckAll(t.Context(), checks...); d.Allowed || err == nil || !strings.Contains(err.Error(), strings.ReplaceAll(want, "LIST", "checks")) {
+				t.Errorf("CheckAll = %+v, %v, want %q", d, err, want)
+			}
+			if g, err := c.AcquireAll(t.Context(), runs...); g.Granted || err == nil || !strings.Contains(err.Error(), strings.ReplaceAll(want, "LIST", "runs")) {
+				t.Errorf("AcquireAll = %+v, %v, want %q", g, err, want)
+			}
+			if took := time.Since(began); took > 0 {
+				t.Errorf("%q took %v", want, took)
+			}
 		}
 		if _, err := c.AcquireAll(t.Context(), client.AcquireRequest{Key: "a"}, client.AcquireRequest{Key: "b", TTL: 30}); err == nil || !strings.Contains(err.Error(), "/runs/1/ttl_ms") {
 			t.Errorf("a time to live of 30 ns: %v", err)
 		}
 	})
+}
+
+func TestKeyAndOrganizationOfOneNameAreTwoKeys(t *testing.T) {
+	bubble(t, func(t *testing.T, limiter *fakelimiter.Limiter) {
+		c := newClient(t, limiter)
+		if d, err := c.CheckAll(t.Context(), client.CheckRequest{Key: "a"}, client.CheckRequest{Key: "a", Tier: "@organization"}); !d.Allowed || err != nil {
+			t.Errorf("CheckAll = %+v, %v", d, err)
+		}
+		g, err := c.AcquireAll(t.Context(), client.AcquireRequest{Key: "a", RunID: "r"}, client.AcquireRequest{Key: "a", Tier: "@organization", RunID: "r"})
+		if !g.Granted || err != nil || g.Each[0].Lease.ID() == g.Each[1].Lease.ID() {
+			t.Errorf("AcquireAll = %+v, %v", g, err)
+		}
+	})
+}
+
+// Other calls for the runs are under way, and end one after the other. AcquireAll waits for all of them together.
+func TestAcquireAllWaitsOnceForOtherCalls(t *testing.T) {
+	for _, noJoin := range []bool{false, true} {
+		bubble(t, func(t *testing.T, limiter *fakelimiter.Limiter) {
+			const timeout = 100 * time.Millisecond
+			c := newClient(t, limiter, client.WithTimeout(timeout), client.WithPolicy(client.FailOpen))
+			limiter.Before("Acquire", func(_ context.Context, req proto.Message) error {
+				pass(time.Duration(len(req.(*sluicev1.AcquireRequest).GetKey())) * 90 * time.Millisecond)
+				return nil
+			})
+			var runs []client.AcquireRequest
+			var others sync.WaitGroup
+			defer others.Wait()
+			for _, key := range []string{"a", "aa", "aaa"} {
+				run := client.AcquireRequest{Key: key, RunID: "r", NoJoin: noJoin}
+				runs = append(runs, run)
+				others.Go(func() { c.Acquire(client.WithCallTimeout(t.Context(), time.Minute), run) })
+			}
+			synctest.Wait()
+			began := time.Now()
+			g, err := c.AcquireAll(t.Context(), runs...)
+			if took := time.Since(began); took != timeout || g.Decided() || g.Granted == noJoin || errors.Is(err, client.ErrRunning) != noJoin {
+				t.Errorf("NoJoin %t: %+v, %v after %v", noJoin, g, err, took)
+			}
+		})
+	}
 }
 
 func TestARunThatGoesOnIsNotJoinedByAcquireAll(t *testing.T) {

@@ -22,6 +22,8 @@ type lease struct {
 	expires  time.Time
 	units    uint32 // that it took
 	slotless bool   // it is a reservation
+
+	organization bool // key is the name of an organization, and not an API key of the same name
 }
 
 // Held returns the ids of all runs that have a slot now, sorted.
@@ -86,7 +88,10 @@ func (f *Limiter) Acquire(_ context.Context, req *sluicev1.AcquireRequest) (*slu
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	live := f.liveOfLocked(req.GetKey())
-	maps.DeleteFunc(live, func(_ string, l *lease) bool { return l.slotless != req.GetWithoutSlot() })
+	organization := req.GetTier() == "@organization"
+	maps.DeleteFunc(live, func(_ string, l *lease) bool {
+		return l.slotless != req.GetWithoutSlot() || l.organization != organization
+	})
 	for id, l := range live {
 		if l.run == req.GetRunId() {
 			return &sluicev1.AcquireResponse{
@@ -110,7 +115,7 @@ func (f *Limiter) Acquire(_ context.Context, req *sluicev1.AcquireRequest) (*slu
 		f.leases[res.GetLeaseId()] = &lease{
 			key: req.GetKey(), run: req.GetRunId(), attempt: req.GetAttempt(), limit: res.GetLimit(),
 			expires: time.Now().Add(time.Duration(req.GetTtlMs()) * time.Millisecond),
-			units:   req.GetRequestCost(), slotless: req.GetWithoutSlot(),
+			units:   req.GetRequestCost(), slotless: req.GetWithoutSlot(), organization: organization,
 		}
 	}
 	return res, nil

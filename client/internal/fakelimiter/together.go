@@ -5,19 +5,11 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"github.com/overten/sluice/limiter/contract"
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
 )
 
 // CheckAll decides several checks together: all of them are counted, or none is.
 func (f *Limiter) CheckAll(ctx context.Context, req *sluicev1.CheckAllRequest) (*sluicev1.CheckAllResponse, error) {
-	keys := make([]string, len(req.GetChecks()))
-	for i, check := range req.GetChecks() {
-		keys[i] = counted(check)
-	}
-	if err := validateAll("/checks", keys); err != nil {
-		return nil, err
-	}
 	res := &sluicev1.CheckAllResponse{Allowed: true}
 	for _, check := range req.GetChecks() {
 		one, err := f.Check(ctx, check)
@@ -51,13 +43,6 @@ func (f *Limiter) CheckAll(ctx context.Context, req *sluicev1.CheckAllRequest) (
 
 // AcquireAll grants all leases or none.
 func (f *Limiter) AcquireAll(ctx context.Context, req *sluicev1.AcquireAllRequest) (*sluicev1.AcquireAllResponse, error) {
-	keys := make([]string, len(req.GetRuns()))
-	for i, run := range req.GetRuns() {
-		keys[i] = counted(run)
-	}
-	if err := validateAll("/runs", keys); err != nil {
-		return nil, err
-	}
 	res := &sluicev1.AcquireAllResponse{Granted: true}
 	for _, run := range req.GetRuns() {
 		one, err := f.Acquire(ctx, run)
@@ -92,39 +77,6 @@ func (f *Limiter) returnLocked(key string, units uint32) {
 		return
 	}
 	f.used -= units
-}
-
-// counted returns what a check or a run is counted for. An API key and an organization of the same name are two keys.
-func counted(item interface {
-	GetKey() string
-	GetTier() string
-}) string {
-	if item.GetTier() == organizationTier {
-		return item.GetTier() + item.GetKey()
-	}
-	return item.GetKey()
-}
-
-// organizationTier is the tier that calls name for the key of an organization.
-const organizationTier = "@organization"
-
-// maxTogether is how many keys a node decides together.
-const maxTogether = 8
-
-// validateAll returns the error with which a node refuses to decide these keys together, or nil if it does not. field
-// is where they are.
-func validateAll(field string, keys []string) error {
-	if len(keys) == 0 || len(keys) > maxTogether {
-		return invalid(contract.ValidationError, field+": must have 1 to 8")
-	}
-	seen := map[string]bool{}
-	for _, key := range keys {
-		if key != "" && seen[key] {
-			return invalid(contract.ValidationError, field+": a key is there twice")
-		}
-		seen[key] = true
-	}
-	return nil
 }
 
 // allWaits finds the longest wait of several denials.
