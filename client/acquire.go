@@ -205,6 +205,7 @@ func (c *Client) askForSlot(ctx context.Context, call *runCall, req *sluicev1.Ac
 		call.own()
 		s := &slot{
 			client: c, id: res.GetLeaseId(), runID: req.GetRunId(), partition: partition, key: c.denials.hash(req.GetKey()), limits: limitsOf(req.GetTier()),
+			reserved: req.RequestCost,
 		}
 		g.Lease = c.keepSlot(ctx, s, millis(req.GetTtlMs()), sent.Add(millis(res.GetExpiresInMs())))
 	}

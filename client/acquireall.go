@@ -44,34 +44,36 @@ func (g AllGrant) Release(ctx context.Context) error {
 	return g.end(ctx, nil)
 }
 
-// Settle releases all leases and says what the work really cost, as [Lease.Settle] does for one. The cost is the same
-// for all keys: to settle different ones, call Settle of each Lease.
+// Settle releases all leases and says what the work really cost, as [Lease.Settle] does for one. The cost counts for
+// the first key. It also counts for each further key, unless its RequestCost was another than that of the first: such a
+// key keeps its own, as one that counts requests beside one for tokens. To settle different costs, call Settle of each
+// Lease.
 func (g AllGrant) Settle(ctx context.Context, cost uint32) error {
 	return g.end(ctx, &cost)
 }
 
-// end releases all leases, with the cost unless it is nil, and waits for the answers together.
+// end releases all leases, settles the cost as Settle says unless it is nil, and waits for the answers together.
 func (g AllGrant) end(ctx context.Context, cost *uint32) error {
 	var calls []*lastCall
 	var errs []error
-	var c *Client
+	var first *slot
 	for _, one := range g.Each {
 		if one.Lease.isNone() {
 			continue
 		}
-		c = one.Lease.slot.client
-		if cost != nil && !one.Lease.noteCost(*cost) {
+		first = cmp.Or(first, one.Lease.slot)
+		if cost != nil && !one.Lease.slot.hasOwnCost(first) && !one.Lease.noteCost(*cost) {
 			errs = append(errs, errTooLate())
 		}
 		if call, _ := one.Lease.letGo(ctx, leaseReleased); call != nil {
 			calls = append(calls, call)
 		}
 	}
-	if c == nil {
+	if first == nil {
 		return nil
 	}
 	timeout := make(chan time.Time)
-	defer time.AfterFunc(c.timeoutOf(ctx), func() { close(timeout) }).Stop()
+	defer time.AfterFunc(first.client.timeoutOf(ctx), func() { close(timeout) }).Stop()
 	for _, call := range calls {
 		errs = append(errs, call.await(timeout))
 	}
@@ -214,7 +216,7 @@ func (c *Client) askForAll(ctx context.Context, calls []*runCall, message *sluic
 			calls[i].own()
 			s := &slot{
 				client: c, id: one.GetLeaseId(), runID: reqs[i].RunID, partition: c.topology.Load().partition(reqs[i].Key),
-				key: c.denials.hash(reqs[i].Key), limits: limitsOf(tierText(reqs[i].Tier, reqs[i].Limits)),
+				key: c.denials.hash(reqs[i].Key), limits: limitsOf(tierText(reqs[i].Tier, reqs[i].Limits)), reserved: message.Runs[i].RequestCost,
 			}
 			ttl := millis(message.Runs[i].GetTtlMs())
 			switch {

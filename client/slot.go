@@ -17,9 +17,10 @@ import (
 // What the last holder does counts for all, except as isRunOver says.
 type slot struct {
 	client    *Client
-	id        string // of the lease, as the limiter knows it
-	partition int    // of the run's key, or anywhere
-	key       uint64 // the hash of that key, as denials has it; 0 if this client knows only the id
+	id        string  // of the lease, as the limiter knows it
+	partition int     // of the run's key, or anywhere
+	key       uint64  // the hash of that key, as denials has it; 0 if this client knows only the id
+	reserved  *uint32 // the RequestCost; nil if there was none, or if this client knows only the id
 
 	// The rest is guarded by client.renewals.mu.
 
@@ -35,6 +36,11 @@ type slot struct {
 	dueAt   time.Time     // when to renew it
 	failed  int           // renewals that failed since the last that succeeded
 	err     error         // of the last renewal; when the slot is lost, why
+}
+
+// hasOwnCost reports whether s and first both asked for units, and not for the same number.
+func (s *slot) hasOwnCost(first *slot) bool {
+	return s.reserved != nil && first.reserved != nil && *s.reserved != *first.reserved
 }
 
 // isRunOver says what is to become of the slot when its last holder has let go. If it returns true the slot must be

@@ -102,6 +102,30 @@ func TestReservationsAreSettled(t *testing.T) {
 	}
 }
 
+func TestKeyWithACostOfItsOwnKeepsIt(t *testing.T) {
+	l := clienttest.New(t)
+	c := l.Client()
+	keys := []struct {
+		name           string
+		reserved, left uint32
+	}{{"tokens", 60, 75}, {"requests", 1, 99}, {"organization", 60, 75}}
+	var runs []client.AcquireRequest
+	for _, key := range keys {
+		l.Limit(key.name, 100)
+		runs = append(runs, client.AcquireRequest{Key: key.name, RequestCost: &key.reserved})
+	}
+	g, err := c.AcquireAll(t.Context(), runs...)
+	if err = errors.Join(err, g.Settle(t.Context(), 25)); err != nil {
+		t.Fatal(err)
+	}
+	for _, key := range keys {
+		d, err := c.Check(t.Context(), client.CheckRequest{Key: key.name, Cost: client.Cost(0)})
+		if runs := l.Runs(key.name); err != nil || d.Remaining != key.left || len(runs) > 0 {
+			t.Errorf("%s has %d units left, want %d; runs %v (%v)", key.name, d.Remaining, key.left, runs, err)
+		}
+	}
+}
+
 // Older nodes release the slot and ignore the cost.
 func TestCostThatDoesNotCountIsAnError(t *testing.T) {
 	bubble(t, func(t *testing.T, limiter *fakelimiter.Limiter) {

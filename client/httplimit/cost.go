@@ -23,7 +23,8 @@ type costContextKey struct{}
 
 // SetCost says what a request has really cost, in units. ctx is that of the request. If it is called more than once, the
 // last cost counts. The middleware settles the cost when the handler returns: what the request took too much is given
-// back, and what it took too little is counted, even above the limit.
+// back, and what it took too little is counted, even above the limit. A key of Config.Also that has a Cost of its own
+// keeps that.
 //
 // It works for runs and for requests that Config.Reserve selects. For others it does nothing: their cost is Config.Cost.
 func SetCost(ctx context.Context, units uint32) {
@@ -59,8 +60,15 @@ func (m *middleware) askAboutSeveral(r *http.Request, own client.CheckRequest, a
 	a := answer{
 		allowed: g.Granted, decided: g.Decided(), reason: tightest.Reason, retryAfter: g.RetryAfter, decision: tightest.Decision, further: also,
 	}
-	if len(g.Each) > 0 {
-		a.lease, a.also.Each = g.Each[0].Lease, g.Each[1:]
+	for i, one := range g.Each {
+		switch {
+		case i == 0:
+			a.lease = one.Lease
+		case also[i-1].Cost == nil:
+			a.sameCost.Each = append(a.sameCost.Each, one)
+		default:
+			a.ownCost.Each = append(a.ownCost.Each, one)
+		}
 	}
 	return a, err
 }
@@ -75,8 +83,9 @@ func (m *middleware) acquisition(of client.CheckRequest, id string, run bool) cl
 // giveUp ends what a request holds, when it was answered with status. cost is what the handler has said, or nil.
 func (a *answer) giveUp(ctx context.Context, status int, cost *uint32) error {
 	if cost == nil {
-		return errors.Join(Finish(ctx, a.lease, status), a.also.Release(ctx))
+		also := client.AllGrant{Each: append(a.sameCost.Each, a.ownCost.Each...)}
+		return errors.Join(Finish(ctx, a.lease, status), also.Release(ctx))
 	}
-	all := client.AllGrant{Each: append(a.also.Each, client.Grant{Lease: a.lease})}
-	return all.Settle(ctx, *cost)
+	settled := client.AllGrant{Each: append(a.sameCost.Each, client.Grant{Lease: a.lease})}
+	return errors.Join(settled.Settle(ctx, *cost), a.ownCost.Release(ctx))
 }

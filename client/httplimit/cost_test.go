@@ -58,6 +58,32 @@ func TestCostIsSettledForAllKeys(t *testing.T) {
 	}
 }
 
+// A key with a Cost of its own keeps it, also if the request has reserved just as much.
+func TestFurtherKeyKeepsItsOwnCost(t *testing.T) {
+	for _, reserved := range []uint32{1, 60} {
+		for _, method := range []string{http.MethodGet, http.MethodPost} { // a reservation, and a run
+			l, cfg := clienttest.New(t), config()
+			cfg.Cost = func(*http.Request) uint32 { return reserved }
+			cfg.Reserve = func(*http.Request) bool { return true }
+			cfg.Also = func(*http.Request) []client.CheckRequest {
+				return []client.CheckRequest{{Key: "requests", Cost: client.Cost(1)}, {Key: "organization"}, {Key: "peek", Cost: client.Cost(0)}}
+			}
+			left := map[string]uint32{apiKey: 75, "requests": 99, "organization": 75, "peek": 100}
+			for key := range left {
+				l.Limit(key, 100)
+			}
+			c := l.Client()
+			serve(limited(t, c, cfg, func(_ http.ResponseWriter, r *http.Request) { httplimit.SetCost(r.Context(), 25) }), request(method))
+			for key, want := range left {
+				d, err := c.Check(t.Context(), client.CheckRequest{Key: key, Cost: client.Cost(0)})
+				if runs := l.Runs(key); err != nil || d.Remaining != want || len(runs) > 0 {
+					t.Errorf("%s, %d reserved: %s has %d units left, want %d; runs %v (%v)", method, reserved, key, d.Remaining, want, runs, err)
+				}
+			}
+		}
+	}
+}
+
 func TestHeadersAreThoseOfTheKeyThatRefuses(t *testing.T) {
 	l := clienttest.New(t)
 	l.Deny("organization", 17*time.Second)

@@ -59,7 +59,8 @@ type Config struct {
 	// Also returns further keys whose limits a request must fit, such as that of the organization which its API key
 	// belongs to, or one for the route: the request passes and counts for all, or for none. A run takes a slot of each key,
 	// so the tier of each must allow runs. The slots of further keys come free when the handler returns, also if the run
-	// goes on. If a Cost is nil, it is that of the request. Also is called if Key returned no error. nil: there are none.
+	// goes on. If a Cost is nil, it is that of the request, also after [SetCost]. Any other Cost stays as it is. Also is
+	// called if Key returned no error. nil: there are none.
 	Also func(*http.Request) []client.CheckRequest
 
 	// RunID returns a name for a run, unique within its key. Clients of the API may choose it, as by the header
@@ -213,7 +214,8 @@ type answer struct {
 	retryAfter time.Duration
 	decision   client.Decision       // about the units; zero if there is none
 	lease      *client.Lease         // of a run or reservation, or nil
-	also       client.AllGrant       // those of the further keys
+	sameCost   client.AllGrant       // the leases of further keys that follow the cost of the request
+	ownCost    client.AllGrant       // those of further keys with a Cost of their own
 	further    []client.CheckRequest // what was asked about further keys
 }
 
