@@ -6,6 +6,7 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 	"time"
 
@@ -35,7 +36,11 @@ func (g AllGrant) Tightest() Grant {
 
 // standing returns what g is compared by.
 func (g Grant) standing() standing {
-	return standing{g.Granted, g.Final(), g.RetryAfter, g.Decision.Remaining}
+	s := standing{g.Granted, g.Final(), g.RetryAfter, g.Decision.Remaining, g.Decision.Reset}
+	if !g.Decision.Decided() { // the run asked for no units
+		s.remaining = math.MaxUint32
+	}
+	return s
 }
 
 // Release releases all leases, as [Lease.Release] does: what was taken of the windows stays counted. It blocks for the

@@ -28,7 +28,7 @@ func (d AllDecision) Decided() bool { return len(d.Each) > 0 && d.Each[0].Decide
 
 // Tightest returns the decision that the client of an API should see, as in the headers of a response. If the requests
 // were denied, that is the one of the key that refuses for longest. Otherwise it is the one of the key that has the
-// fewest units left.
+// fewest units left, and of several such keys the one that takes longest to have more.
 func (d AllDecision) Tightest() Decision {
 	return tightestOf(d.Each)
 }
@@ -48,6 +48,7 @@ type standing struct {
 	allowed, final bool
 	retryAfter     time.Duration
 	remaining      uint32
+	reset          time.Duration
 }
 
 // isTighterThan reports whether s refuses for longer than other, or allows less.
@@ -56,7 +57,7 @@ func (s standing) isTighterThan(other standing) bool {
 	case s.allowed != other.allowed:
 		return other.allowed
 	case s.allowed:
-		return s.remaining < other.remaining
+		return s.remaining < other.remaining || s.remaining == other.remaining && s.reset > other.reset
 	case s.final != other.final:
 		return s.final
 	}
@@ -65,7 +66,7 @@ func (s standing) isTighterThan(other standing) bool {
 
 // standing returns what d is compared by.
 func (d Decision) standing() standing {
-	return standing{d.Allowed, d.Final(), d.RetryAfter, d.Remaining}
+	return standing{d.Allowed, d.Final(), d.RetryAfter, d.Remaining, d.Reset}
 }
 
 // maxTogether is how many keys the limiter decides together.

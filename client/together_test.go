@@ -47,6 +47,19 @@ func TestSeveralKeysPassTogetherOrNotAtAll(t *testing.T) {
 	}
 }
 
+func TestTightestOfKeysThatAllow(t *testing.T) {
+	second := client.Decision{Allowed: true, Limit: 1, Reset: time.Second, Exactness: client.Exact}
+	hour := client.Decision{Allowed: true, Limit: 100, Reset: time.Hour, Exactness: client.Exact}
+	if d := (client.AllDecision{Each: []client.Decision{second, hour, second}}).Tightest(); d.Reset != time.Hour {
+		t.Errorf("a second and an hour have nothing left: %+v", d)
+	}
+	hour.Remaining = 5
+	slotOnly := client.Grant{Granted: true, Exactness: client.Exact}
+	if g := (client.AllGrant{Each: []client.Grant{slotOnly, {Granted: true, Decision: hour}}}).Tightest(); g.Decision.Remaining != 5 {
+		t.Errorf("one run asked for no units, and one has 5 left: %+v", g)
+	}
+}
+
 func TestReservationsAreSettled(t *testing.T) {
 	l := clienttest.New(t)
 	l.Limit("key", 100)

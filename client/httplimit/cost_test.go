@@ -3,6 +3,7 @@ package httplimit_test
 import (
 	"net/http"
 	"net/http/httptest"
+	"strconv"
 	"testing"
 	"time"
 
@@ -102,5 +103,22 @@ func TestHeadersAreThoseOfTheKeyThatRefuses(t *testing.T) {
 	limit(nil).ServeHTTP(w, r)
 	if h := w.Header(); w.Code != 429 || h.Get("Retry-After") != "17" || h.Get("X-RateLimit-Limit") != "60" {
 		t.Errorf("answered %d with %v", w.Code, h)
+	}
+}
+
+func TestLongestWaitOfTheKeysThatRefuse(t *testing.T) {
+	for _, method := range []string{http.MethodGet, http.MethodPost} {
+		for _, slow := range []string{apiKey, "organization"} {
+			l, cfg := clienttest.New(t), config()
+			l.Deny(apiKey, time.Second)
+			l.Deny("organization", time.Second)
+			l.Deny(slow, time.Hour)
+			cfg.Also = func(*http.Request) []client.CheckRequest { return []client.CheckRequest{{Key: "organization"}} }
+			soonest := time.Now().Add(time.Hour).Unix()
+			h := serve(limited(t, l.Client(), cfg, nil), request(method)).Header()
+			if reset, _ := strconv.ParseInt(h.Get("X-RateLimit-Reset"), 10, 64); h.Get("Retry-After") != "3600" || reset < soonest {
+				t.Errorf("%s, %s waits an hour: %v", method, slow, h)
+			}
+		}
 	}
 }

@@ -57,6 +57,31 @@ func TestHeadersThroughAReverseProxy(t *testing.T) {
 	}
 }
 
+func TestHeadersAreOnEveryAnswerOfTheHandler(t *testing.T) {
+	for name, handler := range map[string]http.HandlerFunc{
+		"an error":   func(w http.ResponseWriter, _ *http.Request) { http.Error(w, "no", http.StatusTeapot) },
+		"a redirect": func(w http.ResponseWriter, r *http.Request) { http.Redirect(w, r, "/new", http.StatusFound) },
+		"no headers": func(w http.ResponseWriter, _ *http.Request) { clear(w.Header()) },
+		"a panic": func(w http.ResponseWriter, _ *http.Request) {
+			clear(w.Header())
+			panic("a bug")
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			api := limited(t, clienttest.New(t).Client(), config(), handler)
+			recovering := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+				defer func() {
+					if recover() != nil {
+						http.Error(w, "sorry", http.StatusInternalServerError)
+					}
+				}()
+				api.ServeHTTP(w, r)
+			})
+			wantLimit(t, serve(recovering, request(http.MethodGet)).Result().Header, "60", "59")
+		})
+	}
+}
+
 func TestRefuse(t *testing.T) {
 	limiter := clienttest.New(t)
 	limiter.Deny(apiKey, time.Second)
