@@ -26,6 +26,7 @@ func forgetsNothing(t *testing.T, names ...string) {
 	t.Parallel()
 	keep := keepIn(t.TempDir())
 	c := newNodes(t)
+	defer c.stopAll() // a node that is killed may still write while its directory is removed
 	for _, name := range names {
 		c.start(name, keep)
 	}
@@ -55,6 +56,7 @@ func forgetsNothing(t *testing.T, names ...string) {
 func TestANodeSaysWhatIsWrongWithItsDisk(t *testing.T) {
 	dir := t.TempDir()
 	c := newNodes(t)
+	defer c.stopAll()
 	a := c.start("a", keepIn(dir), withAdmin)
 	c.pass(10 * time.Minute)
 	said := func(what string) func() bool {

@@ -61,6 +61,7 @@ func (j *Journal) giveUp(err error) {
 	}
 	if behind, err := os.OpenFile(filepath.Join(j.Dir, behindName), os.O_CREATE, 0o600); err == nil {
 		_ = behind.Close()
+		_ = j.syncDir(j.Dir) // the disk fails already
 	}
 	if cause != known {
 		j.Log.Error("counts are not kept on disk: if all nodes stop now, what was counted since is lost, unless another node has it on its disk. This node goes on, and writes all of it once it can",

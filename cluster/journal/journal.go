@@ -60,8 +60,9 @@ type Journal struct {
 	status   Status
 
 	writer  writer
-	segment int64         // the size at which a segment gets no more blocks
-	stop    chan struct{} // closed by Finish
+	segment int64                  // the size at which a segment gets no more blocks
+	syncDir func(dir string) error // the function of that name, but for tests
+	stop    chan struct{}          // closed by Finish
 	workers sync.WaitGroup
 	ending  sync.WaitGroup // the goroutine of Finish, which may outlive that
 }
@@ -74,9 +75,9 @@ const (
 // Open returns the journal of a directory, which no other process can use until Finish. The error says what is wrong with the
 // directory. A disk that is full, read-only or failing is no error: the journal writes there once it can. Nothing is read or written yet.
 func Open(c Config) (*Journal, error) {
-	j := &Journal{Config: c, next: 1, segment: segmentBytes, stop: make(chan struct{})}
+	j := &Journal{Config: c, next: 1, segment: segmentBytes, syncDir: syncDir, stop: make(chan struct{})}
 	j.reports = reports{parts: make([]part, c.Partitions), places: make([]place, c.Partitions), pending: newBlock(nil), capturing: -1}
-	err := os.MkdirAll(c.Dir, 0o700)
+	err := makeDir(c.Dir)
 	if err == nil {
 		if err = j.claim(); isDiskError(err) {
 			err = nil

@@ -250,7 +250,7 @@ func (j *Journal) beginSegment() error {
 		h.life = number
 	}
 	b, sum := beginning(&h, &members, j.now())
-	f, err := createSegment(path(j.Dir, number), b)
+	f, err := j.createSegment(path(j.Dir, number), b)
 	if err != nil {
 		return err
 	}
@@ -265,13 +265,17 @@ func (j *Journal) beginSegment() error {
 	return nil
 }
 
-// createSegment creates a file that begins with b. After an error there is none.
-func createSegment(name string, b []byte) (*os.File, error) {
+// createSegment creates a file that begins with b, and syncs its directory: without that a power failure could take the whole file. After an
+// error there is none.
+func (j *Journal) createSegment(name string, b []byte) (*os.File, error) {
 	f, err := os.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
 	if err != nil {
 		return nil, err
 	}
-	if _, err = f.Write(b); err != nil {
+	if _, err = f.Write(b); err == nil {
+		err = j.syncDir(j.Dir)
+	}
+	if err != nil {
 		_ = f.Close()
 		_ = os.Remove(name)
 		return nil, err
