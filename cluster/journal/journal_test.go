@@ -303,3 +303,22 @@ func TestFinishDoesNotWaitForADiskThatHangs(t *testing.T) {
 		t.Error("Finish says that all was written")
 	}
 }
+
+// The last segment is never deleted, and with it an outdated state would stay.
+func TestAForgottenStateIsGoneAfterARestart(t *testing.T) {
+	r := newRig(t, t.TempDir())
+	r.read()
+	for p := range limiter.PartitionID(2) {
+		r.hold(p, 99)
+		r.decide(p, 'x')
+		r.take(p)
+	}
+	r.write(statesBytes)
+	r = r.restart()
+	delete(r.texts, 0)
+	r.Forget(0)
+	r.write(statesBytes)
+	if got := r.restart().stored(); len(got) != 1 || got[1] != "x" {
+		t.Errorf("the next process finds %v, want only partition 1", got)
+	}
+}

@@ -182,7 +182,7 @@ func (j *Journal) LastRun() ownership.LastRun { return j.lastRun }
 // Stored returns how fresh the stored state of p is. A state that this node has left is one too, as long as the log has it: the nodes that
 // took it over may have lost theirs. It is part of [ownership.Files].
 func (j *Journal) Stored(p limiter.PartitionID) (s ownership.Stored, ok bool) {
-	if int(p) >= len(j.found) || j.found[p].first == 0 {
+	if int(p) >= len(j.found) || j.found[p].position == (ownership.Position{}) {
 		return s, false
 	}
 	return ownership.Stored{Written: j.found[p].written, Position: j.found[p].position}, true

@@ -119,12 +119,14 @@ func (j *Journal) Left(p limiter.PartitionID) {
 	}
 }
 
-// Forget says that another node has long held p, so that what Read has found is outdated.
+// Forget says that another node holds p, so that what Read has found is outdated. The journal writes an empty state without a position in
+// its place: the segment with the old one may stay for long, and the next process must not begin with it.
 func (j *Journal) Forget(p limiter.PartitionID) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	if part := &j.reports.parts[p]; !part.follows && !part.wanted {
 		j.leave(p)
+		j.want(p)
 	}
 }
 

@@ -146,7 +146,6 @@ func (r *rig) leave(p limiter.PartitionID) {
 	delete(r.texts, p)
 	r.last[p], r.untaken[p] = 0, 0
 	r.Left(p)
-	r.Forget(p)
 }
 
 // apply makes a change of the copy of p.

@@ -58,13 +58,13 @@
 // only where a partition would begin with nothing, as when all nodes have ended:
 //
 //   - It is no copy. The node names neither its generation nor its position to others, and any living holder or copy wins.
-//   - A node with a state may start the round to begin the partition although it is not the owner. Its [VoteRequest] says how
-//     new the state is. A voter that has a newer one refuses, and starts a round itself.
+//   - A node with a state may start the round to begin the partition although it is not the owner. Its [VoteRequest] has the
+//     state's [Position]. A voter that has a later one refuses, and starts a round itself.
 //   - A node begins nothing before it hears the members that its files name, which may have newer states, or BootstrapAfter
 //     has passed.
 //   - If a side of a split begins from files, it later tells the other side only what it has admitted since.
 //   - After a clean stop of all nodes answers are exact. If a process was killed they are recovering, and if a node is
-//     missing, or came back without its files, degraded.
+//     missing, came back without its files, or brings files from a time in which the others ran without it, degraded.
 //
 // # Roles
 //

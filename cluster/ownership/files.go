@@ -19,7 +19,7 @@ type Files interface {
 	// anew, the files must keep the old one: this process may end before. idle is for how long no node could renew a
 	// lease of p, as far as this node's files tell: since the end of the last process that had p.
 	Restore(p limiter.PartitionID, now limiter.Instant) (idle time.Duration)
-	// Forget deletes what an earlier process left of p, as another node has held p for long. Once this process has a state
+	// Forget deletes what an earlier process left of p, as another node holds p. Once this process has a state
 	// of p, the machine does not call it: that state replaces the old one when it is written.
 	Forget(p limiter.PartitionID)
 	// SetPosition says how far the state of p in the Store has come. The machine calls it after each change that it makes

@@ -318,6 +318,9 @@ func (m *Machine) handleVoteRequest(p *peer, r *VoteRequest) {
 		pl.round, pl.candidateUntil = r.Round, m.now.Add(PledgeDuration)
 		if r.Purpose == Begin {
 			reply.Stored = m.storedExactness()
+			if m.wentOnWithout(pt, p, r) {
+				reply.Stored = limiter.Degraded
+			}
 		}
 	}
 	f := m.outbox.frame(p.name)

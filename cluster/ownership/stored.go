@@ -30,19 +30,17 @@ func (m *Machine) readFiles() {
 	}
 }
 
-// forgetStored has the files forget what an earlier process has left of a partition, if there is anything.
-func (m *Machine) forgetStored(pt *partition) {
-	if pt.stored != nil {
-		pt.stored = nil
-		m.Files.Forget(pt.id)
-	}
-}
-
-// reviewStored forgets what this node's files have of a partition if its latest holder has a history of some length.
+// reviewStored forgets what this node's files have of a partition if its latest holder has a history of some length, or
+// has begun without these files and has no higher number: at the next start of all nodes they would replace its counts.
 // The caller must just have heard of a holder.
 func (m *Machine) reviewStored(pt *partition) {
-	if pt.stored != nil && pt.latestBegan < m.now.Add(-voidsFilesAfter) {
-		m.forgetStored(pt)
+	if pt.stored == nil {
+		return
+	}
+	gen := pt.stored.Position.Gen
+	if pt.latestBegan < m.now.Add(-voidsFilesAfter) || pt.latestGen != gen && pt.latestGen.Number <= gen.Number {
+		pt.stored = nil
+		m.Files.Forget(pt.id)
 	}
 }
 
@@ -127,6 +125,12 @@ func (m *Machine) storedExactness() limiter.Exactness {
 	return limiter.Exact
 }
 
+// wentOnWithout reports whether this node has a state on disk that the candidate p may lack, whatever its generation: p was
+// no member when this node wrote last.
+func (m *Machine) wentOnWithout(pt *partition, p *peer, r *VoteRequest) bool {
+	return pt.stored != nil && pt.stored.Position.Gen != r.Stored.Position.Gen && m.lastRun.Members != nil && !slices.Contains(m.lastRun.Members, p.name)
+}
+
 // allStop reports whether all members drain, and this node has Files. Then no node begins with a partition, nor takes one
 // over: the last holder's files have more of it than a copy may have.
 func (m *Machine) allStop(pt *partition) bool {
@@ -138,8 +142,9 @@ func (m *Machine) allStop(pt *partition) bool {
 func (m *Machine) mayBeginStored(pt *partition) bool { return pt.stored != nil && !m.allStop(pt) }
 
 // compareStored returns -1, 0 or 1 if what this node has of a partition on disk is worse to begin with than what a
-// candidate has, as good, or better. The newer state is better. Of equal ones that of the partition's owner is, as it need
-// not be handed over.
+// candidate has, as good, or better. The later generation is better, and within one the later change. Wall clocks only
+// order two generations with the same number, which two sides of a split have begun. Of equal states that of the
+// partition's owner is better, as it need not be handed over.
 func (m *Machine) compareStored(pt *partition, p *peer, r *VoteRequest) int {
 	own, theirs := pt.stored, r.Stored
 	switch {
@@ -148,12 +153,14 @@ func (m *Machine) compareStored(pt *partition, p *peer, r *VoteRequest) int {
 	case own == nil:
 		return -1
 	}
-	if own.Position.Gen == theirs.Position.Gen {
-		// The two clocks may differ. Other candidates must see the same order, so the later time counts for both.
+	order := cmp.Compare(own.Position.Gen.Number, theirs.Position.Gen.Number)
+	if order > 0 || own.Position.Gen == theirs.Position.Gen {
+		// The clocks may differ, and all nodes must see one order, or each refuses the other for ever. So this state takes
+		// the later time: a third generation is compared by it, and the release before compares times first.
 		own.Written = max(own.Written, theirs.Written)
 		theirs.Written = own.Written
 	}
-	order := cmp.Or(cmp.Compare(own.Written, theirs.Written), own.Position.Compare(theirs.Position))
+	order = cmp.Or(order, cmp.Compare(own.Written, theirs.Written), own.Position.Compare(theirs.Position))
 	if order == 0 && m.view != nil && m.view.ID() == r.View {
 		switch m.view.Owner(int(pt.id)) {
 		case m.Name:

@@ -50,7 +50,7 @@ func RunRestarts(seed uint64, o Options) Result {
 	r.wrote = make([]moment, w.partitions)
 	w.restarts = r
 	for _, n := range w.nodes {
-		n.disk, n.wallSkew = newDisk(), w.between(0, 20*time.Millisecond)
+		n.disk, n.wallSkew = newDisk(), w.between(0, 5*24*60*wallMinute)
 	}
 	if w.chance(0.1) {
 		w.anyNode().disk = nil
