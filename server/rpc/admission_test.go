@@ -95,3 +95,24 @@ func TestRefusedBatchesAreLogged(t *testing.T) {
 	r.clock.add(refusedEvery)
 	refuse("more=0", "more=1")
 }
+
+// Protobuf allows fields in any order, and of two values the last counts.
+func TestARefusedBatchHasItsSequenceWhereverThatStands(t *testing.T) {
+	r := serve(t, small)
+	defer r.server.service.occupy(time.Minute)()
+	stream := r.stream(t, t.Context())
+	for _, checks := range []int{1, 3000} { // in one frame, and in several
+		for _, first := range []uint64{0, 3} {
+			req := &sluicev1.CheckStreamRequest{Sequence: first, TimeoutMs: 1000}
+			for range checks {
+				req.Checks = append(req.Checks, &sluicev1.CheckRequest{Key: "some key"})
+			}
+			req.ProtoReflect().SetUnknown(appendUint64(nil, 1, 700)) // these are written last
+			sendBatch(t, stream, req)
+			resp, err := stream.Recv()
+			if err != nil || resp.GetSequence() != 700 || len(resp.GetResults()) != checks || resp.GetResults()[0].GetError() == nil {
+				t.Fatalf("%d checks: %d results to batch %d, %v; want all refused, in batch 700", checks, len(resp.GetResults()), resp.GetSequence(), err)
+			}
+		}
+	}
+}

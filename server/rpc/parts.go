@@ -43,11 +43,16 @@ func (h *held) joined() ([]byte, bool) {
 
 // items returns how many messages or strings the field number, up to 15, has in the message.
 func (h *held) items(number protowire.Number) int {
-	if h.bytes != nil {
-		return itemsOf(h.bytes.ReadOnlyData(), number)
-	}
-	c := cursor{parts: h.parts}
+	c := h.cursor()
 	return c.items(number)
+}
+
+// cursor returns the beginning of the message.
+func (h *held) cursor() cursor {
+	if h.bytes != nil {
+		return cursor{b: h.bytes.ReadOnlyData()}
+	}
+	return cursor{parts: h.parts}
 }
 
 // itemsOf returns how many messages or strings the field number, up to 15, has in the message b.
@@ -60,6 +65,8 @@ func itemsOf(b []byte, number protowire.Number) int {
 type cursor struct {
 	b     []byte
 	parts mem.BufferSlice
+
+	sequence uint64 // the last value of field 1 that items has passed, if that is a number
 }
 
 // items goes to the end of the message, or before the first field that is malformed. It returns how many fields of that number, up to 15,
@@ -72,6 +79,10 @@ func (c *cursor) items(number protowire.Number) (n int) {
 		}
 		field, ok := c.varint()
 		_, typ := protowire.DecodeTag(field)
+		if ok && groups == 0 && field == protowire.EncodeTag(1, protowire.VarintType) {
+			c.sequence, _ = c.varint()
+			continue
+		}
 		if !ok || !c.skipValue(typ) {
 			break
 		}

@@ -155,13 +155,14 @@ func (b *batches) refuse(batch *streamBatch, to *fairConn, noRoom error) (*decid
 	if in.err != nil {
 		return nil, in.err
 	}
-	checks := in.items(3)
+	whole := in.cursor() // the sequence may come after the checks
+	checks := whole.items(3)
 	if checks > maxBatch {
 		return nil, tooMany("checks", checks, maxBatch)
 	}
 	count.parts = checks
 	refusal := b.refusals.pick()
-	return &decided{count: count, answer: refusal.answer(in.sequence, checks, to), permits: permitsOf(0, 0), refused: refusal.err}, nil
+	return &decided{count: count, answer: refusal.answer(whole.sequence, checks, to), permits: permitsOf(0, 0), refused: refusal.err}, nil
 }
 
 // answerLater answers a batch of so many checks, of which other nodes decide a part, while the stream continues.
