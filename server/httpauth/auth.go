@@ -2,8 +2,6 @@ package httpauth
 
 import (
 	"bytes"
-	"context"
-	"crypto/rand"
 	"fmt"
 	mathrand "math/rand/v2"
 	"net/http"
@@ -59,12 +57,12 @@ func (s *Server) auth(w http.ResponseWriter, r *http.Request) {
 	if a.lease || s.Fields || valueOf(r.Header, "Traceparent") != "" { // for all others the request id below is enough
 		ctx = limiterContext(w, r)
 	}
-	timed := &timeout{Context: ctx, deadline: time.Now().Add(a.wait)}
-	defer timed.cancel()
 	if a.lease {
-		s.authRun(timed, w, a)
+		s.authRun(ctx, w, a)
 		return
 	}
+	timed := &timeout{Context: ctx, deadline: time.Now().Add(a.wait)}
+	defer timed.cancel()
 	resp, err := s.Limiter.Check(timed, &sluicev1.CheckRequest{
 		Key: a.key, Tier: a.tier, Cost: a.cost, Explain: s.Fields, RequestId: valueOf(w.Header(), contract.HeaderRequestID),
 	})
@@ -79,40 +77,6 @@ func (s *Server) auth(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	w.WriteHeader(http.StatusOK)
-}
-
-// authRun decides a request that is a run. It takes a slot and the request's cost, or neither.
-func (s *Server) authRun(ctx context.Context, w http.ResponseWriter, a *authRequest) {
-	cost := uint32(1)
-	if a.cost != nil {
-		cost = *a.cost
-	}
-	resp, err := s.Limiter.Acquire(ctx, &sluicev1.AcquireRequest{
-		Key: a.key, Tier: a.tier, RunId: rand.Text(), TtlMs: uint32(a.ttl / time.Millisecond), RequestCost: &cost,
-	})
-	if err != nil {
-		s.writeFailure(w, a, err)
-		return
-	}
-	s.setAuthHeaders(w, resp.GetDecision())
-	if !resp.GetGranted() {
-		if resp.RetryAfterMs != nil {
-			contract.SetRetryAfter(w.Header(), time.Duration(resp.GetRetryAfterMs())*time.Millisecond)
-		}
-		a.writeDenial(w, contract.RunDenial(resp.GetReason().String(), millis(resp.GetRetryAfterMs())))
-		return
-	}
-	w.Header().Set(LeaseHeader, resp.GetLeaseId())
-	w.WriteHeader(http.StatusOK)
-}
-
-// endLease serves DELETE /v1/leases/{id}. Ending a lease twice is no error.
-func (s *Server) endLease(w http.ResponseWriter, r *http.Request) {
-	if _, err := s.Limiter.Release(limiterContext(w, r), &sluicev1.ReleaseRequest{LeaseId: r.PathValue("id")}); err != nil {
-		contract.WriteError(w, s.contractError(w, err))
-		return
-	}
-	w.WriteHeader(http.StatusNoContent)
 }
 
 // readRequest returns the parameters in the headers and the query. key is the API key. The error is one line for the caller. Even then the result

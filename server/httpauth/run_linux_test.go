@@ -1,0 +1,37 @@
+package httpauth_test
+
+import (
+	"fmt"
+	"log/slog"
+	"net"
+	"testing"
+	"time"
+
+	"github.com/overten/sluice/server/httpauth"
+)
+
+// A node that stood still finds the request and the end of its connection together.
+func TestALeaseIsFreedIfTheGatewayHasGoneBeforeTheRequestIsRead(t *testing.T) {
+	lis, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	gateway, err := net.Dial("tcp", lis.Addr().String())
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, err := fmt.Fprintf(gateway, "GET /v1/auth?lease=1 HTTP/1.1\r\nHost: node\r\nX-Api-Key: %s\r\n\r\n", key); err != nil {
+		t.Fatal(err)
+	}
+	_ = gateway.Close()
+
+	limiter := newSlots(func() error { return nil })
+	s := httpauth.NewServer(httpauth.Config{Limiter: limiter, Log: slog.New(slog.DiscardHandler)})
+	go func() { _ = s.Serve(lis) }()
+	defer func() { _ = s.Shutdown(t.Context()) }()
+	select {
+	case <-limiter.freed:
+	case <-time.After(time.Minute):
+		t.Error("the slot stays taken")
+	}
+}
