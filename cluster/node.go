@@ -120,11 +120,13 @@ func Start(c Config) (_ *Node, err error) {
 		return nil, err
 	}
 	n.Peer = advertised(lis.Addr().String(), c.Advertise)
+	n.mu.Lock() // the transport serves at once, and its handlers read n.transport once they have had the lock
 	n.transport = peer.New(peer.Config{
 		Name: c.Name, Listener: lis, Cluster: c.Secrets, Handler: (*handler)(n), Log: c.Log, Clock: c.Clock,
 		ServerOptions: c.PeerServer, DialOptions: c.PeerDial, ServerCredentials: c.PeerCredentials, SecureDirect: c.PeerSecure,
 		Abilities: []peer.Ability{peer.RanksHistories, peer.SettlesCosts, peer.TakesDirectCalls},
 	})
+	n.mu.Unlock()
 	n.transport.SetBoot(n.Boot())
 	started, err := gossip.Start(gossip.Config{
 		Meta: n.meta(), Bind: c.Gossip, Advertise: c.Advertise, Seeds: c.Join, Label: c.Label,

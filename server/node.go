@@ -207,7 +207,15 @@ func (n *Node) join(c *Config, secrets limiter.Secrets) (err error) {
 		return now
 	}
 	of.Wall = n.wallTime
-	of.Problems, of.Notes, of.Limited = n.problems, n.plainTextNotes, n.limited
+	// Other nodes can ask for this one's status before cluster.Start has returned, and n.problems reads n.cluster.
+	var started atomic.Bool
+	of.Problems = func() []string {
+		if !started.Load() {
+			return nil
+		}
+		return n.problems()
+	}
+	of.Notes, of.Limited = n.plainTextNotes, n.limited
 	n.protectPeers(&of)
 	if n.tracer != nil {
 		of.Tracer = n.tracer.Cluster()
@@ -217,6 +225,7 @@ func (n *Node) join(c *Config, secrets limiter.Secrets) (err error) {
 		return err
 	}
 	n.table = n.cluster.Table()
+	started.Store(true)
 	return nil
 }
 
