@@ -20,9 +20,6 @@ import (
 	"github.com/overten/sluice/cmd/sluice/internal/logwriter"
 )
 
-// killDelay is how long a job may take to end after SIGTERM. Then it gets SIGKILL.
-const killDelay = 10 * time.Second
-
 // leaseVariable is the environment variable that has the id of the job's lease.
 const leaseVariable = "SLUICE_LEASE_ID"
 
@@ -52,8 +49,12 @@ Without a command it prints the lease's id, and leaves the lease to whoever rele
 until --ttl has passed.
 
 It exits as the command does, with 1 if the run is denied, or with 2 if nothing was
-decided. SIGTERM, SIGINT and SIGHUP (unless nohup had it ignored) end the command by
-SIGTERM, and if it is there 10 s later by SIGKILL.`,
+decided. SIGTERM, SIGINT, SIGQUIT and SIGHUP (unless nohup had it ignored) end the command by
+SIGTERM, and if it is there 10 s later by SIGKILL.
+
+Programs that the command starts get these signals too, and the slot stays until the last of
+them has ended, also in the background. Daemons, which start a session as setsid does, do not
+count. On Windows only the command itself counts, and so it is on macOS at a terminal.`,
 		Example: `  sluice acquire --key sk_live_abc --tier pro -- ./job --fast
   sluice acquire --key sk_live_abc --run nightly --request-cost 1 -- make report
   sluice acquire --key sk_live_abc --limit 60/1m --runs 2 -- ./job
@@ -88,6 +89,7 @@ func (a *acquisition) run(cmd *cobra.Command, args []string) error {
 	}
 	defer c.Close()
 	defer endOnHangup(cmd)()
+	defer endOn(cmd, syscall.SIGQUIT)()
 	defer ignoreBrokenOutput()() // else a closed output would end this program, and the job would lose its slot
 	messages := logwriter.New(cmd.ErrOrStderr(), nil)
 	defer messages.Close()
@@ -167,24 +169,30 @@ func endOnHangup(cmd *cobra.Command) (stop func()) {
 	if signal.Ignored(syscall.SIGHUP) {
 		return func() {} // as by nohup
 	}
-	ctx, stop := signal.NotifyContext(cmd.Context(), syscall.SIGHUP)
+	return endOn(cmd, syscall.SIGHUP)
+}
+
+// endOn makes s end the context of cmd. The caller must call stop, which ends the context too.
+func endOn(cmd *cobra.Command, s os.Signal) (stop func()) {
+	ctx, stop := signal.NotifyContext(cmd.Context(), s)
 	cmd.SetContext(ctx)
 	return stop
 }
 
-// hold runs the command in args, and returns when it has ended: nil after success, else an exitError with the
-// command's exit code, or the error that kept the command from running. The command gets SIGTERM if the context of
+// hold runs the command in args, and returns when all of its job has ended: nil after success, else an exitError with the
+// command's exit code, or the error that kept the command from running. The job gets SIGTERM if the context of
 // cmd ends, and with killOnLoss also if the lease is lost. hold reports a lost lease on messages. It does not release
 // the lease.
 func hold(cmd *cobra.Command, messages io.Writer, lease *client.Lease, args []string, killOnLoss bool) error {
 	ctx, cancel := context.WithCancel(cmd.Context())
 	defer cancel()
-	job := exec.CommandContext(ctx, args[0], args[1:]...)
-	job.Stdin, job.Stdout, job.Stderr = cmd.InOrStdin(), cmd.OutOrStdout(), cmd.ErrOrStderr()
-	job.Env = append(os.Environ(), leaseVariable+"="+lease.ID())
-	job.Cancel = func() error { return job.Process.Signal(syscall.SIGTERM) }
-	job.WaitDelay = killDelay
-	if err := job.Start(); err != nil {
+	if err := ctx.Err(); err != nil {
+		return err
+	}
+	program := exec.Command(args[0], args[1:]...)
+	program.Stdin, program.Stdout, program.Stderr = cmd.InOrStdin(), cmd.OutOrStdout(), cmd.ErrOrStderr()
+	j, err := startJob(program, leaseVariable+"="+lease.ID())
+	if err != nil {
 		return err
 	}
 	done := make(chan struct{})
@@ -198,11 +206,8 @@ func hold(cmd *cobra.Command, messages io.Writer, lease *client.Lease, args []st
 			}
 		}
 	}()
-	err := job.Wait()
+	err = j.wait(ctx, killDelay, messages)
 	close(done)
-	if err != nil && job.ProcessState != nil && job.ProcessState.Success() {
-		return nil // the job got SIGTERM, and ended with success
-	}
 	var exit *exec.ExitError
 	if errors.As(err, &exit) {
 		return exitError(exitCode(exit))
