@@ -1,10 +1,12 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"slices"
 	"strings"
+	"unicode"
 	"unicode/utf8"
 )
 
@@ -19,7 +21,7 @@ const (
 
 // printTable writes rows to w as a table with aligned columns, and indent before each line. All rows must have as
 // many cells as the first. If lines would be longer than lineWidth, it shortens cells in the columns whose indexes
-// are in flexible, the widest column first. Lines can still be too long after that.
+// are in flexible, the widest column first. Lines can still be too long after that, as different cells never look alike.
 func printTable(w io.Writer, indent string, rows [][]string, flexible ...int) error {
 	if len(rows) == 0 {
 		return nil
@@ -40,10 +42,19 @@ func printTable(w io.Writer, indent string, rows [][]string, flexible ...int) er
 		widths[widest]--
 		total--
 	}
+	short := make([]map[string]string, len(widths))
+	for _, i := range flexible {
+		var cells []string
+		for _, row := range rows[1:] {
+			cells = append(cells, row[i])
+		}
+		widths[i] = max(widths[i], utf8.RuneCountInString(rows[0][i]))
+		short[i], widths[i] = shortenAll(cells, widths[i])
+	}
 	for _, row := range rows {
 		line := indent
 		for i, cell := range row {
-			cell = shortened(cell, widths[i])
+			cell = cmp.Or(short[i][cell], cell)
 			line += cell + strings.Repeat(" ", widths[i]-utf8.RuneCountInString(cell)) + gap
 		}
 		if _, err := fmt.Fprintln(w, strings.TrimRight(line, " ")); err != nil {
@@ -53,14 +64,69 @@ func printTable(w io.Writer, indent string, rows [][]string, flexible ...int) er
 	return nil
 }
 
-// shortened returns text in at most n characters, with "…" in place of its middle: names often differ only at their
-// ends.
-func shortened(text string, n int) string {
-	runes := []rune(text)
-	if len(runes) <= n {
-		return text
+// shortenAll returns a short form for each of cells that has more than width characters. It raises width until different
+// cells look different, and returns that too.
+func shortenAll(cells []string, width int) (map[string]string, int) {
+	cells = slices.Compact(slices.Sorted(slices.Values(cells)))
+	for ; ; width++ {
+		var long [][]rune
+		shown := make(map[string]bool)
+		for _, cell := range cells {
+			if runes := []rune(cell); len(runes) > width {
+				long = append(long, runes)
+			} else {
+				shown[cell] = true
+			}
+		}
+		short := make(map[string]string)
+		for i, runes := range withoutShared(long, width) {
+			if len(runes) > width {
+				runes = slices.Concat(runes[:width/2], ellipsis(), runes[len(runes)-(width-width/2-1):])
+			}
+			short[string(long[i])], shown[string(runes)] = string(runes), true
+		}
+		if len(shown) == len(cells) {
+			return short, width
+		}
 	}
-	return string(runes[:n/2]) + "…" + string(runes[len(runes)-(n-n/2-1):])
+}
+
+func ellipsis() []rune { return []rune{'…'} }
+
+// withoutShared returns names, which are all different, with "…" in place of the end that they share, and then of the
+// beginning, as far as the longest needs it to fit width. The word in which they differ keeps its end.
+func withoutShared(names [][]rune, width int) [][]rune {
+	if len(names) < 2 {
+		return names
+	}
+	first := names[0]
+	head, tail, longest := len(first), len(first), 0
+	for _, name := range names {
+		h, t, both := 0, 0, min(len(name), len(first))
+		for h < both && name[h] == first[h] {
+			h++
+		}
+		for t < both && name[len(name)-1-t] == first[len(first)-1-t] {
+			t++
+		}
+		head, tail, longest = min(head, h), min(tail, t), max(longest, len(name))
+	}
+	for tail > 0 && unicode.In(first[len(first)-tail], unicode.Letter, unicode.Digit) {
+		tail--
+	}
+	tail = min(tail, longest-width+1)
+	head = min(head, longest-max(tail-1, 0)-width+1)
+	var short [][]rune
+	for _, name := range names {
+		if tail > 1 {
+			name = slices.Concat(name[:len(name)-tail], ellipsis())
+		}
+		if head > 1 && head < len(name) {
+			name = slices.Concat(ellipsis(), name[head:])
+		}
+		short = append(short, name)
+	}
+	return short
 }
 
 // printWrapped writes head and text to w, and breaks lines between words so that they have at most lineWidth columns,
