@@ -13,22 +13,30 @@ const (
 	PEM           = "a certificate or a key in PEM"
 )
 
-// kinds has what the files of each kind have in a line that is not indented. The first that a file has counts.
+// kinds has what the files of each kind have in a line that is not indented. The first that a file has counts, so
+// Sluice's own come first: a field of another program may be a mistake in them.
 var kinds = []struct {
 	line *regexp.Regexp
 	kind string
 }{
 	{field("tiers"), Policy},
+	{field("limiter|routes|key_prefixes|sync_ceiling"), GatewayConfig},
 	{field("domain|descriptors"), RateLimit},
 	{field("apiVersion"), "a manifest of Kubernetes: of a ConfigMap take only the text in its data"},
 	{field("static_resources|dynamic_resources"), "a configuration of Envoy itself"},
 	{field("entryPoints|providers|http"), "a configuration of Traefik"},
 	{field("replicas|image"), "the values of the Helm chart, which have the policy below policy.document"},
-	{field("limiter|routes|key_prefixes|sync_ceiling"), GatewayConfig},
-	{regexp.MustCompile(`(?m)^(?:frontend|backend|defaults|global)\b[^:\n]*$`), "a configuration of HAProxy"},
-	{regexp.MustCompile(`(?m)^\S[^"'\n]*[^:\s]\s*\{[ \t]*$`), "a configuration of nginx or Caddy"},
+	{regexp.MustCompile(`(?m)^(?:frontend|backend|defaults|global)(?:[ \t][^:\n]*)?$`), "a configuration of HAProxy"},
+	{regexp.MustCompile(`(?m)^` + blockHead + blankLines + directive), "a configuration of nginx or Caddy"},
 	{regexp.MustCompile(`(?m)^-----BEGIN `), PEM},
 }
+
+// The parts of a block of nginx or Caddy. A brace alone says nothing, as YAML, JSON and comments have them too.
+const (
+	blockHead  = `[\w:(*][^"'#\n]*\{[ \t]*\n`
+	blankLines = `(?:[ \t]*(?:#.*)?\n)*`
+	directive  = `[ \t]*@?\w+(?:[ \t]+[^:=\s]|;|$)` // a word without the colon of a field
+)
 
 // field matches a field of that name, or of one of several, at the top level of YAML or JSON.
 func field(names string) *regexp.Regexp {

@@ -40,3 +40,26 @@ func TestKind(t *testing.T) {
 		}
 	}
 }
+
+// A file of Sluice with a mistake is not called another program's, which would hide the mistake.
+func TestKindOfAFileWithAMistake(t *testing.T) {
+	for text, want := range map[string]string{
+		"# our limits\n{\n  \"tiers\": {\"free\": {\"windws\": []}}\n}\n": "",
+		"# our limits\r\n\r\n{\r\n  tiers: {}\r\n}\r\n":                   "",
+		"// our limits\n{\n  \"tiers\": {}\n}\n":                          "",
+		"# once {\nteirs\n":                                               "",
+		"---\n{\n  \"timeout\": 5\n}\n":                                   "",
+		"--- {\n  timeout: 5\n}\n":                                        "",
+		"keys: [{\n  sha256: x\n}, {\n  sha256 : y}]\n":                   "",
+		"tiers {\n  free: {}\n}\n":                                        "",
+		"global-limit 5\n":                                                "",
+		"http: 127.0.0.1:8080\nroutes: []\n":                              GatewayConfig,
+		"domain: api.example\nlimiter: sluice:7070\n":                     GatewayConfig,
+		"server{\n\n  # ours\n  listen 80;\n}\n":                          "a configuration of nginx or Caddy",
+		":8080 {\n\treverse_proxy api:9000\n}\n":                          "a configuration of nginx or Caddy",
+	} {
+		if got, _ := Kind([]byte(text)); got != want {
+			t.Errorf("%q: %q, want %q", text, got, want)
+		}
+	}
+}
