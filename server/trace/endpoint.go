@@ -1,11 +1,13 @@
 package trace
 
 import (
-	"errors"
 	"fmt"
 	"net/url"
 	"os"
 	"strings"
+
+	"go.opentelemetry.io/otel/exporters/otlp/otlptrace/otlptracegrpc"
+	"google.golang.org/grpc/resolver"
 
 	"github.com/overten/sluice/internal/address"
 )
@@ -33,27 +35,44 @@ func endpoint(s string) (string, error) {
 	return scheme + "://" + at, nil
 }
 
-// checkEnvironment returns an error if the environment variable with the collector's endpoint has a value that cannot
-// work. It must be a URL.
-func checkEnvironment() error {
-	for _, name := range []string{"OTEL_EXPORTER_OTLP_TRACES_ENDPOINT", "OTEL_EXPORTER_OTLP_ENDPOINT"} {
-		value := os.Getenv(name)
-		if value == "" {
-			continue
+// variable returns the name and the value of the first of these environment variables that is not blank, or "" twice.
+func variable(names ...string) (name, value string) {
+	for _, name := range names {
+		if value := strings.TrimSpace(os.Getenv(name)); value != "" {
+			return name, value
 		}
-		u, err := url.Parse(value)
-		switch {
-		case err == nil && u.Scheme == "https" && u.Port() == "" && u.Host != "":
-			return nil // on 443
-		case !strings.Contains(value, "://"):
-			err = errors.New("is no URL: write one such as http://127.0.0.1:4317")
-		default:
-			_, err = endpoint(value)
-		}
-		if err != nil {
-			return fmt.Errorf("%s: %w", name, err)
-		}
-		return nil
 	}
-	return nil
+	return "", ""
+}
+
+// endpointVariable returns the environment variable that names the collector, or "" twice.
+func endpointVariable() (name, value string) {
+	return variable("OTEL_EXPORTER_OTLP_TRACES_ENDPOINT", "OTEL_EXPORTER_OTLP_ENDPOINT")
+}
+
+// environmentOptions returns what the exporter needs to reach the collector that the environment names, or an error if
+// the endpoint cannot work. The exporter takes a URL with http or https, whose path it ignores, and any target of gRPC.
+func environmentOptions() ([]otlptracegrpc.Option, error) {
+	name, value := endpointVariable()
+	if _, _, err := address.Dial(value, "4317"); err == nil {
+		// The exporter would read 10.0.0.1:4317 as a URL, fail, and send to localhost.
+		return []otlptracegrpc.Option{otlptracegrpc.WithEndpoint(value)}, nil
+	}
+	u, err := url.Parse(value)
+	switch {
+	case value == "", address.Host(value) == nil && strings.Contains(value, "."): // on port 443
+		return nil, nil
+	case err != nil:
+		_, err = endpoint(value)
+	case resolver.Get(u.Scheme) != nil, u.Scheme == "https" && u.Host != "" && u.Port() == "":
+		return nil, nil
+	case u.Host != "" && (u.Scheme == "" || u.Scheme == "http" || u.Scheme == "https"):
+		_, _, err = address.Dial(u.Host, "4317")
+	default:
+		_, _, err = address.Dial(value, "4317")
+	}
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", name, err)
+	}
+	return nil, nil
 }

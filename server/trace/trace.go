@@ -4,7 +4,7 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
-	"os"
+	"slices"
 	"strings"
 	"time"
 
@@ -13,6 +13,8 @@ import (
 	"go.opentelemetry.io/otel/sdk/resource"
 	sdktrace "go.opentelemetry.io/otel/sdk/trace"
 	"go.opentelemetry.io/otel/trace"
+
+	"github.com/overten/sluice/internal/address"
 )
 
 // Config says where to send spans. Log is required.
@@ -28,19 +30,12 @@ type Config struct {
 // Wanted reports whether the standard environment variables ask for traces. They must name an endpoint, and neither
 // another protocol than OTLP over gRPC nor another exporter.
 func Wanted() bool {
-	first := func(names ...string) string {
-		for _, name := range names {
-			if v := os.Getenv(name); v != "" {
-				return v
-			}
-		}
-		return ""
-	}
-	protocol := first("OTEL_EXPORTER_OTLP_TRACES_PROTOCOL", "OTEL_EXPORTER_OTLP_PROTOCOL")
-	exporter := os.Getenv("OTEL_TRACES_EXPORTER")
-	return first("OTEL_EXPORTER_OTLP_TRACES_ENDPOINT", "OTEL_EXPORTER_OTLP_ENDPOINT") != "" &&
-		(protocol == "" || protocol == "grpc") && (exporter == "" || exporter == "otlp") &&
-		!strings.EqualFold(os.Getenv("OTEL_SDK_DISABLED"), "true")
+	_, collector := endpointVariable()
+	_, protocol := variable("OTEL_EXPORTER_OTLP_TRACES_PROTOCOL", "OTEL_EXPORTER_OTLP_PROTOCOL")
+	_, exporters := variable("OTEL_TRACES_EXPORTER")
+	_, disabled := variable("OTEL_SDK_DISABLED")
+	return collector != "" && (protocol == "" || strings.EqualFold(protocol, "grpc")) &&
+		(exporters == "" || slices.Contains(address.List(strings.ToLower(exporters)), "otlp")) && !strings.EqualFold(disabled, "true")
 }
 
 // A Tracer makes spans and sends them. It implements rpc.Tracer; [Tracer.Cluster] returns a cluster.Tracer. It is safe
@@ -56,14 +51,14 @@ type Tracer struct {
 // keeps trying. The error says what is wrong with the endpoint in c. Errors in environment variables are only logged,
 // as the node can work without traces.
 func New(c Config) (*Tracer, error) {
-	var options []otlptracegrpc.Option
+	options, err := environmentOptions()
 	if c.Endpoint != "" {
 		at, err := endpoint(c.Endpoint)
 		if err != nil {
 			return nil, fmt.Errorf("traces: endpoint: %w", err)
 		}
-		options = append(options, otlptracegrpc.WithEndpointURL(at))
-	} else if err := checkEnvironment(); err != nil {
+		options = []otlptracegrpc.Option{otlptracegrpc.WithEndpointURL(at)}
+	} else if err != nil {
 		c.Log.Warn("spans will not arrive", "error", err)
 	}
 	to, err := otlptracegrpc.New(context.Background(), options...)

@@ -46,6 +46,8 @@ func TestTheEnvironmentAsksForTraces(t *testing.T) {
 		want bool
 	}{
 		{nil, false},
+		{map[string]string{endpoint: " "}, false},
+		{map[string]string{endpoint: "c:4317", "OTEL_TRACES_EXPORTER": "console, otlp", "OTEL_EXPORTER_OTLP_PROTOCOL": "GRPC\r"}, true},
 		{map[string]string{endpoint: "http://c:4317"}, true},
 		{map[string]string{"OTEL_EXPORTER_OTLP_TRACES_ENDPOINT": "http://c:4317", "OTEL_TRACES_EXPORTER": "otlp"}, true},
 		{map[string]string{endpoint: "http://c:4318", "OTEL_EXPORTER_OTLP_PROTOCOL": "http/protobuf"}, false},
