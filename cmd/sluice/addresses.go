@@ -3,6 +3,8 @@ package main
 import (
 	"errors"
 	"fmt"
+	"net"
+	"slices"
 
 	"github.com/overten/sluice/internal/address"
 	"github.com/overten/sluice/server/trace"
@@ -30,6 +32,26 @@ func (f *serveFlags) checkAddresses() error {
 		errs = append(errs, forFlag("join", err))
 	}
 	return errors.Join(errs...)
+}
+
+// beyondLoopback returns the first of these flags, with its value, whose address other machines may reach, or "". It looks
+// host names up, and counts one that it cannot find as reachable.
+func (f *serveFlags) beyondLoopback(flags ...string) string {
+	values := map[string]string{"grpc": f.grpc, "http": f.http, "peer": f.peer, "gossip": f.gossip, "admin": f.admin, "advertise": f.advertise}
+	for _, flag := range flags {
+		value := values[flag]
+		if value == "" {
+			continue
+		}
+		host, _, err := net.SplitHostPort(value)
+		if err != nil {
+			host = value
+		}
+		if ips, err := net.LookupIP(host); err != nil || slices.ContainsFunc(ips, func(ip net.IP) bool { return !ip.IsLoopback() }) {
+			return "--" + flag + " " + value
+		}
+	}
+	return ""
 }
 
 // checkListen returns an error with the flag's name if value is not an address to listen on. Where the error suggests

@@ -68,7 +68,8 @@ a sampled traceparent are told to an OpenTelemetry collector. A node begins no t
 
 Without --policy it has the tiers free (10 requests a minute, 2 runs), pro (60, 10) and
 enterprise (600, 50). Without --key-file a node that joins none makes a secret of its own:
-lease ids are then void after a restart; one with --join uses a secret that everybody
+lease ids are then void after a restart, and no other node can join it. With --join it needs
+--key-file, unless all its addresses are on loopback: then it uses a secret that everybody
 knows, for development.`,
 		Example: `  sluice serve
   sluice serve --policy policy.yaml --key-file /etc/sluice/key --max-keys 2000000
@@ -177,8 +178,8 @@ func (f *serveFlags) avoidTakenPorts(flags *pflag.FlagSet, log *slog.Logger) {
 }
 
 // config returns the configuration of the node, and reads the files with secrets for it. It returns an error if a
-// flag is invalid or such a file cannot be read. It logs a warning if the node is to join a cluster without a secret,
-// or if the secret probably has a mistake in it.
+// flag is invalid, such a file cannot be read, or other machines could reach a cluster without a secret. It logs a warning
+// if the secret is missing otherwise, or probably has a mistake in it.
 func (f *serveFlags) config(log *slog.Logger) (c server.Config, err error) {
 	c = server.Config{
 		GRPC: f.grpc, HTTP: f.http, HTTPTokenFile: f.httpTokenFile, HTTPFields: f.httpFields, EnvoyRateLimit: f.envoyRateLimit, EnvoyAuthz: f.envoyAuthz,
@@ -202,8 +203,13 @@ func (f *serveFlags) config(log *slog.Logger) (c server.Config, err error) {
 				"file", f.keyFile, "contains", what)
 		}
 	case len(f.join) > 0:
+		if open := f.beyondLoopback("peer", "gossip", "advertise", "grpc", "http", "admin"); open != "" {
+			return c, fmt.Errorf("--join: it needs --key-file, as %s is not on loopback: give all nodes the same file, made by: openssl rand -hex 32", open)
+		}
 		log.Warn("without --key-file this cluster uses a secret that everybody knows: for development only")
 		c.Secret = []byte("sluice development secret")
+	case f.beyondLoopback("peer", "gossip", "advertise") != "":
+		log.Warn("without --key-file this node has a secret of its own, and no other node can join it")
 	}
 	if f.traceEndpoint != "" || trace.Wanted() {
 		c.Trace = &trace.Config{Endpoint: f.traceEndpoint}

@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -62,5 +64,42 @@ func TestShutdownTellsWhatFailed(t *testing.T) {
 	late := fmt.Errorf("peer: %w", context.DeadlineExceeded)
 	if err := unclean(late); !errors.Is(err, late) || !strings.Contains(err.Error(), "calls were cut off after 40s: peer: ") {
 		t.Errorf("%v", err)
+	}
+}
+
+// The secret that everybody knows serves only nodes that no other machine reaches.
+func TestJoinNeedsAKeyFileBeyondLoopback(t *testing.T) {
+	key := filepath.Join(t.TempDir(), "key")
+	if err := os.WriteFile(key, []byte("0123456789abcdef0123456789abcdef"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	const join, known, alone = "--join=127.0.0.1:1 ", "a secret that everybody knows", "no other node can join it"
+	for _, c := range []struct{ args, refused, logged string }{
+		{join, "", known},
+		{join + "--peer=localhost:1 --gossip=[::1]:1 --grpc=127.0.0.2:1 --http= --admin= --advertise=::1", "", known},
+		{join + "--peer=0.0.0.0:1", "--peer 0.0.0.0:1", ""},
+		{join + "--gossip=[::]:1", "--gossip [::]:1", ""},
+		{join + "--grpc=:1", "--grpc :1", ""},
+		{join + "--http=192.0.2.1:1", "--http 192.0.2.1:1", ""},
+		{join + "--admin=[2001:db8::1]:1", "--admin [2001:db8::1]:1", ""},
+		{join + "--advertise=192.0.2.1", "--advertise 192.0.2.1", ""},
+		{join + "--peer=0.0.0.0:1 --key-file=" + key, "", ""},
+		{"--grpc=0.0.0.0:1 --http=:1", "", ""},
+		{"--peer=0.0.0.0:1", "", alone},
+	} {
+		var f serveFlags
+		flags := pflag.NewFlagSet("serve", pflag.ContinueOnError)
+		f.add(flags)
+		if err := flags.Parse(strings.Fields(c.args)); err != nil {
+			t.Fatal(err)
+		}
+		var log bytes.Buffer
+		_, err := f.config(slog.New(slog.NewTextHandler(&log, nil)))
+		if (err != nil) != (c.refused != "") || err != nil && !strings.Contains(err.Error(), "needs --key-file, as "+c.refused) {
+			t.Errorf("%s: %v", c.args, err)
+		}
+		if (log.Len() > 0) != (c.logged != "") || !strings.Contains(log.String(), c.logged) {
+			t.Errorf("%s: logged %s", c.args, &log)
+		}
 	}
 }
