@@ -172,7 +172,7 @@ func TestUpstreamErrors(t *testing.T) {
 		{"own in gzip, too long", "GET", 404, "gzip", gzipped(long), contract.NotFound},
 		{"own, padded", "GET", 404, "", own + strings.Repeat(" ", 64<<10), contract.NotFound},
 		{"own in gzip, padded", "GET", 404, "gzip", gzipped(own + strings.Repeat(" ", 64<<10)), contract.NotFound},
-		{"own in an unknown encoding", "GET", 404, "br", own, contract.NotFound},
+		{"own in an unknown encoding", "GET", 404, "compress", own, contract.NotFound},
 		{"no gzip", "GET", 404, "gzip", own, contract.NotFound},
 		{"two codes of one status", "GET", 400, "", `{"success":false,"error":"preflight_failed","message":"x"}`, ""},
 		{"trace", "POST", 500, "", "Traceback: ...", contract.InternalError},

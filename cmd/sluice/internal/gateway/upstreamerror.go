@@ -2,7 +2,6 @@ package gateway
 
 import (
 	"bytes"
-	"compress/gzip"
 	"io"
 	"math/rand/v2"
 	"net/http"
@@ -69,29 +68,12 @@ func speaksContract(res *http.Response) (bool, error) {
 	if len(raw) > maxErrorBody {
 		return false, nil
 	}
-	text, ok := decoded(raw, res.Header.Get("Content-Encoding"))
+	text, ok := decoded(raw, res.Header["Content-Encoding"])
 	if !ok {
 		return false, nil
 	}
 	body, ok := contract.ParseBody(text)
 	return ok && fits(body.Error, res.StatusCode), nil
-}
-
-// decoded returns the text of a body with this Content-Encoding. It returns false if the encoding is neither gzip nor
-// identity, if the body is damaged, or if the text has more than maxErrorBody bytes.
-func decoded(raw []byte, encoding string) ([]byte, bool) {
-	switch encoding {
-	case "", "identity":
-		return raw, true
-	case "gzip":
-		z, err := gzip.NewReader(bytes.NewReader(raw))
-		if err != nil {
-			return nil, false
-		}
-		text, err := io.ReadAll(io.LimitReader(z, maxErrorBody+1))
-		return text, err == nil && len(text) <= maxErrorBody
-	}
-	return nil, false
 }
 
 // replace turns res into the gateway's response for e. Headers that do not describe the body stay, such as
