@@ -101,8 +101,7 @@ func (d *download) Read(b []byte) (int, error) {
 	switch {
 	case err == nil:
 	case err == io.EOF:
-		removeOwnHeaders(d.response.Trailer)
-		d.exchange.readCost(d.response.Trailer)
+		d.exchange.filterTrailer(d.response.Trailer)
 		d.exchange.ceiling.lift()
 		d.exchange.settle()
 		d.exchange.ceiling.boundLastBytes(time.Now())

@@ -34,6 +34,7 @@ type exchange struct {
 	forwarded      time.Time       // when the call of the upstream began
 	ceiling        ceiling
 	upstreamStatus int         // 0 until the upstream has answered
+	connection     []string    // the header Connection of the upstream's response
 	brokeOff       bool        // the upstream broke off its response
 	uploadBroke    atomic.Bool // shared with the transport: the client's body could not be read
 

@@ -129,9 +129,6 @@ func (g *Gateway) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if rules.keys.inID(r.Header.Get(contract.HeaderRequestID)) {
 		r.Header.Del(contract.HeaderRequestID)
 	}
-	if g.ending.Load() && r.Header.Get("Upgrade") == "" {
-		w.Header().Set("Connection", "close")
-	}
 	r = httplimit.EnsureRequestID(w, r)
 	x := &exchange{
 		gateway: g,
@@ -141,6 +138,7 @@ func (g *Gateway) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		begun:   time.Now(),
 	}
 	x.out = &response{ResponseWriter: w, requestID: x.id, cors: x.rules.CORS, origin: r.Header.Get("Origin")}
+	x.out.last, x.out.http10 = g.ending.Load() && r.Header.Get("Upgrade") == "", !r.ProtoAtLeast(1, 1)
 	defer x.end()
 	x.serve()
 }

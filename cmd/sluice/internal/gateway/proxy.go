@@ -60,7 +60,7 @@ func (x *exchange) forward() {
 	x.ctx, x.forwarded = ctx, time.Now()
 	client := http.NewResponseController(x.out)
 	x.ceiling.set(x.rules.SyncCeiling, client, func() { cancel(errCeiling) })
-	x.out.ctx = ctx
+	x.out.ctx, x.out.costHeader = ctx, x.cost.header
 
 	out := x.request.WithContext(countAttempts(ctx))
 	if r := x.request; r.Body != nil && r.Body != http.NoBody {
@@ -72,7 +72,7 @@ func (x *exchange) forward() {
 	}
 	x.out.Header().Del(contract.HeaderRequestID) // WriteHeader sets it again
 	proxy := httputil.ReverseProxy{
-		Transport:      g.transport,
+		Transport:      x,
 		Rewrite:        x.rewrite,
 		ModifyResponse: x.receive,
 		ErrorHandler:   func(_ http.ResponseWriter, _ *http.Request, err error) { x.fail(err) },
@@ -116,10 +116,9 @@ func (x *exchange) receive(res *http.Response) error {
 	x.upstreamStatus = res.StatusCode
 	x.gateway.metrics.Answered(time.Since(x.forwarded))
 	removeOwnHeaders(res.Header)
-	removeOwnHeaders(res.Trailer)
 	ownLocation(res.Header, x.gateway.upstream)
 	x.readCost(res.Header)
-	x.readCost(res.Trailer)
+	x.filterTrailer(res.Trailer)
 	if res.StatusCode == http.StatusSwitchingProtocols {
 		x.ceiling.lift()           // an upgraded connection may last any time
 		x.out.setPromisedHeaders() // this response does not go through WriteHeader

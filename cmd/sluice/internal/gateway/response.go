@@ -27,6 +27,10 @@ type response struct {
 	status    int             // 0 until the final response has begun
 	upload    *upload         // the body of a forwarded request; nil: there is none
 	ctx       context.Context // of the call of the upstream, once the request is forwarded
+
+	costHeader string // in which the upstream says the real cost, or empty
+	last       bool   // the connection is closed after this response, as the gateway is ending
+	http10     bool   // the client speaks HTTP/1.0, which has no informational responses
 }
 
 // Unwrap returns the client's writer, for http.ResponseController.
@@ -36,10 +40,18 @@ func (w *response) Unwrap() http.ResponseWriter { return w.ResponseWriter }
 // end, the connection is closed after the response.
 func (w *response) WriteHeader(status int) {
 	switch {
+	case status < 200 && w.http10:
+		return
 	case status < 200:
-		removeOwnHeaders(w.Header())
+		h := w.Header()
+		removeOwnHeaders(h)
+		removeConnectionHeaders(h, h["Connection"])
+		h.Del(w.costHeader)
 	case w.status == 0:
 		w.setPromisedHeaders()
+		if w.last {
+			w.Header().Set("Connection", "close")
+		}
 		if w.upload != nil && !w.upload.complete.Load() {
 			httpbody.Abandon(w, w.upload.exchange.request) // the rest of the upload must not be read as a request
 		}
