@@ -6,4 +6,6 @@ package main
 
 func adoptOrphans() {}
 
-func (j *job) processes() (pids []int, ok bool) { return nil, false }
+func hasProc() bool { return false }
+
+func (j *job) processes() []int { return nil }

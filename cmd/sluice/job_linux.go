@@ -15,22 +15,23 @@ import (
 // programs that a signal ends would else stay as zombies.
 func adoptOrphans() { _ = unix.Prctl(unix.PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0) }
 
-// processes returns the ids of the job's live processes, and reaps those that it has adopted. It returns false if /proc
-// cannot tell.
+// processes returns the ids of the job's live processes, and reaps those that it has adopted. Without /proc it
+// finds none.
 //
 // The process group is not enough: at a terminal the job has none, and programs such as timeout start their own. So a
 // process of this session also belongs to the job if its parent does, or if it has inherited the job's variable.
-func (j *job) processes() (pids []int, ok bool) {
-	all, ok := sessionProcesses()
-	if !ok {
-		return nil, false
+func (j *job) processes() (pids []int) {
+	if !hasProc() {
+		return nil
 	}
+	all := sessionProcesses()
 	leader := j.command.Process.Pid
 	members := make(map[int]bool)
 	for before := -1; before != len(members); {
 		before = len(members)
 		for _, p := range all {
-			if members[p.id] || j.seen[p.id] || members[p.parent] || p.group == leader || p.id == leader && p.parent == os.Getpid() || p.has(j.variable) {
+			isCommand := p.id == leader && p.parent == os.Getpid()
+			if members[p.id] || j.seen[p.id] || isCommand || p.group == leader || members[p.parent] || p.has(j.variable) {
 				members[p.id] = true
 			}
 		}
@@ -45,7 +46,7 @@ func (j *job) processes() (pids []int, ok bool) {
 			_, _ = unix.Wait4(p.id, nil, unix.WNOHANG, nil)
 		}
 	}
-	return pids, true
+	return pids
 }
 
 // A processInfo is what /proc says about a process.
@@ -60,13 +61,15 @@ func (p processInfo) has(variable string) bool {
 	return slices.Contains(strings.Split(string(environment), "\x00"), variable)
 }
 
-// sessionProcesses returns the other processes of this one's session. It returns false if /proc is missing, or shows
-// another PID namespace.
-func sessionProcesses() (all []processInfo, ok bool) {
-	entries, err := os.ReadDir("/proc")
-	if self, _ := os.Readlink("/proc/self"); err != nil || self != strconv.Itoa(os.Getpid()) {
-		return nil, false
-	}
+// hasProc reports whether /proc is there, and shows this process's PID namespace.
+func hasProc() bool {
+	self, _ := os.Readlink("/proc/self")
+	return self == strconv.Itoa(os.Getpid())
+}
+
+// sessionProcesses returns the other processes of this one's session.
+func sessionProcesses() (all []processInfo) {
+	entries, _ := os.ReadDir("/proc")
 	own, _ := unix.Getsid(0)
 	for _, e := range entries {
 		id, err := strconv.Atoi(e.Name())
@@ -84,5 +87,5 @@ func sessionProcesses() (all []processInfo, ok bool) {
 			all = append(all, processInfo{id: id, parent: parent, group: group, zombie: f[0] == "Z" && f[17] == "1"})
 		}
 	}
-	return all, true
+	return all
 }

@@ -14,6 +14,9 @@ func isolate(command *exec.Cmd) bool {
 		_ = syscall.Close(terminal)
 		return false
 	}
+	if !hasProc() {
+		adoptOrphans() // nothing else tells the zombies of the group from its live programs
+	}
 	command.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	return true
 }
@@ -22,7 +25,7 @@ func isolate(command *exec.Cmd) bool {
 func (j *job) signal(s syscall.Signal) {
 	adoptOrphans()
 	leader := j.command.Process.Pid
-	pids, _ := j.processes()
+	pids := j.processes()
 	for _, s := range []syscall.Signal{s, syscall.SIGCONT} {
 		if j.ownGroup {
 			_ = syscall.Kill(-leader, s)
@@ -39,12 +42,19 @@ func (j *job) signal(s syscall.Signal) {
 
 // running reports whether a program of the job is left. The command must have been waited for.
 func (j *job) running() bool {
-	pids, ok := j.processes()
-	if !ok {
-		return j.ownGroup && syscall.Kill(-j.command.Process.Pid, 0) == nil
+	if hasProc() {
+		// One look misses the child of a program that forks and ends meanwhile.
+		for range 2 {
+			if len(j.processes()) > 0 {
+				return true
+			}
+		}
+		return false
 	}
-	if len(pids) == 0 {
-		pids, _ = j.processes() // one look misses the child of a program that forks and ends meanwhile
+	group := -j.command.Process.Pid
+	for {
+		if zombie, _ := syscall.Wait4(group, nil, syscall.WNOHANG, nil); zombie <= 0 {
+			return j.ownGroup && syscall.Kill(group, 0) == nil
+		}
 	}
-	return len(pids) > 0
 }
