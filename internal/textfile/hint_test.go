@@ -1,7 +1,10 @@
 package textfile_test
 
 import (
+	"errors"
 	"testing"
+
+	"go.yaml.in/yaml/v4"
 
 	"github.com/overten/sluice/internal/textfile"
 )
@@ -14,5 +17,16 @@ func TestPlainNumber(t *testing.T) {
 		if got := textfile.PlainNumber(value); got != want {
 			t.Errorf("PlainNumber(%q) = %q, want %q", value, got, want)
 		}
+	}
+}
+
+func TestHintAtACommentWithSlashes(t *testing.T) {
+	text := []byte("\n// our limits\n{\n  \"tiers\": {}\n}\n")
+	var refused *yaml.LoadError
+	if err := yaml.Load(text, new(yaml.Node)); !errors.As(err, &refused) {
+		t.Fatal(err)
+	}
+	if got := textfile.YAMLHint(text, refused); got != "; line 2 has a comment with slashes: begin it with #" {
+		t.Errorf("the hint is %q", got)
 	}
 }

@@ -3,17 +3,24 @@ package textfile
 import (
 	"bytes"
 	"fmt"
+	"regexp"
 	"strings"
 
 	"go.yaml.in/yaml/v4"
 )
 
+// slashComment matches a line that is a comment as people write them in JSON.
+var slashComment = regexp.MustCompile(`(?m)^[ \t]*/[/*]`)
+
 // YAMLHint returns how to correct some frequent mistakes that err does not explain: a tab or a no-break space, which people cannot see, a
-// value that needs quotes, and lines of Markdown around the file. text is the file that the YAML library refused with err. The result
+// value that needs quotes, a comment with slashes, and lines of Markdown around the file. text is the file that the YAML library refused with err. The result
 // begins with "; ", or is "".
 func YAMLHint(text []byte, err *yaml.LoadError) string {
 	if before, _, found := bytes.Cut(text, []byte("\u00a0")); found && bytes.Count(before, []byte("\n")) < err.Mark.Line {
 		return fmt.Sprintf("; line %d has a no-break space: use a blank", 1+bytes.Count(before, []byte("\n")))
+	}
+	if at := slashComment.FindIndex(text); at != nil && bytes.Count(text[:at[0]], []byte("\n")) < err.Mark.Line {
+		return fmt.Sprintf("; line %d has a comment with slashes: begin it with #", 1+bytes.Count(text[:at[0]], []byte("\n")))
 	}
 	for range err.Mark.Line - 1 {
 		_, text, _ = bytes.Cut(text, []byte("\n"))
