@@ -15,6 +15,7 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/credentials/insecure"
+	healthgrpc "google.golang.org/grpc/health/grpc_health_v1"
 	"google.golang.org/grpc/status"
 
 	"github.com/overten/sluice/limiter"
@@ -102,6 +103,18 @@ func TestIETFHeaders(t *testing.T) {
 	}
 	if got := brief(r.limit(t, 1, descriptor("api_key", "b"))); !strings.Contains(got, "\nratelimit: \"60s\";a=1;w=60\nratelimit-policy: \"60s\";q=2;w=60\n") {
 		t.Errorf("rate limit service: %q", got)
+	}
+}
+
+func TestHealthByEnvoysNames(t *testing.T) {
+	for _, on := range []bool{true, false} {
+		health := healthgrpc.NewHealthClient(start(t, func(c *server.Config) { c.EnvoyRateLimit, c.EnvoyAuthz = on, on }).conn)
+		for _, name := range []string{"ratelimit", ratelimitv3.RateLimitService_ServiceDesc.ServiceName, authv3.Authorization_ServiceDesc.ServiceName} {
+			resp, err := health.Check(t.Context(), &healthgrpc.HealthCheckRequest{Service: name})
+			if on && resp.GetStatus() != healthgrpc.HealthCheckResponse_SERVING || !on && status.Code(err) != codes.NotFound {
+				t.Errorf("%s, switched on: %t: %v, %v", name, on, resp, err)
+			}
+		}
 	}
 }
 

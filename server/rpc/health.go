@@ -10,6 +10,14 @@ import (
 	healthgrpc "google.golang.org/grpc/health/grpc_health_v1"
 )
 
+// healthNames returns the names by which health checks ask for a service.
+func healthNames(service string) []string {
+	if service == "envoy.service.ratelimit.v3.RateLimitService" {
+		return []string{service, "ratelimit"} // configurations that were written for envoyproxy/ratelimit have this one
+	}
+	return []string{service}
+}
+
 // healthServer is grpc's, but its watches end when the server shuts down. Otherwise each of them would delay the shutdown until its
 // deadline.
 //

@@ -9,7 +9,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/connectivity"
 	"google.golang.org/grpc/credentials/insecure"
-	_ "google.golang.org/grpc/health" // lets clients of this test ask for health
+	"google.golang.org/grpc/health" // also lets clients of this test ask for health
 	healthgrpc "google.golang.org/grpc/health/grpc_health_v1"
 	"google.golang.org/grpc/stats"
 	"google.golang.org/grpc/status"
@@ -105,4 +105,28 @@ func TestClientsThatCheckHealthWatchOnce(t *testing.T) {
 	if n := len(begun); n != 1 {
 		t.Errorf("the client began %d watches, want 1", n)
 	}
+}
+
+// Envoy asks for the health of its own services, or of "ratelimit".
+func TestHealthOfAddedServices(t *testing.T) {
+	const limits, authz = "envoy.service.ratelimit.v3.RateLimitService", "envoy.service.auth.v3.Authorization"
+	s := &Server{grpc: grpc.NewServer(), health: health.NewServer()}
+	defer s.grpc.Stop()
+	for _, name := range []string{limits, authz} {
+		s.RegisterService(&grpc.ServiceDesc{ServiceName: name, HandlerType: (*any)(nil)}, s)
+	}
+	wants := func(when string, want healthgrpc.HealthCheckResponse_ServingStatus) {
+		t.Helper()
+		all, err := s.health.List(t.Context(), nil)
+		for _, name := range []string{limits, authz, "ratelimit"} {
+			if got := all.GetStatuses()[name].GetStatus(); got != want {
+				t.Errorf("%s, %s is %v, %v; want %v", when, name, got, err, want)
+			}
+		}
+	}
+	wants("while the node joins", healthgrpc.HealthCheckResponse_NOT_SERVING)
+	s.SetServing(true)
+	wants("when it is ready", healthgrpc.HealthCheckResponse_SERVING)
+	s.health.Shutdown()
+	wants("while it shuts down", healthgrpc.HealthCheckResponse_NOT_SERVING)
 }

@@ -59,6 +59,8 @@ type Config struct {
 type Server struct {
 	grpc    *grpc.Server
 	health  *health.Server
+	named   []string // the names by which health checks may ask for the server
+	alone   bool     // it has no Cluster, so it serves from the start
 	service *service
 	open    connections
 }
@@ -68,6 +70,7 @@ func NewServer(c Config) *Server {
 	service := newService(&c)
 	options := append(Options(), grpc.StreamInterceptor(service.endReflection))
 	s := &Server{grpc: grpc.NewServer(append(options, c.Options...)...), health: health.NewServer(), service: service}
+	s.named, s.alone = []string{""}, c.Cluster == nil
 	s.RegisterService(describe(), s.service)
 	healthgrpc.RegisterHealthServer(s, healthServer{s.health, service})
 	if c.Topology != nil {
@@ -76,7 +79,6 @@ func NewServer(c Config) *Server {
 		})
 	}
 	reflection.Register(registrar{s.grpc})
-	s.SetServing(c.Cluster == nil)
 	return s
 }
 
@@ -109,9 +111,12 @@ func newService(c *Config) *service {
 	return s
 }
 
-// RegisterService adds a service, before Serve. Like all services of the server it takes no compressed requests.
+// RegisterService adds a service, before Serve and SetServing. Like all services of the server it takes no compressed requests.
+// Health checks for its name get the server's health.
 func (s *Server) RegisterService(of *grpc.ServiceDesc, impl any) {
 	registrar{s.grpc}.RegisterService(of, impl)
+	s.named = append(s.named, healthNames(of.ServiceName)...)
+	s.SetServing(s.alone)
 }
 
 // DefaultLimit returns the limit of the policy's default tier, 0 if it has none.
@@ -124,8 +129,9 @@ func (s *Server) SetServing(serving bool) {
 	if serving {
 		status = healthgrpc.HealthCheckResponse_SERVING
 	}
-	s.health.SetServingStatus("", status)
-	s.health.SetServingStatus(sluicev1.RateLimiterService_ServiceDesc.ServiceName, status)
+	for _, name := range s.named {
+		s.health.SetServingStatus(name, status)
+	}
 }
 
 // Options returns the options of every gRPC server of Sluice: bounds, keep-alive and the codec. It is exported for benchmarks,
