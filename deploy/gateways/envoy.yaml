@@ -100,7 +100,13 @@ static_resources:
                   #     timeout: 1s
                   #     rate_limits:
                   #       - {actions: [{remote_address: {}}]}
-                  #       - {actions: [{request_headers: {header_name: ":path", descriptor_key: path}}]}
+                  #       - actions: # the path without its query: with the header :path, ?n=1 and ?n=2 would each have a limit
+                  #           - extension:
+                  #               name: envoy.rate_limit_descriptors.expr
+                  #               typed_config:
+                  #                 "@type": type.googleapis.com/envoy.extensions.rate_limit_descriptors.expr.v3.Descriptor
+                  #                 descriptor_key: path
+                  #                 text: request.url_path
                   #     rate_limit_service: {transport_api_version: V3, grpc_service: {envoy_grpc: {cluster_name: sluice}}} # add initial_metadata, as above
                   - name: envoy.filters.http.router
                     typed_config:

@@ -9,7 +9,7 @@ descriptors:
   - key: remote_address
     rate_limit: {unit: minute, requests_per_unit: 100}
 
-  # Each path below /api/reports/ may be asked for twice a minute by all clients together.
+  # Each path below /api/reports/ may be asked for twice a minute by all clients together, whatever the query.
   - key: path
     value: /api/reports/*
     rate_limit: {unit: minute, requests_per_unit: 2}
