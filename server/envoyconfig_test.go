@@ -156,8 +156,8 @@ func TestChargesAndTheirRulesChangeTogether(t *testing.T) {
 
 func TestANodeDoesNotStartWithWrongRulesForEnvoy(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "shop.yaml")
-	write(t, path, strings.Replace(shopOf(1), "hour", "year", 1))
-	if _, err := server.Start(server.Config{MaxKeys: 1000, EnvoyRateLimit: true, EnvoyConfig: path}); err == nil || !strings.Contains(err.Error(), path+": line 3: unit: year") {
+	write(t, path, strings.Replace(shopOf(1), "hour", "years", 1))
+	if _, err := server.Start(server.Config{MaxKeys: 1000, EnvoyRateLimit: true, EnvoyConfig: path}); err == nil || !strings.Contains(err.Error(), path+": line 3: unit: is") {
 		t.Error(err)
 	}
 	if _, err := server.Start(server.Config{MaxKeys: 1000, EnvoyConfig: path}); err == nil || !strings.Contains(err.Error(), "needs Envoy's rate limit service") {

@@ -50,6 +50,9 @@ func limitText(r *rules.Rule) string {
 
 // modes returns in which ways a rule differs from one that refuses what is above its limit.
 func modes(r *rules.Rule) (all []string) {
+	if r.Unit.Shortened() {
+		all = append(all, "counts in 30 days")
+	}
 	if r.Shadow {
 		all = append(all, "shadow")
 	}
@@ -73,13 +76,14 @@ type envoyConfigJSON struct {
 
 // envoyRuleJSON is a rule of an envoyConfigJSON. An unlimited one has no unit.
 type envoyRuleJSON struct {
-	Domain   string   `json:"domain"`
-	Rule     string   `json:"rule"`
-	Limit    uint32   `json:"limit"`
-	Unit     string   `json:"unit,omitempty"`
-	Shadow   bool     `json:"shadow,omitempty"`
-	Quota    bool     `json:"quota,omitempty"`
-	Replaces []string `json:"replaces,omitempty"`
+	Domain     string   `json:"domain"`
+	Rule       string   `json:"rule"`
+	Limit      uint32   `json:"limit"`
+	Unit       string   `json:"unit,omitempty"`
+	Multiplier uint32   `json:"unit_multiplier,omitempty"` // 0: 1
+	Shadow     bool     `json:"shadow,omitempty"`
+	Quota      bool     `json:"quota,omitempty"`
+	Replaces   []string `json:"replaces,omitempty"`
 }
 
 func envoyConfigToJSON(c *rules.Config) envoyConfigJSON {
@@ -87,7 +91,10 @@ func envoyConfigToJSON(c *rules.Config) envoyConfigJSON {
 	for _, r := range c.Rules() {
 		rule := envoyRuleJSON{Domain: r.Domain, Rule: r.Path, Limit: r.Limit, Shadow: r.Shadow, Quota: r.Quota, Replaces: r.Replaces}
 		if !r.Unlimited {
-			rule.Unit = r.Unit.String()
+			rule.Unit = r.Unit.Base().String()
+		}
+		if times := r.Unit.Multiplier(); times > 1 {
+			rule.Multiplier = times
 		}
 		out.Rules = append(out.Rules, rule)
 	}

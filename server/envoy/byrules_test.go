@@ -199,9 +199,46 @@ func TestLimitsInTheRequest(t *testing.T) {
 	r.rules(t, "ok: ok 0/2", with(2, typev3.RateLimitUnit_MINUTE))
 	r.rules(t, "OVER: OVER 0/1", descriptor("user", "a")) // the rule has the same unit
 	r.rules(t, "OVER: OVER 0/0", with(0, typev3.RateLimitUnit_DAY))
-	_, err := r.limits.ShouldRateLimit(t.Context(), &ratelimitv3.RateLimitRequest{Domain: "api", Descriptors: []*commonv3.RateLimitDescriptor{with(1, typev3.RateLimitUnit_YEAR)}})
-	if status.Code(err) != codes.InvalidArgument || !strings.Contains(err.Error(), "descriptors[0].limit.unit: must be from SECOND to MONTH, is YEAR") {
-		t.Error(err)
+	r.rules(t, "ok: ok 4/5 ok 2/3", with(5, typev3.RateLimitUnit_YEAR), with(3, typev3.RateLimitUnit_MONTH))
+	zero := with(1, typev3.RateLimitUnit_DAY)
+	zero.Limit.UnitMultiplier = wrapperspb.UInt32(0)
+	for want, d := range map[string]*commonv3.RateLimitDescriptor{
+		"unit: must be from SECOND to YEAR, is UNKNOWN": with(1, typev3.RateLimitUnit_UNKNOWN), "unit_multiplier: must be 1 or more": zero,
+	} {
+		_, err := r.limits.ShouldRateLimit(t.Context(), &ratelimitv3.RateLimitRequest{Domain: "api", Descriptors: []*commonv3.RateLimitDescriptor{d}})
+		if status.Code(err) != codes.InvalidArgument || !strings.Contains(err.Error(), "descriptors[0].limit."+want) {
+			t.Error(err)
+		}
+	}
+}
+
+// A period is its unit times its multiplier, in files and in requests. One of more than 30 days counts in 30 days.
+func TestPeriods(t *testing.T) {
+	const month = 30 * 24 * time.Hour
+	for _, c := range []struct {
+		unit   string
+		times  uint32
+		window time.Duration
+	}{
+		{"SECOND", 30, 30 * time.Second}, {"MINUTE", 1, time.Minute}, {"HOUR", 5, 5 * time.Hour}, {"WEEK", 2, 14 * 24 * time.Hour},
+		{"MONTH", 2, month}, {"YEAR", 1, month}, {"YEAR", 4294967295, month},
+	} {
+		r := startWithRules(t, fmt.Sprintf("  - {key: file, rate_limit: {unit: %s, unit_multiplier: %d, requests_per_unit: 1}}\n", c.unit, c.times), "")
+		brought := descriptor("request", "a")
+		brought.Limit = &commonv3.RateLimitDescriptor_RateLimitOverride{
+			RequestsPerUnit: 1, Unit: typev3.RateLimitUnit(ratelimitv3.RateLimitResponse_RateLimit_Unit_value[c.unit]), UnitMultiplier: wrapperspb.UInt32(c.times),
+		}
+		both := []*commonv3.RateLimitDescriptor{descriptor("file", "a"), brought}
+		for _, s := range r.rules(t, "ok: ok 0/1 ok 0/1", both...).GetStatuses() {
+			l := s.GetCurrentLimit()
+			if l.GetUnit().String() != c.unit || max(l.GetUnitMultiplier().GetValue(), 1) != c.times || s.GetDurationUntilReset().AsDuration() != c.window {
+				t.Errorf("%v: %v", c, s)
+			}
+		}
+		r.wait(c.window - time.Second)
+		r.rules(t, "OVER: OVER 0/1 OVER 0/1", both...)
+		r.wait(time.Second)
+		r.rules(t, "ok: ok 0/1 ok 0/1", both...)
 	}
 }
 

@@ -3,8 +3,10 @@ package envoy
 import (
 	"fmt"
 	"log/slog"
+	"sync"
 
 	commonv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/common/ratelimit/v3"
+	ratelimitv3 "github.com/envoyproxy/go-control-plane/envoy/service/ratelimit/v3"
 	"google.golang.org/protobuf/types/known/structpb"
 
 	"github.com/overten/sluice/limiter"
@@ -13,15 +15,16 @@ import (
 	"github.com/overten/sluice/server/metrics"
 )
 
-// A Ruleset is a configuration of envoyproxy/ratelimit, with what the policy says about it. It is immutable.
+// A Ruleset is a configuration of envoyproxy/ratelimit, with what the policy says about it. It is safe for concurrent use.
 type Ruleset struct {
 	config  *rules.Config
 	of      policy.Envoy
 	rules   map[*rules.Rule]*activeRule
 	unruled map[string]*metrics.Domain // by domain: what is not counted
 	// overrides has the counts of limits that requests bring, by domain.
-	overrides map[string]*ruleCounts
-	log       *slog.Logger
+	overrides     map[string]*ruleCounts
+	log           *slog.Logger
+	warnShortened sync.Once
 }
 
 // An activeRule is a rule with all that decisions by it need.
@@ -82,9 +85,21 @@ const overrideLabel = "(request)"
 // override returns the rule for a limit that the descriptor at the path at brings. matched is the rule of the files for it, nil if there is
 // none. The error names the field that is not valid.
 func (s *Ruleset) override(domain string, limit *commonv3.RateLimitDescriptor_RateLimitOverride, matched *activeRule, at string) (*activeRule, error) {
-	r := &rules.Rule{Domain: domain, Path: overrideLabel, Limit: limit.GetRequestsPerUnit(), Unit: rules.ParseUnit(limit.GetUnit().String())}
+	unit := ratelimitv3.RateLimitResponse_RateLimit_Unit(limit.GetUnit()) // it has the same numbers, and WEEK too
+	r := &rules.Rule{Domain: domain, Path: overrideLabel, Limit: limit.GetRequestsPerUnit(), Unit: rules.ParseUnit(unit.String())}
 	if r.Unit == 0 {
-		return nil, invalid(at+".limit.unit", "must be from SECOND to MONTH, is "+limit.GetUnit().String())
+		return nil, invalid(at+".limit.unit", "must be from SECOND to YEAR, is "+limit.GetUnit().String())
+	}
+	if times := limit.GetUnitMultiplier(); times != nil {
+		if times.GetValue() == 0 {
+			return nil, invalid(at+".limit.unit_multiplier", "must be 1 or more, or absent")
+		}
+		r.Unit = r.Unit.Times(times.GetValue())
+	}
+	if r.Unit.Shortened() {
+		s.warnShortened.Do(func() {
+			s.log.Warn("a limit in a request counts in 30 days, the longest window, so more can pass in its period", "domain", domain, "per", r.Unit.String())
+		})
 	}
 	active := &activeRule{Rule: r, charge: matched != nil && matched.charge, counts: s.overrides[domain]}
 	if r.Limit == 0 {

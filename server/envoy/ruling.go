@@ -7,6 +7,7 @@ import (
 	commonv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/common/ratelimit/v3"
 	ratelimitv3 "github.com/envoyproxy/go-control-plane/envoy/service/ratelimit/v3"
 	"google.golang.org/protobuf/types/known/durationpb"
+	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	"github.com/overten/sluice/limiter"
 	"github.com/overten/sluice/server/envoy/rules"
@@ -114,7 +115,10 @@ func (r *ruling) status() *ratelimitv3.RateLimitResponse_DescriptorStatus {
 	case r.over && !r.Shadow:
 		s.Code = ratelimitv3.RateLimitResponse_OVER_LIMIT
 	}
-	s.CurrentLimit = &ratelimitv3.RateLimitResponse_RateLimit{Name: r.Name, RequestsPerUnit: r.Limit, Unit: envoyUnits[r.Unit]}
+	s.CurrentLimit = &ratelimitv3.RateLimitResponse_RateLimit{Name: r.Name, RequestsPerUnit: r.Limit, Unit: envoyUnits[r.Unit.Base()]}
+	if times := r.Unit.Multiplier(); times > 1 {
+		s.CurrentLimit.UnitMultiplier = wrapperspb.UInt32(times)
+	}
 	s.LimitRemaining = r.remaining
 	s.DurationUntilReset = durationpb.New((r.reset + time.Second - 1).Truncate(time.Second)) // Envoy cuts off fractions
 	return s
@@ -127,4 +131,5 @@ var envoyUnits = map[rules.Unit]ratelimitv3.RateLimitResponse_RateLimit_Unit{
 	rules.Day:    ratelimitv3.RateLimitResponse_RateLimit_DAY,
 	rules.Week:   ratelimitv3.RateLimitResponse_RateLimit_WEEK,
 	rules.Month:  ratelimitv3.RateLimitResponse_RateLimit_MONTH,
+	rules.Year:   ratelimitv3.RateLimitResponse_RateLimit_YEAR,
 }

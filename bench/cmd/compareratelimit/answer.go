@@ -87,4 +87,5 @@ var lengths = map[ratelimitv3.RateLimitResponse_RateLimit_Unit]time.Duration{
 	ratelimitv3.RateLimitResponse_RateLimit_DAY:    24 * time.Hour,
 	ratelimitv3.RateLimitResponse_RateLimit_WEEK:   7 * 24 * time.Hour,
 	ratelimitv3.RateLimitResponse_RateLimit_MONTH:  30 * 24 * time.Hour,
+	ratelimitv3.RateLimitResponse_RateLimit_YEAR:   30 * 24 * time.Hour,
 }

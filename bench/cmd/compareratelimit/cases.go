@@ -28,7 +28,6 @@ type request struct {
 const (
 	refusedRow  = "a refused request"
 	negativeRow = "negative hits"
-	yearRow     = "`unit: year`"
 	largeRow    = "`requests_per_unit` above 1,000,000,000"
 	domainRow   = "domains that no file has"
 	metadataRow = "dynamic metadata"

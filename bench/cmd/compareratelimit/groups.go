@@ -39,7 +39,7 @@ func groups() []group {
 			times(4, limited(3, day, "path=/own")), times(3, limited(2, day, "none=x, user=y")), times(2, limited(0, hour, "none=x")),
 			times(2, limited(7, typev3.RateLimitUnit_MONTH, "plan=free, user=root")), times(3, limited(1, day, "trial=own")), times(2, limited(2, day, "read=own"), of("special=own")),
 			times(2, limited(2, day, "path=/units"), limited(3, typev3.RateLimitUnit_MONTH, "path=/units")), times(3, of("path=/units")),
-			but(yearRow, "error", times(1, limited(5, year, "path=/own"))),
+			times(3, limited(2, year, "path=/own")),
 		)},
 		{"charges", "llm", slices.Concat(
 			times(1, hits(0, user(1))), times(1, hits(60, user(1))), times(1, hits(40, user(1))), times(1, hits(0, user(1))), times(1, hits(30, user(1))), times(2, hits(0, user(1))), times(5, hits(25, user(2))), times(2, hits(0, user(2))),

@@ -126,21 +126,12 @@ func pathOf(levels []*level) string {
 
 // rule returns the rule of the descriptor d, which has a limit, or nil after it has reported a problem.
 func (r *reader) rule(d *descriptor) *Rule {
-	f := r.descriptor(d.limit, "unit", "requests_per_unit", "unlimited", "name", "replaces")
+	f := r.descriptor(d.limit, "unit", "unit_multiplier", "requests_per_unit", "unlimited", "name", "replaces")
 	rule := &Rule{
-		Limit: f.limitOf, Unit: ParseUnit(f.unit), Unlimited: f.unlimited, Name: f.name,
+		Limit: f.limitOf, Unit: r.unit(f, d.limit.Line), Unlimited: f.unlimited, Name: f.name,
 		Shadow: d.shadow, Quota: d.quota, Metadata: d.metadata, detailed: d.detailed,
 	}
-	switch {
-	case strings.EqualFold(f.unit, "year"):
-		r.report(f.unitLine, "unit: year is not taken, as counts are kept for 30 days: use month, with a twelfth of the requests")
-	case rule.Unlimited && rule.Unit != 0:
-		r.report(f.unitLine, "unit: must not be given with unlimited: remove one of them")
-	case !rule.Unlimited && f.unit == "":
-		r.report(d.limit.Line, "unit: is required: second, minute, hour, day, week or month")
-	case !rule.Unlimited && rule.Unit == 0:
-		r.report(f.unitLine, fmt.Sprintf("unit: is %q, must be second, minute, hour, day, week or month", f.unit))
-	case !rule.Unlimited && !f.limited:
+	if rule.Unit != 0 && !f.limited {
 		r.warn(d.limit.Line, "requests_per_unit: is not given, so every request is refused")
 	}
 	if f.replaces == nil {
@@ -160,6 +151,27 @@ func (r *reader) rule(d *descriptor) *Rule {
 		}
 	}
 	return rule
+}
+
+// unit returns the period of the rate_limit f, which begins at line. It is 0 for an unlimited one, and after a problem.
+func (r *reader) unit(f *descriptor, line int) Unit {
+	const all = "second, minute, hour, day, week, month or year"
+	unit := ParseUnit(f.unit)
+	switch {
+	case f.unlimited && unit != 0:
+		r.report(f.unitLine, "unit: must not be given with unlimited: remove one of them")
+	case f.unlimited:
+	case f.unit == "":
+		r.report(line, "unit: is required: "+all)
+	case unit == 0:
+		r.report(f.unitLine, fmt.Sprintf("unit: is %q, must be %s", f.unit, all))
+	default:
+		if unit = unit.Times(max(f.multiplier, 1)); unit.Shortened() {
+			r.warn(f.unitLine, fmt.Sprintf("unit: the limit counts in 30 days, the longest window, so more than %d can pass per %v", f.limitOf, unit))
+		}
+		return unit
+	}
+	return 0
 }
 
 // warnUnused warns of rules that replace a name which no rule of their domain has.
@@ -192,7 +204,7 @@ type descriptor struct {
 	metadata              map[string]any
 	unit, name            string
 	unitLine              int
-	limitOf               uint32
+	limitOf, multiplier   uint32
 	limited, unlimited    bool
 	replaces              *yaml.Node // a list
 }
@@ -230,7 +242,9 @@ func (r *reader) set(d *descriptor, f field, v *yaml.Node) {
 	case "unit":
 		d.unit, d.unitLine = r.text(f, v), f.line
 	case "requests_per_unit":
-		d.limitOf, d.limited = r.number(f, v), true
+		d.limitOf, d.limited = r.number(f, v, 0), true
+	case "unit_multiplier":
+		d.multiplier = r.number(f, v, 1)
 	case "unlimited":
 		d.unlimited = r.boolean(f, v)
 	case "shadow_mode":
@@ -281,9 +295,10 @@ func (r *reader) boolean(f field, v *yaml.Node) bool {
 	return slices.Contains(trues, v.Value)
 }
 
-func (r *reader) number(f field, v *yaml.Node) uint32 {
+// number reads a whole number that must not be below least.
+func (r *reader) number(f field, v *yaml.Node, least int64) uint32 {
 	if v.Kind == yaml.ScalarNode && kindOf(v) == integer {
-		if n, err := parseInteger(v.Value); err == nil && n >= 0 && n <= math.MaxUint32 {
+		if n, err := parseInteger(v.Value); err == nil && n >= least && n <= math.MaxUint32 {
 			return uint32(n)
 		}
 	}
@@ -291,6 +306,6 @@ func (r *reader) number(f field, v *yaml.Node) uint32 {
 		r.report(f.line, f.name+": must be a whole number: write "+digits)
 		return 0
 	}
-	r.report(f.line, fmt.Sprintf("%s: must be a whole number from 0 to %d, without quotes", f.name, uint32(math.MaxUint32)))
+	r.report(f.line, fmt.Sprintf("%s: must be a whole number from %d to %d, without quotes", f.name, least, uint32(math.MaxUint32)))
 	return 0
 }

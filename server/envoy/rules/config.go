@@ -57,7 +57,7 @@ func (c *Config) Warnings() []Problem { return c.warnings }
 // Longest returns the longest period of any rule.
 func (c *Config) Longest() (longest time.Duration) {
 	for _, r := range c.rules {
-		longest = max(longest, units[r.Unit].length)
+		longest = max(longest, r.Unit.Length())
 	}
 	return longest
 }

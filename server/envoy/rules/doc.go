@@ -10,7 +10,7 @@
 //	        rate_limit: {unit: minute, requests_per_unit: 60}
 //
 // [Load] reads one such file, or all of a folder, and returns an immutable [Config], or an [Error] with all mistakes and their
-// lines. It accepts what the original accepts, but for the unit year: no window is longer than 30 days.
+// lines. It accepts what the original accepts, and unit_multiplier.
 //
 // # Words
 //

@@ -136,7 +136,10 @@ func TestTier(t *testing.T) {
 		limit uint32
 		unit  Unit
 		want  string
-	}{{60, Minute, "=60/1m"}, {1, Second, "=1/1s"}, {5, Week, "=5/7d"}, {4294967295, Month, "=1000000000/30d"}} {
+	}{
+		{60, Minute, "=60/1m"}, {1, Second, "=1/1s"}, {5, Week, "=5/7d"}, {4294967295, Month, "=1000000000/30d"},
+		{5, Year, "=5/30d"}, {2, Second.Times(30), "=2/30s"}, {2, Hour.Times(48), "=2/2d"}, {2, Week.Times(5), "=2/30d"}, {2, Year.Times(4294967295), "=2/30d"},
+	} {
 		tier, err := Tier(c.limit, c.unit)
 		if err != nil || tier.Name() != c.want || tier.Longest() != c.unit.Length() {
 			t.Errorf("%d %v: %v %v, want %s", c.limit, c.unit, tier, err, c.want)

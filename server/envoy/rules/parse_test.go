@@ -21,7 +21,7 @@ func parse(mergeDomains bool, texts ...string) (*Config, error) {
 	return Parse(files, mergeDomains)
 }
 
-// The original refuses all of these too, but for year.
+// The original refuses all of these too.
 func TestMistakesAreNamedWithTheirLine(t *testing.T) {
 	const head = "domain: d\ndescriptors:\n"
 	for _, c := range []struct{ text, want string }{
@@ -50,7 +50,8 @@ func TestMistakesAreNamedWithTheirLine(t *testing.T) {
 		{head + "  - key: a\n    rate_limit: 5", "line 4: rate_limit: must be a mapping"},
 		{head + "  - key: a\n    rate_limit:\n      requests_per_unit: 5", "line 5: unit: is required"},
 		{head + "  - key: a\n    rate_limit:\n      requests_per_unit: 5\n      unit: minutes", `line 6: unit: is "minutes", must be second, minute`},
-		{head + "  - key: a\n    rate_limit:\n      requests_per_unit: 5\n      unit: year", "line 6: unit: year is not taken"},
+		{head + "  - key: a\n    rate_limit:\n      requests_per_unit: 5\n      unit: day\n      unit_multiplier: 0", "line 7: unit_multiplier: must be a whole number from 1 to"},
+		{head + "  - key: a\n    rate_limit: {unit: day, unit_multiplier: 4294967296}", "line 4: unit_multiplier: must be a whole number from 1 to"},
 		{head + "  - key: a\n    rate_limit:\n      unit: day\n      requests_per_unit: -5", "line 6: requests_per_unit: must be a whole number"},
 		{head + "  - key: a\n    rate_limit:\n      unit: day\n      requests_per_unit: 1e3", "line 6: requests_per_unit: must be a whole number"},
 		{head + "  - key: a\n    rate_limit:\n      unit: day\n      requests_per_unit: \"5\"", "line 6: requests_per_unit: must be a whole number"},
@@ -78,6 +79,8 @@ func TestWhatIsTaken(t *testing.T) {
 		{head + "  - key: a\n    value: ~\n    L", "a=x", "5 minute"},
 		{head + "  - key: a\n    rate_limit: {unit: MINUTE, requests_per_unit: 1_000}", "a=1", "1000 minute"},
 		{head + "  - key: a\n    rate_limit: {unit: Day, requests_per_unit: 010}", "a=1", "8 day"},
+		{head + "  - key: a\n    rate_limit: {unit: YEAR, requests_per_unit: 3}", "a=1", "3 year"},
+		{head + "  - key: a\n    rate_limit: {unit: second, unit_multiplier: 30, requests_per_unit: 2}", "a=1", "2 30 seconds"},
 		{head + "  - key: a\n    rate_limit: {unlimited: yes, unit: none}", "a=1", "unlimited"},
 		{head + "  - key: a\n    rate_limit: &l {unit: hour, requests_per_unit: 5}\n  - key: b\n    rate_limit: *l", "b=1", "5 hour"},
 		{head + "  - &a\n    key: a\n    L\n  - <<: *a\n    key: b\n    rate_limit: {requests_per_unit: 9}", "b=1", "9 minute"},

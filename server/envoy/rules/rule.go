@@ -84,7 +84,7 @@ func matches(pattern, text string) bool {
 // Different histories never have the same name. rule is nil for a limit that the request brings. unit is that of the limit: one request may bring
 // the same entries twice, as with a limit for an hour and one for a day.
 func AppendHistory(b []byte, domain string, rule *Rule, unit Unit, entries []Entry) []byte {
-	b = appendText(appendText(b, domain), units[unit].per)
+	b = appendText(appendText(b, domain), unit.tag())
 	for i, e := range entries {
 		value := e.Value
 		if rule != nil && rule.levels[i].shared {

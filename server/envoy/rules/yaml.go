@@ -195,7 +195,7 @@ func (r *reader) merged(n *yaml.Node) (all []*yaml.Node) {
 }
 
 // names are the names that a field may have, wherever it is.
-var names = strings.Fields(`domain key value descriptors rate_limit unit requests_per_unit unlimited shadow_mode quota_mode name
+var names = strings.Fields(`domain key value descriptors rate_limit unit unit_multiplier requests_per_unit unlimited shadow_mode quota_mode name
 	replaces detailed_metric value_to_metric share_threshold metadata`)
 
 // check reports names that no field has, and values of a kind that nothing has, anywhere in the mapping n.
@@ -219,7 +219,7 @@ func (r *reader) check(n *yaml.Node) {
 				}
 				r.check(item)
 			}
-		case kindOf(v) == float && f.name != "requests_per_unit":
+		case kindOf(v) == float && f.name != "requests_per_unit" && f.name != "unit_multiplier":
 			r.report(v.Line, f.name+": a number with a point, an exponent or too many digits is not taken: put it in quotes if it is text")
 		}
 	}
