@@ -36,21 +36,30 @@ func (n *Node) initEnvoyConfig(c *Config) error {
 		return errors.New("the configuration of envoyproxy/ratelimit needs Envoy's rate limit service, which is off")
 	}
 	n.envoy = &envoyConfig{path: c.EnvoyConfig, watch: filewatch.New(c.EnvoyConfig)}
-	config, err := n.envoy.load(n.policy)
-	if err != nil {
-		return err
+	config, mistakes := n.envoy.load(n.policy)
+	if config == nil {
+		return mistakes
 	}
 	if err := config.CheckCharges(n.policy.Envoy().Charges, c.PolicyFile); err != nil {
 		return err
 	}
+	if mistakes != nil {
+		n.reportEnvoyMistakes(mistakes)
+	}
 	return n.setEnvoyConfigLocked(config) // nobody else has n yet
 }
 
-// load reads the files. If one cannot be read, the next Changed of watch returns true, so that the node tries again.
+// reportEnvoyMistakes logs and counts that the node goes by files which have mistakes.
+func (n *Node) reportEnvoyMistakes(mistakes error) {
+	n.metrics.EnvoyConfigReloaded(metrics.Refused)
+	n.log.Error("parts of the files of --envoy-config are refused: a wrong rule stays as it was or is left out, and all others count", "error", mistakes.Error())
+}
+
+// load reads the files, and returns what rules.Reload does. If one cannot be read, the next Changed of watch returns true, so that the node tries again.
 func (e *envoyConfig) load(p *policy.Policy) (*rules.Config, error) {
 	e.watch.BeginRead()
 	e.merged = p.Envoy().MergeDomains
-	c, err := rules.Load(e.path, e.merged)
+	c, err := rules.Reload(e.config, e.path, e.merged)
 	e.readError = ""
 	if wrong := (*rules.Error)(nil); err != nil && !errors.As(err, &wrong) {
 		e.watch.ReadFailed()
@@ -67,24 +76,29 @@ func (n *Node) rulesForEnvoy() *envoy.Ruleset {
 	return n.envoy.active.Load()
 }
 
-// reloadEnvoyConfigLocked reads the files again and applies them. If they have a mistake, the node keeps what it goes by and logs the error, but a
-// reason why they cannot be read only once in a row, unless always is set.
+// reloadEnvoyConfigLocked reads the files again, applies the rules that are right, and logs the mistakes. If it can apply nothing, the node keeps
+// what it goes by and logs the error, but a reason why the files cannot be read only once in a row, unless always is set.
 func (n *Node) reloadEnvoyConfigLocked(always bool) {
 	logged := n.envoy.readError
-	c, err := n.envoy.load(n.policy)
-	if err == nil {
+	c, mistakes := n.envoy.load(n.policy)
+	err := mistakes
+	if c != nil {
 		err = c.CheckCharges(n.policy.Envoy().Charges, n.policyPath())
 		n.envoy.unfit = err != nil
 	}
-	if err == nil && c.Fingerprint() == n.envoy.config.Fingerprint() {
-		n.metrics.EnvoyConfigReloaded(metrics.Unchanged)
-		n.log.Info("the files of --envoy-config mean what they meant", "fingerprint", c.Fingerprint())
-		return
-	}
-	if err == nil {
+	same := err == nil && c.Fingerprint() == n.envoy.config.Fingerprint()
+	if same {
+		n.envoy.config = c // its rules may be in other files now, and its mistakes gone
+	} else if err == nil {
 		err = n.setEnvoyConfigLocked(c)
 	}
 	switch {
+	case err == nil && mistakes != nil:
+		n.reportEnvoyMistakes(mistakes)
+	case same:
+		n.metrics.EnvoyConfigReloaded(metrics.Unchanged)
+		n.log.Info("the files of --envoy-config mean what they meant", "fingerprint", c.Fingerprint())
+		return
 	case err == nil:
 		n.metrics.EnvoyConfigReloaded(metrics.Applied)
 	case always || err.Error() != logged:
@@ -105,7 +119,7 @@ func (e *envoyConfig) checkChargesLocked(p *policy.Policy, path string) error {
 	if err == nil {
 		return nil
 	}
-	if c, failed := rules.Load(e.path, of.MergeDomains); failed == nil && c.CheckCharges(of.Charges, path) == nil {
+	if c, _ := rules.Reload(e.config, e.path, of.MergeDomains); c != nil && c.CheckCharges(of.Charges, path) == nil {
 		return nil // followPolicyLocked applies them
 	}
 	e.unfitFor = true

@@ -154,6 +154,46 @@ func TestChargesAndTheirRulesChangeTogether(t *testing.T) {
 	}
 }
 
+// A wrong rule stops neither the start nor a change of other rules, even if the policy charges it, and operators see it.
+func TestAWrongRuleForEnvoyTakesNoOtherAlong(t *testing.T) {
+	const wrong = "  - {key: tokens, rate_limit: {unit: days}}\n"
+	path := filepath.Join(t.TempDir(), "shop.yaml")
+	write(t, path, shopOf(10)+wrong)
+	var log testlog.Log
+	c := newNodes(t)
+	m := c.launch("a", func(c *server.Config) {
+		withAdmin(c)
+		c.EnvoyRateLimit, c.EnvoyConfig, c.Log = true, path, log.Logger(slog.LevelInfo)
+		c.Policy = parsed(t, clusterPolicy+"envoy: {charges: [{domain: shop, rule: tokens}]}\n")
+	})
+	c.settle()
+	expect := func(when string, want uint32, successful string) {
+		t.Helper()
+		if _, got := m.hit(t, "a", 0); got != want {
+			t.Errorf("%s the limit is %d, want %d", when, got, want)
+		}
+		if _, page := m.page("/metrics"); !strings.Contains(page, "\nsluice_policy_last_reload_successful "+successful) {
+			t.Errorf("%s sluice_policy_last_reload_successful is not %s", when, successful)
+		}
+	}
+	expect("at the start", 10, "0")
+	if !strings.Contains(log.String(), path+": line 4: unit: is") {
+		t.Errorf("the log does not name the mistake:\n%s", log.String())
+	}
+	reload := func(text string) {
+		write(t, path, text)
+		m.ReloadPolicy()
+	}
+	reload(shopOf(20) + wrong)
+	expect("after a change beside the mistake", 20, "0")
+	right := strings.Replace(wrong, "days", "day", 1)
+	reload(strings.Replace(shopOf(30), "hour", "hours", 1) + right)
+	expect("when the rule itself is wrong", 20, "0")
+	reload(shopOf(20) + right)
+	expect("when all is right", 20, "1")
+}
+
+// Without any rule that is right there is nothing to start with.
 func TestANodeDoesNotStartWithWrongRulesForEnvoy(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "shop.yaml")
 	write(t, path, strings.Replace(shopOf(1), "hour", "years", 1))

@@ -87,7 +87,7 @@ func (n *Node) problems() (all []string) {
 		all = append(all, "it refused its policy file, and keeps the policy that it had: its log says why")
 	}
 	if n.metrics.EnvoyConfigRefused() {
-		all = append(all, "it refused the files of --envoy-config, and keeps the rules that it had: its log says why")
+		all = append(all, "it refused the files of --envoy-config or parts of them, and keeps what it had in their place: its log says why")
 	}
 	return all
 }

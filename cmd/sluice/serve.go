@@ -59,9 +59,9 @@ Nodes that are given each other's gossip addresses with --join form a cluster: t
 the keys among them, and any of them answers for every key. Without --join a node starts
 alone; others may join it.
 
-The files of --policy and --envoy-config are read again when they change, and on SIGHUP. One that
-is wrong is refused, and the old one stays. What was counted is kept. SIGHUP never ends a node, nor
-does a log that nobody reads: lines beyond 1 MiB are lost then, and counted.
+The files of --policy and --envoy-config are read again when they change, and on SIGHUP. A wrong
+policy or rule is refused, and the old one stays. What was counted is kept. SIGHUP never ends a node,
+nor does a log that nobody reads: lines beyond 1 MiB are lost then, and counted.
 
 With --trace-endpoint, or OTEL_EXPORTER_OTLP_ENDPOINT in the environment, calls that come with
 a sampled traceparent are told to an OpenTelemetry collector. A node begins no trace itself.

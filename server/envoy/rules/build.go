@@ -1,8 +1,8 @@
 package rules
 
 import (
+	"cmp"
 	"fmt"
-	"math"
 	"slices"
 	"strings"
 
@@ -11,48 +11,68 @@ import (
 	"github.com/overten/sluice/internal/textfile"
 )
 
-// Parse returns what the files say, or an [*Error]. A domain may be in several files only if mergeDomains is set: then it has the
-// descriptors of all of them.
+// Parse returns what the files say. A domain may be in several files only if mergeDomains is set: then it has the descriptors of all
+// of them.
+//
+// If the files have mistakes, the error is an [*Error] with all of them, and the Config has the rules that are right. It is nil if
+// there are none.
 func Parse(files []File, mergeDomains bool) (*Config, error) {
+	return parseAfter(nil, files, mergeDomains)
+}
+
+// parseAfter is Parse for files that replace the Config old, which may be nil: see [Reload].
+func parseAfter(old *Config, files []File, mergeDomains bool) (*Config, error) {
 	c := &Config{domains: make(map[string]*level)}
-	var r reader
+	r := reader{old: old, unclear: make(map[string]bool)}
 	for _, f := range files {
 		r.file = f.Path
 		if kind, line := textfile.Kind(f.Text); kind != "" && kind != textfile.RateLimit {
 			r.report(line, "this seems to be "+kind+": the files of --envoy-config have domain and descriptors")
 		} else if root := r.document(f.Text); root != nil {
 			r.domain(c, root, mergeDomains)
+			continue
 		}
+		r.unclear[r.file] = true
 	}
+	c.keepMissing(old, r.unclear)
 	r.warnUnused(c)
-	if len(r.wrong.Problems) > 0 {
+	c.warnings, c.partial = r.warnings, r.mistakes > 0
+	c.computeFingerprint()
+	switch {
+	case !c.partial:
+		return c, nil
+	case len(c.rules) == 0 || r.values > maxValues: // what follows too many values was not read
 		return nil, &r.wrong
 	}
-	c.warnings = r.warnings
-	c.computeFingerprint()
-	return c, nil
+	return c, &r.wrong
 }
 
 // domain reads a file, whose top value is root, into c.
 func (r *reader) domain(c *Config, root *yaml.Node, merge bool) {
 	if root = r.resolve(root); root.Kind != yaml.MappingNode {
 		r.report(root.Line, "the file must be a mapping with the fields domain and descriptors")
+		r.unclear[r.file] = true
 		return
 	}
-	r.check(root)
+	before := r.mistakes
+	r.check(root, "descriptors")
 	d := r.descriptor(root, "domain", "descriptors")
 	if d.domain == "" {
 		r.report(root.Line, "domain: is required")
+	}
+	if r.mistakes > before {
+		r.unclear[r.file] = true
+	}
+	if d.domain == "" {
 		return
 	}
 	l := c.domains[d.domain]
-	if l != nil && !merge {
-		r.report(d.line, fmt.Sprintf("domain: %q is also in %s, line %d: put its descriptors into one file, or set envoy.merge_domains in the policy", d.domain, l.file, l.line))
-		return
-	}
-	if l == nil {
+	switch {
+	case l == nil:
 		l = &level{name: d.domain, file: r.file, line: d.line}
 		c.domains[d.domain] = l
+	case !merge: // the rules of both files count all the same
+		r.report(d.line, fmt.Sprintf("domain: %q is also in %s, line %d: put its descriptors into one file, or set envoy.merge_domains in the policy", d.domain, l.file, l.line))
 	}
 	if isEmpty(d.descriptors) {
 		r.warn(d.line, fmt.Sprintf("domain: %q has no descriptors, so its requests are not limited", d.domain))
@@ -70,39 +90,76 @@ func (r *reader) children(c *Config, l *level, domain string, above []*level, li
 	}
 	for _, item := range list.Content {
 		item = r.resolve(item)
-		if item.Kind != yaml.MappingNode {
-			continue // check has reported it
+		before := r.mistakes
+		child, d := r.level(item)
+		if r.mistakes > before {
+			r.unclear[r.file] = true
 		}
-		d := r.descriptor(item, "key", "value", "rate_limit", "descriptors", "shadow_mode", "quota_mode",
-			"detailed_metric", "value_to_metric", "share_threshold", "metadata")
-		if d.key == "" {
-			r.report(item.Line, "key: is required")
+		if child == nil {
 			continue
 		}
-		child := &level{name: d.key, hasValue: d.value != "", shared: d.shared, valueToMetric: d.valueToMetric, file: r.file, line: item.Line}
-		if child.hasValue {
-			child.name += "_" + d.value
-		}
-		if same := l.children[child.name]; same != nil {
-			r.report(item.Line, fmt.Sprintf("key: %q has its descriptor already, in %s, line %d: remove one of them", child.name, same.file, same.line))
-			continue
-		}
-		if d.shared && !strings.Contains(child.name, "*") {
-			r.report(item.Line, "share_threshold: needs a value with a *, as there is nothing to share otherwise")
-		}
-		l.add(child)
 		levels := append(slices.Clone(above), child)
-		if d.limit == nil && isEmpty(d.descriptors) {
-			r.warn(item.Line, child.name+": has no rate_limit, so its requests are not limited. If that is meant, write rate_limit: {unlimited: true}")
-		}
+		var rule *Rule
 		if d.limit != nil {
-			if child.rule = r.rule(d); child.rule != nil {
-				child.rule.Domain, child.rule.Path, child.rule.levels = domain, pathOf(levels), levels
-				c.rules = append(c.rules, child.rule)
-			}
+			r.check(d.limit)
+			rule = r.rule(d)
+			rule.Domain, rule.Path, rule.levels = domain, pathOf(levels), levels
 		}
+		wrong := r.mistakes > before
+		if wrong {
+			rule = r.old.ruleAt(domain, levels)
+		}
+		switch same := l.children[child.name]; {
+		case same != nil: // it gets what this descriptor adds
+			r.report(item.Line, fmt.Sprintf("key: %q has its descriptor already, in %s, line %d: remove one of them", child.name, same.file, same.line))
+			if child = same; rule != nil && same.rule != nil {
+				rule = cmp.Or(r.old.ruleAt(domain, levels), same.rule)
+			}
+		case wrong && rule == nil && isEmpty(d.descriptors):
+			continue // as if it were not written, so that a wildcard or the key alone limits its requests
+		default:
+			l.add(child)
+		}
+		c.setRule(child, rule)
 		r.children(c, child, domain, levels, d.descriptors)
 	}
+}
+
+// level reads an item of a list of descriptors, but not what its rate_limit and its descriptors contain. The level is nil if a mistake
+// leaves open which requests the item is for.
+func (r *reader) level(item *yaml.Node) (*level, *descriptor) {
+	if item.Kind != yaml.MappingNode {
+		r.report(item.Line, "descriptors: each item must be a mapping, as \"- key: user\"")
+		return nil, nil
+	}
+	before := r.mistakes
+	r.check(item, "descriptors", "rate_limit")
+	d := r.descriptor(item, "key", "value", "rate_limit", "descriptors", "shadow_mode", "quota_mode",
+		"detailed_metric", "value_to_metric", "share_threshold", "metadata")
+	if d.key == "" {
+		r.report(item.Line, "key: is required")
+		return nil, nil
+	}
+	if d.value == "" && r.mistakes > before && slices.ContainsFunc(r.fields(item), mayBeValue) {
+		return nil, nil // or limits for one value would count for all
+	}
+	l := &level{name: d.key, hasValue: d.value != "", shared: d.shared, valueToMetric: d.valueToMetric, file: r.file, line: item.Line}
+	if l.hasValue {
+		l.name += "_" + d.value
+	}
+	if d.shared && !strings.Contains(l.name, "*") {
+		r.report(item.Line, "share_threshold: needs a value with a *, as there is nothing to share otherwise")
+		l.shared = false
+	}
+	if d.limit == nil && isEmpty(d.descriptors) && r.mistakes == before {
+		r.warn(item.Line, l.name+": has no rate_limit, so its requests are not limited. If that is meant, write rate_limit: {unlimited: true}")
+	}
+	return l, d
+}
+
+// mayBeValue reports whether f is the field value, or an unknown field that begins as value does.
+func mayBeValue(f field) bool {
+	return f.name == "value" || !slices.Contains(names, f.name) && strings.HasPrefix(strings.ToLower(f.name), "v")
 }
 
 // add adds a level below l, which must have none of that name.
@@ -124,7 +181,7 @@ func pathOf(levels []*level) string {
 	return strings.Join(names, ".")
 }
 
-// rule returns the rule of the descriptor d, which has a limit, or nil after it has reported a problem.
+// rule returns the rule of the descriptor d, which has a limit. After a problem the result must not be used.
 func (r *reader) rule(d *descriptor) *Rule {
 	f := r.descriptor(d.limit, "unit", "unit_multiplier", "requests_per_unit", "unlimited", "name", "replaces")
 	rule := &Rule{
@@ -190,122 +247,4 @@ func (r *reader) warnUnused(c *Config) {
 			}
 		}
 	}
-}
-
-// A descriptor has the values of the fields of one mapping. A field that is absent, or has no value, is zero.
-type descriptor struct {
-	line                  int // of domain
-	domain, key, value    string
-	descriptors           *yaml.Node // a list
-	limit                 *yaml.Node // a mapping
-	shadow, quota         bool
-	detailed              bool
-	valueToMetric, shared bool
-	metadata              map[string]any
-	unit, name            string
-	unitLine              int
-	limitOf, multiplier   uint32
-	limited, unlimited    bool
-	replaces              *yaml.Node // a list
-}
-
-// descriptor reads the mapping n, in which the given fields have a meaning. It warns of others.
-func (r *reader) descriptor(n *yaml.Node, meant ...string) *descriptor {
-	d := new(descriptor)
-	for _, f := range r.fields(n) {
-		if !slices.Contains(meant, f.name) {
-			if slices.Contains(names, f.name) {
-				r.warn(f.line, f.name+": has no effect here; the fields are "+strings.Join(meant, ", "))
-			}
-			continue
-		}
-		v := r.resolve(f.value)
-		if v.Kind == yaml.ScalarNode && kindOf(v) == null {
-			continue
-		}
-		r.set(d, f, v)
-	}
-	return d
-}
-
-// set sets what the field f with the value v stands for.
-func (r *reader) set(d *descriptor, f field, v *yaml.Node) {
-	switch f.name {
-	case "domain":
-		d.domain, d.line = r.text(f, v), f.line
-	case "key":
-		d.key = r.text(f, v)
-	case "value":
-		d.value = r.text(f, v)
-	case "name":
-		d.name = r.text(f, v)
-	case "unit":
-		d.unit, d.unitLine = r.text(f, v), f.line
-	case "requests_per_unit":
-		d.limitOf, d.limited = r.number(f, v, 0), true
-	case "unit_multiplier":
-		d.multiplier = r.number(f, v, 1)
-	case "unlimited":
-		d.unlimited = r.boolean(f, v)
-	case "shadow_mode":
-		d.shadow = r.boolean(f, v)
-	case "quota_mode":
-		d.quota = r.boolean(f, v)
-	case "detailed_metric":
-		d.detailed = r.boolean(f, v)
-	case "value_to_metric":
-		d.valueToMetric = r.boolean(f, v)
-	case "share_threshold":
-		d.shared = r.boolean(f, v)
-	case "descriptors":
-		d.descriptors = r.of(yaml.SequenceNode, f, v, "a list")
-	case "replaces":
-		d.replaces = r.of(yaml.SequenceNode, f, v, "a list")
-	case "rate_limit":
-		d.limit = r.of(yaml.MappingNode, f, v, "a mapping")
-	case "metadata":
-		if r.of(yaml.MappingNode, f, v, "a mapping") != nil {
-			d.metadata, _ = r.anyOf(v).(map[string]any)
-		}
-	}
-}
-
-// of returns v if it is of that kind, or nil after it has reported that it is not.
-func (r *reader) of(k yaml.Kind, f field, v *yaml.Node, what string) *yaml.Node {
-	if v.Kind != k {
-		r.report(f.line, f.name+": must be "+what)
-		return nil
-	}
-	return v
-}
-
-// text reads text, which may look like a number or a boolean.
-func (r *reader) text(f field, v *yaml.Node) string {
-	if r.of(yaml.ScalarNode, f, v, "text") == nil {
-		return ""
-	}
-	return v.Value
-}
-
-func (r *reader) boolean(f field, v *yaml.Node) bool {
-	if v.Kind != yaml.ScalarNode || kindOf(v) != boolean {
-		r.report(f.line, f.name+": must be true or false, without quotes")
-		return false
-	}
-	return slices.Contains(trues, v.Value)
-}
-
-// number reads a whole number that must not be below least.
-func (r *reader) number(f field, v *yaml.Node, least int64) uint32 {
-	if v.Kind == yaml.ScalarNode && kindOf(v) == integer {
-		if n, err := parseInteger(v.Value); err == nil && n >= least && n <= math.MaxUint32 {
-			return uint32(n)
-		}
-	}
-	if digits := textfile.PlainNumber(v.Value); digits != "" {
-		r.report(f.line, f.name+": must be a whole number: write "+digits)
-		return 0
-	}
-	r.report(f.line, fmt.Sprintf("%s: must be a whole number from %d to %d, without quotes", f.name, least, uint32(math.MaxUint32)))
-	return 0
 }

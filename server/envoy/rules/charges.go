@@ -11,7 +11,11 @@ import (
 const maxNamed = 10
 
 // CheckCharges returns an error if charges of a policy name rules that c lacks. path is that of the policy's file, for the error.
+// If the files have mistakes it returns nil, as those rules may be the wrong ones.
 func (c *Config) CheckCharges(all []policy.EnvoyRule, path string) error {
+	if c.partial {
+		return nil
+	}
 	wrong := policy.Error{Path: path}
 	for i, charge := range all {
 		switch {

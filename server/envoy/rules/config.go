@@ -14,6 +14,7 @@ type Config struct {
 	domains     map[string]*level // by name; the level itself has only children
 	rules       []*Rule           // in the order of the files
 	warnings    []Problem
+	partial     bool // the files have mistakes
 	fingerprint string
 }
 

@@ -11,11 +11,15 @@ func FuzzParse(f *testing.F) {
 	if err != nil {
 		f.Fatal(err)
 	}
+	old, err := Parse([]File{{"a.yaml", shop}}, true)
+	if err != nil {
+		f.Fatal(err)
+	}
 	f.Add(shop, "path", "/cart/1/items")
 	f.Add([]byte("domain: d\ndescriptors:\n  - &a {key: a, value: '*b*', share_threshold: true, rate_limit: {unit: day}}\n  - {<<: [*a], key: c}\n"), "a", "xbx")
 	f.Fuzz(func(t *testing.T, text []byte, key, value string) {
-		c, err := Parse([]File{{"a.yaml", text}}, true)
-		if err != nil {
+		c, _ := parseAfter(old, []File{{"a.yaml", text}}, true)
+		if c == nil {
 			return
 		}
 		entries := []Entry{{key, value}, {key, value}}

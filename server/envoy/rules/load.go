@@ -22,8 +22,13 @@ type File struct {
 }
 
 // Load reads the file at path or, if that is a folder, all files in it and below, but for those whose names begin with a dot, and those that
-// people and editors leave beside them: see [Parse]. The error is an [*Error] if the content is wrong.
-func Load(path string, mergeDomains bool) (*Config, error) {
+// people and editors leave beside them: see [Parse]. The error is an [*Error] if the content is wrong; only then may there be
+// a Config with it.
+func Load(path string, mergeDomains bool) (*Config, error) { return Reload(nil, path, mergeDomains) }
+
+// Reload is [Load] for files that replace the Config old, which may be nil. A rule that has become wrong stays as old has it. A file that
+// has a mistake outside of a rate_limit loses none of the rules that old has from it.
+func Reload(old *Config, path string, mergeDomains bool) (*Config, error) {
 	files, others, err := read(path)
 	if err != nil {
 		return nil, err
@@ -31,14 +36,14 @@ func Load(path string, mergeDomains bool) (*Config, error) {
 	if len(files) == 0 {
 		return nil, fmt.Errorf("%s: the folder has no configuration: put files there as shop.yaml, whose names do not begin with a dot", path)
 	}
-	c, err := Parse(files, mergeDomains)
-	if err != nil {
+	c, err := parseAfter(old, files, mergeDomains)
+	if c == nil {
 		return nil, err
 	}
 	for _, other := range others {
 		c.warnings = append(c.warnings, Problem{File: other, Text: "is not read, as it seems to be a text or an editor's copy: if it has limits, name it .yaml"})
 	}
-	return c, nil
+	return c, err
 }
 
 // isOther reports whether a file of that name is no configuration: a text about them, or what an editor left.

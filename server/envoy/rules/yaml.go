@@ -27,10 +27,15 @@ type reader struct {
 	wrong    Error
 	warnings []Problem
 	values   int // read so far
+	mistakes int // reported so far; some count more than once
+
+	old     *Config         // what the files said before; nil: nothing
+	unclear map[string]bool // the files in which a mistake may hide rules
 }
 
 // report adds a problem of the present file. line is 0 if it concerns the whole file.
 func (r *reader) report(line int, text string) {
+	r.mistakes++
 	if r.values <= maxValues+1 { // what follows from too many values is no further problem
 		r.wrong.add(Problem{r.file, line, text})
 	}
@@ -198,14 +203,15 @@ func (r *reader) merged(n *yaml.Node) (all []*yaml.Node) {
 var names = strings.Fields(`domain key value descriptors rate_limit unit unit_multiplier requests_per_unit unlimited shadow_mode quota_mode name
 	replaces detailed_metric value_to_metric share_threshold metadata`)
 
-// check reports names that no field has, and values of a kind that nothing has, anywhere in the mapping n.
-func (r *reader) check(n *yaml.Node) {
+// check reports names that no field has, and values of a kind that nothing has, anywhere in the mapping n. It leaves out the
+// values of the fields of n that are in skip.
+func (r *reader) check(n *yaml.Node, skip ...string) {
 	for _, f := range r.fields(n) {
 		if !slices.Contains(names, f.name) {
 			r.report(f.line, f.name+": unknown field"+textfile.FieldHint(f.name, names))
 			continue
 		}
-		if f.name == "metadata" {
+		if f.name == "metadata" || slices.Contains(skip, f.name) {
 			continue
 		}
 		switch v := r.resolve(f.value); {

@@ -1,0 +1,130 @@
+package rules
+
+import (
+	"fmt"
+	"math"
+	"slices"
+	"strings"
+
+	"go.yaml.in/yaml/v4"
+
+	"github.com/overten/sluice/internal/textfile"
+)
+
+// A descriptor has the values of the fields of one mapping. A field that is absent, or has no value, is zero.
+type descriptor struct {
+	line                  int // of domain
+	domain, key, value    string
+	descriptors           *yaml.Node // a list
+	limit                 *yaml.Node // a mapping
+	shadow, quota         bool
+	detailed              bool
+	valueToMetric, shared bool
+	metadata              map[string]any
+	unit, name            string
+	unitLine              int
+	limitOf, multiplier   uint32
+	limited, unlimited    bool
+	replaces              *yaml.Node // a list
+}
+
+// descriptor reads the mapping n, in which the given fields have a meaning. It warns of others.
+func (r *reader) descriptor(n *yaml.Node, meant ...string) *descriptor {
+	d := new(descriptor)
+	for _, f := range r.fields(n) {
+		if !slices.Contains(meant, f.name) {
+			if slices.Contains(names, f.name) {
+				r.warn(f.line, f.name+": has no effect here; the fields are "+strings.Join(meant, ", "))
+			}
+			continue
+		}
+		v := r.resolve(f.value)
+		if v.Kind == yaml.ScalarNode && kindOf(v) == null {
+			continue
+		}
+		r.set(d, f, v)
+	}
+	return d
+}
+
+// set sets what the field f with the value v stands for.
+func (r *reader) set(d *descriptor, f field, v *yaml.Node) {
+	switch f.name {
+	case "domain":
+		d.domain, d.line = r.text(f, v), f.line
+	case "key":
+		d.key = r.text(f, v)
+	case "value":
+		d.value = r.text(f, v)
+	case "name":
+		d.name = r.text(f, v)
+	case "unit":
+		d.unit, d.unitLine = r.text(f, v), f.line
+	case "requests_per_unit":
+		d.limitOf, d.limited = r.number(f, v, 0), true
+	case "unit_multiplier":
+		d.multiplier = r.number(f, v, 1)
+	case "unlimited":
+		d.unlimited = r.boolean(f, v)
+	case "shadow_mode":
+		d.shadow = r.boolean(f, v)
+	case "quota_mode":
+		d.quota = r.boolean(f, v)
+	case "detailed_metric":
+		d.detailed = r.boolean(f, v)
+	case "value_to_metric":
+		d.valueToMetric = r.boolean(f, v)
+	case "share_threshold":
+		d.shared = r.boolean(f, v)
+	case "descriptors":
+		d.descriptors = r.of(yaml.SequenceNode, f, v, "a list")
+	case "replaces":
+		d.replaces = r.of(yaml.SequenceNode, f, v, "a list")
+	case "rate_limit":
+		d.limit = r.of(yaml.MappingNode, f, v, "a mapping")
+	case "metadata":
+		if r.of(yaml.MappingNode, f, v, "a mapping") != nil {
+			d.metadata, _ = r.anyOf(v).(map[string]any)
+		}
+	}
+}
+
+// of returns v if it is of that kind, or nil after it has reported that it is not.
+func (r *reader) of(k yaml.Kind, f field, v *yaml.Node, what string) *yaml.Node {
+	if v.Kind != k {
+		r.report(f.line, f.name+": must be "+what)
+		return nil
+	}
+	return v
+}
+
+// text reads text, which may look like a number or a boolean.
+func (r *reader) text(f field, v *yaml.Node) string {
+	if r.of(yaml.ScalarNode, f, v, "text") == nil {
+		return ""
+	}
+	return v.Value
+}
+
+func (r *reader) boolean(f field, v *yaml.Node) bool {
+	if v.Kind != yaml.ScalarNode || kindOf(v) != boolean {
+		r.report(f.line, f.name+": must be true or false, without quotes")
+		return false
+	}
+	return slices.Contains(trues, v.Value)
+}
+
+// number reads a whole number that must not be below least.
+func (r *reader) number(f field, v *yaml.Node, least int64) uint32 {
+	if v.Kind == yaml.ScalarNode && kindOf(v) == integer {
+		if n, err := parseInteger(v.Value); err == nil && n >= least && n <= math.MaxUint32 {
+			return uint32(n)
+		}
+	}
+	if digits := textfile.PlainNumber(v.Value); digits != "" {
+		r.report(f.line, f.name+": must be a whole number: write "+digits)
+		return 0
+	}
+	r.report(f.line, fmt.Sprintf("%s: must be a whole number from %d to %d, without quotes", f.name, least, uint32(math.MaxUint32)))
+	return 0
+}

@@ -1,0 +1,57 @@
+package rules
+
+import "slices"
+
+// Without what this file keeps of the previous Config, a typing error in a running node's files would switch a limit off.
+
+// ruleAt returns the rule of c whose levels have the names of these, nil if there is none. c may be nil.
+func (c *Config) ruleAt(domain string, levels []*level) *Rule {
+	if c == nil {
+		return nil
+	}
+	at := c.domains[domain]
+	for i := 0; at != nil && i < len(levels); i++ {
+		at = at.children[levels[i].name]
+	}
+	if at == nil {
+		return nil
+	}
+	return at.rule
+}
+
+// keepMissing adds the rules that old has from these files, and that c lacks. old may be nil.
+func (c *Config) keepMissing(old *Config, files map[string]bool) {
+	if old == nil {
+		return
+	}
+	for _, rule := range old.rules {
+		if !files[rule.levels[len(rule.levels)-1].file] || c.ruleAt(rule.Domain, rule.levels) != nil {
+			continue
+		}
+		at := c.domains[rule.Domain]
+		if at == nil {
+			at = &level{name: rule.Domain}
+			c.domains[rule.Domain] = at
+		}
+		for _, l := range rule.levels {
+			if at.children[l.name] == nil {
+				at.add(&level{name: l.name})
+			}
+			at = at.children[l.name]
+		}
+		c.setRule(at, rule)
+	}
+}
+
+// setRule makes rule that of the level l, in place of the one that l has. It does nothing if rule is nil.
+func (c *Config) setRule(l *level, rule *Rule) {
+	switch {
+	case rule == nil:
+		return
+	case l.rule == nil:
+		c.rules = append(c.rules, rule)
+	default:
+		c.rules[slices.Index(c.rules, l.rule)] = rule
+	}
+	l.rule = rule
+}
