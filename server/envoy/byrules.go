@@ -29,36 +29,28 @@ func (s *rateLimit) byRules(ctx context.Context, set *Ruleset, req *ratelimitv3.
 		}
 	}
 	dropReplaced(all)
-	if err := s.decideRulings(withoutHeader(ctx), set, all); err != nil {
+	ctx = withoutHeader(ctx)
+	if err := s.decideRulings(ctx, set, all); err != nil {
+		return nil, err
+	}
+	if err := s.findWaitsOfCharges(ctx, all); err != nil {
 		return nil, err
 	}
 	resp := &ratelimitv3.RateLimitResponse{OverallCode: ratelimitv3.RateLimitResponse_OK, DynamicMetadata: dynamicMetadata(req, all)}
-	quotas, overQuotas := 0, 0
 	for i := range all {
 		r := &all[i]
 		resp.Statuses = append(resp.Statuses, r.status())
-		if r.activeRule == nil {
-			continue
-		}
-		r.count(s.hide)
-		over := r.over && !r.Shadow
-		switch {
-		case r.Quota && !r.Unlimited:
-			if quotas++; over {
-				overQuotas++
-			}
-		case over:
-			resp.OverallCode = ratelimitv3.RateLimitResponse_OVER_LIMIT
+		if r.activeRule != nil {
+			r.count(s.hide)
 		}
 	}
-	if quotas > 0 && overQuotas == quotas {
+	if refuser := longestRefusal(all); refuser != nil {
 		resp.OverallCode = ratelimitv3.RateLimitResponse_OVER_LIMIT
-	}
-	if r := strictest(all); r != nil {
-		if resp.GetOverallCode() == ratelimitv3.RateLimitResponse_OVER_LIMIT {
-			set.logDenial(r, s.Now())
-		}
-		resp.ResponseHeadersToAdd = s.headersByRule(set.of.Headers, r, resp.GetOverallCode())
+		set.logDenial(refuser, s.Now())
+		r, wait := longestWait(all, refuser)
+		resp.ResponseHeadersToAdd = s.headersByRule(set.of.Headers, r, wait)
+	} else if r := leastRemaining(all); r != nil {
+		resp.ResponseHeadersToAdd = s.headersByRule(set.of.Headers, r, 0)
 	}
 	return resp, nil
 }
@@ -177,27 +169,9 @@ func (s *rateLimit) ask(ctx context.Context, all []*ruling, together bool) error
 	return nil
 }
 
-// strictest returns the ruling whose numbers the headers have: the last that refuses the request, or else the first with the least remaining. It
-// returns nil if no rule has a limit.
-func strictest(all []ruling) (found *ruling) {
-	refused := false
-	for i := range all {
-		r := &all[i]
-		if r.activeRule == nil || r.Unlimited {
-			continue
-		}
-		over := r.over && !r.Shadow && !r.Quota
-		if over || !refused && (found == nil || r.remaining < found.remaining) {
-			found = r
-		}
-		refused = refused || over
-	}
-	return found
-}
-
 // headersByRule returns the headers of an answer by the ruling r. names are those that the policy gives them, nil for Sluice's own,
-// and empty for none.
-func (s *rateLimit) headersByRule(names *policy.EnvoyHeaders, r *ruling, code ratelimitv3.RateLimitResponse_Code) (all []*corev3.HeaderValue) {
+// and empty for none. wait is for Retry-After; 0: there is none.
+func (s *rateLimit) headersByRule(names *policy.EnvoyHeaders, r *ruling, wait time.Duration) (all []*corev3.HeaderValue) {
 	if names != nil {
 		if *names == (policy.EnvoyHeaders{}) {
 			return nil
@@ -210,10 +184,7 @@ func (s *rateLimit) headersByRule(names *policy.EnvoyHeaders, r *ruling, code ra
 		}
 		return all
 	}
-	of := contract.RateLimit{Limit: r.Limit, Remaining: r.remaining, Reset: r.reset}
-	if code == ratelimitv3.RateLimitResponse_OVER_LIMIT {
-		of.RetryAfter = r.wait
-	}
+	of := contract.RateLimit{Limit: r.Limit, Remaining: r.remaining, Reset: r.reset, RetryAfter: wait}
 	h := make(http.Header)
 	of.Set(h, s.Now())
 	if s.Fields {

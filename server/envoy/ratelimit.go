@@ -10,6 +10,7 @@ import (
 	"google.golang.org/genproto/googleapis/rpc/errdetails"
 	"google.golang.org/grpc/mem"
 	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/overten/sluice/limiter/contract"
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
@@ -58,12 +59,25 @@ func (s *rateLimit) answer(decisions []*sluicev1.Decision) mem.Buffer {
 	if strictest == nil {
 		return encodeAnswer(ratelimitv3.RateLimitResponse_OK, decisions, nil, nil)
 	}
-	h := s.headersOf(strictest)
+	h := s.headersOf(withLongestWait(strictest, decisions))
 	var body []byte
 	if !strictest.GetAllowed() {
 		body = completeDenial(contract.Denial(strictest.GetReason().String()), h).Body().Encode()
 	}
 	return encodeAnswer(limitCode(strictest.GetAllowed()), decisions, h, body)
+}
+
+// withLongestWait returns the strictest decision, unless that is a denial and the request has used up another key for longer. That key
+// would deny the retry, so the result has its numbers then.
+func withLongestWait(strictest *sluicev1.Decision, all []*sluicev1.Decision) *sluicev1.Decision {
+	longest := strictest
+	for _, d := range all {
+		if !strictest.GetAllowed() && d.GetAllowed() && d.GetRemaining() == 0 && uint64(d.GetResetAfterMs()) > retryAfter(longest) {
+			longest = proto.CloneOf(d)
+			longest.RetryAfterMs = proto.Uint32(d.GetResetAfterMs())
+		}
+	}
+	return longest
 }
 
 // decide sets decisions[positions[i]] to the decision of checks[i]. Malformed keys are denied without asking the limiter.

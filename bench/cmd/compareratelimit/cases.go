@@ -27,6 +27,7 @@ type request struct {
 // The rows of that table that requests show.
 const (
 	refusedRow  = "a refused request"
+	severalRow  = "headers if several rules refuse"
 	negativeRow = "negative hits"
 	largeRow    = "`requests_per_unit` above 1,000,000,000"
 	domainRow   = "domains that no file has"

@@ -229,6 +229,9 @@ func (c *clients) play(ctx context.Context, w io.Writer, g *group, known *answer
 		theirs := known.next(askText(req), func() string { return text(c.theirs.ShouldRateLimit(ctx, req)) })
 		resp, err := c.ours.ShouldRateLimit(ctx, req)
 		ours, why := text(resp, err), wrongReset(resp)
+		if resp.GetOverallCode() == ratelimitv3.RateLimitResponse_OVER_LIMIT && len(resp.GetStatuses()) > 1 {
+			ours, theirs = limitHeader.ReplaceAllString(ours, ""), limitHeader.ReplaceAllString(theirs, "")
+		}
 		if ours != theirs {
 			differ++
 		}
@@ -249,6 +252,9 @@ func (c *clients) play(ctx context.Context, w io.Writer, g *group, known *answer
 	fmt.Fprintf(w, "%-32s %3d requests, %d differ\n", g.name, len(g.requests), differ)
 	return wrong
 }
+
+// limitHeader differs by intent if a request with several descriptors is refused: see severalRow.
+var limitHeader = regexp.MustCompile(`; RateLimit-Limit: \d+`)
 
 // clientRequests is how often the original's own client is used.
 const clientRequests = 4

@@ -1,0 +1,94 @@
+package envoy
+
+import (
+	"context"
+	"math"
+	"time"
+
+	"github.com/overten/sluice/limiter"
+	"github.com/overten/sluice/server/envoy/rules"
+)
+
+// longestRefusal returns the ruling that refuses the request for the longest time, nil if the request may pass. Quotas refuse only if
+// all are used up, and until the first of them has room again.
+func longestRefusal(all []ruling) *ruling {
+	var longest, quota *ruling
+	quotaLeft := false
+	for i := range all {
+		switch r := &all[i]; {
+		case r.activeRule == nil || r.Unlimited:
+		case !r.over || r.Shadow:
+			quotaLeft = quotaLeft || r.Quota
+		case r.Quota && (quota == nil || r.refusesFor() < quota.refusesFor()):
+			quota = r
+		case !r.Quota && (longest == nil || r.refusesFor() >= longest.refusesFor()):
+			longest = r
+		}
+	}
+	if quota != nil && !quotaLeft && (longest == nil || quota.refusesFor() > longest.refusesFor()) {
+		return quota
+	}
+	return longest
+}
+
+// refusesFor returns how long a ruling that is over its limit stays so. If no wait helps, that is longer than any wait.
+func (r *ruling) refusesFor() time.Duration {
+	if r.wait == 0 {
+		return math.MaxInt64
+	}
+	return r.wait
+}
+
+// longestWait returns how long a refused request must wait, 0 if no wait helps, and the ruling that says so. That is refuser, unless the
+// request has used up another rule for longer: that one would refuse the retry.
+func longestWait(all []ruling, refuser *ruling) (longest *ruling, wait time.Duration) {
+	longest, wait = refuser, refuser.wait
+	for i := range all {
+		r := &all[i]
+		if wait > 0 && r.activeRule != nil && r.refuses() && !r.over && r.remaining < uint32(r.hits) && r.reset > wait {
+			longest, wait = r, r.reset
+		}
+	}
+	return longest, wait
+}
+
+// leastRemaining returns the first ruling with the least remaining, nil if no rule has a limit.
+func leastRemaining(all []ruling) (found *ruling) {
+	for i := range all {
+		if r := &all[i]; r.activeRule != nil && !r.Unlimited && (found == nil || r.remaining < found.remaining) {
+			found = r
+		}
+	}
+	return found
+}
+
+// findWaitsOfCharges sets how long the charges that are above their limits stay so. Their own checks do not say that, as they always pass.
+func (s *rateLimit) findWaitsOfCharges(ctx context.Context, all []ruling) error {
+	for i := range all {
+		r := &all[i]
+		if r.activeRule == nil || !r.charge || !r.over || r.Limit == 0 {
+			continue
+		}
+		tier, err := rules.Tier(r.Limit+1, r.Unit) // it has room for 1 as soon as no more than the limit is used
+		if err != nil {
+			return err
+		}
+		d, err := s.checkKey(ctx, limiter.KeyCheck{Key: r.key, Tier: tier})
+		if err != nil {
+			return err
+		}
+		if d.RetryAfter > 0 {
+			r.wait, r.reset = d.RetryAfter, d.RetryAfter
+		}
+	}
+	return nil
+}
+
+// checkKey has the limiter decide one check.
+func (s *rateLimit) checkKey(ctx context.Context, c limiter.KeyCheck) (*limiter.KeyDecision, error) {
+	decisions, err := s.Keys.CheckKeys(ctx, []limiter.KeyCheck{c}, false)
+	if err != nil {
+		return nil, err
+	}
+	return &decisions[0], nil
+}
