@@ -73,6 +73,29 @@ func TestRulesForEnvoyInACluster(t *testing.T) {
 	}
 }
 
+// A report may reach a node that has never had a look, and the rules may have changed since the look.
+func TestAllNodesKnowABudget(t *testing.T) {
+	c := newNodes(t)
+	path := filepath.Join(t.TempDir(), "shop.yaml")
+	write(t, path, shopOf(10))
+	with := func(c *server.Config) { c.EnvoyRateLimit, c.EnvoyConfig = true, path }
+	looks, reports := c.launch("looks", with), c.launch("reports", with)
+	c.settle()
+	looks.hit(t, "first", 0)
+	write(t, path, shopOf(20))
+	looks.ReloadPolicy()
+	reports.ReloadPolicy()
+	for i := range 20 { // some are held by each node
+		reports.hit(t, key(i), 15)
+		reports.hit(t, key(i), 15)
+	}
+	for i := range 20 {
+		if remaining, limit := looks.hit(t, key(i), 0); remaining != 0 || limit != 20 {
+			t.Fatalf("%s: %d of %d remain after 30 hits", key(i), remaining, limit)
+		}
+	}
+}
+
 func TestRulesForEnvoyAreReadAgain(t *testing.T) {
 	c := newNodes(t)
 	dir := t.TempDir()

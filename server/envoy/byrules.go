@@ -33,6 +33,9 @@ func (s *rateLimit) byRules(ctx context.Context, set *Ruleset, req *ratelimitv3.
 	if err := s.decideRulings(ctx, set, all); err != nil {
 		return nil, err
 	}
+	if err := s.settleBudgets(ctx, all, set.of.Together); err != nil {
+		return nil, err
+	}
 	if err := s.findWaitsOfCharges(ctx, all); err != nil {
 		return nil, err
 	}
@@ -76,7 +79,7 @@ func dropReplaced(all []ruling) {
 }
 
 // decideRulings decides each ruling by itself or, if the policy says so, those that can refuse the request together. Then a request that is
-// refused counts only on charges.
+// refused counts only on charges; see settleBudgets for budgets.
 func (s *rateLimit) decideRulings(ctx context.Context, set *Ruleset, all []ruling) error {
 	var together, each []*ruling
 	refused := false
@@ -90,7 +93,7 @@ func (s *rateLimit) decideRulings(ctx context.Context, set *Ruleset, all []rulin
 		}
 		switch {
 		case r.Limit == 0:
-			r.over, r.reset = r.hits > 0, r.Unit.Length()
+			r.over, r.reset = r.hits > 0 || r.looks && !r.charge, r.Unit.Length()
 			refused = refused || r.over && r.refuses()
 		case set.of.Together && r.refuses() && r.hits > 0 && canJoin(together, r):
 			together = append(together, r)
@@ -112,7 +115,7 @@ func (s *rateLimit) decideRulings(ctx context.Context, set *Ruleset, all []rulin
 	if set.of.Together && refused {
 		for _, r := range slices.Concat(each, together) { // the metrics count no hits of those that let the request pass either
 			if !r.charge && !r.over {
-				r.hits = 0
+				r.hits, r.withheld = 0, r.hits
 			}
 		}
 	}

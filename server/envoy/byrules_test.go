@@ -157,10 +157,8 @@ func TestRulesCountApartFromKeys(t *testing.T) {
 func TestHitsOfRules(t *testing.T) {
 	r := startWithRules(t, "  - {key: user, rate_limit: {unit: minute, requests_per_unit: 10}}\n", "")
 	r.rules(t, "ok: ok 7/10", hits(3, "user", "a"))
-	r.rules(t, "ok: ok 7/10", hits(0, "user", "a"))
 	r.rules(t, "OVER: OVER 0/10", hits(8, "user", "a"))
-	r.rules(t, "ok: ok 0/10", hits(7, "user", "a")) // the denied ones count nothing
-	r.rules(t, "ok: ok 0/10", hits(0, "user", "a"))
+	r.rules(t, "ok: ok 0/10", hits(7, "user", "a"))  // the denied ones count nothing
 	r.rules(t, "ok: ok 0/10", hits(-5, "user", "a")) // nor are they given back
 	resp := r.rules(t, "OVER: OVER 0/10", hits(2_000_000_000, "user", "b"))
 	if wait := resp.GetStatuses()[0].GetDurationUntilReset().AsDuration(); wait != time.Minute {

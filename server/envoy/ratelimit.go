@@ -24,7 +24,10 @@ const (
 )
 
 // rateLimit implements Envoy's rate limit service.
-type rateLimit struct{ Config }
+type rateLimit struct {
+	Config
+	markers markers
+}
 
 // shouldRateLimit answers by the Ruleset if that has the request's domain. Otherwise it decides each descriptor separately: an allowed one is counted even if another is denied. A descriptor
 // without a key is OK and is not counted. The headers are those of the strictest decision. The answer is a RateLimitResponse, encoded or not.

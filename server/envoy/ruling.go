@@ -16,14 +16,18 @@ import (
 
 // A ruling is what a rule says about one descriptor of a request.
 type ruling struct {
-	*activeRule // nil: no rule matches, or another one replaces it
+	*activeRule             // nil: no rule matches, or another one replaces it
+	matched     *rules.Rule // of the files, even if the request brings a limit; nil: none
 	entries     []rules.Entry
 	key         limiter.Key
 	hits        limiter.Cost // 0: to look only
 	negative    bool         // hits are to be given back
+	looks       bool         // the descriptor has a hits_addend of 0
+	withheld    limiter.Cost // hits that did not count, as another rule refuses the request
 
-	over      bool // the limit does not let the hits pass, or charges are above it
-	remaining uint32
+	over      bool          // the limit does not let the hits pass, or charges are above it
+	remaining uint32        // 0 if over
+	left      uint32        // what the limiter has left, even if over
 	reset     time.Duration // until remaining grows
 	wait      time.Duration // until the hits would pass; 0: they did, or never will
 }
@@ -35,7 +39,7 @@ func (s *rateLimit) rulingOf(set *Ruleset, req *ratelimitv3.RateLimitRequest, d 
 		r.entries[i] = rules.Entry{Key: e.GetKey(), Value: e.GetValue()}
 	}
 	found := set.config.Find(req.GetDomain(), r.entries)
-	r.activeRule = set.rules[found]
+	r.activeRule, r.matched = set.rules[found], found
 	if d.GetLimit() != nil {
 		if r.activeRule, err = set.override(req.GetDomain(), d.GetLimit(), r.activeRule, at); err != nil {
 			return r, err
@@ -51,6 +55,7 @@ func (s *rateLimit) rulingOf(set *Ruleset, req *ratelimitv3.RateLimitRequest, d 
 		hits = d.GetHitsAddend().GetValue()
 	}
 	r.hits, r.negative = limiter.Cost(min(hits, uint64(limiter.MaxCost))), d.GetIsNegativeHits()
+	r.looks = hits == 0 && !r.negative
 	r.key = s.Hasher.Rule(rules.AppendHistory(nil, req.GetDomain(), found, r.Unit, r.entries))
 	return r, nil
 }
@@ -60,7 +65,7 @@ func (r *ruling) refuses() bool { return !r.Shadow && !r.Quota && !r.charge }
 
 // check returns the check to ask for. That of a charge has a limit that lets everything pass.
 func (r *ruling) check() (limiter.KeyCheck, error) {
-	c := limiter.KeyCheck{Key: r.key, Tier: r.tier, Cost: r.hits, Explain: r.charge || r.hits == 0 || r.Limit > limiter.MaxLimit}
+	c := limiter.KeyCheck{Key: r.key, Tier: r.tier, Cost: r.hits, Explain: r.charge || r.negative || r.Limit > limiter.MaxLimit}
 	var err error
 	if r.charge {
 		c.Tier, err = rules.Tier(limiter.MaxLimit, r.Unit)
@@ -71,6 +76,7 @@ func (r *ruling) check() (limiter.KeyCheck, error) {
 // decided sets what was decided for the check.
 func (r *ruling) decided(d *limiter.KeyDecision) {
 	r.over, r.remaining, r.reset, r.wait = !d.Allowed, d.Remaining, d.Reset, d.RetryAfter
+	r.left = d.Remaining
 	if len(d.Windows) > 0 {
 		used := d.Windows[0].Used
 		r.over, r.remaining = used > r.Limit, r.Limit-min(used, r.Limit)

@@ -28,6 +28,7 @@ type request struct {
 const (
 	refusedRow  = "a refused request"
 	severalRow  = "headers if several rules refuse"
+	lookRow     = "`hits_addend: 0` when exactly the limit is used"
 	negativeRow = "negative hits"
 	largeRow    = "`requests_per_unit` above 1,000,000,000"
 	domainRow   = "domains that no file has"

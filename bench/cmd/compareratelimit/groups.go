@@ -32,7 +32,7 @@ func groups() []group {
 		{"shadow_mode", "shop", slices.Concat(times(5, of("trial=a")), times(3, of("trial=a"), of("path=/trial")), with(2, of("trial=b")), with(3, of("trial=c")))},
 		{"hits of the request", "shop", slices.Concat(with(2, of("path=/hits1")), with(0, of("path=/hits1")), with(2, of("path=/hits1")), with(1, of("path=/hits1")), with(9, of("path=/hits2")))},
 		{"hits of a descriptor", "shop", slices.Concat(
-			with(5, hits(2, "path=/hits3"), of("path=/hits4")), with(5, hits(0, "path=/hits3")), times(1, hits(3, "path=/hits3")), times(2, hits(0, "path=/hits3")), times(2, hits(1, "path=/hits3")),
+			with(5, hits(2, "path=/hits3"), of("path=/hits4")), with(5, hits(0, "path=/hits3")), times(1, hits(3, "path=/hits3")), but(lookRow, "OVER_LIMIT", times(2, hits(0, "path=/hits3"))), times(2, hits(1, "path=/hits3")),
 			times(1, hits(0, "plan=free, user=banned0")), times(1, hits(0, "plan=free, user=root")), times(1, hits(6_000_000_000, "path=/hits5")),
 		)},
 		{"limits in the request", "shop", slices.Concat(
@@ -45,8 +45,11 @@ func groups() []group {
 			times(1, hits(0, user(1))), times(1, hits(60, user(1))), times(1, hits(40, user(1))), times(1, hits(0, user(1))), times(1, hits(30, user(1))), times(2, hits(0, user(1))), times(5, hits(25, user(2))), times(2, hits(0, user(2))),
 		)},
 		{"refused requests", "shop", slices.Concat(
-			with(3, of("path=/part")), with(3, of("path=/part")), but(refusedRow, "OK; OK 5 a DAY, 1 remain", with(1, of("path=/part"))),
-			times(6, of("path=/look")), but(refusedRow, "OK; OK 5 a DAY, 0 remain", times(1, hits(0, "path=/look"))),
+			with(3, of("special=part")), with(3, of("special=part")), but(refusedRow, "OK; OK 5 a DAY special, 1 remain", with(1, of("special=part"))),
+			times(6, of("path=/look")), times(1, hits(0, "path=/look")),
+		)},
+		{"budgets", "shop", slices.Concat(
+			times(1, hits(0, "path=/budget")), times(2, hits(3, "path=/budget")), times(1, hits(0, "path=/budget")), times(1, of("path=/budget")),
 		)},
 		{"negative hits", "llm", slices.Concat(times(1, hits(60, user(3))), but(negativeRow, "OK; OK 100 a DAY, 60 remain", times(1, hits(-20, user(3)))))},
 		{"large limits", "shop", slices.Concat(

@@ -12,7 +12,7 @@ func checkRows() error {
 	if err != nil {
 		return err
 	}
-	for _, row := range []string{refusedRow, severalRow, negativeRow, largeRow, domainRow, metadataRow} {
+	for _, row := range []string{refusedRow, severalRow, lookRow, negativeRow, largeRow, domainRow, metadataRow} {
 		if !strings.Contains(string(page), "\n| "+row+" |") {
 			return fmt.Errorf("docs/ratelimit.md says no more what differs about %s", row)
 		}

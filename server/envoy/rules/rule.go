@@ -95,6 +95,20 @@ func AppendHistory(b []byte, domain string, rule *Rule, unit Unit, entries []Ent
 	return b
 }
 
+// AppendMarker appends to b a name for a rule as a whole, which no history has, and returns the longer b. rule is nil for a limit that
+// a request brings for entries without a rule: their keys stand for it then.
+func AppendMarker(b []byte, domain string, rule *Rule, entries []Entry) []byte {
+	b = appendText(appendText(b, domain), "marker")
+	for i, e := range entries {
+		name := e.Key
+		if rule != nil {
+			name = rule.levels[i].name
+		}
+		b = appendText(b, name)
+	}
+	return b
+}
+
 // appendText appends the length of s, and s.
 func appendText(b []byte, s string) []byte {
 	return append(binary.AppendUvarint(b, uint64(len(s))), s...)
