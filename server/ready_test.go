@@ -14,6 +14,7 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/credentials/insecure"
+	healthgrpc "google.golang.org/grpc/health/grpc_health_v1"
 	"google.golang.org/grpc/status"
 
 	"github.com/overten/sluice/internal/testlog"
@@ -103,6 +104,9 @@ func TestReady(t *testing.T) {
 		status, why := b.probe("/readyz")
 		return status == 503 && why == "draining"
 	})
+	if h, _ := healthgrpc.NewHealthClient(b.conn).Check(t.Context(), new(healthgrpc.HealthCheckRequest)); h.GetStatus() == healthgrpc.HealthCheckResponse_SERVING {
+		t.Error("gRPC's health check says that a node serves which drains")
+	}
 	<-ended
 	if status, body := a.probe("/readyz"); status != 200 {
 		t.Errorf("with the other gone: %d %q", status, body)

@@ -12,6 +12,7 @@ import (
 // of ctx.
 func (n *Node) Shutdown(ctx context.Context) error {
 	n.log.Info("shutting down")
+	n.rpc.EndServing()
 	n.phase.Store(draining)
 	if n.cluster != nil {
 		members, _ := n.cluster.Topology()

@@ -127,6 +127,7 @@ func TestHealthOfAddedServices(t *testing.T) {
 	wants("while the node joins", healthgrpc.HealthCheckResponse_NOT_SERVING)
 	s.SetServing(true)
 	wants("when it is ready", healthgrpc.HealthCheckResponse_SERVING)
-	s.health.Shutdown()
-	wants("while it shuts down", healthgrpc.HealthCheckResponse_NOT_SERVING)
+	s.EndServing()
+	s.SetServing(true)
+	wants("while it drains", healthgrpc.HealthCheckResponse_NOT_SERVING)
 }

@@ -134,6 +134,9 @@ func (s *Server) SetServing(serving bool) {
 	}
 }
 
+// EndServing makes the health NOT_SERVING for good, so that gateways turn to other nodes while this one drains. Calls are still answered.
+func (s *Server) EndServing() { s.health.Shutdown() }
+
 // Options returns the options of every gRPC server of Sluice: bounds, keep-alive and the codec. It is exported for benchmarks,
 // whose empty server must have the same.
 func Options() []grpc.ServerOption {
@@ -170,7 +173,7 @@ func (s *Server) Serve(lis net.Listener) error {
 // and no new ones begin. Clients that do not receive their answers are cut off. If ctx ends first, the remaining calls fail and
 // Shutdown returns the error of ctx, at most handlersTimeout later. A second call waits for the same end.
 func (s *Server) Shutdown(ctx context.Context) error {
-	s.health.Shutdown()
+	s.EndServing()
 	s.service.drain()
 	done := make(chan struct{})
 	go func() {
