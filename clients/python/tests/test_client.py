@@ -57,6 +57,28 @@ def test_costs_that_are_known_at_the_end(limiter):
     assert denied.value.decision.reason == "rate_limited"
 
 
+@pytest.mark.parametrize("form", ["run", "reserve", "attach"])
+def test_a_key_with_a_cost_of_its_own_keeps_it(limiter, form):
+    keys = [f"own-{form}-{name}" for name in ("tokens", "requests", "org")]
+    take = limiter.run if form == "run" else limiter.reserve
+    with take(keys[0], cost=8, also=[Key(keys[1], cost=1), keys[2]]) as lease:
+        with limiter.attach(lease.detach()) if form == "attach" else contextlib.nullcontext(lease) as held:
+            held.cost = 3
+            assert held.cost == 3
+    assert [limiter.check(key, cost=0).remaining for key in keys] == [7, 9, 7]
+
+
+def test_keys_that_refuse_together_tell_the_longest_wait(limiter):
+    keys = [Key("wait-minute", "=1/1m"), Key("wait-hour", "=1/1h")]
+    assert all(limiter.check(key.key, tier=key.tier).allowed for key in keys)
+    for also in (keys, keys[::-1]):
+        with pytest.raises(LimitReached) as run, limiter.reserve("wait", 1, also=also):
+            pass
+        for decision in (limiter.check("wait", also=also), run.value.decision):
+            assert 60 < int(decision.headers["Retry-After"]) <= 3600
+            assert decision.reset == decision.retry_after
+
+
 def test_a_run_belongs_to_one_caller(limiter):
     with limiter.run("single", run_id="report-17"):
         with pytest.raises(AlreadyRunning), limiter.run("single", run_id="report-17"):

@@ -186,6 +186,17 @@ def test_fake_settles_and_frees():
     assert denied.value.decision.retry_after == 60
 
 
+def test_fake_keeps_the_cost_that_a_key_has_of_its_own():
+    limiter = FakeSluice()
+
+    async def main():
+        async with limiter.reserve("tokens", 2000, also=[Key("requests", cost=1), "org"]) as lease:
+            lease.cost = 720
+
+    asyncio.run(main())
+    assert limiter.used == {"tokens": 720, "requests": 1, "org": 720}
+
+
 @pytest.mark.parametrize(
     "call", [{"key": "k" * 300}, {"key": "\ud800"}, {"key": "k", "tier": "t" * 65}, {"key": "k", "cost": -1}]
 )

@@ -133,7 +133,8 @@ class _Run:
             )
             for check in check_requests(self.keys, self.cost, False)
         ]
-        return engine.background.run(engine.leases.acquire(runs, engine.deadline(), self.request_id))
+        own_costs = [key.cost is not None for key in self.keys]
+        return engine.background.run(engine.leases.acquire(runs, own_costs, engine.deadline(), self.request_id))
 
 
 def _new_id() -> str:
@@ -151,14 +152,18 @@ class _Lease:
 
     @property
     def cost(self) -> int | None:
-        """What the run really cost, in units. Set it before the end: what was taken too much is free again then."""
+        """What the run really cost, in units. Set it before the end: what was taken too much is free again then.
+
+        A key of `also` that has a cost of its own keeps that cost.
+        """
         return self._slots[0].cost if self._slots else None
 
     @cost.setter
     def cost(self, units: int) -> None:
         check_cost("/cost", units)
         for slot in self._slots:
-            slot.cost = units
+            if not slot.own_cost:
+                slot.cost = units
 
     def _release(self) -> Future[None]:
         return self._engine.background.run(self._engine.leases.release(self._slots))

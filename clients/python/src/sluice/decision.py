@@ -17,7 +17,8 @@ class Key:
     """A key whose limits a request must fit.
 
     `key` is any text of up to 256 bytes: an API key, a customer, an address. `tier` names its limits in the policy, or
-    has limits itself, as "=60/1m,1000/1h;5"; empty: the default tier. `cost` None: that of the request.
+    has limits itself, as "=60/1m,1000/1h;5"; empty: the default tier. `cost` None: that of the request, also the one
+    that a lease is settled with.
     """
 
     key: str = field(repr=False)

@@ -50,6 +50,7 @@ class Slot:
     ttl: float
     limits: str = ""  # that it was acquired with, if it has no named tier
     cost: int | None = None  # what the run really cost
+    own_cost: bool = False  # its key was given a cost of its own, which the run's cost does not replace
     expires: float = 0.0  # as time.monotonic() has it
     due: float = 0.0
     failures: int = 0
@@ -90,8 +91,10 @@ class Leases:
         self._wake = asyncio.Event()
         self._closing = asyncio.Event()
 
-    async def acquire(self, runs: list[pb.AcquireRequest], deadline: float, request_id: str) -> tuple[Any, list[Slot]]:
-        """Returns the answer, and a slot for each run if they were granted.
+    async def acquire(
+        self, runs: list[pb.AcquireRequest], own_costs: list[bool], deadline: float, request_id: str
+    ) -> tuple[Any, list[Slot]]:
+        """Returns the answer, and a slot for each run if they were granted. `own_costs` has Slot.own_cost for each.
 
         The answer is an AcquireResponse for a single run with a slot, else an AcquireAllResponse.
         """
@@ -117,7 +120,7 @@ class Leases:
             raise
         if not answer.granted:
             return answer, []
-        slots = [_slot(run, result, sent_at) for run, result in zip(runs, results)]
+        slots = [_slot(run, result, own, sent_at) for run, result, own in zip(runs, results, own_costs)]
         if any(result.joined for result in results):
             others = [slot for slot, result in zip(slots, results) if not result.joined]
             for slot in others:
@@ -132,7 +135,7 @@ class Leases:
         """Renews the leases that another process has detached, and keeps them here."""
         check_text("/lease_id", detached, 8 * 129)
         milliseconds(ttl)
-        slots = [Slot(lease_id, "", ttl) for lease_id in detached.split(",") if lease_id]
+        slots = _parse_detached(detached, ttl)
         for slot in slots:
             slot.renewed(time.monotonic() + ttl)
         error = await self._renew(slots, _RELEASE_TIMEOUT) if slots else None
@@ -154,7 +157,7 @@ class Leases:
         if error is not None:
             raise error
         self._slots.difference_update(slots)
-        return ",".join(slot.lease_id for slot in slots)
+        return _format_detached(slots)
 
     def idle(self) -> bool:
         return not self._slots and not self._tasks
@@ -340,6 +343,19 @@ class Leases:
         return task
 
 
+def _format_detached(slots: list[Slot]) -> str:
+    """Joins the lease ids by commas. Those with a cost of their own follow two commas, which older workers skip."""
+    shared = ",".join(slot.lease_id for slot in slots if not slot.own_cost)
+    own = ",".join(slot.lease_id for slot in slots if slot.own_cost)
+    return f"{shared},,{own}" if own else shared
+
+
+def _parse_detached(detached: str, ttl: float) -> list[Slot]:
+    shared, _, own = detached.partition(",,")
+    groups = ((shared, False), (own, True))
+    return [Slot(name, "", ttl, own_cost=own_cost) for names, own_cost in groups for name in names.split(",") if name]
+
+
 def _new_attempt() -> int:
     return random.getrandbits(64) or 1
 
@@ -353,7 +369,8 @@ def milliseconds(ttl: float) -> int:
     return round(ttl * 1000)
 
 
-def _slot(run: pb.AcquireRequest, result: pb.AcquireResponse, sent_at: float) -> Slot:
+def _slot(run: pb.AcquireRequest, result: pb.AcquireResponse, own_cost: bool, sent_at: float) -> Slot:
     slot = Slot(result.lease_id, run.run_id, run.ttl_ms / 1000, run.tier if run.tier.startswith("=") else "")
+    slot.own_cost = own_cost
     slot.renewed(sent_at + result.expires_in_ms / 1000)
     return slot
