@@ -26,11 +26,11 @@ class Node:
     def __init__(self, folder: Path, name: str, gossip: str, members: str, more: list[str]) -> None:
         self.name = name
         self.folder = folder
-        self.grpc, self.admin = free_address(), free_address()
+        self.grpc, self.http, self.peer, self.admin = (free_address() for _ in range(4))
         arguments = ["serve", "--name", name, "--join", members, "--bootstrap-after", "2s"]
         arguments += ["--policy", str(folder / "policy.yaml"), "--key-file", str(folder / "key")]
-        arguments += ["--grpc", self.grpc, "--http", free_address(), "--gossip", gossip]
-        arguments += ["--peer", free_address(), "--admin", self.admin, *more]
+        arguments += ["--grpc", self.grpc, "--http", self.http, "--gossip", gossip]
+        arguments += ["--peer", self.peer, "--admin", self.admin, *more]
         self._command = [os.environ["SLUICE_BINARY"], *arguments]
         self.process: subprocess.Popen[bytes] | None = None
 

@@ -2,7 +2,7 @@
 
 import pytest
 import trustme
-from cluster import Cluster, wait_until
+from cluster import Cluster, free_address, wait_until
 
 from sluice import TLS, SluiceError, SyncSluice, Undecided
 
@@ -25,7 +25,7 @@ def secured(tmp_path_factory):
     node = Cluster(folder, 1, [part for flag, name in files.items() for part in (flag, str(folder / name))])
     try:
         node.start()
-        yield node.target, folder, clients_ca
+        yield node.nodes[0], folder, clients_ca
     finally:
         node.stop()
 
@@ -43,29 +43,51 @@ def answer(limiter):
 
 
 def test_certificates(secured, tmp_path):
-    target, folder, clients_ca = secured
+    node, folder, clients_ca = secured
     own = tmp_path / "client.pem"
     write_certificate(clients_ca, own)
-    limiter = SyncSluice(target, timeout=1, tls=TLS(folder / "nodes-ca.pem", own, own, "sluice.internal"))
+    limiter = SyncSluice(node.grpc, timeout=1, tls=TLS(folder / "nodes-ca.pem", own, own, "sluice.internal"))
     limiter.ready()
     assert answer(limiter) == "decided"
     write_certificate(trustme.CA(), own)  # of an authority that the node does not know
     wait_until(lambda: answer(limiter) != "decided", 30, "the old certificate is still used")
     write_certificate(clients_ca, own)
     wait_until(lambda: answer(limiter) == "decided", 30, "the new certificate is not used")
-    stranger = SyncSluice(target, tls=TLS(folder / "clients-ca.pem", own, own, "sluice.internal"))
+    stranger = SyncSluice(node.grpc, tls=TLS(folder / "clients-ca.pem", own, own, "sluice.internal"))
     assert answer(stranger) is Undecided
 
 
 def test_token(secured, tmp_path):
-    target, folder, _ = secured
+    node, folder, _ = secured
     token = tmp_path / "token"
     token.write_text("not-the-token-of-the-node\n")
     tls = TLS(folder / "nodes-ca.pem", name="sluice.internal")
-    limiter = SyncSluice(target, fail="open", timeout=1, tls=tls, token_file=token)
+    limiter = SyncSluice(node.grpc, fail="open", timeout=1, tls=tls, token_file=token)
     with pytest.raises(SluiceError) as refused:
         limiter.ready()
     assert refused.value.status == "UNAUTHENTICATED"
     assert answer(limiter) is SluiceError  # it never passes
     token.write_text('# ours\n"0123456789abcdef" # since today\n')
     wait_until(lambda: answer(limiter) == "decided", 30, "the new token is not used")
+
+
+def test_errors_name_the_right_port_and_what_is_wrong_with_tls(secured, nodes, tmp_path):
+    node, folder, clients_ca = secured
+    plain, own = nodes.nodes[0], tmp_path / "client.pem"
+    write_certificate(clients_ca, own)
+    tls = TLS(folder / "nodes-ca.pem", own, own, "sluice.internal")
+    for address, options, hint in [
+        (plain.http, None, "speaks HTTP and not gRPC.*7070"),
+        (node.http, tls, "speaks HTTP and not gRPC.*7070"),
+        (plain.admin, None, "port for gateways.*7070"),
+        (plain.peer, None, "port for gateways.*7070"),
+        (free_address(), None, "nothing listens there"),
+        (plain.grpc, tls, "speaks plain text"),
+        (node.grpc, None, "may want TLS"),
+        (node.grpc, TLS(folder / "clients-ca.pem", name="sluice.internal"), "trust the authority"),
+        (node.grpc, TLS(folder / "nodes-ca.pem"), "a name in its certificate"),
+    ]:
+        limiter = SyncSluice(address, tls=options, timeout=1)
+        with pytest.raises(SluiceError, match=hint):
+            limiter.check("k")
+        limiter.close()

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from typing import TYPE_CHECKING, Any
 
 import grpc
@@ -64,6 +65,35 @@ _CODES = {
 }
 
 
+_NOT_GRPC = "the port speaks HTTP and not gRPC: use the node's gRPC port, which is 7070 by default"
+
+# What to do about gRPC's usual errors. The first whose text is in the message applies.
+_HINTS = {
+    "Connection refused": "nothing listens there: start the node, or correct the address",
+    "Trying to connect an http1.x server": _NOT_GRPC,
+    "Expected SETTINGS frame as the first frame": _NOT_GRPC,
+    "Received http2 header with status: 404": _NOT_GRPC,
+    "unknown service sluice.v1.": "the address is not that of a node's port for gateways, which is 7070 by default",
+    "unknown method ": "the node is of an older version, which cannot do this: upgrade all nodes",
+    "WRONG_VERSION_NUMBER": "the port speaks plain text: leave out tls=, or use the port that has TLS",
+    "CERTIFICATE_VERIFY_FAILED": "trust the authority of the server's certificate by TLS(ca=...)",
+    "Hostname Verification Check failed": "ask for the server by a name in its certificate, or set TLS(name=...)",
+    "Handshake read failed": "the server ended the TLS handshake: it may speak no TLS, or be another port",
+}
+# A guess, for a connection that ended before its first call.
+_CLOSED = "the server closed the connection at once: it may want TLS or another client certificate, or be another port"
+
+
+def _explain(message: str) -> str:
+    """Returns gRPC's message, with the likely cause in brackets if one is known."""
+    hint = next((hint for text, hint in _HINTS.items() if text in message), "")
+    if not hint and re.search(
+        "failed to connect.*(Socket closed|Connection reset|Broken pipe|End of TCP stream)", message
+    ):
+        hint = _CLOSED
+    return f"{message} ({hint})" if hint else message
+
+
 def undecided(message: str, status: str = "UNAVAILABLE") -> Undecided:
     return Undecided(message, "service_unavailable", status)
 
@@ -94,7 +124,7 @@ def from_call(call: Any) -> tuple[SluiceError, bool]:
         if key == "grpc-status-details-bin":
             return from_status(status_pb2.Status.FromString(value)), True
     code = call.code() or grpc.StatusCode.UNKNOWN
-    return from_status(status_pb2.Status(code=code.value[0], message=call.details() or "no details")), False
+    return from_status(status_pb2.Status(code=code.value[0], message=_explain(call.details() or "no details"))), False
 
 
 def _status_name(number: int) -> str:
