@@ -79,6 +79,15 @@ def test_keys_that_refuse_together_tell_the_longest_wait(limiter):
             assert decision.reset == decision.retry_after
 
 
+@pytest.mark.parametrize("request_id", ["größe", "a\nb", "a" * 100_000], ids=["not ASCII", "two lines", "long"])
+def test_a_wrong_request_id_is_no_outage(nodes, request_id):
+    limiter = SyncSluice(nodes.target, fail="open", timeout=2)
+    assert limiter.check("request-id", request_id=request_id).decided
+    with limiter.run("request-id", request_id=request_id) as lease:
+        assert lease.decision.decided
+    limiter.close()
+
+
 def test_a_run_belongs_to_one_caller(limiter):
     with limiter.run("single", run_id="report-17"):
         with pytest.raises(AlreadyRunning), limiter.run("single", run_id="report-17"):

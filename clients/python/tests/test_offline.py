@@ -3,6 +3,7 @@
 import asyncio
 import json
 import threading
+import time
 
 import pytest
 from django.conf import settings
@@ -14,6 +15,7 @@ import sluice.django
 import sluice.fastapi
 from sluice import (
     TLS,
+    AlreadyRunning,
     FakeSluice,
     FakeSyncSluice,
     Key,
@@ -26,6 +28,7 @@ from sluice import (
     Undecided,
     bearer,
 )
+from sluice.client import _Run
 
 settings.configure()
 API_KEY = {"Authorization": "Bearer sk_live_abc"}
@@ -198,12 +201,60 @@ def test_fake_keeps_the_cost_that_a_key_has_of_its_own():
 
 
 @pytest.mark.parametrize(
-    "call", [{"key": "k" * 300}, {"key": "\ud800"}, {"key": "k", "tier": "t" * 65}, {"key": "k", "cost": -1}]
+    ("call", "field"),
+    [
+        ({"key": "k" * 300}, "/key"),
+        ({"key": "\ud800"}, "/key"),
+        ({"key": ""}, "/key"),
+        ({"tier": "t" * 65}, "/tier"),
+        ({"cost": -1}, "/cost"),
+        ({"also": [""]}, "/1/key"),
+        ({"also": ["org", Key("k", "pro")]}, "/2/key"),
+        ({"also": list("12345678")}, "has 9 items"),
+    ],
 )
-def test_wrong_calls_never_pass(call):
-    with pytest.raises(SluiceError) as error:
-        FakeSyncSluice(fail="open").check(**call)
-    assert not isinstance(error.value, Undecided)
+@pytest.mark.parametrize("method", ["check", "run", "reserve"])
+def test_wrong_calls_never_pass(method, call, field):
+    limiter = FakeSyncSluice(fail="open")
+    for limiter.down in (False, True):
+        with (
+            pytest.raises(SluiceError, match=field) as error,
+            getattr(limiter, method)(**{"key": "k", "cost": 1, **call}),
+        ):
+            pass
+        assert not isinstance(error.value, Undecided)
+
+
+def test_a_reservation_of_nothing_never_passes():
+    limiter = FakeSyncSluice(fail="open")
+    limiter.down = True
+    with pytest.raises(SluiceError, match="/runs/1/request_cost"), limiter.reserve("k", 5, also=Key("org", cost=0)):
+        pass
+
+
+def test_a_run_that_is_going_on_is_refused_by_the_deadline_of_the_call():
+    """The other keys' slots are given back meanwhile, and that gets no time of its own."""
+    limiter = FakeSyncSluice()
+    acquire_all = limiter._memory._acquireall
+
+    def joined(request):
+        answer = acquire_all(request)
+        answer.results[0].joined = True
+        return answer
+
+    async def never_released(slot):
+        await engine.leases._closing.wait()
+
+    limiter._memory._acquireall = joined
+    engine = limiter._engines.get()
+    engine.leases._release = never_released
+    engine.leases._timeout = 3600
+    engine.deadline = lambda: time.monotonic() + 1
+    try:
+        acquisition = _Run([Key("k"), Key("org")], 1, True, 30, "report-17", "", "").begin(engine)
+        assert isinstance(acquisition.exception(60), AlreadyRunning)
+    finally:
+        limiter.close()
 
 
 @pytest.mark.parametrize("target", ["", "a:7070,", "sluice", "http://sluice:7070", "::1:7070"])

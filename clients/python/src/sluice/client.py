@@ -27,7 +27,7 @@ from .decision import (
     together,
 )
 from .engine import Engine, Engines
-from .errors import LimitReached, Undecided, incomplete
+from .errors import LimitReached, SluiceError, Undecided, incomplete
 from .leases import Slot, milliseconds
 from .v1 import rate_limiter_pb2 as pb
 
@@ -131,8 +131,13 @@ class _Run:
                 request_cost=check.cost,
                 without_slot=not self.slot,
             )
-            for check in check_requests(self.keys, self.cost, False)
+            for check in check_requests(self.keys, self.cost, False, "runs")
         ]
+        for i, run in enumerate(runs):
+            if run.without_slot and not run.request_cost:
+                raise SluiceError(
+                    f"/runs/{i}/request_cost: is 0, a reservation must take at least 1", "validation_error"
+                )
         own_costs = [key.cost is not None for key in self.keys]
         return engine.background.run(engine.leases.acquire(runs, own_costs, engine.deadline(), self.request_id))
 

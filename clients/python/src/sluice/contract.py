@@ -11,6 +11,7 @@ from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
 from typing import Protocol
 
+from .credentials import REQUEST_ID
 from .decision import Decision
 from .errors import AlreadyRunning, LimitReached, SluiceError, Undecided
 
@@ -146,7 +147,7 @@ def bearer(*prefixes: str) -> Callable[[HasHeaders], str]:
 
 def request_id(shown: str | None, key: str) -> str:
     """Returns the id by which support finds a request: that of its client if it is valid and does not tell the key."""
-    valid = shown and re.fullmatch(r"[A-Za-z0-9._-]{1,128}", shown)
+    valid = shown and REQUEST_ID.fullmatch(shown)
     if not valid or shown == key or len(key) >= 16 and key in (shown or ""):
         return uuid.uuid4().hex
     return shown or ""

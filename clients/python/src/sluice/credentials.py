@@ -3,12 +3,16 @@
 from __future__ import annotations
 
 import os
+import re
 import time
 from dataclasses import dataclass
 
 import grpc
 
 Path = str | os.PathLike[str]
+
+#: A request id that nodes and the API contract accept.
+REQUEST_ID = re.compile(r"[A-Za-z0-9._-]{1,128}")
 
 # How often the files are looked at, in seconds.
 _LOOK_EVERY = 1.0
@@ -64,9 +68,11 @@ class Credentials:
         return grpc.secure_channel(address, grpc.ssl_channel_credentials(ca, key, cert), options)
 
     def metadata(self, request_id: str) -> list[tuple[str, str]]:
-        """Returns the metadata of a call."""
+        """Returns the metadata of a call, without a request id that nodes would replace: gRPC may fail on that."""
         metadata = [("authorization", f"Bearer {self._token}")] if self._token else []
-        return [*metadata, ("x-request-id", request_id)] if request_id else metadata
+        if request_id and REQUEST_ID.fullmatch(str(request_id)):
+            metadata.append(("x-request-id", str(request_id)))
+        return metadata
 
     def _read_token(self) -> str:
         """Returns the first token of the file: one is on a line, perhaps in quotes, and # begins a comment."""

@@ -10,6 +10,7 @@ from .errors import SluiceError
 from .v1 import rate_limiter_pb2 as pb
 
 MAX_COST = 1_000_000_000
+MAX_KEYS = 8  # in one call
 
 
 @dataclass(frozen=True)
@@ -89,15 +90,26 @@ class Decision:
         return rate_limit_headers(self)
 
 
-def check_requests(keys: Sequence[Key], cost: int, explain: bool) -> list[pb.CheckRequest]:
-    """Returns the keys as messages. Raises SluiceError if one of them has something that must not be sent."""
+def check_requests(keys: Sequence[Key], cost: int, explain: bool, items: str = "checks") -> list[pb.CheckRequest]:
+    """Returns the keys as messages. Raises SluiceError for what any node would refuse; it calls the list `items`.
+
+    Left to the nodes, such a call would pass during an outage with fail="open".
+    """
+    if len(keys) > MAX_KEYS:
+        raise SluiceError(f"/{items}: has {len(keys)} items, must have 1 to {MAX_KEYS}", "validation_error")
     requests = []
+    names = [key.key for key in keys]
     for i, key in enumerate(keys):
-        at = f"/checks/{i}" if len(keys) > 1 else ""
+        at = f"/{items}/{i}" if len(keys) > 1 else ""
         units = cost if key.cost is None else key.cost
         check_cost(f"{at}/cost", units)
         check_text(f"{at}/key", key.key, 256)
         check_text(f"{at}/tier", key.tier, 64)
+        if not key.key:
+            raise SluiceError(f"{at}/key: is required")
+        if (first := names.index(key.key)) < i:
+            problem = f"is also that of {items}[{first}]: each item must have another"
+            raise SluiceError(f"{at}/key: {problem}", "validation_error")
         requests.append(pb.CheckRequest(key=key.key, tier=key.tier, cost=units, explain=explain))
     return requests
 

@@ -125,7 +125,7 @@ class Leases:
             others = [slot for slot, result in zip(slots, results) if not result.joined]
             for slot in others:
                 slot.cost = 0
-            await self._release_all(others)
+            await self._release_all(others, deadline - time.monotonic())
             raise AlreadyRunning("/run_id: the run is going on already", "conflict", "ALREADY_EXISTS")
         for slot in slots:
             self._keep(slot)
@@ -149,7 +149,7 @@ class Leases:
         """Frees the slots. It returns when that is done, or the timeout is over: then it goes on in the background."""
         held = [slot for slot in slots if slot in self._slots]
         self._slots.difference_update(held)
-        await self._release_all(held)
+        await self._release_all(held, self._timeout)
 
     async def detach(self, slots: list[Slot]) -> str:
         """Renews the leases for a worker elsewhere, forgets them, and returns the text for its `attach`."""
@@ -250,10 +250,10 @@ class Leases:
 
     # Release
 
-    async def _release_all(self, slots: list[Slot]) -> None:
-        """Frees the slots, and waits for that until the timeout is over."""
+    async def _release_all(self, slots: list[Slot], timeout: float) -> None:
+        """Frees the slots, and waits for that for `timeout` seconds at most."""
         if tasks := [self._spawn(self._release(slot)) for slot in slots]:
-            await asyncio.wait(tasks, timeout=self._timeout)
+            await asyncio.wait(tasks, timeout=timeout)
 
     async def _release(self, slot: Slot) -> bool:
         """Frees the slot, and returns whether it is free."""
