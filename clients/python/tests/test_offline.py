@@ -277,6 +277,22 @@ def test_wrong_arguments():
         pass
 
 
+def test_require_returns_only_if_the_request_may_pass():
+    for_threads, for_asyncio = FakeSyncSluice(limit=3), FakeSluice(limit=3)
+    call = {"key": "k", "cost": 2, "also": Key("org", cost=1)}
+    for require in (lambda: for_threads.require(**call), lambda: asyncio.run(for_asyncio.require(**call))):
+        assert require().remaining == 1
+        with pytest.raises(LimitReached, match="denied the request: rate_limited") as denied:
+            require()
+        assert denied.value.decision.retry_after == 60
+    assert for_threads.used == for_asyncio.used == {"k": 2, "org": 1}
+    closed, opened = FakeSyncSluice(), FakeSyncSluice(fail="open")
+    closed.down = opened.down = True
+    assert not opened.require("k").decided
+    with pytest.raises(Undecided):
+        closed.require("k")
+
+
 def test_a_decision_is_true_if_it_allows():
     limiter = FakeSyncSluice(limit=1)
     assert limiter.check("k", also="org")

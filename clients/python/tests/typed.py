@@ -18,7 +18,7 @@ async def ask(limiter: Sluice) -> Decision:
             await job(lease)
     except (LimitReached, Undecided):
         pass
-    return await limiter.check("sk_live_abc", tier="pro", cost=1)
+    return await limiter.require("sk_live_abc", tier="pro", cost=1)
 
 
 def in_threads() -> float | None:
@@ -27,5 +27,6 @@ def in_threads() -> float | None:
 
 
 asyncio.run(ask(FakeSluice(limit=10)))
+limiter.require("await is missing")  # type: ignore[unused-coroutine]
 limiter.check(17)  # type: ignore[arg-type, unused-coroutine]
 Sluice("sluice:7070", fail="ajar")  # type: ignore[arg-type]

@@ -93,6 +93,12 @@ def _read_check(answer: Any, keys: int) -> Decision:
     return together([read_decision(d) for d in answer.decisions], answer.allowed, wait)
 
 
+def _require(decision: Decision) -> Decision:
+    if not decision.allowed:
+        raise LimitReached(decision, "request")
+    return decision
+
+
 def _read_acquisition(answer: Any) -> Decision:
     """Returns the decision, or raises LimitReached."""
     if isinstance(answer, pb.AcquireResponse):
@@ -221,6 +227,12 @@ class Sluice(_Client):
         except Undecided as error:
             self._pass(error)
 
+    async def require(
+        self, key: str, *, tier: str = "", cost: int = 1, also: Keys = (), explain: bool = False, request_id: str = ""
+    ) -> Decision:
+        """Counts a request and returns the decision if it may pass. Raises LimitReached if not. See `check`."""
+        return _require(await self.check(key, tier=tier, cost=cost, also=also, explain=explain, request_id=request_id))
+
     async def check(
         self,
         key: str,
@@ -319,6 +331,12 @@ class SyncSluice(_Client):
             self._ping(timeout).result()
         except Undecided as error:
             self._pass(error)
+
+    def require(
+        self, key: str, *, tier: str = "", cost: int = 1, also: Keys = (), explain: bool = False, request_id: str = ""
+    ) -> Decision:
+        """Counts a request and returns the decision if it may pass. Raises LimitReached if not: see Sluice.require."""
+        return _require(self.check(key, tier=tier, cost=cost, also=also, explain=explain, request_id=request_id))
 
     def check(
         self,

@@ -13,13 +13,13 @@ if TYPE_CHECKING:
 
 
 class LimitReached(Exception):
-    """A run or a reservation was denied. `decision` says why, and when to try again."""
+    """A request, a run or a reservation was denied. `decision` says why, and when to try again."""
 
-    def __init__(self, decision: Decision) -> None:
+    def __init__(self, decision: Decision, what: str = "run") -> None:
         # Without a wait no run ever gets a slot.
         never = decision.reason == "concurrency_limited" and decision.retry_after is None
         reason = "the tier of the key has no concurrent runs" if never else decision.reason
-        super().__init__(f"the limiter denied the run: {reason}")
+        super().__init__(f"the limiter denied the {what}: {reason}")
         self.decision = decision
 
 
