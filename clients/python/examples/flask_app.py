@@ -5,7 +5,7 @@ import time
 
 from flask import Flask, Response
 
-from sluice import LimitReached, SluiceWSGI, SyncSluice, bearer, refusal
+from sluice import LimitReached, SluiceError, SluiceWSGI, SyncSluice, bearer, refusal
 
 limiter = SyncSluice(os.environ["SLUICE"], fail="open")
 app = Flask(__name__)
@@ -13,7 +13,8 @@ app.wsgi_app = SluiceWSGI(app.wsgi_app, limiter=limiter, key=bearer("sk_live_"))
 
 
 @app.errorhandler(LimitReached)
-def denied(error: LimitReached) -> Response:
+@app.errorhandler(SluiceError)
+def denied(error: LimitReached | SluiceError) -> Response:
     answer = refusal(error)
     return Response(answer.body, answer.status, answer.headers)
 

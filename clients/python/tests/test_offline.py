@@ -1,6 +1,7 @@
 """What needs no node: middlewares, the fake, and mistakes that are found before anything is sent."""
 
 import asyncio
+import contextlib
 import json
 import threading
 import time
@@ -34,12 +35,14 @@ settings.configure()
 API_KEY = {"Authorization": "Bearer sk_live_abc"}
 
 
-def get(app, headers=API_KEY, path="/"):
+def get(app, headers=API_KEY, path="/", **more):
     """Returns status, headers and body that an ASGI application answers."""
     sent = []
 
+    unread = [{"type": "websocket.connect" if more.get("type") == "websocket" else "http.request"}]
+
     async def receive():
-        return {"type": "http.request"}
+        return unread.pop() if unread else await asyncio.Future()
 
     async def send(message):
         sent.append(message)
@@ -53,12 +56,15 @@ def get(app, headers=API_KEY, path="/"):
         "query_string": b"",
         "headers": raw,
     }
-    asyncio.run(app({"http_version": "1.1", "scheme": "http", **scope}, receive, send))
+    with contextlib.suppress(ZeroDivisionError):  # an unhandled error of a route, which the server would log
+        asyncio.run(app({"http_version": "1.1", "scheme": "http", **scope, **more}, receive, send))
     begin, *rest = sent
+    names = [name for name, _ in begin["headers"]]
+    assert sorted(names) == sorted({name.lower() for name in names}), "names must be in lower case, and each there once"
     return (
-        begin["status"],
+        begin.get("status", 101),
         {n.decode().lower(): v.decode() for n, v in begin["headers"]},
-        b"".join(m["body"] for m in rest),
+        b"".join(m.get("body", b"") for m in rest),
     )
 
 

@@ -2,20 +2,26 @@
 
 from __future__ import annotations
 
+import functools
 import inspect
-from collections.abc import Awaitable, Callable, MutableMapping
-from typing import Any
+import sys
+from collections.abc import Awaitable, Callable, Mapping, MutableMapping
+from typing import Any, TypeVar
 
 from .client import Sluice
 from .contract import Refusal
 from .decision import Keys
 from .errors import LimitReached, SluiceError
-from .http import Headers, Request, Rules
+from .http import Headers, Request, Rules, default_request_id
 
 Message = MutableMapping[str, Any]
 Receive = Callable[[], Awaitable[Message]]
 Send = Callable[[Message], Awaitable[None]]
 App = Callable[[Message, Receive, Send], Awaitable[None]]
+T = TypeVar("T")
+
+#: The key of the scope under which `add_headers` keeps the headers, by their names in lower case.
+ADDED_HEADERS = "sluice.headers"
 
 
 class SluiceMiddleware:
@@ -30,13 +36,15 @@ class SluiceMiddleware:
         *,
         limiter: Sluice,
         key: Callable[[Request], Keys | None | Awaitable[Keys | None]],
-        skip: Callable[[Request], bool] | None = None,
+        skip: Callable[[Request], bool | Awaitable[bool]] | None = None,
         refuse: Callable[[Refusal], object] | None = None,
         ietf: bool = False,
     ) -> None:
         self._app = app
         self._limiter = limiter
-        self._rules = Rules(key, skip, refuse, ietf)
+        self._rules = Rules(key, None, refuse, ietf)
+        self._skip = skip
+        wrap_starlette()
 
     async def __call__(self, scope: Message, receive: Receive, send: Send) -> None:
         if scope["type"] != "http":
@@ -45,34 +53,81 @@ class SluiceMiddleware:
         client = (scope.get("client") or [""])[0]
         headers = Headers((name.decode("latin-1"), value.decode("latin-1")) for name, value in scope["headers"])
         request = Request(scope["method"], scope["path"], headers, client, scope)
-        if self._rules.skips(request):
-            await self._app(scope, receive, send)
-            return
-        keys = self._rules.key(request)
-        question = self._rules.question(await keys if inspect.isawaitable(keys) else keys, headers.get("x-request-id"))
-        started = False
-        added: dict[str, str] = {}
-
-        async def send_with_headers(message: Message) -> None:
-            nonlocal started
-            if message["type"] == "http.response.start":
-                started = True
-                present = {name.lower() for name, _ in message.get("headers", ())}
-                missing = [(n.encode(), v.encode()) for n, v in added.items() if n.lower().encode() not in present]
-                message = {**message, "headers": [*message.get("headers", ()), *missing]}
-            await send(message)
-
+        sender = _Sender(scope, send)
+        request_id = None
         try:
-            decision = await self._limiter.check(**question.arguments()) if question.keys else None
-            if decision is not None and decision.allowed:
-                added = self._rules.headers(decision, question.request_id)
-                await self._app(scope, receive, send_with_headers)
-                return
-            refusal = self._rules.refusal(decision, question.request_id)
+            skipped = await resolve(self._skip(request)) if self._skip else False
+            if not skipped:
+                question = self._rules.question(await resolve(self._rules.key(request)), headers.get("x-request-id"))
+                request_id = question.request_id
+                decision = await self._limiter.check(**question.arguments()) if question.keys else None
+                if decision is None or not decision.allowed:
+                    await _answer(self._rules.refusal(decision, request_id), sender)
+                    return
+                add_headers(scope, self._rules.headers(decision, request_id))
+            await self._app(scope, receive, sender)
         except (LimitReached, SluiceError) as error:
-            if started:
+            if sender.started:
                 raise
-            refusal = self._rules.refusal(error, question.request_id)
-        response = [(name.encode(), value.encode()) for name, value in refusal.headers.items()]
-        await send({"type": "http.response.start", "status": refusal.status, "headers": response})
-        await send({"type": "http.response.body", "body": refusal.body})
+            await _answer(self._rules.refusal(error, request_id or default_request_id(request)), sender)
+
+
+async def resolve(result: T | Awaitable[T]) -> T:
+    """Returns the result of a user's function, which may be async."""
+    return await result if inspect.isawaitable(result) else result
+
+
+def add_headers(scope: Message, headers: Mapping[str, str]) -> None:
+    """Adds the headers to whichever response the request gets, unless that has them. Later calls replace values."""
+    scope.setdefault(ADDED_HEADERS, {}).update({name.lower(): value for name, value in headers.items()})
+
+
+def wrap_starlette() -> None:
+    """Makes `add_headers` work in all applications of Starlette and FastAPI, if the program has imported them.
+
+    Without it a user loses the headers on responses that routes and exception handlers make, which a dependency never
+    sees, and on the 500 after an unhandled error, which no added middleware sees. Starlette has no hook for these, so
+    this wraps the class of its outermost middleware, once. Responses to requests that are not limited stay the same.
+    """
+    if errors := sys.modules.get("starlette.middleware.errors"):
+        _wrap(errors.ServerErrorMiddleware)
+
+
+@functools.cache
+def _wrap(middleware: Any) -> None:
+    call = middleware.__call__
+
+    @functools.wraps(call)
+    async def call_with_headers(self: Any, scope: Message, receive: Receive, send: Send) -> None:
+        await call(self, scope, receive, _Sender(scope, send))
+
+    middleware.__call__ = call_with_headers
+
+
+class _Sender:
+    """The `send` of ASGI, which completes the response by the headers of `add_headers`."""
+
+    def __init__(self, scope: Message, send: Send) -> None:
+        self.started = False
+        self._added = scope.setdefault(ADDED_HEADERS, {})  # made here, so that copies of the scope share it
+        self._send = send
+
+    async def __call__(self, message: Message) -> None:
+        if message["type"] in ("http.response.start", "websocket.accept", "websocket.http.response.start"):
+            self.started = True
+            if self._added:
+                headers = list(message.get("headers") or ())
+                present = {name.lower() for name, _ in headers}
+                missing = [header for header in _encode(self._added) if header[0] not in present]
+                message = {**message, "headers": headers + missing}
+        await self._send(message)
+
+
+async def _answer(refusal: Refusal, send: Send) -> None:
+    await send({"type": "http.response.start", "status": refusal.status, "headers": _encode(refusal.headers)})
+    await send({"type": "http.response.body", "body": refusal.body})
+
+
+def _encode(headers: Mapping[str, str]) -> list[tuple[bytes, bytes]]:
+    """Returns the headers as ASGI wants them: other middlewares find only names in lower case."""
+    return [(name.lower().encode(), value.encode()) for name, value in headers.items()]

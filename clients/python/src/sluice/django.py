@@ -16,9 +16,11 @@ from .client import SyncSluice
 from .contract import Refusal
 from .decision import Keys
 from .errors import LimitReached, SluiceError
-from .http import Rules
+from .http import Rules, default_request_id
 
 Handler = Callable[[HttpRequest], HttpResponseBase]
+
+_REQUEST_ID = "sluice.request_id"  # in request.META
 
 
 class RateLimit:
@@ -59,6 +61,7 @@ class _Middleware:
             return _answer(self._rules.refusal(error, question.request_id))
         if decision is None or not decision.allowed:
             return _answer(self._rules.refusal(decision, question.request_id))
+        request.META[_REQUEST_ID] = question.request_id
         response = self._get_response(request)
         for name, value in self._rules.headers(decision, question.request_id).items():
             response.headers.setdefault(name, value)
@@ -68,7 +71,7 @@ class _Middleware:
         """Answers for a view that has raised an error of this package. Django calls it."""
         if not isinstance(error, (LimitReached, SluiceError)):
             return None
-        return _answer(self._rules.refusal(error, self._rules.question(None, None).request_id))
+        return _answer(self._rules.refusal(error, request.META.get(_REQUEST_ID) or default_request_id(request)))
 
 
 def _answer(refusal: Refusal) -> HttpResponse:

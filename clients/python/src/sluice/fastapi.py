@@ -9,23 +9,25 @@ With app.add_exception_handler(Refused, answer) the body of a refusal is that of
 
 from __future__ import annotations
 
-import inspect
 from collections.abc import Awaitable, Callable
+from typing import cast
 
 from fastapi import HTTPException, Request, Response
+from fastapi.requests import HTTPConnection
 
+from .asgi import ADDED_HEADERS, add_headers, resolve, wrap_starlette
 from .client import Sluice
-from .contract import Refusal, refusal
+from .contract import Refusal, bearer
 from .decision import Decision, Keys
 from .errors import LimitReached, SluiceError
-from .http import Rules
+from .http import Rules, default_request_id
 
 
 class Refused(HTTPException):
     """A request may not pass. Without the exception handler `answer` its body is FastAPI's, with the same message."""
 
     def __init__(self, refusal: Refusal) -> None:
-        headers = {n: v for n, v in refusal.headers.items() if n not in ("Content-Type", "Content-Length")}
+        headers = {n: v for n, v in refusal.headers.items() if n.lower() not in ("content-type", "content-length")}
         super().__init__(refusal.status, refusal.message, headers)
         self.refusal = refusal
 
@@ -43,23 +45,34 @@ class RateLimit:
     ) -> None:
         self._limiter = limiter
         self._rules = Rules(key, None, refuse, ietf)
+        wrap_starlette()
 
-    async def __call__(self, request: Request, response: Response) -> Decision:
-        keys = self._rules.key(request)
-        shown_id = request.headers.get("x-request-id")
-        question = self._rules.question(await keys if inspect.isawaitable(keys) else keys, shown_id)
+    async def __call__(self, request: HTTPConnection, response: Response) -> Decision:
+        keys = await resolve(self._rules.key(cast(Request, request)))  # or a WebSocket
+        question = self._rules.question(keys, request.headers.get("x-request-id"))
         try:
             decision = await self._limiter.check(**question.arguments()) if question.keys else None
         except SluiceError as error:
-            raise Refused(self._rules.refusal(error, question.request_id)) from error
+            raise self._refused(request, error, question.request_id) from error
         if decision is None or not decision.allowed:
-            raise Refused(self._rules.refusal(decision, question.request_id))
-        response.headers.update(self._rules.headers(decision, question.request_id))
+            raise self._refused(request, decision, question.request_id)
+        headers = self._rules.headers(decision, question.request_id)
+        add_headers(request.scope, headers)
+        response.headers.update(headers)  # where the route can read them
         return decision
+
+    def _refused(self, request: HTTPConnection, cause: Decision | SluiceError | None, request_id: str) -> Refused:
+        refused = Refused(self._rules.refusal(cause, request_id))
+        add_headers(request.scope, refused.headers or {})  # a handler for HTTPException may drop them
+        return refused
 
 
 def answer(request: Request, error: Exception) -> Response:
-    """The exception handler for Refused, and for LimitReached and SluiceError of `limiter.run`."""
+    """The exception handler for Refused, and for LimitReached and SluiceError of `limiter.require`, `run` and so on."""
     assert isinstance(error, (Refused, LimitReached, SluiceError))
-    refused = error.refusal if isinstance(error, Refused) else refusal(error)
+    if isinstance(error, Refused):
+        refused = error.refusal
+    else:
+        request_id = request.scope.get(ADDED_HEADERS, {}).get("x-request-id") or default_request_id(request)
+        refused = Rules(bearer()).refusal(error, request_id)
     return Response(refused.body, refused.status, refused.headers)

@@ -7,7 +7,7 @@ from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass
 from typing import Any, Generic, TypeVar
 
-from .contract import Refusal, ietf_headers, rate_limit_headers, refusal, request_id
+from .contract import HasHeaders, Refusal, bearer, ietf_headers, rate_limit_headers, refusal, request_id
 from .decision import Decision, Key, Keys, check_text, key_list
 from .errors import AlreadyRunning, LimitReached, SluiceError, Undecided
 
@@ -71,6 +71,11 @@ class Question:
         }
 
 
+def default_request_id(request: HasHeaders) -> str:
+    """Returns the id of a request that no `Rules` were asked about, so that its key can only be guessed."""
+    return request_id(request.headers.get("x-request-id"), bearer()(request))
+
+
 class Rules(Generic[R]):
     """How requests are limited.
 
@@ -118,7 +123,9 @@ class Rules(Generic[R]):
         answer.headers["X-Request-Id"] = request_id
         if self._refuse is not None:
             self._refuse(answer)
-        answer.headers["Content-Length"] = str(len(answer.body))
+        # `refuse` may have written a name in another case: the last one counts.
+        headers = [*answer.headers.items(), ("Content-Length", str(len(answer.body)))]
+        answer.headers = dict({name.lower(): (name, value) for name, value in headers}.values())
         return answer
 
     def headers(self, decision: Decision, request_id: str) -> dict[str, str]:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable
-from http import HTTPStatus
+from http.client import responses
 from typing import Any
 
 from .client import SyncSluice
@@ -57,5 +57,5 @@ class SluiceWSGI:
 
 
 def _answer(refusal: Refusal, start_response: Callable[..., Any]) -> Iterable[bytes]:
-    start_response(f"{refusal.status} {HTTPStatus(refusal.status).phrase}", list(refusal.headers.items()))
+    start_response(f"{refusal.status} {responses.get(refusal.status, 'Refused')}", list(refusal.headers.items()))
     return [refusal.body]
