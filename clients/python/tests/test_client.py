@@ -88,6 +88,11 @@ def test_a_wrong_request_id_is_no_outage(nodes, request_id):
     limiter.close()
 
 
+def test_of_keys_with_equally_few_units_the_slowest_is_the_tightest(limiter):
+    decision = limiter.require("equal-minute", tier="=5/1m", also=Key("equal-hour", "=5/1h"))
+    assert (decision.remaining, decision.reset) == (4, 3600)
+
+
 def test_a_run_belongs_to_one_caller(limiter):
     with limiter.run("single", run_id="report-17"):
         with pytest.raises(AlreadyRunning), limiter.run("single", run_id="report-17"):

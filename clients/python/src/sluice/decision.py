@@ -163,9 +163,9 @@ def read_grant(message: pb.AcquireResponse) -> Decision:
 def together(each: Sequence[Decision], allowed: bool, retry_after: float | None) -> Decision:
     """Returns the decision about several keys: the numbers of the tightest, and the longest wait."""
 
-    def tightness(d: Decision) -> tuple[bool, bool, float]:
+    def tightness(d: Decision) -> tuple[bool, float, float]:
         if d.allowed:
-            return False, False, -d.remaining
+            return False, -d.remaining, d.reset
         return True, d.retry_after is None, d.retry_after or 0
 
     return replace(max(each, key=tightness), allowed=allowed, retry_after=retry_after, each=tuple(each))
