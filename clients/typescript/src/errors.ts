@@ -76,7 +76,7 @@ export function errorOf(failure: Failure): SluiceError {
   return new (isUndecided(failure) ? Undecided : SluiceError)(failure)
 }
 
-/** A run or reservation was denied. */
+/** A request, run or reservation was denied. */
 export class LimitReached extends SluiceError {
   constructor(readonly decision: Decision) {
     super({ grpc: 'OK', info: 'RATE_LIMIT_EXCEEDED', message: `${decision.reason}: ${refusalOfDenial(decision).body.message}` })

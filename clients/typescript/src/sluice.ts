@@ -60,7 +60,16 @@ export class Sluice {
     if (failure) this.pass(failure, 1)
   }
 
-  /** Decides one request, and counts it if it may pass. A denial is a decision, and no error. */
+  /** Counts one request and returns the decision if it may pass. Otherwise throws {@link LimitReached}. */
+  async require(key: string, options: CheckOptions = {}): Promise<Decision> {
+    const decision = await this.check(key, options)
+    if (!decision.allowed) throw new LimitReached(decision)
+    return decision
+  }
+
+  /**
+   * Like {@link require}, but returns a denial too. Read its `allowed`: a decision is an object, so `if` takes each for true.
+   */
   async check(key: string, options: CheckOptions = {}): Promise<Decision> {
     const checks = checksOf(key, options)
     const requestId = checkRequestId(options.requestId)

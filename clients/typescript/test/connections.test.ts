@@ -128,3 +128,24 @@ test('wrong targets and options are named at once', async () => {
   await limiter.check('acme', { also: [{ key: 'acme', tier: '@organization' }], cost: 0 }) // an organization may have a key's name
   assert.equal(await limiter.run('key', () => 'the slot and the unit are free'), 'the slot and the unit are free')
 })
+
+test('keys that refuse together tell the longest wait, in any order', async t => {
+  const limiter = await connect(t, (await Cluster.start(t, 1)).target)
+  const [minute, hour] = [{ key: 'minute', tier: '=1/1m;5' }, { key: 'hour', tier: '=1/1h;5' }]
+  await limiter.require(minute.key, { tier: minute.tier, also: [hour] })
+  const waitsForTheHour = (error: Error) => error instanceof LimitReached && Number(error.headers['Retry-After']) > 60
+  for (const [{ key, tier }, second] of [[minute, hour], [hour, minute]] as const) {
+    await assert.rejects(limiter.require(key, { tier, also: [second] }), waitsForTheHour)
+    await assert.rejects(limiter.acquire(key, { tier, also: [second] }), waitsForTheHour)
+    await assert.rejects(limiter.reserve(key, 1, { tier, also: [second] }, () => {}), waitsForTheHour)
+  }
+})
+
+test('a denial tells what is left after the requests of other clients', async t => {
+  const { target } = await Cluster.start(t, 1)
+  const [one, other] = [await connect(t, target), await connect(t, target)]
+  await one.require('key', { cost: 7 })
+  assert.equal((await one.check('key', { cost: 5 })).remaining, 3)
+  await other.require('key')
+  assert.equal((await one.check('key', { cost: 5 })).remaining, 2)
+})

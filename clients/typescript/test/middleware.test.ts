@@ -106,3 +106,14 @@ test('a fake limiter', async () => {
   fake.down = true
   await assert.rejects(limiter.check('a'), Undecided)
 })
+
+test('require returns only if the request may pass', async () => {
+  const log = { info() {}, warn() {} }
+  const limiter = new FakeSluice({ limit: 3, log })
+  assert.equal((await limiter.require('a', { cost: 2 })).remaining, 1)
+  await assert.rejects(limiter.require('a', { cost: 2 }), (error: Error) => error instanceof LimitReached && error.decision.remaining === 1)
+  limiter.down = true
+  await assert.rejects(limiter.require('a'), Undecided)
+  const open = Object.assign(new FakeSluice({ fail: 'open', log }), { down: true })
+  assert.equal((await open.require('a')).decided, false)
+})
