@@ -2,6 +2,7 @@
 import { lookup } from 'node:dns/promises'
 import { isIP, isIPv6 } from 'node:net'
 import type { Credentials } from './credentials.js'
+import { withHint } from './hints.js'
 import { Node, partsOf } from './node.js'
 
 /** How often nodes that are not connected are looked for. */
@@ -103,7 +104,7 @@ export class Nodes {
     const cancel = node.send('CheckBatch', { checks: [] }, 1, '', error => (why ||= error?.details ?? '')) // grpc tells it to calls only
     await afterReading()
     cancel()
-    return why.replace(/^.*Last error: (Error: )?(.*?)( \(\d{4}-[^)]*\))?\. Resolution note:.*$/s, `: ${node.address}: $2`)
+    return withHint(why.replace(/^.*Last error: (Error: )?(.*?)( \(\d{4}-[^)]*\))?\. Resolution note:.*$/s, `: ${node.address}: $2`))
   }
 
   /** Reports whether there is another connected node than those excluded, and whether it may well answer. */

@@ -3,6 +3,7 @@ import { join } from 'node:path'
 import { status, type ServiceError } from '@grpc/grpc-js'
 import { fromJSON, loadSync, type MessageTypeDefinition, type MethodDefinition, type ServiceDefinition } from '@grpc/proto-loader'
 import type { Failure } from './errors.js'
+import { withHint } from './hints.js'
 import type { Methods, Status } from './messages.js'
 
 const format = { longs: String, enums: String, defaults: true, arrays: true }
@@ -22,7 +23,7 @@ export function methodOf(name: keyof Methods): MethodDefinition<object, object> 
 export function failureOf(error: ServiceError): Failure {
   const details = error.metadata?.get('grpc-status-details-bin')[0]
   const info = Buffer.isBuffer(details) ? infoOf(statusType.deserialize(details)) : ''
-  return { grpc: status[error.code] ?? 'UNKNOWN', message: error.details, info }
+  return { grpc: status[error.code] ?? 'UNKNOWN', message: info ? error.details : withHint(error.details), info }
 }
 
 /** Returns the failure in a status that a node has sent about one lease. */

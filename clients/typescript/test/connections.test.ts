@@ -22,15 +22,35 @@ test('certificates and tokens come from files', async t => {
   const flags = ['--tls-cert', file('cert.pem'), '--tls-key', file('key.pem'), '--grpc-token-file', file('tokens')]
   const { target } = await Cluster.start(t, 1, flags)
   const tls = { ca: file('cert.pem'), name: 'nodes.example' }
-  const ask = async (options: SluiceOptions) => {
-    const limiter = new Sluice(target, { log: { info() {}, warn() {} }, timeoutMs: 2000, ...options })
+  const ask = async (options: SluiceOptions, port = '7070') => {
+    const limiter = new Sluice(target.replace(/7070$/, port), { log: { info() {}, warn() {} }, timeoutMs: 2000, ...options })
     t.after(() => limiter.close())
     return limiter.check('key')
   }
   assert.ok((await ask({ tls, tokenFile: file('tokens') })).allowed)
   await assert.rejects(ask({ tls, tokenFile: file('wrong'), fail: 'open' }), { grpc: 'UNAUTHENTICATED' })
-  await assert.rejects(ask({ tls: { ca: file('cert.pem') }, tokenFile: file('tokens') }), /does not match|altnames/)
+  await assert.rejects(ask({ tls: { ca: file('cert.pem') }, tokenFile: file('tokens') }), /altnames.*set that name in tls.name/s)
+  await assert.rejects(ask({ tls: {} }), /authority of the node's certificate in tls.ca/)
+  await assert.rejects(ask({}), /it may want TLS/)
+  await assert.rejects(ask({ tls }, '7080'), /speaks HTTP and not gRPC.*7070/)
   assert.throws(() => new Sluice(target, { tls: { ca: file('none') } }), /tls.ca: ENOENT/)
+})
+
+test('a wrong port is called so, and the right one is named', async t => {
+  const { hosts } = await Cluster.start(t, 1)
+  const ask = async (port: number, problem: RegExp, options: SluiceOptions = {}) => {
+    const limiter = new Sluice(`${hosts[0]}:${port}`, { log: { info() {}, warn() {} }, timeoutMs: 2000, ...options })
+    t.after(() => limiter.close())
+    await assert.rejects(limiter.ready(2000), problem)
+    await assert.rejects(limiter.require('key'), problem)
+  }
+  await Promise.all([
+    ask(7080, /speaks HTTP and not gRPC.*7070 by default/),
+    ask(7071, /not that of a node's port for gateways.*7070 by default/),
+    ask(7090, /not that of a node's port for gateways.*7070 by default/),
+    ask(7946, /another port.*7070 by default/),
+    ask(7070, /speaks plain text: leave out the option tls/, { tls: {} }),
+  ])
 })
 
 const oneRun = '=10/1m;1'

@@ -1,0 +1,23 @@
+// The usual causes of grpc's messages about a wrong port or wrong TLS options. Without them a user reads "Protocol error".
+
+const rightPort = "use the node's gRPC port, which is 7070 by default"
+
+/** The first hint whose pattern is in a message applies. */
+const hints: [RegExp, string][] = [
+  [/Protocol error|Received HTTP status code 404/, `the port speaks HTTP and not gRPC: ${rightPort}`],
+  [/unknown service sluice\.v1\./, `the address is not that of a node's port for gateways: ${rightPort}`],
+  [/^unknown method /, 'the node has an older version, which cannot do this: upgrade all nodes'],
+  [/ECONNREFUSED/, 'nothing listens there: start the node, or correct the address'],
+  [/wrong version number|packet length too long/, 'the port speaks plain text: leave out the option tls, or use the port that has TLS'],
+  [/self.signed certificate|unable to (verify|get local issuer)/, "name the authority of the node's certificate in tls.ca"],
+  [/altnames/, 'ask for the node by a name in its certificate, or set that name in tls.name'],
+  [/SSL alert number/, "the node does not accept this client's certificate, or wants one: see tls.cert and tls.key"],
+  [/before secure TLS connection/, `the server closed the connection in the TLS handshake: it may speak no TLS, or be another port; ${rightPort}`],
+  [/Failed to connect/, `the server closed the connection at once: it may want TLS or another client certificate, or be another port; ${rightPort}`],
+]
+
+/** Returns a message of grpc with its likely cause and remedy in brackets behind it, if they are known. */
+export function withHint(message: string): string {
+  const hint = hints.find(([pattern]) => pattern.test(message))?.[1]
+  return hint ? `${message.trimEnd()} (${hint})` : message
+}
