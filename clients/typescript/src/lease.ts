@@ -1,6 +1,6 @@
 import type { Decision } from './decision.js'
 import { SluiceError, type Failure } from './errors.js'
-import { checkCost } from './options.js'
+import { checkCost, textOf, type Part } from './options.js'
 
 /** The slot of a run, or units that are reserved. It is renewed until it is released, detached or lost. */
 export class Lease {
@@ -10,7 +10,7 @@ export class Lease {
    */
   readonly signal: AbortSignal
   readonly #controller = new AbortController()
-  readonly #ids: string[] // whoever knows them can release the lease, so no log should show them
+  readonly #parts: Part[] // whoever knows their ids can release the lease, so no log should show them
   #cost: number | undefined
   readonly #end: (cost: number | undefined, detach: boolean) => Promise<void>
   #ended: Promise<void> | undefined
@@ -21,19 +21,22 @@ export class Lease {
     readonly runId: string,
     /** What the limiter has decided. Absent if another process has acquired the run. */
     readonly decision: Decision | undefined,
-    ids: string[],
+    parts: Part[],
     end: (cost: number | undefined, detach: boolean) => Promise<void>,
     parent?: AbortSignal,
   ) {
     this.signal = this.#controller.signal
-    this.#ids = ids
+    this.#parts = parts
     this.#end = end
     const follow = () => this.#controller.abort(parent!.reason)
     if (parent?.aborted) follow()
     parent?.addEventListener('abort', follow, { once: true, signal: this.signal })
   }
 
-  /** What the work has really cost, in units, to be settled at the release. Absent: what was taken stays counted. */
+  /**
+   * What the work has really cost, in units, to be settled at the release. Absent: what was taken stays counted, as it always
+   * does for a key of `also` that has a cost of its own.
+   */
   get cost(): number | undefined {
     return this.#cost
   }
@@ -61,6 +64,6 @@ export class Lease {
    */
   async detach(): Promise<string> {
     await (this.#ended ??= this.#end(undefined, true))
-    return this.#ids.join(',')
+    return textOf(this.#parts)
   }
 }

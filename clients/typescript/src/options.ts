@@ -38,7 +38,7 @@ export interface Key {
   tier?: string
   /**
    * Units that the request takes, up to 1,000,000,000. 0 takes nothing, and is allowed if 1 would be. Default: 1, and for
-   * further keys the cost of the first.
+   * further keys the cost of the first. A further key with a cost of its own keeps it when a lease is settled.
    */
   cost?: number
 }
@@ -129,10 +129,23 @@ export function checkTTL(ttlMs = 30_000): number {
   return checkNumber('ttlMs', ttlMs, 1000, 600_000)
 }
 
-/** Returns the ids of the leases that {@link Lease.detach} has named. */
-export function leaseIdsOf(detached: string): string[] {
-  const ids = checkText('leaseId', detached, 0, 8 * 129)
-  return ids === '' ? [] : ids.split(',').map(id => checkText('leaseId', id, 1, 128))
+/** The lease of one of a run's keys. */
+export interface Part {
+  leaseId: string
+  /** The key has a cost of its own, which {@link Lease.cost} does not replace. */
+  keepsCost: boolean
+}
+
+/** Returns what {@link Lease.detach} hands to another process: the ids. Those that keep their cost follow two commas, as in Python. */
+export function textOf(parts: Part[]): string {
+  const ids = (keepsCost: boolean) => parts.flatMap(p => (p.keepsCost === keepsCost ? p.leaseId : [])).join(',')
+  return [ids(false), ids(true)].filter(text => text).join(',,')
+}
+
+/** Reads a result of {@link textOf}. */
+export function partsOfText(detached: string): Part[] {
+  if (checkText('leaseId', detached, 0, 8 * 129) === '') return []
+  return detached.split(',,').flatMap((ids, i) => ids.split(',').map(id => ({ leaseId: checkText('leaseId', id, 1, 128), keepsCost: i > 0 })))
 }
 
 export function checkRequestId(id = ''): string {

@@ -7,11 +7,13 @@ import {
   checkRequestId,
   checksOf,
   checkTTL,
-  leaseIdsOf,
+  keyOf,
+  partsOfText,
   runsOf,
   targetsOf,
   type AttachOptions,
   type CheckOptions,
+  type Part,
   type RunOptions,
   type SluiceOptions,
 } from './options.js'
@@ -110,9 +112,9 @@ export class Sluice {
   async attach<T>(leaseId: string, ...rest: Rest<AttachOptions, T>): Promise<T> {
     const [options, work] = split(rest)
     const ttlMs = checkTTL(options.ttlMs)
-    const ids = leaseIdsOf(leaseId)
-    const lease = this.newLease('', undefined, ids, options.signal)
-    const results = await Promise.all(ids.map(id => this.ask({ call: 'attach', leaseId: id, ttlMs })))
+    const parts = partsOfText(leaseId)
+    const lease = this.newLease('', undefined, parts, options.signal)
+    const results = await Promise.all(parts.map(p => this.ask({ call: 'attach', leaseId: p.leaseId, ttlMs })))
     const failure = results.find(r => r.failure)?.failure
     if (failure) {
       await lease.release()
@@ -136,6 +138,7 @@ export class Sluice {
     const runs = runsOf(key, options, withoutSlot, randomUUID)
     const requestId = checkRequestId(options.requestId)
     const runId = runs[0]!.runId
+    const keepsCost = [false, ...(options.also ?? []).map(k => typeof keyOf(k).cost === 'number')]
     options.signal?.throwIfAborted()
     const { answer, failure } = await this.ask({ call: 'acquire', runs, requestId, timeoutMs: this.timeoutMs })
     if (failure) return this.newLease(runId, this.pass(failure, runs.length), [], options.signal)
@@ -143,8 +146,8 @@ export class Sluice {
     if (answer.results.some(r => r.joined)) throw new AlreadyRunning({ grpc: 'ALREADY_EXISTS', message: 'the run is going on already', info: 'CONFLICT' })
     const decision = tightest(answer.results.map(decisionOfRun))
     if (!answer.granted) throw new LimitReached(decision)
-    const ids = answer.results.map(r => r.leaseId)
-    const lease = this.newLease(runId, decision, ids, options.signal)
+    const parts = answer.results.map((r, i) => ({ leaseId: r.leaseId, keepsCost: keepsCost[i]! }))
+    const lease = this.newLease(runId, decision, parts, options.signal)
     if (options.signal?.aborted) {
       await lease.release()
       throw options.signal.reason
@@ -152,19 +155,19 @@ export class Sluice {
     return lease
   }
 
-  private newLease(runId: string, decision: Decision | undefined, ids: string[], signal?: AbortSignal): Lease {
-    const lease: Lease = new Lease(runId, decision, ids, (cost, detach) => this.end(lease, ids, cost, detach), signal)
-    for (const id of ids) this.leases.set(id, (this.leases.get(id) ?? new Set()).add(lease))
+  private newLease(runId: string, decision: Decision | undefined, parts: Part[], signal?: AbortSignal): Lease {
+    const lease: Lease = new Lease(runId, decision, parts, (cost, detach) => this.end(lease, parts, cost, detach), signal)
+    for (const { leaseId } of parts) this.leases.set(leaseId, (this.leases.get(leaseId) ?? new Set()).add(lease))
     return lease
   }
 
-  private async end(lease: Lease, ids: string[], cost: number | undefined, detach: boolean): Promise<void> {
+  private async end(lease: Lease, parts: Part[], cost: number | undefined, detach: boolean): Promise<void> {
     const timeoutMs = this.timeoutMs
     await Promise.all(
-      ids.map(async leaseId => {
+      parts.map(async ({ leaseId, keepsCost }) => {
         if (!this.leases.get(leaseId)?.delete(lease)) return // it was lost
         if (this.leases.get(leaseId)!.size === 0) this.leases.delete(leaseId)
-        const { failure } = await this.ask({ call: 'giveUp', release: { leaseId, cost }, keep: detach, timeoutMs })
+        const { failure } = await this.ask({ call: 'giveUp', release: { leaseId, cost: keepsCost ? undefined : cost }, keep: detach, timeoutMs })
         if (failure && !isUndecided(failure)) this.log.warn(`sluice: run ${lease.runId}: ${failure.message}`)
       }),
     )

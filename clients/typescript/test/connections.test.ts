@@ -169,3 +169,18 @@ test('a denial tells what is left after the requests of other clients', async t 
   await other.require('key')
   assert.equal((await one.check('key', { cost: 5 })).remaining, 2)
 })
+
+test('a further key with a cost of its own keeps it when the lease is settled', async t => {
+  for (const limiter of [await connect(t, (await Cluster.start(t, 1)).target), new FakeSluice({ limit: 1000 })]) {
+    const tier = '=1000/1m;5'
+    const options = { tier, also: [{ key: 'requests', tier, cost: 1 }, { key: 'org', tier }] }
+    const remaining = async () => (await limiter.require('tokens', { ...options, cost: 0, also: options.also.map(k => ({ ...k, cost: 0 })) })).each.map(d => d.remaining)
+    await limiter.reserve('tokens', 200, options, (_signal, lease) => (lease.cost = 70))
+    assert.deepEqual(await remaining(), [930, 999, 930])
+    await limiter.run('tokens', options, (_signal, lease) => (lease.cost = 0))
+    assert.deepEqual(await remaining(), [930, 998, 930])
+    const detached = await limiter.reserve('tokens', 200, options, (_signal, lease) => lease.detach())
+    await limiter.attach(detached, (_signal, lease) => (lease.cost = 30))
+    assert.deepEqual(await remaining(), [900, 997, 900])
+  }
+})
