@@ -40,9 +40,9 @@ async function limit(limiter: Sluice, options: LimitOptions<Request, Response>, 
  * Answers errors of this package that a handler did not catch, as of {@link Sluice.run}, as the API contract has them. Add it
  * behind the routes: `app.use(limitErrors)`.
  */
-export function limitErrors(error: unknown, _request: IncomingMessage, response: ServerResponse, next: Next): void {
-  const refusal = refusalOfThrown(error)
-  if (!refusal || response.headersSent) return next(error)
+export function limitErrors(error: unknown, request: IncomingMessage, response: ServerResponse, next: Next): void {
+  const refusal = !response.headersSent && refusalOfThrown(error, request.headers, response)
+  if (!refusal) return next(error)
   response.statusCode = refusal.status
   for (const [name, value] of Object.entries(refusal.headers)) response.setHeader(name, value)
   response.end(bodyOf(refusal))

@@ -15,9 +15,10 @@ export interface FastifyLimitOptions extends LimitOptions<FastifyRequest, Fastif
 export async function rateLimit(app: FastifyInstance, options: FastifyLimitOptions): Promise<void> {
   app.addHook('onRequest', async (request, reply) => {
     const verdict = await decide(options.limiter, options, request, request.headers)
-    reply.headers(verdict?.headers ?? {})
+    // Headers of the reply would be lost if a route writes to the raw response, as streams of events do.
+    for (const [name, value] of Object.entries(verdict?.headers ?? {})) reply.raw.setHeader(name, value)
     if (!verdict?.refusal) return
-    reply.code(verdict.refusal.status)
+    reply.code(verdict.refusal.status).headers(verdict.headers) // in place of what earlier hooks have set
     if (!options.handler) return reply.send(bodyOf(verdict.refusal))
     reply.removeHeader('Content-Type')
     await options.handler(request, reply, verdict.refusal)
@@ -32,7 +33,7 @@ Object.assign(rateLimit, { [Symbol.for('skip-override')]: true, [Symbol.for('fas
  * Answers errors of this package that a handler did not catch, as of {@link Sluice.run}, as the API contract has them:
  * `app.setErrorHandler(limitErrors)`. Other errors go on to Fastify.
  */
-export function limitErrors(error: unknown, _request: FastifyRequest, reply: FastifyReply): FastifyReply {
-  const refusal = refusalOfThrown(error)
+export function limitErrors(error: unknown, request: FastifyRequest, reply: FastifyReply): FastifyReply {
+  const refusal = !reply.raw.headersSent && refusalOfThrown(error, request.headers, reply)
   return refusal ? reply.code(refusal.status).headers(refusal.headers).send(bodyOf(refusal)) : reply.send(error)
 }

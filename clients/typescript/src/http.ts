@@ -2,7 +2,7 @@
 import { randomBytes } from 'node:crypto'
 import type { IncomingHttpHeaders } from 'node:http'
 import { ietfHeadersOf, refusalOfDenial, refusalOfError, refusalOfKey, type Refusal } from './contract.js'
-import { LimitReached, SluiceError, Undecided } from './errors.js'
+import { SluiceError, Undecided } from './errors.js'
 import { isRequestId, keyOf, type Key } from './options.js'
 import type { Sluice } from './sluice.js'
 
@@ -75,9 +75,23 @@ function requestIdOf(received: IncomingHttpHeaders, keys: (Key | '' | null | und
   return isRequestId(id) && !shown.some(tells) ? id : randomBytes(16).toString('hex')
 }
 
-/** Returns the answer to an error of this package that a handler has not caught, and undefined for any other error. */
-export function refusalOfThrown(error: unknown): Refusal | undefined {
-  return error instanceof SluiceError || error instanceof LimitReached ? refusalOfError(error) : undefined
+/** What a handler may have said about its own body before it threw. With a refusal's body, clients could not read the answer. */
+const bodyHeaders = ['Content-Length', 'Content-Encoding', 'Content-Disposition', 'Content-Range', 'ETag', 'Last-Modified']
+
+/**
+ * Returns the answer to an error of this package that a handler has not caught, and removes from the response the headers of
+ * the handler's own body. Returns undefined for any other error.
+ */
+export function refusalOfThrown(
+  error: unknown,
+  received: IncomingHttpHeaders,
+  response: { hasHeader(name: string): boolean; removeHeader(name: string): unknown },
+): Refusal | undefined {
+  if (!(error instanceof SluiceError)) return undefined
+  for (const name of bodyHeaders) response.removeHeader(name)
+  const refusal = refusalOfError(error)
+  if (!response.hasHeader('X-Request-Id')) refusal.headers['X-Request-Id'] = requestIdOf(received, [])
+  return refusal
 }
 
 /**

@@ -2,19 +2,12 @@ import assert from 'node:assert/strict'
 import { spawn } from 'node:child_process'
 import { createRequire } from 'node:module'
 import { createServer, type AddressInfo } from 'node:net'
-import { test, type TestContext } from 'node:test'
+import { test } from 'node:test'
 import { fileURLToPath } from 'node:url'
 import express from 'express'
 import * as other from 'express-rate-limit'
 import { AlreadyRunning, FakeSluice, LimitReached, rateLimit, SluiceStore, Undecided, type Sluice } from '@overten/sluice'
-import { Cluster, until } from './nodes.js'
-
-async function listen(t: TestContext, app: express.Express): Promise<string> {
-  const server = app.listen(0, '127.0.0.1')
-  t.after(() => server.close())
-  await new Promise(resolve => server.once('listening', resolve))
-  return `http://127.0.0.1:${(server.address() as AddressInfo).port}`
-}
+import { Cluster, listen, until } from './nodes.js'
 
 async function freePort(): Promise<number> {
   const server = createServer().listen(0, '127.0.0.1')

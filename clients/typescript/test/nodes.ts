@@ -2,10 +2,12 @@
 import { spawn, type ChildProcess } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdtempSync, openSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import type { AddressInfo } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { TestContext } from 'node:test'
+import type { Express } from 'express'
 import { Sluice, type SluiceOptions } from '@overten/sluice'
 
 const policy = `
@@ -34,6 +36,14 @@ export async function connect(t: TestContext, target: string, options: SluiceOpt
   const ask = () => Promise.all(keys.map(key => limiter.check(key, { cost: 0 })))
   await until('all keys have their node', () => ask().then(all => all.every(d => d.decided), () => false))
   return limiter
+}
+
+/** Serves an app until the test ends. Returns its URL. */
+export async function listen(t: TestContext, app: Express): Promise<string> {
+  const server = app.listen(0, '127.0.0.1')
+  t.after(() => server.close())
+  await new Promise(resolve => server.once('listening', resolve))
+  return `http://127.0.0.1:${(server.address() as AddressInfo).port}`
 }
 
 let clusters = 0

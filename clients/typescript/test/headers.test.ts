@@ -1,0 +1,76 @@
+// The contract's headers are on every answer, however a route makes it.
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import compress from '@fastify/compress'
+import fastifyCors from '@fastify/cors'
+import compression from 'compression'
+import cors from 'cors'
+import express from 'express'
+import fastify from 'fastify'
+import { FakeSluice, limitErrors, rateLimit } from '@overten/sluice'
+import * as plugin from '@overten/sluice/fastify'
+import { listen } from './nodes.js'
+
+const key = (request: { headers: Record<string, unknown> }) => request.headers['x-api-key'] as string | undefined
+const download = { 'Content-Length': '5000', 'Content-Encoding': 'br', 'Content-Disposition': 'attachment' }
+
+function limiterThatDenies(): FakeSluice {
+  const limiter = new FakeSluice({ limit: 100 })
+  limiter.deny('denied', 17_000)
+  return limiter
+}
+
+async function expectHeaders(url: string): Promise<void> {
+  const ask = (path: string, key = 'key') => fetch(url + path, { headers: { 'X-Api-Key': key, Origin: 'https://app.example' } })
+  let remaining = 100
+  for (const [path, status] of [['/text', 200], ['/raw', 200], ['/throws', 500], ['/missing', 404]] as const) {
+    const response = await ask(path)
+    await response.text()
+    assert.deepEqual([response.status, response.headers.get('X-RateLimit-Remaining')], [status, String(--remaining)], path)
+    assert.ok(response.headers.has('X-Request-Id'), path)
+  }
+  for (const [path, key] of [['/text', 'denied'], ['/download', 'key'], ['/skipped', 'key']] as const) {
+    const response = await ask(path, key)
+    const names = ['Retry-After', 'X-RateLimit-Remaining', 'Content-Disposition', 'Access-Control-Allow-Origin']
+    assert.deepEqual([response.status, ...names.map(name => response.headers.get(name))], [429, '17', '0', null, '*'], path)
+    assert.ok(response.headers.has('X-Request-Id'), path)
+    assert.match(await response.text(), /"rate_limit_exceeded"/, path)
+  }
+  const preflight = await fetch(url + '/text', { method: 'OPTIONS', headers: { Origin: 'https://app.example', 'Access-Control-Request-Method': 'GET' } })
+  assert.equal(preflight.status, 204)
+}
+
+test('answers of Express, behind CORS and compression', async t => {
+  const limiter = limiterThatDenies()
+  const app = express().set('env', 'test')
+  app.use(cors(), compression({ threshold: 0 }), rateLimit(limiter, { key, skip: request => request.url === '/skipped' }))
+  app.get('/text', (_request, response) => void response.send('ok'))
+  app.get('/raw', (_request, response) => void response.writeHead(200, { 'Content-Type': 'text/event-stream' }).end('data: ok\n\n'))
+  app.get('/throws', () => assert.fail('a bug'))
+  app.get(['/download', '/skipped'], async (_request, response) => {
+    response.set(download)
+    await limiter.require('denied')
+  })
+  app.use(limitErrors)
+  await expectHeaders(await listen(t, app))
+})
+
+test('answers of Fastify, behind CORS and compression', async t => {
+  const limiter = limiterThatDenies()
+  const app = fastify()
+  t.after(() => app.close())
+  app.setErrorHandler(plugin.limitErrors)
+  await app.register(fastifyCors)
+  await app.register(compress, { threshold: 0 })
+  await app.register(plugin.rateLimit, { limiter, key, skip: request => request.url === '/skipped' })
+  app.get('/text', () => 'ok')
+  app.get('/raw', (_request, reply) => void reply.hijack().raw.writeHead(200, { 'Content-Type': 'text/event-stream' }).end('data: ok\n\n'))
+  app.get('/throws', () => assert.fail('a bug'))
+  for (const path of ['/download', '/skipped']) {
+    app.get(path, async (_request, reply) => {
+      reply.headers(download)
+      await limiter.require('denied')
+    })
+  }
+  await expectHeaders(await app.listen({ port: 0, host: '127.0.0.1' }))
+})
