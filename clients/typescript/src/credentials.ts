@@ -1,7 +1,7 @@
 // Certificates and tokens, which come from files and are read again when these change.
 import { readFileSync } from 'node:fs'
 import { credentials, type ChannelCredentials } from '@grpc/grpc-js'
-import type { TLSFiles } from './options.js'
+import { firstToken, type TLSFiles } from './options.js'
 
 /** How often the files are looked at. */
 const readEveryMs = 5000
@@ -62,16 +62,4 @@ export class Credentials {
   token(): string {
     return this.files.token
   }
-}
-
-/** Returns the first token of a file that has one a line. Quotes around a line and comments do not count. */
-export function firstToken(text: string): string {
-  for (const line of text.replace(/^\uFEFF/, '').split(/\r?\n/)) {
-    const token = line
-      .replace(/(^|\s)#.*$/, '')
-      .trim()
-      .replace(/^(["'])(.*)\1$/, '$2')
-    if (token) return token
-  }
-  return ''
 }

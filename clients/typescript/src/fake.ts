@@ -1,5 +1,5 @@
 import type { AcquireRequest, AcquireResponse, Decision } from './messages.js'
-import type { SluiceOptions } from './options.js'
+import { identityOf, type SluiceOptions } from './options.js'
 import type { Call, Calls, Result } from './protocol.js'
 import { Sluice } from './sluice.js'
 
@@ -96,5 +96,5 @@ export class FakeSluice extends Sluice {
 
 /** Returns what the fake has for a lease id. */
 function nameOf(run: AcquireRequest): string {
-  return Buffer.from(`${run.key} ${run.runId}`).toString('base64url')
+  return Buffer.from(`${identityOf(run)} ${run.runId}`).toString('base64url')
 }

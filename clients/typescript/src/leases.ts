@@ -4,10 +4,11 @@
 //	…      if that fails: again after T/60, then after pauses that double up to T/6
 //	T      it is lost
 import { randomBytes } from 'node:crypto'
-import { call, type Outcome } from './call.js'
+import { call, type CallOptions, type Outcome } from './call.js'
 import { closed, isUndecided, type Failure } from './errors.js'
 import type { AcquireAllResponse, AcquireRequest, AcquireResponse, LeaseRenewal, ReleaseRequest } from './messages.js'
 import type { Nodes } from './nodes.js'
+import { identityOf } from './options.js'
 import { failureOfStatus, incomplete } from './wire.js'
 
 /** How long the last call for a lease is repeated in the background. */
@@ -56,15 +57,15 @@ export class Leases {
    * found and released in the background. The answer has joined set if somebody else works on one of the runs: nothing is
    * held then.
    *
-   * @param deadlineAfter returns when a call must end that begins now
+   * @param options their deadline includes the wait for an earlier call for one of the runs
    */
-  async acquire(runs: AcquireRequest[], timeoutMs: number, deadlineAfter: (ms: number) => number, requestId: string): Promise<Outcome<AcquireAllResponse>> {
+  async acquire(runs: AcquireRequest[], options: CallOptions): Promise<Outcome<AcquireAllResponse>> {
     const earlier = runs.flatMap(run => this.orphans.get(nameOf(run))?.trying ?? [])
-    if (earlier.length > 0 && !(await Promise.race([Promise.all(earlier), sleep(timeoutMs)]))) return { failure: underWay, maybeDone: false }
+    if (earlier.length > 0 && !(await Promise.race([Promise.all(earlier), sleep(options.deadline - performance.now())]))) return { failure: underWay, maybeDone: false }
     for (const run of runs) run.attempt = this.takeOrphan(run)
     if (this.isClosing) return { failure: closed, maybeDone: false }
     const begun = performance.now()
-    const asking = this.ask(runs, { deadline: deadlineAfter(timeoutMs), requestId })
+    const asking = this.ask(runs, options)
     this.remember(asking) // close waits for it, as it may bring a lease to release
     const outcome = await asking
     const answer = outcome.answer
@@ -91,7 +92,7 @@ export class Leases {
   }
 
   /** Makes the call. A reservation goes by AcquireAll even if it is alone: older nodes would give it a slot. */
-  private async ask(runs: AcquireRequest[], options: { deadline: number; requestId?: string }): Promise<Outcome<AcquireAllResponse>> {
+  private async ask(runs: AcquireRequest[], options: CallOptions): Promise<Outcome<AcquireAllResponse>> {
     let outcome: Outcome<AcquireAllResponse>
     if (runs.length === 1 && !runs[0]!.withoutSlot) {
       const { answer, ...rest } = await call(this.nodes, 'Acquire', runs[0]!, options)
@@ -297,7 +298,7 @@ export class Leases {
 }
 
 function nameOf(run: AcquireRequest): string {
-  return `${run.runId}\n${run.key}`
+  return `${run.runId}\n${identityOf(run)}`
 }
 
 function sleep(ms: number): Promise<void> {

@@ -90,6 +90,11 @@ export function keyOf(key: string | Key): Key {
   return typeof key === 'string' ? { key } : key
 }
 
+/** Returns a text that is equal for keys that share a count. An organization may have the name of an API key. */
+export function identityOf({ key, tier }: Key): string {
+  return `${tier === '@organization' ? 'o' : 'k'}${key}`
+}
+
 /** Returns the requests for a key and those that go with it. Throws an error that names the field that is wrong. */
 export function checksOf(key: string, o: CheckOptions): CheckRequest[] {
   if (!Array.isArray(o.also ?? [])) throw wrong('also', 'must be a list')
@@ -98,7 +103,7 @@ export function checksOf(key: string, o: CheckOptions): CheckRequest[] {
   const seen = new Set<string>()
   return keys.map((k, i) => {
     const field = (name: string) => (i === 0 ? name : `also[${i - 1}].${name}`)
-    const name = `${k.tier === '@organization'} ${k.key}` // an organization may have the name of an API key
+    const name = identityOf(k)
     if (seen.has(name)) throw wrong(field('key'), 'is there twice')
     seen.add(name)
     return {
@@ -149,7 +154,7 @@ export function partsOfText(detached: string): Part[] {
 }
 
 export function checkRequestId(id = ''): string {
-  if (id && !isRequestId(id)) throw wrong('requestId', 'must have 1 to 128 of A-Z, a-z, 0-9, dot, underscore and hyphen')
+  if (id && (typeof id !== 'string' || !isRequestId(id))) throw wrong('requestId', 'must have 1 to 128 of A-Z, a-z, 0-9, dot, underscore and hyphen')
   return id
 }
 
@@ -187,5 +192,22 @@ export function checkOptions(o: SluiceOptions): void {
       throw wrong(field, (error as Error).message)
     }
   }
+  if (o.tokenFile) firstToken(readFileSync(o.tokenFile, 'utf8'))
   if (!o.tls?.cert !== !o.tls?.key) throw wrong('tls', 'has only one of cert and key')
+}
+
+/**
+ * Returns the first token of a file that has one a line. Quotes around a line and comments do not count. Throws an error
+ * if it cannot be sent.
+ */
+export function firstToken(text: string): string {
+  for (const line of text.replace(/^\uFEFF/, '').split(/\r?\n/)) {
+    const token = line
+      .replace(/(^|\s)#.*$/, '')
+      .trim()
+      .replace(/^(["'])(.*)\1$/, '$2')
+    if (/[^ -~]/.test(token)) throw wrong('tokenFile', 'its first token has a character that is not printable ASCII: save the file as UTF-8, or make another token')
+    if (token) return token
+  }
+  return ''
 }

@@ -50,7 +50,7 @@ async function handle(c: Call): Promise<Result<keyof Calls>> {
     case 'check':
       return check(c.checks, { deadline: deadlineAfter(c.timeoutMs), requestId: c.requestId })
     case 'acquire':
-      return resultOf(await leases.acquire(c.runs, c.timeoutMs, deadlineAfter, c.requestId))
+      return resultOf(await leases.acquire(c.runs, { deadline: deadlineAfter(c.timeoutMs), requestId: c.requestId }))
     case 'ready':
       return resultOf(await call(nodes, 'CheckBatch', { checks: [] }, { deadline: performance.now() + c.timeoutMs }))
     case 'attach': {

@@ -1,9 +1,10 @@
 import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { createRequire } from 'node:module'
 import { connect as dial, createServer, type AddressInfo, type Socket } from 'node:net'
 import { tmpdir } from 'node:os'
-import { join } from 'node:path'
+import { dirname, join } from 'node:path'
 import { test, type TestContext } from 'node:test'
 import { FakeSluice, LimitReached, Sluice, SluiceError, Undecided, type SluiceOptions } from '@overten/sluice'
 import { Cluster, connect, until } from './nodes.js'
@@ -34,6 +35,8 @@ test('certificates and tokens come from files', async t => {
   await assert.rejects(ask({}), /it may want TLS/)
   await assert.rejects(ask({ tls }, '7080'), /speaks HTTP and not gRPC.*7070/)
   assert.throws(() => new Sluice(target, { tls: { ca: file('none') } }), /tls.ca: ENOENT/)
+  writeFileSync(file('utf16'), token, 'utf16le')
+  assert.throws(() => new Sluice(target, { tokenFile: file('utf16') }), /tokenFile: .* not printable ASCII/)
 })
 
 test('a wrong port is called so, and the right one is named', async t => {
@@ -90,6 +93,18 @@ test('a run whose grant was lost on the way gets its slot when it asks again', a
   await assert.rejects(other.acquire('key', { tier: oneRun }), LimitReached)
   await lease.release()
   await other.run('key', { tier: oneRun }, () => {})
+})
+
+test('a call that follows lost ones has one deadline, and continues that of each key', async t => {
+  const require = createRequire(import.meta.url)
+  const { Leases } = require(join(dirname(require.resolve('@overten/sluice')), 'leases.js'))
+  const leases = new Leases()
+  const ask = t.mock.method(leases, 'ask', async () => ({ answer: { granted: false } }))
+  const [key, organization] = [{ key: 'acme', tier: '', runId: 'one' }, { key: 'acme', tier: '@organization', runId: 'one' }]
+  for (const [i, run] of [key, organization].entries()) leases.adopt({ ...run, attempt: String(i), ttlMs: 1000 })
+  const options = { deadline: performance.now() + 1000 }
+  await leases.acquire([key, organization], options)
+  assert.deepEqual(ask.mock.calls[0]!.arguments, [[{ ...key, attempt: '0' }, { ...organization, attempt: '1' }], options])
 })
 
 test('a run that its caller has canceled leaves no slot', async t => {

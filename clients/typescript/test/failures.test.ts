@@ -50,9 +50,11 @@ test('a node hangs for 4 s while jobs run', async t => {
 
 test("the caller's own mistakes never fail open", async t => {
   const limiter = await connect(t, (await Cluster.start(t, 1)).target, { fail: 'open' })
-  const wrong: [string, object][] = [['k'.repeat(300), {}], ['', {}], ['half \ud800', {}], ['key', { cost: -1 }], ['key', { tier: 'none' }], ['key', { also: [{ key: 'key' }] }]]
+  const wrong: [string, object][] = [['k'.repeat(300), {}], ['', {}], ['half \ud800', {}], ['key', { cost: -1 }], ['key', { tier: 'none' }], ['key', { also: [{ key: 'key' }] }], ['key', { requestId: 17 }]]
+  const isWrong = (error: Error) => error instanceof SluiceError && error.name === 'SluiceError' && !error.message.includes('kkk')
   for (const [key, options] of wrong) {
-    await assert.rejects(limiter.check(key, options), (error: Error) => error instanceof SluiceError && error.name === 'SluiceError' && !error.message.includes('kkk'))
+    await assert.rejects(limiter.require(key, options), isWrong)
+    await assert.rejects(limiter.acquire(key, { runId: 'one', ...options }), isWrong)
   }
 })
 
