@@ -46,11 +46,12 @@ export class FakeSluice extends Sluice {
         if (granted && !results.some(r => r.joined)) call.runs.forEach((r, i) => this.#hold(r, results[i]!))
         return { answer: { granted, results } }
       }
+      case 'release':
       case 'giveUp': {
         const { leaseId, cost } = call.release
         const run = this.#leases.get(leaseId)
         if (run && cost !== undefined) this.#count(run.key, cost - run.requestCost!)
-        if (!call.keep) this.#leases.delete(leaseId)
+        if (call.call === 'release' || !call.keep) this.#leases.delete(leaseId)
       }
     }
     return { answer: {} }

@@ -6,5 +6,5 @@ export type { AttachOptions, CheckOptions, Key, RunOptions, SluiceOptions, TLSFi
 export { limitErrors, rateLimit } from './express.js'
 export { bearer, type LimitOptions } from './http.js'
 export type { Refusal } from './contract.js'
-export { SluiceStore } from './store.js'
+export { SluiceStore, type StoreOptions } from './store.js'
 export { FakeSluice } from './fake.js'

@@ -58,8 +58,9 @@ export class Leases {
    * held then.
    *
    * @param options their deadline includes the wait for an earlier call for one of the runs
+   * @param letExpire holds and renews nothing
    */
-  async acquire(runs: AcquireRequest[], options: CallOptions): Promise<Outcome<AcquireAllResponse>> {
+  async acquire(runs: AcquireRequest[], options: CallOptions, letExpire = false): Promise<Outcome<AcquireAllResponse>> {
     const earlier = runs.flatMap(run => this.orphans.get(nameOf(run))?.trying ?? [])
     if (earlier.length > 0 && !(await Promise.race([Promise.all(earlier), sleep(options.deadline - performance.now())]))) return { failure: underWay, maybeDone: false }
     for (const run of runs) run.attempt = this.takeOrphan(run)
@@ -73,12 +74,12 @@ export class Leases {
       if (outcome.maybeDone) runs.forEach(run => this.adopt(run))
       return outcome
     }
-    if (!answer.granted) return outcome
+    if (!answer.granted || letExpire) return outcome
     const joined = answer.results.some(r => r.joined)
     answer.results.forEach((result, i) => {
       const run = runs[i]!
       if (joined) {
-        if (!result.joined) this.lastCall(() => this.releaseOnce({ leaseId: result.leaseId, cost: 0 }, lastCallTimeoutMs))
+        if (!result.joined) void this.release({ leaseId: result.leaseId, cost: 0 }, lastCallTimeoutMs)
         return
       }
       const renewal = { leaseId: result.leaseId, ttlMs: run.ttlMs, limits: run.tier.startsWith('=') ? run.tier : '' }
@@ -144,10 +145,12 @@ export class Leases {
     if (!lease) return undefined // it was lost
     if (--lease.holders > 0) return undefined
     this.held.delete(release.leaseId)
-    const once = keep
-      ? (ms: number) => this.renewOnce(lease.renewal, ms)
-      : (ms: number) => this.releaseOnce(release, ms)
-    return this.lastCall(once, timeoutMs)
+    return keep ? this.lastCall(ms => this.renewOnce(lease.renewal, ms), timeoutMs) : this.release(release, timeoutMs)
+  }
+
+  /** Releases a lease that is not held, and tries as {@link giveUp} does. */
+  release(request: ReleaseRequest, timeoutMs: number): Promise<Failure | undefined> {
+    return this.lastCall(ms => this.releaseOnce(request, ms), timeoutMs)
   }
 
   private async releaseOnce(request: ReleaseRequest, timeoutMs: number): Promise<Failure | undefined> {
@@ -165,7 +168,7 @@ export class Leases {
   }
 
   /** Repeats a call until a node has decided, for three seconds at most. Returns the result of the first try. */
-  private lastCall(once: (timeoutMs: number) => Promise<Failure | undefined>, timeoutMs = lastCallTimeoutMs): Promise<Failure | undefined> {
+  private lastCall(once: (timeoutMs: number) => Promise<Failure | undefined>, timeoutMs: number): Promise<Failure | undefined> {
     const first = once(timeoutMs)
     const all = (async () => {
       const end = performance.now() + lastCallForMs

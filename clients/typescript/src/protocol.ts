@@ -7,11 +7,13 @@ export interface Calls {
   /** Waits until a node has answered this client. */
   ready: { timeoutMs: number; answer: object }
   check: { checks: CheckRequest[]; requestId: string; timeoutMs: number; answer: CheckAllResponse }
-  /** The leases that are granted are renewed from then on. */
-  acquire: { runs: AcquireRequest[]; requestId: string; timeoutMs: number; answer: AcquireAllResponse }
+  /** The leases that are granted are renewed from then on, unless they are left to expire. */
+  acquire: { runs: AcquireRequest[]; letExpire?: boolean; requestId: string; timeoutMs: number; answer: AcquireAllResponse }
   attach: { leaseId: string; ttlMs: number; answer: object }
   /** Releases a lease. With `keep` its slot stays taken, for a worker in another process. */
   giveUp: { release: ReleaseRequest; keep: boolean; timeoutMs: number; answer: object }
+  /** Releases a lease that was left to expire. */
+  release: { release: ReleaseRequest; timeoutMs: number; answer: object }
   /** Releases all leases. `flag` is set to 1 when that is done, for a caller whose event loop has ended. */
   close: { flag?: SharedArrayBuffer; answer: object }
 }

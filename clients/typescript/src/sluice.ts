@@ -24,6 +24,12 @@ import { Thread } from './thread.js'
 /** Work that holds a slot. The signal is aborted when the slot is lost: the work must then stop by itself. */
 export type Work<T> = (signal: AbortSignal, lease: Lease) => T | Promise<T>
 
+/** A decision whose units can be taken back, if it has counted any. */
+export interface Tentative {
+  decision: Decision
+  takeBack?: () => Promise<void>
+}
+
 /**
  * Asks the nodes of a limiter for decisions. Make one for the process and share it. It connects when it is first asked, and
  * works in a thread of its own, so that a blocked event loop neither delays answers nor loses slots.
@@ -132,6 +138,24 @@ export class Sluice {
   async close(): Promise<void> {
     this.lose(closed)
     await this.ask({ call: 'close' })
+  }
+
+  /**
+   * Counts one request by a reservation that is not renewed: it can be taken back for `ttlMs`, and otherwise stays counted.
+   *
+   * @internal
+   */
+  async countTentatively(key: string, options: Pick<RunOptions, 'tier' | 'ttlMs'>): Promise<Tentative> {
+    const { timeoutMs } = this
+    const runs = runsOf(key, options, true, randomUUID)
+    const { answer, failure } = await this.ask({ call: 'acquire', runs, letExpire: true, requestId: '', timeoutMs })
+    if (failure) return { decision: this.pass(failure, 1) }
+    this.outage.noteDecided()
+    const takeBack = async () => {
+      const { failure } = await this.ask({ call: 'release', release: { leaseId: answer.results[0]!.leaseId, cost: 0 }, timeoutMs })
+      if (failure && !isUndecided(failure)) this.log.warn(`sluice: a request that is to be skipped stays counted: ${failure.message}`)
+    }
+    return { decision: tightest(answer.results.map(decisionOfRun)), takeBack: answer.granted ? takeBack : undefined }
   }
 
   private async take(key: string, options: RunOptions, withoutSlot: boolean): Promise<Lease> {

@@ -1,32 +1,160 @@
-import type { CheckOptions } from './options.js'
-import type { Sluice } from './sluice.js'
+import { AsyncLocalStorage } from 'node:async_hooks'
+import { createHash } from 'node:crypto'
+import type { Decision } from './decision.js'
+import { identityOf } from './options.js'
+import type { Sluice, Tentative } from './sluice.js'
+
+export interface StoreOptions {
+  /** The name of the limits in the policy, or limits such as `=5/15m`. Default: the policy's default, or the key's own tier. */
+  tier?: string
+  /** Is put before each key, so that the store counts by itself. Default: the tier and a colon; without a tier, nothing. */
+  prefix?: string
+}
+
+/** The options of `express-rate-limit` that the store reads. Its version 6 calls the limit `max`. */
+interface MiddlewareOptions {
+  limit?: unknown
+  max?: unknown
+  windowMs?: number
+  skipFailedRequests?: boolean
+  skipSuccessfulRequests?: boolean
+}
+
+interface Hits {
+  totalHits: number
+  resetTime: Date
+}
+
+/** What one call of `increment` has counted. */
+interface Hit {
+  key: string
+  /** Absent if nothing was counted, or it was taken back. */
+  takeBack?: () => Promise<void>
+}
+
+/** The prefixes of each limiter's stores. Without them two stores could share a count, and nobody would be told. */
+const prefixes = new WeakMap<Sluice, Set<string>>()
 
 /**
- * A store for `express-rate-limit`: the limiter decides, and that middleware answers. Its own window does not count, nor do
- * `skipFailedRequests` and `skipSuccessfulRequests`, as what was counted stays counted.
+ * A store for `express-rate-limit`: the limiter decides, and that middleware answers. Give the middleware the `limit` and
+ * `windowMs` of the tier. The store warns, once for each cause, of what it cannot do.
  *
- *     app.use(rateLimit({ store: new SluiceStore(limiter), limit: 10 }))
+ *     app.use('/login', rateLimit({ store: new SluiceStore(limiter, { tier: 'login' }), limit: 5, windowMs: 60_000 }))
  */
 export class SluiceStore {
-  private limit = 1
+  readonly prefix: string
 
-  constructor(
-    private readonly limiter: Sluice,
-    private readonly options: Pick<CheckOptions, 'tier'> = {},
-  ) {}
+  readonly #limiter: Sluice
+  readonly #tier: string | undefined
+  #limit: number | undefined // absent if it is a function, whose result a store never sees
+  #windowMs = 60_000
+  /**
+   * The hits of the request at hand, if requests may be skipped. `decrement` gets only a key, and is called for refused requests
+   * too: without this each of those would free the unit of another request.
+   */
+  #hits: AsyncLocalStorage<Hit[]> | undefined
+  /** What is being taken back, by key. A client's next request waits for it, or it could be refused for one that was skipped. */
+  readonly #refunds = new Map<string, Promise<unknown>>()
+  readonly #warned = new Set<string>()
 
-  init(options: { limit?: unknown }): void {
-    if (typeof options.limit === 'number') this.limit = options.limit
+  constructor(limiter: Sluice, { tier, prefix }: StoreOptions = {}) {
+    this.#limiter = limiter
+    this.#tier = tier
+    this.prefix = prefix ?? (tier && tier !== '@organization' ? `${tier}:` : '')
   }
 
-  /** Returns more hits than any limit for a request that the limiter denies, and never more than the limit for another. */
-  async increment(key: string): Promise<{ totalHits: number; resetTime: Date }> {
-    const d = await this.limiter.check(key, this.options)
-    const resetTime = new Date(Date.now() + (d.retryAfterMs ?? d.resetMs))
-    return { totalHits: d.allowed ? Math.max(1, Math.min(d.limit - d.remaining, this.limit)) : Number.MAX_SAFE_INTEGER, resetTime }
+  /** Is called by the middleware, with its options. */
+  init(options: MiddlewareOptions): void {
+    const limit = options.limit ?? options.max
+    this.#limit = typeof limit === 'number' ? limit : undefined
+    this.#windowMs = options.windowMs ?? this.#windowMs
+    if (options.skipFailedRequests !== false || options.skipSuccessfulRequests !== false) {
+      this.#hits = new AsyncLocalStorage()
+      this.#hits.enterWith([]) // starts the tracking of contexts, so that the first requests have their own too
+    }
+    const known = prefixes.get(this.#limiter) ?? new Set()
+    const identity = identityOf({ key: this.prefix, tier: this.#tier })
+    if (known.has(identity)) this.#warn('two rate limiters share one count for each key: give each a store with a prefix of its own, as new SluiceStore(limiter, { prefix: "login:" })')
+    prefixes.set(this.#limiter, known.add(identity))
   }
 
-  decrement(): void {}
+  /** Returns what a key has used, and counts nothing. Returns undefined if the client fails open and nobody decided. */
+  async get(key: string): Promise<Hits | undefined> {
+    const { decision: d } = await this.#decide(key, name => this.#check(name, 0))
+    return d.decided ? { totalHits: isBarred(d) ? this.#tooMany(d) : d.limit - d.remaining, resetTime: this.#resetOf(d) } : undefined
+  }
 
-  resetKey(): void {}
+  /** Counts a request. The hits are above the limit if the limiter denies it, and otherwise never above a `limit` that is a number. */
+  async increment(key: string): Promise<Hits> {
+    const hit: Hit = { key }
+    this.#hits?.enterWith([hit, ...(this.#hits.getStore() ?? [])]) // before any await, so that the caller keeps it
+    const { decision: d, takeBack } = await this.#decide(key, name => (this.#hits ? this.#reserve(name) : this.#check(name, 1)))
+    hit.takeBack = takeBack
+    if (this.#limit !== undefined && d.limit > 0 && d.limit !== this.#limit) {
+      this.#warn("the option limit is not the limit of a key's tier, which decides, so clients see wrong numbers: set it to that of the tier, by a function if keys differ")
+    }
+    if (!d.allowed) return { totalHits: this.#tooMany(d), resetTime: this.#resetOf(d) }
+    // The middleware skips no request that ends after resetTime, so that must not come before the request's own unit leaves.
+    const resetTime = this.#resetOf(d, takeBack ? this.#windowMs : 0)
+    return { totalHits: Math.max(1, Math.min(d.limit - d.remaining, this.#limit ?? Infinity)), resetTime }
+  }
+
+  /** Takes back what `increment` has counted for the request at hand, if anything. It never throws. */
+  async decrement(key: string): Promise<void> {
+    const hits = this.#hits?.getStore()?.filter(h => h.key === key) ?? []
+    if (hits.length === 0) this.#warn('decrement takes back only what the same request has counted: use skipFailedRequests or skipSuccessfulRequests')
+    const hit = hits.find(h => h.takeBack)
+    if (!hit) return
+    const refund = Promise.all([this.#refunds.get(key), hit.takeBack!()])
+    delete hit.takeBack
+    this.#refunds.set(key, refund)
+    await refund
+    if (this.#refunds.get(key) === refund) this.#refunds.delete(key)
+  }
+
+  /** Only warns: nodes forget a count for their operators alone. */
+  resetKey(_key?: string): void {
+    this.#warn(`resetKey does nothing, as only operators may reset a count: run sluice reset --key '${this.prefix}KEY', or use skipSuccessfulRequests to count only failures`)
+  }
+
+  /** Calls `ask` with the name that a key counts under. The policy knows keys without a prefix, so it is asked about that first. */
+  async #decide(key: string, ask: (name: string) => Promise<Tentative>): Promise<Tentative> {
+    await this.#refunds.get(key)
+    if (this.prefix === '') return ask(key)
+    const plain = await this.#check(key, 0)
+    if (isBarred(plain.decision) || !plain.decision.decided) return plain
+    const fits = Buffer.byteLength(this.prefix + key) <= 256
+    const answer = await ask(this.prefix + (fits ? key : createHash('sha256').update(key).digest('hex')))
+    if (answer.decision.reason !== 'key_unknown') return answer
+    this.#warn(`the policy has require_known_keys, so this store shares each key's count with others: list '${this.prefix}KEY' there too`)
+    return ask(key)
+  }
+
+  async #check(name: string, cost: number): Promise<Tentative> {
+    return { decision: await this.#limiter.check(name, { tier: this.#tier, cost }) }
+  }
+
+  #reserve(name: string): Promise<Tentative> {
+    return this.#limiter.countTentatively(name, { tier: this.#tier, ttlMs: Math.min(Math.max(Math.ceil(this.#windowMs), 1000), 600_000) })
+  }
+
+  /** Returns a number of hits that the middleware refuses. */
+  #tooMany(d: Decision): number {
+    return this.#limit === undefined ? Number.MAX_SAFE_INTEGER : Math.max(this.#limit, d.limit) + 1
+  }
+
+  /** The middleware sends `Retry-After` with each refusal. If no wait helps, as for a suspended key, that is its own window. */
+  #resetOf(d: Decision, minMs = 0): Date {
+    return new Date(Date.now() + (d.allowed ? Math.max(d.resetMs, minMs) : (d.retryAfterMs ?? this.#windowMs)))
+  }
+
+  #warn(problem: string): void {
+    if (!this.#warned.has(problem)) this.#limiter.log.warn(`sluice: SluiceStore with the prefix '${this.prefix}': ${problem}`)
+    this.#warned.add(problem)
+  }
+}
+
+/** Reports whether the policy refuses the key, whatever it has used. */
+function isBarred(d: Decision): boolean {
+  return d.reason.startsWith('key_')
 }

@@ -29,7 +29,7 @@ export class Thread {
     this.isClosed = call.call === 'close'
     if (this.isClosed && !this.worker) return Promise.resolve({ answer: {} as Calls[K]['answer'] })
     const worker = (this.worker ??= this.start())
-    if (call.call === 'acquire' || call.call === 'attach') freeSlotsAtExit(this)
+    if ((call.call === 'acquire' && !('letExpire' in call)) || call.call === 'attach') freeSlotsAtExit(this)
     return new Promise(resolve => {
       if (this.waiting.size === 0) worker.ref()
       this.waiting.set(++this.last, resolve as (result: Result<keyof Calls>) => void)

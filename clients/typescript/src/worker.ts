@@ -50,7 +50,7 @@ async function handle(c: Call): Promise<Result<keyof Calls>> {
     case 'check':
       return check(c.checks, { deadline: deadlineAfter(c.timeoutMs), requestId: c.requestId })
     case 'acquire':
-      return resultOf(await leases.acquire(c.runs, { deadline: deadlineAfter(c.timeoutMs), requestId: c.requestId }))
+      return resultOf(await leases.acquire(c.runs, { deadline: deadlineAfter(c.timeoutMs), requestId: c.requestId }, c.letExpire))
     case 'ready':
       return resultOf(await call(nodes, 'CheckBatch', { checks: [] }, { deadline: performance.now() + c.timeoutMs }))
     case 'attach': {
@@ -59,6 +59,10 @@ async function handle(c: Call): Promise<Result<keyof Calls>> {
     }
     case 'giveUp': {
       const failure = await leases.giveUp(c.release, c.timeoutMs, c.keep)
+      return failure ? { failure } : done
+    }
+    case 'release': {
+      const failure = await leases.release(c.release, c.timeoutMs)
       return failure ? { failure } : done
     }
     case 'close':

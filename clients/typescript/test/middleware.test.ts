@@ -5,8 +5,7 @@ import { createServer, type AddressInfo } from 'node:net'
 import { test } from 'node:test'
 import { fileURLToPath } from 'node:url'
 import express from 'express'
-import * as other from 'express-rate-limit'
-import { AlreadyRunning, FakeSluice, LimitReached, rateLimit, SluiceStore, Undecided, type Sluice } from '@overten/sluice'
+import { AlreadyRunning, FakeSluice, LimitReached, rateLimit, Undecided, type Sluice } from '@overten/sluice'
 import { Cluster, listen, until } from './nodes.js'
 
 async function freePort(): Promise<number> {
@@ -64,17 +63,6 @@ test('options of the middleware', async t => {
   assert.equal(await ask('b'), '200 ok')
   assert.equal(await ask('c'), '429 {"mine":"rate_limit_exceeded"}', 'the key all has two units')
   assert.equal(await ask('c', '/healthz'), '200 ok')
-})
-
-test('a store for express-rate-limit', async t => {
-  const app = express()
-  const limiter = new FakeSluice({ limit: 3 })
-  app.use(other.rateLimit({ store: new SluiceStore(limiter), limit: 1000, keyGenerator: request => request.get('x-api-key')! }))
-  app.use((_request, response) => void response.send('ok'))
-  const url = await listen(t, app)
-  const statuses = []
-  for (let i = 0; i < 5; i++) statuses.push((await fetch(url, { headers: { 'X-Api-Key': 'a' } })).status)
-  assert.deepEqual(statuses, [200, 200, 200, 429, 429])
 })
 
 test('CommonJS modules can require the package', () => {

@@ -10,7 +10,7 @@ import type { TestContext } from 'node:test'
 import type { Express } from 'express'
 import { Sluice, type SluiceOptions } from '@overten/sluice'
 
-const policy = `
+const usualPolicy = `
 tiers:
   free: {windows: [{limit: 10, per: 1m}], concurrent: 2}
   many: {windows: [{limit: 1000000, per: 1m}], concurrent: 10}
@@ -55,7 +55,7 @@ export class Cluster {
   private readonly folder = mkdtempSync(join(tmpdir(), 'sluice-nodes-'))
   private readonly nodes: (ChildProcess | undefined)[] = []
 
-  private constructor(size: number, private readonly flags: string[]) {
+  private constructor(size: number, private readonly flags: string[], policy: string) {
     const net = `127.${64 + (process.pid % 64)}.${(process.pid >> 6) % 256}`
     const first = 1 + 8 * clusters++
     this.hosts = Array.from({ length: size }, (_, i) => `${net}.${first + i}`)
@@ -65,8 +65,8 @@ export class Cluster {
   }
 
   /** Starts nodes and waits until they are ready. */
-  static async start(t: TestContext, size = 3, flags: string[] = []): Promise<Cluster> {
-    const cluster = new Cluster(size, flags)
+  static async start(t: TestContext, size = 3, flags: string[] = [], policy = usualPolicy): Promise<Cluster> {
+    const cluster = new Cluster(size, flags, policy)
     t.after(() => cluster.end())
     await cluster.startAll()
     return cluster

@@ -1,0 +1,157 @@
+// SluiceStore behind express-rate-limit.
+import assert from 'node:assert/strict'
+import { createHash } from 'node:crypto'
+import { test, type TestContext } from 'node:test'
+import express from 'express'
+import { rateLimit, type Options } from 'express-rate-limit'
+import { FakeSluice, SluiceStore, type Sluice } from '@overten/sluice'
+import { Cluster, connect, listen, until } from './nodes.js'
+
+const sha256 = (key: string) => createHash('sha256').update(key).digest('hex')
+const policy = `
+tiers:
+  api: {windows: [{limit: 10, per: 1m}]}
+  login: {windows: [{limit: 2, per: 1m}]}
+default_tier: api
+keys:
+  - {sha256: ${sha256('suspended')}, tier: api, status: suspended}
+  - {sha256: ${sha256('listed')}, tier: login}
+`
+
+function logTo(warnings: string[]) {
+  return { info() {}, warn: (message: string) => void warnings.push(message) }
+}
+
+async function start(t: TestContext, more = ''): Promise<{ limiter: Sluice; target: string; warnings: string[] }> {
+  const { target } = await Cluster.start(t, 1, [], policy + more)
+  const warnings: string[] = []
+  return { limiter: await connect(t, target, { log: logTo(warnings) }), target, warnings }
+}
+
+/** Serves an app behind a limiter. A request names its key, and the status that it wants; 0 gets no answer. */
+async function serve(t: TestContext, options: Partial<Options>) {
+  const limit = rateLimit({ keyGenerator: request => String(request.query.key), ...options })
+  const unanswered: express.Response[] = []
+  const app = express().set('env', 'test').use(limit, (request, response) => void (request.query.status === '0' ? unanswered.push(response) : response.sendStatus(Number(request.query.status))))
+  const url = await listen(t, app)
+  const ask = (key = 'a', status = 200) => fetch(`${url}/?key=${key}&status=${status}`)
+  /** Asks in turn, and returns of each answer its status and what remains. */
+  const answers = async (statuses: number[], key = 'a') => {
+    const all = []
+    for (const status of statuses) all.push(await ask(key, status))
+    return all.map(r => `${r.status}/${r.headers.get('X-RateLimit-Remaining')}`).join(' ')
+  }
+  return { limit, ask, answers, unanswered }
+}
+
+test('each store counts by itself, and alike in all processes', async t => {
+  const { limiter, target, warnings } = await start(t)
+  const api = await serve(t, { limit: 10, store: new SluiceStore(limiter) })
+  const login = await serve(t, { limit: 2, store: new SluiceStore(limiter, { tier: 'login' }) })
+  const signup = await serve(t, { limit: 2, store: new SluiceStore(limiter, { tier: 'login', prefix: 'signup:' }) })
+  const elsewhere = await serve(t, { limit: 2, store: new SluiceStore(await connect(t, target), { tier: 'login' }) })
+  for (const key of ['a', 'k'.repeat(256)]) {
+    assert.equal(await api.answers([200, 200, 200], key), '200/9 200/8 200/7')
+    assert.equal(await login.answers([200], key), '200/1')
+    assert.equal(await elsewhere.answers([200, 200], key), '200/0 429/0')
+    assert.equal(await signup.answers([200], key), '200/1')
+  }
+  assert.deepEqual(warnings, [])
+})
+
+test('stores that share a count warn', () => {
+  for (const options of [{}, { tier: 'login' }, { prefix: 'mine:' }]) {
+    const warnings: string[] = []
+    const limiter = new FakeSluice({ log: logTo(warnings) })
+    rateLimit({ store: new SluiceStore(limiter, options) })
+    assert.equal(warnings.length, 0)
+    rateLimit({ store: new SluiceStore(limiter, options) })
+    assert.match(warnings.join(), /share one count.*prefix of its own/)
+  }
+})
+
+test('a suspended key is refused with any prefix, and waits for a window', async t => {
+  const { limiter } = await start(t)
+  for (const options of [{}, { tier: 'api' }]) {
+    for (const skipFailedRequests of [false, true]) {
+      const response = await (await serve(t, { limit: 10, skipFailedRequests, store: new SluiceStore(limiter, options) })).ask('suspended')
+      assert.equal(response.status, 429)
+      assert.ok(Number(response.headers.get('Retry-After')) > 30)
+    }
+  }
+})
+
+test('if the policy requires known keys, a store counts without its prefix and warns', async t => {
+  const { limiter, warnings } = await start(t, 'require_known_keys: true\n')
+  const { answers } = await serve(t, { limit: 2, store: new SluiceStore(limiter, { tier: 'login' }) })
+  assert.equal(await answers([200], 'unknown'), '429/0')
+  assert.equal(await answers([200, 200, 200], 'listed'), '200/1 200/0 429/0')
+  assert.match(warnings.join('\n'), /^.*require_known_keys.*list 'login:KEY'.*$/)
+})
+
+test('limit may be a function', async t => {
+  const { limiter } = await start(t)
+  const { answers } = await serve(t, { limit: request => (request.query.key === 'listed' ? 2 : 10), store: new SluiceStore(limiter) })
+  assert.equal(await answers([200, 200, 200]), '200/9 200/8 200/7')
+  assert.equal(await answers([200, 200, 200], 'listed'), '200/1 200/0 429/0')
+})
+
+test('the tier decides, and another limit brings one warning', async t => {
+  for (const limit of [1, 1000]) {
+    const warnings: string[] = []
+    const { answers } = await serve(t, { limit, store: new SluiceStore(new FakeSluice({ limit: 3, log: logTo(warnings) })) })
+    assert.match(await answers([200, 200, 200, 200]), /^(200\/\d+ ){3}429\/0$/)
+    assert.match(warnings.join('\n'), /^.*set it to that of the tier.*$/)
+  }
+})
+
+test('skipped requests do not count', async t => {
+  const { limiter, warnings } = await start(t)
+  const failures = await serve(t, { limit: 2, skipSuccessfulRequests: true, store: new SluiceStore(limiter, { tier: 'login' }) })
+  assert.equal(await failures.answers([200, 200, 401, 200, 200, 401, 200]), '200/1 200/1 401/1 200/0 200/0 401/0 429/0')
+  const successes = await serve(t, { limit: 2, skipFailedRequests: true, store: new SluiceStore(new FakeSluice({ limit: 2 })) })
+  assert.equal(await successes.answers([500, 500, 200, 500, 200, 200]), '500/1 500/1 200/1 500/0 200/0 429/0')
+  assert.deepEqual(warnings, [])
+})
+
+test('a refused request that is skipped frees no unit of another', async t => {
+  const { limiter, warnings } = await start(t)
+  const { ask, answers, unanswered } = await serve(t, { limit: 2, skipFailedRequests: true, store: new SluiceStore(limiter, { tier: 'login' }) })
+  const slow = [ask('a', 0), ask('a', 0)]
+  await until('both are under way', () => unanswered.length === 2)
+  assert.equal(await answers([200, 200, 200]), '429/0 429/0 429/0')
+  unanswered[0]!.sendStatus(500)
+  unanswered[1]!.sendStatus(200)
+  await Promise.all(slow)
+  assert.equal(await answers([200, 200, 200]), '200/0 429/0 429/0')
+  assert.deepEqual(warnings, [])
+})
+
+test('a request can be skipped until its own unit leaves the window', async t => {
+  t.mock.method(Date, 'now', () => 0)
+  const store = new SluiceStore(new FakeSluice({ limit: 5 }))
+  rateLimit({ limit: 5, windowMs: 90_000, skipFailedRequests: true, store })
+  assert.equal((await store.increment('a')).resetTime.getTime(), 90_000)
+})
+
+test('getKey counts nothing, and what a store cannot do brings a warning without the key', async t => {
+  const { limiter, warnings } = await start(t)
+  const store = new SluiceStore(limiter, { tier: 'login' })
+  const { limit, ask } = await serve(t, { limit: 2, store })
+  for (const hits of [0, 1, 2, 2]) {
+    assert.equal((await limit.getKey('secret'))?.totalHits, hits)
+    await ask('secret')
+  }
+  limit.resetKey('secret')
+  await store.decrement('secret')
+  assert.match(warnings.join('\n'), /^.*sluice reset --key 'login:KEY'.*\n.*use skipFailedRequests.*$/)
+  assert.doesNotMatch(warnings.join(), /secret/)
+})
+
+test('in an outage the option fail counts', async t => {
+  for (const [fail, status] of [['open', 200], ['closed', 503]] as const) {
+    const limiter = Object.assign(new FakeSluice({ fail, log: logTo([]) }), { down: true })
+    const { ask } = await serve(t, { skipFailedRequests: true, store: new SluiceStore(limiter) })
+    assert.equal((await ask()).status, status)
+  }
+})
