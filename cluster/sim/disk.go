@@ -24,6 +24,7 @@ type disk struct {
 	members   []string       // that the node saw when it last wrote
 	clean     bool           // the last process wrote everything before it ended, and none has used the disk since
 	lastWrite map[int]moment // by the life of the node: when that wrote anything last
+	metOthers moment         // when its node last knew who held the partitions
 }
 
 // storedState is what a disk has of one partition.
@@ -48,6 +49,7 @@ const wallMinute = time.Second
 // files are the disk of a running node, as its machine sees it. They are an [ownership.Files].
 type files struct {
 	n         *node
+	opened    moment
 	positions map[limiter.PartitionID]ownership.Position // of the states in the store
 	cleared   map[limiter.PartitionID]bool               // the store had a state, and has none any more
 	members   []string                                   // as the machine says
@@ -70,6 +72,7 @@ func (f *files) Restore(p limiter.PartitionID, now limiter.Instant) time.Duratio
 	w, s := f.n.w, f.n.disk.states[p]
 	w.logf("%s restores partition %d, complete until %v", f.n.name, p, time.Duration(s.complete))
 	w.restarts.checkRestored(f.n, p)
+	w.restarts.noteRestored(f.n.disk, p)
 	if err := f.n.store.Install(p, s.bytes, now.Sub(s.clock.at(w.now)), now); err != nil {
 		w.fail("%s cannot restore partition %d: %v", f.n.name, p, err)
 	}
@@ -127,7 +130,7 @@ func (n *node) openDisk() (ownership.Files, ownership.Store) {
 	if n.disk == nil {
 		return nil, store
 	}
-	f := &files{n: n, positions: make(map[limiter.PartitionID]ownership.Position), cleared: make(map[limiter.PartitionID]bool)}
+	f := &files{n: n, opened: n.w.now, positions: make(map[limiter.PartitionID]ownership.Position), cleared: make(map[limiter.PartitionID]bool)}
 	n.files = f
 	for p := range n.w.partitions {
 		n.scheduleWrite(limiter.PartitionID(p), n.life, n.nextWrite())

@@ -16,6 +16,7 @@ type restarts struct {
 
 	ends  int    // how often all nodes have ended
 	ended moment // when they did last
+	forks forks
 
 	// Since the last time:
 	awaited  []bool              // by partition: no node has decided for it
@@ -48,6 +49,7 @@ func RunRestarts(seed uint64, o Options) Result {
 	r := &restarts{w: w, writeEvery: w.between(20*time.Millisecond, 500*time.Millisecond)}
 	r.awaited, r.idleFrom, r.want = make([]bool, w.partitions), make([]moment, w.partitions), make([]limiter.Exactness, w.partitions)
 	r.wrote = make([]moment, w.partitions)
+	r.forks = forks{make(map[fork]moment), make(map[limiter.PartitionID]bool)}
 	w.restarts = r
 	for _, n := range w.nodes {
 		n.disk, n.wallSkew = newDisk(), w.between(0, 5*24*60*wallMinute)
@@ -135,6 +137,7 @@ func (n *node) end() {
 // killAll ends all processes at once.
 func (r *restarts) killAll() {
 	r.ends++
+	r.noteMet()
 	r.w.logf("all nodes are killed")
 	for _, n := range r.w.nodes {
 		if n.up {
@@ -148,6 +151,7 @@ func (r *restarts) killAll() {
 func (r *restarts) stopAll() {
 	w := r.w
 	r.ends++
+	r.noteMet()
 	w.logf("all nodes stop")
 	w.disturb(5 * time.Second)
 	r.doubted, r.absent = make([]limiter.Exactness, w.partitions), false
@@ -334,7 +338,15 @@ func (r *restarts) checkBegun(n *node) {
 			continue
 		}
 		r.awaited[p] = false
-		until := r.mustHave(p)
+		until, id := r.mustHave(p), limiter.PartitionID(p)
+		if r.forks.restored[id] {
+			until = never
+			if r.want[p] > 0 { // 0: an old disk may be there
+				r.want[p] = limiter.Degraded
+			}
+			delete(r.forks.restored, id)
+		}
+		r.noteBypassed(id, n.machine.Route(id).Gen)
 		r.w.logf("partition %d begins again at %s, must have all until %v", p, n.name, time.Duration(until))
 		for k, es := range r.w.ledger.byKey {
 			if int(k.p) == p {

@@ -1,0 +1,53 @@
+package sim
+
+import (
+	"time"
+
+	"github.com/overten/sluice/cluster/ownership"
+	"github.com/overten/sluice/limiter"
+)
+
+// A partition may begin while the node with its latest generation is away. If that node first comes back at another restart of all
+// nodes, neither state includes the other, and nothing but wall clocks could tell which is newer. Then either may win.
+
+// forks knows the generations that partitions have begun without.
+type forks struct {
+	bypassed map[fork]moment              // when that happened last
+	restored map[limiter.PartitionID]bool // a node has restored such a generation, and none has decided since
+}
+
+type fork struct {
+	p   limiter.PartitionID
+	gen ownership.Generation
+}
+
+// noteBypassed records the generations of p on all disks that begun, the present one, has no higher number than.
+func (r *restarts) noteBypassed(p limiter.PartitionID, begun ownership.Generation) {
+	for _, n := range r.w.nodes {
+		for _, d := range []*disk{n.disk, n.backup} {
+			if d == nil {
+				continue
+			}
+			if gen := d.states[p].Position.Gen; gen != begun && gen.Number >= begun.Number {
+				r.forks.bypassed[fork{p, gen}] = r.w.now
+			}
+		}
+	}
+}
+
+// noteRestored records that a node begins p with what its disk d has. A disk whose node has met the others since they bypassed its
+// state has no excuse: the node had to forget that.
+func (r *restarts) noteRestored(d *disk, p limiter.PartitionID) {
+	if at, ok := r.forks.bypassed[fork{p, d.states[p].Position.Gen}]; ok && at.add(time.Second) > d.metOthers {
+		r.forks.restored[p] = true
+	}
+}
+
+// noteMet records which nodes have run for long enough to know the others, when all are about to end.
+func (r *restarts) noteMet() {
+	for _, n := range r.w.nodes {
+		if n.up && n.disk != nil && r.w.now.since(n.files.opened) > 2*time.Second {
+			n.disk.metOthers = r.w.now
+		}
+	}
+}
