@@ -12,8 +12,8 @@ import (
 
 // forks knows the generations that partitions have begun without.
 type forks struct {
-	bypassed map[fork]moment              // when that happened last
-	restored map[limiter.PartitionID]bool // a node has restored such a generation, and none has decided since
+	bypassed map[fork]moment               // when that happened last
+	restored map[limiter.PartitionID]*disk // from which a node has restored such a generation, if none has decided since
 }
 
 type fork struct {
@@ -39,7 +39,7 @@ func (r *restarts) noteBypassed(p limiter.PartitionID, begun ownership.Generatio
 // state has no excuse: the node had to forget that.
 func (r *restarts) noteRestored(d *disk, p limiter.PartitionID) {
 	if at, ok := r.forks.bypassed[fork{p, d.states[p].Position.Gen}]; ok && at.add(time.Second) > d.metOthers {
-		r.forks.restored[p] = true
+		r.forks.restored[p] = d
 	}
 }
 

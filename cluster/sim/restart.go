@@ -49,7 +49,7 @@ func RunRestarts(seed uint64, o Options) Result {
 	r := &restarts{w: w, writeEvery: w.between(20*time.Millisecond, 500*time.Millisecond)}
 	r.awaited, r.idleFrom, r.want = make([]bool, w.partitions), make([]moment, w.partitions), make([]limiter.Exactness, w.partitions)
 	r.wrote = make([]moment, w.partitions)
-	r.forks = forks{make(map[fork]moment), make(map[limiter.PartitionID]bool)}
+	r.forks = forks{make(map[fork]moment), make(map[limiter.PartitionID]*disk)}
 	w.restarts = r
 	for _, n := range w.nodes {
 		n.disk, n.wallSkew = newDisk(), w.between(0, 5*24*60*wallMinute)
@@ -232,6 +232,7 @@ func (r *restarts) startAll(clean bool) {
 				if n.backup != nil {
 					w.logf("%s has an old disk", n.name)
 					n.disk = n.backup.clone()
+					n.disk.isBackup = true
 					r.exact = false
 					if n.disk.clean { // a partition may begin with it as exactly as then
 						clear(r.want)
@@ -339,9 +340,9 @@ func (r *restarts) checkBegun(n *node) {
 		}
 		r.awaited[p] = false
 		until, id := r.mustHave(p), limiter.PartitionID(p)
-		if r.forks.restored[id] {
+		if d := r.forks.restored[id]; d != nil {
 			until = never
-			if r.want[p] > 0 { // 0: an old disk may be there
+			if !d.isBackup {
 				r.want[p] = limiter.Degraded
 			}
 			delete(r.forks.restored, id)
