@@ -41,15 +41,16 @@ func viewChange(old, view *ring.View) []any {
 
 // losses logs which partitions this node has begun to hold without a handover: many in one line, at most once a second.
 type losses struct {
-	next                  limiter.Instant // no line before
-	promoted, begun, lost uint64          // the counts of the last line
+	next                            limiter.Instant // no line before
+	promoted, begun, lost, bypassed uint64          // the counts of the last line
 }
 
 const lossesEvery = time.Second
 
 // log logs what has changed since the last line. The counts are since the node's start: promoted are partitions that continue from
-// this node's copies, begun those that began without any count, and lost those of begun that had counts before.
-func (l *losses) log(log *slog.Logger, promoted, begun, lost uint64, now limiter.Instant) {
+// this node's copies, begun those that began without any count, lost those of begun that had counts before, and bypassed those that other
+// nodes began without the counts on this node's disk.
+func (l *losses) log(log *slog.Logger, promoted, begun, lost, bypassed uint64, now limiter.Instant) {
 	if now < l.next {
 		return
 	}
@@ -63,7 +64,10 @@ func (l *losses) log(log *slog.Logger, promoted, begun, lost uint64, now limiter
 	if lost > l.lost {
 		log.Warn("partitions begin with nothing, as both nodes with their counts have died or are cut off", "partitions", lost-l.lost)
 	}
-	l.promoted, l.begun, l.lost = promoted, begun, lost
+	if bypassed > l.bypassed {
+		log.Warn("counts on this node's disk are dropped, as other nodes have begun without them: after a stop of all nodes, start all within --bootstrap-after", "partitions", bypassed-l.bypassed)
+	}
+	l.promoted, l.begun, l.lost, l.bypassed = promoted, begun, lost, bypassed
 }
 
 // rejections logs whose data about a partition the table cannot read: of each node one line a minute.

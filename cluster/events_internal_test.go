@@ -46,14 +46,14 @@ func TestLossesShareALine(t *testing.T) {
 	var l losses
 	logger := log.Logger(slog.LevelInfo)
 	now := limiter.Instant(1)
-	l.log(logger, 0, 0, 0, now)
-	l.log(logger, 3, 4, 1, now.Add(lossesEvery/2))
+	l.log(logger, 0, 0, 0, 0, now)
+	l.log(logger, 3, 4, 1, 0, now.Add(lossesEvery/2))
 	if log.String() != "" {
 		t.Errorf("logged too early: %s", &log)
 	}
-	l.log(logger, 5, 9, 2, now.Add(lossesEvery))
-	l.log(logger, 5, 9, 2, now.Add(2*lossesEvery))
-	if got := log.String(); strings.Count(got, "\n") != 3 || !strings.Contains(got, "partitions=5") || !strings.Contains(got, "partitions=7") || !strings.Contains(got, "partitions=2") {
+	l.log(logger, 5, 9, 2, 4, now.Add(lossesEvery))
+	l.log(logger, 5, 9, 2, 4, now.Add(2*lossesEvery))
+	if got := log.String(); strings.Count(got, "\n") != 4 || !strings.Contains(got, "partitions=4") || !strings.Contains(got, "partitions=5") || !strings.Contains(got, "partitions=7") || !strings.Contains(got, "partitions=2") {
 		t.Errorf("logged is %s", got)
 	}
 }

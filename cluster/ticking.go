@@ -42,7 +42,7 @@ func (n *Node) tickLocked(m *ownership.Machine, now limiter.Instant) {
 	m.Tick(now)
 	rounds := m.Rounds()
 	begun := rounds[ownership.Begin].Won - m.RestoredPartitions() // the journal has logged what it read
-	n.losses.log(n.Log, rounds[ownership.Promote].Won, begun, m.LostPartitions(), now)
+	n.losses.log(n.Log, rounds[ownership.Promote].Won, begun, m.LostPartitions(), m.BypassedPartitions(), now)
 	for p := range n.uncopied.waiters {
 		n.recheckLocked(p)
 	}

@@ -33,6 +33,7 @@ type Machine struct {
 	lastRound      uint64          // id of the latest round
 	roundCounts    RoundCounts     // how its rounds ended
 	restoredCount  uint64          // how often it began with a state from disk, and lostCount did not count that
+	bypassedCount  uint64          // how often it forgot a state on disk that the holder had begun without
 	lostCount      uint64          // how often it began with no state in place of one that was lost
 	heldCount      int             // how many partitions the last heartbeat listed
 

@@ -70,3 +70,6 @@ func (m *Machine) LostPartitions() uint64 { return m.lostCount }
 // RestoredPartitions returns how often this node has begun a partition with a state from disk. Those that LostPartitions
 // counts are not among them.
 func (m *Machine) RestoredPartitions() uint64 { return m.restoredCount }
+
+// BypassedPartitions returns how often this node has forgotten a state on its disk, as another node had begun the partition without it.
+func (m *Machine) BypassedPartitions() uint64 { return m.bypassedCount }

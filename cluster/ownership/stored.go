@@ -38,7 +38,11 @@ func (m *Machine) reviewStored(pt *partition) {
 		return
 	}
 	gen := pt.stored.Position.Gen
-	if pt.latestBegan < m.now.Add(-voidsFilesAfter) || pt.latestGen != gen && pt.latestGen.Number <= gen.Number {
+	bypassed := pt.latestGen != gen && pt.latestGen.Number <= gen.Number
+	if bypassed {
+		m.bypassedCount++
+	}
+	if bypassed || pt.latestBegan < m.now.Add(-voidsFilesAfter) {
 		pt.stored = nil
 		m.Files.Forget(pt.id)
 	}
