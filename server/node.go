@@ -235,7 +235,7 @@ func (n *Node) serve(c *Config, secrets limiter.Secrets) {
 	of := rpc.Config{
 		Table: n.table, Hasher: hasher, Sealer: limiter.NewSealer(secrets, c.partitions),
 		Policy: c.Policy, Clock: n.clock, Log: c.Log, Metrics: n.metrics, TopKeys: n.topKeys,
-		Options: securerpc.ServerOptions(n.guards.grpc), WhyUndecided: n.whyUndecided,
+		Options: securerpc.ServerOptions(n.guards.grpc), NotReady: n.notReady, WhyUndecided: n.whyUndecided,
 	}
 	if n.cluster != nil {
 		of.Cluster, of.Topology = n.cluster, topology{n.cluster}
@@ -288,10 +288,16 @@ func (n *Node) serveHTTP(c *Config) {
 func (n *Node) serveAdmin(ctx context.Context, c *Config, hasher limiter.Hasher) {
 	n.admin = admin.NewServer(admin.Config{
 		Node: c.Cluster.Name, Partitions: c.partitions, Cluster: n.cluster, Hasher: hasher, Policy: c.Policy, Log: c.Log,
-		Metrics: n.metrics.Handler(c.Cluster.Version), Page: n.page(ctx, c.MaxKeys), NotReady: n.notReady, Guard: n.guards.admin,
+		Metrics: n.metrics.Handler(c.Cluster.Version), Page: n.page(ctx, c.MaxKeys), NotReady: n.notReady, Health: n.rpc.Health(),
+		Guard: n.guards.admin,
 	})
 	n.workers.Go(func() { n.reportFailure(n.admin.Serve(n.adminLis)) })
 	n.guards.admin.WarnIfOpen("operators", n.adminLis.Addr())
+	public := n.cluster.GossipAddr()
+	if c.Cluster.Advertise != "" { // may be a name, which a certificate has
+		public = n.cluster.Admin
+	}
+	c.Log.Info("the status page", "url", statusURL(n.adminLis.Addr(), public, n.guards.admin.Encrypted()))
 }
 
 // reportSuperseded waits until a newer node has taken this one's name, and reports that as a failure. It returns when ctx ends.

@@ -2,6 +2,8 @@ package server
 
 import (
 	"context"
+	"net"
+	"net/url"
 	"time"
 
 	"github.com/overten/sluice/server/admin/statusz"
@@ -37,4 +39,18 @@ func (n *Node) sample(ctx context.Context, rates *statusz.Rates) {
 		case <-ticker.C:
 		}
 	}
+}
+
+// statusURL returns where a browser finds the status page of a port that listens at an address. If that stands for all interfaces, the URL
+// has the host of public, a host:port at which others reach this node.
+func statusURL(at net.Addr, public string, encrypted bool) string {
+	page := url.URL{Scheme: "http", Host: at.String(), Path: statusz.Path}
+	if encrypted {
+		page.Scheme = "https"
+	}
+	if tcp, ok := at.(*net.TCPAddr); ok && tcp.IP.IsUnspecified() {
+		host, _, _ := net.SplitHostPort(public)
+		page.Host = advertised(at, host)
+	}
+	return page.String()
 }

@@ -14,8 +14,9 @@ const (
 	draining
 )
 
-// notReady returns why the node is not ready for calls, "" if it is. A node that is alone since the network broke stays ready, unless
-// --min-members says otherwise: it decides, and the others may not be in reach of its callers either.
+// notReady returns why the node is not ready for calls, "" if it is. The health checks of all ports ask it. A node that is alone since
+// the network broke stays ready, unless --min-members says otherwise: it decides, and the others may not be in reach of its callers
+// either.
 func (n *Node) notReady() string {
 	switch phase := n.phase.Load(); {
 	case phase == draining:
@@ -97,7 +98,6 @@ func (n *Node) problems() (all []string) {
 func (n *Node) awaitReady(ctx context.Context, c *Config) {
 	if n.cluster.AwaitSettled(ctx) == nil {
 		n.phase.CompareAndSwap(joining, ready)
-		n.rpc.SetServing(true)
 		n.logReady(c)
 	}
 }

@@ -51,6 +51,7 @@ func (s *Server) pages(c *Config, g guard) http.Handler {
 	probes.Handle(mux, c.Metrics, c.NotReady)
 	if c.Page != nil {
 		mux.Handle(statusz.Path, g.page(statusz.New(guarded{s.service, g}, *c.Page, c.Log)))
+		mux.Handle("GET /{$}", http.RedirectHandler(statusz.Path, http.StatusFound))
 	}
 	mux.HandleFunc("GET /debug/pprof/", pprof.Index)
 	mux.HandleFunc("GET /debug/pprof/cmdline", pprof.Cmdline)

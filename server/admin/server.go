@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"google.golang.org/grpc"
+	healthgrpc "google.golang.org/grpc/health/grpc_health_v1"
 	"google.golang.org/grpc/reflection"
 
 	"github.com/overten/sluice/limiter"
@@ -38,13 +39,14 @@ type Config struct {
 	Hasher     limiter.Hasher
 	Policy     *policy.Policy // until SetPolicy replaces it
 	Log        *slog.Logger
-	Metrics    http.Handler  // serves /metrics; nil: there is no such page
-	Page       *statusz.Node // this node's part of the status page; nil: there is no such page
-	NotReady   func() string // returns why the node is not ready for calls, "" if it is. nil: always ready
-	Guard      *secure.Guard // authenticates clients; nil: all are accepted
+	Metrics    http.Handler            // serves /metrics; nil: there is no such page
+	Page       *statusz.Node           // this node's part of the status page; nil: there is no such page
+	NotReady   func() string           // returns why the node is not ready for calls, "" if it is. nil: always ready
+	Health     healthgrpc.HealthServer // follows NotReady; nil: there is no such service
+	Guard      *secure.Guard           // authenticates clients; nil: all are accepted
 }
 
-// A Server serves operators on one port: gRPC, with reflection, and HTTP. Its methods are safe for concurrent use.
+// A Server serves operators on one port: gRPC, with health and reflection, and HTTP. Its methods are safe for concurrent use.
 type Server struct {
 	guard    *secure.Guard // see Config
 	service  *service
@@ -66,6 +68,9 @@ func NewServer(c Config) *Server {
 	}
 	s.SetPolicy(c.Policy)
 	adminv1.RegisterAdminServiceServer(s.grpc, s.service)
+	if c.Health != nil {
+		healthgrpc.RegisterHealthServer(s.grpc, c.Health)
+	}
 	reflection.Register(s.grpc)
 	s.http = &http.Server{
 		Handler: s.splitGRPC(s.pages(&c, guard)), Protocols: new(http.Protocols), MaxHeaderBytes: maxHeader,
@@ -76,7 +81,8 @@ func NewServer(c Config) *Server {
 	s.http.Protocols.SetHTTP1(true)
 	s.http.Protocols.SetHTTP2(true)
 	s.http.Protocols.SetUnencryptedHTTP2(true)
-	securehttp.Protect(s.http, c.Guard, nil, probes.Live, probes.Ready)
+	securehttp.Protect(s.http, c.Guard, nil, probes.Live, probes.Ready, probes.Healthcheck,
+		healthgrpc.Health_Check_FullMethodName, healthgrpc.Health_List_FullMethodName, healthgrpc.Health_Watch_FullMethodName)
 	s.http.Handler = httpbody.Handler(limitBodyTime(s.http.Handler))
 	return s
 }
@@ -89,8 +95,8 @@ func (s *Server) Serve(lis net.Listener) error {
 	return securehttp.Serve(s.http, s.guard, httpbody.Listen(lis))
 }
 
-// endStreamOnShutdown is a gRPC interceptor that ends streams when the server shuts down. Only reflection has streams, and a tool
-// that keeps one open would delay each shutdown until its deadline.
+// endStreamOnShutdown is a gRPC interceptor that ends streams when the server shuts down. A tool that keeps one of
+// health or reflection open would delay each shutdown until its deadline.
 func (s *Server) endStreamOnShutdown(srv any, stream grpc.ServerStream, _ *grpc.StreamServerInfo, handle grpc.StreamHandler) error {
 	ended := make(chan error, 1)
 	go func() { ended <- handle(srv, stream) }()

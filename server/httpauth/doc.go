@@ -5,7 +5,7 @@
 //   - DELETE /v1/leases/{id} ends a run that /v1/auth?lease=1 admitted.
 //   - POST /v1/check, /v1/check/batch, /v1/check/all, /v1/acquire, /v1/acquire/all, /v1/renew and /v1/release are the gRPC methods in JSON. A denial is a result:
 //     status 200 with "allowed": false.
-//   - GET /readyz and /livez are health checks of the node, for gateways.
+//   - GET /readyz, /healthcheck and /livez are health checks of the node, for gateways.
 //   - GET /v1/openapi.yaml describes the API.
 //
 // A client can set any header that its gateway passes on. So the tier and the cost of a request are read only from

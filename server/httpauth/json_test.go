@@ -217,7 +217,7 @@ func TestOpenAPIDescribesWhatIsServed(t *testing.T) {
 			}
 		}
 	}
-	if len(doc.Paths) != 12 {
+	if len(doc.Paths) != 13 {
 		t.Errorf("%d paths are described", len(doc.Paths))
 	}
 	for name, schema := range doc.Components.Schemas {

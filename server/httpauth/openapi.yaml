@@ -136,6 +136,14 @@ paths:
       responses:
         "200": {description: It does, content: {text/plain: {schema: {type: string, const: "ok\n"}}}}
         "503": {description: "It does not, as while it joins or drains: the text says why", content: {text/plain: {schema: {type: string}}}}
+  /healthcheck:
+    get:
+      operationId: healthcheck
+      summary: The same as /readyz, for health checks that were written for envoyproxy/ratelimit
+      security: []
+      responses:
+        "200": {description: The node decides, content: {text/plain: {schema: {type: string, const: OK}}}}
+        "500": {description: "It does not: the text says why", content: {text/plain: {schema: {type: string}}}}
   /livez:
     get:
       operationId: live

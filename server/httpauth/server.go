@@ -79,7 +79,7 @@ func NewServer(c Config) *Server {
 		ReadHeaderTimeout: 5 * time.Second, ReadTimeout: 10 * time.Second, WriteTimeout: 10 * time.Second, IdleTimeout: 2 * time.Minute,
 		ErrorLog: slog.NewLogLogger(c.Log.Handler(), slog.LevelDebug), // these are mistakes of callers
 	}
-	securehttp.Protect(s.http, c.Guard, s.refuseCaller, probes.Live, probes.Ready)
+	securehttp.Protect(s.http, c.Guard, s.refuseCaller, probes.Live, probes.Ready, probes.Healthcheck)
 	s.http.Handler = httpbody.Handler(s.wrap(s.http.Handler))
 	return s
 }

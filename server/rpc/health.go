@@ -18,14 +18,46 @@ func healthNames(service string) []string {
 	return []string{service}
 }
 
-// healthServer is grpc's, but its watches end when the server shuts down. Otherwise each of them would delay the shutdown until its
-// deadline.
+// readinessPoll is how late a watch may learn that readiness has changed. Some causes are timeouts, which no event announces.
+const readinessPoll = 100 * time.Millisecond
+
+// followReadiness keeps the watches up to date until ctx ends.
+func (s *Server) followReadiness(ctx context.Context) {
+	ticker := time.NewTicker(readinessPoll)
+	defer ticker.Stop()
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-ticker.C:
+			s.refreshHealth()
+		}
+	}
+}
+
+// refreshHealth sets the health of all names to what Config.NotReady says at this moment.
+func (s *Server) refreshHealth() {
+	if s.notReady == nil {
+		return
+	}
+	s.refreshing.Lock()
+	defer s.refreshing.Unlock()
+	s.SetServing(s.notReady() == "")
+}
+
+// Health returns the server's health service, which other ports of the node can serve too.
+func (s *Server) Health() healthgrpc.HealthServer {
+	return healthServer{Server: s.health, service: s.service, refresh: s.refreshHealth}
+}
+
+// healthServer is grpc's, but each call begins with the readiness of that moment, and its watches end when the server shuts down.
+// Otherwise each of them would delay the shutdown until its deadline.
 //
 // A watch reports the status of its service and each change of it:
 //
 //	the node    a service that it has  any other        the stream
-//	joins       NOT_SERVING            SERVICE_UNKNOWN  stays open
-//	serves      SERVING                SERVICE_UNKNOWN  stays open
+//	not ready   NOT_SERVING            SERVICE_UNKNOWN  stays open
+//	ready       SERVING                SERVICE_UNKNOWN  stays open
 //	shuts down  NOT_SERVING            SERVICE_UNKNOWN  ends with UNAVAILABLE
 //
 // A watch that begins while the node shuts down ends without a status: grpc's clients retry at once after any status, and
@@ -33,6 +65,19 @@ func healthNames(service string) []string {
 type healthServer struct {
 	*health.Server
 	service *service
+	refresh func()
+}
+
+// Check returns the health of one service.
+func (s healthServer) Check(ctx context.Context, req *healthgrpc.HealthCheckRequest) (*healthgrpc.HealthCheckResponse, error) {
+	s.refresh()
+	return s.Server.Check(ctx, req)
+}
+
+// List returns the health of all services.
+func (s healthServer) List(ctx context.Context, req *healthgrpc.HealthListRequest) (*healthgrpc.HealthListResponse, error) {
+	s.refresh()
+	return s.Server.List(ctx, req)
 }
 
 // Watch reports the health until the client ends the stream or the server shuts down.
@@ -42,6 +87,7 @@ func (s healthServer) Watch(req *healthgrpc.HealthCheckRequest, stream grpc.Serv
 		return shuttingDown()
 	default:
 	}
+	s.refresh()
 	ctx, cancel := context.WithCancel(stream.Context())
 	defer cancel()
 	w := &healthWatch{ServerStreamingServer: stream, ctx: ctx, notServing: make(chan struct{}, 1)}

@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"net"
 	"runtime"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -50,6 +51,8 @@ type Config struct {
 	Options []grpc.ServerOption // in addition, such as credentials; interceptors are not run; may be nil
 
 	Cluster Cluster // decides all calls; nil: this node does, as Table is its own
+	// NotReady returns why the node is not ready for calls, "" if it is. Health checks follow it. nil: they follow SetServing.
+	NotReady func() string
 	// WhyUndecided returns what may have kept a call from being decided, "" if nothing is known. Its caller gets that. nil: nothing ever is.
 	WhyUndecided func() string
 	Topology     Topology // for clients that ask the deciding node directly; nil: there is no such service
@@ -63,6 +66,9 @@ type Server struct {
 	alone   bool     // it has no Cluster, so it serves from the start
 	service *service
 	open    connections
+
+	notReady   func() string // see Config
+	refreshing sync.Mutex    // is held from a call of notReady until health has its result
 }
 
 // NewServer returns a Server that is ready to serve.
@@ -70,9 +76,9 @@ func NewServer(c Config) *Server {
 	service := newService(&c)
 	options := append(Options(), grpc.StreamInterceptor(service.endReflection))
 	s := &Server{grpc: grpc.NewServer(append(options, c.Options...)...), health: health.NewServer(), service: service}
-	s.named, s.alone = []string{""}, c.Cluster == nil
+	s.named, s.alone, s.notReady = []string{""}, c.Cluster == nil, c.NotReady
 	s.RegisterService(describe(), s.service)
-	healthgrpc.RegisterHealthServer(s, healthServer{s.health, service})
+	healthgrpc.RegisterHealthServer(s, s.Health())
 	if c.Topology != nil {
 		sluicev1.RegisterTopologyServiceServer(s, &topologyServer{
 			topology: c.Topology, routingKey: c.Hasher.RoutingKey(), draining: service.draining, log: c.Log,
@@ -162,6 +168,9 @@ func Listen(lis net.Listener) net.Listener {
 
 // Serve accepts connections until the Server is shut down. It returns nil then.
 func (s *Server) Serve(lis net.Listener) error {
+	ctx, stop := context.WithCancel(context.Background())
+	defer stop()
+	go s.followReadiness(ctx)
 	err := s.grpc.Serve(fairListener{lis, new(atomic.Int64), &s.open})
 	if errors.Is(err, grpc.ErrServerStopped) {
 		return nil

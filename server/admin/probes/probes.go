@@ -1,4 +1,4 @@
-// Package probes serves the pages that monitoring asks a process for: /livez, /readyz and /metrics.
+// Package probes serves the pages that monitoring asks a process for: /livez, /readyz, /healthcheck and /metrics.
 //
 // This package belongs to the implementation and may change without notice.
 package probes
@@ -15,11 +15,12 @@ import (
 	"github.com/overten/sluice/server/secure/securehttp"
 )
 
-// Live and Ready are the paths of the health checks. They reveal nothing of value, so they need no certificate or
-// token.
+// The paths of the health checks. They reveal nothing of value, so they need no certificate or token.
 const (
 	Live  = "/livez"
 	Ready = "/readyz"
+	// Healthcheck is Ready with the path and the answers of envoyproxy/ratelimit, so that probes written for it go on working.
+	Healthcheck = "/healthcheck"
 )
 
 // Handle adds the pages to mux. metrics serves /metrics; if it is nil there is no such page. notReady returns why the
@@ -29,15 +30,21 @@ func Handle(mux *http.ServeMux, metrics http.Handler, notReady func() string) {
 		mux.Handle("GET /metrics", metrics)
 	}
 	mux.HandleFunc("GET "+Live, func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, "ok\n") })
-	mux.HandleFunc("GET "+Ready, func(w http.ResponseWriter, _ *http.Request) {
+	mux.Handle("GET "+Ready, readiness(notReady, "ok\n", http.StatusServiceUnavailable))
+	mux.Handle("GET "+Healthcheck, readiness(notReady, "OK", http.StatusInternalServerError))
+}
+
+// readiness returns a page that answers with the text ok if the process is ready, and else with the status failed and the reason.
+func readiness(notReady func() string, ok string, failed int) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Cache-Control", "no-store")
 		if notReady != nil {
 			if why := notReady(); why != "" {
-				http.Error(w, why, http.StatusServiceUnavailable)
+				http.Error(w, why, failed)
 				return
 			}
 		}
-		_, _ = io.WriteString(w, "ok\n")
+		_, _ = io.WriteString(w, ok)
 	})
 }
 
@@ -53,7 +60,7 @@ func Serve(ctx context.Context, lis net.Listener, guard *secure.Guard, metrics h
 		Handler: mux, MaxHeaderBytes: 16 << 10, ReadTimeout: 10 * time.Second, WriteTimeout: time.Minute, IdleTimeout: 5 * time.Minute,
 		ErrorLog: slog.NewLogLogger(log.Handler(), slog.LevelDebug), // these are mistakes of clients
 	}
-	securehttp.Protect(server, guard, nil, Live, Ready)
+	securehttp.Protect(server, guard, nil, Live, Ready, Healthcheck)
 	defer context.AfterFunc(ctx, func() { _ = server.Close() })()
 	return securehttp.Serve(server, guard, lis)
 }
