@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import copy
 import functools
 import inspect
 import sys
@@ -12,7 +13,7 @@ from .client import Sluice
 from .contract import Refusal
 from .decision import Keys
 from .errors import LimitReached, SluiceError
-from .http import Headers, Request, Rules, default_request_id
+from .http import Headers, Request, Rules, add_headers, added_headers, check_client, id_of
 
 Message = MutableMapping[str, Any]
 Receive = Callable[[], Awaitable[Message]]
@@ -20,8 +21,8 @@ Send = Callable[[Message], Awaitable[None]]
 App = Callable[[Message, Receive, Send], Awaitable[None]]
 T = TypeVar("T")
 
-#: The key of the scope under which `add_headers` keeps the headers, by their names in lower case.
-ADDED_HEADERS = "sluice.headers"
+# The key of the scope under which SluiceMiddleware keeps the function that makes a Refusal of an error.
+_REFUSAL_OF = "sluice.refusal_of"
 
 
 class SluiceMiddleware:
@@ -40,6 +41,7 @@ class SluiceMiddleware:
         refuse: Callable[[Refusal], object] | None = None,
         ietf: bool = False,
     ) -> None:
+        check_client(limiter, Sluice)
         self._app = app
         self._limiter = limiter
         self._rules = Rules(key, None, refuse, ietf)
@@ -53,33 +55,38 @@ class SluiceMiddleware:
         client = (scope.get("client") or [""])[0]
         headers = Headers((name.decode("latin-1"), value.decode("latin-1")) for name, value in scope["headers"])
         request = Request(scope["method"], scope["path"], headers, client, scope)
-        sender = _Sender(scope, send)
-        request_id = None
-        try:
-            skipped = await resolve(self._skip(request)) if self._skip else False
-            if not skipped:
-                question = self._rules.question(await resolve(self._rules.key(request)), headers.get("x-request-id"))
-                request_id = question.request_id
+        scope[_REFUSAL_OF] = lambda error: self._rules.refusal(error, id_of(request, scope))
+        await _answer_errors(functools.partial(self._limit, request), scope, receive, send)
+
+    async def _limit(self, request: Request, scope: Message, receive: Receive, send: Send) -> None:
+        skipped = await resolve(self._skip(request)) if self._skip else False
+        if not skipped:
+            keys = await resolve(self._rules.key(request))
+            question = self._rules.question(keys, request.headers.get("x-request-id"))
+            try:
                 decision = await self._limiter.check(**question.arguments()) if question.keys else None
-                if decision is None or not decision.allowed:
-                    await _answer(self._rules.refusal(decision, request_id), sender)
-                    return
-                add_headers(scope, self._rules.headers(decision, request_id))
-            await self._app(scope, receive, sender)
-        except (LimitReached, SluiceError) as error:
-            if sender.started:
-                raise
-            await _answer(self._rules.refusal(error, request_id or default_request_id(request)), sender)
+            except SluiceError as error:
+                return await _answer(self._rules.refusal(error, question.request_id), send)
+            if decision is None or not decision.allowed:
+                return await _answer(self._rules.refusal(decision, question.request_id), send)
+            add_headers(scope, self._rules.headers(decision, question.request_id))
+        await self._app(scope, receive, send)
+
+
+async def _answer_errors(app: App, scope: Message, receive: Receive, send: Send) -> None:
+    """Calls an application inside of SluiceMiddleware, and answers for it if it raises an error of this package."""
+    sender = _Sender(scope, send)
+    try:
+        await app(scope, receive, sender)
+    except (LimitReached, SluiceError) as error:
+        if sender.started:
+            raise
+        await _answer(scope[_REFUSAL_OF](error), sender)
 
 
 async def resolve(result: T | Awaitable[T]) -> T:
     """Returns the result of a user's function, which may be async."""
     return await result if inspect.isawaitable(result) else result
-
-
-def add_headers(scope: Message, headers: Mapping[str, str]) -> None:
-    """Adds the headers to whichever response the request gets, unless that has them. Later calls replace values."""
-    scope.setdefault(ADDED_HEADERS, {}).update({name.lower(): value for name, value in headers.items()})
 
 
 def wrap_starlette() -> None:
@@ -99,6 +106,9 @@ def _wrap(middleware: Any) -> None:
 
     @functools.wraps(call)
     async def call_with_headers(self: Any, scope: Message, receive: Receive, send: Send) -> None:
+        if _REFUSAL_OF in scope:  # a mounted application would answer 500 before SluiceMiddleware sees the error
+            self = copy.copy(self)
+            self.app = functools.partial(_answer_errors, self.app)
         await call(self, scope, receive, _Sender(scope, send))
 
     middleware.__call__ = call_with_headers
@@ -109,7 +119,7 @@ class _Sender:
 
     def __init__(self, scope: Message, send: Send) -> None:
         self.started = False
-        self._added = scope.setdefault(ADDED_HEADERS, {})  # made here, so that copies of the scope share it
+        self._added = added_headers(scope)  # made here, so that copies of the scope share it
         self._send = send
 
     async def __call__(self, message: Message) -> None:
@@ -130,4 +140,4 @@ async def _answer(refusal: Refusal, send: Send) -> None:
 
 def _encode(headers: Mapping[str, str]) -> list[tuple[bytes, bytes]]:
     """Returns the headers as ASGI wants them: other middlewares find only names in lower case."""
-    return [(name.lower().encode(), value.encode()) for name, value in headers.items()]
+    return list({name.lower().encode(): value.encode() for name, value in headers.items()}.items())

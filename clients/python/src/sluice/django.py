@@ -16,11 +16,9 @@ from .client import SyncSluice
 from .contract import Refusal
 from .decision import Keys
 from .errors import LimitReached, SluiceError
-from .http import Rules, default_request_id
+from .http import Rules, add_headers, check_client, id_of, not_async
 
 Handler = Callable[[HttpRequest], HttpResponseBase]
-
-_REQUEST_ID = "sluice.request_id"  # in request.META
 
 
 class RateLimit:
@@ -38,8 +36,9 @@ class RateLimit:
         refuse: Callable[[Refusal], object] | None = None,
         ietf: bool = False,
     ) -> None:
+        check_client(limiter, SyncSluice)
         self.limiter = limiter
-        self.rules = Rules(key, skip, refuse, ietf)
+        self.rules = Rules(not_async("key", key), skip, refuse, ietf)
 
     def __call__(self, get_response: Handler) -> _Middleware:
         return _Middleware(self, get_response)
@@ -61,9 +60,9 @@ class _Middleware:
             return _answer(self._rules.refusal(error, question.request_id))
         if decision is None or not decision.allowed:
             return _answer(self._rules.refusal(decision, question.request_id))
-        request.META[_REQUEST_ID] = question.request_id
+        added = add_headers(request.META, self._rules.headers(decision, question.request_id))
         response = self._get_response(request)
-        for name, value in self._rules.headers(decision, question.request_id).items():
+        for name, value in added.items():
             response.headers.setdefault(name, value)
         return response
 
@@ -71,7 +70,7 @@ class _Middleware:
         """Answers for a view that has raised an error of this package. Django calls it."""
         if not isinstance(error, (LimitReached, SluiceError)):
             return None
-        return _answer(self._rules.refusal(error, request.META.get(_REQUEST_ID) or default_request_id(request)))
+        return _answer(self._rules.refusal(error, id_of(request, request.META)))
 
 
 def _answer(refusal: Refusal) -> HttpResponse:

@@ -15,12 +15,12 @@ from typing import cast
 from fastapi import HTTPException, Request, Response
 from fastapi.requests import HTTPConnection
 
-from .asgi import ADDED_HEADERS, add_headers, resolve, wrap_starlette
+from .asgi import resolve, wrap_starlette
 from .client import Sluice
 from .contract import Refusal, bearer
 from .decision import Decision, Keys
 from .errors import LimitReached, SluiceError
-from .http import Rules, default_request_id
+from .http import Rules, add_headers, added_headers, check_client, id_of
 
 
 class Refused(HTTPException):
@@ -43,6 +43,7 @@ class RateLimit:
         refuse: Callable[[Refusal], object] | None = None,
         ietf: bool = False,
     ) -> None:
+        check_client(limiter, Sluice)
         self._limiter = limiter
         self._rules = Rules(key, None, refuse, ietf)
         wrap_starlette()
@@ -56,14 +57,13 @@ class RateLimit:
             raise self._refused(request, error, question.request_id) from error
         if decision is None or not decision.allowed:
             raise self._refused(request, decision, question.request_id)
-        headers = self._rules.headers(decision, question.request_id)
-        add_headers(request.scope, headers)
+        headers = add_headers(request.scope, self._rules.headers(decision, question.request_id))
         response.headers.update(headers)  # where the route can read them
         return decision
 
     def _refused(self, request: HTTPConnection, cause: Decision | SluiceError | None, request_id: str) -> Refused:
         refused = Refused(self._rules.refusal(cause, request_id))
-        add_headers(request.scope, refused.headers or {})  # a handler for HTTPException may drop them
+        added_headers(request.scope).update(refused.headers or {})  # a handler for HTTPException may drop them
         return refused
 
 
@@ -73,6 +73,5 @@ def answer(request: Request, error: Exception) -> Response:
     if isinstance(error, Refused):
         refused = error.refusal
     else:
-        request_id = request.scope.get(ADDED_HEADERS, {}).get("x-request-id") or default_request_id(request)
-        refused = Rules(bearer()).refusal(error, request_id)
+        refused = Rules(bearer()).refusal(error, id_of(request, request.scope))
     return Response(refused.body, refused.status, refused.headers)

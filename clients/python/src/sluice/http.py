@@ -2,11 +2,14 @@
 
 from __future__ import annotations
 
+import inspect
 import logging
-from collections.abc import Callable, Iterable, Mapping
+import math
+from collections.abc import Callable, Iterable, Mapping, MutableMapping
 from dataclasses import dataclass
 from typing import Any, Generic, TypeVar
 
+from .client import Sluice, SyncSluice
 from .contract import HasHeaders, Refusal, bearer, ietf_headers, rate_limit_headers, refusal, request_id
 from .decision import Decision, Key, Keys, check_text, key_list
 from .errors import AlreadyRunning, LimitReached, SluiceError, Undecided
@@ -14,6 +17,7 @@ from .errors import AlreadyRunning, LimitReached, SluiceError, Undecided
 log = logging.getLogger("sluice")
 
 R = TypeVar("R")
+T = TypeVar("T")
 
 
 @dataclass(frozen=True)
@@ -71,9 +75,49 @@ class Question:
         }
 
 
-def default_request_id(request: HasHeaders) -> str:
-    """Returns the id of a request that no `Rules` were asked about, so that its key can only be guessed."""
-    return request_id(request.headers.get("x-request-id"), bearer()(request))
+def added_headers(scope: MutableMapping[str, Any]) -> dict[str, str]:
+    """Returns the headers for the response, which all limiters of a request keep in its scope or environ."""
+    added: dict[str, str] = scope.setdefault("sluice.headers", {})
+    return added
+
+
+def add_headers(scope: MutableMapping[str, Any], headers: Mapping[str, str]) -> dict[str, str]:
+    """Adds the headers of a limiter that has allowed a request, and returns all. Those of the tightest limiter stay."""
+
+    def room(h: Mapping[str, str]) -> tuple[float, float]:
+        return float(h.get("X-RateLimit-Remaining", math.inf)), -float(h.get("X-RateLimit-Reset", 0))
+
+    added = added_headers(scope)
+    added.update(headers if room(headers) < room(added) else {**headers, **added})
+    return added
+
+
+def id_of(request: HasHeaders, scope: MutableMapping[str, Any]) -> str:
+    """Returns the id of a request. If no limiter has allowed it, its key can only be guessed."""
+    known = added_headers(scope).get("X-Request-Id")
+    return known or request_id(request.headers.get("x-request-id"), bearer()(request))
+
+
+def check_client(limiter: object, wanted: type[Sluice | SyncSluice]) -> None:
+    """Raises TypeError if the limiter is the client for asyncio and that for threads is wanted, or the reverse."""
+    if isinstance(limiter, (Sluice, SyncSluice)) and not isinstance(limiter, wanted):
+        name = wanted.__name__
+        raise TypeError(f"limiter is a {type(limiter).__name__}, which does not work here: use {name}, or Fake{name}")
+
+
+def not_async(name: str, function: Callable[[R], T]) -> Callable[[R], T]:
+    """Guards a user's function whose result nobody awaits. A coroutine is true, so it would skip every request."""
+    problem = f"{name} is async, and nothing awaits it here: write it with def, and return the result itself"
+    if inspect.iscoroutinefunction(function):
+        raise TypeError(problem)
+
+    def call(argument: R) -> T:
+        result = function(argument)
+        if inspect.isawaitable(result):  # as of a lambda that calls an async function
+            raise TypeError(problem)
+        return result
+
+    return call
 
 
 class Rules(Generic[R]):
@@ -93,8 +137,8 @@ class Rules(Generic[R]):
         ietf: bool = False,
     ) -> None:
         self.key = key
-        self._skip = skip
-        self._refuse = refuse
+        self._skip = None if skip is None else not_async("skip", skip)
+        self._refuse = None if refuse is None else not_async("refuse", refuse)
         self._ietf = ietf
 
     def skips(self, request: R) -> bool:

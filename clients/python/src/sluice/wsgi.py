@@ -10,7 +10,7 @@ from .client import SyncSluice
 from .contract import Refusal
 from .decision import Keys
 from .errors import SluiceError
-from .http import Headers, Request, Rules
+from .http import Headers, Request, Rules, add_headers, check_client, not_async
 
 
 class SluiceWSGI:
@@ -29,9 +29,10 @@ class SluiceWSGI:
         refuse: Callable[[Refusal], object] | None = None,
         ietf: bool = False,
     ) -> None:
+        check_client(limiter, SyncSluice)
         self._app = app
         self._limiter = limiter
-        self._rules = Rules(key, skip, refuse, ietf)
+        self._rules = Rules(not_async("key", key), skip, refuse, ietf)
 
     def __call__(self, environ: dict[str, Any], start_response: Callable[..., Any]) -> Iterable[bytes]:
         headers = Headers((name[5:].replace("_", "-"), v) for name, v in environ.items() if name.startswith("HTTP_"))
@@ -46,7 +47,7 @@ class SluiceWSGI:
             return _answer(self._rules.refusal(error, question.request_id), start_response)
         if decision is None or not decision.allowed:
             return _answer(self._rules.refusal(decision, question.request_id), start_response)
-        added = self._rules.headers(decision, question.request_id)
+        added = add_headers(environ, self._rules.headers(decision, question.request_id))
 
         def start_with_headers(status: str, headers: list[tuple[str, str]], *exc_info: Any) -> Any:
             present = {name.lower() for name, _ in headers}
