@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"maps"
 	"net/http"
+	"strconv"
 	"sync/atomic"
 	"time"
 	"unicode/utf8"
@@ -175,7 +176,9 @@ func (m *middleware) answer(w *response, r *http.Request, next http.Handler, key
 	run := m.Run != nil && m.Run(r)
 	a, err := m.askLimiter(r, key, tier, run)
 	now := time.Now()
-	m.known.RateLimit(key, m.limit(tier), a.decision, now).Set(w.Header(), now)
+	if limit := m.known.RateLimit(key, m.limit(tier), a.decision, now); !a.allowed || !showsTighter(w.Header(), limit, now) {
+		limit.Set(w.Header(), now)
+	}
 	w.keepHeaders()
 	switch {
 	case err == nil && !a.decided && hasEnded(r.Context(), now):
@@ -197,6 +200,17 @@ func (m *middleware) answer(w *response, r *http.Request, next http.Handler, key
 	default:
 		next.ServeHTTP(w.forHandler(), r)
 	}
+}
+
+// showsTighter reports whether h has the numbers of an outer middleware that has less left than limit, or as much for longer.
+func showsTighter(h http.Header, limit contract.RateLimit, now time.Time) bool {
+	shown := h.Get(contract.HeaderRemaining)
+	if shown == "" {
+		return false
+	}
+	left, err := strconv.ParseUint(shown, 10, 32)
+	reset, _ := strconv.ParseInt(h.Get(contract.HeaderReset), 10, 64)
+	return err == nil && (uint32(left) < limit.Remaining || uint32(left) == limit.Remaining && reset > limit.ResetUnix(now))
 }
 
 // hasEnded reports whether ctx has ended at now. It looks at the deadline too, as ctx ends a little later than calls

@@ -57,6 +57,21 @@ func TestHeadersThroughAReverseProxy(t *testing.T) {
 	}
 }
 
+func TestNestedMiddlewaresShowTheTightest(t *testing.T) {
+	hints := func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusEarlyHints) }
+	for _, limits := range [][2]uint32{{2, 100}, {100, 2}} {
+		for _, handler := range []http.HandlerFunc{nil, hints} {
+			outer, inner := clienttest.New(t), clienttest.New(t)
+			outer.Limit(apiKey, limits[0])
+			inner.Limit(apiKey, limits[1])
+			api := limited(t, outer.Client(), config(), limited(t, inner.Client(), config(), handler).ServeHTTP)
+			wantLimit(t, served(t, api).Header, "2", "1")
+			inner.Deny(apiKey, time.Second)
+			wantLimit(t, served(t, api).Header, strconv.Itoa(int(limits[1])), "0")
+		}
+	}
+}
+
 func TestHeadersAreOnEveryAnswerOfTheHandler(t *testing.T) {
 	for name, handler := range map[string]http.HandlerFunc{
 		"an error":   func(w http.ResponseWriter, _ *http.Request) { http.Error(w, "no", http.StatusTeapot) },
