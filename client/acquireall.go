@@ -51,8 +51,8 @@ func (g AllGrant) Release(ctx context.Context) error {
 
 // Settle releases all leases and says what the work really cost, as [Lease.Settle] does for one. The cost counts for
 // the first key. It also counts for each further key, unless its RequestCost was another than that of the first: such a
-// key keeps its own, as one that counts requests beside one for tokens. To settle different costs, call Settle of each
-// Lease.
+// key keeps its own, as one that counts requests beside one for tokens, or one without a RequestCost that only holds a
+// slot. To settle different costs, call Settle of each Lease.
 func (g AllGrant) Settle(ctx context.Context, cost uint32) error {
 	return g.end(ctx, &cost)
 }

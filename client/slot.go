@@ -38,9 +38,12 @@ type slot struct {
 	err     error         // of the last renewal; when the slot is lost, why
 }
 
-// hasOwnCost reports whether s and first both asked for units, and not for the same number.
+// hasOwnCost reports whether s has another RequestCost than first. To have none differs from each number.
 func (s *slot) hasOwnCost(first *slot) bool {
-	return s.reserved != nil && first.reserved != nil && *s.reserved != *first.reserved
+	if s.reserved == nil || first.reserved == nil {
+		return s.reserved != first.reserved
+	}
+	return *s.reserved != *first.reserved
 }
 
 // isRunOver says what is to become of the slot when its last holder has let go. If it returns true the slot must be

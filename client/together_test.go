@@ -139,6 +139,33 @@ func TestKeyWithACostOfItsOwnKeepsIt(t *testing.T) {
 	}
 }
 
+func TestSettleWithKeysThatOnlyHoldASlot(t *testing.T) {
+	for name, test := range map[string]struct {
+		first, second *uint32
+		used          uint32 // by the second
+	}{
+		"the second": {client.Cost(2000), nil, 0},
+		"the first":  {nil, client.Cost(1), 1},
+		"both":       {nil, nil, 730},
+	} {
+		l := clienttest.New(t)
+		c := l.Client()
+		l.Limit("first", 5000)
+		l.Limit("second", 5000)
+		g, err := c.AcquireAll(t.Context(),
+			client.AcquireRequest{Key: "first", RequestCost: test.first}, client.AcquireRequest{Key: "second", RequestCost: test.second})
+		if err = errors.Join(err, g.Settle(t.Context(), 730)); err != nil {
+			t.Fatal(err)
+		}
+		for key, want := range map[string]uint32{"first": 730, "second": test.used} {
+			d, err := c.Check(t.Context(), client.CheckRequest{Key: key, Cost: client.Cost(0)})
+			if used := d.Limit - d.Remaining; err != nil || used != want {
+				t.Errorf("%s: %s has used %d, want %d (%v)", name, key, used, want, err)
+			}
+		}
+	}
+}
+
 // Older nodes release the slot and ignore the cost.
 func TestCostThatDoesNotCountIsAnError(t *testing.T) {
 	bubble(t, func(t *testing.T, limiter *fakelimiter.Limiter) {
