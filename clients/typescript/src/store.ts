@@ -32,6 +32,9 @@ interface Hit {
   takeBack?: () => Promise<void>
 }
 
+const wrongLimit = "the option limit is not the limit of a key's tier, which decides, so clients see wrong numbers: set it to that of the tier, by a function if keys differ"
+const unseenLimit = "the option limit is a function, whose result a store cannot check: unless it returns the limit of the key's tier, clients see wrong numbers. If all keys have the same, give that number"
+
 /** The prefixes of each limiter's stores. Without them two stores could share a count, and nobody would be told. */
 const prefixes = new WeakMap<Sluice, Set<string>>()
 
@@ -90,9 +93,7 @@ export class SluiceStore {
     this.#hits?.enterWith([hit, ...(this.#hits.getStore() ?? [])]) // before any await, so that the caller keeps it
     const { decision: d, takeBack } = await this.#decide(key, name => (this.#hits ? this.#reserve(name) : this.#check(name, 1)))
     hit.takeBack = takeBack
-    if (this.#limit !== undefined && d.limit > 0 && d.limit !== this.#limit) {
-      this.#warn("the option limit is not the limit of a key's tier, which decides, so clients see wrong numbers: set it to that of the tier, by a function if keys differ")
-    }
+    if (d.decided && !isBarred(d) && d.limit > 0 && d.limit !== this.#limit) this.#warn(this.#limit === undefined ? unseenLimit : wrongLimit)
     if (!d.allowed) return { totalHits: this.#tooMany(d), resetTime: this.#resetOf(d) }
     // The middleware skips no request that ends after resetTime, so that must not come before the request's own unit leaves.
     const resetTime = this.#resetOf(d, takeBack ? this.#windowMs : 0)
@@ -131,7 +132,7 @@ export class SluiceStore {
   }
 
   async #check(name: string, cost: number): Promise<Tentative> {
-    return { decision: await this.#limiter.check(name, { tier: this.#tier, cost }) }
+    return { decision: await this.#limiter.check(name, { tier: this.#tier, cost, explain: this.#limit === undefined }) }
   }
 
   #reserve(name: string): Promise<Tentative> {
@@ -143,9 +144,13 @@ export class SluiceStore {
     return this.#limit === undefined ? Number.MAX_SAFE_INTEGER : Math.max(this.#limit, d.limit) + 1
   }
 
-  /** The middleware sends `Retry-After` with each refusal. If no wait helps, as for a suspended key, that is its own window. */
+  /**
+   * The middleware sends this as `Retry-After` with each refusal. If no wait helps, as for a suspended key, that is its own window.
+   * A function `limit` may refuse requests that the tier has counted: only the end of all that is counted is sure to help then.
+   */
   #resetOf(d: Decision, minMs = 0): Date {
-    return new Date(Date.now() + (d.allowed ? Math.max(d.resetMs, minMs) : (d.retryAfterMs ?? this.#windowMs)))
+    const sureMs = this.#limit === undefined ? (d.windows.find(w => w.limit === d.limit)?.perMs ?? this.#windowMs) : 0
+    return new Date(Date.now() + Math.max(minMs, sureMs, d.allowed ? d.resetMs : (d.retryAfterMs ?? this.#windowMs)))
   }
 
   #warn(problem: string): void {

@@ -96,6 +96,32 @@ test('limit may be a function', async t => {
   assert.equal(await answers([200, 200, 200], 'listed'), '200/1 200/0 429/0')
 })
 
+test('behind a function below the tier, Retry-After lasts until all that is counted has left', async t => {
+  const { limiter } = await start(t, 'call_limits: {}\n')
+  const store = new SluiceStore(limiter, { tier: '=3/1h' })
+  const { ask } = await serve(t, { limit: () => 1, store })
+  await ask()
+  await until('the first hit is older than the others', async () => (await limiter.check('=3/1h:a', { tier: '=3/1h', cost: 0 })).resetMs < 3_599_990)
+  t.mock.method(Date, 'now', () => 0)
+  for (const refuses of ['the function', 'the function', 'the tier']) {
+    assert.equal((await store.increment('a')).resetTime.getTime(), 3_600_000, refuses)
+  }
+})
+
+test('a function as limit brings one warning', async t => {
+  const warnings: string[] = []
+  const { answers } = await serve(t, { limit: () => 100, store: new SluiceStore(new FakeSluice({ limit: 2, log: logTo(warnings) })) })
+  assert.equal(await answers([200, 200, 200]), '200/99 200/98 429/0')
+  assert.match(warnings.join('\n'), /^.*limit is a function.*wrong numbers.*$/)
+})
+
+test('a suspended key of another tier brings no warning', async t => {
+  const { limiter, warnings } = await start(t)
+  const { answers } = await serve(t, { limit: 2, store: new SluiceStore(limiter, { tier: 'login' }) })
+  assert.equal(await answers([200], 'suspended'), '429/0')
+  assert.deepEqual(warnings, [])
+})
+
 test('the tier decides, and another limit brings one warning', async t => {
   for (const limit of [1, 1000]) {
     const warnings: string[] = []
