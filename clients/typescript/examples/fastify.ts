@@ -7,7 +7,7 @@ const key = bearer('sk_live_')
 const app = fastify()
 
 app.setErrorHandler(limitErrors)
-await app.register(rateLimit, { limiter, key, skip: request => request.url === '/healthz' })
+await app.register(rateLimit, { limiter, key, skip: request => request.routeOptions.url === '/healthz' })
 
 app.get('/healthz', () => 'ok\n')
 app.get('/hello', () => 'hello\n')

@@ -1,7 +1,7 @@
 import type { IncomingMessage, ServerResponse } from 'node:http'
 /** @ts-ignore Without the types of Express these are any. */
 import type { Request, Response } from 'express'
-import { bodyOf, decide, refusalOfThrown, type LimitOptions } from './http.js'
+import { bodyOf, decide, refusalOfThrown, setHeaders, type LimitOptions } from './http.js'
 import type { Sluice } from './sluice.js'
 
 type Next = (error?: unknown) => void
@@ -24,7 +24,7 @@ export function rateLimit(
 /** Decides about a request, and returns true if it may pass. Otherwise it is answered. */
 async function limit(limiter: Sluice, options: LimitOptions<Request, Response>, request: Request, response: Response): Promise<boolean> {
   const verdict = await decide(limiter, options, request, request.headers)
-  for (const [name, value] of Object.entries(verdict?.headers ?? {})) response.setHeader(name, value)
+  if (verdict) setHeaders(response, verdict)
   if (!verdict?.refusal) return true
   response.statusCode = verdict.refusal.status
   if (options.handler) {

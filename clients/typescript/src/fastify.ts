@@ -1,5 +1,5 @@
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify'
-import { bodyOf, decide, refusalOfThrown, type LimitOptions } from './http.js'
+import { bodyOf, decide, refusalOfThrown, setHeaders, type LimitOptions } from './http.js'
 import type { Sluice } from './sluice.js'
 
 export interface FastifyLimitOptions extends LimitOptions<FastifyRequest, FastifyReply> {
@@ -16,7 +16,7 @@ export async function rateLimit(app: FastifyInstance, options: FastifyLimitOptio
   app.addHook('onRequest', async (request, reply) => {
     const verdict = await decide(options.limiter, options, request, request.headers)
     // Headers of the reply would be lost if a route writes to the raw response, as streams of events do.
-    for (const [name, value] of Object.entries(verdict?.headers ?? {})) reply.raw.setHeader(name, value)
+    if (verdict) setHeaders(reply.raw, verdict)
     if (!verdict?.refusal) return
     reply.code(verdict.refusal.status).headers(verdict.headers) // in place of what earlier hooks have set
     if (!options.handler) return reply.send(bodyOf(verdict.refusal))

@@ -1,6 +1,6 @@
 // What the middleware of all frameworks does: it asks about a request, and says how to answer one that may not pass.
 import { randomBytes } from 'node:crypto'
-import type { IncomingHttpHeaders } from 'node:http'
+import type { IncomingHttpHeaders, ServerResponse } from 'node:http'
 import { ietfHeadersOf, refusalOfDenial, refusalOfError, refusalOfKey, type Refusal } from './contract.js'
 import { SluiceError, Undecided } from './errors.js'
 import { isRequestId, keyOf, type Key } from './options.js'
@@ -50,6 +50,16 @@ export async function decide<Request, Response>(
   } catch (error) {
     if (!(error instanceof Undecided)) limiter.log.warn(`sluice: the limiter refused a call: ${String(error)} [request ${headers['X-Request-Id']}]`)
     return refusedBy(refusalOfError(error), headers)
+  }
+}
+
+/** Sets the headers of a verdict. Those of an earlier limiter stay if that is tighter, unless this one refuses. */
+export function setHeaders(response: ServerResponse, { headers, refusal }: Verdict): void {
+  const left = (value: unknown) => Number(value ?? Infinity)
+  const more = left(headers['X-RateLimit-Remaining']) - left(response.getHeader('X-RateLimit-Remaining'))
+  const isLooser = !refusal && (more > 0 || (more === 0 && Number(headers['X-RateLimit-Reset']) < Number(response.getHeader('X-RateLimit-Reset'))))
+  for (const [name, value] of Object.entries(headers)) {
+    if (!isLooser || !response.hasHeader(name)) response.setHeader(name, value)
   }
 }
 

@@ -134,7 +134,10 @@ export class Sluice {
     return this.take(key, options, false)
   }
 
-  /** Frees all slots and ends the connections. The end of the process does the same, unless it is killed. */
+  /**
+   * Frees all slots and ends the connections. The end of the process does the same, unless it is killed. Later calls get no
+   * decision, as in an outage: the option `fail` counts, so that requests under way at a shutdown still pass if it is `open`.
+   */
   async close(): Promise<void> {
     this.lose(closed)
     await this.ask({ call: 'close' })

@@ -68,6 +68,16 @@ test('an API that fails open starts without nodes', async () => {
   await Promise.all([open.close(), closed.close()])
 })
 
+test('a closed client decides nothing, and says why', async () => {
+  const warnings: string[] = []
+  const make = (fail: 'open' | 'closed') => new Sluice('127.0.0.1:1', { fail, log: { info() {}, warn: message => void warnings.push(message) } })
+  const [open, closed] = [make('open'), make('closed')]
+  await Promise.all([open.close(), closed.close()])
+  assert.equal((await open.require('key')).decided, false)
+  assert.match(warnings.join(), /the client is closed/)
+  await assert.rejects(closed.require('key'), /the client is closed/)
+})
+
 test('the event loop is blocked for longer than a call may take', async t => {
   const limiter = await connect(t, (await Cluster.start(t)).target, { fail: 'open', timeoutMs: 500 })
   const checks = Array.from({ length: 60 }, () => limiter.check('key'))

@@ -74,3 +74,28 @@ test('answers of Fastify, behind CORS and compression', async t => {
   }
   await expectHeaders(await app.listen({ port: 0, host: '127.0.0.1' }))
 })
+
+test('of two limiters the headers show the one that refuses, or has the least left', async t => {
+  const servers = {
+    express: (limiters: FakeSluice[]) => listen(t, express().use(...limiters.map(l => rateLimit(l, { key })), (_request, response) => void response.send('ok'))),
+    fastify: async (limiters: FakeSluice[]) => {
+      const app = fastify()
+      t.after(() => app.close())
+      for (const limiter of limiters) await app.register(plugin.rateLimit, { limiter, key })
+      return app.get('/', () => 'ok').listen({ port: 0, host: '127.0.0.1' })
+    },
+  }
+  for (const [name, serve] of Object.entries(servers)) {
+    for (const limits of [[2, 100], [100, 2]]) {
+      const limiters = limits.map(limit => new FakeSluice({ limit }))
+      const url = await serve(limiters)
+      const ask = async () => {
+        const { status, headers } = await fetch(url, { headers: { 'X-Api-Key': 'key' } })
+        return `${status}: ${headers.get('X-RateLimit-Remaining')} of ${headers.get('X-RateLimit-Limit')}`
+      }
+      assert.equal(await ask(), '200: 1 of 2', name)
+      limiters[1]!.deny('key', 1000)
+      assert.equal(await ask(), `429: 0 of ${limits[1]}`, name)
+    }
+  }
+})

@@ -28,6 +28,7 @@ for (const example of ['express', 'fastify']) {
     const get = (path: string, options: RequestInit = keyed) => fetch(`http://127.0.0.1:${port}${path}`, options)
     await until('it listens', () => get('/healthz', {}).then(r => r.ok, () => false))
 
+    assert.equal((await get('/healthz?probe=1', {})).status, 200)
     assert.equal((await get('/hello', {})).status, 401)
     const exports_ = await Promise.all([1, 2, 3].map(() => get('/exports', { ...keyed, method: 'POST' })))
     assert.deepEqual(exports_.map(r => r.status).sort(), [200, 200, 429])
