@@ -48,13 +48,15 @@ really cost the command says at its end by sluice release --cost; else all of it
 Without a command it prints the lease's id, and leaves the lease to whoever releases it, or
 until --ttl has passed.
 
-It exits as the command does, with 1 if the run is denied, or with 2 if nothing was
-decided. SIGTERM, SIGINT, SIGQUIT and SIGHUP (unless nohup had it ignored) end the command by
-SIGTERM, and if it is there 10 s later by SIGKILL.
+It exits as the command does, with 1 if the run is denied, or with 2 if nothing was decided.
+SIGTERM, SIGINT, SIGQUIT and SIGHUP (unless nohup had it ignored) end the command by SIGTERM,
+and if it is there 10 s later by SIGKILL. After SIGINT acquire frees the slot and dies by that
+signal, unless the command ended with 0. The command stays in the process group of acquire:
+what kills or stops that group, as timeout does, reaches both.
 
-Programs that the command starts get these signals too, and the slot stays until the last of
-them has ended, also in the background. Daemons, which start a session as setsid does, do not
-count. On Windows only the command itself counts, and so it is on macOS at a terminal.`,
+On Linux, programs that the command starts get these signals too, and the slot stays until the
+last of them has ended, also in the background. Daemons, which start a session as setsid does,
+do not count. On other systems only the command itself counts.`,
 		Example: `  sluice acquire --key sk_live_abc --tier pro -- ./job --fast
   sluice acquire --key sk_live_abc --run nightly --request-cost 1 -- make report
   sluice acquire --key sk_live_abc --limit 60/1m --runs 2 -- ./job
@@ -162,6 +164,14 @@ func (l mutedLog) Enabled(ctx context.Context, level slog.Level) bool {
 	return l.begun.Load() && l.Handler.Enabled(ctx, level)
 }
 
+// Handle drops the client's record of a lost lease, which hold reports.
+func (l mutedLog) Handle(ctx context.Context, r slog.Record) error {
+	if r.Message == "lease lost" {
+		return nil
+	}
+	return l.Handler.Handle(ctx, r)
+}
+
 // endOnHangup makes SIGHUP end the context of cmd, so that the job ends with its terminal and does not run on without
 // its slot. It does nothing if SIGHUP is ignored, as under nohup. The caller must call stop, which ends the context
 // too.
@@ -191,7 +201,8 @@ func hold(cmd *cobra.Command, messages io.Writer, lease *client.Lease, args []st
 	}
 	program := exec.Command(args[0], args[1:]...)
 	program.Stdin, program.Stdout, program.Stderr = cmd.InOrStdin(), cmd.OutOrStdout(), cmd.ErrOrStderr()
-	j, err := startJob(program, leaseVariable+"="+lease.ID())
+	program.Env = append(os.Environ(), leaseVariable+"="+lease.ID())
+	j, err := startJob(program, ctx.Value(ownProcess{}) != nil)
 	if err != nil {
 		return err
 	}

@@ -6,6 +6,7 @@ import (
 	"io"
 	"os"
 	"os/exec"
+	"os/signal"
 	"syscall"
 	"time"
 )
@@ -16,20 +17,26 @@ const (
 	noticeDelay  = time.Second           // after which wait says that it waits for such programs
 )
 
+// ownProcess is the key of a context value that says: the command line is all that this process runs.
+type ownProcess struct{}
+
 // A job is a command with all programs that it starts, except daemons. If only the command counted, the programs of a
 // shell script would work on while another run has their slot.
+//
+// A job stays in this process's group: what kills or stops the group, as timeout and Ctrl-Z do, must reach the job too.
 type job struct {
-	command  *exec.Cmd
-	variable string       // NAME=value in the environment of the job
-	ownGroup bool         // the command leads a process group
-	seen     map[int]bool // on Linux: the ids of the job's processes at the last look
+	command *exec.Cmd
+	adopts  bool           // adoptOrphans was called
+	earlier map[int]string // on Linux: when the processes began that were there before the job, such as the tee of >(tee log)
 }
 
-// startJob starts command with variable, NAME=value, added to this process's environment. No other job may have that value.
-func startJob(command *exec.Cmd, variable string) (*job, error) {
-	command.Env = append(os.Environ(), variable)
-	j := &job{command: command, variable: variable, ownGroup: isolate(command)}
-	return j, command.Start()
+// startJob starts command. If command is this process's only one, ownsProcess lets the job keep programs whose parent has ended.
+func startJob(command *exec.Cmd, ownsProcess bool) (*job, error) {
+	if ownsProcess {
+		adoptOrphans()
+	}
+	j := &job{command: command, adopts: ownsProcess}
+	return j, j.start()
 }
 
 // wait blocks until all of the job has ended, and returns the error of the command's Wait. When ctx ends the job gets SIGTERM, and
@@ -41,6 +48,10 @@ func (j *job) wait(ctx context.Context, grace time.Duration, messages io.Writer)
 		killed             bool
 	)
 	stop, exited := ctx.Done(), make(chan error, 1)
+	orphans := make(chan os.Signal, 1)
+	notifyOfOrphans(orphans)
+	defer signal.Stop(orphans)
+	j.reap()
 	go func() { exited <- j.command.Wait() }()
 	for {
 		select {
@@ -50,6 +61,8 @@ func (j *job) wait(ctx context.Context, grace time.Duration, messages io.Writer)
 		case <-kill:
 			j.signal(syscall.SIGKILL)
 			killed = true
+		case <-orphans:
+			j.reap()
 		case err = <-exited:
 			poll, notice = time.After(0), time.After(noticeDelay)
 		case <-notice:

@@ -4,88 +4,124 @@ import (
 	"bytes"
 	"fmt"
 	"os"
-	"slices"
+	"os/signal"
 	"strconv"
 	"strings"
+	"syscall"
 
 	"golang.org/x/sys/unix"
 )
 
-// adoptOrphans makes this process the parent of descendants whose own parent ends. In a container without an init the
-// programs that a signal ends would else stay as zombies.
+// adoptOrphans makes this process the parent of descendants whose own parent ends, so that a job can find them. A job
+// then takes each new child of this process for its own: the process must start no other.
 func adoptOrphans() { _ = unix.Prctl(unix.PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0) }
 
-// processes returns the ids of the job's live processes, and reaps those that it has adopted. Without /proc it
-// finds none.
-//
-// The process group is not enough: at a terminal the job has none, and programs such as timeout start their own. So a
-// process of this session also belongs to the job if its parent does, or if it has inherited the job's variable.
-func (j *job) processes() (pids []int) {
-	if !hasProc() {
-		return nil
+// notifyOfOrphans sends a signal to c when an adopted process may have ended.
+func notifyOfOrphans(c chan<- os.Signal) { signal.Notify(c, syscall.SIGCHLD) }
+
+// start starts the command, which gets SIGTERM if this process is killed.
+func (j *job) start() error {
+	j.earlier = make(map[int]string)
+	for _, p := range sessionProcesses() {
+		j.earlier[p.id] = p.began
 	}
-	all := sessionProcesses()
-	leader := j.command.Process.Pid
-	members := make(map[int]bool)
-	for before := -1; before != len(members); {
-		before = len(members)
-		for _, p := range all {
-			isCommand := p.id == leader && p.parent == os.Getpid()
-			if members[p.id] || j.seen[p.id] || isCommand || p.group == leader || members[p.parent] || p.has(j.variable) {
-				members[p.id] = true
+	j.command.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGTERM}
+	return j.command.Start()
+}
+
+// signal sends s once to each process of the job, and continues those that are stopped, so that they can act on it.
+func (j *job) signal(s syscall.Signal) {
+	programs := j.programs()
+	for _, s := range []syscall.Signal{s, syscall.SIGCONT} {
+		_ = j.command.Process.Signal(s)
+		for _, id := range programs {
+			_ = syscall.Kill(id, s)
+		}
+	}
+}
+
+// reap removes the zombies of adopted processes, also those of daemons.
+func (j *job) reap() {
+	if !j.adopts {
+		return
+	}
+	for _, id := range processIDs() {
+		if id != j.command.Process.Pid {
+			_, _ = unix.Wait4(id, nil, unix.WNOHANG, nil)
+		}
+	}
+}
+
+// running reports whether a program of the job is left. The command must have been waited for.
+func (j *job) running() bool {
+	for range 2 { // one look misses the child of a program that forks and ends meanwhile
+		if j.reap(); len(j.programs()) > 0 {
+			return true
+		}
+	}
+	return false
+}
+
+// programs returns the ids of the processes in this session that descend from the command, or from an orphan of the job.
+func (j *job) programs() (ids []int) {
+	children := make(map[int][]int)
+	for _, p := range sessionProcesses() {
+		if j.earlier[p.id] != p.began {
+			children[p.parent] = append(children[p.parent], p.id)
+		}
+	}
+	var visit func(parent int)
+	visit = func(parent int) {
+		below := children[parent]
+		delete(children, parent)
+		for _, id := range below {
+			if id != j.command.Process.Pid {
+				ids = append(ids, id)
 			}
+			visit(id)
 		}
 	}
-	j.seen = members
-	for _, p := range all {
-		switch {
-		case !members[p.id]:
-		case !p.zombie:
-			pids = append(pids, p.id)
-		case p.id != leader:
-			_, _ = unix.Wait4(p.id, nil, unix.WNOHANG, nil)
-		}
+	if j.adopts {
+		visit(os.Getpid())
+	} else {
+		visit(j.command.Process.Pid)
 	}
-	return pids
+	return ids
 }
 
 // A processInfo is what /proc says about a process.
 type processInfo struct {
-	id, parent, group int
-	zombie            bool
+	id, parent int
+	began      string // tells the process from a later one with its id
 }
 
-// has reports whether the process began with variable, NAME=value, in its environment.
-func (p processInfo) has(variable string) bool {
-	environment, _ := os.ReadFile(fmt.Sprintf("/proc/%d/environ", p.id))
-	return slices.Contains(strings.Split(string(environment), "\x00"), variable)
-}
-
-// hasProc reports whether /proc is there, and shows this process's PID namespace.
-func hasProc() bool {
-	self, _ := os.Readlink("/proc/self")
-	return self == strconv.Itoa(os.Getpid())
-}
-
-// sessionProcesses returns the other processes of this one's session.
+// sessionProcesses returns the processes of this one's session.
 func sessionProcesses() (all []processInfo) {
-	entries, _ := os.ReadDir("/proc")
 	own, _ := unix.Getsid(0)
-	for _, e := range entries {
-		id, err := strconv.Atoi(e.Name())
-		if err != nil || id == os.Getpid() {
-			continue
-		}
+	for _, id := range processIDs() {
 		if session, err := unix.Getsid(id); err != nil || session != own {
 			continue
 		}
-		// Behind the name in parentheses come state, parent and group, and in the 18th place the number of threads.
-		stat, _ := os.ReadFile("/proc/" + e.Name() + "/stat")
-		if f := strings.Fields(string(stat[bytes.LastIndexByte(stat, ')')+1:])); len(f) >= 18 {
+		// Behind the name in parentheses the parent has the 2nd place, and the time of the start the 20th.
+		stat, _ := os.ReadFile(fmt.Sprintf("/proc/%d/stat", id))
+		if f := strings.Fields(string(stat[bytes.LastIndexByte(stat, ')')+1:])); len(f) >= 20 {
 			parent, _ := strconv.Atoi(f[1])
-			group, _ := strconv.Atoi(f[2])
-			all = append(all, processInfo{id: id, parent: parent, group: group, zombie: f[0] == "Z" && f[17] == "1"})
+			all = append(all, processInfo{id: id, parent: parent, began: f[19]})
 		}
 	}
 	return all
+}
+
+// processIDs returns the ids of all processes, or none if /proc is missing or shows another PID namespace.
+func processIDs() (ids []int) {
+	if self, _ := os.Readlink("/proc/self"); self != strconv.Itoa(os.Getpid()) {
+		return nil
+	}
+	entries, _ := os.ReadDir("/proc")
+	for _, e := range entries {
+		if id, err := strconv.Atoi(e.Name()); err == nil {
+			ids = append(ids, id)
+		}
+	}
+	return ids
 }

@@ -32,6 +32,23 @@ func lineAfter(t *testing.T, lines *bufio.Scanner, prefix string) string {
 	return ""
 }
 
+// remainingLines returns the lines that are left, once all processes have closed their output.
+func remainingLines(lines *bufio.Scanner) (all []string) {
+	for lines.Scan() {
+		all = append(all, lines.Text())
+	}
+	return all
+}
+
+// awaitState waits until a process is in a state, as /proc names it. One that is gone counts as a zombie, Z.
+func awaitState(t *testing.T, p *os.Process, state string) {
+	t.Helper()
+	awaitTrue(t, fmt.Sprintf("process %d is in state %s", p.Pid, state), func() bool {
+		stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", p.Pid))
+		return err != nil && state == "Z" || strings.Contains(string(stat), ") "+state+" ")
+	})
+}
+
 // awaitWorker waits for the line of a worker, and returns a function that reports whether the worker still runs.
 func awaitWorker(t *testing.T, lines *bufio.Scanner) (p *os.Process, runs func() bool) {
 	t.Helper()
@@ -88,7 +105,7 @@ func TestSignalsEndAllOfAJob(t *testing.T) {
 	for _, terminal := range []bool{false, true} {
 		for s, script := range map[syscall.Signal]string{
 			syscall.SIGTERM: worker + "; echo done",
-			syscall.SIGINT:  "(" + worker + " &); sleep 600",
+			syscall.SIGINT:  "(env -i " + worker + " &); sleep 600",
 			syscall.SIGHUP:  "timeout 600 " + worker + "; echo done",
 			syscall.SIGQUIT: "env -i " + worker + "; echo done",
 		} {
@@ -98,8 +115,12 @@ func TestSignalsEndAllOfAJob(t *testing.T) {
 			_, runs := awaitWorker(t, lines)
 			signalTo(t, cmd, s)
 			cmd.Wait()
-			if code := cmd.ProcessState.ExitCode(); code != 128+15 || runs() {
-				t.Errorf("%v, terminal %v: exit code %d, the worker runs: %v", s, terminal, code, runs())
+			want := "exit status 143"
+			if s == syscall.SIGINT {
+				want = "signal: interrupt"
+			}
+			if cmd.ProcessState.String() != want || runs() {
+				t.Errorf("%v, terminal %v: %v, the worker runs: %v", s, terminal, cmd.ProcessState, runs())
 			}
 		}
 	}
@@ -107,7 +128,6 @@ func TestSignalsEndAllOfAJob(t *testing.T) {
 
 // The slot stays for a program in the background, but neither for its zombie nor for a daemon.
 func TestTheSlotStaysForProgramsInTheBackground(t *testing.T) {
-	adoptOrphans() // and reap none, as the first process of some containers
 	addr := startNode(t, "tiers: {free: {windows: [{limit: 10}]}}\ncall_limits: {}\n")
 	for _, terminal := range []bool{false, true} {
 		acquire := []string{"acquire", "--addr", addr, "--timeout", "20s", "--key", "k", "--limit", "60/1m", "--runs", "1", "--", "sh", "-c"}
@@ -118,7 +138,7 @@ func TestTheSlotStaysForProgramsInTheBackground(t *testing.T) {
 			t.Errorf("%v, the daemon runs: %v", err, runs())
 		}
 
-		cmd := process(t, append(acquire, worker+" & exit 7")...)
+		cmd := process(t, append(acquire, "env -i "+worker+" & exit 7")...)
 		lines, _ = startInSession(t, cmd, terminal)
 		p, _ := awaitWorker(t, lines)
 		lineAfter(t, lines, "the lease stays")
@@ -142,6 +162,9 @@ func TestALostLeaseEndsAllOfAJob(t *testing.T) {
 	if code, _, stderr := command(t, "", "release", "--addr", d.node, "--timeout", "20s", "--lease-id", lease); code != 0 {
 		t.Fatal(stderr)
 	}
+	if got := remainingLines(lines); len(got) != 1 || !strings.HasPrefix(got[0], "sluice: the lease is lost") {
+		t.Errorf("the loss is not reported once: %q", got)
+	}
 	if cmd.Wait(); cmd.ProcessState.ExitCode() != 128+15 || runs() {
 		t.Errorf("%v, the worker runs: %v", cmd.ProcessState, runs())
 	}
@@ -155,7 +178,8 @@ func TestAProgramThatIgnoresTheSignalIsKilled(t *testing.T) {
 	}
 	defer r.Close()
 	cmd.Stdout = w
-	j, err := startJob(cmd, leaseVariable+"="+t.TempDir())
+	defer unix.Prctl(unix.PR_SET_CHILD_SUBREAPER, 0, 0, 0, 0)
+	j, err := startJob(cmd, true)
 	w.Close()
 	if err != nil {
 		t.Fatal(err)
@@ -200,5 +224,63 @@ fg
 	io.WriteString(keyboard, "\x03")
 	if shell.Wait(); runs() {
 		t.Error("the worker runs after Ctrl-C")
+	}
+}
+
+// What cannot be passed on, as timeout -s KILL sends it, reaches the job by itself.
+func TestAJobStopsAndDiesWithAcquire(t *testing.T) {
+	d := startDemo(t)
+	acquire := []string{"acquire", "--addr", d.node, "--timeout", "20s", "--key", "sk_live_demo_pro", "--", "sh", "-c"}
+	cmd := process(t, append(acquire, worker+"; echo done")...)
+	lines, _ := startInSession(t, cmd, false)
+	p, _ := awaitWorker(t, lines)
+	syscall.Kill(-cmd.Process.Pid, syscall.SIGSTOP)
+	awaitState(t, p, "T")
+	syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL)
+	awaitState(t, p, "Z")
+	cmd.Wait()
+
+	alone := process(t, append(acquire, "exec "+worker)...)
+	lines, _ = startInSession(t, alone, false)
+	p, _ = awaitWorker(t, lines)
+	alone.Process.Kill()
+	awaitState(t, p, "Z")
+	alone.Wait()
+}
+
+// A child from before the job, such as the tee of >(tee log), is no part of it. Orphans of the job leave no zombies.
+func TestEarlierChildrenAndOrphans(t *testing.T) {
+	d := startDemo(t)
+	sluice := process(t, "acquire", "--addr", d.node, "--timeout", "20s", "--key", "sk_live_demo_pro", "--",
+		"sh", "-c", `(setsid sh -c 'echo "orphan $$"' &); exec sleep 600`)
+	cmd := exec.CommandContext(t.Context(), "sh", append([]string{"-c", `sleep 600 & echo "worker $!"; exec "$@"`, "sh"}, sluice.Args...)...)
+	cmd.Env = sluice.Env
+	lines, _ := startInSession(t, cmd, false)
+	_, runs := awaitWorker(t, lines)
+	orphan := lineAfter(t, lines, "orphan ")
+	awaitTrue(t, "the orphan is reaped", func() bool { _, err := os.Stat("/proc/" + orphan); return err != nil })
+	signalTo(t, cmd, syscall.SIGTERM)
+	if cmd.Wait(); cmd.ProcessState.ExitCode() != 128+15 || !runs() {
+		t.Errorf("%v, the earlier child runs: %v", cmd.ProcessState, runs())
+	}
+}
+
+// Bash goes on with a loop after Ctrl-C unless the program dies by the signal.
+func TestCtrlCEndsALoop(t *testing.T) {
+	addr := startNode(t, "tiers: {free: {windows: [{limit: 10}], concurrent: 1}}\n")
+	acquire := []string{"acquire", "--addr", addr, "--timeout", "20s", "--key", "k", "--", "sh", "-c"}
+	for _, job := range []string{"exec " + worker, "trap '' INT; exec " + worker} {
+		sluice := process(t, append(acquire, job)...)
+		shell := exec.CommandContext(t.Context(), "bash", append([]string{"-c", `for i in 1; do "$@"; echo "went on"; done`, "bash"}, sluice.Args...)...)
+		shell.Env = sluice.Env
+		lines, keyboard := startInSession(t, shell, true)
+		awaitWorker(t, lines)
+		io.WriteString(keyboard, "\x03")
+		if out := remainingLines(lines); shell.Wait() == nil || shell.ProcessState.String() != "signal: interrupt" {
+			t.Errorf("%s: %v, %q", job, shell.ProcessState, out)
+		}
+		if code, _, stderr := command(t, "", append(acquire, "exit 0")...); code != 0 {
+			t.Errorf("%s: the slot is not free: %s", job, stderr)
+		}
 	}
 }

@@ -1,16 +1,22 @@
-//go:build !unix
+//go:build !linux
 
 package main
 
 import (
-	"os/exec"
+	"os"
 	"syscall"
 )
 
-// Without process groups a job is its command alone.
+// Without Linux's /proc a job is its command alone.
 
-func isolate(*exec.Cmd) bool { return false }
+func adoptOrphans() {}
+
+func notifyOfOrphans(chan<- os.Signal) {}
+
+func (j *job) start() error { return j.command.Start() }
 
 func (j *job) signal(s syscall.Signal) { _ = j.command.Process.Signal(s) }
+
+func (j *job) reap() {}
 
 func (j *job) running() bool { return false }

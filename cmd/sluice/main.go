@@ -9,6 +9,7 @@ import (
 	"os"
 	"os/signal"
 	"syscall"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -17,8 +18,9 @@ import (
 
 // Exit codes. Scripts can distinguish a denial from a failure.
 const (
-	exitDenied = 1
-	exitFailed = 2
+	exitDenied      = 1
+	exitFailed      = 2
+	exitInterrupted = 128 + int(syscall.SIGINT)
 )
 
 // exitError is the error of a command that ends the program with this exit code. The command has already printed
@@ -35,11 +37,31 @@ func main() {
 		_ = slack.Take() // restarts this program with coarser timers; after an error the node only takes more CPU time
 	}
 	finish := bufferLibraryLogs()
-	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	ignored := signal.Ignored(os.Interrupt) // as in a script's background
+	interrupts := make(chan os.Signal, 1)
+	signal.Notify(interrupts, os.Interrupt)
+	ctx, stop := signal.NotifyContext(context.WithValue(context.Background(), ownProcess{}, true), os.Interrupt, syscall.SIGTERM)
 	code := run(ctx, root, os.Args[1:])
 	stop()
+	signal.Stop(interrupts)
 	finish()
+	if len(interrupts) > 0 && code != 0 {
+		if !ignored {
+			dieByInterrupt()
+		}
+		code = exitInterrupted
+	}
 	os.Exit(code)
+}
+
+// dieByInterrupt ends this process by SIGINT. A shell takes any exit code as a sign that the program has dealt with
+// Ctrl-C, and goes on with its loop or script. dieByInterrupt returns where the signal cannot end the process: on
+// Windows, and as the first process of a container.
+func dieByInterrupt() {
+	self, err := os.FindProcess(os.Getpid())
+	if err == nil && self.Pid != 1 && self.Signal(os.Interrupt) == nil {
+		<-time.After(time.Second) // another thread may get the signal
+	}
 }
 
 // run executes the command line args, prints its error, and returns the exit code.
