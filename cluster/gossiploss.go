@@ -50,7 +50,7 @@ func (l *gossipLosses) note(former []gossip.Former, heard func(name string) bool
 	}
 }
 
-// forget removes a node whose process has ended.
+// forget removes a node whose process has ended, or that is gone for good.
 func (l *gossipLosses) forget(name string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

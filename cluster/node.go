@@ -124,7 +124,7 @@ func Start(c Config) (_ *Node, err error) {
 	n.transport = peer.New(peer.Config{
 		Name: c.Name, Listener: lis, Cluster: c.Secrets, Handler: (*handler)(n), Log: c.Log, Clock: c.Clock,
 		ServerOptions: c.PeerServer, DialOptions: c.PeerDial, ServerCredentials: c.PeerCredentials, SecureDirect: c.PeerSecure,
-		Abilities: []peer.Ability{peer.RanksHistories, peer.SettlesCosts, peer.TakesDirectCalls},
+		Abilities: []peer.Ability{peer.RanksHistories, peer.SettlesCosts, peer.TakesDirectCalls}, ForgetMember: n.forgetMember,
 	})
 	n.mu.Unlock()
 	n.transport.SetBoot(n.Boot())

@@ -137,7 +137,7 @@ func (n *Node) former() (all []peer.Former) {
 	members := g.Members()
 	living := n.ended.without(members)
 	for _, m := range members {
-		if !slices.ContainsFunc(living, func(l gossip.Meta) bool { return l.Name == m.Name }) {
+		if !slices.ContainsFunc(living, func(l gossip.Meta) bool { return l.Name == m.Name }) && !g.IsForgotten(m.Name) {
 			all = append(all, peer.Former{Name: m.Name, GRPC: m.GRPC, Left: m.Draining})
 		}
 	}

@@ -149,6 +149,13 @@ func (g *Gossip) Members() []Meta { return g.roster.members() }
 // the last day.
 func (g *Gossip) Former() []Former { return g.roster.former(time.Now()) }
 
+// Forget removes a node from Former, and ends the attempts to reach its last address. If Members still has the node, as its end is
+// not noticed yet, it will not come into Former. Forget reports whether it changed anything. The node may join again.
+func (g *Gossip) Forget(name string) bool { return g.roster.forget(name) }
+
+// IsForgotten reports whether Forget was called for all processes of a node that gossip takes for living. It is true if there are none.
+func (g *Gossip) IsForgotten(name string) bool { return g.roster.isForgotten(name) }
+
 // Joined reports whether this node has exchanged all it knows with another member since Start. It then also
 // knows the boot number of its own last process.
 func (g *Gossip) Joined() bool { return g.roster.hasJoined() }

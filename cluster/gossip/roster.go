@@ -42,6 +42,8 @@ type life struct {
 	meta  Meta
 	addr  netip.AddrPort
 	alive bool // else memberlist has reported it, and not accepted it yet
+
+	forgotten bool // it has ended, and is not to be remembered once memberlist has noticed that
 }
 
 type lost struct {
@@ -121,7 +123,7 @@ func (r *roster) gone(id string, now time.Time) {
 func (r *roster) goneLocked(id string, now time.Time) {
 	l := r.lives[id]
 	delete(r.lives, id)
-	if l == nil || l.meta.Name == r.name || r.aliveLocked(l.meta.Name) {
+	if l == nil || l.forgotten || l.meta.Name == r.name || r.aliveLocked(l.meta.Name) {
 		return
 	}
 	e := lost{addr: l.addr, grpc: l.meta.GRPC, at: now}
@@ -170,6 +172,34 @@ func (r *roster) former(now time.Time) (all []Former) {
 		}
 	}
 	return all
+}
+
+// forget does what Gossip.Forget says.
+func (r *roster) forget(name string) (changed bool) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	_, vanished := r.lost[name]
+	_, left := r.left[name]
+	delete(r.lost, name)
+	delete(r.left, name)
+	for _, l := range r.lives {
+		if l.alive && l.meta.Name == name && !l.forgotten {
+			l.forgotten, changed = true, true
+		}
+	}
+	return changed || vanished || left
+}
+
+// isForgotten does what Gossip.IsForgotten says.
+func (r *roster) isForgotten(name string) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, l := range r.lives {
+		if l.alive && l.meta.Name == name && !l.forgotten {
+			return false
+		}
+	}
+	return true
 }
 
 func (r *roster) aliveLocked(name string) bool {

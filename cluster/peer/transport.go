@@ -41,6 +41,9 @@ type Config struct {
 	SecureDirect func(ctx context.Context, raw net.Conn) (net.Conn, error)
 
 	Abilities []Ability // what this node can do and announces to the others
+
+	// ForgetMember makes this node forget a former member: see Transport.Forget. nil: this node answers as earlier versions do.
+	ForgetMember func(name string) (known bool, err error)
 }
 
 // An Address is where a node listens for other nodes.

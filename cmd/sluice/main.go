@@ -101,7 +101,7 @@ who may come must name somebody. Lists are separated by commas or line breaks.`,
 		SilenceErrors:     true,
 		PersistentPreRunE: func(cmd *cobra.Command, _ []string) error { return completeFlags(cmd.Flags()) },
 	}
-	root.AddCommand(newServe(), newGateway(), newDemo(), newCheck(), newAcquire(), newRelease(), newStatus(), newTop(), newInspect(), newLeases(), newReset(), newPolicy(), newVersion())
+	root.AddCommand(newServe(), newGateway(), newDemo(), newCheck(), newAcquire(), newRelease(), newStatus(), newForget(), newTop(), newInspect(), newLeases(), newReset(), newPolicy(), newVersion())
 	root.SetFlagErrorFunc(explainFlag)
 	readListsAlike(root)
 	return root

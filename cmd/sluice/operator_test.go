@@ -49,6 +49,7 @@ type operated struct {
 	limited map[string]peer.LimitedKeys
 	silent  map[string]error // of Limited
 	found   bool
+	forget  admin.Forgetter // nil: it is of an earlier version
 	resets  atomic.Int64
 	policy  string // "": operatedPolicy
 	hasher  limiter.Hasher
@@ -125,7 +126,7 @@ func (o *operated) serve(t *testing.T) string {
 	o.hasher = limiter.NewHasher(secrets, 1021)
 	o.wanted = o.hasher.Key(operatedKey)
 	s := admin.NewServer(admin.Config{
-		Node: "node-a", Partitions: 1021, Cluster: o, Hasher: o.hasher, Policy: tiers, Log: slog.New(slog.DiscardHandler),
+		Node: "node-a", Partitions: 1021, Cluster: o, Hasher: o.hasher, Policy: tiers, Log: slog.New(slog.DiscardHandler), Forget: o.forget,
 	})
 	lis, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {

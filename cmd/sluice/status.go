@@ -44,7 +44,7 @@ After a change of the policy the members have two minutes to follow: Kubernetes 
 the new file one by one. Members that vanished in the last 24 hours without leaving are
 expected back, as far as the nodes that answer have seen them.
 Nodes that start anew have seen none: after a restart say with --members how many there
-should be. Give it too when a node that vanished does not come back.
+should be. If a node that vanished does not come back, run sluice forget with its name.
 
 It exits with 1 if the node cannot be asked, with 2 if the cluster is not healthy. With
 --watch it exits with 0 when it is interrupted.`

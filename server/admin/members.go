@@ -27,6 +27,20 @@ func timeoutFor(ctx context.Context) time.Duration {
 
 // Members returns the status of every member, sorted by name. A member that did not answer has an error instead.
 func (s *service) Members(ctx context.Context, _ *adminv1.MembersRequest) (*adminv1.MembersResponse, error) {
+	members, err := s.members(ctx)
+	if err != nil {
+		return nil, err
+	}
+	resp := &adminv1.MembersResponse{AnsweredBy: s.node, Partitions: clampUint32(s.partitions), Agree: agree(members)}
+	for _, m := range members {
+		resp.Members = append(resp.Members, m.toProto())
+	}
+	resp.Former = formerMembers(members)
+	return resp, nil
+}
+
+// members asks all members for their status, and returns them sorted by name. It fails only if ctx has ended.
+func (s *service) members(ctx context.Context) ([]member, error) {
 	gatherCtx, cancel := context.WithTimeout(ctx, timeoutFor(ctx))
 	defer cancel()
 	var members []member
@@ -37,12 +51,7 @@ func (s *service) Members(ctx context.Context, _ *adminv1.MembersRequest) (*admi
 		return nil, s.clusterError(err)
 	}
 	slices.SortFunc(members, func(a, b member) int { return cmp.Compare(a.Name, b.Name) })
-	resp := &adminv1.MembersResponse{AnsweredBy: s.node, Partitions: clampUint32(s.partitions), Agree: agree(members)}
-	for _, m := range members {
-		resp.Members = append(resp.Members, m.toProto())
-	}
-	resp.Former = formerMembers(members)
-	return resp, nil
+	return members, nil
 }
 
 // formerMembers returns the nodes that members have seen leave or vanish, without those that are members again. If several
@@ -105,16 +114,18 @@ func (m *member) toProto() *adminv1.Member {
 		Problems: m.Problems, PlainPeers: m.PlainPeers, PolicyAgeMs: uint64(ceilMillis(m.PolicyAge)), Notes: m.Notes,
 	}
 	if m.err != nil {
-		out.Error = m.err.Error()
-		if errors.Is(m.err, context.Canceled) || errors.Is(m.err, context.DeadlineExceeded) {
-			out.Error = "no answer in time"
-		}
-		if out.Error == "" {
-			out.Error = "no answer"
-		}
+		out.Error = errorText(m.err)
 		out.State = adminv1.NodeState_NODE_STATE_UNSPECIFIED
 	}
 	return out
+}
+
+// errorText returns why a member did not answer, never "".
+func errorText(err error) string {
+	if errors.Is(err, context.Canceled) || errors.Is(err, context.DeadlineExceeded) {
+		return "no answer in time"
+	}
+	return cmp.Or(err.Error(), "no answer")
 }
 
 var nodeStates = map[peer.NodeState]adminv1.NodeState{

@@ -43,6 +43,7 @@ type Config struct {
 	Page       *statusz.Node           // this node's part of the status page; nil: there is no such page
 	NotReady   func() string           // returns why the node is not ready for calls, "" if it is. nil: always ready
 	Health     healthgrpc.HealthServer // follows NotReady; nil: there is no such service
+	Forget     Forgetter               // nil: AdminService.Forget is not implemented
 	Guard      *secure.Guard           // authenticates clients; nil: all are accepted
 }
 
@@ -62,7 +63,7 @@ func NewServer(c Config) *Server {
 	s.draining, s.drain = context.WithCancel(context.Background())
 	guard := guard{log: c.Log}
 	s.grpc = grpc.NewServer(grpc.MaxRecvMsgSize(maxMessage), grpc.UnaryInterceptor(guard.unary), grpc.StreamInterceptor(s.endStreamOnShutdown))
-	s.service = &service{node: c.Node, partitions: c.Partitions, cluster: c.Cluster, hasher: c.Hasher, log: c.Log}
+	s.service = &service{node: c.Node, partitions: c.Partitions, cluster: c.Cluster, hasher: c.Hasher, log: c.Log, forget: c.Forget}
 	if s.service.notReady = c.NotReady; c.NotReady == nil {
 		s.service.notReady = func() string { return "" }
 	}
@@ -131,4 +132,5 @@ type service struct {
 	policy     atomic.Pointer[policy.Policy]
 	log        *slog.Logger
 	notReady   func() string // see Config
+	forget     Forgetter     // see Config
 }

@@ -67,7 +67,7 @@ func missingMembers(resp *adminv1.MembersResponse, expected int) (problems []str
 	}
 	for _, f := range resp.GetFormer() {
 		if !f.GetLeft() && (expected == 0 || members < expected) {
-			problems = append(problems, fmt.Sprintf("%s vanished %s ago, and is not back", f.GetName(), Ago(f.GetGoneMs())))
+			problems = append(problems, fmt.Sprintf("%s vanished %s ago, and is not back. If it is gone for good: sluice forget %[1]s", f.GetName(), Ago(f.GetGoneMs())))
 		}
 	}
 	return problems

@@ -43,7 +43,7 @@ func TestMembersAreExpected(t *testing.T) {
 		Partitions: 7, Agree: true, Members: []*adminv1.Member{member("a", 3), member("b", 4)},
 		Former: []*adminv1.FormerMember{{Name: "c", GoneMs: 90_000}, {Name: "d", GoneMs: 5000, Left: true}},
 	}
-	vanished := "c vanished 90s ago, and is not back"
+	vanished := "c vanished 90s ago, and is not back. If it is gone for good: sluice forget c"
 	for expected, want := range map[int][]string{0: {vanished}, 2: nil, 3: {"only 2 of 3 expected members are there", vanished}} {
 		if r := Of(resp, expected); !slices.Equal(r.Problems, want) {
 			t.Errorf("%d expected: %q, want %q", expected, r.Problems, want)

@@ -395,6 +395,108 @@ func (x *FormerMember) GetLeft() bool {
 	return false
 }
 
+// ForgetRequest names a former member.
+type ForgetRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Its name. Required.
+	Name          string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ForgetRequest) Reset() {
+	*x = ForgetRequest{}
+	mi := &file_sluice_admin_v1_admin_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ForgetRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ForgetRequest) ProtoMessage() {}
+
+func (x *ForgetRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_sluice_admin_v1_admin_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ForgetRequest.ProtoReflect.Descriptor instead.
+func (*ForgetRequest) Descriptor() ([]byte, []int) {
+	return file_sluice_admin_v1_admin_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *ForgetRequest) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+// ForgetResponse says what the members did.
+type ForgetResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Whether a member still listed the node. False: it was forgotten before.
+	Found bool `protobuf:"varint,1,opt,name=found,proto3" json:"found,omitempty"`
+	// The members that may still list it, in the order of their names, each as "name: cause and
+	// remedy". Empty: all have forgotten it.
+	Failed        []string `protobuf:"bytes,2,rep,name=failed,proto3" json:"failed,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ForgetResponse) Reset() {
+	*x = ForgetResponse{}
+	mi := &file_sluice_admin_v1_admin_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ForgetResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ForgetResponse) ProtoMessage() {}
+
+func (x *ForgetResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_sluice_admin_v1_admin_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ForgetResponse.ProtoReflect.Descriptor instead.
+func (*ForgetResponse) Descriptor() ([]byte, []int) {
+	return file_sluice_admin_v1_admin_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *ForgetResponse) GetFound() bool {
+	if x != nil {
+		return x.Found
+	}
+	return false
+}
+
+func (x *ForgetResponse) GetFailed() []string {
+	if x != nil {
+		return x.Failed
+	}
+	return nil
+}
+
 // Member is one node of the cluster and what it says of itself.
 type Member struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -458,7 +560,7 @@ type Member struct {
 
 func (x *Member) Reset() {
 	*x = Member{}
-	mi := &file_sluice_admin_v1_admin_proto_msgTypes[3]
+	mi := &file_sluice_admin_v1_admin_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -470,7 +572,7 @@ func (x *Member) String() string {
 func (*Member) ProtoMessage() {}
 
 func (x *Member) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_admin_v1_admin_proto_msgTypes[3]
+	mi := &file_sluice_admin_v1_admin_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -483,7 +585,7 @@ func (x *Member) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Member.ProtoReflect.Descriptor instead.
 func (*Member) Descriptor() ([]byte, []int) {
-	return file_sluice_admin_v1_admin_proto_rawDescGZIP(), []int{3}
+	return file_sluice_admin_v1_admin_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *Member) GetName() string {
@@ -669,7 +771,7 @@ type InspectRequest struct {
 
 func (x *InspectRequest) Reset() {
 	*x = InspectRequest{}
-	mi := &file_sluice_admin_v1_admin_proto_msgTypes[4]
+	mi := &file_sluice_admin_v1_admin_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -681,7 +783,7 @@ func (x *InspectRequest) String() string {
 func (*InspectRequest) ProtoMessage() {}
 
 func (x *InspectRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_admin_v1_admin_proto_msgTypes[4]
+	mi := &file_sluice_admin_v1_admin_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -694,7 +796,7 @@ func (x *InspectRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InspectRequest.ProtoReflect.Descriptor instead.
 func (*InspectRequest) Descriptor() ([]byte, []int) {
-	return file_sluice_admin_v1_admin_proto_rawDescGZIP(), []int{4}
+	return file_sluice_admin_v1_admin_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *InspectRequest) GetKey() string {
@@ -758,7 +860,7 @@ type InspectResponse struct {
 
 func (x *InspectResponse) Reset() {
 	*x = InspectResponse{}
-	mi := &file_sluice_admin_v1_admin_proto_msgTypes[5]
+	mi := &file_sluice_admin_v1_admin_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -770,7 +872,7 @@ func (x *InspectResponse) String() string {
 func (*InspectResponse) ProtoMessage() {}
 
 func (x *InspectResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_admin_v1_admin_proto_msgTypes[5]
+	mi := &file_sluice_admin_v1_admin_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -783,7 +885,7 @@ func (x *InspectResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InspectResponse.ProtoReflect.Descriptor instead.
 func (*InspectResponse) Descriptor() ([]byte, []int) {
-	return file_sluice_admin_v1_admin_proto_rawDescGZIP(), []int{5}
+	return file_sluice_admin_v1_admin_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *InspectResponse) GetIdentity() string {
@@ -917,7 +1019,7 @@ type Placement struct {
 
 func (x *Placement) Reset() {
 	*x = Placement{}
-	mi := &file_sluice_admin_v1_admin_proto_msgTypes[6]
+	mi := &file_sluice_admin_v1_admin_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -929,7 +1031,7 @@ func (x *Placement) String() string {
 func (*Placement) ProtoMessage() {}
 
 func (x *Placement) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_admin_v1_admin_proto_msgTypes[6]
+	mi := &file_sluice_admin_v1_admin_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -942,7 +1044,7 @@ func (x *Placement) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Placement.ProtoReflect.Descriptor instead.
 func (*Placement) Descriptor() ([]byte, []int) {
-	return file_sluice_admin_v1_admin_proto_rawDescGZIP(), []int{6}
+	return file_sluice_admin_v1_admin_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *Placement) GetPartition() uint32 {
@@ -1000,7 +1102,7 @@ type Window struct {
 
 func (x *Window) Reset() {
 	*x = Window{}
-	mi := &file_sluice_admin_v1_admin_proto_msgTypes[7]
+	mi := &file_sluice_admin_v1_admin_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1012,7 +1114,7 @@ func (x *Window) String() string {
 func (*Window) ProtoMessage() {}
 
 func (x *Window) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_admin_v1_admin_proto_msgTypes[7]
+	mi := &file_sluice_admin_v1_admin_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1025,7 +1127,7 @@ func (x *Window) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Window.ProtoReflect.Descriptor instead.
 func (*Window) Descriptor() ([]byte, []int) {
-	return file_sluice_admin_v1_admin_proto_rawDescGZIP(), []int{7}
+	return file_sluice_admin_v1_admin_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *Window) GetLimit() uint32 {
@@ -1076,7 +1178,7 @@ type Admission struct {
 
 func (x *Admission) Reset() {
 	*x = Admission{}
-	mi := &file_sluice_admin_v1_admin_proto_msgTypes[8]
+	mi := &file_sluice_admin_v1_admin_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1088,7 +1190,7 @@ func (x *Admission) String() string {
 func (*Admission) ProtoMessage() {}
 
 func (x *Admission) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_admin_v1_admin_proto_msgTypes[8]
+	mi := &file_sluice_admin_v1_admin_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1101,7 +1203,7 @@ func (x *Admission) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Admission.ProtoReflect.Descriptor instead.
 func (*Admission) Descriptor() ([]byte, []int) {
-	return file_sluice_admin_v1_admin_proto_rawDescGZIP(), []int{8}
+	return file_sluice_admin_v1_admin_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *Admission) GetAgeMs() uint32 {
@@ -1148,7 +1250,7 @@ type Lease struct {
 
 func (x *Lease) Reset() {
 	*x = Lease{}
-	mi := &file_sluice_admin_v1_admin_proto_msgTypes[9]
+	mi := &file_sluice_admin_v1_admin_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1160,7 +1262,7 @@ func (x *Lease) String() string {
 func (*Lease) ProtoMessage() {}
 
 func (x *Lease) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_admin_v1_admin_proto_msgTypes[9]
+	mi := &file_sluice_admin_v1_admin_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1173,7 +1275,7 @@ func (x *Lease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Lease.ProtoReflect.Descriptor instead.
 func (*Lease) Descriptor() ([]byte, []int) {
-	return file_sluice_admin_v1_admin_proto_rawDescGZIP(), []int{9}
+	return file_sluice_admin_v1_admin_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *Lease) GetRunId() string {
@@ -1260,7 +1362,7 @@ type ListLeasesRequest struct {
 
 func (x *ListLeasesRequest) Reset() {
 	*x = ListLeasesRequest{}
-	mi := &file_sluice_admin_v1_admin_proto_msgTypes[10]
+	mi := &file_sluice_admin_v1_admin_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1272,7 +1374,7 @@ func (x *ListLeasesRequest) String() string {
 func (*ListLeasesRequest) ProtoMessage() {}
 
 func (x *ListLeasesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_admin_v1_admin_proto_msgTypes[10]
+	mi := &file_sluice_admin_v1_admin_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1285,7 +1387,7 @@ func (x *ListLeasesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListLeasesRequest.ProtoReflect.Descriptor instead.
 func (*ListLeasesRequest) Descriptor() ([]byte, []int) {
-	return file_sluice_admin_v1_admin_proto_rawDescGZIP(), []int{10}
+	return file_sluice_admin_v1_admin_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *ListLeasesRequest) GetKey() string {
@@ -1315,7 +1417,7 @@ type ListLeasesResponse struct {
 
 func (x *ListLeasesResponse) Reset() {
 	*x = ListLeasesResponse{}
-	mi := &file_sluice_admin_v1_admin_proto_msgTypes[11]
+	mi := &file_sluice_admin_v1_admin_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1327,7 +1429,7 @@ func (x *ListLeasesResponse) String() string {
 func (*ListLeasesResponse) ProtoMessage() {}
 
 func (x *ListLeasesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_admin_v1_admin_proto_msgTypes[11]
+	mi := &file_sluice_admin_v1_admin_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1340,7 +1442,7 @@ func (x *ListLeasesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListLeasesResponse.ProtoReflect.Descriptor instead.
 func (*ListLeasesResponse) Descriptor() ([]byte, []int) {
-	return file_sluice_admin_v1_admin_proto_rawDescGZIP(), []int{11}
+	return file_sluice_admin_v1_admin_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *ListLeasesResponse) GetLeases() []*Lease {
@@ -1371,7 +1473,7 @@ type ResetRequest struct {
 
 func (x *ResetRequest) Reset() {
 	*x = ResetRequest{}
-	mi := &file_sluice_admin_v1_admin_proto_msgTypes[12]
+	mi := &file_sluice_admin_v1_admin_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1383,7 +1485,7 @@ func (x *ResetRequest) String() string {
 func (*ResetRequest) ProtoMessage() {}
 
 func (x *ResetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_admin_v1_admin_proto_msgTypes[12]
+	mi := &file_sluice_admin_v1_admin_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1396,7 +1498,7 @@ func (x *ResetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResetRequest.ProtoReflect.Descriptor instead.
 func (*ResetRequest) Descriptor() ([]byte, []int) {
-	return file_sluice_admin_v1_admin_proto_rawDescGZIP(), []int{12}
+	return file_sluice_admin_v1_admin_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *ResetRequest) GetKey() string {
@@ -1424,7 +1526,7 @@ type ResetResponse struct {
 
 func (x *ResetResponse) Reset() {
 	*x = ResetResponse{}
-	mi := &file_sluice_admin_v1_admin_proto_msgTypes[13]
+	mi := &file_sluice_admin_v1_admin_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1436,7 +1538,7 @@ func (x *ResetResponse) String() string {
 func (*ResetResponse) ProtoMessage() {}
 
 func (x *ResetResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_admin_v1_admin_proto_msgTypes[13]
+	mi := &file_sluice_admin_v1_admin_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1449,7 +1551,7 @@ func (x *ResetResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResetResponse.ProtoReflect.Descriptor instead.
 func (*ResetResponse) Descriptor() ([]byte, []int) {
-	return file_sluice_admin_v1_admin_proto_rawDescGZIP(), []int{13}
+	return file_sluice_admin_v1_admin_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *ResetResponse) GetFound() bool {
@@ -1470,7 +1572,7 @@ type ListLimitedRequest struct {
 
 func (x *ListLimitedRequest) Reset() {
 	*x = ListLimitedRequest{}
-	mi := &file_sluice_admin_v1_admin_proto_msgTypes[14]
+	mi := &file_sluice_admin_v1_admin_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1482,7 +1584,7 @@ func (x *ListLimitedRequest) String() string {
 func (*ListLimitedRequest) ProtoMessage() {}
 
 func (x *ListLimitedRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_admin_v1_admin_proto_msgTypes[14]
+	mi := &file_sluice_admin_v1_admin_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1495,7 +1597,7 @@ func (x *ListLimitedRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListLimitedRequest.ProtoReflect.Descriptor instead.
 func (*ListLimitedRequest) Descriptor() ([]byte, []int) {
-	return file_sluice_admin_v1_admin_proto_rawDescGZIP(), []int{14}
+	return file_sluice_admin_v1_admin_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *ListLimitedRequest) GetLimit() uint32 {
@@ -1521,7 +1623,7 @@ type ListLimitedResponse struct {
 
 func (x *ListLimitedResponse) Reset() {
 	*x = ListLimitedResponse{}
-	mi := &file_sluice_admin_v1_admin_proto_msgTypes[15]
+	mi := &file_sluice_admin_v1_admin_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1533,7 +1635,7 @@ func (x *ListLimitedResponse) String() string {
 func (*ListLimitedResponse) ProtoMessage() {}
 
 func (x *ListLimitedResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_admin_v1_admin_proto_msgTypes[15]
+	mi := &file_sluice_admin_v1_admin_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1546,7 +1648,7 @@ func (x *ListLimitedResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListLimitedResponse.ProtoReflect.Descriptor instead.
 func (*ListLimitedResponse) Descriptor() ([]byte, []int) {
-	return file_sluice_admin_v1_admin_proto_rawDescGZIP(), []int{15}
+	return file_sluice_admin_v1_admin_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *ListLimitedResponse) GetKeys() []*LimitedKey {
@@ -1593,7 +1695,7 @@ type LimitedKey struct {
 
 func (x *LimitedKey) Reset() {
 	*x = LimitedKey{}
-	mi := &file_sluice_admin_v1_admin_proto_msgTypes[16]
+	mi := &file_sluice_admin_v1_admin_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1605,7 +1707,7 @@ func (x *LimitedKey) String() string {
 func (*LimitedKey) ProtoMessage() {}
 
 func (x *LimitedKey) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_admin_v1_admin_proto_msgTypes[16]
+	mi := &file_sluice_admin_v1_admin_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1618,7 +1720,7 @@ func (x *LimitedKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LimitedKey.ProtoReflect.Descriptor instead.
 func (*LimitedKey) Descriptor() ([]byte, []int) {
-	return file_sluice_admin_v1_admin_proto_rawDescGZIP(), []int{16}
+	return file_sluice_admin_v1_admin_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *LimitedKey) GetIdentity() string {
@@ -1682,7 +1784,12 @@ const file_sluice_admin_v1_admin_proto_rawDesc = "" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12!\n" +
 	"\fgrpc_address\x18\x02 \x01(\tR\vgrpcAddress\x12\x17\n" +
 	"\agone_ms\x18\x03 \x01(\x04R\x06goneMs\x12\x12\n" +
-	"\x04left\x18\x04 \x01(\bR\x04left\"\xa9\x05\n" +
+	"\x04left\x18\x04 \x01(\bR\x04left\"#\n" +
+	"\rForgetRequest\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\">\n" +
+	"\x0eForgetResponse\x12\x14\n" +
+	"\x05found\x18\x01 \x01(\bR\x05found\x12\x16\n" +
+	"\x06failed\x18\x02 \x03(\tR\x06failed\"\xa9\x05\n" +
 	"\x06Member\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05error\x18\x02 \x01(\tR\x05error\x120\n" +
@@ -1811,9 +1918,10 @@ const file_sluice_admin_v1_admin_proto_rawDesc = "" +
 	"\x15EXACTNESS_UNSPECIFIED\x10\x00\x12\x13\n" +
 	"\x0fEXACTNESS_EXACT\x10\x01\x12\x18\n" +
 	"\x14EXACTNESS_RECOVERING\x10\x02\x12\x16\n" +
-	"\x12EXACTNESS_DEGRADED\x10\x032\xa3\x03\n" +
+	"\x12EXACTNESS_DEGRADED\x10\x032\xee\x03\n" +
 	"\fAdminService\x12L\n" +
-	"\aMembers\x12\x1f.sluice.admin.v1.MembersRequest\x1a .sluice.admin.v1.MembersResponse\x12L\n" +
+	"\aMembers\x12\x1f.sluice.admin.v1.MembersRequest\x1a .sluice.admin.v1.MembersResponse\x12I\n" +
+	"\x06Forget\x12\x1e.sluice.admin.v1.ForgetRequest\x1a\x1f.sluice.admin.v1.ForgetResponse\x12L\n" +
 	"\aInspect\x12\x1f.sluice.admin.v1.InspectRequest\x1a .sluice.admin.v1.InspectResponse\x12U\n" +
 	"\n" +
 	"ListLeases\x12\".sluice.admin.v1.ListLeasesRequest\x1a#.sluice.admin.v1.ListLeasesResponse\x12F\n" +
@@ -1833,7 +1941,7 @@ func file_sluice_admin_v1_admin_proto_rawDescGZIP() []byte {
 }
 
 var file_sluice_admin_v1_admin_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_sluice_admin_v1_admin_proto_msgTypes = make([]protoimpl.MessageInfo, 17)
+var file_sluice_admin_v1_admin_proto_msgTypes = make([]protoimpl.MessageInfo, 19)
 var file_sluice_admin_v1_admin_proto_goTypes = []any{
 	(NodeState)(0),              // 0: sluice.admin.v1.NodeState
 	(KeyStatus)(0),              // 1: sluice.admin.v1.KeyStatus
@@ -1841,45 +1949,49 @@ var file_sluice_admin_v1_admin_proto_goTypes = []any{
 	(*MembersRequest)(nil),      // 3: sluice.admin.v1.MembersRequest
 	(*MembersResponse)(nil),     // 4: sluice.admin.v1.MembersResponse
 	(*FormerMember)(nil),        // 5: sluice.admin.v1.FormerMember
-	(*Member)(nil),              // 6: sluice.admin.v1.Member
-	(*InspectRequest)(nil),      // 7: sluice.admin.v1.InspectRequest
-	(*InspectResponse)(nil),     // 8: sluice.admin.v1.InspectResponse
-	(*Placement)(nil),           // 9: sluice.admin.v1.Placement
-	(*Window)(nil),              // 10: sluice.admin.v1.Window
-	(*Admission)(nil),           // 11: sluice.admin.v1.Admission
-	(*Lease)(nil),               // 12: sluice.admin.v1.Lease
-	(*ListLeasesRequest)(nil),   // 13: sluice.admin.v1.ListLeasesRequest
-	(*ListLeasesResponse)(nil),  // 14: sluice.admin.v1.ListLeasesResponse
-	(*ResetRequest)(nil),        // 15: sluice.admin.v1.ResetRequest
-	(*ResetResponse)(nil),       // 16: sluice.admin.v1.ResetResponse
-	(*ListLimitedRequest)(nil),  // 17: sluice.admin.v1.ListLimitedRequest
-	(*ListLimitedResponse)(nil), // 18: sluice.admin.v1.ListLimitedResponse
-	(*LimitedKey)(nil),          // 19: sluice.admin.v1.LimitedKey
+	(*ForgetRequest)(nil),       // 6: sluice.admin.v1.ForgetRequest
+	(*ForgetResponse)(nil),      // 7: sluice.admin.v1.ForgetResponse
+	(*Member)(nil),              // 8: sluice.admin.v1.Member
+	(*InspectRequest)(nil),      // 9: sluice.admin.v1.InspectRequest
+	(*InspectResponse)(nil),     // 10: sluice.admin.v1.InspectResponse
+	(*Placement)(nil),           // 11: sluice.admin.v1.Placement
+	(*Window)(nil),              // 12: sluice.admin.v1.Window
+	(*Admission)(nil),           // 13: sluice.admin.v1.Admission
+	(*Lease)(nil),               // 14: sluice.admin.v1.Lease
+	(*ListLeasesRequest)(nil),   // 15: sluice.admin.v1.ListLeasesRequest
+	(*ListLeasesResponse)(nil),  // 16: sluice.admin.v1.ListLeasesResponse
+	(*ResetRequest)(nil),        // 17: sluice.admin.v1.ResetRequest
+	(*ResetResponse)(nil),       // 18: sluice.admin.v1.ResetResponse
+	(*ListLimitedRequest)(nil),  // 19: sluice.admin.v1.ListLimitedRequest
+	(*ListLimitedResponse)(nil), // 20: sluice.admin.v1.ListLimitedResponse
+	(*LimitedKey)(nil),          // 21: sluice.admin.v1.LimitedKey
 }
 var file_sluice_admin_v1_admin_proto_depIdxs = []int32{
-	6,  // 0: sluice.admin.v1.MembersResponse.members:type_name -> sluice.admin.v1.Member
+	8,  // 0: sluice.admin.v1.MembersResponse.members:type_name -> sluice.admin.v1.Member
 	5,  // 1: sluice.admin.v1.MembersResponse.former:type_name -> sluice.admin.v1.FormerMember
 	0,  // 2: sluice.admin.v1.Member.state:type_name -> sluice.admin.v1.NodeState
 	1,  // 3: sluice.admin.v1.InspectResponse.status:type_name -> sluice.admin.v1.KeyStatus
-	9,  // 4: sluice.admin.v1.InspectResponse.placement:type_name -> sluice.admin.v1.Placement
+	11, // 4: sluice.admin.v1.InspectResponse.placement:type_name -> sluice.admin.v1.Placement
 	2,  // 5: sluice.admin.v1.InspectResponse.exactness:type_name -> sluice.admin.v1.Exactness
-	10, // 6: sluice.admin.v1.InspectResponse.windows:type_name -> sluice.admin.v1.Window
-	11, // 7: sluice.admin.v1.InspectResponse.history:type_name -> sluice.admin.v1.Admission
-	12, // 8: sluice.admin.v1.InspectResponse.leases:type_name -> sluice.admin.v1.Lease
-	12, // 9: sluice.admin.v1.ListLeasesResponse.leases:type_name -> sluice.admin.v1.Lease
-	19, // 10: sluice.admin.v1.ListLimitedResponse.keys:type_name -> sluice.admin.v1.LimitedKey
+	12, // 6: sluice.admin.v1.InspectResponse.windows:type_name -> sluice.admin.v1.Window
+	13, // 7: sluice.admin.v1.InspectResponse.history:type_name -> sluice.admin.v1.Admission
+	14, // 8: sluice.admin.v1.InspectResponse.leases:type_name -> sluice.admin.v1.Lease
+	14, // 9: sluice.admin.v1.ListLeasesResponse.leases:type_name -> sluice.admin.v1.Lease
+	21, // 10: sluice.admin.v1.ListLimitedResponse.keys:type_name -> sluice.admin.v1.LimitedKey
 	3,  // 11: sluice.admin.v1.AdminService.Members:input_type -> sluice.admin.v1.MembersRequest
-	7,  // 12: sluice.admin.v1.AdminService.Inspect:input_type -> sluice.admin.v1.InspectRequest
-	13, // 13: sluice.admin.v1.AdminService.ListLeases:input_type -> sluice.admin.v1.ListLeasesRequest
-	15, // 14: sluice.admin.v1.AdminService.Reset:input_type -> sluice.admin.v1.ResetRequest
-	17, // 15: sluice.admin.v1.AdminService.ListLimited:input_type -> sluice.admin.v1.ListLimitedRequest
-	4,  // 16: sluice.admin.v1.AdminService.Members:output_type -> sluice.admin.v1.MembersResponse
-	8,  // 17: sluice.admin.v1.AdminService.Inspect:output_type -> sluice.admin.v1.InspectResponse
-	14, // 18: sluice.admin.v1.AdminService.ListLeases:output_type -> sluice.admin.v1.ListLeasesResponse
-	16, // 19: sluice.admin.v1.AdminService.Reset:output_type -> sluice.admin.v1.ResetResponse
-	18, // 20: sluice.admin.v1.AdminService.ListLimited:output_type -> sluice.admin.v1.ListLimitedResponse
-	16, // [16:21] is the sub-list for method output_type
-	11, // [11:16] is the sub-list for method input_type
+	6,  // 12: sluice.admin.v1.AdminService.Forget:input_type -> sluice.admin.v1.ForgetRequest
+	9,  // 13: sluice.admin.v1.AdminService.Inspect:input_type -> sluice.admin.v1.InspectRequest
+	15, // 14: sluice.admin.v1.AdminService.ListLeases:input_type -> sluice.admin.v1.ListLeasesRequest
+	17, // 15: sluice.admin.v1.AdminService.Reset:input_type -> sluice.admin.v1.ResetRequest
+	19, // 16: sluice.admin.v1.AdminService.ListLimited:input_type -> sluice.admin.v1.ListLimitedRequest
+	4,  // 17: sluice.admin.v1.AdminService.Members:output_type -> sluice.admin.v1.MembersResponse
+	7,  // 18: sluice.admin.v1.AdminService.Forget:output_type -> sluice.admin.v1.ForgetResponse
+	10, // 19: sluice.admin.v1.AdminService.Inspect:output_type -> sluice.admin.v1.InspectResponse
+	16, // 20: sluice.admin.v1.AdminService.ListLeases:output_type -> sluice.admin.v1.ListLeasesResponse
+	18, // 21: sluice.admin.v1.AdminService.Reset:output_type -> sluice.admin.v1.ResetResponse
+	20, // 22: sluice.admin.v1.AdminService.ListLimited:output_type -> sluice.admin.v1.ListLimitedResponse
+	17, // [17:23] is the sub-list for method output_type
+	11, // [11:17] is the sub-list for method input_type
 	11, // [11:11] is the sub-list for extension type_name
 	11, // [11:11] is the sub-list for extension extendee
 	0,  // [0:11] is the sub-list for field type_name
@@ -1890,14 +2002,14 @@ func file_sluice_admin_v1_admin_proto_init() {
 	if File_sluice_admin_v1_admin_proto != nil {
 		return
 	}
-	file_sluice_admin_v1_admin_proto_msgTypes[10].OneofWrappers = []any{}
+	file_sluice_admin_v1_admin_proto_msgTypes[12].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_sluice_admin_v1_admin_proto_rawDesc), len(file_sluice_admin_v1_admin_proto_rawDesc)),
 			NumEnums:      3,
-			NumMessages:   17,
+			NumMessages:   19,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -22,6 +22,7 @@ const _ = grpc.SupportPackageIsVersion9
 
 const (
 	AdminService_Members_FullMethodName     = "/sluice.admin.v1.AdminService/Members"
+	AdminService_Forget_FullMethodName      = "/sluice.admin.v1.AdminService/Forget"
 	AdminService_Inspect_FullMethodName     = "/sluice.admin.v1.AdminService/Inspect"
 	AdminService_ListLeases_FullMethodName  = "/sluice.admin.v1.AdminService/ListLeases"
 	AdminService_Reset_FullMethodName       = "/sluice.admin.v1.AdminService/Reset"
@@ -42,6 +43,10 @@ type AdminServiceClient interface {
 	// Members tells how each member of the cluster is, and whether they agree. A member
 	// that does not answer is listed with the reason; the call does not fail for it.
 	Members(ctx context.Context, in *MembersRequest, opts ...grpc.CallOption) (*MembersResponse, error)
+	// Forget makes all members forget a node that is gone for good: Members lists it no more, and
+	// nobody dials its last address. It may be repeated, and the node may join again. It fails with
+	// FAILED_PRECONDITION for a member, and with NOT_FOUND for a name that nobody knows.
+	Forget(ctx context.Context, in *ForgetRequest, opts ...grpc.CallOption) (*ForgetResponse, error)
 	// Inspect explains one key: what counts against it, who decides for it, and how sure
 	// that is. It changes nothing.
 	Inspect(ctx context.Context, in *InspectRequest, opts ...grpc.CallOption) (*InspectResponse, error)
@@ -68,6 +73,16 @@ func (c *adminServiceClient) Members(ctx context.Context, in *MembersRequest, op
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(MembersResponse)
 	err := c.cc.Invoke(ctx, AdminService_Members_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *adminServiceClient) Forget(ctx context.Context, in *ForgetRequest, opts ...grpc.CallOption) (*ForgetResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ForgetResponse)
+	err := c.cc.Invoke(ctx, AdminService_Forget_FullMethodName, in, out, cOpts...)
 	if err != nil {
 		return nil, err
 	}
@@ -128,6 +143,10 @@ type AdminServiceServer interface {
 	// Members tells how each member of the cluster is, and whether they agree. A member
 	// that does not answer is listed with the reason; the call does not fail for it.
 	Members(context.Context, *MembersRequest) (*MembersResponse, error)
+	// Forget makes all members forget a node that is gone for good: Members lists it no more, and
+	// nobody dials its last address. It may be repeated, and the node may join again. It fails with
+	// FAILED_PRECONDITION for a member, and with NOT_FOUND for a name that nobody knows.
+	Forget(context.Context, *ForgetRequest) (*ForgetResponse, error)
 	// Inspect explains one key: what counts against it, who decides for it, and how sure
 	// that is. It changes nothing.
 	Inspect(context.Context, *InspectRequest) (*InspectResponse, error)
@@ -152,6 +171,9 @@ type UnimplementedAdminServiceServer struct{}
 
 func (UnimplementedAdminServiceServer) Members(context.Context, *MembersRequest) (*MembersResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Members not implemented")
+}
+func (UnimplementedAdminServiceServer) Forget(context.Context, *ForgetRequest) (*ForgetResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method Forget not implemented")
 }
 func (UnimplementedAdminServiceServer) Inspect(context.Context, *InspectRequest) (*InspectResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Inspect not implemented")
@@ -200,6 +222,24 @@ func _AdminService_Members_Handler(srv interface{}, ctx context.Context, dec fun
 	}
 	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
 		return srv.(AdminServiceServer).Members(ctx, req.(*MembersRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _AdminService_Forget_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ForgetRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(AdminServiceServer).Forget(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: AdminService_Forget_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(AdminServiceServer).Forget(ctx, req.(*ForgetRequest))
 	}
 	return interceptor(ctx, in, info, handler)
 }
@@ -286,6 +326,10 @@ var AdminService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "Members",
 			Handler:    _AdminService_Members_Handler,
+		},
+		{
+			MethodName: "Forget",
+			Handler:    _AdminService_Forget_Handler,
 		},
 		{
 			MethodName: "Inspect",

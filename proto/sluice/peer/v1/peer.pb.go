@@ -4202,6 +4202,98 @@ func (x *ResetResponse) GetFound() bool {
 	return false
 }
 
+// ForgetRequest names a former member.
+type ForgetRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Its name.
+	Name          string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ForgetRequest) Reset() {
+	*x = ForgetRequest{}
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[46]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ForgetRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ForgetRequest) ProtoMessage() {}
+
+func (x *ForgetRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[46]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ForgetRequest.ProtoReflect.Descriptor instead.
+func (*ForgetRequest) Descriptor() ([]byte, []int) {
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{46}
+}
+
+func (x *ForgetRequest) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+// ForgetResponse says that the node has forgotten it.
+type ForgetResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Whether the node has ever heard of a member of that name.
+	Known         bool `protobuf:"varint,1,opt,name=known,proto3" json:"known,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ForgetResponse) Reset() {
+	*x = ForgetResponse{}
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[47]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ForgetResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ForgetResponse) ProtoMessage() {}
+
+func (x *ForgetResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[47]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ForgetResponse.ProtoReflect.Descriptor instead.
+func (*ForgetResponse) Descriptor() ([]byte, []int) {
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{47}
+}
+
+func (x *ForgetResponse) GetKnown() bool {
+	if x != nil {
+		return x.Known
+	}
+	return false
+}
+
 // LimitedRequest asks for the keys that a node denied most.
 type LimitedRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -4213,7 +4305,7 @@ type LimitedRequest struct {
 
 func (x *LimitedRequest) Reset() {
 	*x = LimitedRequest{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[46]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4225,7 +4317,7 @@ func (x *LimitedRequest) String() string {
 func (*LimitedRequest) ProtoMessage() {}
 
 func (x *LimitedRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[46]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4238,7 +4330,7 @@ func (x *LimitedRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LimitedRequest.ProtoReflect.Descriptor instead.
 func (*LimitedRequest) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{46}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *LimitedRequest) GetMost() uint32 {
@@ -4263,7 +4355,7 @@ type LimitedResponse struct {
 
 func (x *LimitedResponse) Reset() {
 	*x = LimitedResponse{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[47]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4275,7 +4367,7 @@ func (x *LimitedResponse) String() string {
 func (*LimitedResponse) ProtoMessage() {}
 
 func (x *LimitedResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[47]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4288,7 +4380,7 @@ func (x *LimitedResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LimitedResponse.ProtoReflect.Descriptor instead.
 func (*LimitedResponse) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{47}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *LimitedResponse) GetKeys() []*LimitedKey {
@@ -4335,7 +4427,7 @@ type LimitedKey struct {
 
 func (x *LimitedKey) Reset() {
 	*x = LimitedKey{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[48]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4347,7 +4439,7 @@ func (x *LimitedKey) String() string {
 func (*LimitedKey) ProtoMessage() {}
 
 func (x *LimitedKey) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[48]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4360,7 +4452,7 @@ func (x *LimitedKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LimitedKey.ProtoReflect.Descriptor instead.
 func (*LimitedKey) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{48}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *LimitedKey) GetIdentityHi() uint64 {
@@ -4751,7 +4843,11 @@ const file_sluice_peer_v1_peer_proto_rawDesc = "" +
 	"\fResetRequest\x12%\n" +
 	"\x03key\x18\x01 \x01(\v2\x13.sluice.peer.v1.KeyR\x03key\"%\n" +
 	"\rResetResponse\x12\x14\n" +
-	"\x05found\x18\x01 \x01(\bR\x05found\"$\n" +
+	"\x05found\x18\x01 \x01(\bR\x05found\"#\n" +
+	"\rForgetRequest\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\"&\n" +
+	"\x0eForgetResponse\x12\x14\n" +
+	"\x05known\x18\x01 \x01(\bR\x05known\"$\n" +
 	"\x0eLimitedRequest\x12\x12\n" +
 	"\x04most\x18\x01 \x01(\rR\x04most\"r\n" +
 	"\x0fLimitedResponse\x12.\n" +
@@ -4789,12 +4885,13 @@ const file_sluice_peer_v1_peer_proto_rawDesc = "" +
 	"\x0fOUTCOME_UNKNOWN\x10\x03\x12\x14\n" +
 	"\x10OUTCOME_CONFLICT\x10\x04\x12\x10\n" +
 	"\fOUTCOME_GONE\x10\x05\x12\x12\n" +
-	"\x0eOUTCOME_FAILED\x10\x062\xe3\x04\n" +
+	"\x0eOUTCOME_FAILED\x10\x062\xac\x05\n" +
 	"\vPeerService\x12I\n" +
 	"\x06Frames\x12\x1d.sluice.peer.v1.FramesRequest\x1a\x1e.sluice.peer.v1.FramesResponse0\x01\x12I\n" +
 	"\x06Copies\x12\x1d.sluice.peer.v1.CopiesRequest\x1a\x1e.sluice.peer.v1.CopiesResponse0\x01\x12N\n" +
 	"\aForward\x12\x1e.sluice.peer.v1.ForwardRequest\x1a\x1f.sluice.peer.v1.ForwardResponse(\x010\x01\x12G\n" +
-	"\x06Status\x12\x1d.sluice.peer.v1.StatusRequest\x1a\x1e.sluice.peer.v1.StatusResponse\x12J\n" +
+	"\x06Status\x12\x1d.sluice.peer.v1.StatusRequest\x1a\x1e.sluice.peer.v1.StatusResponse\x12G\n" +
+	"\x06Forget\x12\x1d.sluice.peer.v1.ForgetRequest\x1a\x1e.sluice.peer.v1.ForgetResponse\x12J\n" +
 	"\aInspect\x12\x1e.sluice.peer.v1.InspectRequest\x1a\x1f.sluice.peer.v1.InspectResponse\x12G\n" +
 	"\x06Leases\x12\x1d.sluice.peer.v1.LeasesRequest\x1a\x1e.sluice.peer.v1.LeasesResponse\x12D\n" +
 	"\x05Reset\x12\x1c.sluice.peer.v1.ResetRequest\x1a\x1d.sluice.peer.v1.ResetResponse\x12J\n" +
@@ -4813,7 +4910,7 @@ func file_sluice_peer_v1_peer_proto_rawDescGZIP() []byte {
 }
 
 var file_sluice_peer_v1_peer_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_sluice_peer_v1_peer_proto_msgTypes = make([]protoimpl.MessageInfo, 49)
+var file_sluice_peer_v1_peer_proto_msgTypes = make([]protoimpl.MessageInfo, 51)
 var file_sluice_peer_v1_peer_proto_goTypes = []any{
 	(Purpose)(0),            // 0: sluice.peer.v1.Purpose
 	(Kind)(0),               // 1: sluice.peer.v1.Kind
@@ -4864,9 +4961,11 @@ var file_sluice_peer_v1_peer_proto_goTypes = []any{
 	(*LeasesResponse)(nil),  // 46: sluice.peer.v1.LeasesResponse
 	(*ResetRequest)(nil),    // 47: sluice.peer.v1.ResetRequest
 	(*ResetResponse)(nil),   // 48: sluice.peer.v1.ResetResponse
-	(*LimitedRequest)(nil),  // 49: sluice.peer.v1.LimitedRequest
-	(*LimitedResponse)(nil), // 50: sluice.peer.v1.LimitedResponse
-	(*LimitedKey)(nil),      // 51: sluice.peer.v1.LimitedKey
+	(*ForgetRequest)(nil),   // 49: sluice.peer.v1.ForgetRequest
+	(*ForgetResponse)(nil),  // 50: sluice.peer.v1.ForgetResponse
+	(*LimitedRequest)(nil),  // 51: sluice.peer.v1.LimitedRequest
+	(*LimitedResponse)(nil), // 52: sluice.peer.v1.LimitedResponse
+	(*LimitedKey)(nil),      // 53: sluice.peer.v1.LimitedKey
 }
 var file_sluice_peer_v1_peer_proto_depIdxs = []int32{
 	3,  // 0: sluice.peer.v1.FramesRequest.hello:type_name -> sluice.peer.v1.Hello
@@ -4929,25 +5028,27 @@ var file_sluice_peer_v1_peer_proto_depIdxs = []int32{
 	40, // 57: sluice.peer.v1.LeasesRequest.key:type_name -> sluice.peer.v1.Key
 	44, // 58: sluice.peer.v1.LeasesResponse.leases:type_name -> sluice.peer.v1.Lease
 	40, // 59: sluice.peer.v1.ResetRequest.key:type_name -> sluice.peer.v1.Key
-	51, // 60: sluice.peer.v1.LimitedResponse.keys:type_name -> sluice.peer.v1.LimitedKey
+	53, // 60: sluice.peer.v1.LimitedResponse.keys:type_name -> sluice.peer.v1.LimitedKey
 	4,  // 61: sluice.peer.v1.PeerService.Frames:input_type -> sluice.peer.v1.FramesRequest
 	6,  // 62: sluice.peer.v1.PeerService.Copies:input_type -> sluice.peer.v1.CopiesRequest
 	30, // 63: sluice.peer.v1.PeerService.Forward:input_type -> sluice.peer.v1.ForwardRequest
 	37, // 64: sluice.peer.v1.PeerService.Status:input_type -> sluice.peer.v1.StatusRequest
-	41, // 65: sluice.peer.v1.PeerService.Inspect:input_type -> sluice.peer.v1.InspectRequest
-	45, // 66: sluice.peer.v1.PeerService.Leases:input_type -> sluice.peer.v1.LeasesRequest
-	47, // 67: sluice.peer.v1.PeerService.Reset:input_type -> sluice.peer.v1.ResetRequest
-	49, // 68: sluice.peer.v1.PeerService.Limited:input_type -> sluice.peer.v1.LimitedRequest
-	5,  // 69: sluice.peer.v1.PeerService.Frames:output_type -> sluice.peer.v1.FramesResponse
-	7,  // 70: sluice.peer.v1.PeerService.Copies:output_type -> sluice.peer.v1.CopiesResponse
-	32, // 71: sluice.peer.v1.PeerService.Forward:output_type -> sluice.peer.v1.ForwardResponse
-	38, // 72: sluice.peer.v1.PeerService.Status:output_type -> sluice.peer.v1.StatusResponse
-	42, // 73: sluice.peer.v1.PeerService.Inspect:output_type -> sluice.peer.v1.InspectResponse
-	46, // 74: sluice.peer.v1.PeerService.Leases:output_type -> sluice.peer.v1.LeasesResponse
-	48, // 75: sluice.peer.v1.PeerService.Reset:output_type -> sluice.peer.v1.ResetResponse
-	50, // 76: sluice.peer.v1.PeerService.Limited:output_type -> sluice.peer.v1.LimitedResponse
-	69, // [69:77] is the sub-list for method output_type
-	61, // [61:69] is the sub-list for method input_type
+	49, // 65: sluice.peer.v1.PeerService.Forget:input_type -> sluice.peer.v1.ForgetRequest
+	41, // 66: sluice.peer.v1.PeerService.Inspect:input_type -> sluice.peer.v1.InspectRequest
+	45, // 67: sluice.peer.v1.PeerService.Leases:input_type -> sluice.peer.v1.LeasesRequest
+	47, // 68: sluice.peer.v1.PeerService.Reset:input_type -> sluice.peer.v1.ResetRequest
+	51, // 69: sluice.peer.v1.PeerService.Limited:input_type -> sluice.peer.v1.LimitedRequest
+	5,  // 70: sluice.peer.v1.PeerService.Frames:output_type -> sluice.peer.v1.FramesResponse
+	7,  // 71: sluice.peer.v1.PeerService.Copies:output_type -> sluice.peer.v1.CopiesResponse
+	32, // 72: sluice.peer.v1.PeerService.Forward:output_type -> sluice.peer.v1.ForwardResponse
+	38, // 73: sluice.peer.v1.PeerService.Status:output_type -> sluice.peer.v1.StatusResponse
+	50, // 74: sluice.peer.v1.PeerService.Forget:output_type -> sluice.peer.v1.ForgetResponse
+	42, // 75: sluice.peer.v1.PeerService.Inspect:output_type -> sluice.peer.v1.InspectResponse
+	46, // 76: sluice.peer.v1.PeerService.Leases:output_type -> sluice.peer.v1.LeasesResponse
+	48, // 77: sluice.peer.v1.PeerService.Reset:output_type -> sluice.peer.v1.ResetResponse
+	52, // 78: sluice.peer.v1.PeerService.Limited:output_type -> sluice.peer.v1.LimitedResponse
+	70, // [70:79] is the sub-list for method output_type
+	61, // [61:70] is the sub-list for method input_type
 	61, // [61:61] is the sub-list for extension type_name
 	61, // [61:61] is the sub-list for extension extendee
 	0,  // [0:61] is the sub-list for field type_name
@@ -4966,7 +5067,7 @@ func file_sluice_peer_v1_peer_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_sluice_peer_v1_peer_proto_rawDesc), len(file_sluice_peer_v1_peer_proto_rawDesc)),
 			NumEnums:      3,
-			NumMessages:   49,
+			NumMessages:   51,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

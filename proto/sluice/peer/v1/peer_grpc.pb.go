@@ -29,6 +29,7 @@ const (
 	PeerService_Copies_FullMethodName  = "/sluice.peer.v1.PeerService/Copies"
 	PeerService_Forward_FullMethodName = "/sluice.peer.v1.PeerService/Forward"
 	PeerService_Status_FullMethodName  = "/sluice.peer.v1.PeerService/Status"
+	PeerService_Forget_FullMethodName  = "/sluice.peer.v1.PeerService/Forget"
 	PeerService_Inspect_FullMethodName = "/sluice.peer.v1.PeerService/Inspect"
 	PeerService_Leases_FullMethodName  = "/sluice.peer.v1.PeerService/Leases"
 	PeerService_Reset_FullMethodName   = "/sluice.peer.v1.PeerService/Reset"
@@ -57,6 +58,9 @@ type PeerServiceClient interface {
 	Forward(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[ForwardRequest, ForwardResponse], error)
 	// Status says how the node is.
 	Status(ctx context.Context, in *StatusRequest, opts ...grpc.CallOption) (*StatusResponse, error)
+	// Forget makes the node forget a former member. It fails if the node still hears that one. Nodes
+	// of earlier versions answer UNIMPLEMENTED.
+	Forget(ctx context.Context, in *ForgetRequest, opts ...grpc.CallOption) (*ForgetResponse, error)
 	// Inspect explains one key whose partition the node holds.
 	Inspect(ctx context.Context, in *InspectRequest, opts ...grpc.CallOption) (*InspectResponse, error)
 	// Leases lists live leases of the partitions that the node holds.
@@ -137,6 +141,16 @@ func (c *peerServiceClient) Status(ctx context.Context, in *StatusRequest, opts 
 	return out, nil
 }
 
+func (c *peerServiceClient) Forget(ctx context.Context, in *ForgetRequest, opts ...grpc.CallOption) (*ForgetResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ForgetResponse)
+	err := c.cc.Invoke(ctx, PeerService_Forget_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 func (c *peerServiceClient) Inspect(ctx context.Context, in *InspectRequest, opts ...grpc.CallOption) (*InspectResponse, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(InspectResponse)
@@ -199,6 +213,9 @@ type PeerServiceServer interface {
 	Forward(grpc.BidiStreamingServer[ForwardRequest, ForwardResponse]) error
 	// Status says how the node is.
 	Status(context.Context, *StatusRequest) (*StatusResponse, error)
+	// Forget makes the node forget a former member. It fails if the node still hears that one. Nodes
+	// of earlier versions answer UNIMPLEMENTED.
+	Forget(context.Context, *ForgetRequest) (*ForgetResponse, error)
 	// Inspect explains one key whose partition the node holds.
 	Inspect(context.Context, *InspectRequest) (*InspectResponse, error)
 	// Leases lists live leases of the partitions that the node holds.
@@ -229,6 +246,9 @@ func (UnimplementedPeerServiceServer) Forward(grpc.BidiStreamingServer[ForwardRe
 }
 func (UnimplementedPeerServiceServer) Status(context.Context, *StatusRequest) (*StatusResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Status not implemented")
+}
+func (UnimplementedPeerServiceServer) Forget(context.Context, *ForgetRequest) (*ForgetResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method Forget not implemented")
 }
 func (UnimplementedPeerServiceServer) Inspect(context.Context, *InspectRequest) (*InspectResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Inspect not implemented")
@@ -306,6 +326,24 @@ func _PeerService_Status_Handler(srv interface{}, ctx context.Context, dec func(
 	}
 	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
 		return srv.(PeerServiceServer).Status(ctx, req.(*StatusRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _PeerService_Forget_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ForgetRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(PeerServiceServer).Forget(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: PeerService_Forget_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(PeerServiceServer).Forget(ctx, req.(*ForgetRequest))
 	}
 	return interceptor(ctx, in, info, handler)
 }
@@ -392,6 +430,10 @@ var PeerService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "Status",
 			Handler:    _PeerService_Status_Handler,
+		},
+		{
+			MethodName: "Forget",
+			Handler:    _PeerService_Forget_Handler,
 		},
 		{
 			MethodName: "Inspect",

@@ -1,0 +1,59 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"strings"
+	"testing"
+
+	"github.com/overten/sluice/cluster/peer"
+)
+
+func TestForget(t *testing.T) {
+	const both = `{
+  "failed": [],
+  "found": true
+}`
+	for name, c := range map[string]struct {
+		args []string
+		errs map[string]error // by member
+		code int
+		want string
+	}{
+		"vanished":         {[]string{"node-d"}, nil, 0, "node-d is forgotten"},
+		"as JSON":          {[]string{"node-d", "-o", "json"}, nil, 0, both},
+		"repeated":         {[]string{"earlier"}, nil, 0, "earlier was forgotten already"},
+		"member":           {[]string{"node-b"}, nil, exitFailed, "node-b is a member, and runs: stop it first"},
+		"unknown":          {[]string{"node-x"}, nil, exitFailed, "the nearest is node-d, which is gone"},
+		"near to a member": {[]string{"nod-b"}, nil, exitFailed, "the nearest is node-b, which is a member"},
+		"an API key":       {[]string{operatedKey}, nil, exitFailed, "no member knows a node of this name"},
+		"no name":          {nil, nil, exitFailed, "as in: sluice forget node-3"},
+		"not reached": {
+			[]string{"node-d"}, map[string]error{"node-a": context.DeadlineExceeded, "node-b": errors.New("there is no connection to node-b")}, exitFailed,
+			"  node-a: no answer in time: repeat the command when that is over\n  node-b: there is no connection to node-b: repeat",
+		},
+		"earlier version that remembers": {
+			[]string{"node-d"}, map[string]error{"node-c": peer.ErrCannotForget}, exitFailed, "node-c: its version cannot forget a member: upgrade or restart it",
+		},
+		"earlier version that has restarted": {[]string{"node-d"}, map[string]error{"node-a": peer.ErrCannotForget}, 0, "node-d is forgotten"},
+	} {
+		o := three()
+		o.members[0].Former = []peer.Former{{Name: "node-d"}} // of node-c
+		o.forget = func(_ context.Context, at, former string) (bool, error) { return former == "earlier", c.errs[at] }
+		code, out, stderr := command(t, "", append([]string{"forget", "--admin", o.serve(t)}, c.args...)...)
+		if code != c.code || !strings.Contains(out+stderr, c.want) || strings.Contains(out+stderr, operatedKey) {
+			t.Errorf("%s: exit code %d: %s%s\nwant %d with %q", name, code, out, stderr, c.code, c.want)
+		}
+	}
+}
+
+// A node of an earlier version does not know the call, just as a wrong port does not.
+func TestForgetAtAnEarlierVersion(t *testing.T) {
+	old := three().serve(t)
+	for _, admin := range []string{old, old + "," + old} {
+		code, _, stderr := command(t, "", "forget", "node-d", "--admin", admin)
+		if code != exitFailed || !strings.Contains(stderr, "the version of node-a cannot forget a member: upgrade or restart") {
+			t.Errorf("%s: exit code %d: %s", admin, code, stderr)
+		}
+	}
+}

@@ -1,0 +1,120 @@
+package admin
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+	"strings"
+	"sync"
+
+	"google.golang.org/grpc/codes"
+
+	"github.com/overten/sluice/cluster/peer"
+	"github.com/overten/sluice/limiter/contract"
+	adminv1 "github.com/overten/sluice/proto/sluice/admin/v1"
+)
+
+// A Forgetter makes the member of the name at forget a former member, and blocks until it has or ctx ends. known reports whether that
+// member has ever heard of the name. The error is peer.ErrCannotForget for a member of an earlier version.
+type Forgetter func(ctx context.Context, at, former string) (known bool, err error)
+
+// Forget makes all members forget a former one. The response names those that have not.
+func (s *service) Forget(ctx context.Context, req *adminv1.ForgetRequest) (*adminv1.ForgetResponse, error) {
+	name := req.GetName()
+	switch {
+	case s.forget == nil:
+		return s.UnimplementedAdminServiceServer.Forget(ctx, req)
+	case name == "":
+		return nil, invalid("name", "is required")
+	}
+	members, err := s.members(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if i := slices.IndexFunc(members, func(m member) bool { return m.Name == name }); i >= 0 {
+		return nil, stillMember(&members[i])
+	}
+	known, failed := s.forgetAt(ctx, members, name)
+	found := slices.ContainsFunc(members, func(m member) bool { return m.remembers(name) })
+	if !found && !known {
+		return nil, unknownMember(name, members)
+	}
+	return &adminv1.ForgetResponse{Found: found, Failed: failed}, nil
+}
+
+// forgetAt asks all members at once to forget name. It reports whether any has ever heard of it, and returns a sentence for each that
+// may still remember it.
+func (s *service) forgetAt(ctx context.Context, members []member, name string) (known bool, failed []string) {
+	ctx, cancel := context.WithTimeout(ctx, timeoutFor(ctx))
+	defer cancel()
+	knows, errs := make([]bool, len(members)), make([]error, len(members))
+	var all sync.WaitGroup
+	for i := range members {
+		all.Go(func() { knows[i], errs[i] = s.forget(ctx, members[i].Name, name) })
+	}
+	all.Wait()
+	for i, m := range members {
+		switch err := errs[i]; {
+		case err == nil:
+		case !errors.Is(err, peer.ErrCannotForget):
+			why := strings.TrimPrefix(errorText(err), fmt.Sprintf("node %q: ", m.Name))
+			failed = append(failed, fmt.Sprintf("%s: %s: repeat the command when that is over", m.Name, why))
+		case m.err != nil || m.remembers(name):
+			failed = append(failed, fmt.Sprintf("%s: %v: upgrade or restart it, and it has forgotten", m.Name, err))
+		}
+	}
+	return slices.Contains(knows, true), failed
+}
+
+// remembers reports whether the member lists a former one of that name.
+func (m *member) remembers(name string) bool {
+	return slices.ContainsFunc(m.Former, func(f peer.Former) bool { return f.Name == name })
+}
+
+// stillMember returns the error for a node that cannot be forgotten, as it is a member.
+func stillMember(m *member) error {
+	why := m.Name + " is a member, and runs: stop it first. A node that stops in good order need not be forgotten"
+	if m.err != nil {
+		why = m.Name + " is still a member, though it does not answer: if it is down, repeat the command in some seconds, when the others have noticed"
+	}
+	return newError(codes.FailedPrecondition, contract.Conflict, why)
+}
+
+// unknownMember returns the error for a name that no node has had. It names the nearest one, of equally near ones that of a former
+// member. It does not repeat name, which may be an API key in the wrong place.
+func unknownMember(name string, members []member) error {
+	why, least := "no member knows a node of this name", math.MaxInt
+	consider := func(other, state string) {
+		if d := editDistance(strings.ToLower(name), strings.ToLower(other)); d < least {
+			why, least = "no member knows a node of this name: the nearest is "+other+", "+state, d
+		}
+	}
+	for _, f := range formerMembers(members) {
+		consider(f.GetName(), "which is gone")
+	}
+	for _, m := range members {
+		consider(m.Name, "which is a member")
+	}
+	return newError(codes.NotFound, contract.NotFound, why)
+}
+
+// editDistance returns how many bytes must be inserted, deleted or replaced to turn a into b.
+func editDistance(a, b string) int {
+	row := make([]int, len(b)+1) // from what was read of a to each prefix of b
+	for j := range row {
+		row[j] = j
+	}
+	for i := range len(a) {
+		diagonal := row[0]
+		row[0]++
+		for j := range len(b) {
+			if a[i] != b[j] {
+				diagonal++
+			}
+			diagonal, row[j+1] = row[j+1], min(diagonal, row[j]+1, row[j+1]+1)
+		}
+	}
+	return row[len(b)]
+}
