@@ -108,7 +108,7 @@ func (n *Node) diskProblems() (all []string) {
 		disk.Fault = n.DataDir + ": the disk does not answer"
 	}
 	if disk.Fault != "" {
-		all = append(all, fmt.Sprintf("its counts have not reached the disk for %v: a stop of all nodes would lose those that no other disk has: %s", disk.Behind.Round(time.Second), disk.Fault))
+		all = append(all, fmt.Sprintf("its counts have not reached the disk for %v: a stop of all nodes would lose those that no other disk has: %s", limiter.FormatPeriod(disk.Behind.Round(time.Second)), disk.Fault))
 	}
 	return all
 }

@@ -48,7 +48,7 @@ func (w Window) validate() error {
 	case w.Limit < 1 || w.Limit > MaxLimit:
 		return fmt.Errorf("limit is %d, must be from 1 to %d", w.Limit, MaxLimit)
 	case w.Per < MinPer || w.Per > MaxPer:
-		return fmt.Errorf("per is %v, must be from %v to %v", w.Per, MinPer, MaxPer)
+		return fmt.Errorf("per is %v, must be from %v to %v", FormatPeriod(w.Per), FormatPeriod(MinPer), FormatPeriod(MaxPer))
 	case w.Per%time.Millisecond != 0:
 		return fmt.Errorf("per is %v, must be whole milliseconds", w.Per)
 	}

@@ -109,7 +109,7 @@ func (b *browser) showsKey(key string) {
 		answer := b.text("#key")
 		// The nodes are about a minute old, so either may be true of a window of a minute.
 		certain := strings.Contains(answer, "degraded: the history is shorter") || strings.Contains(answer, "exact: from the complete history")
-		explained := strings.Contains(answer, "60 per 1m0s") && certain
+		explained := strings.Contains(answer, "60 per 1m") && certain
 		if explained && strings.Contains(answer, "suspended") == (key == refused) {
 			break
 		}

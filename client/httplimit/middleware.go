@@ -269,7 +269,7 @@ func (m *middleware) serveHolding(w *response, r *http.Request, next http.Handle
 			return // a worker has finished the run before its 202 was sent
 		}
 		if err != nil {
-			m.warn(r, "the slot of a run is not free yet, or its cost not settled", err)
+			m.warn(r, "the lease of a run is not released yet, or its cost not settled", err)
 		}
 	}()
 	ctx := context.WithValue(r.Context(), leaseContextKey{}, a.lease)

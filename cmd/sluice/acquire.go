@@ -18,6 +18,7 @@ import (
 
 	"github.com/overten/sluice/client"
 	"github.com/overten/sluice/cmd/sluice/internal/logwriter"
+	"github.com/overten/sluice/limiter"
 )
 
 // leaseVariable is the environment variable that has the id of the job's lease.
@@ -38,11 +39,11 @@ func newAcquire() *cobra.Command {
 	a := new(acquisition)
 	cmd := &cobra.Command{
 		Use:   "acquire --key KEY [flags] [-- COMMAND [ARG...]]",
-		Short: "Hold a run's slot, or reserved units, while a command runs",
-		Long: `Acquire takes a slot for one run, runs the command, and frees the slot when that ends.
+		Short: "Hold a run's lease, or reserved units, while a command runs",
+		Long: `Acquire takes a lease for one run, runs the command, and releases the lease when that ends.
 While it runs the lease is renewed; the command finds its id in SLUICE_LEASE_ID.
 
-With --reserve it takes units in place of a slot: the most that the command can cost. What it
+With --reserve it takes units in place of a run: the most that the command can cost. What it
 really cost the command says at its end by sluice release --cost; else all of it stays counted.
 
 Without a command it prints the lease's id, and leaves the lease to whoever releases it, or
@@ -50,12 +51,12 @@ until --ttl has passed.
 
 It exits as the command does, with 1 if the run is denied, or with 2 if nothing was decided.
 SIGTERM, SIGINT, SIGQUIT and SIGHUP (unless nohup had it ignored) end the command by SIGTERM,
-and if it is there 10 s later by SIGKILL. After SIGINT acquire frees the slot and dies by that
+and if it is there 10 s later by SIGKILL. After SIGINT acquire ends the lease and dies by that
 signal, unless the command ended with 0. The command stays in the process group of acquire:
 what kills or stops that group, as timeout does, reaches both.
 
-On Linux, programs that the command starts get these signals too, and the slot stays until the
-last of them has ended, also in the background. Daemons, which start a session as setsid does,
+On Linux, programs that the command starts get these signals too, and the lease stays until
+the last of them has ended, also in the background. Daemons, which start a session as setsid does,
 do not count. On other systems only the command itself counts.`,
 		Example: `  sluice acquire --key sk_live_abc --tier pro -- ./job --fast
   sluice acquire --key sk_live_abc --run nightly --request-cost 1 -- make report
@@ -71,9 +72,9 @@ do not count. On other systems only the command itself counts.`,
 	f.Uint32Var(&a.tier.runs, "runs", 0, "with --limit: how many runs the key may have at a time")
 	f.StringVar(&a.req.RunID, "run", "", "name of the run, unique within its key (default random)")
 	f.StringVar(&a.req.TaskID, "task", "", "task that the run belongs to, for support")
-	f.DurationVar(&a.req.TTL, "ttl", client.DefaultTTL, "how long the slot stays taken if this program dies, 1s to 10m")
+	f.DurationVar(&a.req.TTL, "ttl", client.DefaultTTL, "how long the lease lasts if this program dies, 1s to 10m")
 	f.Uint32Var(&a.cost, "request-cost", 0, "units of the tier's windows to take in the same step (default: they are not asked)")
-	f.Uint32Var(&a.reserve, "reserve", 0, "units to reserve in place of a slot: the most that the command can cost")
+	f.Uint32Var(&a.reserve, "reserve", 0, "units to reserve in place of a run: the most that the command can cost")
 	f.BoolVar(&a.killOnLoss, "kill-on-loss", false, "end the command if its lease is lost, rather than only say so")
 	f.SetInterspersed(false)
 	return cmd
@@ -111,7 +112,7 @@ func (a *acquisition) run(cmd *cobra.Command, args []string) error {
 	granted.Store(true)
 	defer func() {
 		if err := g.Lease.Release(cmd.Context()); err != nil {
-			fmt.Fprintln(messages, "sluice: the slot was not freed and will be when its lease expires:", err)
+			fmt.Fprintln(messages, "sluice: the lease was not released, and lasts until it expires:", err)
 		}
 	}()
 	return hold(cmd, messages, g.Lease, args, a.killOnLoss)
@@ -135,7 +136,7 @@ func (a *acquisition) complete(cmd *cobra.Command) (err error) {
 		return errors.New("--reserve: is 0, must be 1 or more: the most units that the command can cost")
 	}
 	if a.req.RequestCost != nil {
-		return errors.New("--reserve: there is a --request-cost too, which is for runs with a slot: leave one out")
+		return errors.New("--reserve: there is a --request-cost too, which is for runs: leave one out")
 	}
 	a.req.RequestCost, a.req.WithoutSlot = &a.reserve, true
 	return nil
@@ -211,7 +212,7 @@ func hold(cmd *cobra.Command, messages io.Writer, lease *client.Lease, args []st
 		select {
 		case <-done:
 		case <-lease.Lost():
-			fmt.Fprintln(messages, "sluice: the lease is lost, another run may have its slot:", lease.Err())
+			fmt.Fprintln(messages, "sluice: the lease is lost, another run may take its place:", lease.Err())
 			if killOnLoss {
 				cancel()
 			}
@@ -280,7 +281,7 @@ func printGrant(cmd *cobra.Command, output string, g client.Grant, withoutSlot b
 		fmt.Fprintf(w, "%d of %d runs in use\n", g.InUse, g.Limit)
 	}
 	if g.RetryAfter > 0 {
-		fmt.Fprintf(w, "retry after %v\n", g.RetryAfter)
+		fmt.Fprintf(w, "retry after %v\n", limiter.FormatPeriod(g.RetryAfter))
 	}
 	return nil
 }

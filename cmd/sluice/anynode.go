@@ -12,6 +12,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/overten/sluice/internal/address"
+	"github.com/overten/sluice/limiter"
 	"github.com/overten/sluice/server/secure"
 )
 
@@ -118,7 +119,7 @@ func explainCall(err error, flag, addr string, timeout time.Duration) error {
 	st := status.Convert(err)
 	switch st.Code() {
 	case codes.DeadlineExceeded:
-		return fmt.Errorf("%s: %s did not answer within %v: its process may be frozen or overloaded", flag, addr, timeout)
+		return fmt.Errorf("%s: %s did not answer within %v: its process may be frozen or overloaded", flag, addr, limiter.FormatPeriod(timeout))
 	case codes.Unimplemented:
 		return errOtherPort(flag, addr)
 	case codes.InvalidArgument:

@@ -15,6 +15,7 @@ import (
 
 	"github.com/overten/sluice/client"
 	"github.com/overten/sluice/internal/address"
+	"github.com/overten/sluice/limiter"
 	"github.com/overten/sluice/limiter/policy"
 )
 
@@ -216,10 +217,10 @@ func printDecision(w io.Writer, output string, d client.Decision, now time.Time)
 	fmt.Fprintln(t, verdict(d.Allowed, d.Reason))
 	fmt.Fprintf(t, "remaining\t%d of %d\n", d.Remaining, d.Limit)
 	if d.Reset > 0 {
-		fmt.Fprintf(t, "reset\tin %v, at %s\n", d.Reset, clockTime(now.Add(d.Reset), now))
+		fmt.Fprintf(t, "reset\tin %v, at %s\n", limiter.FormatPeriod(d.Reset), clockTime(now.Add(d.Reset), now))
 	}
 	if d.RetryAfter > 0 {
-		fmt.Fprintf(t, "retry after\t%v\n", d.RetryAfter)
+		fmt.Fprintf(t, "retry after\t%v\n", limiter.FormatPeriod(d.RetryAfter))
 	}
 	if d.Exactness != client.Exact {
 		fmt.Fprintf(t, "exactness\t%s\n", explainExactness(d.Exactness.String()))
@@ -228,7 +229,7 @@ func printDecision(w io.Writer, output string, d client.Decision, now time.Time)
 		fmt.Fprint(t, "\nwindow\tused\tremaining\tgrows in\n")
 	}
 	for _, win := range d.Windows {
-		fmt.Fprintf(t, "%d per %v\t%d\t%d\t%v\n", win.Limit, win.Per, win.Used, win.Remaining, win.Reset)
+		fmt.Fprintf(t, "%d per %v\t%d\t%d\t%v\n", win.Limit, limiter.FormatPeriod(win.Per), win.Used, win.Remaining, limiter.FormatPeriod(win.Reset))
 	}
 	return t.Flush()
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/overten/sluice/client"
+	"github.com/overten/sluice/limiter"
 	"github.com/overten/sluice/limiter/policy"
 )
 
@@ -80,7 +81,7 @@ func printAll(w io.Writer, output string, requests []client.CheckRequest, d clie
 	}
 	fmt.Fprintln(w, verdict(d.Allowed, d.Tightest().Reason))
 	if d.RetryAfter > 0 {
-		fmt.Fprintf(w, "retry after %v\n", d.RetryAfter)
+		fmt.Fprintf(w, "retry after %v\n", limiter.FormatPeriod(d.RetryAfter))
 	}
 	fmt.Fprintln(w)
 	rows := [][]string{{"", "decision", "remaining", "grows in"}}
@@ -88,9 +89,9 @@ func printAll(w io.Writer, output string, requests []client.CheckRequest, d clie
 	exactness := client.Exact
 	for i, one := range d.Each {
 		name := nameOf(requests, i)
-		rows = append(rows, []string{name, verdict(one.Allowed, one.Reason), fmt.Sprintf("%d of %d", one.Remaining, one.Limit), one.Reset.String()})
+		rows = append(rows, []string{name, verdict(one.Allowed, one.Reason), fmt.Sprintf("%d of %d", one.Remaining, one.Limit), limiter.FormatPeriod(one.Reset)})
 		for _, win := range one.Windows {
-			windows = append(windows, []string{name, fmt.Sprintf("%d per %v", win.Limit, win.Per), fmt.Sprint(win.Used), fmt.Sprint(win.Remaining), win.Reset.String()})
+			windows = append(windows, []string{name, fmt.Sprintf("%d per %v", win.Limit, limiter.FormatPeriod(win.Per)), fmt.Sprint(win.Used), fmt.Sprint(win.Remaining), limiter.FormatPeriod(win.Reset)})
 		}
 		exactness = max(exactness, one.Exactness)
 	}

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/overten/sluice/limiter"
 	adminv1 "github.com/overten/sluice/proto/sluice/admin/v1"
 )
 
@@ -132,10 +133,10 @@ func printHistory(w io.Writer, k keyJSON) {
 		fmt.Fprintln(w, "\nhistory: nothing is counted")
 		return
 	}
-	fmt.Fprintf(w, "\nhistory: %d admitted in the last %v%s\n", total, millis(span),
+	fmt.Fprintf(w, "\nhistory: %d admitted in the last %v%s\n", total, limiter.FormatPeriod(millis(span)),
 		textUnless(!k.Truncated, fmt.Sprintf(" (of the newest %d entries: there may be more)", len(k.History))))
 	label := func(i int) string { // when the slice begins
-		return "-" + (millis(span) * time.Duration(historySlices-i) / historySlices).Round(time.Millisecond).String()
+		return "-" + limiter.FormatPeriod((millis(span) * time.Duration(historySlices-i) / historySlices).Round(time.Millisecond))
 	}
 	width := 0
 	for i := range historySlices {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/overten/sluice/limiter"
 	adminv1 "github.com/overten/sluice/proto/sluice/admin/v1"
 )
 
@@ -23,7 +24,7 @@ func newInspect() *cobra.Command {
 		Use:   "inspect --key KEY",
 		Short: "Show what counts against a key, and who decides for it",
 		Long: `Inspect asks a node, any of them, for all that the cluster knows of a key: what each window
-counts, when units were admitted, which runs hold a slot, where the key is decided and how
+counts, when units were admitted, which runs are under way, where the key is decided and how
 sure that is. It counts nothing. Of many runs it lists the 50 oldest; -o json has all.
 
 It exits with 0 if the key was explained, also if nothing is known of it, else with 2.
@@ -125,10 +126,10 @@ func printWindows(w io.Writer, k keyJSON) error {
 	for _, win := range k.Windows {
 		grows := "-"
 		if win.ResetAfterMS > 0 {
-			grows = most + millis(win.ResetAfterMS).String()
+			grows = most + limiter.FormatPeriod(millis(win.ResetAfterMS))
 		}
 		rows = append(rows, []string{
-			fmt.Sprintf("%d per %v", win.Limit, millis(win.PerMS)), least + fmt.Sprint(win.Used), most + fmt.Sprint(win.Remaining), grows,
+			fmt.Sprintf("%d per %v", win.Limit, limiter.FormatPeriod(millis(win.PerMS))), least + fmt.Sprint(win.Used), most + fmt.Sprint(win.Remaining), grows,
 		})
 	}
 	return printTable(w, "", rows)

@@ -197,7 +197,7 @@ func TestInspectALongHistory(t *testing.T) {
 		o.key.State.History = append(o.key.State.History, limiter.Entry{At: limiter.Instant(1000 * time.Second), Units: 1})
 	}
 	code, out, _ := command(t, "", "inspect", "--admin", o.serve(t), "--key", operatedKey, "--tier", "pro")
-	for _, want := range []string{"at least 1000  at most 0 ", "at most 1m0s", "of the newest 1000 entries"} {
+	for _, want := range []string{"at least 1000  at most 0 ", "at most 1m", "of the newest 1000 entries"} {
 		if code != 0 || !strings.Contains(out, want) {
 			t.Errorf("%d, without %q\n%s", code, want, out)
 		}

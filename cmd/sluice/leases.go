@@ -7,6 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/overten/sluice/limiter"
 	adminv1 "github.com/overten/sluice/proto/sluice/admin/v1"
 )
 
@@ -24,8 +25,8 @@ func newLeases() *cobra.Command {
 	)
 	cmd := &cobra.Command{
 		Use:   "leases",
-		Short: "Show which runs hold slots, and what is reserved",
-		Long: `Leases asks a node, any of them, for the runs that hold a slot and for the reservations of
+		Short: "Show the runs under way, and what is reserved",
+		Long: `Leases asks a node, any of them, for the runs under way and for the reservations of
 units, of all keys, the oldest first: one that is older than any job may have been forgotten.
 
 A key appears as its identity, the hash by which nodes know it. To see the leases of one
@@ -65,7 +66,7 @@ key use sluice inspect.`,
 // printLeaseList writes leases of several keys to w as text.
 func printLeaseList(w io.Writer, all leasesJSON) error {
 	if len(all.Leases) == 0 {
-		_, err := fmt.Fprintln(w, "no run holds a slot, and nothing is reserved")
+		_, err := fmt.Fprintln(w, "no run is under way, and nothing is reserved")
 		return err
 	}
 	if err := printLeaseTable(w, "", all.Leases); err != nil || !all.More {
@@ -95,7 +96,7 @@ func printLeaseTable(w io.Writer, indent string, leases []leaseJSON) error {
 		if of == "" {
 			of = quoted(l.RequestID)
 		}
-		row := []string{quoted(l.RunID), quoted(l.TaskID), of, l.Tier, brief(millis(l.AgeMS)), millis(l.ExpiresInMS).String()}
+		row := []string{quoted(l.RunID), quoted(l.TaskID), of, l.Tier, brief(millis(l.AgeMS)), limiter.FormatPeriod(millis(l.ExpiresInMS))}
 		if units {
 			row = append(row, l.holds())
 		}
@@ -110,7 +111,7 @@ func (l *leaseJSON) holds() string {
 	case l.WithoutSlot:
 		return fmt.Sprintf("%d units", l.RequestCost)
 	case l.RequestCost > 0:
-		return fmt.Sprintf("slot, %d units", l.RequestCost)
+		return fmt.Sprintf("run, %d units", l.RequestCost)
 	}
-	return "slot"
+	return "run"
 }

@@ -33,7 +33,7 @@ func TestLeases(t *testing.T) {
 		t.Errorf("with a limit: %s", out)
 	}
 	o = &operated{}
-	if code, out, _ := command(t, "", "leases", "--admin", o.serve(t)); code != 0 || out != "no run holds a slot, and nothing is reserved\n" {
+	if code, out, _ := command(t, "", "leases", "--admin", o.serve(t)); code != 0 || out != "no run is under way, and nothing is reserved\n" {
 		t.Errorf("without any: %d %s", code, out)
 	}
 }

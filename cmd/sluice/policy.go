@@ -235,7 +235,7 @@ func printPolicy(w io.Writer, p *policy.Policy) error {
 	}
 	fmt.Fprintf(t, "\n%d keys in the directory, %d with limits of their own; others are %s\n", p.Keys(), p.Overrides(), unknown)
 	if most, ok := p.CallLimits(); ok {
-		fmt.Fprintf(t, "calls may bring limits of up to %d units, for periods of up to %v, and up to %d runs\n", most.Limit, most.Per, most.Concurrent)
+		fmt.Fprintf(t, "calls may bring limits of up to %d units, for periods of up to %v, and up to %d runs\n", most.Limit, limiter.FormatPeriod(most.Per), most.Concurrent)
 	}
 	for _, warning := range policyWarnings(p) {
 		fmt.Fprintf(t, "warning: %s\n", warning)

@@ -86,7 +86,9 @@ func windowsText(t *limiter.Tier) string {
 	return strings.Join(windows, ", ")
 }
 
-func windowText(w limiter.Window) string { return fmt.Sprintf("%d per %v", w.Limit, w.Per) }
+func windowText(w limiter.Window) string {
+	return fmt.Sprintf("%d per %v", w.Limit, limiter.FormatPeriod(w.Per))
+}
 
 // policyWarnings returns what is valid in p and probably a mistake.
 func policyWarnings(p *policy.Policy) (all []string) {

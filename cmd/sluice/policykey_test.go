@@ -26,7 +26,7 @@ func TestPolicyCheckExplainsAKey(t *testing.T) {
 		"- {sha256: " + policy.HashKey("banned") + ", status: revoked}\n" +
 		"- {sha256: " + policy.HashKey("tried") + ", tier: trial}\n"
 	for _, c := range []struct{ text, key, want string }{
-		{list, "gold", "key     listed\ntier    pro, with limits of this key alone\nlimits  90 per 1s; 5 runs\nshared  60 per 1m0s; 5 runs, by all keys of the organization acme\n\ntier "},
+		{list, "gold", "key     listed\ntier    pro, with limits of this key alone\nlimits  90 per 1s; 5 runs\nshared  60 per 1m; 5 runs, by all keys of the organization acme\n\ntier "},
 		{list, "banned", "key     revoked: all its requests are denied\ntier    free\n"},
 		{list, "tried", "key     listed\ntier    trial (shadow: its limits deny nothing)\n"},
 		{list, "other", "key     not listed: it has the default tier, unless calls name another\ntier    free\n"},
@@ -67,9 +67,9 @@ func TestPolicyCheckNoticesAHashedLineEnd(t *testing.T) {
 // A tier may have a window that another one makes pointless, mostly after only one of them was raised.
 func TestPolicyCheckWarnsOfIdleWindows(t *testing.T) {
 	for windows, want := range map[string]string{
-		"{limit: 500, per: 1m}, {limit: 10, per: 1h}":                      "500 per 1m0s never denies a request, as 10 per 1h0m0s is reached first",
-		"{limit: 10, per: 1s}, {limit: 601, per: 1m}":                      "601 per 1m0s never denies a request, as 10 per 1s is reached first",
-		"{limit: 10, per: 1m}, {limit: 10, per: 1m}":                       "10 per 1m0s never denies a request, as 10 per 1m0s is reached first",
+		"{limit: 500, per: 1m}, {limit: 10, per: 1h}":                      "500 per 1m never denies a request, as 10 per 1h is reached first",
+		"{limit: 10, per: 1s}, {limit: 601, per: 1m}":                      "601 per 1m never denies a request, as 10 per 1s is reached first",
+		"{limit: 10, per: 1m}, {limit: 10, per: 1m}":                       "10 per 1m never denies a request, as 10 per 1m is reached first",
 		"{limit: 10, per: 1s}, {limit: 600, per: 1m}":                      "",
 		"{limit: 10, per: 1s}, {limit: 60, per: 1m}, {limit: 61, per: 1h}": "",
 		"{limit: 10, per: 7s}, {limit: 20, per: 10s}":                      "",

@@ -22,7 +22,7 @@ func newRelease() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "release",
 		Short: "End a lease, and say what its work has really cost",
-		Long: `Release frees the slot of a lease that sluice acquire has taken, or ends its reservation. With
+		Long: `Release ends a lease that sluice acquire has taken, for a run or a reservation. With
 --cost only so many units stay counted: what was reserved beyond is free again at once, and
 what is missing is counted.
 

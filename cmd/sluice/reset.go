@@ -19,7 +19,7 @@ func newReset() *cobra.Command {
 		Use:   "reset",
 		Short: "Forget what a key has used, so that all of its limit is free",
 		Long: `Reset makes the cluster forget the requests that it has counted for a key, or for an
-organization. Its runs go on, and keep their slots. The keys of an organization keep what
+organization. Its runs go on, and keep their leases. The keys of an organization keep what
 each of them has used.`,
 		Example: `  sluice reset --key sk_live_abc
   sluice reset --organization acme

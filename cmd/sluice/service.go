@@ -13,6 +13,7 @@ import (
 	"google.golang.org/grpc/grpclog"
 
 	"github.com/overten/sluice/cmd/sluice/internal/logwriter"
+	"github.com/overten/sluice/limiter"
 )
 
 // logFlags are the flags that say how a long-running command logs.
@@ -27,6 +28,14 @@ func (f *logFlags) add(cmd *cobra.Command) {
 	cmd.Flags().StringVar(&f.format, "log-format", "text", "how log lines read: text or json")
 }
 
+// writePeriod makes a log for people show a duration as a policy file has it.
+func writePeriod(_ []string, a slog.Attr) slog.Attr {
+	if a.Value.Kind() == slog.KindDuration {
+		return slog.String(a.Key, limiter.FormatPeriod(a.Value.Duration()))
+	}
+	return a
+}
+
 // logger returns a logger that writes to w, or an error that names the flag with an invalid value.
 func (f *logFlags) logger(w io.Writer) (*slog.Logger, error) {
 	var level slog.Level
@@ -36,6 +45,7 @@ func (f *logFlags) logger(w io.Writer) (*slog.Logger, error) {
 	options := &slog.HandlerOptions{Level: level}
 	switch f.format {
 	case "text":
+		options.ReplaceAttr = writePeriod
 		return slog.New(slog.NewTextHandler(w, options)), nil
 	case "json":
 		return slog.New(slog.NewJSONHandler(w, options)), nil

@@ -7,6 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/overten/sluice/limiter"
 	adminv1 "github.com/overten/sluice/proto/sluice/admin/v1"
 	"github.com/overten/sluice/server/admin/health"
 )
@@ -89,7 +90,7 @@ func printTop(w io.Writer, top limitedJSON, now time.Time) error {
 	for _, why := range top.Unanswered {
 		printWrapped(w, "", "denials are missing of "+why)
 	}
-	over := millis(top.OverMS).Truncate(time.Second)
+	over := limiter.FormatPeriod(millis(top.OverMS).Truncate(time.Second))
 	if len(top.Keys) == 0 {
 		_, err := fmt.Fprintf(w, "no key was limited in the last %v\n", over)
 		return err

@@ -70,7 +70,7 @@ func (p *Policy) limitsOfCall(text string) (*limiter.Tier, error) {
 	case t.LargestLimit() > most.Limit:
 		return nil, limitsOutOfRange("a limit is %d, and the policy's call_limits allow up to %d", t.LargestLimit(), most.Limit)
 	case t.Longest() > most.Per:
-		return nil, limitsOutOfRange("a period is %s, and the policy's call_limits allow up to %s", spellPer(t.Longest()), spellPer(most.Per))
+		return nil, limitsOutOfRange("a period is %s, and the policy's call_limits allow up to %s", limiter.FormatPeriod(t.Longest()), limiter.FormatPeriod(most.Per))
 	case t.Concurrent() > most.Concurrent:
 		return nil, limitsOutOfRange("the runs are %d, and the policy's call_limits allow up to %d", t.Concurrent(), most.Concurrent)
 	}

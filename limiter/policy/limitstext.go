@@ -39,7 +39,7 @@ func ParseCallLimits(text string) (*limiter.Tier, error) {
 		}
 		for _, other := range spec.Windows {
 			if other.Per == w.Per {
-				return nil, badLimits("two windows have the period %s", spellPer(w.Per))
+				return nil, badLimits("two windows have the period %s", limiter.FormatPeriod(w.Per))
 			}
 		}
 		spec.Windows = append(spec.Windows, w)
@@ -78,12 +78,12 @@ func parseWindow(s string, number int) (w limiter.Window, err error) {
 		return w, limitsOutOfRange("the limit of window %d must be from 1 to %d", number, limiter.MaxLimit)
 	}
 	w.Limit = uint32(n)
-	// parsePer also takes signs, fractions and shorter units, which have no place in a name.
-	if w.Per, ok = parsePer(per); !ok || strings.Trim(per, "0123456789dhms") != "" {
+	// ParsePeriod also takes signs, fractions and shorter units, which have no place in a name.
+	if w.Per, ok = ParsePeriod(per); !ok || strings.Trim(per, "0123456789dhms") != "" {
 		return w, badLimits("the period of window %d must be whole numbers with their units, as 90s, 1h30m or 30d", number)
 	}
 	if w.Per < limiter.MinPer || w.Per > limiter.MaxPer {
-		return w, limitsOutOfRange("the period of window %d must be from %s to %s", number, spellPer(limiter.MinPer), spellPer(limiter.MaxPer))
+		return w, limitsOutOfRange("the period of window %d must be from %s to %s", number, limiter.FormatPeriod(limiter.MinPer), limiter.FormatPeriod(limiter.MaxPer))
 	}
 	return w, nil
 }

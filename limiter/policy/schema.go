@@ -321,15 +321,15 @@ func (b *builder) size(f field, at string) int64 {
 func (b *builder) period(f field, at string) time.Duration {
 	d, ok := time.Duration(0), false
 	if f.value.Kind == yaml.ScalarNode {
-		d, ok = parsePer(f.value.Value)
+		d, ok = ParsePeriod(f.value.Value)
 	}
 	switch {
 	case !ok:
 		b.report(f.line, at, "must be a duration with its unit, such as 1m, 500ms or 1d")
 	case d < limiter.MinPer || d > limiter.MaxPer:
-		b.report(f.line, at, "must be from %s to %s, is %s", formatPer(limiter.MinPer), formatPer(limiter.MaxPer), formatPer(d))
+		b.report(f.line, at, "must be from %s to %s, is %s", limiter.FormatPeriod(limiter.MinPer), limiter.FormatPeriod(limiter.MaxPer), limiter.FormatPeriod(d))
 	case d%time.Millisecond != 0:
-		b.report(f.line, at, "must be whole milliseconds, is %s", formatPer(d))
+		b.report(f.line, at, "must be whole milliseconds, is %s", limiter.FormatPeriod(d))
 	}
 	return d
 }

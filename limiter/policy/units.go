@@ -12,9 +12,9 @@ const defaultPer = time.Minute
 
 const day = 24 * time.Hour
 
-// parsePer reads a period: a Go duration such as 500ms or 1m30s, or whole days such as 1d. It returns false
+// ParsePeriod reads a period: a Go duration such as 500ms or 1m30s, or whole days such as 1d. It returns false
 // for anything else, and accepts periods that no window may have.
-func parsePer(s string) (time.Duration, bool) {
+func ParsePeriod(s string) (time.Duration, bool) {
 	if digits, ok := strings.CutSuffix(s, "d"); ok {
 		n, ok := parseDigits(digits)
 		if !ok || n > int64(math.MaxInt64/day) {
@@ -24,21 +24,6 @@ func parsePer(s string) (time.Duration, bool) {
 	}
 	d, err := time.ParseDuration(s)
 	return d, err == nil
-}
-
-// formatPer returns d in the shortest form that parsePer reads.
-func formatPer(d time.Duration) string {
-	if d >= day && d%day == 0 {
-		return strconv.FormatInt(int64(d/day), 10) + "d"
-	}
-	s := d.String()
-	if strings.HasSuffix(s, "m0s") {
-		s = strings.TrimSuffix(s, "0s")
-	}
-	if strings.HasSuffix(s, "h0m") {
-		s = strings.TrimSuffix(s, "0m")
-	}
-	return s
 }
 
 // sizeUnits are the units of a size. Of two with the same ending, the longer comes first.

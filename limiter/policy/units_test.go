@@ -4,6 +4,8 @@ import (
 	"math"
 	"testing"
 	"time"
+
+	"github.com/overten/sluice/limiter"
 )
 
 func TestParsePer(t *testing.T) {
@@ -12,13 +14,13 @@ func TestParsePer(t *testing.T) {
 		"1m30s": 90 * time.Second, "1.5s": 1500 * time.Millisecond, "1d": 24 * time.Hour, "30d": 720 * time.Hour,
 		"0d": 0, "106751d": 106751 * 24 * time.Hour,
 	} {
-		if got, ok := parsePer(s); !ok || got != want {
-			t.Errorf("parsePer(%q) = %v, %v; want %v", s, got, ok, want)
+		if got, ok := ParsePeriod(s); !ok || got != want {
+			t.Errorf("ParsePeriod(%q) = %v, %v; want %v", s, got, ok, want)
 		}
 	}
 	for _, s := range []string{"", "d", "60", "1 m", "m", "1M", "-1d", "+1d", "1.5d", "01d", "1d12h", "106752d", "99999999999999999999d", "1e3s", "9999999999h"} {
-		if got, ok := parsePer(s); ok {
-			t.Errorf("parsePer(%q) = %v, want none", s, got)
+		if got, ok := ParsePeriod(s); ok {
+			t.Errorf("ParsePeriod(%q) = %v, want none", s, got)
 		}
 	}
 }
@@ -28,11 +30,11 @@ func TestFormatPer(t *testing.T) {
 		time.Minute: "1m", 10 * time.Minute: "10m", time.Hour: "1h", 70 * time.Minute: "1h10m", time.Second: "1s",
 		3601 * time.Second: "1h0m1s", 10 * time.Millisecond: "10ms", 24 * time.Hour: "1d", 36 * time.Hour: "36h", 0: "0s", -time.Minute: "-1m",
 	} {
-		if got := formatPer(d); got != want {
-			t.Errorf("formatPer(%v) = %q, want %q", d, got, want)
+		if got := limiter.FormatPeriod(d); got != want {
+			t.Errorf("limiter.FormatPeriod(%v) = %q, want %q", d, got, want)
 		}
-		if back, ok := parsePer(want); !ok || back != d {
-			t.Errorf("parsePer(%q) = %v, %v; want %v", want, back, ok, d)
+		if back, ok := ParsePeriod(want); !ok || back != d {
+			t.Errorf("ParsePeriod(%q) = %v, %v; want %v", want, back, ok, d)
 		}
 	}
 }

@@ -47,7 +47,7 @@ export class Lease {
 
   /** @internal */
   lose(why: Failure): void {
-    this.#controller.abort(new SluiceError({ ...why, message: `the slot is lost: ${why.message}` }))
+    this.#controller.abort(new SluiceError({ ...why, message: `the lease is lost: ${why.message}` }))
   }
 
   /**

@@ -206,7 +206,7 @@ export class Sluice {
       const leases = this.leases.get(id)
       this.leases.delete(id)
       leases?.forEach(lease => {
-        if (why !== closed) this.log.warn(`sluice: a slot is lost; run ${lease.runId}: ${why.message}`)
+        if (why !== closed) this.log.warn(`sluice: a lease is lost; run ${lease.runId}: ${why.message}`)
         lease.lose(why)
       })
     }

@@ -103,7 +103,7 @@ test('a job is told that its slot is lost', async t => {
   await limiter.run('key', { ttlMs: 1000 }, async signal => {
     await cluster.stop(0, 'SIGKILL')
     await until('the signal is aborted', () => signal.aborted)
-    assert.match(String(signal.reason), /the slot is lost/)
+    assert.match(String(signal.reason), /the lease is lost/)
   })
 })
 

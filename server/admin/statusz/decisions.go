@@ -26,7 +26,7 @@ type tierCount struct {
 // have a row only if there were any.
 func (p *page) decisions(now limiter.Instant) decisions {
 	all, last := p.node.Rates.intervals(now), p.node.Rates.lastMinute(now)
-	d := decisions{Allowed: drawChart(all, 0, 0), Denied: drawChart(all, 1, limiter.Reasons-1), Over: brief(last.over.Round(time.Second)), Ended: brief(last.ended)}
+	d := decisions{Allowed: drawChart(all, 0, 0), Denied: drawChart(all, 1, limiter.Reasons-1), Over: limiter.FormatPeriod(last.over.Round(time.Second)), Ended: brief(last.ended)}
 	if len(all) > 0 {
 		d.Since = brief(min(all[0].from, Span))
 	}

@@ -10,6 +10,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/overten/sluice/limiter"
 	adminv1 "github.com/overten/sluice/proto/sluice/admin/v1"
 )
 
@@ -32,8 +33,8 @@ type keyAnswer struct {
 	Reserved uint64 // units of reservations
 
 	Bars    []bar
-	Counted uint64        // units in all bars
-	Over    time.Duration // time that the bars cover
+	Counted uint64 // units in all bars
+	Over    string // time that the bars cover
 }
 
 // A window is the usage of one window of the key's tier.
@@ -103,20 +104,20 @@ func newKeyAnswer(resp *adminv1.InspectResponse) *keyAnswer {
 	for _, of := range resp.GetWindows() {
 		grows := "all of it is free"
 		if of.GetResetAfterMs() > 0 {
-			grows = within + millis(of.GetResetAfterMs()).String()
+			grows = within + limiter.FormatPeriod(millis(of.GetResetAfterMs()))
 		}
-		a.Windows = append(a.Windows, window{of, millis(of.GetPerMs()).String(), grows, 0.8 * float64(of.GetLimit()), float64(of.GetLimit()) - 0.5})
+		a.Windows = append(a.Windows, window{of, limiter.FormatPeriod(millis(of.GetPerMs())), grows, 0.8 * float64(of.GetLimit()), float64(of.GetLimit()) - 0.5})
 		span = max(span, of.GetPerMs())
 	}
 	for _, l := range resp.GetLeases() {
-		a.Runs = append(a.Runs, run{l, brief(millis(l.GetAgeMs())), millis(l.GetExpiresInMs()).String()})
+		a.Runs = append(a.Runs, run{l, brief(millis(l.GetAgeMs())), limiter.FormatPeriod(millis(l.GetExpiresInMs()))})
 		if l.GetWithoutSlot() {
 			a.Reserved += uint64(l.GetRequestCost())
 		} else {
 			a.Slots++
 		}
 	}
-	a.Over = millis(span)
+	a.Over = limiter.FormatPeriod(millis(span))
 	a.Bars, a.Counted = bars(resp.GetHistory(), span)
 	return a
 }
@@ -142,7 +143,7 @@ func bars(history []*adminv1.Admission, span uint32) (all []bar, total uint64) {
 		from := millis(span) * time.Duration(slices-i) / slices
 		all = append(all, bar{
 			X: width * float64(i), Height: height * float64(n) / float64(most),
-			Title: grouped(n) + " admitted from " + from.Round(time.Millisecond).String() + " ago on",
+			Title: grouped(n) + " admitted from " + limiter.FormatPeriod(from.Round(time.Millisecond)) + " ago on",
 		})
 	}
 	return all, total

@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/overten/sluice/limiter"
 	adminv1 "github.com/overten/sluice/proto/sluice/admin/v1"
 	"github.com/overten/sluice/server/admin/health"
 )
@@ -28,7 +29,7 @@ func (p *page) limited(ctx context.Context, now time.Time) limited {
 	if err != nil {
 		return limited{Error: errorText(err)}
 	}
-	l := limited{Over: millis(resp.GetOverMs()).Truncate(time.Second).String(), Unanswered: resp.GetUnanswered()}
+	l := limited{Over: limiter.FormatPeriod(millis(resp.GetOverMs()).Truncate(time.Second)), Unanswered: resp.GetUnanswered()}
 	for _, k := range resp.GetKeys() {
 		since := now.Add(-time.Duration(k.GetSinceMs()) * time.Millisecond)
 		l.Keys = append(l.Keys, limitedKey{k, since.UTC().Format(time.TimeOnly), health.Ago(k.GetSinceMs())})

@@ -132,7 +132,7 @@ func TestPageShowsVanishedMembersAndLimitedKeys(t *testing.T) {
 	shows(t, page, "d vanished 5m ago, and is not back", "vanished 5m ago</td>", "left 61s ago</td>", "Denials are missing of c: no answer", "in the last 1m34s",
 		"<code>a36fe1e25db5470c81e99929b727c091</code>", "12,345 <small>or up to 6 more</small>", "07:56:40 <small>3m ago</small>")
 	r.admin.limited = &adminv1.ListLimitedResponse{OverMs: 60_000}
-	shows(t, r.get(t), "No key was limited in the last 1m0s.")
+	shows(t, r.get(t), "No key was limited in the last 1m.")
 }
 
 func TestPageShowsTheCluster(t *testing.T) {
@@ -234,7 +234,7 @@ func TestKeyIsExplained(t *testing.T) {
 	}
 	text := strings.Join(strings.Fields(tag.ReplaceAllString(page, " ")), " ")
 	shows(t, text, "0123456789abcdef", "c partition 4, generation 2.c.9", "a, b", "exact: from the complete history",
-		"60 per 1m0s 7 of 60 7 53 in 1.5s", "7 admitted in the last 1m0s", "1 of 10 runs, 2,000 units reserved", "&lt;run&gt; task-1 - pro - 1m 5s 2.5s",
+		"60 per 1m 7 of 60 7 53 in 1.5s", "7 admitted in the last 1m", "1 of 10 runs, 2,000 units reserved", "&lt;run&gt; task-1 - pro - 1m 5s 2.5s",
 		"chat reservation - - pro 2,000 1s 9s")
 }
 

@@ -96,7 +96,7 @@ class Engines:
 
 
 _BROKEN = (
-    "this process was forked while its parent asked the limiter or held a slot, so gRPC does not work here: "
+    "this process was forked while its parent asked the limiter or held a lease, so gRPC does not work here: "
     'start it by "spawn", or set GRPC_ENABLE_FORK_SUPPORT=1 in the environment'
 )
 

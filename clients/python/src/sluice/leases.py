@@ -246,7 +246,7 @@ class Leases:
             self._slots.remove(slot)
             slot.lost.set_result(error)
             if not self._closing.is_set():
-                log.warning("the slot of run %s is lost: %s", slot.run_id or "of another process", error)
+                log.warning("the lease of run %s is lost: %s", slot.run_id or "of another process", error)
 
     # Release
 
@@ -270,7 +270,7 @@ class Leases:
                 if error.status == "FAILED_PRECONDITION":  # it had ended
                     return True
                 if not isinstance(error, Undecided) or time.monotonic() + pause > until:
-                    log.warning("the slot of run %s is taken until its lease expires: %s", slot.run_id, error)
+                    log.warning("run %s counts until its lease expires: %s", slot.run_id, error)
                     return False
             await asyncio.sleep(pause)
             timeout, pause = max(min(2 * timeout, _RELEASE_TIMEOUT), self._timeout), 2 * pause
@@ -288,7 +288,7 @@ class Leases:
         try:
             await asyncio.wait_for(orphan.busy.acquire(), deadline - time.monotonic())
         except asyncio.TimeoutError:
-            raise undecided("the slot of an earlier call for this run is being freed") from None
+            raise undecided("the lease of an earlier call for this run is being released") from None
         orphan.taken = True
         orphan.busy.release()
         self._forget(run, orphan)

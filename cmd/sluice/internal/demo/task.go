@@ -70,7 +70,7 @@ func (ts *tasks) work(t *task, j job, leaseID string) {
 	select {
 	case <-timer.C:
 	case <-lease.Lost():
-		outcome = &contract.Error{Code: contract.InternalError, Message: "The run lost its slot."}
+		outcome = &contract.Error{Code: contract.InternalError, Message: "The run lost its lease."}
 	case <-ts.ctx.Done():
 		outcome = &contract.Error{Code: contract.ServiceUnavailable}
 	}

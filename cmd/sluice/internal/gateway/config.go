@@ -159,10 +159,10 @@ func (c *Config) problems() []problem {
 		report("fail", "must be open or closed")
 	}
 	if c.Timeout < minTimeout || c.Timeout > maxTimeout {
-		report("timeout", "must be from %v to %v, is %v", minTimeout, maxTimeout, c.Timeout)
+		report("timeout", "must be from %v to %v, is %v", limiter.FormatPeriod(minTimeout), limiter.FormatPeriod(maxTimeout), limiter.FormatPeriod(c.Timeout))
 	}
 	if c.SyncCeiling < minCeiling || c.SyncCeiling > maxCeiling {
-		report("sync_ceiling", "must be from %v to %v, is %v", minCeiling, maxCeiling, c.SyncCeiling)
+		report("sync_ceiling", "must be from %v to %v, is %v", limiter.FormatPeriod(minCeiling), limiter.FormatPeriod(maxCeiling), limiter.FormatPeriod(c.SyncCeiling))
 	}
 	for i, p := range c.TrustedProxies {
 		if !p.IsValid() {

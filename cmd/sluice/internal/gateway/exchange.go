@@ -148,8 +148,8 @@ func (x *exchange) refuse(e contract.Error, wait time.Duration) {
 // not return: it panics with http.ErrAbortHandler, at which net/http closes the connection.
 func (x *exchange) abort() { panic(http.ErrAbortHandler) }
 
-// slotStays is logged if a call that ends the gateway's part in a run has failed.
-const slotStays = "the limiter has not confirmed that a request with a run is over: the run's slot may stay taken until its lease expires"
+// runStays is logged if a call that ends the gateway's part in a run has failed.
+const runStays = "the limiter has not confirmed that a request with a run is over: the run may count until its lease expires"
 
 // settle gives up the lease. If the upstream has said the real cost, that is settled. If it answered 202 without a cost,
 // the lease stays for the worker; otherwise it is released, and what it took stays counted. settle does nothing if there is no lease or it was called before. It may wait for a call of the limiter.
@@ -175,7 +175,7 @@ func (x *exchange) settle() {
 		// The worker has released the lease before its 202 arrived.
 		x.gateway.log.Debug("lease was over already", "request_id", x.id)
 	default:
-		x.warn(slotStays, err)
+		x.warn(runStays, err)
 	}
 }
 

@@ -182,8 +182,8 @@ func (d *decoder) duration(f map[string]*yaml.Node, at string, to *time.Duration
 	if n == nil {
 		return
 	}
-	v, err := time.ParseDuration(n.Value)
-	if n.Kind != yaml.ScalarNode || err != nil {
+	v, ok := policy.ParsePeriod(n.Value)
+	if n.Kind != yaml.ScalarNode || !ok {
 		d.report(at, "must be a duration with its unit, such as 50ms or 300s")
 		return
 	}

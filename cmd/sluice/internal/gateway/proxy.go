@@ -15,6 +15,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/overten/sluice/limiter"
 	"github.com/overten/sluice/limiter/contract"
 )
 
@@ -155,7 +156,7 @@ func (x *exchange) fail(err error) {
 
 // ceilingError says which limit the response exceeded.
 func (x *exchange) ceilingError() error {
-	return fmt.Errorf("the response took longer than sync_ceiling, which is %v", x.rules.SyncCeiling)
+	return fmt.Errorf("the response took longer than sync_ceiling, which is %v", limiter.FormatPeriod(x.rules.SyncCeiling))
 }
 
 // explainUpstream returns err, which is why an upstream of this scheme gave no response, with a hint if the likely

@@ -268,7 +268,7 @@ func TestWorkerFasterThanItsAnswer(t *testing.T) {
 	if res := r.request(t, "POST", "/run", free, nil); res.status != 202 {
 		t.Fatalf("status %d", res.status)
 	}
-	if strings.Contains(r.logs.String(), "slot may stay taken") {
+	if strings.Contains(r.logs.String(), "run may count") {
 		t.Errorf("log is %s", r.logs)
 	}
 	if n := r.inUse(t, free); n != 0 {
@@ -286,7 +286,7 @@ func TestTheLogSaysThatASlotMayStayTaken(t *testing.T) {
 		upstream: func(http.ResponseWriter, *http.Request) { limiter.SetDown(true) },
 	})
 	r.request(t, "POST", "/run", free, nil)
-	for end := time.Now().Add(10 * time.Second); !strings.Contains(r.logs.String(), "slot may stay taken until its lease expires"); <-time.After(time.Millisecond) {
+	for end := time.Now().Add(10 * time.Second); !strings.Contains(r.logs.String(), "run may count until its lease expires"); <-time.After(time.Millisecond) {
 		if time.Now().After(end) {
 			t.Fatalf("log is %s", r.logs)
 		}

@@ -12,6 +12,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/overten/sluice/limiter"
 	"github.com/overten/sluice/server/httpbody"
 )
 
@@ -54,7 +55,7 @@ func (g *Gateway) Serve(ctx context.Context, l net.Listener) error {
 	_ = l.Close()
 	g.awaitLastRequests(drain)
 	if err := s.shutdown(drain); err != nil && failure == nil {
-		failure = fmt.Errorf("gateway: requests still under way after %v were cut off", g.DrainTimeout)
+		failure = fmt.Errorf("gateway: requests still under way after %v were cut off", limiter.FormatPeriod(g.DrainTimeout))
 	}
 	cut()
 	s.close()        // closes the connections that are still open
