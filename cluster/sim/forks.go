@@ -38,7 +38,7 @@ func (r *restarts) noteBypassed(p limiter.PartitionID, begun ownership.Generatio
 // noteRestored records that a node begins p with what its disk d has. A disk whose node has met the others since they bypassed its
 // state has no excuse: the node had to forget that.
 func (r *restarts) noteRestored(d *disk, p limiter.PartitionID) {
-	if at, ok := r.forks.bypassed[fork{p, d.states[p].Position.Gen}]; ok && at.add(time.Second) > d.metOthers {
+	if at, ok := r.forks.bypassed[fork{p, d.states[p].Position.Gen}]; ok && r.awaited[p] && at.add(time.Second) > d.metOthers {
 		r.forks.restored[p] = d
 	}
 }
