@@ -7,6 +7,7 @@ import (
 	"os"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -46,7 +47,7 @@ const setByVariable = "variable"
 // withOrigin returns the text of err. To each line that begins with a flag, as "--admin: ...", it adds where the flag's value comes from
 // if it is not from the command line: the variable that sets the flag, or its default, if that is an address in the line. So it does for
 // the first line that begins with a file which a flag names. To the name of a flag that stands there without its dashes, as "admin: ..."
-// or "data dir: ...", it adds these.
+// or "data dir: ...", it adds these. It leaves out API keys that were typed in a wrong place.
 func withOrigin(flags *pflag.FlagSet, err error) string {
 	lines := strings.Split(err.Error(), "\n")
 	for i, line := range lines {
@@ -65,7 +66,7 @@ func withOrigin(flags *pflag.FlagSet, err error) string {
 			lines[i] += fmt.Sprintf(" (%s is the default of --%s)", f.DefValue, f.Name)
 		}
 	}
-	return strings.Join(lines, "\n")
+	return withoutKeys(flags, strings.Join(lines, "\n"))
 }
 
 // withValue returns the flag that a variable has set to value, or nil if there is none.
@@ -93,38 +94,6 @@ func unquoted(value string) string {
 	return value
 }
 
-// explainFlag returns an error that says what to write in place of a flag of cmd that is wrong, or err itself. A node is
-// named by --addr where its port for gateways is asked, and by --admin where that for operators is.
-func explainFlag(cmd *cobra.Command, err error) error {
-	unknown := (*pflag.NotExistError)(nil)
-	if !errors.As(err, &unknown) {
-		return explainValue(err)
-	}
-	if unknown.GetSpecifiedName() == "policy" && cmd.Flags().Lookup("config") != nil {
-		return fmt.Errorf("%w: the file of --config names the policy, in its field policy", err)
-	}
-	other := map[string]string{"addr": "admin", "admin": "addr"}[unknown.GetSpecifiedName()]
-	if f := cmd.Flags().Lookup(other); f != nil {
-		return fmt.Errorf("%w: this command has --%s, by default %s", err, other, f.DefValue)
-	}
-	if name, _, _ := strings.Cut(unknown.GetSpecifiedShortnames(), "="); cmd.Flags().Lookup(name) != nil {
-		return fmt.Errorf("%w: write --%s", err, name)
-	}
-	if similar := similarFlags(cmd.Flags(), unknown.GetSpecifiedName()); len(similar) > 0 {
-		return fmt.Errorf("%w: did you mean --%s?", err, strings.Join(similar, " or --"))
-	}
-	return err
-}
-
-// similarFlags returns the names of flags that a misspelled name may mean. It finds them as cobra finds commands.
-func similarFlags(flags *pflag.FlagSet, name string) []string {
-	names := &cobra.Command{SuggestionsMinimumDistance: 2}
-	flags.VisitAll(func(f *pflag.Flag) {
-		names.AddCommand(&cobra.Command{Use: f.Name, Run: func(*cobra.Command, []string) {}})
-	})
-	return names.SuggestionsFor(strings.ReplaceAll(name, "_", "-"))
-}
-
 // onlyFlags is the cobra.PositionalArgs of commands without arguments. Who gives one has mostly left out its flag, so the error shows an
 // example with flags. It does not repeat the argument, which may be an API key.
 func onlyFlags(cmd *cobra.Command, args []string) error {
@@ -133,11 +102,14 @@ func onlyFlags(cmd *cobra.Command, args []string) error {
 	}
 	for line := range strings.Lines(cmd.Example) {
 		if strings.Contains(line, " --") {
-			return fmt.Errorf("%s takes only flags, as in: %s", cmd.Name(), strings.TrimSpace(line))
+			return explainFlag(cmd, fmt.Errorf("%s takes only flags, as in: %s", cmd.Name(), strings.TrimSpace(line)))
 		}
 	}
 	return fmt.Errorf("%s takes only flags: see --help", cmd.Name())
 }
+
+// maxShownValue is the length up to which an error repeats a wrong number or duration. A longer one may be an API key.
+const maxShownValue = 12
 
 // explainValue returns an error that says what the flag expects, such as a whole number. It returns err itself if err
 // is not about a flag's value, or if it has no explanation for the flag's type.
@@ -153,7 +125,11 @@ func explainValue(err error) error {
 	if want == "" {
 		return err
 	}
-	return fmt.Errorf("--%s: %q is not %s", invalid.GetFlag().Name, invalid.GetValue(), want)
+	value := strconv.Quote(invalid.GetValue())
+	if len(invalid.GetValue()) > maxShownValue || apiKey.MatchString(value) {
+		value = "the value"
+	}
+	return fmt.Errorf("--%s: %s is not %s", invalid.GetFlag().Name, value, want)
 }
 
 // serviceVariable matches the end of the variables that Kubernetes and Docker set for a service. Those of a service

@@ -67,7 +67,7 @@ func dieByInterrupt() {
 // run executes the command line args, prints its error, and returns the exit code.
 func run(ctx context.Context, root *cobra.Command, args []string) int {
 	root.SetArgs(args)
-	cmd, err := root.ExecuteContextC(ctx)
+	cmd, err := root.ExecuteContextC(context.WithValue(ctx, commandLine{}, args))
 	var code exitError
 	switch {
 	case err == nil:
@@ -75,7 +75,7 @@ func run(ctx context.Context, root *cobra.Command, args []string) int {
 	case errors.As(err, &code):
 		return int(code)
 	}
-	fmt.Fprintln(root.ErrOrStderr(), "sluice:", withOrigin(cmd.Flags(), err))
+	fmt.Fprintln(root.ErrOrStderr(), "sluice:", withOrigin(cmd.Flags(), explainFlag(cmd, err)))
 	return exitFailed
 }
 
@@ -97,12 +97,20 @@ who may come must name somebody. Lists are separated by commas or line breaks.`,
   sluice status                                   # how is the cluster?
   sluice top                                      # which keys are limited most?
   sluice demo                                     # node, gateway and a small API to try`,
+		Version:           currentVersion().String(),
 		SilenceUsage:      true,
 		SilenceErrors:     true,
 		PersistentPreRunE: func(cmd *cobra.Command, _ []string) error { return completeFlags(cmd.Flags()) },
 	}
 	root.AddCommand(newServe(), newGateway(), newDemo(), newCheck(), newAcquire(), newRelease(), newStatus(), newForget(), newTop(), newInspect(), newLeases(), newReset(), newPolicy(), newVersion())
-	root.SetFlagErrorFunc(explainFlag)
+	root.SetVersionTemplate("{{.Version}}\n")
+	root.InitDefaultHelpCmd()
+	if help, _, err := root.Find([]string{"help"}); err == nil {
+		help.Args = func(_ *cobra.Command, topic []string) error { // cobra itself would repeat an API key
+			_, _, err := root.Find(topic)
+			return err
+		}
+	}
 	readListsAlike(root)
 	return root
 }

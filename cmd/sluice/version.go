@@ -28,6 +28,21 @@ type versionJSON struct {
 	Arch    string `json:"arch"`
 }
 
+// currentVersion returns the version of this program.
+func currentVersion() versionJSON {
+	v := versionJSON{Version: programVersion(), Commit: commit, Date: date, Go: runtime.Version(), OS: runtime.GOOS, Arch: runtime.GOARCH}
+	if v.Commit == "" {
+		v.Commit, v.Date = fromGit()
+	}
+	return v
+}
+
+// String returns the line that `sluice version` and `sluice --version` print.
+func (v versionJSON) String() string {
+	known := slices.DeleteFunc([]string{"sluice", v.Version, v.Commit, v.Date}, func(s string) bool { return s == "" })
+	return fmt.Sprintf("%s (%s, %s/%s)", strings.Join(known, " "), v.Go, v.OS, v.Arch)
+}
+
 // newVersion returns the command `sluice version`.
 func newVersion() *cobra.Command {
 	var output string
@@ -37,16 +52,12 @@ func newVersion() *cobra.Command {
 		Example: `  sluice version -o json`,
 		Args:    onlyFlags,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			v := versionJSON{Version: programVersion(), Commit: commit, Date: date, Go: runtime.Version(), OS: runtime.GOOS, Arch: runtime.GOARCH}
-			if v.Commit == "" {
-				v.Commit, v.Date = fromGit()
-			}
+			v := currentVersion()
 			switch output {
 			case "json":
 				return printJSON(cmd.OutOrStdout(), v)
 			case "text":
-				known := slices.DeleteFunc([]string{"sluice", v.Version, v.Commit, v.Date}, func(s string) bool { return s == "" })
-				_, err := fmt.Fprintf(cmd.OutOrStdout(), "%s (%s, %s/%s)\n", strings.Join(known, " "), v.Go, v.OS, v.Arch)
+				_, err := fmt.Fprintln(cmd.OutOrStdout(), v)
 				return err
 			}
 			return fmt.Errorf("--output: %q is none of text, json", output)

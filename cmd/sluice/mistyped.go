@@ -1,0 +1,164 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+)
+
+var (
+	// plainWords matches what an error may repeat of an unknown flag or command. Anything else may be an API key.
+	plainWords = regexp.MustCompile(`^[a-zA-Z][a-z]{0,11}(-[a-z]{1,12}){0,3}$`)
+	// apiKey matches the API keys that can be told from a file's name or an address.
+	apiKey         = regexp.MustCompile(`\bsk(_live_|_test_|-)[\w-]+`)
+	unknownCommand = regexp.MustCompile(`^unknown command "(.*)" for`)
+)
+
+// mayRepeat reports whether an error may repeat a word of the command line.
+func mayRepeat(word string) bool { return plainWords.MatchString(word) && !apiKey.MatchString(word) }
+
+// withoutKeys returns text without the API keys that are among the values and arguments of flags.
+func withoutKeys(flags *pflag.FlagSet, text string) string {
+	typed := slices.Clone(flags.Args())
+	flags.Visit(func(f *pflag.Flag) { typed = append(typed, f.Value.String()) })
+	for _, m := range apiKey.FindAllStringSubmatch(strings.Join(typed, " "), -1) {
+		text = strings.ReplaceAll(text, m[0], "sk"+m[1]+"…")
+	}
+	return text
+}
+
+// commandLine is the key of a context value with the arguments as they were typed, which cobra does not keep.
+type commandLine struct{}
+
+// explainFlag returns an error that says what to write, if err is about a flag or a command that does not exist, or about
+// the type of a value. Otherwise it returns err.
+func explainFlag(cmd *cobra.Command, err error) error {
+	args, _ := cmd.Context().Value(commandLine{}).([]string)
+	if m := unknownCommand.FindStringSubmatch(err.Error()); m != nil && !mayRepeat(m[1]) {
+		return fmt.Errorf("unknown command, not repeated as it may be an API key: see %s --help", cmd.Root().Name())
+	}
+	typed := mistypedFlag(cmd.Flags(), args, err)
+	if typed == "" {
+		return explainValue(err)
+	}
+	typed, _, _ = strings.Cut(typed, "=")
+	name := strings.TrimLeft(typed, "-")
+	plain := strings.ToLower(strings.ReplaceAll(name, "_", "-"))
+	isFlag := cmd.Flags().Lookup(plain) != nil
+	switch {
+	case isFlag && name == plain:
+		return fmt.Errorf("wrong dashes in %s: write --%s", typed, name)
+	case isFlag || mayRepeat(name):
+		return fmt.Errorf("unknown flag: %s: %s", typed, adviceForFlag(cmd, plain))
+	}
+	return fmt.Errorf("unknown flag, not repeated as it may hold an API key: %s", adviceForFlag(cmd, plain))
+}
+
+// mistypedFlag returns the flag that caused err, with its dashes, or "" if there is none.
+func mistypedFlag(flags *pflag.FlagSet, args []string, err error) string {
+	var (
+		unknown *pflag.NotExistError
+		syntax  *pflag.InvalidSyntaxError
+	)
+	switch {
+	case errors.As(err, &syntax):
+		return syntax.GetSpecifiedFlag()
+	case errors.As(err, &unknown):
+		rest := unknown.GetSpecifiedShortnames() // "ttp" of -http, as there is a -h
+		for _, arg := range args {
+			if rest != "" && strings.HasPrefix(arg, "-") && !strings.HasPrefix(arg, "--") && strings.HasSuffix(arg, rest) {
+				return arg
+			}
+		}
+		return "--" + unknown.GetSpecifiedName()
+	}
+	if o := flags.Lookup("output"); o != nil { // -output is read as -o utput
+		arg := "-o" + o.Value.String()
+		if name, _, _ := strings.Cut(arg[1:], "="); flags.Lookup(name) != nil && slices.Contains(args, arg) {
+			return arg
+		}
+	}
+	return ""
+}
+
+// adviceForFlag says what to write in place of an unknown flag. name is its name in lower case, with dashes between its words.
+func adviceForFlag(cmd *cobra.Command, name string) string {
+	flags := cmd.Flags()
+	if flags.Lookup(name) != nil {
+		return "did you mean --" + name + "?"
+	}
+	if (name == "policy" || name == "limiter") && flags.Lookup("config") != nil {
+		return fmt.Sprintf("the file of --config names the %[1]s, in its field %[1]s", name)
+	}
+	if name == "version" {
+		return "write sluice --version"
+	}
+	if (name == "json" || name == "format") && flags.Lookup("output") != nil {
+		return "write -o json"
+	}
+	if found := addressFlags(flags, name); len(found) > 0 {
+		return "this command has " + strings.Join(found, ", and ")
+	}
+	var advice []string
+	owners := commandsWithFlag(cmd.Root(), name)
+	if len(owners) > 0 {
+		advice = append(advice, "it belongs to sluice "+strings.Join(owners, ", "))
+	}
+	if similar := similarFlags(flags, name, len(owners) == 0); len(similar) > 0 {
+		return strings.Join(append(advice, "did you mean --"+strings.Join(similar, " or --")+"?"), "; ")
+	}
+	return strings.Join(append(advice, "see "+cmd.CommandPath()+" --help"), "; ")
+}
+
+// addressFlags returns the flags for a command's main addresses, with their defaults, if name is a word for an address.
+func addressFlags(flags *pflag.FlagSet, name string) (found []string) {
+	if !slices.Contains(strings.Fields("p port host bind listen addr address url server node endpoint admin grpc"), name) {
+		return nil
+	}
+	for _, group := range [][]string{{"listen"}, {"grpc", "http"}, {"addr"}, {"admin"}} {
+		for _, name := range group {
+			if f := flags.Lookup(name); f != nil {
+				found = append(found, fmt.Sprintf("--%s, by default %s", name, f.DefValue))
+			}
+		}
+		if len(found) > 0 {
+			break
+		}
+	}
+	return found
+}
+
+// commandsWithFlag returns the commands below cmd that have the flag name, as in "policy check".
+func commandsWithFlag(cmd *cobra.Command, name string) (found []string) {
+	for _, below := range cmd.Commands() {
+		if below.Flags().Lookup(name) != nil {
+			found = append(found, strings.TrimPrefix(below.CommandPath(), cmd.Root().Name()+" "))
+		}
+		found = append(found, commandsWithFlag(below, name)...)
+	}
+	return found
+}
+
+// similarFlags returns the flags that name most likely means. If it is misspelled, these are first those with the fewest
+// other letters, found as cobra finds commands. Else they are those that share its words, as --request-cost and --cost do.
+func similarFlags(flags *pflag.FlagSet, name string, misspelled bool) (sharing []string) {
+	var names cobra.Command
+	flags.VisitAll(func(f *pflag.Flag) {
+		names.AddCommand(&cobra.Command{Use: f.Name, Run: func(*cobra.Command, []string) {}})
+		if a, b := "-"+f.Name+"-", "-"+name+"-"; strings.Contains(a, b) || strings.Contains(b, a) || name == "config" && f.Name == "policy" {
+			sharing = append(sharing, f.Name)
+		}
+	})
+	for _, distance := range []int{1, 2} {
+		names.SuggestionsMinimumDistance = distance
+		if near := names.SuggestionsFor(name); len(near) > 0 && name != "" && (misspelled || distance == 1 && len(sharing) == 0) {
+			return near
+		}
+	}
+	return sharing
+}
