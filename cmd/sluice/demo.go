@@ -10,11 +10,14 @@ import (
 	"net/http"
 	"net/url"
 	"os"
+	"syscall"
 	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"github.com/overten/sluice/client"
+	"github.com/overten/sluice/cluster"
 	"github.com/overten/sluice/cmd/sluice/internal/demo"
 	"github.com/overten/sluice/cmd/sluice/internal/gateway"
 	"github.com/overten/sluice/internal/address"
@@ -22,50 +25,111 @@ import (
 	"github.com/overten/sluice/server/secure"
 )
 
+const (
+	usualGRPC  = "127.0.0.1:7070" // where commands look for a node
+	usualAdmin = "127.0.0.1:7090"
+	anyPort    = "127.0.0.1:0"
+)
+
+// demoPorts are the addresses that the flags of `sluice demo` give.
+type demoPorts struct{ listen, grpc, admin string }
+
 // newDemo returns the command `sluice demo`.
 func newDemo() *cobra.Command {
 	var (
-		listen, grpcAddr string
-		logs             logFlags
+		ports demoPorts
+		logs  logFlags
 	)
 	cmd := &cobra.Command{
 		Use:   "demo",
 		Short: "Run a node, a gateway and a small API in one process, to try",
 		Long: `Demo runs a node, a gateway and a small API behind it on loopback, with keys that
 everybody knows. It prints what to try, and ends on SIGINT, SIGTERM, or when its terminal
-is closed.`,
+is closed. Beside it sluice top, status, inspect and check work without an address.`,
 		Example: `  sluice demo
   curl -i -H 'Authorization: Bearer sk_live_demo_free' http://127.0.0.1:8080/verify`,
 		Args: onlyFlags,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			defer endOnHangup(cmd)()
 			return runService(cmd, &logs, func(log *slog.Logger, _ <-chan os.Signal) error {
-				if err := errors.Join(checkListen("listen", listen, "8080"), checkListen("grpc", grpcAddr, "7070")); err != nil {
+				if err := ports.complete(cmd.Flags()); err != nil {
 					return err
 				}
-				return runDemo(cmd.Context(), cmd.OutOrStdout(), listen, grpcAddr, log)
+				return runDemo(cmd.Context(), cmd.OutOrStdout(), ports, log)
 			})
 		},
 	}
 	f := cmd.Flags()
-	f.StringVar(&listen, "listen", "127.0.0.1:8080", "`address` of the gateway")
-	f.StringVar(&grpcAddr, "grpc", "127.0.0.1:7070", "`address` of the node")
+	f.StringVar(&ports.listen, "listen", "127.0.0.1:8080", "`address` of the gateway")
+	f.StringVar(&ports.grpc, "grpc", usualGRPC, "`address` of the node")
+	f.StringVar(&ports.admin, "admin", usualAdmin, "`address` for operators; a free port if the default is taken, and none if empty")
 	logs.add(cmd)
 	return cmd
 }
 
+// complete checks the addresses, and says what to type if one is taken. In place of a default for operators that is taken it
+// chooses a free port.
+func (p *demoPorts) complete(flags *pflag.FlagSet) error {
+	errs := []error{checkListen("listen", p.listen, "8080"), checkListen("grpc", p.grpc, "7070")}
+	if p.admin != "" {
+		errs = append(errs, checkListen("admin", p.admin, "7090"))
+	}
+	if err := errors.Join(errs...); err != nil {
+		return err
+	}
+	var taken []error
+	instead := "sluice demo"
+	for _, name := range []string{"listen", "grpc", "admin"} {
+		value := flags.Lookup(name).Value.String()
+		switch err := errTaken(value); {
+		case err != nil && name == "admin" && !flags.Changed(name):
+			p.admin = anyPort
+		case err != nil:
+			taken = append(taken, forFlag(name, err))
+			instead += " --" + name + "=" + anyPort
+		case flags.Changed(name):
+			instead += " --" + name + "=" + value
+		}
+	}
+	if len(taken) > 0 {
+		return errors.Join(append(taken, errors.New("to run on free ports, type: "+instead))...)
+	}
+	return nil
+}
+
+// errTaken returns an error if another program listens on addr. Other errors are left to whoever opens the port.
+func errTaken(addr string) error {
+	if addr == "" {
+		return nil
+	}
+	lis, err := net.Listen("tcp", addr)
+	if err == nil {
+		return lis.Close()
+	}
+	if errors.Is(err, syscall.EADDRINUSE) {
+		return address.ExplainListen(err)
+	}
+	return nil
+}
+
 // runDemo runs the node, the API and the gateway until ctx ends. Then it stops the gateway first and the node last.
 // It prints to out what to try. It returns an error if one of them cannot start, or if the gateway fails.
-func runDemo(ctx context.Context, out io.Writer, listen, grpcAddr string, log *slog.Logger) error {
+func runDemo(ctx context.Context, out io.Writer, ports demoPorts, log *slog.Logger) error {
 	config, err := demo.GatewayConfig()
 	if err != nil {
 		return err
 	}
-	node, err := server.Start(server.Config{GRPC: grpcAddr, Policy: config.Policy, MaxKeys: 100_000, Log: log})
+	node, err := server.Start(server.Config{
+		GRPC: ports.grpc, Admin: ports.admin, Policy: config.Policy, MaxKeys: 100_000, Log: log,
+		Cluster: &cluster.Config{Name: "demo", Peer: anyPort, Gossip: anyPort, Version: programVersion()}, // for the port for operators
+	})
 	if err != nil {
 		return err
 	}
 	defer shutdown(ctx, node.Shutdown)
+	if err := node.Cluster().AwaitSettled(ctx); err != nil && ctx.Err() == nil {
+		return err
+	}
 
 	worker, err := client.New(node.Addr(), client.WithLogger(log))
 	if err != nil {
@@ -75,7 +139,7 @@ func runDemo(ctx context.Context, out io.Writer, listen, grpcAddr string, log *s
 	api := demo.NewUpstream(worker)
 	defer api.Close()
 	apiServer := &http.Server{Handler: api, ReadHeaderTimeout: 10 * time.Second}
-	apiListener, err := net.Listen("tcp", "127.0.0.1:0")
+	apiListener, err := net.Listen("tcp", anyPort)
 	if err != nil {
 		return err
 	}
@@ -86,12 +150,12 @@ func runDemo(ctx context.Context, out io.Writer, listen, grpcAddr string, log *s
 	}()
 	defer shutdown(ctx, apiServer.Shutdown)
 
-	lis, err := net.Listen("tcp", listen)
+	lis, err := net.Listen("tcp", ports.listen)
 	if err != nil {
 		return forFlag("listen", address.ExplainListen(err))
 	}
 	config.Limiter = node.Addr()
-	greet(out, lis.Addr().String())
+	greet(out, lis.Addr().String(), node.Addr(), node.AdminAddr())
 	run := gatewayRun{
 		config: config, upstream: &url.URL{Scheme: "http", Host: apiListener.Addr().String()}, log: log,
 		drainTimeout: gateway.DefaultDrainTimeout, clients: secure.Limit(lis, 0, log),
@@ -106,8 +170,8 @@ func shutdown(ctx context.Context, f func(context.Context) error) {
 	_ = f(ctx)
 }
 
-// greet prints the keys of the demo and requests to try. addr is the address of the gateway.
-func greet(out io.Writer, addr string) {
+// greet prints the keys of the demo and requests to try. addr is the address of the gateway, grpc and admin are those of the node.
+func greet(out io.Writer, addr, grpc, admin string) {
 	fmt.Fprintf(out, `An API behind Sluice is at http://%[1]s. Its keys are %[2]s (10 requests a
 minute, 2 runs at a time), %[3]s (60, 10), %[4]s (600, 50),
 %[5]s and %[6]s. Try:
@@ -116,7 +180,15 @@ minute, 2 runs at a time), %[3]s (60, 10), %[4]s (600, 50),
   curl -i -H 'Authorization: Bearer %[2]s' http://%[1]s/excel/generate -d '{"ms": 5000}'
   curl -i -H 'Authorization: Bearer %[3]s' http://%[1]s/excel/generate -d '{"ms": 5000, "async": true}'
   curl -i -H 'Authorization: Bearer %[3]s' 'http://%[1]s/verify?fail=insufficient_credits'
+  sluice check --key %[2]s%[7]s
+`, addr, demo.KeyFree, demo.KeyPro, demo.KeyEnterprise, demo.KeySuspended, demo.KeyRevoked, textUnless(grpc == usualGRPC, " --addr "+grpc))
+	if admin != "" {
+		fmt.Fprintf(out, `  sluice top%[1]s
+  sluice status%[1]s
+  sluice inspect --key %[2]s%[1]s
 
-Ctrl-C ends it.
-`, addr, demo.KeyFree, demo.KeyPro, demo.KeyEnterprise, demo.KeySuspended, demo.KeyRevoked)
+The node's page is http://%[3]s/statusz
+`, textUnless(admin == usualAdmin, " --admin "+admin), demo.KeyFree, admin)
+	}
+	fmt.Fprintln(out, "\nCtrl-C ends it.")
 }

@@ -48,7 +48,7 @@ func startDemo(t *testing.T) demoRun {
 	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan int, 1)
 	go func() {
-		done <- run(ctx, root, []string{"demo", "--listen", "127.0.0.1:0", "--grpc", "127.0.0.1:0"})
+		done <- run(ctx, root, []string{"demo", "--listen", "127.0.0.1:0", "--grpc", "127.0.0.1:0", "--admin", "127.0.0.1:0"})
 		outWriter.Close()
 		errWriter.Close()
 	}()

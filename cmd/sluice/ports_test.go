@@ -20,7 +20,7 @@ func TestTakenPorts(t *testing.T) {
 	}{
 		{[]string{"serve", "--name=a", "--max-keys=1000"}, []string{"grpc", "http", "peer", "gossip", "admin"}},
 		{[]string{"gateway", "--upstream=http://127.0.0.1:9"}, []string{"listen", "admin"}},
-		{[]string{"demo"}, []string{"listen", "grpc"}},
+		{[]string{"demo"}, []string{"listen", "grpc", "admin"}},
 	} {
 		for _, port := range c.ports {
 			args := slices.Clone(c.command)
@@ -60,7 +60,7 @@ func TestErrorsSayWhereAPortComesFrom(t *testing.T) {
 	})
 	t.Run("a variable", func(t *testing.T) {
 		t.Setenv("SLUICE_GRPC", addr)
-		if _, _, stderr := command(t, "", "demo", "--listen=127.0.0.1:0"); !strings.HasSuffix(stderr, "(SLUICE_GRPC sets --grpc)\n") {
+		if _, _, stderr := command(t, "", "demo", "--listen=127.0.0.1:0", "--admin="); !strings.Contains(stderr, "(SLUICE_GRPC sets --grpc)\n") {
 			t.Error(stderr)
 		}
 	})

@@ -68,7 +68,7 @@ func services(t *testing.T) map[string][]string {
 	return map[string][]string{
 		"serve":   {"serve", "--name", "a", "--grpc", free, "--http", free, "--peer", free, "--gossip", free, "--admin", free},
 		"gateway": {"gateway", "--listen", free, "--upstream", api.URL, "--config", config},
-		"demo":    {"demo", "--listen", free, "--grpc", free},
+		"demo":    {"demo", "--listen", free, "--grpc", free, "--admin", free},
 	}
 }
 
