@@ -12,7 +12,8 @@ import (
 func TestGatewayWithoutDescriptorsWarns(t *testing.T) {
 	cmd := process(t)
 	cmd.Path = "/bin/sh"
-	cmd.Args = []string{"sh", "-c", `ulimit -n 50; exec "$0" gateway --listen 127.0.0.1:0 --upstream http://127.0.0.1:1`, os.Args[0]}
+	cmd.Args = []string{"sh", "-c", `ulimit -n 50; exec "$0" "$@"`, os.Args[0]}
+	cmd.Args = append(cmd.Args, services(t)["gateway"]...)
 	stderr, err := cmd.StderrPipe()
 	if err != nil {
 		t.Fatal(err)

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -9,8 +10,11 @@ import (
 	"net"
 	"net/url"
 	"strconv"
+	"strings"
 	"sync"
 	"time"
+
+	"google.golang.org/grpc/codes"
 
 	"github.com/overten/sluice/client"
 	"github.com/overten/sluice/cmd/sluice/internal/gateway"
@@ -162,11 +166,38 @@ func (run *gatewayRun) serve(ctx context.Context) error {
 		tasks.Go(func() { do(served, gw) })
 	}
 	run.log.Info("ready", "listen", run.clients.Addr().String(), "admin", run.admin, "upstream", run.upstream.Redacted(), "limiter", run.config.Limiter)
+	tasks.Go(func() { run.warnWithoutNode(served, limiter) })
 	if err := gw.Serve(ctx, run.clients); err != nil {
 		return err
 	}
 	run.log.Info("stopped")
 	return nil
+}
+
+// firstAnswerWait is how long a gateway that starts tries to reach a node before it warns.
+const firstAnswerWait = time.Second
+
+// warnWithoutNode logs a warning if no node answers limiter. Otherwise only the first request would show a wrong address or token.
+func (run *gatewayRun) warnWithoutNode(ctx context.Context, limiter *client.Client) {
+	wait, cancel := context.WithTimeout(ctx, firstAnswerWait)
+	defer cancel()
+	var e *client.Error
+	if !errors.As(limiter.Ready(wait), &e) || ctx.Err() != nil {
+		return
+	}
+	meanwhile := "requests pass uncounted, as fail is open"
+	remedy := "start a node by sluice serve, or write the address of its --grpc as limiter into the file of --config"
+	switch {
+	case !errors.Is(e, client.ErrUndecided):
+		meanwhile = "requests get 500"
+	case run.config.Fail == client.FailClosed:
+		meanwhile = "requests get 503, as fail is closed"
+	}
+	cause := strings.Replace(cmp.Or(address.ConnectProblem(e.Message), e.Message), "client.WithTLS", "--tls or --tls-ca", 1)
+	if e.GRPC == codes.Unauthenticated || e.GRPC == codes.PermissionDenied || strings.Contains(cause, "TLS") || strings.Contains(cause, "certificate") {
+		remedy = "make --token-file and the flags --tls-... fit the nodes"
+	}
+	run.log.Warn("no node answers this gateway", "limiter", run.config.Limiter, "cause", cause, "meanwhile", meanwhile, "remedy", remedy)
 }
 
 // captureStandardLog sends what the standard logger of package log gets to gw. The returned function restores the
