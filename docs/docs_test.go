@@ -354,7 +354,7 @@ func read(t *testing.T, file string) string {
 func TestGatewayPageNamesWhatTheFilesHave(t *testing.T) {
 	page := read(t, "gateway.md")
 	for file, settings := range map[string][]string{
-		"nginx.conf":          {"return 204", "@answered", "proxy_ssl_", "/api/runs/"},
+		"nginx.conf":          {"$sluice_fail", "$sluice_origins", "sluice-tls.conf", "/api/runs/"},
 		"Caddyfile":           {"import api", "handle_errors", "tls_", "/api/runs/"},
 		"haproxy.cfg":         {"SLUICE_FAIL_CLOSED", "default-server ssl"},
 		"traefik.yaml":        {"failOpen", "serversTransports", "/api/runs/"},

@@ -36,14 +36,18 @@ func TestGateways(t *testing.T) {
 	for _, p := range programs {
 		t.Run(p.name, func(t *testing.T) {
 			t.Parallel()
-			node, api := startNode(t), startAPI(t)
-			g := p.start(t, before(node.Addr(), node.HTTPAddr(), api.at))
-			g.api, g.node = api, node
-			for _, c := range cases {
-				if p.can(t, c.name) {
-					t.Run(c.name, func(t *testing.T) { c.run(t, g) })
-				}
-			}
+			p.runCases(t)
 		})
+	}
+}
+
+func (p *program) runCases(t *testing.T) {
+	node, api := startNode(t), startAPI(t)
+	g := p.start(t, before(node.Addr(), node.HTTPAddr(), api.at))
+	g.api, g.node = api, node
+	for _, c := range cases {
+		if p.can(t, c.name) {
+			t.Run(c.name, func(t *testing.T) { c.run(t, g) })
+		}
 	}
 }

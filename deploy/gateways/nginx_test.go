@@ -6,45 +6,46 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 )
 
 var nginx = &program{
 	name:  "nginx",
-	files: []string{"nginx.conf"},
+	files: []string{"nginx.conf", "sluice-http.conf", "sluice-server.conf", "sluice-tls.conf"},
 	command: func(_ *testing.T, folder string) *exec.Cmd {
 		return exec.Command("nginx", "-p", folder, "-c", filepath.Join(folder, "nginx.conf"), "-e", "stderr", "-g",
 			"daemon off; pid "+filepath.Join(folder, "pid")+";")
 	},
-	failClosed: edit{"return 204;  # no decision", "return 500;  # no decision"},
-	tls:        edit{"http://limiter/", "https://limiter/", "# proxy_ssl_", "proxy_ssl_"},
+	failClosed: edit{"set $sluice_fail open;", "set $sluice_fail closed;"},
+	tls:        edit{"# set $sluice_scheme", "set $sluice_scheme", "# proxy_ssl_", "proxy_ssl_"},
 	sixAtOnce:  edit{"max_conns=250", "max_conns=1"},
-	byRoute:    edit{"# proxy_set_header X-Sluice-", "proxy_set_header X-Sluice-"},
+	byRoute:    edit{"# set $sluice_t", "set $sluice_t", "# set $sluice_cost", "set $sluice_cost"},
+}
+
+// nginxExample returns the first lines for nginx below a heading of docs/gateway.md.
+func nginxExample(t *testing.T, heading string) string {
+	t.Helper()
+	page, err := os.ReadFile("../../docs/gateway.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, section, _ := strings.Cut(string(page), "# "+heading+"\n")
+	_, block, _ := strings.Cut(section, "```nginx\n")
+	lines, _, found := strings.Cut(block, "```")
+	if !found {
+		t.Fatalf("gateway.md has no lines to copy below %q", heading)
+	}
+	return lines
 }
 
 // The lines of docs/gateway.md have one route count addresses, another one each key by itself, and leave all others as they are.
 func TestNginxCountsAddressesAndEndpoints(t *testing.T) {
 	t.Parallel()
-	page, err := os.ReadFile("../../docs/gateway.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	_, section, _ := strings.Cut(string(page), "### Count an address, or one endpoint\n")
-	blocks := strings.Split(section, "```")
-	if len(blocks) < 4 {
-		t.Fatal("gateway.md has no lines to copy")
-	}
-	maps, headers := strings.TrimPrefix(blocks[1], "nginx\n"), strings.TrimPrefix(blocks[3], "nginx\n")
-
 	node := startNode(t)
 	s := before(node.Addr(), node.HTTPAddr(), startAPI(t).at)
-	s.edits = []edit{{
-		"  server {\n", maps + "  server {\n",
-		"      proxy_set_header Authorization $http_authorization;\n      proxy_set_header X-Api-Key     $http_x_api_key;\n", headers,
-		"auth_request /_limit/reports;", "auth_request /_limit/login;",
-		"auth_request /_limit/partners;", "auth_request /_limit/search;",
-	}}
+	s.edits = []edit{{"    location /api/ {\n", nginxExample(t, "Count an address, or one endpoint") + "    location /api/ {\n"}}
 	g := nginx.start(t, s)
 	key := newKey()
 	for _, c := range []struct {
@@ -54,16 +55,16 @@ func TestNginxCountsAddressesAndEndpoints(t *testing.T) {
 		remaining string
 	}{
 		{"/api/items", key, nil, 200, "1"},
-		{"/api/partners/", key, nil, 200, "1"}, // a count of its own
-		{"/api/partners/", "", []string{"X-Api-Key", key}, 200, "0"},
-		{"/api/partners/", key, nil, 429, "0"},
-		{"/api/partners/", newKey(), nil, 200, "1"},
-		{"/api/partners/", newKey(), []string{"X-Api-Key", key}, 401, ""}, // the API might take either
-		{"/api/partners/", "", nil, 401, ""},
+		{"/api/search", key, nil, 200, "1"}, // a count of its own
+		{"/api/search", "", []string{"X-Api-Key", key}, 200, "0"},
+		{"/api/search", key, nil, 429, "0"},
+		{"/api/search", newKey(), nil, 200, "1"},
+		{"/api/search", newKey(), []string{"X-Api-Key", key}, 401, ""}, // the API might take either
+		{"/api/search", "", nil, 401, ""},
 		{"/api/items", key, nil, 200, "0"},
-		{"/api/reports/", "", nil, 200, "1"}, // by address: whatever the key
-		{"/api/reports/", newKey(), nil, 200, "0"},
-		{"/api/reports/", newKey(), nil, 429, "0"},
+		{"/api/login", "", nil, 200, "1"}, // by address: whatever the key
+		{"/api/login", newKey(), nil, 200, "0"},
+		{"/api/login", newKey(), nil, 429, "0"},
 	} {
 		a := g.send(t, "GET", c.path, c.key, "", c.headers...)
 		if c.remaining == "" {
@@ -72,4 +73,93 @@ func TestNginxCountsAddressesAndEndpoints(t *testing.T) {
 			a.wants(t, c.status, "X-RateLimit-Remaining", c.remaining)
 		}
 	}
+}
+
+// debianLayout has what Debian's nginx.conf has around the files of a site.
+const debianLayout = `events {}
+http {
+  types { text/html html; }
+  default_type application/octet-stream;
+  access_log off;
+  gzip on;
+  include conf.d/*.conf;
+  include sites-enabled/*;
+}`
+
+// The example of docs/gateway.md works in Debian's folders, beside a second server with other settings.
+func TestNginxInDebiansLayout(t *testing.T) {
+	t.Parallel()
+	shipped := nginx.read(t)
+	second := freeAddress(t)
+	debian := *nginx
+	debian.texts = map[string]string{
+		"nginx.conf":                  debianLayout,
+		"conf.d/sluice-http.conf":     shipped["sluice-http.conf"],
+		"snippets/sluice-server.conf": shipped["sluice-server.conf"],
+		"sites-enabled/api":           nginxExample(t, "Add it to your own nginx.conf"),
+		"sites-enabled/shop": `server {
+  listen localhost:` + second[len("127.0.0.1:"):] + `;
+  include snippets/sluice-server.conf;
+  client_max_body_size 1;
+  set $sluice_token ` + routeToken + `;
+  set $sluice_tier enterprise;
+  set $sluice_cost 2;
+  set $sluice_fail closed;
+  set $sluice_origins "https://a.example https://b.example";
+  auth_request /_limit;
+  location /private/ { deny all; }
+  location /reports/ { set $sluice_cost 5; client_max_body_size 1m; proxy_pass http://127.0.0.1:9000; }
+  location /open/ { set $sluice_fail open; proxy_pass http://127.0.0.1:9000; }
+  location ~ (limit|items)$ { proxy_pass http://127.0.0.1:9000; }
+}`,
+	}
+	node := startNode(t)
+	var api *gateway
+	t.Cleanup(func() { // once nginx has ended
+		if api != nil && strings.Contains(api.log.String(), "[warn]") {
+			t.Errorf("nginx warns: %s", api.log)
+		}
+	})
+	api = debian.start(t, before(node.Addr(), node.HTTPAddr(), startAPI(t).at))
+	shop := &gateway{program: &debian, url: "http://" + second}
+
+	key := newKey()
+	api.countPassed(t, "/api/items", key)
+	api.send(t, "GET", "/api/page.html", key, "").says(t, 429, limited, "Content-Type", "application/json")
+	key = newKey()
+	shop.send(t, "GET", "/items", key, "").wants(t, 200, "X-RateLimit-Remaining", "98")
+	shop.send(t, "POST", "/reports/", key, "a body").wants(t, 200, "X-RateLimit-Remaining", "93")
+	shop.send(t, "GET", "/private/", key, "").wants(t, 403)
+	for origin, allowed := range map[string]string{
+		"https://a.example": "https://a.example", "https://b.example": "https://b.example", "https://a.exam": "", "https://c.example": "",
+	} {
+		shop.send(t, "GET", "/items", key, "", "Origin", origin).wants(t, 200, "Access-Control-Allow-Origin", allowed)
+	}
+
+	if err := node.Shutdown(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	api.send(t, "GET", "/api/items", key, "").wants(t, 200)
+	shop.send(t, "GET", "/items", key, "").wants(t, 503)
+	shop.send(t, "GET", "/open/", key, "").wants(t, 200)
+}
+
+// Users who have merged the nginx.conf of the released commit into their own need not change it.
+func TestReleasedNginxConf(t *testing.T) {
+	t.Parallel()
+	makefile, err := os.ReadFile("../../Makefile")
+	if err != nil {
+		t.Fatal(err)
+	}
+	base := regexp.MustCompile(`(?m)^BASE \?= (\w+)`).FindSubmatch(makefile)[1]
+	released := *nginx
+	released.texts = map[string]string{}
+	for _, name := range nginx.files {
+		if text, err := exec.Command("git", "show", string(base)+":./"+name).Output(); err == nil {
+			released.texts[name] = string(text)
+		} else if name == "nginx.conf" {
+			t.Fatal(err)
+		}
+	}
+	released.runCases(t)
 }

@@ -21,6 +21,7 @@
 package gateways_test
 
 import (
+	"maps"
 	"net"
 	"net/http"
 	"os"
@@ -41,6 +42,7 @@ var programs = []*program{nginx, caddy, haproxy, envoy, traefik}
 type program struct {
 	name    string
 	files   []string
+	texts   map[string]string                           // by their names, in place of files
 	command func(t *testing.T, folder string) *exec.Cmd // starts it with the copies of the files that folder has
 
 	failClosed edit // for a configuration that fails open
@@ -128,6 +130,9 @@ func (p *program) start(t *testing.T, s setup) *gateway {
 // read returns the texts of the program's files, by their names.
 func (p *program) read(t *testing.T) map[string]string {
 	t.Helper()
+	if p.texts != nil {
+		return maps.Clone(p.texts)
+	}
 	texts := map[string]string{}
 	for _, name := range p.files {
 		b, err := os.ReadFile(name)
