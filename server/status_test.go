@@ -78,7 +78,7 @@ func TestANewPolicyOnOneNodeIsNoIllness(t *testing.T) {
 	}
 	c.eventually(10*time.Second, "the page of the other node says that a policy is on its way", func() bool {
 		_, page := a.page("/statusz")
-		return strings.Contains(page, "healthy: 2 members, a new policy is on its way") && !strings.Contains(page, "not healthy")
+		return strings.Contains(page, "healthy: 2 members, all requests are answered; a new policy is on its way") && !strings.Contains(page, "not healthy")
 	})
 }
 

@@ -67,7 +67,7 @@ func showsDeadNode(t *testing.T, s *stage) {
 func (b *browser) showsThree(self string) {
 	b.t.Helper()
 	// While the machine is busy, a node may have to stop deciding for a moment. The page then says so.
-	for end := time.Now().Add(30 * time.Second); !strings.Contains(b.text("#health .well"), "healthy: 3 members, in agreement"); b.do(chromedp.Reload()) {
+	for end := time.Now().Add(30 * time.Second); !strings.Contains(b.text("#health .well"), "healthy: 3 members, all requests are answered; in agreement"); b.do(chromedp.Reload()) {
 		if time.Now().After(end) {
 			b.t.Fatalf("the page says %q of the cluster", b.text("#health"))
 		}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -25,8 +26,8 @@ const (
 const clearScreen = "\x1b[H\x1b[2J"
 
 const statusHelp = `Status asks a node, any of them, how all members of its cluster are. The first line says
-whether all is well; if not, what is amiss follows. Of partitions the table tells how many
-a member
+whether all is well, and whether all requests are answered; what is amiss follows. Of
+partitions the table tells how many a member
 
   held      decides for
   waiting   holds without being permitted to decide at the moment: calls wait
@@ -194,7 +195,9 @@ func isTerminal(w io.Writer) bool {
 
 // printStatus writes the status to w as text: the verdict, the problems, and a table of present and former members.
 func printStatus(w io.Writer, s statusJSON) error {
-	printWrapped(w, "", s.headline)
+	verdict, numbers, _ := strings.Cut(s.headline, "; ")
+	fmt.Fprintln(w, verdict)
+	printWrapped(w, "", numbers)
 	for _, p := range s.Problems {
 		printWrapped(w, "  ", p)
 	}

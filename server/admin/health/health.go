@@ -15,7 +15,7 @@ import (
 
 // A Report is the judgement of one answer of AdminService.Members.
 type Report struct {
-	Headline  string   // whether all is well, in one line
+	Headline  string   // whether all is well and all requests are answered, in one line
 	Problems  []string // the gravest first; none: the cluster is healthy. Any may appear for seconds while a node joins or leaves
 	Notes     []string // what operators should know though it is no problem
 	Held      uint32   // partitions held by the members that answered
@@ -187,25 +187,42 @@ func copyProblems(answered []*adminv1.Member, several bool) (problems []string) 
 	return problems
 }
 
-// headline returns the judgement in one line, with the numbers of members and of partitions.
+// headline returns the judgement in one line. Up to the first semicolon it says whether requests are answered. Scripts look for a
+// beginning such as "healthy: 3 members" or "not healthy:", so that stays first.
 func (r *Report) headline(resp *adminv1.MembersResponse, answered []*adminv1.Member) string {
-	held := fmt.Sprintf("%d of %s held, %d permitted", r.Held, plural(resp.GetPartitions(), "partition"), r.Permitted)
-	members := uint32(len(resp.GetMembers()))
-	responses := fmt.Sprintf("%d of %s answered", len(answered), plural(members, "member"))
-	if len(answered) == len(resp.GetMembers()) {
-		responses = plural(members, "member")
+	members := plural(uint32(len(resp.GetMembers())), "member")
+	if len(answered) < len(resp.GetMembers()) {
+		members = fmt.Sprintf("%d of %s answered", len(answered), members)
 	}
-	verdict := "not healthy"
-	if r.Healthy() {
-		verdict = "healthy"
-	}
+	agreement := "not in agreement"
 	if resp.GetAgree() && len(answered) > 0 {
-		return fmt.Sprintf("%s: %s, in agreement on view %s; %s", verdict, responses, Short(View(answered[0])), held)
+		agreement = "in agreement on view " + Short(View(answered[0]))
+	} else if policies := groupByValue(answered, (*adminv1.Member).GetPolicy); r.Healthy() && len(policies) > 1 {
+		agreement = "a new policy is on its way: " + strings.Join(policies, ", ")
 	}
-	if policies := groupByValue(answered, (*adminv1.Member).GetPolicy); r.Healthy() && len(policies) > 1 {
-		return fmt.Sprintf("%s: %s, a new policy is on its way: %s; %s", verdict, responses, strings.Join(policies, ", "), held)
+	held := fmt.Sprintf("%d of %s held, %d permitted", r.Held, plural(resp.GetPartitions(), "partition"), r.Permitted)
+	if r.Healthy() {
+		return fmt.Sprintf("healthy: %s, %s; %s; %s", members, r.requests(resp), agreement, held)
 	}
-	return fmt.Sprintf("%s: %s, not in agreement; %s", verdict, responses, held)
+	return fmt.Sprintf("not healthy: %s; %s, %s; %s", r.requests(resp), members, agreement, held)
+}
+
+// requests says whether all requests are answered: each partition has a holder that may decide, and each member takes calls. Of a
+// member that did not answer, or that is joining, neither is known.
+func (r *Report) requests(resp *adminv1.MembersResponse) string {
+	some := func(state adminv1.NodeState) bool {
+		return slices.ContainsFunc(resp.GetMembers(), func(m *adminv1.Member) bool { return m.GetState() == state })
+	}
+	silent := slices.ContainsFunc(resp.GetMembers(), func(m *adminv1.Member) bool { return m.GetError() != "" })
+	switch {
+	case !silent && r.Permitted == 0:
+		return "no requests are answered"
+	case !silent && r.Permitted < resp.GetPartitions(), some(adminv1.NodeState_NODE_STATE_REFUSING):
+		return "some requests are not answered"
+	case silent, some(adminv1.NodeState_NODE_STATE_JOINING):
+		return "some requests may not be answered"
+	}
+	return "all requests are answered"
 }
 
 // groupByValue groups members by the value that of returns for them, such as their view: "8f21c0de (a, b)". Groups are in

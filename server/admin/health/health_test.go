@@ -17,7 +17,7 @@ const samePolicy = ": give all the same files of --policy and --envoy-config"
 
 func TestHealthy(t *testing.T) {
 	r := Of(&adminv1.MembersResponse{Partitions: 7, Agree: true, Members: []*adminv1.Member{member("a", 3), member("b", 4)}}, 0)
-	if want := "healthy: 2 members, in agreement on view 10000000; 7 of 7 partitions held, 7 permitted"; !r.Healthy() || r.Headline != want {
+	if want := "healthy: 2 members, all requests are answered; in agreement on view 10000000; 7 of 7 partitions held, 7 permitted"; !r.Healthy() || r.Headline != want {
 		t.Errorf("%v, %q; want %q", r.Problems, r.Headline, want)
 	}
 }
@@ -100,7 +100,7 @@ func TestANewPolicySpreads(t *testing.T) {
 		if !slices.Equal(r.Problems, want) {
 			t.Errorf("%d ms after a change: %q, want %q", changed, r.Problems, want)
 		}
-		const headline = "healthy: 2 members, a new policy is on its way: deadbeef (a), 00c0ffee (b); 7 of 7 partitions held, 7 permitted"
+		const headline = "healthy: 2 members, all requests are answered; a new policy is on its way: deadbeef (a), 00c0ffee (b); 7 of 7 partitions held, 7 permitted"
 		if r.Healthy() && r.Headline != headline {
 			t.Errorf("%q, want %q", r.Headline, headline)
 		}
@@ -115,5 +115,29 @@ func TestARefusedPolicyDoesNotSpread(t *testing.T) {
 	r := Of(&adminv1.MembersResponse{Partitions: 7, Members: []*adminv1.Member{first, second}}, 0)
 	if want := []string{"b: it refused its policy file", "members have different policies: deadbeef (a), 00c0ffee (b)" + samePolicy}; !slices.Equal(r.Problems, want) {
 		t.Errorf("%q, want %q", r.Problems, want)
+	}
+}
+
+// An operator who is woken must see at once whether customers notice anything.
+func TestHeadlineSaysWhetherRequestsAreAnswered(t *testing.T) {
+	const all, some, maybe = "all requests are answered", "some requests are not answered", "some requests may not be answered"
+	for name, c := range map[string]struct {
+		change func(a, b *adminv1.Member)
+		want   string
+	}{
+		"without copies": {func(a, _ *adminv1.Member) { a.Uncopied = 1 }, all},
+		"draining":       {func(a, _ *adminv1.Member) { a.State = adminv1.NodeState_NODE_STATE_DRAINING }, all},
+		"not held":       {func(a, _ *adminv1.Member) { a.Held-- }, some},
+		"not permitted":  {func(a, _ *adminv1.Member) { a.Waiting = 1 }, some},
+		"refusing":       {func(a, b *adminv1.Member) { a.State, a.Held, b.Held = adminv1.NodeState_NODE_STATE_REFUSING, 0, 7 }, some},
+		"joining":        {func(a, b *adminv1.Member) { a.State, a.Held, b.Held = adminv1.NodeState_NODE_STATE_JOINING, 0, 7 }, maybe},
+		"silent":         {func(a, _ *adminv1.Member) { a.Error = "no answer in time" }, maybe},
+		"none permitted": {func(a, b *adminv1.Member) { a.Waiting, b.Waiting = 3, 4 }, "no requests are answered"},
+	} {
+		a, b := member("a", 3), member("b", 4)
+		c.change(a, b)
+		if r := Of(&adminv1.MembersResponse{Partitions: 7, Members: []*adminv1.Member{a, b}}, 0); !strings.HasPrefix(r.Headline, "not healthy: "+c.want+"; ") {
+			t.Errorf("%s: %q, want %q", name, r.Headline, c.want)
+		}
 	}
 }

@@ -139,7 +139,7 @@ func TestPageShowsTheCluster(t *testing.T) {
 	r := newRig()
 	page := r.get(t)
 	shows(t, page, "as of 2027-01-15 08:00:00 UTC", `<span class="pill good">ready</span>`, "1m 30s", "12,345", "of 1,000,000",
-		"healthy: 3 members, in agreement on view abcdef01; 6 of 6 partitions held", "all with their owners", "33.3 %")
+		"healthy: 3 members, all requests are answered; in agreement on view abcdef01; 6 of 6 partitions held", "all with their owners", "33.3 %")
 	if strings.Contains(page, "≠ <code>") {
 		t.Error("members that agree are marked")
 	}
