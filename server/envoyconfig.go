@@ -40,7 +40,7 @@ func (n *Node) initEnvoyConfig(c *Config) error {
 	if config == nil {
 		return mistakes
 	}
-	if err := config.CheckCharges(n.policy.Envoy().Charges, c.PolicyFile); err != nil {
+	if err := checkCharges(config, n.policy, c.PolicyFile); err != nil {
 		return err
 	}
 	if mistakes != nil {
@@ -51,6 +51,7 @@ func (n *Node) initEnvoyConfig(c *Config) error {
 
 // reportEnvoyMistakes logs and counts that the node goes by files which have mistakes.
 func (n *Node) reportEnvoyMistakes(mistakes error) {
+	n.envoyRefusal.Store(causes(mistakes))
 	n.metrics.EnvoyConfigReloaded(metrics.Refused)
 	n.log.Error("parts of the files of --envoy-config are refused: a wrong rule stays as it was or is left out, and all others count", "error", mistakes.Error())
 }
@@ -60,6 +61,7 @@ func (e *envoyConfig) load(p *policy.Policy) (*rules.Config, error) {
 	e.watch.BeginRead()
 	e.merged = p.Envoy().MergeDomains
 	c, err := rules.Reload(e.config, e.path, e.merged)
+	hideKeysInRules(err)
 	e.readError = ""
 	if wrong := (*rules.Error)(nil); err != nil && !errors.As(err, &wrong) {
 		e.watch.ReadFailed()
@@ -83,7 +85,7 @@ func (n *Node) reloadEnvoyConfigLocked(always bool) {
 	c, mistakes := n.envoy.load(n.policy)
 	err := mistakes
 	if c != nil {
-		err = c.CheckCharges(n.policy.Envoy().Charges, n.policyPath())
+		err = checkCharges(c, n.policy, n.policyPath())
 		n.envoy.unfit = err != nil
 	}
 	same := err == nil && c.Fingerprint() == n.envoy.config.Fingerprint()
@@ -102,6 +104,7 @@ func (n *Node) reloadEnvoyConfigLocked(always bool) {
 	case err == nil:
 		n.metrics.EnvoyConfigReloaded(metrics.Applied)
 	case always || err.Error() != logged:
+		n.envoyRefusal.Store(causes(err))
 		n.metrics.EnvoyConfigReloaded(metrics.Refused)
 		n.log.Error("the files of --envoy-config are refused: the old rules stay", "fingerprint", n.envoy.config.Fingerprint(), "error", err.Error())
 	}
@@ -115,7 +118,7 @@ func (n *Node) reloadEnvoyConfigLocked(always bool) {
 // enough if these have the rules by now.
 func (e *envoyConfig) checkChargesLocked(p *policy.Policy, path string) error {
 	of := p.Envoy()
-	err := e.config.CheckCharges(of.Charges, path)
+	err := checkCharges(e.config, p, path)
 	if err == nil {
 		return nil
 	}

@@ -88,6 +88,9 @@ type Node struct {
 	policyMu   sync.Mutex  // guards policy and policyFile, and is held while the policy is replaced
 	policy     *policy.Policy
 	envoy      *envoyConfig // nil: there is none
+
+	// Why the files were refused last. Each is set before metrics reports a refusal, and means nothing while that reports none.
+	policyRefusal, envoyRefusal atomic.Pointer[string]
 }
 
 // Start starts a node. The error says which part of c is wrong, or what else failed; nothing is left running then.

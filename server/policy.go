@@ -106,6 +106,7 @@ func (n *Node) applyReloadLocked(p *policy.Policy, err error) {
 	}
 	switch {
 	case err != nil:
+		n.policyRefusal.Store(causes(err))
 		n.metrics.Reloaded(metrics.Refused)
 		n.log.Error("the policy file is refused: the old policy stays", "policy", n.policy.Fingerprint(), "error", err.Error())
 	case p.Fingerprint() == n.policy.Fingerprint():

@@ -85,10 +85,10 @@ func (n *Node) problems() (all []string) {
 		all = append(all, apart)
 	}
 	if n.metrics.PolicyRefused() {
-		all = append(all, "it refused its policy file, and keeps the policy that it had: its log says why")
+		all = append(all, "it refused its policy file, and keeps the policy that it had: "+*n.policyRefusal.Load())
 	}
 	if n.metrics.EnvoyConfigRefused() {
-		all = append(all, "it refused the files of --envoy-config or parts of them, and keeps what it had in their place: its log says why")
+		all = append(all, "it refused the files of --envoy-config or parts of them, and keeps what it had in their place: "+*n.envoyRefusal.Load())
 	}
 	return all
 }

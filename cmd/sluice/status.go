@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"regexp"
 	"strings"
 	"time"
 
@@ -199,7 +200,7 @@ func printStatus(w io.Writer, s statusJSON) error {
 	fmt.Fprintln(w, verdict)
 	printWrapped(w, "", numbers)
 	for _, p := range s.Problems {
-		printWrapped(w, "  ", p)
+		printProblem(w, p)
 	}
 	for _, note := range s.Notes {
 		printWrapped(w, "  ", "note: "+note)
@@ -220,4 +221,15 @@ func printStatus(w io.Writer, s statusJSON) error {
 		rows = append(rows, []string{f.Name, f.State, dash(f.GRPC), health.Ago(f.GoneMS) + " ago", "-", "-", "-", "-", "-", "-"})
 	}
 	return printTable(w, "", rows, 0, 2)
+}
+
+// unbroken matches what people copy from a problem, or search for.
+var unbroken = regexp.MustCompile(`sluice forget \S+|line \d+`)
+
+// printProblem writes a problem as printWrapped does, but breaks no line within a match of unbroken.
+func printProblem(w io.Writer, problem string) {
+	const glue = "\x00" // is no blank to printWrapped
+	var lines strings.Builder
+	printWrapped(&lines, "  ", unbroken.ReplaceAllStringFunc(problem, func(s string) string { return strings.ReplaceAll(s, " ", glue) }))
+	fmt.Fprint(w, strings.ReplaceAll(lines.String(), glue, " "))
 }
