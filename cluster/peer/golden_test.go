@@ -205,6 +205,11 @@ func operatorMessages(t *testing.T) map[string]proto.Message {
 	all["limited_request"] = limited
 	denied, err := s.Limited(ctx, limited)
 	answer("limited_response", denied, err)
+	forget := &peerv1.ForgetRequest{Name: "n2"}
+	all["forget_request"] = forget
+	s.transport.ForgetMember = func(string) (bool, error) { return true, nil }
+	forgotten, err := s.Forget(ctx, forget)
+	answer("forget_response", forgotten, err)
 	s = &service{transport: &Transport{Config: Config{Handler: troubled{}}}}
 	status, err = s.Status(ctx, new(peerv1.StatusRequest))
 	answer("status_troubled", status, err)
