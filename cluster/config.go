@@ -45,11 +45,13 @@ type Config struct {
 	Version  string                 // of the program, for operators; may be empty
 	MaxKeys  int
 	WhenFull limiter.WhenFull
-	Log      *slog.Logger                    // nil: slog.Default()
-	Problems func() []string                 // returns what is wrong with this node, for operators, a sentence each; nil: nothing
-	Notes    func() []string                 // returns what operators should know about it though it may be meant; nil: nothing
-	Limited  func(most int) peer.LimitedKeys // returns the keys that this node denied most, at most most; nil: not known
-	Tracer   Tracer                          // nil: nothing is traced
+	Log      *slog.Logger                       // nil: slog.Default()
+	Problems func() []string                    // returns what is wrong with this node, for operators, a sentence each; nil: nothing
+	Notes    func() []string                    // returns what operators should know about it though it may be meant; nil: nothing
+	Limited  func(most int) peer.LimitedKeys    // returns the keys that this node denied most, at most most; nil: not known
+	Requests func(most int) peer.LimitedKeys    // the same for all requests
+	Find     func(q peer.Query) []peer.FoundKey // returns the keys that match q, of those whose SHA-256 this node knows; nil: none
+	Tracer   Tracer                             // nil: nothing is traced
 
 	Listen     func(address string) (net.Listener, error) // opens the port for other nodes; nil: net.Listen with tcp
 	PeerServer []grpc.ServerOption                        // of that port, such as credentials; may be nil

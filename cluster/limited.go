@@ -3,37 +3,82 @@ package cluster
 import (
 	"context"
 	"sync"
+	"time"
 
 	"github.com/overten/sluice/cluster/peer"
+	"github.com/overten/sluice/limiter"
 )
 
-// Limited asks all members at once for the keys that they denied most, at most most of each. It blocks until all have answered or
-// ctx ends. It returns the answers, and for members without one the error, both by the member's name.
-func (n *Node) Limited(ctx context.Context, most int) (answers map[string]peer.LimitedKeys, errs map[string]error) {
+// askMembers calls ask for all members at once, and blocks until all calls have returned. It returns the answers, and for members
+// without one the error, both by the member's name.
+func askMembers[T any](n *Node, ask func(name string) (T, error)) (answers map[string]T, errs map[string]error) {
 	top, _ := n.Topology()
-	answers, errs = make(map[string]peer.LimitedKeys), make(map[string]error)
+	answers, errs = make(map[string]T), make(map[string]error)
 	var all sync.WaitGroup
 	var mu sync.Mutex // guards answers and errs
 	for _, m := range top.Members {
 		all.Go(func() {
-			keys, err := n.transport.Limited(ctx, m.Name, most)
+			answer, err := ask(m.Name)
 			mu.Lock()
 			defer mu.Unlock()
 			if err != nil {
 				errs[m.Name] = err
 				return
 			}
-			answers[m.Name] = keys
+			answers[m.Name] = answer
 		})
 	}
 	all.Wait()
 	return answers, errs
 }
 
-// Limited returns the keys that this node denied most, at most most.
-func (h *handler) Limited(most int) peer.LimitedKeys {
-	if h.Config.Limited == nil {
+// Limited asks all members for the keys of which they counted most by this measure, at most most of each. It blocks until all have
+// answered or ctx ends. It returns the answers, and for members without one the error, both by the member's name.
+func (n *Node) Limited(ctx context.Context, by peer.Measure, most int) (answers map[string]peer.LimitedKeys, errs map[string]error) {
+	return askMembers(n, func(name string) (peer.LimitedKeys, error) { return n.transport.Limited(ctx, name, by, most) })
+}
+
+// Limited returns the keys of which this node counted most, at most most.
+func (h *handler) Limited(by peer.Measure, most int) peer.LimitedKeys {
+	top := h.Config.Limited
+	if by == peer.Requests {
+		top = h.Requests
+	}
+	if top == nil {
 		return peer.LimitedKeys{}
 	}
-	return h.Config.Limited(most)
+	return top(most)
+}
+
+// Find asks all members for the keys that match q. It blocks and returns as Limited does.
+func (n *Node) Find(ctx context.Context, q peer.Query) (answers map[string][]peer.FoundKey, errs map[string]error) {
+	return askMembers(n, func(name string) ([]peer.FoundKey, error) { return n.transport.Find(ctx, name, q) })
+}
+
+// Find returns the keys that match q: those in this node's table, copies too, and the listed ones that it had calls for.
+func (h *handler) Find(q peer.Query) (found []peer.FoundKey) {
+	if h.Config.Find != nil {
+		found = h.Config.Find(q)
+	}
+	if q.Prefix != "" && len(q.Prefix) <= len(limiter.Identity{}.String()) {
+		for _, k := range h.table.Find(q.Prefix, peer.MaxFound) {
+			found = append(found, peer.FoundKey{Key: k})
+		}
+	}
+	return found
+}
+
+// Peek returns the state of the windows of each key, in the order of checks, whose costs it ignores. It counts nothing. For a key
+// that no node has decided within wait the result has no windows.
+func (n *Node) Peek(ctx context.Context, checks []limiter.KeyCheck, wait time.Duration) [][]limiter.WindowState {
+	calls := make([]*peer.Call, len(checks))
+	deadline := n.Clock().Add(wait)
+	for i, c := range checks {
+		calls[i] = &peer.Call{Kind: peer.Check, Key: c.Key, Tier: c.Tier.Ref(), Of: c.Tier, Explain: true, Deadline: deadline}
+	}
+	windows := make([][]limiter.WindowState, len(checks))
+	for i, a := range n.Ask(ctx, calls) {
+		windows[i] = a.Windows
+	}
+	return windows
 }

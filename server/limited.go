@@ -1,17 +1,27 @@
 package server
 
-import "github.com/overten/sluice/cluster/peer"
+import (
+	"github.com/overten/sluice/cluster/peer"
+	"github.com/overten/sluice/server/topkeys"
+)
 
 // limited returns the keys that this node denied most often, at most limit of them.
-func (n *Node) limited(limit int) peer.LimitedKeys {
+func (n *Node) limited(limit int) peer.LimitedKeys { return n.top(n.topKeys, limit) }
+
+// busiest returns the keys for which this node had the most requests, at most limit of them.
+func (n *Node) busiest(limit int) peer.LimitedKeys { return n.top(n.requests, limit) }
+
+func (n *Node) top(sketch *topkeys.Sketch, limit int) peer.LimitedKeys {
 	now := n.wallTime()
-	r := n.topKeys.Top(limit, now)
-	all := peer.LimitedKeys{Over: now.Sub(r.From), Unseen: r.Unseen}
+	r := sketch.Top(limit, now)
+	all := peer.LimitedKeys{Over: now.Sub(r.From), Unseen: r.Unseen, Sampled: r.Sampled}
 	for _, k := range r.Keys {
-		all.Keys = append(all.Keys, peer.LimitedKey{ID: k.ID, SHA256: k.SHA256, Tier: k.Tier, Denials: k.Denials, Missing: k.Missing, Since: now.Sub(k.Since)})
+		key := peer.LimitedKey{ID: k.ID, SHA256: k.SHA256, Tier: k.Tier, Count: k.Count, Missing: k.Missing, Since: now.Sub(k.Since)}
+		key.Partition, key.TierRef = k.Partition, k.TierRef
+		all.Keys = append(all.Keys, key)
 	}
 	if last := len(r.Keys) - 1; last == limit-1 && last >= 0 {
-		all.Unseen += r.Keys[last].Denials // keys beyond the limit have as many denials at most
+		all.Unseen += r.Keys[last].Count // keys beyond the limit have as many at most
 	}
 	return all
 }

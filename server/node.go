@@ -19,6 +19,7 @@ import (
 	"github.com/overten/sluice/server/admin"
 	"github.com/overten/sluice/server/envoy"
 	"github.com/overten/sluice/server/httpauth"
+	"github.com/overten/sluice/server/keynames"
 	"github.com/overten/sluice/server/metrics"
 	"github.com/overten/sluice/server/rpc"
 	"github.com/overten/sluice/server/secure/securerpc"
@@ -83,7 +84,9 @@ type Node struct {
 	failed  chan error         // see Failed
 
 	metrics    *metrics.Metrics
-	topKeys    *topkeys.Sketch
+	topKeys    *topkeys.Sketch // of denials
+	requests   *topkeys.Sketch
+	seen       keynames.Seen
 	policyFile *policyFile // nil: there is none
 	policyMu   sync.Mutex  // guards policy and policyFile, and is held while the policy is replaced
 	policy     *policy.Policy
@@ -103,7 +106,7 @@ func Start(c Config) (_ *Node, err error) {
 		return nil, err
 	}
 	n := &Node{log: c.Log, clock: c.Clock, failed: make(chan error, 4), metrics: metrics.New()}
-	n.topKeys = topkeys.New(n.wallTime())
+	n.topKeys, n.requests = topkeys.New(n.wallTime()), topkeys.New(n.wallTime())
 	if err := n.initPolicy(&c); err != nil {
 		return nil, err
 	}
@@ -218,7 +221,7 @@ func (n *Node) join(c *Config, secrets limiter.Secrets) (err error) {
 		}
 		return n.problems()
 	}
-	of.Notes, of.Limited = n.plainTextNotes, n.limited
+	of.Notes, of.Limited, of.Requests, of.Find = n.plainTextNotes, n.limited, n.busiest, n.seen.Find
 	n.protectPeers(&of)
 	if n.tracer != nil {
 		of.Tracer = n.tracer.Cluster()
@@ -237,7 +240,7 @@ func (n *Node) serve(c *Config, secrets limiter.Secrets) {
 	hasher := limiter.NewHasher(secrets, c.partitions)
 	of := rpc.Config{
 		Table: n.table, Hasher: hasher, Sealer: limiter.NewSealer(secrets, c.partitions),
-		Policy: c.Policy, Clock: n.clock, Log: c.Log, Metrics: n.metrics, TopKeys: n.topKeys,
+		Policy: c.Policy, Clock: n.clock, Log: c.Log, Metrics: n.metrics, TopKeys: n.topKeys, Requests: n.requests, Seen: &n.seen,
 		Options: securerpc.ServerOptions(n.guards.grpc), NotReady: n.notReady, WhyUndecided: n.whyUndecided,
 	}
 	if n.cluster != nil {

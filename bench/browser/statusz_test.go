@@ -36,7 +36,34 @@ func TestStatusz(t *testing.T) {
 		b.wouldComplain()
 	}
 	s.hides(t, shown, refused)
+	fitsWithLongNames(t, s)
 	showsDeadNode(t, s)
+}
+
+// fitsWithLongNames puts the longest names that nodes, customers and tiers may have into the page. No table may need scrolling.
+func fitsWithLongNames(t *testing.T, s *stage) {
+	b := open(t, 1200, 900)
+	b.do(chromedp.EmulateViewport(1200, 900), chromedp.Navigate(s.page(0)))
+	for end := time.Now().Add(30 * time.Second); b.count("#limited tbody tr") == 0; b.do(chromedp.Reload()) {
+		if time.Now().After(end) {
+			t.Fatalf("no key is limited: %q", b.text("#limited"))
+		}
+		<-time.After(100 * time.Millisecond)
+	}
+	for _, names := range []string{`{}`, `{
+		const set = (selector, text) => document.querySelectorAll(selector).forEach(e => e.firstChild.replaceWith(text))
+		set("#members tbody th", "n".repeat(128))
+		set("#limited tbody th", "W".repeat(200))
+		set("#limited td.text, #decisions tbody th", "t".repeat(64))
+		set("#members td.text", "v0.0.0-20260102030405-0123456789ab+dirty")
+		set("#members .addresses small", "gateways sluice-0.sluice-peers.limits.svc.cluster.local:7070")
+	}`} {
+		b.do(chromedp.Evaluate[chromedp.Void](names))
+		if cut := get(b, chromedp.Evaluate[[]string](`[document.documentElement, ...document.querySelectorAll("section, .wide")].
+			filter(e => e.scrollWidth > e.clientWidth).map(e => e.closest("section, html").id + " by " + (e.scrollWidth - e.clientWidth))`)); len(cut) > 0 {
+			t.Errorf("at a width of 1200 these are cut off: %q", cut)
+		}
+	}
 }
 
 // showsDeadNode kills the last node. On a wide screen and on a phone the page says so before anybody scrolls, and

@@ -141,8 +141,10 @@ func (operators) Leases(context.Context, *limiter.Key, int) ([]LeaseStatus, bool
 	return []LeaseStatus{{Node: "n1", Key: goldenKey, RunID: "r", TaskID: "t", RequestID: "q", Tier: "free", Age: time.Second, Left: time.Minute}}, true, nil
 }
 
-func (operators) Limited(int) LimitedKeys {
-	key := LimitedKey{ID: goldenKey.ID, SHA256: [32]byte{1, 2}, Tier: "free", Denials: 11, Missing: 12, Since: time.Hour}
+func (operators) Find(Query) []FoundKey { return []FoundKey{{goldenKey, [32]byte{1, 2}}} }
+
+func (operators) Limited(Measure, int) LimitedKeys {
+	key := LimitedKey{ID: goldenKey.ID, SHA256: [32]byte{1, 2}, Tier: "free", Count: 11, Missing: 12, Since: time.Hour}
 	return LimitedKeys{Over: time.Minute, Unseen: 13, Keys: []LimitedKey{key}}
 }
 
@@ -179,6 +181,13 @@ func (reserving) Leases(context.Context, *limiter.Key, int) ([]LeaseStatus, bool
 	return []LeaseStatus{{Node: "n1", Key: goldenKey, RunID: "r", Units: 14, NoSlot: true}}, false, nil
 }
 
+// busy is a node that counts a sample of its requests.
+type busy struct{ Handler }
+
+func (busy) Limited(Measure, int) LimitedKeys {
+	return LimitedKeys{Sampled: true, Keys: []LimitedKey{{ID: goldenKey.ID, Partition: 15, TierRef: "free", Count: 16}}}
+}
+
 // operatorMessages returns the requests of operators and the answers to them, by the names of their files.
 func operatorMessages(t *testing.T) map[string]proto.Message {
 	t.Helper()
@@ -210,6 +219,13 @@ func operatorMessages(t *testing.T) map[string]proto.Message {
 	s.transport.ForgetMember = func(string) (bool, error) { return true, nil }
 	forgotten, err := s.Forget(ctx, forget)
 	answer("forget_response", forgotten, err)
+	find, requests := &peerv1.FindRequest{Prefix: "0102", Keys: []*peerv1.Key{key}}, &peerv1.LimitedRequest{Most: 7, Requests: true}
+	all["find_request"], all["requests_request"] = find, requests
+	found, err := s.Find(ctx, find)
+	answer("find_response", found, err)
+	s = &service{transport: &Transport{Config: Config{Handler: busy{}}}}
+	counted, err := s.Limited(ctx, requests)
+	answer("requests_response", counted, err)
 	s = &service{transport: &Transport{Config: Config{Handler: troubled{}}}}
 	status, err = s.Status(ctx, new(peerv1.StatusRequest))
 	answer("status_troubled", status, err)

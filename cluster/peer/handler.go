@@ -44,8 +44,10 @@ type Handler interface {
 type Operator interface {
 	// Status returns the state of this node.
 	Status() NodeStatus
-	// Limited returns up to maxKeys keys: those that this node has denied most often lately.
-	Limited(maxKeys int) LimitedKeys
+	// Limited returns up to maxKeys keys: those of which this node has counted most lately.
+	Limited(by Measure, maxKeys int) LimitedKeys
+	// Find returns the keys that match q.
+	Find(q Query) []FoundKey
 	// Inspect returns what this node knows of a key, or an error if it does not hold the key's partition. tier is the
 	// tier that Exactness in the result is for; it may be empty.
 	Inspect(ctx context.Context, key limiter.Key, tier string) (KeyStatus, error)

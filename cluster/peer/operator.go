@@ -2,7 +2,6 @@ package peer
 
 import (
 	"context"
-	"crypto/sha256"
 	"errors"
 	"fmt"
 	"math"
@@ -247,32 +246,39 @@ func (s *service) Reset(ctx context.Context, req *peerv1.ResetRequest) (*peerv1.
 	return &peerv1.ResetResponse{Found: found}, nil
 }
 
-// errNoLimited is returned for a node of a version that cannot answer Limited.
-var errNoLimited = errors.New("its version does not count denials by key")
+// Errors for a node of a version that cannot answer Limited.
+var (
+	errNoLimited  = errors.New("its version does not count denials by key")
+	errNoRequests = errors.New("its version does not count requests by key")
+)
 
-// Limited asks the node of that name for up to maxKeys keys: those that it has denied most often lately. maxKeys must
+// Limited asks the node of that name for up to maxKeys keys: those of which it has counted most lately. maxKeys must
 // not be negative. Limited blocks until the answer has come or ctx ends. It returns an error if the node is of a version
-// that does not count denials by key.
-func (t *Transport) Limited(ctx context.Context, name string, maxKeys int) (LimitedKeys, error) {
+// that does not count by this measure.
+func (t *Transport) Limited(ctx context.Context, name string, by Measure, maxKeys int) (LimitedKeys, error) {
 	c, err := t.operatorClient(name)
 	switch {
 	case err != nil:
 		return LimitedKeys{}, err
 	case c == nil:
-		return t.Handler.Limited(maxKeys), nil
+		return t.Handler.Limited(by, maxKeys), nil
 	}
-	m, err := c.Limited(ctx, &peerv1.LimitedRequest{Most: uint32(maxKeys)}, grpc.MaxCallRecvMsgSize(maxOperatorReply))
+	m, err := c.Limited(ctx, &peerv1.LimitedRequest{Most: uint32(maxKeys), Requests: by == Requests}, grpc.MaxCallRecvMsgSize(maxOperatorReply))
 	if status.Code(err) == codes.Unimplemented {
 		return LimitedKeys{}, errNoLimited
 	}
 	if err != nil {
 		return LimitedKeys{}, errorFromStatus(name, err)
 	}
-	all := LimitedKeys{Over: clampDuration(m.GetOverNs()), Unseen: m.GetUnseen()}
+	if by == Requests && !m.GetRequests() {
+		return LimitedKeys{}, errNoRequests
+	}
+	all := LimitedKeys{Over: clampDuration(m.GetOverNs()), Unseen: m.GetUnseen(), Sampled: m.GetSampled()}
 	for _, k := range m.GetKeys() {
 		key := LimitedKey{
 			ID: limiter.IdentityOf(k.GetIdentityHi(), k.GetIdentityLo()), Tier: k.GetTier(),
-			Denials: k.GetDenials(), Missing: k.GetMissing(), Since: clampDuration(k.GetSinceNs()),
+			Partition: limiter.PartitionID(min(k.GetPartition(), math.MaxUint16)), TierRef: k.GetTierRef(),
+			Count: k.GetDenials(), Missing: k.GetMissing(), Since: clampDuration(k.GetSinceNs()),
 		}
 		copy(key.SHA256[:], k.GetSha256())
 		all.Keys = append(all.Keys, key)
@@ -280,20 +286,21 @@ func (t *Transport) Limited(ctx context.Context, name string, maxKeys int) (Limi
 	return all, nil
 }
 
-// Limited returns up to req.Most keys: those that this node has denied most often lately. Another node calls it
+// Limited returns up to req.Most keys: those of which this node has counted most lately. Another node calls it
 // through Transport.Limited.
 func (s *service) Limited(_ context.Context, req *peerv1.LimitedRequest) (*peerv1.LimitedResponse, error) {
-	all := s.transport.Handler.Limited(int(min(req.GetMost(), math.MaxInt32)))
-	m := &peerv1.LimitedResponse{OverNs: nonNegativeNanos(all.Over), Unseen: all.Unseen}
+	by := Denials
+	if req.GetRequests() {
+		by = Requests
+	}
+	all := s.transport.Handler.Limited(by, int(min(req.GetMost(), math.MaxInt32)))
+	m := &peerv1.LimitedResponse{OverNs: nonNegativeNanos(all.Over), Unseen: all.Unseen, Requests: req.GetRequests(), Sampled: all.Sampled}
 	for _, k := range all.Keys {
 		hi, lo := k.ID.Words()
-		key := &peerv1.LimitedKey{
-			IdentityHi: hi, IdentityLo: lo, Tier: k.Tier, Denials: k.Denials, Missing: k.Missing, SinceNs: nonNegativeNanos(k.Since),
-		}
-		if k.SHA256 != [sha256.Size]byte{} {
-			key.Sha256 = k.SHA256[:]
-		}
-		m.Keys = append(m.Keys, key)
+		m.Keys = append(m.Keys, &peerv1.LimitedKey{
+			IdentityHi: hi, IdentityLo: lo, Tier: k.Tier, Denials: k.Count, Missing: k.Missing, SinceNs: nonNegativeNanos(k.Since),
+			Sha256: hashToProto(k.SHA256), Partition: uint32(k.Partition), TierRef: k.TierRef,
+		})
 	}
 	return m, nil
 }

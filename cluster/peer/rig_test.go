@@ -262,7 +262,9 @@ func (m *member) Leases(ctx context.Context, key *limiter.Key, most int) ([]Leas
 	return m.leases[:min(most, len(m.leases))], most < len(m.leases), m.err
 }
 
-func (m *member) Limited(most int) LimitedKeys { return m.limited }
+func (m *member) Limited(Measure, int) LimitedKeys { return m.limited }
+
+func (m *member) Find(Query) []FoundKey { return nil }
 
 func (m *member) Reset(ctx context.Context, key limiter.Key) (bool, error) {
 	return m.err == nil, m.err

@@ -82,19 +82,31 @@ type LeaseStatus struct {
 	NoSlot    bool          // it is a reservation
 }
 
-// LimitedKeys are the keys that one node has denied most often lately because of their limits.
+// A Measure is what a node counts for each key.
+type Measure uint8
+
+// The measures.
+const (
+	Denials  Measure = iota // because of the key's limits
+	Requests                // allowed or denied
+)
+
+// LimitedKeys are the keys of which one node has counted most lately, by one Measure.
 type LimitedKeys struct {
-	Over   time.Duration // for how long denials were counted
-	Unseen uint64        // a key that is not in Keys was denied this often at most
-	Keys   []LimitedKey  // those denied most often first
+	Over    time.Duration // for how long it counted
+	Unseen  uint64        // the largest count that a key may have which is not in Keys
+	Sampled bool          // the counts are estimates from a sample
+	Keys    []LimitedKey  // the largest count first
 }
 
-// A LimitedKey is one of LimitedKeys. It was denied from Denials to Denials+Missing times.
+// A LimitedKey is one of LimitedKeys. Its count is from Count to Count+Missing.
 type LimitedKey struct {
-	ID      limiter.Identity
-	SHA256  [sha256.Size]byte // by which the policy lists the key; zero: it does not
-	Tier    string
-	Denials uint64
-	Missing uint64
-	Since   time.Duration // since the first denial after a whole minute of the clock without any
+	ID        limiter.Identity
+	Partition limiter.PartitionID
+	SHA256    [sha256.Size]byte // by which the policy lists the key; zero: it does not
+	Tier      string            // for people
+	TierRef   string            // see limiter.Tier.Ref
+	Count     uint64
+	Missing   uint64
+	Since     time.Duration // since the first that was counted after a whole minute of the clock without any
 }

@@ -47,8 +47,8 @@ func TestCheckSeveralKeys(t *testing.T) {
 		{[]string{"--key", "a", "--key", "b", "--limit", "5/1m"}, "--limit: is for one key"},
 		{[]string{"--key", "a", "--tier", "", "--key", "b", "--tier", "gold"}, "--tier of key 2: the node's policy has no such tier"},
 		{[]string{"--key", "a", "--key", "a"}, "--key of key 2: is also that of key 1"},
-		{[]string{"--key", "a", "--organization", "nobody"}, `--organization: "nobody" is none of the organizations`},
-		{[]string{"--organization", "nobody"}, `--organization: "nobody" is none of the organizations`},
+		{[]string{"--key", "a", "--organization", "nobody"}, `--organization: is none of the organizations`},
+		{[]string{"--organization", "nobody"}, `--organization: is none of the organizations`},
 		{nil, "--key: is required"},
 	} {
 		if code, _, stderr := check(c.args...); code != exitFailed || !strings.Contains(stderr, c.want) {

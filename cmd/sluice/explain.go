@@ -12,7 +12,9 @@ import (
 
 // keyJSON is a key as `inspect -o json` prints it, named as in the API.
 type keyJSON struct {
-	Identity   string          `json:"identity"`
+	Identity string `json:"identity"`
+	SHA256   string `json:"sha256,omitempty"` // under which the policy file lists the key
+	ownerJSON
 	Found      bool            `json:"found"`
 	Status     string          `json:"status"`
 	Tier       string          `json:"tier,omitempty"`
@@ -44,6 +46,10 @@ type usageJSON struct {
 	ResetAfterMS uint32 `json:"reset_after_ms"`
 }
 
+func usageOf(w *adminv1.Window) usageJSON {
+	return usageJSON{w.GetLimit(), w.GetPerMs(), w.GetUsed(), w.GetRemaining(), w.GetResetAfterMs()}
+}
+
 // admissionJSON is an entry of a key's history: units that were admitted together.
 type admissionJSON struct {
 	AgeMS uint32 `json:"age_ms"`
@@ -53,6 +59,7 @@ type admissionJSON struct {
 // leaseJSON is a run that holds a slot of a key, or a reservation of units.
 type leaseJSON struct {
 	Identity    string `json:"identity,omitempty"` // of the key, in lists of several keys
+	ownerJSON          // the same
 	RunID       string `json:"run_id"`
 	TaskID      string `json:"task_id"`
 	RequestID   string `json:"request_id"`
@@ -77,7 +84,7 @@ func keyOf(resp *adminv1.InspectResponse) keyJSON {
 	at := resp.GetPlacement()
 	out := keyJSON{
 		Identity: resp.GetIdentity(), Found: resp.GetFound(), Status: enumName(resp.GetStatus(), "KEY_STATUS_"), Tier: resp.GetTier(), Assumed: resp.GetTierAssumed(),
-		Shadow: resp.GetShadow(), OwnLimits: resp.GetOwnLimits(),
+		SHA256: resp.GetSha256(), ownerJSON: ownerOf(resp), Shadow: resp.GetShadow(), OwnLimits: resp.GetOwnLimits(),
 		Partition: at.GetPartition(), Holder: at.GetHolder(), Generation: at.GetGeneration(),
 		Copies: append([]string{}, at.GetCopies()...), Permitted: at.GetPermitted(),
 		Exactness: enumName(resp.GetExactness(), "EXACTNESS_"), HorizonMS: resp.GetHorizonMs(), Truncated: resp.GetHistoryTruncated(),
@@ -85,7 +92,7 @@ func keyOf(resp *adminv1.InspectResponse) keyJSON {
 		Windows: []usageJSON{}, History: []admissionJSON{}, Leases: []leaseJSON{},
 	}
 	for _, w := range resp.GetWindows() {
-		out.Windows = append(out.Windows, usageJSON{w.GetLimit(), w.GetPerMs(), w.GetUsed(), w.GetRemaining(), w.GetResetAfterMs()})
+		out.Windows = append(out.Windows, usageOf(w))
 	}
 	for _, a := range resp.GetHistory() {
 		out.History = append(out.History, admissionJSON{a.GetAgeMs(), a.GetUnits()})

@@ -27,17 +27,23 @@ func newInspect() *cobra.Command {
 counts, when units were admitted, which runs are under way, where the key is decided and how
 sure that is. It counts nothing. Of many runs it lists the 50 oldest; -o json has all.
 
+--name and --hash must fit exactly one key. Nodes find a key by its name or its sha256 once
+one of them had a request of it since it started, and by its identity while anything is
+counted for it.
+
 It exits with 0 if the key was explained, also if nothing is known of it, else with 2.
 With --key - the key is read from standard input, and shows neither in the history of the
 shell nor in the list of processes; a key in SLUICE_KEY shows in neither, too.`,
 		Example: `  sluice inspect --key sk_live_abc
   sluice inspect --key sk_live_abc --tier pro -o json
+  sluice inspect --name 'Acme GmbH'
+  sluice inspect --hash a36fe1e25db5
   sluice inspect --organization acme
   pass show api/key | sluice inspect --key - --admin 10.0.0.2:7090
   sluice inspect --key sk_live_abc --reset            # show it, then forget what it used`,
 		Args: onlyFlags,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			key, shared, err := of.read(cmd.InOrStdin())
+			req, err := of.read(cmd)
 			if err != nil {
 				return err
 			}
@@ -45,18 +51,18 @@ shell nor in the list of processes; a key in SLUICE_KEY shows in neither, too.`,
 			if err != nil {
 				return err
 			}
-			if shared != "" && named != "" {
+			if req.Tier != "" && named != "" {
 				return errors.New("--organization: has the tier that the policy names: leave out --tier and --limit")
 			}
-			named += shared
+			req.Tier += named
 			admin, err := flags.connect()
 			if err != nil {
 				return err
 			}
 			defer admin.Close()
-			out, err := inspect(cmd, admin, key, named, reset)
+			out, err := inspect(cmd, admin, req, reset)
 			if err != nil {
-				return explainOrganization(of.organization, admin.readable(err))
+				return of.explain(admin, req, err)
 			}
 			if flags.output == "json" {
 				return printJSON(cmd.OutOrStdout(), out)
@@ -71,19 +77,19 @@ shell nor in the list of processes; a key in SLUICE_KEY shows in neither, too.`,
 	return cmd
 }
 
-// inspect returns what the cluster knows of key. With reset it then makes the cluster forget what was admitted to the
+// inspect returns what the cluster knows of the key of req. With reset it then makes the cluster forget what was admitted to the
 // key; the result still shows the key as it was. An empty tier leaves the choice to the node. Both calls together may
 // take as long as --timeout allows.
-func inspect(cmd *cobra.Command, admin *adminClient, key, tier string, reset bool) (keyJSON, error) {
+func inspect(cmd *cobra.Command, admin *adminClient, req *adminv1.InspectRequest, reset bool) (keyJSON, error) {
 	ctx, cancel := admin.bounded(cmd.Context())
 	defer cancel()
-	resp, err := admin.Inspect(ctx, &adminv1.InspectRequest{Key: key, Tier: tier})
+	resp, err := admin.Inspect(ctx, req)
 	if err != nil {
 		return keyJSON{}, err
 	}
 	out := keyOf(resp)
 	if reset {
-		r, err := admin.Reset(ctx, &adminv1.ResetRequest{Key: key, Tier: tier})
+		r, err := admin.Reset(ctx, resetRequest(req))
 		if err != nil {
 			return keyJSON{}, err
 		}
@@ -100,7 +106,13 @@ func printKey(w io.Writer, k keyJSON) error {
 		copies = "none: a crash of the holder loses what is below"
 	}
 	waits := textUnless(k.Permitted, ", NOT permitted at the moment: calls wait")
+	if name := k.label(); name != "" {
+		printWrapped(w, "name       ", name)
+	}
 	printWrapped(w, "identity   ", k.Identity)
+	if k.SHA256 != "" {
+		printWrapped(w, "sha256     ", k.SHA256)
+	}
 	printWrapped(w, "tier       ", tierLine(k))
 	printWrapped(w, "held by    ", fmt.Sprintf("%s, partition %d, generation %s%s", dash(k.Holder), k.Partition, dash(k.Generation), waits))
 	printWrapped(w, "copied by  ", copies)

@@ -130,8 +130,8 @@ func TestOrganizationsAreInspectedAndReset(t *testing.T) {
 		want string
 	}{
 		{[]string{"reset", "--key", "acme"}, "nobody holds the partition"},
-		{[]string{"reset", "--organization", "nobody"}, `--organization: "nobody" is none of the organizations that the policy file lists`},
-		{[]string{"inspect", "--organization", "nobody"}, `--organization: "nobody" is none of the organizations that the policy file lists`},
+		{[]string{"reset", "--organization", "nobody"}, `--organization: is none of the organizations that the policy file lists`},
+		{[]string{"inspect", "--organization", "nobody"}, `--organization: is none of the organizations that the policy file lists`},
 		{[]string{"inspect", "--organization", "acme", "--tier", "pro"}, "leave out --tier and --limit"},
 		{[]string{"reset", "--organization", "acme", "--key", "k"}, "--organization: there is a --key too"},
 		{[]string{"reset"}, "--key: is missing"},

@@ -3,20 +3,22 @@ package main
 import (
 	"errors"
 	"fmt"
-	"io"
 	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/overten/sluice/limiter/policy"
+	adminv1 "github.com/overten/sluice/proto/sluice/admin/v1"
 )
 
 // keyFlags name whom a command for operators is about: a key, or an organization.
-type keyFlags struct{ key, organization string }
+type keyFlags struct{ key, name, hash, organization string }
 
 // add defines the flags on cmd.
 func (f *keyFlags) add(cmd *cobra.Command) {
 	cmd.Flags().StringVar(&f.key, "key", "", "the API key; -: the one on standard input")
+	cmd.Flags().StringVar(&f.name, "name", "", "in place of a key, the name that the policy gives it or an organization; SLUICE_NAME does not set it")
+	cmd.Flags().StringVar(&f.hash, "hash", "", "in place of a key, the first 8 or more `digits` of its identity or its sha256")
 	addOrganization(cmd, &f.organization, "in place of a key, the `name` of an organization in the policy: what its keys share")
 }
 
@@ -25,21 +27,57 @@ func addOrganization(cmd *cobra.Command, name *string, usage string) {
 	cmd.Flags().StringVar(name, "organization", "", usage)
 }
 
-// read returns the key and the tier as calls name them. The tier is "" for an API key. A key may be on the standard input
-// in.
-func (f *keyFlags) read(in io.Reader) (key, tier string, err error) {
-	switch {
-	case f.organization != "" && f.key != "":
-		return "", "", errors.New("--organization: there is a --key too: ask about one after the other")
-	case f.organization != "":
-		return f.organization, policy.OrganizationTier, nil
-	case f.key == "-":
-		key, err = readKey(in)
-		return key, "", err
-	case f.key == "":
-		return "", "", errors.New("--key: is missing")
+// read returns a request for the key or organization that the flags of cmd name. The command line comes before the
+// environment, and SLUICE_NAME never counts: it names a node. A key may be on the standard input.
+func (f *keyFlags) read(cmd *cobra.Command) (req *adminv1.InspectRequest, err error) {
+	var typed, inherited []string
+	for _, name := range []string{"key", "organization", "name", "hash"} {
+		switch flag := cmd.Flags().Lookup(name); {
+		case len(flag.Annotations[setByVariable]) == 0 && flag.Changed:
+			typed = append(typed, name)
+		case flag.Changed && name != "name":
+			inherited = append(inherited, name)
+		}
 	}
-	return f.key, "", nil
+	given := typed
+	if len(given) == 0 {
+		given = inherited
+	}
+	switch {
+	case len(given) == 0:
+		return nil, errors.New("--key: is missing, or in its place --name, --hash or --organization")
+	case len(given) > 1:
+		return nil, fmt.Errorf("--%s: there is a --%s too: ask about one after the other", given[1], given[0])
+	case cmd.Flags().Lookup(given[0]).Value.String() == "":
+		return nil, fmt.Errorf("--%s: is missing", given[0])
+	case given[0] == "organization":
+		return &adminv1.InspectRequest{Key: f.organization, Tier: policy.OrganizationTier}, nil
+	case given[0] == "name":
+		return &adminv1.InspectRequest{Name: f.name}, nil
+	case given[0] == "hash":
+		return &adminv1.InspectRequest{Hash: f.hash}, nil
+	}
+	req = &adminv1.InspectRequest{Key: f.key}
+	if f.key == "-" {
+		req.Key, err = readKey(cmd.InOrStdin())
+	}
+	return req, err
+}
+
+// explain returns the error of a call for req as people should read it.
+func (f *keyFlags) explain(admin *adminClient, req *adminv1.InspectRequest, err error) error {
+	switch err = admin.readable(err); {
+	case err.Error() != "--key: is required":
+		return explainOrganization(f.organization, err)
+	case req.GetName() != "":
+		return errOlderNode("--name")
+	}
+	return errOlderNode("--hash")
+}
+
+// errOlderNode returns the error for a flag that the node which was asked does not know.
+func errOlderNode(flag string) error {
+	return fmt.Errorf("%s: the node that was asked has an earlier version, which cannot do that: name an upgraded one by --admin", flag)
 }
 
 // explainOrganization returns an error about an organization that the policy lacks as one about the flag. It returns
@@ -48,7 +86,7 @@ func explainOrganization(name string, err error) error {
 	if name == "" || !strings.Contains(err.Error(), "is the name of no organization") {
 		return err
 	}
-	return fmt.Errorf("--organization: %q is none of the organizations that the policy file lists", name)
+	return errors.New("--organization: is none of the organizations that the policy file lists") // without name, which may be an API key
 }
 
 // textsValue is the value of a flag that may be given several times, each time with one text. A comma separates nothing,

@@ -29,8 +29,8 @@ func newLeases() *cobra.Command {
 		Long: `Leases asks a node, any of them, for the runs under way and for the reservations of
 units, of all keys, the oldest first: one that is older than any job may have been forgotten.
 
-A key appears as its identity, the hash by which nodes know it. To see the leases of one
-key use sluice inspect.`,
+A key appears as its identity, the hash by which nodes know it, and with the name that the
+policy gives it. To see the leases of one key use sluice inspect.`,
 		Example: `  sluice leases
   sluice leases --limit 5 --admin 10.0.0.2:7090 -o json`,
 		Args: onlyFlags,
@@ -49,7 +49,7 @@ key use sluice inspect.`,
 			out := leasesJSON{Leases: []leaseJSON{}, More: resp.GetMore()}
 			for _, l := range resp.GetLeases() {
 				of := leaseOf(l)
-				of.Identity = l.GetIdentity()
+				of.Identity, of.ownerJSON = l.GetIdentity(), ownerOf(l)
 				out.Leases = append(out.Leases, of)
 			}
 			if flags.output == "json" {
@@ -91,7 +91,9 @@ func printLeaseTable(w io.Writer, indent string, leases []leaseJSON) error {
 	if units {
 		rows[0] = append(rows[0], "holds")
 	}
+	var owners []ownerJSON
 	for _, l := range leases {
+		owners = append(owners, l.ownerJSON)
 		of := l.Identity
 		if of == "" {
 			of = quoted(l.RequestID)
@@ -101,6 +103,9 @@ func printLeaseTable(w io.Writer, indent string, leases []leaseJSON) error {
 			row = append(row, l.holds())
 		}
 		rows = append(rows, row)
+	}
+	if addNames(rows, 2, owners) {
+		return printTable(w, indent, rows, 0, 1, 2, 4)
 	}
 	return printTable(w, indent, rows, 0, 1, 2, 3)
 }

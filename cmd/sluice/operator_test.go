@@ -86,7 +86,15 @@ func (o *operated) Leases(_ context.Context, _ *limiter.Key, most int) ([]peer.L
 	return o.leases[:min(most, len(o.leases))], most < len(o.leases), nil
 }
 
-func (o *operated) Limited(context.Context, int) (map[string]peer.LimitedKeys, map[string]error) {
+func (o *operated) Find(context.Context, peer.Query) (map[string][]peer.FoundKey, map[string]error) {
+	return nil, o.silent
+}
+
+func (o *operated) Peek(_ context.Context, checks []limiter.KeyCheck, _ time.Duration) [][]limiter.WindowState {
+	return make([][]limiter.WindowState, len(checks))
+}
+
+func (o *operated) Limited(context.Context, peer.Measure, int) (map[string]peer.LimitedKeys, map[string]error) {
 	return o.limited, o.silent
 }
 

@@ -110,12 +110,12 @@ func checkPolicy(w io.Writer, path, envoyConfig, key string, asJSON bool) error 
 			out.EnvoyConfig.WithPolicy = c.FingerprintWith(p.Fingerprint())
 		}
 		if key != "" {
-			out.Key = policyKeyToJSON(ofKey)
+			out.Key = policyKeyToJSON(p, ofKey)
 		}
 		return printJSON(w, out)
 	}
 	if key != "" {
-		printPolicyKey(w, ofKey)
+		printPolicyKey(w, p, ofKey)
 		fmt.Fprintln(w)
 	}
 	if err := printPolicy(w, p); err != nil || c == nil {

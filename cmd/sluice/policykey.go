@@ -18,6 +18,9 @@ type policyKeyJSON struct {
 	Tier         *tierJSON `json:"tier,omitempty"` // nil: the key has none
 	OwnLimits    bool      `json:"own_limits"`     // the limits are of this key alone
 	Organization string    `json:"organization,omitempty"`
+
+	Name             string `json:"name,omitempty"`
+	OrganizationName string `json:"organization_name,omitempty"`
 }
 
 // errHashedLineEnd is the error for a key that the file lists with a line end, as `echo` writes it.
@@ -41,20 +44,23 @@ func resolveKey(p *policy.Policy, key string) (policy.Resolution, error) {
 	return r, nil
 }
 
-// policyKeyToJSON returns r as `policy check -o json` prints it.
-func policyKeyToJSON(r policy.Resolution) *policyKeyJSON {
-	out := &policyKeyJSON{Listed: r.Known, Status: r.Status.String(), OwnLimits: r.OwnLimits()}
+// policyKeyToJSON returns what p says of a key, r, as `policy check -o json` prints it.
+func policyKeyToJSON(p *policy.Policy, r policy.Resolution) *policyKeyJSON {
+	out := &policyKeyJSON{Listed: r.Known, Status: r.Status.String(), OwnLimits: r.OwnLimits(), Name: p.KeyName(r.SHA256)}
 	if r.Tier != nil {
 		out.Tier = new(tierToJSON(r.Tier))
 	}
 	if r.Organization != nil {
-		out.Organization = r.Organization.Name
+		out.Organization, out.OrganizationName = r.Organization.Name, r.Organization.DisplayName
 	}
 	return out
 }
 
-// printPolicyKey writes what r says of a key to w.
-func printPolicyKey(w io.Writer, r policy.Resolution) {
+// printPolicyKey writes what p says of a key, r, to w.
+func printPolicyKey(w io.Writer, p *policy.Policy, r policy.Resolution) {
+	if name := p.KeyName(r.SHA256); name != "" {
+		fmt.Fprintf(w, "name    %s\n", name)
+	}
 	switch {
 	case r.Known && r.Status == policy.Active:
 		fmt.Fprintln(w, "key     listed")
@@ -73,7 +79,8 @@ func printPolicyKey(w io.Writer, r policy.Resolution) {
 	fmt.Fprintf(w, "tier    %s%s%s\n", r.Tier.Name(), textUnless(!r.OwnLimits(), withOwnLimits), textUnless(!r.Tier.Shadow(), asShadow))
 	fmt.Fprintf(w, "limits  %s; %d runs\n", windowsText(r.Tier), r.Tier.Concurrent())
 	if o := r.Organization; o != nil {
-		fmt.Fprintf(w, "shared  %s; %d runs, by all keys of the organization %s\n", windowsText(o.Tier), o.Tier.Concurrent(), o.Name)
+		fmt.Fprintf(w, "shared  %s; %d runs, by all keys of the organization %s\n", windowsText(o.Tier), o.Tier.Concurrent(),
+			o.Name+textUnless(o.DisplayName == "", " ("+o.DisplayName+")"))
 	}
 }
 

@@ -1,14 +1,10 @@
 package main
 
 import (
-	"bytes"
-	"encoding/json"
 	"fmt"
 	"io"
-	"os"
 	"regexp"
 	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 
@@ -22,9 +18,6 @@ const (
 	exitUnreachable = 1
 	exitUnhealthy   = 2
 )
-
-// clearScreen makes a terminal clear its screen and move the cursor to the top.
-const clearScreen = "\x1b[H\x1b[2J"
 
 const statusHelp = `Status asks a node, any of them, how all members of its cluster are. The first line says
 whether all is well, and whether all requests are answered; what is amiss follows. Of
@@ -55,8 +48,7 @@ It exits with 1 if the node cannot be asked, with 2 if the cluster is not health
 func newStatus() *cobra.Command {
 	var (
 		flags    adminFlags
-		watch    bool
-		every    time.Duration
+		watch    watchFlags
 		expected int
 	)
 	cmd := &cobra.Command{
@@ -77,8 +69,11 @@ func newStatus() *cobra.Command {
 				return unreachable(cmd, err)
 			}
 			defer admin.Close()
-			if watch {
-				return watchStatus(cmd, admin, statusView{expected, flags.output}, every)
+			if watch.on {
+				return watch.run(cmd, flags.output, func(w io.Writer) error {
+					_, err := showStatus(cmd, admin, w, statusView{expected, flags.output})
+					return err
+				})
 			}
 			healthy, err := showStatus(cmd, admin, cmd.OutOrStdout(), statusView{expected, flags.output})
 			switch {
@@ -93,8 +88,7 @@ func newStatus() *cobra.Command {
 	cmd.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error { return unreachable(cmd, explainFlag(cmd, err)) })
 	flags.add(cmd)
 	cmd.Flags().IntVar(&expected, "members", 0, "how many members there should be; 0: those that are there, and those that vanished lately")
-	cmd.Flags().BoolVarP(&watch, "watch", "w", false, "show it again and again until interrupted; as JSON, one line each time")
-	cmd.Flags().DurationVar(&every, "every", 2*time.Second, "how long --watch waits in between")
+	watch.add(cmd)
 	return cmd
 }
 
@@ -125,73 +119,6 @@ func showStatus(cmd *cobra.Command, admin *adminClient, w io.Writer, view status
 		return s.Healthy, printJSON(w, s)
 	}
 	return s.Healthy, printStatus(w, s)
-}
-
-// watchStatus shows the status again and again, every so often, until the context of cmd ends; then it returns nil.
-// If no node can be asked, it prints why and tries again. It returns an error only if every is not positive or the
-// output cannot be written.
-func watchStatus(cmd *cobra.Command, admin *adminClient, view statusView, every time.Duration) error {
-	if every <= 0 {
-		return fmt.Errorf("--every: is %v, must be above 0", every)
-	}
-	out := cmd.OutOrStdout()
-	var between string // is written before each status but the first
-	if view.output == "text" {
-		between = "\n"
-		if isTerminal(out) {
-			between = clearScreen
-		}
-	}
-	tick := time.NewTicker(every)
-	defer tick.Stop()
-	for first := true; ; first = false {
-		var page bytes.Buffer // written at once, so that a terminal does not flicker
-		if !first {
-			page.WriteString(between)
-		}
-		err := showPage(cmd, admin, &page, view)
-		if cmd.Context().Err() != nil {
-			return nil
-		}
-		if err != nil {
-			if _, err := fmt.Fprintln(cmd.ErrOrStderr(), "sluice:", err); err != nil {
-				return err // the reader has gone
-			}
-		} else if _, err := out.Write(page.Bytes()); err != nil {
-			return err
-		}
-		select {
-		case <-cmd.Context().Done():
-			return nil
-		case <-tick.C:
-		}
-	}
-}
-
-// showPage writes the status to page. JSON takes a single line there, unlike with showStatus.
-func showPage(cmd *cobra.Command, admin *adminClient, page *bytes.Buffer, view statusView) error {
-	if view.output != "json" {
-		_, err := showStatus(cmd, admin, page, view)
-		return err
-	}
-	var indented bytes.Buffer
-	if _, err := showStatus(cmd, admin, &indented, view); err != nil {
-		return err
-	}
-	if err := json.Compact(page, indented.Bytes()); err != nil {
-		return err
-	}
-	return page.WriteByte('\n')
-}
-
-// isTerminal reports whether w is a terminal or another character device, such as /dev/null.
-func isTerminal(w io.Writer) bool {
-	f, ok := w.(*os.File)
-	if !ok {
-		return false
-	}
-	info, err := f.Stat()
-	return err == nil && info.Mode()&os.ModeCharDevice != 0
 }
 
 // printStatus writes the status to w as text: the verdict, the problems, and a table of present and former members.

@@ -3,6 +3,7 @@ package main
 import (
 	"fmt"
 	"io"
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -12,98 +13,179 @@ import (
 	"github.com/overten/sluice/server/admin/health"
 )
 
-// limitedJSON lists the keys with the most denials, as `top -o json` prints it, named as in the API.
+// limitedJSON lists the first keys by some measure, as `top -o json` prints it, named as in the API.
 type limitedJSON struct {
+	By         string           `json:"by"`
 	Keys       []limitedKeyJSON `json:"keys"`
 	OverMS     uint32           `json:"over_ms"`
-	Unanswered []string         `json:"unanswered"` // nodes whose denials are missing, each with the reason
+	Unanswered []string         `json:"unanswered"`          // nodes whose counts are missing, each with the reason
+	Sampled    bool             `json:"sampled"`             // counts are estimates
+	Compared   uint32           `json:"compared,omitempty"`  // by used: so many keys
+	Undecided  uint32           `json:"undecided,omitempty"` // by used: for so many more no node answered
 }
 
-// limitedKeyJSON is a key that was denied because of its limits. The true number of denials is from Denials to
-// Denials plus Missing.
+// limitedKeyJSON is a key with its denials or its requests. The true number is up to Missing higher.
 type limitedKeyJSON struct {
-	Identity string    `json:"identity"`
-	SHA256   string    `json:"sha256,omitempty"` // under which the policy file lists the key; "": it does not list it
-	Tier     string    `json:"tier"`
-	Denials  uint64    `json:"denials"`
-	Missing  uint64    `json:"missing"`
-	Since    time.Time `json:"since"`
+	Identity string `json:"identity"`
+	SHA256   string `json:"sha256,omitempty"` // under which the policy file lists the key; "": it does not list it
+	ownerJSON
+	Tier     string     `json:"tier"`
+	Denials  *uint64    `json:"denials,omitempty"`  // nil: requests were counted
+	Requests uint64     `json:"requests,omitempty"` // 0: denials were counted
+	Missing  uint64     `json:"missing"`
+	Since    time.Time  `json:"since"`
+	Window   *usageJSON `json:"window,omitempty"` // by used: the fullest
 }
 
 // newTop returns the command `sluice top`.
 func newTop() *cobra.Command {
 	var (
 		flags adminFlags
+		watch watchFlags
 		limit uint32
+		by    string
 	)
 	cmd := &cobra.Command{
 		Use:   "top",
-		Short: "Show which keys are limited most, and since when",
-		Long: `Top asks a node, any of them, which keys the cluster denied most in the last one to two
-minutes because of their limits, and since when: a whole minute of the clock without any
-denial ends it.
+		Short: "Show which keys are limited most, send most, or are nearest to their limit",
+		Long: `Top asks a node, any of them, about the keys of the last one to two minutes. --by says which
+come first:
 
-A key appears as its identity, the hash by which nodes know it: sluice inspect shows that
-of a key. Of one that the policy file lists there is the beginning of its sha256 too. Denials that a Go client answered by itself, as it knew the key's wait, are not
-counted. Where denials are so many that not all are recorded, a count is a range.`,
+  denials   those denied most because of their limits, and since when: a whole minute of the
+            clock without any denial ends it
+  requests  those with the most requests, allowed or denied
+  used      those that have used the largest share of a window, among the 4,096 with the most
+            requests. What is used is exact; a key without a recent request is not looked at
+
+Above 2,000 a second a node counts a sample, and top says so. Above 4,096 keys a count is a
+range. Not counted are peeks, keys that the policy refuses, and denials that a Go client
+answered by itself, as it knew the key's wait.
+
+A key appears as its identity, the hash by which nodes know it, and with the name and the
+beginning of the sha256 that the policy has for it. sluice inspect takes each of these.`,
 		Example: `  sluice top
+  sluice top --by used --watch
   sluice top --limit 5 --admin 10.0.0.2:7090 -o json`,
 		Args: onlyFlags,
 		RunE: func(cmd *cobra.Command, _ []string) error {
+			ranking, ok := map[string]adminv1.Ranking{
+				"denials": adminv1.Ranking_RANKING_UNSPECIFIED, "requests": adminv1.Ranking_RANKING_REQUESTS, "used": adminv1.Ranking_RANKING_USED,
+			}[by]
+			if !ok {
+				return fmt.Errorf("--by: %q is none of denials, requests, used", by)
+			}
+			if limit > maxTop {
+				return fmt.Errorf("--limit: is %d, must be from 1 to %d", limit, maxTop)
+			}
 			admin, err := flags.connect()
 			if err != nil {
 				return err
 			}
 			defer admin.Close()
-			ctx, cancel := admin.bounded(cmd.Context())
-			defer cancel()
-			resp, err := admin.ListLimited(ctx, &adminv1.ListLimitedRequest{Limit: limit})
-			if err != nil {
-				return admin.readable(err)
+			show := func(w io.Writer) error {
+				ctx, cancel := admin.bounded(cmd.Context())
+				defer cancel()
+				resp, err := admin.ListLimited(ctx, &adminv1.ListLimitedRequest{Limit: limit, By: ranking})
+				if err != nil {
+					return admin.readable(err)
+				}
+				if resp.GetBy() != ranking {
+					return errOlderNode("--by")
+				}
+				out := limitedOf(resp, by, time.Now())
+				if flags.output == "json" {
+					return printJSON(w, out)
+				}
+				return printTop(w, out, time.Now())
 			}
-			out := limitedOf(resp, time.Now())
-			if flags.output == "json" {
-				return printJSON(cmd.OutOrStdout(), out)
+			if watch.on {
+				return watch.run(cmd, flags.output, show)
 			}
-			return printTop(cmd.OutOrStdout(), out, time.Now())
+			return show(cmd.OutOrStdout())
 		},
 	}
 	flags.add(cmd)
+	watch.add(cmd)
 	cmd.Flags().Uint32Var(&limit, "limit", 20, "how many keys to show, 1 to 100")
+	cmd.Flags().StringVar(&by, "by", "denials", "which keys come first: denials, requests or used")
 	return cmd
 }
 
+// maxTop is how many keys a node lists at most.
+const maxTop = 100
+
 // limitedOf returns an answer of the node as `top -o json` prints it. now is when the answer arrived.
-func limitedOf(resp *adminv1.ListLimitedResponse, now time.Time) limitedJSON {
-	out := limitedJSON{Keys: []limitedKeyJSON{}, OverMS: resp.GetOverMs(), Unanswered: append([]string{}, resp.GetUnanswered()...)}
+func limitedOf(resp *adminv1.ListLimitedResponse, by string, now time.Time) limitedJSON {
+	out := limitedJSON{
+		By: by, Keys: []limitedKeyJSON{}, OverMS: resp.GetOverMs(), Unanswered: append([]string{}, resp.GetUnanswered()...),
+		Sampled: resp.GetSampled(), Compared: resp.GetCompared(), Undecided: resp.GetUndecided(),
+	}
 	for _, k := range resp.GetKeys() {
-		out.Keys = append(out.Keys, limitedKeyJSON{
-			Identity: k.GetIdentity(), SHA256: k.GetSha256(), Tier: k.GetTier(), Denials: k.GetDenials(), Missing: k.GetMissing(),
-			Since: now.Add(-millis(k.GetSinceMs())).Truncate(time.Second),
-		})
+		key := limitedKeyJSON{
+			Identity: k.GetIdentity(), SHA256: k.GetSha256(), ownerJSON: ownerOf(k), Tier: k.GetTier(), Requests: k.GetRequests(),
+			Missing: k.GetMissing(), Since: now.Add(-millis(k.GetSinceMs())).Truncate(time.Second),
+		}
+		if by == "denials" {
+			key.Denials = new(k.GetDenials())
+		}
+		if w := k.GetWindow(); w != nil {
+			key.Window = new(usageOf(w))
+		}
+		out.Keys = append(out.Keys, key)
 	}
 	return out
 }
 
 // printTop writes top to w as text. now is the current time, for how long ago a key was first limited.
 func printTop(w io.Writer, top limitedJSON, now time.Time) error {
+	counted, none, title, columns := "requests", "no key had a request", "most requests", []string{"requests"}
+	switch top.By {
+	case "denials":
+		counted, none, title, columns = "denials", "no key was limited", "limited most", []string{"denied", "limited since"}
+	case "used":
+		none, columns = "nothing is used by any key that had a request", []string{"used", "of window"}
+		title = fmt.Sprintf("nearest to their limit, of the %d keys with most requests", top.Compared)
+	}
 	for _, why := range top.Unanswered {
-		printWrapped(w, "", "denials are missing of "+why)
+		printWrapped(w, "", counted+" are missing of "+why)
+	}
+	if top.Undecided > 0 {
+		fmt.Fprintf(w, "keys that are missing, as no node answered for them: %d\n", top.Undecided)
+	}
+	if top.Sampled {
+		fmt.Fprintf(w, "%s are estimated from a sample: keys with few of them may be missing\n", counted)
 	}
 	over := limiter.FormatPeriod(millis(top.OverMS).Truncate(time.Second))
 	if len(top.Keys) == 0 {
-		_, err := fmt.Fprintf(w, "no key was limited in the last %v\n", over)
+		_, err := fmt.Fprintf(w, "%s in the last %s\n", none, over)
 		return err
 	}
-	fmt.Fprintf(w, "limited most in the last %v:\n\n", over)
-	rows := [][]string{{"identity", "sha256", "tier", "denied", "limited since"}}
+	fmt.Fprintf(w, "%s in the last %s:\n\n", title, over)
+	rows := [][]string{append([]string{"identity", "sha256", "tier"}, columns...)}
+	var owners []ownerJSON
 	for _, k := range top.Keys {
-		denied := fmt.Sprint(k.Denials)
-		if k.Missing > 0 {
-			denied = fmt.Sprintf("%d to %d", k.Denials, k.Denials+k.Missing)
-		}
-		ago := health.Ago(uint64(max(0, now.Sub(k.Since)) / time.Millisecond))
-		rows = append(rows, []string{k.Identity, dash(k.SHA256[:min(12, len(k.SHA256))]), k.Tier, denied, fmt.Sprintf("%s (%s)", k.Since.Format(time.TimeOnly), ago)})
+		rows = append(rows, slices.Concat([]string{k.Identity, dash(shortHash(k.SHA256)), k.Tier}, k.figures(now)))
+		owners = append(owners, k.ownerJSON)
+	}
+	if addNames(rows, 0, owners) {
+		return printTable(w, "", rows, 0, 3)
 	}
 	return printTable(w, "", rows, 2)
+}
+
+// figures returns the cells of k that follow its tier.
+func (k *limitedKeyJSON) figures(now time.Time) []string {
+	count := func(n uint64) string {
+		return fmt.Sprint(n) + textUnless(k.Missing == 0, fmt.Sprintf(" to %d", n+k.Missing))
+	}
+	switch w := k.Window; {
+	case w != nil:
+		return []string{
+			fmt.Sprintf("%d (%d %%)", w.Used, 100*w.Used/uint64(max(1, w.Limit))), windowText(limiter.Window{Limit: w.Limit, Per: millis(w.PerMS)}),
+		}
+	case k.Denials != nil:
+		ago := health.Ago(uint64(max(0, now.Sub(k.Since)) / time.Millisecond))
+		return []string{count(*k.Denials), fmt.Sprintf("%s (%s)", k.Since.Format(time.TimeOnly), ago)}
+	}
+	return []string{count(k.Requests)}
 }

@@ -1,8 +1,10 @@
 package main
 
 import (
+	"context"
 	"encoding/json"
 	"errors"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -26,8 +28,8 @@ func TestTop(t *testing.T) {
 	o := three()
 	o.silent = map[string]error{"node-c": errors.New("connection refused")}
 	o.limited = map[string]peer.LimitedKeys{"node-a": {Over: 94 * time.Second, Unseen: 3, Keys: []peer.LimitedKey{
-		{ID: limiter.IdentityOf(0xa36fe1e25db5470c, 0x81e99929b727c091), SHA256: [32]byte{0xab, 0xcd}, Tier: strings.Repeat("long", 16), Denials: 1 << 27, Missing: 1 << 26, Since: time.Hour},
-		{ID: limiter.IdentityOf(1, 2), Tier: "free", Denials: 7, Since: 90 * time.Second},
+		{ID: limiter.IdentityOf(0xa36fe1e25db5470c, 0x81e99929b727c091), SHA256: [32]byte{0xab, 0xcd}, Tier: strings.Repeat("long", 16), Count: 1 << 27, Missing: 1 << 26, Since: time.Hour},
+		{ID: limiter.IdentityOf(1, 2), Tier: "free", Count: 7, Since: 90 * time.Second},
 	}}}
 	addr := o.serve(t)
 	code, out, stderr := command(t, "", "top", "--admin", addr)
@@ -45,11 +47,48 @@ func TestTop(t *testing.T) {
 	}
 	_, out, _ = command(t, "", "top", "--admin", addr, "--limit", "1", "-o", "json")
 	var top limitedJSON
-	if err := json.Unmarshal([]byte(out), &top); err != nil || len(top.Keys) != 1 || top.Keys[0].Denials != 1<<27 || time.Since(top.Keys[0].Since).Round(time.Minute) != time.Hour {
+	if err := json.Unmarshal([]byte(out), &top); err != nil || len(top.Keys) != 1 || *top.Keys[0].Denials != 1<<27 || time.Since(top.Keys[0].Since).Round(time.Minute) != time.Hour {
 		t.Errorf("%v: %s", err, out)
 	}
 	o.limited = nil
 	if _, out, _ = command(t, "", "top", "--admin", addr); !strings.Contains(out, "no key was limited") {
 		t.Errorf("with no denials: %s", out)
+	}
+}
+
+// cancelingWriter ends a context once it has got two pages.
+type cancelingWriter struct {
+	pages  []string
+	cancel context.CancelFunc
+}
+
+func (w *cancelingWriter) Write(page []byte) (int, error) {
+	if w.pages = append(w.pages, string(page)); len(w.pages) == 2 {
+		w.cancel()
+	}
+	return len(page), nil
+}
+
+func TestTopWatch(t *testing.T) {
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	out, root := &cancelingWriter{cancel: cancel}, newRoot()
+	root.SetOut(out)
+	code := run(ctx, root, []string{"top", "--admin", three().serve(t), "--by", "requests", "--watch", "--every", "1ms", "-o", "json"})
+	const page = `{"by":"requests","keys":[],"over_ms":0,"unanswered":[],"sampled":false}` + "\n"
+	if code != 0 || !slices.Equal(out.pages, []string{page, page}) {
+		t.Errorf("exit code %d, pages %q", code, out.pages)
+	}
+}
+
+// What is not exact, or is missing, is said above the table.
+func TestTopSaysWhatItLacks(t *testing.T) {
+	o := three()
+	o.silent = map[string]error{"node-c": errors.New("its version does not count requests by key")}
+	o.limited = map[string]peer.LimitedKeys{"node-a": {Sampled: true, Keys: []peer.LimitedKey{{ID: limiter.IdentityOf(1, 2), TierRef: "free", Count: 7}}}}
+	const want = "requests are missing of node-c: its version does not count requests by key\nkeys that are missing, as no node answered for them: 1\n" +
+		"requests are estimated from a sample"
+	if _, out, _ := command(t, "", "top", "--admin", o.serve(t), "--by", "used"); !strings.HasPrefix(out, want) {
+		t.Errorf("%s\nwant %s", out, want)
 	}
 }

@@ -36,7 +36,11 @@ func (d *decoder) fields(f field, at string, names ...string) (found map[string]
 	for i := 0; i+1 < len(n.Content); i += 2 {
 		name, value := n.Content[i], n.Content[i+1]
 		if name.Kind != yaml.ScalarNode || !slices.Contains(names, name.Value) {
-			d.reportUnknown(name, at, names)
+			if i > 0 && n.Content[i-2].Value == "name" && n.Style&yaml.FlowStyle != 0 && value.Tag == "!!null" {
+				d.report(name.Line, join(at, "name"), "a comma ends the name: put it in quotes")
+			} else {
+				d.reportUnknown(name, at, names)
+			}
 			continue
 		}
 		if first, twice := found[name.Value]; twice {

@@ -17,7 +17,7 @@ import (
 const fingerprintVersion = 2
 
 // computeFingerprint returns the fingerprint of a policy that is complete: a hash of its tiers, sorted by
-// name, its directory, sorted by hash, what calls may bring, its organizations, and what it says about Envoy.
+// name, its directory, sorted by hash, what calls may bring, its organizations, what it says about Envoy, and names.
 func (p *Policy) computeFingerprint() string {
 	w := fingerprintHash{sha256.New()}
 	w.number(fingerprintVersion)
@@ -58,7 +58,27 @@ func (p *Policy) computeFingerprint() string {
 	if !p.envoy.isZero() {
 		w.envoy(&p.envoy)
 	}
+	w.names(p)
 	return hex.EncodeToString(w.hash.Sum(nil)[:8])
+}
+
+// names writes the names of keys and organizations, sorted, and nothing if there are none.
+func (w fingerprintHash) names(p *Policy) {
+	var all []string
+	for hash, name := range p.AllKeys() {
+		if name != "" {
+			all = append(all, "key "+string(hash[:])+name)
+		}
+	}
+	for _, o := range p.organizations {
+		if o.DisplayName != "" {
+			all = append(all, "organization "+o.Name+" "+o.DisplayName)
+		}
+	}
+	slices.Sort(all)
+	for _, name := range all {
+		w.text(name)
+	}
 }
 
 // organizations writes the organizations, sorted by name, and which key belongs to which.

@@ -2,6 +2,8 @@ package policy
 
 import (
 	"errors"
+	"iter"
+	"slices"
 
 	"go.yaml.in/yaml/v4"
 
@@ -13,12 +15,17 @@ const MaxOrganizations = 65_535
 
 // An Organization has a limit that all its keys share, beside those of their own. Keys of the directory name theirs.
 type Organization struct {
-	Name string
+	Name string // by which keys and calls name it
 	Tier *limiter.Tier
+
+	DisplayName string // for people: the field name of the file; "": it has none
 }
 
 // Organizations returns how many organizations the policy has.
 func (p *Policy) Organizations() int { return len(p.organizations) }
+
+// AllOrganizations yields the organizations in the order of the file.
+func (p *Policy) AllOrganizations() iter.Seq[*Organization] { return slices.Values(p.organizations) }
 
 // Organization returns the organization of that name, and false if there is none.
 func (p *Policy) Organization(name string) (*Organization, bool) {
@@ -87,7 +94,10 @@ func (b *builder) organizations(f field) map[string]uint16 {
 			b.report(name.Line, at, "is given twice, first on line %d", first)
 			continue
 		}
-		o := &Organization{Name: name.Value, Tier: b.organizationTier(field{name.Line, value}, at)}
+		o := &Organization{Name: name.Value}
+		if of, ok := b.fields(field{name.Line, value}, at, "tier", "name"); ok {
+			o.Tier, o.DisplayName = b.organizationTier(of, name.Line, at), b.name(of, at)
+		}
 		b.policy.organizations = append(b.policy.organizations, o)
 		b.policy.organizationsByName[o.Name] = o
 		lines[o.Name], numbers[o.Name] = name.Line, uint16(len(b.policy.organizations))
@@ -95,17 +105,13 @@ func (b *builder) organizations(f field) map[string]uint16 {
 	return numbers
 }
 
-// organizationTier returns the tier of the organization f, or nil after it has reported a problem. at is its path in the
-// file.
-func (b *builder) organizationTier(f field, at string) *limiter.Tier {
-	of, ok := b.fields(f, at, "tier")
-	if !ok {
-		return nil
-	}
+// organizationTier returns the tier of the organization with the fields of, or nil after it has reported a problem. line
+// and at are its place in the file.
+func (b *builder) organizationTier(of map[string]field, line int, at string) *limiter.Tier {
 	at = join(at, "tier")
 	tier, ok := of["tier"]
 	if !ok {
-		b.report(f.line, at, "is required")
+		b.report(line, at, "is required")
 		return nil
 	}
 	name, ok := b.text(tier, at)

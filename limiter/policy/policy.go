@@ -47,9 +47,10 @@ func (s Status) String() string {
 type Resolution struct {
 	Tier   *limiter.Tier // nil if and only if Status is Unknown
 	Status Status
-	Known  bool // the directory lists the key
+	Known  bool   // the directory lists the key
+	Index  uint32 // if it does: the key's position there, from 0 and below [Policy.Keys]
 
-	SHA256 [sha256.Size]byte // by which it does; zero if it does not
+	SHA256 [sha256.Size]byte // by which the directory lists the key; zero if it does not
 
 	Organization *Organization // whose limit the key's requests must fit too; nil: none
 }
@@ -61,6 +62,7 @@ func (r Resolution) OwnLimits() bool { return r.Known && r.Tier.Ref() != r.Tier.
 // large directory.
 type entry struct {
 	tier         uint32 // index into Policy.tiers, and from there on into Policy.overrides
+	index        uint32 // position in the directory, and in Policy.names
 	organization uint16 // index into Policy.organizations, plus one; 0: none
 	status       Status
 }
@@ -73,6 +75,7 @@ type Policy struct {
 	byRef               map[string]*limiter.Tier // these
 	defaultTier         *limiter.Tier            // nil: a call must name its tier, unless the directory knows its key
 	keys                map[keyHash]entry
+	names               []string // of the keys, by entry.index; nil: no key has one
 	organizations       []*Organization
 	organizationsByName map[string]*Organization
 	requireKnown        bool
@@ -140,9 +143,8 @@ func (p *Policy) Resolve(key, tier string) (Resolution, error) {
 		t = named
 	}
 	if len(p.keys) > 0 { // without a directory no key is hashed
-		hash := hashOf(key)
-		if e, ok := p.keys[hash]; ok {
-			return Resolution{Tier: p.tierAt(e.tier), Status: e.status, Known: true, SHA256: hash, Organization: p.organizationOf(e)}, nil
+		if r := p.Listed(hashOf(key)); r.Known {
+			return r, nil
 		}
 	}
 	switch {
@@ -152,6 +154,15 @@ func (p *Policy) Resolve(key, tier string) (Resolution, error) {
 		return Resolution{}, ErrNoTier
 	}
 	return Resolution{Tier: t, Status: Active}, nil
+}
+
+// Listed returns what the directory says of the key with this SHA-256, and the zero Resolution if it does not list it.
+func (p *Policy) Listed(hash [sha256.Size]byte) Resolution {
+	e, ok := p.keys[hash]
+	if !ok {
+		return Resolution{}
+	}
+	return Resolution{Tier: p.tierAt(e.tier), Status: e.status, Known: true, Index: e.index, SHA256: hash, Organization: p.organizationOf(e)}
 }
 
 // OfCall returns the tier for what a call names: a tier of the policy, or limits for [ParseCallLimits]. The error is

@@ -20,6 +20,8 @@ type builder struct {
 	// problems, which are not in policy: a key of such a tier is no second problem.
 	// It is nil when the tiers cannot be read at all.
 	declared map[string]int
+
+	names []placedName // of keys and organizations
 }
 
 // policy reads the whole file, whose top value is root, into a new policy without a fingerprint. It reports
@@ -48,6 +50,7 @@ func (d *decoder) policy(root *yaml.Node) *Policy {
 		_, named := f["default_tier"]
 		b.keys(keys, named || len(b.declared) == 1 || b.declared == nil, organizations)
 	}
+	b.refuseKeysAsNames()
 	if known, ok := f["require_known_keys"]; ok {
 		b.policy.requireKnown = d.boolean(known, "require_known_keys")
 	}
@@ -219,13 +222,14 @@ func (b *builder) keys(f field, hasDefault bool, organizations map[string]uint16
 	lines := make(map[keyHash]int, len(items))
 	for i, item := range items {
 		at := index("keys", i)
-		f, ok := b.fields(field{item.Line, item}, at, "sha256", "tier", "status", "windows", "concurrent", "organization")
+		f, ok := b.fields(field{item.Line, item}, at, "sha256", "tier", "status", "windows", "concurrent", "organization", "name")
 		if !ok {
 			continue
 		}
 		e := entry{
 			tier: b.keyTier(f, item, at, hasDefault), status: b.keyStatus(f, at), organization: b.keyOrganization(f, at, organizations),
 		}
+		name := b.name(f, at)
 		h, ok := b.keyHash(f, item, at)
 		if !ok {
 			continue
@@ -235,6 +239,13 @@ func (b *builder) keys(f field, hasDefault bool, organizations map[string]uint16
 			continue
 		}
 		b.addOverride(&e, h, f, item, at)
+		e.index = uint32(len(b.policy.keys))
+		if name != "" {
+			if b.policy.names == nil {
+				b.policy.names = make([]string, len(items))
+			}
+			b.policy.names[e.index] = name
+		}
 		lines[h], b.policy.keys[h] = f["sha256"].line, e
 	}
 }

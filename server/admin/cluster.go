@@ -3,6 +3,7 @@ package admin
 import (
 	"context"
 	"iter"
+	"time"
 
 	"github.com/overten/sluice/cluster/peer"
 	"github.com/overten/sluice/limiter"
@@ -18,9 +19,16 @@ type Cluster interface {
 	// that did not answer it yields an error, and a status with only the name, boot number and addresses.
 	Members(ctx context.Context) iter.Seq2[peer.NodeStatus, error]
 
-	// Limited asks all members for the keys that they denied most often, at most limit keys of each member. It returns
+	// Limited asks all members for the keys of which they counted most, at most limit keys of each member. It returns
 	// the answers, and the errors of members that did not answer, both by the member's name.
-	Limited(ctx context.Context, limit int) (answers map[string]peer.LimitedKeys, errs map[string]error)
+	Limited(ctx context.Context, by peer.Measure, limit int) (answers map[string]peer.LimitedKeys, errs map[string]error)
+
+	// Find asks all members for the keys that match q, and returns as Limited does.
+	Find(ctx context.Context, q peer.Query) (answers map[string][]peer.FoundKey, errs map[string]error)
+
+	// Peek returns the state of each key's windows, in the order of checks, and counts nothing. A key for which no node
+	// answered within wait has no windows.
+	Peek(ctx context.Context, checks []limiter.KeyCheck, wait time.Duration) [][]limiter.WindowState
 
 	// Inspect returns what the holder of k knows of k. The result's Exactness is that of a decision for tier; tier is
 	// nil if the key has none.

@@ -14,20 +14,22 @@ import (
 
 // Inspect returns what the cluster knows of one key: its tier, how much of each window is used, and its leases.
 func (s *service) Inspect(ctx context.Context, req *adminv1.InspectRequest) (*adminv1.InspectResponse, error) {
-	key, err := s.keyOf(req.GetKey(), req.GetTier())
+	names := s.names.Load()
+	of, err := s.subjectOf(ctx, names, req)
 	if err != nil {
 		return nil, err
 	}
-	resolved, err := s.resolve(req.GetKey(), req.GetTier())
+	resolved, err := names.resolve(of, req)
 	if err != nil {
-		return nil, err
+		return nil, resolveError(err)
 	}
-	st, err := s.cluster.Inspect(ctx, key, resolved.Tier)
+	st, err := s.cluster.Inspect(ctx, of.key, resolved.Tier)
 	if err != nil {
 		return nil, s.clusterError(err)
 	}
-	resp := inspectResponse(key, st, resolved)
-	resp.TierAssumed = req.GetTier() == "" && !resolved.Known && resolved.Tier != nil
+	resp := inspectResponse(of.key, st, resolved)
+	resp.Name, resp.Sha256, resp.Organization = of.name, of.digits(), of.organization
+	resp.TierAssumed = req.GetTier() == "" && !resolved.Known && of.organization == "" && resolved.Tier != nil
 	return resp, nil
 }
 
@@ -64,23 +66,23 @@ func inspectResponse(key limiter.Key, st peer.KeyStatus, resolved policy.Resolut
 	return resp
 }
 
-// Reset deletes the units counted for a key, and logs the key's identity. Its leases stay.
+// Reset deletes the units counted for a key, and logs the key's identity and name. Its leases stay.
 func (s *service) Reset(ctx context.Context, req *adminv1.ResetRequest) (*adminv1.ResetResponse, error) {
-	key, err := s.keyOf(req.GetKey(), req.GetTier())
+	names := s.names.Load()
+	of, err := s.subjectOf(ctx, names, req)
 	if err != nil {
 		return nil, err
 	}
-	if req.GetTier() == policy.OrganizationTier {
-		if _, err := s.resolve(req.GetKey(), req.GetTier()); err != nil {
-			return nil, err
-		}
-	}
-	found, err := s.cluster.Reset(ctx, key)
+	found, err := s.cluster.Reset(ctx, of.key)
 	if err != nil {
 		return nil, s.clusterError(err)
 	}
-	s.log.LogAttrs(ctx, slog.LevelInfo, "an operator reset a key", slog.String("identity", key.ID.String()), slog.Bool("found", found))
-	return &adminv1.ResetResponse{Found: found}, nil
+	attrs := []slog.Attr{slog.String("identity", of.key.ID.String()), slog.Bool("found", found)}
+	if name := cmp.Or(of.name, of.organization); name != "" {
+		attrs = append(attrs, slog.String("name", name))
+	}
+	s.log.LogAttrs(ctx, slog.LevelInfo, "an operator reset a key", attrs...)
+	return &adminv1.ResetResponse{Found: found, Identity: of.key.ID.String(), Name: of.name, Organization: of.organization}, nil
 }
 
 // sortLeases sorts the oldest leases first. They are the likeliest to be leaked.

@@ -1,6 +1,8 @@
 package admin
 
 import (
+	"context"
+	"crypto/sha256"
 	"errors"
 
 	"github.com/overten/sluice/limiter"
@@ -19,23 +21,71 @@ func (s *service) keyOf(raw, tier string) (limiter.Key, error) {
 	return policy.KeyOf(&s.hasher, raw, tier), nil
 }
 
-// resolve returns the tier and status that the policy gives a key. tier is the one that the request names, "" if none.
-// The error names the field tier.
-func (s *service) resolve(raw, tier string) (policy.Resolution, error) {
-	r, err := s.policy.Load().Resolve(raw, tier)
+// A keyRequest names one key or organization, in one of three ways.
+type keyRequest interface {
+	GetKey() string
+	GetName() string
+	GetHash() string
+	GetTier() string
+}
+
+// subjectOf returns the key or organization that req names.
+func (s *service) subjectOf(ctx context.Context, n *names, req keyRequest) (subject, error) {
+	raw, name, hash := req.GetKey(), req.GetName(), req.GetHash()
+	switch {
+	case name != "" && raw+hash != "", hash != "" && raw != "":
+		return subject{}, invalid("key", "only one of key, name and hash may be set")
+	case name != "":
+		return s.byName(ctx, n, name)
+	case hash != "":
+		return s.byHash(ctx, n, hash)
+	}
+	key, err := s.keyOf(raw, req.GetTier())
+	if err != nil {
+		return subject{}, err
+	}
+	if req.GetTier() == policy.OrganizationTier {
+		_, err := n.policy.Resolve(raw, policy.OrganizationTier)
+		return n.of(key, [sha256.Size]byte{}), resolveError(err)
+	}
+	r, _ := n.policy.Resolve(raw, "") // an error is about the tier of a key that is not listed
+	return n.of(key, r.SHA256), nil
+}
+
+// resolve returns the tier and status that the policy gives of, which req names. If nobody knows whether the policy lists
+// the key, it counts as active in the tier of req, or else the default tier.
+func (n *names) resolve(of subject, req keyRequest) (policy.Resolution, error) {
+	switch r := n.policy.Listed(of.sha256); {
+	case req.GetKey() != "":
+		return n.policy.Resolve(req.GetKey(), req.GetTier())
+	case of.organization != "":
+		return n.policy.Resolve(of.organization, policy.OrganizationTier)
+	case r.Known:
+		return r, nil
+	case req.GetTier() != "":
+		tier, err := n.policy.OfCall(req.GetTier())
+		return policy.Resolution{Tier: tier, Status: policy.Active}, err
+	case n.policy.DefaultTier() == nil:
+		return policy.Resolution{}, policy.ErrNoTier
+	}
+	return policy.Resolution{Tier: n.policy.DefaultTier(), Status: policy.Active}, nil
+}
+
+// resolveError returns an error of [policy.Policy.Resolve] as one that names the field, and nil for nil.
+func resolveError(err error) error {
 	var limits *policy.CallLimitsError
 	switch {
 	case err == nil:
-		return r, nil
+		return nil
 	case errors.Is(err, policy.ErrNoTier):
-		return r, invalid("tier", "is required, as the policy has no default tier")
+		return invalid("tier", "is required, as the policy has no default tier")
 	case errors.As(err, &limits):
-		return r, invalid("tier", limits.Text)
+		return invalid("tier", limits.Text)
 	}
 	if errors.Is(err, policy.ErrUnknownOrganization) {
-		return r, invalid("key", "is the name of no organization in the policy")
+		return invalid("key", "is the name of no organization in the policy")
 	}
-	return r, invalid("tier", "no such tier")
+	return invalid("tier", "no such tier")
 }
 
 func keyStatus(s policy.Status) adminv1.KeyStatus {

@@ -37,8 +37,19 @@ func (s *service) ListLeases(ctx context.Context, req *adminv1.ListLeasesRequest
 		return nil, s.clusterError(err)
 	}
 	resp := &adminv1.ListLeasesResponse{More: more}
+	names := s.names.Load()
+	var found map[limiter.Identity]subject
+	if names.policy.NamesKeys() && len(leases) > 0 {
+		var q peer.Query
+		for _, l := range leases {
+			q.Keys = append(q.Keys, l.Key)
+		}
+		found, _ = s.find(ctx, names, q) // without a node's answer some leases have no name
+	}
 	for _, l := range leases {
-		resp.Leases = append(resp.Leases, leaseProto(l))
+		lease, of := leaseProto(l), names.of(l.Key, found[l.Key.ID].sha256)
+		lease.Name, lease.Organization = of.name, of.organization
+		resp.Leases = append(resp.Leases, lease)
 	}
 	sortLeases(resp.Leases)
 	return resp, nil

@@ -3,8 +3,6 @@ package admin
 import (
 	"cmp"
 	"context"
-	"crypto/sha256"
-	"encoding/hex"
 	"maps"
 	"slices"
 
@@ -19,61 +17,116 @@ const (
 	// limitedOfNode is how many keys each node is asked for. They are far more than a response has: gateways may spread
 	// the calls of a key over all nodes, so a key with few denials on each may be among the first in the sum.
 	limitedOfNode = 4096
+	maxCompared   = 4096 // keys whose windows are looked at to find those nearest to their limit
 )
 
-// ListLimited returns the keys that were denied most often because of their limits, summed over all nodes. The response
-// names nodes that did not answer.
+// A ranked is a key with its count over all nodes.
+type ranked struct {
+	peer.LimitedKey
+	fullest *limiter.WindowState // nil: not looked at
+}
+
+// ListLimited returns the keys with the most denials or requests, summed over all nodes, or those nearest to their limit. The
+// response names nodes that did not answer.
 func (s *service) ListLimited(ctx context.Context, req *adminv1.ListLimitedRequest) (*adminv1.ListLimitedResponse, error) {
 	n := int(req.GetLimit())
 	if n > maxLimited {
 		return nil, outOfRange("limit", "is %d, must be from 0 to %d", n, maxLimited)
 	}
+	by := peer.Requests
+	switch req.GetBy() {
+	case adminv1.Ranking_RANKING_UNSPECIFIED:
+		by = peer.Denials
+	case adminv1.Ranking_RANKING_REQUESTS, adminv1.Ranking_RANKING_USED:
+	default:
+		return nil, invalid("by", "is not known to this version")
+	}
 	gatherCtx, cancel := context.WithTimeout(ctx, timeoutFor(ctx))
 	defer cancel()
-	answers, errs := s.cluster.Limited(gatherCtx, limitedOfNode)
+	answers, errs := s.cluster.Limited(gatherCtx, by, limitedOfNode)
+	resp := &adminv1.ListLimitedResponse{By: req.GetBy(), Unanswered: reasons(errs)}
+	for _, of := range answers {
+		resp.OverMs, resp.Sampled = max(resp.OverMs, floorMillis(of.Over)), resp.Sampled || of.Sampled
+	}
+	names, all := s.names.Load(), sumCounts(answers)
+	if req.GetBy() == adminv1.Ranking_RANKING_USED {
+		all = s.rankByUse(ctx, names, all[:min(maxCompared, len(all))], resp)
+	}
 	if err := ctx.Err(); err != nil {
 		return nil, s.clusterError(err)
 	}
-	resp := new(adminv1.ListLimitedResponse)
-	for _, name := range slices.Sorted(maps.Keys(errs)) {
-		resp.Unanswered = append(resp.Unanswered, name+": "+errs[name].Error())
-	}
-	for _, of := range answers {
-		resp.OverMs = max(resp.OverMs, floorMillis(of.Over))
-	}
-	all := sumDenials(answers)
 	for _, k := range all[:min(cmp.Or(n, defaultLimited), len(all))] {
-		key := &adminv1.LimitedKey{Identity: k.ID.String(), Tier: k.Tier, Denials: k.Denials, Missing: k.Missing, SinceMs: floorMillis64(k.Since)}
-		if k.SHA256 != [sha256.Size]byte{} {
-			key.Sha256 = hex.EncodeToString(k.SHA256[:])
+		of := names.of(limiter.Key{ID: k.ID}, k.SHA256)
+		key := &adminv1.LimitedKey{
+			Identity: k.ID.String(), Sha256: of.digits(), Name: of.name, Organization: of.organization,
+			Tier: k.Tier, Denials: k.Count, Missing: k.Missing, SinceMs: floorMillis64(k.Since),
+		}
+		if by == peer.Requests {
+			key.Denials, key.Requests = 0, k.Count
+		}
+		if w := k.fullest; w != nil {
+			key.Window = &adminv1.Window{Limit: w.Limit, PerMs: ceilMillis(w.Per), Used: uint64(w.Used), Remaining: w.Remaining, ResetAfterMs: ceilMillis(w.Reset)}
 		}
 		resp.Keys = append(resp.Keys, key)
 	}
 	return resp, nil
 }
 
-// sumDenials sums the denials of each key over all nodes, and returns the keys with most denials first. A node that does
-// not list a key may still have denied it up to Unseen times, which counts as Missing.
-func sumDenials(answers map[string]peer.LimitedKeys) []peer.LimitedKey {
+// rankByUse asks the holders of keys how much each has used. It returns those that have used anything, the one with the largest
+// share of a window first, and counts in resp how many it has compared.
+func (s *service) rankByUse(ctx context.Context, n *names, keys []ranked, resp *adminv1.ListLimitedResponse) (used []ranked) {
+	var asked []ranked
+	var checks []limiter.KeyCheck
+	for _, k := range keys {
+		tier := n.policy.Listed(k.SHA256).Tier
+		if tier == nil {
+			tier, _ = n.policy.ByRef(k.TierRef)
+		}
+		if tier != nil { // else the policy has lost it since the key's last request
+			asked, checks = append(asked, k), append(checks, limiter.KeyCheck{Key: limiter.Key{Partition: k.Partition, ID: k.ID}, Tier: tier})
+		}
+	}
+	byShare := func(a, b limiter.WindowState) int {
+		return cmp.Compare(uint64(a.Used)*uint64(b.Limit), uint64(b.Used)*uint64(a.Limit))
+	}
+	for i, windows := range s.cluster.Peek(ctx, checks, timeoutFor(ctx)) {
+		if len(windows) == 0 {
+			resp.Undecided++
+			continue
+		}
+		resp.Compared++
+		if w := slices.MaxFunc(windows, byShare); w.Used > 0 {
+			used = append(used, ranked{asked[i].LimitedKey, &w})
+		}
+	}
+	slices.SortStableFunc(used, func(a, b ranked) int { return byShare(*b.fullest, *a.fullest) })
+	return used
+}
+
+// sumCounts sums the counts of each key over all nodes, and returns the keys with the largest first. A node that does not list
+// a key may still have counted up to Unseen for it, which counts as Missing.
+func sumCounts(answers map[string]peer.LimitedKeys) []ranked {
 	var unseen uint64 // sum of all nodes
 	for _, of := range answers {
 		unseen += of.Unseen
 	}
-	sum := make(map[limiter.Identity]peer.LimitedKey)
+	sum := make(map[limiter.Identity]ranked)
 	for _, name := range slices.Sorted(maps.Keys(answers)) {
 		of := answers[name]
 		for _, k := range of.Keys {
-			all, known := sum[k.ID]
+			before, known := sum[k.ID]
 			if !known {
-				all = peer.LimitedKey{ID: k.ID, Missing: unseen}
+				before.Missing = unseen
 			}
-			all.SHA256, all.Tier, all.Since = k.SHA256, k.Tier, max(all.Since, k.Since)
-			all.Denials += k.Denials
-			all.Missing = all.Missing - of.Unseen + k.Missing // this node lists the key: its own bound replaces Unseen
-			sum[k.ID] = all
+			k.Count, k.Since = k.Count+before.Count, max(k.Since, before.Since)
+			k.Missing += before.Missing - of.Unseen // this node lists the key: its own bound replaces Unseen
+			sum[k.ID] = ranked{LimitedKey: k}
 		}
 	}
-	return slices.SortedFunc(maps.Values(sum), func(a, b peer.LimitedKey) int {
-		return cmp.Or(cmp.Compare(b.Denials, a.Denials), cmp.Compare(b.Since, a.Since), cmp.Compare(a.ID.String(), b.ID.String()))
+	return slices.SortedFunc(maps.Values(sum), func(a, b ranked) int {
+		if c := cmp.Or(cmp.Compare(b.Count, a.Count), cmp.Compare(b.Since, a.Since)); c != 0 {
+			return c
+		}
+		return cmp.Compare(a.ID.String(), b.ID.String())
 	})
 }

@@ -22,10 +22,10 @@ func TestListLimited(t *testing.T) {
 	r := serve(t, &fakeCluster{
 		limited: map[string]peer.LimitedKeys{
 			"a": {Over: 90 * time.Second, Keys: []peer.LimitedKey{
-				{ID: one, Tier: "two", Denials: 10, Since: time.Minute}, {ID: two, Tier: "two", Denials: 8, Since: time.Hour},
+				{ID: one, Tier: "two", Count: 10, Since: time.Minute}, {ID: two, Tier: "two", Count: 8, Since: time.Hour},
 			}},
 			"b": {Over: 70 * time.Second, Unseen: 2, Keys: []peer.LimitedKey{
-				{ID: two, Tier: "two", Denials: 7, Missing: 1, Since: time.Second}, {ID: three, Tier: "one", Denials: 4, Since: time.Second},
+				{ID: two, Tier: "two", Count: 7, Missing: 1, Since: time.Second}, {ID: three, Tier: "one", Count: 4, Since: time.Second},
 			}},
 		},
 		silent: map[string]error{"c": errors.New("no answer")},

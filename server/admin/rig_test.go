@@ -56,7 +56,8 @@ type fakeCluster struct {
 	inspect func(limiter.Key, *limiter.Tier) (peer.KeyStatus, error)
 	leases  []peer.LeaseStatus
 	limited map[string]peer.LimitedKeys
-	silent  map[string]error // second result of Limited
+	silent  map[string]error // second result of Limited and Find
+	keys    []peer.FoundKey  // first result of Find
 	found   bool
 	err     error // returned by Leases and Reset
 
@@ -87,7 +88,15 @@ func (f *fakeCluster) Members(ctx context.Context) iter.Seq2[peer.NodeStatus, er
 	}
 }
 
-func (f *fakeCluster) Limited(context.Context, int) (map[string]peer.LimitedKeys, map[string]error) {
+func (f *fakeCluster) Find(context.Context, peer.Query) (map[string][]peer.FoundKey, map[string]error) {
+	return map[string][]peer.FoundKey{"a": f.keys}, f.silent
+}
+
+func (f *fakeCluster) Peek(_ context.Context, checks []limiter.KeyCheck, _ time.Duration) [][]limiter.WindowState {
+	return make([][]limiter.WindowState, len(checks))
+}
+
+func (f *fakeCluster) Limited(context.Context, peer.Measure, int) (map[string]peer.LimitedKeys, map[string]error) {
 	return f.limited, f.silent
 }
 

@@ -18,6 +18,7 @@ import (
 	"github.com/overten/sluice/server/admin/probes"
 	"github.com/overten/sluice/server/admin/statusz"
 	"github.com/overten/sluice/server/httpbody"
+	"github.com/overten/sluice/server/keynames"
 	"github.com/overten/sluice/server/secure"
 	"github.com/overten/sluice/server/secure/securehttp"
 )
@@ -89,7 +90,9 @@ func NewServer(c Config) *Server {
 }
 
 // SetPolicy replaces the policy by which later requests resolve tiers.
-func (s *Server) SetPolicy(p *policy.Policy) { s.service.policy.Store(p) }
+func (s *Server) SetPolicy(p *policy.Policy) {
+	s.service.names.Store(&names{p, s.service.hasher, keynames.Organizations(p, s.service.hasher)})
+}
 
 // Serve accepts connections on lis until Shutdown is called, and then returns nil. It closes lis.
 func (s *Server) Serve(lis net.Listener) error {
@@ -129,7 +132,7 @@ type service struct {
 	partitions int
 	cluster    Cluster
 	hasher     limiter.Hasher
-	policy     atomic.Pointer[policy.Policy]
+	names      atomic.Pointer[names] // with the policy
 	log        *slog.Logger
 	notReady   func() string // see Config
 	forget     Forgetter     // see Config

@@ -125,6 +125,7 @@ func (c *counting) resolve(key, named string, at field) (tier *limiter.Tier, lis
 		c.noTier(named)
 		return nil, listed, 0, unresolved(err, at)
 	}
+	c.rules.names.Note(key, &r)
 	switch r.Status {
 	case policy.Active:
 		return r.Tier, r.SHA256, limiter.ReasonNone, nil

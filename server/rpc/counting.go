@@ -30,8 +30,9 @@ type counting struct {
 	tier  *limiter.Tier // the one counted last, and
 	of    ofTier        // its counters
 	tally metrics.Tally
-	quiet bool // the caller logs denials itself
-	top   topkeys.Picker
+	quiet bool           // the caller logs denials itself
+	top   topkeys.Picker // of denials
+	busy  topkeys.Picker // of all requests
 
 	parts    int        // checks of a batch, or leases of a renewal; 0: the call is a single request
 	failures int        // of the parts
@@ -78,9 +79,12 @@ func (c *counting) countCheck(tier *limiter.Tier, key limiter.Key, listed *[sha2
 	if d.Reason != limiter.ReasonNone {
 		c.limited(tier, key, listed, d.Reason)
 	}
+	if n := c.busy.Pick(c.requests); n > 0 && cost > 0 {
+		c.record(c.requests, tier, key, listed, n)
+	}
 	c.tally.Add(c.countsOf(tier).Checks(c.stripe, d))
 	if !d.Allowed && !c.quiet && c.of.denials.due(d.Reason, c.now) {
-		c.logDenial(&denial{reason: d.Reason, wait: d.RetryAfter})
+		c.logDenial(&denial{reason: d.Reason, wait: d.RetryAfter, key: key.ID, listed: *listed})
 	}
 	if c.span != nil {
 		c.span.Decided(outcomeOf(tier, cost, d, forwarded))
@@ -93,8 +97,15 @@ func (c *counting) limited(tier *limiter.Tier, key limiter.Key, listed *[sha256.
 	switch why {
 	case limiter.ReasonRateLimited, limiter.ReasonConcurrencyLimited, limiter.ReasonCostExceedsLimit:
 		if denials := c.top.Pick(c.topKeys); denials > 0 {
-			c.topKeys.Add(&topkeys.Name{ID: key.ID, SHA256: *listed}, policy.TierLabel(tier.Name()), denials, c.wall)
+			c.record(c.topKeys, tier, key, listed, denials)
 		}
+	}
+}
+
+// record adds n to the count of a key in s, unless the policy refuses the key: then it has no identity.
+func (c *counting) record(s *topkeys.Sketch, tier *limiter.Tier, key limiter.Key, listed *[sha256.Size]byte, n uint32) {
+	if key != (limiter.Key{}) {
+		s.Add(&topkeys.Name{ID: key.ID, Partition: key.Partition, SHA256: *listed, TierRef: tier.Ref()}, policy.TierLabel(tier.Name()), n, c.wall)
 	}
 }
 
@@ -108,6 +119,9 @@ func (c *counting) granted(a *limiter.Acquisition, listed *[sha256.Size]byte, g 
 	}
 	if !g.Granted {
 		c.limited(a.Tier, a.Key, listed, g.Reason)
+	}
+	if n := c.busy.Pick(c.requests); n > 0 {
+		c.record(c.requests, a.Tier, a.Key, listed, n)
 	}
 	c.tally.Add(c.countsOf(a.Tier).Acquisitions(c.stripe, g.Reason, g.Exactness))
 }

@@ -162,7 +162,7 @@ func TestDenialsAreCountedForTheirKey(t *testing.T) {
 	}
 	for name, denials := range want {
 		id := c.Hasher.Key(name).ID
-		if !slices.ContainsFunc(got, func(k topkeys.Key) bool { return k.ID == id && k.Denials == denials && k.Tier == "small" }) {
+		if !slices.ContainsFunc(got, func(k topkeys.Key) bool { return k.ID == id && k.Count == denials && k.Tier == "small" }) {
 			t.Errorf("%s was denied %d times: %+v", name, denials, got)
 		}
 	}

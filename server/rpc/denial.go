@@ -1,7 +1,9 @@
 package rpc
 
 import (
+	"cmp"
 	"context"
+	"crypto/sha256"
 	"log/slog"
 	"sync/atomic"
 	"time"
@@ -48,8 +50,10 @@ func (d *denials) due(why limiter.Reason, now limiter.Instant) bool {
 // denial has the details of a denial for the log.
 type denial struct {
 	reason    limiter.Reason
-	wait      time.Duration // 0: no wait helps
-	run, task string        // their ids; "" for a check
+	wait      time.Duration     // 0: no wait helps
+	run, task string            // their ids; "" for a check
+	key       limiter.Identity  // zero if the policy refuses the key
+	listed    [sha256.Size]byte // the key's hash in the directory; zero if it has none
 }
 
 // logDenial logs a denial that was due, of the tier that was counted last, with the number of denials since the last line. Those that
@@ -64,7 +68,8 @@ func (c *counting) logDenial(d *denial) {
 	if d.wait > 0 {
 		attrs = append(attrs, slog.Duration("retry_after", d.wait))
 	}
-	for _, id := range [...]struct{ name, value string }{{"request_id", c.loggedID()}, {"run_id", d.run}, {"task_id", d.task}} {
+	name := cmp.Or(c.rules.policy.KeyName(d.listed), c.rules.names.Name(d.key))
+	for _, id := range [...]struct{ name, value string }{{"name", name}, {"request_id", c.loggedID()}, {"run_id", d.run}, {"task_id", d.task}} {
 		if id.value != "" {
 			attrs = append(attrs, slog.String(id.name, id.value))
 		}

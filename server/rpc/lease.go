@@ -84,7 +84,7 @@ func (c *call) answerRun(r *preparedRun, g *limiter.Grant, forwarded bool, wall 
 	resp := c.grant(&r.Acquisition, g, wall)
 	if !g.Granted && c.of.denials.due(g.Reason, c.now) {
 		wait := time.Duration(resp.GetRetryAfterMs()) * time.Millisecond
-		c.logDenial(&denial{reason: g.Reason, wait: wait, run: r.RunID, task: r.TaskID})
+		c.logDenial(&denial{reason: g.Reason, wait: wait, run: r.RunID, task: r.TaskID, key: r.Key.ID, listed: r.listed})
 	}
 	if c.span != nil {
 		c.span.Decided(acquiredOf(&r.Acquisition, g, forwarded))

@@ -3,6 +3,7 @@ package rpc
 import (
 	"github.com/overten/sluice/limiter"
 	"github.com/overten/sluice/limiter/policy"
+	"github.com/overten/sluice/server/keynames"
 	"github.com/overten/sluice/server/metrics"
 )
 
@@ -10,6 +11,7 @@ import (
 // end.
 type rules struct {
 	policy    *policy.Policy
+	names     *keynames.Names
 	tiers     map[*limiter.Tier]ofTier // of its tiers, and of nil
 	calls     ofTier                   // of all limits that calls bring
 	tierNames map[uint64]string        // by the hash in lease references
@@ -22,9 +24,9 @@ type ofTier struct {
 }
 
 // newRules returns the rules of a policy. old are the rules that they replace, or nil.
-func newRules(p *policy.Policy, sealer *limiter.Sealer, counts *metrics.Metrics, old *rules) *rules {
+func newRules(p *policy.Policy, names *keynames.Names, sealer *limiter.Sealer, counts *metrics.Metrics, old *rules) *rules {
 	tiers := p.Tiers()
-	r := &rules{policy: p, tiers: make(map[*limiter.Tier]ofTier, len(tiers)+1), tierNames: make(map[uint64]string, len(tiers))}
+	r := &rules{policy: p, names: names, tiers: make(map[*limiter.Tier]ofTier, len(tiers)+1), tierNames: make(map[uint64]string, len(tiers))}
 	kept := make(map[string]*denials)
 	if old != nil {
 		for _, of := range old.tiers {
@@ -74,5 +76,6 @@ func (r *rules) tierOfLease(of limiter.LeaseRef, limits string, sealer *limiter.
 
 // SetPolicy has calls, and batches of streams, go by p if they begin from now on.
 func (s *Server) SetPolicy(p *policy.Policy) {
-	s.service.rules.Store(newRules(p, s.service.sealer, s.service.metrics, s.service.rules.Load()))
+	names := keynames.New(p, s.service.hasher, s.service.seen)
+	s.service.rules.Store(newRules(p, names, s.service.sealer, s.service.metrics, s.service.rules.Load()))
 }

@@ -1,6 +1,7 @@
 package rpc
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"log/slog"
@@ -20,6 +21,7 @@ import (
 	"github.com/overten/sluice/limiter"
 	"github.com/overten/sluice/limiter/policy"
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
+	"github.com/overten/sluice/server/keynames"
 	"github.com/overten/sluice/server/metrics"
 	"github.com/overten/sluice/server/topkeys"
 )
@@ -39,16 +41,18 @@ const (
 
 // Config says what a Server serves. All fields up to Log are required.
 type Config struct {
-	Table   *limiter.Table
-	Hasher  limiter.Hasher
-	Sealer  *limiter.Sealer
-	Policy  *policy.Policy // at first: see SetPolicy
-	Clock   Clock
-	Log     *slog.Logger
-	Metrics *metrics.Metrics    // gets the counts; nil: nobody reads them
-	TopKeys *topkeys.Sketch     // finds the keys that are denied most; nil: nobody reads them
-	Tracer  Tracer              // makes spans of calls that their callers trace; nil: nothing is traced
-	Options []grpc.ServerOption // in addition, such as credentials; interceptors are not run; may be nil
+	Table    *limiter.Table
+	Hasher   limiter.Hasher
+	Sealer   *limiter.Sealer
+	Policy   *policy.Policy // at first: see SetPolicy
+	Clock    Clock
+	Log      *slog.Logger
+	Metrics  *metrics.Metrics    // gets the counts; nil: nobody reads them
+	TopKeys  *topkeys.Sketch     // finds the keys that are denied most; nil: nobody reads them
+	Requests *topkeys.Sketch     // finds the keys with the most requests; nil: nobody reads them
+	Seen     *keynames.Seen      // notes the listed keys that had calls; nil: nobody reads them
+	Tracer   Tracer              // makes spans of calls that their callers trace; nil: nothing is traced
+	Options  []grpc.ServerOption // in addition, such as credentials; interceptors are not run; may be nil
 
 	Cluster Cluster // decides all calls; nil: this node does, as Table is its own
 	// NotReady returns why the node is not ready for calls, "" if it is. Health checks follow it. nil: they follow SetServing.
@@ -109,11 +113,10 @@ func newService(c *Config) *service {
 	if s.metrics == nil {
 		s.metrics = metrics.New()
 	}
-	if s.topKeys = c.TopKeys; s.topKeys == nil {
-		_, wall := s.clock()
-		s.topKeys = topkeys.New(wall)
-	}
-	s.rules.Store(newRules(c.Policy, c.Sealer, s.metrics, nil))
+	_, wall := s.clock()
+	s.topKeys, s.requests = cmp.Or(c.TopKeys, topkeys.New(wall)), cmp.Or(c.Requests, topkeys.New(wall))
+	s.seen = cmp.Or(c.Seen, new(keynames.Seen))
+	s.rules.Store(newRules(c.Policy, keynames.New(c.Policy, s.hasher, s.seen), c.Sealer, s.metrics, nil))
 	return s
 }
 

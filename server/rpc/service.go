@@ -11,6 +11,7 @@ import (
 
 	"github.com/overten/sluice/limiter"
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
+	"github.com/overten/sluice/server/keynames"
 	"github.com/overten/sluice/server/metrics"
 	"github.com/overten/sluice/server/topkeys"
 )
@@ -40,6 +41,8 @@ type service struct {
 
 	metrics    *metrics.Metrics
 	topKeys    *topkeys.Sketch
+	requests   *topkeys.Sketch
+	seen       *keynames.Seen
 	rules      atomic.Pointer[rules]
 	shadows    shadows
 	tierErrors tierErrors

@@ -27,7 +27,11 @@ func (c *counting) logShadow(call string, tier *limiter.Tier, key limiter.Key, w
 		s.unlogged.Add(1)
 		return
 	}
+	var name slog.Attr // a log leaves out the zero Attr
+	if text := c.rules.names.Name(key.ID); text != "" {
+		name = slog.String("name", text)
+	}
 	c.log.LogAttrs(context.Background(), slog.LevelInfo, "a shadow tier would have denied", slog.String("call", call),
 		slog.String("tier", tier.Name()), slog.String("reason", sluicev1.Reason(why).String()),
-		slog.String("identity", key.ID.String()), slog.Int64("more", s.unlogged.Swap(0)))
+		slog.String("identity", key.ID.String()), name, slog.Int64("more", s.unlogged.Swap(0)))
 }

@@ -1,14 +1,15 @@
-// Package topkeys finds the keys that a node denies most often, in bounded memory.
+// Package topkeys finds the keys with the most events, in bounded memory. A node has one Sketch for denials, and one for all
+// requests.
 //
-// A [Sketch] counts denials by key with the Space-Saving algorithm: it has a fixed number of counters, and a key
+// A [Sketch] counts events by key with the Space-Saving algorithm: it has a fixed number of counters, and a key
 // without a counter takes over the smallest one. The Sketch covers the current minute of the clock and the one before.
 //
 // There are two errors, both bounded:
 //
-//   - A key's count is never too high, and lacks at most 1/4096 of the denials of each minute. With fewer than 4,096 denied keys it
+//   - A key's count is never too high, and lacks at most 1/4096 of the events of each minute. With fewer than 4,096 keys it
 //     lacks none.
-//   - Above about 2,000 denials a second only a random sample is recorded. A count that comes from r recorded denials then has a
-//     standard deviation of 1/√r of its value. For a key with a thousandth of all denials, r is 120 a minute, so that is 9 %.
+//   - Above about 2,000 events a second only a random sample is recorded. A count that comes from r recorded events then has a
+//     standard deviation of 1/√r of its value. For a key with a thousandth of all events, r is 120 a minute, so that is 9 %.
 //
 // This package belongs to the implementation and may change without notice.
 package topkeys

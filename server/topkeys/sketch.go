@@ -14,21 +14,21 @@ import (
 )
 
 const (
-	maxRecorded = 2_000   // denials recorded per second, roughly; above that each recorded one stands for several
-	maxStride   = 1 << 20 // denials that one recorded denial stands for at most
+	maxRecorded = 2_000   // events recorded per second, roughly; above that each recorded one stands for several
+	maxStride   = 1 << 20 // events that one recorded event stands for at most
 )
 
-// A Sketch has the keys that were denied most often in the current minute and the one before, by the wall clock. It is
+// A Sketch has the keys with the most events in the current minute and the one before, by the wall clock. It is
 // safe for concurrent use.
 //
-// To count a denial, ask a [Picker] whether to record it, and call [Sketch.Add] if so.
+// To count an event, ask a [Picker] whether to record it, and call [Sketch.Add] if so.
 type Sketch struct {
-	stride atomic.Uint32 // on average one of stride denials is recorded; a power of two, 1 to maxStride
+	stride atomic.Uint32 // on average one of stride events is recorded; a power of two, 1 to maxStride
 
 	mu                sync.Mutex // guards the fields below
 	current, previous *window    // the two minutes
 	recordedSince     time.Time
-	recorded          int // denials recorded since then
+	recorded          int // events recorded since then
 }
 
 // New returns an empty Sketch. now is the wall clock.
@@ -41,17 +41,19 @@ func New(now time.Time) *Sketch {
 
 // A Name identifies a key without revealing it.
 type Name struct {
-	ID     limiter.Identity
-	SHA256 [sha256.Size]byte // hash under which the policy lists the key; zero: the policy does not list it
+	ID        limiter.Identity
+	Partition limiter.PartitionID
+	SHA256    [sha256.Size]byte // hash under which the policy lists the key; zero: the policy does not list it
+	TierRef   string            // of the tier that counted last: see limiter.Tier.Ref
 }
 
-// A Picker chooses which denials of one call to record. The zero Picker is ready. It is for one goroutine.
+// A Picker chooses which events of one call to record. The zero Picker is ready. It is for one goroutine.
 type Picker struct {
-	left   uint32 // the left-th denial from here is recorded next; 0: not drawn yet
+	left   uint32 // the left-th event from here is recorded next; 0: not drawn yet
 	stride uint32 // the Sketch's stride when left was drawn
 }
 
-// Pick must be called for each denial. It returns the number of denials to pass to [Sketch.Add], or 0 if this denial is
+// Pick must be called for each event. It returns the number of events to pass to [Sketch.Add], or 0 if this event is
 // not recorded.
 func (p *Picker) Pick(s *Sketch) uint32 {
 	if p.left > 1 {
@@ -74,7 +76,7 @@ func (p *Picker) pick(s *Sketch) uint32 {
 	return stands
 }
 
-// draw chooses the next denial to record. Each denial has the same probability, whether it is alone in its call or one
+// draw chooses the next event to record. Each event has the same probability, whether it is alone in its call or one
 // of many.
 func (p *Picker) draw(s *Sketch) {
 	p.stride, p.left = s.stride.Load(), 1
@@ -83,13 +85,14 @@ func (p *Picker) draw(s *Sketch) {
 	}
 }
 
-// Add counts denials of a key in a tier. at is the wall clock. The Sketch copies key.
-func (s *Sketch) Add(key *Name, tier string, denials uint32, at time.Time) {
+// Add counts events of a key in a tier. at is the wall clock. The Sketch copies key.
+func (s *Sketch) Add(key *Name, tier string, events uint32, at time.Time) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.rotateLocked(at)
 	s.adaptLocked(at)
-	s.current.add(key, tier, uint64(denials), func() time.Time {
+	s.current.sampled = s.current.sampled || events > 1
+	s.current.add(key, tier, uint64(events), func() time.Time {
 		if i, known := s.previous.index[key.ID]; known {
 			return s.previous.counters[i].since
 		}
@@ -110,16 +113,16 @@ func (s *Sketch) rotateLocked(at time.Time) {
 	}
 }
 
-// adaptLocked counts a recorded denial and adjusts the stride, so that about maxRecorded denials are recorded per
+// adaptLocked counts a recorded event and adjusts the stride, so that about maxRecorded events are recorded per
 // second. It computes the stride anew each second. If more are recorded within a second, it doubles the stride at once.
 func (s *Sketch) adaptLocked(at time.Time) {
 	s.recorded++
 	stride := s.stride.Load()
 	switch d := at.Sub(s.recordedSince); {
 	case d >= time.Second:
-		denials := float64(s.recorded) * float64(stride) / d.Seconds()
+		events := float64(s.recorded) * float64(stride) / d.Seconds()
 		stride = 1
-		for denials > maxRecorded*float64(stride) && stride < maxStride {
+		for events > maxRecorded*float64(stride) && stride < maxStride {
 			stride *= 2
 		}
 	case s.recorded > maxRecorded:
@@ -131,28 +134,29 @@ func (s *Sketch) adaptLocked(at time.Time) {
 	s.recordedSince, s.recorded = at, 0
 }
 
-// A Key is a denied key. It was denied from Denials to Denials+Missing times.
+// A Key is a key that had from Count to Count+Missing events.
 type Key struct {
 	Name
 	Tier    string
-	Denials uint64
+	Count   uint64
 	Missing uint64
-	Since   time.Time // first denial after a whole minute of the clock without any
+	Since   time.Time // first event after a whole minute of the clock without any
 }
 
-// A Report lists the keys that were denied most often.
+// A Report lists the keys with the most events.
 type Report struct {
-	From   time.Time // start of the time that the counts cover
-	Unseen uint64    // a key without a counter was denied this often at most
-	Keys   []Key     // most denials first
+	From    time.Time // start of the time that the counts cover
+	Unseen  uint64    // a key without a counter had so many events at most
+	Sampled bool      // not all events were recorded
+	Keys    []Key     // most events first
 }
 
-// Top returns the n keys that were denied most often in the current minute and the one before. now is the wall clock.
+// Top returns the n keys with the most events in the current minute and the one before. now is the wall clock.
 // If fewer keys have a counter, it returns these.
 func (s *Sketch) Top(n int, now time.Time) Report {
 	r := s.report(now)
 	slices.SortFunc(r.Keys, func(a, b Key) int {
-		return cmp.Or(cmp.Compare(b.Denials, a.Denials), a.Since.Compare(b.Since), compare(a.ID, b.ID))
+		return cmp.Or(cmp.Compare(b.Count, a.Count), a.Since.Compare(b.Since), compare(a.ID, b.ID))
 	})
 	r.Keys = r.Keys[:min(n, len(r.Keys))]
 	return r
@@ -163,13 +167,13 @@ func (s *Sketch) report(now time.Time) Report {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.rotateLocked(now)
-	r := Report{From: s.previous.began, Unseen: s.current.unseen() + s.previous.unseen()}
+	r := Report{From: s.previous.began, Unseen: s.current.unseen() + s.previous.unseen(), Sampled: s.current.sampled || s.previous.sampled}
 	for i := range s.current.counters {
 		c := &s.current.counters[i]
 		k := c.key(s.previous.unseen())
 		if j, known := s.previous.index[c.ID]; known {
 			before := s.previous.counters[j].key(0)
-			k.Denials, k.Missing = k.Denials+before.Denials, c.inherited+before.Missing
+			k.Count, k.Missing = k.Count+before.Count, c.inherited+before.Missing
 		}
 		r.Keys = append(r.Keys, k)
 	}
@@ -182,9 +186,9 @@ func (s *Sketch) report(now time.Time) Report {
 	return r
 }
 
-// key returns the key of c. elsewhere is how many more denials the key may have in the other window.
+// key returns the key of c. elsewhere is how many more events the key may have in the other window.
 func (c *counter) key(elsewhere uint64) Key {
-	return Key{Name: c.Name, Tier: c.tier, Denials: c.count - c.inherited, Missing: c.inherited + elsewhere, Since: c.since}
+	return Key{Name: c.Name, Tier: c.tier, Count: c.count - c.inherited, Missing: c.inherited + elsewhere, Since: c.since}
 }
 
 func compare(a, b limiter.Identity) int {

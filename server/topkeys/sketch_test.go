@@ -24,7 +24,7 @@ func name(i int) *Name {
 }
 
 // With few denials a second all of them are counted.
-func TestFewDenialsAreCountedExactly(t *testing.T) {
+func TestFewCountAreCountedExactly(t *testing.T) {
 	s := New(start)
 	deny := func(key, times int, at time.Duration) {
 		for range times {
@@ -36,8 +36,8 @@ func TestFewDenialsAreCountedExactly(t *testing.T) {
 	deny(1, 4, 80*time.Second)
 	r := s.Top(10, start.Add(90*time.Second))
 	want := []Key{
-		{Name: *name(1), Tier: "free", Denials: 7, Since: start.Add(10 * time.Second)},
-		{Name: *name(2), Tier: "free", Denials: 5, Since: start.Add(70 * time.Second)},
+		{Name: *name(1), Tier: "free", Count: 7, Since: start.Add(10 * time.Second)},
+		{Name: *name(2), Tier: "free", Count: 5, Since: start.Add(70 * time.Second)},
 	}
 	if len(r.Keys) != 2 || r.Keys[0] != want[0] || r.Keys[1] != want[1] || !r.From.Equal(start) || r.Unseen != 0 {
 		t.Errorf("%+v, want %+v", r, want)
@@ -48,7 +48,7 @@ func TestFewDenialsAreCountedExactly(t *testing.T) {
 	// After a whole minute without denials, Since begins anew.
 	deny(2, 1, 200*time.Second)
 	r = s.Top(10, start.Add(201*time.Second))
-	if len(r.Keys) != 1 || r.Keys[0].Denials != 1 || !r.Keys[0].Since.Equal(start.Add(200*time.Second)) {
+	if len(r.Keys) != 1 || r.Keys[0].Count != 1 || !r.Keys[0].Since.Equal(start.Add(200*time.Second)) {
 		t.Errorf("after a pause: %+v", r.Keys)
 	}
 }
@@ -88,13 +88,13 @@ func TestTheTwentyMostLimitedOfAMillion(t *testing.T) {
 			}
 		}
 		if found < 0 {
-			t.Errorf("a key with %d denials is none of the twenty", k.Denials)
+			t.Errorf("a key with %d denials is none of the twenty", k.Count)
 			continue
 		}
 		// Permit six standard deviations of the sampling error, and what the counters may lack.
 		actual := float64(denied[found])
 		off := 6*math.Sqrt(actual*float64(s.stride.Load())) + float64(k.Missing)
-		if got := float64(k.Denials); math.Abs(got-actual) > off {
+		if got := float64(k.Count); math.Abs(got-actual) > off {
 			t.Errorf("key %d: %.0f denials, want %.0f ± %.0f", found, got, actual, off)
 		}
 	}
@@ -107,7 +107,7 @@ func TestTheTwentyMostLimitedOfAMillion(t *testing.T) {
 }
 
 // The stride rises with many denials a second, and is 1 again when there are few.
-func TestStrideFollowsTheDenials(t *testing.T) {
+func TestStrideFollowsTheCount(t *testing.T) {
 	s := New(start)
 	for i := range 3_000_000 {
 		new(Picker).deny(s, 1, start.Add(time.Duration(i)*time.Microsecond))

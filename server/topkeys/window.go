@@ -10,19 +10,20 @@ import (
 // maxCounters is how many keys a window can count at a time.
 const maxCounters = 4096
 
-// A counter counts the denials of one key. The count may be too high: a key that takes over a counter keeps its value.
+// A counter counts the events of one key. The count may be too high: a key that takes over a counter keeps its value.
 type counter struct {
 	Name
 	tier      string
 	count     uint64
 	inherited uint64    // part of count that was there when this key took over the counter
-	since     time.Time // first denial after a whole minute of the clock without any
+	since     time.Time // first event after a whole minute of the clock without any
 	heapIndex int       // index in window.order
 }
 
-// A window counts the denials of one minute of the clock.
+// A window counts the events of one minute of the clock.
 type window struct {
 	began    time.Time
+	sampled  bool // a recorded event stood for several
 	counters []counter
 	order    []int                    // heap of indexes into counters, the smallest count first
 	index    map[limiter.Identity]int // index into counters by key
@@ -32,18 +33,18 @@ func newWindow() *window { return &window{index: make(map[limiter.Identity]int)}
 
 // reset empties the window for a minute that began at began.
 func (w *window) reset(began time.Time) {
-	w.began, w.counters, w.order = began, w.counters[:0], w.order[:0]
+	w.began, w.sampled, w.counters, w.order = began, false, w.counters[:0], w.order[:0]
 	clear(w.index)
 }
 
-// add counts n denials of a key. If the key has no counter and none is free, it takes over the smallest. since returns
-// the time of the first denial; add calls it only for a key that had no counter.
+// add counts n events of a key. If the key has no counter and none is free, it takes over the smallest. since returns
+// the time of the first event; add calls it only for a key that had no counter.
 func (w *window) add(key *Name, tier string, n uint64, since func() time.Time) {
 	i, known := w.index[key.ID]
 	switch {
 	case known:
 		w.counters[i].count += n
-		w.counters[i].tier = tier
+		w.counters[i].Name, w.counters[i].tier = *key, tier
 		heap.Fix(w, w.counters[i].heapIndex)
 	case len(w.counters) < maxCounters:
 		w.index[key.ID] = len(w.counters)
@@ -59,7 +60,7 @@ func (w *window) add(key *Name, tier string, n uint64, since func() time.Time) {
 	}
 }
 
-// unseen returns how many denials a key without a counter may have: the smallest count, or 0 while counters are free.
+// unseen returns how many events a key without a counter may have: the smallest count, or 0 while counters are free.
 func (w *window) unseen() uint64 {
 	if len(w.counters) < maxCounters {
 		return 0

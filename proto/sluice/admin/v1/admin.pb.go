@@ -202,6 +202,59 @@ func (Exactness) EnumDescriptor() ([]byte, []int) {
 	return file_sluice_admin_v1_admin_proto_rawDescGZIP(), []int{2}
 }
 
+// Ranking says which keys come first.
+type Ranking int32
+
+const (
+	// Those that were denied most because of their limits.
+	Ranking_RANKING_UNSPECIFIED Ranking = 0
+	// Those with the most requests, allowed or denied.
+	Ranking_RANKING_REQUESTS Ranking = 1
+	// Of the 4,096 keys with the most requests, those that have used the largest share of a window.
+	Ranking_RANKING_USED Ranking = 2
+)
+
+// Enum value maps for Ranking.
+var (
+	Ranking_name = map[int32]string{
+		0: "RANKING_UNSPECIFIED",
+		1: "RANKING_REQUESTS",
+		2: "RANKING_USED",
+	}
+	Ranking_value = map[string]int32{
+		"RANKING_UNSPECIFIED": 0,
+		"RANKING_REQUESTS":    1,
+		"RANKING_USED":        2,
+	}
+)
+
+func (x Ranking) Enum() *Ranking {
+	p := new(Ranking)
+	*p = x
+	return p
+}
+
+func (x Ranking) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (Ranking) Descriptor() protoreflect.EnumDescriptor {
+	return file_sluice_admin_v1_admin_proto_enumTypes[3].Descriptor()
+}
+
+func (Ranking) Type() protoreflect.EnumType {
+	return &file_sluice_admin_v1_admin_proto_enumTypes[3]
+}
+
+func (x Ranking) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use Ranking.Descriptor instead.
+func (Ranking) EnumDescriptor() ([]byte, []int) {
+	return file_sluice_admin_v1_admin_proto_rawDescGZIP(), []int{3}
+}
+
 // MembersRequest asks how the members are.
 type MembersRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -759,12 +812,17 @@ func (x *Member) GetNotes() []string {
 // InspectRequest asks for one key to be explained.
 type InspectRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The API key. Required; 1 to 256 bytes of UTF-8. It is hashed at once, and neither
-	// stored nor logged.
+	// The API key, 1 to 256 bytes of UTF-8. It is hashed at once, and neither stored nor logged.
+	// Exactly one of key, name and hash is required.
 	Key string `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
 	// The name of the key's tier, up to 64 bytes. Empty: the default tier. A key that the
 	// directory lists has the directory's tier, whatever this says.
-	Tier          string `protobuf:"bytes,2,opt,name=tier,proto3" json:"tier,omitempty"`
+	Tier string `protobuf:"bytes,2,opt,name=tier,proto3" json:"tier,omitempty"`
+	// The name that the policy gives one key or organization. Nodes know a key by its name once
+	// one of them had a call for it since it started.
+	Name string `protobuf:"bytes,3,opt,name=name,proto3" json:"name,omitempty"`
+	// The beginning of one key's identity or SHA-256: 8 to 64 hex digits.
+	Hash          string `protobuf:"bytes,4,opt,name=hash,proto3" json:"hash,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -813,6 +871,20 @@ func (x *InspectRequest) GetTier() string {
 	return ""
 }
 
+func (x *InspectRequest) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *InspectRequest) GetHash() string {
+	if x != nil {
+		return x.Hash
+	}
+	return ""
+}
+
 // InspectResponse is one key explained by the node that decides for it.
 type InspectResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -853,7 +925,14 @@ type InspectResponse struct {
 	// Whether the tier is a shadow: its limits deny nothing.
 	Shadow bool `protobuf:"varint,15,opt,name=shadow,proto3" json:"shadow,omitempty"`
 	// Whether the directory has limits for this key alone, in place of those of its tier.
-	OwnLimits     bool `protobuf:"varint,16,opt,name=own_limits,json=ownLimits,proto3" json:"own_limits,omitempty"`
+	OwnLimits bool `protobuf:"varint,16,opt,name=own_limits,json=ownLimits,proto3" json:"own_limits,omitempty"`
+	// The name that the policy gives the key or organization. Empty: none.
+	Name string `protobuf:"bytes,17,opt,name=name,proto3" json:"name,omitempty"`
+	// The SHA-256 by which the directory lists the key, 64 hex digits. Empty: it does not, or
+	// the key was found by its identity and no node had a call for it since it started.
+	Sha256 string `protobuf:"bytes,18,opt,name=sha256,proto3" json:"sha256,omitempty"`
+	// If this is an organization and no key: the name under which the policy lists it.
+	Organization  string `protobuf:"bytes,19,opt,name=organization,proto3" json:"organization,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -998,6 +1077,27 @@ func (x *InspectResponse) GetOwnLimits() bool {
 		return x.OwnLimits
 	}
 	return false
+}
+
+func (x *InspectResponse) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *InspectResponse) GetSha256() string {
+	if x != nil {
+		return x.Sha256
+	}
+	return ""
+}
+
+func (x *InspectResponse) GetOrganization() string {
+	if x != nil {
+		return x.Organization
+	}
+	return ""
 }
 
 // Placement is where a key is decided.
@@ -1243,7 +1343,11 @@ type Lease struct {
 	// Units that it took when it was acquired. Its release may say that it cost less, or more.
 	RequestCost uint32 `protobuf:"varint,9,opt,name=request_cost,json=requestCost,proto3" json:"request_cost,omitempty"`
 	// Whether it is a reservation: it holds units, and no slot.
-	WithoutSlot   bool `protobuf:"varint,10,opt,name=without_slot,json=withoutSlot,proto3" json:"without_slot,omitempty"`
+	WithoutSlot bool `protobuf:"varint,10,opt,name=without_slot,json=withoutSlot,proto3" json:"without_slot,omitempty"`
+	// The name of its key, as InspectResponse.name. Only ListLeases sets it.
+	Name string `protobuf:"bytes,11,opt,name=name,proto3" json:"name,omitempty"`
+	// As InspectResponse.organization. Only ListLeases sets it.
+	Organization  string `protobuf:"bytes,12,opt,name=organization,proto3" json:"organization,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1346,6 +1450,20 @@ func (x *Lease) GetWithoutSlot() bool {
 		return x.WithoutSlot
 	}
 	return false
+}
+
+func (x *Lease) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *Lease) GetOrganization() string {
+	if x != nil {
+		return x.Organization
+	}
+	return ""
 }
 
 // ListLeasesRequest asks for live leases.
@@ -1462,11 +1580,15 @@ func (x *ListLeasesResponse) GetMore() bool {
 // ResetRequest asks to forget a key's history.
 type ResetRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The API key, as in InspectRequest. Required; 1 to 256 bytes of UTF-8.
+	// The API key, as in InspectRequest. Exactly one of key, name and hash is required.
 	Key string `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
 	// "@organization" if key is the name of an organization in the policy, whose history is
 	// then forgotten, and not that of its keys. Any other tier changes nothing.
-	Tier          string `protobuf:"bytes,2,opt,name=tier,proto3" json:"tier,omitempty"`
+	Tier string `protobuf:"bytes,2,opt,name=tier,proto3" json:"tier,omitempty"`
+	// As InspectRequest.name.
+	Name string `protobuf:"bytes,3,opt,name=name,proto3" json:"name,omitempty"`
+	// As InspectRequest.hash.
+	Hash          string `protobuf:"bytes,4,opt,name=hash,proto3" json:"hash,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1515,11 +1637,31 @@ func (x *ResetRequest) GetTier() string {
 	return ""
 }
 
+func (x *ResetRequest) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *ResetRequest) GetHash() string {
+	if x != nil {
+		return x.Hash
+	}
+	return ""
+}
+
 // ResetResponse is the answer to a ResetRequest.
 type ResetResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Whether there was anything to forget.
-	Found         bool `protobuf:"varint,1,opt,name=found,proto3" json:"found,omitempty"`
+	Found bool `protobuf:"varint,1,opt,name=found,proto3" json:"found,omitempty"`
+	// The key that was reset, as InspectResponse.identity.
+	Identity string `protobuf:"bytes,2,opt,name=identity,proto3" json:"identity,omitempty"`
+	// As InspectResponse.name.
+	Name string `protobuf:"bytes,3,opt,name=name,proto3" json:"name,omitempty"`
+	// As InspectResponse.organization.
+	Organization  string `protobuf:"bytes,4,opt,name=organization,proto3" json:"organization,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1561,11 +1703,34 @@ func (x *ResetResponse) GetFound() bool {
 	return false
 }
 
+func (x *ResetResponse) GetIdentity() string {
+	if x != nil {
+		return x.Identity
+	}
+	return ""
+}
+
+func (x *ResetResponse) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *ResetResponse) GetOrganization() string {
+	if x != nil {
+		return x.Organization
+	}
+	return ""
+}
+
 // ListLimitedRequest asks for the keys that are limited most.
 type ListLimitedRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// At most how many to list, up to 100. 0: 20.
-	Limit         uint32 `protobuf:"varint,1,opt,name=limit,proto3" json:"limit,omitempty"`
+	Limit uint32 `protobuf:"varint,1,opt,name=limit,proto3" json:"limit,omitempty"`
+	// Which keys to list.
+	By            Ranking `protobuf:"varint,2,opt,name=by,proto3,enum=sluice.admin.v1.Ranking" json:"by,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1607,16 +1772,31 @@ func (x *ListLimitedRequest) GetLimit() uint32 {
 	return 0
 }
 
+func (x *ListLimitedRequest) GetBy() Ranking {
+	if x != nil {
+		return x.By
+	}
+	return Ranking_RANKING_UNSPECIFIED
+}
+
 // ListLimitedResponse is the answer to a ListLimitedRequest.
 type ListLimitedResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The keys, those denied most first.
+	// The keys, in the order of by.
 	Keys []*LimitedKey `protobuf:"bytes,1,rep,name=keys,proto3" json:"keys,omitempty"`
 	// For how long denials were counted, in milliseconds: one to two minutes, or less if all
 	// nodes started later.
 	OverMs uint32 `protobuf:"varint,2,opt,name=over_ms,json=overMs,proto3" json:"over_ms,omitempty"`
 	// Nodes whose denials are missing, each with the reason: "node-b: no answer".
-	Unanswered    []string `protobuf:"bytes,3,rep,name=unanswered,proto3" json:"unanswered,omitempty"`
+	Unanswered []string `protobuf:"bytes,3,rep,name=unanswered,proto3" json:"unanswered,omitempty"`
+	// That of the request. Nodes of earlier versions leave it unspecified, and list denials.
+	By Ranking `protobuf:"varint,4,opt,name=by,proto3,enum=sluice.admin.v1.Ranking" json:"by,omitempty"`
+	// Whether a node counted only a sample: counts are estimates, and rare keys may be missing.
+	Sampled bool `protobuf:"varint,5,opt,name=sampled,proto3" json:"sampled,omitempty"`
+	// With RANKING_USED: how many keys were compared.
+	Compared uint32 `protobuf:"varint,6,opt,name=compared,proto3" json:"compared,omitempty"`
+	// With RANKING_USED: how many more could not be, as no node answered for them.
+	Undecided     uint32 `protobuf:"varint,7,opt,name=undecided,proto3" json:"undecided,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1672,23 +1852,59 @@ func (x *ListLimitedResponse) GetUnanswered() []string {
 	return nil
 }
 
-// LimitedKey is a key that was denied because of its limits.
+func (x *ListLimitedResponse) GetBy() Ranking {
+	if x != nil {
+		return x.By
+	}
+	return Ranking_RANKING_UNSPECIFIED
+}
+
+func (x *ListLimitedResponse) GetSampled() bool {
+	if x != nil {
+		return x.Sampled
+	}
+	return false
+}
+
+func (x *ListLimitedResponse) GetCompared() uint32 {
+	if x != nil {
+		return x.Compared
+	}
+	return 0
+}
+
+func (x *ListLimitedResponse) GetUndecided() uint32 {
+	if x != nil {
+		return x.Undecided
+	}
+	return 0
+}
+
+// LimitedKey is a key that was denied because of its limits, or that had requests.
 type LimitedKey struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// How the key is known inside, as InspectResponse.identity.
 	Identity string `protobuf:"bytes,1,opt,name=identity,proto3" json:"identity,omitempty"`
 	// The name of the tier that counted last.
 	Tier string `protobuf:"bytes,2,opt,name=tier,proto3" json:"tier,omitempty"`
-	// How often it was denied, at least.
+	// How often it was denied, at least. 0 if requests were counted.
 	Denials uint64 `protobuf:"varint,3,opt,name=denials,proto3" json:"denials,omitempty"`
-	// How many denials more it may have.
+	// How many denials or requests more it may have.
 	Missing uint64 `protobuf:"varint,4,opt,name=missing,proto3" json:"missing,omitempty"`
 	// How long ago it was denied first after a whole minute of the clock without any denial,
-	// in milliseconds.
+	// in milliseconds. If requests were counted, the same of these.
 	SinceMs uint64 `protobuf:"varint,5,opt,name=since_ms,json=sinceMs,proto3" json:"since_ms,omitempty"`
 	// The SHA-256 by which the policy's directory lists the key, 64 hex digits. Empty: it does
 	// not.
-	Sha256        string `protobuf:"bytes,6,opt,name=sha256,proto3" json:"sha256,omitempty"`
+	Sha256 string `protobuf:"bytes,6,opt,name=sha256,proto3" json:"sha256,omitempty"`
+	// As InspectResponse.name.
+	Name string `protobuf:"bytes,7,opt,name=name,proto3" json:"name,omitempty"`
+	// As InspectResponse.organization.
+	Organization string `protobuf:"bytes,8,opt,name=organization,proto3" json:"organization,omitempty"`
+	// How many requests it had, at least. 0 if denials were counted.
+	Requests uint64 `protobuf:"varint,9,opt,name=requests,proto3" json:"requests,omitempty"`
+	// With RANKING_USED: the window of which it has used the largest share, at this moment.
+	Window        *Window `protobuf:"bytes,10,opt,name=window,proto3" json:"window,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1765,6 +1981,34 @@ func (x *LimitedKey) GetSha256() string {
 	return ""
 }
 
+func (x *LimitedKey) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *LimitedKey) GetOrganization() string {
+	if x != nil {
+		return x.Organization
+	}
+	return ""
+}
+
+func (x *LimitedKey) GetRequests() uint64 {
+	if x != nil {
+		return x.Requests
+	}
+	return 0
+}
+
+func (x *LimitedKey) GetWindow() *Window {
+	if x != nil {
+		return x.Window
+	}
+	return nil
+}
+
 var File_sluice_admin_v1_admin_proto protoreflect.FileDescriptor
 
 const file_sluice_admin_v1_admin_proto_rawDesc = "" +
@@ -1816,10 +2060,12 @@ const file_sluice_admin_v1_admin_proto_rawDesc = "" +
 	"\vplain_peers\x18\x16 \x03(\tR\n" +
 	"plainPeers\x12\"\n" +
 	"\rpolicy_age_ms\x18\x17 \x01(\x04R\vpolicyAgeMs\x12\x14\n" +
-	"\x05notes\x18\x18 \x03(\tR\x05notes\"6\n" +
+	"\x05notes\x18\x18 \x03(\tR\x05notes\"^\n" +
 	"\x0eInspectRequest\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x12\n" +
-	"\x04tier\x18\x02 \x01(\tR\x04tier\"\xfe\x04\n" +
+	"\x04tier\x18\x02 \x01(\tR\x04tier\x12\x12\n" +
+	"\x04name\x18\x03 \x01(\tR\x04name\x12\x12\n" +
+	"\x04hash\x18\x04 \x01(\tR\x04hash\"\xce\x05\n" +
 	"\x0fInspectResponse\x12\x1a\n" +
 	"\bidentity\x18\x01 \x01(\tR\bidentity\x12\x14\n" +
 	"\x05found\x18\x02 \x01(\bR\x05found\x122\n" +
@@ -1843,7 +2089,10 @@ const file_sluice_admin_v1_admin_proto_rawDesc = "" +
 	"\ftier_assumed\x18\x0e \x01(\bR\vtierAssumed\x12\x16\n" +
 	"\x06shadow\x18\x0f \x01(\bR\x06shadow\x12\x1d\n" +
 	"\n" +
-	"own_limits\x18\x10 \x01(\bR\townLimits\"\x97\x01\n" +
+	"own_limits\x18\x10 \x01(\bR\townLimits\x12\x12\n" +
+	"\x04name\x18\x11 \x01(\tR\x04name\x12\x16\n" +
+	"\x06sha256\x18\x12 \x01(\tR\x06sha256\x12\"\n" +
+	"\forganization\x18\x13 \x01(\tR\forganization\"\x97\x01\n" +
 	"\tPlacement\x12\x1c\n" +
 	"\tpartition\x18\x01 \x01(\rR\tpartition\x12\x16\n" +
 	"\x06holder\x18\x02 \x01(\tR\x06holder\x12\x1e\n" +
@@ -1860,7 +2109,7 @@ const file_sluice_admin_v1_admin_proto_rawDesc = "" +
 	"\x0ereset_after_ms\x18\x05 \x01(\rR\fresetAfterMs\"8\n" +
 	"\tAdmission\x12\x15\n" +
 	"\x06age_ms\x18\x01 \x01(\rR\x05ageMs\x12\x14\n" +
-	"\x05units\x18\x02 \x01(\rR\x05units\"\x9f\x02\n" +
+	"\x05units\x18\x02 \x01(\rR\x05units\"\xd7\x02\n" +
 	"\x05Lease\x12\x15\n" +
 	"\x06run_id\x18\x01 \x01(\tR\x05runId\x12\x17\n" +
 	"\atask_id\x18\x02 \x01(\tR\x06taskId\x12\x1d\n" +
@@ -1873,27 +2122,39 @@ const file_sluice_admin_v1_admin_proto_rawDesc = "" +
 	"\x06holder\x18\b \x01(\tR\x06holder\x12!\n" +
 	"\frequest_cost\x18\t \x01(\rR\vrequestCost\x12!\n" +
 	"\fwithout_slot\x18\n" +
-	" \x01(\bR\vwithoutSlot\"H\n" +
+	" \x01(\bR\vwithoutSlot\x12\x12\n" +
+	"\x04name\x18\v \x01(\tR\x04name\x12\"\n" +
+	"\forganization\x18\f \x01(\tR\forganization\"H\n" +
 	"\x11ListLeasesRequest\x12\x15\n" +
 	"\x03key\x18\x01 \x01(\tH\x00R\x03key\x88\x01\x01\x12\x14\n" +
 	"\x05limit\x18\x02 \x01(\rR\x05limitB\x06\n" +
 	"\x04_key\"X\n" +
 	"\x12ListLeasesResponse\x12.\n" +
 	"\x06leases\x18\x01 \x03(\v2\x16.sluice.admin.v1.LeaseR\x06leases\x12\x12\n" +
-	"\x04more\x18\x02 \x01(\bR\x04more\"4\n" +
+	"\x04more\x18\x02 \x01(\bR\x04more\"\\\n" +
 	"\fResetRequest\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x12\n" +
-	"\x04tier\x18\x02 \x01(\tR\x04tier\"%\n" +
+	"\x04tier\x18\x02 \x01(\tR\x04tier\x12\x12\n" +
+	"\x04name\x18\x03 \x01(\tR\x04name\x12\x12\n" +
+	"\x04hash\x18\x04 \x01(\tR\x04hash\"y\n" +
 	"\rResetResponse\x12\x14\n" +
-	"\x05found\x18\x01 \x01(\bR\x05found\"*\n" +
+	"\x05found\x18\x01 \x01(\bR\x05found\x12\x1a\n" +
+	"\bidentity\x18\x02 \x01(\tR\bidentity\x12\x12\n" +
+	"\x04name\x18\x03 \x01(\tR\x04name\x12\"\n" +
+	"\forganization\x18\x04 \x01(\tR\forganization\"T\n" +
 	"\x12ListLimitedRequest\x12\x14\n" +
-	"\x05limit\x18\x01 \x01(\rR\x05limit\"\x7f\n" +
+	"\x05limit\x18\x01 \x01(\rR\x05limit\x12(\n" +
+	"\x02by\x18\x02 \x01(\x0e2\x18.sluice.admin.v1.RankingR\x02by\"\xfd\x01\n" +
 	"\x13ListLimitedResponse\x12/\n" +
 	"\x04keys\x18\x01 \x03(\v2\x1b.sluice.admin.v1.LimitedKeyR\x04keys\x12\x17\n" +
 	"\aover_ms\x18\x02 \x01(\rR\x06overMs\x12\x1e\n" +
 	"\n" +
 	"unanswered\x18\x03 \x03(\tR\n" +
-	"unanswered\"\xa3\x01\n" +
+	"unanswered\x12(\n" +
+	"\x02by\x18\x04 \x01(\x0e2\x18.sluice.admin.v1.RankingR\x02by\x12\x18\n" +
+	"\asampled\x18\x05 \x01(\bR\asampled\x12\x1a\n" +
+	"\bcompared\x18\x06 \x01(\rR\bcompared\x12\x1c\n" +
+	"\tundecided\x18\a \x01(\rR\tundecided\"\xa8\x02\n" +
 	"\n" +
 	"LimitedKey\x12\x1a\n" +
 	"\bidentity\x18\x01 \x01(\tR\bidentity\x12\x12\n" +
@@ -1901,7 +2162,12 @@ const file_sluice_admin_v1_admin_proto_rawDesc = "" +
 	"\adenials\x18\x03 \x01(\x04R\adenials\x12\x18\n" +
 	"\amissing\x18\x04 \x01(\x04R\amissing\x12\x19\n" +
 	"\bsince_ms\x18\x05 \x01(\x04R\asinceMs\x12\x16\n" +
-	"\x06sha256\x18\x06 \x01(\tR\x06sha256*\x89\x01\n" +
+	"\x06sha256\x18\x06 \x01(\tR\x06sha256\x12\x12\n" +
+	"\x04name\x18\a \x01(\tR\x04name\x12\"\n" +
+	"\forganization\x18\b \x01(\tR\forganization\x12\x1a\n" +
+	"\brequests\x18\t \x01(\x04R\brequests\x12/\n" +
+	"\x06window\x18\n" +
+	" \x01(\v2\x17.sluice.admin.v1.WindowR\x06window*\x89\x01\n" +
 	"\tNodeState\x12\x1a\n" +
 	"\x16NODE_STATE_UNSPECIFIED\x10\x00\x12\x16\n" +
 	"\x12NODE_STATE_JOINING\x10\x01\x12\x16\n" +
@@ -1918,7 +2184,11 @@ const file_sluice_admin_v1_admin_proto_rawDesc = "" +
 	"\x15EXACTNESS_UNSPECIFIED\x10\x00\x12\x13\n" +
 	"\x0fEXACTNESS_EXACT\x10\x01\x12\x18\n" +
 	"\x14EXACTNESS_RECOVERING\x10\x02\x12\x16\n" +
-	"\x12EXACTNESS_DEGRADED\x10\x032\xee\x03\n" +
+	"\x12EXACTNESS_DEGRADED\x10\x03*J\n" +
+	"\aRanking\x12\x17\n" +
+	"\x13RANKING_UNSPECIFIED\x10\x00\x12\x14\n" +
+	"\x10RANKING_REQUESTS\x10\x01\x12\x10\n" +
+	"\fRANKING_USED\x10\x022\xee\x03\n" +
 	"\fAdminService\x12L\n" +
 	"\aMembers\x12\x1f.sluice.admin.v1.MembersRequest\x1a .sluice.admin.v1.MembersResponse\x12I\n" +
 	"\x06Forget\x12\x1e.sluice.admin.v1.ForgetRequest\x1a\x1f.sluice.admin.v1.ForgetResponse\x12L\n" +
@@ -1940,61 +2210,65 @@ func file_sluice_admin_v1_admin_proto_rawDescGZIP() []byte {
 	return file_sluice_admin_v1_admin_proto_rawDescData
 }
 
-var file_sluice_admin_v1_admin_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
+var file_sluice_admin_v1_admin_proto_enumTypes = make([]protoimpl.EnumInfo, 4)
 var file_sluice_admin_v1_admin_proto_msgTypes = make([]protoimpl.MessageInfo, 19)
 var file_sluice_admin_v1_admin_proto_goTypes = []any{
 	(NodeState)(0),              // 0: sluice.admin.v1.NodeState
 	(KeyStatus)(0),              // 1: sluice.admin.v1.KeyStatus
 	(Exactness)(0),              // 2: sluice.admin.v1.Exactness
-	(*MembersRequest)(nil),      // 3: sluice.admin.v1.MembersRequest
-	(*MembersResponse)(nil),     // 4: sluice.admin.v1.MembersResponse
-	(*FormerMember)(nil),        // 5: sluice.admin.v1.FormerMember
-	(*ForgetRequest)(nil),       // 6: sluice.admin.v1.ForgetRequest
-	(*ForgetResponse)(nil),      // 7: sluice.admin.v1.ForgetResponse
-	(*Member)(nil),              // 8: sluice.admin.v1.Member
-	(*InspectRequest)(nil),      // 9: sluice.admin.v1.InspectRequest
-	(*InspectResponse)(nil),     // 10: sluice.admin.v1.InspectResponse
-	(*Placement)(nil),           // 11: sluice.admin.v1.Placement
-	(*Window)(nil),              // 12: sluice.admin.v1.Window
-	(*Admission)(nil),           // 13: sluice.admin.v1.Admission
-	(*Lease)(nil),               // 14: sluice.admin.v1.Lease
-	(*ListLeasesRequest)(nil),   // 15: sluice.admin.v1.ListLeasesRequest
-	(*ListLeasesResponse)(nil),  // 16: sluice.admin.v1.ListLeasesResponse
-	(*ResetRequest)(nil),        // 17: sluice.admin.v1.ResetRequest
-	(*ResetResponse)(nil),       // 18: sluice.admin.v1.ResetResponse
-	(*ListLimitedRequest)(nil),  // 19: sluice.admin.v1.ListLimitedRequest
-	(*ListLimitedResponse)(nil), // 20: sluice.admin.v1.ListLimitedResponse
-	(*LimitedKey)(nil),          // 21: sluice.admin.v1.LimitedKey
+	(Ranking)(0),                // 3: sluice.admin.v1.Ranking
+	(*MembersRequest)(nil),      // 4: sluice.admin.v1.MembersRequest
+	(*MembersResponse)(nil),     // 5: sluice.admin.v1.MembersResponse
+	(*FormerMember)(nil),        // 6: sluice.admin.v1.FormerMember
+	(*ForgetRequest)(nil),       // 7: sluice.admin.v1.ForgetRequest
+	(*ForgetResponse)(nil),      // 8: sluice.admin.v1.ForgetResponse
+	(*Member)(nil),              // 9: sluice.admin.v1.Member
+	(*InspectRequest)(nil),      // 10: sluice.admin.v1.InspectRequest
+	(*InspectResponse)(nil),     // 11: sluice.admin.v1.InspectResponse
+	(*Placement)(nil),           // 12: sluice.admin.v1.Placement
+	(*Window)(nil),              // 13: sluice.admin.v1.Window
+	(*Admission)(nil),           // 14: sluice.admin.v1.Admission
+	(*Lease)(nil),               // 15: sluice.admin.v1.Lease
+	(*ListLeasesRequest)(nil),   // 16: sluice.admin.v1.ListLeasesRequest
+	(*ListLeasesResponse)(nil),  // 17: sluice.admin.v1.ListLeasesResponse
+	(*ResetRequest)(nil),        // 18: sluice.admin.v1.ResetRequest
+	(*ResetResponse)(nil),       // 19: sluice.admin.v1.ResetResponse
+	(*ListLimitedRequest)(nil),  // 20: sluice.admin.v1.ListLimitedRequest
+	(*ListLimitedResponse)(nil), // 21: sluice.admin.v1.ListLimitedResponse
+	(*LimitedKey)(nil),          // 22: sluice.admin.v1.LimitedKey
 }
 var file_sluice_admin_v1_admin_proto_depIdxs = []int32{
-	8,  // 0: sluice.admin.v1.MembersResponse.members:type_name -> sluice.admin.v1.Member
-	5,  // 1: sluice.admin.v1.MembersResponse.former:type_name -> sluice.admin.v1.FormerMember
+	9,  // 0: sluice.admin.v1.MembersResponse.members:type_name -> sluice.admin.v1.Member
+	6,  // 1: sluice.admin.v1.MembersResponse.former:type_name -> sluice.admin.v1.FormerMember
 	0,  // 2: sluice.admin.v1.Member.state:type_name -> sluice.admin.v1.NodeState
 	1,  // 3: sluice.admin.v1.InspectResponse.status:type_name -> sluice.admin.v1.KeyStatus
-	11, // 4: sluice.admin.v1.InspectResponse.placement:type_name -> sluice.admin.v1.Placement
+	12, // 4: sluice.admin.v1.InspectResponse.placement:type_name -> sluice.admin.v1.Placement
 	2,  // 5: sluice.admin.v1.InspectResponse.exactness:type_name -> sluice.admin.v1.Exactness
-	12, // 6: sluice.admin.v1.InspectResponse.windows:type_name -> sluice.admin.v1.Window
-	13, // 7: sluice.admin.v1.InspectResponse.history:type_name -> sluice.admin.v1.Admission
-	14, // 8: sluice.admin.v1.InspectResponse.leases:type_name -> sluice.admin.v1.Lease
-	14, // 9: sluice.admin.v1.ListLeasesResponse.leases:type_name -> sluice.admin.v1.Lease
-	21, // 10: sluice.admin.v1.ListLimitedResponse.keys:type_name -> sluice.admin.v1.LimitedKey
-	3,  // 11: sluice.admin.v1.AdminService.Members:input_type -> sluice.admin.v1.MembersRequest
-	6,  // 12: sluice.admin.v1.AdminService.Forget:input_type -> sluice.admin.v1.ForgetRequest
-	9,  // 13: sluice.admin.v1.AdminService.Inspect:input_type -> sluice.admin.v1.InspectRequest
-	15, // 14: sluice.admin.v1.AdminService.ListLeases:input_type -> sluice.admin.v1.ListLeasesRequest
-	17, // 15: sluice.admin.v1.AdminService.Reset:input_type -> sluice.admin.v1.ResetRequest
-	19, // 16: sluice.admin.v1.AdminService.ListLimited:input_type -> sluice.admin.v1.ListLimitedRequest
-	4,  // 17: sluice.admin.v1.AdminService.Members:output_type -> sluice.admin.v1.MembersResponse
-	7,  // 18: sluice.admin.v1.AdminService.Forget:output_type -> sluice.admin.v1.ForgetResponse
-	10, // 19: sluice.admin.v1.AdminService.Inspect:output_type -> sluice.admin.v1.InspectResponse
-	16, // 20: sluice.admin.v1.AdminService.ListLeases:output_type -> sluice.admin.v1.ListLeasesResponse
-	18, // 21: sluice.admin.v1.AdminService.Reset:output_type -> sluice.admin.v1.ResetResponse
-	20, // 22: sluice.admin.v1.AdminService.ListLimited:output_type -> sluice.admin.v1.ListLimitedResponse
-	17, // [17:23] is the sub-list for method output_type
-	11, // [11:17] is the sub-list for method input_type
-	11, // [11:11] is the sub-list for extension type_name
-	11, // [11:11] is the sub-list for extension extendee
-	0,  // [0:11] is the sub-list for field type_name
+	13, // 6: sluice.admin.v1.InspectResponse.windows:type_name -> sluice.admin.v1.Window
+	14, // 7: sluice.admin.v1.InspectResponse.history:type_name -> sluice.admin.v1.Admission
+	15, // 8: sluice.admin.v1.InspectResponse.leases:type_name -> sluice.admin.v1.Lease
+	15, // 9: sluice.admin.v1.ListLeasesResponse.leases:type_name -> sluice.admin.v1.Lease
+	3,  // 10: sluice.admin.v1.ListLimitedRequest.by:type_name -> sluice.admin.v1.Ranking
+	22, // 11: sluice.admin.v1.ListLimitedResponse.keys:type_name -> sluice.admin.v1.LimitedKey
+	3,  // 12: sluice.admin.v1.ListLimitedResponse.by:type_name -> sluice.admin.v1.Ranking
+	13, // 13: sluice.admin.v1.LimitedKey.window:type_name -> sluice.admin.v1.Window
+	4,  // 14: sluice.admin.v1.AdminService.Members:input_type -> sluice.admin.v1.MembersRequest
+	7,  // 15: sluice.admin.v1.AdminService.Forget:input_type -> sluice.admin.v1.ForgetRequest
+	10, // 16: sluice.admin.v1.AdminService.Inspect:input_type -> sluice.admin.v1.InspectRequest
+	16, // 17: sluice.admin.v1.AdminService.ListLeases:input_type -> sluice.admin.v1.ListLeasesRequest
+	18, // 18: sluice.admin.v1.AdminService.Reset:input_type -> sluice.admin.v1.ResetRequest
+	20, // 19: sluice.admin.v1.AdminService.ListLimited:input_type -> sluice.admin.v1.ListLimitedRequest
+	5,  // 20: sluice.admin.v1.AdminService.Members:output_type -> sluice.admin.v1.MembersResponse
+	8,  // 21: sluice.admin.v1.AdminService.Forget:output_type -> sluice.admin.v1.ForgetResponse
+	11, // 22: sluice.admin.v1.AdminService.Inspect:output_type -> sluice.admin.v1.InspectResponse
+	17, // 23: sluice.admin.v1.AdminService.ListLeases:output_type -> sluice.admin.v1.ListLeasesResponse
+	19, // 24: sluice.admin.v1.AdminService.Reset:output_type -> sluice.admin.v1.ResetResponse
+	21, // 25: sluice.admin.v1.AdminService.ListLimited:output_type -> sluice.admin.v1.ListLimitedResponse
+	20, // [20:26] is the sub-list for method output_type
+	14, // [14:20] is the sub-list for method input_type
+	14, // [14:14] is the sub-list for extension type_name
+	14, // [14:14] is the sub-list for extension extendee
+	0,  // [0:14] is the sub-list for field type_name
 }
 
 func init() { file_sluice_admin_v1_admin_proto_init() }
@@ -2008,7 +2282,7 @@ func file_sluice_admin_v1_admin_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_sluice_admin_v1_admin_proto_rawDesc), len(file_sluice_admin_v1_admin_proto_rawDesc)),
-			NumEnums:      3,
+			NumEnums:      4,
 			NumMessages:   19,
 			NumExtensions: 0,
 			NumServices:   1,

@@ -57,7 +57,7 @@ type AdminServiceClient interface {
 	// stay, as the runs that they stand for go on.
 	Reset(ctx context.Context, in *ResetRequest, opts ...grpc.CallOption) (*ResetResponse, error)
 	// ListLimited lists the keys that are limited most at the moment, over all nodes, with how
-	// often each was denied.
+	// often each was denied; or those that send most, or are nearest to their limit.
 	ListLimited(ctx context.Context, in *ListLimitedRequest, opts ...grpc.CallOption) (*ListLimitedResponse, error)
 }
 
@@ -157,7 +157,7 @@ type AdminServiceServer interface {
 	// stay, as the runs that they stand for go on.
 	Reset(context.Context, *ResetRequest) (*ResetResponse, error)
 	// ListLimited lists the keys that are limited most at the moment, over all nodes, with how
-	// often each was denied.
+	// often each was denied; or those that send most, or are nearest to their limit.
 	ListLimited(context.Context, *ListLimitedRequest) (*ListLimitedResponse, error)
 	mustEmbedUnimplementedAdminServiceServer()
 }

@@ -4294,18 +4294,177 @@ func (x *ForgetResponse) GetKnown() bool {
 	return false
 }
 
+// FindRequest asks a node which keys it knows.
+type FindRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Hex digits in lower case: keys whose identity or SHA-256 begins so, up to 20. Empty: none.
+	Prefix string `protobuf:"bytes,1,opt,name=prefix,proto3" json:"prefix,omitempty"`
+	// Those of these keys whose SHA-256 the node knows.
+	Keys          []*Key `protobuf:"bytes,2,rep,name=keys,proto3" json:"keys,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *FindRequest) Reset() {
+	*x = FindRequest{}
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[48]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *FindRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*FindRequest) ProtoMessage() {}
+
+func (x *FindRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[48]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use FindRequest.ProtoReflect.Descriptor instead.
+func (*FindRequest) Descriptor() ([]byte, []int) {
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{48}
+}
+
+func (x *FindRequest) GetPrefix() string {
+	if x != nil {
+		return x.Prefix
+	}
+	return ""
+}
+
+func (x *FindRequest) GetKeys() []*Key {
+	if x != nil {
+		return x.Keys
+	}
+	return nil
+}
+
+// FindResponse lists the keys that match a FindRequest.
+type FindResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// In any order. A key may be there twice.
+	Keys          []*FoundKey `protobuf:"bytes,1,rep,name=keys,proto3" json:"keys,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *FindResponse) Reset() {
+	*x = FindResponse{}
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[49]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *FindResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*FindResponse) ProtoMessage() {}
+
+func (x *FindResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[49]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use FindResponse.ProtoReflect.Descriptor instead.
+func (*FindResponse) Descriptor() ([]byte, []int) {
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{49}
+}
+
+func (x *FindResponse) GetKeys() []*FoundKey {
+	if x != nil {
+		return x.Keys
+	}
+	return nil
+}
+
+// FoundKey is a key that matches a FindRequest.
+type FoundKey struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The key. Required.
+	Key *Key `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
+	// The SHA-256 by which the policy's directory lists it. Empty: it does not, or the node had no
+	// call for the key.
+	Sha256        []byte `protobuf:"bytes,2,opt,name=sha256,proto3" json:"sha256,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *FoundKey) Reset() {
+	*x = FoundKey{}
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[50]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *FoundKey) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*FoundKey) ProtoMessage() {}
+
+func (x *FoundKey) ProtoReflect() protoreflect.Message {
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[50]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use FoundKey.ProtoReflect.Descriptor instead.
+func (*FoundKey) Descriptor() ([]byte, []int) {
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{50}
+}
+
+func (x *FoundKey) GetKey() *Key {
+	if x != nil {
+		return x.Key
+	}
+	return nil
+}
+
+func (x *FoundKey) GetSha256() []byte {
+	if x != nil {
+		return x.Sha256
+	}
+	return nil
+}
+
 // LimitedRequest asks for the keys that a node denied most.
 type LimitedRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// How many at most.
-	Most          uint32 `protobuf:"varint,1,opt,name=most,proto3" json:"most,omitempty"`
+	Most uint32 `protobuf:"varint,1,opt,name=most,proto3" json:"most,omitempty"`
+	// Whether to count all requests in place of denials.
+	Requests      bool `protobuf:"varint,2,opt,name=requests,proto3" json:"requests,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *LimitedRequest) Reset() {
 	*x = LimitedRequest{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[48]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4317,7 +4476,7 @@ func (x *LimitedRequest) String() string {
 func (*LimitedRequest) ProtoMessage() {}
 
 func (x *LimitedRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[48]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4330,7 +4489,7 @@ func (x *LimitedRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LimitedRequest.ProtoReflect.Descriptor instead.
 func (*LimitedRequest) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{48}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *LimitedRequest) GetMost() uint32 {
@@ -4338,6 +4497,13 @@ func (x *LimitedRequest) GetMost() uint32 {
 		return x.Most
 	}
 	return 0
+}
+
+func (x *LimitedRequest) GetRequests() bool {
+	if x != nil {
+		return x.Requests
+	}
+	return false
 }
 
 // LimitedResponse lists the keys that a node denied most.
@@ -4348,14 +4514,18 @@ type LimitedResponse struct {
 	// For how long denials were counted.
 	OverNs uint64 `protobuf:"varint,2,opt,name=over_ns,json=overNs,proto3" json:"over_ns,omitempty"`
 	// How many denials a key has at most that is not listed.
-	Unseen        uint64 `protobuf:"varint,3,opt,name=unseen,proto3" json:"unseen,omitempty"`
+	Unseen uint64 `protobuf:"varint,3,opt,name=unseen,proto3" json:"unseen,omitempty"`
+	// Whether all that is said of denials is of all requests. Nodes of earlier versions never set it.
+	Requests bool `protobuf:"varint,4,opt,name=requests,proto3" json:"requests,omitempty"`
+	// Whether the counts are estimates from a sample.
+	Sampled       bool `protobuf:"varint,5,opt,name=sampled,proto3" json:"sampled,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *LimitedResponse) Reset() {
 	*x = LimitedResponse{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[49]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4367,7 +4537,7 @@ func (x *LimitedResponse) String() string {
 func (*LimitedResponse) ProtoMessage() {}
 
 func (x *LimitedResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[49]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4380,7 +4550,7 @@ func (x *LimitedResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LimitedResponse.ProtoReflect.Descriptor instead.
 func (*LimitedResponse) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{49}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *LimitedResponse) GetKeys() []*LimitedKey {
@@ -4404,6 +4574,20 @@ func (x *LimitedResponse) GetUnseen() uint64 {
 	return 0
 }
 
+func (x *LimitedResponse) GetRequests() bool {
+	if x != nil {
+		return x.Requests
+	}
+	return false
+}
+
+func (x *LimitedResponse) GetSampled() bool {
+	if x != nil {
+		return x.Sampled
+	}
+	return false
+}
+
 // LimitedKey is a key that was denied.
 type LimitedKey struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -4420,14 +4604,19 @@ type LimitedKey struct {
 	// How long ago it was denied first after a whole minute of the clock without any denial.
 	SinceNs uint64 `protobuf:"varint,6,opt,name=since_ns,json=sinceNs,proto3" json:"since_ns,omitempty"`
 	// The SHA-256 by which the policy's directory lists the key. Empty: it does not.
-	Sha256        []byte `protobuf:"bytes,7,opt,name=sha256,proto3" json:"sha256,omitempty"`
+	Sha256 []byte `protobuf:"bytes,7,opt,name=sha256,proto3" json:"sha256,omitempty"`
+	// The partition that the key is in.
+	Partition uint32 `protobuf:"varint,8,opt,name=partition,proto3" json:"partition,omitempty"`
+	// Its tier as calls between nodes name it. Empty: the node has an earlier version, and tells no
+	// partition either.
+	TierRef       string `protobuf:"bytes,9,opt,name=tier_ref,json=tierRef,proto3" json:"tier_ref,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *LimitedKey) Reset() {
 	*x = LimitedKey{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[50]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4439,7 +4628,7 @@ func (x *LimitedKey) String() string {
 func (*LimitedKey) ProtoMessage() {}
 
 func (x *LimitedKey) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[50]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4452,7 +4641,7 @@ func (x *LimitedKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LimitedKey.ProtoReflect.Descriptor instead.
 func (*LimitedKey) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{50}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *LimitedKey) GetIdentityHi() uint64 {
@@ -4502,6 +4691,20 @@ func (x *LimitedKey) GetSha256() []byte {
 		return x.Sha256
 	}
 	return nil
+}
+
+func (x *LimitedKey) GetPartition() uint32 {
+	if x != nil {
+		return x.Partition
+	}
+	return 0
+}
+
+func (x *LimitedKey) GetTierRef() string {
+	if x != nil {
+		return x.TierRef
+	}
+	return ""
 }
 
 var File_sluice_peer_v1_peer_proto protoreflect.FileDescriptor
@@ -4847,13 +5050,24 @@ const file_sluice_peer_v1_peer_proto_rawDesc = "" +
 	"\rForgetRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\"&\n" +
 	"\x0eForgetResponse\x12\x14\n" +
-	"\x05known\x18\x01 \x01(\bR\x05known\"$\n" +
+	"\x05known\x18\x01 \x01(\bR\x05known\"N\n" +
+	"\vFindRequest\x12\x16\n" +
+	"\x06prefix\x18\x01 \x01(\tR\x06prefix\x12'\n" +
+	"\x04keys\x18\x02 \x03(\v2\x13.sluice.peer.v1.KeyR\x04keys\"<\n" +
+	"\fFindResponse\x12,\n" +
+	"\x04keys\x18\x01 \x03(\v2\x18.sluice.peer.v1.FoundKeyR\x04keys\"I\n" +
+	"\bFoundKey\x12%\n" +
+	"\x03key\x18\x01 \x01(\v2\x13.sluice.peer.v1.KeyR\x03key\x12\x16\n" +
+	"\x06sha256\x18\x02 \x01(\fR\x06sha256\"@\n" +
 	"\x0eLimitedRequest\x12\x12\n" +
-	"\x04most\x18\x01 \x01(\rR\x04most\"r\n" +
+	"\x04most\x18\x01 \x01(\rR\x04most\x12\x1a\n" +
+	"\brequests\x18\x02 \x01(\bR\brequests\"\xa8\x01\n" +
 	"\x0fLimitedResponse\x12.\n" +
 	"\x04keys\x18\x01 \x03(\v2\x1a.sluice.peer.v1.LimitedKeyR\x04keys\x12\x17\n" +
 	"\aover_ns\x18\x02 \x01(\x04R\x06overNs\x12\x16\n" +
-	"\x06unseen\x18\x03 \x01(\x04R\x06unseen\"\xc9\x01\n" +
+	"\x06unseen\x18\x03 \x01(\x04R\x06unseen\x12\x1a\n" +
+	"\brequests\x18\x04 \x01(\bR\brequests\x12\x18\n" +
+	"\asampled\x18\x05 \x01(\bR\asampled\"\x82\x02\n" +
 	"\n" +
 	"LimitedKey\x12\x1f\n" +
 	"\videntity_hi\x18\x01 \x01(\x06R\n" +
@@ -4864,7 +5078,9 @@ const file_sluice_peer_v1_peer_proto_rawDesc = "" +
 	"\adenials\x18\x04 \x01(\x04R\adenials\x12\x18\n" +
 	"\amissing\x18\x05 \x01(\x04R\amissing\x12\x19\n" +
 	"\bsince_ns\x18\x06 \x01(\x04R\asinceNs\x12\x16\n" +
-	"\x06sha256\x18\a \x01(\fR\x06sha256*\\\n" +
+	"\x06sha256\x18\a \x01(\fR\x06sha256\x12\x1c\n" +
+	"\tpartition\x18\b \x01(\rR\tpartition\x12\x19\n" +
+	"\btier_ref\x18\t \x01(\tR\atierRef*\\\n" +
 	"\aPurpose\x12\x17\n" +
 	"\x13PURPOSE_UNSPECIFIED\x10\x00\x12\x13\n" +
 	"\x0fPURPOSE_PROMOTE\x10\x01\x12\x10\n" +
@@ -4885,7 +5101,7 @@ const file_sluice_peer_v1_peer_proto_rawDesc = "" +
 	"\x0fOUTCOME_UNKNOWN\x10\x03\x12\x14\n" +
 	"\x10OUTCOME_CONFLICT\x10\x04\x12\x10\n" +
 	"\fOUTCOME_GONE\x10\x05\x12\x12\n" +
-	"\x0eOUTCOME_FAILED\x10\x062\xac\x05\n" +
+	"\x0eOUTCOME_FAILED\x10\x062\xef\x05\n" +
 	"\vPeerService\x12I\n" +
 	"\x06Frames\x12\x1d.sluice.peer.v1.FramesRequest\x1a\x1e.sluice.peer.v1.FramesResponse0\x01\x12I\n" +
 	"\x06Copies\x12\x1d.sluice.peer.v1.CopiesRequest\x1a\x1e.sluice.peer.v1.CopiesResponse0\x01\x12N\n" +
@@ -4893,7 +5109,8 @@ const file_sluice_peer_v1_peer_proto_rawDesc = "" +
 	"\x06Status\x12\x1d.sluice.peer.v1.StatusRequest\x1a\x1e.sluice.peer.v1.StatusResponse\x12G\n" +
 	"\x06Forget\x12\x1d.sluice.peer.v1.ForgetRequest\x1a\x1e.sluice.peer.v1.ForgetResponse\x12J\n" +
 	"\aInspect\x12\x1e.sluice.peer.v1.InspectRequest\x1a\x1f.sluice.peer.v1.InspectResponse\x12G\n" +
-	"\x06Leases\x12\x1d.sluice.peer.v1.LeasesRequest\x1a\x1e.sluice.peer.v1.LeasesResponse\x12D\n" +
+	"\x06Leases\x12\x1d.sluice.peer.v1.LeasesRequest\x1a\x1e.sluice.peer.v1.LeasesResponse\x12A\n" +
+	"\x04Find\x12\x1b.sluice.peer.v1.FindRequest\x1a\x1c.sluice.peer.v1.FindResponse\x12D\n" +
 	"\x05Reset\x12\x1c.sluice.peer.v1.ResetRequest\x1a\x1d.sluice.peer.v1.ResetResponse\x12J\n" +
 	"\aLimited\x12\x1e.sluice.peer.v1.LimitedRequest\x1a\x1f.sluice.peer.v1.LimitedResponseB7Z5github.com/overten/sluice/proto/sluice/peer/v1;peerv1b\x06proto3"
 
@@ -4910,7 +5127,7 @@ func file_sluice_peer_v1_peer_proto_rawDescGZIP() []byte {
 }
 
 var file_sluice_peer_v1_peer_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_sluice_peer_v1_peer_proto_msgTypes = make([]protoimpl.MessageInfo, 51)
+var file_sluice_peer_v1_peer_proto_msgTypes = make([]protoimpl.MessageInfo, 54)
 var file_sluice_peer_v1_peer_proto_goTypes = []any{
 	(Purpose)(0),            // 0: sluice.peer.v1.Purpose
 	(Kind)(0),               // 1: sluice.peer.v1.Kind
@@ -4963,9 +5180,12 @@ var file_sluice_peer_v1_peer_proto_goTypes = []any{
 	(*ResetResponse)(nil),   // 48: sluice.peer.v1.ResetResponse
 	(*ForgetRequest)(nil),   // 49: sluice.peer.v1.ForgetRequest
 	(*ForgetResponse)(nil),  // 50: sluice.peer.v1.ForgetResponse
-	(*LimitedRequest)(nil),  // 51: sluice.peer.v1.LimitedRequest
-	(*LimitedResponse)(nil), // 52: sluice.peer.v1.LimitedResponse
-	(*LimitedKey)(nil),      // 53: sluice.peer.v1.LimitedKey
+	(*FindRequest)(nil),     // 51: sluice.peer.v1.FindRequest
+	(*FindResponse)(nil),    // 52: sluice.peer.v1.FindResponse
+	(*FoundKey)(nil),        // 53: sluice.peer.v1.FoundKey
+	(*LimitedRequest)(nil),  // 54: sluice.peer.v1.LimitedRequest
+	(*LimitedResponse)(nil), // 55: sluice.peer.v1.LimitedResponse
+	(*LimitedKey)(nil),      // 56: sluice.peer.v1.LimitedKey
 }
 var file_sluice_peer_v1_peer_proto_depIdxs = []int32{
 	3,  // 0: sluice.peer.v1.FramesRequest.hello:type_name -> sluice.peer.v1.Hello
@@ -5028,30 +5248,35 @@ var file_sluice_peer_v1_peer_proto_depIdxs = []int32{
 	40, // 57: sluice.peer.v1.LeasesRequest.key:type_name -> sluice.peer.v1.Key
 	44, // 58: sluice.peer.v1.LeasesResponse.leases:type_name -> sluice.peer.v1.Lease
 	40, // 59: sluice.peer.v1.ResetRequest.key:type_name -> sluice.peer.v1.Key
-	53, // 60: sluice.peer.v1.LimitedResponse.keys:type_name -> sluice.peer.v1.LimitedKey
-	4,  // 61: sluice.peer.v1.PeerService.Frames:input_type -> sluice.peer.v1.FramesRequest
-	6,  // 62: sluice.peer.v1.PeerService.Copies:input_type -> sluice.peer.v1.CopiesRequest
-	30, // 63: sluice.peer.v1.PeerService.Forward:input_type -> sluice.peer.v1.ForwardRequest
-	37, // 64: sluice.peer.v1.PeerService.Status:input_type -> sluice.peer.v1.StatusRequest
-	49, // 65: sluice.peer.v1.PeerService.Forget:input_type -> sluice.peer.v1.ForgetRequest
-	41, // 66: sluice.peer.v1.PeerService.Inspect:input_type -> sluice.peer.v1.InspectRequest
-	45, // 67: sluice.peer.v1.PeerService.Leases:input_type -> sluice.peer.v1.LeasesRequest
-	47, // 68: sluice.peer.v1.PeerService.Reset:input_type -> sluice.peer.v1.ResetRequest
-	51, // 69: sluice.peer.v1.PeerService.Limited:input_type -> sluice.peer.v1.LimitedRequest
-	5,  // 70: sluice.peer.v1.PeerService.Frames:output_type -> sluice.peer.v1.FramesResponse
-	7,  // 71: sluice.peer.v1.PeerService.Copies:output_type -> sluice.peer.v1.CopiesResponse
-	32, // 72: sluice.peer.v1.PeerService.Forward:output_type -> sluice.peer.v1.ForwardResponse
-	38, // 73: sluice.peer.v1.PeerService.Status:output_type -> sluice.peer.v1.StatusResponse
-	50, // 74: sluice.peer.v1.PeerService.Forget:output_type -> sluice.peer.v1.ForgetResponse
-	42, // 75: sluice.peer.v1.PeerService.Inspect:output_type -> sluice.peer.v1.InspectResponse
-	46, // 76: sluice.peer.v1.PeerService.Leases:output_type -> sluice.peer.v1.LeasesResponse
-	48, // 77: sluice.peer.v1.PeerService.Reset:output_type -> sluice.peer.v1.ResetResponse
-	52, // 78: sluice.peer.v1.PeerService.Limited:output_type -> sluice.peer.v1.LimitedResponse
-	70, // [70:79] is the sub-list for method output_type
-	61, // [61:70] is the sub-list for method input_type
-	61, // [61:61] is the sub-list for extension type_name
-	61, // [61:61] is the sub-list for extension extendee
-	0,  // [0:61] is the sub-list for field type_name
+	40, // 60: sluice.peer.v1.FindRequest.keys:type_name -> sluice.peer.v1.Key
+	53, // 61: sluice.peer.v1.FindResponse.keys:type_name -> sluice.peer.v1.FoundKey
+	40, // 62: sluice.peer.v1.FoundKey.key:type_name -> sluice.peer.v1.Key
+	56, // 63: sluice.peer.v1.LimitedResponse.keys:type_name -> sluice.peer.v1.LimitedKey
+	4,  // 64: sluice.peer.v1.PeerService.Frames:input_type -> sluice.peer.v1.FramesRequest
+	6,  // 65: sluice.peer.v1.PeerService.Copies:input_type -> sluice.peer.v1.CopiesRequest
+	30, // 66: sluice.peer.v1.PeerService.Forward:input_type -> sluice.peer.v1.ForwardRequest
+	37, // 67: sluice.peer.v1.PeerService.Status:input_type -> sluice.peer.v1.StatusRequest
+	49, // 68: sluice.peer.v1.PeerService.Forget:input_type -> sluice.peer.v1.ForgetRequest
+	41, // 69: sluice.peer.v1.PeerService.Inspect:input_type -> sluice.peer.v1.InspectRequest
+	45, // 70: sluice.peer.v1.PeerService.Leases:input_type -> sluice.peer.v1.LeasesRequest
+	51, // 71: sluice.peer.v1.PeerService.Find:input_type -> sluice.peer.v1.FindRequest
+	47, // 72: sluice.peer.v1.PeerService.Reset:input_type -> sluice.peer.v1.ResetRequest
+	54, // 73: sluice.peer.v1.PeerService.Limited:input_type -> sluice.peer.v1.LimitedRequest
+	5,  // 74: sluice.peer.v1.PeerService.Frames:output_type -> sluice.peer.v1.FramesResponse
+	7,  // 75: sluice.peer.v1.PeerService.Copies:output_type -> sluice.peer.v1.CopiesResponse
+	32, // 76: sluice.peer.v1.PeerService.Forward:output_type -> sluice.peer.v1.ForwardResponse
+	38, // 77: sluice.peer.v1.PeerService.Status:output_type -> sluice.peer.v1.StatusResponse
+	50, // 78: sluice.peer.v1.PeerService.Forget:output_type -> sluice.peer.v1.ForgetResponse
+	42, // 79: sluice.peer.v1.PeerService.Inspect:output_type -> sluice.peer.v1.InspectResponse
+	46, // 80: sluice.peer.v1.PeerService.Leases:output_type -> sluice.peer.v1.LeasesResponse
+	52, // 81: sluice.peer.v1.PeerService.Find:output_type -> sluice.peer.v1.FindResponse
+	48, // 82: sluice.peer.v1.PeerService.Reset:output_type -> sluice.peer.v1.ResetResponse
+	55, // 83: sluice.peer.v1.PeerService.Limited:output_type -> sluice.peer.v1.LimitedResponse
+	74, // [74:84] is the sub-list for method output_type
+	64, // [64:74] is the sub-list for method input_type
+	64, // [64:64] is the sub-list for extension type_name
+	64, // [64:64] is the sub-list for extension extendee
+	0,  // [0:64] is the sub-list for field type_name
 }
 
 func init() { file_sluice_peer_v1_peer_proto_init() }
@@ -5067,7 +5292,7 @@ func file_sluice_peer_v1_peer_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_sluice_peer_v1_peer_proto_rawDesc), len(file_sluice_peer_v1_peer_proto_rawDesc)),
 			NumEnums:      3,
-			NumMessages:   51,
+			NumMessages:   54,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

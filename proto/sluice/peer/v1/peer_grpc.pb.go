@@ -32,6 +32,7 @@ const (
 	PeerService_Forget_FullMethodName  = "/sluice.peer.v1.PeerService/Forget"
 	PeerService_Inspect_FullMethodName = "/sluice.peer.v1.PeerService/Inspect"
 	PeerService_Leases_FullMethodName  = "/sluice.peer.v1.PeerService/Leases"
+	PeerService_Find_FullMethodName    = "/sluice.peer.v1.PeerService/Find"
 	PeerService_Reset_FullMethodName   = "/sluice.peer.v1.PeerService/Reset"
 	PeerService_Limited_FullMethodName = "/sluice.peer.v1.PeerService/Limited"
 )
@@ -65,6 +66,9 @@ type PeerServiceClient interface {
 	Inspect(ctx context.Context, in *InspectRequest, opts ...grpc.CallOption) (*InspectResponse, error)
 	// Leases lists live leases of the partitions that the node holds.
 	Leases(ctx context.Context, in *LeasesRequest, opts ...grpc.CallOption) (*LeasesResponse, error)
+	// Find lists the keys that the node knows by the beginning of a hash, or tells their SHA-256.
+	// Nodes of earlier versions answer UNIMPLEMENTED.
+	Find(ctx context.Context, in *FindRequest, opts ...grpc.CallOption) (*FindResponse, error)
 	// Reset forgets the history of one key whose partition the node holds.
 	Reset(ctx context.Context, in *ResetRequest, opts ...grpc.CallOption) (*ResetResponse, error)
 	// Limited lists the keys that the node denied most lately. Nodes of earlier versions answer
@@ -171,6 +175,16 @@ func (c *peerServiceClient) Leases(ctx context.Context, in *LeasesRequest, opts 
 	return out, nil
 }
 
+func (c *peerServiceClient) Find(ctx context.Context, in *FindRequest, opts ...grpc.CallOption) (*FindResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(FindResponse)
+	err := c.cc.Invoke(ctx, PeerService_Find_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 func (c *peerServiceClient) Reset(ctx context.Context, in *ResetRequest, opts ...grpc.CallOption) (*ResetResponse, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(ResetResponse)
@@ -220,6 +234,9 @@ type PeerServiceServer interface {
 	Inspect(context.Context, *InspectRequest) (*InspectResponse, error)
 	// Leases lists live leases of the partitions that the node holds.
 	Leases(context.Context, *LeasesRequest) (*LeasesResponse, error)
+	// Find lists the keys that the node knows by the beginning of a hash, or tells their SHA-256.
+	// Nodes of earlier versions answer UNIMPLEMENTED.
+	Find(context.Context, *FindRequest) (*FindResponse, error)
 	// Reset forgets the history of one key whose partition the node holds.
 	Reset(context.Context, *ResetRequest) (*ResetResponse, error)
 	// Limited lists the keys that the node denied most lately. Nodes of earlier versions answer
@@ -255,6 +272,9 @@ func (UnimplementedPeerServiceServer) Inspect(context.Context, *InspectRequest) 
 }
 func (UnimplementedPeerServiceServer) Leases(context.Context, *LeasesRequest) (*LeasesResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Leases not implemented")
+}
+func (UnimplementedPeerServiceServer) Find(context.Context, *FindRequest) (*FindResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method Find not implemented")
 }
 func (UnimplementedPeerServiceServer) Reset(context.Context, *ResetRequest) (*ResetResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Reset not implemented")
@@ -384,6 +404,24 @@ func _PeerService_Leases_Handler(srv interface{}, ctx context.Context, dec func(
 	return interceptor(ctx, in, info, handler)
 }
 
+func _PeerService_Find_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(FindRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(PeerServiceServer).Find(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: PeerService_Find_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(PeerServiceServer).Find(ctx, req.(*FindRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 func _PeerService_Reset_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(ResetRequest)
 	if err := dec(in); err != nil {
@@ -442,6 +480,10 @@ var PeerService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "Leases",
 			Handler:    _PeerService_Leases_Handler,
+		},
+		{
+			MethodName: "Find",
+			Handler:    _PeerService_Find_Handler,
 		},
 		{
 			MethodName: "Reset",

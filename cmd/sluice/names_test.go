@@ -1,0 +1,200 @@
+package main
+
+import (
+	"context"
+	"encoding/json"
+	"io"
+	"log/slog"
+	"net"
+	"net/http"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/overten/sluice/cluster"
+	"github.com/overten/sluice/internal/testlog"
+	"github.com/overten/sluice/limiter/policy"
+	adminv1 "github.com/overten/sluice/proto/sluice/admin/v1"
+	"github.com/overten/sluice/server"
+)
+
+var customers = `
+tiers:
+  small: {windows: [{limit: 3, per: 1d}], concurrent: 2}
+  large: {windows: [{limit: 10, per: 1d}], concurrent: 2}
+default_tier: large
+organizations: {acme: {tier: large, name: Acme Holding}}
+keys:
+  - {sha256: ` + policy.HashKey("sk_mueller") + `, name: Müller & Söhne, tier: small}
+  - {sha256: ` + policy.HashKey("sk_quiet") + `, name: 4711, tier: small, organization: acme}
+  - {sha256: ` + policy.HashKey("sk_twin_1") + `, name: Twins}
+  - {sha256: ` + policy.HashKey("sk_twin_2") + `, name: Twins}
+  - {sha256: ` + policy.HashKey("sk_idle") + `, name: Idle}
+`
+
+// twoNodes is a cluster with the policy customers. Calls go to one node, and operators ask the other.
+type twoNodes struct {
+	*testing.T
+	addr, admin, policy string
+	log                 *testlog.Log
+}
+
+func startTwoNodes(t *testing.T) *twoNodes {
+	c := &twoNodes{T: t, policy: filepath.Join(t.TempDir(), "policy.yaml"), log: new(testlog.Log)}
+	if err := os.WriteFile(c.policy, []byte(customers), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	var seeds []string
+	for _, name := range []string{"a", "b"} {
+		n, err := server.Start(server.Config{
+			GRPC: "127.0.0.1:0", Admin: "127.0.0.1:0", PolicyFile: c.policy, Secret: []byte("the secret of " + t.Name()), MaxKeys: 10_000,
+			Log: c.log.Logger(slog.LevelInfo), Cluster: &cluster.Config{Name: name, Peer: "127.0.0.1:0", Gossip: "127.0.0.1:0", Join: seeds, Label: t.Name()},
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() {
+			ctx, cancel := context.WithCancel(context.Background())
+			cancel()
+			_ = n.Shutdown(ctx) // hands nothing over, and returns the error of ctx
+		})
+		if c.admin = n.AdminAddr(); name == "a" {
+			c.addr, seeds = n.Addr(), []string{n.Cluster().GossipAddr()}
+		}
+	}
+	for end := time.Now().Add(time.Minute); ; <-time.After(50 * time.Millisecond) {
+		code, out, _ := command(t, "", "status", "--admin", c.admin, "--members", "2")
+		if code == 0 {
+			return c
+		}
+		if time.Now().After(end) {
+			t.Fatal(out)
+		}
+	}
+}
+
+// call runs a command for gateways so many times. It may be denied.
+func (c *twoNodes) call(times int, args ...string) {
+	c.Helper()
+	for range times {
+		if code, _, stderr := command(c.T, "", append(args, "--addr", c.addr, "--timeout", "20s")...); code > 1 {
+			c.Fatalf("%v: %s", args, stderr)
+		}
+	}
+}
+
+// says runs a command for operators, and requires its exit code and that its output matches pattern and has no API key.
+func (c *twoNodes) says(code int, pattern string, args ...string) string {
+	c.Helper()
+	got, stdout, stderr := command(c.T, "", append(args, "--admin", c.admin)...)
+	out := stdout + stderr
+	if got != code || !regexp.MustCompile(pattern).MatchString(out) || regexp.MustCompile(`\bsk_`).MatchString(out) {
+		c.Errorf("%v: exit code %d, want %d and %s in\n%s", args, got, code, pattern, out)
+	}
+	return out
+}
+
+func TestCustomersByName(t *testing.T) {
+	t.Setenv("SLUICE_NAME", "Idle") // the node's, where commands run beside one
+	c := startTwoNodes(t)
+	c.call(5, "check", "--key", "sk_mueller")
+	c.call(2, "check", "--key", "sk_quiet")
+	c.call(6, "check", "--key", "sk_unlisted")
+	c.call(1, "check", "--key", "sk_twin_1", "--organization", "acme")
+	c.call(1, "acquire", "--key", "sk_twin_2", "--run", "report", "--ttl", "10m")
+	sha := func(key string) string { return policy.HashKey(key)[:12] }
+
+	fits(t, c.says(0, `\nMüller & Söhne +\w{12} +`+sha("sk_mueller")+` +small +2 `, "top"))
+	c.says(0, `requests\n- .* 6\nMüller & Söhne .* 5\n4711 .* 2\n`, "top", "--by", "requests")
+	c.says(0, `of window\nMüller & Söhne .* 3 \(100 %\) +3 per 1d\n4711 .* 2 \(66 %\) +3 per 1d\n- .* 6 \(60 %\) +10 per 1d\n`, "top", "--by", "used")
+	c.says(0, `Acme Holding \(organization\) .* 1 \(10 %\)`, "top", "--by", "used")
+	c.says(0, `"report" +- +Twins +\w{12} `, "leases")
+	c.says(0, `"name": "Twins"`, "leases", "-o", "json")
+	var top limitedJSON
+	if err := json.Unmarshal([]byte(c.says(0, `"name": "4711"`, "top", "--by", "requests", "-o", "json")), &top); err != nil {
+		t.Fatal(err)
+	}
+	unlisted, quiet := top.Keys[0].Identity, top.Keys[2].Identity
+
+	for _, by := range [][]string{{"--name", " 4711"}, {"--hash", sha("sk_quiet")}, {"--hash", quiet[:8]}, {"--key", "sk_quiet"}} {
+		c.says(0, `(?s)^name +4711\nidentity +`+quiet+`.*tier +small\n.*3 per 1d +2 +1 `, append([]string{"inspect"}, by...)...)
+	}
+	c.says(0, `(?s)^identity +`+unlisted+`.*10 per 1d +6 `, "inspect", "--hash", unlisted[:12])
+	c.says(0, `(?s)^name +Acme Holding \(organization\)\n.*10 per 1d +1 `, "inspect", "--name", "Acme Holding")
+
+	c.says(2, `--name: fits 2.*\n(  hash \w{16} \(Twins\)\n){2}$`, "reset", "--name", "Twins")
+	c.says(2, `the nearest is hash `+sha("sk_mueller")+`\w{4} \(Müller & Söhne\)`, "reset", "--name", "Mueller & Soehne")
+	c.says(2, `--name: no key or organization`, "reset", "--name", "sk_mueller")
+	c.says(2, `--hash: must be 8 to 64 hex digits`, "reset", "--hash", "sk_mueller")
+	c.says(2, `--organization: is none`, "reset", "--organization", "sk_mueller")
+	c.says(2, `\(Idle\), but no node had a call for that key`, "reset", "--name", "Idle")
+	c.says(2, `--key: is missing`, "reset")
+	t.Setenv("SLUICE_KEY", "sk_quiet") // the command line comes first
+	c.says(0, `^reset: what was admitted is forgotten, for Müller & Söhne\n$`, "reset", "--name", "Müller & Söhne")
+	c.says(0, `of window\n4711 .* 2 \(66 %\)`, "top", "--by", "used")
+
+	for _, line := range []string{`msg=denied .* name="Müller & Söhne"`, `reset a key.* name="Müller & Söhne"`} {
+		if !regexp.MustCompile(line).MatchString(c.log.String()) {
+			t.Errorf("the log lacks %s:\n%s", line, c.log)
+		}
+	}
+	if _, out, _ := command(t, "", "policy", "check", c.policy, "--key", "sk_quiet"); !strings.HasPrefix(out, "name    4711\n") || !strings.Contains(out, "acme (Acme Holding)") {
+		t.Errorf("policy check: %s", out)
+	}
+	if page := c.page(); !regexp.MustCompile(`(?s)id="decisions".*id="limited".*Müller &amp; Söhne.*id="partitions"`).MatchString(page) {
+		t.Errorf("the page lacks the name, or has the ring first:\n%s", page)
+	}
+}
+
+func (c *twoNodes) page() string {
+	req, err := http.NewRequestWithContext(c.Context(), http.MethodGet, "http://"+c.admin+"/statusz", nil)
+	if err != nil {
+		c.Fatal(err)
+	}
+	req.Close = true
+	resp, err := http.DefaultClient.Do(req)
+	if err != nil {
+		c.Fatal(err)
+	}
+	defer resp.Body.Close()
+	page, err := io.ReadAll(resp.Body)
+	if err != nil {
+		c.Fatal(err)
+	}
+	return string(page)
+}
+
+// withoutNames answers as a node that knows neither names, hashes nor rankings.
+type withoutNames struct {
+	adminv1.UnimplementedAdminServiceServer
+}
+
+func (withoutNames) Reset(context.Context, *adminv1.ResetRequest) (*adminv1.ResetResponse, error) {
+	return nil, status.Error(codes.InvalidArgument, "/key: is required")
+}
+
+func (withoutNames) ListLimited(context.Context, *adminv1.ListLimitedRequest) (*adminv1.ListLimitedResponse, error) {
+	return new(adminv1.ListLimitedResponse), nil
+}
+
+func TestAnEarlierVersionIsNamed(t *testing.T) {
+	lis, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	s := grpc.NewServer()
+	adminv1.RegisterAdminServiceServer(s, withoutNames{})
+	go func() { _ = s.Serve(lis) }()
+	defer s.Stop()
+	c := twoNodes{T: t, admin: lis.Addr().String()}
+	for _, args := range [][]string{{"top", "--by", "used"}, {"reset", "--name", "Acme"}, {"reset", "--hash", "abcdef01"}} {
+		c.says(2, args[1]+": the node that was asked has an earlier version", args...)
+	}
+}

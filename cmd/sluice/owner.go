@@ -1,0 +1,45 @@
+package main
+
+import (
+	"cmp"
+	"slices"
+)
+
+// ownerJSON says whose a key is, or which organization it is, as -o json prints it.
+type ownerJSON struct {
+	Name         string `json:"name,omitempty"`         // that the policy gives it
+	Organization string `json:"organization,omitempty"` // under which the policy lists it; "": it is a key
+}
+
+// ownerOf returns what a message of a node says of that.
+func ownerOf(m interface {
+	GetName() string
+	GetOrganization() string
+},
+) ownerJSON {
+	return ownerJSON{m.GetName(), m.GetOrganization()}
+}
+
+// label returns the name for people, or "" if there is none.
+func (o ownerJSON) label() string {
+	return cmp.Or(o.Name, o.Organization) + textUnless(o.Organization == "", " (organization)")
+}
+
+// shortHash returns as much of a hash as tables show. It is enough for --hash.
+func shortHash(digits string) string { return digits[:min(12, len(digits))] }
+
+// addNames adds a column of names to a table, and reports whether it did: not if no row has a name. owners are those of the
+// rows below the heading. The new column has the index at, which was that of the identities; these are shortened to make room.
+func addNames(rows [][]string, at int, owners []ownerJSON) bool {
+	if !slices.ContainsFunc(owners, func(o ownerJSON) bool { return o.label() != "" }) {
+		return false
+	}
+	rows[0][at] = "identity"
+	rows[0] = slices.Insert(rows[0], at, "name")
+	for i, o := range owners {
+		row := rows[i+1]
+		row[at] = shortHash(row[at])
+		rows[i+1] = slices.Insert(row, at, dash(o.label()))
+	}
+	return true
+}

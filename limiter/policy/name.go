@@ -1,0 +1,94 @@
+package policy
+
+import (
+	"crypto/sha256"
+	"iter"
+	"slices"
+	"strings"
+	"unicode"
+	"unicode/utf8"
+
+	"go.yaml.in/yaml/v4"
+)
+
+// MaxName is the length of the longest name of a key or an organization, in characters.
+const MaxName = 200
+
+// KeyName returns the name of the key that the directory lists by this SHA-256, or "" if it has none.
+func (p *Policy) KeyName(hash [sha256.Size]byte) string {
+	if e, ok := p.keys[hash]; ok && p.names != nil {
+		return p.names[e.index]
+	}
+	return ""
+}
+
+// NamesKeys reports whether any key has a name.
+func (p *Policy) NamesKeys() bool { return p.names != nil }
+
+// AllKeys yields the SHA-256 and the name of each key in the directory, in any order. The name may be "".
+func (p *Policy) AllKeys() iter.Seq2[[sha256.Size]byte, string] {
+	return func(yield func([sha256.Size]byte, string) bool) {
+		for hash := range p.keys {
+			if !yield(hash, p.KeyName(hash)) {
+				return
+			}
+		}
+	}
+}
+
+// CleanName returns a name as a policy keeps it: with no white space around it, and one blank between its words.
+func CleanName(name string) string { return strings.Join(strings.Fields(name), " ") }
+
+// A placedName is a name with its place in the file.
+type placedName struct {
+	text, at string
+	line     int
+}
+
+// name returns the field name of the key or organization with the fields f, or "" if it has none or an empty one. at is
+// the path of that entry. It takes the name as it is written, though YAML may see a number or a date in it. A problem
+// never repeats the name: it may be a raw key.
+func (b *builder) name(f map[string]field, at string) string {
+	given, ok := f["name"]
+	if !ok {
+		return ""
+	}
+	at = join(at, "name")
+	if given.value.Kind != yaml.ScalarNode {
+		b.report(given.line, at, "must be text, is %s: put it in quotes", kindOf(given.value))
+		return ""
+	}
+	name := CleanName(given.value.Value)
+	if n := utf8.RuneCountInString(name); n > MaxName {
+		b.report(given.line, at, "must have at most %d characters, has %d", MaxName, n)
+		return ""
+	}
+	for _, r := range name {
+		if unicode.In(r, unicode.Cc, unicode.Bidi_Control) { // these could rewrite a terminal's line
+			b.report(given.line, at, "has the control character %U: remove it", r)
+			return ""
+		}
+	}
+	b.names = append(b.names, placedName{name, at, given.line})
+	return name
+}
+
+// refuseKeysAsNames reports each name that has an API key in it, as logs and pages show names. The directory must be
+// complete.
+func (b *builder) refuseKeysAsNames() {
+	isKey := func(word string) bool {
+		_, listed := b.policy.keys[hashOf(word)]
+		secret := (strings.HasPrefix(word, "sk_") || strings.HasPrefix(word, "sk-")) && strings.ContainsAny(word, "_0123456789")
+		return listed && len(word) >= minSecret || secret
+	}
+	for _, name := range b.names {
+		words := strings.FieldsFunc(name.text, func(r rune) bool { return strings.ContainsRune(` ,;:()[]"'`, r) })
+		if isKey(name.text) || slices.ContainsFunc(words, isKey) {
+			b.report(name.line, name.at, "seems to have an API key in it, and logs show names: write whose key it is")
+		}
+	}
+}
+
+// minSecret is the length of the shortest key that counts as a secret. A shorter one, such as a customer's number, may be
+// its own name: its SHA-256 does not hide it either.
+const minSecret = 16

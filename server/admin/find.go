@@ -1,0 +1,239 @@
+package admin
+
+import (
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"encoding/hex"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"unicode/utf8"
+
+	"github.com/overten/sluice/cluster/peer"
+	"github.com/overten/sluice/limiter"
+	"github.com/overten/sluice/limiter/policy"
+	"github.com/overten/sluice/server/keynames"
+)
+
+// Lengths of the beginning of a hash, in hex digits. With fewer, the hash of a key that is gone would too often fit another.
+const (
+	minPrefix  = 8
+	surePrefix = 12 // while a node does not answer, which may have another key that fits
+)
+
+// maxCandidates is how many keys an error lists.
+const maxCandidates = 10
+
+// A subject is a key or an organization, as far as it is known.
+type subject struct {
+	key          limiter.Key       // zero: no node had a call for it
+	sha256       [sha256.Size]byte // zero: the policy does not list it, or no node knows
+	name         string
+	organization string // the name under which the policy lists it; "": it is a key
+}
+
+// names tells the keys and organizations of one policy by their hashes.
+type names struct {
+	policy        *policy.Policy
+	hasher        limiter.Hasher
+	organizations map[limiter.Identity]*policy.Organization
+}
+
+// of returns the subject with this Key. hash is its SHA-256, or zero.
+func (n *names) of(key limiter.Key, hash [sha256.Size]byte) subject {
+	if o := n.organizations[key.ID]; o != nil {
+		return n.ofOrganization(o)
+	}
+	return subject{key: key, sha256: hash, name: n.policy.KeyName(hash)}
+}
+
+func (n *names) ofOrganization(o *policy.Organization) subject {
+	return subject{key: n.hasher.Organization(o.Name), name: o.DisplayName, organization: o.Name}
+}
+
+// all returns all keys and organizations that the policy lists.
+func (n *names) all() (all []subject) {
+	for hash, name := range n.policy.AllKeys() {
+		all = append(all, subject{sha256: hash, name: name})
+	}
+	for o := range n.policy.AllOrganizations() {
+		all = append(all, n.ofOrganization(o))
+	}
+	return all
+}
+
+// digits returns the SHA-256 in hex, or "" if it is not known.
+func (s subject) digits() string {
+	if s.sha256 == [sha256.Size]byte{} {
+		return ""
+	}
+	return hex.EncodeToString(s.sha256[:])
+}
+
+// String returns the name and a hash by which an operator can ask for s.
+func (s subject) String() string {
+	text := "hash " + cmp.Or(s.digits(), s.key.ID.String())[:2*minPrefix]
+	if s.organization != "" {
+		text = "organization " + s.organization
+	}
+	if s.name != "" {
+		text += " (" + s.name + ")"
+	}
+	return text
+}
+
+// byName returns the one key or organization that has this name. No error repeats the name: it may be an API key.
+func (s *service) byName(ctx context.Context, n *names, name string) (subject, error) {
+	name = policy.CleanName(name)
+	if length := utf8.RuneCountInString(name); length == 0 || length > policy.MaxName {
+		return subject{}, outOfRange("name", "has %d characters, must have 1 to %d", length, policy.MaxName)
+	}
+	all := n.all()
+	var fit []subject
+	for _, c := range all {
+		if c.name == name || c.organization == name {
+			fit = append(fit, c)
+		}
+	}
+	switch {
+	case len(fit) == 0:
+		return subject{}, invalid("name", "no key or organization of the policy has this name"+nearest(all, name))
+	case len(fit) > 1:
+		return subject{}, ambiguous("name", fit)
+	case fit[0].organization != "":
+		return fit[0], nil
+	}
+	found, unanswered := s.find(ctx, n, peer.Query{Prefix: fit[0].digits()})
+	for _, c := range found {
+		return c, nil
+	}
+	return subject{}, unseen("name", fit[0], unanswered)
+}
+
+// byHash returns the one key or organization whose identity or SHA-256 begins with prefix. No error repeats prefix.
+func (s *service) byHash(ctx context.Context, n *names, prefix string) (subject, error) {
+	prefix = strings.ToLower(strings.Trim(prefix, " …"))
+	if len(prefix) < minPrefix || len(prefix) > 2*sha256.Size || strings.Trim(prefix, "0123456789abcdef") != "" {
+		return subject{}, invalid("hash", fmt.Sprintf("must be %d to %d hex digits: the beginning of an identity or a sha256", minPrefix, 2*sha256.Size))
+	}
+	found, unanswered := s.find(ctx, n, peer.Query{Prefix: prefix})
+	fit := slices.Collect(maps.Values(found))
+	for _, c := range n.all() {
+		switch {
+		case c.organization != "":
+			if _, twice := found[c.key.ID]; !twice && strings.HasPrefix(c.key.ID.String(), prefix) {
+				fit = append(fit, c)
+			}
+		case keynames.HasPrefix(c.sha256, prefix) && !slices.ContainsFunc(fit, func(f subject) bool { return f.sha256 == c.sha256 }):
+			fit = append(fit, c)
+		}
+	}
+	switch {
+	case len(fit) == 0:
+		return subject{}, invalid("hash", "no sha256 in the policy begins so, and no identity for which anything is counted"+silent(unanswered))
+	case len(fit) > 1:
+		return subject{}, ambiguous("hash", fit)
+	case fit[0].key == limiter.Key{}:
+		return subject{}, unseen("hash", fit[0], unanswered)
+	case len(unanswered) > 0 && len(prefix) < surePrefix:
+		return subject{}, invalid("hash", fmt.Sprintf("must have %d digits while a node does not answer%s", surePrefix, silent(unanswered)))
+	}
+	return fit[0], nil
+}
+
+// find asks all nodes for the keys that match q. It returns these, and the nodes that did not answer, each with the reason.
+func (s *service) find(ctx context.Context, n *names, q peer.Query) (found map[limiter.Identity]subject, unanswered []string) {
+	ctx, cancel := context.WithTimeout(ctx, timeoutFor(ctx))
+	defer cancel()
+	answers, errs := s.cluster.Find(ctx, q)
+	found = make(map[limiter.Identity]subject)
+	for _, keys := range answers {
+		for _, k := range keys {
+			if found[k.Key.ID].digits() == "" {
+				found[k.Key.ID] = n.of(k.Key, k.SHA256)
+			}
+		}
+	}
+	return found, reasons(errs)
+}
+
+// reasons returns a line for each node's error, sorted by the node's name.
+func reasons(errs map[string]error) (all []string) {
+	for _, name := range slices.Sorted(maps.Keys(errs)) {
+		all = append(all, name+": "+errs[name].Error())
+	}
+	return all
+}
+
+// silent returns the end of an error that names the nodes without an answer, or "" if there are none.
+func silent(unanswered []string) (text string) {
+	for _, why := range unanswered {
+		text += "\n  no answer of " + why
+	}
+	return text
+}
+
+// unseen returns the error for a key that the policy lists, and whose identity no node knows.
+func unseen(field string, of subject, unanswered []string) error {
+	return invalid(field, "the policy lists "+of.String()+", but no node had a call for that key since it started and since the key "+
+		"is listed, so its counts cannot be found: ask again after its next request, or by the key itself or its identity"+silent(unanswered))
+}
+
+// ambiguous returns the error for a field that fits several keys or organizations.
+func ambiguous(field string, fit []subject) error {
+	lines := make([]string, len(fit))
+	for i, c := range fit {
+		lines[i] = c.String()
+	}
+	slices.Sort(lines)
+	if len(lines) > maxCandidates {
+		lines = append(lines[:maxCandidates], fmt.Sprintf("and %d more, which the policy file lists", len(lines)-maxCandidates))
+	}
+	return invalid(field, fmt.Sprintf("fits %d; ask for one of them by its hash or as an organization:\n  %s", len(fit), strings.Join(lines, "\n  ")))
+}
+
+// nearest returns the end of an error that suggests the one of all whose name is most like name. Case does not count, and a
+// name that contains name comes first.
+func nearest(all []subject, name string) string {
+	name = strings.ToLower(name)
+	var best subject
+	least := -1
+	for _, c := range all {
+		other := strings.ToLower(cmp.Or(c.name, c.organization))
+		if other == "" {
+			continue
+		}
+		d := distance([]rune(name), []rune(other))
+		if !strings.Contains(other, name) {
+			d += policy.MaxName
+		}
+		if least < 0 || d < least || d == least && c.String() < best.String() {
+			best, least = c, d
+		}
+	}
+	if least < 0 {
+		return ": it has no names, which are the field name of its keys"
+	}
+	return "; the nearest is " + best.String()
+}
+
+// distance returns the Levenshtein distance of a and b.
+func distance(a, b []rune) int {
+	row := make([]int, len(b)+1)
+	for j := range row {
+		row[j] = j
+	}
+	for i := range a {
+		diagonal := row[0]
+		row[0]++
+		for j := range b {
+			if a[i] != b[j] {
+				diagonal++
+			}
+			diagonal, row[j+1] = row[j+1], min(diagonal, row[j]+1, row[j+1]+1)
+		}
+	}
+	return row[len(b)]
+}

@@ -1,0 +1,58 @@
+package admin_test
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/overten/sluice/cluster/peer"
+	"github.com/overten/sluice/limiter"
+	adminv1 "github.com/overten/sluice/proto/sluice/admin/v1"
+)
+
+// A reset by a hash happens only if the hash surely fits one key.
+func TestResetByHashNeverGuesses(t *testing.T) {
+	one := peer.FoundKey{Key: limiter.Key{Partition: 1, ID: limiter.IdentityOf(0xabcdef01_11111111, 1)}}
+	two := peer.FoundKey{Key: limiter.Key{Partition: 2, ID: limiter.IdentityOf(0xabcdef01_22222222, 2)}}
+	silent := map[string]error{"c": errors.New("its version does not find keys by name or hash")}
+	for _, tt := range []struct {
+		hash   string
+		keys   []peer.FoundKey
+		silent map[string]error
+		want   string // in the error; "": one is reset
+	}{
+		{"ABCDEF01", []peer.FoundKey{one, one}, nil, ""},
+		{"abcdef01", []peer.FoundKey{one, two}, nil, "fits 2; ask for one of them by its hash or as an organization:\n  hash abcdef0111111111\n  hash abcdef0122222222"},
+		{"abcdef0", []peer.FoundKey{one}, nil, "must be 8 to 64 hex digits"},
+		{"abcdef01", []peer.FoundKey{one}, silent, "must have 12 digits while a node does not answer\n  no answer of c: its version"},
+		{"abcdef011111", []peer.FoundKey{one}, silent, ""},
+		{"abcdef011111", nil, silent, "no identity for which anything is counted\n  no answer of c: its version"},
+	} {
+		t.Run(fmt.Sprint(tt.hash, len(tt.keys), len(tt.silent)), func(t *testing.T) {
+			cluster := &fakeCluster{keys: tt.keys, silent: tt.silent}
+			_, err := serve(t, cluster, tiers(t)).Reset(t.Context(), &adminv1.ResetRequest{Hash: tt.hash})
+			cluster.mu.Lock()
+			defer cluster.mu.Unlock()
+			if tt.want == "" {
+				if err != nil || !slices.Equal(cluster.asked, []limiter.Key{one.Key}) {
+					t.Errorf("%v, and %v were reset", err, cluster.asked)
+				}
+				return
+			}
+			fails(t, err, codes.InvalidArgument, "INVALID_REQUEST", "hash")
+			if !strings.Contains(status.Convert(err).Message(), tt.want) || len(cluster.asked) > 0 {
+				t.Errorf("%v, want %q; %v were reset", err, tt.want, cluster.asked)
+			}
+		})
+	}
+}
+
+func TestOnlyOneWayToNameAKey(t *testing.T) {
+	_, err := serve(t, new(fakeCluster), tiers(t)).Reset(t.Context(), &adminv1.ResetRequest{Key: "a", Name: "b"})
+	fails(t, err, codes.InvalidArgument, "INVALID_REQUEST", "key")
+}
