@@ -58,7 +58,7 @@ func TestCommandsBesideTheDemo(t *testing.T) {
 	for range 11 {
 		d.get(t, http.MethodGet, "/verify", "sk_live_demo_free", "").Body.Close()
 	}
-	for name, want := range map[string]string{"check": "denied", "top": "free", "status": "demo", "inspect": "free"} {
+	for name, want := range map[string]string{"check": "denied", "top": "Free Example", "status": "demo", "inspect": "Free Example"} {
 		line := regexp.MustCompile(`(?m)^  sluice (` + name + ` .*--ad.*|` + name + ` --ad.*)$`).FindStringSubmatch(greeting)
 		if line == nil {
 			t.Fatalf("no %s in %s", name, greeting)
