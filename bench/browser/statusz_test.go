@@ -52,11 +52,13 @@ func fitsWithLongNames(t *testing.T, s *stage) {
 	}
 	for _, names := range []string{`{}`, `{
 		const set = (selector, text) => document.querySelectorAll(selector).forEach(e => e.firstChild.replaceWith(text))
+		set("#members [data-label=keys], #limited td.n, #decisions td.n", "100,000,000")
+		set("#members [data-label=lag]", "1m23.456s")
 		set("#members tbody th", "n".repeat(128))
 		set("#limited tbody th", "W".repeat(200))
 		set("#limited td.text, #decisions tbody th", "t".repeat(64))
 		set("#members td.text", "v0.0.0-20260102030405-0123456789ab+dirty")
-		set("#members .addresses small", "gateways sluice-0.sluice-peers.limits.svc.cluster.local:7070")
+		set("#members .addresses", "gateways sluice-0.sluice-peers.limits.svc.cluster.local:7070")
 	}`} {
 		b.do(chromedp.Evaluate[chromedp.Void](names))
 		if cut := get(b, chromedp.Evaluate[[]string](`[document.documentElement, ...document.querySelectorAll("section, .wide")].
