@@ -106,7 +106,7 @@ func Start(c Config) (_ *Node, err error) {
 		return nil, err
 	}
 	n := &Node{log: c.Log, clock: c.Clock, failed: make(chan error, 4), metrics: metrics.New()}
-	n.topKeys, n.requests = topkeys.New(n.wallTime()), topkeys.New(n.wallTime())
+	n.topKeys, n.requests = topkeys.New(n.wallTime()), topkeys.NewSparse(n.wallTime())
 	if err := n.initPolicy(&c); err != nil {
 		return nil, err
 	}

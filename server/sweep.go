@@ -27,7 +27,7 @@ func sweepStep(keys, maxKeys int) int {
 	return min(sweepKeys, (2*keys+limiter.PageRecords*min(keys, Partitions)+Partitions)/sweepSteps+1)
 }
 
-// sweep removes idle keys from the table until ctx ends.
+// sweep removes idle keys from the table, and tells the sketches the time, until ctx ends.
 func (n *Node) sweep(ctx context.Context, maxKeys int) {
 	ticker := time.NewTicker(sweepEvery)
 	defer ticker.Stop()
@@ -36,7 +36,9 @@ func (n *Node) sweep(ctx context.Context, maxKeys int) {
 		case <-ctx.Done():
 			return
 		case <-ticker.C:
-			now, _ := n.clock()
+			now, wall := n.clock()
+			n.topKeys.Tick(wall)
+			n.requests.Tick(wall)
 			n.table.Sweep(now, sweepStep(n.table.Keys(), maxKeys))
 		}
 	}

@@ -57,9 +57,9 @@ come first:
   used      those that have used the largest share of a window, among the 4,096 with the most
             requests. What is used is exact; a key without a recent request is not looked at
 
-Above 2,000 a second a node counts a sample, and top says so. Above 4,096 keys a count is a
-range. Not counted are peeks, keys that the policy refuses, and denials that a Go client
-answered by itself, as it knew the key's wait.
+Above 2,000 denials or 250 requests a second a node counts a sample of these, and top says so.
+Above 4,096 keys a count is a range. Not counted are peeks, keys that the policy refuses, and
+denials that a Go client answered by itself, as it knew the key's wait.
 
 A key appears as its identity, the hash by which nodes know it, and with the name and the
 beginning of the sha256 that the policy has for it. sluice inspect takes each of these.`,

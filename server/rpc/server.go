@@ -114,7 +114,7 @@ func newService(c *Config) *service {
 		s.metrics = metrics.New()
 	}
 	_, wall := s.clock()
-	s.topKeys, s.requests = cmp.Or(c.TopKeys, topkeys.New(wall)), cmp.Or(c.Requests, topkeys.New(wall))
+	s.topKeys, s.requests = cmp.Or(c.TopKeys, topkeys.New(wall)), cmp.Or(c.Requests, topkeys.NewSparse(wall))
 	s.seen = cmp.Or(c.Seen, new(keynames.Seen))
 	s.rules.Store(newRules(c.Policy, keynames.New(c.Policy, s.hasher, s.seen), c.Sealer, s.metrics, nil))
 	return s

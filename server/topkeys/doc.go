@@ -8,8 +8,9 @@
 //
 //   - A key's count is never too high, and lacks at most 1/4096 of the events of each minute. With fewer than 4,096 keys it
 //     lacks none.
-//   - Above about 2,000 events a second only a random sample is recorded. A count that comes from r recorded events then has a
-//     standard deviation of 1/√r of its value. For a key with a thousandth of all events, r is 120 a minute, so that is 9 %.
+//   - Above about 2,000 events a second, or 250 in a sparse Sketch, only a random sample is recorded. A count that comes from r recorded events then has a
+//     standard deviation of 1/√r of its value. For a key with a thousandth of all events, r is up to 120 a minute, so that is 9 %;
+//     in a sparse Sketch the same holds for a key with a hundredth.
 //
 // This package belongs to the implementation and may change without notice.
 package topkeys

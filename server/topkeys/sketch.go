@@ -14,7 +14,7 @@ import (
 )
 
 const (
-	maxRecorded = 2_000   // events recorded per second, roughly; above that each recorded one stands for several
+	maxRecorded = 2_000   // events recorded per period, roughly; above that each recorded one stands for several
 	maxStride   = 1 << 20 // events that one recorded event stands for at most
 )
 
@@ -23,6 +23,7 @@ const (
 //
 // To count an event, ask a [Picker] whether to record it, and call [Sketch.Add] if so.
 type Sketch struct {
+	period time.Duration // in which about maxRecorded events are recorded
 	stride atomic.Uint32 // on average one of stride events is recorded; a power of two, 1 to maxStride
 
 	mu                sync.Mutex // guards the fields below
@@ -31,9 +32,14 @@ type Sketch struct {
 	recorded          int // events recorded since then
 }
 
-// New returns an empty Sketch. now is the wall clock.
-func New(now time.Time) *Sketch {
-	s := &Sketch{current: newWindow(), previous: newWindow(), recordedSince: now}
+// New returns an empty Sketch for denials. now is the wall clock.
+func New(now time.Time) *Sketch { return newSketch(now, time.Second) }
+
+// NewSparse returns an empty Sketch for all requests. It records an eighth as many, as allowed checks pay for that.
+func NewSparse(now time.Time) *Sketch { return newSketch(now, 8*time.Second) }
+
+func newSketch(now time.Time, period time.Duration) *Sketch {
+	s := &Sketch{period: period, current: newWindow(), previous: newWindow(), recordedSince: now}
 	s.stride.Store(1)
 	s.current.began, s.previous.began = now, now
 	return s
@@ -50,7 +56,7 @@ type Name struct {
 // A Picker chooses which events of one call to record. The zero Picker is ready. It is for one goroutine.
 type Picker struct {
 	left   uint32 // the left-th event from here is recorded next; 0: not drawn yet
-	stride uint32 // the Sketch's stride when left was drawn
+	stride uint32 // the Sketch's stride when left was drawn; 0: there was no event yet
 }
 
 // Pick must be called for each event. It returns the number of events to pass to [Sketch.Add], or 0 if this event is
@@ -65,15 +71,19 @@ func (p *Picker) Pick(s *Sketch) uint32 {
 
 // pick is the slower part of Pick, apart from it so that the compiler can inline Pick.
 func (p *Picker) pick(s *Sketch) uint32 {
-	if p.left == 0 {
-		if p.draw(s); p.left > 1 {
-			p.left--
+	if p.stride == 0 { // most calls have one event, for which draw would cost several times as much
+		if p.stride = s.stride.Load(); rand.Uint32()&(p.stride-1) != 0 {
 			return 0
 		}
+		return p.stride
 	}
-	stands := p.stride
-	p.draw(s)
-	return stands
+	if p.left == 0 {
+		p.draw(s)
+	}
+	if p.left--; p.left > 0 {
+		return 0
+	}
+	return p.stride
 }
 
 // draw chooses the next event to record. Each event has the same probability, whether it is alone in its call or one
@@ -90,8 +100,8 @@ func (s *Sketch) Add(key *Name, tier string, events uint32, at time.Time) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.rotateLocked(at)
+	s.recorded++
 	s.adaptLocked(at)
-	s.current.sampled = s.current.sampled || events > 1
 	s.current.add(key, tier, uint64(events), func() time.Time {
 		if i, known := s.previous.index[key.ID]; known {
 			return s.previous.counters[i].since
@@ -102,10 +112,10 @@ func (s *Sketch) Add(key *Name, tier string, events uint32, at time.Time) {
 
 // rotateLocked starts a new window if a minute of the clock has begun since the last call.
 func (s *Sketch) rotateLocked(at time.Time) {
-	minute := at.Truncate(time.Minute)
-	if !minute.After(s.current.began) {
+	if at.Unix()/60 <= s.current.began.Unix()/60 {
 		return
 	}
+	minute := at.Truncate(time.Minute)
 	s.current, s.previous = s.previous, s.current
 	s.current.reset(minute)
 	if before := minute.Add(-time.Minute); s.previous.began.Before(before) {
@@ -113,14 +123,23 @@ func (s *Sketch) rotateLocked(at time.Time) {
 	}
 }
 
-// adaptLocked counts a recorded event and adjusts the stride, so that about maxRecorded events are recorded per
-// second. It computes the stride anew each second. If more are recorded within a second, it doubles the stride at once.
+// Tick tells the Sketch the wall clock. Call it often: after a flood few events are recorded, so without Tick the Sketch would
+// notice only much later that it can record all again.
+func (s *Sketch) Tick(now time.Time) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.rotateLocked(now)
+	s.adaptLocked(now)
+}
+
+// adaptLocked adjusts the stride, so that about maxRecorded events are recorded per period. It computes the stride anew each
+// period. If more are recorded within one, it doubles the stride at once.
 func (s *Sketch) adaptLocked(at time.Time) {
-	s.recorded++
 	stride := s.stride.Load()
+	s.current.sampled = s.current.sampled || stride > 1
 	switch d := at.Sub(s.recordedSince); {
-	case d >= time.Second:
-		events := float64(s.recorded) * float64(stride) / d.Seconds()
+	case d >= s.period:
+		events := float64(s.recorded) * float64(stride) * float64(s.period) / float64(d)
 		stride = 1
 		for events > maxRecorded*float64(stride) && stride < maxStride {
 			stride *= 2

@@ -123,6 +123,28 @@ func TestStrideFollowsTheCount(t *testing.T) {
 	}
 }
 
+// After a flood the Sketch says that it has sampled, and soon records each event again.
+func TestTickEndsSampling(t *testing.T) {
+	s := NewSparse(start)
+	for i := range 1_000_000 {
+		new(Picker).deny(s, 1, start.Add(time.Duration(i)*time.Microsecond))
+	}
+	if !s.Top(1, start.Add(time.Second)).Sampled {
+		t.Error("a million a second are not said to be sampled")
+	}
+	at := start
+	for range 180 {
+		at = at.Add(time.Second)
+		s.Tick(at)
+	}
+	for range maxRecorded {
+		new(Picker).deny(s, 2, at)
+	}
+	if r := s.Top(2, at); r.Sampled || len(r.Keys) != 1 || r.Keys[0].Count != maxRecorded {
+		t.Errorf("three minutes later: %+v", r)
+	}
+}
+
 func BenchmarkDenied(b *testing.B) {
 	s := New(start)
 	var p Picker
