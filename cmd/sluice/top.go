@@ -153,7 +153,7 @@ func printTop(w io.Writer, top limitedJSON, now time.Time) error {
 		fmt.Fprintf(w, "keys that are missing, as no node answered for them: %d\n", top.Undecided)
 	}
 	if top.Sampled {
-		fmt.Fprintf(w, "%s are estimated from a sample: keys with few of them may be missing\n", counted)
+		fmt.Fprintf(w, "%s are estimated from a sample: small counts may be far too high, or missing\n", counted)
 	}
 	over := limiter.FormatPeriod(millis(top.OverMS).Truncate(time.Second))
 	if len(top.Keys) == 0 {
