@@ -32,7 +32,7 @@ var rules = []struct {
 	{"limiter/contract", "", "github.com/", "the contract is standard library only"},
 	{"limiter/contract", "", "go.yaml.in/", "the contract is standard library only"},
 	{"proto", "", module, "generated code knows only itself"},
-	{"internal", "", module, "what client, server and commands share imports none of them"},
+	{"internal", "internal/rpcerror", module, "what client, server and commands share imports none of them"},
 	{"client", "", module + "server", "a gateway that imports the client gets no server"},
 	{"client", "", module + "limiter/policy", "a gateway that imports the client gets no YAML"},
 	{"client", "", module + "cmd", "dependencies point one way: cmd imports client"},

@@ -1,0 +1,54 @@
+// Package throttle limits how often the log has a line about something that may happen with each request. Without it one wrong gateway
+// would write a line for each of its calls.
+package throttle
+
+import (
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+)
+
+// A Throttle lets the first event of a kind have a line, and then one at most so often. Its zero value is ready, and it is safe for
+// concurrent use.
+type Throttle struct {
+	last   atomic.Int64 // when the last line was due, in nanoseconds since 1970
+	events atomic.Int64 // since then
+}
+
+// Due reports whether an event at now is to have a line, as none had one within every. It counts nothing, and costs one atomic load if
+// the result is false. A clock that is set back holds lines up for twice every at most.
+func (t *Throttle) Due(now time.Time, every time.Duration) bool {
+	last := t.last.Load()
+	return time.Duration(now.UnixNano()-last).Abs() >= every && t.last.CompareAndSwap(last, now.UnixNano())
+}
+
+// Count counts an event. If a line is Due, it returns how many events that line stands for, this one included. Otherwise it returns 0.
+func (t *Throttle) Count(now time.Time, every time.Duration) (events int64) {
+	t.events.Add(1)
+	if !t.Due(now, every) {
+		return 0
+	}
+	return t.events.Swap(0)
+}
+
+// A Set has a Throttle for each of some names, which callers may choose. Its zero value is ready, and it is safe for concurrent use.
+type Set struct {
+	mu     sync.Mutex // guards byName
+	byName map[string]*Throttle
+}
+
+// Of returns the Throttle of name. It returns nil if name is new and the set has so many names already. It keeps no reference to name.
+func (s *Set) Of(name string, maxNames int) *Throttle {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	t := s.byName[name]
+	if t == nil && len(s.byName) < maxNames {
+		if s.byName == nil {
+			s.byName = make(map[string]*Throttle)
+		}
+		t = new(Throttle)
+		s.byName[strings.Clone(name)] = t
+	}
+	return t
+}
