@@ -1,14 +1,10 @@
 package secure
 
 import (
-	"bytes"
 	"errors"
-	"fmt"
 	"log/slog"
 	"net"
-	"sync"
 	"sync/atomic"
-	"syscall"
 	"time"
 )
 
@@ -69,7 +65,7 @@ func (l *Limited) Accept() (net.Conn, error) {
 			return nil, err
 		}
 		if n := l.open.Add(1); l.maxOpen == 0 || n <= l.maxOpen {
-			return l.counted(c), nil
+			return l.newConn(c), nil
 		}
 		l.open.Add(-1)
 		l.count(Full)
@@ -79,17 +75,6 @@ func (l *Limited) Accept() (net.Conn, error) {
 		}
 		_ = c.Close()
 	}
-}
-
-// counted returns a connection that counts until it is closed.
-func (l *Limited) counted(c net.Conn) net.Conn {
-	switch {
-	case l.guard != nil && !l.guard.Encrypted():
-		return &plain{counted: counted{Conn: c, open: &l.open}, guard: l.guard}
-	case l.guard != nil && l.guard.TakesPlainText() && !l.guard.Nodes:
-		return &mixedConn{counted: counted{Conn: c, open: &l.open}, guard: l.guard}
-	}
-	return &counted{Conn: c, open: &l.open}
 }
 
 // count counts a connection that is not taken.
@@ -109,60 +94,4 @@ func (l *Limited) complain(err error) {
 		l.log.Warn("connections cannot be accepted: new callers wait. If files are too many, raise the process's limit of open files, or lower --max-connections",
 			"address", l.Addr().String(), "cause", string(NotAccepted), "open", l.Open(), "attempts", times, "error", err.Error())
 	}
-}
-
-// counted is a connection that counts until it is closed.
-type counted struct {
-	net.Conn
-	open *atomic.Int64
-	once sync.Once
-}
-
-func (c *counted) Close() error {
-	c.once.Do(func() { c.open.Add(-1) })
-	return c.Conn.Close()
-}
-
-// CloseWrite ends the writing side. net/http calls it after it has refused a request that it has not read to the end: if it closed the
-// connection at once, the client might not get the answer.
-func (c *counted) CloseWrite() error {
-	of, ok := c.Conn.(interface{ CloseWrite() error })
-	if !ok {
-		return fmt.Errorf("a %T has no end of its own for what is written", c.Conn)
-	}
-	return of.CloseWrite()
-}
-
-// SyscallConn lets the system be asked about the connection, as how much of it its client has not
-// received.
-func (c *counted) SyscallConn() (syscall.RawConn, error) {
-	of, ok := c.Conn.(syscall.Conn)
-	if !ok {
-		return nil, fmt.Errorf("a %T is no connection of the system", c.Conn)
-	}
-	return of.SyscallConn()
-}
-
-// plain is a connection to a port that speaks plain text. A server of such a port cannot read a TLS handshake, and says nothing
-// of it.
-type plain struct {
-	counted
-	guard *Guard
-	read  bool
-}
-
-// tlsHandshake is how the records of a TLS handshake begin: their type, and the major version.
-var tlsHandshake = []byte{22, 3}
-
-// Read reports a connection that begins with a TLS handshake.
-func (c *plain) Read(b []byte) (int, error) {
-	n, err := c.counted.Read(b)
-	if !c.read && n > 0 {
-		c.read = true
-		if bytes.HasPrefix(b[:n], tlsHandshake) {
-			c.guard.Refuse(Encrypted, c.RemoteAddr().String(), "a caller gets no connection, as it speaks TLS and this port plain text",
-				slog.String("remedy", "let the caller speak plain text, or give the port a certificate"))
-		}
-	}
-	return n, err
 }

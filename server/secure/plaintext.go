@@ -2,7 +2,6 @@ package secure
 
 import (
 	"context"
-	"fmt"
 	"io"
 	"maps"
 	"net"
@@ -28,16 +27,17 @@ func DetectTLS(ctx context.Context, raw net.Conn) (conn net.Conn, encrypted bool
 		_ = raw.Close()
 		return nil, false, err
 	}
-	return &Unread{Conn: raw, First: first}, first[0] == handshakeRecord, nil
+	return &Prefixed{Conn: raw, First: first}, first[0] == handshakeRecord, nil
 }
 
-// Unread is a connection that first returns bytes that were read ahead.
-type Unread struct {
+// Prefixed is a connection that first returns bytes that were read ahead. Without it the next reader would miss them, and every
+// connection to a port that takes both TLS and plain text would fail.
+type Prefixed struct {
 	net.Conn
 	First []byte
 }
 
-func (c *Unread) Read(p []byte) (int, error) {
+func (c *Prefixed) Read(p []byte) (int, error) {
 	if len(c.First) == 0 {
 		return c.Conn.Read(p)
 	}
@@ -46,55 +46,8 @@ func (c *Unread) Read(p []byte) (int, error) {
 	return n, nil
 }
 
-// CloseWrite ends this side of the connection, if it has two: see counted.CloseWrite.
-func (c *Unread) CloseWrite() error {
-	of, ok := c.Conn.(interface{ CloseWrite() error })
-	if !ok {
-		return fmt.Errorf("a %T has no end of its own for what is written", c.Conn)
-	}
-	return of.CloseWrite()
-}
-
-// mixedConn is a connection to a port for gateways that takes TLS and plain text. If it begins in plain text, its caller is one of
-// the PlainCallers.
-type mixedConn struct {
-	counted
-	guard *Guard
-	begun bool // something was read
-
-	mu     sync.Mutex // guards the rest
-	closed bool
-	leave  func() // see plainCallers.enter; nil: it is not in plain text
-}
-
-func (c *mixedConn) Read(b []byte) (int, error) {
-	n, err := c.counted.Read(b)
-	if !c.begun && n > 0 {
-		c.begun = true
-		if b[0] != handshakeRecord {
-			c.enter()
-		}
-	}
-	return n, err
-}
-
-func (c *mixedConn) enter() {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if !c.closed {
-		c.leave = c.guard.plain.enter(c.RemoteAddr())
-	}
-}
-
-func (c *mixedConn) Close() error {
-	c.mu.Lock()
-	if !c.closed && c.leave != nil {
-		c.leave()
-	}
-	c.closed = true
-	c.mu.Unlock()
-	return c.counted.Close()
-}
+// CloseWrite closes the sending side: see [CloseWrite].
+func (c *Prefixed) CloseWrite() error { return CloseWrite(c.Conn) }
 
 // PlainCallers returns the hosts, sorted, that speak plain text to a port for gateways that takes TLS too, or did within the last ten
 // minutes: those without open connections may come back. Beyond twenty hosts the rest are "others".

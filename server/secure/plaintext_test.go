@@ -31,7 +31,7 @@ func connect(t *testing.T, port *Limited, from, text string) (net.Conn, bool) {
 	theirs, ours := net.Pipe()
 	t.Cleanup(func() { _ = theirs.Close() })
 	go func() { _, _ = io.WriteString(theirs, text) }()
-	conn, encrypted, err := DetectTLS(t.Context(), port.counted(comes{ours, from}))
+	conn, encrypted, err := DetectTLS(t.Context(), port.newConn(comes{ours, from}))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -5,10 +5,10 @@
 package securehttp
 
 import (
+	"cmp"
 	"context"
 	"encoding/base64"
 	"errors"
-	"log"
 	"net"
 	"net/http"
 	"slices"
@@ -39,9 +39,6 @@ func Protect(s *http.Server, g *secure.Guard, refuse Refusal, open ...string) {
 		refuse = Refuse
 	}
 	s.TLSConfig = g.TLS()
-	if s.TLSConfig != nil && s.ErrorLog != nil {
-		s.ErrorLog = log.New(handshakes{g, s.ErrorLog}, "", 0)
-	}
 	if !g.Authenticated() {
 		return
 	}
@@ -51,33 +48,20 @@ func Protect(s *http.Server, g *secure.Guard, refuse Refusal, open ...string) {
 	s.Handler = admit(s.Handler, refuse, open)
 }
 
-// handshakes gets the log of a http.Server, where alone net/http reports failed handshakes. It passes those to the guard, and the other
-// lines to rest.
-type handshakes struct {
-	guard *secure.Guard
-	rest  *log.Logger
-}
+// unavailable answers plain HTTP on a port that speaks TLS. A gateway would take the 400 of net/http for a fault of its own client,
+// though the gateway itself must speak TLS. After a 503 it asks another node, or applies its fail policy.
+const unavailable = "HTTP/1.0 503 Service Unavailable\r\n\r\nClient sent an HTTP request to an HTTPS server.\n"
 
-// Write is called once for each line.
-func (h handshakes) Write(line []byte) (int, error) {
-	if _, failed, ok := strings.Cut(string(line), "TLS handshake error from "); ok {
-		from, reason, _ := strings.Cut(strings.TrimSpace(failed), ": ")
-		h.guard.ReportHandshake(from, reason)
-		return len(line), nil
-	}
-	return h.rest.Writer().Write(line)
-}
-
-// Serve serves a server until it is shut down: it returns nil then. g is the guard that Protect had.
+// Serve serves a server until it is shut down: it returns nil then. g is the guard that Protect had. A TLS handshake may take as
+// long as the server waits for a request's header.
 func Serve(s *http.Server, g *secure.Guard, lis net.Listener) error {
-	serve := func() error { return s.Serve(lis) }
-	switch {
-	case g != nil && g.TakesPlainText():
-		serve = func() error { return s.Serve(listenMixed(lis, g)) }
-	case s.TLSConfig != nil:
-		serve = func() error { return s.ServeTLS(tlsListener{lis}, "", "") }
+	if g != nil && g.Encrypted() {
+		lis = TLSPort{
+			Config: g.TLS(), TakesPlainText: g.TakesPlainText(), Timeout: cmp.Or(s.ReadHeaderTimeout, s.ReadTimeout),
+			Failed: g.ReportHandshake, RefuseHTTP: func(net.Addr) []byte { return []byte(unavailable) },
+		}.Listen(lis)
 	}
-	if err := serve(); !errors.Is(err, http.ErrServerClosed) {
+	if err := s.Serve(lis); !errors.Is(err, http.ErrServerClosed) {
 		return err
 	}
 	return nil

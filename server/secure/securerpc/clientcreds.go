@@ -74,7 +74,7 @@ type server struct{ authority, address string }
 
 // An establishedTLS is a connection whose handshake is done.
 type establishedTLS struct {
-	net.Conn
+	conn     net.Conn
 	info     credentials.AuthInfo
 	state    tls.ConnectionState
 	outdated func(tls.ConnectionState) bool
@@ -84,19 +84,19 @@ type establishedTLS struct {
 // The connection is followed, and replaced when its certificates are outdated.
 func (c *clientCreds) ClientHandshake(ctx context.Context, authority string, raw net.Conn) (net.Conn, credentials.AuthInfo, error) {
 	at := raw.RemoteAddr()
-	conn := c.takeSpare(server{authority, at.String()})
-	if conn != nil {
+	established := c.takeSpare(server{authority, at.String()})
+	if established != nil {
 		_ = raw.Close()
 	} else {
 		var err error
-		if conn, err = c.establish(ctx, authority, raw); err != nil {
+		if established, err = c.establish(ctx, authority, raw); err != nil {
 			return nil, nil, err
 		}
 	}
-	client := &clientConn{Conn: conn}
+	client := &clientConn{Conn: established.conn}
 	complained := false
 	client.follower.Start(func() bool {
-		if !conn.outdated(conn.state) {
+		if !established.outdated(established.state) {
 			return false
 		}
 		err := c.prepare(authority, at)
@@ -107,7 +107,7 @@ func (c *clientCreds) ClientHandshake(ctx context.Context, authority string, raw
 		}
 		return err == nil
 	}, client.leave, func() { _ = client.Close() })
-	return client, conn.info, nil
+	return client, established.info, nil
 }
 
 func (c *clientCreds) establish(ctx context.Context, authority string, raw net.Conn) (*establishedTLS, error) {
@@ -116,7 +116,7 @@ func (c *clientCreds) establish(ctx context.Context, authority string, raw net.C
 	if err != nil {
 		return nil, err
 	}
-	established := &establishedTLS{Conn: conn, info: info, outdated: outdated}
+	established := &establishedTLS{conn: conn, info: info, outdated: outdated}
 	if of, ok := info.(credentials.TLSInfo); ok {
 		established.state = of.State
 	}
@@ -139,16 +139,16 @@ func (c *clientCreds) prepare(authority string, at net.Addr) error {
 	if err != nil {
 		return err
 	}
-	conn, err := c.establish(ctx, authority, raw)
+	spare, err := c.establish(ctx, authority, raw)
 	if err != nil {
 		_ = raw.Close()
 		return err
 	}
-	if conn.Conn, err = awaitServer(conn.Conn); err != nil {
+	if spare.conn, err = awaitServer(spare.conn); err != nil {
 		_ = raw.Close()
 		return err
 	}
-	c.keepSpare(server{authority, at.String()}, conn)
+	c.keepSpare(server{authority, at.String()}, spare)
 	return nil
 }
 
@@ -162,26 +162,26 @@ func awaitServer(conn net.Conn) (net.Conn, error) {
 	if _, err := conn.Read(first); err != nil {
 		return nil, err
 	}
-	return &secure.Unread{Conn: conn, First: first}, conn.SetReadDeadline(time.Time{})
+	return &secure.Prefixed{Conn: conn, First: first}, conn.SetReadDeadline(time.Time{})
 }
 
-func (c *clientCreds) keepSpare(to server, conn *establishedTLS) {
+func (c *clientCreds) keepSpare(to server, spare *establishedTLS) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.spare == nil {
 		c.spare = map[server][]*establishedTLS{}
 	}
-	c.spare[to] = append(c.spare[to], conn)
-	time.AfterFunc(spareFor, func() { c.dropSpare(to, conn) })
+	c.spare[to] = append(c.spare[to], spare)
+	time.AfterFunc(spareFor, func() { c.dropSpare(to, spare) })
 }
 
 // dropSpare closes a connection if it is still spare.
-func (c *clientCreds) dropSpare(to server, conn *establishedTLS) {
+func (c *clientCreds) dropSpare(to server, spare *establishedTLS) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if i := slices.Index(c.spare[to], conn); i >= 0 {
+	if i := slices.Index(c.spare[to], spare); i >= 0 {
 		c.spare[to] = slices.Delete(c.spare[to], i, i+1)
-		_ = conn.Close()
+		_ = spare.conn.Close()
 	}
 }
 

@@ -6,6 +6,8 @@ import (
 	"io"
 	"net"
 	"time"
+
+	"github.com/overten/sluice/server/secure"
 )
 
 // unexpectedMessage is the alert by which a TLS server refuses what is no handshake, as a record in plain text.
@@ -25,7 +27,7 @@ func refusePlainText(raw net.Conn, err error) {
 		return
 	}
 	// If the connection were closed before all was read, the system could drop the alert.
-	if of, ok := raw.(interface{ CloseWrite() error }); ok && of.CloseWrite() == nil {
+	if secure.CloseWrite(raw) == nil {
 		_, _ = io.Copy(io.Discard, raw)
 	}
 }

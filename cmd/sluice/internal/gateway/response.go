@@ -2,16 +2,14 @@ package gateway
 
 import (
 	"bufio"
-	"bytes"
 	"context"
-	"errors"
-	"io"
 	"net"
 	"net/http"
 	"time"
 
 	"github.com/overten/sluice/limiter/contract"
 	"github.com/overten/sluice/server/httpbody"
+	"github.com/overten/sluice/server/secure"
 )
 
 // A response writes to the client. It adds the headers that every response must have, and removes lease ids, whether
@@ -79,28 +77,11 @@ func (w *response) Hijack() (net.Conn, *bufio.ReadWriter, error) {
 		return nil, nil, err
 	}
 	context.AfterFunc(w.ctx, func() { _ = conn.Close() })
-	if n := rw.Reader.Buffered(); n > 0 {
+	if n := rw.Reader.Buffered(); n > 0 { // they came with the request, and httputil.ReverseProxy reads only from the connection
 		early, _ := rw.Peek(n)
-		conn = &earlyConn{Conn: conn, in: io.MultiReader(bytes.NewReader(early), conn)}
+		conn = &secure.Prefixed{Conn: conn, First: early}
 	}
 	return conn, rw, nil
-}
-
-// An earlyConn is a client's connection whose first bytes came together with the request. httputil.ReverseProxy reads
-// only from the connection.
-type earlyConn struct {
-	net.Conn
-	in io.Reader
-}
-
-func (c *earlyConn) Read(b []byte) (int, error) { return c.in.Read(b) }
-
-// CloseWrite closes the sending side. The other side stays open.
-func (c *earlyConn) CloseWrite() error {
-	if conn, ok := c.Conn.(interface{ CloseWrite() error }); ok {
-		return conn.CloseWrite()
-	}
-	return errors.ErrUnsupported
 }
 
 // setPromisedHeaders sets the headers that every response has, and those that let pages read it. Call it once, just

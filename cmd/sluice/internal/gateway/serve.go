@@ -13,7 +13,9 @@ import (
 	"time"
 
 	"github.com/overten/sluice/limiter"
+	"github.com/overten/sluice/limiter/contract"
 	"github.com/overten/sluice/server/httpbody"
+	"github.com/overten/sluice/server/secure/securehttp"
 )
 
 // DefaultDrainTimeout is how long requests under way may take after the context of Serve has ended.
@@ -98,17 +100,25 @@ type servers struct {
 
 // newServers starts to serve clients on l, in the background. Contexts of requests end with base.
 func (g *Gateway) newServers(base context.Context, l net.Listener) *servers {
-	s := &servers{failed: make(chan error, 3)}
+	s := &servers{failed: make(chan error, 2)}
 	l = httpbody.Listen(l)
 	if g.TLS == nil {
 		s.serve(g.newServer(base), clientListener{l, g})
 		return s
 	}
-	port := g.listenTLS(l)
-	s.serving.Go(func() { s.failed <- port.run(base) })
-	s.serve(g.newServer(base), clientListener{port.http1, g})
-	s.serve(g.newHTTP2Server(base), port.http2)
+	// The server for HTTP/1.1 gets connections that hide TLS, as clientConn replaces some of its answers. That for HTTP/2
+	// needs the *tls.Conn.
+	port := securehttp.TLSPort{Config: g.TLS, Timeout: readHeaderTimeout, Failed: g.HandshakeFailed, RefuseHTTP: g.refuseHTTP}
+	http1, http2 := port.ListenByVersion(l)
+	s.serve(g.newServer(base), clientListener{http1, g})
+	s.serve(g.newHTTP2Server(base), http2)
 	return s
+}
+
+// refuseHTTP returns the response to a client that sent plain HTTP to a port that speaks TLS.
+func (g *Gateway) refuseHTTP(client net.Addr) []byte {
+	e := contract.Error{Code: contract.InvalidRequest, Message: "This port speaks HTTPS. Please use https:// in the URL."}
+	return g.wireError(e, client)
 }
 
 func (s *servers) serve(server *http.Server, l net.Listener) {

@@ -16,6 +16,7 @@ import (
 	"github.com/overten/sluice/limiter/contract"
 	"github.com/overten/sluice/server/httpbody"
 	"github.com/overten/sluice/server/metrics"
+	"github.com/overten/sluice/server/secure"
 )
 
 // A clientConn is the connection of a client over HTTP/1.1. Go's server itself answers what it cannot parse as a
@@ -89,12 +90,7 @@ func (c *clientConn) Write(b []byte) (int, error) {
 
 // CloseWrite closes the sending side of the connection, if it can be closed alone. Go's server uses that to let the
 // client read the last response.
-func (c *clientConn) CloseWrite() error {
-	if half, ok := c.Conn.(interface{ CloseWrite() error }); ok {
-		return half.CloseWrite()
-	}
-	return nil
-}
+func (c *clientConn) CloseWrite() error { return secure.CloseWrite(c.Conn) }
 
 // unparsedAnswer returns the contract's error, as a complete response, for own, which is what Go's server would send
 // to client.

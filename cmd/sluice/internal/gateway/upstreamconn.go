@@ -2,10 +2,11 @@ package gateway
 
 import (
 	"context"
-	"errors"
 	"net"
 	"sync"
 	"time"
+
+	"github.com/overten/sluice/server/secure"
 )
 
 // answerWait is how long a failed Write waits until the upstream's response was read.
@@ -62,9 +63,4 @@ func (c *upstreamConn) Close() error {
 }
 
 // CloseWrite closes the sending side of an upgraded connection. The other side stays open.
-func (c *upstreamConn) CloseWrite() error {
-	if conn, ok := c.Conn.(interface{ CloseWrite() error }); ok {
-		return conn.CloseWrite()
-	}
-	return errors.ErrUnsupported
-}
+func (c *upstreamConn) CloseWrite() error { return secure.CloseWrite(c.Conn) }

@@ -1,0 +1,162 @@
+package securehttp
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"net"
+	"sync"
+	"time"
+
+	"github.com/overten/sluice/server/secure"
+)
+
+// A TLSPort does the TLS handshakes for servers of HTTP. net/http can do them too, but it takes no plain text on the same port,
+// answers plain HTTP with a fixed 400, and reports failures only as lines of its log.
+type TLSPort struct {
+	Config         *tls.Config
+	TakesPlainText bool          // clients that begin no handshake are served too
+	Timeout        time.Duration // of a handshake; above 0
+
+	// Failed gets the address of each client whose handshake fails in time, and the error's text. It may be nil.
+	Failed func(client, reason string)
+	// RefuseHTTP returns the whole response to a client that sent plain HTTP in place of a handshake.
+	RefuseHTTP func(client net.Addr) []byte
+}
+
+// Listen returns a listener for the connections of lis whose handshake is done: each is a *tls.Conn, unless it is in plain text.
+// Handshakes run in the background, so that a silent client holds up no other. Closing the result closes lis and ends them.
+// If only lis is closed, Accept still returns the connections whose handshakes are under way.
+func (p TLSPort) Listen(lis net.Listener) net.Listener {
+	all := make(chan net.Conn)
+	return listener{p.start(lis, all, all), all}
+}
+
+// ListenByVersion is Listen with a listener for each version of HTTP. Closing one closes both.
+func (p TLSPort) ListenByVersion(lis net.Listener) (http1, http2 net.Listener) {
+	a := p.start(lis, make(chan net.Conn), make(chan net.Conn))
+	return listener{a, a.http1}, listener{a, a.http2}
+}
+
+// An acceptor accepts the connections of a TLSPort, and passes them to its listeners.
+type acceptor struct {
+	TLSPort
+	raw          net.Listener
+	cancel       context.CancelFunc // ends the handshakes
+	http1, http2 chan net.Conn
+	temporary    chan error    // errors of raw after which a server pauses and accepts again
+	ended        chan struct{} // closed when raw has failed for good, and no handshake is under way
+	err          error         // of raw; set before ended is closed
+}
+
+func (p TLSPort) start(raw net.Listener, http1, http2 chan net.Conn) *acceptor {
+	ctx, cancel := context.WithCancel(context.Background())
+	a := &acceptor{TLSPort: p, raw: raw, cancel: cancel, http1: http1, http2: http2, temporary: make(chan error), ended: make(chan struct{})}
+	go a.run(ctx)
+	return a
+}
+
+func (a *acceptor) run(ctx context.Context) {
+	defer close(a.ended)
+	var handshakes sync.WaitGroup
+	defer handshakes.Wait()
+	for {
+		conn, err := a.raw.Accept()
+		var netErr net.Error
+		switch {
+		case err == nil:
+			handshakes.Go(func() { a.pass(ctx, conn) })
+		case errors.As(err, &netErr) && netErr.Temporary() && ctx.Err() == nil: //nolint:staticcheck // as net/http does: there may be too many open files
+			select {
+			case a.temporary <- err:
+			case <-ctx.Done():
+			}
+		default:
+			a.err = err
+			return
+		}
+	}
+}
+
+// pass does the handshake on raw, and waits until a listener takes the connection. It closes raw if either fails.
+func (a *acceptor) pass(ctx context.Context, raw net.Conn) {
+	conn, err := a.handshake(ctx, raw)
+	if err != nil {
+		_ = raw.Close()
+		return
+	}
+	to := a.http1
+	if c, ok := conn.(*tls.Conn); ok && c.ConnectionState().NegotiatedProtocol == "h2" {
+		to = a.http2
+	}
+	select {
+	case to <- conn:
+	case <-ctx.Done():
+		_ = raw.Close()
+	}
+}
+
+// handshake returns the connection that a server gets for raw. It reports a failure, and answers plain HTTP.
+func (p TLSPort) handshake(ctx context.Context, raw net.Conn) (net.Conn, error) {
+	ctx, cancel := context.WithTimeout(ctx, p.Timeout)
+	defer cancel()
+	if p.TakesPlainText {
+		conn, encrypted, err := secure.DetectTLS(ctx, raw)
+		if err != nil || !encrypted {
+			return conn, err
+		}
+		raw = conn
+	}
+	conn := tls.Server(raw, p.Config)
+	err := conn.HandshakeContext(ctx)
+	if isPlainHTTP(err) {
+		err = errPlainHTTP
+	}
+	if err != nil && ctx.Err() == nil && p.Failed != nil {
+		p.Failed(raw.RemoteAddr().String(), err.Error())
+	}
+	if errors.Is(err, errPlainHTTP) {
+		_ = raw.SetWriteDeadline(time.Now().Add(p.Timeout))
+		_, _ = raw.Write(p.RefuseHTTP(raw.RemoteAddr()))
+	}
+	return conn, err
+}
+
+var errPlainHTTP = errors.New("client sent an HTTP request to an HTTPS server")
+
+// isPlainHTTP reports whether a handshake failed with err because the client began a request in plain HTTP/1.
+func isPlainHTTP(err error) bool {
+	var noTLS tls.RecordHeaderError
+	if !errors.As(err, &noTLS) || noTLS.Conn == nil {
+		return false
+	}
+	switch string(noTLS.RecordHeader[:]) {
+	case "GET /", "HEAD ", "POST ", "PUT /", "OPTIO", "PATCH", "DELET":
+		return true
+	}
+	return false
+}
+
+// A listener returns the connections that its acceptor passes to conns.
+type listener struct {
+	from  *acceptor
+	conns <-chan net.Conn
+}
+
+func (l listener) Accept() (net.Conn, error) {
+	select {
+	case conn := <-l.conns:
+		return conn, nil
+	case err := <-l.from.temporary:
+		return nil, err
+	case <-l.from.ended:
+		return nil, l.from.err
+	}
+}
+
+func (l listener) Addr() net.Addr { return l.from.raw.Addr() }
+
+func (l listener) Close() error {
+	l.from.cancel()
+	return l.from.raw.Close()
+}
