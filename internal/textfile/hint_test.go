@@ -30,3 +30,19 @@ func TestHintAtACommentWithSlashes(t *testing.T) {
 		t.Errorf("the hint is %q", got)
 	}
 }
+
+func TestOnlyAWrongNoBreakSpaceIsNamed(t *testing.T) {
+	const valid = "# a\u00a0comment\na: 'Acme\u00a0GmbH'\nb: Acme\u00a0AG\n"
+	for text, want := range map[string]string{
+		valid + "c:\n    d: 1\n  e: 2\n":              "",
+		valid + "c:\u00a0\n  d: 1\ne: Acme\u00a0SE\n": "; line 4 has a no-break space: use a blank",
+	} {
+		var refused *yaml.LoadError
+		if err := yaml.Load([]byte(text), new(yaml.Node)); !errors.As(err, &refused) {
+			t.Fatal(err)
+		}
+		if got := textfile.YAMLHint([]byte(text), refused); got != want {
+			t.Errorf("%q: the hint is %q, want %q", text, got, want)
+		}
+	}
+}
