@@ -77,6 +77,21 @@ func (n *Node) UnreachedSeeds() string {
 	return ""
 }
 
+// WhyWaiting returns for whom this node waits after its start before any counting begins, and for how long. It returns "" if it does not wait.
+func (n *Node) WhyWaiting() string {
+	var missing []string
+	var waits bool
+	n.do(func(m *ownership.Machine, _ limiter.Instant) { missing, waits = m.AwaitedMembers() })
+	if !waits {
+		return ""
+	}
+	wait := "it waits until " + limiter.FormatPeriod(n.BootstrapAfter) + " after its start (--bootstrap-after)"
+	if len(missing) == 0 {
+		return wait + ", as its --data-dir is new: nodes that have yet to start may have counts on their disks"
+	}
+	return wait + " for former members, which may have newer counts in their --data-dir: " + strings.Join(missing, ", ")
+}
+
 // fullFor is for how long a table counts as full after it had no room for a new key, as keys come and go.
 const fullFor = time.Minute
 

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"strings"
+	"time"
 )
 
 // The phases of a node.
@@ -47,7 +48,7 @@ func (n *Node) whyJoining() string {
 	if why := n.cluster.UnreachedSeeds(); why != "" {
 		return "it has reached none of the others that --join names, and starts alone after --bootstrap-after: " + why
 	}
-	return "it is not settled yet who decides"
+	return cmp.Or(n.cluster.WhyWaiting(), "it is not settled yet who decides")
 }
 
 // unreachedPeer returns a clause that says why this node cannot connect to another member, and how many more there are. It
@@ -94,12 +95,25 @@ func (n *Node) problems() (all []string) {
 }
 
 // awaitReady blocks until this node knows for each partition which node decides, or ctx ends. Then it reports the node
-// as ready.
+// as ready. If the node waits for others meanwhile, it logs that once.
 func (n *Node) awaitReady(ctx context.Context, c *Config) {
+	for ctx.Err() == nil && !n.settlesSoon(ctx) {
+		if why := n.cluster.WhyWaiting(); why != "" {
+			n.log.Info("this node decides nothing yet", "cause", why)
+			break
+		}
+	}
 	if n.cluster.AwaitSettled(ctx) == nil {
 		n.phase.CompareAndSwap(joining, ready)
 		n.logReady(c)
 	}
+}
+
+// settlesSoon reports whether it is settled who decides within the time that joining a running cluster takes.
+func (n *Node) settlesSoon(ctx context.Context) bool {
+	ctx, cancel := context.WithTimeout(ctx, time.Second)
+	defer cancel()
+	return n.cluster.AwaitSettled(ctx) == nil
 }
 
 // logReady logs that the node is ready, and its main settings.

@@ -2,6 +2,7 @@ package server_test
 
 import (
 	"log/slog"
+	"net"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -117,4 +118,27 @@ func (c *nodes) stopAll() {
 	}
 	all.Wait()
 	c.seeds = nil
+}
+
+// New nodes with a directory wait for others that may have counts, and say so.
+func TestAFirstStartNamesItsWait(t *testing.T) {
+	t.Parallel()
+	const why = "it waits until 1h after its start (--bootstrap-after), as its --data-dir is new"
+	var log testlog.Log
+	keep := keepIn(t.TempDir())
+	c := newNodes(t)
+	defer c.stopAll()
+	wait := func(of *server.Config) { of.Cluster.BootstrapAfter, of.Log = time.Hour, log.Logger(slog.LevelInfo) }
+	silent, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	c.seeds = []string{silent.Addr().String()} // without a seed the first node would start alone
+	silent.Close()
+	c.launch("a", keep, wait)
+	b := c.launch("b", keep, wait, withAdmin)
+	c.eventually(30*time.Second, "/readyz, the status and the log name the wait", func() bool {
+		_, ready := b.page("/readyz")
+		return strings.Contains(ready, why) && strings.Contains(strings.Join(b.Cluster().Status().Problems, "; "), why) && strings.Contains(log.String(), why)
+	})
 }

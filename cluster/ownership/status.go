@@ -73,3 +73,14 @@ func (m *Machine) RestoredPartitions() uint64 { return m.restoredCount }
 
 // BypassedPartitions returns how often this node has forgotten a state on its disk, as another node had begun the partition without it.
 func (m *Machine) BypassedPartitions() uint64 { return m.bypassedCount }
+
+// AwaitedMembers reports whether this node keeps partitions from beginning until Config.BootstrapAfter has passed, and returns the
+// members that its files name and that are missing. There are none if it has no files yet.
+func (m *Machine) AwaitedMembers() (missing []string, waits bool) {
+	for _, name := range m.lastRun.Members {
+		if name != m.Name && !m.reachable(name) {
+			missing = append(missing, name)
+		}
+	}
+	return missing, m.awaitsHolders && m.awaitsMembers() && (m.lastRun.Members == nil || missing != nil)
+}
