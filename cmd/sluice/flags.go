@@ -100,6 +100,11 @@ func onlyFlags(cmd *cobra.Command, args []string) error {
 	if len(args) == 0 {
 		return nil
 	}
+	for _, name := range []string{"name", "organization", "key"} {
+		if cmd.Flags().Changed(name) {
+			return explainFlag(cmd, fmt.Errorf("%s takes only flags: if the value of --%s has blanks, put it in quotes", cmd.Name(), name))
+		}
+	}
 	for line := range strings.Lines(cmd.Example) {
 		if strings.Contains(line, " --") {
 			return explainFlag(cmd, fmt.Errorf("%s takes only flags, as in: %s", cmd.Name(), strings.TrimSpace(line)))

@@ -13,7 +13,7 @@ import (
 
 var (
 	// plainWords matches what an error may repeat of an unknown flag or command. Anything else may be an API key.
-	plainWords = regexp.MustCompile(`^[a-zA-Z][a-z]{0,11}(-[a-z]{1,12}){0,3}$`)
+	plainWords = regexp.MustCompile(`^[a-zA-Z][a-z]{0,11}(-[a-z]{1,12}){0,3}$|^sha256$`)
 	// apiKey matches the API keys that can be told from a file's name or an address.
 	apiKey         = regexp.MustCompile(`\bsk(_live_|_test_|-)[\w-]+`)
 	unknownCommand = regexp.MustCompile(`^unknown command "(.*)" for`)
@@ -101,6 +101,12 @@ func adviceForFlag(cmd *cobra.Command, name string) string {
 	if (name == "json" || name == "format") && flags.Lookup("output") != nil {
 		return "write -o json"
 	}
+	if slices.Contains(strings.Fields("id identity sha sha256"), name) && flags.Lookup("hash") != nil {
+		return "did you mean --hash?"
+	}
+	if f := flags.Lookup("limit"); slices.Contains(strings.Fields("n count max number"), name) && f != nil && f.Value.Type() == "uint32" {
+		return "did you mean --limit?" // of rows, not of a key
+	}
 	if found := addressFlags(flags, name); len(found) > 0 {
 		return "this command has " + strings.Join(found, ", and ")
 	}
@@ -155,7 +161,7 @@ func similarFlags(flags *pflag.FlagSet, name string, misspelled bool) (sharing [
 		}
 	})
 	for _, distance := range []int{1, 2} {
-		names.SuggestionsMinimumDistance = distance
+		names.SuggestionsMinimumDistance = min(distance, len(name)-1) // else each short flag is near each letter
 		if near := names.SuggestionsFor(name); len(near) > 0 && name != "" && (misspelled || distance == 1 && len(sharing) == 0) {
 			return near
 		}
