@@ -18,7 +18,7 @@ import (
 
 	"github.com/overten/sluice/client"
 	"github.com/overten/sluice/cmd/sluice/internal/logwriter"
-	"github.com/overten/sluice/limiter"
+	"github.com/overten/sluice/server/admin/health"
 )
 
 // leaseVariable is the environment variable that has the id of the job's lease.
@@ -281,7 +281,7 @@ func printGrant(cmd *cobra.Command, output string, g client.Grant, withoutSlot b
 		fmt.Fprintf(w, "%d of %d runs in use\n", g.InUse, g.Limit)
 	}
 	if g.RetryAfter > 0 {
-		fmt.Fprintf(w, "retry after %v\n", limiter.FormatPeriod(g.RetryAfter))
+		fmt.Fprintf(w, "retry after %v\n", health.Wait(g.RetryAfter))
 	}
 	return nil
 }

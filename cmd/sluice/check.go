@@ -17,6 +17,7 @@ import (
 	"github.com/overten/sluice/internal/address"
 	"github.com/overten/sluice/limiter"
 	"github.com/overten/sluice/limiter/policy"
+	"github.com/overten/sluice/server/admin/health"
 )
 
 // clientFlags say which nodes a command asks over their port for gateways, and how it prints the answer.
@@ -217,10 +218,10 @@ func printDecision(w io.Writer, output string, d client.Decision, now time.Time)
 	fmt.Fprintln(t, verdict(d.Allowed, d.Reason))
 	fmt.Fprintf(t, "remaining\t%d of %d\n", d.Remaining, d.Limit)
 	if d.Reset > 0 {
-		fmt.Fprintf(t, "reset\tin %v, at %s\n", limiter.FormatPeriod(d.Reset), clockTime(now.Add(d.Reset), now))
+		fmt.Fprintf(t, "reset\tin %v, at %s\n", health.Wait(d.Reset), clockTime(now.Add(d.Reset), now))
 	}
 	if d.RetryAfter > 0 {
-		fmt.Fprintf(t, "retry after\t%v\n", limiter.FormatPeriod(d.RetryAfter))
+		fmt.Fprintf(t, "retry after\t%v\n", health.Wait(d.RetryAfter))
 	}
 	if d.Exactness != client.Exact {
 		fmt.Fprintf(t, "exactness\t%s\n", explainExactness(d.Exactness.String()))
@@ -229,7 +230,7 @@ func printDecision(w io.Writer, output string, d client.Decision, now time.Time)
 		fmt.Fprint(t, "\nwindow\tused\tremaining\tgrows in\n")
 	}
 	for _, win := range d.Windows {
-		fmt.Fprintf(t, "%d per %v\t%d\t%d\t%v\n", win.Limit, limiter.FormatPeriod(win.Per), win.Used, win.Remaining, limiter.FormatPeriod(win.Reset))
+		fmt.Fprintf(t, "%d per %v\t%d\t%d\t%v\n", win.Limit, limiter.FormatPeriod(win.Per), win.Used, win.Remaining, health.Wait(win.Reset))
 	}
 	return t.Flush()
 }
@@ -250,7 +251,7 @@ func verdict(allowed bool, reason client.Reason) string {
 	if allowed {
 		return "allowed"
 	}
-	return "denied: " + strings.ReplaceAll(reason.String(), "_", " ")
+	return "denied: " + health.Reason(reason.String())
 }
 
 // clockTime returns when at is, for people: the time of day, with the date before it unless that is the day of now.

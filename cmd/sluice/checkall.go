@@ -13,6 +13,7 @@ import (
 	"github.com/overten/sluice/client"
 	"github.com/overten/sluice/limiter"
 	"github.com/overten/sluice/limiter/policy"
+	"github.com/overten/sluice/server/admin/health"
 )
 
 // allJSON is the decision about several keys as `check -o json` prints it, named as in the API.
@@ -81,7 +82,7 @@ func printAll(w io.Writer, output string, requests []client.CheckRequest, d clie
 	}
 	fmt.Fprintln(w, verdict(d.Allowed, d.Tightest().Reason))
 	if d.RetryAfter > 0 {
-		fmt.Fprintf(w, "retry after %v\n", limiter.FormatPeriod(d.RetryAfter))
+		fmt.Fprintf(w, "retry after %v\n", health.Wait(d.RetryAfter))
 	}
 	fmt.Fprintln(w)
 	rows := [][]string{{"", "decision", "remaining", "grows in"}}
@@ -89,9 +90,9 @@ func printAll(w io.Writer, output string, requests []client.CheckRequest, d clie
 	exactness := client.Exact
 	for i, one := range d.Each {
 		name := nameOf(requests, i)
-		rows = append(rows, []string{name, verdict(one.Allowed, one.Reason), fmt.Sprintf("%d of %d", one.Remaining, one.Limit), limiter.FormatPeriod(one.Reset)})
+		rows = append(rows, []string{name, verdict(one.Allowed, one.Reason), fmt.Sprintf("%d of %d", one.Remaining, one.Limit), health.Wait(one.Reset)})
 		for _, win := range one.Windows {
-			windows = append(windows, []string{name, fmt.Sprintf("%d per %v", win.Limit, limiter.FormatPeriod(win.Per)), fmt.Sprint(win.Used), fmt.Sprint(win.Remaining), limiter.FormatPeriod(win.Reset)})
+			windows = append(windows, []string{name, fmt.Sprintf("%d per %v", win.Limit, limiter.FormatPeriod(win.Per)), fmt.Sprint(win.Used), fmt.Sprint(win.Remaining), health.Wait(win.Reset)})
 		}
 		exactness = max(exactness, one.Exactness)
 	}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/overten/sluice/limiter"
 	adminv1 "github.com/overten/sluice/proto/sluice/admin/v1"
+	"github.com/overten/sluice/server/admin/health"
 )
 
 // keyJSON is a key as `inspect -o json` prints it, named as in the API.
@@ -143,7 +144,7 @@ func printHistory(w io.Writer, k keyJSON) {
 	fmt.Fprintf(w, "\nhistory: %d admitted in the last %v%s\n", total, limiter.FormatPeriod(millis(span)),
 		textUnless(!k.Truncated, fmt.Sprintf(" (of the newest %d entries: there may be more)", len(k.History))))
 	label := func(i int) string { // when the slice begins
-		return "-" + limiter.FormatPeriod((millis(span) * time.Duration(historySlices-i) / historySlices).Round(time.Millisecond))
+		return "-" + health.Wait((millis(span) * time.Duration(historySlices-i) / historySlices).Round(time.Millisecond))
 	}
 	width := 0
 	for i := range historySlices {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/overten/sluice/limiter"
 	adminv1 "github.com/overten/sluice/proto/sluice/admin/v1"
+	"github.com/overten/sluice/server/admin/health"
 )
 
 // newInspect returns the command `sluice inspect`.
@@ -138,7 +139,7 @@ func printWindows(w io.Writer, k keyJSON) error {
 	for _, win := range k.Windows {
 		grows := "-"
 		if win.ResetAfterMS > 0 {
-			grows = most + limiter.FormatPeriod(millis(win.ResetAfterMS))
+			grows = most + health.Wait(millis(win.ResetAfterMS))
 		}
 		rows = append(rows, []string{
 			fmt.Sprintf("%d per %v", win.Limit, limiter.FormatPeriod(millis(win.PerMS))), least + fmt.Sprint(win.Used), most + fmt.Sprint(win.Remaining), grows,

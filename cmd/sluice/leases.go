@@ -7,8 +7,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/overten/sluice/limiter"
 	adminv1 "github.com/overten/sluice/proto/sluice/admin/v1"
+	"github.com/overten/sluice/server/admin/health"
 )
 
 // leasesJSON are leases as `leases -o json` prints them, named as in the API.
@@ -98,7 +98,7 @@ func printLeaseTable(w io.Writer, indent string, leases []leaseJSON) error {
 		if of == "" {
 			of = quoted(l.RequestID)
 		}
-		row := []string{quoted(l.RunID), quoted(l.TaskID), of, l.Tier, brief(millis(l.AgeMS)), limiter.FormatPeriod(millis(l.ExpiresInMS))}
+		row := []string{quoted(l.RunID), quoted(l.TaskID), of, l.Tier, brief(millis(l.AgeMS)), health.Wait(millis(l.ExpiresInMS))}
 		if units {
 			row = append(row, l.holds())
 		}

@@ -13,7 +13,7 @@ import (
 	"google.golang.org/grpc/grpclog"
 
 	"github.com/overten/sluice/cmd/sluice/internal/logwriter"
-	"github.com/overten/sluice/limiter"
+	"github.com/overten/sluice/server/admin/health"
 )
 
 // logFlags are the flags that say how a long-running command logs.
@@ -31,7 +31,7 @@ func (f *logFlags) add(cmd *cobra.Command) {
 // writePeriod makes a log for people show a duration as a policy file has it.
 func writePeriod(_ []string, a slog.Attr) slog.Attr {
 	if a.Value.Kind() == slog.KindDuration {
-		return slog.String(a.Key, limiter.FormatPeriod(a.Value.Duration()))
+		return slog.String(a.Key, health.Wait(a.Value.Duration()))
 	}
 	return a
 }

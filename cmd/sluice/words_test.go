@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+
+	"github.com/overten/sluice/client"
 )
 
 // The log for people has periods as a policy file has them. That for programs has nanoseconds.
@@ -36,4 +38,19 @@ func TestHelpSpeaksOfRunsAndLeases(t *testing.T) {
 		}
 	}
 	visit(newRoot())
+}
+
+func TestWaitsAndReasonsForPeople(t *testing.T) {
+	for wait, want := range map[time.Duration]string{
+		41291 * time.Millisecond: "41.291s", 61001 * time.Millisecond: "1m1s", 24*time.Hour + time.Millisecond: "1d",
+		719*time.Hour + 57*time.Minute + 47739*time.Millisecond: "29d23h57m47s",
+	} {
+		var out strings.Builder
+		err := printDecision(&out, "text", client.Decision{Reason: client.ConcurrencyLimited, Reset: wait, RetryAfter: wait}, time.Unix(0, 0))
+		for _, part := range []string{"denied: too many runs\n", " in " + want + ",", "retry after  " + want + "\n"} {
+			if err != nil || !strings.Contains(out.String(), part) {
+				t.Errorf("%v: %v, %q lacks %q", wait, err, out.String(), part)
+			}
+		}
+	}
 }

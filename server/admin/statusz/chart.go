@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/overten/sluice/limiter"
+	"github.com/overten/sluice/server/admin/health"
 )
 
 // The plot area of a chart, in SVG units.
@@ -172,5 +173,5 @@ func rate(v float64) string {
 
 // reasonWords returns the name of an outcome with spaces, such as "rate limited".
 func reasonWords(reason int) string {
-	return strings.ReplaceAll(limiter.Reason(reason).String(), "_", " ")
+	return health.Reason(limiter.Reason(reason).String())
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/overten/sluice/limiter"
 	adminv1 "github.com/overten/sluice/proto/sluice/admin/v1"
+	"github.com/overten/sluice/server/admin/health"
 )
 
 const (
@@ -104,13 +105,13 @@ func newKeyAnswer(resp *adminv1.InspectResponse) *keyAnswer {
 	for _, of := range resp.GetWindows() {
 		grows := "all of it is free"
 		if of.GetResetAfterMs() > 0 {
-			grows = within + limiter.FormatPeriod(millis(of.GetResetAfterMs()))
+			grows = within + health.Wait(millis(of.GetResetAfterMs()))
 		}
 		a.Windows = append(a.Windows, window{of, limiter.FormatPeriod(millis(of.GetPerMs())), grows, 0.8 * float64(of.GetLimit()), float64(of.GetLimit()) - 0.5})
 		span = max(span, of.GetPerMs())
 	}
 	for _, l := range resp.GetLeases() {
-		a.Runs = append(a.Runs, run{l, brief(millis(l.GetAgeMs())), limiter.FormatPeriod(millis(l.GetExpiresInMs()))})
+		a.Runs = append(a.Runs, run{l, brief(millis(l.GetAgeMs())), health.Wait(millis(l.GetExpiresInMs()))})
 		if l.GetWithoutSlot() {
 			a.Reserved += uint64(l.GetRequestCost())
 		} else {
@@ -143,7 +144,7 @@ func bars(history []*adminv1.Admission, span uint32) (all []bar, total uint64) {
 		from := millis(span) * time.Duration(slices-i) / slices
 		all = append(all, bar{
 			X: width * float64(i), Height: height * float64(n) / float64(most),
-			Title: grouped(n) + " admitted from " + limiter.FormatPeriod(from.Round(time.Millisecond)) + " ago on",
+			Title: grouped(n) + " admitted from " + health.Wait(from.Round(time.Millisecond)) + " ago on",
 		})
 	}
 	return all, total
