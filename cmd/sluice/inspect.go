@@ -32,7 +32,8 @@ sure that is. It counts nothing. Of many runs it lists the 50 oldest; -o json ha
 one of them had a request of it since it started, and by its identity while anything is
 counted for it.
 
-It exits with 0 if the key was explained, also if nothing is known of it, else with 2.
+It exits with 0 if the key was explained, also if nothing is known of it, else with 2: also
+if what --key has is rather the name or the hash of a key.
 With --key - the key is read from standard input, and shows neither in the history of the
 shell nor in the list of processes; a key in SLUICE_KEY shows in neither, too.`,
 		Example: `  sluice inspect --key sk_live_abc
@@ -154,6 +155,8 @@ func tierLine(k keyJSON) string {
 	switch k.Status {
 	case "active":
 		return tier + textUnless(!k.Shadow, asShadow) + textUnless(!k.Assumed, " (assumed: the default; if gateways name another for the key, give it by --tier)")
+	case "":
+		return "unknown, as is the name, until the key's next request: ask again then, or by --key"
 	case "unknown":
 		return "none: the directory does not list the key, and all its requests are denied"
 	}

@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
+	"net/url"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -129,7 +130,7 @@ func TestCustomersByName(t *testing.T) {
 	c.says(0, `(?s)^identity +`+unlisted+`.*10 per 1d +6 `, "inspect", "--hash", unlisted[:12])
 	c.says(0, `(?s)^name +Acme Holding \(organization\)\n.*10 per 1d +1 `, "inspect", "--name", "Acme Holding")
 
-	c.says(2, `--name: fits 2.*\n(  hash \w{16} \(Twins\)\n){2}$`, "reset", "--name", "Twins")
+	c.says(2, `--name: fits 2.*\n(  hash \w{16} \(Twins\), tier large\n){2}$`, "reset", "--name", "Twins")
 	c.says(2, `the nearest is hash `+sha("sk_mueller")+`\w{4} \(Müller & Söhne\)`, "reset", "--name", "Mueller & Soehne")
 	c.says(2, `--name: no key or organization`, "reset", "--name", "sk_mueller")
 	c.says(2, `--hash: must be 8 to 64 hex digits`, "reset", "--hash", "sk_mueller")
@@ -148,16 +149,60 @@ func TestCustomersByName(t *testing.T) {
 	if _, out, _ := command(t, "", "policy", "check", c.policy, "--key", "sk_quiet"); !strings.HasPrefix(out, "name    4711\n") || !strings.Contains(out, "acme (Acme Holding)") {
 		t.Errorf("policy check: %s", out)
 	}
-	if page := c.page(); !regexp.MustCompile(`(?s)id="decisions".*id="limited".*Müller &amp; Söhne.*id="partitions"`).MatchString(page) {
+	if page := c.page(""); !regexp.MustCompile(`(?s)id="decisions".*id="limited".*Müller &amp; Söhne.*id="partitions"`).MatchString(page) {
 		t.Errorf("the page lacks the name, or has the ring first:\n%s", page)
 	}
 }
 
-func (c *twoNodes) page() string {
-	req, err := http.NewRequestWithContext(c.Context(), http.MethodGet, "http://"+c.admin+"/statusz", nil)
+func TestNamesAndHashesInTheWrongPlace(t *testing.T) {
+	c := startTwoNodes(t)
+	c.call(2, "check", "--key", "sk_mueller")
+	identity := strings.Fields(c.says(0, `^name`, "inspect", "--key", "sk_mueller"))[5]
+	for text, flag := range map[string]string{
+		"Müller & Söhne": "--name", "Mu\u0308ller & So\u0308hne": "--name", identity[:12]: "--hash", policy.HashKey("sk_mueller")[:12]: "--hash",
+	} {
+		for _, command := range []string{"inspect", "reset"} {
+			c.says(2, `^sluice: --key: nothing is known of such a key, but [a-z ]+: give it by `+flag+`\n$`, command, "--key", text)
+		}
+		c.says(0, `(?s)^name +Müller & Söhne\n.*3 per 1d +2 `, "inspect", flag, text)
+		if page := c.page(text); !strings.Contains(page, "<dt>identity</dt><dd><code>"+identity) {
+			t.Errorf("the form does not find %s:\n%s", text, page)
+		}
+	}
+	c.says(0, `nothing to forget`, "reset", "--key", "0123456789abcdef") // an API key may look like a hash
+	c.call(1, "check", "--key", "Idle")
+	c.says(0, `10 per 1d +1 `, "inspect", "--key", "Idle") // or like a name
+	c.says(2, `has this name\n$`, "inspect", "--name", "Nobody")
+}
+
+// A key with a scope is another key, which the policy does not list.
+func TestAScopedKeyIsFoundByItsText(t *testing.T) {
+	c := startTwoNodes(t)
+	c.call(4, "check", "--key", "sk_mueller/search", "--tier", "small")
+	identity := strings.Fields(c.says(0, `^identity`, "inspect", "--key", "sk_mueller/search"))[1]
+	c.says(0, `\n`+identity+` +- +small `, "top")
+	c.says(0, `(?s)tier +small\n.*3 per 1d +3 +0 `, "inspect", "--hash", identity)
+}
+
+func TestAnUnknownTierIsSaid(t *testing.T) {
+	var out strings.Builder
+	err := printKey(&out, keyOf(&adminv1.InspectResponse{Found: true, HorizonMs: 60_000, History: []*adminv1.Admission{{AgeMs: 5, Units: 3}}}))
+	if want := `(?s)tier +unknown, as is the name, until the key's next request.*--key.*3 admitted in the last 1m`; err != nil || !regexp.MustCompile(want).MatchString(out.String()) {
+		t.Errorf("%v:\n%s", err, &out)
+	}
+}
+
+// page returns the page of a node, with the answer to its form unless key is "".
+func (c *twoNodes) page(key string) string {
+	method := http.MethodGet
+	if key != "" {
+		method = http.MethodPost
+	}
+	req, err := http.NewRequestWithContext(c.Context(), method, "http://"+c.admin+"/statusz", strings.NewReader("key="+url.QueryEscape(key)))
 	if err != nil {
 		c.Fatal(err)
 	}
+	req.Header.Set("Content-Type", "application/x-www-form-urlencoded")
 	req.Close = true
 	resp, err := http.DefaultClient.Do(req)
 	if err != nil {

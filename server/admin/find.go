@@ -11,6 +11,8 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"golang.org/x/text/unicode/norm"
+
 	"github.com/overten/sluice/cluster/peer"
 	"github.com/overten/sluice/limiter"
 	"github.com/overten/sluice/limiter/policy"
@@ -84,24 +86,27 @@ func (s subject) String() string {
 	return text
 }
 
+// plainName returns name as names are compared: an ü is the same whether it is one character or two.
+func plainName(name string) string { return norm.NFC.String(policy.CleanName(name)) }
+
+// named returns the keys and organizations that have this name, which must not be blank.
+func (n *names) named(name string) []subject {
+	name = plainName(name)
+	return slices.DeleteFunc(n.all(), func(c subject) bool { return norm.NFC.String(c.name) != name && c.organization != name })
+}
+
 // byName returns the one key or organization that has this name. No error repeats the name: it may be an API key.
 func (s *service) byName(ctx context.Context, n *names, name string) (subject, error) {
-	name = policy.CleanName(name)
+	name = plainName(name)
 	if length := utf8.RuneCountInString(name); length == 0 || length > policy.MaxName {
 		return subject{}, outOfRange("name", "has %d characters, must have 1 to %d", length, policy.MaxName)
 	}
-	all := n.all()
-	var fit []subject
-	for _, c := range all {
-		if c.name == name || c.organization == name {
-			fit = append(fit, c)
-		}
-	}
+	fit := n.named(name)
 	switch {
 	case len(fit) == 0:
-		return subject{}, invalid("name", "no key or organization of the policy has this name"+nearest(all, name))
+		return subject{}, invalid("name", "no key or organization of the policy has this name"+nearest(n.all(), name))
 	case len(fit) > 1:
-		return subject{}, ambiguous("name", fit)
+		return subject{}, n.ambiguous("name", fit)
 	case fit[0].organization != "":
 		return fit[0], nil
 	}
@@ -112,14 +117,16 @@ func (s *service) byName(ctx context.Context, n *names, name string) (subject, e
 	return subject{}, unseen("name", fit[0], unanswered)
 }
 
-// byHash returns the one key or organization whose identity or SHA-256 begins with prefix. No error repeats prefix.
-func (s *service) byHash(ctx context.Context, n *names, prefix string) (subject, error) {
-	prefix = strings.ToLower(strings.Trim(prefix, " …"))
-	if len(prefix) < minPrefix || len(prefix) > 2*sha256.Size || strings.Trim(prefix, "0123456789abcdef") != "" {
-		return subject{}, invalid("hash", fmt.Sprintf("must be %d to %d hex digits: the beginning of an identity or a sha256", minPrefix, 2*sha256.Size))
-	}
+// hashPrefix returns the hex digits of text, and whether they can be the beginning of a hash.
+func hashPrefix(text string) (prefix string, ok bool) {
+	prefix = strings.ToLower(strings.Trim(text, " …"))
+	return prefix, len(prefix) >= minPrefix && len(prefix) <= 2*sha256.Size && strings.Trim(prefix, "0123456789abcdef") == ""
+}
+
+// hashed returns the keys and organizations whose identity or SHA-256 begins with prefix, and the nodes that did not answer.
+func (s *service) hashed(ctx context.Context, n *names, prefix string) (fit []subject, unanswered []string) {
 	found, unanswered := s.find(ctx, n, peer.Query{Prefix: prefix})
-	fit := slices.Collect(maps.Values(found))
+	fit = slices.Collect(maps.Values(found))
 	for _, c := range n.all() {
 		switch {
 		case c.organization != "":
@@ -130,11 +137,21 @@ func (s *service) byHash(ctx context.Context, n *names, prefix string) (subject,
 			fit = append(fit, c)
 		}
 	}
+	return fit, unanswered
+}
+
+// byHash returns the one key or organization whose identity or SHA-256 begins with text. No error repeats text.
+func (s *service) byHash(ctx context.Context, n *names, text string) (subject, error) {
+	prefix, ok := hashPrefix(text)
+	if !ok {
+		return subject{}, invalid("hash", fmt.Sprintf("must be %d to %d hex digits: the beginning of an identity or a sha256", minPrefix, 2*sha256.Size))
+	}
+	fit, unanswered := s.hashed(ctx, n, prefix)
 	switch {
 	case len(fit) == 0:
 		return subject{}, invalid("hash", "no sha256 in the policy begins so, and no identity for which anything is counted"+silent(unanswered))
 	case len(fit) > 1:
-		return subject{}, ambiguous("hash", fit)
+		return subject{}, n.ambiguous("hash", fit)
 	case fit[0].key == limiter.Key{}:
 		return subject{}, unseen("hash", fit[0], unanswered)
 	case len(unanswered) > 0 && len(prefix) < surePrefix:
@@ -182,10 +199,17 @@ func unseen(field string, of subject, unanswered []string) error {
 }
 
 // ambiguous returns the error for a field that fits several keys or organizations.
-func ambiguous(field string, fit []subject) error {
+func (n *names) ambiguous(field string, fit []subject) error {
 	lines := make([]string, len(fit))
 	for i, c := range fit {
 		lines[i] = c.String()
+		tier := n.policy.Listed(c.sha256).Tier
+		if o := n.organizations[c.key.ID]; o != nil {
+			tier = o.Tier
+		}
+		if tier != nil {
+			lines[i] += ", tier " + tier.Name()
+		}
 	}
 	slices.Sort(lines)
 	if len(lines) > maxCandidates {
@@ -195,26 +219,34 @@ func ambiguous(field string, fit []subject) error {
 }
 
 // nearest returns the end of an error that suggests the one of all whose name is most like name. Case does not count, and a
-// name that contains name comes first.
+// name that contains name comes first. Any other must differ in at most a third of the characters.
 func nearest(all []subject, name string) string {
 	name = strings.ToLower(name)
 	var best subject
-	least := -1
+	least, hasNames := -1, false
 	for _, c := range all {
-		other := strings.ToLower(cmp.Or(c.name, c.organization))
+		other := strings.ToLower(plainName(cmp.Or(c.name, c.organization)))
 		if other == "" {
 			continue
 		}
-		d := distance([]rune(name), []rune(other))
+		hasNames = true
+		a, b := []rune(name), []rune(other)
+		d := distance(a, b)
 		if !strings.Contains(other, name) {
+			if 3*d > max(len(a), len(b)) {
+				continue
+			}
 			d += policy.MaxName
 		}
 		if least < 0 || d < least || d == least && c.String() < best.String() {
 			best, least = c, d
 		}
 	}
-	if least < 0 {
+	switch {
+	case !hasNames:
 		return ": it has no names, which are the field name of its keys"
+	case least < 0:
+		return ""
 	}
 	return "; the nearest is " + best.String()
 }

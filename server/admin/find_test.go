@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -55,4 +56,20 @@ func TestResetByHashNeverGuesses(t *testing.T) {
 func TestOnlyOneWayToNameAKey(t *testing.T) {
 	_, err := serve(t, new(fakeCluster), tiers(t)).Reset(t.Context(), &adminv1.ResetRequest{Key: "a", Name: "b"})
 	fails(t, err, codes.InvalidArgument, "INVALID_REQUEST", "key")
+}
+
+// After a restart no node knows whether the policy lists the key that has an identity.
+func TestNoTierIsAssumedForAnIdentity(t *testing.T) {
+	cluster := &fakeCluster{
+		keys: []peer.FoundKey{{Key: limiter.Key{Partition: 1, ID: limiter.IdentityOf(0xabcdef01_11111111, 1)}}},
+		inspect: func(limiter.Key, *limiter.Tier) (peer.KeyStatus, error) {
+			state := limiter.KeyState{History: []limiter.Entry{{Units: 3}}}
+			return peer.KeyStatus{Found: true, State: state, Age: func(limiter.Instant) time.Duration { return 0 }}, nil
+		},
+	}
+	resp, err := serve(t, cluster, tiers(t)).Inspect(t.Context(), &adminv1.InspectRequest{Hash: "abcdef01"})
+	if err != nil || resp.GetTier() != "" || resp.GetTierAssumed() || len(resp.GetWindows()) > 0 || len(resp.GetHistory()) != 1 ||
+		resp.GetStatus() != adminv1.KeyStatus_KEY_STATUS_UNSPECIFIED {
+		t.Errorf("%v, %v", resp, err)
+	}
 }

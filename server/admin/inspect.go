@@ -19,17 +19,26 @@ func (s *service) Inspect(ctx context.Context, req *adminv1.InspectRequest) (*ad
 	if err != nil {
 		return nil, err
 	}
-	resolved, err := names.resolve(of, req)
+	resolved, err := s.resolve(ctx, names, of, req)
 	if err != nil {
-		return nil, resolveError(err)
+		return nil, cmp.Or(s.mistaken(ctx, names, of, req), resolveError(err))
 	}
 	st, err := s.cluster.Inspect(ctx, of.key, resolved.Tier)
 	if err != nil {
 		return nil, s.clusterError(err)
 	}
+	if !st.Found {
+		if err := s.mistaken(ctx, names, of, req); err != nil {
+			return nil, err
+		}
+	}
 	resp := inspectResponse(of.key, st, resolved)
+	if req.GetKey() == "" && resolved.Tier == nil && !resolved.Known {
+		resp.Status = adminv1.KeyStatus_KEY_STATUS_UNSPECIFIED // nobody knows whether the policy lists it
+	}
 	resp.Name, resp.Sha256, resp.Organization = of.name, of.digits(), of.organization
-	resp.TierAssumed = req.GetTier() == "" && !resolved.Known && of.organization == "" && resolved.Tier != nil
+	resp.TierAssumed = req.GetTier() == "" && !resolved.Known && of.organization == "" && resolved.Tier != nil &&
+		resolved.Tier == names.policy.DefaultTier()
 	return resp, nil
 }
 
@@ -76,6 +85,11 @@ func (s *service) Reset(ctx context.Context, req *adminv1.ResetRequest) (*adminv
 	found, err := s.cluster.Reset(ctx, of.key)
 	if err != nil {
 		return nil, s.clusterError(err)
+	}
+	if !found {
+		if err := s.mistaken(ctx, names, of, req); err != nil {
+			return nil, err
+		}
 	}
 	attrs := []slog.Attr{slog.String("identity", of.key.ID.String()), slog.Bool("found", found)}
 	if name := cmp.Or(of.name, of.organization); name != "" {

@@ -52,9 +52,32 @@ func (s *service) subjectOf(ctx context.Context, n *names, req keyRequest) (subj
 	return n.of(key, r.SHA256), nil
 }
 
-// resolve returns the tier and status that the policy gives of, which req names. If nobody knows whether the policy lists
-// the key, it counts as active in the tier of req, or else the default tier.
-func (n *names) resolve(of subject, req keyRequest) (policy.Resolution, error) {
+// Errors for a name or a hash in the place of a key.
+var (
+	errIsName = invalid("key", "nothing is known of such a key, but the policy has this name: give it by --name")
+	errIsHash = invalid("key", "nothing is known of such a key, but a hash begins so: give it by --hash")
+)
+
+// mistaken returns errIsName or errIsHash if the key of req, for which nothing is counted, is rather the name or the hash of another.
+// It is not enough that it looks like a hash, as many API keys do.
+func (s *service) mistaken(ctx context.Context, n *names, of subject, req keyRequest) error {
+	if plainName(req.GetKey()) == "" || of.digits() != "" || of.organization != "" {
+		return nil
+	}
+	if len(n.named(req.GetKey())) > 0 {
+		return errIsName
+	}
+	if prefix, ok := hashPrefix(req.GetKey()); ok {
+		if fit, _ := s.hashed(ctx, n, prefix); len(fit) > 0 {
+			return errIsHash
+		}
+	}
+	return nil
+}
+
+// resolve returns the tier and status of the key or organization that req names. If only its identity is known, it counts as active in
+// the tier of req, or else of its recent requests. Without these the result is zero if the policy may list the key.
+func (s *service) resolve(ctx context.Context, n *names, of subject, req keyRequest) (policy.Resolution, error) {
 	switch r := n.policy.Listed(of.sha256); {
 	case req.GetKey() != "":
 		return n.policy.Resolve(req.GetKey(), req.GetTier())
@@ -65,8 +88,12 @@ func (n *names) resolve(of subject, req keyRequest) (policy.Resolution, error) {
 	case req.GetTier() != "":
 		tier, err := n.policy.OfCall(req.GetTier())
 		return policy.Resolution{Tier: tier, Status: policy.Active}, err
-	case n.policy.DefaultTier() == nil:
-		return policy.Resolution{}, policy.ErrNoTier
+	}
+	if tier := s.recentTier(ctx, n, of.key.ID); tier != nil {
+		return policy.Resolution{Tier: tier, Status: policy.Active}, nil
+	}
+	if n.policy.Keys() > 0 || n.policy.DefaultTier() == nil {
+		return policy.Resolution{}, nil
 	}
 	return policy.Resolution{Tier: n.policy.DefaultTier(), Status: policy.Active}, nil
 }

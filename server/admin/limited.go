@@ -78,11 +78,7 @@ func (s *service) rankByUse(ctx context.Context, n *names, keys []ranked, resp *
 	var asked []ranked
 	var checks []limiter.KeyCheck
 	for _, k := range keys {
-		tier := n.policy.Listed(k.SHA256).Tier
-		if tier == nil {
-			tier, _ = n.policy.ByRef(k.TierRef)
-		}
-		if tier != nil { // else the policy has lost it since the key's last request
+		if tier := n.tierOf(k.LimitedKey); tier != nil {
 			asked, checks = append(asked, k), append(checks, limiter.KeyCheck{Key: limiter.Key{Partition: k.Partition, ID: k.ID}, Tier: tier})
 		}
 	}
@@ -101,6 +97,27 @@ func (s *service) rankByUse(ctx context.Context, n *names, keys []ranked, resp *
 	}
 	slices.SortStableFunc(used, func(a, b ranked) int { return byShare(*b.fullest, *a.fullest) })
 	return used
+}
+
+// tierOf returns the tier of k, or nil if the policy has lost it since the key's last request.
+func (n *names) tierOf(k peer.LimitedKey) *limiter.Tier {
+	tier, _ := n.policy.ByRef(k.TierRef)
+	return cmp.Or(n.policy.Listed(k.SHA256).Tier, tier)
+}
+
+// recentTier returns the tier with which ListLimited would show a key, or nil if no node has noted a recent request of it.
+func (s *service) recentTier(ctx context.Context, n *names, id limiter.Identity) *limiter.Tier {
+	for _, by := range []peer.Measure{peer.Requests, peer.Denials} {
+		gatherCtx, cancel := context.WithTimeout(ctx, timeoutFor(ctx))
+		answers, _ := s.cluster.Limited(gatherCtx, by, limitedOfNode)
+		cancel()
+		for _, k := range sumCounts(answers) {
+			if k.ID == id {
+				return n.tierOf(k.LimitedKey)
+			}
+		}
+	}
+	return nil
 }
 
 // sumCounts sums the counts of each key over all nodes, and returns the keys with the largest first. A node that does not list

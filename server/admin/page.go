@@ -2,6 +2,7 @@ package admin
 
 import (
 	"context"
+	"errors"
 	"log/slog"
 	"net/http"
 	"runtime/debug"
@@ -22,7 +23,19 @@ func (g guarded) Members(ctx context.Context, req *adminv1.MembersRequest) (*adm
 }
 
 func (g guarded) Inspect(ctx context.Context, req *adminv1.InspectRequest) (*adminv1.InspectResponse, error) {
-	return callGuarded(ctx, g.guard, adminv1.AdminService_Inspect_FullMethodName, g.service.Inspect, req)
+	return callGuarded(ctx, g.guard, adminv1.AdminService_Inspect_FullMethodName, g.service.inspectText, req)
+}
+
+// inspectText is Inspect for the form, whose one field takes a key, a name or a hash.
+func (s *service) inspectText(ctx context.Context, req *adminv1.InspectRequest) (*adminv1.InspectResponse, error) {
+	resp, err := s.Inspect(ctx, req)
+	switch {
+	case errors.Is(err, errIsName):
+		return s.Inspect(ctx, &adminv1.InspectRequest{Name: req.GetKey(), Tier: req.GetTier()})
+	case errors.Is(err, errIsHash):
+		return s.Inspect(ctx, &adminv1.InspectRequest{Hash: req.GetKey(), Tier: req.GetTier()})
+	}
+	return resp, err
 }
 
 func (g guarded) ListLimited(ctx context.Context, req *adminv1.ListLimitedRequest) (*adminv1.ListLimitedResponse, error) {
