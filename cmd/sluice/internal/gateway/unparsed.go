@@ -21,7 +21,8 @@ import (
 
 // A clientConn is the connection of a client over HTTP/1.1. Go's server itself answers what it cannot parse as a
 // request, such as headers that are too large or an unknown version. A clientConn replaces such an answer by the
-// contract's error.
+// contract's error. Without it every such client would get plain text, without the code, request id and headers that the
+// contract promises.
 type clientConn struct {
 	net.Conn
 	gateway  *Gateway

@@ -15,8 +15,9 @@ const answerWait = 5 * time.Second
 // An upstreamConn is a plain-text connection to the upstream that does not lose a response when a write fails.
 //
 // Many servers refuse an upload without reading it: they respond and close the connection. The gateway's next write
-// then fails, and http.Transport would return that error and drop the response, although it has arrived. So a Write
-// that fails does not return until a Read has failed too, when everything was read, or the connection is closed.
+// then fails, and http.Transport would return that error and drop the response, although it has arrived: the client
+// got a 502 for 19 of 300 such uploads of 2 MiB. So a Write that fails does not return until a Read has failed too,
+// when everything was read, or the connection is closed.
 type upstreamConn struct {
 	net.Conn
 	once  sync.Once
