@@ -14,6 +14,7 @@ var may = []string{
 	module + "proto/sluice/v1",
 	module + "limiter/contract",
 	module + "internal/address",
+	module + "internal/throttle",
 	"google.golang.org/grpc",
 	"google.golang.org/protobuf",
 	"google.golang.org/genproto/googleapis/rpc",

@@ -5,6 +5,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/overten/sluice/internal/throttle"
 )
 
 // outageLogPause is the least time between two log lines about the same subject: an outage fails every call.
@@ -18,10 +20,10 @@ type outage struct {
 	observers observers
 
 	logged atomic.Bool // the last log line says that the limiter does not decide
+	lines  throttle.Throttle
 
 	mu        sync.Mutex // guards the rest, and changes of logged
 	undecided int        // calls since the last log line that says that the limiter decides
-	notBefore time.Time  // when the next line may be logged
 }
 
 // noteUndecided must be called, without o.mu, for each call that the limiter did not decide. e says why, and now is the
@@ -40,11 +42,10 @@ func (o *outage) logBegin(now time.Time, e *Error) bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	o.undecided++
-	if o.logged.Load() || now.Before(o.notBefore) {
+	if o.logged.Load() || !o.lines.Due(now, outageLogPause) {
 		return false
 	}
 	o.logged.Store(true)
-	o.notBefore = now.Add(outageLogPause)
 	o.log.Warn("limiter does not decide", "policy", o.policy.String(), "undecided", o.undecided, "error", e)
 	return true
 }
@@ -64,11 +65,11 @@ func (o *outage) noteDecided() {
 func (o *outage) logEnd(now time.Time) bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	if !o.logged.Load() || now.Before(o.notBefore) {
+	if !o.logged.Load() || !o.lines.Due(now, outageLogPause) {
 		return false
 	}
 	o.log.Info("limiter decides again", "undecided", o.undecided)
 	o.logged.Store(false)
-	o.undecided, o.notBefore = 0, now.Add(outageLogPause)
+	o.undecided = 0
 	return true
 }

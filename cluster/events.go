@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/overten/sluice/cluster/ring"
+	"github.com/overten/sluice/internal/throttle"
 	"github.com/overten/sluice/limiter"
 )
 
@@ -71,25 +72,15 @@ func (l *losses) log(log *slog.Logger, promoted, begun, lost, bypassed uint64, n
 }
 
 // rejections logs whose data about a partition the table cannot read: of each node one line a minute.
-type rejections struct {
-	next map[string]limiter.Instant // by node: no line before
-}
+type rejections struct{ lines throttle.Set }
 
-const (
-	rejectionsEvery = time.Minute
-	maxRejecting    = 256 // nodes remembered
-)
+const rejectionsEvery = time.Minute
 
 // log logs err, the table's for what the node from sent about p, unless that node had a line within the last minute.
-func (r *rejections) log(log *slog.Logger, p limiter.PartitionID, from string, err error, now limiter.Instant) {
-	if now < r.next[from] {
-		return
+func (r *rejections) log(log *slog.Logger, p limiter.PartitionID, from string, err error, now time.Time) {
+	if r.lines.Count(from, "", now, rejectionsEvery) > 0 {
+		log.Warn("what a node sent of a partition cannot be taken, and will come again", "node", from, "partition", p, "error", err)
 	}
-	if r.next == nil || len(r.next) >= maxRejecting {
-		r.next = make(map[string]limiter.Instant)
-	}
-	r.next[from] = now.Add(rejectionsEvery)
-	log.Warn("what a node sent of a partition cannot be taken, and will come again", "node", from, "partition", p, "error", err)
 }
 
 // partitionLog returns a function that logs each step of a partition, of which there are many. It is nil unless the log has debug

@@ -63,8 +63,8 @@ func TestRejectionsAreLoggedOnceAMinute(t *testing.T) {
 	var log testlog.Log
 	var r rejections
 	logger := log.Logger(slog.LevelInfo)
-	start, err := limiter.Instant(1), errors.New("snapshot: it ends too early")
-	for at := start; at < start.Add(2*rejectionsEvery); at = at.Add(2 * time.Second) {
+	start, err := time.Unix(1e9, 0), errors.New("snapshot: it ends too early")
+	for at := start; at.Before(start.Add(2 * rejectionsEvery)); at = at.Add(2 * time.Second) {
 		r.log(logger, 417, "b", err, at)
 		r.log(logger, 3, "b", err, at)
 	}
@@ -76,12 +76,6 @@ func TestRejectionsAreLoggedOnceAMinute(t *testing.T) {
 		if n := strings.Count(got, line); n != want {
 			t.Errorf("%q is logged %d times, want %d:\n%s", line, n, want, got)
 		}
-	}
-	for i := range 3 * maxRejecting {
-		r.log(logger, 0, fmt.Sprint(i), err, start)
-	}
-	if len(r.next) > maxRejecting {
-		t.Errorf("%d nodes are remembered, want %d at most", len(r.next), maxRejecting)
 	}
 }
 

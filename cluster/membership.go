@@ -136,7 +136,7 @@ func (n *Node) newMachine() *ownership.Machine {
 		NewFrame: peer.NewFrame, NewReplicationBatch: peer.NewReplicationBatch,
 		Rand:          rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64())),
 		LongestWindow: n.rules.Load().Horizon, MinMembers: n.MinMembers, Lost: n.Lost, Start: n.Clock(), Trace: n.partitionLog(),
-		OnRejected: func(p limiter.PartitionID, from string, err error) { n.rejections.log(n.Log, p, from, err, n.Clock()) },
+		OnRejected: func(p limiter.PartitionID, from string, err error) { n.rejections.log(n.Log, p, from, err, time.Now()) },
 	}
 	if n.files != nil {
 		c.Store, c.Files, c.BootstrapAfter = n.files, n.files, n.BootstrapAfter

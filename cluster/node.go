@@ -33,8 +33,8 @@ type Node struct {
 	view    *ring.View         // that the machine goes by
 	gossip  *gossip.Gossip     // set once, by Start: methods that run only after it need no lock
 
-	losses     losses     // guarded by mu
-	rejections rejections // guarded by mu
+	losses     losses // guarded by mu
+	rejections rejections
 
 	announcing sync.Mutex // held while gossip gets new metadata, so that the last one is the newest
 	viewing    sync.Mutex // held while a view is built and set, so that no older one replaces a newer

@@ -6,8 +6,6 @@ import (
 	"net/http"
 	"slices"
 	"strings"
-	"sync"
-	"time"
 
 	"github.com/overten/sluice/client"
 	"github.com/overten/sluice/limiter/contract"
@@ -56,41 +54,6 @@ func tiersToLog(r *http.Request, own string, further []client.CheckRequest) stri
 		}
 	}
 	return strings.Join(tiers, ",")
-}
-
-// failuresEvery is the least time between two log lines about the same kind of failure.
-const failuresEvery = 10 * time.Second
-
-// failures decides which failures are logged. The zero value is ready for use.
-type failures struct {
-	mu    sync.Mutex          // guards kinds
-	kinds map[string]*similar // by kind, of which there are few
-}
-
-// similar are the failures of one kind.
-type similar struct {
-	times  int       // since the last log line
-	logged time.Time // when that was
-}
-
-// count counts a failure at now. If due is true it must be logged, as one line for this many failures of its kind.
-func (f *failures) count(kind string, now time.Time) (times int, due bool) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	s := f.kinds[kind]
-	if s == nil {
-		s = new(similar)
-		if f.kinds == nil {
-			f.kinds = map[string]*similar{}
-		}
-		f.kinds[kind] = s
-	}
-	s.times++
-	if now.Sub(s.logged) < failuresEvery {
-		return 0, false
-	}
-	times, s.times, s.logged = s.times, 0, now
-	return times, true
 }
 
 // typesOf returns the types of err and of all errors that it wraps, such as "*url.Error: *net.OpError".

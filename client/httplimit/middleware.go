@@ -12,6 +12,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/overten/sluice/client"
+	"github.com/overten/sluice/internal/throttle"
 	"github.com/overten/sluice/limiter/contract"
 )
 
@@ -140,7 +141,7 @@ type middleware struct {
 	limiter   Limiter
 	known     *LastKnown
 	shutdowns shutdowns
-	failures  failures
+	failures  throttle.Set // by kind
 }
 
 // serve answers r, by next if it may pass. It returns when the response is complete, and finish has dealt with what
@@ -324,6 +325,9 @@ func (m *middleware) limit(tier string) uint32 {
 	return m.Limits[""]
 }
 
+// failuresEvery is the least time between two log lines about the same kind of failure.
+const failuresEvery = 10 * time.Second
+
 // warn logs a failure of r, unless one of the same kind was logged less than 10 seconds ago. err may be nil. attrs are as
 // for slog.Logger.Warn.
 func (m *middleware) warn(r *http.Request, message string, err error, attrs ...any) {
@@ -332,8 +336,8 @@ func (m *middleware) warn(r *http.Request, message string, err error, attrs ...a
 	if errors.As(err, &e) {
 		kind += e.GRPC.String()
 	}
-	times, due := m.failures.count(kind, time.Now())
-	if !due {
+	times := m.failures.Count(kind, "", time.Now(), failuresEvery)
+	if times == 0 {
 		return
 	}
 	attrs = append([]any{"times", times, "request_id", client.RequestID(r.Context())}, attrs...)

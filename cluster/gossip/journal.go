@@ -9,23 +9,24 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"github.com/overten/sluice/internal/throttle"
 )
 
 const (
 	journalLines = 256         // lines that wait to be written; further ones are dropped
 	onceEvery    = time.Minute // between two equal warnings about one node
-	maxOnce      = 256         // warnings remembered for that
 )
 
 // A journal writes log lines in a goroutine of its own, as memberlist mostly holds its lock when they occur, and a
 // log may be a slow pipe. It also converts memberlist's own log lines to slog.
 type journal struct {
-	log   *slog.Logger
-	lines chan line
-	done  chan struct{}
+	log    *slog.Logger
+	lines  chan line
+	done   chan struct{}
+	warned throttle.Set
 
-	mu     sync.Mutex // guards what follows
-	last   map[string]time.Time
+	mu     sync.Mutex        // guards counts
 	counts map[string]uint64 // refused nodes by reason
 }
 
@@ -37,10 +38,10 @@ type line struct {
 
 func newJournal(log *slog.Logger) *journal {
 	return &journal{
-		log:   log,
-		lines: make(chan line, journalLines),
-		done:  make(chan struct{}),
-		last:  make(map[string]time.Time), counts: map[string]uint64{notAccepted: 0},
+		log:    log,
+		lines:  make(chan line, journalLines),
+		done:   make(chan struct{}),
+		counts: map[string]uint64{notAccepted: 0},
 	}
 }
 
@@ -83,7 +84,7 @@ func (j *journal) debug(msg string, args ...any) { j.add(slog.LevelDebug, msg, a
 
 // warn logs a warning, at most once a minute for each key; without a key always. It does not block.
 func (j *journal) warn(key, msg string, args ...any) {
-	if key == "" || j.due(key, time.Now()) {
+	if key == "" || j.warned.Count(key, "", time.Now(), onceEvery) > 0 {
 		j.add(slog.LevelWarn, msg, args...)
 	}
 }
@@ -106,24 +107,6 @@ func (j *journal) refusals() map[string]uint64 {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	return maps.Clone(j.counts)
-}
-
-func (j *journal) due(key string, now time.Time) bool {
-	j.mu.Lock()
-	defer j.mu.Unlock()
-	at, ok := j.last[key]
-	if !ok && len(j.last) >= maxOnce {
-		maps.DeleteFunc(j.last, func(_ string, at time.Time) bool { return now.Sub(at) >= onceEvery })
-		if len(j.last) >= maxOnce {
-			key = "" // all further keys share one line a minute
-			at, ok = j.last[key]
-		}
-	}
-	if ok && now.Sub(at) < onceEvery {
-		return false
-	}
-	j.last[key] = now
-	return true
 }
 
 // notAccepted is the reason for connections that could not be accepted, as when no file descriptor is left. Its count exists

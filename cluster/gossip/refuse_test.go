@@ -4,11 +4,13 @@ import (
 	"bytes"
 	"context"
 	"fmt"
+	"io"
 	"log/slog"
 	"net"
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/overten/sluice/internal/testlog"
@@ -297,23 +299,17 @@ func TestStuckLogHoldsUpNothing(t *testing.T) {
 
 func TestSameComplaintOnceAMinute(t *testing.T) {
 	t.Parallel()
-	j := newJournal(slog.New(slog.DiscardHandler))
-	now := time.Now()
-	for _, c := range []struct {
-		key   string
-		after time.Duration
-		want  bool
-	}{
-		{"x", 0, true}, {"x", onceEvery - 1, false}, {"y", onceEvery - 1, true}, {"x", onceEvery, true}, {"x", onceEvery + 1, false},
-	} {
-		if got := j.due(c.key, now.Add(c.after)); got != c.want {
-			t.Errorf("%s after %v: %v", c.key, c.after, got)
+	synctest.Test(t, func(t *testing.T) {
+		j := newJournal(slog.New(slog.NewTextHandler(io.Discard, nil)))
+		for i, step := range []struct {
+			key   string
+			wait  time.Duration
+			lines int // so far
+		}{{"x", 0, 1}, {"x", onceEvery - 1, 1}, {"y", 0, 2}, {"x", 1, 3}, {"x", 1, 3}} {
+			<-time.After(step.wait)
+			if j.warn(step.key, "a warning"); len(j.lines) != step.lines {
+				t.Errorf("step %d: %d lines, want %d", i, len(j.lines), step.lines)
+			}
 		}
-	}
-	for i := range 3 * maxOnce {
-		j.due(strings.Repeat("z", i), now)
-	}
-	if len(j.last) > maxOnce {
-		t.Errorf("%d complaints are remembered", len(j.last))
-	}
+	})
 }

@@ -13,49 +13,26 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/overten/sluice/internal/throttle"
 	peerv1 "github.com/overten/sluice/proto/sluice/peer/v1"
 )
 
 // A problemLog logs what keeps two nodes apart: the same problem of the same node once a minute. It also counts refused nodes.
 type problemLog struct {
-	log *slog.Logger
+	log   *slog.Logger
+	lines throttle.Set // by node and reason
 
-	mu         sync.Mutex // guards what follows
-	lastLogged map[problem]time.Time
-	refusals   map[string]uint64 // by reason
+	mu       sync.Mutex        // guards refusals
+	refusals map[string]uint64 // by reason
 }
 
-// A problem is what is logged once a minute.
-type problem struct{ node, reason string }
-
-const (
-	logInterval = time.Minute
-	maxProblems = 256 // that a problemLog remembers
-)
+const logInterval = time.Minute
 
 // warn logs a warning with msg, the name of a node, the reason and further attributes, as slog takes them. Nothing is
 // logged if there was a line with the same node and reason within the last minute, even if msg or args differ. If there
-// are more than maxProblems at a time, all others share one line a minute. warn reports whether it logged.
+// are more than throttle.MaxNames at a time, all others share one line a minute. warn reports whether it logged.
 func (l *problemLog) warn(msg, node, reason string, args ...any) (logged bool) {
-	now := time.Now()
-	l.mu.Lock()
-	if l.lastLogged == nil {
-		l.lastLogged = make(map[problem]time.Time)
-	}
-	p := problem{node, reason}
-	last, ok := l.lastLogged[p]
-	if !ok && len(l.lastLogged) >= maxProblems {
-		maps.DeleteFunc(l.lastLogged, func(_ problem, last time.Time) bool { return now.Sub(last) >= logInterval })
-		if len(l.lastLogged) >= maxProblems {
-			p = problem{}
-			last, ok = l.lastLogged[p]
-		}
-	}
-	due := !ok || now.Sub(last) >= logInterval
-	if due {
-		l.lastLogged[p] = now
-	}
-	l.mu.Unlock()
+	due := l.lines.Count(node+" "+reason, "", time.Now(), logInterval) > 0
 	if due {
 		l.log.Warn("peer: "+msg, append([]any{"node", node, "reason", reason}, args...)...)
 	}

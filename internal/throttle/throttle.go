@@ -3,6 +3,7 @@
 package throttle
 
 import (
+	"maps"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -20,12 +21,22 @@ type Throttle struct {
 // the result is false. A clock that is set back holds lines up for twice every at most.
 func (t *Throttle) Due(now time.Time, every time.Duration) bool {
 	last := t.last.Load()
-	return time.Duration(now.UnixNano()-last).Abs() >= every && t.last.CompareAndSwap(last, now.UnixNano())
+	return passed(last, now, every) && t.last.CompareAndSwap(last, now.UnixNano())
+}
+
+// passed reports whether now is at least every away from last, which is in nanoseconds since 1970.
+func passed(last int64, now time.Time, every time.Duration) bool {
+	return time.Duration(now.UnixNano()-last).Abs() >= every
 }
 
 // Count counts an event. If a line is Due, it returns how many events that line stands for, this one included. Otherwise it returns 0.
 func (t *Throttle) Count(now time.Time, every time.Duration) (events int64) {
-	t.events.Add(1)
+	return t.Add(1, now, every)
+}
+
+// Add is Count for n events at once.
+func (t *Throttle) Add(n int64, now time.Time, every time.Duration) (events int64) {
+	t.events.Add(n)
 	if !t.Due(now, every) {
 		return 0
 	}
@@ -42,8 +53,33 @@ type Set struct {
 func (s *Set) Of(name string, maxNames int) *Throttle {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	if s.byName[name] == nil && len(s.byName) >= maxNames {
+		return nil
+	}
+	return s.ofLocked(name)
+}
+
+// MaxNames is how many names [Set.Count] keeps apart.
+const MaxNames = 256
+
+// Count is [Throttle.Count] for the Throttle of name. A set that has MaxNames forgets those that had no line within every. If it is
+// still full, the event of a new name counts under fallback, which must be one of a few constant names.
+func (s *Set) Count(name, fallback string, now time.Time, every time.Duration) (events int64) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.byName[name] == nil && len(s.byName) >= MaxNames {
+		maps.DeleteFunc(s.byName, func(_ string, t *Throttle) bool { return passed(t.last.Load(), now, every) })
+		if len(s.byName) >= MaxNames {
+			name = fallback
+		}
+	}
+	return s.ofLocked(name).Count(now, every)
+}
+
+// ofLocked returns the Throttle of name, and adds it if the set has none.
+func (s *Set) ofLocked(name string) *Throttle {
 	t := s.byName[name]
-	if t == nil && len(s.byName) < maxNames {
+	if t == nil {
 		if s.byName == nil {
 			s.byName = make(map[string]*Throttle)
 		}

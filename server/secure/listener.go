@@ -6,6 +6,8 @@ import (
 	"net"
 	"sync/atomic"
 	"time"
+
+	"github.com/overten/sluice/internal/throttle"
 )
 
 // Limit returns a listener that has at most maxOpen connections at a time; 0: any number. It closes further ones at once, so that their
@@ -30,31 +32,14 @@ type Limited struct {
 	log          *slog.Logger
 	guard        *Guard // nil: nothing is counted
 	open         atomic.Int64
-	full, failed complaint // Accept's
+	full, failed throttle.Throttle // of Accept's warnings
 }
 
 // Open returns how many connections are open.
 func (l *Limited) Open() int64 { return l.open.Load() }
 
-// A complaint is logged at once, and then every complainEvery at most, with its number since the last line.
-type complaint struct {
-	last  time.Time
-	times int
-}
-
+// complainEvery is the least time between two equal warnings of a listener.
 const complainEvery = 10 * time.Second
-
-// due counts a complaint, and returns how many there were since the last that was logged; 0: not to be
-// logged yet.
-func (c *complaint) due(now time.Time, every time.Duration) int {
-	c.times++
-	if now.Sub(c.last) < every {
-		return 0
-	}
-	times := c.times
-	c.last, c.times = now, 0
-	return times
-}
 
 // Accept returns the next connection that may be open.
 func (l *Limited) Accept() (net.Conn, error) {
@@ -69,7 +54,7 @@ func (l *Limited) Accept() (net.Conn, error) {
 		}
 		l.open.Add(-1)
 		l.count(Full)
-		if times := l.full.due(time.Now(), complainEvery); times > 0 {
+		if times := l.full.Count(time.Now(), complainEvery); times > 0 {
 			l.log.Warn("a port has all the connections that it may have: more are closed",
 				"address", l.Addr().String(), "cause", string(Full), "connections", l.maxOpen, "closed", times)
 		}
@@ -90,7 +75,7 @@ func (l *Limited) complain(err error) {
 		return
 	}
 	l.count(NotAccepted)
-	if times := l.failed.due(time.Now(), complainEvery); times > 0 {
+	if times := l.failed.Count(time.Now(), complainEvery); times > 0 {
 		l.log.Warn("connections cannot be accepted: new callers wait. If files are too many, raise the process's limit of open files, or lower --max-connections",
 			"address", l.Addr().String(), "cause", string(NotAccepted), "open", l.Open(), "attempts", times, "error", err.Error())
 	}

@@ -10,6 +10,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"github.com/overten/sluice/internal/throttle"
 )
 
 // A Cause says why a port refused a connection or a caller. It is a label of metrics.
@@ -52,32 +54,21 @@ var failures = []struct {
 	{"remote error: tls: ", Distrusted, "the caller refuses this port: let it trust the authority of the port's certificate, and expect one of the names in that"},
 }
 
-// Bounds of log lines and memory for refused callers.
-const (
-	refusalEvery = time.Minute // between two lines about the same cause and address
-	maxRefusals  = 256         // causes and addresses remembered; beyond, a cause has one line for all further addresses
-)
+// refusalEvery is the least time between two log lines about the same cause and host.
+const refusalEvery = time.Minute
 
 // refusals counts refused callers by cause, and decides which are logged. Without a log line a gateway with a wrong
 // certificate might let all requests pass without a limit, and no node would say why.
 type refusals struct {
-	mu     sync.Mutex // guards the rest
-	counts map[Cause]uint64
-	lines  map[refused]*complaint
-}
+	lines throttle.Set
 
-type refused struct {
-	cause      Cause
-	what, host string
+	mu     sync.Mutex // guards counts
+	counts map[Cause]uint64
 }
 
 func (r *refusals) count(cause Cause) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.countLocked(cause)
-}
-
-func (r *refusals) countLocked(cause Cause) {
 	if r.counts == nil {
 		r.counts = make(map[Cause]uint64)
 	}
@@ -85,32 +76,15 @@ func (r *refusals) countLocked(cause Cause) {
 }
 
 // due counts a refusal of the caller at the address from. If a log line is due, it returns how many refusals of the same
-// cause, text and host that line stands for; else 0.
-func (r *refusals) due(cause Cause, what, from string, now time.Time) int {
+// cause, text and host that line stands for; else 0. Beyond throttle.MaxNames, all further hosts share a line.
+func (r *refusals) due(cause Cause, what, from string, now time.Time) int64 {
 	host, _, err := net.SplitHostPort(from)
 	if err != nil {
 		host = from
 	}
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.countLocked(cause)
-	if r.lines == nil {
-		r.lines = make(map[refused]*complaint)
-	}
-	key := refused{cause, what, host}
-	of := r.lines[key]
-	if of == nil && len(r.lines) >= maxRefusals {
-		maps.DeleteFunc(r.lines, func(_ refused, c *complaint) bool { return now.Sub(c.last) >= refusalEvery })
-		if len(r.lines) >= maxRefusals {
-			key.host = ""
-			of = r.lines[key]
-		}
-	}
-	if of == nil {
-		of = new(complaint)
-		r.lines[key] = of
-	}
-	return of.due(now, refusalEvery)
+	r.count(cause)
+	kind := string(cause) + " " + what
+	return r.lines.Count(kind+" "+host, kind, now, refusalEvery)
 }
 
 // Refusals returns how many callers and connections the port has refused, by cause.

@@ -4,9 +4,11 @@ import (
 	"fmt"
 	"testing"
 	"time"
+
+	"github.com/overten/sluice/internal/throttle"
 )
 
-// However many addresses are refused, the log has a bounded number of lines a minute, and the memory of entries.
+// However many addresses are refused, the log has a bounded number of lines a minute.
 func TestRefusalsOfManyAddressesAreBounded(t *testing.T) {
 	var r refusals
 	now := time.Unix(1_800_000_000, 0)
@@ -20,8 +22,8 @@ func TestRefusalsOfManyAddressesAreBounded(t *testing.T) {
 		}
 		now = now.Add(refusalEvery)
 	}
-	if lines == 0 || lines > maxRefusals+1 || len(r.lines) > maxRefusals+1 {
-		t.Errorf("%d lines in a minute, %d entries", lines, len(r.lines))
+	if lines == 0 || lines > throttle.MaxNames+1 {
+		t.Errorf("%d lines in a minute", lines)
 	}
 	if r.counts[Untrusted] != 30_000 {
 		t.Errorf("counted %d", r.counts[Untrusted])
@@ -36,7 +38,7 @@ func TestEachCauseAndHostHasALine(t *testing.T) {
 		cause Cause
 		from  string
 		after time.Duration
-		times int
+		times int64
 	}{
 		{Expired, "192.0.2.1:1", 0, 1},
 		{Expired, "192.0.2.1:2", time.Second, 0},

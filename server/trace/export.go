@@ -3,10 +3,11 @@ package trace
 import (
 	"context"
 	"log/slog"
-	"sync/atomic"
 	"time"
 
 	sdktrace "go.opentelemetry.io/otel/sdk/trace"
+
+	"github.com/overten/sluice/internal/throttle"
 )
 
 // reportInterval is the shortest time between two log lines about lost spans.
@@ -21,8 +22,7 @@ type exporter struct {
 	over context.Context // ends when stop is called, and with it the batch that is being sent
 	stop context.CancelFunc
 
-	next atomic.Int64 // earliest time of the next log line, in nanoseconds since 1970
-	lost atomic.Int64 // spans lost since the last log line
+	lost throttle.Throttle // counts spans
 }
 
 func newExporter(to sdktrace.SpanExporter, log *slog.Logger) *exporter {
@@ -50,11 +50,7 @@ func (e *exporter) Shutdown(ctx context.Context) error {
 
 // reportLost counts lost spans, and logs how many there were if the last log line is a minute old.
 func (e *exporter) reportLost(err error, spans int) {
-	lost := e.lost.Add(int64(spans))
-	now, next := e.now().UnixNano(), e.next.Load()
-	if now < next || !e.next.CompareAndSwap(next, now+int64(reportInterval)) {
-		return
+	if lost := e.lost.Add(int64(spans), e.now(), reportInterval); lost > 0 {
+		e.log.Warn("spans could not be sent and are lost", "spans", lost, "error", err.Error())
 	}
-	e.lost.Add(-lost)
-	e.log.Warn("spans could not be sent and are lost", "spans", lost, "error", err.Error())
 }

@@ -2,7 +2,6 @@ package gateway
 
 import (
 	"crypto/rand"
-	"sync/atomic"
 	"time"
 
 	"github.com/overten/sluice/client"
@@ -64,15 +63,4 @@ func (c *addressCounter) check(key string, now time.Time) client.Decision {
 		Reset: d.Reset, RetryAfter: d.RetryAfter,
 		Reason: client.Reason(d.Reason), Exactness: client.Exactness(d.Exactness),
 	}
-}
-
-// A onceAMinute limits how often a warning is logged. It is safe for concurrent use.
-type onceAMinute struct{ last atomic.Int64 } // Unix nanoseconds
-
-const everyMinute = int64(time.Minute)
-
-// due reports whether to log the warning at now: it does so at most once a minute.
-func (o *onceAMinute) due(now time.Time) bool {
-	last, t := o.last.Load(), now.UnixNano()
-	return t-last >= everyMinute && o.last.CompareAndSwap(last, t)
 }

@@ -160,7 +160,7 @@ func (x *exchange) comparePolicies(d client.Decision, now time.Time) {
 			return
 		}
 	}
-	if !g.warnedPolicy.due(now) {
+	if !g.warnedPolicy.Due(now, time.Minute) {
 		return
 	}
 	time.AfterFunc(policyGrace, func() {

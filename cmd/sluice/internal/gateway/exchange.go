@@ -68,7 +68,7 @@ func (x *exchange) serve() {
 	g.metrics.Decided(now.Sub(asked))
 	x.undecided = err == nil && a.allowed && !a.decision.Decided()
 	if x.caller.address && cannotCount(a, err) {
-		if g.warnedAddress.due(now) {
+		if g.warnedAddress.Due(now, time.Minute) {
 			g.log.Warn("the limiter's policy cannot count addresses, so this gateway counts them by itself: "+
 				"give the node the tier of anonymous.tier, and no require_known_keys",
 				"tier", x.caller.named, "request_id", x.id, "reason", a.reason.String(), "error", x.errorText(err))

@@ -15,6 +15,7 @@ import (
 	"github.com/overten/sluice/client"
 	"github.com/overten/sluice/client/httplimit"
 	"github.com/overten/sluice/internal/address"
+	"github.com/overten/sluice/internal/throttle"
 	"github.com/overten/sluice/limiter/contract"
 	"github.com/overten/sluice/server/metrics"
 )
@@ -56,7 +57,7 @@ type Gateway struct {
 	ending   atomic.Bool  // Serve is stopping
 	clients  atomic.Int64 // open connections, except upgraded ones
 
-	warnedAddress, warnedPolicy onceAMinute
+	warnedAddress, warnedPolicy throttle.Throttle
 
 	// Each request read-locks serving until its lease is settled. Serve locks it to wait for all requests.
 	serving sync.RWMutex

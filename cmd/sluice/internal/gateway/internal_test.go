@@ -204,19 +204,6 @@ func TestAddressCounterOfAShadowTier(t *testing.T) {
 	}
 }
 
-func TestOccasional(t *testing.T) {
-	var o onceAMinute
-	now := time.Unix(1000, 0)
-	for i, step := range []struct {
-		after time.Duration
-		want  bool
-	}{{0, true}, {0, false}, {59 * time.Second, false}, {time.Minute, true}, {90 * time.Second, false}} {
-		if got := o.due(now.Add(step.after)); got != step.want {
-			t.Errorf("step %d: %v", i, got)
-		}
-	}
-}
-
 // A ceiling that was lifted does nothing, even if its time is up.
 func TestCeiling(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
