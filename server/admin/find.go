@@ -99,12 +99,12 @@ func (n *names) named(name string) []subject {
 func (s *service) byName(ctx context.Context, n *names, name string) (subject, error) {
 	name = plainName(name)
 	if length := utf8.RuneCountInString(name); length == 0 || length > policy.MaxName {
-		return subject{}, outOfRange("name", "has %d characters, must have 1 to %d", length, policy.MaxName)
+		return subject{}, field("name").OutOfRange("has %d characters, must have 1 to %d", length, policy.MaxName)
 	}
 	fit := n.named(name)
 	switch {
 	case len(fit) == 0:
-		return subject{}, invalid("name", "no key or organization of the policy has this name"+nearest(n.all(), name))
+		return subject{}, field("name").Invalid("no key or organization of the policy has this name" + nearest(n.all(), name))
 	case len(fit) > 1:
 		return subject{}, n.ambiguous("name", fit)
 	case fit[0].organization != "":
@@ -144,18 +144,18 @@ func (s *service) hashed(ctx context.Context, n *names, prefix string) (fit []su
 func (s *service) byHash(ctx context.Context, n *names, text string) (subject, error) {
 	prefix, ok := hashPrefix(text)
 	if !ok {
-		return subject{}, invalid("hash", fmt.Sprintf("must be %d to %d hex digits: the beginning of an identity or a sha256", minPrefix, 2*sha256.Size))
+		return subject{}, field("hash").Invalid(fmt.Sprintf("must be %d to %d hex digits: the beginning of an identity or a sha256", minPrefix, 2*sha256.Size))
 	}
 	fit, unanswered := s.hashed(ctx, n, prefix)
 	switch {
 	case len(fit) == 0:
-		return subject{}, invalid("hash", "no sha256 in the policy begins so, and no identity for which anything is counted"+silent(unanswered))
+		return subject{}, field("hash").Invalid("no sha256 in the policy begins so, and no identity for which anything is counted" + silent(unanswered))
 	case len(fit) > 1:
 		return subject{}, n.ambiguous("hash", fit)
 	case fit[0].key == limiter.Key{}:
 		return subject{}, unseen("hash", fit[0], unanswered)
 	case len(unanswered) > 0 && len(prefix) < surePrefix:
-		return subject{}, invalid("hash", fmt.Sprintf("must have %d digits while a node does not answer%s", surePrefix, silent(unanswered)))
+		return subject{}, field("hash").Invalid(fmt.Sprintf("must have %d digits while a node does not answer%s", surePrefix, silent(unanswered)))
 	}
 	return fit[0], nil
 }
@@ -192,14 +192,14 @@ func silent(unanswered []string) (text string) {
 	return text
 }
 
-// unseen returns the error for a key that the policy lists, and whose identity no node knows.
-func unseen(field string, of subject, unanswered []string) error {
-	return invalid(field, "the policy lists "+of.String()+", but no node had a call for that key since it started and since the key "+
-		"is listed, so its counts cannot be found: ask again after its next request, or by the key itself or its identity"+silent(unanswered))
+// unseen returns the error for a key that the policy lists, and whose identity no node knows. by is the field that names the key.
+func unseen(by string, of subject, unanswered []string) error {
+	return field(by).Invalid("the policy lists " + of.String() + ", but no node had a call for that key since it started and since the key " +
+		"is listed, so its counts cannot be found: ask again after its next request, or by the key itself or its identity" + silent(unanswered))
 }
 
-// ambiguous returns the error for a field that fits several keys or organizations.
-func (n *names) ambiguous(field string, fit []subject) error {
+// ambiguous returns the error for the field by, which fits several keys or organizations.
+func (n *names) ambiguous(by string, fit []subject) error {
 	lines := make([]string, len(fit))
 	for i, c := range fit {
 		lines[i] = c.String()
@@ -215,7 +215,7 @@ func (n *names) ambiguous(field string, fit []subject) error {
 	if len(lines) > maxCandidates {
 		lines = append(lines[:maxCandidates], fmt.Sprintf("and %d more, which the policy file lists", len(lines)-maxCandidates))
 	}
-	return invalid(field, fmt.Sprintf("fits %d; ask for one of them by its hash or as an organization:\n  %s", len(fit), strings.Join(lines, "\n  ")))
+	return field(by).Invalid(fmt.Sprintf("fits %d; ask for one of them by its hash or as an organization:\n  %s", len(fit), strings.Join(lines, "\n  ")))
 }
 
 // nearest returns the end of an error that suggests the one of all whose name is most like name. Case does not count, and a

@@ -12,6 +12,7 @@ import (
 	"google.golang.org/grpc/codes"
 
 	"github.com/overten/sluice/cluster/peer"
+	"github.com/overten/sluice/internal/rpcerror"
 	"github.com/overten/sluice/limiter/contract"
 	adminv1 "github.com/overten/sluice/proto/sluice/admin/v1"
 )
@@ -27,7 +28,7 @@ func (s *service) Forget(ctx context.Context, req *adminv1.ForgetRequest) (*admi
 	case s.forget == nil:
 		return s.UnimplementedAdminServiceServer.Forget(ctx, req)
 	case name == "":
-		return nil, invalid("name", "is required")
+		return nil, field("name").Invalid("is required")
 	}
 	members, err := s.members(ctx)
 	if err != nil {
@@ -79,7 +80,7 @@ func stillMember(m *member) error {
 	if m.err != nil {
 		why = m.Name + " is still a member, though it does not answer: if it is down, repeat the command in some seconds, when the others have noticed"
 	}
-	return newError(codes.FailedPrecondition, contract.Conflict, why)
+	return rpcerror.New(codes.FailedPrecondition, contract.Conflict, why)
 }
 
 // unknownMember returns the error for a name that no node has had. It names the nearest one, of equally near ones that of a former
@@ -97,7 +98,7 @@ func unknownMember(name string, members []member) error {
 	for _, m := range members {
 		consider(m.Name, "which is a member")
 	}
-	return newError(codes.NotFound, contract.NotFound, why)
+	return rpcerror.New(codes.NotFound, contract.NotFound, why)
 }
 
 // editDistance returns how many bytes must be inserted, deleted or replaced to turn a into b.

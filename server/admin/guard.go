@@ -12,6 +12,7 @@ import (
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 
+	"github.com/overten/sluice/internal/rpcerror"
 	"github.com/overten/sluice/limiter/contract"
 )
 
@@ -29,7 +30,7 @@ func (g guard) unary(ctx context.Context, req any, info *grpc.UnaryServerInfo, h
 		if p := recover(); p != nil {
 			g.log.LogAttrs(ctx, slog.LevelError, "panic", slog.String("method", info.FullMethod), slog.String("request_id", id),
 				slog.Any("panic", p), slog.String("stack", string(debug.Stack())))
-			resp, err = nil, internalError(id)
+			resp, err = nil, rpcerror.Internal(id)
 		}
 		if err != nil || sent {
 			_ = grpc.SetHeader(ctx, metadata.Pairs(requestIDKey, id))

@@ -13,10 +13,10 @@ import (
 // keyOf validates the request's field key, and returns the key's hash. tier is the one that the request names, "" if none.
 func (s *service) keyOf(raw, tier string) (limiter.Key, error) {
 	if raw == "" {
-		return limiter.Key{}, invalid("key", "is required")
+		return limiter.Key{}, field("key").Invalid("is required")
 	}
 	if len(raw) > limiter.MaxKeyLen {
-		return limiter.Key{}, outOfRange("key", "has %d bytes, must have 1 to %d", len(raw), limiter.MaxKeyLen)
+		return limiter.Key{}, field("key").OutOfRange("has %d bytes, must have 1 to %d", len(raw), limiter.MaxKeyLen)
 	}
 	return policy.KeyOf(&s.hasher, raw, tier), nil
 }
@@ -34,7 +34,7 @@ func (s *service) subjectOf(ctx context.Context, n *names, req keyRequest) (subj
 	raw, name, hash := req.GetKey(), req.GetName(), req.GetHash()
 	switch {
 	case name != "" && raw+hash != "", hash != "" && raw != "":
-		return subject{}, invalid("key", "only one of key, name and hash may be set")
+		return subject{}, field("key").Invalid("only one of key, name and hash may be set")
 	case name != "":
 		return s.byName(ctx, n, name)
 	case hash != "":
@@ -54,8 +54,8 @@ func (s *service) subjectOf(ctx context.Context, n *names, req keyRequest) (subj
 
 // Errors for a name or a hash in the place of a key.
 var (
-	errIsName = invalid("key", "nothing is known of such a key, but the policy has this name: give it by --name")
-	errIsHash = invalid("key", "nothing is known of such a key, but a hash begins so: give it by --hash")
+	errIsName = field("key").Invalid("nothing is known of such a key, but the policy has this name: give it by --name")
+	errIsHash = field("key").Invalid("nothing is known of such a key, but a hash begins so: give it by --hash")
 )
 
 // mistaken returns errIsName or errIsHash if the key of req, for which nothing is counted, is rather the name or the hash of another.
@@ -105,14 +105,14 @@ func resolveError(err error) error {
 	case err == nil:
 		return nil
 	case errors.Is(err, policy.ErrNoTier):
-		return invalid("tier", "is required, as the policy has no default tier")
+		return field("tier").Invalid("is required, as the policy has no default tier")
 	case errors.As(err, &limits):
-		return invalid("tier", limits.Text)
+		return field("tier").Invalid(limits.Text)
 	}
 	if errors.Is(err, policy.ErrUnknownOrganization) {
-		return invalid("key", "is the name of no organization in the policy")
+		return field("key").Invalid("is the name of no organization in the policy")
 	}
-	return invalid("tier", "no such tier")
+	return field("tier").Invalid("no such tier")
 }
 
 func keyStatus(s policy.Status) adminv1.KeyStatus {

@@ -20,7 +20,7 @@ func (s *service) ListLeases(ctx context.Context, req *adminv1.ListLeasesRequest
 	limit := int(req.GetLimit())
 	switch {
 	case limit > maxLeases:
-		return nil, outOfRange("limit", "is %d, must be from 0 to %d", limit, maxLeases)
+		return nil, field("limit").OutOfRange("is %d, must be from 0 to %d", limit, maxLeases)
 	case limit == 0:
 		limit = defaultLeases
 	}

@@ -31,7 +31,7 @@ type ranked struct {
 func (s *service) ListLimited(ctx context.Context, req *adminv1.ListLimitedRequest) (*adminv1.ListLimitedResponse, error) {
 	n := int(req.GetLimit())
 	if n > maxLimited {
-		return nil, outOfRange("limit", "is %d, must be from 0 to %d", n, maxLimited)
+		return nil, field("limit").OutOfRange("is %d, must be from 0 to %d", n, maxLimited)
 	}
 	by := peer.Requests
 	switch req.GetBy() {
@@ -39,7 +39,7 @@ func (s *service) ListLimited(ctx context.Context, req *adminv1.ListLimitedReque
 		by = peer.Denials
 	case adminv1.Ranking_RANKING_REQUESTS, adminv1.Ranking_RANKING_USED:
 	default:
-		return nil, invalid("by", "is not known to this version")
+		return nil, field("by").Invalid("is not known to this version")
 	}
 	gatherCtx, cancel := context.WithTimeout(ctx, timeoutFor(ctx))
 	defer cancel()

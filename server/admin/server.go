@@ -12,6 +12,7 @@ import (
 	healthgrpc "google.golang.org/grpc/health/grpc_health_v1"
 	"google.golang.org/grpc/reflection"
 
+	"github.com/overten/sluice/internal/rpcerror"
 	"github.com/overten/sluice/limiter"
 	"github.com/overten/sluice/limiter/policy"
 	adminv1 "github.com/overten/sluice/proto/sluice/admin/v1"
@@ -108,7 +109,7 @@ func (s *Server) endStreamOnShutdown(srv any, stream grpc.ServerStream, _ *grpc.
 	case err := <-ended:
 		return err
 	case <-s.draining.Done():
-		return unavailable("the node is shutting down")
+		return rpcerror.Unavailable("the node is shutting down")
 	}
 }
 

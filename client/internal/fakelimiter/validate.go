@@ -1,12 +1,9 @@
 package fakelimiter
 
 import (
-	"strings"
-
-	"google.golang.org/genproto/googleapis/rpc/errdetails"
 	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
 
+	"github.com/overten/sluice/internal/rpcerror"
 	"github.com/overten/sluice/limiter/contract"
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
 )
@@ -51,10 +48,5 @@ func validateTTL(ms uint32) error {
 
 // invalid returns the error of a request that is wrong, with the details that nodes add.
 func invalid(code contract.Code, message string) error {
-	st, err := status.New(codes.InvalidArgument, message).WithDetails(
-		&errdetails.ErrorInfo{Reason: strings.ToUpper(string(code)), Domain: "sluice"})
-	if err != nil {
-		return err
-	}
-	return st.Err()
+	return rpcerror.New(codes.InvalidArgument, code, message)
 }

@@ -11,15 +11,14 @@ import (
 	"strings"
 	"time"
 
-	"google.golang.org/genproto/googleapis/rpc/errdetails"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/peer"
-	"google.golang.org/grpc/status"
 	"google.golang.org/grpc/tap"
 
+	"github.com/overten/sluice/internal/rpcerror"
 	"github.com/overten/sluice/limiter/contract"
 	"github.com/overten/sluice/server/secure"
 )
@@ -186,13 +185,8 @@ func token(md metadata.MD) string {
 
 // Denial returns the gRPC status for an error of [secure.Caller.Check].
 func Denial(err error) error {
-	code, reason := codes.Unauthenticated, contract.InvalidAPIKey
 	if errors.Is(err, secure.ErrForbidden) {
-		code, reason = codes.PermissionDenied, contract.Forbidden
+		return rpcerror.New(codes.PermissionDenied, contract.Forbidden, err.Error())
 	}
-	st, e := status.New(code, err.Error()).WithDetails(&errdetails.ErrorInfo{Reason: strings.ToUpper(string(reason)), Domain: "sluice"})
-	if e != nil { // only if a detail cannot be marshaled
-		return status.Error(code, err.Error())
-	}
-	return st.Err()
+	return rpcerror.New(codes.Unauthenticated, contract.InvalidAPIKey, err.Error())
 }
