@@ -63,7 +63,7 @@ func (f *logFlags) reportLost(w io.Writer, lost int) {
 // runService runs serve for a command that ends only on request. If serve fails, runService prints the error and
 // returns an exitError. The command keeps running if its output cannot be written. SIGHUP does not end it either:
 // serve gets the signal from hangups, once for several that arrive together. runService returns after the output was
-// written, or after it has waited 5 seconds for that.
+// written, or after it has waited 5 seconds for that. It turns core dumps off for good, as memory has API keys.
 func runService(cmd *cobra.Command, logs *logFlags, serve func(log *slog.Logger, hangups <-chan os.Signal) error) error {
 	hangups := make(chan os.Signal, 1)
 	signal.Notify(hangups, syscall.SIGHUP) // for good: a late one must not kill the process while it exits in order
@@ -78,6 +78,11 @@ func runService(cmd *cobra.Command, logs *logFlags, serve func(log *slog.Logger,
 	if err == nil {
 		if unknown := unknownVariables(cmd.Root(), os.Environ()); len(unknown) > 0 {
 			log.Warn("environment variables that name no flag have no effect: see --help for the flags", "variables", unknown)
+		}
+		if cmd.Context().Value(ownProcess{}) != nil {
+			if err := disableCoreDumps(); err != nil {
+				log.Warn("core dumps cannot be turned off, and one may contain API keys: turn them off in the system", "error", err.Error())
+			}
 		}
 		err = serve(log, hangups)
 	}

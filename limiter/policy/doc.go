@@ -27,5 +27,5 @@
 // # Raw keys
 //
 // People write raw keys into the file by mistake. So an error repeats only names that look like words and numbers that are
-// short, and [Policy.Resolve] leaves no copy of a key in memory.
+// short.
 package policy

@@ -129,7 +129,7 @@ func (p *Policy) add(t *limiter.Tier) {
 // key. It is [ErrNoTier] if there is no tier at all. With [OrganizationTier] as the tier, key is the name of an
 // organization, whose tier counts; if there is none the error is [ErrUnknownOrganization]. A key that must not be used is no error: look at the Status.
 //
-// Resolve allocates nothing, but for limits that no call has brought lately, and leaves no copy of key in memory.
+// Resolve allocates nothing, but for limits that no call has brought lately, and keeps no reference to key.
 func (p *Policy) Resolve(key, tier string) (Resolution, error) {
 	if tier == OrganizationTier {
 		return p.resolveOrganization(key)

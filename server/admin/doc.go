@@ -4,8 +4,7 @@
 // The package validates requests, hashes the key and resolves its tier. Then it asks the nodes through a [Cluster], and
 // writes their answers into the response. It makes no decisions and stores nothing.
 //
-// Some requests contain API keys. They are hashed at once, and appear in no log and no error. The API for gateways also
-// overwrites the memory that held a key; this package does not, as operators call it rarely and by hand.
+// Some requests contain API keys. They are hashed at once, and appear in no log and no error.
 //
 // This package belongs to the implementation and may change without notice.
 package admin
