@@ -39,19 +39,19 @@ func (p *Policy) CallLimits() (most CallLimits, ok bool) {
 // callLimits reads the field call_limits. What it does not bound, the engine does. After a problem the result must not be
 // used.
 func (b *builder) callLimits(f field) *CallLimits {
-	of, ok := b.fields(f, "call_limits", "limit", "per", "concurrent")
+	m, ok := b.Mapping(f, "limit", "per", "concurrent")
 	if !ok {
 		return nil
 	}
 	c := &CallLimits{Limit: limiter.MaxLimit, Per: limiter.MaxPer, Concurrent: limiter.MaxConcurrent}
-	if limit, ok := of["limit"]; ok {
-		c.Limit = uint32(b.integer(limit, "call_limits.limit", 1, limiter.MaxLimit))
+	if limit := m.Get("limit"); limit.Given() {
+		c.Limit = uint32(b.integer(limit, 1, limiter.MaxLimit))
 	}
-	if per, ok := of["per"]; ok {
-		c.Per = b.period(per, "call_limits.per")
+	if per := m.Get("per"); per.Given() {
+		c.Per = b.period(per)
 	}
-	if concurrent, ok := of["concurrent"]; ok {
-		c.Concurrent = b.concurrent(concurrent, "call_limits.concurrent")
+	if concurrent := m.Get("concurrent"); concurrent.Given() {
+		c.Concurrent = b.concurrent(concurrent)
 	}
 	return c
 }

@@ -36,43 +36,28 @@ func (e *Envoy) isZero() bool {
 }
 
 // envoy reads the field envoy. After a problem the result must not be used.
-func (b *builder) envoy(f field) (e Envoy) {
-	of, ok := b.fields(f, "envoy", "charges", "together", "merge_domains", "headers")
-	if !ok {
-		return e
+func (b *builder) envoy(f field) Envoy {
+	m, _ := b.Mapping(f, "charges", "together", "merge_domains", "headers")
+	return Envoy{
+		Charges:      b.charges(m.Get("charges")),
+		Together:     b.Bool(m.Get("together")),
+		MergeDomains: b.Bool(m.Get("merge_domains")),
+		Headers:      b.envoyHeaders(m.Get("headers")),
 	}
-	if charges, ok := of["charges"]; ok {
-		e.Charges = b.charges(charges)
-	}
-	if together, ok := of["together"]; ok {
-		e.Together = b.boolean(together, "envoy.together")
-	}
-	if merge, ok := of["merge_domains"]; ok {
-		e.MergeDomains = b.boolean(merge, "envoy.merge_domains")
-	}
-	if headers, ok := of["headers"]; ok {
-		e.Headers = b.envoyHeaders(headers)
-	}
-	return e
 }
 
 // charges reads the list of rules on which each hit counts.
 func (b *builder) charges(f field) (all []EnvoyRule) {
-	const path = "envoy.charges"
-	items, ok := b.items(f, path)
-	if !ok {
-		return nil
-	}
+	items, _ := b.Items(f)
 	lines := make(map[[2]string]int, len(items))
-	for i, item := range items {
-		at := index(path, i)
-		of, ok := b.fields(field{item.Line, item}, at, "domain", "rule")
+	for _, item := range items {
+		m, ok := b.Mapping(item, "domain", "rule")
 		if !ok {
 			continue
 		}
-		rule := EnvoyRule{b.requiredText(of, "domain", at, item.Line), b.requiredText(of, "rule", at, item.Line), item.Line}
+		rule := EnvoyRule{b.requiredText(m.Get("domain")), b.requiredText(m.Get("rule")), item.Line}
 		if first, twice := lines[[2]string{rule.Domain, rule.Rule}]; twice {
-			b.report(item.Line, at, "is given twice, first on line %d", first)
+			b.Report(item, "is given twice, first on line %d", first)
 		}
 		lines[[2]string{rule.Domain, rule.Rule}] = item.Line
 		all = append(all, rule)
@@ -80,37 +65,33 @@ func (b *builder) charges(f field) (all []EnvoyRule) {
 	return all
 }
 
-// envoyHeaders reads the names of the headers of answers.
+// envoyHeaders reads the names of the headers of answers; nil if f is absent.
 func (b *builder) envoyHeaders(f field) *EnvoyHeaders {
-	const path = "envoy.headers"
-	of, ok := b.fields(f, path, "limit", "remaining", "reset")
+	m, ok := b.Mapping(f, "limit", "remaining", "reset")
 	if !ok {
 		return nil
 	}
-	if len(of) == 0 {
+	if m.Len() == 0 {
 		return new(EnvoyHeaders)
 	}
-	name := func(of map[string]field, which string) string {
-		name := b.requiredText(of, which, path, f.line)
-		if strings.Trim(strings.ToLower(name), "abcdefghijklmnopqrstuvwxyz0123456789-_") != "" {
-			b.report(of[which].line, join(path, which), "must be the name of a header, as RateLimit-Limit")
-		}
-		return name
-	}
-	return &EnvoyHeaders{name(of, "limit"), name(of, "remaining"), name(of, "reset")}
+	return &EnvoyHeaders{b.headerName(m.Get("limit")), b.headerName(m.Get("remaining")), b.headerName(m.Get("reset"))}
 }
 
-// requiredText reads the text in the field name of the mapping at path at, which is on the given line. It reports a field that is missing
-// or empty.
-func (b *builder) requiredText(of map[string]field, name, at string, line int) string {
-	f, ok := of[name]
-	if !ok {
-		b.report(line, join(at, name), "is required")
-		return ""
+// headerName reads the name of a header, which is required.
+func (b *builder) headerName(f field) string {
+	name := b.requiredText(f)
+	if strings.Trim(strings.ToLower(name), "abcdefghijklmnopqrstuvwxyz0123456789-_") != "" {
+		b.Report(f, "must be the name of a header, as RateLimit-Limit")
 	}
-	text, ok := b.text(f, join(at, name))
+	return name
+}
+
+// requiredText reads a text, and reports a field that is absent or empty.
+func (b *builder) requiredText(f field) string {
+	b.Require(f)
+	text, ok := b.Text(f)
 	if ok && text == "" {
-		b.report(f.line, join(at, name), "must not be empty")
+		b.Report(f, "must not be empty")
 	}
 	return text
 }

@@ -41,35 +41,32 @@ func CleanName(name string) string { return strings.Join(strings.Fields(name), "
 
 // A placedName is a name with its place in the file.
 type placedName struct {
-	text, at string
-	line     int
+	text string
+	at   field
 }
 
-// name returns the field name of the key or organization with the fields f, or "" if it has none or an empty one. at is
-// the path of that entry. It takes the name as it is written, though YAML may see a number or a date in it. A problem
-// never repeats the name: it may be a raw key.
-func (b *builder) name(f map[string]field, at string) string {
-	given, ok := f["name"]
-	if !ok {
+// name reads the name of a key or an organization; "" if f is absent or empty. It takes the name as it is written, though
+// YAML may see a number or a date in it. A problem never repeats the name: it may be a raw key.
+func (b *builder) name(f field) string {
+	if !f.Given() {
 		return ""
 	}
-	at = join(at, "name")
-	if given.value.Kind != yaml.ScalarNode {
-		b.report(given.line, at, "must be text, is %s: put it in quotes", kindOf(given.value))
+	if f.Value.Kind != yaml.ScalarNode {
+		b.Report(f, "must be text, is %s: put it in quotes", b.TypeOf(f.Value))
 		return ""
 	}
-	name := CleanName(given.value.Value)
+	name := CleanName(f.Value.Value)
 	if n := utf8.RuneCountInString(name); n > MaxName {
-		b.report(given.line, at, "must have at most %d characters, has %d", MaxName, n)
+		b.Report(f, "must have at most %d characters, has %d", MaxName, n)
 		return ""
 	}
 	for _, r := range name {
 		if unicode.In(r, unicode.Cc, unicode.Bidi_Control) { // these could rewrite a terminal's line
-			b.report(given.line, at, "has the control character %U: remove it", r)
+			b.Report(f, "has the control character %U: remove it", r)
 			return ""
 		}
 	}
-	b.names = append(b.names, placedName{name, at, given.line})
+	b.names = append(b.names, placedName{name, f})
 	return name
 }
 
@@ -84,7 +81,7 @@ func (b *builder) refuseKeysAsNames() {
 	for _, name := range b.names {
 		words := strings.FieldsFunc(name.text, func(r rune) bool { return strings.ContainsRune(` ,;:()[]"'`, r) })
 		if isKey(name.text) || slices.ContainsFunc(words, isKey) {
-			b.report(name.line, name.at, "seems to have an API key in it, and logs show names: write whose key it is")
+			b.Report(name.at, "seems to have an API key in it, and logs show names: write whose key it is")
 		}
 	}
 }

@@ -68,35 +68,31 @@ func (p *Policy) organizationOf(e entry) *Organization {
 // organizations reads all organizations into the policy. One with a problem is reported and left out. The result has
 // the number for entry.organization by name, also of those with problems.
 func (b *builder) organizations(f field) map[string]uint16 {
-	if f.value.Kind != yaml.MappingNode {
-		b.reportType(f, "organizations", "a mapping")
+	if !b.Is(f, yaml.MappingNode, "a mapping") {
 		return nil
 	}
-	content := f.value.Content
-	if n := len(content) / 2; n < 1 || n > MaxOrganizations {
-		b.report(f.line, "organizations", "must have 1 to %d organizations, has %d", MaxOrganizations, n)
+	n := len(f.Value.Content) / 2
+	if n < 1 || n > MaxOrganizations {
+		b.Report(f, "must have 1 to %d organizations, has %d", MaxOrganizations, n)
 		return nil
 	}
-	b.policy.organizationsByName = make(map[string]*Organization, len(content)/2)
-	numbers := make(map[string]uint16, len(content)/2)
-	lines := make(map[string]int, len(content)/2)
-	for i := 0; i+1 < len(content); i += 2 {
-		name, value := content[i], content[i+1]
-		at := index("organizations", i/2)
+	b.policy.organizationsByName = make(map[string]*Organization, n)
+	numbers := make(map[string]uint16, n)
+	lines := make(map[string]int, n)
+	for i := range n {
+		name, entry := namedField(f, i)
 		if name.Kind != yaml.ScalarNode || !validName(name.Value) {
-			b.report(name.Line, at, "an organization's name must have 1 to %d letters, digits, _ and -", limiter.MaxTierName)
+			b.Report(entry, "an organization's name must have 1 to %d letters, digits, _ and -", limiter.MaxTierName)
 			continue
 		}
-		if showable(name.Value) {
-			at = join("organizations", name.Value)
-		}
 		if first, twice := lines[name.Value]; twice {
-			b.report(name.Line, at, "is given twice, first on line %d", first)
+			b.Report(entry, "is given twice, first on line %d", first)
 			continue
 		}
 		o := &Organization{Name: name.Value}
-		if of, ok := b.fields(field{name.Line, value}, at, "tier", "name"); ok {
-			o.Tier, o.DisplayName = b.organizationTier(of, name.Line, at), b.name(of, at)
+		if m, ok := b.Mapping(entry, "tier", "name"); ok {
+			b.Require(m.Get("tier"))
+			o.Tier, o.DisplayName = b.policy.byName[b.tierName(m.Get("tier"))], b.name(m.Get("name"))
 		}
 		b.policy.organizations = append(b.policy.organizations, o)
 		b.policy.organizationsByName[o.Name] = o
@@ -105,40 +101,16 @@ func (b *builder) organizations(f field) map[string]uint16 {
 	return numbers
 }
 
-// organizationTier returns the tier of the organization with the fields of, or nil after it has reported a problem. line
-// and at are its place in the file.
-func (b *builder) organizationTier(of map[string]field, line int, at string) *limiter.Tier {
-	at = join(at, "tier")
-	tier, ok := of["tier"]
-	if !ok {
-		b.report(line, at, "is required")
-		return nil
-	}
-	name, ok := b.text(tier, at)
-	if !ok || b.declared == nil {
-		return nil
-	}
-	if _, ok := b.declared[name]; !ok {
-		b.reportNoTier(tier.line, at, name)
-	}
-	return b.policy.byName[name]
-}
-
-// keyOrganization returns the number of the organization that the directory's entry with the fields f names; 0: none. at
-// is the entry's path in the file. numbers is what organizations has returned.
-func (b *builder) keyOrganization(f map[string]field, at string, numbers map[string]uint16) uint16 {
-	organization, ok := f["organization"]
-	if !ok {
-		return 0
-	}
-	at = join(at, "organization")
-	name, ok := b.text(organization, at)
+// keyOrganization returns the number of the organization that a key's field f names; 0: none. numbers is what organizations
+// has returned.
+func (b *builder) keyOrganization(f field, numbers map[string]uint16) uint16 {
+	name, ok := b.Text(f)
 	if !ok {
 		return 0
 	}
 	n, ok := numbers[name]
 	if !ok {
-		b.report(organization.line, at, "must be the name of an organization, and organizations has none of this name")
+		b.Report(f, "must be the name of an organization, and organizations has none of this name")
 	}
 	return n
 }

@@ -4,43 +4,33 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 
-	"go.yaml.in/yaml/v4"
-
 	"github.com/overten/sluice/limiter"
 )
 
 // addOverride makes a tier for a single key if the key's entry has limits of its own, and lets e refer to it.
-// item is the entry in the file, f has its fields, at is its path, and h is the key's hash. The new tier is
+// m is the entry in the file, and h is the key's hash. The new tier is
 // the tier of e with these limits; it keeps the name, by which people know it. Without limits of its own, or
 // after a problem, e stays as it is.
-func (b *builder) addOverride(e *entry, h keyHash, f map[string]field, item *yaml.Node, at string) {
-	windows, hasWindows := f["windows"]
-	concurrent, hasConcurrent := f["concurrent"]
-	if !hasWindows && !hasConcurrent {
+func (b *builder) addOverride(e *entry, h keyHash, m mapping) {
+	windows, concurrent := m.Get("windows"), m.Get("concurrent")
+	if !windows.Given() && !concurrent.Given() {
 		return
 	}
-	before := b.count()
-	var spec limiter.TierSpec
-	if hasWindows {
-		spec.Windows = b.windows(windows, join(at, "windows"))
-	}
-	if hasConcurrent {
-		spec.Concurrent = b.concurrent(concurrent, join(at, "concurrent"))
-	}
-	if before > 0 || b.count() > before {
+	spec := limiter.TierSpec{Windows: b.windows(windows), Concurrent: b.concurrent(concurrent)}
+	if b.Count() > 0 {
 		return // its tier may not be there; and nothing becomes of the policy
 	}
 	base := b.policy.tiers[e.tier]
-	if !hasWindows {
+	if !windows.Given() {
 		spec.Windows = base.Windows()
 	}
-	if !hasConcurrent {
+	if !concurrent.Given() {
 		spec.Concurrent = base.Concurrent()
 	}
 	spec.Name, spec.MaxBody, spec.RetryHint, spec.Shadow, spec.Variant = base.Name(), base.MaxBody(), base.RetryHint(), base.Shadow(), variant(h)
 	t, err := limiter.NewTier(spec)
 	if err != nil { // a bound of the engine that is not checked above
-		b.report(item.Line, at, "%v", err)
+		b.Report(m.Field, "%v", err)
 		return
 	}
 	e.tier = uint32(len(b.policy.tiers) + len(b.policy.overrides))

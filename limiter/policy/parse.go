@@ -1,16 +1,14 @@
 package policy
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 
 	"go.yaml.in/yaml/v4"
-	"go.yaml.in/yaml/v4/plugin/loaderlimits"
 
 	"github.com/overten/sluice/internal/textfile"
+	"github.com/overten/sluice/internal/yamlfile"
 )
 
 // MaxFileSize is the largest policy file, in bytes.
@@ -49,9 +47,9 @@ func Load(path string) (*Policy, error) {
 // It is strict. These are errors: an unknown field, a field that is given twice, a value of another type or
 // out of range, a second YAML document, and an alias.
 func Parse(data []byte) (*Policy, error) {
-	var d decoder
-	if root := d.document(data); root != nil {
-		if p := d.policy(root); d.err() == nil {
+	d := newDecoder()
+	if root := document(d, data); root != nil {
+		if p := build(d, yamlfile.Root(root)); d.Count() == 0 {
 			p.fingerprint = p.computeFingerprint()
 			return p, nil
 		}
@@ -59,86 +57,35 @@ func Parse(data []byte) (*Policy, error) {
 	if kind, line := textfile.Kind(data); kind != "" && kind != textfile.Policy {
 		return nil, &Error{Problems: []Problem{{Line: line, Text: "this seems to be " + kind + ": a policy has tiers"}}}
 	}
-	return nil, d.err()
+	return nil, errorOf(d)
 }
 
-// document returns the top value of the single YAML document in data, or nil after it has reported why there
+// document returns the top value of the single YAML document in data, or nil after it has reported to d why there
 // is none.
-func (d *decoder) document(data []byte) *yaml.Node {
+func document(d *yamlfile.Decoder, data []byte) *yaml.Node {
 	if len(data) > MaxFileSize {
-		d.report(0, "", "the file is too large: it must have at most %d bytes", MaxFileSize)
+		d.Report(field{}, "the file is too large: it must have at most %d bytes", MaxFileSize)
 		return nil
 	}
-	data = textfile.Decode(data)
-	if line, cause := textfile.Check(data); cause != "" {
-		d.report(line, "", "%s", cause)
+	if separators(data) > maxSeparators {
+		d.Report(field{}, "the file has too many values: it must have at most %d commas, colons, brackets and line ends", maxSeparators)
 		return nil
 	}
-	if !d.checkValues(data) {
-		return nil
+	doc, problem := d.Format.Load(data)
+	if problem != nil {
+		d.Problems = append(d.Problems, *problem)
+	} else if doc.Root == nil {
+		d.Report(field{Line: 1}, "the file is empty")
 	}
-	limits := yaml.WithPlugin(loaderlimits.New(loaderlimits.DepthValue(maxDepth)))
-	loader, err := yaml.NewLoader(bytes.NewReader(data), limits)
-	if err != nil {
-		d.report(0, "", "cannot read YAML")
-		return nil
-	}
-	var doc, second yaml.Node
-	if err := loader.Load(&doc); errors.Is(err, io.EOF) {
-		d.report(1, "", "the file is empty")
-		return nil
-	} else if err != nil {
-		d.reportYAML(data, err)
-		return nil
-	}
-	if err := loader.Load(&second); err == nil {
-		d.report(second.Line, "", "a second YAML document begins here; a policy file has one")
-		return nil
-	} else if !errors.Is(err, io.EOF) {
-		d.reportYAML(data, err)
-		return nil
-	}
-	if len(doc.Content) != 1 || doc.Content[0].Kind == yaml.ScalarNode && doc.Content[0].Tag == "!!null" {
-		d.report(1, "", "the file is empty")
-		return nil
-	}
-	return doc.Content[0]
+	return doc.Root
 }
 
-// checkValues reports whether the YAML library can read data in bounded memory. If not, it has reported that
-// as a problem.
-func (d *decoder) checkValues(data []byte) bool {
-	separators := 0
+// separators counts the commas, colons, opening brackets and line ends of data.
+func separators(data []byte) (n int) {
 	for _, b := range data {
 		if b == '\n' || b == ',' || b == ':' || b == '[' || b == '{' {
-			separators++
+			n++
 		}
 	}
-	if separators > maxSeparators {
-		d.report(0, "", "the file has too many values: it must have at most %d commas, colons, brackets and line ends", maxSeparators)
-		return false
-	}
-	return true
-}
-
-// reportYAML reports err, which the YAML library returned for data. It repeats the library's message only for
-// errors whose messages are fixed texts: others quote the file, which may hold a raw key.
-func (d *decoder) reportYAML(data []byte, err error) {
-	var at *yaml.LoadError
-	if !errors.As(err, &at) {
-		d.report(0, "", "not YAML")
-		return
-	}
-	switch at.Stage {
-	case yaml.ReaderStage, yaml.ScannerStage, yaml.ParserStage:
-		where := ""
-		if at.ContextMark.Line > 0 && at.ContextMark.Line < at.Mark.Line {
-			where = fmt.Sprintf(" (%s, from line %d)", at.ContextMsg, at.ContextMark.Line)
-		}
-		d.report(at.Mark.Line, "", "not YAML: %s%s%s", at.Message, where, textfile.YAMLHint(data, at))
-	case yaml.ComposerStage:
-		d.report(at.Mark.Line, "", "not YAML: an alias without its anchor (and a policy file cannot have aliases)%s", textfile.YAMLHint(data, at))
-	default:
-		d.report(at.Mark.Line, "", "not YAML")
-	}
+	return n
 }

@@ -3,11 +3,10 @@ package policy
 import (
 	"cmp"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 
-	"go.yaml.in/yaml/v4"
+	"github.com/overten/sluice/internal/yamlfile"
 )
 
 // maxProblems is how many problems of a file are listed. Those beyond are only counted.
@@ -21,16 +20,7 @@ type Problem struct {
 }
 
 // String returns the problem on one line: where it is, and what is wrong.
-func (p Problem) String() string {
-	var b strings.Builder
-	if p.Line > 0 {
-		fmt.Fprintf(&b, "line %d: ", p.Line)
-	}
-	if p.Field != "" {
-		b.WriteString(p.Field + ": ")
-	}
-	return b.String() + p.Text
-}
+func (p Problem) String() string { return yamlfile.Problem(p).String() }
 
 // An Error lists what is wrong in a policy file, sorted by line. It never holds text that could be a raw key.
 type Error struct {
@@ -56,67 +46,12 @@ func (e *Error) Error() string {
 	return strings.Join(lines, "\n")
 }
 
-// problems collects what is wrong while a file is read.
-type problems struct {
-	list    []Problem
-	omitted int
-}
-
-// report adds a problem, or only counts it if there are maxProblems already. line is 0 and at is "" if it
-// concerns the whole file. The text must not hold what could be a raw key.
-func (p *problems) report(line int, at, format string, args ...any) {
-	if len(p.list) == maxProblems {
-		p.omitted++
-		return
+// errorOf returns the problems that d has found, sorted by line.
+func errorOf(d *yamlfile.Decoder) *Error {
+	e := &Error{Omitted: d.Omitted}
+	for _, p := range d.Problems {
+		e.Problems = append(e.Problems, Problem(p))
 	}
-	p.list = append(p.list, Problem{Line: line, Field: at, Text: fmt.Sprintf(format, args...)})
-}
-
-// count returns how many problems there are so far.
-func (p *problems) count() int { return len(p.list) + p.omitted }
-
-// err returns an *Error with all problems, sorted by line, or nil if there are none.
-func (p *problems) err() error {
-	if len(p.list) == 0 {
-		return nil
-	}
-	slices.SortStableFunc(p.list, func(a, b Problem) int { return cmp.Compare(a.Line, b.Line) })
-	return &Error{Problems: p.list, Omitted: p.omitted}
-}
-
-// wordLike matches names as people give them to fields and tiers: one word, or a few that are joined by _ or
-// -, with at most one short number.
-var wordLike = regexp.MustCompile(`^[A-Za-z][a-z_-]{0,19}[0-9]{0,4}[a-z_-]{0,4}$`)
-
-// showable reports whether an error may repeat a name from the file. Somebody may have put a raw key in the
-// place of a name. So it refuses what does not look like a word, or looks like a secret key; errors then name
-// the position instead.
-func showable(name string) bool {
-	lower := strings.ToLower(name)
-	return wordLike.MatchString(name) && !strings.HasPrefix(lower, "sk_") && !strings.HasPrefix(lower, "sk-")
-}
-
-// kindOf says of which type a value is, to follow "is" in an error. It never repeats the value.
-func kindOf(n *yaml.Node) string {
-	switch n.Kind {
-	case yaml.MappingNode:
-		return "a mapping"
-	case yaml.SequenceNode:
-		return "a list"
-	case yaml.AliasNode:
-		return "an alias, which a policy file cannot have"
-	}
-	switch n.Tag {
-	case "!!str":
-		return "text"
-	case "!!int", "!!float":
-		return "a number"
-	case "!!bool":
-		return "true or false"
-	case "!!null":
-		return "empty"
-	case "!!timestamp":
-		return "a date"
-	}
-	return "of another type"
+	slices.SortStableFunc(e.Problems, func(a, b Problem) int { return cmp.Compare(a.Line, b.Line) })
+	return e
 }

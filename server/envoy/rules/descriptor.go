@@ -8,7 +8,7 @@ import (
 
 	"go.yaml.in/yaml/v4"
 
-	"github.com/overten/sluice/internal/textfile"
+	"github.com/overten/sluice/internal/yamlfile"
 )
 
 // A descriptor has the values of the fields of one mapping. A field that is absent, or has no value, is zero.
@@ -121,7 +121,7 @@ func (r *reader) number(f field, v *yaml.Node, least int64) uint32 {
 			return uint32(n)
 		}
 	}
-	if digits := textfile.PlainNumber(v.Value); digits != "" {
+	if digits := yamlfile.PlainNumber(v.Value); digits != "" {
 		r.report(f.line, f.name+": must be a whole number: write "+digits)
 		return 0
 	}

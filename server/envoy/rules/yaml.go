@@ -2,16 +2,13 @@ package rules
 
 import (
 	"bytes"
-	"errors"
 	"fmt"
-	"io"
 	"slices"
 	"strings"
 
 	"go.yaml.in/yaml/v4"
-	"go.yaml.in/yaml/v4/plugin/loaderlimits"
 
-	"github.com/overten/sluice/internal/textfile"
+	"github.com/overten/sluice/internal/yamlfile"
 )
 
 const (
@@ -49,38 +46,28 @@ func (r *reader) warn(line int, text string) {
 
 // document returns the top value of a file, or nil after it has reported why there is none.
 func (r *reader) document(data []byte) *yaml.Node {
-	data = textfile.Decode(data)
-	if line, cause := textfile.Check(data); cause != "" {
-		r.report(line, cause)
-		return nil
-	}
 	if bytes.Count(data, []byte("\n"))+bytes.Count(data, []byte(",")) > maxLines { // the YAML library would need hundreds of bytes for each
 		r.report(0, "the file has too many values")
 		return nil
 	}
-	loader, err := yaml.NewLoader(bytes.NewReader(data), yaml.WithPlugin(loaderlimits.New(loaderlimits.DepthValue(maxDepth))))
-	if err != nil {
-		r.report(0, "cannot read YAML: "+err.Error())
+	doc, problem := yamlfile.Format{MaxDepth: maxDepth, Lenient: true}.Load(data)
+	if problem != nil {
+		r.report(problem.Line, problem.Text)
 		return nil
 	}
-	var doc, second yaml.Node
-	switch err := loader.Load(&doc); {
-	case errors.Is(err, io.EOF), err == nil && len(doc.Content) == 0:
+	if doc.Ignored > 0 {
+		r.warn(doc.Ignored, "a second YAML document begins here, and is ignored: write it into a file of its own")
+	}
+	if doc.Root == nil {
 		r.report(1, "the file is empty: it must have a domain")
 		return nil
-	case err != nil:
-		r.reportYAML(data, err)
-		return nil
 	}
-	if loader.Load(&second) == nil {
-		r.warn(second.Line, "a second YAML document begins here, and is ignored: write it into a file of its own")
-	}
-	if alias := endless(doc.Content[0], nil); alias != nil {
+	if alias := endless(doc.Root, nil); alias != nil {
 		r.report(alias.Line, "the alias *"+alias.Value+" is part of what it stands for")
 		return nil
 	}
-	r.warnOfRepeated(doc.Content[0])
-	return doc.Content[0]
+	r.warnOfRepeated(doc.Root)
+	return doc.Root
 }
 
 // warnOfRepeated warns of names that a mapping in n has twice, as after a block was pasted: limits may be lost so.
@@ -112,16 +99,6 @@ func endless(n *yaml.Node, around []*yaml.Node) *yaml.Node {
 		}
 	}
 	return nil
-}
-
-// reportYAML reports err, which the YAML library returned for data.
-func (r *reader) reportYAML(data []byte, err error) {
-	var at *yaml.LoadError
-	if !errors.As(err, &at) {
-		r.report(0, "not YAML: "+err.Error())
-		return
-	}
-	r.report(at.Mark.Line, "not YAML: "+at.Message+textfile.YAMLHint(data, at))
 }
 
 // resolve returns n, or what the alias n stands for. It counts n: beyond maxValues it reports that, and returns an empty value.
@@ -208,7 +185,7 @@ var names = strings.Fields(`domain key value descriptors rate_limit unit unit_mu
 func (r *reader) check(n *yaml.Node, skip ...string) {
 	for _, f := range r.fields(n) {
 		if !slices.Contains(names, f.name) {
-			r.report(f.line, f.name+": unknown field"+textfile.FieldHint(f.name, names))
+			r.report(f.line, f.name+": unknown field"+yamlfile.FieldHint(f.name, names))
 			continue
 		}
 		if f.name == "metadata" || slices.Contains(skip, f.name) {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/overten/sluice/client"
 	"github.com/overten/sluice/internal/address"
+	"github.com/overten/sluice/internal/yamlfile"
 	"github.com/overten/sluice/limiter"
 	"github.com/overten/sluice/limiter/contract"
 	"github.com/overten/sluice/limiter/policy"
@@ -102,25 +103,6 @@ func DefaultConfig() Config {
 	}
 }
 
-// A problem is a mistake in a Config.
-type problem struct {
-	line  int    // of the file; 0: unknown
-	field string // dotted path, as routes[0].pattern; empty: the file as a whole
-	text  string
-}
-
-// String returns the text of the problem, after the line and the field if they are known.
-func (p problem) String() string {
-	var b strings.Builder
-	if p.line > 0 {
-		fmt.Fprintf(&b, "line %d: ", p.line)
-	}
-	if p.field != "" {
-		b.WriteString(p.field + ": ")
-	}
-	return b.String() + p.text
-}
-
 // validate returns an error with one line for each problem of c, or nil. It has no API key in it.
 func (c *Config) validate() error {
 	var errs []error
@@ -141,7 +123,7 @@ func (c *Config) redact(found []problem) {
 	}
 	keys := newKeyForm(prefixes)
 	for i, p := range found {
-		found[i].field, found[i].text = keys.redact(p.field), keys.redact(p.text)
+		found[i].Field, found[i].Text = keys.redact(p.Field), keys.redact(p.Text)
 	}
 }
 
@@ -149,7 +131,7 @@ func (c *Config) redact(found []problem) {
 func (c *Config) problems() []problem {
 	var found []problem
 	report := func(field, format string, args ...any) {
-		found = append(found, problem{field: field, text: fmt.Sprintf(format, args...)})
+		found = append(found, problem{Field: field, Text: fmt.Sprintf(format, args...)})
 	}
 	// With TLS the port may be missing. Only the code that makes the client knows whether it speaks TLS.
 	if _, err := address.Targets(c.Limiter, address.TargetOptions{UsualPort: "7070", AnyPort: true}); err != nil {
@@ -166,7 +148,7 @@ func (c *Config) problems() []problem {
 	}
 	for i, p := range c.TrustedProxies {
 		if !p.IsValid() {
-			report(index("trusted_proxies", i), "must be a network such as 10.0.0.0/8")
+			report(yamlfile.Index("trusted_proxies", i), "must be a network such as 10.0.0.0/8")
 		}
 	}
 	found = append(found, c.keyProblems()...)
@@ -196,14 +178,14 @@ const maxKeyPrefixes, minKeyPrefix, maxKeyPrefix = 20, 2, 64
 // keyProblems returns the problems of KeyPrefixes.
 func (c *Config) keyProblems() []problem {
 	if len(c.KeyPrefixes) > maxKeyPrefixes {
-		return []problem{{field: "key_prefixes", text: fmt.Sprintf("must be at most %d, are %d", maxKeyPrefixes, len(c.KeyPrefixes))}}
+		return []problem{{Field: "key_prefixes", Text: fmt.Sprintf("must be at most %d, are %d", maxKeyPrefixes, len(c.KeyPrefixes))}}
 	}
 	var found []problem
 	for i, p := range c.KeyPrefixes {
 		if len(p) < minKeyPrefix || len(p) > maxKeyPrefix || contract.KeyOf(http.Header{"X-Api-Key": {p}}) != p {
 			found = append(found, problem{
-				field: index("key_prefixes", i),
-				text:  fmt.Sprintf("must have %d to %d of the characters of a key: letters, digits and -._~+/=", minKeyPrefix, maxKeyPrefix),
+				Field: yamlfile.Index("key_prefixes", i),
+				Text:  fmt.Sprintf("must have %d to %d of the characters of a key: letters, digits and -._~+/=", minKeyPrefix, maxKeyPrefix),
 			})
 		}
 	}
@@ -221,14 +203,14 @@ func (c Config) clone() Config {
 func (c *Config) routeProblems() []problem {
 	var found []problem
 	report := func(field, format string, args ...any) {
-		found = append(found, problem{field: field, text: fmt.Sprintf(format, args...)})
+		found = append(found, problem{Field: field, Text: fmt.Sprintf(format, args...)})
 	}
 	if len(c.Routes) > maxRoutes {
 		report("routes", "must be at most %d, are %d", maxRoutes, len(c.Routes))
 		return found
 	}
 	for i, r := range c.Routes {
-		at := index("routes", i)
+		at := yamlfile.Index("routes", i)
 		if r.Unlimited && r.Run {
 			report(at+".unlimited", "a run is limited by the node, so its route cannot be unlimited")
 		}
@@ -249,7 +231,7 @@ func (c *Config) routeProblems() []problem {
 		}
 		for j, name := range r.Tiers {
 			if _, ok := c.Policy.Tier(name); !ok {
-				report(index(at+".tiers", j), "must be a tier of the policy, which has no tier %q", name)
+				report(yamlfile.Index(at+".tiers", j), "must be a tier of the policy, which has no tier %q", name)
 			}
 		}
 		if d := c.Policy.DefaultTier(); len(r.Tiers) > 0 && c.Policy.Keys() == 0 && d != nil && !slices.Contains(r.Tiers, d.Name()) {
@@ -268,6 +250,3 @@ func isToken(name string) bool {
 		return c <= ' ' || c > '~' || strings.ContainsRune(`"(),/:;<=>?@[\]{}`, c)
 	})
 }
-
-// index returns the path of item i in the list at the path at, such as routes[0].
-func index(at string, i int) string { return fmt.Sprintf("%s[%d]", at, i) }

@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/overten/sluice/internal/yamlfile"
 	"github.com/overten/sluice/limiter/contract"
 )
 
@@ -92,7 +93,7 @@ func (c CORS) problems() []problem {
 		default:
 			continue
 		}
-		found = append(found, problem{field: index("cors.origins", i), text: text})
+		found = append(found, problem{Field: yamlfile.Index("cors.origins", i), Text: text})
 	}
 	return found
 }

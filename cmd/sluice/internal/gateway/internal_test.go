@@ -279,7 +279,7 @@ func FuzzParseConfig(f *testing.F) {
 			return
 		}
 		for _, p := range problems {
-			if p.text == "" || p.line < 0 || p.line > strings.Count(string(data), "\n")+strings.Count(string(data), "\r")+2 {
+			if p.Text == "" || p.Line < 0 || p.Line > strings.Count(string(data), "\n")+strings.Count(string(data), "\r")+2 {
 				t.Fatalf("problem %+v", p)
 			}
 		}

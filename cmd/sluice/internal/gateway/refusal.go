@@ -6,6 +6,7 @@ import (
 	"mime"
 	"net/http"
 
+	"github.com/overten/sluice/internal/yamlfile"
 	"github.com/overten/sluice/limiter/contract"
 )
 
@@ -47,7 +48,7 @@ func (f Refusal) mediaType() string {
 func (c *Config) refusalProblems() []problem {
 	var found []problem
 	report := func(field, format string, args ...any) {
-		found = append(found, problem{field: field, text: fmt.Sprintf(format, args...)})
+		found = append(found, problem{Field: field, Text: fmt.Sprintf(format, args...)})
 	}
 	known := 0
 	for _, entry := range contract.Catalogue() {
@@ -56,7 +57,7 @@ func (c *Config) refusalProblems() []problem {
 			continue
 		}
 		known++
-		at := join("refusals", string(entry.Code))
+		at := yamlfile.Join("refusals", string(entry.Code))
 		switch {
 		case own.Message == "" && own.Body == "":
 			report(at, "must have a message, or a body in place of the contract's")

@@ -5,6 +5,8 @@ import (
 	"net/http"
 	"net/url"
 	"strings"
+
+	"github.com/overten/sluice/internal/yamlfile"
 )
 
 // A routeTable finds the route of a request by the rules of http.ServeMux. It is safe for concurrent use once
@@ -25,7 +27,7 @@ func newRouteTable(routes []Route) (*routeTable, []problem) {
 	for i := range routes {
 		r := &routes[i]
 		if text := t.add(r, routes[:i]); text != "" {
-			bad = append(bad, problem{field: index("routes", i) + ".pattern", text: text})
+			bad = append(bad, problem{Field: yamlfile.Index("routes", i) + ".pattern", Text: text})
 		}
 	}
 	return t, bad

@@ -1,12 +1,10 @@
-package textfile_test
+package yamlfile_test
 
 import (
-	"errors"
+	"strings"
 	"testing"
 
-	"go.yaml.in/yaml/v4"
-
-	"github.com/overten/sluice/internal/textfile"
+	"github.com/overten/sluice/internal/yamlfile"
 )
 
 func TestPlainNumber(t *testing.T) {
@@ -14,7 +12,7 @@ func TestPlainNumber(t *testing.T) {
 		"10k": "10000", "10K": "10000", "2M": "2000000", "1_000": "1000", "1,000,000": "1000000", "10 000": "10000", "1'000": "1000",
 		"1000": "", "1.000": "", "1.5k": "", "0k": "", "10kB": "", "1,00": "", "1000,000": "", "k": "", "": "", "1234567k": "",
 	} {
-		if got := textfile.PlainNumber(value); got != want {
+		if got := yamlfile.PlainNumber(value); got != want {
 			t.Errorf("PlainNumber(%q) = %q, want %q", value, got, want)
 		}
 	}
@@ -22,12 +20,9 @@ func TestPlainNumber(t *testing.T) {
 
 func TestHintAtACommentWithSlashes(t *testing.T) {
 	text := []byte("\n// our limits\n{\n  \"tiers\": {}\n}\n")
-	var refused *yaml.LoadError
-	if err := yaml.Load(text, new(yaml.Node)); !errors.As(err, &refused) {
-		t.Fatal(err)
-	}
-	if got := textfile.YAMLHint(text, refused); got != "; line 2 has a comment with slashes: begin it with #" {
-		t.Errorf("the hint is %q", got)
+	_, problem := yamlfile.Format{MaxDepth: 4}.Load(text)
+	if problem == nil || !strings.HasSuffix(problem.Text, "; line 2 has a comment with slashes: begin it with #") {
+		t.Errorf("the problem is %v", problem)
 	}
 }
 
@@ -35,13 +30,13 @@ func TestOnlyAWrongNoBreakSpaceIsNamed(t *testing.T) {
 	const valid = "# a\u00a0comment\na: 'Acme\u00a0GmbH'\nb: Acme\u00a0AG\n"
 	for text, want := range map[string]string{
 		valid + "c:\n    d: 1\n  e: 2\n":              "",
-		valid + "c:\u00a0\n  d: 1\ne: Acme\u00a0SE\n": "; line 4 has a no-break space: use a blank",
+		valid + "c:\u00a0\n  d: 1\ne: Acme\u00a0SE\n": "line 4 has a no-break space: use a blank",
 	} {
-		var refused *yaml.LoadError
-		if err := yaml.Load([]byte(text), new(yaml.Node)); !errors.As(err, &refused) {
-			t.Fatal(err)
+		_, problem := yamlfile.Format{MaxDepth: 4}.Load([]byte(text))
+		if problem == nil {
+			t.Fatalf("%q is taken", text)
 		}
-		if got := textfile.YAMLHint([]byte(text), refused); got != want {
+		if _, got, _ := strings.Cut(problem.Text, "; "); got != want {
 			t.Errorf("%q: the hint is %q, want %q", text, got, want)
 		}
 	}
