@@ -11,17 +11,17 @@ import (
 	"github.com/overten/sluice/server/metrics"
 )
 
-// An envoyConfig is the configuration of envoyproxy/ratelimit that a node goes by, and its files. Its fields but for active are guarded
+// An envoyConfig is the configuration of envoyproxy/ratelimit that a node uses, and its files. Its fields, except active, are guarded
 // by Node.policyMu.
 type envoyConfig struct {
-	path      string
-	watch     *filewatch.Watcher
-	readError string // why the files could not be read at the last attempt; "": they were, whether valid or not
-	merged    bool   // what policy.Envoy.MergeDomains was when they were read
-	unfit     bool   // they were refused only because the policy charges rules that they lack,
-	unfitFor  bool   // and the policy file because of theirs
-	config    *rules.Config
-	active    atomic.Pointer[envoy.Ruleset]
+	path          string
+	watch         *filewatch.Watcher
+	readError     string // why the files could not be read at the last attempt; "": they were, whether valid or not
+	merged        bool   // what policy.Envoy.MergeDomains was when they were read
+	rulesRefused  bool   // the files were refused only because the policy charges rules that they lack
+	policyRefused bool   // the policy file was refused only because it charges rules that the files lack
+	config        *rules.Config
+	active        atomic.Pointer[envoy.Ruleset]
 }
 
 // initEnvoyConfig reads the files of c.EnvoyConfig, if that is set. The node's policy must be there.
@@ -40,16 +40,16 @@ func (n *Node) initEnvoyConfig(c *Config) error {
 	if config == nil {
 		return mistakes
 	}
-	if err := checkCharges(config, n.policy, c.PolicyFile); err != nil {
+	if err := config.CheckCharges(n.policy.Envoy().Charges, c.PolicyFile); err != nil {
 		return err
 	}
 	if mistakes != nil {
 		n.reportEnvoyMistakes(mistakes)
 	}
-	return n.setEnvoyConfigLocked(config) // nobody else has n yet
+	return n.setEnvoyConfigLocked(config) // n is not shared yet
 }
 
-// reportEnvoyMistakes logs and counts that the node goes by files which have mistakes.
+// reportEnvoyMistakes logs and counts that the node uses files which have mistakes.
 func (n *Node) reportEnvoyMistakes(mistakes error) {
 	n.envoyRefusal.Store(causes(mistakes))
 	n.metrics.EnvoyConfigReloaded(metrics.Refused)
@@ -61,7 +61,6 @@ func (e *envoyConfig) load(p *policy.Policy) (*rules.Config, error) {
 	e.watch.BeginRead()
 	e.merged = p.Envoy().MergeDomains
 	c, err := rules.Reload(e.config, e.path, e.merged)
-	hideKeysInRules(err)
 	e.readError = ""
 	if wrong := (*rules.Error)(nil); err != nil && !errors.As(err, &wrong) {
 		e.watch.ReadFailed()
@@ -70,7 +69,7 @@ func (e *envoyConfig) load(p *policy.Policy) (*rules.Config, error) {
 	return c, err
 }
 
-// rulesForEnvoy returns the rules that Envoy's requests go by now, nil if there are none.
+// rulesForEnvoy returns the current rules for Envoy's requests, nil if there are none.
 func (n *Node) rulesForEnvoy() *envoy.Ruleset {
 	if n.envoy == nil {
 		return nil
@@ -79,14 +78,14 @@ func (n *Node) rulesForEnvoy() *envoy.Ruleset {
 }
 
 // reloadEnvoyConfigLocked reads the files again, applies the rules that are right, and logs the mistakes. If it can apply nothing, the node keeps
-// what it goes by and logs the error, but a reason why the files cannot be read only once in a row, unless always is set.
+// its rules and logs the error. It does not log the same read error twice in a row, unless always is set.
 func (n *Node) reloadEnvoyConfigLocked(always bool) {
 	logged := n.envoy.readError
 	c, mistakes := n.envoy.load(n.policy)
 	err := mistakes
 	if c != nil {
-		err = checkCharges(c, n.policy, n.policyPath())
-		n.envoy.unfit = err != nil
+		err = c.CheckCharges(n.policy.Envoy().Charges, n.policyPath())
+		n.envoy.rulesRefused = err != nil
 	}
 	same := err == nil && c.Fingerprint() == n.envoy.config.Fingerprint()
 	if same {
@@ -108,8 +107,8 @@ func (n *Node) reloadEnvoyConfigLocked(always bool) {
 		n.metrics.EnvoyConfigReloaded(metrics.Refused)
 		n.log.Error("the files of --envoy-config are refused: the old rules stay", "fingerprint", n.envoy.config.Fingerprint(), "error", err.Error())
 	}
-	if n.envoy.unfitFor {
-		n.envoy.unfitFor = false
+	if n.envoy.policyRefused {
+		n.envoy.policyRefused = false
 		n.applyReloadLocked(n.policyFile.load())
 	}
 }
@@ -118,14 +117,14 @@ func (n *Node) reloadEnvoyConfigLocked(always bool) {
 // enough if these have the rules by now.
 func (e *envoyConfig) checkChargesLocked(p *policy.Policy, path string) error {
 	of := p.Envoy()
-	err := checkCharges(e.config, p, path)
+	err := e.config.CheckCharges(of.Charges, path)
 	if err == nil {
 		return nil
 	}
 	if c, _ := rules.Reload(e.config, e.path, of.MergeDomains); c != nil && c.CheckCharges(of.Charges, path) == nil {
 		return nil // followPolicyLocked applies them
 	}
-	e.unfitFor = true
+	e.policyRefused = true
 	return err
 }
 
@@ -137,7 +136,7 @@ func (n *Node) policyPath() string {
 	return n.policyFile.path
 }
 
-// setEnvoyConfigLocked makes the node go by c, with what the present policy says about it.
+// setEnvoyConfigLocked activates c, with the current policy's settings for Envoy.
 func (n *Node) setEnvoyConfigLocked(c *rules.Config) error {
 	set, err := envoy.NewRuleset(c, n.policy.Envoy(), n.metrics, n.log)
 	if err != nil {
@@ -175,7 +174,7 @@ func (n *Node) fingerprintLocked() string {
 // followPolicyLocked applies what a new policy says about Envoy.
 func (e *envoyConfig) followPolicyLocked(n *Node) {
 	of := n.policy.Envoy()
-	if of.MergeDomains != e.merged || e.unfit || e.config.CheckCharges(of.Charges, "") != nil {
+	if of.MergeDomains != e.merged || e.rulesRefused || e.config.CheckCharges(of.Charges, "") != nil {
 		n.reloadEnvoyConfigLocked(true)
 	}
 	if set, err := envoy.NewRuleset(e.config, of, n.metrics, n.log); err == nil { // e.config has made one before

@@ -72,10 +72,10 @@ func (r *reader) domain(c *Config, root *yaml.Node, merge bool) {
 		l = &level{name: d.domain, file: r.file, line: d.line}
 		c.domains[d.domain] = l
 	case !merge: // the rules of both files count all the same
-		r.report(d.line, fmt.Sprintf("domain: %q is also in %s, line %d: put its descriptors into one file, or set envoy.merge_domains in the policy", d.domain, l.file, l.line))
+		r.report(d.line, fmt.Sprintf("domain: %q is also in %s, line %d: put its descriptors into one file, or set envoy.merge_domains in the policy", hideKeys(d.domain), l.file, l.line))
 	}
 	if isEmpty(d.descriptors) {
-		r.warn(d.line, fmt.Sprintf("domain: %q has no descriptors, so its requests are not limited", d.domain))
+		r.warn(d.line, fmt.Sprintf("domain: %q has no descriptors, so its requests are not limited", hideKeys(d.domain)))
 	}
 	r.children(c, l, d.domain, nil, d.descriptors)
 }
@@ -111,7 +111,7 @@ func (r *reader) children(c *Config, l *level, domain string, above []*level, li
 		}
 		switch same := l.children[child.name]; {
 		case same != nil: // it gets what this descriptor adds
-			r.report(item.Line, fmt.Sprintf("key: %q has its descriptor already, in %s, line %d: remove one of them", child.name, same.file, same.line))
+			r.report(item.Line, fmt.Sprintf("key: %q has its descriptor already, in %s, line %d: remove one of them", hideKeys(child.name), same.file, same.line))
 			if child = same; rule != nil && same.rule != nil {
 				rule = cmp.Or(r.old.ruleAt(domain, levels), same.rule)
 			}
@@ -152,7 +152,7 @@ func (r *reader) level(item *yaml.Node) (*level, *descriptor) {
 		l.shared = false
 	}
 	if d.limit == nil && isEmpty(d.descriptors) && r.mistakes == before {
-		r.warn(item.Line, l.name+": has no rate_limit, so its requests are not limited. If that is meant, write rate_limit: {unlimited: true}")
+		r.warn(item.Line, hideKeys(l.name)+": has no rate_limit, so its requests are not limited. If that is meant, write rate_limit: {unlimited: true}")
 	}
 	return l, d
 }
@@ -221,7 +221,7 @@ func (r *reader) unit(f *descriptor, line int) Unit {
 	case f.unit == "":
 		r.report(line, "unit: is required: "+all)
 	case unit == 0:
-		r.report(f.unitLine, fmt.Sprintf("unit: is %q, must be %s", f.unit, all))
+		r.report(f.unitLine, fmt.Sprintf("unit: is %q, must be %s", hideKeys(f.unit), all))
 	default:
 		if unit = unit.Times(max(f.multiplier, 1)); unit.Shortened() {
 			r.warn(f.unitLine, fmt.Sprintf("unit: the limit counts in 30 days, the longest window, so more than %d can pass per %v", f.limitOf, unit))
@@ -243,7 +243,7 @@ func (r *reader) warnUnused(c *Config) {
 			if !there[name{rule.Domain, other}] {
 				last := rule.levels[len(rule.levels)-1]
 				r.file = last.file
-				r.warn(last.line, fmt.Sprintf("replaces: no rule of the domain has the name %q", other))
+				r.warn(last.line, fmt.Sprintf("replaces: no rule of the domain has the name %q", hideKeys(other)))
 			}
 		}
 	}

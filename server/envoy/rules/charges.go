@@ -25,7 +25,8 @@ func (c *Config) CheckCharges(all []policy.EnvoyRule, path string) error {
 		default:
 			wrong.Problems = append(wrong.Problems, policy.Problem{
 				Line: charge.Line, Field: fmt.Sprintf("envoy.charges[%d]", i),
-				Text: fmt.Sprintf("the files of --envoy-config have no rule %q in the domain %q; %s", charge.Rule, charge.Domain, c.rulesOf(charge.Domain)),
+				Text: fmt.Sprintf("the files of --envoy-config have no rule %q in the domain %q; %s",
+					hideKeys(charge.Rule), hideKeys(charge.Domain), c.rulesOf(charge.Domain)),
 			})
 		}
 	}
@@ -52,10 +53,10 @@ func (c *Config) rulesOf(domain string) string {
 	return "its rules are " + listed(paths)
 }
 
-// listed returns the first maxNamed names, and how many more there are.
+// listed returns the first maxNamed names without API keys, and how many more there are.
 func listed(names []string) string {
 	if more := len(names) - maxNamed; more > 0 {
-		return fmt.Sprintf("%s and %d more", strings.Join(names[:maxNamed], ", "), more)
+		return fmt.Sprintf("%s and %d more", hideKeys(strings.Join(names[:maxNamed], ", ")), more)
 	}
-	return strings.Join(names, ", ")
+	return hideKeys(strings.Join(names, ", "))
 }

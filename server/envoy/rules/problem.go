@@ -12,7 +12,7 @@ const maxProblems = 20
 type Problem struct {
 	File string
 	Line int    // from 1; 0 if it concerns the whole file
-	Text string // what is wrong, and what to do
+	Text string // what is wrong, and what to do; it has nothing that looks like an API key
 }
 
 // String returns the problem on one line.

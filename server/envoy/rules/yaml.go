@@ -30,7 +30,7 @@ type reader struct {
 	unclear map[string]bool // the files in which a mistake may hide rules
 }
 
-// report adds a problem of the present file. line is 0 if it concerns the whole file.
+// report adds a problem of the present file. line is 0 if it concerns the whole file. What text quotes must have passed hideKeys.
 func (r *reader) report(line int, text string) {
 	r.mistakes++
 	if r.values <= maxValues+1 { // what follows from too many values is no further problem
@@ -52,7 +52,7 @@ func (r *reader) document(data []byte) *yaml.Node {
 	}
 	doc, problem := yamlfile.Format{MaxDepth: maxDepth, Lenient: true}.Load(data)
 	if problem != nil {
-		r.report(problem.Line, problem.Text)
+		r.report(problem.Line, hideKeys(problem.Text))
 		return nil
 	}
 	if doc.Ignored > 0 {
@@ -63,7 +63,7 @@ func (r *reader) document(data []byte) *yaml.Node {
 		return nil
 	}
 	if alias := endless(doc.Root, nil); alias != nil {
-		r.report(alias.Line, "the alias *"+alias.Value+" is part of what it stands for")
+		r.report(alias.Line, "the alias *"+hideKeys(alias.Value)+" is part of what it stands for")
 		return nil
 	}
 	r.warnOfRepeated(doc.Root)
@@ -77,7 +77,7 @@ func (r *reader) warnOfRepeated(n *yaml.Node) {
 		for i := 0; i+1 < len(n.Content); i += 2 {
 			name := n.Content[i]
 			if line, given := lines[name.Value]; given && name.Value != "<<" {
-				r.warn(name.Line, fmt.Sprintf("%s: replaces that of line %d: write it once", name.Value, line))
+				r.warn(name.Line, fmt.Sprintf("%s: replaces that of line %d: write it once", hideKeys(name.Value), line))
 			}
 			lines[name.Value] = name.Line
 		}
@@ -185,7 +185,7 @@ var names = strings.Fields(`domain key value descriptors rate_limit unit unit_mu
 func (r *reader) check(n *yaml.Node, skip ...string) {
 	for _, f := range r.fields(n) {
 		if !slices.Contains(names, f.name) {
-			r.report(f.line, f.name+": unknown field"+yamlfile.FieldHint(f.name, names))
+			r.report(f.line, hideKeys(f.name)+": unknown field"+yamlfile.FieldHint(f.name, names))
 			continue
 		}
 		if f.name == "metadata" || slices.Contains(skip, f.name) {
