@@ -1,7 +1,9 @@
 """The storage for the library limits, behind Flask-Limiter and slowapi, before real nodes."""
 
+import re
 import time
 import uuid
+from pathlib import Path
 
 import flask
 import flask_limiter
@@ -96,14 +98,51 @@ def test_what_cannot_be_held_names_the_remedy(nodes):
         windows(nodes.target, admin=nodes.nodes[0].grpc).clear(parse("1/minute"))
     with pytest.raises(NotImplementedError, match="memory://"):
         limiter.storage.reset()
-    with pytest.raises(SluiceError, match="30"):
-        limiter.hit(parse("1/year"))
+    with pytest.raises(SluiceError, match="the limit 1000 per 1 year: .*30d") as caught:
+        limiter.hit(parse("1000/year"), "secret")
+    assert "secret" not in str(caught.value)
+
+
+def test_what_is_left_of_redis_names_the_remedy():
+    address = free_address()
+    with pytest.raises(TypeError, match="storage_options: remove socket_connect_timeout; Sluice has timeout"):
+        windows(address, socket_connect_timeout=30)
+    for target in f"{address}/0", f"{address}?db=0", f":secret@{address}":
+        with pytest.raises(ValueError, match="password, path or query, as /0; write host:port") as caught:
+            windows(target)
+        assert "secret" not in str(caught.value)
+
+
+def test_the_policy_of_the_readme(tmp_path):
+    cluster = Cluster(tmp_path, 1)
+    readme = (Path(__file__).parents[1] / "README.md").read_text()
+    (tmp_path / "policy.yaml").write_text(re.search("(?s)```yaml\n(.*?)```", readme)[1])
+    try:
+        cluster.start()
+        app = flask_app(cluster.target, "k")
+        assert [app.get("/").status_code for _ in range(3)] == [200, 200, 429]
+    finally:
+        cluster.stop()
+
+
+def test_a_limit_of_a_year_makes_the_fallback_take_over_for_all_routes(nodes, caplog):
+    key = uuid.uuid4().hex
+    app = flask_app(nodes.target, key, in_memory_fallback_enabled=True)
+    (limiter,) = app.application.extensions["limiter"]
+    app.application.get("/year", endpoint="year")(limiter.limit("1000/year")(lambda: "ok"))
+    assert app.get("/year").status_code == 200
+    assert "the limit 1000 per 1 year" in caplog.text
+    assert not isinstance(limiter.limiter.storage, sluice.limits.SluiceStorage)
 
 
 def test_a_fallback_does_not_hide_a_wrong_strategy(nodes, caplog):
     assert flask_app(nodes.target, "k", strategy=None).get("/").status_code == 500
     caplog.clear()
     flask_app(nodes.target, "k", strategy=None, in_memory_fallback_enabled=True).get("/")
+    assert 'set the strategy to "moving-window"' in caplog.text
+    caplog.clear()
+    app = flask_app(nodes.target, "k", strategy=None, swallow_errors=True)
+    assert [app.get("/").status_code for _ in range(3)] == [200, 200, 200]
     assert 'set the strategy to "moving-window"' in caplog.text
 
 

@@ -269,6 +269,11 @@ def test_wrong_targets(target):
         Sluice(target)
 
 
+def test_an_address_in_place_of_a_client():
+    with pytest.raises(TypeError, match="limiter is a str.*use Sluice"):
+        SluiceMiddleware(None, limiter="a:7070", key=bearer())
+
+
 def test_wrong_arguments():
     with pytest.raises(TypeError, match="host:port"):
         Sluice(None)

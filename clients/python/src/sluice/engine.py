@@ -165,9 +165,12 @@ def addresses(target: str, tls: bool) -> list[str]:
     for address in found:
         if not address:
             raise ValueError(f"target {target!r}: an address is empty; write host:port, and commas between several")
-        if re.match("https?://", address):
-            raise ValueError(f"target {target!r}: {address} is a URL; write host:port, as sluice:7070")
-        if address.count(":") > 1 and not re.match(r"\[|(dns|ipv4|ipv6|unix|xds):", address):
+        has_resolver = re.match(r"(dns|ipv4|ipv6|unix|unix-abstract|xds):", address)
+        if not has_resolver and re.search("[/@?]", address):  # is not shown, as it may have a password
+            raise ValueError(
+                "target: an address has a scheme, password, path or query, as /0; write host:port, as sluice:7070"
+            )
+        if address.count(":") > 1 and not has_resolver and not address.startswith("["):
             host, _, port = address.rpartition(":")
             raise ValueError(f"target {target!r}: {address} is not clear; write [{host}]:{port}")
         if not tls and not re.search(r":\d+$", address) and not address.startswith("unix:"):

@@ -99,8 +99,8 @@ def id_of(request: HasHeaders, scope: MutableMapping[str, Any]) -> str:
 
 
 def check_client(limiter: object, wanted: type[Sluice | SyncSluice]) -> None:
-    """Raises TypeError if the limiter is the client for asyncio and that for threads is wanted, or the reverse."""
-    if isinstance(limiter, (Sluice, SyncSluice)) and not isinstance(limiter, wanted):
+    """Raises TypeError if the limiter is an address, or the other one of the clients for asyncio and for threads."""
+    if isinstance(limiter, (Sluice, SyncSluice, str)) and not isinstance(limiter, wanted):
         name = wanted.__name__
         raise TypeError(f"limiter is a {type(limiter).__name__}, which does not work here: use {name}, or Fake{name}")
 

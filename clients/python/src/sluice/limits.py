@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import hashlib
 import logging
+import re
 import time
 from typing import Any, NoReturn
 
@@ -42,6 +43,8 @@ class SluiceStorage(Storage, MovingWindowSupport):
         **options: Any,
     ) -> None:
         super().__init__(uri, wrap_exceptions=wrap_exceptions)
+        if unknown := ", ".join(sorted(options.keys() - {"timeout", "fail", "tls", "token_file"})):
+            raise TypeError(f"storage_options: remove {unknown}; Sluice has timeout, fail, tls and token_file")
         self._limiter = SyncSluice(uri.partition("://")[2].rstrip("/"), **options)
         self._admin = admin
         self._admin_credentials = Credentials(admin_tls, admin_token_file)
@@ -95,16 +98,21 @@ class SluiceStorage(Storage, MovingWindowSupport):
 
     def _decide(self, key: str, limit: int, expiry: int, cost: int) -> Decision:
         """Raises SluiceError for a denial that the limit is not the cause of, which would become a 429."""
+        window = f"{limit}/{expiry}s"
         try:
-            decision = self._limiter.check(_name(key), tier=f"={limit}/{expiry}s", cost=cost)
+            decision = self._limiter.check(_name(key), tier=f"={window}", cost=cost)
             if decision.reason == "key_unknown":
                 raise SluiceError("the policy refuses the keys of this storage: use nodes without require_known_keys")
             if decision.reason == "table_full":
                 raise undecided("the node holds as many keys as it may")
-        except SluiceError as error:
-            if not isinstance(error, Undecided):  # a fallback to memory would hide the cause
-                log.error("the limiter refused a call: %s", error)
+        except Undecided:
             raise
+        except SluiceError as error:
+            written = re.search(r"/(\d+)/(\d+)/([a-z]+)$", key)  # as in get
+            name = written.expand(r"\1 per \2 \3") if written else window
+            problem = f"the limiter refused a call with the limit {name}: {error}"
+            log.error(problem)  # a fallback to memory would hide the cause
+            raise SluiceError(problem, error.code, error.status) from None
         return decision
 
 
