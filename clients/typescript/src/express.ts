@@ -2,6 +2,7 @@ import type { IncomingMessage, ServerResponse } from 'node:http'
 /** @ts-ignore Without the types of Express these are any. */
 import type { Request, Response } from 'express'
 import { bodyOf, decide, refusalOfThrown, setHeaders, type LimitOptions } from './http.js'
+import { checkLimiter } from './options.js'
 import type { Sluice } from './sluice.js'
 
 type Next = (error?: unknown) => void
@@ -16,6 +17,7 @@ export function rateLimit(
   limiter: Sluice,
   options: LimitOptions<Request, Response>,
 ): (request: IncomingMessage, response: ServerResponse, next: Next) => void {
+  checkLimiter(limiter)
   return (request, response, next) => {
     limit(limiter, options, request as Request, response as Response).then(passes => (passes ? next() : undefined), next)
   }

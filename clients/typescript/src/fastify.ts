@@ -1,5 +1,6 @@
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify'
 import { bodyOf, decide, refusalOfThrown, setHeaders, type LimitOptions } from './http.js'
+import { checkLimiter } from './options.js'
 import type { Sluice } from './sluice.js'
 
 export interface FastifyLimitOptions extends LimitOptions<FastifyRequest, FastifyReply> {
@@ -13,6 +14,7 @@ export interface FastifyLimitOptions extends LimitOptions<FastifyRequest, Fastif
  *     app.register(rateLimit, { limiter, key: bearer('sk_live_') })
  */
 export async function rateLimit(app: FastifyInstance, options: FastifyLimitOptions): Promise<void> {
+  checkLimiter(options.limiter)
   app.addHook('onRequest', async (request, reply) => {
     const verdict = await decide(options.limiter, options, request, request.headers)
     // Headers of the reply would be lost if a route writes to the raw response, as streams of events do.

@@ -180,6 +180,11 @@ export function targetsOf(target: string): string[] {
   return [...new Set(all)]
 }
 
+/** Throws an error if something else is given for a client, such as its address. */
+export function checkLimiter(limiter: { check: unknown } | undefined): void {
+  if (typeof limiter?.check !== 'function') throw wrong('limiter', "is no client: give one such as new Sluice('127.0.0.1:7070')")
+}
+
 /** Throws an error that names the option that is wrong. */
 export function checkOptions(o: SluiceOptions): void {
   if (o.fail !== undefined && o.fail !== 'open' && o.fail !== 'closed') throw wrong('fail', `is ${String(o.fail)}, must be open or closed`)

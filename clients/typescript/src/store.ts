@@ -1,7 +1,8 @@
 import { AsyncLocalStorage } from 'node:async_hooks'
 import { createHash } from 'node:crypto'
 import type { Decision } from './decision.js'
-import { identityOf } from './options.js'
+import { SluiceError } from './errors.js'
+import { checkLimiter, identityOf } from './options.js'
 import type { Sluice, Tentative } from './sluice.js'
 
 export interface StoreOptions {
@@ -32,7 +33,7 @@ interface Hit {
   takeBack?: () => Promise<void>
 }
 
-const wrongLimit = "the option limit is not the limit of a key's tier, which decides, so clients see wrong numbers: set it to that of the tier, by a function if keys differ"
+const ownLimits = "limits that the policy's call_limits allows, as { tier: '=5/15m' }"
 const unseenLimit = "the option limit is a function, whose result a store cannot check: unless it returns the limit of the key's tier, clients see wrong numbers. If all keys have the same, give that number"
 
 /** The prefixes of each limiter's stores. Without them two stores could share a count, and nobody would be told. */
@@ -51,6 +52,7 @@ export class SluiceStore {
   readonly #tier: string | undefined
   #limit: number | undefined // absent if it is a function, whose result a store never sees
   #windowMs = 60_000
+  #isPeriodCompared = false
   /**
    * The hits of the request at hand, if requests may be skipped. `decrement` gets only a key, and is called for refused requests
    * too: without this each of those would free the unit of another request.
@@ -61,6 +63,7 @@ export class SluiceStore {
   readonly #warned = new Set<string>()
 
   constructor(limiter: Sluice, { tier, prefix }: StoreOptions = {}) {
+    checkLimiter(limiter)
     this.#limiter = limiter
     this.#tier = tier
     this.prefix = prefix ?? (tier && tier !== '@organization' ? `${tier}:` : '')
@@ -91,9 +94,8 @@ export class SluiceStore {
   async increment(key: string): Promise<Hits> {
     const hit: Hit = { key }
     this.#hits?.enterWith([hit, ...(this.#hits.getStore() ?? [])]) // before any await, so that the caller keeps it
-    const { decision: d, takeBack } = await this.#decide(key, name => (this.#hits ? this.#reserve(name) : this.#check(name, 1)))
+    const { decision: d, takeBack } = await this.#decide(key, name => this.#count(name))
     hit.takeBack = takeBack
-    if (d.decided && !isBarred(d) && d.limit > 0 && d.limit !== this.#limit) this.#warn(this.#limit === undefined ? unseenLimit : wrongLimit)
     if (!d.allowed) return { totalHits: this.#tooMany(d), resetTime: this.#resetOf(d) }
     // The middleware skips no request that ends after resetTime, so that must not come before the request's own unit leaves.
     const resetTime = this.#resetOf(d, takeBack ? this.#windowMs : 0)
@@ -131,12 +133,39 @@ export class SluiceStore {
     return ask(key)
   }
 
+  /** Counts a request, and warns if the middleware's options are not those of the tier. */
+  async #count(name: string): Promise<Tentative> {
+    const answer = await (this.#hits ? this.#reserve(name) : this.#check(name, 1))
+    const d = answer.decision
+    if (!d.decided || isBarred(d) || d.limit === 0) return answer
+    if (this.#limit === undefined) this.#warn(unseenLimit)
+    else if (d.limit !== this.#limit) this.#warnOfOption('limit', this.#limit, d.limit)
+    if (!this.#isPeriodCompared) await this.#comparePeriod(name, d.limit)
+    return answer
+  }
+
+  /** Takes a call of its own, as usual decisions have no periods. If that fails, the next request tries again. */
+  async #comparePeriod(name: string, limit: number): Promise<void> {
+    this.#isPeriodCompared = true
+    const d = await this.#limiter.check(name, { tier: this.#tier, cost: 0, explain: true }).catch(() => undefined)
+    this.#isPeriodCompared = d?.decided ?? false
+    const periods = d?.windows.filter(w => w.limit === limit).map(w => w.perMs) ?? []
+    if (periods.length > 0 && !periods.includes(this.#windowMs)) this.#warnOfOption('windowMs', this.#windowMs, periods[0]!)
+  }
+
   async #check(name: string, cost: number): Promise<Tentative> {
-    return { decision: await this.#limiter.check(name, { tier: this.#tier, cost, explain: this.#limit === undefined }) }
+    return { decision: await this.#limiter.check(name, { tier: this.#tier, cost, explain: this.#limit === undefined }).catch(this.#nameTier) }
   }
 
   #reserve(name: string): Promise<Tentative> {
-    return this.#limiter.countTentatively(name, { tier: this.#tier, ttlMs: Math.min(Math.max(Math.ceil(this.#windowMs), 1000), 600_000) })
+    return this.#limiter.countTentatively(name, { tier: this.#tier, ttlMs: Math.min(Math.max(Math.ceil(this.#windowMs), 1000), 600_000) }).catch(this.#nameTier)
+  }
+
+  /** Throws the error again, with the store's tier if it is about that: nodes repeat nothing of a call. */
+  readonly #nameTier = (error: unknown): never => {
+    if (!(error instanceof SluiceError) || !/^\S*tier: /.test(error.message)) throw error
+    const message = `SluiceStore with the tier '${this.#tier ?? ''}': ${error.message}. Give it a tier of the nodes' policy, or ${ownLimits}`
+    throw new SluiceError({ grpc: error.grpc, info: error.code, message })
   }
 
   /** Returns a number of hits that the middleware refuses. */
@@ -153,9 +182,14 @@ export class SluiceStore {
     return new Date(Date.now() + Math.max(minMs, sureMs, d.allowed ? d.resetMs : (d.retryAfterMs ?? this.#windowMs)))
   }
 
-  #warn(problem: string): void {
-    if (!this.#warned.has(problem)) this.#limiter.log.warn(`sluice: SluiceStore with the prefix '${this.prefix}': ${problem}`)
-    this.#warned.add(problem)
+  #warnOfOption(option: string, given: number, ofTier: number): void {
+    const problem = `the option ${option} is ${given}, but a key's tier has ${ofTier}. What counts is ${ofTier}, and clients see wrong numbers`
+    this.#warn(`${problem}: set it to that of the tier, or give the store ${ownLimits}`, option)
+  }
+
+  #warn(problem: string, cause = problem): void {
+    if (!this.#warned.has(cause)) this.#limiter.log.warn(`sluice: SluiceStore with the prefix '${this.prefix}': ${problem}`)
+    this.#warned.add(cause)
   }
 }
 

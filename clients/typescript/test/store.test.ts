@@ -1,10 +1,13 @@
 // SluiceStore behind express-rate-limit.
 import assert from 'node:assert/strict'
 import { createHash } from 'node:crypto'
+import { readFileSync } from 'node:fs'
 import { test, type TestContext } from 'node:test'
 import express from 'express'
+import fastify from 'fastify'
 import { rateLimit, type Options } from 'express-rate-limit'
-import { FakeSluice, SluiceStore, type Sluice } from '@overten/sluice'
+import { FakeSluice, rateLimit as middleware, SluiceStore, type Sluice } from '@overten/sluice'
+import { rateLimit as plugin } from '@overten/sluice/fastify'
 import { Cluster, connect, listen, until } from './nodes.js'
 
 const sha256 = (key: string) => createHash('sha256').update(key).digest('hex')
@@ -127,8 +130,50 @@ test('the tier decides, and another limit brings one warning', async t => {
     const warnings: string[] = []
     const { answers } = await serve(t, { limit, store: new SluiceStore(new FakeSluice({ limit: 3, log: logTo(warnings) })) })
     assert.match(await answers([200, 200, 200, 200]), /^(200\/\d+ ){3}429\/0$/)
-    assert.match(warnings.join('\n'), /^.*set it to that of the tier.*$/)
+    assert.match(warnings.join('\n'), new RegExp(`^.*limit is ${limit}, but a key's tier has 3. What counts is 3,.*set it to that of the tier.*$`))
   }
+})
+
+test('another windowMs, or none, brings one warning', async t => {
+  const { limiter, warnings } = await start(t, 'call_limits: {}\n')
+  const cases = [{}, { windowMs: 3_600_000 }, { windowMs: 3_600_000, skipFailedRequests: true }]
+  for (const [i, options] of cases.entries()) {
+    const { answers } = await serve(t, { limit: 4, ...options, store: new SluiceStore(limiter, { tier: '=4/15m', prefix: i < 2 ? `${i}:` : '' }) })
+    assert.equal(await answers([200, 200]), '200/3 200/2')
+    assert.match(warnings.splice(0).join('\n'), new RegExp(`^.*windowMs is ${options.windowMs ?? 60_000}, but a key's tier has 900000.*$`))
+  }
+})
+
+test('the example of the README works with its policy', async t => {
+  const section = readFileSync('node_modules/@overten/sluice/README.md', 'utf8').split('## express-rate-limit')[1]!
+  const [policy, code] = [...section.matchAll(/```\w+\n(.*?)```/gs)].map(block => block[1]!)
+  const warnings: string[] = []
+  const limiter = await connect(t, (await Cluster.start(t, 1, [], policy)).target, { log: logTo(warnings) })
+  const app = express()
+  new Function('app', 'limiter', 'rateLimit', 'SluiceStore', code!.replace(/^(import|const limiter) .*/gm, ''))(app, limiter, rateLimit, SluiceStore)
+  const url = await listen(t, app.use((_, response) => void response.end()))
+  const statuses = []
+  for (const path of ['api', ...Array(5).fill('login')]) statuses.push((await fetch(`${url}/${path}`)).status)
+  assert.deepEqual([statuses, warnings], [[200, 200, 200, 200, 200, 429], []])
+})
+
+test('an error about the tier names it', async t => {
+  const { limiter } = await start(t)
+  for (const tier of ['logn', '=4/15m']) {
+    const { code } = await limiter.check('a', { tier }).catch(error => error)
+    for (const prefix of [undefined, '']) {
+      const store = new SluiceStore(limiter, { tier, prefix })
+      rateLimit({ store, skipFailedRequests: true })
+      await assert.rejects(store.increment('a'), { code, stack: new RegExp(`with the tier '${tier}': .*Give it a tier of the nodes' policy`) })
+    }
+  }
+})
+
+test('an address in place of a client fails at the start', async () => {
+  const [limiter, remedy] = ['127.0.0.1:1' as never, /limiter: is no client.*new Sluice/]
+  assert.throws(() => new SluiceStore(limiter), remedy)
+  assert.throws(() => middleware(limiter, { key: () => 'a' }), remedy)
+  await assert.rejects(async () => fastify().register(plugin, { limiter, key: () => 'a' }).ready(), remedy)
 })
 
 test('skipped requests do not count', async t => {
