@@ -69,12 +69,16 @@ var rules = []struct {
 	{"server", "", "github.com/spf13/", "only the command knows its flags"},
 	{"server/admin", "", module + "proto/sluice/v1", "faces for gateways alone speak the public proto"},
 	{"server/metrics", "", module + "proto/sluice/v1", "faces for gateways alone speak the public proto"},
-	{"server/rpc", "", module + "server/trace", "package rpc has an interface of its own for the tracer"},
-	{"server/httpauth", "", module + "server/rpc", "faces know each other by the API only"},
-	{"server/envoy", "", module + "server/rpc", "faces know each other by the API only"},
+	{"server/decide", "", module + "server/trace", "package decide has an interface of its own for the tracer"},
+	{"server/decide", "", "net", "it knows no port"},
+	{"server/httpauth", "", module + "server/rpc", "ports do not know each other"},
+	{"server/envoy", "", module + "server/rpc", "ports do not know each other"},
+	{"server/rpc", "", module + "cluster/peer", "a port translates, and package decide asks the cluster"},
+	{"server/httpauth", "", module + "cluster", "a port translates, and package decide asks the cluster"},
+	{"server/envoy", "", module + "cluster", "a port translates, and package decide asks the cluster"},
 	{"", "server/trace", "go.opentelemetry.io/", "one package exports traces"},
 	{"", "server/envoy", "github.com/envoyproxy/", "one package speaks Envoy's protocols"},
-	{"", "server/ietf", "github.com/dunglas/httpsfv", "one package writes structured fields"},
+	{"", "server/answer", "github.com/dunglas/httpsfv", "one package writes structured fields"},
 }
 
 func TestDependenciesPointOneWay(t *testing.T) {

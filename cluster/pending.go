@@ -61,7 +61,7 @@ func pendingCall(c *peer.Call) *peer.Call {
 		return &p
 	}
 	return &peer.Call{
-		Kind: peer.Acquire, Key: c.Key, Tier: c.Tier, Of: c.Of, Listed: c.Listed, Cost: c.Cost, HasCost: true, Trace: c.Trace, Peek: c.Peek,
+		Kind: peer.Acquire, Key: c.Key, Tier: c.Tier, Of: c.Of, Cost: c.Cost, HasCost: true, Trace: c.Trace, Peek: c.Peek,
 		Run: limiter.RunHashOf(rand.Uint64(), rand.Uint64()), Nonce: rand.Uint64(), TTL: limiter.MinTTL, NoSlot: true, Pending: true,
 	}
 }

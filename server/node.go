@@ -17,6 +17,7 @@ import (
 	"github.com/overten/sluice/limiter"
 	"github.com/overten/sluice/limiter/policy"
 	"github.com/overten/sluice/server/admin"
+	"github.com/overten/sluice/server/decide"
 	"github.com/overten/sluice/server/envoy"
 	"github.com/overten/sluice/server/httpauth"
 	"github.com/overten/sluice/server/keynames"
@@ -68,6 +69,7 @@ type Node struct {
 	log      *slog.Logger
 	table    *limiter.Table
 	clock    rpc.Clock
+	decider  *decide.Service
 	rpc      *rpc.Server
 	grpcLis  net.Listener
 	cluster  *cluster.Node    // nil: the node has no cluster
@@ -238,25 +240,28 @@ func (n *Node) join(c *Config, secrets limiter.Secrets) (err error) {
 // serve starts the servers and the background goroutines.
 func (n *Node) serve(c *Config, secrets limiter.Secrets) {
 	hasher := limiter.NewHasher(secrets, c.partitions)
-	of := rpc.Config{
-		Table: n.table, Hasher: hasher, Sealer: limiter.NewSealer(secrets, c.partitions),
-		Policy: c.Policy, Clock: n.clock, Log: c.Log, Metrics: n.metrics, TopKeys: n.topKeys, Requests: n.requests, Seen: &n.seen,
-		Options: securerpc.ServerOptions(n.guards.grpc), NotReady: n.notReady, WhyUndecided: n.whyUndecided,
+	of := decide.Config{
+		Table: n.table, Hasher: hasher, Sealer: limiter.NewSealer(secrets, c.partitions), Policy: c.Policy, Clock: n.clock, Log: c.Log,
+		Metrics: n.metrics, TopKeys: n.topKeys, Requests: n.requests, Seen: &n.seen, WhyUndecided: n.whyUndecided,
 	}
+	port := rpc.Config{Options: securerpc.ServerOptions(n.guards.grpc), NotReady: n.notReady}
 	if n.cluster != nil {
-		of.Cluster, of.Topology = n.cluster, topology{n.cluster}
+		of.Cluster, port.Topology = n.cluster, topology{n.cluster}
 	}
 	if n.tracer != nil {
 		of.Tracer = n.tracer
 	}
 	n.metrics.SetReader(n.readings)
-	n.rpc = rpc.NewServer(of)
+	n.decider = decide.New(of)
+	port.Decider = n.decider
+	n.rpc = rpc.NewServer(port)
+	n.decider.SetGate(n.rpc.Gate())
 	if n.cluster != nil {
 		n.cluster.SetGate(n.rpc.Gate())
 	}
 	envoy.Register(n.rpc, envoy.Config{
-		Limiter: n.rpc.Local(), RateLimit: c.EnvoyRateLimit, Authz: c.EnvoyAuthz, Fields: c.HTTPFields, DefaultLimit: n.rpc.DefaultLimit, Now: n.wallTime,
-		Rules: n.rulesForEnvoy, Keys: n.rpc.Local(), Hasher: hasher, Uncounted: n.metrics.Domain(""), Invalid: n.reportEnvoy,
+		Decider: n.decider, RateLimit: c.EnvoyRateLimit, Authz: c.EnvoyAuthz, Fields: c.HTTPFields,
+		Rules: n.rulesForEnvoy, Uncounted: n.metrics.Domain(""), Invalid: n.reportEnvoy,
 	})
 	ctx, stop := context.WithCancel(context.Background())
 	n.stop = stop
@@ -283,8 +288,8 @@ func (n *Node) serve(c *Config, secrets limiter.Secrets) {
 // serveHTTP starts the server for gateways that ask over HTTP.
 func (n *Node) serveHTTP(c *Config) {
 	n.http = httpauth.NewServer(httpauth.Config{
-		Limiter: n.rpc.Local(), Log: c.Log, Tokens: n.guards.tokens, Fields: c.HTTPFields,
-		DefaultLimit: n.rpc.DefaultLimit, Now: n.wallTime, NotReady: n.notReady, Guard: n.guards.http,
+		Decider: n.decider, Log: c.Log, Tokens: n.guards.tokens, Fields: c.HTTPFields,
+		NotReady: n.notReady, Guard: n.guards.http,
 	})
 	n.workers.Go(func() { n.reportFailure(n.http.Serve(n.httpLis)) })
 	n.guards.http.WarnIfOpen("gateways that ask over HTTP", n.httpLis.Addr())

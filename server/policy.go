@@ -133,9 +133,9 @@ func (n *Node) SetPolicy(p *policy.Policy) {
 func (n *Node) setPolicyLocked(p *policy.Policy) {
 	n.policy = p
 	if n.cluster != nil {
-		n.cluster.SetRules(n.rulesLocked()) // first, as n.rpc may ask the cluster about the new tiers at once
+		n.cluster.SetRules(n.rulesLocked()) // first, as calls may ask the cluster about the new tiers at once
 	}
-	n.rpc.SetPolicy(p)
+	n.decider.SetPolicy(p)
 	if n.admin != nil {
 		n.admin.SetPolicy(p)
 	}

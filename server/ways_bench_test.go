@@ -47,7 +47,7 @@ func BenchmarkGateways(b *testing.B) {
 		}
 	})
 	services := make(registry)
-	envoy.Register(services, envoy.Config{Limiter: n.rpc.Local(), Keys: n.rpc.Local(), RateLimit: true, Authz: true, DefaultLimit: n.rpc.DefaultLimit, Now: n.wallTime})
+	envoy.Register(services, envoy.Config{Decider: n.decider, RateLimit: true, Authz: true})
 	b.Run("ratelimit", func(b *testing.B) {
 		services.measure(b, "envoy.service.ratelimit.v3.RateLimitService", &ratelimitv3.RateLimitRequest{
 			Domain: "api", Descriptors: []*commonv3.RateLimitDescriptor{{Entries: []*commonv3.RateLimitDescriptor_Entry{{Key: "api_key", Value: key}}}},

@@ -1,7 +1,6 @@
 package peer
 
 import (
-	"crypto/sha256"
 	"time"
 
 	"github.com/overten/sluice/limiter"
@@ -28,8 +27,6 @@ type Call struct {
 
 	// Of is the tier as this node's policy has it; nil: whoever decides looks it up by its name. It is not sent.
 	Of *limiter.Tier
-	// Listed is the SHA-256 by which this node's policy lists the key; zero: it does not. It is not sent.
-	Listed [sha256.Size]byte
 
 	Cost    uint32 // in units. Check; Acquire and Release: if HasCost
 	HasCost bool   // Acquire: the windows of the tier count too, even if Cost is 0. Release: Cost is what the run has really cost
@@ -39,7 +36,7 @@ type Call struct {
 	Run       limiter.RunHash // Acquire, as the next four: see limiter.Acquisition
 	RunID     string
 	TaskID    string
-	RequestID string // Check too, for the log of the node that was asked: it is not sent then
+	RequestID string
 	Nonce     uint64
 	// TTL is how long the lease lives without a renewal: Acquire, Renew. A Release with a TTL ends no lease: it gives back Cost units
 	// that were admitted in the last TTL, see limiter.Table.GiveBack. Nodes of earlier versions look for the lease, and do nothing.

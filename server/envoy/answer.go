@@ -11,7 +11,7 @@ import (
 	"google.golang.org/grpc/mem"
 	"google.golang.org/protobuf/encoding/protowire"
 
-	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
+	"github.com/overten/sluice/server/decide"
 )
 
 // Answers of the rate limit service are encoded here, as protobuf would: its messages, with an allocation for each of their parts, took half
@@ -42,15 +42,15 @@ func describeRateLimit() *grpc.ServiceDesc {
 	return &d
 }
 
-// encodeAnswer returns a RateLimitResponse. A decision is nil for a descriptor without a key.
-func encodeAnswer(code ratelimitv3.RateLimitResponse_Code, decisions []*sluicev1.Decision, h http.Header, body []byte) mem.Buffer {
+// encodeAnswer returns a RateLimitResponse. A result is nil for a descriptor without a key.
+func encodeAnswer(code ratelimitv3.RateLimitResponse_Code, results []*decide.Result, h http.Header, body []byte) mem.Buffer {
 	b := appendNumber(make([]byte, 0, 256), 1, uint64(code))
-	for _, d := range decisions {
+	for _, d := range results {
 		b = appendSmall(b, 2, func(b []byte) []byte {
 			if d == nil {
 				return appendNumber(b, 1, uint64(ratelimitv3.RateLimitResponse_OK))
 			}
-			return appendStatus(b, standingOf(d))
+			return appendStatus(b, d)
 		})
 	}
 	names := make([]string, 0, 8)
@@ -76,35 +76,15 @@ func appendHeader[T string | []byte](b []byte, name string, value T) []byte {
 	return append(b, value...)
 }
 
-// A standing is what the status of a descriptor says about its key.
-type standing struct {
-	allowed          bool
-	limit, remaining uint32
-	per              time.Duration // the length of the window that limit is of; 0: not known
-	reset            time.Duration
-}
-
-// standingOf returns what a decision says. d must not be nil.
-func standingOf(d *sluicev1.Decision) *standing {
-	s := &standing{allowed: d.GetAllowed(), limit: d.GetLimit(), remaining: d.GetRemaining(), reset: millis(d.GetResetAfterMs())}
-	for _, w := range d.GetWindows() {
-		if w.GetLimit() == d.GetLimit() && (w.GetRemaining() == d.GetRemaining() || !d.GetAllowed()) {
-			s.per = millis(w.GetPerMs())
-			break
-		}
-	}
-	return s
-}
-
 // appendStatus appends the fields of a DescriptorStatus.
-func appendStatus(b []byte, s *standing) []byte {
-	b = appendNumber(b, 1, uint64(limitCode(s.allowed)))
-	if s.limit > 0 {
+func appendStatus(b []byte, s *decide.Result) []byte {
+	b = appendNumber(b, 1, uint64(limitCode(s.Allowed)))
+	if s.Limit > 0 {
 		b = appendSmall(b, 2, func(b []byte) []byte { return appendLimit(b, s) })
 	}
-	b = appendNumber(b, 3, uint64(s.remaining))
+	b = appendNumber(b, 3, uint64(s.Remaining))
 	return appendSmall(b, 4, func(b []byte) []byte {
-		return appendNumber(appendNumber(b, 1, uint64(s.reset/time.Second)), 2, uint64(s.reset%time.Second))
+		return appendNumber(appendNumber(b, 1, uint64(s.Reset/time.Second)), 2, uint64(s.Reset%time.Second))
 	})
 }
 
@@ -116,12 +96,12 @@ func limitCode(allowed bool) ratelimitv3.RateLimitResponse_Code {
 }
 
 // appendLimit appends the fields of a RateLimit.
-func appendLimit(b []byte, s *standing) []byte {
-	b = appendNumber(b, 1, uint64(s.limit))
-	if s.per == 0 {
+func appendLimit(b []byte, s *decide.Result) []byte {
+	b = appendNumber(b, 1, uint64(s.Limit))
+	if s.Per == 0 {
 		return b
 	}
-	unit, times := unitsOf(s.per)
+	unit, times := unitsOf(s.Per)
 	b = appendNumber(b, 2, uint64(unit))
 	if times > 1 {
 		b = appendSmall(b, 4, func(b []byte) []byte { return appendNumber(b, 1, uint64(times)) })

@@ -1,6 +1,7 @@
 package envoy
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"net/http"
@@ -15,7 +16,8 @@ import (
 	"google.golang.org/grpc/metadata"
 
 	"github.com/overten/sluice/limiter/contract"
-	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
+	"github.com/overten/sluice/server/decide"
+	"github.com/overten/sluice/server/metrics"
 )
 
 const (
@@ -34,12 +36,6 @@ type route struct {
 	ttl   time.Duration // of a lease
 }
 
-// A result is the decision about a request, with the headers that Envoy is to add.
-type result struct {
-	denial          contract.Error // has no code if the request is allowed
-	toClient, toAPI http.Header    // headers of the answer, and of the request if it is allowed
-}
-
 // check decides the HTTP request that req describes. A denial is a result. The error is for an invalid configuration of
 // Envoy, or if no decision is possible.
 func (s *authz) check(ctx context.Context, req *authzRequest) (*authv3.CheckResponse, error) {
@@ -53,29 +49,28 @@ func (s *authz) check(ctx context.Context, req *authzRequest) (*authv3.CheckResp
 	if !contract.ValidRequestID(id) || contract.TellsKey(id, key) {
 		id, changed = rand.Text(), true
 	}
-	var r result
-	switch ctx := withRequestMetadata(ctx, headers, id); {
-	case key == "":
-		r = s.resultOf(unknownKey)
-	case rt.lease:
-		r, err = s.acquire(ctx, key, rt, req.id)
-	default:
-		r, err = s.checkKey(ctx, key, rt)
+	r := unknownKey
+	if key != "" {
+		if r, err = s.decideRequest(withTrace(ctx, headers), id, rt.item(key, req.id, s.Fields)); err != nil {
+			return nil, err
+		}
 	}
-	if err != nil {
-		return nil, err
+	toClient, denial := s.forClient(&r)
+	toClient.Set(contract.HeaderRequestID, id)
+	if denial.Code != "" {
+		return denyResponse(denial, toClient), nil
 	}
-	r.toClient.Set(contract.HeaderRequestID, id)
-	if r.denial.Code != "" {
-		return denyResponse(r.denial, r.toClient), nil
+	toAPI := make(http.Header)
+	if r.Lease != nil {
+		toAPI.Set(leaseHeader, r.Lease.ID)
 	}
 	if changed {
-		r.toAPI.Set(contract.HeaderRequestID, id)
+		toAPI.Set(contract.HeaderRequestID, id)
 	}
 	return &authv3.CheckResponse{
 		Status: &spb.Status{Code: int32(codes.OK)},
 		HttpResponse: &authv3.CheckResponse_OkResponse{OkResponse: &authv3.OkHttpResponse{
-			Headers: headerOptions(r.toAPI), ResponseHeadersToAdd: headerOptions(r.toClient),
+			Headers: headerOptions(toAPI), ResponseHeadersToAdd: headerOptions(toClient),
 		}},
 	}, nil
 }
@@ -107,63 +102,37 @@ func routeOf(extensions map[string]string) (route, error) {
 	return r, nil
 }
 
-// checkKey decides a request that is not a run.
-func (s *authz) checkKey(ctx context.Context, key string, rt route) (result, error) {
-	answer, err := s.Limiter.Check(ctx, &sluicev1.CheckRequest{Key: key, Tier: rt.tier, Cost: &rt.cost, Explain: s.Fields})
-	if err != nil {
-		return result{}, err
+// item returns a request of the route as an item. envoyID is Envoy's id for the request, or "". It is the same if Envoy repeats the call, so a
+// run never takes two slots.
+func (r route) item(key, envoyID string, explain bool) decide.Item {
+	item := decide.Item{Key: key, Tier: r.tier, Cost: r.cost, HasCost: true, Explain: explain}
+	if r.lease {
+		item.Run = &decide.Run{ID: cmp.Or(envoyID, rand.Text()), TTL: r.ttl}
 	}
-	return s.resultOf(answer.GetDecision()), nil
+	return item
 }
 
-// resultOf returns the result of a check whose decision is d.
-func (s *authz) resultOf(d *sluicev1.Decision) result {
-	r := result{toClient: s.headersOf(d), toAPI: make(http.Header)}
-	if !d.GetAllowed() {
-		r.denial = completeDenial(contract.Denial(d.GetReason().String()), r.toClient)
+// decideRequest decides the item of a client's request with that id.
+func (s *authz) decideRequest(ctx context.Context, id string, item decide.Item) (_ decide.Result, err error) {
+	method := metrics.Check
+	if item.Run != nil {
+		method = metrics.Acquire
 	}
-	return r
+	c := s.Decider.Begin(ctx, method, id)
+	defer sendRequestID(ctx, &c, false, &err) // else the answer has it
+	defer c.End(&err)
+	return c.One(item)
 }
 
-// acquire decides a request that is a run. It takes a slot and the request's cost, or neither. id is Envoy's id for the
-// request. It is the same if Envoy repeats the call, so a run never takes two slots.
-func (s *authz) acquire(ctx context.Context, key string, rt route, id string) (result, error) {
-	if id == "" {
-		id = rand.Text()
+// withTrace returns a context with the trace context of the client's request, if that has one, in place of that of Envoy's call.
+func withTrace(ctx context.Context, headers map[string]string) context.Context {
+	parent := headers["traceparent"]
+	if parent == "" {
+		return ctx
 	}
-	answer, err := s.Limiter.Acquire(ctx, &sluicev1.AcquireRequest{
-		Key: key, Tier: rt.tier, RunId: id, TtlMs: uint32(rt.ttl / time.Millisecond), RequestCost: &rt.cost,
-	})
-	if err != nil {
-		return result{}, err
-	}
-	r := result{toClient: s.headersOf(answer.GetDecision()), toAPI: make(http.Header)}
-	if answer.GetGranted() {
-		r.toAPI.Set(leaseHeader, answer.GetLeaseId())
-		return r, nil
-	}
-	wait := millis(answer.GetRetryAfterMs())
-	if wait > 0 {
-		contract.SetRetryAfter(r.toClient, wait)
-	}
-	r.denial = completeDenial(contract.RunDenial(answer.GetReason().String(), wait), r.toClient)
-	return r, nil
-}
-
-// withRequestMetadata returns a context with the id and the trace context of the client's request. The limiter then uses them in
-// place of those of Envoy's call.
-func withRequestMetadata(ctx context.Context, headers map[string]string, id string) context.Context {
-	md, _ := metadata.FromIncomingContext(ctx) // a copy
-	if md == nil {
-		md = make(metadata.MD)
-	}
-	md.Set("x-request-id", id)
-	if parent := headers["traceparent"]; parent != "" {
-		md.Set("traceparent", parent)
-		md.Delete("tracestate")
-		if state := headers["tracestate"]; state != "" {
-			md.Set("tracestate", state)
-		}
+	md := metadata.Pairs("traceparent", parent)
+	if state := headers["tracestate"]; state != "" {
+		md.Set("tracestate", state)
 	}
 	return metadata.NewIncomingContext(ctx, md)
 }

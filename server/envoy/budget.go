@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/overten/sluice/limiter"
+	"github.com/overten/sluice/server/decide"
 	"github.com/overten/sluice/server/envoy/rules"
 )
 
@@ -60,7 +61,7 @@ func (s *rateLimit) settleBudgets(ctx context.Context, all []ruling, together bo
 		if r.activeRule == nil || r.Unlimited || r.charge {
 			continue
 		}
-		if r.looks && s.markers.due(s.markerOf(r), s.Now()) {
+		if r.looks && s.markers.due(s.markerOf(r), s.Decider.Now()) {
 			s.askMarker(ctx, r, 1)
 		}
 		if r.over && r.hits > 1 && (r.left > 0 || together) && s.isBudget(ctx, r) {
@@ -83,12 +84,12 @@ func (s *rateLimit) settleBudgets(ctx context.Context, all []ruling, together bo
 
 // markerOf returns the marker of the ruling's rule.
 func (s *rateLimit) markerOf(r *ruling) limiter.Key {
-	return s.Hasher.Rule(rules.AppendMarker(nil, r.Domain, r.matched, r.entries))
+	return s.Decider.Hasher.Rule(rules.AppendMarker(nil, r.Domain, r.matched, r.entries))
 }
 
 // isBudget reports whether any node has had a look at the ruling's rule within budgetPeriod.
 func (s *rateLimit) isBudget(ctx context.Context, r *ruling) bool {
-	return s.markers.has(s.markerOf(r), s.Now()) || s.askMarker(ctx, r, 0)
+	return s.markers.has(s.markerOf(r), s.Decider.Now()) || s.askMarker(ctx, r, 0)
 }
 
 // askMarker counts cost for the marker of the ruling's rule, and reports whether the marker has any units. It returns false if no node
@@ -103,7 +104,7 @@ func (s *rateLimit) askMarker(ctx context.Context, r *ruling, cost limiter.Cost)
 		ctx, cancel = context.WithTimeout(ctx, time.Until(deadline)/2)
 		defer cancel()
 	}
-	d, err := s.checkKey(ctx, limiter.KeyCheck{Key: s.markerOf(r), Tier: tier, Cost: cost, Explain: true})
+	d, err := s.checkRule(ctx, decide.Item{Rule: &decide.Rule{Key: s.markerOf(r), Tier: tier}, Cost: uint32(cost), Explain: true})
 	return err == nil && len(d.Windows) > 0 && d.Windows[0].Used > 0
 }
 
@@ -112,7 +113,7 @@ func (s *rateLimit) askMarker(ctx context.Context, r *ruling, cost limiter.Cost)
 func (s *rateLimit) takeRest(ctx context.Context, r *ruling) error {
 	for try := 0; try < maxTakes && r.left > 0; try++ {
 		cost := min(r.hits, limiter.Cost(r.left))
-		d, err := s.checkKey(ctx, limiter.KeyCheck{Key: r.key, Tier: r.tier, Cost: cost})
+		d, err := s.checkRule(ctx, decide.Item{Rule: &decide.Rule{Key: r.key, Tier: r.tier}, Cost: uint32(cost)})
 		if err != nil {
 			return err
 		}

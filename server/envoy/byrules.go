@@ -14,8 +14,7 @@ import (
 	"github.com/overten/sluice/limiter"
 	"github.com/overten/sluice/limiter/contract"
 	"github.com/overten/sluice/limiter/policy"
-	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
-	"github.com/overten/sluice/server/ietf"
+	"github.com/overten/sluice/server/decide"
 	"github.com/overten/sluice/server/metrics"
 )
 
@@ -29,7 +28,6 @@ func (s *rateLimit) byRules(ctx context.Context, set *Ruleset, req *ratelimitv3.
 		}
 	}
 	dropReplaced(all)
-	ctx = withoutHeader(ctx)
 	if err := s.decideRulings(ctx, set, all); err != nil {
 		return nil, err
 	}
@@ -49,7 +47,7 @@ func (s *rateLimit) byRules(ctx context.Context, set *Ruleset, req *ratelimitv3.
 	}
 	if refuser := longestRefusal(all); refuser != nil {
 		resp.OverallCode = ratelimitv3.RateLimitResponse_OVER_LIMIT
-		set.logDenial(refuser, s.Now())
+		set.logDenial(refuser, s.Decider.Now())
 		r, wait := longestWait(all, refuser)
 		resp.ResponseHeadersToAdd = s.headersByRule(set.of.Headers, r, wait)
 	} else if r := leastRemaining(all); r != nil {
@@ -59,7 +57,7 @@ func (s *rateLimit) byRules(ctx context.Context, set *Ruleset, req *ratelimitv3.
 }
 
 // hide returns what metrics show in place of a value that the files lack: what sluice inspect --key prints as its identity.
-func (s *rateLimit) hide(value string) string { return s.Hasher.Key(value).ID.String() }
+func (s *rateLimit) hide(value string) string { return s.Decider.Hasher.Key(value).ID.String() }
 
 // dropReplaced removes the rules that others of the same request replace.
 func dropReplaced(all []ruling) {
@@ -146,8 +144,7 @@ func (s *rateLimit) giveBack(ctx context.Context, set *Ruleset, r *ruling) error
 	if units == 0 || r.Limit == 0 {
 		return nil
 	}
-	_, err := s.Keys.GiveBack(ctx, r.key, units, r.Unit.Length())
-	return err
+	return s.Decider.GiveBack(ctx, r.key, units, r.Unit.Length())
 }
 
 // ask has the limiter decide rulings, all of which have a limit above 0.
@@ -155,21 +152,36 @@ func (s *rateLimit) ask(ctx context.Context, all []*ruling, together bool) error
 	if len(all) == 0 {
 		return nil
 	}
-	checks := make([]limiter.KeyCheck, len(all))
+	checks := make([]decide.Item, len(all))
 	for i, r := range all {
 		var err error
 		if checks[i], err = r.check(); err != nil {
 			return err
 		}
 	}
-	decisions, err := s.Keys.CheckKeys(ctx, checks, together)
+	results := make([]decide.Result, len(all))
+	var err error
+	if together {
+		err = s.decideTogether(ctx, checks, results)
+	} else {
+		_, err = s.decideEach(ctx, metrics.CheckBatch, checks, results)
+	}
 	if err != nil {
 		return err
 	}
 	for i, r := range all {
-		r.decided(&decisions[i])
+		r.decided(&results[i])
 	}
 	return nil
+}
+
+// decideTogether counts all items or none, in a call of its own.
+func (s *rateLimit) decideTogether(ctx context.Context, items []decide.Item, results []decide.Result) (err error) {
+	id := requestIDOf(ctx)
+	c := s.Decider.Begin(ctx, metrics.CheckBatch, id)
+	defer sendRequestID(ctx, &c, id != "", &err)
+	defer c.End(&err)
+	return c.Together(items, results)
 }
 
 // headersByRule returns the headers of an answer by the ruling r. names are those that the policy gives them, nil for Sluice's own,
@@ -187,13 +199,11 @@ func (s *rateLimit) headersByRule(names *policy.EnvoyHeaders, r *ruling, wait ti
 		}
 		return all
 	}
-	of := contract.RateLimit{Limit: r.Limit, Remaining: r.remaining, Reset: r.reset, RetryAfter: wait}
 	h := make(http.Header)
-	of.Set(h, s.Now())
+	contract.RateLimit{Limit: r.Limit, Remaining: r.remaining, Reset: r.reset, RetryAfter: wait}.Set(h, s.Decider.Now()) // also for a limit of 0
 	if s.Fields {
-		ietf.SetFields(h, &sluicev1.Decision{Windows: []*sluicev1.WindowState{{
-			Limit: r.Limit, PerMs: uint32(r.Unit.Length().Milliseconds()), Remaining: r.remaining, ResetAfterMs: uint32(r.reset.Milliseconds()),
-		}}})
+		window := limiter.WindowState{Window: limiter.Window{Limit: r.Limit, Per: r.Unit.Length()}, Remaining: r.remaining, Reset: r.reset}
+		s.headers().Set(h, &decide.Result{Windows: []limiter.WindowState{window}})
 	}
 	for _, o := range headerOptions(h) {
 		all = append(all, &corev3.HeaderValue{Key: o.GetHeader().GetKey(), Value: o.GetHeader().GetValue()})

@@ -321,3 +321,11 @@ func TestMetadataOfRulesThatPass(t *testing.T) {
 		t.Error("of a request that is refused:", got)
 	}
 }
+
+// A rule that lets nothing pass has a limit too, unlike a key that is unknown.
+func TestALimitOfZeroHasItsHeaders(t *testing.T) {
+	r := startWithRules(t, "- {key: user, rate_limit: {unit: hour, requests_per_unit: 0}}", "")
+	if got := brief(r.rules(t, "OVER: OVER 0/0", descriptor("user", "a"))); !strings.Contains(got, "\nx-ratelimit-limit: 0\n") {
+		t.Errorf("the answer is %q", got)
+	}
+}

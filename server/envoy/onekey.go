@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"net/http"
 	"strconv"
-	"time"
 	"unicode/utf8"
 	"unsafe"
 
@@ -14,9 +13,9 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/overten/sluice/limiter"
 	"github.com/overten/sluice/limiter/contract"
-	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
+	"github.com/overten/sluice/server/decide"
+	"github.com/overten/sluice/server/metrics"
 )
 
 // Most requests for the rate limit service have one descriptor with an API key, which the policy allows. These are read, decided and answered
@@ -29,8 +28,7 @@ type rateLimitRequest struct {
 
 	err   error // why the request is refused
 	bytes mem.Buffer
-	check sluicev1.CheckRequest // its strings are in bytes
-	cost  uint32                // at least 1
+	check decide.Item // its strings are in bytes
 }
 
 // Message returns the message for requests that ReadUsual does not take.
@@ -60,7 +58,7 @@ func (r *rateLimitRequest) ReadUsual(b mem.Buffer) bool {
 	if r.onlyMessage {
 		return false
 	}
-	r.cost = 1
+	r.check = decide.Item{Cost: 1, HasCost: true, Period: true}
 	hasDomain, hasDescriptor := false, false
 	ok := eachField(b.ReadOnlyData(), func(number protowire.Number, varint uint64, part []byte) bool {
 		switch {
@@ -73,15 +71,15 @@ func (r *rateLimitRequest) ReadUsual(b mem.Buffer) bool {
 				return number == 1 && entry != nil && r.readEntry(entry)
 			})
 		case number == 3 && part == nil:
-			r.cost = max(1, uint32(varint))
+			r.check.Cost = max(1, uint32(varint))
 			return true
 		}
 		return false
 	})
-	if !ok || !hasDomain || !contract.ValidAPIKey(r.check.GetKey()) {
+	if !ok || !hasDomain || !contract.ValidAPIKey(r.check.Key) {
 		return false
 	}
-	r.bytes, r.check.Cost = b, &r.cost
+	r.bytes = b
 	return true
 }
 
@@ -148,29 +146,28 @@ func (r *rateLimitRequest) readEntry(b []byte) bool {
 	return true
 }
 
-// free overwrites the request's bytes, which have an API key, and frees them.
+// free frees the request's bytes.
 func (r *rateLimitRequest) free() {
 	if r.bytes != nil {
-		clear(r.bytes.ReadOnlyData())
 		r.bytes.Free()
 	}
 }
 
 // limitOneKey answers the usual request.
 func (s *rateLimit) limitOneKey(ctx context.Context, req *rateLimitRequest) (mem.Buffer, error) {
-	d, per, err := s.Limiter.Decide(ctx, &req.check)
-	if err != nil {
+	var results [1]decide.Result
+	if _, err := s.decideEach(ctx, metrics.Check, []decide.Item{req.check}, results[:]); err != nil {
 		return nil, descriptorError(err, 0)
 	}
+	d := &results[0]
 	if !d.Allowed || d.Limit == 0 {
-		return s.answer([]*sluicev1.Decision{messageOf(&d, per)}), nil
+		return s.answer([]*decide.Result{d}), nil
 	}
 	b := appendNumber(make([]byte, 0, 256), 1, uint64(ratelimitv3.RateLimitResponse_OK))
 	b = appendSmall(b, 2, func(b []byte) []byte {
-		return appendStatus(b, &standing{allowed: true, limit: d.Limit, remaining: d.Remaining, reset: d.Reset, per: per})
+		return appendStatus(b, d)
 	})
-	reset := contract.RateLimit{Reset: d.Reset}.ResetUnix(s.Now())
-	for i, value := range [...]uint64{uint64(d.Limit), uint64(d.Remaining), uint64(reset)} {
+	for i, value := range [...]uint64{uint64(d.Limit), uint64(d.Remaining), uint64(d.ResetUnix)} {
 		var digits [20]byte
 		b = appendHeader(b, numberHeaders[i], strconv.AppendUint(digits[:0], value, 10))
 	}
@@ -180,18 +177,4 @@ func (s *rateLimit) limitOneKey(ctx context.Context, req *rateLimitRequest) (mem
 // numberHeaders are the headers of an allowed request, sorted.
 var numberHeaders = [...]string{
 	http.CanonicalHeaderKey(contract.HeaderLimit), http.CanonicalHeaderKey(contract.HeaderRemaining), http.CanonicalHeaderKey(contract.HeaderReset),
-}
-
-// messageOf returns a decision as a message. per is the length of the window that its limit is of, 0 if there is none.
-func messageOf(d *limiter.Decision, per time.Duration) *sluicev1.Decision {
-	m := &sluicev1.Decision{
-		Allowed: d.Allowed, Limit: d.Limit, Remaining: d.Remaining, ResetAfterMs: uint32(d.Reset.Milliseconds()), Reason: sluicev1.Reason(d.Reason),
-	}
-	if d.RetryAfter > 0 {
-		m.RetryAfterMs = proto.Uint32(uint32(d.RetryAfter.Milliseconds()))
-	}
-	if per > 0 {
-		m.Windows = []*sluicev1.WindowState{{Limit: d.Limit, Remaining: d.Remaining, PerMs: uint32(per.Milliseconds())}}
-	}
-	return m
 }

@@ -49,13 +49,12 @@ func TestOneKeyIsReadAsByProtobuf(t *testing.T) {
 		if err := proto.Unmarshal(b, want); err != nil {
 			t.Fatalf("%q is read, but %v", b, err)
 		}
-		checks, _, err := checksOf(want)
+		checks, _, err := checksOf(want, false)
 		if err != nil || len(want.GetDescriptors()) != 1 || len(checks) != 1 {
 			t.Fatalf("%v is read, but has %d checks: %v", want, len(checks), err)
 		}
-		checks[0].Explain = false
-		if !proto.Equal(&read.check, checks[0]) {
-			t.Fatalf("%v is read as %v", want, &read.check)
+		if read.check != checks[0] {
+			t.Fatalf("%v is read as %+v", want, read.check)
 		}
 	}
 	if taken < 2000 {
@@ -63,8 +62,8 @@ func TestOneKeyIsReadAsByProtobuf(t *testing.T) {
 	}
 }
 
-// The key is not in memory when the call is over, also if the client has sent a second message.
-func TestOneKeyIsOverwritten(t *testing.T) {
+// Each message is freed once when the call is over, also if the client has sent a second message.
+func TestOneKeyIsFreed(t *testing.T) {
 	message := func(key, value string) []byte {
 		b, err := proto.Marshal(&ratelimitv3.RateLimitRequest{Domain: "api", Descriptors: []*commonv3.RateLimitDescriptor{
 			{Entries: []*commonv3.RateLimitDescriptor_Entry{{Key: key, Value: value}}},
@@ -75,18 +74,26 @@ func TestOneKeyIsOverwritten(t *testing.T) {
 		return b
 	}
 	for _, second := range [][]byte{nil, message("path", "/"), message("api_key", "another")} {
-		b, r := message("api_key", "sk_live_1"), new(rateLimitRequest)
-		if !r.ReadUsual(mem.SliceBuffer(b)) || r.check.GetKey() != "sk_live_1" {
-			t.Fatalf("the key is read as %q", r.check.GetKey())
+		b, r := &countedFrees{Buffer: mem.SliceBuffer(message("api_key", "sk_live_1"))}, new(rateLimitRequest)
+		if !r.ReadUsual(b) || r.check.Key != "sk_live_1" {
+			t.Fatalf("the key is read as %q", r.check.Key)
 		}
 		if second != nil {
 			r.ReadUsual(mem.SliceBuffer(second))
 		}
-		if r.free(); bytes.Contains(b, []byte("live")) {
-			t.Errorf("after a second message %q, in memory is %q", second, b)
+		if r.free(); b.freed != 1 {
+			t.Errorf("after a second message %q, the first is freed %d times", second, b.freed)
 		}
 	}
 }
+
+// countedFrees is a buffer that counts how often it is freed.
+type countedFrees struct {
+	mem.Buffer
+	freed int
+}
+
+func (b *countedFrees) Free() { b.freed++ }
 
 // No other field hides descriptors from their limit.
 func TestTooManyDescriptorsBehindAnotherField(t *testing.T) {

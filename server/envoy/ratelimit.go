@@ -1,19 +1,21 @@
 package envoy
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"math"
 	"strings"
+	"time"
 
 	commonv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/common/ratelimit/v3"
 	ratelimitv3 "github.com/envoyproxy/go-control-plane/envoy/service/ratelimit/v3"
 	"google.golang.org/genproto/googleapis/rpc/errdetails"
 	"google.golang.org/grpc/mem"
 	"google.golang.org/grpc/status"
-	"google.golang.org/protobuf/proto"
 
 	"github.com/overten/sluice/limiter/contract"
-	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
+	"github.com/overten/sluice/server/decide"
 	"github.com/overten/sluice/server/metrics"
 )
 
@@ -37,59 +39,59 @@ func (s *rateLimit) shouldRateLimit(ctx context.Context, req *ratelimitv3.RateLi
 			return s.byRules(ctx, set, req)
 		}
 	}
-	checks, positions, err := checksOf(req)
+	checks, positions, err := checksOf(req, s.Fields)
 	if err != nil {
 		return nil, s.reportInvalid(ctx, err)
 	}
-	decisions := make([]*sluicev1.Decision, len(req.GetDescriptors())) // nil for a descriptor without a key
-	if err := s.decide(ctx, checks, positions, decisions); err != nil {
+	results := make([]*decide.Result, len(req.GetDescriptors())) // nil for a descriptor without a key
+	if err := s.decideKeys(ctx, checks, positions, results); err != nil {
 		return nil, err
 	}
-	if s.Uncounted != nil && len(positions) < len(decisions) {
-		s.Uncounted.Add(metrics.NoRule, len(decisions)-len(positions))
+	if s.Uncounted != nil && len(positions) < len(results) {
+		s.Uncounted.Add(metrics.NoRule, len(results)-len(positions))
 	}
-	return s.answer(decisions), nil
+	return s.answer(results), nil
 }
 
-// answer returns the encoded answer for descriptors with these decisions, nil for one without a key.
-func (s *rateLimit) answer(decisions []*sluicev1.Decision) mem.Buffer {
-	var strictest *sluicev1.Decision
-	for _, d := range decisions {
-		if d != nil && stricter(d, strictest) {
-			strictest = d
+// answer returns the encoded answer for descriptors with these results, nil for one without a key.
+func (s *rateLimit) answer(results []*decide.Result) mem.Buffer {
+	var strictest *decide.Result
+	for _, r := range results {
+		if r != nil && stricter(r, strictest) {
+			strictest = r
 		}
 	}
 	if strictest == nil {
-		return encodeAnswer(ratelimitv3.RateLimitResponse_OK, decisions, nil, nil)
+		return encodeAnswer(ratelimitv3.RateLimitResponse_OK, results, nil, nil)
 	}
-	h := s.headersOf(withLongestWait(strictest, decisions))
+	h, denial := s.forClient(withLongestWait(*strictest, results))
 	var body []byte
-	if !strictest.GetAllowed() {
-		body = completeDenial(contract.Denial(strictest.GetReason().String()), h).Body().Encode()
+	if denial.Code != "" {
+		body = denial.Body().Encode()
 	}
-	return encodeAnswer(limitCode(strictest.GetAllowed()), decisions, h, body)
+	return encodeAnswer(limitCode(strictest.Allowed), results, h, body)
 }
 
-// withLongestWait returns the strictest decision, unless that is a denial and the request has used up another key for longer. That key
-// would deny the retry, so the result has its numbers then.
-func withLongestWait(strictest *sluicev1.Decision, all []*sluicev1.Decision) *sluicev1.Decision {
-	longest := strictest
-	for _, d := range all {
-		if !strictest.GetAllowed() && d.GetAllowed() && d.GetRemaining() == 0 && uint64(d.GetResetAfterMs()) > retryAfter(longest) {
-			longest = proto.CloneOf(d)
-			longest.RetryAfterMs = proto.Uint32(d.GetResetAfterMs())
+// withLongestWait returns the strictest result, unless that is a denial and the request has used up another key for longer. That key
+// would deny the retry, so the denial has its numbers then.
+func withLongestWait(strictest decide.Result, all []*decide.Result) *decide.Result {
+	for _, r := range all {
+		if r != nil && !strictest.Allowed && r.Allowed && r.Remaining == 0 && r.Reset > waitOf(&strictest) {
+			why := strictest.Reason
+			strictest = *r
+			strictest.Allowed, strictest.Reason, strictest.RetryAfter = false, why, r.Reset
 		}
 	}
-	return longest
+	return &strictest
 }
 
-// decide sets decisions[positions[i]] to the decision of checks[i]. Malformed keys are denied without asking the limiter.
-func (s *rateLimit) decide(ctx context.Context, checks []*sluicev1.CheckRequest, positions []int, decisions []*sluicev1.Decision) error {
-	var asked []*sluicev1.CheckRequest
+// decideKeys sets results[positions[i]] to the result of checks[i]. Malformed keys are denied without a call.
+func (s *rateLimit) decideKeys(ctx context.Context, checks []decide.Item, positions []int, results []*decide.Result) error {
+	var asked []decide.Item
 	var of []int
 	for i, c := range checks {
-		if !contract.ValidAPIKey(c.GetKey()) {
-			decisions[positions[i]] = unknownKey
+		if !contract.ValidAPIKey(c.Key) {
+			results[positions[i]] = &unknownKey
 			continue
 		}
 		asked, of = append(asked, c), append(of, positions[i])
@@ -97,15 +99,14 @@ func (s *rateLimit) decide(ctx context.Context, checks []*sluicev1.CheckRequest,
 	if len(asked) == 0 {
 		return nil
 	}
-	answer, err := s.Limiter.CheckBatch(ctx, &sluicev1.CheckBatchRequest{Checks: asked})
-	if err != nil {
+	decided := make([]decide.Result, len(asked))
+	if i, err := s.decideEach(ctx, metrics.CheckBatch, asked, decided); i >= 0 {
+		return descriptorError(err, of[i])
+	} else if err != nil {
 		return err
 	}
-	for i, result := range answer.GetResults() {
-		if e := result.GetError(); e != nil {
-			return descriptorError(status.ErrorProto(e), of[i])
-		}
-		decisions[of[i]] = result.GetDecision()
+	for i := range decided {
+		results[of[i]] = &decided[i]
 	}
 	return nil
 }
@@ -126,8 +127,8 @@ func descriptorError(err error, i int) error {
 }
 
 // checksOf returns a check for each descriptor with a key, and the index of that descriptor. The error names the field
-// that is not valid.
-func checksOf(req *ratelimitv3.RateLimitRequest) (checks []*sluicev1.CheckRequest, positions []int, err error) {
+// that is not valid. explain asks for the windows.
+func checksOf(req *ratelimitv3.RateLimitRequest, explain bool) (checks []decide.Item, positions []int, err error) {
 	switch {
 	case req.GetDomain() == "":
 		return nil, nil, invalid("domain", "is required")
@@ -155,15 +156,15 @@ func checksOf(req *ratelimitv3.RateLimitRequest) (checks []*sluicev1.CheckReques
 			}
 			cost = uint32(d.GetHitsAddend().GetValue())
 		}
-		c.Cost, c.Explain = &cost, true
-		checks, positions = append(checks, c), append(positions, i)
+		c.Cost, c.HasCost, c.Explain, c.Period = cost, true, explain, true
+		checks, positions = append(checks, *c), append(positions, i)
 	}
 	return checks, positions, nil
 }
 
 // checkOf returns the check of a descriptor, nil if it has no key. i is the index of the descriptor, for errors.
-func checkOf(d *commonv3.RateLimitDescriptor, i int) (*sluicev1.CheckRequest, error) {
-	c := new(sluicev1.CheckRequest)
+func checkOf(d *commonv3.RateLimitDescriptor, i int) (*decide.Item, error) {
+	c := new(decide.Item)
 	var hasKey, hasTier bool
 	for j, e := range d.GetEntries() {
 		to, has := &c.Key, &hasKey
@@ -190,23 +191,17 @@ func pathOf(i int) string { return fmt.Sprintf("descriptors[%d]", i) }
 
 // stricter reports whether a is stricter than b, which may be nil. A denial is stricter than any allowed decision. Of
 // two denials the one with the longer wait is stricter, of two allowed decisions the one with fewer units left.
-func stricter(a, b *sluicev1.Decision) bool {
+func stricter(a, b *decide.Result) bool {
 	switch {
 	case b == nil:
 		return true
-	case a.GetAllowed() != b.GetAllowed():
-		return b.GetAllowed()
-	case !a.GetAllowed():
-		return retryAfter(a) > retryAfter(b)
+	case a.Allowed != b.Allowed:
+		return b.Allowed
+	case !a.Allowed:
+		return waitOf(a) > waitOf(b)
 	}
-	return a.GetRemaining() < b.GetRemaining()
+	return a.Remaining < b.Remaining
 }
 
-// retryAfter returns how long a denied client must wait, in milliseconds. If waiting does not help, the result is longer than
-// any real wait.
-func retryAfter(d *sluicev1.Decision) uint64 {
-	if d.RetryAfterMs == nil {
-		return 1 << 32
-	}
-	return uint64(d.GetRetryAfterMs())
-}
+// waitOf returns how long a denied client must wait. If waiting does not help, the result is longer than any real wait.
+func waitOf(r *decide.Result) time.Duration { return cmp.Or(r.RetryAfter, math.MaxInt64) }

@@ -45,7 +45,7 @@ func describeAuthz() *grpc.ServiceDesc {
 // Message returns the message for requests that ReadUsual does not take.
 func (r *authzRequest) Message() proto.Message { return &r.message }
 
-// ReadUsual reads an encoded CheckRequest, overwrites and frees it. It returns false, and leaves r empty, if b has another form than the usual:
+// ReadUsual reads an encoded CheckRequest, and frees it. It returns false, and leaves r empty, if b has another form than the usual:
 // then it has the headers in a list, text that is no UTF-8, or is no such message.
 func (r *authzRequest) ReadUsual(b mem.Buffer) bool {
 	r.extensions, r.headers = make(map[string]string), make(map[string]string)
@@ -53,7 +53,6 @@ func (r *authzRequest) ReadUsual(b mem.Buffer) bool {
 		r.extensions, r.headers, r.id = nil, nil, ""
 		return false
 	}
-	clear(b.ReadOnlyData())
 	b.Free()
 	return true
 }

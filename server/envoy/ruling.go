@@ -10,6 +10,7 @@ import (
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	"github.com/overten/sluice/limiter"
+	"github.com/overten/sluice/server/decide"
 	"github.com/overten/sluice/server/envoy/rules"
 	"github.com/overten/sluice/server/metrics"
 )
@@ -56,7 +57,7 @@ func (s *rateLimit) rulingOf(set *Ruleset, req *ratelimitv3.RateLimitRequest, d 
 	}
 	r.hits, r.negative = limiter.Cost(min(hits, uint64(limiter.MaxCost))), d.GetIsNegativeHits()
 	r.looks = hits == 0 && !r.negative
-	r.key = s.Hasher.Rule(rules.AppendHistory(nil, req.GetDomain(), found, r.Unit, r.entries))
+	r.key = s.Decider.Hasher.Rule(rules.AppendHistory(nil, req.GetDomain(), found, r.Unit, r.entries))
 	return r, nil
 }
 
@@ -64,17 +65,17 @@ func (s *rateLimit) rulingOf(set *Ruleset, req *ratelimitv3.RateLimitRequest, d 
 func (r *ruling) refuses() bool { return !r.Shadow && !r.Quota && !r.charge }
 
 // check returns the check to ask for. That of a charge has a limit that lets everything pass.
-func (r *ruling) check() (limiter.KeyCheck, error) {
-	c := limiter.KeyCheck{Key: r.key, Tier: r.tier, Cost: r.hits, Explain: r.charge || r.negative || r.Limit > limiter.MaxLimit}
+func (r *ruling) check() (decide.Item, error) {
+	c := decide.Item{Rule: &decide.Rule{Key: r.key, Tier: r.tier}, Cost: uint32(r.hits), Explain: r.charge || r.negative || r.Limit > limiter.MaxLimit}
 	var err error
 	if r.charge {
-		c.Tier, err = rules.Tier(limiter.MaxLimit, r.Unit)
+		c.Rule.Tier, err = rules.Tier(limiter.MaxLimit, r.Unit)
 	}
 	return c, err
 }
 
 // decided sets what was decided for the check.
-func (r *ruling) decided(d *limiter.KeyDecision) {
+func (r *ruling) decided(d *decide.Result) {
 	r.over, r.remaining, r.reset, r.wait = !d.Allowed, d.Remaining, d.Reset, d.RetryAfter
 	r.left = d.Remaining
 	if len(d.Windows) > 0 {

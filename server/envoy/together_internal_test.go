@@ -1,32 +1,46 @@
 package envoy
 
 import (
-	"context"
+	"errors"
+	"log/slog"
+	"math"
 	"testing"
+	"time"
 
 	"github.com/overten/sluice/limiter"
 	"github.com/overten/sluice/limiter/policy"
+	"github.com/overten/sluice/server/decide"
 	"github.com/overten/sluice/server/envoy/rules"
 )
 
 // firstDenies denies the first check of each call.
-type firstDenies struct{ KeyLimiter }
+type firstDenies struct{ decide.Cluster }
 
-func (firstDenies) CheckKeys(_ context.Context, checks []limiter.KeyCheck, _ bool) ([]limiter.KeyDecision, error) {
+func (firstDenies) CheckAll(checks []limiter.KeyCheck, _ limiter.Instant) ([]limiter.KeyDecision, bool) {
 	decisions := make([]limiter.KeyDecision, len(checks))
 	for i := range decisions {
-		decisions[i].Allowed = i > 0
+		decisions[i].Decision = limiter.Decision{Allowed: i > 0, Exactness: limiter.Exact, Permit: math.MaxInt64}
 	}
-	return decisions, nil
+	return decisions, false
 }
 
 // The metrics have no hits of rules that would let a request pass which another rule refuses: nothing was counted for them.
 func TestRefusedRequestsHaveNoHitsWithinLimits(t *testing.T) {
-	s := &rateLimit{Config: Config{Keys: firstDenies{}}}
+	table, errTable := limiter.NewTable(limiter.Config{Partitions: 2, MaxKeys: 10})
+	secrets, errSecrets := limiter.NewSecrets([]byte("the secret of the cluster"))
+	p, errPolicy := policy.Parse([]byte("tiers: {free: {windows: [{limit: 1}]}}"))
+	tier, errTier := rules.Tier(5, rules.Minute)
+	if err := errors.Join(errTable, errSecrets, errPolicy, errTier); err != nil {
+		t.Fatal(err)
+	}
+	s := &rateLimit{Config: Config{Decider: decide.New(decide.Config{
+		Table: table, Hasher: limiter.NewHasher(secrets, 2), Sealer: limiter.NewSealer(secrets, 2), Policy: p, Cluster: firstDenies{},
+		Clock: func() (limiter.Instant, time.Time) { return 0, time.Unix(1_800_000_000, 0) }, Log: slog.New(slog.DiscardHandler),
+	})}}
 	all := make([]ruling, 2)
 	for i := range all {
 		all[i] = ruling{
-			activeRule: &activeRule{Rule: &rules.Rule{Limit: 5, Unit: rules.Minute}}, key: limiter.Key{Partition: limiter.PartitionID(i)}, hits: 3,
+			activeRule: &activeRule{Rule: &rules.Rule{Limit: 5, Unit: rules.Minute}, tier: tier}, key: limiter.Key{Partition: limiter.PartitionID(i)}, hits: 3,
 		}
 	}
 	if err := s.decideRulings(t.Context(), &Ruleset{of: policy.Envoy{Together: true}}, all); err != nil {

@@ -21,14 +21,14 @@ func TestTheTraceOfTheCheckedRequestIsPassedOn(t *testing.T) {
 		{"the request's with its state", ofEnvoy, map[string]string{"traceparent": "request's", "tracestate": "r=1"}, "request's", "r=1"},
 		{"Envoy's", ofEnvoy, nil, "envoy's", "envoy=1"},
 	} {
-		md, _ := metadata.FromIncomingContext(withRequestMetadata(c.from, c.headers, "id"))
+		md, _ := metadata.FromIncomingContext(withTrace(c.from, c.headers))
 		first := func(name string) string {
 			if v := md.Get(name); len(v) == 1 {
 				return v[0]
 			}
 			return ""
 		}
-		if first("traceparent") != c.parent || first("tracestate") != c.more || first("x-request-id") != "id" {
+		if first("traceparent") != c.parent || first("tracestate") != c.more {
 			t.Errorf("%s: passed on is %v", c.name, md)
 		}
 	}

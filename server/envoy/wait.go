@@ -5,8 +5,9 @@ import (
 	"math"
 	"time"
 
-	"github.com/overten/sluice/limiter"
+	"github.com/overten/sluice/server/decide"
 	"github.com/overten/sluice/server/envoy/rules"
+	"github.com/overten/sluice/server/metrics"
 )
 
 // longestRefusal returns the ruling that refuses the request for the longest time, nil if the request may pass. Quotas refuse only if
@@ -73,7 +74,7 @@ func (s *rateLimit) findWaitsOfCharges(ctx context.Context, all []ruling) error 
 		if err != nil {
 			return err
 		}
-		d, err := s.checkKey(ctx, limiter.KeyCheck{Key: r.key, Tier: tier})
+		d, err := s.checkRule(ctx, decide.Item{Rule: &decide.Rule{Key: r.key, Tier: tier}})
 		if err != nil {
 			return err
 		}
@@ -84,11 +85,9 @@ func (s *rateLimit) findWaitsOfCharges(ctx context.Context, all []ruling) error 
 	return nil
 }
 
-// checkKey has the limiter decide one check.
-func (s *rateLimit) checkKey(ctx context.Context, c limiter.KeyCheck) (*limiter.KeyDecision, error) {
-	decisions, err := s.Keys.CheckKeys(ctx, []limiter.KeyCheck{c}, false)
-	if err != nil {
-		return nil, err
-	}
-	return &decisions[0], nil
+// checkRule decides one item.
+func (s *rateLimit) checkRule(ctx context.Context, item decide.Item) (decide.Result, error) {
+	var results [1]decide.Result
+	_, err := s.decideEach(ctx, metrics.CheckBatch, []decide.Item{item}, results[:])
+	return results[0], err
 }

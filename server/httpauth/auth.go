@@ -2,8 +2,8 @@ package httpauth
 
 import (
 	"bytes"
+	"context"
 	"fmt"
-	mathrand "math/rand/v2"
 	"net/http"
 	"net/url"
 	"slices"
@@ -12,7 +12,8 @@ import (
 	"time"
 
 	"github.com/overten/sluice/limiter/contract"
-	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
+	"github.com/overten/sluice/server/decide"
+	"github.com/overten/sluice/server/metrics"
 )
 
 // Headers of /v1/auth that are not part of the API contract.
@@ -32,8 +33,7 @@ const minWait = 10 * time.Millisecond
 
 // An authRequest has the parameters of a request for /v1/auth.
 type authRequest struct {
-	key, tier  string
-	cost       *uint32
+	item       decide.Item   // without its run
 	lease      bool          // the request is a run, and needs a lease
 	ttl        time.Duration // of the lease
 	wait       time.Duration // how long the decision may take
@@ -44,45 +44,56 @@ type authRequest struct {
 func (s *Server) auth(w http.ResponseWriter, r *http.Request) {
 	a, err := s.readRequest(r, w.(*exchange).key)
 	if err != nil {
-		s.setDefaults(w.Header())
+		s.headers.SetDefaults(w.Header())
 		a.writeError(w, contract.Error{Code: contract.InvalidRequest, Message: err.Error()})
 		return
 	}
-	if a.key == "" {
-		s.setDefaults(w.Header())
+	if a.item.Key == "" {
+		s.headers.SetDefaults(w.Header())
 		a.writeError(w, contract.Error{Code: contract.InvalidAPIKey})
 		return
 	}
-	ctx := r.Context()
-	if a.lease || s.Fields || valueOf(r.Header, "Traceparent") != "" { // for all others the request id below is enough
-		ctx = limiterContext(w, r)
-	}
+	var result decide.Result
 	if a.lease {
-		s.authRun(ctx, w, a)
-		return
+		result, err = s.admitRun(withTrace(r), w, a)
+	} else {
+		timed := &timeout{Context: withTrace(r), deadline: time.Now().Add(a.wait)}
+		defer timed.cancel()
+		result, err = s.decideItem(timed, valueOf(w.Header(), contract.HeaderRequestID), a.item)
 	}
-	timed := &timeout{Context: ctx, deadline: time.Now().Add(a.wait)}
-	defer timed.cancel()
-	resp, err := s.Limiter.Check(timed, &sluicev1.CheckRequest{
-		Key: a.key, Tier: a.tier, Cost: a.cost, Explain: s.Fields, RequestId: valueOf(w.Header(), contract.HeaderRequestID),
-	})
 	if err != nil {
 		s.writeFailure(w, a, err)
 		return
 	}
-	d := resp.GetDecision()
-	s.setAuthHeaders(w, d)
-	if !d.GetAllowed() {
-		a.writeDenial(w, contract.Denial(d.GetReason().String()))
+	w.Header()["Date"] = s.date.at(s.Decider.Now())
+	if denial := s.headers.ForClient(w.Header(), &result); denial.Code != "" {
+		a.writeError(w, denial)
 		return
 	}
+	if result.Lease != nil {
+		w.Header().Set(LeaseHeader, result.Lease.ID)
+	}
 	w.WriteHeader(http.StatusOK)
+}
+
+// decideItem decides the item of a request for /v1/auth.
+func (s *Server) decideItem(ctx context.Context, requestID string, item decide.Item) (_ decide.Result, err error) {
+	method := metrics.Check
+	if item.Run != nil {
+		method = metrics.Acquire
+	}
+	c := s.Decider.Begin(ctx, method, requestID)
+	defer c.End(&err)
+	if err := checkUTF8(item.Tier); err != nil {
+		return decide.Result{}, err
+	}
+	return c.One(item)
 }
 
 // readRequest returns the parameters in the headers and the query. key is the API key. The error is one line for the caller. Even then the result
 // is not nil, and has the parameters that were valid.
 func (s *Server) readRequest(r *http.Request, key string) (*authRequest, error) {
-	a := &authRequest{key: key, ttl: defaultTTL}
+	a := &authRequest{item: decide.Item{Key: key, Cost: 1, HasCost: true, Explain: s.Fields}, ttl: defaultTTL}
 	var query url.Values
 	if r.URL.RawQuery != "" {
 		query = s.parseQuery(r)
@@ -95,14 +106,13 @@ func (s *Server) readRequest(r *http.Request, key string) (*authRequest, error) 
 		s.ignoreHeaders(r)
 		return a, nil
 	}
-	a.tier = r.Header.Get(TierHeader)
+	a.item.Tier = r.Header.Get(TierHeader)
 	if cost := r.Header.Get(CostHeader); cost != "" {
 		n, err := strconv.ParseUint(cost, 10, 32)
 		if err != nil {
 			return a, fmt.Errorf("%s: must be a whole number", CostHeader)
 		}
-		units := uint32(n)
-		a.cost = &units
+		a.item.Cost = uint32(n)
 	}
 	return a, nil
 }
@@ -135,21 +145,13 @@ func isNamed(header, name string) bool {
 	return len(header) == len(name) && strings.EqualFold(strings.ReplaceAll(header, "_", "-"), name)
 }
 
-// writeDenial answers a request that was denied. If the reason is that no node can decide, it also sets Retry-After.
-func (a *authRequest) writeDenial(w http.ResponseWriter, e contract.Error) {
-	if e.Code == contract.ServiceUnavailable {
-		contract.SetRetryAfter(w.Header(), contract.UnavailableRetryAfter(mathrand.Float64()))
-	}
-	a.writeError(w, e)
-}
-
 // writeFailure answers a request for which the limiter returned err. If there was no decision, the answer keeps its own status
 // even with deny_status: then the gateway's own policy for failures applies.
 func (s *Server) writeFailure(w http.ResponseWriter, a *authRequest, err error) {
 	e := s.contractError(w, err)
 	decided := e.Code != contract.ServiceUnavailable && e.Code != contract.InternalError
 	if decided || a.denyStatus == 0 { // with deny_status nginx may let the request pass, and add these headers as if it had been counted
-		s.setDefaults(w.Header())
+		s.headers.SetDefaults(w.Header())
 	}
 	if !decided {
 		contract.WriteError(w, e)

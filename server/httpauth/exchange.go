@@ -1,6 +1,7 @@
 package httpauth
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"log/slog"
@@ -8,13 +9,12 @@ import (
 	"net/http"
 	"runtime/debug"
 	"slices"
-	"strings"
+	"unicode/utf8"
 
-	"google.golang.org/genproto/googleapis/rpc/errdetails"
-	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 
+	"github.com/overten/sluice/internal/rpcerror"
 	"github.com/overten/sluice/limiter/contract"
 )
 
@@ -68,41 +68,32 @@ func valueOf(h http.Header, name string) string {
 	return ""
 }
 
-// limiterContext returns the context of an identified request, with the metadata that the limiter gets: the request's id, and its trace context
-// if it has one.
-func limiterContext(w http.ResponseWriter, r *http.Request) context.Context {
-	md := metadata.Pairs("x-request-id", w.Header().Get(contract.HeaderRequestID))
-	if parent := r.Header.Get("Traceparent"); parent != "" {
-		md.Set("traceparent", parent)
-		if state := r.Header.Get("Tracestate"); state != "" {
-			md.Set("tracestate", state)
-		}
+// withTrace returns the context of a request, with its trace context as package decide takes that.
+func withTrace(r *http.Request) context.Context {
+	parent := valueOf(r.Header, "Traceparent")
+	if parent == "" {
+		return r.Context()
+	}
+	md := metadata.Pairs("traceparent", parent)
+	if state := valueOf(r.Header, "Tracestate"); state != "" {
+		md.Set("tracestate", state)
 	}
 	return metadata.NewIncomingContext(r.Context(), md)
 }
 
-// withTimeout limits the time for a request to decideTime.
-func withTimeout(next http.HandlerFunc) http.HandlerFunc {
-	return func(w http.ResponseWriter, r *http.Request) {
-		ctx, cancel := context.WithTimeout(r.Context(), decideTime)
-		defer cancel()
-		next(w, r.WithContext(ctx))
+// checkUTF8 returns an error if a text of a request is no UTF-8, as gRPC would.
+func checkUTF8(text string) error {
+	if utf8.ValidString(text) {
+		return nil
 	}
+	return rpcerror.BadRequest(contract.InvalidRequest, "/", "", "has text that is not valid UTF-8")
 }
 
 // contractError returns the contract's error for an error of the limiter. It sets Retry-After if a retry may help, and logs
 // internal errors. Their cause is not in the result.
 func (s *Server) contractError(w http.ResponseWriter, err error) contract.Error {
 	st := status.Convert(err)
-	e := contract.Error{Code: contract.InternalError}
-	for _, d := range st.Details() {
-		if info, ok := d.(*errdetails.ErrorInfo); ok && info.GetDomain() == "sluice" {
-			e.Code = contract.Code(strings.ToLower(info.GetReason()))
-		}
-	}
-	if e.Code == contract.InternalError && (st.Code() == codes.DeadlineExceeded || st.Code() == codes.Canceled) {
-		e.Code = contract.ServiceUnavailable
-	}
+	e := contract.Error{Code: cmp.Or(rpcerror.Reason(err), contract.InternalError)}
 	switch e.Code {
 	case contract.ServiceUnavailable:
 		contract.SetRetryAfter(w.Header(), contract.UnavailableRetryAfter(mathrand.Float64()))

@@ -219,7 +219,7 @@ func TestLeaseOverForwardAuth(t *testing.T) {
 }
 
 func TestUndecidedIsNeverMirrored(t *testing.T) {
-	h := newUndecided()
+	h := newUndecided(t)
 	// With deny_status there must be no rate limit headers: the gateway may let the request pass uncounted, and add them to its answer.
 	for query, limit := range map[string]string{"": "10", "?deny_status=403": "", "?lease=1": "10"} {
 		a := h.get(t, "/v1/auth"+query)

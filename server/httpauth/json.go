@@ -7,6 +7,7 @@ import (
 	"io"
 	"mime"
 	"net/http"
+	"time"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -15,6 +16,9 @@ import (
 
 	"github.com/overten/sluice/limiter/contract"
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
+	"github.com/overten/sluice/server/api"
+	"github.com/overten/sluice/server/decide"
+	"github.com/overten/sluice/server/metrics"
 )
 
 // message is a pointer to a request type M.
@@ -23,11 +27,48 @@ type message[M any] interface {
 	proto.Message
 }
 
-// asJSON returns a handler that serves a gRPC method in JSON. The fields have the names of the .proto files. headers
-// sets the headers of a successful answer; it may be nil. If tokens are configured, the caller must send one.
-func asJSON[M any, P message[M], R proto.Message](
-	s *Server, method func(context.Context, P) (R, error), headers func(*Server, http.ResponseWriter, R),
-) http.HandlerFunc {
+// A jsonMethod decides a request by a call, sets the headers of its answer, and returns that.
+type jsonMethod[P, R any] func(c *decide.Call, h http.Header, req P) (R, error)
+
+// check is the method Check.
+func (s *Server) check(c *decide.Call, h http.Header, req *sluicev1.CheckRequest) (*sluicev1.CheckResponse, error) {
+	r, err := c.One(api.CheckItem(req))
+	if err != nil {
+		return nil, err
+	}
+	s.headers.Set(h, &r)
+	return &sluicev1.CheckResponse{Decision: api.Decision(&r)}, nil
+}
+
+// acquire is the method Acquire.
+func (s *Server) acquire(c *decide.Call, h http.Header, req *sluicev1.AcquireRequest) (*sluicev1.AcquireResponse, error) {
+	r, err := c.One(api.RunItem(req))
+	if err != nil {
+		return nil, err
+	}
+	s.headers.Set(h, &r)
+	return api.Grant(req, &r), nil
+}
+
+// withoutHeaders makes a method from a function of package api.
+func withoutHeaders[P, R any](f func(*decide.Call, P) (R, error)) jsonMethod[P, R] {
+	return func(c *decide.Call, _ http.Header, req P) (R, error) { return f(c, req) }
+}
+
+// withRetryAfter is withoutHeaders for an answer that has a retry_after_ms if it is a denial that ends by waiting.
+func withRetryAfter[P any, R interface{ GetRetryAfterMs() uint32 }](f func(*decide.Call, P) (R, error)) jsonMethod[P, R] {
+	return func(c *decide.Call, h http.Header, req P) (R, error) {
+		resp, err := f(c, req)
+		if wait := resp.GetRetryAfterMs(); wait > 0 {
+			contract.SetRetryAfter(h, time.Duration(wait)*time.Millisecond)
+		}
+		return resp, err
+	}
+}
+
+// asJSON returns a handler that serves a gRPC method in JSON. The fields have the names of the .proto files. If tokens are configured, the
+// caller must send one.
+func asJSON[M any, P message[M], R proto.Message](s *Server, kind metrics.Method, method jsonMethod[P, R]) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		if s.Tokens != nil && !s.trusted(r) {
 			s.refuseToken(w, r)
@@ -41,9 +82,13 @@ func asJSON[M any, P message[M], R proto.Message](
 		if keys := keysOf(req); len(keys) > 0 {
 			identify(w, r, keys...)
 		}
-		ctx, cancel := context.WithTimeout(limiterContext(w, r), decideTime) // after the upload, which may take longer
+		ctx, cancel := context.WithTimeout(withTrace(r), decideTime) // after the upload, which may take longer
 		defer cancel()
-		resp, err := method(ctx, req)
+		resp, err := func() (_ R, err error) {
+			c := s.Decider.Begin(ctx, kind, valueOf(w.Header(), contract.HeaderRequestID))
+			defer c.End(&err)
+			return method(&c, w.Header(), req)
+		}()
 		if err != nil {
 			e := s.contractError(w, err)
 			if status.Code(err) == codes.Unavailable { // the caller is a program of the operators, and not a client of their API
@@ -56,9 +101,6 @@ func asJSON[M any, P message[M], R proto.Message](
 		if err != nil {
 			contract.WriteError(w, s.contractError(w, err))
 			return
-		}
-		if headers != nil {
-			headers(s, w, resp)
 		}
 		w.Header().Set("Content-Type", "application/json")
 		_, _ = w.Write(append(body, '\n'))
@@ -84,8 +126,7 @@ func keysOf(req proto.Message) (keys []string) {
 	return keys
 }
 
-// readJSON reads the body of a request into m. The error quotes nothing of the body. The memory that held the body is
-// overwritten, as it may have had a key.
+// readJSON reads the body of a request into m. The error quotes nothing of the body.
 func readJSON(w http.ResponseWriter, r *http.Request, m proto.Message) *contract.Error {
 	if kind, _, err := mime.ParseMediaType(r.Header.Get("Content-Type")); err != nil || kind != "application/json" {
 		return &contract.Error{Code: contract.InvalidRequest, Message: "Content-Type must be application/json."}
@@ -98,7 +139,6 @@ func readJSON(w http.ResponseWriter, r *http.Request, m proto.Message) *contract
 	case err != nil:
 		return &contract.Error{Code: contract.InvalidRequest, Message: "The body could not be read."}
 	}
-	defer clear(b)
 	if err := protojson.Unmarshal(b, m); err != nil {
 		return badJSON(b, m.ProtoReflect().Descriptor(), err)
 	}

@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
-	"log/slog"
 	"maps"
 	"net/http"
 	"net/http/httptest"
@@ -18,13 +17,11 @@ import (
 	"time"
 
 	"go.yaml.in/yaml/v4"
-	"google.golang.org/genproto/googleapis/rpc/errdetails"
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/reflect/protoreflect"
 
+	"github.com/overten/sluice/cluster/peer"
+	"github.com/overten/sluice/limiter"
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
-	"github.com/overten/sluice/server/httpauth"
 )
 
 const (
@@ -285,7 +282,12 @@ func sentAlways(t *testing.T, of protoreflect.MessageDescriptor, required []stri
 func TestASlowBodyTakesNoTimeToDecide(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var left time.Duration
-		handler := httpauth.NewServer(httpauth.Config{Limiter: untilDeadline{left: &left}, Log: slog.New(slog.DiscardHandler)}).Handler()
+		handler := elsewhere(func(ctx context.Context) peer.Answer {
+			if deadline, ok := ctx.Deadline(); ok {
+				left = time.Until(deadline)
+			}
+			return peer.Answer{Decision: limiter.Decision{Allowed: true, Exactness: limiter.Exact}, Err: ctx.Err()}
+		}).server(t, io.Discard).Handler()
 		body, caller := io.Pipe()
 		go func() {
 			_, _ = io.WriteString(caller, `{"key": `)
@@ -310,65 +312,11 @@ func TestASlowBodyTakesNoTimeToDecide(t *testing.T) {
 	})
 }
 
-// untilDeadline is a limiter that records the time until the deadline of a call.
-type untilDeadline struct {
-	httpauth.Limiter
-	left *time.Duration
-}
-
-func (u untilDeadline) Check(ctx context.Context, _ *sluicev1.CheckRequest) (*sluicev1.CheckResponse, error) {
-	if deadline, ok := ctx.Deadline(); ok {
-		*u.left = time.Until(deadline)
-	}
-	return new(sluicev1.CheckResponse), ctx.Err()
-}
-
-// undecided is a limiter that can never decide.
-type undecided struct{}
-
-func (undecided) err() error {
-	st, err := status.New(codes.Unavailable, "no node decided within the deadline").WithDetails(
-		&errdetails.ErrorInfo{Reason: "SERVICE_UNAVAILABLE", Domain: "sluice"})
-	if err != nil {
-		return err
-	}
-	return st.Err()
-}
-
-func (u undecided) Check(context.Context, *sluicev1.CheckRequest) (*sluicev1.CheckResponse, error) {
-	return nil, u.err()
-}
-
-func (u undecided) CheckBatch(context.Context, *sluicev1.CheckBatchRequest) (*sluicev1.CheckBatchResponse, error) {
-	return nil, u.err()
-}
-
-func (u undecided) CheckAll(context.Context, *sluicev1.CheckAllRequest) (*sluicev1.CheckAllResponse, error) {
-	return nil, u.err()
-}
-
-func (u undecided) Acquire(context.Context, *sluicev1.AcquireRequest) (*sluicev1.AcquireResponse, error) {
-	return nil, u.err()
-}
-
-func (u undecided) AcquireAll(context.Context, *sluicev1.AcquireAllRequest) (*sluicev1.AcquireAllResponse, error) {
-	return nil, u.err()
-}
-
-func (u undecided) Renew(context.Context, *sluicev1.RenewRequest) (*sluicev1.RenewResponse, error) {
-	return nil, u.err()
-}
-
-func (u undecided) Release(context.Context, *sluicev1.ReleaseRequest) (*sluicev1.ReleaseResponse, error) {
-	return nil, u.err()
-}
-
 type face struct{ http.Handler }
 
-func newUndecided() face {
-	return face{httpauth.NewServer(httpauth.Config{
-		Limiter: undecided{}, Log: slog.New(slog.DiscardHandler), DefaultLimit: func() uint32 { return 10 }, Now: time.Now,
-	}).Handler()}
+// newUndecided returns a server that can never decide.
+func newUndecided(t *testing.T) face {
+	return face{elsewhere(func(context.Context) peer.Answer { return peer.Answer{Undecided: true} }).server(t, io.Discard).Handler()}
 }
 
 // The caller is a program of the operators, who want to know why nothing was decided.
@@ -376,7 +324,7 @@ func TestJSONSaysWhyNothingWasDecided(t *testing.T) {
 	w := httptest.NewRecorder()
 	req := httptest.NewRequestWithContext(t.Context(), http.MethodPost, "/v1/check", strings.NewReader(`{"key": "k"}`))
 	req.Header.Set("Content-Type", "application/json")
-	newUndecided().ServeHTTP(w, req)
+	newUndecided(t).ServeHTTP(w, req)
 	if w.Code != http.StatusServiceUnavailable || !strings.Contains(w.Body.String(), "no node decided within the deadline") {
 		t.Errorf("%d %s", w.Code, w.Body)
 	}

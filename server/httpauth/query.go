@@ -9,6 +9,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/overten/sluice/internal/throttle"
 )
 
 // parseQuery returns the parameters in the query. If some of it says nothing to this node, as "lease=1;ttl=5s", the log has a warning: see
@@ -28,9 +30,9 @@ func (s *Server) parseQuery(r *http.Request) url.Values {
 // parameters are those that the query of /v1/auth may have.
 var parameters = []string{"deny_status", "wait", "lease", "ttl"}
 
-// warn logs a mistake in the configuration of a gateway, unless it was logged lately.
-func (s *Server) warn(r *http.Request, mistake *logThrottle, message string) {
-	if n := mistake.due(s.Now()); n > 0 {
+// warn logs a mistake in the configuration of a gateway, at most once a minute.
+func (s *Server) warn(r *http.Request, mistake *throttle.Throttle, message string) {
+	if n := mistake.Count(s.Decider.Now(), time.Minute); n > 0 {
 		s.Log.LogAttrs(r.Context(), slog.LevelWarn, message, slog.String("caller", r.RemoteAddr), slog.Int64("requests", n))
 	}
 }

@@ -8,14 +8,19 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
 	"time"
 
+	"github.com/overten/sluice/cluster"
+	"github.com/overten/sluice/cluster/peer"
 	"github.com/overten/sluice/limiter"
 	"github.com/overten/sluice/limiter/policy"
 	"github.com/overten/sluice/server"
+	"github.com/overten/sluice/server/decide"
+	"github.com/overten/sluice/server/httpauth"
 )
 
 // A rig is a running node. Its clock stands still until wait is called.
@@ -71,6 +76,57 @@ func start(t *testing.T, change func(*server.Config)) *rig {
 		}
 	})
 	return r
+}
+
+// newServer returns a Server without a node. Its policy has one tier, with a limit of 10. wrap returns what decides in place of its table.
+func newServer(t *testing.T, log io.Writer, wrap func(cluster.Alone) decide.Cluster) *httpauth.Server {
+	t.Helper()
+	p, err := policy.Parse([]byte("{tiers: {free: {windows: [{limit: 10}], concurrent: 1}}, default_tier: free}"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	table, err := limiter.NewTable(limiter.Config{Partitions: 1, MaxKeys: 10})
+	if err != nil {
+		t.Fatal(err)
+	}
+	secrets, err := limiter.NewSecrets([]byte("the secret of the cluster"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	const now = limiter.Instant(100 * 24 * time.Hour)
+	logger := slog.New(slog.NewTextHandler(log, nil))
+	return httpauth.NewServer(httpauth.Config{Log: logger, Decider: decide.New(decide.Config{
+		Table: table, Hasher: limiter.NewHasher(secrets, 1), Sealer: limiter.NewSealer(secrets, 1), Policy: p, Log: logger,
+		Clock:   func() (limiter.Instant, time.Time) { return now, time.Now() },
+		Cluster: wrap(cluster.Alone{Table: table, Clock: func() limiter.Instant { return now }}),
+	})})
+}
+
+// elsewhere is a cluster in which other nodes hold all keys. The function gives their answer to each call.
+type elsewhere func(context.Context) peer.Answer
+
+func (e elsewhere) server(t *testing.T, log io.Writer) *httpauth.Server {
+	return newServer(t, log, func(cluster.Alone) decide.Cluster { return e })
+}
+
+func (elsewhere) Check(limiter.Key, *limiter.Tier, limiter.Cost, limiter.Instant) limiter.Decision {
+	return limiter.Decision{Exactness: limiter.Undecided}
+}
+
+func (elsewhere) Explain(limiter.Key, *limiter.Tier, limiter.Cost, limiter.Instant) (limiter.Decision, []limiter.WindowState) {
+	return limiter.Decision{Exactness: limiter.Undecided}, nil
+}
+
+func (elsewhere) CheckAll([]limiter.KeyCheck, limiter.Instant) ([]limiter.KeyDecision, bool) {
+	return []limiter.KeyDecision{{Decision: limiter.Decision{Exactness: limiter.Undecided}}}, false
+}
+
+func (e elsewhere) Ask(ctx context.Context, calls []*peer.Call) []peer.Answer {
+	return slices.Repeat([]peer.Answer{e(ctx)}, len(calls))
+}
+
+func (e elsewhere) AskAll(ctx context.Context, calls []*peer.Call) []peer.Answer {
+	return e.Ask(ctx, calls)
 }
 
 // tokenFile returns the path of a new file with token.

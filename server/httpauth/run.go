@@ -9,74 +9,67 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/overten/sluice/internal/rpcerror"
+	"github.com/overten/sluice/limiter"
 	"github.com/overten/sluice/limiter/contract"
-	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
+	"github.com/overten/sluice/server/decide"
 	"github.com/overten/sluice/server/httpbody"
+	"github.com/overten/sluice/server/metrics"
 )
 
-// authRun decides a request that is a run. It takes a slot and the request's cost, or neither.
-func (s *Server) authRun(ctx context.Context, w http.ResponseWriter, a *authRequest) {
-	cost := uint32(1)
-	if a.cost != nil {
-		cost = *a.cost
-	}
-	resp, err := s.acquire(ctx, a.wait, &sluicev1.AcquireRequest{
-		Key: a.key, Tier: a.tier, RunId: rand.Text(), TtlMs: uint32(a.ttl / time.Millisecond), RequestCost: &cost,
-	})
-	if err != nil {
-		s.writeFailure(w, a, err)
-		return
-	}
-	s.setAuthHeaders(w, resp.GetDecision())
-	if !resp.GetGranted() {
-		if resp.RetryAfterMs != nil {
-			contract.SetRetryAfter(w.Header(), time.Duration(resp.GetRetryAfterMs())*time.Millisecond)
-		}
-		a.writeDenial(w, contract.RunDenial(resp.GetReason().String(), millis(resp.GetRetryAfterMs())))
-		return
-	}
-	w.Header().Set(LeaseHeader, resp.GetLeaseId())
-	w.WriteHeader(http.StatusOK)
-}
-
-// acquire takes a slot within the time wait, for the gateway that has sent the request of ctx. Only this answer can tell the gateway of
-// the lease. So if the gateway has gone, or the node does not know what was decided, acquire returns an error and frees the slot: else the
-// key would lack it for the lease's whole time to live. The request's cost stays counted, as the gateway may have let it pass.
-func (s *Server) acquire(ctx context.Context, wait time.Duration, req *sluicev1.AcquireRequest) (*sluicev1.AcquireResponse, error) {
+// admitRun decides a request that is a run: it takes a slot and the request's cost, or neither. ctx is the request's. Only this answer can
+// tell the gateway of the lease. So if the gateway has gone, or the node does not know what was decided, admitRun returns an error and frees
+// the slot: else the key would lack it for the lease's whole time to live. The cost stays counted, as the gateway may have let the request pass.
+func (s *Server) admitRun(ctx context.Context, w http.ResponseWriter, a *authRequest) (decide.Result, error) {
+	item, requestID := a.item, valueOf(w.Header(), contract.HeaderRequestID)
+	item.Run = &decide.Run{ID: rand.Text(), TTL: a.ttl}
 	detached := context.WithoutCancel(ctx) // so that the node learns the answer
-	timed, cancel := context.WithTimeout(detached, wait)
+	timed, cancel := context.WithTimeout(detached, a.wait)
 	defer cancel()
-	resp, err := s.Limiter.Acquire(timed, req)
-	if resp.GetGranted() && httpbody.HasHungUp(ctx) {
-		err = status.Error(codes.Canceled, "the gateway has closed its connection")
+	r, err := s.decideItem(timed, requestID, item)
+	switch {
+	case status.Code(err) == codes.Unavailable:
+		go s.free(detached, requestID, item, "")
+	case err == nil && r.Lease.Granted && httpbody.HasHungUp(ctx):
+		go s.free(detached, requestID, item, r.Lease.ID)
+		err = rpcerror.Unavailable("the gateway has closed its connection")
 	}
-	if code := status.Code(err); code == codes.Canceled || code == codes.Unavailable || code == codes.DeadlineExceeded {
-		go s.free(detached, req, resp.GetLeaseId())
-	}
-	return resp, err
+	return r, err
 }
 
 // freeTime is for how long a node tries to free a slot: longer than another node needs to take a partition over.
 const freeTime = 3 * time.Second
 
-// free tries once to end the lease that req was granted, or may have been. If leaseID is "", it first joins the run to learn that, which costs
-// no units.
-func (s *Server) free(ctx context.Context, req *sluicev1.AcquireRequest, leaseID string) {
+// free tries once to end the lease that a run was granted, or may have been. If leaseID is "", it first joins the run to learn that, which
+// costs no units.
+func (s *Server) free(ctx context.Context, requestID string, run decide.Item, leaseID string) {
 	ctx, cancel := context.WithTimeout(ctx, freeTime)
 	defer cancel()
 	if leaseID == "" {
-		joined, err := s.Limiter.Acquire(ctx, &sluicev1.AcquireRequest{Key: req.Key, Tier: req.Tier, RunId: req.RunId, TtlMs: 1000})
-		if err != nil || !joined.GetGranted() {
+		joined, err := s.decideItem(ctx, requestID, decide.Item{Key: run.Key, Tier: run.Tier, Run: &decide.Run{ID: run.Run.ID, TTL: limiter.MinTTL}})
+		if err != nil || !joined.Lease.Granted {
 			return
 		}
-		leaseID = joined.GetLeaseId()
+		leaseID = joined.Lease.ID
 	}
-	_, _ = s.Limiter.Release(ctx, &sluicev1.ReleaseRequest{LeaseId: leaseID}) // if that fails, the lease expires
+	_ = s.release(ctx, requestID, leaseID) // if that fails, the lease expires
+}
+
+// release ends a lease.
+func (s *Server) release(ctx context.Context, requestID, leaseID string) (err error) {
+	c := s.Decider.Begin(ctx, metrics.Release, requestID)
+	defer c.End(&err)
+	if err = checkUTF8(leaseID); err == nil {
+		_, err = c.Release(leaseID, nil)
+	}
+	return err
 }
 
 // endLease serves DELETE /v1/leases/{id}. Ending a lease twice is no error.
 func (s *Server) endLease(w http.ResponseWriter, r *http.Request) {
-	if _, err := s.Limiter.Release(limiterContext(w, r), &sluicev1.ReleaseRequest{LeaseId: r.PathValue("id")}); err != nil {
+	ctx, cancel := context.WithTimeout(withTrace(r), decideTime)
+	defer cancel()
+	if err := s.release(ctx, valueOf(w.Header(), contract.HeaderRequestID), r.PathValue("id")); err != nil {
 		contract.WriteError(w, s.contractError(w, err))
 		return
 	}

@@ -2,12 +2,9 @@ package httpauth_test
 
 import (
 	"fmt"
-	"log/slog"
 	"net"
 	"testing"
 	"time"
-
-	"github.com/overten/sluice/server/httpauth"
 )
 
 // A node that stood still finds the request and the end of its connection together.
@@ -25,12 +22,12 @@ func TestALeaseIsFreedIfTheGatewayHasGoneBeforeTheRequestIsRead(t *testing.T) {
 	}
 	_ = gateway.Close()
 
-	limiter := newSlots(func() error { return nil })
-	s := httpauth.NewServer(httpauth.Config{Limiter: limiter, Log: slog.New(slog.DiscardHandler)})
+	slots := newSlots(func() bool { return true })
+	s := slots.server(t)
 	go func() { _ = s.Serve(lis) }()
 	defer func() { _ = s.Shutdown(t.Context()) }()
 	select {
-	case <-limiter.freed:
+	case <-slots.freed:
 	case <-time.After(time.Minute):
 		t.Error("the slot stays taken")
 	}

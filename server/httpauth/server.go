@@ -10,10 +10,14 @@ import (
 	"strings"
 	"time"
 
+	"github.com/overten/sluice/internal/throttle"
 	"github.com/overten/sluice/limiter/contract"
-	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
 	"github.com/overten/sluice/server/admin/probes"
+	"github.com/overten/sluice/server/answer"
+	"github.com/overten/sluice/server/api"
+	"github.com/overten/sluice/server/decide"
 	"github.com/overten/sluice/server/httpbody"
+	"github.com/overten/sluice/server/metrics"
 	"github.com/overten/sluice/server/secure"
 	"github.com/overten/sluice/server/secure/securehttp"
 )
@@ -25,43 +29,28 @@ const (
 	decideTime = time.Second // for the limiter's answer
 )
 
-// A Limiter decides. Its methods are those of the gRPC service for gateways, and their errors are gRPC errors.
-type Limiter interface {
-	Check(context.Context, *sluicev1.CheckRequest) (*sluicev1.CheckResponse, error)
-	CheckBatch(context.Context, *sluicev1.CheckBatchRequest) (*sluicev1.CheckBatchResponse, error)
-	CheckAll(context.Context, *sluicev1.CheckAllRequest) (*sluicev1.CheckAllResponse, error)
-	Acquire(context.Context, *sluicev1.AcquireRequest) (*sluicev1.AcquireResponse, error)
-	AcquireAll(context.Context, *sluicev1.AcquireAllRequest) (*sluicev1.AcquireAllResponse, error)
-	Renew(context.Context, *sluicev1.RenewRequest) (*sluicev1.RenewResponse, error)
-	Release(context.Context, *sluicev1.ReleaseRequest) (*sluicev1.ReleaseResponse, error)
-}
-
-// Config is the configuration of a Server. Limiter and Log are required.
+// Config is the configuration of a Server. Decider and Log are required.
 type Config struct {
-	Limiter Limiter
+	Decider *decide.Service
 	Log     *slog.Logger
 	// Tokens has the tokens of trusted callers. nil: no caller of /v1/auth is trusted, and everyone may call the JSON
 	// methods, as with gRPC.
 	Tokens *secure.Guard
 	// Fields adds the headers RateLimit and RateLimit-Policy of the IETF draft to the usual X-RateLimit headers.
 	Fields bool
-	// DefaultLimit returns the limit of the default tier, 0 if there is no such tier. It is for the headers of /v1/auth when
-	// there is no decision. nil: such answers have no rate limit headers.
-	DefaultLimit func() uint32
 	// NotReady returns why the node is not ready for requests, "" if it is. nil: always ready.
 	NotReady func() string
 	// Guard authenticates callers, and reports those without a valid token. nil: all are accepted.
 	Guard *secure.Guard
-	// Now returns the wall clock. nil: time.Now.
-	Now func() time.Time
 }
 
 // A Server serves gateways over HTTP on one port. Its methods are safe for concurrent use.
 type Server struct {
 	Config
+	headers        answer.Headers
 	http           *http.Server
-	badWaits       logThrottle
-	strangeQueries logThrottle
+	badWaits       throttle.Throttle
+	strangeQueries throttle.Throttle
 	date           dateCache
 }
 
@@ -70,10 +59,7 @@ var openAPI []byte
 
 // NewServer returns a Server. It accepts connections once you call [Server.Serve]. End it with [Server.Shutdown].
 func NewServer(c Config) *Server {
-	if c.Now == nil {
-		c.Now = time.Now
-	}
-	s := &Server{Config: c}
+	s := &Server{Config: c, headers: answer.Headers{Service: c.Decider, Fields: c.Fields}}
 	s.http = &http.Server{
 		Handler: s.pages(), MaxHeaderBytes: maxHeader,
 		ReadHeaderTimeout: 5 * time.Second, ReadTimeout: 10 * time.Second, WriteTimeout: 10 * time.Second, IdleTimeout: 2 * time.Minute,
@@ -92,14 +78,14 @@ func (s *Server) pages() http.Handler {
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /v1/auth", s.auth)
 	mux.HandleFunc("POST /v1/auth", s.auth)
-	mux.HandleFunc("DELETE /v1/leases/{id}", withTimeout(s.endLease))
-	mux.HandleFunc("POST /v1/check", asJSON(s, s.Limiter.Check, setCheckHeaders))
-	mux.HandleFunc("POST /v1/check/batch", asJSON(s, s.Limiter.CheckBatch, nil))
-	mux.HandleFunc("POST /v1/check/all", asJSON(s, s.Limiter.CheckAll, setAllHeaders))
-	mux.HandleFunc("POST /v1/acquire", asJSON(s, s.Limiter.Acquire, setAcquireHeaders))
-	mux.HandleFunc("POST /v1/acquire/all", asJSON(s, s.Limiter.AcquireAll, setAllHeaders))
-	mux.HandleFunc("POST /v1/renew", asJSON(s, s.Limiter.Renew, nil))
-	mux.HandleFunc("POST /v1/release", asJSON(s, s.Limiter.Release, nil))
+	mux.HandleFunc("DELETE /v1/leases/{id}", s.endLease)
+	mux.HandleFunc("POST /v1/check", asJSON(s, metrics.Check, s.check))
+	mux.HandleFunc("POST /v1/check/batch", asJSON(s, metrics.CheckBatch, withoutHeaders(api.CheckBatch)))
+	mux.HandleFunc("POST /v1/check/all", asJSON(s, metrics.CheckAll, withRetryAfter(api.CheckAll)))
+	mux.HandleFunc("POST /v1/acquire", asJSON(s, metrics.Acquire, s.acquire))
+	mux.HandleFunc("POST /v1/acquire/all", asJSON(s, metrics.AcquireAll, withRetryAfter(api.AcquireAll)))
+	mux.HandleFunc("POST /v1/renew", asJSON(s, metrics.Renew, withoutHeaders(api.Renew)))
+	mux.HandleFunc("POST /v1/release", asJSON(s, metrics.Release, withoutHeaders(api.Release)))
 	mux.HandleFunc("GET /v1/openapi.yaml", func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Content-Type", "application/yaml")
 		_, _ = w.Write(openAPI)
@@ -125,7 +111,7 @@ func (s *Server) refuseCaller(w http.ResponseWriter, r *http.Request, err error)
 		return
 	}
 	if !r.URL.Query().Has("deny_status") {
-		s.setDefaults(w.Header())
+		s.headers.SetDefaults(w.Header())
 	}
 	contract.SetRetryAfter(w.Header(), contract.UnavailableRetryAfter(mathrand.Float64()))
 	contract.WriteError(w, contract.Error{Code: contract.ServiceUnavailable})

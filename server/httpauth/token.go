@@ -3,8 +3,6 @@ package httpauth
 import (
 	"log/slog"
 	"net/http"
-	"sync/atomic"
-	"time"
 
 	"github.com/overten/sluice/limiter/contract"
 	"github.com/overten/sluice/server/secure"
@@ -54,24 +52,4 @@ func (s *Server) reportToken(r *http.Request, what, why string) {
 	if s.Guard != nil {
 		s.Guard.Refuse(cause, r.RemoteAddr, what, slog.String("reason", why))
 	}
-}
-
-// logInterval is the shortest time between two log lines about the same mistake.
-const logInterval = time.Minute
-
-// A logThrottle counts requests with the same mistake, and limits the log lines about them. It is safe for concurrent
-// use.
-type logThrottle struct {
-	next  atomic.Int64 // earliest time of the next log line, in nanoseconds since 1970
-	count atomic.Int64 // requests since the last log line
-}
-
-// due counts a request. If a log line is due it returns the number of requests since the last one, otherwise 0.
-func (c *logThrottle) due(now time.Time) int64 {
-	c.count.Add(1)
-	next := c.next.Load()
-	if now.UnixNano() < next || !c.next.CompareAndSwap(next, now.Add(logInterval).UnixNano()) {
-		return 0
-	}
-	return c.count.Swap(0)
 }

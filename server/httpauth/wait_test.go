@@ -2,7 +2,6 @@ package httpauth_test
 
 import (
 	"context"
-	"log/slog"
 	"net/http"
 	"net/http/httptest"
 	"strings"
@@ -10,31 +9,21 @@ import (
 	"testing/synctest"
 	"time"
 
-	"google.golang.org/grpc/status"
-
-	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
-	"github.com/overten/sluice/server/httpauth"
+	"github.com/overten/sluice/cluster/peer"
 )
 
-// frozen is a limiter in which another node holds all keys and never answers.
-type frozen struct{ httpauth.Limiter }
-
-func (frozen) Check(ctx context.Context, _ *sluicev1.CheckRequest) (*sluicev1.CheckResponse, error) {
+// frozen is a cluster in which another node holds all keys and never answers.
+var frozen = elsewhere(func(ctx context.Context) peer.Answer {
 	<-ctx.Done()
-	return nil, status.FromContextError(ctx.Err()).Err()
-}
-
-func (frozen) Acquire(ctx context.Context, _ *sluicev1.AcquireRequest) (*sluicev1.AcquireResponse, error) {
-	<-ctx.Done()
-	return nil, status.FromContextError(ctx.Err()).Err()
-}
+	return peer.Answer{Undecided: true}
+})
 
 // The query's wait limits the time for a decision, so that the gateway does not give up first. An invalid wait changes
 // nothing, and the request does not fail.
 func TestTheGatewaySaysHowLongItWaits(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		log := new(logText)
-		handler := httpauth.NewServer(httpauth.Config{Limiter: frozen{}, Log: slog.New(slog.NewTextHandler(log, nil))}).Handler()
+		handler := frozen.server(t, log).Handler()
 		ask := func(query string) (status int, took time.Duration) {
 			w, begun := httptest.NewRecorder(), time.Now()
 			req := httptest.NewRequestWithContext(t.Context(), http.MethodGet, "/v1/auth"+query, nil)
@@ -74,7 +63,7 @@ func TestQueriesOfWhichAPartDoesNotCount(t *testing.T) {
 		"?lease=1;ttl=5s": true, "?leases=1": true, "?lease=1&key=secret": true, "?wait=%zz": true,
 	} {
 		log := new(logText)
-		handler := httpauth.NewServer(httpauth.Config{Limiter: frozen{}, Log: slog.New(slog.NewTextHandler(log, nil))}).Handler()
+		handler := frozen.server(t, log).Handler()
 		for range 2 {
 			handler.ServeHTTP(httptest.NewRecorder(), httptest.NewRequestWithContext(t.Context(), http.MethodGet, "/v1/auth"+query, nil))
 		}

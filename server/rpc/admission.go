@@ -4,6 +4,7 @@ import (
 	"runtime"
 	"sync"
 
+	"github.com/overten/sluice/cluster"
 	"github.com/overten/sluice/limiter"
 )
 
@@ -18,7 +19,7 @@ type admission struct {
 }
 
 // letRun is after how many checks other goroutines run while no batch waits.
-const letRun = 4 * together
+const letRun = 4 * cluster.TurnCalls
 
 // enter waits until a job may run. It returns false if the job is refused; otherwise leave must be called.
 func (a *admission) enter(j *job, now limiter.Instant) bool {
@@ -66,16 +67,16 @@ func (j *job) awaitTurn() bool {
 	return <-j.turn
 }
 
-// share lets others have their turn, once a job has decided together checks more.
+// share lets others have their turn, once a job has decided cluster.TurnCalls checks more.
 func (a *admission) share(j *job) {
 	a.mu.Lock()
 	alone := len(a.queue.turns) == 0
-	keepsRunning := a.queue.yield(j, together, j.now)
+	keepsRunning := a.queue.yield(j, cluster.TurnCalls, j.now)
 	a.mu.Unlock()
 	if !keepsRunning {
 		j.awaitTurn()
 	}
-	if j.decided += together; !alone || j.decided%letRun == 0 {
+	if j.decided += cluster.TurnCalls; !alone || j.decided%letRun == 0 {
 		runtime.Gosched()
 	}
 }
@@ -87,8 +88,8 @@ func (a *admission) leave(j *job) {
 	a.queue.end(j, j.now)
 }
 
-// flowOf returns the flow of the batches that came by a connection. c is nil for those over HTTP: a connection of that has
-// one request at a time, so each has a flow of its own.
+// flowOf returns the flow of the batches that came by a connection. c is nil if the server does not know it: then
+// each batch has a flow of its own.
 func flowOf(c *fairConn) *flow {
 	if c == nil {
 		return new(flow)

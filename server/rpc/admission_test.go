@@ -53,7 +53,7 @@ func TestAnOverloadedNodeRefusesBatchesUncounted(t *testing.T) {
 		t.Errorf("refused checks left %d keys in the table", n)
 	}
 	for _, method := range []metrics.Method{metrics.CheckBatch, metrics.CheckStream} {
-		if n := r.server.service.metrics.Refusals(method); n != 1 {
+		if n := r.server.service.decider.Metrics.Refusals(method); n != 1 {
 			t.Errorf("%d refusals of %v are counted, want 1", n, method)
 		}
 	}
@@ -92,7 +92,7 @@ func TestRefusedBatchesAreLogged(t *testing.T) {
 	}
 	refuse("more=0")
 	refuse("more=0")
-	r.clock.add(refusedEvery)
+	r.clock.add(10 * time.Second)
 	refuse("more=0", "more=1")
 }
 

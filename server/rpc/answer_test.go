@@ -1,8 +1,7 @@
 package rpc
 
 import (
-	"math"
-	"math/rand/v2"
+	"reflect"
 	"testing"
 	"time"
 
@@ -10,12 +9,15 @@ import (
 	"google.golang.org/protobuf/proto"
 	"pgregory.net/rapid"
 
+	"github.com/overten/sluice/internal/rpcerror"
 	"github.com/overten/sluice/limiter"
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
+	"github.com/overten/sluice/server/api"
+	"github.com/overten/sluice/server/decide"
 )
 
-// anyDecision is a decision with any numbers, and the windows beside it.
-func anyDecision(t *rapid.T) (limiter.Decision, []limiter.WindowState) {
+// anyDecision is the result of a check with any numbers.
+func anyDecision(t *rapid.T) *decide.Result {
 	ms := func(name string) time.Duration {
 		return time.Duration(rapid.Uint32().Draw(t, name)) * time.Millisecond
 	}
@@ -31,31 +33,57 @@ func anyDecision(t *rapid.T) (limiter.Decision, []limiter.WindowState) {
 			Remaining: rapid.Uint32().Draw(t, "remaining"), Reset: ms("reset"), RetryAfter: ms("retry"),
 		}
 	}
-	return d, windows
+	return &decide.Result{Decision: d, Windows: windows, ResetUnix: rapid.Int64Min(0).Draw(t, "reset_unix")}
 }
 
-// asMessage is what the API says of a decision.
-func asMessage(d limiter.Decision, windows []limiter.WindowState, wall time.Time) *sluicev1.Decision {
-	m := decisionMessage(d, wall)
-	for _, w := range windows {
-		state := &sluicev1.WindowState{
-			Limit: w.Limit, PerMs: inMillis(w.Per), Used: w.Used, Remaining: w.Remaining, ResetAfterMs: inMillis(w.Reset),
+// fill sets every number and flag in v, each to another value, and gives each list one element.
+func fill(v reflect.Value, next *int64) {
+	*next++
+	switch {
+	case v.Type() == reflect.TypeFor[time.Duration]():
+		v.SetInt(*next * int64(time.Millisecond))
+	case v.CanInt():
+		v.SetInt(*next)
+	case v.CanUint():
+		v.SetUint(uint64(*next))
+	case v.Kind() == reflect.Bool:
+		v.SetBool(true)
+	case v.Kind() == reflect.Slice:
+		v.Set(reflect.MakeSlice(v.Type(), 1, 1))
+		fill(v.Index(0), next)
+	case v.Kind() == reflect.Struct:
+		for i := range v.NumField() {
+			if v.Field(i).CanSet() {
+				fill(v.Field(i), next)
+			}
 		}
-		if w.RetryAfter > 0 {
-			state.RetryAfterMs = proto.Uint32(inMillis(w.RetryAfter))
-		}
-		m.Windows = append(m.Windows, state)
 	}
-	return m
+}
+
+// A result that has all its fields gives a Decision that has all of its own, by package api and by hand.
+func TestEveryFieldOfADecisionIsEncoded(t *testing.T) {
+	var r decide.Result
+	fill(reflect.ValueOf(&r).Elem(), new(int64))
+	got, want := new(sluicev1.Decision), api.Decision(&r)
+	if err := proto.Unmarshal(appendDecision(nil, &r), got); err != nil || !proto.Equal(got, want) {
+		t.Fatalf("by hand it is %v, %v, want %v", got, err, want)
+	}
+	for _, m := range []proto.Message{want, want.GetWindows()[0]} {
+		fields := m.ProtoReflect().Descriptor().Fields()
+		for i := range fields.Len() {
+			if !m.ProtoReflect().Has(fields.Get(i)) {
+				t.Errorf("%s is never set", fields.Get(i).FullName())
+			}
+		}
+	}
 }
 
 // What is written by hand is what protobuf reads, and as short as what it writes.
 func TestAnswersAreProtobuf(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		wall := time.Unix(0, rapid.Int64Range(0, math.MaxInt64/2).Draw(t, "wall"))
-		d, windows := anyDecision(t)
-		want := &sluicev1.CheckResponse{Decision: asMessage(d, windows, wall)}
-		b := appendCheckResponse(nil, &d, windows, wallClock(wall.UnixNano()))
+		r := anyDecision(t)
+		want := &sluicev1.CheckResponse{Decision: api.Decision(r)}
+		b := appendMessage(nil, 1, func(b []byte) []byte { return appendDecision(b, r) })
 		got := new(sluicev1.CheckResponse)
 		if err := proto.Unmarshal(b, got); err != nil || !proto.Equal(got, want) || len(b) != proto.Size(want) {
 			t.Fatalf("%x reads as %v, %v, want %v in %d bytes", b, got, err, want, proto.Size(want))
@@ -63,32 +91,23 @@ func TestAnswersAreProtobuf(t *testing.T) {
 	})
 }
 
-// So is a batch, in whatever order its results come.
+// So is a batch.
 func TestBatchAnswersAreProtobuf(t *testing.T) {
-	wall := time.Unix(1_700_000_000, 1)
 	rapid.Check(t, func(t *rapid.T) {
 		n := rapid.IntRange(0, 40).Draw(t, "results")
 		want := &sluicev1.CheckStreamResponse{Sequence: rapid.Uint64().Draw(t, "sequence")}
 		a := newBatchAnswer(2, appendUint64(nil, 1, want.Sequence), n, nil)
-		var later []func()
-		for range n {
-			d, windows := anyDecision(t)
-			write := func() { a.decision(&d, windows, wallClock(wall.UnixNano())) }
-			result := &sluicev1.CheckResult{Result: &sluicev1.CheckResult_Decision{Decision: asMessage(d, windows, wall)}}
+		var results []decide.Result
+		for i := range n {
+			r := anyDecision(t)
+			result := &sluicev1.CheckResult{Result: &sluicev1.CheckResult_Decision{Decision: api.Decision(r)}}
 			if rapid.IntRange(0, 5).Draw(t, "kind") == 0 {
-				err := field{list: "checks", index: rand.IntN(9), name: "key"}.invalid("is required")
-				write = func() { a.fail(err) }
-				result = &sluicev1.CheckResult{Result: &sluicev1.CheckResult_Error{Error: toProto(err)}}
+				r = &decide.Result{Err: rpcerror.Field{List: "checks", Index: i, Name: "key"}.Invalid("is required")}
+				result = &sluicev1.CheckResult{Result: &sluicev1.CheckResult_Error{Error: status.Convert(r.Err).Proto()}}
 			}
-			want.Results = append(want.Results, result)
-			if rapid.Bool().Draw(t, "later") {
-				a.gap()
-				later = append(later, write)
-			} else {
-				write()
-			}
+			results, want.Results = append(results, *r), append(want.Results, result)
 		}
-		a.fill(func(i int) { later[i]() })
+		a.add(results)
 		b := a.buffer().ReadOnlyData()
 		got := new(sluicev1.CheckStreamResponse)
 		if err := proto.Unmarshal(b, got); err != nil || !proto.Equal(got, want) || len(b) != proto.Size(want) {
@@ -100,9 +119,7 @@ func TestBatchAnswersAreProtobuf(t *testing.T) {
 // If the decisions of a batch may no longer be returned, each of its checks gets an error.
 func TestBatchAnswerFailsWhole(t *testing.T) {
 	a := newBatchAnswer(2, appendUint64(nil, 1, 7), 3, nil)
-	a.decision(&limiter.Decision{Allowed: true, Exactness: limiter.Exact}, nil, 0)
-	a.gap()
-	a.failAll(late(), 3)
+	a.repeat(failedResult(2, rpcerror.Unavailable("the node was paused")), 3)
 	got := new(sluicev1.CheckStreamResponse)
 	if err := proto.Unmarshal(a.buffer().ReadOnlyData(), got); err != nil || got.Sequence != 7 || len(got.Results) != 3 {
 		t.Fatalf("%v, %v", got, err)

@@ -162,7 +162,7 @@ func TestMessageTooLarge(t *testing.T) {
 func TestForgedLease(t *testing.T) {
 	r := serve(t, small)
 	id := r.acquire(t, &sluicev1.AcquireRequest{Key: "k", RunId: "r", TtlMs: 30_000}).GetLeaseId()
-	ref, ok := r.server.service.sealer.Open(id)
+	ref, ok := r.server.service.decider.Sealer.Open(id)
 	if !ok {
 		t.Fatalf("the node does not know its own lease id %q", id)
 	}

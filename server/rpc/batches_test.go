@@ -19,6 +19,7 @@ import (
 	"github.com/overten/sluice/cluster/peer"
 	"github.com/overten/sluice/limiter"
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
+	"github.com/overten/sluice/server/decide"
 )
 
 // others is a Cluster whose other nodes decide everything, and allow it. The function is called first.
@@ -96,7 +97,7 @@ func serveBatches(t *testing.T, s *batchStream, o others) (r *rig, of *service, 
 	t.Helper()
 	c, r := newConfig(t, small, limiter.Config{MaxKeys: 1000})
 	c.Cluster = o
-	of = newService(&c)
+	of = newService(decide.New(c))
 	over := make(chan error, 1)
 	ctx, cancel := context.WithCancel(s.ctx)
 	s.ctx = ctx
@@ -244,17 +245,6 @@ func TestTimeoutOfABatch(t *testing.T) {
 				<-ended
 			})
 		})
-	}
-}
-
-// A deadline beyond what an Instant holds was once in the past.
-func TestFarDeadline(t *testing.T) {
-	for _, far := range []time.Duration{2 * time.Hour, 2562047 * time.Hour, math.MaxInt64} {
-		ctx, cancel := context.WithTimeout(t.Context(), far)
-		defer cancel()
-		if got := deadline(ctx, origin); got <= origin || got > origin.Add(longestWait) {
-			t.Errorf("%v: it waits for %v, want nearly an hour", far, got.Sub(origin))
-		}
 	}
 }
 

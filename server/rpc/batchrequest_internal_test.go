@@ -1,13 +1,15 @@
 package rpc
 
 import (
-	"slices"
 	"testing"
 
+	"google.golang.org/grpc/mem"
 	"google.golang.org/protobuf/encoding/protowire"
+
+	"github.com/overten/sluice/server/decide"
 )
 
-// What the memory of a batch held is gone when the next gets it, and a shorter one finds nothing of it.
+// A batch that gets the memory of another finds nothing of that one in its checks.
 func TestMemoryOfABatchGoesOnEmpty(t *testing.T) {
 	of := func(keys int) []byte {
 		var b []byte
@@ -18,16 +20,18 @@ func TestMemoryOfABatchGoesOnEmpty(t *testing.T) {
 		return b
 	}
 	for _, keys := range []int{20, 3, 0, keptChecks, keptChecks + 1, 7} {
-		var m batch
-		if items, ok := m.parse(of(keys), 1, func(*wireField) {}); items != keys || !ok || len(m.checks) != keys {
-			t.Fatalf("%d checks: %d items, %v, %d checks were parsed", keys, items, ok, len(m.checks))
+		var in batchRequest
+		in.receive(mem.SliceBuffer(of(keys)))
+		if err := in.open(); err != nil || len(in.items) != keys || len(in.results) != keys {
+			t.Fatalf("%d checks: %v, %d were parsed, with room for %d results", keys, err, len(in.items), len(in.results))
 		}
-		memory := m.checks[:cap(m.checks)]
-		if rest := memory[keys:]; slices.ContainsFunc(rest, func(c check) bool { return c != check{} }) {
-			t.Errorf("%d checks: there are others behind them", keys)
+		for i := range in.items {
+			if in.items[i] != (decide.Item{Key: "a key"}) {
+				t.Fatalf("%d checks: one is %+v", keys, in.items[i])
+			}
+			in.items[i] = decide.Item{Tier: "of the one before", Cost: 2, HasCost: true}
 		}
-		m.forget()
-		if slices.ContainsFunc(memory, func(c check) bool { return c != check{} }) || m.checks != nil {
+		if in.free(); in.items != nil || in.results != nil {
 			t.Errorf("%d checks: something is left of them", keys)
 		}
 	}

@@ -2,6 +2,7 @@ package rpc
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"log/slog"
 	"math/rand/v2"
@@ -15,6 +16,8 @@ import (
 
 	"github.com/overten/sluice/limiter"
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
+	"github.com/overten/sluice/server/api"
+	"github.com/overten/sluice/server/decide"
 	"github.com/overten/sluice/server/metrics"
 )
 
@@ -63,11 +66,11 @@ func benchmarkBatch(b *testing.B, keys, hits int, tier string, apart time.Durati
 	}
 	now := limiter.Instant(time.Hour)
 	secrets := testSecrets(b, "the secret of the cluster")
-	s := newService(&Config{
+	s := newService(decide.New(decide.Config{
 		Table: table, Hasher: limiter.NewHasher(secrets, partitions), Sealer: limiter.NewSealer(secrets, partitions),
 		Policy: parsePolicy(b, benchmarked), Clock: func() (limiter.Instant, time.Time) { return now, start.Add(time.Duration(now)) },
 		Log: slog.New(slog.DiscardHandler),
-	})
+	}))
 	requests := make([][]byte, max(keys/checks, 100))
 	for i := range requests {
 		for range checks {
@@ -82,22 +85,21 @@ func benchmarkBatch(b *testing.B, keys, hits int, tier string, apart time.Durati
 		now = now.Add(apart)
 		*in = streamRequest{}
 		in.receive(mem.SliceBuffer(requests[i%len(requests)]))
-		count := s.begin(metrics.CheckStream, "")
-		j := &job{flow: new(flow), work: work{checks: in.estimate}}
-		if !s.admission.enter(j, count.now) {
+		c := s.decider.Begin(b.Context(), metrics.CheckStream, "")
+		turn := s.newTurn(new(flow), work{checks: in.estimate}, c.Deadline())
+		if !s.admission.enter(&turn.job, c.Began()) {
 			b.Fatal("a batch is refused")
 		}
 		if err := in.open(); err != nil {
 			b.Fatal(err)
 		}
-		of, err := s.decideAll(nil, &count, newBatchAnswer(2, nil, len(in.checks), nil), in.checks, j)
-		s.admission.leave(j)
-		if err != nil {
+		answer := newBatchAnswer(2, nil, len(in.items), nil)
+		if err := errors.Join(c.StartEach(in.items, in.results, turn), finishCall(&c, in.results)); err != nil {
 			b.Fatal(err)
 		}
-		of.answer.buffer().Free()
-		count.end(nil)
-		in.forget() // and not wipe, as the bytes are asked again
+		answer.add(in.results)
+		answer.buffer().Free()
+		in.free()
 	}
 	for i := range keys * hits / checks {
 		batch(i)
@@ -114,7 +116,7 @@ func benchmarkBatch(b *testing.B, keys, hits int, tier string, apart time.Durati
 func BenchmarkCheck(b *testing.B) { benchmarkCheck(b, "enterprise") }
 
 func benchmarkCheck(b *testing.B, tier string) {
-	check, _ := checker(b, &Config{})
+	check, _ := checker(b, &decide.Config{})
 	request := wire(b, &sluicev1.CheckRequest{Key: "sk_live_000000000000000000000001", Tier: tier})
 	b.ReportAllocs()
 	for b.Loop() {
@@ -133,10 +135,10 @@ func BenchmarkSeveralKeys(b *testing.B) {
 		request proto.Message
 	}{
 		"batch":    {unary(metrics.CheckBatch, (*service).checkBatch), &sluicev1.CheckBatchRequest{Checks: checks}},
-		"together": {unary(metrics.CheckAll, (*service).checkAll), &sluicev1.CheckAllRequest{Checks: checks}},
+		"together": {generated(metrics.CheckAll, api.CheckAll), &sluicev1.CheckAllRequest{Checks: checks}},
 	} {
 		b.Run(name, func(b *testing.B) {
-			call, request := caller(b, &Config{}, of.method), wire(b, of.request)
+			call, request := caller(b, &decide.Config{}, of.method), wire(b, of.request)
 			b.ReportAllocs()
 			for b.Loop() {
 				call(request)
@@ -146,12 +148,12 @@ func BenchmarkSeveralKeys(b *testing.B) {
 }
 
 // checker returns what decides a CheckRequest as grpc has it done, in a node as c says further.
-func checker(t testing.TB, c *Config) (check func(request []byte), request []byte) {
+func checker(t testing.TB, c *decide.Config) (check func(request []byte), request []byte) {
 	return caller(t, c, unary(metrics.Check, (*service).check)), wire(t, &sluicev1.CheckRequest{Key: "sk_live_000000000000000000000001", Tier: "enterprise"})
 }
 
 // caller returns what calls a method as grpc does, in a node as c says further.
-func caller(t testing.TB, c *Config, method grpc.MethodDesc) func(request []byte) {
+func caller(t testing.TB, c *decide.Config, method grpc.MethodDesc) func(request []byte) {
 	const partitions = 1021
 	var err error
 	if c.Table, err = limiter.NewTable(limiter.Config{Partitions: partitions, MaxKeys: 1000, LargestLimit: 600}); err != nil {
@@ -164,7 +166,7 @@ func caller(t testing.TB, c *Config, method grpc.MethodDesc) func(request []byte
 		now = now.Add(time.Second)
 		return now, start.Add(time.Duration(now))
 	}
-	s := newService(c)
+	s := newService(decide.New(*c))
 	ctx := t.Context()
 	return func(request []byte) {
 		answer, err := method.Handler(s, ctx, func(in any) error {
@@ -174,6 +176,14 @@ func caller(t testing.TB, c *Config, method grpc.MethodDesc) func(request []byte
 		if err != nil {
 			t.Fatal(err)
 		}
-		answer.(mem.Buffer).Free()
+		if b, ok := answer.(mem.Buffer); ok {
+			b.Free()
+			return
+		}
+		encoded, err := newCodec().Marshal(answer)
+		if err != nil {
+			t.Fatal(err)
+		}
+		encoded.Free()
 	}
 }

@@ -7,21 +7,8 @@ import (
 	"google.golang.org/grpc/mem"
 )
 
-// join returns all of data as one buffer, which the caller owns and has to free. What it copies it overwrites where it was.
-func join(data mem.BufferSlice) mem.Buffer {
-	if len(data) == 1 {
-		data[0].Ref()
-		return data[0]
-	}
-	b := buffers.Get(data.Len())
-	rest := *b
-	for _, part := range data {
-		from := part.ReadOnlyData()
-		rest = rest[move(rest, from):]
-		clear(from)
-	}
-	return mem.NewBuffer(b, &buffers)
-}
+// join returns all of data as one buffer, which the caller has to free.
+func join(data mem.BufferSlice) mem.Buffer { return data.MaterializeToBuffer(&buffers) }
 
 // buffers is the pool for messages that are read in parts, and for answers. grpc's own pool has one size for everything from
 // 32 KiB to 1 MiB, and clears all of it each time.

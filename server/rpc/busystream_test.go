@@ -12,6 +12,7 @@ import (
 
 	"github.com/overten/sluice/limiter"
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
+	"github.com/overten/sluice/server/decide"
 	"github.com/overten/sluice/server/metrics"
 )
 
@@ -36,7 +37,7 @@ func (s *service) occupy(perCheck time.Duration) (release func()) {
 // serveBusy serves a stream on a node that is overloaded until release is called.
 func serveBusy(t *testing.T, s *batchStream, perCheck time.Duration) (r *rig, of *service, release func(), ended <-chan error) {
 	c, r := newConfig(t, small, limiter.Config{MaxKeys: 1000})
-	of = newService(&c)
+	of = newService(decide.New(c))
 	release = of.occupy(perCheck)
 	over := make(chan error, 1)
 	ctx, cancel := context.WithCancel(s.ctx)
@@ -87,7 +88,7 @@ func TestABusyNodeReadsStreamsAhead(t *testing.T) {
 				notNow.check(t, status.ErrorProto(result.GetError()))
 			}
 		}
-		if n, refusals := r.table.Keys(), of.metrics.Refusals(metrics.CheckStream); n != 0 || refusals != 2 {
+		if n, refusals := r.table.Keys(), of.decider.Metrics.Refusals(metrics.CheckStream); n != 0 || refusals != 2 {
 			t.Errorf("%d keys are in the table, and %d refusals counted", n, refusals)
 		}
 

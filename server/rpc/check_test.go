@@ -13,6 +13,7 @@ import (
 	"github.com/overten/sluice/limiter"
 	"github.com/overten/sluice/limiter/policy"
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
+	"github.com/overten/sluice/server/decide"
 )
 
 // TestCheckIsTheEngine sends a random history of calls to the server, and the same to an
@@ -24,7 +25,7 @@ func TestCheckIsTheEngine(t *testing.T) {
 		t.Fatal(err)
 	}
 	tiers := parsePolicy(t, small)
-	hasher := r.server.service.hasher
+	hasher := r.server.service.decider.Hasher
 	rnd := rand.New(rand.NewPCG(1, 2))
 	for range 2000 {
 		r.clock.add(time.Duration(rnd.Int64N(int64(400 * time.Millisecond))))
@@ -253,7 +254,7 @@ func checkEight(t *testing.T, results []*sluicev1.CheckResult) {
 // TestLargestBatch has as many checks as there may be.
 func TestLargestBatch(t *testing.T) {
 	r := serve(t, small)
-	req := &sluicev1.CheckBatchRequest{Checks: make([]*sluicev1.CheckRequest, maxBatch)}
+	req := &sluicev1.CheckBatchRequest{Checks: make([]*sluicev1.CheckRequest, decide.MaxBatch)}
 	for i := range req.Checks {
 		req.Checks[i] = &sluicev1.CheckRequest{Key: "k"}
 	}
@@ -262,7 +263,7 @@ func TestLargestBatch(t *testing.T) {
 	if err == nil {
 		err = proto.Unmarshal(out, &resp)
 	}
-	if err != nil || len(resp.GetResults()) != maxBatch {
+	if err != nil || len(resp.GetResults()) != decide.MaxBatch {
 		t.Fatalf("%d results, %v", len(resp.GetResults()), err)
 	}
 	for i, result := range resp.GetResults() {
@@ -275,7 +276,7 @@ func TestLargestBatch(t *testing.T) {
 // TestCallThatEnded holds that a call whose caller is gone is not decided.
 func TestCallThatEnded(t *testing.T) {
 	c, r := newConfig(t, small, limiter.Config{MaxKeys: 10})
-	s := newService(&c)
+	s := newService(decide.New(c))
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	for method, req := range map[string]proto.Message{

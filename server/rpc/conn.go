@@ -51,12 +51,11 @@ const (
 )
 
 // fairConn is a buffered connection that no client gains from abusing: busy ones take turns, and answers that a client does not
-// receive are bounded. It overwrites what was read, as that has API keys. One goroutine at a time may read, and one may write, as
-// grpc does.
+// receive are bounded. One goroutine at a time may read, and one may write, as grpc does.
 type fairConn struct {
 	net.Conn
 	buf  []byte
-	r, w int // buf[r:w] is not read yet; the rest is zero
+	r, w int // buf[r:w] is not read yet
 
 	chunk int  // bytes to read at once
 	more  bool // the last read was full: there may be more
@@ -81,7 +80,7 @@ func unknown() (bytes int, known bool) { return 0, false }
 
 func (c *fairConn) Read(p []byte) (int, error) {
 	if c.r == c.w {
-		if c.w == len(c.buf) && len(c.buf) < readBuffer { // and all of it is zero
+		if c.w == len(c.buf) && len(c.buf) < readBuffer {
 			c.buf = make([]byte, 2*len(c.buf))
 			c.r, c.w = 0, 0
 		}
@@ -102,8 +101,7 @@ func (c *fairConn) Read(p []byte) (int, error) {
 		}
 		// An error comes again at the next read.
 	}
-	n := move(p, c.buf[c.r:c.w])
-	clear(c.buf[c.r : c.r+n])
+	n := copy(p, c.buf[c.r:c.w])
 	c.r += n
 	return n, nil
 }

@@ -10,6 +10,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/overten/sluice/server/decide"
 )
 
 // flood is a connection on which there is always more to read. Writes go on as long as stuck is not
@@ -88,9 +90,6 @@ func TestConnectionsTakeTurns(t *testing.T) {
 		if n > 2*f.asked[i] || n > readBuffer {
 			t.Errorf("read %d takes %d bytes after %d", i+1, n, f.asked[i])
 		}
-	}
-	if !bytes.Equal(conn.buf[:conn.r], make([]byte, conn.r)) {
-		t.Error("what was read is kept")
 	}
 }
 
@@ -200,7 +199,7 @@ func TestUntakenAnswersAreCounted(t *testing.T) {
 			t.Errorf("%d bytes are counted of what was taken", all())
 		}
 		some := newRefusals()
-		refused := some[0].answer(1, maxBatch, c).buffer()
+		refused := some[0].answer(1, decide.MaxBatch, c).buffer()
 		if all() < int64(refused.Len()) {
 			t.Errorf("%d bytes are counted of the answer to a refused batch, which has %d", all(), refused.Len())
 		}

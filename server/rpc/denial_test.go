@@ -10,7 +10,6 @@ import (
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/overten/sluice/limiter"
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
 )
 
@@ -113,18 +112,11 @@ func TestANewPolicyLogsNoDenialAgain(t *testing.T) {
 	deny := func() { r.check(t, &sluicev1.CheckRequest{Key: "secret-key", Cost: proto.Uint32(1000)}) }
 	deny()
 	r.expect(t, "call=Check tier=small reason=REASON_COST_EXCEEDS_LIMIT denials=1")
-	r.server.SetPolicy(parsePolicy(t, small))
+	r.server.service.decider.SetPolicy(parsePolicy(t, small))
 	deny()
 	r.expect(t)
-	r.server.SetPolicy(parsePolicy(t, "tiers: {other: {windows: [{limit: 3, per: 1m}]}}"))
-	r.server.SetPolicy(parsePolicy(t, small))
+	r.server.service.decider.SetPolicy(parsePolicy(t, "tiers: {other: {windows: [{limit: 3, per: 1m}]}}"))
+	r.server.service.decider.SetPolicy(parsePolicy(t, small))
 	deny()
 	r.expect(t, "call=Check tier=small reason=REASON_COST_EXCEEDS_LIMIT denials=1")
-}
-
-func TestDenialsOfUnknownReasonsAreNoPanic(t *testing.T) {
-	d := new(denials)
-	if !d.due(limiter.Reason(255), 1) || d.due(limiter.Reason(255), 2) || !d.due(limiter.Reason(255), limiter.Instant(1).Add(denialEvery)) {
-		t.Error("due is wrong")
-	}
 }

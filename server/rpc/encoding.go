@@ -8,10 +8,12 @@ import (
 	"google.golang.org/grpc/encoding"
 	"google.golang.org/grpc/metadata"
 
+	"github.com/overten/sluice/internal/rpcerror"
 	"github.com/overten/sluice/limiter/contract"
 )
 
-// registrar adds services to a server, and has them refuse compressed requests: a decompressor keeps what it read, and with it API keys.
+// registrar adds services to a server, and has them refuse compressed requests. Otherwise 8 KB could make a node hold 8 MiB, for each of
+// a connection's 512 calls, and a batch would be inflated before an overloaded node can refuse it.
 // To register no compressor is not enough, as grpc knows all that any package of the process registers, such as the gzip of the
 // exporter of traces.
 type registrar struct{ *grpc.Server }
@@ -54,6 +56,6 @@ func refuseCompressed(ctx context.Context) error {
 		return nil
 	}
 	_ = grpc.SetHeader(ctx, metadata.Pairs("grpc-accept-encoding", encoding.Identity))
-	return failure(codes.Unimplemented, contract.NotImplemented,
-		"compressed requests are not taken, as a decompressor would keep their API keys in memory: send them without grpc-encoding")
+	return rpcerror.New(codes.Unimplemented, contract.NotImplemented,
+		"compressed requests are not taken, as a small one could take much memory: send them without grpc-encoding")
 }

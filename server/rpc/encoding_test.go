@@ -14,13 +14,12 @@ import (
 
 	"github.com/overten/sluice/limiter"
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
-	"github.com/overten/sluice/server/metrics"
 )
 
 // Every method of every service refuses a compressed request, though the process has a decompressor.
 func TestCompressedRequestsAreRefused(t *testing.T) {
 	c, r := newConfig(t, small, limiter.Config{MaxKeys: 1000})
-	c.Topology = newTopology(two(7, "a"))
+	r.topology = newTopology(two(7, "a"))
 	r.serve(t, c)
 	methods := 0
 	for service, info := range r.server.grpc.GetServiceInfo() {
@@ -51,34 +50,31 @@ func TestCompressedRequestsAreRefused(t *testing.T) {
 
 func must(md metadata.MD, _ error) metadata.MD { return md }
 
-// A key stayed in memory if its call was cancelled behind the message, or had two messages.
-func TestWipesRequestsThatAreNeverHandled(t *testing.T) {
+// A call may be cancelled behind its message, or have two messages.
+func TestFreesRequestsThatAreNeverHandled(t *testing.T) {
 	r := serve(t, small)
-	first := wire(t, &sluicev1.CheckRequest{Key: "a key that is sent first"})
-	second := wire(t, &sluicev1.CheckRequest{Key: "a key that is sent second"})
-	for name, handler := range map[string]grpc.MethodDesc{
-		"check": unary(metrics.Check, (*service).check), "batch": unary(metrics.CheckBatch, (*service).checkBatch),
-		"acquire":   unary(metrics.Acquire, onMessage((*service).acquire)),
-		"check all": unary(metrics.CheckAll, (*service).checkAll), "acquire all": unary(metrics.AcquireAll, onMessage((*service).acquireAll)),
-	} {
-		for _, messages := range [][][]byte{{first}, {first, second}} {
-			var sent [][]byte
+	message := wire(t, &sluicev1.CheckRequest{Key: "k"})
+	for _, method := range describe().Methods {
+		for _, messages := range []int{1, 2} {
+			freed := 0
 			receive := func(in any) error {
-				for _, m := range messages {
-					b := slices.Clone(m)
-					sent = append(sent, b)
-					in.(receiver).receive(mem.SliceBuffer(b))
+				for range messages {
+					in.(receiver).receive(countedFrees{mem.SliceBuffer(message), &freed})
 				}
 				return status.Error(codes.Canceled, "before the client said that this was all")
 			}
-			if _, err := handler.Handler(r.server.service, context.Background(), receive, nil); status.Code(err) != codes.Canceled {
-				t.Errorf("%s: %v", name, err)
-			}
-			for i, b := range sent {
-				if slices.ContainsFunc(b, func(c byte) bool { return c != 0 }) {
-					t.Errorf("%s: message %d of %d is left: %q", name, i+1, len(sent), b)
-				}
+			if _, err := method.Handler(r.server.service, context.Background(), receive, nil); status.Code(err) != codes.Canceled || freed != messages {
+				t.Errorf("%s: %v, and %d of %d messages are freed", method.MethodName, err, freed, messages)
 			}
 		}
 	}
+	r.untouched(t)
 }
+
+// countedFrees is a buffer that counts how often it is freed.
+type countedFrees struct {
+	mem.Buffer
+	freed *int
+}
+
+func (b countedFrees) Free() { *b.freed++ }

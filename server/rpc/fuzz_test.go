@@ -2,6 +2,7 @@ package rpc
 
 import (
 	"context"
+	"reflect"
 	"slices"
 	"strings"
 	"testing"
@@ -10,9 +11,12 @@ import (
 	"google.golang.org/grpc/mem"
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"github.com/overten/sluice/limiter"
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
+	"github.com/overten/sluice/server/api"
+	"github.com/overten/sluice/server/decide"
 )
 
 // invoke calls a method's handler as grpc would, without a network.
@@ -26,20 +30,23 @@ func invoke(ctx context.Context, s *service, method string, b []byte) (any, erro
 	panic("no method " + method)
 }
 
-// FuzzCheckRequest holds that any bytes get a decision or an error that is the caller's,
-// and that they are wiped. And parsing agrees with protobuf's.
+// FuzzCheckRequest holds that any bytes get a decision or an error that is the caller's. And parsing agrees with protobuf's.
 func FuzzCheckRequest(f *testing.F) {
 	for _, in := range badInputs(f) {
 		if in.method == "Check" {
 			f.Add(in.bytes)
 		}
 	}
+	for _, m := range []proto.Message{new(sluicev1.CheckRequest), new(sluicev1.CheckBatchRequest), new(sluicev1.CheckStreamRequest)} {
+		for _, n := range []int{7, 300} { // values and lengths of one byte, and of more
+			f.Add(wire(f, filled(f, proto.Clone(m), n)))
+		}
+	}
 	f.Add(wire(f, &sluicev1.CheckRequest{Key: "k", Tier: "two", Cost: proto.Uint32(0), Explain: true, RequestId: "r"}))
 	c, _ := newConfig(f, small, limiter.Config{MaxKeys: 1000})
-	s := newService(&c)
+	s := newService(decide.New(c))
 	f.Fuzz(func(t *testing.T, b []byte) {
-		sent := slices.Clone(b)
-		resp, err := invoke(t.Context(), s, "Check", sent)
+		resp, err := invoke(t.Context(), s, "Check", slices.Clone(b))
 		answer := new(sluicev1.CheckResponse)
 		if b, ok := resp.(mem.Buffer); ok && proto.Unmarshal(b.ReadOnlyData(), answer) != nil {
 			t.Errorf("answer %x does not parse", b.ReadOnlyData())
@@ -50,77 +57,112 @@ func FuzzCheckRequest(f *testing.F) {
 		if err != nil && status.Code(err) != codes.InvalidArgument {
 			t.Errorf("error %v", err)
 		}
-		if i := slices.IndexFunc(sent, func(c byte) bool { return c != 0 }); i >= 0 {
-			t.Errorf("byte %d was not wiped", i)
-		}
 		agree(t, b, new(sluicev1.CheckRequest))
 		agree(t, b, new(sluicev1.CheckBatchRequest))
 		agree(t, b, new(sluicev1.CheckStreamRequest))
-		agree(t, b, new(sluicev1.AcquireRequest))
 	})
 }
 
-// agree holds that b parses as protobuf would have it.
+// agree holds that b parses by hand as by protobuf, into the empty message m, and package api.
 func agree(t *testing.T, b []byte, m proto.Message) {
 	t.Helper()
-	want := m.ProtoReflect().New().Interface()
-	wantErr := proto.UnmarshalOptions{DiscardUnknown: true}.Unmarshal(b, want)
-	err := unmarshalAny(b, m)
+	wantErr := proto.Unmarshal(b, m)
+	got, err := parseByHand(b, m)
 	if (err == nil) != (wantErr == nil) {
 		t.Fatalf("%T: error %v, protobuf has %v", m, err, wantErr)
 	}
-	if err == nil && !proto.Equal(m, want) {
-		t.Fatalf("got %v, protobuf has %v", m, want)
+	if want := translate(m); err == nil && (got.sequence != want.sequence || got.timeoutMs != want.timeoutMs || !slices.Equal(got.items, want.items)) {
+		t.Fatalf("got %+v, protobuf has %+v", got, want)
 	}
 }
 
-// unmarshalAny parses b as the codec does, and makes m of it.
-func unmarshalAny(b []byte, m proto.Message) error {
+// parsed is what a node takes from a request with checks.
+type parsed struct {
+	sequence  uint64
+	timeoutMs uint32
+	items     []decide.Item
+}
+
+// parseByHand parses b as the codec does with a message of the type of kind.
+func parseByHand(b []byte, kind proto.Message) (parsed, error) {
 	buf := mem.SliceBuffer(b)
-	switch m := m.(type) {
+	switch kind.(type) {
 	case *sluicev1.CheckRequest:
 		var in checkRequest
 		in.receive(buf)
-		proto.Merge(m, in.check.message())
-		return in.err
+		return parsed{items: []decide.Item{in.item}}, in.err
 	case *sluicev1.CheckBatchRequest:
 		var in batchRequest
 		in.receive(buf)
 		err := in.open()
-		m.Checks = in.messages()
-		return err
-	case *sluicev1.CheckStreamRequest:
+		return parsed{in.sequence, in.timeoutMs, in.items}, err
+	default:
 		var in streamRequest
 		in.receive(buf)
 		err := in.open()
-		m.Sequence, m.TimeoutMs, m.Checks = in.sequence, in.timeoutMs, in.messages()
-		return err
-	default:
-		return unmarshal(b, m)
+		return parsed{in.sequence, in.timeoutMs, in.items}, err
 	}
 }
 
-// message returns c as protobuf would have parsed it.
-func (c *check) message() *sluicev1.CheckRequest {
-	m := &sluicev1.CheckRequest{Key: c.key, Tier: c.tier, Explain: c.explain, RequestId: c.requestID}
-	if c.costed {
-		m.Cost = &c.cost
+// translate returns what package api makes of a request with checks.
+func translate(m proto.Message) (p parsed) {
+	var checks []*sluicev1.CheckRequest
+	switch m := m.(type) {
+	case *sluicev1.CheckRequest:
+		checks = append(checks, m)
+	case *sluicev1.CheckBatchRequest:
+		checks = m.GetChecks()
+	case *sluicev1.CheckStreamRequest:
+		p.sequence, p.timeoutMs, checks = m.GetSequence(), m.GetTimeoutMs(), m.GetChecks()
+	}
+	for _, c := range checks {
+		p.items = append(p.items, api.CheckItem(c))
+	}
+	return p
+}
+
+// filled sets every field of m, each to another value of about the size n, and returns m.
+func filled(t testing.TB, m proto.Message, n int) proto.Message {
+	of := m.ProtoReflect()
+	for i := range of.Descriptor().Fields().Len() {
+		switch f := of.Descriptor().Fields().Get(i); {
+		case f.IsList() && f.Kind() == protoreflect.MessageKind:
+			filled(t, of.Mutable(f).List().AppendMutable().Message().Interface(), n)
+		case f.Kind() == protoreflect.StringKind:
+			of.Set(f, protoreflect.ValueOfString(strings.Repeat("x", n+i)))
+		case f.Kind() == protoreflect.Uint32Kind:
+			of.Set(f, protoreflect.ValueOfUint32(uint32(n+i)))
+		case f.Kind() == protoreflect.Uint64Kind:
+			of.Set(f, protoreflect.ValueOfUint64(uint64(n+i)))
+		case f.Kind() == protoreflect.BoolKind:
+			of.Set(f, protoreflect.ValueOfBool(true))
+		default:
+			t.Fatalf("%s: add its kind to this function", f.FullName())
+		}
 	}
 	return m
 }
 
-// messages returns the checks of m as protobuf would have parsed them.
-func (m *batch) messages() (all []*sluicev1.CheckRequest) {
-	for i := range m.checks {
-		all = append(all, m.checks[i].message())
+// A field that both the parser and package api lack would not show when they are compared.
+func TestEveryFieldOfARequestIsParsed(t *testing.T) {
+	for _, kind := range []proto.Message{new(sluicev1.CheckRequest), new(sluicev1.CheckBatchRequest), new(sluicev1.CheckStreamRequest)} {
+		full := filled(t, proto.Clone(kind), 7)
+		full.ProtoReflect().Range(func(f protoreflect.FieldDescriptor, _ protoreflect.Value) bool {
+			without := proto.Clone(full)
+			without.ProtoReflect().Clear(f)
+			agree(t, wire(t, without), proto.Clone(kind))
+			if reflect.DeepEqual(translate(without), translate(full)) {
+				t.Errorf("%s makes no difference", f.FullName())
+			}
+			return true
+		})
 	}
-	return all
 }
 
 // FuzzLeaseID holds that only the lease id that was sealed releases its lease.
 func FuzzLeaseID(f *testing.F) {
 	c, _ := newConfig(f, small, limiter.Config{MaxKeys: 1000})
-	s := newService(&c)
+	s := newService(decide.New(c))
 	out, err := invoke(f.Context(), s, "Acquire", wire(f, &sluicev1.AcquireRequest{Key: "k", RunId: "r", TtlMs: 600_000}))
 	if err != nil {
 		f.Fatal(err)
@@ -138,7 +180,7 @@ func FuzzLeaseID(f *testing.F) {
 		if code := status.Code(err); code != codes.NotFound && code != codes.InvalidArgument {
 			t.Errorf("%q: %v", forged, err)
 		}
-		if _, ok := s.sealer.Open(forged); ok {
+		if _, ok := s.decider.Sealer.Open(forged); ok {
 			t.Errorf("%q has a good seal", forged)
 		}
 	})
@@ -165,7 +207,7 @@ func FuzzMalformed(f *testing.F) {
 			if what == "" {
 				continue
 			}
-			st := status.Convert(malformed(d, b))
+			st := status.Convert(malformed(m, b))
 			if st.Code() != codes.InvalidArgument || !strings.HasPrefix(st.Message(), "/") || len(st.Details()) != 2 {
 				t.Errorf("%T: %v", m, st)
 			}

@@ -5,35 +5,45 @@ import (
 	"github.com/overten/sluice/limiter"
 )
 
-// Gate returns what makes the calls of a cluster take turns with the batches of gateways: see cluster.Node.SetGate.
+// Gate returns what makes other batches take turns with those of this port: the calls that nodes forward, and those of other ports.
 func (s *Server) Gate() cluster.Gate { return gate{s.service} }
 
-// gate makes the calls of a cluster take turns with the batches of gateways.
 type gate struct{ *service }
 
 // Enter is documented at cluster.Gate.
 func (g gate) Enter(calls int, deadline limiter.Instant) cluster.Turn {
-	now, _ := g.clock()
-	// A node sends its next message when this one is dealt with, so each can have a flow of its own.
-	t := &clusterTurn{gate: g, job: job{flow: new(flow), work: work{checks: calls}, deadline: deadline}}
+	now, _ := g.decider.Clock()
+	// A node sends its next message when this one is dealt with, and a connection of HTTP has one request at a time. So each can have a
+	// flow of its own.
+	t := g.newTurn(new(flow), work{checks: calls}, deadline)
 	if !g.admission.enter(&t.job, now) {
 		return nil
 	}
 	return t
 }
 
-// A clusterTurn is the turn of calls that are decided together.
-type clusterTurn struct {
-	gate
-	job job
+// A turn is a job as a cluster.Turn, once it was admitted.
+type turn struct {
+	service *service
+	job     job
+	left    bool
 }
 
-func (t *clusterTurn) Share() {
-	t.job.now, _ = t.clock()
-	t.admission.share(&t.job)
+func (s *service) newTurn(f *flow, w work, deadline limiter.Instant) *turn {
+	return &turn{service: s, job: job{flow: f, work: w, deadline: deadline}}
 }
 
-func (t *clusterTurn) Leave() {
-	t.job.now, _ = t.clock()
-	t.admission.leave(&t.job)
+// Share is documented at cluster.Turn.
+func (t *turn) Share() {
+	t.job.now, _ = t.service.decider.Clock()
+	t.service.admission.share(&t.job)
+}
+
+// Leave ends the turn. Further calls do nothing.
+func (t *turn) Leave() {
+	if !t.left {
+		t.left = true
+		t.job.now, _ = t.service.decider.Clock()
+		t.service.admission.leave(&t.job)
+	}
 }

@@ -77,7 +77,7 @@ func (w watches) HandleRPC(_ context.Context, s stats.RPCStats) {
 func TestClientsThatCheckHealthWatchOnce(t *testing.T) {
 	c, r := newConfig(t, small, limiter.Config{MaxKeys: 1000})
 	begun := make(chan struct{}, 100)
-	c.Options = []grpc.ServerOption{grpc.StatsHandler(watches{begun: begun})}
+	r.options = []grpc.ServerOption{grpc.StatsHandler(watches{begun: begun})}
 	r.serve(t, c)
 	r.server.SetServing(false)
 	conn, err := grpc.NewClient(r.conn.Target(), grpc.WithTransportCredentials(insecure.NewCredentials()), grpc.WithDefaultServiceConfig(

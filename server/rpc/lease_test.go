@@ -12,6 +12,7 @@ import (
 
 	"github.com/overten/sluice/limiter"
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
+	"github.com/overten/sluice/server/decide"
 )
 
 // acquire asks for a slot, and must not fail.
@@ -166,18 +167,14 @@ func TestAcquireConflict(t *testing.T) {
 }
 
 // TestLeaseKeepsItsWords holds that what a lease remembers of its call is still there when
-// the call's own memory has been wiped.
+// the call's own memory is used again.
 func TestLeaseKeepsItsWords(t *testing.T) {
 	c, _ := newConfig(t, small, limiter.Config{MaxKeys: 10})
-	s := newService(&c)
+	s := newService(decide.New(c))
 	ask := func(task string) error {
 		b := wire(t, &sluicev1.AcquireRequest{Key: "k", RunId: "run", TaskId: task, TtlMs: 30_000})
 		_, err := invoke(t.Context(), s, "Acquire", b)
-		for i, c := range b {
-			if c != 0 {
-				t.Fatalf("byte %d of the request is still there", i)
-			}
-		}
+		clear(b)
 		return err
 	}
 	if err := ask("task of the run"); err != nil {
@@ -249,7 +246,7 @@ func TestRequestCost(t *testing.T) {
 // A slot is freed even if the caller no longer waits for the answer.
 func TestReleaseAfterTheCaller(t *testing.T) {
 	c, _ := newConfig(t, small, limiter.Config{MaxKeys: 10})
-	s := newService(&c)
+	s := newService(decide.New(c))
 	out, err := invoke(t.Context(), s, "Acquire", wire(t, run("r")))
 	if err != nil {
 		t.Fatal(err)

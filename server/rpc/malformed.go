@@ -5,14 +5,17 @@ import (
 	"unicode/utf8"
 
 	"google.golang.org/protobuf/encoding/protowire"
+	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
 
+	"github.com/overten/sluice/internal/rpcerror"
 	"github.com/overten/sluice/limiter/contract"
 )
 
-// malformed returns the error for bytes that are no message of type m. It names the field at fault if there is one, which protobuf's own
-// error does not for nested messages.
-func malformed(m protoreflect.MessageDescriptor, b []byte) error {
+// malformed returns the error for bytes that are no message of the type of kind. It names the field at fault if there is one, which
+// protobuf's own error does not for nested messages.
+func malformed(kind proto.Message, b []byte) error {
+	m := kind.ProtoReflect().Descriptor()
 	at, what := locate(m, b, place{})
 	if what == "" {
 		what = notA(m)
@@ -20,12 +23,12 @@ func malformed(m protoreflect.MessageDescriptor, b []byte) error {
 	if at.pointer == "" {
 		at.pointer = "/"
 	}
-	return badRequest(contract.InvalidRequest, at.pointer, at.path, what)
+	return rpcerror.BadRequest(contract.InvalidRequest, at.pointer, at.path, what)
 }
 
 func notA(m protoreflect.MessageDescriptor) string { return fmt.Sprintf("is not a %s", m.FullName()) }
 
-// place names a field that may be nested, in the two notations of field.
+// place names a field that may be nested, in the two notations of rpcerror.Field.
 type place struct{ pointer, path string }
 
 // field returns the place of a field of the message at p.

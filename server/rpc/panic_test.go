@@ -57,7 +57,7 @@ func TestPanic(t *testing.T) {
 			if !strings.Contains(message, ids[0]) || regexp.MustCompile(`goroutine|\.go|nil pointer`).MatchString(message) {
 				t.Errorf("message %q", message)
 			}
-			logged := regexp.MustCompile(`msg=panic method=` + method + ` request_id=` + ids[0] + ` .*nil pointer.*stack=.*goroutine.*rpc\.\(\*service\)`)
+			logged := regexp.MustCompile(`msg=panic method=` + method + ` request_id=` + ids[0] + ` .*nil pointer.*stack=.*goroutine.*decide\.\(\*Call\)\.(Start|Finish)Each`)
 			if log := r.log.String(); !logged.MatchString(log) || strings.Contains(log, "the-key") {
 				t.Errorf("the log is %s", log)
 			}

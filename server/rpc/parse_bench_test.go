@@ -20,7 +20,7 @@ func BenchmarkParseBatch(b *testing.B) {
 	for b.Loop() {
 		in := new(batchRequest)
 		in.receive(mem.SliceBuffer(request))
-		if err := in.open(); err != nil || len(in.checks) != 1000 {
+		if err := in.open(); err != nil || len(in.items) != 1000 {
 			b.Fatal(err)
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/overten/sluice/cluster"
 	"github.com/overten/sluice/limiter"
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
 )
@@ -39,7 +40,7 @@ func TestABatchThatTakesLongerThanAPermit(t *testing.T) {
 				permit(r.clock.now)
 			}
 			batch := new(sluicev1.CheckBatchRequest)
-			for i := range 100 * together {
+			for i := range 100 * cluster.TurnCalls {
 				batch.Checks = append(batch.Checks, &sluicev1.CheckRequest{Key: strconv.Itoa(i)})
 			}
 			answer, err := r.CheckBatch(t.Context(), batch)
@@ -52,23 +53,5 @@ func TestABatchThatTakesLongerThanAPermit(t *testing.T) {
 				}
 			}
 		})
-	}
-}
-
-// After a gap between two permits another node may have decided, even if this one has a permit again.
-func TestPermitsWithAGap(t *testing.T) {
-	c, r := newConfig(t, small, limiter.Config{MaxKeys: 10, Shared: true})
-	s := &service{clock: c.Clock, table: r.table}
-	for _, test := range []struct{ at, want limiter.Instant }{{99, 300}, {100, 100}} {
-		p := permitsOf(together+1, 0)
-		p.notePermit(1, 100)
-		p.notePermit(6, 200)
-		p.notePermit(0, limiter.Instant(1<<63-1)) // a key that the policy refuses, which needs no permit
-		r.table.Permit(1, 400)
-		r.table.Permit(6, 300)
-		r.clock.now = test.at
-		if s.renewPermits(&p); p.until != test.want {
-			t.Errorf("at %d: until %d, want %d", test.at, p.until, test.want)
-		}
 	}
 }

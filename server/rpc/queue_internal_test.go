@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/overten/sluice/cluster"
 	"github.com/overten/sluice/limiter"
 )
 
@@ -84,7 +85,7 @@ func (s *simulated) release() {
 }
 
 func (s *simulated) run(b *simulatedBatch) {
-	b.resume = s.now.Add(time.Duration(min(b.left, together)) * checkTime)
+	b.resume = s.now.Add(time.Duration(min(b.left, cluster.TurnCalls)) * checkTime)
 	s.running = append(s.running, b)
 }
 
@@ -144,7 +145,7 @@ func (s *simulated) advance(to limiter.Instant) {
 		}
 		s.running = slices.Delete(s.running, i, i+1)
 		s.now = b.resume
-		did := min(b.left, together)
+		did := min(b.left, cluster.TurnCalls)
 		b.left -= did
 		b.decided += did
 		switch {

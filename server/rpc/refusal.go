@@ -4,6 +4,8 @@ import (
 	"math/rand/v2"
 
 	"google.golang.org/grpc/status"
+
+	"github.com/overten/sluice/server/decide"
 )
 
 // A refusal is the answer to a batch that an overloaded node has no time for. It must cost much less than deciding the batch, so refusals
@@ -22,7 +24,7 @@ type refusals [64]refusal
 
 func newRefusals() (all refusals) {
 	for i := range all {
-		err := unavailable("the node is overloaded: nothing was decided")
+		err := decide.Overloaded()
 		all[i] = refusal{err, failedResult(2, err), failedResult(2, status.Error(status.Code(err), ""))}
 	}
 	return all

@@ -2,74 +2,101 @@ package rpc
 
 import (
 	"context"
-	"unicode/utf8"
-	"unsafe"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/encoding"
 	_ "google.golang.org/grpc/encoding/proto" // registers the codec that this one wraps
 	"google.golang.org/grpc/mem"
-	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
-	"google.golang.org/protobuf/reflect/protoreflect"
 
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
+	"github.com/overten/sluice/server/decide"
 	"github.com/overten/sluice/server/metrics"
 )
 
-// A request goes from its bytes to its handler here: unary asks grpc for the message, codec.Unmarshal hands the bytes to
-// the request's receive method, which parses them, and unary calls the handler.
-//
-// Requests with an API key are parsed here and not by protobuf, which would copy each string to memory of its own. Their
-// strings are the bytes of the message, so that whoever overwrites these has overwritten every key, also in fields that
-// were given twice or should not be there. Those strings must not outlive the call.
+// A request goes from its bytes to its handler here: unary asks grpc for the message, codec.Unmarshal hands the bytes to the request's
+// receive method, which parses them, and unary begins the call and calls the handler.
+
+// A receiver is a request that parses its message by itself.
+type receiver interface {
+	// receive takes and parses a message. It owns the buffer.
+	receive(mem.Buffer)
+}
 
 // request is a pointer to the type that the codec makes of a request.
 type request[I any] interface {
 	*I
 	receiver
 	fault() error // why it could not be parsed; nil if it could
-	wipe()
+	free()
 }
 
-// unary makes a method of the service from a handler. In contrast to a generated method it calls the handler's side also
-// if the request does not parse, counts and traces the call, and overwrites the request when the call is over.
-func unary[I any, P request[I], R any](method metrics.Method, handle func(*service, *call, P) (R, error)) grpc.MethodDesc {
+// unary makes a method of the service from a handler. In contrast to a generated method it also counts and logs a request that does not
+// parse, and names the field at fault.
+func unary[I any, P request[I], R any](method metrics.Method, handle func(*service, context.Context, *decide.Call, P) (R, error)) grpc.MethodDesc {
 	return grpc.MethodDesc{
 		MethodName: method.String(),
 		Handler: func(srv any, ctx context.Context, decode func(any) error, _ grpc.UnaryServerInterceptor) (_ any, err error) {
 			s := srv.(*service)
 			in := P(new(I))
-			defer in.wipe() // also if grpc ends the call after its message, because the client never says that there is no other
+			defer in.free()
 			if err := decode(in); err != nil {
 				return nil, err
 			}
-			c := newCall(ctx, method.String())
-			c.counting = s.begin(method, c.id)
-			if s.tracer != nil {
-				c.span = s.tracer.Begin(ctx, c.method)
-			}
-			defer func() { c.end(err) }()
-			defer c.finish(s.log, &err)
+			id, hasID := requestIDOf(ctx)
+			c := s.decider.Begin(ctx, method, id)
+			defer func() {
+				if hasID || err != nil {
+					sendRequestID(ctx, c.RequestID())
+				}
+			}()
+			defer c.End(&err)
 			if err := in.fault(); err != nil {
 				return nil, err
 			}
-			return handle(s, &c, in)
+			return handle(s, ctx, &c, in)
 		},
 	}
 }
 
-// onMessage makes a handler of requests from one of protobuf messages.
-func onMessage[M any, P message[M], R proto.Message](handle func(*service, *call, P) (R, error)) func(*service, *call, *inbound[M, P]) (R, error) {
-	return func(s *service, c *call, in *inbound[M, P]) (R, error) { return handle(s, c, &in.msg) }
+// message is a pointer to the type of a protobuf message.
+type message[M any] interface {
+	*M
+	proto.Message
 }
 
-// receiver is what the codec knows of a request.
-type receiver interface {
-	// receive takes and parses a message. It owns the buffer: nobody else reads it.
-	receive(mem.Buffer)
-	// refuse takes the reason why there is no message to parse.
-	refuse(error)
+// generated makes a method of the service from a function of package api.
+func generated[M any, P message[M], R any](method metrics.Method, handle func(*decide.Call, P) (R, error)) grpc.MethodDesc {
+	return unary(method, func(_ *service, _ context.Context, c *decide.Call, in *generatedRequest[M, P]) (R, error) {
+		return handle(c, &in.message)
+	})
+}
+
+// generatedRequest is a request that protobuf parses.
+type generatedRequest[M any, P message[M]] struct {
+	rawMessage
+	message M
+}
+
+func (in *generatedRequest[M, P]) receive(buffer mem.Buffer) {
+	defer buffer.Free()
+	b, m := buffer.ReadOnlyData(), P(&in.message)
+	switch any(m).(type) {
+	case *sluicev1.CheckAllRequest:
+		in.err = checkCount(metrics.CheckAll, b)
+	case *sluicev1.AcquireAllRequest:
+		in.err = checkCount(metrics.AcquireAll, b)
+	case *sluicev1.RenewRequest:
+		in.err = checkCount(metrics.Renew, b)
+	}
+	if in.err == nil && proto.Unmarshal(b, m) != nil {
+		in.err = malformed(m, b)
+	}
+}
+
+// checkCount returns an error if the request b of a method has too many items in its first field.
+func checkCount(method metrics.Method, b []byte) error {
+	return decide.CheckLength(method, max(itemsOf(b, 1), 1))
 }
 
 // codec is protobuf's, with two differences. It hands our own requests to their handlers even if they do not parse, since
@@ -90,7 +117,7 @@ func (c codec) Marshal(v any) (mem.BufferSlice, error) {
 
 // Unmarshal parses data into v.
 func (c codec) Unmarshal(data mem.BufferSlice, v any) error {
-	if in, ok := v.(keeper); ok && in.keep(data) {
+	if in, ok := v.(framesReceiver); ok && in.receiveFrames(data) {
 		return nil
 	}
 	if in, ok := v.(receiver); ok {
@@ -102,14 +129,12 @@ func (c codec) Unmarshal(data mem.BufferSlice, v any) error {
 		if r.ReadUsual(b) {
 			return nil
 		}
-		defer b.Free()
-		data, v = mem.BufferSlice{b}, r.Message() // join may have overwritten data
+		b.Free()
+		v = r.Message()
 	}
 	err := c.CodecV2.Unmarshal(data, v)
 	if m, ok := v.(proto.Message); ok && err != nil {
-		b := data.Materialize() // a copy
-		defer clear(b)
-		if legible(m.ProtoReflect().Descriptor(), b) {
+		if b := data.Materialize(); legible(m.ProtoReflect().Descriptor(), b) {
 			return proto.Unmarshal(b, m)
 		}
 	}
@@ -118,147 +143,39 @@ func (c codec) Unmarshal(data mem.BufferSlice, v any) error {
 
 // A reader is a request of another service that reads its usual form by itself.
 type reader interface {
-	// ReadUsual returns false if b has another form, which Message is for. Otherwise it owns b, and has to overwrite and free it.
+	// ReadUsual returns false if b has another form, which Message is for. Otherwise it owns b, and has to free it.
 	ReadUsual(b mem.Buffer) bool
 	Message() proto.Message
 }
 
-// held is the part that all requests have: the bytes of the message, and why it could not be parsed.
-type held struct {
-	err   error // a *statusError
-	bytes mem.Buffer
-	parts mem.BufferSlice // instead of bytes until joined is called: see keeper
+// rawMessage is the part that all requests have: the bytes of the message, which parsed strings may share, and why it could not be parsed.
+type rawMessage struct {
+	err    error
+	bytes  mem.Buffer
+	frames mem.BufferSlice // instead of bytes until joined is called: see framesReceiver
 }
 
-func (h *held) fault() error { return h.err }
+func (m *rawMessage) fault() error { return m.err }
 
-func (h *held) refuse(err error) { h.err = err }
-
-// hold keeps the bytes of a message until wipe. Before grpc fails a call that has two messages, it delivers both: the
-// first is overwritten.
-func (h *held) hold(b mem.Buffer) {
-	h.wipe()
-	h.bytes = b
+// hold keeps the bytes of a message until free. Before grpc fails a call that has two messages, it delivers both.
+func (m *rawMessage) hold(b mem.Buffer) {
+	m.free()
+	m.bytes = b
 }
 
-// wipe overwrites the request's bytes and frees them. Call it when the call is over, or the batch of a stream.
-func (h *held) wipe() {
-	if h.bytes != nil {
-		clear(h.bytes.ReadOnlyData())
-		h.bytes.Free()
-		h.bytes = nil
+// free gives the request's bytes back. Call it when the call is over, or the batch of a stream.
+func (m *rawMessage) free() {
+	if m.bytes != nil {
+		m.bytes.Free()
 	}
-	for _, part := range h.parts {
-		clear(part.ReadOnlyData())
-	}
-	h.parts.Free()
-	h.parts = nil
+	m.frames.Free()
+	m.bytes, m.frames = nil, nil
 }
 
 // size returns how many bytes are held.
-func (h *held) size() int {
-	if h.bytes == nil {
-		return h.parts.Len()
+func (m *rawMessage) size() int {
+	if m.bytes == nil {
+		return m.frames.Len()
 	}
-	return h.bytes.Len()
+	return m.bytes.Len()
 }
-
-// message is a pointer to the type of a protobuf message.
-type message[M any] interface {
-	*M
-	proto.Message
-}
-
-func descriptorOf[M any, P message[M]]() protoreflect.MessageDescriptor {
-	return P(nil).ProtoReflect().Descriptor()
-}
-
-// inbound is a request that is parsed into its protobuf message.
-type inbound[M any, P message[M]] struct {
-	held
-	msg M
-}
-
-func (in *inbound[M, P]) receive(b mem.Buffer) {
-	in.hold(b)
-	in.err = unmarshal(b.ReadOnlyData(), P(&in.msg))
-}
-
-// checkRequest is a CheckRequest.
-type checkRequest struct {
-	held
-	check check
-}
-
-func (in *checkRequest) receive(b mem.Buffer) {
-	in.hold(b)
-	if !in.check.parse(b.ReadOnlyData()) {
-		in.err = malformed(descriptorOf[sluicev1.CheckRequest](), b.ReadOnlyData())
-	}
-}
-
-// A check has the fields of one CheckRequest. Its strings are the bytes of the message.
-type check struct {
-	key, tier string
-	cost      uint32
-	costed    bool // a cost was given
-	explain   bool
-	requestID string // as the caller sent it: see counting.loggedID
-}
-
-// The fields of a CheckRequest as one-byte tags.
-const (
-	keyTag     = 1<<3 | byte(protowire.BytesType)
-	tierTag    = 2<<3 | byte(protowire.BytesType)
-	costTag    = 3<<3 | byte(protowire.VarintType)
-	explainTag = 4<<3 | byte(protowire.VarintType)
-	idTag      = 5<<3 | byte(protowire.BytesType)
-)
-
-// parse sets the fields of c, which must be empty, as protobuf would: the tests compare. It returns false if b is no
-// CheckRequest.
-func (c *check) parse(b []byte) bool {
-	for len(b) > 0 {
-		// Nearly all fields have a tag of one byte, and a length or a value of one byte.
-		if len(b) > 1 && b[1] < 0x80 {
-			small := b[1]
-			switch rest := b[2:]; b[0] {
-			case keyTag, tierTag, idTag:
-				if int(small) > len(rest) || !utf8.Valid(rest[:small]) {
-					return false
-				}
-				switch text := view(rest[:small]); b[0] {
-				case keyTag:
-					c.key = text
-				case tierTag:
-					c.tier = text
-				default:
-					c.requestID = text
-				}
-				b = rest[small:]
-				continue
-			case costTag:
-				c.cost, c.costed = uint32(small), true
-				b = rest
-				continue
-			case explainTag:
-				c.explain = small != 0
-				b = rest
-				continue
-			}
-		}
-		f, n := consumeField(b)
-		if n < 0 || !f.text(1, &c.key) || !f.text(2, &c.tier) || !f.text(5, &c.requestID) {
-			return false
-		}
-		if f.is(3, protowire.VarintType) {
-			c.cost, c.costed = uint32(f.varint), true
-		}
-		f.bool(4, &c.explain)
-		b = b[n:]
-	}
-	return true
-}
-
-// view returns b as a string that shares its memory.
-func view(b []byte) string { return unsafe.String(unsafe.SliceData(b), len(b)) }

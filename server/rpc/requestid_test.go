@@ -2,6 +2,7 @@ package rpc
 
 import (
 	"context"
+	"log/slog"
 	"regexp"
 	"strings"
 	"testing"
@@ -14,10 +15,12 @@ import (
 	"github.com/overten/sluice/limiter"
 	"github.com/overten/sluice/limiter/contract"
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
+	"github.com/overten/sluice/server/decide"
+	"github.com/overten/sluice/server/metrics"
 )
 
-// requestIDOf calls Check with those request ids and returns the one that came back.
-func requestIDOf(t *testing.T, r *rig, req *sluicev1.CheckRequest, sent ...string) string {
+// echoedID calls Check with those request ids and returns the one that came back.
+func echoedID(t *testing.T, r *rig, req *sluicev1.CheckRequest, sent ...string) string {
 	t.Helper()
 	ctx := t.Context()
 	for _, id := range sent {
@@ -44,17 +47,17 @@ func TestRequestID(t *testing.T) {
 	good, bad := &sluicev1.CheckRequest{Key: "k"}, &sluicev1.CheckRequest{}
 
 	for _, id := range []string{"a", "A-z_0.9", strings.Repeat("x", 128)} {
-		if got := requestIDOf(t, r, good, id); got != id {
+		if got := echoedID(t, r, good, id); got != id {
 			t.Errorf("sent %q, got back %q", id, got)
 		}
-		if got := requestIDOf(t, r, bad, id); got != id {
+		if got := echoedID(t, r, bad, id); got != id {
 			t.Errorf("sent %q with a bad request, got back %q", id, got)
 		}
 		if !strings.Contains(r.log.String(), "request_id="+id) {
 			t.Errorf("the failure of %q was not logged under it", id)
 		}
 	}
-	if got := requestIDOf(t, r, good); got != "" {
+	if got := echoedID(t, r, good); got != "" {
 		t.Errorf("sent none and succeeded, got %q", got)
 	}
 	seen := make(map[string]bool)
@@ -65,14 +68,14 @@ func TestRequestID(t *testing.T) {
 		seen[id] = true
 	}
 	for range 2 {
-		fresh("failed", requestIDOf(t, r, bad))
+		fresh("failed", echoedID(t, r, bad))
 	}
 	for _, hostile := range []string{"", " ", "a b", strings.Repeat("x", 129), `a";drop`, "a\\nb", "a/../b", "<script>"} {
 		seen[hostile] = true
-		fresh(hostile, requestIDOf(t, r, good, hostile))
-		fresh(hostile, requestIDOf(t, r, bad, hostile))
+		fresh(hostile, echoedID(t, r, good, hostile))
+		fresh(hostile, echoedID(t, r, bad, hostile))
 	}
-	if got := requestIDOf(t, r, good, "first", "second"); got != "first" {
+	if got := echoedID(t, r, good, "first", "second"); got != "first" {
 		t.Errorf("sent two, got back %q", got)
 	}
 	for _, line := range strings.Split(r.log.String(), "\n") {
@@ -88,7 +91,7 @@ func TestRequestIDThatContainsTheKey(t *testing.T) {
 	const key = "sk_live_0123456789"
 	for _, id := range []string{key, "of-" + key} {
 		for range 2 { // the tier's limit: then it is denied, which is logged
-			if got := requestIDOf(t, r, &sluicev1.CheckRequest{Key: key, Cost: proto.Uint32(1)}, id); got == "" || strings.Contains(got, key) {
+			if got := echoedID(t, r, &sluicev1.CheckRequest{Key: key, Cost: proto.Uint32(1)}, id); got == "" || strings.Contains(got, key) {
 				t.Errorf("sent %q, got back %q", id, got)
 			}
 		}
@@ -113,11 +116,17 @@ func TestRequestIDThatContainsTheKey(t *testing.T) {
 
 // TestRequestIDOfBytes has the ids that grpc's client does not send.
 func TestRequestIDOfBytes(t *testing.T) {
+	config, r := newConfig(t, small, limiter.Config{MaxKeys: 10})
+	s := decide.New(config)
 	for _, hostile := range []string{"a\nlevel=ERROR", "a\r\nx: y", "\x00", "ä", "\xff\xfe", "a\u2028b"} {
 		ctx := metadata.NewIncomingContext(context.Background(), metadata.Pairs("x-request-id", hostile))
-		c := newCall(ctx, "Check")
-		if id := c.requestID(); !c.sentID || !contract.ValidRequestID(id) || id != c.requestID() {
+		given, sent := requestIDOf(ctx)
+		c := s.Begin(ctx, metrics.Check, given)
+		if id := c.RequestID(); !sent || !contract.ValidRequestID(id) || id != c.RequestID() {
 			t.Errorf("sent %q, became %q", hostile, id)
+		}
+		if id := beginStream(ctx, r.log.Logger(slog.LevelDebug), "CheckStream").id; !contract.ValidRequestID(id) {
+			t.Errorf("sent %q with a stream, became %q", hostile, id)
 		}
 	}
 }
@@ -135,6 +144,23 @@ func TestStreamSendsRequestIDOnce(t *testing.T) {
 	}
 	if ids := append(header.Get(requestIDKey), stream.Trailer().Get(requestIDKey)...); len(ids) != 1 || ids[0] != "abc" {
 		t.Errorf("sent %q", ids)
+	}
+}
+
+// The log has a stream that fails once, whatever ends it, and not the batches that an overloaded node refuses.
+func TestAStreamThatFailsIsLoggedOnce(t *testing.T) {
+	r := serve(t, small)
+	defer r.server.service.occupy(time.Minute)()
+	stream := r.stream(t, metadata.AppendToOutgoingContext(t.Context(), requestIDKey, "abc"))
+	sendBatch(t, stream, &sluicev1.CheckStreamRequest{TimeoutMs: 1000, Checks: []*sluicev1.CheckRequest{{Key: "k"}}})
+	if resp, err := stream.Recv(); err != nil || resp.GetResults()[0].GetError() == nil {
+		t.Fatalf("%v, %v; want the batch refused", resp, err)
+	}
+	r.server.service.drain()
+	_, err := stream.Recv()
+	notNow.check(t, err)
+	if lines := r.log.Lines("call failed"); len(lines) != 1 || !strings.Contains(lines[0], `request_id=abc code=Unavailable error="the node is shutting down"`) {
+		t.Errorf("the log has %q", lines)
 	}
 }
 
@@ -173,16 +199,5 @@ func TestChecksOfAStreamAreLoggedUnderTheirRequestIDs(t *testing.T) {
 				t.Errorf("the log has %q, want %q and no key", text, test.log)
 			}
 		})
-	}
-}
-
-// A log may write its lines later, when the memory of a request has the keys of others.
-func TestLoggedRequestIDOutlivesItsRequest(t *testing.T) {
-	received := []byte("req-1")
-	c := counting{asked: &check{requestID: view(received)}}
-	id := c.loggedID()
-	copy(received, "a key")
-	if id != "req-1" {
-		t.Errorf("the request id has become %q", id)
 	}
 }

@@ -22,6 +22,7 @@ import (
 	"github.com/overten/sluice/limiter"
 	"github.com/overten/sluice/limiter/policy"
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
+	"github.com/overten/sluice/server/decide"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -85,6 +86,9 @@ type rig struct {
 	table  *limiter.Table
 	clock  *handClock
 	log    *testlog.Log
+
+	topology Topology // for serve, as options; may be nil
+	options  []grpc.ServerOption
 }
 
 func parsePolicy(t testing.TB, file string) *policy.Policy {
@@ -106,7 +110,7 @@ func testSecrets(t testing.TB, secret string) limiter.Secrets {
 }
 
 // newConfig returns a Config whose clock stands still, and the rig that it belongs to.
-func newConfig(t testing.TB, file string, table limiter.Config) (Config, *rig) {
+func newConfig(t testing.TB, file string, table limiter.Config) (decide.Config, *rig) {
 	t.Helper()
 	r := &rig{clock: &handClock{}, log: new(testlog.Log)}
 	table.Partitions = partitions
@@ -115,7 +119,7 @@ func newConfig(t testing.TB, file string, table limiter.Config) (Config, *rig) {
 		t.Fatal(err)
 	}
 	secrets := testSecrets(t, "the secret of the cluster")
-	return Config{
+	return decide.Config{
 		Table: r.table, Hasher: limiter.NewHasher(secrets, partitions), Sealer: limiter.NewSealer(secrets, partitions),
 		Policy: parsePolicy(t, file), Clock: r.clock.read,
 		Log: r.log.Logger(slog.LevelDebug),
@@ -135,13 +139,13 @@ func serveTable(t testing.TB, file string, table limiter.Config) *rig {
 }
 
 // serve starts the server of c and connects to it. Both end with the test.
-func (r *rig) serve(t testing.TB, c Config) {
+func (r *rig) serve(t testing.TB, c decide.Config) {
 	t.Helper()
 	lis, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
-	r.server = NewServer(c)
+	r.server = NewServer(Config{Decider: decide.New(c), Topology: r.topology, Options: r.options})
 	served := make(chan error, 1)
 	go func() { served <- r.server.Serve(lis) }()
 	r.conn, err = grpc.NewClient(lis.Addr().String(), grpc.WithTransportCredentials(insecure.NewCredentials()))

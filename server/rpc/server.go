@@ -1,12 +1,9 @@
 package rpc
 
 import (
-	"cmp"
 	"context"
 	"errors"
-	"log/slog"
 	"net"
-	"runtime"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -18,12 +15,8 @@ import (
 	"google.golang.org/grpc/reflection"
 
 	"github.com/overten/sluice/cluster"
-	"github.com/overten/sluice/limiter"
-	"github.com/overten/sluice/limiter/policy"
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
-	"github.com/overten/sluice/server/keynames"
-	"github.com/overten/sluice/server/metrics"
-	"github.com/overten/sluice/server/topkeys"
+	"github.com/overten/sluice/server/decide"
 )
 
 // Bounds on what one client can make the node hold.
@@ -39,27 +32,13 @@ const (
 	connWindow   = 1 << 20
 )
 
-// Config says what a Server serves. All fields up to Log are required.
+// Config says what a Server serves. Decider is required.
 type Config struct {
-	Table    *limiter.Table
-	Hasher   limiter.Hasher
-	Sealer   *limiter.Sealer
-	Policy   *policy.Policy // at first: see SetPolicy
-	Clock    Clock
-	Log      *slog.Logger
-	Metrics  *metrics.Metrics    // gets the counts; nil: nobody reads them
-	TopKeys  *topkeys.Sketch     // finds the keys that are denied most; nil: nobody reads them
-	Requests *topkeys.Sketch     // finds the keys with the most requests; nil: nobody reads them
-	Seen     *keynames.Seen      // notes the listed keys that had calls; nil: nobody reads them
-	Tracer   Tracer              // makes spans of calls that their callers trace; nil: nothing is traced
-	Options  []grpc.ServerOption // in addition, such as credentials; interceptors are not run; may be nil
-
-	Cluster Cluster // decides all calls; nil: this node does, as Table is its own
+	Decider *decide.Service
+	Options []grpc.ServerOption // in addition, such as credentials; interceptors are not run; may be nil
 	// NotReady returns why the node is not ready for calls, "" if it is. Health checks follow it. nil: they follow SetServing.
 	NotReady func() string
-	// WhyUndecided returns what may have kept a call from being decided, "" if nothing is known. Its caller gets that. nil: nothing ever is.
-	WhyUndecided func() string
-	Topology     Topology // for clients that ask the deciding node directly; nil: there is no such service
+	Topology Topology // for clients that ask the deciding node directly; nil: there is no such service
 }
 
 // A Server serves the rate limiter, health and reflection on one port.
@@ -77,46 +56,19 @@ type Server struct {
 
 // NewServer returns a Server that is ready to serve.
 func NewServer(c Config) *Server {
-	service := newService(&c)
+	service := newService(c.Decider)
 	options := append(Options(), grpc.StreamInterceptor(service.endReflection))
 	s := &Server{grpc: grpc.NewServer(append(options, c.Options...)...), health: health.NewServer(), service: service}
-	s.named, s.alone, s.notReady = []string{""}, c.Cluster == nil, c.NotReady
+	_, s.alone = c.Decider.Cluster.(cluster.Alone)
+	s.named, s.notReady = []string{""}, c.NotReady
 	s.RegisterService(describe(), s.service)
 	healthgrpc.RegisterHealthServer(s, s.Health())
 	if c.Topology != nil {
 		sluicev1.RegisterTopologyServiceServer(s, &topologyServer{
-			topology: c.Topology, routingKey: c.Hasher.RoutingKey(), draining: service.draining, log: c.Log,
+			topology: c.Topology, routingKey: c.Decider.Hasher.RoutingKey(), draining: service.draining, log: c.Decider.Log,
 		})
 	}
 	reflection.Register(registrar{s.grpc})
-	return s
-}
-
-func newService(c *Config) *service {
-	s := &service{
-		table: c.Table, hasher: c.Hasher, sealer: c.Sealer, clock: c.Clock, log: c.Log, metrics: c.Metrics, tracer: c.Tracer,
-		cluster: c.Cluster, whyUndecided: c.WhyUndecided,
-		draining: make(chan struct{}),
-	}
-	if s.cluster == nil {
-		s.cluster = cluster.Alone{Table: c.Table, Clock: func() limiter.Instant {
-			now, _ := c.Clock()
-			return now
-		}}
-	}
-	if s.whyUndecided == nil {
-		s.whyUndecided = func() string { return "" }
-	}
-	s.admission.queue.workers = runtime.GOMAXPROCS(0)
-	s.refusals = newRefusals()
-	s.cut, s.cutOff = context.WithCancel(context.Background())
-	if s.metrics == nil {
-		s.metrics = metrics.New()
-	}
-	_, wall := s.clock()
-	s.topKeys, s.requests = cmp.Or(c.TopKeys, topkeys.New(wall)), cmp.Or(c.Requests, topkeys.NewSparse(wall))
-	s.seen = cmp.Or(c.Seen, new(keynames.Seen))
-	s.rules.Store(newRules(c.Policy, keynames.New(c.Policy, s.hasher, s.seen), c.Sealer, s.metrics, nil))
 	return s
 }
 
@@ -127,9 +79,6 @@ func (s *Server) RegisterService(of *grpc.ServiceDesc, impl any) {
 	s.named = append(s.named, healthNames(of.ServiceName)...)
 	s.SetServing(s.alone)
 }
-
-// DefaultLimit returns the limit of the policy's default tier, 0 if it has none.
-func (s *Server) DefaultLimit() uint32 { return limitOf(s.service.rules.Load().policy.DefaultTier()) }
 
 // SetServing sets the health that the server reports. Calls are answered in either case, as far as possible. A server without a
 // Cluster serves from the start.
@@ -194,7 +143,7 @@ func (s *Server) Shutdown(ctx context.Context) error {
 	}()
 	go func() {
 		if n := s.open.closeStuck(done); n > 0 {
-			s.service.log.Warn("clients that took no answers were cut off", "connections", n)
+			s.service.decider.Log.Warn("clients that took no answers were cut off", "connections", n)
 		}
 	}()
 	select {
@@ -203,11 +152,12 @@ func (s *Server) Shutdown(ctx context.Context) error {
 	case <-ctx.Done():
 	}
 	s.service.cutOff()
+	s.service.decider.CutOff()
 	go s.grpc.Stop()
 	select {
 	case <-done:
 	case <-time.After(handlersTimeout):
-		s.service.log.Warn("calls that do not end were left behind")
+		s.service.decider.Log.Warn("calls that do not end were left behind")
 	}
 	return ctx.Err()
 }

@@ -2,18 +2,17 @@ package rpc
 
 import (
 	"context"
-	"log/slog"
+	"runtime"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"google.golang.org/grpc"
 
 	"github.com/overten/sluice/limiter"
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
-	"github.com/overten/sluice/server/keynames"
+	"github.com/overten/sluice/server/api"
+	"github.com/overten/sluice/server/decide"
 	"github.com/overten/sluice/server/metrics"
-	"github.com/overten/sluice/server/topkeys"
 )
 
 // A Clock reads a node's two clocks: now is monotonic and for decisions, wall is for what people read.
@@ -33,32 +32,21 @@ func NewClock() Clock {
 
 // service answers the calls of gateways.
 type service struct {
-	table  *limiter.Table
-	hasher limiter.Hasher
-	sealer *limiter.Sealer
-	clock  Clock
-	log    *slog.Logger
-
-	metrics    *metrics.Metrics
-	topKeys    *topkeys.Sketch
-	requests   *topkeys.Sketch
-	seen       *keynames.Seen
-	rules      atomic.Pointer[rules]
-	shadows    shadows
-	tierErrors tierErrors
-	tracer     Tracer // nil: nothing is traced
-
-	cluster      Cluster
-	whyUndecided func() string // see Config
-	admission    admission
-	refusals     refusals
-
-	refusedBatches refusedBatches
+	decider   *decide.Service
+	admission admission
+	refusals  refusals
 
 	draining chan struct{} // closed when the server shuts down
 	drainOne sync.Once
 	cut      context.Context // ends when a shutdown waits for calls no longer
 	cutOff   context.CancelFunc
+}
+
+func newService(decider *decide.Service) *service {
+	s := &service{decider: decider, refusals: newRefusals(), draining: make(chan struct{})}
+	s.admission.queue.workers = runtime.GOMAXPROCS(0)
+	s.cut, s.cutOff = context.WithCancel(context.Background())
+	return s
 }
 
 // drain ends all streams, each once the batches that it has begun are answered.
@@ -71,11 +59,11 @@ func describe() *grpc.ServiceDesc {
 	d.Methods = []grpc.MethodDesc{
 		unary(metrics.Check, (*service).check),
 		unary(metrics.CheckBatch, (*service).checkBatch),
-		unary(metrics.Acquire, onMessage((*service).acquire)),
-		unary(metrics.Renew, onMessage((*service).renew)),
-		unary(metrics.Release, onMessage((*service).release)),
-		unary(metrics.CheckAll, (*service).checkAll),
-		unary(metrics.AcquireAll, onMessage((*service).acquireAll)),
+		generated(metrics.CheckAll, api.CheckAll),
+		generated(metrics.Acquire, api.Acquire),
+		generated(metrics.AcquireAll, api.AcquireAll),
+		generated(metrics.Renew, api.Renew),
+		generated(metrics.Release, api.Release),
 	}
 	d.Streams = []grpc.StreamDesc{{
 		StreamName: metrics.CheckStream.String(), Handler: checkStream, ServerStreams: true, ClientStreams: true,

@@ -21,6 +21,7 @@ import (
 	"github.com/overten/sluice/cluster/peer"
 	"github.com/overten/sluice/limiter"
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
+	"github.com/overten/sluice/server/metrics"
 )
 
 const serviceName = "sluice.v1.RateLimiterService"
@@ -247,8 +248,10 @@ func TestShutdownKeepsToItsContext(t *testing.T) {
 			_, err := r.Release(ctx, &sluicev1.ReleaseRequest{LeaseId: lease})
 			return err
 		},
-		"Release over HTTP": func(r *rig, ctx context.Context, lease string) error {
-			_, err := r.server.Local().Release(ctx, &sluicev1.ReleaseRequest{LeaseId: lease})
+		"Release over HTTP": func(r *rig, ctx context.Context, lease string) (err error) {
+			c := r.server.service.decider.Begin(ctx, metrics.Release, "")
+			defer c.End(&err)
+			_, err = c.Release(lease, nil)
 			return err
 		},
 	} {

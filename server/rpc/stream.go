@@ -1,6 +1,7 @@
 package rpc
 
 import (
+	"cmp"
 	"errors"
 	"io"
 	"sync"
@@ -9,6 +10,10 @@ import (
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/status"
+
+	"github.com/overten/sluice/internal/rpcerror"
+	"github.com/overten/sluice/server/decide"
+	"github.com/overten/sluice/server/metrics"
 )
 
 // No further batch of a stream is received while more than maxWaiting checks of it are not answered: they wait for the
@@ -26,19 +31,12 @@ const answerTimeout = 2 * time.Second
 // The handler itself only waits for the end, so that a stream whose client never ends it does not hold up a shutdown.
 func checkStream(srv any, stream grpc.ServerStream) (err error) {
 	s := srv.(*service)
-	c := newCall(stream.Context(), "CheckStream")
-	c.requestID() // fixed now, as several goroutines will ask for it
-	defer c.finish(s.log, &err)
-	if c.sentID {
-		c.sendRequestID()
-	}
-	b := batches{service: s, call: &c, id: c.id, stream: stream, fewer: make(chan struct{}, 1), over: make(chan error, 1)}
+	b := batches{service: s, stream: stream, fewer: make(chan struct{}, 1), over: make(chan error, 1)}
 	b.blocks = b.readAhead
-	defer func() {
-		if b.idHasKey.Load() {
-			c.id = "" // as it is about to be logged
-		}
-	}()
+	c := beginStream(stream.Context(), s.decider.Log, metrics.CheckStream.String())
+	b.id = c.id
+	defer c.end(&err)
+	defer func() { c.id = cmp.Or(b.loggedID(), decide.NewRequestID()) }() // as it is about to be logged
 	go b.serve()
 	select {
 	case err := <-b.over:
@@ -49,7 +47,7 @@ func checkStream(srv any, stream grpc.ServerStream) (err error) {
 	}
 }
 
-func shuttingDown() error { return unavailable("the node is shutting down") }
+func shuttingDown() error { return rpcerror.Unavailable("the node is shutting down") }
 
 // batches is a stream that is being served.
 //
@@ -61,7 +59,6 @@ func shuttingDown() error { return unavailable("the node is shutting down") }
 // Batches of which other nodes decide a part are answered when that is done, and do not delay others.
 type batches struct {
 	*service
-	call   *call
 	stream grpc.ServerStream
 	over   chan error // receives why the stream ends
 	blocks func()     // readAhead
@@ -80,6 +77,21 @@ type batches struct {
 	allRead  bool
 	ended    bool           // no further batch is begun
 	begun    sync.WaitGroup // batches that were begun and not answered. None is added once ended is true
+}
+
+// loggedID returns the request id, or "" if that may not be logged.
+func (b *batches) loggedID() string {
+	if b.idHasKey.Load() {
+		return ""
+	}
+	return b.id
+}
+
+// recovered turns a panic into an error in err. Defer it.
+func (b *batches) recovered(err *error) {
+	if p := recover(); p != nil {
+		*err = decide.Panicked(b.decider.Log, metrics.CheckStream.String(), cmp.Or(b.loggedID(), decide.NewRequestID()), p)
+	}
 }
 
 // serve receives batches until another goroutine does or the stream ends. It decides them unless another goroutine does.
@@ -114,7 +126,7 @@ func (b *batches) serve() {
 
 // receive waits for the next batch. The error is io.EOF if there is none.
 func (b *batches) receive(to *streamBatch) (err error) {
-	defer b.call.recovered(b.log, &err)
+	defer b.recovered(&err)
 	if err := b.awaitFewer(); err != nil {
 		return err
 	}
@@ -143,12 +155,12 @@ func (b *batches) place(batch *streamBatch) (s state, open bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.ended {
-		batch.request.wipe()
+		batch.request.free()
 		return refused, false
 	}
 	batch.arrive(b)
 	b.waiting.Add(batch.weight)
-	if b.ahead && b.admission.hold(&batch.job, batch.count.now) {
+	if b.ahead && b.admission.hold(&batch.turn.job, batch.call.Began()) {
 		batch.held = true
 		b.held = append(b.held, batch)
 		return waiting, true
@@ -232,8 +244,8 @@ func (b *batches) end(err error) {
 func (b *batches) stop() {
 	b.mu.Lock()
 	for _, batch := range b.held {
-		b.admission.drop(&batch.job)
-		batch.request.wipe()
+		b.admission.drop(&batch.turn.job)
+		batch.request.free()
 	}
 	b.held, b.ended = nil, true
 	b.mu.Unlock()

@@ -75,11 +75,7 @@ func (t *topologyServer) now() (*sluicev1.WatchResponse, <-chan struct{}) {
 // Watch sends the topology whenever it changes, until the client ends the stream or the server shuts down. Another goroutine sends, so
 // that a client that does not read delays no shutdown.
 func (t *topologyServer) Watch(_ *sluicev1.WatchRequest, stream grpc.ServerStreamingServer[sluicev1.WatchResponse]) (err error) {
-	c := newCall(stream.Context(), "Watch")
-	defer c.finish(t.log, &err)
-	if c.sentID {
-		c.sendRequestID()
-	}
+	defer beginStream(stream.Context(), t.log, "Watch").end(&err)
 	ctx, stop := context.WithCancel(stream.Context())
 	defer stop()
 	ended := make(chan error, 1)

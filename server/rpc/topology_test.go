@@ -66,7 +66,7 @@ func (r *rig) watch(t *testing.T) sluicev1.TopologyService_WatchClient {
 func TestWatchSendsTheTopology(t *testing.T) {
 	c, r := newConfig(t, small, limiter.Config{MaxKeys: 1000})
 	topology := newTopology(two(7, "a", "b", "", "gone", "b", "a", "a"))
-	c.Topology = topology
+	r.topology = topology
 	r.serve(t, c)
 	w := r.watch(t)
 	got, err := w.Recv()

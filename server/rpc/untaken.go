@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"google.golang.org/grpc/peer"
+
+	"github.com/overten/sluice/internal/rpcerror"
 )
 
 // A long answer stays in memory until its client receives it, which HTTP/2 lets a client put off for as long as it likes while
@@ -115,7 +117,7 @@ func connOf(ctx context.Context) *fairConn {
 func room(ctx context.Context) (*fairConn, error) {
 	c := connOf(ctx)
 	if c != nil && !c.untaken.room() {
-		return nil, unavailable("the client has not taken the answers that it has")
+		return nil, rpcerror.Unavailable("the client has not taken the answers that it has")
 	}
 	return c, nil
 }

@@ -4,51 +4,7 @@ import (
 	"unicode/utf8"
 
 	"google.golang.org/protobuf/encoding/protowire"
-	"google.golang.org/protobuf/proto"
-
-	"github.com/overten/sluice/limiter"
-	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
 )
-
-// maxRenewals is how many leases one call may renew.
-const maxRenewals = 10_000
-
-// unmarshal parses b into m, which must be empty. The error names the field at fault if there is one.
-func unmarshal(b []byte, m proto.Message) error {
-	var ok bool
-	switch m := m.(type) {
-	case *sluicev1.AcquireRequest:
-		ok = parseAcquire(b, m)
-	case *sluicev1.AcquireAllRequest:
-		if n := itemsOf(b, 1); n > limiter.MaxTogether {
-			return severalOf("runs", n)
-		}
-		ok = parseAcquireAll(b, m)
-	case *sluicev1.RenewRequest:
-		// Counted first, since a lease of two bytes takes fifty times as much memory when it is parsed.
-		if n := itemsOf(b, 1); n > maxRenewals {
-			return tooMany("leases", n, maxRenewals)
-		}
-		ok = proto.Unmarshal(b, m) == nil
-	default:
-		ok = proto.Unmarshal(b, m) == nil
-	}
-	if !ok {
-		return malformed(m.ProtoReflect().Descriptor(), b)
-	}
-	return nil
-}
-
-// parseAcquire sets the fields of m, whose strings are then bytes of b. It returns false if b is no AcquireRequest.
-func parseAcquire(b []byte, m *sluicev1.AcquireRequest) bool {
-	return parse(b, func(f wireField) bool {
-		f.uint32(5, &m.TtlMs)
-		f.optional(6, &m.RequestCost)
-		f.uint64(7, &m.Attempt)
-		f.bool(8, &m.WithoutSlot)
-		return f.text(1, &m.Key) && f.text(2, &m.Tier) && f.text(3, &m.RunId) && f.text(4, &m.TaskId)
-	})
-}
 
 // wireField is one field of an encoded message.
 type wireField struct {
@@ -56,19 +12,6 @@ type wireField struct {
 	typ    protowire.Type
 	varint uint64 // the value, if typ is VarintType
 	bytes  []byte // the value, if typ is BytesType
-}
-
-// parse calls each for every field of the message b, in order, until each returns false. It returns false then, and if b is
-// no message.
-func parse(b []byte, each func(wireField) bool) bool {
-	for len(b) > 0 {
-		f, n := consumeField(b)
-		if n < 0 || !each(f) {
-			return false
-		}
-		b = b[n:]
-	}
-	return true
 }
 
 // consumeField returns the first field of b and its length in bytes, which is negative if b does not begin with one.
@@ -119,12 +62,6 @@ func (f *wireField) uint32(number protowire.Number, to *uint32) {
 	}
 }
 
-func (f *wireField) optional(number protowire.Number, to **uint32) {
-	if f.is(number, protowire.VarintType) {
-		*to = proto.Uint32(uint32(f.varint))
-	}
-}
-
 func (f *wireField) bool(number protowire.Number, to *bool) {
 	if f.is(number, protowire.VarintType) {
 		*to = protowire.DecodeBool(f.varint)
@@ -138,4 +75,37 @@ func (f *wireField) text(number protowire.Number, to *string) bool {
 	}
 	*to = view(f.bytes)
 	return utf8.Valid(f.bytes)
+}
+
+// appendMessage appends a field that is a message. appendBody appends the message's fields, and returns the slice.
+func appendMessage(b []byte, number protowire.Number, appendBody func([]byte) []byte) []byte {
+	b = protowire.AppendTag(b, number, protowire.BytesType)
+	at := len(b) + 1
+	b = appendBody(append(b, 0))
+	if n := len(b) - at; n < 0x80 {
+		b[at-1] = byte(n)
+		return b
+	}
+	body := append([]byte(nil), b[at:]...)
+	return protowire.AppendBytes(b[:at-1], body)
+}
+
+// appendUint32 appends a field. As in protobuf it leaves out a 0. number must be below 16.
+func appendUint32(b []byte, number byte, v uint32) []byte { return appendUint64(b, number, uint64(v)) }
+
+// appendUint64 is appendUint32 for wider fields.
+func appendUint64(b []byte, number byte, v uint64) []byte {
+	if v == 0 {
+		return b
+	}
+	return appendVarint(append(b, number<<3), v)
+}
+
+// appendVarint is protowire.AppendVarint, in a form that the compiler inlines.
+func appendVarint(b []byte, v uint64) []byte {
+	for v >= 0x80 {
+		b = append(b, byte(v)|0x80)
+		v >>= 7
+	}
+	return append(b, byte(v))
 }

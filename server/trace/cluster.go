@@ -11,7 +11,7 @@ import (
 	"github.com/overten/sluice/cluster/peer"
 	"github.com/overten/sluice/limiter"
 	"github.com/overten/sluice/limiter/policy"
-	"github.com/overten/sluice/server/rpc"
+	"github.com/overten/sluice/server/decide"
 )
 
 // Cluster returns the tracer for calls between nodes.
@@ -44,7 +44,7 @@ func (f forwards) begin(c *peer.Call, what string, kind trace.SpanKind, more att
 	_, s := f.tracer.Start(trace.ContextWithRemoteSpanContext(context.Background(), parent), what+kinds[c.Kind],
 		trace.WithSpanKind(kind), trace.WithAttributes(more))
 	// Copy what the end of the span needs: the caller may reuse c as soon as the call is answered.
-	asked := rpc.Outcome{Tier: policy.TierLabel(c.Tier), Cost: limiter.Cost(c.Cost)}
+	asked := decide.Outcome{Tier: policy.TierLabel(c.Tier), Cost: limiter.Cost(c.Cost)}
 	return encodeSpan(s.SpanContext()), func(a peer.Answer) {
 		s.SetAttributes(answerAttributes(c.Kind, &a, asked)...)
 		if a.Unknown || a.Undecided {

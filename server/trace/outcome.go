@@ -10,12 +10,12 @@ import (
 
 	"github.com/overten/sluice/cluster/peer"
 	"github.com/overten/sluice/limiter"
+	"github.com/overten/sluice/server/decide"
 	"github.com/overten/sluice/server/metrics"
-	"github.com/overten/sluice/server/rpc"
 )
 
 // decisionAttributes returns the attributes of a decision. Their values are the same as those of the metrics' labels.
-func decisionAttributes(o *rpc.Outcome) []attribute.KeyValue {
+func decisionAttributes(o *decide.Outcome) []attribute.KeyValue {
 	name, _, _ := strings.Cut(o.Tier, "~") // without the variant, which may be a single key's
 	return []attribute.KeyValue{
 		attribute.String("sluice.tier", name),
@@ -27,7 +27,7 @@ func decisionAttributes(o *rpc.Outcome) []attribute.KeyValue {
 }
 
 // answerAttributes returns the attributes of the answer to a call of this kind. asked has the tier and the cost of the call.
-func answerAttributes(kind peer.Kind, a *peer.Answer, asked rpc.Outcome) []attribute.KeyValue {
+func answerAttributes(kind peer.Kind, a *peer.Answer, asked decide.Outcome) []attribute.KeyValue {
 	result := "decided"
 	switch {
 	case a.Undecided:

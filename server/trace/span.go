@@ -11,7 +11,7 @@ import (
 	"google.golang.org/grpc/metadata"
 
 	"github.com/overten/sluice/cluster/peer"
-	"github.com/overten/sluice/server/rpc"
+	"github.com/overten/sluice/server/decide"
 )
 
 // The names of the W3C trace context in gRPC metadata.
@@ -25,7 +25,7 @@ const service = "sluice.v1.RateLimiterService/"
 
 // Begin starts the span of a call. It returns nil unless the call's metadata has exactly one valid traceparent with the
 // sampled flag.
-func (t *Tracer) Begin(ctx context.Context, method string) rpc.Span {
+func (t *Tracer) Begin(ctx context.Context, method string) decide.Span {
 	parents := metadata.ValueFromIncomingContext(ctx, traceparent)
 	if len(parents) != 1 {
 		return nil
@@ -46,7 +46,7 @@ func (t *Tracer) Begin(ctx context.Context, method string) rpc.Span {
 // A span is the span of one call. It is for one goroutine.
 type span struct {
 	of        trace.Span
-	first     rpc.Outcome
+	first     decide.Outcome
 	decided   int
 	denied    int
 	forwarded bool
@@ -56,7 +56,7 @@ type span struct {
 func (s *span) Trace() *peer.Trace { return encodeSpan(s.of.SpanContext()) }
 
 // Decided records one decision of the call. A batch has many.
-func (s *span) Decided(o rpc.Outcome) {
+func (s *span) Decided(o decide.Outcome) {
 	if s.decided++; s.decided == 1 {
 		s.first = o
 	}

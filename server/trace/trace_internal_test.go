@@ -18,7 +18,7 @@ import (
 
 	"github.com/overten/sluice/cluster/peer"
 	"github.com/overten/sluice/limiter"
-	"github.com/overten/sluice/server/rpc"
+	"github.com/overten/sluice/server/decide"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -172,8 +172,8 @@ func TestSpanOfABatchHasTotals(t *testing.T) {
 	tracer, kept := recording()
 	ctx := metadata.NewIncomingContext(t.Context(), metadata.Pairs(traceparent, "00-"+parentTrace+"-"+parentSpan+"-01"))
 	s := tracer.Begin(ctx, "CheckBatch")
-	s.Decided(rpc.Outcome{Allowed: true})
-	s.Decided(rpc.Outcome{Reason: limiter.ReasonRateLimited, Forwarded: true})
+	s.Decided(decide.Outcome{Allowed: true})
+	s.Decided(decide.Outcome{Reason: limiter.ReasonRateLimited, Forwarded: true})
 	s.End(codes.OK)
 	got := make(map[string]string)
 	for _, a := range kept.Ended()[0].Attributes() {

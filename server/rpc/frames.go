@@ -5,54 +5,46 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 )
 
-// A keeper is a request whose message can wait in the parts that it came in, one for each frame of HTTP/2. They are joined when the node
-// has the time to decide it, as joining them takes long beside refusing it.
-type keeper interface {
-	// keep takes a message in parts, which nobody else reads. It returns false if it has taken nothing: then the message must be joined.
-	keep(mem.BufferSlice) bool
+// A framesReceiver is a request whose message can wait in the frames of HTTP/2 that it came in. They are joined when the node has the time
+// to decide it, as joining them takes long beside refusing it.
+type framesReceiver interface {
+	// receiveFrames takes a message in frames. It returns false if it has taken nothing: then the message must be joined.
+	receiveFrames(mem.BufferSlice) bool
 }
 
-// minPart is how many bytes parts must have on average to be kept, as each takes the memory of a full frame, 16 KiB. Of clients that fill
-// their frames all batches in parts are.
-const minPart = 8000
+// minFrame is how many bytes frames must have on average to be kept, as each takes the memory of a full one, 16 KiB. Clients that fill
+// their frames always have so many.
+const minFrame = 8000
 
-// mayWait reports whether a message may wait in these parts.
-func mayWait(parts mem.BufferSlice) bool {
-	return len(parts) > 1 && parts.Len() >= len(parts)*minPart
+// mayWait reports whether a message may wait in these frames.
+func mayWait(frames mem.BufferSlice) bool {
+	return len(frames) > 1 && frames.Len() >= len(frames)*minFrame
 }
 
-// holdParts is hold for a message in parts.
-func (h *held) holdParts(parts mem.BufferSlice) {
-	h.wipe()
-	parts.Ref()
-	h.parts = parts
+// holdFrames is hold for a message in frames.
+func (m *rawMessage) holdFrames(frames mem.BufferSlice) {
+	m.free()
+	frames.Ref()
+	m.frames = frames
 }
 
-// joined returns the whole message. It returns false if none is held.
-func (h *held) joined() ([]byte, bool) {
-	if h.parts != nil {
-		h.bytes = join(h.parts)
-		h.parts.Free()
-		h.parts = nil
+// joined returns the whole message, nil if none is held.
+func (m *rawMessage) joined() []byte {
+	if m.frames != nil {
+		m.hold(join(m.frames))
 	}
-	if h.bytes == nil {
-		return nil, false
+	if m.bytes == nil {
+		return nil
 	}
-	return h.bytes.ReadOnlyData(), true
-}
-
-// items returns how many messages or strings the field number, up to 15, has in the message.
-func (h *held) items(number protowire.Number) int {
-	c := h.cursor()
-	return c.items(number)
+	return m.bytes.ReadOnlyData()
 }
 
 // cursor returns the beginning of the message.
-func (h *held) cursor() cursor {
-	if h.bytes != nil {
-		return cursor{b: h.bytes.ReadOnlyData()}
+func (m *rawMessage) cursor() cursor {
+	if m.bytes != nil {
+		return cursor{b: m.bytes.ReadOnlyData()}
 	}
-	return cursor{parts: h.parts}
+	return cursor{parts: m.frames}
 }
 
 // itemsOf returns how many messages or strings the field number, up to 15, has in the message b.

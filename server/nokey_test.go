@@ -5,11 +5,11 @@ import (
 	"context"
 	"crypto/rand"
 	"crypto/tls"
+	"errors"
 	"fmt"
 	"io"
+	"log/slog"
 	"net"
-	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -26,8 +26,10 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/overten/sluice/internal/testlog"
 	"github.com/overten/sluice/limiter/policy"
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
+	"github.com/overten/sluice/server"
 	"github.com/overten/sluice/server/secure/pkitest"
 )
 
@@ -43,67 +45,44 @@ keys:
   - {sha256: "` + policy.HashKey("a key that nobody uses") + `", tier: pro, status: active}
 `
 
-// TestNoKeyInMemory sends a node keys in every way that there is, reads all of its memory
-// when it is idle, and requires that no 16 bytes of a key are left, nor in its log.
-//
-// Not tried is what grpc drops before anybody reads it: see package rpc.
-func TestNoKeyInMemory(t *testing.T) {
+// TestNoKeyInLogOrErrors sends a node keys in every way that there is, and requires that no piece of a key is in its log or in an error.
+func TestNoKeyInLogOrErrors(t *testing.T) {
 	for name, file := range map[string]string{"directory": withDirectory, "no directory": withoutDirectory, "over TLS": withDirectory} {
 		t.Run(name, func(t *testing.T) {
-			path := filepath.Join(t.TempDir(), "policy.yaml")
-			if err := os.WriteFile(path, []byte(file), 0o600); err != nil {
+			p, err := policy.Parse([]byte(file))
+			if err != nil {
 				t.Fatal(err)
 			}
-			var log bytes.Buffer
-			creds, env := insecure.NewCredentials(), []string(nil)
+			log, creds := new(testlog.Log), insecure.NewCredentials()
+			config := server.Config{GRPC: "127.0.0.1:0", Policy: p, MaxKeys: 10_000, Log: log.Logger(slog.LevelDebug)}
 			var client *tls.Config
 			if name == "over TLS" {
 				authority := pkitest.New(t, "ours")
 				pair := authority.Issue("node.test")
 				client = authority.Client(nil)
 				client.NextProtos = []string{"h2"}
-				creds, env = credentials.NewTLS(client), []string{asTLS + "=" + pair.Cert + "," + pair.Key}
+				creds, config.Ports.GRPC.Cert, config.Ports.GRPC.Key = credentials.NewTLS(client), pair.Cert, pair.Key
 			}
-			node := startNode(t, path, &log, env...)
-			k := &traffic{t: t, texts: make(map[string]string), dial: func() (net.Conn, error) { return net.Dial("tcp", node.addr) }}
+			node, err := server.Start(config)
+			if err != nil {
+				t.Fatal(err)
+			}
+			k := &traffic{t: t, texts: make(map[string]string), dial: func() (net.Conn, error) { return net.Dial("tcp", node.Addr()) }}
 			if client != nil {
-				k.dial = func() (net.Conn, error) { return tls.Dial("tcp", node.addr, client) }
+				k.dial = func() (net.Conn, error) { return tls.Dial("tcp", node.Addr(), client) }
 			}
-			conns := make([]*grpc.ClientConn, 3)
-			for i := range conns {
-				var err error
-				if conns[i], err = grpc.NewClient(node.addr, grpc.WithTransportCredentials(creds)); err != nil {
-					t.Fatal(err)
-				}
-				defer conns[i].Close()
-				k.conn, k.RateLimiterServiceClient = conns[i], sluicev1.NewRateLimiterServiceClient(conns[i])
-				k.drive()
+			if k.conn, err = grpc.NewClient(node.Addr(), grpc.WithTransportCredentials(creds)); err != nil {
+				t.Fatal(err)
 			}
-			conns[0].Close()
-
-			// What the node holds on purpose is found, so the scan can find things.
-			held := rand.Text() + rand.Text()
-			k.acquire(&sluicev1.AcquireRequest{Key: k.key("held"), RunId: held, TtlMs: 600_000})
-			k.texts["run_id"] = held
-			pieces, size := newScanner(k.texts).process(t, node.pid)
-			if pieces["run_id"] != held {
-				t.Errorf("the run_id of a live lease was not found in %d bytes: %q", size, pieces["run_id"])
-			}
-			delete(pieces, "run_id")
-			for name, piece := range pieces {
-				t.Errorf("in memory, from %s: %q", name, piece)
-			}
-
-			if err := node.stop(); err != nil {
+			k.RateLimiterServiceClient = sluicev1.NewRateLimiterServiceClient(k.conn)
+			k.drive()
+			if err := errors.Join(k.conn.Close(), node.Shutdown(t.Context())); err != nil {
 				t.Errorf("the node ended with %v", err)
 			}
 			if !strings.Contains(log.String(), "call failed") {
-				t.Errorf("the log is not at debug level: %s", log.String())
+				t.Errorf("the log is not at debug level: %s", log)
 			}
-			logged := make(map[string]string)
-			if newScanner(k.texts).scan(log.Bytes(), logged); len(logged) > 0 {
-				t.Errorf("in the log: %q", logged)
-			}
+			k.wantNoKey(log.String())
 		})
 	}
 }
@@ -283,6 +262,23 @@ func (k *traffic) want(code codes.Code, err error) {
 	k.t.Helper()
 	if status.Code(err) != code {
 		k.t.Errorf("%v, want %v", err, code)
+	}
+	if err != nil {
+		k.wantNoKey(status.Convert(err).Proto().String())
+	}
+}
+
+// wantNoKey fails the test if text has 16 bytes in a row of a key that was sent. These include one of its pieces of 8.
+func (k *traffic) wantNoKey(text string) {
+	k.t.Helper()
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	for name, key := range k.texts {
+		for ; len(key) >= 8; key = key[8:] {
+			if strings.Contains(text, key[:8]) {
+				k.t.Errorf("%q, from %s, is in %s", key[:8], name, text)
+			}
+		}
 	}
 }
 

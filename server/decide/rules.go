@@ -1,4 +1,4 @@
-package rpc
+package decide
 
 import (
 	"github.com/overten/sluice/limiter"
@@ -12,46 +12,54 @@ import (
 type rules struct {
 	policy    *policy.Policy
 	names     *keynames.Names
-	tiers     map[*limiter.Tier]ofTier // of its tiers, and of nil
-	calls     ofTier                   // of all limits that calls bring
-	tierNames map[uint64]string        // by the hash in lease references
+	tiers     map[*limiter.Tier]tierCounters // of its tiers, and of nil
+	calls     tierCounters                   // of all limits that calls bring
+	tierNames map[uint64]string              // by the hash in lease references
 }
 
-// ofTier has the counters of a tier. A tier of the same name in the next policy keeps them.
-type ofTier struct {
+// tierCounters has the counters of a tier. A tier of the same name in the next policy keeps them.
+type tierCounters struct {
 	counts  *metrics.Tier
-	denials *denials
+	denials *denialLines
 }
 
 // newRules returns the rules of a policy. old are the rules that they replace, or nil.
 func newRules(p *policy.Policy, names *keynames.Names, sealer *limiter.Sealer, counts *metrics.Metrics, old *rules) *rules {
 	tiers := p.Tiers()
-	r := &rules{policy: p, names: names, tiers: make(map[*limiter.Tier]ofTier, len(tiers)+1), tierNames: make(map[uint64]string, len(tiers))}
-	kept := make(map[string]*denials)
+	r := &rules{policy: p, names: names, tiers: make(map[*limiter.Tier]tierCounters, len(tiers)+1), tierNames: make(map[uint64]string, len(tiers))}
+	kept := make(map[string]*denialLines)
 	if old != nil {
 		for _, of := range old.tiers {
 			kept[of.denials.tier] = of.denials
 		}
 		kept[old.calls.denials.tier] = old.calls.denials
 	}
-	countersOf := func(label string) ofTier {
-		of := ofTier{counts.Tier(label), kept[label]}
+	countersFor := func(label string) tierCounters {
+		of := tierCounters{counts.Tier(label), kept[label]}
 		if of.denials == nil {
-			of.denials = newDenials(label, of.counts)
+			of.denials = newDenialLines(label, of.counts)
 		}
 		return of
 	}
-	r.tiers[nil], r.calls = countersOf(""), countersOf(policy.CallLimitsLabel)
+	r.tiers[nil], r.calls = countersFor(""), countersFor(policy.CallLimitsLabel)
 	for _, tier := range tiers {
 		r.tierNames[sealer.Tier(tier.Name())] = tier.Name()
-		r.tiers[tier] = countersOf(tier.Name())
+		r.tiers[tier] = countersFor(tier.Name())
 	}
 	return r
 }
 
-// seek returns the counters of a tier, which may be nil. A key with limits of its own has a tier of its own: it counts for the tier of
+// countersOf returns the counters of a tier, which is nil for keys that have none. Most items of a batch have the tier of the one before.
+func (c *Call) countersOf(tier *limiter.Tier) tierCounters {
+	if c.counters.counts == nil || tier != c.tier {
+		c.tier, c.counters = tier, c.rules.countersOf(tier)
+	}
+	return c.counters
+}
+
+// countersOf returns the counters of a tier, which may be nil. A key with limits of its own has a tier of its own: it counts for the tier of
 // that name in the policy.
-func (r *rules) seek(tier *limiter.Tier) ofTier {
+func (r *rules) countersOf(tier *limiter.Tier) tierCounters {
 	if tier != nil && policy.IsCallLimits(tier.Name()) {
 		return r.calls
 	}
@@ -72,10 +80,4 @@ func (r *rules) tierOfLease(of limiter.LeaseRef, limits string, sealer *limiter.
 		return tier.Name()
 	}
 	return ""
-}
-
-// SetPolicy has calls, and batches of streams, go by p if they begin from now on.
-func (s *Server) SetPolicy(p *policy.Policy) {
-	names := keynames.New(p, s.service.hasher, s.service.seen)
-	s.service.rules.Store(newRules(p, names, s.service.sealer, s.service.metrics, s.service.rules.Load()))
 }

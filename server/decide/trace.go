@@ -1,4 +1,4 @@
-package rpc
+package decide
 
 import (
 	"context"
@@ -42,31 +42,22 @@ type Outcome struct {
 }
 
 // trace returns the name of the call's span, nil if it has none.
-func (c *counting) trace() *peer.Trace {
+func (c *Call) trace() *peer.Trace {
 	if c.span == nil {
 		return nil
 	}
 	return c.span.Trace()
 }
 
-// outcomeOf returns the Outcome of a check. tier may be nil; forwarded says that another node decided.
-func outcomeOf(tier *limiter.Tier, cost limiter.Cost, d *limiter.Decision, forwarded bool) Outcome {
-	return Outcome{Tier: labelOf(tier), Allowed: d.Allowed, Reason: d.Reason, Exactness: d.Exactness, Cost: cost, Forwarded: forwarded}
-}
-
-// acquiredOf returns the Outcome of an acquisition.
-func acquiredOf(a *limiter.Acquisition, g *limiter.Grant, forwarded bool) Outcome {
-	o := Outcome{Tier: labelOf(a.Tier), Allowed: g.Granted, Reason: g.Reason, Exactness: g.Exactness, Forwarded: forwarded}
-	if a.Cost != nil {
-		o.Cost = *a.Cost
+// outcomeOf returns the result of an item as an Outcome. forwarded says that another node decided.
+func outcomeOf(it *resolved, r *Result, forwarded bool) Outcome {
+	o := Outcome{Exactness: r.Exactness, Cost: it.cost, Forwarded: forwarded}
+	o.Allowed, o.Reason, _ = r.Verdict()
+	if r.Lease != nil {
+		o.Exactness = r.Lease.Exactness
+	}
+	if it.tier != nil {
+		o.Tier = policy.TierLabel(it.tier.Name())
 	}
 	return o
-}
-
-// labelOf returns what traces call a tier that may be nil.
-func labelOf(t *limiter.Tier) string {
-	if t == nil {
-		return ""
-	}
-	return policy.TierLabel(t.Name())
 }

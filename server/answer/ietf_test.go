@@ -1,19 +1,33 @@
-package ietf_test
+package answer
 
 import (
 	"encoding/json"
 	"net/http"
 	"os"
 	"testing"
+	"time"
 
 	"google.golang.org/protobuf/encoding/protojson"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/overten/sluice/limiter"
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
-	"github.com/overten/sluice/server/ietf"
+	"github.com/overten/sluice/server/decide"
 )
 
 const day = 86_400_000
+
+// resultOf returns what the fields need of a decision.
+func resultOf(d *sluicev1.Decision) *decide.Result {
+	ms := func(n uint32) time.Duration { return time.Duration(n) * time.Millisecond }
+	r := &decide.Result{Decision: limiter.Decision{RetryAfter: ms(d.GetRetryAfterMs())}}
+	for _, w := range d.GetWindows() {
+		r.Windows = append(r.Windows, limiter.WindowState{
+			Window: limiter.Window{Limit: w.GetLimit(), Per: ms(w.GetPerMs())}, Remaining: w.GetRemaining(), Reset: ms(w.GetResetAfterMs()),
+		})
+	}
+	return r
+}
 
 func TestFields(t *testing.T) {
 	window := func(perMs, limit, remaining, resetAfterMs uint32) *sluicev1.WindowState {
@@ -35,7 +49,7 @@ func TestFields(t *testing.T) {
 		"not explained": {},
 	} {
 		h := make(http.Header)
-		ietf.SetFields(h, &sluicev1.Decision{RetryAfterMs: c.retryAfterMs, Windows: c.windows})
+		setFields(h, resultOf(&sluicev1.Decision{RetryAfterMs: c.retryAfterMs, Windows: c.windows}))
 		if got := h.Get("RateLimit-Policy"); got != c.policy {
 			t.Errorf("%s: RateLimit-Policy is %s, want %s", name, got, c.policy)
 		}
@@ -66,7 +80,7 @@ func TestSharedCases(t *testing.T) {
 		if err := protojson.Unmarshal(c.Decision, d); err != nil {
 			t.Fatal(err)
 		}
-		ietf.SetFields(h, d)
+		setFields(h, resultOf(d))
 		for name, want := range c.Headers {
 			if got := h.Get(name); got != want {
 				t.Errorf("%s: %s is %s, want %s", c.Name, name, got, want)

@@ -2,7 +2,6 @@ package rpc
 
 import (
 	"bytes"
-	"slices"
 	"strings"
 	"testing"
 
@@ -30,29 +29,24 @@ func cut(message []byte, at ...int) (parts mem.BufferSlice) {
 	return parts
 }
 
-func wiped(parts mem.BufferSlice) bool {
-	return !slices.ContainsFunc(parts, func(part mem.Buffer) bool {
-		return slices.ContainsFunc(part.ReadOnlyData(), func(c byte) bool { return c != 0 })
-	})
-}
-
-// Wherever a batch is cut, the node knows what it needs to refuse it, and can still decide it. No key is left in either case.
+// Wherever a batch is cut, the node knows what it needs to refuse it, and can still decide it.
 func TestABatchWaitsInParts(t *testing.T) {
 	message := longBatch(t)
 	for at := len(message) / 2; at < len(message)/2+100; at++ {
 		refused, decided := cut(message, at), cut(message, at)
 		var in streamRequest
-		if !in.keep(refused) || in.size() != len(message) || in.sequence != 7 || in.items(3) != 600 {
-			t.Fatalf("cut at %d: %d bytes of batch %d with %d checks are held", at, in.size(), in.sequence, in.items(3))
+		held := in.receiveFrames(refused)
+		whole := in.cursor()
+		if checks := whole.items(3); !held || in.size() != len(message) || in.sequence != 7 || checks != 600 {
+			t.Fatalf("cut at %d: %d bytes of batch %d with %d checks are held", at, in.size(), in.sequence, checks)
 		}
-		if in.wipe(); !wiped(refused) {
+		if in.free(); in.size() != 0 {
 			t.Errorf("cut at %d: something is left of a refused batch", at)
 		}
-		if in = (streamRequest{}); !in.keep(decided) || in.open() != nil || len(in.checks) != 600 || in.checks[599].key != "short" {
-			t.Fatalf("cut at %d: %d checks", at, len(in.checks))
+		if in = (streamRequest{}); !in.receiveFrames(decided) || in.open() != nil || len(in.items) != 600 || in.items[599].Key != "short" {
+			t.Fatalf("cut at %d: %d checks", at, len(in.items))
 		}
-		whole := mem.SliceBuffer(in.bytes.ReadOnlyData())
-		if in.wipe(); !wiped(append(decided, whole)) {
+		if in.free(); in.size() != 0 {
 			t.Errorf("cut at %d: something is left of a decided batch", at)
 		}
 	}
@@ -66,7 +60,7 @@ func TestPartsThatMustBeJoined(t *testing.T) {
 		"small parts":                    cut(message, 1000, 2000, 3000, 4000, 5000),
 		"a first part without its check": cut(message, 20),
 	} {
-		if new(streamRequest).keep(parts) || wiped(parts) {
+		if new(streamRequest).receiveFrames(parts) {
 			t.Errorf("%s: they are kept", name)
 		}
 	}

@@ -1,0 +1,156 @@
+// Package api translates the messages of sluice.v1 into the items of package decide, and its results into messages. gRPC and JSON
+// share it. Each function that takes a call decides by it, and blocks as that does.
+//
+// This package belongs to the implementation and may change without notice.
+package api
+
+import (
+	"time"
+
+	"google.golang.org/grpc/status"
+
+	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
+	"github.com/overten/sluice/server/decide"
+)
+
+// CheckItem returns a check as an item. Package rpc parses the same fields by hand.
+func CheckItem(req *sluicev1.CheckRequest) decide.Item {
+	return decide.Item{
+		Key: req.GetKey(), Tier: req.GetTier(), Cost: req.GetCost(), HasCost: req != nil && req.Cost != nil, Explain: req.GetExplain(),
+		RequestID: req.GetRequestId(),
+	}
+}
+
+// Decision returns what the windows say in r. Package rpc encodes the same fields by hand.
+func Decision(r *decide.Result) *sluicev1.Decision {
+	d := &sluicev1.Decision{
+		Allowed: r.Allowed, Limit: r.Limit, Remaining: r.Remaining, ResetUnix: r.ResetUnix, ResetAfterMs: millis(r.Reset),
+		RetryAfterMs: wait(r.RetryAfter), Reason: sluicev1.Reason(r.Reason), Exactness: sluicev1.Exactness(r.Exactness),
+	}
+	for _, w := range r.Windows {
+		d.Windows = append(d.Windows, &sluicev1.WindowState{
+			Limit: w.Limit, PerMs: millis(w.Per), Used: w.Used, Remaining: w.Remaining, ResetAfterMs: millis(w.Reset), RetryAfterMs: wait(w.RetryAfter),
+		})
+	}
+	return d
+}
+
+// CheckBatch decides each check by itself.
+func CheckBatch(c *decide.Call, req *sluicev1.CheckBatchRequest) (*sluicev1.CheckBatchResponse, error) {
+	results, err := decideList(req.GetChecks(), CheckItem, c.Each)
+	resp := new(sluicev1.CheckBatchResponse)
+	for i := range results {
+		one := new(sluicev1.CheckResult)
+		if r := &results[i]; r.Err != nil {
+			one.Result = &sluicev1.CheckResult_Error{Error: status.Convert(r.Err).Proto()}
+		} else {
+			one.Result = &sluicev1.CheckResult_Decision{Decision: Decision(r)}
+		}
+		resp.Results = append(resp.Results, one)
+	}
+	return resp, err
+}
+
+// CheckAll counts all checks or none.
+func CheckAll(c *decide.Call, req *sluicev1.CheckAllRequest) (*sluicev1.CheckAllResponse, error) {
+	results, err := decideList(req.GetChecks(), CheckItem, c.Together)
+	allowed, longest := decide.VerdictOfAll(results)
+	resp := &sluicev1.CheckAllResponse{Allowed: allowed, RetryAfterMs: wait(longest), Decisions: make([]*sluicev1.Decision, len(results))}
+	for i := range results {
+		resp.Decisions[i] = Decision(&results[i])
+	}
+	return resp, err
+}
+
+// RunItem returns an acquisition as an item.
+func RunItem(req *sluicev1.AcquireRequest) decide.Item {
+	return decide.Item{
+		Key: req.GetKey(), Tier: req.GetTier(), Cost: req.GetRequestCost(), HasCost: req != nil && req.RequestCost != nil,
+		Run: &decide.Run{ID: req.GetRunId(), TaskID: req.GetTaskId(), TTL: duration(req.GetTtlMs()), Attempt: req.GetAttempt(), WithoutSlot: req.GetWithoutSlot()},
+	}
+}
+
+// Grant returns the answer to req, whose result is r.
+func Grant(req *sluicev1.AcquireRequest, r *decide.Result) *sluicev1.AcquireResponse {
+	l := r.Lease
+	resp := &sluicev1.AcquireResponse{
+		Granted: l.Granted, InUse: l.InUse, Limit: l.Limit, Reason: sluicev1.Reason(l.Reason), Exactness: sluicev1.Exactness(l.Exactness),
+		LeaseId: l.ID, ExpiresInMs: millis(l.ExpiresIn), Joined: l.Joined, RetryAfterMs: wait(l.RetryAfter),
+	}
+	if req.RequestCost != nil {
+		resp.Decision = Decision(r)
+	}
+	return resp
+}
+
+// Acquire takes a slot for a run, or makes a reservation.
+func Acquire(c *decide.Call, req *sluicev1.AcquireRequest) (*sluicev1.AcquireResponse, error) {
+	r, err := c.One(RunItem(req))
+	if err != nil {
+		return nil, err
+	}
+	return Grant(req, &r), nil
+}
+
+// AcquireAll gives all runs their leases, or none.
+func AcquireAll(c *decide.Call, req *sluicev1.AcquireAllRequest) (*sluicev1.AcquireAllResponse, error) {
+	results, err := decideList(req.GetRuns(), RunItem, c.Together)
+	granted, longest := decide.VerdictOfAll(results)
+	resp := &sluicev1.AcquireAllResponse{Granted: granted, RetryAfterMs: wait(longest)}
+	for i := range results {
+		resp.Results = append(resp.Results, Grant(req.GetRuns()[i], &results[i]))
+	}
+	return resp, err
+}
+
+// Renew extends each lease by itself.
+func Renew(c *decide.Call, req *sluicev1.RenewRequest) (*sluicev1.RenewResponse, error) {
+	results, err := decideList(req.GetLeases(), func(l *sluicev1.LeaseRenewal) decide.Renewal {
+		return decide.Renewal{LeaseID: l.GetLeaseId(), TTL: duration(l.GetTtlMs()), Limits: l.GetLimits()}
+	}, c.Renew)
+	resp := new(sluicev1.RenewResponse)
+	for i := range results {
+		one := new(sluicev1.LeaseRenewalResult)
+		if r := &results[i]; r.Err != nil {
+			one.Result = &sluicev1.LeaseRenewalResult_Error{Error: status.Convert(r.Err).Proto()}
+		} else {
+			one.Result = &sluicev1.LeaseRenewalResult_ExpiresInMs{ExpiresInMs: millis(r.Lease.ExpiresIn)}
+		}
+		resp.Results = append(resp.Results, one)
+	}
+	return resp, err
+}
+
+// Release ends a lease.
+func Release(c *decide.Call, req *sluicev1.ReleaseRequest) (*sluicev1.ReleaseResponse, error) {
+	l, err := c.Release(req.GetLeaseId(), req.Cost)
+	if err != nil {
+		return nil, err
+	}
+	return &sluicev1.ReleaseResponse{Released: l.Released, Settled: l.Settled}, nil
+}
+
+// decideList translates a list of messages, and decides it by a method of a call. With an error there are no results.
+func decideList[M, I any](list []M, translate func(M) I, method func([]I, []decide.Result) error) ([]decide.Result, error) {
+	items, results := make([]I, len(list)), make([]decide.Result, len(list))
+	for i, m := range list {
+		items[i] = translate(m)
+	}
+	if err := method(items, results); err != nil {
+		return nil, err
+	}
+	return results, nil
+}
+
+// millis returns a duration in milliseconds. The engine has only whole ones.
+func millis(d time.Duration) uint32 { return uint32(d / time.Millisecond) }
+
+func duration(ms uint32) time.Duration { return time.Duration(ms) * time.Millisecond }
+
+// wait returns a wait in milliseconds, nil if it is 0.
+func wait(d time.Duration) *uint32 {
+	if d == 0 {
+		return nil
+	}
+	return new(millis(d))
+}

@@ -1,0 +1,344 @@
+package decide
+
+import (
+	"crypto/sha256"
+	"errors"
+	"math"
+	"time"
+
+	"github.com/overten/sluice/cluster"
+	"github.com/overten/sluice/cluster/peer"
+	"github.com/overten/sluice/internal/rpcerror"
+	"github.com/overten/sluice/limiter"
+	"github.com/overten/sluice/limiter/contract"
+	"github.com/overten/sluice/limiter/policy"
+)
+
+// One is Each for a single item, whose error is the call's.
+func (c *Call) One(item Item) (Result, error) {
+	var results [1]Result
+	if err := c.Each([]Item{item}, results[:]); err != nil {
+		return Result{}, err
+	}
+	return results[0], results[0].Err
+}
+
+// Each decides each item by itself, in their order, and sets the result at the same index. It blocks until all are decided, or shortly
+// after the Deadline. An item that is wrong or was not decided has an error in its result. If Each itself returns one, no result may be
+// used, though items may have been counted.
+func (c *Call) Each(items []Item, results []Result) error {
+	var turn cluster.Turn
+	if gate := c.service.gate; gate != nil && len(items) >= cluster.TurnCalls && len(items) <= MaxBatch && items[0].Rule == nil {
+		if turn = gate.Enter(len(items), c.Deadline()); turn == nil {
+			c.CountRefusal(len(items))
+			return Overloaded()
+		}
+	}
+	if err := c.StartEach(items, results, turn); err != nil {
+		return err
+	}
+	return c.FinishEach(results)
+}
+
+// StartEach is the half of Each that does not wait for other nodes: it decides what this node can, and defers the rest to FinishEach.
+// turn is the one that the call has among other batches, or nil; StartEach shares it and leaves it. The items are not needed afterwards.
+func (c *Call) StartEach(items []Item, results []Result, turn cluster.Turn) error {
+	if turn != nil {
+		defer turn.Leave()
+	}
+	if err := c.setLength(len(items)); err != nil {
+		return err
+	}
+	var group [cluster.TurnCalls]resolved
+	now, wall := c.began, c.wall
+	for first := 0; first < len(items); first += len(group) {
+		if turn != nil && first > 0 {
+			turn.Share()
+		}
+		if c.ctx.Err() != nil {
+			return expired(c.list != "" && items[0].Rule == nil)
+		}
+		some := group[:min(len(group), len(items)-first)]
+		for i := range some {
+			results[first+i] = Result{Err: c.resolve(&some[i], &items[first+i], first+i)}
+		}
+		if len(items) > 1 { // all decisions of a group have one reading of the clock: their waits are too long by what the group takes
+			c.prefetch(some)
+			now, wall = c.service.Clock()
+			c.renewPermits(now)
+		}
+		for i := range some {
+			c.decideHere(&some[i], &items[first+i], &results[first+i], now, wall)
+		}
+	}
+	return nil
+}
+
+// HasDeferred reports whether FinishEach will wait for other nodes.
+func (c *Call) HasDeferred() bool { return len(c.deferred) > 0 }
+
+// FinishEach is the second half of Each, for the results that StartEach had.
+func (c *Call) FinishEach(results []Result) error {
+	if !c.isPermitted(c.permits.until) {
+		return paused()
+	}
+	c.ask(results, false)
+	return nil
+}
+
+// resolved is an item that is valid, with what the policy says of it. It shares no memory with the item.
+type resolved struct {
+	place   int               // of the item in its call
+	key     limiter.Key       // zero if refused
+	listed  [sha256.Size]byte // the key's hash in the policy's directory; zero if it is not there
+	tier    *limiter.Tier     // nil if refused and without a tier
+	lease   *peer.Call        // what the cluster is asked for a run or its lease; nil for a check
+	cost    limiter.Cost
+	refused limiter.Reason // why the policy refuses the key; ReasonNone if it does not
+	explain bool           // the windows are needed
+	period  bool
+	ofRule  bool
+}
+
+// resolve sets it to the item at a place of the call, or returns what is wrong with that.
+func (c *Call) resolve(it *resolved, item *Item, place int) (err error) {
+	*it = resolved{place: place, cost: 1, explain: item.Explain, period: item.Period}
+	if item.Rule != nil {
+		it.key, it.tier, it.cost, it.ofRule = item.Rule.Key, item.Rule.Tier, limiter.Cost(item.Cost), true
+		return nil
+	}
+	if err := checkKey(item.Key, c.field(place)); err != nil {
+		return err
+	}
+	if c.id != "" && contract.TellsKey(c.id, item.Key) {
+		c.id = "" // the caller's request id must not be logged: the call gets one of our own
+	}
+	of, err := c.rules.policy.Resolve(item.Key, item.Tier)
+	if err != nil {
+		c.recordUnknownTier(item.Tier)
+		return unresolved(err, c.field(place))
+	}
+	c.rules.names.Note(item.Key, &of)
+	it.tier, it.listed, it.refused = of.Tier, of.SHA256, refusalOf(of.Status)
+	if it.refused == limiter.ReasonNone {
+		it.key = policy.KeyOf(&c.service.Hasher, item.Key, item.Tier)
+		it.explain = it.explain || it.period && len(it.tier.Windows()) > 1 // only that says which window the limit is of
+	}
+	switch {
+	case item.Run != nil:
+		return c.resolveRun(it, item)
+	case item.HasCost:
+		it.cost, err = costOf(item.Cost, c.field(place), "cost")
+	}
+	return err
+}
+
+// refusalOf returns why the policy refuses keys with this status, ReasonNone if it does not.
+func refusalOf(s policy.Status) limiter.Reason {
+	switch s {
+	case policy.Active:
+		return limiter.ReasonNone
+	case policy.Suspended:
+		return limiter.ReasonKeySuspended
+	case policy.Revoked:
+		return limiter.ReasonKeyRevoked
+	}
+	return limiter.ReasonKeyUnknown
+}
+
+// prefetch has the processor load the records of keys that are about to be decided, side by side.
+func (c *Call) prefetch(all []resolved) {
+	for i := range all {
+		if it := &all[i]; it.key != (limiter.Key{}) {
+			c.service.Table.Expect(it.key)
+		}
+	}
+}
+
+// decideHere sets and records the result r of an item without waiting, unless that has an error already. It defers the item if another
+// node decides, or if this one has to wait for others, as it does for all leases.
+func (c *Call) decideHere(it *resolved, item *Item, r *Result, now limiter.Instant, wall time.Time) {
+	switch {
+	case r.Err != nil:
+		c.recordFailure(item, r.Err)
+		return
+	case it.refused != limiter.ReasonNone:
+		it.refuse(r)
+	case it.lease != nil:
+		c.deferItem(it, item)
+		return
+	case it.explain:
+		r.Decision, r.Windows = c.service.Cluster.Explain(it.key, it.tier, it.cost, now)
+	default:
+		r.Decision = c.service.Cluster.Check(it.key, it.tier, it.cost, now)
+	}
+	if it.refused == limiter.ReasonNone {
+		if r.Exactness == limiter.Undecided {
+			c.deferItem(it, item)
+			return
+		}
+		c.permits.add(it.key.Partition, r.Permit)
+	}
+	c.record(it, item, r, decidedBy{wall: wall})
+}
+
+// refuse sets r to the result of an item whose key the policy refuses.
+func (it *resolved) refuse(r *Result) {
+	if it.lease == nil || it.lease.HasCost {
+		r.Decision = limiter.Decision{Reason: it.refused, Exactness: limiter.Exact, Limit: limitOf(it.tier), Permit: math.MaxInt64}
+	}
+	if it.lease != nil {
+		r.Lease = &Lease{Reason: it.refused, Exactness: limiter.Exact}
+		if it.tier != nil {
+			r.Lease.Limit = it.tier.Concurrent()
+		}
+	}
+}
+
+// deferred is an item that the cluster is to decide.
+type deferred struct {
+	resolved
+	requestID string // the item's own, as it may be logged; "" if it has none
+	peek      bool   // it is decided together with a key that the policy refuses, and takes nothing
+}
+
+func (c *Call) deferItem(it *resolved, item *Item) {
+	d := deferred{resolved: *it}
+	if item.RequestID != "" {
+		d.requestID = c.requestIDOf(item)
+	}
+	c.deferred = append(c.deferred, d)
+}
+
+// ask has the cluster decide all deferred items, and sets their results. It records those that are each decided by themselves; if they are
+// decided together, the caller does. forwarded says that another node has decided one of them at least.
+func (c *Call) ask(results []Result, together bool) (forwarded bool) {
+	if len(c.deferred) == 0 {
+		return false
+	}
+	var answers []peer.Answer
+	if together {
+		answers = c.service.Cluster.AskAll(c.ctx, c.deferredCalls())
+	} else {
+		answers = c.service.Cluster.Ask(c.ctx, c.deferredCalls())
+	}
+	wall := c.service.Now()
+	var overloaded error // the same for all checks of a batch that are refused
+	for i := range answers {
+		d, a := &c.deferred[i], &answers[i]
+		r, item := &results[d.place], &Item{RequestID: d.requestID}
+		forwarded = forwarded || a.Forwarded
+		switch {
+		case c.list != "" && !together && d.lease == nil && !d.ofRule && errors.Is(a.Err, cluster.ErrOverloaded):
+			if overloaded == nil {
+				overloaded = Overloaded()
+				c.CountRefusal(c.items)
+			}
+			*r = Result{Err: overloaded}
+		case a.Undecided || a.Unknown || a.Err != nil:
+			*r = Result{Err: c.errorOf(a, d.place)}
+		case d.lease != nil:
+			*r = c.leaseResult(&d.resolved, a)
+		default:
+			*r = Result{Decision: a.Decision, Windows: a.Windows}
+		}
+		switch {
+		case together:
+		case r.Err != nil:
+			c.recordFailure(item, r.Err)
+		case d.lease == nil || d.lease.Kind == peer.Acquire: // renewals and releases decide nothing about a request
+			c.record(&d.resolved, item, r, decidedBy{wall: wall, other: a.Forwarded})
+		}
+	}
+	return forwarded
+}
+
+// deferredCalls returns what the cluster is asked for the deferred items.
+func (c *Call) deferredCalls() []*peer.Call {
+	calls, memory := make([]*peer.Call, len(c.deferred)), make([]peer.Call, len(c.deferred))
+	deadline, trace := c.Deadline(), c.trace()
+	for i := range c.deferred {
+		d, call := &c.deferred[i], &memory[i]
+		if d.lease != nil {
+			*call = *d.lease
+		} else {
+			call.Kind, call.Key, call.Tier, call.Of, call.Cost, call.Explain = peer.Check, d.key, d.tier.Ref(), d.tier, uint32(d.cost), d.explain
+		}
+		call.Deadline, call.Trace, call.Peek = deadline, trace, d.peek
+		calls[i] = call
+	}
+	return calls
+}
+
+// decidedBy says when an item was decided, and by whom.
+type decidedBy struct {
+	wall  time.Time
+	other bool // another node has decided
+	// overruled says that the item passes, but another one that it was decided together with does not. Nothing was decided for it then.
+	overruled bool
+}
+
+// record completes a result for the caller, and counts, logs and traces it. Here a shadow tier's denial becomes an allowance.
+func (c *Call) record(it *resolved, item *Item, r *Result, by decidedBy) {
+	counters := c.countersOf(it.tier)
+	if why := it.liftShadow(r); why != limiter.ReasonNone && (it.lease == nil || !by.overruled) {
+		c.recordShadow(it, why)
+	}
+	r.ResetUnix = (by.wall.UnixNano() + int64(r.Reset+time.Second-1)) / int64(time.Second)
+	if it.period {
+		r.Per = it.periodOf(r)
+	}
+	if by.overruled {
+		return
+	}
+	passes, why, wait := r.Verdict()
+	if r.Lease != nil {
+		c.tally.Add(counters.counts.Acquisitions(c.stripe, why, r.Lease.Exactness))
+	} else {
+		c.tally.Add(counters.counts.Checks(c.stripe, &r.Decision))
+	}
+	if n := c.busy.Pick(c.service.Requests); n > 0 && (it.cost > 0 || it.lease != nil) {
+		c.addTo(c.service.Requests, it, n)
+	}
+	if why != limiter.ReasonNone {
+		c.recordLimited(it, why)
+	}
+	if !passes && !it.ofRule && counters.denials.due(why, c.wall) {
+		c.logDenial(it, item, why, wait)
+	}
+	if c.span != nil {
+		c.span.Decided(outcomeOf(it, r, by.other))
+	}
+}
+
+// periodOf returns the length of the window that the limit in r is of, 0 if none was consulted.
+func (it *resolved) periodOf(r *Result) time.Duration {
+	if it.refused != limiter.ReasonNone || r.Limit == 0 {
+		return 0
+	}
+	for _, w := range r.Windows {
+		if w.Limit == r.Limit && (w.Remaining == r.Remaining || !r.Allowed) {
+			return w.Per
+		}
+	}
+	return it.tier.Windows()[0].Per
+}
+
+// limitOf returns the limit of a tier, 0 if that is nil.
+func limitOf(t *limiter.Tier) uint32 {
+	if t == nil {
+		return 0
+	}
+	return t.Limit()
+}
+
+// checkKey returns what is wrong with the API key of the item at.
+func checkKey(key string, at rpcerror.Field) error {
+	switch {
+	case key == "":
+		return at.Named("key").Invalid("is required")
+	case len(key) > limiter.MaxKeyLen:
+		return at.Named("key").OutOfRange("has %d bytes, must have 1 to %d", len(key), limiter.MaxKeyLen)
+	}
+	return nil
+}

@@ -1,0 +1,23 @@
+// Package decide is the one way from a request to its decision, whatever port it came by.
+//
+//	rpc, httpauth, envoy  ── items ──▶  decide  ──▶  cluster  ──▶  limiter
+//	                      ◀─ results ─
+//
+// A port translates its request into items, and the results into its answer. In between it uses a [Call]:
+//
+//	c := service.Begin(ctx, metrics.Check, requestID)
+//	defer c.End(&err)
+//	result, err := c.One(item)
+//
+// A call decides [Call.Each] item by itself, or all [Call.Together]; or it is to [Call.Renew] or [Call.Release] leases. Each of these takes
+// the same steps, which are in decide.go:
+//
+//	resolve     validates an item, and has the policy say its tier or refuse its key
+//	decideHere  has this node's table decide, or defers the item
+//	ask         has the cluster decide all deferred items at once, and puts the answers in their places
+//	record      counts, logs and traces a result
+//
+// A denial is a result. Errors are those of package rpcerror, and name fields as the messages of sluice.v1 do.
+//
+// This package belongs to the implementation and may change without notice.
+package decide

@@ -1,0 +1,75 @@
+package decide
+
+import (
+	"errors"
+
+	"google.golang.org/grpc/codes"
+
+	"github.com/overten/sluice/cluster/peer"
+	"github.com/overten/sluice/internal/rpcerror"
+	"github.com/overten/sluice/limiter"
+	"github.com/overten/sluice/limiter/contract"
+	"github.com/overten/sluice/limiter/policy"
+)
+
+// unresolved returns the error for the item at, whose tier the policy did not resolve because of err.
+func unresolved(err error, at rpcerror.Field) error {
+	var limits *policy.CallLimitsError
+	switch at = at.Named("tier"); {
+	case errors.Is(err, policy.ErrUnknownOrganization):
+		return at.Named("key").Invalid("is the name of no organization in the policy")
+	case errors.Is(err, policy.ErrNoTier):
+		return at.Invalid("is required, as the policy has no default tier")
+	case !errors.As(err, &limits):
+		return at.Invalid("no such tier")
+	case limits.OutOfRange:
+		return at.OutOfRange("%s", limits.Text)
+	}
+	return at.Invalid(limits.Text)
+}
+
+// costOf validates the cost in the field name of the item at.
+func costOf(cost uint32, at rpcerror.Field, name string) (limiter.Cost, error) {
+	if limiter.Cost(cost) > limiter.MaxCost {
+		return 0, at.Named(name).OutOfRange("is %d, must be from 0 to %d", cost, limiter.MaxCost)
+	}
+	return limiter.Cost(cost), nil
+}
+
+// errorOf returns the error for the item at a place, for which the cluster's answer a has no decision. If nothing was decided, the error has
+// what this node knows of the cause.
+func (c *Call) errorOf(a *peer.Answer, place int) error {
+	switch {
+	case a.Undecided:
+		text := "no node decided within the deadline"
+		if why := c.service.WhyUndecided(); why != "" {
+			text += "; the node that was asked says: " + why
+		}
+		return rpcerror.Unavailable(text)
+	case a.Unknown:
+		return rpcerror.Unavailable("the node that decides did not say what it decided")
+	case errors.Is(a.Err, limiter.ErrConflict):
+		return c.field(place).Named("run_id").Conflict(limiter.ErrConflict.Error())
+	case errors.Is(a.Err, limiter.ErrGone):
+		return rpcerror.New(codes.FailedPrecondition, contract.Gone, limiter.ErrGone.Error())
+	}
+	return rpcerror.Unavailable(a.Err.Error())
+}
+
+// expired returns the error for a call whose caller waits no longer. Of a batch a part may have been decided.
+func expired(batch bool) error {
+	if batch {
+		return rpcerror.Unavailable("the call ended before all of it was decided")
+	}
+	return rpcerror.Unavailable("the call's deadline had passed before it was decided")
+}
+
+// paused returns the error for a decision that came after its permit, when another node may have decided already.
+func paused() error { return rpcerror.Unavailable("the node was paused while it decided") }
+
+// Overloaded returns the error for checks that a node has no time for.
+func Overloaded() error { return rpcerror.Unavailable("the node is overloaded: nothing was decided") }
+
+func leaseNotFound() error {
+	return rpcerror.New(codes.NotFound, contract.NotFound, "there is no such lease")
+}

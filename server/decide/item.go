@@ -1,0 +1,117 @@
+package decide
+
+import (
+	"time"
+
+	"github.com/overten/sluice/internal/rpcerror"
+	"github.com/overten/sluice/limiter"
+	"github.com/overten/sluice/server/metrics"
+)
+
+// An Item is a request of one key: a check, or with Run an acquisition. It is as the caller sent it, not validated. The call keeps no
+// reference to Key, Tier and RequestID, so they may share the memory of a message.
+type Item struct {
+	Key       string
+	Tier      string // a tier's name, or limits; "": the policy says it
+	RequestID string // for the log, of an item in a batch that has an id of its own
+	Cost      uint32
+	HasCost   bool  // without a cost a check takes 1 unit, and a run none
+	Explain   bool  // Result.Windows is wanted; not for a run
+	Period    bool  // Result.Per is wanted; not for a run
+	Run       *Run  // nil: the item is a check
+	Rule      *Rule // takes the place of Key and Tier; nil: these count
+}
+
+// A Run asks for a lease: see sluice.v1.AcquireRequest.
+type Run struct {
+	ID, TaskID  string
+	TTL         time.Duration
+	Attempt     uint64 // the same in each retry; 0: the call is no retry, and gets none
+	WithoutSlot bool   // a reservation
+}
+
+// A Rule is a key and its limits that a port has found by itself, and no client can name. The tier must be one of limits in a call, which
+// every node can read. The port logs the denials, as it knows what the rule is called.
+type Rule struct {
+	Key  limiter.Key
+	Tier *limiter.Tier
+}
+
+// A Result is what became of an item. If Err is set, nothing else is.
+type Result struct {
+	limiter.Decision                       // what the windows say; zero for a run without a cost
+	ResetUnix        int64                 // when Reset ends, in Unix seconds, rounded up
+	Per              time.Duration         // with Item.Period: the length of the window that Limit is of; 0 if none was consulted
+	Windows          []limiter.WindowState // with Item.Explain
+	Lease            *Lease                // nil for a check
+	Err              error
+}
+
+// A Lease is the part of a Result that is about a run. A renewal sets only ExpiresIn, a release only Released and Settled.
+type Lease struct {
+	Granted      bool           // among items that are decided together: by this key. Only if all are granted is there an ID
+	Reason       limiter.Reason // why it is not
+	Exactness    limiter.Exactness
+	InUse, Limit uint32        // slots of the key
+	RetryAfter   time.Duration // how long a denied run should wait; 0: no wait is known to help
+
+	ID        string
+	ExpiresIn time.Duration
+	Joined    bool // the run had the lease already, by another attempt
+
+	Released bool // there was a lease
+	Settled  bool // the real cost counts
+}
+
+// Verdict returns whether the item may pass. If not it also returns why, and how long to wait: 0 if no wait helps.
+func (r *Result) Verdict() (passes bool, why limiter.Reason, wait time.Duration) {
+	if l := r.Lease; l != nil {
+		return l.Granted, l.Reason, l.RetryAfter
+	}
+	return r.Allowed, r.Reason, r.RetryAfter
+}
+
+// VerdictOfAll returns whether items that were decided together pass. If not it also returns the longest wait: 0 if for one of them no wait helps.
+func VerdictOfAll(results []Result) (pass bool, longest time.Duration) {
+	pass = true
+	for i := range results {
+		passes, _, wait := results[i].Verdict()
+		if !passes && wait == 0 {
+			return false, 0
+		}
+		pass, longest = pass && passes, max(longest, wait)
+	}
+	return pass, longest
+}
+
+// MaxBatch is how many checks a batch may have.
+const MaxBatch = 100_000
+
+// listOf returns the name of the field with the items of a method, and how few and how many it may have. The name is "" for a method
+// with one item.
+func listOf(m metrics.Method) (name string, minItems, maxItems int) {
+	switch m {
+	case metrics.CheckBatch, metrics.CheckStream:
+		return "checks", 0, MaxBatch
+	case metrics.CheckAll:
+		return "checks", 1, limiter.MaxTogether
+	case metrics.AcquireAll:
+		return "runs", 1, limiter.MaxTogether
+	case metrics.Renew:
+		return "leases", 0, 10_000
+	}
+	return "", 0, 1
+}
+
+// CheckLength returns an error if a call of the method may not have so many items. Calls check it by themselves. A port does it too before
+// it parses a list, as an item of two bytes takes fifty times as much memory then.
+func CheckLength(m metrics.Method, items int) error {
+	list, minItems, maxItems := listOf(m)
+	switch {
+	case minItems <= items && items <= maxItems:
+		return nil
+	case minItems > 0:
+		return rpcerror.Field{Name: list}.OutOfRange("has %d items, must have %d to %d", items, minItems, maxItems)
+	}
+	return rpcerror.Field{Name: list}.OutOfRange("has %d items, must have at most %d", items, maxItems)
+}

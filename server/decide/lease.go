@@ -1,0 +1,176 @@
+package decide
+
+import (
+	"context"
+	"math/rand/v2"
+	"strings"
+	"time"
+
+	"github.com/overten/sluice/cluster/peer"
+	"github.com/overten/sluice/internal/rpcerror"
+	"github.com/overten/sluice/limiter"
+)
+
+// resolveRun validates the run of an item, and adds it to it, which has the item's key and tier.
+func (c *Call) resolveRun(it *resolved, item *Item) (err error) {
+	run, at := item.Run, c.field(it.place)
+	switch {
+	case run.ID == "":
+		return at.Named("run_id").Invalid("is required")
+	case len(run.ID) > limiter.MaxRunIDLen:
+		return at.Named("run_id").OutOfRange("has %d bytes, must have 1 to %d", len(run.ID), limiter.MaxRunIDLen)
+	case len(run.TaskID) > limiter.MaxRunIDLen:
+		return at.Named("task_id").OutOfRange("has %d bytes, must have at most %d", len(run.TaskID), limiter.MaxRunIDLen)
+	}
+	if err := checkTTL(run.TTL, at); err != nil {
+		return err
+	}
+	if it.cost, err = costOf(item.Cost, at, "request_cost"); err != nil {
+		return err
+	}
+	switch {
+	case run.WithoutSlot && !item.HasCost:
+		return at.Named("request_cost").Invalid("is required with without_slot")
+	case run.WithoutSlot && item.Cost == 0:
+		return at.Named("request_cost").OutOfRange("is 0, must be from 1 to %d with without_slot", limiter.MaxCost)
+	}
+	it.lease = &peer.Call{
+		Kind: peer.Acquire, Key: it.key, Of: it.tier, Run: c.service.Hasher.Run(run.ID), RunID: run.ID, TaskID: run.TaskID,
+		Nonce: run.Attempt, TTL: run.TTL, NoSlot: run.WithoutSlot, HasCost: item.HasCost, Cost: item.Cost,
+	}
+	if run.Attempt == 0 {
+		it.lease.Nonce = rand.Uint64()
+	}
+	if it.refused == limiter.ReasonNone {
+		it.lease.Tier, it.lease.RequestID = it.tier.Ref(), strings.Clone(c.RequestID()) // the lease outlives the request's headers
+	}
+	return nil
+}
+
+// checkTTL returns what is wrong with the time to live of a lease in the item at.
+func checkTTL(ttl time.Duration, at rpcerror.Field) error {
+	if ttl < limiter.MinTTL || ttl > limiter.MaxTTL {
+		return at.Named("ttl_ms").OutOfRange("is %d, must be from %d to %d", ttl.Milliseconds(), limiter.MinTTL.Milliseconds(), limiter.MaxTTL.Milliseconds())
+	}
+	return nil
+}
+
+// leaseResult returns the cluster's answer to an acquisition, a renewal or a release as a result.
+func (c *Call) leaseResult(it *resolved, a *peer.Answer) Result {
+	asked, g := it.lease, &a.Grant
+	if asked.Kind != peer.Acquire {
+		return Result{Lease: &Lease{ExpiresIn: a.Left, Released: a.Released, Settled: a.Settled}}
+	}
+	l := &Lease{Granted: g.Granted, Reason: g.Reason, Exactness: g.Exactness, InUse: g.InUse, Limit: g.Limit, RetryAfter: retryAfter(asked, g)}
+	if g.Granted {
+		sealer := c.service.Sealer
+		l.ID = sealer.Seal(limiter.LeaseRef{Key: it.key, Tier: sealer.Tier(it.tier.Name()), Run: asked.Run, Nonce: g.Nonce, NoSlot: asked.NoSlot})
+		l.ExpiresIn, l.Joined = g.ExpiresIn, !limiter.SameAttempt(g.Nonce, asked.Nonce)
+	}
+	return Result{Decision: g.Decision, Lease: l}
+}
+
+// retryAfter returns how long a denied run should wait: exactly as long as its windows say, and if all slots are taken at least as long as
+// a random hint, so that not all come back at once. 0: no wait is known to help.
+func retryAfter(asked *peer.Call, g *limiter.Grant) time.Duration {
+	wait := g.Decision.RetryAfter
+	slotsTaken := !g.Granted && g.Reason == limiter.ReasonConcurrencyLimited || wait > 0 && g.InUse >= g.Limit && !asked.NoSlot
+	if !slotsTaken || g.Limit == 0 { // a tier without runs never has a free slot
+		return wait
+	}
+	if g.FreesIn > 0 && g.FreesIn <= limiter.PendingWait { // mostly the slot is held by a call over several keys that is not decided yet
+		return max(wait, g.FreesIn)
+	}
+	return max(wait, asked.Of.RunRetryAfter(g.FreesIn, rand.Float64()))
+}
+
+// A Renewal asks that a lease lives for TTL from now on.
+type Renewal struct {
+	LeaseID string
+	TTL     time.Duration
+	Limits  string // those that the acquisition brought in the place of a tier, or ""
+}
+
+// Renew extends each lease by itself, and sets the result at the same index. It blocks, and has errors, as Each does.
+func (c *Call) Renew(renewals []Renewal, results []Result) error {
+	if err := c.setLength(len(renewals)); err != nil {
+		return err
+	}
+	for i := range renewals {
+		call, err := c.resolveRenewal(&renewals[i], c.field(i))
+		if results[i] = (Result{Err: err}); err != nil {
+			c.recordFailure(&Item{}, err)
+			continue
+		}
+		c.deferred = append(c.deferred, deferred{resolved: resolved{place: i, lease: call}})
+	}
+	c.askAboutLeases(results)
+	return nil
+}
+
+// resolveRenewal validates the renewal at, and returns what the cluster is asked for it.
+func (c *Call) resolveRenewal(r *Renewal, at rpcerror.Field) (*peer.Call, error) {
+	if r.LeaseID == "" {
+		return nil, at.Named("lease_id").Invalid("is required")
+	}
+	if err := checkTTL(r.TTL, at); err != nil {
+		return nil, err
+	}
+	ref, ok := c.service.Sealer.Open(r.LeaseID)
+	if !ok {
+		return nil, leaseNotFound()
+	}
+	return &peer.Call{Kind: peer.Renew, Key: ref.Key, Ref: ref, TTL: r.TTL, Tier: c.rules.tierOfLease(ref, r.Limits, c.service.Sealer)}, nil
+}
+
+// Release ends a lease. cost is what its run has really cost, nil if the caller does not say. Release blocks until the Deadline at most. It goes
+// on if the caller has gone, since the slot would stay taken otherwise.
+func (c *Call) Release(leaseID string, cost *uint32) (*Lease, error) {
+	if leaseID == "" {
+		return nil, rpcerror.Field{Name: "lease_id"}.Invalid("is required")
+	}
+	ref, ok := c.service.Sealer.Open(leaseID)
+	if !ok {
+		return nil, leaseNotFound()
+	}
+	call := &peer.Call{Kind: peer.Release, Key: ref.Key, Ref: ref}
+	if cost != nil {
+		if _, err := costOf(*cost, rpcerror.Field{}, "cost"); err != nil {
+			return nil, err
+		}
+		call.HasCost, call.Cost = true, *cost
+	}
+	c.Deadline() // that of the caller counts, and its cancellation does not
+	ctx, cancel := context.WithCancel(context.WithoutCancel(c.ctx))
+	defer cancel()
+	defer context.AfterFunc(c.service.ended, cancel)()
+	c.ctx = ctx
+	return c.askOnce(call)
+}
+
+// GiveBack takes units of a key out of its windows again that were admitted in the last per: see limiter.Table.GiveBack. No metric counts
+// it as a call. It blocks until the deadline of ctx at most.
+func (s *Service) GiveBack(ctx context.Context, k limiter.Key, units limiter.Cost, per time.Duration) error {
+	c := Call{service: s, ctx: ctx}
+	c.began, c.wall = s.Clock()
+	_, err := c.askOnce(&peer.Call{
+		Kind: peer.Release, Key: k, HasCost: true, Cost: uint32(units), TTL: per,
+		Ref: limiter.LeaseRef{Key: k, Run: limiter.RunHashOf(rand.Uint64(), rand.Uint64()), Nonce: rand.Uint64(), NoSlot: true},
+	})
+	return err
+}
+
+// askOnce has the cluster decide one release.
+func (c *Call) askOnce(call *peer.Call) (*Lease, error) {
+	var results [1]Result
+	c.deferred = append(c.deferred, deferred{resolved: resolved{lease: call}})
+	c.askAboutLeases(results[:])
+	return results[0].Lease, results[0].Err
+}
+
+// askAboutLeases has the cluster decide the deferred renewals or releases.
+func (c *Call) askAboutLeases(results []Result) {
+	if forwarded := c.ask(results, false); forwarded && c.span != nil {
+		c.span.Forwarded()
+	}
+}

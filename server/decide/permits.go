@@ -1,0 +1,67 @@
+package decide
+
+import (
+	"math"
+	"math/bits"
+	"time"
+
+	"github.com/overten/sluice/cluster"
+	"github.com/overten/sluice/limiter"
+)
+
+// permitInterval is how often a batch looks for new permits. Nodes renew theirs twice as often at least as they end.
+const permitInterval = 50 * time.Millisecond
+
+// permits says until when a call may return this node's decisions. To decide a large batch can take longer than a permit lasts.
+type permits struct {
+	until      limiter.Instant // the end of the first permit
+	looked     limiter.Instant // when renewPermits last looked; 0: it has not
+	partitions []uint64        // those with such decisions, a bit each; nil in a small batch, which needs no renewal
+}
+
+// add notes a decision for a partition, which may be returned until its permit ends.
+func (p *permits) add(partition limiter.PartitionID, permit limiter.Instant) {
+	if permit == math.MaxInt64 {
+		return
+	}
+	p.until = min(p.until, permit)
+	if p.partitions == nil {
+		return
+	}
+	for len(p.partitions) <= int(partition/64) {
+		p.partitions = append(p.partitions, 0)
+	}
+	p.partitions[partition/64] |= 1 << (partition % 64)
+}
+
+// renewPermits extends the permits of a large batch, now and then, by those that the node has by now. After a gap between two permits it
+// does not: another node may have decided meanwhile. Call it before each group of decisions.
+func (c *Call) renewPermits(now limiter.Instant) {
+	p := &c.permits
+	if c.items > cluster.TurnCalls && p.partitions == nil {
+		p.partitions, p.looked = make([]uint64, 0, 16), now // enough for the partitions of a cluster
+	}
+	if p.until == math.MaxInt64 || now.Sub(p.looked) < permitInterval {
+		return
+	}
+	p.looked = now
+	until := limiter.Instant(math.MaxInt64)
+	for i, word := range p.partitions {
+		for ; word != 0; word &= word - 1 {
+			permit, _ := c.service.Table.PermitOf(limiter.PartitionID(64*i + bits.TrailingZeros64(word)))
+			until = min(until, permit)
+		}
+	}
+	if c.isPermitted(p.until) { // read the clock after the permits: the node may be paused in between
+		p.until = max(p.until, until)
+	}
+}
+
+// isPermitted reports whether a decision with this Permit may still be returned to its caller.
+func (c *Call) isPermitted(permit limiter.Instant) bool {
+	if permit == math.MaxInt64 { // without end: no other node decides
+		return true
+	}
+	now, _ := c.service.Clock()
+	return now < permit
+}

@@ -1,0 +1,209 @@
+package decide
+
+import (
+	"cmp"
+	"log/slog"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	grpcpeer "google.golang.org/grpc/peer"
+	"google.golang.org/grpc/status"
+
+	"github.com/overten/sluice/internal/throttle"
+	"github.com/overten/sluice/limiter"
+	"github.com/overten/sluice/limiter/contract"
+	"github.com/overten/sluice/limiter/policy"
+	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
+	"github.com/overten/sluice/server/metrics"
+	"github.com/overten/sluice/server/topkeys"
+)
+
+// This file has what metrics, the log and sluice top learn of the less usual results. Call.record has those of every decision.
+
+// The shortest times between two log lines of a kind.
+const (
+	denialEvery      = time.Second // for each tier and reason
+	shadowEvery      = time.Second
+	refusalEvery     = 10 * time.Second
+	unknownTierEvery = time.Minute // for each name
+	maxUnknownTiers  = 64          // names remembered; those beyond are logged without their name
+)
+
+// requestIDOf returns the request id under which the log has an item; "" if there is none. The id that came with an item of a batch is
+// validated only here, as few are logged.
+func (c *Call) requestIDOf(item *Item) string {
+	if c.list != "" && contract.ValidRequestID(item.RequestID) && !contract.TellsKey(item.RequestID, item.Key) {
+		return strings.Clone(item.RequestID) // its memory is used again for other requests, with their keys, and a log may write later
+	}
+	return c.id
+}
+
+// recordFailure counts an item of a list whose result is an error, and logs it if the item has a request id of its own.
+func (c *Call) recordFailure(item *Item, err error) {
+	if c.list == "" {
+		return // the error is the call's
+	}
+	if item.RequestID != "" {
+		LogFailure(c.ctx, c.service.Log, "check failed", c.method.String(), c.requestIDOf(item), err)
+	}
+	code := status.Code(err)
+	if c.failures++; c.failures == 1 {
+		c.failure = code
+	}
+	c.tally.Add(c.service.Metrics.Part(c.stripe, c.method, code))
+}
+
+// recordLimited counts a denial for its key, if the key's own limits were the reason, so that operators see which keys are denied most. Only
+// some denials are counted, each for several.
+func (c *Call) recordLimited(it *resolved, why limiter.Reason) {
+	switch why {
+	case limiter.ReasonRateLimited, limiter.ReasonConcurrencyLimited, limiter.ReasonCostExceedsLimit:
+		if denials := c.denied.Pick(c.service.TopKeys); denials > 0 {
+			c.addTo(c.service.TopKeys, it, denials)
+		}
+	}
+}
+
+// addTo adds n to the count of an item's key in s, unless the policy refuses the key: then it has no identity.
+func (c *Call) addTo(s *topkeys.Sketch, it *resolved, n uint32) {
+	if it.refused == limiter.ReasonNone {
+		name := topkeys.Name{ID: it.key.ID, Partition: it.key.Partition, SHA256: it.listed, TierRef: it.tier.Ref()}
+		s.Add(&name, policy.TierLabel(it.tier.Name()), n, c.wall)
+	}
+}
+
+// nameOf returns the name that the policy gives an item's key, for the log. If there is none it returns the zero Attr, which a log leaves out.
+func (c *Call) nameOf(it *resolved) slog.Attr {
+	if name := cmp.Or(c.rules.policy.KeyName(it.listed), c.rules.names.Name(it.key.ID)); name != "" {
+		return slog.String("name", name)
+	}
+	return slog.Attr{}
+}
+
+// isShadowedCheck reports whether the item is a check that passes whatever its windows say. A shadow tier allows no key that the policy refuses.
+func (it *resolved) isShadowedCheck() bool {
+	return it.lease == nil && it.refused == limiter.ReasonNone && it.tier.Shadow()
+}
+
+// liftShadow makes an allowance of what a shadow tier would have denied, and returns why it would have; ReasonNone for all other results.
+func (it *resolved) liftShadow(r *Result) (why limiter.Reason) {
+	switch {
+	case it.isShadowedCheck():
+		return it.tier.Shade(&r.Decision)
+	case r.Lease != nil && r.Lease.Granted:
+		why, r.Lease.Reason = r.Lease.Reason, limiter.ReasonNone
+	}
+	return why
+}
+
+// recordShadow counts and logs that a shadow tier would have denied an item.
+func (c *Call) recordShadow(it *resolved, why limiter.Reason) {
+	kind, call := metrics.ShadowedCheck, "check"
+	if it.lease != nil {
+		kind, call = metrics.ShadowedAcquisition, "acquire"
+	}
+	c.countersOf(it.tier).counts.Shadowed(c.stripe, kind, why).Add(1)
+	if events := c.service.shadowLines.Count(c.wall, shadowEvery); events > 0 {
+		c.service.Log.LogAttrs(c.ctx, slog.LevelInfo, "a shadow tier would have denied", slog.String("call", call),
+			slog.String("tier", it.tier.Name()), slog.String("reason", sluicev1.Reason(why).String()),
+			slog.String("identity", it.key.ID.String()), c.nameOf(it), slog.Int64("more", events-1))
+	}
+}
+
+// CountRefusal counts a batch of so many checks, for all or some of which a node had no time. It logs the batch with the address of its
+// client: while a node is overloaded, that is mostly the one that sends too much.
+func (c *Call) CountRefusal(checks int) {
+	c.items = checks
+	c.service.Metrics.Refused(c.method)
+	events := c.service.refusalLines.Count(c.wall, refusalEvery)
+	if events == 0 {
+		return
+	}
+	attrs := []slog.Attr{slog.String("call", c.method.String())}
+	if client, ok := grpcpeer.FromContext(c.ctx); ok {
+		attrs = append(attrs, slog.String("client", client.Addr.String()))
+	}
+	c.service.Log.LogAttrs(c.ctx, slog.LevelWarn, "batches are refused, as their answers would come too late: a client sends too much, or nodes lack processor time",
+		append(attrs, slog.Int64("more", events-1))...)
+}
+
+// recordUnknownTier counts and logs an item that fails as the policy lacks the tier name, or refuses such limits, or as the item names
+// none ("") and there is no default. A gateway that lets requests pass when their checks fail would otherwise limit no key of a removed
+// tier, and nobody would notice.
+func (c *Call) recordUnknownTier(name string) {
+	why, msg := metrics.UnknownTier, "calls fail, as the policy lacks the tier that they name: add it to the policy, or correct the gateway's configuration"
+	switch {
+	case name == "":
+		why, msg = metrics.MissingTier, "calls fail, as they name no tier and the policy has no default_tier"
+	case policy.IsCallLimits(name):
+		why, msg = metrics.RefusedLimits, "calls fail, as the limits that they bring are wrong, or not allowed by the policy's call_limits: their errors say which"
+	}
+	c.service.Metrics.TierFailed(why)
+	var lines *throttle.Throttle
+	if name = policy.TierLabel(name); why != metrics.UnknownTier {
+		lines = c.service.tierLines.Of(name, maxUnknownTiers+2) // these two names always have room
+	} else if policy.Showable(name) {
+		lines = c.service.tierLines.Of(name, maxUnknownTiers)
+	}
+	if lines == nil {
+		name, lines = "(not shown)", &c.service.otherTierLines
+	}
+	if calls := lines.Count(c.wall, unknownTierEvery); calls > 0 {
+		c.service.Log.LogAttrs(c.ctx, slog.LevelWarn, msg, slog.String("tier", strings.Clone(name)), slog.String("call", c.method.String()), slog.Int64("calls", calls))
+	}
+}
+
+// loggedReasons is a power of two, so that a newer node's reason is in range too.
+const loggedReasons = 16
+
+var _ [loggedReasons - limiter.Reasons]struct{} // if this does not compile, double loggedReasons
+
+// denialLines limits how often the log has a line about a tier's denials. Metrics count them anyway, so that a denial costs one atomic
+// load here.
+type denialLines struct {
+	tier string
+	by   [loggedReasons]struct {
+		lines  throttle.Throttle
+		logged atomic.Uint64 // how many of the counted denials were in a line's number
+	}
+}
+
+// newDenialLines returns those of a tier. The denials that counts has already will be in no line.
+func newDenialLines(tier string, counts *metrics.Tier) *denialLines {
+	d := &denialLines{tier: tier}
+	for why := range d.by {
+		d.by[why].logged.Store(counts.Denials(limiter.Reason(why)))
+	}
+	return d
+}
+
+// due reports whether the log gets a line about a denial. Then the caller must log it.
+func (d *denialLines) due(why limiter.Reason, now time.Time) bool {
+	return d.by[why%loggedReasons].lines.Due(now, denialEvery)
+}
+
+// logDenial logs a denial that was due, with the number of denials of its tier and reason since the last line. Those that are counted at
+// the same moment may be in the next line's number. wait is 0 if none helps.
+func (c *Call) logDenial(it *resolved, item *Item, why limiter.Reason, wait time.Duration) {
+	of := c.countersOf(it.tier)
+	c.tally.Flush()
+	counted := of.counts.Denials(why)
+	attrs := []slog.Attr{slog.String("call", c.method.String()), slog.String("tier", of.denials.tier), slog.String("reason", sluicev1.Reason(why).String())}
+	if wait > 0 {
+		attrs = append(attrs, slog.Duration("retry_after", wait))
+	}
+	attrs = append(attrs, c.nameOf(it))
+	add := func(name, value string) {
+		if value != "" {
+			attrs = append(attrs, slog.String(name, value))
+		}
+	}
+	add("request_id", c.requestIDOf(item))
+	if it.lease != nil {
+		add("run_id", it.lease.RunID)
+		add("task_id", it.lease.TaskID)
+	}
+	attrs = append(attrs, slog.Int64("denials", max(1, int64(counted-of.denials.by[why%loggedReasons].logged.Swap(counted)))))
+	c.service.Log.LogAttrs(c.ctx, slog.LevelInfo, "denied", attrs...)
+}

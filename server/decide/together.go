@@ -1,0 +1,110 @@
+package decide
+
+import (
+	"slices"
+
+	"github.com/overten/sluice/limiter"
+	"github.com/overten/sluice/limiter/policy"
+	"github.com/overten/sluice/server/metrics"
+)
+
+// Together decides items of different keys, all checks or all runs: each takes its units and its slot, or none takes anything. The result
+// at an item's index says what its own key allows, and VerdictOfAll says the rest. Together blocks as Each does. The first item that is
+// wrong or was not decided makes it return an error, and no result may be used then.
+func (c *Call) Together(items []Item, results []Result) error {
+	if c.ctx.Err() != nil {
+		return expired(false)
+	}
+	if err := c.checkTogether(items); err != nil {
+		return err
+	}
+	c.items = len(items)
+	var room [limiter.MaxTogether]resolved
+	all := room[:len(items)]
+	for i := range all {
+		if err := c.resolve(&all[i], &items[i], i); err != nil {
+			return err
+		}
+	}
+	forwarded, err := c.decideTogether(all, results)
+	if err != nil {
+		return err
+	}
+	passes := func(i int) bool {
+		passes, _, _ := results[i].Verdict()
+		return passes || all[i].isShadowedCheck()
+	}
+	denied := slices.ContainsFunc(all, func(it resolved) bool { return !passes(it.place) })
+	wall := c.service.Now()
+	for i := range all {
+		if l := results[i].Lease; l != nil && denied {
+			l.ID, l.ExpiresIn, l.Joined = "", 0, false
+		}
+		c.record(&all[i], &Item{}, &results[i], decidedBy{wall: wall, other: forwarded, overruled: denied && passes(i)})
+	}
+	return nil
+}
+
+// checkTogether returns an error if there are too few or too many items, or if one has the key of an earlier one. An API key and an
+// organization of the same name are two keys.
+func (c *Call) checkTogether(items []Item) error {
+	like := metrics.CheckAll // also for rules, whose call counts as a batch
+	if c.method == metrics.AcquireAll {
+		like = c.method
+	}
+	if err := CheckLength(like, len(items)); err != nil {
+		return err
+	}
+	for i, item := range items {
+		for j, other := range items[:i] {
+			if item.Rule == nil && item.Key == other.Key && (item.Tier == policy.OrganizationTier) == (other.Tier == policy.OrganizationTier) {
+				return c.field(i).Named("key").OutOfRange("is also that of %s[%d]: each item must have another", c.list, j)
+			}
+		}
+	}
+	return nil
+}
+
+// decideTogether sets the results of items that are decided together. forwarded says that another node has decided one of them at least.
+func (c *Call) decideTogether(all []resolved, results []Result) (forwarded bool, err error) {
+	peek := slices.ContainsFunc(all, func(it resolved) bool { return it.refused != limiter.ReasonNone }) // then the others take nothing either
+	for i := range all {
+		if results[i] = (Result{}); all[i].refused != limiter.ReasonNone {
+			all[i].refuse(&results[i])
+		} else {
+			c.deferred = append(c.deferred, deferred{resolved: all[i], peek: peek})
+		}
+	}
+	if len(c.deferred) > 0 && all[0].lease == nil {
+		c.prefetch(all)
+		if !c.checkAllHere(results) {
+			return false, paused()
+		}
+	}
+	forwarded = c.ask(results, true)
+	for i := range all {
+		if results[i].Err != nil {
+			return false, results[i].Err
+		}
+	}
+	return forwarded, nil
+}
+
+// checkAllHere sets the results of the deferred checks, if this node's table can decide them: then none is deferred any more. It returns
+// false if the permit of these decisions has ended.
+func (c *Call) checkAllHere(results []Result) bool {
+	checks := make([]limiter.KeyCheck, len(c.deferred))
+	for i := range c.deferred {
+		d := &c.deferred[i]
+		checks[i] = limiter.KeyCheck{Key: d.key, Tier: d.tier, Cost: d.cost, Peek: d.peek, Explain: d.explain}
+	}
+	decisions, _ := c.service.Cluster.CheckAll(checks, c.began)
+	if decisions[0].Exactness == limiter.Undecided {
+		return true
+	}
+	for i := range decisions {
+		results[c.deferred[i].place] = Result{Decision: decisions[i].Decision, Windows: decisions[i].Windows}
+	}
+	c.deferred = nil
+	return c.isPermitted(decisions[0].Permit)
+}
