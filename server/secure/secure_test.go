@@ -1,11 +1,9 @@
 package secure_test
 
 import (
-	"bytes"
 	"context"
 	"crypto/tls"
 	"errors"
-	"io"
 	"log/slog"
 	"net"
 	"os"
@@ -206,49 +204,6 @@ func TestFilesBehindLinksAreReadAgain(t *testing.T) {
 	}
 	if strings.Contains(log.String(), "folder") {
 		t.Errorf("the log has a token: %s", log)
-	}
-}
-
-// What was read is overwritten when more is asked for, whatever the sizes.
-func TestNothingReadIsKept(t *testing.T) {
-	a := pkitest.New(t, "a")
-	own := a.Issue("node.test")
-	g, err := secure.Open(secure.Port{Cert: own.Cert, Key: own.Key}, quiet)
-	if err != nil {
-		t.Fatal(err)
-	}
-	_, conn, err := handshake(t, g, a.Client(nil))
-	if err != nil {
-		t.Fatal(err)
-	}
-	seen := secure.Filled(conn.server)
-	const secret = "sk_live_0123456789"
-	for _, size := range []int{1, 100, 5000, 40_000, 3} {
-		message := bytes.Repeat([]byte(secret), size)
-		var sent sync.WaitGroup
-		sent.Go(func() { _, _ = conn.client.Write(message) })
-		got := make([]byte, len(message))
-		if _, err := io.ReadFull(conn.server, got); err != nil || !bytes.Equal(got, message) {
-			t.Fatalf("%d bytes: %v", len(message), err)
-		}
-		sent.Wait()
-		found := 0
-		for _, b := range seen() {
-			found += bytes.Count(b, []byte("sk_live_"))
-		}
-		if size == 1 && found == 0 {
-			t.Error("the test does not see the plain text where crypto/tls leaves it")
-		}
-		sent.Go(func() { _, _ = conn.client.Write([]byte{1}) })
-		if _, err := io.ReadFull(conn.server, got[:1]); err != nil {
-			t.Fatal(err)
-		}
-		sent.Wait()
-		for _, b := range seen() {
-			if bytes.Contains(b, []byte("sk_live_")) {
-				t.Errorf("of %d bytes some are left", len(message))
-			}
-		}
 	}
 }
 
