@@ -15,6 +15,9 @@ func TestServicesWriteNoCoreDump(t *testing.T) {
 			cmd := process(t)
 			cmd.Path = "/bin/sh"
 			cmd.Args = append([]string{"sh", "-c", `ulimit -c "$(ulimit -H -c)"; exec "$0" "$@"`, os.Args[0]}, args...)
+			if os.Getuid() == 0 { // else root would own the process's files in any case
+				cmd.SysProcAttr = &syscall.SysProcAttr{Credential: &syscall.Credential{Gid: 65534, NoSetGroups: true}}
+			}
 			start(t, cmd, "msg=ready")
 			defer func() { _ = cmd.Process.Kill(); _ = cmd.Wait() }()
 			folder := fmt.Sprintf("/proc/%d/", cmd.Process.Pid)
@@ -28,7 +31,7 @@ func TestServicesWriteNoCoreDump(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if owner := int(info.Sys().(*syscall.Stat_t).Uid); owner != 0 && owner == os.Getuid() {
+			if owner := info.Sys().(*syscall.Stat_t); owner.Uid != 0 || owner.Gid != 0 {
 				t.Error("the process is dumpable")
 			}
 		})
