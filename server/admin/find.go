@@ -36,7 +36,7 @@ type subject struct {
 	organization string // the name under which the policy lists it; "": it is a key
 }
 
-// names tells the keys and organizations of one policy by their hashes.
+// names finds the keys and organizations of one policy by their hashes.
 type names struct {
 	policy        *policy.Policy
 	hasher        limiter.Hasher
@@ -223,7 +223,7 @@ func (n *names) ambiguous(by string, fit []subject) error {
 func nearest(all []subject, name string) string {
 	name = strings.ToLower(name)
 	var best subject
-	least, hasNames := -1, false
+	minDistance, hasNames := -1, false
 	for _, c := range all {
 		other := strings.ToLower(plainName(cmp.Or(c.name, c.organization)))
 		if other == "" {
@@ -238,14 +238,14 @@ func nearest(all []subject, name string) string {
 			}
 			d += policy.MaxName
 		}
-		if least < 0 || d < least || d == least && c.String() < best.String() {
-			best, least = c, d
+		if minDistance < 0 || d < minDistance || d == minDistance && c.String() < best.String() {
+			best, minDistance = c, d
 		}
 	}
 	switch {
 	case !hasNames:
 		return ": it has no names, which are the field name of its keys"
-	case least < 0:
+	case minDistance < 0:
 		return ""
 	}
 	return "; the nearest is " + best.String()

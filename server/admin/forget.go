@@ -86,10 +86,10 @@ func stillMember(m *member) error {
 // unknownMember returns the error for a name that no node has had. It names the nearest one, of equally near ones that of a former
 // member. It does not repeat name, which may be an API key in the wrong place.
 func unknownMember(name string, members []member) error {
-	why, least := "no member knows a node of this name", math.MaxInt
+	why, minDistance := "no member knows a node of this name", math.MaxInt
 	consider := func(other, state string) {
-		if d := editDistance(strings.ToLower(name), strings.ToLower(other)); d < least {
-			why, least = "no member knows a node of this name: the nearest is "+other+", "+state, d
+		if d := editDistance(strings.ToLower(name), strings.ToLower(other)); d < minDistance {
+			why, minDistance = "no member knows a node of this name: the nearest is "+other+", "+state, d
 		}
 	}
 	for _, f := range formerMembers(members) {

@@ -38,15 +38,15 @@ type Limited struct {
 // Open returns how many connections are open.
 func (l *Limited) Open() int64 { return l.open.Load() }
 
-// complainEvery is the least time between two equal warnings of a listener.
-const complainEvery = 10 * time.Second
+// warnEvery is the least time between two equal warnings of a listener.
+const warnEvery = 10 * time.Second
 
 // Accept returns the next connection that may be open.
 func (l *Limited) Accept() (net.Conn, error) {
 	for {
 		c, err := l.Listener.Accept()
 		if err != nil {
-			l.complain(err)
+			l.reportAcceptError(err)
 			return nil, err
 		}
 		if n := l.open.Add(1); l.maxOpen == 0 || n <= l.maxOpen {
@@ -54,7 +54,7 @@ func (l *Limited) Accept() (net.Conn, error) {
 		}
 		l.open.Add(-1)
 		l.count(Full)
-		if times := l.full.Count(time.Now(), complainEvery); times > 0 {
+		if times := l.full.Count(time.Now(), warnEvery); times > 0 {
 			l.log.Warn("a port has all the connections that it may have: more are closed",
 				"address", l.Addr().String(), "cause", string(Full), "connections", l.maxOpen, "closed", times)
 		}
@@ -69,13 +69,13 @@ func (l *Limited) count(cause Cause) {
 	}
 }
 
-// complain logs why no connection can be accepted, unless the listener was closed.
-func (l *Limited) complain(err error) {
+// reportAcceptError counts and logs why no connection can be accepted, unless the listener was closed.
+func (l *Limited) reportAcceptError(err error) {
 	if errors.Is(err, net.ErrClosed) {
 		return
 	}
 	l.count(NotAccepted)
-	if times := l.failed.Count(time.Now(), complainEvery); times > 0 {
+	if times := l.failed.Count(time.Now(), warnEvery); times > 0 {
 		l.log.Warn("connections cannot be accepted: new callers wait. If files are too many, raise the process's limit of open files, or lower --max-connections",
 			"address", l.Addr().String(), "cause", string(NotAccepted), "open", l.Open(), "attempts", times, "error", err.Error())
 	}

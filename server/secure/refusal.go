@@ -99,8 +99,8 @@ func (g *Guard) Refusals() map[Cause]uint64 {
 // Refuse counts a caller that the port refused, and logs what with attrs: at once, then at most once a minute for each
 // cause and host. from is the caller's address. what must be one of a few constant texts, as each has log lines of its own.
 //
-// Callers of a public port are strangers, whose mistakes are logged at debug level. That they refuse the port's own
-// certificate is the operators' concern: a warning says so once a minute, whoever they are.
+// On a public port it logs the mistakes of callers at debug level. But if callers refuse the port's own certificate,
+// operators must act: one warning a minute says so, for all callers together.
 func (g *Guard) Refuse(cause Cause, from, what string, attrs ...slog.Attr) {
 	host := from
 	if g.Public {

@@ -114,10 +114,10 @@ func (r *reader) boolean(f field, v *yaml.Node) bool {
 	return slices.Contains(trues, v.Value)
 }
 
-// number reads a whole number that must not be below least.
-func (r *reader) number(f field, v *yaml.Node, least int64) uint32 {
+// number reads a whole number that must not be below minValue.
+func (r *reader) number(f field, v *yaml.Node, minValue int64) uint32 {
 	if v.Kind == yaml.ScalarNode && kindOf(v) == integer {
-		if n, err := parseInteger(v.Value); err == nil && n >= least && n <= math.MaxUint32 {
+		if n, err := parseInteger(v.Value); err == nil && n >= minValue && n <= math.MaxUint32 {
 			return uint32(n)
 		}
 	}
@@ -125,6 +125,6 @@ func (r *reader) number(f field, v *yaml.Node, least int64) uint32 {
 		r.report(f.line, f.name+": must be a whole number: write "+digits)
 		return 0
 	}
-	r.report(f.line, fmt.Sprintf("%s: must be a whole number from %d to %d, without quotes", f.name, least, uint32(math.MaxUint32)))
+	r.report(f.line, fmt.Sprintf("%s: must be a whole number from %d to %d, without quotes", f.name, minValue, uint32(math.MaxUint32)))
 	return 0
 }

@@ -135,7 +135,7 @@ func (r *reader) fields(n *yaml.Node) (all []field) {
 			return
 		}
 		if old, more := r.resolve(all[i].value), r.resolve(f.value); old.Kind == yaml.MappingNode && more.Kind == yaml.MappingNode {
-			if !joined[old] { // else it belongs to nobody else, and grows in place
+			if !joined[old] { // else it is a copy already, and can grow in place
 				old = &yaml.Node{Kind: yaml.MappingNode, Content: slices.Clone(old.Content)}
 				joined[old] = true
 			}
