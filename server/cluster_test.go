@@ -177,10 +177,12 @@ func TestWallClocksDoNotMatter(t *testing.T) {
 		calls++
 		return wall.Add(-time.Duration(calls) * time.Minute)
 	}))
+	began := time.Now()
 	for n := 1; n <= 10; n++ {
 		for i := range 50 {
 			d := c.any(i+n).check(t, key(i))
-			if !d.Allowed || int(d.Remaining) != 10-n || d.ResetAfterMs < 590_000 || d.ResetAfterMs > 600_000 {
+			earliest := 600_000 - uint32(time.Since(began).Milliseconds()) - 1 // the first hit came after began
+			if !d.Allowed || int(d.Remaining) != 10-n || d.ResetAfterMs < earliest || d.ResetAfterMs > 600_000 {
 				t.Fatalf("%s: %v", key(i), d)
 			}
 		}
