@@ -193,6 +193,9 @@ func (c *Call) logDenial(it *resolved, item *Item, why limiter.Reason, wait time
 	if wait > 0 {
 		attrs = append(attrs, slog.Duration("retry_after", wait))
 	}
+	if it.refused == limiter.ReasonNone {
+		attrs = append(attrs, slog.String("identity", it.key.ID.String()))
+	}
 	attrs = append(attrs, c.nameOf(it))
 	add := func(name, value string) {
 		if value != "" {

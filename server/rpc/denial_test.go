@@ -13,7 +13,7 @@ import (
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
 )
 
-// denied returns the log's lines of denials, without their time, and forgets what is in the log.
+// denied returns the log's lines of denials, without their time and identity, and forgets what is in the log.
 func (r *rig) denied(t testing.TB) (lines []string) {
 	t.Helper()
 	all := r.log.Take()
@@ -22,7 +22,7 @@ func (r *rig) denied(t testing.TB) (lines []string) {
 	}
 	for line := range strings.Lines(all) {
 		if _, what, ok := strings.Cut(strings.TrimSpace(line), "msg=denied "); ok {
-			lines = append(lines, what)
+			lines = append(lines, regexp.MustCompile(` identity=\S+`).ReplaceAllString(what, ""))
 		}
 	}
 	return lines
@@ -40,6 +40,16 @@ func (r *rig) expect(t testing.TB, want ...string) {
 		if !regexp.MustCompile("^" + want[i] + "$").MatchString(got[i]) {
 			t.Errorf("the log has %q, want %q", got[i], want[i])
 		}
+	}
+}
+
+// Two customers may have one name, and most have none.
+func TestADenialIsLoggedWithTheKeysIdentity(t *testing.T) {
+	r := serve(t, small)
+	r.check(t, &sluicev1.CheckRequest{Key: "secret-key", Cost: proto.Uint32(4)})
+	want := " identity=" + r.server.service.decider.Hasher.Key("secret-key").ID.String() + " "
+	if lines := r.log.Lines("msg=denied"); len(lines) != 1 || !strings.Contains(lines[0], want) {
+		t.Errorf("the log has %q, want %q", lines, want)
 	}
 }
 
