@@ -16,7 +16,6 @@ import (
 
 	"github.com/overten/sluice/limiter"
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
-	"github.com/overten/sluice/server/api"
 	"github.com/overten/sluice/server/decide"
 	"github.com/overten/sluice/server/metrics"
 )
@@ -135,7 +134,7 @@ func BenchmarkSeveralKeys(b *testing.B) {
 		request proto.Message
 	}{
 		"batch":    {unary(metrics.CheckBatch, (*service).checkBatch), &sluicev1.CheckBatchRequest{Checks: checks}},
-		"together": {generated(metrics.CheckAll, api.CheckAll), &sluicev1.CheckAllRequest{Checks: checks}},
+		"together": {unary(metrics.CheckAll, (*service).checkAll), &sluicev1.CheckAllRequest{Checks: checks}},
 	} {
 		b.Run(name, func(b *testing.B) {
 			call, request := caller(b, &decide.Config{}, of.method), wire(b, of.request)

@@ -1,7 +1,7 @@
 // Package rpc serves gateways over gRPC: sluice.v1.RateLimiterService, and what belongs to it.
 //
-// It translates requests into the items of package decide, and results into answers. Check, CheckBatch and CheckStream are parsed and
-// encoded by hand, in check.go, batch.go and stream.go. All other methods are those of package api, on generated messages. The rest of the
+// It translates requests into the items of package decide, and results into answers. Checks have one parser and one encoder by hand, in
+// check.go, which batches and streams use too. The methods for leases are those of package api, on generated messages. The rest of the
 // package protects the node from clients that send too much or read too little.
 //
 // This package belongs to the implementation and may change without notice.

@@ -82,8 +82,6 @@ func (in *generatedRequest[M, P]) receive(buffer mem.Buffer) {
 	defer buffer.Free()
 	b, m := buffer.ReadOnlyData(), P(&in.message)
 	switch any(m).(type) {
-	case *sluicev1.CheckAllRequest:
-		in.err = checkCount(metrics.CheckAll, b)
 	case *sluicev1.AcquireAllRequest:
 		in.err = checkCount(metrics.AcquireAll, b)
 	case *sluicev1.RenewRequest:

@@ -59,7 +59,7 @@ func describe() *grpc.ServiceDesc {
 	d.Methods = []grpc.MethodDesc{
 		unary(metrics.Check, (*service).check),
 		unary(metrics.CheckBatch, (*service).checkBatch),
-		generated(metrics.CheckAll, api.CheckAll),
+		unary(metrics.CheckAll, (*service).checkAll),
 		generated(metrics.Acquire, api.Acquire),
 		generated(metrics.AcquireAll, api.AcquireAll),
 		generated(metrics.Renew, api.Renew),
