@@ -99,9 +99,6 @@ func (g *Guard) TLS() *tls.Config {
 	}
 }
 
-// Server returns the server's side of TLS on a connection that a caller opened. The port must be encrypted.
-func (g *Guard) Server(raw net.Conn) *tls.Conn { return tls.Server(raw, g.TLS()) }
-
 // oldestTLS returns the oldest version that callers may speak.
 func (g *Guard) oldestTLS() uint16 {
 	if g.Public {
