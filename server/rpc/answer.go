@@ -29,7 +29,7 @@ func newBatchAnswer(number protowire.Number, head []byte, n int, to *fairConn) *
 // recount counts the memory that a long answer has by now for its connection.
 func (a *batchAnswer) recount() {
 	if a.to != nil && (cap(a.b) >= longAnswer || a.counted > 0) {
-		a.to.count(cap(a.b) - a.counted)
+		a.to.addUnread(cap(a.b) - a.counted)
 		a.counted = cap(a.b)
 	}
 }
@@ -43,7 +43,7 @@ func (a *batchAnswer) buffer() mem.Buffer {
 	b := a.b
 	a.b = nil
 	if a.counted > 0 {
-		return mem.NewBuffer(&b, counted{a.to})
+		return mem.NewBuffer(&b, unreadPool{a.to})
 	}
 	return mem.NewBuffer(&b, &buffers)
 }

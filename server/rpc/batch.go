@@ -10,7 +10,7 @@ import (
 
 // checkBatch answers one CheckBatchRequest, if the node has the time for it.
 func (s *service) checkBatch(ctx context.Context, c *decide.Call, in *batchRequest) (mem.Buffer, error) {
-	to, err := room(ctx)
+	to, err := connForAnswer(ctx)
 	if err != nil {
 		return nil, err
 	}

@@ -2,13 +2,10 @@ package rpc
 
 import (
 	"bytes"
-	"errors"
 	"net"
-	"os"
 	"slices"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/overten/sluice/server/decide"
@@ -52,7 +49,7 @@ func (l one) Accept() (net.Conn, error) { return l.conn, nil }
 
 func accept(t *testing.T, conn net.Conn) *fairConn {
 	t.Helper()
-	c, err := fairListener{one{conn: conn}, new(atomic.Int64), new(connections)}.Accept()
+	c, err := fairListener{one{conn: conn}, new(connections)}.Accept()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -93,67 +90,6 @@ func TestConnectionsTakeTurns(t *testing.T) {
 	}
 }
 
-// readAll reads until it gets an error, and counts in read what it has read.
-func readAll(c *fairConn, read *int, failed chan<- error) {
-	p := make([]byte, 9)
-	for {
-		n, err := c.Read(p)
-		if *read += n; err != nil {
-			failed <- err
-			return
-		}
-		if *read > 64<<20 {
-			failed <- errors.New("there is no end to it")
-			return
-		}
-	}
-}
-
-func TestFromWhoTakesNoAnswersNothingIsRead(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		f := &flood{stuck: make(chan struct{})}
-		c := accept(t, f)
-		c.unsent = func() (int, bool) { return 1 << 20, true }
-		go c.Write([]byte("answer"))
-		synctest.Wait()
-		read, failed := 0, make(chan error, 1)
-		began := time.Now()
-		go readAll(c, &read, failed)
-		if err := <-failed; !errors.Is(err, os.ErrDeadlineExceeded) {
-			t.Errorf("got %v", err)
-		}
-		if took := time.Since(began); took < stuckTimeout || took > stuckTimeout+time.Second {
-			t.Errorf("it was given up after %v", took)
-		}
-		if read > stuckReads*readBuffer {
-			t.Errorf("%d bytes were read", read)
-		}
-		close(f.stuck)
-	})
-}
-
-func TestWhoTakesAnswersSlowlyIsReadOn(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		f := &flood{stuck: make(chan struct{})}
-		c := accept(t, f)
-		began := time.Now()
-		c.unsent = func() (int, bool) { return 1<<20 - int(time.Since(began)/time.Second), true }
-		go c.Write([]byte("answer"))
-		synctest.Wait()
-		read, failed := 0, make(chan error, 1)
-		go readAll(c, &read, failed)
-		time.Sleep(2 * stuckTimeout)
-		synctest.Wait()
-		if trickled := 2 * int(stuckTimeout/trickle); read < (stuckReads+1)*minChunk || read > (stuckReads+trickled)*readBuffer {
-			t.Errorf("%d bytes were read", read)
-		}
-		close(f.stuck)
-		if err := <-failed; errors.Is(err, os.ErrDeadlineExceeded) {
-			t.Error("it was given up")
-		}
-	})
-}
-
 // A payload that has begun starts no further calls: it takes no turns, and as much as there is.
 func TestLongMessagesAreReadAtOnce(t *testing.T) {
 	f := new(flood)
@@ -176,61 +112,41 @@ func TestLongMessagesAreReadAtOnce(t *testing.T) {
 	}
 }
 
-func TestUntakenAnswersAreCounted(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		f := new(flood)
-		c := accept(t, f)
-		var unsent atomic.Int64
-		c.unsent = func() (int, bool) { return int(unsent.Load()), true }
-		all := func() int64 { return c.untaken.all.Load() }
-		short := newBatchAnswer(1, nil, 10, c)
-		short.buffer().Free()
-		if all() != 0 {
-			t.Errorf("a short answer counts %d bytes", all())
-		}
-		answer := newBatchAnswer(1, nil, 10_000, c)
-		if all() < 10_000*resultBytes {
-			t.Errorf("%d bytes are counted", all())
-		}
-		answer.drop()
-		taken := newBatchAnswer(1, nil, 10_000, c).buffer()
-		taken.Free()
-		if all() != 0 {
-			t.Errorf("%d bytes are counted of what was taken", all())
-		}
-		some := newRefusals()
-		refused := some[0].answer(1, decide.MaxBatch, c).buffer()
-		if all() < int64(refused.Len()) {
-			t.Errorf("%d bytes are counted of the answer to a refused batch, which has %d", all(), refused.Len())
-		}
-		refused.Free()
-		var held int
-		for ; c.untaken.room() && held < 1000; held++ {
-			newBatchAnswer(1, nil, 100_000, c).buffer()
-		}
-		if held == 0 || held == 1000 || all() > maxUntaken+16<<20 {
-			t.Errorf("%d answers may be untaken, of %d bytes", held, all())
-		}
-		for range 3 { // taken slowly
-			c.written.Add(minProgress)
-			time.Sleep(stuckTimeout)
-			synctest.Wait()
-		}
-		if f.closed.Load() {
-			t.Error("a slow client was given up")
-		}
-		for range 3 { // within one write
-			unsent.Add(1)
-			time.Sleep(stuckTimeout)
-			synctest.Wait()
-		}
-		if f.closed.Load() {
-			t.Error("a client for which one write takes long was given up")
-		}
-		time.Sleep(stuckTimeout)
-		synctest.Wait()
-		if !f.closed.Load() || all() != 0 {
-			t.Errorf("a client that takes nothing: closed %v, %d bytes", f.closed.Load(), all())
-		}
-	})
+func TestUnreadAnswersAreCounted(t *testing.T) {
+	c := accept(t, new(flood))
+	all := func() int64 { return c.all.unread.Load() }
+	short := newBatchAnswer(1, nil, 10, c)
+	short.buffer().Free()
+	if all() != 0 {
+		t.Errorf("a short answer counts %d bytes", all())
+	}
+	answer := newBatchAnswer(1, nil, 10_000, c)
+	if all() < 10_000*resultBytes {
+		t.Errorf("%d bytes are counted", all())
+	}
+	answer.drop()
+	taken := newBatchAnswer(1, nil, 10_000, c).buffer()
+	taken.Free()
+	if all() != 0 {
+		t.Errorf("%d bytes are counted of what was read", all())
+	}
+	some := newRefusals()
+	refused := some[0].answer(1, decide.MaxBatch, c).buffer()
+	if all() < int64(refused.Len()) {
+		t.Errorf("%d bytes are counted of the answer to a refused batch, which has %d", all(), refused.Len())
+	}
+	refused.Free()
+	var held int
+	for ; !c.tooMuchUnread() && held < 1000; held++ {
+		newBatchAnswer(1, nil, 100_000, c).buffer()
+	}
+	if held == 0 || held == 1000 || all() > maxUnread+16<<20 {
+		t.Errorf("%d answers may be unread, of %d bytes", held, all())
+	}
+	last := newBatchAnswer(1, nil, 10_000, c)
+	_ = c.Close()
+	last.drop()
+	if all() != 0 {
+		t.Errorf("%d bytes are counted of a connection that is closed", all())
+	}
 }

@@ -1,23 +1,42 @@
 package rpc
 
 import (
+	"context"
+	"log/slog"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
 // connections has the open connections of a server.
 type connections struct {
-	mu   sync.Mutex
-	open map[*fairConn]struct{}
+	unread atomic.Int64 // bytes, of all of them
+
+	mu   sync.Mutex // guards open
+	open map[*fairConn]progress
 }
+
+// progress says when a client last kept up with its answers.
+type progress struct {
+	written int64         // bytes, at that time
+	stalled time.Duration // since then
+}
+
+// A client is stalled while answers wait for it, until it has read minProgress bytes.
+const (
+	minProgress       = 16 << 10
+	stallTimeout      = 20 * time.Second
+	drainStallTimeout = 6 * time.Second // while the server shuts down
+	stallCheckEvery   = 2 * time.Second
+)
 
 func (s *connections) add(c *fairConn) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.open == nil {
-		s.open = map[*fairConn]struct{}{}
+		s.open = map[*fairConn]progress{}
 	}
-	s.open[c] = struct{}{}
+	s.open[c] = progress{}
 }
 
 func (s *connections) remove(c *fairConn) {
@@ -26,69 +45,50 @@ func (s *connections) remove(c *fairConn) {
 	delete(s.open, c)
 }
 
-// progress returns how much the client of each connection has received.
-func (s *connections) progress() map[*fairConn]progress {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	all := make(map[*fairConn]progress, len(s.open))
-	for c := range s.open {
-		all[c] = c.progress()
-	}
-	return all
-}
-
-// A shutdown waits closeStuckAfter for a client that receives nothing. Within that time it compares the client's progress stuckChecks
-// times, as a slow client receives a window at a time.
-const (
-	closeStuckAfter = 6 * time.Second
-	stuckChecks     = 3
-)
-
-// closeStuck closes the connections whose clients receive nothing of their answers for closeStuckAfter. It returns when done
-// is closed, and says how many those were.
-func (s *connections) closeStuck(done <-chan struct{}) (closed int) {
-	tick := time.NewTicker(closeStuckAfter / stuckChecks)
+// closeStalled closes the connections of stalled clients until ctx ends. draining is closed when the server shuts down.
+//
+// TCP_USER_TIMEOUT ends a client that leaves its socket unread, but not one that keeps the window of HTTP/2 closed. Four of
+// those would hold all of maxAllUnread for good, and one would hold up a shutdown until its deadline.
+func (s *connections) closeStalled(ctx context.Context, draining <-chan struct{}, log *slog.Logger) {
+	tick := time.NewTicker(stallCheckEvery)
 	defer tick.Stop()
-	stuck := map[*fairConn]int{} // looks in a row without progress
-	for before := s.progress(); ; {
+	for shutdown := false; ; {
 		select {
-		case <-done:
-			return closed
+		case <-ctx.Done():
+			return
+		case <-draining:
+			shutdown, draining = true, nil
 		case <-tick.C:
-		}
-		now := s.progress()
-		for c, is := range now {
-			if was, known := before[c]; !known || !was.waiting || is != was {
-				delete(stuck, c)
-			} else if stuck[c]++; stuck[c] == stuckChecks {
+			stalled := s.stalled(shutdown)
+			if shutdown && len(stalled) > 0 {
+				log.Warn("clients that took no answers were cut off", "connections", len(stalled))
+			}
+			for _, c := range stalled {
 				_ = c.Close()
-				closed++
 			}
 		}
-		before = now
 	}
 }
 
-// progress says how much of its answers a client has received.
-type progress struct {
-	waiting bool  // there is something for it to receive
-	written int64 // bytes
-	unsent  int   // bytes of these that it has not received, 0 if that is not known
-}
-
-func (c *fairConn) progress() progress {
-	c.untaken.mu.Lock()
-	defer c.untaken.mu.Unlock()
-	return c.progressLocked()
-}
-
-func (c *fairConn) progressLocked() progress {
-	unsent, _ := c.unsent()
-	return progress{c.untaken.bytes > 0 || c.writes.Load()%2 == 1, c.written.Load(), unsent}
-}
-
-// stuckUntil reports whether a client has received next to nothing from p until now, though there was something. One write
-// may take a slow client long: then unsent shows its progress.
-func (p progress) stuckUntil(now progress) bool {
-	return p.waiting && now.waiting && now.written-p.written < minProgress && (now.unsent == 0 || now.unsent == p.unsent)
+// stalled notes the progress of all clients, and returns those that are stalled for too long. Call it every stallCheckEvery.
+//
+// A single write may take long for a client that is only slow, and the system alone sees that client's progress. So a
+// connection that is in a write is left to TCP_USER_TIMEOUT, except in a shutdown.
+func (s *connections) stalled(shutdown bool) (stalled []*fairConn) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for c, p := range s.open {
+		writing, written := c.writing.Load(), c.written.Load()
+		waiting := writing || c.unread.bytes.Load() > 0
+		if !waiting || written-p.written >= minProgress {
+			s.open[c] = progress{written: written}
+			continue
+		}
+		if shutdown && p.stalled >= drainStallTimeout || !writing && p.stalled >= stallTimeout {
+			stalled = append(stalled, c)
+		}
+		p.stalled += stallCheckEvery
+		s.open[c] = p
+	}
+	return stalled
 }

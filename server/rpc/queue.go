@@ -23,7 +23,7 @@ import (
 // of the process or the machine leaves a backlog that the node can work off.
 //
 // What waits is bounded: a batch is refused if its connection, or all of them, would hold more bytes of requests than
-// maxUntaken or maxAllUntaken, the bounds on untaken answers.
+// maxUnread or maxAllUnread, the bounds on unread answers.
 //
 // A queue knows no clock and no goroutine, and needs a lock around it.
 type queue struct {
@@ -36,8 +36,8 @@ type queue struct {
 
 	last     limiter.Instant // when the queue was last used
 	busy     time.Duration   // for how long batches have waited without a break, not counting pauses
-	recent   pace            // of checks while batches waited
-	measured pace            // since recent was last updated
+	recent   rate            // of checks while batches waited
+	measured rate            // since recent was last updated
 	perCheck time.Duration   // time for a check while batches wait, whoever sent it; 0: not known yet
 }
 
@@ -62,8 +62,8 @@ const (
 	refused
 )
 
-// A pace is how many checks were decided in some time.
-type pace struct {
+// A rate is how many checks were decided in some time.
+type rate struct {
 	took    time.Duration
 	decided int
 }
@@ -158,7 +158,7 @@ func (q *queue) wait(j *job, place int) {
 
 // refuses reports whether a job that arrived must be refused. Its flow has so many checks to decide until the job ends.
 func (q *queue) refuses(j *job, checks int, now limiter.Instant) bool {
-	return j.flow.work.bytes > maxUntaken || q.all.bytes > maxAllUntaken || q.late(j, checks, now)
+	return j.flow.work.bytes > maxUnread || q.all.bytes > maxAllUnread || q.late(j, checks, now)
 }
 
 // late reports whether a job would be answered too late. Its flow has so many checks to decide until the job ends.
@@ -248,7 +248,7 @@ func (q *queue) advance(now limiter.Instant) {
 	step := max(now.Sub(q.last), 0)
 	q.last = max(q.last, now)
 	if len(q.turns) == 0 && q.held == 0 {
-		q.busy, q.measured = 0, pace{}
+		q.busy, q.measured = 0, rate{}
 		return
 	}
 	q.busy += min(step, longestStep)
@@ -256,10 +256,10 @@ func (q *queue) advance(now limiter.Instant) {
 	if q.measured.took < measureFor {
 		return
 	}
-	// Sums, and not an average of paces: a moment with few checks would weigh more than one with many.
+	// Sums, and not an average of rates: a moment with few checks would weigh more than one with many.
 	q.recent.took += q.measured.took - q.recent.took/8
 	q.recent.decided += q.measured.decided - q.recent.decided/8
-	q.measured = pace{}
+	q.measured = rate{}
 	if q.recent.decided > 0 {
 		q.perCheck = q.recent.took / time.Duration(q.recent.decided)
 	}

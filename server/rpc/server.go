@@ -5,7 +5,6 @@ import (
 	"errors"
 	"net"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"google.golang.org/grpc"
@@ -113,17 +112,16 @@ func Options() []grpc.ServerOption {
 	}
 }
 
-// Listen returns a listener for a server with Options. Its connections are those of Serve.
-func Listen(lis net.Listener) net.Listener {
-	return fairListener{lis, new(atomic.Int64), new(connections)}
-}
+// Listen returns a listener for a server with Options. Its connections take turns as those of Serve do.
+func Listen(lis net.Listener) net.Listener { return fairListener{lis, new(connections)} }
 
 // Serve accepts connections until the Server is shut down. It returns nil then.
 func (s *Server) Serve(lis net.Listener) error {
 	ctx, stop := context.WithCancel(context.Background())
 	defer stop()
 	go s.followReadiness(ctx)
-	err := s.grpc.Serve(fairListener{lis, new(atomic.Int64), &s.open})
+	go s.open.closeStalled(ctx, s.service.draining, s.service.decider.Log)
+	err := s.grpc.Serve(fairListener{lis, &s.open})
 	if errors.Is(err, grpc.ErrServerStopped) {
 		return nil
 	}
@@ -131,7 +129,7 @@ func (s *Server) Serve(lis net.Listener) error {
 }
 
 // Shutdown ends the server, and blocks until it has ended. Its health becomes NOT_SERVING, calls and batches under way are answered,
-// and no new ones begin. Clients that do not receive their answers are cut off. If ctx ends first, the remaining calls fail and
+// and no new ones begin. Clients that do not read their answers are cut off. If ctx ends first, the remaining calls fail and
 // Shutdown returns the error of ctx, at most handlersTimeout later. A second call waits for the same end.
 func (s *Server) Shutdown(ctx context.Context) error {
 	s.EndServing()
@@ -140,11 +138,6 @@ func (s *Server) Shutdown(ctx context.Context) error {
 	go func() {
 		defer close(done)
 		s.grpc.GracefulStop()
-	}()
-	go func() {
-		if n := s.open.closeStuck(done); n > 0 {
-			s.service.decider.Log.Warn("clients that took no answers were cut off", "connections", n)
-		}
 	}()
 	select {
 	case <-done:

@@ -203,11 +203,13 @@ func TestShutdownWaitsForNoClientThatDoesNotRead(t *testing.T) {
 		if time.Since(begun) > 30*time.Second {
 			t.Fatal("there is no answer that the client could take")
 		}
-		for _, c := range r.server.open.progress() {
-			waits = waits || c.waiting && c.written > 1<<15 && c.unsent == 0 // as much as the window lets
+		r.server.open.mu.Lock()
+		for c := range r.server.open.open {
+			waits = waits || c.unread.bytes.Load() > 0 && c.written.Load() > 1<<15 // as much as the window lets
 		}
+		r.server.open.mu.Unlock()
 	}
-	ctx, cancel := context.WithTimeout(t.Context(), stuckTimeout/2)
+	ctx, cancel := context.WithTimeout(t.Context(), stallTimeout/2)
 	defer cancel()
 	if err := r.server.Shutdown(ctx); err != nil {
 		t.Fatal(err)

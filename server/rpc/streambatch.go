@@ -74,7 +74,7 @@ func (b *batches) start(batch *streamBatch) (_ *batchAnswer, err error) {
 	defer b.recovered(&err)
 	defer batch.turn.Leave() // if StartEach has not
 	in := &batch.request
-	to, err := room(b.stream.Context())
+	to, err := connForAnswer(b.stream.Context())
 	if err != nil {
 		return nil, err
 	}
@@ -121,7 +121,7 @@ func (b *batches) answerRefused(batch *streamBatch) error {
 	defer batch.request.free()
 	whole := batch.request.cursor() // the sequence may come after the checks
 	checks := whole.items(3)
-	to, err := room(b.stream.Context())
+	to, err := connForAnswer(b.stream.Context())
 	if err == nil {
 		err = decide.CheckLength(metrics.CheckStream, checks)
 	}

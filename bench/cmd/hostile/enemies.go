@@ -146,9 +146,9 @@ func (e *enemies) sendHeaders() {
 	_, _ = io.Copy(io.Discard, c)
 }
 
-// every starts do in a goroutine once in each pace, until the context ends. If the machine was too slow, it catches up.
-func (e *enemies) every(pace time.Duration, do func()) {
-	tick := time.NewTicker(max(pace, time.Millisecond))
+// every starts do in a goroutine once in each interval, until the context ends. If the machine was too slow, it catches up.
+func (e *enemies) every(interval time.Duration, do func()) {
+	tick := time.NewTicker(max(interval, time.Millisecond))
 	defer tick.Stop()
 	began, done := time.Now(), 0
 	for {
@@ -156,7 +156,7 @@ func (e *enemies) every(pace time.Duration, do func()) {
 		case <-e.ctx.Done():
 			return
 		case <-tick.C:
-			for due := int(time.Since(began) / pace); done < due; done++ {
+			for due := int(time.Since(began) / interval); done < due; done++ {
 				e.working.Go(do)
 			}
 		}
