@@ -207,7 +207,8 @@ fg
 	}
 	sluice := process(t, "acquire", "--addr", d.node, "--timeout", "20s", "--key", "sk_live_demo_pro", "--")
 	shell := exec.CommandContext(t.Context(), "sh", append([]string{script}, sluice.Args...)...)
-	shell.Env = append(sluice.Env, "WORKER="+strings.Replace(worker, "echo", `trap "" HUP; echo`, 1))
+	shell.Env = sluice.Env
+	shell.Env = append(shell.Env, "WORKER="+strings.Replace(worker, "echo", `trap "" HUP; echo`, 1))
 	lines, keyboard := startInSession(t, shell, true)
 	io.WriteString(keyboard, "one\ntwo\n")
 	if got := lineAfter(t, lines, "piped "); got != "one two" {

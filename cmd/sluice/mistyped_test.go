@@ -43,9 +43,9 @@ func TestTheNearestFlagIsNamed(t *testing.T) {
 		"reset --sha256 a":        "unknown flag: --sha256: did you mean --hash?",
 		"reset --name Acme GmbH":  "if the value of --name has blanks, put it in quotes",
 		"check --json":            "write -o json",
-		"policy check --ouput a":  "did you mean --output?",
+		"policy check --outpt a":  "did you mean --output?",
 		"serve --version":         "write sluice --version",
-		"--verison":               "did you mean --version?",
+		"--vesrion":               "did you mean --version?",
 		"-version":                "write --version",
 		"serve -help":             "write --help",
 		"serve -polcy a":          "unknown flag: -polcy: did you mean --policy?",
@@ -62,7 +62,8 @@ func TestTheNearestFlagIsNamed(t *testing.T) {
 func TestEachFlagIsFoundWithOneDashOrAFurtherLetter(t *testing.T) {
 	eachFlag(newRoot(), func(cmd *cobra.Command, f *pflag.Flag) {
 		for _, typed := range []string{"-" + f.Name, "--" + f.Name + "x"} {
-			args := append(strings.Fields(cmd.CommandPath())[1:], typed)
+			args := strings.Fields(cmd.CommandPath())[1:]
+			args = append(args, typed)
 			if strings.HasPrefix(typed, "-o") { // that is -o with a value, and a command without the argument would run
 				args = append(args, "json")
 			}

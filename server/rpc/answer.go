@@ -91,9 +91,9 @@ func (a *batchAnswer) result(number protowire.Number, message []byte) {
 	a.b = protowire.AppendBytes(a.b, message)
 }
 
-// failedResult returns an encoded result that is err, as the field number.
-func failedResult(number protowire.Number, err error) []byte {
-	a := batchAnswer{number: number}
+// failedResult returns a result of a stream's batch that is err, encoded.
+func failedResult(err error) []byte {
+	a := batchAnswer{number: 2}
 	a.fail(err)
 	return a.b
 }

@@ -119,7 +119,7 @@ func TestBatchAnswersAreProtobuf(t *testing.T) {
 // If the decisions of a batch may no longer be returned, each of its checks gets an error.
 func TestBatchAnswerFailsWhole(t *testing.T) {
 	a := newBatchAnswer(2, appendUint64(nil, 1, 7), 3, nil)
-	a.repeat(failedResult(2, rpcerror.Unavailable("the node was paused")), 3)
+	a.repeat(failedResult(rpcerror.Unavailable("the node was paused")), 3)
 	got := new(sluicev1.CheckStreamResponse)
 	if err := proto.Unmarshal(a.buffer().ReadOnlyData(), got); err != nil || got.Sequence != 7 || len(got.Results) != 3 {
 		t.Fatalf("%v, %v", got, err)

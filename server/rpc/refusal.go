@@ -25,7 +25,7 @@ type refusals [64]refusal
 func newRefusals() (all refusals) {
 	for i := range all {
 		err := decide.Overloaded()
-		all[i] = refusal{err, failedResult(2, err), failedResult(2, status.Error(status.Code(err), ""))}
+		all[i] = refusal{err, failedResult(err), failedResult(status.Error(status.Code(err), ""))}
 	}
 	return all
 }

@@ -101,7 +101,7 @@ func (b *batches) finish(batch *streamBatch, answer *batchAnswer) error {
 	defer b.answered(batch.weight)
 	results := batch.request.results
 	if err := finishCall(&batch.call, results); err != nil {
-		answer.repeat(failedResult(2, err), len(results))
+		answer.repeat(failedResult(err), len(results))
 	} else {
 		answer.add(results)
 	}
