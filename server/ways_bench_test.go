@@ -1,8 +1,8 @@
 package server
 
 import (
-	"bytes"
 	"context"
+	"encoding"
 	"log/slog"
 	"net/http"
 	"net/http/httptest"
@@ -88,7 +88,7 @@ func (r registry) RegisterService(d *grpc.ServiceDesc, impl any) {
 	}
 }
 
-// measure calls the only method of a service.
+// measure calls the only method of a service. As with the codec of package rpc, the request parses its bytes and the answer comes encoded.
 func (r registry) measure(b *testing.B, service string, request proto.Message) {
 	message, err := proto.Marshal(request)
 	if err != nil {
@@ -96,19 +96,9 @@ func (r registry) measure(b *testing.B, service string, request proto.Message) {
 	}
 	b.ReportAllocs()
 	for b.Loop() {
-		answer, err := r[service](b.Context(), func(in any) error {
-			if r, ok := in.(interface{ ReadUsual(b mem.Buffer) bool }); ok && r.ReadUsual(mem.SliceBuffer(bytes.Clone(message))) {
-				return nil
-			}
-			return proto.Unmarshal(message, in.(proto.Message))
-		})
-		if err != nil {
-			b.Fatal(err)
-		}
-		if m, ok := answer.(proto.Message); ok {
-			if _, err := proto.Marshal(m); err != nil {
-				b.Fatal(err)
-			}
+		answer, err := r[service](b.Context(), func(in any) error { return in.(encoding.BinaryUnmarshaler).UnmarshalBinary(message) })
+		if _, encoded := answer.(mem.Buffer); err != nil || !encoded {
+			b.Fatal(answer, err)
 		}
 	}
 }

@@ -1,146 +1,132 @@
 package envoy
 
 import (
-	"context"
+	"cmp"
+	"math"
 	"net/http"
 	"slices"
 	"time"
 
-	ratelimitv3 "github.com/envoyproxy/go-control-plane/envoy/service/ratelimit/v3"
-	"google.golang.org/grpc"
-	"google.golang.org/grpc/mem"
-	"google.golang.org/protobuf/encoding/protowire"
+	"google.golang.org/protobuf/types/known/durationpb"
+	"google.golang.org/protobuf/types/known/wrapperspb"
 
+	envoyv1 "github.com/overten/sluice/proto/sluice/envoy/v1"
 	"github.com/overten/sluice/server/decide"
 )
 
-// Answers of the rate limit service are encoded here, as protobuf would: its messages, with an allocation for each of their parts, took half
-// of the time that an answer needs.
-
-// describeRateLimit returns the generated description of the rate limit service with a handler that may return an encoded answer.
-func describeRateLimit() *grpc.ServiceDesc {
-	d := ratelimitv3.RateLimitService_ServiceDesc
-	d.HandlerType = (*any)(nil)
-	d.Methods = []grpc.MethodDesc{{
-		MethodName: d.Methods[0].MethodName,
-		Handler: func(srv any, ctx context.Context, decode func(any) error, _ grpc.UnaryServerInterceptor) (any, error) {
-			s := srv.(*rateLimit)
-			req := &rateLimitRequest{onlyMessage: s.Fields || s.Rules != nil && s.Rules() != nil}
-			defer req.free()
-			if err := decode(req); err != nil {
-				return nil, err
-			}
-			switch {
-			case req.err != nil:
-				return nil, s.reportInvalid(ctx, req.err)
-			case req.message != nil:
-				return s.shouldRateLimit(ctx, req.message)
-			}
-			return s.limitOneKey(ctx, req)
-		},
-	}}
-	return &d
+// A keyAnswer builds answers of the rate limit service from the results of keys. Each answer reuses the memory of the one before.
+type keyAnswer struct {
+	response envoyv1.RateLimitResponse
+	statuses []descriptorStatus
+	header   http.Header
+	headers  headerList
 }
 
-// encodeAnswer returns a RateLimitResponse. A result is nil for a descriptor without a key.
-func encodeAnswer(code ratelimitv3.RateLimitResponse_Code, results []*decide.Result, h http.Header, body []byte) mem.Buffer {
-	b := appendNumber(make([]byte, 0, 256), 1, uint64(code))
-	for _, d := range results {
-		b = appendSmall(b, 2, func(b []byte) []byte {
-			if d == nil {
-				return appendNumber(b, 1, uint64(ratelimitv3.RateLimitResponse_OK))
-			}
-			return appendStatus(b, d)
-		})
+// build returns the answer for descriptors with these results, nil for one without a key. The headers are those of the strictest result.
+func (a *keyAnswer) build(c *Config, results []*decide.Result) *envoyv1.RateLimitResponse {
+	resp := &a.response
+	*resp = envoyv1.RateLimitResponse{OverallCode: envoyv1.Code_CODE_OK, Statuses: resize(resp.GetStatuses(), len(results))}
+	a.statuses = resize(a.statuses, len(results))
+	var strictest *decide.Result
+	for i, r := range results {
+		resp.Statuses[i] = a.statuses[i].set(r)
+		if r != nil && stricter(r, strictest) {
+			strictest = r
+		}
 	}
-	names := make([]string, 0, 8)
-	for name := range h {
-		names = append(names, name)
+	if strictest == nil {
+		return resp
 	}
-	slices.Sort(names)
-	for _, name := range names {
-		b = appendHeader(b, name, h[name][0])
+	clear(a.header)
+	shown := withLongestWait(*strictest, results)
+	if denial := c.forClient(a.header, &shown); denial.Code != "" {
+		resp.RawBody = denial.Body().Encode()
 	}
-	if len(body) > 0 {
-		b = protowire.AppendBytes(protowire.AppendTag(b, 5, protowire.BytesType), body)
-	}
-	return mem.SliceBuffer(b)
+	resp.OverallCode, resp.ResponseHeadersToAdd = limitCode(strictest.Allowed), a.headers.set(a.header)
+	return resp
 }
 
-// appendHeader appends a header to a RateLimitResponse.
-func appendHeader[T string | []byte](b []byte, name string, value T) []byte {
-	b = protowire.AppendTag(b, 3, protowire.BytesType)
-	b = protowire.AppendVarint(b, uint64(protowire.SizeTag(1)+protowire.SizeBytes(len(name))+protowire.SizeTag(2)+protowire.SizeBytes(len(value))))
-	b = protowire.AppendString(protowire.AppendTag(b, 1, protowire.BytesType), name)
-	b = protowire.AppendVarint(protowire.AppendTag(b, 2, protowire.BytesType), uint64(len(value)))
-	return append(b, value...)
+// resize returns a slice of n elements, in the memory of s if that is enough. The elements may have old values.
+func resize[T any](s []T, n int) []T { return slices.Grow(s[:0], n)[:n] }
+
+// descriptorStatus is a DescriptorStatus with the messages that it points to.
+type descriptorStatus struct {
+	status envoyv1.DescriptorStatus
+	limit  envoyv1.RateLimit
+	reset  durationpb.Duration
 }
 
-// appendStatus appends the fields of a DescriptorStatus.
-func appendStatus(b []byte, s *decide.Result) []byte {
-	b = appendNumber(b, 1, uint64(limitCode(s.Allowed)))
-	if s.Limit > 0 {
-		b = appendSmall(b, 2, func(b []byte) []byte { return appendLimit(b, s) })
+// set returns the status of a descriptor with the result r, which is nil if the descriptor has no key.
+func (d *descriptorStatus) set(r *decide.Result) *envoyv1.DescriptorStatus {
+	if r == nil {
+		d.status = envoyv1.DescriptorStatus{Code: envoyv1.Code_CODE_OK}
+		return &d.status
 	}
-	b = appendNumber(b, 3, uint64(s.Remaining))
-	return appendSmall(b, 4, func(b []byte) []byte {
-		return appendNumber(appendNumber(b, 1, uint64(s.Reset/time.Second)), 2, uint64(s.Reset%time.Second))
-	})
+	d.reset.Seconds, d.reset.Nanos = int64(r.Reset/time.Second), int32(r.Reset%time.Second)
+	d.status = envoyv1.DescriptorStatus{Code: limitCode(r.Allowed), LimitRemaining: r.Remaining, DurationUntilReset: &d.reset}
+	if r.Limit > 0 {
+		unit, times := unitsOf(r.Per)
+		d.limit = envoyv1.RateLimit{RequestsPerUnit: r.Limit, Unit: unit}
+		if times > 1 {
+			d.limit.UnitMultiplier = wrapperspb.UInt32(times)
+		}
+		d.status.CurrentLimit = &d.limit
+	}
+	return &d.status
 }
 
-func limitCode(allowed bool) ratelimitv3.RateLimitResponse_Code {
+func limitCode(allowed bool) envoyv1.Code {
 	if allowed {
-		return ratelimitv3.RateLimitResponse_OK
+		return envoyv1.Code_CODE_OK
 	}
-	return ratelimitv3.RateLimitResponse_OVER_LIMIT
-}
-
-// appendLimit appends the fields of a RateLimit.
-func appendLimit(b []byte, s *decide.Result) []byte {
-	b = appendNumber(b, 1, uint64(s.Limit))
-	if s.Per == 0 {
-		return b
-	}
-	unit, times := unitsOf(s.Per)
-	b = appendNumber(b, 2, uint64(unit))
-	if times > 1 {
-		b = appendSmall(b, 4, func(b []byte) []byte { return appendNumber(b, 1, uint64(times)) })
-	}
-	return b
+	return envoyv1.Code_CODE_OVER_LIMIT
 }
 
 // unitsOf returns the length of a window as a number of days, hours, minutes or seconds, in the largest unit that
-// divides it. If no unit divides the length, the unit is UNKNOWN.
-func unitsOf(per time.Duration) (_ ratelimitv3.RateLimitResponse_RateLimit_Unit, times uint32) {
+// divides it. If no unit divides the length, the unit is UNSPECIFIED.
+func unitsOf(per time.Duration) (_ envoyv1.Unit, times uint32) {
 	for _, u := range [...]struct {
 		length time.Duration
-		unit   ratelimitv3.RateLimitResponse_RateLimit_Unit
+		unit   envoyv1.Unit
 	}{
-		{24 * time.Hour, ratelimitv3.RateLimitResponse_RateLimit_DAY},
-		{time.Hour, ratelimitv3.RateLimitResponse_RateLimit_HOUR},
-		{time.Minute, ratelimitv3.RateLimitResponse_RateLimit_MINUTE},
-		{time.Second, ratelimitv3.RateLimitResponse_RateLimit_SECOND},
+		{24 * time.Hour, envoyv1.Unit_UNIT_DAY},
+		{time.Hour, envoyv1.Unit_UNIT_HOUR},
+		{time.Minute, envoyv1.Unit_UNIT_MINUTE},
+		{time.Second, envoyv1.Unit_UNIT_SECOND},
 	} {
 		if per > 0 && per%u.length == 0 {
 			return u.unit, uint32(per / u.length)
 		}
 	}
-	return ratelimitv3.RateLimitResponse_RateLimit_UNKNOWN, 0
+	return envoyv1.Unit_UNIT_UNSPECIFIED, 0
 }
 
-// appendNumber appends a field. As in protobuf it leaves out a 0.
-func appendNumber(b []byte, number protowire.Number, v uint64) []byte {
-	if v == 0 {
-		return b
+// withLongestWait returns the strictest result, unless that is a denial and the request has used up another key for longer. That key
+// would deny the retry, so the denial has its numbers then.
+func withLongestWait(strictest decide.Result, all []*decide.Result) decide.Result {
+	for _, r := range all {
+		if r != nil && !strictest.Allowed && r.Allowed && r.Remaining == 0 && r.Reset > waitOf(&strictest) {
+			why := strictest.Reason
+			strictest = *r
+			strictest.Allowed, strictest.Reason, strictest.RetryAfter = false, why, r.Reset
+		}
 	}
-	return protowire.AppendVarint(protowire.AppendTag(b, number, protowire.VarintType), v)
+	return strictest
 }
 
-// appendSmall appends a field that is a message of fewer than 128 bytes. appendBody appends the message's fields.
-func appendSmall(b []byte, number protowire.Number, appendBody func([]byte) []byte) []byte {
-	b = append(protowire.AppendTag(b, number, protowire.BytesType), 0)
-	at := len(b)
-	b = appendBody(b)
-	b[at-1] = byte(len(b) - at)
-	return b
+// stricter reports whether a is stricter than b, which may be nil. A denial is stricter than any allowed decision. Of
+// two denials the one with the longer wait is stricter, of two allowed decisions the one with fewer units left.
+func stricter(a, b *decide.Result) bool {
+	switch {
+	case b == nil:
+		return true
+	case a.Allowed != b.Allowed:
+		return b.Allowed
+	case !a.Allowed:
+		return waitOf(a) > waitOf(b)
+	}
+	return a.Remaining < b.Remaining
 }
+
+// waitOf returns how long a denied client must wait. If waiting does not help, the result is longer than any real wait.
+func waitOf(r *decide.Result) time.Duration { return cmp.Or(r.RetryAfter, math.MaxInt64) }

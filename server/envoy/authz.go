@@ -1,7 +1,6 @@
 package envoy
 
 import (
-	"cmp"
 	"context"
 	"crypto/rand"
 	"net/http"
@@ -9,13 +8,12 @@ import (
 	"strings"
 	"time"
 
-	authv3 "github.com/envoyproxy/go-control-plane/envoy/service/auth/v3"
-	typev3 "github.com/envoyproxy/go-control-plane/envoy/type/v3"
-	spb "google.golang.org/genproto/googleapis/rpc/status"
+	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/metadata"
 
 	"github.com/overten/sluice/limiter/contract"
+	envoyv1 "github.com/overten/sluice/proto/sluice/envoy/v1"
 	"github.com/overten/sluice/server/decide"
 	"github.com/overten/sluice/server/metrics"
 )
@@ -36,14 +34,27 @@ type route struct {
 	ttl   time.Duration // of a lease
 }
 
+func (s *authz) handle(ctx context.Context, decode func(any) error) ([]byte, error) {
+	req := new(authzRequest)
+	if err := decode(req); err != nil {
+		return nil, err
+	}
+	resp, err := s.check(ctx, req.GetAttributes())
+	if err != nil {
+		return nil, err
+	}
+	return resp.MarshalVT()
+}
+
 // check decides the HTTP request that req describes. A denial is a result. The error is for an invalid configuration of
 // Envoy, or if no decision is possible.
-func (s *authz) check(ctx context.Context, req *authzRequest) (*authv3.CheckResponse, error) {
-	rt, err := routeOf(req.extensions)
+func (s *authz) check(ctx context.Context, req *envoyv1.Attributes) (*envoyv1.CheckResponse, error) {
+	rt, err := routeOf(req.GetContextExtensions())
 	if err != nil {
 		return nil, s.reportInvalid(ctx, err)
 	}
-	headers := req.headers
+	request := req.GetRequest().GetHttp()
+	headers := headersOf(request)
 	key := contract.APIKey(joinedHeader(headers, "authorization"), joinedHeader(headers, "x-api-key"))
 	id, changed := headers["x-request-id"], false
 	if !contract.ValidRequestID(id) || contract.TellsKey(id, key) {
@@ -51,11 +62,12 @@ func (s *authz) check(ctx context.Context, req *authzRequest) (*authv3.CheckResp
 	}
 	r := unknownKey
 	if key != "" {
-		if r, err = s.decideRequest(withTrace(ctx, headers), id, rt.item(key, req.id, s.Fields)); err != nil {
+		if r, err = s.decideRequest(withTrace(ctx, headers), id, rt.item(key, request.GetId(), s.Fields)); err != nil {
 			return nil, err
 		}
 	}
-	toClient, denial := s.forClient(&r)
+	toClient := make(http.Header)
+	denial := s.forClient(toClient, &r)
 	toClient.Set(contract.HeaderRequestID, id)
 	if denial.Code != "" {
 		return denyResponse(denial, toClient), nil
@@ -67,16 +79,18 @@ func (s *authz) check(ctx context.Context, req *authzRequest) (*authv3.CheckResp
 	if changed {
 		toAPI.Set(contract.HeaderRequestID, id)
 	}
-	return &authv3.CheckResponse{
-		Status: &spb.Status{Code: int32(codes.OK)},
-		HttpResponse: &authv3.CheckResponse_OkResponse{OkResponse: &authv3.OkHttpResponse{
-			Headers: headerOptions(toAPI), ResponseHeadersToAdd: headerOptions(toClient),
-		}},
+	return &envoyv1.CheckResponse{
+		Status:     &envoyv1.Status{Code: int32(codes.OK)},
+		OkResponse: &envoyv1.OkResponse{Headers: headerOptions(toAPI), ResponseHeadersToAdd: headerOptions(toClient)},
 	}, nil
 }
 
 // routeOf reads the context extensions of a route. The error names the extension that is not valid.
-func routeOf(extensions map[string]string) (route, error) {
+func routeOf(entries []*envoyv1.Entry) (route, error) {
+	extensions := make(map[string]string)
+	for _, e := range entries {
+		extensions[text(e.GetKey())] = text(e.GetValue())
+	}
 	r := route{tier: extensions["tier"], cost: 1, ttl: defaultTTL}
 	if v, ok := extensions["cost"]; ok {
 		n, err := strconv.ParseUint(v, 10, 32)
@@ -102,12 +116,15 @@ func routeOf(extensions map[string]string) (route, error) {
 	return r, nil
 }
 
-// item returns a request of the route as an item. envoyID is Envoy's id for the request, or "". It is the same if Envoy repeats the call, so a
+// item returns a request of the route as an item. envoyID is Envoy's id for the request, or empty. It is the same if Envoy repeats the call, so a
 // run never takes two slots.
-func (r route) item(key, envoyID string, explain bool) decide.Item {
+func (r route) item(key string, envoyID []byte, explain bool) decide.Item {
 	item := decide.Item{Key: key, Tier: r.tier, Cost: r.cost, HasCost: true, Explain: explain}
 	if r.lease {
-		item.Run = &decide.Run{ID: cmp.Or(envoyID, rand.Text()), TTL: r.ttl}
+		item.Run = &decide.Run{ID: text(envoyID), TTL: r.ttl}
+		if item.Run.ID == "" {
+			item.Run.ID = rand.Text()
+		}
 	}
 	return item
 }
@@ -138,16 +155,23 @@ func withTrace(ctx context.Context, headers map[string]string) context.Context {
 }
 
 // denyResponse returns the answer with which Envoy denies a request.
-func denyResponse(e contract.Error, h http.Header) *authv3.CheckResponse {
+func denyResponse(e contract.Error, h http.Header) *envoyv1.CheckResponse {
 	if e.Status() == http.StatusUnauthorized {
 		contract.SetChallenge(h)
 	}
-	return &authv3.CheckResponse{
-		Status: &spb.Status{Code: int32(codeOf(e.Code))},
-		HttpResponse: &authv3.CheckResponse_DeniedResponse{DeniedResponse: &authv3.DeniedHttpResponse{
-			Status: &typev3.HttpStatus{Code: typev3.StatusCode(e.Status())}, Headers: headerOptions(h), Body: string(e.Body().Encode()),
-		}},
+	return &envoyv1.CheckResponse{
+		Status:         &envoyv1.Status{Code: int32(codeOf(e.Code))},
+		DeniedResponse: &envoyv1.DeniedResponse{Status: &envoyv1.Status{Code: int32(e.Status())}, Headers: headerOptions(h), Body: e.Body().Encode()},
 	}
+}
+
+// headerOptions returns the headers sorted by name. Each replaces a header of the same name.
+func headerOptions(h http.Header) []*envoyv1.HeaderOption {
+	options := make([]*envoyv1.HeaderOption, len(h))
+	for i, header := range new(headerList).set(h) {
+		options[i] = &envoyv1.HeaderOption{Header: header, AppendAction: int32(corev3.HeaderValueOption_OVERWRITE_IF_EXISTS_OR_ADD)}
+	}
+	return options
 }
 
 // codeOf returns the gRPC code for a denial. Envoy distinguishes only OK from all others.
@@ -177,23 +201,38 @@ func joinedHeader(headers map[string]string, name string) string {
 	return strings.Join(all, ",")
 }
 
-// headersIn returns the headers of a request by their names in lower case. Envoy sends them in one of two forms, by its
-// configuration.
-func headersIn(r *authv3.AttributeContext_HttpRequest) map[string]string {
-	if r.GetHeaderMap() == nil {
-		return r.GetHeaders()
-	}
+// headersOf returns the headers of a request by their names in lower case. It may leave out those that are not needed. Envoy sends them
+// in one of two forms, by its configuration.
+func headersOf(r *envoyv1.HttpRequest) map[string]string {
 	headers := make(map[string]string)
+	if r.GetHeaderMap() == nil {
+		for _, h := range r.GetHeaders() {
+			if isNeeded(h.GetKey()) {
+				headers[text(h.GetKey())] = text(h.GetValue())
+			}
+		}
+		return headers
+	}
 	for _, h := range r.GetHeaderMap().GetHeaders() {
-		value := h.GetValue()
+		value := text(h.GetValue())
 		if value == "" {
 			value = string(h.GetRawValue())
 		}
-		name := strings.ToLower(h.GetKey())
+		name := strings.ToLower(text(h.GetKey()))
 		if before, ok := headers[name]; ok {
 			value = before + "," + value // in the other form Envoy does the same
 		}
 		headers[name] = value
 	}
 	return headers
+}
+
+// isNeeded reports whether a header may have the request's id, its trace or a key. For keys the length decides, as joinedHeader takes
+// several spellings.
+func isNeeded(name []byte) bool {
+	switch string(name) {
+	case "x-request-id", "traceparent", "tracestate":
+		return true
+	}
+	return len(name) == len("authorization") || len(name) == len("x-api-key")
 }

@@ -2,28 +2,25 @@ package envoy
 
 import (
 	"context"
-	"fmt"
 	"net/http"
 	"slices"
 	"strconv"
 	"time"
 
-	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
-	ratelimitv3 "github.com/envoyproxy/go-control-plane/envoy/service/ratelimit/v3"
-
 	"github.com/overten/sluice/limiter"
 	"github.com/overten/sluice/limiter/contract"
 	"github.com/overten/sluice/limiter/policy"
+	envoyv1 "github.com/overten/sluice/proto/sluice/envoy/v1"
 	"github.com/overten/sluice/server/decide"
 	"github.com/overten/sluice/server/metrics"
 )
 
 // byRules answers a request of a domain that set has, as envoyproxy/ratelimit would.
-func (s *rateLimit) byRules(ctx context.Context, set *Ruleset, req *ratelimitv3.RateLimitRequest) (*ratelimitv3.RateLimitResponse, error) {
+func (s *rateLimit) byRules(ctx context.Context, set *Ruleset, req *envoyv1.RateLimitRequest) (*envoyv1.RateLimitResponse, error) {
 	all := make([]ruling, len(req.GetDescriptors()))
 	for i, d := range req.GetDescriptors() {
 		var err error
-		if all[i], err = s.rulingOf(set, req, d, fmt.Sprintf("descriptors[%d]", i)); err != nil {
+		if all[i], err = s.rulingOf(set, req, d, pathOf(i)); err != nil {
 			return nil, s.reportInvalid(ctx, err)
 		}
 	}
@@ -37,7 +34,7 @@ func (s *rateLimit) byRules(ctx context.Context, set *Ruleset, req *ratelimitv3.
 	if err := s.findWaitsOfCharges(ctx, all); err != nil {
 		return nil, err
 	}
-	resp := &ratelimitv3.RateLimitResponse{OverallCode: ratelimitv3.RateLimitResponse_OK, DynamicMetadata: dynamicMetadata(req, all)}
+	resp := &envoyv1.RateLimitResponse{OverallCode: envoyv1.Code_CODE_OK, DynamicMetadata: dynamicMetadata(req, all)}
 	for i := range all {
 		r := &all[i]
 		resp.Statuses = append(resp.Statuses, r.status())
@@ -46,7 +43,7 @@ func (s *rateLimit) byRules(ctx context.Context, set *Ruleset, req *ratelimitv3.
 		}
 	}
 	if refuser := longestRefusal(all); refuser != nil {
-		resp.OverallCode = ratelimitv3.RateLimitResponse_OVER_LIMIT
+		resp.OverallCode = envoyv1.Code_CODE_OVER_LIMIT
 		set.logDenial(refuser, s.Decider.Now())
 		r, wait := longestWait(all, refuser)
 		resp.ResponseHeadersToAdd = s.headersByRule(set.of.Headers, r, wait)
@@ -160,13 +157,7 @@ func (s *rateLimit) ask(ctx context.Context, all []*ruling, together bool) error
 		}
 	}
 	results := make([]decide.Result, len(all))
-	var err error
-	if together {
-		err = s.decideTogether(ctx, checks, results)
-	} else {
-		_, err = s.decideEach(ctx, metrics.CheckBatch, checks, results)
-	}
-	if err != nil {
+	if _, err := s.decideItems(ctx, metrics.CheckBatch, together, checks, results); err != nil {
 		return err
 	}
 	for i, r := range all {
@@ -175,18 +166,9 @@ func (s *rateLimit) ask(ctx context.Context, all []*ruling, together bool) error
 	return nil
 }
 
-// decideTogether counts all items or none, in a call of its own.
-func (s *rateLimit) decideTogether(ctx context.Context, items []decide.Item, results []decide.Result) (err error) {
-	id := requestIDOf(ctx)
-	c := s.Decider.Begin(ctx, metrics.CheckBatch, id)
-	defer sendRequestID(ctx, &c, id != "", &err)
-	defer c.End(&err)
-	return c.Together(items, results)
-}
-
 // headersByRule returns the headers of an answer by the ruling r. names are those that the policy gives them, nil for Sluice's own,
 // and empty for none. wait is for Retry-After; 0: there is none.
-func (s *rateLimit) headersByRule(names *policy.EnvoyHeaders, r *ruling, wait time.Duration) (all []*corev3.HeaderValue) {
+func (s *rateLimit) headersByRule(names *policy.EnvoyHeaders, r *ruling, wait time.Duration) (all []*envoyv1.Header) {
 	if names != nil {
 		if *names == (policy.EnvoyHeaders{}) {
 			return nil
@@ -195,7 +177,7 @@ func (s *rateLimit) headersByRule(names *policy.EnvoyHeaders, r *ruling, wait ti
 			name  string
 			value uint64
 		}{{names.Limit, uint64(r.Limit)}, {names.Remaining, uint64(r.remaining)}, {names.Reset, uint64((r.reset + time.Second - 1) / time.Second)}} {
-			all = append(all, &corev3.HeaderValue{Key: h.name, Value: strconv.FormatUint(h.value, 10)})
+			all = append(all, &envoyv1.Header{Key: h.name, Value: strconv.FormatUint(h.value, 10)})
 		}
 		return all
 	}
@@ -205,8 +187,5 @@ func (s *rateLimit) headersByRule(names *policy.EnvoyHeaders, r *ruling, wait ti
 		window := limiter.WindowState{Window: limiter.Window{Limit: r.Limit, Per: r.Unit.Length()}, Remaining: r.remaining, Reset: r.reset}
 		s.headers().Set(h, &decide.Result{Windows: []limiter.WindowState{window}})
 	}
-	for _, o := range headerOptions(h) {
-		all = append(all, &corev3.HeaderValue{Key: o.GetHeader().GetKey(), Value: o.GetHeader().GetValue()})
-	}
-	return all
+	return new(headerList).set(h)
 }

@@ -329,3 +329,13 @@ func TestALimitOfZeroHasItsHeaders(t *testing.T) {
 		t.Errorf("the answer is %q", got)
 	}
 }
+
+// Bytes that are not UTF-8 count, and appear in the metadata, as 0x1a.
+func TestRulesTakeValuesThatAreNotUTF8(t *testing.T) {
+	r := startWithRules(t, "  - {key: a, metadata: {x: 1}, rate_limit: {unit: minute, requests_per_unit: 1}}", "")
+	resp := r.limitRaw(t, unreadable(t, descriptor("a", "caf\x7f")))
+	if got := fmt.Sprint(resp.GetDynamicMetadata().AsMap()["descriptors"]); got != "[map[entries:[a=caf\x1a]]]" {
+		t.Errorf("%q", got)
+	}
+	r.rules(t, "OVER: OVER 0/1", descriptor("a", "caf\x1a"))
+}

@@ -1,9 +1,12 @@
-// Package envoy serves two gRPC services that Envoy calls, on the port for gateways.
+// Package envoy serves two gRPC services that Envoy calls, on the port for gateways. Each translates a request into items of package decide,
+// and the results into its answer.
 //
-//   - envoy.service.ratelimit.v3: a descriptor with an entry api_key is a check of that key. An entry tier names its tier. Other entries are
-//     ignored.
-//   - envoy.service.auth.v3 (ext_authz): the key is in the request's header Authorization: Bearer or X-Api-Key. The tier, the cost and whether
-//     the request is a run come from context extensions, which only Envoy's configuration can set.
+//   - envoy.service.ratelimit.v3 (ratelimit.go): a descriptor with an entry api_key is a check of that key, and an entry tier names its tier.
+//     If a [Ruleset] has the request's domain, its rules decide instead (byrules.go).
+//   - envoy.service.auth.v3, or ext_authz (authz.go): the key is in the request's header Authorization: Bearer or X-Api-Key. The tier, the
+//     cost and whether the request is a run come from context extensions, which only Envoy's configuration can set.
+//
+// The messages are those of proto/sluice/envoy/v1, which has only the fields that count. To read or write another field, add it there.
 //
 // If no decision is possible the call fails, so that the failure mode in Envoy's configuration applies.
 //

@@ -6,14 +6,17 @@ import (
 	"slices"
 	"strings"
 
-	corev3 "github.com/envoyproxy/go-control-plane/envoy/config/core/v3"
+	authv3 "github.com/envoyproxy/go-control-plane/envoy/service/auth/v3"
+	ratelimitv3 "github.com/envoyproxy/go-control-plane/envoy/service/ratelimit/v3"
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/mem"
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/peer"
 
 	"github.com/overten/sluice/internal/rpcerror"
 	"github.com/overten/sluice/limiter"
 	"github.com/overten/sluice/limiter/contract"
+	envoyv1 "github.com/overten/sluice/proto/sluice/envoy/v1"
 	"github.com/overten/sluice/server/answer"
 	"github.com/overten/sluice/server/decide"
 	"github.com/overten/sluice/server/metrics"
@@ -50,26 +53,44 @@ func (c *Config) reportInvalid(ctx context.Context, err error) error {
 // Register adds the services that c enables to a gRPC server. Call it before the server starts to serve.
 func Register(to grpc.ServiceRegistrar, c Config) {
 	if c.RateLimit {
-		to.RegisterService(describeRateLimit(), &rateLimit{Config: c})
+		to.RegisterService(describe(ratelimitv3.RateLimitService_ServiceDesc), &rateLimit{Config: c})
 	}
 	if c.Authz {
-		to.RegisterService(describeAuthz(), &authz{Config: c})
+		to.RegisterService(describe(authv3.Authorization_ServiceDesc), &authz{Config: c})
 	}
+}
+
+// A service has one method. handle gets the request from decode, and returns the encoded answer.
+type service interface {
+	handle(ctx context.Context, decode func(any) error) ([]byte, error)
+}
+
+// describe returns Envoy's description of a service with our handler. So health checks know the service by Envoy's name, and reflection
+// shows Envoy's whole messages.
+func describe(d grpc.ServiceDesc) *grpc.ServiceDesc {
+	d.HandlerType = (*service)(nil)
+	d.Methods = []grpc.MethodDesc{{
+		MethodName: d.Methods[0].MethodName,
+		Handler: func(srv any, ctx context.Context, decode func(any) error, _ grpc.UnaryServerInterceptor) (any, error) {
+			encoded, err := srv.(service).handle(ctx, decode)
+			return mem.SliceBuffer(encoded), err
+		},
+	}}
+	return &d
 }
 
 // unknownKey is the decision about a missing or malformed key. It is a denial and not an error: clients choose what
 // they send as a key, and Envoy may let a request pass if the call fails.
 var unknownKey = decide.Result{Decision: limiter.Decision{Reason: limiter.ReasonKeyUnknown}}
 
-// forClient returns the headers that Envoy's client gets with a result, and its error, which has no Code if the request may pass.
-func (c *Config) forClient(r *decide.Result) (http.Header, contract.Error) {
-	h := make(http.Header)
+// forClient sets the headers that Envoy's client gets with a result. It returns the client's error, which has no Code if the request may pass.
+func (c *Config) forClient(h http.Header, r *decide.Result) contract.Error {
 	denial := c.headers().ForClient(h, r)
 	if denial.Code != "" {
 		h.Set("Content-Type", "application/json")
 		h.Set("Cache-Control", "no-store")
 	}
-	return h, denial
+	return denial
 }
 
 func (c *Config) headers() answer.Headers {
@@ -94,36 +115,46 @@ func sendRequestID(ctx context.Context, c *decide.Call, sent bool, err *error) {
 	}
 }
 
-// decideEach decides items by themselves, in a call of its own. The first item that has no decision is the error of all: item is its index
-// then, and otherwise -1.
-func (c *Config) decideEach(ctx context.Context, method metrics.Method, items []decide.Item, results []decide.Result) (item int, err error) {
+// decideItems decides items in one call, each by itself or all together. The first item without a decision fails them all: failed is its
+// index then. metrics.Check takes one item.
+func (c *Config) decideItems(ctx context.Context, method metrics.Method, together bool, items []decide.Item, results []decide.Result) (failed int, err error) {
 	id := requestIDOf(ctx)
 	call := c.Decider.Begin(ctx, method, id)
 	defer sendRequestID(ctx, &call, id != "", &err)
-	defer call.End(&err)
-	if err := call.Each(items, results); err != nil {
-		return -1, err
+	err = func() (err error) { // the call ends here, so that the error of one item in a batch is not counted for the others
+		defer call.End(&err)
+		switch {
+		case together:
+			return call.Together(items, results)
+		case method == metrics.Check:
+			results[0], err = call.One(items[0])
+			return err
+		}
+		return call.Each(items, results)
+	}()
+	for i := 0; err == nil && i < len(results); i++ {
+		failed, err = i, results[i].Err
 	}
-	if item = slices.IndexFunc(results, func(r decide.Result) bool { return r.Err != nil }); item >= 0 {
-		return item, results[item].Err
-	}
-	return -1, nil
+	return failed, err
 }
 
-// headerOptions returns headers in Envoy's form, sorted by name. Each replaces a header of the same name.
-func headerOptions(h http.Header) []*corev3.HeaderValueOption {
-	all := make([]*corev3.HeaderValueOption, 0, len(h))
-	options, values := make([]corev3.HeaderValueOption, len(h)), make([]corev3.HeaderValue, len(h))
-	for name, v := range h {
-		i := len(all)
-		values[i].Key, values[i].Value = name, v[0]
-		options[i].Header, options[i].AppendAction = &values[i], corev3.HeaderValueOption_OVERWRITE_IF_EXISTS_OR_ADD
-		all = append(all, &options[i])
+// A headerList turns headers into Envoy's messages. Each list reuses the memory of the one before.
+type headerList struct {
+	headers []envoyv1.Header
+	sorted  []*envoyv1.Header
+}
+
+// set returns the headers of h, sorted by name.
+func (l *headerList) set(h http.Header) []*envoyv1.Header {
+	l.headers, l.sorted = resize(l.headers, len(h)), resize(l.sorted, len(h))
+	i := 0
+	for name, values := range h {
+		l.headers[i].Key, l.headers[i].Value = name, values[0]
+		l.sorted[i] = &l.headers[i]
+		i++
 	}
-	slices.SortFunc(all, func(a, b *corev3.HeaderValueOption) int {
-		return strings.Compare(a.GetHeader().GetKey(), b.GetHeader().GetKey())
-	})
-	return all
+	slices.SortFunc(l.sorted, func(a, b *envoyv1.Header) int { return strings.Compare(a.GetKey(), b.GetKey()) })
+	return l.sorted
 }
 
 // invalid returns the error for a request with an invalid field. field is its path with dots.

@@ -1,13 +1,14 @@
 package envoy
 
 import (
-	ratelimitv3 "github.com/envoyproxy/go-control-plane/envoy/service/ratelimit/v3"
 	"google.golang.org/protobuf/types/known/structpb"
+
+	envoyv1 "github.com/overten/sluice/proto/sluice/envoy/v1"
 )
 
 // dynamicMetadata returns what Envoy shows to its other filters: the metadata of the rules that let the request pass, and the request. It
 // returns nil if none of these rules has metadata.
-func dynamicMetadata(req *ratelimitv3.RateLimitRequest, all []ruling) *structpb.Struct {
+func dynamicMetadata(req *envoyv1.RateLimitRequest, all []ruling) *structpb.Struct {
 	merged := new(structpb.Struct)
 	for i := range all {
 		if r := &all[i]; r.activeRule != nil && r.metadata != nil && !r.Unlimited && (!r.over || r.Shadow) {
@@ -21,7 +22,7 @@ func dynamicMetadata(req *ratelimitv3.RateLimitRequest, all []ruling) *structpb.
 	for _, d := range req.GetDescriptors() {
 		entries := new(structpb.ListValue)
 		for _, e := range d.GetEntries() {
-			entries.Values = append(entries.Values, structpb.NewStringValue(e.GetKey()+"="+e.GetValue()))
+			entries.Values = append(entries.Values, structpb.NewStringValue(text(e.GetKey())+"="+text(e.GetValue())))
 		}
 		fields := map[string]*structpb.Value{"entries": structpb.NewListValue(entries)}
 		if d.GetHitsAddend() != nil {
@@ -30,7 +31,7 @@ func dynamicMetadata(req *ratelimitv3.RateLimitRequest, all []ruling) *structpb.
 		descriptors.Values = append(descriptors.Values, structpb.NewStructValue(&structpb.Struct{Fields: fields}))
 	}
 	fields := map[string]*structpb.Value{
-		"domain": structpb.NewStringValue(req.GetDomain()), "descriptors": structpb.NewListValue(descriptors), "metadata": structpb.NewStructValue(merged),
+		"domain": structpb.NewStringValue(text(req.GetDomain())), "descriptors": structpb.NewListValue(descriptors), "metadata": structpb.NewStructValue(merged),
 	}
 	if hits := req.GetHitsAddend(); hits > 0 {
 		fields["hitsAddend"] = structpb.NewNumberValue(float64(hits))

@@ -1,20 +1,17 @@
 package envoy
 
 import (
-	"cmp"
 	"context"
 	"fmt"
-	"math"
+	"net/http"
 	"strings"
-	"time"
+	"sync"
 
-	commonv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/common/ratelimit/v3"
-	ratelimitv3 "github.com/envoyproxy/go-control-plane/envoy/service/ratelimit/v3"
 	"google.golang.org/genproto/googleapis/rpc/errdetails"
-	"google.golang.org/grpc/mem"
 	"google.golang.org/grpc/status"
 
 	"github.com/overten/sluice/limiter/contract"
+	envoyv1 "github.com/overten/sluice/proto/sluice/envoy/v1"
 	"github.com/overten/sluice/server/decide"
 	"github.com/overten/sluice/server/metrics"
 )
@@ -29,86 +26,102 @@ const (
 type rateLimit struct {
 	Config
 	markers markers
+	calls   sync.Pool // of *rateLimitCall
 }
 
-// shouldRateLimit answers by the Ruleset if that has the request's domain. Otherwise it decides each descriptor separately: an allowed one is counted even if another is denied. A descriptor
-// without a key is OK and is not counted. The headers are those of the strictest decision. The answer is a RateLimitResponse, encoded or not.
-func (s *rateLimit) shouldRateLimit(ctx context.Context, req *ratelimitv3.RateLimitRequest) (any, error) {
-	if s.Rules != nil && len(req.GetDescriptors()) > 0 {
-		if set := s.Rules(); set != nil && set.config.Has(req.GetDomain()) {
-			return s.byRules(ctx, set, req)
+// A rateLimitCall has the memory that a call needs. Calls reuse it, as allocations would take longer than the decision.
+type rateLimitCall struct {
+	request rateLimitRequest
+	results []decide.Result
+	answer  keyAnswer
+}
+
+func (s *rateLimit) handle(ctx context.Context, decode func(any) error) ([]byte, error) {
+	c, ok := s.calls.Get().(*rateLimitCall)
+	if !ok {
+		c = &rateLimitCall{answer: keyAnswer{header: make(http.Header)}}
+	}
+	defer func() {
+		if !c.request.large { // else the pool would keep megabytes
+			s.calls.Put(c)
 		}
-	}
-	checks, positions, err := checksOf(req, s.Fields)
-	if err != nil {
-		return nil, s.reportInvalid(ctx, err)
-	}
-	results := make([]*decide.Result, len(req.GetDescriptors())) // nil for a descriptor without a key
-	if err := s.decideKeys(ctx, checks, positions, results); err != nil {
+	}()
+	if err := decode(&c.request); err != nil {
 		return nil, err
 	}
-	if s.Uncounted != nil && len(positions) < len(results) {
-		s.Uncounted.Add(metrics.NoRule, len(results)-len(positions))
+	resp, err := s.shouldRateLimit(ctx, c)
+	if err != nil {
+		return nil, err
 	}
-	return s.answer(results), nil
+	return resp.MarshalVT()
 }
 
-// answer returns the encoded answer for descriptors with these results, nil for one without a key.
-func (s *rateLimit) answer(results []*decide.Result) mem.Buffer {
-	var strictest *decide.Result
-	for _, r := range results {
-		if r != nil && stricter(r, strictest) {
-			strictest = r
-		}
+// shouldRateLimit answers by the Ruleset if that has the request's domain, and otherwise by the keys in the request.
+func (s *rateLimit) shouldRateLimit(ctx context.Context, c *rateLimitCall) (*envoyv1.RateLimitResponse, error) {
+	if c.request.tooLarge != nil {
+		return nil, s.reportInvalid(ctx, c.request.tooLarge)
 	}
-	if strictest == nil {
-		return encodeAnswer(ratelimitv3.RateLimitResponse_OK, results, nil, nil)
+	req := &c.request.RateLimitRequest
+	if set := s.ruleset(); set != nil && len(req.GetDescriptors()) > 0 && set.config.Has(text(req.GetDomain())) {
+		return s.byRules(ctx, set, req)
 	}
-	h, denial := s.forClient(withLongestWait(*strictest, results))
-	var body []byte
-	if denial.Code != "" {
-		body = denial.Body().Encode()
-	}
-	return encodeAnswer(limitCode(strictest.Allowed), results, h, body)
+	return s.byKeys(ctx, c, req)
 }
 
-// withLongestWait returns the strictest result, unless that is a denial and the request has used up another key for longer. That key
-// would deny the retry, so the denial has its numbers then.
-func withLongestWait(strictest decide.Result, all []*decide.Result) *decide.Result {
-	for _, r := range all {
-		if r != nil && !strictest.Allowed && r.Allowed && r.Remaining == 0 && r.Reset > waitOf(&strictest) {
-			why := strictest.Reason
-			strictest = *r
-			strictest.Allowed, strictest.Reason, strictest.RetryAfter = false, why, r.Reset
-		}
-	}
-	return &strictest
-}
-
-// decideKeys sets results[positions[i]] to the result of checks[i]. Malformed keys are denied without a call.
-func (s *rateLimit) decideKeys(ctx context.Context, checks []decide.Item, positions []int, results []*decide.Result) error {
-	var asked []decide.Item
-	var of []int
-	for i, c := range checks {
-		if !contract.ValidAPIKey(c.Key) {
-			results[positions[i]] = &unknownKey
-			continue
-		}
-		asked, of = append(asked, c), append(of, positions[i])
-	}
-	if len(asked) == 0 {
+// ruleset returns the Ruleset in force, nil if there is none.
+func (s *rateLimit) ruleset() *Ruleset {
+	if s.Rules == nil {
 		return nil
 	}
-	decided := make([]decide.Result, len(asked))
-	if i, err := s.decideEach(ctx, metrics.CheckBatch, asked, decided); i >= 0 {
-		return descriptorError(err, of[i])
-	} else if err != nil {
-		return err
+	return s.Rules()
+}
+
+// byKeys decides each descriptor by itself: an allowed one counts even if another is denied. A descriptor without a key is OK, and one with
+// a malformed key is denied. The answer is valid until c is used again.
+func (s *rateLimit) byKeys(ctx context.Context, c *rateLimitCall, req *envoyv1.RateLimitRequest) (*envoyv1.RateLimitResponse, error) {
+	switch {
+	case len(req.GetDomain()) == 0:
+		return nil, s.reportInvalid(ctx, invalid("domain", "is required"))
+	case len(req.GetDescriptors()) == 0:
+		return nil, s.reportInvalid(ctx, invalid("descriptors", "is required"))
 	}
-	for i := range decided {
-		results[of[i]] = &decided[i]
+	all := make([]*decide.Result, len(req.GetDescriptors()))         // nil for a descriptor without a key
+	items, positions := make([]decide.Item, 0, 1), make([]int, 0, 1) // positions has the index of each item's descriptor
+	keyless := 0
+	for i := range all {
+		item := decide.Item{HasCost: true, Explain: s.Fields, Period: true}
+		switch hasKey, err := readDescriptor(&item, req, i); {
+		case err != nil:
+			return nil, s.reportInvalid(ctx, err)
+		case !hasKey:
+			keyless++
+		case !contract.ValidAPIKey(item.Key):
+			all[i] = &unknownKey
+		default:
+			items, positions = append(items, item), append(positions, i)
+		}
 	}
-	return nil
+	if len(items) > 0 {
+		c.results = resize(c.results, len(items))
+		if failed, err := s.decideItems(ctx, s.methodOf(req), false, items, c.results); err != nil {
+			return nil, descriptorError(err, positions[failed])
+		}
+	}
+	for i, position := range positions {
+		all[position] = &c.results[i]
+	}
+	if s.Uncounted != nil && keyless > 0 {
+		s.Uncounted.Add(metrics.NoRule, keyless)
+	}
+	return c.answer.build(&s.Config, all), nil
+}
+
+// methodOf returns the method under which metrics and traces have a request with keys. Dashboards rely on it.
+func (s *rateLimit) methodOf(req *envoyv1.RateLimitRequest) metrics.Method {
+	if all := req.GetDescriptors(); len(all) == 1 && all[0].GetHitsAddend() == nil && !s.Fields && s.ruleset() == nil {
+		return metrics.Check
+	}
+	return metrics.CheckBatch
 }
 
 // descriptorError returns the error err of a single check as one of the descriptor i. If a field is not valid, the error has its path in Envoy's
@@ -126,82 +139,39 @@ func descriptorError(err error, i int) error {
 	return err
 }
 
-// checksOf returns a check for each descriptor with a key, and the index of that descriptor. The error names the field
-// that is not valid. explain asks for the windows.
-func checksOf(req *ratelimitv3.RateLimitRequest, explain bool) (checks []decide.Item, positions []int, err error) {
+// readDescriptor sets the key, tier and cost of item to those of the request's descriptor i. The error names the field that is not valid.
+func readDescriptor(item *decide.Item, req *envoyv1.RateLimitRequest, i int) (hasKey bool, err error) {
+	d := req.GetDescriptors()[i]
 	switch {
-	case req.GetDomain() == "":
-		return nil, nil, invalid("domain", "is required")
-	case len(req.GetDescriptors()) == 0:
-		return nil, nil, invalid("descriptors", "is required")
+	case d.GetLimit() != nil:
+		return false, invalid(pathOf(i)+".limit", "is not taken: limits are those of the policy")
+	case d.GetIsNegativeHits():
+		return false, invalid(pathOf(i)+".is_negative_hits", "is not taken: what was counted stays counted")
 	}
-	for i, d := range req.GetDescriptors() {
-		switch {
-		case d.GetLimit() != nil:
-			return nil, nil, invalid(pathOf(i)+".limit", "is not taken: limits are those of the policy")
-		case d.GetIsNegativeHits():
-			return nil, nil, invalid(pathOf(i)+".is_negative_hits", "is not taken: what was counted stays counted")
-		}
-		c, err := checkOf(d, i)
-		if err != nil {
-			return nil, nil, err
-		}
-		if c == nil {
-			continue
-		}
-		cost := max(1, req.GetHitsAddend())
-		if d.GetHitsAddend() != nil {
-			if d.GetHitsAddend().GetValue() > 1_000_000_000 {
-				return nil, nil, invalid(pathOf(i)+".hits_addend", "is above 1000000000")
-			}
-			cost = uint32(d.GetHitsAddend().GetValue())
-		}
-		c.Cost, c.HasCost, c.Explain, c.Period = cost, true, explain, true
-		checks, positions = append(checks, *c), append(positions, i)
-	}
-	return checks, positions, nil
-}
-
-// checkOf returns the check of a descriptor, nil if it has no key. i is the index of the descriptor, for errors.
-func checkOf(d *commonv3.RateLimitDescriptor, i int) (*decide.Item, error) {
-	c := new(decide.Item)
-	var hasKey, hasTier bool
+	hasTier := false
 	for j, e := range d.GetEntries() {
-		to, has := &c.Key, &hasKey
-		switch e.GetKey() {
+		to, has := &item.Key, &hasKey
+		switch string(e.GetKey()) {
 		case keyEntry:
 		case tierEntry:
-			to, has = &c.Tier, &hasTier
+			to, has = &item.Tier, &hasTier
 		default:
 			continue
 		}
 		if *has {
-			return nil, invalid(fmt.Sprintf("%s.entries[%d]", pathOf(i), j), "is the second of its kind")
+			return false, invalid(fmt.Sprintf("%s.entries[%d]", pathOf(i), j), "is the second of its kind")
 		}
-		*to, *has = e.GetValue(), true
+		*to, *has = text(e.GetValue()), true
 	}
-	if !hasKey {
-		return nil, nil //nolint:nilnil // there is nothing to check, and nothing wrong
+	item.Cost = max(1, req.GetHitsAddend())
+	if hits := d.GetHitsAddend(); hits != nil && hasKey {
+		if hits.GetValue() > 1_000_000_000 {
+			return false, invalid(pathOf(i)+".hits_addend", "is above 1000000000")
+		}
+		item.Cost = uint32(hits.GetValue())
 	}
-	return c, nil
+	return hasKey, nil
 }
 
 // pathOf returns the path of a descriptor, for errors.
 func pathOf(i int) string { return fmt.Sprintf("descriptors[%d]", i) }
-
-// stricter reports whether a is stricter than b, which may be nil. A denial is stricter than any allowed decision. Of
-// two denials the one with the longer wait is stricter, of two allowed decisions the one with fewer units left.
-func stricter(a, b *decide.Result) bool {
-	switch {
-	case b == nil:
-		return true
-	case a.Allowed != b.Allowed:
-		return b.Allowed
-	case !a.Allowed:
-		return waitOf(a) > waitOf(b)
-	}
-	return a.Remaining < b.Remaining
-}
-
-// waitOf returns how long a denied client must wait. If waiting does not help, the result is longer than any real wait.
-func waitOf(r *decide.Result) time.Duration { return cmp.Or(r.RetryAfter, math.MaxInt64) }

@@ -1,147 +1,122 @@
 package envoy
 
 import (
-	"context"
+	"bytes"
+	"fmt"
 	"unicode/utf8"
 
-	authv3 "github.com/envoyproxy/go-control-plane/envoy/service/auth/v3"
-	"google.golang.org/grpc"
-	"google.golang.org/grpc/mem"
 	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
+
+	envoyv1 "github.com/overten/sluice/proto/sluice/envoy/v1"
 )
 
-// An authzRequest is what a node needs of Envoy's CheckRequest. It reads the usual form by itself: protobuf would make a map of all
-// headers, which took a quarter of the time for a call.
-type authzRequest struct {
-	extensions map[string]string // of the route
-	headers    map[string]string // by their names in lower case; those that the node reads, or all
-	id         string            // Envoy's, for the request
+// The gRPC codec of package rpc hands a request its bytes, by UnmarshalBinary. The generated code parses a copy of them in place.
 
-	message authv3.CheckRequest // has the request if it has another form
+// authzRequest is a request of ext_authz.
+type authzRequest struct{ envoyv1.CheckRequest }
+
+// UnmarshalBinary parses b. It keeps no reference to b.
+func (r *authzRequest) UnmarshalBinary(b []byte) error {
+	return unmarshal(bytes.Clone(b), &r.CheckRequest)
 }
 
-// describeAuthz returns the generated description of the authorization service with a handler that takes an authzRequest.
-func describeAuthz() *grpc.ServiceDesc {
-	d := authv3.Authorization_ServiceDesc
-	d.HandlerType = (*any)(nil)
-	d.Methods = []grpc.MethodDesc{{
-		MethodName: d.Methods[0].MethodName,
-		Handler: func(srv any, ctx context.Context, decode func(any) error, _ grpc.UnaryServerInterceptor) (any, error) {
-			req := new(authzRequest)
-			if err := decode(req); err != nil {
-				return nil, err
-			}
-			if of := req.message.GetAttributes(); of != nil {
-				http := of.GetRequest().GetHttp()
-				req.extensions, req.headers, req.id = of.GetContextExtensions(), headersIn(http), http.GetId()
-			}
-			return srv.(*authz).check(ctx, req)
-		},
-	}}
-	return &d
+// rateLimitRequest is a request of the rate limit service. Unless it is large, it can be used again with its memory.
+type rateLimitRequest struct {
+	envoyv1.RateLimitRequest
+	encoded  []byte // the fields of a small message point into it
+	large    bool   // a message had more than maxSmall bytes
+	tooLarge error  // why the message was not parsed; nil if it was
 }
 
-// Message returns the message for requests that ReadUsual does not take.
-func (r *authzRequest) Message() proto.Message { return &r.message }
+// maxSmall is the size in bytes up to which a request cannot have too many descriptors or entries: each takes two bytes at least.
+const maxSmall = 2 * maxDescriptors
 
-// ReadUsual reads an encoded CheckRequest, and frees it. It returns false, and leaves r empty, if b has another form than the usual:
-// then it has the headers in a list, text that is no UTF-8, or is no such message.
-func (r *authzRequest) ReadUsual(b mem.Buffer) bool {
-	r.extensions, r.headers = make(map[string]string), make(map[string]string)
-	if !eachPart(b.ReadOnlyData(), func(number protowire.Number, part []byte) bool { return number != 1 || r.readAttributes(part) }) {
-		r.extensions, r.headers, r.id = nil, nil, ""
-		return false
+// UnmarshalBinary parses b in place of the last message, or sets tooLarge. It keeps no reference to b.
+func (r *rateLimitRequest) UnmarshalBinary(b []byte) error {
+	if len(b) <= maxSmall {
+		r.ResetVT()
+		r.encoded = append(r.encoded[:0], b...)
+		return unmarshal(r.encoded, &r.RateLimitRequest)
 	}
-	b.Free()
-	return true
-}
-
-// readAttributes reads an AttributeContext.
-func (r *authzRequest) readAttributes(b []byte) bool {
-	return eachPart(b, func(number protowire.Number, part []byte) bool {
-		switch number {
-		case 4: // request
-			return eachPart(part, func(number protowire.Number, part []byte) bool { return number != 2 || r.readHTTP(part) })
-		case 10: // context_extensions
-			return readEntry(r.extensions, part, func([]byte) bool { return true })
-		}
-		return true
-	})
-}
-
-// readHTTP reads an HttpRequest.
-func (r *authzRequest) readHTTP(b []byte) bool {
-	return eachPart(b, func(number protowire.Number, part []byte) bool {
-		switch number {
-		case 1: // id
-			r.id = string(part)
-			return utf8.Valid(part)
-		case 3: // headers
-			return readEntry(r.headers, part, isRead)
-		case 13: // header_map
-			return false
-		}
-		return true
-	})
-}
-
-// isRead reports whether the node may read a header of that name: one for the request's id or trace, or one as long as those for keys.
-func isRead(name []byte) bool {
-	switch string(name) {
-	case "x-request-id", "traceparent", "tracestate":
-		return true
+	if r.large, r.tooLarge = true, checkSize(b); r.tooLarge != nil {
+		return nil // gRPC would report an error from here as INTERNAL
 	}
-	return len(name) == len("authorization") || len(name) == len("x-api-key")
+	return proto.Unmarshal(b, &r.RateLimitRequest) // it stops where checkSize does; the generated parser reads past some malformed fields
 }
 
-// readEntry adds an entry of a map to m if its key is wanted. It returns false if it is no such entry.
-func readEntry(m map[string]string, b []byte, wanted func(key []byte) bool) bool {
-	var key, value []byte
-	ok := eachPart(b, func(number protowire.Number, part []byte) bool {
-		switch number {
-		case 1:
-			key = part
-		case 2:
-			value = part
-		}
-		return true
-	})
-	if ok && wanted(key) {
-		m[string(key)] = string(value)
-		return utf8.Valid(key) && utf8.Valid(value)
+// generatedMessage is a message of package envoyv1.
+type generatedMessage interface {
+	proto.Message
+	UnmarshalVTUnsafe(b []byte) error
+}
+
+// unmarshal parses b into m, which may share b's memory afterwards. Protobuf's own parser has the last word on a message that the generated
+// one refuses: it skips a field of the wrong type, for example.
+func unmarshal(b []byte, m generatedMessage) error {
+	if m.UnmarshalVTUnsafe(b) == nil {
+		return nil
 	}
-	return ok
+	return proto.Unmarshal(b, m)
 }
 
-// eachPart calls f for every text or message in the message b until f returns false. It returns false then, and if b is no message.
-func eachPart(b []byte, f func(protowire.Number, []byte) bool) bool {
-	return eachField(b, func(number protowire.Number, _ uint64, part []byte) bool { return part == nil || f(number, part) })
+// substitute is ASCII's character for one that cannot be shown. No valid key has it.
+const substitute = 0x1a
+
+// text returns a copy of a request's field as valid UTF-8, with substitute for each byte that is not.
+func text(field []byte) string {
+	if utf8.Valid(field) {
+		return string(field)
+	}
+	valid := bytes.Clone(field)
+	for rest := valid; len(rest) > 0; {
+		r, size := utf8.DecodeRune(rest)
+		if r == utf8.RuneError && size == 1 {
+			rest[0] = substitute
+		}
+		rest = rest[size:]
+	}
+	return string(valid)
 }
 
-// eachField calls f for every field of the message b until f returns false: with a number, or with a text or message, which is not nil. It
-// returns false then, and if b is no message or has other kinds of fields.
-func eachField(b []byte, f func(number protowire.Number, varint uint64, part []byte) bool) bool {
+// A request may have so many descriptors, and so many entries in all of them. Envoy sends a descriptor for each of its configured actions. The many
+// that fit into a message would hold up the calls of others, and take a hundred times its memory.
+const (
+	maxDescriptors = 1000
+	maxEntries     = 100_000
+)
+
+// checkSize returns an error if an encoded RateLimitRequest has too many descriptors or entries.
+func checkSize(b []byte) error {
+	descriptors, entries := 0, 0
+	eachOf(b, 2, func(descriptor []byte) {
+		descriptors++
+		eachOf(descriptor, 1, func([]byte) { entries++ })
+	})
+	switch {
+	case descriptors > maxDescriptors:
+		return invalid("descriptors", fmt.Sprintf("has %d items, must have at most %d", descriptors, maxDescriptors))
+	case entries > maxEntries:
+		return invalid("descriptors", fmt.Sprintf("have %d entries in all, must have at most %d", entries, maxEntries))
+	}
+	return nil
+}
+
+// eachOf calls f with each field of that number that holds bytes, whatever fields are between them.
+func eachOf(b []byte, number protowire.Number, f func(part []byte)) {
 	for len(b) > 0 {
-		number, typ, n := protowire.ConsumeTag(b)
-		if n < 0 {
-			return false
+		of, typ, tag := protowire.ConsumeTag(b)
+		if tag < 0 {
+			return
 		}
-		b = b[n:]
-		var varint uint64
-		var part []byte
-		switch typ {
-		case protowire.VarintType:
-			varint, n = protowire.ConsumeVarint(b)
-		case protowire.BytesType:
-			part, n = protowire.ConsumeBytes(b)
-		default:
-			return false
+		length := protowire.ConsumeFieldValue(of, typ, b[tag:])
+		if length < 0 {
+			return
 		}
-		if n < 0 || !f(number, varint, part) {
-			return false
+		if of == number && typ == protowire.BytesType {
+			part, _ := protowire.ConsumeBytes(b[tag:])
+			f(part)
 		}
-		b = b[n:]
+		b = b[tag+length:]
 	}
-	return true
 }

@@ -5,12 +5,13 @@ import (
 	"log/slog"
 	"sync"
 
-	commonv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/common/ratelimit/v3"
 	ratelimitv3 "github.com/envoyproxy/go-control-plane/envoy/service/ratelimit/v3"
+	typev3 "github.com/envoyproxy/go-control-plane/envoy/type/v3"
 	"google.golang.org/protobuf/types/known/structpb"
 
 	"github.com/overten/sluice/limiter"
 	"github.com/overten/sluice/limiter/policy"
+	envoyv1 "github.com/overten/sluice/proto/sluice/envoy/v1"
 	"github.com/overten/sluice/server/envoy/rules"
 	"github.com/overten/sluice/server/metrics"
 )
@@ -84,11 +85,11 @@ const overrideLabel = "(request)"
 
 // override returns the rule for a limit that the descriptor at the path at brings. matched is the rule of the files for it, nil if there is
 // none. The error names the field that is not valid.
-func (s *Ruleset) override(domain string, limit *commonv3.RateLimitDescriptor_RateLimitOverride, matched *activeRule, at string) (*activeRule, error) {
+func (s *Ruleset) override(domain string, limit *envoyv1.Override, matched *activeRule, at string) (*activeRule, error) {
 	unit := ratelimitv3.RateLimitResponse_RateLimit_Unit(limit.GetUnit()) // it has the same numbers, and WEEK too
 	r := &rules.Rule{Domain: domain, Path: overrideLabel, Limit: limit.GetRequestsPerUnit(), Unit: rules.ParseUnit(unit.String())}
 	if r.Unit == 0 {
-		return nil, invalid(at+".limit.unit", "must be from SECOND to YEAR, is "+limit.GetUnit().String())
+		return nil, invalid(at+".limit.unit", "must be from SECOND to YEAR, is "+typev3.RateLimitUnit(limit.GetUnit()).String())
 	}
 	if times := limit.GetUnitMultiplier(); times != nil {
 		if times.GetValue() == 0 {

@@ -4,12 +4,11 @@ import (
 	"math"
 	"time"
 
-	commonv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/common/ratelimit/v3"
-	ratelimitv3 "github.com/envoyproxy/go-control-plane/envoy/service/ratelimit/v3"
 	"google.golang.org/protobuf/types/known/durationpb"
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	"github.com/overten/sluice/limiter"
+	envoyv1 "github.com/overten/sluice/proto/sluice/envoy/v1"
 	"github.com/overten/sluice/server/decide"
 	"github.com/overten/sluice/server/envoy/rules"
 	"github.com/overten/sluice/server/metrics"
@@ -34,21 +33,22 @@ type ruling struct {
 }
 
 // rulingOf returns what is to be decided for d, a descriptor of req that is at the path at. The error names the field that is not valid.
-func (s *rateLimit) rulingOf(set *Ruleset, req *ratelimitv3.RateLimitRequest, d *commonv3.RateLimitDescriptor, at string) (r ruling, err error) {
+func (s *rateLimit) rulingOf(set *Ruleset, req *envoyv1.RateLimitRequest, d *envoyv1.Descriptor, at string) (r ruling, err error) {
 	r.entries = make([]rules.Entry, len(d.GetEntries()))
 	for i, e := range d.GetEntries() {
-		r.entries[i] = rules.Entry{Key: e.GetKey(), Value: e.GetValue()}
+		r.entries[i] = rules.Entry{Key: text(e.GetKey()), Value: text(e.GetValue())}
 	}
-	found := set.config.Find(req.GetDomain(), r.entries)
+	domain := text(req.GetDomain())
+	found := set.config.Find(domain, r.entries)
 	r.activeRule, r.matched = set.rules[found], found
 	if d.GetLimit() != nil {
-		if r.activeRule, err = set.override(req.GetDomain(), d.GetLimit(), r.activeRule, at); err != nil {
+		if r.activeRule, err = set.override(domain, d.GetLimit(), r.activeRule, at); err != nil {
 			return r, err
 		}
 		found = nil
 	}
 	if r.activeRule == nil {
-		set.unruled[req.GetDomain()].Add(metrics.NoRule, 1)
+		set.unruled[domain].Add(metrics.NoRule, 1)
 		return r, nil
 	}
 	hits := uint64(max(1, req.GetHitsAddend()))
@@ -57,7 +57,7 @@ func (s *rateLimit) rulingOf(set *Ruleset, req *ratelimitv3.RateLimitRequest, d 
 	}
 	r.hits, r.negative = limiter.Cost(min(hits, uint64(limiter.MaxCost))), d.GetIsNegativeHits()
 	r.looks = hits == 0 && !r.negative
-	r.key = s.Decider.Hasher.Rule(rules.AppendHistory(nil, req.GetDomain(), found, r.Unit, r.entries))
+	r.key = s.Decider.Hasher.Rule(rules.AppendHistory(nil, domain, found, r.Unit, r.entries))
 	return r, nil
 }
 
@@ -111,8 +111,8 @@ func (r *ruling) count(hide func(string) string) {
 }
 
 // status returns the answer for the descriptor.
-func (r *ruling) status() *ratelimitv3.RateLimitResponse_DescriptorStatus {
-	s := &ratelimitv3.RateLimitResponse_DescriptorStatus{Code: ratelimitv3.RateLimitResponse_OK}
+func (r *ruling) status() *envoyv1.DescriptorStatus {
+	s := &envoyv1.DescriptorStatus{Code: envoyv1.Code_CODE_OK}
 	switch {
 	case r.activeRule == nil:
 		return s
@@ -120,9 +120,9 @@ func (r *ruling) status() *ratelimitv3.RateLimitResponse_DescriptorStatus {
 		s.LimitRemaining = math.MaxUint32
 		return s
 	case r.over && !r.Shadow:
-		s.Code = ratelimitv3.RateLimitResponse_OVER_LIMIT
+		s.Code = envoyv1.Code_CODE_OVER_LIMIT
 	}
-	s.CurrentLimit = &ratelimitv3.RateLimitResponse_RateLimit{Name: r.Name, RequestsPerUnit: r.Limit, Unit: envoyUnits[r.Unit.Base()]}
+	s.CurrentLimit = &envoyv1.RateLimit{Name: r.Name, RequestsPerUnit: r.Limit, Unit: envoyUnits[r.Unit.Base()]}
 	if times := r.Unit.Multiplier(); times > 1 {
 		s.CurrentLimit.UnitMultiplier = wrapperspb.UInt32(times)
 	}
@@ -131,12 +131,12 @@ func (r *ruling) status() *ratelimitv3.RateLimitResponse_DescriptorStatus {
 	return s
 }
 
-var envoyUnits = map[rules.Unit]ratelimitv3.RateLimitResponse_RateLimit_Unit{
-	rules.Second: ratelimitv3.RateLimitResponse_RateLimit_SECOND,
-	rules.Minute: ratelimitv3.RateLimitResponse_RateLimit_MINUTE,
-	rules.Hour:   ratelimitv3.RateLimitResponse_RateLimit_HOUR,
-	rules.Day:    ratelimitv3.RateLimitResponse_RateLimit_DAY,
-	rules.Week:   ratelimitv3.RateLimitResponse_RateLimit_WEEK,
-	rules.Month:  ratelimitv3.RateLimitResponse_RateLimit_MONTH,
-	rules.Year:   ratelimitv3.RateLimitResponse_RateLimit_YEAR,
+var envoyUnits = map[rules.Unit]envoyv1.Unit{
+	rules.Second: envoyv1.Unit_UNIT_SECOND,
+	rules.Minute: envoyv1.Unit_UNIT_MINUTE,
+	rules.Hour:   envoyv1.Unit_UNIT_HOUR,
+	rules.Day:    envoyv1.Unit_UNIT_DAY,
+	rules.Week:   envoyv1.Unit_UNIT_WEEK,
+	rules.Month:  envoyv1.Unit_UNIT_MONTH,
+	rules.Year:   envoyv1.Unit_UNIT_YEAR,
 }

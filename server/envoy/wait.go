@@ -88,6 +88,6 @@ func (s *rateLimit) findWaitsOfCharges(ctx context.Context, all []ruling) error 
 // checkRule decides one item.
 func (s *rateLimit) checkRule(ctx context.Context, item decide.Item) (decide.Result, error) {
 	var results [1]decide.Result
-	_, err := s.decideEach(ctx, metrics.CheckBatch, []decide.Item{item}, results[:])
+	_, err := s.decideItems(ctx, metrics.CheckBatch, false, []decide.Item{item}, results[:])
 	return results[0], err
 }

@@ -2,6 +2,7 @@ package rpc
 
 import (
 	"context"
+	stdencoding "encoding"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/encoding"
@@ -99,8 +100,7 @@ func checkCount(method metrics.Method, b []byte) error {
 
 // codec is protobuf's, with two differences. It hands our own requests to their handlers even if they do not parse, since
 // grpc would answer INTERNAL before any handler runs, and with the bytes that they came in. And it writes an answer that is
-// a mem.Buffer as it is. In requests of other services it makes text legible, as what a gateway's client sends as a key
-// may be no UTF-8.
+// a mem.Buffer as it is. A request of another service gets its bytes if it has UnmarshalBinary.
 type codec struct{ encoding.CodecV2 }
 
 func newCodec() codec { return codec{encoding.GetCodecV2("proto")} }
@@ -122,28 +122,12 @@ func (c codec) Unmarshal(data mem.BufferSlice, v any) error {
 		in.receive(join(data))
 		return nil
 	}
-	if r, ok := v.(reader); ok {
+	if in, ok := v.(stdencoding.BinaryUnmarshaler); ok {
 		b := join(data)
-		if r.ReadUsual(b) {
-			return nil
-		}
-		b.Free()
-		v = r.Message()
+		defer b.Free()
+		return in.UnmarshalBinary(b.ReadOnlyData())
 	}
-	err := c.CodecV2.Unmarshal(data, v)
-	if m, ok := v.(proto.Message); ok && err != nil {
-		if b := data.Materialize(); legible(m.ProtoReflect().Descriptor(), b) {
-			return proto.Unmarshal(b, m)
-		}
-	}
-	return err
-}
-
-// A reader is a request of another service that reads its usual form by itself.
-type reader interface {
-	// ReadUsual returns false if b has another form, which Message is for. Otherwise it owns b, and has to free it.
-	ReadUsual(b mem.Buffer) bool
-	Message() proto.Message
+	return c.CodecV2.Unmarshal(data, v)
 }
 
 // rawMessage is the part that all requests have: the bytes of the message, which parsed strings may share, and why it could not be parsed.
