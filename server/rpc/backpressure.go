@@ -4,6 +4,7 @@ import (
 	"context"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/overten/sluice/internal/rpcerror"
 )
@@ -65,4 +66,28 @@ func (unreadPool) Get(length int) *[]byte { return buffers.Get(length) }
 func (p unreadPool) Put(b *[]byte) {
 	p.conn.addUnread(-cap(*b))
 	buffers.Put(b)
+}
+
+// A write is blocked when blockedAfterReads reads in a row fall into it. The connection then reads once in each maxReadPause, as grpc
+// must see a slow client's replies to pings.
+const (
+	blockedAfterReads = 8
+	maxReadPause      = 10 * time.Second
+)
+
+// awaitWrite is called before each read, and waits while a write is blocked. grpc itself stops reading only when 10,000 frames wait:
+// three clients that sent and cancelled calls, and read nothing, made a node take 150 MiB in place of 58.
+func (c *fairConn) awaitWrite() {
+	writes := c.writes.Load()
+	if writes%2 == 0 || writes != c.seenWrites {
+		c.seenWrites, c.readsInWrite = writes, 0
+		return
+	}
+	if c.readsInWrite++; c.readsInWrite < blockedAfterReads {
+		return
+	}
+	began := time.Now()
+	for pause := time.Millisecond; c.writes.Load() == writes && time.Since(began) < maxReadPause; pause = min(2*pause, 50*time.Millisecond) {
+		time.Sleep(pause)
+	}
 }

@@ -56,7 +56,10 @@ type fairConn struct {
 	chunk int  // bytes to read at once
 	more  bool // the last read was full: there may be more
 
-	writing atomic.Bool
+	writes       atomic.Uint64 // starts and ends of writes: odd during one
+	seenWrites   uint64        // writes at the last read
+	readsInWrite int           // reads in a row that fell into the same write
+
 	written atomic.Int64 // bytes
 	unread  unread
 	flow    flow // of its batches
@@ -68,6 +71,7 @@ func (c *fairConn) Read(p []byte) (int, error) {
 			c.buf = make([]byte, 2*len(c.buf))
 			c.r, c.w = 0, 0
 		}
+		c.awaitWrite()
 		c.letOthersRun(len(p))
 		if len(p) >= min(len(c.buf), c.chunk) {
 			n, err := c.Conn.Read(p)
@@ -107,9 +111,9 @@ func nextChunk(chunk int, others time.Duration) int {
 }
 
 func (c *fairConn) Write(p []byte) (int, error) {
-	c.writing.Store(true)
+	c.writes.Add(1)
 	n, err := c.Conn.Write(p)
-	c.writing.Store(false)
+	c.writes.Add(1)
 	c.written.Add(int64(n))
 	return n, err
 }

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/overten/sluice/server/decide"
@@ -88,6 +89,34 @@ func TestConnectionsTakeTurns(t *testing.T) {
 			t.Errorf("read %d takes %d bytes after %d", i+1, n, f.asked[i])
 		}
 	}
+}
+
+func TestABlockedWritePausesReads(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := &flood{stuck: make(chan struct{})}
+		c := accept(t, f)
+		go c.Write([]byte("answer"))
+		synctest.Wait()
+		read := func(times int) time.Duration {
+			began := time.Now()
+			for range times {
+				if _, err := c.Read(make([]byte, readBuffer)); err != nil {
+					t.Fatal(err)
+				}
+			}
+			return time.Since(began).Truncate(time.Second)
+		}
+		if took := read(8); took != 0 {
+			t.Errorf("the first reads waited for %v", took)
+		}
+		if took := read(3); took != 30*time.Second {
+			t.Errorf("three further reads took %v, want 10 s each", took)
+		}
+		time.AfterFunc(time.Second, func() { close(f.stuck) })
+		if took := read(100); took != time.Second {
+			t.Errorf("reads waited for %v, want the second until the write ended", took)
+		}
+	})
 }
 
 // A payload that has begun starts no further calls: it takes no turns, and as much as there is.

@@ -78,7 +78,7 @@ func (s *connections) stalled(shutdown bool) (stalled []*fairConn) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for c, p := range s.open {
-		writing, written := c.writing.Load(), c.written.Load()
+		writing, written := c.writes.Load()%2 == 1, c.written.Load()
 		waiting := writing || c.unread.bytes.Load() > 0
 		if !waiting || written-p.written >= minProgress {
 			s.open[c] = progress{written: written}
