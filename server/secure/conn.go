@@ -15,7 +15,7 @@ import (
 const userTimeout = 20 * time.Second
 
 // A conn is a connection of a Limited. It counts until it is closed, and shows its port's guard whether the client speaks TLS.
-// Without it nothing would bound the connections of a port, each of which takes a file descriptor and memory, and an operator
+// Without it nothing would bound the connections of a port, each of which takes a file descriptor and some 28 KiB, and an operator
 // would not learn which callers speak the wrong protocol.
 type conn struct {
 	net.Conn

@@ -11,7 +11,8 @@ import (
 )
 
 // A clientConn is a client's end of a connection that the client can replace: grpc reads a GOAWAY frame as if the server had sent
-// it, finishes the calls under way, and opens another connection for further ones.
+// it, finishes the calls under way, and opens another connection for further ones. Without it a change of certificates would fail
+// those calls.
 type clientConn struct {
 	net.Conn
 	follower secure.Follower

@@ -11,7 +11,8 @@ import (
 const reason = "the certificates of this connection are outdated: connect anew"
 
 // A serverConn is a server's end of a connection whose client can be asked to connect anew. grpc can do that
-// to all connections of a server at once only, so the frame is put between those that grpc writes.
+// to all connections of a server at once only, so the frame is put between those that grpc writes. Without it a withdrawn
+// certificate would stay good while its connection is open, or closing that would fail the calls under way.
 //
 // It is in one of three states: GOAWAY is not wanted; wanted, while a frame was written in part; sent. Only
 // Write and leave, one at a time, lead from one to the next.
