@@ -30,6 +30,7 @@ type Call struct {
 	began    limiter.Instant
 	wall     time.Time       // when it began
 	deadline limiter.Instant // 0 until it is needed
+	followUp bool            // see followup.go
 
 	deferred []deferred // items that the cluster is to decide
 	permits  permits    // of the decisions of this node

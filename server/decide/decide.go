@@ -288,7 +288,7 @@ func (c *Call) record(it *resolved, item *Item, r *Result, by decidedBy) {
 	if it.period {
 		r.Per = it.periodOf(r)
 	}
-	if by.overruled {
+	if by.overruled || c.followUp {
 		return
 	}
 	passes, why, wait := r.Verdict()

@@ -148,18 +148,6 @@ func (c *Call) Release(leaseID string, cost *uint32) (*Lease, error) {
 	return c.askOnce(call)
 }
 
-// GiveBack takes units of a key out of its windows again that were admitted in the last per: see limiter.Table.GiveBack. No metric counts
-// it as a call. It blocks until the deadline of ctx at most.
-func (s *Service) GiveBack(ctx context.Context, k limiter.Key, units limiter.Cost, per time.Duration) error {
-	c := Call{service: s, ctx: ctx}
-	c.began, c.wall = s.Clock()
-	_, err := c.askOnce(&peer.Call{
-		Kind: peer.Release, Key: k, HasCost: true, Cost: uint32(units), TTL: per,
-		Ref: limiter.LeaseRef{Key: k, Run: limiter.RunHashOf(rand.Uint64(), rand.Uint64()), Nonce: rand.Uint64(), NoSlot: true},
-	})
-	return err
-}
-
 // askOnce has the cluster decide one release.
 func (c *Call) askOnce(call *peer.Call) (*Lease, error) {
 	var results [1]Result

@@ -136,7 +136,7 @@ func (s *authz) decideRequest(ctx context.Context, id string, item decide.Item) 
 		method = metrics.Acquire
 	}
 	c := s.Decider.Begin(ctx, method, id)
-	defer sendRequestID(ctx, &c, false, &err) // else the answer has it
+	defer sendRequestID(ctx, &c, true, &err)
 	defer c.End(&err)
 	return c.One(item)
 }

@@ -55,7 +55,7 @@ func (m *markers) has(marker limiter.Key, now time.Time) bool {
 // settleBudgets marks the rules that the request looks at, and has hits that do not fit a budget take what is left. All rulings
 // must be decided. With together, a report that one budget refuses still counts on its other budgets.
 func (s *rateLimit) settleBudgets(ctx context.Context, all []ruling, together bool) error {
-	overdrawn := false
+	overdrawn, known := false, make(map[limiter.Key]bool)
 	for i := range all {
 		r := &all[i]
 		if r.activeRule == nil || r.Unlimited || r.charge {
@@ -64,7 +64,7 @@ func (s *rateLimit) settleBudgets(ctx context.Context, all []ruling, together bo
 		if r.looks && s.markers.due(s.markerOf(r), s.Decider.Now()) {
 			s.askMarker(ctx, r, 1)
 		}
-		if r.over && r.hits > 1 && (r.left > 0 || together) && s.isBudget(ctx, r) {
+		if r.over && r.hits > 1 && (r.left > 0 || together) && s.isBudget(ctx, r, known) {
 			overdrawn = true
 			if err := s.takeRest(ctx, r); err != nil {
 				return err
@@ -72,7 +72,7 @@ func (s *rateLimit) settleBudgets(ctx context.Context, all []ruling, together bo
 		}
 	}
 	for i := range all {
-		if r := &all[i]; overdrawn && r.withheld > 0 && s.isBudget(ctx, r) {
+		if r := &all[i]; overdrawn && r.withheld > 0 && s.isBudget(ctx, r, known) {
 			r.hits = r.withheld
 			if err := s.takeRest(ctx, r); err != nil {
 				return err
@@ -87,9 +87,17 @@ func (s *rateLimit) markerOf(r *ruling) limiter.Key {
 	return s.Decider.Hasher.Rule(rules.AppendMarker(nil, r.Domain, r.matched, r.entries))
 }
 
-// isBudget reports whether any node has had a look at the ruling's rule within budgetPeriod.
-func (s *rateLimit) isBudget(ctx context.Context, r *ruling) bool {
-	return s.markers.has(s.markerOf(r), s.Decider.Now()) || s.askMarker(ctx, r, 0)
+// isBudget reports whether any node has had a look at the ruling's rule within budgetPeriod. known has the answers that the request has
+// got so far, by marker: it may have a thousand descriptors of one rule.
+func (s *rateLimit) isBudget(ctx context.Context, r *ruling, known map[limiter.Key]bool) bool {
+	marker := s.markerOf(r)
+	if s.markers.has(marker, s.Decider.Now()) {
+		return true
+	}
+	if _, ok := known[marker]; !ok {
+		known[marker] = s.askMarker(ctx, r, 0)
+	}
+	return known[marker]
 }
 
 // askMarker counts cost for the marker of the ruling's rule, and reports whether the marker has any units. It returns false if no node
@@ -104,7 +112,7 @@ func (s *rateLimit) askMarker(ctx context.Context, r *ruling, cost limiter.Cost)
 		ctx, cancel = context.WithTimeout(ctx, time.Until(deadline)/2)
 		defer cancel()
 	}
-	d, err := s.checkRule(ctx, decide.Item{Rule: &decide.Rule{Key: s.markerOf(r), Tier: tier}, Cost: uint32(cost), Explain: true})
+	d, err := s.Decider.CheckRule(ctx, decide.Item{Rule: &decide.Rule{Key: s.markerOf(r), Tier: tier}, Cost: uint32(cost), Explain: true})
 	return err == nil && len(d.Windows) > 0 && d.Windows[0].Used > 0
 }
 
@@ -113,7 +121,7 @@ func (s *rateLimit) askMarker(ctx context.Context, r *ruling, cost limiter.Cost)
 func (s *rateLimit) takeRest(ctx context.Context, r *ruling) error {
 	for try := 0; try < maxTakes && r.left > 0; try++ {
 		cost := min(r.hits, limiter.Cost(r.left))
-		d, err := s.checkRule(ctx, decide.Item{Rule: &decide.Rule{Key: r.key, Tier: r.tier}, Cost: uint32(cost)})
+		d, err := s.Decider.CheckRule(ctx, decide.Item{Rule: &decide.Rule{Key: r.key, Tier: r.tier}, Cost: uint32(cost)})
 		if err != nil {
 			return err
 		}

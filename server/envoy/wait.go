@@ -7,7 +7,6 @@ import (
 
 	"github.com/overten/sluice/server/decide"
 	"github.com/overten/sluice/server/envoy/rules"
-	"github.com/overten/sluice/server/metrics"
 )
 
 // longestRefusal returns the ruling that refuses the request for the longest time, nil if the request may pass. Quotas refuse only if
@@ -74,7 +73,7 @@ func (s *rateLimit) findWaitsOfCharges(ctx context.Context, all []ruling) error 
 		if err != nil {
 			return err
 		}
-		d, err := s.checkRule(ctx, decide.Item{Rule: &decide.Rule{Key: r.key, Tier: tier}})
+		d, err := s.Decider.CheckRule(ctx, decide.Item{Rule: &decide.Rule{Key: r.key, Tier: tier}})
 		if err != nil {
 			return err
 		}
@@ -83,11 +82,4 @@ func (s *rateLimit) findWaitsOfCharges(ctx context.Context, all []ruling) error 
 		}
 	}
 	return nil
-}
-
-// checkRule decides one item.
-func (s *rateLimit) checkRule(ctx context.Context, item decide.Item) (decide.Result, error) {
-	var results [1]decide.Result
-	_, err := s.decideItems(ctx, metrics.CheckBatch, false, []decide.Item{item}, results[:])
-	return results[0], err
 }

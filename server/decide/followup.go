@@ -1,0 +1,36 @@
+package decide
+
+import (
+	"context"
+	"math"
+	"math/rand/v2"
+	"time"
+
+	"github.com/overten/sluice/cluster/peer"
+	"github.com/overten/sluice/limiter"
+)
+
+// A port may need more of the cluster for a rule than the decision of its call. Such a follow-up is no request of a client, so metrics, log and
+// traces do not have it. It blocks until the deadline of its context at most.
+
+func (s *Service) beginFollowUp(ctx context.Context) Call {
+	c := Call{service: s, ctx: ctx, rules: s.rules.Load(), permits: permits{until: math.MaxInt64}, followUp: true}
+	c.began, c.wall = s.Clock()
+	return c
+}
+
+// CheckRule decides an item with a Rule as a follow-up.
+func (s *Service) CheckRule(ctx context.Context, item Item) (Result, error) {
+	c := s.beginFollowUp(ctx)
+	return c.One(item)
+}
+
+// GiveBack takes units of a key out of its windows again that were admitted in the last per: see limiter.Table.GiveBack.
+func (s *Service) GiveBack(ctx context.Context, k limiter.Key, units limiter.Cost, per time.Duration) error {
+	c := s.beginFollowUp(ctx)
+	_, err := c.askOnce(&peer.Call{
+		Kind: peer.Release, Key: k, HasCost: true, Cost: uint32(units), TTL: per,
+		Ref: limiter.LeaseRef{Key: k, Run: limiter.RunHashOf(rand.Uint64(), rand.Uint64()), Nonce: rand.Uint64(), NoSlot: true},
+	})
+	return err
+}
