@@ -7,45 +7,70 @@ package answer
 import (
 	"math/rand/v2"
 	"net/http"
+	"slices"
+	"strconv"
+	"time"
 
+	"github.com/overten/sluice/limiter"
 	"github.com/overten/sluice/limiter/contract"
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
 	"github.com/overten/sluice/server/decide"
 )
 
-// Headers writes the headers of results. Service is required.
+// A Header is one header, with its name as net/http spells it. Headers are lists, as a map would take a twentieth of the time for a call of Envoy.
+type Header struct{ Name, Value string }
+
+// Set sets headers in h.
+func Set(h http.Header, headers []Header) {
+	values := make([]string, len(headers))
+	for i, header := range headers {
+		values[i] = header.Value
+		h[header.Name] = values[i : i+1 : i+1]
+	}
+}
+
+// Headers makes the headers of results. Service is required. Its methods append to the list that they get, and return that.
 type Headers struct {
 	Service *decide.Service
-	Fields  bool // also write RateLimit and RateLimit-Policy of the IETF's draft, for results that have their windows
+	Fields  bool // also RateLimit and RateLimit-Policy of the IETF's draft, for results that have their windows
 }
 
-// Set sets X-RateLimit-* and Retry-After as r says. If no window was consulted, as for an unknown key, there are no X-RateLimit-*.
-func (w Headers) Set(h http.Header, r *decide.Result) {
+// Append appends X-RateLimit-* and Retry-After as r says. If no window was consulted, as for an unknown key, there are no X-RateLimit-*.
+func (w Headers) Append(to []Header, r *decide.Result) []Header {
 	if r.Limit > 0 {
-		contract.RateLimit{Limit: r.Limit, Remaining: r.Remaining, Reset: r.Reset, RetryAfter: r.RetryAfter}.Set(h, w.Service.Now())
+		to = appendNumbers(to, r.Limit, r.Remaining, r.ResetUnix)
 	}
 	if w.Fields {
-		setFields(h, r)
+		to = appendFields(to, r.Windows, r.RetryAfter)
 	}
-	if r.Lease != nil && r.Lease.RetryAfter > 0 {
-		contract.SetRetryAfter(h, r.Lease.RetryAfter)
-	}
+	_, _, wait := r.Verdict()
+	return appendWait(to, max(wait, r.RetryAfter))
 }
 
-// SetDefaults sets X-RateLimit-* for an answer without a decision: those of an unused key in the default tier, if there is one.
-func (w Headers) SetDefaults(h http.Header) {
+// AppendDefaults appends X-RateLimit-* for an answer without a decision: those of an unused key in the default tier, if there is one.
+func (w Headers) AppendDefaults(to []Header) []Header {
 	if limit := w.Service.DefaultLimit(); limit > 0 {
-		contract.RateLimit{Limit: limit, Remaining: limit}.Set(h, w.Service.Now())
+		to = appendNumbers(to, limit, limit, contract.RateLimit{}.ResetUnix(w.Service.Now()))
 	}
+	return to
 }
 
-// ForClient sets all headers that the API's client gets with r, the defaults if no window was consulted. It returns the error that the
-// client gets, which has no Code if the request may pass.
-func (w Headers) ForClient(h http.Header, r *decide.Result) (denial contract.Error) {
-	if r.Limit == 0 {
-		w.SetDefaults(h)
+// AppendWindow is Append for a limit that a port has worked out by itself, which may be 0.
+func (w Headers) AppendWindow(to []Header, of limiter.WindowState) []Header {
+	to = appendNumbers(to, of.Limit, of.Remaining, contract.RateLimit{Reset: of.Reset}.ResetUnix(w.Service.Now()))
+	if w.Fields {
+		to = appendFields(to, []limiter.WindowState{of}, 0)
 	}
-	w.Set(h, r)
+	return appendWait(to, of.RetryAfter)
+}
+
+// ForClient appends all headers that the API's client gets with r, the defaults if no window was consulted. It also returns the error that
+// the client gets, which has no Code if the request may pass.
+func (w Headers) ForClient(to []Header, r *decide.Result) (_ []Header, denial contract.Error) {
+	if r.Limit == 0 {
+		to = w.AppendDefaults(to)
+	}
+	to = w.Append(to, r)
 	passes, why, wait := r.Verdict()
 	switch {
 	case passes:
@@ -55,7 +80,27 @@ func (w Headers) ForClient(h http.Header, r *decide.Result) (denial contract.Err
 		denial = contract.Denial(sluicev1.Reason(why).String())
 	}
 	if denial.Code == contract.ServiceUnavailable {
-		contract.SetRetryAfter(h, contract.UnavailableRetryAfter(rand.Float64()))
+		to = slices.DeleteFunc(to, func(h Header) bool { return h.Name == contract.HeaderRetryAfter })
+		to = appendWait(to, contract.UnavailableRetryAfter(rand.Float64()))
 	}
-	return denial
+	return to, denial
+}
+
+// appendNumbers appends the three X-RateLimit-*.
+func appendNumbers(to []Header, limit, remaining uint32, resetUnix int64) []Header {
+	var room [40]byte // for all three, as one text takes one allocation
+	digits := strconv.AppendUint(room[:0], uint64(limit), 10)
+	second := len(digits)
+	digits = strconv.AppendUint(digits, uint64(remaining), 10)
+	third := len(digits)
+	text := string(strconv.AppendInt(digits, resetUnix, 10))
+	return append(to, Header{"X-Ratelimit-Limit", text[:second]}, Header{"X-Ratelimit-Remaining", text[second:third]}, Header{"X-Ratelimit-Reset", text[third:]})
+}
+
+// appendWait appends Retry-After, unless wait is 0.
+func appendWait(to []Header, wait time.Duration) []Header {
+	if wait <= 0 {
+		return to
+	}
+	return append(to, Header{contract.HeaderRetryAfter, strconv.FormatInt(seconds(wait), 10)})
 }

@@ -1,46 +1,43 @@
 package answer
 
 import (
-	"net/http"
 	"strconv"
 	"time"
 
 	"github.com/dunglas/httpsfv"
 
 	"github.com/overten/sluice/limiter"
-	"github.com/overten/sluice/server/decide"
 )
 
-// setFields sets RateLimit-Policy and RateLimit of the IETF's draft-ietf-httpapi-ratelimit-headers-12: an item for each of the windows
-// in r, named by the window's length. Without windows, as for an item that did not ask for them, it sets nothing.
+// appendFields appends RateLimit-Policy and RateLimit of the IETF's draft-ietf-httpapi-ratelimit-headers-12: an item for each of the windows
+// of a decision, named by the window's length. Without windows it appends nothing. wait is that of a denial, else 0.
 //
 //	RateLimit-Policy: "60s";q=100;w=60     100 units in 60 s
 //	RateLimit:        "60s";a=12;w=7       12 units are available, and more of them in 7 s
 //
 // The draft has lengths in whole seconds. For a window of another length the name alone says it.
-func setFields(h http.Header, r *decide.Result) {
+func appendFields(to []Header, windows []limiter.WindowState, wait time.Duration) []Header {
 	var policies, limits httpsfv.List
-	for _, w := range r.Windows {
+	for _, w := range windows {
 		policy, limit := httpsfv.NewItem(name(w)), httpsfv.NewItem(name(w))
 		policy.Params.Add("q", int64(w.Limit))
 		if w.Per%time.Second == 0 {
 			policy.Params.Add("w", seconds(w.Per))
 		}
 		limit.Params.Add("a", int64(w.Remaining))
-		if more := seconds(w.Reset); !beyondRetry(r, more) {
+		if more := seconds(w.Reset); !beyondRetry(wait, more) {
 			limit.Params.Add("w", more)
 		}
 		policies, limits = append(policies, policy), append(limits, limit)
 	}
-	set(h, "RateLimit-Policy", policies)
-	set(h, "RateLimit", limits)
+	return appendList(appendList(to, "Ratelimit", limits), "Ratelimit-Policy", policies)
 }
 
 // beyondRetry reports whether a number of seconds is longer than the Retry-After of a denial. By the draft Retry-After
 // should not end before the w of any item. Both are exact here: a minute's window denies for seconds, while a day's, which
 // has units left, gets more of them in hours. So Retry-After stays, and such an item does without w, which is optional.
-func beyondRetry(r *decide.Result, after int64) bool {
-	return r.RetryAfter > 0 && after > seconds(r.RetryAfter)
+func beyondRetry(wait time.Duration, after int64) bool {
+	return wait > 0 && after > seconds(wait)
 }
 
 // name returns a window's length, as 60s or 1500ms.
@@ -54,8 +51,9 @@ func name(w limiter.WindowState) string {
 // seconds returns d in whole seconds, rounded up.
 func seconds(d time.Duration) int64 { return int64((d + time.Second - 1) / time.Second) }
 
-func set(h http.Header, name string, list httpsfv.List) {
+func appendList(to []Header, name string, list httpsfv.List) []Header {
 	if v, err := httpsfv.Marshal(list); err == nil && len(list) > 0 {
-		h.Set(name, v)
+		return append(to, Header{name, v})
 	}
+	return to
 }

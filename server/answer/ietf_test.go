@@ -49,7 +49,7 @@ func TestFields(t *testing.T) {
 		"not explained": {},
 	} {
 		h := make(http.Header)
-		setFields(h, resultOf(&sluicev1.Decision{RetryAfterMs: c.retryAfterMs, Windows: c.windows}))
+		Set(h, Headers{Fields: true}.Append(nil, resultOf(&sluicev1.Decision{RetryAfterMs: c.retryAfterMs, Windows: c.windows})))
 		if got := h.Get("RateLimit-Policy"); got != c.policy {
 			t.Errorf("%s: RateLimit-Policy is %s, want %s", name, got, c.policy)
 		}
@@ -80,7 +80,7 @@ func TestSharedCases(t *testing.T) {
 		if err := protojson.Unmarshal(c.Decision, d); err != nil {
 			t.Fatal(err)
 		}
-		setFields(h, resultOf(d))
+		Set(h, Headers{Fields: true}.Append(nil, resultOf(d)))
 		for name, want := range c.Headers {
 			if got := h.Get(name); got != want {
 				t.Errorf("%s: %s is %s, want %s", c.Name, name, got, want)

@@ -3,14 +3,15 @@ package envoy
 import (
 	"cmp"
 	"math"
-	"net/http"
 	"slices"
 	"time"
 
 	"google.golang.org/protobuf/types/known/durationpb"
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
+	"github.com/overten/sluice/limiter/contract"
 	envoyv1 "github.com/overten/sluice/proto/sluice/envoy/v1"
+	"github.com/overten/sluice/server/answer"
 	"github.com/overten/sluice/server/decide"
 )
 
@@ -18,7 +19,7 @@ import (
 type keyAnswer struct {
 	response envoyv1.RateLimitResponse
 	statuses []descriptorStatus
-	header   http.Header
+	header   []answer.Header
 	headers  headerList
 }
 
@@ -37,9 +38,9 @@ func (a *keyAnswer) build(c *Config, results []*decide.Result) *envoyv1.RateLimi
 	if strictest == nil {
 		return resp
 	}
-	clear(a.header)
 	shown := withLongestWait(*strictest, results)
-	if denial := c.forClient(a.header, &shown); denial.Code != "" {
+	var denial contract.Error
+	if a.header, denial = c.forClient(a.header[:0], &shown); denial.Code != "" {
 		resp.RawBody = denial.Body().Encode()
 	}
 	resp.OverallCode, resp.ResponseHeadersToAdd = limitCode(strictest.Allowed), a.headers.set(a.header)

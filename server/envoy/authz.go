@@ -14,6 +14,7 @@ import (
 
 	"github.com/overten/sluice/limiter/contract"
 	envoyv1 "github.com/overten/sluice/proto/sluice/envoy/v1"
+	"github.com/overten/sluice/server/answer"
 	"github.com/overten/sluice/server/decide"
 	"github.com/overten/sluice/server/metrics"
 )
@@ -66,18 +67,17 @@ func (s *authz) check(ctx context.Context, req *envoyv1.Attributes) (*envoyv1.Ch
 			return nil, err
 		}
 	}
-	toClient := make(http.Header)
-	denial := s.forClient(toClient, &r)
-	toClient.Set(contract.HeaderRequestID, id)
+	requestID := answer.Header{Name: contract.HeaderRequestID, Value: id}
+	toClient, denial := s.forClient([]answer.Header{requestID}, &r)
 	if denial.Code != "" {
 		return denyResponse(denial, toClient), nil
 	}
-	toAPI := make(http.Header)
+	var toAPI []answer.Header
 	if r.Lease != nil {
-		toAPI.Set(leaseHeader, r.Lease.ID)
+		toAPI = append(toAPI, answer.Header{Name: http.CanonicalHeaderKey(leaseHeader), Value: r.Lease.ID})
 	}
 	if changed {
-		toAPI.Set(contract.HeaderRequestID, id)
+		toAPI = append(toAPI, requestID)
 	}
 	return &envoyv1.CheckResponse{
 		Status:     &envoyv1.Status{Code: int32(codes.OK)},
@@ -155,9 +155,9 @@ func withTrace(ctx context.Context, headers map[string]string) context.Context {
 }
 
 // denyResponse returns the answer with which Envoy denies a request.
-func denyResponse(e contract.Error, h http.Header) *envoyv1.CheckResponse {
+func denyResponse(e contract.Error, h []answer.Header) *envoyv1.CheckResponse {
 	if e.Status() == http.StatusUnauthorized {
-		contract.SetChallenge(h)
+		h = append(h, answer.Header{Name: "Www-Authenticate", Value: contract.Challenge})
 	}
 	return &envoyv1.CheckResponse{
 		Status:         &envoyv1.Status{Code: int32(codeOf(e.Code))},
@@ -166,7 +166,7 @@ func denyResponse(e contract.Error, h http.Header) *envoyv1.CheckResponse {
 }
 
 // headerOptions returns the headers sorted by name. Each replaces a header of the same name.
-func headerOptions(h http.Header) []*envoyv1.HeaderOption {
+func headerOptions(h []answer.Header) []*envoyv1.HeaderOption {
 	options := make([]*envoyv1.HeaderOption, len(h))
 	for i, header := range new(headerList).set(h) {
 		options[i] = &envoyv1.HeaderOption{Header: header, AppendAction: int32(corev3.HeaderValueOption_OVERWRITE_IF_EXISTS_OR_ADD)}

@@ -2,13 +2,11 @@ package envoy
 
 import (
 	"context"
-	"net/http"
 	"slices"
 	"strconv"
 	"time"
 
 	"github.com/overten/sluice/limiter"
-	"github.com/overten/sluice/limiter/contract"
 	"github.com/overten/sluice/limiter/policy"
 	envoyv1 "github.com/overten/sluice/proto/sluice/envoy/v1"
 	"github.com/overten/sluice/server/decide"
@@ -181,11 +179,6 @@ func (s *rateLimit) headersByRule(names *policy.EnvoyHeaders, r *ruling, wait ti
 		}
 		return all
 	}
-	h := make(http.Header)
-	contract.RateLimit{Limit: r.Limit, Remaining: r.remaining, Reset: r.reset, RetryAfter: wait}.Set(h, s.Decider.Now()) // also for a limit of 0
-	if s.Fields {
-		window := limiter.WindowState{Window: limiter.Window{Limit: r.Limit, Per: r.Unit.Length()}, Remaining: r.remaining, Reset: r.reset}
-		s.headers().Set(h, &decide.Result{Windows: []limiter.WindowState{window}})
-	}
-	return new(headerList).set(h)
+	window := limiter.WindowState{Window: limiter.Window{Limit: r.Limit, Per: r.Unit.Length()}, Remaining: r.remaining, Reset: r.reset, RetryAfter: wait}
+	return new(headerList).set(s.headers().AppendWindow(nil, window))
 }

@@ -2,7 +2,6 @@ package envoy
 
 import (
 	"context"
-	"net/http"
 	"slices"
 	"strings"
 
@@ -83,14 +82,14 @@ func describe(d grpc.ServiceDesc) *grpc.ServiceDesc {
 // they send as a key, and Envoy may let a request pass if the call fails.
 var unknownKey = decide.Result{Decision: limiter.Decision{Reason: limiter.ReasonKeyUnknown}}
 
-// forClient sets the headers that Envoy's client gets with a result. It returns the client's error, which has no Code if the request may pass.
-func (c *Config) forClient(h http.Header, r *decide.Result) contract.Error {
-	denial := c.headers().ForClient(h, r)
+// forClient appends the headers that Envoy's client gets with a result. It also returns the client's error, which has no Code if the request
+// may pass.
+func (c *Config) forClient(to []answer.Header, r *decide.Result) ([]answer.Header, contract.Error) {
+	to, denial := c.headers().ForClient(to, r)
 	if denial.Code != "" {
-		h.Set("Content-Type", "application/json")
-		h.Set("Cache-Control", "no-store")
+		to = append(to, answer.Header{Name: "Content-Type", Value: "application/json"}, answer.Header{Name: "Cache-Control", Value: "no-store"})
 	}
-	return denial
+	return to, denial
 }
 
 func (c *Config) headers() answer.Headers {
@@ -144,16 +143,13 @@ type headerList struct {
 	sorted  []*envoyv1.Header
 }
 
-// set returns the headers of h, sorted by name.
-func (l *headerList) set(h http.Header) []*envoyv1.Header {
-	l.headers, l.sorted = resize(l.headers, len(h)), resize(l.sorted, len(h))
-	i := 0
-	for name, values := range h {
-		l.headers[i].Key, l.headers[i].Value = name, values[0]
-		l.sorted[i] = &l.headers[i]
-		i++
+// set sorts headers by name, and returns them as messages.
+func (l *headerList) set(headers []answer.Header) []*envoyv1.Header {
+	slices.SortFunc(headers, func(a, b answer.Header) int { return strings.Compare(a.Name, b.Name) })
+	l.headers, l.sorted = resize(l.headers, len(headers)), resize(l.sorted, len(headers))
+	for i, h := range headers {
+		l.headers[i].Key, l.headers[i].Value, l.sorted[i] = h.Name, h.Value, &l.headers[i]
 	}
-	slices.SortFunc(l.sorted, func(a, b *envoyv1.Header) int { return strings.Compare(a.GetKey(), b.GetKey()) })
 	return l.sorted
 }
 

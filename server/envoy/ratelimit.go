@@ -3,7 +3,6 @@ package envoy
 import (
 	"context"
 	"fmt"
-	"net/http"
 	"strings"
 	"sync"
 
@@ -39,7 +38,7 @@ type rateLimitCall struct {
 func (s *rateLimit) handle(ctx context.Context, decode func(any) error) ([]byte, error) {
 	c, ok := s.calls.Get().(*rateLimitCall)
 	if !ok {
-		c = &rateLimitCall{answer: keyAnswer{header: make(http.Header)}}
+		c = new(rateLimitCall)
 	}
 	defer func() {
 		if !c.request.large { // else the pool would keep megabytes

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/overten/sluice/limiter/contract"
+	"github.com/overten/sluice/server/answer"
 	"github.com/overten/sluice/server/decide"
 	"github.com/overten/sluice/server/metrics"
 )
@@ -44,12 +45,12 @@ type authRequest struct {
 func (s *Server) auth(w http.ResponseWriter, r *http.Request) {
 	a, err := s.readRequest(r, w.(*exchange).key)
 	if err != nil {
-		s.headers.SetDefaults(w.Header())
+		s.setDefaults(w)
 		a.writeError(w, contract.Error{Code: contract.InvalidRequest, Message: err.Error()})
 		return
 	}
 	if a.item.Key == "" {
-		s.headers.SetDefaults(w.Header())
+		s.setDefaults(w)
 		a.writeError(w, contract.Error{Code: contract.InvalidAPIKey})
 		return
 	}
@@ -66,7 +67,8 @@ func (s *Server) auth(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	w.Header()["Date"] = s.date.at(s.Decider.Now())
-	if denial := s.headers.ForClient(w.Header(), &result); denial.Code != "" {
+	headers, denial := s.headers.ForClient(make([]answer.Header, 0, 8), &result)
+	if answer.Set(w.Header(), headers); denial.Code != "" {
 		a.writeError(w, denial)
 		return
 	}
@@ -74,6 +76,11 @@ func (s *Server) auth(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set(LeaseHeader, result.Lease.ID)
 	}
 	w.WriteHeader(http.StatusOK)
+}
+
+// setDefaults sets the rate limit headers of an answer without a decision.
+func (s *Server) setDefaults(w http.ResponseWriter) {
+	answer.Set(w.Header(), s.headers.AppendDefaults(nil))
 }
 
 // decideItem decides the item of a request for /v1/auth.
@@ -151,7 +158,7 @@ func (s *Server) writeFailure(w http.ResponseWriter, a *authRequest, err error) 
 	e := s.contractError(w, err)
 	decided := e.Code != contract.ServiceUnavailable && e.Code != contract.InternalError
 	if decided || a.denyStatus == 0 { // with deny_status nginx may let the request pass, and add these headers as if it had been counted
-		s.headers.SetDefaults(w.Header())
+		s.setDefaults(w)
 	}
 	if !decided {
 		contract.WriteError(w, e)

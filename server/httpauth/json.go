@@ -16,6 +16,7 @@ import (
 
 	"github.com/overten/sluice/limiter/contract"
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
+	"github.com/overten/sluice/server/answer"
 	"github.com/overten/sluice/server/api"
 	"github.com/overten/sluice/server/decide"
 	"github.com/overten/sluice/server/metrics"
@@ -36,7 +37,7 @@ func (s *Server) check(c *decide.Call, h http.Header, req *sluicev1.CheckRequest
 	if err != nil {
 		return nil, err
 	}
-	s.headers.Set(h, &r)
+	answer.Set(h, s.headers.Append(nil, &r))
 	return &sluicev1.CheckResponse{Decision: api.Decision(&r)}, nil
 }
 
@@ -46,7 +47,7 @@ func (s *Server) acquire(c *decide.Call, h http.Header, req *sluicev1.AcquireReq
 	if err != nil {
 		return nil, err
 	}
-	s.headers.Set(h, &r)
+	answer.Set(h, s.headers.Append(nil, &r))
 	return api.Grant(req, &r), nil
 }
 

@@ -111,7 +111,7 @@ func (s *Server) refuseCaller(w http.ResponseWriter, r *http.Request, err error)
 		return
 	}
 	if !r.URL.Query().Has("deny_status") {
-		s.headers.SetDefaults(w.Header())
+		s.setDefaults(w)
 	}
 	contract.SetRetryAfter(w.Header(), contract.UnavailableRetryAfter(mathrand.Float64()))
 	contract.WriteError(w, contract.Error{Code: contract.ServiceUnavailable})
