@@ -40,7 +40,7 @@ func (r *rateLimitRequest) UnmarshalBinary(b []byte) error {
 		return unmarshal(r.encoded, &r.RateLimitRequest)
 	}
 	if r.large, r.tooLarge = true, checkSize(b); r.tooLarge != nil {
-		return nil // gRPC would report an error from here as INTERNAL
+		return nil //nolint:nilerr // gRPC would report an error from here as INTERNAL
 	}
 	return proto.Unmarshal(b, &r.RateLimitRequest) // it stops where checkSize does; the generated parser reads past some malformed fields
 }
