@@ -49,7 +49,21 @@ func (c *Call) StartEach(items []Item, results []Result, turn cluster.Turn) erro
 	if err := c.setLength(len(items)); err != nil {
 		return err
 	}
-	var group [cluster.TurnCalls]resolved
+	if len(items) <= 1 {
+		return c.decideInGroups(make([]resolved, 1), items, results, turn)
+	}
+	return c.decideMany(items, results, turn)
+}
+
+// decideMany has the memory for a whole group on its stack. A single check would pay for these 6 KB too, if they were its caller's.
+//
+//go:noinline
+func (c *Call) decideMany(items []Item, results []Result, turn cluster.Turn) error {
+	return c.decideInGroups(make([]resolved, cluster.TurnCalls), items, results, turn)
+}
+
+// decideInGroups resolves as many items as group has room for, decides them, and goes on with the next ones.
+func (c *Call) decideInGroups(group []resolved, items []Item, results []Result, turn cluster.Turn) error {
 	now, wall := c.began, c.wall
 	for first := 0; first < len(items); first += len(group) {
 		if turn != nil && first > 0 {
