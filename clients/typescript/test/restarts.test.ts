@@ -20,7 +20,7 @@ test('three nodes restart in turn and one hangs, under 50 requests a second and 
   let isOver = false
   t.after(() => (isOver = true))
   let hungUntil = 0
-  const allowed = new Map<string, number[]>() // when each key's requests passed
+  const allowed = new Map<string, { asked: number; answered: number }[]>() // each key's requests that passed
   const failures: string[] = []
   const jobs = Array.from({ length: 10 }, () =>
     limiter.run('runs', { tier: 'many', ttlMs: 10_000 }, async signal => {
@@ -32,9 +32,10 @@ test('three nodes restart in turn and one hangs, under 50 requests a second and 
     const checks: Promise<void>[] = []
     for (let i = 0; !isOver; i++) {
       const key = keys[1 + (i % 40)]!
+      const asked = performance.now()
       checks.push(
         limiter.check(key).then(
-          d => void (d.allowed && allowed.set(key, [...(allowed.get(key) ?? []), performance.now()])),
+          d => void (d.allowed && allowed.set(key, [...(allowed.get(key) ?? []), { asked, answered: performance.now() }])),
           error => void (error instanceof Undecided && performance.now() < hungUntil ? 0 : failures.push(`${key}: ${error}`)),
         ),
       )
@@ -62,7 +63,8 @@ test('three nodes restart in turn and one hangs, under 50 requests a second and 
   assert.deepEqual(await Promise.all(jobs), Array(10).fill('done'))
   assert.deepEqual(failures, [], log.join('\n'))
   for (const [key, times] of allowed) {
-    const counted = times.map(t => Math.round(t - hung)).filter(t => t < -unsentMs || t > 0)
+    // A request that was on its way when the node hung may have been counted just before, though its answer is read afterwards.
+    const counted = times.filter(t => t.answered < hung - unsentMs || t.asked > hung).map(t => Math.round(t.answered - hung))
     assert.ok(counted.length <= 10, `${key} has passed its limit of 10, at these times after the node hung: ${counted}`)
   }
 
