@@ -25,6 +25,7 @@
 //   - The body of an error response: [WriteError] writes it, [ParseBody] recognizes it.
 //   - The answer for a task that failed after its request was answered: [FailedTask].
 //   - The headers of a decision: [RateLimit].
+//   - Meters, which a key has beside its requests: [CheckMeterName], [ParseCost], [RateLimit.SetMeter].
 //   - The API key of a request: [KeyOf], [APIKey].
 //
 // The package has no state, clock or random number, and imports only the standard library: so any gateway can import it.

@@ -68,16 +68,18 @@ func (r RateLimit) Set(h http.Header, now time.Time) {
 // ResetUnix returns the value of X-RateLimit-Reset: see Set.
 func (r RateLimit) ResetUnix(now time.Time) int64 { return ceilUnix(now.Add(max(r.Reset, 0))) }
 
-// Spell makes HTTP/1 send the X-RateLimit headers as the contract spells them, for people and scripts that
+// Spell makes HTTP/1 send the X-RateLimit headers, also those of meters, as the contract spells them, for people and scripts that
 // compare them by the letter. Call it just before the response is written: afterwards h.Get does not find
 // them.
 func Spell(h http.Header) {
-	for _, f := range [...]struct{ canonical, spelled string }{
-		{limitField, HeaderLimit}, {remainingField, HeaderRemaining}, {resetField, HeaderReset},
-	} {
-		if v, ok := h[f.canonical]; ok {
-			delete(h, f.canonical)
-			h[f.spelled] = v
+	for name, values := range h {
+		for _, f := range [...]struct{ canonical, spelled string }{
+			{limitField, HeaderLimit}, {remainingField, HeaderRemaining}, {resetField, HeaderReset},
+		} {
+			if meter, ok := strings.CutPrefix(name, f.canonical); ok && (meter == "" || meter[0] == '-') {
+				delete(h, name)
+				h[f.spelled+meter] = values
+			}
 		}
 	}
 }
