@@ -24,22 +24,24 @@ func (t *Table) AcquireAll(all []Acquisition, now Instant) (grants []KeyGrant, g
 
 	grants = make([]KeyGrant, len(all))
 	permit, decided := t.mayDecideAll(partitions, now)
-	defer func() {
-		for i := range grants {
-			grants[i].Permit, grants[i].Decision.Permit = permit, permit
-		}
-	}()
-	if !decided {
-		for i := range grants {
-			grants[i].Err = ErrUndecided
-		}
-		return grants, false
+	runs := make([]acquiredKey, len(all))
+	for i := range runs {
+		runs[i].Acquisition, runs[i].mayRetake, runs[i].answer.Err = all[i], true, ErrUndecided
 	}
-	runs := make([]runTogether, len(all))
+	granted = decided && t.acquireAllLocked(runs, now)
+	for i := range runs {
+		grants[i] = runs[i].answer
+		grants[i].Permit, grants[i].Decision.Permit = permit, permit
+	}
+	return grants, granted
+}
+
+// acquireAllLocked decides acquisitions whose partitions are locked and may be decided for. If all are granted it takes their slots and
+// units, and records that for the copies. Afterwards the caller sets the permits in the answers.
+func (t *Table) acquireAllLocked(runs []acquiredKey, now Instant) (granted bool) {
 	granted = true
 	for i := range runs {
 		r := &runs[i]
-		r.Acquisition, r.answer = &all[i], &grants[i]
 		r.decide(t, now)
 		granted = granted && (r.free || r.answer.Granted) && !r.Peek
 	}
@@ -47,64 +49,116 @@ func (t *Table) AcquireAll(all []Acquisition, now Instant) (grants []KeyGrant, g
 	for i := range runs {
 		runs[i].conclude(t, granted)
 	}
-	return grants, granted
+	return granted
 }
 
-// A runTogether is an acquisition of AcquireAll.
-type runTogether struct {
-	keyTogether
-	*Acquisition
-	answer *KeyGrant
-	free   bool // a lease may be granted
+// An acquiredKey is an acquisition while it is decided.
+type acquiredKey struct {
+	tally
+	Acquisition
+	mayRetake bool // see decideLocked
+	meters    []meterTally
+	answer    KeyGrant
+	free      bool // a lease may be granted
 }
 
 // decide sets what the key says to the acquisition, and takes nothing.
-func (r *runTogether) decide(t *Table, now Instant) {
-	if r.NoSlot && !t.keepsCosts.Load() {
+func (r *acquiredKey) decide(t *Table, now Instant) {
+	named := r.Meters.list()
+	if (r.NoSlot || len(named) > 0) && !t.keepsCosts.Load() {
 		r.answer.Err = ErrOlderNodes
 		return
 	}
+	if len(named) > 0 {
+		r.meters = t.decideMeters(nil, r.Key, r.Tier, named, now)
+		if r.Cost == nil {
+			r.Cost = new(Cost)
+		}
+		r.ev.unasked = *r.Cost == 0
+	}
 	r.begin(t, r.Key, r.Tier, now)
-	r.answer.Grant, r.free, r.answer.Err = r.partition.decideLocked(r.Acquisition, &r.ev, true)
+	r.answer.Grant, r.free, r.answer.Err = r.partition.decideLocked(&r.Acquisition, &r.ev, r.mayRetake)
 }
+
+// takesUnits reports whether the costs are counted if the lease is granted: of a shadow tier not if a limit is against it.
+func (r *acquiredKey) takesUnits() bool { return r.free && r.answer.Reason == ReasonNone }
 
 // makeRoom makes the records that are missing to grant the leases. If the table has no room for one, makeRoom denies that
 // acquisition, removes the records that it has made, and returns false.
-func (t *Table) makeRoom(runs []runTogether) bool {
+func (t *Table) makeRoom(runs []acquiredKey) bool {
 	var kept []Identity
+	sets := 0
 	for i := range runs {
-		kept = append(kept, runs[i].id)
+		if sets += 1 + len(runs[i].meters); t.whenFull == Displace {
+			kept = appendIdentities(append(kept, runs[i].id), runs[i].meters)
+		}
 	}
 	for i := range runs {
 		r := &runs[i]
-		if !r.free || r.partition.sets.room() >= len(runs) && (r.ev.h.record != nil || r.insert(t, kept)) {
+		if !r.free || r.partition.sets.room() >= sets && r.insertAll(t, kept) {
 			continue
 		}
 		r.answer.Grant, r.free = r.tableFull(), false
 		for i := range runs {
 			runs[i].removeNew(t)
+			removeNewMeters(t, runs[i].meters)
 		}
 		return false
 	}
 	return true
 }
 
+// insertAll makes the records for the lease and for what it takes of meters, as tally.insert does.
+func (r *acquiredKey) insertAll(t *Table, kept []Identity) bool {
+	for i := range r.meters {
+		if m := &r.meters[i]; r.takesUnits() && m.Cost > 0 && !m.insert(t, kept) {
+			return false
+		}
+	}
+	return r.insert(t, kept)
+}
+
 // conclude grants the lease if all are granted, and completes the answer.
-func (r *runTogether) conclude(t *Table, granted bool) {
+func (r *acquiredKey) conclude(t *Table, granted bool) {
 	if r.partition == nil { // decide has refused it
 		return
 	}
 	r.findAgain()
+	if len(r.Meters.list()) > 0 {
+		r.concludeMeters(granted)
+	}
 	switch g := &r.answer.Grant; {
 	case granted && r.free:
-		t.grant(r.partition, r.Acquisition, &r.ev, g)
+		t.grant(r.partition, &r.Acquisition, &r.ev, g)
 		return
 	case granted:
-		r.partition.rejoin(r.Acquisition, r.ev.now)
+		r.partition.rejoin(&r.Acquisition, r.ev.now)
 	case r.free:
 		if g.Granted = true; r.Cost != nil {
 			r.Tier.Shade(&g.Decision)
 		}
 	}
 	r.partition.recordRetention(r.id, &r.ev)
+}
+
+// concludeMeters reserves the costs of the meters if the lease is about to be granted, and completes their answers.
+func (r *acquiredKey) concludeMeters(granted bool) {
+	g, takes := &r.answer.Grant, granted && r.takesUnits()
+	limited := g.Reason == ReasonRateLimited || g.Reason == ReasonCostExceedsLimit
+	for i := range r.meters {
+		m := &r.meters[i]
+		switch {
+		case g.Granted: // the run has its lease already, and takes nothing more
+			m.Decision, m.Reserved = Decision{Allowed: true, Exactness: m.Exactness}, 0
+		case takes && m.Cost > 0:
+			m.reserve(&r.Acquisition)
+		}
+		m.conclude(takes, limited)
+		r.ev.exactness = max(r.ev.exactness, m.Exactness)
+	}
+	g.Exactness = max(g.Exactness, r.ev.exactness)
+	g.Decision.Exactness = g.Exactness
+	if limited && r.Windows != nil {
+		*r.Windows = r.ev.windowStates(*r.Cost, r.ev.unasked)
+	}
 }

@@ -92,6 +92,7 @@ type evaluation struct {
 	// its tick. When another entry follows, only the tick is known, and the window counts the entry again.
 	lostPrecision bool
 	retentionGrew bool // the history is kept for longer than before
+	unasked       bool // the windows allow whatever they hold: see Meters
 	exactness     Exactness
 	// fullTier is nil, or the tier that was asked for while tier has half of its limits, until halfUntil.
 	fullTier  *Tier
@@ -197,6 +198,8 @@ func (ev *evaluation) decide(cost Cost, d *Decision) {
 	d.Exactness = ev.exactness
 	units := max(uint32(cost), 1) // a peek is decided like a cost of 1
 	switch {
+	case ev.unasked:
+		d.Allowed = true
 	case units > ev.tier.minLimit && (ev.fullTier == nil || units > ev.fullTier.minLimit):
 		d.Reason = ReasonCostExceedsLimit
 	case !ev.fits(units):

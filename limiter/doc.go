@@ -26,6 +26,8 @@
 //   - A lease is a slot for one run of a key. It lives until it is released or expires, unless it is renewed.
 //   - A reservation is a lease that takes units and no slot.
 //   - To settle a lease is to release it and say what the run has really cost: that then counts in place of what it took.
+//   - A meter is a further count of a key, such as its tokens, with windows and a record of its own. A call takes its cost and what
+//     it names of each meter, or nothing.
 //   - A tombstone stands for a lease that was released, until it would have expired. So a late renewal does not bring it back.
 //   - A partition is a fixed share of all keys. It has a lock of its own, and one node decides for it.
 //
@@ -89,6 +91,7 @@
 //	units, tier, identity      what goes in: instants, costs, limits, hashed keys
 //	table, partition, run      the calls that decide, and the lock
 //	together, acquireall       those for several keys: all are counted, or none
+//	meter, meterlease          further counts of a key, and what leases take of them
 //	pending                    what calls over several tables may give back
 //	decision, reason           the arithmetic of windows, and why a request is denied
 //	fast, prefetch             the same for most requests, and memory that is fetched ahead

@@ -30,8 +30,8 @@ func (t *Table) Inspect(k Key, now Instant) (KeyState, bool) {
 	ks, live := t.partitions[k.Partition].inspect(k.ID, now)
 	ks.Leases = slices.Grow(ks.Leases, len(live))
 	for _, l := range live { // without the lock, as there may be many
-		if !l.of.granted.isOfCheck() {
-			ks.Leases = append(ks.Leases, l.lease())
+		if l.of.granted.isListed() {
+			ks.Leases = append(ks.Leases, l.lease().listed())
 		}
 	}
 	return ks, len(ks.History) > 0 || len(ks.Leases) > 0 || ks.Tombstones > 0
@@ -103,13 +103,13 @@ func (t *Table) Leases(p PartitionID, of *Identity, limit int, now Instant) (hel
 		held = slices.Grow(held, min(set.live.byExpiry.n+set.reservations.byExpiry.n, limit-len(held)))
 		for _, of := range [...]*leases{&set.live, &set.reservations} {
 			for l := range of.byExpiry.live(now) {
-				if l.granted.isOfCheck() {
+				if !l.granted.isListed() {
 					continue
 				}
 				if more = len(held) >= limit; more {
 					return
 				}
-				held = append(held, HeldLease{r.id, of.current(l)})
+				held = append(held, HeldLease{r.id, of.current(l).listed()})
 			}
 		}
 	}

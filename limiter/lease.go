@@ -49,8 +49,15 @@ func (l *Lease) isNamedBy(nonce uint64) bool {
 	return l.Nonce == nonce || l.Pending && SameAttempt(l.Nonce, nonce)
 }
 
-// isOfCheck reports whether the lease only stands for a check of several keys, whose units nobody settles. It has no run.
-func (l *Lease) isOfCheck() bool { return l.Pending && l.RunID == "" }
+// isListed reports whether operators see the lease. They do not if it only stands for a check of several keys, whose units nobody settles,
+// or for what another lease has taken of a meter.
+func (l *Lease) isListed() bool { return l.RunID != "" || !l.Pending && l.Tier != "" }
+
+// listed returns the lease as operators see it.
+func (l Lease) listed() Lease {
+	l.Tier = l.tierName()
+	return l
+}
 
 // returnable returns how many units of the lease Table.Settle may return.
 func (l *Lease) returnable() uint32 {

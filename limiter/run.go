@@ -35,6 +35,11 @@ type Acquisition struct {
 	// that Settle takes nothing. Like any retry, one of the whole call gets the lease again, or a new one if it was given
 	// back.
 	Pending bool
+	// Meters are reserved in the same step, and get their answers; nil: there are none. With meters there is a lease and a Decision whatever
+	// Cost is, and a Cost of nil is the same as 0.
+	Meters *Meters
+	// Windows gets the states of the tier's windows if these or a meter deny an acquisition with Meters. It may be nil.
+	Windows *[]WindowState
 }
 
 // run returns the hash by which the lease is kept.
@@ -46,7 +51,9 @@ func (a *Acquisition) run() RunHash {
 }
 
 // takesNothing reports whether a may be granted without a lease.
-func (a *Acquisition) takesNothing() bool { return a.NoSlot && a.Cost != nil && *a.Cost == 0 }
+func (a *Acquisition) takesNothing() bool {
+	return a.NoSlot && a.Cost != nil && *a.Cost == 0 && len(a.Meters.list()) == 0
+}
 
 // A Grant is the answer to an Acquisition.
 type Grant struct {
@@ -74,7 +81,7 @@ type Grant struct {
 // whatever a.TTL is. SameAttempt tells, from a.Nonce and Grant.Nonce, whether that was a retry.
 //
 // The error is ErrConflict if the live lease has another tier or task_id, ErrGone for a retry whose lease was
-// released meanwhile, ErrOlderNodes for a reservation while KeepCosts is off, and ErrUndecided if the partition may not be
+// released meanwhile, ErrOlderNodes for a reservation or meters while KeepCosts is off, and ErrUndecided if the partition may not be
 // decided for at now. With an error nothing was taken, and of the Grant only the Permit counts. It keeps no reference to a.
 func (t *Table) Acquire(a *Acquisition, now Instant) (Grant, error) {
 	if a.NoSlot && !t.keepsCosts.Load() {
@@ -87,35 +94,12 @@ func (t *Table) Acquire(a *Acquisition, now Instant) (Grant, error) {
 	if !t.mayDecide(p, now) {
 		return Grant{Permit: p.permit}, ErrUndecided
 	}
-	p.noteLimits(a.Tier, now)
-	ev := evaluation{tier: a.Tier, now: now, h: p.history(p.find(a.Key.ID))}
-	ev.applyDoubts(p.doubts)
-	g, err := t.acquireLocked(p, a, &ev)
+	runs := [1]acquiredKey{{Acquisition: *a, mayRetake: a.Pending}}
+	runs[0].Peek = false
+	t.acquireAllLocked(runs[:], now)
+	g := runs[0].answer
 	g.Permit, g.Decision.Permit = p.permit, p.permit
-	return g, err
-}
-
-// acquireLocked decides an acquisition. If it is granted, acquireLocked takes the slot and the units, and records
-// that for the copies. If not, Grant.Reason says why, and the error is nil. The error is that of decideLocked.
-//
-// The lock of p must be held. Before, the caller asks mayDecide, and calls noteLimits and ev.applyDoubts. ev has
-// the tier, the instant and the history of the key, and has not measured yet. Afterwards the caller sets the
-// permits in the result. Pointers to records may be void then.
-func (t *Table) acquireLocked(p *partition, a *Acquisition, ev *evaluation) (Grant, error) {
-	g, free, err := p.decideLocked(a, ev, a.Pending)
-	switch {
-	case err != nil:
-	case g.Granted:
-		p.rejoin(a, ev.now)
-		p.recordRetention(a.Key.ID, ev)
-	case !free:
-		p.recordRetention(a.Key.ID, ev)
-	case p.sets.isFull() || ev.h.record == nil && !t.insertKey(p, ev, a.Key.ID):
-		return a.tableFull(), nil
-	default:
-		t.grant(p, a, ev, &g)
-	}
-	return g, err
+	return g.Grant, g.Err
 }
 
 // tableFull returns the answer to an acquisition for whose key there is no room.
@@ -128,9 +112,9 @@ func (a *Acquisition) tableFull() Grant {
 // decideLocked decides an acquisition, and takes nothing. If the run has a live lease already, or needs none, g is the answer, and
 // Granted: the caller calls rejoin. Otherwise free says whether a lease may be granted, for which the caller calls grant, or else
 // g.Reason why not. The error is ErrConflict if the run has a live lease with another tier or task_id, and ErrGone for a
-// retry whose lease was released meanwhile. But together says that the call is over several keys: then a settled lease was perhaps given
-// back, and the retry may have a new one. For lock and ev see acquireLocked.
-func (p *partition) decideLocked(a *Acquisition, ev *evaluation, together bool) (g Grant, free bool, err error) {
+// retry whose lease was released meanwhile. But mayRetake says that the call is over several keys: then a settled lease was perhaps given
+// back, and the retry may have a new one. The lock must be held, ev is as tally.begin leaves it, and the meters of a have been decided.
+func (p *partition) decideLocked(a *Acquisition, ev *evaluation, mayRetake bool) (g Grant, free bool, err error) {
 	g = Grant{Exactness: ev.exactness, Limit: a.Tier.Concurrent()}
 	run, set := a.run(), p.sets.get(ev.h.record)
 	if set != nil {
@@ -140,7 +124,7 @@ func (p *partition) decideLocked(a *Acquisition, ev *evaluation, together bool) 
 			err := a.again(ev, of.current(l), &g)
 			return g, false, err
 		}
-		if dead, ok := set.tombstones.byRun[run]; ok && SameAttempt(dead.granted.Nonce, a.Nonce) && !(together && dead.granted.settled) {
+		if dead, ok := set.tombstones.byRun[run]; ok && SameAttempt(dead.granted.Nonce, a.Nonce) && !(mayRetake && dead.granted.settled) {
 			return Grant{}, false, ErrGone
 		}
 	}
@@ -148,6 +132,7 @@ func (p *partition) decideLocked(a *Acquisition, ev *evaluation, together bool) 
 	if g.Decision = ev.decideAcquisition(a.Cost, g.Reason != ReasonNone); g.Decision.RetryAfter > PendingWait {
 		set.shortenWait(ev, *a.Cost, &g.Decision)
 	}
+	a.Meters.list().join(&g.Decision)
 	switch {
 	case !a.NoSlot && g.Limit == 0 && a.Cost != nil: // no wait helps, so none must be reported
 		g.Decision.Allowed, g.Decision.Reason, g.Decision.RetryAfter = false, ReasonConcurrencyLimited, 0
@@ -172,7 +157,7 @@ func (t *Table) grant(p *partition, a *Acquisition, ev *evaluation, g *Grant) {
 		g.Decision.Exactness = ev.exactness
 	}
 	l := Lease{
-		Run: a.run(), RunID: a.RunID, TaskID: a.TaskID, RequestID: a.RequestID, Tier: a.Tier.Name(),
+		Run: a.run(), RunID: a.RunID, TaskID: a.TaskID, RequestID: a.RequestID, Tier: a.Tier.leaseTier(),
 		Nonce: p.epoch.stamp(a.Nonce), Acquired: ev.now, Expiry: ev.now.Add(a.TTL), NoSlot: a.NoSlot, Pending: a.Pending,
 	}
 	units := Cost(0)
@@ -228,7 +213,7 @@ func (a *Acquisition) findRoom(set *leaseSet, now Instant, g *Grant) (held uint3
 // or task_id than the lease, again clears g and returns ErrConflict. An adopted lease has no task_id yet. The partition must
 // be locked.
 func (a *Acquisition) again(ev *evaluation, held Lease, g *Grant) error {
-	if held.Tier != a.Tier.Name() || held.TaskID != a.TaskID && !held.Adopted {
+	if held.Tier != a.Tier.Name() && held.tierName() != a.Tier.Name() || held.TaskID != a.TaskID && !held.Adopted {
 		*g = Grant{}
 		return ErrConflict
 	}
@@ -293,11 +278,18 @@ func (t *Table) Renew(ref LeaseRef, ttl time.Duration, adopt *Tier, now Instant)
 	if l == nil {
 		return t.adopt(p, set, ref, ttl, adopt, now)
 	}
-	l, changed := of.extend(l, now.Add(ttl))
+	t.renewMeters(p, ref.Key, &l.granted, now.Add(ttl), now)
+	return p.extend(ref.Key.ID, of, l, now.Add(ttl), now).Sub(now), nil
+}
+
+// extend lets l, a lease of the key id in the list of, expire no earlier than at expiry, and records that for the copies. It returns when
+// l expires. The lock must be held.
+func (p *partition) extend(id Identity, of *leases, l *lease, expiry, now Instant) Instant {
+	l, changed := of.extend(l, expiry)
 	if changed && p.recorder != nil {
-		p.recorder.renewed(ref.Key.ID, of.current(l), now)
+		p.recorder.renewed(id, of.current(l), now)
 	}
-	return of.expiry(l).Sub(now), nil
+	return of.expiry(l)
 }
 
 // adopt makes a lease for ref, which p does not know, if the lease of ref may have been lost. It returns ttl, which

@@ -34,6 +34,12 @@ func (t *Table) KeepsCosts() bool { return t.keepsCosts.Load() }
 // before, by that release. It is false for a lease that has expired or is not known, and if KeepCosts is off or was when
 // the lease was granted: then what was taken stays.
 func (t *Table) Settle(ref LeaseRef, cost *Cost, now Instant) (released, settled bool, err error) {
+	return t.SettleMeters(ref, cost, nil, now)
+}
+
+// SettleMeters is Settle, and also says what the run has really used of meters, by the Name and Cost of each. That counts as the cost does,
+// also for a meter of the lease's tier that was not reserved. Of other meters what was reserved stays. settled speaks for them too.
+func (t *Table) SettleMeters(ref LeaseRef, cost *Cost, used Meters, now Instant) (released, settled bool, err error) {
 	p := &t.partitions[ref.Key.Partition]
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -48,24 +54,43 @@ func (t *Table) Settle(ref LeaseRef, cost *Cost, now Instant) (released, settled
 		return false, settled, nil
 	}
 	ended := of.current(l)
+	switch {
+	case ended.Taken.Period == 0 || !t.keepsCosts.Load():
+		cost, used = nil, nil
+	case cost == nil && len(used) > 0: // so that the tombstone tells a repeated release that they count
+		cost = new(Cost(ended.Taken.Units))
+	}
+	p.settle(ref.Key.ID, ended, cost, now)
+	t.settleMeters(p, ref.Key, &ended, used, now)
+	return true, cost != nil, nil
+}
+
+// settle ends a live lease of the key id, counts cost in place of what it has taken, and records that for the copies. If cost is nil, what
+// was taken stays. The lock must be held.
+func (p *partition) settle(id Identity, ended Lease, cost *Cost, now Instant) {
 	taken, more := ended.Taken, uint32(0)
-	if cost != nil && taken.Period > 0 && t.keepsCosts.Load() {
+	if cost != nil {
 		real := uint32(min(*cost, MaxCost))
 		ended.settled = true
 		ended.returned, more = taken.Units-min(taken.Units, real), real-min(taken.Units, real)
 	}
-	r := p.find(ref.Key.ID)
+	r := p.find(id)
 	p.endLease(r, ended, now)
 	if p.recorder != nil {
-		p.recorder.tombstone(ref.Key.ID, &ended, now)
+		p.recorder.tombstone(id, &ended, now)
 	}
 	if more > 0 {
-		p.applySlowly(r, &hitChange{at: now, units: more, quantum: int64(taken.Tick), retention: int64(taken.Period)}, now)
-		if p.recorder != nil {
-			p.recorder.hit(ref.Key.ID, more, int64(taken.Tick), int64(taken.Period), now)
-		}
+		p.countMore(r, more, int64(taken.Tick), int64(taken.Period), now)
 	}
-	return true, ended.settled, nil
+}
+
+// countMore counts units in r whatever its limits say, and records that for the copies. quantum and retention are the length of a tick and the
+// longest period, in milliseconds. The lock must be held.
+func (p *partition) countMore(r *record, units uint32, quantum, retention int64, now Instant) {
+	p.applySlowly(r, &hitChange{at: now, units: units, quantum: quantum, retention: retention}, now)
+	if p.recorder != nil {
+		p.recorder.hit(r.id, units, quantum, retention, now)
+	}
 }
 
 // hasSettled reports whether the lease ref was released and settled. s may be nil. The partition must be locked.

@@ -43,6 +43,9 @@ type Config struct {
 	// wait: about so many with short histories, fewer with long ones. 0: a few hundred, which takes less than a
 	// millisecond.
 	StepKeys int
+	// Tier returns the tier with this Ref, nil if there is none. By it a lease finds the meters of its tier: without it, a renewal does not
+	// renew what the lease has reserved of them, and a settlement counts only those that it has reserved. It is called as Wake is.
+	Tier func(ref string) *Tier
 }
 
 // MaxPartitions is the largest number of partitions.
@@ -63,11 +66,12 @@ type Table struct {
 	chunks      *arena[chunk]
 	maxKeys     int64
 	whenFull    WhenFull
-	largest     uint32       // Config.LargestLimit
-	periods     *periods     // in all partitions too
-	maxBehind   atomic.Int64 // Config.MaxBehind, or what SetMaxBehind has set instead
-	keepsCosts  atomic.Bool  // see KeepCosts
-	step        int          // the budget of a step of work on all keys of a partition
+	largest     uint32                 // Config.LargestLimit
+	periods     *periods               // in all partitions too
+	maxBehind   atomic.Int64           // Config.MaxBehind, or what SetMaxBehind has set instead
+	tier        func(ref string) *Tier // Config.Tier
+	keepsCosts  atomic.Bool            // see KeepCosts
+	step        int                    // the budget of a step of work on all keys of a partition
 	unfinished  unfinished
 	dirty       dirtyPartitions
 	keys        atomic.Int64
@@ -97,7 +101,7 @@ func NewTable(c Config) (*Table, error) {
 	}
 	t := &Table{
 		partitions: make([]partition, c.Partitions), maxKeys: int64(c.MaxKeys), whenFull: c.WhenFull,
-		largest: c.LargestLimit, step: c.StepKeys * usualKey, periods: new(periods),
+		largest: c.LargestLimit, step: c.StepKeys * usualKey, periods: new(periods), tier: c.Tier,
 	}
 	if c.StepKeys == 0 {
 		t.step = usualStep

@@ -64,6 +64,7 @@ type TierSpec struct {
 	RetryHint  time.Duration // longest wait told to a denied run; 0: DefaultRunRetryHint
 	Shadow     bool          // its limits deny nothing: see [Tier.Shade]
 	Variant    string        // tells tiers of one name apart; "": the tier itself
+	Meters     []MeterSpec   // up to MaxTierMeters, each with another name
 }
 
 // A Tier is a named policy, checked and ready to decide by. It is immutable and may be shared.
@@ -77,6 +78,9 @@ type Tier struct {
 	maxLimit uint32 // the largest
 	half     *Tier  // the same with half of each limit, rounded up
 	ref      string
+	meters   []*Tier  // sorted by name
+	meter    string   // if this is a meter of another tier: its name, and
+	shift    Identity // see meterShift
 }
 
 // isSimple reports whether the tier has a single window with ticks of one millisecond, as most have. The fast
@@ -92,9 +96,26 @@ type window struct {
 // NewTier checks spec and returns its tier, or an error that names the wrong field and its range. It copies
 // spec.Windows, and takes DefaultRunRetryHint if RetryHint is 0.
 func NewTier(spec TierSpec) (*Tier, error) {
+	meters, longestName := spec.Meters, MaxTierName
+	if spec.Meters = nil; len(meters) > 0 {
+		longestName = MaxLimitsName
+	}
+	if spec.Name == "" || len(spec.Name) > longestName {
+		return nil, fmt.Errorf("name has %d bytes, must have 1 to %d", len(spec.Name), longestName)
+	}
+	t, err := newTier(spec)
+	if err != nil {
+		return nil, err
+	}
+	if err := t.addMeters(meters); err != nil {
+		return nil, err
+	}
+	return t, nil
+}
+
+// newTier is NewTier for all of spec but its name and its meters.
+func newTier(spec TierSpec) (*Tier, error) {
 	switch {
-	case spec.Name == "" || len(spec.Name) > MaxTierName:
-		return nil, fmt.Errorf("name has %d bytes, must have 1 to %d", len(spec.Name), MaxTierName)
 	case len(spec.Windows) < 1 || len(spec.Windows) > MaxWindows:
 		return nil, fmt.Errorf("windows: there are %d, must be 1 to %d", len(spec.Windows), MaxWindows)
 	case spec.Concurrent > MaxConcurrent:

@@ -9,15 +9,16 @@ const MaxTogether = 8
 type KeyCheck struct {
 	Key     Key
 	Tier    *Tier
-	Cost    Cost // 0 to MaxCost
-	Peek    bool // the cost is decided, and never counted
-	Explain bool // KeyDecision.Windows is wanted
+	Cost    Cost    // 0 to MaxCost
+	Peek    bool    // the cost is decided, and never counted
+	Explain bool    // KeyDecision.Windows is wanted
+	Meters  *Meters // gets their answers; nil: it names none
 }
 
 // A KeyDecision is the answer to a KeyCheck.
 type KeyDecision struct {
-	Decision // whether this key lets its cost pass. It was counted only if the call as a whole was allowed
-	Windows  []WindowState
+	Decision               // whether this key lets its cost and its meters pass. They were counted only if the call as a whole was allowed
+	Windows  []WindowState // with Explain, and if a check with meters was denied
 }
 
 // CheckAll decides requests for several keys together: all of them are counted, or none if a key denies its request. No
@@ -49,21 +50,51 @@ func (t *Table) CheckAll(checks []KeyCheck, now Instant) (decisions []KeyDecisio
 	var room [MaxTogether]checkedKey
 	keys := room[:0]
 	for i := range checks {
-		keys = append(keys, checkedKey{KeyCheck: &checks[i], answer: &decisions[i]})
+		keys = append(keys, checkedKey{KeyCheck: checks[i], named: checks[i].Meters.list()})
 	}
+	allowed = t.checkAllLocked(keys, now)
+	for i := range keys {
+		decisions[i] = keys[i].answer
+		decisions[i].Permit = permit
+	}
+	return decisions, allowed
+}
+
+// CheckMeters is CheckAll for one key, with meters in place of check.Meters. For a few meters that allow the check it allocates nothing.
+func (t *Table) CheckMeters(check KeyCheck, meters Meters, now Instant) KeyDecision {
+	p := &t.partitions[check.Key.Partition]
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	keys := [1]checkedKey{{KeyCheck: check, named: meters}}
+	if t.mayDecide(p, p.advanceClock(now)) {
+		t.checkAllLocked(keys[:], now)
+	}
+	keys[0].answer.Permit = p.permit
+	return keys[0].answer
+}
+
+// checkAllLocked does the work of CheckAll, when the partitions are locked and may be decided for. The caller sets the permits afterwards.
+func (t *Table) checkAllLocked(keys []checkedKey, now Instant) (allowed bool) {
+	var room [2]meterTally
+	meters := room[:0] // of all keys
 	allowed = true
 	for i := range keys {
 		k := &keys[i]
+		k.firstMeter = len(meters)
+		meters = t.decideMeters(meters, k.Key, k.Tier, k.named, now)
+		k.endMeter = len(meters)
 		k.begin(t, k.Key, k.Tier, now)
+		k.ev.unasked = k.Cost == 0 && len(k.named) > 0
 		k.ev.measure()
 		k.ev.decide(k.Cost, &k.answer.Decision)
-		allowed = allowed && k.passes()
+		allowed = allowed && (k.allows() || k.Tier.Shadow())
 	}
-	allowed = allowed && t.insertAll(keys)
+	allowed = allowed && t.insertAll(keys, meters)
 	for i := range keys {
-		keys[i].conclude(allowed)
+		k := &keys[i]
+		k.conclude(meters[k.firstMeter:k.endMeter], allowed)
 	}
-	return decisions, allowed
+	return allowed
 }
 
 // lockAll locks partitions, each once, and returns their sorted list for unlockAll. All calls lock in ascending order, so
@@ -96,103 +127,138 @@ func (t *Table) mayDecideAll(partitions []PartitionID, now Instant) (permit Inst
 	return permit, decided
 }
 
-// A keyTogether is one of the keys that a call decides together. Its methods need the lock of its partition.
-type keyTogether struct {
+// A tally is a history that a call decides together with others: that of a key, or of a meter. Its methods need the lock of its partition.
+type tally struct {
 	id        Identity
 	partition *partition
 	ev        evaluation
 	isNew     bool // insert has made its record
+	uncounted bool // there is no room for its record, and its decision says so
 }
 
-// begin prepares the evaluation of the key k by a tier. The caller goes on with measure.
-func (k *keyTogether) begin(t *Table, key Key, tier *Tier, now Instant) {
+// begin prepares the evaluation of a key by a tier. The caller goes on with measure.
+func (s *tally) begin(t *Table, key Key, tier *Tier, now Instant) {
 	p := &t.partitions[key.Partition]
 	now = p.advanceClock(now)
 	p.noteLimits(tier, now)
-	k.id, k.partition = key.ID, p
-	k.ev = evaluation{tier: tier, h: p.history(p.find(key.ID)), now: now}
-	k.ev.applyDoubts(p.doubts)
+	s.id, s.partition = key.ID, p
+	s.ev.tier, s.ev.h, s.ev.now = tier, p.history(p.find(key.ID)), now
+	s.ev.applyDoubts(p.doubts)
 }
 
-// findAgain finds the key's record once more: those of other keys may have moved it since begin.
-func (k *keyTogether) findAgain() { k.ev.h.record = k.partition.records.find(k.id) }
+// findAgain finds the record once more: those of other tallies may have moved it since begin.
+func (s *tally) findAgain() { s.ev.h.record = s.partition.records.find(s.id) }
 
-// insert makes a record for the key, which must have none. It displaces no key of kept for that. It returns false if the table
-// has no room.
-func (k *keyTogether) insert(t *Table, kept []Identity) bool {
-	k.ev.kept = kept
-	k.isNew = t.insertKey(k.partition, &k.ev, k.id)
-	return k.isNew
-}
-
-// removeNew removes the record that insert has made, if it has: nothing was counted for the key.
-func (k *keyTogether) removeNew(t *Table) {
-	if k.isNew {
-		before := k.partition.records.n
-		k.partition.forget(k.id)
-		t.keys.Add(int64(k.partition.records.n) - int64(before))
+// insert makes the record unless there is one. It displaces no key of kept for that. It returns false if the table has no room.
+func (s *tally) insert(t *Table, kept []Identity) bool {
+	if s.ev.h.record != nil {
+		return true
 	}
+	s.ev.kept = kept
+	s.isNew = t.insertKey(s.partition, &s.ev, s.id)
+	return s.isNew
+}
+
+// insertToCount makes the record if it is needed to count cost. If the table has no room, d becomes the answer for that.
+func (s *tally) insertToCount(t *Table, kept []Identity, cost Cost, d *Decision) {
+	if cost > 0 && !s.insert(t, kept) {
+		s.uncounted = true
+		t.answerFull(&s.ev, d)
+	}
+}
+
+// removeNew removes the record that insert has made, if it has: nothing was counted in it.
+func (s *tally) removeNew(t *Table) {
+	if s.isNew {
+		before := s.partition.records.n
+		s.partition.forget(s.id)
+		t.keys.Add(int64(s.partition.records.n) - int64(before))
+	}
+}
+
+// conclude counts cost if counts is set, and completes d.
+func (s *tally) conclude(cost Cost, d *Decision, counts bool) {
+	if !s.uncounted {
+		s.findAgain()
+		s.partition.conclude(s.id, &s.ev, cost, d, counts)
+	}
+}
+
+// countFast is conclude for a cost that is counted, by the code that decides most requests, which takes half the time. It returns false, and
+// nothing has changed, if that code does not handle it. The evaluation is out of date afterwards.
+func (s *tally) countFast(cost Cost, d *Decision) bool {
+	tier := s.ev.tier
+	if s.isNew || s.uncounted || s.ev.fullTier != nil || !tier.isSimple() {
+		return false
+	}
+	s.findAgain()
+	var fast Decision
+	if !s.partition.checkFast(s.ev.h.record, tier, cost, s.ev.now, &fast) {
+		return false
+	}
+	if *d = fast; s.partition.recorder != nil {
+		s.partition.recorder.hit(s.id, uint32(cost), tier.quantum, tier.longest, s.ev.now)
+	}
+	return true
 }
 
 // A checkedKey is a key of CheckAll.
 type checkedKey struct {
-	keyTogether
-	*KeyCheck
-	answer    *KeyDecision
-	uncounted bool // there is no room for the key, and answer says so
+	tally
+	KeyCheck
+	named                Meters // in place of KeyCheck.Meters
+	firstMeter, endMeter int    // where the tallies of its meters are among those of all keys
+	answer               KeyDecision
 }
 
-// passes reports whether the call may pass as far as this key is concerned.
-func (k *checkedKey) passes() bool { return k.answer.Allowed || k.Tier.Shadow() }
+// allows reports whether the key's windows and meters let the check pass.
+func (k *checkedKey) allows() bool { return k.answer.Allowed && k.named.allow() }
 
-// insertAll makes the records that are missing to count the keys. If the table has no room for one of them and denies it
+// insertAll makes the records that are missing to count the checks. If the table has no room for one of them and denies it
 // for that, insertAll removes those that it has made, and returns false.
-func (t *Table) insertAll(keys []checkedKey) bool {
+func (t *Table) insertAll(keys []checkedKey, meters []meterTally) bool {
 	var kept []Identity
 	if t.whenFull == Displace {
 		for i := range keys {
 			kept = append(kept, keys[i].id)
 		}
+		kept = appendIdentities(kept, meters)
 	}
 	for i := range keys {
 		k := &keys[i]
-		if k.Cost == 0 || k.Peek || !k.answer.Allowed || k.ev.h.record != nil || k.insert(t, kept) {
+		if k.Peek || !k.allows() {
 			continue
 		}
-		k.uncounted = true
-		if t.answerFull(&k.ev, &k.answer.Decision); !k.passes() {
+		k.insertToCount(t, kept, k.Cost, &k.answer.Decision)
+		for j := k.firstMeter; j < k.endMeter; j++ {
+			meters[j].insertToCount(t, kept, meters[j].Cost, &meters[j].Decision)
+		}
+		if !k.allows() && !k.Tier.Shadow() {
 			for i := range keys {
 				keys[i].removeNew(t)
 			}
+			removeNewMeters(t, meters)
 			return false
 		}
 	}
 	return true
 }
 
-// conclude counts the key's cost if counts is set and its limits allow it, and completes the answer.
-func (k *checkedKey) conclude(counts bool) {
-	p, d := k.partition, &k.answer.Decision
-	if !k.uncounted {
-		k.findAgain()
-		if counts = counts && d.Allowed && !k.Peek; !counts || !k.countFast() {
-			p.conclude(k.Key.ID, &k.ev, k.Cost, d, counts)
-		}
+// conclude counts the costs of the key and its meters if counts is set and its limits allow them, and completes the answer.
+func (k *checkedKey) conclude(meters []meterTally, counts bool) {
+	d, allows := &k.answer.Decision, k.allows()
+	counts = counts && allows && !k.Peek
+	explain := k.Explain || !allows && len(k.named) > 0
+	if !counts || explain || !k.countFast(k.Cost, d) {
+		k.tally.conclude(k.Cost, d, counts)
 	}
-	if k.Explain {
+	if explain {
 		k.answer.Windows = k.ev.windowStates(k.Cost, d.Allowed)
 	}
-}
-
-// countFast counts a request that the limits allow with the code that decides most requests, which takes half the time. It
-// returns false, and nothing has changed, if that code does not handle it.
-func (k *checkedKey) countFast() bool {
-	d := Decision{Permit: k.answer.Permit}
-	if k.isNew || k.Explain || !k.partition.checkFast(k.ev.h.record, k.Tier, k.Cost, k.ev.now, &d) {
-		return false
+	for i := range meters {
+		if m := &meters[i]; !counts || explain || !m.countFast(m.Cost, &m.Decision) {
+			m.conclude(counts, explain)
+		}
 	}
-	if k.answer.Decision = d; k.partition.recorder != nil {
-		k.partition.recorder.hit(k.Key.ID, uint32(k.Cost), k.Tier.quantum, k.Tier.longest, k.ev.now)
-	}
-	return true
+	k.named.join(d)
 }

@@ -39,21 +39,29 @@ func (p *Policy) CallLimits() (most CallLimits, ok bool) {
 // callLimits reads the field call_limits. What it does not bound, the engine does. After a problem the result must not be
 // used.
 func (b *builder) callLimits(f field) *CallLimits {
-	m, ok := b.Mapping(f, "limit", "per", "concurrent")
+	m, ok := b.Mapping(f, "limit", "per", "concurrent", "meters")
 	if !ok {
 		return nil
 	}
-	c := &CallLimits{Limit: limiter.MaxLimit, Per: limiter.MaxPer, Concurrent: limiter.MaxConcurrent}
-	if limit := m.Get("limit"); limit.Given() {
-		c.Limit = uint32(b.integer(limit, 1, limiter.MaxLimit))
-	}
-	if per := m.Get("per"); per.Given() {
-		c.Per = b.period(per)
-	}
+	most := b.bound(m)
+	c := &CallLimits{Limit: most.Limit, Per: most.Per, Concurrent: limiter.MaxConcurrent}
+	b.policy.meterBounds = b.meterBounds(m.Get("meters"))
 	if concurrent := m.Get("concurrent"); concurrent.Given() {
 		c.Concurrent = b.concurrent(concurrent)
 	}
 	return c
+}
+
+// bound reads the fields limit and per of m as the largest window that a call may bring.
+func (b *builder) bound(m mapping) limiter.Window {
+	most := limiter.Window{Limit: limiter.MaxLimit, Per: limiter.MaxPer}
+	if limit := m.Get("limit"); limit.Given() {
+		most.Limit = uint32(b.integer(limit, 1, limiter.MaxLimit))
+	}
+	if per := m.Get("per"); per.Given() {
+		most.Per = b.period(per)
+	}
+	return most
 }
 
 // limitsOfCall returns the tier for a call that brings the limits text. The error, a *CallLimitsError, says why the text
@@ -67,14 +75,28 @@ func (p *Policy) limitsOfCall(text string) (*limiter.Tier, error) {
 	switch {
 	case err != nil:
 		return nil, err
-	case t.LargestLimit() > most.Limit:
-		return nil, limitsOutOfRange("a limit is %d, and the policy's call_limits allow up to %d", t.LargestLimit(), most.Limit)
-	case t.Longest() > most.Per:
-		return nil, limitsOutOfRange("a period is %s, and the policy's call_limits allow up to %s", limiter.FormatPeriod(t.Longest()), limiter.FormatPeriod(most.Per))
 	case t.Concurrent() > most.Concurrent:
 		return nil, limitsOutOfRange("the runs are %d, and the policy's call_limits allow up to %d", t.Concurrent(), most.Concurrent)
 	}
+	general := limiter.Window{Limit: most.Limit, Per: most.Per}
+	if err := checkBound(t, general, "call_limits"); err != nil {
+		return nil, err
+	}
+	if err := p.checkMetersOfCall(t, general); err != nil {
+		return nil, err
+	}
 	return t, nil
+}
+
+// checkBound returns an error if a window of t is larger than most, which that field of the policy says.
+func checkBound(t *limiter.Tier, most limiter.Window, field string) error {
+	switch {
+	case t.LargestLimit() > most.Limit:
+		return limitsOutOfRange("a limit is %d, and the policy's %s allow up to %d", t.LargestLimit(), field, most.Limit)
+	case t.Longest() > most.Per:
+		return limitsOutOfRange("a period is %s, and the policy's %s allow up to %s", limiter.FormatPeriod(t.Longest()), field, limiter.FormatPeriod(most.Per))
+	}
+	return nil
 }
 
 // parsedLimits has the tiers of limits that calls brought lately, so that a call pays for parsing only once in a while.

@@ -52,6 +52,14 @@ func (p *Policy) computeFingerprint() string {
 		w.number(int64(c.Per))
 		w.number(int64(c.Concurrent))
 	}
+	if p.meterBounds != nil {
+		w.text("meters of calls")
+		for _, name := range slices.Sorted(maps.Keys(p.meterBounds)) {
+			w.text(name)
+			w.number(int64(p.meterBounds[name].Limit))
+			w.number(int64(p.meterBounds[name].Per))
+		}
+	}
 	if len(p.organizations) > 0 { // the same holds for these
 		w.organizations(p)
 	}
@@ -124,8 +132,8 @@ func (w fingerprintHash) text(s string) {
 	w.hash.Write([]byte(s))
 }
 
-// tier writes all that a tier means: name, windows in their order, concurrent runs, upload size, retry hint
-// and shadow.
+// tier writes all that a tier means: name, windows in their order, concurrent runs, upload size, retry hint,
+// shadow and meters.
 func (w fingerprintHash) tier(t *limiter.Tier) {
 	w.text(t.Name())
 	w.number(int64(len(t.Windows())))
@@ -137,4 +145,8 @@ func (w fingerprintHash) tier(t *limiter.Tier) {
 	w.number(t.MaxBody())
 	w.number(int64(t.RetryHint()))
 	w.boolean(t.Shadow())
+	for _, m := range t.Meters() { // without them a tier has the fingerprint that older nodes compute
+		w.text("meter " + m.MeterName())
+		w.tier(m)
+	}
 }

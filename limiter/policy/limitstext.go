@@ -1,7 +1,9 @@
 package policy
 
 import (
+	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -9,7 +11,7 @@ import (
 	"github.com/overten/sluice/limiter"
 )
 
-// MaxCallLimits is the length of the longest text for [ParseCallLimits], in bytes.
+// MaxCallLimits is the length of the longest text for [ParseCallLimits], in bytes. One with meters may have [limiter.MaxLimitsName].
 const MaxCallLimits = limiter.MaxTierName
 
 // IsCallLimits reports whether what a call names in the place of a tier are limits, as "=60/1m". No tier of a policy has
@@ -17,51 +19,94 @@ const MaxCallLimits = limiter.MaxTierName
 func IsCallLimits(tier string) bool { return tier != "" && tier[0] == '=' }
 
 // ParseCallLimits returns the tier that a call describes by itself: "=60/1m,1000/1h;5" has two windows, of 60 units a
-// minute and of 1000 an hour, and lets a key have 5 runs at a time. Without the semicolon it has no runs. The tier's name
-// is the one spelling for all texts that mean the same. The error is a [*CallLimitsError].
+// minute and of 1000 an hour, and lets a key have 5 runs at a time. Without that number it has no runs. Meters follow in the same way,
+// as in "=60/1m;tokens=100000/1m,2000000/1d". The tier's name is the one spelling for all texts that mean the same. The error is a
+// [*CallLimitsError].
 func ParseCallLimits(text string) (*limiter.Tier, error) {
-	if len(text) > MaxCallLimits {
-		return nil, limitsOutOfRange("limits have %d bytes, must have at most %d", len(text), MaxCallLimits)
+	longest := MaxCallLimits
+	if strings.LastIndexByte(text, '=') > 0 {
+		longest = limiter.MaxLimitsName
+	}
+	if len(text) > longest {
+		return nil, limitsOutOfRange("limits have %d bytes, must have at most %d", len(text), longest)
 	}
 	if !IsCallLimits(text) {
 		return nil, badLimits("limits begin with an equals sign, as =60/1m")
 	}
-	windows, runs, hasRuns := strings.Cut(text[1:], ";")
-	each := strings.Split(windows, ",")
-	if len(each) > limiter.MaxWindows {
-		return nil, limitsOutOfRange("limits have %d windows, must have 1 to %d", len(each), limiter.MaxWindows)
-	}
 	var spec limiter.TierSpec
-	for i, window := range each {
-		w, err := parseWindow(window, i+1)
+	for i, part := range strings.Split(text[1:], ";") {
+		var err error
+		switch name, windows, isMeter := strings.Cut(part, "="); {
+		case i == 0 && isMeter:
+			err = badLimits("limits begin with the windows for requests, and meters follow, as =60/1m;tokens=100000/1m")
+		case i == 0:
+			spec.Windows, err = parseWindows(part)
+		case isMeter:
+			spec.Meters, err = appendMeter(spec.Meters, name, windows)
+		case i == 1:
+			spec.Concurrent, err = parseRuns(part)
+		default:
+			err = badLimits("only meters may follow the runs, as =60/1m;5;tokens=100000/1m")
+		}
 		if err != nil {
 			return nil, err
 		}
-		for _, other := range spec.Windows {
-			if other.Per == w.Per {
-				return nil, badLimits("two windows have the period %s", limiter.FormatPeriod(w.Per))
-			}
-		}
-		spec.Windows = append(spec.Windows, w)
 	}
-	if hasRuns {
-		n, ok := parseDigits(runs)
-		switch {
-		case !ok && !allDigits(runs):
-			return nil, badLimits("the runs behind the semicolon must be a whole number in decimal digits")
-		case !ok || n > limiter.MaxConcurrent:
-			return nil, limitsOutOfRange("the runs must be from 0 to %d", limiter.MaxConcurrent)
-		}
-		spec.Concurrent = uint32(n)
-	}
-	if spec.Name = spellLimits(spec.Windows, spec.Concurrent); len(spec.Name) > MaxCallLimits {
-		return nil, limitsOutOfRange("limits have %d bytes when each period has a single unit, must have at most %d", len(spec.Name), MaxCallLimits)
+	if spec.Name = spellLimits(&spec); len(spec.Name) > longest {
+		return nil, limitsOutOfRange("limits have %d bytes when each period has a single unit, must have at most %d", len(spec.Name), longest)
 	}
 	t, err := limiter.NewTier(spec)
 	if err != nil { // a bound of the engine that is not checked above
 		return nil, limitsOutOfRange("%v", err)
 	}
 	return t, nil
+}
+
+// parseWindows reads windows such as 60/1m,1000/1h.
+func parseWindows(text string) (windows []limiter.Window, err error) {
+	each := strings.Split(text, ",")
+	if len(each) > limiter.MaxWindows {
+		return nil, limitsOutOfRange("limits have %d windows, must have 1 to %d", len(each), limiter.MaxWindows)
+	}
+	for i, window := range each {
+		w, err := parseWindow(window, i+1)
+		if err != nil {
+			return nil, err
+		}
+		if slices.ContainsFunc(windows, func(other limiter.Window) bool { return other.Per == w.Per }) {
+			return nil, badLimits("two windows have the period %s", limiter.FormatPeriod(w.Per))
+		}
+		windows = append(windows, w)
+	}
+	return windows, nil
+}
+
+func parseRuns(text string) (uint32, error) {
+	n, ok := parseDigits(text)
+	switch {
+	case !ok && !allDigits(text):
+		return 0, badLimits("the runs behind the semicolon must be a whole number in decimal digits")
+	case !ok || n > limiter.MaxConcurrent:
+		return 0, limitsOutOfRange("the runs must be from 0 to %d", limiter.MaxConcurrent)
+	}
+	return uint32(n), nil
+}
+
+// appendMeter reads a meter's windows, and adds it to meters, which stay sorted by name. It keeps no reference to name.
+func appendMeter(meters []limiter.MeterSpec, name, text string) ([]limiter.MeterSpec, error) {
+	if err := checkMeterName(name); err != nil {
+		return nil, badLimits("%v", err)
+	}
+	at, twice := slices.BinarySearchFunc(meters, name, func(m limiter.MeterSpec, name string) int { return strings.Compare(m.Name, name) })
+	if twice {
+		return nil, badLimits("%s is given twice", ShowMeter(name))
+	}
+	windows, err := parseWindows(text)
+	if wrong, ok := errors.AsType[*CallLimitsError](err); ok {
+		wrong.Text = ShowMeter(name) + ": " + wrong.Text
+		return nil, wrong
+	}
+	return slices.Insert(meters, at, limiter.MeterSpec{Name: strings.Clone(name), Windows: windows}), nil
 }
 
 // parseWindow reads a window such as 60/1m. number says which it is, from 1, for errors.
@@ -93,18 +138,26 @@ func allDigits(s string) bool {
 	return s != "" && s[0] != '0' && strings.Trim(s, "0123456789") == ""
 }
 
-// spellLimits returns the text for a tier with these windows and runs.
-func spellLimits(windows []limiter.Window, runs uint32) string {
-	b := make([]byte, 0, MaxCallLimits)
+// spellLimits returns the text for a tier with the windows, runs and meters of spec.
+func spellLimits(spec *limiter.TierSpec) string {
+	b := appendWindows(make([]byte, 0, MaxCallLimits), spec.Windows)
+	if spec.Concurrent > 0 {
+		b = strconv.AppendUint(append(b, ';'), uint64(spec.Concurrent), 10)
+	}
+	for _, m := range spec.Meters {
+		b = appendWindows(append(append(b, ';'), m.Name...), m.Windows)
+	}
+	return string(b)
+}
+
+// appendWindows appends an equals sign and the windows.
+func appendWindows(b []byte, windows []limiter.Window) []byte {
 	for i, w := range windows {
 		b = append(b, "=,"[min(i, 1)])
 		b = strconv.AppendUint(b, uint64(w.Limit), 10)
 		b = append(append(b, '/'), spellPer(w.Per)...)
 	}
-	if runs > 0 {
-		b = strconv.AppendUint(append(b, ';'), uint64(runs), 10)
-	}
-	return string(b)
+	return b
 }
 
 // spellPer returns a period of whole milliseconds as a number of the largest unit that it is a multiple of.

@@ -13,7 +13,8 @@ import (
 // after a problem, e stays as it is.
 func (b *builder) addOverride(e *entry, h keyHash, m mapping) {
 	windows, concurrent := m.Get("windows"), m.Get("concurrent")
-	if !windows.Given() && !concurrent.Given() {
+	meters := b.meters(m.Get("meters"))
+	if !windows.Given() && !concurrent.Given() && len(meters) == 0 {
 		return
 	}
 	spec := limiter.TierSpec{Windows: b.windows(windows), Concurrent: b.concurrent(concurrent)}
@@ -27,6 +28,7 @@ func (b *builder) addOverride(e *entry, h keyHash, m mapping) {
 	if !concurrent.Given() {
 		spec.Concurrent = base.Concurrent()
 	}
+	spec.Meters = withMetersOf(base, meters)
 	spec.Name, spec.MaxBody, spec.RetryHint, spec.Shadow, spec.Variant = base.Name(), base.MaxBody(), base.RetryHint(), base.Shadow(), variant(h)
 	t, err := limiter.NewTier(spec)
 	if err != nil { // a bound of the engine that is not checked above

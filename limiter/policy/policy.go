@@ -3,6 +3,7 @@ package policy
 import (
 	"crypto/sha256"
 	"errors"
+	"slices"
 	"strings"
 	"time"
 
@@ -79,7 +80,9 @@ type Policy struct {
 	organizations       []*Organization
 	organizationsByName map[string]*Organization
 	requireKnown        bool
-	callLimits          *CallLimits // nil: calls may not bring limits
+	callLimits          *CallLimits               // nil: calls may not bring limits
+	meters              map[string]string         // the names of all meters, each by itself
+	meterBounds         map[string]limiter.Window // call_limits.meters; nil: it is absent
 	envoy               Envoy
 	fingerprint         string
 
@@ -186,11 +189,19 @@ func (p *Policy) Tier(name string) (*limiter.Tier, bool) {
 	return t, ok
 }
 
-// ByRef returns the tier whose [limiter.Tier.Ref] is ref. If ref names a single key's tier that this policy
+// ByRef returns the tier or the meter whose [limiter.Tier.Ref] is ref. If ref names a single key's tier that this policy
 // does not have, it returns the tier with the same name. It returns false if there is none either. Limits that a call
 // brought to another node are read here whether this policy allows them or not: that node has judged them by its own,
 // and policies change one node after the other.
 func (p *Policy) ByRef(ref string) (*limiter.Tier, bool) {
+	if of, meter, ok := strings.Cut(ref, "#"); ok {
+		t, ok := p.ByRef(of)
+		if !ok {
+			return nil, false
+		}
+		t = t.Meter(meter)
+		return t, t != nil
+	}
 	if IsCallLimits(ref) {
 		t, err := p.parsed.get(ref)
 		return t, err == nil
@@ -235,38 +246,46 @@ func (p *Policy) KeyTiers() (tiers []*limiter.Tier) {
 	return tiers
 }
 
-// Longest returns the longest period of any window, those of single keys and those that calls may bring included.
-func (p *Policy) Longest() (longest time.Duration) {
+// limits yields all that has windows: the tiers, those of single keys, and the meters of both.
+func (p *Policy) limits(yield func(*limiter.Tier) bool) {
 	for _, of := range [...][]*limiter.Tier{p.tiers, p.overrides} {
 		for _, t := range of {
-			longest = max(longest, t.Longest())
+			if !yield(t) || slices.ContainsFunc(t.Meters(), func(m *limiter.Tier) bool { return !yield(m) }) {
+				return
+			}
 		}
+	}
+}
+
+// Longest returns the longest period of any window, those of meters, of single keys and those that calls may bring included.
+func (p *Policy) Longest() (longest time.Duration) {
+	for t := range p.limits {
+		longest = max(longest, t.Longest())
 	}
 	if p.callLimits != nil {
 		longest = max(longest, p.callLimits.Per)
 	}
+	for _, most := range p.meterBounds {
+		longest = max(longest, most.Per)
+	}
 	return longest
 }
 
-// Periods returns the periods of all windows, those of single keys included. Some may be there more than once. The caller
+// Periods returns the periods of all windows, those of meters and of single keys included. Some may be there more than once. The caller
 // owns the slice.
 func (p *Policy) Periods() (all []time.Duration) {
-	for _, of := range [...][]*limiter.Tier{p.tiers, p.overrides} {
-		for _, t := range of {
-			for _, w := range t.Windows() {
-				all = append(all, w.Per)
-			}
+	for t := range p.limits {
+		for _, w := range t.Windows() {
+			all = append(all, w.Per)
 		}
 	}
 	return all
 }
 
-// LargestLimit returns the largest limit of any window in units, those of single keys included.
+// LargestLimit returns the largest limit of any window in units, those of meters and of single keys included.
 func (p *Policy) LargestLimit() (largest uint32) {
-	for _, of := range [...][]*limiter.Tier{p.tiers, p.overrides} {
-		for _, t := range of {
-			largest = max(largest, t.LargestLimit())
-		}
+	for t := range p.limits {
+		largest = max(largest, t.LargestLimit())
 	}
 	return largest
 }

@@ -48,9 +48,9 @@ func TestProblems(t *testing.T) {
 		{"no-break space", tierWith("{windows: [{limit: 1}],\u00a0concurrent: 1}"), "line 2: tiers.free: unknown field: the line has a no-break space, use a blank"},
 		{"limit with a comma", tierWith("{windows: [{limit: 1,000}]}"), "line 2: tiers.free.windows[0]: unknown field: a comma ends the value before it, so write numbers without commas"},
 
-		{"unknown field of a tier", tierWith("\n    burst: 3\n    windows: [{limit: 1}]"), "line 3: tiers.free.burst: unknown field; the fields here are windows, concurrent, max_body, shadow"},
+		{"unknown field of a tier", tierWith("\n    burst: 3\n    windows: [{limit: 1}]"), "line 3: tiers.free.burst: unknown field; the fields here are windows, concurrent, max_body, shadow, meters"},
 		{"unknown field of a window", tierWith("{windows: [{limit: 1}, {limit: 2, every: 1m}]}"), "line 2: tiers.free.windows[1].every: unknown field; the fields here are limit, per"},
-		{"unknown field of a key", keysWith("- {sha256: " + a + ", plan: pro}"), "line 3: keys[0]: unknown field; the fields here are sha256, tier, status, windows, concurrent, organization, name"},
+		{"unknown field of a key", keysWith("- {sha256: " + a + ", plan: pro}"), "line 3: keys[0]: unknown field; the fields here are sha256, tier, status, windows, concurrent, organization, name, meters"},
 		{"field that is a list", oneTier + "? [tiers]\n: 1\n", "line 2: unknown field; the fields here are tiers, default_tier, keys, require_known_keys, call_limits, organizations, envoy"},
 		{"merge key", "x: &x {limit: 1}\ntiers: {free: {windows: [{<<: *x, limit: 1}]}}\n", "line 1: x: unknown field; the fields here are tiers, default_tier, keys, require_known_keys, call_limits, organizations, envoy\n" +
 			"line 2: tiers.free.windows[0]: unknown field: merge keys (<<) are not read here, so write the fields themselves"},
@@ -129,7 +129,7 @@ func TestProblems(t *testing.T) {
 		// What calls may bring.
 		{"call_limits empty", oneTier + "call_limits:\n", "line 2: call_limits: must be a mapping, is empty"},
 		{"call_limits a list", oneTier + "call_limits: [{limit: 1}]\n", "line 2: call_limits: must be a mapping, is a list"},
-		{"call_limits with windows", oneTier + "call_limits: {windows: []}\n", "line 2: call_limits.windows: unknown field; the fields here are limit, per, concurrent"},
+		{"call_limits with windows", oneTier + "call_limits: {windows: []}\n", "line 2: call_limits.windows: unknown field; the fields here are limit, per, concurrent, meters"},
 		{"call_limits out of range", oneTier + "call_limits:\n  limit: 0\n  per: 31d\n  concurrent: 100001\n",
 			"line 3: call_limits.limit: must be from 1 to 1000000000, is 0\n" +
 				"line 4: call_limits.per: must be from 10ms to 30d, is 31d\n" +
@@ -137,7 +137,7 @@ func TestProblems(t *testing.T) {
 
 		{"all at once, in the order of lines", "require_known_keys: 1\ntiers:\n  free: {windows: [{limit: 0}], burst: 1}\ndefault_tier: pro\n",
 			"line 1: require_known_keys: must be true or false, is a number\n" +
-				"line 3: tiers.free.burst: unknown field; the fields here are windows, concurrent, max_body, shadow\n" +
+				"line 3: tiers.free.burst: unknown field; the fields here are windows, concurrent, max_body, shadow, meters\n" +
 				"line 3: tiers.free.windows[0].limit: must be from 1 to 1000000000, is 0\n" +
 				"line 4: default_tier: must be the name of a tier, and tiers has none of this name"},
 	} {

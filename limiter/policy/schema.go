@@ -89,7 +89,7 @@ func validName(name string) bool {
 
 // tier reads the tier of this name, or returns nil after it has reported what is wrong.
 func (b *builder) tier(f field, name string) *limiter.Tier {
-	m, ok := b.Mapping(f, "windows", "concurrent", "max_body", "shadow")
+	m, ok := b.Mapping(f, "windows", "concurrent", "max_body", "shadow", "meters")
 	if !ok {
 		return nil
 	}
@@ -101,6 +101,7 @@ func (b *builder) tier(f field, name string) *limiter.Tier {
 		Concurrent: b.concurrent(m.Get("concurrent")),
 		Shadow:     b.Bool(m.Get("shadow")),
 		MaxBody:    b.size(m.Get("max_body")),
+		Meters:     b.meters(m.Get("meters")),
 	}
 	if b.Count() > before {
 		return nil
@@ -182,7 +183,7 @@ func (b *builder) keys(f field, hasDefault bool, organizations map[string]uint16
 	b.policy.byRef = make(map[string]*limiter.Tier)
 	lines := make(map[keyHash]int, len(items))
 	for _, item := range items {
-		m, ok := b.Mapping(item, "sha256", "tier", "status", "windows", "concurrent", "organization", "name")
+		m, ok := b.Mapping(item, "sha256", "tier", "status", "windows", "concurrent", "organization", "name", "meters")
 		if !ok {
 			continue
 		}

@@ -1,0 +1,207 @@
+package limiter
+
+import (
+	"cmp"
+	"crypto/sha256"
+	"encoding/binary"
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// A meter is a further count of a key, such as its tokens, with windows of its own. Its history is a record like that of a key, in the
+// key's partition. So one lock covers a key and its meters, and copies, files and merges need not know what a meter is.
+//
+// What a lease takes of a meter is a reservation in the meter's record, with the lease's run and nonce: see meterlease.go.
+
+// Bounds of a tier with meters.
+const (
+	MaxTierMeters = 64
+	MaxLimitsName = 256 // bytes of its name, in place of MaxTierName: limits that a call brings are their own name
+)
+
+// A MeterSpec says what a tier allows of one meter.
+type MeterSpec struct {
+	Name    string
+	Windows []Window // one to MaxWindows
+}
+
+// A Meter is one meter in a call. The caller sets Name and Cost, and the table sets the rest.
+type Meter struct {
+	Name string
+	Cost Cost // 0: the meter must have room for one unit, and nothing is taken
+
+	// Decision is what this meter says by itself, also of a shadow tier. Its cost was counted only if the call as a whole was allowed. A meter
+	// that the tier lacks allows all, counts nothing, and has a Limit of 0.
+	Decision
+	Reserved uint32        // if it denies: the units that leases hold of it, and may give back
+	Windows  []WindowState // if the call asked for them, or a window or meter denied it
+}
+
+// Meters are the meters that a call names, each once. The call takes its cost and those of all meters, or nothing. Beside meters a cost of 0
+// leaves the tier's windows out: they are reported, but neither count nor deny the call.
+type Meters []Meter
+
+// list returns the meters; ms may be nil.
+func (ms *Meters) list() Meters {
+	if ms == nil {
+		return nil
+	}
+	return *ms
+}
+
+// allow reports whether no meter denies the call.
+func (ms Meters) allow() bool {
+	for i := range ms {
+		if !ms[i].Allowed {
+			return false
+		}
+	}
+	return true
+}
+
+// join makes d, which is what the tier's windows say, the decision of the whole call. Limit and Remaining stay.
+func (ms Meters) join(d *Decision) {
+	for i := range ms {
+		m := &ms[i]
+		d.Exactness = max(d.Exactness, m.Exactness)
+		if !m.Allowed && (d.Allowed || d.Reason == ReasonConcurrencyLimited || d.RetryAfter > 0 && (m.RetryAfter == 0 || m.RetryAfter > d.RetryAfter)) {
+			d.Allowed, d.Reason, d.RetryAfter, d.Reset = false, m.Reason, m.RetryAfter, cmp.Or(m.RetryAfter, d.Reset)
+		}
+	}
+}
+
+// Denier returns the meter whose denial is that of the whole call, which was decided as d: one that no wait helps, else the one with the
+// longest wait. It returns nil if the call was allowed, or denied by something else.
+func (ms Meters) Denier(d *Decision) *Meter {
+	for i := range ms {
+		if m := &ms[i]; !d.Allowed && !m.Allowed && m.Limit > 0 && m.Reason == d.Reason && m.RetryAfter == d.RetryAfter {
+			return m
+		}
+	}
+	return nil
+}
+
+// Meter returns the Key under which the meter of that name is counted for k. [Table.Inspect] and [Table.Reset] take it.
+func (k Key) Meter(name string) Key { return k.shifted(meterShift(name)) }
+
+// meterShift returns what turns the identity of a key into that of its meter. Identities are keyed hashes, so no client can make up a key
+// that has the result.
+func meterShift(name string) Identity {
+	sum := sha256.Sum256([]byte("sluice meter v1 " + name))
+	return Identity{binary.BigEndian.Uint64(sum[:]), binary.BigEndian.Uint64(sum[8:])}
+}
+
+func (k Key) shifted(by Identity) Key {
+	return Key{k.Partition, Identity{k.ID.hi ^ by.hi, k.ID.lo ^ by.lo}}
+}
+
+// Meters returns the meters of the tier, sorted by [Tier.MeterName]: each is a tier by which the record of [Key.Meter] is decided. The
+// caller must not change the slice.
+func (t *Tier) Meters() []*Tier { return t.meters }
+
+// Meter returns the tier's meter of that name, as Meters has it; nil if there is none.
+func (t *Tier) Meter(name string) *Tier {
+	for _, m := range t.meters {
+		if m.meter == name {
+			return m
+		}
+	}
+	return nil
+}
+
+// MeterName returns the name of the meter that t is, "" if t is no meter. Its Name is that of the tier that has the meter, and its Ref
+// is that tier's, followed by # and the meter's name.
+func (t *Tier) MeterName() string { return t.meter }
+
+// addMeters checks the meters of the tier's spec, and makes a tier of each.
+func (t *Tier) addMeters(specs []MeterSpec) error {
+	if len(specs) > MaxTierMeters {
+		return fmt.Errorf("meters: there are %d, must be at most %d", len(specs), MaxTierMeters)
+	}
+	for i, spec := range specs {
+		if spec.Name == "" || t.Meter(spec.Name) != nil {
+			return fmt.Errorf("meters[%d]: name must not be empty, nor that of another meter", i)
+		}
+		m, err := newTier(TierSpec{Name: t.spec.Name, Windows: spec.Windows, Shadow: t.spec.Shadow})
+		if err != nil {
+			return fmt.Errorf("meters[%d]: %w", i, err)
+		}
+		m.meter, m.shift, m.ref = spec.Name, meterShift(spec.Name), t.ref+"#"+spec.Name
+		t.meters = append(t.meters, m)
+	}
+	slices.SortFunc(t.meters, func(a, b *Tier) int { return strings.Compare(a.meter, b.meter) })
+	return nil
+}
+
+// A meterTally is a meter of a call while the call is decided. Its methods need the lock of the key's partition.
+type meterTally struct {
+	tally
+	*Meter
+}
+
+// decideMeters has each meter of a call decide by itself, and counts nothing. It appends a tally to tallies for each that the tier has. The
+// key's partition must be locked.
+func (t *Table) decideMeters(tallies []meterTally, k Key, tier *Tier, meters Meters, now Instant) []meterTally {
+	for i := range meters {
+		m := &meters[i]
+		m.Decision, m.Reserved, m.Windows = Decision{}, 0, nil
+		of := tier.Meter(m.Name)
+		if of == nil {
+			m.Allowed = true
+			continue
+		}
+		tallies = append(tallies, meterTally{Meter: m})
+		s := &tallies[len(tallies)-1]
+		s.begin(t, k.shifted(of.shift), of, now)
+		s.ev.measure()
+		s.ev.decide(m.Cost, &m.Decision)
+		if m.Reason == ReasonRateLimited {
+			s.noteReserved()
+		}
+	}
+	return tallies
+}
+
+// noteReserved sets what leases have to do with the meter's denial.
+func (s *meterTally) noteReserved() {
+	set := s.partition.sets.get(s.ev.h.record)
+	if set == nil {
+		return
+	}
+	set.expire(s.ev.now, s.partition.lostLeases())
+	s.Reserved = uint32(min(set.returnable(), MaxLimit))
+	set.shortenWait(&s.ev, s.Cost, &s.Decision)
+}
+
+// conclude counts the meter's cost if counts is set, and completes its answer; with explain also its Windows.
+func (s *meterTally) conclude(counts, explain bool) {
+	s.tally.conclude(s.Cost, &s.Decision, counts)
+	if explain {
+		s.Windows = s.ev.windowStates(s.Cost, s.Allowed)
+	}
+}
+
+// appendIdentities appends those of the meters' records.
+func appendIdentities(to []Identity, meters []meterTally) []Identity {
+	for i := range meters {
+		to = append(to, meters[i].id)
+	}
+	return to
+}
+
+// removeNewMeters removes the records that were made for meters in which nothing was counted.
+func removeNewMeters(t *Table, meters []meterTally) {
+	for i := range meters {
+		meters[i].removeNew(t)
+	}
+}
+
+// ExpectMeters is [Table.Expect] for the meters of a call.
+func (t *Table) ExpectMeters(k Key, tier *Tier, meters Meters) {
+	for i := range meters {
+		if of := tier.Meter(meters[i].Name); of != nil {
+			t.Expect(k.shifted(of.shift))
+		}
+	}
+}

@@ -1,0 +1,130 @@
+package policy
+
+import (
+	"errors"
+	"maps"
+	"regexp"
+	"slices"
+	"strings"
+
+	"go.yaml.in/yaml/v4"
+
+	"github.com/overten/sluice/limiter"
+)
+
+// MaxMeters is how many different names the meters of a policy may have. Each is a label of metrics, and a record that operators' calls
+// look for.
+const MaxMeters = limiter.MaxTierMeters
+
+// Meters returns the names of all meters that tiers, keys and call_limits have, sorted. The caller owns the slice.
+func (p *Policy) Meters() []string { return slices.Sorted(maps.Keys(p.meters)) }
+
+// Meter returns name in the policy's own memory, and false if [Policy.Meters] does not have it.
+func (p *Policy) Meter(name string) (string, bool) {
+	own, ok := p.meters[name]
+	return own, ok
+}
+
+// ShowMeter returns what an error calls the meter of that name: "meter tokens", but "a meter" if the name may be a key in the wrong place.
+func ShowMeter(name string) string {
+	if showable(name) {
+		return "meter " + name
+	}
+	return "a meter"
+}
+
+var meterName = regexp.MustCompile(`^[a-z][a-z0-9-]{0,31}$`)
+
+// checkMeterName returns what is wrong with the name of a meter. The contract has the same rule for callers, which a test holds.
+func checkMeterName(name string) error {
+	switch {
+	case !meterName.MatchString(name):
+		return errors.New("a meter's name must be a small letter, followed by up to 31 small letters, digits and hyphens")
+	case name == "requests":
+		return errors.New("no meter can have the name requests: the tier's windows count those, and a call's cost says how many")
+	}
+	return nil
+}
+
+// eachMeter calls read for each entry of f, a mapping from the names of meters, and reports the names that are wrong.
+func (b *builder) eachMeter(f field, read func(name string, value field)) {
+	if !b.Is(f, yaml.MappingNode, "a mapping from the names of meters") {
+		return
+	}
+	if b.policy.meters == nil {
+		b.policy.meters = make(map[string]string)
+	}
+	lines := make(map[string]int)
+	for i := range len(f.Value.Content) / 2 {
+		node, entry := namedField(f, i)
+		name := node.Value
+		_, known := b.policy.meters[name]
+		switch err := checkMeterName(name); {
+		case err != nil:
+			b.Report(entry, "%v", err)
+		case lines[name] > 0:
+			b.Report(entry, "is given twice, first on line %d", lines[name])
+		case !known && len(b.policy.meters) == MaxMeters:
+			b.Report(entry, "is one name too many: all meters of a policy may have %d names together", MaxMeters)
+		default:
+			lines[name], b.policy.meters[name] = node.Line, name
+			read(name, entry)
+		}
+	}
+}
+
+// meters reads the meters of a tier or a key; nil if f is absent. If it reports a problem, the result must not be used.
+func (b *builder) meters(f field) (all []limiter.MeterSpec) {
+	b.eachMeter(f, func(name string, windows field) {
+		if b.Require(windows) {
+			all = append(all, limiter.MeterSpec{Name: name, Windows: b.windows(windows)})
+		}
+	})
+	return all
+}
+
+// withMetersOf returns own, followed by the meters of base that have other names.
+func withMetersOf(base *limiter.Tier, own []limiter.MeterSpec) []limiter.MeterSpec {
+	for _, m := range base.Meters() {
+		if !slices.ContainsFunc(own, func(o limiter.MeterSpec) bool { return o.Name == m.MeterName() }) {
+			own = append(own, limiter.MeterSpec{Name: m.MeterName(), Windows: m.Windows()})
+		}
+	}
+	return own
+}
+
+// meterBounds reads call_limits.meters: the largest window of each meter that calls may bring. It returns nil if f is absent.
+func (b *builder) meterBounds(f field) map[string]limiter.Window {
+	if !f.Given() {
+		return nil
+	}
+	bounds := make(map[string]limiter.Window)
+	b.eachMeter(f, func(name string, most field) {
+		if !b.Require(most) {
+			return
+		}
+		if m, ok := b.Mapping(most, "limit", "per"); ok {
+			bounds[name] = b.bound(m)
+		}
+	})
+	return bounds
+}
+
+// checkMetersOfCall returns an error if the policy does not allow the meters of t, the limits of a call. general is the bound of each if the
+// policy has no call_limits.meters.
+func (p *Policy) checkMetersOfCall(t *limiter.Tier, general limiter.Window) error {
+	for _, m := range t.Meters() {
+		most, field := general, "call_limits, which have no field meters,"
+		if p.meterBounds != nil {
+			var listed bool
+			if most, listed = p.meterBounds[m.MeterName()]; !listed {
+				return badLimits("%s is not among the policy's call_limits.meters: [%s]", ShowMeter(m.MeterName()), strings.Join(slices.Sorted(maps.Keys(p.meterBounds)), ", "))
+			}
+			field = "call_limits.meters"
+		}
+		if err := checkBound(m, most, field); err != nil {
+			return limitsOutOfRange("%s: %v", ShowMeter(m.MeterName()), err)
+		}
+	}
+	return nil
+}
