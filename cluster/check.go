@@ -3,6 +3,7 @@ package cluster
 import (
 	"context"
 	"errors"
+	"slices"
 	"sync"
 	"time"
 
@@ -36,6 +37,14 @@ func (n *Node) Explain(k limiter.Key, tier *limiter.Tier, cost limiter.Cost, now
 	return n.table.Explain(k, tier, cost, now)
 }
 
+// CheckMeters is Check for a check with meters, which get their answers.
+func (n *Node) CheckMeters(check limiter.KeyCheck, meters limiter.Meters, now limiter.Instant) limiter.KeyDecision {
+	if n.waitsForCopies() || n.lackMeters.Load() != nil {
+		return limiter.KeyDecision{}
+	}
+	return n.table.CheckMeters(check, meters, now)
+}
+
 // Alone decides all calls by a table that it shares with no other node: it is what a node without a cluster has in place
 // of a Node.
 type Alone struct {
@@ -51,6 +60,11 @@ func (a Alone) Check(k limiter.Key, tier *limiter.Tier, cost limiter.Cost, now l
 // Explain is Check, and also returns the state of each window of the tier.
 func (a Alone) Explain(k limiter.Key, tier *limiter.Tier, cost limiter.Cost, now limiter.Instant) (limiter.Decision, []limiter.WindowState) {
 	return a.Table.Explain(k, tier, cost, now)
+}
+
+// CheckMeters is Check for a check with meters, which get their answers.
+func (a Alone) CheckMeters(check limiter.KeyCheck, meters limiter.Meters, now limiter.Instant) limiter.KeyDecision {
+	return a.Table.CheckMeters(check, meters, now)
 }
 
 // Ask answers calls about leases at once, whatever their deadlines.
@@ -106,6 +120,10 @@ func (n *Node) decide(ctx context.Context, calls []*peer.Call, answer func(i int
 	for i, c := range calls {
 		if refuses || int(c.Key.Partition) >= n.Partitions {
 			answer(i, peer.Answer{Undecided: true})
+			continue
+		}
+		if err := n.refuseMeters(c); err != nil {
+			answer(i, peer.Answer{Err: err})
 			continue
 		}
 		pending = append(pending, i)
@@ -220,22 +238,26 @@ func (r *request) decideHere(i int, route *route) bool {
 		r.answer(i, peer.Answer{Err: ErrUnknownTier})
 		return true
 	}
-	var d limiter.Decision
-	var windows []limiter.WindowState
-	if c.Explain {
-		d, windows = n.table.Explain(c.Key, tier, limiter.Cost(c.Cost), now)
-	} else {
-		d = n.table.Check(c.Key, tier, limiter.Cost(c.Cost), now)
-	}
+	var a peer.Answer
 	switch {
+	case len(c.Meters) > 0:
+		a.Meters = slices.Clone(c.Meters)
+		d := n.table.CheckMeters(checkOf(c, tier), a.Meters, now)
+		a.Decision, a.Windows = d.Decision, d.Windows
+	case c.Explain:
+		a.Decision, a.Windows = n.table.Explain(c.Key, tier, limiter.Cost(c.Cost), now)
+	default:
+		a.Decision = n.table.Check(c.Key, tier, limiter.Cost(c.Cost), now)
+	}
+	switch d := &a.Decision; {
 	case d.Exactness == limiter.Undecided:
 		return false
 	case n.Clock() >= d.Permit: // another node may have decided since
 		r.answer(i, peer.Answer{Unknown: true})
-	case d.Allowed && c.Cost > 0 && n.waitsForCopies():
-		r.answerOnceCopied(i, peer.Answer{Decision: d, Windows: windows}, now)
+	case d.Allowed && (c.Cost > 0 || len(c.Meters) > 0) && n.waitsForCopies():
+		r.answerOnceCopied(i, a, now)
 	default:
-		r.answer(i, peer.Answer{Decision: d, Windows: windows})
+		r.answer(i, a)
 	}
 	return true
 }
@@ -286,7 +308,7 @@ func (r *request) forward(to, holder string, group []int, delay time.Duration) {
 	var undecided gathered
 	n.transport.Forward(r.ctx, to, calls, func(j int, a peer.Answer) {
 		i := group[j]
-		a = n.busy.note(holder, a, n.Clock)
+		a = withMeters(n.busy.note(holder, a, n.Clock), calls[j])
 		a.Forwarded = true
 		spans.end(j, a)
 		n.counts.forwarded(&a)

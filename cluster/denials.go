@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"slices"
 	"sync"
 	"time"
 
@@ -13,7 +14,8 @@ import (
 //
 // The invariant: a denial is repeated only while no request of its tier can pass, so that none can change the answer. That holds
 // for the denial of one unit, until its wait ends. It does not hold for a larger cost: smaller ones may pass before, and make its
-// wait longer.
+// wait longer. A denial with meters is repeated only for the same meters and costs, none above one unit: other calls may pass meanwhile, so
+// its other numbers may be up to maxRepeatedFor old.
 //
 // A settlement, a reset, another policy or a request in another tier can still change the answer. If one goes through this node,
 // the node forgets the denial. Otherwise it learns of the change within maxRepeatedFor.
@@ -34,9 +36,12 @@ type denialShard struct {
 
 type denial struct {
 	limiter.Decision
-	tier  string
-	came  limiter.Instant // when the answer came: its waits count from then
-	until limiter.Instant // it is repeated before this
+	windows []limiter.WindowState // of a call with meters, as the next two
+	meters  limiter.Meters
+	cost    uint32
+	tier    string
+	came    limiter.Instant // when the answer came: its waits count from then
+	until   limiter.Instant // it is repeated before this
 }
 
 func (d *denials) shard(k limiter.Key) *denialShard {
@@ -44,8 +49,16 @@ func (d *denials) shard(k limiter.Key) *denialShard {
 	return &d.shards[lo%uint64(len(d.shards))]
 }
 
-// isRepeatable reports whether c checks one unit, as a peek does too, and wants no windows.
-func isRepeatable(c *peer.Call) bool { return c.Kind == peer.Check && c.Cost <= 1 && !c.Explain }
+// isRepeatable reports whether c checks one unit of each limit, as a peek does too, and wants no windows.
+func isRepeatable(c *peer.Call) bool {
+	return c.Kind == peer.Check && c.Cost <= 1 && !c.Explain && !slices.ContainsFunc(c.Meters, func(m limiter.Meter) bool { return m.Cost > 1 })
+}
+
+// isOf reports whether the denial is that of a call like c, which is repeatable.
+func (d *denial) isOf(c *peer.Call) bool {
+	return d.tier == c.Tier && (len(c.Meters) == 0 || d.cost == c.Cost) &&
+		slices.EqualFunc(d.meters, c.Meters, func(a, b limiter.Meter) bool { return a.Name == b.Name && a.Cost == b.Cost })
+}
 
 // note takes in the answer to a call that was sent to another node at asked and answered at came. A denial ends as if it was
 // decided at asked, so that no key is denied that has room again. Its waits count from came, so that no caller is back too early.
@@ -53,7 +66,7 @@ func isRepeatable(c *peer.Call) bool { return c.Kind == peer.Check && c.Cost <= 
 func (d *denials) note(c *peer.Call, a *peer.Answer, asked, came limiter.Instant, direct bool) {
 	of := a.Decision
 	switch {
-	case a.Unknown || a.Settled || a.Grant.Granted || of.Allowed || of.Remaining > 0:
+	case a.Unknown || a.Settled || a.Grant.Granted || of.Allowed || of.Remaining > 0 && len(c.Meters) == 0:
 		d.forget(c.Key, came)
 	case of.RetryAfter == limiter.PendingWait: // the units may come back at any moment
 	case direct && isRepeatable(c) && of.Reason == limiter.ReasonRateLimited:
@@ -66,7 +79,7 @@ func (d *denials) note(c *peer.Call, a *peer.Answer, asked, came limiter.Instant
 		if s.denied == nil || len(s.denied) >= maxKeysOfShard {
 			s.denied = make(map[limiter.Key]denial)
 		}
-		s.denied[c.Key] = denial{of, c.Tier, came, asked.Add(min(of.RetryAfter, maxRepeatedFor))}
+		s.denied[c.Key] = denial{of, a.Windows, slices.Clone(a.Meters), c.Cost, c.Tier, came, asked.Add(min(of.RetryAfter, maxRepeatedFor))}
 	}
 }
 
@@ -90,21 +103,32 @@ func (d *denials) forgetAll(now limiter.Instant) {
 }
 
 // find returns the denial to repeat for a call, with its waits as they are now; false if there is none.
-func (d *denials) find(c *peer.Call, now limiter.Instant) (limiter.Decision, bool) {
+func (d *denials) find(c *peer.Call, now limiter.Instant) (peer.Answer, bool) {
 	if !isRepeatable(c) {
-		return limiter.Decision{}, false
+		return peer.Answer{}, false
 	}
 	s := d.shard(c.Key)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	known, ok := s.denied[c.Key]
-	if !ok || known.tier != c.Tier || now >= known.until {
-		return limiter.Decision{}, false
+	if !ok || !known.isOf(c) || now >= known.until {
+		return peer.Answer{}, false
 	}
-	of := known.Decision
-	of.RetryAfter -= max(now.Sub(known.came), 0).Truncate(time.Millisecond) // the caller may have read the clock before the answer came
-	of.Reset = of.RetryAfter
-	return of, true
+	a := peer.Answer{Decision: known.Decision, Windows: known.windows, Meters: slices.Clone(known.meters)}
+	passed := max(now.Sub(known.came), 0).Truncate(time.Millisecond) // the caller may have read the clock before the answer came
+	shorten(&a.Decision, passed)
+	for i := range a.Meters {
+		shorten(&a.Meters[i].Decision, passed)
+	}
+	return a, true
+}
+
+// shorten takes the time that has passed since d was decided off its waits.
+func shorten(d *limiter.Decision, passed time.Duration) {
+	if d.Reset = max(d.Reset-passed, 0); d.RetryAfter > 0 {
+		d.RetryAfter = max(d.RetryAfter-passed, time.Millisecond)
+		d.Reset = d.RetryAfter
+	}
 }
 
 // repeatDenial answers a check with a denial that its holder gave lately and would repeat. It returns false if none is known, or
@@ -113,9 +137,9 @@ func (r *request) repeatDenial(i int, route *route) bool {
 	if route.Held {
 		return false
 	}
-	d, known := r.node.denials.find(r.calls[i], r.node.Clock())
+	a, known := r.node.denials.find(r.calls[i], r.node.Clock())
 	if known {
-		r.answer(i, peer.Answer{Decision: d})
+		r.answer(i, a)
 	}
 	return known
 }

@@ -30,7 +30,7 @@ func TestDenialsEndEarlyAndWaitLong(t *testing.T) {
 	} {
 		var d denials
 		d.note(c, deniedFor(tt.wait), asked, asked.Add(tt.took), true)
-		if got, ok := d.find(c, asked.Add(tt.after)); ok != (tt.want > 0) || got.RetryAfter != tt.want || got.Reset != tt.want {
+		if got, ok := d.find(c, asked.Add(tt.after)); ok != (tt.want > 0) || got.Decision.RetryAfter != tt.want || got.Decision.Reset != tt.want {
 			t.Errorf("%+v: %+v, %v", tt, got, ok)
 		}
 	}
@@ -93,7 +93,7 @@ func TestRepeatedDenialsAreWhatTheHolderSays(t *testing.T) {
 				node.note(c, &peer.Answer{Decision: want}, now, now, true)
 				continue
 			}
-			if repeated++; got != want {
+			if repeated++; got.Decision != want {
 				t.Fatalf("seed %d, step %d, cost %d: repeated %+v, the holder says %+v", seed, step, c.Cost, got, want)
 			}
 		}

@@ -17,7 +17,7 @@ func decideLease(t *limiter.Table, c *peer.Call, tier *limiter.Tier, now limiter
 		if tier == nil {
 			return peer.Answer{Err: ErrUnknownTier}, true
 		}
-		acquisition := acquisitionOf(c, tier)
+		acquisition := acquisitionOf(c, tier, &a)
 		a.Grant, err = t.Acquire(&acquisition, now)
 	case peer.Renew:
 		a.Left, err = t.Renew(c.Ref, c.TTL, tier, now)
@@ -26,7 +26,8 @@ func decideLease(t *limiter.Table, c *peer.Call, tier *limiter.Tier, now limiter
 			a.Settled, err = t.GiveBack(c.Ref.Key, limiter.Cost(c.Cost), c.TTL, c.Ref.Run, c.Ref.Nonce, now)
 			break
 		}
-		a.Released, a.Settled, err = t.Settle(c.Ref, costOf(c), now)
+		a.Meters = c.Meters
+		a.Released, a.Settled, err = t.SettleMeters(c.Ref, costOf(c), c.Meters, now)
 	}
 	switch {
 	case errors.Is(err, limiter.ErrUndecided):
@@ -45,10 +46,10 @@ func costOf(c *peer.Call) *limiter.Cost {
 	return new(limiter.Cost(c.Cost))
 }
 
-// acquisitionOf returns what the call c, an Acquire, asks a table for. tier is the one that it names.
-func acquisitionOf(c *peer.Call, tier *limiter.Tier) limiter.Acquisition {
+// acquisitionOf returns what the call c, an Acquire, asks a table for. tier is the one that it names. What the table says of meters goes into a.
+func acquisitionOf(c *peer.Call, tier *limiter.Tier, a *peer.Answer) limiter.Acquisition {
 	return limiter.Acquisition{
 		Key: c.Key, Tier: tier, Run: c.Run, RunID: c.RunID, TaskID: c.TaskID, RequestID: c.RequestID, TTL: c.TTL, Nonce: c.Nonce,
-		Cost: costOf(c), NoSlot: c.NoSlot, Peek: c.Peek, Pending: c.Pending,
+		Cost: costOf(c), NoSlot: c.NoSlot, Peek: c.Peek, Pending: c.Pending, Meters: metersFor(c, a), Windows: &a.Windows,
 	}
 }

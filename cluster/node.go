@@ -62,6 +62,8 @@ type Node struct {
 	olderReported bool   // guarded by viewing
 	olderNodes    string // those that logOlderNodes has logged; guarded by mu
 
+	lackMeters atomic.Pointer[string] // the names of the members that would ignore meters; nil: there are none
+
 	changed    chan struct{} // has an item when there are changes to copy
 	unfinished chan struct{} // has an item when the table has work left for finish
 	joined     chan struct{} // closed when the node has its first view
@@ -96,6 +98,7 @@ func Start(c Config) (_ *Node, err error) {
 	n.table, err = limiter.NewTable(limiter.Config{
 		Partitions: c.Partitions, MaxKeys: c.MaxKeys, WhenFull: c.WhenFull,
 		LargestLimit: c.Rules.LargestLimit, Shared: true, MaxBehind: maxBehind, Wake: n.wake,
+		Tier: func(ref string) *limiter.Tier { return n.rules.Load().Tier(ref) },
 	})
 	if err != nil {
 		return nil, err
@@ -124,7 +127,7 @@ func Start(c Config) (_ *Node, err error) {
 	n.transport = peer.New(peer.Config{
 		Name: c.Name, Listener: lis, Cluster: c.Secrets, Handler: (*handler)(n), Log: c.Log, Clock: c.Clock,
 		ServerOptions: c.PeerServer, DialOptions: c.PeerDial, ServerCredentials: c.PeerCredentials, SecureDirect: c.PeerSecure,
-		Abilities: []peer.Ability{peer.RanksHistories, peer.SettlesCosts, peer.TakesDirectCalls}, ForgetMember: n.forgetMember,
+		Abilities: []peer.Ability{peer.RanksHistories, peer.SettlesCosts, peer.TakesDirectCalls, peer.CountsMeters}, ForgetMember: n.forgetMember,
 	})
 	n.mu.Unlock()
 	n.transport.SetBoot(n.Boot())

@@ -61,7 +61,7 @@ func pendingCall(c *peer.Call) *peer.Call {
 		return &p
 	}
 	return &peer.Call{
-		Kind: peer.Acquire, Key: c.Key, Tier: c.Tier, Of: c.Of, Cost: c.Cost, HasCost: true, Trace: c.Trace, Peek: c.Peek,
+		Kind: peer.Acquire, Key: c.Key, Tier: c.Tier, Of: c.Of, Cost: c.Cost, HasCost: true, Trace: c.Trace, Peek: c.Peek, Meters: c.Meters,
 		Run: limiter.RunHashOf(rand.Uint64(), rand.Uint64()), Nonce: rand.Uint64(), TTL: limiter.MinTTL, NoSlot: true, Pending: true,
 	}
 }
@@ -106,7 +106,7 @@ func (t *pendingTry) giveBack() (returned <-chan struct{}) {
 	for i, c := range t.asked {
 		if t.hasTaken(i) || t.answers[i].Unknown {
 			ref := limiter.LeaseRef{Key: c.Key, Run: c.Run, Nonce: c.Nonce, NoSlot: c.NoSlot}
-			calls = append(calls, &peer.Call{Kind: peer.Release, Key: c.Key, Ref: ref, HasCost: true, Deadline: until})
+			calls = append(calls, &peer.Call{Kind: peer.Release, Key: c.Key, Ref: ref, HasCost: true, Meters: withoutCosts(c.Meters), Deadline: until})
 		}
 	}
 	done := make(chan struct{})
@@ -125,8 +125,12 @@ func (t *pendingTry) giveBack() (returned <-chan struct{}) {
 func (t *pendingTry) finish(ctx context.Context) []peer.Answer {
 	for i, c := range t.calls {
 		a, g := &t.answers[i], &t.answers[i].Grant
-		if !t.isKept() && t.hasTaken(i) && g.Reason == limiter.ReasonNone && t.asked[i].HasCost {
+		if !t.isKept() && t.hasTaken(i) && g.Reason == limiter.ReasonNone {
 			g.Decision.Remaining = min(g.Decision.Remaining+t.asked[i].Cost, g.Decision.Limit)
+			for j := range a.Meters {
+				m := &a.Meters[j]
+				m.Remaining = min(m.Remaining+uint32(m.Cost), m.Limit)
+			}
 		}
 		if c.Kind != peer.Check {
 			continue
@@ -148,13 +152,17 @@ func (t *pendingTry) explain(ctx context.Context) {
 	var peeks []*peer.Call
 	var places []int
 	for i, c := range t.calls {
-		if c.Explain && t.outcome <= denied {
+		if c.Explain && t.outcome <= denied && t.answers[i].Windows == nil {
 			p := *c
-			p.Cost = 0
+			p.Cost, p.Meters = 0, withoutCosts(c.Meters)
 			peeks, places = append(peeks, &p), append(places, i)
 		}
 	}
 	for j, a := range t.node.Ask(ctx, peeks) {
-		t.answers[places[j]].Windows = a.Windows
+		of := &t.answers[places[j]]
+		of.Windows = a.Windows
+		for m := range a.Meters {
+			of.Meters[m].Windows = a.Meters[m].Windows
+		}
 	}
 }

@@ -48,9 +48,16 @@ func (n *Node) tickLocked(m *ownership.Machine, now limiter.Instant) {
 	}
 }
 
-// updateAbilities has the table keep costs unless a member is known that cannot. One that has not said hello yet, as it
+// updateAbilities has the table keep costs, and the node take meters, unless a member is known that cannot. One that has not said hello yet, as it
 // starts, does not end that: what older nodes cannot read is rewritten for them.
-func (n *Node) updateAbilities() { n.table.KeepCosts(n.transport.NoneLacks(peer.SettlesCosts)) }
+func (n *Node) updateAbilities() {
+	n.table.KeepCosts(n.transport.NoneLacks(peer.SettlesCosts))
+	if names := n.transport.WhoLacks(peer.CountsMeters); len(names) > 0 {
+		n.lackMeters.Store(new(strings.Join(names, ", ")))
+	} else {
+		n.lackMeters.Store(nil)
+	}
+}
 
 // logOlderNodes logs which nodes are too old to keep costs, when that changes. n.mu must be locked.
 func (n *Node) logOlderNodes() {

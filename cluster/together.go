@@ -3,6 +3,7 @@ package cluster
 import (
 	"context"
 	"errors"
+	"slices"
 	"sync"
 	"time"
 
@@ -22,7 +23,7 @@ var ErrSeveralNodes = errors.New("the keys lie on several nodes, which can decid
 // CheckAll decides checks of several keys by this node's table, which counts all of them or none. Nothing is decided, and the
 // Exactness of all is Undecided, in the cases of Check: pass the checks to AskAll then.
 func (n *Node) CheckAll(checks []limiter.KeyCheck, now limiter.Instant) ([]limiter.KeyDecision, bool) {
-	if n.waitsForCopies() {
+	if n.waitsForCopies() || n.lackMeters.Load() != nil && slices.ContainsFunc(checks, func(c limiter.KeyCheck) bool { return c.Meters != nil }) {
 		return make([]limiter.KeyDecision, len(checks)), false
 	}
 	return n.table.CheckAll(checks, now)
@@ -35,15 +36,16 @@ func (n *Node) AskAll(ctx context.Context, calls []*peer.Call) []peer.Answer {
 	if len(calls) == 1 && calls[0].Kind == peer.Acquire && !calls[0].Peek { // no other key can deny it, so it is never given back
 		return n.Ask(ctx, calls)
 	}
+	for _, c := range calls {
+		if err := n.refuseMeters(c); err != nil {
+			return slices.Repeat([]peer.Answer{{Err: err}}, len(calls))
+		}
+	}
 	if answers := n.decideAllHere(ctx, calls); answers != nil {
 		return answers
 	}
 	if n.hasJoined() && !n.table.KeepsCosts() {
-		answers := make([]peer.Answer, len(calls))
-		for i := range answers {
-			answers[i].Err = ErrSeveralNodes
-		}
-		return answers
+		return slices.Repeat([]peer.Answer{{Err: ErrSeveralNodes}}, len(calls))
 	}
 	for {
 		t := n.begin(ctx, calls)
@@ -101,20 +103,21 @@ func decideTogether(t *limiter.Table, calls []*peer.Call, now limiter.Instant) (
 	if calls[0].Kind == peer.Check {
 		checks := make([]limiter.KeyCheck, len(calls))
 		for i, c := range calls {
-			checks[i] = limiter.KeyCheck{Key: c.Key, Tier: c.Of, Cost: limiter.Cost(c.Cost), Peek: c.Peek, Explain: c.Explain}
+			checks[i] = checkOf(c, c.Of)
+			checks[i].Meters = metersFor(c, &answers[i])
 		}
 		decisions, all := t.CheckAll(checks, now)
 		if decisions[0].Exactness == limiter.Undecided {
 			return nil, false
 		}
 		for i, d := range decisions {
-			answers[i] = peer.Answer{Decision: d.Decision, Windows: d.Windows}
+			answers[i].Decision, answers[i].Windows = d.Decision, d.Windows
 		}
 		return answers, all
 	}
 	acquisitions := make([]limiter.Acquisition, len(calls))
 	for i, c := range calls {
-		acquisitions[i] = acquisitionOf(c, c.Of)
+		acquisitions[i] = acquisitionOf(c, c.Of, &answers[i])
 	}
 	grants, all := t.AcquireAll(acquisitions, now)
 	if errors.Is(grants[0].Err, limiter.ErrUndecided) {
@@ -124,7 +127,7 @@ func decideTogether(t *limiter.Table, calls []*peer.Call, now limiter.Instant) (
 		if !all {
 			g.Nonce = 0
 		}
-		answers[i] = peer.Answer{Grant: g.Grant, Err: g.Err}
+		answers[i].Grant, answers[i].Err = g.Grant, g.Err
 	}
 	return answers, all
 }

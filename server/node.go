@@ -181,6 +181,7 @@ func (c *Config) complete() (limiter.Secrets, error) {
 func (n *Node) beginAlone(c *Config) (err error) {
 	n.table, err = limiter.NewTable(limiter.Config{
 		Partitions: Partitions, MaxKeys: c.MaxKeys, WhenFull: c.WhenFull, LargestLimit: c.Policy.LargestLimit(),
+		Tier: func(ref string) *limiter.Tier { return n.decider.Tier(ref) },
 	})
 	if err != nil {
 		return err

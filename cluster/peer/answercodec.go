@@ -8,6 +8,7 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 
 	"github.com/overten/sluice/limiter"
+	"github.com/overten/sluice/limiter/contract"
 	peerv1 "github.com/overten/sluice/proto/sluice/peer/v1"
 )
 
@@ -35,18 +36,47 @@ func appendAnswer(b []byte, call callID, a *Answer) []byte {
 func appendResult(b []byte, kind Kind, a *Answer) []byte {
 	switch kind {
 	case Check:
-		b = appendDecision(b, 3, &a.Decision)
-		for i := range a.Windows {
-			b = appendWindow(b, &a.Windows[i])
-		}
+		b = appendWindows(appendDecision(b, 3, &a.Decision), a.Windows)
 	case Acquire:
-		b = appendGrant(b, &a.Grant)
+		b = appendGrant(appendWindows(b, a.Windows), &a.Grant)
 	case Renew:
 		b = appendUint(b, 6, nonNegativeNanos(a.Left))
 	case Release:
 		b = appendBool(appendBool(b, 7, a.Released), 10, a.Settled)
 	}
+	for i := range a.Meters {
+		b = appendMeterAnswer(b, &a.Meters[i])
+	}
 	return b
+}
+
+// appendMeterAnswer appends what a meter says to an answer.
+func appendMeterAnswer(b []byte, m *limiter.Meter) []byte {
+	b, start := beginMessage(b, 11)
+	b = appendUint(appendDecision(b, 1, &m.Decision), 2, uint64(m.Reserved))
+	return endMessage(appendWindows(b, m.Windows), start)
+}
+
+// decodeMeter adds what an encoded meter says to a.
+func (a *Answer) decodeMeter(b []byte) error {
+	if len(a.Meters) == contract.MaxMeters {
+		return errCallMeters
+	}
+	var m limiter.Meter
+	r := fieldReader{rest: b}
+	for r.next() {
+		switch r.field {
+		case 1 | hasBytes:
+			r.err = decodeDecision(r.bytes, &m.Decision)
+		case 2:
+			m.Reserved = clampUint32(r.value)
+		case 4 | hasBytes:
+			m.Windows = append(m.Windows, limiter.WindowState{})
+			r.err = decodeWindow(r.bytes, &m.Windows[len(m.Windows)-1])
+		}
+	}
+	a.Meters = append(a.Meters, m)
+	return r.err
 }
 
 // outcome returns the protocol's word for what became of the call. An Err that wraps limiter.ErrUndecided counts as
@@ -119,6 +149,8 @@ func (a *receivedAnswer) decode(b []byte) error {
 			failure = string(r.bytes)
 		case 10:
 			a.Settled = r.value != 0
+		case 11 | hasBytes:
+			r.err = a.decodeMeter(r.bytes)
 		}
 	}
 	switch peerv1.Outcome(min(outcome, math.MaxInt32)) {
@@ -170,13 +202,16 @@ func decodeDecision(b []byte, d *limiter.Decision) error {
 	return r.err
 }
 
-// appendWindow appends the state of a window to an answer that beginMessage has begun in b, and that endMessage has
-// not ended yet.
-func appendWindow(b []byte, w *limiter.WindowState) []byte {
-	b, start := beginMessage(b, 4)
-	b = appendUint(appendUint(b, 1, uint64(w.Limit)), 2, nonNegativeNanos(w.Per))
-	b = appendUint(appendUint(b, 3, uint64(w.Used)), 4, uint64(w.Remaining))
-	return endMessage(appendUint(appendUint(b, 5, nonNegativeNanos(w.Reset)), 6, nonNegativeNanos(w.RetryAfter)), start)
+// appendWindows appends the states of windows to an answer, or to that of a meter, which beginMessage has begun in b.
+func appendWindows(b []byte, windows []limiter.WindowState) []byte {
+	for _, w := range windows {
+		var start int
+		b, start = beginMessage(b, 4)
+		b = appendUint(appendUint(b, 1, uint64(w.Limit)), 2, nonNegativeNanos(w.Per))
+		b = appendUint(appendUint(b, 3, uint64(w.Used)), 4, uint64(w.Remaining))
+		b = endMessage(appendUint(appendUint(b, 5, nonNegativeNanos(w.Reset)), 6, nonNegativeNanos(w.RetryAfter)), start)
+	}
+	return b
 }
 
 // decodeWindow sets w, which must be zero, from the encoded state of a window.

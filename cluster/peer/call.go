@@ -33,6 +33,9 @@ type Call struct {
 	Explain bool   // Check: the answer is to have Windows
 	Peek    bool   // Check and Acquire of a call over several keys: decide, and take nothing. It is not sent for a Check
 
+	// Meters has the Name and the Cost of each meter that a Check or an Acquire takes, or that a Release settles. Nobody changes it.
+	Meters limiter.Meters
+
 	Run       limiter.RunHash // Acquire, as the next four: see limiter.Acquisition
 	RunID     string
 	TaskID    string
@@ -60,7 +63,8 @@ type Trace [16 + 8 + 1]byte
 type Answer struct {
 	// Decision and Grant.Decision have no Permit if another node has answered: it has checked its permit itself.
 	Decision limiter.Decision      // Check
-	Windows  []limiter.WindowState // Check, if Call.Explain
+	Windows  []limiter.WindowState // Check, if Call.Explain; Check and Acquire with meters, if a limit denies them
+	Meters   limiter.Meters        // one for each of the call's. Names and costs are not sent
 	Grant    limiter.Grant         // Acquire
 	Left     time.Duration         // Renew: until the lease expires
 	Released bool                  // Release: there was a lease

@@ -4,11 +4,13 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"slices"
 	"time"
 
 	"google.golang.org/protobuf/encoding/protowire"
 
 	"github.com/overten/sluice/limiter"
+	"github.com/overten/sluice/limiter/contract"
 )
 
 // appendCall appends a call to b, an encoded ForwardRequest, and returns the longer b. id is the number that the
@@ -38,7 +40,7 @@ func appendCall(b []byte, id uint64, c *Call, remaining time.Duration) []byte {
 		b = appendBytes(b, 19, c.Trace[:])
 	}
 	if c.Kind == Check {
-		return endMessage(b, start)
+		return endMessage(appendMeters(b, c.Meters), start)
 	}
 	b = appendPair(b, 11, run.Words)
 	b = appendFixed(b, 13, nonce)
@@ -48,7 +50,37 @@ func appendCall(b []byte, id uint64, c *Call, remaining time.Duration) []byte {
 	b = appendUint(b, 17, nonNegativeNanos(c.TTL))
 	b = appendFixed(b, 18, c.Ref.Tier)
 	b = appendBool(appendBool(b, 20, c.noSlot()), 21, c.Pending)
-	return endMessage(appendBool(appendFixed(b, 22, c.Group), 23, c.Peek), start)
+	b = appendBool(appendFixed(b, 22, c.Group), 23, c.Peek)
+	return endMessage(appendMeters(b, c.Meters), start)
+}
+
+// appendMeters appends the meters of a call.
+func appendMeters(b []byte, meters limiter.Meters) []byte {
+	for i := range meters {
+		var start int
+		b, start = beginMessage(b, 24)
+		b = endMessage(appendUint(appendString(b, 1, meters[i].Name), 2, uint64(meters[i].Cost)), start)
+	}
+	return b
+}
+
+// decodeMeter adds an encoded meter to those of c.
+func (c *Call) decodeMeter(b []byte) error {
+	var m limiter.Meter
+	r := fieldReader{rest: b}
+	for r.next() {
+		switch r.field {
+		case 1 | hasBytes:
+			m.Name = string(r.bytes)
+		case 2:
+			m.Cost = limiter.Cost(min(r.value, uint64(limiter.MaxCost)))
+		}
+	}
+	if len(c.Meters) == contract.MaxMeters || slices.ContainsFunc(c.Meters, func(other limiter.Meter) bool { return other.Name == m.Name }) {
+		return errCallMeters
+	}
+	c.Meters = append(c.Meters, m)
+	return r.err
 }
 
 // noSlot reports whether the call is about a reservation.
@@ -62,7 +94,7 @@ func appendPair(b []byte, field protowire.Number, words func() (hi, lo uint64)) 
 
 // maxCallSize returns an upper bound of the encoded size of c, in bytes.
 func maxCallSize(c *Call) int {
-	return 176 + len(c.Tier) + len(c.RunID) + len(c.TaskID) + len(c.RequestID)
+	return 176 + len(c.Tier) + len(c.RunID) + len(c.TaskID) + len(c.RequestID) + len(c.Meters)*(16+contract.MaxMeterName)
 }
 
 // minCallSize is a lower bound of the encoded size of a valid call, in bytes.
@@ -72,6 +104,7 @@ var (
 	errTooManyCalls   = fmt.Errorf("calls: are more than %d", maxSentCalls)
 	errTooManyAnswers = fmt.Errorf("answers: are more than %d", maxSentCalls)
 	errCallKind       = errors.New("calls.kind: is not known")
+	errCallMeters     = fmt.Errorf("meters: are more than %d, or one is there twice", contract.MaxMeters)
 	errCallRange      = errors.New("calls: a number is out of range")
 )
 
@@ -173,6 +206,8 @@ func (c *receivedCall) decode(b []byte, likelyTier string) error {
 			c.Group = r.value
 		case 23:
 			c.Peek = r.value != 0
+		case 24 | hasBytes:
+			r.err = c.decodeMeter(r.bytes)
 		}
 	}
 	switch {

@@ -38,6 +38,14 @@ var (
 		{Kind: Acquire, Key: goldenKey, Tier: "free", HasCost: true, Cost: 3, Run: limiter.RunHashOf(1, 2), Nonce: 6, TTL: time.Second, NoSlot: true, Pending: true, Group: 0x0506, Hops: 1},
 		{Kind: Acquire, Key: goldenKey, Tier: "free", Run: limiter.RunHashOf(1, 2), RunID: "r", Nonce: 6, TTL: time.Second, Pending: true, Group: 0x0506, Peek: true, Hops: 1},
 	}
+	// meteredCalls and meteredAnswer have what was added with the ability CountsMeters.
+	meteredCalls = []Call{
+		{Kind: Check, Key: goldenKey, Tier: "std", HasCost: true, Meters: limiter.Meters{{Name: "search"}, {Name: "tokens", Cost: 2000}}, Hops: 1},
+		{Kind: Release, Ref: goldenRef, Meters: limiter.Meters{{Name: "tokens", Cost: 7}}, Hops: 1},
+	}
+	meteredAnswer = Answer{Grant: limiter.Grant{Decision: goldenDecision}, Windows: []limiter.WindowState{{Used: 1}}, Meters: limiter.Meters{
+		{}, {Decision: goldenDecision, Reserved: 5, Windows: []limiter.WindowState{{Used: 2}, {Used: 3}}},
+	}}
 	costedAnswers  = []Answer{{Released: true, Settled: true}, {Settled: true}}
 	reservedRef    = limiter.LeaseRef{Key: goldenKey, Tier: 0x55, Run: limiter.RunHashOf(1, 2), Nonce: 6, NoSlot: true}
 	goldenDecision = limiter.Decision{
@@ -136,12 +144,21 @@ func TestCallsSurviveEncoding(t *testing.T) {
 			t.Errorf("%s: %v\n%+v, want\n%+v", name, err, calls, goldenCall)
 		}
 	}
-	for with, want := range map[string][]Call{"traces": tracedCalls(), "costs": costedCalls, "groups": groupedCalls} {
+	for with, want := range map[string][]Call{"traces": tracedCalls(), "costs": costedCalls, "groups": groupedCalls, "meters": meteredCalls} {
 		sent := requestOf(want)
 		for name, b := range map[string][]byte{"by hand": sent, "by generated code": canonical(t, sent, new(peerv1.ForwardRequest))} {
 			if calls, _, err := decodeCalls(b); err != nil || !reflect.DeepEqual(calls, want) {
 				t.Errorf("with %s, %s: %v\n%+v", with, name, err, calls)
 			}
+		}
+	}
+}
+
+func TestAnswersOfMetersSurviveEncoding(t *testing.T) {
+	sent := appendAnswer(nil, callID{id: 1, kind: Acquire}, &meteredAnswer)
+	for _, b := range [][]byte{sent, canonical(t, sent, new(peerv1.ForwardResponse))} {
+		if got, err := decodeAnswers(nil, b); err != nil || !reflect.DeepEqual(got[0].Answer, meteredAnswer) {
+			t.Errorf("%v, %+v", err, got)
 		}
 	}
 }

@@ -125,6 +125,9 @@ const RanksHistories Ability = "ranks-histories"
 // get messages that message.removeCosts has rewritten.
 const SettlesCosts Ability = "settles-costs"
 
+// CountsMeters is the ability to decide the Meters of a Call. Nodes without it would let the call pass by its other limits.
+const CountsMeters Ability = "meters"
+
 // TakesDirectCalls is the ability to take calls past gRPC: see direct.go. Two nodes use it between themselves, whatever others can do.
 const TakesDirectCalls Ability = "direct-calls"
 

@@ -165,7 +165,7 @@ groups:
           sum by (job, namespace, service, reason) (increase(sluice_tier_errors_total[10m])) > 0
         labels: {severity: ticket}
         annotations:
-          summary: Checks fail, as their tier is {{ $labels.reason }}; gateways may let these requests pass without a limit
+          summary: Checks fail because of their tier or a meter ({{ $labels.reason }}); gateways may let these requests pass without a limit
       - alert: SluicePoliciesDiffer
         expr: |
           count by (job, namespace, service) (count by (job, namespace, service, fingerprint) (sluice_policy_info)) > 1

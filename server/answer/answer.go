@@ -35,10 +35,17 @@ type Headers struct {
 	Fields  bool // also RateLimit and RateLimit-Policy of the IETF's draft, for results that have their windows
 }
 
-// Append appends X-RateLimit-* and Retry-After as r says. If no window was consulted, as for an unknown key, there are no X-RateLimit-*.
+// Append appends X-RateLimit-*, also those of meters, and Retry-After as r says. If no window was consulted, as for an unknown key, there are no X-RateLimit-*.
 func (w Headers) Append(to []Header, r *decide.Result) []Header {
 	if r.Limit > 0 {
 		to = appendNumbers(to, r.Limit, r.Remaining, r.ResetUnix)
+	}
+	for i := range r.Meters {
+		if m := &r.Meters[i]; m.Limit > 0 {
+			to = appendNumbers(to, m.Limit, m.Remaining, r.ResetUnixOf(m))
+			last := to[len(to)-3:]
+			last[0].Name, last[1].Name, last[2].Name = contract.MeterHeaders(m.Name)
+		}
 	}
 	if w.Fields {
 		to = appendFields(to, r.Windows, r.RetryAfter)

@@ -9,6 +9,8 @@ import (
 
 	"google.golang.org/grpc/status"
 
+	"github.com/overten/sluice/limiter"
+	"github.com/overten/sluice/limiter/contract"
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
 	"github.com/overten/sluice/server/decide"
 )
@@ -17,7 +19,7 @@ import (
 func CheckItem(req *sluicev1.CheckRequest) decide.Item {
 	return decide.Item{
 		Key: req.GetKey(), Tier: req.GetTier(), Cost: req.GetCost(), HasCost: req != nil && req.Cost != nil, Explain: req.GetExplain(),
-		RequestID: req.GetRequestId(),
+		RequestID: req.GetRequestId(), Meters: Meters(req.GetMeters()),
 	}
 }
 
@@ -26,13 +28,44 @@ func Decision(r *decide.Result) *sluicev1.Decision {
 	d := &sluicev1.Decision{
 		Allowed: r.Allowed, Limit: r.Limit, Remaining: r.Remaining, ResetUnix: r.ResetUnix, ResetAfterMs: millis(r.Reset),
 		RetryAfterMs: wait(r.RetryAfter), Reason: sluicev1.Reason(r.Reason), Exactness: sluicev1.Exactness(r.Exactness),
+		Windows: windows(r.Windows), DeniedBy: r.DeniedBy(),
 	}
-	for _, w := range r.Windows {
-		d.Windows = append(d.Windows, &sluicev1.WindowState{
+	if len(r.Meters) > 0 {
+		d.Meters = make(map[string]*sluicev1.MeterState, len(r.Meters))
+	}
+	for i := range r.Meters {
+		d.Meters[r.Meters[i].Name] = meterState(r, &r.Meters[i])
+	}
+	return d
+}
+
+func meterState(r *decide.Result, m *limiter.Meter) *sluicev1.MeterState {
+	if m.Limit == 0 {
+		return new(sluicev1.MeterState)
+	}
+	return &sluicev1.MeterState{
+		Limit: m.Limit, Remaining: m.Remaining, ResetUnix: r.ResetUnixOf(m), ResetAfterMs: millis(m.Reset), RetryAfterMs: wait(m.RetryAfter),
+		Reason: sluicev1.Reason(m.Reason), Reserved: m.Reserved, Windows: windows(m.Windows),
+	}
+}
+
+func windows(states []limiter.WindowState) (all []*sluicev1.WindowState) {
+	for _, w := range states {
+		all = append(all, &sluicev1.WindowState{
 			Limit: w.Limit, PerMs: millis(w.Per), Used: w.Used, Remaining: w.Remaining, ResetAfterMs: millis(w.Reset), RetryAfterMs: wait(w.RetryAfter),
 		})
 	}
-	return d
+	return all
+}
+
+// Meters returns the costs of meters by their names as decide.Item has them.
+func Meters(costs map[string]uint32) (meters limiter.Meters) {
+	for name, cost := range costs {
+		if meters = append(meters, limiter.Meter{Name: name, Cost: limiter.Cost(cost)}); len(meters) > contract.MaxMeters {
+			break
+		}
+	}
+	return meters
 }
 
 // CheckBatch decides each check by itself.
@@ -65,7 +98,7 @@ func CheckAll(c *decide.Call, req *sluicev1.CheckAllRequest) (*sluicev1.CheckAll
 // RunItem returns an acquisition as an item.
 func RunItem(req *sluicev1.AcquireRequest) decide.Item {
 	return decide.Item{
-		Key: req.GetKey(), Tier: req.GetTier(), Cost: req.GetRequestCost(), HasCost: req != nil && req.RequestCost != nil,
+		Key: req.GetKey(), Tier: req.GetTier(), Cost: req.GetRequestCost(), HasCost: req != nil && req.RequestCost != nil, Meters: Meters(req.GetMeters()),
 		Run: &decide.Run{ID: req.GetRunId(), TaskID: req.GetTaskId(), TTL: duration(req.GetTtlMs()), Attempt: req.GetAttempt(), WithoutSlot: req.GetWithoutSlot()},
 	}
 }
@@ -77,7 +110,7 @@ func Grant(req *sluicev1.AcquireRequest, r *decide.Result) *sluicev1.AcquireResp
 		Granted: l.Granted, InUse: l.InUse, Limit: l.Limit, Reason: sluicev1.Reason(l.Reason), Exactness: sluicev1.Exactness(l.Exactness),
 		LeaseId: l.ID, ExpiresInMs: millis(l.ExpiresIn), Joined: l.Joined, RetryAfterMs: wait(l.RetryAfter),
 	}
-	if req.RequestCost != nil {
+	if req.RequestCost != nil || len(r.Meters) > 0 {
 		resp.Decision = Decision(r)
 	}
 	return resp
@@ -123,11 +156,11 @@ func Renew(c *decide.Call, req *sluicev1.RenewRequest) (*sluicev1.RenewResponse,
 
 // Release ends a lease.
 func Release(c *decide.Call, req *sluicev1.ReleaseRequest) (*sluicev1.ReleaseResponse, error) {
-	l, err := c.Release(req.GetLeaseId(), req.Cost)
+	l, err := c.Release(req.GetLeaseId(), req.Cost, Meters(req.GetMeters()))
 	if err != nil {
 		return nil, err
 	}
-	return &sluicev1.ReleaseResponse{Released: l.Released, Settled: l.Settled}, nil
+	return &sluicev1.ReleaseResponse{Released: l.Released, Settled: l.Settled, MetersSettled: l.MetersSettled}, nil
 }
 
 // decideList translates a list of messages, and decides it by a method of a call. With an error there are no results.

@@ -4,6 +4,7 @@ import (
 	"crypto/sha256"
 	"errors"
 	"math"
+	"slices"
 	"time"
 
 	"github.com/overten/sluice/cluster"
@@ -100,13 +101,14 @@ func (c *Call) FinishEach(results []Result) error {
 	return nil
 }
 
-// resolved is an item that is valid, with what the policy says of it. It shares no memory with the item.
+// resolved is an item that is valid, with what the policy says of it. It shares no text with the item.
 type resolved struct {
 	place   int               // of the item in its call
 	key     limiter.Key       // zero if refused
 	listed  [sha256.Size]byte // the key's hash in the policy's directory; zero if it is not there
 	tier    *limiter.Tier     // nil if refused and without a tier
 	lease   *peer.Call        // what the cluster is asked for a run or its lease; nil for a check
+	meters  limiter.Meters    // in the memory of the item's, with names of their own
 	cost    limiter.Cost
 	refused limiter.Reason // why the policy refuses the key; ReasonNone if it does not
 	explain bool           // the windows are needed
@@ -138,6 +140,11 @@ func (c *Call) resolve(it *resolved, item *Item, place int) (err error) {
 		it.key = policy.KeyOf(&c.service.Hasher, item.Key, item.Tier)
 		it.explain = it.explain || it.period && len(it.tier.Windows()) > 1 // only that says which window the limit is of
 	}
+	if len(item.Meters) > 0 {
+		if err := c.resolveMeters(it, item); err != nil {
+			return err
+		}
+	}
 	switch {
 	case item.Run != nil:
 		return c.resolveRun(it, item)
@@ -165,6 +172,9 @@ func (c *Call) prefetch(all []resolved) {
 	for i := range all {
 		if it := &all[i]; it.key != (limiter.Key{}) {
 			c.service.Table.Expect(it.key)
+			if len(it.meters) > 0 {
+				c.service.Table.ExpectMeters(it.key, it.tier, it.meters)
+			}
 		}
 	}
 }
@@ -181,6 +191,9 @@ func (c *Call) decideHere(it *resolved, item *Item, r *Result, now limiter.Insta
 	case it.lease != nil:
 		c.deferItem(it, item)
 		return
+	case len(it.meters) > 0:
+		d := c.service.Cluster.CheckMeters(limiter.KeyCheck{Key: it.key, Tier: it.tier, Cost: it.cost, Explain: it.explain}, it.meters, now)
+		r.Decision, r.Windows, r.Meters = d.Decision, d.Windows, it.meters
 	case it.explain:
 		r.Decision, r.Windows = c.service.Cluster.Explain(it.key, it.tier, it.cost, now)
 	default:
@@ -198,7 +211,7 @@ func (c *Call) decideHere(it *resolved, item *Item, r *Result, now limiter.Insta
 
 // refuse sets r to the result of an item whose key the policy refuses.
 func (it *resolved) refuse(r *Result) {
-	if it.lease == nil || it.lease.HasCost {
+	if r.Meters = it.meters; it.lease == nil || it.lease.HasCost || len(it.meters) > 0 {
 		r.Decision = limiter.Decision{Reason: it.refused, Exactness: limiter.Exact, Limit: limitOf(it.tier), Permit: math.MaxInt64}
 	}
 	if it.lease != nil {
@@ -254,7 +267,7 @@ func (c *Call) ask(results []Result, together bool) (forwarded bool) {
 		case d.lease != nil:
 			*r = c.leaseResult(&d.resolved, a)
 		default:
-			*r = Result{Decision: a.Decision, Windows: a.Windows}
+			*r = Result{Decision: a.Decision, Windows: a.Windows, Meters: a.Meters}
 		}
 		switch {
 		case together:
@@ -279,6 +292,7 @@ func (c *Call) deferredCalls() []*peer.Call {
 			call.Kind, call.Key, call.Tier, call.Of, call.Cost, call.Explain = peer.Check, d.key, d.tier.Ref(), d.tier, uint32(d.cost), d.explain
 		}
 		call.Deadline, call.Trace, call.Peek = deadline, trace, d.peek
+		call.Meters = slices.Clone(d.meters) // the call may wait to be sent after the item's memory is used again
 		calls[i] = call
 	}
 	return calls
@@ -298,27 +312,28 @@ func (c *Call) record(it *resolved, item *Item, r *Result, by decidedBy) {
 	if why := it.liftShadow(r); why != limiter.ReasonNone && (it.lease == nil || !by.overruled) {
 		c.recordShadow(it, why)
 	}
-	r.ResetUnix = (by.wall.UnixNano() + int64(r.Reset+time.Second-1)) / int64(time.Second)
+	r.DecidedAt = by.wall.UnixNano()
+	r.ResetUnix = ceilUnix(r.DecidedAt, r.Reset)
 	if it.period {
 		r.Per = it.periodOf(r)
 	}
 	if by.overruled || c.followUp {
 		return
 	}
-	passes, why, wait := r.Verdict()
+	passes, why, _ := r.Verdict()
 	if r.Lease != nil {
 		c.tally.Add(counters.counts.Acquisitions(c.stripe, why, r.Lease.Exactness))
 	} else {
 		c.tally.Add(counters.counts.Checks(c.stripe, &r.Decision))
 	}
-	if n := c.busy.Pick(c.service.Requests); n > 0 && (it.cost > 0 || it.lease != nil) {
+	if n := c.busy.Pick(c.service.Requests); n > 0 && (it.cost > 0 || it.lease != nil || len(it.meters) > 0) {
 		c.addTo(c.service.Requests, it, n)
 	}
 	if why != limiter.ReasonNone {
 		c.recordLimited(it, why)
 	}
 	if !passes && !it.ofRule && counters.denials.due(why, c.wall) {
-		c.logDenial(it, item, why, wait)
+		c.logDenial(it, item, r)
 	}
 	if c.span != nil {
 		c.span.Decided(outcomeOf(it, r, by.other))

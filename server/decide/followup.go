@@ -31,6 +31,6 @@ func (s *Service) GiveBack(ctx context.Context, k limiter.Key, units limiter.Cos
 	_, err := c.askOnce(&peer.Call{
 		Kind: peer.Release, Key: k, HasCost: true, Cost: uint32(units), TTL: per,
 		Ref: limiter.LeaseRef{Key: k, Run: limiter.RunHashOf(rand.Uint64(), rand.Uint64()), Nonce: rand.Uint64(), NoSlot: true},
-	})
+	}, nil)
 	return err
 }

@@ -5,6 +5,7 @@ import (
 
 	"github.com/overten/sluice/internal/rpcerror"
 	"github.com/overten/sluice/limiter"
+	"github.com/overten/sluice/limiter/contract"
 	"github.com/overten/sluice/server/metrics"
 )
 
@@ -15,11 +16,14 @@ type Item struct {
 	Tier      string // a tier's name, or limits; "": the policy says it
 	RequestID string // for the log, of an item in a batch that has an id of its own
 	Cost      uint32
-	HasCost   bool  // without a cost a check takes 1 unit, and a run none
-	Explain   bool  // Result.Windows is wanted; not for a run
-	Period    bool  // Result.Per is wanted; not for a run
-	Run       *Run  // nil: the item is a check
-	Rule      *Rule // takes the place of Key and Tier; nil: these count
+	HasCost   bool // without a cost a check takes 1 unit, and a run none
+	Explain   bool // Result.Windows is wanted; not for a run
+	Period    bool // Result.Per is wanted; not for a run
+	// Meters has the Name and the Cost of each meter that the item takes, each name once. The call uses this memory for Result.Meters. A
+	// port may leave out all beyond contract.MaxMeters but one.
+	Meters limiter.Meters
+	Run    *Run  // nil: the item is a check
+	Rule   *Rule // takes the place of Key and Tier; nil: these count
 }
 
 // A Run asks for a lease: see sluice.v1.AcquireRequest.
@@ -39,10 +43,12 @@ type Rule struct {
 
 // A Result is what became of an item. If Err is set, nothing else is.
 type Result struct {
-	limiter.Decision                       // what the windows say; zero for a run without a cost
+	limiter.Decision                       // what the windows say; with meters its verdict is that of all; zero for a run without a cost and meters
 	ResetUnix        int64                 // when Reset ends, in Unix seconds, rounded up
 	Per              time.Duration         // with Item.Period: the length of the window that Limit is of; 0 if none was consulted
-	Windows          []limiter.WindowState // with Item.Explain
+	Windows          []limiter.WindowState // with Item.Explain, and if a limit denies an item with meters
+	Meters           limiter.Meters        // those of the item, sorted by name
+	DecidedAt        int64                 // in Unix nanoseconds
 	Lease            *Lease                // nil for a check
 	Err              error
 }
@@ -59,8 +65,9 @@ type Lease struct {
 	ExpiresIn time.Duration
 	Joined    bool // the run had the lease already, by another attempt
 
-	Released bool // there was a lease
-	Settled  bool // the real cost counts
+	Released      bool // there was a lease
+	Settled       bool // the real cost counts
+	MetersSettled bool // so does what was used of meters
 }
 
 // Verdict returns whether the item may pass. If not it also returns why, and how long to wait: 0 if no wait helps.
@@ -69,6 +76,25 @@ func (r *Result) Verdict() (passes bool, why limiter.Reason, wait time.Duration)
 		return l.Granted, l.Reason, l.RetryAfter
 	}
 	return r.Allowed, r.Reason, r.RetryAfter
+}
+
+// DeniedBy returns the name of the meter that denies an item with meters, or contract.Requests if its windows do; else "".
+func (r *Result) DeniedBy() string {
+	if m := r.Meters.Denier(&r.Decision); m != nil && m.Reason != limiter.ReasonTableFull {
+		return m.Name
+	}
+	if len(r.Meters) > 0 && (r.Reason == limiter.ReasonRateLimited || r.Reason == limiter.ReasonCostExceedsLimit) {
+		return contract.Requests
+	}
+	return ""
+}
+
+// ResetUnixOf returns when the Reset of one of r's meters ends, as ResetUnix does.
+func (r *Result) ResetUnixOf(m *limiter.Meter) int64 { return ceilUnix(r.DecidedAt, m.Reset) }
+
+// ceilUnix returns the end of a wait that begins at these Unix nanoseconds, in Unix seconds, rounded up.
+func ceilUnix(from int64, wait time.Duration) int64 {
+	return (from + int64(wait+time.Second-1)) / int64(time.Second)
 }
 
 // VerdictOfAll returns whether items that were decided together pass. If not it also returns the longest wait: 0 if for one of them no wait helps.

@@ -29,6 +29,7 @@ func (c *Call) resolveRun(it *resolved, item *Item) (err error) {
 		return err
 	}
 	switch {
+	case len(it.meters) > 0:
 	case run.WithoutSlot && !item.HasCost:
 		return at.Named("request_cost").Invalid("is required with without_slot")
 	case run.WithoutSlot && item.Cost == 0:
@@ -59,7 +60,7 @@ func checkTTL(ttl time.Duration, at rpcerror.Field) error {
 func (c *Call) leaseResult(it *resolved, a *peer.Answer) Result {
 	asked, g := it.lease, &a.Grant
 	if asked.Kind != peer.Acquire {
-		return Result{Lease: &Lease{ExpiresIn: a.Left, Released: a.Released, Settled: a.Settled}}
+		return Result{Lease: &Lease{ExpiresIn: a.Left, Released: a.Released, Settled: a.Settled && (asked.HasCost || len(a.Meters) == 0), MetersSettled: a.Settled && len(a.Meters) > 0}}
 	}
 	l := &Lease{Granted: g.Granted, Reason: g.Reason, Exactness: g.Exactness, InUse: g.InUse, Limit: g.Limit, RetryAfter: retryAfter(asked, g)}
 	if g.Granted {
@@ -67,7 +68,7 @@ func (c *Call) leaseResult(it *resolved, a *peer.Answer) Result {
 		l.ID = sealer.Seal(limiter.LeaseRef{Key: it.key, Tier: sealer.Tier(it.tier.Name()), Run: asked.Run, Nonce: g.Nonce, NoSlot: asked.NoSlot})
 		l.ExpiresIn, l.Joined = g.ExpiresIn, !limiter.SameAttempt(g.Nonce, asked.Nonce)
 	}
-	return Result{Decision: g.Decision, Lease: l}
+	return Result{Decision: g.Decision, Windows: a.Windows, Meters: a.Meters, Lease: l}
 }
 
 // retryAfter returns how long a denied run should wait: exactly as long as its windows say, and if all slots are taken at least as long as
@@ -123,9 +124,9 @@ func (c *Call) resolveRenewal(r *Renewal, at rpcerror.Field) (*peer.Call, error)
 	return &peer.Call{Kind: peer.Renew, Key: ref.Key, Ref: ref, TTL: r.TTL, Tier: c.rules.tierOfLease(ref, r.Limits, c.service.Sealer)}, nil
 }
 
-// Release ends a lease. cost is what its run has really cost, nil if the caller does not say. Release blocks until the Deadline at most. It goes
-// on if the caller has gone, since the slot would stay taken otherwise.
-func (c *Call) Release(leaseID string, cost *uint32) (*Lease, error) {
+// Release ends a lease. cost is what its run has really cost, nil if the caller does not say, and used has the Name and the Cost of
+// meters, as Item.Meters. Release blocks until the Deadline at most. It goes on if the caller has gone, since the slot would stay taken otherwise.
+func (c *Call) Release(leaseID string, cost *uint32, used limiter.Meters) (*Lease, error) {
 	if leaseID == "" {
 		return nil, rpcerror.Field{Name: "lease_id"}.Invalid("is required")
 	}
@@ -140,18 +141,21 @@ func (c *Call) Release(leaseID string, cost *uint32) (*Lease, error) {
 		}
 		call.HasCost, call.Cost = true, *cost
 	}
+	if err := c.resolveUsed(used, ref); err != nil {
+		return nil, err
+	}
 	c.Deadline() // that of the caller counts, and its cancellation does not
 	ctx, cancel := context.WithCancel(context.WithoutCancel(c.ctx))
 	defer cancel()
 	defer context.AfterFunc(c.service.ended, cancel)()
 	c.ctx = ctx
-	return c.askOnce(call)
+	return c.askOnce(call, used)
 }
 
 // askOnce has the cluster decide one release.
-func (c *Call) askOnce(call *peer.Call) (*Lease, error) {
+func (c *Call) askOnce(call *peer.Call, used limiter.Meters) (*Lease, error) {
 	var results [1]Result
-	c.deferred = append(c.deferred, deferred{resolved: resolved{lease: call}})
+	c.deferred = append(c.deferred, deferred{resolved: resolved{lease: call, meters: used}})
 	c.askAboutLeases(results[:])
 	return results[0].Lease, results[0].Err
 }

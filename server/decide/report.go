@@ -88,6 +88,11 @@ func (it *resolved) isShadowedCheck() bool {
 
 // liftShadow makes an allowance of what a shadow tier would have denied, and returns why it would have; ReasonNone for all other results.
 func (it *resolved) liftShadow(r *Result) (why limiter.Reason) {
+	for i := range r.Meters {
+		if it.refused == limiter.ReasonNone && (it.lease == nil || r.Lease.Granted) {
+			it.tier.Shade(&r.Meters[i].Decision)
+		}
+	}
 	switch {
 	case it.isShadowedCheck():
 		return it.tier.Shade(&r.Decision)
@@ -154,6 +159,15 @@ func (c *Call) recordUnknownTier(name string) {
 	}
 }
 
+// recordUnknownMeter counts and logs an item that fails as nothing defines a meter that it names, for the reason of recordUnknownTier.
+func (c *Call) recordUnknownMeter(name string) {
+	c.service.Metrics.TierFailed(metrics.UnknownMeter)
+	if calls := c.service.meterLines.Count(c.wall, unknownTierEvery); calls > 0 {
+		c.service.Log.LogAttrs(c.ctx, slog.LevelWarn, "calls fail, as the policy lacks "+policy.ShowMeter(name)+", which they name: add it to a tier, or correct the caller",
+			slog.String("call", c.method.String()), slog.Int64("calls", calls))
+	}
+}
+
 // loggedReasons is a power of two, so that a newer node's reason is in range too.
 const loggedReasons = 16
 
@@ -184,8 +198,9 @@ func (d *denialLines) due(why limiter.Reason, now time.Time) bool {
 }
 
 // logDenial logs a denial that was due, with the number of denials of its tier and reason since the last line. Those that are counted at
-// the same moment may be in the next line's number. wait is 0 if none helps.
-func (c *Call) logDenial(it *resolved, item *Item, why limiter.Reason, wait time.Duration) {
+// the same moment may be in the next line's number.
+func (c *Call) logDenial(it *resolved, item *Item, r *Result) {
+	_, why, wait := r.Verdict()
 	of := c.countersOf(it.tier)
 	c.tally.Flush()
 	counted := of.counts.Denials(why)
@@ -202,6 +217,7 @@ func (c *Call) logDenial(it *resolved, item *Item, why limiter.Reason, wait time
 			attrs = append(attrs, slog.String(name, value))
 		}
 	}
+	add("meter", r.DeniedBy())
 	add("request_id", c.requestIDOf(item))
 	if it.lease != nil {
 		add("run_id", it.lease.RunID)

@@ -25,6 +25,8 @@ type Cluster interface {
 	Check(k limiter.Key, tier *limiter.Tier, cost limiter.Cost, now limiter.Instant) limiter.Decision
 	// Explain is Check, and also returns the state of each window of the tier.
 	Explain(k limiter.Key, tier *limiter.Tier, cost limiter.Cost, now limiter.Instant) (limiter.Decision, []limiter.WindowState)
+	// CheckMeters is Check for a check with meters, which get their answers.
+	CheckMeters(check limiter.KeyCheck, meters limiter.Meters, now limiter.Instant) limiter.KeyDecision
 	// CheckAll decides checks of several keys at once, and counts all of them or none. If the Exactness of the decisions is
 	// Undecided, nothing has changed: pass the checks to AskAll then.
 	CheckAll(checks []limiter.KeyCheck, now limiter.Instant) ([]limiter.KeyDecision, bool)
@@ -62,8 +64,8 @@ type Service struct {
 	ended context.Context // ends with CutOff
 	end   context.CancelFunc
 
-	shadowLines, refusalLines, otherTierLines throttle.Throttle
-	tierLines                                 throttle.Set
+	shadowLines, refusalLines, otherTierLines, meterLines throttle.Throttle
+	tierLines                                             throttle.Set
 }
 
 // New returns a Service.
@@ -96,6 +98,12 @@ func (s *Service) SetGate(g cluster.Gate) { s.gate = g }
 
 // CutOff ends the releases that outlive their callers. A node calls it when its shutdown waits for calls no longer.
 func (s *Service) CutOff() { s.end() }
+
+// Tier returns the policy's tier with this Ref, nil if there is none: see limiter.Config.Tier.
+func (s *Service) Tier(ref string) *limiter.Tier {
+	tier, _ := s.rules.Load().policy.ByRef(ref)
+	return tier
+}
 
 // DefaultLimit returns the limit of the policy's default tier, 0 if it has none.
 func (s *Service) DefaultLimit() uint32 { return limitOf(s.rules.Load().policy.DefaultTier()) }

@@ -97,13 +97,16 @@ func (c *Call) checkAllHere(results []Result) bool {
 	for i := range c.deferred {
 		d := &c.deferred[i]
 		checks[i] = limiter.KeyCheck{Key: d.key, Tier: d.tier, Cost: d.cost, Peek: d.peek, Explain: d.explain}
+		if len(d.meters) > 0 {
+			checks[i].Meters = &d.meters
+		}
 	}
 	decisions, _ := c.service.Cluster.CheckAll(checks, c.began)
 	if decisions[0].Exactness == limiter.Undecided {
 		return true
 	}
 	for i := range decisions {
-		results[c.deferred[i].place] = Result{Decision: decisions[i].Decision, Windows: decisions[i].Windows}
+		results[c.deferred[i].place] = Result{Decision: decisions[i].Decision, Windows: decisions[i].Windows, Meters: c.deferred[i].meters}
 	}
 	c.deferred = nil
 	return c.isPermitted(decisions[0].Permit)

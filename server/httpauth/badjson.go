@@ -40,6 +40,8 @@ func placeOf(err error, want protoreflect.MessageDescriptor) string {
 		problem = "an unknown field; the fields are " + fieldsOf(want)
 	case at[2] == "duplicate":
 		problem = "a field that is there twice"
+	case at[4] == "value": // of a map
+		problem = "the units of a meter must be " + valuesOf[at[3]]
 	case at[3] != "":
 		problem = protoName(at[4]) + " is of another type"
 		if values, ok := valuesOf[at[3]]; ok {
@@ -61,7 +63,7 @@ func fieldsOf(m protoreflect.MessageDescriptor) string {
 	for i := range m.Fields().Len() {
 		f := m.Fields().Get(i)
 		name := string(f.Name())
-		if f.Message() != nil {
+		if f.Message() != nil && !f.IsMap() {
 			name += " (each with " + fieldsOf(f.Message()) + ")"
 		}
 		names = append(names, name)

@@ -187,10 +187,11 @@ components:
       required: [key]
       properties:
         key: {type: string, minLength: 1, maxLength: 256}
-        tier: {type: string, maxLength: 64, description: "or limits, as =60/1m,1000/1h;5, if the policy has call_limits"}
-        cost: {type: integer, minimum: 0, maximum: 1000000000, description: "absent: 1; 0: count nothing"}
+        tier: {type: string, maxLength: 256, description: "or limits, as =60/1m,1000/1h;5;tokens=100000/1m, if the policy has call_limits"}
+        cost: {type: integer, minimum: 0, maximum: 1000000000, description: "absent: 1; 0: count nothing, and beside meters do not ask the windows"}
         explain: {type: boolean}
         request_id: {type: string, description: "for the node's log, of a check in a batch"}
+        meters: {type: object, maxProperties: 8, additionalProperties: {type: integer, minimum: 0, maximum: 1000000000}, description: "what the request takes of meters, in the same step"}
     CheckBatchRequest:
       type: object
       additionalProperties: false
@@ -209,13 +210,14 @@ components:
       required: [key, run_id, ttl_ms]
       properties:
         key: {type: string, minLength: 1, maxLength: 256}
-        tier: {type: string, maxLength: 64, description: "or limits, as =60/1m,1000/1h;5, if the policy has call_limits"}
+        tier: {type: string, maxLength: 256, description: "or limits, as =60/1m,1000/1h;5;tokens=100000/1m, if the policy has call_limits"}
         run_id: {type: string}
         task_id: {type: string}
         ttl_ms: {type: integer, minimum: 1000, maximum: 600000}
         request_cost: {type: integer, minimum: 0, maximum: 1000000000}
         attempt: {type: string, format: uint64, example: "7", description: "a random number for this acquisition, the same in each of its retries"}
-        without_slot: {type: boolean, description: "a reservation: it takes request_cost units, at least 1, and no slot"}
+        without_slot: {type: boolean, description: "a reservation: it takes request_cost units, at least 1 unless it has meters, and no slot"}
+        meters: {type: object, maxProperties: 8, additionalProperties: {type: integer, minimum: 0, maximum: 1000000000}, description: "what the lease reserves of meters, in the same step"}
     AcquireAllRequest:
       type: object
       additionalProperties: false
@@ -235,7 +237,7 @@ components:
       properties:
         lease_id: {type: string, maxLength: 128}
         ttl_ms: {type: integer, minimum: 1000, maximum: 600000}
-        limits: {type: string, maxLength: 64, description: "the tier of the acquisition, if that was limits, as =60/1m"}
+        limits: {type: string, maxLength: 256, description: "the tier of the acquisition, if that was limits, as =60/1m"}
     ReleaseRequest:
       type: object
       additionalProperties: false
@@ -243,6 +245,7 @@ components:
       properties:
         lease_id: {type: string}
         cost: {type: integer, minimum: 0, maximum: 1000000000, description: "what the run really cost, in units; absent: what it took stays counted"}
+        meters: {type: object, maxProperties: 8, additionalProperties: {type: integer, minimum: 0, maximum: 1000000000}, description: "what the run really used of meters; of others what it reserved stays counted"}
     CheckResponse:
       type: object
       required: [decision]
@@ -264,7 +267,7 @@ components:
       properties: {decision: {$ref: "#/components/schemas/Decision"}, error: {$ref: "#/components/schemas/Status"}}
     Decision:
       type: object
-      required: [allowed, limit, remaining, reset_unix, reset_after_ms, reason, exactness, windows]
+      required: [allowed, limit, remaining, reset_unix, reset_after_ms, reason, exactness, windows, meters, denied_by]
       properties:
         allowed: {type: boolean}
         limit: {type: integer, description: "of the binding window, in units; 0: the key has no tier that could be told"}
@@ -274,7 +277,21 @@ components:
         retry_after_ms: {type: integer, description: on denials that waiting helps}
         reason: {$ref: "#/components/schemas/Reason"}
         exactness: {$ref: "#/components/schemas/Exactness"}
-        windows: {type: array, items: {$ref: "#/components/schemas/WindowState"}, description: "empty unless explain was set"}
+        windows: {type: array, items: {$ref: "#/components/schemas/WindowState"}, description: "with explain, and if a limit denied a request with meters"}
+        meters: {type: object, additionalProperties: {$ref: "#/components/schemas/MeterState"}, description: "for each meter that the request named"}
+        denied_by: {type: string, description: "of a request with meters: the meter that denied it, or requests for the windows"}
+    MeterState:
+      type: object
+      required: [limit, remaining, reset_unix, reset_after_ms, reason, reserved, windows]
+      properties:
+        limit: {type: integer, description: "of the binding window, in units; 0: the tier does not limit this meter"}
+        remaining: {type: integer}
+        reset_unix: {type: string, format: int64, example: "1800000060"}
+        reset_after_ms: {type: integer}
+        retry_after_ms: {type: integer, description: "if this meter denies, and waiting helps"}
+        reason: {$ref: "#/components/schemas/Reason"}
+        reserved: {type: integer, description: "if this meter denies: units that leases hold, and may give back"}
+        windows: {type: array, items: {$ref: "#/components/schemas/WindowState"}}
     WindowState:
       type: object
       required: [limit, per_ms, used, remaining, reset_after_ms]
@@ -297,7 +314,7 @@ components:
         retry_after_ms: {type: integer, description: on denials that waiting helps}
         reason: {$ref: "#/components/schemas/Reason"}
         exactness: {$ref: "#/components/schemas/Exactness"}
-        decision: {$ref: "#/components/schemas/Decision", description: if request_cost was given}
+        decision: {$ref: "#/components/schemas/Decision", description: if request_cost or meters were given}
         joined: {type: boolean, description: "whether the run had its slot already, by another acquisition: then nothing more was taken"}
     AcquireAllResponse:
       type: object
@@ -320,10 +337,11 @@ components:
       properties: {code: {type: integer, description: of gRPC}, message: {type: string}, details: {type: array, items: {type: object}}}
     ReleaseResponse:
       type: object
-      required: [released, settled]
+      required: [released, settled, meters_settled]
       properties:
         released: {type: boolean, description: "false: it was released before, or expired"}
         settled: {type: boolean, description: "whether the cost counts, by this call or by an earlier one"}
+        meters_settled: {type: boolean, description: "the same for the meters"}
     Reason:
       description: REASON_UNSPECIFIED if it was allowed
       type: string

@@ -113,6 +113,10 @@ func (elsewhere) Check(limiter.Key, *limiter.Tier, limiter.Cost, limiter.Instant
 	return limiter.Decision{Exactness: limiter.Undecided}
 }
 
+func (elsewhere) CheckMeters(limiter.KeyCheck, limiter.Meters, limiter.Instant) limiter.KeyDecision {
+	return limiter.KeyDecision{}
+}
+
 func (elsewhere) Explain(limiter.Key, *limiter.Tier, limiter.Cost, limiter.Instant) (limiter.Decision, []limiter.WindowState) {
 	return limiter.Decision{Exactness: limiter.Undecided}, nil
 }

@@ -60,7 +60,7 @@ func (s *Server) release(ctx context.Context, requestID, leaseID string) (err er
 	c := s.Decider.Begin(ctx, metrics.Release, requestID)
 	defer c.End(&err)
 	if err = checkUTF8(leaseID); err == nil {
-		_, err = c.Release(leaseID, nil)
+		_, err = c.Release(leaseID, nil, nil)
 	}
 	return err
 }

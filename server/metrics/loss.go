@@ -41,10 +41,11 @@ const (
 	UnknownTier   TierError = iota // the policy lacks the tier that the caller named
 	MissingTier                    // the caller named no tier, and the policy has no default tier
 	RefusedLimits                  // the caller brought limits that are wrong, or that the policy does not allow
+	UnknownMeter                   // the caller named a meter that nothing defines
 	tierErrorCount
 )
 
-var tierErrorNames = [tierErrorCount]string{"unknown", "missing", "refused"}
+var tierErrorNames = [tierErrorCount]string{"unknown", "missing", "refused", "meter"}
 
 // TierFailed counts a check or an acquisition that failed because no tier was found.
 func (m *Metrics) TierFailed(why TierError) { m.tierErrors[why].Add(1) }

@@ -64,11 +64,17 @@ func fill(v reflect.Value, next *int64) {
 func TestEveryFieldOfADecisionIsEncoded(t *testing.T) {
 	var r decide.Result
 	fill(reflect.ValueOf(&r).Elem(), new(int64))
+	m := &r.Meters[0]
+	m.Name, m.Allowed, m.Reason, m.RetryAfter, r.Allowed = "tokens", false, r.Reason, r.RetryAfter, false
+	if got := new(sluicev1.Decision); proto.Unmarshal(appendDecision(nil, &r), got) != nil || !proto.Equal(got, api.Decision(&r)) || got.GetDeniedBy() != "tokens" {
+		t.Fatalf("a denial by hand is %v, want %v", got, api.Decision(&r))
+	}
+	r.Allowed, r.Reason = true, limiter.ReasonRateLimited
 	got, want := new(sluicev1.Decision), api.Decision(&r)
 	if err := proto.Unmarshal(appendDecision(nil, &r), got); err != nil || !proto.Equal(got, want) {
 		t.Fatalf("by hand it is %v, %v, want %v", got, err, want)
 	}
-	for _, m := range []proto.Message{want, want.GetWindows()[0]} {
+	for _, m := range []proto.Message{want, want.GetWindows()[0], want.GetMeters()["tokens"]} {
 		fields := m.ProtoReflect().Descriptor().Fields()
 		for i := range fields.Len() {
 			if !m.ProtoReflect().Has(fields.Get(i)) {

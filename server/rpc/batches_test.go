@@ -46,6 +46,10 @@ func (others) Check(limiter.Key, *limiter.Tier, limiter.Cost, limiter.Instant) l
 	return limiter.Decision{}
 }
 
+func (others) CheckMeters(limiter.KeyCheck, limiter.Meters, limiter.Instant) limiter.KeyDecision {
+	return limiter.KeyDecision{}
+}
+
 func (others) Explain(limiter.Key, *limiter.Tier, limiter.Cost, limiter.Instant) (limiter.Decision, []limiter.WindowState) {
 	return limiter.Decision{}, nil
 }

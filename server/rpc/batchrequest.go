@@ -8,6 +8,7 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/overten/sluice/limiter"
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
 	"github.com/overten/sluice/server/decide"
 	"github.com/overten/sluice/server/metrics"
@@ -121,7 +122,7 @@ func (m *batch) parseChecks(b []byte, number protowire.Number) (checks int, ok b
 			m.batchMemory = newBatchMemory(min(len(b)/(len(item)+2)+1, decide.MaxBatch))
 		}
 		m.items = append(m.items, decide.Item{})
-		ok = parseCheck(&m.items[len(m.items)-1], item)
+		ok = parseCheck(&m.items[len(m.items)-1], item, &m.meters)
 	}
 	return checks, ok
 }
@@ -129,8 +130,8 @@ func (m *batch) parseChecks(b []byte, number protowire.Number) (checks int, ok b
 // free empties m, and leaves its memory to another batch.
 func (m *batch) free() {
 	m.rawMessage.free()
-	if n := cap(m.items); n > 0 && n <= keptChecks {
-		spentMemory.Put(&batchMemory{m.items[:0], m.results[:0]})
+	if n := cap(m.items); n > 0 && n <= keptChecks && cap(m.meters) <= 4*keptChecks {
+		spentMemory.Put(&batchMemory{m.items[:0], m.results[:0], m.meters[:0]})
 	}
 	*m = batch{}
 }
@@ -139,6 +140,7 @@ func (m *batch) free() {
 type batchMemory struct {
 	items   []decide.Item
 	results []decide.Result
+	meters  limiter.Meters // of all items
 }
 
 // keptChecks is for how many checks at most memory is kept for another batch.

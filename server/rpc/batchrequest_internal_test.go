@@ -1,6 +1,7 @@
 package rpc
 
 import (
+	"reflect"
 	"testing"
 
 	"google.golang.org/grpc/mem"
@@ -26,7 +27,7 @@ func TestMemoryOfABatchGoesOnEmpty(t *testing.T) {
 			t.Fatalf("%d checks: %v, %d were parsed, with room for %d results", keys, err, len(in.items), len(in.results))
 		}
 		for i := range in.items {
-			if in.items[i] != (decide.Item{Key: "a key"}) {
+			if !reflect.DeepEqual(in.items[i], decide.Item{Key: "a key"}) {
 				t.Fatalf("%d checks: one is %+v", keys, in.items[i])
 			}
 			in.items[i] = decide.Item{Tier: "of the one before", Cost: 2, HasCost: true}

@@ -10,6 +10,7 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 
 	"github.com/overten/sluice/limiter"
+	"github.com/overten/sluice/limiter/contract"
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
 	"github.com/overten/sluice/server/decide"
 )
@@ -23,7 +24,7 @@ func (s *service) check(_ context.Context, c *decide.Call, in *checkRequest) (me
 	if err != nil {
 		return nil, err
 	}
-	answer := appendMessage(make([]byte, 0, resultBytes), 1, func(b []byte) []byte { return appendDecision(b, &r) })
+	answer := appendMessage(make([]byte, 0, resultBytes*(1+len(r.Meters))), 1, func(b []byte) []byte { return appendDecision(b, &r) })
 	return mem.SliceBuffer(answer), nil
 }
 
@@ -35,7 +36,7 @@ type checkRequest struct {
 
 func (in *checkRequest) receive(b mem.Buffer) {
 	in.hold(b)
-	if !parseCheck(&in.item, b.ReadOnlyData()) {
+	if !parseCheck(&in.item, b.ReadOnlyData(), new(limiter.Meters)) {
 		in.err = malformed(new(sluicev1.CheckRequest), b.ReadOnlyData())
 	}
 }
@@ -47,11 +48,12 @@ const (
 	costTag    = 3<<3 | byte(protowire.VarintType)
 	explainTag = 4<<3 | byte(protowire.VarintType)
 	idTag      = 5<<3 | byte(protowire.BytesType)
+	meterTag   = 6<<3 | byte(protowire.BytesType)
 )
 
 // parseCheck sets the fields of c, which must be empty, as protobuf would. Its strings then share the memory of b. It returns false if b
-// is no CheckRequest.
-func parseCheck(c *decide.Item, b []byte) bool {
+// is no CheckRequest. Its meters are appended to those in room, which the checks of a batch share.
+func parseCheck(c *decide.Item, b []byte, room *limiter.Meters) bool {
 	for len(b) > 0 {
 		// Nearly all fields have a tag of one byte, and a length or a value of one byte.
 		if len(b) > 1 && b[1] < 0x80 {
@@ -75,6 +77,12 @@ func parseCheck(c *decide.Item, b []byte) bool {
 				c.Cost, c.HasCost = uint32(small), true
 				b = rest
 				continue
+			case meterTag:
+				if int(small) > len(rest) || !parseMeter(c, rest[:small], room) {
+					return false
+				}
+				b = rest[small:]
+				continue
 			case explainTag:
 				c.Explain = small != 0
 				b = rest
@@ -82,7 +90,7 @@ func parseCheck(c *decide.Item, b []byte) bool {
 			}
 		}
 		f, n := consumeField(b)
-		if n < 0 || !f.text(1, &c.Key) || !f.text(2, &c.Tier) || !f.text(5, &c.RequestID) {
+		if n < 0 || !f.text(1, &c.Key) || !f.text(2, &c.Tier) || !f.text(5, &c.RequestID) || f.is(6, protowire.BytesType) && !parseMeter(c, f.bytes, room) {
 			return false
 		}
 		if f.is(3, protowire.VarintType) {
@@ -90,6 +98,31 @@ func parseCheck(c *decide.Item, b []byte) bool {
 		}
 		f.bool(4, &c.Explain)
 		b = b[n:]
+	}
+	return true
+}
+
+// parseMeter adds an entry of the map of meters to c, whose meters are the last in room. It returns false if b is no such entry.
+func parseMeter(c *decide.Item, b []byte, room *limiter.Meters) bool {
+	var name string
+	var cost uint32
+	for len(b) > 0 {
+		f, n := consumeField(b)
+		if n < 0 || !f.text(1, &name) {
+			return false
+		}
+		f.uint32(2, &cost)
+		b = b[n:]
+	}
+	for i := range c.Meters {
+		if c.Meters[i].Name == name {
+			c.Meters[i].Cost = limiter.Cost(cost)
+			return true
+		}
+	}
+	if len(c.Meters) <= contract.MaxMeters {
+		*room = append(*room, limiter.Meter{Name: name, Cost: limiter.Cost(cost)})
+		c.Meters = (*room)[len(*room)-len(c.Meters)-1:]
 	}
 	return true
 }
@@ -116,6 +149,37 @@ func appendDecision(b []byte, r *decide.Result) []byte {
 	b = appendUint32(b, 8, uint32(r.Exactness))
 	for i := range r.Windows {
 		b = appendMessage(b, 9, func(b []byte) []byte { return appendWindow(b, &r.Windows[i]) })
+	}
+	if len(r.Meters) == 0 {
+		return b
+	}
+	for i := range r.Meters {
+		m := &r.Meters[i]
+		b = appendMessage(b, 10, func(b []byte) []byte {
+			b = append(append(b, keyTag, byte(len(m.Name))), m.Name...)
+			return appendMessage(b, 2, func(b []byte) []byte { return appendMeter(b, r, m) })
+		})
+	}
+	if by := r.DeniedBy(); by != "" {
+		b = protowire.AppendString(protowire.AppendTag(b, 11, protowire.BytesType), by)
+	}
+	return b
+}
+
+// appendMeter appends the fields of a MeterState, for one of the meters of r.
+func appendMeter(b []byte, r *decide.Result, m *limiter.Meter) []byte {
+	if m.Limit == 0 {
+		return b
+	}
+	b = appendUint32(b, 1, m.Limit)
+	b = appendUint32(b, 2, m.Remaining)
+	b = appendUint64(b, 3, uint64(r.ResetUnixOf(m)))
+	b = appendUint32(b, 4, inMillis(m.Reset))
+	b = appendUint32(b, 5, inMillis(m.RetryAfter))
+	b = appendUint32(b, 6, uint32(m.Reason))
+	b = appendUint32(b, 7, m.Reserved)
+	for i := range m.Windows {
+		b = appendMessage(b, 8, func(b []byte) []byte { return appendWindow(b, &m.Windows[i]) })
 	}
 	return b
 }

@@ -96,6 +96,10 @@ func (undecided) Check(limiter.Key, *limiter.Tier, limiter.Cost, limiter.Instant
 	return limiter.Decision{}
 }
 
+func (undecided) CheckMeters(limiter.KeyCheck, limiter.Meters, limiter.Instant) limiter.KeyDecision {
+	return limiter.KeyDecision{}
+}
+
 func (undecided) Explain(limiter.Key, *limiter.Tier, limiter.Cost, limiter.Instant) (limiter.Decision, []limiter.WindowState) {
 	return limiter.Decision{}, nil
 }

@@ -14,6 +14,7 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"github.com/overten/sluice/limiter"
+	"github.com/overten/sluice/limiter/contract"
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
 	"github.com/overten/sluice/server/api"
 	"github.com/overten/sluice/server/decide"
@@ -71,9 +72,20 @@ func agree(t *testing.T, b []byte, m proto.Message) {
 	if (err == nil) != (wantErr == nil) {
 		t.Fatalf("%T: error %v, protobuf has %v", m, err, wantErr)
 	}
-	if want := translate(m); err == nil && (got.sequence != want.sequence || got.timeoutMs != want.timeoutMs || !slices.Equal(got.items, want.items)) {
+	if want := translate(m); err == nil && (got.sequence != want.sequence || got.timeoutMs != want.timeoutMs || !slices.EqualFunc(got.items, want.items, sameItem)) {
 		t.Fatalf("got %+v, protobuf has %+v", got, want)
 	}
+}
+
+// sameItem reports whether two items are the same, but for the order of their meters. Of too many meters it does not matter which are kept.
+func sameItem(a, b decide.Item) bool {
+	for _, item := range []*decide.Item{&a, &b} {
+		item.Meters = slices.SortedFunc(slices.Values(item.Meters), func(a, b limiter.Meter) int { return strings.Compare(a.Name, b.Name) })
+		if len(item.Meters) > contract.MaxMeters {
+			clear(item.Meters)
+		}
+	}
+	return reflect.DeepEqual(a, b)
 }
 
 // parsed is what a node takes from a request with checks.
@@ -126,6 +138,10 @@ func filled(t testing.TB, m proto.Message, n int) proto.Message {
 	of := m.ProtoReflect()
 	for i := range of.Descriptor().Fields().Len() {
 		switch f := of.Descriptor().Fields().Get(i); {
+		case f.IsMap():
+			for more := range 2 {
+				of.Mutable(f).Map().Set(protoreflect.ValueOfString(strings.Repeat("m", n+more)).MapKey(), protoreflect.ValueOfUint32(uint32(n+i)))
+			}
 		case f.IsList() && f.Kind() == protoreflect.MessageKind:
 			filled(t, of.Mutable(f).List().AppendMutable().Message().Interface(), n)
 		case f.Kind() == protoreflect.StringKind:

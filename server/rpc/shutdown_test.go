@@ -253,7 +253,7 @@ func TestShutdownKeepsToItsContext(t *testing.T) {
 		"Release over HTTP": func(r *rig, ctx context.Context, lease string) (err error) {
 			c := r.server.service.decider.Begin(ctx, metrics.Release, "")
 			defer c.End(&err)
-			_, err = c.Release(lease, nil)
+			_, err = c.Release(lease, nil, nil)
 			return err
 		},
 	} {

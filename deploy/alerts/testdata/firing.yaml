@@ -320,7 +320,7 @@ tests:
         alertname: SluiceTierErrors
         exp_alerts:
           - exp_labels: {severity: ticket, job: sluice, reason: unknown}
-            exp_annotations: {summary: 'Checks fail, as their tier is unknown; gateways may let these requests pass without a limit'}
+            exp_annotations: {summary: 'Checks fail because of their tier or a meter (unknown); gateways may let these requests pass without a limit'}
       - {eval_time: 4m, alertname: SluicePoliciesDiffer, exp_alerts: []}
       - eval_time: 8m
         alertname: SluicePoliciesDiffer

@@ -166,17 +166,26 @@ type CheckRequest struct {
 	//
 	// Or limits for the key, if the policy's call_limits allow them: an equals sign, one
 	// to four windows, each a limit and its period, and after a semicolon the runs at a
-	// time, if any, as "=60/1m,1000/1h;5". Older nodes know no such tier.
+	// time, if any, as "=60/1m,1000/1h;5". Older nodes know no such tier. Meters follow,
+	// each after a semicolon, as "=60/1m;5;tokens=100000/1m,2000000/1d": then the text
+	// may have 256 bytes.
 	Tier string `protobuf:"bytes,2,opt,name=tier,proto3" json:"tier,omitempty"`
 	// Units that the request takes, 0 to 1,000,000,000. Absent: 1. 0: a peek, which
-	// decides and reports as for a cost of 1 but counts nothing.
+	// decides and reports as for a cost of 1 but counts nothing. Beside meters, 0 leaves
+	// the tier's windows out: they neither count nor deny the request.
 	Cost *uint32 `protobuf:"varint,3,opt,name=cost,proto3,oneof" json:"cost,omitempty"`
 	// Whether to return each window's own numbers.
 	Explain bool `protobuf:"varint,4,opt,name=explain,proto3" json:"explain,omitempty"`
 	// The request's id for the node's log, as the metadata x-request-id, for a check
 	// of a batch or stream: 1 to 128 characters of [A-Za-z0-9._-]. Any other, and that
 	// of a call for one request, is ignored, as it is by older nodes. May be empty.
-	RequestId     string `protobuf:"bytes,5,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	RequestId string `protobuf:"bytes,5,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	// Units that the request takes of the key's meters, by name: up to 8 meters, each 0 to
+	// 1,000,000,000. It takes all of them and its cost, or nothing. 0: the meter must have
+	// room for one unit, and nothing is taken of it. A tier that lacks a meter does not
+	// limit it; a name that neither the policy nor the call's limits have is an error.
+	// Older nodes ignore this field: take a decision without meters as none.
+	Meters        map[string]uint32 `protobuf:"bytes,6,rep,name=meters,proto3" json:"meters,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -244,6 +253,13 @@ func (x *CheckRequest) GetRequestId() string {
 		return x.RequestId
 	}
 	return ""
+}
+
+func (x *CheckRequest) GetMeters() map[string]uint32 {
+	if x != nil {
+		return x.Meters
+	}
+	return nil
 }
 
 // CheckResponse is the answer to a CheckRequest.
@@ -318,7 +334,15 @@ type Decision struct {
 	Exactness Exactness `protobuf:"varint,8,opt,name=exactness,proto3,enum=sluice.v1.Exactness" json:"exactness,omitempty"`
 	// Each window's own numbers, in the tier's order: one to four if the request
 	// asked to explain, and the policy does not refuse the key. Else none.
-	Windows       []*WindowState `protobuf:"bytes,9,rep,name=windows,proto3" json:"windows,omitempty"`
+	Windows []*WindowState `protobuf:"bytes,9,rep,name=windows,proto3" json:"windows,omitempty"`
+	// The state of each meter that the request named. The numbers above are those of the
+	// tier's windows, while allowed, reason and retry_after_ms speak for all. If the request
+	// named meters and a limit denied it, windows is filled here and in each meter.
+	Meters map[string]*MeterState `protobuf:"bytes,10,rep,name=meters,proto3" json:"meters,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// Which limit denied a request that named meters: the name of a meter, or "requests"
+	// for the tier's windows. Of several, one that no wait helps, else the one with the
+	// longest wait. Empty if it passed, or was denied for another reason.
+	DeniedBy      string `protobuf:"bytes,11,opt,name=denied_by,json=deniedBy,proto3" json:"denied_by,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -416,6 +440,132 @@ func (x *Decision) GetWindows() []*WindowState {
 	return nil
 }
 
+func (x *Decision) GetMeters() map[string]*MeterState {
+	if x != nil {
+		return x.Meters
+	}
+	return nil
+}
+
+func (x *Decision) GetDeniedBy() string {
+	if x != nil {
+		return x.DeniedBy
+	}
+	return ""
+}
+
+// MeterState is one meter of a key, after a request that named it.
+type MeterState struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The limit of the meter's binding window, in units: 1 to 1,000,000,000. 0: the tier
+	// does not limit this meter, or the policy refuses the key. No other field is set then.
+	Limit uint32 `protobuf:"varint,1,opt,name=limit,proto3" json:"limit,omitempty"`
+	// Units that the meter would let pass now: 0 to limit.
+	Remaining uint32 `protobuf:"varint,2,opt,name=remaining,proto3" json:"remaining,omitempty"`
+	// When remaining next grows, as in Decision. If this meter denied: when it would pass.
+	ResetUnix int64 `protobuf:"varint,3,opt,name=reset_unix,json=resetUnix,proto3" json:"reset_unix,omitempty"`
+	// How long until then, in milliseconds: 0 to 2,592,000,000.
+	ResetAfterMs uint32 `protobuf:"varint,4,opt,name=reset_after_ms,json=resetAfterMs,proto3" json:"reset_after_ms,omitempty"`
+	// How long this meter alone makes the request wait, in milliseconds. Absent if it
+	// lets the request pass, or never could.
+	RetryAfterMs *uint32 `protobuf:"varint,5,opt,name=retry_after_ms,json=retryAfterMs,proto3,oneof" json:"retry_after_ms,omitempty"`
+	// Why this meter denies the request. REASON_UNSPECIFIED if it does not.
+	Reason Reason `protobuf:"varint,6,opt,name=reason,proto3,enum=sluice.v1.Reason" json:"reason,omitempty"`
+	// If this meter denies: the units that leases have reserved of it and not settled yet.
+	// They may come back before retry_after_ms has passed.
+	Reserved uint32 `protobuf:"varint,7,opt,name=reserved,proto3" json:"reserved,omitempty"`
+	// Each window's own numbers, when Decision has those of the tier's windows.
+	Windows       []*WindowState `protobuf:"bytes,8,rep,name=windows,proto3" json:"windows,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *MeterState) Reset() {
+	*x = MeterState{}
+	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *MeterState) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*MeterState) ProtoMessage() {}
+
+func (x *MeterState) ProtoReflect() protoreflect.Message {
+	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use MeterState.ProtoReflect.Descriptor instead.
+func (*MeterState) Descriptor() ([]byte, []int) {
+	return file_sluice_v1_rate_limiter_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *MeterState) GetLimit() uint32 {
+	if x != nil {
+		return x.Limit
+	}
+	return 0
+}
+
+func (x *MeterState) GetRemaining() uint32 {
+	if x != nil {
+		return x.Remaining
+	}
+	return 0
+}
+
+func (x *MeterState) GetResetUnix() int64 {
+	if x != nil {
+		return x.ResetUnix
+	}
+	return 0
+}
+
+func (x *MeterState) GetResetAfterMs() uint32 {
+	if x != nil {
+		return x.ResetAfterMs
+	}
+	return 0
+}
+
+func (x *MeterState) GetRetryAfterMs() uint32 {
+	if x != nil && x.RetryAfterMs != nil {
+		return *x.RetryAfterMs
+	}
+	return 0
+}
+
+func (x *MeterState) GetReason() Reason {
+	if x != nil {
+		return x.Reason
+	}
+	return Reason_REASON_UNSPECIFIED
+}
+
+func (x *MeterState) GetReserved() uint32 {
+	if x != nil {
+		return x.Reserved
+	}
+	return 0
+}
+
+func (x *MeterState) GetWindows() []*WindowState {
+	if x != nil {
+		return x.Windows
+	}
+	return nil
+}
+
 // WindowState is one window of a tier as it stands for a key.
 type WindowState struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -438,7 +588,7 @@ type WindowState struct {
 
 func (x *WindowState) Reset() {
 	*x = WindowState{}
-	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[3]
+	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -450,7 +600,7 @@ func (x *WindowState) String() string {
 func (*WindowState) ProtoMessage() {}
 
 func (x *WindowState) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[3]
+	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -463,7 +613,7 @@ func (x *WindowState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WindowState.ProtoReflect.Descriptor instead.
 func (*WindowState) Descriptor() ([]byte, []int) {
-	return file_sluice_v1_rate_limiter_proto_rawDescGZIP(), []int{3}
+	return file_sluice_v1_rate_limiter_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *WindowState) GetLimit() uint32 {
@@ -519,7 +669,7 @@ type CheckBatchRequest struct {
 
 func (x *CheckBatchRequest) Reset() {
 	*x = CheckBatchRequest{}
-	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[4]
+	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -531,7 +681,7 @@ func (x *CheckBatchRequest) String() string {
 func (*CheckBatchRequest) ProtoMessage() {}
 
 func (x *CheckBatchRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[4]
+	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -544,7 +694,7 @@ func (x *CheckBatchRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckBatchRequest.ProtoReflect.Descriptor instead.
 func (*CheckBatchRequest) Descriptor() ([]byte, []int) {
-	return file_sluice_v1_rate_limiter_proto_rawDescGZIP(), []int{4}
+	return file_sluice_v1_rate_limiter_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *CheckBatchRequest) GetChecks() []*CheckRequest {
@@ -565,7 +715,7 @@ type CheckBatchResponse struct {
 
 func (x *CheckBatchResponse) Reset() {
 	*x = CheckBatchResponse{}
-	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[5]
+	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -577,7 +727,7 @@ func (x *CheckBatchResponse) String() string {
 func (*CheckBatchResponse) ProtoMessage() {}
 
 func (x *CheckBatchResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[5]
+	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -590,7 +740,7 @@ func (x *CheckBatchResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckBatchResponse.ProtoReflect.Descriptor instead.
 func (*CheckBatchResponse) Descriptor() ([]byte, []int) {
-	return file_sluice_v1_rate_limiter_proto_rawDescGZIP(), []int{5}
+	return file_sluice_v1_rate_limiter_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *CheckBatchResponse) GetResults() []*CheckResult {
@@ -616,7 +766,7 @@ type CheckResult struct {
 
 func (x *CheckResult) Reset() {
 	*x = CheckResult{}
-	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[6]
+	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -628,7 +778,7 @@ func (x *CheckResult) String() string {
 func (*CheckResult) ProtoMessage() {}
 
 func (x *CheckResult) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[6]
+	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -641,7 +791,7 @@ func (x *CheckResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckResult.ProtoReflect.Descriptor instead.
 func (*CheckResult) Descriptor() ([]byte, []int) {
-	return file_sluice_v1_rate_limiter_proto_rawDescGZIP(), []int{6}
+	return file_sluice_v1_rate_limiter_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *CheckResult) GetResult() isCheckResult_Result {
@@ -705,7 +855,7 @@ type CheckStreamRequest struct {
 
 func (x *CheckStreamRequest) Reset() {
 	*x = CheckStreamRequest{}
-	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[7]
+	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -717,7 +867,7 @@ func (x *CheckStreamRequest) String() string {
 func (*CheckStreamRequest) ProtoMessage() {}
 
 func (x *CheckStreamRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[7]
+	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -730,7 +880,7 @@ func (x *CheckStreamRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckStreamRequest.ProtoReflect.Descriptor instead.
 func (*CheckStreamRequest) Descriptor() ([]byte, []int) {
-	return file_sluice_v1_rate_limiter_proto_rawDescGZIP(), []int{7}
+	return file_sluice_v1_rate_limiter_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *CheckStreamRequest) GetSequence() uint64 {
@@ -767,7 +917,7 @@ type CheckStreamResponse struct {
 
 func (x *CheckStreamResponse) Reset() {
 	*x = CheckStreamResponse{}
-	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[8]
+	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -779,7 +929,7 @@ func (x *CheckStreamResponse) String() string {
 func (*CheckStreamResponse) ProtoMessage() {}
 
 func (x *CheckStreamResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[8]
+	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -792,7 +942,7 @@ func (x *CheckStreamResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckStreamResponse.ProtoReflect.Descriptor instead.
 func (*CheckStreamResponse) Descriptor() ([]byte, []int) {
-	return file_sluice_v1_rate_limiter_proto_rawDescGZIP(), []int{8}
+	return file_sluice_v1_rate_limiter_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *CheckStreamResponse) GetSequence() uint64 {
@@ -814,7 +964,7 @@ type AcquireRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The identity that is limited, as in CheckRequest. Required; 1 to 256 bytes.
 	Key string `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
-	// The name of the key's tier, or limits, as in CheckRequest. Up to 64 bytes.
+	// The name of the key's tier, or limits, as in CheckRequest.
 	Tier string `protobuf:"bytes,2,opt,name=tier,proto3" json:"tier,omitempty"`
 	// The run's name, unique within its key. Required; 1 to 256 bytes.
 	RunId string `protobuf:"bytes,3,opt,name=run_id,json=runId,proto3" json:"run_id,omitempty"`
@@ -825,6 +975,7 @@ type AcquireRequest struct {
 	TtlMs uint32 `protobuf:"varint,5,opt,name=ttl_ms,json=ttlMs,proto3" json:"ttl_ms,omitempty"`
 	// Units of the tier's windows to take in the same step, 0 to 1,000,000,000.
 	// Absent: the windows are not asked. 0: they must have room, nothing is taken.
+	// Beside meters, 0 means the same as absent.
 	RequestCost *uint32 `protobuf:"varint,6,opt,name=request_cost,json=requestCost,proto3,oneof" json:"request_cost,omitempty"`
 	// A random number for this acquisition, the same in each of its retries: by it
 	// a retry is told from another request for the same run (see joined). An
@@ -833,15 +984,19 @@ type AcquireRequest struct {
 	// acquisition of its own.
 	Attempt uint64 `protobuf:"varint,7,opt,name=attempt,proto3" json:"attempt,omitempty"`
 	// Whether this is a reservation: the lease takes the units of request_cost, which
-	// is then required and at least 1, and no slot. The tier may have no runs.
-	WithoutSlot   bool `protobuf:"varint,8,opt,name=without_slot,json=withoutSlot,proto3" json:"without_slot,omitempty"`
+	// is then required and at least 1, and no slot. The tier may have no runs. With meters
+	// request_cost may be absent or 0.
+	WithoutSlot bool `protobuf:"varint,8,opt,name=without_slot,json=withoutSlot,proto3" json:"without_slot,omitempty"`
+	// Units to reserve of the key's meters in the same step, as in CheckRequest. Release
+	// settles each by itself.
+	Meters        map[string]uint32 `protobuf:"bytes,9,rep,name=meters,proto3" json:"meters,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *AcquireRequest) Reset() {
 	*x = AcquireRequest{}
-	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[9]
+	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -853,7 +1008,7 @@ func (x *AcquireRequest) String() string {
 func (*AcquireRequest) ProtoMessage() {}
 
 func (x *AcquireRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[9]
+	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -866,7 +1021,7 @@ func (x *AcquireRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AcquireRequest.ProtoReflect.Descriptor instead.
 func (*AcquireRequest) Descriptor() ([]byte, []int) {
-	return file_sluice_v1_rate_limiter_proto_rawDescGZIP(), []int{9}
+	return file_sluice_v1_rate_limiter_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *AcquireRequest) GetKey() string {
@@ -925,6 +1080,13 @@ func (x *AcquireRequest) GetWithoutSlot() bool {
 	return false
 }
 
+func (x *AcquireRequest) GetMeters() map[string]uint32 {
+	if x != nil {
+		return x.Meters
+	}
+	return nil
+}
+
 // AcquireResponse is the answer to an AcquireRequest.
 type AcquireResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -947,7 +1109,7 @@ type AcquireResponse struct {
 	Reason Reason `protobuf:"varint,7,opt,name=reason,proto3,enum=sluice.v1.Reason" json:"reason,omitempty"`
 	// How sure the answer is. Never EXACTNESS_UNSPECIFIED.
 	Exactness Exactness `protobuf:"varint,8,opt,name=exactness,proto3,enum=sluice.v1.Exactness" json:"exactness,omitempty"`
-	// What the windows say. Present if request_cost was given.
+	// What the windows say. Present if request_cost or meters were given.
 	Decision *Decision `protobuf:"bytes,9,opt,name=decision,proto3,oneof" json:"decision,omitempty"`
 	// Whether the run had its slot already, by another acquisition than this one:
 	// then nothing more was taken, and somebody else works on the run. Older nodes
@@ -959,7 +1121,7 @@ type AcquireResponse struct {
 
 func (x *AcquireResponse) Reset() {
 	*x = AcquireResponse{}
-	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[10]
+	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -971,7 +1133,7 @@ func (x *AcquireResponse) String() string {
 func (*AcquireResponse) ProtoMessage() {}
 
 func (x *AcquireResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[10]
+	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -984,7 +1146,7 @@ func (x *AcquireResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AcquireResponse.ProtoReflect.Descriptor instead.
 func (*AcquireResponse) Descriptor() ([]byte, []int) {
-	return file_sluice_v1_rate_limiter_proto_rawDescGZIP(), []int{10}
+	return file_sluice_v1_rate_limiter_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *AcquireResponse) GetGranted() bool {
@@ -1068,7 +1230,7 @@ type RenewRequest struct {
 
 func (x *RenewRequest) Reset() {
 	*x = RenewRequest{}
-	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[11]
+	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1080,7 +1242,7 @@ func (x *RenewRequest) String() string {
 func (*RenewRequest) ProtoMessage() {}
 
 func (x *RenewRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[11]
+	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1093,7 +1255,7 @@ func (x *RenewRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewRequest.ProtoReflect.Descriptor instead.
 func (*RenewRequest) Descriptor() ([]byte, []int) {
-	return file_sluice_v1_rate_limiter_proto_rawDescGZIP(), []int{11}
+	return file_sluice_v1_rate_limiter_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *RenewRequest) GetLeases() []*LeaseRenewal {
@@ -1112,7 +1274,7 @@ type LeaseRenewal struct {
 	// milliseconds: 1,000 to 600,000. Required.
 	TtlMs uint32 `protobuf:"varint,2,opt,name=ttl_ms,json=ttlMs,proto3" json:"ttl_ms,omitempty"`
 	// What the field tier of the AcquireRequest said, if those were limits, as
-	// "=60/1m": up to 64 bytes. With it a lease that a crash lost can be taken up
+	// "=60/1m": up to 256 bytes. With it a lease that a crash lost can be taken up
 	// again. Empty: the lease has a named tier. Limits that are not the lease's are
 	// ignored.
 	Limits        string `protobuf:"bytes,3,opt,name=limits,proto3" json:"limits,omitempty"`
@@ -1122,7 +1284,7 @@ type LeaseRenewal struct {
 
 func (x *LeaseRenewal) Reset() {
 	*x = LeaseRenewal{}
-	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[12]
+	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1134,7 +1296,7 @@ func (x *LeaseRenewal) String() string {
 func (*LeaseRenewal) ProtoMessage() {}
 
 func (x *LeaseRenewal) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[12]
+	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1147,7 +1309,7 @@ func (x *LeaseRenewal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaseRenewal.ProtoReflect.Descriptor instead.
 func (*LeaseRenewal) Descriptor() ([]byte, []int) {
-	return file_sluice_v1_rate_limiter_proto_rawDescGZIP(), []int{12}
+	return file_sluice_v1_rate_limiter_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *LeaseRenewal) GetLeaseId() string {
@@ -1182,7 +1344,7 @@ type RenewResponse struct {
 
 func (x *RenewResponse) Reset() {
 	*x = RenewResponse{}
-	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[13]
+	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1194,7 +1356,7 @@ func (x *RenewResponse) String() string {
 func (*RenewResponse) ProtoMessage() {}
 
 func (x *RenewResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[13]
+	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1207,7 +1369,7 @@ func (x *RenewResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RenewResponse.ProtoReflect.Descriptor instead.
 func (*RenewResponse) Descriptor() ([]byte, []int) {
-	return file_sluice_v1_rate_limiter_proto_rawDescGZIP(), []int{13}
+	return file_sluice_v1_rate_limiter_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *RenewResponse) GetResults() []*LeaseRenewalResult {
@@ -1233,7 +1395,7 @@ type LeaseRenewalResult struct {
 
 func (x *LeaseRenewalResult) Reset() {
 	*x = LeaseRenewalResult{}
-	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[14]
+	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1245,7 +1407,7 @@ func (x *LeaseRenewalResult) String() string {
 func (*LeaseRenewalResult) ProtoMessage() {}
 
 func (x *LeaseRenewalResult) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[14]
+	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1258,7 +1420,7 @@ func (x *LeaseRenewalResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaseRenewalResult.ProtoReflect.Descriptor instead.
 func (*LeaseRenewalResult) Descriptor() ([]byte, []int) {
-	return file_sluice_v1_rate_limiter_proto_rawDescGZIP(), []int{14}
+	return file_sluice_v1_rate_limiter_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *LeaseRenewalResult) GetResult() isLeaseRenewalResult_Result {
@@ -1313,14 +1475,18 @@ type ReleaseRequest struct {
 	// What the run really cost, in units: 0 to 1,000,000,000. What it took less than
 	// its request_cost is given back to the windows, and what it took more is counted
 	// now, even above their limits. Absent: its request_cost stays counted.
-	Cost          *uint32 `protobuf:"varint,2,opt,name=cost,proto3,oneof" json:"cost,omitempty"`
+	Cost *uint32 `protobuf:"varint,2,opt,name=cost,proto3,oneof" json:"cost,omitempty"`
+	// What the run really used of meters, by name, as cost says it of the windows: up to 8
+	// meters, also such as it has not reserved. Of a meter that is left out, what was
+	// reserved stays counted.
+	Meters        map[string]uint32 `protobuf:"bytes,3,rep,name=meters,proto3" json:"meters,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ReleaseRequest) Reset() {
 	*x = ReleaseRequest{}
-	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[15]
+	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1332,7 +1498,7 @@ func (x *ReleaseRequest) String() string {
 func (*ReleaseRequest) ProtoMessage() {}
 
 func (x *ReleaseRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[15]
+	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1345,7 +1511,7 @@ func (x *ReleaseRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseRequest.ProtoReflect.Descriptor instead.
 func (*ReleaseRequest) Descriptor() ([]byte, []int) {
-	return file_sluice_v1_rate_limiter_proto_rawDescGZIP(), []int{15}
+	return file_sluice_v1_rate_limiter_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *ReleaseRequest) GetLeaseId() string {
@@ -1362,6 +1528,13 @@ func (x *ReleaseRequest) GetCost() uint32 {
 	return 0
 }
 
+func (x *ReleaseRequest) GetMeters() map[string]uint32 {
+	if x != nil {
+		return x.Meters
+	}
+	return nil
+}
+
 // ReleaseResponse is the answer to a ReleaseRequest.
 type ReleaseResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1369,14 +1542,16 @@ type ReleaseResponse struct {
 	Released bool `protobuf:"varint,1,opt,name=released,proto3" json:"released,omitempty"`
 	// Whether the cost counts, by this call or by an earlier one for the lease. False
 	// if none was given, if the lease had expired, and from older nodes, which ignore it.
-	Settled       bool `protobuf:"varint,2,opt,name=settled,proto3" json:"settled,omitempty"`
+	Settled bool `protobuf:"varint,2,opt,name=settled,proto3" json:"settled,omitempty"`
+	// The same as settled, for the meters of the request.
+	MetersSettled bool `protobuf:"varint,3,opt,name=meters_settled,json=metersSettled,proto3" json:"meters_settled,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ReleaseResponse) Reset() {
 	*x = ReleaseResponse{}
-	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[16]
+	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1388,7 +1563,7 @@ func (x *ReleaseResponse) String() string {
 func (*ReleaseResponse) ProtoMessage() {}
 
 func (x *ReleaseResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[16]
+	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1401,7 +1576,7 @@ func (x *ReleaseResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseResponse.ProtoReflect.Descriptor instead.
 func (*ReleaseResponse) Descriptor() ([]byte, []int) {
-	return file_sluice_v1_rate_limiter_proto_rawDescGZIP(), []int{16}
+	return file_sluice_v1_rate_limiter_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *ReleaseResponse) GetReleased() bool {
@@ -1418,6 +1593,13 @@ func (x *ReleaseResponse) GetSettled() bool {
 	return false
 }
 
+func (x *ReleaseResponse) GetMetersSettled() bool {
+	if x != nil {
+		return x.MetersSettled
+	}
+	return false
+}
+
 // CheckAllRequest asks whether requests of several keys may all pass.
 type CheckAllRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1429,7 +1611,7 @@ type CheckAllRequest struct {
 
 func (x *CheckAllRequest) Reset() {
 	*x = CheckAllRequest{}
-	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[17]
+	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1441,7 +1623,7 @@ func (x *CheckAllRequest) String() string {
 func (*CheckAllRequest) ProtoMessage() {}
 
 func (x *CheckAllRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[17]
+	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1454,7 +1636,7 @@ func (x *CheckAllRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckAllRequest.ProtoReflect.Descriptor instead.
 func (*CheckAllRequest) Descriptor() ([]byte, []int) {
-	return file_sluice_v1_rate_limiter_proto_rawDescGZIP(), []int{17}
+	return file_sluice_v1_rate_limiter_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *CheckAllRequest) GetChecks() []*CheckRequest {
@@ -1482,7 +1664,7 @@ type CheckAllResponse struct {
 
 func (x *CheckAllResponse) Reset() {
 	*x = CheckAllResponse{}
-	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[18]
+	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1494,7 +1676,7 @@ func (x *CheckAllResponse) String() string {
 func (*CheckAllResponse) ProtoMessage() {}
 
 func (x *CheckAllResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[18]
+	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1507,7 +1689,7 @@ func (x *CheckAllResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckAllResponse.ProtoReflect.Descriptor instead.
 func (*CheckAllResponse) Descriptor() ([]byte, []int) {
-	return file_sluice_v1_rate_limiter_proto_rawDescGZIP(), []int{18}
+	return file_sluice_v1_rate_limiter_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *CheckAllResponse) GetAllowed() bool {
@@ -1543,7 +1725,7 @@ type AcquireAllRequest struct {
 
 func (x *AcquireAllRequest) Reset() {
 	*x = AcquireAllRequest{}
-	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[19]
+	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1555,7 +1737,7 @@ func (x *AcquireAllRequest) String() string {
 func (*AcquireAllRequest) ProtoMessage() {}
 
 func (x *AcquireAllRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[19]
+	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1568,7 +1750,7 @@ func (x *AcquireAllRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AcquireAllRequest.ProtoReflect.Descriptor instead.
 func (*AcquireAllRequest) Descriptor() ([]byte, []int) {
-	return file_sluice_v1_rate_limiter_proto_rawDescGZIP(), []int{19}
+	return file_sluice_v1_rate_limiter_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *AcquireAllRequest) GetRuns() []*AcquireRequest {
@@ -1596,7 +1778,7 @@ type AcquireAllResponse struct {
 
 func (x *AcquireAllResponse) Reset() {
 	*x = AcquireAllResponse{}
-	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[20]
+	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1608,7 +1790,7 @@ func (x *AcquireAllResponse) String() string {
 func (*AcquireAllResponse) ProtoMessage() {}
 
 func (x *AcquireAllResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[20]
+	mi := &file_sluice_v1_rate_limiter_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1621,7 +1803,7 @@ func (x *AcquireAllResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AcquireAllResponse.ProtoReflect.Descriptor instead.
 func (*AcquireAllResponse) Descriptor() ([]byte, []int) {
-	return file_sluice_v1_rate_limiter_proto_rawDescGZIP(), []int{20}
+	return file_sluice_v1_rate_limiter_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *AcquireAllResponse) GetGranted() bool {
@@ -1649,17 +1831,21 @@ var File_sluice_v1_rate_limiter_proto protoreflect.FileDescriptor
 
 const file_sluice_v1_rate_limiter_proto_rawDesc = "" +
 	"\n" +
-	"\x1csluice/v1/rate_limiter.proto\x12\tsluice.v1\x1a\x17google/rpc/status.proto\"\x8f\x01\n" +
+	"\x1csluice/v1/rate_limiter.proto\x12\tsluice.v1\x1a\x17google/rpc/status.proto\"\x87\x02\n" +
 	"\fCheckRequest\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x12\n" +
 	"\x04tier\x18\x02 \x01(\tR\x04tier\x12\x17\n" +
 	"\x04cost\x18\x03 \x01(\rH\x00R\x04cost\x88\x01\x01\x12\x18\n" +
 	"\aexplain\x18\x04 \x01(\bR\aexplain\x12\x1d\n" +
 	"\n" +
-	"request_id\x18\x05 \x01(\tR\trequestIdB\a\n" +
+	"request_id\x18\x05 \x01(\tR\trequestId\x12;\n" +
+	"\x06meters\x18\x06 \x03(\v2#.sluice.v1.CheckRequest.MetersEntryR\x06meters\x1a9\n" +
+	"\vMetersEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\rR\x05value:\x028\x01B\a\n" +
 	"\x05_cost\"@\n" +
 	"\rCheckResponse\x12/\n" +
-	"\bdecision\x18\x01 \x01(\v2\x13.sluice.v1.DecisionR\bdecision\"\xec\x02\n" +
+	"\bdecision\x18\x01 \x01(\v2\x13.sluice.v1.DecisionR\bdecision\"\x94\x04\n" +
 	"\bDecision\x12\x18\n" +
 	"\aallowed\x18\x01 \x01(\bR\aallowed\x12\x14\n" +
 	"\x05limit\x18\x02 \x01(\rR\x05limit\x12\x1c\n" +
@@ -1670,7 +1856,25 @@ const file_sluice_v1_rate_limiter_proto_rawDesc = "" +
 	"\x0eretry_after_ms\x18\x06 \x01(\rH\x00R\fretryAfterMs\x88\x01\x01\x12)\n" +
 	"\x06reason\x18\a \x01(\x0e2\x11.sluice.v1.ReasonR\x06reason\x122\n" +
 	"\texactness\x18\b \x01(\x0e2\x14.sluice.v1.ExactnessR\texactness\x120\n" +
-	"\awindows\x18\t \x03(\v2\x16.sluice.v1.WindowStateR\awindowsB\x11\n" +
+	"\awindows\x18\t \x03(\v2\x16.sluice.v1.WindowStateR\awindows\x127\n" +
+	"\x06meters\x18\n" +
+	" \x03(\v2\x1f.sluice.v1.Decision.MetersEntryR\x06meters\x12\x1b\n" +
+	"\tdenied_by\x18\v \x01(\tR\bdeniedBy\x1aP\n" +
+	"\vMetersEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12+\n" +
+	"\x05value\x18\x02 \x01(\v2\x15.sluice.v1.MeterStateR\x05value:\x028\x01B\x11\n" +
+	"\x0f_retry_after_ms\"\xbc\x02\n" +
+	"\n" +
+	"MeterState\x12\x14\n" +
+	"\x05limit\x18\x01 \x01(\rR\x05limit\x12\x1c\n" +
+	"\tremaining\x18\x02 \x01(\rR\tremaining\x12\x1d\n" +
+	"\n" +
+	"reset_unix\x18\x03 \x01(\x03R\tresetUnix\x12$\n" +
+	"\x0ereset_after_ms\x18\x04 \x01(\rR\fresetAfterMs\x12)\n" +
+	"\x0eretry_after_ms\x18\x05 \x01(\rH\x00R\fretryAfterMs\x88\x01\x01\x12)\n" +
+	"\x06reason\x18\x06 \x01(\x0e2\x11.sluice.v1.ReasonR\x06reason\x12\x1a\n" +
+	"\breserved\x18\a \x01(\rR\breserved\x120\n" +
+	"\awindows\x18\b \x03(\v2\x16.sluice.v1.WindowStateR\awindowsB\x11\n" +
 	"\x0f_retry_after_ms\"\xd0\x01\n" +
 	"\vWindowState\x12\x14\n" +
 	"\x05limit\x18\x01 \x01(\rR\x05limit\x12\x15\n" +
@@ -1695,7 +1899,7 @@ const file_sluice_v1_rate_limiter_proto_rawDesc = "" +
 	"\x06checks\x18\x03 \x03(\v2\x17.sluice.v1.CheckRequestR\x06checks\"c\n" +
 	"\x13CheckStreamResponse\x12\x1a\n" +
 	"\bsequence\x18\x01 \x01(\x04R\bsequence\x120\n" +
-	"\aresults\x18\x02 \x03(\v2\x16.sluice.v1.CheckResultR\aresults\"\xf3\x01\n" +
+	"\aresults\x18\x02 \x03(\v2\x16.sluice.v1.CheckResultR\aresults\"\xed\x02\n" +
 	"\x0eAcquireRequest\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x12\n" +
 	"\x04tier\x18\x02 \x01(\tR\x04tier\x12\x15\n" +
@@ -1704,7 +1908,11 @@ const file_sluice_v1_rate_limiter_proto_rawDesc = "" +
 	"\x06ttl_ms\x18\x05 \x01(\rR\x05ttlMs\x12&\n" +
 	"\frequest_cost\x18\x06 \x01(\rH\x00R\vrequestCost\x88\x01\x01\x12\x18\n" +
 	"\aattempt\x18\a \x01(\x04R\aattempt\x12!\n" +
-	"\fwithout_slot\x18\b \x01(\bR\vwithoutSlotB\x0f\n" +
+	"\fwithout_slot\x18\b \x01(\bR\vwithoutSlot\x12=\n" +
+	"\x06meters\x18\t \x03(\v2%.sluice.v1.AcquireRequest.MetersEntryR\x06meters\x1a9\n" +
+	"\vMetersEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\rR\x05value:\x028\x01B\x0f\n" +
 	"\r_request_cost\"\x8f\x03\n" +
 	"\x0fAcquireResponse\x12\x18\n" +
 	"\agranted\x18\x01 \x01(\bR\agranted\x12\x19\n" +
@@ -1731,14 +1939,19 @@ const file_sluice_v1_rate_limiter_proto_rawDesc = "" +
 	"\x12LeaseRenewalResult\x12$\n" +
 	"\rexpires_in_ms\x18\x01 \x01(\rH\x00R\vexpiresInMs\x12*\n" +
 	"\x05error\x18\x02 \x01(\v2\x12.google.rpc.StatusH\x00R\x05errorB\b\n" +
-	"\x06result\"M\n" +
+	"\x06result\"\xc7\x01\n" +
 	"\x0eReleaseRequest\x12\x19\n" +
 	"\blease_id\x18\x01 \x01(\tR\aleaseId\x12\x17\n" +
-	"\x04cost\x18\x02 \x01(\rH\x00R\x04cost\x88\x01\x01B\a\n" +
-	"\x05_cost\"G\n" +
+	"\x04cost\x18\x02 \x01(\rH\x00R\x04cost\x88\x01\x01\x12=\n" +
+	"\x06meters\x18\x03 \x03(\v2%.sluice.v1.ReleaseRequest.MetersEntryR\x06meters\x1a9\n" +
+	"\vMetersEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\rR\x05value:\x028\x01B\a\n" +
+	"\x05_cost\"n\n" +
 	"\x0fReleaseResponse\x12\x1a\n" +
 	"\breleased\x18\x01 \x01(\bR\breleased\x12\x18\n" +
-	"\asettled\x18\x02 \x01(\bR\asettled\"B\n" +
+	"\asettled\x18\x02 \x01(\bR\asettled\x12%\n" +
+	"\x0emeters_settled\x18\x03 \x01(\bR\rmetersSettled\"B\n" +
 	"\x0fCheckAllRequest\x12/\n" +
 	"\x06checks\x18\x01 \x03(\v2\x17.sluice.v1.CheckRequestR\x06checks\"\x9d\x01\n" +
 	"\x10CheckAllResponse\x12\x18\n" +
@@ -1792,75 +2005,87 @@ func file_sluice_v1_rate_limiter_proto_rawDescGZIP() []byte {
 }
 
 var file_sluice_v1_rate_limiter_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_sluice_v1_rate_limiter_proto_msgTypes = make([]protoimpl.MessageInfo, 21)
+var file_sluice_v1_rate_limiter_proto_msgTypes = make([]protoimpl.MessageInfo, 26)
 var file_sluice_v1_rate_limiter_proto_goTypes = []any{
 	(Reason)(0),                 // 0: sluice.v1.Reason
 	(Exactness)(0),              // 1: sluice.v1.Exactness
 	(*CheckRequest)(nil),        // 2: sluice.v1.CheckRequest
 	(*CheckResponse)(nil),       // 3: sluice.v1.CheckResponse
 	(*Decision)(nil),            // 4: sluice.v1.Decision
-	(*WindowState)(nil),         // 5: sluice.v1.WindowState
-	(*CheckBatchRequest)(nil),   // 6: sluice.v1.CheckBatchRequest
-	(*CheckBatchResponse)(nil),  // 7: sluice.v1.CheckBatchResponse
-	(*CheckResult)(nil),         // 8: sluice.v1.CheckResult
-	(*CheckStreamRequest)(nil),  // 9: sluice.v1.CheckStreamRequest
-	(*CheckStreamResponse)(nil), // 10: sluice.v1.CheckStreamResponse
-	(*AcquireRequest)(nil),      // 11: sluice.v1.AcquireRequest
-	(*AcquireResponse)(nil),     // 12: sluice.v1.AcquireResponse
-	(*RenewRequest)(nil),        // 13: sluice.v1.RenewRequest
-	(*LeaseRenewal)(nil),        // 14: sluice.v1.LeaseRenewal
-	(*RenewResponse)(nil),       // 15: sluice.v1.RenewResponse
-	(*LeaseRenewalResult)(nil),  // 16: sluice.v1.LeaseRenewalResult
-	(*ReleaseRequest)(nil),      // 17: sluice.v1.ReleaseRequest
-	(*ReleaseResponse)(nil),     // 18: sluice.v1.ReleaseResponse
-	(*CheckAllRequest)(nil),     // 19: sluice.v1.CheckAllRequest
-	(*CheckAllResponse)(nil),    // 20: sluice.v1.CheckAllResponse
-	(*AcquireAllRequest)(nil),   // 21: sluice.v1.AcquireAllRequest
-	(*AcquireAllResponse)(nil),  // 22: sluice.v1.AcquireAllResponse
-	(*status.Status)(nil),       // 23: google.rpc.Status
+	(*MeterState)(nil),          // 5: sluice.v1.MeterState
+	(*WindowState)(nil),         // 6: sluice.v1.WindowState
+	(*CheckBatchRequest)(nil),   // 7: sluice.v1.CheckBatchRequest
+	(*CheckBatchResponse)(nil),  // 8: sluice.v1.CheckBatchResponse
+	(*CheckResult)(nil),         // 9: sluice.v1.CheckResult
+	(*CheckStreamRequest)(nil),  // 10: sluice.v1.CheckStreamRequest
+	(*CheckStreamResponse)(nil), // 11: sluice.v1.CheckStreamResponse
+	(*AcquireRequest)(nil),      // 12: sluice.v1.AcquireRequest
+	(*AcquireResponse)(nil),     // 13: sluice.v1.AcquireResponse
+	(*RenewRequest)(nil),        // 14: sluice.v1.RenewRequest
+	(*LeaseRenewal)(nil),        // 15: sluice.v1.LeaseRenewal
+	(*RenewResponse)(nil),       // 16: sluice.v1.RenewResponse
+	(*LeaseRenewalResult)(nil),  // 17: sluice.v1.LeaseRenewalResult
+	(*ReleaseRequest)(nil),      // 18: sluice.v1.ReleaseRequest
+	(*ReleaseResponse)(nil),     // 19: sluice.v1.ReleaseResponse
+	(*CheckAllRequest)(nil),     // 20: sluice.v1.CheckAllRequest
+	(*CheckAllResponse)(nil),    // 21: sluice.v1.CheckAllResponse
+	(*AcquireAllRequest)(nil),   // 22: sluice.v1.AcquireAllRequest
+	(*AcquireAllResponse)(nil),  // 23: sluice.v1.AcquireAllResponse
+	nil,                         // 24: sluice.v1.CheckRequest.MetersEntry
+	nil,                         // 25: sluice.v1.Decision.MetersEntry
+	nil,                         // 26: sluice.v1.AcquireRequest.MetersEntry
+	nil,                         // 27: sluice.v1.ReleaseRequest.MetersEntry
+	(*status.Status)(nil),       // 28: google.rpc.Status
 }
 var file_sluice_v1_rate_limiter_proto_depIdxs = []int32{
-	4,  // 0: sluice.v1.CheckResponse.decision:type_name -> sluice.v1.Decision
-	0,  // 1: sluice.v1.Decision.reason:type_name -> sluice.v1.Reason
-	1,  // 2: sluice.v1.Decision.exactness:type_name -> sluice.v1.Exactness
-	5,  // 3: sluice.v1.Decision.windows:type_name -> sluice.v1.WindowState
-	2,  // 4: sluice.v1.CheckBatchRequest.checks:type_name -> sluice.v1.CheckRequest
-	8,  // 5: sluice.v1.CheckBatchResponse.results:type_name -> sluice.v1.CheckResult
-	4,  // 6: sluice.v1.CheckResult.decision:type_name -> sluice.v1.Decision
-	23, // 7: sluice.v1.CheckResult.error:type_name -> google.rpc.Status
-	2,  // 8: sluice.v1.CheckStreamRequest.checks:type_name -> sluice.v1.CheckRequest
-	8,  // 9: sluice.v1.CheckStreamResponse.results:type_name -> sluice.v1.CheckResult
-	0,  // 10: sluice.v1.AcquireResponse.reason:type_name -> sluice.v1.Reason
-	1,  // 11: sluice.v1.AcquireResponse.exactness:type_name -> sluice.v1.Exactness
-	4,  // 12: sluice.v1.AcquireResponse.decision:type_name -> sluice.v1.Decision
-	14, // 13: sluice.v1.RenewRequest.leases:type_name -> sluice.v1.LeaseRenewal
-	16, // 14: sluice.v1.RenewResponse.results:type_name -> sluice.v1.LeaseRenewalResult
-	23, // 15: sluice.v1.LeaseRenewalResult.error:type_name -> google.rpc.Status
-	2,  // 16: sluice.v1.CheckAllRequest.checks:type_name -> sluice.v1.CheckRequest
-	4,  // 17: sluice.v1.CheckAllResponse.decisions:type_name -> sluice.v1.Decision
-	11, // 18: sluice.v1.AcquireAllRequest.runs:type_name -> sluice.v1.AcquireRequest
-	12, // 19: sluice.v1.AcquireAllResponse.results:type_name -> sluice.v1.AcquireResponse
-	2,  // 20: sluice.v1.RateLimiterService.Check:input_type -> sluice.v1.CheckRequest
-	6,  // 21: sluice.v1.RateLimiterService.CheckBatch:input_type -> sluice.v1.CheckBatchRequest
-	9,  // 22: sluice.v1.RateLimiterService.CheckStream:input_type -> sluice.v1.CheckStreamRequest
-	11, // 23: sluice.v1.RateLimiterService.Acquire:input_type -> sluice.v1.AcquireRequest
-	13, // 24: sluice.v1.RateLimiterService.Renew:input_type -> sluice.v1.RenewRequest
-	17, // 25: sluice.v1.RateLimiterService.Release:input_type -> sluice.v1.ReleaseRequest
-	19, // 26: sluice.v1.RateLimiterService.CheckAll:input_type -> sluice.v1.CheckAllRequest
-	21, // 27: sluice.v1.RateLimiterService.AcquireAll:input_type -> sluice.v1.AcquireAllRequest
-	3,  // 28: sluice.v1.RateLimiterService.Check:output_type -> sluice.v1.CheckResponse
-	7,  // 29: sluice.v1.RateLimiterService.CheckBatch:output_type -> sluice.v1.CheckBatchResponse
-	10, // 30: sluice.v1.RateLimiterService.CheckStream:output_type -> sluice.v1.CheckStreamResponse
-	12, // 31: sluice.v1.RateLimiterService.Acquire:output_type -> sluice.v1.AcquireResponse
-	15, // 32: sluice.v1.RateLimiterService.Renew:output_type -> sluice.v1.RenewResponse
-	18, // 33: sluice.v1.RateLimiterService.Release:output_type -> sluice.v1.ReleaseResponse
-	20, // 34: sluice.v1.RateLimiterService.CheckAll:output_type -> sluice.v1.CheckAllResponse
-	22, // 35: sluice.v1.RateLimiterService.AcquireAll:output_type -> sluice.v1.AcquireAllResponse
-	28, // [28:36] is the sub-list for method output_type
-	20, // [20:28] is the sub-list for method input_type
-	20, // [20:20] is the sub-list for extension type_name
-	20, // [20:20] is the sub-list for extension extendee
-	0,  // [0:20] is the sub-list for field type_name
+	24, // 0: sluice.v1.CheckRequest.meters:type_name -> sluice.v1.CheckRequest.MetersEntry
+	4,  // 1: sluice.v1.CheckResponse.decision:type_name -> sluice.v1.Decision
+	0,  // 2: sluice.v1.Decision.reason:type_name -> sluice.v1.Reason
+	1,  // 3: sluice.v1.Decision.exactness:type_name -> sluice.v1.Exactness
+	6,  // 4: sluice.v1.Decision.windows:type_name -> sluice.v1.WindowState
+	25, // 5: sluice.v1.Decision.meters:type_name -> sluice.v1.Decision.MetersEntry
+	0,  // 6: sluice.v1.MeterState.reason:type_name -> sluice.v1.Reason
+	6,  // 7: sluice.v1.MeterState.windows:type_name -> sluice.v1.WindowState
+	2,  // 8: sluice.v1.CheckBatchRequest.checks:type_name -> sluice.v1.CheckRequest
+	9,  // 9: sluice.v1.CheckBatchResponse.results:type_name -> sluice.v1.CheckResult
+	4,  // 10: sluice.v1.CheckResult.decision:type_name -> sluice.v1.Decision
+	28, // 11: sluice.v1.CheckResult.error:type_name -> google.rpc.Status
+	2,  // 12: sluice.v1.CheckStreamRequest.checks:type_name -> sluice.v1.CheckRequest
+	9,  // 13: sluice.v1.CheckStreamResponse.results:type_name -> sluice.v1.CheckResult
+	26, // 14: sluice.v1.AcquireRequest.meters:type_name -> sluice.v1.AcquireRequest.MetersEntry
+	0,  // 15: sluice.v1.AcquireResponse.reason:type_name -> sluice.v1.Reason
+	1,  // 16: sluice.v1.AcquireResponse.exactness:type_name -> sluice.v1.Exactness
+	4,  // 17: sluice.v1.AcquireResponse.decision:type_name -> sluice.v1.Decision
+	15, // 18: sluice.v1.RenewRequest.leases:type_name -> sluice.v1.LeaseRenewal
+	17, // 19: sluice.v1.RenewResponse.results:type_name -> sluice.v1.LeaseRenewalResult
+	28, // 20: sluice.v1.LeaseRenewalResult.error:type_name -> google.rpc.Status
+	27, // 21: sluice.v1.ReleaseRequest.meters:type_name -> sluice.v1.ReleaseRequest.MetersEntry
+	2,  // 22: sluice.v1.CheckAllRequest.checks:type_name -> sluice.v1.CheckRequest
+	4,  // 23: sluice.v1.CheckAllResponse.decisions:type_name -> sluice.v1.Decision
+	12, // 24: sluice.v1.AcquireAllRequest.runs:type_name -> sluice.v1.AcquireRequest
+	13, // 25: sluice.v1.AcquireAllResponse.results:type_name -> sluice.v1.AcquireResponse
+	5,  // 26: sluice.v1.Decision.MetersEntry.value:type_name -> sluice.v1.MeterState
+	2,  // 27: sluice.v1.RateLimiterService.Check:input_type -> sluice.v1.CheckRequest
+	7,  // 28: sluice.v1.RateLimiterService.CheckBatch:input_type -> sluice.v1.CheckBatchRequest
+	10, // 29: sluice.v1.RateLimiterService.CheckStream:input_type -> sluice.v1.CheckStreamRequest
+	12, // 30: sluice.v1.RateLimiterService.Acquire:input_type -> sluice.v1.AcquireRequest
+	14, // 31: sluice.v1.RateLimiterService.Renew:input_type -> sluice.v1.RenewRequest
+	18, // 32: sluice.v1.RateLimiterService.Release:input_type -> sluice.v1.ReleaseRequest
+	20, // 33: sluice.v1.RateLimiterService.CheckAll:input_type -> sluice.v1.CheckAllRequest
+	22, // 34: sluice.v1.RateLimiterService.AcquireAll:input_type -> sluice.v1.AcquireAllRequest
+	3,  // 35: sluice.v1.RateLimiterService.Check:output_type -> sluice.v1.CheckResponse
+	8,  // 36: sluice.v1.RateLimiterService.CheckBatch:output_type -> sluice.v1.CheckBatchResponse
+	11, // 37: sluice.v1.RateLimiterService.CheckStream:output_type -> sluice.v1.CheckStreamResponse
+	13, // 38: sluice.v1.RateLimiterService.Acquire:output_type -> sluice.v1.AcquireResponse
+	16, // 39: sluice.v1.RateLimiterService.Renew:output_type -> sluice.v1.RenewResponse
+	19, // 40: sluice.v1.RateLimiterService.Release:output_type -> sluice.v1.ReleaseResponse
+	21, // 41: sluice.v1.RateLimiterService.CheckAll:output_type -> sluice.v1.CheckAllResponse
+	23, // 42: sluice.v1.RateLimiterService.AcquireAll:output_type -> sluice.v1.AcquireAllResponse
+	35, // [35:43] is the sub-list for method output_type
+	27, // [27:35] is the sub-list for method input_type
+	27, // [27:27] is the sub-list for extension type_name
+	27, // [27:27] is the sub-list for extension extendee
+	0,  // [0:27] is the sub-list for field type_name
 }
 
 func init() { file_sluice_v1_rate_limiter_proto_init() }
@@ -1871,26 +2096,27 @@ func file_sluice_v1_rate_limiter_proto_init() {
 	file_sluice_v1_rate_limiter_proto_msgTypes[0].OneofWrappers = []any{}
 	file_sluice_v1_rate_limiter_proto_msgTypes[2].OneofWrappers = []any{}
 	file_sluice_v1_rate_limiter_proto_msgTypes[3].OneofWrappers = []any{}
-	file_sluice_v1_rate_limiter_proto_msgTypes[6].OneofWrappers = []any{
+	file_sluice_v1_rate_limiter_proto_msgTypes[4].OneofWrappers = []any{}
+	file_sluice_v1_rate_limiter_proto_msgTypes[7].OneofWrappers = []any{
 		(*CheckResult_Decision)(nil),
 		(*CheckResult_Error)(nil),
 	}
-	file_sluice_v1_rate_limiter_proto_msgTypes[9].OneofWrappers = []any{}
 	file_sluice_v1_rate_limiter_proto_msgTypes[10].OneofWrappers = []any{}
-	file_sluice_v1_rate_limiter_proto_msgTypes[14].OneofWrappers = []any{
+	file_sluice_v1_rate_limiter_proto_msgTypes[11].OneofWrappers = []any{}
+	file_sluice_v1_rate_limiter_proto_msgTypes[15].OneofWrappers = []any{
 		(*LeaseRenewalResult_ExpiresInMs)(nil),
 		(*LeaseRenewalResult_Error)(nil),
 	}
-	file_sluice_v1_rate_limiter_proto_msgTypes[15].OneofWrappers = []any{}
-	file_sluice_v1_rate_limiter_proto_msgTypes[18].OneofWrappers = []any{}
-	file_sluice_v1_rate_limiter_proto_msgTypes[20].OneofWrappers = []any{}
+	file_sluice_v1_rate_limiter_proto_msgTypes[16].OneofWrappers = []any{}
+	file_sluice_v1_rate_limiter_proto_msgTypes[19].OneofWrappers = []any{}
+	file_sluice_v1_rate_limiter_proto_msgTypes[21].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_sluice_v1_rate_limiter_proto_rawDesc), len(file_sluice_v1_rate_limiter_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   21,
+			NumMessages:   26,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -1,0 +1,79 @@
+package decide
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/overten/sluice/internal/rpcerror"
+	"github.com/overten/sluice/limiter"
+	"github.com/overten/sluice/limiter/contract"
+	"github.com/overten/sluice/limiter/policy"
+)
+
+// resolveMeters validates the meters of an item, and sets them in it, which has the item's tier.
+func (c *Call) resolveMeters(it *resolved, item *Item) error {
+	it.meters = item.Meters
+	return c.checkMeters(it.meters, c.field(it.place), func(name string) (string, bool) {
+		if own, ok := meterOf(it.tier, name); ok || !policy.IsCallLimits(item.Tier) {
+			return own, ok
+		}
+		brought, _ := c.rules.policy.OfCall(item.Tier) // in whose place the directory has a tier
+		return meterOf(brought, name)
+	})
+}
+
+// meterOf returns name in the memory of the tier, and false if the tier is nil or has no such meter.
+func meterOf(tier *limiter.Tier, name string) (string, bool) {
+	if tier != nil {
+		if m := tier.Meter(name); m != nil {
+			return m.MeterName(), true
+		}
+	}
+	return "", false
+}
+
+// resolveUsed validates the meters of a lease's release. A release does not say which limits its acquisition brought: so with such a lease
+// any name will do.
+func (c *Call) resolveUsed(used limiter.Meters, of limiter.LeaseRef) error {
+	_, hasNamedTier := c.rules.tierNames[of.Tier]
+	return c.checkMeters(used, rpcerror.Field{}, func(name string) (string, bool) {
+		return name, !hasNamedTier && contract.CheckMeterName(name) == nil
+	})
+}
+
+// checkMeters returns what is wrong with the meters of the item at. A name is right if the policy has it, or ofCall returns it. checkMeters
+// sorts the meters, and replaces each name, which may be in the memory of a message, by the one that was found.
+func (c *Call) checkMeters(meters limiter.Meters, at rpcerror.Field, ofCall func(name string) (string, bool)) error {
+	if at = at.Named("meters"); len(meters) > contract.MaxMeters {
+		return at.OutOfRange("must have at most %d meters", contract.MaxMeters)
+	}
+	for i := range meters {
+		m := &meters[i]
+		name, ok := ofCall(m.Name)
+		if !ok {
+			if name, ok = c.rules.policy.Meter(m.Name); !ok {
+				return c.unknownMeter(m.Name, at)
+			}
+		}
+		if m.Name = name; m.Cost > limiter.MaxCost {
+			return at.OutOfRange("the cost of %s is %d, must be from 0 to %d", policy.ShowMeter(name), m.Cost, limiter.MaxCost)
+		}
+		for j := i; j > 0 && meters[j-1].Name > meters[j].Name; j-- {
+			meters[j-1], meters[j] = meters[j], meters[j-1]
+		}
+	}
+	return nil
+}
+
+// unknownMeter counts and logs that a call names a meter which nothing defines, and returns the error for the field at.
+func (c *Call) unknownMeter(name string, at rpcerror.Field) error {
+	if err := contract.CheckMeterName(name); err != nil {
+		return at.Invalid(err.Error())
+	}
+	c.recordUnknownMeter(name)
+	known := c.rules.policy.Meters()
+	if known = slices.DeleteFunc(known, func(name string) bool { return !policy.Showable(name) }); len(known) == 0 {
+		return at.Invalid(policy.ShowMeter(name) + " is not known: add it to the meters of a tier in the policy")
+	}
+	return at.Invalid(policy.ShowMeter(name) + " is not known: the policy has " + strings.Join(known, ", "))
+}
