@@ -24,7 +24,7 @@ func (s *service) checkBatch(ctx context.Context, c *decide.Call, in *batchReque
 	if err := in.open(); err != nil {
 		return nil, err
 	}
-	answer := newBatchAnswer(1, nil, len(in.items), to)
+	answer := newBatchAnswer(1, nil, len(in.items)+len(in.meters), to)
 	if err = c.StartEach(in.items, in.results, t); err == nil {
 		err = c.FinishEach(in.results)
 	}

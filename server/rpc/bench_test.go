@@ -46,12 +46,30 @@ func BenchmarkNamed(b *testing.B) {
 	}
 }
 
-// benchmarked has the tiers of the policy that nodes have by default, and lets calls bring limits.
+// BenchmarkMeters is BenchmarkBatch and BenchmarkCheck without meters, and with two.
+func BenchmarkMeters(b *testing.B) {
+	for _, tier := range []string{"enterprise", "metered"} {
+		b.Run("batch/"+tier, func(b *testing.B) { benchmarkBatch(b, 100_000, 4, tier, time.Minute/400) })
+		b.Run("check/"+tier, func(b *testing.B) { benchmarkCheck(b, tier) })
+	}
+}
+
+// checkIn returns a check of a key in a tier of benchmarked, with the meters that the tier has.
+func checkIn(tier, key string) *sluicev1.CheckRequest {
+	check := &sluicev1.CheckRequest{Key: key, Tier: tier}
+	if tier == "metered" {
+		check.Meters = map[string]uint32{"tokens": 100, "search": 1}
+	}
+	return check
+}
+
+// benchmarked has the tiers of the policy that nodes have by default, one with meters, and lets calls bring limits.
 const benchmarked = `
 tiers:
   free: {windows: [{limit: 10}], concurrent: 2}
   pro: {windows: [{limit: 60}], concurrent: 10}
   enterprise: {windows: [{limit: 600}], concurrent: 50}
+  metered: {windows: [{limit: 600}], meters: {tokens: [{limit: 100000}], search: [{limit: 600}]}}
 default_tier: free
 call_limits: {}
 `
@@ -59,7 +77,7 @@ call_limits: {}
 // benchmarkBatch asks for batches that are so far apart.
 func benchmarkBatch(b *testing.B, keys, hits int, tier string, apart time.Duration) {
 	const checks, partitions = 1000, 1021
-	table, err := limiter.NewTable(limiter.Config{Partitions: partitions, MaxKeys: keys, LargestLimit: 600})
+	table, err := limiter.NewTable(limiter.Config{Partitions: partitions, MaxKeys: 3 * keys, LargestLimit: 600})
 	if err != nil {
 		b.Fatal(err)
 	}
@@ -73,9 +91,7 @@ func benchmarkBatch(b *testing.B, keys, hits int, tier string, apart time.Durati
 	requests := make([][]byte, max(keys/checks, 100))
 	for i := range requests {
 		for range checks {
-			key := fmt.Sprintf("sk_live_%024x", rand.IntN(keys))
-			item := protowire.AppendString(protowire.AppendTag(nil, 1, protowire.BytesType), key)
-			item = protowire.AppendString(protowire.AppendTag(item, 2, protowire.BytesType), tier)
+			item := wire(b, checkIn(tier, fmt.Sprintf("sk_live_%024x", rand.IntN(keys))))
 			requests[i] = protowire.AppendBytes(protowire.AppendTag(requests[i], 3, protowire.BytesType), item)
 		}
 	}
@@ -116,7 +132,7 @@ func BenchmarkCheck(b *testing.B) { benchmarkCheck(b, "enterprise") }
 
 func benchmarkCheck(b *testing.B, tier string) {
 	check, _ := checker(b, &decide.Config{})
-	request := wire(b, &sluicev1.CheckRequest{Key: "sk_live_000000000000000000000001", Tier: tier})
+	request := wire(b, checkIn(tier, "sk_live_000000000000000000000001"))
 	b.ReportAllocs()
 	for b.Loop() {
 		check(request)

@@ -106,6 +106,16 @@ func parseCheck(c *decide.Item, b []byte, room *limiter.Meters) bool {
 func parseMeter(c *decide.Item, b []byte, room *limiter.Meters) bool {
 	var name string
 	var cost uint32
+	if len(b) > 2 && b[0] == keyTag && int(b[1]) <= min(len(b)-2, 0x7f) { // as clients write it
+		if name, b = view(b[2:2+b[1]]), b[2+b[1]:]; !utf8.ValidString(name) {
+			return false
+		}
+	}
+	if len(b) > 1 && b[0] == 2<<3 {
+		if units, n := protowire.ConsumeVarint(b[1:]); n > 0 {
+			cost, b = uint32(units), b[1+n:]
+		}
+	}
 	for len(b) > 0 {
 		f, n := consumeField(b)
 		if n < 0 || !f.text(1, &name) {
@@ -121,8 +131,10 @@ func parseMeter(c *decide.Item, b []byte, room *limiter.Meters) bool {
 		}
 	}
 	if len(c.Meters) <= contract.MaxMeters {
-		*room = append(*room, limiter.Meter{Name: name, Cost: limiter.Cost(cost)})
+		*room = append(*room, limiter.Meter{})
 		c.Meters = (*room)[len(*room)-len(c.Meters)-1:]
+		m := &c.Meters[len(c.Meters)-1]
+		m.Name, m.Cost = name, limiter.Cost(cost)
 	}
 	return true
 }
@@ -155,10 +167,10 @@ func appendDecision(b []byte, r *decide.Result) []byte {
 	}
 	for i := range r.Meters {
 		m := &r.Meters[i]
-		b = appendMessage(b, 10, func(b []byte) []byte {
-			b = append(append(b, keyTag, byte(len(m.Name))), m.Name...)
-			return appendMessage(b, 2, func(b []byte) []byte { return appendMeter(b, r, m) })
-		})
+		var entry, state int
+		b, entry = beginMessage(b, 10)
+		b, state = beginMessage(append(append(b, keyTag, byte(len(m.Name))), m.Name...), 2)
+		b = endMessage(endMessage(appendMeter(b, r, m), state), entry)
 	}
 	if by := r.DeniedBy(); by != "" {
 		b = protowire.AppendString(protowire.AppendTag(b, 11, protowire.BytesType), by)

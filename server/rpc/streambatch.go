@@ -84,7 +84,7 @@ func (b *batches) start(batch *streamBatch) (_ *batchAnswer, err error) {
 	if in.timeoutMs > maxStreamTimeout {
 		return nil, rpcerror.Field{Name: "timeout_ms"}.OutOfRange("is %d, must be from 0 to %d", in.timeoutMs, maxStreamTimeout)
 	}
-	answer := newBatchAnswer(2, appendUint64(nil, 1, in.sequence), len(in.items), to)
+	answer := newBatchAnswer(2, appendUint64(nil, 1, in.sequence), len(in.items)+len(in.meters), to)
 	err = batch.call.StartEach(in.items, in.results, &batch.turn)
 	if !b.idHasKey.Load() && batch.call.RequestID() != b.id {
 		b.idHasKey.Store(true)

@@ -79,9 +79,17 @@ func (f *wireField) text(number protowire.Number, to *string) bool {
 
 // appendMessage appends a field that is a message. appendBody appends the message's fields, and returns the slice.
 func appendMessage(b []byte, number protowire.Number, appendBody func([]byte) []byte) []byte {
-	b = protowire.AppendTag(b, number, protowire.BytesType)
-	at := len(b) + 1
-	b = appendBody(append(b, 0))
+	b, at := beginMessage(b, number)
+	return endMessage(appendBody(b), at)
+}
+
+// beginMessage is the first half of appendMessage: the caller appends the fields, and passes at to endMessage. number must be below 16.
+func beginMessage(b []byte, number protowire.Number) (_ []byte, at int) {
+	b = append(b, byte(number)<<3|byte(protowire.BytesType), 0)
+	return b, len(b)
+}
+
+func endMessage(b []byte, at int) []byte {
 	if n := len(b) - at; n < 0x80 {
 		b[at-1] = byte(n)
 		return b
