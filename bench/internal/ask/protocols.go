@@ -14,6 +14,17 @@ const (
 	Tier  = "enterprise"
 )
 
+// Metered is the tier that has two meters besides. Each of its checks takes 100 tokens and one search.
+const Metered = "metered"
+
+// meters returns the encoded meters of a check in that tier.
+func meters(tier string) string {
+	if tier != Metered {
+		return ""
+	}
+	return "\x32\x0a\x0a\x06search\x10\x01" + "\x32\x0a\x0a\x06tokens\x10\x64"
+}
+
 // Check is sluice.v1's Check, which takes one key. cost 1 is what is asked if nothing is said.
 func Check(tier string, cost uint32) Protocol {
 	return Protocol{
@@ -37,7 +48,7 @@ func CheckBatch(tier string, cost uint32) Protocol {
 		Method: "/sluice.v1.RateLimiterService/CheckBatch",
 		request: func(b []byte, keys []string) []byte {
 			for _, key := range keys {
-				n := size(len(key)) + size(len(tier))
+				n := size(len(key)) + size(len(tier)) + len(meters(tier))
 				if cost != 1 {
 					n += 1 + protowire.SizeVarint(uint64(cost))
 				}
@@ -54,7 +65,7 @@ func checkRequest(b []byte, key, tier string, cost uint32) []byte {
 	if cost != 1 {
 		b = number(b, 3, uint64(cost))
 	}
-	return b
+	return append(b, meters(tier)...)
 }
 
 // checkResult reads a CheckResponse or a CheckResult: both have the decision in field 1. A

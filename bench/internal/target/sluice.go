@@ -17,12 +17,18 @@ import (
 )
 
 // policyFile has the tiers of all scenarios: those that are built in, and one that never denies.
-var policyFile = fmt.Sprintf(`tiers:
+var policyFile = fmt.Sprintf(`default_tier: enterprise
+tiers:
   free:       {windows: [{limit: 10, per: 1m}], concurrent: 2}
   enterprise: {windows: [{limit: %d, per: 1m}], concurrent: 50}
   unlimited:  {windows: [{limit: 1000000000, per: 1m}], concurrent: 50}
-default_tier: enterprise
 `, ask.Limit)
+
+// meteredTier follows policyFile, but not for an earlier build, which may not know meters.
+var meteredTier = fmt.Sprintf(`  %s:
+    windows: [{limit: %d, per: 1m}]
+    meters: {tokens: [{limit: 100000, per: 1m}], search: [{limit: %[2]d, per: 1m}]}
+`, ask.Metered, ask.Limit)
 
 // settleWithin is how long a cluster may take to agree.
 const settleWithin = 30 * time.Second
@@ -34,9 +40,9 @@ func startSluice(ctx context.Context, c Config) (*Target, error) {
 	if c.Spare {
 		nodes++
 	}
-	binary := c.Tools.Sluice
+	binary, policy := c.Tools.Sluice, policyFile+meteredTier
 	if c.Kind == Before {
-		binary = c.Tools.Before
+		binary, policy = c.Tools.Before, policyFile
 	}
 	http, err := fleet.FreeAddresses(1)
 	if err != nil {
@@ -47,7 +53,7 @@ func startSluice(ctx context.Context, c Config) (*Target, error) {
 		env = append(env, "SLUICE_HTTP="+http[0])
 	}
 	f, err := fleet.New(fleet.Config{
-		Binary: binary, Dir: c.Dir, Nodes: nodes, Policy: policyFile, MaxKeys: 2*c.Keys + 1000, Ready: readyWithin,
+		Binary: binary, Dir: c.Dir, Nodes: nodes, Policy: policy, MaxKeys: 3*c.Keys + 1000, Ready: readyWithin,
 		Env: env,
 	})
 	if err != nil {
@@ -55,7 +61,7 @@ func startSluice(ctx context.Context, c Config) (*Target, error) {
 	}
 	t := &Target{
 		HTTP: http[0], traced: true, fleet: f, closers: []func() error{f.Close},
-		Settings: fmt.Sprintf("sluice serve, %d nodes, --max-keys %d", c.Nodes, 2*c.Keys+1000),
+		Settings: fmt.Sprintf("sluice serve, %d nodes, --max-keys %d", c.Nodes, 3*c.Keys+1000),
 	}
 	for _, n := range f.Nodes[:c.Nodes] {
 		if err := n.Start(ctx); err != nil {
