@@ -4,7 +4,6 @@ import (
 	"context"
 	"crypto/rand"
 	"net/http"
-	"strconv"
 	"strings"
 	"time"
 
@@ -15,6 +14,7 @@ import (
 	"github.com/overten/sluice/limiter/contract"
 	envoyv1 "github.com/overten/sluice/proto/sluice/envoy/v1"
 	"github.com/overten/sluice/server/answer"
+	"github.com/overten/sluice/server/api"
 	"github.com/overten/sluice/server/decide"
 	"github.com/overten/sluice/server/metrics"
 )
@@ -29,10 +29,11 @@ type authz struct{ Config }
 
 // A route is what Envoy's configuration sets for one of its routes, in context extensions.
 type route struct {
-	tier  string
-	cost  uint32
-	lease bool          // the route's requests are runs, and need a lease
-	ttl   time.Duration // of a lease
+	tier   string
+	cost   uint32
+	meters map[string]uint32
+	lease  bool          // the route's requests are runs, and need a lease
+	ttl    time.Duration // of a lease
 }
 
 func (s *authz) handle(ctx context.Context, decode func(any) error) ([]byte, error) {
@@ -93,11 +94,10 @@ func routeOf(entries []*envoyv1.Entry) (route, error) {
 	}
 	r := route{tier: extensions["tier"], cost: 1, ttl: defaultTTL}
 	if v, ok := extensions["cost"]; ok {
-		n, err := strconv.ParseUint(v, 10, 32)
-		if err != nil {
-			return r, invalid("attributes.context_extensions.cost", "must be a whole number")
+		var err error
+		if r.cost, r.meters, err = contract.ParseCost(v); err != nil {
+			return r, invalid("attributes.context_extensions.cost", err.Error())
 		}
-		r.cost = uint32(n)
 	}
 	switch extensions["lease"] {
 	case "", "0":
@@ -119,7 +119,7 @@ func routeOf(entries []*envoyv1.Entry) (route, error) {
 // item returns a request of the route as an item. envoyID is Envoy's id for the request, or empty. It is the same if Envoy repeats the call, so a
 // run never takes two slots.
 func (r route) item(key string, envoyID []byte, explain bool) decide.Item {
-	item := decide.Item{Key: key, Tier: r.tier, Cost: r.cost, HasCost: true, Explain: explain}
+	item := decide.Item{Key: key, Tier: r.tier, Cost: r.cost, HasCost: true, Meters: api.Meters(r.meters), Explain: explain}
 	if r.lease {
 		item.Run = &decide.Run{ID: text(envoyID), TTL: r.ttl}
 		if item.Run.ID == "" {

@@ -9,6 +9,9 @@ import (
 	authv3 "github.com/envoyproxy/go-control-plane/envoy/service/auth/v3"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+
+	"github.com/overten/sluice/limiter/policy"
+	"github.com/overten/sluice/server"
 )
 
 // authorize asks for the decision about an HTTP request. headers are alternating names and values.
@@ -161,5 +164,25 @@ func TestAuthzReadsRawHeaders(t *testing.T) {
 	}})
 	if err != nil || resp.GetDeniedResponse().GetStatus().GetCode() != 401 {
 		t.Errorf("a key that is not UTF-8: %v, %v", resp, err)
+	}
+}
+
+func TestTheCostOfARouteNamesMeters(t *testing.T) {
+	p, err := policy.Parse([]byte("tiers: {std: {windows: [{limit: 5}], concurrent: 2, meters: {tokens: [{limit: 100}]}}}"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	r := start(t, func(c *server.Config) { c.Policy = p })
+	const numbers = "x-ratelimit-limit=5 x-ratelimit-limit-tokens=100 x-ratelimit-remaining=3 x-ratelimit-remaining-tokens=40 " +
+		"x-ratelimit-reset=1800000060 x-ratelimit-reset-tokens=1800000060 x-request-id=id"
+	for key, lease := range map[string]string{"of a check": "0", "of a run": "1"} {
+		route, headers := map[string]string{"cost": "2;tokens=60", "lease": lease}, []string{"x-api-key", strings.ReplaceAll(key, " ", "-"), "x-request-id", "id"}
+		if got := headerLine(r.authorize(t, route, headers...).GetOkResponse().GetResponseHeadersToAdd()); got != numbers {
+			t.Errorf("the headers %s: %s", key, got)
+		}
+		no := r.authorize(t, route, headers...).GetDeniedResponse()
+		if no.GetStatus().GetCode() != 429 || !strings.HasSuffix(headerLine(no.GetHeaders()), "retry-after=60 "+numbers) {
+			t.Errorf("the denial %s: %v", key, no)
+		}
 	}
 }

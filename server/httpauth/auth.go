@@ -13,6 +13,7 @@ import (
 
 	"github.com/overten/sluice/limiter/contract"
 	"github.com/overten/sluice/server/answer"
+	"github.com/overten/sluice/server/api"
 	"github.com/overten/sluice/server/decide"
 	"github.com/overten/sluice/server/metrics"
 )
@@ -20,7 +21,7 @@ import (
 // Headers of /v1/auth that are not part of the API contract.
 const (
 	TierHeader   = "X-Sluice-Tier"      // request of a trusted caller: the key's tier
-	CostHeader   = "X-Sluice-Cost"      // request of a trusted caller: units that the request costs
+	CostHeader   = "X-Sluice-Cost"      // request of a trusted caller: units that the request costs, as 1 or 1;tokens=2000
 	LeaseHeader  = "X-RateLimit-Lease"  // answer: id of the run's lease
 	BodyHeader   = "X-RateLimit-Body"   // answer with deny_status: the denial's real body, on one line
 	StatusHeader = "X-RateLimit-Status" // answer with deny_status: the denial's real status
@@ -115,11 +116,11 @@ func (s *Server) readRequest(r *http.Request, key string) (*authRequest, error) 
 	}
 	a.item.Tier = r.Header.Get(TierHeader)
 	if cost := r.Header.Get(CostHeader); cost != "" {
-		n, err := strconv.ParseUint(cost, 10, 32)
+		units, meters, err := contract.ParseCost(cost)
 		if err != nil {
-			return a, fmt.Errorf("%s: must be a whole number", CostHeader)
+			return a, fmt.Errorf("%s: %w", CostHeader, err)
 		}
-		a.item.Cost = uint32(n)
+		a.item.Cost, a.item.Meters = units, api.Meters(meters)
 	}
 	return a, nil
 }

@@ -16,14 +16,14 @@ paths:
       security: &shown [{bearer: []}, {apiKey: []}, {bearer: [], token: []}, {apiKey: [], token: []}]
       parameters: &asked
         - {name: X-Sluice-Tier, in: header, schema: {type: string}, description: "The key's tier. It counts from callers with a token only"}
-        - {name: X-Sluice-Cost, in: header, schema: {type: integer, minimum: 0, maximum: 1000000000}, description: "Units. They count from callers with a token only"}
+        - {name: X-Sluice-Cost, in: header, schema: {type: string, example: "1;tokens=2000"}, description: "Units of the windows, which those of up to 8 meters may follow: each 0 to 1000000000. They count from callers with a token only"}
         - {name: deny_status, in: query, schema: {type: string, enum: ["401", "403"]}, description: "The status of denials. What the client is to see is in X-RateLimit-Status and X-RateLimit-Body"}
         - {name: lease, in: query, schema: {type: string, enum: ["0", "1"]}, description: "1: the request is a run, and takes a slot"}
         - {name: wait, in: query, schema: {type: string, default: 1s}, description: "How long the node may take to decide, 10ms to 1s; then it answers 503. Any other value counts as 1s, and is logged"}
         - {name: ttl, in: query, schema: {type: string, default: 30s}, description: "How long the run's lease lives, 1s to 10m"}
       responses: &decided
         "200":
-          description: The request may pass
+          description: "The request may pass. Each meter of the cost that the tier limits has the first three headers too, as X-RateLimit-Limit-Tokens: also on a denial, and from /v1/check and /v1/acquire"
           headers:
             X-RateLimit-Limit: {$ref: "#/components/headers/Limit"}
             X-RateLimit-Remaining: {$ref: "#/components/headers/Remaining"}

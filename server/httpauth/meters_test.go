@@ -1,0 +1,74 @@
+package httpauth_test
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/overten/sluice/limiter/policy"
+	"github.com/overten/sluice/server"
+)
+
+func startWithMeters(t *testing.T) *rig {
+	t.Helper()
+	p, err := policy.Parse([]byte("tiers: {std: {windows: [{limit: 5}], concurrent: 1, meters: {tokens: [{limit: 100, per: 1h}], web-search: [{limit: 1}]}}}"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return start(t, func(c *server.Config) { c.Policy = p })
+}
+
+func (r *rig) authWithCost(query, cost string) answer {
+	r.t.Helper()
+	return r.auth(query, "Authorization", "Bearer "+key, "X-Sluice-Token", token, "X-Sluice-Cost", cost)
+}
+
+func TestACostNamesMeters(t *testing.T) {
+	r := startWithMeters(t)
+	r.authWithCost("", "2;tokens=60").wants(t, 200, "", "X-RateLimit-Remaining", "3", "X-RateLimit-Limit-Web-Search", "",
+		"X-RateLimit-Limit-Tokens", "100", "X-RateLimit-Remaining-Tokens", "40", "X-RateLimit-Reset-Tokens", "1800003600")
+	r.authWithCost("", "0;web-search=1").wants(t, 200, "", "X-RateLimit-Remaining", "3", "X-RateLimit-Remaining-Web-Search", "0")
+	r.authWithCost("?deny_status=403", "tokens=41").wants(t, 403, "",
+		"X-RateLimit-Status", "429", "Retry-After", "3600", "X-RateLimit-Remaining", "3", "X-RateLimit-Remaining-Tokens", "40")
+	r.auth("", "Authorization", "Bearer "+key, "X-Sluice-Cost", "1;tokens=40").wants(t, 200, "", "X-RateLimit-Remaining-Tokens", "") // no token
+
+	for cost, want := range map[string]string{
+		"1;tokens":            "X-Sluice-Cost: must be a whole number, which meters may follow",
+		"1;" + key + "=1":     "X-Sluice-Cost: a meter's name must be",
+		"1;token=1":           "meter token is not known: the policy has tokens, web-search",
+		"1;tokens=1000000001": "must be from 0 to 1000000000",
+	} {
+		if a := r.authWithCost("", cost); a.status != 400 && a.status != 422 || !strings.Contains(a.body, want) || strings.Contains(a.body, key) {
+			t.Errorf("%s: %d %s, want %q", cost, a.status, a.body, want)
+		}
+	}
+}
+
+// The node has no cluster, and the lease is settled after its first time to live.
+func TestARunOfAGatewayReservesMeters(t *testing.T) {
+	r := startWithMeters(t)
+	run := r.authWithCost("?lease=1&ttl=10s", "1;tokens=60")
+	run.wants(t, 200, "", "X-RateLimit-Remaining-Tokens", "40")
+	lease := run.header.Get("X-RateLimit-Lease")
+	r.post("/v1/renew", `{"leases": [{"lease_id": "`+lease+`", "ttl_ms": 60000}]}`)
+	r.wait(30 * time.Second)
+	if a, m := r.post("/v1/release", `{"lease_id": "`+lease+`", "meters": {"tokens": 10}}`); m["meters_settled"] != true || m["settled"] != false {
+		t.Errorf("release: %s", a.body)
+	}
+	for path, more := range map[string]string{"/v1/check": "", "/v1/acquire": `, "run_id": "r", "ttl_ms": 1000`} {
+		a, _ := r.post(path, `{"key": "`+key+`", "meters": {"tokens": 0}`+more+`}`)
+		a.wants(t, 200, a.body, "X-RateLimit-Limit", "5", "X-RateLimit-Limit-Tokens", "100", "X-RateLimit-Remaining-Tokens", "90")
+	}
+}
+
+func TestJSONWithTooManyMeters(t *testing.T) {
+	var meters strings.Builder
+	for i := range 50_000 {
+		fmt.Fprintf(&meters, `"m%d":1,`, i)
+	}
+	a, _ := startWithMeters(t).post("/v1/check", `{"key": "a", "meters": {`+meters.String()+`"tokens":1}}`)
+	if a.status != 422 || !strings.Contains(a.body, "/meters: must have at most 8 meters") {
+		t.Errorf("%d %s", a.status, a.body)
+	}
+}
