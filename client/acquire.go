@@ -38,9 +38,13 @@ type AcquireRequest struct {
 	TTL time.Duration
 	// RequestCost is how many units the run takes, in the same step as the slot. nil: none, and the run starts even if
 	// the key has no units left. Cost(0): the run starts only if a cost of 1 would be allowed, and takes no units.
+	// Beside Meters, Cost(0) is the same as nil.
 	RequestCost *uint32
-	// WithoutSlot asks for a reservation: for RequestCost units, which are then required, and no slot, so that the tier
-	// may have no runs. Lease.Settle says later what the work really cost. Older nodes refuse it.
+	// Meters are the units that the run reserves of the key's meters, in the same step. Lease.SettleMeters says later
+	// what it really used.
+	Meters Meters `json:",omitzero"`
+	// WithoutSlot asks for a reservation: for RequestCost units or Meters, one of which is required, and no slot, so
+	// that the tier may have no runs. Lease.Settle says later what the work really cost. Older nodes refuse it.
 	WithoutSlot bool
 }
 
@@ -65,7 +69,7 @@ type Grant struct {
 	Reason Reason
 	// Exactness says how sure the answer is.
 	Exactness Exactness
-	// Decision about the units, if RequestCost was given; otherwise zero.
+	// Decision about the units, if RequestCost or Meters were given; otherwise zero.
 	Decision Decision
 }
 
@@ -92,13 +96,16 @@ func (r *AcquireRequest) proto() (*sluicev1.AcquireRequest, *Error) {
 	if e := checkTier(r.Tier, r.Limits); e != nil {
 		return nil, e
 	}
+	if e := r.Meters.validate(); e != nil {
+		return nil, e
+	}
 	ms, e := ttlMillis(cmp.Or(r.TTL, DefaultTTL))
 	if e != nil {
 		return nil, e
 	}
 	return &sluicev1.AcquireRequest{
 		Key: r.Key, Tier: tierText(r.Tier, r.Limits), RunId: r.RunID, TaskId: r.TaskID,
-		TtlMs: ms, RequestCost: copyOf(r.RequestCost), WithoutSlot: r.WithoutSlot,
+		TtlMs: ms, RequestCost: copyOf(r.RequestCost), Meters: r.Meters.proto(), WithoutSlot: r.WithoutSlot,
 	}, nil
 }
 
@@ -112,8 +119,8 @@ func ttlMillis(ttl time.Duration) (uint32, *Error) {
 	return uint32(ms), nil
 }
 
-// Acquire asks for a slot, and for units if RequestCost is given: it gets both or neither. The client renews the
-// granted Lease until you release or detach it, or it is lost.
+// Acquire asks for a slot, and for units if RequestCost or Meters are given: it gets all or nothing. The client renews
+// the granted Lease until you release or detach it, or it is lost.
 //
 // A denial is a Grant that is not Granted, and no error. The error is ErrRunning (errors.Is) if the run is going on
 // already and NoJoin is set, or if it is going on with another Tier, Limits or TaskID. It is ErrUndecided if the limiter did
@@ -124,7 +131,8 @@ func ttlMillis(ttl time.Duration) (uint32, *Error) {
 // the same run is under way.
 //
 // If the answer is lost, the run may have a slot that nobody knows of. The client then finds out in the background and
-// frees the slot. The units stay taken. If you call Acquire with the same RunID before the slot is free, the new call
+// frees the slot. The units of RequestCost stay taken, and those of Meters are given back.
+// If you call Acquire with the same RunID before the slot is free, the new call
 // gets that slot and takes no further units. A later call takes units again.
 func (c *Client) Acquire(ctx context.Context, req AcquireRequest) (Grant, error) {
 	asked := time.Now()
@@ -158,8 +166,8 @@ func (c *Client) acquire(ctx context.Context, req AcquireRequest, asked time.Tim
 		return c.grantByPolicy(ctx, asked, e)
 	}
 	message.Attempt = call.attempt()
-	g, e := c.askForSlot(ctx, call, message, req.NoJoin, timeout)
-	if message.GetRequestCost() > 0 && (g.Granted || e != nil && e.sent) {
+	g, e := c.askForSlot(ctx, call, message, &req, timeout)
+	if takesUnits(message) && (g.Granted || e != nil && e.sent) {
 		c.denials.noteCounted(req.Key, asked)
 	}
 	if c.noteOutcome(ctx, asked, e); e != nil {
@@ -168,13 +176,18 @@ func (c *Client) acquire(ctx context.Context, req AcquireRequest, asked time.Tim
 	return g, nil
 }
 
+// takesUnits reports whether a run may take units of its key's windows or meters.
+func takesUnits(req *sluicev1.AcquireRequest) bool {
+	return req.GetRequestCost() > 0 || len(req.GetMeters()) > 0
+}
+
 // askForSlot sends req, whose Attempt must be set, and returns the limiter's answer, with a Lease if it is granted. It
-// blocks for timeout at most. With noJoin the error is ErrRunning if the run had its slot already. The caller must pass
-// the error, or nil, to noteOutcome, and apply the fail policy.
+// blocks for timeout at most. req was made of from: with its NoJoin the error is ErrRunning if the run had its slot
+// already. The caller must pass the error, or nil, to noteOutcome, and apply the fail policy.
 //
 // call must hold its run's lock. askForSlot gives up the lock and ends call: do not use call afterwards. If the answer
 // is lost, or the client is closed meanwhile, the slot is freed in the background. Close waits for that.
-func (c *Client) askForSlot(ctx context.Context, call *runCall, req *sluicev1.AcquireRequest, noJoin bool, timeout time.Duration) (Grant, *Error) {
+func (c *Client) askForSlot(ctx context.Context, call *runCall, req *sluicev1.AcquireRequest, from *AcquireRequest, timeout time.Duration) (Grant, *Error) {
 	if !c.beginAcquire() {
 		call.unlockAndEnd()
 		return Grant{}, errClosed()
@@ -189,6 +202,10 @@ func (c *Client) askForSlot(ctx context.Context, call *runCall, req *sluicev1.Ac
 	if e == nil && (res.GetExactness() == 0 || res.GetGranted() && res.GetLeaseId() == "") {
 		e = errIncomplete("Acquire")
 	}
+	g := readGrant(res)
+	if e == nil {
+		e = from.Meters.checkAnswer(&g.Decision, g.Granted)
+	}
 	if e != nil {
 		if asking.Err() != nil && ctx.Err() == nil {
 			e = e.closed()
@@ -197,10 +214,9 @@ func (c *Client) askForSlot(ctx context.Context, call *runCall, req *sluicev1.Ac
 		return Grant{}, e
 	}
 	defer call.unlockAndEnd()
-	if noJoin && res.GetJoined() {
+	if from.NoJoin && res.GetJoined() {
 		return Grant{}, errRunning("the run is going on already")
 	}
-	g := readGrant(res)
 	if g.Granted {
 		call.own()
 		s := &slot{

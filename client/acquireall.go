@@ -29,9 +29,14 @@ type AllGrant struct {
 func (g AllGrant) Decided() bool { return len(g.Each) > 0 && g.Each[0].Decided() }
 
 // Tightest returns the Grant that the client of an API should see: of the key that refuses for longest, or if all was
-// granted of the one that has the fewest units left.
+// granted of the one that has the fewest units left. Each meter of its Decision is the tightest among all keys.
 func (g AllGrant) Tightest() Grant {
-	return tightestOf(g.Each)
+	tightest := tightestOf(g.Each)
+	tightest.Decision.Meters = nil
+	for i := range g.Each {
+		tightest.Decision.Meters = addTighter(tightest.Decision.Meters, g.Each[i].Decision.Meters)
+	}
+	return tightest
 }
 
 // standing returns what g is compared by.
@@ -46,7 +51,7 @@ func (g Grant) standing() standing {
 // Release releases all leases, as [Lease.Release] does: what was taken of the windows stays counted. It blocks for the
 // client's timeout at most.
 func (g AllGrant) Release(ctx context.Context) error {
-	return g.end(ctx, nil)
+	return g.SettleMeters(ctx, nil, Meters{})
 }
 
 // Settle releases all leases and says what the work really cost, as [Lease.Settle] does for one. The cost counts for
@@ -54,11 +59,12 @@ func (g AllGrant) Release(ctx context.Context) error {
 // key keeps its own, as one that counts requests beside one for tokens, or one without a RequestCost that only holds a
 // slot. To settle different costs, call Settle of each Lease.
 func (g AllGrant) Settle(ctx context.Context, cost uint32) error {
-	return g.end(ctx, &cost)
+	return g.SettleMeters(ctx, &cost, Meters{})
 }
 
-// end releases all leases, settles the cost as Settle says unless it is nil, and waits for the answers together.
-func (g AllGrant) end(ctx context.Context, cost *uint32) error {
+// SettleMeters releases all leases and says what the work really used of meters, as [Lease.SettleMeters] does for one.
+// used counts for all keys. cost, unless it is nil, counts for those that [AllGrant.Settle] names.
+func (g AllGrant) SettleMeters(ctx context.Context, cost *uint32, used Meters) error {
 	var calls []*lastCall
 	var errs []error
 	var first *slot
@@ -67,7 +73,11 @@ func (g AllGrant) end(ctx context.Context, cost *uint32) error {
 			continue
 		}
 		first = cmp.Or(first, one.Lease.slot)
-		if cost != nil && !one.Lease.slot.hasOwnCost(first) && !one.Lease.noteCost(*cost) {
+		itsCost := cost
+		if one.Lease.slot.hasOwnCost(first) {
+			itsCost = nil
+		}
+		if !one.Lease.noteUsage(itsCost, used) {
 			errs = append(errs, errTooLate())
 		}
 		if call, _ := one.Lease.letGo(ctx, leaseReleased); call != nil {
@@ -133,7 +143,7 @@ func (c *Client) acquireAll(ctx context.Context, reqs []AcquireRequest, asked ti
 		var g AllGrant
 		g, e = c.askForAll(ctx, calls, message, reqs, timeout)
 		for i := range reqs {
-			if message.Runs[i].GetRequestCost() > 0 && (g.Granted || e != nil && e.sent) {
+			if takesUnits(message.Runs[i]) && (g.Granted || e != nil && e.sent) {
 				c.denials.noteCounted(reqs[i].Key, asked)
 			}
 		}
@@ -201,6 +211,13 @@ func (c *Client) askForAll(ctx context.Context, calls []*runCall, message *sluic
 	if e == nil && !isComplete(res, len(reqs)) {
 		e = errIncomplete("AcquireAll")
 	}
+	g := AllGrant{Granted: res.GetGranted(), RetryAfter: millis(res.GetRetryAfterMs()), Each: make([]Grant, len(reqs))}
+	joined := false
+	for i := 0; e == nil && i < len(reqs); i++ {
+		g.Each[i] = readGrant(res.GetResults()[i])
+		joined = joined || g.Each[i].Joined && reqs[i].NoJoin
+		e = reqs[i].Meters.checkAnswer(&g.Each[i].Decision, g.Granted)
+	}
 	if e != nil {
 		if asking.Err() != nil && ctx.Err() == nil {
 			e = e.closed()
@@ -209,12 +226,6 @@ func (c *Client) askForAll(ctx context.Context, calls []*runCall, message *sluic
 			c.endFailed(ctx, call, message.Runs[i], e)
 		}
 		return AllGrant{}, e
-	}
-	g := AllGrant{Granted: res.GetGranted(), RetryAfter: millis(res.GetRetryAfterMs()), Each: make([]Grant, len(reqs))}
-	joined := false
-	for i, one := range res.GetResults() {
-		g.Each[i] = readGrant(one)
-		joined = joined || one.GetJoined() && reqs[i].NoJoin
 	}
 	for i, one := range res.GetResults() {
 		if g.Granted {
@@ -228,7 +239,7 @@ func (c *Client) askForAll(ctx context.Context, calls []*runCall, message *sluic
 			case !joined:
 				g.Each[i].Lease = c.keepSlot(ctx, s, ttl, sent.Add(millis(one.GetExpiresInMs())))
 			case !one.GetJoined():
-				s.cost = Cost(0)
+				s.cost, s.used = Cost(0), unused(message.Runs[i].GetMeters())
 				c.releaseSlot(ctx, s, time.Now().Add(ttl))
 			}
 		}

@@ -199,6 +199,10 @@ func (b *batch) askNode(part []int, partition int) {
 func (b *batch) read(i int, r *sluicev1.CheckResult) (Decision, *Error) {
 	if d := r.GetDecision(); d.GetExactness() != 0 {
 		out := readDecision(d)
+		if e := b.checks[i].Meters.checkAnswer(&out, out.Allowed); e != nil {
+			b.client.denials.noteCounted(b.checks[i].Key, b.asked)
+			return Decision{}, e
+		}
 		b.client.denials.noteDecision(&b.checks[i], &out, b.asked)
 		return out, nil
 	}

@@ -21,8 +21,11 @@ type CheckRequest struct {
 	// Limits of the key, in place of Tier. They too count less than a tier in the directory.
 	Limits Limits `json:",omitzero"`
 	// Cost of the request, in units, up to 1,000,000,000: see [Cost]. nil: 1. Cost(0) is a peek: it is allowed if a
-	// cost of 1 would be, and takes nothing.
+	// cost of 1 would be, and takes nothing. Beside Meters, Cost(0) leaves the tier's windows out: they neither count
+	// nor deny the request.
 	Cost *uint32
+	// Meters are the units that the request takes of the key's meters, in the same step as Cost.
+	Meters Meters `json:",omitzero"`
 	// Explain asks for [Decision].Windows too. The client always sends such a check to the limiter, even if it was
 	// just denied.
 	Explain bool
@@ -31,13 +34,16 @@ type CheckRequest struct {
 // Cost returns a pointer to n units, for fields where nil has a meaning of its own.
 func Cost(n uint32) *uint32 { return &n }
 
-// validate returns an error if the key or the tier is too long or not UTF-8, else nil. The limiter finds all other
-// faults, such as an empty key.
+// validate returns an error if the key or the tier is too long or not UTF-8, or the meters are wrong, else nil. The
+// limiter finds all other faults, such as an empty key.
 func (r *CheckRequest) validate() *Error {
 	if e := checkText("/key", r.Key, maxText); e != nil {
 		return e
 	}
-	return checkTier(r.Tier, r.Limits)
+	if e := checkTier(r.Tier, r.Limits); e != nil || r.Meters.isNone() {
+		return e
+	}
+	return r.Meters.validate()
 }
 
 // tier returns the text for the message's field tier.
@@ -46,7 +52,7 @@ func (r *CheckRequest) tier() string { return tierText(r.Tier, r.Limits) }
 // proto returns the request as a message. Call validate first. The message has its own copy of Cost: a try may still
 // send it when the call is over, and the caller may change Cost then.
 func (r *CheckRequest) proto() *sluicev1.CheckRequest {
-	return &sluicev1.CheckRequest{Key: r.Key, Tier: r.tier(), Cost: copyOf(r.Cost), Explain: r.Explain}
+	return &sluicev1.CheckRequest{Key: r.Key, Tier: r.tier(), Cost: copyOf(r.Cost), Meters: r.Meters.proto(), Explain: r.Explain}
 }
 
 // copyOf returns a pointer to a copy of *p, or nil if p is nil.
@@ -127,6 +133,9 @@ func (c *Client) askLimiter(ctx context.Context, s settings, req *CheckRequest, 
 		p.check.Cost = &p.cost
 	}
 	r, e := p.do(asked)
+	if e == nil { // not in a try, after which the next older node would count the request too
+		e = req.Meters.checkAnswer(&r.decision, r.decision.Allowed)
+	}
 	if e != nil {
 		if e.RequestID == "" {
 			e.RequestID = s.requestID // the node logs a check of a stream under it too

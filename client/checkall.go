@@ -28,9 +28,15 @@ func (d AllDecision) Decided() bool { return len(d.Each) > 0 && d.Each[0].Decide
 
 // Tightest returns the decision that the client of an API should see, as in the headers of a response. If the requests
 // were denied, that is the one of the key that refuses for longest. Otherwise it is the one of the key that has the
-// fewest units left, and of several such keys the one that takes longest to have more.
+// fewest units left, and of several such keys the one that takes longest to have more. Each of its Meters is chosen in the
+// same way, by itself, among all keys.
 func (d AllDecision) Tightest() Decision {
-	return tightestOf(d.Each)
+	tightest := tightestOf(d.Each)
+	tightest.Meters = nil
+	for i := range d.Each {
+		tightest.Meters = addTighter(tightest.Meters, d.Each[i].Meters)
+	}
+	return tightest
 }
 
 // tightestOf returns the tightest of the decisions or grants, the zero value if there are none.
@@ -137,7 +143,12 @@ func (c *Client) checkAll(ctx context.Context, reqs []CheckRequest, asked time.T
 	if e == nil && len(res.GetDecisions()) != len(reqs) {
 		e = errIncomplete("CheckAll")
 	}
-	if e == nil && res.GetAllowed() || e != nil && e.sent {
+	d := AllDecision{Allowed: res.GetAllowed(), RetryAfter: millis(res.GetRetryAfterMs()), Each: make([]Decision, len(reqs))}
+	for i := 0; e == nil && i < len(reqs); i++ {
+		d.Each[i] = readDecision(res.GetDecisions()[i])
+		e = reqs[i].Meters.checkAnswer(&d.Each[i], d.Allowed)
+	}
+	if e == nil && d.Allowed || e != nil && e.sent {
 		for i := range reqs {
 			c.denials.noteCounted(reqs[i].Key, asked)
 		}
@@ -147,10 +158,6 @@ func (c *Client) checkAll(ctx context.Context, reqs []CheckRequest, asked time.T
 			return AllDecision{}, e
 		}
 		return AllDecision{Allowed: true, Each: allowedUndecided(len(reqs))}, nil
-	}
-	d := AllDecision{Allowed: res.GetAllowed(), RetryAfter: millis(res.GetRetryAfterMs()), Each: make([]Decision, len(reqs))}
-	for i, one := range res.GetDecisions() {
-		d.Each[i] = readDecision(one)
 	}
 	return d, nil
 }

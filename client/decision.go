@@ -8,7 +8,8 @@ import (
 )
 
 // A Decision says whether a request may pass, and how much its key has left. If a tier has several windows, the numbers
-// are those of the window that leaves the fewest units.
+// are those of the window that leaves the fewest units. Allowed, RetryAfter and Reason speak for the meters too; Limit,
+// Remaining and Reset are always those of the tier's windows.
 type Decision struct {
 	// Allowed says whether the request may pass. If so its cost was counted, unless Exactness is Undecided.
 	Allowed bool
@@ -17,8 +18,8 @@ type Decision struct {
 	Limit uint32
 	// Remaining is how many units would pass now, from 0 to Limit.
 	Remaining uint32
-	// Reset is how long until Remaining grows. 0: it cannot grow further. On a denial it equals RetryAfter, if there is
-	// one.
+	// Reset is how long until Remaining grows. 0: it cannot grow further. On a denial of a request without Meters it
+	// equals RetryAfter, if there is one.
 	Reset time.Duration
 	// RetryAfter is how long until the denied request would pass, if no others come. 0 does not mean now: the request
 	// was allowed, or no wait is known to help. Ask Final before a loop sleeps for it.
@@ -30,8 +31,14 @@ type Decision struct {
 	// Cached says that the client has given this answer without asking the limiter, as it learned about a second ago
 	// at most that the key has nothing left. See [WithoutDenyCache].
 	Cached bool
-	// Windows are the numbers of each window, in the order of the tier, if CheckRequest.Explain asked for them.
+	// Windows are the numbers of each window, in the order of the tier, if CheckRequest.Explain asked for them, or if
+	// a limit denied a request with Meters.
 	Windows []WindowState
+	// Meters has the state of each meter that the request named, by its name.
+	Meters map[string]MeterState `json:",omitzero"`
+	// DeniedBy says which limit denied a request with Meters: the name of a meter, or "requests" for the tier's windows.
+	// Of several it is the one that refuses for longest. Empty: none did.
+	DeniedBy string `json:",omitzero"`
 }
 
 // Decided reports whether the limiter decided this. If not, Allowed is what the fail policy says, and all else is zero.
@@ -84,7 +91,7 @@ func (e Exactness) String() string {
 // readDecision returns d as a Decision. For nil it returns the zero Decision, which is undecided. Decisions that come
 // on a stream are read by Decision.parse: a new field must be added there too.
 func readDecision(d *sluicev1.Decision) Decision {
-	out := Decision{
+	return Decision{
 		Allowed:    d.GetAllowed(),
 		Limit:      d.GetLimit(),
 		Remaining:  d.GetRemaining(),
@@ -92,9 +99,16 @@ func readDecision(d *sluicev1.Decision) Decision {
 		RetryAfter: millis(d.GetRetryAfterMs()),
 		Reason:     Reason(d.GetReason()),
 		Exactness:  Exactness(d.GetExactness()),
+		Windows:    readWindows(d.GetWindows()),
+		Meters:     readMeters(d.GetMeters()),
+		DeniedBy:   d.GetDeniedBy(),
 	}
-	for _, w := range d.GetWindows() {
-		out.Windows = append(out.Windows, readWindow(w))
+}
+
+// readWindows returns each of windows as a WindowState, or nil if there are none.
+func readWindows(windows []*sluicev1.WindowState) (out []WindowState) {
+	for _, w := range windows {
+		out = append(out, readWindow(w))
 	}
 	return out
 }

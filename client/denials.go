@@ -3,6 +3,7 @@ package client
 import (
 	"context"
 	"hash/maphash"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -35,7 +36,8 @@ const (
 //
 // The invariant: a denial is repeated only while no request of its tier can pass, so that none can change the answer.
 // That holds for the denial of one unit, until its wait ends, and not for a larger cost. What else changes the answer,
-// such as a settlement, outdates the denial if this client does it, and is otherwise noticed after renewAfter.
+// such as a settlement, outdates the denial if this client does it, and is otherwise noticed after renewAfter. A denial
+// with meters answers only requests with the same meters and costs. Other requests may pass meanwhile, and outdate it.
 //
 // It holds hashes of keys under a random seed, never the keys. Its methods may be called from many goroutines. A nil
 // *denials remembers nothing.
@@ -61,7 +63,7 @@ type denialSet [denialWays]atomic.Pointer[denial]
 //	             │ others repeat it    │ answer                 │
 type denial struct {
 	key                 uint64 // hash of the key
-	tier                string
+	about               subject
 	renewAt, validUntil time.Time
 	passesAt            time.Time // when a unit will pass, as the caller was told
 	decision            Decision
@@ -71,13 +73,31 @@ type denial struct {
 	probed   chan struct{} // closed when that caller has its answer; by then the denial is replaced or removed
 }
 
+// A subject is what requests of a key must have in common to get the same denial.
+type subject struct {
+	tier       string
+	meters     Meters
+	onlyMeters bool // the tier's windows are left out
+}
+
+func subjectOf(r *CheckRequest) subject {
+	return subject{r.tier(), r.Meters, !r.Meters.isNone() && r.Cost != nil && *r.Cost == 0}
+}
+
 func newDenials() *denials { return &denials{seed: maphash.MakeSeed(), born: time.Now()} }
 
 // isValid reports whether the limiter would still deny at now, with the same numbers. Only then may e be repeated.
 func (e *denial) isValid(now time.Time) bool { return now.Before(e.validUntil) && !e.outdated.Load() }
 
-// isRepeatable reports whether r asks for one unit, as a peek does too, and wants no windows.
-func isRepeatable(r *CheckRequest) bool { return (r.Cost == nil || *r.Cost <= 1) && !r.Explain }
+// isRepeatable reports whether r asks for one unit, as a peek does too, also of each meter, and wants no windows.
+func isRepeatable(r *CheckRequest) bool {
+	for _, units := range r.Meters.All() {
+		if units > 1 {
+			return false
+		}
+	}
+	return (r.Cost == nil || *r.Cost <= 1) && !r.Explain
+}
 
 // isEmpty reports whether no denial can matter at now. It may return false for an empty cache.
 func (d *denials) isEmpty(now time.Time) bool {
@@ -91,7 +111,7 @@ func (s *denialSet) placeFor(e *denial) (place *atomic.Pointer[denial]) {
 	var first time.Time // when the denial at place ends; zero if there is none
 	for i := range s {
 		old := s[i].Load()
-		if old != nil && old.key == e.key && old.tier == e.tier {
+		if old != nil && old.key == e.key && old.about == e.about {
 			return &s[i]
 		}
 		var ends time.Time
@@ -114,7 +134,7 @@ func (d *denials) find(r *CheckRequest, now time.Time) *denial {
 	key := maphash.String(d.seed, r.Key)
 	set := &d.sets[key%denialSets]
 	for i := range set {
-		if e := set[i].Load(); e != nil && e.key == key && e.tier == r.tier() && now.Sub(e.validUntil) <= renewAfter {
+		if e := set[i].Load(); e != nil && e.key == key && e.about == subjectOf(r) && now.Sub(e.validUntil) <= renewAfter {
 			return e
 		}
 	}
@@ -136,9 +156,46 @@ func (d *denials) repeat(r *CheckRequest, now time.Time) (Decision, bool) {
 func (e *denial) at(now time.Time) Decision {
 	out := e.decision
 	out.RetryAfter = (e.passesAt.Sub(now) + time.Millisecond - 1).Truncate(time.Millisecond)
-	out.Reset = out.RetryAfter
+	if out.Meters == nil {
+		out.Reset = out.RetryAfter
+	} else {
+		out.age(e.decision.RetryAfter - out.RetryAfter)
+	}
 	out.Cached = true
 	return out
+}
+
+// age gives d copies of its windows and meters, as each caller may change its own, and shortens their times and d.Reset by
+// passed.
+func (d *Decision) age(passed time.Duration) {
+	left := func(t time.Duration) time.Duration { return max(0, t-passed) }
+	aged := func(windows []WindowState) []WindowState {
+		windows = slices.Clone(windows)
+		for i, w := range windows {
+			windows[i].Reset, windows[i].RetryAfter = left(w.Reset), left(w.RetryAfter)
+		}
+		return windows
+	}
+	meters := make(map[string]MeterState, len(d.Meters))
+	for name, m := range d.Meters {
+		m.Reset, m.RetryAfter, m.Windows = left(m.Reset), left(m.RetryAfter), aged(m.Windows)
+		if m.Reason == RateLimited && m.RetryAfter == 0 { // another limit makes the request wait for longer
+			m.Reason = NotDenied
+		}
+		meters[name] = m
+	}
+	d.Reset, d.Windows, d.Meters = left(d.Reset), aged(d.Windows), meters
+}
+
+// leastLeft returns the fewest units that the tier's windows or a meter with a limit have left.
+func (d *Decision) leastLeft() uint32 {
+	least := d.Remaining
+	for _, m := range d.Meters {
+		if m.Limit > 0 {
+			least = min(least, m.Remaining)
+		}
+	}
+	return least
 }
 
 // repeatOrProbe decides what a caller does about r, which was denied lately. It returns one of
@@ -184,13 +241,13 @@ func (d *denials) endProbe(probe *denial, answer *Decision, asked, now time.Time
 	allowed := answer.Decided() && answer.Allowed // and not only by the fail policy
 	var next *denial
 	switch {
-	case allowed && answer.Remaining == 0 && answer.Reset > 0: // a shadow tier has no Reset then
+	case allowed && answer.Meters == nil && answer.Remaining == 0 && answer.Reset > 0: // a shadow tier has no Reset then
 		denied := *answer
 		denied.Allowed, denied.Reason, denied.RetryAfter = false, RateLimited, answer.Reset
-		d.store(newDenial(probe.key, probe.tier, denied, asked, now))
-	case allowed && answer.Remaining < fewUnits:
+		d.store(newDenial(probe.key, probe.about, denied, asked, now))
+	case allowed && answer.leastLeft() < fewUnits:
 		// It is not valid any more, so no caller repeats it: the first that finds it is the next probe.
-		next = &denial{key: probe.key, tier: probe.tier, validUntil: now, probed: make(chan struct{})}
+		next = &denial{key: probe.key, about: probe.about, validUntil: now, probed: make(chan struct{})}
 		next.outdated.Store(true)
 	}
 	set := &d.sets[probe.key%denialSets]
@@ -205,11 +262,16 @@ func (d *denials) endProbe(probe *denial, answer *Decision, asked, now time.Time
 // denials of the key are outdated.
 func (d *denials) noteDecision(r *CheckRequest, out *Decision, asked time.Time) {
 	switch {
-	case out.Allowed || out.Remaining > 0:
+	case out.Allowed || out.leastLeft() > 0:
 		d.noteCounted(r.Key, asked)
 	case d == nil || !isRepeatable(r) || !out.Decided():
 	case out.Reason == RateLimited && out.RetryAfter > 0 && out.RetryAfter != pendingWait:
-		e := newDenial(d.hash(r.Key), strings.Clone(r.tier()), *out, asked, time.Now())
+		about := subjectOf(r)
+		about.tier = strings.Clone(about.tier)
+		e := newDenial(d.hash(r.Key), about, *out, asked, time.Now())
+		if out.Meters != nil {
+			e.decision.age(0) // the caller keeps out
+		}
 		e.outdated.Store(int64(asked.Sub(d.born)) < d.changedAt[e.key%denialSets].Load()) // it may be older than the change
 		d.store(e)
 	}
@@ -248,9 +310,9 @@ func (d *denials) outdate(hash uint64) {
 // newDenial returns a denial that the limiter decided at some time between asked and now. The caller must pass it to
 // store. key is the hash of the key. The denial's validity counts from asked, so that no request is denied that would
 // pass. Its RetryAfter counts from now, so that no caller comes back too early.
-func newDenial(key uint64, tier string, d Decision, asked, now time.Time) *denial {
+func newDenial(key uint64, about subject, d Decision, asked, now time.Time) *denial {
 	return &denial{
-		key: key, tier: tier, decision: d, probed: make(chan struct{}), renewAt: now.Add(renewAfter), passesAt: now.Add(d.RetryAfter),
+		key: key, about: about, decision: d, probed: make(chan struct{}), renewAt: now.Add(renewAfter), passesAt: now.Add(d.RetryAfter),
 		validUntil: earlier(asked.Add(d.RetryAfter), now.Add(renewAfter+probeWait)),
 	}
 }

@@ -32,9 +32,9 @@ var (
 	// closed. The error of such a call matches ErrUndecided too.
 	ErrClosed = errors.New("client: closed")
 
-	// ErrNotSettled matches (errors.Is) the error of Settle if the cost does not count, and what was reserved stays
-	// counted: the lease had ended before, the reservation was lost in a crash, or not all nodes of the limiter can do
-	// it yet. The slot is free nonetheless.
+	// ErrNotSettled matches (errors.Is) the error of Settle and SettleMeters if the cost or the meters do not count, and
+	// what was reserved stays counted: the lease had ended before, the reservation was lost in a crash, the limiter refused
+	// a name or a number, or not all nodes of the limiter can do it yet. The slot is free nonetheless.
 	ErrNotSettled = errors.New("client: the cost was not settled")
 )
 
@@ -176,11 +176,11 @@ func errField(code contract.Code, pointer, problem string) *Error {
 	return &Error{Code: code, GRPC: codes.InvalidArgument, Message: pointer + ": " + problem}
 }
 
-// errNotSettled returns the error for a lease that is released, and whose cost does not count.
-func errNotSettled() *Error {
+// errNotSettled returns the error for a lease that is released, and of which what does not count, such as "its cost".
+func errNotSettled(what string) *Error {
 	return &Error{
 		Code: contract.Gone, GRPC: codes.FailedPrecondition, cause: ErrNotSettled,
-		Message: "the lease is released, and its cost does not count: what was reserved stays counted",
+		Message: "the lease is released, and " + what + " does not count: what was reserved stays counted",
 	}
 }
 
@@ -200,7 +200,7 @@ func errIncomplete(rpc string) *Error {
 
 // The longest texts that the API takes, in bytes.
 const (
-	maxText    = 256 // a key, run id or task id
+	maxText    = 256 // a key, run id or task id, or limits with meters
 	maxTier    = 64
 	maxLeaseID = 128
 )

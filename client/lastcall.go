@@ -49,19 +49,41 @@ func (c *Client) releaseSlot(ctx context.Context, s *slot, expires time.Time) *l
 }
 
 // release asks the limiter to free the slot, and blocks until there is an answer or timeout has passed. It returns nil
-// also if the lease had ended before. If s.cost is not nil, release says that the run cost so much, and the error is
-// ErrNotSettled if that does not count although the slot is free. After an error it does not try again: startLastCall
-// does. It does not end the holders' Leases.
+// also if the lease had ended before. It settles s.cost and s.used, and the error is ErrNotSettled if they do not count
+// although the slot is free. If they are wrong, it frees the slot without them, which may take another timeout. After
+// any other error it does not try again: startLastCall does. It does not end the holders' Leases.
 func (s *slot) release(ctx context.Context, timeout time.Duration) *Error {
-	r := route{partition: s.partition, timeout: timeout}
-	res, e := invoke(ctx, s.client, r, sluicev1.RateLimiterServiceClient.Release, &sluicev1.ReleaseRequest{LeaseId: s.id, Cost: s.cost})
+	if s.cost == nil && s.used.isNone() {
+		return s.sendRelease(ctx, timeout, nil, Meters{})
+	}
+	e := s.used.validate()
+	if e == nil {
+		e = s.sendRelease(ctx, timeout, s.cost, s.used)
+	}
+	if e == nil || e.GRPC != codes.InvalidArgument || e.unsendable {
+		return e
+	}
+	if plain := s.sendRelease(ctx, timeout, nil, Meters{}); plain != nil {
+		return plain
+	}
+	e.cause, e.Message = ErrNotSettled, e.Message+"; the lease is released, and what was reserved stays counted"
+	return e
+}
+
+// sendRelease makes one call of release, which settles cost unless it is nil, and used.
+func (s *slot) sendRelease(ctx context.Context, timeout time.Duration, cost *uint32, used Meters) *Error {
+	req := &sluicev1.ReleaseRequest{LeaseId: s.id, Cost: cost, Meters: used.proto()}
+	res, e := invoke(ctx, s.client, route{partition: s.partition, timeout: timeout}, sluicev1.RateLimiterServiceClient.Release, req)
+	if res.GetSettled() || res.GetMetersSettled() {
+		s.client.denials.outdate(s.key)
+	}
 	switch {
 	case e != nil && e.GRPC != codes.FailedPrecondition:
 		return e
-	case s.cost != nil && !res.GetSettled():
-		return errNotSettled()
-	case s.cost != nil:
-		s.client.denials.outdate(s.key)
+	case cost != nil && !res.GetSettled():
+		return errNotSettled("its cost")
+	case !used.isNone() && !res.GetMetersSettled():
+		return errNotSettled("what it used of meters")
 	}
 	return nil
 }

@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"time"
@@ -176,26 +177,37 @@ func (l *Lease) Release(ctx context.Context) error {
 // The error is ErrNotSettled (errors.Is) if the cost does not count, as after Release: what was reserved stays counted
 // then.
 func (l *Lease) Settle(ctx context.Context, cost uint32) error {
+	return l.SettleMeters(ctx, &cost, Meters{})
+}
+
+// SettleMeters is as [Lease.Settle], and also says what the run really used of meters. It may name meters that the run
+// has not reserved. What was reserved of a meter that used leaves out stays counted, and so does the RequestCost if cost
+// is nil. If several holders of this client name a meter, the last one counts.
+//
+// If a name or a number is wrong, the lease is released all the same and nothing is settled. The error is ErrNotSettled
+// (errors.Is) then, and says what is wrong.
+func (l *Lease) SettleMeters(ctx context.Context, cost *uint32, used Meters) error {
 	if l.isNone() {
 		return nil
 	}
-	noted := l.noteCost(cost)
+	noted := l.noteUsage(cost, used)
 	if err := l.Release(ctx); err != nil || noted {
 		return err
 	}
 	return errTooLate()
 }
 
-// noteCost notes what the run really cost, for the release of its slot. If l is not held any more it notes nothing, and
-// returns whether the slot has a cost already. l must have a slot.
-func (l *Lease) noteCost(cost uint32) bool {
-	c := l.slot.client
-	c.renewals.mu.Lock()
-	defer c.renewals.mu.Unlock()
+// noteUsage notes what the run really cost, unless cost is nil, and what it used of meters, for the release of its slot. If
+// l is not held any more it notes nothing, and returns whether the slot has such numbers already. l must have a slot.
+func (l *Lease) noteUsage(cost *uint32, used Meters) bool {
+	s := l.slot
+	s.client.renewals.mu.Lock()
+	defer s.client.renewals.mu.Unlock()
 	if l.state == leaseHeld {
-		l.slot.cost = Cost(cost)
+		s.cost = cmp.Or(copyOf(cost), s.cost)
+		s.used = s.used.merge(used, func(_, last uint32) uint32 { return last })
 	}
-	return l.slot.cost != nil
+	return (cost == nil || s.cost != nil) && (used.isNone() || !s.used.isNone())
 }
 
 // Detach ends this holder's part in the run but leaves the slot taken, for a worker in another process that takes over

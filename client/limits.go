@@ -2,6 +2,7 @@ package client
 
 import (
 	"errors"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -51,41 +52,84 @@ func spellPeriod(d time.Duration) string {
 	return d.String()
 }
 
-// And returns limits with the windows of both. If both have runs, the lower number counts.
+// And returns limits with the windows and the meters of both. If both have runs, the lower number counts.
 func (l Limits) And(other Limits) Limits {
-	windows, runs := l.split()
-	more, otherRuns := other.split()
-	switch {
-	case windows == "":
-		windows = more
-	case more != "":
-		windows += "," + more[1:]
+	p, more := l.split(), other.split()
+	p.windows = joinWindows(p.windows, more.windows)
+	if p.runs == 0 || more.runs > 0 && more.runs < p.runs {
+		p.runs = more.runs
 	}
-	if runs == 0 || otherRuns > 0 && otherRuns < runs {
-		runs = otherRuns
+	p.meters = append(p.meters, more.meters...)
+	return p.join()
+}
+
+// joinWindows returns the windows of both texts, each of which is empty or such as "=60/1m,1000/1h".
+func joinWindows(a, b string) string {
+	if a == "" || b == "" {
+		return a + b
 	}
-	return joinLimits(windows, runs)
+	return a + "," + b[1:]
 }
 
 // Runs returns the same limits for a key that may have n runs at a time, up to 100,000. Without it a key has no runs, and
 // each Acquire is denied.
 func (l Limits) Runs(n uint32) Limits {
-	windows, _ := l.split()
-	return joinLimits(windows, uint64(n))
+	p := l.split()
+	p.runs = uint64(n)
+	return p.join()
 }
 
-// split returns the text of the windows, "" if there are none, and the runs.
-func (l Limits) split() (windows string, runs uint64) {
-	windows, last, _ := strings.Cut(l.text, ";")
-	runs, _ = strconv.ParseUint(last, 10, 32) // 0 if there are none
-	return windows, runs
-}
-
-func joinLimits(windows string, runs uint64) Limits {
-	if runs > 0 {
-		windows += ";" + strconv.FormatUint(runs, 10)
+// Meter returns the same limits for a key whose meter of that name must fit windows too, which must have no runs and no
+// meters. Limits with meters may have 256 bytes as text.
+//
+//	client.PerMinute(60).Meter("tokens", client.PerMinute(100_000).And(client.PerDay(2_000_000)))
+func (l Limits) Meter(name string, windows Limits) Limits {
+	if windows.text == "" || strings.Contains(windows.text, ";") {
+		windows.text = "=?" // checkLimits refuses it
 	}
-	return Limits{windows}
+	p := l.split()
+	p.meters = append(p.meters, meterLimit{safeMeterName(name), windows.text})
+	return p.join()
+}
+
+// limitsParts are the parts of the text of Limits.
+type limitsParts struct {
+	windows string // "=60/1m,1000/1h"; "" if there are none
+	runs    uint64
+	meters  []meterLimit
+}
+
+// A meterLimit is a meter's name and its windows, such as "=60/1m,1000/1h".
+type meterLimit struct{ name, windows string }
+
+func (l Limits) split() (p limitsParts) {
+	var rest string
+	p.windows, rest, _ = strings.Cut(l.text, ";")
+	for part := range strings.SplitSeq(rest, ";") {
+		if i := strings.IndexByte(part, '='); i >= 0 {
+			p.meters = append(p.meters, meterLimit{part[:i], part[i:]})
+		} else {
+			p.runs, _ = strconv.ParseUint(part, 10, 32) // 0 if there are none
+		}
+	}
+	return p
+}
+
+// join returns the Limits of these parts, which have each meter once, in alphabetical order.
+func (p limitsParts) join() Limits {
+	text := p.windows
+	if p.runs > 0 {
+		text += ";" + strconv.FormatUint(p.runs, 10)
+	}
+	slices.SortStableFunc(p.meters, func(a, b meterLimit) int { return strings.Compare(a.name, b.name) })
+	for i, m := range p.meters {
+		if i > 0 && m.name == p.meters[i-1].name {
+			text = joinWindows(text, m.windows)
+		} else {
+			text += ";" + m.name + m.windows
+		}
+	}
+	return Limits{text}
 }
 
 // String returns the limits as text, such as "=60/1m,1000/1h;5", or "" for the zero value. It may be used wherever a
@@ -118,9 +162,31 @@ func checkTier(tier string, limits Limits) *Error {
 		return errField(contract.InvalidRequest, "/tier", "is given beside Limits: leave one of them out")
 	}
 	if strings.HasPrefix(limits.text, ";") {
-		return errField(contract.InvalidRequest, "/tier", "the limits have runs and no window, as PerMinute returns it")
+		return errField(contract.InvalidRequest, "/tier", "the limits have runs or meters and no window, as PerMinute returns it")
 	}
-	return checkText("/tier", tierText(tier, limits), maxTier)
+	text := tierText(tier, limits)
+	if limitsOf(text) != "" && strings.Contains(text[1:], "=") {
+		return checkLimits(text)
+	}
+	return checkText("/tier", text, maxTier)
+}
+
+// checkLimits returns an error if the text of limits with meters must not be sent, else nil.
+func checkLimits(text string) *Error {
+	_, rest, _ := strings.Cut(text, ";")
+	for part := range strings.SplitSeq(rest, ";") {
+		name, windows, isMeter := strings.Cut(part, "=")
+		if !isMeter {
+			continue
+		}
+		if err := contract.CheckMeterName(name); err != nil {
+			return errField(contract.InvalidRequest, "/tier", err.Error())
+		}
+		if strings.Contains(windows, "?") {
+			return errField(contract.InvalidRequest, "/tier", "the limits of a meter must be windows, as PerMinute returns them, and have no runs or meters")
+		}
+	}
+	return checkText("/tier", text, maxText)
 }
 
 // observedTier returns the tier of a request as observers get it: there may be any number of limits, and metrics have a

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"maps"
+	"slices"
 	"time"
 )
 
@@ -13,7 +15,7 @@ import (
 // LogValue returns the request without its key. But the request as JSON has its key, so that it can be stored: do not
 // log a slice or struct of requests by slog's JSONHandler.
 func (r CheckRequest) LogValue() slog.Value {
-	return slog.GroupValue(slog.String("tier", r.tier()), slog.Uint64("cost", unitsOf(r.Cost, 1)))
+	return logGroup("meters", r.Meters.text, slog.String("tier", r.tier()), slog.Uint64("cost", unitsOf(r.Cost, 1)))
 }
 
 // String returns the request without its key.
@@ -25,7 +27,7 @@ func (r CheckRequest) Format(f fmt.State, _ rune) { _, _ = io.WriteString(f, r.S
 // LogValue returns the request without its key. But the request as JSON has its key: do not log a slice or struct of
 // requests by slog's JSONHandler.
 func (r AcquireRequest) LogValue() slog.Value {
-	return logRun(tierText(r.Tier, r.Limits), r.RunID, r.TaskID, r.TTL, slog.Uint64("request_cost", unitsOf(r.RequestCost, 0)))
+	return logRun(tierText(r.Tier, r.Limits), r.RunID, r.TaskID, r.TTL, r.Meters, slog.Uint64("request_cost", unitsOf(r.RequestCost, 0)))
 }
 
 // String returns the request without its key.
@@ -37,7 +39,7 @@ func (r AcquireRequest) Format(f fmt.State, _ rune) { _, _ = io.WriteString(f, r
 // LogValue returns the request without its key. But the request as JSON has its key: do not log a slice or struct of
 // requests by slog's JSONHandler.
 func (r RunRequest) LogValue() slog.Value {
-	return logRun(tierText(r.Tier, r.Limits), r.ID, r.TaskID, r.TTL, slog.Uint64("cost", unitsOf(r.Cost, 1)))
+	return logRun(tierText(r.Tier, r.Limits), r.ID, r.TaskID, r.TTL, r.Meters, slog.Uint64("cost", unitsOf(r.Cost, 1)))
 }
 
 // String returns the request without its key.
@@ -47,11 +49,19 @@ func (r RunRequest) String() string { return "RunRequest" + r.LogValue().String(
 func (r RunRequest) Format(f fmt.State, _ rune) { _, _ = io.WriteString(f, r.String()) }
 
 // logRun returns what all requests for runs log. ttl 0 is logged as DefaultTTL.
-func logRun(tier, run, task string, ttl time.Duration, cost slog.Attr) slog.Value {
-	return slog.GroupValue(
+func logRun(tier, run, task string, ttl time.Duration, meters Meters, cost slog.Attr) slog.Value {
+	return logGroup("meters", meters.text,
 		slog.String("tier", tier), slog.String("run_id", run), slog.String("task_id", task),
 		slog.Duration("ttl", cmp.Or(ttl, DefaultTTL)), cost,
 	)
+}
+
+// logGroup returns the group of attrs, followed by an attribute with this name and text unless text is empty.
+func logGroup(name, text string, attrs ...slog.Attr) slog.Value {
+	if text != "" {
+		attrs = append(attrs, slog.String(name, text))
+	}
+	return slog.GroupValue(attrs...)
 }
 
 // unitsOf returns *cost, or absent if cost is nil.
@@ -64,16 +74,21 @@ func unitsOf(cost *uint32, absent uint64) uint64 {
 
 // LogValue returns the decision with its reason and exactness by name.
 func (d Decision) LogValue() slog.Value {
-	return slog.GroupValue(
+	attrs := []slog.Attr{
 		slog.Bool("allowed", d.Allowed), slog.String("reason", d.Reason.String()), slog.String("exactness", d.Exactness.String()),
 		slog.Uint64("limit", uint64(d.Limit)), slog.Uint64("remaining", uint64(d.Remaining)),
 		slog.Duration("reset", d.Reset), slog.Duration("retry_after", d.RetryAfter), slog.Bool("cached", d.Cached),
-	)
+	}
+	for _, name := range slices.Sorted(maps.Keys(d.Meters)) {
+		m := d.Meters[name]
+		attrs = append(attrs, slog.Group("meters."+name, "limit", m.Limit, "remaining", m.Remaining, "reset", m.Reset))
+	}
+	return logGroup("denied_by", d.DeniedBy, attrs...)
 }
 
 // LogValue returns the grant with its reason and exactness by name.
 func (g Grant) LogValue() slog.Value {
-	return slog.GroupValue(
+	return logGroup("denied_by", g.Decision.DeniedBy,
 		slog.Bool("granted", g.Granted), slog.Bool("joined", g.Joined), slog.String("run_id", g.Lease.RunID()),
 		slog.String("reason", g.Reason.String()), slog.String("exactness", g.Exactness.String()),
 		slog.Uint64("in_use", uint64(g.InUse)), slog.Uint64("limit", uint64(g.Limit)), slog.Duration("retry_after", g.RetryAfter),

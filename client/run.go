@@ -16,6 +16,9 @@ type RunRequest struct {
 	// Cost of the run as a request, in units, as in CheckRequest. nil: 1. Cost(0): the run starts only if a cost of 1
 	// would be allowed, and takes no units.
 	Cost *uint32
+	// Meters are the units that the run reserves of the key's meters. They stay counted unless Lease.SettleMeters says what
+	// it really used, for which you need Start.
+	Meters Meters `json:",omitzero"`
 	// ID names the run, uniquely within its key: up to 256 bytes. Start refuses an ID whose run is still going on, so
 	// an API's client may choose it, as by an Idempotency-Key header. After the run has ended the same ID starts
 	// another. Empty: the client makes an ID.
@@ -46,7 +49,8 @@ func (c *Client) Start(ctx context.Context, req RunRequest) (Grant, error) {
 		cost = Cost(1)
 	}
 	return c.Acquire(ctx, AcquireRequest{
-		Key: req.Key, Tier: req.Tier, Limits: req.Limits, RunID: req.ID, NoJoin: true, TaskID: req.TaskID, TTL: req.TTL, RequestCost: cost,
+		Key: req.Key, Tier: req.Tier, Limits: req.Limits, RunID: req.ID, NoJoin: true, TaskID: req.TaskID, TTL: req.TTL,
+		RequestCost: cost, Meters: req.Meters,
 	})
 }
 

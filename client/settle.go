@@ -102,7 +102,7 @@ func (c *Client) freeRun(ctx context.Context, call *runCall, req *sluicev1.Acqui
 		return true // there is no slot, or it belongs to a run that somebody knows of
 	}
 	call.lock.attempt = 0 // the lease that it stands for ends here
-	s := &slot{client: c, id: id, partition: r.partition}
+	s := &slot{client: c, id: id, partition: r.partition, used: unused(req.GetMeters())}
 	if again.WithoutSlot {
 		s.cost = Cost(0)
 	}

@@ -30,6 +30,7 @@ type slot struct {
 	detached bool     // a holder has left it to a worker
 	worked   bool     // a worker that attached it by this client has released it
 	cost     *uint32  // what the run really cost; nil: not known
+	used     Meters   // what it really used of meters, as far as known
 
 	ttl     time.Duration // the longest that a holder asks for
 	expires time.Time     // the lease lives at least until then

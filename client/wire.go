@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"unicode/utf8"
 
 	statuspb "google.golang.org/genproto/googleapis/rpc/status"
 	"google.golang.org/grpc"
@@ -69,7 +70,15 @@ func (r *streamCheck) size() (n int) {
 	if r.requestID != "" {
 		n += 1 + protowire.SizeBytes(len(r.requestID))
 	}
+	for name, units := range r.Meters.All() {
+		n += 1 + protowire.SizeBytes(meterSize(name, units))
+	}
 	return n
+}
+
+// meterSize returns the number of bytes of an entry in the map meters.
+func meterSize(name string, units uint32) int {
+	return 1 + protowire.SizeBytes(len(name)) + 1 + protowire.SizeVarint(uint64(units))
 }
 
 // append appends the request's bytes, as a protobuf CheckRequest, to b and returns the result.
@@ -88,6 +97,11 @@ func (r *streamCheck) append(b []byte) []byte {
 	}
 	if r.requestID != "" {
 		b = protowire.AppendString(append(b, 5<<3|byte(protowire.BytesType)), r.requestID)
+	}
+	for name, units := range r.Meters.All() {
+		b = protowire.AppendVarint(append(b, 6<<3|byte(protowire.BytesType)), uint64(meterSize(name, units)))
+		b = protowire.AppendString(append(b, 1<<3|byte(protowire.BytesType)), name)
+		b = protowire.AppendVarint(append(b, 2<<3), uint64(units))
 	}
 	return b
 }
@@ -167,9 +181,9 @@ func (r *streamResult) parse(b []byte) bool {
 	return ok
 }
 
-// parse sets the fields of d that the message b has, and leaves the others; windows are added to those of d. It returns
-// false if b is not a Decision. Decisions that do not come on a stream are read by readDecision: a new field must be
-// added there too.
+// parse sets the fields of d that the message b has, and leaves the others; windows and meters are added to those of
+// d. It returns false if b is not a Decision. Decisions that do not come on a stream are read by readDecision: a new field
+// must be added there too.
 func (d *Decision) parse(b []byte) bool {
 	for len(b) > 0 { // not by eachField, as this is the part that takes the time
 		f, n := consumeField(b)
@@ -177,12 +191,8 @@ func (d *Decision) parse(b []byte) bool {
 			return false
 		}
 		b = b[n:]
-		if f.is(9, protowire.BytesType) { // only if the request asked for windows
-			w := new(sluicev1.WindowState)
-			if proto.Unmarshal(f.bytes, w) != nil {
-				return false
-			}
-			d.Windows = append(d.Windows, readWindow(w))
+		if f.typ == protowire.BytesType && !d.parseDetail(f.number, f.bytes) {
+			return false
 		}
 		if f.typ != protowire.VarintType {
 			continue
@@ -205,6 +215,74 @@ func (d *Decision) parse(b []byte) bool {
 		}
 	}
 	return true
+}
+
+// parseDetail reads b, the field with this number of a Decision, if that is one which only requests with Explain or Meters
+// get. It returns false if b is wrong.
+func (d *Decision) parseDetail(number protowire.Number, b []byte) bool {
+	switch number {
+	case 9:
+		return parseWindow(&d.Windows, b)
+	case 10:
+		return d.parseMeter(b)
+	case 11:
+		d.DeniedBy = string(b)
+		return utf8.Valid(b)
+	}
+	return true
+}
+
+// parseWindow appends the message b to windows. It returns false if b is not a WindowState.
+func parseWindow(windows *[]WindowState, b []byte) bool {
+	w := new(sluicev1.WindowState)
+	err := proto.Unmarshal(b, w)
+	*windows = append(*windows, readWindow(w))
+	return err == nil
+}
+
+// parseMeter adds b, an entry of the map meters, to d.Meters. It returns false if b is no such entry.
+func (d *Decision) parseMeter(b []byte) bool {
+	var name []byte
+	var m MeterState
+	ok := eachField(b, func(f field) bool {
+		switch {
+		case f.is(1, protowire.BytesType):
+			name = f.bytes
+			return utf8.Valid(name)
+		case f.is(2, protowire.BytesType):
+			return m.parse(f.bytes)
+		}
+		return true
+	})
+	if d.Meters == nil {
+		d.Meters = map[string]MeterState{}
+	}
+	d.Meters[string(name)] = m
+	return ok
+}
+
+// parse sets the fields of m that the message b has, as Decision.parse does. It returns false if b is not a MeterState.
+func (m *MeterState) parse(b []byte) bool {
+	return eachField(b, func(f field) bool {
+		if f.typ != protowire.VarintType {
+			return !f.is(8, protowire.BytesType) || parseWindow(&m.Windows, f.bytes)
+		}
+		switch v := uint32(f.varint); f.number {
+		case 1:
+			m.Limit = v
+		case 2:
+			m.Remaining = v
+		case 4:
+			m.Reset = millis(v)
+		case 5:
+			m.RetryAfter = millis(v)
+		case 6:
+			m.Reason = Reason(int32(v))
+		case 7:
+			m.Reserved = v
+		}
+		return true
+	})
 }
 
 // A field is one field of a protobuf message.

@@ -1,6 +1,7 @@
 package client
 
 import (
+	"reflect"
 	"testing"
 	"time"
 
@@ -25,6 +26,7 @@ func TestStreamRequestIsProtobuf(t *testing.T) {
 			if rapid.Bool().Draw(t, "costed") {
 				r.Cost = Cost(rapid.Uint32().Draw(t, "cost"))
 			}
+			r.Meters = MetersOf(rapid.MapOf(rapid.StringMatching(`[a-z][a-z0-9-]{0,31}`), rapid.Uint32()).Draw(t, "meters"))
 			id := rapid.String().Draw(t, "request id")
 			m.checks = append(m.checks, streamCheck{r, id})
 			want.Checks = append(want.Checks, r.proto())
@@ -58,7 +60,11 @@ func FuzzStreamResponse(f *testing.F) {
 			}}},
 			{Result: &sluicev1.CheckResult_Decision{Decision: &sluicev1.Decision{
 				Limit: 1, ResetAfterMs: 300, RetryAfterMs: &retry, Reason: sluicev1.Reason_REASON_RATE_LIMITED, Exactness: sluicev1.Exactness_EXACTNESS_RECOVERING,
-				Windows: []*sluicev1.WindowState{{Limit: 1, PerMs: 1000, Used: 1, ResetAfterMs: 300, RetryAfterMs: &retry}},
+				Windows:  []*sluicev1.WindowState{{Limit: 1, PerMs: 1000, Used: 1, ResetAfterMs: 300, RetryAfterMs: &retry}},
+				DeniedBy: "tokens", Meters: map[string]*sluicev1.MeterState{"search": {}, "tokens": {
+					Limit: 900, Remaining: 7, ResetUnix: 1_700_000_000, ResetAfterMs: 200, RetryAfterMs: &retry, Reserved: 800,
+					Reason: sluicev1.Reason_REASON_RATE_LIMITED, Windows: []*sluicev1.WindowState{{Limit: 900, PerMs: 1000, Used: 893}},
+				}},
 			}}},
 			{Result: &sluicev1.CheckResult_Error{Error: st.Proto()}},
 			{},
@@ -88,24 +94,9 @@ func FuzzStreamResponse(f *testing.F) {
 			if has, wants := got.results[i].err != nil, r.GetError().GetCode() != 0; has != wants {
 				t.Errorf("result %d: error %v, protobuf has %v", i, got.results[i].err, r.GetError())
 			}
-			if d, want := got.results[i].decision, readDecision(r.GetDecision()); !equal(d, want) {
+			if d, want := got.results[i].decision, readDecision(r.GetDecision()); !reflect.DeepEqual(d, want) {
 				t.Errorf("result %d: %+v, protobuf has %+v", i, d, want)
 			}
 		}
 	})
-}
-
-// equal compares decisions.
-func equal(a, b Decision) bool {
-	if len(a.Windows) != len(b.Windows) {
-		return false
-	}
-	for i := range a.Windows {
-		if a.Windows[i] != b.Windows[i] {
-			return false
-		}
-	}
-	a.Windows, b.Windows = nil, nil
-	return a.Allowed == b.Allowed && a.Limit == b.Limit && a.Remaining == b.Remaining && a.Reset == b.Reset &&
-		a.RetryAfter == b.RetryAfter && a.Reason == b.Reason && a.Exactness == b.Exactness
 }

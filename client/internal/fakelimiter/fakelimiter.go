@@ -2,8 +2,8 @@
 // over connections in memory, which work in a testing/synctest bubble, and a [Cluster] has several nodes, in memory or
 // over loopback.
 //
-// All keys together share one count of units, and each key has the same number of slots. A test sees every call, and
-// can make calls of each method fail, take longer, or get no answer.
+// All keys together share one count of units, and each key has the same number of slots, and meters of its own. A
+// test sees every call, and can make calls of each method fail, take longer, or get no answer.
 package fakelimiter
 
 import (
@@ -32,6 +32,8 @@ type Limiter struct {
 
 	Units uint32
 	Slots int // of each key
+	// Meters are the limits of each key's meters, by name. Other meters are counted and not limited.
+	Meters map[string]uint32
 	// Wait is the RetryAfter of denials. The units do not come back after it.
 	Wait time.Duration
 	// Deny, if set, is the reason why everything is denied.
@@ -48,12 +50,15 @@ type Limiter struct {
 	Return func(key string, units uint32)
 	// IgnoresCosts says that releases settle no costs, as those of older nodes.
 	IgnoresCosts bool
+	// IgnoresMeters says that calls are answered as if they named no meters, as by older nodes.
+	IgnoresMeters bool
 
 	listener *bufconn.Listener // nil in a Cluster
 
 	mu     sync.Mutex // guards the rest
 	used   uint32
 	leases map[string]*lease // by id
+	meters map[meterID]meter
 	calls  []Call
 	before map[string]Hook // by method
 	after  map[string]Hook // by method
@@ -94,7 +99,7 @@ func Serve(opts ...grpc.ServerOption) (f *Limiter, stop func()) {
 func newLimiter() *Limiter {
 	return &Limiter{
 		Units: 10, Slots: 2, Wait: 42_500 * time.Millisecond,
-		leases: map[string]*lease{}, before: map[string]Hook{}, after: map[string]Hook{},
+		leases: map[string]*lease{}, meters: map[meterID]meter{}, before: map[string]Hook{}, after: map[string]Hook{},
 	}
 }
 
@@ -178,12 +183,18 @@ func (f *Limiter) runBefore(ctx context.Context, method string, req proto.Messag
 	return before(ctx, req)
 }
 
-// decideLocked decides about a request of this cost, and counts it if it is allowed.
-func (f *Limiter) decideLocked(cost uint32) *sluicev1.Decision {
+// decideLocked decides about the cost of a request, and counts it if it is allowed. It leaves the meters to the caller.
+func (f *Limiter) decideLocked(req *sluicev1.CheckRequest) *sluicev1.Decision {
+	if f.Decide != nil {
+		return f.Decide(req)
+	}
+	cost := costOf(req)
 	d := &sluicev1.Decision{Limit: f.Units, Remaining: f.Units - f.used, Exactness: sluicev1.Exactness_EXACTNESS_EXACT}
 	switch {
 	case f.Deny != 0:
 		d.Reason = f.Deny
+	case cost == 0 && len(f.known(req.GetMeters())) > 0:
+		d.Allowed = true
 	case cost > f.Units:
 		d.Reason = sluicev1.Reason_REASON_COST_EXCEEDS_LIMIT
 	case max(cost, 1) > d.Remaining:
@@ -206,15 +217,8 @@ func (f *Limiter) Check(_ context.Context, req *sluicev1.CheckRequest) (*sluicev
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	cost := uint32(1)
-	if req.Cost != nil {
-		cost = *req.Cost
-	}
-	if f.Decide != nil {
-		return &sluicev1.CheckResponse{Decision: f.Decide(req)}, nil
-	}
-	d := f.decideLocked(cost)
-	if req.GetExplain() {
+	d := f.decideLocked(req)
+	if req.GetExplain() && f.Decide == nil {
 		// The most windows that a tier can have, all alike.
 		for range 4 {
 			d.Windows = append(d.Windows, &sluicev1.WindowState{
@@ -223,6 +227,7 @@ func (f *Limiter) Check(_ context.Context, req *sluicev1.CheckRequest) (*sluicev
 			})
 		}
 	}
+	f.addMetersLocked(req, d, d.GetAllowed())
 	return &sluicev1.CheckResponse{Decision: d}, nil
 }
 

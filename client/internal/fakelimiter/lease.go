@@ -20,8 +20,9 @@ type lease struct {
 	key, run string
 	limit    uint32 // of the key's runs
 	expires  time.Time
-	units    uint32 // that it took
-	slotless bool   // it is a reservation
+	units    uint32            // that it took
+	meters   map[string]uint32 // that it reserved
+	slotless bool              // it is a reservation
 
 	organization bool // key is the name of an organization, and not an API key of the same name
 }
@@ -87,6 +88,10 @@ func (f *Limiter) Acquire(_ context.Context, req *sluicev1.AcquireRequest) (*slu
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
+	if req.RequestCost == nil && len(f.known(req.GetMeters())) > 0 {
+		req = proto.CloneOf(req)
+		req.RequestCost = proto.Uint32(0) // which means the same beside meters
+	}
 	live := f.liveOfLocked(req.GetKey())
 	organization := req.GetTier() == "@organization"
 	maps.DeleteFunc(live, func(_ string, l *lease) bool {
@@ -110,12 +115,13 @@ func (f *Limiter) Acquire(_ context.Context, req *sluicev1.AcquireRequest) (*slu
 		inUse = 0
 	}
 	res := grant(req, inUse)
+	f.addMetersToRunLocked(req, res)
 	if res.GetGranted() {
 		res.LeaseId, res.ExpiresInMs = rand.Text(), req.GetTtlMs()
 		f.leases[res.GetLeaseId()] = &lease{
 			key: req.GetKey(), run: req.GetRunId(), attempt: req.GetAttempt(), limit: res.GetLimit(),
 			expires: time.Now().Add(time.Duration(req.GetTtlMs()) * time.Millisecond),
-			units:   req.GetRequestCost(), slotless: req.GetWithoutSlot(), organization: organization,
+			units:   req.GetRequestCost(), meters: f.known(req.GetMeters()), slotless: req.GetWithoutSlot(), organization: organization,
 		}
 	}
 	return res, nil
@@ -133,7 +139,7 @@ func (f *Limiter) grantLocked(req *sluicev1.AcquireRequest, inUse int) *sluicev1
 		return res
 	}
 	if req.RequestCost != nil || f.Deny != 0 {
-		d := f.decideUnitsLocked(req, req.GetRequestCost())
+		d := f.decideLocked(checkOf(req, req.GetRequestCost()))
 		res.Decision = d
 		if !d.Allowed {
 			res.Reason, res.RetryAfterMs = d.Reason, d.RetryAfterMs
@@ -144,22 +150,17 @@ func (f *Limiter) grantLocked(req *sluicev1.AcquireRequest, inUse int) *sluicev1
 	return res
 }
 
-// decideUnitsLocked decides whether a run gets cost units, and counts them if so.
-func (f *Limiter) decideUnitsLocked(req *sluicev1.AcquireRequest, cost uint32) *sluicev1.Decision {
-	if f.Decide != nil {
-		return f.Decide(&sluicev1.CheckRequest{Key: req.GetKey(), Tier: req.GetTier(), Cost: &cost})
-	}
-	return f.decideLocked(cost)
-}
-
 // peekLocked returns the decision about units for a run that has its slot already, which takes none. It returns nil if
 // req does not ask for units.
 func (f *Limiter) peekLocked(req *sluicev1.AcquireRequest) *sluicev1.Decision {
 	if req.RequestCost == nil {
 		return nil
 	}
-	d := f.decideUnitsLocked(req, 0)
-	d.Allowed, d.Reason, d.RetryAfterMs = true, 0, nil
+	peek := checkOf(req, 0)
+	peek.Meters = zeroed(peek.GetMeters())
+	d := f.decideLocked(peek)
+	f.addMetersLocked(peek, d, false)
+	d.Allowed, d.Reason, d.RetryAfterMs, d.DeniedBy = true, 0, nil, ""
 	return d
 }
 
@@ -186,7 +187,7 @@ func (f *Limiter) Renew(_ context.Context, req *sluicev1.RenewRequest) (*sluicev
 	return res, nil
 }
 
-// Release frees the slot of a lease, and settles its cost if one is given. It succeeds also if the lease has ended.
+// Release frees the slot of a lease, and settles its cost and meters if they are given. It succeeds also if the lease has ended.
 func (f *Limiter) Release(_ context.Context, req *sluicev1.ReleaseRequest) (*sluicev1.ReleaseResponse, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -196,7 +197,13 @@ func (f *Limiter) Release(_ context.Context, req *sluicev1.ReleaseRequest) (*slu
 	if settled {
 		f.returnLocked(l.key, l.units-req.GetCost()) // which wraps around if it cost more
 	}
-	return &sluicev1.ReleaseResponse{Released: held, Settled: settled}, nil
+	metersSettled := held && len(f.known(req.GetMeters())) > 0
+	if metersSettled {
+		for name, units := range req.GetMeters() {
+			f.countMeterLocked(l.key, name, units-l.meters[name])
+		}
+	}
+	return &sluicev1.ReleaseResponse{Released: held, Settled: settled, MetersSettled: metersSettled}, nil
 }
 
 // Renewals returns the times at which renewals of the lease with this id have arrived.

@@ -27,12 +27,12 @@ func (f *Limiter) CheckAll(ctx context.Context, req *sluicev1.CheckAllRequest) (
 	var waits allWaits
 	for i, d := range res.GetDecisions() {
 		if check := req.GetChecks()[i]; d.GetAllowed() {
-			cost := uint32(1)
-			if check.Cost != nil {
-				cost = check.GetCost()
+			f.returnLocked(check.GetKey(), costOf(check))
+			d.Remaining += costOf(check)
+			for name, m := range d.GetMeters() {
+				f.countMeterLocked(check.GetKey(), name, -check.GetMeters()[name])
+				m.Remaining = min(m.GetRemaining()+check.GetMeters()[name], m.GetLimit())
 			}
-			f.returnLocked(check.GetKey(), cost)
-			d.Remaining += cost
 		} else {
 			waits.add(d.RetryAfterMs)
 		}
@@ -56,13 +56,13 @@ func (f *Limiter) AcquireAll(ctx context.Context, req *sluicev1.AcquireAllReques
 		return res, nil
 	}
 	var waits allWaits
-	for _, one := range res.GetResults() {
+	for i, one := range res.GetResults() {
 		if !one.GetGranted() {
 			waits.add(one.RetryAfterMs)
 			continue
 		}
 		if !one.GetJoined() {
-			_, _ = f.Release(ctx, &sluicev1.ReleaseRequest{LeaseId: one.GetLeaseId(), Cost: proto.Uint32(0)})
+			_, _ = f.Release(ctx, &sluicev1.ReleaseRequest{LeaseId: one.GetLeaseId(), Cost: proto.Uint32(0), Meters: zeroed(req.GetRuns()[i].GetMeters())})
 		}
 		one.LeaseId = ""
 	}

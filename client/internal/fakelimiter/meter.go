@@ -1,0 +1,192 @@
+package fakelimiter
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/overten/sluice/limiter/contract"
+	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
+)
+
+// A meterID names one meter of one key.
+type meterID struct{ key, name string }
+
+// A meter is what was counted of one meter of one key.
+type meter struct {
+	limit uint32 // that LimitMeter has set; 0: that of Limiter.Meters
+	used  uint32
+}
+
+// LimitMeter gives one key a limit of its own for a meter, and forgets what the key has used of it.
+func (f *Limiter) LimitMeter(key, name string, units uint32) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.meters[meterID{key, name}] = meter{limit: units}
+}
+
+// UnlimitMeters takes back each LimitMeter of key. What the key has used stays counted.
+func (f *Limiter) UnlimitMeters(key string) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	for id, m := range f.meters {
+		if id.key == key {
+			f.meters[id] = meter{used: m.used}
+		}
+	}
+}
+
+// MeterUsed returns how many units of a meter are counted for key, reserved ones too, whether it has a limit or not.
+func (f *Limiter) MeterUsed(key, name string) uint32 {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.meters[meterID{key, name}].used
+}
+
+// countMeterLocked counts units of a meter. To give n units back, pass -n modulo 2³².
+func (f *Limiter) countMeterLocked(key, name string, units uint32) {
+	m := f.meters[meterID{key, name}]
+	m.used += units
+	f.meters[meterID{key, name}] = m
+}
+
+// known returns the meters of a request that the limiter sees: none if it stands for an older node.
+func (f *Limiter) known(meters map[string]uint32) map[string]uint32 {
+	if f.IgnoresMeters {
+		return nil
+	}
+	return meters
+}
+
+// addMetersLocked adds the meters of req to d, the decision of the windows about it. counted says that the windows have
+// counted req. Then the meters count it too; or one of them denies it, and the windows get their units back.
+func (f *Limiter) addMetersLocked(req *sluicev1.CheckRequest, d *sluicev1.Decision, counted bool) {
+	meters := f.known(req.GetMeters())
+	if len(meters) == 0 {
+		return
+	}
+	d.Meters = map[string]*sluicev1.MeterState{}
+	if isLimit(d.GetReason()) {
+		d.DeniedBy = contract.Requests
+	}
+	refused := !d.GetAllowed() && d.GetDeniedBy() == "" && d.GetReason() != sluicev1.Reason_REASON_CONCURRENCY_LIMITED
+	for _, name := range slices.Sorted(maps.Keys(meters)) {
+		m := new(sluicev1.MeterState)
+		if !refused {
+			m = f.meterStateLocked(req.GetKey(), name, meters[name])
+		}
+		d.Meters[name] = m
+		longer := d.RetryAfterMs != nil && (m.RetryAfterMs == nil || m.GetRetryAfterMs() > d.GetRetryAfterMs())
+		if m.GetReason() != 0 && (d.GetDeniedBy() == "" || longer) {
+			d.Allowed, d.Reason, d.RetryAfterMs, d.DeniedBy = false, m.GetReason(), m.RetryAfterMs, name
+		}
+	}
+	switch {
+	case counted && d.GetAllowed():
+		for name, units := range meters {
+			f.countMeterLocked(req.GetKey(), name, units)
+			if m := d.Meters[name]; m.GetLimit() > 0 && units > 0 {
+				m.Remaining, m.ResetAfterMs = m.GetRemaining()-units, minute
+			}
+		}
+	case counted:
+		f.returnLocked(req.GetKey(), costOf(req))
+		if d.Remaining = min(d.GetRemaining()+costOf(req), d.GetLimit()); d.GetRemaining() == d.GetLimit() {
+			d.ResetAfterMs = 0
+		}
+	}
+	if req.GetExplain() || d.GetDeniedBy() != "" {
+		f.explainLocked(req.GetKey(), d)
+	}
+}
+
+// isLimit reports whether a window denies for this reason.
+func isLimit(r sluicev1.Reason) bool {
+	return r == sluicev1.Reason_REASON_RATE_LIMITED || r == sluicev1.Reason_REASON_COST_EXCEEDS_LIMIT
+}
+
+// minute is the period of all windows, in milliseconds.
+const minute = 60_000
+
+// meterStateLocked returns what a meter of key says about so many units. It counts nothing.
+func (f *Limiter) meterStateLocked(key, name string, units uint32) *sluicev1.MeterState {
+	m := f.meters[meterID{key, name}]
+	limit := cmp.Or(m.limit, f.Meters[name])
+	s := &sluicev1.MeterState{Limit: limit, Remaining: limit - min(m.used, limit)}
+	if s.GetRemaining() < limit {
+		s.ResetAfterMs = minute
+	}
+	switch {
+	case limit == 0 || max(units, 1) <= s.GetRemaining():
+		return s
+	case units > limit:
+		s.Reason = sluicev1.Reason_REASON_COST_EXCEEDS_LIMIT
+	default:
+		ms := uint32(f.Wait.Milliseconds())
+		s.Reason, s.ResetAfterMs, s.RetryAfterMs = sluicev1.Reason_REASON_RATE_LIMITED, ms, proto.Uint32(ms)
+	}
+	for _, l := range f.liveOfLocked(key) {
+		s.Reserved += l.meters[name]
+	}
+	return s
+}
+
+// explainLocked gives d one window unless it has some, and each of its meters that has a limit.
+func (f *Limiter) explainLocked(key string, d *sluicev1.Decision) {
+	if len(d.GetWindows()) == 0 && d.GetLimit() > 0 {
+		d.Windows = []*sluicev1.WindowState{{
+			Limit: d.GetLimit(), PerMs: minute, Used: d.GetLimit() - d.GetRemaining(), Remaining: d.GetRemaining(), ResetAfterMs: d.GetResetAfterMs(),
+		}}
+		if d.GetDeniedBy() == contract.Requests {
+			d.Windows[0].RetryAfterMs = d.RetryAfterMs
+		}
+	}
+	for name, m := range d.GetMeters() {
+		if m.GetLimit() > 0 {
+			m.Windows = []*sluicev1.WindowState{{
+				Limit: m.GetLimit(), PerMs: minute, Used: f.meters[meterID{key, name}].used, Remaining: m.GetRemaining(),
+				ResetAfterMs: m.GetResetAfterMs(), RetryAfterMs: m.RetryAfterMs,
+			}}
+		}
+	}
+}
+
+// addMetersToRunLocked adds the meters of req to res, the answer about its slot and its units, as addMetersLocked does.
+func (f *Limiter) addMetersToRunLocked(req *sluicev1.AcquireRequest, res *sluicev1.AcquireResponse) {
+	d := res.GetDecision()
+	if d == nil {
+		return
+	}
+	f.addMetersLocked(checkOf(req, req.GetRequestCost()), d, res.GetGranted())
+	if d.GetDeniedBy() == "" {
+		return
+	}
+	if res.GetGranted() {
+		res.Granted, res.InUse = false, res.GetInUse()-1
+	}
+	res.Reason, res.RetryAfterMs = d.GetReason(), d.RetryAfterMs
+}
+
+// checkOf returns the check for cost units and the meters of a run.
+func checkOf(req *sluicev1.AcquireRequest, cost uint32) *sluicev1.CheckRequest {
+	return &sluicev1.CheckRequest{Key: req.GetKey(), Tier: req.GetTier(), Cost: &cost, Meters: req.GetMeters()}
+}
+
+// costOf returns the units that a check takes of the windows: 1 if it does not say.
+func costOf(req *sluicev1.CheckRequest) uint32 {
+	if req.Cost == nil {
+		return 1
+	}
+	return req.GetCost()
+}
+
+// zeroed returns the same meters with 0 units each.
+func zeroed(meters map[string]uint32) map[string]uint32 {
+	none := map[string]uint32{}
+	for name := range meters {
+		none[name] = 0
+	}
+	return none
+}

@@ -1,0 +1,211 @@
+package client
+
+import (
+	"fmt"
+	"iter"
+	"maps"
+	"math"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"google.golang.org/grpc/codes"
+
+	"github.com/overten/sluice/limiter/contract"
+	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
+)
+
+// Meters says how many units a request takes of its key's meters, the counts that a key has beside that of its requests.
+//
+//	client.Meter("tokens", 2000).And(client.Meter("search", 1))
+//
+// A request may name 8 meters. It takes its cost and all of them, or nothing. A tier that lacks a meter does not limit
+// it; a name that neither the policy nor the request's Limits have is an error of the call. Meters may be compared by ==.
+// The zero value names none.
+type Meters struct {
+	text string // sorted by name: "search=1;tokens=2000"
+}
+
+// maxUnits is the most that a request can take of a meter.
+const maxUnits = 1_000_000_000
+
+// Meter returns so many units, up to 1,000,000,000, of one meter. With 0 the meter must have room for one unit, and
+// nothing is taken. A name is a small letter, followed by up to 31 small letters, digits and hyphens. Any other name
+// makes the call fail.
+func Meter(name string, units uint32) Meters {
+	return Meters{safeMeterName(name) + "=" + strconv.FormatUint(uint64(units), 10)}
+}
+
+// safeMeterName returns name, or a question mark if it is not spelled as a meter's. So a wrong name cannot pass for
+// several meters, and a key in the wrong place is not logged.
+func safeMeterName(name string) string {
+	if name != contract.Requests && contract.CheckMeterName(name) != nil {
+		return "?"
+	}
+	return name
+}
+
+// MetersOf returns the meters of a map from names to units, each as [Meter] does.
+func MetersOf(units map[string]uint32) Meters {
+	if len(units) == 0 {
+		return Meters{}
+	}
+	parts := make([]string, 0, len(units))
+	for _, name := range slices.Sorted(maps.Keys(units)) {
+		parts = append(parts, Meter(name, units[name]).text)
+	}
+	return Meters{strings.Join(parts, ";")}
+}
+
+// And returns the meters of both. If both name a meter, their units are added.
+func (m Meters) And(other Meters) Meters {
+	return m.merge(other, func(a, b uint32) uint32 { return a + min(b, math.MaxUint32-a) })
+}
+
+// merge returns the meters of both. The units of each meter of other are what combine returns for those of m, or 0, and
+// those of other.
+func (m Meters) merge(other Meters, combine func(a, b uint32) uint32) Meters {
+	if m.isNone() || other.isNone() {
+		return Meters{m.text + other.text}
+	}
+	all := m.proto()
+	for name, units := range other.All() {
+		all[name] = combine(all[name], units)
+	}
+	return MetersOf(all)
+}
+
+// All returns the name and the units of each meter, in alphabetical order.
+func (m Meters) All() iter.Seq2[string, uint32] {
+	return func(yield func(string, uint32) bool) {
+		for rest := m.text; rest != ""; {
+			var name, number string
+			name, rest, _ = strings.Cut(rest, "=")
+			number, rest, _ = strings.Cut(rest, ";")
+			units, _ := strconv.ParseUint(number, 10, 32)
+			if !yield(name, uint32(units)) {
+				return
+			}
+		}
+	}
+}
+
+// String returns the meters as text, such as "search=1;tokens=2000", or "" for the zero value.
+func (m Meters) String() string { return m.text }
+
+// MarshalText returns what String does.
+func (m Meters) MarshalText() ([]byte, error) { return []byte(m.text), nil }
+
+// UnmarshalText reads what String returns.
+func (m *Meters) UnmarshalText(text []byte) error {
+	if len(text) == 0 {
+		*m = Meters{}
+		return nil
+	}
+	_, units, err := contract.ParseCost("1;" + string(text))
+	if err != nil {
+		return fmt.Errorf("client: meters are written as search=1;tokens=2000: %w", err)
+	}
+	*m = MetersOf(units)
+	return nil
+}
+
+func (m Meters) isNone() bool { return m.text == "" }
+
+// proto returns the meters as messages have them, in a new map, or nil if there are none.
+func (m Meters) proto() map[string]uint32 {
+	if m.isNone() {
+		return nil
+	}
+	return maps.Collect(m.All())
+}
+
+// validate returns an error if no limiter takes these meters, else nil.
+func (m Meters) validate() *Error {
+	n := 0
+	for name, units := range m.All() {
+		if err := contract.CheckMeterName(name); err != nil {
+			return errField(contract.InvalidRequest, "/meters", err.Error())
+		}
+		if units > maxUnits {
+			return errField(contract.ValidationError, "/meters", fmt.Sprintf("has %d units of a meter, may have %d", units, maxUnits))
+		}
+		n++
+	}
+	if n > contract.MaxMeters {
+		return errField(contract.ValidationError, "/meters", fmt.Sprintf("names %d meters, may name %d", n, contract.MaxMeters))
+	}
+	return nil
+}
+
+// unused returns the meters that a message names with 0 units each: a release with them gives back all that was reserved.
+func unused(reserved map[string]uint32) (m Meters) {
+	for name := range reserved {
+		m = m.And(Meter(name, 0))
+	}
+	return m
+}
+
+// checkAnswer returns an error if a request named m, and d, the decision about it, has no meters: an older node has
+// ignored them. The error is ErrUndecided (errors.Is). counted says whether that node has taken units or a slot.
+func (m Meters) checkAnswer(d *Decision, counted bool) *Error {
+	if m.isNone() || len(d.Meters) > 0 {
+		return nil
+	}
+	return &Error{
+		Code: contract.ServiceUnavailable, GRPC: codes.Unavailable, sent: counted,
+		Message: "a node of an older version has answered, which does not know meters: upgrade all nodes",
+	}
+}
+
+// A MeterState is one meter of a key, after a request that named it. If the meter has several windows, the numbers are
+// those of the window that leaves the fewest units.
+type MeterState struct {
+	Limit      uint32        // units that may pass in a period; 0: the tier does not limit this meter, and all else is zero
+	Remaining  uint32        // units that the meter would let pass now
+	Reset      time.Duration // how long until Remaining grows; if the meter denies, until the request would pass
+	RetryAfter time.Duration // how long this meter alone makes the request wait; 0: not at all, or no wait helps
+	Reason     Reason        // why this meter denies the request; NotDenied if it does not
+	Reserved   uint32        // if it denies: units that leases have not settled yet, and may give back before RetryAfter
+	Windows    []WindowState // each window's own numbers, if the Decision has its Windows
+}
+
+// readMeters returns the meters of a decision, or nil if it has none. Those that come on a stream are read by
+// MeterState.parse: a new field must be added there too.
+func readMeters(meters map[string]*sluicev1.MeterState) map[string]MeterState {
+	if len(meters) == 0 {
+		return nil
+	}
+	out := make(map[string]MeterState, len(meters))
+	for name, m := range meters {
+		out[name] = MeterState{
+			Limit: m.GetLimit(), Remaining: m.GetRemaining(), Reset: millis(m.GetResetAfterMs()), RetryAfter: millis(m.GetRetryAfterMs()),
+			Reason: Reason(m.GetReason()), Reserved: m.GetReserved(), Windows: readWindows(m.GetWindows()),
+		}
+	}
+	return out
+}
+
+// standing returns what m is compared by.
+func (m MeterState) standing() standing {
+	if m.Limit == 0 {
+		return standing{allowed: true, remaining: math.MaxUint32}
+	}
+	allowed := m.Reason == NotDenied
+	return standing{allowed, !allowed && m.RetryAfter <= 0, m.RetryAfter, m.Remaining, m.Reset}
+}
+
+// addTighter adds each of meters to tightest, unless that has a tighter one of the same name. It returns tightest, which
+// it makes if it is nil and there are meters.
+func addTighter(tightest, meters map[string]MeterState) map[string]MeterState {
+	if tightest == nil {
+		return maps.Clone(meters)
+	}
+	for name, m := range meters {
+		if old, ok := tightest[name]; !ok || m.standing().isTighterThan(old.standing()) {
+			tightest[name] = m
+		}
+	}
+	return tightest
+}
