@@ -201,6 +201,7 @@ func (b *batch) read(i int, r *sluicev1.CheckResult) (Decision, *Error) {
 		out := readDecision(d)
 		if e := b.checks[i].Meters.checkAnswer(&out, out.Allowed); e != nil {
 			b.client.denials.noteCounted(b.checks[i].Key, b.asked)
+			b.client.noteOutcome(b.ctx, b.asked, e)
 			return Decision{}, e
 		}
 		b.client.denials.noteDecision(&b.checks[i], &out, b.asked)

@@ -32,6 +32,12 @@
 // [Client.Ready] at the start of the process: it finds a wrong address, token or TLS setting, which would otherwise
 // look like an outage.
 //
+// # Meters
+//
+// A tier may have further counts, such as tokens. A request names what it takes of them by [Meters], and passes only if
+// all have room; [Decision].DeniedBy says which has not. If the amount is known at the end, reserve an estimate by
+// [Client.Acquire], and say what was used by [Lease.SettleMeters].
+//
 // # Runs
 //
 // A tier may also limit how many requests of a key are worked on at the same time. Such a request is a run, and holds

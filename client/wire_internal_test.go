@@ -45,6 +45,24 @@ func TestStreamRequestIsProtobuf(t *testing.T) {
 	})
 }
 
+func TestCheckWithoutMetersAllocatesNothing(t *testing.T) {
+	answer, err := proto.Marshal(&sluicev1.Decision{Allowed: true, Limit: 600, Remaining: 599, Exactness: sluicev1.Exactness_EXACTNESS_EXACT})
+	if err != nil {
+		t.Fatal(err)
+	}
+	check, b, cache := streamCheck{CheckRequest: CheckRequest{Key: "k", Limits: PerMinute(600).Runs(1)}}, make([]byte, 0, 100), newDenials()
+	allocs := testing.AllocsPerRun(10, func() {
+		var d Decision
+		if check.validate() != nil || len(check.append(b)) != check.size() || !d.parse(answer) || check.Meters.checkAnswer(&d, true) != nil {
+			t.Errorf("%v is not sent or not read", check)
+		}
+		cache.noteDecision(&check.CheckRequest, &d, time.Now())
+	})
+	if allocs != 0 {
+		t.Errorf("%v allocations", allocs)
+	}
+}
+
 // FuzzStreamResponse compares what is read by hand with what protobuf reads. Both must refuse the same bytes.
 func FuzzStreamResponse(f *testing.F) {
 	st, err := status.New(codes.Unavailable, "/checks/3/key: no").WithDetails(&errdetails.RetryInfo{RetryDelay: durationpb.New(time.Second)})
