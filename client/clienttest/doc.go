@@ -15,11 +15,12 @@
 //
 // Everything is allowed until the test says otherwise:
 //
-//   - [Limiter.Deny] and [Limiter.Refuse] deny everything of a key. [Limiter.Limit] and [Limiter.LimitRuns] count, and
-//     deny what is above the limit. [Limiter.Allow] takes all of that back.
+//   - [Limiter.Deny] and [Limiter.Refuse] deny everything of a key. [Limiter.Limit], [Limiter.LimitMeter] and
+//     [Limiter.LimitRuns] count, and deny what is above the limit. [Limiter.Allow] takes all of that back.
 //   - [Limiter.Lose] ends the lease of a run, and [Limiter.LoseRuns] those of all runs of a key.
 //   - [Limiter.SetDown] begins and ends an outage, and [Limiter.SetDelay] makes answers slow.
-//   - [Limiter.Requests] returns what clients have asked about, and [Limiter.Runs] the runs that have a slot.
+//   - [Limiter.Requests] returns what clients have asked about, [Limiter.Runs] the runs that have a slot, and
+//     [Limiter.MeterUsed] what is counted of a meter.
 //
 // As long as nothing is limited, each answer has the numbers of a key's first request in its tier: of 10 units a minute
 // and 2 runs for free, 60 and 10 for pro, 600 and 50 for enterprise. Other tiers have those of free.

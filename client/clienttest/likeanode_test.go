@@ -26,6 +26,8 @@ tiers:
   free:       {windows: [{limit: 10}], concurrent: 2}
   pro:        {windows: [{limit: 60}], concurrent: 10}
   enterprise: {windows: [{limit: 600}], concurrent: 50}
+  metered:    {windows: [{limit: 10}], concurrent: 2, meters: {tokens: [{limit: 1000}], search: [{limit: 2}]}}
+call_limits: {}
 default_tier: free
 keys:
 `

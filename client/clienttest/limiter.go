@@ -16,6 +16,7 @@ import (
 
 	"github.com/overten/sluice/client"
 	"github.com/overten/sluice/client/internal/fakelimiter"
+	"github.com/overten/sluice/limiter/contract"
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
 )
 
@@ -47,6 +48,7 @@ func New(t testing.TB) *Limiter {
 	t.Helper()
 	l := &Limiter{t: t, fake: fakelimiter.Start(t), keys: map[string]*rules{}}
 	l.fake.Decide, l.fake.Grant, l.fake.Return = l.decide, l.grant, l.giveBack
+	l.fake.Wait = time.Minute                                           // of meters
 	l.fake.Before("CheckStream", fakelimiter.Fail(codes.Unimplemented)) // so that no check waits for others
 	for _, method := range []string{"Check", "batched", "CheckAll", "Acquire", "AcquireAll"} {
 		l.fake.Before(method, l.receive)
@@ -95,10 +97,11 @@ func (l *Limiter) Client(opts ...client.Option) *client.Client {
 	return c
 }
 
-// Allow allows all requests and runs of key again: it takes back Deny, Refuse, Limit and LimitRuns.
+// Allow allows all requests and runs of key again: it takes back Deny, Refuse, Limit, LimitMeter and LimitRuns.
 func (l *Limiter) Allow(key string) {
 	l.t.Helper()
 	l.change(key, func(r *rules) { *r = rules{} })
+	l.fake.UnlimitMeters(key)
 }
 
 // Deny denies all requests and runs of key, because of its rate, until Allow is called. Each denial has this wait as
@@ -135,6 +138,25 @@ func (l *Limiter) Limit(key string, units uint32) {
 	}
 	l.change(key, func(r *rules) { r.units, r.counted = &units, 0 })
 }
+
+// LimitMeter lets this many units of a meter of key pass from now on, at least 1, as Limit does for the cost. Without it
+// a meter of any name has no limit.
+func (l *Limiter) LimitMeter(key, meter string, units uint32) {
+	l.t.Helper()
+	switch err := contract.CheckMeterName(meter); {
+	case err != nil:
+		l.t.Errorf("clienttest: %v", err)
+	case units == 0:
+		l.t.Error("clienttest: a limit is at least 1 unit; Deny denies everything")
+	default:
+		l.change(key, func(*rules) {}) // for logUnusedKeys
+		l.fake.LimitMeter(key, meter, units)
+	}
+}
+
+// MeterUsed returns how many units of a meter are counted for key since the test began, or since LimitMeter: what
+// requests took, what leases have reserved, and for those that are settled what they really used.
+func (l *Limiter) MeterUsed(key, meter string) uint32 { return l.fake.MeterUsed(key, meter) }
 
 // LimitRuns lets key have this many runs at the same time. 0: its tier allows no runs.
 func (l *Limiter) LimitRuns(key string, runs uint32) {
@@ -240,6 +262,7 @@ type Request struct {
 	RunID     string // empty: it is not a run
 	TaskID    string // of a run
 	RequestID string // see client.WithRequestID; empty: there was none
+	Meters    client.Meters
 }
 
 // Requests returns all requests and runs about which clients have asked so far, in order, whatever the answer was.
@@ -275,9 +298,11 @@ func (l *Limiter) receive(ctx context.Context, req proto.Message) error {
 func requestsIn(message proto.Message) (all []Request) {
 	switch m := message.(type) {
 	case *sluicev1.CheckRequest:
-		return []Request{{Key: m.GetKey(), Tier: m.GetTier(), Cost: costOf(m)}}
+		return []Request{{Key: m.GetKey(), Tier: m.GetTier(), Cost: costOf(m), Meters: client.MetersOf(m.GetMeters())}}
 	case *sluicev1.AcquireRequest:
-		return []Request{{Key: m.GetKey(), Tier: m.GetTier(), Cost: m.GetRequestCost(), RunID: m.GetRunId(), TaskID: m.GetTaskId()}}
+		return []Request{{
+			Key: m.GetKey(), Tier: m.GetTier(), Cost: m.GetRequestCost(), Meters: client.MetersOf(m.GetMeters()), RunID: m.GetRunId(), TaskID: m.GetTaskId(),
+		}}
 	case *sluicev1.CheckAllRequest:
 		for _, one := range m.GetChecks() {
 			all = append(all, requestsIn(one)...)

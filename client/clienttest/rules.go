@@ -30,9 +30,10 @@ func tierOf(name string) tier {
 	return tier{10, 2}
 }
 
-// tierOfLimits returns the tier for limits such as 60/1m,1000/1h;5.
+// tierOfLimits returns the tier for limits such as 60/1m,1000/1h;5, which meters may follow.
 func tierOfLimits(limits string) tier {
 	windows, runs, _ := strings.Cut(limits, ";")
+	runs, _, _ = strings.Cut(runs, ";")
 	number := func(s string) uint32 {
 		n, _ := strconv.ParseUint(s, 10, 32)
 		return uint32(n)
@@ -76,7 +77,7 @@ func (r *rules) decide(req *sluicev1.CheckRequest, noSlot bool) *sluicev1.Decisi
 		refuse(d, r.reason, r.wait)
 	case r.units != nil && cost > limit:
 		refuse(d, client.CostExceedsLimit, 0)
-	case r.units != nil && max(cost, 1) > left:
+	case r.units != nil && max(cost, 1) > left && (cost > 0 || len(req.GetMeters()) == 0):
 		refuse(d, client.RateLimited, time.Minute)
 	case noSlot:
 		refuse(d, client.ConcurrencyLimited, 0)
@@ -118,7 +119,7 @@ func (r *rules) grant(req *sluicev1.AcquireRequest, inUse uint32) *sluicev1.Acqu
 	}
 	noSlot := inUse >= res.GetLimit() && !req.GetWithoutSlot()
 	if req.RequestCost != nil || r.reason != client.NotDenied {
-		d := r.decide(&sluicev1.CheckRequest{Tier: req.GetTier(), Cost: proto.Uint32(req.GetRequestCost())}, noSlot)
+		d := r.decide(&sluicev1.CheckRequest{Tier: req.GetTier(), Cost: proto.Uint32(req.GetRequestCost()), Meters: req.GetMeters()}, noSlot)
 		if req.RequestCost != nil {
 			res.Decision = d
 		}
