@@ -1,11 +1,12 @@
 package httplimit
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"net/http"
 	"slices"
-	"sync/atomic"
+	"sync"
 
 	"github.com/overten/sluice/client"
 )
@@ -19,7 +20,39 @@ type severalKeysLimiter interface {
 // errOneKey says that Config.Also needs another limiter.
 var errOneKey = errors.New("httplimit: Config.Also needs a limiter with the methods CheckAll and AcquireAll, as *client.Client has them")
 
-type costContextKey struct{}
+// A settlement is what a handler says about the real cost of a request that holds a lease.
+type settlement struct {
+	outer    context.Context // of the request as the middleware got it, which has the settlement of an outer one
+	reserved client.Meters
+
+	mu   sync.Mutex // guards the rest
+	cost *uint32    // nil: not said
+	used map[string]uint32
+}
+
+type settlementContextKey struct{}
+
+// settlementOf returns the settlement of the innermost middleware that holds a lease for the request of ctx, or nil.
+func settlementOf(ctx context.Context) *settlement {
+	s, _ := ctx.Value(settlementContextKey{}).(*settlement)
+	return s
+}
+
+func (s *settlement) setMeter(name string, units uint32) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.used == nil {
+		s.used = map[string]uint32{}
+	}
+	s.used[name] = min(units, maxCost)
+}
+
+// said returns what the handler has said so far.
+func (s *settlement) said() (cost *uint32, used client.Meters) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.cost, client.MetersOf(s.used)
+}
 
 // SetCost says what a request has really cost, in units. ctx is that of the request. If it is called more than once, the
 // last cost counts. The middleware settles the cost when the handler returns: what the request took too much is given
@@ -28,8 +61,10 @@ type costContextKey struct{}
 //
 // It works for runs and for requests that Config.Reserve selects. For others it does nothing: their cost is Config.Cost.
 func SetCost(ctx context.Context, units uint32) {
-	if cost, ok := ctx.Value(costContextKey{}).(*atomic.Pointer[uint32]); ok {
-		cost.Store(&units)
+	if s := settlementOf(ctx); s != nil {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		s.cost = client.Cost(min(units, maxCost))
 	}
 }
 
@@ -42,12 +77,14 @@ func (m *middleware) askAboutSeveral(r *http.Request, own client.CheckRequest, a
 		if checks[i].Cost == nil {
 			checks[i].Cost = own.Cost
 		}
+		checks[i].Meters = cmp.Or(checks[i].Meters, own.Meters)
 	}
 	if !run && !reserve {
 		d, err := limiter.CheckAll(r.Context(), checks...)
 		tightest := d.Tightest()
 		return answer{
-			allowed: d.Allowed, decided: d.Decided(), reason: tightest.Reason, retryAfter: d.RetryAfter, decision: tightest, further: also,
+			allowed: d.Allowed, decided: d.Decided(), reason: tightest.Reason, retryAfter: d.RetryAfter, decision: tightest,
+			meters: own.Meters, further: also,
 		}, err
 	}
 	id := m.runID(r, own.Key)
@@ -58,17 +95,11 @@ func (m *middleware) askAboutSeveral(r *http.Request, own client.CheckRequest, a
 	g, err := limiter.AcquireAll(r.Context(), runs...)
 	tightest := g.Tightest()
 	a := answer{
-		allowed: g.Granted, decided: g.Decided(), reason: tightest.Reason, retryAfter: g.RetryAfter, decision: tightest.Decision, further: also,
+		allowed: g.Granted, decided: g.Decided(), reason: tightest.Reason, retryAfter: g.RetryAfter, decision: tightest.Decision,
+		meters: own.Meters, further: also,
 	}
-	for i, one := range g.Each {
-		switch {
-		case i == 0:
-			a.lease = one.Lease
-		case also[i-1].Cost == nil:
-			a.sameCost.Each = append(a.sameCost.Each, one)
-		default:
-			a.ownCost.Each = append(a.ownCost.Each, one)
-		}
+	if len(g.Each) == len(runs) {
+		a.lease, a.held = g.Each[0].Lease, g.Each[1:]
 	}
 	return a, err
 }
@@ -76,16 +107,32 @@ func (m *middleware) askAboutSeveral(r *http.Request, own client.CheckRequest, a
 // acquisition returns the request for the lease of a run, or of a reservation. id names it.
 func (m *middleware) acquisition(of client.CheckRequest, id string, run bool) client.AcquireRequest {
 	return client.AcquireRequest{
-		Key: of.Key, Tier: of.Tier, Limits: of.Limits, RunID: id, NoJoin: true, TTL: m.RunTTL, RequestCost: of.Cost, WithoutSlot: !run,
+		Key: of.Key, Tier: of.Tier, Limits: of.Limits, RunID: id, NoJoin: true, TTL: m.RunTTL,
+		RequestCost: of.Cost, Meters: of.Meters, WithoutSlot: !run,
 	}
 }
 
-// giveUp ends what a request holds, when it was answered with status. cost is what the handler has said, or nil.
-func (a *answer) giveUp(ctx context.Context, status int, cost *uint32) error {
-	if cost == nil {
-		also := client.AllGrant{Each: append(a.sameCost.Each, a.ownCost.Each...)}
-		return errors.Join(Finish(ctx, a.lease, status), also.Release(ctx))
+// giveUp ends what a request holds, when it was answered with status, and settles what the handler has said in s.
+func (a *answer) giveUp(ctx context.Context, status int, s *settlement) error {
+	cost, used := s.said()
+	if cost == nil && used == (client.Meters{}) {
+		return errors.Join(Finish(ctx, a.lease, status), client.AllGrant{Each: a.held}.Release(ctx))
 	}
-	settled := client.AllGrant{Each: append(a.sameCost.Each, client.Grant{Lease: a.lease})}
-	return errors.Join(settled.Settle(ctx, *cost), a.ownCost.Release(ctx))
+	var both, onlyCost, onlyMeters, neither client.AllGrant // by what their keys have of the request
+	for i, one := range a.held {
+		group := &neither
+		switch sameCost, sameMeters := a.further[i].Cost == nil, a.further[i].Meters == (client.Meters{}); {
+		case sameCost && sameMeters:
+			group = &both
+		case sameCost:
+			group = &onlyCost
+		case sameMeters:
+			group = &onlyMeters
+		}
+		group.Each = append(group.Each, one)
+	}
+	both.Each = append(both.Each, client.Grant{Lease: a.lease})
+	return errors.Join(
+		both.SettleMeters(ctx, cost, used), onlyCost.SettleMeters(ctx, cost, client.Meters{}), onlyMeters.SettleMeters(ctx, nil, used), neither.Release(ctx),
+	)
 }

@@ -34,6 +34,12 @@
 //   - After a response with 202 the slot stays taken for a worker in another process, to which the handler gave the id
 //     of the lease ([LeaseFromContext]). If no worker attaches the lease, the slot comes free after [Config].RunTTL.
 //
+// # Meters
+//
+// [Config].Meters says what a request takes of its key's meters, such as tokens. For each that the tier limits, responses
+// have X-RateLimit-Limit-Tokens, X-RateLimit-Remaining-Tokens and X-RateLimit-Reset-Tokens, with the meter's name at the
+// end. The handler of a run, or of a request that [Config].Reserve selects, says by [SetMeter] what it really used.
+//
 // # In an outage
 //
 // If the limiter does not decide, the fail policy of the client counts: under client.FailOpen the request passes, under

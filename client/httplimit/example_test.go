@@ -28,22 +28,20 @@ func ExampleNew() {
 	log.Fatal(http.ListenAndServe("127.0.0.1:8080", limit(api)))
 }
 
-// Each key has a limit of its own for reports, beside that for all requests. Health checks have no key and no limit, so
-// they go around the middleware.
+// Each key has a limit of its own for reports, beside that for all requests: its tier has a meter of that name. Health checks
+// have no key and no limit, so they go around the middleware.
 func ExampleConfig_routes() {
 	limiter, err := client.New("127.0.0.1:7070")
 	if err != nil {
 		log.Fatal(err)
 	}
-	keyOf := httplimit.Bearer("sk_live_")
 	limit, err := httplimit.New(limiter, httplimit.Config{
-		Key: keyOf,
-		Also: func(r *http.Request) []client.CheckRequest {
+		Key: httplimit.Bearer("sk_live_"),
+		Meters: func(r *http.Request) client.Meters {
 			if r.URL.Path != "/reports" {
-				return nil
+				return client.Meters{}
 			}
-			key, _, _ := keyOf(r) // there is one: Also is called after Key
-			return []client.CheckRequest{{Key: key + "/reports", Tier: "reports"}}
+			return client.Meter("reports", 1)
 		},
 	})
 	if err != nil {

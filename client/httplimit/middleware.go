@@ -7,7 +7,6 @@ import (
 	"maps"
 	"net/http"
 	"strconv"
-	"sync/atomic"
 	"time"
 	"unicode/utf8"
 
@@ -54,15 +53,21 @@ type Config struct {
 	// takes 1.
 	Cost func(*http.Request) uint32
 
-	// Reserve reports whether the handler says by [SetCost] what a request has really cost, as a number of tokens that is
-	// known at its end. Until then such a request holds Cost units, and Cost should be what it costs at most. nil: none is.
+	// Meters returns how many units a request takes of its key's meters, such as client.Meter("search", 1). Beside meters a
+	// Cost of 0 leaves the tier's windows out. nil: none takes any.
+	Meters func(*http.Request) client.Meters
+
+	// Reserve reports whether the handler says by [SetCost] or [SetMeter] what a request has really cost, as a number of
+	// tokens that is known at its end. Until then such a request holds the units of Cost and Meters, which should be what it
+	// costs at most. nil: none is.
 	Reserve func(*http.Request) bool
 
 	// Also returns further keys whose limits a request must fit, such as that of the organization which its API key
 	// belongs to, or one for the route: the request passes and counts for all, or for none. A run takes a slot of each key,
 	// so the tier of each must allow runs. The slots of further keys come free when the handler returns, also if the run
-	// goes on. If a Cost is nil, it is that of the request, also after [SetCost]. Any other Cost stays as it is. Also is
-	// called if Key returned no error. nil: there are none.
+	// goes on. If a Cost is nil, it is that of the request, also after [SetCost]. Any other Cost stays as it is. In the
+	// same way a key without Meters has those of the request, also after [SetMeter]. Also is called if Key returned no
+	// error. nil: there are none.
 	Also func(*http.Request) []client.CheckRequest
 
 	// RunID returns a name for a run, unique within its key. Clients of the API may choose it, as by the header
@@ -177,10 +182,11 @@ func (m *middleware) answer(w *response, r *http.Request, next http.Handler, key
 	run := m.Run != nil && m.Run(r)
 	a, err := m.askLimiter(r, key, tier, run)
 	now := time.Now()
-	if limit := m.known.RateLimit(key, m.limit(tier), a.decision, now); !a.allowed || !showsTighter(w.Header(), limit, now) {
-		limit.Set(w.Header(), now)
+	h, limit := w.Header(), m.known.RateLimit(key, m.limit(tier), a.decision, now)
+	if !a.allowed || !showsTighter(h, contract.HeaderRemaining, contract.HeaderReset, limit, now) {
+		limit.Set(h, now)
 	}
-	w.keepHeaders()
+	w.keepHeaders(m.showMeters(h, key, &a, now))
 	switch {
 	case err == nil && !a.decided && hasEnded(r.Context(), now):
 		// The request's own deadline may have ended the call. If clients can choose that deadline, as by a header, they
@@ -204,14 +210,15 @@ func (m *middleware) answer(w *response, r *http.Request, next http.Handler, key
 }
 
 // showsTighter reports whether h has the numbers of an outer middleware that has less left than limit, or as much for longer.
-func showsTighter(h http.Header, limit contract.RateLimit, now time.Time) bool {
-	shown := h.Get(contract.HeaderRemaining)
+// remaining and reset are the names of the headers.
+func showsTighter(h http.Header, remaining, reset string, limit contract.RateLimit, now time.Time) bool {
+	shown := h.Get(remaining)
 	if shown == "" {
 		return false
 	}
 	left, err := strconv.ParseUint(shown, 10, 32)
-	reset, _ := strconv.ParseInt(h.Get(contract.HeaderReset), 10, 64)
-	return err == nil && (uint32(left) < limit.Remaining || uint32(left) == limit.Remaining && reset > limit.ResetUnix(now))
+	until, _ := strconv.ParseInt(h.Get(reset), 10, 64)
+	return err == nil && (uint32(left) < limit.Remaining || uint32(left) == limit.Remaining && until > limit.ResetUnix(now))
 }
 
 // hasEnded reports whether ctx has ended at now. It looks at the deadline too, as ctx ends a little later than calls
@@ -229,9 +236,9 @@ type answer struct {
 	retryAfter time.Duration
 	decision   client.Decision       // about the units; zero if there is none
 	lease      *client.Lease         // of a run or reservation, or nil
-	sameCost   client.AllGrant       // the leases of further keys that follow the cost of the request
-	ownCost    client.AllGrant       // those of further keys with a Cost of their own
-	further    []client.CheckRequest // what was asked about further keys
+	meters     client.Meters         // that the request named
+	further    []client.CheckRequest // what Config.Also said about further keys
+	held       []client.Grant        // the grant of each of these, if leases were asked for
 }
 
 // askLimiter asks for the units of a request, and for a slot if it is a run. It blocks as long as calls of the limiter
@@ -241,7 +248,7 @@ func (m *middleware) askLimiter(r *http.Request, key, tier string, run bool) (an
 	if m.Cost != nil {
 		cost = min(m.Cost(r), maxCost) // the most that the limiter takes
 	}
-	own := client.CheckRequest{Key: key, Tier: tier, Cost: &cost}
+	own := client.CheckRequest{Key: key, Tier: tier, Cost: &cost, Meters: m.metersOf(r)}
 	reserve := m.Reserve != nil && m.Reserve(r)
 	if m.Also != nil {
 		if also := m.Also(r); len(also) > 0 {
@@ -250,11 +257,12 @@ func (m *middleware) askLimiter(r *http.Request, key, tier string, run bool) (an
 	}
 	if !run && !reserve {
 		d, err := m.limiter.Check(r.Context(), own)
-		return answer{allowed: d.Allowed, decided: d.Decided(), reason: d.Reason, retryAfter: d.RetryAfter, decision: d}, err
+		return answer{allowed: d.Allowed, decided: d.Decided(), reason: d.Reason, retryAfter: d.RetryAfter, decision: d, meters: own.Meters}, err
 	}
 	g, err := m.limiter.Acquire(r.Context(), m.acquisition(own, m.runID(r, key), run))
 	return answer{
 		allowed: g.Granted, decided: g.Decided(), reason: g.Reason, retryAfter: g.RetryAfter, decision: g.Decision, lease: g.Lease,
+		meters: own.Meters,
 	}, err
 }
 
@@ -262,9 +270,9 @@ func (m *middleware) askLimiter(r *http.Request, key, tier string, run bool) (an
 // passed without a decision. serveHolding settles the cost and gives up the lease when next has returned or panicked,
 // before the end of the response is sent: a client that then starts its next run finds the slot free.
 func (m *middleware) serveHolding(w *response, r *http.Request, next http.Handler, a *answer) {
-	var cost atomic.Pointer[uint32]
+	s := &settlement{outer: r.Context(), reserved: a.meters}
 	defer func() {
-		err := a.giveUp(r.Context(), w.status, cost.Load())
+		err := a.giveUp(r.Context(), w.status, s)
 		var e *client.Error
 		if errors.As(err, &e) && e.Code == contract.Gone && !errors.Is(err, client.ErrNotSettled) {
 			return // a worker has finished the run before its 202 was sent
@@ -274,7 +282,7 @@ func (m *middleware) serveHolding(w *response, r *http.Request, next http.Handle
 		}
 	}()
 	ctx := context.WithValue(r.Context(), leaseContextKey{}, a.lease)
-	next.ServeHTTP(w.forHandler(), r.WithContext(context.WithValue(ctx, costContextKey{}, &cost)))
+	next.ServeHTTP(w.forHandler(), r.WithContext(context.WithValue(ctx, settlementContextKey{}, s)))
 }
 
 // refuseKey answers a request without a valid key; err says why. If err is no contract.Error, the client gets
@@ -303,7 +311,7 @@ func refuse(w *response, e contract.Error, wait time.Duration) {
 	if wait > 0 {
 		contract.SetRetryAfter(h, wait)
 	}
-	w.keepHeaders()
+	w.keepHeaders(nil)
 	if w.write != nil {
 		if e.Code == contract.InvalidAPIKey {
 			contract.SetChallenge(h)

@@ -31,17 +31,21 @@ type response struct {
 	write   func(http.ResponseWriter, *http.Request, contract.Error) // Config.Refuse
 }
 
-// keepHeaders remembers the contract's headers as they are set now: restoreHeaders brings them back. An outer
-// middleware remembers them too, or it would bring back its own.
-func (w *response) keepHeaders() {
-	w.required = http.Header{}
-	for _, name := range []string{contract.HeaderLimit, contract.HeaderRemaining, contract.HeaderReset, contract.HeaderRequestID} {
-		if values := w.Header().Values(name); len(values) > 0 {
-			w.required[http.CanonicalHeaderKey(name)] = slices.Clone(values)
+// keepHeaders remembers the contract's headers, and those of meters with these names, as they are set now: restoreHeaders
+// brings them back. An outer middleware remembers them too, or it would bring back its own.
+func (w *response) keepHeaders(ofMeters []string) {
+	if w.required == nil {
+		w.required = http.Header{}
+	}
+	for _, names := range [...][]string{{contract.HeaderLimit, contract.HeaderRemaining, contract.HeaderReset, contract.HeaderRequestID}, ofMeters} {
+		for _, name := range names {
+			if values := w.Header().Values(name); len(values) > 0 {
+				w.required[http.CanonicalHeaderKey(name)] = slices.Clone(values)
+			}
 		}
 	}
-	if outer, ok := find[interface{ keepHeaders() }](w.ResponseWriter); ok {
-		outer.keepHeaders()
+	if outer, ok := find[interface{ keepHeaders([]string) }](w.ResponseWriter); ok {
+		outer.keepHeaders(ofMeters)
 	}
 }
 
