@@ -2,6 +2,7 @@ package policy
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 )
 
@@ -48,6 +49,9 @@ func (p *Policy) Lost(before *Policy) (all []Loss) {
 	}
 	if len(gone) > 0 {
 		all = append(all, Loss{PartTiers, "tiers " + strings.Join(gone, ", ")})
+	}
+	if names := slices.DeleteFunc(before.Meters(), func(name string) bool { return p.meters[name] != "" }); len(names) > 0 {
+		all = append(all, Loss{PartTiers, "meters " + strings.Join(names, ", ")}) // calls that name one fail, as with a tier
 	}
 	if before.defaultTier != nil && p.defaultTier == nil {
 		all = append(all, Loss{PartDefaultTier, "default_tier"})

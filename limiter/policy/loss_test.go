@@ -35,3 +35,17 @@ func TestLost(t *testing.T) {
 		}
 	}
 }
+
+func TestLostMeter(t *testing.T) {
+	with := func(meters string) *Policy {
+		p, err := Parse([]byte("tiers: {std: {windows: [{limit: 5, per: 1s}], concurrent: 1, meters: {" + meters + "}}}"))
+		if err != nil {
+			t.Fatal(err)
+		}
+		return p
+	}
+	one, two := with("search: [{limit: 1, per: 1s}]"), with("search: [{limit: 1, per: 1s}], tokens: [{limit: 1, per: 1s}]")
+	if lost := one.Lost(two); len(lost) != 1 || lost[0] != (Loss{Part: PartTiers, Detail: "meters tokens"}) || two.Lost(one) != nil {
+		t.Errorf("lost %v, and the other way %v", lost, two.Lost(one))
+	}
+}
