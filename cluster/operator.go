@@ -133,7 +133,7 @@ func (n *Node) Reset(ctx context.Context, k limiter.Key) (found bool, err error)
 		return false, err
 	case to != "":
 		found, err = n.transport.Reset(ctx, to, k)
-		n.denials.forget(k, n.Clock())
+		n.denials.forgetAll(n.Clock()) // k may be a meter, whose denials are remembered under its key
 		return found, err
 	}
 	return (*handler)(n).Reset(ctx, k)

@@ -29,6 +29,7 @@ func exported(t *testing.T) map[string][]string {
 	m.Tier("pro").Checks(0, new(limiter.Decision)).Add(1)
 	m.Tier("pro").Acquisitions(0, 0, 0).Add(1)
 	m.Tier("pro").Shadowed(0, metrics.ShadowedCheck, limiter.ReasonRateLimited).Add(1)
+	m.Tier("pro").Meter("tokens").Denied(0)
 	m.SetPolicy("0123456789abcdef")
 	m.Called(0, metrics.Check, codes.OK, time.Millisecond)
 	m.SetReader(func() metrics.Readings {

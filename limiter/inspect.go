@@ -15,6 +15,7 @@ type KeyState struct {
 	Horizon    time.Duration // for how long a hit is kept: the longest window that asked for the key
 	Leases     []Lease       // the live leases: first those with a slot, then reservations; of each the first to expire first
 	Tombstones int           // how many released leases are remembered, as they would not have expired yet
+	Reserved   uint64        // of a meter: the units that live leases have reserved
 }
 
 // An Entry says how many units were admitted within one tick.
@@ -32,9 +33,11 @@ func (t *Table) Inspect(k Key, now Instant) (KeyState, bool) {
 	for _, l := range live { // without the lock, as there may be many
 		if l.of.granted.isListed() {
 			ks.Leases = append(ks.Leases, l.lease().listed())
+		} else if l.of.granted.Tier == "" {
+			ks.Reserved += uint64(l.of.granted.Taken.Units)
 		}
 	}
-	return ks, len(ks.History) > 0 || len(ks.Leases) > 0 || ks.Tombstones > 0
+	return ks, len(ks.History) > 0 || ks.Reserved > 0 || len(ks.Leases) > 0 || ks.Tombstones > 0
 }
 
 // inspect returns what is known of a key at now. ks lacks the leases, which are in live: the caller copies them

@@ -183,6 +183,10 @@ func (reserving) Leases(context.Context, *limiter.Key, int) ([]LeaseStatus, bool
 	return []LeaseStatus{{Node: "n1", Key: goldenKey, RunID: "r", Units: 14, NoSlot: true}}, false, nil
 }
 
+func (reserving) Inspect(context.Context, limiter.Key, string) (KeyStatus, error) {
+	return KeyStatus{Found: true, State: limiter.KeyState{Reserved: 17}, Age: limiter.Instant(0).Sub}, nil
+}
+
 // busy is a node that counts a sample of its requests.
 type busy struct{ Handler }
 
@@ -243,6 +247,8 @@ func operatorMessages(t *testing.T) map[string]proto.Message {
 	s = &service{transport: &Transport{Config: Config{Handler: reserving{}}}}
 	listed, err = s.Leases(ctx, leases)
 	answer("leases_reserved", listed, err)
+	inspected, err = s.Inspect(ctx, inspect)
+	answer("inspect_reserved", inspected, err)
 	return all
 }
 

@@ -105,7 +105,7 @@ func (t *Transport) Inspect(ctx context.Context, name string, key limiter.Key, t
 	k := KeyStatus{
 		Node: m.GetNode(), Partition: limiter.PartitionID(m.GetPartition()), Generation: m.GetGeneration(), Copies: m.GetCopies(),
 		Permitted: m.GetPermitted(), Exactness: limiter.Exactness(min(m.GetExactness(), math.MaxUint8)), Found: m.GetFound(),
-		State: limiter.KeyState{Horizon: clampDuration(m.GetHorizonNs()), Tombstones: int(m.GetTombstones())},
+		State: limiter.KeyState{Horizon: clampDuration(m.GetHorizonNs()), Tombstones: int(m.GetTombstones()), Reserved: m.GetReserved()},
 		Age:   now.Sub,
 	}
 	for _, e := range m.GetHistory() {
@@ -135,7 +135,7 @@ func (s *service) Inspect(ctx context.Context, req *peerv1.InspectRequest) (*pee
 	m := &peerv1.InspectResponse{
 		Node: k.Node, Partition: uint32(k.Partition), Generation: k.Generation, Copies: k.Copies,
 		Permitted: k.Permitted, Exactness: uint32(k.Exactness), Found: k.Found,
-		HorizonNs: nonNegativeNanos(k.State.Horizon), Tombstones: uint32(k.State.Tombstones),
+		HorizonNs: nonNegativeNanos(k.State.Horizon), Tombstones: uint32(k.State.Tombstones), Reserved: k.State.Reserved,
 	}
 	age := k.Age
 	if age == nil {

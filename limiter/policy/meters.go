@@ -25,6 +25,10 @@ func (p *Policy) Meter(name string) (string, bool) {
 	return own, ok
 }
 
+// MeterBounds returns call_limits.meters: the largest window of each meter that calls may bring. It returns nil if the policy has no such
+// field. The caller owns the map.
+func (p *Policy) MeterBounds() map[string]limiter.Window { return maps.Clone(p.meterBounds) }
+
 // ShowMeter returns what an error calls the meter of that name: "meter tokens", but "a meter" if the name may be a key in the wrong place.
 func ShowMeter(name string) string {
 	if showable(name) {

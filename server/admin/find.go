@@ -126,6 +126,9 @@ func hashPrefix(text string) (prefix string, ok bool) {
 // hashed returns the keys and organizations whose identity or SHA-256 begins with prefix, and the nodes that did not answer.
 func (s *service) hashed(ctx context.Context, n *names, prefix string) (fit []subject, unanswered []string) {
 	found, unanswered := s.find(ctx, n, peer.Query{Prefix: prefix})
+	if len(found) == 0 {
+		found = s.findByMeters(ctx, n, prefix)
+	}
 	fit = slices.Collect(maps.Values(found))
 	for _, c := range n.all() {
 		switch {

@@ -3,7 +3,6 @@ package admin
 import (
 	"cmp"
 	"context"
-	"log/slog"
 	"slices"
 
 	"github.com/overten/sluice/cluster/peer"
@@ -27,12 +26,15 @@ func (s *service) Inspect(ctx context.Context, req *adminv1.InspectRequest) (*ad
 	if err != nil {
 		return nil, s.clusterError(err)
 	}
-	if !st.Found {
+	resp := inspectResponse(of.key, st, resolved)
+	if err := s.inspectMeters(ctx, names, of.key, resolved.Tier, resp); err != nil {
+		return nil, s.clusterError(err)
+	}
+	if !resp.GetFound() {
 		if err := s.mistaken(ctx, names, of, req); err != nil {
 			return nil, err
 		}
 	}
-	resp := inspectResponse(of.key, st, resolved)
 	if req.GetKey() == "" && resolved.Tier == nil && !resolved.Known {
 		resp.Status = adminv1.KeyStatus_KEY_STATUS_UNSPECIFIED // nobody knows whether the policy lists it
 	}
@@ -53,10 +55,9 @@ func inspectResponse(key limiter.Key, st peer.KeyStatus, resolved policy.Resolut
 		HorizonMs: ceilMillis(st.State.Horizon), Tombstones: clampUint32(st.State.Tombstones),
 		HistoryTruncated: len(st.State.History) >= limiter.MaxInspected, // true also for a history of just this length
 	}
-	history := make([]admission, len(st.State.History))
-	for i, e := range st.State.History {
-		history[i] = admission{st.Age(e.At), e.Units}
-		resp.History = append(resp.History, &adminv1.Admission{AgeMs: floorMillis(history[i].age), Units: e.Units})
+	history := historyOf(st)
+	for _, a := range history {
+		resp.History = append(resp.History, &adminv1.Admission{AgeMs: floorMillis(a.age), Units: a.units})
 	}
 	if resolved.Tier != nil {
 		resp.Tier, resp.Concurrent = resolved.Tier.Name(), resolved.Tier.Concurrent()
@@ -73,30 +74,6 @@ func inspectResponse(key limiter.Key, st peer.KeyStatus, resolved policy.Resolut
 	}
 	sortLeases(resp.Leases)
 	return resp
-}
-
-// Reset deletes the units counted for a key, and logs the key's identity and name. Its leases stay.
-func (s *service) Reset(ctx context.Context, req *adminv1.ResetRequest) (*adminv1.ResetResponse, error) {
-	names := s.names.Load()
-	of, err := s.subjectOf(ctx, names, req)
-	if err != nil {
-		return nil, err
-	}
-	found, err := s.cluster.Reset(ctx, of.key)
-	if err != nil {
-		return nil, s.clusterError(err)
-	}
-	if !found {
-		if err := s.mistaken(ctx, names, of, req); err != nil {
-			return nil, err
-		}
-	}
-	attrs := []slog.Attr{slog.String("identity", of.key.ID.String()), slog.Bool("found", found)}
-	if name := cmp.Or(of.name, of.organization); name != "" {
-		attrs = append(attrs, slog.String("name", name))
-	}
-	s.log.LogAttrs(ctx, slog.LevelInfo, "an operator reset a key", attrs...)
-	return &adminv1.ResetResponse{Found: found, Identity: of.key.ID.String(), Name: of.name, Organization: of.organization}, nil
 }
 
 // sortLeases sorts the oldest leases first. They are the likeliest to be leaked.

@@ -5,6 +5,7 @@ import (
 	"context"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/overten/sluice/cluster/peer"
 	"github.com/overten/sluice/limiter"
@@ -24,6 +25,8 @@ const (
 type ranked struct {
 	peer.LimitedKey
 	fullest *limiter.WindowState // nil: not looked at
+	meter   string               // that fullest is of, or that denied the key; "": none
+	most    uint64               // the largest count of one node, which has told meter
 }
 
 // ListLimited returns the keys with the most denials or requests, summed over all nodes, or those nearest to their limit. The
@@ -59,13 +62,13 @@ func (s *service) ListLimited(ctx context.Context, req *adminv1.ListLimitedReque
 		of := names.of(limiter.Key{ID: k.ID}, k.SHA256)
 		key := &adminv1.LimitedKey{
 			Identity: k.ID.String(), Sha256: of.digits(), Name: of.name, Organization: of.organization,
-			Tier: k.Tier, Denials: k.Count, Missing: k.Missing, SinceMs: floorMillis64(k.Since),
+			Tier: k.Tier, Denials: k.Count, Missing: k.Missing, SinceMs: floorMillis64(k.Since), Meter: k.meter,
 		}
 		if by == peer.Requests {
 			key.Denials, key.Requests = 0, k.Count
 		}
 		if w := k.fullest; w != nil {
-			key.Window = &adminv1.Window{Limit: w.Limit, PerMs: ceilMillis(w.Per), Used: uint64(w.Used), Remaining: w.Remaining, ResetAfterMs: ceilMillis(w.Reset)}
+			key.Window = windowProto(*w)
 		}
 		resp.Keys = append(resp.Keys, key)
 	}
@@ -75,28 +78,49 @@ func (s *service) ListLimited(ctx context.Context, req *adminv1.ListLimitedReque
 // rankByUse asks the holders of keys how much each has used. It returns those that have used anything, the one with the largest
 // share of a window first, and counts in resp how many it has compared.
 func (s *service) rankByUse(ctx context.Context, n *names, keys []ranked, resp *adminv1.ListLimitedResponse) (used []ranked) {
-	var asked []ranked
 	var checks []limiter.KeyCheck
-	for _, k := range keys {
+	starts := make([]int, len(keys)+1) // where the checks of each key begin
+	for i, k := range keys {
 		if tier := n.tierOf(k.LimitedKey); tier != nil {
-			asked, checks = append(asked, k), append(checks, limiter.KeyCheck{Key: limiter.Key{Partition: k.Partition, ID: k.ID}, Tier: tier})
+			key := limiter.Key{Partition: k.Partition, ID: k.ID}
+			checks = append(checks, limiter.KeyCheck{Key: key, Tier: tier})
+			for _, m := range tier.Meters() {
+				checks = append(checks, limiter.KeyCheck{Key: key.Meter(m.MeterName()), Tier: m})
+			}
 		}
+		starts[i+1] = len(checks)
 	}
-	byShare := func(a, b limiter.WindowState) int {
-		return cmp.Compare(uint64(a.Used)*uint64(b.Limit), uint64(b.Used)*uint64(a.Limit))
-	}
-	for i, windows := range s.cluster.Peek(ctx, checks, timeoutFor(ctx)) {
-		if len(windows) == 0 {
+	all := s.cluster.Peek(ctx, checks, timeoutFor(ctx))
+	for i, k := range keys {
+		switch windows := all[starts[i]:starts[i+1]]; {
+		case len(windows) == 0:
+		case len(windows[0]) == 0:
 			resp.Undecided++
-			continue
-		}
-		resp.Compared++
-		if w := slices.MaxFunc(windows, byShare); w.Used > 0 {
-			used = append(used, ranked{asked[i].LimitedKey, &w})
+		default:
+			resp.Compared++
+			if k.noteFullest(checks[starts[i]:], windows); k.fullest != nil {
+				used = append(used, k)
+			}
 		}
 	}
-	slices.SortStableFunc(used, func(a, b ranked) int { return byShare(*b.fullest, *a.fullest) })
+	slices.SortStableFunc(used, func(a, b ranked) int { return compareShares(b.fullest, a.fullest) })
 	return used
+}
+
+// noteFullest sets the window of which k has used the largest share, if it has used any. windows has the answers to checks.
+func (k *ranked) noteFullest(checks []limiter.KeyCheck, windows [][]limiter.WindowState) {
+	for i := range windows {
+		for _, w := range windows[i] {
+			if w.Used > 0 && (k.fullest == nil || compareShares(&w, k.fullest) > 0) {
+				k.fullest, k.meter = &w, checks[i].Tier.MeterName()
+			}
+		}
+	}
+}
+
+// compareShares compares which share of its limit each window has used.
+func compareShares(a, b *limiter.WindowState) int {
+	return cmp.Compare(uint64(a.Used)*uint64(b.Limit), uint64(b.Used)*uint64(a.Limit))
 }
 
 // tierOf returns the tier of k, or nil if the policy has lost it since the key's last request.
@@ -107,14 +131,20 @@ func (n *names) tierOf(k peer.LimitedKey) *limiter.Tier {
 
 // recentTier returns the tier with which ListLimited would show a key, or nil if no node has noted a recent request of it.
 func (s *service) recentTier(ctx context.Context, n *names, id limiter.Identity) *limiter.Tier {
+	if keys := s.recent(ctx, id.String()); len(keys) > 0 {
+		return n.tierOf(keys[0].LimitedKey)
+	}
+	return nil
+}
+
+// recent returns the keys whose identity begins with prefix, and of which a node has noted a recent request.
+func (s *service) recent(ctx context.Context, prefix string) []ranked {
 	for _, by := range []peer.Measure{peer.Requests, peer.Denials} {
 		gatherCtx, cancel := context.WithTimeout(ctx, timeoutFor(ctx))
 		answers, _ := s.cluster.Limited(gatherCtx, by, limitedOfNode)
 		cancel()
-		for _, k := range sumCounts(answers) {
-			if k.ID == id {
-				return n.tierOf(k.LimitedKey)
-			}
+		if keys := slices.DeleteFunc(sumCounts(answers), func(k ranked) bool { return !strings.HasPrefix(k.ID.String(), prefix) }); len(keys) > 0 {
+			return keys
 		}
 	}
 	return nil
@@ -135,9 +165,15 @@ func sumCounts(answers map[string]peer.LimitedKeys) []ranked {
 			if !known {
 				before.Missing = unseen
 			}
+			after := ranked{meter: before.meter, most: max(k.Count, before.most)}
+			ref, meter, _ := strings.Cut(k.TierRef, "#") // a denial by a meter is noted with the meter's Ref
+			if k.TierRef = ref; k.Count > before.most {
+				after.meter = meter
+			}
 			k.Count, k.Since = k.Count+before.Count, max(k.Since, before.Since)
 			k.Missing += before.Missing - of.Unseen // this node lists the key: its own bound replaces Unseen
-			sum[k.ID] = ranked{LimitedKey: k}
+			after.LimitedKey = k
+			sum[k.ID] = after
 		}
 	}
 	return slices.SortedFunc(maps.Values(sum), func(a, b ranked) int {

@@ -3,6 +3,7 @@ package admin
 import (
 	"time"
 
+	"github.com/overten/sluice/cluster/peer"
 	"github.com/overten/sluice/limiter"
 	adminv1 "github.com/overten/sluice/proto/sluice/admin/v1"
 )
@@ -11,6 +12,20 @@ import (
 type admission struct {
 	age   time.Duration
 	units uint32
+}
+
+// historyOf returns the admissions of a key, the oldest first.
+func historyOf(st peer.KeyStatus) []admission {
+	history := make([]admission, len(st.State.History))
+	for i, e := range st.State.History {
+		history[i] = admission{st.Age(e.At), e.Units}
+	}
+	return history
+}
+
+// windowProto returns a window as its holder has reported it.
+func windowProto(w limiter.WindowState) *adminv1.Window {
+	return &adminv1.Window{Limit: w.Limit, PerMs: ceilMillis(w.Per), Used: uint64(w.Used), Remaining: w.Remaining, ResetAfterMs: ceilMillis(w.Reset)}
 }
 
 // windowUsage returns how much of w a key has used, and when more becomes free. history has the key's admissions, the oldest

@@ -327,10 +327,13 @@ func (c *Call) record(it *resolved, item *Item, r *Result, by decidedBy) {
 		c.tally.Add(counters.counts.Checks(c.stripe, &r.Decision))
 	}
 	if n := c.busy.Pick(c.service.Requests); n > 0 && (it.cost > 0 || it.lease != nil || len(it.meters) > 0) {
-		c.addTo(c.service.Requests, it, n)
+		c.addTo(c.service.Requests, it, "", n)
 	}
 	if why != limiter.ReasonNone {
-		c.recordLimited(it, why)
+		c.recordLimited(it, r, why)
+	}
+	if len(r.Meters) > 0 {
+		c.recordMeters(counters.counts, r, passes)
 	}
 	if !passes && !it.ofRule && counters.denials.due(why, c.wall) {
 		c.logDenial(it, item, r)

@@ -149,7 +149,11 @@ func (c *Call) Release(leaseID string, cost *uint32, used limiter.Meters) (*Leas
 	defer cancel()
 	defer context.AfterFunc(c.service.ended, cancel)()
 	c.ctx = ctx
-	return c.askOnce(call, used)
+	l, err := c.askOnce(call, used)
+	if err == nil && l.Released && l.MetersSettled { // a repeated release is settled too, but ends no lease
+		c.recordSettled(ref, used)
+	}
+	return l, err
 }
 
 // askOnce has the cluster decide one release.

@@ -56,21 +56,63 @@ func (c *Call) recordFailure(item *Item, err error) {
 
 // recordLimited counts a denial for its key, if the key's own limits were the reason, so that operators see which keys are denied most. Only
 // some denials are counted, each for several.
-func (c *Call) recordLimited(it *resolved, why limiter.Reason) {
+func (c *Call) recordLimited(it *resolved, r *Result, why limiter.Reason) {
 	switch why {
 	case limiter.ReasonRateLimited, limiter.ReasonConcurrencyLimited, limiter.ReasonCostExceedsLimit:
 		if denials := c.denied.Pick(c.service.TopKeys); denials > 0 {
-			c.addTo(c.service.TopKeys, it, denials)
+			c.addTo(c.service.TopKeys, it, r.DeniedBy(), denials)
 		}
 	}
 }
 
-// addTo adds n to the count of an item's key in s, unless the policy refuses the key: then it has no identity.
-func (c *Call) addTo(s *topkeys.Sketch, it *resolved, n uint32) {
+// addTo adds n to the count of an item's key in s, unless the policy refuses the key: then it has no identity. meter is
+// the one that denied, if any.
+func (c *Call) addTo(s *topkeys.Sketch, it *resolved, meter string, n uint32) {
 	if it.refused == limiter.ReasonNone {
-		name := topkeys.Name{ID: it.key.ID, Partition: it.key.Partition, SHA256: it.listed, TierRef: it.tier.Ref()}
+		name := topkeys.Name{ID: it.key.ID, Partition: it.key.Partition, SHA256: it.listed, TierRef: cmp.Or(it.tier.Meter(meter), it.tier).Ref()}
 		s.Add(&name, policy.TierLabel(it.tier.Name()), n, c.wall)
 	}
+}
+
+// recordMeters counts the units of an item with meters that passes, or the meter that denies it.
+func (c *Call) recordMeters(of *metrics.Tier, r *Result, passes bool) {
+	kind := metrics.Checked
+	switch {
+	case !passes:
+		if name := r.DeniedBy(); name != "" && name != contract.Requests {
+			c.meterCounts(of, name).Denied(c.stripe)
+		}
+		return
+	case r.Lease != nil && r.Lease.Joined: // it has taken nothing
+		return
+	case r.Lease != nil:
+		kind = metrics.Reserved
+	}
+	c.recordUnits(of, kind, r.Meters)
+}
+
+// recordSettled counts what the release of a lease says was used of meters.
+func (c *Call) recordSettled(lease limiter.LeaseRef, used limiter.Meters) {
+	of := c.rules.calls
+	if tier, ok := c.rules.policy.Tier(c.rules.tierNames[lease.Tier]); ok {
+		of = c.countersOf(tier)
+	}
+	c.recordUnits(of.counts, metrics.Settled, used)
+}
+
+func (c *Call) recordUnits(of *metrics.Tier, kind metrics.UnitKind, meters limiter.Meters) {
+	for i := range meters {
+		c.meterCounts(of, meters[i].Name).Add(c.stripe, kind, meters[i].Cost)
+	}
+}
+
+// meterCounts returns the counters of a meter in a tier. All names that only calls define share theirs: else callers could make any number.
+func (c *Call) meterCounts(of *metrics.Tier, name string) *metrics.Meter {
+	if m := of.FindMeter(name); m != nil {
+		return m
+	}
+	own, _ := c.rules.policy.Meter(name)
+	return of.Meter(cmp.Or(own, policy.CallLimitsLabel))
 }
 
 // nameOf returns the name that the policy gives an item's key, for the log. If there is none it returns the zero Attr, which a log leaves out.

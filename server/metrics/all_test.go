@@ -21,6 +21,7 @@ func everything() *prometheus.Registry {
 	m.Tier("pro").Checks(0, new(limiter.Decision)).Add(1)
 	m.Tier("pro").Acquisitions(0, 0, 0).Add(1)
 	m.Tier("pro").Shadowed(0, ShadowedCheck, limiter.ReasonRateLimited).Add(1)
+	m.Tier("pro").Meter("tokens").Add(0, Checked, 1)
 	m.SetPolicy("0123456789abcdef")
 	m.Rule("shop", "path").Add(WithinLimit, 1, true)
 	m.Domain("shop").Add(NoRule, 1)

@@ -56,7 +56,7 @@ var (
 func descs() []*prometheus.Desc {
 	counts := []*prometheus.Desc{
 		checksDesc, acquisitionsDesc, shadowedDesc, callsDesc, requestsDesc, refusedDesc, durationDesc, tierErrorsDesc,
-		policyDesc, reloadsDesc, reloadedDesc, lossesDesc, ruleHitsDesc, nearLimitDesc, uncountedDesc,
+		policyDesc, reloadsDesc, reloadedDesc, lossesDesc, ruleHitsDesc, nearLimitDesc, uncountedDesc, meterUnitsDesc, meterDenialsDesc,
 	}
 	return append(counts, readingDescs...)
 }
@@ -88,6 +88,7 @@ func (m *Metrics) Collect(to chan<- prometheus.Metric) {
 
 // collect sends the counts of a tier, but only outcomes that occurred. Most outcomes never occur in most tiers.
 func (t *Tier) collect(to chan<- prometheus.Metric, name string) {
+	t.collectMeters(to, name)
 	for call := range shadowedCalls {
 		for r := range limiter.Reason(reasons) {
 			if n := sumStripes(func(s Stripe) *atomic.Uint64 { return t.Shadowed(s, call, r) }); n > 0 {

@@ -25,6 +25,7 @@ type Tier struct {
 		checks, acquisitions outcomes
 		shadowed             [shadowedCalls][reasons]atomic.Uint64
 	}
+	meters atomic.Pointer[Meter] // the first of a list, which only grows at its front
 }
 
 // A ShadowedCall is a kind of call that a shadow tier can allow in place of a denial.

@@ -41,6 +41,8 @@ type keyAnswer struct {
 // A window is the usage of one window of the key's tier.
 type window struct {
 	*adminv1.Window
+	Meter      string  // "": it is one of the tier's own
+	Truncated  bool    // more may be used
 	Per, Grows string  // the window's length, and when more units become free
 	Much, Full float64 // used units from which the meter turns yellow, and red
 }
@@ -98,17 +100,14 @@ func newKeyAnswer(resp *adminv1.InspectResponse) *keyAnswer {
 	if len(resp.GetWindows()) > 0 {
 		span = 0
 	}
-	within := "in "
-	if resp.GetHistoryTruncated() {
-		within = "within " // older units are missing from the history, and expire earlier
-	}
 	for _, of := range resp.GetWindows() {
-		grows := "all of it is free"
-		if of.GetResetAfterMs() > 0 {
-			grows = within + health.Wait(millis(of.GetResetAfterMs()))
-		}
-		a.Windows = append(a.Windows, window{of, limiter.FormatPeriod(millis(of.GetPerMs())), grows, 0.8 * float64(of.GetLimit()), float64(of.GetLimit()) - 0.5})
+		a.Windows = append(a.Windows, newWindow(of, "", resp.GetHistoryTruncated()))
 		span = max(span, of.GetPerMs())
+	}
+	for _, m := range resp.GetMeters() {
+		for _, of := range m.GetWindows() {
+			a.Windows = append(a.Windows, newWindow(of, m.GetName(), m.GetHistoryTruncated()))
+		}
 	}
 	for _, l := range resp.GetLeases() {
 		a.Runs = append(a.Runs, run{l, brief(millis(l.GetAgeMs())), health.Wait(millis(l.GetExpiresInMs()))})
@@ -121,6 +120,18 @@ func newKeyAnswer(resp *adminv1.InspectResponse) *keyAnswer {
 	a.Over = limiter.FormatPeriod(millis(span))
 	a.Bars, a.Counted = bars(resp.GetHistory(), span)
 	return a
+}
+
+func newWindow(of *adminv1.Window, meter string, truncated bool) window {
+	within := "in "
+	if truncated {
+		within = "within " // older units are missing from the history, and expire earlier
+	}
+	grows := "all of it is free"
+	if of.GetResetAfterMs() > 0 {
+		grows = within + health.Wait(millis(of.GetResetAfterMs()))
+	}
+	return window{of, meter, truncated, limiter.FormatPeriod(millis(of.GetPerMs())), grows, 0.8 * float64(of.GetLimit()), float64(of.GetLimit()) - 0.5}
 }
 
 // bars returns a bar chart of the units admitted in the last span milliseconds, the oldest first, and their sum. If

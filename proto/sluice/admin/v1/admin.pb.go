@@ -210,7 +210,8 @@ const (
 	Ranking_RANKING_UNSPECIFIED Ranking = 0
 	// Those with the most requests, allowed or denied.
 	Ranking_RANKING_REQUESTS Ranking = 1
-	// Of the 4,096 keys with the most requests, those that have used the largest share of a window.
+	// Of the 4,096 keys with the most requests, those that have used the largest share of a window,
+	// be it of the tier or of a meter.
 	Ranking_RANKING_USED Ranking = 2
 )
 
@@ -890,7 +891,7 @@ type InspectResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// How the key is known inside: a keyed hash, 32 hex digits. It tells nothing of the key.
 	Identity string `protobuf:"bytes,1,opt,name=identity,proto3" json:"identity,omitempty"`
-	// Whether the key has history or leases.
+	// Whether the key or one of its meters has history or leases.
 	Found bool `protobuf:"varint,2,opt,name=found,proto3" json:"found,omitempty"`
 	// What the directory says of the key. A key that is not active is denied whatever
 	// its windows say.
@@ -932,7 +933,9 @@ type InspectResponse struct {
 	// the key was found by its identity and no node had a call for it since it started.
 	Sha256 string `protobuf:"bytes,18,opt,name=sha256,proto3" json:"sha256,omitempty"`
 	// If this is an organization and no key: the name under which the policy lists it.
-	Organization  string `protobuf:"bytes,19,opt,name=organization,proto3" json:"organization,omitempty"`
+	Organization string `protobuf:"bytes,19,opt,name=organization,proto3" json:"organization,omitempty"`
+	// The meters of the tier, and others of which something is counted, sorted by name.
+	Meters        []*Meter `protobuf:"bytes,20,rep,name=meters,proto3" json:"meters,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1100,6 +1103,87 @@ func (x *InspectResponse) GetOrganization() string {
 	return ""
 }
 
+func (x *InspectResponse) GetMeters() []*Meter {
+	if x != nil {
+		return x.Meters
+	}
+	return nil
+}
+
+// Meter is one meter of a key.
+type Meter struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Its name.
+	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	// Its windows, in the tier's order. None if the tier lacks the meter.
+	Windows []*Window `protobuf:"bytes,2,rep,name=windows,proto3" json:"windows,omitempty"`
+	// Units that live leases have reserved and not settled. The windows count them as used.
+	Reserved uint64 `protobuf:"varint,3,opt,name=reserved,proto3" json:"reserved,omitempty"`
+	// Whether the windows may count less than the holder does, as with
+	// InspectResponse.history_truncated.
+	HistoryTruncated bool `protobuf:"varint,4,opt,name=history_truncated,json=historyTruncated,proto3" json:"history_truncated,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
+}
+
+func (x *Meter) Reset() {
+	*x = Meter{}
+	mi := &file_sluice_admin_v1_admin_proto_msgTypes[8]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Meter) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Meter) ProtoMessage() {}
+
+func (x *Meter) ProtoReflect() protoreflect.Message {
+	mi := &file_sluice_admin_v1_admin_proto_msgTypes[8]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Meter.ProtoReflect.Descriptor instead.
+func (*Meter) Descriptor() ([]byte, []int) {
+	return file_sluice_admin_v1_admin_proto_rawDescGZIP(), []int{8}
+}
+
+func (x *Meter) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *Meter) GetWindows() []*Window {
+	if x != nil {
+		return x.Windows
+	}
+	return nil
+}
+
+func (x *Meter) GetReserved() uint64 {
+	if x != nil {
+		return x.Reserved
+	}
+	return 0
+}
+
+func (x *Meter) GetHistoryTruncated() bool {
+	if x != nil {
+		return x.HistoryTruncated
+	}
+	return false
+}
+
 // Placement is where a key is decided.
 type Placement struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1119,7 +1203,7 @@ type Placement struct {
 
 func (x *Placement) Reset() {
 	*x = Placement{}
-	mi := &file_sluice_admin_v1_admin_proto_msgTypes[8]
+	mi := &file_sluice_admin_v1_admin_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1131,7 +1215,7 @@ func (x *Placement) String() string {
 func (*Placement) ProtoMessage() {}
 
 func (x *Placement) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_admin_v1_admin_proto_msgTypes[8]
+	mi := &file_sluice_admin_v1_admin_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1144,7 +1228,7 @@ func (x *Placement) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Placement.ProtoReflect.Descriptor instead.
 func (*Placement) Descriptor() ([]byte, []int) {
-	return file_sluice_admin_v1_admin_proto_rawDescGZIP(), []int{8}
+	return file_sluice_admin_v1_admin_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *Placement) GetPartition() uint32 {
@@ -1202,7 +1286,7 @@ type Window struct {
 
 func (x *Window) Reset() {
 	*x = Window{}
-	mi := &file_sluice_admin_v1_admin_proto_msgTypes[9]
+	mi := &file_sluice_admin_v1_admin_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1214,7 +1298,7 @@ func (x *Window) String() string {
 func (*Window) ProtoMessage() {}
 
 func (x *Window) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_admin_v1_admin_proto_msgTypes[9]
+	mi := &file_sluice_admin_v1_admin_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1227,7 +1311,7 @@ func (x *Window) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Window.ProtoReflect.Descriptor instead.
 func (*Window) Descriptor() ([]byte, []int) {
-	return file_sluice_admin_v1_admin_proto_rawDescGZIP(), []int{9}
+	return file_sluice_admin_v1_admin_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *Window) GetLimit() uint32 {
@@ -1278,7 +1362,7 @@ type Admission struct {
 
 func (x *Admission) Reset() {
 	*x = Admission{}
-	mi := &file_sluice_admin_v1_admin_proto_msgTypes[10]
+	mi := &file_sluice_admin_v1_admin_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1290,7 +1374,7 @@ func (x *Admission) String() string {
 func (*Admission) ProtoMessage() {}
 
 func (x *Admission) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_admin_v1_admin_proto_msgTypes[10]
+	mi := &file_sluice_admin_v1_admin_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1303,7 +1387,7 @@ func (x *Admission) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Admission.ProtoReflect.Descriptor instead.
 func (*Admission) Descriptor() ([]byte, []int) {
-	return file_sluice_admin_v1_admin_proto_rawDescGZIP(), []int{10}
+	return file_sluice_admin_v1_admin_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *Admission) GetAgeMs() uint32 {
@@ -1354,7 +1438,7 @@ type Lease struct {
 
 func (x *Lease) Reset() {
 	*x = Lease{}
-	mi := &file_sluice_admin_v1_admin_proto_msgTypes[11]
+	mi := &file_sluice_admin_v1_admin_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1366,7 +1450,7 @@ func (x *Lease) String() string {
 func (*Lease) ProtoMessage() {}
 
 func (x *Lease) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_admin_v1_admin_proto_msgTypes[11]
+	mi := &file_sluice_admin_v1_admin_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1379,7 +1463,7 @@ func (x *Lease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Lease.ProtoReflect.Descriptor instead.
 func (*Lease) Descriptor() ([]byte, []int) {
-	return file_sluice_admin_v1_admin_proto_rawDescGZIP(), []int{11}
+	return file_sluice_admin_v1_admin_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *Lease) GetRunId() string {
@@ -1480,7 +1564,7 @@ type ListLeasesRequest struct {
 
 func (x *ListLeasesRequest) Reset() {
 	*x = ListLeasesRequest{}
-	mi := &file_sluice_admin_v1_admin_proto_msgTypes[12]
+	mi := &file_sluice_admin_v1_admin_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1492,7 +1576,7 @@ func (x *ListLeasesRequest) String() string {
 func (*ListLeasesRequest) ProtoMessage() {}
 
 func (x *ListLeasesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_admin_v1_admin_proto_msgTypes[12]
+	mi := &file_sluice_admin_v1_admin_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1505,7 +1589,7 @@ func (x *ListLeasesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListLeasesRequest.ProtoReflect.Descriptor instead.
 func (*ListLeasesRequest) Descriptor() ([]byte, []int) {
-	return file_sluice_admin_v1_admin_proto_rawDescGZIP(), []int{12}
+	return file_sluice_admin_v1_admin_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *ListLeasesRequest) GetKey() string {
@@ -1535,7 +1619,7 @@ type ListLeasesResponse struct {
 
 func (x *ListLeasesResponse) Reset() {
 	*x = ListLeasesResponse{}
-	mi := &file_sluice_admin_v1_admin_proto_msgTypes[13]
+	mi := &file_sluice_admin_v1_admin_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1547,7 +1631,7 @@ func (x *ListLeasesResponse) String() string {
 func (*ListLeasesResponse) ProtoMessage() {}
 
 func (x *ListLeasesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_admin_v1_admin_proto_msgTypes[13]
+	mi := &file_sluice_admin_v1_admin_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1560,7 +1644,7 @@ func (x *ListLeasesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListLeasesResponse.ProtoReflect.Descriptor instead.
 func (*ListLeasesResponse) Descriptor() ([]byte, []int) {
-	return file_sluice_admin_v1_admin_proto_rawDescGZIP(), []int{13}
+	return file_sluice_admin_v1_admin_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *ListLeasesResponse) GetLeases() []*Lease {
@@ -1583,19 +1667,23 @@ type ResetRequest struct {
 	// The API key, as in InspectRequest. Exactly one of key, name and hash is required.
 	Key string `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
 	// "@organization" if key is the name of an organization in the policy, whose history is
-	// then forgotten, and not that of its keys. Any other tier changes nothing.
+	// then forgotten, and not that of its keys. Or limits that calls bring, whose meters are
+	// then forgotten even if neither the policy nor a recent call names them. Else it changes nothing.
 	Tier string `protobuf:"bytes,2,opt,name=tier,proto3" json:"tier,omitempty"`
 	// As InspectRequest.name.
 	Name string `protobuf:"bytes,3,opt,name=name,proto3" json:"name,omitempty"`
 	// As InspectRequest.hash.
-	Hash          string `protobuf:"bytes,4,opt,name=hash,proto3" json:"hash,omitempty"`
+	Hash string `protobuf:"bytes,4,opt,name=hash,proto3" json:"hash,omitempty"`
+	// In place of the fields above: forget one meter of a key, and nothing else. It names the key
+	// itself, so that an older node refuses the request and does not forget the key's windows.
+	Only          *MeterOfKey `protobuf:"bytes,5,opt,name=only,proto3" json:"only,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ResetRequest) Reset() {
 	*x = ResetRequest{}
-	mi := &file_sluice_admin_v1_admin_proto_msgTypes[14]
+	mi := &file_sluice_admin_v1_admin_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1607,7 +1695,7 @@ func (x *ResetRequest) String() string {
 func (*ResetRequest) ProtoMessage() {}
 
 func (x *ResetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_admin_v1_admin_proto_msgTypes[14]
+	mi := &file_sluice_admin_v1_admin_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1620,7 +1708,7 @@ func (x *ResetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResetRequest.ProtoReflect.Descriptor instead.
 func (*ResetRequest) Descriptor() ([]byte, []int) {
-	return file_sluice_admin_v1_admin_proto_rawDescGZIP(), []int{14}
+	return file_sluice_admin_v1_admin_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *ResetRequest) GetKey() string {
@@ -1651,6 +1739,95 @@ func (x *ResetRequest) GetHash() string {
 	return ""
 }
 
+func (x *ResetRequest) GetOnly() *MeterOfKey {
+	if x != nil {
+		return x.Only
+	}
+	return nil
+}
+
+// MeterOfKey names one meter of one key.
+type MeterOfKey struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// As ResetRequest.key.
+	Key string `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
+	// As ResetRequest.tier.
+	Tier string `protobuf:"bytes,2,opt,name=tier,proto3" json:"tier,omitempty"`
+	// As ResetRequest.name.
+	Name string `protobuf:"bytes,3,opt,name=name,proto3" json:"name,omitempty"`
+	// As ResetRequest.hash.
+	Hash string `protobuf:"bytes,4,opt,name=hash,proto3" json:"hash,omitempty"`
+	// The meter's name, or "requests" for the tier's windows. Required.
+	Meter         string `protobuf:"bytes,5,opt,name=meter,proto3" json:"meter,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *MeterOfKey) Reset() {
+	*x = MeterOfKey{}
+	mi := &file_sluice_admin_v1_admin_proto_msgTypes[16]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *MeterOfKey) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*MeterOfKey) ProtoMessage() {}
+
+func (x *MeterOfKey) ProtoReflect() protoreflect.Message {
+	mi := &file_sluice_admin_v1_admin_proto_msgTypes[16]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use MeterOfKey.ProtoReflect.Descriptor instead.
+func (*MeterOfKey) Descriptor() ([]byte, []int) {
+	return file_sluice_admin_v1_admin_proto_rawDescGZIP(), []int{16}
+}
+
+func (x *MeterOfKey) GetKey() string {
+	if x != nil {
+		return x.Key
+	}
+	return ""
+}
+
+func (x *MeterOfKey) GetTier() string {
+	if x != nil {
+		return x.Tier
+	}
+	return ""
+}
+
+func (x *MeterOfKey) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *MeterOfKey) GetHash() string {
+	if x != nil {
+		return x.Hash
+	}
+	return ""
+}
+
+func (x *MeterOfKey) GetMeter() string {
+	if x != nil {
+		return x.Meter
+	}
+	return ""
+}
+
 // ResetResponse is the answer to a ResetRequest.
 type ResetResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1661,14 +1838,17 @@ type ResetResponse struct {
 	// As InspectResponse.name.
 	Name string `protobuf:"bytes,3,opt,name=name,proto3" json:"name,omitempty"`
 	// As InspectResponse.organization.
-	Organization  string `protobuf:"bytes,4,opt,name=organization,proto3" json:"organization,omitempty"`
+	Organization string `protobuf:"bytes,4,opt,name=organization,proto3" json:"organization,omitempty"`
+	// What had anything to forget: "requests" for the tier's windows, and then meters, sorted by
+	// name. Older nodes leave it empty, and reset no meter.
+	Forgotten     []string `protobuf:"bytes,5,rep,name=forgotten,proto3" json:"forgotten,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ResetResponse) Reset() {
 	*x = ResetResponse{}
-	mi := &file_sluice_admin_v1_admin_proto_msgTypes[15]
+	mi := &file_sluice_admin_v1_admin_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1680,7 +1860,7 @@ func (x *ResetResponse) String() string {
 func (*ResetResponse) ProtoMessage() {}
 
 func (x *ResetResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_admin_v1_admin_proto_msgTypes[15]
+	mi := &file_sluice_admin_v1_admin_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1693,7 +1873,7 @@ func (x *ResetResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResetResponse.ProtoReflect.Descriptor instead.
 func (*ResetResponse) Descriptor() ([]byte, []int) {
-	return file_sluice_admin_v1_admin_proto_rawDescGZIP(), []int{15}
+	return file_sluice_admin_v1_admin_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *ResetResponse) GetFound() bool {
@@ -1724,6 +1904,13 @@ func (x *ResetResponse) GetOrganization() string {
 	return ""
 }
 
+func (x *ResetResponse) GetForgotten() []string {
+	if x != nil {
+		return x.Forgotten
+	}
+	return nil
+}
+
 // ListLimitedRequest asks for the keys that are limited most.
 type ListLimitedRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1737,7 +1924,7 @@ type ListLimitedRequest struct {
 
 func (x *ListLimitedRequest) Reset() {
 	*x = ListLimitedRequest{}
-	mi := &file_sluice_admin_v1_admin_proto_msgTypes[16]
+	mi := &file_sluice_admin_v1_admin_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1749,7 +1936,7 @@ func (x *ListLimitedRequest) String() string {
 func (*ListLimitedRequest) ProtoMessage() {}
 
 func (x *ListLimitedRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_admin_v1_admin_proto_msgTypes[16]
+	mi := &file_sluice_admin_v1_admin_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1762,7 +1949,7 @@ func (x *ListLimitedRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListLimitedRequest.ProtoReflect.Descriptor instead.
 func (*ListLimitedRequest) Descriptor() ([]byte, []int) {
-	return file_sluice_admin_v1_admin_proto_rawDescGZIP(), []int{16}
+	return file_sluice_admin_v1_admin_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *ListLimitedRequest) GetLimit() uint32 {
@@ -1803,7 +1990,7 @@ type ListLimitedResponse struct {
 
 func (x *ListLimitedResponse) Reset() {
 	*x = ListLimitedResponse{}
-	mi := &file_sluice_admin_v1_admin_proto_msgTypes[17]
+	mi := &file_sluice_admin_v1_admin_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1815,7 +2002,7 @@ func (x *ListLimitedResponse) String() string {
 func (*ListLimitedResponse) ProtoMessage() {}
 
 func (x *ListLimitedResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_admin_v1_admin_proto_msgTypes[17]
+	mi := &file_sluice_admin_v1_admin_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1828,7 +2015,7 @@ func (x *ListLimitedResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListLimitedResponse.ProtoReflect.Descriptor instead.
 func (*ListLimitedResponse) Descriptor() ([]byte, []int) {
-	return file_sluice_admin_v1_admin_proto_rawDescGZIP(), []int{17}
+	return file_sluice_admin_v1_admin_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *ListLimitedResponse) GetKeys() []*LimitedKey {
@@ -1904,14 +2091,17 @@ type LimitedKey struct {
 	// How many requests it had, at least. 0 if denials were counted.
 	Requests uint64 `protobuf:"varint,9,opt,name=requests,proto3" json:"requests,omitempty"`
 	// With RANKING_USED: the window of which it has used the largest share, at this moment.
-	Window        *Window `protobuf:"bytes,10,opt,name=window,proto3" json:"window,omitempty"`
+	Window *Window `protobuf:"bytes,10,opt,name=window,proto3" json:"window,omitempty"`
+	// The meter that window is of, or that denied the key last on the node with most of its
+	// denials. Empty: none.
+	Meter         string `protobuf:"bytes,11,opt,name=meter,proto3" json:"meter,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *LimitedKey) Reset() {
 	*x = LimitedKey{}
-	mi := &file_sluice_admin_v1_admin_proto_msgTypes[18]
+	mi := &file_sluice_admin_v1_admin_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1923,7 +2113,7 @@ func (x *LimitedKey) String() string {
 func (*LimitedKey) ProtoMessage() {}
 
 func (x *LimitedKey) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_admin_v1_admin_proto_msgTypes[18]
+	mi := &file_sluice_admin_v1_admin_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1936,7 +2126,7 @@ func (x *LimitedKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LimitedKey.ProtoReflect.Descriptor instead.
 func (*LimitedKey) Descriptor() ([]byte, []int) {
-	return file_sluice_admin_v1_admin_proto_rawDescGZIP(), []int{18}
+	return file_sluice_admin_v1_admin_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *LimitedKey) GetIdentity() string {
@@ -2009,6 +2199,13 @@ func (x *LimitedKey) GetWindow() *Window {
 	return nil
 }
 
+func (x *LimitedKey) GetMeter() string {
+	if x != nil {
+		return x.Meter
+	}
+	return ""
+}
+
 var File_sluice_admin_v1_admin_proto protoreflect.FileDescriptor
 
 const file_sluice_admin_v1_admin_proto_rawDesc = "" +
@@ -2065,7 +2262,7 @@ const file_sluice_admin_v1_admin_proto_rawDesc = "" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x12\n" +
 	"\x04tier\x18\x02 \x01(\tR\x04tier\x12\x12\n" +
 	"\x04name\x18\x03 \x01(\tR\x04name\x12\x12\n" +
-	"\x04hash\x18\x04 \x01(\tR\x04hash\"\xce\x05\n" +
+	"\x04hash\x18\x04 \x01(\tR\x04hash\"\xfe\x05\n" +
 	"\x0fInspectResponse\x12\x1a\n" +
 	"\bidentity\x18\x01 \x01(\tR\bidentity\x12\x14\n" +
 	"\x05found\x18\x02 \x01(\bR\x05found\x122\n" +
@@ -2092,7 +2289,13 @@ const file_sluice_admin_v1_admin_proto_rawDesc = "" +
 	"own_limits\x18\x10 \x01(\bR\townLimits\x12\x12\n" +
 	"\x04name\x18\x11 \x01(\tR\x04name\x12\x16\n" +
 	"\x06sha256\x18\x12 \x01(\tR\x06sha256\x12\"\n" +
-	"\forganization\x18\x13 \x01(\tR\forganization\"\x97\x01\n" +
+	"\forganization\x18\x13 \x01(\tR\forganization\x12.\n" +
+	"\x06meters\x18\x14 \x03(\v2\x16.sluice.admin.v1.MeterR\x06meters\"\x97\x01\n" +
+	"\x05Meter\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x121\n" +
+	"\awindows\x18\x02 \x03(\v2\x17.sluice.admin.v1.WindowR\awindows\x12\x1a\n" +
+	"\breserved\x18\x03 \x01(\x04R\breserved\x12+\n" +
+	"\x11history_truncated\x18\x04 \x01(\bR\x10historyTruncated\"\x97\x01\n" +
 	"\tPlacement\x12\x1c\n" +
 	"\tpartition\x18\x01 \x01(\rR\tpartition\x12\x16\n" +
 	"\x06holder\x18\x02 \x01(\tR\x06holder\x12\x1e\n" +
@@ -2131,17 +2334,26 @@ const file_sluice_admin_v1_admin_proto_rawDesc = "" +
 	"\x04_key\"X\n" +
 	"\x12ListLeasesResponse\x12.\n" +
 	"\x06leases\x18\x01 \x03(\v2\x16.sluice.admin.v1.LeaseR\x06leases\x12\x12\n" +
-	"\x04more\x18\x02 \x01(\bR\x04more\"\\\n" +
+	"\x04more\x18\x02 \x01(\bR\x04more\"\x8d\x01\n" +
 	"\fResetRequest\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x12\n" +
 	"\x04tier\x18\x02 \x01(\tR\x04tier\x12\x12\n" +
 	"\x04name\x18\x03 \x01(\tR\x04name\x12\x12\n" +
-	"\x04hash\x18\x04 \x01(\tR\x04hash\"y\n" +
+	"\x04hash\x18\x04 \x01(\tR\x04hash\x12/\n" +
+	"\x04only\x18\x05 \x01(\v2\x1b.sluice.admin.v1.MeterOfKeyR\x04only\"p\n" +
+	"\n" +
+	"MeterOfKey\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x12\n" +
+	"\x04tier\x18\x02 \x01(\tR\x04tier\x12\x12\n" +
+	"\x04name\x18\x03 \x01(\tR\x04name\x12\x12\n" +
+	"\x04hash\x18\x04 \x01(\tR\x04hash\x12\x14\n" +
+	"\x05meter\x18\x05 \x01(\tR\x05meter\"\x97\x01\n" +
 	"\rResetResponse\x12\x14\n" +
 	"\x05found\x18\x01 \x01(\bR\x05found\x12\x1a\n" +
 	"\bidentity\x18\x02 \x01(\tR\bidentity\x12\x12\n" +
 	"\x04name\x18\x03 \x01(\tR\x04name\x12\"\n" +
-	"\forganization\x18\x04 \x01(\tR\forganization\"T\n" +
+	"\forganization\x18\x04 \x01(\tR\forganization\x12\x1c\n" +
+	"\tforgotten\x18\x05 \x03(\tR\tforgotten\"T\n" +
 	"\x12ListLimitedRequest\x12\x14\n" +
 	"\x05limit\x18\x01 \x01(\rR\x05limit\x12(\n" +
 	"\x02by\x18\x02 \x01(\x0e2\x18.sluice.admin.v1.RankingR\x02by\"\xfd\x01\n" +
@@ -2154,7 +2366,7 @@ const file_sluice_admin_v1_admin_proto_rawDesc = "" +
 	"\x02by\x18\x04 \x01(\x0e2\x18.sluice.admin.v1.RankingR\x02by\x12\x18\n" +
 	"\asampled\x18\x05 \x01(\bR\asampled\x12\x1a\n" +
 	"\bcompared\x18\x06 \x01(\rR\bcompared\x12\x1c\n" +
-	"\tundecided\x18\a \x01(\rR\tundecided\"\xa8\x02\n" +
+	"\tundecided\x18\a \x01(\rR\tundecided\"\xbe\x02\n" +
 	"\n" +
 	"LimitedKey\x12\x1a\n" +
 	"\bidentity\x18\x01 \x01(\tR\bidentity\x12\x12\n" +
@@ -2167,7 +2379,8 @@ const file_sluice_admin_v1_admin_proto_rawDesc = "" +
 	"\forganization\x18\b \x01(\tR\forganization\x12\x1a\n" +
 	"\brequests\x18\t \x01(\x04R\brequests\x12/\n" +
 	"\x06window\x18\n" +
-	" \x01(\v2\x17.sluice.admin.v1.WindowR\x06window*\x89\x01\n" +
+	" \x01(\v2\x17.sluice.admin.v1.WindowR\x06window\x12\x14\n" +
+	"\x05meter\x18\v \x01(\tR\x05meter*\x89\x01\n" +
 	"\tNodeState\x12\x1a\n" +
 	"\x16NODE_STATE_UNSPECIFIED\x10\x00\x12\x16\n" +
 	"\x12NODE_STATE_JOINING\x10\x01\x12\x16\n" +
@@ -2211,7 +2424,7 @@ func file_sluice_admin_v1_admin_proto_rawDescGZIP() []byte {
 }
 
 var file_sluice_admin_v1_admin_proto_enumTypes = make([]protoimpl.EnumInfo, 4)
-var file_sluice_admin_v1_admin_proto_msgTypes = make([]protoimpl.MessageInfo, 19)
+var file_sluice_admin_v1_admin_proto_msgTypes = make([]protoimpl.MessageInfo, 21)
 var file_sluice_admin_v1_admin_proto_goTypes = []any{
 	(NodeState)(0),              // 0: sluice.admin.v1.NodeState
 	(KeyStatus)(0),              // 1: sluice.admin.v1.KeyStatus
@@ -2225,50 +2438,55 @@ var file_sluice_admin_v1_admin_proto_goTypes = []any{
 	(*Member)(nil),              // 9: sluice.admin.v1.Member
 	(*InspectRequest)(nil),      // 10: sluice.admin.v1.InspectRequest
 	(*InspectResponse)(nil),     // 11: sluice.admin.v1.InspectResponse
-	(*Placement)(nil),           // 12: sluice.admin.v1.Placement
-	(*Window)(nil),              // 13: sluice.admin.v1.Window
-	(*Admission)(nil),           // 14: sluice.admin.v1.Admission
-	(*Lease)(nil),               // 15: sluice.admin.v1.Lease
-	(*ListLeasesRequest)(nil),   // 16: sluice.admin.v1.ListLeasesRequest
-	(*ListLeasesResponse)(nil),  // 17: sluice.admin.v1.ListLeasesResponse
-	(*ResetRequest)(nil),        // 18: sluice.admin.v1.ResetRequest
-	(*ResetResponse)(nil),       // 19: sluice.admin.v1.ResetResponse
-	(*ListLimitedRequest)(nil),  // 20: sluice.admin.v1.ListLimitedRequest
-	(*ListLimitedResponse)(nil), // 21: sluice.admin.v1.ListLimitedResponse
-	(*LimitedKey)(nil),          // 22: sluice.admin.v1.LimitedKey
+	(*Meter)(nil),               // 12: sluice.admin.v1.Meter
+	(*Placement)(nil),           // 13: sluice.admin.v1.Placement
+	(*Window)(nil),              // 14: sluice.admin.v1.Window
+	(*Admission)(nil),           // 15: sluice.admin.v1.Admission
+	(*Lease)(nil),               // 16: sluice.admin.v1.Lease
+	(*ListLeasesRequest)(nil),   // 17: sluice.admin.v1.ListLeasesRequest
+	(*ListLeasesResponse)(nil),  // 18: sluice.admin.v1.ListLeasesResponse
+	(*ResetRequest)(nil),        // 19: sluice.admin.v1.ResetRequest
+	(*MeterOfKey)(nil),          // 20: sluice.admin.v1.MeterOfKey
+	(*ResetResponse)(nil),       // 21: sluice.admin.v1.ResetResponse
+	(*ListLimitedRequest)(nil),  // 22: sluice.admin.v1.ListLimitedRequest
+	(*ListLimitedResponse)(nil), // 23: sluice.admin.v1.ListLimitedResponse
+	(*LimitedKey)(nil),          // 24: sluice.admin.v1.LimitedKey
 }
 var file_sluice_admin_v1_admin_proto_depIdxs = []int32{
 	9,  // 0: sluice.admin.v1.MembersResponse.members:type_name -> sluice.admin.v1.Member
 	6,  // 1: sluice.admin.v1.MembersResponse.former:type_name -> sluice.admin.v1.FormerMember
 	0,  // 2: sluice.admin.v1.Member.state:type_name -> sluice.admin.v1.NodeState
 	1,  // 3: sluice.admin.v1.InspectResponse.status:type_name -> sluice.admin.v1.KeyStatus
-	12, // 4: sluice.admin.v1.InspectResponse.placement:type_name -> sluice.admin.v1.Placement
+	13, // 4: sluice.admin.v1.InspectResponse.placement:type_name -> sluice.admin.v1.Placement
 	2,  // 5: sluice.admin.v1.InspectResponse.exactness:type_name -> sluice.admin.v1.Exactness
-	13, // 6: sluice.admin.v1.InspectResponse.windows:type_name -> sluice.admin.v1.Window
-	14, // 7: sluice.admin.v1.InspectResponse.history:type_name -> sluice.admin.v1.Admission
-	15, // 8: sluice.admin.v1.InspectResponse.leases:type_name -> sluice.admin.v1.Lease
-	15, // 9: sluice.admin.v1.ListLeasesResponse.leases:type_name -> sluice.admin.v1.Lease
-	3,  // 10: sluice.admin.v1.ListLimitedRequest.by:type_name -> sluice.admin.v1.Ranking
-	22, // 11: sluice.admin.v1.ListLimitedResponse.keys:type_name -> sluice.admin.v1.LimitedKey
-	3,  // 12: sluice.admin.v1.ListLimitedResponse.by:type_name -> sluice.admin.v1.Ranking
-	13, // 13: sluice.admin.v1.LimitedKey.window:type_name -> sluice.admin.v1.Window
-	4,  // 14: sluice.admin.v1.AdminService.Members:input_type -> sluice.admin.v1.MembersRequest
-	7,  // 15: sluice.admin.v1.AdminService.Forget:input_type -> sluice.admin.v1.ForgetRequest
-	10, // 16: sluice.admin.v1.AdminService.Inspect:input_type -> sluice.admin.v1.InspectRequest
-	16, // 17: sluice.admin.v1.AdminService.ListLeases:input_type -> sluice.admin.v1.ListLeasesRequest
-	18, // 18: sluice.admin.v1.AdminService.Reset:input_type -> sluice.admin.v1.ResetRequest
-	20, // 19: sluice.admin.v1.AdminService.ListLimited:input_type -> sluice.admin.v1.ListLimitedRequest
-	5,  // 20: sluice.admin.v1.AdminService.Members:output_type -> sluice.admin.v1.MembersResponse
-	8,  // 21: sluice.admin.v1.AdminService.Forget:output_type -> sluice.admin.v1.ForgetResponse
-	11, // 22: sluice.admin.v1.AdminService.Inspect:output_type -> sluice.admin.v1.InspectResponse
-	17, // 23: sluice.admin.v1.AdminService.ListLeases:output_type -> sluice.admin.v1.ListLeasesResponse
-	19, // 24: sluice.admin.v1.AdminService.Reset:output_type -> sluice.admin.v1.ResetResponse
-	21, // 25: sluice.admin.v1.AdminService.ListLimited:output_type -> sluice.admin.v1.ListLimitedResponse
-	20, // [20:26] is the sub-list for method output_type
-	14, // [14:20] is the sub-list for method input_type
-	14, // [14:14] is the sub-list for extension type_name
-	14, // [14:14] is the sub-list for extension extendee
-	0,  // [0:14] is the sub-list for field type_name
+	14, // 6: sluice.admin.v1.InspectResponse.windows:type_name -> sluice.admin.v1.Window
+	15, // 7: sluice.admin.v1.InspectResponse.history:type_name -> sluice.admin.v1.Admission
+	16, // 8: sluice.admin.v1.InspectResponse.leases:type_name -> sluice.admin.v1.Lease
+	12, // 9: sluice.admin.v1.InspectResponse.meters:type_name -> sluice.admin.v1.Meter
+	14, // 10: sluice.admin.v1.Meter.windows:type_name -> sluice.admin.v1.Window
+	16, // 11: sluice.admin.v1.ListLeasesResponse.leases:type_name -> sluice.admin.v1.Lease
+	20, // 12: sluice.admin.v1.ResetRequest.only:type_name -> sluice.admin.v1.MeterOfKey
+	3,  // 13: sluice.admin.v1.ListLimitedRequest.by:type_name -> sluice.admin.v1.Ranking
+	24, // 14: sluice.admin.v1.ListLimitedResponse.keys:type_name -> sluice.admin.v1.LimitedKey
+	3,  // 15: sluice.admin.v1.ListLimitedResponse.by:type_name -> sluice.admin.v1.Ranking
+	14, // 16: sluice.admin.v1.LimitedKey.window:type_name -> sluice.admin.v1.Window
+	4,  // 17: sluice.admin.v1.AdminService.Members:input_type -> sluice.admin.v1.MembersRequest
+	7,  // 18: sluice.admin.v1.AdminService.Forget:input_type -> sluice.admin.v1.ForgetRequest
+	10, // 19: sluice.admin.v1.AdminService.Inspect:input_type -> sluice.admin.v1.InspectRequest
+	17, // 20: sluice.admin.v1.AdminService.ListLeases:input_type -> sluice.admin.v1.ListLeasesRequest
+	19, // 21: sluice.admin.v1.AdminService.Reset:input_type -> sluice.admin.v1.ResetRequest
+	22, // 22: sluice.admin.v1.AdminService.ListLimited:input_type -> sluice.admin.v1.ListLimitedRequest
+	5,  // 23: sluice.admin.v1.AdminService.Members:output_type -> sluice.admin.v1.MembersResponse
+	8,  // 24: sluice.admin.v1.AdminService.Forget:output_type -> sluice.admin.v1.ForgetResponse
+	11, // 25: sluice.admin.v1.AdminService.Inspect:output_type -> sluice.admin.v1.InspectResponse
+	18, // 26: sluice.admin.v1.AdminService.ListLeases:output_type -> sluice.admin.v1.ListLeasesResponse
+	21, // 27: sluice.admin.v1.AdminService.Reset:output_type -> sluice.admin.v1.ResetResponse
+	23, // 28: sluice.admin.v1.AdminService.ListLimited:output_type -> sluice.admin.v1.ListLimitedResponse
+	23, // [23:29] is the sub-list for method output_type
+	17, // [17:23] is the sub-list for method input_type
+	17, // [17:17] is the sub-list for extension type_name
+	17, // [17:17] is the sub-list for extension extendee
+	0,  // [0:17] is the sub-list for field type_name
 }
 
 func init() { file_sluice_admin_v1_admin_proto_init() }
@@ -2276,14 +2494,14 @@ func file_sluice_admin_v1_admin_proto_init() {
 	if File_sluice_admin_v1_admin_proto != nil {
 		return
 	}
-	file_sluice_admin_v1_admin_proto_msgTypes[12].OneofWrappers = []any{}
+	file_sluice_admin_v1_admin_proto_msgTypes[13].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_sluice_admin_v1_admin_proto_rawDesc), len(file_sluice_admin_v1_admin_proto_rawDesc)),
 			NumEnums:      4,
-			NumMessages:   19,
+			NumMessages:   21,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -53,8 +53,8 @@ type AdminServiceClient interface {
 	// ListLeases lists the live leases of one key or of the whole cluster, reservations
 	// included. Runs start and end meanwhile: each lease was live when its holder was asked.
 	ListLeases(ctx context.Context, in *ListLeasesRequest, opts ...grpc.CallOption) (*ListLeasesResponse, error)
-	// Reset forgets what was admitted to one key: all of its limit is free at once. Leases
-	// stay, as the runs that they stand for go on.
+	// Reset forgets what was admitted to one key: all of its limit is free at once, and all of
+	// its meters. Leases stay, as the runs that they stand for go on.
 	Reset(ctx context.Context, in *ResetRequest, opts ...grpc.CallOption) (*ResetResponse, error)
 	// ListLimited lists the keys that are limited most at the moment, over all nodes, with how
 	// often each was denied; or those that send most, or are nearest to their limit.
@@ -153,8 +153,8 @@ type AdminServiceServer interface {
 	// ListLeases lists the live leases of one key or of the whole cluster, reservations
 	// included. Runs start and end meanwhile: each lease was live when its holder was asked.
 	ListLeases(context.Context, *ListLeasesRequest) (*ListLeasesResponse, error)
-	// Reset forgets what was admitted to one key: all of its limit is free at once. Leases
-	// stay, as the runs that they stand for go on.
+	// Reset forgets what was admitted to one key: all of its limit is free at once, and all of
+	// its meters. Leases stay, as the runs that they stand for go on.
 	Reset(context.Context, *ResetRequest) (*ResetResponse, error)
 	// ListLimited lists the keys that are limited most at the moment, over all nodes, with how
 	// often each was denied; or those that send most, or are nearest to their limit.

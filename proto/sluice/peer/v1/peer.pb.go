@@ -3818,7 +3818,9 @@ type InspectResponse struct {
 	// The live leases.
 	Leases []*Lease `protobuf:"bytes,10,rep,name=leases,proto3" json:"leases,omitempty"`
 	// How many released leases are remembered.
-	Tombstones    uint32 `protobuf:"varint,11,opt,name=tombstones,proto3" json:"tombstones,omitempty"`
+	Tombstones uint32 `protobuf:"varint,11,opt,name=tombstones,proto3" json:"tombstones,omitempty"`
+	// If the key is a meter's: the units that live leases have reserved of it.
+	Reserved      uint64 `protobuf:"varint,12,opt,name=reserved,proto3" json:"reserved,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3926,6 +3928,13 @@ func (x *InspectResponse) GetLeases() []*Lease {
 func (x *InspectResponse) GetTombstones() uint32 {
 	if x != nil {
 		return x.Tombstones
+	}
+	return 0
+}
+
+func (x *InspectResponse) GetReserved() uint64 {
+	if x != nil {
+		return x.Reserved
 	}
 	return 0
 }
@@ -5147,7 +5156,7 @@ const file_sluice_peer_v1_peer_proto_rawDesc = "" +
 	"identityLo\"K\n" +
 	"\x0eInspectRequest\x12%\n" +
 	"\x03key\x18\x01 \x01(\v2\x13.sluice.peer.v1.KeyR\x03key\x12\x12\n" +
-	"\x04tier\x18\x02 \x01(\tR\x04tier\"\xec\x02\n" +
+	"\x04tier\x18\x02 \x01(\tR\x04tier\"\x88\x03\n" +
 	"\x0fInspectResponse\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x1c\n" +
 	"\tpartition\x18\x02 \x01(\rR\tpartition\x12\x1e\n" +
@@ -5165,7 +5174,8 @@ const file_sluice_peer_v1_peer_proto_rawDesc = "" +
 	" \x03(\v2\x15.sluice.peer.v1.LeaseR\x06leases\x12\x1e\n" +
 	"\n" +
 	"tombstones\x18\v \x01(\rR\n" +
-	"tombstones\"4\n" +
+	"tombstones\x12\x1a\n" +
+	"\breserved\x18\f \x01(\x04R\breserved\"4\n" +
 	"\x05Entry\x12\x15\n" +
 	"\x06age_ns\x18\x01 \x01(\x03R\x05ageNs\x12\x14\n" +
 	"\x05units\x18\x02 \x01(\rR\x05units\"\xc8\x02\n" +

@@ -1,0 +1,113 @@
+package admin
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strconv"
+
+	"github.com/overten/sluice/cluster/peer"
+	"github.com/overten/sluice/limiter"
+	adminv1 "github.com/overten/sluice/proto/sluice/admin/v1"
+)
+
+// A meter is a record of its own, and nothing lists the meters of a key. So operators' calls look for each name that the key may have used.
+
+// meterNames returns the sorted names of the meters that a key may have used: those of the policy, of tier, which may be nil, and of the
+// limits that the key's recent calls have brought.
+func (s *service) meterNames(ctx context.Context, n *names, key limiter.Key, tier *limiter.Tier) []string {
+	tiers := []*limiter.Tier{tier}
+	if n.callsNameMeters() {
+		tiers = append(tiers, s.recentTier(ctx, n, key.ID))
+	}
+	all := n.policy.Meters()
+	for _, t := range tiers {
+		if t == nil {
+			continue
+		}
+		for _, m := range t.Meters() {
+			all = append(all, m.MeterName())
+		}
+	}
+	slices.Sort(all)
+	return slices.Compact(all)
+}
+
+// callsNameMeters reports whether calls may bring meters whose names the policy does not have.
+func (n *names) callsNameMeters() bool {
+	_, allowed := n.policy.CallLimits()
+	return allowed && n.policy.MeterBounds() == nil
+}
+
+// inspectMeters adds to resp the meters of tier, which may be nil, and the others of which something is counted for key.
+func (s *service) inspectMeters(ctx context.Context, n *names, key limiter.Key, tier *limiter.Tier, resp *adminv1.InspectResponse) error {
+	for _, name := range s.meterNames(ctx, n, key, tier) {
+		of := limiter.KeyCheck{Key: key.Meter(name)}
+		if tier != nil {
+			of.Tier = tier.Meter(name)
+		}
+		st, err := s.cluster.Inspect(ctx, of.Key, of.Tier)
+		if err != nil {
+			return err
+		}
+		m := &adminv1.Meter{Name: name, Reserved: st.State.Reserved}
+		if of.Tier != nil {
+			m.Windows, m.HistoryTruncated = s.meterWindows(ctx, of, st)
+			resp.Exactness = max(resp.GetExactness(), adminv1.Exactness(st.Exactness))
+		}
+		if st.Found || of.Tier != nil {
+			resp.Meters, resp.Found = append(resp.Meters, m), resp.GetFound() || st.Found
+		}
+	}
+	return nil
+}
+
+// meterWindows returns the windows of a meter, and whether they may count too little. A day of tokens often has more entries than st: then
+// the holder is asked for the sums.
+func (s *service) meterWindows(ctx context.Context, of limiter.KeyCheck, st peer.KeyStatus) (windows []*adminv1.Window, truncated bool) {
+	if truncated = len(st.State.History) >= limiter.MaxInspected; truncated {
+		for _, w := range s.cluster.Peek(ctx, []limiter.KeyCheck{of}, timeoutFor(ctx))[0] {
+			windows = append(windows, windowProto(w))
+		}
+		if len(windows) > 0 {
+			return windows, false
+		}
+	}
+	history := historyOf(st)
+	for _, w := range of.Tier.Windows() {
+		windows = append(windows, windowUsage(w, history))
+	}
+	return windows, truncated
+}
+
+// findByMeters returns the keys whose identity begins with prefix and that have used only meters, so that they have no record themselves.
+func (s *service) findByMeters(ctx context.Context, n *names, prefix string) map[limiter.Identity]subject {
+	found := make(map[limiter.Identity]subject)
+	if len(prefix) > len(limiter.Identity{}.String()) {
+		return found
+	}
+	for _, name := range n.policy.Meters() {
+		records, _ := s.find(ctx, n, peer.Query{Prefix: meterPrefix(prefix, name)})
+		for _, r := range records {
+			key := r.key.Meter(name) // the same step leads back
+			found[key.ID] = n.of(key, r.sha256)
+		}
+	}
+	if len(found) == 0 && n.callsNameMeters() {
+		for _, k := range s.recent(ctx, prefix) {
+			if k.TierRef != "" { // else the partition is not known
+				found[k.ID] = n.of(limiter.Key{Partition: k.Partition, ID: k.ID}, k.SHA256)
+			}
+		}
+	}
+	return found
+}
+
+// meterPrefix returns how the identity of a meter begins if that of its key begins with prefix, which has up to 32 hex digits. It relies on
+// Key.Meter, which changes each digit by itself.
+func meterPrefix(prefix, meter string) string {
+	digits := fmt.Sprintf("%s%032d", prefix, 0)
+	hi, _ := strconv.ParseUint(digits[:16], 16, 64)
+	lo, _ := strconv.ParseUint(digits[16:32], 16, 64)
+	return limiter.Key{ID: limiter.IdentityOf(hi, lo)}.Meter(meter).ID.String()[:len(prefix)]
+}

@@ -1,0 +1,88 @@
+package admin
+
+import (
+	"cmp"
+	"context"
+	"log/slog"
+	"slices"
+	"strings"
+
+	"github.com/overten/sluice/limiter"
+	"github.com/overten/sluice/limiter/contract"
+	adminv1 "github.com/overten/sluice/proto/sluice/admin/v1"
+)
+
+// Reset deletes the units counted for a key and its meters, or for one of these, and logs the key's identity and name. Its leases stay.
+func (s *service) Reset(ctx context.Context, req *adminv1.ResetRequest) (*adminv1.ResetResponse, error) {
+	names := s.names.Load()
+	whose, err := names.resetOf(req)
+	if err != nil {
+		return nil, err
+	}
+	of, err := s.subjectOf(ctx, names, whose)
+	if err != nil {
+		return nil, err
+	}
+	counts := []string{req.GetOnly().GetMeter()}
+	if req.GetOnly() == nil {
+		tier, _ := names.policy.OfCall(req.GetTier()) // a wrong one changes nothing
+		counts = append([]string{contract.Requests}, s.meterNames(ctx, names, of.key, tier)...)
+	}
+	forgotten, err := s.resetCounts(ctx, of.key, counts)
+	if err != nil {
+		return nil, s.clusterError(err)
+	}
+	found := len(forgotten) > 0
+	if !found {
+		if err := s.mistaken(ctx, names, of, whose); err != nil {
+			return nil, err
+		}
+	}
+	attrs := []slog.Attr{slog.String("identity", of.key.ID.String()), slog.Bool("found", found)}
+	if name := cmp.Or(of.name, of.organization); name != "" {
+		attrs = append(attrs, slog.String("name", name))
+	}
+	if slices.ContainsFunc(forgotten, func(name string) bool { return name != contract.Requests }) {
+		attrs = append(attrs, slog.String("forgotten", strings.Join(forgotten, ",")))
+	}
+	s.log.LogAttrs(ctx, slog.LevelInfo, "an operator reset a key", attrs...)
+	return &adminv1.ResetResponse{Found: found, Identity: of.key.ID.String(), Name: of.name, Organization: of.organization, Forgotten: forgotten}, nil
+}
+
+// resetOf returns the part of req that names the key, or what is wrong with its field only. No error repeats the meter's name, which may be
+// an API key.
+func (n *names) resetOf(req *adminv1.ResetRequest) (keyRequest, error) {
+	only := req.GetOnly()
+	switch _, known := n.policy.Meter(only.GetMeter()); {
+	case only == nil:
+		return req, nil
+	case req.GetKey()+req.GetName()+req.GetHash() != "":
+		return nil, field("only").Invalid("names the key itself: leave key, name and hash empty beside it")
+	case known || only.GetMeter() == contract.Requests:
+		return only, nil
+	case !n.callsNameMeters():
+		return nil, field("meter").Invalid("is none of " + strings.Join(append([]string{contract.Requests}, n.policy.Meters()...), ", "))
+	}
+	if err := contract.CheckMeterName(only.GetMeter()); err != nil {
+		return nil, field("meter").Invalid(err.Error())
+	}
+	return only, nil
+}
+
+// resetCounts resets these meters of a key, and its windows for contract.Requests. It returns those that had anything to forget.
+func (s *service) resetCounts(ctx context.Context, key limiter.Key, counts []string) (forgotten []string, err error) {
+	for _, name := range counts {
+		record := key
+		if name != contract.Requests {
+			record = key.Meter(name)
+		}
+		found, err := s.cluster.Reset(ctx, record)
+		if err != nil {
+			return nil, err
+		}
+		if found {
+			forgotten = append(forgotten, name)
+		}
+	}
+	return forgotten, nil
+}
