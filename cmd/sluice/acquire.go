@@ -29,14 +29,16 @@ type acquisition struct {
 	flags      clientFlags
 	tier       tierFlags
 	req        client.AcquireRequest
-	cost       uint32
-	reserve    uint32
+	cost       costValue
+	reserve    costValue
+	meters     meterUnits
 	killOnLoss bool
 }
 
 // newAcquire returns the command `sluice acquire`.
 func newAcquire() *cobra.Command {
 	a := new(acquisition)
+	a.cost.meters, a.reserve.meters = &a.meters, &a.meters
 	cmd := &cobra.Command{
 		Use:   "acquire --key KEY [flags] [-- COMMAND [ARG...]]",
 		Short: "Hold a run's lease, or reserved units, while a command runs",
@@ -45,6 +47,7 @@ While it runs the lease is renewed; the command finds its id in SLUICE_LEASE_ID.
 
 With --reserve it takes units in place of a run: the most that the command can cost. What it
 really cost the command says at its end by sluice release --cost; else all of it stays counted.
+With --meter either also reserves units of a meter, which sluice release --meter settles.
 
 Without a command it prints the lease's id, and leaves the lease to whoever releases it, or
 until --ttl has passed.
@@ -62,6 +65,7 @@ do not count. On other systems only the command itself counts.`,
   sluice acquire --key sk_live_abc --run nightly --request-cost 1 -- make report
   sluice acquire --key sk_live_abc --limit 60/1m --runs 2 -- ./job
   sluice acquire --key sk_live_abc --reserve 2000 -- sh -c './ask > tokens; sluice release --cost "$(cat tokens)"'
+  sluice acquire --key sk_live_abc --reserve 1 --meter tokens=2000 -- sh -c 'sluice release --meter tokens="$(./ask)"'
   lease=$(sluice acquire --key sk_live_abc --ttl 10m) && ./job; sluice release --lease-id "$lease"`,
 		RunE: a.run,
 	}
@@ -73,8 +77,9 @@ do not count. On other systems only the command itself counts.`,
 	f.StringVar(&a.req.RunID, "run", "", "name of the run, unique within its key (default random)")
 	f.StringVar(&a.req.TaskID, "task", "", "task that the run belongs to, for support")
 	f.DurationVar(&a.req.TTL, "ttl", client.DefaultTTL, "how long the lease lasts if this program dies, 1s to 10m")
-	f.Uint32Var(&a.cost, "request-cost", 0, "units of the tier's windows to take in the same step (default: they are not asked)")
-	f.Uint32Var(&a.reserve, "reserve", 0, "units to reserve in place of a run: the most that the command can cost")
+	f.Var(&a.cost, "request-cost", "units of the tier's windows to take in the same step (default: they are not asked)")
+	f.Var(&a.reserve, "reserve", "units to reserve in place of a run: the most that the command can cost")
+	a.meters.addFlag(cmd, "to reserve of a meter")
 	f.BoolVar(&a.killOnLoss, "kill-on-loss", false, "end the command if its lease is lost, rather than only say so")
 	f.SetInterspersed(false)
 	return cmd
@@ -126,19 +131,20 @@ func (a *acquisition) complete(cmd *cobra.Command) (err error) {
 	if a.req.RunID == "" {
 		a.req.RunID = "run_" + rand.Text()
 	}
+	a.req.Meters = client.MetersOf(a.meters)
 	if cmd.Flags().Changed("request-cost") {
-		a.req.RequestCost = &a.cost
+		a.req.RequestCost = &a.cost.units
 	}
 	if !cmd.Flags().Changed("reserve") {
 		return nil
 	}
-	if a.reserve == 0 {
+	if a.reserve.units == 0 && len(a.meters) == 0 {
 		return errors.New("--reserve: is 0, must be 1 or more: the most units that the command can cost")
 	}
 	if a.req.RequestCost != nil {
 		return errors.New("--reserve: there is a --request-cost too, which is for runs: leave one out")
 	}
-	a.req.RequestCost, a.req.WithoutSlot = &a.reserve, true
+	a.req.RequestCost, a.req.WithoutSlot = &a.reserve.units, true
 	return nil
 }
 
@@ -271,7 +277,7 @@ func printGrant(cmd *cobra.Command, output string, g client.Grant, withoutSlot b
 		return printJSON(cmd.OutOrStdout(), grantOf(g))
 	}
 	w := cmd.ErrOrStderr()
-	fmt.Fprintln(w, verdict(false, g.Reason))
+	fmt.Fprintln(w, verdict(false, g.Reason)+deniedBy(g.Decision))
 	switch {
 	case withoutSlot:
 		fmt.Fprintf(w, "%d of %d units left\n", g.Decision.Remaining, g.Decision.Limit)
@@ -279,6 +285,9 @@ func printGrant(cmd *cobra.Command, output string, g client.Grant, withoutSlot b
 		fmt.Fprintln(w, "0 of 0 runs in use: the key's limits allow none. Beside --limit say how many by --runs, or take units alone by --reserve")
 	default:
 		fmt.Fprintf(w, "%d of %d runs in use\n", g.InUse, g.Limit)
+	}
+	for _, name := range meterNames(g.Decision) {
+		fmt.Fprintf(w, "%s left: %s\n", name, meterText(g.Decision.Meters[name]))
 	}
 	if g.RetryAfter > 0 {
 		fmt.Fprintf(w, "retry after %v\n", health.Wait(g.RetryAfter))

@@ -60,7 +60,8 @@ func newCheck() *cobra.Command {
 		tier    tierFlags
 		keys    textsValue
 		shared  string // organization
-		cost    uint32
+		meters  meterUnits
+		cost    = costValue{units: 1, meters: &meters}
 		explain bool
 	)
 	cmd := &cobra.Command{
@@ -69,11 +70,15 @@ func newCheck() *cobra.Command {
 		Long: `Check asks a node whether a request may pass, and counts it if it may. With several keys, or
 a key and its organization, it passes if all of them allow it, and counts for all or for none.
 
+With --meter, or --cost '1;tokens=2000', it also takes units of meters: all of them, or nothing.
+Beside meters --cost 0 leaves the tier's windows out.
+
 It exits with 0 if the request is allowed, 1 if it is denied, 2 if nothing was decided.
 A key in SLUICE_KEY does not show in the list of processes.`,
 		Example: `  sluice check --key sk_live_abc
   sluice check --key sk_live_abc --tier pro --cost 5 --explain
   sluice check --key sk_live_abc --limit 60/1m,1000/1h
+  sluice check --key sk_live_abc --meter tokens=2000
   sluice check --key sk_live_abc --organization acme
   sluice check --key sk_live_abc --tier pro --key ip:203.0.113.7 --tier address
   sluice check --key sk_live_abc --cost 0 -o json      # look, count nothing`,
@@ -85,10 +90,10 @@ A key in SLUICE_KEY does not show in the list of processes.`,
 			}
 			var requests []client.CheckRequest
 			for i, key := range keys {
-				requests = append(requests, client.CheckRequest{Key: key, Tier: tiers[i], Cost: &cost, Explain: explain})
+				requests = append(requests, client.CheckRequest{Key: key, Tier: tiers[i], Cost: &cost.units, Meters: client.MetersOf(meters), Explain: explain})
 			}
 			if shared != "" {
-				requests = append(requests, client.CheckRequest{Key: shared, Tier: policy.OrganizationTier, Cost: &cost, Explain: explain})
+				requests = append(requests, client.CheckRequest{Key: shared, Tier: policy.OrganizationTier, Cost: &cost.units, Meters: client.MetersOf(meters), Explain: explain})
 			}
 			// The error of the check is returned and printed, and a log line would repeat it.
 			c, err := flags.connect(client.WithLogger(slog.New(slog.DiscardHandler)))
@@ -117,7 +122,8 @@ A key in SLUICE_KEY does not show in the list of processes.`,
 	f := cmd.Flags()
 	f.Var(&keys, "key", "the API key that the request counts for; several, each with this flag, allow it together or not at all")
 	addOrganization(cmd, &shared, "the `name` of an organization in the policy that must allow the request too")
-	f.Uint32Var(&cost, "cost", 1, "units that the request takes; 0 looks and counts nothing")
+	f.Var(&cost, "cost", "units that the request takes, which meters may follow; 0 looks and counts nothing")
+	meters.addFlag(cmd, "that the request takes of a meter")
 	f.BoolVar(&explain, "explain", false, "show each window")
 	return cmd
 }
@@ -155,6 +161,9 @@ func withFlag(message string) string {
 	if problem == "no such tier" {
 		problem = "the node's policy has no such tier; upper and lower case count"
 	}
+	if field == "/meters" {
+		field = "/meter"
+	}
 	return "--" + strings.ReplaceAll(strings.TrimSuffix(field[1:], "_id"), "_", "-") + ": " + problem
 }
 
@@ -169,6 +178,9 @@ type decisionJSON struct {
 	Reason       string       `json:"reason,omitempty"`
 	Exactness    string       `json:"exactness"`
 	Windows      []windowJSON `json:"windows,omitempty"`
+
+	Meters   map[string]meterJSON `json:"meters,omitempty"`
+	DeniedBy string               `json:"denied_by,omitempty"`
 }
 
 // windowJSON is one window of a decisionJSON.
@@ -188,13 +200,17 @@ func toJSON(d client.Decision, now time.Time) decisionJSON {
 		Allowed: d.Allowed, Limit: d.Limit, Remaining: d.Remaining,
 		ResetUnix:    now.Add(d.Reset + time.Second - 1).Unix(),
 		ResetAfterMS: d.Reset.Milliseconds(), RetryAfterMS: d.RetryAfter.Milliseconds(),
-		Exactness: d.Exactness.String(),
+		Exactness: d.Exactness.String(), Windows: windowsToJSON(d.Windows), Meters: metersToJSON(d), DeniedBy: d.DeniedBy,
 	}
 	if !d.Allowed {
 		out.Reason = d.Reason.String()
 	}
-	for _, w := range d.Windows {
-		out.Windows = append(out.Windows, windowJSON{
+	return out
+}
+
+func windowsToJSON(windows []client.WindowState) (out []windowJSON) {
+	for _, w := range windows {
+		out = append(out, windowJSON{
 			Limit: w.Limit, PerMS: w.Per.Milliseconds(), Used: w.Used, Remaining: w.Remaining,
 			ResetAfterMS: w.Reset.Milliseconds(), RetryAfterMS: w.RetryAfter.Milliseconds(),
 		})
@@ -215,8 +231,11 @@ func printDecision(w io.Writer, output string, d client.Decision, now time.Time)
 		return printJSON(w, toJSON(d, now))
 	}
 	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(t, verdict(d.Allowed, d.Reason))
+	fmt.Fprintln(t, verdict(d.Allowed, d.Reason)+deniedBy(d))
 	fmt.Fprintf(t, "remaining\t%d of %d\n", d.Remaining, d.Limit)
+	for _, name := range meterNames(d) {
+		fmt.Fprintf(t, "%s\t%s\n", name, meterText(d.Meters[name]))
+	}
 	if d.Reset > 0 {
 		fmt.Fprintf(t, "reset\tin %v, at %s\n", health.Wait(d.Reset), clockTime(now.Add(d.Reset), now))
 	}
@@ -226,13 +245,28 @@ func printDecision(w io.Writer, output string, d client.Decision, now time.Time)
 	if d.Exactness != client.Exact {
 		fmt.Fprintf(t, "exactness\t%s\n", explainExactness(d.Exactness.String()))
 	}
-	if len(d.Windows) > 0 {
+	rows := windowRows(d)
+	if len(rows) > 0 {
 		fmt.Fprint(t, "\nwindow\tused\tremaining\tgrows in\n")
 	}
-	for _, win := range d.Windows {
-		fmt.Fprintf(t, "%d per %v\t%d\t%d\t%v\n", win.Limit, limiter.FormatPeriod(win.Per), win.Used, win.Remaining, health.Wait(win.Reset))
+	for _, row := range rows {
+		fmt.Fprintln(t, strings.Join(row, "\t"))
 	}
 	return t.Flush()
+}
+
+// windowRows returns a row for each window that d has, of the tier and of meters: the window, what is used, what remains, and when that grows.
+func windowRows(d client.Decision) (rows [][]string) {
+	add := func(meter string, windows []client.WindowState) {
+		for _, w := range windows {
+			rows = append(rows, []string{meterWindowText(meter, limiter.Window{Limit: w.Limit, Per: w.Per}), fmt.Sprint(w.Used), fmt.Sprint(w.Remaining), health.Wait(w.Reset)})
+		}
+	}
+	add("", d.Windows)
+	for _, name := range meterNames(d) {
+		add(name, d.Meters[name].Windows)
+	}
+	return rows
 }
 
 // explainExactness returns the name of an exactness, with an explanation unless it is "exact".

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"regexp"
@@ -11,7 +12,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/overten/sluice/client"
-	"github.com/overten/sluice/limiter"
 	"github.com/overten/sluice/limiter/policy"
 	"github.com/overten/sluice/server/admin/health"
 )
@@ -60,10 +60,13 @@ func explainRequest(requests []client.CheckRequest, err error) error {
 	if i >= len(requests) {
 		return err
 	}
+	problem := err.Error()[len(of[0]):]
+	if of[2] == "meters" { // all requests have the same
+		return errors.New("--meter: " + problem)
+	}
 	if r := requests[i]; r.Tier == policy.OrganizationTier {
 		return explainOrganization(r.Key, err)
 	}
-	problem := err.Error()[len(of[0]):]
 	for j := range requests { // of which a problem may name another
 		problem = strings.ReplaceAll(problem, fmt.Sprintf("checks[%d]", j), nameOf(requests, j))
 	}
@@ -80,7 +83,7 @@ func printAll(w io.Writer, output string, requests []client.CheckRequest, d clie
 		}
 		return printJSON(w, out)
 	}
-	fmt.Fprintln(w, verdict(d.Allowed, d.Tightest().Reason))
+	fmt.Fprintln(w, verdict(d.Allowed, d.Tightest().Reason)+deniedBy(d.Tightest()))
 	if d.RetryAfter > 0 {
 		fmt.Fprintf(w, "retry after %v\n", health.Wait(d.RetryAfter))
 	}
@@ -90,9 +93,12 @@ func printAll(w io.Writer, output string, requests []client.CheckRequest, d clie
 	exactness := client.Exact
 	for i, one := range d.Each {
 		name := nameOf(requests, i)
-		rows = append(rows, []string{name, verdict(one.Allowed, one.Reason), fmt.Sprintf("%d of %d", one.Remaining, one.Limit), health.Wait(one.Reset)})
-		for _, win := range one.Windows {
-			windows = append(windows, []string{name, fmt.Sprintf("%d per %v", win.Limit, limiter.FormatPeriod(win.Per)), fmt.Sprint(win.Used), fmt.Sprint(win.Remaining), health.Wait(win.Reset)})
+		rows = append(rows, []string{name, verdict(one.Allowed, one.Reason) + deniedBy(one), fmt.Sprintf("%d of %d", one.Remaining, one.Limit), health.Wait(one.Reset)})
+		for _, meter := range meterNames(one) {
+			rows = append(rows, []string{"  " + meter, "", meterText(one.Meters[meter]), health.Wait(one.Meters[meter].Reset)})
+		}
+		for _, row := range windowRows(one) {
+			windows = append(windows, append([]string{name}, row...))
 		}
 		exactness = max(exactness, one.Exactness)
 	}

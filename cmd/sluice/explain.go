@@ -35,7 +35,18 @@ type keyJSON struct {
 	Leases     []leaseJSON     `json:"leases"`
 	Concurrent uint32          `json:"concurrent"`
 	Tombstones uint32          `json:"tombstones"`
-	Reset      *bool           `json:"reset,omitempty"` // whether there was anything to forget; absent: not asked for
+	Reset      *bool           `json:"reset,omitempty"`     // whether there was anything to forget; absent: not asked for
+	Forgotten  []string        `json:"forgotten,omitempty"` // see resetJSON
+
+	Meters []meterUsageJSON `json:"meters,omitempty"`
+}
+
+// meterUsageJSON is how much of one meter a key has used.
+type meterUsageJSON struct {
+	Name      string      `json:"name"`
+	Windows   []usageJSON `json:"windows"` // none: the tier lacks the meter
+	Reserved  uint64      `json:"reserved"`
+	Truncated bool        `json:"history_truncated"`
 }
 
 // usageJSON is how much of one window a key has used.
@@ -95,6 +106,13 @@ func keyOf(resp *adminv1.InspectResponse) keyJSON {
 	for _, w := range resp.GetWindows() {
 		out.Windows = append(out.Windows, usageOf(w))
 	}
+	for _, m := range resp.GetMeters() {
+		meter := meterUsageJSON{m.GetName(), []usageJSON{}, m.GetReserved(), m.GetHistoryTruncated()}
+		for _, w := range m.GetWindows() {
+			meter.Windows = append(meter.Windows, usageOf(w))
+		}
+		out.Meters = append(out.Meters, meter)
+	}
 	for _, a := range resp.GetHistory() {
 		out.History = append(out.History, admissionJSON{a.GetAgeMs(), a.GetUnits()})
 	}
@@ -138,7 +156,7 @@ func printHistory(w io.Writer, k keyJSON) {
 		total += uint64(a.Units)
 	}
 	if total == 0 {
-		fmt.Fprintln(w, "\nhistory: nothing is counted")
+		fmt.Fprintln(w, "\nhistory: nothing is counted"+textUnless(len(k.Meters) == 0, " of requests"))
 		return
 	}
 	fmt.Fprintf(w, "\nhistory: %d admitted in the last %v%s\n", total, limiter.FormatPeriod(millis(span)),

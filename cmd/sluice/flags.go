@@ -123,6 +123,9 @@ func explainValue(err error) error {
 	if !errors.As(err, &invalid) {
 		return err
 	}
+	if of := (meterError{}); errors.As(err, &of) {
+		return fmt.Errorf("--%s: %w", invalid.GetFlag().Name, of)
+	}
 	want := map[string]string{
 		"int": "a whole number, such as 200000", "uint32": "a whole number, such as 5",
 		"bool": "true or false", "duration": "a number with its unit, such as 500ms, 10s or 1h30m",

@@ -25,8 +25,8 @@ func newInspect() *cobra.Command {
 		Use:   "inspect --key KEY",
 		Short: "Show what counts against a key, and who decides for it",
 		Long: `Inspect asks a node, any of them, for all that the cluster knows of a key: what each window
-counts, when units were admitted, which runs are under way, where the key is decided and how
-sure that is. It counts nothing. Of many runs it lists the 50 oldest; -o json has all.
+and meter counts, when units were admitted, which runs are under way, where the key is decided and
+how sure that is. It counts nothing. Of many runs it lists the 50 oldest; -o json has all.
 
 --name and --hash must fit exactly one key. Nodes find a key by its name or its sha256 once
 one of them had a request of it since it started, and by its identity while anything is
@@ -95,8 +95,7 @@ func inspect(cmd *cobra.Command, admin *adminClient, req *adminv1.InspectRequest
 		if err != nil {
 			return keyJSON{}, err
 		}
-		found := r.GetFound()
-		out.Reset = &found
+		out.Reset, out.Forgotten = new(r.GetFound()), forgottenOf(r)
 	}
 	return out, nil
 }
@@ -123,30 +122,46 @@ func printKey(w io.Writer, k keyJSON) error {
 	printHistory(w, k)
 	err = errors.Join(err, printLeases(w, k))
 	if k.Reset != nil {
-		fmt.Fprintf(w, "\n%s\n", resetLine(*k.Reset))
+		fmt.Fprintf(w, "\n%s\n", resetLine(*k.Reset, k.Forgotten))
 	}
 	return err
 }
 
-// printWindows writes a table of the tier's windows, or nothing if there are none. If the node left out older entries
-// of the history, the numbers are marked "at least" or "at most".
-func printWindows(w io.Writer, k keyJSON) error {
-	if len(k.Windows) == 0 {
-		return nil
+// printWindows writes a table of the windows of the tier and its meters, if there are any, and what else there is to say of meters.
+func printWindows(w io.Writer, k keyJSON) (err error) {
+	rows := append([][]string{{"window", "used", "remaining", "grows in"}}, usageRows("", k.Windows, k.Truncated)...)
+	for _, m := range k.Meters {
+		rows = append(rows, usageRows(m.Name, m.Windows, m.Truncated)...)
 	}
-	fmt.Fprintln(w)
-	rows := [][]string{{"window", "used", "remaining", "grows in"}}
-	least, most := textUnless(!k.Truncated, "at least "), textUnless(!k.Truncated, "at most ") // what is left out counts too
-	for _, win := range k.Windows {
+	if len(rows) > 1 {
+		fmt.Fprintln(w)
+		err = printTable(w, "", rows)
+	}
+	for _, m := range k.Meters {
+		if len(m.Windows) == 0 {
+			fmt.Fprintf(w, "%s: counted by other limits, which --tier or --limit can name\n", m.Name)
+		}
+		if m.Reserved > 0 {
+			fmt.Fprintf(w, "%s: %d of those used are reserved, until leases settle them\n", m.Name, m.Reserved)
+		}
+	}
+	return err
+}
+
+// usageRows returns a row for each window of a meter, or of the tier if meter is "". If the node left out older entries of the history, the
+// numbers are marked "at least" or "at most".
+func usageRows(meter string, windows []usageJSON, truncated bool) (rows [][]string) {
+	least, most := textUnless(!truncated, "at least "), textUnless(!truncated, "at most ") // what is left out counts too
+	for _, win := range windows {
 		grows := "-"
 		if win.ResetAfterMS > 0 {
 			grows = most + health.Wait(millis(win.ResetAfterMS))
 		}
 		rows = append(rows, []string{
-			fmt.Sprintf("%d per %v", win.Limit, limiter.FormatPeriod(millis(win.PerMS))), least + fmt.Sprint(win.Used), most + fmt.Sprint(win.Remaining), grows,
+			meterWindowText(meter, limiter.Window{Limit: win.Limit, Per: millis(win.PerMS)}), least + fmt.Sprint(win.Used), most + fmt.Sprint(win.Remaining), grows,
 		})
 	}
-	return printTable(w, "", rows)
+	return rows
 }
 
 // tierLine returns the tier of the key, and why requests are denied if the key is not active.

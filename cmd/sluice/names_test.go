@@ -44,12 +44,15 @@ keys:
 type twoNodes struct {
 	*testing.T
 	addr, admin, policy string
+	calledAdmin         string // for operators, of the node at addr
 	log                 *testlog.Log
 }
 
-func startTwoNodes(t *testing.T) *twoNodes {
+func startTwoNodes(t *testing.T) *twoNodes { return startTwoNodesWith(t, customers) }
+
+func startTwoNodesWith(t *testing.T, policyText string) *twoNodes {
 	c := &twoNodes{T: t, policy: filepath.Join(t.TempDir(), "policy.yaml"), log: new(testlog.Log)}
-	if err := os.WriteFile(c.policy, []byte(customers), 0o600); err != nil {
+	if err := os.WriteFile(c.policy, []byte(policyText), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	var seeds []string
@@ -67,7 +70,7 @@ func startTwoNodes(t *testing.T) *twoNodes {
 			_ = n.Shutdown(ctx) // hands nothing over, and returns the error of ctx
 		})
 		if c.admin = n.AdminAddr(); name == "a" {
-			c.addr, seeds = n.Addr(), []string{n.Cluster().GossipAddr()}
+			c.addr, c.calledAdmin, seeds = n.Addr(), n.AdminAddr(), []string{n.Cluster().GossipAddr()}
 		}
 	}
 	for end := time.Now().Add(time.Minute); ; <-time.After(50 * time.Millisecond) {
@@ -239,7 +242,7 @@ func TestAnEarlierVersionIsNamed(t *testing.T) {
 	go func() { _ = s.Serve(lis) }()
 	defer s.Stop()
 	c := twoNodes{T: t, admin: lis.Addr().String()}
-	for _, args := range [][]string{{"top", "--by", "used"}, {"reset", "--name", "Acme"}, {"reset", "--hash", "abcdef01"}} {
+	for _, args := range [][]string{{"top", "--by", "used"}, {"reset", "--name", "Acme"}, {"reset", "--hash", "abcdef01"}, {"reset", "--meter", "tokens", "--key", "k"}} {
 		c.says(2, args[1]+": the node that was asked has an earlier version", args...)
 	}
 }

@@ -4,6 +4,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
+	"slices"
 	"text/tabwriter"
 
 	"github.com/spf13/cobra"
@@ -165,7 +167,8 @@ type policyJSON struct {
 // callLimitsJSON are the largest limits that calls may bring.
 type callLimitsJSON struct {
 	limitJSON
-	Concurrent uint32 `json:"concurrent"`
+	Concurrent uint32               `json:"concurrent"`
+	Meters     map[string]limitJSON `json:"meters,omitzero"` // nil: any name, within the bounds above
 }
 
 // tierJSON is a tier of a policyJSON.
@@ -175,6 +178,8 @@ type tierJSON struct {
 	Concurrent uint32      `json:"concurrent"`
 	MaxBody    int64       `json:"max_body_bytes,omitempty"`
 	Shadow     bool        `json:"shadow,omitempty"`
+
+	Meters map[string][]limitJSON `json:"meters,omitempty"`
 }
 
 // limitJSON is a window of a tier: so many units per so many milliseconds.
@@ -191,7 +196,13 @@ func policyToJSON(p *policy.Policy) policyJSON {
 		out.DefaultTier = t.Name()
 	}
 	if most, ok := p.CallLimits(); ok {
-		out.CallLimits = &callLimitsJSON{limitJSON{most.Limit, most.Per.Milliseconds()}, most.Concurrent}
+		out.CallLimits = &callLimitsJSON{limitJSON{most.Limit, most.Per.Milliseconds()}, most.Concurrent, nil}
+		if bounds := p.MeterBounds(); bounds != nil {
+			out.CallLimits.Meters = make(map[string]limitJSON)
+			for name, w := range bounds {
+				out.CallLimits.Meters[name] = limitJSON{w.Limit, w.Per.Milliseconds()}
+			}
+		}
 	}
 	for _, t := range p.Tiers() {
 		out.Tiers = append(out.Tiers, tierToJSON(t))
@@ -200,11 +211,19 @@ func policyToJSON(p *policy.Policy) policyJSON {
 }
 
 func tierToJSON(t *limiter.Tier) tierJSON {
-	tier := tierJSON{Name: t.Name(), Concurrent: t.Concurrent(), MaxBody: t.MaxBody(), Shadow: t.Shadow()}
-	for _, w := range t.Windows() {
-		tier.Windows = append(tier.Windows, limitJSON{w.Limit, w.Per.Milliseconds()})
+	tier := tierJSON{Name: t.Name(), Concurrent: t.Concurrent(), MaxBody: t.MaxBody(), Shadow: t.Shadow(), Windows: limitsToJSON(t)}
+	tier.Meters = make(map[string][]limitJSON)
+	for _, m := range t.Meters() {
+		tier.Meters[m.MeterName()] = limitsToJSON(m)
 	}
 	return tier
+}
+
+func limitsToJSON(t *limiter.Tier) (all []limitJSON) {
+	for _, w := range t.Windows() {
+		all = append(all, limitJSON{w.Limit, w.Per.Milliseconds()})
+	}
+	return all
 }
 
 // printPolicy writes a table of the tiers of p to w, and below it what happens to keys that the directory does not
@@ -225,6 +244,7 @@ func printPolicy(w io.Writer, p *policy.Policy) error {
 			body = fmt.Sprintf("%d bytes", n)
 		}
 		fmt.Fprintf(t, "%s\t%s\t%d\t%s\n", name, windowsText(tier), tier.Concurrent(), body)
+		printMeters(t, "\t", tier, "\t\t")
 	}
 	unknown := "served by the tier of the call, or the default"
 	switch {
@@ -236,6 +256,10 @@ func printPolicy(w io.Writer, p *policy.Policy) error {
 	fmt.Fprintf(t, "\n%d keys in the directory, %d with limits of their own; others are %s\n", p.Keys(), p.Overrides(), unknown)
 	if most, ok := p.CallLimits(); ok {
 		fmt.Fprintf(t, "calls may bring limits of up to %d units, for periods of up to %v, and up to %d runs\n", most.Limit, limiter.FormatPeriod(most.Per), most.Concurrent)
+	}
+	bounds := p.MeterBounds()
+	for _, name := range slices.Sorted(maps.Keys(bounds)) {
+		fmt.Fprintf(t, "calls may bring limits of up to %d %s, for periods of up to %v\n", bounds[name].Limit, name, limiter.FormatPeriod(bounds[name].Per))
 	}
 	for _, warning := range policyWarnings(p) {
 		fmt.Fprintf(t, "warning: %s\n", warning)

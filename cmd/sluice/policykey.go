@@ -78,9 +78,11 @@ func printPolicyKey(w io.Writer, p *policy.Policy, r policy.Resolution) {
 	}
 	fmt.Fprintf(w, "tier    %s%s%s\n", r.Tier.Name(), textUnless(!r.OwnLimits(), withOwnLimits), textUnless(!r.Tier.Shadow(), asShadow))
 	fmt.Fprintf(w, "limits  %s; %d runs\n", windowsText(r.Tier), r.Tier.Concurrent())
+	printMeters(w, "        ", r.Tier, "")
 	if o := r.Organization; o != nil {
 		fmt.Fprintf(w, "shared  %s; %d runs, by all keys of the organization %s\n", windowsText(o.Tier), o.Tier.Concurrent(),
 			o.Name+textUnless(o.DisplayName == "", " ("+o.DisplayName+")"))
+		printMeters(w, "        ", o.Tier, "")
 	}
 }
 
@@ -88,21 +90,27 @@ func printPolicyKey(w io.Writer, p *policy.Policy, r policy.Resolution) {
 func windowsText(t *limiter.Tier) string {
 	var windows []string
 	for _, w := range t.Windows() {
-		windows = append(windows, windowText(w))
+		windows = append(windows, meterWindowText(t.MeterName(), w))
 	}
 	return strings.Join(windows, ", ")
 }
 
-func windowText(w limiter.Window) string {
-	return fmt.Sprintf("%d per %v", w.Limit, limiter.FormatPeriod(w.Per))
+// printMeters writes a line for each meter of t, between these texts.
+func printMeters(w io.Writer, before string, t *limiter.Tier, after string) {
+	for _, m := range t.Meters() {
+		fmt.Fprintln(w, before+windowsText(m)+after)
+	}
 }
 
 // policyWarnings returns what is valid in p and probably a mistake.
 func policyWarnings(p *policy.Policy) (all []string) {
-	for _, t := range p.Tiers() {
-		for i, w := range t.Windows() {
-			if tighter, found := tighterWindow(t.Windows(), i); found {
-				all = append(all, fmt.Sprintf("tier %s: %s never denies a request, as %s is reached first", t.Name(), windowText(w), windowText(tighter)))
+	for _, tier := range p.Tiers() {
+		for _, t := range append([]*limiter.Tier{tier}, tier.Meters()...) {
+			for i, w := range t.Windows() {
+				if tighter, found := tighterWindow(t.Windows(), i); found {
+					all = append(all, fmt.Sprintf("tier %s: %s never denies a request, as %s is reached first",
+						t.Name(), meterWindowText(t.MeterName(), w), meterWindowText(t.MeterName(), tighter)))
+				}
 			}
 		}
 	}

@@ -3,10 +3,15 @@ package main
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
+	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
+	"google.golang.org/grpc/status"
 
+	"github.com/overten/sluice/limiter/contract"
 	adminv1 "github.com/overten/sluice/proto/sluice/admin/v1"
 )
 
@@ -15,6 +20,7 @@ type resetJSON struct {
 	Found    bool   `json:"found"`              // there was anything to forget
 	Identity string `json:"identity,omitempty"` // of a key that was found by its name or hash
 	ownerJSON
+	Forgotten []string `json:"forgotten,omitempty"` // the meters that had anything, and "requests"; absent if no meter had
 }
 
 // newReset returns the command `sluice reset`.
@@ -22,14 +28,19 @@ func newReset() *cobra.Command {
 	var (
 		flags adminFlags
 		of    keyFlags
+		meter string
 	)
 	cmd := &cobra.Command{
 		Use:   "reset",
 		Short: "Forget what a key has used, so that all of its limit is free",
-		Long: `Reset makes the cluster forget the requests that it has counted for a key, or for an
-organization. Its runs go on, and keep their leases. The keys of an organization keep what
-each of them has used. --name and --hash must fit exactly one key: see sluice inspect --help.`,
+		Long: `Reset makes the cluster forget the requests and the meters that it has counted for a key, or
+for an organization. Its runs go on, and keep their leases. The keys of an organization keep what
+each of them has used. --name and --hash must fit exactly one key: see sluice inspect --help.
+
+A meter that only limits in the call define is found only while nodes remember a request of the
+key, as for sluice top. To be sure, name it by --meter.`,
 		Example: `  sluice reset --key sk_live_abc
+  sluice reset --key sk_live_abc --meter tokens
   sluice reset --name 'Acme GmbH'
   sluice reset --organization acme
   pass show api/key | sluice reset --key -`,
@@ -39,6 +50,9 @@ each of them has used. --name and --hash must fit exactly one key: see sluice in
 			if err != nil {
 				return err
 			}
+			if meter == "" && cmd.Flags().Changed("meter") {
+				return errors.New("--meter: is empty: name one, or leave it out to reset all")
+			}
 			admin, err := flags.connect()
 			if err != nil {
 				return err
@@ -46,18 +60,21 @@ each of them has used. --name and --hash must fit exactly one key: see sluice in
 			defer admin.Close()
 			ctx, cancel := admin.bounded(cmd.Context())
 			defer cancel()
-			resp, err := forget(ctx, admin, req)
+			resp, err := forget(ctx, admin, req, meter)
+			if meter != "" && status.Convert(err).Message() == "/key: is required" {
+				return errOlderNode("--meter")
+			}
 			if err != nil {
 				return of.explain(admin, req, err)
 			}
-			out := resetJSON{Found: resp.GetFound(), ownerJSON: ownerOf(resp)}
+			out := resetJSON{Found: resp.GetFound(), ownerJSON: ownerOf(resp), Forgotten: forgottenOf(resp)}
 			if req.GetKey() == "" {
 				out.Identity = resp.GetIdentity()
 			}
 			if flags.output == "json" {
 				return printJSON(cmd.OutOrStdout(), out)
 			}
-			line := resetLine(out.Found)
+			line := resetLine(out.Found, out.Forgotten)
 			if out.Name != "" || out.Identity != "" {
 				line += ", for " + cmp.Or(out.label(), out.Identity)
 			}
@@ -67,11 +84,16 @@ each of them has used. --name and --hash must fit exactly one key: see sluice in
 	}
 	flags.add(cmd)
 	of.add(cmd)
+	cmd.Flags().StringVar(&meter, "meter", "", "`name` of the only meter to reset; requests: only the tier's windows")
 	return cmd
 }
 
-// forget makes the cluster forget what was admitted to the key or organization of req.
-func forget(ctx context.Context, admin *adminClient, req *adminv1.InspectRequest) (*adminv1.ResetResponse, error) {
+// forget makes the cluster forget what was admitted to the key or organization of req: of one meter, or all if that is "".
+func forget(ctx context.Context, admin *adminClient, req *adminv1.InspectRequest, meter string) (*adminv1.ResetResponse, error) {
+	if meter != "" {
+		only := &adminv1.MeterOfKey{Key: req.GetKey(), Tier: req.GetTier(), Name: req.GetName(), Hash: req.GetHash(), Meter: meter}
+		return admin.Reset(ctx, &adminv1.ResetRequest{Only: only})
+	}
 	if req.GetTier() != "" {
 		// A node of an earlier version ignores the tier of a reset, and would reset the API key that reads as the organization's name. It
 		// refuses to inspect that tier.
@@ -87,8 +109,19 @@ func resetRequest(req *adminv1.InspectRequest) *adminv1.ResetRequest {
 	return &adminv1.ResetRequest{Key: req.GetKey(), Tier: req.GetTier(), Name: req.GetName(), Hash: req.GetHash()}
 }
 
-// resetLine returns what a reset did. found says whether there was any history.
-func resetLine(found bool) string {
+// forgottenOf returns what a reset has forgotten, and nil unless a meter is among it: without meters there is nothing to tell apart.
+func forgottenOf(resp *adminv1.ResetResponse) []string {
+	if slices.Equal(resp.GetForgotten(), []string{contract.Requests}) {
+		return nil
+	}
+	return resp.GetForgotten()
+}
+
+// resetLine returns what a reset did. found says whether there was any history, and forgotten of what.
+func resetLine(found bool, forgotten []string) string {
+	if len(forgotten) > 0 {
+		return "reset: what was admitted is forgotten (" + strings.Join(forgotten, ", ") + ")"
+	}
 	if found {
 		return "reset: what was admitted is forgotten"
 	}

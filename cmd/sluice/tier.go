@@ -20,7 +20,7 @@ type tierFlags struct {
 // add defines the flags on cmd, without --runs.
 func (f *tierFlags) add(cmd *cobra.Command) {
 	cmd.Flags().Var(&f.tiers, "tier", "the key's tier, if the node does not know it")
-	cmd.Flags().StringSliceVar(&f.limits, "limit", nil, "`limits` in place of a tier, such as 60/1m,1000/1h, if the policy's call_limits allow them")
+	cmd.Flags().StringSliceVar(&f.limits, "limit", nil, "`limits` in place of a tier, such as 60/1m,1000/1h or '60/1m;tokens=9000/1m', if the policy's call_limits allow them")
 }
 
 // text returns the tier as calls name it, or the limits in its place. The error names the flag.
@@ -39,7 +39,8 @@ func (f *tierFlags) text() (string, error) {
 	}
 	text := "=" + strings.TrimPrefix(strings.Join(f.limits, ","), "=") // as calls have it
 	if f.runs > 0 {
-		text += fmt.Sprintf(";%d", f.runs)
+		windows, meters, _ := strings.Cut(text, ";")
+		text = fmt.Sprintf("%s;%d", windows, f.runs) + textUnless(meters == "", ";"+meters)
 	}
 	t, err := policy.ParseCallLimits(text)
 	if err != nil {

@@ -35,6 +35,7 @@ type limitedKeyJSON struct {
 	Missing  uint64     `json:"missing"`
 	Since    time.Time  `json:"since"`
 	Window   *usageJSON `json:"window,omitempty"` // by used: the fullest
+	Meter    string     `json:"meter,omitempty"`  // that Window is of, or that denied the key last
 }
 
 // newTop returns the command `sluice top`.
@@ -52,10 +53,11 @@ func newTop() *cobra.Command {
 come first:
 
   denials   those denied most because of their limits, and since when: a whole minute of the
-            clock without any denial ends it
+            clock without any denial ends it. If a meter denied last, it follows the number
   requests  those with the most requests, allowed or denied
-  used      those that have used the largest share of a window, among the 4,096 with the most
-            requests. What is used is exact; a key without a recent request is not looked at
+  used      those that have used the largest share of a window, also of a meter, among the 4,096
+            with the most requests. What is used is exact; a key without a recent request is not
+            looked at
 
 Above 2,000 denials or 250 requests a second a node counts a sample of these, and top says so.
 Above 4,096 keys a count is a range. Not counted are peeks, keys that the policy refuses, and
@@ -123,7 +125,7 @@ func limitedOf(resp *adminv1.ListLimitedResponse, by string, now time.Time) limi
 	for _, k := range resp.GetKeys() {
 		key := limitedKeyJSON{
 			Identity: k.GetIdentity(), SHA256: k.GetSha256(), ownerJSON: ownerOf(k), Tier: k.GetTier(), Requests: k.GetRequests(),
-			Missing: k.GetMissing(), Since: now.Add(-millis(k.GetSinceMs())).Truncate(time.Second),
+			Meter: k.GetMeter(), Missing: k.GetMissing(), Since: now.Add(-millis(k.GetSinceMs())).Truncate(time.Second),
 		}
 		if by == "denials" {
 			key.Denials = new(k.GetDenials())
@@ -181,11 +183,11 @@ func (k *limitedKeyJSON) figures(now time.Time) []string {
 	switch w := k.Window; {
 	case w != nil:
 		return []string{
-			fmt.Sprintf("%d (%d %%)", w.Used, 100*w.Used/uint64(max(1, w.Limit))), windowText(limiter.Window{Limit: w.Limit, Per: millis(w.PerMS)}),
+			fmt.Sprintf("%d (%d %%)", w.Used, 100*w.Used/uint64(max(1, w.Limit))), meterWindowText(k.Meter, limiter.Window{Limit: w.Limit, Per: millis(w.PerMS)}),
 		}
 	case k.Denials != nil:
 		ago := health.Ago(uint64(max(0, now.Sub(k.Since)) / time.Millisecond))
-		return []string{count(*k.Denials), fmt.Sprintf("%s (%s)", k.Since.Format(time.TimeOnly), ago)}
+		return []string{count(*k.Denials) + textUnless(k.Meter == "", " ("+k.Meter+")"), fmt.Sprintf("%s (%s)", k.Since.Format(time.TimeOnly), ago)}
 	}
 	return []string{count(k.Requests)}
 }

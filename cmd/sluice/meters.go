@@ -1,0 +1,131 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/overten/sluice/client"
+	"github.com/overten/sluice/limiter"
+	"github.com/overten/sluice/limiter/contract"
+)
+
+// meterUnits are the units that a command names of each meter. As a flag's value it is that of --meter.
+type meterUnits map[string]uint32
+
+// A meterError says what is wrong with the meters in a flag's value, without the value.
+type meterError struct{ error }
+
+// addFlag defines --meter on cmd.
+func (m *meterUnits) addFlag(cmd *cobra.Command, usage string) {
+	cmd.Flags().Var(m, "meter", "`name=units` "+usage+", such as tokens=2000; may be repeated")
+}
+
+// Set adds the meters in text.
+func (m *meterUnits) Set(text string) error {
+	if first, _, _ := strings.Cut(text, ";"); !strings.Contains(first, "=") {
+		return meterError{errors.New("must be a name and a whole number, as in tokens=2000")}
+	}
+	_, err := m.addCost(text)
+	return err
+}
+
+// addCost adds the meters of a text for contract.ParseCost, and returns its cost.
+func (m *meterUnits) addCost(text string) (uint32, error) {
+	cost, more, err := contract.ParseCost(text)
+	if err != nil {
+		return 0, meterError{err}
+	}
+	for name, units := range *m {
+		if _, twice := more[name]; twice {
+			return 0, meterError{errors.New("names a meter twice")}
+		}
+		more[name] = units
+	}
+	*m = more
+	return cost, nil
+}
+
+func (m *meterUnits) String() string {
+	var all []string
+	for _, name := range slices.Sorted(maps.Keys(*m)) {
+		all = append(all, fmt.Sprintf("%s=%d", name, (*m)[name]))
+	}
+	return strings.Join(all, " ")
+}
+
+func (m *meterUnits) Type() string { return "string" }
+
+// A costValue is the value of a flag for units of the tier's windows, which meters may follow: "1;tokens=2000".
+type costValue struct {
+	units  uint32
+	named  bool // the text began with the units; else they are 1 if there was one
+	meters *meterUnits
+}
+
+func (c *costValue) Set(text string) (err error) {
+	first, _, _ := strings.Cut(text, ";")
+	if c.named = !strings.Contains(first, "="); strings.Contains(text, "=") {
+		c.units, err = c.meters.addCost(text)
+		return err
+	}
+	n, err := strconv.ParseUint(text, 0, 32)
+	c.units = uint32(n)
+	return err
+}
+
+func (c *costValue) String() string { return fmt.Sprint(c.units) }
+
+// Type is that of a flag with one number, which scripts may have known it as.
+func (c *costValue) Type() string { return "uint32" }
+
+// meterJSON is one meter of a decisionJSON.
+type meterJSON struct {
+	Limit        uint32       `json:"limit"` // 0: the tier does not limit it
+	Remaining    uint32       `json:"remaining"`
+	ResetAfterMS int64        `json:"reset_after_ms"`
+	RetryAfterMS int64        `json:"retry_after_ms,omitempty"`
+	Reason       string       `json:"reason,omitempty"`
+	Reserved     uint32       `json:"reserved,omitempty"`
+	Windows      []windowJSON `json:"windows,omitempty"`
+}
+
+// metersToJSON returns the meters of d as -o json prints them.
+func metersToJSON(d client.Decision) map[string]meterJSON {
+	all := make(map[string]meterJSON)
+	for name, m := range d.Meters {
+		out := meterJSON{
+			Limit: m.Limit, Remaining: m.Remaining, ResetAfterMS: m.Reset.Milliseconds(), RetryAfterMS: m.RetryAfter.Milliseconds(),
+			Reserved: m.Reserved, Windows: windowsToJSON(m.Windows),
+		}
+		if m.Reason != 0 {
+			out.Reason = m.Reason.String()
+		}
+		all[name] = out
+	}
+	return all
+}
+
+// meterNames returns the names of the meters in d, sorted.
+func meterNames(d client.Decision) []string { return slices.Sorted(maps.Keys(d.Meters)) }
+
+// meterText returns what is left of a meter.
+func meterText(m client.MeterState) string {
+	if m.Limit == 0 {
+		return "not limited"
+	}
+	return fmt.Sprintf("%d of %d", m.Remaining, m.Limit) + textUnless(m.Reserved == 0, fmt.Sprintf(" (leases have reserved %d)", m.Reserved))
+}
+
+// deniedBy returns what follows the verdict of d: the limit that denied it, if it has meters.
+func deniedBy(d client.Decision) string { return textUnless(d.DeniedBy == "", " ("+d.DeniedBy+")") }
+
+// meterWindowText returns a window of a meter, or of the tier if meter is "": "100000 tokens per 1m".
+func meterWindowText(meter string, w limiter.Window) string {
+	return fmt.Sprintf("%d%s per %v", w.Limit, textUnless(meter == "", " "+meter), limiter.FormatPeriod(w.Per))
+}
