@@ -1,5 +1,5 @@
 // The API contract: the headers, statuses and bodies that the clients of an API see (docs/contract.md).
-import type { Decision } from './decision.js'
+import type { Decision, Meter } from './decision.js'
 import { AlreadyRunning, LimitReached, Undecided } from './errors.js'
 
 /** The response to a request that may not pass. */
@@ -26,14 +26,17 @@ function refuse(code: keyof typeof messages, headers: Record<string, string> = {
   return { status: messages[code][0], headers: all, body: { success: false, error: code, message } }
 }
 
-/** Returns `X-RateLimit-*`, and `Retry-After` if the request was denied and waiting helps. Both waits round up. */
+/** Returns `X-RateLimit-*`, also of each meter, and `Retry-After` if the request was denied and waiting helps. Both waits round up. */
 export function headersOf(d: Decision, nowMs = Date.now()): Record<string, string> {
   const headers: Record<string, string> = {}
-  if (d.limit > 0) {
-    headers['X-RateLimit-Limit'] = String(d.limit)
-    headers['X-RateLimit-Remaining'] = String(d.remaining)
-    headers['X-RateLimit-Reset'] = String(Math.ceil((nowMs + d.resetMs) / 1000))
+  const add = (suffix: string, { limit, remaining, resetMs }: Decision | Meter) => {
+    if (limit === 0) return
+    headers[`X-RateLimit-Limit${suffix}`] = String(limit)
+    headers[`X-RateLimit-Remaining${suffix}`] = String(remaining)
+    headers[`X-RateLimit-Reset${suffix}`] = String(Math.ceil((nowMs + resetMs) / 1000))
   }
+  add('', d)
+  for (const [name, meter] of Object.entries(d.meters)) add(`-${name}`.replace(/-[a-z]/g, start => start.toUpperCase()), meter)
   if (!d.allowed && d.retryAfterMs) headers['Retry-After'] = String(Math.ceil(d.retryAfterMs / 1000))
   return headers
 }

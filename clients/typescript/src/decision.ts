@@ -23,6 +23,21 @@ export interface Window {
   retryAfterMs?: number
 }
 
+/** One meter of a key, such as its tokens. The numbers are those of its window with the least left. */
+export interface Meter {
+  /** 0: the tier does not limit this meter. */
+  limit: number
+  remaining: number
+  resetMs: number
+  /** How long this meter alone makes the request wait. */
+  retryAfterMs?: number
+  /** Why this meter denies the request. Empty if it does not. */
+  reason: Reason | ''
+  /** If it denies: the units that leases have reserved and not settled. They may come back before the wait has passed. */
+  reserved: number
+  windows: Window[]
+}
+
 /** Says whether a request may pass, and how much its key has left. */
 export class Decision {
   /** Whether the request may pass. If so it was counted. */
@@ -41,8 +56,12 @@ export class Decision {
   readonly reason: Reason | ''
   /** How sure the answer is. */
   readonly exactness: 'exact' | 'recovering' | 'degraded' | 'undecided' | (string & {})
-  /** Each window's own numbers, if `explain` asked for them. */
+  /** Each window's own numbers, if `explain` asked for them, or a limit denied a request with meters. */
   readonly windows: Window[]
+  /** Each meter that the request named. None if nobody decided. `limit`, `remaining` and `resetMs` above are not about these. */
+  readonly meters: Record<string, Meter>
+  /** Which limit denied a request with meters: the name of one, or `requests`. Otherwise empty. */
+  readonly deniedBy: string
 
   readonly #each: Decision[]
 
@@ -56,7 +75,9 @@ export class Decision {
     this.resetMs = d.resetAfterMs ?? 0
     if (d.retryAfterMs) this.retryAfterMs = d.retryAfterMs
     this.reason = nameOf(d.reason ?? 0, 'REASON_')
-    this.windows = (d.windows ?? []).map(({ resetAfterMs, ...w }) => ({ ...w, resetMs: resetAfterMs }))
+    this.windows = windowsOf(d.windows)
+    this.meters = Object.fromEntries(Object.entries(d.meters ?? {}).map(([name, m]) => [name, meterOf(m)]))
+    this.deniedBy = d.deniedBy ?? ''
     this.#each = each
   }
 
@@ -69,6 +90,15 @@ export class Decision {
   get headers(): Record<string, string> {
     return headersOf(this)
   }
+}
+
+function windowsOf(windows: message.WindowState[] = []): Window[] {
+  return windows.map(({ resetAfterMs, ...w }) => ({ ...w, resetMs: resetAfterMs }))
+}
+
+function meterOf({ limit = 0, remaining = 0, resetAfterMs = 0, retryAfterMs, reason = 0, reserved = 0, windows }: Partial<message.MeterState>): Meter {
+  const wait = retryAfterMs ? { retryAfterMs } : {}
+  return { limit, remaining, resetMs: resetAfterMs, ...wait, reason: nameOf(reason, 'REASON_'), reserved, windows: windowsOf(windows) }
 }
 
 /** Returns the name of an enum's value in lower case, and '' for the value 0. */
@@ -85,12 +115,19 @@ export function decisionOfRun(r: message.AcquireResponse): Partial<message.Decis
 
 /**
  * Returns the one of several decisions that the client of an API should see: of the key that refuses for longest, or if all
- * allow, of the key that has the least left.
+ * allow, of the key that has the least left, and each meter of the key that has the least left of it.
  */
 export function tightest(all: Partial<message.Decision>[]): Decision {
   const wait = (d: Partial<message.Decision>) => (d.allowed ? -1 : d.retryAfterMs || Infinity)
   const isTighter = (a: Partial<message.Decision>, b: Partial<message.Decision>) =>
     wait(a) === wait(b) ? (a.remaining ?? 0) < (b.remaining ?? 0) : wait(a) > wait(b)
   const first = all.reduce((a, b) => (isTighter(b, a) ? b : a))
-  return new Decision(first, all.length > 1 ? all.map(d => new Decision(d)) : [])
+  if (all.length === 1) return new Decision(first)
+  return new Decision(first.allowed ? { ...first, meters: tightestMeters(all) } : first, all.map(d => new Decision(d)))
+}
+
+function tightestMeters(all: Partial<message.Decision>[]): message.Decision['meters'] {
+  const left = (m: message.MeterState) => (m.limit > 0 ? m.remaining : Number.MAX_VALUE)
+  const meters = all.flatMap(d => Object.entries(d.meters ?? {}))
+  return Object.fromEntries(meters.sort(([, a], [, b]) => left(b) - left(a))) // the last of a name stays
 }

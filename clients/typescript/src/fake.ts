@@ -1,5 +1,5 @@
-import type { AcquireRequest, AcquireResponse, Decision } from './messages.js'
-import { identityOf, type SluiceOptions } from './options.js'
+import type { AcquireRequest, AcquireResponse, Decision, Meters, MeterState, ReleaseRequest } from './messages.js'
+import { checkMeters, identityOf, type SluiceOptions } from './options.js'
 import type { Call, Calls, Result } from './protocol.js'
 import { Sluice } from './sluice.js'
 
@@ -8,21 +8,23 @@ const waitMs = 60_000
 
 /**
  * A limiter inside of your tests, which needs no server. Each key has `limit` units and as many runs at a time. They never come
- * back, but a slot does when its run ends.
+ * back, but a slot does when its run ends. `meters` has the units of each meter: others are not limited.
  */
 export class FakeSluice extends Sluice {
   /** As in an outage: nobody decides, and the option `fail` counts. */
   down = false
 
   readonly #limit: number
+  readonly #limits: Map<string, number>
   readonly #used = new Map<string, number>()
   readonly #leases = new Map<string, AcquireRequest>()
   readonly #denied = new Map<string, number>()
 
-  constructor(options: { limit?: number } & Pick<SluiceOptions, 'fail' | 'log'> = {}) {
-    const { limit = 1_000_000_000, ...rest } = options
+  constructor(options: { limit?: number; meters?: Meters } & Pick<SluiceOptions, 'fail' | 'log'> = {}) {
+    const { limit = 1_000_000_000, meters, ...rest } = options
     super('fake:7070', rest)
     this.#limit = limit
+    this.#limits = new Map(Object.entries({ ...checkMeters('meters', meters), requests: limit }))
     this.ask = async call => (await this.#answer(call as unknown as Call)) as Result<(typeof call)['call']>
   }
 
@@ -35,9 +37,9 @@ export class FakeSluice extends Sluice {
     if (this.down && call.call !== 'attach') return { failure: { grpc: 'UNAVAILABLE', message: 'the fake limiter is down', info: '' } }
     switch (call.call) {
       case 'check': {
-        const decisions = call.checks.map(c => this.#decide(c.key, c.cost!))
+        const decisions = call.checks.map(c => this.#decide(c.key, c.cost!, c.meters))
         const allowed = decisions.every(d => d.allowed)
-        if (allowed) call.checks.forEach((c, i) => this.#count(c.key, c.cost!, decisions[i]))
+        if (allowed) call.checks.forEach((c, i) => this.#take(c.key, c.cost!, c.meters, decisions[i]!))
         return { answer: { allowed, decisions } }
       }
       case 'acquire': {
@@ -48,30 +50,52 @@ export class FakeSluice extends Sluice {
       }
       case 'release':
       case 'giveUp': {
-        const { leaseId, cost } = call.release
+        const { leaseId } = call.release
         const run = this.#leases.get(leaseId)
-        if (run && cost !== undefined) this.#count(run.key, cost - run.requestCost!)
+        if (run) this.#settle(run, call.release)
         if (call.call === 'release' || !call.keep) this.#leases.delete(leaseId)
       }
     }
     return { answer: {} }
   }
 
-  #decide(key: string, cost: number): Decision {
-    const remaining = this.#denied.has(key) ? 0 : Math.max(0, this.#limit - (this.#used.get(key) ?? 0))
-    const allowed = Math.max(cost, 1) <= remaining
-    const wait = allowed ? {} : { retryAfterMs: this.#denied.get(key) ?? waitMs }
-    const reason = allowed ? 0 : 'RATE_LIMITED'
-    return { allowed, limit: this.#limit, remaining, resetAfterMs: wait.retryAfterMs ?? 0, reason, exactness: 'EXACT', windows: [], ...wait }
+  #decide(key: string, cost: number, named: Meters = {}): Decision {
+    const meters = Object.entries(named).map(([name, units]) => [name, this.#state(key, name, Math.max(units, 1))] as const)
+    const requests = this.#state(key, 'requests', meters.length > 0 ? cost : Math.max(cost, 1))
+    const [deniedBy = '', denial] = [['requests', requests] as const, ...meters].find(([, state]) => state.reason) ?? []
+    const verdict = { allowed: !denial, reason: denial?.reason ?? 0, retryAfterMs: denial?.retryAfterMs, deniedBy: meters.length > 0 ? deniedBy : '' }
+    return { ...requests, ...verdict, exactness: 'EXACT', meters: Object.fromEntries(meters) }
   }
 
-  #count(key: string, cost: number, decision?: Decision): void {
-    this.#used.set(key, (this.#used.get(key) ?? 0) + cost)
-    if (decision) decision.remaining -= cost
+  /** Returns what a meter, or `requests`, says to a request that needs so many units. */
+  #state(key: string, name: string, needed: number): MeterState {
+    const limit = this.#limits.get(name) ?? 0
+    const remaining = this.#denied.has(key) ? 0 : Math.max(0, limit - (this.#used.get(`${name} ${key}`) ?? 0))
+    const state = { limit, remaining, resetAfterMs: 0, reason: 0, reserved: 0, windows: [] }
+    if (needed <= remaining || (!this.#limits.has(name) && !this.#denied.has(key))) return state
+    const wait = this.#denied.get(key) ?? waitMs
+    return { ...state, resetAfterMs: wait, retryAfterMs: wait, reason: 'RATE_LIMITED' }
+  }
+
+  #take(key: string, cost: number, meters: Meters | undefined, decision: Decision): void {
+    for (const [name, units] of Object.entries({ ...meters, requests: cost })) {
+      this.#count(key, name, units)
+      if (this.#limits.has(name)) (decision.meters[name] ?? decision).remaining -= units
+    }
+  }
+
+  #settle(run: AcquireRequest, { cost, meters = {} }: ReleaseRequest): void {
+    if (cost !== undefined) this.#count(run.key, 'requests', cost - run.requestCost!)
+    const reserved = new Map(Object.entries(run.meters ?? {}))
+    for (const [name, units] of Object.entries(meters)) this.#count(run.key, name, units - (reserved.get(name) ?? 0))
+  }
+
+  #count(key: string, name: string, units: number): void {
+    this.#used.set(`${name} ${key}`, (this.#used.get(`${name} ${key}`) ?? 0) + units)
   }
 
   #grant(run: AcquireRequest): AcquireResponse {
-    const decision = this.#decide(run.key, run.requestCost!)
+    const decision = this.#decide(run.key, run.requestCost!, run.meters)
     const others = [...this.#leases.values()].filter(r => r.key === run.key && !r.withoutSlot)
     const isFull = decision.allowed && !run.withoutSlot && others.length >= this.#limit
     return {
@@ -91,7 +115,7 @@ export class FakeSluice extends Sluice {
   #hold(run: AcquireRequest, result: AcquireResponse): void {
     result.leaseId = nameOf(run)
     this.#leases.set(result.leaseId, run)
-    this.#count(run.key, run.requestCost!, result.decision!)
+    this.#take(run.key, run.requestCost!, run.meters, result.decision!)
   }
 }
 

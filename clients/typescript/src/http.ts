@@ -56,11 +56,14 @@ export async function decide<Request, Response>(
 /** Sets the headers of a verdict. Those of an earlier limiter stay if that is tighter, unless this one refuses. */
 export function setHeaders(response: ServerResponse, { headers, refusal }: Verdict): void {
   const left = (value: unknown) => Number(value ?? Infinity)
-  const more = left(headers['X-RateLimit-Remaining']) - left(response.getHeader('X-RateLimit-Remaining'))
-  const isLooser = !refusal && (more > 0 || (more === 0 && Number(headers['X-RateLimit-Reset']) < Number(response.getHeader('X-RateLimit-Reset'))))
-  for (const [name, value] of Object.entries(headers)) {
-    if (!isLooser || !response.hasHeader(name)) response.setHeader(name, value)
+  const isLooser = (name: string) => {
+    const meter = /^X-RateLimit-[A-Za-z]+(-.+)$/.exec(name)?.[1] ?? '' // each is compared by itself
+    const [remaining, reset] = [`X-RateLimit-Remaining${meter}`, `X-RateLimit-Reset${meter}`]
+    const more = left(headers[remaining]) - left(response.getHeader(remaining))
+    return more > 0 || (more === 0 && Number(headers[reset]) < Number(response.getHeader(reset)))
   }
+  const changes = Object.entries(headers).filter(([name]) => refusal || !response.hasHeader(name) || !isLooser(name))
+  for (const [name, value] of changes) response.setHeader(name, value)
 }
 
 /** Returns the body of a refusal as it is sent. */

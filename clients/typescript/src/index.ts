@@ -1,6 +1,7 @@
 export { Sluice, type Work } from './sluice.js'
 export type { Lease } from './lease.js'
-export type { Decision, Reason, Window } from './decision.js'
+export type { Decision, Meter, Reason, Window } from './decision.js'
+export type { Meters } from './messages.js'
 export { AlreadyRunning, LimitReached, SluiceError, Undecided } from './errors.js'
 export type { AttachOptions, CheckOptions, Key, RunOptions, SluiceOptions, TLSFiles } from './options.js'
 export { limitErrors, rateLimit } from './express.js'

@@ -1,6 +1,7 @@
 import type { Decision } from './decision.js'
 import { SluiceError, type Failure } from './errors.js'
-import { checkCost, textOf, type Part } from './options.js'
+import type { Meters } from './messages.js'
+import { checkCost, checkMeters, textOf, type Part } from './options.js'
 
 /** The slot of a run, or units that are reserved. It is renewed until it is released, detached or lost. */
 export class Lease {
@@ -12,7 +13,8 @@ export class Lease {
   readonly #controller = new AbortController()
   readonly #parts: Part[] // whoever knows their ids can release the lease, so no log should show them
   #cost: number | undefined
-  readonly #end: (cost: number | undefined, detach: boolean) => Promise<void>
+  #meters: Meters | undefined
+  readonly #end: (detach: boolean) => Promise<void>
   #ended: Promise<void> | undefined
 
   /** @internal */
@@ -22,7 +24,7 @@ export class Lease {
     /** What the limiter has decided. Absent if another process has acquired the run. */
     readonly decision: Decision | undefined,
     parts: Part[],
-    end: (cost: number | undefined, detach: boolean) => Promise<void>,
+    end: (detach: boolean) => Promise<void>,
     parent?: AbortSignal,
   ) {
     this.signal = this.#controller.signal
@@ -45,17 +47,29 @@ export class Lease {
     this.#cost = units === undefined ? undefined : checkCost('cost', units)
   }
 
+  /**
+   * What the work has really used of meters, as {@link cost}: `lease.meters = { tokens: 730 }`. It may name meters that were not
+   * reserved. Of one that it leaves out, what was reserved stays counted.
+   */
+  get meters(): Meters | undefined {
+    return this.#meters
+  }
+
+  set meters(used: Meters | undefined) {
+    this.#meters = checkMeters('meters', used)
+  }
+
   /** @internal */
   lose(why: Failure): void {
     this.#controller.abort(new SluiceError({ ...why, message: `the lease is lost: ${why.message}` }))
   }
 
   /**
-   * Frees the slot and settles the cost. It waits for the limiter no longer than other calls, and never throws: the client
+   * Frees the slot and settles cost and meters. It waits for the limiter no longer than other calls, and never throws: the client
    * goes on trying for three seconds, and at worst the slot comes free when its time to live has passed.
    */
   release(): Promise<void> {
-    return (this.#ended ??= this.#end(this.cost, false))
+    return (this.#ended ??= this.#end(false))
   }
 
   /**
@@ -63,7 +77,7 @@ export class Lease {
    * this returns, for {@link Sluice.attach}. It is empty if the run passed without a decision and has no slot.
    */
   async detach(): Promise<string> {
-    await (this.#ended ??= this.#end(undefined, true))
+    await (this.#ended ??= this.#end(true))
     return textOf(this.#parts)
   }
 }

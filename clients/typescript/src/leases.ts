@@ -6,10 +6,10 @@
 import { randomBytes } from 'node:crypto'
 import { call, type CallOptions, type Outcome } from './call.js'
 import { closed, isUndecided, type Failure } from './errors.js'
-import type { AcquireAllResponse, AcquireRequest, AcquireResponse, LeaseRenewal, ReleaseRequest } from './messages.js'
+import type { AcquireAllResponse, AcquireRequest, AcquireResponse, LeaseRenewal, Meters, ReleaseRequest } from './messages.js'
 import type { Nodes } from './nodes.js'
 import { identityOf } from './options.js'
-import { failureOfStatus, incomplete } from './wire.js'
+import { failureOfStatus, incomplete, lacksMeters, olderNode } from './wire.js'
 
 /** How long the last call for a lease is repeated in the background. */
 const lastCallForMs = 3000
@@ -74,14 +74,16 @@ export class Leases {
       if (outcome.maybeDone) runs.forEach(run => this.adopt(run))
       return outcome
     }
-    if (!answer.granted || letExpire) return outcome
     const joined = answer.results.some(r => r.joined)
+    if (joined || answer.results.some((r, i) => lacksMeters(runs[i]!, r.decision))) {
+      answer.results.forEach((r, i) => {
+        if (answer.granted && !r.joined) void this.release({ leaseId: r.leaseId, cost: 0, meters: unused(runs[i]!) }, lastCallTimeoutMs)
+      })
+      return joined ? outcome : { failure: olderNode, maybeDone: false }
+    }
+    if (!answer.granted || letExpire) return outcome
     answer.results.forEach((result, i) => {
       const run = runs[i]!
-      if (joined) {
-        if (!result.joined) void this.release({ leaseId: result.leaseId, cost: 0 }, lastCallTimeoutMs)
-        return
-      }
       const renewal = { leaseId: result.leaseId, ttlMs: run.ttlMs, limits: run.tier.startsWith('=') ? run.tier : '' }
       this.hold(renewal, begun + result.expiresInMs)
     })
@@ -155,10 +157,15 @@ export class Leases {
 
   private async releaseOnce(request: ReleaseRequest, timeoutMs: number): Promise<Failure | undefined> {
     const { answer, failure } = await call(this.nodes, 'Release', request, { deadline: performance.now() + timeoutMs })
-    if (answer && request.cost !== undefined && !answer.settled) {
+    if (failure?.grpc === 'INVALID_ARGUMENT' && request.meters) {
+      // A meter that nobody knows must not keep the slot taken.
+      await this.release({ ...request, meters: undefined }, timeoutMs)
+      return failure
+    }
+    if (answer && ((request.cost !== undefined && !answer.settled) || (request.meters && !answer.metersSettled))) {
       return { grpc: 'FAILED_PRECONDITION', message: 'the lease is released, and its cost does not count: what was reserved stays counted', info: 'GONE' }
     }
-    return failure?.grpc === 'FAILED_PRECONDITION' && request.cost === undefined ? undefined : failure
+    return failure?.grpc === 'FAILED_PRECONDITION' && request.cost === undefined && !request.meters ? undefined : failure
   }
 
   private async renewOnce(renewal: LeaseRenewal, timeoutMs: number): Promise<Failure | undefined> {
@@ -286,7 +293,7 @@ export class Leases {
 
   /** Asks for the lost call's lease again and releases it. Returns false if another try may help. */
   private async free(run: AcquireRequest, orphan: Orphan): Promise<boolean> {
-    const { requestCost: _, ...rest } = run
+    const { requestCost: _, meters: __, ...rest } = run
     const again: AcquireRequest = { ...rest, ttlMs: 1000 }
     if (run.withoutSlot) again.requestCost = 1 // required; it is given back
     const { answer, failure } = await this.ask([again], { deadline: performance.now() + 1000 })
@@ -295,9 +302,14 @@ export class Leases {
     if (!answer) return true // the lease has ended
     const lease = answer.results[0]!
     if (!answer.granted || lease.joined || this.held.has(lease.leaseId)) return true
-    const error = await this.releaseOnce(run.withoutSlot ? { leaseId: lease.leaseId, cost: 0 } : { leaseId: lease.leaseId }, 1000)
+    const error = await this.releaseOnce({ leaseId: lease.leaseId, cost: run.withoutSlot ? 0 : undefined, meters: unused(run) }, 1000)
     return !error || !isUndecided(error)
   }
+}
+
+/** Returns the settlement of a run's meters that gives all of them back. */
+function unused({ meters }: AcquireRequest): Meters | undefined {
+  return meters && Object.fromEntries(Object.keys(meters).map(name => [name, 0]))
 }
 
 function nameOf(run: AcquireRequest): string {

@@ -1,10 +1,14 @@
 // The messages of proto/sluice/v1/rate_limiter.proto that this client sends and reads, as proto-loader has them.
 
+/** Units of meters by their names, as `{ tokens: 2000 }`. */
+export type Meters = Readonly<Record<string, number>>
+
 export interface CheckRequest {
   key: string
   tier: string
   cost?: number
   explain?: boolean
+  meters?: Meters
 }
 
 export interface WindowState {
@@ -14,6 +18,16 @@ export interface WindowState {
   remaining: number
   resetAfterMs: number
   retryAfterMs?: number
+}
+
+export interface MeterState {
+  limit: number
+  remaining: number
+  resetAfterMs: number
+  retryAfterMs?: number
+  reason: string | number
+  reserved: number
+  windows: WindowState[]
 }
 
 export interface Decision {
@@ -27,6 +41,8 @@ export interface Decision {
   /** As EXACTNESS_EXACT. */
   exactness: string | number
   windows: WindowState[]
+  meters: Record<string, MeterState>
+  deniedBy: string
 }
 
 export interface AcquireRequest {
@@ -38,6 +54,7 @@ export interface AcquireRequest {
   requestCost?: number
   attempt?: string
   withoutSlot?: boolean
+  meters?: Meters
 }
 
 export interface AcquireResponse {
@@ -85,11 +102,13 @@ export interface RenewResponse {
 export interface ReleaseRequest {
   leaseId: string
   cost?: number
+  meters?: Meters
 }
 
 export interface ReleaseResponse {
   released: boolean
   settled: boolean
+  metersSettled: boolean
 }
 
 /** The calls of the service: what is sent, and what comes back. */

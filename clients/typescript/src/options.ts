@@ -1,7 +1,7 @@
 // What callers may say, and checks of it before anything is sent.
 import { readFileSync } from 'node:fs'
 import { SluiceError } from './errors.js'
-import type { AcquireRequest, CheckRequest } from './messages.js'
+import type { AcquireRequest, CheckRequest, Meters } from './messages.js'
 
 /** Paths of files in PEM. They are read again within seconds when they change. */
 export interface TLSFiles {
@@ -34,13 +34,18 @@ export interface SluiceOptions {
 export interface Key {
   /** Whom the request counts for: 1 to 256 bytes. */
   key: string
-  /** The name of the key's limits in the policy, or limits such as `=60/1m,1000/1h;5`. Default: the policy's default. */
+  /** The name of the key's limits in the policy, or limits such as `=60/1m,1000/1h;5;tokens=9000/1m`. Default: the policy's default. */
   tier?: string
   /**
    * Units that the request takes, up to 1,000,000,000. 0 takes nothing, and is allowed if 1 would be. Default: 1, and for
    * further keys the cost of the first. A further key with a cost of its own keeps it when a lease is settled.
    */
   cost?: number
+  /**
+   * Units that the request takes of up to 8 meters, as `{ tokens: 2000 }`: all of them and `cost`, or nothing. Beside them a
+   * `cost` of 0 leaves the tier's windows out. Further keys take those of the first, or have their own and keep them, as with `cost`.
+   */
+  meters?: Meters
 }
 
 export interface CheckOptions extends Omit<Key, 'key'> {
@@ -98,7 +103,7 @@ export function identityOf({ key, tier }: Key): string {
 /** Returns the requests for a key and those that go with it. Throws an error that names the field that is wrong. */
 export function checksOf(key: string, o: CheckOptions): CheckRequest[] {
   if (!Array.isArray(o.also ?? [])) throw wrong('also', 'must be a list')
-  const keys: Key[] = [{ key, tier: o.tier, cost: o.cost }, ...(o.also ?? []).map(keyOf)]
+  const keys: Key[] = [{ key, tier: o.tier, cost: o.cost, meters: o.meters }, ...(o.also ?? []).map(keyOf)]
   if (keys.length > 8) throw wrong('also', `has ${keys.length - 1} keys, may have 7`)
   const seen = new Set<string>()
   return keys.map((k, i) => {
@@ -106,11 +111,13 @@ export function checksOf(key: string, o: CheckOptions): CheckRequest[] {
     const name = identityOf(k)
     if (seen.has(name)) throw wrong(field('key'), 'is there twice')
     seen.add(name)
+    const meters = checkMeters(field('meters'), k.meters ?? o.meters)
     return {
       key: checkText(field('key'), k.key, 1, 256),
-      tier: checkText(field('tier'), k.tier ?? '', 0, 64),
+      tier: checkText(field('tier'), k.tier ?? '', 0, /^=.*=/.test(k.tier ?? '') ? 256 : 64),
       cost: checkCost(field('cost'), k.cost ?? o.cost ?? 1),
       explain: o.explain ?? false,
+      meters,
     }
   })
 }
@@ -121,13 +128,27 @@ export function runsOf(key: string, o: RunOptions, withoutSlot: boolean, newId: 
   const taskId = checkText('taskId', o.taskId ?? '', 0, 256)
   const ttlMs = checkTTL(o.ttlMs)
   return checksOf(key, o).map(c => {
-    if (withoutSlot && c.cost === 0) throw wrong('cost', 'is 0, and there is nothing to reserve')
-    return { key: c.key, tier: c.tier, runId, taskId, ttlMs, requestCost: c.cost, withoutSlot }
+    if (withoutSlot && c.cost === 0 && !c.meters) throw wrong('cost', 'is 0, and there is nothing to reserve')
+    return { key: c.key, tier: c.tier, runId, taskId, ttlMs, requestCost: c.cost, withoutSlot, meters: c.meters }
   })
 }
 
 export function checkCost(field: string, units: number): number {
   return checkNumber(field, units, 0, 1_000_000_000)
+}
+
+/** Returns a copy of the meters, or undefined if there are none. An error does not repeat a wrong name: it may be a key. */
+export function checkMeters(field: string, meters: Meters | undefined): Meters | undefined {
+  if (meters === undefined) return undefined
+  if (Object.prototype.toString.call(meters) !== '[object Object]') throw wrong(field, 'must be an object, such as { tokens: 2000 }')
+  const all = Object.entries(meters)
+  if (all.length > 8) throw wrong(field, `names ${all.length} meters, may name 8`)
+  for (const [name, units] of all) {
+    if (!/^[a-z][a-z0-9-]{0,31}$/.test(name)) throw wrong(field, "a meter's name must be a small letter, followed by up to 31 small letters, digits and hyphens")
+    if (name === 'requests') throw wrong(field, 'no meter can have the name requests: cost says how many of those a call takes')
+    checkCost(`${field}.${name}`, units)
+  }
+  return all.length > 0 ? Object.freeze(Object.fromEntries(all)) : undefined
 }
 
 export function checkTTL(ttlMs = 30_000): number {
@@ -139,18 +160,28 @@ export interface Part {
   leaseId: string
   /** The key has a cost of its own, which {@link Lease.cost} does not replace. */
   keepsCost: boolean
+  /** The same for {@link Lease.meters}. */
+  keepsMeters: boolean
 }
 
-/** Returns what {@link Lease.detach} hands to another process: the ids. Those that keep their cost follow two commas, as in Python. */
+/** The groups of ids in the text of a detached run, as in Python. Two commas follow each. */
+const groups = [
+  { keepsCost: false, keepsMeters: false },
+  { keepsCost: true, keepsMeters: false },
+  { keepsCost: false, keepsMeters: true },
+  { keepsCost: true, keepsMeters: true },
+]
+
+/** Returns what {@link Lease.detach} hands to another process. */
 export function textOf(parts: Part[]): string {
-  const ids = (keepsCost: boolean) => parts.flatMap(p => (p.keepsCost === keepsCost ? p.leaseId : [])).join(',')
-  return [ids(false), ids(true)].filter(text => text).join(',,')
+  const ids = groups.map(g => parts.flatMap(p => (p.keepsCost === g.keepsCost && p.keepsMeters === g.keepsMeters ? p.leaseId : [])))
+  return ids.join(',,').replace(/,+$/, '')
 }
 
 /** Reads a result of {@link textOf}. */
 export function partsOfText(detached: string): Part[] {
-  if (checkText('leaseId', detached, 0, 8 * 129) === '') return []
-  return detached.split(',,').flatMap((ids, i) => ids.split(',').map(id => ({ leaseId: checkText('leaseId', id, 1, 128), keepsCost: i > 0 })))
+  const texts = checkText('leaseId', detached, 0, 8 * 129 + 6).split(',,')
+  return groups.flatMap((g, i) => (texts[i] ? texts[i].split(',') : []).map(id => ({ leaseId: checkText('leaseId', id, 1, 128), ...g })))
 }
 
 export function checkRequestId(id = ''): string {

@@ -99,8 +99,9 @@ export class Sluice {
   }
 
   /**
-   * Calls `work` while units are reserved: the most that it can cost. The work sets `lease.cost` to what it did cost, and the
-   * rest is free again. Needs no slot. Throws {@link LimitReached} if the key has too little left.
+   * Calls `work` while units are reserved: the most that it can cost. The work sets `lease.cost` to what it did cost, or
+   * `lease.meters` for the option `meters`, and the rest is free again.
+   * Needs no slot. Throws {@link LimitReached} if the key has too little left.
    */
   reserve<T>(key: string, cost: number, work: Work<T>): Promise<T>
   reserve<T>(key: string, cost: number, options: Omit<RunOptions, 'cost'>, work: Work<T>): Promise<T>
@@ -165,7 +166,7 @@ export class Sluice {
     const runs = runsOf(key, options, withoutSlot, randomUUID)
     const requestId = checkRequestId(options.requestId)
     const runId = runs[0]!.runId
-    const keepsCost = [false, ...(options.also ?? []).map(k => typeof keyOf(k).cost === 'number')]
+    const own = [undefined, ...(options.also ?? []).map(keyOf)].map(k => ({ keepsCost: typeof k?.cost === 'number', keepsMeters: !!k?.meters }))
     options.signal?.throwIfAborted()
     const { answer, failure } = await this.ask({ call: 'acquire', runs, requestId, timeoutMs: this.timeoutMs })
     if (failure) return this.newLease(runId, this.pass(failure, runs.length), [], options.signal)
@@ -173,7 +174,7 @@ export class Sluice {
     if (answer.results.some(r => r.joined)) throw new AlreadyRunning({ grpc: 'ALREADY_EXISTS', message: 'the run is going on already', info: 'CONFLICT' })
     const decision = tightest(answer.results.map(decisionOfRun))
     if (!answer.granted) throw new LimitReached(decision)
-    const parts = answer.results.map((r, i) => ({ leaseId: r.leaseId, keepsCost: keepsCost[i]! }))
+    const parts = answer.results.map((r, i) => ({ leaseId: r.leaseId, ...own[i]! }))
     const lease = this.newLease(runId, decision, parts, options.signal)
     if (options.signal?.aborted) {
       await lease.release()
@@ -183,18 +184,19 @@ export class Sluice {
   }
 
   private newLease(runId: string, decision: Decision | undefined, parts: Part[], signal?: AbortSignal): Lease {
-    const lease: Lease = new Lease(runId, decision, parts, (cost, detach) => this.end(lease, parts, cost, detach), signal)
+    const lease: Lease = new Lease(runId, decision, parts, detach => this.end(lease, parts, detach), signal)
     for (const { leaseId } of parts) this.leases.set(leaseId, (this.leases.get(leaseId) ?? new Set()).add(lease))
     return lease
   }
 
-  private async end(lease: Lease, parts: Part[], cost: number | undefined, detach: boolean): Promise<void> {
+  private async end(lease: Lease, parts: Part[], detach: boolean): Promise<void> {
     const timeoutMs = this.timeoutMs
     await Promise.all(
-      parts.map(async ({ leaseId, keepsCost }) => {
+      parts.map(async ({ leaseId, keepsCost, keepsMeters }) => {
         if (!this.leases.get(leaseId)?.delete(lease)) return // it was lost
         if (this.leases.get(leaseId)!.size === 0) this.leases.delete(leaseId)
-        const { failure } = await this.ask({ call: 'giveUp', release: { leaseId, cost: keepsCost ? undefined : cost }, keep: detach, timeoutMs })
+        const release = detach ? { leaseId } : { leaseId, cost: keepsCost ? undefined : lease.cost, meters: keepsMeters ? undefined : lease.meters }
+        const { failure } = await this.ask({ call: 'giveUp', release, keep: detach, timeoutMs })
         if (failure && !isUndecided(failure)) this.log.warn(`sluice: run ${lease.runId}: ${failure.message}`)
       }),
     )

@@ -9,7 +9,7 @@ import type { CheckAllResponse, CheckRequest } from './messages.js'
 import { Nodes } from './nodes.js'
 import type { TLSFiles } from './options.js'
 import type { Call, Calls, FromThread, Result } from './protocol.js'
-import { incomplete } from './wire.js'
+import { incomplete, lacksMeters, olderNode } from './wire.js'
 
 export interface WorkerData {
   target: string[]
@@ -81,7 +81,9 @@ async function handle(c: Call): Promise<Result<keyof Calls>> {
 async function check(checks: CheckRequest[], options: CallOptions): Promise<Result<'check'>> {
   const outcome = checks.length === 1 ? await checkOne(checks[0]!, options) : await call(nodes, 'CheckAll', { checks }, options)
   const decisions = outcome.answer?.decisions.filter(d => d.exactness !== 'EXACTNESS_UNSPECIFIED')
-  return resultOf(decisions && decisions.length !== checks.length ? { failure: incomplete('Check') } : outcome)
+  if (decisions && decisions.length !== checks.length) return { failure: incomplete('Check') }
+  const result = resultOf(outcome)
+  return decisions?.some((d, i) => lacksMeters(checks[i]!, d)) ? { failure: olderNode } : result
 }
 
 /** Makes a usual check, which costs a node less than one of several keys, and returns the same for it. */

@@ -99,7 +99,7 @@ test('a call that follows lost ones has one deadline, and continues that of each
   const require = createRequire(import.meta.url)
   const { Leases } = require(join(dirname(require.resolve('@overten/sluice')), 'leases.js'))
   const leases = new Leases()
-  const ask = t.mock.method(leases, 'ask', async () => ({ answer: { granted: false } }))
+  const ask = t.mock.method(leases, 'ask', async () => ({ answer: { granted: false, results: [] } }))
   const [key, organization] = [{ key: 'acme', tier: '', runId: 'one' }, { key: 'acme', tier: '@organization', runId: 'one' }]
   for (const [i, run] of [key, organization].entries()) leases.adopt({ ...run, attempt: String(i), ttlMs: 1000 })
   const options = { deadline: performance.now() + 1000 }
