@@ -36,7 +36,7 @@ test('three nodes restart in turn and one hangs, under 50 requests a second and 
       checks.push(
         limiter.check(key).then(
           d => void (d.allowed && allowed.set(key, [...(allowed.get(key) ?? []), { asked, answered: performance.now() }])),
-          error => void (error instanceof Undecided && performance.now() < hungUntil ? 0 : failures.push(`${key}: ${error}`)),
+          error => void (error instanceof Undecided && asked < hungUntil ? 0 : failures.push(`${key}: ${error}`)),
         ),
       )
       await sleep(20)
@@ -51,7 +51,7 @@ test('three nodes restart in turn and one hangs, under 50 requests a second and 
     await sleep(1000)
   }
   const hung = performance.now()
-  hungUntil = hung + takeoverMs + timeoutMs
+  hungUntil = hung + takeoverMs
   cluster.signal(1, 'SIGSTOP')
   await sleep(5000)
   cluster.signal(1, 'SIGCONT')
