@@ -76,7 +76,7 @@ function refusedBy(refusal: Refusal, headers: Record<string, string>): Verdict {
 }
 
 /** Clients choose their keys, so one that no key can be is their fault, and not that of the call. */
-function isKey(key: unknown): boolean {
+export function isKey(key: unknown): key is string {
   return typeof key === 'string' && key !== '' && Buffer.byteLength(key) <= 256 && !/\p{Surrogate}/u.test(key)
 }
 

@@ -6,9 +6,9 @@
 import { randomBytes } from 'node:crypto'
 import { call, type CallOptions, type Outcome } from './call.js'
 import { closed, isUndecided, type Failure } from './errors.js'
-import type { AcquireAllResponse, AcquireRequest, AcquireResponse, LeaseRenewal, Meters, ReleaseRequest } from './messages.js'
+import type { AcquireAllResponse, AcquireRequest, AcquireResponse, LeaseRenewal, ReleaseRequest } from './messages.js'
 import type { Nodes } from './nodes.js'
-import { identityOf } from './options.js'
+import { identityOf, unused } from './options.js'
 import { failureOfStatus, incomplete, lacksMeters, olderNode } from './wire.js'
 
 /** How long the last call for a lease is repeated in the background. */
@@ -305,11 +305,6 @@ export class Leases {
     const error = await this.releaseOnce({ leaseId: lease.leaseId, cost: run.withoutSlot ? 0 : undefined, meters: unused(run) }, 1000)
     return !error || !isUndecided(error)
   }
-}
-
-/** Returns the settlement of a run's meters that gives all of them back. */
-function unused({ meters }: AcquireRequest): Meters | undefined {
-  return meters && Object.fromEntries(Object.keys(meters).map(name => [name, 0]))
 }
 
 function nameOf(run: AcquireRequest): string {

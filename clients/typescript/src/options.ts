@@ -133,8 +133,15 @@ export function runsOf(key: string, o: RunOptions, withoutSlot: boolean, newId: 
   })
 }
 
+/** Returns the settlement of a run's meters that gives all of them back. */
+export function unused({ meters }: AcquireRequest): Meters | undefined {
+  return meters && Object.fromEntries(Object.keys(meters).map(name => [name, 0]))
+}
+
+export const maxCost = 1_000_000_000
+
 export function checkCost(field: string, units: number): number {
-  return checkNumber(field, units, 0, 1_000_000_000)
+  return checkNumber(field, units, 0, maxCost)
 }
 
 /** Returns a copy of the meters, or undefined if there are none. An error does not repeat a wrong name: it may be a key. */

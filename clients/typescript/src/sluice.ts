@@ -11,6 +11,7 @@ import {
   partsOfText,
   runsOf,
   targetsOf,
+  unused,
   type AttachOptions,
   type CheckOptions,
   type Part,
@@ -162,7 +163,8 @@ export class Sluice {
     return { decision: tightest(answer.results.map(decisionOfRun)), takeBack: answer.granted ? takeBack : undefined }
   }
 
-  private async take(key: string, options: RunOptions, withoutSlot: boolean): Promise<Lease> {
+  /** @internal */
+  async take(key: string, options: RunOptions, withoutSlot: boolean): Promise<Lease> {
     const runs = runsOf(key, options, withoutSlot, randomUUID)
     const requestId = checkRequestId(options.requestId)
     const runId = runs[0]!.runId
@@ -177,6 +179,7 @@ export class Sluice {
     const parts = answer.results.map((r, i) => ({ leaseId: r.leaseId, ...own[i]! }))
     const lease = this.newLease(runId, decision, parts, options.signal)
     if (options.signal?.aborted) {
+      lease.meters = unused(runs[0]!)
       await lease.release()
       throw options.signal.reason
     }

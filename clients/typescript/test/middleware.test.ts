@@ -1,20 +1,11 @@
 import assert from 'node:assert/strict'
 import { spawn } from 'node:child_process'
 import { createRequire } from 'node:module'
-import { createServer, type AddressInfo } from 'node:net'
 import { test } from 'node:test'
 import { fileURLToPath } from 'node:url'
 import express from 'express'
 import { AlreadyRunning, FakeSluice, LimitReached, rateLimit, Undecided, type Sluice } from '@overten/sluice'
-import { Cluster, listen, until } from './nodes.js'
-
-async function freePort(): Promise<number> {
-  const server = createServer().listen(0, '127.0.0.1')
-  await new Promise(resolve => server.once('listening', resolve))
-  const { port } = server.address() as AddressInfo
-  await new Promise(resolve => server.close(resolve))
-  return port
-}
+import { Cluster, freePort, listen, until } from './nodes.js'
 
 const keyed = { headers: { Authorization: 'Bearer sk_live_1' } }
 
