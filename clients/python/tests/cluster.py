@@ -16,6 +16,10 @@ tiers:
   free: {windows: [{limit: 10, per: 1m}], concurrent: 2}
   jobs: {windows: [{limit: 100000, per: 1m}], concurrent: 100}
   wide: {windows: [{limit: 100000, per: 1m}]}
+  ai:
+    windows: [{limit: 60, per: 1m}]
+    concurrent: 2
+    meters: {tokens: [{limit: 10000, per: 1h}], search: [{limit: 1, per: 1m}]}
 call_limits: {}
 """
 

@@ -1,12 +1,14 @@
 """Sluice, a distributed rate limiter, for Python: asks its nodes whether a request or a job may begin."""
 
 from .asgi import SluiceMiddleware
+from .asgi_usage import UsageMiddleware
 from .client import Lease, Sluice, SyncLease, SyncSluice
 from .contract import Refusal, bearer, refusal
 from .credentials import TLS
-from .decision import Decision, Key, Window
+from .decision import Decision, Key, Meter, Window
 from .errors import AlreadyRunning, LimitReached, SluiceError, Undecided
 from .fake import FakeSluice, FakeSyncSluice
+from .usage import Usage, reserve_usage
 from .wsgi import SluiceWSGI
 
 __all__ = [
@@ -18,6 +20,7 @@ __all__ = [
     "Key",
     "Lease",
     "LimitReached",
+    "Meter",
     "Refusal",
     "Sluice",
     "SluiceError",
@@ -26,7 +29,10 @@ __all__ = [
     "SyncLease",
     "SyncSluice",
     "Undecided",
+    "Usage",
+    "UsageMiddleware",
     "Window",
     "bearer",
     "refusal",
+    "reserve_usage",
 ]

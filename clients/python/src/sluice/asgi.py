@@ -66,9 +66,9 @@ class SluiceMiddleware:
             try:
                 decision = await self._limiter.check(**question.arguments()) if question.keys else None
             except SluiceError as error:
-                return await _answer(self._rules.refusal(error, question.request_id), send)
+                return await send_refusal(self._rules.refusal(error, question.request_id), send)
             if decision is None or not decision.allowed:
-                return await _answer(self._rules.refusal(decision, question.request_id), send)
+                return await send_refusal(self._rules.refusal(decision, question.request_id), send)
             add_headers(scope, self._rules.headers(decision, question.request_id))
         await self._app(scope, receive, send)
 
@@ -81,7 +81,7 @@ async def _answer_errors(app: App, scope: Message, receive: Receive, send: Send)
     except (LimitReached, SluiceError) as error:
         if sender.started:
             raise
-        await _answer(scope[_REFUSAL_OF](error), sender)
+        await send_refusal(scope[_REFUSAL_OF](error), sender)
 
 
 async def resolve(result: T | Awaitable[T]) -> T:
@@ -133,7 +133,7 @@ class _Sender:
         await self._send(message)
 
 
-async def _answer(refusal: Refusal, send: Send) -> None:
+async def send_refusal(refusal: Refusal, send: Send) -> None:
     await send({"type": "http.response.start", "status": refusal.status, "headers": _encode(refusal.headers)})
     await send({"type": "http.response.body", "body": refusal.body})
 

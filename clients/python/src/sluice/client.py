@@ -10,6 +10,7 @@ from collections.abc import AsyncIterator, Callable, Iterator, Sequence
 from concurrent.futures import Future
 from contextlib import AbstractAsyncContextManager, AbstractContextManager, asynccontextmanager, contextmanager
 from dataclasses import dataclass
+from types import MappingProxyType
 from typing import Any, Literal, TypeVar
 
 from .call import Call
@@ -18,12 +19,15 @@ from .decision import (
     Decision,
     Key,
     Keys,
+    Meters,
     check_cost,
+    check_meters,
     check_requests,
     check_text,
     key_list,
     read_decision,
     read_grant,
+    require_meters,
     together,
 )
 from .engine import Engine, Engines
@@ -63,8 +67,7 @@ class _Client:
         self._open = fail == "open"
         self._engines = Engines(target, Credentials(tls, token_file), timeout)
 
-    def _ask(self, keys: Sequence[Key], cost: int, explain: bool, request_id: str) -> Future[Any]:
-        requests = check_requests(keys, cost, explain)
+    def _ask(self, requests: list[pb.CheckRequest], request_id: str) -> Future[Any]:
         engine = self._engines.get()
         if len(requests) == 1:
             return engine.call("Check", requests[0], request_id).future
@@ -82,13 +85,15 @@ class _Client:
         raise error
 
 
-def _read_check(answer: Any, keys: int) -> Decision:
-    if keys == 1:
+def _read_check(answer: Any, requests: list[pb.CheckRequest]) -> Decision:
+    if len(requests) == 1:
         if not answer.decision.exactness:
             raise incomplete("Check")
+        require_meters([requests[0].meters], [answer.decision])
         return read_decision(answer.decision)
-    if len(answer.decisions) != keys:
+    if len(answer.decisions) != len(requests):
         raise incomplete("CheckAll")
+    require_meters((request.meters for request in requests), answer.decisions)
     wait = answer.retry_after_ms / 1000 if answer.HasField("retry_after_ms") else None
     return together([read_decision(d) for d in answer.decisions], answer.allowed, wait)
 
@@ -122,6 +127,7 @@ class _Run:
     run_id: str
     task_id: str
     request_id: str
+    meters: Meters | None = None
 
     def begin(self, engine: Engine) -> Future[tuple[Any, list[Slot]]]:
         """Asks for the slots. Raises SluiceError if the request must not be sent."""
@@ -135,17 +141,17 @@ class _Run:
                 task_id=self.task_id,
                 ttl_ms=milliseconds(self.ttl),
                 request_cost=check.cost,
+                meters=check.meters,
                 without_slot=not self.slot,
             )
-            for check in check_requests(self.keys, self.cost, False, "runs")
+            for check in check_requests(self.keys, self.cost, self.meters, False, "runs")
         ]
         for i, run in enumerate(runs):
-            if run.without_slot and not run.request_cost:
+            if run.without_slot and not run.request_cost and not run.meters:
                 raise SluiceError(
                     f"/runs/{i}/request_cost: is 0, a reservation must take at least 1", "validation_error"
                 )
-        own_costs = [key.cost is not None for key in self.keys]
-        return engine.background.run(engine.leases.acquire(runs, own_costs, engine.deadline(), self.request_id))
+        return engine.background.run(engine.leases.acquire(runs, self.keys, engine.deadline(), self.request_id))
 
 
 def _new_id() -> str:
@@ -175,6 +181,21 @@ class _Lease:
         for slot in self._slots:
             if not slot.own_cost:
                 slot.cost = units
+
+    @property
+    def meters(self) -> Meters:
+        """What the run really used of meters. Assign it before the end, as `cost`: lease.meters = {"tokens": 730}
+
+        A meter that is left out keeps its reservation, and so does a key of `also` that has meters of its own.
+        """
+        return MappingProxyType(self._slots[0].meters if self._slots else {})
+
+    @meters.setter
+    def meters(self, used: Meters) -> None:
+        checked = check_meters("/meters", used)
+        for slot in self._slots:
+            if not slot.own_meters:
+                slot.meters = checked
 
     def _release(self) -> Future[None]:
         return self._engine.background.run(self._engine.leases.release(self._slots))
@@ -228,10 +249,22 @@ class Sluice(_Client):
             self._pass(error)
 
     async def require(
-        self, key: str, *, tier: str = "", cost: int = 1, also: Keys = (), explain: bool = False, request_id: str = ""
+        self,
+        key: str,
+        *,
+        tier: str = "",
+        cost: int = 1,
+        meters: Meters | None = None,
+        also: Keys = (),
+        explain: bool = False,
+        request_id: str = "",
     ) -> Decision:
         """Counts a request and returns the decision if it may pass. Raises LimitReached if not. See `check`."""
-        return _require(await self.check(key, tier=tier, cost=cost, also=also, explain=explain, request_id=request_id))
+        return _require(
+            await self.check(
+                key, tier=tier, cost=cost, meters=meters, also=also, explain=explain, request_id=request_id
+            )
+        )
 
     async def check(
         self,
@@ -239,6 +272,7 @@ class Sluice(_Client):
         *,
         tier: str = "",
         cost: int = 1,
+        meters: Meters | None = None,
         also: Keys = (),
         explain: bool = False,
         request_id: str = "",
@@ -248,10 +282,12 @@ class Sluice(_Client):
         `tier` and `cost` are as in Key; a cost of 0 counts nothing. `also` are further keys whose limits the request
         must fit: it counts for all, or for none. `explain` asks for each window's numbers. The limiter logs the
         request under `request_id`.
+
+        `meters`, as {"tokens": 2000}, are taken in the same step. Beside them a cost of 0 leaves the windows out.
         """
-        keys = [Key(key, tier), *key_list(also)]
+        requests = check_requests([Key(key, tier), *key_list(also)], cost, meters, explain)
         try:
-            return _read_check(await _wait(self._ask(keys, cost, explain, request_id), Future.cancel), len(keys))
+            return _read_check(await _wait(self._ask(requests, request_id), Future.cancel), requests)
         except Undecided as error:
             return self._pass(error)
 
@@ -261,6 +297,7 @@ class Sluice(_Client):
         *,
         tier: str = "",
         cost: int = 1,
+        meters: Meters | None = None,
         also: Keys = (),
         ttl: float = 30.0,
         run_id: str = "",
@@ -273,14 +310,22 @@ class Sluice(_Client):
         is going on already raises AlreadyRunning; empty: a new one. `task_id` is for operators.
         """
         return self._hold(
-            _Run([Key(key, tier), *key_list(also)], cost, True, ttl, run_id or _new_id(), task_id, request_id)
+            _Run([Key(key, tier), *key_list(also)], cost, True, ttl, run_id or _new_id(), task_id, request_id, meters)
         )
 
     def reserve(
-        self, key: str, cost: int, *, tier: str = "", also: Keys = (), ttl: float = 30.0, request_id: str = ""
+        self,
+        key: str,
+        cost: int = 1,
+        *,
+        tier: str = "",
+        meters: Meters | None = None,
+        also: Keys = (),
+        ttl: float = 30.0,
+        request_id: str = "",
     ) -> AbstractAsyncContextManager[Lease]:
-        """Takes the most that a job can cost, and no slot. Set `lease.cost` to what it did: the rest is free again."""
-        return self._hold(_Run([Key(key, tier), *key_list(also)], cost, False, ttl, _new_id(), "", request_id))
+        """Takes the most that a job can cost, and no slot. Settle it by `lease.cost` and `lease.meters`."""
+        return self._hold(_Run([Key(key, tier), *key_list(also)], cost, False, ttl, _new_id(), "", request_id, meters))
 
     @asynccontextmanager
     async def attach(self, detached: str, *, ttl: float = 30.0) -> AsyncIterator[Lease]:
@@ -333,10 +378,20 @@ class SyncSluice(_Client):
             self._pass(error)
 
     def require(
-        self, key: str, *, tier: str = "", cost: int = 1, also: Keys = (), explain: bool = False, request_id: str = ""
+        self,
+        key: str,
+        *,
+        tier: str = "",
+        cost: int = 1,
+        meters: Meters | None = None,
+        also: Keys = (),
+        explain: bool = False,
+        request_id: str = "",
     ) -> Decision:
         """Counts a request and returns the decision if it may pass. Raises LimitReached if not: see Sluice.require."""
-        return _require(self.check(key, tier=tier, cost=cost, also=also, explain=explain, request_id=request_id))
+        return _require(
+            self.check(key, tier=tier, cost=cost, meters=meters, also=also, explain=explain, request_id=request_id)
+        )
 
     def check(
         self,
@@ -344,14 +399,15 @@ class SyncSluice(_Client):
         *,
         tier: str = "",
         cost: int = 1,
+        meters: Meters | None = None,
         also: Keys = (),
         explain: bool = False,
         request_id: str = "",
     ) -> Decision:
         """Asks whether a request may pass, and counts it if so: see Sluice.check."""
-        keys = [Key(key, tier), *key_list(also)]
+        requests = check_requests([Key(key, tier), *key_list(also)], cost, meters, explain)
         try:
-            return _read_check(self._ask(keys, cost, explain, request_id).result(), len(keys))
+            return _read_check(self._ask(requests, request_id).result(), requests)
         except Undecided as error:
             return self._pass(error)
 
@@ -361,6 +417,7 @@ class SyncSluice(_Client):
         *,
         tier: str = "",
         cost: int = 1,
+        meters: Meters | None = None,
         also: Keys = (),
         ttl: float = 30.0,
         run_id: str = "",
@@ -369,14 +426,22 @@ class SyncSluice(_Client):
     ) -> AbstractContextManager[SyncLease]:
         """Holds one of the key's slots for a job: see Sluice.run."""
         return self._hold(
-            _Run([Key(key, tier), *key_list(also)], cost, True, ttl, run_id or _new_id(), task_id, request_id)
+            _Run([Key(key, tier), *key_list(also)], cost, True, ttl, run_id or _new_id(), task_id, request_id, meters)
         )
 
     def reserve(
-        self, key: str, cost: int, *, tier: str = "", also: Keys = (), ttl: float = 30.0, request_id: str = ""
+        self,
+        key: str,
+        cost: int = 1,
+        *,
+        tier: str = "",
+        meters: Meters | None = None,
+        also: Keys = (),
+        ttl: float = 30.0,
+        request_id: str = "",
     ) -> AbstractContextManager[SyncLease]:
         """Takes the most that a job can cost, and no slot: see Sluice.reserve."""
-        return self._hold(_Run([Key(key, tier), *key_list(also)], cost, False, ttl, _new_id(), "", request_id))
+        return self._hold(_Run([Key(key, tier), *key_list(also)], cost, False, ttl, _new_id(), "", request_id, meters))
 
     @contextmanager
     def attach(self, detached: str, *, ttl: float = 30.0) -> Iterator[SyncLease]:

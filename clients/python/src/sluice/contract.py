@@ -12,7 +12,7 @@ from dataclasses import dataclass, field
 from typing import Protocol
 
 from .credentials import REQUEST_ID
-from .decision import Decision
+from .decision import Decision, Meter
 from .errors import AlreadyRunning, LimitReached, SluiceError, Undecided
 
 # The codes of refusals, with their status and default message.
@@ -88,12 +88,14 @@ def refusal(cause: Decision | LimitReached | SluiceError | None) -> Refusal:
 
 
 def rate_limit_headers(decision: Decision) -> dict[str, str]:
-    """Returns X-RateLimit-*, and Retry-After after a denial that waiting helps."""
+    """Returns X-RateLimit-*, also those of meters, and Retry-After after a denial that waiting helps."""
     headers = {}
-    if decision.limit > 0:
-        headers["X-RateLimit-Limit"] = str(decision.limit)
-        headers["X-RateLimit-Remaining"] = str(decision.remaining)
-        headers["X-RateLimit-Reset"] = str(math.ceil(round(decision.at + decision.reset, 3)))
+    states: dict[str, Decision | Meter] = {"": decision, **{f"-{n.title()}": m for n, m in decision.meters.items()}}
+    for suffix, state in states.items():
+        if state.limit > 0:
+            headers[f"X-RateLimit-Limit{suffix}"] = str(state.limit)
+            headers[f"X-RateLimit-Remaining{suffix}"] = str(state.remaining)
+            headers[f"X-RateLimit-Reset{suffix}"] = str(math.ceil(round(decision.at + state.reset, 3)))
     if not decision.allowed and decision.retry_after is not None:
         headers["Retry-After"] = str(max(1, math.ceil(decision.retry_after)))
     return headers

@@ -2,15 +2,20 @@
 
 from __future__ import annotations
 
+import re
 import time
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 
-from .errors import SluiceError
+from .errors import SluiceError, undecided
 from .v1 import rate_limiter_pb2 as pb
 
 MAX_COST = 1_000_000_000
 MAX_KEYS = 8  # in one call
+MAX_METERS = 8  # of one key in one call
+
+#: Units by the names of meters, as {"tokens": 2000}.
+Meters = Mapping[str, int]
 
 
 @dataclass(frozen=True)
@@ -19,12 +24,13 @@ class Key:
 
     `key` is any text of up to 256 bytes: an API key, a customer, an address. `tier` names its limits in the policy, or
     has limits itself, as "=60/1m,1000/1h;5"; empty: the default tier. `cost` None: that of the request, also the one
-    that a lease is settled with.
+    that a lease is settled with. So it is with `meters`, where {} means none.
     """
 
     key: str = field(repr=False)
     tier: str = ""
     cost: int | None = None
+    meters: Meters | None = field(default=None, hash=False)
 
 
 #: One key or several. Text is a key with the default tier.
@@ -45,6 +51,22 @@ class Window:
     used: int
     remaining: int
     reset: float
+
+
+@dataclass(frozen=True)
+class Meter:
+    """One meter of a key, after a call that named it. The numbers mean what they do in Decision."""
+
+    #: 0: the tier does not limit this meter.
+    limit: int = 0
+    remaining: int = 0
+    reset: float = 0.0
+    retry_after: float | None = None
+    #: Why this meter denies the request. Empty: it does not.
+    reason: str = ""
+    #: If this meter denies: the units that leases have reserved and not settled. They may come back early.
+    reserved: int = 0
+    windows: tuple[Window, ...] = ()
 
 
 @dataclass(frozen=True)
@@ -73,6 +95,10 @@ class Decision:
     each: tuple[Decision, ...] = ()
     #: When the answer arrived, in Unix seconds.
     at: float = field(default_factory=time.time, repr=False, compare=False)
+    #: Each meter that the call named. `limit`, `remaining` and `reset` above are those of the tier's windows.
+    meters: Mapping[str, Meter] = field(default_factory=dict, hash=False)
+    #: Which limit denied a call with meters: a meter's name, or "requests" for the tier's windows.
+    denied_by: str = ""
 
     def __bool__(self) -> bool:
         return self.allowed
@@ -90,7 +116,9 @@ class Decision:
         return rate_limit_headers(self)
 
 
-def check_requests(keys: Sequence[Key], cost: int, explain: bool, items: str = "checks") -> list[pb.CheckRequest]:
+def check_requests(
+    keys: Sequence[Key], cost: int, meters: Meters | None, explain: bool, items: str = "checks"
+) -> list[pb.CheckRequest]:
     """Returns the keys as messages. Raises SluiceError for what any node would refuse; it calls the list `items`.
 
     Left to the nodes, such a call would pass during an outage with fail="open".
@@ -104,13 +132,14 @@ def check_requests(keys: Sequence[Key], cost: int, explain: bool, items: str = "
         units = cost if key.cost is None else key.cost
         check_cost(f"{at}/cost", units)
         check_text(f"{at}/key", key.key, 256)
-        check_text(f"{at}/tier", key.tier, 64)
+        named = check_meters(f"{at}/meters", meters if key.meters is None else key.meters)
+        check_text(f"{at}/tier", key.tier, 256 if re.match("=.*=", str(key.tier)) else 64)  # limits with meters
         if not key.key:
             raise SluiceError(f"{at}/key: is required")
         if (first := names.index(key.key)) < i:
             problem = f"is also that of {items}[{first}]: each item must have another"
             raise SluiceError(f"{at}/key: {problem}", "validation_error")
-        requests.append(pb.CheckRequest(key=key.key, tier=key.tier, cost=units, explain=explain))
+        requests.append(pb.CheckRequest(key=key.key, tier=key.tier, cost=units, meters=named, explain=explain))
     return requests
 
 
@@ -120,6 +149,30 @@ def check_cost(pointer: str, cost: int) -> None:
         raise TypeError(f"{pointer[1:]} must be a whole number, not {cost!r}")
     if not 0 <= cost <= MAX_COST:
         raise SluiceError(f"{pointer}: is {cost}, must be from 0 to 1,000,000,000", "validation_error")
+
+
+def check_meters(pointer: str, meters: Meters | None) -> dict[str, int]:
+    """Returns a copy of the meters, or raises SluiceError. No error repeats a name: it may be a misplaced key."""
+    if meters is None:
+        return {}
+    if not isinstance(meters, Mapping) or not all(isinstance(name, str) for name in meters):
+        raise TypeError(f'{pointer[1:]} must have units by name, as {{"tokens": 2000}}')
+    if len(meters) > MAX_METERS:
+        raise SluiceError(f"{pointer}: has {len(meters)} meters, may have {MAX_METERS}", "validation_error")
+    for name, units in meters.items():
+        if not re.fullmatch("[a-z][a-z0-9-]{0,31}", name):
+            problem = "a meter's name must be a small letter, followed by up to 31 small letters, digits and hyphens"
+            raise SluiceError(f"{pointer}: {problem}", "validation_error")
+        if name == "requests":
+            raise SluiceError(f"{pointer}: no meter can have the name requests: use cost", "validation_error")
+        check_cost(pointer, units)
+    return dict(meters)
+
+
+def require_meters(asked: Iterable[Meters], answers: Iterable[pb.Decision]) -> None:
+    """Raises Undecided if an answer lacks a meter that its request named. An older node ignores meters."""
+    if any(name not in answer.meters for meters, answer in zip(asked, answers) for name in meters):
+        raise undecided("the node is of an older version, which ignores meters: upgrade all nodes")
 
 
 def check_text(pointer: str, text: str, most: int) -> None:
@@ -143,10 +196,26 @@ def read_decision(message: pb.Decision) -> Decision:
         retry_after=message.retry_after_ms / 1000 if message.HasField("retry_after_ms") else None,
         reason=_reason(message.reason),
         exactness=_exactness(message.exactness),
-        windows=tuple(
-            Window(w.limit, w.per_ms / 1000, w.used, w.remaining, w.reset_after_ms / 1000) for w in message.windows
-        ),
+        windows=_read_windows(message.windows),
+        meters={name: _read_meter(message.meters[name]) for name in sorted(message.meters)},
+        denied_by=message.denied_by,
     )
+
+
+def _read_meter(message: pb.MeterState) -> Meter:
+    return Meter(
+        limit=message.limit,
+        remaining=message.remaining,
+        reset=message.reset_after_ms / 1000,
+        retry_after=message.retry_after_ms / 1000 if message.HasField("retry_after_ms") else None,
+        reason=_reason(message.reason),
+        reserved=message.reserved,
+        windows=_read_windows(message.windows),
+    )
+
+
+def _read_windows(windows: Iterable[pb.WindowState]) -> tuple[Window, ...]:
+    return tuple(Window(w.limit, w.per_ms / 1000, w.used, w.remaining, w.reset_after_ms / 1000) for w in windows)
 
 
 def read_grant(message: pb.AcquireResponse) -> Decision:
@@ -162,13 +231,17 @@ def read_grant(message: pb.AcquireResponse) -> Decision:
 
 def together(each: Sequence[Decision], allowed: bool, retry_after: float | None) -> Decision:
     """Returns the decision about several keys: the numbers of the tightest, and the longest wait."""
+    meters = {
+        name: max((d.meters[name] for d in each if name in d.meters), key=lambda m: (m.limit > 0, _tightness(m)))
+        for name in sorted({name for d in each for name in d.meters})
+    }
+    return replace(max(each, key=_tightness), allowed=allowed, retry_after=retry_after, each=tuple(each), meters=meters)
 
-    def tightness(d: Decision) -> tuple[bool, float, float]:
-        if d.allowed:
-            return False, -d.remaining, d.reset
-        return True, d.retry_after is None, d.retry_after or 0
 
-    return replace(max(each, key=tightness), allowed=allowed, retry_after=retry_after, each=tuple(each))
+def _tightness(state: Decision | Meter) -> tuple[bool, float, float]:
+    if state.allowed if isinstance(state, Decision) else not state.reason:
+        return False, -state.remaining, state.reset
+    return True, state.retry_after is None, state.retry_after or 0
 
 
 def _reason(number: int) -> str:

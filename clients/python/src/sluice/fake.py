@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import itertools
 import threading
-from collections import Counter
-from collections.abc import Callable
+from collections import Counter, defaultdict
+from collections.abc import Callable, Mapping
 from typing import Any, Literal
 
 import grpc
@@ -22,13 +22,15 @@ _TIMEOUT = 5.0  # tests may be slow, and nothing here is
 class _Limiter(Credentials):
     """Connects clients to itself in place of a node."""
 
-    def __init__(self, limit: int | None) -> None:
+    def __init__(self, limit: int | None, meters: Mapping[str, int] | None) -> None:
         super().__init__(None, None)
         self.down = False
         self.used: Counter[str] = Counter()
+        self.metered: defaultdict[str, Counter[str]] = defaultdict(Counter)
         self.denied: dict[str, float] = {}
         self._limit = limit
-        self._leases: dict[str, tuple[str, int]] = {}
+        self._leases: dict[str, pb.AcquireRequest] = {}
+        self._meters = dict(meters or {})
         self._numbers = itertools.count(1)
         self._lock = threading.Lock()
 
@@ -46,27 +48,45 @@ class _Limiter(Credentials):
     def unary_stream(self, path: str) -> Any:
         return lambda request, wait_for_ready: _Answered(None)
 
-    def _decide(self, key: str, cost: int) -> pb.Decision:
+    def _decide(self, check: pb.CheckRequest) -> pb.Decision:
+        key, cost = check.key, check.cost
         limit = 1_000_000_000 if self._limit is None else self._limit
         remaining = max(0, limit - self.used[key])
         decision = pb.Decision(limit=limit, remaining=remaining, exactness=pb.EXACTNESS_EXACT)
-        if key in self.denied or remaining < max(cost, 1):
+        denials = ["requests"] if key in self.denied or remaining < (cost if check.meters else max(cost, 1)) else []
+        for name, units in sorted(check.meters.items()):
+            meter = decision.meters[name]
+            meter.limit = self._meters.get(name, 0)
+            meter.remaining = max(0, meter.limit - self.metered[name][key])
+            if name in self._meters and meter.remaining < max(units, 1):
+                meter.reason, meter.retry_after_ms, meter.reset_after_ms = pb.REASON_RATE_LIMITED, 60_000, 60_000
+                meter.windows.add(
+                    limit=meter.limit, per_ms=60_000, used=self.metered[name][key], remaining=meter.remaining
+                )
+                denials.append(name)
+        if denials:
+            decision.denied_by = denials[0] if check.meters else ""
             decision.reason = pb.REASON_RATE_LIMITED
             decision.retry_after_ms = decision.reset_after_ms = round(self.denied.get(key, 60.0) * 1000)
             decision.remaining = 0 if key in self.denied else remaining
         else:
             decision.allowed = True
             decision.remaining -= cost
+            for name in self._meters.keys() & check.meters.keys():
+                decision.meters[name].remaining -= check.meters[name]
         return decision
 
     def _check(self, request: pb.CheckRequest) -> pb.CheckResponse:
         return pb.CheckResponse(decision=self._checkall(pb.CheckAllRequest(checks=[request])).decisions[0])
 
     def _checkall(self, request: pb.CheckAllRequest) -> pb.CheckAllResponse:
-        decisions = [self._decide(check.key, check.cost) for check in request.checks]
+        decisions = [self._decide(check) for check in request.checks]
         allowed = all(decision.allowed for decision in decisions)
         if allowed:
             self.used.update({check.key: check.cost for check in request.checks})
+            for check in request.checks:
+                for name, units in check.meters.items():
+                    self.metered[name][check.key] += units
         waits = [decision.retry_after_ms for decision in decisions if not decision.allowed]
         return pb.CheckAllResponse(allowed=allowed, decisions=decisions, retry_after_ms=max(waits, default=None))
 
@@ -77,14 +97,14 @@ class _Limiter(Credentials):
         return self._acquireall(pb.AcquireAllRequest(runs=[request])).results[0]
 
     def _acquireall(self, request: pb.AcquireAllRequest) -> pb.AcquireAllResponse:
-        checks = [pb.CheckRequest(key=run.key, cost=run.request_cost) for run in request.runs]
+        checks = [pb.CheckRequest(key=run.key, cost=run.request_cost, meters=run.meters) for run in request.runs]
         answer = self._checkall(pb.CheckAllRequest(checks=checks))
         results = []
         for run, decision in zip(request.runs, answer.decisions):
             result = pb.AcquireResponse(granted=decision.allowed, decision=decision, exactness=pb.EXACTNESS_EXACT)
             if answer.allowed:
                 result.lease_id, result.expires_in_ms = f"lease-{next(self._numbers)}", run.ttl_ms
-                self._leases[result.lease_id] = run.key, run.request_cost
+                self._leases[result.lease_id] = run
             elif not decision.allowed:
                 result.reason, result.retry_after_ms = decision.reason, decision.retry_after_ms
             results.append(result)
@@ -95,10 +115,14 @@ class _Limiter(Credentials):
         return pb.RenewResponse(results=[pb.LeaseRenewalResult(expires_in_ms=lease.ttl_ms) for lease in request.leases])
 
     def _release(self, request: pb.ReleaseRequest) -> pb.ReleaseResponse:
-        key, units = self._leases.pop(request.lease_id, ("", 0))
-        if key and request.HasField("cost"):
-            self.used[key] += request.cost - units
-        return pb.ReleaseResponse(released=bool(key), settled=bool(key) and request.HasField("cost"))
+        run = self._leases.pop(request.lease_id, None)
+        if run is None:
+            return pb.ReleaseResponse()
+        if request.HasField("cost"):
+            self.used[run.key] += request.cost - run.request_cost
+        for name, units in request.meters.items():
+            self.metered[name][run.key] += units - run.meters.get(name, 0)
+        return pb.ReleaseResponse(released=True, settled=request.HasField("cost"), meters_settled=bool(request.meters))
 
 
 class _Method:
@@ -149,6 +173,10 @@ class _Fake:
         """Units that were counted, by key."""
         return self._memory.used
 
+    def used_of(self, meter: str) -> Counter[str]:
+        """Returns the units that were counted of a meter, by key."""
+        return self._memory.metered[meter]
+
     @property
     def down(self) -> bool:
         """Whether no node answers, as in an outage. Set it to begin or end one."""
@@ -164,18 +192,33 @@ class _Fake:
 
 
 class FakeSluice(_Fake, Sluice):
-    """A Sluice without nodes. Each key has `limit` units, which do not come back. None: all that it asks for."""
+    """A Sluice without nodes. Each key has `limit` units, which do not come back. None: all that it asks for.
 
-    def __init__(self, limit: int | None = None, *, fail: Literal["closed", "open"] = "closed") -> None:
+    `meters` has the units of each key in the same way, by meter. Other meters are counted, and not limited.
+    """
+
+    def __init__(
+        self,
+        limit: int | None = None,
+        *,
+        meters: Mapping[str, int] | None = None,
+        fail: Literal["closed", "open"] = "closed",
+    ) -> None:
         super().__init__(_TARGET, fail=fail)
-        self._memory = _Limiter(limit)
+        self._memory = _Limiter(limit, meters)
         self._engines = Engines(_TARGET, self._memory, _TIMEOUT)
 
 
 class FakeSyncSluice(_Fake, SyncSluice):
     """The same as FakeSluice, for threads."""
 
-    def __init__(self, limit: int | None = None, *, fail: Literal["closed", "open"] = "closed") -> None:
+    def __init__(
+        self,
+        limit: int | None = None,
+        *,
+        meters: Mapping[str, int] | None = None,
+        fail: Literal["closed", "open"] = "closed",
+    ) -> None:
         super().__init__(_TARGET, fail=fail)
-        self._memory = _Limiter(limit)
+        self._memory = _Limiter(limit, meters)
         self._engines = Engines(_TARGET, self._memory, _TIMEOUT)

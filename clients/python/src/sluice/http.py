@@ -69,6 +69,7 @@ class Question:
             "key": first.key,
             "tier": first.tier,
             "cost": cost,
+            "meters": first.meters,
             "also": also,
             "explain": self.explain,
             "request_id": self.request_id,
@@ -82,13 +83,18 @@ def added_headers(scope: MutableMapping[str, Any]) -> dict[str, str]:
 
 
 def add_headers(scope: MutableMapping[str, Any], headers: Mapping[str, str]) -> dict[str, str]:
-    """Adds the headers of a limiter that has allowed a request, and returns all. Those of the tightest limiter stay."""
+    """Adds the headers of a limiter that has allowed a request, and returns all.
 
-    def room(h: Mapping[str, str]) -> tuple[float, float]:
-        return float(h.get("X-RateLimit-Remaining", math.inf)), -float(h.get("X-RateLimit-Reset", 0))
+    For the tier's windows, and for each meter by itself, those of the tightest limiter stay.
+    """
+
+    def room(h: Mapping[str, str], name: str) -> tuple[float, float]:
+        meter = "".join(name.split("-", 3)[3:])  # as Tokens of X-RateLimit-Limit-Tokens
+        suffix = meter and f"-{meter}"
+        return float(h.get(f"X-RateLimit-Remaining{suffix}", math.inf)), -float(h.get(f"X-RateLimit-Reset{suffix}", 0))
 
     added = added_headers(scope)
-    added.update(headers if room(headers) < room(added) else {**headers, **added})
+    added.update({n: value for n, value in headers.items() if n not in added or room(headers, n) < room(added, n)})
     return added
 
 

@@ -10,14 +10,14 @@ import asyncio
 import logging
 import random
 import time
-from collections.abc import Coroutine
+from collections.abc import Coroutine, Sequence
 from concurrent.futures import Future
 from dataclasses import dataclass, field
 from typing import Any
 
 from .background import Background
 from .call import Call
-from .decision import check_text
+from .decision import Key, check_text, require_meters
 from .errors import AlreadyRunning, SluiceError, Undecided, from_status, incomplete, undecided
 from .nodes import Nodes
 from .v1 import rate_limiter_pb2 as pb
@@ -51,6 +51,8 @@ class Slot:
     limits: str = ""  # that it was acquired with, if it has no named tier
     cost: int | None = None  # what the run really cost
     own_cost: bool = False  # its key was given a cost of its own, which the run's cost does not replace
+    meters: dict[str, int] = field(default_factory=dict)  # what the run really used
+    own_meters: bool = False  # as own_cost
     expires: float = 0.0  # as time.monotonic() has it
     due: float = 0.0
     failures: int = 0
@@ -92,9 +94,9 @@ class Leases:
         self._closing = asyncio.Event()
 
     async def acquire(
-        self, runs: list[pb.AcquireRequest], own_costs: list[bool], deadline: float, request_id: str
+        self, runs: list[pb.AcquireRequest], keys: Sequence[Key], deadline: float, request_id: str
     ) -> tuple[Any, list[Slot]]:
-        """Returns the answer, and a slot for each run if they were granted. `own_costs` has Slot.own_cost for each.
+        """Returns the answer, and a slot for each run if they were granted. `keys` has the key of each run.
 
         The answer is an AcquireResponse for a single run with a slot, else an AcquireAllResponse.
         """
@@ -118,22 +120,24 @@ class Leases:
                 if run.attempt and (call is None or call.lost or isinstance(error, Undecided)):
                     self._settle(run)
             raise
-        if not answer.granted:
-            return answer, []
-        slots = [_slot(run, result, own, sent_at) for run, result, own in zip(runs, results, own_costs)]
-        if any(result.joined for result in results):
-            others = [slot for slot, result in zip(slots, results) if not result.joined]
-            for slot in others:
-                slot.cost = 0
-            await self._release_all(others, deadline - time.monotonic())
-            raise AlreadyRunning("/run_id: the run is going on already", "conflict", "ALREADY_EXISTS")
+        slots = [_slot(*each, sent_at) for each in zip(runs, results, keys)] if answer.granted else []
+        try:
+            if answer.granted and any(result.joined for result in results):
+                raise AlreadyRunning("/run_id: the run is going on already", "conflict", "ALREADY_EXISTS")
+            require_meters((run.meters for run in runs), (result.decision for result in results))
+        except SluiceError:
+            for slot, result in zip(slots, results):
+                slot.cost, slot.meters = 0, dict.fromkeys(result.decision.meters, 0)
+            unused = [slot for slot, result in zip(slots, results) if not result.joined]
+            await self._release_all(unused, deadline - time.monotonic())
+            raise
         for slot in slots:
             self._keep(slot)
         return answer, slots
 
     async def attach(self, detached: str, ttl: float) -> tuple[None, list[Slot]]:
         """Renews the leases that another process has detached, and keeps them here."""
-        check_text("/lease_id", detached, 8 * 129)
+        check_text("/lease_id", detached, 8 * 129 + 6)
         milliseconds(ttl)
         slots = _parse_detached(detached, ttl)
         for slot in slots:
@@ -257,18 +261,22 @@ class Leases:
 
     async def _release(self, slot: Slot) -> bool:
         """Frees the slot, and returns whether it is free."""
-        request = pb.ReleaseRequest(lease_id=slot.lease_id, cost=slot.cost)
+        request = pb.ReleaseRequest(lease_id=slot.lease_id, cost=slot.cost, meters=slot.meters)
         until = time.monotonic() + _RELEASE_FOR
         timeout, pause = self._timeout, _MIN_RELEASE_PAUSE
         while True:
             try:
                 answer = await self._ask("Release", request, timeout)
-                if slot.cost is not None and not answer.settled:
+                if slot.cost is not None and not answer.settled or request.meters and not answer.meters_settled:
                     log.warning("the cost of run %s does not count: what it reserved stays counted", slot.run_id)
                 return True
             except SluiceError as error:
                 if error.status == "FAILED_PRECONDITION":  # it had ended
                     return True
+                if error.status == "INVALID_ARGUMENT" and request.meters:  # the slot must come free all the same
+                    log.error("the meters of run %s are not settled, what it reserved stays: %s", slot.run_id, error)
+                    request.ClearField("meters")
+                    continue
                 if not isinstance(error, Undecided) or time.monotonic() + pause > until:
                     log.warning("run %s counts until its lease expires: %s", slot.run_id, error)
                     return False
@@ -305,6 +313,7 @@ class Leases:
         again.CopyFrom(run)
         again.ttl_ms = 1000  # in case there is no slot yet
         again.ClearField("request_cost")
+        again.ClearField("meters")
         if run.without_slot:
             again.request_cost = 1  # required; it is given back
         expires = time.monotonic() + run.ttl_ms / 1000
@@ -319,10 +328,10 @@ class Leases:
             async with orphan.busy:
                 if orphan.taken:
                     return
-                free = await self._free_once(again, orphan)
+                free = await self._free_once(again, orphan, dict.fromkeys(run.meters, 0))
         self._forget(run, orphan)
 
-    async def _free_once(self, again: pb.AcquireRequest, orphan: _Orphan) -> bool:
+    async def _free_once(self, again: pb.AcquireRequest, orphan: _Orphan, meters: dict[str, int]) -> bool:
         try:
             answer = await self._ask("Acquire", again, _SETTLE_TIMEOUT)
         except SluiceError as error:
@@ -330,7 +339,8 @@ class Leases:
         if not answer.granted or answer.joined:
             return True
         orphan.attempt = 0  # its lease ends here
-        return await self._release(Slot(answer.lease_id, again.run_id, 1, cost=0 if again.without_slot else None))
+        cost = 0 if again.without_slot else None
+        return await self._release(Slot(answer.lease_id, again.run_id, 1, cost=cost, meters=meters))
 
     def _forget(self, run: pb.AcquireRequest, orphan: _Orphan) -> None:
         if self._orphans.get((run.key, run.run_id)) is orphan:
@@ -343,17 +353,23 @@ class Leases:
         return task
 
 
+# The groups of leases in the text of a detached run, by Slot.own_cost and Slot.own_meters.
+_GROUPS = ((False, False), (True, False), (False, True), (True, True))
+
+
 def _format_detached(slots: list[Slot]) -> str:
-    """Joins the lease ids by commas. Those with a cost of their own follow two commas, which older workers skip."""
-    shared = ",".join(slot.lease_id for slot in slots if not slot.own_cost)
-    own = ",".join(slot.lease_id for slot in slots if slot.own_cost)
-    return f"{shared},,{own}" if own else shared
+    """Joins the lease ids by commas, and their groups by two commas, which older workers skip."""
+    groups = (",".join(s.lease_id for s in slots if (s.own_cost, s.own_meters) == group) for group in _GROUPS)
+    return ",,".join(groups).rstrip(",")
 
 
 def _parse_detached(detached: str, ttl: float) -> list[Slot]:
-    shared, _, own = detached.partition(",,")
-    groups = ((shared, False), (own, True))
-    return [Slot(name, "", ttl, own_cost=own_cost) for names, own_cost in groups for name in names.split(",") if name]
+    return [
+        Slot(name, "", ttl, own_cost=own_cost, own_meters=own_meters)
+        for names, (own_cost, own_meters) in zip(detached.split(",,", len(_GROUPS) - 1), _GROUPS)
+        for name in names.split(",")
+        if name
+    ]
 
 
 def _new_attempt() -> int:
@@ -369,8 +385,8 @@ def milliseconds(ttl: float) -> int:
     return round(ttl * 1000)
 
 
-def _slot(run: pb.AcquireRequest, result: pb.AcquireResponse, own_cost: bool, sent_at: float) -> Slot:
+def _slot(run: pb.AcquireRequest, result: pb.AcquireResponse, key: Key, sent_at: float) -> Slot:
     slot = Slot(result.lease_id, run.run_id, run.ttl_ms / 1000, run.tier if run.tier.startswith("=") else "")
-    slot.own_cost = own_cost
+    slot.own_cost, slot.own_meters = key.cost is not None, key.meters is not None
     slot.renewed(sent_at + result.expires_in_ms / 1000)
     return slot
