@@ -41,12 +41,21 @@ func (c *Call) resolveUsed(used limiter.Meters, of limiter.LeaseRef) error {
 	})
 }
 
+// CheckMeterCount returns an error if the item at may not have so many meters. A port calls it for the reason of CheckLength.
+func CheckMeterCount(at rpcerror.Field, meters int) error {
+	if meters > contract.MaxMeters {
+		return at.Named("meters").OutOfRange("must have at most %d meters", contract.MaxMeters)
+	}
+	return nil
+}
+
 // checkMeters returns what is wrong with the meters of the item at. A name is right if the policy has it, or ofCall returns it. checkMeters
 // sorts the meters, and replaces each name, which may be in the memory of a message, by the one that was found.
 func (c *Call) checkMeters(meters limiter.Meters, at rpcerror.Field, ofCall func(name string) (string, bool)) error {
-	if at = at.Named("meters"); len(meters) > contract.MaxMeters {
-		return at.OutOfRange("must have at most %d meters", contract.MaxMeters)
+	if err := CheckMeterCount(at, len(meters)); err != nil {
+		return err
 	}
+	at = at.Named("meters")
 	for i := range meters {
 		m := &meters[i]
 		name, ok := ofCall(m.Name)

@@ -130,7 +130,7 @@ func (m *batch) parseChecks(b []byte, number protowire.Number) (checks int, ok b
 // free empties m, and leaves its memory to another batch.
 func (m *batch) free() {
 	m.rawMessage.free()
-	if n := cap(m.items); n > 0 && n <= keptChecks && cap(m.meters) <= 4*keptChecks {
+	if n := cap(m.items); n > 0 && n <= keptChecks {
 		spentMemory.Put(&batchMemory{m.items[:0], m.results[:0], m.meters[:0]})
 	}
 	*m = batch{}
@@ -140,11 +140,14 @@ func (m *batch) free() {
 type batchMemory struct {
 	items   []decide.Item
 	results []decide.Result
-	meters  limiter.Meters // of all items
+	meters  limiter.Meters // of the last items; of all, once it has grown
 }
 
-// keptChecks is for how many checks at most memory is kept for another batch.
-const keptChecks = 4096
+// For so many checks and meters at most memory is kept for another batch.
+const (
+	keptChecks = 4096
+	keptMeters = 4 * keptChecks
+)
 
 var spentMemory sync.Pool // of *batchMemory
 

@@ -131,6 +131,9 @@ func parseMeter(c *decide.Item, b []byte, room *limiter.Meters) bool {
 		}
 	}
 	if len(c.Meters) <= contract.MaxMeters {
+		if len(*room) == cap(*room) { // earlier checks keep their meters where they are
+			*room = append(make(limiter.Meters, 0, min(max(2*cap(*room), 2), keptMeters)), c.Meters...)
+		}
 		*room = append(*room, limiter.Meter{})
 		c.Meters = (*room)[len(*room)-len(c.Meters)-1:]
 		m := &c.Meters[len(c.Meters)-1]

@@ -8,8 +8,10 @@ import (
 	"google.golang.org/grpc/encoding"
 	_ "google.golang.org/grpc/encoding/proto" // registers the codec that this one wraps
 	"google.golang.org/grpc/mem"
+	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/overten/sluice/internal/rpcerror"
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
 	"github.com/overten/sluice/server/decide"
 	"github.com/overten/sluice/server/metrics"
@@ -83,8 +85,12 @@ func (in *generatedRequest[M, P]) receive(buffer mem.Buffer) {
 	defer buffer.Free()
 	b, m := buffer.ReadOnlyData(), P(&in.message)
 	switch any(m).(type) {
+	case *sluicev1.AcquireRequest:
+		in.err = decide.CheckMeterCount(rpcerror.Field{}, itemsOf(b, runMetersField))
 	case *sluicev1.AcquireAllRequest:
-		in.err = checkCount(metrics.AcquireAll, b)
+		in.err = checkRuns(b)
+	case *sluicev1.ReleaseRequest:
+		in.err = decide.CheckMeterCount(rpcerror.Field{}, itemsOf(b, usedMetersField))
 	case *sluicev1.RenewRequest:
 		in.err = checkCount(metrics.Renew, b)
 	}
@@ -96,6 +102,25 @@ func (in *generatedRequest[M, P]) receive(buffer mem.Buffer) {
 // checkCount returns an error if the request b of a method has too many items in its first field.
 func checkCount(method metrics.Method, b []byte) error {
 	return decide.CheckLength(method, max(itemsOf(b, 1), 1))
+}
+
+// The numbers of the field meters in an AcquireRequest and in a ReleaseRequest.
+const runMetersField, usedMetersField = 9, 3
+
+// checkRuns returns an error if the AcquireAllRequest b has too many runs, or one of them too many meters.
+func checkRuns(b []byte) error {
+	err := checkCount(metrics.AcquireAll, b)
+	for run := (rpcerror.Field{List: "runs"}); err == nil && len(b) > 0; {
+		f, n := consumeField(b)
+		if n < 0 {
+			break
+		}
+		if b = b[n:]; f.is(1, protowire.BytesType) {
+			err = decide.CheckMeterCount(run, itemsOf(f.bytes, runMetersField))
+			run.Index++
+		}
+	}
+	return err
 }
 
 // codec is protobuf's, with two differences. It hands our own requests to their handlers even if they do not parse, since
