@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"errors"
+	"slices"
 
 	"github.com/overten/sluice/cluster/peer"
 	"github.com/overten/sluice/limiter"
@@ -17,8 +18,9 @@ func decideLease(t *limiter.Table, c *peer.Call, tier *limiter.Tier, now limiter
 		if tier == nil {
 			return peer.Answer{Err: ErrUnknownTier}, true
 		}
-		acquisition := acquisitionOf(c, tier, &a)
+		acquisition := acquisitionOf(c, tier)
 		a.Grant, err = t.Acquire(&acquisition, now)
+		a.Meters, a.Windows = metersOf(&acquisition)
 	case peer.Renew:
 		a.Left, err = t.Renew(c.Ref, c.TTL, tier, now)
 	case peer.Release:
@@ -46,10 +48,22 @@ func costOf(c *peer.Call) *limiter.Cost {
 	return new(limiter.Cost(c.Cost))
 }
 
-// acquisitionOf returns what the call c, an Acquire, asks a table for. tier is the one that it names. What the table says of meters goes into a.
-func acquisitionOf(c *peer.Call, tier *limiter.Tier, a *peer.Answer) limiter.Acquisition {
-	return limiter.Acquisition{
+// acquisitionOf returns what the call c, an Acquire, asks a table for. tier is the one that it names.
+func acquisitionOf(c *peer.Call, tier *limiter.Tier) limiter.Acquisition {
+	a := limiter.Acquisition{
 		Key: c.Key, Tier: tier, Run: c.Run, RunID: c.RunID, TaskID: c.TaskID, RequestID: c.RequestID, TTL: c.TTL, Nonce: c.Nonce,
-		Cost: costOf(c), NoSlot: c.NoSlot, Peek: c.Peek, Pending: c.Pending, Meters: metersFor(c, a), Windows: &a.Windows,
+		Cost: costOf(c), NoSlot: c.NoSlot, Peek: c.Peek, Pending: c.Pending,
 	}
+	if len(c.Meters) > 0 {
+		a.Meters, a.Windows = new(slices.Clone(c.Meters)), new([]limiter.WindowState)
+	}
+	return a
+}
+
+// metersOf returns what a table has said of the meters and windows of an acquisition with meters.
+func metersOf(a *limiter.Acquisition) (limiter.Meters, []limiter.WindowState) {
+	if a.Meters == nil {
+		return nil, nil
+	}
+	return *a.Meters, *a.Windows
 }

@@ -117,7 +117,7 @@ func decideTogether(t *limiter.Table, calls []*peer.Call, now limiter.Instant) (
 	}
 	acquisitions := make([]limiter.Acquisition, len(calls))
 	for i, c := range calls {
-		acquisitions[i] = acquisitionOf(c, c.Of, &answers[i])
+		acquisitions[i] = acquisitionOf(c, c.Of)
 	}
 	grants, all := t.AcquireAll(acquisitions, now)
 	if errors.Is(grants[0].Err, limiter.ErrUndecided) {
@@ -128,6 +128,7 @@ func decideTogether(t *limiter.Table, calls []*peer.Call, now limiter.Instant) (
 			g.Nonce = 0
 		}
 		answers[i].Grant, answers[i].Err = g.Grant, g.Err
+		answers[i].Meters, answers[i].Windows = metersOf(&acquisitions[i])
 	}
 	return answers, all
 }

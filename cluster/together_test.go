@@ -222,7 +222,7 @@ func TestADenialLeavesOtherKeysAsTheyWere(t *testing.T) {
 				}
 				untouched := func(i int, p limiter.PartitionID) bool {
 					n, c := l.nodes[i], callFor(p, 1)
-					a := acquisitionOf(c, l.tier, new(peer.Answer))
+					a := acquisitionOf(c, l.tier)
 					a.Peek, a.Run = true, limiter.RunHashOf(run, 2)
 					g, _ := n.table.AcquireAll([]limiter.Acquisition{a}, n.Clock())
 					return g[0].InUse == 0 && g[0].Decision.Remaining == 10
