@@ -32,7 +32,7 @@ func Set(h http.Header, headers []Header) {
 // Headers makes the headers of results. Service is required. Its methods append to the list that they get, and return that.
 type Headers struct {
 	Service *decide.Service
-	Fields  bool // also RateLimit and RateLimit-Policy of the IETF's draft, for results that have their windows
+	Fields  bool // also RateLimit and RateLimit-Policy of the IETF's draft, for checks that have their windows
 }
 
 // Append appends X-RateLimit-*, also those of meters, and Retry-After as r says. If no window was consulted, as for an unknown key, there are no X-RateLimit-*.
@@ -47,7 +47,7 @@ func (w Headers) Append(to []Header, r *decide.Result) []Header {
 			last[0].Name, last[1].Name, last[2].Name = contract.MeterHeaders(m.Name)
 		}
 	}
-	if w.Fields {
+	if w.Fields && r.Lease == nil {
 		to = appendFields(to, r.Windows, r.RetryAfter)
 	}
 	_, _, wait := r.Verdict()

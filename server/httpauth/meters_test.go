@@ -12,11 +12,11 @@ import (
 
 func startWithMeters(t *testing.T) *rig {
 	t.Helper()
-	p, err := policy.Parse([]byte("tiers: {std: {windows: [{limit: 5}], concurrent: 1, meters: {tokens: [{limit: 100, per: 1h}], web-search: [{limit: 1}]}}}"))
+	p, err := policy.Parse([]byte("tiers: {std: {windows: [{limit: 5}], concurrent: 1, meters: {tokens: [{limit: 100, per: 1h}], web-search: [{limit: 1}]}}}\ncall_limits: {}"))
 	if err != nil {
 		t.Fatal(err)
 	}
-	return start(t, func(c *server.Config) { c.Policy = p })
+	return start(t, func(c *server.Config) { c.Policy, c.HTTPFields = p, true })
 }
 
 func (r *rig) authWithCost(query, cost string) answer {
@@ -50,6 +50,7 @@ func TestARunOfAGatewayReservesMeters(t *testing.T) {
 	r := startWithMeters(t)
 	run := r.authWithCost("?lease=1&ttl=10s", "1;tokens=60")
 	run.wants(t, 200, "", "X-RateLimit-Remaining-Tokens", "40")
+	r.authWithCost("?lease=1&deny_status=403", "1;tokens=60").wants(t, 403, "", "Retry-After", "3600", "RateLimit", "") // no run has that header
 	lease := run.header.Get("X-RateLimit-Lease")
 	r.post("/v1/renew", `{"leases": [{"lease_id": "`+lease+`", "ttl_ms": 60000}]}`)
 	r.wait(30 * time.Second)
@@ -60,6 +61,21 @@ func TestARunOfAGatewayReservesMeters(t *testing.T) {
 		a, _ := r.post(path, `{"key": "`+key+`", "meters": {"tokens": 0}`+more+`}`)
 		a.wants(t, 200, a.body, "X-RateLimit-Limit", "5", "X-RateLimit-Limit-Tokens", "100", "X-RateLimit-Remaining-Tokens", "90")
 	}
+}
+
+func TestMetersOfLimitsInTheCallAreRenewed(t *testing.T) {
+	const limits = "=60/1m,1000/1h;5;frames=100000/1m,2000000/1d;images=100/1h,1000/1d;pages=7/1m" // longer than a tier's name may be
+	r := startWithMeters(t)
+	a, run := r.post("/v1/acquire", `{"key": "a", "tier": "`+limits+`", "run_id": "r", "ttl_ms": 1000, "meters": {"images": 60}}`)
+	a.wants(t, 200, a.body, "X-RateLimit-Remaining-Images", "40")
+	lease := fmt.Sprintf(`"lease_id": %q`, run["lease_id"])
+	for range 3 {
+		r.wait(900 * time.Millisecond)
+		r.post("/v1/renew", `{"leases": [{`+lease+`, "ttl_ms": 1000}]}`)
+	}
+	r.post("/v1/release", `{`+lease+`, "meters": {"images": 10, "pages": 2}}`)
+	a, _ = r.post("/v1/check", `{"key": "a", "tier": "`+limits+`", "meters": {"images": 0, "pages": 0}}`)
+	a.wants(t, 200, a.body, "X-RateLimit-Remaining-Images", "90", "X-RateLimit-Remaining-Pages", "5")
 }
 
 func TestJSONWithTooManyMeters(t *testing.T) {
