@@ -24,6 +24,7 @@ const costsPolicy = `
 tiers:
   tokens: {windows: [{limit: 10000, per: 1h}], concurrent: 1}
 default_tier: tokens
+call_limits: {}
 `
 
 const (

@@ -68,9 +68,14 @@ func sinceCommit(ctx context.Context, root, commit string) (breaks []string, err
 	if err != nil {
 		return nil, err
 	}
-	return compare(ctx,
-		version{dir: dir, binary: filepath.Join(scratch, "released")},
-		version{dir: root, binary: filepath.Join(scratch, "today")})
+	released, today := version{dir: dir, binary: filepath.Join(scratch, "released")}, version{dir: root, binary: filepath.Join(scratch, "today")}
+	found, err := compare(ctx, released, today)
+	if err != nil {
+		return nil, err
+	}
+	fmt.Println("trying meters beside a released node") // compare also takes two versions without meters
+	more, err := meters(ctx, released, today)
+	return append(found, more...), err
 }
 
 // compare returns a line for each break between two versions. It builds their binaries.
