@@ -13,7 +13,7 @@ import (
 
 var nginx = &program{
 	name:  "nginx",
-	files: []string{"nginx.conf", "sluice-http.conf", "sluice-server.conf", "sluice-tls.conf"},
+	files: []string{"nginx.conf", "sluice-http.conf", "sluice-server.conf", "sluice-tls.conf", "sluice-meters.conf"},
 	command: func(_ *testing.T, folder string) *exec.Cmd {
 		return exec.Command("nginx", "-p", folder, "-c", filepath.Join(folder, "nginx.conf"), "-e", "stderr", "-g",
 			"daemon off; pid "+filepath.Join(folder, "pid")+";")
@@ -40,12 +40,13 @@ func nginxExample(t *testing.T, heading string) string {
 	return lines
 }
 
-// The lines of docs/gateway.md have one route count addresses, another one each key by itself, and leave all others as they are.
+// The lines of docs/gateway.md have one route count addresses, and leave all others as they are. $sluice_scope counts each key by itself.
 func TestNginxCountsAddressesAndEndpoints(t *testing.T) {
 	t.Parallel()
 	node := startNode(t)
 	s := before(node.Addr(), node.HTTPAddr(), startAPI(t).at)
-	s.edits = []edit{{"    location /api/ {\n", nginxExample(t, "Count an address, or one endpoint") + "    location /api/ {\n"}}
+	const scoped = "location /api/search { set $sluice_scope search; auth_request /_limit; proxy_pass http://app; }\n"
+	s.edits = []edit{{"    location /api/ {\n", nginxExample(t, "Count an address") + scoped + "    location /api/ {\n"}}
 	g := nginx.start(t, s)
 	key := newKey()
 	for _, c := range []struct {

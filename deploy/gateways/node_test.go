@@ -41,7 +41,7 @@ func startNode(t *testing.T, change ...func(*server.Config)) *server.Node {
 	t.Helper()
 	p, err := policy.Parse(fmt.Appendf(nil, `
 tiers:
-  free: {windows: [{limit: 2, per: 1m}], concurrent: 1}
+  free: {windows: [{limit: 2, per: 1m}], concurrent: 1, meters: {search: [{limit: 1, per: 1m}]}}
   enterprise: {windows: [{limit: 100, per: 1m}], concurrent: 1}
 default_tier: free
 keys:

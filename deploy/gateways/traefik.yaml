@@ -39,6 +39,7 @@ http:
         maxResponseBodySize: 65536
         authRequestHeaders: &ask [Authorization, X-Api-Key, X-Request-Id, X-Sluice-Tier, X-Sluice-Cost]
         # The API gets these from the node. Those that the node did not send are removed.
+        # Add those of your meters, as X-RateLimit-Remaining-Search, here and to the names of the plugin ratelimitheaders.
         authResponseHeaders: &take [X-RateLimit-Limit, X-RateLimit-Remaining, X-RateLimit-Reset, RateLimit-Policy, RateLimit, X-RateLimit-Lease, X-Request-Id, X-Sluice-Tier, X-Sluice-Cost]
     run:
       forwardAuth:
