@@ -14,6 +14,7 @@ var may = []string{
 	module + "proto/sluice/v1",
 	module + "limiter/contract",
 	module + "internal/address",
+	module + "internal/modelapi",
 	module + "internal/throttle",
 	"google.golang.org/grpc",
 	"google.golang.org/protobuf",

@@ -1,0 +1,142 @@
+package modelapi
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/json"
+	"path"
+	"slices"
+)
+
+// MaxTokens is the largest number that this package returns.
+const MaxTokens = 1_000_000_000
+
+// The rules of estimates.
+const (
+	bytesPerToken = 4
+	fileTokens    = 1000 // for each image or file
+	defaultAnswer = 1000 // for an answer whose length the request leaves open
+)
+
+// A Request is what the body of a request says about its tokens.
+type Request struct {
+	Prompt uint32 // the estimated tokens of the prompt
+	Answer uint32 // how many tokens its answers may have
+	Model  string // the first bytes of the model's name
+	Stream bool   // it asks for server-sent events
+	// LacksUsage says that it asks for a stream of chat or completions without a usage: see [AskForUsage].
+	LacksUsage bool
+}
+
+// Estimate returns how many tokens to reserve for r: at least 1.
+func (r Request) Estimate() uint32 { return max(bounded(int64(r.Prompt)+int64(r.Answer)), 1) }
+
+// ParseRequest reads the JSON body of a request for urlPath, or its beginning. A body that is no JSON object counts as
+// one file.
+func ParseRequest(urlPath string, body []byte) Request {
+	p := requestParser{answers: 1}
+	s := scanner{visit: p.visit}
+	s.write(body)
+	s.endValue()
+	if !bytes.HasPrefix(bytes.TrimLeft(body, "\ufeff \t\r\n"), []byte("{")) {
+		p = requestParser{answers: 1, tokens: fileTokens}
+	}
+	p.Prompt = bounded(p.tokens + tokensOf(p.textBytes))
+	endpoint := path.Base(urlPath)
+	if !slices.Contains([]string{"embeddings", "moderations", "rerank", "count_tokens", "input_tokens"}, endpoint) {
+		p.Answer = bounded(cmp.Or(p.longest, defaultAnswer) * p.answers)
+	}
+	p.LacksUsage = p.Stream && endpoint == "completions" && !p.asksForUsage
+	return p.Request
+}
+
+type requestParser struct {
+	Request
+	textBytes, tokens int64 // of the prompt: its text, and all else
+	longest, answers  int64
+	asksForUsage      bool
+}
+
+func (p *requestParser) visit(v *value) {
+	switch name, top := v.name(0), len(v.path) == 1; {
+	case v.kind == object:
+	case top && name == "model":
+		p.Model = string(v.text)
+	case top && name == "stream":
+		p.Stream = string(v.text) == "true"
+	case top && name == "n":
+		n, _ := v.count()
+		p.answers = max(n, 1)
+	case top && (name == "max_completion_tokens" || name == "max_tokens" || name == "max_output_tokens"):
+		n, _ := v.count()
+		p.longest = max(p.longest, n)
+	case len(v.path) == 2 && v.name(1) == "stream_options" && name == "include_usage":
+		p.asksForUsage = string(v.text) == "true"
+	case v.kind == literal:
+		if top && (name == "prompt" || name == "input") { // a list of token numbers
+			p.tokens++
+		}
+	case isFile(v):
+		p.tokens += fileTokens
+	case !slices.Contains([]string{"role", "type", "detail", "media_type", "signature", "encrypted_content"}, name):
+		p.textBytes += v.size
+	}
+}
+
+// isFile reports whether the string v is the content or the address of an image or another file.
+func isFile(v *value) bool {
+	switch v.name(0) {
+	case "image_url", "images", "file_data", "file_id", "file_url":
+		return true
+	case "url", "data":
+		return slices.Contains([]string{"image_url", "audio_url", "video_url", "input_audio", "source"}, v.name(1))
+	}
+	return false
+}
+
+func tokensOf(textBytes int64) int64 { return (textBytes + bytesPerToken - 1) / bytesPerToken }
+
+func bounded(tokens int64) uint32 { return uint32(min(tokens, MaxTokens)) }
+
+// AskForUsage returns a copy of a request's body in which stream_options.include_usage is true, and all other bytes are
+// the same. It returns nil if the body or its stream_options is no JSON object.
+func AskForUsage(body []byte) []byte {
+	return withMember(body, "stream_options", func(options []byte) []byte {
+		if options == nil || string(options) == "null" {
+			options = []byte("{}")
+		}
+		return withMember(options, "include_usage", func([]byte) []byte { return []byte("true") })
+	})
+}
+
+// withMember returns a copy of a JSON object in which the member name has the value that change returns for its
+// present one, which may be nil. It returns nil if change does, or if source is no object.
+func withMember(source []byte, name string, change func([]byte) []byte) []byte {
+	d := json.NewDecoder(bytes.NewReader(source))
+	if first, _ := d.Token(); first != json.Delim('{') {
+		return nil
+	}
+	var old json.RawMessage
+	end, before := d.InputOffset(), `"`+name+`":`
+	for first := true; d.More(); first = false {
+		var member json.RawMessage
+		key, err := d.Token()
+		if err != nil || d.Decode(&member) != nil {
+			return nil
+		}
+		if first {
+			before = "," + before
+		}
+		if key == name {
+			old, before = member, ""
+		}
+		if key == name || old == nil {
+			end = d.InputOffset()
+		}
+	}
+	changed := change(old)
+	if changed == nil {
+		return nil
+	}
+	return slices.Concat(source[:int(end)-len(old)], []byte(before), changed, source[end:])
+}

@@ -1,0 +1,85 @@
+package modelapi
+
+import "slices"
+
+// A usage collects what the JSON texts of an answer say about its tokens: a body, or the events of a stream.
+type usage struct {
+	// The last value of each field. Anthropic counts cached input apart, while OpenAI has it in its input.
+	total, input, cacheWritten, cacheRead, output int64
+
+	reported bool  // there was such a field
+	counted  int64 // the sum at the end of the last event
+	since    int64 // bytes of the answer that came after that sum had last changed
+	ended    bool  // the last event of a stream has come
+	event    event // the one under way
+}
+
+// An event is what one JSON text has.
+type event struct {
+	usage, choices  bool
+	text, reasoning int64 // bytes of the answer
+	last            bool
+}
+
+var lastEvents = []string{"message_stop", "response.completed", "response.incomplete", "response.failed"}
+
+func (u *usage) visit(v *value) {
+	name, depth := v.name(0), len(v.path)
+	switch {
+	case depth == 0:
+		u.event.last = u.event.last || string(v.text) == "DONE" // to the scanner, [DONE] is a list
+	case v.kind == object:
+		u.event.usage = u.event.usage || depth == 1 && name == "usage"
+		u.event.choices = u.event.choices || v.path[0] == "choices"
+	case v.name(1) == "usage" && (depth == 2 || depth == 3 && (v.path[0] == "response" || v.path[0] == "message")):
+		if n, ok := v.count(); ok {
+			u.set(name, n)
+		}
+	case v.kind != text:
+	case depth == 1 && name == "type":
+		u.event.last = slices.Contains(lastEvents, string(v.text))
+	case v.path[0] != "choices" && v.path[0] != "delta", v.name(1) == "reasoning_details":
+	case name == "reasoning" || name == "reasoning_content": // some servers send the same text in both
+		u.event.reasoning = max(u.event.reasoning, v.size)
+	case slices.Contains([]string{"content", "text", "refusal", "name", "arguments", "transcript", "thinking", "partial_json", "delta"}, name):
+		u.event.text += v.size
+	}
+}
+
+func (u *usage) set(field string, n int64) {
+	switch field {
+	case "total_tokens":
+		u.total = n
+	case "prompt_tokens", "input_tokens":
+		u.input = n
+	case "cache_creation_input_tokens":
+		u.cacheWritten = n
+	case "cache_read_input_tokens":
+		u.cacheRead = n
+	case "completion_tokens", "output_tokens":
+		u.output = n
+	default:
+		return
+	}
+	u.reported = true
+}
+
+func (u *usage) prompt() int64 { return u.input + u.cacheWritten + u.cacheRead }
+
+func (u *usage) sum() int64 {
+	if u.total > 0 {
+		return u.total
+	}
+	return u.prompt() + u.output
+}
+
+// endEvent counts the event under way, and returns it.
+func (u *usage) endEvent() event {
+	e := u.event
+	u.since += e.text + e.reasoning
+	if sum := u.sum(); sum != u.counted {
+		u.counted, u.since = sum, 0
+	}
+	u.event, u.ended = event{}, u.ended || e.last
+	return e
+}
