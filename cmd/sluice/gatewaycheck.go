@@ -4,6 +4,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -42,6 +44,15 @@ func printGatewayConfig(w io.Writer, c *gateway.Config) error {
 	rows := [][]string{{"route", "takes", "for"}}
 	for _, r := range append(c.Routes, gateway.Route{Pattern: "all others"}) {
 		takes, who := fmt.Sprint(max(r.Cost, 1)), "keys of all tiers"
+		if r.MetersOnly {
+			takes = "0"
+		}
+		for _, name := range slices.Sorted(maps.Keys(r.Meters)) {
+			takes += fmt.Sprintf(";%s=%d", name, r.Meters[name])
+		}
+		if r.Usage != "" {
+			takes += ", the answer's usage of " + r.Usage
+		}
 		if r.CostHeader != "" {
 			takes += ", then what " + r.CostHeader + " says"
 		}

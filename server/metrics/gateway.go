@@ -30,10 +30,10 @@ type GatewayReadings struct {
 
 // A Gateway has the metrics of one gateway. It is safe for concurrent use.
 type Gateway struct {
-	requests          *prometheus.CounterVec
-	limiter, upstream prometheus.Histogram
-	policy            policyState
-	read              atomic.Pointer[func() GatewayReadings] // nil until SetReader is called
+	requests, tokens, missing *prometheus.CounterVec
+	limiter, upstream         prometheus.Histogram
+	policy                    policyState
+	read                      atomic.Pointer[func() GatewayReadings] // nil until SetReader is called
 }
 
 // NewGateway returns the metrics of a gateway, all at zero.
@@ -45,6 +45,12 @@ func NewGateway() *Gateway {
 		requests: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "sluice_gateway_requests_total", Help: "Requests of clients that ended, by what became of them and the error's code.",
 		}, []string{"outcome", "code"}),
+		tokens: prometheus.NewCounterVec(prometheus.CounterOpts{
+			Name: "sluice_gateway_tokens_total", Help: "Tokens that routes with usage have counted, by where the number came from.",
+		}, []string{"meter", "source"}),
+		missing: prometheus.NewCounterVec(prometheus.CounterOpts{
+			Name: "sluice_gateway_missing_usage_total", Help: "Answers without a complete usage, by what was counted in its place.",
+		}, []string{"meter", "source"}),
 		limiter:  seconds("sluice_gateway_limiter_duration_seconds", "How long the gateway waited for a decision."),
 		upstream: seconds("sluice_gateway_upstream_duration_seconds", "How long the upstream took until the header of its answer."),
 	}
@@ -52,6 +58,14 @@ func NewGateway() *Gateway {
 
 // Ended counts a request. code is the code of the error that the gateway answered with, "" if the upstream answered.
 func (g *Gateway) Ended(o Outcome, code string) { g.requests.WithLabelValues(string(o), code).Inc() }
+
+// Settled counts the tokens of an answer. source says where the number came from, and missing that this is not its usage.
+func (g *Gateway) Settled(meter, source string, tokens uint32, missing bool) {
+	g.tokens.WithLabelValues(meter, source).Add(float64(tokens))
+	if missing {
+		g.missing.WithLabelValues(meter, source).Inc()
+	}
+}
 
 // Decided records how long the gateway waited for a decision.
 func (g *Gateway) Decided(took time.Duration) { g.limiter.Observe(took.Seconds()) }
@@ -76,7 +90,7 @@ var connectionsDesc = prometheus.NewDesc("sluice_gateway_connections", "Open con
 
 // Describe implements prometheus.Collector.
 func (g *Gateway) Describe(to chan<- *prometheus.Desc) {
-	for _, c := range []prometheus.Collector{g.requests, g.limiter, g.upstream} {
+	for _, c := range []prometheus.Collector{g.requests, g.tokens, g.missing, g.limiter, g.upstream} {
 		c.Describe(to)
 	}
 	for _, d := range []*prometheus.Desc{connectionsDesc, policyDesc, reloadsDesc, reloadedDesc, lossesDesc, credentialsDesc, expiryDesc, renewByDesc, refusalsDesc} {
@@ -86,7 +100,7 @@ func (g *Gateway) Describe(to chan<- *prometheus.Desc) {
 
 // Collect implements prometheus.Collector. It calls the function of SetReader.
 func (g *Gateway) Collect(to chan<- prometheus.Metric) {
-	for _, c := range []prometheus.Collector{g.requests, g.limiter, g.upstream} {
+	for _, c := range []prometheus.Collector{g.requests, g.tokens, g.missing, g.limiter, g.upstream} {
 		c.Collect(to)
 	}
 	g.policy.collect(to)

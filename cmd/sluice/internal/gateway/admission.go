@@ -26,6 +26,12 @@ type caller struct {
 	limit   uint32 // for the headers, until there is a decision
 	// organization is the one that the policy's directory has for the key, whose limit the request must fit too; "": none.
 	organization string
+	sharedTier   *limiter.Tier // that of the organization
+}
+
+// tiers returns the tier of c and that of its organization, as far as it has them.
+func (c caller) tiers() []*limiter.Tier {
+	return slices.DeleteFunc([]*limiter.Tier{c.tier, c.sharedTier}, func(t *limiter.Tier) bool { return t == nil })
 }
 
 // callerOf returns the caller of req, with its tier and status in the gateway's own policy. It asks no node.
@@ -48,7 +54,7 @@ func (r *rules) callerOf(req *http.Request) caller {
 		c.named = res.Tier.Name()
 	}
 	if res.Organization != nil {
-		c.organization = res.Organization.Name
+		c.organization, c.sharedTier = res.Organization.Name, res.Organization.Tier
 	}
 	c.limit = cmp.Or(c.tier, p.DefaultTier(), p.Tiers()[0]).Limit()
 	return c
@@ -90,39 +96,91 @@ type answer struct {
 	allowed    bool
 	reason     client.Reason
 	retryAfter time.Duration
-	decision   client.Decision // about the rate; zero if there is none
-	held       client.AllGrant // the leases of a run or reservation that was granted
+	decision   client.Decision   // about the rate; zero if there is none
+	held       client.AllGrant   // the leases of a run or reservation that was granted
+	each       []client.Decision // about the key, and about its organization
+
+	cost   uint32 // what was asked for
+	meters client.Meters
 }
 
 // ask charges the caller for a request of this route and returns the limiter's answer. For a run it also takes a slot,
 // and either both succeed or neither. If the upstream is to say the real cost, a.held has the reservation until then.
 func (x *exchange) ask(route *Route) (answer, error) {
-	ctx, l, c := x.request.Context(), x.gateway.limiter, x.caller
-	if !route.Run && route.CostHeader == "" {
-		own := client.CheckRequest{Key: c.key, Tier: c.named, Cost: client.Cost(route.costOf())}
-		if c.organization != "" {
-			all, err := l.CheckAll(ctx, own, client.CheckRequest{Key: c.organization, Tier: policy.OrganizationTier, Cost: own.Cost})
-			d := all.Tightest()
-			return answer{allowed: all.Allowed, reason: d.Reason, retryAfter: all.RetryAfter, decision: d}, err
-		}
-		d, err := l.Check(ctx, own)
-		return answer{allowed: d.Allowed, reason: d.Reason, retryAfter: d.RetryAfter, decision: d}, err
+	a, err := x.askOnce(route)
+	if err != nil || x.model == nil || !x.model.capBy(a, route.Usage) {
+		return a, err
 	}
+	if a.allowed { // with too large a reservation
+		none := client.Meters{}
+		for name := range a.meters.All() {
+			none = none.And(client.Meter(name, 0))
+		}
+		if err := a.held.SettleMeters(x.request.Context(), client.Cost(0), none); err != nil {
+			x.warn(runStays, err)
+		}
+	}
+	return x.askOnce(route)
+}
+
+func (x *exchange) askOnce(route *Route) (a answer, err error) {
+	cost, meters := route.costOf(), client.MetersOf(route.Meters)
+	if x.model != nil {
+		meters = meters.And(client.Meter(route.Usage, x.model.reserved))
+	}
+	if route.MetersOnly && meters != (client.Meters{}) {
+		cost = 0
+	}
+	own := client.CheckRequest{Key: x.caller.key, Tier: x.caller.named, Cost: &cost, Meters: meters}
+	if route.Run || route.CostHeader != "" || x.model != nil {
+		a, err = x.acquire(own, route.Run)
+	} else {
+		a, err = x.check(own)
+	}
+	a.cost, a.meters = cost, meters
+	return a, err
+}
+
+// check asks for the units of own, and for the same of the caller's organization.
+func (x *exchange) check(own client.CheckRequest) (answer, error) {
+	ctx, l := x.request.Context(), x.gateway.limiter
+	if x.caller.organization == "" {
+		d, err := l.Check(ctx, own)
+		return answer{allowed: d.Allowed, reason: d.Reason, retryAfter: d.RetryAfter, decision: d, each: []client.Decision{d}}, err
+	}
+	also := own
+	also.Key, also.Tier = x.caller.organization, policy.OrganizationTier
+	all, err := l.CheckAll(ctx, own, also)
+	d := all.Tightest()
+	return answer{allowed: all.Allowed, reason: d.Reason, retryAfter: all.RetryAfter, decision: d, each: all.Each}, err
+}
+
+// acquire does as check with leases, which hold slots if the request is a run.
+func (x *exchange) acquire(units client.CheckRequest, run bool) (answer, error) {
+	ctx, l := x.request.Context(), x.gateway.limiter
 	own := client.AcquireRequest{
-		Key: c.key, Tier: c.named, RequestCost: client.Cost(route.costOf()), WithoutSlot: !route.Run,
+		Key: units.Key, Tier: units.Tier, RequestCost: units.Cost, Meters: units.Meters, WithoutSlot: !run,
 		// Support finds the run by the request's id. A client may use a request id again, so the id alone
 		// would not be unique.
 		RunID: x.id + "-" + rand.Text(),
 	}
-	if c.organization != "" {
-		also := own
-		also.Key, also.Tier = c.organization, policy.OrganizationTier
-		all, err := l.AcquireAll(ctx, own, also)
-		g := all.Tightest()
-		return answer{all.Granted, g.Reason, all.RetryAfter, g.Decision, all}, err
+	if x.caller.organization == "" {
+		g, err := l.Acquire(ctx, own)
+		return answerOf(client.AllGrant{Granted: g.Granted, RetryAfter: g.RetryAfter, Each: []client.Grant{g}}), err
 	}
-	g, err := l.Acquire(ctx, own)
-	return answer{g.Granted, g.Reason, g.RetryAfter, g.Decision, client.AllGrant{Each: []client.Grant{g}}}, err
+	also := own
+	also.Key, also.Tier = x.caller.organization, policy.OrganizationTier
+	all, err := l.AcquireAll(ctx, own, also)
+	return answerOf(all), err
+}
+
+func answerOf(all client.AllGrant) answer {
+	g := all.Tightest()
+	a := answer{allowed: all.Granted, reason: g.Reason, retryAfter: all.RetryAfter, decision: g.Decision, held: all}
+	for _, one := range all.Each {
+		a.each = append(a.each, one.Decision)
+	}
+	return a
 }
 
 // leaseOf returns the lease of the request's own key, or nil.

@@ -100,6 +100,7 @@ func (d *download) Read(b []byte) (int, error) {
 	n, err := d.ReadCloser.Read(b)
 	switch {
 	case err == nil:
+		d.exchange.progress()
 	case err == io.EOF:
 		d.exchange.filterTrailer(d.response.Trailer)
 		d.exchange.ceiling.lift()
@@ -112,4 +113,15 @@ func (d *download) Read(b []byte) (int, error) {
 		d.exchange.warn("sync ceiling reached within the response", d.exchange.ceilingError())
 	}
 	return n, err
+}
+
+// progress notes that more of the response has come. A model may answer as long as it likes, if it is not silent. Its
+// clients do not wait for the end of the body, so its usage is settled before they get the last event.
+func (x *exchange) progress() {
+	if x.route.API != "" {
+		x.ceiling.restart(x.rules.SyncCeiling)
+	}
+	if c := x.model; c != nil && c.answer != nil && c.answer.Complete() && x.cost.header == "" {
+		x.settle()
+	}
 }

@@ -42,6 +42,16 @@ func (c *ceiling) set(d time.Duration, client *http.ResponseController, end func
 	})
 }
 
+// restart gives the exchange d from now on, unless the ceiling was reached or lifted. set must have been called.
+func (c *ceiling) restart(d time.Duration) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if !c.lifted && !c.hit {
+		c.at = time.Now().Add(d)
+		c.timer.Reset(d)
+	}
+}
+
 // lift stops the ceiling. Once it has returned, the ceiling does not touch the connection any more. It may be called
 // without set, and more than once.
 func (c *ceiling) lift() {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/overten/sluice/client"
 	"github.com/overten/sluice/internal/address"
+	"github.com/overten/sluice/internal/modelapi"
 	"github.com/overten/sluice/internal/yamlfile"
 	"github.com/overten/sluice/limiter"
 	"github.com/overten/sluice/limiter/contract"
@@ -54,6 +55,8 @@ type Config struct {
 	Refusals map[contract.Code]Refusal
 	// SyncCeiling is how long a request may take at the upstream, until the last byte of its response: 10 ms to 24 h.
 	SyncCeiling time.Duration
+	// UpstreamKey is what the upstream gets in place of the client's key. Empty: it gets the client's.
+	UpstreamKey string
 	// Routes are the exceptions, up to 1000. A request that matches none of them needs a key, is open to all tiers,
 	// takes one unit and is no run.
 	Routes []Route
@@ -83,6 +86,18 @@ type Route struct {
 	// CostHeader names the header or trailer in which the upstream says what the request has really cost, in units. Cost
 	// is reserved until the response ends. Clients do not see the header. Empty: the cost is Cost.
 	CostHeader string
+	// Meters are the units that a request takes of the key's meters, by their names.
+	Meters map[string]uint32
+	// MetersOnly: a request that takes from a meter leaves the tier's windows out.
+	MetersOnly bool
+	// API is that of a model server, in whose form the route has errors and headers. Empty: the contract's.
+	API modelapi.API
+	// Usage names the meter that counts the tokens of a POST: see modelCall. It needs API.
+	Usage string
+	// PassErrors: the upstream's errors pass in any form.
+	PassErrors bool
+	// KeepHost: the upstream gets the client's header Host.
+	KeepHost bool
 }
 
 // defaultAnonymousTier is the tier of addresses if the file names none.
@@ -196,6 +211,9 @@ func (c *Config) keyProblems() []problem {
 func (c Config) clone() Config {
 	c.KeyPrefixes, c.TrustedProxies = slices.Clone(c.KeyPrefixes), slices.Clone(c.TrustedProxies)
 	c.CORS.Origins, c.Routes, c.Refusals = slices.Clone(c.CORS.Origins), slices.Clone(c.Routes), maps.Clone(c.Refusals)
+	for i, r := range c.Routes {
+		c.Routes[i].Meters = maps.Clone(r.Meters)
+	}
 	return c
 }
 
@@ -211,6 +229,7 @@ func (c *Config) routeProblems() []problem {
 	}
 	for i, r := range c.Routes {
 		at := yamlfile.Index("routes", i)
+		found = append(found, r.meterProblems(at)...)
 		if r.Unlimited && r.Run {
 			report(at+".unlimited", "a run is limited by the node, so its route cannot be unlimited")
 		}

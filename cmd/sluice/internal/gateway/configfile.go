@@ -2,6 +2,7 @@ package gateway
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -15,15 +16,14 @@ import (
 // maxFileSize is the largest configuration file, in bytes.
 const maxFileSize = 1 << 20
 
-// A ConfigFile is a configuration file and the policy file that it names. It notices when one of them changes. Its
+// A ConfigFile is a configuration file and the files that it names. It notices when one of them changes. Its
 // methods must not be called at the same time.
 type ConfigFile struct {
-	path       string
-	watch      *filewatch.Watcher
-	policyPath string // of the policy that was read last; "": none
-	policy     *filewatch.Watcher
-	loaded     bool   // Load has succeeded once
-	unread     string // why one of the files could not be read; "": both could
+	path          string
+	watch         *filewatch.Watcher
+	named, before map[string]*filewatch.Watcher // of the files that it names, and that it named at the Load before, by their paths
+	loaded        bool                          // Load has succeeded once
+	unread        string                        // why one of the files could not be read; "": both could
 }
 
 // OpenConfig returns the configuration file at path. It reads nothing yet.
@@ -31,8 +31,8 @@ func OpenConfig(path string) *ConfigFile {
 	return &ConfigFile{path: path, watch: filewatch.New(path)}
 }
 
-// Load reads the file and the policy file that it names. Fields that are missing have the values of [DefaultConfig].
-// A relative path of the policy starts at the folder of the configuration file.
+// Load reads the file and those that it names. Fields that are missing have the values of [DefaultConfig].
+// A relative path starts at the folder of the configuration file.
 //
 // Load returns an error for an unknown field, a field that is given twice, a value of the wrong type or out of range,
 // and a route that cannot work. The error has a line for each problem, with the file's path and, if it is known, the
@@ -43,22 +43,14 @@ func (f *ConfigFile) Load() (Config, error) {
 	if err != nil {
 		return Config{}, fmt.Errorf("%s: %w", f.path, err)
 	}
-	policyPath := ""
-	c, problems := parseConfig(data, func(name string) (*policy.Policy, error) {
-		if policyPath = name; !filepath.IsAbs(name) {
-			policyPath = filepath.Join(filepath.Dir(f.path), name)
-		}
-		return f.readPolicy(policyPath)
-	})
+	f.before, f.named = f.named, map[string]*filewatch.Watcher{}
+	c, problems := parseConfig(data, namedFiles{f.readPolicy, f.readUpstreamKey})
 	var errs []error
 	for _, p := range problems {
 		errs = append(errs, fmt.Errorf("%s: %v", f.path, p))
 	}
 	if len(errs) > 0 {
 		return Config{}, errors.Join(errs...)
-	}
-	if policyPath == "" {
-		f.policyPath, f.policy = "", nil
 	}
 	f.loaded = true
 	return c, nil
@@ -84,24 +76,45 @@ func (f *ConfigFile) read() ([]byte, error) {
 	return data, nil
 }
 
-// readPolicy returns the policy in the file at path, and notes the file's state for changed.
-func (f *ConfigFile) readPolicy(path string) (*policy.Policy, error) {
-	if f.policy == nil || path != f.policyPath {
-		f.policyPath, f.policy = path, filewatch.New(path)
+// beginRead returns the path and the watcher of a file that the configuration names, and notes its state for changed.
+func (f *ConfigFile) beginRead(path string) (string, *filewatch.Watcher) {
+	if !filepath.IsAbs(path) {
+		path = filepath.Join(filepath.Dir(f.path), path)
 	}
-	f.policy.BeginRead()
+	f.named[path] = cmp.Or(f.before[path], filewatch.New(path))
+	f.named[path].BeginRead()
+	return path, f.named[path]
+}
+
+func (f *ConfigFile) readPolicy(name string) (*policy.Policy, error) {
+	path, watch := f.beginRead(name)
 	p, err := policy.Load(path)
 	if wrong := (*policy.Error)(nil); err != nil && !errors.As(err, &wrong) {
-		f.policy.ReadFailed()
+		watch.ReadFailed()
 		f.unread = err.Error()
 	}
 	return p, err
 }
 
+// readUpstreamKey returns the key in a file. The error lacks the file's name, which may be the key by mistake.
+func (f *ConfigFile) readUpstreamKey(name string) (string, error) {
+	path, watch := f.beginRead(name)
+	data, err := textfile.Read(path, textfile.SmallFile)
+	if err != nil {
+		watch.ReadFailed()
+		f.unread = err.Error()
+		return "", fmt.Errorf("must be the path of a file with the key, from this file's folder: %w", errors.Unwrap(err))
+	}
+	return parseUpstreamKey(data)
+}
+
 // changed reports whether one of the files should be read again. It should be called every [filewatch.Interval].
 func (f *ConfigFile) changed() bool {
-	config := f.watch.Changed()
-	return f.policy != nil && f.policy.Changed() || config
+	changed := f.watch.Changed()
+	for _, watch := range f.named {
+		changed = watch.Changed() || changed
+	}
+	return changed
 }
 
 // isPipe reports whether the configuration file is a pipe, which can be read only once.

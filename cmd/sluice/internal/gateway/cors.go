@@ -52,8 +52,8 @@ func (c CORS) allowPage(h http.Header, origin string) {
 	}
 }
 
-// exposeHeaders adds the contract's headers to the list in h of headers that scripts may read.
-func exposeHeaders(h http.Header) {
+// exposeHeaders adds the contract's headers, and more, to the list in h of headers that scripts may read.
+func exposeHeaders(h http.Header, more ...string) {
 	var names []string
 	for _, value := range h.Values(headerExpose) {
 		for name := range strings.SplitSeq(value, ",") {
@@ -62,7 +62,7 @@ func exposeHeaders(h http.Header) {
 			}
 		}
 	}
-	for _, name := range exposed {
+	for _, name := range slices.Concat(exposed, more) {
 		if !slices.ContainsFunc(names, func(n string) bool { return strings.EqualFold(n, name) }) {
 			names = append(names, name)
 		}

@@ -20,11 +20,11 @@ const (
 )
 
 // decoded returns the text of a body with these values of Content-Encoding. It returns false if a coding is unknown, if
-// the body is damaged, or if it has more than maxErrorBody bytes at any step.
+// the body is damaged, or if it has more than limit bytes at any step.
 //
 // The gateway must read a compressed error to judge it: unread it would either lose the API's message, or pass on a
 // stack trace.
-func decoded(body []byte, encoding []string) ([]byte, bool) {
+func decoded(body []byte, encoding []string, limit int) ([]byte, bool) {
 	codings := strings.Fields(strings.ReplaceAll(strings.ToLower(strings.Join(encoding, ",")), ",", " "))
 	if len(codings) > maxCodings {
 		return nil, false
@@ -34,8 +34,8 @@ func decoded(body []byte, encoding []string) ([]byte, bool) {
 		if err != nil {
 			return nil, false
 		}
-		body, err = io.ReadAll(io.LimitReader(r, maxErrorBody+1))
-		if err != nil || len(body) > maxErrorBody {
+		body, err = io.ReadAll(io.LimitReader(r, int64(limit)+1))
+		if err != nil || len(body) > limit {
 			return nil, false
 		}
 	}

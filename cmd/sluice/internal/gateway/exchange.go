@@ -25,10 +25,12 @@ type exchange struct {
 	id      string
 	begun   time.Time
 	caller  caller
+	route   *Route
 	out     *response
 
-	held client.AllGrant // the leases of a run or reservation: of its key, and of its organization; empty once they are settled
-	cost realCost        // for these leases
+	held  client.AllGrant // the leases of a run or reservation: of its key, and of its organization; empty once they are settled
+	cost  realCost        // for these leases
+	model *modelCall      // nil: the request has no usage to settle
 
 	ctx            context.Context // of the call of the upstream; context.Cause returns why the call was ended
 	forwarded      time.Time       // when the call of the upstream began
@@ -38,8 +40,9 @@ type exchange struct {
 	brokeOff       bool        // the upstream broke off its response
 	uploadBroke    atomic.Bool // shared with the transport: the client's body could not be read
 
-	refusal   contract.Code // the error that the gateway answered with; "": none
-	undecided bool          // the request may pass although no node has decided
+	refusal    contract.Code // the error that the gateway answered with; "": none
+	deniedUnit string        // what the limit counts that denied the request, on a route with API
+	undecided  bool          // the request may pass although no node has decided
 }
 
 // serve limits the request, and then forwards or refuses it. If the client has gone, it panics with
@@ -53,10 +56,14 @@ func (x *exchange) serve() {
 		return
 	}
 	route := x.rules.routes.match(x.request)
+	x.route = route
 	static := x.staticRefusal(route)
 	if route.Unlimited {
 		x.serveUnlimited(static)
 		return
+	}
+	if static == nil && route.Usage != "" && x.request.Method == http.MethodPost {
+		static = x.readPrompt()
 	}
 	asked := time.Now()
 	charged := route
@@ -78,6 +85,7 @@ func (x *exchange) serve() {
 	}
 	x.held, x.cost.header = a.held, route.CostHeader
 	x.out.rateLimit, x.out.decided = g.known.RateLimit(x.caller.key, x.caller.limit, a.decision, now), now
+	x.out.meters = x.meterHeaders(a, now)
 	x.comparePolicies(a.decision, now)
 
 	switch {
@@ -89,7 +97,11 @@ func (x *exchange) serve() {
 		}
 		x.refuse(httplimit.Failure(err))
 	case !a.allowed:
-		x.refuse(httplimit.Denial(a.reason, a.retryAfter))
+		e, wait := httplimit.Denial(a.reason, a.retryAfter)
+		if route.API != "" && a.reason == client.RateLimited {
+			e.Message, wait = x.explainLimit(a)
+		}
+		x.refuse(e, wait)
 	case static != nil:
 		x.refuse(*static, 0)
 	default:
@@ -130,6 +142,9 @@ func (x *exchange) servePreflight() {
 // buffers such a small answer.
 func (x *exchange) refuse(e contract.Error, wait time.Duration) {
 	x.refusal = e.Code
+	if x.route.API != "" {
+		wait = apiWait(x.out.Header(), e.Code, wait)
+	}
 	if wait > 0 {
 		contract.SetRetryAfter(x.out.Header(), wait)
 	}
@@ -141,7 +156,7 @@ func (x *exchange) refuse(e contract.Error, wait time.Duration) {
 		httpbody.Settle(x.out, x.request)
 	}
 	x.out.own = true
-	x.rules.writeError(x.out, e)
+	x.writeError(x.out, e, e.Status())
 }
 
 // abort ends the request without a complete response, because the client has gone or the response broke off. It does
@@ -160,7 +175,9 @@ func (x *exchange) settle() {
 	}
 	x.held = client.AllGrant{}
 	var err error
-	if x.cost.units != nil {
+	if used, ok := x.usedMeters(); ok {
+		err = held.SettleMeters(x.request.Context(), x.cost.units, used)
+	} else if x.cost.units != nil {
 		err = held.Settle(x.request.Context(), *x.cost.units)
 	} else {
 		also := client.AllGrant{Each: held.Each[1:]}
@@ -252,4 +269,9 @@ func (x *exchange) errorText(err error) string {
 }
 
 // redact returns s without API keys, and without what the request sent in place of a key.
-func (x *exchange) redact(s string) string { return x.rules.keys.redactFor(x.request.Header, s) }
+func (x *exchange) redact(s string) string {
+	if key := x.rules.UpstreamKey; key != "" {
+		s = hide(s, key)
+	}
+	return x.rules.keys.redactFor(x.request.Header, s)
+}

@@ -59,6 +59,9 @@ type Gateway struct {
 
 	warnedAddress, warnedPolicy throttle.Throttle
 
+	withoutUsage  sync.Map     // has the names of the models for which the upstream refuses stream_options
+	modelsRefused atomic.Int64 // how often one was added
+
 	// Each request read-locks serving until its lease is settled. Serve locks it to wait for all requests.
 	serving sync.RWMutex
 }
@@ -127,13 +130,14 @@ func (g *Gateway) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	defer g.serving.RUnlock()
 	beginRequest(r)
 	rules := g.rules.Load()
-	if rules.keys.inID(r.Header.Get(contract.HeaderRequestID)) {
+	if id := r.Header.Get(contract.HeaderRequestID); rules.keys.inID(id) || id != "" && reveals(id, rules.keys.of(r.Header)) {
 		r.Header.Del(contract.HeaderRequestID)
 	}
 	r = httplimit.EnsureRequestID(w, r)
 	x := &exchange{
 		gateway: g,
 		rules:   rules,
+		route:   defaultRoute,
 		request: r,
 		id:      client.RequestID(r.Context()),
 		begun:   time.Now(),

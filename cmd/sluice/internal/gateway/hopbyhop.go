@@ -26,7 +26,11 @@ func removeConnectionHeaders(h http.Header, connection []string) {
 
 // RoundTrip calls the upstream. It notes the response's header Connection, which the proxy removes before the trailers come.
 func (x *exchange) RoundTrip(r *http.Request) (*http.Response, error) {
-	res, err := x.gateway.transport.RoundTrip(r)
+	call := x.gateway.transport.RoundTrip
+	if x.model != nil && x.model.body != nil {
+		call = x.callModel
+	}
+	res, err := call(r)
 	if err == nil {
 		x.connection = res.Header["Connection"]
 	}
@@ -37,5 +41,6 @@ func (x *exchange) RoundTrip(r *http.Request) (*http.Response, error) {
 func (x *exchange) filterTrailer(trailer http.Header) {
 	x.readCost(trailer)
 	removeOwnHeaders(trailer)
+	removeSecret(trailer, x.rules.UpstreamKey)
 	removeConnectionHeaders(trailer, x.connection)
 }

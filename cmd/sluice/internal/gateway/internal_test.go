@@ -266,12 +266,12 @@ func FuzzParseConfig(f *testing.F) {
 		f.Add([]byte(s))
 	}
 	f.Fuzz(func(t *testing.T, data []byte) {
-		c, problems := parseConfig(data, func(name string) (*policy.Policy, error) {
+		c, problems := parseConfig(data, namedFiles{func(name string) (*policy.Policy, error) {
 			if name == "p" {
 				return policy.Default(), nil
 			}
 			return nil, errors.New("no such file")
-		})
+		}, func(name string) (string, error) { return parseUpstreamKey([]byte(name)) }})
 		if len(problems) == 0 {
 			if err := c.validate(); err != nil {
 				t.Fatalf("accepted, but %v", err)

@@ -17,9 +17,15 @@ import (
 	"github.com/overten/sluice/limiter/policy"
 )
 
+// namedFiles read the files that a configuration names, by their paths as it has them.
+type namedFiles struct {
+	policy      func(string) (*policy.Policy, error)
+	upstreamKey func(string) (string, error)
+}
+
 // parseConfig returns the configuration in data, and its problems in the order of their lines. If there are problems,
-// the Config must not be used. open must return the policy for the path that the configuration names.
-func parseConfig(data []byte, open func(string) (*policy.Policy, error)) (Config, []problem) {
+// the Config must not be used. open reads the files that it names.
+func parseConfig(data []byte, open namedFiles) (Config, []problem) {
 	d := newDecoder()
 	c := DefaultConfig()
 	if root := d.document(data); root != nil {
@@ -47,8 +53,8 @@ func parseConfig(data []byte, open func(string) (*policy.Policy, error)) (Config
 var flagsNotFields = []string{"upstream", "listen", "admin"}
 
 // config stores the fields of root, which is the whole file, in c. c must have the defaults.
-func (d *decoder) config(c *Config, root field, open func(string) (*policy.Policy, error)) {
-	m, _ := d.Mapping(root, "limiter", "fail", "timeout", "policy", "key_prefixes", "anonymous", "trusted_proxies", "cors", "refusals", "sync_ceiling", "routes")
+func (d *decoder) config(c *Config, root field, open namedFiles) {
+	m, _ := d.Mapping(root, "limiter", "fail", "timeout", "policy", "key_prefixes", "anonymous", "trusted_proxies", "cors", "refusals", "sync_ceiling", "upstream_key_file", "routes")
 	for i, p := range d.Problems {
 		if slices.Contains(flagsNotFields, p.Field) {
 			d.Problems[i].Text = "is not a field but a flag of sluice gateway: --" + p.Field
@@ -60,10 +66,16 @@ func (d *decoder) config(c *Config, root field, open func(string) (*policy.Polic
 	d.duration(m.Get("sync_ceiling"), &c.SyncCeiling)
 	var file string
 	if f := m.Get("policy"); d.text(f, &file) {
-		if p, err := open(file); err != nil {
+		if p, err := open.policy(file); err != nil {
 			d.Report(f, "%v", err)
 		} else {
 			c.Policy = p
+		}
+	}
+	if f := m.Get("upstream_key_file"); d.text(f, &file) {
+		var err error
+		if c.UpstreamKey, err = open.upstreamKey(file); err != nil {
+			d.Report(f, "%v", err)
 		}
 	}
 	anonymous, _ := d.Mapping(m.Get("anonymous"), "tier")
@@ -95,16 +107,33 @@ func (d *decoder) addresses(f field, to *string) {
 // route returns the route that a mapping describes.
 func (d *decoder) route(f field) Route {
 	var r Route
-	m, ok := d.Mapping(f, "pattern", "run", "tiers", "public", "unlimited", "cost", "cost_header")
+	m, ok := d.Mapping(f, "pattern", "run", "tiers", "public", "unlimited", "cost", "cost_header", "meters", "api", "usage", "errors", "host")
 	if ok && !m.Get("pattern").Given() {
 		d.Report(f, "pattern is required")
 	}
 	d.text(m.Get("pattern"), &r.Pattern)
 	r.Run, r.Public, r.Unlimited = d.Bool(m.Get("run")), d.Bool(m.Get("public")), d.Bool(m.Get("unlimited"))
-	d.number(m.Get("cost"), int64(limiter.MaxCost), &r.Cost)
+	r.Meters = d.meters(m.Get("meters"))
+	d.text(m.Get("api"), (*string)(&r.API))
+	d.text(m.Get("usage"), &r.Usage)
+	r.PassErrors, r.KeepHost = d.choice(m.Get("errors"), "replace", "pass"), d.choice(m.Get("host"), "upstream", "keep")
+	if cost := m.Get("cost"); cost.Given() && cost.Value.Value == "0" && len(r.meterNames()) > 0 {
+		r.MetersOnly = true
+	} else {
+		d.number(cost, int64(limiter.MaxCost), &r.Cost)
+	}
 	d.text(m.Get("cost_header"), &r.CostHeader)
 	r.Tiers = d.texts(m.Get("tiers"), "must name at least one tier; leave it out to allow all")
 	return r
+}
+
+// choice reports whether f is the word other. It must be that, or usual, or absent.
+func (d *decoder) choice(f field, usual, other string) bool {
+	word := usual
+	if d.text(f, &word); word != usual && word != other {
+		d.Report(f, "must be %s or %s, is %q", other, usual, word)
+	}
+	return word == other
 }
 
 // cors stores the fields of a mapping in c.

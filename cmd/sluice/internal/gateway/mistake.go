@@ -17,6 +17,7 @@ func (c *Config) Mistakes() (all []Mistake) {
 			warn("the method of a route is unusual: if it is misspelled, the route matches no request",
 				"pattern", route.Pattern, "method", method)
 		}
+		all = append(all, c.meterMistakes(&route)...)
 		if tiers := c.tiersBelowCost(&route); len(tiers) > 0 {
 			warn("a route costs more than a tier's smallest limit, so all its requests get 422: "+
 				"lower the cost, raise the limit, or name in the route's tiers who may use it",
@@ -26,6 +27,10 @@ func (c *Config) Mistakes() (all []Mistake) {
 	if len(c.KeyPrefixes) == 0 && !c.Policy.RequireKnownKeys() {
 		warn("any token counts as an API key, and each has a limit of its own: " +
 			"set key_prefixes, or require_known_keys in the policy")
+	}
+	if c.UpstreamKey != "" && !c.Policy.RequireKnownKeys() {
+		warn("anybody can make up a key, and use the upstream with that of upstream_key_file: " +
+			"list the keys in the policy, and set require_known_keys")
 	}
 	return all
 }

@@ -15,6 +15,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/overten/sluice/internal/modelapi"
 	"github.com/overten/sluice/limiter"
 	"github.com/overten/sluice/limiter/contract"
 )
@@ -105,6 +106,15 @@ func (x *exchange) rewrite(pr *httputil.ProxyRequest) {
 	if x.out.upload != nil {
 		x.out.upload.trailer = pr.Out.Trailer // which has only names yet
 	}
+	if x.rules.UpstreamKey != "" {
+		x.swapKey(pr.Out)
+	}
+	if x.route.KeepHost {
+		pr.Out.Host = pr.In.Host
+	}
+	if x.model != nil {
+		out.Set("Accept-Encoding", "identity")
+	}
 	if id := leaseOf(x.held).ID(); id != "" {
 		out.Set(LeaseHeader, id)
 	}
@@ -117,6 +127,11 @@ func (x *exchange) receive(res *http.Response) error {
 	x.upstreamStatus = res.StatusCode
 	x.gateway.metrics.Answered(time.Since(x.forwarded))
 	removeOwnHeaders(res.Header)
+	removeSecret(res.Header, x.rules.UpstreamKey)
+	if x.route.API != "" {
+		modelapi.RemoveLimits(res.Header)
+	}
+	x.progress()
 	ownLocation(res.Header, x.gateway.upstream)
 	x.readCost(res.Header)
 	x.filterTrailer(res.Trailer)
@@ -129,6 +144,9 @@ func (x *exchange) receive(res *http.Response) error {
 		if err := x.checkError(res); err != nil {
 			return err
 		}
+	}
+	if c := x.model; c != nil && res.StatusCode < 300 {
+		c.answer = modelapi.ReadAnswer(res, c.Request, c.addedUsage)
 	}
 	res.Body = &download{ReadCloser: res.Body, exchange: x, response: res}
 	return nil
@@ -147,7 +165,7 @@ func (x *exchange) fail(err error) {
 	case cause != nil: // the client has gone, or the gateway is shutting down
 		x.abort()
 	case x.uploadBroke.Load():
-		x.refuse(contract.Error{Code: contract.InvalidRequest, Message: "The body of the request could not be read."}, 0)
+		x.refuse(*uploadRefusal(err), 0)
 	default:
 		x.warn("upstream failed", explainUpstream(x.gateway.upstream.Scheme, err))
 		x.refuse(contract.Error{Code: contract.UpstreamError}, 0)

@@ -14,7 +14,7 @@ import (
 // policyGrace is how long a node and a gateway may take to read the same new policy.
 const policyGrace = 4 * filewatch.Interval
 
-// Follow reads the configuration again, and applies it, whenever file or the policy file has changed, and at each
+// Follow reads the configuration again, and applies it, whenever file or one that it names has changed, and at each
 // signal from hangups. It returns when ctx ends. file is the one that the gateway was started with, or nil if there
 // is none; then Follow only logs the signals.
 //

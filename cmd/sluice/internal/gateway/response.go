@@ -3,8 +3,10 @@ package gateway
 import (
 	"bufio"
 	"context"
+	"maps"
 	"net"
 	"net/http"
+	"slices"
 	"time"
 
 	"github.com/overten/sluice/limiter/contract"
@@ -18,6 +20,7 @@ type response struct {
 	http.ResponseWriter
 	requestID string
 	rateLimit contract.RateLimit
+	meters    http.Header     // about the meters, and the limits as the API of a model has them
 	decided   time.Time       // when rateLimit was true
 	cors      CORS            // which pages may read the errors that the gateway writes
 	origin    string          // of the page that sent the request, or empty
@@ -93,12 +96,16 @@ func (w *response) setPromisedHeaders() {
 		h["Content-Type"] = nil // else net/http guesses one
 	}
 	w.rateLimit.Set(h, w.decided)
+	maps.Copy(h, w.meters)
 	h.Set(contract.HeaderRequestID, w.requestID)
 	switch {
 	case w.own:
 		w.cors.allowPage(h, w.origin)
 	case h.Get(headerAllowOrigin) != "":
 		exposeHeaders(h)
+	}
+	if h.Get(headerAllowOrigin) != "" && len(w.meters) > 0 {
+		exposeHeaders(h, slices.Sorted(maps.Keys(w.meters))...)
 	}
 	contract.Spell(h)
 }

@@ -5,7 +5,9 @@ import (
 	"io"
 	"math/rand/v2"
 	"net/http"
+	"time"
 
+	"github.com/overten/sluice/internal/modelapi"
 	"github.com/overten/sluice/limiter/contract"
 )
 
@@ -24,12 +26,15 @@ func fits(code contract.Code, status int) bool {
 	return contract.Error{Code: code}.Status() == status || keepsStatus(status) && code == contract.ForStatus(status)
 }
 
-// checkError leaves an error of the upstream as it is if it has the contract's form. Otherwise it replaces the error
-// by the contract's error for that status. In both cases it adds the headers that the contract promises with the
+// checkError leaves an error of the upstream as it is if it may pass. Otherwise it replaces the error by the gateway's
+// own for that status. Unless the route passes errors unchanged, it adds the headers that the contract promises with the
 // status, such as Retry-After, if they are missing. It returns an error if the body cannot be read.
 func (x *exchange) checkError(res *http.Response) error {
-	own, err := speaksContract(res)
-	if err != nil {
+	if res.StatusCode == http.StatusUnauthorized && x.rules.UpstreamKey != "" && !x.caller.address {
+		x.gateway.warnings.warn("the upstream answers 401: check the key in upstream_key_file", "request_id", x.id)
+	}
+	own, err := x.mayPass(res)
+	if err != nil || own && (x.route.PassErrors || x.route.API != "") {
 		return err
 	}
 	if !own {
@@ -45,32 +50,41 @@ func (x *exchange) checkError(res *http.Response) error {
 	}
 	limited := res.StatusCode == http.StatusTooManyRequests || res.StatusCode == http.StatusServiceUnavailable
 	if limited && res.Header.Get(contract.HeaderRetryAfter) == "" {
-		contract.SetRetryAfter(res.Header, contract.UnavailableRetryAfter(rand.Float64()))
+		contract.SetRetryAfter(res.Header, x.unavailableWait())
 	}
 	return nil
 }
 
-// speaksContract reports whether res has the contract's body for an error, with a code that fits the status. It reads
-// the body, and replaces it by a copy that can be read again. A response to HEAD has no body, so only its status
-// counts.
-func speaksContract(res *http.Response) (bool, error) {
+// unavailableWait returns the time for a Retry-After that the upstream has left out.
+func (x *exchange) unavailableWait() time.Duration {
+	if x.route.API != "" {
+		return apiWait(nil, contract.ServiceUnavailable, 0)
+	}
+	return contract.UnavailableRetryAfter(rand.Float64())
+}
+
+// mayPass reports whether the error res has the form of the route's API, or else the contract's with a code that fits
+// the status. With PassErrors any form will do. It must not have the upstream's key. mayPass reads the beginning of the
+// body, which can be read again afterwards. A response to HEAD has no body, so only its status counts.
+func (x *exchange) mayPass(res *http.Response) (bool, error) {
 	if res.Request.Method == http.MethodHead {
-		return fits(contract.ForStatus(res.StatusCode), res.StatusCode), nil
+		return x.route.PassErrors || fits(contract.ForStatus(res.StatusCode), res.StatusCode), nil
 	}
 	raw, err := io.ReadAll(io.LimitReader(res.Body, maxErrorBody+1))
 	if err != nil {
 		return false, err
 	}
-	res.Body = struct {
-		io.Reader
-		io.Closer
-	}{bytes.NewReader(raw), res.Body}
-	if len(raw) > maxErrorBody {
+	res.Body = readCloser{io.MultiReader(bytes.NewReader(raw), res.Body), res.Body}
+	text, ok := decoded(raw, res.Header["Content-Encoding"], maxErrorBody)
+	switch key := x.rules.UpstreamKey; {
+	case !ok || len(raw) > maxErrorBody:
+		return x.route.PassErrors && key == "", nil
+	case reveals(string(text), key):
 		return false, nil
-	}
-	text, ok := decoded(raw, res.Header["Content-Encoding"])
-	if !ok {
-		return false, nil
+	case x.route.PassErrors:
+		return true, nil
+	case x.route.API != "":
+		return modelapi.IsError(text), nil
 	}
 	body, ok := contract.ParseBody(text)
 	return ok && fits(body.Error, res.StatusCode), nil
@@ -82,7 +96,7 @@ func speaksContract(res *http.Response) (bool, error) {
 func (x *exchange) replace(res *http.Response, e contract.Error) {
 	w := replacement{header: res.Header}
 	size := res.Header["Content-Range"] // of a 416: how long the whole is
-	x.rules.writeError(&w, e)
+	x.writeError(&w, e, res.StatusCode)
 	if keepsStatus(res.StatusCode) {
 		w.status = res.StatusCode
 		if size != nil && w.status == http.StatusRequestedRangeNotSatisfiable {

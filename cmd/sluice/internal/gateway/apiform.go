@@ -1,0 +1,145 @@
+package gateway
+
+import (
+	"cmp"
+	"fmt"
+	"math/rand/v2"
+	"net/http"
+	"time"
+
+	"github.com/overten/sluice/client"
+	"github.com/overten/sluice/internal/modelapi"
+	"github.com/overten/sluice/limiter"
+	"github.com/overten/sluice/limiter/contract"
+)
+
+// longestRetry is the longest wait after which the clients of models should try again by themselves.
+const longestRetry = 120 * time.Second
+
+// between returns a random time from least to most, so that clients do not all come back at once.
+func between(least, most time.Duration) time.Duration { return least + rand.N(most-least) }
+
+// writeError answers with e in the form of the route. In that of an API it has this status, and else the contract's.
+func (x *exchange) writeError(w http.ResponseWriter, e contract.Error, status int) {
+	if x.route.API == "" {
+		x.rules.writeError(w, e)
+		return
+	}
+	if e.Code == contract.SyncTimeoutUpgradeAsync { // clients repeat a 408, and the model would work in vain again
+		status, e.Message = http.StatusGatewayTimeout, "The model did not begin its answer in time. Please ask for a stream, or for a shorter answer."
+		w.Header().Set(modelapi.HeaderShouldRetry, "false")
+	}
+	message := cmp.Or(x.rules.Refusals[e.Code].Message, e.Body().Message)
+	body := x.route.API.ErrorBody(status, string(e.Code), x.deniedUnit, message)
+	contract.WriteErrorBody(withStatus{w, status}, e, "application/json", body)
+}
+
+// withStatus writes its own status in place of the one that it is given.
+type withStatus struct {
+	http.ResponseWriter
+	status int
+}
+
+func (w withStatus) WriteHeader(int) { w.ResponseWriter.WriteHeader(w.status) }
+
+// apiWait returns the time for Retry-After in place of the contract's wait, and tells clients in h if it is too long
+// for them.
+func apiWait(h http.Header, code contract.Code, wait time.Duration) time.Duration {
+	if code == contract.ServiceUnavailable {
+		return between(time.Second, 10*time.Second)
+	}
+	if wait > longestRetry {
+		h.Set(modelapi.HeaderShouldRetry, "false")
+	}
+	return wait
+}
+
+// A shortage is a window that denies a request.
+type shortage struct {
+	client.WindowState
+	unit      string
+	requested uint32
+}
+
+// explainLimit returns the message and the wait for a request that a window has denied.
+func (x *exchange) explainLimit(a answer) (string, time.Duration) {
+	s := x.longestShortage(a)
+	x.deniedUnit = s.unit
+	if s.unit == x.route.Usage {
+		x.deniedUnit = "tokens"
+	}
+	return fmt.Sprintf("Limit of %d %s%s: %d used, %d requested. Please try again in %v.",
+		s.Limit, s.unit, periodText(s.Per), s.Used, s.requested, (s.RetryAfter + time.Second - 1).Truncate(time.Second)), s.RetryAfter
+}
+
+// longestShortage returns the window of a denial that makes the request wait longest. One that only the reservations of
+// other requests fill asks for a short wait, since most of these come back.
+func (x *exchange) longestShortage(a answer) shortage {
+	var longest shortage
+	soon := between(10*time.Second, 20*time.Second)
+	consider := func(unit string, requested, reserved uint32, windows []client.WindowState) {
+		for _, w := range windows {
+			if reserved > 0 && uint64(w.Used)+uint64(requested) <= uint64(w.Limit)+uint64(reserved) {
+				w.RetryAfter = min(w.RetryAfter, soon)
+			}
+			if w.RetryAfter > longest.RetryAfter {
+				longest = shortage{w, unit, requested}
+			}
+		}
+	}
+	for _, d := range a.each {
+		if a.cost > 0 {
+			consider(contract.Requests, a.cost, 0, d.Windows)
+		}
+		for name, units := range a.meters.All() {
+			consider(name, units, d.Meters[name].Reserved, d.Meters[name].Windows)
+		}
+	}
+	if longest.RetryAfter > 0 {
+		return longest
+	}
+	d := a.decision // of a call without meters, which has no windows
+	w := client.WindowState{Limit: d.Limit, Used: d.Limit - d.Remaining, RetryAfter: max(a.retryAfter, 1)}
+	for _, tier := range x.caller.tiers() {
+		for _, own := range tier.Windows() {
+			if own.Limit == d.Limit {
+				w.Per = cmp.Or(w.Per, own.Per)
+			}
+		}
+	}
+	return shortage{w, contract.Requests, a.cost}
+}
+
+// periodText returns what follows a limit in a message, such as " a minute"; "" for 0.
+func periodText(per time.Duration) string {
+	usual := map[time.Duration]string{0: "", time.Second: " a second", time.Minute: " a minute", time.Hour: " an hour", 24 * time.Hour: " a day"}
+	if text, ok := usual[per]; ok {
+		return text
+	}
+	return " in " + limiter.FormatPeriod(per)
+}
+
+// meterHeaders returns the headers about the meters of a, and those of the route's API. x.out.rateLimit must be set.
+func (x *exchange) meterHeaders(a answer, now time.Time) http.Header {
+	api := x.route.API
+	if api == "" && a.meters == (client.Meters{}) {
+		return nil
+	}
+	h := http.Header{}
+	for name := range a.meters.All() {
+		var least client.MeterState // of the key and its organization
+		for _, d := range a.each {
+			if m := d.Meters[name]; m.Limit > 0 && (least.Limit == 0 || m.Remaining < least.Remaining) {
+				least = m
+			}
+		}
+		contract.RateLimit{Limit: least.Limit, Remaining: least.Remaining, Reset: least.Reset}.SetMeter(h, name, now)
+		if least.Limit > 0 && api != "" && name == cmp.Or(x.route.Usage, "tokens") {
+			api.SetLimit(h, "tokens", least.Limit, least.Remaining, least.Reset, now)
+		}
+	}
+	if r := x.out.rateLimit; api != "" {
+		api.SetLimit(h, contract.Requests, r.Limit, r.Remaining, r.Reset, now)
+	}
+	return h
+}

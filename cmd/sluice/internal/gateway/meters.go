@@ -1,0 +1,86 @@
+package gateway
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+
+	"go.yaml.in/yaml/v4"
+
+	"github.com/overten/sluice/internal/modelapi"
+	"github.com/overten/sluice/limiter"
+	"github.com/overten/sluice/limiter/contract"
+)
+
+// meters returns the units in a mapping from the names of meters; nil if f is absent.
+func (d *decoder) meters(f field) map[string]uint32 {
+	if !d.Is(f, yaml.MappingNode, "a mapping such as {search: 1}") {
+		return nil
+	}
+	var names []string
+	for i := 0; i < len(f.Value.Content); i += 2 {
+		names = append(names, f.Value.Content[i].Value)
+	}
+	m, _ := d.Mapping(f, names...)
+	all := make(map[string]uint32)
+	for _, name := range names {
+		var units uint32
+		d.number(m.Get(name), int64(limiter.MaxCost), &units)
+		all[name] = units
+	}
+	return all
+}
+
+// meterNames returns the names of the meters that requests of r take from, with Usage as the last.
+func (r *Route) meterNames() []string {
+	names := slices.Sorted(maps.Keys(r.Meters))
+	if r.Usage != "" {
+		names = append(names, r.Usage)
+	}
+	return names
+}
+
+// meterProblems returns the problems of the meters and the API of r, which is the field at.
+func (r *Route) meterProblems(at string) (found []problem) {
+	report := func(field, format string, args ...any) {
+		found = append(found, problem{Field: at + field, Text: fmt.Sprintf(format, args...)})
+	}
+	names := r.meterNames()
+	for i, name := range names {
+		if err := contract.CheckMeterName(name); err != nil && i < len(r.Meters) {
+			report(".meters", "%v", err)
+		} else if err != nil {
+			report(".usage", "%v", err)
+		}
+	}
+	switch _, twice := r.Meters[r.Usage]; {
+	case r.API != "" && r.API != modelapi.OpenAI && r.API != modelapi.Anthropic:
+		report(".api", "must be openai or anthropic, is %q", r.API)
+	case r.Usage != "" && r.API == "":
+		report(".usage", "is read from the answers of a model: add api: openai, or api: anthropic")
+	case r.Usage != "" && twice:
+		report(".usage", "names a meter that is in meters too: leave it out there")
+	case len(names) > contract.MaxMeters:
+		report(".meters", "must be at most %d, with that of usage", contract.MaxMeters)
+	case len(names) > 0 && r.Unlimited:
+		report(".unlimited", "takes nothing from a limit, so it excludes meters and usage")
+	}
+	return found
+}
+
+// meterMistakes returns the probable mistakes in the meters of r.
+func (c *Config) meterMistakes(r *Route) (all []Mistake) {
+	for _, name := range r.meterNames() {
+		if _, ok := c.Policy.Meter(name); !ok {
+			all = append(all, Mistake{"a route names a meter that this policy lacks, and its requests get 500 if that of the nodes lacks it too: " +
+				"add it to the meters of a tier, and name the nodes' file in the field policy", []any{"pattern", r.Pattern, "meter", name}})
+		}
+		for _, t := range c.Policy.KeyTiers() {
+			if m := t.Meter(name); m != nil && m.Limit() < r.Meters[name] && !t.Shadow() && (len(r.Tiers) == 0 || slices.Contains(r.Tiers, t.Name())) {
+				all = append(all, Mistake{"a route takes more of a meter than a tier's smallest limit, so all its requests get 422: " +
+					"take less, or raise the limit", []any{"pattern", r.Pattern, "meter", name, "tier", t.Name()}})
+			}
+		}
+	}
+	return all
+}

@@ -1,0 +1,189 @@
+package gateway
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"io"
+	"net/http"
+	"os"
+	"strings"
+	"time"
+
+	"github.com/overten/sluice/client"
+	"github.com/overten/sluice/internal/modelapi"
+	"github.com/overten/sluice/limiter/contract"
+	"github.com/overten/sluice/server/httpbody"
+)
+
+// maxPrompt is how many bytes of a request the gateway keeps in memory for its estimate. The rest passes unread.
+const maxPrompt = 32 << 20
+
+// A modelCall is a POST on a route with Usage. It takes one request in any case. Of the meter it reserves an estimate,
+// and settles what depends on how far it came:
+//
+//	state                      ended by                              settled
+//	reserved, perhaps repeated the upstream: unreachable, or no 2xx  nothing
+//	                           the client, or the ceiling            the prompt
+//	a body has begun           anybody                               its usage; without one the reservation stays
+//	a stream has begun         anybody                               its last usage, or else the prompt; and the text since
+type modelCall struct {
+	modelapi.Request
+	reserved   uint32
+	body       []byte           // as the client sent it; nil: it is not in memory, and passes as any upload
+	addedUsage bool             // the gateway asked for the usage of a stream, which the client must not see
+	answer     *modelapi.Answer // nil until a successful response has begun
+}
+
+// readPrompt reads the request's body for its estimate. It returns the refusal if the body is too large or broken.
+func (x *exchange) readPrompt() *contract.Error {
+	r, c := x.request, &modelCall{}
+	var body []byte
+	if !strings.HasPrefix(strings.ToLower(r.Header.Get("Content-Type")), "multipart/") {
+		var err error
+		if body, err = x.readBody(); err != nil {
+			httpbody.Abandon(x.out, r)
+			r.Body = http.NoBody
+			return uploadRefusal(err)
+		}
+		if len(body) > maxPrompt {
+			r.Body = readCloser{io.MultiReader(bytes.NewReader(body), r.Body), r.Body}
+		} else {
+			c.body, r.Body = body, http.NoBody
+		}
+	}
+	coding := r.Header["Content-Encoding"]
+	if coding != nil {
+		body, _ = decoded(body, coding, maxPrompt)
+	}
+	c.Request = modelapi.ParseRequest(r.URL.Path, body)
+	c.reserved = c.Estimate()
+	for _, tier := range x.caller.tiers() {
+		if meter := tier.Meter(x.route.Usage); meter != nil {
+			c.capAt(meter.Limit())
+		}
+	}
+	x.model = c
+	return nil
+}
+
+// readBody returns the request's body, or more than maxPrompt bytes of it. It waits for the sync ceiling at most.
+func (x *exchange) readBody() ([]byte, error) {
+	body, conn := x.request.Body, http.NewResponseController(x.out)
+	if most := x.caller.tier.MaxBody(); most > 0 {
+		body = http.MaxBytesReader(nil, body, most)
+	}
+	_ = conn.SetReadDeadline(time.Now().Add(x.rules.SyncCeiling))
+	data, err := io.ReadAll(io.LimitReader(body, maxPrompt+1))
+	if err == nil {
+		_ = conn.SetReadDeadline(time.Time{})
+	}
+	return data, err
+}
+
+// uploadRefusal returns the error for a request whose body could not be read.
+func uploadRefusal(err error) *contract.Error {
+	if tooLarge := (*http.MaxBytesError)(nil); errors.As(err, &tooLarge) {
+		return &contract.Error{Code: contract.PayloadTooLarge}
+	}
+	if errors.Is(err, os.ErrDeadlineExceeded) {
+		return &contract.Error{Code: contract.InvalidRequest, Message: "The body of the request took too long."}
+	}
+	return &contract.Error{Code: contract.InvalidRequest, Message: "The body of the request could not be read."}
+}
+
+// capAt lowers the reservation to half of a window's limit, and reports whether it did. A larger one would starve
+// while the key's smaller requests keep the window from emptying.
+func (c *modelCall) capAt(limit uint32) bool {
+	half := max(limit/2, 1)
+	if limit == 0 || c.reserved <= half {
+		return false
+	}
+	c.reserved = half
+	return true
+}
+
+// capBy does as capAt with the limits that a has for meter, which the gateway's policy may lack.
+func (c *modelCall) capBy(a answer, meter string) (lowered bool) {
+	for _, d := range a.each {
+		state := d.Meters[meter]
+		lowered = c.capAt(state.Limit) || lowered
+		for _, w := range state.Windows {
+			lowered = c.capAt(w.Limit) || lowered
+		}
+	}
+	return lowered
+}
+
+// callModel sends r with the body that is in memory. It asks for the usage of a stream. If the upstream refuses that
+// request and accepts the client's own, the gateway does not ask again for this model.
+func (x *exchange) callModel(r *http.Request) (*http.Response, error) {
+	c, g := x.model, x.gateway
+	var asking []byte
+	if _, refused := g.withoutUsage.Load(c.Model); c.LacksUsage && x.route.API == modelapi.OpenAI && !refused {
+		asking = modelapi.AskForUsage(c.body)
+	}
+	if asking == nil {
+		return x.send(r, c.body)
+	}
+	res, err := x.send(r, asking)
+	if err != nil || res.StatusCode != http.StatusBadRequest && res.StatusCode != http.StatusUnprocessableEntity {
+		c.addedUsage = true
+		return res, err
+	}
+	_ = res.Body.Close()
+	if res, err = x.send(r, c.body); err == nil && res.StatusCode < 300 {
+		if g.modelsRefused.Add(1)%maxRefusingModels == 0 {
+			g.withoutUsage.Clear()
+		}
+		g.withoutUsage.Store(c.Model, true)
+		g.warnings.warn("the upstream refuses stream_options: the tokens of this model's streams are estimated from now on",
+			"request_id", x.id, "model", x.redact(c.Model))
+	}
+	return res, err
+}
+
+// maxRefusingModels bounds Gateway.withoutUsage, as some servers accept any name for their model.
+const maxRefusingModels = 1000
+
+// send calls the upstream with a copy of r that has this body.
+func (x *exchange) send(r *http.Request, body []byte) (*http.Response, error) {
+	r = r.Clone(countAttempts(r.Context()))
+	r.Header.Del("Expect")
+	r.Body, r.ContentLength, r.TransferEncoding, r.Trailer = http.NoBody, int64(len(body)), nil, nil
+	if len(body) > 0 {
+		r.GetBody = func() (io.ReadCloser, error) { return io.NopCloser(bytes.NewReader(body)), nil }
+		r.Body, _ = r.GetBody()
+	}
+	return x.gateway.transport.RoundTrip(r)
+}
+
+// usedMeters returns what to settle of the route's Usage, as the comment of modelCall says, and counts it in the
+// metrics. It returns false if there is nothing to settle.
+func (x *exchange) usedMeters() (client.Meters, bool) {
+	c, meter := x.model, x.route.Usage
+	var tokens uint32
+	source := modelapi.Estimated
+	switch {
+	case c == nil:
+		return client.Meters{}, false
+	case c.answer != nil:
+		tokens, source = c.answer.Used()
+	case x.ctx != nil && x.upstreamStatus == 0 && (x.clientLeft() || errors.Is(context.Cause(x.ctx), errCeiling)):
+		tokens = c.Prompt
+	default:
+		return client.Meter(meter, 0), true
+	}
+	if source == modelapi.Unknown {
+		tokens = c.reserved
+		x.gateway.warnings.warn("the upstream's answer has no usage: what was reserved stays counted", "request_id", x.id, "route", x.route.Pattern)
+	}
+	x.gateway.metrics.Settled(meter, string(source), tokens, source != modelapi.Reported)
+	return client.Meter(meter, tokens), source != modelapi.Unknown
+}
+
+// A readCloser reads from one source and closes another.
+type readCloser struct {
+	io.Reader
+	io.Closer
+}
