@@ -12,6 +12,7 @@ KEYS = 20
 LIMIT = 30
 RUNS = "=100000/1m;10"
 TIMEOUT = 3  # a busy machine may stop the nodes for longer than a second
+UNSENT = 0.1  # what a node has counted within this time before it hangs may not have reached its copy
 
 
 class Traffic:
@@ -19,7 +20,7 @@ class Traffic:
 
     def __init__(self, limiter):
         self.limiter = limiter
-        self.allowed = Counter()
+        self.allowed = []  # keys of requests that passed, when they began, and when they were answered
         self.denied = 0
         self.failed = []  # keys of requests that nobody decided, and when they began
         self.over = asyncio.Event()
@@ -38,17 +39,19 @@ class Traffic:
         except Undecided:
             self.failed.append((key, begun))
             return
-        self.allowed[key] += decision.allowed
+        if decision.allowed:
+            self.allowed.append((key, begun, time.monotonic()))
         self.denied += not decision.allowed
 
     async def short_runs(self):
         """Takes and frees a slot again and again, also while its answer may be lost."""
         while not self.over.is_set():
+            begun = time.monotonic()
             try:
                 async with self.limiter.run("short", tier=RUNS):
                     await asyncio.sleep(0.05)
             except Undecided:
-                self.failed.append(("short", time.monotonic()))
+                self.failed.append(("short", begun))
 
 
 async def long_run(limiter, started, over):
@@ -90,7 +93,8 @@ def test_rolling_restart(nodes):
     assert late == [], "seconds after the node hung"
     assert len({key for key, _ in traffic.failed}) < KEYS  # those of the other nodes never fail
     assert traffic.denied > 0
-    assert max(traffic.allowed.values()) <= LIMIT
+    kept = Counter(key for key, begun, answered in traffic.allowed if answered < hung_at - UNSENT or begun > hung_at)
+    assert max(kept.values()) <= LIMIT
     limiter = SyncSluice(nodes.target, timeout=TIMEOUT)
     assert [slots_taken(limiter, key, 10) for key in ("long", "short")] == [0, 0]
-    print(f"{sum(traffic.allowed.values())} allowed, {traffic.denied} denied, {len(traffic.failed)} failed")
+    print(f"{len(traffic.allowed)} allowed, {traffic.denied} denied, {len(traffic.failed)} failed")
