@@ -11,7 +11,28 @@ import (
 	"github.com/overten/sluice/limiter"
 )
 
-var errNotHeld = errors.New("this node does not hold the key's partition")
+var errNotHeld = fmt.Errorf("this node does not hold the key's partition: %w", limiter.ErrUndecided)
+
+// maxOperatorWait is how long an operator's call waits for a partition that moves or lacks its permit.
+const maxOperatorWait = time.Second
+
+// untilDecided repeats ask while it fails with limiter.ErrUndecided, by which nothing has changed. Without that, a partition that moves
+// would end the reset of a key between two of its meters.
+func untilDecided[T any](ctx context.Context, ask func() (T, error)) (T, error) {
+	ctx, cancel := context.WithTimeout(ctx, maxOperatorWait)
+	defer cancel()
+	for delay := firstRetry; ; delay = slower(delay) {
+		answer, err := ask()
+		if !errors.Is(err, limiter.ErrUndecided) {
+			return answer, err
+		}
+		select {
+		case <-ctx.Done():
+			return answer, err
+		case <-time.After(delay):
+		}
+	}
+}
 
 // holder returns the name of the node that holds a key's partition, "" if it is this one. The error says that none is known.
 func (n *Node) holder(k limiter.Key) (string, error) {
@@ -20,7 +41,7 @@ func (n *Node) holder(k limiter.Key) (string, error) {
 	case r.Held:
 		return "", nil
 	case r.Holder == "":
-		return "", fmt.Errorf("no node is known to hold partition %d", k.Partition)
+		return "", fmt.Errorf("no node is known to hold partition %d: %w", k.Partition, limiter.ErrUndecided)
 	}
 	return r.Holder, nil
 }
@@ -31,14 +52,18 @@ func (n *Node) Inspect(ctx context.Context, k limiter.Key, tier *limiter.Tier) (
 	if tier != nil {
 		name = tier.Ref()
 	}
+	return untilDecided(ctx, func() (peer.KeyStatus, error) { return n.inspect(ctx, k, name) })
+}
+
+func (n *Node) inspect(ctx context.Context, k limiter.Key, tier string) (peer.KeyStatus, error) {
 	to, err := n.holder(k)
 	switch {
 	case err != nil:
 		return peer.KeyStatus{}, err
 	case to != "":
-		return n.transport.Inspect(ctx, to, k, name)
+		return n.transport.Inspect(ctx, to, k, tier)
 	}
-	return (*handler)(n).Inspect(ctx, k, name)
+	return (*handler)(n).Inspect(ctx, k, tier)
 }
 
 // Inspect returns what this node knows of a key. It fails if the node does not hold the key's partition. tier is the Ref of a tier, or
@@ -127,6 +152,10 @@ func (h *handler) Leases(_ context.Context, k *limiter.Key, most int) (leases []
 
 // Reset has the holder of k forget the units that it has counted for it, and reports whether there were any. Leases stay.
 func (n *Node) Reset(ctx context.Context, k limiter.Key) (found bool, err error) {
+	return untilDecided(ctx, func() (bool, error) { return n.reset(ctx, k) })
+}
+
+func (n *Node) reset(ctx context.Context, k limiter.Key) (found bool, err error) {
 	to, err := n.holder(k)
 	switch {
 	case err != nil:
