@@ -20,17 +20,20 @@ func TestGatewayCheck(t *testing.T) {
   - {pattern: GET /health, public: true, unlimited: true}
   - {pattern: POST /search, cost: 20}
   - {pattern: POST /chat, run: true, cost: 5, cost_header: X-Cost}
+  - {pattern: /v1/, meters: {search: 2}, api: openai, usage: tokens}
 `)
 	const want = "route takes for " +
 		"GET /health nothing everybody " +
 		"POST /search 20 keys of all tiers " +
 		"POST /chat 5, then what X-Cost says, and a run keys of all tiers " +
+		"/v1/ 1;search=2, the answer's usage of tokens keys of all tiers " +
 		"all others 1 keys of all tiers " +
 		"warning: a route costs more than a tier's smallest limit"
 	if code != 0 || stderr != "" || !strings.HasPrefix(strings.Join(strings.Fields(out), " "), want) {
 		t.Errorf("%d %s\n%s", code, stderr, out)
 	}
-	if !strings.Contains(out, "(pattern POST /search, cost 20, tiers free)\nfingerprint of the policy ") {
+	if !strings.Contains(out, "(pattern POST /search, cost 20, tiers free)\n") ||
+		!strings.Contains(out, "(pattern /v1/, meter tokens)\nfingerprint of the policy ") {
 		t.Error(out)
 	}
 	if code, out, stderr := check("routes:\n  - {pattern: /a, cost: 10k}\n"); code != exitFailed || out != "" || !strings.Contains(stderr, path+": line 2: routes[0].cost: ") {

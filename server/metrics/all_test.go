@@ -40,6 +40,7 @@ func everything() *prometheus.Registry {
 func everythingOfGateway() *prometheus.Registry {
 	g := NewGateway()
 	g.Ended(RefusedByCode, "rate_limit_exceeded")
+	g.Settled("tokens", "estimate", 7, true)
 	g.Decided(time.Millisecond)
 	g.Answered(time.Millisecond)
 	g.SetPolicy("0123456789abcdef")
