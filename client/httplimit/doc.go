@@ -39,6 +39,7 @@
 // [Config].Meters says what a request takes of its key's meters, such as tokens. For each that the tier limits, responses
 // have X-RateLimit-Limit-Tokens, X-RateLimit-Remaining-Tokens and X-RateLimit-Reset-Tokens, with the meter's name at the
 // end. The handler of a run, or of a request that [Config].Reserve selects, says by [SetMeter] what it really used.
+// [SettleUsage] reads that from the response of a model.
 //
 // # In an outage
 //

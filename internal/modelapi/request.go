@@ -11,6 +11,9 @@ import (
 // MaxTokens is the largest number that this package returns.
 const MaxTokens = 1_000_000_000
 
+// MaxRequest is how many bytes of a request should be kept in memory for its estimate.
+const MaxRequest = 32 << 20
+
 // The rules of estimates.
 const (
 	bytesPerToken = 4

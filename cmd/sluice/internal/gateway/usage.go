@@ -16,9 +16,6 @@ import (
 	"github.com/overten/sluice/server/httpbody"
 )
 
-// maxPrompt is how many bytes of a request the gateway keeps in memory for its estimate. The rest passes unread.
-const maxPrompt = 32 << 20
-
 // A modelCall is a POST on a route with Usage. It takes one request in any case. Of the meter it reserves an estimate,
 // and settles what depends on how far it came:
 //
@@ -46,7 +43,7 @@ func (x *exchange) readPrompt() *contract.Error {
 			r.Body = http.NoBody
 			return uploadRefusal(err)
 		}
-		if len(body) > maxPrompt {
+		if len(body) > modelapi.MaxRequest {
 			r.Body = readCloser{io.MultiReader(bytes.NewReader(body), r.Body), r.Body}
 		} else {
 			c.body, r.Body = body, http.NoBody
@@ -54,7 +51,7 @@ func (x *exchange) readPrompt() *contract.Error {
 	}
 	coding := r.Header["Content-Encoding"]
 	if coding != nil {
-		body, _ = decoded(body, coding, maxPrompt)
+		body, _ = decoded(body, coding, modelapi.MaxRequest)
 	}
 	c.Request = modelapi.ParseRequest(r.URL.Path, body)
 	c.reserved = c.Estimate()
@@ -67,14 +64,14 @@ func (x *exchange) readPrompt() *contract.Error {
 	return nil
 }
 
-// readBody returns the request's body, or more than maxPrompt bytes of it. It waits for the sync ceiling at most.
+// readBody returns the request's body, or more than modelapi.MaxRequest bytes of it. It waits for the sync ceiling at most.
 func (x *exchange) readBody() ([]byte, error) {
 	body, conn := x.request.Body, http.NewResponseController(x.out)
 	if most := x.caller.tier.MaxBody(); most > 0 {
 		body = http.MaxBytesReader(nil, body, most)
 	}
 	_ = conn.SetReadDeadline(time.Now().Add(x.rules.SyncCeiling))
-	data, err := io.ReadAll(io.LimitReader(body, maxPrompt+1))
+	data, err := io.ReadAll(io.LimitReader(body, modelapi.MaxRequest+1))
 	if err == nil {
 		_ = conn.SetReadDeadline(time.Time{})
 	}
