@@ -11,7 +11,7 @@ import (
 	"github.com/overten/sluice/server/metrics"
 )
 
-// An envoyConfig is the configuration of envoyproxy/ratelimit that a node uses, and its files. Its fields, except active, are guarded
+// An envoyConfig is the configuration of envoyproxy/ratelimit that a node uses, and its files, if it has any. Its fields, except active, are guarded
 // by Node.policyMu.
 type envoyConfig struct {
 	path          string
@@ -24,8 +24,26 @@ type envoyConfig struct {
 	active        atomic.Pointer[envoy.Ruleset]
 }
 
-// initEnvoyConfig reads the files of c.EnvoyConfig, if that is set. The node's policy must be there.
+// hasEnvoyFiles reports whether the node has rules for Envoy from files.
+func (n *Node) hasEnvoyFiles() bool { return n.envoy != nil && n.xds == nil }
+
+// envoyServices returns the configuration of Envoy's services.
+func (n *Node) envoyServices(c *Config) envoy.Config {
+	of := envoy.Config{
+		Decider: n.decider, RateLimit: c.EnvoyRateLimit, Authz: c.EnvoyAuthz, Fields: c.HTTPFields,
+		Rules: n.rulesForEnvoy, Uncounted: n.metrics.Domain(""), Invalid: n.reportEnvoy,
+	}
+	if n.xds != nil {
+		of.NoRules = n.xds.whyNoRules
+	}
+	return of
+}
+
+// initEnvoyConfig reads the files of c.EnvoyConfig, or prepares for c.XDS, if one is set. The node's policy must be there.
 func (n *Node) initEnvoyConfig(c *Config) error {
+	if c.XDS != nil {
+		return n.initXDS(c)
+	}
 	if c.EnvoyConfig == "" {
 		if len(n.policy.Envoy().Charges) > 0 {
 			n.log.Warn("the policy's envoy.charges have no effect without --envoy-config")
@@ -136,19 +154,31 @@ func (n *Node) policyPath() string {
 	return n.policyFile.path
 }
 
-// setEnvoyConfigLocked activates c, with the current policy's settings for Envoy.
-func (n *Node) setEnvoyConfigLocked(c *rules.Config) error {
-	set, err := envoy.NewRuleset(c, n.policy.Envoy(), n.metrics, n.log)
+// activateLocked has Envoy's requests go by c, with the current policy's settings for Envoy.
+func (n *Node) activateLocked(c *rules.Config) error {
+	of := n.policy.Envoy()
+	if n.xds != nil && of.Headers == nil {
+		of.Headers = new(policy.EnvoyHeaders) // Envoy Gateway has the proxy add them, and clients would get them twice
+	}
+	set, err := envoy.NewRuleset(c, of, n.metrics, n.log)
 	if err != nil {
 		return err
 	}
-	before := n.envoy.config
 	n.envoy.config = c
 	n.metrics.SetPolicy(n.fingerprintLocked())
 	if n.cluster != nil {
 		n.cluster.SetRules(n.rulesLocked()) // first, as requests may ask the cluster about the new periods at once
 	}
 	n.envoy.active.Store(set)
+	return nil
+}
+
+// setEnvoyConfigLocked activates c, which is from the files, and logs that.
+func (n *Node) setEnvoyConfigLocked(c *rules.Config) error {
+	before := n.envoy.config
+	if err := n.activateLocked(c); err != nil {
+		return err
+	}
 	n.log.Info("rules for Envoy", "path", n.envoy.path, "fingerprint", c.Fingerprint(), "domains", len(c.Domains()), "rules", len(c.Rules()))
 	if before != nil {
 		for _, domain := range before.Domains() {
@@ -174,10 +204,10 @@ func (n *Node) fingerprintLocked() string {
 // followPolicyLocked applies what a new policy says about Envoy.
 func (e *envoyConfig) followPolicyLocked(n *Node) {
 	of := n.policy.Envoy()
-	if of.MergeDomains != e.merged || e.rulesRefused || e.config.CheckCharges(of.Charges, "") != nil {
+	if n.hasEnvoyFiles() && (of.MergeDomains != e.merged || e.rulesRefused || e.config.CheckCharges(of.Charges, "") != nil) {
 		n.reloadEnvoyConfigLocked(true)
 	}
-	if set, err := envoy.NewRuleset(e.config, of, n.metrics, n.log); err == nil { // e.config has made one before
-		e.active.Store(set)
+	if e.active.Load() != nil {
+		_ = n.activateLocked(e.config) // it has been active before
 	}
 }

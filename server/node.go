@@ -57,6 +57,8 @@ type Config struct {
 	// EnvoyConfig is the path of a configuration of envoyproxy/ratelimit, a file or a folder, which the rate limit service goes by for the
 	// domains in it. The node reads it at the start and whenever it changes. "": there is none.
 	EnvoyConfig string
+	// XDS names a server that has that configuration, in place of EnvoyConfig. nil: there is none.
+	XDS *XDS
 
 	Admin string // address for operators, host:port; "" or without Cluster: none
 	Ports Ports  // encryption, authentication and limits of all ports
@@ -93,6 +95,7 @@ type Node struct {
 	policyMu   sync.Mutex  // guards policy and policyFile, and is held while the policy is replaced
 	policy     *policy.Policy
 	envoy      *envoyConfig // nil: there is none
+	xds        *xdsRules    // nil: the node gets no rules by xDS
 
 	// Why the files were refused last. Each is set before metrics reports a refusal, and means nothing while that reports none.
 	policyRefusal, envoyRefusal atomic.Pointer[string]
@@ -216,7 +219,7 @@ func (n *Node) join(c *Config, secrets limiter.Secrets) (err error) {
 		return now
 	}
 	of.Wall = n.wallTime
-	// Other nodes can ask for this one's status before cluster.Start has returned, and n.problems reads n.cluster.
+	// Other nodes can ask for this one's status before cluster.Start has returned, and these functions read n.cluster.
 	var started atomic.Bool
 	of.Problems = func() []string {
 		if !started.Load() {
@@ -224,7 +227,13 @@ func (n *Node) join(c *Config, secrets limiter.Secrets) (err error) {
 		}
 		return n.problems()
 	}
-	of.Notes, of.Limited, of.Requests, of.Find = n.plainTextNotes, n.limited, n.busiest, n.seen.Find
+	of.Notes = func() []string {
+		if !started.Load() {
+			return nil
+		}
+		return n.notes()
+	}
+	of.Limited, of.Requests, of.Find = n.limited, n.busiest, n.seen.Find
 	n.protectPeers(&of)
 	if n.tracer != nil {
 		of.Tracer = n.tracer.Cluster()
@@ -260,10 +269,7 @@ func (n *Node) serve(c *Config, secrets limiter.Secrets) {
 	if n.cluster != nil {
 		n.cluster.SetGate(n.rpc.Gate())
 	}
-	envoy.Register(n.rpc, envoy.Config{
-		Decider: n.decider, RateLimit: c.EnvoyRateLimit, Authz: c.EnvoyAuthz, Fields: c.HTTPFields,
-		Rules: n.rulesForEnvoy, Uncounted: n.metrics.Domain(""), Invalid: n.reportEnvoy,
-	})
+	envoy.Register(n.rpc, n.envoyServices(c))
 	ctx, stop := context.WithCancel(context.Background())
 	n.stop = stop
 	n.watchCredentials(ctx)
@@ -281,8 +287,11 @@ func (n *Node) serve(c *Config, secrets limiter.Secrets) {
 	if n.adminLis != nil {
 		n.serveAdmin(ctx, c, hasher)
 	}
-	if n.policyFile != nil || n.envoy != nil {
+	if n.policyFile != nil || n.hasEnvoyFiles() {
 		n.workers.Go(func() { n.followFiles(ctx) })
+	}
+	if n.xds != nil {
+		n.followXDS(ctx)
 	}
 }
 

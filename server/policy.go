@@ -65,7 +65,7 @@ func (n *Node) followFiles(ctx context.Context) {
 			if n.policyFile != nil {
 				n.checkPolicyFileLocked()
 			}
-			if n.envoy != nil && n.envoy.watch.Changed() {
+			if n.hasEnvoyFiles() && n.envoy.watch.Changed() {
 				n.reloadEnvoyConfigLocked(false)
 			}
 			n.policyMu.Unlock()
@@ -82,7 +82,7 @@ func (n *Node) ReloadPolicy() {
 		p, err := n.policyFile.load()
 		n.applyReloadLocked(p, err)
 	}
-	if n.envoy != nil {
+	if n.hasEnvoyFiles() {
 		n.reloadEnvoyConfigLocked(true)
 	}
 }
@@ -101,7 +101,7 @@ func (n *Node) checkPolicyFileLocked() {
 
 // applyReloadLocked applies the result of policyFile.load, and counts and logs what has changed.
 func (n *Node) applyReloadLocked(p *policy.Policy, err error) {
-	if err == nil && n.envoy != nil {
+	if err == nil && n.hasEnvoyFiles() {
 		err = n.envoy.checkChargesLocked(p, n.policyFile.path)
 	}
 	switch {

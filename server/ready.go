@@ -23,7 +23,7 @@ func (n *Node) notReady() string {
 	case phase == draining:
 		return "draining"
 	case n.cluster == nil:
-		return ""
+		return n.awaitedRules()
 	case n.cluster.Refusing() != "":
 		return n.cluster.Refusing()
 	case phase == joining:
@@ -31,7 +31,7 @@ func (n *Node) notReady() string {
 	case n.cluster.IsCutOff():
 		return "cut off from all other members: " + cmp.Or(n.unreachedPeer(), "nothing comes from them")
 	}
-	return ""
+	return n.awaitedRules()
 }
 
 // whyUndecided returns what may have kept a call from being decided, "" if this node knows of nothing.
@@ -91,6 +91,20 @@ func (n *Node) problems() (all []string) {
 	if n.metrics.EnvoyConfigRefused() {
 		all = append(all, "it refused the files of --envoy-config or parts of them, and keeps what it had in their place: "+*n.envoyRefusal.Load())
 	}
+	if n.xds != nil {
+		all = append(all, n.xds.problems()...)
+	}
+	return all
+}
+
+// notes returns what operators should know about this node though it may be meant.
+func (n *Node) notes() []string {
+	all := n.plainTextNotes()
+	if n.xds != nil && n.xds.unjoined {
+		if top, _ := n.cluster.Topology(); len(top.Members) <= 1 { // others may have joined it
+			all = append(all, countsAlone)
+		}
+	}
 	return all
 }
 
@@ -105,7 +119,9 @@ func (n *Node) awaitReady(ctx context.Context, c *Config) {
 	}
 	if n.cluster.AwaitSettled(ctx) == nil {
 		n.phase.CompareAndSwap(joining, ready)
-		n.logReady(c)
+		if n.awaitRules(ctx) {
+			n.logReady(c)
+		}
 	}
 }
 

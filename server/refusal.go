@@ -14,11 +14,16 @@ func causes(err error) *string {
 	if len(lines) > maxCauses {
 		lines = append(lines[:maxCauses], "sluice policy check lists the other mistakes")
 	}
-	text := strings.Map(func(r rune) rune { // also mends invalid UTF-8, which protobuf refuses
+	text := oneLine(strings.Join(lines, "; "))
+	return &text
+}
+
+// oneLine returns text with blanks for all that is not printable. It also mends invalid UTF-8, which protobuf refuses.
+func oneLine(text string) string {
+	return strings.Map(func(r rune) rune {
 		if unicode.IsPrint(r) {
 			return r
 		}
 		return ' '
-	}, strings.Join(lines, "; "))
-	return &text
+	}, text)
 }

@@ -36,6 +36,7 @@ type serveFlags struct {
 	traceEndpoint                       string
 	logs                                logFlags
 	ports                               portFlags
+	xds                                 xdsFlags
 
 	name, peer, gossip, admin, advertise string
 	dataDir                              string
@@ -90,6 +91,7 @@ knows, for development.`,
 	}
 	f.add(cmd.Flags())
 	f.ports.add(cmd.Flags())
+	f.xds.add(cmd.Flags())
 	f.logs.add(cmd)
 	return cmd
 }
@@ -220,6 +222,9 @@ func (f *serveFlags) config(log *slog.Logger) (c server.Config, err error) {
 	if c.WhenFull == limiter.Displace && f.maxKeys < keysToDisplace {
 		log.Warn("--when-full=displace may find no key to displace in so small a table, and then the new one is denied: raise --max-keys",
 			"max_keys", f.maxKeys, "at_least", keysToDisplace)
+	}
+	if c.XDS, err = f.xds.config(); err != nil {
+		return c, err
 	}
 	c.Cluster, err = f.cluster()
 	return c, err

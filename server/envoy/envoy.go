@@ -30,6 +30,8 @@ type Config struct {
 	// Rules returns the configuration of envoyproxy/ratelimit that requests go by whose domain it has; nil if there is none. nil: there
 	// never is one.
 	Rules func() *Ruleset
+	// NoRules returns why Rules returns nil though it should not: calls of the rate limit service then fail. nil: they go by keys.
+	NoRules func() string
 	// Uncounted counts descriptors without an API key, of domains that no Ruleset has. nil: they are not counted.
 	Uncounted *metrics.Domain
 	// Invalid is called when Envoy's configuration makes a call invalid. Envoy may then let requests pass without a limit, so

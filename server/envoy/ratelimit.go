@@ -9,6 +9,7 @@ import (
 	"google.golang.org/genproto/googleapis/rpc/errdetails"
 	"google.golang.org/grpc/status"
 
+	"github.com/overten/sluice/internal/rpcerror"
 	"github.com/overten/sluice/limiter/contract"
 	envoyv1 "github.com/overten/sluice/proto/sluice/envoy/v1"
 	"github.com/overten/sluice/server/decide"
@@ -61,7 +62,10 @@ func (s *rateLimit) shouldRateLimit(ctx context.Context, c *rateLimitCall) (*env
 		return nil, s.reportInvalid(ctx, c.request.tooLarge)
 	}
 	req := &c.request.RateLimitRequest
-	if set := s.ruleset(); set != nil && len(req.GetDescriptors()) > 0 && set.config.Has(text(req.GetDomain())) {
+	switch set := s.ruleset(); {
+	case set == nil && s.NoRules != nil:
+		return nil, rpcerror.Unavailable(s.NoRules())
+	case set != nil && len(req.GetDescriptors()) > 0 && set.config.Has(text(req.GetDomain())):
 		return s.byRules(ctx, set, req)
 	}
 	return s.byKeys(ctx, c, req)

@@ -80,6 +80,18 @@ func NewRuleset(c *rules.Config, of policy.Envoy, counts *metrics.Metrics, log *
 	return s, nil
 }
 
+// DropOtherCounts removes the counters of all rules and domains that s lacks.
+func (s *Ruleset) DropOtherCounts(counts *metrics.Metrics) {
+	used := make(map[*metrics.Rule]bool, len(s.rules))
+	for _, r := range s.rules {
+		used[r.counts.Rule] = true
+	}
+	for _, c := range s.overrides {
+		used[c.Rule] = true
+	}
+	counts.KeepRules(used, s.config.Has)
+}
+
 // overrideLabel is what metrics call all limits that requests bring.
 const overrideLabel = "(request)"
 

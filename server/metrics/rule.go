@@ -84,7 +84,7 @@ type Domain [uncountedReasons]atomic.Uint64
 // Add counts so many descriptors.
 func (d *Domain) Add(why Uncounted, descriptors int) { d[why].Add(uint64(descriptors)) }
 
-// envoyCounts are the counters of Envoy's rate limit service. None is ever removed: if the files drop a rule and have it again
+// envoyCounts are the counters of Envoy's rate limit service. Only KeepRules removes any: if files drop a rule and have it again
 // later, its counts continue.
 type envoyCounts struct {
 	mu      sync.Mutex // guards both maps
@@ -120,6 +120,15 @@ func (m *Metrics) Domain(name string) *Domain {
 		m.envoy.domains[name] = d
 	}
 	return d
+}
+
+// KeepRules removes the counters of all other rules, and of the domains for which hasDomain returns false. Without it they would pile up
+// where routes come and go.
+func (m *Metrics) KeepRules(rules map[*Rule]bool, hasDomain func(name string) bool) {
+	m.envoy.mu.Lock()
+	defer m.envoy.mu.Unlock()
+	maps.DeleteFunc(m.envoy.rules, func(_ [2]string, r *Rule) bool { return !rules[r] })
+	maps.DeleteFunc(m.envoy.domains, func(name string, _ *Domain) bool { return name != "" && !hasDomain(name) })
 }
 
 var (

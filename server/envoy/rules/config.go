@@ -72,15 +72,22 @@ func (c *Config) FingerprintWith(policy string) string {
 	return hex.EncodeToString(sum[:8])
 }
 
-// computeFingerprint sets the fingerprint. All rules must be there.
-func (c *Config) computeFingerprint() {
+// computeFingerprint sets the fingerprint, of more and the rules. All rules must be there.
+func (c *Config) computeFingerprint(more ...string) {
 	hash := sha256.New()
+	for _, text := range more {
+		fmt.Fprintf(hash, "%q\n", text)
+	}
 	for _, r := range c.rules {
-		fmt.Fprintf(hash, "%q %q %d %d %t %q %q %t %t %t %q\n",
-			r.Domain, r.Path, r.Limit, r.Unit, r.Unlimited, r.Name, r.Replaces, r.Shadow, r.Quota, r.detailed, fmt.Sprint(r.Metadata))
+		fmt.Fprintf(hash, "%q %q %s\n", r.Domain, r.Path, r.meaning())
 		for _, l := range r.levels {
 			fmt.Fprintf(hash, " %q %t %t\n", l.name, l.shared, l.valueToMetric)
 		}
 	}
 	c.fingerprint = hex.EncodeToString(hash.Sum(nil)[:8])
+}
+
+// meaning returns all that a rule says, but not where.
+func (r *Rule) meaning() string {
+	return fmt.Sprintf("%d %d %t %q %q %t %t %t %q", r.Limit, r.Unit, r.Unlimited, r.Name, r.Replaces, r.Shadow, r.Quota, r.detailed, fmt.Sprint(r.Metadata))
 }

@@ -13,14 +13,12 @@ import (
 
 // A descriptor has the values of the fields of one mapping. A field that is absent, or has no value, is zero.
 type descriptor struct {
-	line                  int // of domain
-	domain, key, value    string
-	descriptors           *yaml.Node // a list
-	limit                 *yaml.Node // a mapping
-	shadow, quota         bool
-	detailed              bool
+	line               int // of domain
+	domain, key, value string
+	descriptors        *yaml.Node // a list
+	limit              *yaml.Node // a mapping
+	options
 	valueToMetric, shared bool
-	metadata              map[string]any
 	unit, name            string
 	unitLine              int
 	limitOf, multiplier   uint32

@@ -10,7 +10,8 @@
 //	        rate_limit: {unit: minute, requests_per_unit: 60}
 //
 // [Load] reads one such file, or all of a folder, and returns an immutable [Config], and an [Error] with all mistakes and their
-// lines. A mistake costs only its rule. It accepts what the original accepts, and unit_multiplier.
+// lines. A mistake costs only its rule. It accepts what the original accepts, and unit_multiplier. [FromXDS] does the same
+// for the resources of an xDS server.
 //
 // # Words
 //

@@ -35,7 +35,7 @@ func (c *Config) keepMissing(old *Config, files map[string]bool) {
 		}
 		for _, l := range rule.levels {
 			if at.children[l.name] == nil {
-				at.add(&level{name: l.name})
+				at.add(&level{name: l.name, wildcard: l.wildcard})
 			}
 			at = at.children[l.name]
 		}

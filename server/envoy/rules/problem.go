@@ -10,7 +10,7 @@ const maxProblems = 20
 
 // A Problem is one thing that is wrong in a file.
 type Problem struct {
-	File string
+	File string // by xDS: the domain, and the descriptors down to the wrong one
 	Line int    // from 1; 0 if it concerns the whole file
 	Text string // what is wrong, and what to do; it has nothing that looks like an API key
 }

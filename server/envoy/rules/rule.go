@@ -33,8 +33,9 @@ type Rule struct {
 type level struct {
 	name          string // the key, or key_value
 	hasValue      bool
+	wildcard      bool              // each * in name stands for any text
 	children      map[string]*level // by name
-	wildcards     []*level          // those of children with a * in their names, in the order of the files
+	wildcards     []*level          // those of children, in the order in which they are tried
 	rule          *Rule             // nil: none
 	shared        bool              // all values that the wildcard matches share one count
 	valueToMetric bool
@@ -151,7 +152,7 @@ func (r *Rule) LabelVaries() bool {
 
 // hides reports whether metrics tell values apart at l that are not written in the files. detailed is the rule's.
 func (l *level) hides(detailed bool) bool {
-	return (detailed || l.valueToMetric) && !l.shared && (!l.hasValue || strings.Contains(l.name, "*"))
+	return (detailed || l.valueToMetric) && !l.shared && (!l.hasValue || l.wildcard)
 }
 
 // Tier returns the tier that decides for a limit, which must not be 0. A limit above limiter.MaxLimit counts as that. The

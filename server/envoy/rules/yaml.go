@@ -20,7 +20,8 @@ const (
 
 // A reader reads files, and collects what is wrong in them.
 type reader struct {
-	file     string // the one that is read
+	file     string        // the one that is read
+	where    func() string // returns what stands for file in problems; nil: file
 	wrong    Error
 	warnings []Problem
 	values   int // read so far
@@ -34,14 +35,21 @@ type reader struct {
 func (r *reader) report(line int, text string) {
 	r.mistakes++
 	if r.values <= maxValues+1 { // what follows from too many values is no further problem
-		r.wrong.add(Problem{r.file, line, text})
+		r.wrong.add(r.problem(line, text))
 	}
 }
 
 func (r *reader) warn(line int, text string) {
 	if len(r.warnings) < maxProblems {
-		r.warnings = append(r.warnings, Problem{r.file, line, text})
+		r.warnings = append(r.warnings, r.problem(line, text))
 	}
+}
+
+func (r *reader) problem(line int, text string) Problem {
+	if r.where != nil {
+		return Problem{r.where(), line, text}
+	}
+	return Problem{r.file, line, text}
 }
 
 // document returns the top value of a file, or nil after it has reported why there is none.

@@ -1,0 +1,40 @@
+package main
+
+import (
+	"errors"
+
+	"github.com/spf13/pflag"
+
+	"github.com/overten/sluice/server"
+	"github.com/overten/sluice/server/secure"
+)
+
+// xdsFlags say from which xDS server a node gets its rules for Envoy.
+type xdsFlags struct {
+	server, nodeID string
+	wait           bool
+	tls            secure.Dialer
+}
+
+// add defines the flags on to.
+func (f *xdsFlags) add(to *pflag.FlagSet) {
+	to.StringVar(&f.server, "xds-server", "", "`address` of an xDS server, such as Envoy Gateway, that has the rules for Envoy's rate limit service, in place of --envoy-config")
+	to.StringVar(&f.nodeID, "xds-node-id", server.DefaultXDSNodeID, "node `id` for which the xDS server has the rules")
+	to.BoolVar(&f.wait, "xds-wait", true, "be not ready until there are rules by xDS; false: wait only for the first attempt, 3 s at most")
+	to.BoolVar(&f.tls.Encrypted, "xds-tls", false, "speak TLS to the xDS server, and trust whom the system trusts")
+	to.StringVar(&f.tls.CA, "xds-tls-ca", "", "`file` in PEM with the authorities that sign the xDS server's certificate: speak TLS")
+	to.StringVar(&f.tls.Cert, "xds-tls-cert", "", "`file` in PEM with the certificate to show the xDS server")
+	to.StringVar(&f.tls.Key, "xds-tls-key", "", "`file` in PEM with its key")
+	to.StringVar(&f.tls.Name, "xds-tls-name", "", "`name` in the xDS server's certificate (default the host of --xds-server)")
+}
+
+// config returns the node's settings for xDS, nil without --xds-server.
+func (f *xdsFlags) config() (*server.XDS, error) {
+	switch {
+	case f.server == "" && (f.tls != secure.Dialer{} || f.nodeID != server.DefaultXDSNodeID):
+		return nil, errors.New("--xds-server: is missing: the other flags for xDS have no effect without it")
+	case f.server == "":
+		return nil, nil
+	}
+	return &server.XDS{Server: f.server, NodeID: f.nodeID, TLS: f.tls, NoWait: !f.wait}, checkCredentials("xds-", f.tls.CA, f.tls.Cert, f.tls.Key)
+}

@@ -1,0 +1,71 @@
+package xds
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	discoveryv3 "github.com/envoyproxy/go-control-plane/envoy/service/discovery/v3"
+	rlsv3 "github.com/envoyproxy/go-control-plane/ratelimit/config/ratelimit/v3"
+	"google.golang.org/grpc"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/overten/sluice/server/envoy/rules"
+)
+
+const typeURL = "type.googleapis.com/ratelimit.config.ratelimit.v3.RateLimitConfig"
+
+// A Response has all rules of the server.
+type Response struct {
+	message *discoveryv3.DiscoveryResponse
+}
+
+// Version returns the server's name for the rules. It may be empty, and another process of the server may use it for others.
+func (r *Response) Version() string { return r.message.GetVersionInfo() }
+
+// Rules returns what [rules.FromXDS] does. The Config is also nil if the response has anything but rules.
+func (r *Response) Rules(old *rules.Config) (*rules.Config, error) {
+	if got := r.message.GetTypeUrl(); got != typeURL {
+		return nil, fmt.Errorf("it has the type %.200q, not %s", got, typeURL)
+	}
+	all := make([]*rlsv3.RateLimitConfig, len(r.message.GetResources()))
+	for i, resource := range r.message.GetResources() {
+		all[i] = new(rlsv3.RateLimitConfig)
+		if got := resource.GetTypeUrl(); got != typeURL {
+			return nil, fmt.Errorf("a resource has the type %.200q, not %s", got, typeURL)
+		}
+		if proto.Unmarshal(resource.GetValue(), all[i]) != nil {
+			return nil, errors.New("a resource is no valid RateLimitConfig")
+		}
+	}
+	return rules.FromXDS(old, all)
+}
+
+// Encode returns the response as the server has sent it.
+func (r *Response) Encode() ([]byte, error) { return proto.Marshal(r.message) }
+
+// Decode returns the Response that Encode has made data of.
+func Decode(data []byte) (*Response, error) {
+	r := &Response{new(discoveryv3.DiscoveryResponse)}
+	return r, proto.Unmarshal(data, r.message)
+}
+
+// record is an interceptor that sets r to each response of a stream. The library's client returns only the resources. But operators need the
+// version, and without the type an empty response about something else would remove all rules.
+func (r *Response) record(ctx context.Context, d *grpc.StreamDesc, conn *grpc.ClientConn, method string, open grpc.Streamer, options ...grpc.CallOption) (grpc.ClientStream, error) {
+	stream, err := open(ctx, d, conn, method, options...)
+	if err != nil {
+		return nil, err
+	}
+	return recorder{stream, r}, nil
+}
+
+type recorder struct {
+	grpc.ClientStream
+	last *Response
+}
+
+func (s recorder) RecvMsg(m any) error {
+	s.last.message, _ = m.(*discoveryv3.DiscoveryResponse)
+	return s.ClientStream.RecvMsg(m)
+}

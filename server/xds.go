@@ -1,0 +1,135 @@
+package server
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/overten/sluice/internal/address"
+	"github.com/overten/sluice/server/envoy/rules"
+	"github.com/overten/sluice/server/envoy/xds"
+	"github.com/overten/sluice/server/secure"
+	"github.com/overten/sluice/server/secure/securerpc"
+)
+
+// DefaultXDSNodeID is the node id for which Envoy Gateway serves the rules.
+const DefaultXDSNodeID = "envoy-ratelimit"
+
+// XDS says from which server a node gets the rules for Envoy's rate limit service. Calls of that service fail until it has any.
+type XDS struct {
+	Server string        // required: host:port
+	NodeID string        // "": DefaultXDSNodeID
+	TLS    secure.Dialer // its TokenFile is ignored
+	// NoWait lets the node become ready without rules, once its first attempt to get them has failed or has taken 3 s.
+	NoWait bool
+}
+
+const (
+	// firstAttempt is how long a new node waits for the xDS server alone.
+	firstAttempt = 3 * time.Second
+	countsAlone  = "it gets its rules by xDS and has no --join (SLUICE_JOIN), so it counts alone: with several replicas, each lets the whole limit pass"
+)
+
+// initXDS prepares the node for the rules of c.XDS.
+func (n *Node) initXDS(c *Config) error {
+	switch _, _, err := address.Dial(c.XDS.Server, "18001"); {
+	case err != nil:
+		return fmt.Errorf("--xds-server: %w", err)
+	case c.EnvoyConfig != "":
+		return errors.New("--xds-server and --envoy-config exclude each other: leave one out")
+	case !c.EnvoyRateLimit:
+		return errors.New("--xds-server: it needs Envoy's rate limit service, which --envoy-ratelimit has turned off")
+	}
+	options, err := securerpc.ClientOptions(c.XDS.TLS, c.Log)
+	if err != nil {
+		return fmt.Errorf("TLS for --xds-server: %w", err)
+	}
+	n.xds = newXDSRules(c.XDS, c.Log, n.wallTime)
+	n.xds.client = xds.Client{
+		Server: c.XDS.Server, NodeID: cmp.Or(c.XDS.NodeID, DefaultXDSNodeID), Options: options,
+		Connected: n.xds.connected, Lost: n.xds.lost, Take: func(r *xds.Response) error { return n.takeRules(r, "") },
+	}
+	if n.xds.unjoined = c.Cluster == nil || len(c.Cluster.Join) == 0; n.xds.unjoined {
+		n.log.Warn("this node may let too much pass", "cause", countsAlone)
+	}
+	n.envoy = new(envoyConfig)
+	n.envoy.config, err = rules.FromXDS(nil, nil)
+	return err
+}
+
+// followXDS starts the goroutines that get the rules, until ctx ends.
+func (n *Node) followXDS(ctx context.Context) {
+	n.workers.Go(func() { n.xds.client.Run(ctx) })
+	n.workers.Go(func() {
+		select {
+		case <-ctx.Done():
+			return
+		case <-n.xds.attempted.Done():
+		case <-time.After(firstAttempt):
+		}
+		n.doWithoutServer(ctx)
+	})
+}
+
+// doWithoutServer is for a node whose first attempt at the xDS server is over.
+func (n *Node) doWithoutServer(context.Context) {
+	if n.xds.noWait {
+		n.xds.ready.set()
+	}
+}
+
+// takeRules applies the rules of a response, unless they mean what the present ones do. member is the one that has passed the response
+// on; "": it is from the server. The error says why the node has refused all of it.
+func (n *Node) takeRules(r *xds.Response, member string) error {
+	n.policyMu.Lock()
+	defer n.policyMu.Unlock()
+	before, first := n.envoy.config, n.rulesForEnvoy() == nil
+	if member != "" && !first {
+		return nil // the server was faster
+	}
+	c, err := r.Rules(before)
+	if c == nil {
+		n.xds.refused(err)
+		return err
+	}
+	if first || c.Fingerprint() != before.Fingerprint() {
+		if err := n.activateLocked(c); err != nil {
+			n.xds.refused(err)
+			return err
+		}
+		n.rulesForEnvoy().DropOtherCounts(n.metrics)
+		n.log.Info("rules for Envoy", "from", cmp.Or(member, n.xds.client.Server), "version", r.Version(), "fingerprint", c.Fingerprint(),
+			"domains", len(c.Domains()), "rules", len(c.Rules()))
+		for _, w := range c.Warnings() {
+			if !slices.Contains(before.Warnings(), w) {
+				n.log.Warn("a rule of the xDS server may say what is not meant", "warning", w.String())
+			}
+		}
+	}
+	n.xds.took(r, member, c.Fingerprint(), err)
+	return nil
+}
+
+// awaitedRules returns why the node is not ready for want of rules, "" if it waits for none.
+func (n *Node) awaitedRules() string {
+	if n.xds == nil || n.xds.ready.Err() != nil {
+		return ""
+	}
+	return n.xds.whyNoRules()
+}
+
+// awaitRules blocks until the node waits for no rules, and reports whether that was before ctx ended.
+func (n *Node) awaitRules(ctx context.Context) bool {
+	if n.xds == nil {
+		return true
+	}
+	select {
+	case <-n.xds.ready.Done():
+		return true
+	case <-ctx.Done():
+		return false
+	}
+}

@@ -1,0 +1,153 @@
+package server
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/overten/sluice/server/envoy/rules"
+	"github.com/overten/sluice/server/envoy/xds"
+)
+
+// xdsRules has what a node knows of its xDS server and of the rules from it, and logs what changes.
+type xdsRules struct {
+	client    xds.Client
+	noWait    bool
+	unjoined  bool // the node has no --join
+	log       *slog.Logger
+	now       func() time.Time
+	attempted event // the first attempt has brought a response, or has failed
+	ready     event // the node has rules, or waits for them no longer
+
+	mu          sync.Mutex // guards what follows
+	isConnected bool
+	since       time.Time     // when isConnected changed, or the node started
+	outdated    time.Time     // since when the server may have other rules; zero: they are current
+	cause       string        // why the last stream ended
+	lossLogged  time.Time     // when cause was logged; zero: the server has answered since
+	refusal     string        // why the server's last response was refused; "": it was not
+	response    *xds.Response // that has the rules in use; nil: there are none
+	member      string        // that has passed it on; "": it is from the server
+	fingerprint string
+	mistakes    string // of its wrong rules
+	wrong       int    // how many there are
+}
+
+// An event happens once, and is Done from then on.
+type event struct {
+	context.Context
+	set context.CancelFunc
+}
+
+func newEvent() (e event) {
+	e.Context, e.set = context.WithCancel(context.Background())
+	return e
+}
+
+func newXDSRules(c *XDS, log *slog.Logger, now func() time.Time) *xdsRules {
+	return &xdsRules{noWait: c.NoWait, log: log, now: now, attempted: newEvent(), ready: newEvent(), since: now(), outdated: now(), cause: "it is connecting"}
+}
+
+func (x *xdsRules) connected() {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	x.isConnected, x.since = true, x.now()
+}
+
+// lost notes that there is no stream, and logs that once a minute.
+func (x *xdsRules) lost(cause string) {
+	defer x.attempted.set()
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	now := x.now()
+	if x.isConnected {
+		x.isConnected, x.since = false, now
+	}
+	x.outdated, x.cause = cmp.Or(x.outdated, now), oneLine(cause)
+	if now.Sub(x.lossLogged) >= time.Minute {
+		x.lossLogged = now
+		x.log.Warn("no connection to the xDS server: the node keeps the rules that it has, and tries again", "server", x.client.Server, "cause", x.cause)
+	}
+}
+
+// refused notes that the node has refused a whole response.
+func (x *xdsRules) refused(err error) {
+	defer x.attempted.set()
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	why := oneLine(err.Error())
+	if why != x.refusal {
+		x.log.Error("the response of the xDS server is refused: the old rules stay", "error", why)
+	}
+	x.outdated, x.refusal = cmp.Or(x.outdated, x.now()), why
+}
+
+// took notes that the node goes by the rules of r. err has the wrong ones, if there are any.
+func (x *xdsRules) took(r *xds.Response, member, fingerprint string, err error) {
+	defer x.attempted.set()
+	defer x.ready.set()
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	if member == "" {
+		if !x.lossLogged.IsZero() || x.refusal != "" {
+			x.log.Info("the rules are those of the xDS server again", "server", x.client.Server)
+		}
+		x.outdated, x.lossLogged, x.refusal = time.Time{}, time.Time{}, ""
+	}
+	before := x.mistakes
+	x.response, x.member, x.fingerprint, x.mistakes, x.wrong = r, member, fingerprint, "", 0
+	if wrong := (*rules.Error)(nil); errors.As(err, &wrong) {
+		x.mistakes, x.wrong = err.Error(), len(wrong.Problems)+wrong.Omitted
+		if x.mistakes != before {
+			x.log.Error("rules of the xDS server are wrong: each stays as it was or is left out, and all others count", "error", x.mistakes)
+		}
+	}
+}
+
+// whyOutdatedLocked returns a clause that says why the node may lack the server's rules.
+func (x *xdsRules) whyOutdatedLocked() string {
+	switch {
+	case !x.isConnected:
+		return fmt.Sprintf("there is no connection to the xDS server %s: %s", x.client.Server, x.cause)
+	case x.refusal != "":
+		return fmt.Sprintf("the response of the xDS server %s is refused: %s", x.client.Server, x.refusal)
+	}
+	return fmt.Sprintf("the xDS server %s has sent nothing for the node id %s: it has no Gateway yet, or expects another --xds-node-id", x.client.Server, x.client.NodeID)
+}
+
+// whyNoRules returns a sentence for a node without rules.
+func (x *xdsRules) whyNoRules() string {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	return "it has no rules for Envoy yet, as " + x.whyOutdatedLocked()
+}
+
+// problems returns what is wrong with the rules, for operators.
+func (x *xdsRules) problems() (all []string) {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	switch {
+	case x.response == nil:
+		all = append(all, "it has no rules for Envoy, whose calls fail, as "+x.whyOutdatedLocked())
+	case !x.outdated.IsZero():
+		all = append(all, "its rules for Envoy may be old, as "+x.whyOutdatedLocked())
+	}
+	if x.wrong > 0 {
+		all = append(all, "rules of the xDS server are wrong, and stay as they were or are left out: "+x.firstMistakesLocked())
+	}
+	return all
+}
+
+// firstMistakesLocked returns the first of the wrong rules, on one line.
+func (x *xdsRules) firstMistakesLocked() string {
+	lines := strings.Split(x.mistakes, "\n")
+	if len(lines) > maxCauses {
+		lines = append(lines[:maxCauses], "the log has more")
+	}
+	return oneLine(strings.Join(lines, "; "))
+}
