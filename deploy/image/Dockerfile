@@ -19,10 +19,13 @@ ARG TARGETARCH
 RUN : "${VERSION:?give --build-arg VERSION}" "${COMMIT:?give --build-arg COMMIT}" "${DATE:?give --build-arg DATE}" && \
     GOOS=$TARGETOS GOARCH=$TARGETARCH deploy/image/build /sluice
 RUN cd deploy/image && go run ./authorities > /ca-certificates.crt
+# Envoy Gateway runs /bin/ratelimit, and kubectl exec looks for sluice in PATH. COPY keeps the links in a folder.
+RUN mkdir /links && ln -s ../sluice /links/ratelimit && ln -s ../sluice /links/sluice
 
 FROM scratch
 COPY --from=build /ca-certificates.crt /etc/ssl/certs/ca-certificates.crt
 COPY --from=build /sluice /sluice
+COPY --from=build /links/ /bin/
 # By number, so that Kubernetes can tell that it is not root.
 USER 65532:65532
 EXPOSE 7070 7071 7080 7090 7946 7946/udp

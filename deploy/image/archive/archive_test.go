@@ -6,7 +6,9 @@ import (
 	"errors"
 	"io"
 	"os"
+	"path"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -170,9 +172,25 @@ func TestTheImageIsThatOfTheDockerfile(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		files["/"+h.Name] = file{h.FileInfo().Mode().String(), h.Uid, h.Gid}
+		files["/"+h.Name] = file{h.FileInfo().Mode().String(), h.Uid, h.Gid, h.Linkname}
 	}
 	if diff := cmp.Diff(want.files, files); diff != "" {
 		t.Errorf("files, Dockerfile - and make image +:\n%s", diff)
+	}
+}
+
+// Envoy Gateway runs /bin/ratelimit, operators run sluice in a pod, and docker run starts a node.
+func TestEachWayToStartLeadsToTheOneProgram(t *testing.T) {
+	image := readDockerfile(t)
+	for _, name := range []string{"/bin/ratelimit", "/bin/sluice"} {
+		if got := path.Join("/bin", image.files[name].Link); got != "/sluice" {
+			t.Errorf("%s leads to %s, want a link to /sluice", name, got)
+		}
+	}
+	if env := config().Env; !slices.Contains(strings.Split(env[0], ":"), "/bin") {
+		t.Errorf("%v lacks /bin", env)
+	}
+	if got := slices.Concat(image.config.Entrypoint, image.config.Cmd); !slices.Equal(got, []string{"/sluice", "serve"}) {
+		t.Errorf("the image starts %v", got)
 	}
 }

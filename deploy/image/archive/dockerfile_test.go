@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"os"
 	"path"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -14,12 +15,14 @@ import (
 type file struct {
 	Mode     string
 	UID, GID int
+	Link     string // what a symbolic link points to
 }
 
 // built is what Docker makes of a Dockerfile.
 type built struct {
 	config v1.Config
 	files  map[string]file
+	links  [][]string // of the build's stage: the command, the target and the path
 }
 
 // readDockerfile reads the last stage of the Dockerfile. It knows the instructions that are there, and fails for others.
@@ -29,7 +32,7 @@ func readDockerfile(t *testing.T) built {
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, stage, ok := strings.Cut(string(text), "\nFROM scratch\n")
+	build, stage, ok := strings.Cut(string(text), "\nFROM scratch\n")
 	if !ok {
 		t.Fatal("the last stage of the Dockerfile is not FROM scratch")
 	}
@@ -37,6 +40,7 @@ func readDockerfile(t *testing.T) built {
 	b := built{files: map[string]file{}, config: v1.Config{
 		Env: []string{"PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"}, WorkingDir: "/",
 	}}
+	b.links = regexp.MustCompile(`ln -s (\S+) (\S+)`).FindAllStringSubmatch(build, -1)
 	for line := range strings.Lines(stage) {
 		line = strings.TrimSpace(line)
 		if line == "" || strings.HasPrefix(line, "#") {
@@ -52,6 +56,8 @@ func (b *built) read(t *testing.T, instruction, rest string) {
 	t.Helper()
 	words := strings.Fields(rest)
 	switch {
+	case instruction == "COPY" && len(words) == 3 && words[0] == "--from=build" && strings.HasSuffix(words[1], "/"):
+		b.copyLinks(words[1], words[2])
 	case instruction == "COPY" && len(words) == 3 && words[0] == "--from=build":
 		b.copy(words[1], words[2])
 	case instruction == "USER":
@@ -80,5 +86,15 @@ func (b *built) copy(from, to string) {
 	b.files[to] = file{Mode: mode}
 	for dir := path.Dir(to); dir != "/"; dir = path.Dir(dir) {
 		b.files[dir] = file{Mode: "drwxr-xr-x"}
+	}
+}
+
+// copyLinks notes a folder of the build's stage, which has only links.
+func (b *built) copyLinks(from, to string) {
+	b.files[path.Clean(to)] = file{Mode: "drwxr-xr-x"}
+	for _, link := range b.links {
+		if name, ok := strings.CutPrefix(link[2], from); ok {
+			b.files[path.Join(to, name)] = file{Mode: "Lrwxrwxrwx", Link: link[1]}
+		}
 	}
 }

@@ -63,6 +63,7 @@ func packFiles(modified time.Time, binary, authorities []byte) ([]byte, error) {
 		mode int64
 		data []byte
 	}{
+		{"bin/", 0o755, nil},
 		{"etc/", 0o755, nil},
 		{"etc/ssl/", 0o755, nil},
 		{"etc/ssl/certs/", 0o755, nil},
@@ -77,6 +78,12 @@ func packFiles(modified time.Time, binary, authorities []byte) ([]byte, error) {
 			return nil, err
 		}
 		if _, err := w.Write(f.data); err != nil {
+			return nil, err
+		}
+	}
+	// Envoy Gateway runs /bin/ratelimit, and kubectl exec looks for sluice in PATH.
+	for _, name := range []string{"bin/ratelimit", "bin/sluice"} {
+		if err := w.WriteHeader(&tar.Header{Typeflag: tar.TypeSymlink, Name: name, Linkname: "../sluice", Mode: 0o777, ModTime: modified}); err != nil {
 			return nil, err
 		}
 	}
