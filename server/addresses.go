@@ -18,6 +18,12 @@ func (c *Config) checkAddresses() error {
 	if c.HTTP != "" {
 		errs = append(errs, forField("HTTP", address.Listen(c.HTTP, "7080")))
 	}
+	if c.Healthcheck != "" {
+		errs = append(errs, forField("Healthcheck", address.Listen(c.Healthcheck, "8080")))
+	}
+	if c.Metrics != "" {
+		errs = append(errs, forField("Metrics", address.Listen(c.Metrics, "9090")))
+	}
 	if c.Cluster == nil {
 		return errors.Join(errs...)
 	}

@@ -2,3 +2,6 @@ package server
 
 // SetPartitions has a node of a cluster divide the keys into n partitions.
 func SetPartitions(c *Config, n int) { c.partitions = n }
+
+// SetDraining puts a node into the phase with which Shutdown begins, and leaves its ports open.
+func SetDraining(n *Node) { n.phase.Store(draining) }

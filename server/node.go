@@ -63,6 +63,11 @@ type Config struct {
 	Admin string // address for operators, host:port; "" or without Cluster: none
 	Ports Ports  // encryption, authentication and limits of all ports
 
+	// Healthcheck is the address, host:port, of a port in plain text that only has /healthcheck. That page fails until the node is ready for
+	// the first time, and again from Shutdown on. So one probe can serve for startup, readiness and liveness. "": there is no such port.
+	Healthcheck string
+	Metrics     string // address, host:port, of a port in plain text that only has /metrics; "": none
+
 	partitions int // of a cluster in tests; 0: Partitions
 }
 
@@ -80,6 +85,7 @@ type Node struct {
 	http     *httpauth.Server // nil: there is none
 	httpLis  net.Listener     // of http; nil: there is none
 	guards   guards
+	probes   probePorts
 	tracer   *trace.Tracer // nil: calls are not traced
 
 	phase   atomic.Int32       // joining, ready or draining
@@ -110,7 +116,7 @@ func Start(c Config) (_ *Node, err error) {
 	if err != nil {
 		return nil, err
 	}
-	n := &Node{log: c.Log, clock: c.Clock, failed: make(chan error, 4), metrics: metrics.New()}
+	n := &Node{log: c.Log, clock: c.Clock, failed: make(chan error, 6), metrics: metrics.New()}
 	n.topKeys, n.requests = topkeys.New(n.wallTime()), topkeys.NewSparse(n.wallTime())
 	if err := n.initPolicy(&c); err != nil {
 		return nil, err
@@ -136,6 +142,9 @@ func Start(c Config) (_ *Node, err error) {
 		if n.httpLis, err = n.listen(c.HTTP, n.guards.http); err != nil {
 			return nil, err
 		}
+	}
+	if err := n.listenForProbes(&c); err != nil {
+		return nil, err
 	}
 	if c.Cluster == nil {
 		if err := n.beginAlone(&c); err != nil {
@@ -284,6 +293,7 @@ func (n *Node) serve(c *Config, secrets limiter.Secrets) {
 		n.workers.Go(func() { n.awaitReady(ctx, c) })
 		n.workers.Go(func() { n.reportSuperseded(ctx) })
 	}
+	n.serveProbes(ctx, c)
 	if n.adminLis != nil {
 		n.serveAdmin(ctx, c, hasher)
 	}
@@ -354,7 +364,7 @@ func advertised(at net.Addr, host string) string {
 
 // cleanUp releases what a failed Start has opened.
 func (n *Node) cleanUp() {
-	for _, lis := range []net.Listener{n.grpcLis, n.httpLis, n.adminLis} {
+	for _, lis := range []net.Listener{n.grpcLis, n.httpLis, n.adminLis, n.probes.healthcheck, n.probes.metrics} {
 		if lis != nil {
 			_ = lis.Close()
 		}

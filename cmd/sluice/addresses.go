@@ -21,6 +21,12 @@ func (f *serveFlags) checkAddresses() error {
 	if f.admin != "" {
 		errs = append(errs, checkListen("admin", f.admin, "7090"))
 	}
+	if f.healthcheck != "" {
+		errs = append(errs, checkListen("healthcheck", f.healthcheck, "8080"))
+	}
+	if f.metrics != "" {
+		errs = append(errs, checkListen("metrics", f.metrics, "9090"))
+	}
 	if f.advertise != "" {
 		errs = append(errs, forFlag("advertise", address.Host(f.advertise)))
 	}

@@ -29,6 +29,7 @@ const shutdownTimeout = 40 * time.Second
 type serveFlags struct {
 	grpc, policyFile, keyFile, whenFull string
 	http, httpTokenFile                 string
+	healthcheck, metrics                string
 	httpFields                          bool
 	envoyRateLimit, envoyAuthz          bool
 	envoyConfig                         string
@@ -147,6 +148,8 @@ func (f *serveFlags) add(to *pflag.FlagSet) {
 	to.StringVar(&f.peer, "peer", "127.0.0.1:7071", "`address` for other nodes")
 	to.StringVar(&f.gossip, "gossip", "127.0.0.1:7946", "`address` for gossip, TCP and UDP")
 	to.StringVar(&f.admin, "admin", "127.0.0.1:7090", "`address` for operators")
+	to.StringVar(&f.healthcheck, "healthcheck", "", "`address` of a port in plain text that only has /healthcheck: 500 until the node is ready for the first time, then 200 until SIGTERM (default none)")
+	to.StringVar(&f.metrics, "metrics", "", "`address` of a port in plain text that only has /metrics, for everybody (default none)")
 	to.StringVar(&f.advertise, "advertise", "", "`IP` or host name by which others reach this node (default that of --gossip)")
 	to.StringSliceVar(&f.join, "join", nil, "gossip `addresses` of other nodes, DNS names too, separated by commas; its own may be among them")
 	to.DurationVar(&f.bootstrapAfter, "bootstrap-after", cluster.DefaultBootstrapAfter, "with --join: start alone if no other node was reached for so long")
@@ -186,6 +189,7 @@ func (f *serveFlags) config(log *slog.Logger) (c server.Config, err error) {
 	c = server.Config{
 		GRPC: f.grpc, HTTP: f.http, HTTPTokenFile: f.httpTokenFile, HTTPFields: f.httpFields, EnvoyRateLimit: f.envoyRateLimit, EnvoyAuthz: f.envoyAuthz,
 		EnvoyConfig: f.envoyConfig, Admin: f.admin, PolicyFile: f.policyFile, MaxKeys: f.maxKeys, Log: log, Ports: f.ports.ports(),
+		Healthcheck: f.healthcheck, Metrics: f.metrics,
 	}
 	if f.maxKeys < 1 || f.maxKeys > limiter.MaxKeys {
 		return c, fmt.Errorf("--max-keys: is %d, must be from 1 to %d", f.maxKeys, limiter.MaxKeys)

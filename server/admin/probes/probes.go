@@ -31,7 +31,12 @@ func Handle(mux *http.ServeMux, metrics http.Handler, notReady func() string) {
 	}
 	mux.HandleFunc("GET "+Live, func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, "ok\n") })
 	mux.Handle("GET "+Ready, readiness(notReady, "ok\n", http.StatusServiceUnavailable))
-	mux.Handle("GET "+Healthcheck, readiness(notReady, "OK", http.StatusInternalServerError))
+	mux.Handle("GET "+Healthcheck, HealthcheckPage(notReady))
+}
+
+// HealthcheckPage returns the page of Healthcheck. unhealthy returns why it fails, "" if it does not.
+func HealthcheckPage(unhealthy func() string) http.Handler {
+	return readiness(unhealthy, "OK", http.StatusInternalServerError)
 }
 
 // readiness returns a page that answers with the text ok if the process is ready, and else with the status failed and the reason.
@@ -56,6 +61,17 @@ func Serve(ctx context.Context, lis net.Listener, guard *secure.Guard, metrics h
 	mux.HandleFunc("/", func(w http.ResponseWriter, _ *http.Request) {
 		http.Error(w, "the pages here are "+Live+", "+Ready+" and /metrics", http.StatusNotFound)
 	})
+	return serve(ctx, lis, guard, mux, log)
+}
+
+// ServePage is Serve for a port that has one page, at path, and shows it to everybody.
+func ServePage(ctx context.Context, lis net.Listener, path string, page http.Handler, log *slog.Logger) error {
+	mux := http.NewServeMux()
+	mux.Handle("GET "+path, page)
+	return serve(ctx, lis, nil, mux, log)
+}
+
+func serve(ctx context.Context, lis net.Listener, guard *secure.Guard, mux *http.ServeMux, log *slog.Logger) error {
 	server := &http.Server{
 		Handler: mux, MaxHeaderBytes: 16 << 10, ReadTimeout: 10 * time.Second, WriteTimeout: time.Minute, IdleTimeout: 5 * time.Minute,
 		ErrorLog: slog.NewLogLogger(log.Handler(), slog.LevelDebug), // these are mistakes of clients
