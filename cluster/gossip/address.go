@@ -6,7 +6,9 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
+	"os"
 	"strconv"
+	"time"
 )
 
 // resolveAddresses sets the address to listen on, and the one that other nodes are given.
@@ -63,6 +65,32 @@ func (s *settled) oneAddress(ctx context.Context, host string) (netip.Addr, erro
 		return netip.Addr{}, fmt.Errorf("%q has no address", host)
 	}
 	return plain(ips[0]), nil
+}
+
+// OwnAddress returns the address of this machine at which other nodes most likely reach it. That is the first one that its host name has, if
+// an interface has it too: in a pod with IPv4 and IPv6 it is of the family that Services have by default.
+func OwnAddress(ctx context.Context) (netip.Addr, error) {
+	addrs, err := net.InterfaceAddrs()
+	if err != nil {
+		return netip.Addr{}, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
+	defer cancel()
+	host, _ := os.Hostname()
+	named, _ := net.DefaultResolver.LookupHost(ctx, host) // it keeps the order of /etc/hosts; without a name the interfaces decide
+	return preferNamed(addrs, named)
+}
+
+// preferNamed returns the first of named that is among addrs and that others can reach, or else what reachable does.
+func preferNamed(addrs []net.Addr, named []string) (netip.Addr, error) {
+	for _, name := range named {
+		for _, a := range addrs {
+			if ip, err := reachable([]net.Addr{a}, true); err == nil && ip.String() == name {
+				return ip, nil
+			}
+		}
+	}
+	return reachable(addrs, true)
 }
 
 // reachable returns the address of this machine that other nodes most likely reach: it prefers private addresses to
