@@ -101,7 +101,7 @@ func (g *Guard) TLS() *tls.Config {
 
 // oldestTLS returns the oldest version that callers may speak.
 func (g *Guard) oldestTLS() uint16 {
-	if g.Public {
+	if g.Public || g.LikeRatelimit {
 		return tls.VersionTLS12
 	}
 	return tls.VersionTLS13
@@ -172,7 +172,8 @@ func (g *Guard) verifyServer(chain []*x509.Certificate) error {
 
 // allows returns ErrForbidden for a certificate that has none of the names which are allowed.
 func (g *Guard) allows(c *x509.Certificate) error {
-	if len(g.Allow) > 0 && !slices.ContainsFunc(g.Allow, func(allowed string) bool { return hasName(c, allowed) }) {
+	has := func(allowed string) bool { return hasName(c, allowed) || g.LikeRatelimit && c.VerifyHostname(allowed) == nil }
+	if len(g.Allow) > 0 && !slices.ContainsFunc(g.Allow, has) {
 		return ErrForbidden
 	}
 	return nil

@@ -18,6 +18,10 @@ type Port struct {
 	Public    bool
 	TokenFile string // tokens, one a line, of which a caller may show one in place of a certificate
 
+	// LikeRatelimit means that the port accepts the callers that envoyproxy/ratelimit does: those with TLS 1.2, which is Envoy's default, and
+	// those whose certificate has a wildcard that covers a name of Allow.
+	LikeRatelimit bool
+
 	// Nodes means that other nodes call. They replace their connections as soon as both ends have new files, so a
 	// connection survives the end of its certificate, and for some minutes the withdrawal of its authority.
 	Nodes bool
