@@ -33,6 +33,9 @@ func (n *Node) envoyServices(c *Config) envoy.Config {
 		Decider: n.decider, RateLimit: c.EnvoyRateLimit, Authz: c.EnvoyAuthz, Fields: c.HTTPFields,
 		Rules: n.rulesForEnvoy, Uncounted: n.metrics.Domain(""), Invalid: n.reportEnvoy,
 	}
+	if r := c.Ratelimit; r != nil {
+		of.RulesOnly, of.Shadow = true, r.Shadow
+	}
 	if n.xds != nil {
 		of.NoRules = n.xds.whyNoRules
 	}
@@ -54,7 +57,7 @@ func (n *Node) initEnvoyConfig(c *Config) error {
 		return errors.New("the configuration of envoyproxy/ratelimit needs Envoy's rate limit service, which is off")
 	}
 	n.envoy = &envoyConfig{path: c.EnvoyConfig, watch: filewatch.New(c.EnvoyConfig)}
-	config, mistakes := n.envoy.load(n.policy)
+	config, mistakes := n.envoy.load(n.ratelimit.envoySettings(n.policy))
 	if config == nil {
 		return mistakes
 	}
@@ -75,9 +78,9 @@ func (n *Node) reportEnvoyMistakes(mistakes error) {
 }
 
 // load reads the files, and returns what rules.Reload does. If one cannot be read, the next Changed of watch returns true, so that the node tries again.
-func (e *envoyConfig) load(p *policy.Policy) (*rules.Config, error) {
+func (e *envoyConfig) load(of policy.Envoy) (*rules.Config, error) {
 	e.watch.BeginRead()
-	e.merged = p.Envoy().MergeDomains
+	e.merged = of.MergeDomains
 	c, err := rules.Reload(e.config, e.path, e.merged)
 	e.readError = ""
 	if wrong := (*rules.Error)(nil); err != nil && !errors.As(err, &wrong) {
@@ -99,7 +102,7 @@ func (n *Node) rulesForEnvoy() *envoy.Ruleset {
 // its rules and logs the error. It does not log the same read error twice in a row, unless always is set.
 func (n *Node) reloadEnvoyConfigLocked(always bool) {
 	logged := n.envoy.readError
-	c, mistakes := n.envoy.load(n.policy)
+	c, mistakes := n.envoy.load(n.ratelimit.envoySettings(n.policy))
 	err := mistakes
 	if c != nil {
 		err = c.CheckCharges(n.policy.Envoy().Charges, n.policyPath())
@@ -133,8 +136,7 @@ func (n *Node) reloadEnvoyConfigLocked(always bool) {
 
 // checkChargesLocked returns an error if a policy, read from the policy file, charges rules that the files lack. Both may change together, so it is
 // enough if these have the rules by now.
-func (e *envoyConfig) checkChargesLocked(p *policy.Policy, path string) error {
-	of := p.Envoy()
+func (e *envoyConfig) checkChargesLocked(of policy.Envoy, path string) error {
 	err := e.config.CheckCharges(of.Charges, path)
 	if err == nil {
 		return nil
@@ -156,7 +158,7 @@ func (n *Node) policyPath() string {
 
 // activateLocked has Envoy's requests go by c, with the current policy's settings for Envoy.
 func (n *Node) activateLocked(c *rules.Config) error {
-	of := n.policy.Envoy()
+	of := n.ratelimit.envoySettings(n.policy)
 	if n.xds != nil && of.Headers == nil {
 		of.Headers = new(policy.EnvoyHeaders) // Envoy Gateway has the proxy add them, and clients would get them twice
 	}
@@ -203,7 +205,7 @@ func (n *Node) fingerprintLocked() string {
 
 // followPolicyLocked applies what a new policy says about Envoy.
 func (e *envoyConfig) followPolicyLocked(n *Node) {
-	of := n.policy.Envoy()
+	of := n.ratelimit.envoySettings(n.policy)
 	if n.hasEnvoyFiles() && (of.MergeDomains != e.merged || e.rulesRefused || e.config.CheckCharges(of.Charges, "") != nil) {
 		n.reloadEnvoyConfigLocked(true)
 	}

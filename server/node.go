@@ -59,6 +59,8 @@ type Config struct {
 	EnvoyConfig string
 	// XDS names a server that has that configuration, in place of EnvoyConfig. nil: there is none.
 	XDS *XDS
+	// Ratelimit has the node take the place of envoyproxy/ratelimit, with EnvoyConfig or XDS. nil: it does not.
+	Ratelimit *Ratelimit
 
 	Admin string // address for operators, host:port; "" or without Cluster: none
 	Ports Ports  // encryption, authentication and limits of all ports
@@ -103,6 +105,9 @@ type Node struct {
 	envoy      *envoyConfig // nil: there is none
 	xds        *xdsRules    // nil: the node gets no rules by xDS
 
+	ratelimit *Ratelimit // of Config
+	unjoined  bool       // it is probably one of several replicas, and joins no other
+
 	// Why the files were refused last. Each is set before metrics reports a refusal, and means nothing while that reports none.
 	policyRefusal, envoyRefusal atomic.Pointer[string]
 }
@@ -117,6 +122,7 @@ func Start(c Config) (_ *Node, err error) {
 		return nil, err
 	}
 	n := &Node{log: c.Log, clock: c.Clock, failed: make(chan error, 6), metrics: metrics.New()}
+	n.initReplica(&c)
 	n.topKeys, n.requests = topkeys.New(n.wallTime()), topkeys.NewSparse(n.wallTime())
 	if err := n.initPolicy(&c); err != nil {
 		return nil, err

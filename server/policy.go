@@ -102,7 +102,7 @@ func (n *Node) checkPolicyFileLocked() {
 // applyReloadLocked applies the result of policyFile.load, and counts and logs what has changed.
 func (n *Node) applyReloadLocked(p *policy.Policy, err error) {
 	if err == nil && n.hasEnvoyFiles() {
-		err = n.envoy.checkChargesLocked(p, n.policyFile.path)
+		err = n.envoy.checkChargesLocked(n.ratelimit.envoySettings(p), n.policyFile.path)
 	}
 	switch {
 	case err != nil:

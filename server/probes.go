@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"net"
-	"sync/atomic"
 
 	"github.com/overten/sluice/internal/address"
 	"github.com/overten/sluice/server/admin/probes"
@@ -14,7 +13,6 @@ import (
 // probePorts are the ports of Config.Healthcheck and Config.Metrics. With them the port for operators can stay closed to other machines.
 type probePorts struct {
 	healthcheck, metrics net.Listener // nil: there is none
-	wasReady             atomic.Bool
 }
 
 // listenForProbes opens the ports that c has an address for. The error names the port's flag.
@@ -55,12 +53,8 @@ func (n *Node) serveProbes(ctx context.Context, c *Config) {
 // unhealthy returns why /healthcheck of Config.Healthcheck fails, "" if it does not. Once it has passed, only a shutdown fails it: a
 // liveness probe would restart a node that has lost sight of the others, and its counts would be lost.
 func (n *Node) unhealthy() string {
-	if n.probes.wasReady.Load() && n.phase.Load() != draining {
-		return ""
+	if n.phase.Load() == ready {
+		return n.awaitedRules()
 	}
-	why := n.notReady()
-	if why == "" {
-		n.probes.wasReady.Store(true)
-	}
-	return why
+	return n.notReady()
 }

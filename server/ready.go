@@ -100,7 +100,7 @@ func (n *Node) problems() (all []string) {
 // notes returns what operators should know about this node though it may be meant.
 func (n *Node) notes() []string {
 	all := n.plainTextNotes()
-	if n.xds != nil && n.xds.unjoined {
+	if n.unjoined {
 		if top, _ := n.cluster.Topology(); len(top.Members) <= 1 { // others may have joined it
 			all = append(all, countsAlone)
 		}

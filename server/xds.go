@@ -27,11 +27,8 @@ type XDS struct {
 	NoWait bool
 }
 
-const (
-	// firstAttempt is how long a new node waits for the xDS server alone.
-	firstAttempt = 3 * time.Second
-	countsAlone  = "it gets its rules by xDS and has no --join (SLUICE_JOIN), so it counts alone: with several replicas, each lets the whole limit pass"
-)
+// firstAttempt is how long a new node waits for the xDS server alone.
+const firstAttempt = 3 * time.Second
 
 // initXDS prepares the node for the rules of c.XDS.
 func (n *Node) initXDS(c *Config) error {
@@ -51,9 +48,6 @@ func (n *Node) initXDS(c *Config) error {
 	n.xds.client = xds.Client{
 		Server: c.XDS.Server, NodeID: cmp.Or(c.XDS.NodeID, DefaultXDSNodeID), Options: options,
 		Connected: n.xds.connected, Lost: n.xds.lost, Take: func(r *xds.Response) error { return n.takeRules(r, "") },
-	}
-	if n.xds.unjoined = c.Cluster == nil || len(c.Cluster.Join) == 0; n.xds.unjoined {
-		n.log.Warn("this node may let too much pass", "cause", countsAlone)
 	}
 	n.envoy = new(envoyConfig)
 	n.envoy.config, err = rules.FromXDS(nil, nil)

@@ -18,7 +18,6 @@ import (
 type xdsRules struct {
 	client    xds.Client
 	noWait    bool
-	unjoined  bool // the node has no --join
 	log       *slog.Logger
 	now       func() time.Time
 	attempted event // the first attempt has brought a response, or has failed

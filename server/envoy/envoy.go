@@ -31,7 +31,9 @@ type Config struct {
 	// never is one.
 	Rules func() *Ruleset
 	// NoRules returns why Rules returns nil though it should not: calls of the rate limit service then fail. nil: they go by keys.
-	NoRules func() string
+	NoRules   func() string
+	RulesOnly bool // requests of domains that Rules lacks pass, and do not go by keys
+	Shadow    bool // all rules are in shadow mode
 	// Uncounted counts descriptors without an API key, of domains that no Ruleset has. nil: they are not counted.
 	Uncounted *metrics.Domain
 	// Invalid is called when Envoy's configuration makes a call invalid. Envoy may then let requests pass without a limit, so

@@ -11,7 +11,7 @@ import (
 func dynamicMetadata(req *envoyv1.RateLimitRequest, all []ruling) *structpb.Struct {
 	merged := new(structpb.Struct)
 	for i := range all {
-		if r := &all[i]; r.activeRule != nil && r.metadata != nil && !r.Unlimited && (!r.over || r.Shadow) {
+		if r := &all[i]; r.activeRule != nil && r.metadata != nil && !r.Unlimited && (!r.over || r.shadow) {
 			merge(merged, r.metadata)
 		}
 	}

@@ -92,6 +92,10 @@ func (s *rateLimit) byKeys(ctx context.Context, c *rateLimitCall, req *envoyv1.R
 	items, positions := make([]decide.Item, 0, 1), make([]int, 0, 1) // positions has the index of each item's descriptor
 	keyless := 0
 	for i := range all {
+		if s.RulesOnly {
+			keyless++
+			continue
+		}
 		item := decide.Item{HasCost: true, Explain: s.Fields, Period: true}
 		switch hasKey, err := readDescriptor(&item, req, i); {
 		case err != nil:

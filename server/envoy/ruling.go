@@ -23,6 +23,7 @@ type ruling struct {
 	hits        limiter.Cost // 0: to look only
 	negative    bool         // hits are to be given back
 	looks       bool         // the descriptor has a hits_addend of 0
+	shadow      bool         // the rule refuses nothing
 	withheld    limiter.Cost // hits that did not count, as another rule refuses the request
 
 	over      bool          // the limit does not let the hits pass, or charges are above it
@@ -56,13 +57,13 @@ func (s *rateLimit) rulingOf(set *Ruleset, req *envoyv1.RateLimitRequest, d *env
 		hits = d.GetHitsAddend().GetValue()
 	}
 	r.hits, r.negative = limiter.Cost(min(hits, uint64(limiter.MaxCost))), d.GetIsNegativeHits()
-	r.looks = hits == 0 && !r.negative
+	r.looks, r.shadow = hits == 0 && !r.negative, r.Shadow || s.Shadow
 	r.key = s.Decider.Hasher.Rule(rules.AppendHistory(nil, domain, found, r.Unit, r.entries))
 	return r, nil
 }
 
 // refuses reports whether the rule alone can refuse a request.
-func (r *ruling) refuses() bool { return !r.Shadow && !r.Quota && !r.charge }
+func (r *ruling) refuses() bool { return !r.shadow && !r.Quota && !r.charge }
 
 // check returns the check to ask for. That of a charge has a limit that lets everything pass.
 func (r *ruling) check() (decide.Item, error) {
@@ -96,7 +97,7 @@ func (r *ruling) count(hide func(string) string) {
 	switch {
 	case r.Unlimited:
 		result = metrics.Unlimited
-	case r.over && r.Shadow:
+	case r.over && r.shadow:
 		result = metrics.ShadowMode
 	case r.over:
 		result = metrics.OverLimit
@@ -119,7 +120,7 @@ func (r *ruling) status() *envoyv1.DescriptorStatus {
 	case r.Unlimited:
 		s.LimitRemaining = math.MaxUint32
 		return s
-	case r.over && !r.Shadow:
+	case r.over && !r.shadow:
 		s.Code = envoyv1.Code_CODE_OVER_LIMIT
 	}
 	s.CurrentLimit = &envoyv1.RateLimit{Name: r.Name, RequestsPerUnit: r.Limit, Unit: envoyUnits[r.Unit.Base()]}

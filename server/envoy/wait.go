@@ -17,7 +17,7 @@ func longestRefusal(all []ruling) *ruling {
 	for i := range all {
 		switch r := &all[i]; {
 		case r.activeRule == nil || r.Unlimited:
-		case !r.over || r.Shadow:
+		case !r.over || r.shadow:
 			quotaLeft = quotaLeft || r.Quota
 		case r.Quota && (quota == nil || r.refusesFor() < quota.refusesFor()):
 			quota = r
