@@ -183,15 +183,15 @@ type listValue struct {
 	hasText bool // the last text for Set was not empty
 }
 
-// readListsAlike replaces the value of each list flag, of all subcommands of root, by a listValue. It must be called
+// readListsAlike replaces the value of each list flag, of root and all its subcommands, by a listValue. It must be called
 // before flags are parsed.
 func readListsAlike(root *cobra.Command) {
+	root.Flags().VisitAll(func(f *pflag.Flag) {
+		if list, ok := f.Value.(pflag.SliceValue); ok && f.Value.Type() == "stringSlice" {
+			f.Value, f.DefValue = &listValue{Value: f.Value, SliceValue: list}, strings.Trim(f.DefValue, "[]")
+		}
+	})
 	for _, cmd := range root.Commands() {
-		cmd.Flags().VisitAll(func(f *pflag.Flag) {
-			if list, ok := f.Value.(pflag.SliceValue); ok && f.Value.Type() == "stringSlice" {
-				f.Value, f.DefValue = &listValue{Value: f.Value, SliceValue: list}, strings.Trim(f.DefValue, "[]")
-			}
-		})
 		readListsAlike(cmd)
 	}
 }

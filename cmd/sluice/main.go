@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"os"
 	"os/signal"
+	"path/filepath"
 	"syscall"
 	"time"
 
@@ -29,11 +30,14 @@ type exitError int
 
 func (e exitError) Error() string { return fmt.Sprintf("exit code %d", int(e)) }
 
-// main runs the command line, and exits with its code after the logs of libraries were written. For `sluice serve` it
-// first lets the process restart itself: see slack.Take.
+// main runs the command line, and exits with its code after the logs of libraries were written. For a node it
+// first lets the process restart itself, which keeps the name by which it was started: see slack.Take.
 func main() {
 	root := newRoot()
-	if cmd, _, err := root.Find(os.Args[1:]); err == nil && cmd.Name() == "serve" {
+	if filepath.Base(os.Args[0]) == ratelimitName {
+		root = newRatelimit()
+	}
+	if cmd, _, err := root.Find(os.Args[1:]); err == nil && (cmd.Name() == "serve" || cmd.Name() == ratelimitName) {
 		_ = slack.Take() // restarts this program with coarser timers; after an error the node only takes more CPU time
 	}
 	finish := bufferLibraryLogs()
@@ -75,7 +79,7 @@ func run(ctx context.Context, root *cobra.Command, args []string) int {
 	case errors.As(err, &code):
 		return int(code)
 	}
-	fmt.Fprintln(root.ErrOrStderr(), "sluice:", withOrigin(cmd.Flags(), explainFlag(cmd, err)))
+	fmt.Fprintln(root.ErrOrStderr(), "sluice:", errorText(cmd, explainFlag(cmd, err)))
 	return exitFailed
 }
 

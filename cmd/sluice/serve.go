@@ -46,6 +46,8 @@ type serveFlags struct {
 	gossipKeyMode                        gossip.Mode
 	minMembers                           int
 	bootstrapAfter                       time.Duration
+
+	adjust func(*server.Config) // changes what no flag says; nil: nothing
 }
 
 // newServe returns the command `sluice serve`.
@@ -90,11 +92,16 @@ knows, for development.`,
 			})
 		},
 	}
+	f.addAll(cmd)
+	return cmd
+}
+
+// addAll defines all flags of a node on cmd.
+func (f *serveFlags) addAll(cmd *cobra.Command) {
 	f.add(cmd.Flags())
 	f.ports.add(cmd.Flags())
 	f.xds.add(cmd.Flags())
 	f.logs.add(cmd)
-	return cmd
 }
 
 // serve runs a node until the context of cmd ends or the node fails, and then shuts it down. It returns an error if
@@ -114,6 +121,9 @@ func (f *serveFlags) serve(cmd *cobra.Command, log *slog.Logger, hangups <-chan 
 	config, err := f.config(log)
 	if err != nil {
 		return err
+	}
+	if f.adjust != nil {
+		f.adjust(&config)
 	}
 	node, err := server.Start(config)
 	if err != nil {

@@ -87,7 +87,7 @@ func runService(cmd *cobra.Command, logs *logFlags, serve func(log *slog.Logger,
 		err = serve(log, hangups)
 	}
 	if err != nil {
-		fmt.Fprintln(stderr, "sluice:", withOrigin(cmd.Flags(), err))
+		fmt.Fprintln(stderr, "sluice:", errorText(cmd, err))
 		return exitError(exitFailed)
 	}
 	return nil

@@ -1,0 +1,165 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"net"
+	"os"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/overten/sluice/cluster/gossip"
+	"github.com/overten/sluice/server"
+)
+
+// ratelimitName is the name of envoyproxy/ratelimit's program. By that name this program takes its place.
+const ratelimitName = "ratelimit"
+
+const ratelimitHelp = `By the name ratelimit this program is sluice serve in place of envoyproxy/ratelimit. It takes no
+arguments, and reads the environment of that service. The SLUICE_… variables of the flags in
+sluice serve --help win. Several replicas need SLUICE_JOIN and SLUICE_KEY_FILE to count together.
+`
+
+// A standIn is a node that takes the place of envoyproxy/ratelimit.
+type standIn struct {
+	serveFlags
+	env       oldEnvironment
+	ratelimit server.Ratelimit
+	traces    bool // the collector that the environment names speaks gRPC
+}
+
+// newRatelimit returns the program's only command by the name ratelimit.
+func newRatelimit() *cobra.Command { return new(standIn).command() }
+
+func (s *standIn) command() *cobra.Command {
+	cmd := &cobra.Command{
+		Use: ratelimitName, Args: cobra.ArbitraryArgs, DisableFlagParsing: true, SilenceUsage: true, SilenceErrors: true,
+		CompletionOptions: cobra.CompletionOptions{DisableDefaultCmd: true},
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if slices.Equal(args, []string{"--help"}) || slices.Equal(args, []string{"-h"}) {
+				_, err := fmt.Fprint(cmd.OutOrStdout(), ratelimitHelp)
+				return err
+			}
+			if err := s.configure(cmd.Context(), cmd); err != nil {
+				return err
+			}
+			return runService(cmd, &s.logs, func(log *slog.Logger, hangups <-chan os.Signal) error {
+				s.warn(log, args)
+				if len(s.join) > 0 { // else serve does it
+					s.avoidTakenPorts(cmd.Flags(), log)
+				}
+				return s.serve(cmd, log, hangups)
+			})
+		},
+	}
+	s.addAll(cmd)
+	readListsAlike(cmd)
+	s.adjust = s.adjustConfig
+	return cmd
+}
+
+// configure sets the flags of cmd from the SLUICE_… variables, and the others from those of the old service. The error has a line for each
+// variable with an invalid value.
+func (s *standIn) configure(ctx context.Context, cmd *cobra.Command) error {
+	if err := completeFlags(cmd.Flags()); err != nil {
+		return err
+	}
+	s.env = oldEnvironment{flags: cmd.Flags(), read: make(map[string]bool)}
+	s.env.setPorts()
+	s.env.setLogs()
+	s.env.setRules()
+	s.ratelimit, s.traces = s.env.answers(), s.env.tracesByGRPC()
+	s.setClusterPorts(ctx)
+	return s.env.err
+}
+
+// setClusterPorts opens the ports for other nodes on the pod's own address if the node joins others. Else they are free ports on loopback.
+func (s *standIn) setClusterPorts(ctx context.Context) {
+	e := &s.env
+	e.set("name", e.text("HOSTNAME", ""), "HOSTNAME")
+	if len(s.join) == 0 {
+		e.set("peer", "127.0.0.1:0", "")
+		e.set("gossip", "127.0.0.1:0", "")
+		return
+	}
+	if e.flags.Changed("peer") && e.flags.Changed("gossip") {
+		return
+	}
+	host, _, _ := net.SplitHostPort(s.grpc)
+	switch ip := net.ParseIP(host); {
+	case ip.IsLoopback() && !e.flags.Changed("admin"): // several nodes on one machine
+		s.admin = net.JoinHostPort(host, "7090")
+	case host == "" || ip.IsUnspecified():
+		own, err := gossip.OwnAddress(ctx)
+		if err != nil {
+			e.fail("GRPC_HOST", "with SLUICE_JOIN: "+err.Error())
+			return
+		}
+		host = own.String()
+		if !e.flags.Changed("peer") && !e.flags.Changed("gossip") {
+			e.set("advertise", host, "") // else the others would show 0.0.0.0 as this node's address
+		}
+	}
+	e.set("peer", net.JoinHostPort(host, "7071"), "")
+	e.set("gossip", net.JoinHostPort(host, "7946"), "")
+}
+
+// adjustConfig adds to c what no flag says.
+func (s *standIn) adjustConfig(c *server.Config) {
+	c.Ratelimit, c.Ports.GRPC.LikeRatelimit = &s.ratelimit, true
+	if s.traceEndpoint == "" && !s.traces {
+		c.Trace = nil
+	}
+}
+
+// warn logs what the node does not do of what its environment and args ask for. It logs no value, as one may be a password.
+func (s *standIn) warn(log *slog.Logger, args []string) {
+	e := &s.env
+	if e.isTrue("QUOTA_MODE") {
+		log.Warn("QUOTA_MODE has no effect, so each rule that is used up refuses requests: set quota_mode in the rules")
+	}
+	if e.text("GRPC_UDS", "") != "" {
+		log.Warn("GRPC_UDS has no effect: point Envoy at the node's TCP port", "address", s.grpc)
+	}
+	if s.traceEndpoint == "" && !s.traces && e.isTrue("TRACING_ENABLED") {
+		log.Warn("nothing is traced, as TRACING_ENABLED asks for OTLP over HTTP: set SLUICE_TRACE_ENDPOINT to the collector's port for gRPC")
+	}
+	ignored := e.unread()
+	for i, arg := range args {
+		name, _, _ := strings.Cut(arg, "=")
+		if !strings.HasPrefix(name, "-") {
+			name = fmt.Sprint("argument ", i+1)
+		}
+		ignored = append(ignored, name)
+	}
+	if len(ignored) > 0 {
+		log.Warn("these settings of envoyproxy/ratelimit have no meaning here", "ignored", strings.Join(ignored, ", "))
+	}
+}
+
+var (
+	flagName   = regexp.MustCompile(`--[a-z][a-z-]*[a-z]`)
+	flagOrigin = regexp.MustCompile(`(?m)^(--.*) \(\S+ sets --[a-z-]+\)$`) // as withOrigin writes it
+)
+
+// errorText returns the text of an error of cmd, as withOrigin does. The command ratelimit takes no flags, so its errors name variables.
+func errorText(cmd *cobra.Command, err error) string {
+	text := withOrigin(cmd.Flags(), err)
+	if cmd.Name() != ratelimitName {
+		return text
+	}
+	return flagName.ReplaceAllStringFunc(flagOrigin.ReplaceAllString(text, "$1"), func(name string) string {
+		f := cmd.Flags().Lookup(name[2:])
+		switch {
+		case f == nil:
+			return name
+		case len(f.Annotations[setByVariable]) > 0:
+			return f.Annotations[setByVariable][0]
+		}
+		return variable(f)
+	})
+}

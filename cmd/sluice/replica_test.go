@@ -1,0 +1,179 @@
+package main
+
+import (
+	"context"
+	"crypto/tls"
+	"fmt"
+	"math/rand/v2"
+	"net"
+	"net/http"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"syscall"
+	"testing"
+	"time"
+
+	commonv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/common/ratelimit/v3"
+	ratelimitv3 "github.com/envoyproxy/go-control-plane/envoy/service/ratelimit/v3"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/credentials"
+	"google.golang.org/grpc/credentials/insecure"
+	"google.golang.org/grpc/status"
+
+	"github.com/overten/sluice/internal/testlog"
+)
+
+// unusedAddress returns an address on loopback that is free for TCP and UDP. Its port is below those that the system hands out, so it stays
+// free while nothing listens there. The test's other calls return other ports.
+func unusedAddress(t *testing.T) string {
+	t.Helper()
+	for range 100 {
+		port := 20_000 + 2*rand.N(5000)
+		mark, err := net.Listen("tcp", fmt.Sprint("127.0.0.1:", port+1)) // reserves port until the test ends
+		if err != nil {
+			continue
+		}
+		t.Cleanup(func() { mark.Close() })
+		at := fmt.Sprint("127.0.0.1:", port)
+		if tcp, err := net.Listen("tcp", at); err == nil {
+			udp, err := net.ListenPacket("udp", at)
+			tcp.Close()
+			if err == nil {
+				udp.Close()
+				return at
+			}
+		}
+	}
+	t.Fatal("no port is free")
+	return ""
+}
+
+// A replica is the program as a process by the name ratelimit.
+type replica struct {
+	t                            *testing.T
+	cmd                          *exec.Cmd
+	log                          *testlog.Log
+	grpc, health, metrics, admin string
+	envoy                        ratelimitv3.RateLimitServiceClient
+}
+
+// startReplica starts a replica with env and free ports, and does not wait. It asks the replica with TLS unless proxy is nil.
+func startReplica(t *testing.T, proxy *tls.Config, env []string, args ...string) *replica {
+	t.Helper()
+	link := filepath.Join(t.TempDir(), ratelimitName)
+	program, err := os.Executable()
+	if err == nil {
+		err = os.Symlink(program, link)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	r := &replica{t: t, log: new(testlog.Log), grpc: unusedAddress(t), health: unusedAddress(t), metrics: unusedAddress(t), admin: unusedAddress(t)}
+	_, grpcPort, _ := net.SplitHostPort(r.grpc)
+	_, healthPort, _ := net.SplitHostPort(r.health)
+	r.cmd = exec.CommandContext(t.Context(), link, args...)
+	r.cmd.Env = append([]string{
+		asSluice + "=1", "HOSTNAME=pod-" + grpcPort, "LOG_LEVEL=info", "HOST=127.0.0.1", "PORT=" + healthPort, "GRPC_HOST=127.0.0.1", "GRPC_PORT=" + grpcPort,
+		"USE_PROMETHEUS=true", "PROMETHEUS_ADDR=" + r.metrics, "SLUICE_ADMIN=" + r.admin,
+	}, env...)
+	r.cmd.Stdout, r.cmd.Stderr = r.log, r.log
+	if err := r.cmd.Start(); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() {
+		_ = r.cmd.Wait() // the end of the context has killed it
+		if t.Failed() {
+			t.Logf("the log of pod-%s:\n%s", grpcPort, r.log)
+		}
+	})
+	r.await("listens", func() bool { return statusOfPage(r.health, "/healthcheck") != 0 })
+	r.connect(proxy)
+	return r
+}
+
+// connect replaces the connection over which the replica is asked.
+func (r *replica) connect(proxy *tls.Config) {
+	secured := insecure.NewCredentials()
+	if proxy != nil {
+		secured = credentials.NewTLS(proxy)
+	}
+	conn, err := grpc.NewClient(r.grpc, grpc.WithTransportCredentials(secured))
+	if err != nil {
+		r.t.Fatal(err)
+	}
+	r.t.Cleanup(func() { conn.Close() })
+	r.envoy = ratelimitv3.NewRateLimitServiceClient(conn)
+}
+
+// await polls until holds returns true.
+func (r *replica) await(what string, holds func() bool) {
+	r.t.Helper()
+	for end := time.Now().Add(time.Minute); !holds(); <-time.After(50 * time.Millisecond) {
+		if time.Now().After(end) {
+			r.t.Fatalf("waited in vain until the replica at %s %s", r.grpc, what)
+		}
+	}
+}
+
+func (r *replica) healthy() bool { return statusOfPage(r.health, "/healthcheck") == http.StatusOK }
+
+// awaitLimit waits until the replica's rule for key has this limit.
+func (r *replica) awaitLimit(key string, limit uint32) {
+	r.t.Helper()
+	r.await(fmt.Sprint("limits ", key, " to ", limit), func() bool {
+		resp, err := r.call(gatewayDomain, key, fmt.Sprint(rand.Int()))
+		return err == nil && resp.GetStatuses()[0].GetCurrentLimit().GetRequestsPerUnit() == limit
+	})
+}
+
+// end stops the replica as Kubernetes does.
+func (r *replica) end() {
+	r.t.Helper()
+	signalTo(r.t, r.cmd, syscall.SIGTERM)
+	if err := r.cmd.Wait(); err != nil {
+		r.t.Errorf("after SIGTERM: %v", err)
+	}
+}
+
+func (r *replica) call(domain, key, value string) (*ratelimitv3.RateLimitResponse, error) {
+	ctx, cancel := context.WithTimeout(r.t.Context(), 20*time.Second)
+	defer cancel()
+	return r.envoy.ShouldRateLimit(ctx, &ratelimitv3.RateLimitRequest{
+		Domain: domain, Descriptors: []*commonv3.RateLimitDescriptor{{Entries: []*commonv3.RateLimitDescriptor_Entry{{Key: key, Value: value}}}},
+	})
+}
+
+// ask returns the answer to a request as its code and its headers, or the code of its error.
+func (r *replica) ask(domain, key, value string) string {
+	resp, err := r.call(domain, key, value)
+	if err != nil {
+		return status.Code(err).String()
+	}
+	answer := resp.GetOverallCode().String()
+	for _, h := range resp.GetResponseHeadersToAdd() {
+		answer += " " + h.GetKey()
+	}
+	return answer
+}
+
+// expect asks the same request once for each of the answers that it must get.
+func (r *replica) expect(domain, key, value string, answers ...string) {
+	r.t.Helper()
+	for i, want := range answers {
+		if got := r.ask(domain, key, value); got != want {
+			r.t.Errorf("%s %s=%s, request %d: %s, want %s", domain, key, value, i+1, got, want)
+		}
+	}
+}
+
+// statusOfPage returns the status of a page, 0 if there is no answer.
+func statusOfPage(address, path string) int {
+	client := http.Client{Transport: &http.Transport{DisableKeepAlives: true}, Timeout: 20 * time.Second}
+	resp, err := client.Get("http://" + address + path)
+	if err != nil {
+		return 0
+	}
+	resp.Body.Close()
+	return resp.StatusCode
+}
