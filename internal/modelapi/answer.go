@@ -64,13 +64,15 @@ func ReadAnswer(res *http.Response, req Request, removeUsage bool) *Answer {
 // Used returns the tokens that the answer has used so far.
 func (a *Answer) Used() (uint32, Source) {
 	u := a.usage
+	u.endEvent()
 	switch {
+	case u.reported && u.timings && u.severalChoices:
+		return bounded(max(u.prompt(), int64(a.prompt)) + max(u.output, tokensOf(u.text))), Estimated
 	case !a.stream && u.reported:
 		return bounded(u.sum()), Reported
 	case !a.stream:
 		return 0, Unknown
 	}
-	u.endEvent()
 	estimated := tokensOf(u.since)
 	if u.total == 0 && u.prompt() == 0 {
 		estimated += int64(a.prompt)

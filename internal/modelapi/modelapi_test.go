@@ -133,3 +133,23 @@ func TestErrorBodies(t *testing.T) {
 		}
 	}
 }
+
+func TestAUsageOfOneChoiceAmongSeveral(t *testing.T) {
+	const (
+		first, second = `{"index":0,"text":"12345678"}`, `{"index":1,"text":"123456789012"}`
+		usage         = `],"usage":{"prompt_tokens":1,"completion_tokens":2,"total_tokens":3}`
+		timings       = `,"timings":{}}`
+	)
+	for body, want := range map[string]uint32{
+		`{"choices":[` + first + "," + second + usage + timings:                                            105,
+		`{"choices":[` + first + "," + second + usage + "}":                                                3,
+		`{"choices":[` + first + usage + timings:                                                           3,
+		`data: {"choices":[` + second + "]}\n\n" + `data: {"choices":[` + first + usage + timings + "\n\n": 105,
+	} {
+		res, a := read(strings.NewReader(body), strings.HasPrefix(body, "data:"), false)
+		io.Copy(io.Discard, res.Body)
+		if got, _ := a.Used(); got != want {
+			t.Errorf("%s: %d, want %d", body, got, want)
+		}
+	}
+}

@@ -12,6 +12,10 @@ type usage struct {
 	since    int64 // bytes of the answer that came after that sum had last changed
 	ended    bool  // the last event of a stream has come
 	event    event // the one under way
+
+	// llama.cpp, whose answers have timings, reports the usage of one choice, however many the client gets.
+	timings, severalChoices bool
+	text                    int64 // bytes of all choices
 }
 
 // An event is what one JSON text has.
@@ -30,11 +34,15 @@ func (u *usage) visit(v *value) {
 		u.event.last = u.event.last || string(v.text) == "DONE" // to the scanner, [DONE] is a list
 	case v.kind == object:
 		u.event.usage = u.event.usage || depth == 1 && name == "usage"
+		u.timings = u.timings || depth == 1 && name == "timings"
 		u.event.choices = u.event.choices || v.path[0] == "choices"
 	case v.name(1) == "usage" && (depth == 2 || depth == 3 && (v.path[0] == "response" || v.path[0] == "message")):
 		if n, ok := v.count(); ok {
 			u.set(name, n)
 		}
+	case depth == 2 && v.path[0] == "choices" && name == "index":
+		n, _ := v.count()
+		u.severalChoices = u.severalChoices || n > 0
 	case v.kind != text:
 	case depth == 1 && name == "type":
 		u.event.last = slices.Contains(lastEvents, string(v.text))
@@ -77,6 +85,7 @@ func (u *usage) sum() int64 {
 func (u *usage) endEvent() event {
 	e := u.event
 	u.since += e.text + e.reasoning
+	u.text += e.text + e.reasoning
 	if sum := u.sum(); sum != u.counted {
 		u.counted, u.since = sum, 0
 	}
