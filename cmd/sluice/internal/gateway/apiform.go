@@ -45,7 +45,7 @@ func (w withStatus) WriteHeader(int) { w.ResponseWriter.WriteHeader(w.status) }
 // apiWait returns the time for Retry-After in place of the contract's wait, and tells clients in h if it is too long
 // for them.
 func apiWait(h http.Header, code contract.Code, wait time.Duration) time.Duration {
-	if code == contract.ServiceUnavailable {
+	if code == contract.ServiceUnavailable || code == contract.RateLimitExceeded && wait == 0 {
 		return between(time.Second, 10*time.Second)
 	}
 	if wait > longestRetry {

@@ -15,3 +15,6 @@ func (g *Gateway) TrustUpstream(c *x509.Certificate) {
 	pool.AddCert(c)
 	g.transport.TLSClientConfig = &tls.Config{RootCAs: pool, MinVersion: tls.VersionTLS12}
 }
+
+// AddPending counts n bytes as prompts of key that are being read, and returns how many more it may have.
+func (g *Gateway) AddPending(key string, n int) int { return maxPending - g.pending.add(key, n) }

@@ -59,6 +59,7 @@ type Gateway struct {
 
 	warnedAddress, warnedPolicy throttle.Throttle
 
+	pending       pendingPrompts
 	withoutUsage  sync.Map     // has the names of the models for which the upstream refuses stream_options
 	modelsRefused atomic.Int64 // how often one was added
 
@@ -92,6 +93,7 @@ func New(cfg Config, upstream *url.URL, limiter Limiter, logger *slog.Logger) (*
 		upstream:     upstream, limiter: limiter, log: logger, known: known,
 		transport: newTransport(upstream.Scheme),
 		metrics:   metrics.NewGateway(), warnings: newRepeated(logger),
+		pending: pendingPrompts{bytes: map[string]int{}},
 	}
 	g.rules.Store(rules)
 	g.metrics.SetPolicy(cfg.Policy.Fingerprint())

@@ -6,14 +6,9 @@ import (
 	"errors"
 	"io"
 	"net/http"
-	"os"
-	"strings"
-	"time"
 
 	"github.com/overten/sluice/client"
 	"github.com/overten/sluice/internal/modelapi"
-	"github.com/overten/sluice/limiter/contract"
-	"github.com/overten/sluice/server/httpbody"
 )
 
 // A modelCall is a POST on a route with Usage. It takes one request in any case. Of the meter it reserves an estimate,
@@ -28,65 +23,9 @@ type modelCall struct {
 	modelapi.Request
 	reserved   uint32
 	body       []byte           // as the client sent it; nil: it is not in memory, and passes as any upload
+	partial    bool             // the gateway could not read all of the prompt, which then counts as much as is reserved
 	addedUsage bool             // the gateway asked for the usage of a stream, which the client must not see
 	answer     *modelapi.Answer // nil until a successful response has begun
-}
-
-// readPrompt reads the request's body for its estimate. It returns the refusal if the body is too large or broken.
-func (x *exchange) readPrompt() *contract.Error {
-	r, c := x.request, &modelCall{}
-	var body []byte
-	if !strings.HasPrefix(strings.ToLower(r.Header.Get("Content-Type")), "multipart/") {
-		var err error
-		if body, err = x.readBody(); err != nil {
-			httpbody.Abandon(x.out, r)
-			r.Body = http.NoBody
-			return uploadRefusal(err)
-		}
-		if len(body) > modelapi.MaxRequest {
-			r.Body = readCloser{io.MultiReader(bytes.NewReader(body), r.Body), r.Body}
-		} else {
-			c.body, r.Body = body, http.NoBody
-		}
-	}
-	coding := r.Header["Content-Encoding"]
-	if coding != nil {
-		body, _ = decoded(body, coding, modelapi.MaxRequest)
-	}
-	c.Request = modelapi.ParseRequest(r.URL.Path, body)
-	c.reserved = c.Estimate()
-	for _, tier := range x.caller.tiers() {
-		if meter := tier.Meter(x.route.Usage); meter != nil {
-			c.capAt(meter.Limit())
-		}
-	}
-	x.model = c
-	return nil
-}
-
-// readBody returns the request's body, or more than modelapi.MaxRequest bytes of it. It waits for the sync ceiling at most.
-func (x *exchange) readBody() ([]byte, error) {
-	body, conn := x.request.Body, http.NewResponseController(x.out)
-	if most := x.caller.tier.MaxBody(); most > 0 {
-		body = http.MaxBytesReader(nil, body, most)
-	}
-	_ = conn.SetReadDeadline(time.Now().Add(x.rules.SyncCeiling))
-	data, err := io.ReadAll(io.LimitReader(body, modelapi.MaxRequest+1))
-	if err == nil {
-		_ = conn.SetReadDeadline(time.Time{})
-	}
-	return data, err
-}
-
-// uploadRefusal returns the error for a request whose body could not be read.
-func uploadRefusal(err error) *contract.Error {
-	if tooLarge := (*http.MaxBytesError)(nil); errors.As(err, &tooLarge) {
-		return &contract.Error{Code: contract.PayloadTooLarge}
-	}
-	if errors.Is(err, os.ErrDeadlineExceeded) {
-		return &contract.Error{Code: contract.InvalidRequest, Message: "The body of the request took too long."}
-	}
-	return &contract.Error{Code: contract.InvalidRequest, Message: "The body of the request could not be read."}
 }
 
 // capAt lowers the reservation to half of a window's limit, and reports whether it did. A larger one would starve
@@ -96,7 +35,9 @@ func (c *modelCall) capAt(limit uint32) bool {
 	if limit == 0 || c.reserved <= half {
 		return false
 	}
-	c.reserved = half
+	if c.reserved = half; c.partial {
+		c.Prompt = half
+	}
 	return true
 }
 
