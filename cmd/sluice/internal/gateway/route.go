@@ -1,6 +1,7 @@
 package gateway
 
 import (
+	"cmp"
 	"fmt"
 	"net/http"
 	"net/url"
@@ -63,27 +64,24 @@ func registers(mux *http.ServeMux, pattern string) (ok bool) {
 // match returns the route of r, or defaultRoute if no pattern matches.
 //
 // It ignores slashes at the end of the path if nothing matches otherwise, because to many upstreams the path with and
-// without them is the same.
+// without them is the same. So it does if only the path without them counts tokens.
 func (t *routeTable) match(r *http.Request) *Route {
-	if route, ok := t.lookup(r); ok {
+	route := t.lookup(r)
+	if route.Usage != "" || !strings.HasSuffix(r.URL.Path, "/") {
 		return route
-	}
-	if !strings.HasSuffix(r.URL.Path, "/") {
-		return defaultRoute
 	}
 	u := *r.URL
 	u.Path, u.RawPath = strings.TrimRight(u.Path, "/"), strings.TrimRight(u.RawPath, "/")
 	trimmed := http.Request{Method: r.Method, Host: r.Host, URL: &u}
-	if route, ok := t.lookup(&trimmed); ok {
-		return route
+	if without := t.lookup(&trimmed); route == defaultRoute || without.Usage != "" {
+		return without
 	}
-	return defaultRoute
+	return route
 }
 
-func (t *routeTable) lookup(r *http.Request) (*Route, bool) {
+func (t *routeTable) lookup(r *http.Request) *Route {
 	_, pattern := t.mux.Handler(r)
-	route, ok := t.byPattern[pattern]
-	return route, ok
+	return cmp.Or(t.byPattern[pattern], defaultRoute)
 }
 
 // unambiguous reports whether all upstreams understand the path of u as the gateway does. Upstreams differ over dot
