@@ -29,6 +29,9 @@ func (x *exchange) writeError(w http.ResponseWriter, e contract.Error, status in
 		status, e.Message = http.StatusGatewayTimeout, "The model did not begin its answer in time. Please ask for a stream, or for a shorter answer."
 		w.Header().Set(modelapi.HeaderShouldRetry, "false")
 	}
+	if e.Code == contract.ServiceUnavailable { // the contract's words name a longer wait than apiWait
+		e.Message = cmp.Or(e.Message, "The service is at capacity or under maintenance. Please try again shortly.")
+	}
 	message := cmp.Or(x.rules.Refusals[e.Code].Message, e.Body().Message)
 	body := x.route.API.ErrorBody(status, string(e.Code), x.deniedUnit, message)
 	contract.WriteErrorBody(withStatus{w, status}, e, "application/json", body)
@@ -139,6 +142,11 @@ func (x *exchange) meterHeaders(a answer, now time.Time) http.Header {
 		}
 	}
 	if r := x.out.rateLimit; api != "" {
+		for _, w := range a.decision.Windows { // the reset of a denial may be a meter's
+			if w.Limit == r.Limit && w.Remaining == r.Remaining {
+				r.Reset = w.Reset
+			}
+		}
 		api.SetLimit(h, contract.Requests, r.Limit, r.Remaining, r.Reset, now)
 	}
 	return h

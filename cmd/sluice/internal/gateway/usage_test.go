@@ -369,6 +369,10 @@ func TestALimitIsExplained(t *testing.T) {
 			t.Errorf("%s, %v", got, res.header)
 		}
 	}
+	reset := r.post(t, chatPath, free, chat).header.Get("X-Ratelimit-Reset-Requests")
+	if got, err := time.ParseDuration(reset); err != nil || got > time.Minute {
+		t.Errorf("requests, which count for a minute, are reset in %q", reset)
+	}
 	r.request(t, "GET", "/v1/models", pro, nil)
 	res := r.request(t, "GET", "/v1/models", pro, nil)
 	if got := res.wantAPIError(t, 429, "requests"); !strings.HasPrefix(got, "Limit of 1 requests a minute: 1 used, 1 requested.") || res.header.Get("X-Should-Retry") != "" {
@@ -400,8 +404,8 @@ func TestOwnRefusalsHaveTheFormOfTheAPI(t *testing.T) {
 
 	r = modelRig(t, setup{limiter: func(c *client.Client) gateway.Limiter { return &failingLimiter{Limiter: c, err: client.ErrUndecided} }})
 	res := r.request(t, "GET", "/v1/models", free, nil)
-	if res.wantAPIError(t, 503, "server_error"); res.number(t, "Retry-After") > 10 {
-		t.Error(res.header)
+	if got := res.wantAPIError(t, 503, "server_error"); res.number(t, "Retry-After") > 10 || strings.Contains(got, "minute") {
+		t.Error(got, res.header)
 	}
 }
 
