@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"maps"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -38,11 +39,18 @@ if there is one. It asks no node.`,
 	}
 }
 
+// everyPath matches the patterns that match all requests.
+var everyPath = regexp.MustCompile(`^/(\{[^/]+\.\.\.\})?$`)
+
 // printGatewayConfig writes a table of the routes of c to w, and below it its probable mistakes and its policy's
 // fingerprint.
 func printGatewayConfig(w io.Writer, c *gateway.Config) error {
 	rows := [][]string{{"route", "takes", "for"}}
-	for _, r := range append(c.Routes, gateway.Route{Pattern: "all others"}) {
+	routes := c.Routes
+	if !slices.ContainsFunc(routes, func(r gateway.Route) bool { return everyPath.MatchString(r.Pattern) }) {
+		routes = append(slices.Clip(routes), gateway.Route{Pattern: "all others"})
+	}
+	for _, r := range routes {
 		takes, who := fmt.Sprint(max(r.Cost, 1)), "keys of all tiers"
 		if r.MetersOnly {
 			takes = "0"
@@ -67,6 +75,9 @@ func printGatewayConfig(w io.Writer, c *gateway.Config) error {
 		}
 		if r.Public {
 			who = "everybody"
+		}
+		if tiers := c.TiersWithout(&r, r.Usage); r.Usage != "" && len(tiers) > 0 {
+			who += fmt.Sprintf("; no limit of %s for %s", r.Usage, strings.Join(tiers, ", "))
 		}
 		rows = append(rows, []string{r.Pattern, takes, who})
 	}

@@ -26,7 +26,7 @@ func TestGatewayCheck(t *testing.T) {
 		"GET /health nothing everybody " +
 		"POST /search 20 keys of all tiers " +
 		"POST /chat 5, then what X-Cost says, and a run keys of all tiers " +
-		"/v1/ 1;search=2, the answer's usage of tokens keys of all tiers " +
+		"/v1/ 1;search=2, the answer's usage of tokens keys of all tiers; no limit of tokens for free " +
 		"all others 1 keys of all tiers " +
 		"warning: a route costs more than a tier's smallest limit"
 	if code != 0 || stderr != "" || !strings.HasPrefix(strings.Join(strings.Fields(out), " "), want) {
@@ -38,5 +38,37 @@ func TestGatewayCheck(t *testing.T) {
 	}
 	if code, out, stderr := check("routes:\n  - {pattern: /a, cost: 10k}\n"); code != exitFailed || out != "" || !strings.Contains(stderr, path+": line 2: routes[0].cost: ") {
 		t.Errorf("%d %s %s", code, out, stderr)
+	}
+}
+
+func TestGatewayCheckOfAModel(t *testing.T) {
+	t.Chdir(t.TempDir())
+	const routes = "policy: policy.yaml\nanonymous: {tier: std}\nroutes:\n  - {pattern: POST /v1/chat/completions, api: openai, usage: tokens}\n"
+	const uncounted = "(paths /v1/completions /v1/responses /v1/embeddings /v1/messages)"
+	if err := os.Mkdir("files", 0o700); err != nil {
+		t.Fatal(err)
+	}
+	for _, c := range []struct{ more, has, lacks string }{
+		{"", uncounted, "no limit of tokens for std"},
+		{"  - {pattern: /v1/, api: openai}", uncounted, "no limit of tokens for std"},
+		{"  - {pattern: /, tiers: [staff]}", "no limit of tokens for staff", "warning"},
+		{"  - {pattern: /}", uncounted, "all others"},
+		{`  - {pattern: "/{rest...}"}`, uncounted, "all others"},
+		{"  - {pattern: GET /}", "all others", "no limit of tokens for std"},
+		{"upstream_key_file: missing", "from this file's folder: no such file or directory\n", "missing"},
+	} {
+		for name, text := range map[string]string{
+			"gateway.yaml": routes + c.more,
+			"policy.yaml": "tiers:\n  std: {windows: [{limit: 9}], meters: {tokens: [{limit: 9}]}}\n  staff: {windows: [{limit: 9}]}\n" +
+				"default_tier: std\nkeys: [{sha256: " + strings.Repeat("ab", 32) + ", tier: staff}]\n",
+		} {
+			if err := os.WriteFile(filepath.Join("files", name), []byte(text), 0o600); err != nil {
+				t.Fatal(err)
+			}
+		}
+		_, out, stderr := command(t, "", "gateway", "check", "files/gateway.yaml")
+		if out += stderr; !strings.Contains(out, c.has) || strings.Contains(out, c.lacks) {
+			t.Errorf("%s: want %q, and not %q:\n%s", c.more, c.has, c.lacks, out)
+		}
 	}
 }

@@ -95,6 +95,15 @@ func TestNodeThatCannotCountAddresses(t *testing.T) {
 	}
 }
 
+func TestRequiringKnownKeysIsNoMistake(t *testing.T) {
+	p := testPolicy(t, "require_known_keys: true\n")
+	r := newRig(t, setup{node: p, config: func(c *gateway.Config) { c.Policy = p }})
+	r.request(t, "GET", "/", "", nil).wantError(t, contract.InvalidAPIKey)
+	if n := r.logs.count("the limiter's policy cannot count addresses"); n != 0 {
+		t.Errorf("warned %d times", n)
+	}
+}
+
 func TestAddresses(t *testing.T) {
 	trusted := []netip.Prefix{netip.MustParsePrefix("127.0.0.0/8"), netip.MustParsePrefix("10.0.0.0/8")}
 	tests := []struct {

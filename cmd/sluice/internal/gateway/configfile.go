@@ -99,6 +99,9 @@ func (f *ConfigFile) readPolicy(name string) (*policy.Policy, error) {
 // readUpstreamKey returns the key in a file. The error lacks the file's name, which may be the key by mistake.
 func (f *ConfigFile) readUpstreamKey(name string) (string, error) {
 	path, watch := f.beginRead(name)
+	if abs, err := filepath.Abs(path); err == nil { // the error of a relative path names the working directory
+		path = abs
+	}
 	data, err := textfile.Read(path, textfile.SmallFile)
 	if err != nil {
 		watch.ReadFailed()

@@ -75,9 +75,10 @@ func (x *exchange) serve() {
 	g.metrics.Decided(now.Sub(asked))
 	x.undecided = err == nil && a.allowed && !a.decision.Decided()
 	if x.caller.address && cannotCount(a, err) {
-		if g.warnedAddress.Due(now, time.Minute) {
+		intended := err == nil && x.rules.Policy.RequireKnownKeys()
+		if !intended && g.warnedAddress.Due(now, time.Minute) {
 			g.log.Warn("the limiter's policy cannot count addresses, so this gateway counts them by itself: "+
-				"give the node the tier of anonymous.tier, and no require_known_keys",
+				"give both the same policy file, with the tier of anonymous.tier",
 				"tier", x.caller.named, "request_id", x.id, "reason", a.reason.String(), "error", x.errorText(err))
 		}
 		d := x.rules.addresses.check(x.caller.key, now)

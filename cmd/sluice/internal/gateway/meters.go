@@ -1,9 +1,13 @@
 package gateway
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
+	"net/http"
+	"net/url"
 	"slices"
+	"strings"
 
 	"go.yaml.in/yaml/v4"
 
@@ -76,11 +80,53 @@ func (c *Config) meterMistakes(r *Route) (all []Mistake) {
 				"add it to the meters of a tier, and name the nodes' file in the field policy", []any{"pattern", r.Pattern, "meter", name}})
 		}
 		for _, t := range c.Policy.KeyTiers() {
-			if m := t.Meter(name); m != nil && m.Limit() < r.Meters[name] && !t.Shadow() && (len(r.Tiers) == 0 || slices.Contains(r.Tiers, t.Name())) {
+			if m := t.Meter(name); m != nil && m.Limit() < r.Meters[name] && !t.Shadow() && r.isFor(t) {
 				all = append(all, Mistake{"a route takes more of a meter than a tier's smallest limit, so all its requests get 422: " +
 					"take less, or raise the limit", []any{"pattern", r.Pattern, "meter", name, "tier", t.Name()}})
 			}
 		}
 	}
 	return all
+}
+
+// isFor reports whether keys of tier t may use r.
+func (r *Route) isFor(t *limiter.Tier) bool {
+	return len(r.Tiers) == 0 || slices.Contains(r.Tiers, t.Name())
+}
+
+// TiersWithout returns the names of the tiers that may use r and do not limit this meter.
+func (c *Config) TiersWithout(r *Route, meter string) (names []string) {
+	for _, t := range c.Policy.KeyTiers() {
+		if r.isFor(t) && t.Meter(meter) == nil {
+			names = append(names, t.Name())
+		}
+	}
+	return names
+}
+
+// modelPaths are the usual paths at which a POST uses tokens.
+var modelPaths = []string{"/v1/chat/completions", "/v1/completions", "/v1/responses", "/v1/embeddings", "/v1/messages"}
+
+// usageMistakes returns a mistake if some of modelPaths count tokens, and a tier that limits them may use others that do not.
+func (c *Config) usageMistakes() []Mistake {
+	table, _ := newRouteTable(c.Routes)
+	routeOf := func(path string) *Route {
+		return table.match(&http.Request{Method: http.MethodPost, URL: &url.URL{Path: path}})
+	}
+	var meter string
+	for _, path := range modelPaths {
+		meter = cmp.Or(meter, routeOf(path).Usage)
+	}
+	var uncounted []string
+	for _, path := range modelPaths {
+		r := routeOf(path)
+		if r.Usage == "" && slices.ContainsFunc(c.Policy.KeyTiers(), func(t *limiter.Tier) bool { return r.isFor(t) && t.Meter(meter) != nil }) {
+			uncounted = append(uncounted, path)
+		}
+	}
+	if meter == "" || len(uncounted) == 0 {
+		return nil
+	}
+	return []Mistake{{"some paths of a model count no tokens: give them a route with usage, or name in their route's tiers who may use them",
+		[]any{"paths", strings.Join(uncounted, " ")}}}
 }

@@ -32,5 +32,5 @@ func (c *Config) Mistakes() (all []Mistake) {
 		warn("anybody can make up a key, and use the upstream with that of upstream_key_file: " +
 			"list the keys in the policy, and set require_known_keys")
 	}
-	return all
+	return append(all, c.usageMistakes()...)
 }
