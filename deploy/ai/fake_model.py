@@ -8,9 +8,9 @@ behaviour; any other name works too.
 
 from __future__ import annotations
 
+import argparse
 import json
 import select
-import sys
 import threading
 import time
 from collections.abc import Iterator
@@ -260,7 +260,9 @@ def messages_stream(model: Model, body: JSON) -> Stream:
 STREAMS = {CHAT: chat_stream, COMPLETIONS: completions_stream, RESPONSES: responses_stream, MESSAGES: messages_stream}
 
 if __name__ == "__main__":
-    with FakeModel(int(sys.argv[1]) if len(sys.argv) > 1 else 8000) as fake:
+    parser = argparse.ArgumentParser(description="A fake model server with OpenAI's and Anthropic's APIs.")
+    parser.add_argument("port", nargs="?", type=int, default=8000, help="on 127.0.0.1 (default 8000)")
+    with FakeModel(parser.parse_args().port) as fake:
         print(f"A fake model server listens on {fake.url}. Models: fake, {', '.join(MODELS)}", flush=True)
         with suppress(KeyboardInterrupt):
             fake.serve_forever()
