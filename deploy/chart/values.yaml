@@ -67,6 +67,13 @@ policy:
     default_tier: free
   # A ConfigMap of yours with files of envoyproxy/ratelimit, which nodes go by too: docs/ratelimit.md. Empty: none.
   envoyConfigMap: ""
+  # Such rules from an xDS server, in place of envoyConfigMap: docs/envoy-gateway.md. Nodes are ready once they have them.
+  xds:
+    # host:port. Empty: none. The network policy lets nodes reach this port; add an extraEgress if a Service maps it to another.
+    server: ""
+    nodeId: envoy-ratelimit
+    # Secret with the server's ca.crt, and the nodes' tls.crt and tls.key. Empty: plain text.
+    tlsSecret: ""
 
 # Secrets that are there already; the chart makes none. See README.md for how.
 secrets:

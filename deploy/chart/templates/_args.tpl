@@ -24,6 +24,17 @@
 {{- with .Values.policy.envoyConfigMap }}
 - --envoy-config=/etc/sluice/envoy
 {{- end }}
+{{- if (.Values.policy.xds).server }}
+- --xds-server={{ .Values.policy.xds.server }}
+{{- with .Values.policy.xds.nodeId }}
+- {{ printf "--xds-node-id=%s" . | quote }}
+{{- end }}
+{{- if .Values.policy.xds.tlsSecret }}
+- --xds-tls-ca=/etc/sluice/tls-xds/ca.crt
+- --xds-tls-cert=/etc/sluice/tls-xds/tls.crt
+- --xds-tls-key=/etc/sluice/tls-xds/tls.key
+{{- end }}
+{{- end }}
 - --http-ietf-headers={{ .Values.config.httpIetfHeaders }}
 - --envoy-ratelimit={{ .Values.config.envoyRateLimit }}
 - --envoy-authz={{ .Values.config.envoyAuthz }}

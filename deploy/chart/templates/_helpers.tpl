@@ -139,6 +139,16 @@ labels:
 {{- if and .Values.policy.envoyConfigMap (not .Values.config.envoyRateLimit) -}}
 {{- fail "policy.envoyConfigMap: needs config.envoyRateLimit" -}}
 {{- end -}}
+{{- if (.Values.policy.xds).server -}}
+{{- if .Values.policy.envoyConfigMap -}}
+{{- fail "policy.xds.server: excludes policy.envoyConfigMap, as rules have one source" -}}
+{{- end -}}
+{{- if not .Values.config.envoyRateLimit -}}
+{{- fail "policy.xds.server: needs config.envoyRateLimit" -}}
+{{- end -}}
+{{- else if (.Values.policy.xds).tlsSecret -}}
+{{- fail "policy.xds.tlsSecret: needs policy.xds.server" -}}
+{{- end -}}
 {{- if and (not .Values.policy.existingConfigMap) (not .Values.policy.document) -}}
 {{- fail "policy.document: is required without policy.existingConfigMap" -}}
 {{- end -}}

@@ -50,6 +50,11 @@ spec:
     - ports:
         - {port: 53, protocol: UDP}
         - {port: 53, protocol: TCP}
+    {{- with (.Values.policy.xds).server }}
+    # The xDS server.
+    - ports:
+        - {port: {{ splitList ":" . | last }}, protocol: TCP}
+    {{- end }}
     {{- with .Values.networkPolicy.extraEgress }}
     {{- toYaml . | nindent 4 }}
     {{- end }}

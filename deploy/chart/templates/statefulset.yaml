@@ -151,6 +151,9 @@ spec:
             {{- if .Values.policy.envoyConfigMap }}
             - {name: envoy, mountPath: /etc/sluice/envoy, readOnly: true}
             {{- end }}
+            {{- if (.Values.policy.xds).tlsSecret }}
+            - {name: tls-xds, mountPath: /etc/sluice/tls-xds, readOnly: true}
+            {{- end }}
             {{- if (.Values.persistence).enabled }}
             - {name: data, mountPath: /var/lib/sluice}
             {{- end }}
@@ -175,6 +178,16 @@ spec:
         - name: envoy
           configMap:
             name: {{ . }}
+        {{- end }}
+        {{- with (.Values.policy.xds).tlsSecret }}
+        - name: tls-xds
+          secret:
+            secretName: {{ . }}
+            defaultMode: 0440
+            items:
+              - {key: ca.crt, path: ca.crt}
+              - {key: tls.crt, path: tls.crt}
+              - {key: tls.key, path: tls.key}
         {{- end }}
         {{- range $file, $of := $files }}
         {{- if $of.name }}
