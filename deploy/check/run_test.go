@@ -142,6 +142,12 @@ func (w *world) start(i int) {
 	}
 	cmd := exec.Command(binary, args...)
 	cmd.Env = []string{"GOMAXPROCS=" + w.container.Resources.Limits.Cpu().String(), fmt.Sprintf("GOMEMLIMIT=%d", w.container.Resources.Requests.Memory().Value())}
+	w.run(name, cmd)
+}
+
+// run starts the process of a pod. The end of the test kills it, and shows its log after a failure.
+func (w *world) run(name string, cmd *exec.Cmd) {
+	w.t.Helper()
 	log := new(bytes.Buffer)
 	cmd.Stdout, cmd.Stderr = log, log
 	if err := cmd.Start(); err != nil {
@@ -162,7 +168,7 @@ func (w *world) start(i int) {
 // probe asks as a kubelet would, until it is answered well or the probe would have given up.
 func (w *world) probe(i int, p *core.Probe) {
 	w.t.Helper()
-	port := 0
+	port := int(p.HTTPGet.Port.IntVal)
 	for _, at := range w.container.Ports {
 		if at.Name == p.HTTPGet.Port.StrVal {
 			port = int(at.ContainerPort)

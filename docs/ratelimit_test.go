@@ -1,0 +1,56 @@
+package docs_test
+
+import (
+	"path"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+)
+
+// The table of settings in ratelimit.md has the variables that the program reads by the name ratelimit, and no others. … stands for any text.
+func TestVariablesOfRatelimitAreThoseOfTheProgram(t *testing.T) {
+	_, table, _ := strings.Cut(read(t, "ratelimit.md"), "\n| variable |")
+	table, _, _ = strings.Cut(table, "\n\n")
+	listed := submatches("`([A-Z][A-Z_…]+)`", table)
+	known := submatches(`"([A-Z]+_[A-Z_]*[A-Z]|HOST|PORT)"`, read(t, "../cmd/sluice/ratelimitenv.go"))
+	known = slices.DeleteFunc(known, func(name string) bool { return name == "GRPC_XDS_SOTW" }) // a value
+	if len(known) < 20 {
+		t.Fatalf("the program reads only %v", known)
+	}
+	covers := func(pattern, name string) bool {
+		ok, err := path.Match(strings.ReplaceAll(pattern, "…", "*"), name)
+		return ok && err == nil
+	}
+	for _, name := range known {
+		if !slices.ContainsFunc(listed, func(pattern string) bool { return covers(pattern, name) }) {
+			t.Errorf("the table lacks %s", name)
+		}
+	}
+	for _, pattern := range listed {
+		if !slices.ContainsFunc(known, func(name string) bool { return covers(pattern, name) }) {
+			t.Errorf("the program does not read %s", pattern)
+		}
+	}
+}
+
+// The queries for Envoy Gateway's dashboard name metrics that nodes have.
+func TestQueriesForEnvoyGatewayHaveMetrics(t *testing.T) {
+	names := submatches(`\((sluice_\w+)`, read(t, "envoy-gateway.md"))
+	if len(names) < 3 {
+		t.Fatalf("found only %v", names)
+	}
+	for _, name := range names {
+		if !regexp.MustCompile("\\| `" + name + "` \\| counter \\| `domain`, .*`rule` \\|").MatchString(read(t, "metrics.md")) {
+			t.Errorf("metrics.md has no counter %s by domain and rule", name)
+		}
+	}
+}
+
+// submatches returns the first group of each match of the expression in text.
+func submatches(expression, text string) (all []string) {
+	for _, m := range regexp.MustCompile(expression).FindAllStringSubmatch(text, -1) {
+		all = append(all, m[1])
+	}
+	return all
+}
