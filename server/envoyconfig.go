@@ -110,7 +110,7 @@ func (n *Node) reloadEnvoyConfigLocked(always bool) {
 	}
 	same := err == nil && c.Fingerprint() == n.envoy.config.Fingerprint()
 	if same {
-		n.envoy.config = c // its rules may be in other files now, and its mistakes gone
+		err = n.activateLocked(c) // the fingerprint lacks descriptors without limits, where the rules are written, and mistakes
 	} else if err == nil {
 		err = n.setEnvoyConfigLocked(c)
 	}

@@ -227,3 +227,15 @@ func TestANodeDoesNotStartWithWrongRulesForEnvoy(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+// Such a descriptor is no rule, and keeps its requests from the rule for the key alone.
+func TestANewDescriptorWithoutALimitCounts(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "shop.yaml")
+	write(t, path, shopOf(10))
+	m := newNodes(t).launch("a", func(c *server.Config) { c.Cluster, c.EnvoyRateLimit, c.EnvoyConfig = nil, true, path })
+	write(t, path, shopOf(10)+"  - {key: user, value: ann}\n")
+	m.ReloadPolicy()
+	if _, limit := m.hit(t, "ann", 1); limit != 0 {
+		t.Errorf("ann has the limit %d", limit)
+	}
+}
