@@ -38,10 +38,8 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-// MaxSize is the size of the largest response, in bytes.
-const MaxSize = 64 << 20
-
 const (
+	maxSize = 64 << 20 // of a response, in bytes
 	// The pauses between attempts to connect. With connectTimeout a server that is back is found within 10 s.
 	firstRetry, lastRetry = 250 * time.Millisecond, 5 * time.Second
 	connectTimeout        = 5 * time.Second
@@ -97,7 +95,7 @@ func (c *Client) attempt(ctx context.Context) (answered bool, _ error) {
 	defer func() { _ = conn.Close() }()
 	// A new client has no version. A server that has started again may have given the old one to other rules.
 	ads := sotw.NewADSClient(ctx, &corev3.Node{Id: c.NodeID}, typeURL)
-	if err = ads.InitConnect(conn, grpc.MaxCallRecvMsgSize(MaxSize)); err == nil {
+	if err = ads.InitConnect(conn, grpc.MaxCallRecvMsgSize(maxSize)); err == nil {
 		c.Connected()
 	}
 	for pause := time.Duration(0); err == nil || errors.Is(err, io.EOF); { // after io.EOF from sending, Fetch has the cause

@@ -20,8 +20,9 @@ type Response struct {
 	message *discoveryv3.DiscoveryResponse
 }
 
-// Version returns the server's name for the rules. It may be empty, and another process of the server may use it for others.
-func (r *Response) Version() string { return r.message.GetVersionInfo() }
+// Version returns the server's name for the rules, up to 100 characters of it. It may be empty, and another process of the server may
+// use it for others.
+func (r *Response) Version() string { return fmt.Sprintf("%.100s", r.message.GetVersionInfo()) }
 
 // Rules returns what [rules.FromXDS] does. The Config is also nil if the response has anything but rules.
 func (r *Response) Rules(old *rules.Config) (*rules.Config, error) {
