@@ -53,6 +53,10 @@ type Config struct {
 	Find     func(q peer.Query) []peer.FoundKey // returns the keys that match q, of those whose SHA-256 this node knows; nil: none
 	Tracer   Tracer                             // nil: nothing is traced
 
+	// For a node that gets rules for Envoy by xDS; else both are nil.
+	XDS        func() *peer.XDSStatus
+	EnvoyRules func(nodeID string) []byte // returns them for another member; nil: it has none for that id
+
 	Listen     func(address string) (net.Listener, error) // opens the port for other nodes; nil: net.Listen with tcp
 	PeerServer []grpc.ServerOption                        // of that port, such as credentials; may be nil
 	PeerDial   []grpc.DialOption                          // for connections to other nodes; nil: plain text

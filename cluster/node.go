@@ -128,6 +128,7 @@ func Start(c Config) (_ *Node, err error) {
 		Name: c.Name, Listener: lis, Cluster: c.Secrets, Handler: (*handler)(n), Log: c.Log, Clock: c.Clock,
 		ServerOptions: c.PeerServer, DialOptions: c.PeerDial, ServerCredentials: c.PeerCredentials, SecureDirect: c.PeerSecure,
 		Abilities: []peer.Ability{peer.RanksHistories, peer.SettlesCosts, peer.TakesDirectCalls, peer.CountsMeters}, ForgetMember: n.forgetMember,
+		OwnEnvoyRules: c.EnvoyRules,
 	})
 	n.mu.Unlock()
 	n.transport.SetBoot(n.Boot())

@@ -1,6 +1,8 @@
 package cluster
 
 import (
+	"context"
+	"iter"
 	"time"
 
 	"github.com/overten/sluice/cluster/ownership"
@@ -49,4 +51,20 @@ func (n *Node) tier(c *peer.Call) *limiter.Tier {
 		return c.Of
 	}
 	return n.rules.Load().Tier(c.Tier)
+}
+
+// EnvoyRulesOfOthers asks one member after the other for the rules that it has by xDS for a node id, each for up to wait. It yields the
+// names and answers of those that have any.
+func (n *Node) EnvoyRulesOfOthers(ctx context.Context, nodeID string, wait time.Duration) iter.Seq2[string, []byte] {
+	return func(yield func(string, []byte) bool) {
+		top, _ := n.Topology()
+		for _, m := range top.Members {
+			ctx, cancel := context.WithTimeout(ctx, wait)
+			rules := n.transport.EnvoyRules(ctx, m.Name, nodeID)
+			cancel()
+			if len(rules) > 0 && !yield(m.Name, rules) {
+				return
+			}
+		}
+	}
 }

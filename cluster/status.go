@@ -23,6 +23,9 @@ func (n *Node) Status() peer.NodeStatus {
 		Uptime: time.Since(n.started), Policy: n.rules.Load().Policy, Keys: n.table.Keys(), Problems: n.problems(), Former: former,
 		PlainPeers: n.transport.PlainPeers(), PolicyAge: n.rules.Load().policyAge(), Notes: n.notes(former),
 	}
+	if n.XDS != nil {
+		s.XDS = n.XDS()
+	}
 	if lost := n.gossipLoss.problem(former, time.Now()); lost != "" {
 		s.Problems = append(s.Problems, lost)
 	}

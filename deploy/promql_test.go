@@ -35,7 +35,7 @@ func exported(t *testing.T) map[string][]string {
 	m.SetReader(func() metrics.Readings {
 		return metrics.Readings{
 			Partitions: []metrics.State{{}}, Rounds: []metrics.Rounds{{}}, Forwards: []metrics.Result{{}}, Expiry: []metrics.Expiry{{}},
-			Refusals: []metrics.Refusals{{}},
+			Refusals: []metrics.Refusals{{}}, XDS: new(metrics.XDS),
 		}
 	})
 	gateway := metrics.NewGateway()

@@ -249,6 +249,9 @@ func (n *Node) join(c *Config, secrets limiter.Secrets) (err error) {
 		return n.notes()
 	}
 	of.Limited, of.Requests, of.Find = n.limited, n.busiest, n.seen.Find
+	if n.xds != nil {
+		of.XDS, of.EnvoyRules = n.xds.status, n.xds.encoded
+	}
 	n.protectPeers(&of)
 	if n.tracer != nil {
 		of.Tracer = n.tracer.Cluster()

@@ -15,6 +15,9 @@ func (n *Node) readings() metrics.Readings {
 	now, _ := n.clock()
 	lastFull, ever := n.table.LastFull()
 	r.TableFull, r.Displaced = ever && now.Sub(lastFull) < time.Minute, n.table.Displaced()
+	if n.xds != nil {
+		r.XDS = n.xds.readings()
+	}
 	if n.cluster == nil {
 		n.singleNodeReadings(&r)
 		return r

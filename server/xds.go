@@ -68,10 +68,25 @@ func (n *Node) followXDS(ctx context.Context) {
 	})
 }
 
-// doWithoutServer is for a node whose first attempt at the xDS server is over.
-func (n *Node) doWithoutServer(context.Context) {
-	if n.xds.noWait {
-		n.xds.ready.set()
+// doWithoutServer asks the other members for their rules, until the node has any or ctx ends. Without that, a node that starts while the
+// xDS server is away would let all requests pass, or with failClosed none.
+func (n *Node) doWithoutServer(ctx context.Context) {
+	for n.rulesForEnvoy() == nil {
+		if n.cluster != nil && n.cluster.AwaitSettled(ctx) == nil {
+			for member, data := range n.cluster.EnvoyRulesOfOthers(ctx, n.xds.client.NodeID, firstAttempt) {
+				if r, err := xds.Decode(data); err == nil && n.takeRules(r, member) == nil {
+					return
+				}
+			}
+		}
+		if n.xds.noWait {
+			n.xds.ready.set()
+		}
+		select {
+		case <-ctx.Done():
+			return
+		case <-time.After(time.Second):
+		}
 	}
 }
 

@@ -10,8 +10,10 @@ import (
 	"sync"
 	"time"
 
+	"github.com/overten/sluice/cluster/peer"
 	"github.com/overten/sluice/server/envoy/rules"
 	"github.com/overten/sluice/server/envoy/xds"
+	"github.com/overten/sluice/server/metrics"
 )
 
 // xdsRules has what a node knows of its xDS server and of the rules from it, and logs what changes.
@@ -23,18 +25,18 @@ type xdsRules struct {
 	attempted event // the first attempt has brought a response, or has failed
 	ready     event // the node has rules, or waits for them no longer
 
-	mu          sync.Mutex // guards what follows
-	isConnected bool
-	since       time.Time     // when isConnected changed, or the node started
-	outdated    time.Time     // since when the server may have other rules; zero: they are current
-	cause       string        // why the last stream ended
-	lossLogged  time.Time     // when cause was logged; zero: the server has answered since
-	refusal     string        // why the server's last response was refused; "": it was not
-	response    *xds.Response // that has the rules in use; nil: there are none
-	member      string        // that has passed it on; "": it is from the server
-	fingerprint string
-	mistakes    string // of its wrong rules
-	wrong       int    // how many there are
+	mu                   sync.Mutex // guards what follows
+	isConnected          bool
+	since                time.Time     // when isConnected changed, or the node started
+	outdated             time.Time     // since when the server may have other rules; zero: they are current
+	cause                string        // why the last stream ended
+	lossLogged           time.Time     // when cause was logged; zero: the server has answered since
+	refusal              string        // why the server's last response was refused; "": it was not
+	response             *xds.Response // that has the rules in use; nil: there are none
+	member               string        // that has passed it on; "": it is from the server
+	version, fingerprint string
+	mistakes             string // of its wrong rules
+	wrong                int    // how many there are
 }
 
 // An event happens once, and is Done from then on.
@@ -99,7 +101,7 @@ func (x *xdsRules) took(r *xds.Response, member, fingerprint string, err error) 
 		x.outdated, x.lossLogged, x.refusal = time.Time{}, time.Time{}, ""
 	}
 	before := x.mistakes
-	x.response, x.member, x.fingerprint, x.mistakes, x.wrong = r, member, fingerprint, "", 0
+	x.response, x.member, x.version, x.fingerprint, x.mistakes, x.wrong = r, member, r.Version(), fingerprint, "", 0
 	if wrong := (*rules.Error)(nil); errors.As(err, &wrong) {
 		x.mistakes, x.wrong = err.Error(), len(wrong.Problems)+wrong.Omitted
 		if x.mistakes != before {
@@ -149,4 +151,37 @@ func (x *xdsRules) firstMistakesLocked() string {
 		lines = append(lines[:maxCauses], "the log has more")
 	}
 	return oneLine(strings.Join(lines, "; "))
+}
+
+// status returns the state for operators.
+func (x *xdsRules) status() *peer.XDSStatus {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	return &peer.XDSStatus{
+		Connected: x.isConnected, Since: x.now().Sub(x.since), Version: oneLine(x.version), Fingerprint: x.fingerprint, FromMember: x.member,
+		Mistake: cmp.Or(x.refusal, x.firstMistakesLocked()),
+	}
+}
+
+// readings returns the state for metrics.
+func (x *xdsRules) readings() *metrics.XDS {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	r := &metrics.XDS{Connected: x.isConnected, Since: x.since, Version: x.version, Fingerprint: x.fingerprint, Wrong: x.wrong}
+	if !x.outdated.IsZero() {
+		r.Outdated = x.now().Sub(x.outdated)
+	}
+	return r
+}
+
+// encoded returns the response in use, for another member. It is nil if there is none for that node id.
+func (x *xdsRules) encoded(nodeID string) []byte {
+	x.mu.Lock()
+	r := x.response
+	x.mu.Unlock()
+	if r == nil || nodeID != x.client.NodeID {
+		return nil
+	}
+	data, _ := r.Encode() // it was decoded
+	return data
 }

@@ -176,6 +176,13 @@ func (noted) Status() NodeStatus {
 	return NodeStatus{Name: "n1", Notes: []string{"callers speak plain text"}}
 }
 
+// following is a node that gets rules by xDS.
+type following struct{ Handler }
+
+func (following) Status() NodeStatus {
+	return NodeStatus{Name: "n1", XDS: &XDSStatus{Connected: true, Since: time.Minute, Version: "7", Fingerprint: "f", FromMember: "n2", Mistake: "no unit"}}
+}
+
 // reserving is a node that has a reservation.
 type reserving struct{ Handler }
 
@@ -249,6 +256,13 @@ func operatorMessages(t *testing.T) map[string]proto.Message {
 	answer("leases_reserved", listed, err)
 	inspected, err = s.Inspect(ctx, inspect)
 	answer("inspect_reserved", inspected, err)
+	s = &service{transport: &Transport{Config: Config{Handler: following{}, OwnEnvoyRules: func(id string) []byte { return []byte("rules of " + id) }}}}
+	status, err = s.Status(ctx, new(peerv1.StatusRequest))
+	answer("status_xds", status, err)
+	wanted := &peerv1.EnvoyRulesRequest{NodeId: "envoy-ratelimit"}
+	all["envoy_rules_request"] = wanted
+	rules, err := s.EnvoyRules(ctx, wanted)
+	answer("envoy_rules_response", rules, err)
 	return all
 }
 

@@ -44,6 +44,8 @@ type Config struct {
 
 	// ForgetMember makes this node forget a former member: see Transport.Forget. nil: this node answers as earlier versions do.
 	ForgetMember func(name string) (known bool, err error)
+	// OwnEnvoyRules answers Transport.EnvoyRules of other nodes. nil: this node has none.
+	OwnEnvoyRules func(nodeID string) []byte
 }
 
 // An Address is where a node listens for other nodes.

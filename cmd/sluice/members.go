@@ -53,6 +53,26 @@ type memberJSON struct {
 
 	Problems   []string `json:"problems,omitempty"`    // of this member alone
 	PlainPeers []string `json:"plain_peers,omitempty"` // that dial it in plain text though it has a certificate
+	XDS        *xdsJSON `json:"xds,omitempty"`
+}
+
+// xdsJSON says how a member gets its rules for Envoy by xDS.
+type xdsJSON struct {
+	Connected   bool   `json:"connected"`
+	SinceMS     uint64 `json:"since_ms"` // for how long it has been connected, or not
+	Version     string `json:"version"`
+	Fingerprint string `json:"fingerprint"` // "": it has no rules
+	FromMember  string `json:"from_member,omitempty"`
+	Mistake     string `json:"mistake,omitempty"`
+	words       string
+}
+
+// xdsOf returns x as `status -o json` prints it, nil for nil.
+func xdsOf(x *adminv1.XdsStatus) *xdsJSON {
+	if x == nil {
+		return nil
+	}
+	return &xdsJSON{x.GetConnected(), x.GetSinceMs(), x.GetVersion(), x.GetFingerprint(), x.GetFromMember(), x.GetMistake(), health.XDS(x)}
 }
 
 // statusOf returns resp as `status -o json` prints it, with a verdict on the cluster's health. expected is how many
@@ -70,6 +90,7 @@ func statusOf(resp *adminv1.MembersResponse, expected int) statusJSON {
 			View: health.View(m), ViewMembers: m.GetViewMembers(), Policy: m.GetPolicy(), Keys: m.GetKeys(),
 			Owned: m.GetOwned(), Held: m.GetHeld(), Waiting: m.GetWaiting(), Copies: m.GetCopies(), Uncopied: m.GetUncopied(),
 			Unsent: m.GetUnsent(), CopyLagMS: m.GetCopyLagMs(), Problems: m.GetProblems(), PlainPeers: m.GetPlainPeers(),
+			XDS: xdsOf(m.GetXds()),
 		})
 	}
 	for _, f := range resp.GetFormer() {

@@ -34,7 +34,8 @@ a node that is no member any more has how long ago it left, or vanished without 
 
 It exits with 0 if the cluster is healthy: all members answer, serve and agree, every
 partition is held and permitted, and has a copy if there is more than one member; no member
-has a full table of keys, has refused its policy, or has counts that its disk does not take.
+has a full table of keys, has refused its policy, has wrong or old rules by xDS, or has
+counts that its disk does not take.
 After a change of the policy the members have two minutes to follow: Kubernetes brings them
 the new file one by one. Members that vanished in the last 24 hours without leaving are
 expected back, as far as the nodes that answer have seen them.
@@ -147,7 +148,15 @@ func printStatus(w io.Writer, s statusJSON) error {
 	for _, f := range s.Former {
 		rows = append(rows, []string{f.Name, f.State, dash(f.GRPC), health.Ago(f.GoneMS) + " ago", "-", "-", "-", "-", "-", "-"})
 	}
-	return printTable(w, "", rows, 0, 2)
+	err := printTable(w, "", rows, 0, 2)
+	gap := "\n"
+	for _, m := range s.Members {
+		if m.XDS != nil {
+			fmt.Fprintf(w, "%sxDS of %s: %s\n", gap, m.Name, m.XDS.words)
+			gap = ""
+		}
+	}
+	return err
 }
 
 // unbroken matches what people copy from a problem, or search for.

@@ -173,6 +173,16 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: Nodes go by {{ $value }} different policies
+      - alert: SluiceXDSRulesOld
+        expr: sluice_xds_rules_outdated_seconds > 300
+        labels: {severity: ticket}
+        annotations:
+          summary: The xDS server does not give {{ $labels.instance }} its rules, so it has old ones or none
+      - alert: SluiceXDSRuleWrong
+        expr: max by (job, namespace, service) (sluice_xds_wrong_rules) > 0
+        labels: {severity: ticket}
+        annotations:
+          summary: Rules of the xDS server are wrong, and stay as they were or are left out
       - alert: SluiceCertificateExpires
         expr: |
           (sluice_certificate_expiry_timestamp_seconds - time())

@@ -113,6 +113,11 @@ func (m *member) toProto() *adminv1.Member {
 		Copies: clampUint32(m.Copies), Uncopied: clampUint32(m.Uncopied), Unsent: clampUint32(m.Unsent), CopyLagMs: ceilMillis(m.CopyLag),
 		Problems: m.Problems, PlainPeers: m.PlainPeers, PolicyAgeMs: uint64(ceilMillis(m.PolicyAge)), Notes: m.Notes,
 	}
+	if x := m.XDS; x != nil {
+		out.Xds = &adminv1.XdsStatus{
+			Connected: x.Connected, SinceMs: floorMillis64(x.Since), Version: x.Version, Fingerprint: x.Fingerprint, FromMember: x.FromMember, Mistake: x.Mistake,
+		}
+	}
 	if m.err != nil {
 		out.Error = errorText(m.err)
 		out.State = adminv1.NodeState_NODE_STATE_UNSPECIFIED

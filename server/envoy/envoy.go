@@ -30,7 +30,7 @@ type Config struct {
 	// Rules returns the configuration of envoyproxy/ratelimit that requests go by whose domain it has; nil if there is none. nil: there
 	// never is one.
 	Rules func() *Ruleset
-	// NoRules returns why Rules returns nil though it should not: calls of the rate limit service then fail. nil: they go by keys.
+	// NoRules is set if the rules come by xDS, and returns why there are none yet. Calls of the rate limit service fail until there are.
 	NoRules   func() string
 	RulesOnly bool // requests of domains that Rules lacks pass, and do not go by keys
 	Shadow    bool // all rules are in shadow mode

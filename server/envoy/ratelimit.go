@@ -3,6 +3,7 @@ package envoy
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"sync"
 
@@ -91,8 +92,9 @@ func (s *rateLimit) byKeys(ctx context.Context, c *rateLimitCall, req *envoyv1.R
 	all := make([]*decide.Result, len(req.GetDescriptors()))         // nil for a descriptor without a key
 	items, positions := make([]decide.Item, 0, 1), make([]int, 0, 1) // positions has the index of each item's descriptor
 	keyless := 0
-	for i := range all {
-		if s.RulesOnly {
+	for i, d := range req.GetDescriptors() {
+		// By xDS a proxy may know a new domain before this node does. Its requests pass then, even if they bring limits.
+		if s.RulesOnly || s.NoRules != nil && !slices.ContainsFunc(d.GetEntries(), isKey) {
 			keyless++
 			continue
 		}
@@ -182,3 +184,5 @@ func readDescriptor(item *decide.Item, req *envoyv1.RateLimitRequest, i int) (ha
 
 // pathOf returns the path of a descriptor, for errors.
 func pathOf(i int) string { return fmt.Sprintf("descriptors[%d]", i) }
+
+func isKey(e *envoyv1.Entry) bool { return string(e.GetKey()) == keyEntry }

@@ -39,6 +39,8 @@ type Readings struct {
 	Reloads  []Reloads // of files with certificates and tokens
 	Expiry   []Expiry  // of certificates
 	Refusals []Refusals
+
+	XDS *XDS // nil: the node gets no rules by xDS
 }
 
 // Refusals is how many connections and callers a port has refused for one reason. Here and below, each string is a
@@ -121,6 +123,7 @@ var readingDescs = []*prometheus.Desc{
 	keysDesc, leasesDesc, tableTakenDesc, tableUsedDesc, tableFullDesc, displacedDesc, membersDesc, partitionsDesc, copyLagDesc, unsentDesc, lockDesc,
 	diskWrittenDesc, diskSizeDesc, diskFailuresDesc, diskLagDesc, diskDamagedDesc,
 	viewsDesc, roundsDesc, lostDesc, waitsDesc, receivedDesc, forwardsDesc, credentialsDesc, expiryDesc, renewByDesc, refusalsDesc,
+	xdsConnectedDesc, xdsSinceDesc, xdsOutdatedDesc, xdsRulesDesc, xdsWrongDesc,
 }
 
 func (r *Readings) collect(to chan<- prometheus.Metric) {
@@ -157,6 +160,7 @@ func (r *Readings) collect(to chan<- prometheus.Metric) {
 	collectReloads(to, r.Reloads)
 	collectExpiry(to, r.Expiry)
 	collectRefusals(to, r.Refusals)
+	r.XDS.collect(gauge)
 	for _, f := range r.Forwards {
 		to <- counter(forwardsDesc, f.Count, f.Name)
 	}

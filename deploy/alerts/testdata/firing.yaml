@@ -292,6 +292,28 @@ tests:
           - exp_labels: {severity: ticket, job: sluice, port: grpc, reason: tls_version}
             exp_annotations: {summary: 'Port grpc goes on refusing callers: tls_version'}
 
+  - name: rules by xDS
+    interval: 1m
+    input_series:
+      - {series: 'sluice_xds_rules_outdated_seconds{job="sluice",instance="a"}', values: '0+60x10 0x5'}
+      - {series: 'sluice_xds_wrong_rules{job="sluice",instance="a"}', values: '0x2 1x100 0x5'}
+      - {series: 'sluice_xds_wrong_rules{job="sluice",instance="b"}', values: '0x2 1x100 0x5'}
+    alert_rule_test:
+      - {eval_time: 4m, alertname: SluiceXDSRulesOld, exp_alerts: []} # as while the gateway is replaced
+      - eval_time: 7m
+        alertname: SluiceXDSRulesOld
+        exp_alerts:
+          - exp_labels: {severity: ticket, job: sluice, instance: a}
+            exp_annotations: {summary: 'The xDS server does not give a its rules, so it has old ones or none'}
+      - {eval_time: 12m, alertname: SluiceXDSRulesOld, exp_alerts: []}
+      - {eval_time: 1m, alertname: SluiceXDSRuleWrong, exp_alerts: []}
+      - eval_time: 100m # once for all nodes, as long as the rule is wrong
+        alertname: SluiceXDSRuleWrong
+        exp_alerts:
+          - exp_labels: {severity: ticket, job: sluice}
+            exp_annotations: {summary: 'Rules of the xDS server are wrong, and stay as they were or are left out'}
+      - {eval_time: 106m, alertname: SluiceXDSRuleWrong, exp_alerts: []}
+
   - name: policies
     interval: 15s
     input_series:

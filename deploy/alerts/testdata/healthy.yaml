@@ -1051,6 +1051,12 @@ tests:
           alertname: SluicePoliciesDiffer
           exp_alerts: []
         - eval_time: 2m
+          alertname: SluiceXDSRulesOld
+          exp_alerts: []
+        - eval_time: 2m
+          alertname: SluiceXDSRuleWrong
+          exp_alerts: []
+        - eval_time: 2m
           alertname: SluiceCertificateExpires
           exp_alerts: []
         - eval_time: 2m
@@ -1132,6 +1138,12 @@ tests:
           alertname: SluicePoliciesDiffer
           exp_alerts: []
         - eval_time: 5m
+          alertname: SluiceXDSRulesOld
+          exp_alerts: []
+        - eval_time: 5m
+          alertname: SluiceXDSRuleWrong
+          exp_alerts: []
+        - eval_time: 5m
           alertname: SluiceCertificateExpires
           exp_alerts: []
         - eval_time: 5m
@@ -1213,6 +1225,12 @@ tests:
           alertname: SluicePoliciesDiffer
           exp_alerts: []
         - eval_time: 20m
+          alertname: SluiceXDSRulesOld
+          exp_alerts: []
+        - eval_time: 20m
+          alertname: SluiceXDSRuleWrong
+          exp_alerts: []
+        - eval_time: 20m
           alertname: SluiceCertificateExpires
           exp_alerts: []
         - eval_time: 20m
@@ -1292,6 +1310,12 @@ tests:
           exp_alerts: []
         - eval_time: 39m
           alertname: SluicePoliciesDiffer
+          exp_alerts: []
+        - eval_time: 39m
+          alertname: SluiceXDSRulesOld
+          exp_alerts: []
+        - eval_time: 39m
+          alertname: SluiceXDSRuleWrong
           exp_alerts: []
         - eval_time: 39m
           alertname: SluiceCertificateExpires

@@ -147,7 +147,11 @@ func disagreements(answered []*adminv1.Member) (problems []string) {
 		problems = append(problems, "no member has a view yet")
 	}
 	if groups := groupByValue(answered, (*adminv1.Member).GetPolicy); len(groups) > 1 && !policySpreads(answered) {
-		problems = append(problems, "members have different policies: "+strings.Join(groups, ", ")+": give all the same files of --policy and --envoy-config")
+		remedy := "give all the same files of --policy and --envoy-config"
+		if slices.ContainsFunc(answered, func(m *adminv1.Member) bool { return m.GetXds() != nil }) {
+			remedy = "give all the same file of --policy, and the same rules by xDS"
+		}
+		problems = append(problems, "members have different policies: "+strings.Join(groups, ", ")+": "+remedy)
 	}
 	return problems
 }

@@ -1,10 +1,12 @@
 package health
 
 import (
+	"fmt"
 	"strings"
 	"time"
 
 	"github.com/overten/sluice/limiter"
+	adminv1 "github.com/overten/sluice/proto/sluice/admin/v1"
 )
 
 // Wait returns d for people, as 41.291s or 29d23h57m47s. Above a minute it leaves out the milliseconds.
@@ -25,4 +27,23 @@ func Reason(name string) string {
 		return "too many runs"
 	}
 	return strings.ReplaceAll(name, "_", " ")
+}
+
+// XDS returns how a member gets its rules by xDS for people, as `connected for 5m; rules 8f21c0de, version "7"`. It returns "" for nil.
+func XDS(x *adminv1.XdsStatus) string {
+	if x == nil {
+		return ""
+	}
+	text := "connected for " + Ago(x.GetSinceMs())
+	if !x.GetConnected() {
+		text = "not " + text
+	}
+	if x.GetFingerprint() == "" {
+		return text + "; no rules"
+	}
+	text += fmt.Sprintf("; rules %s, version %q", Short(x.GetFingerprint()), x.GetVersion())
+	if x.GetFromMember() != "" {
+		text += ", from " + x.GetFromMember()
+	}
+	return text
 }

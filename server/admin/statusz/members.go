@@ -29,7 +29,7 @@ type row struct {
 	*adminv1.Member
 	State, Uptime, Lag     string
 	Self                   bool // this node, which serves the page
-	Policy, View           string
+	Policy, View, XDS      string
 	OtherPolicy, OtherView bool // differs from this node's
 }
 
@@ -51,7 +51,7 @@ func (p *page) members(ctx context.Context) members {
 		m.Rows = append(m.Rows, row{
 			Member: of, State: health.State(of), Self: of == self,
 			Uptime: brief(millis(of.GetUptimeMs())), Lag: millis(of.GetCopyLagMs()).String(),
-			Policy: health.Short(of.GetPolicy()), View: health.Short(health.View(of)),
+			Policy: health.Short(of.GetPolicy()), View: health.Short(health.View(of)), XDS: health.XDS(of.GetXds()),
 			OtherPolicy: self != nil && of.GetError() == "" && of.GetPolicy() != self.GetPolicy(),
 			OtherView:   self != nil && of.GetError() == "" && of.GetViewId() != self.GetViewId(),
 		})

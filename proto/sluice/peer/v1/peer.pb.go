@@ -3399,7 +3399,9 @@ type StatusResponse struct {
 	// How long ago it replaced its policy, in nanoseconds. 0: not since it started.
 	PolicyAgeNs uint64 `protobuf:"varint,23,opt,name=policy_age_ns,json=policyAgeNs,proto3" json:"policy_age_ns,omitempty"`
 	// What operators should know about the node though it is no problem, a sentence each.
-	Notes         []string `protobuf:"bytes,24,rep,name=notes,proto3" json:"notes,omitempty"`
+	Notes []string `protobuf:"bytes,24,rep,name=notes,proto3" json:"notes,omitempty"`
+	// How it gets its rules for Envoy by xDS. Absent: it does not.
+	Xds           *XdsStatus `protobuf:"bytes,25,opt,name=xds,proto3" json:"xds,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3602,6 +3604,196 @@ func (x *StatusResponse) GetNotes() []string {
 	return nil
 }
 
+func (x *StatusResponse) GetXds() *XdsStatus {
+	if x != nil {
+		return x.Xds
+	}
+	return nil
+}
+
+// XdsStatus says how a node gets its rules for Envoy by xDS.
+type XdsStatus struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Whether it has a stream to the server.
+	Connected bool `protobuf:"varint,1,opt,name=connected,proto3" json:"connected,omitempty"`
+	// For how long that is so, in nanoseconds.
+	SinceNs uint64 `protobuf:"varint,2,opt,name=since_ns,json=sinceNs,proto3" json:"since_ns,omitempty"`
+	// The server's version of the rules in use. It may be empty.
+	Version string `protobuf:"bytes,3,opt,name=version,proto3" json:"version,omitempty"`
+	// Their fingerprint. Empty: it has no rules.
+	Fingerprint string `protobuf:"bytes,4,opt,name=fingerprint,proto3" json:"fingerprint,omitempty"`
+	// The member that passed them on. Empty: they are from the server.
+	FromMember string `protobuf:"bytes,5,opt,name=from_member,json=fromMember,proto3" json:"from_member,omitempty"`
+	// What is wrong in the server's last response. Empty: nothing.
+	Mistake       string `protobuf:"bytes,6,opt,name=mistake,proto3" json:"mistake,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *XdsStatus) Reset() {
+	*x = XdsStatus{}
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[38]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *XdsStatus) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*XdsStatus) ProtoMessage() {}
+
+func (x *XdsStatus) ProtoReflect() protoreflect.Message {
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[38]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use XdsStatus.ProtoReflect.Descriptor instead.
+func (*XdsStatus) Descriptor() ([]byte, []int) {
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{38}
+}
+
+func (x *XdsStatus) GetConnected() bool {
+	if x != nil {
+		return x.Connected
+	}
+	return false
+}
+
+func (x *XdsStatus) GetSinceNs() uint64 {
+	if x != nil {
+		return x.SinceNs
+	}
+	return 0
+}
+
+func (x *XdsStatus) GetVersion() string {
+	if x != nil {
+		return x.Version
+	}
+	return ""
+}
+
+func (x *XdsStatus) GetFingerprint() string {
+	if x != nil {
+		return x.Fingerprint
+	}
+	return ""
+}
+
+func (x *XdsStatus) GetFromMember() string {
+	if x != nil {
+		return x.FromMember
+	}
+	return ""
+}
+
+func (x *XdsStatus) GetMistake() string {
+	if x != nil {
+		return x.Mistake
+	}
+	return ""
+}
+
+// EnvoyRulesRequest asks for the rules that a node has by xDS.
+type EnvoyRulesRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The node id by which the caller asks its xDS server.
+	NodeId        string `protobuf:"bytes,1,opt,name=node_id,json=nodeId,proto3" json:"node_id,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *EnvoyRulesRequest) Reset() {
+	*x = EnvoyRulesRequest{}
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[39]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *EnvoyRulesRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*EnvoyRulesRequest) ProtoMessage() {}
+
+func (x *EnvoyRulesRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[39]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use EnvoyRulesRequest.ProtoReflect.Descriptor instead.
+func (*EnvoyRulesRequest) Descriptor() ([]byte, []int) {
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{39}
+}
+
+func (x *EnvoyRulesRequest) GetNodeId() string {
+	if x != nil {
+		return x.NodeId
+	}
+	return ""
+}
+
+// EnvoyRulesResponse has the rules that a node has by xDS.
+type EnvoyRulesResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The DiscoveryResponse that it goes by, encoded. Empty: it has none for that node id.
+	Response      []byte `protobuf:"bytes,1,opt,name=response,proto3" json:"response,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *EnvoyRulesResponse) Reset() {
+	*x = EnvoyRulesResponse{}
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[40]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *EnvoyRulesResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*EnvoyRulesResponse) ProtoMessage() {}
+
+func (x *EnvoyRulesResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[40]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use EnvoyRulesResponse.ProtoReflect.Descriptor instead.
+func (*EnvoyRulesResponse) Descriptor() ([]byte, []int) {
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{40}
+}
+
+func (x *EnvoyRulesResponse) GetResponse() []byte {
+	if x != nil {
+		return x.Response
+	}
+	return nil
+}
+
 // FormerMember is a node that was a member.
 type FormerMember struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -3619,7 +3811,7 @@ type FormerMember struct {
 
 func (x *FormerMember) Reset() {
 	*x = FormerMember{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[38]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3631,7 +3823,7 @@ func (x *FormerMember) String() string {
 func (*FormerMember) ProtoMessage() {}
 
 func (x *FormerMember) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[38]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3644,7 +3836,7 @@ func (x *FormerMember) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FormerMember.ProtoReflect.Descriptor instead.
 func (*FormerMember) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{38}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *FormerMember) GetName() string {
@@ -3690,7 +3882,7 @@ type Key struct {
 
 func (x *Key) Reset() {
 	*x = Key{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[39]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3702,7 +3894,7 @@ func (x *Key) String() string {
 func (*Key) ProtoMessage() {}
 
 func (x *Key) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[39]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3715,7 +3907,7 @@ func (x *Key) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Key.ProtoReflect.Descriptor instead.
 func (*Key) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{39}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *Key) GetPartition() uint32 {
@@ -3752,7 +3944,7 @@ type InspectRequest struct {
 
 func (x *InspectRequest) Reset() {
 	*x = InspectRequest{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[40]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3764,7 +3956,7 @@ func (x *InspectRequest) String() string {
 func (*InspectRequest) ProtoMessage() {}
 
 func (x *InspectRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[40]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3777,7 +3969,7 @@ func (x *InspectRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InspectRequest.ProtoReflect.Descriptor instead.
 func (*InspectRequest) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{40}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *InspectRequest) GetKey() *Key {
@@ -3827,7 +4019,7 @@ type InspectResponse struct {
 
 func (x *InspectResponse) Reset() {
 	*x = InspectResponse{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[41]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3839,7 +4031,7 @@ func (x *InspectResponse) String() string {
 func (*InspectResponse) ProtoMessage() {}
 
 func (x *InspectResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[41]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3852,7 +4044,7 @@ func (x *InspectResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InspectResponse.ProtoReflect.Descriptor instead.
 func (*InspectResponse) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{41}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *InspectResponse) GetNode() string {
@@ -3952,7 +4144,7 @@ type Entry struct {
 
 func (x *Entry) Reset() {
 	*x = Entry{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[42]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3964,7 +4156,7 @@ func (x *Entry) String() string {
 func (*Entry) ProtoMessage() {}
 
 func (x *Entry) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[42]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3977,7 +4169,7 @@ func (x *Entry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Entry.ProtoReflect.Descriptor instead.
 func (*Entry) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{42}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *Entry) GetAgeNs() int64 {
@@ -4029,7 +4221,7 @@ type Lease struct {
 
 func (x *Lease) Reset() {
 	*x = Lease{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[43]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4041,7 +4233,7 @@ func (x *Lease) String() string {
 func (*Lease) ProtoMessage() {}
 
 func (x *Lease) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[43]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4054,7 +4246,7 @@ func (x *Lease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Lease.ProtoReflect.Descriptor instead.
 func (*Lease) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{43}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *Lease) GetKey() *Key {
@@ -4161,7 +4353,7 @@ type LeasesRequest struct {
 
 func (x *LeasesRequest) Reset() {
 	*x = LeasesRequest{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[44]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4173,7 +4365,7 @@ func (x *LeasesRequest) String() string {
 func (*LeasesRequest) ProtoMessage() {}
 
 func (x *LeasesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[44]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4186,7 +4378,7 @@ func (x *LeasesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeasesRequest.ProtoReflect.Descriptor instead.
 func (*LeasesRequest) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{44}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *LeasesRequest) GetKey() *Key {
@@ -4216,7 +4408,7 @@ type LeasesResponse struct {
 
 func (x *LeasesResponse) Reset() {
 	*x = LeasesResponse{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[45]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4228,7 +4420,7 @@ func (x *LeasesResponse) String() string {
 func (*LeasesResponse) ProtoMessage() {}
 
 func (x *LeasesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[45]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4241,7 +4433,7 @@ func (x *LeasesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeasesResponse.ProtoReflect.Descriptor instead.
 func (*LeasesResponse) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{45}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *LeasesResponse) GetLeases() []*Lease {
@@ -4269,7 +4461,7 @@ type ResetRequest struct {
 
 func (x *ResetRequest) Reset() {
 	*x = ResetRequest{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[46]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4281,7 +4473,7 @@ func (x *ResetRequest) String() string {
 func (*ResetRequest) ProtoMessage() {}
 
 func (x *ResetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[46]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4294,7 +4486,7 @@ func (x *ResetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResetRequest.ProtoReflect.Descriptor instead.
 func (*ResetRequest) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{46}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *ResetRequest) GetKey() *Key {
@@ -4315,7 +4507,7 @@ type ResetResponse struct {
 
 func (x *ResetResponse) Reset() {
 	*x = ResetResponse{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[47]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4327,7 +4519,7 @@ func (x *ResetResponse) String() string {
 func (*ResetResponse) ProtoMessage() {}
 
 func (x *ResetResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[47]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4340,7 +4532,7 @@ func (x *ResetResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResetResponse.ProtoReflect.Descriptor instead.
 func (*ResetResponse) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{47}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *ResetResponse) GetFound() bool {
@@ -4361,7 +4553,7 @@ type ForgetRequest struct {
 
 func (x *ForgetRequest) Reset() {
 	*x = ForgetRequest{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[48]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4373,7 +4565,7 @@ func (x *ForgetRequest) String() string {
 func (*ForgetRequest) ProtoMessage() {}
 
 func (x *ForgetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[48]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4386,7 +4578,7 @@ func (x *ForgetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForgetRequest.ProtoReflect.Descriptor instead.
 func (*ForgetRequest) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{48}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *ForgetRequest) GetName() string {
@@ -4407,7 +4599,7 @@ type ForgetResponse struct {
 
 func (x *ForgetResponse) Reset() {
 	*x = ForgetResponse{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[49]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4419,7 +4611,7 @@ func (x *ForgetResponse) String() string {
 func (*ForgetResponse) ProtoMessage() {}
 
 func (x *ForgetResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[49]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4432,7 +4624,7 @@ func (x *ForgetResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForgetResponse.ProtoReflect.Descriptor instead.
 func (*ForgetResponse) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{49}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *ForgetResponse) GetKnown() bool {
@@ -4455,7 +4647,7 @@ type FindRequest struct {
 
 func (x *FindRequest) Reset() {
 	*x = FindRequest{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[50]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4467,7 +4659,7 @@ func (x *FindRequest) String() string {
 func (*FindRequest) ProtoMessage() {}
 
 func (x *FindRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[50]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4480,7 +4672,7 @@ func (x *FindRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindRequest.ProtoReflect.Descriptor instead.
 func (*FindRequest) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{50}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *FindRequest) GetPrefix() string {
@@ -4508,7 +4700,7 @@ type FindResponse struct {
 
 func (x *FindResponse) Reset() {
 	*x = FindResponse{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[51]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4520,7 +4712,7 @@ func (x *FindResponse) String() string {
 func (*FindResponse) ProtoMessage() {}
 
 func (x *FindResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[51]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4533,7 +4725,7 @@ func (x *FindResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindResponse.ProtoReflect.Descriptor instead.
 func (*FindResponse) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{51}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *FindResponse) GetKeys() []*FoundKey {
@@ -4557,7 +4749,7 @@ type FoundKey struct {
 
 func (x *FoundKey) Reset() {
 	*x = FoundKey{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[52]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4569,7 +4761,7 @@ func (x *FoundKey) String() string {
 func (*FoundKey) ProtoMessage() {}
 
 func (x *FoundKey) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[52]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4582,7 +4774,7 @@ func (x *FoundKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FoundKey.ProtoReflect.Descriptor instead.
 func (*FoundKey) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{52}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *FoundKey) GetKey() *Key {
@@ -4612,7 +4804,7 @@ type LimitedRequest struct {
 
 func (x *LimitedRequest) Reset() {
 	*x = LimitedRequest{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[53]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4624,7 +4816,7 @@ func (x *LimitedRequest) String() string {
 func (*LimitedRequest) ProtoMessage() {}
 
 func (x *LimitedRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[53]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4637,7 +4829,7 @@ func (x *LimitedRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LimitedRequest.ProtoReflect.Descriptor instead.
 func (*LimitedRequest) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{53}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *LimitedRequest) GetMost() uint32 {
@@ -4673,7 +4865,7 @@ type LimitedResponse struct {
 
 func (x *LimitedResponse) Reset() {
 	*x = LimitedResponse{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[54]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4685,7 +4877,7 @@ func (x *LimitedResponse) String() string {
 func (*LimitedResponse) ProtoMessage() {}
 
 func (x *LimitedResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[54]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4698,7 +4890,7 @@ func (x *LimitedResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LimitedResponse.ProtoReflect.Descriptor instead.
 func (*LimitedResponse) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{54}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *LimitedResponse) GetKeys() []*LimitedKey {
@@ -4764,7 +4956,7 @@ type LimitedKey struct {
 
 func (x *LimitedKey) Reset() {
 	*x = LimitedKey{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[55]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4776,7 +4968,7 @@ func (x *LimitedKey) String() string {
 func (*LimitedKey) ProtoMessage() {}
 
 func (x *LimitedKey) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[55]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4789,7 +4981,7 @@ func (x *LimitedKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LimitedKey.ProtoReflect.Descriptor instead.
 func (*LimitedKey) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{55}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *LimitedKey) GetIdentityHi() uint64 {
@@ -5115,7 +5307,7 @@ const file_sluice_peer_v1_peer_proto_rawDesc = "" +
 	"\rexpires_in_ns\x18\a \x01(\x04R\vexpiresInNs\x12\x1e\n" +
 	"\vfrees_in_ns\x18\b \x01(\x04R\tfreesInNs\x124\n" +
 	"\bdecision\x18\t \x01(\v2\x18.sluice.peer.v1.DecisionR\bdecision\"\x0f\n" +
-	"\rStatusRequest\"\xfa\x04\n" +
+	"\rStatusRequest\"\xa7\x05\n" +
 	"\x0eStatusResponse\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04boot\x18\x02 \x01(\x06R\x04boot\x12\x18\n" +
@@ -5142,7 +5334,20 @@ const file_sluice_peer_v1_peer_proto_rawDesc = "" +
 	"\vplain_peers\x18\x16 \x03(\tR\n" +
 	"plainPeers\x12\"\n" +
 	"\rpolicy_age_ns\x18\x17 \x01(\x04R\vpolicyAgeNs\x12\x14\n" +
-	"\x05notes\x18\x18 \x03(\tR\x05notes\"c\n" +
+	"\x05notes\x18\x18 \x03(\tR\x05notes\x12+\n" +
+	"\x03xds\x18\x19 \x01(\v2\x19.sluice.peer.v1.XdsStatusR\x03xds\"\xbb\x01\n" +
+	"\tXdsStatus\x12\x1c\n" +
+	"\tconnected\x18\x01 \x01(\bR\tconnected\x12\x19\n" +
+	"\bsince_ns\x18\x02 \x01(\x04R\asinceNs\x12\x18\n" +
+	"\aversion\x18\x03 \x01(\tR\aversion\x12 \n" +
+	"\vfingerprint\x18\x04 \x01(\tR\vfingerprint\x12\x1f\n" +
+	"\vfrom_member\x18\x05 \x01(\tR\n" +
+	"fromMember\x12\x18\n" +
+	"\amistake\x18\x06 \x01(\tR\amistake\",\n" +
+	"\x11EnvoyRulesRequest\x12\x17\n" +
+	"\anode_id\x18\x01 \x01(\tR\x06nodeId\"0\n" +
+	"\x12EnvoyRulesResponse\x12\x1a\n" +
+	"\bresponse\x18\x01 \x01(\fR\bresponse\"c\n" +
 	"\fFormerMember\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04grpc\x18\x02 \x01(\tR\x04grpc\x12\x17\n" +
@@ -5259,7 +5464,7 @@ const file_sluice_peer_v1_peer_proto_rawDesc = "" +
 	"\x0fOUTCOME_UNKNOWN\x10\x03\x12\x14\n" +
 	"\x10OUTCOME_CONFLICT\x10\x04\x12\x10\n" +
 	"\fOUTCOME_GONE\x10\x05\x12\x12\n" +
-	"\x0eOUTCOME_FAILED\x10\x062\xef\x05\n" +
+	"\x0eOUTCOME_FAILED\x10\x062\xc4\x06\n" +
 	"\vPeerService\x12I\n" +
 	"\x06Frames\x12\x1d.sluice.peer.v1.FramesRequest\x1a\x1e.sluice.peer.v1.FramesResponse0\x01\x12I\n" +
 	"\x06Copies\x12\x1d.sluice.peer.v1.CopiesRequest\x1a\x1e.sluice.peer.v1.CopiesResponse0\x01\x12N\n" +
@@ -5270,7 +5475,9 @@ const file_sluice_peer_v1_peer_proto_rawDesc = "" +
 	"\x06Leases\x12\x1d.sluice.peer.v1.LeasesRequest\x1a\x1e.sluice.peer.v1.LeasesResponse\x12A\n" +
 	"\x04Find\x12\x1b.sluice.peer.v1.FindRequest\x1a\x1c.sluice.peer.v1.FindResponse\x12D\n" +
 	"\x05Reset\x12\x1c.sluice.peer.v1.ResetRequest\x1a\x1d.sluice.peer.v1.ResetResponse\x12J\n" +
-	"\aLimited\x12\x1e.sluice.peer.v1.LimitedRequest\x1a\x1f.sluice.peer.v1.LimitedResponseB7Z5github.com/overten/sluice/proto/sluice/peer/v1;peerv1b\x06proto3"
+	"\aLimited\x12\x1e.sluice.peer.v1.LimitedRequest\x1a\x1f.sluice.peer.v1.LimitedResponse\x12S\n" +
+	"\n" +
+	"EnvoyRules\x12!.sluice.peer.v1.EnvoyRulesRequest\x1a\".sluice.peer.v1.EnvoyRulesResponseB7Z5github.com/overten/sluice/proto/sluice/peer/v1;peerv1b\x06proto3"
 
 var (
 	file_sluice_peer_v1_peer_proto_rawDescOnce sync.Once
@@ -5285,67 +5492,70 @@ func file_sluice_peer_v1_peer_proto_rawDescGZIP() []byte {
 }
 
 var file_sluice_peer_v1_peer_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_sluice_peer_v1_peer_proto_msgTypes = make([]protoimpl.MessageInfo, 56)
+var file_sluice_peer_v1_peer_proto_msgTypes = make([]protoimpl.MessageInfo, 59)
 var file_sluice_peer_v1_peer_proto_goTypes = []any{
-	(Purpose)(0),            // 0: sluice.peer.v1.Purpose
-	(Kind)(0),               // 1: sluice.peer.v1.Kind
-	(Outcome)(0),            // 2: sluice.peer.v1.Outcome
-	(*Hello)(nil),           // 3: sluice.peer.v1.Hello
-	(*FramesRequest)(nil),   // 4: sluice.peer.v1.FramesRequest
-	(*FramesResponse)(nil),  // 5: sluice.peer.v1.FramesResponse
-	(*CopiesRequest)(nil),   // 6: sluice.peer.v1.CopiesRequest
-	(*CopiesResponse)(nil),  // 7: sluice.peer.v1.CopiesResponse
-	(*Part)(nil),            // 8: sluice.peer.v1.Part
-	(*Life)(nil),            // 9: sluice.peer.v1.Life
-	(*Generation)(nil),      // 10: sluice.peer.v1.Generation
-	(*Position)(nil),        // 11: sluice.peer.v1.Position
-	(*Frame)(nil),           // 12: sluice.peer.v1.Frame
-	(*Heartbeat)(nil),       // 13: sluice.peer.v1.Heartbeat
-	(*Ask)(nil),             // 14: sluice.peer.v1.Ask
-	(*Pledge)(nil),          // 15: sluice.peer.v1.Pledge
-	(*Stand)(nil),           // 16: sluice.peer.v1.Stand
-	(*Vote)(nil),            // 17: sluice.peer.v1.Vote
-	(*Withdrawal)(nil),      // 18: sluice.peer.v1.Withdrawal
-	(*Commit)(nil),          // 19: sluice.peer.v1.Commit
-	(*Leave)(nil),           // 20: sluice.peer.v1.Leave
-	(*Left)(nil),            // 21: sluice.peer.v1.Left
-	(*Remainder)(nil),       // 22: sluice.peer.v1.Remainder
-	(*Stretch)(nil),         // 23: sluice.peer.v1.Stretch
-	(*Changes)(nil),         // 24: sluice.peer.v1.Changes
-	(*Taken)(nil),           // 25: sluice.peer.v1.Taken
-	(*Copying)(nil),         // 26: sluice.peer.v1.Copying
-	(*Snapshot)(nil),        // 27: sluice.peer.v1.Snapshot
-	(*Delta)(nil),           // 28: sluice.peer.v1.Delta
-	(*Ack)(nil),             // 29: sluice.peer.v1.Ack
-	(*ForwardRequest)(nil),  // 30: sluice.peer.v1.ForwardRequest
-	(*Call)(nil),            // 31: sluice.peer.v1.Call
-	(*Meter)(nil),           // 32: sluice.peer.v1.Meter
-	(*ForwardResponse)(nil), // 33: sluice.peer.v1.ForwardResponse
-	(*Answer)(nil),          // 34: sluice.peer.v1.Answer
-	(*MeterAnswer)(nil),     // 35: sluice.peer.v1.MeterAnswer
-	(*Decision)(nil),        // 36: sluice.peer.v1.Decision
-	(*WindowState)(nil),     // 37: sluice.peer.v1.WindowState
-	(*Grant)(nil),           // 38: sluice.peer.v1.Grant
-	(*StatusRequest)(nil),   // 39: sluice.peer.v1.StatusRequest
-	(*StatusResponse)(nil),  // 40: sluice.peer.v1.StatusResponse
-	(*FormerMember)(nil),    // 41: sluice.peer.v1.FormerMember
-	(*Key)(nil),             // 42: sluice.peer.v1.Key
-	(*InspectRequest)(nil),  // 43: sluice.peer.v1.InspectRequest
-	(*InspectResponse)(nil), // 44: sluice.peer.v1.InspectResponse
-	(*Entry)(nil),           // 45: sluice.peer.v1.Entry
-	(*Lease)(nil),           // 46: sluice.peer.v1.Lease
-	(*LeasesRequest)(nil),   // 47: sluice.peer.v1.LeasesRequest
-	(*LeasesResponse)(nil),  // 48: sluice.peer.v1.LeasesResponse
-	(*ResetRequest)(nil),    // 49: sluice.peer.v1.ResetRequest
-	(*ResetResponse)(nil),   // 50: sluice.peer.v1.ResetResponse
-	(*ForgetRequest)(nil),   // 51: sluice.peer.v1.ForgetRequest
-	(*ForgetResponse)(nil),  // 52: sluice.peer.v1.ForgetResponse
-	(*FindRequest)(nil),     // 53: sluice.peer.v1.FindRequest
-	(*FindResponse)(nil),    // 54: sluice.peer.v1.FindResponse
-	(*FoundKey)(nil),        // 55: sluice.peer.v1.FoundKey
-	(*LimitedRequest)(nil),  // 56: sluice.peer.v1.LimitedRequest
-	(*LimitedResponse)(nil), // 57: sluice.peer.v1.LimitedResponse
-	(*LimitedKey)(nil),      // 58: sluice.peer.v1.LimitedKey
+	(Purpose)(0),               // 0: sluice.peer.v1.Purpose
+	(Kind)(0),                  // 1: sluice.peer.v1.Kind
+	(Outcome)(0),               // 2: sluice.peer.v1.Outcome
+	(*Hello)(nil),              // 3: sluice.peer.v1.Hello
+	(*FramesRequest)(nil),      // 4: sluice.peer.v1.FramesRequest
+	(*FramesResponse)(nil),     // 5: sluice.peer.v1.FramesResponse
+	(*CopiesRequest)(nil),      // 6: sluice.peer.v1.CopiesRequest
+	(*CopiesResponse)(nil),     // 7: sluice.peer.v1.CopiesResponse
+	(*Part)(nil),               // 8: sluice.peer.v1.Part
+	(*Life)(nil),               // 9: sluice.peer.v1.Life
+	(*Generation)(nil),         // 10: sluice.peer.v1.Generation
+	(*Position)(nil),           // 11: sluice.peer.v1.Position
+	(*Frame)(nil),              // 12: sluice.peer.v1.Frame
+	(*Heartbeat)(nil),          // 13: sluice.peer.v1.Heartbeat
+	(*Ask)(nil),                // 14: sluice.peer.v1.Ask
+	(*Pledge)(nil),             // 15: sluice.peer.v1.Pledge
+	(*Stand)(nil),              // 16: sluice.peer.v1.Stand
+	(*Vote)(nil),               // 17: sluice.peer.v1.Vote
+	(*Withdrawal)(nil),         // 18: sluice.peer.v1.Withdrawal
+	(*Commit)(nil),             // 19: sluice.peer.v1.Commit
+	(*Leave)(nil),              // 20: sluice.peer.v1.Leave
+	(*Left)(nil),               // 21: sluice.peer.v1.Left
+	(*Remainder)(nil),          // 22: sluice.peer.v1.Remainder
+	(*Stretch)(nil),            // 23: sluice.peer.v1.Stretch
+	(*Changes)(nil),            // 24: sluice.peer.v1.Changes
+	(*Taken)(nil),              // 25: sluice.peer.v1.Taken
+	(*Copying)(nil),            // 26: sluice.peer.v1.Copying
+	(*Snapshot)(nil),           // 27: sluice.peer.v1.Snapshot
+	(*Delta)(nil),              // 28: sluice.peer.v1.Delta
+	(*Ack)(nil),                // 29: sluice.peer.v1.Ack
+	(*ForwardRequest)(nil),     // 30: sluice.peer.v1.ForwardRequest
+	(*Call)(nil),               // 31: sluice.peer.v1.Call
+	(*Meter)(nil),              // 32: sluice.peer.v1.Meter
+	(*ForwardResponse)(nil),    // 33: sluice.peer.v1.ForwardResponse
+	(*Answer)(nil),             // 34: sluice.peer.v1.Answer
+	(*MeterAnswer)(nil),        // 35: sluice.peer.v1.MeterAnswer
+	(*Decision)(nil),           // 36: sluice.peer.v1.Decision
+	(*WindowState)(nil),        // 37: sluice.peer.v1.WindowState
+	(*Grant)(nil),              // 38: sluice.peer.v1.Grant
+	(*StatusRequest)(nil),      // 39: sluice.peer.v1.StatusRequest
+	(*StatusResponse)(nil),     // 40: sluice.peer.v1.StatusResponse
+	(*XdsStatus)(nil),          // 41: sluice.peer.v1.XdsStatus
+	(*EnvoyRulesRequest)(nil),  // 42: sluice.peer.v1.EnvoyRulesRequest
+	(*EnvoyRulesResponse)(nil), // 43: sluice.peer.v1.EnvoyRulesResponse
+	(*FormerMember)(nil),       // 44: sluice.peer.v1.FormerMember
+	(*Key)(nil),                // 45: sluice.peer.v1.Key
+	(*InspectRequest)(nil),     // 46: sluice.peer.v1.InspectRequest
+	(*InspectResponse)(nil),    // 47: sluice.peer.v1.InspectResponse
+	(*Entry)(nil),              // 48: sluice.peer.v1.Entry
+	(*Lease)(nil),              // 49: sluice.peer.v1.Lease
+	(*LeasesRequest)(nil),      // 50: sluice.peer.v1.LeasesRequest
+	(*LeasesResponse)(nil),     // 51: sluice.peer.v1.LeasesResponse
+	(*ResetRequest)(nil),       // 52: sluice.peer.v1.ResetRequest
+	(*ResetResponse)(nil),      // 53: sluice.peer.v1.ResetResponse
+	(*ForgetRequest)(nil),      // 54: sluice.peer.v1.ForgetRequest
+	(*ForgetResponse)(nil),     // 55: sluice.peer.v1.ForgetResponse
+	(*FindRequest)(nil),        // 56: sluice.peer.v1.FindRequest
+	(*FindResponse)(nil),       // 57: sluice.peer.v1.FindResponse
+	(*FoundKey)(nil),           // 58: sluice.peer.v1.FoundKey
+	(*LimitedRequest)(nil),     // 59: sluice.peer.v1.LimitedRequest
+	(*LimitedResponse)(nil),    // 60: sluice.peer.v1.LimitedResponse
+	(*LimitedKey)(nil),         // 61: sluice.peer.v1.LimitedKey
 }
 var file_sluice_peer_v1_peer_proto_depIdxs = []int32{
 	3,  // 0: sluice.peer.v1.FramesRequest.hello:type_name -> sluice.peer.v1.Hello
@@ -5404,43 +5614,46 @@ var file_sluice_peer_v1_peer_proto_depIdxs = []int32{
 	36, // 53: sluice.peer.v1.MeterAnswer.decision:type_name -> sluice.peer.v1.Decision
 	37, // 54: sluice.peer.v1.MeterAnswer.windows:type_name -> sluice.peer.v1.WindowState
 	36, // 55: sluice.peer.v1.Grant.decision:type_name -> sluice.peer.v1.Decision
-	41, // 56: sluice.peer.v1.StatusResponse.former:type_name -> sluice.peer.v1.FormerMember
-	42, // 57: sluice.peer.v1.InspectRequest.key:type_name -> sluice.peer.v1.Key
-	45, // 58: sluice.peer.v1.InspectResponse.history:type_name -> sluice.peer.v1.Entry
-	46, // 59: sluice.peer.v1.InspectResponse.leases:type_name -> sluice.peer.v1.Lease
-	42, // 60: sluice.peer.v1.Lease.key:type_name -> sluice.peer.v1.Key
-	42, // 61: sluice.peer.v1.LeasesRequest.key:type_name -> sluice.peer.v1.Key
-	46, // 62: sluice.peer.v1.LeasesResponse.leases:type_name -> sluice.peer.v1.Lease
-	42, // 63: sluice.peer.v1.ResetRequest.key:type_name -> sluice.peer.v1.Key
-	42, // 64: sluice.peer.v1.FindRequest.keys:type_name -> sluice.peer.v1.Key
-	55, // 65: sluice.peer.v1.FindResponse.keys:type_name -> sluice.peer.v1.FoundKey
-	42, // 66: sluice.peer.v1.FoundKey.key:type_name -> sluice.peer.v1.Key
-	58, // 67: sluice.peer.v1.LimitedResponse.keys:type_name -> sluice.peer.v1.LimitedKey
-	4,  // 68: sluice.peer.v1.PeerService.Frames:input_type -> sluice.peer.v1.FramesRequest
-	6,  // 69: sluice.peer.v1.PeerService.Copies:input_type -> sluice.peer.v1.CopiesRequest
-	30, // 70: sluice.peer.v1.PeerService.Forward:input_type -> sluice.peer.v1.ForwardRequest
-	39, // 71: sluice.peer.v1.PeerService.Status:input_type -> sluice.peer.v1.StatusRequest
-	51, // 72: sluice.peer.v1.PeerService.Forget:input_type -> sluice.peer.v1.ForgetRequest
-	43, // 73: sluice.peer.v1.PeerService.Inspect:input_type -> sluice.peer.v1.InspectRequest
-	47, // 74: sluice.peer.v1.PeerService.Leases:input_type -> sluice.peer.v1.LeasesRequest
-	53, // 75: sluice.peer.v1.PeerService.Find:input_type -> sluice.peer.v1.FindRequest
-	49, // 76: sluice.peer.v1.PeerService.Reset:input_type -> sluice.peer.v1.ResetRequest
-	56, // 77: sluice.peer.v1.PeerService.Limited:input_type -> sluice.peer.v1.LimitedRequest
-	5,  // 78: sluice.peer.v1.PeerService.Frames:output_type -> sluice.peer.v1.FramesResponse
-	7,  // 79: sluice.peer.v1.PeerService.Copies:output_type -> sluice.peer.v1.CopiesResponse
-	33, // 80: sluice.peer.v1.PeerService.Forward:output_type -> sluice.peer.v1.ForwardResponse
-	40, // 81: sluice.peer.v1.PeerService.Status:output_type -> sluice.peer.v1.StatusResponse
-	52, // 82: sluice.peer.v1.PeerService.Forget:output_type -> sluice.peer.v1.ForgetResponse
-	44, // 83: sluice.peer.v1.PeerService.Inspect:output_type -> sluice.peer.v1.InspectResponse
-	48, // 84: sluice.peer.v1.PeerService.Leases:output_type -> sluice.peer.v1.LeasesResponse
-	54, // 85: sluice.peer.v1.PeerService.Find:output_type -> sluice.peer.v1.FindResponse
-	50, // 86: sluice.peer.v1.PeerService.Reset:output_type -> sluice.peer.v1.ResetResponse
-	57, // 87: sluice.peer.v1.PeerService.Limited:output_type -> sluice.peer.v1.LimitedResponse
-	78, // [78:88] is the sub-list for method output_type
-	68, // [68:78] is the sub-list for method input_type
-	68, // [68:68] is the sub-list for extension type_name
-	68, // [68:68] is the sub-list for extension extendee
-	0,  // [0:68] is the sub-list for field type_name
+	44, // 56: sluice.peer.v1.StatusResponse.former:type_name -> sluice.peer.v1.FormerMember
+	41, // 57: sluice.peer.v1.StatusResponse.xds:type_name -> sluice.peer.v1.XdsStatus
+	45, // 58: sluice.peer.v1.InspectRequest.key:type_name -> sluice.peer.v1.Key
+	48, // 59: sluice.peer.v1.InspectResponse.history:type_name -> sluice.peer.v1.Entry
+	49, // 60: sluice.peer.v1.InspectResponse.leases:type_name -> sluice.peer.v1.Lease
+	45, // 61: sluice.peer.v1.Lease.key:type_name -> sluice.peer.v1.Key
+	45, // 62: sluice.peer.v1.LeasesRequest.key:type_name -> sluice.peer.v1.Key
+	49, // 63: sluice.peer.v1.LeasesResponse.leases:type_name -> sluice.peer.v1.Lease
+	45, // 64: sluice.peer.v1.ResetRequest.key:type_name -> sluice.peer.v1.Key
+	45, // 65: sluice.peer.v1.FindRequest.keys:type_name -> sluice.peer.v1.Key
+	58, // 66: sluice.peer.v1.FindResponse.keys:type_name -> sluice.peer.v1.FoundKey
+	45, // 67: sluice.peer.v1.FoundKey.key:type_name -> sluice.peer.v1.Key
+	61, // 68: sluice.peer.v1.LimitedResponse.keys:type_name -> sluice.peer.v1.LimitedKey
+	4,  // 69: sluice.peer.v1.PeerService.Frames:input_type -> sluice.peer.v1.FramesRequest
+	6,  // 70: sluice.peer.v1.PeerService.Copies:input_type -> sluice.peer.v1.CopiesRequest
+	30, // 71: sluice.peer.v1.PeerService.Forward:input_type -> sluice.peer.v1.ForwardRequest
+	39, // 72: sluice.peer.v1.PeerService.Status:input_type -> sluice.peer.v1.StatusRequest
+	54, // 73: sluice.peer.v1.PeerService.Forget:input_type -> sluice.peer.v1.ForgetRequest
+	46, // 74: sluice.peer.v1.PeerService.Inspect:input_type -> sluice.peer.v1.InspectRequest
+	50, // 75: sluice.peer.v1.PeerService.Leases:input_type -> sluice.peer.v1.LeasesRequest
+	56, // 76: sluice.peer.v1.PeerService.Find:input_type -> sluice.peer.v1.FindRequest
+	52, // 77: sluice.peer.v1.PeerService.Reset:input_type -> sluice.peer.v1.ResetRequest
+	59, // 78: sluice.peer.v1.PeerService.Limited:input_type -> sluice.peer.v1.LimitedRequest
+	42, // 79: sluice.peer.v1.PeerService.EnvoyRules:input_type -> sluice.peer.v1.EnvoyRulesRequest
+	5,  // 80: sluice.peer.v1.PeerService.Frames:output_type -> sluice.peer.v1.FramesResponse
+	7,  // 81: sluice.peer.v1.PeerService.Copies:output_type -> sluice.peer.v1.CopiesResponse
+	33, // 82: sluice.peer.v1.PeerService.Forward:output_type -> sluice.peer.v1.ForwardResponse
+	40, // 83: sluice.peer.v1.PeerService.Status:output_type -> sluice.peer.v1.StatusResponse
+	55, // 84: sluice.peer.v1.PeerService.Forget:output_type -> sluice.peer.v1.ForgetResponse
+	47, // 85: sluice.peer.v1.PeerService.Inspect:output_type -> sluice.peer.v1.InspectResponse
+	51, // 86: sluice.peer.v1.PeerService.Leases:output_type -> sluice.peer.v1.LeasesResponse
+	57, // 87: sluice.peer.v1.PeerService.Find:output_type -> sluice.peer.v1.FindResponse
+	53, // 88: sluice.peer.v1.PeerService.Reset:output_type -> sluice.peer.v1.ResetResponse
+	60, // 89: sluice.peer.v1.PeerService.Limited:output_type -> sluice.peer.v1.LimitedResponse
+	43, // 90: sluice.peer.v1.PeerService.EnvoyRules:output_type -> sluice.peer.v1.EnvoyRulesResponse
+	80, // [80:91] is the sub-list for method output_type
+	69, // [69:80] is the sub-list for method input_type
+	69, // [69:69] is the sub-list for extension type_name
+	69, // [69:69] is the sub-list for extension extendee
+	0,  // [0:69] is the sub-list for field type_name
 }
 
 func init() { file_sluice_peer_v1_peer_proto_init() }
@@ -5456,7 +5669,7 @@ func file_sluice_peer_v1_peer_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_sluice_peer_v1_peer_proto_rawDesc), len(file_sluice_peer_v1_peer_proto_rawDesc)),
 			NumEnums:      3,
-			NumMessages:   56,
+			NumMessages:   59,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -25,16 +25,17 @@ import (
 const _ = grpc.SupportPackageIsVersion9
 
 const (
-	PeerService_Frames_FullMethodName  = "/sluice.peer.v1.PeerService/Frames"
-	PeerService_Copies_FullMethodName  = "/sluice.peer.v1.PeerService/Copies"
-	PeerService_Forward_FullMethodName = "/sluice.peer.v1.PeerService/Forward"
-	PeerService_Status_FullMethodName  = "/sluice.peer.v1.PeerService/Status"
-	PeerService_Forget_FullMethodName  = "/sluice.peer.v1.PeerService/Forget"
-	PeerService_Inspect_FullMethodName = "/sluice.peer.v1.PeerService/Inspect"
-	PeerService_Leases_FullMethodName  = "/sluice.peer.v1.PeerService/Leases"
-	PeerService_Find_FullMethodName    = "/sluice.peer.v1.PeerService/Find"
-	PeerService_Reset_FullMethodName   = "/sluice.peer.v1.PeerService/Reset"
-	PeerService_Limited_FullMethodName = "/sluice.peer.v1.PeerService/Limited"
+	PeerService_Frames_FullMethodName     = "/sluice.peer.v1.PeerService/Frames"
+	PeerService_Copies_FullMethodName     = "/sluice.peer.v1.PeerService/Copies"
+	PeerService_Forward_FullMethodName    = "/sluice.peer.v1.PeerService/Forward"
+	PeerService_Status_FullMethodName     = "/sluice.peer.v1.PeerService/Status"
+	PeerService_Forget_FullMethodName     = "/sluice.peer.v1.PeerService/Forget"
+	PeerService_Inspect_FullMethodName    = "/sluice.peer.v1.PeerService/Inspect"
+	PeerService_Leases_FullMethodName     = "/sluice.peer.v1.PeerService/Leases"
+	PeerService_Find_FullMethodName       = "/sluice.peer.v1.PeerService/Find"
+	PeerService_Reset_FullMethodName      = "/sluice.peer.v1.PeerService/Reset"
+	PeerService_Limited_FullMethodName    = "/sluice.peer.v1.PeerService/Limited"
+	PeerService_EnvoyRules_FullMethodName = "/sluice.peer.v1.PeerService/EnvoyRules"
 )
 
 // PeerServiceClient is the client API for PeerService service.
@@ -74,6 +75,9 @@ type PeerServiceClient interface {
 	// Limited lists the keys that the node denied most lately. Nodes of earlier versions answer
 	// UNIMPLEMENTED.
 	Limited(ctx context.Context, in *LimitedRequest, opts ...grpc.CallOption) (*LimitedResponse, error)
+	// EnvoyRules passes on the rules that the node has by xDS. Nodes of earlier versions answer
+	// UNIMPLEMENTED.
+	EnvoyRules(ctx context.Context, in *EnvoyRulesRequest, opts ...grpc.CallOption) (*EnvoyRulesResponse, error)
 }
 
 type peerServiceClient struct {
@@ -205,6 +209,16 @@ func (c *peerServiceClient) Limited(ctx context.Context, in *LimitedRequest, opt
 	return out, nil
 }
 
+func (c *peerServiceClient) EnvoyRules(ctx context.Context, in *EnvoyRulesRequest, opts ...grpc.CallOption) (*EnvoyRulesResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(EnvoyRulesResponse)
+	err := c.cc.Invoke(ctx, PeerService_EnvoyRules_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 // PeerServiceServer is the server API for PeerService service.
 // All implementations must embed UnimplementedPeerServiceServer
 // for forward compatibility.
@@ -242,6 +256,9 @@ type PeerServiceServer interface {
 	// Limited lists the keys that the node denied most lately. Nodes of earlier versions answer
 	// UNIMPLEMENTED.
 	Limited(context.Context, *LimitedRequest) (*LimitedResponse, error)
+	// EnvoyRules passes on the rules that the node has by xDS. Nodes of earlier versions answer
+	// UNIMPLEMENTED.
+	EnvoyRules(context.Context, *EnvoyRulesRequest) (*EnvoyRulesResponse, error)
 	mustEmbedUnimplementedPeerServiceServer()
 }
 
@@ -281,6 +298,9 @@ func (UnimplementedPeerServiceServer) Reset(context.Context, *ResetRequest) (*Re
 }
 func (UnimplementedPeerServiceServer) Limited(context.Context, *LimitedRequest) (*LimitedResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Limited not implemented")
+}
+func (UnimplementedPeerServiceServer) EnvoyRules(context.Context, *EnvoyRulesRequest) (*EnvoyRulesResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method EnvoyRules not implemented")
 }
 func (UnimplementedPeerServiceServer) mustEmbedUnimplementedPeerServiceServer() {}
 func (UnimplementedPeerServiceServer) testEmbeddedByValue()                     {}
@@ -458,6 +478,24 @@ func _PeerService_Limited_Handler(srv interface{}, ctx context.Context, dec func
 	return interceptor(ctx, in, info, handler)
 }
 
+func _PeerService_EnvoyRules_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(EnvoyRulesRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(PeerServiceServer).EnvoyRules(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: PeerService_EnvoyRules_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(PeerServiceServer).EnvoyRules(ctx, req.(*EnvoyRulesRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 // PeerService_ServiceDesc is the grpc.ServiceDesc for PeerService service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
@@ -492,6 +530,10 @@ var PeerService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "Limited",
 			Handler:    _PeerService_Limited_Handler,
+		},
+		{
+			MethodName: "EnvoyRules",
+			Handler:    _PeerService_EnvoyRules_Handler,
 		},
 	},
 	Streams: []grpc.StreamDesc{
