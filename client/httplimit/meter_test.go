@@ -52,7 +52,7 @@ func TestHugeEstimateIsDeniedAndNoError(t *testing.T) {
 	l := clienttest.New(t)
 	l.LimitMeter(apiKey, "tokens", 1000)
 	w := serve(limited(t, l.Client(), taking(apiKey, client.Meter("tokens", math.MaxUint32)), nil), request(http.MethodGet))
-	if want, _ := httplimit.Denial(client.CostExceedsLimit, 0); w.Code != want.Status() {
+	if want, _ := httplimit.Denial(client.CostExceedsLimit, 0); w.Code != want.Status() || !strings.Contains(w.Body.String(), "tokens limit") {
 		t.Errorf("answered %d %s", w.Code, w.Body)
 	}
 }

@@ -201,7 +201,7 @@ func (m *middleware) answer(w *response, r *http.Request, next http.Handler, key
 		refuse(w, e, wait)
 	case !a.allowed:
 		e, wait := Denial(a.reason, a.retryAfter)
-		refuse(w, e, wait)
+		refuse(w, contract.NameMeter(e, a.decision.DeniedBy), wait)
 	case run || a.lease != nil:
 		m.serveHolding(w, r, next, &a)
 	default:

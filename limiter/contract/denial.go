@@ -36,3 +36,16 @@ func RunDenial(reason string, retryAfter time.Duration) Error {
 	}
 	return Denial(reason)
 }
+
+// NameMeter returns e, the error of a denial, with a message that names the meter which denied: else a client that has requests left
+// cannot tell why it must wait. If deniedBy is "" or [Requests], or e is not about a limit of units, it returns e as it is.
+func NameMeter(e Error, deniedBy string) Error {
+	switch {
+	case deniedBy == "" || deniedBy == Requests:
+	case e.Code == RateLimitExceeded && e.Message == "": // not the denial of a slot, which has a message of its own
+		e.Message = "Too many requests for the " + deniedBy + " limit. Please wait a moment and try again."
+	case e.Code == ValidationError:
+		e.Message = "/cost: this request costs more than the tier's " + deniedBy + " limit, so it can never pass."
+	}
+	return e
+}

@@ -40,3 +40,17 @@ func TestDenialOfRunsThatTheTierLacks(t *testing.T) {
 		t.Errorf("a revoked key: %v", got.Code)
 	}
 }
+
+func TestNameMeter(t *testing.T) {
+	for _, c := range []struct{ reason, deniedBy, want string }{
+		{"RATE_LIMITED", "search", "Too many requests for the search limit. Please wait a moment and try again."},
+		{"COST_EXCEEDS_LIMIT", "tokens", "/cost: this request costs more than the tier's tokens limit, so it can never pass."},
+		{"RATE_LIMITED", contract.Requests, ""},
+		{"RATE_LIMITED", "", ""},
+		{"CONCURRENCY_LIMITED", "tokens", contract.Denial("CONCURRENCY_LIMITED").Message},
+	} {
+		if got := contract.NameMeter(contract.Denial(c.reason), c.deniedBy).Message; got != c.want {
+			t.Errorf("%s by %q: %q, want %q", c.reason, c.deniedBy, got, c.want)
+		}
+	}
+}

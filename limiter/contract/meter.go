@@ -44,7 +44,7 @@ func ParseCost(text string) (cost uint32, meters map[string]uint32, err error) {
 		}
 		n, err := strconv.ParseUint(strings.TrimSpace(number), 10, 32)
 		if err != nil || !named && !first {
-			return 0, nil, errors.New("must be a whole number, which meters may follow, as in 1;tokens=2000")
+			return 0, nil, errors.New("must be a whole number, which meters may follow, as in 1;tokens=2000;search=1")
 		}
 		if first = false; !named {
 			cost = uint32(n)

@@ -81,6 +81,7 @@ func (w Headers) ForClient(to []Header, r *decide.Result) (_ []Header, denial co
 	passes, why, wait := r.Verdict()
 	switch {
 	case passes:
+		return to, denial
 	case r.Lease != nil:
 		denial = contract.RunDenial(sluicev1.Reason(why).String(), wait)
 	default:
@@ -90,7 +91,7 @@ func (w Headers) ForClient(to []Header, r *decide.Result) (_ []Header, denial co
 		to = slices.DeleteFunc(to, func(h Header) bool { return h.Name == contract.HeaderRetryAfter })
 		to = appendWait(to, contract.UnavailableRetryAfter(rand.Float64()))
 	}
-	return to, denial
+	return to, contract.NameMeter(denial, r.DeniedBy())
 }
 
 // appendNumbers appends the three X-RateLimit-*.

@@ -36,6 +36,8 @@ func TestACostNamesMeters(t *testing.T) {
 	for cost, want := range map[string]string{
 		"1;tokens":            "X-Sluice-Cost: must be a whole number, which meters may follow",
 		"1;" + key + "=1":     "X-Sluice-Cost: a meter's name must be",
+		"1;tokens=1,a=1":      "as in 1;tokens=2000;search=1",
+		"1;tokens=101":        "costs more than the tier's tokens limit",
 		"1;token=1":           "meter token is not known: the policy has tokens, web-search",
 		"1;tokens=1000000001": "must be from 0 to 1000000000",
 	} {
