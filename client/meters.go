@@ -167,7 +167,7 @@ type MeterState struct {
 	Reset      time.Duration // how long until Remaining grows; if the meter denies, until the request would pass
 	RetryAfter time.Duration // how long this meter alone makes the request wait; 0: not at all, or no wait helps
 	Reason     Reason        // why this meter denies the request; NotDenied if it does not
-	Reserved   uint32        // if it denies: units that leases have not settled yet, and may give back before RetryAfter
+	Reserved   uint32        // if Reason is RateLimited: units that leases have not settled yet, and may give back before RetryAfter
 	Windows    []WindowState // each window's own numbers, if the Decision has its Windows
 }
 

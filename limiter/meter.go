@@ -34,7 +34,7 @@ type Meter struct {
 	// Decision is what this meter says by itself, also of a shadow tier. Its cost was counted only if the call as a whole was allowed. A meter
 	// that the tier lacks allows all, counts nothing, and has a Limit of 0.
 	Decision
-	Reserved uint32        // if it denies: the units that leases hold of it, and may give back
+	Reserved uint32        // with ReasonRateLimited: the units that leases hold of it, and may give back
 	Windows  []WindowState // if the call asked for them, or a window or meter denied it
 }
 

@@ -290,7 +290,7 @@ components:
         reset_after_ms: {type: integer}
         retry_after_ms: {type: integer, description: "if this meter denies, and waiting helps"}
         reason: {$ref: "#/components/schemas/Reason"}
-        reserved: {type: integer, description: "if this meter denies: units that leases hold, and may give back"}
+        reserved: {type: integer, description: "with REASON_RATE_LIMITED: units that leases hold, and may give back"}
         windows: {type: array, items: {$ref: "#/components/schemas/WindowState"}}
     WindowState:
       type: object

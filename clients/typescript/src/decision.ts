@@ -33,7 +33,7 @@ export interface Meter {
   retryAfterMs?: number
   /** Why this meter denies the request. Empty if it does not. */
   reason: Reason | ''
-  /** If it denies: the units that leases have reserved and not settled. They may come back before the wait has passed. */
+  /** If `reason` is rate_limited: the units that leases have reserved and not settled. They may come back early. */
   reserved: number
   windows: Window[]
 }

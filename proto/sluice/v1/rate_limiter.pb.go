@@ -471,7 +471,7 @@ type MeterState struct {
 	RetryAfterMs *uint32 `protobuf:"varint,5,opt,name=retry_after_ms,json=retryAfterMs,proto3,oneof" json:"retry_after_ms,omitempty"`
 	// Why this meter denies the request. REASON_UNSPECIFIED if it does not.
 	Reason Reason `protobuf:"varint,6,opt,name=reason,proto3,enum=sluice.v1.Reason" json:"reason,omitempty"`
-	// If this meter denies: the units that leases have reserved of it and not settled yet.
+	// With REASON_RATE_LIMITED: the units that leases have reserved of it and not settled yet.
 	// They may come back before retry_after_ms has passed.
 	Reserved uint32 `protobuf:"varint,7,opt,name=reserved,proto3" json:"reserved,omitempty"`
 	// Each window's own numbers, when Decision has those of the tier's windows.

@@ -2944,7 +2944,7 @@ type MeterAnswer struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// By the meter alone.
 	Decision *Decision `protobuf:"bytes,1,opt,name=decision,proto3" json:"decision,omitempty"`
-	// If it denies: the units that leases hold of it.
+	// If it denies until a wait has passed: the units that leases hold of it.
 	Reserved uint32 `protobuf:"varint,2,opt,name=reserved,proto3" json:"reserved,omitempty"`
 	// With explain, and if the call was denied.
 	Windows       []*WindowState `protobuf:"bytes,4,rep,name=windows,proto3" json:"windows,omitempty"`
