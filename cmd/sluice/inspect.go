@@ -212,7 +212,7 @@ func printLeases(w io.Writer, k keyJSON) error {
 		fmt.Fprintf(w, "\nruns: %d of %d\n", runs, k.Concurrent)
 	}
 	if n := len(k.Leases) - runs; n > 0 {
-		fmt.Fprintf(w, "reservations: %d, of %d units\n", n, reserved)
+		fmt.Fprintf(w, "reservations: %d%s\n", n, textUnless(reserved == 0, fmt.Sprintf(", of %d units", reserved)))
 	}
 	shown := k.Leases[:min(maxPrintedLeases, len(k.Leases))]
 	if err := printLeaseTable(w, "  ", shown); err != nil || len(shown) == len(k.Leases) {

@@ -30,7 +30,7 @@ func newLeases() *cobra.Command {
 units, of all keys, the oldest first: one that is older than any job may have been forgotten.
 
 A key appears as its identity, the hash by which nodes know it, and with the name that the
-policy gives it. To see the leases of one key use sluice inspect.`,
+policy gives it. sluice inspect shows the leases of one key, and what they reserve of meters.`,
 		Example: `  sluice leases
   sluice leases --limit 5 --admin 10.0.0.2:7090 -o json`,
 		Args: onlyFlags,
@@ -82,7 +82,7 @@ func printLeaseTable(w io.Writer, indent string, leases []leaseJSON) error {
 	if len(leases) == 0 {
 		return nil
 	}
-	units := slices.ContainsFunc(leases, func(l leaseJSON) bool { return l.RequestCost > 0 })
+	units := slices.ContainsFunc(leases, func(l leaseJSON) bool { return l.RequestCost > 0 || l.WithoutSlot })
 	of := "request"
 	if leases[0].Identity != "" {
 		of = "key's identity"
@@ -113,6 +113,8 @@ func printLeaseTable(w io.Writer, indent string, leases []leaseJSON) error {
 // holds returns what the lease holds, in words.
 func (l *leaseJSON) holds() string {
 	switch {
+	case l.WithoutSlot && l.RequestCost == 0:
+		return "meters"
 	case l.WithoutSlot:
 		return fmt.Sprintf("%d units", l.RequestCost)
 	case l.RequestCost > 0:

@@ -28,7 +28,9 @@ func (m *meterUnits) addFlag(cmd *cobra.Command, usage string) {
 
 // Set adds the meters in text.
 func (m *meterUnits) Set(text string) error {
-	if first, _, _ := strings.Cut(text, ";"); !strings.Contains(first, "=") {
+	first, _, _ := strings.Cut(text, ";")
+	_, units, _ := strings.Cut(first, "=")
+	if _, err := strconv.ParseUint(strings.TrimSpace(units), 10, 32); err != nil {
 		return meterError{errors.New("must be a name and a whole number, as in tokens=2000")}
 	}
 	_, err := m.addCost(text)

@@ -110,6 +110,10 @@ func TestMeters(t *testing.T) {
 		c.answers(2, `--meter: meter tokns is not known.*the lease has ended`, "release", "--lease-id", lease, "--meter", "tokns=1")
 		c.says(0, `runs: 0 of 1`, "inspect", "--key", "sk_b")
 	})
+	run("a reservation of meters alone is no run", func(c *twoNodes) {
+		c.answers(0, ``, "acquire", "--key", "sk_r", "--ttl", "10m", "--reserve", "0;tokens=300")
+		c.says(0, `runs: 0 of 1\nreservations: 1\n.* holds\n.* meters\n`, "inspect", "--key", "sk_r")
+	})
 	run("a key that has used only meters", func(c *twoNodes) {
 		for key, tier := range map[string]string{"sk_c": "std", "sk_d": "=9/1d;images=2/1d"} {
 			meter := map[string]string{"sk_c": "search", "sk_d": "images"}[key]
@@ -126,6 +130,8 @@ func TestMeters(t *testing.T) {
 		c.answers(2, `--meter: meter tokns is not known: the policy has search, tokens`, "check", "--key", "sk_f", "--meter", "tokns=1")
 		c.answers(2, `--meter: meter tokns is not known`, "check", "--key", "sk_f", "--key", "sk_g", "--meter", "tokns=1")
 		c.answers(2, `--meter: must be a name and a whole number`, "check", "--key", "sk_f", "--meter", "tokens")
+		c.answers(2, `--meter: must be a name and a whole number`, "check", "--key", "sk_f", "--meter", "tokens=1.5")
+		c.says(0, `nothing to forget; is --meter spelled right`, "reset", "--key", "sk_f", "--meter", "serch")
 		c.answers(2, `--meter: names a meter twice`, "check", "--key", "sk_f", "--cost", "1;tokens=1", "--meter", "tokens=2")
 		c.answers(2, `--cost: a meter's name must be`, "check", "--key", "sk_f", "--cost", "1;Tokens=1")
 		c.says(2, `--meter: a meter's name must be`, "reset", "--key", "sk_f", "--meter", "sk_f")

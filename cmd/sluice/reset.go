@@ -78,6 +78,9 @@ key, as for sluice top. To be sure, name it by --meter.`,
 			if out.Name != "" || out.Identity != "" {
 				line += ", for " + cmp.Or(out.label(), out.Identity)
 			}
+			if !out.Found && meter != "" && meter != contract.Requests { // if calls may bring meters, nodes take any name
+				line += "; is --meter spelled right? sluice inspect shows the meters of a key"
+			}
 			_, err = fmt.Fprintln(cmd.OutOrStdout(), line)
 			return err
 		},
