@@ -25,6 +25,7 @@ from sluice import (
     SyncSluice,
     Undecided,
 )
+from sluice.contract import refusal
 from sluice.fastapi import RateLimit
 from sluice.v1 import rate_limiter_pb2 as pb
 
@@ -201,3 +202,24 @@ def test_each_meter_shows_its_tightest_limiter(limits):
         app = SluiceMiddleware(app, limiter=FakeSluice(requests, meters={"gpu-time": units}), key=metered)
     headers = get(app)[1]
     assert (headers["x-ratelimit-limit"], headers["x-ratelimit-limit-gpu-time"]) == ("5", "10")
+
+
+@pytest.mark.parametrize(
+    "units, message",
+    [
+        (6000, "Too many requests for the tokens limit. Please wait a moment and try again."),
+        (10001, "/cost: this request costs more than the tier's tokens limit, so it can never pass."),
+    ],
+)
+def test_a_denial_names_its_meter(real, key, units, message):
+    real.require(key, tier="ai", meters={"tokens": 6000})
+    with pytest.raises(LimitReached, match=r"\(tokens\)$") as caught:
+        real.require(key, tier="ai", meters={"tokens": units})
+    assert refusal(caught.value).message == message
+
+
+@pytest.mark.parametrize("units", [True, 1.5, -1])
+def test_wrong_units_name_their_meter(units):
+    wrong = pytest.raises((SluiceError, TypeError), match="meters/tokens")
+    with FakeSyncSluice().run("k") as lease, wrong:
+        lease.meters = {"tokens": units}

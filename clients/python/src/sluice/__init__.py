@@ -2,12 +2,13 @@
 
 from .asgi import SluiceMiddleware
 from .asgi_usage import UsageMiddleware
-from .client import Lease, Sluice, SyncLease, SyncSluice
+from .client import Sluice, SyncSluice
 from .contract import Refusal, bearer, refusal
 from .credentials import TLS
 from .decision import Decision, Key, Meter, Window
 from .errors import AlreadyRunning, LimitReached, SluiceError, Undecided
 from .fake import FakeSluice, FakeSyncSluice
+from .held import Lease, SyncLease
 from .usage import Usage, reserve_usage
 from .wsgi import SluiceWSGI
 

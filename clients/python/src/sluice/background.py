@@ -1,4 +1,4 @@
-"""A thread that renews leases and watches the time, whatever the application's own threads and loops do."""
+"""A thread that renews leases and watches the time, whatever the application does, and how its loops wait for that."""
 
 from __future__ import annotations
 
@@ -63,3 +63,29 @@ class Background:
                 self.loop.call_later(self._rings_at - now, self._ring)
         for function in due:
             function()
+
+
+async def wait_for(future: Future[T], if_canceled: Callable[[Future[T]], object] = lambda _: None) -> T:
+    """Returns the future's result. Calls the function if the caller is canceled before."""
+    loop = asyncio.get_running_loop()
+    done: asyncio.Future[None] = loop.create_future()
+    future.add_done_callback(lambda _: tell(loop, done, None))
+    try:
+        await done
+    except asyncio.CancelledError:
+        if_canceled(future)
+        raise
+    return future.result()
+
+
+def tell(loop: asyncio.AbstractEventLoop, waiter: asyncio.Future[T], result: T) -> None:
+    """Sets the result in the waiter's loop, unless that is closed."""
+
+    def set_result() -> None:
+        if not waiter.done():
+            waiter.set_result(result)
+
+    try:
+        loop.call_soon_threadsafe(set_result)
+    except RuntimeError:
+        pass

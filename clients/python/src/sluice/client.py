@@ -2,17 +2,15 @@
 
 from __future__ import annotations
 
-import asyncio
-import threading
 import time
 import uuid
 from collections.abc import AsyncIterator, Callable, Iterator, Sequence
 from concurrent.futures import Future
 from contextlib import AbstractAsyncContextManager, AbstractContextManager, asynccontextmanager, contextmanager
 from dataclasses import dataclass
-from types import MappingProxyType
-from typing import Any, Literal, TypeVar
+from typing import Any, Literal
 
+from .background import wait_for
 from .call import Call
 from .credentials import TLS, Credentials, Path
 from .decision import (
@@ -20,8 +18,6 @@ from .decision import (
     Key,
     Keys,
     Meters,
-    check_cost,
-    check_meters,
     check_requests,
     check_text,
     key_list,
@@ -32,10 +28,9 @@ from .decision import (
 )
 from .engine import Engine, Engines
 from .errors import LimitReached, SluiceError, Undecided, incomplete
+from .held import Lease, SyncLease
 from .leases import Slot, milliseconds
 from .v1 import rate_limiter_pb2 as pb
-
-T = TypeVar("T")
 
 MAX_TIMEOUT = 10
 
@@ -158,83 +153,6 @@ def _new_id() -> str:
     return uuid.uuid4().hex
 
 
-class _Lease:
-    def __init__(self, engine: Engine, slots: list[Slot], run_id: str, decision: Decision) -> None:
-        #: Names the run, for the limiter's logs.
-        self.run_id = run_id
-        #: How much the key has left.
-        self.decision = decision
-        self._engine = engine
-        self._slots = slots
-
-    @property
-    def cost(self) -> int | None:
-        """What the run really cost, in units. Set it before the end: what was taken too much is free again then.
-
-        A key of `also` that has a cost of its own keeps that cost.
-        """
-        return self._slots[0].cost if self._slots else None
-
-    @cost.setter
-    def cost(self, units: int) -> None:
-        check_cost("/cost", units)
-        for slot in self._slots:
-            if not slot.own_cost:
-                slot.cost = units
-
-    @property
-    def meters(self) -> Meters:
-        """What the run really used of meters. Assign it before the end, as `cost`: lease.meters = {"tokens": 730}
-
-        A meter that is left out keeps its reservation, and so does a key of `also` that has meters of its own.
-        """
-        return MappingProxyType(self._slots[0].meters if self._slots else {})
-
-    @meters.setter
-    def meters(self, used: Meters) -> None:
-        checked = check_meters("/meters", used)
-        for slot in self._slots:
-            if not slot.own_meters:
-                slot.meters = checked
-
-    def _release(self) -> Future[None]:
-        return self._engine.background.run(self._engine.leases.release(self._slots))
-
-    def _detach(self) -> Future[str]:
-        return self._engine.background.run(self._engine.leases.detach(self._slots))
-
-
-class Lease(_Lease):
-    """The slot of a run. It is renewed until the run ends. A run that passed without a decision has none."""
-
-    def __init__(self, engine: Engine, slots: list[Slot], run_id: str, decision: Decision) -> None:
-        super().__init__(engine, slots, run_id, decision)
-        loop = asyncio.get_running_loop()
-        #: Done as soon as the slot is lost and may belong to another run. The result says why. End the job then.
-        self.lost: asyncio.Future[Any] = loop.create_future()
-        for slot in slots:
-            slot.lost.add_done_callback(lambda f: _tell(loop, self.lost, f.result()))
-
-    async def detach(self) -> str:
-        """Leaves the slot to a worker in another process, and returns the name by which that can `attach` it."""
-        return await _wait(self._detach())
-
-
-class SyncLease(_Lease):
-    """The slot of a run. It is renewed until the run ends. A run that passed without a decision has none."""
-
-    def __init__(self, engine: Engine, slots: list[Slot], run_id: str, decision: Decision) -> None:
-        super().__init__(engine, slots, run_id, decision)
-        #: Set as soon as the slot is lost and may belong to another run. End the job then.
-        self.lost = threading.Event()
-        for slot in slots:
-            slot.lost.add_done_callback(lambda f: self.lost.set())
-
-    def detach(self) -> str:
-        """Leaves the slot to a worker in another process, and returns the name by which that can `attach` it."""
-        return self._detach().result()
-
-
 class Sluice(_Client):
     """The client for asyncio. It works in any number of event loops, and connects when it is first asked."""
 
@@ -244,7 +162,7 @@ class Sluice(_Client):
         In the last case a client with fail="open" only logs that, so that the program starts during an outage too.
         """
         try:
-            await _wait(self._ping(timeout), Future.cancel)
+            await wait_for(self._ping(timeout), Future.cancel)
         except Undecided as error:
             self._pass(error)
 
@@ -287,7 +205,7 @@ class Sluice(_Client):
         """
         requests = check_requests([Key(key, tier), *key_list(also)], cost, meters, explain)
         try:
-            return _read_check(await _wait(self._ask(requests, request_id), Future.cancel), requests)
+            return _read_check(await wait_for(self._ask(requests, request_id), Future.cancel), requests)
         except Undecided as error:
             return self._pass(error)
 
@@ -331,17 +249,17 @@ class Sluice(_Client):
     async def attach(self, detached: str, *, ttl: float = 30.0) -> AsyncIterator[Lease]:
         """Goes on with a run that another process has left by Lease.detach."""
         engine = self._engines.get()
-        _, slots = await _wait(engine.background.run(engine.leases.attach(detached, ttl)), _free_later(engine))
+        _, slots = await wait_for(engine.background.run(engine.leases.attach(detached, ttl)), _free_later(engine))
         lease = Lease(engine, slots, "", Decision(allowed=True))
         try:
             yield lease
         finally:
-            await _wait(lease._release())
+            await wait_for(lease._release())
 
     async def close(self) -> None:
         """Frees all slots and ends the connections. The end of the process does it too."""
         if (engine := self._engines.take()) is not None:
-            await _wait(engine.background.run(engine.leases.close()))
+            await wait_for(engine.background.run(engine.leases.close()))
             engine.end()
 
     @asynccontextmanager
@@ -349,7 +267,7 @@ class Sluice(_Client):
         engine = self._engines.get()
         slots: list[Slot] = []
         try:
-            answer, slots = await _wait(run.begin(engine), _free_later(engine))
+            answer, slots = await wait_for(run.begin(engine), _free_later(engine))
             decision = _read_acquisition(answer)
         except Undecided as error:
             decision = self._pass(error)
@@ -358,7 +276,7 @@ class Sluice(_Client):
             yield lease
         finally:
             if slots:
-                await _wait(lease._release())
+                await wait_for(lease._release())
 
 
 class SyncSluice(_Client):
@@ -480,32 +398,6 @@ class SyncSluice(_Client):
         finally:
             if slots:
                 lease._release().result()
-
-
-async def _wait(future: Future[T], if_canceled: Callable[[Future[T]], object] = lambda _: None) -> T:
-    """Returns the future's result. Calls the function if the caller is canceled before."""
-    loop = asyncio.get_running_loop()
-    done: asyncio.Future[None] = loop.create_future()
-    future.add_done_callback(lambda _: _tell(loop, done, None))
-    try:
-        await done
-    except asyncio.CancelledError:
-        if_canceled(future)
-        raise
-    return future.result()
-
-
-def _tell(loop: asyncio.AbstractEventLoop, waiter: asyncio.Future[T], result: T) -> None:
-    """Sets the result in the waiter's loop, unless that is closed."""
-
-    def set_result() -> None:
-        if not waiter.done():
-            waiter.set_result(result)
-
-    try:
-        loop.call_soon_threadsafe(set_result)
-    except RuntimeError:
-        pass
 
 
 def _free_later(engine: Engine) -> Callable[[Future[Any]], None]:

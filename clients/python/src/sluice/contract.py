@@ -42,6 +42,12 @@ _DENIALS = {
     "key_suspended": ("forbidden", "The organization of this API key is suspended."),
 }
 
+# Messages for the denials of a meter, with a place for its name.
+_METER_DENIALS = {
+    "rate_limited": "Too many requests for the {} limit. Please wait a moment and try again.",
+    "cost_exceeds_limit": "/cost: this request costs more than the tier's {} limit, so it can never pass.",
+}
+
 
 @dataclass
 class Refusal:
@@ -84,6 +90,8 @@ def refusal(cause: Decision | LimitReached | SluiceError | None) -> Refusal:
     code, message = _DENIALS.get(cause.reason, ("service_unavailable", ""))
     if cause.reason == "concurrency_limited" and cause.retry_after is None:
         code, message = "forbidden", "The tier of this API key has no concurrent runs."
+    if cause.denied_by not in ("", "requests"):
+        message = _METER_DENIALS.get(cause.reason, message).format(cause.denied_by)
     return Refusal(code, message, cause, headers=rate_limit_headers(cause))
 
 

@@ -64,7 +64,7 @@ class Meter:
     retry_after: float | None = None
     #: Why this meter denies the request. Empty: it does not.
     reason: str = ""
-    #: If this meter denies: the units that leases have reserved and not settled. They may come back early.
+    #: If `reason` is rate_limited: the units that leases have reserved and not settled. They may come back early.
     reserved: int = 0
     windows: tuple[Window, ...] = ()
 
@@ -145,14 +145,14 @@ def check_requests(
 
 def check_cost(pointer: str, cost: int) -> None:
     """Raises SluiceError if the API does not take the cost."""
-    if not isinstance(cost, int):
+    if not isinstance(cost, int) or isinstance(cost, bool):
         raise TypeError(f"{pointer[1:]} must be a whole number, not {cost!r}")
     if not 0 <= cost <= MAX_COST:
         raise SluiceError(f"{pointer}: is {cost}, must be from 0 to 1,000,000,000", "validation_error")
 
 
 def check_meters(pointer: str, meters: Meters | None) -> dict[str, int]:
-    """Returns a copy of the meters, or raises SluiceError. No error repeats a name: it may be a misplaced key."""
+    """Returns a copy of the meters, or raises SluiceError. No error repeats a wrong name: it may be a key."""
     if meters is None:
         return {}
     if not isinstance(meters, Mapping) or not all(isinstance(name, str) for name in meters):
@@ -165,7 +165,7 @@ def check_meters(pointer: str, meters: Meters | None) -> dict[str, int]:
             raise SluiceError(f"{pointer}: {problem}", "validation_error")
         if name == "requests":
             raise SluiceError(f"{pointer}: no meter can have the name requests: use cost", "validation_error")
-        check_cost(pointer, units)
+        check_cost(f"{pointer}/{name}", units)
     return dict(meters)
 
 

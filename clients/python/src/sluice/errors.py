@@ -19,7 +19,8 @@ class LimitReached(Exception):
         # Without a wait no run ever gets a slot.
         never = decision.reason == "concurrency_limited" and decision.retry_after is None
         reason = "the tier of the key has no concurrent runs" if never else decision.reason
-        super().__init__(f"the limiter denied the {what}: {reason}")
+        by = f" ({decision.denied_by})" if decision.denied_by else ""
+        super().__init__(f"the limiter denied the {what}: {reason}{by}")
         self.decision = decision
 
 

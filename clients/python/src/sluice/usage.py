@@ -11,9 +11,10 @@ from contextlib import AsyncExitStack, asynccontextmanager
 from dataclasses import replace
 from typing import Any
 
-from .client import Lease, Sluice
+from .client import Sluice
 from .decision import MAX_COST, Decision, Keys, Meters
 from .errors import LimitReached
+from .held import Lease
 
 log = logging.getLogger("sluice")
 

@@ -1,0 +1,91 @@
+"""What a job has while it holds a slot or reserved units: Lease for asyncio, SyncLease for threads."""
+
+from __future__ import annotations
+
+import asyncio
+import threading
+from concurrent.futures import Future
+from types import MappingProxyType
+from typing import Any
+
+from .background import tell, wait_for
+from .decision import Decision, Meters, check_cost, check_meters
+from .engine import Engine
+from .leases import Slot
+
+
+class _Lease:
+    def __init__(self, engine: Engine, slots: list[Slot], run_id: str, decision: Decision) -> None:
+        #: Names the run, for the limiter's logs.
+        self.run_id = run_id
+        #: How much the key has left.
+        self.decision = decision
+        self._engine = engine
+        self._slots = slots
+
+    @property
+    def cost(self) -> int | None:
+        """What the run really cost, in units. Set it before the end: what was taken too much is free again then.
+
+        A key of `also` that has a cost of its own keeps that cost.
+        """
+        return self._slots[0].cost if self._slots else None
+
+    @cost.setter
+    def cost(self, units: int) -> None:
+        check_cost("/cost", units)
+        for slot in self._slots:
+            if not slot.own_cost:
+                slot.cost = units
+
+    @property
+    def meters(self) -> Meters:
+        """What the run really used of meters. Assign it before the end, as `cost`: lease.meters = {"tokens": 730}
+
+        A meter that is left out keeps its reservation, and so does a key of `also` that has meters of its own.
+        """
+        return MappingProxyType(self._slots[0].meters if self._slots else {})
+
+    @meters.setter
+    def meters(self, used: Meters) -> None:
+        checked = check_meters("/meters", used)
+        for slot in self._slots:
+            if not slot.own_meters:
+                slot.meters = checked
+
+    def _release(self) -> Future[None]:
+        return self._engine.background.run(self._engine.leases.release(self._slots))
+
+    def _detach(self) -> Future[str]:
+        return self._engine.background.run(self._engine.leases.detach(self._slots))
+
+
+class Lease(_Lease):
+    """The slot of a run. It is renewed until the run ends. A run that passed without a decision has none."""
+
+    def __init__(self, engine: Engine, slots: list[Slot], run_id: str, decision: Decision) -> None:
+        super().__init__(engine, slots, run_id, decision)
+        loop = asyncio.get_running_loop()
+        #: Done as soon as the slot is lost and may belong to another run. The result says why. End the job then.
+        self.lost: asyncio.Future[Any] = loop.create_future()
+        for slot in slots:
+            slot.lost.add_done_callback(lambda f: tell(loop, self.lost, f.result()))
+
+    async def detach(self) -> str:
+        """Leaves the slot to a worker in another process, and returns the name by which that can `attach` it."""
+        return await wait_for(self._detach())
+
+
+class SyncLease(_Lease):
+    """The slot of a run. It is renewed until the run ends. A run that passed without a decision has none."""
+
+    def __init__(self, engine: Engine, slots: list[Slot], run_id: str, decision: Decision) -> None:
+        super().__init__(engine, slots, run_id, decision)
+        #: Set as soon as the slot is lost and may belong to another run. End the job then.
+        self.lost = threading.Event()
+        for slot in slots:
+            slot.lost.add_done_callback(lambda f: self.lost.set())
+
+    def detach(self) -> str:
+        """Leaves the slot to a worker in another process, and returns the name by which that can `attach` it."""
+        return self._detach().result()
