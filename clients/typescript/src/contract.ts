@@ -44,13 +44,16 @@ export function headersOf(d: Decision, nowMs = Date.now()): Record<string, strin
 /** Returns the answer to a request that was denied. */
 export function refusalOfDenial(d: Decision, nowMs?: number): Refusal {
   const headers = headersOf(d, nowMs)
+  const meter = d.deniedBy === 'requests' ? '' : d.deniedBy
   switch (d.reason) {
     case 'rate_limited':
+      if (meter) return refuse('rate_limit_exceeded', headers, `Too many requests for the ${meter} limit. Please wait a moment and try again.`)
       return refuse('rate_limit_exceeded', headers)
     case 'concurrency_limited':
       if (!d.retryAfterMs) return refuse('forbidden', headers, 'The tier of this API key has no concurrent runs.')
       return refuse('rate_limit_exceeded', headers, 'This API key has as many concurrent runs as its tier allows. Please wait until one of them has finished.')
     case 'cost_exceeds_limit':
+      if (meter) return refuse('validation_error', headers, `/cost: this request costs more than the tier's ${meter} limit, so it can never pass.`)
       return refuse('validation_error', headers)
     case 'key_unknown':
     case 'key_revoked':

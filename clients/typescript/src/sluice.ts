@@ -106,9 +106,11 @@ export class Sluice {
    */
   reserve<T>(key: string, cost: number, work: Work<T>): Promise<T>
   reserve<T>(key: string, cost: number, options: Omit<RunOptions, 'cost'>, work: Work<T>): Promise<T>
-  async reserve<T>(key: string, cost: number, ...rest: Rest<Omit<RunOptions, 'cost'>, T>): Promise<T> {
+  reserve<T>(key: string, options: RunOptions, work: Work<T>): Promise<T>
+  async reserve<T>(key: string, first: number | RunOptions, ...rest: Rest<Omit<RunOptions, 'cost'>, T>): Promise<T> {
     const [options, work] = split(rest)
-    return hold(await this.take(key, { ...options, cost }, true), work)
+    const taken = typeof first === 'object' && first !== null ? first : { cost: first }
+    return hold(await this.take(key, { ...options, ...taken }, true), work)
   }
 
   /**

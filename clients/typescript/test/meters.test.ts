@@ -53,6 +53,18 @@ for (const kind of ['a node', 'the fake']) {
       assert.equal((await limiter.check('c', { meters: { 'web-search': 1 } })).deniedBy, 'web-search')
     })
 
+    await t.test('a reservation without a cost takes one request', async () => {
+      await limiter.reserve('r', { meters: { tokens: 800 } }, (_, lease) => (lease.meters = { tokens: 30 }))
+      assert.deepEqual(await left(limiter, 'r'), [9, 970])
+    })
+
+    await t.test('a denial names its meter', async () => {
+      await limiter.require('n', { meters: { tokens: 600 } })
+      await assert.rejects(limiter.require('n', { meters: { tokens: 600 } }), /Too many requests for the tokens limit\. Please wait/)
+      if (kind === 'a node') await assert.rejects(limiter.require('n', { meters: { tokens: 1001 } }), /costs more than the tier's tokens limit/)
+      await assert.rejects(limiter.require('n', { cost: 10, meters: { tokens: 1 } }), /Too many requests\. Please wait/)
+    })
+
     await t.test('another process settles, but for keys with meters of their own', async () => {
       const lease = await limiter.acquire('d', { meters: { tokens: 500 }, also: [{ key: 'e', cost: 2 }, { key: 'f', meters: { tokens: 7 } }] })
       await limiter.attach(await lease.detach(), (_, attached) => (attached.meters = { tokens: 20 }))
