@@ -2,6 +2,7 @@ package main
 
 import (
 	"log/slog"
+	"os"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -12,8 +13,13 @@ import (
 	"github.com/overten/sluice/server/secure/pkitest"
 )
 
-// setenv sets variables, which are written as NAME=value and separated by blanks.
+// setenv sets variables, which are written as NAME=value and separated by blanks. It empties all others, as a machine may have HOST or PORT.
 func setenv(t *testing.T, variables string) {
+	for _, entry := range os.Environ() {
+		if name, _, _ := strings.Cut(entry, "="); name != "" {
+			t.Setenv(name, "")
+		}
+	}
 	for entry := range strings.FieldsSeq(variables) {
 		name, value, _ := strings.Cut(entry, "=")
 		t.Setenv(name, value)
@@ -86,7 +92,8 @@ func TestRatelimitTakesTheSettingsOfAnswers(t *testing.T) {
 	if c, _ := standInWith(t, "LIMIT_LIMIT_HEADER=Most"); *c.Ratelimit != (server.Ratelimit{}) {
 		t.Errorf("by default: %+v", c.Ratelimit)
 	}
-	c, _ := standInWith(t, "LIMIT_RESPONSE_HEADERS_ENABLED=true SHADOW_MODE=1 MERGE_DOMAIN_CONFIG=true STOP_CACHE_KEY_INCREMENT_WHEN_OVERLIMIT=TRUE")
+	c, _ := standInWith(t, "LIMIT_RESPONSE_HEADERS_ENABLED=true LIMIT_LIMIT_HEADER=Most "+
+		"SHADOW_MODE=1 MERGE_DOMAIN_CONFIG=true STOP_CACHE_KEY_INCREMENT_WHEN_OVERLIMIT=TRUE")
 	want := server.Ratelimit{
 		Shadow: true, Together: true, MergeDomains: true, Headers: policy.EnvoyHeaders{Limit: "Most", Remaining: "RateLimit-Remaining", Reset: "RateLimit-Reset"},
 	}
@@ -109,7 +116,8 @@ func TestRatelimitSaysWhatItIgnores(t *testing.T) {
 	if c.Trace != nil {
 		t.Error("traces go to a collector for HTTP")
 	}
-	if c, log := standInWith(t, "TRACING_EXPORTER_PROTOCOL=grpc"); c.Trace == nil || strings.Contains(log, "nothing is traced") {
+	c, log = standInWith(t, "TRACING_ENABLED=true TRACING_EXPORTER_PROTOCOL=grpc OTEL_EXPORTER_OTLP_ENDPOINT=http://127.0.0.1:1")
+	if c.Trace == nil || strings.Contains(log, "nothing is traced") {
 		t.Errorf("with a collector for gRPC nothing is traced:\n%s", log)
 	}
 }
