@@ -100,7 +100,6 @@ knows, for development.`,
 func (f *serveFlags) addAll(cmd *cobra.Command) {
 	f.add(cmd.Flags())
 	f.ports.add(cmd.Flags())
-	f.xds.add(cmd.Flags())
 	f.logs.add(cmd)
 }
 
@@ -147,6 +146,7 @@ func (f *serveFlags) add(to *pflag.FlagSet) {
 	to.BoolVar(&f.envoyRateLimit, "envoy-ratelimit", true, "serve Envoy's rate limit service on --grpc too")
 	to.BoolVar(&f.envoyAuthz, "envoy-authz", true, "serve Envoy's external authorization on --grpc too")
 	to.StringVar(&f.envoyConfig, "envoy-config", "", "configuration of envoyproxy/ratelimit, a `file` or a folder of files, that Envoy's rate limit service goes by for the domains in it")
+	f.xds.add(to)
 	to.StringVar(&f.policyFile, "policy", "", "policy `file`: tiers, and which key has which")
 	to.StringVar(&f.keyFile, "key-file", "", "`file` with the cluster's secret, at least 16 bytes")
 	to.IntVar(&f.maxKeys, "max-keys", 10_000_000, "keys with history or leases at a time, copies for other nodes included, about 100 bytes each: 100,000,000 at most; by default fewer where memory is small")
