@@ -31,7 +31,7 @@ func (f *xdsFlags) add(to *pflag.FlagSet) {
 // config returns the node's settings for xDS, nil without --xds-server.
 func (f *xdsFlags) config() (*server.XDS, error) {
 	switch {
-	case f.server == "" && (f.tls != secure.Dialer{} || f.nodeID != server.DefaultXDSNodeID):
+	case f.server == "" && (f.tls != secure.Dialer{} || f.nodeID != "" && f.nodeID != server.DefaultXDSNodeID):
 		return nil, errors.New("--xds-server: is missing: the other flags for xDS have no effect without it")
 	case f.server == "":
 		return nil, nil
