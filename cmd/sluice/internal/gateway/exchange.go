@@ -99,6 +99,7 @@ func (x *exchange) serve() {
 		x.refuse(httplimit.Failure(err))
 	case !a.allowed:
 		e, wait := httplimit.Denial(a.reason, a.retryAfter)
+		e = contract.NameMeter(e, a.decision.DeniedBy)
 		if route.API != "" && a.reason == client.RateLimited {
 			e.Message, wait = x.explainLimit(a)
 		}

@@ -26,6 +26,9 @@ func TestARouteTakesFromAMeter(t *testing.T) {
 	if res.wantError(t, contract.RateLimitExceeded); !strings.Contains(res.header.Get("Access-Control-Expose-Headers"), "X-Ratelimit-Reset-Search") {
 		t.Error(res.header)
 	}
+	if !strings.Contains(string(res.body), "for the search limit") {
+		t.Errorf("the refusal does not name the meter: %s", res.body)
+	}
 	if left := r.left(t, free); left != 10 {
 		t.Errorf("%d requests are left", left)
 	}
