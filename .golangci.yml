@@ -41,6 +41,7 @@ linters:
     rules:
       - {path: _test\.go, linters: [errcheck, bodyclose, unparam, revive, usestdlibvars, errorlint]}
       - {linters: [errcheck], text: "Close|Write"}
+      - {path: cluster/sim/today_, linters: [unconvert]} # as the release before, these files have other types
       - {path: example_test\.go, linters: [gocritic]}
 formatters:
   enable: [gofmt, goimports]

@@ -61,9 +61,19 @@ fuzz: ## Fuzz every target for FUZZ (30s) each
 
 SEEDS ?= 200000
 FIRST ?= 1
+SIM   ?= TestSeeds|TestRestarts|TestSameSeedSameRun
+SIMULATE = -timeout 0 -run '^($(SIM))$$' ./cluster/sim -v -seeds $(SEEDS) -first $(FIRST) $(ARGS)
 .PHONY: sim
-sim: ## Simulate SEEDS (200000) clusters in trouble, from seed FIRST (1) on
-	$(GO) test -timeout 0 -run '^TestSeeds$$' ./cluster/sim -v -seeds $(SEEDS) -first $(FIRST)
+sim: ## Simulate SEEDS (200000) clusters in trouble, from seed FIRST (1) on; then make sim-versions
+	$(GO) test $(SIMULATE)
+	$(MAKE) sim-versions
+
+# Both versions register the same protos, and neither looks them up.
+.PHONY: sim-versions
+sim-versions: ## Simulate clusters in which nodes of the commit BASE run beside today's, are upgraded and go back
+	cluster/sim/testdata/base/prepare $(BASE)
+	$(GO) test -vet=off -overlay bin/testdata/base/overlay.json \
+		-ldflags '-X google.golang.org/protobuf/reflect/protoregistry.conflictPolicy=ignore' $(SIMULATE)
 
 .PHONY: chaos
 chaos: ## Let nodes join, leave, die and sleep under load, and print what that cost (ARGS="-short" for a minute of it)
@@ -145,6 +155,7 @@ BASE ?= 81ade0e
 .PHONY: compatible
 compatible: ## Fail if something that users of the commit BASE (81ade0e) rely on is gone: API, flags, files, routes, metrics
 	cd deploy/check && $(GO) run ./compatible $(BASE)
+	$(MAKE) sim-versions SEEDS=400
 
 .PHONY: platforms
 platforms: ## Type-check the product and its tests for 32-bit Linux, arm, macOS and Windows

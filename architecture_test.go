@@ -122,7 +122,7 @@ func TestTheImplementationSaysWhatItIs(t *testing.T) {
 	says := make(map[string]bool) // by folder
 	for _, root := range []string{"cluster", "server"} {
 		err := filepath.WalkDir(root, func(path string, d fs.DirEntry, err error) error {
-			if err != nil || !strings.HasSuffix(path, ".go") || strings.HasSuffix(path, "_test.go") {
+			if err != nil || !strings.HasSuffix(path, ".go") || strings.HasSuffix(path, "_test.go") || strings.Contains(path, "testdata") {
 				return err
 			}
 			text, err := os.ReadFile(path)

@@ -5,7 +5,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/overten/sluice/cluster/ownership"
 	"github.com/overten/sluice/limiter"
 )
 
@@ -30,7 +29,8 @@ type disk struct {
 
 // storedState is what a disk has of one partition.
 type storedState struct {
-	ownership.Stored
+	at       position
+	written  int64  // the time of the last change, by the wall clock
 	life     int    // in which it was written
 	clock    clock  // of that life, by which the instants in bytes are
 	bytes    []byte // the encoded state; nil: the process surely writes the state again
@@ -47,96 +47,68 @@ func (d *disk) clone() *disk {
 // wallMinute is how long a minute of the wall clocks takes, so that some pass in a run.
 const wallMinute = time.Second
 
-// files are the disk of a running node, as its machine sees it. They are an [ownership.Files].
+// files are the disk of a running node, as its machine sees it. See ownership.Files.
 type files struct {
 	n         *node
 	opened    moment
-	positions map[limiter.PartitionID]ownership.Position // of the states in the store
-	cleared   map[limiter.PartitionID]bool               // the store had a state, and has none any more
-	members   []string                                   // as the machine says
+	positions map[limiter.PartitionID]position // of the states in the store
+	cleared   map[limiter.PartitionID]bool     // the store had a state, and has none any more
+	members   []string                         // as the machine says
 }
 
-// LastRun also notes on the disk that another process uses it.
-func (f *files) LastRun() ownership.LastRun {
+// lastRun also notes on the disk that another process uses it.
+func (f *files) lastRun() (members []string, clean bool) {
 	d := f.n.disk
-	last := ownership.LastRun{Members: d.members, Clean: d.clean}
-	d.clean = false
-	return last
+	clean, d.clean = d.clean, false
+	return d.members, clean
 }
 
-func (f *files) Stored(p limiter.PartitionID) (ownership.Stored, bool) {
-	s, ok := f.n.disk.states[p]
-	return s.Stored, ok
-}
-
-func (f *files) Restore(p limiter.PartitionID, now limiter.Instant) time.Duration {
+func (f *files) restore(p limiter.PartitionID, now limiter.Instant) time.Duration {
 	w, s := f.n.w, f.n.disk.states[p]
 	w.logf("%s restores partition %d, complete until %v", f.n.name, p, time.Duration(s.complete))
 	w.restarts.checkRestored(f.n, p)
 	w.restarts.noteRestored(f.n.disk, p)
-	if err := f.n.store.Install(p, s.bytes, now.Sub(s.clock.at(w.now)), now); err != nil {
+	if err := f.n.store.(engine).load(p, s.bytes, now.Sub(s.clock.at(w.now)), now); err != nil {
 		w.fail("%s cannot restore partition %d: %v", f.n.name, p, err)
 	}
 	w.restarts.wrote[p] = f.n.disk.lastWrite[s.life]
 	return w.now.since(w.restarts.wrote[p])
 }
 
-func (f *files) Forget(p limiter.PartitionID) {
+func (f *files) forget(p limiter.PartitionID) {
 	if d := f.n.disk; d.states[p].life < f.n.life {
 		delete(d.states, p)
 	}
 }
 
-func (f *files) SetPosition(p limiter.PartitionID, at ownership.Position) { f.positions[p] = at }
-
-func (f *files) SetMembers(names []string) { f.members = names }
-
-// changed records the number of the last change of a partition that the node holds; 0: there is none.
+// changed records the number of the last change of a partition that the node holds; 0: there is none. f may be nil.
 func (f *files) changed(p limiter.PartitionID, last uint64) {
+	if f == nil {
+		return
+	}
 	if at := f.positions[p]; last > at.Seq {
 		at.Seq = last
 		f.positions[p] = at
 	}
 }
 
-// filedStore is the store of a node with a disk. It notices which partitions the node has no more.
-type filedStore struct {
-	watchedStore
-	files *files
-}
-
-func (s filedStore) Clear(p limiter.PartitionID) {
-	delete(s.files.positions, p)
-	s.files.cleared[p] = true
-	s.watchedStore.Clear(p)
-}
-
-func (s filedStore) TakeInto(buf []byte, p limiter.PartitionID) (limiter.Changes, []byte) {
-	ch, buf := s.watchedStore.TakeInto(buf, p)
-	s.files.changed(p, ch.Last)
-	return ch, buf
-}
-
-func (s filedStore) MergeIncoming(p limiter.PartitionID, in *limiter.Incoming, now limiter.Instant) ([]limiter.Changes, error) {
-	all, err := s.watchedStore.MergeIncoming(p, in, now)
-	for _, ch := range all {
-		s.files.changed(p, ch.Last)
+// clear records that the node has a partition no more. f may be nil.
+func (f *files) clear(p limiter.PartitionID) {
+	if f != nil {
+		delete(f.positions, p)
+		f.cleared[p] = true
 	}
-	return all, err
 }
 
-// openDisk returns the files and the store of a node that starts, or nil and the usual store if it has no disk.
-func (n *node) openDisk() (ownership.Files, ownership.Store) {
-	store := watchedStore{n.store, n.w}
+// openDisk sets the files of a node that starts, if it has a disk.
+func (n *node) openDisk() {
 	if n.disk == nil {
-		return nil, store
+		return
 	}
-	f := &files{n: n, opened: n.w.now, positions: make(map[limiter.PartitionID]ownership.Position), cleared: make(map[limiter.PartitionID]bool)}
-	n.files = f
+	n.files = &files{n: n, opened: n.w.now, positions: make(map[limiter.PartitionID]position), cleared: make(map[limiter.PartitionID]bool)}
 	for p := range n.w.partitions {
 		n.scheduleWrite(limiter.PartitionID(p), n.life, n.nextWrite())
 	}
-	return f, filedStore{store, f}
 }
 
 // scheduleWrite writes the state of a partition to the node's disk at the given moment, and then again and again until
@@ -177,17 +149,16 @@ func (n *node) write(p limiter.PartitionID, mayBeLast bool) {
 	at.Seq = max(at.Seq, seq) // of a holder it has changes that were not taken yet
 	old, had := d.states[p]
 	s := storedState{
-		Stored: ownership.Stored{Written: n.wallTime(), Position: at}, life: n.life, clock: n.clock,
+		at: at, written: n.wallTime(), life: n.life, clock: n.clock,
 		complete: n.completeUntil(p),
 	}
 	if mayBeLast {
-		c, _ := n.store.Capture(p, 0)
-		s.bytes = c.AppendTo(nil)
+		s.bytes = n.store.(engine).save(p)
 	}
-	if had && old.Position == at {
-		s.Written = old.Written
+	if had && old.at == at {
+		s.written = old.written
 	}
-	if had && old.Position.Gen == at.Gen {
+	if had && old.at.Gen == at.Gen {
 		s.complete = max(s.complete, old.complete)
 	}
 	d.states[p] = s

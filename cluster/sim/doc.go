@@ -21,18 +21,28 @@
 // use a naive store, which can name each unit that is lost or counted twice. The others use the limiter.Table
 // of real nodes.
 //
+// # Two versions
+//
+// With make sim-versions, nodes of the commit BASE run beside today's, and a node that starts again may come back as the other
+// version. Between versions messages cross as the bytes that real nodes send.
+//
+// Only the files today_* call machines, tables and codecs. Each of their top-level names begins with "today". The script
+// testdata/base/prepare takes the same files of BASE, renames those to "base", and builds them on the packages of BASE. So no
+// change of today's code reaches the old side. 81ade0e has no such files: they are in testdata/base/81ade0e, until BASE moves on.
+//
 // # Files
 //
 //	world, time, node      the cluster, its clocks and events, one machine and its process
 //	network, view          messages between nodes, and what gossip makes of the members
 //	store, naive, state    what nodes keep, in the simplest way
-//	engine                 the same in a limiter.Table
+//	version                what the simulation needs of a version, and which one a node runs
+//	today_*                today's version: machine, messages, naive store and limiter.Table
 //	call, checks, runs     clients: how a call finds the node that decides, units, leases
 //	reservations           clients that reserve units, and say later what they have really cost
 //	ledger, leases, check  which answers clients got, and what is checked against them
 //	scenario, faults       what happens in a run, and to its nodes
 //	partial                faults that concern only a part of the network
-//	restart, disk          nodes with disks, which all end at once and start again
+//	restart, disk, forks   nodes with disks, which all end at once and start again
 //	trace                  the last lines of what happened
 //
 // The stories in testdata are scripts of single clusters, with what happens in them: see TestStories.

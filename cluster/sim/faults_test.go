@@ -4,7 +4,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/overten/sluice/cluster/ownership"
 	"github.com/overten/sluice/limiter"
 )
 
@@ -178,7 +177,7 @@ func (n *node) hasCopied(p int) bool {
 func (w *world) cutsOffOnlyState(side []bool) bool {
 	for p := range w.partitions {
 		var holder *node
-		var latest ownership.Generation
+		var latest generation
 		for _, n := range w.nodes {
 			if !n.up {
 				continue

@@ -8,34 +8,30 @@ import (
 
 // In a split one side has the holder and the copy of a partition, and the other begins it with no state. When they
 // meet, the side with the history goes on, so a key that is at its limit there gets nothing more. That is so also if the
-// node that goes on dies: its process, or its machine. Only while a member is a node of an earlier version the later
-// generation goes on, and a key may get its limit once more.
+// node that goes on dies: its process, or its machine.
 func TestSidesMeetAfterOneBeganEmpty(t *testing.T) {
 	const agreed = 200 * time.Millisecond
 	for _, c := range []struct {
-		name    string
-		agreed  time.Duration // how long after they meet one of the two holders may go on alone
-		end     func(*node)   // what happens to the node that goes on; nil: nothing
-		older   bool          // a member is of an earlier version
-		maxOver int           // units that a key may get beyond its limit
+		name   string
+		agreed time.Duration // how long after they meet one of the two holders may go on alone
+		end    func(*node)   // what happens to the node that goes on; nil: nothing
 	}{
 		{name: "all live", agreed: agreed},
 		{name: "the process dies", agreed: agreed, end: (*node).kill},
 		// The other holder may hear of that node only from its copy, once gossip has found the copy: that takes up to 250 ms.
 		{name: "the machine dies", agreed: agreed + 60*time.Millisecond, end: (*node).vanish},
-		{name: "an older member", agreed: agreed, older: true, maxOver: limit},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			met, most, longest := 0, 0, time.Duration(0)
 			for seed := *firstMeeting; seed < *firstMeeting+*meetings; seed++ {
 				m := meeting{world: newWorld(seed, 5, 1, nil)}
-				if !m.split(c.older) {
+				if !m.split() {
 					continue
 				}
 				met++
 				over, without := m.heal(c.end, c.agreed)
 				most, longest = max(most, over), max(longest, without)
-				if over > c.maxOver || m.failed != nil {
+				if over > 0 || m.failed != nil {
 					t.Errorf("seed %d: a key got %d units beyond its limit of %d, %v", seed, over, limit, m.failed)
 				}
 			}
@@ -59,14 +55,13 @@ type meeting struct {
 }
 
 // split starts the nodes and splits them, so that one side has the history of the only partition. It returns true once a
-// key has had its limit on that side, while the other has a holder too. older says that a member is of an earlier version.
-func (m *meeting) split(older bool) bool {
+// key has had its limit on that side, while the other has a holder too.
+func (m *meeting) split() bool {
 	w := m.world
 	w.net.mergeDelay = time.Second
 	w.window = time.Minute // of another tier: the history matters for as long
 	for i, n := range w.nodes {
 		n.start(i == 0)
-		n.machine.RankHistories(!older)
 	}
 	w.run(moment(8 * time.Second))
 	m.knows = make(map[*node]bool)

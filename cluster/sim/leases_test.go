@@ -53,22 +53,10 @@ func (l *leases) init(w *world) {
 	l.lastLoss = never
 }
 
-// watchedStore is a store that records when leases are prolonged, and when a holder begins that may lack
-// some.
-type watchedStore struct {
-	store
-	w *world
-}
-
-func (s watchedStore) Prolong(p limiter.PartitionID, d time.Duration, now limiter.Instant) {
-	s.w.leases.prolonged[p] += d
-	s.store.Prolong(p, d, now)
-}
-
-func (s watchedStore) Doubt(p limiter.PartitionID, e limiter.Exactness, since limiter.Instant, half bool) {
-	s.w.leases.takenOver[p], s.w.leases.prolongedThen[p] = s.w.now, s.w.leases.prolonged[p]
-	s.w.restarts.recordDoubt(p, e)
-	s.store.Doubt(p, e, since, half)
+// recordDoubt records that a holder begins that may lack some leases.
+func (w *world) recordDoubt(p limiter.PartitionID, e limiter.Exactness) {
+	w.leases.takenOver[p], w.leases.prolongedThen[p] = w.now, w.leases.prolonged[p]
+	w.restarts.recordDoubt(p, e)
 }
 
 // recordExtended records that a node granted a lease or renewed it, for the time ttl from now on, and returns

@@ -19,10 +19,17 @@ type naiveStore struct {
 type naivePartition struct {
 	permit    limiter.Instant
 	recording bool
-	epoch     limiter.Epoch   // of the leases that are granted
-	seq       uint64          // the last change
-	untaken   limiter.Changes // since the last TakeInto
+	epoch     uint64  // of the leases that are granted
+	seq       uint64  // the last change
+	untaken   changes // since the last take
 	state
+}
+
+// changes are those of a partition with the numbers from first to last, encoded.
+type changes struct {
+	first, last uint64
+	since       limiter.Instant // of the first
+	bytes       []byte
 }
 
 // newNaiveStore returns an empty store that may not decide yet. It calls wake when there are changes to
@@ -35,7 +42,7 @@ func newNaiveStore(partitions int, wake func()) *naiveStore {
 // until when.
 func (s *naiveStore) mayDecide(p limiter.PartitionID, now limiter.Instant) (*naivePartition, decision) {
 	np := &s.partitions[p]
-	behind := np.untaken.Last > 0 && now.Sub(np.untaken.Since) > maxUntaken
+	behind := np.untaken.last > 0 && now.Sub(np.untaken.since) > maxUntaken
 	return np, decision{decided: now < np.permit && !behind, permit: np.permit}
 }
 
@@ -65,7 +72,7 @@ func (s *naiveStore) acquire(k key, run, serial uint64, ttl time.Duration, now l
 	if l := np.leaseOf(k.n, run); l != nil && !l.released && l.end > now {
 		v.ok, v.nonce = true, l.nonce
 	} else if len(np.liveLeases(k.n, now)) < runLimit {
-		v.ok, v.nonce = true, uint64(np.epoch)<<epochBits|serial
+		v.ok, v.nonce = true, np.epoch<<epochBits|serial
 		s.record(np, change{leaseGranted, k.n, run, v.nonce, now.Add(ttl)}, now)
 	}
 	return v
@@ -111,7 +118,7 @@ func (s *naiveStore) release(k key, run, nonce uint64, now limiter.Instant) deci
 // mayLack reports whether the lease with a nonce may exist though this partition does not know it, as it was
 // taken over with some state missing. l is what is known of the lease's run, or nil.
 func (np *naivePartition) mayLack(l *leaseState, nonce uint64, now limiter.Instant) bool {
-	if np.exactness == 0 || nonce>>epochBits == uint64(np.epoch) {
+	if np.exactness == 0 || nonce>>epochBits == np.epoch {
 		return false
 	}
 	return l == nil || !np.wasReplaced(nonce) && l.nonce != nonce && (l.released || l.end <= now)
@@ -140,82 +147,60 @@ func (s *naiveStore) record(np *naivePartition, c change, now limiter.Instant) {
 		return
 	}
 	np.seq++
-	if np.untaken.Last == 0 {
-		np.untaken.First, np.untaken.Since = np.seq, now
+	if np.untaken.last == 0 {
+		np.untaken.first, np.untaken.since = np.seq, now
 	}
-	np.untaken.Last = np.seq
-	np.untaken.Bytes = c.encode(np.untaken.Bytes)
+	np.untaken.last = np.seq
+	np.untaken.bytes = c.encode(np.untaken.bytes)
 	if !s.wakeSent {
 		s.wakeSent = true
 		s.wake()
 	}
 }
 
-// The rest is ownership.Store. limiter.Table says what each method does.
+// The rest is for machines. limiter.Table says what they expect.
 
-func (s *naiveStore) Permit(p limiter.PartitionID, until limiter.Instant) uint64 {
+func (s *naiveStore) setPermit(p limiter.PartitionID, until limiter.Instant) uint64 {
 	s.partitions[p].permit = until
 	return s.partitions[p].seq
 }
 
-// Record starts or stops the recording of changes, from number 1 on.
-func (s *naiveStore) Record(p limiter.PartitionID, on bool) {
+// setRecording starts or stops the recording of changes, from number 1 on.
+func (s *naiveStore) setRecording(p limiter.PartitionID, on bool) {
 	np := &s.partitions[p]
-	np.recording, np.seq, np.untaken = on, 0, limiter.Changes{}
+	np.recording, np.seq, np.untaken = on, 0, changes{}
 }
 
-func (s *naiveStore) SetEpoch(p limiter.PartitionID, e limiter.Epoch) { s.partitions[p].epoch = e }
-
-// Pause stops the recording of changes, which takes one number, or continues it. It returns the last number.
-func (s *naiveStore) Pause(p limiter.PartitionID, on bool) uint64 {
+// pause stops the recording of changes, which takes one number, or continues it. It returns the last number.
+func (s *naiveStore) pause(p limiter.PartitionID, on bool) uint64 {
 	np := &s.partitions[p]
 	np.recording = !on
 	if on {
 		np.seq++
-		np.untaken = limiter.Changes{}
+		np.untaken = changes{}
 	}
 	return np.seq
 }
 
-// TakeInto returns the changes since the last call. It does not use buf.
-func (s *naiveStore) TakeInto(buf []byte, p limiter.PartitionID) (limiter.Changes, []byte) {
+// take returns the changes since the last call.
+func (s *naiveStore) take(p limiter.PartitionID) changes {
 	c := s.partitions[p].untaken
-	s.partitions[p].untaken = limiter.Changes{}
-	return c, buf
+	s.partitions[p].untaken = changes{}
+	return c
 }
 
-// Dirty appends the partitions that have changes to take.
-func (s *naiveStore) Dirty(dst []limiter.PartitionID) []limiter.PartitionID {
+// dirty calls each for the partitions that have changes to take.
+func (s *naiveStore) dirty(each func(limiter.PartitionID)) {
 	s.wakeSent = false
 	for i := range s.partitions {
-		if s.partitions[i].untaken.Last > 0 {
-			dst = append(dst, limiter.PartitionID(i))
+		if s.partitions[i].untaken.last > 0 {
+			each(limiter.PartitionID(i))
 		}
 	}
-	return dst
 }
 
-// Capture returns the state, encoded already, with the units admitted after since, and the number of the last
-// change.
-func (s *naiveStore) Capture(p limiter.PartitionID, since limiter.Instant) (*limiter.Capture, uint64) {
-	return limiter.CaptureOf(s.partitions[p].encode(nil, since)), s.partitions[p].seq
-}
-
-// CaptureNew is Capture. It is never called, as only nodes with an engine have disks.
-func (s *naiveStore) CaptureNew(p limiter.PartitionID, since limiter.Instant) (*limiter.Capture, uint64) {
-	return s.Capture(p, since)
-}
-
-// CaptureRestored is Capture. It is never called either.
-func (s *naiveStore) CaptureRestored(p limiter.PartitionID, _ limiter.Instant) (*limiter.Capture, uint64) {
-	return s.Capture(p, 0)
-}
-
-// Replace does nothing. It is never called, as no snapshot for a naiveStore is decoded beforehand.
-func (s *naiveStore) Replace(limiter.PartitionID, *limiter.Decoded, limiter.Instant) {}
-
-// Install replaces the state of a partition. After an error nothing has changed.
-func (s *naiveStore) Install(p limiter.PartitionID, snapshot []byte, shift time.Duration, _ limiter.Instant) error {
+// install replaces the state of a partition. After an error nothing has changed.
+func (s *naiveStore) install(p limiter.PartitionID, snapshot []byte, shift time.Duration) error {
 	var c state
 	if err := c.decode(snapshot, 0, 0, shift); err != nil {
 		return err
@@ -224,20 +209,8 @@ func (s *naiveStore) Install(p limiter.PartitionID, snapshot []byte, shift time.
 	return nil
 }
 
-func (s *naiveStore) ExpectChanges(limiter.PartitionID, []byte) {}
-
-func (s *naiveStore) ApplyFrom(p limiter.PartitionID, changes []byte, from, first uint64, shift time.Duration, _ limiter.Instant) error {
-	return s.partitions[p].decode(changes, from, first, shift)
-}
-
-// Merge adds another holder's units and leases. Units that both have count twice.
-func (s *naiveStore) Merge(p limiter.PartitionID, pieces []limiter.Piece, shift time.Duration, now limiter.Instant) error {
-	var other state
-	for _, o := range pieces {
-		if err := other.decode(o.Bytes, o.From, o.First, shift); err != nil {
-			return err
-		}
-	}
+// merge adds another holder's units and leases. Units that both have count twice.
+func (s *naiveStore) merge(p limiter.PartitionID, other state, now limiter.Instant) {
 	np := &s.partitions[p]
 	for _, h := range other.admitted {
 		s.record(np, change{kind: unitAdmitted, key: h.key, a: h.uid, at: h.at}, now)
@@ -257,27 +230,12 @@ func (s *naiveStore) Merge(p limiter.PartitionID, pieces []limiter.Piece, shift 
 			s.record(np, c, now)
 		}
 	}
-	return nil
 }
 
-// MergeIncoming and ApplyIncoming do nothing. They are never called, as nothing for a naiveStore is collected beforehand.
-func (s *naiveStore) MergeIncoming(limiter.PartitionID, *limiter.Incoming, limiter.Instant) ([]limiter.Changes, error) {
-	return nil, nil
-}
-
-func (s *naiveStore) ApplyIncoming(limiter.PartitionID, *limiter.Incoming, limiter.Instant) {}
-
-func (s *naiveStore) Clear(p limiter.PartitionID) { s.partitions[p].state = state{} }
-
-func (s *naiveStore) Doubt(p limiter.PartitionID, e limiter.Exactness, since limiter.Instant, _ bool) {
+func (s *naiveStore) doubt(p limiter.PartitionID, e limiter.Exactness, since limiter.Instant) {
 	s.record(&s.partitions[p], change{kind: becameInexact, key: uint8(e), at: since}, since)
 }
 
-func (s *naiveStore) DegradedSince(p limiter.PartitionID) (limiter.Instant, bool) {
-	since := s.partitions[p].degradedSince
-	return since, since != 0
-}
-
-func (s *naiveStore) Prolong(p limiter.PartitionID, d time.Duration, now limiter.Instant) {
+func (s *naiveStore) prolong(p limiter.PartitionID, d time.Duration, now limiter.Instant) {
 	s.record(&s.partitions[p], change{kind: leasesProlonged, a: uint64(d)}, now)
 }

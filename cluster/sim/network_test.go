@@ -4,7 +4,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/overten/sluice/cluster/ownership"
 	"github.com/overten/sluice/limiter"
 )
 
@@ -27,10 +26,6 @@ type network struct {
 	lastBatch      [][]moment    // when the latest replication batch arrives
 	// lastSnapshot says when the latest delayed message about a partition arrives.
 	lastSnapshot [][]map[limiter.PartitionID]moment
-
-	// Messages that have arrived. Their memory is used again.
-	frames  []*ownership.Frame
-	batches []*ownership.ReplicationBatch
 }
 
 // init prepares a network of n nodes in which everything works.
@@ -77,73 +72,40 @@ func (k *network) gossips(from, to *node) bool {
 }
 
 // sendFrame sends a frame. It may arrive never, once or twice.
-func (k *network) sendFrame(from, to *node, f *ownership.Frame) {
-	if k.w.engine && to.isOlder() {
-		f.RemoveCosts()
-	}
-	if k.snapshotDelay > 0 && len(f.MergeRequests) > 0 {
+func (k *network) sendFrame(from, to *node, f frame) {
+	if k.snapshotDelay > 0 {
 		k.delayMerges(from, to, f)
 	}
 	copies := 1
 	if k.lossShare > 0 && k.w.chance(k.lossShare) {
 		copies = k.w.rand.IntN(3) // lost, or duplicated
 	}
-	name, boot := from.name, from.boot
-	if k.mergeDelay > 0 && len(f.MergeRequests) > 0 {
-		large := &ownership.Frame{Stamp: f.Stamp, MergeRequests: f.MergeRequests}
-		f.MergeRequests = nil
-		k.deliver(from, to, k.mergeDelay+k.delay(), func() { to.machine.Receive(to.local(), name, boot, large) })
+	sender := from.process()
+	if k.mergeDelay > 0 {
+		if large := f.takeMerges(); large != nil {
+			k.deliver(from, to, k.mergeDelay+k.delay(), func() { large.deliver(sender, to) })
+		}
 	}
 	for range copies {
 		k.deliver(from, to, k.delay(), func() {
-			to.machine.Receive(to.local(), name, boot, f)
+			f.deliver(sender, to)
 			if copies == 1 {
-				f.Reset()
-				k.frames = append(k.frames, f)
+				f.recycle(to.version)
 			}
 		})
 	}
 }
 
-// newFrame returns an empty frame for a machine to fill.
-func (k *network) newFrame() *ownership.Frame {
-	last := len(k.frames) - 1
-	if last < 0 {
-		return new(ownership.Frame)
-	}
-	f := k.frames[last]
-	k.frames = k.frames[:last]
-	return f
-}
-
-// newBatch returns an empty replication batch for a machine to fill.
-func (k *network) newBatch() *ownership.ReplicationBatch {
-	last := len(k.batches) - 1
-	if last < 0 {
-		return new(ownership.ReplicationBatch)
-	}
-	b := k.batches[last]
-	k.batches = k.batches[:last]
-	return b
-}
-
 // delayMerges takes the merge requests out of a frame, and delivers them later in one of their own: to encode
 // their states and to read them takes time, while both machines continue.
-func (k *network) delayMerges(from, to *node, f *ownership.Frame) {
-	merges := &ownership.Frame{Stamp: f.Stamp, ReceivesNothing: f.ReceivesNothing, MergeRequests: f.MergeRequests}
-	f.MergeRequests = nil
+func (k *network) delayMerges(from, to *node, f frame) {
+	merges, sender := f.takeMerges(), from.process()
+	if merges == nil {
+		return
+	}
 	arrives, work := k.delay()+k.w.between(0, k.snapshotDelay), k.w.between(0, k.snapshotDelay)
-	name, boot := from.name, from.boot
-	k.carry(from, to, arrives, function(func() {
-		offset := to.machine.ClockOffsetOf(to.local(), name, boot, f.Stamp)
-		for i := range merges.MergeRequests {
-			r := &merges.MergeRequests[i]
-			if r.Encode(); k.w.engine && r.State != nil {
-				r.Incoming, _ = to.store.(engine).Collect([]limiter.Piece{{Bytes: r.State}}, offset, to.local())
-			}
-		}
-	}))
-	k.deliver(from, to, arrives+work, func() { to.machine.Receive(to.local(), name, boot, merges) })
+	k.carry(from, to, arrives, function(func() { merges.prepare(sender, to) }))
+	k.deliver(from, to, arrives+work, func() { merges.deliver(sender, to) })
 }
 
 // carry does something at the receiver after d, as when a message arrives. It does nothing if the connection
@@ -160,11 +122,8 @@ func (k *network) deliver(from, to *node, d time.Duration, do func()) {
 
 // sendBatch sends a replication batch. It arrives after all earlier ones, or is lost: because the connection
 // is cut, or because the link is reset.
-func (k *network) sendBatch(from, to *node, b *ownership.ReplicationBatch) {
+func (k *network) sendBatch(from, to *node, b batch) {
 	i, j := from.index, to.index
-	if k.w.engine && to.isOlder() {
-		b.RemoveCosts()
-	}
 	if k.cut[i][j] {
 		return
 	}
@@ -181,61 +140,36 @@ func (k *network) sendBatch(from, to *node, b *ownership.ReplicationBatch) {
 }
 
 // deliverBatch has a replication batch arrive at the moment at, unless the link is reset before.
-func (k *network) deliverBatch(from, to *node, b *ownership.ReplicationBatch, at moment) {
+func (k *network) deliverBatch(from, to *node, b batch, at moment) {
 	i, j := from.index, to.index
 	session := k.session[i][j]
-	name, boot := from.name, from.boot
+	sender := from.process()
 	k.deliver(from, to, at.since(k.w.now), func() {
 		if k.session[i][j] == session {
-			k.collectMerged(to, name, boot, b)
-			to.machine.ReceiveReplication(to.local(), name, boot, b)
-			b.Reset()
-			k.batches = append(k.batches, b)
+			b.deliver(sender, to)
+			b.recycle(to.version)
 		}
 	})
-}
-
-// collectMerged reads the changes of merges in a batch, as real nodes do with large ones.
-func (k *network) collectMerged(to *node, from string, boot uint64, b *ownership.ReplicationBatch) {
-	for i := range b.Deltas {
-		if d := &b.Deltas[i]; k.w.engine && d.Merged != (ownership.Position{}) {
-			shift := to.machine.ClockOffsetOf(to.local(), from, boot, b.Stamp)
-			d.Incoming = to.store.(engine).CollectChanges(d.Changes.Bytes, shift, to.local())
-		}
-	}
 }
 
 // delaySnapshots takes the snapshots out of a batch that arrives at the moment at, and delivers them later:
 // to encode and decode them takes time, while both machines continue. Changes that follow a delayed snapshot
 // of the same partition are delayed with it.
-func (k *network) delaySnapshots(from, to *node, b *ownership.ReplicationBatch, at moment) {
+func (k *network) delaySnapshots(from, to *node, b batch, at moment) {
 	last := k.lastSnapshot[from.index][to.index]
 	if last == nil {
 		last = make(map[limiter.PartitionID]moment)
 		k.lastSnapshot[from.index][to.index] = last
 	}
-	for i := range b.Snapshots {
-		s := &b.Snapshots[i]
+	sender := from.process()
+	b.takeSnapshots(func(p limiter.PartitionID, snapshot batch) {
 		work := k.w.between(0, k.snapshotDelay)
-		arrives := max(at.add(k.w.between(0, k.snapshotDelay)+work), last[s.Partition])
-		last[s.Partition] = arrives
-		name, boot, stamp := from.name, from.boot, b.Stamp
-		k.carry(from, to, arrives.since(k.w.now)-work, function(func() {
-			if s.Encode(); k.w.engine {
-				shift := to.machine.ClockOffsetOf(to.local(), name, boot, stamp)
-				s.Decoded, _ = to.store.(engine).Decode(s.State, shift, to.local())
-			}
-		}))
-		k.deliverBatch(from, to, &ownership.ReplicationBatch{Stamp: b.Stamp, Snapshots: b.Snapshots[i : i+1 : i+1], DelayAcks: b.DelayAcks}, arrives)
-	}
-	b.Snapshots = nil
-	b.Deltas = slices.DeleteFunc(b.Deltas, func(d ownership.Delta) bool {
-		waits := last[d.Partition] > at
-		if waits {
-			k.deliverBatch(from, to, &ownership.ReplicationBatch{Stamp: b.Stamp, Deltas: []ownership.Delta{d}, DelayAcks: b.DelayAcks}, last[d.Partition])
-		}
-		return waits
+		last[p] = max(at.add(k.w.between(0, k.snapshotDelay)+work), last[p])
+		k.carry(from, to, last[p].since(k.w.now)-work, function(func() { snapshot.prepare(sender, to) }))
+		k.deliverBatch(from, to, snapshot, last[p])
 	})
+	waits := func(p limiter.PartitionID) bool { return last[p] > at }
+	b.takeDeltas(waits, func(p limiter.PartitionID, delta batch) { k.deliverBatch(from, to, delta, last[p]) })
 }
 
 // resetLink loses all replication batches that are on their way, and tells the sender's machine after d.

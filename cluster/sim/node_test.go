@@ -7,7 +7,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/overten/sluice/cluster/ownership"
 	"github.com/overten/sluice/cluster/ring"
 	"github.com/overten/sluice/limiter"
 )
@@ -27,7 +26,8 @@ type node struct {
 	vanishedLife int    // the last life that ended with the whole machine
 	wokeAt       moment // when the process started or last woke
 	clock        clock
-	machine      *ownership.Machine
+	version      version
+	machine      machine
 	store        store
 	inbox        []event // what arrived while it was paused
 	storage
@@ -42,6 +42,10 @@ type node struct {
 	view           uint64          // id of its view; 0: none
 
 	reported map[limiter.PartitionID]string // what reportRoute last said
+
+	// reportRoute and send, so that flush allocates nothing.
+	onRoute   func(limiter.PartitionID)
+	onMessage func(string, frame, batch)
 }
 
 // bootstrapAfter is how long a node looks for others before it starts alone.
@@ -54,25 +58,13 @@ func (n *node) start(alone bool) {
 	n.life++
 	n.up, n.paused, n.draining, n.joined, n.mayStartAlone, n.view = true, false, false, false, alone, 0
 	n.stopping = false
+	n.chooseVersion()
 	n.boot++
 	n.clock = clock{origin: limiter.Instant(w.between(time.Hour, 1000*time.Hour)), ppm: w.rand.Int64N(101) - 50}
-	n.store = w.newStore(func() {
+	n.openDisk()
+	n.machine, n.store = n.version.start(n, rand.New(rand.NewPCG(w.rand.Uint64(), 1)), func() {
 		n.handleAfter(w.between(2*time.Millisecond, 4*time.Millisecond), func() { n.machine.Replicate(n.local()) })
 	})
-	disk, store := n.openDisk()
-	n.machine = ownership.New(ownership.Config{
-		Name: n.name, Boot: n.boot, Partitions: w.partitions, Store: store, Files: disk, BootstrapAfter: bootstrapAfter,
-		Rand: rand.New(rand.NewPCG(w.rand.Uint64(), 1)), LongestWindow: w.window, MinMembers: w.minMembers, Lost: w.lost, Start: n.local(),
-		NewFrame: w.net.newFrame, NewReplicationBatch: w.net.newBatch,
-	})
-	n.machine.RankHistories(!n.isOlder())
-	n.updateAbilities()
-	n.machine.OnRejected = func(p limiter.PartitionID, from string, err error) {
-		w.fail("the store of %s refuses what %s sent for partition %d: %v", n.name, from, p, err)
-	}
-	if w.trace != nil {
-		n.machine.Trace = func(p limiter.PartitionID, what string) { w.logf("%s p%d: %s", n.name, p, what) }
-	}
 	n.lastGossip = make([]moment, len(w.nodes))
 	n.firstGossip = make([]moment, len(w.nodes))
 	n.gossipTimeout = make([]time.Duration, len(w.nodes))
@@ -85,23 +77,15 @@ func (n *node) start(alone bool) {
 		}
 	}
 	n.reported = make(map[limiter.PartitionID]string)
+	n.onRoute, n.onMessage = n.reportRoute, n.send
 	n.wokeAt = w.now
 	life := n.life
 	w.schedule(w.now.add(bootstrapAfter), func() { n.mayStartAlone = n.mayStartAlone || n.life == life })
-	w.logf("%s starts, boot %d", n.name, n.boot)
+	w.logf("%s starts, boot %d, the release before: %v", n.name, n.boot, n.isBase())
 	w.disturb(0)
 	n.scheduleTick(n.life)
 	n.scheduleGossip(n.life)
 	w.net.connect(n)
-}
-
-// newStore returns an empty store, of the kind that this run uses. It calls wake when there are changes to
-// replicate.
-func (w *world) newStore(wake func()) store {
-	if w.engine {
-		return newEngine(w.partitions, w.window, wake)
-	}
-	return newNaiveStore(w.partitions, wake)
 }
 
 // local returns the present instant of the node's own clock.
@@ -145,11 +129,10 @@ func (n *node) scheduleTick(life int) {
 			return
 		}
 		if !n.paused {
-			n.updateAbilities()
 			n.machine.Tick(n.local())
 			n.flush()
 			if e, ok := n.store.(engine); ok {
-				e.Continue()
+				e.tick()
 			}
 		}
 		n.scheduleTick(life)
@@ -162,26 +145,21 @@ func (n *node) flush() {
 	if !n.up || n.paused {
 		return
 	}
-	changed := false
-	n.machine.TakeChangedRoutes(func(p limiter.PartitionID) {
-		changed = true
-		n.reportRoute(p)
-	})
-	n.machine.TakeReplicated(func(limiter.PartitionID) { changed = true })
 	f := noFault
-	if changed {
+	if n.machine.takeChanges(n.onRoute) {
 		f = n.w.faults.next(n.w)
 	}
 	life := n.life
-	n.machine.TakeMessages(func(to string, msg *ownership.Message) {
-		switch f {
-		case pauseBeforeSending:
-			n.inbox = append(n.inbox, event{action: function(func() { n.send(to, msg) }), life: life})
-		case killBeforeSending:
-		default:
-			n.send(to, msg)
-		}
-	})
+	switch f {
+	case pauseBeforeSending:
+		n.machine.takeMessages(func(to string, f frame, b batch) {
+			n.inbox = append(n.inbox, event{action: function(func() { n.send(to, f, b) }), life: life})
+		})
+	case killBeforeSending:
+		n.machine.takeMessages(func(string, frame, batch) {})
+	default:
+		n.machine.takeMessages(n.onMessage)
+	}
 	if err := n.machine.CheckInvariants(); err != nil {
 		n.w.fail("%s: %v", n.name, err)
 	}
@@ -192,15 +170,25 @@ func (n *node) flush() {
 	}
 }
 
-// send passes both parts of a machine's message to the network.
-func (n *node) send(to string, msg *ownership.Message) {
-	if msg.Frame != nil {
-		n.w.net.sendFrame(n, n.w.byName[to], msg.Frame)
+// send passes both parts of a machine's message to the network. To a node of the other version they go as bytes.
+func (n *node) send(name string, f frame, b batch) {
+	to := n.w.byName[name]
+	if f != nil && to.version != n.version {
+		f = translate(f, n, to, to.version.decodeFrame)
 	}
-	if msg.Replication != nil {
-		n.w.net.sendBatch(n, n.w.byName[to], msg.Replication)
+	if b != nil && to.version != n.version {
+		b = translate(b, n, to, to.version.decodeBatch)
+	}
+	if f != nil {
+		n.w.net.sendFrame(n, to, f)
+	}
+	if b != nil {
+		n.w.net.sendBatch(n, to, b)
 	}
 }
+
+// process returns the node's present process.
+func (n *node) process() process { return process{n.name, n.boot} }
 
 // reportRoute tells the trace and the story where this node sees a partition decided, if that has changed
 // since the last call.
@@ -312,13 +300,3 @@ func (n *node) hasPartitions() bool {
 
 // hasLeft reports whether the node has drained and left, so that the others need no timeout.
 func (n *node) hasLeft() bool { return !n.up && n.draining }
-
-// isOlder reports whether the node is of an earlier version, which neither ranks histories nor knows what runs cost.
-func (n *node) isOlder() bool { return n.w.mixed && n.index%2 == 1 }
-
-// updateAbilities has the node's table keep costs unless an older node is up.
-func (n *node) updateAbilities() {
-	if e, ok := n.store.(engine); ok {
-		e.KeepCosts(!slices.ContainsFunc(n.w.nodes, func(o *node) bool { return o.up && o.isOlder() }))
-	}
-}

@@ -3,8 +3,6 @@ package sim
 import (
 	"slices"
 	"time"
-
-	"github.com/overten/sluice/cluster/ownership"
 )
 
 // A partialFailure is a fault that concerns one direction, one port or one link of the network, and leaves
@@ -98,7 +96,7 @@ func (w *world) crashDuring(d *decisionGaps) {
 		}
 	}
 	d.maxGap += maxGapAfterCrash + back - d.failure.maxGap
-	if w.lost == ownership.LostClosed {
+	if w.lostClosed {
 		d.maxGap += w.window // a partition that begins anew is closed for so long
 	}
 }

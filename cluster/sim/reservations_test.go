@@ -54,7 +54,7 @@ func (r *reservation) reserve(units int) *call {
 		v := n.store.(engine).reserve(r.key, r.id, r.id, units, r.ttl, read)
 		switch {
 		case !v.decided:
-			return !n.store.(engine).KeepsCosts() // a cluster with older nodes refuses it
+			return false
 		case !v.ok && n.local() < v.permit:
 			w.ledger.checkDenied(n, r.key, units, readAt)
 		}

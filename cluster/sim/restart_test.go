@@ -4,15 +4,15 @@ import (
 	"slices"
 	"time"
 
-	"github.com/overten/sluice/cluster/ownership"
 	"github.com/overten/sluice/limiter"
 )
 
 // restarts ends all nodes at once and starts them again with their disks, and checks what they then have counted. All
 // methods may be called on nil, which is the case in runs without disks.
 type restarts struct {
-	w          *world
-	writeEvery time.Duration // the longest time between two writes of a partition's state
+	w            *world
+	writeEvery   time.Duration // the longest time between two writes of a partition's state
+	clocksDiffer bool          // wall clocks differ by days, not by milliseconds
 
 	ends  int    // how often all nodes have ended
 	ended moment // when they did last
@@ -49,10 +49,19 @@ func RunRestarts(seed uint64, o Options) Result {
 	r := &restarts{w: w, writeEvery: w.between(20*time.Millisecond, 500*time.Millisecond)}
 	r.awaited, r.idleFrom, r.want = make([]bool, w.partitions), make([]moment, w.partitions), make([]limiter.Exactness, w.partitions)
 	r.wrote = make([]moment, w.partitions)
-	r.forks = forks{make(map[fork]moment), make(map[limiter.PartitionID]*disk)}
+	r.forks = forks{make(map[fork]moment), make(map[limiter.PartitionID]*disk), make(map[limiter.PartitionID]bool)}
 	w.restarts = r
+	least := 1 // of the times that all nodes end
+	if o.TwoVersions {
+		w.useTwoVersions()
+		least = 2
+	}
+	skew := 20 * time.Millisecond
+	if r.clocksDiffer = !o.TwoVersions || seed%2 == 1; r.clocksDiffer {
+		skew = 5 * 24 * 60 * wallMinute
+	}
 	for _, n := range w.nodes {
-		n.disk, n.wallSkew = newDisk(), w.between(0, 5*24*60*wallMinute)
+		n.disk, n.wallSkew = newDisk(), w.between(0, skew)
 	}
 	if w.chance(0.1) {
 		w.anyNode().disk = nil
@@ -67,7 +76,7 @@ func RunRestarts(seed uint64, o Options) Result {
 	w.hangingClients, w.repeatedRuns = w.chance(0.5), w.chance(0.5)
 	w.scheduleCalmCheck()
 	w.run(moment(5 * time.Second))
-	for range 1 + w.rand.IntN(3) {
+	for range max(least, 1+w.rand.IntN(3)) {
 		w.run(w.now.add(w.between(3*time.Second, 9*time.Second)))
 		if w.chance(0.3) {
 			w.restartApart(w.anyNode())
@@ -93,7 +102,7 @@ func RunRestarts(seed uint64, o Options) Result {
 		w.checkSettled()
 	}
 	res := Result{
-		Seed: seed, Err: w.failed, Kind: "restarting", Nodes: len(w.nodes), Engine: true,
+		Seed: seed, Err: w.failed, Kind: "restarting", Nodes: len(w.nodes), Engine: true, BothWays: w.upgrades > 0 && w.waysBack > 0,
 		Answered: w.ledger.answered, Denied: w.ledger.denied, Undecided: w.ledger.undecided, Leases: w.leases.granted, Settled: w.ledger.settled,
 	}
 	if t != nil {
@@ -313,7 +322,7 @@ func (r *restarts) checkRestored(n *node, p limiter.PartitionID) {
 }
 
 // positionOf returns how far the node's living state of a partition has come. ok is false if it has none.
-func (n *node) positionOf(p limiter.PartitionID) (at ownership.Position, ok bool) {
+func (n *node) positionOf(p limiter.PartitionID) (at position, ok bool) {
 	if n.files == nil {
 		return at, n.machine.Route(p).Held
 	}
@@ -342,10 +351,14 @@ func (r *restarts) checkBegun(n *node) {
 		until, id := r.mustHave(p), limiter.PartitionID(p)
 		if d := r.forks.restored[id]; d != nil {
 			until = never
-			if !d.isBackup {
+			if !d.isBackup && !slices.ContainsFunc(r.w.nodes, (*node).hasOldOrder) {
 				r.want[p] = limiter.Degraded
 			}
 			delete(r.forks.restored, id)
+		}
+		if r.forks.outdated[id] {
+			until, r.forks.outdated[id] = never, false
+			r.w.ledger.forgetReturned()
 		}
 		r.noteBypassed(id, n.machine.Route(id).Gen)
 		r.w.logf("partition %d begins again at %s, must have all until %v", p, n.name, time.Duration(until))

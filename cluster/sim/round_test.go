@@ -20,7 +20,7 @@ func TestCandidatesSplitTheVotesOnce(t *testing.T) {
 		}
 		w.run(moment(4*time.Second + w.between(0, ownership.HeartbeatInterval)))
 		holder, gap := w.cutOffCopy()
-		if holder.machine.Rounds()[ownership.Drop].Withdrawn > 0 {
+		if holder.machine.(*todayMachine).Rounds()[ownership.Drop].Withdrawn > 0 {
 			split++
 		}
 		if gap > 450*time.Millisecond || w.failed != nil {

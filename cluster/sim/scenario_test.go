@@ -3,17 +3,16 @@ package sim
 import (
 	"fmt"
 	"time"
-
-	"github.com/overten/sluice/cluster/ownership"
 )
 
 // Options say how a seed is run.
 type Options struct {
-	Lines    int  // how many lines of the trace to return at least, if there are as many; 0: no trace
-	Engine   bool // keep state in limiter.Tables, as some seeds do anyway
-	Sleepers bool // some clients stop for longer than their leases live, and renew them then
-	Repeats  bool // each run begins once again after its release, under the same id
-	Partial  bool // one part of the network fails for long, instead of the usual trouble
+	Lines       int  // how many lines of the trace to return at least, if there are as many; 0: no trace
+	Engine      bool // keep state in limiter.Tables, as some seeds do anyway
+	Sleepers    bool // some clients stop for longer than their leases live, and renew them then
+	Repeats     bool // each run begins once again after its release, under the same id
+	Partial     bool // one part of the network fails for long, instead of the usual trouble
+	TwoVersions bool // nodes of the release before run beside today's, and change their version when they start again
 }
 
 // Result says what happened in a run.
@@ -29,6 +28,7 @@ type Result struct {
 	Undecided int  // how often a call had to wait
 	Leases    int  // that clients got
 	Settled   int  // how many reservations got their real cost, as clients know
+	BothWays  bool // a node was upgraded, and one went back
 }
 
 // The kinds of trouble. Each but the last also has what the ones before it have.
@@ -87,9 +87,9 @@ func Run(seed uint64, o Options) Result {
 	}
 	w.engine = o.Engine || seed/kinds%4 == 3
 	w.hangingClients, w.repeatedRuns = o.Sleepers, o.Repeats
-	w.mixed = seed/kinds%8 == 5
-	if seed%8 == 3 {
-		w.lost = ownership.LostClosed
+	w.lostClosed = seed%8 == 3
+	if o.TwoVersions {
+		w.useTwoVersions()
 	}
 	if nodes > 2 && (w.chance(0.15) || kind == partial && w.chance(0.4)) {
 		w.minMembers = 2
@@ -104,6 +104,14 @@ func Run(seed uint64, o Options) Result {
 		w.startNodes(kind)
 		end = w.scheduleTrouble(kind)
 	}
+	switch {
+	case o.TwoVersions && kind == partial: // afterwards, as its bounds are for nodes that stay
+		w.schedule(end, w.repair)
+		w.scheduleUpgrades(end, end.add(burstTime))
+		end = end.add(burstTime)
+	case o.TwoVersions:
+		w.scheduleUpgrades(end.add(-w.between(troubleTime/2, troubleTime)), end)
+	}
 	w.scheduleChecks(w.between(3*time.Millisecond, 12*time.Millisecond), 3, end.add(calmTime))
 	w.scheduleRuns(w.between(30*time.Millisecond, 150*time.Millisecond), 2, end.add(calmTime-idleTime))
 	w.scheduleReservations(w.between(10*time.Millisecond, 100*time.Millisecond), 3, end.add(calmTime))
@@ -116,7 +124,7 @@ func Run(seed uint64, o Options) Result {
 		w.checkNoLeases()
 	}
 	r := Result{
-		Seed: seed, Err: w.failed, Kind: kindNames[kind], Nodes: nodes, Engine: w.engine,
+		Seed: seed, Err: w.failed, Kind: kindNames[kind], Nodes: nodes, Engine: w.engine, BothWays: w.upgrades > 0 && w.waysBack > 0,
 		Answered: w.ledger.answered, Denied: w.ledger.denied, Undecided: w.ledger.undecided, Leases: w.leases.granted, Settled: w.ledger.settled,
 	}
 	if t != nil {

@@ -21,11 +21,12 @@ var (
 	force = flag.Bool("engine", false, "keep all state in a limiter.Table; otherwise every fourth seed of a kind does")
 )
 
-// TestSeeds runs clusters through every kind of trouble.
+// TestSeeds runs clusters through every kind of trouble. If the release before is built in, they have two versions, as
+// have those of TestRestarts.
 func TestSeeds(t *testing.T) {
 	runSeeds(t, *seeds, func(seed uint64, lines int) Result {
 		o := optionsOf(seed)
-		o.Lines, o.Engine = lines, *force
+		o.Lines, o.Engine, o.TwoVersions = lines, *force, newBaseVersion != nil
 		return Run(seed, o)
 	})
 }
@@ -38,7 +39,9 @@ func optionsOf(seed uint64) Options {
 // TestRestarts ends all nodes of clusters at once, and starts them again with their disks. It runs a quarter of the seeds,
 // as each takes longer.
 func TestRestarts(t *testing.T) {
-	runSeeds(t, max(1, *seeds/4), func(seed uint64, lines int) Result { return RunRestarts(seed, Options{Lines: lines}) })
+	runSeeds(t, max(1, *seeds/4), func(seed uint64, lines int) Result {
+		return RunRestarts(seed, Options{Lines: lines, TwoVersions: newBaseVersion != nil})
+	})
 }
 
 // runSeeds runs so many seeds, on all processors. run returns at least so many lines of the trace. It ends
@@ -47,7 +50,7 @@ func runSeeds(t *testing.T, seeds uint64, run func(seed uint64, lines int) Resul
 	defer debug.SetGCPercent(debug.SetGCPercent(1600))
 	interrupted, stop := signal.NotifyContext(t.Context(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	var next, done, failed atomic.Uint64
+	var next, done, failed, bothWays atomic.Uint64
 	var answered, denied, undecided, leases, settled atomic.Int64
 	next.Store(*first - 1)
 	var mu sync.Mutex
@@ -70,10 +73,13 @@ func runSeeds(t *testing.T, seeds uint64, run func(seed uint64, lines int) Resul
 				undecided.Add(int64(r.Undecided))
 				leases.Add(int64(r.Leases))
 				settled.Add(int64(r.Settled))
+				if r.BothWays {
+					bothWays.Add(1)
+				}
 				if r.Err != nil {
 					failed.Add(1)
 					mu.Lock()
-					t.Errorf("%v\n%s\nagain: go test ./cluster/sim -run '^%s$' -first %d -seeds 1 -engine=%v", r, run(seed, *lines).Trace, t.Name(), seed, *force)
+					t.Errorf("%v\n%s\nagain: %s", r, run(seed, *lines).Trace, commandFor(t, seed))
 					mu.Unlock()
 				}
 				if done.Add(1)%1000 == 0 {
@@ -86,8 +92,16 @@ func runSeeds(t *testing.T, seeds uint64, run func(seed uint64, lines int) Resul
 	if left := seeds - done.Load(); interrupted.Err() != nil && left > 0 {
 		t.Errorf("interrupted: continue with -first %d -seeds %d", *first+done.Load(), left)
 	}
-	t.Logf("%s: %d units admitted, %d denied, %d waits, %d leases, %d reservations settled",
-		progress(), answered.Load(), denied.Load(), undecided.Load(), leases.Load(), settled.Load())
+	t.Logf("%s: %d units admitted, %d denied, %d waits, %d leases, %d reservations settled, %d seeds with an upgrade and a way back",
+		progress(), answered.Load(), denied.Load(), undecided.Load(), leases.Load(), settled.Load(), bothWays.Load())
+}
+
+// commandFor returns the command that repeats a seed.
+func commandFor(t *testing.T, seed uint64) string {
+	if newBaseVersion != nil {
+		return fmt.Sprintf("make sim-versions FIRST=%d SEEDS=1 SIM=%s ARGS=-engine=%v", seed, t.Name(), *force)
+	}
+	return fmt.Sprintf("go test ./cluster/sim -run '^%s$' -first %d -seeds 1 -engine=%v", t.Name(), seed, *force)
 }
 
 // TestSeedsThatFoundFaults runs seeds again that once found a fault. "A wrong check" was a fault of this
@@ -136,7 +150,8 @@ func TestRestartsThatFoundFaults(t *testing.T) {
 // The same seed gives the same run.
 func TestSameSeedSameRun(t *testing.T) {
 	for seed := uint64(1); seed <= 20; seed++ {
-		one, two := Run(seed, Options{}), Run(seed, Options{})
+		o := Options{TwoVersions: newBaseVersion != nil}
+		one, two := Run(seed, o), Run(seed, o)
 		if one.Err != nil || two.Err != nil || one != two {
 			t.Errorf("%+v\n%+v", one, two)
 		}

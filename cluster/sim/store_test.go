@@ -3,7 +3,6 @@ package sim
 import (
 	"time"
 
-	"github.com/overten/sluice/cluster/ownership"
 	"github.com/overten/sluice/limiter"
 )
 
@@ -20,7 +19,6 @@ const maxUntaken = 10 * time.Millisecond
 
 // A store is what a node keeps its state in and decides by.
 type store interface {
-	ownership.Store
 	// check admits one unit of a key, which uid names, or denies it.
 	check(k key, uid uint64, now limiter.Instant) decision
 	// acquire grants a run a lease, whose nonce ends with serial, or returns the nonce of the live one that
@@ -36,6 +34,20 @@ type store interface {
 	units(k key, now limiter.Instant) int
 	// isMissing reports whether a unit is known not to be in the store.
 	isMissing(k key, uid uint64) bool
+}
+
+// An engine is a store that is a limiter.Table.
+type engine interface {
+	store
+	// reserve grants a reservation of so many units, or returns the live one that it has.
+	reserve(k key, run, serial uint64, units int, ttl time.Duration, now limiter.Instant) decision
+	// settle ends a reservation, and says what it has cost. settled reports whether that counts, and ok whether this call did it.
+	settle(k key, run, nonce uint64, cost int, now limiter.Instant) (v decision, settled bool)
+	// tick does a step of the work that the table has put off.
+	tick()
+	// save returns the state of a partition as a disk has it, and load makes that the state again.
+	save(p limiter.PartitionID) []byte
+	load(p limiter.PartitionID, saved []byte, shift time.Duration, now limiter.Instant) error
 }
 
 // key is a client's key: number n of partition p.

@@ -5,7 +5,6 @@ import (
 	"math/rand/v2"
 	"time"
 
-	"github.com/overten/sluice/cluster/ownership"
 	"github.com/overten/sluice/cluster/ring"
 )
 
@@ -24,12 +23,12 @@ type world struct {
 	window         time.Duration // of the one limit that there is
 	retryWithin    time.Duration // the longest time after which a call that waits at a node tries again
 	minMembers     int
-	lost           ownership.Lost
+	lostClosed     bool // nobody decides for a partition whose state was lost
 	engine         bool // nodes keep their state in a limiter.Table, not in a naiveStore
-	mixed          bool // every second node is of an earlier version, which does not rank histories
 	hangingClients bool // some clients stop for longer than their leases live, and renew them then
 	repeatedRuns   bool // each run begins once again after its release
 
+	versions
 	net      network
 	ledger   ledger
 	leases   leases
@@ -47,12 +46,13 @@ func newWorld(seed uint64, nodes, partitions int, t *trace) *world {
 		rand: rand.New(rand.NewPCG(seed, 0x5eed)), trace: t, partitions: partitions, window: window, minMembers: 1,
 		byName: make(map[string]*node), views: make(map[uint64]*ring.View), retryWithin: 30 * time.Millisecond,
 	}
+	w.today = new(todayVersion)
 	w.net.init(w, nodes)
 	w.ledger.init(w)
 	w.leases.init(w)
 	w.calm.decided = make([]moment, partitions)
 	for i := range nodes {
-		n := &node{w: w, name: fmt.Sprintf("n%d", i+1), index: i}
+		n := &node{w: w, name: fmt.Sprintf("n%d", i+1), index: i, version: w.today}
 		w.nodes = append(w.nodes, n)
 		w.byName[n.name] = n
 	}
