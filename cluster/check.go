@@ -201,7 +201,7 @@ func (r *request) take(i int, now limiter.Instant) (next step, holder string) {
 	case now >= c.Deadline || r.ctx.Err() != nil:
 		r.answer(i, peer.Answer{Undecided: true, Holder: route.Holder})
 		return answered, ""
-	case r.decideHere(i, route) || r.repeatDenial(i, route):
+	case r.decideHere(i, route) || r.repeatDenial(i, route) || route.Held && n.catchUp(c.Key.Partition) && r.decideHere(i, route):
 		return answered, ""
 	case c.Kind == peer.Acquire && c.NoSlot && !n.table.KeepsCosts() && n.hasJoined(): // an older node would take a slot
 		r.answer(i, peer.Answer{Err: limiter.ErrOlderNodes})

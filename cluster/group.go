@@ -71,7 +71,7 @@ func (r *request) decideGroup(group []int) (others []int) {
 	if len(here) == 0 || len(here) == 1 && !calls[0].Peek { // one alone costs less
 		return group
 	}
-	answers, _ := decideTogether(n.table, calls, now)
+	answers, _ := n.decideHeld(calls, now)
 	isFull := func(a peer.Answer) bool { return a.Grant.Reason == limiter.ReasonTableFull }
 	if answers == nil || slices.ContainsFunc(answers, isFull) { // and nothing has changed
 		return group

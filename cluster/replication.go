@@ -9,8 +9,8 @@ import (
 )
 
 // A change must reach the streams to the copies within maxBehind: while the oldest change of a partition is older, the table
-// decides nothing for it. Changes are sent copyAfter the first one, so that many share a message. Without any other node only the
-// disk waits for them, if anything does, and to take them seldom costs less.
+// decides nothing for it (see catchUp). Changes are sent copyAfter the first one, so that many share a message. Without any other node
+// only the disk waits for them, if anything does, and to take them seldom costs less.
 const (
 	maxBehind      = 10 * time.Millisecond
 	copyAfter      = 6 * time.Millisecond
@@ -63,6 +63,17 @@ func (n *Node) replicate(ctx context.Context) {
 		}
 		n.do(n.replicateLocked)
 	}
+}
+
+// catchUp sends all changes to the copies if this node has a permit for p, and reports whether it has. A call that the table has
+// refused calls it, and asks the table again. Without it the call would wait for replicate, which a busy processor may delay for
+// longer than maxBehind. It blocks as Node.do does.
+func (n *Node) catchUp(p limiter.PartitionID) bool {
+	if until, _ := n.table.PermitOf(p); until <= n.Clock() {
+		return false
+	}
+	n.do(n.replicateLocked)
+	return true
 }
 
 // replicateLocked sends all changes to the copies, and finds out for which change each new waiter waits.

@@ -75,7 +75,7 @@ func (n *Node) decideAllHere(ctx context.Context, calls []*peer.Call) []peer.Ans
 		}
 	}
 	now := n.Clock()
-	answers, all := decideTogether(n.table, calls, now)
+	answers, all := n.decideHeld(calls, now)
 	needsCopies := all && (calls[0].Kind != peer.Check || n.waitsForCopies())
 	switch {
 	case answers == nil:
@@ -94,6 +94,14 @@ func (n *Node) decideAllHere(ctx context.Context, calls []*peer.Call) []peer.Ans
 	}
 	copied.Wait()
 	return answers
+}
+
+// decideHeld is decideTogether by this node's table, for calls whose keys the node holds. It blocks as catchUp does.
+func (n *Node) decideHeld(calls []*peer.Call, now limiter.Instant) (answers []peer.Answer, all bool) {
+	if answers, all = decideTogether(n.table, calls, now); answers == nil && n.catchUp(calls[0].Key.Partition) {
+		return decideTogether(n.table, calls, now)
+	}
+	return answers, all
 }
 
 // decideTogether has a table decide calls together. all says that they are allowed. Otherwise nothing has changed, and a Grant has no
