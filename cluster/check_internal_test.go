@@ -4,6 +4,7 @@ import (
 	"context"
 	"log/slog"
 	"net"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -49,21 +50,21 @@ func TestASlowCallDelaysNoOther(t *testing.T) {
 	}
 	origin := time.Now()
 	clock := func() limiter.Instant { return limiter.Instant(1000 * time.Hour).Add(time.Since(origin)) }
-	n := &Node{Config: Config{Name: "me", Partitions: 3, Clock: clock, MinMembers: 1}, routes: make([]routeCell, 3)}
+	n := &Node{Config: Config{Name: "me", Partitions: 3, Clock: clock, MinMembers: 1}, routes: make([]atomic.Pointer[route], 3)}
 	n.rules.Store(&Rules{Tier: func(string) *limiter.Tier { return tier }})
 	n.uncopied.init()
 	n.ended.init()
 	n.announceRoutes()
 	n.pauses.ticked.Store(int64(clock().Add(time.Hour)))
 	for i := range n.routes {
-		n.routes[i].now.Store(&route{Route: ownership.Route{Holder: "other"}})
+		n.routes[i].Store(&route{Holder: "other"})
 	}
 	if n.table, err = limiter.NewTable(limiter.Config{Partitions: 3, MaxKeys: 10, Shared: true}); err != nil {
 		t.Fatal(err)
 	}
 	theirs := &other{released: make(chan struct{}), answered: func() { // the handoff of partition 1 ends
 		n.table.Permit(1, clock().Add(time.Hour))
-		n.routes[1].now.Store(&route{Route: ownership.Route{Holder: "me", Held: true, Until: clock().Add(time.Hour)}, permitted: true})
+		n.routes[1].Store(&route{Holder: "me", Held: true, permitted: true})
 		n.announceRoutes()
 	}}
 	mine, me := transportOf(t, "me", &other{}, clock)

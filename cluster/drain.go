@@ -42,7 +42,7 @@ func (n *Node) settled() bool {
 		return false
 	}
 	for i := range n.routes {
-		if r := n.routes[i].now.Load(); r.Holder == "" || r.Held && !r.permitted {
+		if r := n.routes[i].Load(); r.Holder == "" || r.Held && !r.permitted {
 			return false
 		}
 	}

@@ -3,10 +3,10 @@ package cluster
 import (
 	"errors"
 	"slices"
+	"sync/atomic"
 	"testing"
 	"time"
 
-	"github.com/overten/sluice/cluster/ownership"
 	"github.com/overten/sluice/cluster/peer"
 	"github.com/overten/sluice/limiter"
 )
@@ -34,12 +34,12 @@ func (g *gateLog) Leave() { g.left++ }
 func holderOf(t *testing.T, tier *limiter.Tier) *Node {
 	t.Helper()
 	const now = limiter.Instant(1000 * time.Hour)
-	n := &Node{Config: Config{Name: "me", Partitions: 1, Clock: func() limiter.Instant { return now }, MinMembers: 1}, routes: make([]routeCell, 1)}
+	n := &Node{Config: Config{Name: "me", Partitions: 1, Clock: func() limiter.Instant { return now }, MinMembers: 1}, routes: make([]atomic.Pointer[route], 1)}
 	n.rules.Store(&Rules{Tier: func(string) *limiter.Tier { return tier }})
 	n.uncopied.init()
 	n.announceRoutes()
 	n.pauses.ticked.Store(int64(now))
-	n.routes[0].now.Store(&route{Route: ownership.Route{Holder: "me", Held: true, Until: now.Add(time.Hour)}, permitted: true})
+	n.routes[0].Store(&route{Holder: "me", Held: true, permitted: true})
 	var err error
 	if n.table, err = limiter.NewTable(limiter.Config{Partitions: 1, MaxKeys: 10, Shared: true}); err != nil {
 		t.Fatal(err)

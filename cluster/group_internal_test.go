@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -83,8 +84,8 @@ func TestAGroupOfSeveralHolders(t *testing.T) {
 	g := newGroupTest(t)
 	away := g.call(1, 3, 1)
 	g.node.Partitions, away.Key.Partition = 2, 1
-	g.node.routes = append(g.node.routes, routeCell{})
-	g.node.routes[1].now.Store(&route{})
+	g.node.routes = append(g.node.routes, atomic.Pointer[route]{})
+	g.node.routes[1].Store(&route{})
 	if a := g.decide(g.call(1, 1, 1), away, g.call(1, 2, 11)); !a[0].Grant.Granted || a[0].Grant.Nonce != 0 || !a[1].Undecided || a[2].Grant.Granted {
 		t.Errorf("got %+v", a)
 	}

@@ -39,7 +39,7 @@ type Node struct {
 	announcing sync.Mutex // held while gossip gets new metadata, so that the last one is the newest
 	viewing    sync.Mutex // held while a view is built and set, so that no older one replaces a newer
 
-	routes        []routeCell                   // by partition
+	routes        []atomic.Pointer[route]       // by partition
 	routesChanged atomic.Pointer[chan struct{}] // closed, and replaced, when any route changes
 	retrying      atomic.Int64                  // requests of which calls wait
 
@@ -84,7 +84,7 @@ func Start(c Config) (_ *Node, err error) {
 	}
 	n := &Node{
 		Config: c, views: ring.NewBuilder(c.Partitions), started: time.Now(),
-		routes: make([]routeCell, c.Partitions), changed: make(chan struct{}, 1), unfinished: make(chan struct{}, 1),
+		routes: make([]atomic.Pointer[route], c.Partitions), changed: make(chan struct{}, 1), unfinished: make(chan struct{}, 1),
 		joined: make(chan struct{}), superseded: make(chan struct{}),
 	}
 	n.rules.Store(&c.Rules)
@@ -93,7 +93,7 @@ func Start(c Config) (_ *Node, err error) {
 	n.ended.init()
 	n.announceRoutes()
 	for i := range n.routes {
-		n.routes[i].now.Store(&route{})
+		n.routes[i].Store(&route{})
 	}
 	n.table, err = limiter.NewTable(limiter.Config{
 		Partitions: c.Partitions, MaxKeys: c.MaxKeys, WhenFull: c.WhenFull,

@@ -1,47 +1,40 @@
 package cluster
 
 import (
-	"sync/atomic"
-
 	"github.com/overten/sluice/cluster/ownership"
 	"github.com/overten/sluice/limiter"
 )
 
-// A route says which node decides for a partition, as the machine last knew. It is immutable.
+// A route says which node decides for a partition. Calls read it without a lock, so it is immutable. It lacks the parts of an
+// ownership.Route that change with each heartbeat: ask the machine for those.
 type route struct {
-	ownership.Route
-	permitted bool            // this node holds the partition and has a permit, or had when the route was published
-	since     limiter.Instant // when Holder last changed; 0: never
+	Holder    string               // "": none is known
+	Held      bool                 // by this node
+	Gen       ownership.Generation // of the holder
+	permitted bool                 // this node had a permit when it published the route. The table knows whether that has expired
+	since     limiter.Instant      // when Holder last changed; 0: never
 }
 
-// routeCell has the current route of one partition. Calls read it without a lock.
-type routeCell struct{ now atomic.Pointer[route] }
-
-func (n *Node) route(p limiter.PartitionID) *route { return n.routes[p].now.Load() }
+func (n *Node) route(p limiter.PartitionID) *route { return n.routes[p].Load() }
 
 // announceRoutes wakes all calls that wait for a route to change.
 func (n *Node) announceRoutes() {
-	c := make(chan struct{})
-	if old := n.routesChanged.Swap(&c); old != nil {
+	if old := n.routesChanged.Swap(new(make(chan struct{}))); old != nil {
 		close(*old)
 	}
 }
 
 // publishLocked makes the machine's route of p the current one, and reports whether it differs from the one before.
 func (n *Node) publishLocked(p limiter.PartitionID) (changed bool) {
-	cell := &n.routes[p]
-	old, now := cell.now.Load(), n.machine.Route(p)
-	permitted := now.Held && now.Until > n.Clock()
-	if old.Holder == now.Holder && old.Held == now.Held && old.Gen == now.Gen && old.permitted == permitted {
+	old, r, now := n.route(p), n.machine.Route(p), n.Clock()
+	next := route{Holder: r.Holder, Held: r.Held, Gen: r.Gen, permitted: r.Held && r.Until > now, since: old.since}
+	if next == *old {
 		return false
 	}
-	since := old.since
-	if old.Holder != now.Holder {
-		since = n.Clock()
+	if next.Holder != old.Holder {
+		next.since = now
+		defer n.topology.setHolder(p, next.Holder) // its watchers find the new route
 	}
-	cell.now.Store(&route{Route: now, permitted: permitted, since: since})
-	if old.Holder != now.Holder {
-		n.topology.setHolder(p, now.Holder)
-	}
+	n.routes[p].Store(new(next))
 	return true
 }
