@@ -61,9 +61,10 @@ type Config struct {
 	PeerServer []grpc.ServerOption                        // of that port, such as credentials; may be nil
 	PeerDial   []grpc.DialOption                          // for connections to other nodes; nil: plain text
 
-	// Nodes pass calls on by connections of their own if credentials are given here and not in PeerServer: see package peer.
-	PeerCredentials credentials.TransportCredentials                          // of that port; nil: plain text
-	PeerSecure      func(ctx context.Context, raw net.Conn) (net.Conn, error) // TLS on connections to other nodes; nil: plain text
+	PeerCredentials credentials.TransportCredentials // of that port, unless PeerServer has some; nil: plain text
+
+	// Deprecated: PeerSecure is ignored. PeerDial secures all connections to other nodes.
+	PeerSecure func(ctx context.Context, raw net.Conn) (net.Conn, error)
 }
 
 // DefaultBootstrapAfter is how long a node with seeds tries to reach one before it starts alone.
@@ -87,6 +88,9 @@ func (c *Config) complete() error {
 	}
 	if c.Listen == nil {
 		c.Listen = func(address string) (net.Listener, error) { return net.Listen("tcp", address) }
+	}
+	if c.PeerCredentials != nil {
+		c.PeerServer = append([]grpc.ServerOption{grpc.Creds(c.PeerCredentials)}, c.PeerServer...)
 	}
 	if c.Wall == nil {
 		c.Wall = time.Now

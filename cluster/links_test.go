@@ -21,8 +21,6 @@ type links struct {
 	cut   []string // two names: nothing passes between them
 	shut  string   // nothing passes on connections that others opened to this node
 	conns []*linkConn
-
-	dialed map[string]string // by its address, who has opened a connection for direct calls
 }
 
 // listen returns the Config.Listen of a node, whose connections then pass l.
@@ -33,19 +31,6 @@ func (l *links) listen(name string) func(address string) (net.Listener, error) {
 	return func(address string) (net.Listener, error) {
 		lis, err := net.Listen("tcp", address)
 		return &linkListener{lis, l, name}, err
-	}
-}
-
-// dial returns the Config.PeerSecure of a node, by which its connections for direct calls are known.
-func (l *links) dial(name string) func(context.Context, net.Conn) (net.Conn, error) {
-	return func(_ context.Context, c net.Conn) (net.Conn, error) {
-		l.mu.Lock()
-		defer l.mu.Unlock()
-		if l.dialed == nil {
-			l.dialed = make(map[string]string)
-		}
-		l.dialed[c.LocalAddr().String()] = name
-		return c, nil
 	}
 }
 
@@ -93,7 +78,7 @@ func (l *linkListener) Accept() (net.Conn, error) {
 	return c, nil
 }
 
-// linkConn is a connection to a node. Unless it is for direct calls, its first message has the name of the node that opened it.
+// linkConn is a connection to a node. Its first message has the name of the node that opened it.
 type linkConn struct {
 	net.Conn
 	links *links
@@ -107,10 +92,6 @@ func (c *linkConn) passes(b []byte) bool {
 	l := c.links
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if at := c.RemoteAddr().String(); c.from == "" {
-		c.from = l.dialed[at]
-		delete(l.dialed, at) // as another connection may come from there later
-	}
 	for _, name := range l.names {
 		if c.from == "" && name != c.to && bytes.Contains(b, []byte(name)) {
 			c.from = name
@@ -159,7 +140,7 @@ func startLinked(t *testing.T, minMembers int) *linked {
 			Name: name, Partitions: 31, Peer: "127.0.0.1:0", Gossip: "127.0.0.1:0", Join: join, Secrets: 1, MaxKeys: 1000,
 			Rules:      Rules{Policy: "p", Tier: func(string) *limiter.Tier { return tier }, Horizon: 10 * time.Minute, LargestLimit: 10},
 			Clock:      func() limiter.Instant { return limiter.Instant(1000 * time.Hour).Add(time.Since(origin)) },
-			MinMembers: minMembers, Listen: l.net.listen(name), PeerSecure: l.net.dial(name), Log: slog.New(slog.DiscardHandler),
+			MinMembers: minMembers, Listen: l.net.listen(name), Log: slog.New(slog.DiscardHandler),
 		})
 		if err != nil {
 			t.Fatal(err)

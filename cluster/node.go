@@ -126,8 +126,8 @@ func Start(c Config) (_ *Node, err error) {
 	n.mu.Lock() // the transport serves at once, and its handlers read n.transport once they have had the lock
 	n.transport = peer.New(peer.Config{
 		Name: c.Name, Listener: lis, Cluster: c.Secrets, Handler: (*handler)(n), Log: c.Log, Clock: c.Clock,
-		ServerOptions: c.PeerServer, DialOptions: c.PeerDial, ServerCredentials: c.PeerCredentials, SecureDirect: c.PeerSecure,
-		Abilities: []peer.Ability{peer.RanksHistories, peer.SettlesCosts, peer.TakesDirectCalls, peer.CountsMeters}, ForgetMember: n.forgetMember,
+		ServerOptions: c.PeerServer, DialOptions: c.PeerDial,
+		Abilities: []peer.Ability{peer.RanksHistories, peer.SettlesCosts, peer.CountsMeters}, ForgetMember: n.forgetMember,
 		OwnEnvoyRules: c.EnvoyRules,
 	})
 	n.mu.Unlock()

@@ -8,11 +8,9 @@ import (
 	"net"
 	"strings"
 
-	"google.golang.org/grpc"
 	"google.golang.org/grpc/status"
 
 	"github.com/overten/sluice/cluster"
-	"github.com/overten/sluice/cluster/peer"
 	"github.com/overten/sluice/internal/address"
 	"github.com/overten/sluice/server/metrics"
 	"github.com/overten/sluice/server/secure"
@@ -57,7 +55,7 @@ func openGuards(c *Config) (g guards, err error) {
 	}{
 		{&g.grpc, &c.Ports.GRPC, "grpc", []string{"h2"}},
 		{&g.http, &c.Ports.HTTP, "http", []string{"h2", "http/1.1"}},
-		{&g.peer, &c.Ports.Peer, "peer", []string{"h2", peer.DirectProtocol}},
+		{&g.peer, &c.Ports.Peer, "peer", []string{"h2"}},
 		{&g.admin, &c.Ports.Admin, "admin", []string{"h2", "http/1.1"}},
 	} {
 		of.port.Name, of.port.Probed = of.name, of.name == "admin" || of.name == "http"
@@ -147,10 +145,8 @@ func (n *Node) plainTextNotes() (notes []string) {
 // protectPeers sets in of how nodes encrypt and authenticate their connections.
 func (n *Node) protectPeers(of *cluster.Config) {
 	of.Listen = func(at string) (net.Listener, error) { return n.listen(at, n.guards.peer) }
-	of.PeerServer = append([]grpc.ServerOption(nil), securerpc.Admission(n.guards.peer)...)
-	of.PeerCredentials = securerpc.ServerCredentials(n.guards.peer)
+	of.PeerServer, of.PeerCredentials = securerpc.ServerOptions(n.guards.peer), nil
 	of.PeerDial = securerpc.DialOptions(n.guards.peer)
-	of.PeerSecure = securerpc.SecureNode(n.guards.peer, peer.DirectProtocol)
 }
 
 // warnCluster logs a warning for each port between nodes that other machines can reach and that lacks encryption or

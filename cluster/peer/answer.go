@@ -22,12 +22,10 @@ type answerSender struct {
 	ctx       context.Context // of the stream
 	wake      chan struct{}   // has an element if there is something to send
 	offset    senderOffset
-	token     directToken // for the stream's directConn; zero: there can be none
 
 	mu      sync.Mutex   // guards what follows
 	encoded []rawMessage // each is a ForwardResponse
 	ended   bool         // nobody can be answered any more
-	direct  *directConn  // the latest one; nil: there was none
 }
 
 // maxUnreadMessages is how many messages of answers may wait for a node to read them. A healthy node waits for
@@ -53,12 +51,8 @@ func (s *service) Forward(stream grpc.BidiStreamingServer[peerv1.ForwardRequest,
 	sender := &answerSender{transport: t, ctx: stream.Context(), wake: make(chan struct{}, 1)}
 	sender.offset.observe(sent, received)
 	n, accepted, err := t.acceptStream(stream.Context(), callStream, hello, func(ours *peerv1.Hello) error {
-		if err := sender.offerDirect(stream, hello); err != nil {
-			return err
-		}
 		return stream.Send(&peerv1.ForwardResponse{Hello: ours})
 	})
-	defer sender.endDirect()
 	defer sender.end()
 	if err != nil {
 		return err
@@ -139,7 +133,7 @@ func (s *answerSender) receiveCalls(stream grpc.ServerStream) error {
 		if s.tooManyUnread() {
 			return errAnswersUnread
 		}
-		if err := s.decide(s.ctx, m, s.add); err != nil {
+		if err := s.decide(m); err != nil {
 			return status.Error(codes.Internal, err.Error())
 		}
 	}
@@ -163,10 +157,10 @@ func (o *senderOffset) observe(stamp, now limiter.Instant) (sent limiter.Instant
 	return stamp.Add(o.offset.Min())
 }
 
-// decide passes the calls in an encoded ForwardRequest to Handler.Decide, and blocks until that returns. answer gets the
-// answers, perhaps later. A call whose deadline has passed on the way does not reach the Handler: decide answers it with
+// decide passes the calls in an encoded ForwardRequest to Handler.Decide, and blocks until that returns. The answers
+// may come later. A call whose deadline has passed on the way does not reach the Handler: decide answers it with
 // Undecided, as nobody waits for it any more. It returns an error if m cannot be decoded.
-func (s *answerSender) decide(ctx context.Context, m []byte, answer func(callID, *Answer)) error {
+func (s *answerSender) decide(m []byte) error {
 	stamp, received, err := decodeRequest(m)
 	if err != nil {
 		return err
@@ -179,13 +173,13 @@ func (s *answerSender) decide(ctx context.Context, m []byte, answer func(callID,
 		c := &received[i]
 		id := callID{c.id, c.Kind}
 		if c.Deadline = sent.Add(c.remaining); c.Deadline <= now {
-			answer(id, &Answer{Undecided: true})
+			s.add(id, &Answer{Undecided: true})
 			continue
 		}
 		calls, ids = append(calls, &c.Call), append(ids, id)
 	}
 	if len(calls) > 0 {
-		s.transport.Handler.Decide(ctx, calls, func(i int, a Answer) { answer(ids[i], &a) })
+		s.transport.Handler.Decide(s.ctx, calls, func(i int, a Answer) { s.add(ids[i], &a) })
 	}
 	return nil
 }

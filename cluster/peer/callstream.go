@@ -12,12 +12,12 @@ import (
 	peerv1 "github.com/overten/sluice/proto/sluice/peer/v1"
 )
 
-// forwardCalls opens a stream for calls through client, whose connection to addr is conn, and lets the node's forwarder use
+// forwardCalls opens a stream for calls through client, whose connection is conn, and lets the node's forwarder use
 // the stream. Only one forwardCalls may run for a node at a time. It blocks until the stream has ended, as it does
 // when ctx ends, and returns the reason. By then every call has been answered, if only with Undecided or Unknown. If
 // the server asks for a new connection, forwardCalls ends the stream once the calls under way are answered. onHello
 // checks the server's hello. The caller closes conn.
-func (d *dialer) forwardCalls(ctx context.Context, conn *grpc.ClientConn, addr string, client peerv1.PeerServiceClient, onHello helloHandler) error {
+func (d *dialer) forwardCalls(ctx context.Context, conn *grpc.ClientConn, client peerv1.PeerServiceClient, onHello helloHandler) error {
 	n := d.node
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -42,18 +42,12 @@ func (d *dialer) forwardCalls(ctx context.Context, conn *grpc.ClientConn, addr s
 	var background sync.WaitGroup
 	background.Go(func() { f.sendCalls(ctx, stream) })
 	background.Go(func() {
-		if header, err := stream.Header(); err == nil { // which has come, as the hello has
-			f.keepDirect(ctx, addr, header)
-		}
-	})
-	background.Go(func() {
 		if waitForGoAway(ctx, conn) {
 			f.drain(ctx)
 			cancel()
 		}
 	})
 	err = f.receiveAnswers(stream, silence)
-	f.endDirect()
 	cancel()
 	background.Wait()
 	f.failAll()

@@ -175,7 +175,7 @@ func (d *dialer) connectOnce(ctx context.Context, addr string) (reached bool, er
 	case replicationStream:
 		err = d.receiveReplication(ctx, client, onHello)
 	default:
-		err = d.forwardCalls(ctx, conn, addr, client, onHello)
+		err = d.forwardCalls(ctx, conn, client, onHello)
 	}
 	if apart := raw.mismatch(); apart != nil {
 		return true, apart

@@ -12,8 +12,6 @@
 //	replication   states of partitions, changes, their acks      to the node that has dialled
 //	calls         requests of clients for the other node         from the node that has dialled; answers come back
 //
-// The stream for calls has a second connection beside it, on which most calls go past gRPC: see direct.go.
-//
 // So there are six streams between two nodes. When one ends, a dialer opens it again, for as long as the other node
 // is a member, and for up to a minute afterwards. The members are those that the latest call of [Transport.SetPeers]
 // has named. The node that was dialled sends something on each stream at least every second or so: if nothing comes
@@ -45,9 +43,9 @@
 // # The life of a forwarded call
 //
 // A node gets a check for a key whose partition another node holds. It passes the check as a [Call] to Transport.Forward. The
-// forwarder of the other node notes it, and sends it on the directConn together with other calls of that moment. On the other
+// forwarder of the other node queues it, and sends it together with other calls of that moment. On the other
 // side answerSender.decide passes them to Handler.Decide. The answers go back together too, and the forwarder finds the caller
-// of each by its id. Without a directConn, as to a node of an earlier version, the calls wait in a queue for the gRPC stream.
+// of each by its id.
 //
 // Each call gets one answer, and the caller never waits past its deadline. The answer is what was decided; or Undecided, when
 // the call was certainly not decided and may be sent to another node; or Unknown, when it was sent and no answer came. Clocks of

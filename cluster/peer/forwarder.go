@@ -26,8 +26,8 @@ const (
 // A forwarder sends calls to one node, and passes the answers on. Calls that are made while a message is being sent share the
 // next one, and a lone call is sent at once.
 //
-// A call is first in queue, then in sent; one that goes on the directConn is in sent at once. It is answered once, by whoever
-// takes it out of there: an answerReader, expireCalls after its deadline, or failDirect and failAll when the connection ends.
+// A call is first in queue, then in sent. It is answered once, by whoever
+// takes it out of there: an answerReader, expireCalls after its deadline, or failAll when the connection ends.
 // encodeBatch answers those that it does not send.
 type forwarder struct {
 	node *node
@@ -36,9 +36,6 @@ type forwarder struct {
 	mu                sync.Mutex      // guards what follows
 	connected         bool            // calls can be sent
 	connectionChanged limiter.Instant // when connected changed last
-	direct            *directConn     // carries calls past gRPC; nil: there is none
-	unanswered        int             // calls on direct
-	awaiting          limiter.Instant // since when the other node has to send something on direct; 0: it has not
 	queue             []pendingCall
 	sent              []pendingCall // by slot; callback is nil in those that are free
 	freeSlots         []uint32
@@ -54,7 +51,6 @@ type pendingCall struct {
 	index    int // of the call, for callback
 	callback func(index int, a Answer)
 	id       uint64 // its slot in the lower half, and above how often that was taken; 0: it has none yet
-	direct   bool   // it was sent on a directConn
 }
 
 // finish passes the answer to the caller. It must be called once, by whoever has taken the call out of the forwarder,
@@ -100,26 +96,16 @@ func (f *forwarder) forward(ctx context.Context, calls []*Call, answer func(i in
 	var refused []int
 	f.mu.Lock()
 	first := len(f.queue) == 0
-	direct := f.direct
-	if len(calls) > maxFrameCalls {
-		direct = nil
-	}
 	for i, call := range calls {
 		if !f.connected || len(f.queue) >= maxQueuedCalls || call.Deadline <= now || maxCallSize(call) > maxForwardedSize {
 			refused = append(refused, i)
 			continue
 		}
-		c := pendingCall{ctx: ctx, call: call, index: i, callback: answer}
-		if direct == nil || !f.sendDirectLocked(c, now) {
-			f.queue = append(f.queue, c)
-		}
+		f.queue = append(f.queue, pendingCall{ctx: ctx, call: call, index: i, callback: answer})
 		f.scheduleExpiryLocked(call.Deadline, now)
 	}
 	first = first && len(f.queue) > 0
 	f.mu.Unlock()
-	if direct != nil {
-		direct.flush()
-	}
 	if first {
 		select {
 		case f.wake <- struct{}{}:
@@ -355,22 +341,11 @@ func (f *forwarder) expireCalls() {
 			f.freeSlotLocked(uint32(slot))
 		}
 	}
-	if f.awaiting != 0 && now.Sub(f.expiryAt) > silenceTimeout[callStream]/stepsPerTimeout {
-		f.awaiting = now // this process was paused, and has yet to read what came meanwhile
-	}
 	f.expiryAt = 0
-	silent, look := f.isDirectSilentLocked(now)
-	if !silent && look != 0 && (next == 0 || look < next) {
-		next = look
-	}
 	if next != 0 {
 		f.scheduleExpiryLocked(next, now)
 	}
-	direct := f.direct
 	f.mu.Unlock()
-	if silent {
-		_ = direct.Close() // and useDirect answers its calls
-	}
 	for i := range unsent {
 		unsent[i].finish(Answer{Undecided: true})
 	}

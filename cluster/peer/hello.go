@@ -128,9 +128,6 @@ const SettlesCosts Ability = "settles-costs"
 // CountsMeters is the ability to decide the Meters of a Call. Nodes without it would let the call pass by its other limits.
 const CountsMeters Ability = "meters"
 
-// TakesDirectCalls is the ability to take calls past gRPC: see direct.go. Two nodes use it between themselves, whatever others can do.
-const TakesDirectCalls Ability = "direct-calls"
-
 // AllSupport reports whether this node and all others have announced an ability. The others are the members that
 // SetPeers was given with an address, former members to which the connections are still kept, and nodes that have a
 // stream to this one. Only the hello of a node's latest process counts. The result is false until SetPeers has been

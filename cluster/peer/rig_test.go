@@ -82,7 +82,6 @@ func startAt(t testing.TB, l net.Listener, name string, boot uint64, options ...
 		Name: name, Listener: l, Cluster: 7, Handler: m, Clock: now,
 		Log:           m.log.Logger(slog.LevelDebug),
 		ServerOptions: []grpc.ServerOption{grpc.StatsHandler(counter{&m.inMsgs})},
-		Abilities:     []Ability{TakesDirectCalls},
 	}
 	for _, o := range options {
 		o(&c)

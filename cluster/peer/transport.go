@@ -13,7 +13,6 @@ import (
 	"time"
 
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/keepalive"
 
 	"github.com/overten/sluice/cluster/ownership"
@@ -32,13 +31,6 @@ type Config struct {
 
 	ServerOptions []grpc.ServerOption
 	DialOptions   []grpc.DialOption // connections are not encrypted if there are none
-
-	// ServerCredentials are those of the Listener's port; nil: it takes plain text from everybody. With other credentials among the
-	// ServerOptions there are no direct calls to this node.
-	ServerCredentials credentials.TransportCredentials
-	// SecureDirect does the TLS handshake on a connection to another node which is not for gRPC, and agrees on DirectProtocol. It
-	// does not close raw. nil: plain text.
-	SecureDirect func(ctx context.Context, raw net.Conn) (net.Conn, error)
 
 	Abilities []Ability // what this node can do and announces to the others
 
@@ -68,8 +60,6 @@ type Transport struct {
 	closeOnce   sync.Once
 	problems    problemLog
 
-	directTokens sync.Map // answerSenders by their directToken
-
 	mu           sync.Mutex // guards what follows; it is never taken while a node's mu is held
 	closeCalled  bool
 	boot         uint64 // number of this process; 0 until SetBoot
@@ -97,7 +87,6 @@ func New(c Config) *Transport {
 	t.problems.log = c.Log
 	t.ctx, t.stopDialers = context.WithCancel(context.Background())
 	options := []grpc.ServerOption{
-		grpc.Creds(newDirectPort(c.ServerCredentials, t.acceptDirect)),
 		grpc.ForceServerCodecV2(newCodec()),
 		grpc.InitialWindowSize(streamWindow),
 		grpc.InitialConnWindowSize(streamWindow),

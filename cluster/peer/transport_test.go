@@ -197,14 +197,14 @@ func TestHangingProcessIsNotReportedAsEnded(t *testing.T) {
 // whatever it is for. Otherwise the partitions that one of the two nodes holds and the other copies would not
 // be decided any more.
 func TestSilentConnectionIsReplaced(t *testing.T) {
-	for i := range int(streamKinds) + 1 { // and the one for direct calls
+	for i := range int(streamKinds) {
 		t.Run(strconv.Itoa(i), func(t *testing.T) {
 			t.Parallel()
 			a, b := start(t, "a", 1), start(t, "b", 1)
 			r := newRelay(t, b.addr)
 			a.SetPeers([]Address{{Name: "b", Addr: r.addr}})
 			b.SetPeers([]Address{{Name: "a", Addr: a.addr}})
-			eventually(t, "they are connected", func() bool { return a.connected("b") && a.usesDirect("b") })
+			eventually(t, "they are connected", func() bool { return a.connected("b") })
 			r.blackhole(i)
 			began := time.Now()
 			frames, copies := len(a.receivedFrames()), len(a.receivedBatches())

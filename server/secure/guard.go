@@ -172,7 +172,9 @@ func (g *Guard) verifyServer(chain []*x509.Certificate) error {
 
 // allows returns ErrForbidden for a certificate that has none of the names which are allowed.
 func (g *Guard) allows(c *x509.Certificate) error {
-	has := func(allowed string) bool { return hasName(c, allowed) || g.LikeRatelimit && c.VerifyHostname(allowed) == nil }
+	has := func(allowed string) bool {
+		return hasName(c, allowed) || g.LikeRatelimit && c.VerifyHostname(allowed) == nil
+	}
 	if len(g.Allow) > 0 && !slices.ContainsFunc(g.Allow, has) {
 		return ErrForbidden
 	}

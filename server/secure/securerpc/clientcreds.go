@@ -23,20 +23,6 @@ func DialOptions(g *secure.Guard) []grpc.DialOption {
 	return []grpc.DialOption{grpc.WithTransportCredentials(&clientCreds{from: g})}
 }
 
-// SecureNode returns a function that does the TLS handshake on a connection to another node, for a protocol that is not gRPC. It is nil if
-// the node with the port of g dials others in plain text.
-func SecureNode(g *secure.Guard, protocol string) func(ctx context.Context, raw net.Conn) (net.Conn, error) {
-	if !g.DialsTLS() {
-		return nil
-	}
-	return func(ctx context.Context, raw net.Conn) (net.Conn, error) {
-		config, _ := g.Dial()
-		config.NextProtos = []string{protocol}
-		conn := tls.Client(raw, config)
-		return conn, conn.HandshakeContext(ctx)
-	}
-}
-
 // ClientOptions returns the options by which a client connects as d says. There are none for plain text. The client
 // replaces its connection, without a call that fails, when it has a new certificate or no longer trusts the server's. log
 // gets what is wrong with later contents of the files.

@@ -29,27 +29,14 @@ const healthService = "/grpc.health.v1.Health/"
 // ServerOptions returns the options by which a grpc server authenticates callers with g. It refuses callers before it
 // reads their requests. For an open port there are no options.
 func ServerOptions(g *secure.Guard) []grpc.ServerOption {
-	options := Admission(g)
-	if c := ServerCredentials(g); c != nil {
-		options = append(options, grpc.Creds(c))
+	var options []grpc.ServerOption
+	if g.Authenticated() {
+		options = append(options, grpc.InTapHandle(admit))
+	}
+	if g.Encrypted() || g.Authenticated() {
+		options = append(options, grpc.Creds(&serverCreds{guard: g}))
 	}
 	return options
-}
-
-// ServerCredentials returns the credentials among the ServerOptions; nil: there are none.
-func ServerCredentials(g *secure.Guard) credentials.TransportCredentials {
-	if !g.Encrypted() && !g.Authenticated() {
-		return nil
-	}
-	return &serverCreds{guard: g}
-}
-
-// Admission returns the ServerOptions without the credentials.
-func Admission(g *secure.Guard) []grpc.ServerOption {
-	if !g.Authenticated() {
-		return nil
-	}
-	return []grpc.ServerOption{grpc.InTapHandle(admit)}
 }
 
 // serverCreds implement credentials.TransportCredentials for a port.
@@ -64,14 +51,6 @@ type caller struct {
 
 // AuthType implements credentials.AuthInfo.
 func (caller) AuthType() string { return "sluice" }
-
-// NegotiatedProtocol returns the protocol that the TLS handshake has agreed on; "" for plain text.
-func (c caller) NegotiatedProtocol() string {
-	if c.state == nil {
-		return ""
-	}
-	return c.state.NegotiatedProtocol
-}
 
 // handshakeTimeout bounds a TLS handshake.
 const handshakeTimeout = 5 * time.Second
@@ -104,8 +83,7 @@ func (s *serverCreds) ServerHandshake(raw net.Conn) (net.Conn, credentials.AuthI
 	}
 	state := conn.ConnectionState()
 	c.state, c.SecurityLevel = &state, credentials.PrivacyAndIntegrity
-	isGRPC := state.NegotiatedProtocol == "h2" || state.NegotiatedProtocol == "" // a server of another protocol ends the connection
-	if len(state.PeerCertificates) == 0 || !isGRPC {
+	if len(state.PeerCertificates) == 0 {
 		return conn, c, nil
 	}
 	followed := &serverConn{Conn: conn}
