@@ -161,7 +161,7 @@ func (n *node) chooseVersion() {
 }
 
 // scheduleUpgrades drains and starts a node again and again from the moment at on, until the run has had an upgrade and a
-// way back, or until the moment until.
+// way back. In the last second before the moment until it kills the node instead.
 func (w *world) scheduleUpgrades(at, until moment) {
 	w.schedule(at, func() {
 		if w.now > until || w.upgrades > 0 && w.waysBack > 0 {
@@ -170,11 +170,13 @@ func (w *world) scheduleUpgrades(at, until moment) {
 		switch n, other := w.changing, w.anyNode(); {
 		case !n.up:
 			n.start(false)
+		case until.since(w.now) < time.Second:
+			n.kill()
 		case n.joined && w.upCount() > 1:
 			n.drain()
 		case !other.up:
 			other.start(false)
 		}
-		w.scheduleUpgrades(w.now.add(w.between(100*time.Millisecond, time.Second)), until)
+		w.scheduleUpgrades(w.now.add(w.between(50*time.Millisecond, 150*time.Millisecond)), until)
 	})
 }
