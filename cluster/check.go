@@ -3,9 +3,7 @@ package cluster
 import (
 	"context"
 	"errors"
-	"slices"
 	"sync"
-	"time"
 
 	"github.com/overten/sluice/cluster/ownership"
 	"github.com/overten/sluice/cluster/peer"
@@ -43,37 +41,6 @@ func (n *Node) CheckMeters(check limiter.KeyCheck, meters limiter.Meters, now li
 		return limiter.KeyDecision{}
 	}
 	return n.table.CheckMeters(check, meters, now)
-}
-
-// Alone decides all calls by a table that it shares with no other node: it is what a node without a cluster has in place
-// of a Node.
-type Alone struct {
-	Table *limiter.Table
-	Clock func() limiter.Instant // see Config
-}
-
-// Check decides a check; the Exactness is never Undecided.
-func (a Alone) Check(k limiter.Key, tier *limiter.Tier, cost limiter.Cost, now limiter.Instant) limiter.Decision {
-	return a.Table.Check(k, tier, cost, now)
-}
-
-// Explain is Check, and also returns the state of each window of the tier.
-func (a Alone) Explain(k limiter.Key, tier *limiter.Tier, cost limiter.Cost, now limiter.Instant) (limiter.Decision, []limiter.WindowState) {
-	return a.Table.Explain(k, tier, cost, now)
-}
-
-// CheckMeters is Check for a check with meters, which get their answers.
-func (a Alone) CheckMeters(check limiter.KeyCheck, meters limiter.Meters, now limiter.Instant) limiter.KeyDecision {
-	return a.Table.CheckMeters(check, meters, now)
-}
-
-// Ask answers calls about leases at once, whatever their deadlines.
-func (a Alone) Ask(_ context.Context, calls []*peer.Call) []peer.Answer {
-	answers, now := make([]peer.Answer, len(calls)), a.Clock()
-	for i, c := range calls {
-		answers[i], _ = decideLease(a.Table, c, c.Of, now)
-	}
-	return answers
 }
 
 // Ask returns the answers to calls, in their order. Each is decided by the node that holds its partition: this one or
@@ -131,21 +98,21 @@ func (n *Node) decide(ctx context.Context, calls []*peer.Call, answer func(i int
 	changed := n.routesChanged.Load()
 	if waiting := r.tryInTurn(pending); len(waiting) > 0 {
 		n.counts.waited.Add(uint64(len(waiting)))
-		go r.retry(waiting, firstRetry, changed)
+		r.tryLater(changed, waiting...)
 	}
 }
 
 // A request is a set of calls that were made together. Each is named by its index in calls.
 type request struct {
-	node   *Node
-	ctx    context.Context
-	calls  []*peer.Call
-	answer func(i int, a peer.Answer) // to be called once for each call
+	node    *Node
+	ctx     context.Context
+	calls   []*peer.Call
+	answer  func(i int, a peer.Answer) // to be called once for each call
+	retries retries
 }
 
-// try takes each pending call one step further, without blocking, and returns those that have to wait. delay is how
-// long a forwarded call waits before its next try if it comes back undecided.
-func (r *request) try(pending []int, delay time.Duration) (waiting []int) {
+// try takes each pending call one step further, and returns those that have to wait. It waits for no other node.
+func (r *request) try(pending []int) (waiting []int) {
 	var forward map[string][]int // by holder
 	now := r.node.Clock()
 	for _, i := range r.decideGroups(pending) {
@@ -166,10 +133,10 @@ func (r *request) try(pending []int, delay time.Duration) (waiting []int) {
 			}
 		}
 		if apart := r.node.transport.UnreachableFor(holder); apart > 0 {
-			waiting = append(waiting, r.detour(holder, group, apart, delay)...)
+			waiting = append(waiting, r.detour(holder, group, apart)...)
 			continue
 		}
-		r.forward(holder, holder, group, delay)
+		r.forward(holder, holder, group)
 	}
 	return waiting
 }
@@ -201,7 +168,7 @@ func (r *request) take(i int, now limiter.Instant) (next step, holder string) {
 	case now >= c.Deadline || r.ctx.Err() != nil:
 		r.answer(i, peer.Answer{Undecided: true, Holder: route.Holder})
 		return answered, ""
-	case r.decideHere(i, route) || r.repeatDenial(i, route) || route.Held && n.catchUp(c.Key.Partition) && r.decideHere(i, route):
+	case route.permitted && r.decideHere(i) || r.repeatDenial(i, route):
 		return answered, ""
 	case c.Kind == peer.Acquire && c.NoSlot && !n.table.KeepsCosts() && n.hasJoined(): // an older node would take a slot
 		r.answer(i, peer.Answer{Err: limiter.ErrOlderNodes})
@@ -219,83 +186,35 @@ func (r *request) take(i int, now limiter.Instant) (next step, holder string) {
 	return toHolder, route.Holder
 }
 
-// decideHere has this node's table decide a call, and answers it. It returns false, and nothing has changed, if the
-// table has no permit for the partition.
-func (r *request) decideHere(i int, route *route) bool {
+// decideHere has this node's table decide a call, and answers it. It returns false, and nothing has changed, if the table has no
+// permit for the partition.
+func (r *request) decideHere(i int) bool {
 	n, c, now := r.node, r.calls[i], r.node.Clock()
-	if c.Kind != peer.Check {
-		if !route.Held || !route.permitted {
-			return false
-		}
-		a, decided := decideLease(n.table, c, n.tier(c), now)
-		if decided {
-			r.answerLease(i, a, now)
-		}
-		return decided
-	}
-	tier := n.tier(c)
-	if tier == nil {
-		r.answer(i, peer.Answer{Err: ErrUnknownTier})
-		return true
-	}
 	var a peer.Answer
-	switch {
-	case len(c.Meters) > 0:
-		a.Meters = slices.Clone(c.Meters)
-		d := n.table.CheckMeters(checkOf(c, tier), a.Meters, now)
-		a.Decision, a.Windows = d.Decision, d.Windows
-	case c.Explain:
-		a.Decision, a.Windows = n.table.Explain(c.Key, tier, limiter.Cost(c.Cost), now)
-	default:
-		a.Decision = n.table.Check(c.Key, tier, limiter.Cost(c.Cost), now)
+	tier := n.tier(c)
+	decided := decideCall(n.table, c, tier, now, &a) || n.catchUp(c.Key.Partition) && decideCall(n.table, c, tier, now, &a)
+	if decided {
+		r.answerDecided(i, &a, now)
 	}
-	switch d := &a.Decision; {
-	case d.Exactness == limiter.Undecided:
-		return false
-	case n.Clock() >= d.Permit: // another node may have decided since
-		r.answer(i, peer.Answer{Unknown: true})
-	case d.Allowed && (c.Cost > 0 || len(c.Meters) > 0) && n.waitsForCopies():
-		r.answerOnceCopied(i, a, now)
-	default:
-		r.answer(i, a)
-	}
-	return true
+	return decided
 }
 
-// answerLease answers a call about a lease that this node has decided at the instant at: when every copy has the change, or at once if
-// the call is a check of several keys.
-func (r *request) answerLease(i int, a peer.Answer, at limiter.Instant) {
-	n := r.node
-	switch {
-	case !isPendingCheck(r.calls[i]) || n.waitsForCopies() || a.Err != nil:
-		r.answerOnceCopied(i, a, at)
-	case n.Clock() >= a.Grant.Permit: // another node may have decided since
+// answerDecided answers a call that this node has decided at the instant at: once the copies have it if it needs them, else now.
+func (r *request) answerDecided(i int, a *peer.Answer, at limiter.Instant) {
+	switch n := r.node; {
+	case n.needsCopies(r.calls[i], a):
+		r.answerOnceCopied(i, *a, at)
+	case a.Err == nil && n.Clock() >= max(a.Decision.Permit, a.Grant.Permit): // another node may have decided since
 		r.answer(i, peer.Answer{Unknown: true})
 	default:
-		r.answer(i, a)
+		r.answer(i, *a)
 	}
-}
-
-// waitsForCopies reports whether an allowance is answered only when all copies have it, so that no key gets more than
-// its limit even if the network splits.
-func (n *Node) waitsForCopies() bool { return n.MinMembers > 1 }
-
-// answerOnceCopied answers a call that this node decided, not before the instant at, as soon as every copy has the
-// change. If that cannot be known by the call's deadline the answer is Unknown.
-func (r *request) answerOnceCopied(i int, a peer.Answer, at limiter.Instant) {
-	c := r.calls[i]
-	r.node.onceCopied(copyWaiter{partition: c.Key.Partition, decided: at, deadline: c.Deadline, ctx: r.ctx, notify: func(copied bool) {
-		if !copied {
-			a = peer.Answer{Unknown: true}
-		}
-		r.answer(i, a)
-	}})
 }
 
 // forward sends calls to the node to, which is their holder or passes them on to it. It does not block. A call that
-// comes back undecided is tried again after delay; one that was written and not answered is never sent again, and its
+// comes back undecided is tried again; one that was written and not answered is never sent again, and its
 // answer is Unknown.
-func (r *request) forward(to, holder string, group []int, delay time.Duration) {
+func (r *request) forward(to, holder string, group []int) {
 	n := r.node
 	calls := make([]*peer.Call, len(group))
 	for j, i := range group {
@@ -305,7 +224,6 @@ func (r *request) forward(to, holder string, group []int, delay time.Duration) {
 	}
 	spans := n.traceForward(calls, to)
 	sent := n.Clock()
-	var undecided gathered
 	n.transport.Forward(r.ctx, to, calls, func(j int, a peer.Answer) {
 		i := group[j]
 		a = withMeters(n.busy.note(holder, a, n.Clock), calls[j])
@@ -320,12 +238,6 @@ func (r *request) forward(to, holder string, group []int, delay time.Duration) {
 		if to != holder && n.Clock() < calls[j].Deadline && r.ctx.Err() == nil {
 			n.detours.close(detourOf(to, holder, calls[j]), n.Clock())
 		}
-		if first := undecided.add(i); first {
-			go func() {
-				r.pause(n.routesChanged.Load(), delay)
-				changed := n.routesChanged.Load()
-				r.retry(r.try(undecided.takeAll(), slower(delay)), slower(delay), changed)
-			}()
-		}
+		r.tryLater(n.routesChanged.Load(), i)
 	})
 }

@@ -52,8 +52,6 @@ func TestASlowCallDelaysNoOther(t *testing.T) {
 	clock := func() limiter.Instant { return limiter.Instant(1000 * time.Hour).Add(time.Since(origin)) }
 	n := &Node{Config: Config{Name: "me", Partitions: 3, Clock: clock, MinMembers: 1}, routes: make([]atomic.Pointer[route], 3)}
 	n.rules.Store(&Rules{Tier: func(string) *limiter.Tier { return tier }})
-	n.uncopied.init()
-	n.ended.init()
 	n.announceRoutes()
 	n.pauses.ticked.Store(int64(clock().Add(time.Hour)))
 	for i := range n.routes {
@@ -110,20 +108,21 @@ func TestWaitingCallsMissNoChange(t *testing.T) {
 // The more requests wait, the longer is the delay of each, but none waits beyond its first deadline.
 func TestManyWaitingRequestsTryLessOften(t *testing.T) {
 	n := &Node{Config: Config{Clock: func() limiter.Instant { return 1000 }}}
-	r := &request{node: n, calls: []*peer.Call{{Deadline: limiter.Instant(1000).Add(time.Minute)}, {Deadline: limiter.Instant(1000).Add(50 * time.Millisecond)}}}
+	calls := []*peer.Call{{Deadline: limiter.Instant(1000).Add(time.Minute)}, {Deadline: limiter.Instant(1000).Add(50 * time.Millisecond)}}
 	for _, c := range []struct {
 		requests int64
-		waiting  []int
+		calls    int
 		want     time.Duration
 	}{
-		{1, []int{0, 1}, firstRetry},
-		{4000, []int{0}, 4000 * retryShare},
-		{4000, []int{0, 1}, 50 * time.Millisecond},
-		{1_000_000, []int{0}, maxShared},
+		{1, 2, firstRetry},
+		{4000, 1, 4000 * retryShare},
+		{4000, 2, 50 * time.Millisecond},
+		{1_000_000, 1, maxShared},
 	} {
 		n.retrying.Store(c.requests)
-		if got := r.sharedDelay(c.waiting, firstRetry); got != c.want {
-			t.Errorf("of %d requests, calls %v wait %v, want %v", c.requests, c.waiting, got, c.want)
+		r := &request{node: n, calls: calls[:c.calls]}
+		if got := r.sharedDelay(firstRetry); got != c.want {
+			t.Errorf("of %d requests, one with %d calls waits %v, want %v", c.requests, c.calls, got, c.want)
 		}
 	}
 }

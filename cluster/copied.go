@@ -1,163 +1,145 @@
 package cluster
 
 import (
-	"context"
+	"slices"
 	"sync"
 
 	"github.com/overten/sluice/cluster/ownership"
+	"github.com/overten/sluice/cluster/peer"
 	"github.com/overten/sluice/limiter"
 )
 
-// A copyWaiter is an answer that waits until every registered copy has the decision, or until the partition was handed over
-// together with it.
-type copyWaiter struct {
-	partition limiter.PartitionID
-	decided   limiter.Instant   // or earlier, but not later
-	deadline  limiter.Instant   // from then on the caller does not wait for it,
-	ctx       context.Context   // nor once this has ended
-	notify    func(copied bool) // is called once, without a lock; false: nobody knows whether the decision will last
+// Some answers wait until every registered copy has the decision, or until the partition was handed over with it. Without that a
+// crash would lose leases, and a split could give a key more than its limit in spite of MinMembers.
 
-	// Set by registerLocked.
+// waitsForCopies reports whether allowed checks wait too.
+func (n *Node) waitsForCopies() bool { return n.MinMembers > 1 }
+
+// needsCopies reports whether a, this node's answer to c, has to wait.
+func (n *Node) needsCopies(c *peer.Call, a *peer.Answer) bool {
+	if c.Kind == peer.Check {
+		return n.waitsForCopies() && a.Decision.Allowed && (c.Cost > 0 || len(c.Meters) > 0)
+	}
+	return n.waitsForCopies() || !isPendingCheck(c) || a.Err != nil
+}
+
+// A copyWaiter is such an answer, to one call of a request.
+type copyWaiter struct {
+	*request
+	call    int
+	result  peer.Answer
+	decided limiter.Instant // or earlier, but not later
+
 	generation ownership.Generation // in which it was decided
 	seq        uint64               // of a change that is not earlier than the decision's
+	copied     bool
 }
 
-// uncopied has all copyWaiters of a node. They are registered in groups, so that many answers share one event of the machine.
-type uncopied struct {
-	woken chan struct{} // has an item when there are fresh ones
-
-	mu     sync.Mutex   // guards fresh and closed
-	fresh  []copyWaiter // not registered yet
-	closed bool         // the node ends, and no further ones are taken
-
-	// Guarded by Node.mu.
-	waiters map[limiter.PartitionID][]copyWaiter
-	results []copyResult
-}
-
-// copyResult is what a copyWaiter is to be notified of once no lock is held.
-type copyResult struct {
-	notify func(copied bool)
-	copied bool
-}
-
-// notifyAll notifies waiters of their results. The caller must hold no lock.
-func notifyAll(results []copyResult) {
-	for _, r := range results {
-		r.notify(r.copied)
+// sendAnswers answers the calls of waiters that wait no longer: with Unknown unless they were copied. The caller holds no lock.
+func sendAnswers(resolved []*copyWaiter) {
+	for _, w := range resolved {
+		if !w.copied {
+			w.result = peer.Answer{Unknown: true}
+		}
+		w.answer(w.call, w.result)
 	}
 }
 
-func (u *uncopied) init() {
-	u.woken = make(chan struct{}, 1)
-	u.waiters = make(map[limiter.PartitionID][]copyWaiter)
+// uncopied has all copyWaiters of a node. Each is first fresh, then waiting, then resolved. So a call need not wait for Node.mu, and
+// many share one event of the machine.
+type uncopied struct {
+	mu     sync.Mutex // guards fresh and closed
+	fresh  []*copyWaiter
+	closed bool // the node ends, and takes no further ones
+
+	// Guarded by Node.mu.
+	waiting  map[limiter.PartitionID][]*copyWaiter
+	resolved []*copyWaiter
 }
 
-// onceCopied notifies w once every registered copy has its decision, or a tick after its deadline at the latest. It does not
-// block.
-func (n *Node) onceCopied(w copyWaiter) {
-	u := &n.uncopied
+// answerOnceCopied gives a call the answer a, which this node decided not before the instant at, as soon as every copy has the change.
+// If that is not known a tick after the call's deadline, the answer is Unknown. It does not block.
+func (r *request) answerOnceCopied(i int, a peer.Answer, at limiter.Instant) {
+	u := &r.node.uncopied
 	u.mu.Lock()
 	closed := u.closed
 	if !closed {
-		u.fresh = append(u.fresh, w)
+		u.fresh = append(u.fresh, &copyWaiter{request: r, call: i, result: a, decided: at})
 	}
 	u.mu.Unlock()
 	if closed {
-		w.notify(false)
-		return
+		r.answer(i, peer.Answer{Unknown: true})
 	}
-	u.wake()
+	r.node.urgent.raise()
 }
 
-// wake has replicate take all changes at once.
-func (u *uncopied) wake() {
-	select {
-	case u.woken <- struct{}{}:
-	default: // replicate has yet to look
-	}
-}
-
-// takeFresh removes and returns the waiters that are not registered yet.
-func (u *uncopied) takeFresh() []copyWaiter {
+// takeFresh removes and returns the fresh waiters.
+func (u *uncopied) takeFresh() (fresh []*copyWaiter) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	fresh := u.fresh
-	u.fresh = nil
+	fresh, u.fresh = u.fresh, nil
 	return fresh
 }
 
-// registerLocked finds out for which change a waiter waits, and keeps the waiter unless its result is known already. It must
-// be called after Machine.Replicate.
-func (n *Node) registerLocked(w copyWaiter, now limiter.Instant) {
-	r := n.machine.Route(w.partition)
-	if r.Began > w.decided { // perhaps it was decided in an earlier generation
-		n.uncopied.results = append(n.uncopied.results, copyResult{w.notify, false})
-		return
-	}
+// registerLocked finds out for which change a fresh waiter waits. The caller has called Machine.Replicate since it took w.
+func (n *Node) registerLocked(w *copyWaiter, now limiter.Instant) {
+	u, p := &n.uncopied, w.calls[w.call].Key.Partition
+	r := n.machine.Route(p)
 	w.generation = r.Gen
 	if !r.Held {
 		w.generation.Number = r.HandedOver // 0 if this node lost the partition
 	}
-	_, w.seq = n.table.PermitOf(w.partition)
-	if !n.resolveLocked(w, r, now) {
-		n.uncopied.waiters[w.partition] = append(n.uncopied.waiters[w.partition], w)
-		n.machine.RequestAcks(w.partition)
+	_, w.seq = n.table.PermitOf(p)
+	if r.Began > w.decided || w.resolve(r, now) { // in the first case an earlier generation may have decided
+		u.resolved = append(u.resolved, w)
+		return
 	}
+	u.waiting[p] = append(u.waiting[p], w)
+	n.machine.RequestAcks(p)
 }
 
-// resolveLocked adds a waiter's result to the results if r, the route of its partition, settles it, and reports whether it
-// does. While this node holds the partition and only lacks a permit the waiter goes on waiting, as the permit may come back.
-func (n *Node) resolveLocked(w copyWaiter, r ownership.Route, now limiter.Instant) bool {
-	copied := false
-	switch {
-	case r.Held && r.Gen == w.generation:
-		if copied = r.Replicated >= w.seq && now < r.Until; !copied && now < w.deadline && w.ctx.Err() == nil {
-			return false
-		}
-	case !r.Held:
-		copied = r.HandedOver > 0 && r.HandedOver == w.generation.Number
+// resolve sets w.copied by r, the route of its partition, and reports whether w waits no longer. It goes on waiting while this node
+// holds the partition and only lacks a permit, as that may come back.
+func (w *copyWaiter) resolve(r ownership.Route, now limiter.Instant) bool {
+	if r.Held && r.Gen == w.generation {
+		w.copied = r.Replicated >= w.seq && now < r.Until
+		return w.copied || now >= w.calls[w.call].Deadline || w.ctx.Err() != nil
 	}
-	n.uncopied.results = append(n.uncopied.results, copyResult{w.notify, copied})
+	w.copied = !r.Held && r.HandedOver > 0 && r.HandedOver == w.generation.Number
 	return true
 }
 
 // recheckLocked resolves the waiters of a partition whose route may have changed.
 func (n *Node) recheckLocked(p limiter.PartitionID) {
-	all := n.uncopied.waiters[p]
-	if len(all) == 0 {
+	u := &n.uncopied
+	if len(u.waiting[p]) == 0 {
 		return
 	}
 	r, now := n.machine.Route(p), n.Clock()
-	left := all[:0]
-	for _, w := range all {
-		if !n.resolveLocked(w, r, now) {
-			left = append(left, w)
+	u.waiting[p] = slices.DeleteFunc(u.waiting[p], func(w *copyWaiter) bool {
+		resolved := w.resolve(r, now)
+		if resolved {
+			u.resolved = append(u.resolved, w)
 		}
+		return resolved
+	})
+	if len(u.waiting[p]) == 0 {
+		delete(u.waiting, p)
 	}
-	clear(all[len(left):])
-	if len(left) == 0 {
-		delete(n.uncopied.waiters, p)
-		return
-	}
-	n.uncopied.waiters[p] = left
 }
 
-// endWaiting notifies all waiters, and those still to come, that their result will not be known: the node ends.
+// endWaiting answers all waiters, and those still to come, with Unknown: the node ends.
 func (n *Node) endWaiting() {
 	u := &n.uncopied
 	u.mu.Lock()
 	u.closed = true
-	left := u.fresh
-	u.fresh = nil
 	u.mu.Unlock()
 	n.mu.Lock()
-	for _, of := range u.waiters {
-		left = append(left, of...)
+	left := u.takeFresh()
+	for _, waiting := range u.waiting {
+		left = append(left, waiting...)
 	}
-	clear(u.waiters)
+	clear(u.waiting)
 	n.mu.Unlock()
-	for _, w := range left {
-		w.notify(false)
-	}
+	sendAnswers(left)
 }

@@ -108,9 +108,7 @@ func (n *Node) LeasesInUse() (leases int) {
 // Either is "" where it is not known.
 func (n *Node) Placement() (owners, holders []string) {
 	owners, holders = make([]string, n.Partitions), make([]string, n.Partitions)
-	n.mu.Lock()
-	view := n.view
-	n.mu.Unlock()
+	view := n.topology.currentView()
 	for p := range n.routes {
 		if view != nil {
 			owners[p] = view.Owner(p)

@@ -58,7 +58,7 @@ func (d *detours) isOpen(w detour, now limiter.Instant) bool {
 
 // detour forwards calls for a holder that this node has not reached for apart, or does not know, by way of third nodes. It does not
 // block. It returns the calls that have to wait: the holder may have died, and the others take as long to notice.
-func (r *request) detour(holder string, group []int, apart, delay time.Duration) (waiting []int) {
+func (r *request) detour(holder string, group []int, apart time.Duration) (waiting []int) {
 	groups := make(map[string][]int) // by the node that gets the calls
 	for _, i := range group {
 		c := r.calls[i]
@@ -77,7 +77,7 @@ func (r *request) detour(holder string, group []int, apart, delay time.Duration)
 		}
 	}
 	for via, group := range groups {
-		r.forward(via, holder, group, delay)
+		r.forward(via, holder, group)
 	}
 	return waiting
 }

@@ -27,14 +27,7 @@ func (n *Node) AwaitSettled(ctx context.Context) error {
 }
 
 // hasJoined reports whether this node has its first view.
-func (n *Node) hasJoined() bool {
-	select {
-	case <-n.joined:
-		return true
-	default:
-		return false
-	}
-}
+func (n *Node) hasJoined() bool { return n.topology.currentView() != nil }
 
 // settled reports whether AwaitSettled is done.
 func (n *Node) settled() bool {
@@ -93,10 +86,10 @@ func (n *Node) Drain(ctx context.Context) (left int) {
 func (n *Node) undrained() (held, rest int, anyStays bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if n.machine == nil || n.view == nil {
+	if n.machine == nil {
 		return 0, 0, false
 	}
-	for _, m := range n.view.Members() {
+	for _, m := range n.topology.currentView().Members() {
 		anyStays = anyStays || m.Name != n.Name && !m.Draining
 	}
 	held, rest = n.machine.CountPartitions()

@@ -10,18 +10,13 @@ import (
 
 // ended lists processes that have certainly ended though gossip still counts them as members: of several that end at once it
 // removes one after the other, which takes seconds. The node's view leaves them out, so that they own nothing. A process that is
-// heard again was listed in error. All methods but init may be called from many goroutines.
+// heard again was listed in error. It is safe for concurrent use.
 type ended struct {
-	changed chan struct{} // has an item when the view is to be built anew
+	changed signal // the view is to be built anew
 
 	any  atomic.Bool // boot is not empty
 	mu   sync.Mutex  // guards boot
 	boot map[string]uint64
-}
-
-func (e *ended) init() {
-	e.changed = make(chan struct{}, 1)
-	e.boot = make(map[string]uint64)
 }
 
 // add lists a process.
@@ -30,7 +25,7 @@ func (e *ended) add(name string, boot uint64) {
 	e.boot[name] = boot
 	e.any.Store(true)
 	e.mu.Unlock()
-	e.notify()
+	e.changed.raise()
 }
 
 // heard removes a process from the list, as it has just sent something.
@@ -46,15 +41,7 @@ func (e *ended) heard(name string, boot uint64) {
 	}
 	e.mu.Unlock()
 	if listed {
-		e.notify()
-	}
-}
-
-// notify has the view built anew.
-func (e *ended) notify() {
-	select {
-	case e.changed <- struct{}{}:
-	default: // the view is yet to be built anyway
+		e.changed.raise()
 	}
 }
 

@@ -11,8 +11,7 @@ func TestMain(m *testing.M) { gossiptest.VerifyTestMain(m) }
 
 // A process that has certainly ended is no member, whatever gossip says, until one of its name starts or it is heard after all.
 func TestEndedProcessesAreNoMembers(t *testing.T) {
-	var e ended
-	e.init()
+	e := ended{changed: newSignal(), boot: make(map[string]uint64)}
 	members := func(boot uint64) []gossip.Meta { return []gossip.Meta{{Name: "a", Boot: 1}, {Name: "b", Boot: boot}} }
 	expect := func(when string, boot uint64, want int, changed bool) {
 		t.Helper()

@@ -38,7 +38,7 @@ func (n *Node) SetGate(g Gate) { n.gate.Store(&g) }
 func (r *request) tryInTurn(pending []int) (waiting []int) {
 	gate := r.node.gate.Load()
 	if gate == nil || len(pending) < TurnCalls {
-		return r.try(pending, firstRetry)
+		return r.try(pending)
 	}
 	var deadline limiter.Instant
 	for _, i := range pending {
@@ -46,16 +46,16 @@ func (r *request) tryInTurn(pending []int) (waiting []int) {
 	}
 	turn := (*gate).Enter(len(pending), deadline)
 	if turn == nil {
-		return r.try(r.refuseChecks(pending), firstRetry)
+		return r.try(r.refuseChecks(pending))
 	}
 	defer turn.Leave()
 	for len(pending) > TurnCalls {
 		now := r.endOfGroup(pending, TurnCalls)
-		waiting = append(waiting, r.try(pending[:now], firstRetry)...)
+		waiting = append(waiting, r.try(pending[:now])...)
 		pending = pending[now:]
 		turn.Share()
 	}
-	return append(waiting, r.try(pending, firstRetry)...)
+	return append(waiting, r.try(pending)...)
 }
 
 // refuseChecks answers the checks among pending calls, and returns the others.

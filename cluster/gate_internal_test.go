@@ -36,7 +36,6 @@ func holderOf(t *testing.T, tier *limiter.Tier) *Node {
 	const now = limiter.Instant(1000 * time.Hour)
 	n := &Node{Config: Config{Name: "me", Partitions: 1, Clock: func() limiter.Instant { return now }, MinMembers: 1}, routes: make([]atomic.Pointer[route], 1)}
 	n.rules.Store(&Rules{Tier: func(string) *limiter.Tier { return tier }})
-	n.uncopied.init()
 	n.announceRoutes()
 	n.pauses.ticked.Store(int64(now))
 	n.routes[0].Store(&route{Holder: "me", Held: true, permitted: true})

@@ -61,8 +61,7 @@ func (r *request) decideGroup(group []int) (others []int) {
 	for _, i := range group {
 		c := r.calls[i]
 		c.Of = n.tier(c)
-		route := n.route(c.Key.Partition)
-		if c.Kind != peer.Acquire || c.Of == nil || !route.Held || !route.permitted || now >= c.Deadline || r.ctx.Err() != nil {
+		if c.Kind != peer.Acquire || c.Of == nil || !n.route(c.Key.Partition).permitted || now >= c.Deadline || r.ctx.Err() != nil {
 			others = append(others, i)
 			continue
 		}
@@ -76,8 +75,8 @@ func (r *request) decideGroup(group []int) (others []int) {
 	if answers == nil || slices.ContainsFunc(answers, isFull) { // and nothing has changed
 		return group
 	}
-	for j, a := range answers {
-		r.answerLease(here[j], a, now)
+	for j := range answers {
+		r.answerDecided(here[j], &answers[j], now)
 	}
 	return others
 }

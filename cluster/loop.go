@@ -26,7 +26,7 @@ func (n *Node) do(f func(m *ownership.Machine, now limiter.Instant)) {
 		default: // finish has yet to look
 		}
 	}
-	notifyAll(results)
+	sendAnswers(results)
 }
 
 // finish does what the machine's events left to do in the table, such as copying a large state, until ctx ends. Meanwhile the table and
@@ -44,8 +44,8 @@ func (n *Node) finish(ctx context.Context) {
 }
 
 // flushLocked sends the machine's messages and publishes the routes that it changed. It returns the results for answers that
-// waited for the copies: the caller passes them to notifyAll once n.mu is free.
-func (n *Node) flushLocked() (results []copyResult) {
+// waited for the copies: the caller passes them to sendAnswers once n.mu is free.
+func (n *Node) flushLocked() (results []*copyWaiter) {
 	n.machine.TakeMessages(n.transport.Send)
 	changed := false
 	n.machine.TakeChangedRoutes(func(p limiter.PartitionID) {
@@ -61,6 +61,19 @@ func (n *Node) flushLocked() (results []copyResult) {
 	if changed {
 		n.announceRoutes()
 	}
-	results, n.uncopied.results = n.uncopied.results, nil
+	results, n.uncopied.resolved = n.uncopied.resolved, nil
 	return results
+}
+
+// A signal wakes one goroutine, which receives from it. It has room for one item, which stands for any number of calls of raise.
+type signal chan struct{}
+
+func newSignal() signal { return make(signal, 1) }
+
+// raise does not block.
+func (s signal) raise() {
+	select {
+	case s <- struct{}{}:
+	default:
+	}
 }

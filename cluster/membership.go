@@ -103,23 +103,22 @@ func (n *Node) updateView() {
 	}
 	n.transport.SetPeers(peers)
 	n.updateAbilities()
-	notifyAll(n.setView(view, members))
+	sendAnswers(n.setView(view, members))
 }
 
 // setView has the node go by a view, unless it does already. The first view starts the machine, and so the node has joined.
-// The caller passes the results to notifyAll.
-func (n *Node) setView(view *ring.View, members []gossip.Meta) (results []copyResult) {
+// The caller passes the results to sendAnswers.
+func (n *Node) setView(view *ring.View, members []gossip.Meta) (results []*copyWaiter) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if n.view != nil && n.view.ID() == view.ID() {
+	old := n.topology.currentView()
+	if old != nil && old.ID() == view.ID() {
 		return nil
 	}
-	n.Log.Info("the cluster changed", viewChange(n.view, view)...)
-	n.view = view
+	n.Log.Info("the cluster changed", viewChange(old, view)...)
 	n.counts.views.Add(1)
 	if n.machine == nil {
 		n.machine = n.newMachine()
-		close(n.joined)
 	}
 	began := n.Clock()
 	n.machine.SetView(began, view)

@@ -58,7 +58,7 @@ func TestARenewalAllocatesNoAnswer(t *testing.T) {
 		t.Fatal(err)
 	}
 	c := &peer.Call{Kind: peer.Renew, TTL: time.Second}
-	if n := testing.AllocsPerRun(100, func() { decideLease(table, c, nil, 1) }); n > 0 {
+	if n := testing.AllocsPerRun(100, func() { decideCall(table, c, nil, 1, new(peer.Answer)) }); n > 0 {
 		t.Errorf("%v allocations", n)
 	}
 }

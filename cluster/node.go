@@ -30,7 +30,6 @@ type Node struct {
 
 	mu      sync.Mutex         // guards what follows, and all that the machine calls
 	machine *ownership.Machine // nil until the node has joined
-	view    *ring.View         // that the machine goes by
 	gossip  *gossip.Gossip     // set once, by Start: methods that run only after it need no lock
 
 	losses     losses // guarded by mu
@@ -64,9 +63,9 @@ type Node struct {
 
 	lackMeters atomic.Pointer[string] // the names of the members that would ignore meters; nil: there are none
 
-	changed    chan struct{} // has an item when there are changes to copy
+	changed    signal        // there are changes to copy
+	urgent     signal        // and an answer waits for them
 	unfinished chan struct{} // has an item when the table has work left for finish
-	joined     chan struct{} // closed when the node has its first view
 
 	supersede  sync.Once
 	superseded chan struct{} // closed when a younger process with this node's name was seen
@@ -84,20 +83,19 @@ func Start(c Config) (_ *Node, err error) {
 	}
 	n := &Node{
 		Config: c, views: ring.NewBuilder(c.Partitions), started: time.Now(),
-		routes: make([]atomic.Pointer[route], c.Partitions), changed: make(chan struct{}, 1), unfinished: make(chan struct{}, 1),
-		joined: make(chan struct{}), superseded: make(chan struct{}),
+		routes: make([]atomic.Pointer[route], c.Partitions), changed: newSignal(), urgent: newSignal(), unfinished: make(chan struct{}, 1),
+		superseded: make(chan struct{}), uncopied: uncopied{waiting: make(map[limiter.PartitionID][]*copyWaiter)},
+		ended: ended{changed: newSignal(), boot: make(map[string]uint64)},
 	}
 	n.rules.Store(&c.Rules)
 	n.topology.init()
-	n.uncopied.init()
-	n.ended.init()
 	n.announceRoutes()
 	for i := range n.routes {
 		n.routes[i].Store(&route{})
 	}
 	n.table, err = limiter.NewTable(limiter.Config{
 		Partitions: c.Partitions, MaxKeys: c.MaxKeys, WhenFull: c.WhenFull,
-		LargestLimit: c.Rules.LargestLimit, Shared: true, MaxBehind: maxBehind, Wake: n.wake,
+		LargestLimit: c.Rules.LargestLimit, Shared: true, MaxBehind: maxBehind, Wake: n.changed.raise,
 		Tier: func(ref string) *limiter.Tier { return n.rules.Load().Tier(ref) },
 	})
 	if err != nil {

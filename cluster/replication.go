@@ -28,15 +28,7 @@ func (n *Node) setPaceLocked() {
 		return
 	}
 	n.table.SetMaxBehind(maxBehind)
-	n.uncopied.wake() // some changes may have waited for longer
-}
-
-// wake has replicate run soon. The table calls it when a partition has a first change to copy.
-func (n *Node) wake() {
-	select {
-	case n.changed <- struct{}{}:
-	default: // replicate has yet to run anyway
-	}
+	n.urgent.raise() // some changes may have waited for longer
 }
 
 // replicate sends changes to the copies until ctx ends: copyAfter the first change, or at once if an answer waits for the
@@ -46,7 +38,7 @@ func (n *Node) replicate(ctx context.Context) {
 		select {
 		case <-ctx.Done():
 			return
-		case <-n.uncopied.woken:
+		case <-n.urgent:
 			n.do(n.replicateLocked)
 			continue
 		case <-n.changed:
@@ -58,7 +50,7 @@ func (n *Node) replicate(ctx context.Context) {
 		select {
 		case <-ctx.Done():
 			return
-		case <-n.uncopied.woken:
+		case <-n.urgent:
 		case <-time.After(delay):
 		}
 		n.do(n.replicateLocked)

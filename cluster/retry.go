@@ -18,64 +18,59 @@ const (
 // slower returns the delay of the try after one that came after delay.
 func slower(delay time.Duration) time.Duration { return min(2*delay, slowestRetry) }
 
-// retry tries waiting calls again until none waits. It blocks. changed is what n.routesChanged was before they were
-// last tried, so that no change since is missed.
-func (r *request) retry(waiting []int, delay time.Duration, changed *chan struct{}) {
-	r.node.retrying.Add(1)
-	defer r.node.retrying.Add(-1)
-	for ; len(waiting) > 0; delay = slower(delay) {
-		r.pause(changed, r.sharedDelay(waiting, delay))
-		changed = r.node.routesChanged.Load()
-		waiting = r.try(waiting, slower(delay))
+// retries has the calls of a request that wait for their next try. They are tried together, so that those of one holder share a
+// message, and none waits for calls that are still at other nodes.
+type retries struct {
+	mu      sync.Mutex // guards what follows
+	waiting []int
+	pausing bool          // a goroutine will take them
+	delay   time.Duration // of the last try
+}
+
+// tryLater has calls tried again. It does not block. changed is what n.routesChanged was before they were last tried, so that no
+// change since is missed.
+func (r *request) tryLater(changed *chan struct{}, calls ...int) {
+	s := &r.retries
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.waiting = append(s.waiting, calls...)
+	if !s.pausing {
+		s.pausing, s.delay = true, max(slower(s.delay), firstRetry)
+		go r.retry(changed, s.delay)
 	}
 }
 
-// sharedDelay returns how long these calls wait for their next try: delay, or longer if many other requests wait too,
-// but not beyond the first deadline.
-func (r *request) sharedDelay(waiting []int, delay time.Duration) time.Duration {
-	shared := min(time.Duration(r.node.retrying.Load())*retryShare, maxShared)
-	if shared <= delay {
-		return delay
+// retry pauses, and then tries the waiting calls once.
+func (r *request) retry(changed *chan struct{}, delay time.Duration) {
+	n, s := r.node, &r.retries
+	n.retrying.Add(1)
+	defer n.retrying.Add(-1)
+	r.pause(changed, r.sharedDelay(delay))
+	s.mu.Lock()
+	calls := s.waiting
+	s.waiting, s.pausing = nil, false
+	s.mu.Unlock()
+	changed = n.routesChanged.Load()
+	if waiting := r.try(calls); len(waiting) > 0 {
+		r.tryLater(changed, waiting...)
 	}
-	now := r.node.Clock()
-	for _, i := range waiting {
-		shared = min(shared, r.calls[i].Deadline.Sub(now))
+}
+
+// sharedDelay returns how long the request waits for its next try: delay, or longer if many other requests wait too, but not beyond
+// the first deadline of its calls.
+func (r *request) sharedDelay(delay time.Duration) time.Duration {
+	shared, now := min(time.Duration(r.node.retrying.Load())*retryShare, maxShared), r.node.Clock()
+	for _, c := range r.calls {
+		shared = min(shared, c.Deadline.Sub(now))
 	}
 	return max(delay, shared)
 }
 
-// pause blocks until a route changes, for delay at most. It returns at once if one has changed since changed was
-// loaded from n.routesChanged, or if the request's context has ended.
+// pause blocks until changed is closed or the request's context ends, for delay at most.
 func (r *request) pause(changed *chan struct{}, delay time.Duration) {
-	timer := time.NewTimer(delay)
-	defer timer.Stop()
 	select {
 	case <-*changed:
-	case <-timer.C:
+	case <-time.After(delay):
 	case <-r.ctx.Done():
 	}
-}
-
-// gathered collects calls that came back undecided, so that they are tried again together and none of them waits for
-// those that are still away. It is safe for concurrent use.
-type gathered struct {
-	mu    sync.Mutex // guards calls
-	calls []int
-}
-
-// add adds a call, and reports whether it is the first since takeAll: then somebody has to call takeAll again.
-func (g *gathered) add(i int) (first bool) {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	g.calls = append(g.calls, i)
-	return len(g.calls) == 1
-}
-
-// takeAll removes all calls and returns them.
-func (g *gathered) takeAll() []int {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	calls := g.calls
-	g.calls = nil
-	return calls
 }

@@ -11,7 +11,7 @@ type route struct {
 	Holder    string               // "": none is known
 	Held      bool                 // by this node
 	Gen       ownership.Generation // of the holder
-	permitted bool                 // this node had a permit when it published the route. The table knows whether that has expired
+	permitted bool                 // Held, with a permit when the route was published. The table knows whether that has expired
 	since     limiter.Instant      // when Holder last changed; 0: never
 }
 

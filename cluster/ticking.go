@@ -43,7 +43,7 @@ func (n *Node) tickLocked(m *ownership.Machine, now limiter.Instant) {
 	rounds := m.Rounds()
 	begun := rounds[ownership.Begin].Won - m.RestoredPartitions() // the journal has logged what it read
 	n.losses.log(n.Log, rounds[ownership.Promote].Won, begun, m.LostPartitions(), m.BypassedPartitions(), now)
-	for p := range n.uncopied.waiters {
+	for p := range n.uncopied.waiting {
 		n.recheckLocked(p)
 	}
 }

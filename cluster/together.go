@@ -70,7 +70,7 @@ func (n *Node) AskAll(ctx context.Context, calls []*peer.Call) []peer.Answer {
 // nothing has changed, if another node holds one of the keys, or this one has no permit.
 func (n *Node) decideAllHere(ctx context.Context, calls []*peer.Call) []peer.Answer {
 	for _, c := range calls {
-		if route := n.route(c.Key.Partition); !route.Held || !route.permitted {
+		if !n.route(c.Key.Partition).permitted {
 			return nil
 		}
 	}
@@ -139,15 +139,4 @@ func decideTogether(t *limiter.Table, calls []*peer.Call, now limiter.Instant) (
 		answers[i].Meters, answers[i].Windows = metersOf(&acquisitions[i])
 	}
 	return answers, all
-}
-
-// CheckAll decides checks of several keys; the Exactness is never Undecided.
-func (a Alone) CheckAll(checks []limiter.KeyCheck, now limiter.Instant) ([]limiter.KeyDecision, bool) {
-	return a.Table.CheckAll(checks, now)
-}
-
-// AskAll answers calls for several keys at once, whatever their deadlines.
-func (a Alone) AskAll(_ context.Context, calls []*peer.Call) []peer.Answer {
-	answers, _ := decideTogether(a.Table, calls, a.Clock())
-	return answers
 }

@@ -1,0 +1,74 @@
+package cluster
+
+import (
+	"errors"
+	"slices"
+
+	"github.com/overten/sluice/cluster/peer"
+	"github.com/overten/sluice/limiter"
+)
+
+// decideCall has a table decide a call, and sets a, which must be empty, to the answer. tier is the one that c names, nil if it is not
+// known. The result is false, and neither the table nor a has changed, if the table may not decide for the partition at now.
+func decideCall(t *limiter.Table, c *peer.Call, tier *limiter.Tier, now limiter.Instant, a *peer.Answer) (decided bool) {
+	var err error
+	switch {
+	case c.Kind == peer.Renew: // without a tier the table restores no lost lease
+		a.Left, err = t.Renew(c.Ref, c.TTL, tier, now)
+	case c.Kind == peer.Release && c.TTL > 0:
+		a.Settled, err = t.GiveBack(c.Ref.Key, limiter.Cost(c.Cost), c.TTL, c.Ref.Run, c.Ref.Nonce, now)
+	case c.Kind == peer.Release:
+		a.Meters = c.Meters
+		a.Released, a.Settled, err = t.SettleMeters(c.Ref, costOf(c), c.Meters, now)
+	case tier == nil:
+		err = ErrUnknownTier
+	case c.Kind == peer.Acquire:
+		acquisition := acquisitionOf(c, tier)
+		a.Grant, err = t.Acquire(&acquisition, now)
+		a.Meters, a.Windows = metersOf(&acquisition)
+	case len(c.Meters) > 0:
+		a.Meters = slices.Clone(c.Meters)
+		d := t.CheckMeters(checkOf(c, tier), a.Meters, now)
+		a.Decision, a.Windows = d.Decision, d.Windows
+	case c.Explain:
+		a.Decision, a.Windows = t.Explain(c.Key, tier, limiter.Cost(c.Cost), now)
+	default:
+		a.Decision = t.Check(c.Key, tier, limiter.Cost(c.Cost), now)
+	}
+	switch {
+	case errors.Is(err, limiter.ErrUndecided), err == nil && c.Kind == peer.Check && a.Decision.Exactness == limiter.Undecided:
+		*a = peer.Answer{}
+		return false
+	case err != nil:
+		*a = peer.Answer{Err: err}
+	}
+	return true
+}
+
+// costOf returns the cost that a call about a lease names, nil if it names none.
+func costOf(c *peer.Call) *limiter.Cost {
+	if !c.HasCost {
+		return nil
+	}
+	return new(limiter.Cost(c.Cost))
+}
+
+// acquisitionOf returns what the call c, an Acquire, asks a table for. tier is the one that it names.
+func acquisitionOf(c *peer.Call, tier *limiter.Tier) limiter.Acquisition {
+	a := limiter.Acquisition{
+		Key: c.Key, Tier: tier, Run: c.Run, RunID: c.RunID, TaskID: c.TaskID, RequestID: c.RequestID, TTL: c.TTL, Nonce: c.Nonce,
+		Cost: costOf(c), NoSlot: c.NoSlot, Peek: c.Peek, Pending: c.Pending,
+	}
+	if len(c.Meters) > 0 {
+		a.Meters, a.Windows = new(slices.Clone(c.Meters)), new([]limiter.WindowState)
+	}
+	return a
+}
+
+// metersOf returns what a table has said of the meters and windows of an acquisition with meters.
+func metersOf(a *limiter.Acquisition) (limiter.Meters, []limiter.WindowState) {
+	if a.Meters == nil {
+		return nil, nil
+	}
+	return *a.Meters, *a.Windows
+}
