@@ -30,6 +30,7 @@ var ErrStopped = errors.New("gossip has stopped")
 type Gossip struct {
 	config    settled
 	list      *memberlist.Memberlist
+	transport *transport
 	keyring   *memberlist.Keyring // nil: plain
 	roster    *roster
 	paths     *paths
@@ -90,6 +91,7 @@ func (g *Gossip) listen(ctx context.Context, id string) error {
 	if err != nil {
 		return err
 	}
+	g.transport = t
 	own := g.config.advertise
 	if !own.IsValid() {
 		own = g.config.bind.Addr()
@@ -160,7 +162,7 @@ func (g *Gossip) IsForgotten(name string) bool { return g.roster.isForgotten(nam
 // knows the boot number of its own last process.
 func (g *Gossip) Joined() bool { return g.roster.hasJoined() }
 
-// Refusal returns an error if a running node of this cluster could not be joined lately because its key file,
+// Refusal returns an error if a running node of this cluster could not be joined lately, as when its key file,
 // gossip key or protocol differs, else nil. A node with another label belongs to another cluster and does not count.
 func (g *Gossip) Refusal() error {
 	r := g.refusal.Load()

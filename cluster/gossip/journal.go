@@ -126,7 +126,7 @@ const sameKeys = "give all nodes the same --gossip-key-file"
 // A refusalText is a part of memberlist's log lines and errors about nodes whose messages cannot be read, with the reason.
 type refusalText struct{ text, label, reason string }
 
-// refusals are all of them. The first one that fits counts: a remote error is what the other node says of this one.
+// refusals only choose the words of the log and the label of a count. The first one that fits counts: a remote error is what the other node says of this one.
 var refusals = []refusalText{
 	{"packet failed: no installed keys could decrypt", "gossip_key", "its gossip key is none of ours, or it does not encrypt"},
 	{"remote error: no installed keys could decrypt", "gossip_key", "it does not have our gossip key: " + sameKeys},

@@ -127,6 +127,84 @@ func TestConnectionWithoutDataIsNoRefusedNode(t *testing.T) {
 	}
 }
 
+// answering returns a port that sends answer on each connection, and closes it.
+func answering(t *testing.T, answer string) net.Listener {
+	t.Helper()
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	var serving sync.WaitGroup
+	serving.Go(func() {
+		for {
+			conn, err := l.Accept()
+			if err != nil {
+				return
+			}
+			_, _ = conn.Read(make([]byte, 64<<10)) // else closing resets the connection
+			_, _ = conn.Write([]byte(answer))
+			_ = conn.Close()
+		}
+	})
+	t.Cleanup(func() { l.Close(); serving.Wait() })
+	return l
+}
+
+// A node that answers is running, whatever its version of memberlist says. One whose answer breaks off may have died.
+func TestARefusalNeedsNoKnownWords(t *testing.T) {
+	t.Parallel()
+	const failure = "\x0d\x81\xa5Error\xa9new words" // the type of the message, and a map in MessagePack
+	for answer, refused := range map[string]bool{failure: true, failure[:5]: false} {
+		var log testlog.Log
+		c := configOf("x", answering(t, answer).Addr().String())
+		c.Log = log.Logger(slog.LevelInfo)
+		x := start(t, c)
+		eventually(t, "it has tried to join", func() bool { return len(log.Lines("no member was reached")) > 0 })
+		if err := x.Refusal(); (err != nil) != refused || refused && !strings.Contains(err.Error(), "new words") {
+			t.Errorf("after the answer %q the refusal is %v", answer, err)
+		}
+	}
+}
+
+// Each text that stands for a reason is one that memberlist really writes.
+func TestMemberlistHasTheTextsOfRefusals(t *testing.T) {
+	t.Parallel()
+	newKey := func(m Mode) func(*Config) { return func(c *Config) { c.Keys, c.KeyMode = [][]byte{keyNew}, m } }
+	cases := map[string]struct {
+		dials, answers func(*Config)
+		logged         bool // by the node that answers; else it is in the error of the one that dials
+	}{
+		"packet failed: no installed keys could decrypt": {in(""), in(RequireEncrypted), true},
+		"remote error: no installed keys could decrypt":  {in(DialEncrypted), newKey(AcceptEncrypted), false},
+		"installed keys could decrypt":                   {in(RequireEncrypted), newKey(RequireEncrypted), false},
+		"remote error: encryption is configured":         {in(AcceptEncrypted), in(RequireEncrypted), false},
+		"remote error: remote state is encrypted":        {in(DialEncrypted), in(""), false},
+		"remote state is not encrypted":                  {in(RequireEncrypted), in(""), false},
+		"encryption is not configured":                   {in(""), in(RequireEncrypted), false},
+		"unacceptable label":                             {func(c *Config) { c.Label = "staging" }, in(""), true},
+	}
+	for _, r := range refusals {
+		c, ok := cases[r.text]
+		if !ok {
+			t.Fatalf("%q needs a case", r.text)
+		}
+		var log testlog.Log
+		ours, theirs := configOf("x"), configOf("a")
+		c.dials(&ours)
+		c.answers(&theirs)
+		theirs.Log = log.Logger(slog.LevelInfo)
+		x, a := start(t, ours), start(t, theirs)
+		eventually(t, "memberlist says "+r.text, func() bool {
+			if c.logged {
+				x.list.Ping("a", net.UDPAddrFromAddrPort(a.addr))
+				return len(log.Lines("refused", "host=127.0.0.1", r.reason, "cause="+r.label)) > 0
+			}
+			answered, err := x.transport.join(x.list, a.addr)
+			return answered && err != nil && refusalIn(err.Error()) != nil && *refusalIn(err.Error()) == r
+		})
+	}
+}
+
 // Whoever names another port in --join, of the same node or of another program, hears that the port is wrong, and not that gossip keys or
 // versions differ.
 func TestAWrongPortIsNamed(t *testing.T) {
@@ -140,23 +218,7 @@ func TestAWrongPortIsNamed(t *testing.T) {
 		for _, keys := range [][][]byte{nil, {keyOld}} {
 			t.Run(fmt.Sprintf("%s, %d keys", what, len(keys)), func(t *testing.T) {
 				t.Parallel()
-				l, err := net.Listen("tcp", "127.0.0.1:0")
-				if err != nil {
-					t.Fatal(err)
-				}
-				var serving sync.WaitGroup
-				serving.Go(func() {
-					for {
-						conn, err := l.Accept()
-						if err != nil {
-							return
-						}
-						_, _ = conn.Read(make([]byte, 64<<10)) // else closing resets the connection
-						_, _ = conn.Write([]byte(c.answer))
-						_ = conn.Close()
-					}
-				})
-				t.Cleanup(func() { l.Close(); serving.Wait() })
+				l := answering(t, c.answer)
 				var log testlog.Log
 				of := configOf("a", l.Addr().String())
 				of.Keys, of.Log = keys, log.Logger(slog.LevelInfo)

@@ -58,7 +58,7 @@ func (g *Gossip) rejoinSeeds(ctx context.Context) {
 	a.report(ctx)
 }
 
-// A refusal is a failure to join a running node that differs in what members must agree on.
+// A refusal is a failure to join a running node with the same label. A node that is refused does not start alone.
 type refusal struct {
 	err    error
 	addr   netip.AddrPort // the other node's
@@ -107,16 +107,14 @@ func (a *attempt) failed(err error) {
 	a.errs = append(a.errs, err)
 }
 
-// refused records that memberlist could not join at addr. If the node there runs, and cannot form a cluster with this one, that is a
-// refusal.
+// refused records that the node at addr has answered, and could not be joined. Whatever err says, that is a refusal: its text only
+// chooses the words.
 func (a *attempt) refused(addr netip.AddrPort, err error) {
-	r := refusalIn(err.Error())
-	if r != nil {
+	unread := !strings.Contains(err.Error(), mergeRefused)
+	if r := refusalIn(err.Error()); r != nil {
 		err = fmt.Errorf("%s: %s", addr, r.reason)
 	}
-	if r != nil || strings.Contains(err.Error(), mergeRefused) {
-		a.g.refusal.Store(&refusal{err: err, addr: addr, unread: r != nil, at: time.Now()})
-	}
+	a.g.refusal.Store(&refusal{err: err, addr: addr, unread: unread, at: time.Now()})
 	a.failed(err)
 }
 
@@ -143,14 +141,14 @@ func (a *attempt) join(addrs []netip.AddrPort) {
 	})
 	a.mu.Unlock()
 	inParallel(addrs, func(addr netip.AddrPort) {
-		if _, err := a.g.list.Join([]string{addr.String()}); err != nil {
-			if only := errors.Unwrap(err); only != nil { // memberlist returns a list, here of one
-				err = only
-			}
+		switch answered, err := a.g.transport.join(a.g.list, addr); {
+		case err == nil:
+			a.answered(addr)
+		case answered:
 			a.refused(addr, err)
-			return
+		default:
+			a.failed(err)
 		}
-		a.answered(addr)
 	})
 }
 

@@ -1,11 +1,14 @@
 package gossip
 
 import (
+	"cmp"
 	"context"
+	"crypto/rand"
 	"errors"
 	"io"
 	"log"
 	"net"
+	"net/netip"
 	"strings"
 	"sync"
 	"time"
@@ -36,6 +39,7 @@ type transport struct {
 	ctx     context.Context
 	cut     func(network, addr string) bool // nil: never
 	dialled func(addr string, err error)    // is called after each attempt to connect
+	joining sync.Map                        // the *endingConn of each call of join, by the name that it has made up
 
 	accepted   chan net.Conn // what StreamCh returns
 	down       context.Context
@@ -118,7 +122,22 @@ func (t *transport) DialAddressTimeout(a memberlist.Address, timeout time.Durati
 	if err != nil {
 		return nil, err
 	}
-	return &endingConn{Conn: conn, forget: context.AfterFunc(t.ctx, func() { _ = conn.Close() })}, nil
+	c := new(endingConn)
+	if ofJoin, ok := t.joining.Load(a.Name); ok {
+		c = ofJoin.(*endingConn)
+	}
+	c.Conn, c.forget = conn, context.AfterFunc(t.ctx, func() { _ = conn.Close() })
+	return c, nil
+}
+
+// join has list, which uses t, exchange its members with the node at addr, and blocks until that has ended. answered reports whether
+// gossip has answered there, and the connection held. Only a running node with this one's label does that, also if the exchange fails.
+func (t *transport) join(list *memberlist.Memberlist, addr netip.AddrPort) (answered bool, err error) {
+	name, conn := rand.Text(), new(endingConn)
+	t.joining.Store(name, conn)
+	defer t.joining.Delete(name)
+	_, err = list.Join([]string{name + "/" + addr.String()})              // memberlist passes the name to DialAddressTimeout
+	return conn.received && !conn.broken, cmp.Or(errors.Unwrap(err), err) // a list of errors, here of one
 }
 
 // An endingConn is a connection that this node has dialled. It is closed when the context of its transport ends. If another program, or
@@ -127,7 +146,8 @@ func (t *transport) DialAddressTimeout(a memberlist.Address, timeout time.Durati
 type endingConn struct {
 	net.Conn
 	forget   func() bool
-	received bool // something was read
+	received bool // gossip was read
+	broken   bool // a Read has failed
 }
 
 func (c *endingConn) Read(b []byte) (int, error) {
@@ -139,7 +159,7 @@ func (c *endingConn) Read(b []byte) (int, error) {
 	case n == 0 && errors.Is(err, io.EOF):
 		return 0, errNoAnswer
 	}
-	c.received = c.received || n > 0
+	c.received, c.broken = c.received || n > 0, c.broken || err != nil
 	return n, err
 }
 
