@@ -195,3 +195,12 @@ def test_the_callback_for_litellm(monkeypatch):
         assert (status, headers["Retry-After"]) == (429, "17")
 
     asyncio.run(proxy())
+
+
+@pytest.mark.parametrize("choice", [{"text": "x" * 40}, {"message": {"content": "x" * 40}}])
+@pytest.mark.parametrize(("n", "more", "want"), [(2, {"timings": {}}, 120), (2, {}, 3), (1, {"timings": {}}, 3)])
+def test_all_choices_of_llama_cpp_count(choice, n, more, want):
+    usage = Usage({"messages": MESSAGES})
+    reported = {"prompt_tokens": 1, "completion_tokens": 2, "total_tokens": 3}
+    usage.add({"choices": [{"index": i, **choice} for i in range(n)], "usage": reported, **more})
+    assert usage.tokens == want

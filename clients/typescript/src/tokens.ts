@@ -50,6 +50,9 @@ export class Tally {
   private readonly usage = new Map<string, number>() // the last value of each field
   private isFinal = false
   private seen = 0
+  // llama.cpp, whose answers have timings, reports the usage of one choice, however many the client gets.
+  private hasTimings = false
+  private hasSeveralChoices = false
   private readonly decoder = new TextDecoder()
   private unread = '' // the document so far, or the last line
   private data = '' // of the event so far
@@ -65,7 +68,9 @@ export class Tally {
       this.isFinal ||= !!final && n > 0
     }
     const choices = Array.isArray(event.choices) ? event.choices.map(fieldsOf) : []
-    if (event.type !== 'response.audio.delta') this.seen += tokensIn([event.delta, choices.map(c => c.delta ?? c.text)])
+    if (event.type !== 'response.audio.delta') this.seen += tokensIn([event.delta, choices.map(c => c.delta ?? c.text ?? c.message)])
+    this.hasTimings ||= !!event.timings
+    this.hasSeveralChoices ||= choices.some(c => isCount(c.index) && c.index > 0)
   }
 
   /** Takes the next bytes of JSON, or of server-sent events. */
@@ -104,6 +109,7 @@ export class Tally {
     const sum = (...names: string[]) => names.reduce((all, name) => all + (this.usage.get(name) ?? 0), 0)
     const input = sum('prompt_tokens', 'input_tokens', 'cache_creation_input_tokens', 'cache_read_input_tokens')
     const output = sum('completion_tokens', 'output_tokens')
+    if (this.isFinal && this.hasTimings && this.hasSeveralChoices) return Math.ceil(Math.max(input, prompt) + Math.max(output, this.seen))
     if (this.isFinal) return Math.ceil(sum('total_tokens') || input + output)
     return this.isDocument ? undefined : Math.ceil((input || prompt) + Math.max(output, this.seen))
   }

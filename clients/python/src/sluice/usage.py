@@ -51,6 +51,9 @@ class Usage:
         self._reported: dict[str, int] = {}  # the last value of each field of `usage`
         self._unreported = 0  # bytes of the answer since the last `usage`
         self._whole = False  # the answer is no stream
+        # llama.cpp, whose answers have `timings`, reports the usage of one choice, however many the client gets.
+        self._timings = self._several_choices = False
+        self._text = 0  # bytes of all choices
         self._line = bytearray()  # of server-sent events, until it is complete
 
     def add(self, answer: object) -> None:
@@ -70,8 +73,12 @@ class Usage:
 
     def _add_event(self, answer: object) -> None:
         event = _fields(answer)
-        choices = event.get("choices")
-        deltas = [c.get("delta") or c.get("text") for c in map(_fields, choices if isinstance(choices, list) else ())]
+        listed = event.get("choices")
+        choices = [_fields(c) for c in listed] if isinstance(listed, list) else []
+        deltas = [c.get("delta") or c.get("text") for c in choices]
+        self._timings |= isinstance(event.get("timings"), dict)
+        self._several_choices |= any(_count(c.get("index")) for c in choices)
+        self._text += _text_bytes([*deltas, *(c.get("message") for c in choices)])
         if "audio.delta" not in str(event.get("type")):
             self._unreported += _text_bytes([*deltas, event.get("delta"), event.get("content_block")])
         for part in (event, event.get("response"), event.get("message"), event.get("chunk")):
@@ -95,6 +102,8 @@ class Usage:
         if self._whole and not self._reported:
             return None
         prompt, output = (sum(self._reported.get(name, 0) for name in names) for names in (_INPUT, _OUTPUT))
+        if self._timings and self._several_choices:
+            return min(max(prompt, self._prompt) + max(output, math.ceil(self._text / _BYTES_PER_TOKEN)), MAX_COST)
         known = self._reported.get("total_tokens") or (prompt or self._prompt) + output
         return min(known + math.ceil(self._unreported / _BYTES_PER_TOKEN), MAX_COST)
 
