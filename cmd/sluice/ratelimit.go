@@ -144,6 +144,7 @@ func (s *standIn) warn(log *slog.Logger, args []string) {
 var (
 	flagName   = regexp.MustCompile(`--[a-z][a-z-]*[a-z]`)
 	flagOrigin = regexp.MustCompile(`(?m)^(--.*) \(\S+ sets --[a-z-]+\)$`) // as withOrigin writes it
+	pathOrigin = regexp.MustCompile(`(?m) \((\S+) sets --[a-z-]+\)$`)      // the same, after a line that names no flag
 )
 
 // errorText returns the text of an error of cmd, as withOrigin does. The command ratelimit takes no flags, so its errors name variables.
@@ -152,7 +153,8 @@ func errorText(cmd *cobra.Command, err error) string {
 	if cmd.Name() != ratelimitName {
 		return text
 	}
-	return flagName.ReplaceAllStringFunc(flagOrigin.ReplaceAllString(text, "$1"), func(name string) string {
+	text = pathOrigin.ReplaceAllString(flagOrigin.ReplaceAllString(text, "$1"), " (set by $1)")
+	return flagName.ReplaceAllStringFunc(text, func(name string) string {
 		f := cmd.Flags().Lookup(name[2:])
 		switch {
 		case f == nil:

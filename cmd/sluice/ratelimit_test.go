@@ -133,7 +133,7 @@ func TestErrorsOfRatelimitNameVariables(t *testing.T) {
 		"GRPC_PORT=grpc":           `GRPC_PORT: "grpc" is not a port`,
 		"LOG_LEVEL=loud":           `LOG_LEVEL: "loud" is none of`,
 		"SLUICE_MAX_KEYS=0":        "SLUICE_MAX_KEYS: is 0",
-		"RUNTIME_ROOT=" + none:     "RUNTIME_ROOT/",
+		"RUNTIME_ROOT=" + none:     "(set by RUNTIME_ROOT/RUNTIME_SUBDIRECTORY/RUNTIME_APPDIRECTORY)",
 		"GRPC_SERVER_USE_TLS=true": "GRPC_SERVER_TLS_CERT: is missing",
 		withTLS:                    "GRPC_SERVER_TLS_KEY: is missing: name the key of GRPC_SERVER_TLS_CERT",
 
