@@ -49,7 +49,7 @@ func (n *Node) initEnvoyConfig(c *Config) error {
 	}
 	if c.EnvoyConfig == "" {
 		if len(n.policy.Envoy().Charges) > 0 {
-			n.log.Warn("the policy's envoy.charges have no effect without --envoy-config")
+			n.log.Warn("the policy's envoy.charges have no effect without --envoy-config or --xds-server")
 		}
 		return nil
 	}

@@ -71,7 +71,7 @@ func NewRuleset(c *rules.Config, of policy.Envoy, counts *metrics.Metrics, log *
 	for _, charge := range of.Charges {
 		r := c.Rule(charge.Domain, charge.Rule)
 		if r == nil {
-			log.Warn("the policy's envoy.charges name a rule that the files of --envoy-config lack: its hits count as those of other rules",
+			log.Warn("the policy's envoy.charges name a rule that the node lacks: correct the name, or its hits count as those of other rules",
 				"domain", charge.Domain, "rule", charge.Rule)
 			continue
 		}
