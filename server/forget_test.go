@@ -11,6 +11,7 @@ import (
 
 	"github.com/overten/sluice/cluster/peer"
 	adminv1 "github.com/overten/sluice/proto/sluice/admin/v1"
+	"github.com/overten/sluice/server"
 )
 
 // crash ends a node at once, and waits until all others list it as a former member.
@@ -74,4 +75,18 @@ func TestForget(t *testing.T) {
 		_, why := a.page("/readyz")
 		return strings.Contains(why, "--min-members is 2")
 	})
+}
+
+// A Deployment replaces a pod under another name.
+func TestAReplicaIsNotMissedOnceAnotherHasStarted(t *testing.T) {
+	t.Parallel()
+	c := newNodes(t)
+	a := c.start("a", withAdmin, func(c *server.Config) { c.Ratelimit = new(server.Ratelimit) })
+	c.start("b")
+	c.crash("b")
+	c.start("c")
+	resp, err := adminv1.NewAdminServiceClient(dialPlain(t, a.AdminAddr())).Members(t.Context(), new(adminv1.MembersRequest))
+	if err != nil || len(resp.GetFormer()) > 0 {
+		t.Errorf("former members: %v, %v", resp.GetFormer(), err)
+	}
 }

@@ -41,6 +41,7 @@ the new file one by one. Members that vanished in the last 24 hours without leav
 expected back, as far as the nodes that answer have seen them.
 Nodes that start anew have seen none: after a restart say with --members how many there
 should be. If a node that vanished does not come back, run sluice forget with its name.
+Nodes that run by the name ratelimit miss one only until another node has started.
 
 It exits with 1 if the node cannot be asked, with 2 if the cluster is not healthy. With
 --watch it exits with 0 when it is interrupted.`

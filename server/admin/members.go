@@ -36,6 +36,9 @@ func (s *service) Members(ctx context.Context, _ *adminv1.MembersRequest) (*admi
 		resp.Members = append(resp.Members, m.toProto())
 	}
 	resp.Former = formerMembers(members)
+	if s.replicas {
+		resp.Former = withoutReplaced(resp.Former, members)
+	}
 	return resp, nil
 }
 
@@ -76,6 +79,28 @@ func formerMembers(members []member) (all []*adminv1.FormerMember) {
 		all = append(all, &adminv1.FormerMember{Name: f.Name, GrpcAddress: f.GRPC, GoneMs: floorMillis64(f.Gone), Left: f.Left})
 	}
 	return all
+}
+
+// noticeTime is how long members may take to notice that one has vanished. Its replacement may have started by then.
+const noticeTime = 10 * time.Second
+
+// withoutReplaced removes from former one vanished node for each member that has started since. Without that, a cluster would be
+// unhealthy for a day after a Deployment has replaced a pod, as the new one has another name.
+func withoutReplaced(former []*adminv1.FormerMember, members []member) []*adminv1.FormerMember {
+	var uptimes []time.Duration
+	for _, m := range members {
+		if m.err == nil {
+			uptimes = append(uptimes, m.Uptime)
+		}
+	}
+	slices.Sort(uptimes)
+	replaced := make(map[string]bool)
+	for _, f := range slices.SortedFunc(slices.Values(former), func(a, b *adminv1.FormerMember) int { return cmp.Compare(a.GetGoneMs(), b.GetGoneMs()) }) {
+		if !f.GetLeft() && len(uptimes) > 0 && floorMillis64(max(0, uptimes[0]-noticeTime)) <= f.GetGoneMs() {
+			replaced[f.GetName()], uptimes = true, uptimes[1:]
+		}
+	}
+	return slices.DeleteFunc(former, func(f *adminv1.FormerMember) bool { return replaced[f.GetName()] })
 }
 
 // A member is the status that one node sent, or the error if it did not answer.

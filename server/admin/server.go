@@ -47,6 +47,7 @@ type Config struct {
 	Health     healthgrpc.HealthServer // follows NotReady; nil: there is no such service
 	Forget     Forgetter               // nil: AdminService.Forget is not implemented
 	Guard      *secure.Guard           // authenticates clients; nil: all are accepted
+	Replicas   bool                    // nodes are replaced under new names, so one that vanished is missed only until another starts
 }
 
 // A Server serves operators on one port: gRPC, with health and reflection, and HTTP. Its methods are safe for concurrent use.
@@ -65,7 +66,7 @@ func NewServer(c Config) *Server {
 	s.draining, s.drain = context.WithCancel(context.Background())
 	guard := guard{log: c.Log}
 	s.grpc = grpc.NewServer(grpc.MaxRecvMsgSize(maxMessage), grpc.UnaryInterceptor(guard.unary), grpc.StreamInterceptor(s.endStreamOnShutdown))
-	s.service = &service{node: c.Node, partitions: c.Partitions, cluster: c.Cluster, hasher: c.Hasher, log: c.Log, forget: c.Forget}
+	s.service = &service{node: c.Node, partitions: c.Partitions, cluster: c.Cluster, hasher: c.Hasher, log: c.Log, forget: c.Forget, replicas: c.Replicas}
 	if s.service.notReady = c.NotReady; c.NotReady == nil {
 		s.service.notReady = func() string { return "" }
 	}
@@ -137,4 +138,5 @@ type service struct {
 	log        *slog.Logger
 	notReady   func() string // see Config
 	forget     Forgetter     // see Config
+	replicas   bool          // see Config
 }

@@ -1,0 +1,32 @@
+package admin
+
+import (
+	"errors"
+	"testing"
+	"time"
+
+	"github.com/overten/sluice/cluster/peer"
+	adminv1 "github.com/overten/sluice/proto/sluice/admin/v1"
+)
+
+func TestEachNewMemberReplacesOneThatVanishedBefore(t *testing.T) {
+	up := func(d time.Duration) member { return member{NodeStatus: peer.NodeStatus{Uptime: d}} }
+	for _, c := range []struct {
+		members []member
+		want    string
+	}{
+		{[]member{up(time.Hour), {err: errors.New("no answer")}}, "abc"},
+		{[]member{up(time.Hour), up(2 * time.Minute)}, "bc"},
+		{[]member{up(time.Second)}, "ac"},
+		{[]member{up(2 * time.Minute), up(time.Minute + noticeTime)}, "c"},
+	} {
+		former := []*adminv1.FormerMember{{Name: "a", GoneMs: 600_000}, {Name: "b", GoneMs: 60_000}, {Name: "c", GoneMs: 5000, Left: true}}
+		got := ""
+		for _, f := range withoutReplaced(former, c.members) {
+			got += f.GetName()
+		}
+		if got != c.want {
+			t.Errorf("%v: %q, want %q", c.members, got, c.want)
+		}
+	}
+}
