@@ -63,6 +63,7 @@ func (n *Node) followXDS(ctx context.Context) {
 			return
 		case <-n.xds.attempted.Done():
 		case <-time.After(firstAttempt):
+			n.log.Warn("Envoy's calls fail until the node has rules", "cause", n.xds.whyNoRules())
 		}
 		n.doWithoutServer(ctx)
 	})

@@ -69,11 +69,30 @@ func (x *xdsRules) lost(cause string) {
 	if x.isConnected {
 		x.isConnected, x.since = false, now
 	}
-	x.outdated, x.cause = cmp.Or(x.outdated, now), oneLine(cause)
+	x.outdated, x.cause = cmp.Or(x.outdated, now), oneLine(cause)+remedyForXDS(cause)
 	if now.Sub(x.lossLogged) >= time.Minute {
 		x.lossLogged = now
-		x.log.Warn("no connection to the xDS server: the node keeps the rules that it has, and tries again", "server", x.client.Server, "cause", x.cause)
+		effect := "the node keeps the rules that it has"
+		if x.response == nil {
+			effect = "the node fails Envoy's calls until it has rules"
+		}
+		x.log.Warn("no connection to the xDS server: "+effect+", and tries again", "server", x.client.Server, "cause", x.cause)
 	}
+}
+
+// remedyForXDS returns what to add to the cause of a lost stream, "" if no setting is likely to be wrong. gRPC gives the cause only as text.
+func remedyForXDS(cause string) string {
+	for _, r := range [...]struct{ sign, remedy string }{
+		{"unknown authority", "Name the server's authority in --xds-tls-ca (CONFIG_GRPC_XDS_SERVER_TLS_CACERT)"},
+		{"certificate is valid for", "Write one of these names in --xds-tls-name (CONFIG_GRPC_XDS_SERVER_TLS_SAN)"},
+		{"server preface", "If the server speaks TLS, set --xds-tls (CONFIG_GRPC_XDS_SERVER_USE_TLS) and a certificate that it trusts"},
+		{"while dialing", "If the server runs, correct --xds-server (CONFIG_GRPC_XDS_SERVER_URL) or the way to it"},
+	} {
+		if strings.Contains(cause, r.sign) {
+			return ". " + r.remedy
+		}
+	}
+	return ""
 }
 
 // refused notes that the node has refused a whole response.
@@ -118,7 +137,8 @@ func (x *xdsRules) whyOutdatedLocked() string {
 	case x.refusal != "":
 		return fmt.Sprintf("the response of the xDS server %s is refused: %s", x.client.Server, x.refusal)
 	}
-	return fmt.Sprintf("the xDS server %s has sent nothing for the node id %s: it has no Gateway yet, or expects another --xds-node-id", x.client.Server, x.client.NodeID)
+	return fmt.Sprintf("the xDS server %s has sent nothing for the node id %s: it has no Gateway yet, or expects another --xds-node-id (CONFIG_GRPC_XDS_NODE_ID)",
+		x.client.Server, x.client.NodeID)
 }
 
 // whyNoRules returns a sentence for a node without rules.

@@ -218,10 +218,11 @@ func (r *Report) requests(resp *adminv1.MembersResponse) string {
 		return slices.ContainsFunc(resp.GetMembers(), func(m *adminv1.Member) bool { return m.GetState() == state })
 	}
 	silent := slices.ContainsFunc(resp.GetMembers(), func(m *adminv1.Member) bool { return m.GetError() != "" })
+	noRules := slices.ContainsFunc(resp.GetMembers(), func(m *adminv1.Member) bool { return m.GetXds() != nil && m.GetXds().GetFingerprint() == "" })
 	switch {
 	case !silent && r.Permitted == 0:
 		return "no requests are answered"
-	case !silent && r.Permitted < resp.GetPartitions(), some(adminv1.NodeState_NODE_STATE_REFUSING):
+	case !silent && r.Permitted < resp.GetPartitions(), some(adminv1.NodeState_NODE_STATE_REFUSING), noRules:
 		return "some requests are not answered"
 	case silent, some(adminv1.NodeState_NODE_STATE_JOINING):
 		return "some requests may not be answered"
