@@ -163,10 +163,34 @@ func TestANodeWaitsForItsRulesByXDS(t *testing.T) {
 func TestANodeNeedNotWaitForRulesByXDS(t *testing.T) {
 	t.Parallel()
 	c := newNodes(t)
-	m := c.start("a", newXDSServer(t).with, func(c *server.Config) { c.XDS.NoWait = true })
+	var log testlog.Log
+	m := c.start("a", newXDSServer(t).with, func(c *server.Config) { c.XDS.NoWait, c.Log = true, log.Logger(slog.LevelWarn) })
 	c.awaitReady(m)
+	log.Await(t, "Envoy's calls fail", "expects another --xds-node-id (CONFIG_GRPC_XDS_NODE_ID)")
+	c.shows(m, "/statusz", "some requests are not answered")
 	if _, err := m.askShop(t); status.Code(err) != codes.Unavailable {
 		t.Errorf("without rules: %v", err)
+	}
+}
+
+func TestQuotasByXDSAreBudgets(t *testing.T) {
+	t.Parallel()
+	c, x := newNodes(t), newXDSServer(t)
+	m := c.start("a", x.with)
+	shop := shopByXDS(100, rlsv3.RateLimitUnit_DAY)
+	for _, of := range []struct {
+		user  string
+		quota bool
+		left  uint32
+	}{{"ann", false, 98}, {"bob", true, 0}} {
+		shop.Descriptors[0].QuotaMode = of.quota
+		x.send(shop)
+		c.awaitReady(m)
+		m.hit(t, of.user, 1)
+		m.hit(t, of.user, 500)
+		if left, _ := m.hit(t, of.user, 1); left != of.left {
+			t.Errorf("%+v: %d are left", of, left)
+		}
 	}
 }
 
@@ -249,7 +273,7 @@ func TestCertificatesForXDSAreReadAgain(t *testing.T) {
 	m := c.start("a", x.with, func(c *server.Config) {
 		c.XDS.TLS = secure.Dialer{CA: old.File, Cert: own.Cert, Key: own.Key, Name: "envoy-gateway"}
 	})
-	c.shows(m, "/readyz", "unknown authority")
+	c.shows(m, "/readyz", "unknown authority", "--xds-tls-ca (CONFIG_GRPC_XDS_SERVER_TLS_CACERT)")
 	pkitest.Copy(t, old.File, next.File)
 	next.IssueTo(own, time.Hour, "limits")
 	x.send()

@@ -87,9 +87,12 @@ func (s *rateLimit) markerOf(r *ruling) limiter.Key {
 	return s.Decider.Hasher.Rule(rules.AppendMarker(nil, r.Domain, r.matched, r.entries))
 }
 
-// isBudget reports whether any node has had a look at the ruling's rule within budgetPeriod. known has the answers that the request has
-// got so far, by marker: it may have a thousand descriptors of one rule.
+// isBudget reports whether the ruling's rule is always a budget, or any node has had a look at it within budgetPeriod. known has the
+// answers that the request has got so far, by marker: it may have a thousand descriptors of one rule.
 func (s *rateLimit) isBudget(ctx context.Context, r *ruling, known map[limiter.Key]bool) bool {
+	if r.matched != nil && r.matched.Budget {
+		return true
+	}
 	marker := s.markerOf(r)
 	if s.markers.has(marker, s.Decider.Now()) {
 		return true

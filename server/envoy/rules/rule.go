@@ -23,6 +23,7 @@ type Rule struct {
 	Replaces  []string       // names of rules that do not count in a request which this one counts for
 	Shadow    bool           // it refuses nothing
 	Quota     bool           // alone it refuses nothing: see the field quota_mode
+	Budget    bool           // hits that do not fit take what is left, even if it is never asked with 0
 	Metadata  map[string]any // of text, float64, bool, nil, []any and the like; nil: none
 
 	detailed bool

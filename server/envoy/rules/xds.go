@@ -139,7 +139,11 @@ func (r *xdsReader) ruleOf(d *rlsv3.RateLimitDescriptor, levels []*level) *Rule 
 	if d.GetMetadata() != nil {
 		o.metadata = d.GetMetadata().AsMap()
 	}
-	return r.rule(r.domain, levels, f, o)
+	rule := r.rule(r.domain, levels, f, o)
+	if rule != nil {
+		rule.Budget = rule.Quota // Envoy AI Gateway asks its quotas with 1, and reports the tokens at the end
+	}
+	return rule
 }
 
 // byStrictness orders rules of one level, those first that let less pass. It returns 0 only if they say the same.
