@@ -170,9 +170,6 @@ func (r *request) take(i int, now limiter.Instant) (next step, holder string) {
 		return answered, ""
 	case route.permitted && r.decideHere(i) || r.repeatDenial(i, route):
 		return answered, ""
-	case c.Kind == peer.Acquire && c.NoSlot && !n.table.KeepsCosts() && n.hasJoined(): // an older node would take a slot
-		r.answer(i, peer.Answer{Err: limiter.ErrOlderNodes})
-		return answered, ""
 	case route.Held && (c.Hops > 0 || !n.unheard.Load()):
 		return wait, ""
 	case route.Held: // others may have replaced this node without its knowing

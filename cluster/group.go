@@ -19,7 +19,6 @@ import (
 //   - A third node passes the calls on. Those for one holder stay together.
 //   - The table is full. Then each call is decided alone, as a key without room may pass uncounted: see limiter.Open.
 //   - This node's policy lacks the tier of a call. That call fails, and with it all that the client asked for.
-//   - A node that does not know groups decides each call alone. So groups need no peer.Ability.
 //
 // A denied group has changed nothing, so it can be asked for again. A group whose answer is lost is never sent again: the node that
 // asked gives back what its calls may have taken, which it names by the nonces that it chose. A check is then tried anew, with other

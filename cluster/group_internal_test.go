@@ -23,7 +23,6 @@ func newGroupTest(t *testing.T) *groupTest {
 		t.Fatal(err)
 	}
 	n := holderOf(t, tier)
-	n.table.KeepCosts(true)
 	return &groupTest{t, n, tier}
 }
 

@@ -102,7 +102,7 @@ func (n *Node) updateView() {
 		return
 	}
 	n.transport.SetPeers(peers)
-	n.updateAbilities()
+	n.updateLackMeters()
 	sendAnswers(n.setView(view, members))
 }
 

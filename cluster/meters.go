@@ -3,10 +3,20 @@ package cluster
 import (
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/overten/sluice/cluster/peer"
 	"github.com/overten/sluice/limiter"
 )
+
+// updateLackMeters notes which members would ignore meters.
+func (n *Node) updateLackMeters() {
+	if names := n.transport.WithoutMeters(); len(names) > 0 {
+		n.lackMeters.Store(new(strings.Join(names, ", ")))
+	} else {
+		n.lackMeters.Store(nil)
+	}
+}
 
 // refuseMeters returns an error for a call that takes of meters while a member would ignore them, whichever node holds its key: so a caller
 // learns of it by its first call. A release always goes on, as it frees a slot.

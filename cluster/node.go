@@ -57,9 +57,8 @@ type Node struct {
 	refusing    atomic.Bool // too few members are in view, and no other node that decides is heard
 	unheard     atomic.Bool // Machine.IsUnheardByAll
 
-	refusalLogged bool   // used by followMembers only
-	olderReported bool   // guarded by viewing
-	olderNodes    string // those that logOlderNodes has logged; guarded by mu
+	refusalLogged bool // used by followMembers only
+	olderReported bool // guarded by viewing
 
 	lackMeters atomic.Pointer[string] // the names of the members that would ignore meters; nil: there are none
 
@@ -125,8 +124,7 @@ func Start(c Config) (_ *Node, err error) {
 	n.transport = peer.New(peer.Config{
 		Name: c.Name, Listener: lis, Cluster: c.Secrets, Handler: (*handler)(n), Log: c.Log, Clock: c.Clock,
 		ServerOptions: c.PeerServer, DialOptions: c.PeerDial,
-		Abilities: []peer.Ability{peer.RanksHistories, peer.SettlesCosts, peer.CountsMeters}, ForgetMember: n.forgetMember,
-		OwnEnvoyRules: c.EnvoyRules,
+		ForgetMember: n.forgetMember, OwnEnvoyRules: c.EnvoyRules,
 	})
 	n.mu.Unlock()
 	n.transport.SetBoot(n.Boot())

@@ -17,9 +17,6 @@ import (
 // gives these leases back. So nobody waits for a second round, and if this node ends before that, units stay counted that nobody
 // used: a key never gets more than its limit. See group.go for what a holder does.
 
-// ErrSeveralNodes is returned for calls over several keys while a node of an earlier version is a member.
-var ErrSeveralNodes = errors.New("the keys lie on several nodes, which can decide them together once all nodes have this version: nothing was decided")
-
 // CheckAll decides checks of several keys by this node's table, which counts all of them or none. Nothing is decided, and the
 // Exactness of all is Undecided, in the cases of Check: pass the checks to AskAll then.
 func (n *Node) CheckAll(checks []limiter.KeyCheck, now limiter.Instant) ([]limiter.KeyDecision, bool) {
@@ -43,9 +40,6 @@ func (n *Node) AskAll(ctx context.Context, calls []*peer.Call) []peer.Answer {
 	}
 	if answers := n.decideAllHere(ctx, calls); answers != nil {
 		return answers
-	}
-	if n.hasJoined() && !n.table.KeepsCosts() {
-		return slices.Repeat([]peer.Answer{{Err: ErrSeveralNodes}}, len(calls))
 	}
 	for {
 		t := n.begin(ctx, calls)

@@ -1,7 +1,6 @@
 package cluster
 
 import (
-	"errors"
 	"testing"
 	"time"
 
@@ -100,34 +99,6 @@ func TestACheckOfSeveralKeysOutlivesAConnection(t *testing.T) {
 	}
 	for i := range calls {
 		l.eventually("each key has counted once", func() bool { return left(i) == 9 })
-	}
-}
-
-// While a member has an earlier version, keys on several nodes are not decided, and the error says why. Those on one node are.
-func TestOlderNodesDecideNothingTogether(t *testing.T) {
-	l := startLinked(t, 1)
-	n := l.nodes[0]
-	var here, away []int
-	for p := range n.Partitions {
-		if n.route(limiter.PartitionID(p)).Held {
-			here = append(here, p)
-		} else {
-			away = append(away, p)
-		}
-	}
-	ask := func(partitions ...int) peer.Answer {
-		n.table.KeepCosts(false) // as if an older node was a member; the next tick of the node sees that there is none
-		var calls []*peer.Call
-		for _, p := range partitions {
-			calls = append(calls, &peer.Call{
-				Kind: peer.Check, Key: limiter.Key{Partition: limiter.PartitionID(p)}, Tier: "t", Of: l.tier, Cost: 1, Deadline: n.Clock().Add(time.Second),
-			})
-		}
-		return n.AskAll(t.Context(), calls)[0]
-	}
-	l.eventually("keys of several nodes are refused", func() bool { return errors.Is(ask(here[0], away[0]).Err, ErrSeveralNodes) })
-	if a := ask(here[0], here[1]); a.Err != nil || !a.Decision.Allowed {
-		t.Errorf("keys of one node: %+v", a)
 	}
 }
 

@@ -65,10 +65,6 @@ type acquiredKey struct {
 // decide sets what the key says to the acquisition, and takes nothing.
 func (r *acquiredKey) decide(t *Table, now Instant) {
 	named := r.Meters.list()
-	if (r.NoSlot || len(named) > 0) && !t.keepsCosts.Load() {
-		r.answer.Err = ErrOlderNodes
-		return
-	}
 	if len(named) > 0 {
 		r.meters = t.decideMeters(nil, r.Key, r.Tier, named, now)
 		if r.Cost == nil {

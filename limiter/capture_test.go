@@ -22,6 +22,13 @@ func encoded(s *state, base Instant) []byte {
 		}
 	}
 	b = append(b, 0)
+	appendLease := func(b []byte, l Lease, set *leaseSet) []byte {
+		if !l.hasCost() {
+			return l.append(append(b, snapLease), base)
+		}
+		l.Taken.Kept = l.Taken.Kept || l.Acquired <= set.resetAt
+		return l.appendTaken(l.append(append(b, snapCostedLease), base))
+	}
 	s.forEach(func(r *record) {
 		h := s.history(r)
 		var p timeline
@@ -38,12 +45,11 @@ func encoded(s *state, base Instant) []byte {
 				if ended.final {
 					b = l.appendTombstone(append(b, 2), base)
 				} else {
-					b = l.append(append(b, 1), base)
+					b = appendLease(b, l, set)
 				}
 			}
 			for held := range set.live.byExpiry.live(beforeAll) {
-				l := set.live.current(held)
-				b = l.append(append(b, 1), base)
+				b = appendLease(b, set.live.current(held), set)
 			}
 			for dead := range set.tombstones.byExpiry.live(beforeAll) {
 				l := set.tombstones.current(dead)

@@ -75,7 +75,6 @@ func TestCopiesLearnOfTheFirstRenewal(t *testing.T) {
 	now, tier, from, to := Instant(MaxPer), mustTier(t, Window{10, time.Minute}), sharedTable(t, Config{}), sharedTable(t, Config{})
 	a := &Acquisition{Tier: tier, Run: RunHash{1, 2}, TTL: time.Minute, NoSlot: true, Cost: new(Cost)}
 	*a.Cost = 1
-	from.KeepCosts(true)
 	from.Permit(0, forEver)
 	g, err := from.Acquire(a, now)
 	if err != nil || !g.Granted {

@@ -52,8 +52,6 @@ func newHolderAndCopy(t failer, r *rand.Rand, shift time.Duration, tiers []*Tier
 		p.add += time.Millisecond
 	}
 	p.now = Instant(100 * 24 * time.Hour)
-	p.holder.KeepCosts(true)
-	p.copy.KeepCosts(true)
 	for i := range PartitionID(2) {
 		p.holder.Permit(i, forEver)
 		p.holder.Record(i, true)

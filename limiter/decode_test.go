@@ -19,7 +19,6 @@ var sampleState = sync.OnceValues(func() (snapshot, changes []byte) {
 	for _, of := range []*Table{table, other} {
 		of.Permit(0, forEver)
 		of.Record(0, true)
-		of.KeepCosts(true)
 	}
 	for i := range uint64(12) {
 		now = now.Add(7 * time.Millisecond)

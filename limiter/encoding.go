@@ -28,7 +28,6 @@ const (
 	changeReset                // identity
 	changeDoubt                // doubt
 
-	// Nodes of the first version do not know these: see WithoutCosts.
 	changeCostedLease // identity, lease, what it took
 	changeSettled     // identity, tombstone, returned units
 )

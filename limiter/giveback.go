@@ -6,7 +6,7 @@ import "time"
 // there are. It is for who counted too much and cannot name a lease for it. run and nonce are random; a second call with the same
 // takes nothing.
 //
-// returned is false, and nothing has changed, if the key has no such units, while KeepCosts is off, or if too many keys have leases. The error
+// returned is false, and nothing has changed, if the key has no such units, or if too many keys have leases. The error
 // is ErrUndecided if the partition may not be decided for at now.
 func (t *Table) GiveBack(k Key, units Cost, per time.Duration, run RunHash, nonce uint64, now Instant) (returned bool, err error) {
 	p := &t.partitions[k.Partition]
@@ -17,7 +17,7 @@ func (t *Table) GiveBack(k Key, units Cost, per time.Duration, run RunHash, nonc
 		return false, ErrUndecided
 	}
 	r := p.find(k.ID)
-	if h := p.history(r); r == nil || h.firstLive(per.Milliseconds(), now) == h.entries() || !t.keepsCosts.Load() || p.sets.isFull() {
+	if h := p.history(r); r == nil || h.firstLive(per.Milliseconds(), now) == h.entries() || p.sets.isFull() {
 		return false, nil
 	}
 	set, run := p.sets.getOrCreate(r), run.withoutSlot()

@@ -28,8 +28,10 @@ func goldenStory(t *testing.T, table *Table, now Instant) (steps []goldenStep, c
 	large := goldenTier(t, TierSpec{Name: "large", Windows: []Window{{Limit: 20_000, Per: time.Hour}}, Concurrent: 3})
 	key, other := Key{1, Identity{1, 2}}, Key{1, Identity{3, 4}}
 	acquire := func(run RunHash) error {
-		_, err := table.Acquire(&Acquisition{Key: key, Tier: small, Run: run, RunID: "r", TaskID: "t", RequestID: "q", TTL: 10 * time.Minute, Nonce: 7}, now)
-		return err
+		addLeaseWithoutCost(table, key, Lease{
+			Run: run, RunID: "r", TaskID: "t", RequestID: "q", Tier: small.Name(), Nonce: 7, Acquired: now, Expiry: now.Add(10 * time.Minute),
+		})
+		return nil
 	}
 	check := func(k Key, tier *Tier) func() error {
 		return func() error { table.Check(k, tier, 3, now); return nil }
@@ -58,6 +60,14 @@ func goldenStory(t *testing.T, table *Table, now Instant) (steps []goldenStep, c
 	return steps, changes, state
 }
 
+// addLeaseWithoutCost gives a key that has a history a lease as nodes granted it that kept no costs. Files may still have such leases.
+func addLeaseWithoutCost(table *Table, key Key, l Lease) {
+	p := &table.partitions[key.Partition]
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.addLease(key.ID, p.sets.getOrCreate(p.find(key.ID)), l, p.advanceClock(l.Acquired))
+}
+
 // play does the steps, a second apart. It returns the changes of each by its name, and the state in the end.
 func play(t *testing.T, table *Table, steps []goldenStep, now *Instant) (changes map[string][]byte, state []byte) {
 	t.Helper()
@@ -78,7 +88,6 @@ func play(t *testing.T, table *Table, steps []goldenStep, now *Instant) (changes
 // goldenCosts reserves units and settles runs in every way there is. It returns what goldenStory does.
 func goldenCosts(t *testing.T, table *Table, now Instant) (steps []goldenStep, changes map[string][]byte, state []byte) {
 	t.Helper()
-	table.KeepCosts(true)
 	tier := goldenTier(t, TierSpec{Name: "small", Windows: []Window{{Limit: 100, Per: time.Minute}}, Concurrent: 3})
 	key := Key{1, Identity{1, 2}}
 	acquire := func(run uint64, cost Cost, noSlot, pending bool) func() error {
@@ -175,7 +184,6 @@ func TestEncodingIsStable(t *testing.T) {
 		}
 		end := func(of *Table) any {
 			of.Permit(1, forEver)
-			of.KeepCosts(true)
 			_, settled, err := of.Settle(LeaseRef{Key: key, Run: RunHash{2, 6}, Nonce: 7, NoSlot: true}, new(Cost), now.Add(time.Minute))
 			tier := goldenTier(t, TierSpec{Name: "any", Windows: []Window{{Limit: 100, Per: time.Minute}}})
 			return []any{settled, err, of.Check(key, tier, 0, now.Add(time.Minute))}

@@ -81,12 +81,9 @@ type Grant struct {
 // whatever a.TTL is. SameAttempt tells, from a.Nonce and Grant.Nonce, whether that was a retry.
 //
 // The error is ErrConflict if the live lease has another tier or task_id, ErrGone for a retry whose lease was
-// released meanwhile, ErrOlderNodes for a reservation or meters while KeepCosts is off, and ErrUndecided if the partition may not be
+// released meanwhile, and ErrUndecided if the partition may not be
 // decided for at now. With an error nothing was taken, and of the Grant only the Permit counts. It keeps no reference to a.
 func (t *Table) Acquire(a *Acquisition, now Instant) (Grant, error) {
-	if a.NoSlot && !t.keepsCosts.Load() {
-		return Grant{}, ErrOlderNodes
-	}
 	p := &t.partitions[a.Key.Partition]
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -165,9 +162,7 @@ func (t *Table) grant(p *partition, a *Acquisition, ev *evaluation, g *Grant) {
 		units = *a.Cost
 	}
 	set := p.sets.getOrCreate(ev.h.record)
-	if t.keepsCosts.Load() {
-		l.Taken = set.taken(a.Tier, uint32(units), ev.h.retention)
-	}
+	l.Taken = set.taken(a.Tier, uint32(units), ev.h.retention)
 	p.addLease(a.Key.ID, set, l, ev.now) // before its units are counted, see settle.go
 	if a.Pending {
 		set.notePending(l.Run)
@@ -297,16 +292,14 @@ func (p *partition) extend(id Identity, of *leases, l *lease, expiry, now Instan
 // ErrGone. set is what findLease has returned, which must be called before; it may be nil. Pointers to records of p
 // may be void afterwards. The partition must be locked.
 func (t *Table) adopt(p *partition, set *leaseSet, ref LeaseRef, ttl time.Duration, tier *Tier, now Instant) (time.Duration, error) {
-	if tier == nil || !p.lostLeases().mayInclude(ref.Nonce, now) || p.sets.isFull() || set.provesEnded(ref) || ref.NoSlot && !t.keepsCosts.Load() {
+	if tier == nil || !p.lostLeases().mayInclude(ref.Nonce, now) || p.sets.isFull() || set.provesEnded(ref) {
 		return 0, ErrGone
 	}
 	r := t.recordOf(p, ref.Key.ID)
 	p.noteLimits(tier, now)
 	set = p.sets.getOrCreate(r)
 	l := Lease{Run: ref.run(), Tier: tier.Name(), Nonce: ref.Nonce, Acquired: now, Expiry: now.Add(ttl), Adopted: true, NoSlot: ref.NoSlot}
-	if t.keepsCosts.Load() {
-		l.Taken = set.taken(tier, 0, r.retention) // what it took was lost with it
-	}
+	l.Taken = set.taken(tier, 0, r.retention) // what it took was lost with it
 	p.addLease(ref.Key.ID, set, l, now)
 	return ttl, nil
 }

@@ -14,16 +14,15 @@ import "errors"
 //   - Until a lease has ended, trim keeps as many units more as the lease may return. So what is left still fills every
 //     window that was full, whichever units were trimmed. For that a lease is added before its units are counted.
 
-// ErrOlderNodes is returned for a reservation while the cluster has a node of an earlier version, which cannot keep it.
+// ErrOlderNodes is never returned.
+//
+// Deprecated: all nodes that can form a cluster keep reservations.
 var ErrOlderNodes = errors.New("reservations need all nodes of the cluster to have this version")
 
-// KeepCosts says whether leases that are granted from now on can be settled, and whether there may be reservations. A
-// table with Config.Shared begins with off, as the other nodes must be able to do it too; any other begins with on.
-// Only nodes call it.
-func (t *Table) KeepCosts(on bool) { t.keepsCosts.Store(on) }
-
-// KeepsCosts returns what KeepCosts has set.
-func (t *Table) KeepsCosts() bool { return t.keepsCosts.Load() }
+// KeepsCosts returns true.
+//
+// Deprecated: every table keeps what leases have taken.
+func (t *Table) KeepsCosts() bool { return true }
 
 // Settle is Release, and also says what the run has really cost, from 0 to MaxCost units. If that is less than its
 // acquisition took, it is as if the rest had never been taken: but other units may then leave a window up to one tick
@@ -31,8 +30,8 @@ func (t *Table) KeepsCosts() bool { return t.keepsCosts.Load() }
 // stays.
 //
 // released is what Release returns. settled reports whether the cost counts: by this call or, if the lease was released
-// before, by that release. It is false for a lease that has expired or is not known, and if KeepCosts is off or was when
-// the lease was granted: then what was taken stays.
+// before, by that release. It is false for a lease that has expired or is not known, and for one that was granted beside
+// a node that knew no costs: then what was taken stays.
 func (t *Table) Settle(ref LeaseRef, cost *Cost, now Instant) (released, settled bool, err error) {
 	return t.SettleMeters(ref, cost, nil, now)
 }
@@ -55,7 +54,7 @@ func (t *Table) SettleMeters(ref LeaseRef, cost *Cost, used Meters, now Instant)
 	}
 	ended := of.current(l)
 	switch {
-	case ended.Taken.Period == 0 || !t.keepsCosts.Load():
+	case ended.Taken.Period == 0:
 		cost, used = nil, nil
 	case cost == nil && len(used) > 0: // so that the tombstone tells a repeated release that they count
 		cost = new(Cost(ended.Taken.Units))

@@ -121,7 +121,6 @@ func TestMergedSettlementsReturnNothingTwice(t *testing.T) {
 		w := &splitWorld{t: rt, r: r, tier: tier, now: Instant(100 * 24 * time.Hour)}
 		for i := range w.tables {
 			w.tables[i] = sharedTable(rt, Config{LargestLimit: tier.maxLimit})
-			w.tables[i].KeepCosts(true)
 		}
 		one, other, copied := w.tables[0], w.tables[1], w.tables[2]
 		one.Permit(0, forEver)
@@ -217,7 +216,6 @@ func TestMergeReturnsWhatWasSettledElsewhere(t *testing.T) {
 		w := &splitWorld{now: start, tier: tier}
 		for i := range w.tables {
 			w.tables[i] = sharedTable(t, Config{})
-			w.tables[i].KeepCosts(true)
 			w.tables[i].Permit(0, forEver)
 			w.tables[i].Record(0, true)
 		}

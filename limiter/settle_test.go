@@ -1,7 +1,6 @@
 package limiter
 
 import (
-	"errors"
 	"fmt"
 	"testing"
 	"time"
@@ -146,30 +145,14 @@ func TestReleaseWithoutACostKeepsTheUnits(t *testing.T) {
 	}
 }
 
-// While the cluster has older nodes, leases are as these know them.
-func TestCostsAreNotKeptBesideOlderNodes(t *testing.T) {
+// A lease from a node that kept no costs is released, and what it took stays counted.
+func TestLeaseWithoutCostIsNotSettled(t *testing.T) {
 	b := newLeaseTest(t, TierSpec{Concurrent: 2})
-	cost := Cost(60)
-	acquire := func(run string) LeaseRef {
-		a := b.acquisition("k"+run, run, MinTTL)
-		a.Cost = &cost
-		_, ref := b.acquire(a)
-		return ref
-	}
-	before := acquire("before")
-	b.table.KeepCosts(false)
 	a := b.acquisition("k", "run", MinTTL)
-	a.NoSlot, a.Cost = true, &cost
-	if _, err := b.table.Acquire(a, b.now); !errors.Is(err, ErrOlderNodes) || b.left("k") != 100 {
-		t.Errorf("a reservation: %v, %d are left", err, b.left("k"))
-	}
-	if released, settled := b.settle(before, 0); !released || settled || b.left("kbefore") != 40 {
-		t.Errorf("a lease from before: %v, %v, %d are left", released, settled, b.left("kbefore"))
-	}
-	during := acquire("during")
-	b.table.KeepCosts(true)
-	if released, settled := b.settle(during, 0); !released || settled || b.left("kduring") != 40 {
-		t.Errorf("a lease from then: %v, %v, %d are left", released, settled, b.left("kduring"))
+	b.table.Check(a.Key, a.Tier, 60, b.now)
+	addLeaseWithoutCost(b.table, a.Key, Lease{Run: a.Run, Tier: a.Tier.Name(), Nonce: 7, Acquired: b.now, Expiry: b.now.Add(MinTTL)})
+	if released, settled := b.settle(LeaseRef{Key: a.Key, Run: a.Run, Nonce: 7}, 0); !released || settled || b.left("k") != 40 {
+		t.Errorf("released %v, settled %v, %d are left", released, settled, b.left("k"))
 	}
 }
 

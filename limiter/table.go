@@ -70,7 +70,6 @@ type Table struct {
 	periods     *periods               // in all partitions too
 	maxBehind   atomic.Int64           // Config.MaxBehind, or what SetMaxBehind has set instead
 	tier        func(ref string) *Tier // Config.Tier
-	keepsCosts  atomic.Bool            // see KeepCosts
 	step        int                    // the budget of a step of work on all keys of a partition
 	unfinished  unfinished
 	dirty       dirtyPartitions
@@ -106,7 +105,6 @@ func NewTable(c Config) (*Table, error) {
 	if c.StepKeys == 0 {
 		t.step = usualStep
 	}
-	t.keepsCosts.Store(!c.Shared)
 	t.smallest.Store(MaxLimit)
 	t.SetMaxBehind(c.MaxBehind)
 	t.dirty.words, t.dirty.wake = make([]atomic.Uint64, (c.Partitions+63)/64), c.Wake

@@ -42,7 +42,7 @@ type Call struct {
 	RequestID string
 	Nonce     uint64
 	// TTL is how long the lease lives without a renewal: Acquire, Renew. A Release with a TTL ends no lease: it gives back Cost units
-	// that were admitted in the last TTL, see limiter.Table.GiveBack. Nodes of earlier versions look for the lease, and do nothing.
+	// that were admitted in the last TTL, see limiter.Table.GiveBack.
 	TTL     time.Duration
 	NoSlot  bool   // Acquire: it is a reservation, see limiter.Acquisition. Renew and Release have it in Ref
 	Pending bool   // Acquire: see limiter.Acquisition
@@ -68,7 +68,7 @@ type Answer struct {
 	Grant    limiter.Grant         // Acquire
 	Left     time.Duration         // Renew: until the lease expires
 	Released bool                  // Release: there was a lease
-	Settled  bool                  // Release: the real cost counts. Nodes of earlier versions never say so
+	Settled  bool                  // Release: the real cost counts
 
 	Forwarded bool   // another node has answered. Package cluster sets it, not this one, and it is not sent
 	Undecided bool   // the call was certainly not decided, and may be sent to another node

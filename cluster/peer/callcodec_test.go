@@ -25,7 +25,7 @@ var (
 		{Kind: Renew, Tier: "pro", TTL: time.Minute, Ref: goldenRef, Hops: 1},
 		{Kind: Release, Ref: goldenRef, Hops: 1},
 	}
-	// costedCalls and costedAnswers have what was added with the ability SettlesCosts.
+	// costedCalls and costedAnswers have costs and reservations.
 	costedCalls = []Call{
 		{Kind: Acquire, Key: goldenKey, Tier: "free", Cost: 3, HasCost: true, Run: limiter.RunHashOf(1, 2), RunID: "r", Nonce: 6, TTL: time.Second, NoSlot: true, Hops: 1},
 		{Kind: Renew, Tier: "pro", TTL: time.Minute, Ref: reservedRef, Hops: 1},
@@ -38,7 +38,7 @@ var (
 		{Kind: Acquire, Key: goldenKey, Tier: "free", HasCost: true, Cost: 3, Run: limiter.RunHashOf(1, 2), Nonce: 6, TTL: time.Second, NoSlot: true, Pending: true, Group: 0x0506, Hops: 1},
 		{Kind: Acquire, Key: goldenKey, Tier: "free", Run: limiter.RunHashOf(1, 2), RunID: "r", Nonce: 6, TTL: time.Second, Pending: true, Group: 0x0506, Peek: true, Hops: 1},
 	}
-	// meteredCalls and meteredAnswer have what was added with the ability CountsMeters.
+	// meteredCalls and meteredAnswer have meters.
 	meteredCalls = []Call{
 		{Kind: Check, Key: goldenKey, Tier: "std", HasCost: true, Meters: limiter.Meters{{Name: "search"}, {Name: "tokens", Cost: 2000}}, Hops: 1},
 		{Kind: Release, Ref: goldenRef, Meters: limiter.Meters{{Name: "tokens", Cost: 7}}, Hops: 1},

@@ -156,7 +156,7 @@ func (d *dialer) connectOnce(ctx context.Context, addr string) (reached bool, er
 		}
 		boot, err = d.acceptServer(h, addr)
 		d.helloAccepted.Store(err == nil)
-		if err == nil && (h.GetSigns() || d.kind == frameStream) {
+		if err == nil {
 			silence = newSilenceTimer(silenceTimeout[d.kind], d.handleSilence)
 		}
 		return boot, silence, err
@@ -227,8 +227,7 @@ func (t *Transport) clientConn(raw net.Conn, addr string) (*grpc.ClientConn, err
 
 // A helloHandler checks the hello of the server, which is nil if the server sent none. If err is nil, the caller must
 // do two things when the stream has ended: stop the stream's timer, and, once the Handler has handled all that came
-// on the stream, pass boot, the number in the hello, to node.removeStream. The timer is nil if the server is of an
-// early version, which may be silent for long.
+// on the stream, pass boot, the number in the hello, to node.removeStream.
 type helloHandler func(*peerv1.Hello) (boot uint64, w *silenceTimer, err error)
 
 // acceptServer checks h, the hello of the server that was reached at addr, counts the stream, and returns the boot

@@ -57,22 +57,15 @@
 //
 // API keys are never sent: a call names its key by hashes.
 //
-// # Abilities
+// # Upgrades
 //
-// During an upgrade nodes of several versions form one cluster, and [Protocol] stays the same. New fields need nothing, as older
-// nodes ignore them. But an older node refuses a kind of change, message or lease that it does not know, and loses its copy of
-// the partition by it. So a node uses a new kind only while every member can read it:
+// Nodes of this release and of the one before form one cluster, and [Protocol] stays the same. Nodes of earlier releases are
+// refused. All that exists for the release before is in older.go.
 //
-//  1. Add a constant of type [Ability] here, and list it in Config.Abilities where package cluster starts the Transport. From
-//     then on the node announces it in its hello, so it must be able to read the new kind.
-//  2. Before each use ask [Transport.AllSupport], and do as earlier versions did while it returns false. For what older nodes
-//     only ignore, [Transport.NoneLacks] will do. Package ownership knows no network: whoever drives the machine asks, and
-//     passes the answer in.
-//  3. An older node may join after a new kind was used. Whatever is kept and sent later, such as logs of changes and snapshots,
-//     must then be written without it. message.removeCosts does so for the kinds of [SettlesCosts].
-//
-// Hello.signs is older than abilities. It says that the sender is never silent on a stream for long. It concerns one stream
-// only, so its receiver needs to know nothing about other nodes; it stays as it is.
+// A new field needs nothing if older nodes may ignore it. Anything else needs an ability: a name that a node announces in its
+// hello. Nodes use the new thing only while no member lacks the ability, as [Transport.WithoutMeters] shows. An older node may
+// join later, and it loses its copy of a partition by a kind of change or lease that it does not know. So states and changes
+// must stay readable for it.
 //
 // This package belongs to the implementation and may change without notice.
 package peer

@@ -3,7 +3,6 @@ package peer
 import (
 	"context"
 	"crypto/sha256"
-	"errors"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -26,9 +25,6 @@ type FoundKey struct {
 	Key    limiter.Key
 	SHA256 [sha256.Size]byte // by which the policy lists the key; zero: it does not, or the node does not know
 }
-
-// errNoFind is returned for a node of a version that cannot answer Find.
-var errNoFind = errors.New("its version does not find keys by name or hash")
 
 // Find asks the node of that name for the keys that match q. It blocks until the answer has come or ctx ends. A key may be
 // in the result twice.

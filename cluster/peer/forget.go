@@ -2,16 +2,12 @@ package peer
 
 import (
 	"context"
-	"errors"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
 	peerv1 "github.com/overten/sluice/proto/sluice/peer/v1"
 )
-
-// ErrCannotForget is returned for a node of a version that does not know Forget.
-var ErrCannotForget = errors.New("its version cannot forget a member")
 
 // Forget makes the node of the name at, which may be this one, forget a former member. It blocks until the answer has come or ctx ends.
 // known reports whether that node has ever heard of a member of this name.

@@ -234,7 +234,7 @@ func (f *forwarder) freeSlotLocked(slot uint32) {
 
 // receiveAnswers passes the answers that come on the stream to the callers. It blocks until the stream has ended, or
 // until a message cannot be decoded, and returns the reason. Calls without an answer are left for failAll. silence is
-// the stream's timer; it may be nil.
+// the stream's timer.
 func (f *forwarder) receiveAnswers(stream grpc.ClientStream, silence *silenceTimer) error {
 	r := answerReader{forwarder: f}
 	for {

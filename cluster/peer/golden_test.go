@@ -40,8 +40,9 @@ func goldenFiles(t *testing.T) map[string]goldenFile {
 	t.Helper()
 	opens := new(Transport)
 	opens.Name, opens.Cluster, opens.boot, opens.highestBoots = "n1", 0x3344, 0x1122, map[string]uint64{"n2": 0x5566}
+	opens.Abilities = []string{}
 	hello := opens.newHello("n2")
-	opens.Abilities = []Ability{"one", "two"}
+	opens.Abilities = []string{"one", "two"}
 	able := opens.newHello("n2")
 	frame, err := appendFrame(nil, goldenFrame())
 	if err != nil {

@@ -1,8 +1,6 @@
 package peer
 
 import (
-	"slices"
-
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
@@ -10,7 +8,7 @@ import (
 )
 
 // Protocol is the version of the protocol between nodes. Nodes with different versions refuse each other. New
-// fields and messages need no new version: see [Ability].
+// fields and messages need no new version: see the package comment.
 const Protocol = 1
 
 // maxNameLength is the longest name that another node may have, in bytes.
@@ -19,14 +17,10 @@ const maxNameLength = 256
 // newHello returns the hello with which this node begins its side of a stream with the node named to. It sends
 // nothing. Neither t.mu nor a node's mu may be held.
 func (t *Transport) newHello(to string) *peerv1.Hello {
-	abilities := make([]string, len(t.Abilities))
-	for i, a := range t.Abilities {
-		abilities[i] = string(a)
-	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return &peerv1.Hello{
-		Protocol: Protocol, Name: t.Name, Boot: t.boot, Cluster: t.Cluster, To: to, Seen: t.highestBoots[to], Signs: true, Abilities: abilities,
+		Protocol: Protocol, Name: t.Name, Boot: t.boot, Cluster: t.Cluster, To: to, Seen: t.highestBoots[to], Signs: true, Abilities: t.abilities(),
 	}
 }
 
@@ -99,6 +93,8 @@ func (t *Transport) checkHello(h *peerv1.Hello) error {
 		return refuse("key_file", "the key file differs: the fingerprint of ours is %016x, of theirs %016x", t.Cluster, h.GetCluster())
 	case h.GetName() == "" || len(h.GetName()) > maxNameLength || h.GetBoot() == 0:
 		return status.Error(codes.InvalidArgument, "hello.name or hello.boot is missing")
+	case isTooOld(h):
+		return refuse("protocol", tooOldText, h.GetName())
 	case h.GetName() == t.Name:
 		t.mu.Lock()
 		boot := t.boot
@@ -111,88 +107,4 @@ func (t *Transport) checkHello(h *peerv1.Hello) error {
 		return refuse("other_node", "this is node %q, not %q", t.Name, h.GetTo())
 	}
 	return nil
-}
-
-// An Ability is something that nodes of this version can do and those of an earlier version cannot, such as
-// reading a new kind of change. See the package comment for how to add one.
-type Ability string
-
-// RanksHistories is the ability to compare how far back the histories of states reach: see
-// RankHistories in package ownership.
-const RanksHistories Ability = "ranks-histories"
-
-// SettlesCosts is the ability to read what leases take, return and reserve: see limiter.Table.KeepCosts. Nodes without it
-// get messages that message.removeCosts has rewritten.
-const SettlesCosts Ability = "settles-costs"
-
-// CountsMeters is the ability to decide the Meters of a Call. Nodes without it would let the call pass by its other limits.
-const CountsMeters Ability = "meters"
-
-// AllSupport reports whether this node and all others have announced an ability. The others are the members that
-// SetPeers was given with an address, former members to which the connections are still kept, and nodes that have a
-// stream to this one. Only the hello of a node's latest process counts. The result is false until SetPeers has been
-// called, and while a member has not said hello yet.
-//
-// The result can change at any time, as nodes of earlier versions may join, so ask before each use. A hot path
-// should ask once for many decisions, as AllSupport locks every node.
-func (t *Transport) AllSupport(a Ability) bool {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if !t.peersSet || !slices.Contains(t.Abilities, a) {
-		return false
-	}
-	for _, n := range t.nodes {
-		if !n.supports(a) {
-			return false
-		}
-	}
-	return true
-}
-
-// NoneLacks returns false if another node is known to lack an ability: its latest process has said hello, and has not
-// announced that ability. Otherwise it returns true, even if no other node has said hello yet. This node does not
-// count.
-//
-// While a member has not said hello, as when the sides of a split meet, AllSupport is false, but NoneLacks may be
-// true. That member may be of an older version, so use NoneLacks only for what older nodes ignore.
-func (t *Transport) NoneLacks(a Ability) bool { return len(t.WhoLacks(a)) == 0 }
-
-// WhoLacks returns the names of the nodes that are known to lack an ability, sorted: see [Transport.NoneLacks].
-func (t *Transport) WhoLacks(a Ability) (names []string) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	for _, n := range t.nodes {
-		if n.lacks(a) {
-			names = append(names, n.name)
-		}
-	}
-	slices.Sort(names)
-	return names
-}
-
-// lacks reports whether the latest process of the node has said hello and not announced an ability. Before its hello
-// both lacks and supports return false. n.mu must not be held.
-func (n *node) lacks(a Ability) bool {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	return n.boot > 0 && n.boot >= n.listedBoot && !slices.Contains(n.abilities, a)
-}
-
-// supports reports whether the latest process of the node has announced an ability. It returns false if that process
-// has not said hello yet. n.mu must not be held.
-func (n *node) supports(a Ability) bool {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	return n.boot >= n.listedBoot && slices.Contains(n.abilities, a)
-}
-
-// commonAbilities returns those of ours that another node has announced, nil if there are none. It drops names that
-// this node does not know, so that no node can make this one keep much.
-func commonAbilities(ours []Ability, announced []string) (common []Ability) {
-	for _, a := range ours {
-		if slices.Contains(announced, string(a)) {
-			common = append(common, a)
-		}
-	}
-	return common
 }

@@ -3,6 +3,7 @@ package peer
 import (
 	"context"
 	"errors"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -43,7 +44,7 @@ type node struct {
 
 	// The latest process of n that was seen, by its hello:
 	boot        uint64
-	abilities   []Ability
+	lacksMeters bool
 	reachedAddr string // where this node has reached it; "": nowhere yet
 	openStreams int    // to and from it
 	ended       bool   // the Handler knows that it has ended
@@ -198,7 +199,7 @@ func (n *node) addStream(h *peerv1.Hello, addr string) bool {
 	}
 	if boot > n.boot {
 		n.boot, n.openStreams, n.reachedAddr = boot, 0, ""
-		n.abilities = commonAbilities(n.transport.Abilities, h.GetAbilities())
+		n.lacksMeters = !slices.Contains(h.GetAbilities(), countsMeters)
 	}
 	if addr != "" {
 		n.reachedAddr, n.unreachableReason = addr, ""

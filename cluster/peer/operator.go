@@ -248,12 +248,6 @@ func (s *service) Reset(ctx context.Context, req *peerv1.ResetRequest) (*peerv1.
 	return &peerv1.ResetResponse{Found: found}, nil
 }
 
-// Errors for a node of a version that cannot answer Limited.
-var (
-	errNoLimited  = errors.New("its version does not count denials by key")
-	errNoRequests = errors.New("its version does not count requests by key")
-)
-
 // Limited asks the node of that name for up to maxKeys keys: those of which it has counted most lately. maxKeys must
 // not be negative. Limited blocks until the answer has come or ctx ends. It returns an error if the node is of a version
 // that does not count by this measure.
@@ -266,9 +260,6 @@ func (t *Transport) Limited(ctx context.Context, name string, by Measure, maxKey
 		return t.Handler.Limited(by, maxKeys), nil
 	}
 	m, err := c.Limited(ctx, &peerv1.LimitedRequest{Most: uint32(maxKeys), Requests: by == Requests}, grpc.MaxCallRecvMsgSize(maxOperatorReply))
-	if status.Code(err) == codes.Unimplemented {
-		return LimitedKeys{}, errNoLimited
-	}
 	if err != nil {
 		return LimitedKeys{}, errorFromStatus(name, err)
 	}

@@ -84,16 +84,6 @@ func (m *message) appendTo(b []byte) ([]byte, error) {
 	return appendBatch(b, m.batch)
 }
 
-// removeCosts rewrites the message for a node that does not have the ability SettlesCosts. It takes long for a large
-// state.
-func (m *message) removeCosts() {
-	if m.frame != nil {
-		m.frame.RemoveCosts()
-		return
-	}
-	m.batch.RemoveCosts()
-}
-
 // recycle keeps the memory of the message's frame or batch for NewFrame or NewReplicationBatch. The caller must have
 // encoded the message: nobody may use the frame or batch afterwards.
 func (m *message) recycle() {

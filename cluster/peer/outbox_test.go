@@ -1,9 +1,7 @@
 package peer
 
 import (
-	"bytes"
 	"testing"
-	"time"
 
 	"github.com/overten/sluice/cluster/ownership"
 	"github.com/overten/sluice/limiter"
@@ -113,47 +111,5 @@ func TestHeartbeatDoesNotWaitForMergeRequests(t *testing.T) {
 	l, ok := o.takeLarge()
 	if !ok || l.frame.Stamp != 7 || l.frame.Heartbeat != nil || len(l.frame.MergeRequests) != 1 {
 		t.Errorf("what goes then: %+v, %v", l, ok)
-	}
-}
-
-// Nodes without the ability SettlesCosts get states and changes that they can read, and what this node keeps of these
-// stays as it was.
-func TestCostsAreRemovedForOlderNodes(t *testing.T) {
-	table, err := limiter.NewTable(limiter.Config{Partitions: 1, MaxKeys: 10})
-	if err != nil {
-		t.Fatal(err)
-	}
-	tier, err := limiter.NewTier(limiter.TierSpec{Name: "t", Windows: []limiter.Window{{Limit: 10, Per: time.Minute}}})
-	if err != nil {
-		t.Fatal(err)
-	}
-	table.Record(0, true)
-	a := &limiter.Acquisition{Tier: tier, RunID: "r", TTL: time.Minute, Cost: new(limiter.Cost(1)), NoSlot: true}
-	if g, err := table.Acquire(a, 1); err != nil || !g.Granted {
-		t.Fatalf("%+v, %v", g, err)
-	}
-	state, _ := table.Snapshot(nil, 0, 0)
-	captured, _ := table.Capture(0, 0)
-	changes := table.Take(0)
-	wantState, wantChanges := limiter.WithoutCosts(state), limiter.WithoutCosts(changes.Bytes)
-	if bytes.Equal(wantState, state) || bytes.Equal(wantChanges, changes.Bytes) {
-		t.Fatal("there are no costs")
-	}
-
-	log := []ownership.LogSegment{{Changes: changes}}
-	m := message{frame: &ownership.Frame{MergeRequests: []ownership.MergeRequest{{Captured: captured}, {Changes: log}}}}
-	m.removeCosts()
-	if r := m.frame.MergeRequests; !bytes.Equal(r[0].State, wantState) || !bytes.Equal(r[1].Changes[0].Bytes, wantChanges) {
-		t.Errorf("merge requests are %+v", r)
-	}
-	m = message{batch: &ownership.ReplicationBatch{
-		Snapshots: []ownership.Snapshot{{Captured: captured}, {State: state}}, Deltas: []ownership.Delta{{Changes: changes}},
-	}}
-	m.removeCosts()
-	if b := m.batch; !bytes.Equal(b.Snapshots[0].State, wantState) || !bytes.Equal(b.Snapshots[1].State, wantState) || !bytes.Equal(b.Deltas[0].Changes.Bytes, wantChanges) {
-		t.Errorf("the batch is %+v", b)
-	}
-	if bytes.Equal(log[0].Bytes, wantChanges) {
-		t.Error("the log has changed")
 	}
 }

@@ -132,7 +132,7 @@ func (a *messageAssembler) add(e *envelope) error {
 
 // receiveHello waits for the first message of a stream, passes the server's hello in that message to onHello, and
 // returns the results of onHello. If err is nil, the caller must do two things when the stream has ended: stop the
-// timer silence, which may be nil, and pass boot to node.removeStream.
+// timer silence, and pass boot to node.removeStream.
 //
 // If the message has no hello, receiveHello passes nil, which onHello must refuse. If no message comes, or the
 // message cannot be decoded, receiveHello returns an error and does not call onHello.

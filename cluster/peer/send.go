@@ -49,7 +49,6 @@ func (t *Transport) serveMessages(kind streamKind, h *peerv1.Hello, stream envel
 	w := messageSender{
 		outbox: s.outbox, ordered: kind == replicationStream,
 		send:   func(p *envelope) error { return stream.SendMsg(p) },
-		older:  func() bool { return !n.supports(SettlesCosts) },
 		onDrop: func() { t.problems.warn("a node does not keep up: messages to it were dropped", n.name, kind.String()) },
 	}
 	keepalive := time.NewTicker(keepaliveInterval[kind])
@@ -92,9 +91,8 @@ func (t *Transport) streamError(n *node, err error) error {
 type messageSender struct {
 	outbox  *outbox
 	send    func(*envelope) error
-	ordered bool        // no message may be missing: the stream ends if one was dropped
-	older   func() bool // reports whether the receiver needs messages without costs; nil: it does not
-	onDrop  func()      // is called if messages were dropped
+	ordered bool   // no message may be missing: the stream ends if one was dropped
+	onDrop  func() // is called if messages were dropped
 
 	small    []message           // that are being sent
 	buffer   []byte              // small messages, encoded
@@ -154,12 +152,8 @@ func (s *messageSender) sendSmall() (sent bool, err error) {
 			return false, errOverflow
 		}
 	}
-	older := len(messages) > 0 && s.older != nil && s.older()
 	e, b := new(envelope), s.buffer[:0]
 	for i := range messages {
-		if older {
-			messages[i].removeCosts()
-		}
 		from := len(b)
 		if b, err = messages[i].appendTo(b); err != nil {
 			return false, err
@@ -188,11 +182,7 @@ func (s *messageSender) encodeLarge() (ready bool, err error) {
 			return false, nil
 		}
 		encoding := make(chan encodedMessage, 1)
-		older := s.older != nil && s.older()
 		encode := func() {
-			if older {
-				m.removeCosts()
-			}
 			b, err := m.appendTo(nil)
 			encoding <- encodedMessage{b, err}
 		}

@@ -53,22 +53,16 @@ func (s *silenceTimer) step() {
 }
 
 // setWaiting must be called with true before the reader waits for a message, and with false when it has got one. The
-// timer counts only between the two, and each call makes it count from zero. On a nil timer setWaiting does nothing.
+// timer counts only between the two, and each call makes it count from zero.
 func (s *silenceTimer) setWaiting(waiting bool) {
-	if s == nil {
-		return
-	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.waiting, s.silentSteps = waiting, 0
 }
 
 // stop stops the timer for good. If onSilence is running, stop waits for it, so onSilence must not call stop.
-// Afterwards onSilence is not called any more. On a nil timer stop does nothing.
+// Afterwards onSilence is not called any more.
 func (s *silenceTimer) stop() {
-	if s == nil {
-		return
-	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.stopped = true

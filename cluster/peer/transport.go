@@ -32,7 +32,7 @@ type Config struct {
 	ServerOptions []grpc.ServerOption
 	DialOptions   []grpc.DialOption // connections are not encrypted if there are none
 
-	Abilities []Ability // what this node can do and announces to the others
+	Abilities []string // what this node announces; nil: those of this release. Tests set it to imitate another one
 
 	// ForgetMember makes this node forget a former member: see Transport.Forget. nil: this node answers as earlier versions do.
 	ForgetMember func(name string) (known bool, err error)
@@ -63,7 +63,6 @@ type Transport struct {
 	mu           sync.Mutex // guards what follows; it is never taken while a node's mu is held
 	closeCalled  bool
 	boot         uint64 // number of this process; 0 until SetBoot
-	peersSet     bool   // SetPeers was called
 	nodes        map[string]*node
 	highestBoots map[string]uint64 // by node name; the highest boot number that was seen
 }
@@ -135,7 +134,6 @@ func (t *Transport) SetPeers(peers []Address) {
 	if t.closeCalled {
 		return
 	}
-	t.peersSet = true
 	listed := make(map[string]bool, len(peers))
 	for _, p := range peers {
 		if p.Name == t.Name || p.Addr == "" {

@@ -21,7 +21,6 @@ func todayEngineOf(partitions int, per time.Duration, wake func()) todayEngine {
 	if err := errors.Join(err1, err2); err != nil {
 		panic(err) // of constants
 	}
-	table.KeepCosts(true)
 	return todayEngine{table, tier}
 }
 

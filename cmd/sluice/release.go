@@ -98,7 +98,7 @@ func printRelease(cmd *cobra.Command, output string, req *sluicev1.ReleaseReques
 	}
 	meters := meterUnits(req.GetMeters())
 	if req.Cost != nil && !resp.GetSettled() || len(meters) > 0 && !resp.GetMetersSettled() {
-		return errors.New("the cost does not count, and what was taken stays counted: the lease had ended before, or the cluster has nodes of an older version")
+		return errors.New("the cost does not count, and what was taken stays counted: the lease had ended before")
 	}
 	if output == "json" {
 		return nil

@@ -1,0 +1,77 @@
+package peer
+
+import (
+	"slices"
+	"testing"
+)
+
+// released makes a node announce what one of 81ade0e does.
+func released(c *Config) { c.Abilities = []string{"ranks-histories", "settles-costs", "direct-calls"} }
+
+// 81ade0e does less beside a node that lacks one of its abilities, and would open a connection of its own for "direct-calls".
+func TestHelloHasWhatTheReleaseBeforeAsksFor(t *testing.T) {
+	h := new(Transport).newHello("b")
+	if want := []string{"ranks-histories", "settles-costs", "meters"}; !slices.Equal(h.GetAbilities(), want) || !h.GetSigns() {
+		t.Errorf("the hello is %v, want signs and %q", h, want)
+	}
+}
+
+// Whichever node dials, the log of this one has the remedy. The older node gets it with the refusal.
+func TestEarlierReleasesAreRefused(t *testing.T) {
+	const remedy = "give all nodes 81ade0e first"
+	for _, dialsOld := range []bool{false, true} {
+		a, old := start(t, "a", 1), start(t, "old", 1, func(c *Config) { c.Abilities = []string{} })
+		if dialsOld {
+			a.SetPeers([]Address{{Name: "old", Addr: old.addr}})
+		} else {
+			old.SetPeers([]Address{{Name: "a", Addr: a.addr}})
+			eventually(t, "the older node logs the remedy", func() bool { return len(old.log.Lines(remedy)) > 0 })
+		}
+		eventually(t, "the log has the remedy", func() bool { return len(a.log.Lines(remedy)) > 0 })
+		if a.UnreachableFor("old") == 0 || old.UnreachableFor("a") == 0 {
+			t.Error("calls can be forwarded")
+		}
+	}
+}
+
+func (m *member) awaitWithoutMeters(names ...string) {
+	m.t.Helper()
+	eventually(m.t, "the nodes without meters are known", func() bool { return slices.Equal(m.WithoutMeters(), names) })
+}
+
+// A node counts from when it joins until its process has ended, even if only that node has dialled.
+func TestNodeWithoutMetersIsNamed(t *testing.T) {
+	a, _ := startPair(t)
+	older := start(t, "older", 1, released)
+	older.SetPeers([]Address{{Name: "a", Addr: a.addr}})
+	a.awaitWithoutMeters("older")
+	older.stop()
+	a.awaitWithoutMeters()
+}
+
+// A former member is forgotten when the last stream to it has ended, also if it never dialled this node.
+func TestFormerMemberDoesNotCountOnceItsStreamsHaveEnded(t *testing.T) {
+	a, older := start(t, "a", 1), start(t, "older", 1, released)
+	a.SetPeers([]Address{{Name: "older", Addr: older.addr}})
+	a.awaitWithoutMeters("older")
+	a.SetPeers(nil)
+	if len(a.WithoutMeters()) != 1 {
+		t.Error("a former member does not count, though it is still connected")
+	}
+	a.findNode("older").disconnectIfUnlisted() // as forgetDelay has passed
+	eventually(t, "a has forgotten the older node", func() bool { return a.findNode("older") == nil })
+}
+
+func TestOnlyTheLatestProcessOfANodeCounts(t *testing.T) {
+	a, b := startPair(t)
+	b.stop()
+	older := startAt(t, listen(t, b.addr), "b", 2, released)
+	a.awaitWithoutMeters("b")
+	older.stop()
+	a.SetPeers([]Address{{Name: "b", Addr: b.addr, Boot: 3}}) // gossip knows of a process before it says hello
+	if names := a.WithoutMeters(); names != nil {
+		t.Errorf("what an earlier process of %v announced counts for the new one", names)
+	}
+	connectAll(t, a, startAt(t, listen(t, b.addr), "b", 3))
+	a.awaitWithoutMeters()
+}
