@@ -5,8 +5,8 @@ import (
 	"log/slog"
 	"time"
 
+	"github.com/overten/sluice/cluster/diagnosis"
 	"github.com/overten/sluice/cluster/ring"
-	"github.com/overten/sluice/internal/throttle"
 	"github.com/overten/sluice/limiter"
 )
 
@@ -40,47 +40,29 @@ func viewChange(old, view *ring.View) []any {
 	}
 }
 
-// losses logs which partitions this node has begun to hold without a handover: many in one line, at most once a second.
+// losses has how many partitions this node had begun to hold without a handover when it last looked. Node.mu guards it.
 type losses struct {
-	next                            limiter.Instant // no line before
-	promoted, begun, lost, bypassed uint64          // the counts of the last line
+	next   limiter.Instant // when it looks again
+	logged [4]uint64
 }
 
+// lossesEvery lets the partitions of one failure share a line.
 const lossesEvery = time.Second
 
-// log logs what has changed since the last line. The counts are since the node's start: promoted are partitions that continue from
-// this node's copies, begun those that began without any count, lost those of begun that had counts before, and bypassed those that other
-// nodes began without the counts on this node's disk.
-func (l *losses) log(log *slog.Logger, promoted, begun, lost, bypassed uint64, now limiter.Instant) {
+// log logs by how much counts have grown. They are since the node's start: promoted are partitions that continue from this node's
+// copies, begun those that began without any count, lost those of begun that had counts before, and bypassed those that other nodes
+// began without the counts on this node's disk.
+func (l *losses) log(log *diagnosis.Log, promoted, begun, lost, bypassed uint64, now limiter.Instant) {
 	if now < l.next {
 		return
 	}
-	l.next = now.Add(lossesEvery)
-	if promoted > l.promoted {
-		log.Warn("partitions go on from this node's copies, as their holders are gone", "partitions", promoted-l.promoted)
+	counts := [...]uint64{promoted, begun - lost, lost, bypassed}
+	for i, incident := range [...]diagnosis.Incident{diagnosis.Promoted, diagnosis.Begun, diagnosis.Lost, diagnosis.Bypassed} {
+		if counts[i] > l.logged[i] {
+			log.Note(incident, "partitions", counts[i]-l.logged[i])
+		}
 	}
-	if fresh, before := begun-lost, l.begun-l.lost; fresh > before {
-		log.Info("counting begins: no node has counts of these partitions, as after a first start or a restart of all nodes", "partitions", fresh-before)
-	}
-	if lost > l.lost {
-		log.Warn("partitions begin with nothing, as both nodes with their counts have died or are cut off", "partitions", lost-l.lost)
-	}
-	if bypassed > l.bypassed {
-		log.Warn("counts on this node's disk are dropped, as other nodes have begun without them: after a stop of all nodes, start all within --bootstrap-after", "partitions", bypassed-l.bypassed)
-	}
-	l.promoted, l.begun, l.lost, l.bypassed = promoted, begun, lost, bypassed
-}
-
-// rejections logs whose data about a partition the table cannot read: of each node one line a minute.
-type rejections struct{ lines throttle.Set }
-
-const rejectionsEvery = time.Minute
-
-// log logs err, the table's for what the node from sent about p, unless that node had a line within the last minute.
-func (r *rejections) log(log *slog.Logger, p limiter.PartitionID, from string, err error, now time.Time) {
-	if r.lines.Count(from, "", now, rejectionsEvery) > 0 {
-		log.Warn("what a node sent of a partition cannot be taken, and will come again", "node", from, "partition", p, "error", err)
-	}
+	l.next, l.logged = now.Add(lossesEvery), counts
 }
 
 // partitionLog returns a function that logs each step of a partition, of which there are many. It is nil unless the log has debug

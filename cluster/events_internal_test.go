@@ -1,13 +1,12 @@
 package cluster
 
 import (
-	"errors"
 	"fmt"
 	"log/slog"
 	"strings"
 	"testing"
-	"time"
 
+	"github.com/overten/sluice/cluster/diagnosis"
 	"github.com/overten/sluice/cluster/ownership"
 	"github.com/overten/sluice/cluster/ring"
 	"github.com/overten/sluice/internal/testlog"
@@ -44,7 +43,7 @@ func TestTheLogHasWhoJoinedAndLeft(t *testing.T) {
 func TestLossesShareALine(t *testing.T) {
 	var log testlog.Log
 	var l losses
-	logger := log.Logger(slog.LevelInfo)
+	logger := diagnosis.NewLog(log.Logger(slog.LevelInfo))
 	now := limiter.Instant(1)
 	l.log(logger, 0, 0, 0, 0, now)
 	l.log(logger, 3, 4, 1, 0, now.Add(lossesEvery/2))
@@ -55,27 +54,6 @@ func TestLossesShareALine(t *testing.T) {
 	l.log(logger, 5, 9, 2, 4, now.Add(2*lossesEvery))
 	if got := log.String(); strings.Count(got, "\n") != 4 || !strings.Contains(got, "partitions=4") || !strings.Contains(got, "partitions=5") || !strings.Contains(got, "partitions=7") || !strings.Contains(got, "partitions=2") {
 		t.Errorf("logged is %s", got)
-	}
-}
-
-// A node that keeps sending data that cannot be read has one line a minute.
-func TestRejectionsAreLoggedOnceAMinute(t *testing.T) {
-	var log testlog.Log
-	var r rejections
-	logger := log.Logger(slog.LevelInfo)
-	start, err := time.Unix(1e9, 0), errors.New("snapshot: it ends too early")
-	for at := start; at.Before(start.Add(2 * rejectionsEvery)); at = at.Add(2 * time.Second) {
-		r.log(logger, 417, "b", err, at)
-		r.log(logger, 3, "b", err, at)
-	}
-	r.log(logger, 3, "c", err, start.Add(2*rejectionsEvery))
-	got := log.String()
-	for line, want := range map[string]int{
-		`node=b partition=417 error="snapshot: it ends too early"`: 2, "node=b": 2, "node=c partition=3": 1, "level=WARN": 3,
-	} {
-		if n := strings.Count(got, line); n != want {
-			t.Errorf("%q is logged %d times, want %d:\n%s", line, n, want, got)
-		}
 	}
 }
 

@@ -33,6 +33,6 @@ func (n *Node) forgetMember(name string) (known bool, err error) {
 	if g.Forget(name) {
 		n.Log.Info("an operator had a former member forgotten", "node", name)
 	}
-	n.gossipLoss.forget(name)
+	n.absences.set(name, absence{ended: true})
 	return g.Highest(name) > 0, nil
 }

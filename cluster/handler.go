@@ -85,8 +85,7 @@ func (h *handler) ReplicationRestarted(name string) {
 func (h *handler) ProcessEnded(name string, boot uint64) {
 	h.Log.Info("a node's process has ended", "node", name)
 	h.ended.add(name, boot)
-	h.gossipLoss.forget(name)
-	h.silent.noteEnd(name)
+	h.absences.set(name, absence{ended: true})
 	(*Node)(h).do(func(m *ownership.Machine, now limiter.Instant) { m.ProcessEnded(now, name, boot) })
 }
 

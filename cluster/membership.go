@@ -7,6 +7,7 @@ import (
 	"math/rand/v2"
 	"time"
 
+	"github.com/overten/sluice/cluster/diagnosis"
 	"github.com/overten/sluice/cluster/gossip"
 	"github.com/overten/sluice/cluster/ownership"
 	"github.com/overten/sluice/cluster/peer"
@@ -46,21 +47,19 @@ func (n *Node) followMembers(ctx context.Context) {
 				continue
 			}
 			if !n.gossip.Joined() && len(n.Join) > 0 {
-				n.Log.Warn("no other member was reached: starting alone. If other nodes run, each key has a second limit here: correct --join, or the way to their gossip ports",
-					"join", n.Join, "after", n.BootstrapAfter, "error", cmp.Or(n.UnreachedSeeds(), "--join names no node but this one"))
+				n.incidents.Note(diagnosis.StartsAlone, "join", n.Join, "after", n.BootstrapAfter, "error", cmp.Or(n.UnreachedSeeds(), "--join names no node but this one"))
 			}
 			bootstrap = true
 		}
 	}
 }
 
-// refusedByCluster reports whether running nodes of --join refuse this node, which has joined no other, and logs it once. Such
+// refusedByCluster reports whether running nodes of --join refuse this node, which has joined no other, and reports it. Such
 // a node must not start alone: it would count the same keys beside them, and give each its limit again.
 func (n *Node) refusedByCluster() bool {
 	err := n.Refusal()
-	if err != nil && !n.refusalLogged {
-		n.refusalLogged = true
-		n.Log.Error("this node waits, as running nodes of --join refuse it: give it their key file, gossip keys and version, or end them", "error", err)
+	if err != nil {
+		n.incidents.Report(diagnosis.RefusedByCluster, "", "error", err)
 	}
 	return err != nil
 }
@@ -79,7 +78,6 @@ func (n *Node) updateView() {
 	n.viewing.Lock()
 	defer n.viewing.Unlock()
 	members := n.gossip.Members()
-	n.gossipLoss.note(n.gossip.Former(), n.hears, n.Log)
 	n.riseAbove(n.gossip.Highest(n.Name))
 	n.reportOlder()
 	peers := make([]peer.Address, 0, len(members)) // also those whose process has ended, as it may start again
@@ -89,7 +87,7 @@ func (n *Node) updateView() {
 		}
 	}
 	members = n.ended.without(members)
-	n.silent.noteMembers(members)
+	n.absences.update(members, n.gossip.Former(), n.hears, n.incidents)
 	list := []ring.Member{{Name: n.Name, Boot: n.Boot(), Draining: n.draining.Load()}}
 	for _, m := range members {
 		if m.Name != n.Name {
@@ -135,7 +133,9 @@ func (n *Node) newMachine() *ownership.Machine {
 		NewFrame: peer.NewFrame, NewReplicationBatch: peer.NewReplicationBatch,
 		Rand:          rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64())),
 		LongestWindow: n.rules.Load().Horizon, MinMembers: n.MinMembers, Lost: n.Lost, Start: n.Clock(), Trace: n.partitionLog(),
-		OnRejected: func(p limiter.PartitionID, from string, err error) { n.rejections.log(n.Log, p, from, err, time.Now()) },
+		OnRejected: func(p limiter.PartitionID, from string, err error) {
+			n.incidents.Report(diagnosis.DataRejected, from, "node", from, "partition", p, "error", err)
+		},
 	}
 	if n.files != nil {
 		c.Store, c.Files, c.BootstrapAfter = n.files, n.files, n.BootstrapAfter

@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/overten/sluice/cluster/diagnosis"
 	"github.com/overten/sluice/cluster/gossip"
 	"github.com/overten/sluice/cluster/ownership"
 	"github.com/overten/sluice/cluster/peer"
@@ -32,8 +33,9 @@ type Node struct {
 	machine *ownership.Machine // nil until the node has joined
 	gossip  *gossip.Gossip     // set once, by Start: methods that run only after it need no lock
 
-	losses     losses // guarded by mu
-	rejections rejections
+	incidents *diagnosis.Log
+	losses    losses // guarded by mu
+	absences  absences
 
 	announcing sync.Mutex // held while gossip gets new metadata, so that the last one is the newest
 	viewing    sync.Mutex // held while a view is built and set, so that no older one replaces a newer
@@ -44,8 +46,6 @@ type Node struct {
 
 	uncopied    uncopied
 	ended       ended
-	silent      silentNodes
-	gossipLoss  gossipLosses
 	topology    topology
 	denials     denials
 	detours     detours
@@ -57,7 +57,6 @@ type Node struct {
 	refusing    atomic.Bool // too few members are in view, and no other node that decides is heard
 	unheard     atomic.Bool // Machine.IsUnheardByAll
 
-	refusalLogged bool // used by followMembers only
 	olderReported bool // guarded by viewing
 
 	lackMeters atomic.Pointer[string] // the names of the members that would ignore meters; nil: there are none
@@ -84,6 +83,7 @@ func Start(c Config) (_ *Node, err error) {
 		Config: c, views: ring.NewBuilder(c.Partitions), started: time.Now(),
 		routes: make([]atomic.Pointer[route], c.Partitions), changed: newSignal(), urgent: newSignal(), unfinished: make(chan struct{}, 1),
 		superseded: make(chan struct{}), uncopied: uncopied{waiting: make(map[limiter.PartitionID][]*copyWaiter)},
+		incidents: diagnosis.NewLog(c.Log), absences: absences{of: make(map[string]absence)},
 		ended: ended{changed: newSignal(), boot: make(map[string]uint64)},
 	}
 	n.rules.Store(&c.Rules)

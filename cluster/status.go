@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/overten/sluice/cluster/diagnosis"
 	"github.com/overten/sluice/cluster/gossip"
 	"github.com/overten/sluice/cluster/ownership"
 	"github.com/overten/sluice/cluster/peer"
@@ -26,9 +27,7 @@ func (n *Node) Status() peer.NodeStatus {
 	if n.XDS != nil {
 		s.XDS = n.XDS()
 	}
-	if lost := n.gossipLoss.problem(former, time.Now()); lost != "" {
-		s.Problems = append(s.Problems, lost)
-	}
+	s.Problems = append(s.Problems, diagnosis.LostByGossip.Status(n.absences.lostByGossip(former, time.Now()))...)
 	n.do(func(m *ownership.Machine, _ limiter.Instant) {
 		of := m.Status()
 		s.View, s.Members, s.Owned, s.Held, s.Waiting = of.View, of.Members, of.Owned, of.Held, of.Waiting
@@ -57,8 +56,11 @@ func (n *Node) notes(former []peer.Former) (all []string) {
 	if !n.hasJoined() {
 		return all
 	}
-	if silent := n.silent.note(former, n.hears, n.MinMembers <= 1); silent != "" {
-		return append(all, silent)
+	if silent := n.absences.silent(former, n.hears); len(silent) > 0 {
+		if n.MinMembers > 1 {
+			return append(all, diagnosis.Silent.Status(silent)...)
+		}
+		return append(all, diagnosis.SilentAndAlone.Status(silent)...)
 	}
 	why := n.UnreachedSeeds()
 	if why == "" {

@@ -23,7 +23,7 @@ type Config struct {
 	Keys      [][]byte // AES keys of 16, 24 or 32 bytes: the first encrypts, all decrypt; none: plain
 	KeyMode   Mode     // which messages are encrypted, and must be; needs Keys
 
-	Log    *slog.Logger // nil: silent
+	Log    *slog.Logger // nil: silent. Gossip stands still while it blocks
 	Timing Timing
 
 	// For tests; nil outside of them.

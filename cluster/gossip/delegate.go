@@ -6,10 +6,12 @@ import (
 	"time"
 
 	"github.com/hashicorp/memberlist"
+
+	"github.com/overten/sluice/cluster/diagnosis"
 )
 
-// A delegate receives memberlist's callbacks. Memberlist mostly holds its lock while it calls them, so they must not block
-// or call memberlist.
+// A delegate receives memberlist's callbacks. Memberlist mostly holds its lock while it calls them, so they must not wait
+// for other nodes or call memberlist.
 type delegate struct{ g *Gossip }
 
 var (
@@ -33,7 +35,7 @@ func (d *delegate) accept(n *memberlist.Node) (Meta, error) {
 		name = n.Name
 	}
 	if err != nil {
-		d.g.journal.refused("incompatible", n.Name, "member", name, "addr", n.Address(), "reason", err.Error())
+		d.g.incidents.Refuse(diagnosis.RefusedMember, "incompatible", n.Name, "member", name, "addr", n.Address(), "reason", err.Error())
 	}
 	return m, err
 }
@@ -104,7 +106,7 @@ func (d *delegate) LocalState(bool) []byte { return d.g.roster.encodeBoots() }
 // MergeRemoteState adds the other member's boot numbers. Memberlist calls it last in an exchange.
 func (d *delegate) MergeRemoteState(b []byte, _ bool) {
 	if err := d.g.roster.mergeBoots(b); err != nil {
-		d.g.journal.debug("boot numbers of a member are ignored", "error", err.Error())
+		d.g.config.Log.Debug("gossip: boot numbers of a member are ignored", "error", err.Error())
 	}
 	d.g.roster.synced(false)
 }
@@ -114,7 +116,7 @@ func (d *delegate) AckPayload() []byte { return nil }
 
 // NotifyPingComplete records an answer that came by UDP, and not through another member or by TCP.
 func (d *delegate) NotifyPingComplete(n *memberlist.Node, _ time.Duration, _ []byte) {
-	d.g.paths.answered(n.Name)
+	d.g.paths.answered(addrOf(n))
 }
 
 func addrOf(n *memberlist.Node) netip.AddrPort {

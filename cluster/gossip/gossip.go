@@ -15,6 +15,7 @@ import (
 
 	"github.com/hashicorp/memberlist"
 
+	"github.com/overten/sluice/cluster/diagnosis"
 	"github.com/overten/sluice/internal/address"
 )
 
@@ -33,15 +34,14 @@ type Gossip struct {
 	transport *transport
 	keyring   *memberlist.Keyring // nil: plain
 	roster    *roster
-	paths     *paths
-	journal   *journal
+	paths     paths
+	incidents *diagnosis.Log
 	refusal   atomic.Pointer[refusal] // the last one; nil: none yet
 	unreached atomic.Pointer[error]   // why no seed was reached in the last round; nil: one was, or there are none but this node
 	addr      netip.AddrPort
 
-	stop    context.CancelFunc // ends the loops and every connection attempt
-	loops   sync.WaitGroup
-	writing sync.WaitGroup // the journal's goroutine, which ends last
+	stop  context.CancelFunc // ends the loops and every connection attempt
+	loops sync.WaitGroup
 
 	updating sync.Mutex    // serializes Update, its repetitions, Leave and Shutdown
 	updated  chan struct{} // signals that Update has new metadata, to be sent repeatedly
@@ -65,7 +65,8 @@ func Start(c Config) (*Gossip, error) {
 		stop()
 		return nil, err
 	}
-	g := &Gossip{config: s, meta: s.Meta, journal: newJournal(s.Log), paths: newPaths(), stop: stop, updated: make(chan struct{}, 1)}
+	g := &Gossip{config: s, meta: s.Meta, incidents: diagnosis.NewLog(s.Log, notAccepted), stop: stop, updated: make(chan struct{}, 1)}
+	g.paths.to = make(map[netip.AddrPort]path)
 	g.meta.Gossip = ""
 	g.encoded, _ = g.meta.encode() // settle did it before
 	id := s.Meta.Name + "-" + strings.ToLower(rand.Text()[:12])
@@ -76,7 +77,6 @@ func Start(c Config) (*Gossip, error) {
 		stop()
 		return nil, fmt.Errorf("--gossip: %w", address.ExplainListen(err))
 	}
-	g.writing.Go(g.journal.run)
 	g.loops.Go(func() { g.rejoinLoop(ctx, g.rejoinSeeds) })
 	g.loops.Go(func() { g.rejoinLoop(ctx, g.rejoinMissing) })
 	g.loops.Go(func() { g.reconcileLoop(ctx) })
@@ -86,7 +86,7 @@ func Start(c Config) (*Gossip, error) {
 
 // listen opens the sockets and starts memberlist.
 func (g *Gossip) listen(ctx context.Context, id string) error {
-	logger := log.New(g.journal, "", 0)
+	logger := log.New(memberlistLog{g.incidents, g.config.Log}, "", 0)
 	t, err := newTransport(ctx, g.config, logger, g.paths.dialled)
 	if err != nil {
 		return err
@@ -181,29 +181,21 @@ func (g *Gossip) Unread() error {
 	return g.Refusal()
 }
 
-// Closed returns a sentence for each of UDP and TCP by which gossip does not get through to living members, and what to open. It takes
-// some 20 s to notice that, and longer in clusters of dozens of nodes.
+// Closed returns a sentence for each of UDP and TCP by which gossip does not get through to living members, and what to open. The log
+// has them too. It takes some 20 s to notice that, and longer in clusters of dozens of nodes.
 func (g *Gossip) Closed() []string {
 	if g.Unread() != nil { // the ports are not to blame
 		return nil
 	}
-	return g.paths.problems()
+	return g.paths.closed(g.incidents)
 }
 
-// reviewPaths looks which ports seem to be closed, and logs what is new.
+// reviewPaths looks which ports seem to be closed, and logs them.
 func (g *Gossip) reviewPaths() {
 	others, t := g.roster.others(), g.config.Timing
 	round := time.Duration(len(others)) * t.Probe // in which each member is pinged once
-	for c, err := range g.paths.review(others, 3+int(4*round/t.Reconcile), 2) {
-		if g.Unread() != nil {
-			continue
-		}
-		args := []any{"member", c.name, "addr", c.addr.String(), "remedy", remedies[c.network]}
-		if err != nil {
-			args = append(args, "error", err.Error())
-		}
-		g.journal.warn("", c.network+" does not get through to a member", args...)
-	}
+	g.paths.review(others, 4+int(4*round/t.Reconcile))
+	g.Closed()
 }
 
 // Unreached returns why this node, which has not met any other, could reach none of its seeds lately. It returns nil if it has met one, or if
@@ -216,7 +208,7 @@ func (g *Gossip) Unreached() error {
 }
 
 // Refusals returns how often other nodes were refused, by reason.
-func (g *Gossip) Refusals() map[string]uint64 { return g.journal.refusals() }
+func (g *Gossip) Refusals() map[string]uint64 { return g.incidents.Refusals() }
 
 // Namesakes returns the gossip addresses of other processes with this node's name, the youngest first. A process that
 // has crashed stays in the list until gossip notices, after about two seconds.
@@ -278,8 +270,6 @@ func (g *Gossip) shutDown() error {
 	err := g.list.Shutdown()
 	g.updating.Unlock()
 	g.loops.Wait()
-	g.journal.close()
-	g.writing.Wait()
 	if err != nil {
 		return fmt.Errorf("gossip: shutdown: %w", err)
 	}
@@ -304,7 +294,7 @@ func (g *Gossip) reconcileLoop(ctx context.Context) {
 			ids = append(ids, n.Name) // the only field that never changes
 		}
 		if g.roster.reconcile(ids, version, time.Now()) {
-			g.journal.warn("", "the list of members had to be corrected")
+			g.incidents.Report(diagnosis.MembersCorrected, "")
 		}
 	}
 }

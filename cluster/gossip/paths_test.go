@@ -3,10 +3,12 @@ package gossip
 import (
 	"fmt"
 	"log/slog"
+	"net/netip"
 	"strings"
 	"sync/atomic"
 	"testing"
 
+	"github.com/overten/sluice/cluster/diagnosis"
 	"github.com/overten/sluice/internal/testlog"
 )
 
@@ -30,12 +32,13 @@ func TestAPortThatIsClosedForUDPOrTCP(t *testing.T) {
 			closed.Store(&b)
 			eventually(t, "a says what is closed", func() bool { return len(nodes[0].Closed()) > 0 })
 			upper := strings.ToUpper(network)
-			says := fmt.Sprintf("gossip by %s does not get through to b (%s): %s", upper, b, remedies[upper])
-			if got := nodes[0].Closed(); names(nodes[0]) != "a b c" || len(got) != 1 || got[0] != says {
+			remedy := "open the ports for gossip for " + upper + ", in both directions"
+			says := fmt.Sprintf("gossip by %s does not get through to b (%s): %s", upper, b, remedy)
+			if got := nodes[0].Closed(); names(nodes[0]) != "a b c" || len(got) != 1 || !strings.HasPrefix(got[0], says) {
 				t.Errorf("members %s: %q, want %q", names(nodes[0]), got, says)
 			}
 			eventually(t, "so does the log", func() bool {
-				return len(log.Lines("WARN", upper+" does not get through to a member", "member=b", b, remedies[upper])) == 1
+				return len(log.Lines("WARN", upper+" does not get through to a member", "member=b", b, remedy)) == 1
 			})
 			closed.Store(new(string))
 			eventually(t, "all is well again", func() bool { return len(nodes[0].Closed()) == 0 })
@@ -45,18 +48,21 @@ func TestAPortThatIsClosedForUDPOrTCP(t *testing.T) {
 
 // A process that was paused has heard nobody for long, and takes no port for closed.
 func TestAPauseClosesNoPort(t *testing.T) {
-	p := newPaths()
-	others := map[string]life{"b-1": {meta: Meta{Name: "b"}}}
+	p, log := paths{to: make(map[netip.AddrPort]path)}, diagnosis.NewLog(slog.New(slog.DiscardHandler))
+	b := life{meta: Meta{Name: "b"}, addr: netip.MustParseAddrPort("10.0.0.2:7946")}
+	closed := func() []string {
+		p.review(map[string]life{"b-1": b}, 2)
+		return p.closed(log)
+	}
 	for range 10 {
-		p.answered("b-1")
-		if found := p.review(others, 1, 1); len(found) > 0 {
-			t.Fatal(found)
+		if p.answered(b.addr); len(closed()) > 0 {
+			t.Fatal(p.closed(log))
 		}
 	}
-	if p.review(others, 1, 1); len(p.problems()) > 0 {
-		t.Error(p.problems())
+	if found := closed(); len(found) > 0 {
+		t.Error(found)
 	}
-	if p.review(others, 1, 1); len(p.problems()) == 0 {
+	if len(closed()) == 0 {
 		t.Error("a member that never answers is no problem")
 	}
 }

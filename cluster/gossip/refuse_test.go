@@ -2,17 +2,14 @@ package gossip
 
 import (
 	"bytes"
-	"context"
 	"fmt"
-	"io"
 	"log/slog"
 	"net"
 	"strings"
 	"sync"
 	"testing"
-	"testing/synctest"
-	"time"
 
+	"github.com/overten/sluice/cluster/diagnosis"
 	"github.com/overten/sluice/internal/testlog"
 )
 
@@ -318,60 +315,12 @@ func TestReasonSaysWhoEncrypts(t *testing.T) {
 		"Push/Pull with node-1-abcdefgh2345 failed: remote state is encrypted and encryption is not configured":               {"host=node-1", onlyTheyEncrypt},
 	} {
 		var log testlog.Log
-		j := newJournal(log.Logger(slog.LevelInfo))
+		j := memberlistLog{incidents: diagnosis.NewLog(log.Logger(slog.LevelInfo))}
 		if _, err := j.Write([]byte("[ERR] memberlist: " + line + "\n")); err != nil {
 			t.Fatal(err)
 		}
-		j.close()
-		j.run()
 		if len(log.Lines("refused", want[0], want[1], "cause=gossip_key")) != 1 {
 			t.Errorf("%s: %q, want %q", line, log.Lines(), want)
 		}
 	}
-}
-
-// A stuckLog is a log whose reader has gone to lunch.
-type stuckLog struct {
-	slog.Handler
-	release chan struct{}
-}
-
-func (l stuckLog) Enabled(context.Context, slog.Level) bool { return true }
-func (l stuckLog) Handle(context.Context, slog.Record) error {
-	<-l.release
-	return nil
-}
-
-func TestStuckLogHoldsUpNothing(t *testing.T) {
-	t.Parallel()
-	release := make(chan struct{})
-	nodes := startAll(t, 3, func(_ int, c *Config) { c.Log = slog.New(stuckLog{release: release}) })
-	t.Cleanup(func() {
-		for _, g := range nodes {
-			g.Shutdown()
-		}
-	})
-	defer close(release)
-	for range 2 * journalLines {
-		nodes[0].journal.debug("chatter")
-	}
-	nodes[2].list.Shutdown()
-	eventually(t, "the death is found out", func() bool { return names(nodes[0]) == "a b" && names(nodes[1]) == "a b" })
-}
-
-func TestSameComplaintOnceAMinute(t *testing.T) {
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		j := newJournal(slog.New(slog.NewTextHandler(io.Discard, nil)))
-		for i, step := range []struct {
-			key   string
-			wait  time.Duration
-			lines int // so far
-		}{{"x", 0, 1}, {"x", onceEvery - 1, 1}, {"y", 0, 2}, {"x", 1, 3}, {"x", 1, 3}} {
-			<-time.After(step.wait)
-			if j.warn(step.key, "a warning"); len(j.lines) != step.lines {
-				t.Errorf("step %d: %d lines, want %d", i, len(j.lines), step.lines)
-			}
-		}
-	})
 }

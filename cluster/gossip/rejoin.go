@@ -11,6 +11,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"github.com/overten/sluice/cluster/diagnosis"
 )
 
 // Bounds of one round of attempts to reach missing members.
@@ -157,9 +159,9 @@ func (a *attempt) report(ctx context.Context) {
 	switch {
 	case ctx.Err() != nil || len(a.errs) == 0:
 	case a.reached == 0 && !a.g.Joined():
-		a.g.journal.warn("alone", "no member was reached yet, trying on", "error", errors.Join(a.errs...).Error())
+		a.g.incidents.Report(diagnosis.NoMemberReached, "", "error", errors.Join(a.errs...).Error())
 	default:
-		a.g.journal.debug("some that are missing were not reached", "error", errors.Join(a.errs...).Error())
+		a.g.config.Log.Debug("gossip: some that are missing were not reached", "error", errors.Join(a.errs...).Error())
 	}
 }
 

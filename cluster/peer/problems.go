@@ -3,67 +3,39 @@ package peer
 import (
 	"errors"
 	"io"
-	"log/slog"
 	"maps"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/overten/sluice/internal/throttle"
+	"github.com/overten/sluice/cluster/diagnosis"
 	peerv1 "github.com/overten/sluice/proto/sluice/peer/v1"
 )
 
-// A problemLog logs what keeps two nodes apart: the same problem of the same node once a minute. It also counts refused nodes.
-type problemLog struct {
-	log   *slog.Logger
-	lines throttle.Set // by node and reason
-
-	mu       sync.Mutex        // guards refusals
-	refusals map[string]uint64 // by reason
-}
-
-const logInterval = time.Minute
-
-// warn logs a warning with msg, the name of a node, the reason and further attributes, as slog takes them. Nothing is
-// logged if there was a line with the same node and reason within the last minute, even if msg or args differ. If there
-// are more than throttle.MaxNames at a time, all others share one line a minute. warn reports whether it logged.
-func (l *problemLog) warn(msg, node, reason string, args ...any) (logged bool) {
-	due := l.lines.Count(node+" "+reason, "", time.Now(), logInterval) > 0
-	if due {
-		l.log.Warn("peer: "+msg, append([]any{"node", node, "reason", reason}, args...)...)
-	}
-	return due
+// report reports an incident with a node, and returns whether the log has got a line: see [diagnosis.Log.Report].
+func (t *Transport) report(i diagnosis.Incident, node, reason string, attrs ...any) (logged bool) {
+	return t.incidents.Report(i, node+" "+reason, append([]any{"node", node, "reason", reason}, attrs...)...)
 }
 
 // logRefusal logs and counts that this node refuses a stream that another one has dialled. It does not refuse the
 // stream: the caller does, by returning err to gRPC. h is the hello of the other node, and err what acceptHello has
 // returned.
 func (t *Transport) logRefusal(h *peerv1.Hello, err error) {
-	reason := "hello"
+	cause := "hello"
 	if u := (*helloError)(nil); errors.As(err, &u) {
-		reason = u.reason
+		cause = u.reason
 	}
-	t.problems.mu.Lock()
-	if t.problems.refusals == nil {
-		t.problems.refusals = make(map[string]uint64)
-	}
-	t.problems.refusals[reason]++
-	t.problems.mu.Unlock()
-	t.problems.warn("a node is refused", truncate(h.GetName()), status.Convert(err).Message(), "cause", reason)
+	node, reason := truncate(h.GetName()), status.Convert(err).Message()
+	t.incidents.Refuse(diagnosis.RefusedPeer, cause, node+" "+reason, "node", node, "reason", reason)
 }
 
 // Refusals returns how many streams of other nodes this node has refused since it started, by reason: "protocol",
 // "key_file", "name_taken", "other_node" or, for an invalid hello, "hello". A refused node tries again and again, and
-// each attempt counts. The map belongs to the caller; it is nil if there were none.
-func (t *Transport) Refusals() map[string]uint64 {
-	t.problems.mu.Lock()
-	defer t.problems.mu.Unlock()
-	return maps.Clone(t.problems.refusals)
-}
+// each attempt counts. The map belongs to the caller.
+func (t *Transport) Refusals() map[string]uint64 { return t.incidents.Refusals() }
 
 // logDisconnect logs err, the reason why a dialer's stream to addr has ended or could not be opened; nil and io.EOF are
 // not logged. There has been no stream since disconnectedSince. Nodes come and go, so most errors are logged at debug
@@ -75,17 +47,17 @@ func (t *Transport) logDisconnect(d *dialer, addr string, err error, disconnecte
 	switch {
 	case err == nil, errors.Is(err, io.EOF):
 	case errors.Is(err, errOnlyTLS), errors.Is(err, errNoTLS):
-		d.node.warnUnreachable(err.Error(), "a member cannot be reached", err.Error(), "addr", addr)
+		d.node.warnUnreachable(err.Error(), diagnosis.Unreachable, err.Error(), "addr", addr)
 	case isStatus && s.Code() == codes.FailedPrecondition:
-		d.node.warnUnreachable(s.Message(), "a node refuses this one", s.Message(), "addr", addr)
+		d.node.warnUnreachable(s.Message(), diagnosis.RefusedByPeer, s.Message(), "addr", addr)
 	case (isStatus || isNetworkError(err)) && d.kind == frameStream && d.node.shouldBeConnected(disconnectedSince, time.Now()):
-		d.node.warnUnreachable(connectionErrorText(err), "a member cannot be reached",
+		d.node.warnUnreachable(connectionErrorText(err), diagnosis.Unreachable,
 			"no connection to its port for other nodes: look at its --peer and --advertise, the certificates of both, and the network",
 			"addr", addr, "error", connectionErrorText(err))
 	case isStatus, isNetworkError(err):
 		t.Log.Debug("peer: a connection ended", "node", d.node.name, "addr", addr, "carries", d.kind.String(), "error", err)
 	default:
-		d.node.warnUnreachable(err.Error(), "a node is not fit to talk to", err.Error(), "addr", addr)
+		d.node.warnUnreachable(err.Error(), diagnosis.UnfitPeer, err.Error(), "addr", addr)
 	}
 }
 
@@ -121,28 +93,23 @@ func (t *Transport) UnreachableMembers() (all []UnreachableMember) {
 	return all
 }
 
-// warnUnreachable keeps cause, why this node cannot connect to n, for UnreachableMembers, and logs it as problemLog.warn does. The next
+// warnUnreachable keeps cause, why this node cannot connect to n, for UnreachableMembers, and reports the incident. The next
 // stream that this node opens to n clears the cause. n.mu must not be held.
-func (n *node) warnUnreachable(cause, msg, reason string, args ...any) {
+func (n *node) warnUnreachable(cause string, i diagnosis.Incident, reason string, args ...any) {
 	n.mu.Lock()
+	defer n.mu.Unlock()
 	n.unreachableReason = cause
-	n.mu.Unlock()
-	if n.transport.problems.warn(msg, n.name, reason, args...) {
-		n.mu.Lock()
-		n.warned = true
-		n.mu.Unlock()
-	}
+	n.warned = n.transport.report(i, n.name, reason, args...) || n.warned
 }
 
 // logReached logs that this node has opened a stream to n at addr, if the last that the log says of n is that it could not. n.mu must
 // not be held.
 func (n *node) logReached(addr string) {
 	n.mu.Lock()
-	warned := n.warned
-	n.warned = false
-	n.mu.Unlock()
-	if warned {
-		n.transport.Log.Info("peer: a member is reached again", "node", n.name, "addr", addr)
+	defer n.mu.Unlock()
+	if n.warned {
+		n.warned = false
+		n.transport.incidents.Note(diagnosis.ReachedAgain, "node", n.name, "addr", addr)
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/overten/sluice/cluster/diagnosis"
 	peerv1 "github.com/overten/sluice/proto/sluice/peer/v1"
 )
 
@@ -49,7 +50,7 @@ func (t *Transport) serveMessages(kind streamKind, h *peerv1.Hello, stream envel
 	w := messageSender{
 		outbox: s.outbox, ordered: kind == replicationStream,
 		send:   func(p *envelope) error { return stream.SendMsg(p) },
-		onDrop: func() { t.problems.warn("a node does not keep up: messages to it were dropped", n.name, kind.String()) },
+		onDrop: func() { t.report(diagnosis.SlowPeer, n.name, kind.String()) },
 	}
 	keepalive := time.NewTicker(keepaliveInterval[kind])
 	defer keepalive.Stop()
@@ -81,7 +82,7 @@ func (t *Transport) streamError(n *node, err error) error {
 		return err
 	}
 	if !errors.Is(err, errOverflow) {
-		t.problems.warn("a message cannot be encoded", n.name, err.Error())
+		t.report(diagnosis.NotEncoded, n.name, err.Error())
 	}
 	return status.Error(codes.Aborted, err.Error())
 }

@@ -12,45 +12,39 @@ import (
 	grpcpeer "google.golang.org/grpc/peer"
 )
 
-// A language is what one end of a connection speaks, by the first byte that it sent.
-type language int32
-
+// What one end of a connection speaks; 0 while it has sent nothing.
 const (
-	silent language = iota // it has sent nothing yet
-	plainText
+	plainText = 1 + iota
 	inTLS
 )
 
-// languageOf returns the language of the end that begins with the byte b. TLS records begin with their type, 20 to 23.
-// HTTP/2 begins with a P or with the length of a short frame.
-func languageOf(b byte) language {
-	if b >= 20 && b <= 23 {
-		return inTLS
-	}
-	return plainText
-}
-
-// A dialedConn is a connection to another node that notes which language each end speaks. gRPC's error tells only that the
-// other node has closed the connection.
+// A dialedConn is a connection to another node that notes what each end speaks. Without it a node with the wrong --peer-tls-mode would
+// only log that the other one has closed the connection.
 type dialedConn struct {
 	net.Conn
-	ours, theirs atomic.Int32 // languages
+	ours, theirs atomic.Int32
 }
 
-// Read implements net.Conn.
+// noteLanguage sets what an end speaks, if b are the first bytes that it sends. TLS records begin with their type, 20 to 23. HTTP/2
+// begins with a P or with the length of a short frame.
+func noteLanguage(end *atomic.Int32, b []byte) {
+	switch {
+	case len(b) == 0 || end.Load() != 0:
+	case b[0] >= 20 && b[0] <= 23:
+		end.Store(inTLS)
+	default:
+		end.Store(plainText)
+	}
+}
+
 func (c *dialedConn) Read(b []byte) (int, error) {
 	n, err := c.Conn.Read(b)
-	if n > 0 && language(c.theirs.Load()) == silent {
-		c.theirs.Store(int32(languageOf(b[0])))
-	}
+	noteLanguage(&c.theirs, b[:n])
 	return n, err
 }
 
-// Write implements net.Conn.
 func (c *dialedConn) Write(b []byte) (int, error) {
-	if len(b) > 0 && language(c.ours.Load()) == silent {
-		c.ours.Store(int32(languageOf(b[0])))
-	}
+	noteLanguage(&c.ours, b)
 	return c.Conn.Write(b)
 }
 
@@ -66,7 +60,7 @@ const steps = "let nodes be at most one step apart: no certificate, --peer-tls-m
 // mismatch returns an error if one end of the connection speaks TLS and the other plain text. It returns nil if both
 // speak the same, or if one of them has sent nothing yet.
 func (c *dialedConn) mismatch() error {
-	ours, theirs := language(c.ours.Load()), language(c.theirs.Load())
+	ours, theirs := c.ours.Load(), c.theirs.Load()
 	switch {
 	case ours == plainText && theirs == inTLS:
 		return errOnlyTLS

@@ -15,6 +15,7 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/keepalive"
 
+	"github.com/overten/sluice/cluster/diagnosis"
 	"github.com/overten/sluice/cluster/ownership"
 	"github.com/overten/sluice/limiter"
 	peerv1 "github.com/overten/sluice/proto/sluice/peer/v1"
@@ -58,7 +59,7 @@ type Transport struct {
 	stopServing chan struct{}  // closed when accepted streams are to send what they have and end
 	allEnded    chan struct{}  // closed when everything has ended
 	closeOnce   sync.Once
-	problems    problemLog
+	incidents   *diagnosis.Log
 
 	mu           sync.Mutex // guards what follows; it is never taken while a node's mu is held
 	closeCalled  bool
@@ -83,7 +84,7 @@ func New(c Config) *Transport {
 		Config: c, stopServing: make(chan struct{}), allEnded: make(chan struct{}),
 		nodes: make(map[string]*node), highestBoots: make(map[string]uint64),
 	}
-	t.problems.log = c.Log
+	t.incidents = diagnosis.NewLog(c.Log)
 	t.ctx, t.stopDialers = context.WithCancel(context.Background())
 	options := []grpc.ServerOption{
 		grpc.ForceServerCodecV2(newCodec()),
