@@ -29,8 +29,8 @@ func (f *files) TakeInto(buf []byte, p limiter.PartitionID) (limiter.Changes, []
 	return c, buf
 }
 
-func (f *files) MergeIncoming(p limiter.PartitionID, other *limiter.Incoming, now limiter.Instant) ([]limiter.Changes, error) {
-	all, err := f.Table.MergeIncoming(p, other, now)
+func (f *files) Merge(p limiter.PartitionID, other *limiter.Decoded, now limiter.Instant) ([]limiter.Changes, error) {
+	all, err := f.Table.Merge(p, other, now)
 	for i := range all {
 		f.Recorded(p, &all[i])
 	}
@@ -45,33 +45,15 @@ func (f *files) ApplyFrom(p limiter.PartitionID, changes []byte, from, first uin
 	return err
 }
 
-func (f *files) ApplyIncoming(p limiter.PartitionID, changes *limiter.Incoming, now limiter.Instant) {
-	f.Table.ApplyIncoming(p, changes, now)
-	f.Replaced(p)
-}
-
-func (f *files) Install(p limiter.PartitionID, snapshot []byte, shift time.Duration, now limiter.Instant) error {
-	err := f.Table.Install(p, snapshot, shift, now)
-	if err == nil {
-		f.replaced(p)
+func (f *files) Replace(p limiter.PartitionID, state *limiter.Decoded, now limiter.Instant) (began limiter.Instant) {
+	began = f.Table.Replace(p, state, now)
+	if state == nil {
+		f.Left(p)
+	} else {
+		f.release(p)
+		f.Replaced(p)
 	}
-	return err
-}
-
-func (f *files) Replace(p limiter.PartitionID, state *limiter.Decoded, now limiter.Instant) {
-	f.Table.Replace(p, state, now)
-	f.replaced(p)
-}
-
-func (f *files) Clear(p limiter.PartitionID) {
-	f.Table.Clear(p)
-	f.Left(p)
-}
-
-// replaced notes that p has got a state from another node.
-func (f *files) replaced(p limiter.PartitionID) {
-	f.release(p)
-	f.Replaced(p)
+	return began
 }
 
 // Restore makes what an earlier process has left of p the state of p, and returns for how long nobody could renew a lease.
@@ -92,10 +74,8 @@ func (f *files) Forget(p limiter.PartitionID) {
 
 // release gives the memory back of what an earlier process has left of p.
 func (f *files) release(p limiter.PartitionID) {
-	if d := f.found[p]; d != nil {
-		d.Release()
-		f.found[p] = nil
-	}
+	f.found[p].Release()
+	f.found[p] = nil
 }
 
 // source is the node as its journal sees it.
@@ -105,7 +85,7 @@ type source Node
 func (s *source) Capture(p limiter.PartitionID, captured func(last uint64)) journal.Encoder {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	c, last := s.table.Capture(p, 0)
+	c, last := s.table.Capture(p, limiter.Scope{})
 	captured(last)
 	return c
 }

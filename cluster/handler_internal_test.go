@@ -24,14 +24,13 @@ func TestALargeUnmergedStateIsMerged(t *testing.T) {
 	for i := range uint64(keys) {
 		other.Check(limiter.Key{ID: limiter.IdentityOf(i*0x9e3779b97f4a7c15, i)}, tier, 1, n.Clock())
 	}
-	state, _ := other.Snapshot(nil, 0, 0)
+	captured, _ := other.Capture(0, limiter.Scope{})
+	state := captured.AppendTo(nil)
 	if len(state) < decodeAhead {
 		t.Fatalf("the state has %d bytes, want %d at least", len(state), decodeAhead)
 	}
 	former := ownership.Generation{Number: 1, Name: "x", Boot: 1}
 	(*handler)(n).HandleFrame("x", 1, &ownership.Frame{Stamp: n.Clock(), MergeRequests: []ownership.MergeRequest{{Gen: former, Last: keys, State: state}}})
-	for n.table.Continue() {
-	}
 	if got := n.table.Keys(); got != keys {
 		t.Errorf("the table has %d keys, want %d", got, keys)
 	}

@@ -1,8 +1,6 @@
 package cluster
 
 import (
-	"context"
-
 	"github.com/overten/sluice/cluster/ownership"
 	"github.com/overten/sluice/limiter"
 )
@@ -20,27 +18,7 @@ func (n *Node) do(f func(m *ownership.Machine, now limiter.Instant)) {
 	results := n.flushLocked()
 	n.counts.lockedSince(began, n.Clock())
 	n.mu.Unlock()
-	if n.table.Unfinished() {
-		select {
-		case n.unfinished <- struct{}{}:
-		default: // finish has yet to look
-		}
-	}
 	sendAnswers(results)
-}
-
-// finish does what the machine's events left to do in the table, such as copying a large state, until ctx ends. Meanwhile the table and
-// the machine do everything else.
-func (n *Node) finish(ctx context.Context) {
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-n.unfinished:
-		}
-		for ctx.Err() == nil && n.table.Continue() {
-		}
-	}
 }
 
 // flushLocked sends the machine's messages and publishes the routes that it changed. It returns the results for answers that

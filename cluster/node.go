@@ -61,9 +61,8 @@ type Node struct {
 
 	lackMeters atomic.Pointer[string] // the names of the members that would ignore meters; nil: there are none
 
-	changed    signal        // there are changes to copy
-	urgent     signal        // and an answer waits for them
-	unfinished chan struct{} // has an item when the table has work left for finish
+	changed signal // there are changes to copy
+	urgent  signal // and an answer waits for them
 
 	supersede  sync.Once
 	superseded chan struct{} // closed when a younger process with this node's name was seen
@@ -81,7 +80,7 @@ func Start(c Config) (_ *Node, err error) {
 	}
 	n := &Node{
 		Config: c, views: ring.NewBuilder(c.Partitions), started: time.Now(),
-		routes: make([]atomic.Pointer[route], c.Partitions), changed: newSignal(), urgent: newSignal(), unfinished: make(chan struct{}, 1),
+		routes: make([]atomic.Pointer[route], c.Partitions), changed: newSignal(), urgent: newSignal(),
 		superseded: make(chan struct{}), uncopied: uncopied{waiting: make(map[limiter.PartitionID][]*copyWaiter)},
 		incidents: diagnosis.NewLog(c.Log), absences: absences{of: make(map[string]absence)},
 		ended: ended{changed: newSignal(), boot: make(map[string]uint64)},
@@ -144,7 +143,6 @@ func Start(c Config) (_ *Node, err error) {
 	n.workers.Go(func() { n.followMembers(ctx) })
 	n.workers.Go(func() { n.tick(ctx) })
 	n.workers.Go(func() { n.replicate(ctx) })
-	n.workers.Go(func() { n.finish(ctx) })
 	return n, nil
 }
 

@@ -69,7 +69,7 @@ var errNoState = errors.New("there are changes and no state")
 
 func (l *loader) LoadState(p limiter.PartitionID, state []byte, shift time.Duration) error {
 	l.drop(p)
-	d, err := l.table.Decode(state, shift, l.clock())
+	d, err := l.table.Decode(state, nil, shift, l.clock())
 	if err == nil {
 		l.found[p] = d
 	}
@@ -88,10 +88,8 @@ func (l *loader) LoadChanges(p limiter.PartitionID, changes []byte, from, first 
 
 // drop gives the memory back of what was read of p.
 func (l *loader) drop(p limiter.PartitionID) {
-	if l.found[p] != nil {
-		l.found[p].Release()
-		l.found[p] = nil
-	}
+	l.found[p].Release()
+	l.found[p] = nil
 }
 
 // copiesTimeout is how long a node that ends waits until the copies have its last changes.

@@ -18,11 +18,11 @@ func (t *Table) ApplyFrom(p PartitionID, changes []byte, from, first uint64, shi
 	part.mu.Lock()
 	defer part.mu.Unlock()
 	part.advanceClock(now)
-	keys := part.countedKeys()
+	keys := part.records.n
 	if _, err := part.applyChanges(changes, from, first, shift, now); err != nil {
 		return fmt.Errorf("changes: %w", err)
 	}
-	t.keys.Add(int64(part.countedKeys()) - int64(keys))
+	t.keys.Add(int64(part.records.n) - int64(keys))
 	return nil
 }
 
@@ -59,8 +59,8 @@ type hitChange struct {
 
 // applyChanges decodes all of b and then applies the changes in it. The first has sequence from; those before sequence
 // first are skipped. shift is what to add to the sender's instants to make them this node's; now is this node's. It
-// returns how many changes b has. After an error nothing has changed. If s is the state of a partition, the partition
-// must be locked, and before it is unlocked the caller adds to Table.keys by how much s.countedKeys has grown.
+// returns how many changes b has. After an error nothing has changed. The caller counts new records in
+// Table.keys, if s is the state of a partition.
 //
 // Up to hitBatch hits, as b mostly has, are decoded once; anything else is decoded twice. Successive hits are applied
 // in batches.
@@ -84,7 +84,7 @@ func (s *state) applyChanges(b []byte, from, first uint64, shift time.Duration, 
 			leases++
 			fallthrough
 		case changeMerged:
-			if c.id != lastID && s.records.find(c.id) == nil {
+			if c.id != lastID && s.find(c.id) == nil {
 				newKeys++
 			}
 			lastID = c.id
@@ -174,9 +174,8 @@ func (r *reader) change(c *change) bool {
 }
 
 // apply makes a change that is not a hit; applyHits makes those. For a key that s does not know, it makes a record,
-// except that changeRetention and changeReset do nothing then. Before it unlocks the partition, the caller adds to
-// Table.keys by how much s.countedKeys has grown. For a lease or a tombstone, s.sets must have room. apply records
-// nothing. Pointers to other records may be void afterwards. The partition must be locked.
+// except that changeRetention and changeReset do nothing then. For a lease or a tombstone, s.sets must have room. apply records
+// nothing. Pointers to other records may be void afterwards.
 //
 // As expired it drops only hits that had expired both when the holder made the change and at now. So the copy keeps
 // all that the holder kept.
@@ -208,18 +207,14 @@ func (s *state) apply(c *change, now Instant) {
 const hitBatch = 16
 
 // applyHits counts up to hitBatch hits that the holder admitted, and checks no limit. s.largest must be at least the
-// holder's, or units that still count may be dropped. Keys that s does not know get a record: before it unlocks the
-// partition, the caller adds to Table.keys by how much s.countedKeys has grown. Pointers to records may be void
-// afterwards. The partition must be locked.
+// holder's, or units that still count may be dropped. Keys that s does not know get a record. Pointers to records may be
+// void afterwards.
 //
 // It finds all records first, so that the memory of one is fetched while others are counted.
 func (s *state) applyHits(hits []hitChange, now Instant) {
-	for i := range hits {
-		s.finishKey(hits[i].id) // all of them first, as that may move records
-	}
 	var found [hitBatch]*record
 	for i := range hits {
-		if found[i] = s.records.find(hits[i].id); found[i] != nil {
+		if found[i] = s.find(hits[i].id); found[i] != nil {
 			found[i].prefetchTree(hits[i].retention, hits[i].at, &s.chunks)
 		}
 	}
@@ -233,8 +228,7 @@ func (s *state) applyHits(hits []hitChange, now Instant) {
 	}
 }
 
-// applyHit counts a hit that the holder admitted, of the key that r is of. It checks no limit and records nothing. The
-// partition must be locked.
+// applyHit counts a hit that the holder admitted, of the key that r is of. It checks no limit and records nothing.
 func (s *state) applyHit(r *record, hit *hitChange, now Instant) {
 	if hit.quantum != 1 || hit.at > now || !s.applyFast(r, hit) {
 		s.applySlowly(r, hit, min(hit.at, now))
@@ -242,7 +236,7 @@ func (s *state) applyHit(r *record, hit *hitChange, now Instant) {
 }
 
 // applySlowly counts a hit of the key that r is of, whatever its history. It drops hits that have expired at
-// expiredAt. Units that would raise the history above maxTotal are not counted. The partition must be locked.
+// expiredAt. Units that would raise the history above maxTotal are not counted.
 func (s *state) applySlowly(r *record, hit *hitChange, expiredAt Instant) {
 	h := s.history(r)
 	h.extendRetention(hit.retention, expiredAt)
@@ -255,7 +249,7 @@ func (s *state) applySlowly(r *record, hit *hitChange, expiredAt Instant) {
 
 // applyFast counts a hit that the holder admitted, with the code that decides most requests. hit.quantum must be 1,
 // and hit.at not in the future. It returns false, having changed nothing, if that code does not handle this hit: then
-// call applySlowly. The partition must be locked.
+// call applySlowly.
 func (s *state) applyFast(r *record, hit *hitChange) bool {
 	var d Decision
 	return r.checkFast(&window{limit: s.largest, per: hit.retention}, Cost(hit.units), hit.at, &s.chunks, &d)
@@ -263,7 +257,7 @@ func (s *state) applyFast(r *record, hit *hitChange) bool {
 
 // extendRetention drops the entries that have expired at now by the record's retention. Then it raises that retention
 // to the given milliseconds, unless it is longer already. An empty history takes the new retention even if the old one
-// was longer. h must have a record. The partition must be locked.
+// was longer. h must have a record.
 func (h *history) extendRetention(retention int64, now Instant) {
 	h.dropFront(h.firstLive(int64(h.retention), now))
 	if h.entries() == 0 {
@@ -273,19 +267,11 @@ func (h *history) extendRetention(retention int64, now Instant) {
 }
 
 // extendLeases lets all leases and tombstones expire later by the given time. An expired one that was not forgotten
-// yet may be live again. Captures that are not complete still get the expiry from before. It records nothing. The
-// partition must be locked.
+// yet may be live again. It records nothing.
 func (s *state) extendLeases(by Instant) {
 	for _, set := range s.sets.sets {
 		if set != nil {
 			set.extendAll(by)
-		}
-	}
-	if s.tasks != nil {
-		for _, t := range s.tasks.list {
-			if c, ok := t.(*Capture); ok {
-				c.extended += by
-			}
 		}
 	}
 }

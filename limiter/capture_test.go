@@ -10,8 +10,7 @@ import (
 	"time"
 )
 
-// encoded encodes a state one item after the other, as simply as possible, to compare Capture and Snapshot
-// with it.
+// encoded encodes a state one item after the other, as simply as possible, to compare Capture with it.
 func encoded(s *state, base Instant) []byte {
 	b := binary.AppendUvarint(binary.AppendUvarint([]byte{formatSnapshot}, uint64(base)), uint64(s.largest))
 	if s.doubts != nil {
@@ -61,29 +60,22 @@ func encoded(s *state, base Instant) []byte {
 	return append(b, 0)
 }
 
-// leaseCount returns how many live leases a Capture has. All of it must be copied.
+// leaseCount returns how many leases and tombstones a Capture has.
 func (c *Capture) leaseCount() (n int) {
-	for i := range c.parts {
-		n += len(c.parts[i].leases)
+	for _, set := range c.sets {
+		n += len(set.ended) + len(set.live) + len(set.tombstones)
 	}
 	return n
 }
 
-// A Capture is copied and encoded while the table goes on changing, and has the state of the moment in which it was
-// taken, whether it is copied at once or key by key.
+// A Capture is encoded while the table goes on changing, and has the state of the moment in which it was taken.
 func TestCapturesAreOfTheirMoment(t *testing.T) {
-	for _, keys := range []int{0, 1, 30} {
-		t.Run(fmt.Sprintf("step=%d", keys), func(t *testing.T) { testCapturesAreOfTheirMoment(t, keys) })
-	}
-}
-
-func testCapturesAreOfTheirMoment(t *testing.T, stepKeys int) {
 	tier, err := NewTier(TierSpec{Name: "some", Windows: []Window{{Limit: 50, Per: time.Minute}}, Concurrent: 200})
 	if err != nil {
 		t.Fatal(err)
 	}
 	const p = PartitionID(1)
-	table := sharedTable(t, Config{StepKeys: stepKeys})
+	table := sharedTable(t, Config{})
 	table.Permit(p, forEver)
 	now := Instant(100 * 24 * time.Hour)
 	table.Doubt(p, Recovering, now, false) // so that leases which are not known are adopted
@@ -132,7 +124,7 @@ func testCapturesAreOfTheirMoment(t *testing.T, stepKeys int) {
 		}
 		state, base := &table.partitions[p].state, table.partitions[p].clock
 		want := encoded(state, base)
-		captured, _ := table.Capture(p, 0)
+		captured, _ := table.Capture(p, Scope{})
 		encoding.Go(func() {
 			for range 3 {
 				if got := captured.AppendTo([]byte("before")); !bytes.Equal(got, append([]byte("before"), want...)) {
@@ -140,7 +132,7 @@ func testCapturesAreOfTheirMoment(t *testing.T, stepKeys int) {
 				}
 			}
 			n := captured.leaseCount()
-			if captured.Size() < len(want) || captured.Size() > len(want)+64*(n+1) {
+			if captured.Size() < len(want) || captured.Size() > len(want)+80*(len(captured.records)+n+1) {
 				t.Errorf("a state of %d bytes and %d leases is said to have %d", len(want), n, captured.Size())
 			}
 			most.Lock()
@@ -159,10 +151,29 @@ func testCapturesAreOfTheirMoment(t *testing.T, stepKeys int) {
 		}
 	}
 	encoding.Wait()
-	for table.Continue() {
-	}
 	if leases < 50 {
 		t.Errorf("there were %d leases at most: not what is to be tested", leases)
+	}
+}
+
+// A Capture has long histories as they were, also when other keys have got their chunks.
+func TestACaptureOutlivesTheChunksOfItsState(t *testing.T) {
+	table, tier := sharedTable(t, Config{}), mustTier(t, Window{Limit: 5000, Per: time.Hour})
+	table.Permit(0, forEver)
+	now, r := Instant(100*24*time.Hour), rand.New(rand.NewPCG(1, 2))
+	fill := func() {
+		for range 20_000 {
+			now = now.Add(time.Duration(r.IntN(8000)) * time.Microsecond)
+			table.Check(randomKey(r.IntN(1+r.IntN(200))), tier, Cost(1+r.IntN(100)/99), now)
+		}
+	}
+	fill()
+	want := encoded(&table.partitions[0].state, now)
+	c, _ := table.Capture(0, Scope{})
+	table.Clear(0)
+	fill()
+	if got := c.AppendTo(nil); !bytes.Equal(got, want) || c.Size() < len(want) || len(c.chunks.pages) < 10 {
+		t.Errorf("%d bytes of %d pages, said to be %d, are not the %d of the state", len(got), len(c.chunks.pages), c.Size(), len(want))
 	}
 }
 
@@ -178,7 +189,7 @@ func TestDecodedStatesAreReleased(t *testing.T) {
 	state, _ := from.Snapshot(nil, 0, 0)
 	_, empty := to.Memory()
 	for _, used := range []bool{false, true} {
-		d, err := to.Decode(state, 0, now)
+		d, err := to.Decode(state, nil, 0, now)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -43,18 +43,18 @@ func TestCaptureNewLeavesOutWhatCameWithTheState(t *testing.T) {
 	released(before, refs[0], now)
 	now = since.Add(time.Second)
 
-	table := install(before.Capture(0, 0))
+	table := install(before.Capture(0, Scope{}))
 	acquire(table, 4)
-	table = install(table.CaptureRestored(0, since))
+	table = install(table.Capture(0, Scope{Restored: since}))
 	if _, err := table.Renew(refs[1], time.Second, nil, now); err != nil { // it lives longer anyway
 		t.Fatal(err)
 	}
 	released(table, refs[2], now)
 	for range 2 {
-		table = install(table.CaptureRestored(0, since))
+		table = install(table.Capture(0, Scope{Restored: since}))
 	}
 	acquire(table, 5)
-	c, _ := table.CaptureNew(0, since)
+	c, _ := table.Capture(0, Scope{Since: since, OnlyNew: true})
 	other := sharedTable(t, Config{})
 	if err := other.Install(0, c.AppendTo(nil), 0, now); err != nil {
 		t.Fatal(err)

@@ -12,11 +12,12 @@ const (
 // A chunkPool provides chunks to the histories of one partition. The partition's lock guards it.
 type chunkPool struct {
 	arena        *arena[chunk]
-	pages        []uint32 // the first chunk of each page
-	free         uint32   // the number of a free chunk plus one; its first word has that of the next; 0: none
-	trees        []tree   // of free chunks
-	unusedInPage uint32   // how many chunks of the last page were never in use
-	used         uint32   // how many chunks are in use
+	copied       map[uint32]*[pageChunks]chunk // instead of an arena, in the pool of a Capture: the pages by their numbers
+	pages        []uint32                      // the first chunk of each page
+	free         uint32                        // the number of a free chunk plus one; its first word has that of the next; 0: none
+	trees        []tree                        // of free chunks
+	unusedInPage uint32                        // how many chunks of the last page were never in use
+	used         uint32                        // how many chunks are in use
 }
 
 // A tree of chunks has fan branches at each chunk that is not a leaf.
@@ -26,7 +27,12 @@ type tree struct {
 }
 
 // at returns chunk ref. The pointer is valid until ref is released. The partition's lock guards the content.
-func (p *chunkPool) at(ref uint32) *chunk { return p.arena.at(ref) }
+func (p *chunkPool) at(ref uint32) *chunk {
+	if p.arena == nil {
+		return &p.copied[ref/pageChunks][ref%pageChunks]
+	}
+	return p.arena.at(ref)
+}
 
 // alloc returns the number of a free chunk. Its content is undefined. The caller must release it. The
 // partition must be locked.

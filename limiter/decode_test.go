@@ -41,9 +41,11 @@ var sampleState = sync.OnceValues(func() (snapshot, changes []byte) {
 	table.Doubt(0, Degraded, now, true)
 	table.Check(Key{0, Identity{0, 0}}, stepTiers[6], 0, now)
 	table.Renew(LeaseRef{Key: Key{0, Identity{5, 5}}, Nonce: 99}, MinTTL, tier, now)
-	if err := table.Merge(0, []Piece{{Bytes: b}}, 0, now); err != nil {
+	theirs, err := table.Decode(b, nil, 0, now)
+	if err != nil {
 		panic(err)
 	}
+	table.partitions[0].mergeHistories(theirs.state, now) // Merge would take the changes
 	table.Prolong(0, time.Second, now)
 	snapshot, _ = table.Snapshot(nil, 0, 0)
 	table.Reset(Key{0, Identity{1, 1}}, now)
@@ -67,7 +69,7 @@ var (
 	}
 	apply load = func(t *Table, b []byte, shift time.Duration) error { return t.Apply(0, b, shift, sampledAt) }
 	merge load = func(t *Table, b []byte, shift time.Duration) error {
-		return t.Merge(0, []Piece{{Bytes: b}}, shift, sampledAt)
+		return t.MergePieces(0, []Piece{{Bytes: b}}, shift, sampledAt)
 	}
 )
 

@@ -28,8 +28,8 @@ func (d *dirtyPartitions) mark(p PartitionID) {
 }
 
 // Dirty appends to dst the partitions that recorded changes since the last call, in ascending order, and returns it.
-// It does not take the changes: the caller must Take them from each, as Dirty does not return a partition again before
-// its next change. Some may have nothing to Take, if it was taken meanwhile. Dirty takes no lock. Only nodes call it.
+// It does not take the changes: the caller must take them from each, as Dirty does not return a partition again before
+// its next change. Some may have nothing to take, if it was taken meanwhile. Dirty takes no lock. Only nodes call it.
 func (t *Table) Dirty(dst []PartitionID) []PartitionID {
 	t.dirty.any.Store(false) // before the bits are read, so that one that is set later wakes again
 	for i := range t.dirty.words {

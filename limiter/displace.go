@@ -13,11 +13,10 @@ func (t *Table) Displaced() uint64 { return t.displaced.Load() }
 // the copies. The decision in ev is Degraded then, as the new key may be one that was displaced before. Table.keys stays
 // as it is: the caller inserts the new key and does not count it.
 //
-// displace returns false, and has changed nothing, if Config.WhenFull is not Displace or there is no such key. While the
-// partition has tasks no key is removed, as they must find all keys that they began with. The lock of p must be held.
-// Pointers to records of p are void afterwards.
+// displace returns false, and has changed nothing, if Config.WhenFull is not Displace or there is no such key. The lock of p
+// must be held. Pointers to records of p are void afterwards.
 func (t *Table) displace(p *partition, ev *evaluation, id Identity) bool {
-	if t.whenFull != Displace || p.tasks != nil {
+	if t.whenFull != Displace {
 		return false
 	}
 	least, ok := p.leastUsed(id, max(1, t.smallest.Load()/100), ev)
@@ -43,8 +42,7 @@ func (t *Table) noteSmallest(tier *Tier) {
 
 // leastUsed returns the key with the fewest units that count at ev.now, among the neighbours of the key id; of several the
 // one that was idle for longest. Keys with more than maxUnits are passed over, and so are those in ev.kept and those with
-// leases, also if these were released and are remembered. If no key is left, ok is false. The partition must be locked and
-// have no tasks.
+// leases, also if these were released and are remembered. If no key is left, ok is false. The partition must be locked.
 func (s *state) leastUsed(id Identity, maxUnits uint32, ev *evaluation) (least Identity, ok bool) {
 	fewest, lastHit := maxUnits, ev.now+1
 	left := min(neighbours, s.records.n)
@@ -69,16 +67,15 @@ func (s *state) leastUsed(id Identity, maxUnits uint32, ev *evaluation) (least I
 	return least, ok
 }
 
-// forget removes the history of the key id, and its record too unless that has leases, or the state has tasks, which
-// must find it: then Sweep removes it. The caller subtracts the record from Table.keys. If the key is not known forget
-// does nothing. Pointers to records are void afterwards. The partition must be locked.
+// forget removes the history of the key id, and its record too unless that has leases. The caller subtracts the record from
+// Table.keys. If the key is not known forget does nothing. Pointers to records are void afterwards. The partition must be locked.
 func (s *state) forget(id Identity) {
 	h := s.history(s.find(id))
 	if h.record == nil {
 		return
 	}
 	s.clearHistory(&h)
-	if s.tasks != nil || h.leaseSet() != 0 {
+	if h.leaseSet() != 0 {
 		return
 	}
 	slot := s.records.homeOf(id)

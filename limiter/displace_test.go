@@ -119,23 +119,23 @@ func TestRunDisplaces(t *testing.T) {
 	}
 }
 
-// While a partition is copied no key is displaced: the copy would lack it.
-func TestNothingIsDisplacedDuringACapture(t *testing.T) {
+// A Capture has the keys that are displaced before it is encoded.
+func TestACaptureKeepsDisplacedKeys(t *testing.T) {
 	const keys = 300
-	table, replica := fullTable(t, Config{MaxKeys: keys, StepKeys: 10})
+	table, replica := fullTable(t, Config{MaxKeys: keys})
 	tier := mustTier(t, Window{100, time.Hour})
 	for n := range keys {
 		table.Check(randomKey(n), tier, 1, 0)
 	}
-	c, _ := table.Capture(0, 0)
-	if d := table.Check(randomKey(keys), tier, 1, 0); d.Reason != ReasonTableFull {
-		t.Errorf("during the capture: %+v", d)
+	c, _ := table.Capture(0, Scope{})
+	if d := table.Check(randomKey(keys), tier, 1, 0); !d.Allowed {
+		t.Errorf("after the capture: %+v", d)
 	}
 	if err := replica.Install(0, c.AppendTo(nil), 0, 0); err != nil || replica.Keys() != keys {
 		t.Errorf("the copy has %d keys, want %d: %v", replica.Keys(), keys, err)
 	}
-	if d := table.Check(randomKey(keys), tier, 1, 0); !d.Allowed {
-		t.Errorf("after the capture: %+v", d)
+	if replica.partitions[0].find(randomKey(keys).ID) != nil {
+		t.Error("the copy has a key that came after the capture")
 	}
 }
 

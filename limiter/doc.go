@@ -62,22 +62,25 @@
 // A call locks the partition of its key, or those of its keys. Most take less than a microsecond. A key may have 100,000 leases that expire at
 // the same instant: each call forgets only a few dozen of them, and still counts exactly those that live.
 //
-// Work on all keys of a partition, a Capture or a merge, is done in steps, each of less than a millisecond, and requests are
-// decided in between. A key that is asked for is copied or merged first, so no decision sees half of it. BenchmarkBesideBulkWork
-// measures how long they wait.
+// Two calls hold the lock for a time that grows with the partition. Capture copies its memory, and leaves the encoding for later.
+// Merge writes each history anew that the other holder has added to, and so does ApplyFrom on a copy. BenchmarkBesideBulkWork
+// measures them.
 //
 // No decision takes longer as a key has more hits: a long history is not written anew, see parts.go, and one that has expired
-// is freed as a whole. The time of Merge, Capture and Snapshot does grow with the histories, and they hold up the other keys of
-// the partition for as long. BenchmarkLongestCall measures them.
+// is freed as a whole. BenchmarkLongestCall measures the longest calls for one key.
 //
 // # Copies
 //
-// In a cluster one node, the holder, decides for a partition. It records what changes, and sends a [Table.Snapshot] and
-// then all [Changes] to the nodes that keep a copy:
+// In a cluster one node, the holder, decides for a partition. It records what changes, and sends a snapshot and then all
+// [Changes] to the nodes that keep a copy:
 //
-//	holder:  Record ── Snapshot ── Check, Acquire, … ── Take ── Check, … ── Take
-//	                      │                               │                  │
-//	copy:              Install ──────────────────────── ApplyFrom ──────── ApplyFrom ── Permit
+//	holder:  Record ── Capture ── Check, Acquire, … ── TakeInto ── Check, … ── TakeInto
+//	                      │ AppendTo                      │                       │
+//	                      │ Decode                        │                       │
+//	copy:              Replace ─────────────────────── ApplyFrom ───────────── ApplyFrom ── Permit
+//
+// After a split, a holder passes what the other one admitted from Decode to [Table.Merge] instead. AppendTo and Decode take
+// long and need no lock. All other steps happen at once under the partition's lock.
 //
 // A copy that has all changes decides, once it is permitted, as the holder would have. The engine does not know which node
 // may decide: [Table.Permit] says until when this table may. Each answer carries that instant, so that it is not sent later.
@@ -89,6 +92,7 @@
 // # Where things are
 //
 //	units, tier, identity      what goes in: instants, costs, limits, hashed keys
+//	config, sweep              how a table is made, and how it gives memory back
 //	table, partition, run      the calls that decide, and the lock
 //	together, acquireall       those for several keys: all are counted, or none
 //	meter, meterlease          further counts of a key, and what leases take of them
@@ -104,9 +108,8 @@
 //	settle, giveback, remove   the real cost of a run, and how units leave a history before their time
 //	permit, doubt, epoch       whether a partition may be decided for, and what it may lack
 //	recorder, dirty            what changes, for the copies
-//	snapshot, capture, apply   state and changes that another node sends
-//	merge, incoming            what two holders admitted at the same time
-//	steps                      work on all keys of a partition, while it goes on to decide
+//	capture, snapshot          how a state leaves a table, and how it enters one
+//	apply, merge               changes for a copy; what two holders admitted at the same time
 //	encoding, older            all of this as bytes, and as nodes of earlier versions can read them
 //	inspect, usage             what operators ask
 package limiter

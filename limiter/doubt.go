@@ -88,7 +88,7 @@ func (s *state) exactness(tier *Tier, now Instant) (e Exactness, half bool) {
 // until its own longest window has passed after since: until then, decisions by that tier have the Exactness e. e must
 // be Recovering or Degraded; for any other e, Doubt does nothing. While a tier is affected by a doubt of each kind,
 // its decisions are Degraded. A second call with the same e replaces half, and replaces since if the new since is
-// later. Install and Clear replace all doubts of p, so call Doubt after them.
+// later. Replace replaces all doubts of p, so call Doubt after it.
 //
 // If half is true, each window of an affected tier has half its limit, rounded up. The tier's Concurrent limit stays:
 // leases that the partition does not know come back when they are renewed, see Renew. Only nodes call Doubt.
@@ -104,20 +104,6 @@ func (t *Table) Doubt(p PartitionID, e Exactness, since Instant, half bool) {
 	if part.recorder != nil {
 		part.recorder.doubt(d, max(since, part.clock))
 	}
-}
-
-// DegradedSince returns the instant since of the partition's latest Degraded Doubt, which says when its history began
-// with nothing. ok is false if there is none. A Doubt that concerns no window any more is still returned until Sweep
-// has forgotten it. Only nodes call it.
-func (t *Table) DegradedSince(p PartitionID) (since Instant, ok bool) {
-	part := &t.partitions[p]
-	part.mu.Lock()
-	defer part.mu.Unlock()
-	if part.doubts == nil {
-		return 0, false
-	}
-	d := part.doubts[0]
-	return d.since, d.exactness == Degraded
 }
 
 // applyDoubts sets the exactness of the evaluation, and halves the tier's limits if a doubt demands it. Call it once,

@@ -47,21 +47,21 @@ func TestDoubtLastsAsLongAsTheWindow(t *testing.T) {
 	}
 }
 
-// DegradedSince says when the history of a partition began with nothing, also in a copy.
-func TestDegradedSince(t *testing.T) {
+// Replace says when the history of a state began with nothing.
+func TestReplaceSaysWhenTheHistoryBegan(t *testing.T) {
 	table := sharedTable(t, Config{Partitions: 2})
-	table.Doubt(0, Recovering, Instant(2*time.Hour), false)
-	if since, ok := table.DegradedSince(0); ok {
-		t.Errorf("without a Degraded doubt: %v", since)
-	}
-	table.Doubt(0, Degraded, Instant(time.Hour), false)
-	state, _ := table.Capture(0, 0)
-	if err := table.Install(1, state.AppendTo(nil), time.Second, Instant(2*time.Hour)); err != nil {
-		t.Fatal(err)
-	}
-	for p, want := range []Instant{Instant(time.Hour), Instant(time.Hour + time.Second)} {
-		if since, ok := table.DegradedSince(PartitionID(p)); !ok || since != want {
-			t.Errorf("partition %d: %v, %v, want %v", p, since, ok, want)
+	for _, c := range []struct {
+		doubt       Exactness
+		since, want Instant
+	}{{Recovering, Instant(2 * time.Hour), 0}, {Degraded, Instant(time.Hour), Instant(time.Hour + time.Second)}} {
+		table.Doubt(0, c.doubt, c.since, false)
+		state, _ := table.Snapshot(nil, 0, 0)
+		d, err := table.Decode(state, nil, time.Second, Instant(2*time.Hour))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if began := table.Replace(1, d, Instant(2*time.Hour)); began != c.want {
+			t.Errorf("after a doubt of kind %d it began at %v, want %v", c.doubt, began, c.want)
 		}
 	}
 }

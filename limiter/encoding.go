@@ -33,7 +33,7 @@ const (
 )
 
 // What a snapshot has of a key's leases: any number of them, and then noMoreLeases. A tombstone right before the lease or the
-// tombstone of the same run and nonce is a mark: see Table.CaptureRestored. Nodes that don't know marks read only the second.
+// tombstone of the same run and nonce is a mark: see Scope.Restored. Nodes that don't know marks read only the second.
 const (
 	noMoreLeases     = iota
 	snapLease        // lease
@@ -102,9 +102,6 @@ func (l *Lease) size() int {
 	const rest = 1 + 3*8 + 2*binary.MaxVarintLen64 + 1 + 4*3 + taken // kind, run, nonce, instants, flag, lengths
 	return rest + len(l.Tier) + len(l.RunID) + len(l.TaskID) + len(l.RequestID)
 }
-
-// maxTombstoneBytes is how many bytes a tombstone takes in a snapshot at most, with its kind.
-const maxTombstoneBytes = 1 + 3*8 + binary.MaxVarintLen64
 
 // appendTombstone encodes what is kept of a released lease: run, nonce and expiry, which is a difference to base. base
 // must be that of the snapshot or, in a change, the time of the change.

@@ -34,7 +34,7 @@ func (e Epoch) stamp(nonce uint64) uint64 {
 func SameAttempt(a, b uint64) bool { return (a^b)&(1<<epochShift-1) == 0 }
 
 // SetEpoch sets the epoch in which p grants leases from now on; 0: not known. Leases that exist keep theirs. e must
-// not be above MaxEpoch. Install and Clear reset the epoch to 0, so call SetEpoch after them. The copies do not learn
+// not be above MaxEpoch. Replace resets the epoch to 0, so call SetEpoch after it. The copies do not learn
 // of it. Only nodes call it.
 func (t *Table) SetEpoch(p PartitionID, e Epoch) {
 	part := &t.partitions[p]

@@ -1,7 +1,7 @@
 package limiter
 
 import (
-	"math"
+	"errors"
 	"time"
 	"unsafe"
 )
@@ -31,9 +31,52 @@ func (t *Table) KeysOf(p PartitionID) int {
 	return int(part.records.n)
 }
 
-// encode returns the encoded state, as of base. The partition must be locked, or in use by nobody else.
-func (s *state) encode(base Instant) []byte {
-	c := s.newCapture(base, 0)
-	c.step(s, math.MaxInt)
-	return c.AppendTo(nil)
+// encode returns the encoded state, as of base.
+func (s *state) encode(base Instant) []byte { return s.capture(Scope{}, base).AppendTo(nil) }
+
+// Snapshot appends the encoded state of p to dst, with the units since the given instant.
+func (t *Table) Snapshot(dst []byte, p PartitionID, since Instant) ([]byte, uint64) {
+	c, last := t.Capture(p, Scope{Since: since})
+	return c.AppendTo(dst), last
+}
+
+// Install decodes a snapshot, and makes it the state of p.
+func (t *Table) Install(p PartitionID, snapshot []byte, shift time.Duration, now Instant) error {
+	d, err := t.Decode(snapshot, nil, shift, now)
+	if err == nil {
+		t.Replace(p, d, now)
+	}
+	return err
+}
+
+// Clear empties p.
+func (t *Table) Clear(p PartitionID) { t.Replace(p, nil, 0) }
+
+// Take is TakeInto with memory of its own.
+func (t *Table) Take(p PartitionID) Changes {
+	c, _ := t.TakeInto(nil, p)
+	return c
+}
+
+// MergePieces decodes and merges pieces, of which the first may be a snapshot. The copies then apply all that was not taken.
+func (t *Table) MergePieces(p PartitionID, pieces []Piece, shift time.Duration, now Instant, copies ...*Table) error {
+	var snapshot []byte
+	switch {
+	case len(pieces) == 0:
+		return nil
+	case len(pieces[0].Bytes) > 0 && pieces[0].Bytes[0] == formatSnapshot:
+		snapshot, pieces = pieces[0].Bytes, pieces[1:]
+	}
+	d, err := t.Decode(snapshot, pieces, shift, now)
+	if err != nil {
+		return err
+	}
+	defer d.Release()
+	all, err := t.Merge(p, d, now)
+	for _, c := range all {
+		for _, to := range copies {
+			err = errors.Join(err, to.Apply(p, c.Bytes, 0, now))
+		}
+	}
+	return err
 }

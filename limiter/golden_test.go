@@ -40,6 +40,7 @@ func goldenStory(t *testing.T, table *Table, now Instant) (steps []goldenStep, c
 	elsewhere.Permit(1, forEver)
 	elsewhere.Check(key, small, 2, now.Add(-time.Second))
 	theirs, _ := elsewhere.Snapshot(nil, 1, 0)
+	var merged []Changes // which Merge has taken
 	steps = []goldenStep{
 		{"first", changeLargest, check(key, small)},
 		{"hit", changeHit, check(key, small)},
@@ -52,11 +53,18 @@ func goldenStory(t *testing.T, table *Table, now Instant) (steps []goldenStep, c
 			return err
 		}},
 		{"prolonged", changeExtended, func() error { table.Prolong(1, time.Second, now.Add(-time.Second)); return nil }},
-		{"united", changeMerged, func() error { return table.Merge(1, []Piece{{Bytes: theirs}}, 0, now) }},
+		{"united", changeMerged, func() error {
+			d, err := table.Decode(theirs, nil, 0, now)
+			if err == nil {
+				merged, err = table.Merge(1, d, now)
+			}
+			return err
+		}},
 		{"reset", changeReset, func() error { _, err := table.Reset(other, now); return err }},
 		{"doubt", changeDoubt, func() error { table.Doubt(1, Recovering, now, true); return nil }},
 	}
 	changes, state = play(t, table, steps, &now)
+	changes["united"] = merged[0].Bytes
 	return steps, changes, state
 }
 

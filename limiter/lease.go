@@ -221,7 +221,7 @@ type lease struct {
 	granted Lease   // Expiry is that of the grant: use leases.expiry
 	key     Instant // see expiring
 	final   bool    // only in leaseSet.ended: see rememberEnded. It never changes
-	read    bool    // it came with a whole state, and was neither renewed nor released since: see Table.CaptureNew. It never changes
+	read    bool    // it came with a whole state, and was neither renewed nor released since: see Scope.OnlyNew. It never changes
 }
 
 // add adds a lease, which expires at granted.Expiry, and returns it. Its run must have none here. The partition must be

@@ -55,14 +55,14 @@ func BenchmarkLongestCall(b *testing.B) {
 		{"leases/sweep", leases, 5000, func(table *Table, _ int) { table.Sweep(expired, maxSweptSlots) }},
 		{"leases/prolong", leases, 1, func(table *Table, _ int) { table.Prolong(0, time.Second, start) }},
 		{"leases/inspect", leases, 1, func(table *Table, _ int) { table.Inspect(key, start) }},
-		{"leases/capture", leases, 1, func(table *Table, _ int) { table.Capture(0, 0) }},
+		{"leases/capture", leases, 1, func(table *Table, _ int) { table.Capture(0, Scope{}) }},
 		{"leases/count", leases, 1, func(table *Table, _ int) { table.CountLeases(0, start) }},
 		{"hits/expire", hits, 1, func(table *Table, _ int) { table.Check(key, tier, 1, expired) }},
 		{"hits/thin", hits, 1, func(table *Table, _ int) { table.Check(key, tier, 1, start.Add(time.Hour)) }},
 		{"hits/reset", hits, 1, func(table *Table, _ int) { _, _ = table.Reset(key, start) }},
 		{"hits/settle", since, 1, func(table *Table, _ int) { _, _, _ = table.Settle(reserved, new(Cost), start.Add(time.Minute)) }},
 		{"hits/inspect", hits, 1, func(table *Table, _ int) { table.Inspect(key, start) }},
-		{"hits/capture", hits, 1, func(table *Table, _ int) { table.Capture(0, 0) }},
+		{"hits/capture", hits, 1, func(table *Table, _ int) { table.Capture(0, Scope{}) }},
 	} {
 		b.Run(c.name, func(b *testing.B) {
 			var longest []time.Duration

@@ -2,181 +2,139 @@ package limiter
 
 import (
 	"errors"
-	"fmt"
+	"slices"
 	"time"
 )
 
-// A Piece is a part of what another holder admitted: a snapshot, or changes of which the first has sequence From. Of
-// changes, those before sequence First are skipped. A snapshot needs neither number. Only nodes need it.
+// A Piece is successive changes, of which the first has sequence From. Those before sequence First are skipped. Only nodes need it.
 type Piece struct {
 	Bytes       []byte
 	From, First uint64
 }
 
-// Merge adds to p, which this node holds, what another holder has admitted meanwhile, and records that for the
-// copies. other is a snapshot of that holder's state, or successive changes. shift is what to add to the sender's
-// instants to make them this node's; now is this node's present instant. p needs no permit. The error says that
-// other is not valid, or that too many keys have leases; then nothing has changed. Only nodes call it.
-//
-// Units are added at their instants; units that both holders know are counted twice, and so are units in two of the
-// pieces. Leases are merged by their run. Of two live leases of a run the one that expires later stays. A tombstone
-// ends the lease with its nonce. It also ends a lease of the same run with another nonce that expires earlier: the
-// answer that granted such a lease was lost, and the run acquired another one. But such a lease stays if a holder is known to
-// have granted it after the released one, or if it was granted in the partition's present epoch and the released one was not.
-//
-// All that is decided from then on counts what was merged. But the histories of many keys are merged in steps: call
-// Continue afterwards until it returns false, to do those that are left. Until then Keys lacks some.
-func (t *Table) Merge(p PartitionID, other []Piece, shift time.Duration, now Instant) error {
-	in, err := t.Collect(other, shift, now)
-	if err != nil {
-		return err
-	}
-	part := &t.partitions[p]
-	part.mu.Lock()
-	defer part.mu.Unlock()
-	if part.sets.room() < len(in.keysWithLeases) {
-		return errTooManyLeases
-	}
-	now = part.advanceClock(now)
-	part.raiseLargest(in.largest, now)
-	part.records.reserve(part.countNew(in)) // keys come in order, see insertInOrder
-	t.beginMerge(part, in)
-	if part.recorder != nil && len(in.keys) > 0 {
-		part.recorder.incoming(in, now)
-	}
-	t.mergeAllLeases(part, in, now)
-	return nil
-}
-
-var errTooManyLeases = errors.New("there are too many keys with leases")
-
-// MergeIncoming is the second part of Merge: it adds to p, which this node holds, what Collect has read into in.
-// Call Continue afterwards until it returns false, as the histories of many keys are merged in steps. now is this
-// node's present instant. The error says that too many keys have leases; then nothing has changed.
-//
-// MergeIncoming returns all changes of p that were not taken yet, in order, and last those that add the merged
-// histories. All of them count as taken: the caller must send them to the copies. The last Changes share memory
-// with in. If p is not recorded, the result is nil. Only nodes call it.
-func (t *Table) MergeIncoming(p PartitionID, in *Incoming, now Instant) ([]Changes, error) {
-	part := &t.partitions[p]
-	part.mu.Lock()
-	defer part.mu.Unlock()
-	if part.sets.room() < len(in.keysWithLeases) {
-		return nil, errTooManyLeases
-	}
-	now = part.advanceClock(now)
-	part.raiseLargest(in.largest, now)
-	part.records.reserve(part.countNew(in)) // keys come in order, see insertInOrder
-	t.mergeAllLeases(part, in, now)         // first: if a copy gets no more than this, to merge them again changes nothing
-	t.beginMerge(part, in)
-	return part.recorder.takeWith(in, now), nil
-}
-
-// ApplyIncoming applies the changes in in, which CollectChanges has read, to this node's copy of p, and records
-// nothing. The copy must have all changes before these, and none of them: ApplyIncoming does not check that. Call
-// Continue afterwards until it returns false, as the histories of many keys are merged in steps. now is this node's
-// present instant. Only nodes call it.
-func (t *Table) ApplyIncoming(p PartitionID, in *Incoming, now Instant) {
-	part := &t.partitions[p]
-	part.mu.Lock()
-	defer part.mu.Unlock()
-	part.advanceClock(now)
-	part.largest = max(part.largest, in.largest)
-	part.replayed = max(part.replayed, in.at)
-	part.records.reserve(part.countNew(in))
-	t.beginMerge(part, in)
-}
-
-// raiseLargest makes each history of the partition keep at least its newest limit units from now on, until they
-// expire, and records that for the copies. It does nothing if the histories keep so many already. The partition must
-// be locked.
-func (p *partition) raiseLargest(limit uint32, now Instant) {
-	if limit <= p.largest {
-		return
-	}
-	p.largest = limit
-	if p.recorder != nil {
-		p.recorder.largest(limit, now)
-	}
-}
-
-// incoming is what another holder has admitted, as it is collected from all pieces. Each piece is decoded by itself: a history
-// in it may have been shortened for the tiers that this piece knows, and a piece has only the last lease of a
-// run.
-type incoming struct {
-	largest        uint32     // the largest limit of any tier
-	keys           []Identity // the keys of histories, in the order of the pieces
-	histories      map[Identity]*timeline
-	leases         []incomingLeases // in the order of the pieces
-	keysWithLeases map[Identity]bool
-}
-
-// incomingLeases are the leases of one key in one piece.
-type incomingLeases struct {
+// keyLeases are the leases and tombstones that another holder has of one key.
+type keyLeases struct {
 	id  Identity
 	set *leaseSet
 }
 
-// collect decodes a piece and adds it to in, whose maps must not be nil. shift is what to add to the sender's
-// instants to make them this node's; now is this node's. It changes nothing that a decision sees, and takes no
-// partition's lock. After an error in must not be used.
-func (t *Table) collect(in *incoming, piece Piece, shift time.Duration, now Instant) error {
-	s := t.newState()
-	defer s.release()
-	if err := s.decode(piece.Bytes, piece.From, piece.First, shift, now); err != nil {
-		return err
+var errTooManyLeases = errors.New("there are too many keys with leases")
+
+// Merge adds to p, which this node holds, what another holder has admitted meanwhile. other comes from Decode of this table, and
+// stays as it is. p needs no permit. The error says that too many keys have leases; then nothing has changed. Only nodes call it.
+//
+// Merge holds the lock of p until it is done, so decisions, captures and copies have all of a merge or none of it. It returns the
+// changes of p that were not taken yet, of which the last has all merged units; nil if p is not recorded. They count as taken: the
+// caller must send them to the copies.
+//
+// Units are added at their instants; units that both holders know are counted twice. Leases are merged by their run. Of two live
+// leases of a run the one that expires later stays. A tombstone ends the lease with its nonce. It also ends a lease of the same run
+// with another nonce that expires earlier: the answer that granted such a lease was lost, and the run acquired another one. But such
+// a lease stays if a holder is known to have granted it after the released one, or if it was granted in the partition's present
+// epoch and the released one was not.
+func (t *Table) Merge(p PartitionID, other *Decoded, now Instant) ([]Changes, error) {
+	theirs := other.state
+	leases := append(theirs.appendLeases(nil), other.leases...)
+	part := &t.partitions[p]
+	part.mu.Lock()
+	defer part.mu.Unlock()
+	if part.sets.room() < len(leases) {
+		return nil, errTooManyLeases
 	}
-	in.largest = max(in.largest, s.largest)
-	s.forEach(func(r *record) {
-		theirs := new(timeline)
-		h := s.history(r)
-		if h.copyTo(theirs, 0); len(theirs.entries) > 0 {
-			in.addHistory(r.id, theirs)
+	now = part.advanceClock(now)
+	part.raiseLargest(theirs.largest, now)
+	keys := part.records.n
+	part.records.reserve(part.countNew(theirs)) // keys come in order, see insertInOrder
+	for _, l := range leases {                  // first: if a copy gets no more than these, to merge them again changes nothing
+		part.mergeLeases(l.id, l.set, now)
+	}
+	first, _ := part.recorder.takeInto(nil)
+	if r := part.recorder; r != nil {
+		r.buf = slices.Grow(r.buf, other.size) // to grow step by step would take a quarter of the time
+	}
+	part.mergeHistories(theirs, now)
+	units, _ := part.recorder.takeInto(nil)
+	t.keys.Add(int64(part.records.n) - int64(keys))
+	return slices.DeleteFunc([]Changes{first, units}, func(c Changes) bool { return c.Last == 0 }), nil
+}
+
+// addPieces adds the units in pieces to the histories of d, and their leases to d.leases. After an error d must be released.
+//
+// Each piece is applied to an empty state of its own: a history in it may have been shortened for the tiers that this piece
+// knows, and a piece has only the last lease of a run.
+func (t *Table) addPieces(d *Decoded, pieces []Piece, shift time.Duration, now Instant) error {
+	histories := map[Identity]*timeline{} // a key may be in thousands of pieces, and is written once
+	for _, piece := range pieces {
+		s := t.newState()
+		_, err := s.applyChanges(piece.Bytes, piece.From, piece.First, shift, now)
+		d.state.largest = max(d.state.largest, s.largest)
+		d.size += len(piece.Bytes)
+		d.leases = s.appendLeases(d.leases)
+		s.forEach(func(r *record) {
+			later := new(timeline)
+			h := s.history(r)
+			h.copyTo(later, 0)
+			if known := histories[r.id]; known == nil {
+				histories[r.id] = later
+			} else if len(later.entries) > 0 && !known.appendLater(later) {
+				histories[r.id] = mergeTimelines(known, later)
+			}
+		})
+		if s.release(); err != nil {
+			return err
 		}
+	}
+	for id, hits := range histories {
+		h := d.state.history(d.state.findOrInsert(id))
+		var known timeline
+		h.copyTo(&known, 0)
+		all := mergeTimelines(&known, hits)
+		all.bound(now)
+		h.rebuild(all)
+	}
+	return nil
+}
+
+// appendLeases appends the leases of all keys to dst. They are shared with s, and outlive its release.
+func (s *state) appendLeases(dst []keyLeases) []keyLeases {
+	s.forEach(func(r *record) {
 		if set := s.sets.get(r); set != nil {
-			in.leases = append(in.leases, incomingLeases{r.id, set})
-			in.keysWithLeases[r.id] = true
+			dst = append(dst, keyLeases{r.id, set})
 		}
 	})
-	return nil
+	return dst
 }
 
-// addHistory adds a history to what is known of the key id. It keeps theirs, which must not be used any more.
-func (in *incoming) addHistory(id Identity, theirs *timeline) {
-	known := in.histories[id]
-	if known == nil {
-		in.keys = append(in.keys, id)
-		in.histories[id] = theirs
-		return
-	}
-	if known.appendLater(theirs) {
-		return
-	}
-	in.histories[id] = mergeTimelines(known, theirs)
-}
-
-// decode reads a snapshot or changes into s, which must be empty and belong to no partition. Of changes, the
-// first has sequence from, and those before sequence first are skipped. shift is what to add to the sender's
-// instants to make them this node's; now is this node's. After an error s has a part of them, and the caller
-// must release it.
-func (s *state) decode(b []byte, from, first uint64, shift time.Duration, now Instant) error {
-	if len(b) > 0 && b[0] == formatChanges {
-		if _, err := s.applyChanges(b, from, first, shift, now); err != nil {
-			return fmt.Errorf("changes: %w", err)
+// countNew returns how many keys other has and s has not.
+func (s *state) countNew(other *state) (n uint32) {
+	other.forEach(func(r *record) {
+		if s.find(r.id) == nil {
+			n++
 		}
-		return nil
-	}
-	r := newReader(b, formatSnapshot, shift, now)
-	r.snapshot(s)
-	if r.err != nil {
-		return fmt.Errorf("snapshot: %w", r.err)
-	}
-	return nil
+	})
+	return n
+}
+
+// mergeHistories adds the histories in other to those of p, and records that for the copies. The caller counts new records
+// in Table.keys.
+func (p *partition) mergeHistories(other *state, now Instant) {
+	var theirs timeline
+	other.forEach(func(r *record) {
+		h := other.history(r)
+		if h.copyTo(&theirs, 0); len(theirs.entries) == 0 {
+			return
+		}
+		theirs.bound(now)
+		p.mergeHistory(p.findOrInsert(r.id), &theirs, now)
+		if p.recorder != nil {
+			p.recorder.merged(r.id, &theirs, now)
+		}
+	})
 }
 
 // mergeHistory adds the entries of theirs to the history that is in r. Units that both have are counted twice. Entries
 // that have expired at now are dropped, and so are old entries that no limit needs. It neither changes theirs nor records
-// anything for the copies. The partition must be locked.
+// anything for the copies.
 func (s *state) mergeHistory(r *record, theirs *timeline, now Instant) {
 	h := s.history(r)
 	h.extendRetention(theirs.retention, now)
@@ -188,20 +146,10 @@ func (s *state) mergeHistory(r *record, theirs *timeline, now Instant) {
 	h.rebuild(merged)
 }
 
-// mergeAllLeases merges the leases in in with those of p, and records what changes for the copies. p.sets must have
-// room for all keys with leases in in. Pointers to records of p may be void afterwards. The partition must be locked.
-func (t *Table) mergeAllLeases(p *partition, in *Incoming, now Instant) {
-	keys := p.countedKeys()
-	for _, l := range in.leases {
-		p.mergeLeases(l.id, l.set, now)
-	}
-	t.keys.Add(int64(p.countedKeys()) - int64(keys))
-}
-
 // mergeLeases merges other, the live leases and tombstones that another holder has of the key id, with those of the
 // partition, and records what changes for the copies. other stays as it is. mergeLeases may insert a record for the
 // key: the caller must add it to Table.keys, and pointers to other records are void then. p.sets must have room for
-// one more set. The partition must be locked.
+// one more set.
 func (p *partition) mergeLeases(id Identity, other *leaseSet, now Instant) {
 	set := p.sets.get(p.find(id))
 	if set == nil {
@@ -266,7 +214,7 @@ func (s *leaseSet) acceptsTombstone(dead *Lease, present Epoch) bool {
 //
 // If s has the same lease, with the same nonce, the result is true if l expires later, or has the names that an
 // adopted lease in s lacks. acceptsLease then completes l, whatever the result: l gets the later of the two
-// expiries, and the names from s unless the lease in s is adopted. The partition must be locked.
+// expiries, and the names from s unless the lease in s is adopted.
 func (s *leaseSet) acceptsLease(l *Lease) bool {
 	if s.tombstoneOf(l.Run, l.Nonce) != nil {
 		return false

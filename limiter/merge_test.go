@@ -58,9 +58,9 @@ func TestMergeIsTheUnion(t *testing.T) {
 			var err error
 			if r.IntN(2) == 0 {
 				b, _ := loser.Snapshot(nil, 1, 0)
-				err = winner.Merge(1, []Piece{{Bytes: b}}, shift, now)
+				err = winner.MergePieces(1, []Piece{{Bytes: b}}, shift, now, follower)
 			} else if c.Last != 0 {
-				err = winner.Merge(1, []Piece{{Bytes: c.Bytes, From: c.First}}, shift, now)
+				err = winner.MergePieces(1, []Piece{{Bytes: c.Bytes, From: c.First}}, shift, now, follower)
 			}
 			if err != nil {
 				rt.Fatal(err)
@@ -149,10 +149,7 @@ func TestMergeLeases(t *testing.T) {
 					continue
 				}
 			}
-			if err := tables[0].Merge(0, []Piece{{Bytes: other}}, 0, now); err != nil {
-				t.Fatal(err)
-			}
-			if err := tables[2].Apply(0, tables[0].Take(0).Bytes, 0, now); err != nil {
+			if err := tables[0].MergePieces(0, []Piece{{Bytes: other}}, 0, now, tables[2]); err != nil {
 				t.Fatal(err)
 			}
 			for i, table := range []*Table{tables[0], tables[2]} {
@@ -183,7 +180,7 @@ func TestMergeKeepsWhatALargerTierCounts(t *testing.T) {
 	}
 	winner.Check(key, small, 1, now)
 	c := loser.Take(0)
-	if err := winner.Merge(0, []Piece{{Bytes: c.Bytes, From: c.First, First: c.First + 10}}, 0, now); err != nil {
+	if err := winner.MergePieces(0, []Piece{{Bytes: c.Bytes, From: c.First, First: c.First + 10}}, 0, now); err != nil {
 		t.Fatal(err)
 	}
 	if d := winner.Check(key, large, 0, now); d.Remaining != 600-61 {
@@ -202,7 +199,7 @@ func TestMergeOfLongAgo(t *testing.T) {
 	now = now.Add(50 * 24 * time.Hour)
 	winner.Check(key, tier, 1, now)
 	b, _ := loser.Snapshot(nil, 0, 0)
-	if err := winner.Merge(0, []Piece{{Bytes: b}}, 0, now); err != nil {
+	if err := winner.MergePieces(0, []Piece{{Bytes: b}}, 0, now); err != nil {
 		t.Fatal(err)
 	}
 	if d := winner.Check(key, tier, 0, now); d.Remaining != 9 {
@@ -236,17 +233,15 @@ func TestMergeMakesRoomForItsKeys(t *testing.T) {
 		}
 	}
 	snapshot, _ := theirs.Snapshot(nil, 0, 0)
-	in, err := ours.Collect([]Piece{{Bytes: snapshot}}, 0, now)
+	in, err := ours.Decode(snapshot, nil, 0, now)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if n := ours.partitions[0].countNew(in); n != 2900 {
+	if n := ours.partitions[0].countNew(in.state); n != 2900 {
 		t.Errorf("a merge expects %d new keys, want 2900", n)
 	}
-	if err := ours.Merge(0, []Piece{{Bytes: snapshot}}, 0, now); err != nil {
+	if err := ours.MergePieces(0, []Piece{{Bytes: snapshot}}, 0, now); err != nil {
 		t.Fatal(err)
-	}
-	for ours.Continue() {
 	}
 	if n := ours.Keys(); n != 3000 {
 		t.Errorf("after the merge there are %d keys, want 3000", n)

@@ -50,7 +50,7 @@ func (o *takeover) acquire(at *Table, nonce uint64, ttl time.Duration) LeaseRef 
 // merge has the later holder merge what the former one decided since the takeover.
 func (o *takeover) merge() {
 	o.t.Helper()
-	if err := o.later.Merge(0, []Piece{{Bytes: o.former.Take(0).Bytes}}, 0, o.now); err != nil {
+	if err := o.later.MergePieces(0, []Piece{{Bytes: o.former.Take(0).Bytes}}, 0, o.now); err != nil {
 		o.t.Fatal(err)
 	}
 }

@@ -34,7 +34,7 @@ func TestACopyServesPeriodsThatOnlyCallsBring(t *testing.T) {
 		if i == 10*time.Hour/gap {
 			state, _ := holder.Snapshot(nil, 0, 0)
 			var err error
-			if read, err = restarted.Decode(state, 0, now); err != nil {
+			if read, err = restarted.Decode(state, nil, 0, now); err != nil {
 				t.Fatal(err)
 			}
 		}

@@ -19,7 +19,7 @@ func newTwoHolders(t *testing.T, begin func(*Table)) (winner, loser *Table) {
 // mergeAll merges pieces into the winner.
 func mergeAll(t *testing.T, winner *Table, pieces []Piece, now Instant) {
 	t.Helper()
-	if err := winner.Merge(0, pieces, 0, now); err != nil {
+	if err := winner.MergePieces(0, pieces, 0, now); err != nil {
 		t.Fatal(err)
 	}
 }

@@ -7,7 +7,7 @@ import (
 
 // A recorder encodes what changes in one partition, for the nodes that keep a copy of it. Changes are in
 // order and numbered from 1. Each has what a copy cannot know from those before it: a copy that applies them
-// all decides as the partition does. The partition's lock guards it.
+// all decides as the partition does. The partition's lock must be held for all its methods.
 type recorder struct {
 	// Each hit needs these fields, which share a cache line.
 	last     uint64  // the sequence of the last change
@@ -46,7 +46,7 @@ func (t *Table) Record(p PartitionID, on bool) {
 // for when no node keeps a copy, as recording is a good part of the time that a decision takes.
 //
 // All that changes in a pause counts as one change with a sequence of its own, which is never taken; changes that
-// were not taken before are discarded too. So a copy needs a new Snapshot after a pause. If p is not recorded Pause
+// were not taken before are discarded too. So a copy needs a new snapshot after a pause. If p is not recorded Pause
 // does nothing and returns 0. Only nodes call it.
 func (t *Table) Pause(p PartitionID, on bool) (last uint64) {
 	part := &t.partitions[p]
@@ -65,7 +65,7 @@ func (t *Table) Pause(p PartitionID, on bool) (last uint64) {
 
 // lastChange returns the sequence of the last change of p since Record started the recording. A Pause counts as one
 // change, and lastChange returns its sequence while the Pause lasts. The result is 0 if nothing has changed since
-// Record, or if Record has not started the recording of p. The partition must be locked.
+// Record, or if Record has not started the recording of p.
 func (p *partition) lastChange() uint64 {
 	switch {
 	case p.recorder != nil:
@@ -74,14 +74,6 @@ func (p *partition) lastChange() uint64 {
 		return p.paused.last
 	}
 	return 0
-}
-
-// Take returns the changes of p that were recorded since they were last taken; the zero Changes if there are none, or
-// p is not recorded. The caller owns them, and must send them to the copies: the table forgets them. Only nodes call
-// it.
-func (t *Table) Take(p PartitionID) Changes {
-	c, _ := t.TakeInto(nil, p)
-	return c
 }
 
 // TakeInto returns the changes of p that were recorded since they were last taken. It appends their bytes to buf
@@ -100,7 +92,7 @@ func (t *Table) TakeInto(buf []byte, p PartitionID) (Changes, []byte) {
 
 // takeInto returns the changes that were not taken yet, whose bytes it appends to buf, and the extended buf. They
 // count as taken then: the caller must send them to the copies. If there are none, or r is nil, it returns the zero
-// Changes, and buf as it was. The partition must be locked.
+// Changes, and buf as it was.
 func (r *recorder) takeInto(buf []byte) (Changes, []byte) {
 	if !r.hasChanges() {
 		return Changes{}, buf
@@ -114,7 +106,7 @@ func (r *recorder) takeInto(buf []byte) (Changes, []byte) {
 	return c, buf
 }
 
-// hasChanges reports whether there is something to take. r may be nil. The partition must be locked.
+// hasChanges reports whether there is something to take. r may be nil.
 func (r *recorder) hasChanges() bool { return r != nil && len(r.buf) > 0 }
 
 const (
@@ -124,7 +116,7 @@ const (
 
 // begin starts a change of the given kind, decided at now. The caller appends what belongs to that kind. The
 // first change after a take also starts the header. It marks the partition as dirty, which may call
-// Config.Wake. The partition must be locked.
+// Config.Wake.
 func (r *recorder) begin(kind byte, now Instant) {
 	r.last++
 	if len(r.buf) == 0 {
@@ -142,7 +134,7 @@ func (r *recorder) begin(kind byte, now Instant) {
 	r.dirty.mark(r.id)
 }
 
-// prefetch starts to fetch the memory that the next hit will need. The partition must be locked.
+// prefetch starts to fetch the memory that the next hit will need.
 func (r *recorder) prefetch() {
 	prefetch(unsafe.Pointer(r))
 	if n := len(r.buf); n < cap(r.buf) {
@@ -150,11 +142,11 @@ func (r *recorder) prefetch() {
 	}
 }
 
-// uint appends a number to the change that begin has started. The partition must be locked.
+// uint appends a number to the change that begin has started.
 func (r *recorder) uint(n uint64) { r.buf = binary.AppendUvarint(r.buf, n) }
 
 // hit records for the copies that units were admitted for the key id, by a tier with that quantum and that longest
-// window, in milliseconds. It does not count them. The partition must be locked.
+// window, in milliseconds. It does not count them.
 func (r *recorder) hit(id Identity, units uint32, quantum, longest int64, now Instant) {
 	r.begin(changeHit, now)
 	r.buf = appendIdentity(r.buf, id)
@@ -164,7 +156,7 @@ func (r *recorder) hit(id Identity, units uint32, quantum, longest int64, now In
 }
 
 // retention records for how many milliseconds the history of the key id is kept from now on. A hit says the same, so
-// this is for requests that counted nothing. The partition must be locked.
+// this is for requests that counted nothing.
 func (r *recorder) retention(id Identity, retention uint32, now Instant) {
 	r.begin(changeRetention, now)
 	r.buf = appendIdentity(r.buf, id)
@@ -172,51 +164,26 @@ func (r *recorder) retention(id Identity, retention uint32, now Instant) {
 }
 
 // largest records that the partition was asked for a tier with a larger limit than ever before. The caller has set
-// state.largest to it. The partition must be locked.
+// state.largest to it.
 func (r *recorder) largest(limit uint32, now Instant) {
 	r.begin(changeLargest, now)
 	r.uint(uint64(limit))
 }
 
-// incoming records that the histories in in were merged at now: there must be one, and each counts as one change. It
-// does not record the leases in in: mergeLeases does. The partition must be locked.
-func (r *recorder) incoming(in *Incoming, now Instant) {
-	first := !r.hasChanges()
-	r.begin(changeMerged, in.at)
-	if first {
-		r.oldestAt = now
-	}
-	const identity = 16
-	r.buf = append(r.buf, in.changes[in.start-identity:]...)
-	r.last += uint64(len(in.keys) - 1)
-}
-
-// takeWith returns the changes that were not taken yet, in order, and last a Changes that adds the histories in in.
-// That one shares memory with in, and is missing if in has no histories. All of them count as taken: the caller
-// must send them to the copies. r may be nil: then the result is nil. The partition must be locked.
-func (r *recorder) takeWith(in *Incoming, now Instant) (all []Changes) {
-	if r == nil {
-		return nil
-	}
-	if c, _ := r.takeInto(nil); c.Last > 0 {
-		all = append(all, c)
-	}
-	if n := uint64(len(in.keys)); n > 0 {
-		all = append(all, Changes{First: r.last + 1, Last: r.last + n, Since: now, Bytes: in.changes})
-		r.last += n
-	}
-	return all
+// merged records that the hits of another holder were added to the history of the key id.
+func (r *recorder) merged(id Identity, hits *timeline, now Instant) {
+	r.begin(changeMerged, now)
+	r.buf = hits.append(appendIdentity(r.buf, id), now)
 }
 
 // renewed records a lease that was renewed, renamed or merged, as it is now. Whoever merges this change may lack the
-// units of the lease, so it must not return them: a copy that knows the lease keeps what it knows of them. The partition
-// must be locked.
+// units of the lease, so it must not return them: a copy that knows the lease keeps what it knows of them.
 func (r *recorder) renewed(id Identity, l Lease, now Instant) {
 	l.Taken.Kept = l.Taken.Units > 0
 	r.lease(id, &l, now)
 }
 
-// lease records a lease that was granted just now. The partition must be locked.
+// lease records a lease that was granted just now.
 func (r *recorder) lease(id Identity, l *Lease, now Instant) {
 	kind := byte(changeLease)
 	if l.hasCost() {
@@ -229,7 +196,7 @@ func (r *recorder) lease(id Identity, l *Lease, now Instant) {
 	}
 }
 
-// tombstone records that a lease was released. l needs only what a tombstone has. The partition must be locked.
+// tombstone records that a lease was released. l needs only what a tombstone has.
 func (r *recorder) tombstone(id Identity, l *Lease, now Instant) {
 	kind := byte(changeTombstone)
 	if l.settled {
@@ -242,20 +209,19 @@ func (r *recorder) tombstone(id Identity, l *Lease, now Instant) {
 	}
 }
 
-// extended records that all leases and tombstones of the partition expire later by the given time. The partition must
-// be locked.
+// extended records that all leases and tombstones of the partition expire later by the given time.
 func (r *recorder) extended(by Instant, now Instant) {
 	r.begin(changeExtended, now)
 	r.uint(uint64(by))
 }
 
-// reset records that a key's history was forgotten; its leases stay. The partition must be locked.
+// reset records that a key's history was forgotten; its leases stay.
 func (r *recorder) reset(id Identity, now Instant) {
 	r.begin(changeReset, now)
 	r.buf = appendIdentity(r.buf, id)
 }
 
-// doubt records a new doubt. The partition must be locked.
+// doubt records a new doubt.
 func (r *recorder) doubt(d doubt, now Instant) {
 	r.begin(changeDoubt, now)
 	r.buf = d.append(r.buf, now)

@@ -21,8 +21,7 @@ import (
 //   - records are sorted by lo.
 type recordTable struct {
 	*recordPages
-	n        uint32 // records
-	hasTasks bool   // a record must not be used before state.finishKey
+	n uint32 // records
 }
 
 // recordPages says where the slots of a recordTable are. It does not change once it is published.
@@ -82,9 +81,8 @@ func homeSlot(homes uint32, id Identity) uint32 {
 	return uint32(hi)
 }
 
-// find returns the record of id, or nil if there is none. It does not do the state's tasks for that key: to use the
-// key, call state.find instead. The pointer is valid until a record is inserted or removed. The partition must be
-// locked.
+// find returns the record of id, or nil if there is none. The pointer is valid until a record is inserted or removed. The
+// partition must be locked.
 func (t *recordTable) find(id Identity) *record {
 	if t.n == 0 {
 		return nil
@@ -126,7 +124,7 @@ func (t *recordTable) isFull() bool { return (t.n+1)*fullDen > t.slots()*fullNum
 
 // insertInOrder makes an empty record for id, which must have none, and returns it. It is for records that come
 // sorted by lo, as in a snapshot. maxRecords is an upper bound of how many records the table will have. It does not
-// count the record in Table.keys: Table.replace does that for a whole snapshot. Pointers to other records are void
+// count the record in Table.keys: Table.Replace does that for a whole snapshot. Pointers to other records are void
 // afterwards. The partition must be locked.
 //
 // The first records of such a sequence all have their homes at the start of the table. If the table grew only

@@ -164,10 +164,8 @@ func TestMergedSettlementsReturnNothingTwice(t *testing.T) {
 			whole, _ := other.Snapshot(nil, 0, 0)
 			pieces = []Piece{{Bytes: whole}}
 		}
-		if err := one.Merge(0, pieces, 0, w.now); err != nil {
+		if err := one.MergePieces(0, pieces, 0, w.now, copied); err != nil {
 			rt.Fatal(err)
-		}
-		for one.Continue() {
 		}
 		w.check("after the merge", one)
 		for range 60 {
@@ -253,7 +251,7 @@ func TestMergeReturnsWhatWasSettledElsewhere(t *testing.T) {
 			pieces, merges = []Piece{{Bytes: whole}}, 1
 		}
 		for range merges {
-			if err := one.Merge(0, pieces, 0, w.now); err != nil {
+			if err := one.MergePieces(0, pieces, 0, w.now); err != nil {
 				t.Fatal(err)
 			}
 			if left := one.Check(w.key(), tier, 0, w.now).Remaining; left != c.left {

@@ -5,15 +5,74 @@ import (
 	"time"
 )
 
-// Snapshot appends the encoded state of p to dst, and returns it with the sequence of the last change that the state
-// includes. Changes that were recorded and not taken are part of it: whoever gets both skips them by their sequence.
+// A Decoded is what was read from another node or a disk. It is the one way for a state to enter a table: Replace makes it the
+// state of a partition, and Merge adds it to that. It is not safe for concurrent use. Only nodes need it.
+type Decoded struct {
+	state  *state      // nil after Replace and Release
+	leases []keyLeases // those of changes, in their order; state has those of the snapshot
+	size   int         // of what was read, in bytes
+}
+
+// Decode reads a snapshot. It takes no partition's lock and changes nothing that a decision sees, so a large one is read while the
+// node goes on. Release the result after its use. Only nodes call Decode.
 //
-// With since > 0 only units admitted after that instant are in it, and those of the same tick as the instant; doubts,
-// leases and limits are complete all the same. Snapshot returns when all is copied; it holds the lock for less than a
-// millisecond at a time, see Capture. Only nodes call it.
-func (t *Table) Snapshot(dst []byte, p PartitionID, since Instant) ([]byte, uint64) {
-	c, last := t.Capture(p, since)
-	return c.AppendTo(dst), last
+// changes are only for Merge: successive changes of another holder, beside its snapshot or, if that is nil, in its place.
+//
+// The instants in both are the sender's; now is this node's. shift is what to add to make them this node's. It is rounded up to
+// whole milliseconds, so units may leave windows a little late, never early. An instant that would be before this node's
+// origin is taken to be at the origin. So that this extends nothing, nodes start their clocks far above the longest period.
+func (t *Table) Decode(snapshot []byte, changes []Piece, shift time.Duration, now Instant) (*Decoded, error) {
+	d := &Decoded{state: new(t.newState()), size: len(snapshot)}
+	d.state.read = true
+	if snapshot != nil || len(changes) == 0 {
+		r := newReader(snapshot, formatSnapshot, shift, now)
+		if r.snapshot(d.state); r.err != nil {
+			d.Release()
+			return nil, fmt.Errorf("snapshot: %w", r.err)
+		}
+	}
+	if err := t.addPieces(d, changes, shift, now); err != nil {
+		d.Release()
+		return nil, fmt.Errorf("changes: %w", err)
+	}
+	return d, nil
+}
+
+// Release gives the memory of d back. It does nothing if d is nil or released, or after Replace.
+func (d *Decoded) Release() {
+	if d != nil && d.state != nil {
+		d.state.release()
+		d.state = nil
+	}
+}
+
+// Replace makes d, which Decode of this table has read from a snapshot, the state of p. d is used up then. With nil, p becomes
+// empty. Replace takes all keys, even beyond MaxKeys: state that exists must not be lost. The permit and the recorder of p stay,
+// its epoch becomes 0 until SetEpoch sets another, and nothing is recorded. Only nodes call it.
+//
+// began says when the history of the new state began with nothing: the instant of its latest Degraded Doubt, and at least 1. It is 0
+// if there is none, or Sweep has forgotten it.
+func (t *Table) Replace(p PartitionID, d *Decoded, now Instant) (began Instant) {
+	if d == nil {
+		d = &Decoded{state: new(t.newState())}
+	}
+	s := *d.state
+	d.state, s.read = nil, false
+	if s.doubts != nil && s.doubts[0].exactness == Degraded {
+		began = max(s.doubts[0].since, 1)
+	}
+	part := &t.partitions[p]
+	part.mu.Lock()
+	part.advanceClock(now)
+	old := part.state
+	old.records.recordPages = old.records.unpublished()
+	s.records.published = part.records.published
+	part.state = s
+	part.records.publish()
+	part.mu.Unlock()
+	t.keys.Add(int64(s.records.n) - int64(old.records.n))
+	old.release()
+	return began
 }
 
 // minKeyBytes is no more than a key takes in a snapshot.
@@ -34,7 +93,7 @@ func (r *reader) snapshot(s *state) {
 	for r.bool() {
 		id := r.identity()
 		r.timeline(&p)
-		if r.err == nil && s.records.find(id) != nil {
+		if r.err == nil && s.find(id) != nil {
 			r.fail("key %v is there twice", id)
 		}
 		if r.err != nil {
@@ -93,88 +152,4 @@ func (r *reader) leaseOf(kind byte) (l Lease, live bool) {
 	}
 	r.fail("the kind of a lease is %d, must be at most %d", kind, snapSettledLease)
 	return l, false
-}
-
-// Install replaces the state of p by a snapshot. It takes all keys of the snapshot, even beyond MaxKeys: state that
-// exists must not be lost. The permit of p stays as it is, its epoch becomes 0 until SetEpoch sets another, and
-// nothing is recorded. After an error nothing has changed.
-//
-// The instants in a snapshot are the sender's. shift is what to add to make them this node's; it is rounded up to
-// whole milliseconds, so units may leave windows a little late, never early. An instant that would be before this
-// node's origin is taken to be at the origin. So that this extends nothing, nodes start their clocks far above the
-// longest period. It keeps no reference to snapshot. Only nodes call it.
-func (t *Table) Install(p PartitionID, snapshot []byte, shift time.Duration, now Instant) error {
-	d, err := t.Decode(snapshot, shift, now)
-	if err != nil {
-		return err
-	}
-	t.Replace(p, d, now)
-	return nil
-}
-
-// A Decoded is the state that was read from a snapshot. It belongs to no partition until Replace. Only nodes
-// need it.
-type Decoded struct {
-	state state
-	used  bool
-}
-
-// Decode is the first and longer part of Install: it reads the snapshot, holds no partition's lock, and changes
-// nothing that a decision sees. shift is what to add to the sender's instants to make them this node's; now is this
-// node's present instant. Pass the result to Replace of the same table, or Release it; after an error there is
-// nothing to release. Only nodes call it.
-func (t *Table) Decode(snapshot []byte, shift time.Duration, now Instant) (*Decoded, error) {
-	r := newReader(snapshot, formatSnapshot, shift, now)
-	d := &Decoded{state: t.newState()}
-	d.state.read = true
-	r.snapshot(&d.state)
-	if r.err != nil {
-		d.Release()
-		return nil, fmt.Errorf("snapshot: %w", r.err)
-	}
-	return d, nil
-}
-
-// Replace is the second part of Install: it makes d the state of p. d comes from Decode of this table and must have
-// been neither used nor released. now is this node's present instant. The permit of p stays as it is, its epoch
-// becomes 0 until SetEpoch sets another, and nothing is recorded. Captures of the former state stay valid. Only
-// nodes call it.
-func (t *Table) Replace(p PartitionID, d *Decoded, now Instant) {
-	d.used = true
-	t.replace(p, d.state, now)
-}
-
-// Release gives the memory of d back, unless Replace has used it. It may be called more than once, but not at the
-// same time.
-func (d *Decoded) Release() {
-	if !d.used {
-		d.used = true
-		d.state.release()
-	}
-}
-
-// Clear forgets the state of p, its epoch included, and gives its memory back. The permit and the recorder of p stay
-// as they are, and nothing is recorded: copies do not learn of it. Captures of the state stay valid. Only nodes call
-// it.
-func (t *Table) Clear(p PartitionID) { t.replace(p, t.newState(), 0) }
-
-// replace makes s, which belongs to no partition, the state of p, and releases the state that p had once nobody
-// captures it. The epoch of p becomes that of s. The permit and the recorder stay, and nothing is recorded for the
-// copies. replace updates Table.keys, so the caller must not count the keys of s, nor use s any more. It takes the
-// lock of p, though not for the release.
-func (t *Table) replace(p PartitionID, s state, now Instant) {
-	part := &t.partitions[p]
-	part.mu.Lock()
-	part.advanceClock(now)
-	old := part.state
-	old.records.recordPages = old.records.unpublished()
-	s.records.published = part.records.published
-	part.state, part.read = s, false
-	part.records.publish()
-	kept := t.keepForCaptures(old)
-	part.mu.Unlock()
-	t.keys.Add(int64(s.records.n) - int64(old.records.n))
-	if !kept {
-		old.release()
-	}
 }

@@ -39,7 +39,7 @@ func TestAStoredStateDecidesLikeTheHolder(t *testing.T) {
 		}
 		now := p.now.Add(p.add)
 		for i := range PartitionID(2) {
-			d, err := p.copy.Decode(states[i], p.shift, now)
+			d, err := p.copy.Decode(states[i], nil, p.shift, now)
 			if err != nil {
 				rt.Fatal(err)
 			}

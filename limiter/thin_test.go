@@ -297,7 +297,7 @@ func (q *quotaTest) split(table *Table) {
 	if c.Last == 0 {
 		return
 	}
-	if err := table.Merge(0, []Piece{{Bytes: c.Bytes, From: c.First}}, shift, q.at(table)); err != nil {
+	if err := table.MergePieces(0, []Piece{{Bytes: c.Bytes, From: c.First}}, shift, q.at(table)); err != nil {
 		q.t.Fatal(err)
 	}
 	q.merges++

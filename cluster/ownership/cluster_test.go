@@ -88,19 +88,19 @@ type countingTable struct {
 	refuses   func(limiter.PartitionID) bool // merges of these partitions fail; nil: none do
 }
 
-func (t *countingTable) Capture(p limiter.PartitionID, since limiter.Instant) (*limiter.Capture, uint64) {
+func (t *countingTable) Capture(p limiter.PartitionID, scope limiter.Scope) (*limiter.Capture, uint64) {
 	if !t.machine.Route(p).Held {
 		t.snapshots++
 	}
-	return t.Table.Capture(p, since)
+	return t.Table.Capture(p, scope)
 }
 
-func (t *countingTable) Merge(p limiter.PartitionID, other []limiter.Piece, shift time.Duration, now limiter.Instant) error {
+func (t *countingTable) Merge(p limiter.PartitionID, other *limiter.Decoded, now limiter.Instant) ([]limiter.Changes, error) {
 	if t.refuses != nil && t.refuses(p) {
-		return errors.New("refused")
+		return nil, errors.New("refused")
 	}
 	t.merges++
-	return t.Table.Merge(p, other, shift, now)
+	return t.Table.Merge(p, other, now)
 }
 
 // kill ends a node's process. The others notice that its connections are refused.

@@ -41,7 +41,6 @@ type Store interface {
 	SetEpoch(p limiter.PartitionID, e limiter.Epoch)
 	Doubt(p limiter.PartitionID, e limiter.Exactness, since limiter.Instant, half bool)
 	Prolong(p limiter.PartitionID, d time.Duration, now limiter.Instant)
-	DegradedSince(p limiter.PartitionID) (since limiter.Instant, ok bool)
 
 	// The changes that a holder makes, for its copies.
 	Record(p limiter.PartitionID, on bool)
@@ -49,20 +48,15 @@ type Store interface {
 	Dirty(dst []limiter.PartitionID) []limiter.PartitionID
 	TakeInto(buf []byte, p limiter.PartitionID) (limiter.Changes, []byte)
 
-	// Whole states.
-	Capture(p limiter.PartitionID, since limiter.Instant) (*limiter.Capture, uint64)
-	CaptureNew(p limiter.PartitionID, since limiter.Instant) (*limiter.Capture, uint64)
-	CaptureRestored(p limiter.PartitionID, since limiter.Instant) (*limiter.Capture, uint64)
-	Install(p limiter.PartitionID, snapshot []byte, shift time.Duration, now limiter.Instant) error
-	Replace(p limiter.PartitionID, state *limiter.Decoded, now limiter.Instant)
-	Clear(p limiter.PartitionID)
+	// How a state leaves and enters the store.
+	Capture(p limiter.PartitionID, scope limiter.Scope) (state *limiter.Capture, last uint64)
+	Decode(snapshot []byte, changes []limiter.Piece, shift time.Duration, now limiter.Instant) (*limiter.Decoded, error)
+	Replace(p limiter.PartitionID, state *limiter.Decoded, now limiter.Instant) (began limiter.Instant)
+	Merge(p limiter.PartitionID, other *limiter.Decoded, now limiter.Instant) ([]limiter.Changes, error)
 
-	// Changes that another node made: for a copy, and for a holder that merges them.
+	// A holder's changes, for a copy.
 	ExpectChanges(p limiter.PartitionID, changes []byte)
 	ApplyFrom(p limiter.PartitionID, changes []byte, from, first uint64, shift time.Duration, now limiter.Instant) error
-	Merge(p limiter.PartitionID, other []limiter.Piece, shift time.Duration, now limiter.Instant) error
-	MergeIncoming(p limiter.PartitionID, other *limiter.Incoming, now limiter.Instant) ([]limiter.Changes, error)
-	ApplyIncoming(p limiter.PartitionID, changes *limiter.Incoming, now limiter.Instant)
 }
 
 // Lost says how a new holder answers for a partition whose state was lost, because its holder and its copy

@@ -19,18 +19,18 @@ func (m *Machine) handleSnapshot(p *peer, s *Snapshot) {
 		s.Position.Gen == pt.latestGen && m.outranksLatest(pt) {
 		return
 	}
+	state := s.Decoded
+	if state == nil {
+		s.Encode()
+		var err error
+		if state, err = m.Store.Decode(s.State, nil, p.clockOffset.upperBound(), m.now); err != nil {
+			m.reportRejected(pt, p.name, err)
+			return
+		}
+	}
 	m.saveUnmergedState(pt)
-	if s.Encode(); s.Decoded != nil {
-		m.Store.Replace(pt.id, s.Decoded, m.now)
-	} else if err := m.Store.Install(pt.id, s.State, p.clockOffset.upperBound(), m.now); err != nil {
-		m.reportRejected(pt, p.name, err)
-		return
-	}
+	pt.began = m.Store.Replace(pt.id, state, m.now)
 	m.becomeCopy(pt, s.Position, m.now)
-	pt.began = 0
-	if since, ok := m.Store.DegradedSince(pt.id); ok {
-		pt.began = max(since, 1)
-	}
 	pt.restored = m.instantOf(p, s.Restored)
 	pt.began = max(pt.began, pt.restored)
 	pt.stored = nil
@@ -73,7 +73,7 @@ func (m *Machine) handleDelta(p *peer, d *Delta) {
 		return
 	}
 	if d.Changes.Last > pt.position.Seq {
-		if err := m.applyDelta(p, pt, d); err != nil {
+		if err := m.Store.ApplyFrom(pt.id, d.Changes.Bytes, d.Changes.First, pt.position.Seq+1, p.clockOffset.upperBound(), m.now); err != nil {
 			m.reportRejected(pt, p.name, err)
 			pt.invalidateCopy()
 			m.reportGap(p, pt)
@@ -86,17 +86,6 @@ func (m *Machine) handleDelta(p *peer, d *Delta) {
 		}
 	}
 	p.queueAck(pt.id)
-}
-
-// applyDelta applies the changes in d that this node's copy lacks. The copy must have all before them. The caller
-// sets pt.position afterwards. After an error the copy is as it was.
-func (m *Machine) applyDelta(p *peer, pt *partition, d *Delta) error {
-	next := pt.position.Seq + 1
-	if d.Incoming != nil && d.Changes.First == next {
-		m.Store.ApplyIncoming(pt.id, d.Incoming, m.now)
-		return nil
-	}
-	return m.Store.ApplyFrom(pt.id, d.Changes.Bytes, d.Changes.First, next, p.clockOffset.upperBound(), m.now)
 }
 
 // reportRejected tells Config.OnRejected that the store refused what the named node sent.

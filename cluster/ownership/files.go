@@ -23,7 +23,7 @@ type Files interface {
 	// of p, the machine does not call it: that state replaces the old one when it is written.
 	Forget(p limiter.PartitionID)
 	// SetPosition says how far the state of p in the Store has come. The machine calls it after each change that it makes
-	// there: by Record, Install, Replace, ApplyFrom and ApplyIncoming. The changes that TakeInto and MergeIncoming then
+	// there: by Record, Replace and ApplyFrom. The changes that TakeInto and Merge then
 	// return carry at on: their numbers are those of at.Seq, in the same generation.
 	SetPosition(p limiter.PartitionID, at Position)
 	// SetMembers says who the members are, for LastRun. The machine does not call it while all of them drain: a node that

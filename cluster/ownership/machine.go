@@ -42,6 +42,7 @@ type Machine struct {
 	evaluateAll   bool         // something changed that may concern any partition
 	capacityFreed bool         // a handoff, snapshot or merge ended: another one may start
 	handoffs      int          // how many partitions are being handed over, by the last count
+	savedBytes    int          // of unmerged states that were captured since the last tick
 	heartbeatDue  bool         // other nodes should learn at once what changed
 
 	// What the driver fetches.
@@ -162,7 +163,7 @@ func (m *Machine) Tick(now limiter.Instant) {
 	if m.pendingView != nil && (now >= m.viewsHeldUntil || now.Sub(m.pendingSince) > 2*viewDelay) {
 		m.applyView()
 	}
-	m.evaluateAll = true
+	m.evaluateAll, m.savedBytes = true, 0
 	m.reviewMembers()
 	if m.seesEnoughMembers() {
 		m.lastEnough = m.now

@@ -54,6 +54,9 @@ const (
 	// maxMergeBytes limits the merge requests on their way to one node, which does little else while it
 	// merges. A larger one goes alone.
 	maxMergeBytes = 1 << 20
+	// maxSavedBytes is how much of unmerged states a node copies out of its store between two ticks to delete copies.
+	// After a split hundreds are due at once, and the machine does nothing else meanwhile.
+	maxSavedBytes = 4 << 20
 	// mergeResend is when a request is sent again. It doubles each time, up to maxMergeResend: the other node
 	// may be slow, or unable to merge it.
 	mergeResend    = time.Second
@@ -181,7 +184,7 @@ func (m *Machine) saveUnmergedState(pt *partition) {
 		return
 	}
 	if u.recentFrom > 0 {
-		u.recent, _ = m.Store.Capture(pt.id, u.recentSince-1) // includes that instant
+		u.recent, _ = m.Store.Capture(pt.id, limiter.Scope{Since: u.recentSince - 1}) // includes that instant
 	}
 	u.state = m.captureUnmerged(pt)
 }
@@ -189,11 +192,8 @@ func (m *Machine) saveUnmergedState(pt *partition) {
 // captureUnmerged returns what this node's state of a partition has and another holder may lack: of a state that came from a
 // disk only what was admitted since, as a side that lived on has all before. A lease in it may have been released there.
 func (m *Machine) captureUnmerged(pt *partition) *limiter.Capture {
-	if pt.restored > 0 {
-		c, _ := m.Store.CaptureNew(pt.id, pt.restored)
-		return c
-	}
-	c, _ := m.Store.Capture(pt.id, 0)
+	c, _ := m.Store.Capture(pt.id, limiter.Scope{Since: pt.restored, OnlyNew: pt.restored > 0})
+	m.savedBytes += c.Size()
 	return c
 }
 
@@ -274,7 +274,7 @@ func (m *Machine) merge(pt *partition, r *MergeRequest, offset time.Duration) er
 	m.logChanges(pt)
 	r.Encode()
 	pieces, merged := m.missingWrites(pt, r, has)
-	changes, err := m.mergeInStore(pt, r.Incoming, pieces, offset)
+	changes, err := m.mergeInStore(pt, r, pieces, offset)
 	if err != nil {
 		return err
 	}
@@ -298,33 +298,29 @@ func (m *Machine) merge(pt *partition, r *MergeRequest, offset time.Duration) er
 	return nil
 }
 
-// mergeInStore merges in into the state of a partition or, if in is nil, the pieces. offset is what to add to the
-// instants in the pieces to make them this node's. The result is the changes that the caller has to log: the last of them
+// mergeInStore merges the state in r, if there is one, and the pieces into the state of a partition. offset is what to add to
+// their instants to make them this node's. The result is the changes that the caller has to log: the last of them
 // has all units that were merged, so that a copy has either all of them or none. The caller must have called logChanges
 // before, so that earlier changes do not count as merged. After an error nothing was merged.
-func (m *Machine) mergeInStore(pt *partition, in *limiter.Incoming, pieces []limiter.Piece, offset time.Duration) ([]limiter.Changes, error) {
-	if in != nil {
-		return m.Store.MergeIncoming(pt.id, in, m.now)
-	}
-	if len(pieces) > 0 {
-		if err := m.Store.Merge(pt.id, pieces, offset, m.now); err != nil {
+func (m *Machine) mergeInStore(pt *partition, r *MergeRequest, pieces []limiter.Piece, offset time.Duration) (_ []limiter.Changes, err error) {
+	other := r.Decoded
+	if other == nil {
+		if r.State == nil && len(pieces) == 0 {
+			return nil, nil
+		}
+		if other, err = m.Store.Decode(r.State, pieces, offset, m.now); err != nil {
 			return nil, err
 		}
+		defer other.Release()
 	}
-	if ch := m.takeChanges(pt); ch.Last > 0 {
-		return []limiter.Changes{ch}, nil
-	}
-	return nil, nil
+	return m.Store.Merge(pt.id, other, m.now)
 }
 
-// missingWrites returns the parts of r that the state of pt lacks, and changes nothing. has is the last change of
-// generation r.Gen that the state includes. r.State, if there is one, is always among the pieces. merged are the
+// missingWrites returns the changes in r that the state of pt lacks, and changes nothing. has is the last change of
+// generation r.Gen that the state includes. merged are the
 // positions in other generations that the missing changes add to the state. Once the pieces are merged, the caller
 // must add merged to pt.versions, and also r.Versions and Position{r.Gen, r.Last}, which are not in merged.
 func (m *Machine) missingWrites(pt *partition, r *MergeRequest, has uint64) (pieces []limiter.Piece, merged []Position) {
-	if r.State != nil {
-		pieces = append(pieces, limiter.Piece{Bytes: r.State})
-	}
 	included := slices.Clone(pt.versions)
 	for _, s := range r.Changes {
 		if n, known := included.of(s.Merged.Gen); s.Last <= has || known && n >= s.Merged.Seq {

@@ -72,7 +72,7 @@ type largeTable struct {
 	snapshots int
 }
 
-func (l *largeTable) Capture(limiter.PartitionID, limiter.Instant) (*limiter.Capture, uint64) {
+func (l *largeTable) Capture(limiter.PartitionID, limiter.Scope) (*limiter.Capture, uint64) {
 	l.snapshots++
 	return limiter.CaptureOf(make([]byte, maxMergeBytes/4)), 0
 }
@@ -107,6 +107,26 @@ func TestStatesWithoutRoomAreNotEncoded(t *testing.T) {
 	}
 	if n := len(m.outbox.frame("b").MergeRequests); n != 4 || store.snapshots > n+1 {
 		t.Errorf("%d states are sent, and %d were encoded", n, store.snapshots)
+	}
+}
+
+// After a split all copies of a node may be due to be deleted at once. Only so many states are copied out of the store at a tick.
+func TestUnusedCopiesAreSavedLittleByLittle(t *testing.T) {
+	const each = maxSavedBytes / (maxMergeBytes / 4)
+	m, store := newUnmerged(t, 3*each)
+	for i := range m.parts {
+		m.parts[i].holder.gen = Generation{Number: 4, Name: "b", Boot: 1}
+	}
+	for tick := 1; tick <= 3; tick++ {
+		m.Tick(m.now.Add(TickInterval))
+		for i := range m.parts {
+			if pt := &m.parts[i]; pt.hasCopy {
+				m.removeUnusedCopy(pt)
+			}
+		}
+		if store.snapshots != tick*each {
+			t.Errorf("%d states are saved after %d ticks, want %d", store.snapshots, tick, tick*each)
+		}
 	}
 }
 

@@ -206,8 +206,6 @@ type Delta struct {
 	Number    uint64 // of the sender's generation
 	Changes   limiter.Changes
 	Merged    Position // after a merge: up to where the state then includes another generation; otherwise zero
-	// Incoming has the same as Changes, read by the receiver's driver, as that takes long for a large merge; or nil.
-	Incoming *limiter.Incoming
 }
 
 // An Ack says how far the sender's copy has come.
@@ -228,9 +226,9 @@ type MergeRequest struct {
 
 	// The state, in one or more of three forms. To encode and to read a large one takes long, so the drivers do it while their
 	// machines handle other events.
-	Captured *limiter.Capture  // as the sender's machine gives it out
-	State    []byte            // encoded
-	Incoming *limiter.Incoming // ready to merge
+	Captured *limiter.Capture // as the sender's machine gives it out
+	State    []byte           // encoded
+	Decoded  *limiter.Decoded // by the receiver's driver, which releases it
 }
 
 // Encode turns the captured state into an encoded one, in State, so that the request can be sent. It does nothing if

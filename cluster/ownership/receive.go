@@ -48,7 +48,7 @@ func (m *Machine) handleFrame(p *peer, f *Frame) {
 
 // ReceiveReplication handles a replication batch that arrived from another node's process with the number boot. A
 // batch from an earlier process, or from a node that receives nothing from this one, is ignored. The age of a batch
-// does not matter. Afterwards the caller may reuse b, but the Store may keep a Decoded or Incoming that was in it.
+// does not matter. Afterwards the caller may reuse b, but the Store may keep a Decoded that was in it.
 func (m *Machine) ReceiveReplication(now limiter.Instant, from string, boot uint64, b *ReplicationBatch) {
 	known := m.peers[from]
 	p := m.hear(now, from, boot, b.Stamp, known != nil && known.receivesNothing)

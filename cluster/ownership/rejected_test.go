@@ -53,7 +53,7 @@ func TestRejectedDataIsReported(t *testing.T) {
 			replicate(ownership.ReplicationBatch{Deltas: []ownership.Delta{{Partition: p, Number: gen.Number, Changes: changes}}})
 		}},
 		{"a state to merge", "b: snapshot: the format", func() { requestMerge(ownership.MergeRequest{State: garbled}) }},
-		{"changes to merge", "b: snapshot: the format", func() {
+		{"changes to merge", "b: changes: the format", func() {
 			changes := limiter.Changes{First: 1, Last: 9, Bytes: garbled}
 			requestMerge(ownership.MergeRequest{Changes: []ownership.LogSegment{{Changes: changes}}})
 		}},

@@ -52,7 +52,7 @@ func (pt *partition) role() role {
 func (m *Machine) becomeNone(pt *partition) {
 	if pt.hasCopy || pt.position != (Position{}) {
 		m.saveUnmergedState(pt)
-		m.Store.Clear(pt.id)
+		m.Store.Replace(pt.id, nil, m.now)
 	}
 	pt.hasCopy, pt.position, pt.versions, pt.commit = false, Position{}, nil, nil
 	pt.closedUntil, pt.began, pt.restored = 0, 0, 0

@@ -63,6 +63,7 @@ func (m *Machine) removeUnusedCopy(pt *partition) {
 	h := &pt.holder
 	switch used := m.now.Sub(max(pt.lastAsked, pt.watchedSince)) <= time.Second; {
 	case used || h.gen == pt.position.Gen && !m.isDraining(m.Name):
+	case m.savedBytes >= maxSavedBytes: // at a later tick
 	case !pt.position.Gen.After(h.gen):
 		m.becomeNone(pt)
 	case h.permitted:

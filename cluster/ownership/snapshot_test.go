@@ -17,11 +17,11 @@ type busyTable struct {
 	admitted int
 }
 
-func (b *busyTable) Capture(p limiter.PartitionID, since limiter.Instant) (*limiter.Capture, uint64) {
+func (b *busyTable) Capture(p limiter.PartitionID, scope limiter.Scope) (*limiter.Capture, uint64) {
 	if b.Check(keyIn(p), b.tier, 1, b.mesh.now).Allowed {
 		b.admitted++
 	}
-	return b.Table.Capture(p, since)
+	return b.Table.Capture(p, scope)
 }
 
 // tierOfHundred returns a tier of 100 requests a minute.
@@ -74,7 +74,7 @@ func TestLoneHolderRecordsOneChange(t *testing.T) {
 	if _, last := table.PermitOf(0); last != before || before == 0 {
 		t.Errorf("the last change is %d, and %d after three requests: want the same number above 0", before, last)
 	}
-	if changes := table.Take(0); changes.Last != 0 {
+	if changes, _ := table.TakeInto(nil, 0); changes.Last != 0 {
 		t.Errorf("changes %d to %d were recorded", changes.First, changes.Last)
 	}
 }

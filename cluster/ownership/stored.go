@@ -223,10 +223,11 @@ func (m *Machine) restoredAge(pt *partition) HistoryAge {
 // captureForCopy returns the whole state of a partition, and its last change. If it came from a disk, the copy can tell which of
 // the leases from there were renewed or released since: see captureUnmerged.
 func (m *Machine) captureForCopy(pt *partition) (*limiter.Capture, uint64) {
+	var scope limiter.Scope
 	if m.restoredAge(pt) > 0 {
-		return m.Store.CaptureRestored(pt.id, pt.restored)
+		scope.Restored = pt.restored
 	}
-	return m.Store.Capture(pt.id, 0)
+	return m.Store.Capture(pt.id, scope)
 }
 
 // Stop withdraws all permits for good, and sends the copies the changes that they lack. A node with Files calls it before

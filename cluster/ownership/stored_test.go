@@ -35,7 +35,8 @@ func filesOf(table *limiter.Table, partitions int, generation uint64, members ..
 		positions: make(map[limiter.PartitionID]ownership.Position),
 	}
 	for p := range limiter.PartitionID(partitions) {
-		f.states[p], _ = table.Snapshot(nil, p, 0)
+		c, _ := table.Capture(p, limiter.Scope{})
+		f.states[p] = c.AppendTo(nil)
 	}
 	return f
 }
@@ -47,9 +48,11 @@ func (f *memoryFiles) Stored(p limiter.PartitionID) (ownership.Stored, bool) {
 }
 
 func (f *memoryFiles) Restore(p limiter.PartitionID, now limiter.Instant) time.Duration {
-	if err := f.table.Install(p, f.states[p], 0, now); err != nil {
+	state, err := f.table.Decode(f.states[p], nil, 0, now)
+	if err != nil {
 		panic(err)
 	}
+	f.table.Replace(p, state, now)
 	return f.idle
 }
 
@@ -246,7 +249,7 @@ func TestFilesLearnEverything(t *testing.T) {
 		t.Errorf("the files have %v and members %v", f.positions, f.members)
 	}
 	c.admit("a", 0, tier, 1)
-	if changes := c.tables["a"].Take(0); changes.Last == 0 {
+	if changes, _ := c.tables["a"].TakeInto(nil, 0); changes.Last == 0 {
 		t.Error("no change was recorded")
 	}
 }

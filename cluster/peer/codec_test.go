@@ -25,7 +25,7 @@ func normalize(v reflect.Value) {
 	switch v.Kind() {
 	case reflect.Pointer:
 		switch v.Type() {
-		case reflect.TypeFor[*limiter.Capture](), reflect.TypeFor[*limiter.Decoded](), reflect.TypeFor[*limiter.Incoming]():
+		case reflect.TypeFor[*limiter.Capture](), reflect.TypeFor[*limiter.Decoded]():
 			v.SetZero()
 		}
 		if !v.IsNil() {

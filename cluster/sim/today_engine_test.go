@@ -14,9 +14,9 @@ type todayEngine struct {
 }
 
 // todayEngineOf returns an empty engine whose keys have one window, as long as per. It calls wake when there are
-// changes to replicate. States are copied key by key, one a tick, or when somebody needs them.
+// changes to replicate.
 func todayEngineOf(partitions int, per time.Duration, wake func()) todayEngine {
-	table, err1 := limiter.NewTable(limiter.Config{Partitions: partitions, MaxKeys: 1000, Shared: true, MaxBehind: maxUntaken, Wake: wake, StepKeys: 1})
+	table, err1 := limiter.NewTable(limiter.Config{Partitions: partitions, MaxKeys: 1000, Shared: true, MaxBehind: maxUntaken, Wake: wake})
 	tier, err2 := limiter.NewTier(limiter.TierSpec{Name: "sim", Windows: []limiter.Window{{Limit: limit, Per: per}}, Concurrent: runLimit})
 	if err := errors.Join(err1, err2); err != nil {
 		panic(err) // of constants
@@ -81,15 +81,19 @@ func (e todayEngine) permitOf(p partitionID) (instant, uint64) {
 	return instant(until), last
 }
 
-func (e todayEngine) tick() { e.Continue() }
+func (e todayEngine) tick() {}
 
 func (e todayEngine) save(p partitionID) []byte {
-	c, _ := e.Capture(limiter.PartitionID(p), 0)
+	c, _ := e.Capture(limiter.PartitionID(p), limiter.Scope{})
 	return c.AppendTo(nil)
 }
 
 func (e todayEngine) load(p partitionID, saved []byte, shift time.Duration, now instant) error {
-	return e.Install(limiter.PartitionID(p), saved, shift, limiter.Instant(now))
+	d, err := e.Decode(saved, nil, shift, limiter.Instant(now))
+	if err == nil {
+		e.Replace(limiter.PartitionID(p), d, limiter.Instant(now))
+	}
+	return err
 }
 
 // liveLeases returns the nonces of a key's live leases, without reservations.

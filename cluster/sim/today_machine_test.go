@@ -40,7 +40,7 @@ func (v *todayVersion) start(n *node, random *rand.Rand, wake func()) (machine, 
 		s, m.table, c.Store = e, e.Table, todayWatched{e.Table, n}
 	} else {
 		naive := newNaiveStore(w.partitions, wake)
-		s, c.Store = naive, todayWatched{todayNaive{s: naive}, n}
+		s, c.Store = naive, todayWatched{todayNaive{naive, map[*limiter.Decoded]state{}}, n}
 	}
 	m.Machine = ownership.New(c)
 	m.RankHistories(true)

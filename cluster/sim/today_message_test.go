@@ -29,7 +29,7 @@ func (f todayFrame) prepare(from process, to *node) {
 	for i := range f.MergeRequests {
 		r := &f.MergeRequests[i]
 		if r.Encode(); m.table != nil && r.State != nil {
-			r.Incoming, _ = m.table.Collect([]limiter.Piece{{Bytes: r.State}}, offset, now)
+			r.Decoded, _ = m.table.Decode(r.State, nil, offset, now)
 		}
 	}
 }
@@ -68,19 +68,13 @@ func (b todayBatch) prepare(from process, to *node) {
 	for i := range b.Snapshots {
 		s := &b.Snapshots[i]
 		if s.Encode(); m.table != nil {
-			s.Decoded, _ = m.table.Decode(s.State, m.ClockOffsetOf(now, from.name, from.boot, b.Stamp), now)
+			s.Decoded, _ = m.table.Decode(s.State, nil, m.ClockOffsetOf(now, from.name, from.boot, b.Stamp), now)
 		}
 	}
 }
 
-// deliver first reads the changes of merges, as real nodes do with large ones.
 func (b todayBatch) deliver(from process, to *node) {
 	m, now := todayReceiver(to)
-	for i := range b.Deltas {
-		if d := &b.Deltas[i]; m.table != nil && d.Merged != (ownership.Position{}) {
-			d.Incoming = m.table.CollectChanges(d.Changes.Bytes, m.ClockOffsetOf(now, from.name, from.boot, b.Stamp), now)
-		}
-	}
 	m.ReceiveReplication(now, from.name, from.boot, b.ReplicationBatch)
 }
 

@@ -23,9 +23,11 @@ func (s todayWatched) Doubt(p limiter.PartitionID, e limiter.Exactness, since li
 	s.Store.Doubt(p, e, since, half)
 }
 
-func (s todayWatched) Clear(p limiter.PartitionID) {
-	s.n.files.clear(partitionID(p))
-	s.Store.Clear(p)
+func (s todayWatched) Replace(p limiter.PartitionID, d *limiter.Decoded, now limiter.Instant) limiter.Instant {
+	if d == nil {
+		s.n.files.clear(partitionID(p))
+	}
+	return s.Store.Replace(p, d, now)
 }
 
 func (s todayWatched) TakeInto(buf []byte, p limiter.PartitionID) (limiter.Changes, []byte) {
@@ -34,8 +36,8 @@ func (s todayWatched) TakeInto(buf []byte, p limiter.PartitionID) (limiter.Chang
 	return ch, buf
 }
 
-func (s todayWatched) MergeIncoming(p limiter.PartitionID, in *limiter.Incoming, now limiter.Instant) ([]limiter.Changes, error) {
-	all, err := s.Store.MergeIncoming(p, in, now)
+func (s todayWatched) Merge(p limiter.PartitionID, other *limiter.Decoded, now limiter.Instant) ([]limiter.Changes, error) {
+	all, err := s.Store.Merge(p, other, now)
 	for _, ch := range all {
 		s.n.files.changed(partitionID(p), ch.Last)
 	}
@@ -44,8 +46,8 @@ func (s todayWatched) MergeIncoming(p limiter.PartitionID, in *limiter.Incoming,
 
 // todayNaive makes a naiveStore an ownership.Store.
 type todayNaive struct {
-	ownership.Store // nil: the other methods are for disks and for states that were read beforehand, which need an engine
-	s               *naiveStore
+	s       *naiveStore
+	decoded map[*limiter.Decoded]state // what the results of Decode stand for, until they are used
 }
 
 func (a todayNaive) Permit(p limiter.PartitionID, until limiter.Instant) uint64 {
@@ -59,16 +61,10 @@ func (a todayNaive) Record(p limiter.PartitionID, on bool) { a.s.setRecording(pa
 func (a todayNaive) Pause(p limiter.PartitionID, on bool) uint64 {
 	return a.s.pause(partitionID(p), on)
 }
-func (a todayNaive) Clear(p limiter.PartitionID)               { a.s.partitions[p].state = state{} }
 func (a todayNaive) ExpectChanges(limiter.PartitionID, []byte) {}
 
 func (a todayNaive) Doubt(p limiter.PartitionID, e limiter.Exactness, since limiter.Instant, _ bool) {
 	a.s.doubt(partitionID(p), exactness(e), instant(since))
-}
-
-func (a todayNaive) DegradedSince(p limiter.PartitionID) (limiter.Instant, bool) {
-	since := a.s.partitions[p].degradedSince
-	return limiter.Instant(since), since != 0
 }
 
 func (a todayNaive) Prolong(p limiter.PartitionID, d time.Duration, now limiter.Instant) {
@@ -85,30 +81,44 @@ func (a todayNaive) TakeInto(buf []byte, p limiter.PartitionID) (limiter.Changes
 	return limiter.Changes{First: c.first, Last: c.last, Since: limiter.Instant(c.since), Bytes: c.bytes}, buf
 }
 
-func (a todayNaive) Capture(p limiter.PartitionID, since limiter.Instant) (*limiter.Capture, uint64) {
+func (a todayNaive) Capture(p limiter.PartitionID, scope limiter.Scope) (*limiter.Capture, uint64) {
 	np := &a.s.partitions[p]
-	return limiter.CaptureOf(np.encode(nil, instant(since))), np.seq
+	return limiter.CaptureOf(np.encode(nil, instant(scope.Since))), np.seq
 }
 
-func (a todayNaive) CaptureNew(p limiter.PartitionID, since limiter.Instant) (*limiter.Capture, uint64) {
-	return a.Capture(p, since)
+func (a todayNaive) Decode(snapshot []byte, changes []limiter.Piece, shift time.Duration, _ limiter.Instant) (*limiter.Decoded, error) {
+	var all state
+	for _, o := range append([]limiter.Piece{{Bytes: snapshot}}, changes...) {
+		if o.Bytes == nil {
+			continue
+		}
+		if err := all.decode(o.Bytes, o.From, o.First, shift); err != nil {
+			return nil, err
+		}
+	}
+	d := new(limiter.Decoded)
+	a.decoded[d] = all
+	return d, nil
 }
 
-func (a todayNaive) Install(p limiter.PartitionID, snapshot []byte, shift time.Duration, _ limiter.Instant) error {
-	return a.s.install(partitionID(p), snapshot, shift)
+func (a todayNaive) Replace(p limiter.PartitionID, d *limiter.Decoded, _ limiter.Instant) limiter.Instant {
+	defer delete(a.decoded, d)
+	a.s.partitions[p].state = a.decoded[d]
+	if since := a.decoded[d].degradedSince; since != 0 {
+		return max(limiter.Instant(since), 1)
+	}
+	return 0
 }
 
 func (a todayNaive) ApplyFrom(p limiter.PartitionID, changes []byte, from, first uint64, shift time.Duration, _ limiter.Instant) error {
 	return a.s.partitions[p].decode(changes, from, first, shift)
 }
 
-func (a todayNaive) Merge(p limiter.PartitionID, pieces []limiter.Piece, shift time.Duration, now limiter.Instant) error {
-	var other state
-	for _, o := range pieces {
-		if err := other.decode(o.Bytes, o.From, o.First, shift); err != nil {
-			return err
-		}
+func (a todayNaive) Merge(p limiter.PartitionID, other *limiter.Decoded, now limiter.Instant) ([]limiter.Changes, error) {
+	defer delete(a.decoded, other)
+	a.s.merge(partitionID(p), a.decoded[other], instant(now))
+	if c, _ := a.TakeInto(nil, p); c.Last > 0 {
+		return []limiter.Changes{c}, nil
 	}
-	a.s.merge(partitionID(p), other, instant(now))
-	return nil
+	return nil, nil
 }

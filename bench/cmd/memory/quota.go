@@ -160,7 +160,7 @@ func (u *use) longest() (time.Duration, error) {
 			}
 		}
 		for p := range limiter.PartitionID(partitions) {
-			u.table.Clear(p)
+			u.table.Replace(p, nil, 0)
 		}
 	}
 	return slices.Max(took), nil

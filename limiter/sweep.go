@@ -1,0 +1,93 @@
+package limiter
+
+// Sweep frees the memory of keys that need none any more: all their hits have left every window, and all their leases
+// have expired; a lease that was released counts until it would have expired. One call looks at no more than the
+// given places for a key (up to half of them are free), and at no more than maxSweptSlots places times the number of
+// partitions. The next call goes on where this one ended. Sweep returns how many keys it removed.
+//
+// The table never sweeps by itself: its owner calls Sweep regularly. Only memory depends on it, and with it the room
+// for new keys: a decision is the same whether a key was swept or not. It locks one partition at a time, for no more
+// than maxSweptSlots places.
+func (t *Table) Sweep(now Instant, places int) (removed int) {
+	t.sweeping.Lock()
+	defer t.sweeping.Unlock()
+	t.records.allowRetry()
+	t.chunks.allowRetry()
+	for range len(t.partitions) {
+		next, looked, gone, finished := t.partitions[t.sweepPartition].sweep(now, t.sweepSlot, min(places, maxSweptSlots))
+		t.keys.Add(int64(-gone))
+		removed += gone
+		places -= max(1, looked) // looking at an empty partition takes about as long
+		t.sweepSlot = next
+		if finished {
+			t.sweepPartition = (t.sweepPartition + 1) % len(t.partitions)
+		}
+		if places <= 0 {
+			break
+		}
+	}
+	return removed
+}
+
+// maxSweptSlots bounds how many places for a key a sweep looks at under one lock.
+const maxSweptSlots = 256
+
+// maxSweptLeases bounds how many leases a sweep forgets under one lock: it stops looking once it has
+// forgotten so many.
+const maxSweptLeases = 256
+
+// sweep forgets what has expired and removes the records that hold nothing. It begins at slot from: 0, or next from
+// the last call. While the partition may not be decided for, sweep keeps expired data for copyGrace longer. It looks
+// at no more than maxSlots slots, and stops once it has forgotten maxSweptLeases leases; a key with many of them is
+// looked at several times. It takes the lock.
+//
+// It returns the slot to go on with, how many slots it looked at, and how many records it removed: the caller must
+// subtract these from Table.keys. finished says that sweep has reached the end: next is 0 then.
+func (p *partition) sweep(now Instant, from uint32, maxSlots int) (next uint32, looked, removed int, finished bool) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	now = p.advanceClock(now)
+	expired := now
+	if now >= p.permit {
+		expired -= Instant(copyGrace)
+	}
+	if p.doubts.active(MaxPer, now).exactness == 0 {
+		p.doubts, p.lastDoubt = nil, noDoubt
+	}
+	i := from
+	for leases := 0; i < p.records.slots() && looked < maxSlots && leases < maxSweptLeases; looked++ {
+		r := p.records.at(i)
+		if !r.occupied() {
+			i++
+			continue
+		}
+		forgotten := p.expire(r, expired)
+		leases += forgotten
+		switch {
+		case r.entries() == 0 && r.leaseSet() == 0:
+			p.records.remove(i)
+			removed++
+		case forgotten < expireBatch:
+			i++
+		}
+	}
+	if i >= p.records.slots() {
+		p.records.shrink()
+		return 0, looked, removed, true
+	}
+	return i, looked, removed, false
+}
+
+// copyGrace is how much longer expired data is kept while this node may not decide for the partition. The
+// holder may have prolonged a lease by a change that is still on its way, or the next holder may prolong it.
+const copyGrace = MaxTTL
+
+// expire forgets what has expired at now of the key that r is of: its hits, and up to expireBatch leases and
+// tombstones. It returns how many leases and tombstones it forgot; a result below expireBatch means that no more have
+// expired. r stays, even if it is empty then: the caller removes it.
+func (s *state) expire(r *record, now Instant) (leases int) {
+	h := s.history(r)
+	h.dropFront(h.firstLive(int64(r.retention), now))
+	h.compact()
+	return s.sets.expire(r, now, s.lostLeases())
+}
