@@ -106,7 +106,9 @@ func Start(c Config) (_ *Node, err error) {
 		}
 		defer func() {
 			if err != nil && n.files != nil {
-				_ = n.files.finish(context.Background(), n.files.LastRun().Clean) // as nothing was decided since
+				ctx, cancel := context.WithTimeout(context.Background(), diskTimeout)
+				defer cancel()
+				_ = n.files.finish(ctx, n.files.LastRun().Clean) // as nothing was decided since
 			}
 		}()
 	}

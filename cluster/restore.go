@@ -12,7 +12,7 @@ import (
 	"github.com/overten/sluice/limiter"
 )
 
-// diskTimeout is how long the disk may take for each step before the node starts without it.
+// diskTimeout is how long the disk may take for each step before the node starts without it, or ends a start that has failed.
 const diskTimeout = 10 * time.Second
 
 // restore reads what an earlier process has left in DataDir, and begins to write there. An error says that DataDir is of no use: the node
