@@ -20,7 +20,7 @@ func (t *Table) GiveBack(k Key, units Cost, per time.Duration, run RunHash, nonc
 	if h := p.history(r); r == nil || h.firstLive(per.Milliseconds(), now) == h.entries() || p.sets.isFull() {
 		return false, nil
 	}
-	set, run := p.sets.getOrCreate(r), run.withoutSlot()
+	set, run := p.sets.getOrCreate(r), leaseHash(run, true)
 	set.expireRun(run, now, p.lostLeases())
 	if _, ok := set.tombstones.byRun[run]; ok {
 		return false, nil

@@ -132,16 +132,6 @@ func (h *Hasher) Run(runID string) RunHash {
 	return RunHash{hi, lo}
 }
 
-// withoutSlot returns the hash by which the reservation of a run_id is kept. It differs from that of the run, so that both
-// can share a map.
-func (h RunHash) withoutSlot() RunHash { return RunHash{h.hi ^ 0x5e77_1ed0_c057_0000, h.lo} }
-
-// former returns the hash by which the tombstone of a run's lease is kept once the run has had another one. nonce is that of
-// the former lease. Of that hash, former returns the hash of the run again.
-func (h RunHash) former(nonce uint64) RunHash {
-	return RunHash{h.hi ^ 0xf07_3e20_0000_0000, h.lo ^ nonce}
-}
-
 // Words returns the identity as two numbers, to send it to another node, where IdentityOf restores it. Only
 // nodes call it.
 func (id Identity) Words() (hi, lo uint64) { return id.hi, id.lo }

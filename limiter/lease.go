@@ -71,7 +71,7 @@ func (l *Lease) returnable() uint32 {
 // the live leases are counted.
 type leaseSet struct {
 	live         leases // those with a slot; some may have expired and not be forgotten yet
-	reservations leases // those without a slot, in the same way. No run hash is in both: see RunHash.withoutSlot
+	reservations leases // those without a slot, in the same way. No hash is in both: see leasehash.go
 	// tombstones stand for leases that were released, or replaced by another one of their run, until they would have expired:
 	// so a late renewal or another node's state does not bring them back. They have only run, nonce, expiry, settled and
 	// returned. That of a run's latest lease is kept by the run, and those of earlier ones by RunHash.former.
@@ -86,6 +86,11 @@ type leaseSet struct {
 	pending []RunHash // of the latest pending leases, the oldest first: see pending.go
 }
 
+// expiring returns the lists whose entries expire one by one: all but s.ended.
+func (s *leaseSet) expiring() [3]*leases {
+	return [...]*leases{&s.live, &s.reservations, &s.tombstones}
+}
+
 // expireBatch bounds how many leases and tombstones one call forgets, as many may expire at the same instant. Later
 // calls forget the rest, which counts for nothing meanwhile.
 const expireBatch = 32
@@ -98,7 +103,7 @@ func (s *leaseSet) expire(now Instant, lost lostLeases) (forgotten int) {
 	if s.ended.byExpiry.n > 0 && now >= lost.until {
 		s.ended = leases{}
 	}
-	for _, of := range [...]*leases{&s.live, &s.reservations, &s.tombstones} {
+	for _, of := range s.expiring() {
 		for l := of.byExpiry.first(); l != nil && of.expiry(l) <= now; l = of.byExpiry.first() {
 			if forgotten == expireBatch {
 				return forgotten
@@ -115,7 +120,7 @@ func (s *leaseSet) expire(now Instant, lost lostLeases) (forgotten int) {
 // returns. The partition must be locked.
 func (s *leaseSet) expireRun(run RunHash, now Instant, lost lostLeases) {
 	s.expire(now, lost)
-	for _, of := range [...]*leases{&s.live, &s.reservations, &s.tombstones} {
+	for _, of := range s.expiring() {
 		if l, ok := of.byRun[run]; ok && of.expiry(l) <= now {
 			s.forget(of, l, now, lost)
 		}
@@ -136,7 +141,11 @@ func (s *leaseSet) forget(of *leases, l *lease, now Instant, lost lostLeases) {
 // isEmpty reports whether s holds nothing at all, not even what has expired: then leaseSets.expire drops it. The
 // partition must be locked.
 func (s *leaseSet) isEmpty() bool {
-	return s.live.byExpiry.n == 0 && s.reservations.byExpiry.n == 0 && s.tombstones.byExpiry.n == 0 && s.ended.byExpiry.n == 0
+	n := s.ended.byExpiry.n
+	for _, of := range s.expiring() {
+		n += of.byExpiry.n
+	}
+	return n == 0
 }
 
 // listOf returns the list that l belongs to if it is live: &s.live or &s.reservations. The partition must be locked.
@@ -184,9 +193,9 @@ func (s *leaseSet) replaceRun(l Lease) *lease {
 
 // extendAll lets all leases and tombstones of s expire later by the given time. The partition must be locked.
 func (s *leaseSet) extendAll(by Instant) {
-	s.live.byExpiry.extendAll(by)
-	s.reservations.byExpiry.extendAll(by)
-	s.tombstones.byExpiry.extendAll(by)
+	for _, of := range s.expiring() {
+		of.byExpiry.extendAll(by)
+	}
 }
 
 // inUse returns how many slots are taken at now. Expired leases do not count, whether they are forgotten yet or

@@ -196,7 +196,7 @@ func (s *leaseSet) acceptsTombstone(dead *Lease, present Epoch) bool {
 	}
 	if of, l := s.liveOf(dead.Run); l != nil {
 		sinceTakeover := present != 0 && epochOf(l.granted.Nonce) == present && epochOf(dead.Nonce) != present
-		known := s.tombstoneOf(dead.Run, dead.Nonce) != nil
+		known := s.tombstones.find(dead.Run, dead.Nonce) != nil
 		return of.expiry(l) < dead.Expiry && !sinceTakeover && !known // otherwise the run was acquired again after that release
 	}
 	old, ok := s.tombstones.byRun[dead.Run]
@@ -216,14 +216,14 @@ func (s *leaseSet) acceptsTombstone(dead *Lease, present Epoch) bool {
 // adopted lease in s lacks. acceptsLease then completes l, whatever the result: l gets the later of the two
 // expiries, and the names from s unless the lease in s is adopted.
 func (s *leaseSet) acceptsLease(l *Lease) bool {
-	if s.tombstoneOf(l.Run, l.Nonce) != nil {
+	if s.tombstones.find(l.Run, l.Nonce) != nil {
 		return false
 	}
 	if dead, ok := s.tombstones.byRun[l.Run]; ok && s.tombstones.expiry(dead) > l.Expiry && s.tombstones.byRun[l.Run.former(dead.granted.Nonce)] == nil {
 		return false
 	}
 	of, held := s.liveOf(l.Run)
-	if old := s.endOf(l.Run, l.Nonce); old != nil && (old.final || held != nil && held.granted.Nonce != l.Nonce) {
+	if old := s.ended.find(l.Run, l.Nonce); old != nil && (old.final || held != nil && held.granted.Nonce != l.Nonce) {
 		return false
 	}
 	if held == nil {

@@ -43,12 +43,7 @@ type Acquisition struct {
 }
 
 // run returns the hash by which the lease is kept.
-func (a *Acquisition) run() RunHash {
-	if a.NoSlot {
-		return a.Run.withoutSlot()
-	}
-	return a.Run
-}
+func (a *Acquisition) run() RunHash { return leaseHash(a.Run, a.NoSlot) }
 
 // takesNothing reports whether a may be granted without a lease.
 func (a *Acquisition) takesNothing() bool {
@@ -313,7 +308,7 @@ func (s *leaseSet) provesEnded(ref LeaseRef) bool {
 	}
 	run := ref.run()
 	_, l := s.liveOf(run)
-	return l != nil || s.tombstoneOf(run, ref.Nonce) != nil || s.endOf(run, ref.Nonce) != nil
+	return l != nil || s.tombstones.find(run, ref.Nonce) != nil || s.ended.find(run, ref.Nonce) != nil
 }
 
 // Release ends a lease and frees its slot. It returns false if the lease has ended before, as when a release is
@@ -335,11 +330,11 @@ func (t *Table) releaseUnknown(p *partition, set *leaseSet, ref LeaseRef, now In
 	}
 	dead := Lease{Run: ref.run(), Nonce: ref.Nonce, Expiry: now.Add(MaxTTL)}
 	if set != nil {
-		if old := set.endOf(dead.Run, dead.Nonce); old != nil {
+		if old := set.ended.find(dead.Run, dead.Nonce); old != nil {
 			set.rememberEnded(set.ended.current(old), true)
 			return
 		}
-		if set.tombstoneOf(dead.Run, dead.Nonce) != nil {
+		if set.tombstones.find(dead.Run, dead.Nonce) != nil {
 			return
 		}
 		if _, next := set.liveOf(dead.Run); next != nil {

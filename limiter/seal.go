@@ -21,12 +21,7 @@ type LeaseRef struct {
 }
 
 // run returns the hash by which the lease is kept.
-func (r *LeaseRef) run() RunHash {
-	if r.NoSlot {
-		return r.Run.withoutSlot()
-	}
-	return r.Run
-}
+func (r *LeaseRef) run() RunHash { return leaseHash(r.Run, r.NoSlot) }
 
 // A Sealer turns LeaseRefs into lease ids and back. Only who has the cluster's secret can make an id. It is
 // safe for concurrent use.

@@ -97,7 +97,7 @@ func (s *leaseSet) hasSettled(ref LeaseRef) bool {
 	if s == nil {
 		return false
 	}
-	dead := s.tombstoneOf(ref.run(), ref.Nonce)
+	dead := s.tombstones.find(ref.run(), ref.Nonce)
 	return dead != nil && dead.granted.settled
 }
 

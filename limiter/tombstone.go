@@ -20,14 +20,6 @@ func (s *leaseSet) rememberEnded(l Lease, final bool) {
 	s.ended.add(Lease{Run: l.Run, Nonce: l.Nonce, Expiry: l.Expiry}).final = final
 }
 
-// endOf returns the note in s.ended of a lease with this run and nonce, nil if there is none. The partition must be locked.
-func (s *leaseSet) endOf(run RunHash, nonce uint64) *lease {
-	if ended, ok := s.ended.byRun[run]; ok && ended.granted.Nonce == nonce {
-		return ended
-	}
-	return s.ended.byRun[run.former(nonce)]
-}
-
 // supersede removes the lease or tombstone of l's run from the list of, which is one of s but not &s.ended. If the
 // removed one has another nonce than l, supersede keeps a tombstone of it as of a former lease, so that a late renewal cannot
 // bring that lease back once l has ended. supersede does not add l. The partition must be locked.
@@ -61,21 +53,12 @@ func (s *leaseSet) keepTombstone(ended Lease) *lease {
 // if there is none. The tombstone may be that of a former lease: another holder may have given the run another one since.
 // The lease may have expired. The partition must be locked.
 func (s *leaseSet) leaseNamed(run RunHash, nonce uint64) (*leases, *lease) {
-	for _, hash := range [...]RunHash{run, run.former(nonce)} {
-		if of, l := s.liveOf(hash); l != nil && l.granted.Nonce == nonce {
+	for _, of := range [...]*leases{&s.live, &s.reservations} {
+		if l := of.find(run, nonce); l != nil {
 			return of, l
 		}
 	}
 	return nil, nil
-}
-
-// tombstoneOf returns the tombstone of a run's lease, whether the run has had another one since or not; nil if there is none.
-// It may have expired. The partition must be locked.
-func (s *leaseSet) tombstoneOf(run RunHash, nonce uint64) *lease {
-	if dead, ok := s.tombstones.byRun[run]; ok && dead.granted.Nonce == nonce {
-		return dead
-	}
-	return s.tombstones.byRun[run.former(nonce)]
 }
 
 // addTombstone ends the given lease, if s has it, and keeps a tombstone until its Expiry. A lease of the same run with
