@@ -8,7 +8,9 @@ import (
 )
 
 // This file decides calls over several keys for those keys that this node holds. It decides the calls of one Group in one step: if a
-// key denies, the table takes nothing for the others, and their grants have a Nonce of 0.
+// key denies, the table takes nothing for the others, and their grants have a Nonce of 0. Without that, each denied call would take
+// units of the other keys for a round trip, and a flood on one key would starve its organization. Without Peek a key that the policy
+// refuses would do the same, on every holder.
 //
 // A group may fall apart on its way. Then each part is decided by itself. If one part is denied, the node that asked gives back what
 // the others have taken, as it does with several holders. So nobody needs to know how many calls a group had:

@@ -9,7 +9,7 @@ import (
 )
 
 // An expiryList holds leases in the order in which they expire; those that expire at the same instant are in
-// the order of their runs.
+// the order of their runs. The partition's lock guards it.
 //
 // It is cut into blocks. Adding or removing a lease moves at most a block, and counting the live ones skips
 // whole blocks. So no call takes long, though a key may have MaxConcurrent leases that expire together.
@@ -43,7 +43,7 @@ func (e expiring) compare(key Instant, run RunHash) int {
 
 // search returns the block that holds the lease with this key and run, and its index there. key is an instant less the
 // list's offset, see expiring. If there is no such lease, search returns where it belongs; block is len(q.blocks) if
-// that is behind all others. The partition must be locked.
+// that is behind all others.
 func (q *expiryList) search(key Instant, run RunHash) (block, at int) {
 	block = sort.Search(len(q.blocks), func(i int) bool {
 		b := q.blocks[i]
@@ -56,8 +56,7 @@ func (q *expiryList) search(key Instant, run RunHash) (block, at int) {
 	return block, at
 }
 
-// add adds l, which is in no list, to expire at the given instant. The Expiry in l.granted does not matter. The
-// partition must be locked.
+// add adds l, which is in no list, to expire at the given instant. The Expiry in l.granted does not matter.
 func (q *expiryList) add(l *lease, expiry Instant) {
 	l.key = expiry - q.offset
 	q.n++
@@ -82,8 +81,7 @@ func (q *expiryList) add(l *lease, expiry Instant) {
 	q.blocks[block] = slices.Insert(q.blocks[block], at, expiring{l.key, l})
 }
 
-// split moves the second half of a full block into a new block behind it. So later blocks have other numbers. The
-// partition must be locked.
+// split moves the second half of a full block into a new block behind it. So later blocks have other numbers.
 func (q *expiryList) split(block int) {
 	b := q.blocks[block]
 	second := slices.Clone(b[blockLen/2:])
@@ -91,7 +89,7 @@ func (q *expiryList) split(block int) {
 	q.blocks = slices.Insert(q.blocks, block+1, second)
 }
 
-// remove removes l, which must be in the list. The partition must be locked.
+// remove removes l, which must be in the list.
 func (q *expiryList) remove(l *lease) {
 	q.n--
 	block, at := q.search(l.key, l.granted.Run)
@@ -104,7 +102,7 @@ func (q *expiryList) remove(l *lease) {
 }
 
 // join makes one block of the given block and the next, if both are short. It does nothing if one of them
-// does not exist. The partition must be locked.
+// does not exist.
 func (q *expiryList) join(block int) {
 	if block < 0 || block+1 >= len(q.blocks) || len(q.blocks[block])+len(q.blocks[block+1]) > blockLen/2 {
 		return
@@ -114,24 +112,24 @@ func (q *expiryList) join(block int) {
 }
 
 // replace puts l, which is in no list, in the place of old, which must be in the list and have the same run. l then
-// expires when old would have, whatever l.granted says. The partition must be locked.
+// expires when old would have, whatever l.granted says.
 func (q *expiryList) replace(old, l *lease) {
 	block, at := q.search(old.key, old.granted.Run)
 	l.key = old.key
 	q.blocks[block][at].lease = l
 }
 
-// expiry returns when l expires, which must be in the list. The partition must be locked.
+// expiry returns when l expires, which must be in the list.
 func (q *expiryList) expiry(l *lease) Instant { return expiryOf(l.key, q.offset) }
 
 // expiryOf returns when a lease with this key expires in a list with this offset.
 func expiryOf(key, offset Instant) Instant { return min(key+offset, maxInstant) }
 
-// extendAll lets all leases expire later by the given time. The partition must be locked.
+// extendAll lets all leases expire later by the given time.
 func (q *expiryList) extendAll(by Instant) { q.offset = min(q.offset+by, maxInstant) }
 
 // first returns the lease that expires first, or nil if the list is empty. The lease may have expired: next returns
-// only one that is live. The partition must be locked.
+// only one that is live.
 func (q *expiryList) first() *lease {
 	if q.n == 0 {
 		return nil
@@ -140,7 +138,7 @@ func (q *expiryList) first() *lease {
 }
 
 // firstLive finds the first lease that expires after now. It returns its block, its index there, and how many
-// leases come before it. If there is none, block is len(q.blocks). The partition must be locked.
+// leases come before it. If there is none, block is len(q.blocks).
 func (q *expiryList) firstLive(now Instant) (block, at, expired int) {
 	live := func(e expiring) bool { return expiryOf(e.key, q.offset) > now }
 	for ; block < len(q.blocks); block++ {
@@ -154,7 +152,7 @@ func (q *expiryList) firstLive(now Instant) (block, at, expired int) {
 	return block, 0, expired
 }
 
-// next returns the first lease that expires after now, or nil if there is none. The partition must be locked.
+// next returns the first lease that expires after now, or nil if there is none.
 func (q *expiryList) next(now Instant) *lease {
 	block, at, _ := q.firstLive(now)
 	if block == len(q.blocks) {
@@ -163,7 +161,7 @@ func (q *expiryList) next(now Instant) *lease {
 	return q.blocks[block][at].lease
 }
 
-// countLive returns how many leases expire after now. The partition must be locked.
+// countLive returns how many leases expire after now.
 func (q *expiryList) countLive(now Instant) int {
 	_, _, expired := q.firstLive(now)
 	return q.n - expired
@@ -200,7 +198,6 @@ func (s sharedLease) lease() Lease {
 
 // appendLive appends the leases that expire after now to dst, the first to expire first, and returns dst. The result
 // refers to the leases, which takes far less time than copying them: sharedLease.lease does that, and needs no lock.
-// For appendLive the partition must be locked.
 func (q *expiryList) appendLive(dst []sharedLease, now Instant) []sharedLease {
 	block, at, expired := q.firstLive(now)
 	dst = slices.Grow(dst, q.n-expired)

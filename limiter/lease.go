@@ -68,7 +68,7 @@ func (l *Lease) returnable() uint32 {
 }
 
 // A leaseSet holds the leases of one key. There is no counter of slots in use beside it, which could drift:
-// the live leases are counted.
+// the live leases are counted. The lock of the key's partition guards it, and all that it has.
 type leaseSet struct {
 	live         leases // those with a slot; some may have expired and not be forgotten yet
 	reservations leases // those without a slot, in the same way. No hash is in both: see leasehash.go
@@ -97,8 +97,7 @@ const expireBatch = 32
 
 // expire forgets up to expireBatch leases and tombstones that have expired at now, the first to expire first, and
 // returns how many. If a renewal could take a forgotten lease for lost, expire notes its end in s.ended. lost is what
-// state.lostLeases returns. s may be empty afterwards: leaseSets.expire also removes it then. The partition must be
-// locked.
+// state.lostLeases returns. s may be empty afterwards: leaseSets.expire also removes it then.
 func (s *leaseSet) expire(now Instant, lost lostLeases) (forgotten int) {
 	if s.ended.byExpiry.n > 0 && now >= lost.until {
 		s.ended = leases{}
@@ -117,7 +116,7 @@ func (s *leaseSet) expire(now Instant, lost lostLeases) (forgotten int) {
 
 // expireRun forgets the lease and the tombstone of the given run if they have expired at now, so that whatever s then
 // has of that run is live. It also forgets up to expireBatch others that have expired. lost is what state.lostLeases
-// returns. The partition must be locked.
+// returns.
 func (s *leaseSet) expireRun(run RunHash, now Instant, lost lostLeases) {
 	s.expire(now, lost)
 	for _, of := range s.expiring() {
@@ -128,8 +127,7 @@ func (s *leaseSet) expireRun(run RunHash, now Instant, lost lostLeases) {
 }
 
 // forget removes l, which has expired at now, from the list of, which is one of s but not &s.ended. If a renewal could
-// take l for lost, forget notes the end of l in s.ended. lost is what state.lostLeases returns. The partition must be
-// locked.
+// take l for lost, forget notes the end of l in s.ended. lost is what state.lostLeases returns.
 func (s *leaseSet) forget(of *leases, l *lease, now Instant, lost lostLeases) {
 	expired := of.current(l)
 	of.remove(l)
@@ -138,8 +136,7 @@ func (s *leaseSet) forget(of *leases, l *lease, now Instant, lost lostLeases) {
 	}
 }
 
-// isEmpty reports whether s holds nothing at all, not even what has expired: then leaseSets.expire drops it. The
-// partition must be locked.
+// isEmpty reports whether s holds nothing at all, not even what has expired: then leaseSets.expire drops it.
 func (s *leaseSet) isEmpty() bool {
 	n := s.ended.byExpiry.n
 	for _, of := range s.expiring() {
@@ -148,7 +145,7 @@ func (s *leaseSet) isEmpty() bool {
 	return n == 0
 }
 
-// listOf returns the list that l belongs to if it is live: &s.live or &s.reservations. The partition must be locked.
+// listOf returns the list that l belongs to if it is live: &s.live or &s.reservations.
 func (s *leaseSet) listOf(l *Lease) *leases {
 	if l.NoSlot {
 		return &s.reservations
@@ -157,7 +154,7 @@ func (s *leaseSet) listOf(l *Lease) *leases {
 }
 
 // liveOf returns the lease of a run that s has, and the list that it is in; both are nil if there is none. The lease may
-// have expired, so call expireRun first. The partition must be locked.
+// have expired, so call expireRun first.
 func (s *leaseSet) liveOf(run RunHash) (*leases, *lease) {
 	if l, ok := s.live.byRun[run]; ok {
 		return &s.live, l
@@ -169,7 +166,7 @@ func (s *leaseSet) liveOf(run RunHash) (*leases, *lease) {
 }
 
 // add adds a lease. s must have no lease of the run, not even one that has expired: call expireRun before. It records
-// nothing for the copies: partition.addLease does both. The partition must be locked.
+// nothing for the copies: partition.addLease does both.
 func (s *leaseSet) add(l Lease) {
 	s.supersede(&s.tombstones, l)
 	s.listOf(&l).add(l)
@@ -178,7 +175,7 @@ func (s *leaseSet) add(l Lease) {
 // replaceRun adds l, and removes the lease or the tombstone that s has of its run, even if that expires later than l.
 // For a lease from another holder, ask acceptsLease first. If s has the same lease with units to return, it keeps their
 // number and instant: l may only be a renewal, and an instant of another node is less exact each time. replaceRun records
-// nothing for the copies. It returns what it has added. The partition must be locked.
+// nothing for the copies. It returns what it has added.
 func (s *leaseSet) replaceRun(l Lease) *lease {
 	of, old := s.liveOf(l.Run)
 	if old != nil {
@@ -191,7 +188,7 @@ func (s *leaseSet) replaceRun(l Lease) *lease {
 	return s.listOf(&l).add(l)
 }
 
-// extendAll lets all leases and tombstones of s expire later by the given time. The partition must be locked.
+// extendAll lets all leases and tombstones of s expire later by the given time.
 func (s *leaseSet) extendAll(by Instant) {
 	for _, of := range s.expiring() {
 		of.byExpiry.extendAll(by)
@@ -199,7 +196,7 @@ func (s *leaseSet) extendAll(by Instant) {
 }
 
 // inUse returns how many slots are taken at now. Expired leases do not count, whether they are forgotten yet or
-// not. The partition must be locked.
+// not.
 func (s *leaseSet) inUse(now Instant) uint32 { return s.live.countLive(now) }
 
 // leases are leases that can be found by their run and by their expiry. A run has at most one.
@@ -211,11 +208,11 @@ type leases struct {
 	returnable uint64
 }
 
-// countLive returns how many of the leases are live at now. The partition must be locked.
+// countLive returns how many of the leases are live at now.
 func (s *leases) countLive(now Instant) uint32 { return uint32(s.byExpiry.countLive(now)) }
 
 // freesIn returns how long after now the next live lease expires, in whole milliseconds, rounded up; 0 if none is
-// live. It may end earlier by a release. The partition must be locked.
+// live. It may end earlier by a release.
 func (s *leases) freesIn(now Instant) time.Duration {
 	next := s.byExpiry.next(now)
 	if next == nil {
@@ -233,8 +230,7 @@ type lease struct {
 	read    bool    // it came with a whole state, and was neither renewed nor released since: see Scope.OnlyNew. It never changes
 }
 
-// add adds a lease, which expires at granted.Expiry, and returns it. Its run must have none here. The partition must be
-// locked.
+// add adds a lease, which expires at granted.Expiry, and returns it. Its run must have none here.
 func (s *leases) add(granted Lease) *lease {
 	if s.byRun == nil {
 		s.byRun = make(map[RunHash]*lease)
@@ -247,7 +243,7 @@ func (s *leases) add(granted Lease) *lease {
 	return l
 }
 
-// remove removes l, which must be here. It leaves no tombstone. The partition must be locked.
+// remove removes l, which must be here. It leaves no tombstone.
 func (s *leases) remove(l *lease) {
 	delete(s.byRun, l.granted.Run)
 	s.bytes -= l.granted.size()
@@ -256,7 +252,7 @@ func (s *leases) remove(l *lease) {
 }
 
 // replaceGranted replaces l, which must be here, by a lease of the same run, perhaps with other names, and returns that. The
-// expiry stays, whatever granted.Expiry says, and Taken must be the same. l is not here afterwards. The partition must be locked.
+// expiry stays, whatever granted.Expiry says, and Taken must be the same. l is not here afterwards.
 func (s *leases) replaceGranted(l *lease, granted Lease) *lease {
 	next := &lease{granted: granted}
 	s.bytes += granted.size() - l.granted.size()
@@ -265,10 +261,10 @@ func (s *leases) replaceGranted(l *lease, granted Lease) *lease {
 	return next
 }
 
-// expiry returns when l expires. The partition must be locked.
+// expiry returns when l expires.
 func (s *leases) expiry(l *lease) Instant { return s.byExpiry.expiry(l) }
 
-// current returns a copy of what was granted, with the present expiry. The partition must be locked.
+// current returns a copy of what was granted, with the present expiry.
 func (s *leases) current(l *lease) Lease {
 	c := l.granted
 	c.Expiry = s.expiry(l)
@@ -277,7 +273,7 @@ func (s *leases) current(l *lease) Lease {
 
 // extend lets l, which must be here, expire no earlier than at the given instant. It returns the lease, which may be another one
 // than l: l is not here then. changed reports whether copies must learn of it: if the lease expires later than before, or this
-// is its first renewal since it came with a whole state. The partition must be locked.
+// is its first renewal since it came with a whole state.
 func (s *leases) extend(l *lease, expiry Instant) (renewed *lease, changed bool) {
 	if l.read {
 		l, changed = s.replaceGranted(l, l.granted), true
@@ -290,13 +286,13 @@ func (s *leases) extend(l *lease, expiry Instant) (renewed *lease, changed bool)
 	return l, changed
 }
 
-// leaseSets are the sets of leases of a partition's keys. A record has the number of its key's set.
+// leaseSets are the sets of leases of a partition's keys. A record has the number of its key's set. The partition's lock guards them.
 type leaseSets struct {
 	sets []*leaseSet // by number; nil: the number is free
 	free []uint32    // the free numbers
 }
 
-// get returns the set of r's key, or nil if there is none. r may be nil. The partition must be locked.
+// get returns the set of r's key, or nil if there is none. r may be nil.
 func (s *leaseSets) get(r *record) *leaseSet {
 	if r == nil || r.leaseSet() == 0 {
 		return nil
@@ -304,14 +300,13 @@ func (s *leaseSets) get(r *record) *leaseSet {
 	return s.sets[r.leaseSet()-1]
 }
 
-// isFull reports whether there can be no further set. The partition must be locked.
+// isFull reports whether there can be no further set.
 func (s *leaseSets) isFull() bool { return s.room() == 0 }
 
-// room returns how many further sets there can be. The partition must be locked.
+// room returns how many further sets there can be.
 func (s *leaseSets) room() int { return len(s.free) + maxLeaseSets - len(s.sets) }
 
-// getOrCreate returns the set of r's key. If there is none it makes an empty one: isFull must be false then. The
-// partition must be locked.
+// getOrCreate returns the set of r's key. If there is none it makes an empty one: isFull must be false then.
 func (s *leaseSets) getOrCreate(r *record) *leaseSet {
 	if set := s.get(r); set != nil {
 		return set
@@ -330,7 +325,7 @@ func (s *leaseSets) getOrCreate(r *record) *leaseSet {
 
 // expire forgets up to expireBatch leases and tombstones of r's key that have expired at now, and returns how many. A
 // result below expireBatch means that no more have expired. If the key's set is empty then, expire removes the set
-// from r, and pointers to the set are void. lost is what state.lostLeases returns. The partition must be locked.
+// from r, and pointers to the set are void. lost is what state.lostLeases returns.
 func (s *leaseSets) expire(r *record, now Instant, lost lostLeases) (forgotten int) {
 	set := s.get(r)
 	if set == nil {

@@ -51,13 +51,13 @@ func (t *Table) metersOf(l *Lease) []*Tier {
 }
 
 // findReservation returns the reservation that the lease l has in the record of a meter, and the list that it is in; both are nil if there
-// is none. The lock must be held.
+// is none.
 func (p *partition) findReservation(meter Key, l *Lease, now Instant) (*leases, *lease) {
 	_, of, reservation := p.findLease(LeaseRef{Key: meter, Run: l.Run, Nonce: l.Nonce}, now)
 	return of, reservation
 }
 
-// renewMeters lets the reservations of l, a lease of k, expire no earlier than at expiry. The lock of p must be held.
+// renewMeters lets the reservations of l, a lease of k, expire no earlier than at expiry.
 func (t *Table) renewMeters(p *partition, k Key, l *Lease, expiry, now Instant) {
 	for _, m := range t.metersOf(l) {
 		meter := k.shifted(m.shift)
@@ -68,7 +68,7 @@ func (t *Table) renewMeters(p *partition, k Key, l *Lease, expiry, now Instant) 
 }
 
 // settleMeters ends the reservations of l, a lease of k that has just ended. Of each meter in used the Cost counts in place of what was
-// reserved, also if that was nothing. The lock of p must be held.
+// reserved, also if that was nothing.
 func (t *Table) settleMeters(p *partition, k Key, l *Lease, used Meters, now Instant) {
 	ofTier := t.metersOf(l)
 	for i := range used {

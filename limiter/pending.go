@@ -9,7 +9,7 @@ const PendingWait = 250 * time.Millisecond
 // maxPendingRuns is how many of the latest pending leases of a key are looked at. With more of them waits are as without any.
 const maxPendingRuns = 32
 
-// notePending notes the run of a pending lease that s has got. The partition must be locked.
+// notePending notes the run of a pending lease that s has got.
 func (s *leaseSet) notePending(run RunHash) {
 	if len(s.pending) == maxPendingRuns {
 		s.pending = append(s.pending[:0], s.pending[1:]...)
@@ -17,7 +17,7 @@ func (s *leaseSet) notePending(run RunHash) {
 	s.pending = append(s.pending, run)
 }
 
-// undecided returns what leases have taken that may be given back within moments. s may be nil. The partition must be locked.
+// undecided returns what leases have taken that may be given back within moments. s may be nil.
 func (s *leaseSet) undecided(now Instant) (units, slots uint32) {
 	if s == nil {
 		return 0, 0
@@ -35,7 +35,7 @@ func (s *leaseSet) undecided(now Instant) (units, slots uint32) {
 }
 
 // shortenWait makes RetryAfter and Reset of a denial no longer than PendingWait if the request would pass without what is
-// undecided. s may be nil. ev must have measured. The partition must be locked.
+// undecided. s may be nil. ev must have measured.
 func (s *leaseSet) shortenWait(ev *evaluation, cost Cost, d *Decision) {
 	units, _ := s.undecided(ev.now)
 	if units == 0 {

@@ -5,6 +5,8 @@ import (
 	"time"
 )
 
+// Here and in settle.go and meterlease.go, exported methods of Table lock the key's partition, and all other methods need it locked.
+
 // ErrConflict is returned for a run that has a live lease with another tier or task_id.
 var ErrConflict = errors.New("the run is held with another tier, other limits or another task_id")
 
@@ -105,7 +107,7 @@ func (a *Acquisition) tableFull() Grant {
 // Granted: the caller calls rejoin. Otherwise free says whether a lease may be granted, for which the caller calls grant, or else
 // g.Reason why not. The error is ErrConflict if the run has a live lease with another tier or task_id, and ErrGone for a
 // retry whose lease was released meanwhile. But mayRetake says that the call is over several keys: then a settled lease was perhaps given
-// back, and the retry may have a new one. The lock must be held, ev is as tally.begin leaves it, and the meters of a have been decided.
+// back, and the retry may have a new one. ev is as tally.begin leaves it, and the meters of a have been decided.
 func (p *partition) decideLocked(a *Acquisition, ev *evaluation, mayRetake bool) (g Grant, free bool, err error) {
 	g = Grant{Exactness: ev.exactness, Limit: a.Tier.Concurrent()}
 	run, set := a.run(), p.sets.get(ev.h.record)
@@ -142,8 +144,7 @@ func (p *partition) decideLocked(a *Acquisition, ev *evaluation, mayRetake bool)
 }
 
 // grant takes the slot and the units of an acquisition that nothing is against, or only a limit of a shadow tier, and
-// records that for the copies. It sets what g says of the lease. The key has a record, and p.sets has room. The lock of p
-// must be held.
+// records that for the copies. It sets what g says of the lease. The key has a record, and p.sets has room.
 func (t *Table) grant(p *partition, a *Acquisition, ev *evaluation, g *Grant) {
 	if g.Exactness = ev.exactness; a.Cost != nil { // which insertKey may have changed
 		g.Decision.Exactness = ev.exactness
@@ -176,7 +177,7 @@ func (t *Table) grant(p *partition, a *Acquisition, ev *evaluation, g *Grant) {
 
 // findRoom sets Reason and FreesIn of g if the key has no slot left or, for a reservation, as many of those as a key may
 // have. It returns how many leases of that kind are live. set is the key's, and may be nil; g.InUse and g.Limit must be
-// set. The partition must be locked.
+// set.
 func (a *Acquisition) findRoom(set *leaseSet, now Instant, g *Grant) (held uint32) {
 	held, limit := g.InUse, g.Limit
 	if a.NoSlot {
@@ -200,8 +201,7 @@ func (a *Acquisition) findRoom(set *leaseSet, now Instant, g *Grant) (held uint3
 
 // again sets g to the answer for a run that has the live lease held already. The run keeps that lease, which is not renewed,
 // and takes neither a further slot nor units. The caller sets InUse, Limit and Exactness of g before. If a has another tier
-// or task_id than the lease, again clears g and returns ErrConflict. An adopted lease has no task_id yet. The partition must
-// be locked.
+// or task_id than the lease, again clears g and returns ErrConflict. An adopted lease has no task_id yet.
 func (a *Acquisition) again(ev *evaluation, held Lease, g *Grant) error {
 	if held.Tier != a.Tier.Name() && held.tierName() != a.Tier.Name() || held.TaskID != a.TaskID && !held.Adopted {
 		*g = Grant{}
@@ -218,7 +218,7 @@ func (a *Acquisition) again(ev *evaluation, held Lease, g *Grant) error {
 }
 
 // rejoin gives the live lease of a's run the RunID, TaskID and RequestID of a, if it is an adopted one that has none yet. If
-// the lease is pending it is so no longer, as a counts on it now. The partition must be locked.
+// the lease is pending it is so no longer, as a counts on it now.
 func (p *partition) rejoin(a *Acquisition, now Instant) {
 	if a.takesNothing() {
 		return
@@ -239,7 +239,7 @@ func (p *partition) rejoin(a *Acquisition, now Instant) {
 }
 
 // addLease adds a lease to set, which is the set of the key id, and records it for the copies. The run must have no
-// live lease in set, not even one that has expired: call expireRun before. The lock must be held.
+// live lease in set, not even one that has expired: call expireRun before.
 func (p *partition) addLease(id Identity, set *leaseSet, l Lease, now Instant) {
 	set.add(l)
 	if p.recorder != nil {
@@ -273,7 +273,7 @@ func (t *Table) Renew(ref LeaseRef, ttl time.Duration, adopt *Tier, now Instant)
 }
 
 // extend lets l, a lease of the key id in the list of, expire no earlier than at expiry, and records that for the copies. It returns when
-// l expires. The lock must be held.
+// l expires.
 func (p *partition) extend(id Identity, of *leases, l *lease, expiry, now Instant) Instant {
 	l, changed := of.extend(l, expiry)
 	if changed && p.recorder != nil {
@@ -285,7 +285,7 @@ func (p *partition) extend(id Identity, of *leases, l *lease, expiry, now Instan
 // adopt makes a lease for ref, which p does not know, if the lease of ref may have been lost. It returns ttl, which
 // is how long the new lease lives, or ErrGone. tier is the tier of the new lease; with a nil tier the result is
 // ErrGone. set is what findLease has returned, which must be called before; it may be nil. Pointers to records of p
-// may be void afterwards. The partition must be locked.
+// may be void afterwards.
 func (t *Table) adopt(p *partition, set *leaseSet, ref LeaseRef, ttl time.Duration, tier *Tier, now Instant) (time.Duration, error) {
 	if tier == nil || !p.lostLeases().mayInclude(ref.Nonce, now) || p.sets.isFull() || set.provesEnded(ref) {
 		return 0, ErrGone
@@ -301,7 +301,7 @@ func (t *Table) adopt(p *partition, set *leaseSet, ref LeaseRef, ttl time.Durati
 
 // provesEnded reports whether s shows that the lease ref has ended: the run of ref has a live lease, or s has a
 // tombstone or another note of the end of ref. Call expireRun before, as an expired lease that was not forgotten
-// yet counts as live here. s may be nil: then the result is false. The partition must be locked.
+// yet counts as live here. s may be nil: then the result is false.
 func (s *leaseSet) provesEnded(ref LeaseRef) bool {
 	if s == nil {
 		return false
@@ -323,7 +323,6 @@ func (t *Table) Release(ref LeaseRef, now Instant) (bool, error) {
 // releaseUnknown keeps a tombstone, so that neither a late renewal nor another holder's state brings the lease
 // back. If set.ended says that the lease has expired, its end becomes final instead: that has the same effect, but
 // the copies do not learn of it. set is what findLease has returned, which must be called before; it may be nil.
-// The lock of p must be held.
 func (t *Table) releaseUnknown(p *partition, set *leaseSet, ref LeaseRef, now Instant) {
 	if !p.lostLeases().mayInclude(ref.Nonce, now) || p.sets.isFull() {
 		return
@@ -348,7 +347,7 @@ func (t *Table) releaseUnknown(p *partition, set *leaseSet, ref LeaseRef, now In
 }
 
 // recordOf returns the record of a key. If there is none it makes one and counts it in Table.keys, even in a full
-// table, as it is for leases that exist; pointers to other records are then void. The lock of p must be held.
+// table, as it is for leases that exist; pointers to other records are then void.
 func (t *Table) recordOf(p *partition, id Identity) *record {
 	r := p.find(id)
 	if r == nil {
@@ -380,7 +379,7 @@ func (t *Table) Prolong(p PartitionID, d time.Duration, now Instant) {
 }
 
 // findLease returns the set of the key's leases, and the live lease that ref names with the list that it is in. Each is
-// nil if there is none. It forgets some expired leases of that key. The lock must be held.
+// nil if there is none. It forgets some expired leases of that key.
 func (p *partition) findLease(ref LeaseRef, now Instant) (*leaseSet, *leases, *lease) {
 	set := p.sets.get(p.find(ref.Key.ID))
 	if set == nil {

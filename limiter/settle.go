@@ -65,7 +65,7 @@ func (t *Table) SettleMeters(ref LeaseRef, cost *Cost, used Meters, now Instant)
 }
 
 // settle ends a live lease of the key id, counts cost in place of what it has taken, and records that for the copies. If cost is nil, what
-// was taken stays. The lock must be held.
+// was taken stays.
 func (p *partition) settle(id Identity, ended Lease, cost *Cost, now Instant) {
 	taken, more := ended.Taken, uint32(0)
 	if cost != nil {
@@ -84,7 +84,7 @@ func (p *partition) settle(id Identity, ended Lease, cost *Cost, now Instant) {
 }
 
 // countMore counts units in r whatever its limits say, and records that for the copies. quantum and retention are the length of a tick and the
-// longest period, in milliseconds. The lock must be held.
+// longest period, in milliseconds.
 func (p *partition) countMore(r *record, units uint32, quantum, retention int64, now Instant) {
 	p.applySlowly(r, &hitChange{at: now, units: units, quantum: quantum, retention: retention}, now)
 	if p.recorder != nil {
@@ -92,7 +92,7 @@ func (p *partition) countMore(r *record, units uint32, quantum, retention int64,
 	}
 }
 
-// hasSettled reports whether the lease ref was released and settled. s may be nil. The partition must be locked.
+// hasSettled reports whether the lease ref was released and settled. s may be nil.
 func (s *leaseSet) hasSettled(ref LeaseRef) bool {
 	if s == nil {
 		return false
@@ -102,8 +102,7 @@ func (s *leaseSet) hasSettled(ref LeaseRef) bool {
 }
 
 // endLease ends the lease that dead names, if the key that r is of has it, returns the units that dead says, and keeps a
-// tombstone, which it returns: see leaseSet.addTombstone. s.sets must have room. It records nothing for the copies. The
-// partition must be locked.
+// tombstone, which it returns: see leaseSet.addTombstone. s.sets must have room. It records nothing for the copies.
 func (s *state) endLease(r *record, dead Lease, now Instant) *lease {
 	set := s.sets.getOrCreate(r)
 	if dead.returned > 0 {
@@ -114,8 +113,7 @@ func (s *state) endLease(r *record, dead Lease, now Instant) *lease {
 	return set.addTombstone(dead)
 }
 
-// returnUnits takes units of the lease l out of the history in r, unless that may have lost them. set is the key's. The
-// partition must be locked.
+// returnUnits takes units of the lease l out of the history in r, unless that may have lost them. set is the key's.
 func (s *state) returnUnits(r *record, set *leaseSet, l *Lease, units uint32, now Instant) {
 	if l.Acquired <= set.resetAt || l.Acquired+millis(int64(l.Taken.Period)) <= max(now, s.replayed) {
 		return
@@ -127,8 +125,7 @@ func (s *state) returnUnits(r *record, set *leaseSet, l *Lease, units uint32, no
 }
 
 // taken returns what to note of a lease that is about to be granted by a tier, and takes units. retention is for how many
-// milliseconds the key's history is kept. If the leases of s can return no more, this one keeps its units. The partition
-// must be locked.
+// milliseconds the key's history is kept. If the leases of s can return no more, this one keeps its units.
 func (s *leaseSet) taken(tier *Tier, units, retention uint32) Taken {
 	return Taken{
 		Units: units, Period: max(retention, uint32(tier.longest)), Tick: uint32(tier.quantum),
@@ -137,7 +134,7 @@ func (s *leaseSet) taken(tier *Tier, units, retention uint32) Taken {
 }
 
 // unitsToKeep returns how many units a history must keep for limits up to largest: as many more as leases may return.
-// s may be nil. The partition must be locked.
+// s may be nil.
 func (s *leaseSet) unitsToKeep(largest uint32) uint32 {
 	if s == nil {
 		return largest
@@ -149,10 +146,10 @@ func (s *leaseSet) unitsToKeep(largest uint32) uint32 {
 // encoded. An acquisition beyond that returns nothing.
 const maxReturnable = MaxLimit
 
-// returnable returns how many units the leases of s may return. The partition must be locked.
+// returnable returns how many units the leases of s may return.
 func (s *leaseSet) returnable() uint64 { return s.live.returnable + s.reservations.returnable }
 
-// clearHistory forgets all hits in h, a history of the partition. The partition must be locked.
+// clearHistory forgets all hits in h, a history of the partition.
 func (s *state) clearHistory(h *history) {
 	if set := s.sets.get(h.record); set != nil && h.entries() > 0 {
 		set.resetAt = max(set.resetAt, h.lastHit)

@@ -1,14 +1,15 @@
 package limiter
 
 // This file keeps what is left of leases that have ended, so that neither a late renewal nor another holder's state brings
-// them back: tombstones until a lease would have expired, and after a crash notes in leaseSet.ended for longer.
+// them back: tombstones until a lease would have expired, and after a crash notes in leaseSet.ended for longer. Without these notes
+// a lease that the new holder saw end would come back with each renewal for MaxTTL after a crash, beyond the tier's limit.
 
 // maxTombstones bounds the tombstones of one key: its runs may be short and its leases long.
 const maxTombstones = 1024
 
 // rememberEnded notes in s.ended that l has ended. final says that l was released, or replaced by another lease of its run:
 // otherwise l has only expired. A final note of an earlier lease of the run stays. expire drops all such notes when no
-// lease can be lost any more. The partition must be locked.
+// lease can be lost any more.
 func (s *leaseSet) rememberEnded(l Lease, final bool) {
 	if old, ok := s.ended.byRun[l.Run]; ok {
 		s.ended.remove(old)
@@ -22,7 +23,7 @@ func (s *leaseSet) rememberEnded(l Lease, final bool) {
 
 // supersede removes the lease or tombstone of l's run from the list of, which is one of s but not &s.ended. If the
 // removed one has another nonce than l, supersede keeps a tombstone of it as of a former lease, so that a late renewal cannot
-// bring that lease back once l has ended. supersede does not add l. The partition must be locked.
+// bring that lease back once l has ended. supersede does not add l.
 func (s *leaseSet) supersede(of *leases, l Lease) {
 	old, ok := of.byRun[l.Run]
 	if !ok {
@@ -37,7 +38,7 @@ func (s *leaseSet) supersede(of *leases, l Lease) {
 }
 
 // keepTombstone adds a tombstone of a lease that has ended, in place of the one that s has by the same hash, and returns it.
-// Beyond maxTombstones, the one that expires first is dropped. The partition must be locked.
+// Beyond maxTombstones, the one that expires first is dropped.
 func (s *leaseSet) keepTombstone(ended Lease) *lease {
 	if old, ok := s.tombstones.byRun[ended.Run]; ok {
 		s.tombstones.remove(old)
@@ -51,7 +52,7 @@ func (s *leaseSet) keepTombstone(ended Lease) *lease {
 
 // leaseNamed returns the live lease that a tombstone with this run and nonce ends, and the list that it is in; both are nil
 // if there is none. The tombstone may be that of a former lease: another holder may have given the run another one since.
-// The lease may have expired. The partition must be locked.
+// The lease may have expired.
 func (s *leaseSet) leaseNamed(run RunHash, nonce uint64) (*leases, *lease) {
 	for _, of := range [...]*leases{&s.live, &s.reservations} {
 		if l := of.find(run, nonce); l != nil {
@@ -63,7 +64,7 @@ func (s *leaseSet) leaseNamed(run RunHash, nonce uint64) (*leases, *lease) {
 
 // addTombstone ends the given lease, if s has it, and keeps a tombstone until its Expiry. A lease of the same run with
 // another nonce ends too if it expires earlier; otherwise that lease stays. It gives no units back, which state.endLease
-// does, and records nothing for the copies. It returns the tombstone. The partition must be locked.
+// does, and records nothing for the copies. It returns the tombstone.
 func (s *leaseSet) addTombstone(ended Lease) *lease {
 	if of, l := s.leaseNamed(ended.Run, ended.Nonce); l != nil {
 		of.remove(l)
