@@ -21,9 +21,7 @@ func (n *Node) Forget(ctx context.Context, at, former string) (known bool, err e
 // Who decides does not change: the view, MinMembers and the members that the files in DataDir name go by the living members alone. The
 // boot number stays known, so that the node can join again.
 func (n *Node) forgetMember(name string) (known bool, err error) {
-	n.mu.Lock()
-	g := n.gossip
-	n.mu.Unlock()
+	g := n.startedGossip()
 	if g == nil {
 		return false, errors.New("it is starting")
 	}

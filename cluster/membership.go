@@ -143,13 +143,18 @@ func (n *Node) newMachine() *ownership.Machine {
 	return ownership.New(c)
 }
 
+// startedGossip returns n.gossip to a method that other nodes may call before Start has set it; nil until then.
+func (n *Node) startedGossip() *gossip.Gossip {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return n.gossip
+}
+
 // announce has gossip send the others what this node is now: its addresses, its policy, and whether it is leaving.
 func (n *Node) announce() {
 	n.announcing.Lock()
 	defer n.announcing.Unlock()
-	n.mu.Lock()
-	g := n.gossip
-	n.mu.Unlock()
+	g := n.startedGossip()
 	if g == nil {
 		return // it is starting, and Start announces afterwards
 	}

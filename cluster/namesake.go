@@ -52,9 +52,7 @@ func (n *Node) riseAbove(highest uint64) {
 
 // namesake returns the address of another node that has the name of this one, "" if none is known.
 func (n *Node) namesake() string {
-	n.mu.Lock()
-	g := n.gossip
-	n.mu.Unlock()
+	g := n.startedGossip()
 	if g == nil {
 		return "" // it is starting
 	}

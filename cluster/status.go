@@ -148,9 +148,7 @@ func whenFull(w limiter.WhenFull) string {
 // former returns the nodes that were members lately: those that gossip has removed, and those whose process has ended although gossip
 // still lists them.
 func (n *Node) former() (all []peer.Former) {
-	n.mu.Lock()
-	g := n.gossip
-	n.mu.Unlock()
+	g := n.startedGossip()
 	if g == nil {
 		return nil // it is starting
 	}
