@@ -23,49 +23,54 @@ type Node struct {
 	table     *limiter.Table
 	files     *files // what is kept on disk; nil: nothing is
 	transport *peer.Transport
-	views     *ring.Builder // used by updateView only
-	started   time.Time
 	rules     atomic.Pointer[Rules]
-	gate      atomic.Pointer[Gate] // nil: nothing is refused
-	boot      atomic.Uint64        // see namesake.go; changes only before there is a machine
 
-	mu      sync.Mutex         // guards what follows, and all that the machine calls
+	// Who decides: see loop.go.
+	mu      sync.Mutex         // guards this group, and all that the machine calls
 	machine *ownership.Machine // nil until the node has joined
 	gossip  *gossip.Gossip     // set once, by Start: methods that run only after it need no lock
+	losses  losses
 
-	incidents *diagnosis.Log
-	losses    losses // guarded by mu
-	absences  absences
-
-	announcing sync.Mutex // held while gossip gets new metadata, so that the last one is the newest
-	viewing    sync.Mutex // held while a view is built and set, so that no older one replaces a newer
-
+	// What the machine last said, for calls to read without a lock.
 	routes        []atomic.Pointer[route]       // by partition
 	routesChanged atomic.Pointer[chan struct{}] // closed, and replaced, when any route changes
-	retrying      atomic.Int64                  // requests of which calls wait
+	refusing      atomic.Bool                   // too few members are in view, and no other node that decides is heard
+	unheard       atomic.Bool                   // Machine.IsUnheardByAll
 
-	uncopied    uncopied
-	ended       ended
-	topology    topology
-	denials     denials
-	detours     detours
-	pauses      pauses
-	busy        overloaded
-	counts      counts
-	draining    atomic.Bool
-	takesSeldom atomic.Bool // see setPaceLocked
-	refusing    atomic.Bool // too few members are in view, and no other node that decides is heard
-	unheard     atomic.Bool // Machine.IsUnheardByAll
-
-	olderReported bool // guarded by viewing
-
+	// The way of a call: see check.go.
+	gate       atomic.Pointer[Gate] // nil: nothing is refused
+	pauses     pauses
 	lackMeters atomic.Pointer[string] // the names of the members that would ignore meters; nil: there are none
+	denials    denials
+	detours    detours
+	busy       overloaded
+	retrying   atomic.Int64 // requests of which calls wait
 
-	changed signal // there are changes to copy
-	urgent  signal // and an answer waits for them
+	// Changes on their way to the copies: see replication.go.
+	changed     signal      // there are changes to copy
+	urgent      signal      // and an answer waits for them
+	takesSeldom atomic.Bool // see setPaceLocked
+	uncopied    uncopied
 
-	supersede  sync.Once
-	superseded chan struct{} // closed when a younger process with this node's name was seen
+	// Who is a member: see membership.go.
+	viewing    sync.Mutex    // held while a view is built and set, so that no older one replaces a newer
+	views      *ring.Builder // used by updateView only
+	topology   topology
+	ended      ended
+	announcing sync.Mutex // held while gossip gets new metadata, so that the last one is the newest
+	draining   atomic.Bool
+
+	// Other processes with this name: see namesake.go.
+	boot          atomic.Uint64 // changes only before there is a machine
+	olderReported bool          // guarded by viewing
+	supersede     sync.Once
+	superseded    chan struct{} // closed when a younger process with this node's name was seen
+
+	// For operators.
+	started   time.Time
+	counts    counts
+	incidents *diagnosis.Log
+	absences  absences
 
 	stop    context.CancelFunc
 	workers sync.WaitGroup
