@@ -34,7 +34,6 @@ func (n *Node) tick(ctx context.Context) {
 
 // tickLocked is one tick: for the machine, and for answers whose deadline has passed while they waited for the copies.
 func (n *Node) tickLocked(m *ownership.Machine, now limiter.Instant) {
-	m.RankHistories(true)
 	n.updateLackMeters()
 	m.Tick(now)
 	rounds := m.Rounds()

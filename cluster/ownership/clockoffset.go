@@ -48,6 +48,15 @@ func (o *ClockOffset) observeReply(asked, sent limiter.Instant) {
 	o.current, o.previous = max(o.current, lowest), max(o.previous, lowest)
 }
 
+// observeReplies calls observeReply for the replies to this node's requests in a frame that has arrived now.
+func (o *ClockOffset) observeReplies(f *Frame, now limiter.Instant) {
+	for i := range f.PledgeReplies {
+		if asked := f.PledgeReplies[i].Asked; asked > 0 && asked <= now {
+			o.observeReply(asked, f.Stamp)
+		}
+	}
+}
+
 // Min returns what to add to an instant of the other clock to make it one of ours, without a margin for drift. It is 0
 // before the first message.
 func (o *ClockOffset) Min() time.Duration { return min(o.current, o.previous) }
@@ -56,3 +65,15 @@ func (o *ClockOffset) Min() time.Duration { return min(o.current, o.previous) }
 // and a margin for drift. What moves between nodes therefore expires late, and never early. Before the first message
 // the value means nothing.
 func (o *ClockOffset) upperBound() time.Duration { return o.Min() + offsetMargin }
+
+// ClockOffsetOf returns what to add to another node's instants to make them ours, for a driver that decodes a
+// snapshot before it passes the batch to ReceiveReplication. now is when the batch arrived, and stamp is its
+// Stamp. The result is never below the true difference of the clocks. The machine does not change.
+func (m *core) ClockOffsetOf(now limiter.Instant, from string, boot uint64, stamp limiter.Instant) time.Duration {
+	var o ClockOffset
+	if p := m.peers[from]; p != nil && p.boot == boot {
+		o = p.clockOffset
+	}
+	o.Observe(stamp, now)
+	return o.upperBound()
+}

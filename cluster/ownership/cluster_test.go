@@ -30,7 +30,6 @@ type cluster struct {
 	files      map[string]*memoryFiles   // by node; those of others are nil
 
 	deaf          string                                 // a node that nothing reaches, though the others hear it; "": none
-	earlier       string                                 // a node of an earlier version, whose frames lack some fields; "": none
 	noReplication bool                                   // replication batches are lost
 	delay         func(f *ownership.Frame) time.Duration // how long a frame takes; nil: no time
 	scheduled     []event
@@ -196,12 +195,6 @@ func (c *cluster) deliver() {
 func (c *cluster) carry(from, to string, msg *ownership.Message) {
 	o := c.up[to]
 	if f := msg.Frame; f != nil {
-		if from == c.earlier {
-			f.ReceivesNothing = false
-			if h := f.Heartbeat; h != nil {
-				h.TooFewMembers, h.EnoughMembers = false, false
-			}
-		}
 		var delay time.Duration
 		if c.delay != nil {
 			delay = c.delay(f)

@@ -6,11 +6,23 @@ import (
 	"github.com/overten/sluice/limiter"
 )
 
-// In a split one side may have a partition's holder and its copy, and the other then begins with no state. When
-// the sides meet, the latest generation is that of the side that began with nothing, and it would let keys
-// through that are at their limit. So a state can outrank the latest generation: see outranksLatest. Its holder
-// does not yield but renews its holding. If that holder has gone, a copy of the state stands for election. Until
-// one of them holds the partition, the holder that is outranked has no permit.
+// In a split one side may have a partition's holder and its copy. The other side then begins the next generation with
+// nothing. When the sides meet, that generation would let keys through that are at their limit. So each state has an
+// age, a [HistoryAge], and can outrank a later one whose history is shorter:
+//
+//   - A holder whose state outranks the later generation does not yield. It freezes the partition until its copies have the
+//     last change, and renews its holding: it begins a generation above the later one. The other holder yields to that.
+//   - A copy whose state outranks the later generation pledges nothing to that one, keeps its state, and starts a round once
+//     the holder that it follows has gone. In a round the longer history wins, and then the fresher state.
+//   - A holder that hears that it is outranked has no permit for the next FailoverTimeout. It asks for no pledges, so that
+//     others are free to vote, and yields to a candidate that outranks it.
+
+// history says how far back the states of one partition reach. An instant of 0 stands for a history that covers all windows.
+type history struct {
+	began          limiter.Instant // when that of this node's state began with nothing
+	latestBegan    limiter.Instant // the same for the latest generation; 0 also if that is not known
+	outrankedUntil limiter.Instant // as holder this node may not decide before
+}
 
 const (
 	// maxHistoryGap is by how much one history must reach further back than another to count as longer, or a tenth
@@ -81,8 +93,7 @@ func (m *Machine) decidedLately(pt *partition) bool {
 
 // outranksLatest reports whether this node's state of a partition should be decided by, though a later generation
 // exists: that one has a shorter history, as it began with nothing in a split. It is false without a state, if this
-// node knows of no later generation, if no holder has decided by this node's state for 3 s, and while RankHistories is
-// off.
+// node knows of no later generation, and if no holder has decided by this node's state for 3 s.
 func (m *Machine) outranksLatest(pt *partition) bool {
 	own := pt.gen
 	if pt.holding == nil {
@@ -91,19 +102,19 @@ func (m *Machine) outranksLatest(pt *partition) bool {
 		}
 		own = pt.position.Gen
 	}
-	return m.ranksHistories && pt.latestGen.After(own) && m.reachesFurther(pt.began, pt.latestBegan) && m.decidedLately(pt)
+	return pt.latestGen.After(own) && m.reachesFurther(m.histories[pt.id].began, m.histories[pt.id].latestBegan) && m.decidedLately(pt)
 }
 
 // compareWithCandidate returns -1, 0 or 1 if this node's state of a partition, which is at the given position, is a
 // worse one to decide by than that of a candidate, as good, or a better one. A longer history is better if a holder
 // decided by it lately. Otherwise the fresher state is better.
 func (m *Machine) compareWithCandidate(pt *partition, own Position, p *peer, r *VoteRequest) int {
-	if m.ranksHistories && pt.hasCopy && r.Position != (Position{}) {
+	if pt.hasCopy && r.Position != (Position{}) {
 		theirs := m.beganAt(p, r.History)
 		switch {
-		case m.reachesFurther(pt.began, theirs) && m.decidedLately(pt):
+		case m.reachesFurther(m.histories[pt.id].began, theirs) && m.decidedLately(pt):
 			return 1
-		case m.reachesFurther(theirs, pt.began) && r.DecidedLately:
+		case m.reachesFurther(theirs, m.histories[pt.id].began) && r.DecidedLately:
 			return -1
 		}
 	}
@@ -113,15 +124,42 @@ func (m *Machine) compareWithCandidate(pt *partition, own Position, p *peer, r *
 // isOutrankedBy reports whether this node, which holds a partition, should leave it to a candidate whose state has a
 // longer history. The caller then ends the holding with yield.
 func (m *Machine) isOutrankedBy(pt *partition, p *peer, r *VoteRequest) bool {
-	return m.ranksHistories && r.Purpose == Promote && r.DecidedLately && m.reachesFurther(m.beganAt(p, r.History), pt.began)
+	return r.Purpose == Promote && r.DecidedLately && m.reachesFurther(m.beganAt(p, r.History), m.histories[pt.id].began)
 }
 
-// reportOutranked tells p, which holds the latest generation of a partition, that this node's state outranks it. p
-// then withdraws its permit for FailoverTimeout.
-func (m *Machine) reportOutranked(pt *partition, p *peer) {
-	f := m.outbox.frame(p.name)
-	f.PledgeReplies = append(f.PledgeReplies, PledgeReply{Partition: pt.id, Number: pt.latestGen.Number, Outranked: true})
+// learnHistory records that generation g of a partition exists, and when its history began with nothing. A holder whose
+// state outranks g freezes the partition, to renew its holding, and cancels a handoff for that. Any other holder of an
+// earlier generation yields.
+func (m *Machine) learnHistory(pt *partition, g Generation, began limiter.Instant) {
+	if h := &m.histories[pt.id]; g.After(pt.latestGen) || g == pt.latestGen && h.latestBegan == 0 {
+		h.latestBegan = began
+	}
+	m.learnGeneration(pt, g)
+	if pt.holding != nil && pt.latestGen != pt.gen && !m.isRenewing(pt) {
+		m.freeze(pt, m.Name, m.Boot)
+		m.enqueue(pt)
+	}
 }
+
+// learnHoldersHistory is learnHistory for the generation with the given number that p holds. If this node's state outranks
+// that, p is told.
+func (m *Machine) learnHoldersHistory(pt *partition, p *peer, number uint64, age HistoryAge) {
+	g := Generation{number, p.name, p.boot}
+	if m.learnHistory(pt, g, m.beganAt(p, age)); m.resists(pt, g) {
+		m.send(p.name, PledgeReply{Partition: pt.id, Number: number, Outranked: true})
+	}
+}
+
+// handleOutranked withdraws a holder's permit for FailoverTimeout, as r says that another state outranks its own.
+func (m *Machine) handleOutranked(pt *partition, r *PledgeReply) {
+	if pt.holding != nil && r.Number == pt.gen.Number && r.Asked <= m.now {
+		m.histories[pt.id].outrankedUntil = m.now.Add(FailoverTimeout)
+		m.updatePermit(pt)
+	}
+}
+
+// isOutranked reports whether this node, which holds a partition, has heard lately of a state that outranks its own.
+func (m *Machine) isOutranked(pt *partition) bool { return m.histories[pt.id].outrankedUntil > m.now }
 
 // holderIsGone reports whether the holder whose changes this node's copy follows has ended, or has not asked for a
 // pledge with that copy for PledgeDuration. It is also true if this node was that holder.
@@ -130,32 +168,23 @@ func (m *Machine) holderIsGone(pt *partition) bool {
 	return g.Name == m.Name || !m.sameProcess(g.Name, g.Boot) || m.now.Sub(max(pt.lastAsked, m.lastWake)) > PledgeDuration
 }
 
-// becomeRenewing freezes a partition that this node holds, so that it can go on with a generation that is later
-// than one that it outranks. advanceRenewal begins that generation. A handoff to another node that is under way is
-// cancelled. If this node renews its holding already, becomeRenewing does nothing.
-func (m *Machine) becomeRenewing(pt *partition) {
-	if h := pt.holding; h.handoff == nil || h.handoff.to != m.Name {
-		m.becomeFrozen(pt, m.Name, m.Boot)
-		m.enqueue(pt)
-	}
+// isRenewing reports whether this node has frozen a partition to go on with a generation above one that it outranks.
+func (m *Machine) isRenewing(pt *partition) bool {
+	return pt.holding != nil && pt.holding.handoff != nil && pt.holding.handoff.to == m.Name
 }
 
 // advanceRenewal begins the later generation once every registered copy has the last change, or when maxFreeze has
 // passed. pt.holding is a new one then. Those copies stay registered. One that lacks changes must get them before
-// this node decides again. becomeRenewing must have frozen the partition.
+// this node decides again. isRenewing must be true.
 func (m *Machine) advanceRenewal(pt *partition) {
 	h := pt.holding
-	last := h.log.last
-	complete := func(c *copyProgress) bool { return c.state == copyFollowing && c.acked == last }
-	for _, c := range h.copies {
-		if c.registered && !complete(c) && m.now.Sub(h.handoff.frozenAt) <= maxFreeze {
-			return
-		}
+	if !h.copiesHaveAll() && m.now.Sub(h.handoff.frozenAt) <= maxFreeze {
+		return
 	}
 	if pt.round != nil {
 		m.withdrawRound(pt)
 	}
-	m.becomeHolder(pt, pt.latestGen.Number+1, Position{pt.gen, last}, true, pt.epoch)
+	m.becomeHolder(pt, pt.latestGen.Number+1, Position{pt.gen, h.log.last}, true, pt.epoch)
 	renewed := pt.holding
 	renewed.witness, renewed.witnessPledged, renewed.witnessSince = h.witness, h.witnessPledged, h.witnessSince
 	for _, c := range h.copies {
@@ -164,9 +193,10 @@ func (m *Machine) advanceRenewal(pt *partition) {
 			continue
 		}
 		next := &copyProgress{name: c.name, boot: c.boot, registered: true, lastProgress: m.now}
-		if complete(c) {
+		if c.state == copyFollowing && c.acked == h.log.last {
 			next.state, next.pledged = copyFollowing, c.pledged
 		}
 		renewed.copies = append(renewed.copies, next)
 	}
+	m.updatePermit(pt)
 }

@@ -42,7 +42,7 @@ func (m *Machine) checkHolding(pt *partition) error {
 	switch {
 	case pt.gen.Name != m.Name || pt.gen.Boot != m.Boot:
 		return fmt.Errorf("it holds the generation %v of another", pt.gen)
-	case pt.latestGen != pt.gen && !(h.handoff != nil && h.handoff.to == m.Name):
+	case pt.latestGen != pt.gen && !m.isRenewing(pt):
 		return fmt.Errorf("it holds %v and has heard of %v", pt.gen, pt.latestGen)
 	case pt.hasCopy || pt.position != (Position{}):
 		return errors.New("a holder that is also a copy")
@@ -54,7 +54,7 @@ func (m *Machine) checkHolding(pt *partition) error {
 		return fmt.Errorf("a holder in a round to %v", pt.round.purpose)
 	case h.handoff != nil && h.permittedUntil != 0:
 		return errors.New("frozen, with a permit")
-	case h.outrankedUntil > m.now && h.permittedUntil != 0:
+	case m.isOutranked(pt) && h.permittedUntil != 0:
 		return errors.New("another state has a longer history, and it has a permit")
 	}
 	for _, c := range h.copies {

@@ -1,9 +1,9 @@
 package ownership
 
 import (
+	"math"
 	"slices"
 	"sort"
-	"time"
 
 	"github.com/overten/sluice/limiter"
 )
@@ -14,38 +14,16 @@ type changeLog struct {
 	segments []LogSegment // in order, without gaps
 	last     uint64       // the last change of the generation, in segments or not
 	bytes    int          // about how much memory segments take
-	dropped  *droppedCopy // or nil
-	// stopped says that the store records no changes, as there is no copy, and none was dropped lately.
-	stopped bool
+	paused   bool         // the store records no changes, as nobody needs them
 }
-
-// droppedCopy says which changes a dropped copy may lack. Its node may have become a holder elsewhere, and
-// when the two meet, that one gets exactly what it lacks. For several dropped copies it describes the one
-// that lacks most.
-type droppedCopy struct {
-	acked        uint64          // the last change that it is known to have
-	missingSince limiter.Instant // not after the first change that it lacks was decided; 0: not known
-	until        limiter.Instant // when all those changes have expired
-	trimmed      bool            // the log does not have all of them any more
-	expired      bool            // until has passed: the log keeps nothing for it. Limits that only calls bring may still count them
-}
-
-// maxDroppedLog is how many bytes of a partition's log are kept for a dropped copy.
-const maxDroppedLog = 256 << 10
-
-// keepsForDropped reports whether the log keeps changes, or has lately, because a dropped copy lacks them.
-func (l *changeLog) keepsForDropped() bool { return l.dropped != nil && !l.dropped.expired }
 
 // append adds a segment, which must begin with the change after the last one.
 func (l *changeLog) append(s LogSegment) {
-	l.segments = append(l.segments, s)
-	l.last = s.Last
-	l.bytes += s.size()
+	l.segments, l.last, l.bytes = append(l.segments, s), s.Last, l.bytes+s.size()
 }
 
-// after returns the segments that have changes after number seq. The first of them may have earlier ones too. The log
-// may lack the first changes after seq: see hasAllAfter. The result is part of the log: it is valid until the log
-// changes.
+// after returns the segments that have changes after number seq, valid until the log changes. The first of them may have
+// earlier changes too.
 func (l *changeLog) after(seq uint64) []LogSegment {
 	if seq >= l.last {
 		return nil
@@ -58,15 +36,12 @@ func (l *changeLog) after(seq uint64) []LogSegment {
 	return l.segments[sort.Search(len(l.segments), func(i int) bool { return l.segments[i].Last > seq }):]
 }
 
-// hasAllAfter reports whether the log has every change after number seq, so that a copy with seq needs no
-// snapshot. It is false for a seq that this generation has not reached.
+// hasAllAfter reports whether the log has every change after number seq, so that a copy with seq needs no snapshot.
 func (l *changeLog) hasAllAfter(seq uint64) bool {
 	return seq == l.last || len(l.segments) > 0 && seq+1 >= l.segments[0].First && seq <= l.last
 }
 
-// oldestAfter returns when the first change after number seq was decided, or earlier if that change shares a
-// segment with earlier ones. ok is false if there is no such change. The log must have all changes after seq: see
-// hasAllAfter.
+// oldestAfter returns an instant that is not after the first logged change after number seq. ok is false if there is none.
 func (l *changeLog) oldestAfter(seq uint64) (decided limiter.Instant, ok bool) {
 	if missing := l.after(seq); len(missing) > 0 {
 		return missing[0].Since, true
@@ -74,113 +49,59 @@ func (l *changeLog) oldestAfter(seq uint64) (decided limiter.Instant, ok bool) {
 	return 0, false
 }
 
-// oldestRequestAfter returns an instant that is not after any request that the changes after number seq
-// count; now if there are no changes. It returns 0 if some came by a merge: those requests may be of any age. The log
-// must have all changes after seq: see hasAllAfter.
-func (l *changeLog) oldestRequestAfter(seq uint64, now limiter.Instant) limiter.Instant {
-	oldest := now
-	for _, s := range l.after(seq) {
-		if s.Merged != (Position{}) {
-			return 0
-		}
-		oldest = min(oldest, s.Since)
-	}
-	return oldest
-}
-
 // logChanges moves the changes that the store has recorded for a partition, which this node holds, into the log. It
-// does not send them: sendToCopies does.
-func (m *Machine) logChanges(pt *partition) {
+// does not send them. If nobody needs the log, it only counts them.
+func (m *core) logChanges(pt *partition) {
 	h := pt.holding
-	if len(h.copies) == 0 && !h.log.keepsForDropped() { // only the Files want them, and have them as soon as they are taken
-		var ch limiter.Changes
-		if ch, m.logBuffer = m.Store.TakeInto(m.logBuffer[:0], pt.id); ch.Last > 0 {
-			h.log.last, h.log.segments, h.log.bytes = ch.Last, nil, 0
+	var ch limiter.Changes
+	switch _, keeps := m.hooks.keepsLog(pt); {
+	case keeps: // for long, so they get memory of their own
+		ch, _ = m.Store.TakeInto(nil, pt.id)
+	case len(h.copies) > 0: // many partitions share a block, which is kept while one of them needs it
+		const block, enough = 8 << 10, 256
+		if cap(m.logBuffer) < enough {
+			m.logBuffer = make([]byte, 0, block)
+		}
+		ch, m.logBuffer = m.Store.TakeInto(m.logBuffer, pt.id)
+		m.logBuffer = m.logBuffer[len(m.logBuffer):]
+	default:
+		if ch, m.logBuffer = m.Store.TakeInto(m.logBuffer, pt.id); ch.Last > 0 {
+			h.log = changeLog{last: ch.Last, paused: h.log.paused}
 		}
 		m.logBuffer = m.logBuffer[:0]
 		return
 	}
-	if ch := m.takeChanges(pt); ch.Last > 0 {
+	if ch.Last > 0 {
 		h.log.append(LogSegment{Changes: ch})
 	}
 }
 
-// takeChanges returns the changes that the store has recorded since the last call; Last is 0 if there are
-// none. The caller has to log them. The changes of many partitions share a block of memory, which is kept
-// while one of them is. So those that are kept for long, for a dropped copy, get memory of their own.
-func (m *Machine) takeChanges(pt *partition) (ch limiter.Changes) {
-	if pt.holding.log.keepsForDropped() {
-		ch, _ = m.Store.TakeInto(nil, pt.id)
-		return ch
+// trimLog deletes the segments that every copy has acknowledged. If nobody needs changes, the store stops recording them.
+func (m *core) trimLog(pt *partition) {
+	h, l := pt.holding, &pt.holding.log
+	acked, keeps := m.hooks.keepsLog(pt)
+	if !keeps {
+		acked = math.MaxUint64
 	}
-	const block, enough = 8 << 10, 256
-	if cap(m.logBuffer) < enough {
-		m.logBuffer = make([]byte, 0, block)
-	}
-	ch, m.logBuffer = m.Store.TakeInto(m.logBuffer, pt.id)
-	m.logBuffer = m.logBuffer[len(m.logBuffer):]
-	return ch
-}
-
-// setRecording resumes or pauses the recording of changes in the store. If that changes anything, the log is
-// emptied, so no copy may need it. All that changes in a pause counts as one change, which is never logged: a copy
-// that lacks it needs a snapshot.
-func (m *Machine) setRecording(pt *partition, on bool) {
-	l := &pt.holding.log
-	if l.stopped == !on {
-		return
-	}
-	l.stopped = !on
-	l.last = m.Store.Pause(pt.id, !on)
-	l.segments, l.bytes = nil, 0
-}
-
-// trimLog deletes the segments that every copy has acknowledged. An unregistered copy counts only while the holder
-// sends it changes. What a dropped copy lacks is kept until those changes have expired, or the log takes more than
-// maxDroppedLog. When they were made is kept on: calls may bring limits with longer windows than LongestWindow.
-func (m *Machine) trimLog(pt *partition) {
-	l := &pt.holding.log
-	acked := l.last // by all
-	for _, c := range pt.holding.copies {
+	for _, c := range h.copies {
 		if c.state >= copyInstalling || c.registered {
 			acked = min(acked, c.acked)
 		}
 	}
-	if d := l.dropped; d != nil {
-		switch {
-		case m.now > d.until:
-			d.trimmed, d.expired = true, true
-		case !d.trimmed && l.bytes > maxDroppedLog:
-			d.trimmed = true
-		case !d.trimmed:
-			acked = min(acked, d.acked)
-		}
-	}
 	n := 0
-	for n < len(l.segments) && l.segments[n].Last <= acked {
+	for ; n < len(l.segments) && l.segments[n].Last <= acked; n++ {
 		l.bytes -= l.segments[n].size()
-		n++
 	}
 	l.segments = slices.Delete(l.segments, 0, n)
+	if len(h.copies) == 0 && !keeps && !m.alwaysRecords {
+		m.setRecording(pt, false)
+	}
 }
 
-// dropCopy goes on without copy c, and remembers which changes the node of c lacks for as long as they count: that
-// node may have become a holder elsewhere. The node is not told. If c is registered, this node must have won a
-// round to drop it.
-func (m *Machine) dropCopy(pt *partition, c *copyProgress) {
-	l := &pt.holding.log
-	m.logChanges(pt) // while c still counts as one that needs them
-	m.endSnapshotTransfer(c)
-	pt.holding.removeCopy(c)
-	m.trace(pt, "drops the copy at %s, which had %d of %d changes", c.name, c.acked, l.last)
-	d := &droppedCopy{
-		acked: c.acked, missingSince: l.oldestRequestAfter(c.acked, m.now), until: m.now.Add(m.LongestWindow + time.Minute),
+// setRecording resumes or pauses the recording of changes, and then empties the log. All that changes in a pause counts
+// as one change, which is never logged: a copy that lacks it needs a snapshot.
+func (m *core) setRecording(pt *partition, on bool) {
+	if l := &pt.holding.log; l.paused == on {
+		*l = changeLog{last: m.Store.Pause(pt.id, !on), paused: !on}
 	}
-	if earlier := l.dropped; earlier != nil && !earlier.expired {
-		d.missingSince = min(d.missingSince, earlier.missingSince)
-		if earlier.acked < d.acked {
-			d.acked, d.trimmed = earlier.acked, earlier.trimmed
-		}
-	}
-	l.dropped = d
 }

@@ -1,308 +1,264 @@
 package ownership
 
 import (
-	"fmt"
+	"slices"
 
 	"github.com/overten/sluice/cluster/ring"
 	"github.com/overten/sluice/limiter"
 )
 
-// A Machine decides, for one node, which partitions that node may decide for. It is not safe for concurrent use:
-// the driver calls its methods one at a time. No method starts a goroutine or waits for another node. But many call
-// the [Store], which may take locks of its own.
+// A Machine decides, for one node, which partitions that node may decide for. It has no lock: the driver calls its
+// methods one at a time. No method starts a goroutine or waits for another node. But many call the [Store], which may
+// take locks of its own.
 //
 // The driver reports each event to it, with the present instant: Tick, SetView, Receive, ReceiveReplication,
-// Replicate, LinkReset, ProcessEnded, Suspended. After an event it fetches what follows, with TakeChangedRoutes,
-// TakeReplicated and TakeMessages. Of the other methods only RequestAcks and RankHistories change anything. What
-// the others return is as of the latest event.
+// Replicate, LinkReset, ProcessEnded, Suspended, Stop. After an event it fetches what follows, with TakeChangedRoutes,
+// TakeReplicated and TakeMessages. Of the other methods only RequestAcks changes anything. What the others return is
+// as of the latest event.
 type Machine struct {
-	Config
-	view         *ring.View      // nil until the node has joined
-	pendingView  *ring.View      // a newer view that waits until gossip is reliable again, after a pause; or nil
-	pendingSince limiter.Instant // since when some view has waited
-	peers        map[string]*peer
-	parts        []partition // by PartitionID
+	core
 
-	now            limiter.Instant // of the latest event; never goes back
-	lastTick       limiter.Instant
-	lastHeartbeat  limiter.Instant // the last that was due by time
-	lastWake       limiter.Instant // when the node last noticed that it had been paused
-	viewsHeldUntil limiter.Instant // new views wait until then
-	notAloneBefore limiter.Instant // until then the node must not conclude that it is the only one
-	lastEnough     limiter.Instant // the last tick at which it saw enough members
-	lastRound      uint64          // id of the latest round
-	roundCounts    RoundCounts     // how its rounds ended
-	restoredCount  uint64          // how often it began with a state from disk, and lostCount did not count that
-	bypassedCount  uint64          // how often it forgot a state on disk that the holder had begun without
-	lostCount      uint64          // how often it began with no state in place of one that was lost
-	heldCount      int             // how many partitions the last heartbeat listed
-
-	// What evaluateQueued looks at next.
-	queue         []*partition // these changed
-	evaluateAll   bool         // something changed that may concern any partition
-	capacityFreed bool         // a handoff, snapshot or merge ended: another one may start
-	handoffs      int          // how many partitions are being handed over, by the last count
-	savedBytes    int          // of unmerged states that were captured since the last tick
-	heartbeatDue  bool         // other nodes should learn at once what changed
-
-	// What the driver fetches.
-	outbox        outbox
-	changedRoutes []limiter.PartitionID
-	replicated    []limiter.PartitionID
-
-	ranksHistories bool    // see RankHistories
-	lastRun        LastRun // what Files say of the last process; zero without Files
-	awaitsHolders  bool    // some partition may not have begun since then
-	stopped        bool    // see Stop
-
-	delayAcks bool                  // no call waits for the changes that the present event sends
-	dirty     []limiter.PartitionID // scratch of Replicate
-	logBuffer []byte                // free memory for changes to come
+	// The parts beside the core. Their slices are by partition.
+	histories []history
+	merges    merges
+	disk      disk
+	losses    losses
+	minority  minority
 }
 
 // New returns the machine of a node that has not joined a cluster yet. Before the first SetView the machine answers
 // other nodes, but takes no step of its own: it holds nothing and starts no round.
 func New(c Config) *Machine {
-	m := &Machine{Config: c, peers: make(map[string]*peer), parts: make([]partition, c.Partitions), now: c.Start}
-	m.lastTick, m.notAloneBefore = c.Start, c.Start
+	m := &Machine{
+		core: core{
+			Config: c, peers: make(map[string]*peer), parts: make([]partition, c.Partitions), alwaysRecords: c.Files != nil,
+			now: c.Start, lastTick: c.Start, notAloneBefore: c.Start, outbox: newOutbox(c.NewFrame, c.NewReplicationBatch),
+		},
+		histories: make([]history, c.Partitions),
+		merges:    merges{parts: make([]mergeState, c.Partitions), load: make(map[string]*mergeLoad)},
+		disk:      disk{parts: make([]diskState, c.Partitions)},
+		losses:    losses{closedUntil: make([]limiter.Instant, c.Partitions)},
+	}
+	m.hooks = beside{m}
 	for i := range m.parts {
 		m.parts[i].id = limiter.PartitionID(i)
 	}
-	m.outbox = newOutbox(c.NewFrame, c.NewReplicationBatch)
 	m.readFiles()
 	return m
 }
 
-// SetView replaces the view, which says who are members and which node should hold each partition. For 2 s
-// after a pause of this node the new view only adds members, and a later Tick applies the rest: what gossip
-// knows at that time is old.
-func (m *Machine) SetView(now limiter.Instant, v *ring.View) {
-	m.advanceClock(now)
-	if m.pendingView == nil {
-		m.pendingSince = m.now
-	}
-	m.pendingView = v
-	if now >= m.viewsHeldUntil {
-		m.applyView()
-	} else {
-		m.addMembers(v)
-	}
-	m.evaluateQueued()
-}
-
-// addMembers marks the other nodes of v as members, and creates those that are new. It removes none.
-func (m *Machine) addMembers(v *ring.View) {
-	for _, member := range v.Members() {
-		if member.Name != m.Name {
-			m.ensurePeer(member.Name, member.Boot).inView = true
-		}
-	}
-}
-
-// applyView makes the pending view, which must not be nil, the view of this node. If it differs from the last one,
-// the time for which holders have been silent is counted anew. The caller must call evaluateQueued afterwards.
-func (m *Machine) applyView() {
-	v := m.pendingView
-	m.pendingView = nil
-	shrunk := m.view != nil && len(v.Members()) < len(m.view.Members())
-	same := m.view != nil && m.view.ID() == v.ID()
-	m.view = v
-	for _, p := range m.peers {
-		if p.inView {
-			p.inView, p.leftView = false, m.now
-		}
-	}
-	m.addMembers(v)
-	if same {
-		m.evaluateAll = true // addMembers may have added nodes while the view waited, which are no members after all
-		return
-	}
-	if shrunk && len(v.Members()) == 1 {
-		m.notAloneBefore = max(m.notAloneBefore, m.now.Add(maxTickGap))
-	}
-	m.nameMembers()
-	for _, p := range m.peers {
-		p.otherViewSince = 0 // it may be about to get the same view
-	}
-	for i := range m.parts {
-		pt := &m.parts[i]
-		pt.owned = v.Owner(i) == m.Name
-		pt.watchedSince = m.now
-		m.markRouteChanged(pt)
-	}
-	m.evaluateAll, m.heartbeatDue = true, true
-}
-
-// forgetPeers deletes the nodes that left the view more than a minute ago and are silent. Until then they get
-// heartbeats, as a split heals through them.
-func (m *Machine) forgetPeers() {
-	for name, p := range m.peers {
-		if !p.inView && m.now.Sub(p.leftView) > forgetPeerAfter && !m.heardRecently(p) {
-			delete(m.peers, name)
-		}
-	}
-}
-
-// advanceClock sets the machine's time, which never goes back. If the last tick was more than 250 ms ago, this node was
-// paused: advanceClock then withdraws all permits and rounds, by handlePause. Every event begins with it.
-func (m *Machine) advanceClock(now limiter.Instant) {
-	m.now = max(m.now, now)
-	m.delayAcks = false
-	if m.now.Sub(m.lastTick) > maxTickGap {
-		m.lastTick = m.now
-		m.handlePause()
-	}
-}
-
-// Tick does what is due by time: heartbeats, requests for pledges, timeouts, resending. The driver calls it every
-// TickInterval. At an event that comes more than 250 ms after the last tick, the machine concludes that the process
-// was paused, and withdraws its permits.
+// Tick does what is due by time. The driver calls it every TickInterval. At an event that comes more than 250 ms after
+// the last tick, the machine concludes that the process was paused, and withdraws its permits.
 func (m *Machine) Tick(now limiter.Instant) {
-	m.advanceClock(now)
-	m.lastTick = m.now
-	if m.pendingView != nil && (now >= m.viewsHeldUntil || now.Sub(m.pendingSince) > 2*viewDelay) {
-		m.applyView()
-	}
-	m.evaluateAll, m.savedBytes = true, 0
+	m.merges.savedBytes = 0
 	m.reviewMembers()
+	m.core.Tick(now)
+	m.reviewView()
 	if m.seesEnoughMembers() {
-		m.lastEnough = m.now
-	}
-	if now.Sub(m.lastHeartbeat) >= HeartbeatInterval {
-		m.forgetPeers()
-		m.lastHeartbeat = now
-		m.heartbeatDue = true
-		for i := range m.parts {
-			m.parts[i].pledgesDue = true
-		}
-	}
-	for _, p := range m.peers {
-		m.sendAcksNow(p)
-	}
-	m.evaluateQueued()
-}
-
-// RankHistories says whether a state with a longer history can outrank a later generation: see the package comment.
-// Until the first call it cannot. While a member is known that does not rank histories, as it is of an earlier
-// version, on must be false. The setting applies from the next event on.
-func (m *Machine) RankHistories(on bool) { m.ranksHistories = on }
-
-// Suspended reports a pause that the node's clock did not show, as when a virtual machine or a laptop was
-// suspended. The machine withdraws its permits until other nodes have pledged again.
-func (m *Machine) Suspended(now limiter.Instant) {
-	m.advanceClock(now)
-	m.lastTick = m.now
-	m.handlePause()
-	m.evaluateQueued()
-}
-
-// handlePause withdraws all permits and rounds after a pause of this node, as others may have taken over. Holdings
-// stay, but need new pledges. Nodes that were heard before and have not ended count as heard just now: messages that
-// they sent meanwhile may still arrive.
-func (m *Machine) handlePause() {
-	m.lastWake = m.now
-	m.viewsHeldUntil = m.now.Add(viewDelay)
-	m.notAloneBefore = m.now.Add(PledgeDuration)
-	for _, p := range m.peers {
-		if p.lastHeard > 0 && !p.ended {
-			p.lastHeard = m.now
-		}
-		p.firstSeen = m.now // so that receivesNothingFrom counts from here
-	}
-	for i := range m.parts {
-		pt := &m.parts[i]
-		pt.holder.lastHeard = m.now
-		pt.watchedSince = m.now
-		if pt.round != nil {
-			m.withdrawRound(pt)
-		}
-		if pt.holding != nil {
-			pt.holding.clearPledges()
-			m.setPermit(pt, 0)
-		}
+		m.minority.lastEnough = m.now
 	}
 }
 
-// ProcessEnded reports that a node's process has provably ended, as all its connections ended and a new one was
-// refused. Where this node has a copy, it then tries to take over from that process without waiting for a timeout;
-// as a holder it tries to go on without the copies there. If boot is not the latest known one of the node, the
-// report is ignored. If a message of that process arrives later, it counts as running again.
-func (m *Machine) ProcessEnded(now limiter.Instant, name string, boot uint64) {
-	m.advanceClock(now)
-	if p := m.peers[name]; p != nil && p.boot == boot {
-		p.ended = true
-		m.evaluateAll = true
-	}
-	m.evaluateQueued()
+// SetView replaces the view, which says who are members and which node should hold each partition. For 2 s after a pause
+// of this node it only adds members.
+func (m *Machine) SetView(now limiter.Instant, v *ring.View) {
+	m.core.SetView(now, v)
+	m.reviewView()
 }
 
-// LinkReset reports that replication batches to a node may have been lost, as their stream was started anew. For each
-// partition that this node holds with a copy there, the machine asks how far that copy has come, and sends what is
-// missing.
-func (m *Machine) LinkReset(now limiter.Instant, name string) {
-	m.advanceClock(now)
-	for i := range m.parts {
-		if h := m.parts[i].holding; h != nil {
-			if c := h.findCopy(name); c != nil {
-				m.resetProgress(c)
-				m.parts[i].pledgesDue = true
-			}
-		}
-	}
-	m.evaluateAll = true
-	m.evaluateQueued()
+// beside connects the core's hooks to the parts beside it. Type hooks explains its methods.
+type beside struct{ *Machine }
+
+func (m beside) allowsPermit(pt *partition) bool {
+	return !m.disk.stopped && !m.isClosed(pt) && !m.isOutranked(pt) &&
+		m.seesEnoughMembers() && (m.MinMembers <= 1 || pt.holding.hasRegisteredCopy())
 }
 
-// Replicate puts all changes that the store has recorded since the last call into messages to the copies, which
-// TakeMessages sends. The driver calls it a few milliseconds after the store reports that there are some. All else
-// that is due waits for the next event of another kind.
-func (m *Machine) Replicate(now limiter.Instant) {
-	m.advanceClock(now)
-	m.delayAcks = true
-	m.dirty = m.Store.Dirty(m.dirty[:0])
-	for _, id := range m.dirty {
-		if pt := &m.parts[id]; pt.holding != nil {
-			m.logChanges(pt)
-			m.sendToCopies(pt)
-		}
+func (m beside) allowsPledgeRequests(pt *partition) bool { return !m.isOutranked(pt) }
+
+func (m beside) allowsRound(pt *partition, purpose Purpose) bool {
+	if purpose == Begin {
+		return !m.disk.stopped && m.seesEnoughMembers() && !m.awaitsMembers()
 	}
+	return !m.disk.stopped && (m.seesEnoughMembers() || m.minorityTarget(pt) != "")
 }
 
-// RequestAcks asks the copies of a partition to acknowledge at once what they have, because a call waits for that.
-// The driver calls it after Replicate and before TakeMessages, which sends the request. It does nothing if this
-// node does not hold the partition.
-func (m *Machine) RequestAcks(p limiter.PartitionID) {
-	if h := m.parts[p].holding; h != nil {
-		for _, c := range h.copies {
-			if c.state >= copyInstalling {
-				m.outbox.batch(c.name).DelayAcks = false
-			}
-		}
+func (m beside) allowsVote(pt *partition, p *peer, r *VoteRequest, reply *VoteReply) bool {
+	if r.Purpose != Begin {
+		return true
 	}
+	reply.Stored = m.exactnessWith(pt, p, r)
+	return !m.refusesBeginning(pt, p, r)
 }
 
-// justStarted reports whether an earlier process of this node may still be bound by a pledge: it is true for the
-// first 550 ms of this process, which gives no pledges until then.
-func (m *Machine) justStarted() bool { return m.now.Sub(m.Start) < PledgeDuration }
-
-// Alone reports whether no other node is there that could hold a partition or give a pledge. It is false for
-// 550 ms after a pause, and for 250 ms after the last other member has left the view: messages of others may
-// be on their way.
-func (m *Machine) Alone() bool {
-	if m.now < m.notAloneBefore {
-		return false
+func (m beside) allowsHandoff(pt *partition, to string, usual bool) bool {
+	if !m.seesEnoughMembers() {
+		return true // it decides for no partition anyway, so none is frozen for too long
 	}
-	for _, p := range m.peers {
-		if m.isLive(p) && !p.justStarted {
+	if p := m.peers[to]; p != nil && p.heartbeat.TooFewMembers {
+		return false // it would hand the partition back
+	}
+	return usual || m.isClosed(pt) && m.computePermit(pt) > m.now && m.handoffs < maxHandoffs
+}
+
+func (m beside) nextHolder(pt *partition) string { return m.minorityTarget(pt) }
+
+func (m beside) keepsState(pt *partition) bool { return m.outranksLatest(pt) }
+
+func (m beside) compareStates(pt *partition, own Position, p *peer, r *VoteRequest) int {
+	order := m.compareWithCandidate(pt, own, p, r)
+	if order == 0 && r.Purpose == Begin {
+		return m.compareStored(pt, p, r)
+	}
+	return order
+}
+
+func (m beside) keepsLog(pt *partition) (uint64, bool) { return m.keepsForDropped(pt) }
+
+func (m beside) takesStep(pt *partition) bool {
+	switch {
+	case !pt.hasCopy:
+		if !m.mayBeginStored(pt) || !m.seemsUnheld(pt) {
 			return false
 		}
+		m.startRound(pt, Begin)
+	case m.allStop(pt):
+	case m.outranksLatest(pt):
+		if m.holderIsGone(pt) {
+			m.startRound(pt, Promote)
+		}
+	case !m.isUnused(pt) || !m.acceptsHolder(pt):
+		return false
+	case m.merges.savedBytes >= maxSavedBytes: // the copy is deleted at a later tick
+	case pt.holder.permitted && pt.position.Gen.After(pt.holder.gen):
+		m.offerCopy(pt)
+	default:
+		return false
 	}
 	return true
 }
 
-// trace passes a description of what happened to a partition to Config.Trace, if there is one.
-func (m *Machine) trace(pt *partition, format string, args ...any) {
-	if m.Trace != nil {
-		m.Trace(pt.id, fmt.Sprintf(format, args...))
+func (m beside) snapshotScope(pt *partition) limiter.Scope {
+	if m.restoredAge(pt) == 0 {
+		return limiter.Scope{}
+	}
+	return limiter.Scope{Restored: m.disk.parts[pt.id].restored} // for captureUnmerged at the copy
+}
+
+func (m beside) waitsForCapacity(pt *partition) bool { return m.merges.parts[pt.id].unmerged != nil }
+
+func (m beside) sending(to string, msg any) {
+	switch msg := msg.(type) {
+	case *Heartbeat:
+		enough := m.seesEnoughMembers()
+		msg.TooFewMembers, msg.EnoughMembers, msg.HasFiles = !enough, enough, m.disk.lastRun.Members != nil
+		for i, held := range msg.Held {
+			msg.Held[i].History = m.historyAge(m.histories[held.Partition].began)
+		}
+	case *PledgeRequest:
+		if !m.heartbeatDue { // which says it too
+			msg.History = m.historyAge(m.histories[msg.Partition].began)
+		}
+	case *PledgeReply:
+		if msg.Latest.After(Generation{msg.Number, to, msg.Latest.Boot}) {
+			msg.LatestHistory = m.historyAge(m.histories[msg.Partition].latestBegan)
+		}
+	case *VoteRequest:
+		pt := &m.parts[msg.Partition]
+		msg.History, msg.DecidedLately = m.historyAge(m.histories[pt.id].began), msg.Position != (Position{}) && m.decidedLately(pt)
+		if s := m.disk.parts[pt.id].stored; s != nil && msg.Purpose == Begin {
+			msg.Stored = *s
+		}
+	case *VoteReply:
+		if msg.LatestHistory = m.historyAge(m.histories[msg.Partition].latestBegan); !msg.Granted {
+			msg.Stored = limiter.Undecided
+		}
+	case *Snapshot:
+		pt := &m.parts[msg.Partition]
+		msg.Versions, msg.Restored = slices.Clone(m.merges.parts[pt.id].versions), m.restoredAge(pt)
+		msg.ClosedFor = max(m.losses.closedUntil[pt.id].Sub(m.now), 0)
+	}
+}
+
+func (m beside) receiving(p *peer, msg any) bool {
+	switch msg := msg.(type) {
+	case *HeldPartition:
+		m.learnHoldersHistory(&m.parts[msg.Partition], p, msg.Number, msg.History)
+		m.reviewStored(&m.parts[msg.Partition])
+	case *PledgeRequest:
+		m.learnHoldersHistory(&m.parts[msg.Partition], p, msg.Number, msg.History)
+		m.reviewStored(&m.parts[msg.Partition])
+	case *PledgeReply:
+		m.learnHistory(&m.parts[msg.Partition], msg.Latest, m.beganAt(p, msg.LatestHistory))
+		if msg.Outranked {
+			m.handleOutranked(&m.parts[msg.Partition], msg)
+			return false
+		}
+	case *VoteRequest:
+		if pt := &m.parts[msg.Partition]; pt.holding != nil && m.isOutrankedBy(pt, p, msg) {
+			m.yield(pt)
+		}
+	case *VoteReply:
+		m.learnHistory(&m.parts[msg.Partition], msg.Latest, m.beganAt(p, msg.LatestHistory))
+		m.noteExactness(&m.parts[msg.Partition], p, msg)
+	case *Frame: // a merge is right at any age, and a large request may take long each time that it is sent
+		each(&m.core, p, msg.MergeRequests, m.handleMergeRequest)
+		each(&m.core, p, msg.MergeReplies, m.handleMergeReply)
+	}
+	return true
+}
+
+func (m beside) begin(pt *partition, r *round) {
+	if m.disk.parts[pt.id].stored != nil {
+		m.beginStored(pt, r)
+	} else {
+		m.beginEmpty(pt)
+	}
+}
+
+func (m beside) generationBegins(pt *partition, parent Position, g Generation) {
+	if h := &m.histories[pt.id]; pt.holding != nil {
+		h.latestBegan, h.outrankedUntil = h.began, 0
+	}
+	m.inherit(pt, parent, g)
+	m.setPosition(pt, Position{Gen: g})
+}
+
+func (m beside) replacingState(pt *partition) { m.saveUnmergedState(pt) }
+
+func (m beside) stateReplaced(pt *partition, from *peer, s *Snapshot, began limiter.Instant) {
+	h, d, merge, closedUntil := &m.histories[pt.id], &m.disk.parts[pt.id], &m.merges.parts[pt.id], &m.losses.closedUntil[pt.id]
+	if h.began, d.restored, merge.versions, *closedUntil = 0, 0, nil, 0; s == nil {
+		return
+	}
+	d.stored, d.restored = nil, m.instantOf(from, s.Restored)
+	m.setPosition(pt, s.Position)
+	h.began = max(began, d.restored)
+	m.learnHistory(pt, s.Position.Gen, h.began)
+	merge.versions = slices.Clone(s.Versions)
+	if s.ClosedFor > 0 {
+		*closedUntil = m.now.Add(min(s.ClosedFor, m.LongestWindow))
+	}
+}
+
+func (m beside) changesApplied(pt *partition, d *Delta) {
+	m.setPosition(pt, pt.position)
+	if !d.decidedBySender() {
+		m.merges.parts[pt.id].versions.add(d.Merged)
+	}
+}
+
+func (m beside) copyDropped(pt *partition, c *copyProgress) { m.rememberDropped(pt, c) }
+
+func (m beside) yielding(pt *partition) { m.keepUnmerged(pt) }
+
+func (m beside) evaluating() { m.countMergeRequests() }
+
+func (m beside) evaluated(pt *partition) {
+	if m.isRenewing(pt) {
+		m.advanceRenewal(pt)
+	}
+	if m.merges.parts[pt.id].unmerged != nil {
+		m.sendMergeRequest(pt)
 	}
 }

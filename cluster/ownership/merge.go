@@ -1,11 +1,45 @@
 package ownership
 
 import (
+	"math"
 	"slices"
 	"time"
 
 	"github.com/overten/sluice/limiter"
 )
+
+// During a split each side may admit the whole limit. When the sides meet, the holder that yields keeps what it admitted
+// until the other one has merged it. Each change is merged once. If it is not known whether the other one has counted a
+// request, that is counted again: a key may then get less than its limit, not more.
+
+// merges is what this node knows for merging.
+type merges struct {
+	parts      []mergeState
+	load       map[string]*mergeLoad // by node
+	savedBytes int                   // of unmerged states that were captured since the last tick
+}
+
+// mergeState is the same for one partition.
+type mergeState struct {
+	versions versions        // what the state includes of generations before the present one
+	dropped  *droppedCopy    // of this node's present or last holding; or nil
+	unmerged *unmergedWrites // or nil
+}
+
+// mergeLoad describes the merge requests for one node, by the last count.
+type mergeLoad struct {
+	bytes    int  // of those on their way
+	full     bool // one had no room
+	minTries int  // of those that are due, how often the least tried one was sent
+}
+
+// loadOf returns the load of a node, for the caller to add to.
+func (s *merges) loadOf(name string) *mergeLoad {
+	if s.load[name] == nil {
+		s.load[name] = &mergeLoad{minTries: math.MaxInt}
+	}
+	return s.load[name]
+}
 
 // unmergedWrites are requests that this node admitted in an earlier holding, and that the present holder may
 // lack, as after a split. This node keeps them until that holder has merged them. The docs and the metrics
@@ -39,7 +73,7 @@ type unmergedWrites struct {
 
 // forgetUnmerged forgets a partition's latest unmerged writes, which must exist, because the present holder has
 // them. Earlier ones take their place, or nil if there are none.
-func (pt *partition) forgetUnmerged() { pt.unmerged = pt.unmerged.earlier }
+func (s *mergeState) forgetUnmerged() { s.unmerged = s.unmerged.earlier }
 
 // A mergeForm says what a merge request carries.
 type mergeForm uint8
@@ -63,44 +97,49 @@ const (
 	maxMergeResend = 4 * time.Second
 )
 
-// yield ends this node's holding because it has heard of a later generation, or because a candidate's state
-// outranks its own. pt.holding is nil afterwards, and the node keeps a copy of the state. It also keeps what it
-// admitted, in pt.unmerged, until the next holder has merged that: resendUnconfirmed sends it once that holder is known.
-func (m *Machine) yield(pt *partition) {
-	h := pt.holding
-	m.trace(pt, "yields %v at change %d to %v", pt.gen, h.log.last, pt.latestGen)
-	m.setPermit(pt, 0)
-	if pt.unmerged != nil {
+// keepUnmerged keeps what a holder that is about to yield has admitted, until the next holder has merged that.
+func (m *Machine) keepUnmerged(pt *partition) {
+	s, log := &m.merges.parts[pt.id], &pt.holding.log
+	if s.unmerged != nil {
 		m.mergeOwnWrites(pt)
 	}
 	m.logChanges(pt)
 	u := &unmergedWrites{
-		gen: pt.gen, first: h.log.last + 1, last: h.log.last,
-		changes: slices.Clone(h.log.segments), versions: pt.unmergedVersions(), earlier: pt.unmerged,
+		gen: pt.gen, first: log.last + 1, last: log.last,
+		changes: slices.Clone(log.segments), versions: m.unmergedVersions(pt), earlier: s.unmerged,
 	}
 	if len(u.changes) > 0 {
 		u.first = u.changes[0].First
 	}
-	if d := h.log.dropped; d != nil && d.trimmed && d.missingSince > 0 {
+	if d := s.dropped; d != nil && !log.hasAllAfter(d.acked) && d.missingSince > 0 {
 		u.recentFrom, u.recentSince = d.acked+1, d.missingSince
 	}
-	m.becomeCopy(pt, Position{pt.gen, h.log.last}, h.stoppedAt)
 	if u.last == 0 && pt.parent.Gen != (Generation{}) {
 		// It admitted nothing, so its whole state is that of its parent, which the other node mostly has.
 		u.gen, u.first, u.last, u.form = pt.parent.Gen, 0, pt.parent.Seq, sendWholeState
 	}
-	pt.unmerged = u
-	m.heartbeatDue = true
-	m.enqueue(pt)
+	s.unmerged = u
+}
+
+// inherit records that this node's state, which was at parent, has become that of generation g. Unmerged writes that g has
+// begun with need no merge, unless a later generation may lack them.
+func (m *Machine) inherit(pt *partition, parent Position, g Generation) {
+	s, holds := &m.merges.parts[pt.id], pt.holding != nil
+	if u := s.unmerged; u != nil && (holds && u.gen == parent.Gen || !holds && u.state == nil && g == pt.latestGen) {
+		s.forgetUnmerged()
+	}
+	m.saveUnmergedState(pt)
+	s.versions.add(parent)
+	s.dropped = nil
 }
 
 // unmergedVersions returns what the whole state of pt includes of other generations, as far as others are sent it: of a
 // state that came from a disk only what was admitted since.
-func (pt *partition) unmergedVersions() versions {
-	if pt.restored > 0 {
+func (m *Machine) unmergedVersions(pt *partition) versions {
+	if m.disk.parts[pt.id].restored > 0 {
 		return nil
 	}
-	return slices.Clone(pt.versions)
+	return slices.Clone(m.merges.parts[pt.id].versions)
 }
 
 // offerCopy deletes this node's copy and keeps its state as unmerged writes, for the present holder to merge. It is
@@ -108,19 +147,18 @@ func (pt *partition) unmergedVersions() versions {
 // units that both nodes have count twice. This node must have the role of a copy. offerCopy does nothing while the
 // partition has other unmerged writes.
 func (m *Machine) offerCopy(pt *partition) {
-	if pt.unmerged != nil {
+	if m.merges.parts[pt.id].unmerged != nil {
 		return
 	}
-	u := &unmergedWrites{gen: pt.position.Gen, last: pt.position.Seq, versions: pt.unmergedVersions(), form: sendWholeState}
+	u := &unmergedWrites{gen: pt.position.Gen, last: pt.position.Seq, versions: m.unmergedVersions(pt), form: sendWholeState}
 	u.state = m.captureUnmerged(pt)
 	m.trace(pt, "offers its copy of %v/%d to %v", pt.position.Gen, pt.position.Seq, pt.holder.gen)
 	m.becomeNone(pt)
-	pt.unmerged = u
+	m.merges.parts[pt.id].unmerged = u
 }
 
 // sendMergeRequest sends a partition's unmerged writes to its holder, if it is time to and there is room. If
-// this node is the holder, it merges them itself, unless the partition is frozen. pt.unmerged must not be
-// nil.
+// this node is the holder, it merges them itself, unless the partition is frozen. There must be such writes.
 func (m *Machine) sendMergeRequest(pt *partition) {
 	switch pt.role() {
 	case roleFrozen:
@@ -129,28 +167,30 @@ func (m *Machine) sendMergeRequest(pt *partition) {
 		m.mergeOwnWrites(pt)
 		return
 	}
-	u, to := pt.unmerged, pt.holder.name
-	p := m.peers[to]
-	if to == "" || to == m.Name || !m.reachable(to) || !u.due(to, m.now) || u.tries > p.minMergeTries {
+	u, to := m.merges.parts[pt.id].unmerged, pt.holder.name
+	if !m.reachable(to) || !u.due(to, m.now) {
+		return
+	}
+	load := m.merges.loadOf(to)
+	if u.tries > load.minTries {
 		return
 	}
 	if u.form != sendChanges && u.state == nil {
-		if p.mergeFull {
+		if load.full {
 			return // the state stays in the store until there is room
 		}
 		m.saveUnmergedState(pt)
 	}
 	r := u.request(pt.id)
 	bytes := r.size()
-	if p.mergeBytes > 0 && p.mergeBytes+bytes > maxMergeBytes {
-		p.mergeFull = true
+	if load.bytes > 0 && load.bytes+bytes > maxMergeBytes {
+		load.full = true
 		return
 	}
 	u.to, u.sent, u.bytes = to, m.now, bytes
 	u.tries++
-	p.mergeBytes += bytes
-	f := m.outbox.frame(to)
-	f.MergeRequests = append(f.MergeRequests, *r)
+	load.bytes += bytes
+	m.send(to, *r)
 }
 
 // due reports whether a request should go to a node now: it got none yet, or did not answer the last one in
@@ -159,27 +199,30 @@ func (u *unmergedWrites) due(to string, now limiter.Instant) bool {
 	return u.to != to || u.tries == 0 || now.Sub(u.sent) >= min(mergeResend<<min(u.tries-1, 8), maxMergeResend)
 }
 
-// countMergeRequest adds a partition's unmerged writes, if it has any, to the totals of peers that countTransfers has
-// reset: in mergeBytes the bytes of merge requests on their way to the peer, and in minMergeTries the lowest number of
-// tries among the requests that are due. The request with the fewest tries goes first, so that none blocks the others.
-func (m *Machine) countMergeRequest(pt *partition) {
-	u := pt.unmerged
-	if u == nil {
-		return
-	}
-	if p := m.peers[u.to]; p != nil && u.tries > 0 && m.now.Sub(u.sent) < mergeResend {
-		p.mergeBytes += u.bytes
-	}
-	if p := m.peers[pt.holder.name]; p != nil && pt.holding == nil && u.due(p.name, m.now) {
-		p.minMergeTries = min(p.minMergeTries, u.tries)
+// countMergeRequests counts anew the load of each node. The request with the fewest tries goes first, so that none blocks
+// the others.
+func (m *Machine) countMergeRequests() {
+	clear(m.merges.load)
+	for i := range m.merges.parts {
+		u, pt := m.merges.parts[i].unmerged, &m.parts[i]
+		if u == nil {
+			continue
+		}
+		if u.tries > 0 && m.now.Sub(u.sent) < mergeResend {
+			m.merges.loadOf(u.to).bytes += u.bytes
+		}
+		if pt.holding == nil && u.due(pt.holder.name, m.now) {
+			load := m.merges.loadOf(pt.holder.name)
+			load.minTries = min(load.minTries, u.tries)
+		}
 	}
 }
 
-// saveUnmergedState copies the state that unmerged writes may need out of the store, into pt.unmerged. It must be
+// saveUnmergedState copies the state that unmerged writes may need out of the store, into memory of their own. It must be
 // called before that state is changed, replaced or deleted there. It does nothing if there are no unmerged writes,
 // or their state was saved.
 func (m *Machine) saveUnmergedState(pt *partition) {
-	u := pt.unmerged
+	u := m.merges.parts[pt.id].unmerged
 	if u == nil || u.state != nil {
 		return
 	}
@@ -192,24 +235,25 @@ func (m *Machine) saveUnmergedState(pt *partition) {
 // captureUnmerged returns what this node's state of a partition has and another holder may lack: of a state that came from a
 // disk only what was admitted since, as a side that lived on has all before. A lease in it may have been released there.
 func (m *Machine) captureUnmerged(pt *partition) *limiter.Capture {
-	c, _ := m.Store.Capture(pt.id, limiter.Scope{Since: pt.restored, OnlyNew: pt.restored > 0})
-	m.savedBytes += c.Size()
+	restored := m.disk.parts[pt.id].restored
+	c, _ := m.Store.Capture(pt.id, limiter.Scope{Since: restored, OnlyNew: restored > 0})
+	m.merges.savedBytes += c.Size()
 	return c
 }
 
 // mergeOwnWrites merges unmerged writes into the state of a partition that this node holds again. If the
-// store refuses them, they are kept. pt.unmerged must not be nil.
+// store refuses them, they are kept. There must be such writes.
 func (m *Machine) mergeOwnWrites(pt *partition) {
-	u := pt.unmerged
+	u := m.merges.parts[pt.id].unmerged
 	r := u.request(pt.id)
-	for has, known := pt.versions.of(u.gen); u.form != sendWholeState && (!known || r.First > has+1); r = u.request(pt.id) {
+	for has, known := m.merges.parts[pt.id].versions.of(u.gen); u.form != sendWholeState && (!known || r.First > has+1); r = u.request(pt.id) {
 		u.widen()
 	}
 	if err := m.merge(pt, r, 0); err != nil {
 		m.reportRejected(pt, m.Name, err)
 		return
 	}
-	pt.forgetUnmerged()
+	m.merges.parts[pt.id].forgetUnmerged()
 }
 
 // widen makes the next request carry more, as the last one was not enough: the recent state in place of the changes,
@@ -244,21 +288,19 @@ func (u *unmergedWrites) request(p limiter.PartitionID) *MergeRequest {
 // and answers. It answers that it needs more if it lacks changes before those in the request. It does not
 // answer if it does not hold the partition, has frozen it, or its store refuses the data: the request is sent
 // again.
-func (m *Machine) handleMergeRequest(p *peer, r *MergeRequest) {
-	pt := &m.parts[r.Partition]
+func (m *Machine) handleMergeRequest(pt *partition, p *peer, r *MergeRequest) {
 	if pt.role() != roleHolder {
 		return
 	}
 	reply := MergeReply{Partition: pt.id, Gen: r.Gen, First: r.First, Last: r.Last}
-	has, known := pt.versions.of(r.Gen)
+	has, known := m.merges.parts[pt.id].versions.of(r.Gen)
 	if r.First > 0 && (!known || r.First > has+1) && !(known && has >= r.Last) {
 		reply.NeedsMore = true
 	} else if err := m.merge(pt, r, p.clockOffset.upperBound()); err != nil {
 		m.reportRejected(pt, p.name, err)
 		return
 	}
-	f := m.outbox.frame(p.name)
-	f.MergeReplies = append(f.MergeReplies, reply)
+	m.send(p.name, reply)
 }
 
 // merge adds what r has and the state of a partition lacks. This node must hold the partition, and must not lack
@@ -267,7 +309,8 @@ func (m *Machine) handleMergeRequest(p *peer, r *MergeRequest) {
 // units of a state in r: those that the partition has already count twice then. offset is what to add to the sender's
 // instants to make them this node's. If the store returns an error, merge returns that error, and has merged nothing.
 func (m *Machine) merge(pt *partition, r *MergeRequest, offset time.Duration) error {
-	has, known := pt.versions.of(r.Gen)
+	s := &m.merges.parts[pt.id]
+	has, known := s.versions.of(r.Gen)
 	if known && has >= r.Last {
 		return nil
 	}
@@ -279,20 +322,20 @@ func (m *Machine) merge(pt *partition, r *MergeRequest, offset time.Duration) er
 		return err
 	}
 	all := Position{r.Gen, r.Last}
-	pt.versions.add(merged...)
-	pt.versions.add(all)
-	pt.versions.add(r.Versions...)
+	s.versions.add(merged...)
+	s.versions.add(all)
+	s.versions.add(r.Versions...)
 	m.trace(pt, "merges changes %d to %d of %v, and had %d", r.First, r.Last, r.Gen, has)
 	log := &pt.holding.log
 	for i, ch := range changes {
-		s := LogSegment{Changes: ch}
+		segment := LogSegment{Changes: ch}
 		if i == len(changes)-1 {
-			s.Merged = all
+			segment.Merged = all
 		}
-		log.append(s)
+		log.append(segment)
 	}
-	if log.dropped != nil && len(changes) > 0 {
-		log.dropped.missingSince = 0 // it lacks these too, and they may be of any age
+	if s.dropped != nil && len(changes) > 0 {
+		s.dropped.missingSince = 0 // it lacks these too, and they may be of any age
 	}
 	m.sendToCopies(pt)
 	return nil
@@ -319,9 +362,9 @@ func (m *Machine) mergeInStore(pt *partition, r *MergeRequest, pieces []limiter.
 // missingWrites returns the changes in r that the state of pt lacks, and changes nothing. has is the last change of
 // generation r.Gen that the state includes. merged are the
 // positions in other generations that the missing changes add to the state. Once the pieces are merged, the caller
-// must add merged to pt.versions, and also r.Versions and Position{r.Gen, r.Last}, which are not in merged.
+// must add merged to the versions, and also r.Versions and Position{r.Gen, r.Last}, which are not in merged.
 func (m *Machine) missingWrites(pt *partition, r *MergeRequest, has uint64) (pieces []limiter.Piece, merged []Position) {
-	included := slices.Clone(pt.versions)
+	included := slices.Clone(m.merges.parts[pt.id].versions)
 	for _, s := range r.Changes {
 		if n, known := included.of(s.Merged.Gen); s.Last <= has || known && n >= s.Merged.Seq {
 			continue // also if it was merged from another node
@@ -335,9 +378,8 @@ func (m *Machine) missingWrites(pt *partition, r *MergeRequest, has uint64) (pie
 
 // handleMergeReply forgets a partition's unmerged writes once the present holder has them. If that holder
 // needs more, the next request carries more. A reply about other writes is ignored, and so is a duplicate.
-func (m *Machine) handleMergeReply(_ *peer, r *MergeReply) {
-	pt := &m.parts[r.Partition]
-	u := pt.unmerged
+func (m *Machine) handleMergeReply(pt *partition, _ *peer, r *MergeReply) {
+	u := m.merges.parts[pt.id].unmerged
 	switch {
 	case u == nil || u.gen != r.Gen:
 	case r.NeedsMore:
@@ -345,7 +387,7 @@ func (m *Machine) handleMergeReply(_ *peer, r *MergeReply) {
 			u.widen()
 		}
 	case r.Last >= u.last:
-		pt.forgetUnmerged()
+		m.merges.parts[pt.id].forgetUnmerged()
 		m.capacityFreed = true // for another merge request
 	}
 }

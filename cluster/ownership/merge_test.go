@@ -36,15 +36,15 @@ func TestDuplicateMergeReplyWidensOnce(t *testing.T) {
 	m := New(Config{Name: "a", Partitions: 1})
 	gen := Generation{Number: 3, Name: "a", Boot: 1}
 	u := &unmergedWrites{gen: gen, first: 91, last: 100, recent: limiter.CaptureOf([]byte("since 10")), recentFrom: 10, state: limiter.CaptureOf([]byte("all"))}
-	m.parts[0].unmerged = u
+	m.merges.parts[0].unmerged = u
 	needsMore := MergeReply{Gen: gen, First: 91, Last: 100, NeedsMore: true}
-	m.handleMergeReply(nil, &needsMore)
-	m.handleMergeReply(nil, &needsMore)
+	m.handleMergeReply(&m.parts[0], nil, &needsMore)
+	m.handleMergeReply(&m.parts[0], nil, &needsMore)
 	if u.form != sendRecentState {
 		t.Errorf("the next request has form %d, want %d", u.form, sendRecentState)
 	}
-	m.handleMergeReply(nil, &MergeReply{Gen: gen, First: 10, Last: 100})
-	if m.parts[0].unmerged != nil {
+	m.handleMergeReply(&m.parts[0], nil, &MergeReply{Gen: gen, First: 10, Last: 100})
+	if m.merges.parts[0].unmerged != nil {
 		t.Error("writes are kept that were merged")
 	}
 }
@@ -59,10 +59,10 @@ func TestOwnWritesThatCannotBeMergedAreReported(t *testing.T) {
 	m := New(Config{Name: "a", Partitions: 1, Store: table, OnRejected: func(_ limiter.PartitionID, from string, _ error) { reported = from }})
 	pt := &m.parts[0]
 	pt.holding = new(holding)
-	pt.unmerged = &unmergedWrites{gen: Generation{Number: 3, Name: "a", Boot: 1}, last: 100, form: sendWholeState, state: limiter.CaptureOf([]byte("garbled"))}
+	m.merges.parts[pt.id].unmerged = &unmergedWrites{gen: Generation{Number: 3, Name: "a", Boot: 1}, last: 100, form: sendWholeState, state: limiter.CaptureOf([]byte("garbled"))}
 	m.mergeOwnWrites(pt)
-	if reported != "a" || pt.unmerged == nil {
-		t.Errorf("reported for %q, kept: %v", reported, pt.unmerged != nil)
+	if reported != "a" || m.merges.parts[pt.id].unmerged == nil {
+		t.Errorf("reported for %q, kept: %v", reported, m.merges.parts[pt.id].unmerged != nil)
 	}
 }
 
@@ -92,7 +92,7 @@ func newUnmerged(t *testing.T, partitions int) (*Machine, *largeTable) {
 		pt := &m.parts[i]
 		pt.hasCopy, pt.position = true, Position{Generation{Number: 3, Name: "a", Boot: 1}, 100}
 		pt.holder = knownHolder{name: "b", lastHeard: m.now}
-		pt.unmerged = &unmergedWrites{gen: pt.position.Gen, first: 101, last: 100, form: sendWholeState}
+		m.merges.parts[pt.id].unmerged = &unmergedWrites{gen: pt.position.Gen, first: 101, last: 100, form: sendWholeState}
 	}
 	return m, store
 }
@@ -101,7 +101,7 @@ func newUnmerged(t *testing.T, partitions int) (*Machine, *largeTable) {
 // its states at one moment.
 func TestStatesWithoutRoomAreNotEncoded(t *testing.T) {
 	m, store := newUnmerged(t, 20)
-	m.countTransfers()
+	m.countMergeRequests()
 	for i := range m.parts {
 		m.sendMergeRequest(&m.parts[i])
 	}
@@ -115,13 +115,13 @@ func TestUnusedCopiesAreSavedLittleByLittle(t *testing.T) {
 	const each = maxSavedBytes / (maxMergeBytes / 4)
 	m, store := newUnmerged(t, 3*each)
 	for i := range m.parts {
-		m.parts[i].holder.gen = Generation{Number: 4, Name: "b", Boot: 1}
+		m.parts[i].holder.gen, m.parts[i].holder.permitted = Generation{Number: 4, Name: "b", Boot: 1}, true
 	}
 	for tick := 1; tick <= 3; tick++ {
 		m.Tick(m.now.Add(TickInterval))
 		for i := range m.parts {
 			if pt := &m.parts[i]; pt.hasCopy {
-				m.removeUnusedCopy(pt)
+				m.evaluate(pt)
 			}
 		}
 		if store.snapshots != tick*each {
@@ -136,13 +136,13 @@ func TestWritesThatTheNextHolderBeganWithAreForgotten(t *testing.T) {
 	m, store := newUnmerged(t, 3)
 	p := m.peers["b"]
 	m.parts[2].latestGen = Generation{Number: 7, Name: "c", Boot: 1}
-	m.handlePledgeRequest(p, &PledgeRequest{Partition: 0, Number: 4, Parent: m.parts[0].position, Copy: true})
-	m.handlePledgeRequest(p, &PledgeRequest{Partition: 1, Number: 4, Parent: Position{m.parts[1].position.Gen, 99}, Copy: true})
-	if m.parts[0].unmerged != nil || m.parts[1].unmerged == nil || store.snapshots > 0 {
-		t.Errorf("the first are kept: %v, the second: %v, and %d states were encoded", m.parts[0].unmerged != nil, m.parts[1].unmerged != nil, store.snapshots)
+	m.handlePledgeRequest(&m.parts[0], p, &PledgeRequest{Partition: 0, Number: 4, Parent: m.parts[0].position, Copy: true})
+	m.handlePledgeRequest(&m.parts[1], p, &PledgeRequest{Partition: 1, Number: 4, Parent: Position{m.parts[1].position.Gen, 99}, Copy: true})
+	if m.merges.parts[0].unmerged != nil || m.merges.parts[1].unmerged == nil || store.snapshots > 0 {
+		t.Errorf("the first are kept: %v, the second: %v, and %d states were encoded", m.merges.parts[0].unmerged != nil, m.merges.parts[1].unmerged != nil, store.snapshots)
 	}
-	m.handlePledgeRequest(p, &PledgeRequest{Partition: 2, Number: 4, Parent: m.parts[2].position, Copy: true})
-	if u := m.parts[2].unmerged; u == nil || u.state == nil {
+	m.handlePledgeRequest(&m.parts[2], p, &PledgeRequest{Partition: 2, Number: 4, Parent: m.parts[2].position, Copy: true})
+	if u := m.merges.parts[2].unmerged; u == nil || u.state == nil {
 		t.Error("what the latest holder lacks is forgotten, or only in the store, where it will change")
 	}
 }
@@ -153,13 +153,13 @@ func TestMergeRequestsTakeTurns(t *testing.T) {
 	p := m.peers["b"]
 	for end := m.now.Add(time.Minute); m.now < end; m.now = m.now.Add(TickInterval) {
 		p.lastHeard = m.now
-		m.countTransfers()
+		m.countMergeRequests()
 		for i := range m.parts {
 			m.sendMergeRequest(&m.parts[i])
 		}
 	}
 	for i := range m.parts {
-		if n := m.parts[i].unmerged.tries; n < 3 {
+		if n := m.merges.parts[i].unmerged.tries; n < 3 {
 			t.Errorf("in a minute the request for partition %d was sent %d times", i, n)
 		}
 	}
@@ -176,13 +176,13 @@ func TestRefusedWritesSurviveAYield(t *testing.T) {
 	pt := &m.parts[0]
 	m.becomeHolder(pt, 5, Position{}, false, 0)
 	held, refused := pt.gen, Generation{Number: 3, Name: "a", Boot: 1}
-	pt.unmerged = &unmergedWrites{gen: refused, last: 100, form: sendWholeState, state: limiter.CaptureOf([]byte("garbled"))}
-	m.learnGeneration(pt, Generation{Number: 6, Name: "b", Boot: 1}, 0)
-	if u := pt.unmerged; u == nil || u.gen != held || u.earlier == nil || u.earlier.gen != refused {
+	m.merges.parts[pt.id].unmerged = &unmergedWrites{gen: refused, last: 100, form: sendWholeState, state: limiter.CaptureOf([]byte("garbled"))}
+	m.learnGeneration(pt, Generation{Number: 6, Name: "b", Boot: 1})
+	if u := m.merges.parts[pt.id].unmerged; u == nil || u.gen != held || u.earlier == nil || u.earlier.gen != refused {
 		t.Fatalf("after the yield these are unmerged: %+v", u)
 	}
-	m.handleMergeReply(nil, &MergeReply{Gen: held, First: 1})
-	if u := pt.unmerged; u == nil || u.gen != refused {
+	m.handleMergeReply(&m.parts[0], nil, &MergeReply{Gen: held, First: 1})
+	if u := m.merges.parts[pt.id].unmerged; u == nil || u.gen != refused {
 		t.Errorf("once the new writes are merged these are left: %+v", u)
 	}
 }

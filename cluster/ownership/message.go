@@ -65,13 +65,12 @@ type Heartbeat struct {
 	JustStarted   bool   // the sender gives no pledges yet
 	Draining      bool
 	TooFewMembers bool            // the sender decides nothing, as it sees fewer than Config.MinMembers
-	EnoughMembers bool            // it sees enough. Nodes of an earlier version set neither
+	EnoughMembers bool            // it sees enough: the opposite, and the release before reads both
 	HasFiles      bool            // an earlier process of the sender has left files
 	Held          []HeldPartition // all that the sender holds, sorted by partition
 }
 
-// HistoryAge is how long ago a state began with nothing, in milliseconds. 0: it covers all windows, or the sender is a
-// node of an earlier version.
+// HistoryAge is how long ago a state began with nothing, in milliseconds. 0: it covers all windows.
 type HistoryAge uint64
 
 // A HeldPartition is one that the sender of a heartbeat holds.
@@ -207,6 +206,9 @@ type Delta struct {
 	Changes   limiter.Changes
 	Merged    Position // after a merge: up to where the state then includes another generation; otherwise zero
 }
+
+// decidedBySender reports whether the changes are the sender's own decisions, and not what it has merged.
+func (d *Delta) decidedBySender() bool { return d.Merged == (Position{}) }
 
 // An Ack says how far the sender's copy has come.
 type Ack struct {

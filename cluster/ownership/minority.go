@@ -3,10 +3,15 @@ package ownership
 import (
 	"maps"
 	"slices"
+
+	"github.com/overten/sluice/limiter"
 )
 
-// A node that sees fewer members than Config.MinMembers decides nothing. It may still hear others that see
+// minority is the state of this rule: a node that sees fewer members than Config.MinMembers decides nothing. It may still hear others that see
 // enough, as when only gossip is cut: then it hands its partitions over to one of them.
+type minority struct {
+	lastEnough limiter.Instant // the last tick at which this node saw enough members
+}
 
 // seesEnoughMembers reports whether both the view and the nodes that were heard within FailoverTimeout, with
 // this one, are at least MinMembers. Gossip takes seconds to notice a split, and the other side may decide by
@@ -14,17 +19,6 @@ import (
 func (m *Machine) seesEnoughMembers() bool {
 	return m.view != nil && len(m.view.Members()) >= m.MinMembers &&
 		(m.MinMembers <= 1 || m.countHeardMembers() >= m.MinMembers)
-}
-
-// countHeardMembers returns how many members this node has heard within FailoverTimeout. It counts itself.
-func (m *Machine) countHeardMembers() int {
-	heard := 1
-	for _, p := range m.peers {
-		if p.inView && m.heardRecently(p) {
-			heard++
-		}
-	}
-	return heard
 }
 
 // IsUnheardByAll reports whether, for FailoverTimeout by now, this node has had messages of no other member that also gets messages of
@@ -41,7 +35,7 @@ func (m *Machine) RefusesCalls() bool {
 		return false
 	}
 	for _, p := range m.peers {
-		if m.reachable(p.name) && slices.ContainsFunc(p.held, func(h HeldPartition) bool { return h.Permitted }) {
+		if m.reachable(p.name) && slices.ContainsFunc(p.heartbeat.Held, func(h HeldPartition) bool { return h.Permitted }) {
 			return false
 		}
 	}
@@ -53,12 +47,12 @@ func (m *Machine) RefusesCalls() bool {
 // a copy. It returns "" if it hears no such node, or if this node sees enough members, did so at a tick within
 // FailoverTimeout, or was paused then.
 func (m *Machine) minorityTarget(pt *partition) string {
-	if m.now.Sub(max(m.lastWake, m.lastEnough)) < FailoverTimeout || m.seesEnoughMembers() {
+	if m.now.Sub(max(m.lastWake, m.minority.lastEnough)) < FailoverTimeout || m.seesEnoughMembers() {
 		return ""
 	}
 	fits := func(name string) bool {
 		p := m.peers[name]
-		return m.reachable(name) && p.enoughMembers && !p.draining && !p.justStarted
+		return m.reachable(name) && p.heartbeat.EnoughMembers && !p.heartbeat.Draining && !p.heartbeat.JustStarted
 	}
 	if h := pt.holding; h != nil {
 		if h.handoff != nil && fits(h.handoff.to) {

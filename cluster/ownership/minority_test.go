@@ -94,17 +94,6 @@ func TestNodesWithTooFewMembersKeepTheirPartitions(t *testing.T) {
 	}
 }
 
-// A node of an earlier version does not say whether it sees enough members. One that sees too few hands it
-// nothing, as it might hand each partition back. With every handoff the generation would rise, in the end
-// above that of the larger side.
-func TestNodeWithTooFewMembersHandsNothingToEarlierVersions(t *testing.T) {
-	c := newCluster(t, 50, 3)
-	c.earlier = "b"
-	c.start("a", "b", "c")
-	c.run(5 * time.Second)
-	c.keepsGenerations("a")
-}
-
 // keepsGenerations kills c, and wants that no partition changes hands after that, as far as the named node
 // knows.
 func (c *cluster) keepsGenerations(name string) {

@@ -1,6 +1,10 @@
 package ownership
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/overten/sluice/limiter"
+)
 
 // A Message is all that one node has to send to another after an event. Either part may be nil.
 type Message struct {
@@ -8,12 +12,17 @@ type Message struct {
 	Replication *ReplicationBatch
 }
 
-// An outbox collects one Message for each receiver until the driver takes them.
+// An outbox collects what follows from events until the driver takes it: one Message for each receiver, and the
+// partitions that waiting calls should look at again.
 type outbox struct {
 	to        map[string]*Message
 	receivers []string // the keys of to
 	newFrame  func() *Frame
 	newBatch  func() *ReplicationBatch
+	delayAcks bool // no call waits for the changes that the present event sends
+	lastHeld  int  // how many partitions the last heartbeat listed
+
+	changedRoutes, replicated []limiter.PartitionID
 }
 
 // newOutbox returns an empty outbox. When that needs an empty frame or batch it calls the given function, or
@@ -66,7 +75,7 @@ func (o *outbox) batch(to string) *ReplicationBatch {
 // the outbox. The message, its frame and its batch belong to send from then on. But send must not change what these
 // refer to, such as the heartbeat or the bytes of changes, which the machine or other messages still use. send must
 // report no event to the machine.
-func (m *Machine) TakeMessages(send func(to string, msg *Message)) {
+func (m *core) TakeMessages(send func(to string, msg *Message)) {
 	slices.Sort(m.outbox.receivers)
 	for _, name := range m.outbox.receivers {
 		msg := m.outbox.to[name]
@@ -81,4 +90,75 @@ func (m *Machine) TakeMessages(send func(to string, msg *Message)) {
 		delete(m.outbox.to, name)
 	}
 	m.outbox.receivers = m.outbox.receivers[:0]
+}
+
+// send puts one of the messages of a Frame, a Snapshot or an Ack into the outbox. The hooks fill in their fields.
+func (m *core) send(to string, msg any) {
+	switch o := &m.outbox; msg := msg.(type) {
+	case PledgeRequest:
+		m.hooks.sending(to, push(&o.frame(to).PledgeRequests, msg))
+	case PledgeReply:
+		m.hooks.sending(to, push(&o.frame(to).PledgeReplies, msg))
+	case VoteRequest:
+		m.hooks.sending(to, push(&o.frame(to).VoteRequests, msg))
+	case VoteReply:
+		m.hooks.sending(to, push(&o.frame(to).VoteReplies, msg))
+	case Withdrawal:
+		push(&o.frame(to).Withdrawals, msg)
+	case HandoffCommit:
+		push(&o.frame(to).Commits, msg)
+	case CopyRemoval:
+		push(&o.frame(to).CopyRemovals, msg)
+	case RemovedCopy:
+		push(&o.frame(to).RemovedCopies, msg)
+	case MergeRequest:
+		push(&o.frame(to).MergeRequests, msg)
+	case MergeReply:
+		push(&o.frame(to).MergeReplies, msg)
+	case Snapshot:
+		o.batch(to).DelayAcks = false
+		m.hooks.sending(to, push(&o.batch(to).Snapshots, msg))
+	case Ack:
+		push(&o.batch(to).Acks, msg)
+	}
+}
+
+// push appends a message to a list, and returns it there.
+func push[M any](list *[]M, msg M) *M {
+	*list = append(*list, msg)
+	return &(*list)[len(*list)-1]
+}
+
+// sendDeltas puts segments of the log of a partition that this node holds into the outbox.
+func (m *core) sendDeltas(to string, pt *partition, segments []LogSegment) {
+	batch := m.outbox.batch(to)
+	batch.DelayAcks = batch.DelayAcks && m.outbox.delayAcks
+	for _, s := range segments {
+		batch.Deltas = append(batch.Deltas, Delta{Partition: pt.id, Number: pt.gen.Number, Changes: s.Changes, Merged: s.Merged})
+	}
+}
+
+// broadcast puts a heartbeat for every known node into the outbox.
+func (m *core) broadcast(h *Heartbeat) {
+	m.hooks.sending("", h)
+	m.outbox.lastHeld = len(h.Held)
+	for name := range m.peers {
+		m.outbox.frame(name).Heartbeat = h
+	}
+}
+
+// markRouteChanged has the next TakeChangedRoutes report the partition.
+func (m *core) markRouteChanged(pt *partition) {
+	if !pt.routeChanged {
+		pt.routeChanged = true
+		m.outbox.changedRoutes = append(m.outbox.changedRoutes, pt.id)
+	}
+}
+
+// markReplicated has the next TakeReplicated report the partition.
+func (m *core) markReplicated(pt *partition) {
+	if !pt.replicatedMore {
+		pt.replicatedMore = true
+		m.outbox.replicated = append(m.outbox.replicated, pt.id)
+	}
 }

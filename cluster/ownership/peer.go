@@ -1,118 +1,127 @@
 package ownership
 
-import "github.com/overten/sluice/limiter"
+import (
+	"github.com/overten/sluice/cluster/ring"
+	"github.com/overten/sluice/limiter"
+)
 
-// peer is what this node knows of one process of another node. A newer process replaces it.
+// peer is what this node knows of one process of another node.
 type peer struct {
 	name string
 	boot uint64 // number of the process
 
 	inView          bool            // it is a member, by this node's view
 	leftView        limiter.Instant // while it is not: since when
+	otherViewSince  limiter.Instant // since when its view has differed from this node's; 0: they are the same
 	ended           bool            // the process has provably ended
 	firstSeen       limiter.Instant // when this process was first heard of, or this node last woke from a pause
 	lastArrival     limiter.Instant // when anything of it arrived; 0: never
-	lastHeard       limiter.Instant // the same, but for messages of a peer that receives nothing from this node
+	lastHeard       limiter.Instant // the same, without messages that say receivesNothing
 	lastStamp       limiter.Instant // the peer's clock when it sent what was heard last
+	receivesNothing bool            // it says that nothing of this node reaches it
+	heartbeat       Heartbeat       // its last
 	clockOffset     ClockOffset
-	receivesNothing bool // it says that nothing of this node reaches it
 
-	// From its last heartbeat.
-	justStarted    bool // it gives no pledges yet
-	draining       bool
-	tooFewMembers  bool            // it decides nothing, as it sees too few members
-	enoughMembers  bool            // it sees enough; nodes of an earlier version say neither
-	hasFiles       bool            // an earlier process of it has left files
-	otherViewSince limiter.Instant // since when its view has differed from this node's; 0: they are the same
-	held           []HeldPartition // sorted by partition
-
-	// Transfers to it that have not ended yet.
-	snapshotBytes int  // of snapshots
-	snapshots     int  // how many these are
-	mergeBytes    int  // of merge requests, by the last count
-	mergeFull     bool // a merge request had no room
-	minMergeTries int  // of the merge requests that are due, how often the least tried one was sent
-
-	// Acknowledgements that wait for the next replication batch.
-	pendingAcks    []limiter.PartitionID // each once
-	pendingAckBits []uint64              // the same as a set, with a bit for each partition
-	ackNow         bool                  // the next batch must have them
-	lastAck        limiter.Instant       // when some were last sent
+	snapshots, snapshotBytes int // on their way to it
+	acks                     pendingAcks
 }
 
-// queueAck has a later replication batch to the peer say how far this node's copy of a partition has come. The next
-// Tick sends one at the latest.
-func (p *peer) queueAck(id limiter.PartitionID) {
-	word, bit := int(id/64), uint64(1)<<(id%64)
-	for len(p.pendingAckBits) <= word {
-		p.pendingAckBits = append(p.pendingAckBits, 0)
-	}
-	if p.pendingAckBits[word]&bit == 0 {
-		p.pendingAckBits[word] |= bit
-		p.pendingAcks = append(p.pendingAcks, id)
-	}
-}
-
-// clearAcks empties the list of acknowledgements, once they were sent.
-func (p *peer) clearAcks() {
-	clear(p.pendingAckBits)
-	p.pendingAcks = p.pendingAcks[:0]
-}
-
-// ensurePeer returns the peer with a name, and creates it if it is new. A boot above the known one is a newer
-// process, which replaces the old one and all that was known of it: a *peer from before then describes the newer
-// process. With a lower boot it returns the newer process: the caller has to compare.
-func (m *Machine) ensurePeer(name string, boot uint64) *peer {
+// ensurePeer returns the peer with a name, and creates it if it is new. A boot above the known one is a newer process,
+// which replaces in place all that was known. With a lower boot the result is the newer process.
+func (m *core) ensurePeer(name string, boot uint64) *peer {
 	p := m.peers[name]
 	if p == nil {
 		p = &peer{name: name, boot: boot, leftView: m.now, firstSeen: m.now}
 		m.peers[name] = p
 	}
 	if boot > p.boot {
-		*p = peer{name: name, boot: boot, inView: p.inView, leftView: m.now, firstSeen: m.now, justStarted: true}
+		*p = peer{name: name, boot: boot, inView: p.inView, leftView: m.now, firstSeen: m.now, heartbeat: Heartbeat{JustStarted: true}}
 		m.evaluateAll = true
 	}
 	return p
 }
 
-// heardRecently reports whether a message of the peer arrived within FailoverTimeout, and the peer hears this node.
-// The peer's process may have ended since: reachable checks that too.
-func (m *Machine) heardRecently(p *peer) bool {
+// addMembers marks the other nodes of v as members. It removes none.
+func (m *core) addMembers(v *ring.View) {
+	for _, member := range v.Members() {
+		if member.Name != m.Name {
+			m.ensurePeer(member.Name, member.Boot).inView = true
+		}
+	}
+}
+
+// forgetPeers deletes the silent nodes that left the view more than a minute ago. Until then they get heartbeats, by
+// which nodes find each other when the network is whole again.
+func (m *core) forgetPeers() {
+	for name, p := range m.peers {
+		if !p.inView && m.now.Sub(p.leftView) > forgetPeerAfter && !m.heardRecently(p) {
+			delete(m.peers, name)
+		}
+	}
+}
+
+// heardRecently reports whether the peer was heard within FailoverTimeout. Its process may have ended since.
+func (m *core) heardRecently(p *peer) bool {
 	return p.lastHeard > 0 && m.now.Sub(p.lastHeard) < FailoverTimeout
 }
 
-// reachable reports whether the named node was heard recently and has not ended. It is false for an unknown
-// name, and for this node's own.
-func (m *Machine) reachable(name string) bool {
+// reachable reports whether the named node was heard recently and has not ended. It is false for this node itself.
+func (m *core) reachable(name string) bool {
 	p := m.peers[name]
 	return p != nil && !p.ended && m.heardRecently(p)
 }
 
-// receivesNothingFrom reports whether nothing of a peer has arrived for FailoverTimeout. This node says so in its
-// frames: the peer, which may still hear it, then treats it as silent, as it could not answer requests. The result is
-// false if p is nil.
-func (m *Machine) receivesNothingFrom(p *peer) bool {
+// sameProcess reports whether the named node may still run the process with this boot: also if it is silent or unknown.
+func (m *core) sameProcess(name string, boot uint64) bool {
+	if name == m.Name {
+		return boot == m.Boot
+	}
+	p := m.peers[name]
+	return p == nil || p.boot == boot && !p.ended
+}
+
+// receivesNothingFrom reports whether nothing of a peer, which may be nil, has arrived for FailoverTimeout. This node says
+// so in its frames: the peer then treats it as silent, as it could not answer requests.
+func (m *core) receivesNothingFrom(p *peer) bool {
 	return p != nil && m.now.Sub(max(p.firstSeen, p.lastArrival)) >= FailoverTimeout
 }
 
-// isLive reports whether a round needs the peer's vote. It does not if the peer's process has provably ended.
-// Otherwise it does if the peer was heard recently, or is a member for which isUnheard is false.
-func (m *Machine) isLive(p *peer) bool {
+// isLive reports whether a round needs the peer's vote: it is reachable, or a member that may still answer.
+func (m *core) isLive(p *peer) bool {
 	return !p.ended && (m.heardRecently(p) || p.inView && !m.isUnheard(p))
 }
 
 // isUnheard reports whether the peer has been silent for 5 s, though this node hears more than half of the members.
-// If it is still a member, only gossip reaches it, and no answer is to be expected. This node must have a view.
-func (m *Machine) isUnheard(p *peer) bool {
-	if m.now.Sub(max(p.firstSeen, p.lastHeard)) < unheardTimeout {
-		return false
-	}
-	return 2*m.countHeardMembers() > len(m.view.Members())
+// If it is still a member, only gossip reaches it. This node must have a view.
+func (m *core) isUnheard(p *peer) bool {
+	return m.now.Sub(max(p.firstSeen, p.lastHeard)) >= unheardTimeout && 2*m.countHeardMembers() > len(m.view.Members())
 }
 
-// justLostAllPeers reports whether no other node is live, and at least one was heard within PledgeDuration.
-// There may then be nodes that only the lost ones knew.
-func (m *Machine) justLostAllPeers() bool {
+// countHeardMembers returns how many members this node has heard recently. It counts itself.
+func (m *core) countHeardMembers() int {
+	heard := 1
+	for _, p := range m.peers {
+		if p.inView && m.heardRecently(p) {
+			heard++
+		}
+	}
+	return heard
+}
+
+// Alone reports whether no other node is there that could hold a partition or give a pledge. It is false for 550 ms
+// after a pause, and for 250 ms after the last other member has left the view: messages may be on their way.
+func (m *core) Alone() bool {
+	for _, p := range m.peers {
+		if m.isLive(p) && !p.heartbeat.JustStarted {
+			return false
+		}
+	}
+	return m.now >= m.notAloneBefore
+}
+
+// justLostAllPeers reports whether no other node is live, and one was heard within PledgeDuration. There may then be
+// nodes that only the lost ones knew.
+func (m *core) justLostAllPeers() bool {
 	recently := false
 	for _, p := range m.peers {
 		if m.isLive(p) {
@@ -123,12 +132,8 @@ func (m *Machine) justLostAllPeers() bool {
 	return recently
 }
 
-// sameProcess reports whether the named node still runs the process with this boot, as far as this node knows. It is
-// also true if that process is only silent, or if this node does not know the named one.
-func (m *Machine) sameProcess(name string, boot uint64) bool {
-	if name == m.Name {
-		return boot == m.Boot
-	}
-	p := m.peers[name]
-	return p == nil || p.boot == boot && !p.ended
+// isDraining reports whether the view has the named node as a member that hands over all partitions, to leave.
+func (m *core) isDraining(name string) bool {
+	member, ok := m.view.Member(name)
+	return ok && member.Draining
 }

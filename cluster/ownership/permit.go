@@ -6,63 +6,107 @@ import (
 	"github.com/overten/sluice/limiter"
 )
 
-// updatePermit computes anew until when this node may decide for a partition that it holds, and sets that in
-// the store. There is no permit while the partition is frozen or closed, while another node's state
-// outranks this one's, or while the node sees too few members.
-func (m *Machine) updatePermit(pt *partition) {
-	until := m.computePermit(pt)
-	if pt.holding.handoff != nil || m.stopped || !m.seesEnoughMembers() || max(pt.closedUntil, pt.holding.outrankedUntil) > m.now {
-		until = 0
+// requestPledges asks all copies for their pledges, registered or not, and the witness too while no copy is registered.
+func (m *core) requestPledges(pt *partition) {
+	h := pt.holding
+	r := PledgeRequest{Partition: pt.id, Number: pt.gen.Number, Parent: pt.parent, HandedOver: pt.handedOver, Copy: true}
+	for _, c := range h.copies {
+		m.send(c.name, r)
+	}
+	if !h.hasRegisteredCopy() && h.witness != "" && h.findCopy(h.witness) == nil {
+		r.Copy = false
+		m.send(h.witness, r)
+	}
+}
+
+// chooseWitness sets the witness of a holding without registered copies if there is none, and replaces one that cannot
+// be reached or has not pledged within 300 ms. The next reachable node in the order of names follows, and after the
+// last the first. If there is no other, the witness stays.
+func (m *core) chooseWitness(pt *partition) {
+	h := pt.holding
+	const timeout = 3 * HeartbeatInterval
+	if h.witness != "" && m.reachable(h.witness) && m.now.Sub(max(h.witnessSince, h.witnessPledged)) < timeout {
+		return
+	}
+	before := func(a, b string) bool { // in the order that begins after the present witness
+		if later := a > h.witness; later != (b > h.witness) {
+			return later
+		}
+		return a < b
+	}
+	next := ""
+	for name, p := range m.peers {
+		if m.reachable(name) && !p.heartbeat.JustStarted && name != h.witness && (next == "" || before(name, next)) {
+			next = name
+		}
+	}
+	if next != "" {
+		h.witness, h.witnessSince, h.witnessPledged = next, m.now, 0
+		pt.pledgesDue = true
+	}
+}
+
+// handlePledgeReply updates a holder's permit by an answer to its request. A reply may also name a later generation.
+func (m *core) handlePledgeReply(pt *partition, p *peer, r *PledgeReply) {
+	m.learnGeneration(pt, r.Latest)
+	h := pt.holding
+	if h == nil || r.Number != pt.gen.Number || r.Asked > m.now {
+		return
+	}
+	if h.witness == p.name {
+		if r.Granted {
+			h.witnessPledged = max(h.witnessPledged, r.Asked)
+		} else {
+			h.witness = ""
+		}
+	}
+	if c := pt.copyAt(p); c != nil {
+		m.updateCopy(pt, c, r)
+	}
+	m.updatePermit(pt)
+}
+
+// updatePermit sets anew until when this node may decide for a partition that it holds.
+func (m *core) updatePermit(pt *partition) {
+	until := limiter.Instant(0)
+	if pt.holding.handoff == nil && m.hooks.allowsPermit(pt) {
+		until = m.computePermit(pt)
 	}
 	m.setPermit(pt, until)
 }
 
-// computePermit returns until when the pledges of other nodes let this one decide for a partition that it
-// holds; 0 or an instant that has passed: not at all. It changes nothing. It does not check whether the partition is
-// frozen, closed or outranked, or whether the node sees enough members: updatePermit does.
-//
-//   - With registered copies: until 500 ms after it asked for the oldest of their latest pledges, and not longer than 200 ms
-//     after the oldest change that one of them lacks. Not at all while one has not pledged.
-//   - With none, and MinMembers above 1: not at all.
-//   - With no other node: until 250 ms after the last tick.
-//   - Otherwise: until 500 ms after it asked for the witness's latest pledge. While the witness has given none, the
-//     permit stays as it is.
-func (m *Machine) computePermit(pt *partition) limiter.Instant {
+// computePermit returns until when the pledges of other nodes let a holder decide. A registered copy that lacks a change
+// ends the permit 200 ms after that change, which bounds what a crash loses.
+func (m *core) computePermit(pt *partition) limiter.Instant {
 	h := pt.holding
-	until, registered := h.permittedUntil, false // a permit stays until a new witness has answered
+	switch {
+	case h.hasRegisteredCopy():
+	case m.Alone():
+		return m.lastTick.Add(lonePermit)
+	case h.witnessPledged > 0:
+		return h.witnessPledged.Add(FailoverTimeout)
+	default:
+		return h.permittedUntil // until a new witness has answered
+	}
+	until := m.now.Add(FailoverTimeout)
 	for _, c := range h.copies {
 		if !c.registered {
 			continue
 		}
-		end := limiter.Instant(0)
-		if c.pledged > 0 {
-			end = c.pledged.Add(FailoverTimeout)
+		if c.pledged == 0 {
+			return 0
 		}
+		until = min(until, c.pledged.Add(FailoverTimeout))
 		if since, ok := h.log.oldestAfter(c.acked); ok {
-			end = min(end, since.Add(maxUnacked))
+			until = min(until, since.Add(maxUnacked))
 		}
-		if !registered || end < until {
-			until = end
-		}
-		registered = true
-	}
-	switch {
-	case registered:
-	case m.MinMembers > 1:
-		until = 0
-	case m.Alone():
-		until = m.lastTick.Add(lonePermit)
-	case h.witnessPledged > 0:
-		until = h.witnessPledged.Add(FailoverTimeout)
 	}
 	return until
 }
 
-// setPermit lets this node decide for a partition that it holds, before the instant until; 0 stops it at once. It does
-// not check whether the node may decide: to let it decide, call updatePermit. The next updatePermit may also undo a
-// stop. If the node must not decide before it has new pledges, call clearPledges too. If the node may decide again
-// after a pause of more than 100 ms, all leases last longer by the pause, limiter.MaxTTL at most.
-func (m *Machine) setPermit(pt *partition, until limiter.Instant) {
+// setPermit lets the store decide for a partition that this node holds, before the instant until; 0 stops it at once.
+// It checks nothing, and the next updatePermit may undo it.
+func (m *core) setPermit(pt *partition, until limiter.Instant) {
 	h := pt.holding
 	if h.permittedUntil == until {
 		return
@@ -84,10 +128,9 @@ func (m *Machine) setPermit(pt *partition, until limiter.Instant) {
 	m.Store.Permit(pt.id, until)
 }
 
-// extendLeases returns for how long this node has had no permit for a partition that it holds. If that is
-// more than 100 ms, all leases last longer by as much, as nobody could renew them. The caller must set
-// stoppedAt afterwards, so that the same pause does not count twice.
-func (m *Machine) extendLeases(pt *partition) time.Duration {
+// extendLeases returns for how long a holder has had no permit. If that is more than 100 ms, the leases of clients last
+// longer by as much, as nobody could renew them. The caller must then set stoppedAt, so that no pause counts twice.
+func (m *core) extendLeases(pt *partition) time.Duration {
 	since := pt.holding.stoppedAt
 	if since == 0 {
 		since = pt.holding.permittedUntil // it expired by itself

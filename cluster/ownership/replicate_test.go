@@ -54,18 +54,18 @@ func TestResetBatchIsEmpty(t *testing.T) {
 
 // However many changes of a partition arrive, one acknowledgement of it waits.
 func TestQueueAckOncePerPartition(t *testing.T) {
-	var p peer
+	var a pendingAcks
 	for range 3 {
 		for _, id := range []limiter.PartitionID{1020, 0, 63, 64} {
-			p.queueAck(id)
+			a.add(id)
 		}
 	}
-	if len(p.pendingAcks) != 4 || p.pendingAcks[0] != 1020 || p.pendingAcks[3] != 64 {
-		t.Errorf("acknowledgements of %v wait", p.pendingAcks)
+	if len(a.partitions) != 4 || a.partitions[0] != 1020 || a.partitions[3] != 64 {
+		t.Errorf("acknowledgements of %v wait", a.partitions)
 	}
-	p.clearAcks()
-	p.queueAck(0)
-	if len(p.pendingAcks) != 1 || p.pendingAcks[0] != 0 {
-		t.Errorf("after clearAcks and one more, acknowledgements of %v wait", p.pendingAcks)
+	a.reset(0)
+	a.add(0)
+	if len(a.partitions) != 1 || a.partitions[0] != 0 {
+		t.Errorf("after reset and one more, acknowledgements of %v wait", a.partitions)
 	}
 }

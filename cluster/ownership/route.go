@@ -27,7 +27,7 @@ func (m *Machine) Route(p limiter.PartitionID) Route {
 	pt := &m.parts[p]
 	r := Route{Holder: pt.holder.name, Gen: pt.holder.gen, Began: pt.holdingBegan}
 	if pt.commit != nil {
-		r.HandedOver = pt.commit.position.Gen.Number
+		r.HandedOver = pt.commit.Position.Gen.Number
 	}
 	if h := pt.holding; h != nil {
 		r.Holder, r.Held, r.Gen, r.Until, r.Replicated = m.Name, true, pt.gen, h.permittedUntil, h.replicated()
@@ -39,26 +39,38 @@ func (m *Machine) Route(p limiter.PartitionID) Route {
 	return r
 }
 
+// replicated returns the number of the last change that every registered copy has. Without a registered copy
+// that is the highest number there is.
+func (h *holding) replicated() uint64 {
+	last := ^uint64(0)
+	for _, c := range h.copies {
+		if c.registered {
+			last = min(last, c.acked)
+		}
+	}
+	return last
+}
+
 // TakeChangedRoutes calls each for every partition whose Route may have changed since the last call, in more than
 // Replicated or Until. A permit that begins or is withdrawn is reported; one that is renewed in time, or expires by
 // itself, is not. each may call Route, but must report no event to the machine.
 func (m *Machine) TakeChangedRoutes(each func(limiter.PartitionID)) {
-	for _, id := range m.changedRoutes {
+	for _, id := range m.outbox.changedRoutes {
 		m.parts[id].routeChanged = false
 		each(id)
 	}
-	m.changedRoutes = m.changedRoutes[:0]
+	m.outbox.changedRoutes = m.outbox.changedRoutes[:0]
 }
 
 // TakeReplicated calls each for every partition whose Route may have a higher Replicated than at the last
 // call. Under load that is most of them, each time. each may call Route, but must report no event to the
 // machine.
 func (m *Machine) TakeReplicated(each func(limiter.PartitionID)) {
-	for _, id := range m.replicated {
+	for _, id := range m.outbox.replicated {
 		m.parts[id].replicatedMore = false
 		each(id)
 	}
-	m.replicated = m.replicated[:0]
+	m.outbox.replicated = m.outbox.replicated[:0]
 }
 
 // RegisteredCopies returns the names of the nodes that have a registered copy of a partition, in order. It
@@ -104,5 +116,5 @@ func (m *Machine) CountPartitions() (held, copies int) {
 // HasUnmergedWrites reports whether this node keeps admitted requests that the present holder of their
 // partition may lack, and has not acknowledged yet. They are lost if the node ends.
 func (m *Machine) HasUnmergedWrites() bool {
-	return slices.ContainsFunc(m.parts, func(pt partition) bool { return pt.unmerged != nil })
+	return slices.ContainsFunc(m.merges.parts, func(s mergeState) bool { return s.unmerged != nil })
 }

@@ -28,7 +28,7 @@ func (m *Machine) Status() Status {
 		if pt.owned {
 			s.Owned++
 		}
-		if pt.unmerged != nil {
+		if m.merges.parts[i].unmerged != nil {
 			s.Unmerged++
 		}
 		switch {
@@ -47,7 +47,7 @@ func (m *Machine) addHolding(s *Status, h *holding) {
 	if h.permittedUntil <= m.now {
 		s.Waiting++
 	}
-	if h.countRegistered() == 0 {
+	if !h.hasRegisteredCopy() {
 		s.Uncopied++
 	}
 	for _, c := range h.copies {
@@ -57,30 +57,27 @@ func (m *Machine) addHolding(s *Status, h *holding) {
 	}
 }
 
-// RoundCounts says, for each Purpose, how many rounds this node won and how many it withdrew from.
-type RoundCounts [Begin + 1]struct{ Won, Withdrawn uint64 }
-
 // Rounds returns how the rounds of this node have ended since it started.
 func (m *Machine) Rounds() RoundCounts { return m.roundCounts }
 
 // LostPartitions returns how often this node has begun with no state in place of one that was lost, since it
 // started.
-func (m *Machine) LostPartitions() uint64 { return m.lostCount }
+func (m *Machine) LostPartitions() uint64 { return m.losses.count }
 
 // RestoredPartitions returns how often this node has begun a partition with a state from disk. Those that LostPartitions
 // counts are not among them.
-func (m *Machine) RestoredPartitions() uint64 { return m.restoredCount }
+func (m *Machine) RestoredPartitions() uint64 { return m.disk.restoredCount }
 
 // BypassedPartitions returns how often this node has forgotten a state on its disk, as another node had begun the partition without it.
-func (m *Machine) BypassedPartitions() uint64 { return m.bypassedCount }
+func (m *Machine) BypassedPartitions() uint64 { return m.disk.bypassedCount }
 
 // AwaitedMembers reports whether this node keeps partitions from beginning until Config.BootstrapAfter has passed, and returns the
 // members that its files name and that are missing. There are none if it has no files yet.
 func (m *Machine) AwaitedMembers() (missing []string, waits bool) {
-	for _, name := range m.lastRun.Members {
+	for _, name := range m.disk.lastRun.Members {
 		if name != m.Name && !m.reachable(name) {
 			missing = append(missing, name)
 		}
 	}
-	return missing, m.awaitsHolders && m.awaitsMembers() && (m.lastRun.Members == nil || missing != nil)
+	return missing, m.disk.awaitsHolders && m.awaitsMembers() && (m.disk.lastRun.Members == nil || missing != nil)
 }

@@ -10,7 +10,35 @@ import (
 
 // When all nodes have stopped, no node has any partition, and each would begin with nothing. With [Files] it begins with
 // the newest state that a node has on disk. Such a state is no copy: it counts only where a partition would begin with
-// nothing, and any living copy is better. See "States on disk" in the package comment.
+// nothing, and any living copy is better.
+//
+//   - The node names neither the generation nor the position of such a state as its own to others.
+//   - A node with a state may start the round to begin the partition although it is not the owner. Its [VoteRequest] has the
+//     state's [Position]. A voter that has a later one refuses, and starts a round itself.
+//   - A node begins nothing before it hears the members that its files name, which may have newer states, or BootstrapAfter
+//     has passed.
+//   - If a side of a split begins from files, it later tells the other side only what it has admitted since.
+//   - After a clean stop of all nodes answers are exact. If a process was killed they are recovering, and if a node is
+//     missing, came back without its files, or brings files from a time in which the others ran without it, degraded.
+
+// disk is what this node knows of its Files.
+type disk struct {
+	parts         []diskState
+	lastRun       LastRun // zero without Files
+	awaitsHolders bool    // some partition may not have begun since this process started
+	view          uint64  // id of the view that nameMembers last got
+	stopped       bool    // see Stop
+	restoredCount uint64  // how often it began with a state from disk, whose counts were not lost
+	bypassedCount uint64  // how often it forgot a state on disk that the holder had begun without
+}
+
+// diskState is the same for one partition.
+type diskState struct {
+	stored    *Stored           // what an earlier process of this node has left of it, and may still count; or nil
+	restored  limiter.Instant   // when this node's state, or the one that it is a copy of, came from a disk; 0: it did not
+	round     uint64            // the last round of this node that got a vote,
+	exactness limiter.Exactness // and the worst that its voters have said: see VoteReply.Stored
+}
 
 // voidsFilesAfter is how old the history of a holder must be to make what other nodes have on disk void. A younger one
 // may not have a copy yet: if it dies, their files are all there is.
@@ -21,11 +49,11 @@ func (m *Machine) readFiles() {
 	if m.Files == nil {
 		return
 	}
-	m.lastRun = m.Files.LastRun()
-	m.awaitsHolders = true
+	m.disk.lastRun = m.Files.LastRun()
+	m.disk.awaitsHolders = true
 	for i := range m.parts {
 		if s, ok := m.Files.Stored(limiter.PartitionID(i)); ok {
-			m.parts[i].stored = &s
+			m.disk.parts[i].stored = &s
 		}
 	}
 }
@@ -34,16 +62,17 @@ func (m *Machine) readFiles() {
 // has begun without these files and has no higher number: at the next start of all nodes they would replace its counts.
 // The caller must just have heard of a holder.
 func (m *Machine) reviewStored(pt *partition) {
-	if pt.stored == nil {
+	d := &m.disk.parts[pt.id]
+	if d.stored == nil {
 		return
 	}
-	gen := pt.stored.Position.Gen
+	gen := d.stored.Position.Gen
 	bypassed := pt.latestGen != gen && pt.latestGen.Number <= gen.Number
 	if bypassed {
-		m.bypassedCount++
+		m.disk.bypassedCount++
 	}
-	if bypassed || pt.latestBegan < m.now.Add(-voidsFilesAfter) {
-		pt.stored = nil
+	if bypassed || m.histories[pt.id].latestBegan < m.now.Add(-voidsFilesAfter) {
+		d.stored = nil
 		m.Files.Forget(pt.id)
 	}
 }
@@ -59,19 +88,27 @@ func (m *Machine) setPosition(pt *partition, at Position) {
 // begun it also names those that the files named before: they may have newer ones. If the files named nobody, they name
 // nobody until then, as this node's disk may be lost.
 func (m *Machine) nameMembers() {
-	if m.Files == nil || m.view.Owner(0) == "" || m.awaitsHolders && m.lastRun.Members == nil {
+	if m.Files == nil || m.view.Owner(0) == "" || m.disk.awaitsHolders && m.disk.lastRun.Members == nil {
 		return
 	}
 	var names []string
 	for _, member := range m.view.Members() {
 		names = append(names, member.Name)
 	}
-	if m.awaitsHolders {
-		names = append(names, m.lastRun.Members...)
+	if m.disk.awaitsHolders {
+		names = append(names, m.disk.lastRun.Members...)
 		slices.Sort(names)
 		names = slices.Compact(names)
 	}
 	m.Files.SetMembers(names)
+}
+
+// reviewView names the members if the view has changed.
+func (m *Machine) reviewView() {
+	if m.view != nil && m.view.ID() != m.disk.view {
+		m.disk.view = m.view.ID()
+		m.nameMembers()
+	}
 }
 
 // hasBegun reports whether this node has heard of a generation of the partition since it started.
@@ -79,7 +116,7 @@ func (pt *partition) hasBegun() bool { return pt.latestGen.Number > 0 }
 
 // reviewMembers names the members anew once each partition has begun.
 func (m *Machine) reviewMembers() {
-	if !m.awaitsHolders || m.view == nil {
+	if !m.disk.awaitsHolders || m.view == nil {
 		return
 	}
 	for i := range m.parts {
@@ -87,7 +124,7 @@ func (m *Machine) reviewMembers() {
 			return
 		}
 	}
-	m.awaitsHolders = false
+	m.disk.awaitsHolders = false
 	m.nameMembers()
 }
 
@@ -98,16 +135,16 @@ func (m *Machine) awaitsMembers() bool {
 	if m.Files == nil || m.now.Sub(m.Start) >= m.BootstrapAfter {
 		return false
 	}
-	if m.lastRun.Members == nil {
+	if m.disk.lastRun.Members == nil {
 		return len(m.peers) > 0
 	}
-	return !m.formerMembers(func(p *peer) bool { return !p.justStarted })
+	return !m.formerMembers(func(p *peer) bool { return !p.heartbeat.JustStarted })
 }
 
 // formerMembers reports whether each other member that this node's files name can be reached, and is what the function
 // says.
 func (m *Machine) formerMembers(are func(*peer) bool) bool {
-	for _, name := range m.lastRun.Members {
+	for _, name := range m.disk.lastRun.Members {
 		if name != m.Name && !(m.reachable(name) && are(m.peers[name])) {
 			return false
 		}
@@ -119,20 +156,36 @@ func (m *Machine) formerMembers(are func(*peer) bool) bool {
 // tell. Undecided: it has none.
 func (m *Machine) storedExactness() limiter.Exactness {
 	switch {
-	case m.lastRun.Members == nil:
+	case m.disk.lastRun.Members == nil:
 		return limiter.Undecided
-	case !m.formerMembers(func(p *peer) bool { return p.hasFiles }):
+	case !m.formerMembers(func(p *peer) bool { return p.heartbeat.HasFiles }):
 		return limiter.Degraded // what the others decided last may be missing
-	case !m.lastRun.Clean:
+	case !m.disk.lastRun.Clean:
 		return limiter.Recovering
 	}
 	return limiter.Exact
 }
 
-// wentOnWithout reports whether this node has a state on disk that the candidate p may lack, whatever its generation: p was
-// no member when this node wrote last.
-func (m *Machine) wentOnWithout(pt *partition, p *peer, r *VoteRequest) bool {
-	return pt.stored != nil && pt.stored.Position.Gen != r.Stored.Position.Gen && m.lastRun.Members != nil && !slices.Contains(m.lastRun.Members, p.name)
+// exactnessWith returns how exact a partition is, as far as this node's files tell, if the candidate p begins it. It is
+// degraded if they have a state that p may lack, whatever its generation, as p was no member when this node wrote last.
+func (m *Machine) exactnessWith(pt *partition, p *peer, r *VoteRequest) limiter.Exactness {
+	own, members := m.disk.parts[pt.id].stored, m.disk.lastRun.Members
+	if own != nil && own.Position.Gen != r.Stored.Position.Gen && members != nil && !slices.Contains(members, p.name) {
+		return limiter.Degraded
+	}
+	return m.storedExactness()
+}
+
+// noteExactness records what the vote v of p says of states on disk, if this node's round waits for it.
+func (m *Machine) noteExactness(pt *partition, p *peer, v *VoteReply) {
+	if r := pt.round; r == nil || r.id != v.Round || !slices.Contains(r.waiting, p.name) {
+		return
+	}
+	d := &m.disk.parts[pt.id]
+	if d.round != v.Round {
+		d.round, d.exactness = v.Round, limiter.Undecided
+	}
+	d.exactness = max(d.exactness, min(v.Stored, limiter.Degraded))
 }
 
 // allStop reports whether all members drain, and this node has Files. Then no node begins with a partition, nor takes one
@@ -143,14 +196,16 @@ func (m *Machine) allStop(pt *partition) bool {
 
 // mayBeginStored reports whether this node has a state on disk with which a partition may begin, also if it should not
 // hold that partition.
-func (m *Machine) mayBeginStored(pt *partition) bool { return pt.stored != nil && !m.allStop(pt) }
+func (m *Machine) mayBeginStored(pt *partition) bool {
+	return m.disk.parts[pt.id].stored != nil && !m.allStop(pt)
+}
 
 // compareStored returns -1, 0 or 1 if what this node has of a partition on disk is worse to begin with than what a
 // candidate has, as good, or better. The later generation is better, and within one the later change. Wall clocks only
 // order two generations with the same number, which two sides of a split have begun. Of equal states that of the
 // partition's owner is better, as it need not be handed over.
 func (m *Machine) compareStored(pt *partition, p *peer, r *VoteRequest) int {
-	own, theirs := pt.stored, r.Stored
+	own, theirs := m.disk.parts[pt.id].stored, r.Stored
 	switch {
 	case own == nil && theirs == (Stored{}):
 		return 0
@@ -179,7 +234,7 @@ func (m *Machine) compareStored(pt *partition, p *peer, r *VoteRequest) int {
 // refusesBeginning reports whether this node wants another one not to begin a partition, because of what it has on disk,
 // or another member may have: it will start a round itself.
 func (m *Machine) refusesBeginning(pt *partition, p *peer, r *VoteRequest) bool {
-	if m.awaitsMembers() && (m.lastRun.Members != nil || r.Stored == (Stored{})) {
+	if m.awaitsMembers() && (m.disk.lastRun.Members != nil || r.Stored == (Stored{})) {
 		return true
 	}
 	return m.seesEnoughMembers() && m.mayBeginStored(pt) && m.compareStored(pt, p, r) > 0
@@ -189,45 +244,37 @@ func (m *Machine) refusesBeginning(pt *partition, p *peer, r *VoteRequest) bool 
 // of that state counts from now: a side of a split that lived on has a longer one. Answers are as exact as the voters of r
 // and this node can tell. Leases last longer by the time in which nobody could renew them.
 func (m *Machine) beginStored(pt *partition, r *round) {
-	last, stored := max(r.highest, pt.latestGen.Number), pt.stored.Position
-	m.becomeNone(pt)
-	pt.stored = nil
+	d := &m.disk.parts[pt.id]
+	last, stored := pt.latestGen.Number, d.stored.Position
 	idle := m.Files.Restore(pt.id, m.now)
-	pt.began, pt.restored = m.now, m.now
-	pt.versions.add(stored)
+	d.stored, d.restored, m.histories[pt.id].began = nil, m.now, m.now
+	m.merges.parts[pt.id].versions.add(stored)
 	m.becomeHolder(pt, max(last, stored.Gen.Number)+1, Position{}, false, 0)
 	if idle > 0 {
 		m.Store.Prolong(pt.id, min(idle, limiter.MaxTTL), m.now)
 	}
-	exactness := max(m.storedExactness(), r.exactness)
+	exactness := m.storedExactness()
+	if d.round == r.id {
+		exactness = max(exactness, d.exactness)
+	}
 	if last > stored.Gen.Number || exactness == limiter.Undecided {
 		exactness = limiter.Degraded // another node has held it since, or may have, as no files name the members
 	}
 	m.trace(pt, "begins with %v/%d of its files, exactness %d", stored.Gen, stored.Seq, exactness)
-	lost := m.lostCount
-	if m.doubtBeginning(pt, exactness, last > 0); m.lostCount == lost {
-		m.restoredCount++
+	if lost := m.doubtBeginning(pt, exactness, last > 0); !lost {
+		m.disk.restoredCount++
 	}
 }
 
 // restoredAge returns what a snapshot says of when a state came from a disk: 0 once neither hits nor leases from there are
 // left.
 func (m *Machine) restoredAge(pt *partition) HistoryAge {
-	age := m.now.Sub(pt.restored)
-	if pt.restored == 0 || age >= max(m.LongestWindow, 2*limiter.MaxTTL) { // as leases last longer by the time in which no node ran
+	restored := m.disk.parts[pt.id].restored
+	age := m.now.Sub(restored)
+	if restored == 0 || age >= max(m.LongestWindow, 2*limiter.MaxTTL) { // as leases last longer by the time in which no node ran
 		return 0
 	}
 	return HistoryAge(max(age/time.Millisecond, 1))
-}
-
-// captureForCopy returns the whole state of a partition, and its last change. If it came from a disk, the copy can tell which of
-// the leases from there were renewed or released since: see captureUnmerged.
-func (m *Machine) captureForCopy(pt *partition) (*limiter.Capture, uint64) {
-	var scope limiter.Scope
-	if m.restoredAge(pt) > 0 {
-		scope.Restored = pt.restored
-	}
-	return m.Store.Capture(pt.id, scope)
 }
 
 // Stop withdraws all permits for good, and sends the copies the changes that they lack. A node with Files calls it before
@@ -236,10 +283,10 @@ func (m *Machine) captureForCopy(pt *partition) (*limiter.Capture, uint64) {
 // which no partition has begun.
 func (m *Machine) Stop(now limiter.Instant) (clean bool) {
 	m.advanceClock(now)
-	m.stopped, clean = true, true
+	m.disk.stopped, clean = true, true
 	for i := range m.parts {
 		pt := &m.parts[i]
-		clean = clean && (pt.stored == nil || pt.hasBegun() || m.lastRun.Clean)
+		clean = clean && (m.disk.parts[i].stored == nil || pt.hasBegun() || m.disk.lastRun.Clean)
 		if pt.holding != nil {
 			m.updatePermit(pt)
 			m.logChanges(pt)

@@ -127,9 +127,6 @@ func TestASideFromADiskTellsOnlyWhatIsNew(t *testing.T) {
 			t.Errorf("the other side begins partition %d with %+v", p, d)
 		}
 	}
-	for _, m := range c.up {
-		m.RankHistories(true)
-	}
 	c.side["b"], c.side["c"] = 0, 0
 	c.updateViews()
 	c.run(5 * time.Second)
@@ -183,9 +180,6 @@ func TestASideFromADiskTellsOnlyOfNewLeases(t *testing.T) {
 	c.side["d"] = 1
 	c.start("d") // which gets some of them now
 	c.run(time.Second)
-	for _, m := range c.up {
-		m.RankHistories(true)
-	}
 	c.tables["a"].Sweep(c.now, 10_000) // it forgets the releases, as those leases would have expired
 	clear(c.side)
 	c.updateViews()

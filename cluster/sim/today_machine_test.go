@@ -43,7 +43,6 @@ func (v *todayVersion) start(n *node, random *rand.Rand, wake func()) (machine, 
 		s, c.Store = naive, todayWatched{todayNaive{naive, map[*limiter.Decoded]state{}}, n}
 	}
 	m.Machine = ownership.New(c)
-	m.RankHistories(true)
 	return m, s
 }
 

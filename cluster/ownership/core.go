@@ -1,0 +1,228 @@
+package ownership
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/overten/sluice/cluster/ring"
+	"github.com/overten/sluice/limiter"
+)
+
+// core is what one node knows of all partitions and of the other nodes. Each event sets the clock, records what
+// happened, and ends with evaluateQueued, which does what follows.
+type core struct {
+	Config
+	hooks         hooks
+	alwaysRecords bool // the Store records a holder's changes also while there is no copy
+	peers         map[string]*peer
+	parts         []partition // by PartitionID
+
+	view           *ring.View      // nil until the node has joined: till then it only answers others
+	pendingView    *ring.View      // a newer view that waits after a pause; or nil
+	pendingSince   limiter.Instant // since when some view has waited
+	viewsHeldUntil limiter.Instant // new views wait until then
+
+	now            limiter.Instant // of the latest event; never goes back
+	lastTick       limiter.Instant
+	lastHeartbeat  limiter.Instant // the last that was due by time
+	lastWake       limiter.Instant // when the node last noticed that it had been paused
+	notAloneBefore limiter.Instant // until then the node must not conclude that it is the only one
+	lastRound      uint64          // id of the latest round
+	roundCounts    RoundCounts
+
+	// What evaluateQueued looks at next.
+	queue         []*partition // these changed
+	evaluateAll   bool         // something changed that may concern any partition
+	capacityFreed bool         // a transfer has ended: another one may start
+	handoffs      int          // how many partitions are being handed over, by the last count
+	heartbeatDue  bool         // other nodes should learn at once what changed
+
+	outbox    outbox
+	dirty     []limiter.PartitionID // scratch of Replicate
+	logBuffer []byte                // free memory for changes to come
+}
+
+// Tick does what is due by time: heartbeats, requests for pledges, timeouts, resending. The driver calls it every
+// TickInterval.
+func (m *core) Tick(now limiter.Instant) {
+	m.advanceClock(now)
+	m.lastTick = m.now
+	if m.pendingView != nil && (now >= m.viewsHeldUntil || now.Sub(m.pendingSince) > 2*viewDelay) {
+		m.applyView()
+	}
+	m.evaluateAll = true
+	if now.Sub(m.lastHeartbeat) >= HeartbeatInterval {
+		m.forgetPeers()
+		m.lastHeartbeat, m.heartbeatDue = now, true
+		for i := range m.parts {
+			m.parts[i].pledgesDue = true
+		}
+	}
+	for _, p := range m.peers {
+		m.sendAcksNow(p)
+	}
+	m.evaluateQueued()
+}
+
+// SetView replaces the view. For 2 s after a pause of this node the new view only adds members, and a later Tick
+// applies the rest: what gossip knows at that time is old.
+func (m *core) SetView(now limiter.Instant, v *ring.View) {
+	m.advanceClock(now)
+	if m.pendingView == nil {
+		m.pendingSince = m.now
+	}
+	m.pendingView = v
+	if now >= m.viewsHeldUntil {
+		m.applyView()
+	} else {
+		m.addMembers(v)
+	}
+	m.evaluateQueued()
+}
+
+// applyView makes the pending view the view of this node. If it differs from the last one, the silence of holders
+// is counted anew.
+func (m *core) applyView() {
+	last, v := m.view, m.pendingView
+	m.view, m.pendingView, m.evaluateAll = v, nil, true
+	for _, p := range m.peers {
+		if p.inView {
+			p.inView, p.leftView = false, m.now
+		}
+	}
+	m.addMembers(v)
+	if last != nil && last.ID() == v.ID() {
+		return
+	}
+	if last != nil && len(last.Members()) > 1 && len(v.Members()) == 1 {
+		m.notAloneBefore = max(m.notAloneBefore, m.now.Add(maxTickGap))
+	}
+	for _, p := range m.peers {
+		p.otherViewSince = 0 // it may be about to get the same view
+	}
+	for i := range m.parts {
+		pt := &m.parts[i]
+		pt.owned, pt.watchedSince = v.Owner(i) == m.Name, m.now
+		m.markRouteChanged(pt)
+	}
+	m.heartbeatDue = true
+}
+
+// ProcessEnded reports that a node's process has provably ended, so that no round waits for a timeout. It is ignored
+// unless boot is the node's latest. If a message of that process arrives later, it counts as running again.
+func (m *core) ProcessEnded(now limiter.Instant, name string, boot uint64) {
+	m.advanceClock(now)
+	if p := m.peers[name]; p != nil && p.boot == boot {
+		p.ended, m.evaluateAll = true, true
+	}
+	m.evaluateQueued()
+}
+
+// Suspended reports a pause that the node's clock did not show, as when a virtual machine was suspended.
+func (m *core) Suspended(now limiter.Instant) {
+	m.advanceClock(now)
+	m.handlePause()
+	m.evaluateQueued()
+}
+
+// advanceClock sets the time. If the last tick was more than 250 ms ago, this node was paused.
+func (m *core) advanceClock(now limiter.Instant) {
+	m.now = max(m.now, now)
+	m.outbox.delayAcks = false
+	if m.now.Sub(m.lastTick) > maxTickGap {
+		m.handlePause()
+	}
+}
+
+// handlePause withdraws all permits and rounds, as others may have taken over. Holdings stay, but need new pledges.
+// Other nodes count as heard just now: what they sent meanwhile may still arrive.
+func (m *core) handlePause() {
+	m.lastTick, m.lastWake = m.now, m.now
+	m.viewsHeldUntil, m.notAloneBefore = m.now.Add(viewDelay), m.now.Add(PledgeDuration)
+	for _, p := range m.peers {
+		if p.lastHeard > 0 && !p.ended {
+			p.lastHeard = m.now
+		}
+		p.firstSeen = m.now
+	}
+	for i := range m.parts {
+		pt := &m.parts[i]
+		pt.holder.lastHeard, pt.watchedSince = m.now, m.now
+		if pt.round != nil {
+			m.withdrawRound(pt)
+		}
+		if h := pt.holding; h != nil {
+			h.witnessPledged = 0
+			for _, c := range h.copies {
+				c.pledged = 0
+			}
+			m.setPermit(pt, 0)
+		}
+	}
+}
+
+// enqueue has the partition evaluated before the present event ends; after a Replicate, at the next other event.
+func (m *core) enqueue(pt *partition) {
+	if !pt.queued {
+		pt.queued = true
+		m.queue = append(m.queue, pt)
+	}
+}
+
+// evaluateQueued evaluates each partition that an event may concern, until nothing changes any more. Then it sends a
+// heartbeat if one is due. Before the first view it does nothing.
+func (m *core) evaluateQueued() {
+	if m.view == nil {
+		return
+	}
+	needsSnapshot := func(c *copyProgress) bool { return c.state == copyNeedsSnapshot }
+	for m.evaluateAll || m.capacityFreed || len(m.queue) > 0 {
+		m.countHandoffs()
+		m.hooks.evaluating()
+		queue := m.queue
+		m.queue = nil
+		for _, pt := range queue {
+			pt.queued = false
+			m.evaluate(pt)
+		}
+		all, freed := m.evaluateAll, m.capacityFreed
+		m.evaluateAll, m.capacityFreed = false, false
+		for i := 0; (all || freed) && i < len(m.parts); i++ {
+			pt := &m.parts[i]
+			if all || m.hooks.waitsForCapacity(pt) || pt.holding != nil && (!pt.owned || slices.ContainsFunc(pt.holding.copies, needsSnapshot)) {
+				m.evaluate(pt)
+			}
+		}
+	}
+	if m.heartbeatDue {
+		m.heartbeatDue = false
+		m.sendHeartbeats()
+	}
+}
+
+// evaluate does what is due for one partition, by this node's role, which may change. Others call enqueue instead.
+func (m *core) evaluate(pt *partition) {
+	switch {
+	case pt.round != nil:
+		m.checkRound(pt)
+	case pt.holding != nil || m.hooks.takesStep(pt):
+	case pt.hasCopy:
+		m.considerPromotion(pt)
+	case m.shouldBegin(pt) && m.seemsUnheld(pt):
+		m.startRound(pt, Begin)
+	}
+	if pt.holding != nil {
+		m.maintainHolding(pt)
+	}
+	if pt.commit != nil {
+		m.reviewCommit(pt)
+	}
+	m.hooks.evaluated(pt)
+}
+
+// trace passes a description of what happened to a partition to Config.Trace, if there is one.
+func (m *core) trace(pt *partition, format string, args ...any) {
+	if m.Trace != nil {
+		m.Trace(pt.id, fmt.Sprintf(format, args...))
+	}
+}

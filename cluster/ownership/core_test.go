@@ -1,0 +1,116 @@
+package ownership
+
+import (
+	"go/ast"
+	"go/parser"
+	"go/token"
+	"go/types"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+)
+
+// coreBudget is how many lines a new maintainer must read at most to know the core. What does not fit must replace
+// something, or stand beside the core.
+const coreBudget = 2100
+
+var (
+	// belowCore are the files that the core may use. They say how it is set up and how messages travel, and have no rule
+	// about who decides. All files that are neither these nor in the core stand beside it.
+	belowCore   = []string{"config.go", "message.go", "outbox.go", "inbox.go", "acks.go", "clockoffset.go"}
+	coreImports = regexp.MustCompile(`^"([a-z/]+|github.com/overten/sluice/(limiter|cluster/ring))"$`)
+	// besideWords are the words of what stands beside the core. They also find its fields in messages and in Config.
+	besideWords = regexp.MustCompile(`(?i)split|merg|histor|outrank|renewing|renewal|versions|stored|disk|files|lastrun|minorit|` +
+		`minmembers|(few|enough) ?members|decidedlately|closed|bootstrap|status|longestwindow`)
+)
+
+// coreFiles returns the files of the core's reading list in CONTRIBUTING.md, and the sum of lines that the list states.
+func coreFiles(t *testing.T) (names []string, stated int) {
+	t.Helper()
+	page, err := os.ReadFile("../../CONTRIBUTING.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, list, _ := strings.Cut(string(page), "## The life of a partition")
+	list, _, _ = strings.Cut(list, "\n## ")
+	for _, m := range regexp.MustCompile("`cluster/ownership/(\\w+\\.go)`").FindAllStringSubmatch(list, -1) {
+		names = append(names, m[1])
+	}
+	sum := regexp.MustCompile(`about ([\d,]+) lines`).FindStringSubmatch(list)
+	if sum == nil || !slices.Contains(names, "hooks.go") {
+		t.Fatal("CONTRIBUTING.md has no reading list of the core with a sum of lines")
+	}
+	stated, _ = strconv.Atoi(strings.ReplaceAll(sum[1], ",", ""))
+	return names, stated
+}
+
+func TestTheCoreKeepsItsBudget(t *testing.T) {
+	names, stated := coreFiles(t)
+	lines := 0
+	for _, name := range names {
+		text, err := os.ReadFile(name)
+		if err != nil {
+			t.Fatal(err)
+		}
+		lines += strings.Count(string(text), "\n")
+	}
+	if lines > coreBudget || max(lines-stated, stated-lines) > 100 {
+		t.Errorf("the core has %d lines; its budget is %d, and CONTRIBUTING.md says %d", lines, coreBudget, stated)
+	}
+}
+
+// The core can be read alone: it imports and names nothing that stands beside it, and only hooks.go speaks of that.
+func TestTheCoreNamesNothingBesideIt(t *testing.T) {
+	core, _ := coreFiles(t)
+	set := token.NewFileSet()
+	names, _ := filepath.Glob("*.go")
+	var files []*ast.File
+	for _, name := range slices.DeleteFunc(names, func(name string) bool { return strings.HasSuffix(name, "_test.go") }) {
+		f, err := parser.ParseFile(set, name, nil, parser.ParseComments)
+		if err != nil {
+			t.Fatal(err)
+		}
+		files = append(files, f)
+	}
+	// Without an importer the checker reports errors, and still resolves the names that this package declares.
+	info := &types.Info{Uses: map[*ast.Ident]types.Object{}}
+	(&types.Config{Error: func(error) {}}).Check("ownership", set, files, info)
+
+	fileOf := func(p token.Pos) string { return set.Position(p).Filename }
+	resolved := 0
+	for _, f := range files {
+		if !slices.Contains(core, fileOf(f.Pos())) {
+			continue
+		}
+		ast.Inspect(f, func(n ast.Node) bool {
+			if spec, ok := n.(*ast.ImportSpec); ok && !coreImports.MatchString(spec.Path.Value) {
+				t.Errorf("%v: the core imports %s", set.Position(n.Pos()), spec.Path.Value)
+			}
+			id, ok := n.(*ast.Ident)
+			if !ok {
+				return true
+			}
+			beside := besideWords.MatchString(id.Name)
+			if o := info.Uses[id]; o != nil && o.Pos().IsValid() {
+				resolved++
+				beside = beside || !slices.Contains(core, fileOf(o.Pos())) && !slices.Contains(belowCore, fileOf(o.Pos()))
+			}
+			if beside {
+				t.Errorf("%v: the core names %s: use a hook", set.Position(id.Pos()), id.Name)
+			}
+			return true
+		})
+		for _, c := range f.Comments {
+			if word := besideWords.FindString(c.Text()); word != "" && fileOf(c.Pos()) != "hooks.go" {
+				t.Errorf("%v: a comment of the core says %q", set.Position(c.Pos()), word)
+			}
+		}
+	}
+	if resolved < 1000 {
+		t.Errorf("only %d names of the core were resolved", resolved)
+	}
+}

@@ -1,0 +1,58 @@
+package ownership
+
+import (
+	"math"
+	"time"
+
+	"github.com/overten/sluice/limiter"
+)
+
+// droppedCopy says which changes a dropped copy may lack. Its node may have become a holder elsewhere, and when the two
+// meet, that one gets exactly what it lacks. For several dropped copies it describes the one that lacks most.
+type droppedCopy struct {
+	acked        uint64          // the last change that it is known to have
+	missingSince limiter.Instant // not after the first change that it lacks was decided; 0: not known
+	until        limiter.Instant // when all those changes have expired. Limits that only calls bring may still count them
+}
+
+// maxDroppedLog is how many bytes of a partition's log are kept for a dropped copy.
+const maxDroppedLog = 256 << 10
+
+// rememberDropped records what the node of c lacks, whose copy the holder has just dropped.
+func (m *Machine) rememberDropped(pt *partition, c *copyProgress) {
+	s := &m.merges.parts[pt.id]
+	d := &droppedCopy{
+		acked: c.acked, missingSince: pt.holding.log.oldestRequestAfter(c.acked, m.now), until: m.now.Add(m.LongestWindow + time.Minute),
+	}
+	if earlier := s.dropped; earlier != nil && m.now <= earlier.until {
+		d.acked, d.missingSince = min(d.acked, earlier.acked), min(d.missingSince, earlier.missingSince)
+	}
+	s.dropped = d
+}
+
+// keepsForDropped reports whether a holder must log its changes for a dropped copy, and after which number it must keep them.
+// Once they take more than maxDroppedLog it keeps none.
+func (m *Machine) keepsForDropped(pt *partition) (seq uint64, keeps bool) {
+	d, log := m.merges.parts[pt.id].dropped, &pt.holding.log
+	switch {
+	case d == nil || m.now > d.until:
+		return 0, false
+	case log.bytes > maxDroppedLog || !log.hasAllAfter(d.acked):
+		return math.MaxUint64, true
+	}
+	return d.acked, true
+}
+
+// oldestRequestAfter returns an instant that is not after any request that the changes after number seq
+// count; now if there are no changes. It returns 0 if some came by a merge: those requests may be of any age. The log
+// must have all changes after seq: see hasAllAfter.
+func (l *changeLog) oldestRequestAfter(seq uint64, now limiter.Instant) limiter.Instant {
+	oldest := now
+	for _, s := range l.after(seq) {
+		if s.Merged != (Position{}) {
+			return 0
+		}
+		oldest = min(oldest, s.Since)
+	}
+	return oldest
+}

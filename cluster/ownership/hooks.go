@@ -1,0 +1,62 @@
+package ownership
+
+import "github.com/overten/sluice/limiter"
+
+// hooks are the only points at which the core meets what stands beside it. machine.go connects them to these parts:
+//
+//	history.go   when the sides of a split meet, the longer history goes on, not the later generation
+//	merge.go     the holder that goes on adds what the other one admitted
+//	stored.go    a partition that no node has begins with a state from disk,
+//	lost.go      or with none
+//	minority.go  a node that sees too few members decides nothing, and hands over
+//
+// To read the core alone, take each question as answered by what its comment says first, and skip the events.
+type hooks interface {
+	// Questions.
+
+	// allowsPermit: yes. No while the node has stopped or sees too few members, or the partition is closed or outranked.
+	allowsPermit(pt *partition) bool
+	// allowsPledgeRequests: yes. No while the holder is outranked, so that others are free to vote.
+	allowsPledgeRequests(pt *partition) bool
+	// allowsRound: yes. No if this node could do nothing with the partition, or should wait for other nodes' disks.
+	allowsRound(pt *partition, purpose Purpose) bool
+	// allowsVote: yes. No if a disk may have a better state than candidate p. It fills in what the reply says of disks.
+	allowsVote(pt *partition, p *peer, r *VoteRequest, reply *VoteReply) bool
+	// allowsHandoff to a node: usual, the core's answer. Closed partitions and minorities hand over without a permit.
+	allowsHandoff(pt *partition, to string, usual bool) bool
+	// nextHolder: "", which means the owner. A minority names a node that sees enough members.
+	nextHolder(pt *partition) string
+	// keepsState, though a later generation is known: no. Yes if this node's state has the longer history.
+	keepsState(pt *partition) bool
+	// compareStates of this node and of candidate p: own.Compare(r.Position). Histories count before that, disks after.
+	compareStates(pt *partition, own Position, p *peer, r *VoteRequest) int
+	// keepsLog, though no copy needs it: no. Yes for a copy that was dropped, and then the changes after number seq stay.
+	keepsLog(pt *partition) (seq uint64, keeps bool)
+	// takesStep, in place of the core, for a partition without a holding or round at this node: no.
+	takesStep(pt *partition) bool
+	// snapshotScope: the zero Scope, which is all of the state. Of a state from disk a copy also learns what is new in it.
+	snapshotScope(pt *partition) limiter.Scope
+	// waitsForCapacity: no. Yes while a merge request waits for room.
+	waitsForCapacity(pt *partition) bool
+
+	// Events.
+
+	// sending lets the parts fill in their fields of a message.
+	sending(to string, msg any)
+	// receiving shows them each message before the core, which ignores it if the result is false. A frame comes after
+	// the messages in it.
+	receiving(p *peer, msg any) bool
+	// begin follows a round to Begin, and calls becomeHolder.
+	begin(pt *partition, r *round)
+	// generationBegins says that this node's state, which was at parent, has become that of g, as holder or as copy.
+	generationBegins(pt *partition, parent Position, g Generation)
+	// replacingState comes before a copy is replaced or deleted, and stateReplaced after. s is nil if it was deleted, and
+	// began is what Store.Replace has returned.
+	replacingState(pt *partition)
+	stateReplaced(pt *partition, from *peer, s *Snapshot, began limiter.Instant)
+	changesApplied(pt *partition, d *Delta)
+	copyDropped(pt *partition, c *copyProgress)
+	yielding(pt *partition) // the holding is about to end, without a handoff
+	evaluating()
+	evaluated(pt *partition)
+}

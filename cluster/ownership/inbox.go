@@ -1,0 +1,57 @@
+package ownership
+
+import "github.com/overten/sluice/limiter"
+
+// each calls handle for each message of p that is about a partition that exists, and that the hooks let pass. A node with
+// a different configuration may name other partitions.
+func each[M any, P interface {
+	*M
+	partition() limiter.PartitionID
+}](m *core, p *peer, messages []M, handle func(*partition, *peer, P)) {
+	for i := range messages {
+		msg := P(&messages[i])
+		if id := int(msg.partition()); id < len(m.parts) && m.hooks.receiving(p, msg) {
+			handle(&m.parts[id], p, msg)
+		}
+	}
+}
+
+// eachDelta is each for deltas. While it handles some, the processor fetches the memory that the next ones need.
+func (m *core) eachDelta(p *peer, deltas []Delta, handle func(*partition, *peer, *Delta)) {
+	const group = 16
+	for fetched, next := 0, 0; next < len(deltas); next += group {
+		for ; fetched < min(next+2*group, len(deltas)); fetched++ {
+			if d := &deltas[fetched]; int(d.Partition) < len(m.parts) {
+				m.Store.ExpectChanges(d.Partition, d.Changes.Bytes)
+			}
+		}
+		for i := next; i < min(next+group, len(deltas)); i++ {
+			if d := &deltas[i]; int(d.Partition) < len(m.parts) {
+				handle(&m.parts[d.Partition], p, d)
+			}
+		}
+	}
+}
+
+// decode returns the state in a snapshot of p, which the driver may have decoded already.
+func (m *core) decode(p *peer, s *Snapshot) (*limiter.Decoded, error) {
+	if s.Decoded != nil {
+		return s.Decoded, nil
+	}
+	s.Encode()
+	return m.Store.Decode(s.State, nil, p.clockOffset.upperBound(), m.now)
+}
+
+func (h *HeldPartition) partition() limiter.PartitionID { return h.Partition }
+func (r *PledgeRequest) partition() limiter.PartitionID { return r.Partition }
+func (r *PledgeReply) partition() limiter.PartitionID   { return r.Partition }
+func (r *VoteRequest) partition() limiter.PartitionID   { return r.Partition }
+func (r *VoteReply) partition() limiter.PartitionID     { return r.Partition }
+func (w *Withdrawal) partition() limiter.PartitionID    { return w.Partition }
+func (c *HandoffCommit) partition() limiter.PartitionID { return c.Partition }
+func (r *CopyRemoval) partition() limiter.PartitionID   { return r.Partition }
+func (r *RemovedCopy) partition() limiter.PartitionID   { return r.Partition }
+func (r *MergeRequest) partition() limiter.PartitionID  { return r.Partition }
+func (r *MergeReply) partition() limiter.PartitionID    { return r.Partition }
+func (s *Snapshot) partition() limiter.PartitionID      { return s.Partition }
+func (a *Ack) partition() limiter.PartitionID           { return a.Partition }

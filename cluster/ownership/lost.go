@@ -1,0 +1,48 @@
+package ownership
+
+import "github.com/overten/sluice/limiter"
+
+// Lost says how a new holder answers for a partition whose state was lost, because its holder and its copy
+// failed together. It applies until the lost counts would have expired.
+type Lost uint8
+
+const (
+	LostOpen   Lost = iota // counts from zero, with answers marked as degraded
+	LostHalf               // counts from zero with half of each limit, with answers marked as degraded
+	LostClosed             // decides nothing
+)
+
+// losses is what this node knows of partitions whose counts were lost.
+type losses struct {
+	closedUntil []limiter.Instant // by partition: nobody may decide before, see LostClosed. Snapshots pass it on
+	count       uint64            // how often this node began with no state in place of one that was lost
+}
+
+// isClosed reports whether nobody may decide for a partition, as its counts were lost.
+func (m *Machine) isClosed(pt *partition) bool { return m.losses.closedUntil[pt.id] > m.now }
+
+// beginEmpty makes this node the holder of a partition that no node has a state of. Its decisions are degraded until
+// every window has passed, also if there was no generation before: a restart of all nodes looks like a first start.
+func (m *Machine) beginEmpty(pt *partition) {
+	last := pt.latestGen.Number
+	m.histories[pt.id].began = m.now
+	m.becomeHolder(pt, last+1, Position{}, false, 0)
+	m.doubtBeginning(pt, limiter.Degraded, last > 0)
+}
+
+// doubtBeginning marks the answers of a partition that this node has just begun as no more exact than e. If they are
+// degraded, and had says that there was a generation before, its counts are lost: Config.Lost then says how to answer.
+func (m *Machine) doubtBeginning(pt *partition, e limiter.Exactness, had bool) (lost bool) {
+	lost = had && e == limiter.Degraded
+	if e > limiter.Exact {
+		m.Store.Doubt(pt.id, e, m.now, lost && m.Lost == LostHalf)
+	}
+	m.logChanges(pt)
+	if lost {
+		m.losses.count++
+		if m.Lost == LostClosed {
+			m.losses.closedUntil[pt.id] = m.now.Add(m.LongestWindow)
+		}
+	}
+	return lost
+}

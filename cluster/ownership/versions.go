@@ -1,0 +1,50 @@
+package ownership
+
+import "slices"
+
+// versions says what a state includes of each generation: all changes up to a number, as a version vector
+// does. So a change that comes from two sides of a split is merged once.
+type versions []Position
+
+// maxVersions is how many generations are remembered: the latest. What a node has from an earlier one counts
+// as unknown.
+const maxVersions = 64
+
+// of returns the last change of generation g that the state includes. known is false if the state includes nothing of
+// g, or if g was forgotten, as only the latest 64 generations are kept.
+func (v versions) of(g Generation) (seq uint64, known bool) {
+	for _, p := range v {
+		if p.Gen == g {
+			return p.Seq, true
+		}
+	}
+	return 0, false
+}
+
+// add records that the state includes the changes up to each of the given positions. Zero positions are
+// ignored, and a lower number than the known one of a generation changes nothing. add changes v in place: to keep the
+// present versions, clone them first.
+func (v *versions) add(positions ...Position) {
+	for _, p := range positions {
+		v.addOne(p)
+	}
+}
+
+// addOne records that the state includes the changes of generation p.Gen up to number p.Seq. It ignores the zero
+// Position, and a number below the known one. Of more than maxVersions generations the earliest is forgotten.
+func (v *versions) addOne(p Position) {
+	if p.Gen == (Generation{}) {
+		return
+	}
+	for i := range *v {
+		if (*v)[i].Gen == p.Gen {
+			(*v)[i].Seq = max((*v)[i].Seq, p.Seq)
+			return
+		}
+	}
+	*v = append(*v, p)
+	if len(*v) > maxVersions {
+		slices.SortFunc(*v, func(a, b Position) int { return b.Compare(a) })
+		*v = (*v)[:maxVersions]
+	}
+}
