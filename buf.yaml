@@ -13,3 +13,12 @@ lint:
 breaking:
   use:
     - FILE
+    - WIRE
+  # Only nodes speak peer.proto, so its messages and fields may be renamed. The last rule takes a renamed message for another
+  # type: the golden files of cluster/peer hold the type of each field instead.
+  ignore_only:
+    FIELD_SAME_JSON_NAME: [proto/sluice/peer]
+    FIELD_SAME_NAME: [proto/sluice/peer]
+    FIELD_SAME_TYPE: [proto/sluice/peer]
+    MESSAGE_NO_DELETE: [proto/sluice/peer]
+    FIELD_WIRE_COMPATIBLE_TYPE: [proto/sluice/peer]

@@ -72,7 +72,6 @@ var (
 	Unreachable   = warning("peer: a member cannot be reached")
 	ReachedAgain  = info("peer: a member is reached again")
 	SlowPeer      = warning("peer: a node does not keep up: messages to it were dropped")
-	NotEncoded    = warning("peer: a message cannot be encoded")
 )
 
 // Counts of partitions.

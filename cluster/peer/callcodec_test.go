@@ -6,6 +6,7 @@ import (
 	"math"
 	"reflect"
 	"runtime"
+	"slices"
 	"testing"
 	"time"
 
@@ -123,8 +124,7 @@ func decodeCalls(b []byte) (calls []Call, remaining []time.Duration, err error) 
 	return calls, remaining, err
 }
 
-// canonical returns what generated code makes of b, an encoded message of the type of m: the encoding by hand is the one that
-// peer.proto specifies.
+// canonical returns what protobuf-go makes of b, an encoded message of the type of m.
 func canonical(t *testing.T, b []byte, m proto.Message) []byte {
 	t.Helper()
 	if err := proto.Unmarshal(b, m); err != nil || len(m.ProtoReflect().GetUnknown()) > 0 {
@@ -133,11 +133,10 @@ func canonical(t *testing.T, b []byte, m proto.Message) []byte {
 	return encoded(m)
 }
 
-// Earlier builds wrote lengths in three bytes.
 func TestCallsSurviveEncoding(t *testing.T) {
 	for name, b := range map[string][]byte{
-		"by hand": goldenRequest(), "by generated code": canonical(t, goldenRequest(), new(peerv1.ForwardRequest)),
-		"by an earlier build": goldenBytes(t, "padded/forward_request"),
+		"as sent": goldenRequest(), "by protobuf-go": canonical(t, goldenRequest(), new(peerv1.ForwardRequest)),
+		"golden": goldenBytes(t, "forward_request"),
 	} {
 		calls, remaining, err := decodeCalls(b)
 		if err != nil || !reflect.DeepEqual(calls, goldenCall) || remaining[0] != 1500*time.Microsecond {
@@ -146,7 +145,7 @@ func TestCallsSurviveEncoding(t *testing.T) {
 	}
 	for with, want := range map[string][]Call{"traces": tracedCalls(), "costs": costedCalls, "groups": groupedCalls, "meters": meteredCalls} {
 		sent := requestOf(want)
-		for name, b := range map[string][]byte{"by hand": sent, "by generated code": canonical(t, sent, new(peerv1.ForwardRequest))} {
+		for name, b := range map[string][]byte{"as sent": sent, "by protobuf-go": canonical(t, sent, new(peerv1.ForwardRequest))} {
 			if calls, _, err := decodeCalls(b); err != nil || !reflect.DeepEqual(calls, want) {
 				t.Errorf("with %s, %s: %v\n%+v", with, name, err, calls)
 			}
@@ -165,8 +164,8 @@ func TestAnswersOfMetersSurviveEncoding(t *testing.T) {
 
 func TestAnswersSurviveEncoding(t *testing.T) {
 	for name, b := range map[string][]byte{
-		"by hand": goldenResponse(), "by generated code": canonical(t, goldenResponse(), new(peerv1.ForwardResponse)),
-		"by an earlier build": goldenBytes(t, "padded/forward_response"),
+		"as sent": goldenResponse(), "by protobuf-go": canonical(t, goldenResponse(), new(peerv1.ForwardResponse)),
+		"golden": goldenBytes(t, "forward_response"),
 	} {
 		answers, err := decodeAnswers(nil, b)
 		if err != nil || len(answers) != len(goldenAnswers) {
@@ -242,27 +241,42 @@ func allocated(f func()) uint64 {
 // bytes, half a gigabyte for one message.
 func TestMessagesTakeMemoryInProportion(t *testing.T) {
 	const most = 24 * maxMessage
-	call := appendUint(nil, 2, uint64(Check)) // the shortest that is taken
-	answer := appendUint(nil, 1, 1)
 	request := func(b []byte) error { _, _, err := decodeCalls(b); return err }
 	response := func(b []byte) error { _, err := decodeAnswers(nil, b); return err }
+	call := func(m *peerv1.Call) []byte { return encoded(&peerv1.ForwardRequest{Calls: []*peerv1.Call{m}}) }
+	answer := func(m *peerv1.Answer) []byte { return encoded(&peerv1.ForwardResponse{Answers: []*peerv1.Answer{m}}) }
 	for name, m := range map[string]struct {
 		item   []byte
 		decode func([]byte) error
 	}{
-		"empty calls":   {appendBytes(nil, 3, nil), request},
-		"short calls":   {appendBytes(nil, 3, call), request},
-		"empty answers": {appendBytes(nil, 2, nil), response},
-		"short answers": {appendBytes(nil, 2, answer), response},
+		"empty calls":       {call(&peerv1.Call{}), request},
+		"short calls":       {call(&peerv1.Call{Kind: 1}), request},
+		"meters of calls":   {call(&peerv1.Call{Kind: 1, Meters: slices.Repeat([]*peerv1.Meter{{}}, 1000)}), request},
+		"empty answers":     {answer(&peerv1.Answer{}), response},
+		"short answers":     {answer(&peerv1.Answer{Id: 1}), response},
+		"meters of answers": {answer(&peerv1.Answer{Meters: slices.Repeat([]*peerv1.MeterAnswer{{}}, 1000)}), response},
 	} {
-		b := bytes.Repeat(m.item, maxMessage/len(m.item))
-		var err error
-		if n := allocated(func() { err = m.decode(b) }); n > most || err == nil {
-			t.Errorf("%s: a message of %d bytes takes %d bytes of memory: %v", name, len(b), n, err)
+		for _, size := range []int{maxForwardMessage, maxMessage} {
+			b := bytes.Repeat(m.item, size/len(m.item))
+			var err error
+			if n := allocated(func() { err = m.decode(b) }); n > most || err == nil {
+				t.Errorf("%s: a message of %d bytes takes %d bytes of memory: %v", name, len(b), n, err)
+			}
+			if n := allocated(func() { _, _, err = decodeHello(b) }); n > 1<<16 || err != nil {
+				t.Errorf("%s: before the hello, a message of %d bytes takes %d bytes of memory: %v", name, len(b), n, err)
+			}
 		}
-		if n := allocated(func() { _, _, err = decodeHello(b) }); n > 1<<16 || err != nil {
-			t.Errorf("%s: before the hello, a message of %d bytes takes %d bytes of memory: %v", name, len(b), n, err)
-		}
+	}
+}
+
+// A lease keeps the strings of its call, and must not keep the whole message by them.
+func TestCallsDoNotReferToTheirBytes(t *testing.T) {
+	want := append(tracedCalls(), meteredCalls...)
+	b := requestOf(want)
+	calls, _, err := decodeCalls(b)
+	clear(b)
+	if err != nil || !reflect.DeepEqual(calls, want) {
+		t.Errorf("%+v, %v", calls, err)
 	}
 }
 
@@ -270,8 +284,8 @@ func TestMessagesTakeMemoryInProportion(t *testing.T) {
 func TestLargestCallMessagesAreRead(t *testing.T) {
 	var calls, answers []byte
 	for i := range uint64(maxSentCalls) {
-		calls = appendBytes(calls, 3, appendUint(appendUint(nil, 1, i+1), 2, uint64(Check)))
-		answers = appendBytes(answers, 2, appendUint(nil, 1, i))
+		calls = append(calls, encoded(&peerv1.ForwardRequest{Calls: []*peerv1.Call{{Id: i + 1, Kind: 1}}})...)
+		answers = append(answers, encoded(&peerv1.ForwardResponse{Answers: []*peerv1.Answer{{Id: i}}})...)
 	}
 	if got, _, err := decodeCalls(calls); err != nil || len(got) != maxSentCalls {
 		t.Errorf("%d calls: %v", len(got), err)

@@ -2,7 +2,6 @@ package peer
 
 import (
 	"bytes"
-	"errors"
 	"flag"
 	"math"
 	"reflect"
@@ -55,7 +54,7 @@ func TestMessagesSurviveEncoding(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		f := rapid.Make[ownership.Frame]().Draw(t, "frame")
 		normalize(reflect.ValueOf(&f))
-		b, err := appendFrame(nil, &f)
+		b, err := EncodeFrame(&f)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -67,7 +66,7 @@ func TestMessagesSurviveEncoding(t *testing.T) {
 		}
 		c := rapid.Make[ownership.ReplicationBatch]().Draw(t, "copying")
 		normalize(reflect.ValueOf(&c))
-		if b, err = appendBatch(nil, &c); err != nil {
+		if b, err = EncodeBatch(&c); err != nil {
 			t.Fatal(err)
 		}
 		most := itemOverhead
@@ -90,7 +89,7 @@ func TestMessagesSurviveEncoding(t *testing.T) {
 }
 
 func TestEmptyStateIsNotMissing(t *testing.T) {
-	b, err := appendFrame(nil, &ownership.Frame{MergeRequests: []ownership.MergeRequest{{State: []byte{}}, {}}})
+	b, err := EncodeFrame(&ownership.Frame{MergeRequests: []ownership.MergeRequest{{State: []byte{}}, {}}})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -169,23 +168,23 @@ func goldenBatch() *ownership.ReplicationBatch {
 
 func TestNumbersOutOfRangeAreRefused(t *testing.T) {
 	for name, m := range map[string]proto.Message{
-		"frame: partition":                     &peerv1.Frame{Leaves: []*peerv1.Leave{{Partition: 65536}}},
-		"frame: life":                          &peerv1.Frame{Votes: []*peerv1.Vote{{Known: &peerv1.Generation{Life: 0}}}},
-		"frame: purpose":                       &peerv1.Frame{Stands: []*peerv1.Stand{{Purpose: 257}}},
-		"frame: numbers":                       &peerv1.Frame{Heartbeat: &peerv1.Heartbeat{Held: []int32{1}}},
-		"frame: waiting":                       &peerv1.Frame{Heartbeat: &peerv1.Heartbeat{Waiting: []uint32{0}}},
-		"frame: held":                          &peerv1.Frame{Heartbeat: &peerv1.Heartbeat{Held: []int32{math.MaxInt32}, Numbers: []uint64{1}}},
-		"copying: snapshot's partition":        &peerv1.Copying{Snapshots: []*peerv1.Snapshot{{Partition: 65536}}},
-		"copying: delta's partition":           &peerv1.Copying{Deltas: []*peerv1.Delta{{Partition: 65536}}},
-		"copying: acknowledgement's partition": &peerv1.Copying{Acks: []*peerv1.Ack{{Partition: 65536}}},
-		"copying: life":                        &peerv1.Copying{Acks: []*peerv1.Ack{{At: &peerv1.Position{Number: 1}}}},
+		"frame: partition":                   &peerv1.Frame{CopyRemovals: []*peerv1.CopyRemoval{{Partition: 65536}}},
+		"frame: process":                     &peerv1.Frame{VoteReplies: []*peerv1.VoteReply{{Latest: &peerv1.Generation{Process: 0}}}},
+		"frame: purpose":                     &peerv1.Frame{VoteRequests: []*peerv1.VoteRequest{{Purpose: 257}}},
+		"frame: numbers":                     &peerv1.Frame{Heartbeat: &peerv1.Heartbeat{Held: []int32{1}}},
+		"frame: not permitted":               &peerv1.Frame{Heartbeat: &peerv1.Heartbeat{NotPermitted: []uint32{0}}},
+		"frame: held":                        &peerv1.Frame{Heartbeat: &peerv1.Heartbeat{Held: []int32{math.MaxInt32}, Numbers: []uint64{1}}},
+		"batch: snapshot's partition":        &peerv1.ReplicationBatch{Snapshots: []*peerv1.Snapshot{{Partition: 65536}}},
+		"batch: delta's partition":           &peerv1.ReplicationBatch{Deltas: []*peerv1.Delta{{Partition: 65536}}},
+		"batch: acknowledgement's partition": &peerv1.ReplicationBatch{Acks: []*peerv1.Ack{{Partition: 65536}}},
+		"batch: process":                     &peerv1.ReplicationBatch{Acks: []*peerv1.Ack{{Position: &peerv1.Position{Number: 1}}}},
 	} {
 		b, err := proto.Marshal(m)
 		if err != nil {
 			t.Fatal(err)
 		}
 		kind, _, _ := strings.Cut(name, " ")
-		if _, err = decodeFrame(b); kind == "copying:" {
+		if _, err = decodeFrame(b); kind == "batch:" {
 			_, err = decodeBatch(b)
 		}
 		if err == nil || !strings.HasPrefix(err.Error(), kind) {
@@ -194,73 +193,16 @@ func TestNumbersOutOfRangeAreRefused(t *testing.T) {
 	}
 }
 
-// A field may come before or after any other, and more than once: the last counts.
-func TestFieldsComeInAnyOrder(t *testing.T) {
-	changes := appendBytes(appendUint(appendUint(appendUint(nil, 3, 300), 2, 7), 1, 5), 4, []byte("changes"))
-	place := appendUint(appendUint(appendUint(nil, 3, 9), 2, 0), 1, 4)
-	delta := appendUint(appendBytes(appendBytes(appendUint(appendUint(nil, 2, 400), 1, 8), 4, place), 3, changes), 1, 1000)
-	ack := appendUint(appendBytes(appendBool(nil, 3, true), 2, place), 1, 1001)
-	process := appendFixed(appendString(nil, 1, "n"), 2, 3)
-	b := appendBytes(appendBytes(appendBytes(appendUint(nil, 1, 2), 5, ack), 4, delta), 2, process)
-	got, err := decodeBatch(b)
-	if err != nil {
-		t.Fatal(err)
-	}
-	at := ownership.Position{Gen: ownership.Generation{Number: 4, Name: "n", Boot: 3}, Seq: 9}
-	want := ownership.Delta{Partition: 1000, Number: 400, Merged: at, Changes: limiter.Changes{
-		First: 5, Last: 7, Since: 300, Bytes: []byte("changes"),
-	}}
-	if got.Stamp != 2 || len(got.Deltas) != 1 || !reflect.DeepEqual(got.Deltas[0], want) {
-		t.Errorf("%+v, want %+v", got.Deltas, want)
-	}
-	if len(got.Acks) != 1 || got.Acks[0] != (ownership.Ack{Partition: 1001, Position: at, Gap: true}) {
-		t.Errorf("%+v", got.Acks)
-	}
-	for n := range delta { // a number that is cut
-		if _, err := decodeBatch(appendBytes(nil, 4, delta[:n])); err == nil && n > 0 && delta[n-1] >= 1<<7 {
-			t.Errorf("of a delta %d bytes were taken for one", n)
-		}
-	}
-}
-
-// An envelope is what peer.proto specifies, and both of its messages have the same fields.
-func TestEnvelopeIsAsSpecified(t *testing.T) {
-	e := envelope{messages: [][]byte{nil, nil}, chunk: []byte("part"), hasChunk: true, lastChunk: true}
-	want := &peerv1.FramesResponse{Frames: []*peerv1.Frame{{}, {}}, Part: &peerv1.Part{Data: []byte("part"), Last: true}}
-	frames, batches := new(peerv1.FramesResponse), new(peerv1.CopiesResponse)
-	if err := proto.Unmarshal(e.appendTo(nil), frames); err != nil || !proto.Equal(frames, want) {
-		t.Errorf("%v: %v, want %v", err, frames, want)
-	}
-	if err := proto.Unmarshal(e.appendTo(nil), batches); err != nil || len(batches.GetLetters()) != 2 || !batches.GetPart().GetLast() {
-		t.Errorf("%v: %v", err, batches)
-	}
-	canonical, err := proto.Marshal(want)
-	if err != nil {
-		t.Fatal(err)
-	}
-	var back envelope
-	if err := back.parse(canonical); err != nil || len(back.messages) != 2 || string(back.chunk) != "part" || !back.lastChunk {
-		t.Errorf("%v: %+v", err, back)
-	}
-}
-
-// Earlier builds write lengths in three bytes, however short they are.
-func TestEnvelopeOfEarlierBuildIsRead(t *testing.T) {
-	var earlier, current envelope
-	if err := errors.Join(earlier.parse(goldenBytes(t, "padded/post")), current.parse(goldenBytes(t, "post"))); err != nil {
-		t.Fatal(err)
-	}
-	if !reflect.DeepEqual(earlier, current) {
-		t.Errorf("%+v, want %+v", earlier, current)
-	}
+// envelopeOf returns an encoded envelope with messages and the last chunk of another one.
+func envelopeOf(messages ...[]byte) []byte {
+	return encoded(&peerv1.Envelope{Messages: messages, Chunk: &peerv1.Chunk{Data: []byte("part"), Last: true}})
 }
 
 func FuzzEnvelope(f *testing.F) {
-	e := envelope{messages: [][]byte{[]byte("one")}, chunk: []byte("part"), hasChunk: true}
-	f.Add(withHello(e.appendTo(nil)))
+	f.Add(withHello(envelopeOf([]byte("one"))))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		original := bytes.Clone(b)
-		_ = new(envelope).parse(b)
+		_ = new(envelope).UnmarshalVTUnsafe(b)
 		_, _, _ = decodeHello(b)
 		if !bytes.Equal(b, original) {
 			t.Fatal("parsing has changed its input")

@@ -185,7 +185,7 @@ func (f *forwarder) encodeBatch(batch []pendingCall) (m rawMessage) {
 			continue
 		}
 		if m == nil {
-			m = appendUint(make(rawMessage, 0, 64*len(batch)), 2, uint64(now))
+			m = appendStamp(make(rawMessage, 0, 64*len(batch)), now)
 		}
 		m = appendCall(m, c.id, c.call, c.call.Deadline.Sub(now))
 	}
@@ -260,8 +260,7 @@ type answerReader struct {
 
 // handle passes the answers in an encoded ForwardResponse to their callers. It returns an error if m cannot be decoded.
 func (r *answerReader) handle(m []byte) (err error) {
-	clear(r.answers)
-	if r.answers, err = decodeAnswers(r.answers[:0], m); err != nil {
+	if r.answers, err = decodeAnswers(r.answers, m); err != nil {
 		return err
 	}
 	r.answered = r.forwarder.takeAnswered(r.answered[:0], r.answers)

@@ -1,316 +1,214 @@
 package peer
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"math"
 	"slices"
-
-	"google.golang.org/protobuf/encoding/protowire"
-	"google.golang.org/protobuf/proto"
 
 	"github.com/overten/sluice/cluster/ownership"
 	"github.com/overten/sluice/limiter"
 	peerv1 "github.com/overten/sluice/proto/sluice/peer/v1"
 )
 
-// appendFrame appends the encoded frame to b, and returns the longer b. If a node's name is not UTF-8 it returns an
-// error, and nothing of the other result may be sent.
-//
-// The heartbeat and what is said about pledges are encoded by hand, as every node sends them to every other one ten
-// times a second: with generated code an idle cluster of three nodes takes about a fifth more CPU.
-func appendFrame(b []byte, f *ownership.Frame) ([]byte, error) {
-	const usualSize = 32 // bytes of an item
-	var table processTable
-	for i := range f.PledgeRequests {
-		table.add(f.PledgeRequests[i].Parent)
-	}
-	for i := range f.PledgeReplies {
-		table.add(ownership.Position{Gen: f.PledgeReplies[i].Latest})
-	}
-	others := table.otherItems(f)
-	size := usualSize * (2 + len(f.PledgeRequests) + len(f.PledgeReplies))
-	if f.Heartbeat != nil {
-		size += 4 * len(f.Heartbeat.Held)
-	}
-	b, err := table.appendTo(appendUint(slices.Grow(b, size), 1, uint64(f.Stamp)))
-	if err != nil {
-		return nil, err
-	}
-	if f.Heartbeat != nil {
-		b = appendHeartbeat(b, f.Heartbeat)
-	}
-	for i := range f.PledgeRequests {
-		b = table.appendPledgeRequest(b, &f.PledgeRequests[i])
-	}
-	for i := range f.PledgeReplies {
-		b = table.appendPledgeReply(b, &f.PledgeReplies[i])
-	}
-	if others == nil {
-		return b, nil
-	}
-	return proto.MarshalOptions{}.MarshalAppend(b, others)
+// appendFrame appends the encoded frame to b, and returns the longer b. It takes long for a merge request with a large state.
+func appendFrame(b []byte, f *ownership.Frame) []byte {
+	e := encoders.Get().(*encoder)
+	defer e.release()
+	var m peerv1.Frame
+	m.Stamp, m.ReceivesNothing, m.Heartbeat = int64(f.Stamp), f.ReceivesNothing, e.heartbeatToProto(f.Heartbeat)
+	e.requests = toMessages(e.requests, f.PledgeRequests, func(m *peerv1.PledgeRequest, r *ownership.PledgeRequest) {
+		m.Partition, m.Number, m.Parent = uint32(r.Partition), r.Number, e.position(&r.Parent)
+		m.HandedOver, m.Copy, m.HistoryMs = r.HandedOver, r.Copy, uint64(r.History)
+	})
+	e.replies = toMessages(e.replies, f.PledgeReplies, func(m *peerv1.PledgeReply, r *ownership.PledgeReply) {
+		m.Partition, m.AskedAt, m.Number = uint32(r.Partition), int64(r.Asked), r.Number
+		m.Granted, m.Complete, m.Seq = r.Granted, r.Complete, r.Seq
+		m.Latest, m.LatestHistoryMs, m.Outranked = e.generation(&r.Latest), uint64(r.LatestHistory), r.Outranked
+	})
+	m.VoteRequests = toMessages(nil, f.VoteRequests, func(m *peerv1.VoteRequest, r *ownership.VoteRequest) {
+		m.Partition, m.Round, m.Purpose, m.Position = uint32(r.Partition), r.Round, peerv1.Purpose(r.Purpose), e.position(&r.Position)
+		m.View, m.HistoryMs, m.DecidedLately = r.View, uint64(r.History), r.DecidedLately
+		m.Stored, m.StoredWritten = e.position(&r.Stored.Position), r.Stored.Written
+	})
+	m.VoteReplies = toMessages(nil, f.VoteReplies, func(m *peerv1.VoteReply, r *ownership.VoteReply) {
+		m.Partition, m.Round, m.Granted = uint32(r.Partition), r.Round, r.Granted
+		m.Latest, m.LatestHistoryMs, m.Stored = e.generation(&r.Latest), uint64(r.LatestHistory), uint32(r.Stored)
+	})
+	m.Withdrawals = toMessages(nil, f.Withdrawals, func(m *peerv1.Withdrawal, w *ownership.Withdrawal) {
+		m.Partition, m.Round = uint32(w.Partition), w.Round
+	})
+	m.Commits = toMessages(nil, f.Commits, func(m *peerv1.HandoffCommit, c *ownership.HandoffCommit) {
+		m.Partition, m.Position, m.Copies = uint32(c.Partition), e.position(&c.Position), c.Copies
+		m.PledgedAt, m.Epoch = int64(c.Pledged), uint32(c.Epoch)
+	})
+	m.CopyRemovals = toMessages(nil, f.CopyRemovals, func(m *peerv1.CopyRemoval, r *ownership.CopyRemoval) {
+		m.Partition, m.Number = uint32(r.Partition), r.Number
+	})
+	m.RemovedCopies = toMessages(nil, f.RemovedCopies, func(m *peerv1.RemovedCopy, r *ownership.RemovedCopy) {
+		m.Partition, m.Number = uint32(r.Partition), r.Number
+	})
+	m.MergeRequests = toMessages(nil, f.MergeRequests, e.setMergeRequest)
+	m.MergeReplies = toMessages(nil, f.MergeReplies, func(m *peerv1.MergeReply, r *ownership.MergeReply) {
+		m.Partition, m.Generation = uint32(r.Partition), e.generation(&r.Gen)
+		m.First, m.Last, m.NeedsMore = r.First, r.Last, r.NeedsMore
+	})
+	m.PledgeRequests, m.PledgeReplies, m.Processes = e.requests, e.replies, e.processList()
+	return appendMessage(b, m.SizeVT(), m.MarshalToSizedBufferVT)
 }
 
-// appendHeartbeat appends a heartbeat to an encoded frame, and returns the longer b.
-func appendHeartbeat(b []byte, h *ownership.Heartbeat) []byte {
-	b, start := beginMessage(b, 3)
-	b = appendBool(appendBool(appendFixed(b, 1, h.View), 2, h.JustStarted), 3, h.Draining)
-	if len(h.Held) > 0 {
-		b = appendHeld(b, h.Held)
-	}
-	b = appendBool(appendBool(b, 7, h.TooFewMembers), 8, h.EnoughMembers)
-	return endMessage(appendBool(appendHistories(b, h.Held), 10, h.HasFiles), start)
+func (e *encoder) setMergeRequest(m *peerv1.MergeRequest, r *ownership.MergeRequest) {
+	encoded := *r
+	encoded.Encode()
+	m.Partition, m.Generation, m.First, m.Last = uint32(r.Partition), e.generation(&r.Gen), r.First, r.Last
+	m.Versions, m.State = toMessages(nil, r.Versions, e.setPosition), encoded.State
+	m.Changes = toMessages(nil, r.Changes, func(m *peerv1.LogSegment, s *ownership.LogSegment) {
+		m.Changes, m.Merged = e.changesToProto(&s.Changes), e.position(&s.Merged)
+	})
 }
 
-// appendHeld appends held to a heartbeat that beginMessage has begun in b, and that endMessage has not ended yet. held
-// must be sorted by partition, and not empty. It is written as three lists: the partitions, each as the difference to
-// the one before, the numbers of their generations, and the indexes of those for which the sender has no permit.
-func appendHeld(b []byte, held []ownership.HeldPartition) []byte {
-	b, list := beginMessage(b, 4)
-	previous := int64(0)
-	for i := range held {
-		partition := int64(held[i].Partition)
-		b = protowire.AppendVarint(b, uint64(uint32(protowire.EncodeZigZag(partition-previous))))
-		previous = partition
+// heartbeatToProto returns the message for h, nil if h is nil.
+func (e *encoder) heartbeatToProto(h *ownership.Heartbeat) *peerv1.Heartbeat {
+	if h == nil {
+		return nil
 	}
-	b, list = beginMessage(endMessage(b, list), 5)
-	for i := range held {
-		b = protowire.AppendVarint(b, held[i].Number)
-	}
-	b = endMessage(b, list)
-	first := slices.IndexFunc(held, func(h ownership.HeldPartition) bool { return !h.Permitted })
-	if first < 0 {
-		return b
-	}
-	b, list = beginMessage(b, 6)
-	for i := first; i < len(held); i++ {
-		if !held[i].Permitted {
-			b = protowire.AppendVarint(b, uint64(i))
+	m := &e.heartbeat
+	m.ResetVT()
+	m.View, m.JustStarted, m.Draining = h.View, h.JustStarted, h.Draining
+	m.TooFewMembers, m.EnoughMembers, m.HasFiles = h.TooFewMembers, h.EnoughMembers, h.HasFiles
+	hasHistories := slices.ContainsFunc(h.Held, func(p ownership.HeldPartition) bool { return p.History > 0 })
+	var previous ownership.HeldPartition
+	for i, p := range h.Held {
+		m.Held = append(m.Held, int32(p.Partition)-int32(previous.Partition))
+		m.Numbers = append(m.Numbers, p.Number)
+		if !p.Permitted {
+			m.NotPermitted = append(m.NotPermitted, uint32(i))
 		}
+		if hasHistories {
+			m.HistoryMs = append(m.HistoryMs, int64(p.History-previous.History))
+		}
+		previous = p
 	}
-	return endMessage(b, list)
-}
-
-// appendHistories appends how long ago the state of each partition in held began with nothing, in milliseconds: as
-// differences, as mostly all began together. If all cover all windows it appends nothing. It must be called with the
-// same held as appendHeld, and before endMessage ends the heartbeat.
-func appendHistories(b []byte, held []ownership.HeldPartition) []byte {
-	if !slices.ContainsFunc(held, func(h ownership.HeldPartition) bool { return h.History > 0 }) {
-		return b
-	}
-	b, list := beginMessage(b, 9)
-	previous := int64(0)
-	for i := range held {
-		age := int64(held[i].History)
-		b = protowire.AppendVarint(b, protowire.EncodeZigZag(age-previous))
-		previous = age
-	}
-	return endMessage(b, list)
-}
-
-// appendPledgeRequest appends a request to an encoded frame. The process of r.Parent must be in the table already:
-// t.add adds it, before t.appendTo writes the table.
-func (t *processTable) appendPledgeRequest(b []byte, r *ownership.PledgeRequest) []byte {
-	b, start := beginMessage(b, 4)
-	b = t.appendPosition(appendUint(appendUint(b, 1, uint64(r.Partition)), 2, r.Number), 3, r.Parent)
-	b = appendUint(appendBool(appendBool(b, 4, r.HandedOver), 5, r.Copy), 6, uint64(r.History))
-	return endMessage(b, start)
-}
-
-// appendPledgeReply appends a reply to an encoded frame. The process of r.Latest must be in the table already: t.add
-// adds it, before t.appendTo writes the table.
-func (t *processTable) appendPledgeReply(b []byte, r *ownership.PledgeReply) []byte {
-	b, start := beginMessage(b, 5)
-	b = appendUint(appendUint(appendUint(b, 1, uint64(r.Partition)), 2, uint64(r.Asked)), 3, r.Number)
-	b = appendUint(appendBool(appendBool(b, 4, r.Granted), 5, r.Complete), 6, r.Seq)
-	b = appendUint(t.appendPosition(b, 7, ownership.Position{Gen: r.Latest}), 8, uint64(r.LatestHistory))
-	return endMessage(appendBool(b, 9, r.Outranked), start)
+	return m
 }
 
 // A frameDecoder decodes the frames of one stream, one after the other, into the same memory.
 type frameDecoder struct {
+	itemDecoder
 	frame     ownership.Frame
 	heartbeat ownership.Heartbeat
-	items     itemDecoder
-
-	// Of the heartbeat, until it has been read to its end:
-	lastPartition int64
-	numbers       []uint64 // of generations
-	notPermitted  []uint64 // indexes of partitions
-	histories     []uint64 // ages in milliseconds
-
-	others []byte // the fields that generated code decodes
 }
 
-// decode returns the decoded frame. The next call of decode overwrites it. The frame does not refer to b.
+// decode returns the frame that is encoded in b. The next call overwrites the frame. It does not refer to b.
 func (d *frameDecoder) decode(b []byte) (*ownership.Frame, error) {
-	d.frame = ownership.Frame{PledgeRequests: d.frame.PledgeRequests[:0], PledgeReplies: d.frame.PledgeReplies[:0]}
-	d.heartbeat = ownership.Heartbeat{Held: d.heartbeat.Held[:0]}
-	d.items = itemDecoder{processes: d.items.processes[:0]}
-	d.lastPartition, d.numbers, d.notPermitted, d.histories = 0, d.numbers[:0], d.notPermitted[:0], d.histories[:0]
-	if d.others = d.others[:0]; cap(d.others) > chunkSize {
-		d.others = nil // after a split of the cluster there was much to merge, which does not come again
+	m := peerv1.FrameFromVTPool()
+	if len(b) <= chunkSize { // the pool is not to keep more
+		defer m.ReturnToVTPool()
 	}
-	err := errors.Join(d.items.readProcesses(b), d.readItems(b), d.finishHeartbeat())
-	if err == nil && len(d.others) > 0 {
-		m := new(peerv1.Frame)
-		if err = proto.Unmarshal(d.others, m); err == nil {
-			d.items.otherItems(m, &d.frame)
-		}
+	if d.err = m.UnmarshalVTUnsafe(b); d.err == nil {
+		d.begin(m.Processes)
+		d.setFrame(m)
 	}
-	if err = errors.Join(err, d.items.err); err != nil {
-		return nil, fmt.Errorf("frame: %w", err)
+	if d.err != nil {
+		return nil, fmt.Errorf("frame: %w", d.err)
 	}
 	return &d.frame, nil
 }
 
-// readItems reads the fields of an encoded frame, but for the list of processes: d.items.readProcesses must have read
-// that before. It copies those that generated code decodes to d.others, still encoded. The caller must call
-// finishHeartbeat afterwards.
-func (d *frameDecoder) readItems(b []byte) error {
+func (d *frameDecoder) setFrame(m *peerv1.Frame) {
 	f := &d.frame
-	r := fieldReader{rest: b}
-	for field := b; r.next(); field = r.rest {
-		switch r.field {
-		case 1:
-			f.Stamp = limiter.Instant(r.value)
-		case 3 | hasBytes:
-			r.err = d.readHeartbeat(r.bytes)
-		case 4 | hasBytes:
-			f.PledgeRequests = append(f.PledgeRequests, ownership.PledgeRequest{})
-			r.err = d.items.readPledgeRequest(r.bytes, &f.PledgeRequests[len(f.PledgeRequests)-1])
-		case 5 | hasBytes:
-			f.PledgeReplies = append(f.PledgeReplies, ownership.PledgeReply{})
-			r.err = d.items.readPledgeReply(r.bytes, &f.PledgeReplies[len(f.PledgeReplies)-1])
-		default:
-			if r.field&^hasBytes > 5 {
-				d.others = append(d.others, field[:len(field)-len(r.rest)]...)
-			}
+	f.Stamp, f.ReceivesNothing, f.Heartbeat = limiter.Instant(m.Stamp), m.ReceivesNothing, d.heartbeatOf(m.Heartbeat)
+	f.PledgeRequests = fromMessages(f.PledgeRequests, m.PledgeRequests, func(r *ownership.PledgeRequest, m *peerv1.PledgeRequest) {
+		r.Partition, r.Number, r.Parent = d.partition(m.Partition), m.Number, d.position(m.Parent)
+		r.HandedOver, r.Copy, r.History = m.HandedOver, m.Copy, ownership.HistoryAge(m.HistoryMs)
+	})
+	f.PledgeReplies = fromMessages(f.PledgeReplies, m.PledgeReplies, func(r *ownership.PledgeReply, m *peerv1.PledgeReply) {
+		r.Partition, r.Asked, r.Number = d.partition(m.Partition), limiter.Instant(m.AskedAt), m.Number
+		r.Granted, r.Complete, r.Seq = m.Granted, m.Complete, m.Seq
+		r.Latest, r.LatestHistory, r.Outranked = d.generation(m.Latest), ownership.HistoryAge(m.LatestHistoryMs), m.Outranked
+	})
+	f.VoteRequests = fromMessages(nil, m.VoteRequests, func(r *ownership.VoteRequest, m *peerv1.VoteRequest) {
+		r.Partition, r.Round, r.Purpose, r.Position = d.partition(m.Partition), m.Round, d.purpose(m.Purpose), d.position(m.Position)
+		r.View, r.History, r.DecidedLately = m.View, ownership.HistoryAge(m.HistoryMs), m.DecidedLately
+		r.Stored.Position, r.Stored.Written = d.position(m.Stored), m.StoredWritten
+	})
+	f.VoteReplies = fromMessages(nil, m.VoteReplies, func(r *ownership.VoteReply, m *peerv1.VoteReply) {
+		r.Partition, r.Round, r.Granted = d.partition(m.Partition), m.Round, m.Granted
+		r.Latest, r.LatestHistory = d.generation(m.Latest), ownership.HistoryAge(m.LatestHistoryMs)
+		r.Stored = limiter.Exactness(clampUint8(m.Stored))
+	})
+	f.Withdrawals = fromMessages(nil, m.Withdrawals, func(w *ownership.Withdrawal, m *peerv1.Withdrawal) {
+		w.Partition, w.Round = d.partition(m.Partition), m.Round
+	})
+	f.Commits = fromMessages(nil, m.Commits, func(c *ownership.HandoffCommit, m *peerv1.HandoffCommit) {
+		c.Partition, c.Position = d.partition(m.Partition), d.position(m.Position)
+		c.Pledged, c.Epoch = limiter.Instant(m.PledgedAt), limiter.Epoch(m.Epoch)
+		for _, name := range m.Copies {
+			c.Copies = append(c.Copies, d.name(name, ""))
 		}
-	}
-	return r.err
+	})
+	f.CopyRemovals = fromMessages(nil, m.CopyRemovals, func(r *ownership.CopyRemoval, m *peerv1.CopyRemoval) {
+		r.Partition, r.Number = d.partition(m.Partition), m.Number
+	})
+	f.RemovedCopies = fromMessages(nil, m.RemovedCopies, func(r *ownership.RemovedCopy, m *peerv1.RemovedCopy) {
+		r.Partition, r.Number = d.partition(m.Partition), m.Number
+	})
+	f.MergeRequests = fromMessages(nil, m.MergeRequests, d.setMergeRequest)
+	f.MergeReplies = fromMessages(nil, m.MergeReplies, func(r *ownership.MergeReply, m *peerv1.MergeReply) {
+		r.Partition, r.Gen = d.partition(m.Partition), d.generation(m.Generation)
+		r.First, r.Last, r.NeedsMore = m.First, m.Last, m.NeedsMore
+	})
 }
 
-// readHeartbeat reads an encoded heartbeat into d.heartbeat, or a part of one: protobuf puts a message together
-// if its field comes more than once. The caller must call finishHeartbeat when the whole frame was read.
-func (d *frameDecoder) readHeartbeat(b []byte) error {
-	h := &d.heartbeat
-	d.frame.Heartbeat = h
-	r := fieldReader{rest: b}
-	for r.next() {
-		switch r.field {
-		case 1:
-			h.View = r.value
-		case 2:
-			h.JustStarted = r.value != 0
-		case 3:
-			h.Draining = r.value != 0
-		case 4, 4 | hasBytes:
-			r.eachNumber(func(step uint64) {
-				d.lastPartition += int64(int32(protowire.DecodeZigZag(step & math.MaxUint32)))
-				partition := d.items.partition(uint32(max(d.lastPartition, -1)))
-				h.Held = append(h.Held, ownership.HeldPartition{Partition: partition, Permitted: true})
-			})
-		case 5, 5 | hasBytes:
-			r.eachNumber(func(v uint64) { d.numbers = append(d.numbers, v) })
-		case 6, 6 | hasBytes:
-			r.eachNumber(func(v uint64) { d.notPermitted = append(d.notPermitted, v) })
-		case 7:
-			h.TooFewMembers = r.value != 0
-		case 8:
-			h.EnoughMembers = r.value != 0
-		case 9, 9 | hasBytes:
-			r.eachNumber(func(step uint64) {
-				age := uint64(protowire.DecodeZigZag(step))
-				if n := len(d.histories); n > 0 {
-					age += d.histories[n-1]
-				}
-				d.histories = append(d.histories, age)
-			})
-		case 10:
-			h.HasFiles = r.value != 0
-		}
-	}
-	return r.err
+func (d *frameDecoder) setMergeRequest(r *ownership.MergeRequest, m *peerv1.MergeRequest) {
+	r.Partition, r.Gen, r.First, r.Last = d.partition(m.Partition), d.generation(m.Generation), m.First, m.Last
+	r.Versions, r.State = d.positions(m.Versions), bytes.Clone(m.State)
+	r.Changes = fromMessages(nil, m.Changes, func(s *ownership.LogSegment, m *peerv1.LogSegment) {
+		s.Changes, s.Merged = changesOf(m.Changes), d.position(m.Merged)
+		s.Bytes = bytes.Clone(s.Bytes)
+	})
 }
 
-// finishHeartbeat sets the number, the permission and the history's age of each partition in the heartbeat, from the
-// lists that readHeartbeat has read. It returns an error if these do not fit together. Without a heartbeat it does
-// nothing.
-func (d *frameDecoder) finishHeartbeat() error {
-	held := d.heartbeat.Held
-	if len(d.numbers) != len(held) {
-		return errors.New("heartbeat.numbers: are not as many as held")
+func (d *frameDecoder) purpose(p peerv1.Purpose) ownership.Purpose {
+	if p < peerv1.Purpose_PURPOSE_PROMOTE || p > peerv1.Purpose_PURPOSE_BEGIN {
+		d.fail(fmt.Errorf("vote_requests.purpose: %d is not known", p))
 	}
-	for i, number := range d.numbers {
-		held[i].Number = number
+	return ownership.Purpose(p)
+}
+
+// heartbeatOf returns the heartbeat that m has, in the memory of the one before; nil if m is nil.
+func (d *frameDecoder) heartbeatOf(m *peerv1.Heartbeat) *ownership.Heartbeat {
+	if m == nil {
+		return nil
 	}
-	for _, i := range d.notPermitted {
-		if i >= uint64(len(held)) {
-			return errors.New("heartbeat.waiting: is beyond held")
+	if len(m.Numbers) != len(m.Held) || len(m.HistoryMs) > 0 && len(m.HistoryMs) != len(m.Held) {
+		d.fail(errors.New("heartbeat: numbers or history_ms are not as many as held"))
+		return nil
+	}
+	held := d.heartbeat.Held[:0]
+	var partition, history int64
+	for i, step := range m.Held {
+		if partition += int64(step); partition < 0 || partition > math.MaxUint16 {
+			d.fail(errPartition)
+		}
+		if len(m.HistoryMs) > 0 {
+			history += m.HistoryMs[i]
+		}
+		held = append(held, ownership.HeldPartition{
+			Partition: limiter.PartitionID(partition), Number: m.Numbers[i], Permitted: true, History: ownership.HistoryAge(history),
+		})
+	}
+	for _, i := range m.NotPermitted {
+		if int64(i) >= int64(len(held)) {
+			d.fail(errors.New("heartbeat.not_permitted: is beyond held"))
+			return nil
 		}
 		held[i].Permitted = false
 	}
-	if n := len(d.histories); n > 0 && n != len(held) {
-		return errors.New("heartbeat.history_ms: are not as many as held")
+	d.heartbeat = ownership.Heartbeat{
+		View: m.View, JustStarted: m.JustStarted, Draining: m.Draining,
+		TooFewMembers: m.TooFewMembers, EnoughMembers: m.EnoughMembers, HasFiles: m.HasFiles, Held: held,
 	}
-	for i, age := range d.histories {
-		held[i].History = ownership.HistoryAge(age)
-	}
-	return nil
-}
-
-// readPledgeRequest reads an encoded request into p, which must be zero. d.readProcesses must have read the frame
-// before. If the request is not valid, readPledgeRequest returns an error or sets d.err: the caller must check both.
-func (d *itemDecoder) readPledgeRequest(b []byte, p *ownership.PledgeRequest) error {
-	r := fieldReader{rest: b}
-	for r.next() {
-		switch r.field {
-		case 1:
-			p.Partition = d.partition(uint32(r.value))
-		case 2:
-			p.Number = r.value
-		case 3 | hasBytes:
-			r.err = d.readPosition(r.bytes, &p.Parent)
-		case 4:
-			p.HandedOver = r.value != 0
-		case 5:
-			p.Copy = r.value != 0
-		case 6:
-			p.History = ownership.HistoryAge(r.value)
-		}
-	}
-	return r.err
-}
-
-// readPledgeReply reads an encoded reply into p, which must be zero. d.readProcesses must have read the frame before.
-// If the reply is not valid, readPledgeReply returns an error or sets d.err: the caller must check both.
-func (d *itemDecoder) readPledgeReply(b []byte, p *ownership.PledgeReply) error {
-	r := fieldReader{rest: b}
-	for r.next() {
-		switch r.field {
-		case 1:
-			p.Partition = d.partition(uint32(r.value))
-		case 2:
-			p.Asked = limiter.Instant(r.value)
-		case 3:
-			p.Number = r.value
-		case 4:
-			p.Granted = r.value != 0
-		case 5:
-			p.Complete = r.value != 0
-		case 6:
-			p.Seq = r.value
-		case 7 | hasBytes:
-			var latest ownership.Position
-			r.err = d.readPosition(r.bytes, &latest)
-			p.Latest = latest.Gen
-		case 8:
-			p.LatestHistory = ownership.HistoryAge(r.value)
-		case 9:
-			p.Outranked = r.value != 0
-		}
-	}
-	return r.err
+	return &d.heartbeat
 }

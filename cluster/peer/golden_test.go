@@ -22,7 +22,7 @@ import (
 // A goldenFile is a message as testdata has it: what today's nodes send.
 type goldenFile struct {
 	bytes []byte
-	is    proto.Message // empty, of the message's type; nil: it is an envelope whose messages are none
+	is    proto.Message // empty, of the message's type
 }
 
 // deterministic returns m encoded, in the same way each time.
@@ -44,59 +44,29 @@ func goldenFiles(t *testing.T) map[string]goldenFile {
 	hello := opens.newHello("n2")
 	opens.Abilities = []string{"one", "two"}
 	able := opens.newHello("n2")
-	frame, err := appendFrame(nil, goldenFrame())
-	if err != nil {
-		t.Fatal(err)
-	}
+	frame := appendFrame(nil, goldenFrame())
 	at := ownership.Position{Gen: gen(), Seq: 300}
-	copying, err := appendBatch(nil, goldenBatch())
-	if err != nil {
-		t.Fatal(err)
-	}
-	closed, err := appendBatch(nil, &ownership.ReplicationBatch{Snapshots: []ownership.Snapshot{{Partition: 3, Position: at, State: []byte("st"), ClosedFor: time.Minute}}})
-	if err != nil {
-		t.Fatal(err)
-	}
-	patient, err := appendBatch(nil, &ownership.ReplicationBatch{Acks: []ownership.Ack{{Partition: 3, Position: at}}, DelayAcks: true})
-	if err != nil {
-		t.Fatal(err)
-	}
-	epoch, err := appendFrame(nil, &ownership.Frame{Commits: []ownership.HandoffCommit{{Partition: 3, Position: at, Epoch: 7}}})
-	if err != nil {
-		t.Fatal(err)
-	}
-	deaf, err := appendFrame(nil, &ownership.Frame{ReceivesNothing: true, Heartbeat: &ownership.Heartbeat{View: 0xabcdef, TooFewMembers: true, EnoughMembers: true}})
-	if err != nil {
-		t.Fatal(err)
-	}
-	histories, err := appendFrame(nil, historiesFrame())
-	if err != nil {
-		t.Fatal(err)
-	}
-	stored, err := appendFrame(nil, storedFrame())
-	if err != nil {
-		t.Fatal(err)
-	}
-	restored, err := appendBatch(nil, &ownership.ReplicationBatch{Snapshots: []ownership.Snapshot{{Partition: 3, Position: at, State: []byte("st"), Restored: 2000}}})
-	if err != nil {
-		t.Fatal(err)
-	}
-	batches := envelope{messages: [][]byte{copying}, chunk: []byte("part"), hasChunk: true, lastChunk: true}
-	frames := envelope{messages: [][]byte{frame}, chunk: []byte("part"), hasChunk: true, lastChunk: true}
-	envelope := envelope{messages: [][]byte{[]byte("one"), []byte("two")}, chunk: []byte("part"), hasChunk: true, lastChunk: true}
+	copying := appendBatch(nil, goldenBatch())
+	closed := appendBatch(nil, &ownership.ReplicationBatch{Snapshots: []ownership.Snapshot{{Partition: 3, Position: at, State: []byte("st"), ClosedFor: time.Minute}}})
+	patient := appendBatch(nil, &ownership.ReplicationBatch{Acks: []ownership.Ack{{Partition: 3, Position: at}}, DelayAcks: true})
+	epoch := appendFrame(nil, &ownership.Frame{Commits: []ownership.HandoffCommit{{Partition: 3, Position: at, Epoch: 7}}})
+	deaf := appendFrame(nil, &ownership.Frame{ReceivesNothing: true, Heartbeat: &ownership.Heartbeat{View: 0xabcdef, TooFewMembers: true, EnoughMembers: true}})
+	histories := appendFrame(nil, historiesFrame())
+	stored := appendFrame(nil, storedFrame())
+	restored := appendBatch(nil, &ownership.ReplicationBatch{Snapshots: []ownership.Snapshot{{Partition: 3, Position: at, State: []byte("st"), Restored: 2000}}})
 	files := map[string]goldenFile{
-		"post":             {withHello(envelope.appendTo(nil)), nil},
+		"post":             {withHello(envelopeOf([]byte("one"), []byte("two"))), new(peerv1.Envelope)},
 		"frame":            {frame, new(peerv1.Frame)},
 		"frame_epoch":      {epoch, new(peerv1.Frame)},
 		"frame_deaf":       {deaf, new(peerv1.Frame)},
 		"frame_histories":  {histories, new(peerv1.Frame)},
 		"frame_stored":     {stored, new(peerv1.Frame)},
-		"copying_restored": {restored, new(peerv1.Copying)},
-		"copying":          {copying, new(peerv1.Copying)},
-		"copying_closed":   {closed, new(peerv1.Copying)},
-		"copying_patient":  {patient, new(peerv1.Copying)},
+		"copying_restored": {restored, new(peerv1.ReplicationBatch)},
+		"copying":          {copying, new(peerv1.ReplicationBatch)},
+		"copying_closed":   {closed, new(peerv1.ReplicationBatch)},
+		"copying_patient":  {patient, new(peerv1.ReplicationBatch)},
 		"forward_request":  {goldenRequest(), new(peerv1.ForwardRequest)},
-		"forward_traced":   {requestOf(tracedCalls()), new(peerv1.ForwardRequest)},
+		"forward_traces":   {requestOf(tracedCalls()), new(peerv1.ForwardRequest)},
 		"forward_response": {goldenResponse(), new(peerv1.ForwardResponse)},
 		"forward_costs":    {requestOf(costedCalls), new(peerv1.ForwardRequest)},
 		"forward_meters":   {requestOf(meteredCalls), new(peerv1.ForwardRequest)},
@@ -105,9 +75,9 @@ func goldenFiles(t *testing.T) map[string]goldenFile {
 		"forward_settled":  {costedResponse(), new(peerv1.ForwardResponse)},
 		"frames_request":   {deterministic(t, &peerv1.FramesRequest{Hello: hello}), new(peerv1.FramesRequest)},
 		"frames_able":      {deterministic(t, &peerv1.FramesRequest{Hello: able}), new(peerv1.FramesRequest)},
-		"frames_response":  {withHello(frames.appendTo(nil)), new(peerv1.FramesResponse)},
+		"frames_response":  {withHello(envelopeOf(frame)), new(peerv1.FramesResponse)},
 		"copies_request":   {deterministic(t, &peerv1.CopiesRequest{Hello: hello}), new(peerv1.CopiesRequest)},
-		"copies_response":  {withHello(batches.appendTo(nil)), new(peerv1.CopiesResponse)},
+		"copies_response":  {withHello(envelopeOf(copying)), new(peerv1.CopiesResponse)},
 	}
 	for name, m := range operatorMessages(t) {
 		files[name] = goldenFile{deterministic(t, m), m.ProtoReflect().New().Interface()}
@@ -291,15 +261,17 @@ func TestGoldenMessagesStayAsTheyAre(t *testing.T) {
 func TestGoldenMessagesHaveEverything(t *testing.T) {
 	seen := map[protoreflect.FullName]bool{}
 	for name, golden := range goldenFiles(t) {
-		if golden.is == nil {
-			continue
-		}
 		m := proto.Clone(golden.is)
 		if err := proto.Unmarshal(golden.bytes, m); err != nil {
 			t.Fatalf("%s: %v", name, err)
 		}
 		collectNames(m.ProtoReflect(), seen)
 	}
+	var greeting peerv1.Greeting // has no file, as it is a part of other messages
+	if err := proto.Unmarshal(goldenRequest(), &greeting); err != nil {
+		t.Fatal(err)
+	}
+	collectNames(greeting.ProtoReflect(), seen)
 	var missing []string
 	note := func(d protoreflect.Descriptor) {
 		if !seen[d.FullName()] {
@@ -374,22 +346,23 @@ func TestGoldenMessagesAreUnderstood(t *testing.T) {
 	if c, err := decodeBatch(goldenBytes(t, "copying_closed")); err != nil || c.Snapshots[0].ClosedFor != time.Minute {
 		t.Errorf("copying_closed: %+v, %v", c, err)
 	}
+	// 81ade0e writes the fields of a traced call in another order than forward_traces has them.
 	if calls, _, err := decodeCalls(goldenBytes(t, "forward_traced")); err != nil || !reflect.DeepEqual(calls, tracedCalls()) {
 		t.Errorf("forward_traced: %+v, %v", calls, err)
 	}
 	for _, name := range []string{"frames_response", "copies_response"} {
 		var e envelope
 		hello, _, err := decodeHello(goldenBytes(t, name))
-		if err = errors.Join(err, e.parse(goldenBytes(t, name))); err != nil || !proto.Equal(hello, goldenHello) ||
-			len(e.messages) != 1 || string(e.chunk) != "part" || !e.lastChunk {
-			t.Errorf("%s: %+v, %v", name, e, err)
+		if err = errors.Join(err, e.UnmarshalVTUnsafe(goldenBytes(t, name))); err != nil || !proto.Equal(hello, goldenHello) ||
+			len(e.Messages) != 1 || string(e.Chunk.GetData()) != "part" || !e.Chunk.GetLast() {
+			t.Errorf("%s: %+v, %v", name, &e, err)
 		}
 	}
 }
 
 var goldenHello = &peerv1.Hello{Protocol: 1, Name: "n1", Boot: 0x1122, Cluster: 0x3344, To: "n2", Seen: 0x5566}
 
-// encoded returns m as generated code encodes it.
+// encoded returns m as protobuf-go encodes it.
 func encoded(m proto.Message) []byte {
 	b, err := proto.Marshal(m)
 	if err != nil {

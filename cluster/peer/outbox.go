@@ -1,8 +1,10 @@
 package peer
 
 import (
-	"errors"
 	"sync"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 
 	"github.com/overten/sluice/cluster/ownership"
 	"github.com/overten/sluice/limiter"
@@ -16,7 +18,7 @@ const (
 	maxQueuedMessages = 16_384    // in a messageQueue
 )
 
-var errOverflow = errors.New("messages came faster than they could be sent")
+var errOverflow = status.Error(codes.Aborted, "messages came faster than they could be sent")
 
 // An outbox holds what is to be sent on one stream of frames or replication batches, until the stream's messageSender
 // takes it out. Small messages overtake large ones, but never one about the same partition.
@@ -75,9 +77,8 @@ type message struct {
 	size  int                         // upper bound of its encoded size, in bytes
 }
 
-// appendTo appends the encoded message to b, and returns the longer b. It takes long for a large state. After an error
-// the result is of no use.
-func (m *message) appendTo(b []byte) ([]byte, error) {
+// appendTo appends the encoded message to b, and returns the longer b. It takes long for a large state.
+func (m *message) appendTo(b []byte) []byte {
 	if m.frame != nil {
 		return appendFrame(b, m.frame)
 	}

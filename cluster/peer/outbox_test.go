@@ -23,9 +23,9 @@ func TestManyAcksAreSplit(t *testing.T) {
 	}
 	next := 0
 	for i := range messages {
-		b, err := messages[i].appendTo(nil)
-		if err != nil || len(b) > chunkSize {
-			t.Fatalf("message %d has %d bytes: %v", i, len(b), err)
+		b := messages[i].appendTo(nil)
+		if len(b) > chunkSize {
+			t.Fatalf("message %d has %d bytes", i, len(b))
 		}
 		got, err := decodeBatch(b)
 		if err != nil || got.Stamp != c.Stamp || !got.DelayAcks {

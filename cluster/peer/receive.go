@@ -61,7 +61,6 @@ func (d *dialer) receiveReplication(ctx context.Context, client peerv1.PeerServi
 		if err == nil {
 			in.handOver(boot, c, false)
 		}
-		decoder.reset()
 		return err
 	})
 }
@@ -111,18 +110,18 @@ type messageAssembler struct {
 // error comes from deliver, or means that a large message has more than maxMessageSize bytes: the stream must then end.
 // The caller may release e when add has returned.
 func (a *messageAssembler) add(e *envelope) error {
-	for _, m := range e.messages {
+	for _, m := range e.Messages {
 		if err := a.deliver(m, false); err != nil {
 			return err
 		}
 	}
-	if !e.hasChunk {
+	if e.Chunk == nil {
 		return nil
 	}
-	if a.size += len(e.chunk); a.size > maxMessageSize {
+	if a.size += len(e.Chunk.Data); a.size > maxMessageSize {
 		return fmt.Errorf("a message has more than %d bytes", maxMessageSize)
 	}
-	if a.chunks = append(a.chunks, bytes.Clone(e.chunk)); !e.lastChunk {
+	if a.chunks = append(a.chunks, bytes.Clone(e.Chunk.Data)); !e.Chunk.Last {
 		return nil
 	}
 	whole := slices.Concat(a.chunks...)

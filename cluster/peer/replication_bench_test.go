@@ -102,13 +102,9 @@ func (p *nodePair) deliver(b *testing.B, to int, l *ownership.Message) {
 	if l.Replication == nil {
 		return
 	}
-	wire, err := appendBatch(p.wire[:0], l.Replication)
-	if err != nil {
-		b.Fatal(err)
-	}
-	p.wire = wire
+	p.wire = appendBatch(p.wire[:0], l.Replication)
 	recycleBatch(l.Replication)
-	c, err := p.read[to].decode(wire)
+	c, err := p.read[to].decode(p.wire)
 	if err != nil {
 		b.Fatal(err)
 	}

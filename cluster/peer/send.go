@@ -2,12 +2,9 @@ package peer
 
 import (
 	"context"
-	"errors"
 	"time"
 
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
 
 	"github.com/overten/sluice/cluster/diagnosis"
 	peerv1 "github.com/overten/sluice/proto/sluice/peer/v1"
@@ -69,22 +66,9 @@ func (t *Transport) serveMessages(kind streamKind, h *peerv1.Hello, stream envel
 			return w.sendAll()
 		}
 		if err := w.sendPending(); err != nil {
-			return t.streamError(n, err)
+			return err
 		}
 	}
-}
-
-// streamError returns the gRPC status with which a stream to n ends after err, which must come from sendPending. If
-// err is neither a status nor errOverflow, a message could not be encoded: streamError logs that, as the fault is in
-// this node.
-func (t *Transport) streamError(n *node, err error) error {
-	if _, ok := status.FromError(err); ok {
-		return err
-	}
-	if !errors.Is(err, errOverflow) {
-		t.report(diagnosis.NotEncoded, n.name, err.Error())
-	}
-	return status.Error(codes.Aborted, err.Error())
 }
 
 // A messageSender sends what is in the outbox of one stream. Small messages share an envelope with all others that have been
@@ -95,17 +79,11 @@ type messageSender struct {
 	ordered bool   // no message may be missing: the stream ends if one was dropped
 	onDrop  func() // is called if messages were dropped
 
-	small    []message           // that are being sent
-	buffer   []byte              // small messages, encoded
-	large    message             // that is being encoded or sent
-	encoding chan encodedMessage // delivers large when it is encoded; nil: it is not being encoded
-	unsent   []byte              // what of large is to be sent; nil: it is not being sent
-}
-
-// An encodedMessage is a large message, encoded, or why it cannot be.
-type encodedMessage struct {
-	bytes []byte
-	err   error
+	small    []message   // that are being sent
+	buffer   []byte      // small messages, encoded
+	large    message     // that is being encoded or sent
+	encoding chan []byte // delivers large when it is encoded; nil: it is not being encoded
+	unsent   []byte      // what of large is to be sent; nil: it is not being sent
 }
 
 // sendAll sends all that is queued, and returns when nothing is left. Unlike sendPending, it waits for a large
@@ -156,11 +134,9 @@ func (s *messageSender) sendSmall() (sent bool, err error) {
 	e, b := new(envelope), s.buffer[:0]
 	for i := range messages {
 		from := len(b)
-		if b, err = messages[i].appendTo(b); err != nil {
-			return false, err
-		}
+		b = messages[i].appendTo(b)
 		messages[i].recycle()
-		if e.messages = append(e.messages, b[from:]); len(b) < chunkSize && i+1 < len(messages) {
+		if e.Messages = append(e.Messages, b[from:]); len(b) < chunkSize && i+1 < len(messages) {
 			continue
 		}
 		if err := s.send(e); err != nil {
@@ -175,18 +151,15 @@ func (s *messageSender) sendSmall() (sent bool, err error) {
 // encodeLarge encodes the next large message of the outbox into s.unsent, which must be nil. ready reports whether
 // s.unsent is set. It is false if no large message is queued, or while one that has many chunks is encoded in the
 // background: the outbox then wakes the stream's goroutine, which must call encodeLarge again. When all of s.unsent is
-// sent, the caller must pass s.large to outbox.finishLarge. After an error the stream must end.
-func (s *messageSender) encodeLarge() (ready bool, err error) {
+// sent, the caller must pass s.large to outbox.finishLarge.
+func (s *messageSender) encodeLarge() (ready bool) {
 	if s.encoding == nil {
 		m, ok := s.outbox.takeLarge()
 		if !ok {
-			return false, nil
+			return false
 		}
-		encoding := make(chan encodedMessage, 1)
-		encode := func() {
-			b, err := m.appendTo(nil)
-			encoding <- encodedMessage{b, err}
-		}
+		encoding := make(chan []byte, 1)
+		encode := func() { encoding <- m.appendTo(nil) }
 		s.large, s.encoding = m, encoding
 		if m.size <= 2*chunkSize {
 			encode()
@@ -198,11 +171,11 @@ func (s *messageSender) encodeLarge() (ready bool, err error) {
 		}
 	}
 	select {
-	case e := <-s.encoding:
-		s.unsent, s.encoding = e.bytes, nil
-		return e.err == nil, e.err
+	case s.unsent = <-s.encoding:
+		s.encoding = nil
+		return true
 	default:
-		return false, nil
+		return false
 	}
 }
 
@@ -211,24 +184,19 @@ func (s *messageSender) encodeLarge() (ready bool, err error) {
 // that is ready, and sendLarge must be called again. It blocks while the other node does not read. After an error the
 // stream must end.
 func (s *messageSender) sendLarge() (sent bool, err error) {
-	if s.unsent == nil {
-		if ready, err := s.encodeLarge(); !ready {
-			return false, err
-		}
-		if len(s.unsent) <= chunkSize {
-			err = s.send(&envelope{messages: [][]byte{s.unsent}})
-			s.unsent = nil
-			s.outbox.finishLarge(s.large)
-			s.large = message{}
-			return true, err
-		}
+	isFirst := s.unsent == nil
+	if isFirst && !s.encodeLarge() {
+		return false, nil
 	}
-	n := min(len(s.unsent), chunkSize)
-	e := &envelope{chunk: s.unsent[:n], hasChunk: true, lastChunk: n == len(s.unsent)}
-	if s.unsent = s.unsent[n:]; e.lastChunk {
-		s.unsent = nil
+	e, n := new(envelope), min(len(s.unsent), chunkSize)
+	if isLast := n == len(s.unsent); isFirst && isLast {
+		e.Messages = [][]byte{s.unsent}
+	} else {
+		e.Chunk = &peerv1.Chunk{Data: s.unsent[:n], Last: isLast}
+	}
+	if s.unsent = s.unsent[n:]; len(s.unsent) == 0 {
 		s.outbox.finishLarge(s.large)
-		s.large = message{}
+		s.large, s.unsent = message{}, nil
 	}
 	return true, s.send(e)
 }

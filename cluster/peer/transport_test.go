@@ -13,6 +13,7 @@ import (
 
 	"github.com/overten/sluice/cluster/ownership"
 	"github.com/overten/sluice/limiter"
+	peerv1 "github.com/overten/sluice/proto/sluice/peer/v1"
 )
 
 func TestMessagesArriveInOrder(t *testing.T) {
@@ -324,10 +325,10 @@ func TestLargeMessagesAreAssembled(t *testing.T) {
 		return nil
 	}}
 	for _, p := range []*envelope{
-		{messages: [][]byte{[]byte("1")}},
-		{chunk: []byte("2a"), hasChunk: true},
-		{messages: [][]byte{[]byte("3")}},
-		{chunk: []byte("2b"), hasChunk: true, lastChunk: true},
+		{Envelope: peerv1.Envelope{Messages: [][]byte{[]byte("1")}}},
+		{Envelope: peerv1.Envelope{Chunk: &peerv1.Chunk{Data: []byte("2a")}}},
+		{Envelope: peerv1.Envelope{Messages: [][]byte{[]byte("3")}}},
+		{Envelope: peerv1.Envelope{Chunk: &peerv1.Chunk{Data: []byte("2b"), Last: true}}},
 	} {
 		if err := r.add(p); err != nil {
 			t.Fatal(err)
