@@ -163,7 +163,7 @@ platforms: ## Type-check the product and its tests for 32-bit Linux, arm, macOS 
 
 .PHONY: breaking
 breaking: ## Fail if the protos break those of the commit BASE (make compatible looks at them too)
-	$(TOOL) buf breaking --against '.git#ref=$(BASE)'
+	$(TOOL) buf breaking --against ".git#ref=$$(git rev-parse $(BASE))"
 
 .PHONY: vuln
 vuln: ## Look for known vulnerabilities in what the binary uses
