@@ -32,6 +32,19 @@ func (t *Table) displace(p *partition, ev *evaluation, id Identity) bool {
 	return true
 }
 
+// answerFull sets d to the answer for a new key for which there is no room. As the table's WhenFull says,
+// that is a denial, or an approval that is not counted; its Exactness is Degraded. The Permit of d stays.
+func (t *Table) answerFull(ev *evaluation, d *Decision) {
+	*d = Decision{Exactness: Degraded, Permit: d.Permit}
+	ev.report(d)
+	if t.whenFull == Open {
+		d.Allowed = true
+		return
+	}
+	d.Reason = ReasonTableFull
+	d.Remaining = 0
+}
+
 // noteSmallest notes the smallest limit of a new key's tier. Any key in the table may have that tier, so no displaced
 // key may regain more than a share of the smallest limit of all.
 func (t *Table) noteSmallest(tier *Tier) {

@@ -181,7 +181,7 @@ func (p *partition) mergeLeases(id Identity, other *leaseSet, now Instant) {
 }
 
 // acceptsTombstone reports whether s must take over dead, a tombstone that another holder of the partition has. If
-// so, the caller passes dead to addTombstone. present is the epoch of the partition, which must be locked.
+// so, the caller passes dead to addTombstone. present is the epoch of the partition.
 //
 // If s has a live lease of the run, the result is false only if the run was acquired again after that release: the
 // lease has another nonce than dead, and it expires no earlier, or it is of the epoch present and dead is not, or s knows dead

@@ -11,7 +11,6 @@ import (
 // A table has no clock. Every method takes the instant at which it decides. A partition never goes back in
 // time: if now is before the latest instant that its partition has seen, the latest is taken.
 type Table struct {
-	// The caller of an unexported method that takes a partition holds its lock.
 	partitions  []partition
 	recordPages []atomic.Pointer[recordPages] // by partition: where its records are, readable without its lock
 	records     *arena[record]
@@ -31,17 +30,6 @@ type Table struct {
 	sweeping       sync.Mutex // guards both below: where the next sweep begins
 	sweepPartition int
 	sweepSlot      uint32
-}
-
-// Keys returns how many keys the table holds, including those that have expired and that Sweep has not
-// removed yet.
-func (t *Table) Keys() int { return int(t.keys.Load()) }
-
-// LastFull returns when the table last had no room for a new key. If it always had room, ever is false and at means
-// nothing.
-func (t *Table) LastFull() (at Instant, ever bool) {
-	at = Instant(t.lastFull.Load())
-	return at, at != 0
 }
 
 // Check decides a request that takes cost units (0 to MaxCost), and counts it if it is allowed. If the limits allow
@@ -124,8 +112,8 @@ func (p *partition) noteLimits(tier *Tier, now Instant) {
 
 // checkLocked decides a request on the general path, and counts it if it is allowed. ev has the tier, the history
 // of the key id and the instant; nothing else of it is set. d is zero but for its Permit, and receives the
-// decision. Pointers to records of p may be void afterwards. Before, the caller asks
-// mayDecide and calls noteLimits.
+// decision. Pointers to records of p may be void afterwards. Before, the caller locks p, asks mayDecide and calls
+// noteLimits.
 func (t *Table) checkLocked(p *partition, id Identity, ev *evaluation, cost Cost, d *Decision) {
 	ev.applyDoubts(p.doubts)
 	ev.measure()
@@ -173,9 +161,8 @@ func (p *partition) recordRetention(id Identity, ev *evaluation) {
 }
 
 // insertKey makes a record for the new key id, sets it in ev, and counts it in Table.keys; pointers to other
-// records of p are then void. If the table holds Config.MaxKeys keys or gets no more memory, LastFull then returns the
-// present instant, and the new key must displace another: ev is Degraded then. If it cannot, insertKey returns false and
-// makes no record.
+// records of p are then void. If the table holds Config.MaxKeys keys or gets no more memory, the new key must displace
+// another: ev is Degraded then. If it cannot, insertKey returns false and makes no record. p must be locked.
 func (t *Table) insertKey(p *partition, ev *evaluation, id Identity) bool {
 	if t.whenFull == Displace {
 		t.noteSmallest(ev.tier)
@@ -190,17 +177,4 @@ func (t *Table) insertKey(p *partition, ev *evaluation, id Identity) bool {
 	ev.h.record = p.records.insert(id)
 	ev.h.retention = uint32(ev.tier.longest)
 	return true
-}
-
-// answerFull sets d to the answer for a new key for which there is no room. As the table's WhenFull says,
-// that is a denial, or an approval that is not counted; its Exactness is Degraded. The Permit of d stays.
-func (t *Table) answerFull(ev *evaluation, d *Decision) {
-	*d = Decision{Exactness: Degraded, Permit: d.Permit}
-	ev.report(d)
-	if t.whenFull == Open {
-		d.Allowed = true
-		return
-	}
-	d.Reason = ReasonTableFull
-	d.Remaining = 0
 }

@@ -2,6 +2,17 @@ package limiter
 
 import "unsafe"
 
+// Keys returns how many keys the table holds, including those that have expired and that Sweep has not
+// removed yet.
+func (t *Table) Keys() int { return int(t.keys.Load()) }
+
+// LastFull returns when the table last had no room for a new key. If it always had room, ever is false and at means
+// nothing.
+func (t *Table) LastFull() (at Instant, ever bool) {
+	at = Instant(t.lastFull.Load())
+	return at, at != 0
+}
+
 // Memory returns how many bytes the table has taken from the system for keys and their histories, and how many of
 // them are in pages that partitions use. Leases are not included. It locks no partition.
 func (t *Table) Memory() (taken, used int64) {
