@@ -32,6 +32,9 @@ func (h *handler) HandleReplication(from string, boot uint64, b *ownership.Repli
 		s := &b.Snapshots[i]
 		s.Decoded = n.decodeLarge(s.State, from, boot, b.Stamp)
 	}
+	for i := range b.Deltas {
+		n.table.ExpectChanges(b.Deltas[i].Partition, b.Deltas[i].Changes.Bytes)
+	}
 	n.do(func(m *ownership.Machine, now limiter.Instant) { m.ReceiveReplication(now, from, boot, b) })
 	for i := range b.Snapshots {
 		b.Snapshots[i].Decoded.Release()

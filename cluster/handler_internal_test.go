@@ -13,10 +13,7 @@ import (
 func TestALargeUnmergedStateIsMerged(t *testing.T) {
 	const keys = 3000
 	n := begin(t, "s", new(testlog.Log))
-	tier, err := limiter.NewTier(limiter.TierSpec{Name: "t", Windows: []limiter.Window{{Limit: 10, Per: time.Minute}}})
-	if err != nil {
-		t.Fatal(err)
-	}
+	tier := tenAMinute(t)
 	other, err := limiter.NewTable(limiter.Config{Partitions: 1, MaxKeys: keys})
 	if err != nil {
 		t.Fatal(err)
@@ -34,4 +31,32 @@ func TestALargeUnmergedStateIsMerged(t *testing.T) {
 	if got := n.table.Keys(); got != keys {
 		t.Errorf("the table has %d keys, want %d", got, keys)
 	}
+}
+
+// A node with another configuration may send changes of a partition that does not exist here.
+func TestChangesOfAnUnknownPartitionAreIgnored(t *testing.T) {
+	n := begin(t, "s", new(testlog.Log))
+	other, err := limiter.NewTable(limiter.Config{Partitions: 1, MaxKeys: 1})
+	if err != nil {
+		t.Fatal(err)
+	}
+	other.Record(0, true)
+	other.Check(limiter.Key{}, tenAMinute(t), 1, n.Clock())
+	other.TakeInto(nil, 0) // which begin with the tier's limit
+	other.Check(limiter.Key{}, tenAMinute(t), 1, n.Clock())
+	hit, _ := other.TakeInto(nil, 0)
+	unknown := ownership.Delta{Partition: limiter.PartitionID(n.Partitions), Number: 1, Changes: hit}
+	(*handler)(n).HandleReplication("x", 1, &ownership.ReplicationBatch{Stamp: n.Clock(), Deltas: []ownership.Delta{unknown}})
+	if got := n.table.Keys(); got != 0 {
+		t.Errorf("the table has %d keys, want none", got)
+	}
+}
+
+func tenAMinute(t *testing.T) *limiter.Tier {
+	t.Helper()
+	tier, err := limiter.NewTier(limiter.TierSpec{Name: "t", Windows: []limiter.Window{{Limit: 10, Per: time.Minute}}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return tier
 }

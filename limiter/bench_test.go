@@ -151,7 +151,7 @@ func BenchmarkSliding(b *testing.B) {
 // BenchmarkApply measures how long a copy takes to apply a hit, for 100,000 keys with so many hits a minute
 // each.
 func BenchmarkApply(b *testing.B) {
-	const keys, share, group = 100_000, 5, 16
+	const keys, share = 100_000, 5
 	for _, hits := range []int{10, 200} {
 		b.Run(fmt.Sprintf("hits=%d", hits), func(b *testing.B) {
 			table, hasher := benchTable(b, keys)
@@ -175,13 +175,10 @@ func BenchmarkApply(b *testing.B) {
 				return all
 			}
 			apply := func(all []Changes) {
-				for p := range all[:group] {
+				for p := range all {
 					copied.ExpectChanges(PartitionID(p), all[p].Bytes)
 				}
 				for p := range all {
-					if next := p + group; next < len(all) {
-						copied.ExpectChanges(PartitionID(next), all[next].Bytes)
-					}
 					if len(all[p].Bytes) == 0 {
 						continue
 					}

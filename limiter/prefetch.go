@@ -39,8 +39,11 @@ const maxPrefetched = 16
 
 // ExpectChanges starts to fetch the memory that ApplyFrom will need for the given changes. It changes nothing,
 // takes no lock and does not wait. It does so for the first maxPrefetched keys, up to the first change that is not
-// a hit. changes may be any bytes. Only nodes call it.
+// a hit. p and changes may be anything. Only nodes call it.
 func (t *Table) ExpectChanges(p PartitionID, changes []byte) {
+	if int(p) >= len(t.partitions) {
+		return
+	}
 	rest := skipHeader(changes)
 	for range maxPrefetched {
 		var id Identity

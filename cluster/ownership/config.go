@@ -29,7 +29,6 @@ type Store interface {
 	Merge(p limiter.PartitionID, other *limiter.Decoded, now limiter.Instant) ([]limiter.Changes, error)
 
 	// A holder's changes, for a copy.
-	ExpectChanges(p limiter.PartitionID, changes []byte)
 	ApplyFrom(p limiter.PartitionID, changes []byte, from, first uint64, shift time.Duration, now limiter.Instant) error
 }
 

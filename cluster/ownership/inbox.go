@@ -16,23 +16,6 @@ func each[M any, P interface {
 	}
 }
 
-// eachDelta is each for deltas. While it handles some, the processor fetches the memory that the next ones need.
-func (m *core) eachDelta(p *peer, deltas []Delta, handle func(*partition, *peer, *Delta)) {
-	const group = 16
-	for fetched, next := 0, 0; next < len(deltas); next += group {
-		for ; fetched < min(next+2*group, len(deltas)); fetched++ {
-			if d := &deltas[fetched]; int(d.Partition) < len(m.parts) {
-				m.Store.ExpectChanges(d.Partition, d.Changes.Bytes)
-			}
-		}
-		for i := next; i < min(next+group, len(deltas)); i++ {
-			if d := &deltas[i]; int(d.Partition) < len(m.parts) {
-				handle(&m.parts[d.Partition], p, d)
-			}
-		}
-	}
-}
-
 // decode returns the state in a snapshot of p, which the driver may have decoded already.
 func (m *core) decode(p *peer, s *Snapshot) (*limiter.Decoded, error) {
 	if s.Decoded != nil {
@@ -54,4 +37,5 @@ func (r *RemovedCopy) partition() limiter.PartitionID   { return r.Partition }
 func (r *MergeRequest) partition() limiter.PartitionID  { return r.Partition }
 func (r *MergeReply) partition() limiter.PartitionID    { return r.Partition }
 func (s *Snapshot) partition() limiter.PartitionID      { return s.Partition }
+func (d *Delta) partition() limiter.PartitionID         { return d.Partition }
 func (a *Ack) partition() limiter.PartitionID           { return a.Partition }

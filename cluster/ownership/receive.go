@@ -37,7 +37,7 @@ func (m *core) ReceiveReplication(now limiter.Instant, from string, boot uint64,
 		return
 	}
 	each(m, p, b.Snapshots, m.handleSnapshot)
-	m.eachDelta(p, b.Deltas, m.handleDelta)
+	each(m, p, b.Deltas, m.handleDelta)
 	each(m, p, b.Acks, m.handleAck)
 	if !b.DelayAcks {
 		m.sendAcksNow(p)

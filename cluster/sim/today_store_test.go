@@ -61,7 +61,6 @@ func (a todayNaive) Record(p limiter.PartitionID, on bool) { a.s.setRecording(pa
 func (a todayNaive) Pause(p limiter.PartitionID, on bool) uint64 {
 	return a.s.pause(partitionID(p), on)
 }
-func (a todayNaive) ExpectChanges(limiter.PartitionID, []byte) {}
 
 func (a todayNaive) Doubt(p limiter.PartitionID, e limiter.Exactness, since limiter.Instant, _ bool) {
 	a.s.doubt(partitionID(p), exactness(e), instant(since))
