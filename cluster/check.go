@@ -223,7 +223,10 @@ func (r *request) forward(to, holder string, group []int) {
 	sent := n.Clock()
 	n.transport.Forward(r.ctx, to, calls, func(j int, a peer.Answer) {
 		i := group[j]
-		a = withMeters(n.busy.note(holder, a, n.Clock), calls[j])
+		if errors.Is(a.Err, ErrOverloaded) {
+			n.busy.note(holder, n.Clock())
+		}
+		a = withMeters(a, calls[j])
 		a.Forwarded = true
 		spans.end(j, a)
 		n.counts.forwarded(&a)

@@ -1,7 +1,6 @@
 package cluster
 
 import (
-	"errors"
 	"sync"
 	"time"
 
@@ -10,7 +9,7 @@ import (
 )
 
 // ErrOverloaded is returned for a check that was refused, and not counted, because the node would have decided it too late.
-var ErrOverloaded = errors.New("the node that decides is overloaded: nothing was decided")
+var ErrOverloaded = peer.ErrOverloaded
 
 // A Gate makes calls take turns with all else that the node decides.
 type Gate interface {
@@ -79,16 +78,11 @@ type overloaded struct{ until sync.Map } // by name
 
 const refusalPause = 20 * time.Millisecond
 
-// note takes in what another node answered, and returns the answer with ErrOverloaded as the error that it stands for.
-func (o *overloaded) note(name string, a peer.Answer, clock func() limiter.Instant) peer.Answer {
-	if a.Err == nil || a.Err.Error() != ErrOverloaded.Error() {
-		return a
-	}
-	a.Err = ErrOverloaded
-	if now := clock(); !o.refuses(name, now) {
+// note notes that the node of that name has refused a check. During a pause it does nothing: that check was sent before.
+func (o *overloaded) note(name string, now limiter.Instant) {
+	if !o.refuses(name, now) {
 		o.until.Store(name, now.Add(refusalPause))
 	}
-	return a
 }
 
 // refuses reports whether a node has just refused checks.

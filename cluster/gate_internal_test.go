@@ -99,16 +99,9 @@ func TestForwardedCallsPassTheGate(t *testing.T) {
 func TestAnOverloadedHolderIsLeftAlone(t *testing.T) {
 	var o overloaded
 	now := limiter.Instant(1000)
-	clock := func() limiter.Instant { return now }
-	if a := o.note("b", peer.Answer{Err: errors.New("another reason")}, clock); errors.Is(a.Err, ErrOverloaded) || o.refuses("b", now) {
-		t.Errorf("%v counts as an overload", a.Err)
-	}
-	sent := errors.New(ErrOverloaded.Error()) // as it comes from another node
-	if a := o.note("b", peer.Answer{Err: sent}, clock); !errors.Is(a.Err, ErrOverloaded) {
-		t.Errorf("got %v", a.Err)
-	}
+	o.note("b", now)
 	now = now.Add(refusalPause - 1)
-	o.note("b", peer.Answer{Err: sent}, clock) // of a check that was sent before
+	o.note("b", now) // of a check that was sent before
 	if !o.refuses("b", now) || o.refuses("c", now) {
 		t.Error("want no calls for b, and for c as ever")
 	}

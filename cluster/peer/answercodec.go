@@ -18,7 +18,9 @@ func appendAnswer(b []byte, call callID, a *Answer) []byte {
 	case peerv1.Outcome_OUTCOME_UNDECIDED:
 		m.Holder = truncate(a.Holder)
 	case peerv1.Outcome_OUTCOME_FAILED:
-		m.Error = truncate(a.Err.Error())
+		if m.Error = truncate(a.Err.Error()); errors.Is(a.Err, ErrOverloaded) {
+			m.Overloaded, m.Error = true, overloadedText
+		}
 	case peerv1.Outcome_OUTCOME_DECIDED:
 		switch call.kind {
 		case Check:
@@ -97,7 +99,9 @@ func (a *receivedAnswer) set(m *peerv1.Answer) {
 	case peerv1.Outcome_OUTCOME_GONE:
 		a.Err = limiter.ErrGone
 	case peerv1.Outcome_OUTCOME_FAILED:
-		a.Err = errors.New(strings.Clone(m.Error))
+		if a.Err = ErrOverloaded; !m.Overloaded && m.Error != overloadedText {
+			a.Err = errors.New(strings.Clone(m.Error))
+		}
 	default:
 		a.Unknown = true
 	}

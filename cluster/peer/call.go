@@ -1,6 +1,7 @@
 package peer
 
 import (
+	"errors"
 	"time"
 
 	"github.com/overten/sluice/limiter"
@@ -59,6 +60,9 @@ type Call struct {
 // id, 8 for the span's, and one of flags.
 type Trace [16 + 8 + 1]byte
 
+// ErrOverloaded is the error for a check that was refused, and not counted, because the node would have decided it too late.
+var ErrOverloaded = errors.New("the node that decides is overloaded: nothing was decided")
+
 // An Answer is what became of a Call. The call was decided unless one of Undecided, Unknown and Err is set.
 type Answer struct {
 	// Decision and Grant.Decision have no Permit if another node has answered: it has checked its permit itself.
@@ -74,5 +78,5 @@ type Answer struct {
 	Undecided bool   // the call was certainly not decided, and may be sent to another node
 	Holder    string // with Undecided: the node that seems to hold the partition; may be empty
 	Unknown   bool   // the call was sent, and no answer came: it may have been decided or not
-	Err       error  // limiter.ErrConflict, limiter.ErrGone, or another error of the node that was asked
+	Err       error  // limiter.ErrConflict, limiter.ErrGone, ErrOverloaded, or the text of another error of the node that was asked
 }

@@ -24,6 +24,9 @@ var (
 	errNoRequests   = errors.New("its version does not count requests by key")
 )
 
+// overloadedText is the error text by which 81ade0e knows ErrOverloaded: it neither sends nor reads the field for that.
+const overloadedText = "the node that decides is overloaded: nothing was decided"
+
 // abilities returns what this node announces.
 func (t *Transport) abilities() []string {
 	if t.Abilities != nil {

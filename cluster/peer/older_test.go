@@ -1,8 +1,14 @@
 package peer
 
 import (
+	"errors"
+	"fmt"
 	"slices"
 	"testing"
+
+	"google.golang.org/protobuf/proto"
+
+	peerv1 "github.com/overten/sluice/proto/sluice/peer/v1"
 )
 
 // released makes a node announce what one of 81ade0e does.
@@ -30,6 +36,26 @@ func TestEarlierReleasesAreRefused(t *testing.T) {
 		eventually(t, "the log has the remedy", func() bool { return len(a.log.Lines(remedy)) > 0 })
 		if a.UnreachableFor("old") == 0 || old.UnreachableFor("a") == 0 {
 			t.Error("calls can be forwarded")
+		}
+	}
+}
+
+// Overload is known by a field, whatever the error says. 81ade0e knows it by one sentence, and sends only that.
+func TestOverloadIsRecognisedBetweenReleases(t *testing.T) {
+	const sentence = "the node that decides is overloaded: nothing was decided"
+	var sent peerv1.ForwardResponse
+	reworded := Answer{Err: fmt.Errorf("in other words: %w", ErrOverloaded)}
+	if err := proto.Unmarshal(appendAnswer(nil, callID{1, Check}, &reworded), &sent); err != nil {
+		t.Fatal(err)
+	}
+	if a := sent.Answers[0]; a.Outcome != peerv1.Outcome_OUTCOME_FAILED || !a.Overloaded || a.Error != sentence {
+		t.Errorf("sent is %v", a)
+	}
+	for m, want := range map[*peerv1.Answer]bool{{Overloaded: true, Error: "busy"}: true, {Error: sentence}: true, {Error: "busy"}: false} {
+		m.Outcome = peerv1.Outcome_OUTCOME_FAILED
+		got, err := decodeAnswers(nil, encoded(&peerv1.ForwardResponse{Answers: []*peerv1.Answer{m}}))
+		if err != nil || errors.Is(got[0].Err, ErrOverloaded) != want {
+			t.Errorf("%v is read as %+v, %v", m, got, err)
 		}
 	}
 }

@@ -2937,7 +2937,9 @@ type Answer struct {
 	Settled bool `protobuf:"varint,10,opt,name=settled,proto3" json:"settled,omitempty"`
 	// One for each meter of a call that was decided, in their order; those of a RELEASE
 	// are empty. If there are none, the node has ignored the call's meters.
-	Meters        []*MeterAnswer `protobuf:"bytes,11,rep,name=meters,proto3" json:"meters,omitempty"`
+	Meters []*MeterAnswer `protobuf:"bytes,11,rep,name=meters,proto3" json:"meters,omitempty"`
+	// Where failed: whether the node had no time for the check, which does not count.
+	Overloaded    bool `protobuf:"varint,12,opt,name=overloaded,proto3" json:"overloaded,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3047,6 +3049,13 @@ func (x *Answer) GetMeters() []*MeterAnswer {
 		return x.Meters
 	}
 	return nil
+}
+
+func (x *Answer) GetOverloaded() bool {
+	if x != nil {
+		return x.Overloaded
+	}
+	return false
 }
 
 // MeterAnswer is what one meter says.
@@ -5381,7 +5390,7 @@ const file_sluice_peer_v1_peer_proto_rawDesc = "" +
 	"\x04cost\x18\x02 \x01(\rR\x04cost\"p\n" +
 	"\x0fForwardResponse\x12+\n" +
 	"\x05hello\x18\x01 \x01(\v2\x15.sluice.peer.v1.HelloR\x05hello\x120\n" +
-	"\aanswers\x18\x02 \x03(\v2\x16.sluice.peer.v1.AnswerR\aanswers\"\x97\x03\n" +
+	"\aanswers\x18\x02 \x03(\v2\x16.sluice.peer.v1.AnswerR\aanswers\"\xb7\x03\n" +
 	"\x06Answer\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x121\n" +
 	"\aoutcome\x18\x02 \x01(\x0e2\x17.sluice.peer.v1.OutcomeR\aoutcome\x124\n" +
@@ -5394,7 +5403,10 @@ const file_sluice_peer_v1_peer_proto_rawDesc = "" +
 	"\x05error\x18\t \x01(\tR\x05error\x12\x18\n" +
 	"\asettled\x18\n" +
 	" \x01(\bR\asettled\x123\n" +
-	"\x06meters\x18\v \x03(\v2\x1b.sluice.peer.v1.MeterAnswerR\x06meters\"\x96\x01\n" +
+	"\x06meters\x18\v \x03(\v2\x1b.sluice.peer.v1.MeterAnswerR\x06meters\x12\x1e\n" +
+	"\n" +
+	"overloaded\x18\f \x01(\bR\n" +
+	"overloaded\"\x96\x01\n" +
 	"\vMeterAnswer\x124\n" +
 	"\bdecision\x18\x01 \x01(\v2\x18.sluice.peer.v1.DecisionR\bdecision\x12\x1a\n" +
 	"\breserved\x18\x02 \x01(\rR\breserved\x125\n" +
