@@ -127,11 +127,6 @@ func (r *request) try(pending []int) (waiting []int) {
 		}
 	}
 	for holder, group := range forward {
-		if len(group) >= TurnCalls && r.node.busy.refuses(holder, now) {
-			if group = r.refuseChecks(group); len(group) == 0 {
-				continue
-			}
-		}
 		if apart := r.node.transport.UnreachableFor(holder); apart > 0 {
 			waiting = append(waiting, r.detour(holder, group, apart)...)
 			continue
@@ -212,7 +207,10 @@ func (r *request) answerDecided(i int, a *peer.Answer, at limiter.Instant) {
 // comes back undecided is tried again; one that was written and not answered is never sent again, and its
 // answer is Unknown.
 func (r *request) forward(to, holder string, group []int) {
-	n := r.node
+	n, sent := r.node, r.node.Clock()
+	if len(group) >= TurnCalls && n.busy.refuses(to, sent) {
+		group = r.refuseChecks(group)
+	}
 	calls := make([]*peer.Call, len(group))
 	for j, i := range group {
 		c := *r.calls[i]
@@ -220,11 +218,10 @@ func (r *request) forward(to, holder string, group []int) {
 		calls[j] = &c
 	}
 	spans := n.traceForward(calls, to)
-	sent := n.Clock()
 	n.transport.Forward(r.ctx, to, calls, func(j int, a peer.Answer) {
 		i := group[j]
 		if errors.Is(a.Err, ErrOverloaded) {
-			n.busy.note(holder, n.Clock())
+			n.busy.note(to, n.Clock())
 		}
 		a = withMeters(a, calls[j])
 		a.Forwarded = true

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"context"
 	"errors"
 	"slices"
 	"sync/atomic"
@@ -107,6 +108,52 @@ func TestAnOverloadedHolderIsLeftAlone(t *testing.T) {
 	}
 	if o.refuses("b", now.Add(1)) {
 		t.Error("the pause is longer than it should be")
+	}
+}
+
+// busyNode is another node that refuses all checks.
+type busyNode struct {
+	other
+	asked atomic.Int64
+}
+
+func (b *busyNode) Decide(_ context.Context, calls []*peer.Call, answer func(int, peer.Answer)) {
+	b.asked.Add(int64(len(calls)))
+	for i := range calls {
+		answer(i, peer.Answer{Err: ErrOverloaded})
+	}
+}
+
+// On a detour the node that has refused is left alone, and not the holder, which may not even be known.
+func TestTheNodeThatRefusesCountsAsOverloaded(t *testing.T) {
+	for _, holder := range []string{"holder", ""} {
+		n, via := holderOf(t, nil), new(busyNode)
+		n.transport, _ = transportOf(t, "me", &other{}, n.Clock)
+		_, at := transportOf(t, "via", via, n.Clock)
+		n.transport.SetPeers([]peer.Address{at})
+		poll := time.NewTicker(time.Millisecond)
+		defer poll.Stop()
+		for end := time.Now().Add(10 * time.Second); n.transport.UnreachableFor("via") > 0; {
+			if (<-poll.C).After(end) {
+				t.Fatal("there is no connection")
+			}
+		}
+		answers := make(chan peer.Answer, TurnCalls)
+		r := &request{
+			node: n, ctx: t.Context(), answer: func(_ int, a peer.Answer) { answers <- a },
+			calls: []*peer.Call{{Kind: peer.Check, Deadline: n.Clock().Add(time.Minute)}},
+		}
+		for range 2 {
+			r.forward("via", holder, make([]int, TurnCalls))
+			for range TurnCalls {
+				if a := <-answers; !errors.Is(a.Err, ErrOverloaded) {
+					t.Fatalf("got %+v", a)
+				}
+			}
+		}
+		if asked, blamed := via.asked.Load(), n.busy.refuses(holder, n.Clock()); asked != TurnCalls || blamed {
+			t.Errorf("holder %q: the other node was asked %d times, want %d; the holder counts as overloaded: %v", holder, asked, TurnCalls, blamed)
+		}
 	}
 }
 
