@@ -165,6 +165,9 @@ func advertised(listening, host string) string {
 	return net.JoinHostPort(host, port)
 }
 
+// Failed returns a channel with an error after which the node must end: see [peer.Transport.Failed].
+func (n *Node) Failed() <-chan error { return n.transport.Failed() }
+
 // Table returns the table whose partitions the node shares with the others.
 func (n *Node) Table() *limiter.Table { return n.table }
 

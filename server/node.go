@@ -300,7 +300,7 @@ func (n *Node) serve(c *Config, secrets limiter.Secrets) {
 	if n.cluster != nil {
 		n.warnCluster(c.Cluster)
 		n.workers.Go(func() { n.awaitReady(ctx, c) })
-		n.workers.Go(func() { n.reportSuperseded(ctx) })
+		n.workers.Go(func() { n.watchCluster(ctx) })
 	}
 	n.serveProbes(ctx, c)
 	if n.adminLis != nil {
@@ -340,9 +340,11 @@ func (n *Node) serveAdmin(ctx context.Context, c *Config, hasher limiter.Hasher)
 	c.Log.Info("the status page", "url", statusURL(n.adminLis.Addr(), public, n.guards.admin.Encrypted()))
 }
 
-// reportSuperseded waits until a newer node has taken this one's name, and reports that as a failure. It returns when ctx ends.
-func (n *Node) reportSuperseded(ctx context.Context) {
+// watchCluster waits until the node's part in its cluster fails, or a newer node takes its name, and reports that. It returns when ctx ends.
+func (n *Node) watchCluster(ctx context.Context) {
 	select {
+	case err := <-n.cluster.Failed():
+		n.reportFailure(err)
 	case <-n.cluster.Superseded():
 		n.reportFailure(cluster.ErrSuperseded)
 	case <-ctx.Done():
@@ -405,8 +407,8 @@ func (n *Node) HTTPAddr() string {
 // Cluster returns the node's part in its cluster, nil if it has no cluster.
 func (n *Node) Cluster() *cluster.Node { return n.cluster }
 
-// Failed returns a channel with errors after which the node should end: one of its servers failed, or a newer node has
-// taken its name. The caller should then call Shutdown.
+// Failed returns a channel with errors after which the node should end: one of its servers failed, a newer node has
+// taken its name, or its cluster has a release that is too old. The caller should then call Shutdown.
 func (n *Node) Failed() <-chan error { return n.failed }
 
 // isLoopback reports whether only processes of this machine can reach a TCP address.

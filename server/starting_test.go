@@ -3,6 +3,7 @@ package server_test
 import (
 	"context"
 	"net"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -41,4 +42,28 @@ func TestAStartingNodeAnswersForItsStatus(t *testing.T) {
 	})
 	newNodes(t).launch("a", func(c *server.Config) { c.Cluster.Peer = address })
 	asking.Wait()
+}
+
+// A node that has skipped a release ends with the remedy.
+func TestANodeFailsBesideAReleaseThatIsTooOld(t *testing.T) {
+	n := newNodes(t).launch("a")
+	conn, err := grpc.NewClient(n.Cluster().PeerAddr(), grpc.WithTransportCredentials(insecure.NewCredentials()))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer conn.Close()
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	hello := &peerv1.Hello{Protocol: 1, Name: "old", Boot: 1, Cluster: n.Cluster().Secrets, To: "a", Signs: true}
+	if _, err := peerv1.NewPeerServiceClient(conn).Frames(ctx, &peerv1.FramesRequest{Hello: hello}); err != nil {
+		t.Fatal(err)
+	}
+	select {
+	case err := <-n.Failed():
+		if !strings.Contains(err.Error(), "give all nodes 81ade0e first") {
+			t.Errorf("the error is %v", err)
+		}
+	case <-ctx.Done():
+		t.Error("the node has not failed")
+	}
 }

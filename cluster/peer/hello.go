@@ -94,7 +94,11 @@ func (t *Transport) checkHello(h *peerv1.Hello) error {
 	case h.GetName() == "" || len(h.GetName()) > maxNameLength || h.GetBoot() == 0:
 		return status.Error(codes.InvalidArgument, "hello.name or hello.boot is missing")
 	case isTooOld(h):
-		return refuse("protocol", tooOldText, h.GetName())
+		err := refuse("protocol", tooOldText, h.GetName())
+		if t.isNewcomerTo(h) {
+			t.fail(err) // as a member that they cannot talk to, it could keep the older nodes from deciding
+		}
+		return err
 	case h.GetName() == t.Name:
 		t.mu.Lock()
 		boot := t.boot

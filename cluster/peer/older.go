@@ -40,6 +40,13 @@ func isTooOld(h *peerv1.Hello) bool {
 	return slices.ContainsFunc(requiredAbilities, func(a string) bool { return !slices.Contains(h.GetAbilities(), a) })
 }
 
+// isNewcomerTo reports whether this process has started after the sender of a hello, and has not met any node that it can talk to.
+func (t *Transport) isNewcomerTo(h *peerv1.Hello) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.boot > h.GetBoot() && len(t.highestBoots) == 0
+}
+
 // tooOldText is why such a node is refused. It takes the node's name.
 const tooOldText = "node %q has a release before 81ade0e: a cluster is upgraded one release at a time, so give all nodes 81ade0e first"
 

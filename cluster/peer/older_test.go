@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 
 	"google.golang.org/protobuf/proto"
@@ -36,6 +37,20 @@ func TestEarlierReleasesAreRefused(t *testing.T) {
 		eventually(t, "the log has the remedy", func() bool { return len(a.log.Lines(remedy)) > 0 })
 		if a.UnreachableFor("old") == 0 || old.UnreachableFor("a") == 0 {
 			t.Error("calls can be forwarded")
+		}
+	}
+}
+
+// A node that comes to a cluster of an earlier release ends. One that was there first, or that has a cluster of its own, goes on.
+func TestOnlyANewcomerEndsBesideAnEarlierRelease(t *testing.T) {
+	first, newcomer, inCluster := start(t, "first", 1), start(t, "newcomer", 3), start(t, "in-cluster", 3)
+	connectAll(t, inCluster, start(t, "b", 1))
+	old := start(t, "old", 2, func(c *Config) { c.Abilities = []string{} })
+	old.SetPeers([]Address{{Name: "first", Addr: first.addr}, {Name: "newcomer", Addr: newcomer.addr}, {Name: "in-cluster", Addr: inCluster.addr}})
+	for m, ends := range map[*member]bool{first: false, newcomer: true, inCluster: false} {
+		eventually(t, m.name+" refuses the older node", func() bool { return m.Refusals()["protocol"] > 0 })
+		if failed := len(m.Failed()) > 0; failed != ends || failed && !strings.Contains((<-m.Failed()).Error(), "81ade0e first") {
+			t.Errorf("%s has failed: %v, want %v with the remedy", m.name, failed, ends)
 		}
 	}
 }

@@ -58,6 +58,7 @@ type Transport struct {
 	goroutines  sync.WaitGroup // all that Close waits for
 	stopServing chan struct{}  // closed when accepted streams are to send what they have and end
 	allEnded    chan struct{}  // closed when everything has ended
+	failed      chan error     // has room for one
 	closeOnce   sync.Once
 	incidents   *diagnosis.Log
 
@@ -81,7 +82,7 @@ const (
 // before SetPeers. The caller must call Close, which also closes c.Listener.
 func New(c Config) *Transport {
 	t := &Transport{
-		Config: c, stopServing: make(chan struct{}), allEnded: make(chan struct{}),
+		Config: c, stopServing: make(chan struct{}), allEnded: make(chan struct{}), failed: make(chan error, 1),
 		nodes: make(map[string]*node), highestBoots: make(map[string]uint64),
 	}
 	t.incidents = diagnosis.NewLog(c.Log)
@@ -102,10 +103,22 @@ func New(c Config) *Transport {
 	peerv1.RegisterPeerServiceServer(t.server, &service{transport: t})
 	t.goroutines.Go(func() {
 		if err := t.server.Serve(c.Listener); err != nil && !errors.Is(err, grpc.ErrServerStopped) {
-			c.Log.Error("peer: serving other nodes has failed", "error", err)
+			t.fail(fmt.Errorf("the port for other nodes accepts no connections: %w", err))
 		}
 	})
 	return t
+}
+
+// Failed returns a channel with an error after which this process must end: its port accepts no connections, so that other nodes will
+// take it for ended, or it has come to a cluster of a release that is too old.
+func (t *Transport) Failed() <-chan error { return t.failed }
+
+// fail passes err to Failed, unless another error waits there. It does not block.
+func (t *Transport) fail(err error) {
+	select {
+	case t.failed <- err:
+	default:
+	}
 }
 
 // SetBoot sets the number of this process, which must be above that of every earlier process of this node. It must be
