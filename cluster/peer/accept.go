@@ -69,13 +69,12 @@ func (t *Transport) acceptStream(ctx context.Context, kind streamKind, h *peerv1
 	if starting {
 		return nil, nil, errStarting
 	}
-	outdated, err := t.acceptHello(h)
-	if err != nil {
+	if err := t.acceptHello(h); err != nil {
 		t.logRefusal(h, err)
 		return nil, nil, err
 	}
 	ours := t.newHello(h.GetName())
-	if err := send(ours); err != nil {
+	if err := send(ours); err != nil { // also to an outdated process, which learns of the later one by it
 		return nil, nil, err
 	}
 	s := &acceptedStream{ended: make(chan struct{}), insecure: insecureHere(ctx)}
@@ -88,7 +87,7 @@ func (t *Transport) acceptStream(ctx context.Context, kind streamKind, h *peerv1
 		return nil, nil, errRestarted
 	}
 	n := t.findOrAddNodeLocked(h.GetName())
-	added := !outdated && n.addStream(h, "")
+	added := n.addStream(h, "")
 	if added {
 		n.mu.Lock()
 		if old := n.acceptedStreams[kind]; old != nil {

@@ -240,11 +240,10 @@ func (d *dialer) acceptServer(h *peerv1.Hello, addr string) (boot uint64, err er
 	if h != nil && h.GetName() != n.name {
 		return 0, errors.New("at its address is node " + truncate(h.GetName()))
 	}
-	outdated, err := n.transport.acceptHello(h)
-	switch {
-	case err != nil:
+	if err := n.transport.acceptHello(h); err != nil {
 		return 0, errors.New(status.Convert(err).Message())
-	case outdated || !n.addStream(h, addr):
+	}
+	if !n.addStream(h, addr) {
 		return 0, errOutdatedServer
 	}
 	n.logReached(addr)

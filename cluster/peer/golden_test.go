@@ -39,7 +39,7 @@ func deterministic(t *testing.T, m proto.Message) []byte {
 func goldenFiles(t *testing.T) map[string]goldenFile {
 	t.Helper()
 	opens := new(Transport)
-	opens.Name, opens.Cluster, opens.boot, opens.highestBoots = "n1", 0x3344, 0x1122, map[string]uint64{"n2": 0x5566}
+	opens.Name, opens.Cluster, opens.boot, opens.nodes = "n1", 0x3344, 0x1122, map[string]*node{"n2": {boot: 0x5566}}
 	opens.Abilities = []string{}
 	hello := opens.newHello("n2")
 	opens.Abilities = []string{"one", "two"}

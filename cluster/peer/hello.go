@@ -14,54 +14,33 @@ const Protocol = 1
 // maxNameLength is the longest name that another node may have, in bytes.
 const maxNameLength = 256
 
-// newHello returns the hello with which this node begins its side of a stream with the node named to. It sends
-// nothing. Neither t.mu nor a node's mu may be held.
+// newHello returns the hello with which this node begins its side of a stream with the node named to.
 func (t *Transport) newHello(to string) *peerv1.Hello {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return &peerv1.Hello{
-		Protocol: Protocol, Name: t.Name, Boot: t.boot, Cluster: t.Cluster, To: to, Seen: t.highestBoots[to], Signs: true, Abilities: t.abilities(),
+	h := &peerv1.Hello{Protocol: Protocol, Name: t.Name, Boot: t.boot, Cluster: t.Cluster, To: to, Signs: true, Abilities: t.abilities()}
+	if n := t.nodes[to]; n != nil { // of a node that is forgotten here, gossip knows the highest number
+		n.mu.Lock()
+		defer n.mu.Unlock()
+		h.Seen = n.boot
 	}
+	return h
 }
 
-// acceptHello checks the hello of another node, nil if it sent none, and remembers its boot number. It returns an
-// error, as checkHello does, if the two nodes must not talk to each other. outdated reports that a later process of
-// that node is known: the stream must be refused too, but only after this node has sent its own hello, by which the
-// outdated process learns of the later one. If the other node knows a later process with this node's name,
-// acceptHello calls Handler.NewerProcess. No lock may be held.
-func (t *Transport) acceptHello(h *peerv1.Hello) (outdated bool, err error) {
+// acceptHello checks the hello of another node, nil if it sent none, and returns the error of checkHello. If the other node knows a
+// later process with this node's name, acceptHello calls Handler.NewerProcess. No lock may be held.
+func (t *Transport) acceptHello(h *peerv1.Hello) error {
 	if err := t.checkHello(h); err != nil {
-		return false, err
+		return err
 	}
 	t.mu.Lock()
 	boot := t.boot
-	if t.highestBoots[h.GetName()] < h.GetBoot() {
-		t.rememberBootLocked(h.GetName(), h.GetBoot())
-	}
-	outdated = t.highestBoots[h.GetName()] > h.GetBoot()
+	t.hasMetNode = true
 	t.mu.Unlock()
 	if boot != 0 && h.GetSeen() > boot {
 		t.Handler.NewerProcess(h.GetSeen())
 	}
-	return outdated, nil
-}
-
-// maxKnownNames is how many nodes' boot numbers are remembered, unless there are more members.
-const maxKnownNames = 4096
-
-// rememberBootLocked notes boot as the highest boot number of the node of that name. The caller must have checked
-// that no higher number is known. If maxKnownNames numbers are remembered already, rememberBootLocked first forgets
-// numbers of nodes that are not in t.nodes, but only until there is room. t.mu must be held.
-func (t *Transport) rememberBootLocked(name string, boot uint64) {
-	for other := range t.highestBoots {
-		if len(t.highestBoots) < maxKnownNames {
-			break
-		}
-		if t.nodes[other] == nil {
-			delete(t.highestBoots, other)
-		}
-	}
-	t.highestBoots[name] = boot
+	return nil
 }
 
 // A helloError says why two nodes must not talk to each other, though both are well.
@@ -79,7 +58,7 @@ func (u *helloError) GRPCStatus() *status.Status { return u.status }
 // *helloError says why the two nodes must not talk to each other, though the hello is valid; any other error means
 // that the hello is missing or not valid. A sender with this node's name is always refused. If that sender has a
 // higher boot number than SetBoot was given, checkHello first calls Handler.NewerProcess. checkHello does not find
-// out whether the sender is outdated: acceptHello does. No lock may be held.
+// out whether the sender is outdated: node.addStream does. No lock may be held.
 func (t *Transport) checkHello(h *peerv1.Hello) error {
 	refuse := func(reason, format string, args ...any) error {
 		return &helloError{reason, status.Newf(codes.FailedPrecondition, format, args...)}

@@ -44,7 +44,7 @@ func isTooOld(h *peerv1.Hello) bool {
 func (t *Transport) isNewcomerTo(h *peerv1.Hello) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return t.boot > h.GetBoot() && len(t.highestBoots) == 0
+	return t.boot > h.GetBoot() && !t.hasMetNode
 }
 
 // tooOldText is why such a node is refused. It takes the node's name.

@@ -62,11 +62,11 @@ type Transport struct {
 	closeOnce   sync.Once
 	incidents   *diagnosis.Log
 
-	mu           sync.Mutex // guards what follows; it is never taken while a node's mu is held
-	closeCalled  bool
-	boot         uint64 // number of this process; 0 until SetBoot
-	nodes        map[string]*node
-	highestBoots map[string]uint64 // by node name; the highest boot number that was seen
+	mu          sync.Mutex // guards what follows; it is never taken while a node's mu is held
+	closeCalled bool
+	boot        uint64 // number of this process; 0 until SetBoot
+	nodes       map[string]*node
+	hasMetNode  bool // a hello was accepted
 }
 
 // Limits of connections.
@@ -83,7 +83,7 @@ const (
 func New(c Config) *Transport {
 	t := &Transport{
 		Config: c, stopServing: make(chan struct{}), allEnded: make(chan struct{}), failed: make(chan error, 1),
-		nodes: make(map[string]*node), highestBoots: make(map[string]uint64),
+		nodes: make(map[string]*node),
 	}
 	t.incidents = diagnosis.NewLog(c.Log)
 	t.ctx, t.stopDialers = context.WithCancel(context.Background())
