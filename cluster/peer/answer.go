@@ -19,13 +19,11 @@ import (
 // An answerSender answers the calls of one stream. Answers that are ready while a message is being sent share the next one.
 type answerSender struct {
 	transport *Transport
-	ctx       context.Context // of the stream
-	wake      chan struct{}   // has an element if there is something to send
-	offset    senderOffset
+	wake      signal                // for Forward: there is something to send
+	offset    ownership.ClockOffset // of the other node's clock, by the stamps on this stream; only receiveCalls uses it
 
-	mu      sync.Mutex   // guards what follows
+	mu      sync.Mutex   // guards encoded
 	encoded []rawMessage // each is a ForwardResponse
-	ended   bool         // nobody can be answered any more
 }
 
 // maxUnreadMessages is how many messages of answers may wait for a node to read them. A healthy node waits for
@@ -48,12 +46,11 @@ func (s *service) Forward(stream grpc.BidiStreamingServer[peerv1.ForwardRequest,
 	if err != nil {
 		return status.Error(codes.Internal, err.Error())
 	}
-	sender := &answerSender{transport: t, ctx: stream.Context(), wake: make(chan struct{}, 1)}
-	sender.offset.observe(sent, received)
+	sender := &answerSender{transport: t, wake: newSignal()}
+	sender.offset.Observe(sent, received)
 	n, accepted, err := t.acceptStream(stream.Context(), callStream, hello, func(ours *peerv1.Hello) error {
 		return stream.Send(&peerv1.ForwardResponse{Hello: ours})
 	})
-	defer sender.end()
 	if err != nil {
 		return err
 	}
@@ -85,45 +82,30 @@ func (s *service) Forward(stream grpc.BidiStreamingServer[peerv1.ForwardRequest,
 	}
 }
 
-// sendEncoded sends the answers that are ready, until none are left or the stream is broken. It blocks while the
-// other node does not read. Only Forward may call it, as only one goroutine at a time may send on a stream.
+// sendEncoded sends the answers that are ready. It blocks while the other node does not read. Only Forward may call it, as only one
+// goroutine at a time may send on a stream.
 func (s *answerSender) sendEncoded(stream grpc.ServerStream) error {
-	for {
-		s.mu.Lock()
-		messages := s.encoded
-		s.encoded = nil
-		s.mu.Unlock()
-		if len(messages) == 0 {
-			return nil
-		}
-		for _, b := range messages {
-			if err := stream.SendMsg(b); err != nil {
-				return err
-			}
+	s.mu.Lock()
+	messages := s.encoded
+	s.encoded = nil
+	s.mu.Unlock()
+	for _, m := range messages {
+		if err := stream.SendMsg(m); err != nil {
+			return err
 		}
 	}
+	return nil
 }
 
-// tooManyUnread reports whether more than maxUnreadMessages messages of answers wait to be sent: the other node then
-// does not read them, and the caller must end the stream with errAnswersUnread. s.mu must not be held.
+// tooManyUnread reports whether more than maxUnreadMessages messages of answers wait to be sent.
 func (s *answerSender) tooManyUnread() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return len(s.encoded) > maxUnreadMessages
 }
 
-// end drops the answers that were not sent yet, and makes add drop all later ones. It does not end the stream:
-// Forward calls it when the stream ends. s.mu must not be held.
-func (s *answerSender) end() {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.ended, s.encoded = true, nil
-}
-
-// receiveCalls passes the calls that come on the stream to the Handler, and blocks until it can read no more. It
-// returns the reason: io.EOF if the other node sends no more calls, else the gRPC status with which the caller must
-// end the stream. Forward runs it in the background, and ends it by returning, as that ends the stream;
-// Transport.Close waits for it.
+// receiveCalls passes the calls that come on the stream to the Handler. It blocks until it can read no more, and returns the reason:
+// io.EOF if the other node sends no more calls, else the gRPC status with which the stream must end.
 func (s *answerSender) receiveCalls(stream grpc.ServerStream) error {
 	for {
 		var m rawMessage
@@ -133,40 +115,21 @@ func (s *answerSender) receiveCalls(stream grpc.ServerStream) error {
 		if s.tooManyUnread() {
 			return errAnswersUnread
 		}
-		if err := s.decide(m); err != nil {
+		stamp, received, err := decodeRequest(m)
+		if err != nil {
 			return status.Error(codes.Internal, err.Error())
 		}
+		s.decide(stream.Context(), stamp, received)
 	}
 }
 
-// A senderOffset measures how far this node's clock is ahead of that of the node which sends calls. It is safe for concurrent use.
-//
-// The offset is known for a few seconds only. If the other node's clock stood still, as in a virtual machine that was
-// moved, its calls seem to come late until then.
-type senderOffset struct {
-	mu     sync.Mutex // guards offset
-	offset ownership.ClockOffset
-}
-
-// observe takes in that a message with that stamp has come at the instant now. It returns about when the message was sent, by this
-// node's clock.
-func (o *senderOffset) observe(stamp, now limiter.Instant) (sent limiter.Instant) {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	o.offset.Observe(stamp, now)
-	return stamp.Add(o.offset.Min())
-}
-
-// decide passes the calls in an encoded ForwardRequest to Handler.Decide, and blocks until that returns. The answers
-// may come later. A call whose deadline has passed on the way does not reach the Handler: decide answers it with
-// Undecided, as nobody waits for it any more. It returns an error if m cannot be decoded.
-func (s *answerSender) decide(m []byte) error {
-	stamp, received, err := decodeRequest(m)
-	if err != nil {
-		return err
-	}
+// decide passes the calls of one message to Handler.Decide, and blocks until that returns. stamp is when the other node sent them, by
+// its clock. A call whose deadline has passed on the way is Undecided, and does not reach the Handler. If the other node's clock stood
+// still, as in a virtual machine that was moved, its calls seem to come late for a few seconds.
+func (s *answerSender) decide(ctx context.Context, stamp limiter.Instant, received []receivedCall) {
 	now := s.transport.Clock()
-	sent := s.offset.observe(stamp, now)
+	s.offset.Observe(stamp, now)
+	sent := stamp.Add(s.offset.Min())
 	calls := make([]*Call, 0, len(received))
 	ids := make([]callID, 0, len(received))
 	for i := range received {
@@ -179,39 +142,24 @@ func (s *answerSender) decide(m []byte) error {
 		calls, ids = append(calls, &c.Call), append(ids, id)
 	}
 	if len(calls) > 0 {
-		s.transport.Handler.Decide(s.ctx, calls, func(i int, a Answer) { s.add(ids[i], &a) })
+		s.transport.Handler.Decide(ctx, calls, func(i int, a Answer) { s.add(ids[i], &a) })
 	}
-	return nil
 }
 
-// A callID says which call an answer is for. id is the number that the other node gave the call. kind tells
-// appendAnswer which fields of the answer to send.
+// A callID says which call an answer is for.
 type callID struct {
-	id   uint64
-	kind Kind
+	id   uint64 // that the other node gave the call
+	kind Kind   // which says what to send of the answer
 }
 
-// add queues the answer to a call, and wakes Forward, which sends it. It must be called once for each call. It does
-// not block, and may be called from any goroutine that does not hold s.mu. After end it does nothing. answer is
-// encoded at once, and not kept.
+// add encodes the answer to a call, and has Forward send it. It does not block, and may be called from any goroutine.
 func (s *answerSender) add(call callID, answer *Answer) {
 	s.mu.Lock()
-	if s.ended {
-		s.mu.Unlock()
-		return
-	}
-	first := len(s.encoded) == 0
+	defer s.mu.Unlock()
 	last := len(s.encoded) - 1
-	if first || len(s.encoded[last]) >= chunkSize {
-		s.encoded = append(s.encoded, nil)
-		last++
+	if last < 0 || len(s.encoded[last]) >= chunkSize {
+		s.encoded, last = append(s.encoded, nil), last+1
+		s.wake.raise()
 	}
 	s.encoded[last] = appendAnswer(s.encoded[last], call, answer)
-	s.mu.Unlock()
-	if first {
-		select {
-		case s.wake <- struct{}{}:
-		default: // it is awake
-		}
-	}
 }

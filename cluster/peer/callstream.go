@@ -98,5 +98,5 @@ func (f *forwarder) drain(ctx context.Context) {
 func (f *forwarder) hasNoCalls() bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	return len(f.queue) == 0 && f.encoding == 0 && len(f.sent) == len(f.freeSlots)
+	return len(f.queue) == 0 && len(f.sent) == 0
 }

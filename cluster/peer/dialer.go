@@ -52,7 +52,7 @@ func (k streamKind) String() string { return [...]string{"frames", "copies", "ca
 type dialer struct {
 	node  *node
 	kind  streamKind
-	retry chan struct{} // has an element if the next attempt is to be made at once
+	retry signal        // raised if the next attempt is to be made at once
 	done  chan struct{} // closed when the latest keepOpen has returned; guarded by node.mu
 
 	helloAccepted atomic.Bool // on the latest stream
@@ -64,12 +64,7 @@ type dialer struct {
 // retryNow makes a dialer that waits for its next attempt dial at once. If the dialer is not waiting, it skips its
 // next wait. retryNow never blocks. When the other node has taken a connection and the stream ended soon, the delay
 // protects that node: retryNow then shortens a later delay, but not this one.
-func (d *dialer) retryNow() {
-	select {
-	case d.retry <- struct{}{}:
-	default:
-	}
-}
+func (d *dialer) retryNow() { d.retry.raise() }
 
 // closeStream closes the stream, or breaks off the attempt to open one, and does not wait. The dialer then dials
 // again. d.mu must not be held.

@@ -256,7 +256,7 @@ func TestDeadlinesAreTranslatedBetweenClocks(t *testing.T) {
 
 // Answers that the other node does not read take a limited amount of memory.
 func TestUnreadAnswersAreBounded(t *testing.T) {
-	a := &answerSender{wake: make(chan struct{}, 1)}
+	a := &answerSender{wake: newSignal()}
 	n := 0
 	for ; !a.tooManyUnread(); n++ {
 		a.add(callID{id: uint64(n), kind: Check}, &Answer{Err: limiter.ErrConflict})

@@ -54,11 +54,11 @@ type node struct {
 // dials the node before setListed.
 func newNode(t *Transport, name string) *node {
 	n := &node{transport: t, name: name}
-	n.forwarder = newForwarder(n)
+	n.forwarder = newForwarder(t.Clock)
 	for kind := range n.dialers {
 		done := make(chan struct{})
 		close(done)
-		n.dialers[kind] = &dialer{node: n, kind: streamKind(kind), retry: make(chan struct{}, 1), done: done}
+		n.dialers[kind] = &dialer{node: n, kind: streamKind(kind), retry: newSignal(), done: done}
 	}
 	return n
 }

@@ -23,7 +23,7 @@ var errOverflow = status.Error(codes.Aborted, "messages came faster than they co
 // An outbox holds what is to be sent on one stream of frames or replication batches, until the stream's messageSender
 // takes it out. Small messages overtake large ones, but never one about the same partition.
 type outbox struct {
-	wake chan struct{} // has an element if the sender is to look
+	wake signal // for the sender
 
 	mu           sync.Mutex // guards what follows
 	small        messageQueue
@@ -97,15 +97,7 @@ func (m *message) recycle() {
 
 // newOutbox returns an empty outbox.
 func newOutbox() *outbox {
-	return &outbox{wake: make(chan struct{}, 1), largePending: make(map[limiter.PartitionID]int)}
-}
-
-// wakeSender makes the goroutine that sends look for messages. It never blocks.
-func (o *outbox) wakeSender() {
-	select {
-	case o.wake <- struct{}{}:
-	default: // it is awake
-	}
+	return &outbox{wake: newSignal(), largePending: make(map[limiter.PartitionID]int)}
 }
 
 // addFrame queues f and wakes the sender. It never blocks, and does not report what it drops for lack of room: the
@@ -114,10 +106,10 @@ func (o *outbox) addFrame(f *ownership.Frame) {
 	o.mu.Lock()
 	o.addFrameLocked(f)
 	o.mu.Unlock()
-	o.wakeSender()
+	o.wake.raise()
 }
 
-// addFrameLocked queues f, which belongs to the outbox from then on. The caller must call wakeSender afterwards. A
+// addFrameLocked queues f, which belongs to the outbox from then on. The caller must raise o.wake afterwards. A
 // frame that is larger than a chunk is split, so that a heartbeat does not wait for large merge requests: a late
 // heartbeat looks like a failure of this node. If a part is dropped for lack of room, o.dropped tells the sender.
 // o.mu must be held.
@@ -149,10 +141,10 @@ func (o *outbox) addBatch(b *ownership.ReplicationBatch) {
 	o.mu.Lock()
 	o.addBatchLocked(b)
 	o.mu.Unlock()
-	o.wakeSender()
+	o.wake.raise()
 }
 
-// addBatchLocked queues b, which belongs to the outbox from then on. The caller must call wakeSender afterwards. b
+// addBatchLocked queues b, which belongs to the outbox from then on. The caller must raise o.wake afterwards. b
 // becomes one small message if possible. Otherwise addBatchLocked splits b. States become large messages, and so does
 // a change that is larger than a chunk, or that must not overtake a large message about its partition. The rest
 // becomes small messages of up to chunkSize. If a message is dropped for lack of room, o.dropped tells the sender.

@@ -100,7 +100,7 @@ func (s *messageSender) sendAll() error {
 }
 
 // sendPending sends what is queued, until nothing is left but perhaps a large message that is being encoded in the
-// background. When that is ready, outbox.wake gets an element, and sendPending must be called again. It blocks while the
+// background. When that is ready, outbox.wake is raised, and sendPending must be called again. It blocks while the
 // other node does not read. After an error the stream must end.
 func (s *messageSender) sendPending() error {
 	for {
@@ -166,7 +166,7 @@ func (s *messageSender) encodeLarge() (ready bool) {
 		} else {
 			go func() {
 				encode()
-				s.outbox.wakeSender()
+				s.outbox.wake.raise()
 			}()
 		}
 	}
@@ -180,7 +180,7 @@ func (s *messageSender) encodeLarge() (ready bool) {
 }
 
 // sendLarge sends the next chunk of a large message, or the whole message if it fits into one envelope. sent is false
-// if no large message is queued, or while the next one is encoded in the background: outbox.wake gets an element when
+// if no large message is queued, or while the next one is encoded in the background: outbox.wake is raised when
 // that is ready, and sendLarge must be called again. It blocks while the other node does not read. After an error the
 // stream must end.
 func (s *messageSender) sendLarge() (sent bool, err error) {
