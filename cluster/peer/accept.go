@@ -47,7 +47,7 @@ func (s *acceptedStream) reason() error {
 }
 
 // acceptedStream returns the open stream of that kind that n has dialled to this node, nil if there is none. The
-// stream may end at any moment; what is still in its outbox is then lost. n.mu must not be held.
+// stream may end at any moment; what is still in its outbox is then lost.
 func (n *node) acceptedStream(kind streamKind) *acceptedStream {
 	n.mu.Lock()
 	defer n.mu.Unlock()

@@ -54,8 +54,7 @@ func (d *dialer) forwardCalls(ctx context.Context, conn *grpc.ClientConn, client
 	return err
 }
 
-// setCallConn sets the connection that operatorClient uses for questions to n; nil if there is none. n.mu must not be
-// held.
+// setCallConn sets the connection that operatorClient uses for questions to n; nil if there is none.
 func (n *node) setCallConn(conn *grpc.ClientConn) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -72,7 +71,7 @@ const (
 // there, drain refuses new calls as Undecided for drainTime; if answers take longer, it lets new calls pass for
 // drainPause and tries again. After success calls are still refused, until the next forwardCalls has a stream. If ctx
 // ends, drain returns early, and calls may then be unanswered and new ones accepted. drain does not end the stream:
-// its caller does. f.mu must not be held.
+// its caller does.
 func (f *forwarder) drain(ctx context.Context) {
 	tick := time.NewTicker(time.Millisecond)
 	defer tick.Stop()
@@ -94,7 +93,7 @@ func (f *forwarder) drain(ctx context.Context) {
 }
 
 // hasNoCalls reports whether no call waits to be sent or to be answered. Call setConnected(false) before, or new
-// calls may come at once. The callbacks of the last answers may still be running. f.mu must not be held.
+// calls may come at once. The callbacks of the last answers may still be running.
 func (f *forwarder) hasNoCalls() bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()

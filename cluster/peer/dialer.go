@@ -67,7 +67,7 @@ type dialer struct {
 func (d *dialer) retryNow() { d.retry.raise() }
 
 // closeStream closes the stream, or breaks off the attempt to open one, and does not wait. The dialer then dials
-// again. d.mu must not be held.
+// again.
 func (d *dialer) closeStream() {
 	d.mu.Lock()
 	defer d.mu.Unlock()

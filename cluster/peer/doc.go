@@ -57,6 +57,11 @@
 //
 // API keys are never sent: a call names its key by hashes.
 //
+// # Locks
+//
+// Each type says what its mu guards. A method whose name ends in Locked needs that lock, and all others take it themselves.
+// Transport.mu comes before node.mu. The Handler is called without either.
+//
 // # Upgrades
 //
 // Nodes of this release and of the one before form one cluster, and [Protocol] stays the same. Nodes of earlier releases are

@@ -41,7 +41,7 @@ func newInbox(deliver func(uint64, *ownership.ReplicationBatch)) *inbox {
 }
 
 // handOver passes b, which the process with this boot number sent, to the Handler. One goroutine must hand over all
-// batches of a stream, in their order. in.mu must not be held.
+// batches of a stream, in their order.
 //
 // If b is large, which means that it came in chunks, it must have memory of its own: handOver queues it, keeps it, and
 // returns at once. Of any other batch handOver queues copies of what must wait, removes that from b, and returns when
@@ -61,7 +61,6 @@ func (in *inbox) handOver(boot uint64, b *ownership.ReplicationBatch, large bool
 }
 
 // waitUntilEmpty blocks until the Handler has handled all that is queued. handOver must not be called meanwhile.
-// in.mu must not be held.
 func (in *inbox) waitUntilEmpty() {
 	in.mu.Lock()
 	defer in.mu.Unlock()
@@ -72,7 +71,7 @@ func (in *inbox) waitUntilEmpty() {
 
 // queueConflictingLocked moves the states and changes out of b that are about a partition in the queue, and queues
 // copies of them. Acknowledgements stay in b. While too much is queued, queueConflictingLocked blocks and releases
-// in.mu. in.mu must be held.
+// in.mu.
 func (in *inbox) queueConflictingLocked(boot uint64, b *ownership.ReplicationBatch) {
 	for in.bytes > maxInboxBytes {
 		in.changed.Wait()
@@ -102,7 +101,7 @@ func (in *inbox) queueConflictingLocked(boot uint64, b *ownership.ReplicationBat
 }
 
 // enqueueLocked adds a batch, which must have memory of its own, to the queue. It starts the goroutine that empties
-// the queue if there is none. in.mu must be held.
+// the queue if there is none.
 func (in *inbox) enqueueLocked(b queuedBatch) {
 	in.bytes += b.size
 	eachPartition(b.ReplicationBatch, func(p limiter.PartitionID) { in.queuedPerPartition[p]++ })

@@ -65,7 +65,7 @@ func newNode(t *Transport, name string) *node {
 
 // dialLocked ends the streams that this node has dialled to n. Then it keeps streams to addr open, until its next
 // call or Transport.Close, which waits for their end. With addr "", or after Transport.Close, it dials nobody. All of
-// that happens in the background: when dialLocked returns, the former streams may still be open. n.mu must be held.
+// that happens in the background: when dialLocked returns, the former streams may still be open.
 func (n *node) dialLocked(addr string) {
 	if n.stopDialing != nil {
 		n.stopDialing()
@@ -90,7 +90,7 @@ func (n *node) dialLocked(addr string) {
 // setListed notes that n is a member which listens at addr. Unless addr is dialled already, setListed closes the streams
 // that this node has dialled to n, and dials addr in the background. boot is the number of the process there, or 0 if
 // that is not known. Another number than before closes no stream, but abilities that an earlier process has announced no
-// longer count. n.mu must not be held.
+// longer count.
 func (n *node) setListed(addr string, boot uint64) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -114,7 +114,7 @@ const connectGrace = 1500 * time.Millisecond
 // shouldBeConnected reports whether it is a fault that there has been no stream to n since disconnectedSince. The
 // caller must know that there was none: shouldBeConnected does not look for streams. It is a fault if n has been a
 // member, and without a stream, for more than connectGrace, unless the latest known process of n has ended, which
-// gossip may notice a moment later. n.mu must not be held.
+// gossip may notice a moment later.
 func (n *node) shouldBeConnected(disconnectedSince, now time.Time) bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -124,7 +124,7 @@ func (n *node) shouldBeConnected(disconnectedSince, now time.Time) bool {
 
 // setUnlisted notes that n is no longer a member. If n was no member before, nothing changes. The streams that this node
 // has dialled to n stay open for forgetDelay; disconnectIfUnlisted then closes them, unless n has become a member again.
-// Streams that n has dialled stay open. n.mu must not be held.
+// Streams that n has dialled stay open.
 func (n *node) setUnlisted() {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -150,13 +150,13 @@ func (n *node) disconnectIfUnlisted() {
 	n.transport.forgetIfUnused(n)
 }
 
-// unusedLocked reports whether n is no member, is not dialled and has no stream. n.mu must be held.
+// unusedLocked reports whether n is no member, is not dialled and has no stream.
 func (n *node) unusedLocked() bool {
 	return !n.listed && n.addr == "" && n.openStreams == 0 && n.acceptedStreams == [streamKinds]*acceptedStream{}
 }
 
 // restartStreams closes all streams between this node and n, and does not wait. Whichever node has dialled a
-// stream then dials it again, in the background. n.mu must not be held.
+// stream then dials it again, in the background.
 func (n *node) restartStreams() {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -189,7 +189,7 @@ func (n *node) retryDialing() {
 // addStream counts a stream that begins with h, the hello of n, which acceptHello must have accepted. addr is where
 // this node has dialled n, or "" if n has dialled this node. If h comes from an earlier process than the latest
 // known, addStream returns false and counts nothing. Otherwise the caller must call removeStream when the stream has
-// ended. The first stream of a later process replaces what was known of the one before. n.mu must not be held.
+// ended. The first stream of a later process replaces what was known of the one before.
 func (n *node) addStream(h *peerv1.Hello, addr string) bool {
 	boot := h.GetBoot()
 	n.mu.Lock()
@@ -232,7 +232,7 @@ func (n *node) removeStream(boot uint64) {
 }
 
 // streamChangeCount returns a number that differs from an earlier result if a stream between this node and n has begun
-// or ended since. It says nothing about how many streams there are. n.mu must not be held.
+// or ended since. It says nothing about how many streams there are.
 func (n *node) streamChangeCount() uint64 {
 	n.mu.Lock()
 	defer n.mu.Unlock()

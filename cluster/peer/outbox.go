@@ -33,6 +33,8 @@ type outbox struct {
 }
 
 // A messageQueue is messages in the order of sending, up to a number and a size.
+//
+// The mu of its outbox guards it.
 type messageQueue struct {
 	messages     []message
 	bytes        int  // of the messages, but for one that alone is larger than maxQueuedBytes
@@ -41,7 +43,7 @@ type messageQueue struct {
 
 // put appends m and returns true. If there is no room for m, or m is larger than maxMessageSize, it returns false and
 // changes nothing. One message may be larger than maxQueuedBytes, and then takes no room from others: otherwise a
-// partition with such a large state could never be copied. The outbox's mu must be held.
+// partition with such a large state could never be copied.
 func (q *messageQueue) put(m message) bool {
 	switch {
 	case m.size > maxMessageSize || len(q.messages) >= maxQueuedMessages:
@@ -61,7 +63,7 @@ func (q *messageQueue) put(m message) bool {
 }
 
 // release frees the room of m. The caller must have taken m out of q.messages. Only large messages need it: takeSmall
-// frees the room of small ones. The outbox's mu must be held.
+// frees the room of small ones.
 func (q *messageQueue) release(m message) {
 	if m.size > maxQueuedBytes {
 		q.hasOversized = false
@@ -112,7 +114,6 @@ func (o *outbox) addFrame(f *ownership.Frame) {
 // addFrameLocked queues f, which belongs to the outbox from then on. The caller must raise o.wake afterwards. A
 // frame that is larger than a chunk is split, so that a heartbeat does not wait for large merge requests: a late
 // heartbeat looks like a failure of this node. If a part is dropped for lack of room, o.dropped tells the sender.
-// o.mu must be held.
 func (o *outbox) addFrameLocked(f *ownership.Frame) {
 	m := message{frame: f, size: maxFrameSize(f)}
 	if m.size <= chunkSize {
@@ -148,7 +149,6 @@ func (o *outbox) addBatch(b *ownership.ReplicationBatch) {
 // becomes one small message if possible. Otherwise addBatchLocked splits b. States become large messages, and so does
 // a change that is larger than a chunk, or that must not overtake a large message about its partition. The rest
 // becomes small messages of up to chunkSize. If a message is dropped for lack of room, o.dropped tells the sender.
-// o.mu must be held.
 func (o *outbox) addBatchLocked(b *ownership.ReplicationBatch) {
 	if m, ok := o.asOneMessageLocked(b); ok {
 		o.putLocked(&o.small, m)
@@ -191,7 +191,7 @@ func emptyPartOf(b *ownership.ReplicationBatch) message {
 }
 
 // addSnapshotsLocked queues the states in b as large messages, several in one while they fit into a chunk. It
-// drops those that there is no room for, and notes that in o.dropped. o.mu must be held.
+// drops those that there is no room for, and notes that in o.dropped.
 func (o *outbox) addSnapshotsLocked(b *ownership.ReplicationBatch) {
 	var next message
 	flush := func() {
@@ -216,7 +216,7 @@ func (o *outbox) addSnapshotsLocked(b *ownership.ReplicationBatch) {
 
 // asOneMessageLocked returns b as one small message, and queues nothing. ok is false if b has to be split: it has
 // states, is larger than a chunk, or a change in it must wait for a large message about the same partition. ok is also
-// false if b is empty, unless it asks for acknowledgements at once. o.mu must be held.
+// false if b is empty, unless it asks for acknowledgements at once.
 func (o *outbox) asOneMessageLocked(b *ownership.ReplicationBatch) (m message, ok bool) {
 	m = message{batch: b, size: itemOverhead}
 	for i := range b.Acks {
@@ -234,8 +234,7 @@ func (o *outbox) asOneMessageLocked(b *ownership.ReplicationBatch) (m message, o
 }
 
 // putLargeLocked queues m as a large message. Until finishLarge is called for m, addBatchLocked queues later changes
-// of the same partitions behind it. If there is no room, putLargeLocked drops m, and o.dropped tells the sender. o.mu
-// must be held.
+// of the same partitions behind it. If there is no room, putLargeLocked drops m, and o.dropped tells the sender.
 func (o *outbox) putLargeLocked(m message) {
 	if !o.putLocked(&o.large, m) {
 		return
@@ -264,7 +263,7 @@ func eachPartition(b *ownership.ReplicationBatch, f func(limiter.PartitionID)) {
 
 // putLocked adds m to q, which is o.small or o.large, and reports whether there was room. If there was none, m is
 // dropped, and o.dropped tells the sender. A large batch must go through putLargeLocked, so that others do not overtake
-// it. o.mu must be held.
+// it.
 func (o *outbox) putLocked(q *messageQueue, m message) bool {
 	ok := q.put(m)
 	o.dropped = o.dropped || !ok

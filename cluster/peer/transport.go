@@ -164,7 +164,7 @@ func (t *Transport) SetPeers(peers []Address) {
 }
 
 // findOrAddNodeLocked returns the node of that name. If there is none it adds one without connections. Whoever does
-// not use the new node must release t.mu and then call forgetIfUnused. t.mu must be held.
+// not use the new node must release t.mu and then call forgetIfUnused.
 func (t *Transport) findOrAddNodeLocked(name string) *node {
 	n := t.nodes[name]
 	if n == nil {
@@ -174,8 +174,7 @@ func (t *Transport) findOrAddNodeLocked(name string) *node {
 	return n
 }
 
-// findNode returns the node of that name. It returns nil if there is none, and for this node's own name. t.mu must not
-// be held.
+// findNode returns the node of that name. It returns nil if there is none, and for this node's own name.
 func (t *Transport) findNode(name string) *node {
 	t.mu.Lock()
 	defer t.mu.Unlock()
