@@ -110,6 +110,6 @@
 //	recorder, dirty            what changes, for the copies
 //	capture, snapshot          how a state leaves a table, and how it enters one
 //	apply, merge               changes for a copy; what two holders admitted at the same time
-//	encoding, older            all of this as bytes, and as nodes of earlier versions can read them
+//	encoding                   all of this as bytes
 //	inspect, usage             what operators ask
 package limiter
