@@ -29,10 +29,10 @@ func (f *files) TakeInto(buf []byte, p limiter.PartitionID) (limiter.Changes, []
 	return c, buf
 }
 
-func (f *files) Merge(p limiter.PartitionID, other *limiter.Decoded, now limiter.Instant) ([]limiter.Changes, error) {
-	all, err := f.Table.Merge(p, other, now)
-	for i := range all {
-		f.Recorded(p, &all[i])
+func (f *files) Merge(p limiter.PartitionID, other *limiter.Decoded, budget int, now limiter.Instant) (limiter.Merged, error) {
+	all, err := f.Table.Merge(p, other, budget, now)
+	for i := range all.Changes {
+		f.Recorded(p, &all.Changes[i])
 	}
 	return all, err
 }

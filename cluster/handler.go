@@ -15,14 +15,7 @@ type handler Node
 func (h *handler) HandleFrame(from string, boot uint64, f *ownership.Frame) {
 	n := (*Node)(h)
 	n.ended.heard(from, boot)
-	for i := range f.MergeRequests {
-		r := &f.MergeRequests[i]
-		r.Decoded = n.decodeLarge(r.State, from, boot, f.Stamp)
-	}
 	n.do(func(m *ownership.Machine, now limiter.Instant) { m.Receive(now, from, boot, f) })
-	for i := range f.MergeRequests {
-		f.MergeRequests[i].Decoded.Release()
-	}
 }
 
 // HandleReplication handles states and changes of partitions that this node keeps a copy of.
@@ -35,20 +28,44 @@ func (h *handler) HandleReplication(from string, boot uint64, b *ownership.Repli
 	for i := range b.Deltas {
 		n.table.ExpectChanges(b.Deltas[i].Partition, b.Deltas[i].Changes.Bytes)
 	}
-	n.do(func(m *ownership.Machine, now limiter.Instant) { m.ReceiveReplication(now, from, boot, b) })
+	for part, rest := *b, b.Deltas; ; part.Snapshots, part.Acks = nil, nil {
+		part.Deltas, rest = cutDeltas(rest)
+		n.do(func(m *ownership.Machine, now limiter.Instant) { m.ReceiveReplication(now, from, boot, &part) })
+		if len(rest) == 0 {
+			break
+		}
+	}
 	for i := range b.Snapshots {
 		b.Snapshots[i].Decoded.Release()
 	}
 }
 
-// decodeAhead is how large a state must be, in bytes, to be decoded before Node.mu is taken.
-const decodeAhead = 64 << 10
+// largeBytes is how much of states or changes takes too long for one event: a millisecond or more.
+const largeBytes = 32 << 10
+
+// cutDeltas returns the deltas for one event, and the rest. Many batches of a merge may come at once, as when they are sent again.
+func cutDeltas(all []ownership.Delta) (first, rest []ownership.Delta) {
+	n := 0
+	for size := 0; n < len(all) && size < largeBytes; n++ {
+		size += len(all[n].Changes.Bytes)
+	}
+	return all[:n], all[n:]
+}
+
+// decodeAside is ownership.Config.Aside.
+func decodeAside(size int, work func()) {
+	if size < largeBytes {
+		work()
+	} else {
+		go work()
+	}
+}
 
 // decodeLarge decodes a large state while the machine handles other events. stamp is that of its message, which has just arrived from
 // the process from and boot. The caller releases the result. It is nil for a small state, which the machine decodes, and for one that
 // is not valid, which the machine rejects.
 func (n *Node) decodeLarge(state []byte, from string, boot uint64, stamp limiter.Instant) *limiter.Decoded {
-	if len(state) < decodeAhead {
+	if len(state) < largeBytes {
 		return nil
 	}
 	var offset time.Duration

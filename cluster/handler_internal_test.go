@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"runtime"
 	"testing"
 	"time"
 
@@ -9,9 +10,9 @@ import (
 	"github.com/overten/sluice/limiter"
 )
 
-// A state that is large enough to be read before the machine is locked is merged as any other.
+// A state that is large enough to be read beside the machine, and to need several batches, is merged without any further message.
 func TestALargeUnmergedStateIsMerged(t *testing.T) {
-	const keys = 3000
+	const keys = 8000
 	n := begin(t, "s", new(testlog.Log))
 	tier := tenAMinute(t)
 	other, err := limiter.NewTable(limiter.Config{Partitions: 1, MaxKeys: keys})
@@ -23,13 +24,30 @@ func TestALargeUnmergedStateIsMerged(t *testing.T) {
 	}
 	captured, _ := other.Capture(0, limiter.Scope{})
 	state := captured.AppendTo(nil)
-	if len(state) < decodeAhead {
-		t.Fatalf("the state has %d bytes, want %d at least", len(state), decodeAhead)
+	if len(state) < largeBytes {
+		t.Fatalf("the state has %d bytes, want %d at least", len(state), largeBytes)
 	}
 	former := ownership.Generation{Number: 1, Name: "x", Boot: 1}
 	(*handler)(n).HandleFrame("x", 1, &ownership.Frame{Stamp: n.Clock(), MergeRequests: []ownership.MergeRequest{{Gen: former, Last: keys, State: state}}})
+	for merging := true; merging; runtime.Gosched() {
+		n.do(func(m *ownership.Machine, _ limiter.Instant) { merging = m.IsMerging() })
+	}
 	if got := n.table.Keys(); got != keys {
 		t.Errorf("the table has %d keys, want %d", got, keys)
+	}
+}
+
+// An event gets deltas until they are large together, and at least one.
+func TestManyLargeDeltasAreSeveralEvents(t *testing.T) {
+	var rest []ownership.Delta
+	for _, size := range []int{2 * largeBytes, largeBytes / 2, largeBytes / 2, 1, 1, 1} {
+		rest = append(rest, ownership.Delta{Changes: limiter.Changes{Bytes: make([]byte, size)}})
+	}
+	for _, want := range []int{1, 2, 3, 0} {
+		var first []ownership.Delta
+		if first, rest = cutDeltas(rest); len(first) != want {
+			t.Errorf("an event has %d deltas, want %d", len(first), want)
+		}
 	}
 }
 

@@ -130,7 +130,7 @@ func (n *Node) setView(view *ring.View, members []gossip.Meta) (results []*copyW
 func (n *Node) newMachine() *ownership.Machine {
 	c := ownership.Config{
 		Name: n.Name, Boot: n.Boot(), Partitions: n.Partitions, Store: n.table,
-		NewFrame: peer.NewFrame, NewReplicationBatch: peer.NewReplicationBatch,
+		NewFrame: peer.NewFrame, NewReplicationBatch: peer.NewReplicationBatch, Aside: decodeAside,
 		Rand:          rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64())),
 		LongestWindow: n.rules.Load().Horizon, MinMembers: n.MinMembers, Lost: n.Lost, Start: n.Clock(), Trace: n.partitionLog(),
 		OnRejected: func(p limiter.PartitionID, from string, err error) {

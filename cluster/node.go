@@ -50,6 +50,7 @@ type Node struct {
 	changed     signal      // there are changes to copy
 	urgent      signal      // and an answer waits for them
 	takesSeldom atomic.Bool // see setPaceLocked
+	merging     atomic.Bool // the machine's IsMerging
 	uncopied    uncopied
 
 	// Who is a member: see membership.go.

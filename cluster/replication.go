@@ -10,11 +10,12 @@ import (
 
 // A change must reach the streams to the copies within maxBehind: while the oldest change of a partition is older, the table
 // decides nothing for it (see catchUp). Changes are sent copyAfter the first one, so that many share a message. Without any other node
-// only the disk waits for them, if anything does, and to take them seldom costs less.
+// only the disk waits for them, if anything does, and to take them seldom costs less. Batches of a merge are mergePause apart.
 const (
 	maxBehind      = 10 * time.Millisecond
 	copyAfter      = 6 * time.Millisecond
 	copyAfterAlone = 100 * time.Millisecond
+	mergePause     = time.Millisecond
 )
 
 // setPaceLocked adjusts how soon changes are taken to whether this node is alone.
@@ -44,7 +45,9 @@ func (n *Node) replicate(ctx context.Context) {
 		case <-n.changed:
 		}
 		delay := copyAfter
-		if n.takesSeldom.Load() {
+		if n.merging.Load() {
+			delay = mergePause
+		} else if n.takesSeldom.Load() {
 			delay = copyAfterAlone
 		}
 		select {

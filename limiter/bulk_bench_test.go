@@ -8,7 +8,7 @@ import (
 
 // BenchmarkBesideBulkWork measures for how long decisions of a partition wait, and a node keeps its cluster's lock, while the
 // partition is captured, or merged with as large a state, or applies that merge as a copy. All its keys have full windows.
-// ms-beside is the work that needs no lock. Run it on an idle machine, with -benchtime 3x.
+// ms-merge and ms-copy are the sums of all batches. ms-beside is the work that needs no lock. Run it on an idle machine, with -benchtime 3x.
 func BenchmarkBesideBulkWork(b *testing.B) {
 	for _, keys := range []int{1000, 10_000, 100_000} {
 		for _, limit := range []uint32{10, 100} {
@@ -42,12 +42,12 @@ func benchBulkWork(b *testing.B, keys int, limit uint32) {
 		}
 		spent[what] += time.Since(began)
 	}
+	batches := 0
 	for range b.N {
 		var (
 			holder, copied = full(0), full(0)
 			captured       *Capture
 			decoded        *Decoded
-			changes        []Changes
 		)
 		measure("capture", func() error { captured, _ = holder.Capture(0, Scope{}); return nil })
 		measure("beside", func() (err error) {
@@ -55,10 +55,13 @@ func benchBulkWork(b *testing.B, keys int, limit uint32) {
 			decoded, err = holder.Decode(other, nil, 0, now)
 			return err
 		})
-		measure("merge", func() (err error) { changes, err = holder.Merge(0, decoded, now); return err })
-		measure("copy", func() error { return copied.Apply(0, changes[0].Bytes, 0, now) })
+		for batch := (Merged{}); !batch.Done; batches++ {
+			measure("merge", func() (err error) { batch, err = holder.Merge(0, decoded, 40_000, now); return err })
+			measure("copy", func() error { return copied.Apply(0, batch.Changes[0].Bytes, 0, now) })
+		}
 	}
 	b.ReportMetric(0, "ns/op") // which would be the time to fill the tables
+	b.ReportMetric(float64(batches)/float64(b.N), "batches")
 	for what, d := range spent {
 		b.ReportMetric(d.Seconds()*1000/float64(b.N), "ms-"+what)
 	}

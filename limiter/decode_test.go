@@ -45,7 +45,7 @@ var sampleState = sync.OnceValues(func() (snapshot, changes []byte) {
 	if err != nil {
 		panic(err)
 	}
-	table.partitions[0].mergeHistories(theirs.state, now) // Merge would take the changes
+	table.partitions[0].mergeHistories(theirs, 1<<30, now) // Merge would take the changes
 	table.Prolong(0, time.Second, now)
 	snapshot, _ = table.Snapshot(nil, 0, 0)
 	table.Reset(Key{0, Identity{1, 1}}, now)

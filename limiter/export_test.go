@@ -72,8 +72,8 @@ func (t *Table) MergePieces(p PartitionID, pieces []Piece, shift time.Duration, 
 		return err
 	}
 	defer d.Release()
-	all, err := t.Merge(p, d, now)
-	for _, c := range all {
+	all, err := t.Merge(p, d, 1<<30, now)
+	for _, c := range all.Changes {
 		for _, to := range copies {
 			err = errors.Join(err, to.Apply(p, c.Bytes, 0, now))
 		}

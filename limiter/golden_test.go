@@ -40,7 +40,7 @@ func goldenStory(t *testing.T, table *Table, now Instant) (steps []goldenStep, c
 	elsewhere.Permit(1, forEver)
 	elsewhere.Check(key, small, 2, now.Add(-time.Second))
 	theirs, _ := elsewhere.Snapshot(nil, 1, 0)
-	var merged []Changes // which Merge has taken
+	var merged Merged // which Merge has taken
 	steps = []goldenStep{
 		{"first", changeLargest, check(key, small)},
 		{"hit", changeHit, check(key, small)},
@@ -56,7 +56,7 @@ func goldenStory(t *testing.T, table *Table, now Instant) (steps []goldenStep, c
 		{"united", changeMerged, func() error {
 			d, err := table.Decode(theirs, nil, 0, now)
 			if err == nil {
-				merged, err = table.Merge(1, d, now)
+				merged, err = table.Merge(1, d, 1<<30, now)
 			}
 			return err
 		}},
@@ -64,7 +64,7 @@ func goldenStory(t *testing.T, table *Table, now Instant) (steps []goldenStep, c
 		{"doubt", changeDoubt, func() error { table.Doubt(1, Recovering, now, true); return nil }},
 	}
 	changes, state = play(t, table, steps, &now)
-	changes["united"] = merged[0].Bytes
+	changes["united"] = merged.Changes[0].Bytes
 	return steps, changes, state
 }
 

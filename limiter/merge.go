@@ -2,6 +2,8 @@ package limiter
 
 import (
 	"errors"
+	"iter"
+	"math/bits"
 	"slices"
 	"time"
 )
@@ -20,42 +22,51 @@ type keyLeases struct {
 
 var errTooManyLeases = errors.New("there are too many keys with leases")
 
-// Merge adds to p, which this node holds, what another holder has admitted meanwhile. other comes from Decode of this table, and
-// stays as it is. p needs no permit. The error says that too many keys have leases; then nothing has changed. Only nodes call it.
+// keyWork is the work to merge a key or a lease. Each entry of the two histories of a key adds 1, which takes about 50 ns.
+const keyWork = 16
+
+// A Merged is the result of one call of Merge. Only nodes need it.
+type Merged struct {
+	// Changes are those of the partition that were not taken yet, of which the last has all units of this batch; none if it is
+	// not recorded. They count as taken: the caller must send them to the copies.
+	Changes []Changes
+	Work    int  // how much of the budget was used, or more
+	Done    bool // this was the last batch
+}
+
+// Merge adds to p, which this node holds, the next batch of what another holder has admitted meanwhile. other comes from Decode of
+// this table, and remembers how far the merge has come. p needs no permit. The error says that too many keys have leases; then this
+// call has changed nothing, and no call has added units. Only nodes call it.
 //
-// Merge holds the lock of p until it is done, so decisions, captures and copies have all of a merge or none of it. It returns the
-// changes of p that were not taken yet, of which the last has all merged units; nil if p is not recorded. They count as taken: the
-// caller must send them to the copies.
+// A batch has whole keys, all leases before any history, and ends once its work has reached budget, which must be above 0. 20,000
+// take about a millisecond. Merge holds the lock of p for that time.
 //
 // Units are added at their instants; units that both holders know are counted twice. Leases are merged by their run. Of two live
 // leases of a run the one that expires later stays. A tombstone ends the lease with its nonce. It also ends a lease of the same run
 // with another nonce that expires earlier: the answer that granted such a lease was lost, and the run acquired another one. But such
 // a lease stays if a holder is known to have granted it after the released one, or if it was granted in the partition's present
 // epoch and the released one was not.
-func (t *Table) Merge(p PartitionID, other *Decoded, now Instant) ([]Changes, error) {
-	theirs := other.state
-	leases := append(theirs.appendLeases(nil), other.leases...)
+func (t *Table) Merge(p PartitionID, other *Decoded, budget int, now Instant) (Merged, error) {
 	part := &t.partitions[p]
 	part.mu.Lock()
 	defer part.mu.Unlock()
-	if part.sets.room() < len(leases) {
-		return nil, errTooManyLeases
+	if part.sets.room() < len(other.leases) {
+		return Merged{}, errTooManyLeases
 	}
 	now = part.advanceClock(now)
-	part.raiseLargest(theirs.largest, now)
-	keys := part.records.n
-	part.records.reserve(part.countNew(theirs)) // keys come in order, see insertInOrder
-	for _, l := range leases {                  // first: if a copy gets no more than these, to merge them again changes nothing
+	part.raiseLargest(other.state.largest, now)
+	keys, work := part.records.n, 0
+	for ; len(other.leases) > 0 && work < budget; other.leases = other.leases[1:] {
+		l := other.leases[0]
 		part.mergeLeases(l.id, l.set, now)
+		work += keyWork * (1 + len(l.set.live.byRun) + len(l.set.reservations.byRun) + len(l.set.tombstones.byRun))
 	}
-	first, _ := part.recorder.takeInto(nil)
-	if r := part.recorder; r != nil {
-		r.buf = slices.Grow(r.buf, other.size) // to grow step by step would take a quarter of the time
-	}
-	part.mergeHistories(theirs, now)
+	first, _ := part.recorder.takeInto(nil) // if a copy gets no more than leases, to merge them again changes nothing
+	more, done := part.mergeHistories(other, budget-work, now)
 	units, _ := part.recorder.takeInto(nil)
 	t.keys.Add(int64(part.records.n) - int64(keys))
-	return slices.DeleteFunc([]Changes{first, units}, func(c Changes) bool { return c.Last == 0 }), nil
+	changes := slices.DeleteFunc([]Changes{first, units}, func(c Changes) bool { return c.Last == 0 })
+	return Merged{changes, work + more, done && len(other.leases) == 0}, nil
 }
 
 // addPieces adds the units in pieces to the histories of d, and their leases to d.leases. After an error d must be released.
@@ -68,7 +79,6 @@ func (t *Table) addPieces(d *Decoded, pieces []Piece, shift time.Duration, now I
 		s := t.newState()
 		_, err := s.applyChanges(piece.Bytes, piece.From, piece.First, shift, now)
 		d.state.largest = max(d.state.largest, s.largest)
-		d.size += len(piece.Bytes)
 		d.leases = s.appendLeases(d.leases)
 		s.forEach(func(r *record) {
 			later := new(timeline)
@@ -97,39 +107,52 @@ func (t *Table) addPieces(d *Decoded, pieces []Piece, shift time.Duration, now I
 
 // appendLeases appends the leases of all keys to dst. They are shared with s, and outlive its release.
 func (s *state) appendLeases(dst []keyLeases) []keyLeases {
-	s.forEach(func(r *record) {
+	for _, r := range s.scattered(0) {
 		if set := s.sets.get(r); set != nil {
 			dst = append(dst, keyLeases{r.id, set})
 		}
-	})
+	}
 	return dst
 }
 
-// countNew returns how many keys other has and s has not.
-func (s *state) countNew(other *state) (n uint32) {
-	other.forEach(func(r *record) {
-		if s.find(r.id) == nil {
-			n++
+// scattered yields the records from place from on, with their places, in an order of which each part is spread evenly over all
+// hashes. In the order of their slots they would crowd in a table that grows as they come, such as a copy's: see insertInOrder.
+func (s *state) scattered(from uint32) iter.Seq2[uint32, *record] {
+	return func(yield func(uint32, *record) bool) {
+		slots := s.records.slots()
+		width := bits.Len32(slots)
+		for place := from; place < 1<<width; place++ {
+			i := bits.Reverse32(place) >> (32 - width)
+			if i < slots && s.records.at(i).occupied() && !yield(place, s.records.at(i)) {
+				return
+			}
 		}
-	})
-	return n
+	}
 }
 
-// mergeHistories adds the histories in other to those of p, and records that for the copies. The caller counts new records
-// in Table.keys.
-func (p *partition) mergeHistories(other *state, now Instant) {
+// mergeHistories adds the next histories in other to those of p, until the work has reached budget, and records that for the
+// copies. done says that none is left. The caller counts new records in Table.keys.
+func (p *partition) mergeHistories(other *Decoded, budget int, now Instant) (work int, done bool) {
 	var theirs timeline
-	other.forEach(func(r *record) {
-		h := other.history(r)
+	for place, r := range other.state.scattered(other.merged) {
+		h := other.state.history(r)
 		if h.copyTo(&theirs, 0); len(theirs.entries) == 0 {
-			return
+			continue
+		}
+		if work >= budget {
+			other.merged = place
+			return work, false
 		}
 		theirs.bound(now)
-		p.mergeHistory(p.findOrInsert(r.id), &theirs, now)
+		own := p.findOrInsert(r.id)
+		known := p.history(own)
+		work += keyWork + len(theirs.entries) + int(known.entries())
+		p.mergeHistory(own, &theirs, now)
 		if p.recorder != nil {
 			p.recorder.merged(r.id, &theirs, now)
 		}
-	})
+	}
+	return work, true
 }
 
 // mergeHistory adds the entries of theirs to the history that is in r. Units that both have are counted twice. Entries

@@ -233,13 +233,6 @@ func TestMergeMakesRoomForItsKeys(t *testing.T) {
 		}
 	}
 	snapshot, _ := theirs.Snapshot(nil, 0, 0)
-	in, err := ours.Decode(snapshot, nil, 0, now)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if n := ours.partitions[0].countNew(in.state); n != 2900 {
-		t.Errorf("a merge expects %d new keys, want 2900", n)
-	}
 	if err := ours.MergePieces(0, []Piece{{Bytes: snapshot}}, 0, now); err != nil {
 		t.Fatal(err)
 	}

@@ -82,12 +82,17 @@ func (m *mergeRig) merge() {
 		m.t.Fatal(err)
 	}
 	defer d.Release()
-	changes, err := m.holder.Merge(0, d, m.now)
-	if err != nil {
-		m.t.Fatal(err)
-	}
-	for _, c := range changes {
-		m.follow(c)
+	for budget := 1 << m.r.IntN(14); ; m.decide() {
+		batch, err := m.holder.Merge(0, d, budget, m.now)
+		if err != nil {
+			m.t.Fatal(err)
+		}
+		for _, c := range batch.Changes {
+			m.follow(c)
+		}
+		if batch.Done {
+			return
+		}
 	}
 }
 
@@ -145,9 +150,8 @@ func TestACopyHasWhatItsHolderMerged(t *testing.T) {
 	})
 }
 
-// When Merge returns, every way to look at the table finds all of it, and the last changes have all its units and nothing else.
-// So a copy that takes over has a merge whole or not at all.
-func TestAMergeIsWhole(t *testing.T) {
+// Batches keep to their budget, and together have each key once. Each is spread over all hashes, or its keys would crowd in the copy.
+func TestAMergeGoesInBatches(t *testing.T) {
 	const keys = 5000
 	tier, now := mustTier(t, Window{10, time.Minute}), Instant(100*24*time.Hour)
 	holder, other, copied := sharedTable(t, Config{}), sharedTable(t, Config{MaxKeys: keys}), sharedTable(t, Config{})
@@ -163,17 +167,26 @@ func TestAMergeIsWhole(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	changes, err := holder.Merge(0, d, now)
-	if err != nil || len(changes) != 2 {
-		t.Fatalf("%d changes, %v", len(changes), err)
+	holder.Take(0)
+	const each, budget = 100, 100 * (keyWork + 1)
+	for n, done := 1, false; !done; n++ {
+		batch, err := holder.Merge(0, d, budget, now)
+		if err != nil || len(batch.Changes) != 1 || batch.Work > budget+keyWork {
+			t.Fatalf("batch %d has %d changes and work %d, %v", n, len(batch.Changes), batch.Work, err)
+		}
+		if err := copied.Apply(0, batch.Changes[0].Bytes, 0, now); err != nil {
+			t.Fatal(err)
+		}
+		upper := 0
+		copied.partitions[0].forEach(func(r *record) { upper += int(r.id.lo >> 63) })
+		if done = batch.Done; copied.Keys() != n*each || upper < n*each/3 || upper > 2*n*each/3 {
+			t.Fatalf("after %d batches the copy has %d keys, %d in the upper half of all hashes", n, copied.Keys(), upper)
+		}
 	}
 	if found := holder.Find("0", 2*keys); holder.Keys() != keys || len(found) != keys {
 		t.Errorf("%d keys are counted and %d found, want %d", holder.Keys(), len(found), keys)
 	}
-	if err := copied.Apply(0, changes[1].Bytes, 0, now); err != nil {
-		t.Fatal(err)
-	}
 	if got, _ := copied.Snapshot(nil, 0, 0); !bytes.Equal(got, state) {
-		t.Errorf("the last changes make a state of %d bytes that is not the merged one of %d", len(got), len(state))
+		t.Errorf("the batches make a state of %d bytes that is not the merged one of %d", len(got), len(state))
 	}
 }

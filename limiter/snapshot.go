@@ -9,8 +9,8 @@ import (
 // state of a partition, and Merge adds it to that. It is not safe for concurrent use. Only nodes need it.
 type Decoded struct {
 	state  *state      // nil after Replace and Release
-	leases []keyLeases // those of changes, in their order; state has those of the snapshot
-	size   int         // of what was read, in bytes
+	leases []keyLeases // that Merge has not added yet: those of the snapshot, then those of changes in their order
+	merged uint32      // Merge has added the histories before this place: see scattered
 }
 
 // Decode reads a snapshot. It takes no partition's lock and changes nothing that a decision sees, so a large one is read while the
@@ -22,7 +22,7 @@ type Decoded struct {
 // whole milliseconds, so units may leave windows a little late, never early. An instant that would be before this node's
 // origin is taken to be at the origin. So that this extends nothing, nodes start their clocks far above the longest period.
 func (t *Table) Decode(snapshot []byte, changes []Piece, shift time.Duration, now Instant) (*Decoded, error) {
-	d := &Decoded{state: new(t.newState()), size: len(snapshot)}
+	d := &Decoded{state: new(t.newState())}
 	d.state.read = true
 	if snapshot != nil || len(changes) == 0 {
 		r := newReader(snapshot, formatSnapshot, shift, now)
@@ -30,6 +30,7 @@ func (t *Table) Decode(snapshot []byte, changes []Piece, shift time.Duration, no
 			d.Release()
 			return nil, fmt.Errorf("snapshot: %w", r.err)
 		}
+		d.leases = d.state.appendLeases(nil)
 	}
 	if err := t.addPieces(d, changes, shift, now); err != nil {
 		d.Release()

@@ -82,7 +82,8 @@ func (c *cluster) startWithoutView(name string) {
 type countingTable struct {
 	*limiter.Table
 	machine   *ownership.Machine
-	merges    int                            // that were not refused
+	merges    int                            // batches that were not refused
+	budget    int                            // of a batch; 0: the machine's
 	snapshots int                            // of partitions that the node does not hold
 	refuses   func(limiter.PartitionID) bool // merges of these partitions fail; nil: none do
 }
@@ -94,12 +95,14 @@ func (t *countingTable) Capture(p limiter.PartitionID, scope limiter.Scope) (*li
 	return t.Table.Capture(p, scope)
 }
 
-func (t *countingTable) Merge(p limiter.PartitionID, other *limiter.Decoded, now limiter.Instant) ([]limiter.Changes, error) {
+func (t *countingTable) Merge(p limiter.PartitionID, other *limiter.Decoded, budget int, now limiter.Instant) (limiter.Merged, error) {
 	if t.refuses != nil && t.refuses(p) {
-		return nil, errors.New("refused")
+		return limiter.Merged{}, errors.New("refused")
 	}
-	t.merges++
-	return t.Table.Merge(p, other, now)
+	if t.merges++; t.budget > 0 {
+		budget = t.budget
+	}
+	return t.Table.Merge(p, other, budget, now)
 }
 
 // kill ends a node's process. The others notice that its connections are refused.

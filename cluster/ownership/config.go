@@ -26,7 +26,7 @@ type Store interface {
 	Capture(p limiter.PartitionID, scope limiter.Scope) (state *limiter.Capture, last uint64)
 	Decode(snapshot []byte, changes []limiter.Piece, shift time.Duration, now limiter.Instant) (*limiter.Decoded, error)
 	Replace(p limiter.PartitionID, state *limiter.Decoded, now limiter.Instant) (began limiter.Instant)
-	Merge(p limiter.PartitionID, other *limiter.Decoded, now limiter.Instant) ([]limiter.Changes, error)
+	Merge(p limiter.PartitionID, other *limiter.Decoded, budget int, now limiter.Instant) (limiter.Merged, error)
 
 	// A holder's changes, for a copy.
 	ApplyFrom(p limiter.PartitionID, changes []byte, from, first uint64, shift time.Duration, now limiter.Instant) error
@@ -56,6 +56,9 @@ type Config struct {
 	// and Reset. nil allocates each.
 	NewFrame            func() *Frame
 	NewReplicationBatch func() *ReplicationBatch
+	// Aside calls work, which decodes so many bytes with the Store: at once if they are few, or else in another goroutine. nil
+	// always calls it at once.
+	Aside func(bytes int, work func())
 	// Trace, if not nil, is called with a description of each step that a partition takes, for logs. The machine
 	// calls it and OnRejected while it handles an event, so they must not block, nor call the machine.
 	Trace func(p limiter.PartitionID, what string)

@@ -5,7 +5,8 @@ import "github.com/overten/sluice/limiter"
 // hooks are the only points at which the core meets what stands beside it. machine.go connects them to these parts:
 //
 //	history.go   when the sides of a split meet, the longer history goes on, not the later generation
-//	merge.go     the holder that goes on adds what the other one admitted
+//	merge.go     the holder that goes on adds what the other one admitted,
+//	batches.go   a few keys at a time
 //	stored.go    a partition that no node has begins with a state from disk,
 //	lost.go      or with none
 //	minority.go  a node that sees too few members decides nothing, and hands over
@@ -22,7 +23,7 @@ type hooks interface {
 	allowsRound(pt *partition, purpose Purpose) bool
 	// allowsVote: yes. No if a disk may have a better state than candidate p. It fills in what the reply says of disks.
 	allowsVote(pt *partition, p *peer, r *VoteRequest, reply *VoteReply) bool
-	// allowsHandoff to a node: usual, the core's answer. Closed partitions and minorities hand over without a permit.
+	// allowsHandoff to a node: usual, the core's answer. No during a merge. Closed partitions and minorities need no permit.
 	allowsHandoff(pt *partition, to string, usual bool) bool
 	// nextHolder: "", which means the owner. A minority names a node that sees enough members.
 	nextHolder(pt *partition) string

@@ -53,6 +53,7 @@ func (m *Machine) Tick(now limiter.Instant) {
 	m.merges.savedBytes = 0
 	m.reviewMembers()
 	m.core.Tick(now)
+	m.continueMerges()
 	m.reviewView()
 	if m.seesEnoughMembers() {
 		m.minority.lastEnough = m.now
@@ -92,6 +93,9 @@ func (m beside) allowsVote(pt *partition, p *peer, r *VoteRequest, reply *VoteRe
 }
 
 func (m beside) allowsHandoff(pt *partition, to string, usual bool) bool {
+	if m.merges.parts[pt.id].merging != nil {
+		return false // its first batches would count twice
+	}
 	if !m.seesEnoughMembers() {
 		return true // it decides for no partition anyway, so none is frozen for too long
 	}

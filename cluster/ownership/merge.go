@@ -16,6 +16,8 @@ import (
 type merges struct {
 	parts      []mergeState
 	load       map[string]*mergeLoad // by node
+	queue      []*merging            // under way, the oldest first
+	work       int                   // of batches since the last Tick or Replicate
 	savedBytes int                   // of unmerged states that were captured since the last tick
 }
 
@@ -24,6 +26,7 @@ type mergeState struct {
 	versions versions        // what the state includes of generations before the present one
 	dropped  *droppedCopy    // of this node's present or last holding; or nil
 	unmerged *unmergedWrites // or nil
+	merging  *merging        // or nil. Only a holder has one
 }
 
 // mergeLoad describes the merge requests for one node, by the last count.
@@ -103,6 +106,7 @@ func (m *Machine) keepUnmerged(pt *partition) {
 	if s.unmerged != nil {
 		m.mergeOwnWrites(pt)
 	}
+	s.merging = nil // the next holder gets all of the request
 	m.logChanges(pt)
 	u := &unmergedWrites{
 		gen: pt.gen, first: log.last + 1, last: log.last,
@@ -241,19 +245,17 @@ func (m *Machine) captureUnmerged(pt *partition) *limiter.Capture {
 	return c
 }
 
-// mergeOwnWrites merges unmerged writes into the state of a partition that this node holds again. If the
-// store refuses them, they are kept. There must be such writes.
+// mergeOwnWrites merges unmerged writes into the state of a partition that this node holds again. They are kept
+// until a call finds all of them merged. There must be such writes.
 func (m *Machine) mergeOwnWrites(pt *partition) {
 	u := m.merges.parts[pt.id].unmerged
 	r := u.request(pt.id)
 	for has, known := m.merges.parts[pt.id].versions.of(u.gen); u.form != sendWholeState && (!known || r.First > has+1); r = u.request(pt.id) {
 		u.widen()
 	}
-	if err := m.merge(pt, r, 0); err != nil {
-		m.reportRejected(pt, m.Name, err)
-		return
+	if m.merge(pt, m.Name, r, 0) {
+		m.merges.parts[pt.id].forgetUnmerged()
 	}
-	m.merges.parts[pt.id].forgetUnmerged()
 }
 
 // widen makes the next request carry more, as the last one was not enough: the recent state in place of the changes,
@@ -285,78 +287,19 @@ func (u *unmergedWrites) request(p limiter.PartitionID) *MergeRequest {
 }
 
 // handleMergeRequest merges what a former holder admitted into the state of a partition that this node holds,
-// and answers. It answers that it needs more if it lacks changes before those in the request. It does not
-// answer if it does not hold the partition, has frozen it, or its store refuses the data: the request is sent
-// again.
+// and answers when that is done. It answers that it needs more if it lacks changes before those in the request. It does not
+// answer if it does not hold the partition, has frozen it, is busy with another merge of it, or its store refuses the data: the
+// request is sent again.
 func (m *Machine) handleMergeRequest(pt *partition, p *peer, r *MergeRequest) {
-	if pt.role() != roleHolder {
-		return
-	}
-	reply := MergeReply{Partition: pt.id, Gen: r.Gen, First: r.First, Last: r.Last}
-	has, known := m.merges.parts[pt.id].versions.of(r.Gen)
-	if r.First > 0 && (!known || r.First > has+1) && !(known && has >= r.Last) {
-		reply.NeedsMore = true
-	} else if err := m.merge(pt, r, p.clockOffset.upperBound()); err != nil {
-		m.reportRejected(pt, p.name, err)
-		return
-	}
-	m.send(p.name, reply)
-}
-
-// merge adds what r has and the state of a partition lacks. This node must hold the partition, and must not lack
-// changes of r.Gen before r.First: merge does not check that. If the partition has all changes of r.Gen up to r.Last,
-// as when a request comes again, merge changes nothing. Otherwise it adds only the changes that are missing, but all
-// units of a state in r: those that the partition has already count twice then. offset is what to add to the sender's
-// instants to make them this node's. If the store returns an error, merge returns that error, and has merged nothing.
-func (m *Machine) merge(pt *partition, r *MergeRequest, offset time.Duration) error {
 	s := &m.merges.parts[pt.id]
+	if pt.role() != roleHolder || s.merging != nil {
+		return
+	}
 	has, known := s.versions.of(r.Gen)
-	if known && has >= r.Last {
-		return nil
+	needsMore := r.First > 0 && (!known || r.First > has+1) && !(known && has >= r.Last)
+	if needsMore || m.merge(pt, p.name, r, p.clockOffset.upperBound()) {
+		m.send(p.name, r.reply(needsMore))
 	}
-	m.logChanges(pt)
-	r.Encode()
-	pieces, merged := m.missingWrites(pt, r, has)
-	changes, err := m.mergeInStore(pt, r, pieces, offset)
-	if err != nil {
-		return err
-	}
-	all := Position{r.Gen, r.Last}
-	s.versions.add(merged...)
-	s.versions.add(all)
-	s.versions.add(r.Versions...)
-	m.trace(pt, "merges changes %d to %d of %v, and had %d", r.First, r.Last, r.Gen, has)
-	log := &pt.holding.log
-	for i, ch := range changes {
-		segment := LogSegment{Changes: ch}
-		if i == len(changes)-1 {
-			segment.Merged = all
-		}
-		log.append(segment)
-	}
-	if s.dropped != nil && len(changes) > 0 {
-		s.dropped.missingSince = 0 // it lacks these too, and they may be of any age
-	}
-	m.sendToCopies(pt)
-	return nil
-}
-
-// mergeInStore merges the state in r, if there is one, and the pieces into the state of a partition. offset is what to add to
-// their instants to make them this node's. The result is the changes that the caller has to log: the last of them
-// has all units that were merged, so that a copy has either all of them or none. The caller must have called logChanges
-// before, so that earlier changes do not count as merged. After an error nothing was merged.
-func (m *Machine) mergeInStore(pt *partition, r *MergeRequest, pieces []limiter.Piece, offset time.Duration) (_ []limiter.Changes, err error) {
-	other := r.Decoded
-	if other == nil {
-		if r.State == nil && len(pieces) == 0 {
-			return nil, nil
-		}
-		if other, err = m.Store.Decode(r.State, pieces, offset, m.now); err != nil {
-			return nil, err
-		}
-		defer other.Release()
-	}
-	return m.Store.Merge(pt.id, other, m.now)
 }
 
 // missingWrites returns the changes in r that the state of pt lacks, and changes nothing. has is the last change of
@@ -365,8 +308,9 @@ func (m *Machine) mergeInStore(pt *partition, r *MergeRequest, pieces []limiter.
 // must add merged to the versions, and also r.Versions and Position{r.Gen, r.Last}, which are not in merged.
 func (m *Machine) missingWrites(pt *partition, r *MergeRequest, has uint64) (pieces []limiter.Piece, merged []Position) {
 	included := slices.Clone(m.merges.parts[pt.id].versions)
-	for _, s := range r.Changes {
-		if n, known := included.of(s.Merged.Gen); s.Last <= has || known && n >= s.Merged.Seq {
+	for i, s := range r.Changes {
+		of := mergedBy(r.Changes[i:])
+		if n, known := included.of(of.Gen); s.Last <= has || known && n >= of.Seq {
 			continue // also if it was merged from another node
 		}
 		pieces = append(pieces, limiter.Piece{Bytes: s.Bytes, From: s.First, First: has + 1})

@@ -186,3 +186,20 @@ func TestRefusedWritesSurviveAYield(t *testing.T) {
 		t.Errorf("once the new writes are merged these are left: %+v", u)
 	}
 }
+
+// A holder that has merged in batches yields. The next one skips all of them if it has merged the same, and otherwise none.
+func TestBatchesOfOneMergeAreSkippedTogether(t *testing.T) {
+	third := Position{Generation{Number: 2, Name: "c", Boot: 1}, 9}
+	var r MergeRequest
+	for i, merged := range []Position{partlyMerged, {}, partlyMerged, third, partlyMerged} {
+		r.Changes = append(r.Changes, LogSegment{limiter.Changes{First: uint64(i + 1), Last: uint64(i + 1)}, merged})
+	}
+	m := New(Config{Name: "a", Partitions: 1})
+	if pieces, _ := m.missingWrites(&m.parts[0], &r, 0); len(pieces) != 5 {
+		t.Errorf("%d segments are missing, want all 5", len(pieces))
+	}
+	m.merges.parts[0].versions.add(third)
+	if pieces, _ := m.missingWrites(&m.parts[0], &r, 0); len(pieces) != 2 || pieces[0].From != 2 || pieces[1].From != 5 {
+		t.Errorf("missing are %v, want the sender's own decisions and the merge that did not end", pieces)
+	}
+}

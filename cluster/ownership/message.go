@@ -204,7 +204,7 @@ type Delta struct {
 	Partition limiter.PartitionID
 	Number    uint64 // of the sender's generation
 	Changes   limiter.Changes
-	Merged    Position // after a merge: up to where the state then includes another generation; otherwise zero
+	Merged    Position // as in a LogSegment
 }
 
 // decidedBySender reports whether the changes are the sender's own decisions, and not what it has merged.
@@ -218,7 +218,7 @@ type Ack struct {
 }
 
 // A MergeRequest asks the present holder to add what the sender admitted in an earlier holding, and the
-// present holder may lack, as after a split. It carries either Changes or State.
+// present holder may lack, as after a split. It carries either Changes or State. The receiver's machine keeps the bytes of both.
 type MergeRequest struct {
 	Partition   limiter.PartitionID
 	Gen         Generation   // the earlier generation
@@ -226,11 +226,9 @@ type MergeRequest struct {
 	Versions    []Position   // with State: what it includes of other generations
 	Changes     []LogSegment // in order
 
-	// The state, in one or more of three forms. To encode and to read a large one takes long, so the drivers do it while their
-	// machines handle other events.
+	// The state, in one of two forms. To encode a large one takes long, so the driver does it while its machine handles other events.
 	Captured *limiter.Capture // as the sender's machine gives it out
 	State    []byte           // encoded
-	Decoded  *limiter.Decoded // by the receiver's driver, which releases it
 }
 
 // Encode turns the captured state into an encoded one, in State, so that the request can be sent. It does nothing if
@@ -254,6 +252,11 @@ func (r *MergeRequest) size() int {
 	return n
 }
 
+// reply returns the answer to the request.
+func (r *MergeRequest) reply(needsMore bool) MergeReply {
+	return MergeReply{Partition: r.Partition, Gen: r.Gen, First: r.First, Last: r.Last, NeedsMore: needsMore}
+}
+
 // A MergeReply answers a MergeRequest. Either the receiver of the request has all of it, or it needs more.
 type MergeReply struct {
 	Partition   limiter.PartitionID
@@ -263,7 +266,7 @@ type MergeReply struct {
 }
 
 // A LogSegment is a sequence of changes in a holder's log. If they came from another generation, by a merge,
-// Merged says up to where the state then includes that generation. Otherwise it is zero.
+// Merged says up to where the state then includes that generation, or is partlyMerged. Otherwise it is zero.
 type LogSegment struct {
 	limiter.Changes
 	Merged Position

@@ -86,6 +86,7 @@ func Run(seed uint64, o Options) Result {
 		w.net.snapshotDelay = slowSnapshotDelay
 	}
 	w.engine = o.Engine || seed/kinds%4 == 3
+	w.mergesSlowly = w.engine && seed/kinds/4%2 == 1
 	w.hangingClients, w.repeatedRuns = o.Sleepers, o.Repeats
 	w.lostClosed = seed%8 == 3
 	if o.TwoVersions {

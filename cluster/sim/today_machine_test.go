@@ -25,6 +25,11 @@ func (v *todayVersion) start(n *node, random *rand.Rand, wake func()) (machine, 
 			w.fail("the store of %s refuses what %s sent for partition %d: %v", n.name, from, p, err)
 		},
 	}
+	if w.mergesSlowly {
+		c.Aside = func(bytes int, work func()) {
+			w.schedule(w.now.add(time.Duration(bytes%20)*time.Millisecond), func() { work(); wake() })
+		}
+	}
 	if w.lostClosed {
 		c.Lost = ownership.LostClosed
 	}

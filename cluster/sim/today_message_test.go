@@ -23,14 +23,9 @@ func (*todayVersion) decodeFrame(b []byte) (frame, error) {
 
 func (f todayFrame) encode() ([]byte, error) { return peer.EncodeFrame(f.Frame) }
 
-func (f todayFrame) prepare(from process, to *node) {
-	m, now := todayReceiver(to)
-	offset := m.ClockOffsetOf(now, from.name, from.boot, f.Stamp)
+func (f todayFrame) prepare(process, *node) {
 	for i := range f.MergeRequests {
-		r := &f.MergeRequests[i]
-		if r.Encode(); m.table != nil && r.State != nil {
-			r.Decoded, _ = m.table.Decode(r.State, nil, offset, now)
-		}
+		f.MergeRequests[i].Encode()
 	}
 }
 

@@ -36,9 +36,12 @@ func (s todayWatched) TakeInto(buf []byte, p limiter.PartitionID) (limiter.Chang
 	return ch, buf
 }
 
-func (s todayWatched) Merge(p limiter.PartitionID, other *limiter.Decoded, now limiter.Instant) ([]limiter.Changes, error) {
-	all, err := s.Store.Merge(p, other, now)
-	for _, ch := range all {
+func (s todayWatched) Merge(p limiter.PartitionID, other *limiter.Decoded, budget int, now limiter.Instant) (limiter.Merged, error) {
+	if s.n.w.mergesSlowly {
+		budget = 1
+	}
+	all, err := s.Store.Merge(p, other, budget, now)
+	for _, ch := range all.Changes {
 		s.n.files.changed(partitionID(p), ch.Last)
 	}
 	return all, err
@@ -113,11 +116,11 @@ func (a todayNaive) ApplyFrom(p limiter.PartitionID, changes []byte, from, first
 	return a.s.partitions[p].decode(changes, from, first, shift)
 }
 
-func (a todayNaive) Merge(p limiter.PartitionID, other *limiter.Decoded, now limiter.Instant) ([]limiter.Changes, error) {
+func (a todayNaive) Merge(p limiter.PartitionID, other *limiter.Decoded, _ int, now limiter.Instant) (limiter.Merged, error) {
 	defer delete(a.decoded, other)
 	a.s.merge(partitionID(p), a.decoded[other], instant(now))
 	if c, _ := a.TakeInto(nil, p); c.Last > 0 {
-		return []limiter.Changes{c}, nil
+		return limiter.Merged{Changes: []limiter.Changes{c}, Done: true}, nil
 	}
-	return nil, nil
+	return limiter.Merged{Done: true}, nil
 }

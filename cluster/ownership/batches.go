@@ -1,0 +1,166 @@
+package ownership
+
+import (
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/overten/sluice/limiter"
+)
+
+// A merge goes in batches of whole keys, which copies get as ordinary changes. In one step a large one would let all calls of
+// holder and copy wait for up to seconds, and other nodes would take over. Only the last batch adds to the versions: if the holder
+// fails or yields before that, the next one merges all of the request, and the first batches count twice.
+
+const (
+	mergeBudget = 40_000 // the work of a batch: about 2 ms. An event begins no further batch after as much
+	maxDecoded  = 4      // how many merges of the queue are decoded ahead
+)
+
+// partlyMerged is the Merged of all batches but the last. It names no generation, so it adds nothing to versions.
+var partlyMerged = Position{Seq: 1}
+
+// A merging is a merge under way. It is given up when it is no longer that of its partition's mergeState.
+type merging struct {
+	from     string     // the node that asked for it, which may be this one
+	reply    MergeReply // for that node
+	versions []Position // what the state includes after the last batch
+
+	bytes   int
+	decode  func()      // sets the next three, maybe in another goroutine; nil once it was passed on
+	decoded atomic.Bool // other and err may be read
+	other   *limiter.Decoded
+	err     error
+}
+
+// IsMerging reports whether merges are under way. The driver should then call Replicate every few milliseconds.
+func (m *Machine) IsMerging() bool { return len(m.merges.queue) > 0 }
+
+// Replicate puts the changes that the store has recorded into messages to the copies, and goes on with merges. The driver calls it
+// a few milliseconds after the store reports that there are changes.
+func (m *Machine) Replicate(now limiter.Instant) {
+	m.core.Replicate(now)
+	m.continueMerges()
+}
+
+// merge begins to add what r has and the state of a partition lacks, unless a merge of it is under way, and reports whether the
+// state has all of r now. If not, continueMerges answers node from later. This node must hold the partition, and must not lack
+// changes of r.Gen before r.First. Of changes only the missing ones are added, but of a state all units: those that the partition
+// has already count twice then. offset is what to add to the sender's instants to make them this node's.
+func (m *Machine) merge(pt *partition, from string, r *MergeRequest, offset time.Duration) (done bool) {
+	s := &m.merges.parts[pt.id]
+	has, known := s.versions.of(r.Gen)
+	if all := known && has >= r.Last; all || s.merging != nil {
+		return all
+	}
+	m.trace(pt, "merges changes %d to %d of %v, and had %d", r.First, r.Last, r.Gen, has)
+	pieces, merged := m.missingWrites(pt, r, has)
+	g := &merging{from: from, reply: r.reply(false), versions: slices.Concat(merged, []Position{{r.Gen, r.Last}}, r.Versions), bytes: r.size()}
+	if r.State == nil && r.Captured == nil && len(pieces) == 0 {
+		s.versions.add(g.versions...)
+		return true
+	}
+	request, store, now := *r, m.Store, m.now
+	g.decode = func() {
+		request.Encode()
+		g.other, g.err = store.Decode(request.State, pieces, offset, now)
+		g.decoded.Store(true)
+	}
+	if s.merging = g; len(m.merges.queue) < maxDecoded && m.mergeBatch(g) {
+		return g.err == nil
+	}
+	m.merges.queue = append(m.merges.queue, g)
+	return false
+}
+
+// continueMerges does the next batches, and answers the requests that are merged then. It leaves out frozen partitions.
+func (m *Machine) continueMerges() {
+	m.merges.work = 0
+	for i := 0; i < min(len(m.merges.queue), maxDecoded); {
+		g := m.merges.queue[i]
+		pt := &m.parts[g.reply.Partition]
+		wanted := m.merges.parts[pt.id].merging == g
+		switch {
+		case !wanted && (g.decode != nil || g.decoded.Load()):
+			g.other.Release()
+		case !wanted || pt.role() == roleFrozen || !m.mergeBatch(g):
+			i++
+			continue
+		case g.from == m.Name:
+			m.enqueue(pt) // for mergeOwnWrites
+		case g.err == nil:
+			m.send(g.from, g.reply)
+		}
+		m.merges.queue = slices.Delete(m.merges.queue, i, i+1)
+	}
+}
+
+// mergeBatch has g decoded, and once that is done merges its next batch and sends it to the copies. It does nothing if
+// the budget is used up. It reports whether g has ended; then g.err says whether the store has refused it.
+func (m *Machine) mergeBatch(g *merging) (ended bool) {
+	if m.merges.work >= mergeBudget {
+		return false
+	}
+	if decode := g.decode; decode != nil {
+		if g.decode = nil; m.Aside != nil {
+			m.Aside(g.bytes, decode)
+		} else {
+			decode()
+		}
+		if g.decoded.Load() { // in this event
+			m.merges.work += g.bytes
+		}
+	}
+	if !g.decoded.Load() {
+		return false
+	}
+	pt, s := &m.parts[g.reply.Partition], &m.merges.parts[g.reply.Partition]
+	var batch limiter.Merged
+	if g.err == nil {
+		m.logChanges(pt) // so that earlier changes do not count as merged
+		batch, g.err = m.Store.Merge(pt.id, g.other, mergeBudget, m.now)
+	}
+	m.merges.work += batch.Work
+	merged := partlyMerged
+	if batch.Done {
+		merged = Position{g.reply.Gen, g.reply.Last}
+		s.versions.add(g.versions...)
+	}
+	m.logMerged(pt, batch.Changes, merged)
+	if g.err != nil {
+		m.reportRejected(pt, g.from, g.err)
+	} else if !batch.Done {
+		return false
+	}
+	g.other.Release()
+	s.merging = nil
+	return true
+}
+
+// logMerged logs the changes of a batch, the last of them as merged, and sends them to the copies.
+func (m *Machine) logMerged(pt *partition, changes []limiter.Changes, merged Position) {
+	for i, ch := range changes {
+		segment := LogSegment{Changes: ch}
+		if i == len(changes)-1 {
+			segment.Merged = merged
+		}
+		pt.holding.log.append(segment)
+	}
+	if d := m.merges.parts[pt.id].dropped; d != nil && len(changes) > 0 {
+		d.missingSince = 0 // it lacks these too, and they may be of any age
+	}
+	m.sendToCopies(pt)
+}
+
+// mergedBy returns what the merge has added to which the first of the segments belongs: the Merged of its last batch. The result
+// names no generation if that segment is of no merge, or of one that did not end.
+func mergedBy(segments []LogSegment) Position {
+	if segments[0].Merged == partlyMerged {
+		for _, s := range segments {
+			if s.Merged.Gen != (Generation{}) {
+				return s.Merged
+			}
+		}
+	}
+	return segments[0].Merged
+}
