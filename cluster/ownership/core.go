@@ -152,7 +152,7 @@ func (m *core) handlePause() {
 			m.withdrawRound(pt)
 		}
 		if h := pt.holding; h != nil {
-			h.witnessPledged = 0
+			h.anyPledged = 0
 			for _, c := range h.copies {
 				c.pledged = 0
 			}

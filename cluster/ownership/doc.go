@@ -19,7 +19,7 @@
 //     process are part of it. A holder that hears of a later generation yields.
 //   - A permit is a leader lease: the holder decides only while it has one. Every 100 ms it asks each registered copy for
 //     a pledge, the promise neither to take over nor to vote for another for 550 ms. The permit ends 500 ms after the
-//     request was sent. Without such a copy, the pledge of one other node takes their place.
+//     request was sent. Without such a copy, the pledge of any other node will do.
 //   - A round is an election. It needs the votes of all live nodes, not of a majority, so one of two nodes can go on
 //     alone, and so can each side of a cut network. By a round a copy replaces a silent holder, a holder goes on without
 //     a silent copy, or the owner begins a partition that no node has. A node with a fresher copy refuses its vote.

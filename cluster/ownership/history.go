@@ -186,7 +186,7 @@ func (m *Machine) advanceRenewal(pt *partition) {
 	}
 	m.becomeHolder(pt, pt.latestGen.Number+1, Position{pt.gen, h.log.last}, true, pt.epoch)
 	renewed := pt.holding
-	renewed.witness, renewed.witnessPledged, renewed.witnessSince = h.witness, h.witnessPledged, h.witnessSince
+	renewed.anyPledged = h.anyPledged
 	for _, c := range h.copies {
 		m.endSnapshotTransfer(c)
 		if !c.registered {

@@ -10,11 +10,7 @@ import (
 type holding struct {
 	permittedUntil limiter.Instant // this node may decide before this instant; 0: not at all
 	stoppedAt      limiter.Instant // since when it may not; 0 while it may, or if the permit has expired by itself
-
-	// While no copy is registered, the pledge of one other node, the witness, takes the place of the copies' pledges.
-	witness        string          // "" if there is none
-	witnessPledged limiter.Instant // when the holder asked for the witness's last pledge; 0: it has given none
-	witnessSince   limiter.Instant // when it was chosen
+	anyPledged     limiter.Instant // when it asked for the latest pledge or vote that any node gave; 0: there is none
 
 	copies          []*copyProgress
 	log             changeLog
@@ -60,9 +56,6 @@ func (m *core) maintainHolding(pt *partition) {
 		pt.pledgesDue = true
 	}
 	m.reviewCopies(pt, wanted)
-	if !h.hasRegisteredCopy() {
-		m.chooseWitness(pt)
-	}
 	if pt.pledgesDue && m.hooks.allowsPledgeRequests(pt) {
 		m.requestPledges(pt)
 	}

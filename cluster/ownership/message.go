@@ -82,14 +82,14 @@ type HeldPartition struct {
 }
 
 // A PledgeRequest asks the receiver to let the sender, a holder, decide for a while longer, as a leader
-// renews its lease. Holders send it to each copy every HeartbeatInterval, or to one witness if there is no
-// copy.
+// renews its lease. Holders send it to each copy every HeartbeatInterval, and to other nodes if no copy
+// pledges.
 type PledgeRequest struct {
 	Partition  limiter.PartitionID
 	Number     uint64     // of the sender's generation
 	Parent     Position   // the state that this generation began with
 	HandedOver bool       // the holder of Parent gave the partition to the sender
-	Copy       bool       // the receiver has a copy, or is to get one; otherwise it is only a witness
+	Copy       bool       // the receiver has a copy, or is to get one
 	History    HistoryAge // only if the frame has no heartbeat, which says it too
 }
 

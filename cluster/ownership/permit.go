@@ -6,43 +6,22 @@ import (
 	"github.com/overten/sluice/limiter"
 )
 
-// requestPledges asks all copies for their pledges, registered or not, and the witness too while no copy is registered.
+// requestPledges asks all copies for their pledges, registered or not. While none is registered the pledge of any node will
+// do, as every round needs that node's vote. So if none has pledged for 200 ms, the holder asks all other nodes too.
 func (m *core) requestPledges(pt *partition) {
 	h := pt.holding
 	r := PledgeRequest{Partition: pt.id, Number: pt.gen.Number, Parent: pt.parent, HandedOver: pt.handedOver, Copy: true}
 	for _, c := range h.copies {
 		m.send(c.name, r)
 	}
-	if !h.hasRegisteredCopy() && h.witness != "" && h.findCopy(h.witness) == nil {
-		r.Copy = false
-		m.send(h.witness, r)
-	}
-}
-
-// chooseWitness sets the witness of a holding without registered copies if there is none, and replaces one that cannot
-// be reached or has not pledged within 300 ms. The next reachable node in the order of names follows, and after the
-// last the first. If there is no other, the witness stays.
-func (m *core) chooseWitness(pt *partition) {
-	h := pt.holding
-	const timeout = 3 * HeartbeatInterval
-	if h.witness != "" && m.reachable(h.witness) && m.now.Sub(max(h.witnessSince, h.witnessPledged)) < timeout {
+	if h.hasRegisteredCopy() || h.anyPledged > 0 && m.now.Sub(h.anyPledged) < resendInterval {
 		return
 	}
-	before := func(a, b string) bool { // in the order that begins after the present witness
-		if later := a > h.witness; later != (b > h.witness) {
-			return later
-		}
-		return a < b
-	}
-	next := ""
+	r.Copy = false
 	for name, p := range m.peers {
-		if m.reachable(name) && !p.heartbeat.JustStarted && name != h.witness && (next == "" || before(name, next)) {
-			next = name
+		if m.reachable(name) && !p.heartbeat.JustStarted && h.findCopy(name) == nil {
+			m.send(name, r)
 		}
-	}
-	if next != "" {
-		h.witness, h.witnessSince, h.witnessPledged = next, m.now, 0
-		pt.pledgesDue = true
 	}
 }
 
@@ -53,12 +32,8 @@ func (m *core) handlePledgeReply(pt *partition, p *peer, r *PledgeReply) {
 	if h == nil || r.Number != pt.gen.Number || r.Asked > m.now {
 		return
 	}
-	if h.witness == p.name {
-		if r.Granted {
-			h.witnessPledged = max(h.witnessPledged, r.Asked)
-		} else {
-			h.witness = ""
-		}
+	if r.Granted {
+		h.anyPledged = max(h.anyPledged, r.Asked)
 	}
 	if c := pt.copyAt(p); c != nil {
 		m.updateCopy(pt, c, r)
@@ -83,10 +58,10 @@ func (m *core) computePermit(pt *partition) limiter.Instant {
 	case h.hasRegisteredCopy():
 	case m.Alone():
 		return m.lastTick.Add(lonePermit)
-	case h.witnessPledged > 0:
-		return h.witnessPledged.Add(FailoverTimeout)
+	case h.anyPledged > 0:
+		return max(h.permittedUntil, h.anyPledged.Add(FailoverTimeout))
 	default:
-		return h.permittedUntil // until a new witness has answered
+		return h.permittedUntil // until a node has answered
 	}
 	until := m.now.Add(FailoverTimeout)
 	for _, c := range h.copies {

@@ -194,8 +194,8 @@ func (m *core) winRound(pt *partition) {
 			m.dropCopy(pt, c)
 		}
 	}
-	if h := pt.holding; len(r.voters) > 0 {
-		h.witness, h.witnessPledged, h.witnessSince = r.voters[0], r.sent, m.now
+	if len(r.voters) > 0 {
+		pt.holding.anyPledged = r.sent
 	}
 	pt.pledgesDue = true
 	m.enqueue(pt)

@@ -19,7 +19,7 @@ const (
 	lonePermit      = FailoverTimeout / 2                   // how long a node without any other may decide after each tick
 	viewDelay       = 2 * time.Second                       // how long new views wait after a pause, as gossip has old news then
 	unheardTimeout  = 5 * time.Second                       // silence after which a member is not asked for votes, though gossip reaches it
-	resendInterval  = 2 * HeartbeatInterval                 // between two sendings of the same commit
+	resendInterval  = 2 * HeartbeatInterval                 // until a commit is sent again, or all nodes are asked for a pledge
 	beginTimeout    = PledgeDuration + 150*time.Millisecond // how long an owner waits for a sign of a holder before it begins with no state
 	maxFreeze       = 200 * time.Millisecond                // how long a handoff may stop decisions before the holder cancels it
 	maxUnacked      = 200 * time.Millisecond                // a holder has no permit while a registered copy lacks an older change
