@@ -178,7 +178,6 @@ func (m *core) evaluateQueued() {
 	needsSnapshot := func(c *copyProgress) bool { return c.state == copyNeedsSnapshot }
 	for m.evaluateAll || m.capacityFreed || len(m.queue) > 0 {
 		m.countHandoffs()
-		m.hooks.evaluating()
 		queue := m.queue
 		m.queue = nil
 		for _, pt := range queue {
@@ -189,10 +188,11 @@ func (m *core) evaluateQueued() {
 		m.evaluateAll, m.capacityFreed = false, false
 		for i := 0; (all || freed) && i < len(m.parts); i++ {
 			pt := &m.parts[i]
-			if all || m.hooks.waitsForCapacity(pt) || pt.holding != nil && (!pt.owned || slices.ContainsFunc(pt.holding.copies, needsSnapshot)) {
+			if all || pt.holding != nil && (!pt.owned || slices.ContainsFunc(pt.holding.copies, needsSnapshot)) {
 				m.evaluate(pt)
 			}
 		}
+		m.hooks.evaluated()
 	}
 	if m.heartbeatDue {
 		m.heartbeatDue = false
@@ -217,7 +217,6 @@ func (m *core) evaluate(pt *partition) {
 	if pt.commit != nil {
 		m.reviewCommit(pt)
 	}
-	m.hooks.evaluated(pt)
 }
 
 // trace passes a description of what happened to a partition to Config.Trace, if there is one.

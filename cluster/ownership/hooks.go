@@ -37,8 +37,6 @@ type hooks interface {
 	takesStep(pt *partition) bool
 	// snapshotScope: the zero Scope, which is all of the state. Of a state from disk a copy also learns what is new in it.
 	snapshotScope(pt *partition) limiter.Scope
-	// waitsForCapacity: no. Yes while a merge request waits for room.
-	waitsForCapacity(pt *partition) bool
 
 	// Events.
 
@@ -51,13 +49,16 @@ type hooks interface {
 	begin(pt *partition, r *round)
 	// generationBegins says that this node's state, which was at parent, has become that of g, as holder or as copy.
 	generationBegins(pt *partition, parent Position, g Generation)
-	// replacingState comes before a copy is replaced or deleted, and stateReplaced after. s is nil if it was deleted, and
-	// began is what Store.Replace has returned.
+	// replacingState comes before a copy is replaced or deleted.
 	replacingState(pt *partition)
+	// stateReplaced comes after that. s is nil if the copy was deleted. began is what Store.Replace has returned.
 	stateReplaced(pt *partition, from *peer, s *Snapshot, began limiter.Instant)
+	// changesApplied says that a copy has come further, by d.
 	changesApplied(pt *partition, d *Delta)
+	// copyDropped says that the holder goes on without a copy that may still exist.
 	copyDropped(pt *partition, c *copyProgress)
-	yielding(pt *partition) // the holding is about to end, without a handoff
-	evaluating()
-	evaluated(pt *partition)
+	// yielding says that a holding is about to end without a handoff.
+	yielding(pt *partition)
+	// evaluated says that the core has done what was due. The parts then do the same, and may enqueue partitions.
+	evaluated()
 }

@@ -35,7 +35,7 @@ func New(c Config) *Machine {
 			now: c.Start, lastTick: c.Start, notAloneBefore: c.Start, outbox: newOutbox(c.NewFrame, c.NewReplicationBatch),
 		},
 		histories: make([]history, c.Partitions),
-		merges:    merges{parts: make([]mergeState, c.Partitions), load: make(map[string]*mergeLoad)},
+		merges:    merges{parts: make([]mergeState, c.Partitions)},
 		disk:      disk{parts: make([]diskState, c.Partitions)},
 		losses:    losses{closedUntil: make([]limiter.Instant, c.Partitions)},
 	}
@@ -149,8 +149,6 @@ func (m beside) snapshotScope(pt *partition) limiter.Scope {
 	return limiter.Scope{Restored: m.disk.parts[pt.id].restored} // for captureUnmerged at the copy
 }
 
-func (m beside) waitsForCapacity(pt *partition) bool { return m.merges.parts[pt.id].unmerged != nil }
-
 func (m beside) sending(to string, msg any) {
 	switch msg := msg.(type) {
 	case *Heartbeat:
@@ -256,13 +254,11 @@ func (m beside) copyDropped(pt *partition, c *copyProgress) { m.rememberDropped(
 
 func (m beside) yielding(pt *partition) { m.keepUnmerged(pt) }
 
-func (m beside) evaluating() { m.countMergeRequests() }
-
-func (m beside) evaluated(pt *partition) {
-	if m.isRenewing(pt) {
-		m.advanceRenewal(pt)
+func (m beside) evaluated() {
+	for i := 0; m.handoffs > 0 && i < len(m.parts); i++ {
+		if pt := &m.parts[i]; m.isRenewing(pt) {
+			m.advanceRenewal(pt)
+		}
 	}
-	if m.merges.parts[pt.id].unmerged != nil {
-		m.sendMergeRequest(pt)
-	}
+	m.sendMergeRequests()
 }

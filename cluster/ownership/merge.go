@@ -15,10 +15,9 @@ import (
 // merges is what this node knows for merging.
 type merges struct {
 	parts      []mergeState
-	load       map[string]*mergeLoad // by node
-	queue      []*merging            // under way, the oldest first
-	work       int                   // of batches since the last Tick or Replicate
-	savedBytes int                   // of unmerged states that were captured since the last tick
+	queue      []*merging // under way, the oldest first
+	work       int        // of batches since the last Tick or Replicate
+	savedBytes int        // of unmerged states that were captured since the last tick
 }
 
 // mergeState is the same for one partition.
@@ -29,19 +28,11 @@ type mergeState struct {
 	merging  *merging        // or nil. Only a holder has one
 }
 
-// mergeLoad describes the merge requests for one node, by the last count.
+// mergeLoad describes the merge requests for one node.
 type mergeLoad struct {
 	bytes    int  // of those on their way
 	full     bool // one had no room
 	minTries int  // of those that are due, how often the least tried one was sent
-}
-
-// loadOf returns the load of a node, for the caller to add to.
-func (s *merges) loadOf(name string) *mergeLoad {
-	if s.load[name] == nil {
-		s.load[name] = &mergeLoad{minTries: math.MaxInt}
-	}
-	return s.load[name]
 }
 
 // unmergedWrites are requests that this node admitted in an earlier holding, and that the present holder may
@@ -163,7 +154,7 @@ func (m *Machine) offerCopy(pt *partition) {
 
 // sendMergeRequest sends a partition's unmerged writes to its holder, if it is time to and there is room. If
 // this node is the holder, it merges them itself, unless the partition is frozen. There must be such writes.
-func (m *Machine) sendMergeRequest(pt *partition) {
+func (m *Machine) sendMergeRequest(pt *partition, load *mergeLoad) {
 	switch pt.role() {
 	case roleFrozen:
 		return
@@ -172,11 +163,7 @@ func (m *Machine) sendMergeRequest(pt *partition) {
 		return
 	}
 	u, to := m.merges.parts[pt.id].unmerged, pt.holder.name
-	if !m.reachable(to) || !u.due(to, m.now) {
-		return
-	}
-	load := m.merges.loadOf(to)
-	if u.tries > load.minTries {
+	if !m.reachable(to) || !u.due(to, m.now) || u.tries > load.minTries {
 		return
 	}
 	if u.form != sendChanges && u.state == nil {
@@ -203,22 +190,32 @@ func (u *unmergedWrites) due(to string, now limiter.Instant) bool {
 	return u.to != to || u.tries == 0 || now.Sub(u.sent) >= min(mergeResend<<min(u.tries-1, 8), maxMergeResend)
 }
 
-// countMergeRequests counts anew the load of each node. The request with the fewest tries goes first, so that none blocks
-// the others.
-func (m *Machine) countMergeRequests() {
-	clear(m.merges.load)
+// sendMergeRequests sends the requests that are due and have room. Those with the fewest tries go first, so that none
+// blocks the others.
+func (m *Machine) sendMergeRequests() {
+	var unmerged []*partition
+	loads := map[string]*mergeLoad{} // by node
+	loadOf := func(name string) *mergeLoad {
+		if loads[name] == nil {
+			loads[name] = &mergeLoad{minTries: math.MaxInt}
+		}
+		return loads[name]
+	}
 	for i := range m.merges.parts {
 		u, pt := m.merges.parts[i].unmerged, &m.parts[i]
 		if u == nil {
 			continue
 		}
+		unmerged = append(unmerged, pt)
 		if u.tries > 0 && m.now.Sub(u.sent) < mergeResend {
-			m.merges.loadOf(u.to).bytes += u.bytes
+			loadOf(u.to).bytes += u.bytes
 		}
-		if pt.holding == nil && u.due(pt.holder.name, m.now) {
-			load := m.merges.loadOf(pt.holder.name)
+		if load := loadOf(pt.holder.name); u.due(pt.holder.name, m.now) {
 			load.minTries = min(load.minTries, u.tries)
 		}
+	}
+	for _, pt := range unmerged {
+		m.sendMergeRequest(pt, loadOf(pt.holder.name))
 	}
 }
 

@@ -101,10 +101,7 @@ func newUnmerged(t *testing.T, partitions int) (*Machine, *largeTable) {
 // its states at one moment.
 func TestStatesWithoutRoomAreNotEncoded(t *testing.T) {
 	m, store := newUnmerged(t, 20)
-	m.countMergeRequests()
-	for i := range m.parts {
-		m.sendMergeRequest(&m.parts[i])
-	}
+	m.sendMergeRequests()
 	if n := len(m.outbox.frame("b").MergeRequests); n != 4 || store.snapshots > n+1 {
 		t.Errorf("%d states are sent, and %d were encoded", n, store.snapshots)
 	}
@@ -153,10 +150,7 @@ func TestMergeRequestsTakeTurns(t *testing.T) {
 	p := m.peers["b"]
 	for end := m.now.Add(time.Minute); m.now < end; m.now = m.now.Add(TickInterval) {
 		p.lastHeard = m.now
-		m.countMergeRequests()
-		for i := range m.parts {
-			m.sendMergeRequest(&m.parts[i])
-		}
+		m.sendMergeRequests()
 	}
 	for i := range m.parts {
 		if n := m.merges.parts[i].unmerged.tries; n < 3 {
