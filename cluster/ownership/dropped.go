@@ -8,7 +8,8 @@ import (
 )
 
 // droppedCopy says which changes a dropped copy may lack. Its node may have become a holder elsewhere, and when the two
-// meet, that one gets exactly what it lacks. For several dropped copies it describes the one that lacks most.
+// meet, that one gets exactly what it lacks: otherwise the requests around the moment of the drop would count twice.
+// For several dropped copies it describes the one that lacks most.
 type droppedCopy struct {
 	acked        uint64          // the last change that it is known to have
 	missingSince limiter.Instant // not after the first change that it lacks was decided; 0: not known

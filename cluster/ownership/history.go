@@ -176,6 +176,9 @@ func (m *Machine) isRenewing(pt *partition) bool {
 // advanceRenewal begins the later generation once every registered copy has the last change, or when maxFreeze has
 // passed. pt.holding is a new one then. Those copies stay registered. One that lacks changes must get them before
 // this node decides again. isRenewing must be true.
+//
+// Without the wait a copy could not follow the new generation, and would need a snapshot. If this node died before that
+// arrived, the shorter history could go on, and keys would get their limit once more.
 func (m *Machine) advanceRenewal(pt *partition) {
 	h := pt.holding
 	if !h.copiesHaveAll() && m.now.Sub(h.handoff.frozenAt) <= maxFreeze {

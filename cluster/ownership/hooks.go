@@ -33,7 +33,8 @@ type hooks interface {
 	compareStates(pt *partition, own Position, p *peer, r *VoteRequest) int
 	// keepsLog, though no copy needs it: no. Yes for a copy that was dropped, and then the changes after number seq stay.
 	keepsLog(pt *partition) (seq uint64, keeps bool)
-	// takesStep, in place of the core, for a partition without a holding or round at this node: no.
+	// takesStep, in place of the core, for a partition without a holding or round at this node: no. Yes to begin it from
+	// disk, and for a copy that outranks, has writes to merge, or must wait.
 	takesStep(pt *partition) bool
 	// snapshotScope: the zero Scope, which is all of the state. Of a state from disk a copy also learns what is new in it.
 	snapshotScope(pt *partition) limiter.Scope

@@ -43,6 +43,10 @@ type mergeLoad struct {
 // not replicated; if the holder lacks earlier ones too, the state since the first change that a dropped copy
 // lacks; and if that is not enough, the whole state. States stay in the store until they change there, as
 // they are large and seldom needed.
+//
+// Each form saves keys from being denied what they have left. A state since an instant cannot leave out the changes that
+// a copy got and did not acknowledge, so with that form alone they count twice, even after a mere pause. With the changes
+// alone, a long split would count twice all that was admitted before it.
 type unmergedWrites struct {
 	gen         Generation   // the earlier holding
 	first, last uint64       // its changes that the holder may lack

@@ -7,8 +7,11 @@ import (
 	"github.com/overten/sluice/limiter"
 )
 
-// minority is the state of this rule: a node that sees fewer members than Config.MinMembers decides nothing. It may still hear others that see
-// enough, as when only gossip is cut: then it hands its partitions over to one of them.
+// A node that sees fewer members than Config.MinMembers is a minority, and decides nothing. It may still hear others that
+// see enough, as when only gossip is cut: then it hands its partitions over to one of them.
+//
+// Without that handoff the others would have to take the node for silent. Its keys would then wait for longer than the
+// second that docs/cluster.md allows for a cut gossip port, and lose their counts if the copy is on the smaller side too.
 type minority struct {
 	lastEnough limiter.Instant // the last tick at which this node saw enough members
 }

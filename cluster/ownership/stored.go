@@ -20,6 +20,8 @@ import (
 //   - If a side of a split begins from files, it later tells the other side only what it has admitted since.
 //   - After a clean stop of all nodes answers are exact. If a process was killed they are recovering, and if a node is
 //     missing, came back without its files, or brings files from a time in which the others ran without it, degraded.
+//     Each degree is needed: answers keep it for a whole window, so with two a planned restart would look like a crash, or a
+//     crash like the loss of all counts.
 
 // disk is what this node knows of its Files.
 type disk struct {
@@ -202,7 +204,8 @@ func (m *Machine) mayBeginStored(pt *partition) bool {
 
 // compareStored returns -1, 0 or 1 if what this node has of a partition on disk is worse to begin with than what a
 // candidate has, as good, or better. The later generation is better, and within one the later change. Wall clocks only
-// order two generations with the same number, which two sides of a split have begun. Of equal states that of the
+// order two generations with the same number, which two sides of a split have begun: by their names the side that stopped
+// first could win, and be called exact. The release before also needs the times. Of equal states that of the
 // partition's owner is better, as it need not be handed over.
 func (m *Machine) compareStored(pt *partition, p *peer, r *VoteRequest) int {
 	own, theirs := m.disk.parts[pt.id].stored, r.Stored

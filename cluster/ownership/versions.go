@@ -3,7 +3,8 @@ package ownership
 import "slices"
 
 // versions says what a state includes of each generation: all changes up to a number, as a version vector
-// does. So a change that comes from two sides of a split is merged once.
+// does. So a change that comes from two sides of a split is merged once, and its key is not denied too early. The release
+// before needs them in snapshots, or it asks for whole states.
 type versions []Position
 
 // maxVersions is how many generations are remembered: the latest. What a node has from an earlier one counts
