@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"sync/atomic"
 	"time"
 
 	"github.com/overten/sluice/cluster/ownership"
@@ -53,12 +54,18 @@ func cutDeltas(all []ownership.Delta) (first, rest []ownership.Delta) {
 }
 
 // decodeAside is ownership.Config.Aside.
-func decodeAside(size int, work func()) {
-	if size < largeBytes {
+func decodeAside(size int, work func()) (done func() bool) {
+	var ended atomic.Bool
+	run := func() {
 		work()
-	} else {
-		go work()
+		ended.Store(true)
 	}
+	if size < largeBytes {
+		run()
+	} else {
+		go run()
+	}
+	return ended.Load
 }
 
 // decodeLarge decodes a large state while the machine handles other events. stamp is that of its message, which has just arrived from

@@ -2,7 +2,6 @@ package ownership
 
 import (
 	"slices"
-	"sync/atomic"
 	"time"
 
 	"github.com/overten/sluice/limiter"
@@ -27,8 +26,8 @@ type merging struct {
 	versions []Position // what the state includes after the last batch
 
 	bytes   int
-	decode  func()      // sets the next three, maybe in another goroutine; nil once it was passed on
-	decoded atomic.Bool // other and err may be read
+	decode  func()      // sets other and err, maybe in another goroutine; nil once it was passed on
+	decoded func() bool // reports whether decode has returned; nil before it was passed on
 	other   *limiter.Decoded
 	err     error
 }
@@ -64,7 +63,6 @@ func (m *Machine) merge(pt *partition, from string, r *MergeRequest, offset time
 	g.decode = func() {
 		request.Encode()
 		g.other, g.err = store.Decode(request.State, pieces, offset, now)
-		g.decoded.Store(true)
 	}
 	if s.merging = g; len(m.merges.queue) < maxDecoded && m.mergeBatch(g) {
 		return g.err == nil
@@ -81,7 +79,7 @@ func (m *Machine) continueMerges() {
 		pt := &m.parts[g.reply.Partition]
 		wanted := m.merges.parts[pt.id].merging == g
 		switch {
-		case !wanted && (g.decode != nil || g.decoded.Load()):
+		case !wanted && (g.decode != nil || g.decoded()):
 			g.other.Release()
 		case !wanted || pt.role() == roleFrozen || !m.mergeBatch(g):
 			i++
@@ -103,15 +101,16 @@ func (m *Machine) mergeBatch(g *merging) (ended bool) {
 	}
 	if decode := g.decode; decode != nil {
 		if g.decode = nil; m.Aside != nil {
-			m.Aside(g.bytes, decode)
+			g.decoded = m.Aside(g.bytes, decode)
 		} else {
 			decode()
+			g.decoded = func() bool { return true }
 		}
-		if g.decoded.Load() { // in this event
+		if g.decoded() { // in this event
 			m.merges.work += g.bytes
 		}
 	}
-	if !g.decoded.Load() {
+	if !g.decoded() {
 		return false
 	}
 	pt, s := &m.parts[g.reply.Partition], &m.merges.parts[g.reply.Partition]

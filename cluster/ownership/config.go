@@ -56,9 +56,9 @@ type Config struct {
 	// and Reset. nil allocates each.
 	NewFrame            func() *Frame
 	NewReplicationBatch func() *ReplicationBatch
-	// Aside calls work, which decodes so many bytes with the Store: at once if they are few, or else in another goroutine. nil
-	// always calls it at once.
-	Aside func(bytes int, work func())
+	// Aside calls work, which decodes so many bytes with the Store: at once if they are few, or else in another goroutine. done
+	// reports, without waiting, whether work has returned and its results may be read. nil always calls work at once.
+	Aside func(bytes int, work func()) (done func() bool)
 	// Trace, if not nil, is called with a description of each step that a partition takes, for logs. The machine
 	// calls it and OnRejected while it handles an event, so they must not block, nor call the machine.
 	Trace func(p limiter.PartitionID, what string)

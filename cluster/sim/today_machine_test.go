@@ -26,8 +26,10 @@ func (v *todayVersion) start(n *node, random *rand.Rand, wake func()) (machine, 
 		},
 	}
 	if w.mergesSlowly {
-		c.Aside = func(bytes int, work func()) {
-			w.schedule(w.now.add(time.Duration(bytes%20)*time.Millisecond), func() { work(); wake() })
+		c.Aside = func(bytes int, work func()) func() bool {
+			done := false
+			w.schedule(w.now.add(time.Duration(bytes%20)*time.Millisecond), func() { work(); done = true; wake() })
+			return func() bool { return done }
 		}
 	}
 	if w.lostClosed {
