@@ -214,8 +214,8 @@ const hitBatch = 16
 func (s *state) applyHits(hits []hitChange, now Instant) {
 	var found [hitBatch]*record
 	for i := range hits {
-		if found[i] = s.find(hits[i].id); found[i] != nil {
-			found[i].prefetchTree(hits[i].retention, hits[i].at, &s.chunks)
+		if found[i] = s.find(hits[i].id); found[i] != nil && found[i].isLong() {
+			found[i].prefetchChunks(hits[i].retention, hits[i].at, &s.chunks)
 		}
 	}
 	records := s.records.n
@@ -228,39 +228,24 @@ func (s *state) applyHits(hits []hitChange, now Instant) {
 	}
 }
 
-// applyHit counts a hit that the holder admitted, of the key that r is of. It checks no limit and records nothing.
+// applyHit counts a hit of the key that r is of. It checks no limit and records nothing. It drops the hits that had expired both
+// when the hit came and at now. Units that would raise the history above maxTotal are not counted.
 func (s *state) applyHit(r *record, hit *hitChange, now Instant) {
-	if hit.quantum != 1 || hit.at > now || !s.applyFast(r, hit) {
-		s.applySlowly(r, hit, min(hit.at, now))
-	}
-}
-
-// applySlowly counts a hit of the key that r is of, whatever its history. It drops hits that have expired at
-// expiredAt. Units that would raise the history above maxTotal are not counted.
-func (s *state) applySlowly(r *record, hit *hitChange, expiredAt Instant) {
-	h := s.history(r)
+	h, expiredAt := s.history(r), min(hit.at, now)
 	h.extendRetention(hit.retention, expiredAt)
-	if room := maxTotal - h.total(); room > 0 {
-		h.add(min(hit.units, room), hit.quantum, hit.at)
+	if room := maxTotal - h.total; room > 0 {
+		if h.add(min(hit.units, room), hit.quantum, hit.at) {
+			h.thin(s.periods.ofCopied(int64(h.retention)), expiredAt)
+		}
 		h.trim(s.sets.get(r).unitsToKeep(s.largest))
-		h.thin(s.periods.ofCopied(int64(h.retention)), expiredAt)
 	}
-}
-
-// applyFast counts a hit that the holder admitted, with the code that decides most requests. hit.quantum must be 1,
-// and hit.at not in the future. It returns false, having changed nothing, if that code does not handle this hit: then
-// call applySlowly.
-func (s *state) applyFast(r *record, hit *hitChange) bool {
-	var d Decision
-	return r.checkFast(&window{limit: s.largest, per: hit.retention}, Cost(hit.units), hit.at, &s.chunks, &d)
 }
 
 // extendRetention drops the entries that have expired at now by the record's retention. Then it raises that retention
 // to the given milliseconds, unless it is longer already. An empty history takes the new retention even if the old one
 // was longer. h must have a record.
 func (h *history) extendRetention(retention int64, now Instant) {
-	h.dropFront(h.firstLive(int64(h.retention), now))
-	if h.entries() == 0 {
+	if h.expire(now); h.total == 0 {
 		h.retention = 0
 	}
 	h.retention = max(h.retention, uint32(retention))

@@ -48,7 +48,7 @@ type WindowState struct {
 // A windowUsage says how much of one window is used at one instant. The zero value is that of a key without
 // history.
 type windowUsage struct {
-	oldest uint32 // the oldest entry that the window counts
+	oldest int64  // the tick of the oldest entry that the window counts
 	used   uint32 // units
 }
 
@@ -62,22 +62,22 @@ func (u windowUsage) remaining(w window) uint32 {
 
 // wait returns how long it takes until w lets cost units pass if nothing else is admitted meanwhile, in whole
 // milliseconds, rounded up; 0 if it does now. That is when the oldest entries have left that hold what is missing. h
-// is the history that was measured. cost must not be above w's limit. The partition must be locked.
+// is the history that was measured. cost must not be above w's limit.
 func (u windowUsage) wait(h *history, w window, cost uint32, now Instant) time.Duration {
 	missing := int64(u.used) + int64(cost) - int64(w.limit)
 	if missing <= 0 {
 		return 0
 	}
-	i := u.oldest // has at least one unit
+	tick := u.oldest // has at least one unit
 	if missing > 1 {
-		i = h.firstCovering(i, h.unitsBefore(i)+uint32(missing))
+		tick = h.tickAfter(h.total - u.used + uint32(missing) - 1)
 	}
-	return roundUp(h.expiry(i, w.per).Sub(now))
+	return roundUp(h.expiry(tick, w.per).Sub(now))
 }
 
 // roundUp rounds d, which is not negative, up to whole milliseconds.
 func roundUp(d time.Duration) time.Duration {
-	return (d + time.Millisecond - 1).Truncate(time.Millisecond)
+	return (d + time.Millisecond - 1) / time.Millisecond * time.Millisecond
 }
 
 // An evaluation is one decision on the general path: the windows of a tier, applied to the history of a key
@@ -102,7 +102,7 @@ type evaluation struct {
 
 // measure reads how much of each window is used. It must be called before any other method but applyDoubts, and again
 // when the history was changed by other means than admit. For a key without a record it does nothing: no window is
-// used then. The partition must be locked.
+// used then.
 //
 // First it drops what has expired for every window that the history serves. So what a longer window finds does not
 // depend on when memory was last swept. From then on the history is also kept for the windows of this tier, even if
@@ -113,10 +113,9 @@ func (ev *evaluation) measure() {
 		return
 	}
 	h := &ev.h
-	h.dropFront(h.firstLive(int64(h.retention), ev.now))
+	h.expire(ev.now)
 	ev.lostPrecision = false
-	n := h.entries()
-	if n == 0 {
+	if h.total == 0 {
 		h.retention = uint32(ev.tier.longest)
 		ev.usage = [MaxWindows]windowUsage{}
 		return
@@ -124,23 +123,14 @@ func (ev *evaluation) measure() {
 	if h.retention < uint32(ev.tier.longest) {
 		h.retention, ev.retentionGrew = uint32(ev.tier.longest), true
 	}
-	total := h.total()
 	for i := range ev.tier.n {
 		per := ev.tier.windows[i].per
-		var u windowUsage
-		if per == int64(h.retention) {
-			u.used = total
-		} else {
-			u.oldest = h.firstLive(per, ev.now)
-			u.used = total - h.unitsBefore(u.oldest)
-			ev.lostPrecision = ev.lostPrecision || u.oldest == n && h.newest+per > ev.now.floorMillis()
-		}
-		ev.usage[i] = u
+		ev.usage[i] = h.usage(per, ev.now)
+		ev.lostPrecision = ev.lostPrecision || ev.usage[i].used == 0 && h.newest+per > ev.now.floorMillis()
 	}
 }
 
-// fits reports whether every window lets cost units pass. ev must have measured. The partition must be
-// locked.
+// fits reports whether every window lets cost units pass. ev must have measured.
 func (ev *evaluation) fits(cost uint32) bool {
 	for i := range ev.tier.n {
 		if ev.usage[i].remaining(ev.tier.windows[i]) < cost {
@@ -152,7 +142,7 @@ func (ev *evaluation) fits(cost uint32) bool {
 
 // wait returns how long until all windows let cost units pass if nothing else is admitted, in whole milliseconds,
 // rounded up; 0 if they do now. cost must not be above any limit. While limits are halved, wait takes it that they
-// stay so: use retryAfter instead. ev must have measured. The partition must be locked.
+// stay so: use retryAfter instead. ev must have measured.
 func (ev *evaluation) wait(cost uint32) time.Duration {
 	var longest time.Duration
 	for i := range ev.tier.n {
@@ -162,7 +152,7 @@ func (ev *evaluation) wait(cost uint32) time.Duration {
 }
 
 // report sets Limit, Remaining and Reset of d. If d.RetryAfter is not 0, the caller must set d.Reset to it
-// afterwards. ev must have measured; after admit it reports what is left then. The partition must be locked.
+// afterwards. ev must have measured; after admit it reports what is left then.
 func (ev *evaluation) report(d *Decision) {
 	lowest := ev.usage[0].remaining(ev.tier.windows[0])
 	for i := 1; i < ev.tier.n; i++ {
@@ -193,7 +183,7 @@ func (ev *evaluation) report(d *Decision) {
 
 // decide sets Allowed, Reason, RetryAfter and Exactness of d, which must be zero but for its Permit. report sets the
 // other fields. decide counts nothing: the caller calls partition.admit if the request is allowed and cost is not 0,
-// and otherwise partition.recordRetention. ev must have measured. The partition must be locked.
+// and otherwise partition.recordRetention. ev must have measured.
 func (ev *evaluation) decide(cost Cost, d *Decision) {
 	d.Exactness = ev.exactness
 	units := max(uint32(cost), 1) // a peek is decided like a cost of 1
@@ -213,25 +203,27 @@ func (ev *evaluation) decide(cost Cost, d *Decision) {
 // admit counts cost units, 1 or more, and updates the usage. It checks no limit: decide must have allowed them. It
 // records nothing for the copies: partition.admit does both. There must be a record, and ev must have measured. The
 // history may forget what it holds beyond the given units, see history.trim. periods is what periods.with returns for the
-// tier. The partition must be locked.
+// tier.
 func (ev *evaluation) admit(cost Cost, units uint32, periods []int64) {
-	newest, form, entries := ev.h.newest, ev.h.format(), ev.h.entries()
-	ev.h.add(uint32(cost), ev.tier.quantum, ev.now)
-	trimmed := ev.h.trim(units)
-	if thinned := ev.h.thin(periods, ev.now); thinned || trimmed || ev.lostPrecision || ev.h.newest < newest || ev.h.format() != form || ev.h.entries() < entries {
+	h, newest := &ev.h, ev.h.newest
+	thinned := h.add(uint32(cost), ev.tier.quantum, ev.now) && h.thin(periods, ev.now)
+	if h.trim(units) || thinned || ev.lostPrecision || h.newest < newest {
 		ev.measure()
 		return
 	}
 	for i := range ev.tier.n {
-		ev.usage[i].used += uint32(cost)
+		u := &ev.usage[i]
+		if u.used == 0 {
+			u.oldest = h.newest
+		}
+		u.used += uint32(cost)
 	}
 }
 
 // decideAcquisition returns what the windows say to an acquisition that takes *cost units. If cost is nil the windows
 // are not asked, and the Decision is zero. noSlot says that the run is denied for lack of a slot: then what the
 // windows allow is denied too. Call applyDoubts before; decideAcquisition calls measure itself. It counts nothing:
-// afterwards the caller calls partition.admit to count the units, or else partition.recordRetention. The partition
-// must be locked.
+// afterwards the caller calls partition.admit to count the units, or else partition.recordRetention.
 func (ev *evaluation) decideAcquisition(cost *Cost, noSlot bool) Decision {
 	if cost == nil {
 		return Decision{}
@@ -251,7 +243,7 @@ func (ev *evaluation) decideAcquisition(cost *Cost, noSlot bool) Decision {
 
 // windowStates returns the state of each window after a request of this cost was decided. If the request was allowed,
 // call windowStates after admit, so that the states include its units. If not, each state says how long its window
-// makes the request wait. ev must have measured. The caller owns the result. The partition must be locked.
+// makes the request wait. ev must have measured. The caller owns the result.
 func (ev *evaluation) windowStates(cost Cost, allowed bool) []WindowState {
 	states := make([]WindowState, ev.tier.n)
 	for i := range states {

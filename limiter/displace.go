@@ -68,11 +68,11 @@ func (s *state) leastUsed(id Identity, maxUnits uint32, ev *evaluation) (least I
 			continue
 		}
 		left--
-		if r.leaseSet() != 0 || r.height() > 0 || slices.Contains(ev.kept, r.id) { // a history beyond the record has many hits, or is swept soon
+		if r.leaseSet() != 0 || r.isLong() || slices.Contains(ev.kept, r.id) { // a history beyond the record has many hits, or is swept soon
 			continue
 		}
 		h := s.history(r)
-		units := h.total() - h.unitsBefore(h.firstLive(int64(h.retention), ev.now))
+		units := h.usage(int64(h.retention), ev.now).used
 		if units < fewest || units == fewest && r.lastHit < lastHit {
 			least, ok, fewest, lastHit = r.id, true, units, r.lastHit
 		}

@@ -21,8 +21,8 @@
 //     named by its end.
 //   - An entry says that so many units were admitted in one tick. The entries of a key are its history.
 //   - A record is the memory of one key: 64 bytes, which is one cache line. A short history fits into it, with up to 16
-//     entries of one unit each.
-//   - A chunk is a further cache line, for entries that do not fit into the record. Chunks of a key form a tree.
+//     entries of one unit each, or 8 with costs.
+//   - A chunk is a further cache line, for entries that do not fit into the record.
 //   - A lease is a slot for one run of a key. It lives until it is released or expires, unless it is renewed.
 //   - A reservation is a lease that takes units and no slot.
 //   - To settle a lease is to release it and say what the run has really cost: that then counts in place of what it took.
@@ -54,7 +54,7 @@
 // less is too short. They are rounded up to whole milliseconds.
 //
 // Windows of more than a minute may count a unit up to a 250th of their period longer: for each such period a history keeps
-// about 250 old entries, and never more than 500, however many hits there were. What is younger than a minute is not touched, and no wait that was
+// about 4 KB of old entries, however many hits there were. What is younger than a minute is not touched, and no wait that was
 // returned becomes too short. thin.go has the rules.
 //
 // # How long a call takes
@@ -66,7 +66,7 @@
 // Merge writes each history anew that the other holder has added to, and so does ApplyFrom on a copy. BenchmarkBesideBulkWork
 // measures them.
 //
-// No decision takes longer as a key has more hits: a long history is not written anew, see parts.go, and one that has expired
+// No decision takes longer as a key has more hits: a long history is never written anew, and one that has expired
 // is freed as a whole. BenchmarkLongestCall measures the longest calls for one key.
 //
 // # Copies
@@ -99,11 +99,12 @@
 //	pending                    what calls over several tables may give back
 //	decision, reason           the arithmetic of windows, and why a request is denied
 //	fast, prefetch             the same for most requests, and memory that is fetched ahead
-//	history, tree, timeline    what was admitted to a key
-//	format, parts              how it is stored, and how that changes without writing a long history anew
+//	history, entry, search     what was admitted to a key, how it is encoded, and how an entry is found
+//	timeline                   the same as a plain list, in which it travels and is merged
 //	thin, periods              which old entries are left out for long windows
 //	record, records            the memory of a key, and the hash table of all keys of a partition
-//	arena, chunk, mapping      where that memory comes from
+//	chunk, index               the further memory of a long history
+//	arena, mapping             where all that memory comes from
 //	lease, expiry, seal        leases, their order, and their ids
 //	settle, giveback, remove   the real cost of a run, and how units leave a history before their time
 //	permit, doubt, epoch       whether a partition may be decided for, and what it may lack

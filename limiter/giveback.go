@@ -17,7 +17,7 @@ func (t *Table) GiveBack(k Key, units Cost, per time.Duration, run RunHash, nonc
 		return false, ErrUndecided
 	}
 	r := p.find(k.ID)
-	if h := p.history(r); r == nil || h.firstLive(per.Milliseconds(), now) == h.entries() || p.sets.isFull() {
+	if h := p.history(r); r == nil || h.usage(per.Milliseconds(), now).used == 0 || p.sets.isFull() {
 		return false, nil
 	}
 	set, run := p.sets.getOrCreate(r), leaseHash(run, true)

@@ -51,14 +51,10 @@ func (p *partition) inspect(id Identity, now Instant) (ks KeyState, live []share
 	}
 	h := p.history(r)
 	ks.Horizon = time.Duration(r.retention) * time.Millisecond
-	for i := h.startOfNewest(MaxInspected, h.firstLive(int64(r.retention), now)); i < h.entries(); i++ {
-		e := Entry{millis(h.newest - h.age(i)), h.units(i) - h.unitsBefore(i)}
-		if n := len(ks.History); n > 0 && ks.History[n-1].At == e.At {
-			ks.History[n-1].Units += e.Units
-			continue
-		}
-		ks.History = append(ks.History, e)
+	for e := range h.entriesAfter(max(h.total-h.usage(int64(r.retention), now).used, h.unitsBeforeNewest(MaxInspected))) {
+		ks.History = append(ks.History, Entry{millis(e.tick), e.units})
 	}
+	ks.History = ks.History[max(0, len(ks.History)-MaxInspected):]
 	if set := p.sets.get(r); set != nil {
 		live = set.reservations.byExpiry.appendLive(set.live.byExpiry.appendLive(nil, now), now)
 		ks.Tombstones = set.tombstones.byExpiry.countLive(now)
@@ -66,21 +62,18 @@ func (p *partition) inspect(id Identity, now Instant) (ks KeyState, live []share
 	return ks, live
 }
 
-// startOfNewest returns where the newest ticks begin, as many as given: the number of their first entry, or from if
-// that is later. One tick may have several entries; they stay together. The partition must be locked.
-func (h *history) startOfNewest(ticks int, from uint32) uint32 {
-	i, last := h.entries(), int64(-1)
-	for ; i > from; i-- {
-		age := h.age(i - 1)
-		if age != last {
-			if ticks == 0 {
-				break
-			}
-			ticks--
+// unitsBeforeNewest returns the units before the last parts of the history that have at least so many entries; 0 if it has fewer.
+func (h *history) unitsBeforeNewest(entries int) uint32 {
+	for i := h.chunkCount(); i > 0; i-- {
+		words, start := h.part(i)
+		for _, n := readEntry(words); n > 0; _, n = readEntry(words) {
+			words, entries = words[n:], entries-1
 		}
-		last = age
+		if entries <= 0 {
+			return start.units
+		}
 	}
-	return i
+	return 0
 }
 
 // A HeldLease is a lease and the key that it belongs to.
@@ -142,10 +135,10 @@ func (t *Table) Reset(k Key, now Instant) (found bool, err error) {
 		return false, ErrUndecided
 	}
 	h := p.history(p.find(k.ID))
-	if h.record == nil || h.entries() == 0 {
+	if h.total == 0 {
 		return false, nil
 	}
-	found = h.firstLive(int64(h.retention), now) < h.entries()
+	found = h.usage(int64(h.retention), now).used > 0
 	p.clearHistory(&h)
 	if p.recorder != nil {
 		p.recorder.reset(k.ID, now)

@@ -144,10 +144,7 @@ func (p *partition) mergeHistories(other *Decoded, budget int, now Instant) (wor
 			return work, false
 		}
 		theirs.bound(now)
-		own := p.findOrInsert(r.id)
-		known := p.history(own)
-		work += keyWork + len(theirs.entries) + int(known.entries())
-		p.mergeHistory(own, &theirs, now)
+		work += keyWork + p.mergeHistory(p.findOrInsert(r.id), &theirs, now)
 		if p.recorder != nil {
 			p.recorder.merged(r.id, &theirs, now)
 		}
@@ -157,8 +154,8 @@ func (p *partition) mergeHistories(other *Decoded, budget int, now Instant) (wor
 
 // mergeHistory adds the entries of theirs to the history that is in r. Units that both have are counted twice. Entries
 // that have expired at now are dropped, and so are old entries that no limit needs. It neither changes theirs nor records
-// anything for the copies.
-func (s *state) mergeHistory(r *record, theirs *timeline, now Instant) {
+// anything for the copies. It returns how many entries it has read, of both.
+func (s *state) mergeHistory(r *record, theirs *timeline, now Instant) (read int) {
 	h := s.history(r)
 	h.extendRetention(theirs.retention, now)
 	var own timeline
@@ -167,6 +164,7 @@ func (s *state) mergeHistory(r *record, theirs *timeline, now Instant) {
 	merged.dropExpired(now)
 	merged.trim(s.sets.get(r).unitsToKeep(s.largest))
 	h.rebuild(merged)
+	return len(own.entries) + len(theirs.entries)
 }
 
 // mergeLeases merges other, the live leases and tombstones that another holder has of the key id, with those of the

@@ -79,7 +79,7 @@ func (t *Table) settleMeters(p *partition, k Key, l *Lease, used Meters, now Ins
 		}
 		for _, tier := range ofTier {
 			if tier.meter == m.Name && m.Cost > 0 {
-				p.noteLimits(tier, now)
+				p.raiseLargest(tier.maxLimit, now)
 				p.countMore(t.recordOf(p, meter.ID), uint32(min(m.Cost, MaxCost)), tier.quantum, tier.longest, now)
 			}
 		}

@@ -14,8 +14,8 @@ const longPeriod = 60_000
 //
 // Callers may bring limits with any period, so only maxPeriods are told apart. From then on histories serve all periods:
 // a window that still counts a hit is longer than the hit is old, so a hit may count too long by a 250th of its age. That
-// keeps the promise of thin.go for every window, and a history has up to 480 old entries for each time that its longest
-// period is e times a minute: 3,500 for a day, where that period alone needs 480.
+// keeps the promise of thin.go for every window, and a history has up to 60 chunks of old entries for each time that its
+// longest period is e times a minute: 460 for a day, where that period alone needs 60.
 type periods struct {
 	ms atomic.Pointer[[]int64] // see list; immutable; nil: there are none
 	// counted has the longest periods of tiers, in milliseconds, of which the table itself has counted a request: at most
@@ -32,10 +32,10 @@ var allPeriods = []int64{0}
 // areAll reports whether a list of periods is allPeriods.
 func areAll(list []int64) bool { return len(list) == 1 && list[0] == 0 }
 
-// enoughForAll is thinning.enough for allPeriods: at least enoughEntries times the logarithm of the retention in minutes.
-func enoughForAll(retention int64) int64 {
-	const each = enoughEntries * 7 / 10 // for a retention of twice the length: ln 2 is 0.69
-	return each * int64(bits.Len64(uint64(retention/longPeriod)))
+// enoughForAll is thinning.enough for allPeriods: at least enoughChunks times the logarithm of the retention in minutes.
+func enoughForAll(retention int64) uint32 {
+	const each = enoughChunks * 7 / 10 // for a retention of twice the length: ln 2 is 0.69
+	return each * uint32(bits.Len64(uint64(retention/longPeriod)))
 }
 
 // list returns the periods in milliseconds, ascending, or allPeriods. It must not be changed.

@@ -18,18 +18,14 @@ func (t *Table) Expect(k Key) {
 	}
 }
 
-// prefetchTree starts to fetch the chunks that a hit at now will need, if the history is a tree: the first
-// leaf if its oldest entry leaves a window of per milliseconds, and the last leaf if the tail is full. The
-// partition must be locked.
-func (r *record) prefetchTree(per int64, now Instant, chunks *chunkPool) {
-	if r.height() == 0 {
-		return
+// prefetchChunks starts to fetch the chunks that a hit at now will need: the first if its oldest entry leaves a window of per
+// milliseconds, and the last if the record is full. The history must be long.
+func (r *record) prefetchChunks(per int64, now Instant, chunks *chunkPool) {
+	if uint32(now.floorMillis())-r.long().oldest >= uint32(per) {
+		prefetch(unsafe.Pointer(chunks.at(r.long().first)))
 	}
-	if int64(uint16(now.floorMillis())-uint16(r.words[baseWord]>>16)) >= per { // a wrong guess costs little
-		prefetch(unsafe.Pointer(chunks.at(r.words[firstWord])))
-	}
-	if (r.head()+r.entries())%r.cellsIn(tailWords) == 0 {
-		prefetch(unsafe.Pointer(chunks.at(r.words[lastWord])))
+	if len(r.recent()) == maxEntryWords {
+		prefetch(unsafe.Pointer(chunks.at(r.long().last)))
 	}
 }
 

@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// without is history.removeFrom done naively: it returns the entries of p without the oldest units that were admitted in
+// without is history.remove done naively: it returns the entries of p without the oldest units that were admitted in
 // a tick from the given one on.
 func (p *timeline) without(tick int64, units uint32) *timeline {
 	left := &timeline{retention: p.retention, lastHit: p.lastHit}
@@ -26,15 +26,14 @@ func (p *timeline) without(tick int64, units uint32) *timeline {
 }
 
 // A history from which units are removed in place is the same as one that is written anew without them, whatever its
-// cells, its length and its parts, and goes on in the same way. No chunk of it is lost.
+// entries and its length, and goes on in the same way. No chunk of it is lost.
 func TestRemovedUnitsLeaveTheRest(t *testing.T) {
 	inOneGoroutine(t)
 	table, err := NewTable(Config{Partitions: 2, MaxKeys: 10})
 	if err != nil {
 		t.Fatal(err)
 	}
-	seen := map[cellFormat]int{}
-	trees, parts := 0, 0
+	var heights [4]int
 	for seed := range uint64(1500) {
 		r := rand.New(rand.NewPCG(seed, 5))
 		inPlace, anew := &table.partitions[0].state, &table.partitions[1].state
@@ -45,7 +44,7 @@ func TestRemovedUnitsLeaveTheRest(t *testing.T) {
 		maxUnits := 1 + r.IntN([]int{1, 3, 200, 200_000}[r.IntN(4)])
 		gap := []time.Duration{300 * time.Microsecond, 4 * time.Millisecond, 30 * time.Millisecond}[r.IntN(3)]
 		var p, q timeline
-		plain := r.IntN(4) // rounds of single units first: a long history that needs larger cells then gets parts
+		plain := r.IntN(4) // rounds of single units first
 		for round := range 1 + r.IntN(12) {
 			for range r.IntN([]int{3, 20, 400}[r.IntN(3)]) {
 				now = now.Add(time.Duration(r.Int64N(int64(gap))))
@@ -58,16 +57,10 @@ func TestRemovedUnitsLeaveTheRest(t *testing.T) {
 				a.add(units, quantum, now)
 				b.add(units, quantum, now)
 			}
-			if a.entries() == 0 {
+			if a.total == 0 {
 				continue
 			}
-			if a.height() > 0 {
-				trees++
-			}
-			if a.hasParts() {
-				parts++
-			}
-			seen[a.format()]++
+			heights[a.height()]++
 			a.copyTo(&p, 0)
 			at := p.entries[len(p.entries)-1-r.IntN(min(len(p.entries), 1+r.IntN(500)))].tick
 			if r.IntN(4) == 0 {
@@ -75,13 +68,11 @@ func TestRemovedUnitsLeaveTheRest(t *testing.T) {
 			}
 			units := 1 + uint32(r.IntN(2*maxUnits))
 			if r.IntN(10) == 0 {
-				units = a.total()
+				units = a.total
 			}
 			want := p.without(at, units)
-			if i := a.firstFrom(at); i < a.entries() {
-				if removed := a.removeFrom(i, units); uint64(removed) != p.total()-want.total() {
-					t.Fatalf("seed %d, round %d: %d units were removed, want %d", seed, round, removed, p.total()-want.total())
-				}
+			if removed := a.remove(at, units); uint64(removed) != p.total()-want.total() {
+				t.Fatalf("seed %d, round %d: %d units were removed, want %d", seed, round, removed, p.total()-want.total())
 			}
 			b.rebuild(want)
 			a.copyTo(&p, 0)
@@ -89,27 +80,56 @@ func TestRemovedUnitsLeaveTheRest(t *testing.T) {
 			if !slices.Equal(p.entries, q.entries) || len(p.entries) > 0 && p.lastHit != q.lastHit {
 				t.Fatalf("seed %d, round %d: %d from %d on are removed, and the history is\n%+v, want\n%+v", seed, round, units, at, p, q)
 			}
-			if again := openHistory(a.record, a.chunks); a.entries() > 0 && again.newest != a.newest {
-				t.Fatalf("seed %d, round %d: the newest tick is %d, and %d when the history is opened again", seed, round, a.newest, again.newest)
-			}
-			if r.IntN(4) == 0 {
-				k := uint32(r.IntN(int(a.entries()) + 1))
-				for k > 0 && k < a.entries() && a.age(k) == a.age(k-1) { // the cells of a tick stay together
-					k--
-				}
-				a.copyTo(&p, 0)
-				dropped := a.unitsBefore(k)
-				a.dropFront(k)
-				b.rebuild(p.without(0, dropped))
+			checkHistory(t, a)
+			checkHistory(t, b)
+			if len(p.entries) > 0 && r.IntN(4) == 0 {
+				p.entries = p.entries[r.IntN(len(p.entries)):]
+				a.dropUntil(millis(p.entries[0].tick - 1))
+				b.rebuild(&p)
 			}
 		}
-		a.dropFront(a.entries())
-		b.dropFront(b.entries())
+		a.clear()
+		b.clear()
 		if inPlace.chunks.used != 0 {
 			t.Fatalf("seed %d: %d chunks are left", seed, inPlace.chunks.used)
 		}
 	}
-	if trees < 100 || parts < 100 || seen[single] < 100 || seen[narrow] < 100 || seen[wide] < 100 {
-		t.Errorf("%d trees, %d histories in parts, formats %v", trees, parts, seen)
+	if slices.Min(heights[:]) < 100 {
+		t.Errorf("histories of each height: %v", heights)
+	}
+}
+
+// An entry that ends a full chunk may need a further word when the next entry goes, and then all later ones move on.
+func TestRemovalThatNeedsAFurtherChunk(t *testing.T) {
+	s := &tableOfOne(t, MaxLimit).partitions[0].state
+	h := s.history(s.findOrInsert(Identity{1, 1}))
+	p, tick := &timeline{retention: 60_000}, int64(1_000)
+	for i := range 10 * chunkWords {
+		p.add(entry{tick, 1})
+		if tick++; i == chunkWords-1 || i == chunkWords {
+			tick += 20_000
+		}
+	}
+	p.lastHit = millis(tick - 1)
+	h.rebuild(p)
+	at := p.entries[chunkWords].tick
+	h.remove(at, 1)
+	checkHistory(t, h)
+	if got, want := slices.Collect(h.entriesAfter(0)), p.without(at, 1).entries; !slices.Equal(got, want) {
+		t.Errorf("the entries are %v, want %v", got, want)
+	}
+}
+
+// A run returns its units behind 12,000 entries with costs, and keeps them if moving the entries would take too long.
+func TestRemovalIsBounded(t *testing.T) {
+	s := &tableOfOne(t, MaxLimit).partitions[0].state
+	h := s.history(s.findOrInsert(Identity{1, 1}))
+	for tick := range int64(30_000) {
+		h.add(2, 1, millis(tick))
+	}
+	for tick, want := range map[int64]bool{0: false, 17_000: false, 18_000: true, 30_000: true} {
+		if h.canRemove(tick) != want {
+			t.Errorf("units can be removed from tick %d on: %v", tick, !want)
+		}
 	}
 }

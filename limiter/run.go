@@ -291,7 +291,7 @@ func (t *Table) adopt(p *partition, set *leaseSet, ref LeaseRef, ttl time.Durati
 		return 0, ErrGone
 	}
 	r := t.recordOf(p, ref.Key.ID)
-	p.noteLimits(tier, now)
+	p.raiseLargest(tier.maxLimit, now)
 	set = p.sets.getOrCreate(r)
 	l := Lease{Run: ref.run(), Tier: tier.Name(), Nonce: ref.Nonce, Acquired: now, Expiry: now.Add(ttl), Adopted: true, NoSlot: ref.NoSlot}
 	l.Taken = set.taken(tier, 0, r.retention) // what it took was lost with it

@@ -86,7 +86,7 @@ func (p *partition) settle(id Identity, ended Lease, cost *Cost, now Instant) {
 // countMore counts units in r whatever its limits say, and records that for the copies. quantum and retention are the length of a tick and the
 // longest period, in milliseconds.
 func (p *partition) countMore(r *record, units uint32, quantum, retention int64, now Instant) {
-	p.applySlowly(r, &hitChange{at: now, units: units, quantum: quantum, retention: retention}, now)
+	p.applyHit(r, &hitChange{at: now, units: units, quantum: quantum, retention: retention}, now)
 	if p.recorder != nil {
 		p.recorder.hit(r.id, units, quantum, retention, now)
 	}
@@ -119,8 +119,8 @@ func (s *state) returnUnits(r *record, set *leaseSet, l *Lease, units uint32, no
 		return
 	}
 	h := s.history(r)
-	if i, n := h.firstFrom(l.Acquired.ceilMillis()), h.entries(); i < n && n-i <= maxMoved {
-		h.removeFrom(i, min(units, l.returnable()))
+	if tick := l.Acquired.ceilMillis(); h.canRemove(tick) {
+		h.remove(tick, min(units, l.returnable()))
 	}
 }
 
@@ -151,8 +151,8 @@ func (s *leaseSet) returnable() uint64 { return s.live.returnable + s.reservatio
 
 // clearHistory forgets all hits in h, a history of the partition.
 func (s *state) clearHistory(h *history) {
-	if set := s.sets.get(h.record); set != nil && h.entries() > 0 {
+	if set := s.sets.get(h.record); set != nil && h.total > 0 {
 		set.resetAt = max(set.resetAt, h.lastHit)
 	}
-	h.dropFront(h.entries())
+	h.clear()
 }

@@ -103,7 +103,7 @@ func (r *reader) snapshot(s *state) {
 		rec := s.records.insertInOrder(id, s.records.n+1+uint32(len(r.b)/minKeyBytes))
 		h := s.history(rec)
 		h.rebuild(&p)
-		h.dropFront(h.firstLive(int64(h.retention), then))
+		h.expire(then)
 		r.leases(s, rec)
 	}
 	if r.err == nil && len(r.b) > 0 {

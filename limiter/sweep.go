@@ -64,7 +64,7 @@ func (p *partition) sweep(now Instant, from uint32, maxSlots int) (next uint32, 
 		forgotten := p.expire(r, expired)
 		leases += forgotten
 		switch {
-		case r.entries() == 0 && r.leaseSet() == 0:
+		case r.isEmpty() && r.leaseSet() == 0:
 			p.records.remove(i)
 			removed++
 		case forgotten < expireBatch:
@@ -87,7 +87,6 @@ const copyGrace = MaxTTL
 // expired. r stays, even if it is empty then: the caller removes it.
 func (s *state) expire(r *record, now Instant) (leases int) {
 	h := s.history(r)
-	h.dropFront(h.firstLive(int64(r.retention), now))
-	h.compact()
+	h.expire(now)
 	return s.sets.expire(r, now, s.lostLeases())
 }

@@ -50,14 +50,11 @@ func (t *Table) Check(k Key, tier *Tier, cost Cost, now Instant) (d Decision) {
 	if p.recorder != nil {
 		p.recorder.prefetch()
 	}
-	p.noteLimits(tier, now)
+	p.raiseLargest(tier.maxLimit, now)
 	r := p.find(k.ID)
-	switch {
-	case !p.checkFast(r, tier, cost, now, &d):
+	if !p.checkFast(r, tier, cost, now, &d) {
 		ev := evaluation{tier: tier, h: p.history(r), now: now}
 		t.checkLocked(p, k.ID, &ev, cost, &d)
-	case p.recorder != nil:
-		p.recorder.hit(k.ID, uint32(cost), tier.quantum, tier.longest, now)
 	}
 	return d
 }
@@ -75,45 +72,16 @@ func (t *Table) Explain(k Key, tier *Tier, cost Cost, now Instant) (d Decision, 
 	if !t.mayDecide(p, now) {
 		return d, nil
 	}
-	p.noteLimits(tier, now)
+	p.raiseLargest(tier.maxLimit, now)
 	ev := evaluation{tier: tier, h: p.history(p.find(k.ID)), now: now}
 	t.checkLocked(p, k.ID, &ev, cost, &d)
 	return d, ev.windowStates(cost, d.Allowed)
 }
 
-// checkFast decides and counts a request if the fast path can: it handles most of those that are allowed, by a tier
-// with a single window. r is what state.find returns for the request's key; it may be nil. Before, the caller asks
-// mayDecide and calls noteLimits. If checkFast returns false, neither the partition nor d has changed, and the
-// caller must take the general path: the request may still be allowed. If it returns true, the request was allowed
-// and counted, and the caller must record the hit.
-func (p *partition) checkFast(r *record, tier *Tier, cost Cost, now Instant, d *Decision) bool {
-	if r == nil || !tier.isSimple() {
-		return false
-	}
-	exactness, half := p.exactness(tier, now)
-	if half {
-		return false
-	}
-	w := &tier.windows[0]
-	r.prefetchTree(w.per, now, &p.chunks)
-	if !r.checkFast(w, cost, now, &p.chunks, d) {
-		return false
-	}
-	d.Exactness = exactness
-	return true
-}
-
-// noteLimits makes the partition keep enough history for tier, which a request names. The caller decides the request afterwards.
-func (p *partition) noteLimits(tier *Tier, now Instant) {
-	if tier.maxLimit > p.largest { // so that the compiler puts no call into every decision
-		p.raiseLargest(tier.maxLimit, now)
-	}
-}
-
 // checkLocked decides a request on the general path, and counts it if it is allowed. ev has the tier, the history
 // of the key id and the instant; nothing else of it is set. d is zero but for its Permit, and receives the
 // decision. Pointers to records of p may be void afterwards. Before, the caller locks p, asks mayDecide and calls
-// noteLimits.
+// raiseLargest.
 func (t *Table) checkLocked(p *partition, id Identity, ev *evaluation, cost Cost, d *Decision) {
 	ev.applyDoubts(p.doubts)
 	ev.measure()

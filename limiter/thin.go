@@ -1,10 +1,8 @@
 package limiter
 
-import "sort"
-
 // This file bounds how many entries a history has. Windows of more than a minute do not need the millisecond of each hit.
 // So a history that has become long leaves entries out: the units of an entry that is left out count as those of the next
-// later one. As units are cumulative, no other cell changes.
+// later one.
 //
 // What holds:
 //   - Hits of the last minute are never touched: windows of up to a minute see no difference.
@@ -24,11 +22,11 @@ const (
 	exactFor = 60_000 + 100
 	// maxLate is which part of a window's period a unit may count too long.
 	maxLate = 250
-	// enoughEntries is how many old entries a history may have, at most, for each period of more than a minute before it leaves
-	// some out. Twice maxLate can be left, if hits come in pairs; mostly it is half of that.
-	enoughEntries = 480
-	// thinEvery says that only every so many entries some are left out, for the sake of histories that stay long.
-	thinEvery = 8
+	// enoughChunks is how many chunks of old entries a history may have, at most, for each period of more than a minute before it
+	// leaves some out. Twice maxLate entries can be left, if hits come in pairs; mostly it is half of that.
+	enoughChunks = 60
+	// enoughEntries is how many entries fit into these, unless most have both a gap of 33 s and more than 16,384 units.
+	enoughEntries = 8 * enoughChunks
 )
 
 // A thinning leaves entries out of a history at one instant.
@@ -38,40 +36,67 @@ type thinning struct {
 	now       int64   // ms
 }
 
-// thin leaves old entries out if there are many, and reports whether it did: then entries have other numbers. periods are
-// what periods.list returns. A hit must have been counted at now. The partition must be locked.
+// thin leaves old entries out if there are many, and reports whether it did. The oldest entry stays. periods are what
+// periods.list returns. A hit must have been counted at now.
 func (h *history) thin(periods []int64, now Instant) bool {
-	n := h.entries()
-	if n%thinEvery != 0 || !h.spansLong() {
-		return false
-	}
 	t := thinning{periods, int64(h.retention), now.floorMillis()}
-	enough := uint32(t.enough())
-	if n <= enough || h.newest-h.age(enough)+exactFor > t.now {
+	recent := t.now - exactFor - h.oldest // from the oldest entry to those that stay exact
+	if t.retention <= longPeriod || recent <= 0 || h.chunkCount() <= t.enough() {
 		return false
 	}
-	t.thin(h, h.firstLive(exactFor, now))
-	return h.entries() < n
+	old := h.findPart(span{ms: uint32(recent)}) // so many chunks have only old entries
+	if old <= t.enough() {
+		return false
+	}
+	var words [enoughChunks * chunkWords]word
+	var chunks [enoughChunks]chunk
+	thinned := pack(chunks[:0], h.chunk(0).start, t.appendThinned(words[:0], h, old))
+	if len(thinned) >= int(old) {
+		return false
+	}
+	freed := old - uint32(len(thinned))
+	for i, c := range thinned {
+		*h.chunk(freed + uint32(i)) = c
+	}
+	h.keepChunks(freed, h.chunkCount())
+	return true
 }
 
-// enough returns how many old entries a history may have before some are left out. It depends on the periods and the
-// retention alone.
-func (t *thinning) enough() (entries int64) {
+// appendThinned appends entries to replace those of the first n chunks of h. They have the same span, and the same first and last tick.
+func (t *thinning) appendThinned(words []word, h *history, n uint32) []word {
+	_, end := h.part(n)
+	c, before := h.find(span{}), uint32(0) // an entry that stays, and the units up to the one that stayed before it
+	for c.end != end {
+		kept, units := c.start.ms, c.end.units-before
+		before = c.end.units
+		// The next to stay is the last within reach, or else the next. No tick within reach has a shorter late.
+		tick := h.oldest + int64(kept)
+		reach := int64(kept) + t.late(tick+t.late(tick))
+		if limit := (span{ms: uint32(min(max(reach, int64(c.end.ms)), int64(end.ms)-1))}); !c.advance(limit) {
+			c = h.find(limit)
+		}
+		words = appendEntry(words, span{c.start.ms - kept, units})
+	}
+	return appendEntry(words, span{c.entry().ms, end.units - before})
+}
+
+// enough returns how many chunks of old entries a history may have before some entries are left out.
+func (t *thinning) enough() uint32 {
 	if areAll(t.periods) {
 		return enoughForAll(t.retention)
 	}
-	shorter := int64(longPeriod) // whose window has hits for itself that are as old as this
+	chunks, shorter := int64(0), int64(longPeriod) // whose window has hits for itself that are as old as this
 	for _, per := range t.periods {
 		if per < t.retention {
-			entries += enoughEntries * (per - shorter) / per
+			chunks += enoughChunks * (per - shorter) / per
 			shorter = per
 		}
 	}
-	return entries + enoughEntries*(t.retention-shorter)/t.retention
+	return uint32(chunks + enoughChunks*(t.retention-shorter)/t.retention)
 }
 
 // late returns for how many milliseconds too long the units of an entry may count whose tick ends at the given
-// millisecond.
+// millisecond. It never grows with the tick.
 func (t *thinning) late(tick int64) int64 {
 	if areAll(t.periods) {
 		return (t.now - tick) / maxLate
@@ -85,124 +110,4 @@ func (t *thinning) late(tick int64) int64 {
 		}
 	}
 	return t.retention / maxLate
-}
-
-// thin leaves out some of the first n entries of h, but neither the first nor the last of these. All n must be older
-// than exactFor. It may leave out none: a tree of small cells is only thinned as a whole. Entries have other numbers
-// afterwards. The partition must be locked.
-func (t *thinning) thin(h *history, n uint32) {
-	switch {
-	case n < 3:
-	case h.hasParts():
-		older := h.words[olderEntriesWord]
-		newer := h.part(newerWord)
-		if n > older {
-			t.thin(&newer, n-older)
-		}
-		if n >= older {
-			part := h.part(olderWord)
-			t.thin(&part, older)
-			h.words[olderEntriesWord] = part.entries()
-		}
-		h.setEntries(h.words[olderEntriesWord] + newer.entries())
-	case h.format() == wide && h.height() > 0:
-		t.thinTree(h, n)
-	case n == h.entries() && h.height() > 0:
-		t.rewrite(h)
-	}
-}
-
-// thinTree leaves out some of the first n entries, at least one, of a tree of wide cells, but neither the first nor
-// the last of these. All n must be older than exactFor. It goes from the newest of them back, moves those that stay
-// together, and frees the leaves that are empty then. Entries have other numbers afterwards. The partition must be
-// locked.
-func (t *thinning) thinTree(h *history, n uint32) {
-	from, to := leafCursor{history: h}, leafCursor{history: h}
-	place := n - 1 // of the last entry that stays
-	for i := place; i > 0; {
-		age := from.age(i)
-		i = from.oldest(i, age+t.late(h.newest-age))
-		if place--; place != i {
-			to.copy(place, &from, i)
-		}
-	}
-	if place > 0 {
-		h.dropCells(place, h.words[baseWord])
-	}
-}
-
-// rewrite leaves out some entries of a history whose cells are not wide, but neither the first nor the last. All
-// entries must be older than exactFor. It writes the history anew, and so takes time by the number of entries.
-// Entries have other numbers afterwards. The partition must be locked.
-func (t *thinning) rewrite(h *history) {
-	n := h.entries()
-	p := timeline{retention: t.retention, lastHit: h.lastHit}
-	late, before := t.late(h.newest), uint32(0)
-	for i := uint32(0); i < n; {
-		units := h.units(i)
-		p.add(entry{h.newest - h.age(i), units - before})
-		before = units
-		next := i + 1
-		limit := h.age(i) - late
-		if more := sort.Search(int(n-next), func(k int) bool { return h.age(next+uint32(k)) < limit }); more > 1 {
-			next += uint32(more) - 1
-		}
-		i = next
-	}
-	h.rebuild(&p)
-}
-
-// A leafCursor reads and writes cells of a tree of wide cells. It is quick for entries that are near each other. It
-// is void once entries are added or dropped.
-type leafCursor struct {
-	*history
-	leaf  uint32 // the number of the leaf that words are of, plus one; 0: none
-	words []uint32
-}
-
-// cellWords returns the two words of entry i: its tick and its cumulative units. They may be written. The partition
-// must be locked.
-func (c *leafCursor) cellWords(i uint32) []uint32 {
-	const per = chunkWords / 2
-	pos := c.head() + i
-	if leaf := pos/per + 1; leaf != c.leaf {
-		c.leaf = leaf
-		c.words, _ = c.place(pos)
-	}
-	at := pos % per * 2
-	return c.words[at : at+2]
-}
-
-// age returns how many milliseconds the tick of entry i lies before the newest tick. The partition must be locked.
-func (c *leafCursor) age(i uint32) int64 { return int64(uint32(c.newest) - c.cellWords(i)[0]) }
-
-// copy overwrites entry i with entry j of from. The partition must be locked.
-func (c *leafCursor) copy(i uint32, from *leafCursor, j uint32) {
-	copy(c.cellWords(i), from.cellWords(j))
-}
-
-// oldest returns the oldest entry before i whose age is at most limit, in milliseconds, or the one before i if that
-// is older. i must not be 0. The partition must be locked.
-func (c *leafCursor) oldest(i uint32, limit int64) uint32 {
-	i--
-	if i == 0 || c.age(i) > limit {
-		return i
-	}
-	var older uint32 // an entry that is too old, or the first
-	for step := uint32(1); ; step *= 2 {
-		if older = i - min(step, i); c.age(older) > limit {
-			break
-		}
-		if i = older; i == 0 {
-			return 0
-		}
-	}
-	for i-older > 1 { // entry older is too old, entry i is not
-		if mid := older + (i-older)/2; c.age(mid) > limit {
-			older = mid
-		} else {
-			i = mid
-		}
-	}
-	return i
 }

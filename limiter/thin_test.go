@@ -190,7 +190,7 @@ func (q *quotaTest) bounded(table *Table) {
 		}
 	}
 	if q.serveAll {
-		long = int(enoughForAll(q.tier.longest)/enoughEntries) + 1
+		long = int(enoughForAll(q.tier.longest)/enoughChunks) + 1
 	}
 	recent := len(q.oracle.at) - sort.Search(len(q.oracle.at), func(i int) bool { return q.oracle.at[i] > q.now-time.Minute-200*time.Millisecond })
 	p := &table.partitions[0]

@@ -83,10 +83,6 @@ type Tier struct {
 	shift    Identity // see meterShift
 }
 
-// isSimple reports whether the tier has a single window with ticks of one millisecond, as most have. The fast
-// path serves only these.
-func (t *Tier) isSimple() bool { return t.n == 1 && t.quantum == 1 }
-
 // A window is a Window in the units that decisions are made in.
 type window struct {
 	limit uint32

@@ -3,11 +3,10 @@ package limiter
 import (
 	"encoding/binary"
 	"math/bits"
-	"slices"
 	"time"
 )
 
-// A timeline is a history as a plain list, whatever its cells are. In this form histories travel and are
+// A timeline is a history as a plain list. In this form histories travel and are
 // merged.
 //
 // Invariants: ticks grow, units are from 1 to MaxLimit, and lastHit is not after the newest tick and not
@@ -25,41 +24,15 @@ type entry struct {
 }
 
 // copyTo overwrites p with what the history admitted after since; 0: all. An entry whose tick ends after
-// since is taken whole. p keeps its memory and shares none with the history. The partition must be locked.
+// since is taken whole. p keeps its memory and shares none with the history.
 func (h *history) copyTo(p *timeline, since Instant) {
 	p.retention, p.lastHit, p.entries = int64(h.retention), h.lastHit, p.entries[:0]
-	n := h.entries()
-	from := uint32(0)
+	before := uint32(0)
 	if since > 0 {
-		from = h.firstLive(0, since)
+		before = h.total - h.usage(0, since).used
 	}
-	p.entries = slices.Grow(p.entries, int(n-from))
-	h.appendTo(p, from)
-}
-
-// appendTo appends the entries of the history, from entry from on, to p. It sets neither p.retention nor p.lastHit.
-// The partition must be locked.
-func (h *history) appendTo(p *timeline, from uint32) {
-	n := h.entries()
-	if h.hasParts() {
-		between := h.words[olderEntriesWord]
-		if from < between {
-			part := h.part(olderWord)
-			part.appendTo(p, from)
-		}
-		part := h.part(newerWord)
-		part.appendTo(p, max(from, between)-between)
-		return
-	}
-	before, base, mask := h.unitsBefore(from), h.base(), h.mask()
-	for i := from; i < n; {
-		words, at, more := h.successive(i)
-		for end := at + more; at < end; at, i = at+1, i+1 {
-			tick, cum := h.readCell(words, at, i)
-			units := (cum - base) & mask
-			p.add(entry{h.newest - int64((uint32(h.newest)-tick)&mask), min(units-before, MaxLimit)})
-			before = units
-		}
+	for e := range h.entriesAfter(before) {
+		p.entries = append(p.entries, entry{e.tick, min(e.units, MaxLimit)})
 	}
 }
 
@@ -69,53 +42,27 @@ const maxEntries = 1_000_000
 
 // rebuild replaces the history, with its retention, by p. The ticks of p must span less than 2³² ms, and p must
 // hold less than 2³² units: if need be, call dropExpired and trim before. If p has more than maxEntries entries it
-// is coarsened first, in place. The history keeps no reference to p. The partition must be locked.
+// is coarsened first, in place. The history keeps no reference to p.
 func (h *history) rebuild(p *timeline) {
 	if len(p.entries) > maxEntries {
 		p.coarsen()
 	}
-	h.dropFront(h.entries())
 	h.clear()
 	h.retention = uint32(p.retention)
 	n := len(p.entries)
 	if n == 0 {
 		return
 	}
-	h.lastHit, h.newest = p.lastHit, p.entries[n-1].tick
-	format, cells := p.smallestFormat(), uint64(n)
-	if format == single {
-		cells = p.total()
-	}
-	if h.spansLong() && format.needsTree(uint32(cells)) {
-		format = wide
-	}
-	h.setFormat(format)
-	cum := uint32(0)
-	for _, e := range p.entries {
-		if format == single {
-			for range e.units {
-				h.push(uint32(e.tick), 0)
-			}
-			continue
+	h.oldest, h.newest, h.total, h.lastHit = p.entries[0].tick, p.entries[n-1].tick, uint32(p.total()), p.lastHit
+	var room [4 * chunkWords]word
+	words := room[:0]
+	for i, e := range p.entries[:n-1] {
+		if words = appendEntry(words, span{uint32(p.entries[i+1].tick - e.tick), e.units}); len(words) > len(room)-maxEntryWords {
+			h.store(words)
+			words = append(room[:0], h.recent()...)
 		}
-		cum += e.units
-		h.push(uint32(e.tick), cum)
 	}
-}
-
-// smallestFormat returns the smallest format of cells that can hold p. There must be an entry.
-func (p *timeline) smallestFormat() cellFormat {
-	newest, total, largest := p.entries[len(p.entries)-1].tick, p.total(), uint32(0)
-	for _, e := range p.entries {
-		largest = max(largest, e.units)
-	}
-	switch {
-	case total > narrowMask || newest-p.entries[0].tick > narrowMask || newest-p.lastHit.ceilMillis() > narrowMask:
-		return wide
-	case largest > maxPerTick || total > maxSinglePositions:
-		return narrow
-	}
-	return single
+	h.store(appendEntry(words, span{h.lead(), p.entries[n-1].units}))
 }
 
 // total returns how many units p holds.

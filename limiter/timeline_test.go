@@ -3,8 +3,11 @@ package limiter
 import (
 	"math/rand/v2"
 	"reflect"
+	"slices"
 	"testing"
 	"time"
+
+	"pgregory.net/rapid"
 )
 
 // steadyTimeline returns a timeline with one unit in each of so many milliseconds, up to last.
@@ -28,23 +31,27 @@ func TestHistoriesAreBounded(t *testing.T) {
 	h.retention = uint32(MaxPer.Milliseconds())
 	start := Instant(time.Hour).floorMillis()
 	for i := range int64(hits) {
-		h.add(1, 1, millis(start+i))
-		h.thin(nil, millis(start+i))
-		if h.entries() > exactFor+enoughEntries+thinEvery {
-			t.Fatalf("after %d hits there are %d entries", i+1, h.entries())
+		if h.add(1, 1, millis(start+i)) {
+			h.thin(nil, millis(start+i))
+		}
+		if n := h.chunkCount(); n > exactFor/chunkWords+enoughChunks+2 {
+			t.Fatalf("after %d hits there are %d chunks", i+1, n)
 		}
 	}
 	newest := start + hits - 1
-	if h.total() != hits || h.newest != newest || h.lastHit != millis(newest) {
-		t.Fatalf("%d units up to %d, the latest at %d", h.total(), h.newest, h.lastHit)
+	if h.total != hits || h.newest != newest || h.lastHit != millis(newest) {
+		t.Fatalf("%d units up to %d, the latest at %d", h.total, h.newest, h.lastHit)
 	}
-	for i := range h.entries() {
-		tick, first, last := h.newest-h.age(i), start+int64(h.unitsBefore(i)), start+int64(h.units(i))-1
-		if tick != last || tick-first > MaxPer.Milliseconds()/maxLate || first != last && newest-tick < 60_000 {
-			t.Fatalf("entry %d, of hits from %d to %d, is at %d", i, first-newest, last-newest, tick-newest)
+	checkHistory(t, h)
+	first := start
+	for e := range h.entriesAfter(0) {
+		last := first + int64(e.units) - 1
+		if e.tick != last || e.tick-first > MaxPer.Milliseconds()/maxLate || first != last && newest-e.tick < 60_000 {
+			t.Fatalf("the entry of the hits from %d to %d is at %d", first-newest, last-newest, e.tick-newest)
 		}
+		first = last + 1
 	}
-	h.dropFront(h.entries())
+	h.clear()
 	if s.chunks.used > 0 {
 		t.Errorf("%d chunks are left", s.chunks.used)
 	}
@@ -130,9 +137,9 @@ func TestVeryLongHistoriesKeepTheirLimits(t *testing.T) {
 	r, thinned := rand.New(rand.NewPCG(1, 1)), false
 	for len(admitted) < most {
 		now += Instant(r.Int64N(int64(2 * time.Millisecond)))
-		entries := h.entries()
+		chunks := h.chunkCount()
 		d := holder.Check(key, tier, 1, now)
-		thinned = thinned || h.entries() < entries-1
+		thinned = thinned || h.chunkCount() < chunks-1
 		switch used := counted(time.Second); {
 		case d.Allowed && used >= short:
 			t.Fatalf("%d in a second, of %d", used+1, short)
@@ -188,8 +195,8 @@ func TestReceivedHistoriesAreBounded(t *testing.T) {
 		t.Helper()
 		s := &table.partitions[0].state
 		h := s.history(s.records.find(key.ID))
-		if h.entries() > 50_000 || h.total() != units {
-			t.Errorf("%s: %d entries, with %d units of %d", what, h.entries(), h.total(), units)
+		if h.entries() > 50_000 || h.total != units {
+			t.Errorf("%s: %d entries, with %d units of %d", what, h.entries(), h.total, units)
 		}
 	}
 	if err := table.Install(0, of(steadyTimeline(3*maxEntries, MaxPer, now)), 0, now); err != nil {
@@ -204,4 +211,33 @@ func TestReceivedHistoriesAreBounded(t *testing.T) {
 	s := &table.partitions[0].state
 	s.mergeHistory(s.find(key.ID), other, now)
 	bounded("merged", 2*maxEntries)
+}
+
+// appendLater gives what mergeTimelines gives if one timeline follows the other, and otherwise changes
+// nothing.
+func TestAppendLaterEqualsMerge(t *testing.T) {
+	rapid.Check(t, func(rt *rapid.T) {
+		draw := func(name string, from int64) *timeline {
+			p := &timeline{retention: rapid.Int64Range(1, 9).Draw(rt, name+" retention")}
+			for tick := from; len(p.entries) < 4 && rapid.Bool().Draw(rt, name+" goes on"); {
+				tick += rapid.Int64Range(1, 3).Draw(rt, name+" step")
+				p.add(entry{tick, rapid.Uint32Range(1, 5).Draw(rt, name+" units")})
+				p.lastHit = millis(tick) - Instant(rapid.Int64Range(0, 999_999).Draw(rt, name+" last"))
+			}
+			p.clampLastHit()
+			return p
+		}
+		a, b := draw("a", 10), draw("b", rapid.Int64Range(10, 20).Draw(rt, "begin"))
+		want, was := mergeTimelines(a, b), &timeline{a.retention, a.lastHit, slices.Clone(a.entries)}
+		later := len(a.entries) > 0 && len(b.entries) > 0 && b.entries[0].tick > a.entries[len(a.entries)-1].tick
+		if a.appendLater(b) != later {
+			rt.Fatalf("followed: %v, want %v", !later, later)
+		}
+		if !later {
+			want = was
+		}
+		if a.retention != want.retention || a.lastHit != want.lastHit || !slices.Equal(a.entries, want.entries) {
+			rt.Fatalf("is %+v, want %+v", a, want)
+		}
+	})
 }

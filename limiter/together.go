@@ -140,7 +140,7 @@ type tally struct {
 func (s *tally) begin(t *Table, key Key, tier *Tier, now Instant) {
 	p := &t.partitions[key.Partition]
 	now = p.advanceClock(now)
-	p.noteLimits(tier, now)
+	p.raiseLargest(tier.maxLimit, now)
 	s.id, s.partition = key.ID, p
 	s.ev.tier, s.ev.h, s.ev.now = tier, p.history(p.find(key.ID)), now
 	s.ev.applyDoubts(p.doubts)
@@ -182,24 +182,6 @@ func (s *tally) conclude(cost Cost, d *Decision, counts bool) {
 		s.findAgain()
 		s.partition.conclude(s.id, &s.ev, cost, d, counts)
 	}
-}
-
-// countFast is conclude for a cost that is counted, by the code that decides most requests, which takes half the time. It returns false, and
-// nothing has changed, if that code does not handle it. The evaluation is out of date afterwards.
-func (s *tally) countFast(cost Cost, d *Decision) bool {
-	tier := s.ev.tier
-	if s.isNew || s.uncounted || s.ev.fullTier != nil || !tier.isSimple() {
-		return false
-	}
-	s.findAgain()
-	var fast Decision
-	if !s.partition.checkFast(s.ev.h.record, tier, cost, s.ev.now, &fast) {
-		return false
-	}
-	if *d = fast; s.partition.recorder != nil {
-		s.partition.recorder.hit(s.id, uint32(cost), tier.quantum, tier.longest, s.ev.now)
-	}
-	return true
 }
 
 // A checkedKey is a key of CheckAll.
@@ -249,16 +231,12 @@ func (k *checkedKey) conclude(meters []meterTally, counts bool) {
 	d, allows := &k.answer.Decision, k.allows()
 	counts = counts && allows && !k.Peek
 	explain := k.Explain || !allows && len(k.named) > 0
-	if !counts || explain || !k.countFast(k.Cost, d) {
-		k.tally.conclude(k.Cost, d, counts)
-	}
+	k.tally.conclude(k.Cost, d, counts)
 	if explain {
 		k.answer.Windows = k.ev.windowStates(k.Cost, d.Allowed)
 	}
 	for i := range meters {
-		if m := &meters[i]; !counts || explain || !m.countFast(m.Cost, &m.Decision) {
-			m.conclude(counts, explain)
-		}
+		meters[i].conclude(counts, explain)
 	}
 	k.named.join(d)
 }

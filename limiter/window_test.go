@@ -73,17 +73,16 @@ func randomBytes(seed uint64, n int) []byte {
 }
 
 // Histories that fill until their trees are three chunks high, and drain again, equal the naive list, with
-// cells of every format.
+// entries of one word and of more.
 func TestDeepHistories(t *testing.T) {
 	tests := []struct {
 		Window
-		form cellFormat
+		single bool // each entry has one unit
 	}{
-		{Window{9_000, 30 * time.Second}, single},
-		{Window{9_000, 30 * time.Second}, narrow},
-		{Window{9_000, 30 * time.Second}, wide},
-		{Window{10_000, 6 * time.Second}, single}, // sliding: as much leaves as comes
-		{Window{10_000, 6 * time.Second}, narrow},
+		{Window{9_000, 30 * time.Second}, true},
+		{Window{9_000, 30 * time.Second}, false},
+		{Window{10_000, 6 * time.Second}, true}, // sliding: as much leaves as comes
+		{Window{10_000, 6 * time.Second}, false},
 	}
 	for _, test := range tests[:few(len(tests))] {
 		w := test.Window
@@ -95,19 +94,15 @@ func TestDeepHistories(t *testing.T) {
 		key := Key{ID: Identity{1, 1}}
 		var o oracle
 		now := Instant(0)
-		highest := uint32(0)
+		highest := 0
 		for i := range 13_000 {
 			now = now.Add(time.Duration(i*i%5) * 500 * time.Microsecond)
 			cost := Cost(1 + i%3/2)
-			if test.form == single {
+			if test.single {
 				now, cost = now.Add(500*time.Microsecond), 1
 			}
 			if i%3_001 == 0 {
 				now = now.Add(w.Per / 4)
-			}
-			if i == 1 && test.form == wide { // as it would be with more units
-				h := table.partitions[0].history(table.partitions[0].records.find(key.ID))
-				h.reencode(wide, 0)
 			}
 			before := len(o.hits)
 			got := table.Check(key, tier, cost, now)
@@ -120,16 +115,14 @@ func TestDeepHistories(t *testing.T) {
 				o.admit(tier, int(cost), now)
 			}
 			p := &table.partitions[0]
-			highest = max(highest, p.records.find(key.ID).height())
-			if used := p.history(p.records.find(key.ID)).entries(); p.chunks.used > used/8+used/64+24 {
+			h := p.history(p.records.find(key.ID))
+			highest = max(highest, h.height())
+			if used := uint32(len(o.hits)); p.chunks.used > used/24+used/64+24 {
 				t.Fatalf("step %d: %d chunks for %d entries", i, p.chunks.used, used)
 			}
 		}
 		if highest < 3 {
 			t.Errorf("%v: the tree grew to height %d only", w, highest)
-		}
-		if f := table.partitions[0].records.find(key.ID).format(); f != test.form {
-			t.Errorf("%v: the cells are of form %d in the end, want %d", w, f, test.form)
 		}
 		table.Sweep(now.Add(w.Per), 10)
 		if p := &table.partitions[0]; table.Keys() != 0 || p.chunks.used != 0 || p.records.pages != nil {
@@ -246,8 +239,8 @@ func TestTrimKnowsTheLimitsOfTiersToCome(t *testing.T) {
 	if d := table.Check(key, large, 0, now); d.Allowed || d.Remaining != 0 {
 		t.Errorf("%+v of 10 in a second after 13 units", d)
 	}
-	if n := openHistory(table.partitions[0].records.find(key.ID), &table.partitions[0].chunks); n.total() < 10 {
-		t.Errorf("%d units are left, want those of the largest limit", n.total())
+	if n := openHistory(table.partitions[0].records.find(key.ID), &table.partitions[0].chunks); n.total < 10 {
+		t.Errorf("%d units are left, want those of the largest limit", n.total)
 	}
 	table.Clear(0)
 	if got := table.partitions[0].largest; got != 10 {
