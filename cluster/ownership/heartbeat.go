@@ -34,7 +34,8 @@ func (m *core) handleHeartbeat(p *peer, h *Heartbeat) {
 			m.markRouteChanged(&m.parts[id])
 		}
 	}
-	own := append(p.heartbeat.Held[:0], h.Held...) // the driver reuses h
+	own := p.heartbeat.Held[:0] // the driver reuses the memory of h
+	own = append(own, h.Held...)
 	p.heartbeat = *h
 	p.heartbeat.Held = own
 	each(m, p, h.Held, func(pt *partition, p *peer, held *HeldPartition) {
