@@ -4,7 +4,8 @@ package limiter
 // answer. It handles the usual request: one that a tier with a single window allows, for a key whose history is kept for just
 // that window. For any other it returns false, has counted nothing and has not changed d: the general path must decide.
 //
-// r is the key's record, and may be nil. d is zero but for its Permit. Before, the caller asks mayDecide and calls raiseLargest.
+// r is the key's record, and may be nil. d is zero but for its Permit; if d is nil, checkFast only reports whether it would count
+// the request. Before, the caller asks mayDecide and calls raiseLargest.
 func (p *partition) checkFast(r *record, tier *Tier, cost Cost, now Instant, d *Decision) bool {
 	w := &tier.windows[0]
 	if r == nil || tier.n > 1 || int64(r.retention) != w.per || cost == 0 {
@@ -23,8 +24,8 @@ func (p *partition) checkFast(r *record, tier *Tier, cost Cost, now Instant, d *
 	h := history{record: r, chunks: &p.chunks}
 	h.load()
 	h.expire(now)
-	if uint64(h.total)+uint64(cost) > uint64(w.limit) {
-		return false
+	if fits := uint64(h.total)+uint64(cost) <= uint64(w.limit); !fits || d == nil {
+		return fits
 	}
 	if grown := h.add(uint32(cost), tier.quantum, now); w.per > longPeriod {
 		if periods := p.periods.with(tier); grown {
@@ -37,5 +38,37 @@ func (p *partition) checkFast(r *record, tier *Tier, cost Cost, now Instant, d *
 	d.Allowed, d.Exactness = true, exactness
 	d.Limit, d.Remaining = w.limit, w.limit-h.total
 	d.Reset = roundUp(h.expiry(h.oldest, w.per).Sub(now))
+	return true
+}
+
+// checkMetersFast is checkFast for a check and its meters, if it handles each of them. The caller has asked mayDecide.
+func (p *partition) checkMetersFast(check *KeyCheck, meters Meters, now Instant, d *Decision) bool {
+	var found [4]struct {
+		record *record
+		tier   *Tier
+	}
+	if check.Peek || check.Explain || len(meters) > len(found) {
+		return false
+	}
+	for i := range meters {
+		m := &found[i]
+		if m.tier = check.Tier.Meter(meters[i].Name); m.tier == nil {
+			return false
+		}
+		p.raiseLargest(m.tier.maxLimit, now)
+		if m.record = p.find(check.Key.shifted(m.tier.shift).ID); !p.checkFast(m.record, m.tier, meters[i].Cost, now, nil) {
+			return false
+		}
+	}
+	p.raiseLargest(check.Tier.maxLimit, now)
+	if !p.checkFast(p.find(check.Key.ID), check.Tier, check.Cost, now, d) {
+		return false
+	}
+	for i := range meters {
+		m := &meters[i]
+		m.Decision, m.Reserved, m.Windows = Decision{}, 0, nil
+		p.checkFast(found[i].record, found[i].tier, m.Cost, now, &m.Decision)
+	}
+	meters.join(d)
 	return true
 }

@@ -2,6 +2,8 @@ package limiter
 
 import (
 	"math/rand/v2"
+	"reflect"
+	"slices"
 	"testing"
 	"time"
 )
@@ -67,6 +69,43 @@ func compareFastWithGeneral(t *testing.T, w Window, singles bool) {
 	}
 	if w.Limit == 9_000 && highest < 3 {
 		t.Errorf("%v: the tree grew to height %d only", w, highest)
+	}
+}
+
+// CheckMeters takes the fast path if it can, and CheckAll never does: both decide, count and record the same.
+func TestFastPathEqualsTheGeneralPathWithMeters(t *testing.T) {
+	tier, err := NewTier(TierSpec{Name: "t", Windows: []Window{{40, time.Second}}, Meters: []MeterSpec{
+		{"tokens", []Window{{100_000, 2 * time.Second}}}, {"search", []Window{{60, time.Second}}}, {"two", []Window{{9, time.Second}, {99, time.Hour}}},
+	}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	fast, general := sharedTable(t, Config{}), sharedTable(t, Config{})
+	r, now, allowed := rand.New(rand.NewPCG(1, 3)), Instant(time.Hour), 0
+	for _, table := range []*Table{fast, general} {
+		table.Permit(0, forEver)
+		table.Record(0, true)
+		table.Doubt(0, Recovering, now.Add(time.Minute), false)
+	}
+	for i := range 10_000 {
+		now = now.Add(time.Duration(r.Int64N(int64(40 * time.Millisecond))))
+		want := Meters{{Name: "tokens", Cost: Cost(r.IntN(3_000))}, {Name: "search", Cost: Cost(r.IntN(4))}}
+		if r.IntN(20) == 0 {
+			want = append(want, Meter{Name: []string{"two", "unknown"}[r.IntN(2)], Cost: 1})
+		}
+		got := slices.Clone(want)
+		check := KeyCheck{Key: Key{ID: Identity{1, 1}}, Tier: tier, Cost: Cost(min(1, r.IntN(20))), Peek: r.IntN(50) == 0, Meters: &want}
+		all, _ := general.CheckAll([]KeyCheck{check}, now)
+		d := fast.CheckMeters(check, got, now)
+		if !reflect.DeepEqual(d, all[0]) || !reflect.DeepEqual(got, want) || !reflect.DeepEqual(fast.Take(0), general.Take(0)) {
+			t.Fatalf("step %d: %+v %+v, on the general path %+v %+v; or the changes differ", i, d, got, all[0], want)
+		}
+		if d.Allowed {
+			allowed++
+		}
+	}
+	if allowed < 1_000 || allowed > 9_000 {
+		t.Errorf("%d of 10,000 checks were allowed", allowed)
 	}
 }
 

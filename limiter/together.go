@@ -61,16 +61,17 @@ func (t *Table) CheckAll(checks []KeyCheck, now Instant) (decisions []KeyDecisio
 }
 
 // CheckMeters is CheckAll for one key, with meters in place of check.Meters. For a few meters that allow the check it allocates nothing.
-func (t *Table) CheckMeters(check KeyCheck, meters Meters, now Instant) KeyDecision {
+func (t *Table) CheckMeters(check KeyCheck, meters Meters, now Instant) (d KeyDecision) {
 	p := &t.partitions[check.Key.Partition]
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	keys := [1]checkedKey{{KeyCheck: check, named: meters}}
-	if t.mayDecide(p, p.advanceClock(now)) {
+	if now = p.advanceClock(now); t.mayDecide(p, now) && !p.checkMetersFast(&check, meters, now, &d.Decision) {
+		keys := [1]checkedKey{{KeyCheck: check, named: meters}}
 		t.checkAllLocked(keys[:], now)
+		d = keys[0].answer
 	}
-	keys[0].answer.Permit = p.permit
-	return keys[0].answer
+	d.Permit = p.permit
+	return d
 }
 
 // checkAllLocked does the work of CheckAll, when the partitions are locked and may be decided for. The caller sets the permits afterwards.
