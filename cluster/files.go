@@ -31,8 +31,10 @@ func (f *files) TakeInto(buf []byte, p limiter.PartitionID) (limiter.Changes, []
 
 func (f *files) Merge(p limiter.PartitionID, other *limiter.Decoded, budget int, now limiter.Instant) (limiter.Merged, error) {
 	all, err := f.Table.Merge(p, other, budget, now)
-	for i := range all.Changes {
-		f.Recorded(p, &all.Changes[i])
+	for _, c := range [...]*limiter.Changes{&all.Before, &all.Batch} {
+		if c.Last > 0 {
+			f.Recorded(p, c)
+		}
 	}
 	return all, err
 }

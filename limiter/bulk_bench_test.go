@@ -57,7 +57,7 @@ func benchBulkWork(b *testing.B, keys int, limit uint32) {
 		})
 		for batch := (Merged{}); !batch.Done; batches++ {
 			measure("merge", func() (err error) { batch, err = holder.Merge(0, decoded, 40_000, now); return err })
-			measure("copy", func() error { return copied.Apply(0, batch.Changes[0].Bytes, 0, now) })
+			measure("copy", func() error { return copied.Apply(0, batch.Batch.Bytes, 0, now) })
 		}
 	}
 	b.ReportMetric(0, "ns/op") // which would be the time to fill the tables

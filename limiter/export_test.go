@@ -73,9 +73,11 @@ func (t *Table) MergePieces(p PartitionID, pieces []Piece, shift time.Duration, 
 	}
 	defer d.Release()
 	all, err := t.Merge(p, d, 1<<30, now)
-	for _, c := range all.Changes {
+	for _, c := range []Changes{all.Before, all.Batch} {
 		for _, to := range copies {
-			err = errors.Join(err, to.Apply(p, c.Bytes, 0, now))
+			if c.Last > 0 {
+				err = errors.Join(err, to.Apply(p, c.Bytes, 0, now))
+			}
 		}
 	}
 	return err

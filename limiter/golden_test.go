@@ -64,7 +64,7 @@ func goldenStory(t *testing.T, table *Table, now Instant) (steps []goldenStep, c
 		{"doubt", changeDoubt, func() error { table.Doubt(1, Recovering, now, true); return nil }},
 	}
 	changes, state = play(t, table, steps, &now)
-	changes["united"] = merged.Changes[0].Bytes
+	changes["united"] = merged.Batch.Bytes
 	return steps, changes, state
 }
 

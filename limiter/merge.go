@@ -4,7 +4,6 @@ import (
 	"errors"
 	"iter"
 	"math/bits"
-	"slices"
 	"time"
 )
 
@@ -27,11 +26,11 @@ const keyWork = 16
 
 // A Merged is the result of one call of Merge. Only nodes need it.
 type Merged struct {
-	// Changes are those of the partition that were not taken yet, of which the last has all units of this batch; none if it is
-	// not recorded. They count as taken: the caller must send them to the copies.
-	Changes []Changes
-	Work    int  // how much of the budget was used, or more
-	Done    bool // this was the last batch
+	// Before has the changes of the partition that were not taken yet, and Batch those of this call. Each is zero if there are none,
+	// or the partition is not recorded. They count as taken: the caller must send them to the copies, in this order.
+	Before, Batch Changes
+	Work          int  // how much of the budget was used, or more
+	Done          bool // this was the last batch
 }
 
 // Merge adds to p, which this node holds, the next batch of what another holder has admitted meanwhile. other comes from Decode of
@@ -54,6 +53,7 @@ func (t *Table) Merge(p PartitionID, other *Decoded, budget int, now Instant) (M
 		return Merged{}, errTooManyLeases
 	}
 	now = part.advanceClock(now)
+	before, _ := part.recorder.takeInto(nil)
 	part.raiseLargest(other.state.largest, now)
 	keys, work := part.records.n, 0
 	for ; len(other.leases) > 0 && work < budget; other.leases = other.leases[1:] {
@@ -61,12 +61,10 @@ func (t *Table) Merge(p PartitionID, other *Decoded, budget int, now Instant) (M
 		part.mergeLeases(l.id, l.set, now)
 		work += keyWork * (1 + len(l.set.live.byRun) + len(l.set.reservations.byRun) + len(l.set.tombstones.byRun))
 	}
-	first, _ := part.recorder.takeInto(nil) // if a copy gets no more than leases, to merge them again changes nothing
 	more, done := part.mergeHistories(other, budget-work, now)
-	units, _ := part.recorder.takeInto(nil)
+	batch, _ := part.recorder.takeInto(nil)
 	t.keys.Add(int64(part.records.n) - int64(keys))
-	changes := slices.DeleteFunc([]Changes{first, units}, func(c Changes) bool { return c.Last == 0 })
-	return Merged{changes, work + more, done && len(other.leases) == 0}, nil
+	return Merged{before, batch, work + more, done && len(other.leases) == 0}, nil
 }
 
 // addPieces adds the units in pieces to the histories of d, and their leases to d.leases. After an error d must be released.

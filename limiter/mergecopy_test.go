@@ -87,9 +87,8 @@ func (m *mergeRig) merge() {
 		if err != nil {
 			m.t.Fatal(err)
 		}
-		for _, c := range batch.Changes {
-			m.follow(c)
-		}
+		m.follow(batch.Before)
+		m.follow(batch.Batch)
 		if batch.Done {
 			return
 		}
@@ -171,10 +170,10 @@ func TestAMergeGoesInBatches(t *testing.T) {
 	const each, budget = 100, 100 * (keyWork + 1)
 	for n, done := 1, false; !done; n++ {
 		batch, err := holder.Merge(0, d, budget, now)
-		if err != nil || len(batch.Changes) != 1 || batch.Work > budget+keyWork {
-			t.Fatalf("batch %d has %d changes and work %d, %v", n, len(batch.Changes), batch.Work, err)
+		if err != nil || batch.Before.Last != 0 || batch.Work > budget+keyWork {
+			t.Fatalf("batch %d has changes up to %d before it and work %d, %v", n, batch.Before.Last, batch.Work, err)
 		}
-		if err := copied.Apply(0, batch.Changes[0].Bytes, 0, now); err != nil {
+		if err := copied.Apply(0, batch.Batch.Bytes, 0, now); err != nil {
 			t.Fatal(err)
 		}
 		upper := 0
@@ -188,5 +187,30 @@ func TestAMergeGoesInBatches(t *testing.T) {
 	}
 	if got, _ := copied.Snapshot(nil, 0, 0); !bytes.Equal(got, state) {
 		t.Errorf("the batches make a state of %d bytes that is not the merged one of %d", len(got), len(state))
+	}
+}
+
+// What the holder has admitted itself is no part of a batch, even of one without units: another holder that has merged the same
+// would skip it.
+func TestOwnHitIsNoPartOfABatchOfLeases(t *testing.T) {
+	holder, other := sharedTable(t, Config{}), sharedTable(t, Config{})
+	tier, now := goldenTier(t, TierSpec{Name: "t", Windows: []Window{{Limit: 10, Per: time.Minute}}, Concurrent: 1}), Instant(time.Hour)
+	holder.Permit(0, forEver)
+	other.Permit(0, forEver)
+	holder.Record(0, true)
+	if _, err := other.Acquire(&Acquisition{Key: spreadKey(1), Tier: tier, Run: RunHash{1, 0}, TTL: MinTTL, Nonce: 9}, now); err != nil {
+		t.Fatal(err)
+	}
+	state, _ := other.Snapshot(nil, 0, 0)
+	d, err := holder.Decode(state, nil, 0, now)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer d.Release()
+	holder.Check(spreadKey(0), tier, 3, now)
+	_, own := holder.Capture(0, Scope{})
+	merged, err := holder.Merge(0, d, 1, now)
+	if err != nil || merged.Before.Last != own || merged.Batch.First != own+1 {
+		t.Errorf("changes up to %d are the holder's and those from %d on the batch's (%v), want %d and %d", merged.Before.Last, merged.Batch.First, err, own, own+1)
 	}
 }

@@ -116,7 +116,7 @@ func (m *Machine) mergeBatch(g *merging) (ended bool) {
 	pt, s := &m.parts[g.reply.Partition], &m.merges.parts[g.reply.Partition]
 	var batch limiter.Merged
 	if g.err == nil {
-		m.logChanges(pt) // so that earlier changes do not count as merged
+		m.logChanges(pt)
 		batch, g.err = m.Store.Merge(pt.id, g.other, mergeBudget, m.now)
 	}
 	m.merges.work += batch.Work
@@ -125,7 +125,7 @@ func (m *Machine) mergeBatch(g *merging) (ended bool) {
 		merged = Position{g.reply.Gen, g.reply.Last}
 		s.versions.add(g.versions...)
 	}
-	m.logMerged(pt, batch.Changes, merged)
+	m.logMerged(pt, batch, merged)
 	if g.err != nil {
 		m.reportRejected(pt, g.from, g.err)
 	} else if !batch.Done {
@@ -136,16 +136,14 @@ func (m *Machine) mergeBatch(g *merging) (ended bool) {
 	return true
 }
 
-// logMerged logs the changes of a batch, the last of them as merged, and sends them to the copies.
-func (m *Machine) logMerged(pt *partition, changes []limiter.Changes, merged Position) {
-	for i, ch := range changes {
-		segment := LogSegment{Changes: ch}
-		if i == len(changes)-1 {
-			segment.Merged = merged
+// logMerged logs the changes that one call of Store.Merge has returned, and sends them to the copies. merged marks those of the batch.
+func (m *Machine) logMerged(pt *partition, result limiter.Merged, merged Position) {
+	for _, s := range [...]LogSegment{{Changes: result.Before}, {Changes: result.Batch, Merged: merged}} {
+		if s.Last > 0 {
+			pt.holding.log.append(s)
 		}
-		pt.holding.log.append(segment)
 	}
-	if d := m.merges.parts[pt.id].dropped; d != nil && len(changes) > 0 {
+	if d := m.merges.parts[pt.id].dropped; d != nil && result.Batch.Last > 0 {
 		d.missingSince = 0 // it lacks these too, and they may be of any age
 	}
 	m.sendToCopies(pt)

@@ -41,8 +41,8 @@ func (s todayWatched) Merge(p limiter.PartitionID, other *limiter.Decoded, budge
 		budget = 1
 	}
 	all, err := s.Store.Merge(p, other, budget, now)
-	for _, ch := range all.Changes {
-		s.n.files.changed(partitionID(p), ch.Last)
+	if last := max(all.Before.Last, all.Batch.Last); last > 0 {
+		s.n.files.changed(partitionID(p), last)
 	}
 	return all, err
 }
@@ -119,8 +119,6 @@ func (a todayNaive) ApplyFrom(p limiter.PartitionID, changes []byte, from, first
 func (a todayNaive) Merge(p limiter.PartitionID, other *limiter.Decoded, _ int, now limiter.Instant) (limiter.Merged, error) {
 	defer delete(a.decoded, other)
 	a.s.merge(partitionID(p), a.decoded[other], instant(now))
-	if c, _ := a.TakeInto(nil, p); c.Last > 0 {
-		return limiter.Merged{Changes: []limiter.Changes{c}, Done: true}, nil
-	}
-	return limiter.Merged{Done: true}, nil
+	batch, _ := a.TakeInto(nil, p)
+	return limiter.Merged{Batch: batch, Done: true}, nil
 }
