@@ -4,10 +4,10 @@ import "github.com/overten/sluice/limiter"
 
 // hooks are the only points at which the core meets what stands beside it. machine.go connects them to these parts:
 //
-//	history.go   when the sides of a split meet, the longer history goes on, not the later generation
+//	history.go   when the sides of a split meet the later generation goes on, unless it began with nothing and the other did not
 //	merge.go     the holder that goes on adds what the other one admitted,
 //	batches.go   a few keys at a time
-//	stored.go    a partition that no node has begins with a state from disk,
+//	stored.go    a partition that no node has begins with the state on disk that has the latest generation and change,
 //	lost.go      or with none
 //	minority.go  a node that sees too few members decides nothing, and hands over
 //

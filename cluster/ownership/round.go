@@ -112,7 +112,8 @@ func (m *core) startRound(pt *partition, purpose Purpose) {
 }
 
 // votersWithout returns the nodes whose votes a round needs, sorted: all live ones, without those of the given nodes that
-// are silent. ok is false if there is no voter, and nothing else confirms that the other nodes have gone.
+// are silent. With ok and no voter this node is alone, and wins at once. ok is false if only silent nodes could vote: this node
+// may be the one that is cut off, so it must wait until they count as gone.
 func (m *core) votersWithout(silent []string) (voters []string, ok bool) {
 	skipped := false
 	for _, name := range slices.Sorted(maps.Keys(m.peers)) {
