@@ -33,8 +33,8 @@ func (n *Node) flushLocked() (results []*copyWaiter) {
 	n.machine.TakeReplicated(n.recheckLocked)
 	n.refusing.Store(n.machine.RefusesCalls())
 	n.unheard.Store(n.machine.IsUnheardByAll())
-	if n.merging.Store(n.machine.IsMerging()); n.merging.Load() {
-		n.changed.raise()
+	if n.machine.IsMerging() {
+		n.merging.raise()
 	}
 	if n.files != nil {
 		n.setPaceLocked()

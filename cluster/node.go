@@ -50,7 +50,7 @@ type Node struct {
 	changed     signal      // there are changes to copy
 	urgent      signal      // and an answer waits for them
 	takesSeldom atomic.Bool // see setPaceLocked
-	merging     atomic.Bool // the machine's IsMerging
+	merging     signal      // a merge has batches left
 	uncopied    uncopied
 
 	// Who is a member: see membership.go.
@@ -86,7 +86,7 @@ func Start(c Config) (_ *Node, err error) {
 	}
 	n := &Node{
 		Config: c, views: ring.NewBuilder(c.Partitions), started: time.Now(),
-		routes: make([]atomic.Pointer[route], c.Partitions), changed: newSignal(), urgent: newSignal(),
+		routes: make([]atomic.Pointer[route], c.Partitions), changed: newSignal(), urgent: newSignal(), merging: newSignal(),
 		superseded: make(chan struct{}), uncopied: uncopied{waiting: make(map[limiter.PartitionID][]*copyWaiter)},
 		incidents: diagnosis.NewLog(c.Log), absences: absences{of: make(map[string]absence)},
 		ended: ended{changed: newSignal(), boot: make(map[string]uint64)},
@@ -151,6 +151,7 @@ func Start(c Config) (_ *Node, err error) {
 	n.workers.Go(func() { n.followMembers(ctx) })
 	n.workers.Go(func() { n.tick(ctx) })
 	n.workers.Go(func() { n.replicate(ctx) })
+	n.workers.Go(func() { n.merge(ctx) })
 	return n, nil
 }
 

@@ -45,9 +45,7 @@ func (n *Node) replicate(ctx context.Context) {
 		case <-n.changed:
 		}
 		delay := copyAfter
-		if n.merging.Load() {
-			delay = mergePause
-		} else if n.takesSeldom.Load() {
+		if n.takesSeldom.Load() {
 			delay = copyAfterAlone
 		}
 		select {
@@ -57,6 +55,20 @@ func (n *Node) replicate(ctx context.Context) {
 		case <-time.After(delay):
 		}
 		n.do(n.replicateLocked)
+	}
+}
+
+// merge goes on with merges until ctx ends. It alone does so between ticks, so that other events get n.mu for mergePause after each
+// batch, however many calls wait.
+func (n *Node) merge(ctx context.Context) {
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-n.merging:
+			time.Sleep(mergePause)
+			n.do((*ownership.Machine).ContinueMerges)
+		}
 	}
 }
 

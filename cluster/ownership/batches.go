@@ -32,18 +32,18 @@ type merging struct {
 	err     error
 }
 
-// IsMerging reports whether merges are under way. The driver should then call Replicate every few milliseconds.
+// IsMerging reports whether merges are under way. The driver should then call ContinueMerges every few milliseconds.
 func (m *Machine) IsMerging() bool { return len(m.merges.queue) > 0 }
 
-// Replicate puts the changes that the store has recorded into messages to the copies, and goes on with merges. The driver calls it
-// a few milliseconds after the store reports that there are changes.
-func (m *Machine) Replicate(now limiter.Instant) {
-	m.core.Replicate(now)
-	m.continueMerges()
+// ContinueMerges does what Replicate does, and merges the next batches. Each call may take about 2 ms, so the driver must leave a
+// pause between two calls for other events.
+func (m *Machine) ContinueMerges(now limiter.Instant) {
+	m.Replicate(now)
+	m.mergeNextBatches()
 }
 
 // merge begins to add what r has and the state of a partition lacks, unless a merge of it is under way, and reports whether the
-// state has all of r now. If not, continueMerges answers node from later. This node must hold the partition, and must not lack
+// state has all of r now. If not, mergeNextBatches answers node from later. This node must hold the partition, and must not lack
 // changes of r.Gen before r.First. Of changes only the missing ones are added, but of a state all units: those that the partition
 // has already count twice then. offset is what to add to the sender's instants to make them this node's.
 func (m *Machine) merge(pt *partition, from string, r *MergeRequest, offset time.Duration) (done bool) {
@@ -71,8 +71,8 @@ func (m *Machine) merge(pt *partition, from string, r *MergeRequest, offset time
 	return false
 }
 
-// continueMerges does the next batches, and answers the requests that are merged then. It leaves out frozen partitions.
-func (m *Machine) continueMerges() {
+// mergeNextBatches does the next batches, and answers the requests that are merged then. It leaves out frozen partitions.
+func (m *Machine) mergeNextBatches() {
 	m.merges.work = 0
 	for i := 0; i < min(len(m.merges.queue), maxDecoded); {
 		g := m.merges.queue[i]

@@ -40,6 +40,9 @@ func TestAMergeInBatches(t *testing.T) {
 			if merged == 0 || !c.up[holder].IsMerging() {
 				t.Fatalf("%s is in no merge, after %d batches", holder, merged)
 			}
+			if c.up[holder].Replicate(c.now); c.tables[holder].merges != merged {
+				t.Error("Replicate, which any waiting call may ask for, has merged a batch")
+			}
 			test.meanwhile(c, holder)
 			c.run(15 * time.Second)
 			got, want := map[uint32]int{}, map[uint32]int{2: keys} // how many keys have so many units

@@ -154,7 +154,7 @@ func (c *cluster) run(d time.Duration) {
 			if int64(c.now)%int64(ownership.TickInterval) == 0 {
 				c.up[name].Tick(c.now)
 			}
-			c.up[name].Replicate(c.now)
+			c.up[name].ContinueMerges(c.now)
 		}
 		c.deliver()
 	}

@@ -53,7 +53,7 @@ func (m *Machine) Tick(now limiter.Instant) {
 	m.merges.savedBytes = 0
 	m.reviewMembers()
 	m.core.Tick(now)
-	m.continueMerges()
+	m.mergeNextBatches()
 	m.reviewView()
 	if m.seesEnoughMembers() {
 		m.minority.lastEnough = m.now

@@ -16,7 +16,7 @@ import (
 type merges struct {
 	parts      []mergeState
 	queue      []*merging // under way, the oldest first
-	work       int        // of batches since the last Tick or Replicate
+	work       int        // of batches since the last Tick or ContinueMerges
 	savedBytes int        // of unmerged states that were captured since the last tick
 }
 
