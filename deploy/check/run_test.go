@@ -223,13 +223,13 @@ func (w *world) agree(commands string) {
 	}
 }
 
-// kubectl stands in for the program: it reads the operators' certificate, and runs /sluice where the files of a pod are in
+// kubectl stands in for the program: it reads the operators' certificate, and runs sluice or /sluice where the files of a pod are in
 // $POD.
 const kubectl = `#!/bin/sh
 case "$*" in
 *" get secret "*) exec base64 "$POD/etc/sluice/tls-admin/tls.crt" ;;
 esac
-while [ "$1" != /sluice ]; do shift; done
+while [ "${1#/}" != sluice ]; do shift; done
 shift
 for arg; do
 	shift
