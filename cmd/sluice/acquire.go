@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -26,7 +27,7 @@ const leaseVariable = "SLUICE_LEASE_ID"
 
 // acquisition is what the flags of `sluice acquire` say.
 type acquisition struct {
-	flags      clientFlags
+	flags      nodeFlags
 	tier       tierFlags
 	req        client.AcquireRequest
 	cost       costValue
@@ -69,7 +70,7 @@ do not count. On other systems only the command itself counts.`,
   lease=$(sluice acquire --key sk_live_abc --ttl 10m) && ./job; sluice release --lease-id "$lease"`,
 		RunE: a.run,
 	}
-	a.flags.add(cmd)
+	a.flags.addForGateways(cmd)
 	a.tier.add(cmd)
 	f := cmd.Flags()
 	f.StringVar(&a.req.Key, "key", "", "the API key that the run counts for")
@@ -91,7 +92,7 @@ func (a *acquisition) run(cmd *cobra.Command, args []string) error {
 		return err
 	}
 	var granted atomic.Bool
-	c, err := a.flags.connect(client.WithLogger(slog.New(mutedLog{slog.Default().Handler(), &granted})))
+	c, err := a.flags.newClient(mutedLog{slog.Default().Handler(), &granted})
 	if err != nil {
 		return err
 	}
@@ -103,16 +104,18 @@ func (a *acquisition) run(cmd *cobra.Command, args []string) error {
 	defer messages.Close()
 	g, err := c.Acquire(cmd.Context(), a.req)
 	if err != nil {
-		return a.tier.rename(a.flags.readable(err))
+		return a.tier.rename(a.flags.explainClient(err))
 	}
 	if !g.Granted {
-		if err := printGrant(cmd, a.flags.output, g, a.req.WithoutSlot); err != nil {
-			return err
-		}
-		return exitError(exitDenied)
+		// The text goes to the standard error, as the standard output belongs to the command.
+		err := a.flags.output.print(cmd.OutOrStdout(), grantOf(g), func(io.Writer) { printDenial(cmd.ErrOrStderr(), g, a.req.WithoutSlot) })
+		return cmp.Or(err, exitUnless(g.Granted))
 	}
-	if len(args) == 0 {
-		return leave(cmd, &a.flags, g)
+	if len(args) == 0 { // the lease is left to whoever releases it
+		if err := g.Lease.Detach(cmd.Context()); err != nil {
+			return a.flags.explainClient(err)
+		}
+		return a.flags.output.printLine(cmd.OutOrStdout(), grantOf(g), g.Lease.ID())
 	}
 	granted.Store(true)
 	defer func() {
@@ -146,18 +149,6 @@ func (a *acquisition) complete(cmd *cobra.Command) (err error) {
 	}
 	a.req.RequestCost, a.req.WithoutSlot = &a.reserve.units, true
 	return nil
-}
-
-// leave prints the lease's id, and leaves the lease to whoever releases it.
-func leave(cmd *cobra.Command, flags *clientFlags, g client.Grant) error {
-	if err := g.Lease.Detach(cmd.Context()); err != nil {
-		return flags.readable(err)
-	}
-	if flags.output == "json" {
-		return printJSON(cmd.OutOrStdout(), grantOf(g))
-	}
-	_, err := fmt.Fprintln(cmd.OutOrStdout(), g.Lease.ID())
-	return err
 }
 
 // mutedLog is a log handler that drops all records until begun is true. Until then each error is returned and printed,
@@ -269,14 +260,8 @@ func grantOf(g client.Grant) grantJSON {
 	return out
 }
 
-// printGrant prints why a run was denied: as JSON to the standard output, as text to the standard error. g must be a
-// denial. For a run that was granted nothing is printed, as the output belongs to its command. withoutSlot says that it is
-// about a reservation.
-func printGrant(cmd *cobra.Command, output string, g client.Grant, withoutSlot bool) error {
-	if output == "json" {
-		return printJSON(cmd.OutOrStdout(), grantOf(g))
-	}
-	w := cmd.ErrOrStderr()
+// printDenial writes to w as text why g was denied. withoutSlot says that it is about a reservation, not a run.
+func printDenial(w io.Writer, g client.Grant, withoutSlot bool) {
 	fmt.Fprintln(w, verdict(false, g.Reason)+deniedBy(g.Decision))
 	switch {
 	case withoutSlot:
@@ -292,5 +277,4 @@ func printGrant(cmd *cobra.Command, output string, g client.Grant, withoutSlot b
 	if g.RetryAfter > 0 {
 		fmt.Fprintf(w, "retry after %v\n", health.Wait(g.RetryAfter))
 	}
-	return nil
 }

@@ -1,62 +1,25 @@
 package main
 
 import (
-	"encoding/json"
-	"errors"
+	"cmp"
 	"fmt"
 	"io"
 	"log/slog"
-	"strings"
-	"text/tabwriter"
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
-	"google.golang.org/grpc/codes"
 
 	"github.com/overten/sluice/client"
-	"github.com/overten/sluice/internal/address"
 	"github.com/overten/sluice/limiter"
 	"github.com/overten/sluice/limiter/policy"
 	"github.com/overten/sluice/server/admin/health"
 )
 
-// clientFlags say which nodes a command asks over their port for gateways, and how it prints the answer.
-type clientFlags struct {
-	addr    string
-	timeout time.Duration
-	output  string
-	dial    dialFlags
-}
-
-// add defines the flags on cmd.
-func (f *clientFlags) add(cmd *cobra.Command) {
-	cmd.Flags().StringVar(&f.addr, "addr", "127.0.0.1:7070", "`address` of a node, or several of one cluster, separated by commas")
-	cmd.Flags().DurationVar(&f.timeout, "timeout", 2*time.Second, "how long to wait for an answer")
-	cmd.Flags().StringVarP(&f.output, "output", "o", "text", "how the answer reads: text or json")
-	f.dial.add(cmd.Flags(), "")
-}
-
-// connect returns a client as the flags say, with the further options. It returns an error that names the flag if a
-// value is wrong. It does not wait for a connection. The caller must close the client.
-func (f *clientFlags) connect(more ...client.Option) (*client.Client, error) {
-	if f.output != "text" && f.output != "json" {
-		return nil, fmt.Errorf("--output: %q is none of text, json", f.output)
-	}
-	options, err := f.dial.clientOptions(slog.Default())
-	if err != nil {
-		return nil, err
-	}
-	if _, err := address.Targets(f.addr, f.dial.target("7070")); err != nil {
-		return nil, fmt.Errorf("--addr: %w", err)
-	}
-	options = append(options, client.WithTimeout(f.timeout))
-	return client.New(f.addr, append(options, more...)...)
-}
-
 // newCheck returns the command `sluice check`.
 func newCheck() *cobra.Command {
 	var (
-		flags   clientFlags
+		flags   nodeFlags
 		tier    tierFlags
 		keys    textsValue
 		shared  string // organization
@@ -89,14 +52,16 @@ A key in SLUICE_KEY does not show in the list of processes.`,
 				return err
 			}
 			var requests []client.CheckRequest
+			add := func(key, tier string) {
+				requests = append(requests, client.CheckRequest{Key: key, Tier: tier, Cost: &cost.units, Meters: client.MetersOf(meters), Explain: explain})
+			}
 			for i, key := range keys {
-				requests = append(requests, client.CheckRequest{Key: key, Tier: tiers[i], Cost: &cost.units, Meters: client.MetersOf(meters), Explain: explain})
+				add(key, tiers[i])
 			}
 			if shared != "" {
-				requests = append(requests, client.CheckRequest{Key: shared, Tier: policy.OrganizationTier, Cost: &cost.units, Meters: client.MetersOf(meters), Explain: explain})
+				add(shared, policy.OrganizationTier)
 			}
-			// The error of the check is returned and printed, and a log line would repeat it.
-			c, err := flags.connect(client.WithLogger(slog.New(slog.DiscardHandler)))
+			c, err := flags.newClient(slog.DiscardHandler) // a log line would repeat the error that is printed
 			if err != nil {
 				return err
 			}
@@ -104,67 +69,33 @@ A key in SLUICE_KEY does not show in the list of processes.`,
 			if len(requests) > 1 {
 				return checkAll(cmd, c, &flags, requests)
 			}
-			d, err := c.Check(cmd.Context(), append(requests, client.CheckRequest{})[0]) // without a key the error names the flag
+			req := append(requests, client.CheckRequest{})[0] // without a key the error names the flag
+			d, err := c.Check(cmd.Context(), req)
 			if err != nil {
-				return explainOrganization(shared, tier.rename(flags.readable(err)))
+				return explainOrganization(req.Tier, tier.rename(flags.explainClient(err)))
 			}
-			if err := printDecision(cmd.OutOrStdout(), flags.output, d, time.Now()); err != nil {
-				return err
-			}
-			if !d.Allowed {
-				return exitError(exitDenied)
-			}
-			return nil
+			now := time.Now()
+			err = flags.output.print(cmd.OutOrStdout(), toJSON(d, now), func(w io.Writer) { printDecision(w, d, now) })
+			return cmp.Or(err, exitUnless(d.Allowed))
 		},
 	}
-	flags.add(cmd)
+	flags.addForGateways(cmd)
 	tier.add(cmd)
 	f := cmd.Flags()
 	f.Var(&keys, "key", "the API key that the request counts for; several, each with this flag, allow it together or not at all")
-	addOrganization(cmd, &shared, "the `name` of an organization in the policy that must allow the request too")
+	f.StringVar(&shared, "organization", "", "the `name` of an organization in the policy that must allow the request too")
 	f.Var(&cost, "cost", "units that the request takes, which meters may follow; 0 looks and counts nothing")
 	meters.addFlag(cmd, "that the request takes of a meter")
 	f.BoolVar(&explain, "explain", false, "show each window")
 	return cmd
 }
 
-// readable returns an error of the client as people should read it: without gRPC's code, and with the flag's name in
-// place of the request's field. It returns other errors as they are.
-func (f *clientFlags) readable(err error) error {
-	var e *client.Error
-	if !errors.As(err, &e) || e.Message == "" {
-		return err
+// exitUnless returns nil for a request that is allowed, and for one that is denied the error that ends the program with exitDenied.
+func exitUnless(allowed bool) error {
+	if allowed {
+		return nil
 	}
-	switch e.GRPC {
-	case codes.Unimplemented:
-		if strings.Contains(e.Message, "older version") {
-			return fmt.Errorf("--addr: %s", e.Message)
-		}
-		return errOtherPort("--addr", f.addr)
-	case codes.Unavailable:
-		if problem := address.ConnectProblem(e.Message); problem != "" {
-			return errConnect("--addr", f.addr, problem)
-		}
-		if strings.HasPrefix(e.Message, "DNS has no address for ") {
-			return fmt.Errorf("--addr: %s", e.Message)
-		}
-	}
-	return errors.New(withFlag(withCredentials("--addr", e.Message)))
-}
-
-// withFlag returns a node's message with the flag's name in place of the request's field, if it begins with one.
-func withFlag(message string) string {
-	field, problem, ok := strings.Cut(message, ": ")
-	if !ok || !strings.HasPrefix(field, "/") {
-		return message
-	}
-	if problem == "no such tier" {
-		problem = "the node's policy has no such tier; upper and lower case count"
-	}
-	if field == "/meters" {
-		field = "/meter"
-	}
-	return "--" + strings.ReplaceAll(strings.TrimSuffix(field[1:], "_id"), "_", "-") + ": " + problem
+	return exitError(exitDenied)
 }
 
 // decisionJSON is a decision as -o json prints it, named as in the API.
@@ -218,41 +149,26 @@ func windowsToJSON(windows []client.WindowState) (out []windowJSON) {
 	return out
 }
 
-// printJSON writes v to w as indented JSON, with a line break at the end.
-func printJSON(w io.Writer, v any) error {
-	e := json.NewEncoder(w)
-	e.SetIndent("", "  ")
-	return e.Encode(v)
-}
-
-// printDecision writes d to w: as JSON if output is "json", else as text. now is the time of the decision.
-func printDecision(w io.Writer, output string, d client.Decision, now time.Time) error {
-	if output == "json" {
-		return printJSON(w, toJSON(d, now))
-	}
-	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(t, verdict(d.Allowed, d.Reason)+deniedBy(d))
-	fmt.Fprintf(t, "remaining\t%d of %d\n", d.Remaining, d.Limit)
+// printDecision writes d to w as text. now is the time of the decision.
+func printDecision(w io.Writer, d client.Decision, now time.Time) {
+	fmt.Fprintln(w, verdict(d.Allowed, d.Reason)+deniedBy(d))
+	rows := [][]string{{"remaining", fmt.Sprintf("%d of %d", d.Remaining, d.Limit)}}
 	for _, name := range meterNames(d) {
-		fmt.Fprintf(t, "%s\t%s\n", name, meterText(d.Meters[name]))
+		rows = append(rows, []string{name, meterText(d.Meters[name])})
 	}
 	if d.Reset > 0 {
-		fmt.Fprintf(t, "reset\tin %v, at %s\n", health.Wait(d.Reset), clockTime(now.Add(d.Reset), now))
+		rows = append(rows, []string{"reset", fmt.Sprintf("in %v, at %s", health.Wait(d.Reset), clockTime(now.Add(d.Reset), now))})
 	}
 	if d.RetryAfter > 0 {
-		fmt.Fprintf(t, "retry after\t%v\n", health.Wait(d.RetryAfter))
+		rows = append(rows, []string{"retry after", health.Wait(d.RetryAfter)})
 	}
 	if d.Exactness != client.Exact {
-		fmt.Fprintf(t, "exactness\t%s\n", explainExactness(d.Exactness.String()))
+		rows = append(rows, []string{"exactness", explainExactness(d.Exactness.String())})
 	}
-	rows := windowRows(d)
-	if len(rows) > 0 {
-		fmt.Fprint(t, "\nwindow\tused\tremaining\tgrows in\n")
+	fmt.Fprint(w, table("", rows))
+	if windows := windowRows(d); len(windows) > 0 {
+		fmt.Fprint(w, "\n", table("", slices.Insert(windows, 0, []string{"window", "used", "remaining", "grows in"})))
 	}
-	for _, row := range rows {
-		fmt.Fprintln(t, strings.Join(row, "\t"))
-	}
-	return t.Flush()
 }
 
 // windowRows returns a row for each window that d has, of the tier and of meters: the window, what is used, what remains, and when that grows.

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -25,18 +26,18 @@ type allJSON struct {
 
 // checkAll asks whether a request may pass that counts for several keys, and prints the answer. Its error is exitDenied
 // if one of them denies.
-func checkAll(cmd *cobra.Command, c *client.Client, flags *clientFlags, requests []client.CheckRequest) error {
+func checkAll(cmd *cobra.Command, c *client.Client, flags *nodeFlags, requests []client.CheckRequest) error {
 	d, err := c.CheckAll(cmd.Context(), requests...)
 	if err != nil {
-		return explainRequest(requests, flags.readable(err))
+		return explainRequest(requests, flags.explainClient(err))
 	}
-	if err := printAll(cmd.OutOrStdout(), flags.output, requests, d, time.Now()); err != nil {
-		return err
+	out := allJSON{Allowed: d.Allowed, RetryAfterMS: d.RetryAfter.Milliseconds()}
+	now := time.Now()
+	for _, one := range d.Each {
+		out.Decisions = append(out.Decisions, toJSON(one, now))
 	}
-	if !d.Allowed {
-		return exitError(exitDenied)
-	}
-	return nil
+	err = flags.output.print(cmd.OutOrStdout(), out, func(w io.Writer) { printAll(w, requests, d) })
+	return cmp.Or(err, exitUnless(d.Allowed))
 }
 
 // nameOf returns how the output names a request: by its place, as it must not show the key.
@@ -47,7 +48,7 @@ func nameOf(requests []client.CheckRequest, i int) string {
 	return fmt.Sprintf("key %d", i+1)
 }
 
-// aRequest is how readable names one of several requests, and its field.
+// aRequest is how explainClient names one of several requests, and its field.
 var aRequest = regexp.MustCompile(`^--checks/(\d+)/(\w+): `)
 
 // explainRequest returns an error about one of several requests with the name that the output has for it.
@@ -65,7 +66,7 @@ func explainRequest(requests []client.CheckRequest, err error) error {
 		return errors.New("--meter: " + problem)
 	}
 	if r := requests[i]; r.Tier == policy.OrganizationTier {
-		return explainOrganization(r.Key, err)
+		return explainOrganization(r.Tier, err)
 	}
 	for j := range requests { // of which a problem may name another
 		problem = strings.ReplaceAll(problem, fmt.Sprintf("checks[%d]", j), nameOf(requests, j))
@@ -73,21 +74,12 @@ func explainRequest(requests []client.CheckRequest, err error) error {
 	return fmt.Errorf("--%s of %s: %s", of[2], nameOf(requests, i), problem)
 }
 
-// printAll writes d, the answer to the requests, to w: as JSON if output is "json", else as text. now is the time of the
-// decision.
-func printAll(w io.Writer, output string, requests []client.CheckRequest, d client.AllDecision, now time.Time) error {
-	if output == "json" {
-		out := allJSON{Allowed: d.Allowed, RetryAfterMS: d.RetryAfter.Milliseconds()}
-		for _, one := range d.Each {
-			out.Decisions = append(out.Decisions, toJSON(one, now))
-		}
-		return printJSON(w, out)
-	}
+// printAll writes d, the answer to the requests, to w as text.
+func printAll(w io.Writer, requests []client.CheckRequest, d client.AllDecision) {
 	fmt.Fprintln(w, verdict(d.Allowed, d.Tightest().Reason)+deniedBy(d.Tightest()))
 	if d.RetryAfter > 0 {
 		fmt.Fprintf(w, "retry after %v\n", health.Wait(d.RetryAfter))
 	}
-	fmt.Fprintln(w)
 	rows := [][]string{{"", "decision", "remaining", "grows in"}}
 	windows := [][]string{{"", "window", "used", "remaining", "grows in"}}
 	exactness := client.Exact
@@ -102,13 +94,11 @@ func printAll(w io.Writer, output string, requests []client.CheckRequest, d clie
 		}
 		exactness = max(exactness, one.Exactness)
 	}
-	err := printTable(w, "", rows)
-	if err == nil && len(windows) > 1 {
-		fmt.Fprintln(w)
-		err = printTable(w, "", windows)
+	fmt.Fprint(w, "\n", table("", rows))
+	if len(windows) > 1 {
+		fmt.Fprint(w, "\n", table("", windows))
 	}
 	if exactness != client.Exact {
 		printWrapped(w, "\nexactness  ", explainExactness(exactness.String()))
 	}
-	return err
 }

@@ -5,7 +5,6 @@ import (
 	"io"
 	"os"
 	"strings"
-	"text/tabwriter"
 
 	"github.com/overten/sluice/internal/textfile"
 	"github.com/overten/sluice/limiter/policy"
@@ -27,17 +26,16 @@ func isEnvoyConfig(path string) bool {
 }
 
 // printEnvoyConfig writes a table of the rules of c to w, and warnings below it.
-func printEnvoyConfig(w io.Writer, c *rules.Config) error {
-	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
-	fmt.Fprint(t, "domain\trule\tlimit\tmode\n")
+func printEnvoyConfig(w io.Writer, c *rules.Config) {
+	rows := [][]string{{"domain", "rule", "limit", "mode"}}
 	for _, r := range c.Rules() {
-		fmt.Fprintf(t, "%s\t%s\t%s\t%s\n", r.Domain, r.Path, limitText(r), strings.Join(modes(r), ", "))
+		rows = append(rows, []string{r.Domain, r.Path, limitText(r), strings.Join(modes(r), ", ")})
 	}
-	fmt.Fprintf(t, "\ndomains: %d, rules: %d\nfingerprint %s\n", len(c.Domains()), len(c.Rules()), c.Fingerprint())
+	fmt.Fprint(w, table("", rows))
+	fmt.Fprintf(w, "\ndomains: %d, rules: %d\nfingerprint %s\n", len(c.Domains()), len(c.Rules()), c.Fingerprint())
 	for _, warning := range c.Warnings() {
-		fmt.Fprintf(t, "warning: %v\n", warning)
+		fmt.Fprintf(w, "warning: %v\n", warning)
 	}
-	return t.Flush()
 }
 
 // limitText returns the limit of a rule as people write it.

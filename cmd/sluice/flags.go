@@ -113,6 +113,14 @@ func onlyFlags(cmd *cobra.Command, args []string) error {
 	return fmt.Errorf("%s takes only flags: see --help", cmd.Name())
 }
 
+// oneOf returns an error that names the flag, which is given without dashes, unless its value is among choices.
+func oneOf(flag, value string, choices ...string) error {
+	if slices.Contains(choices, value) {
+		return nil
+	}
+	return fmt.Errorf("--%s: %q is none of %s", flag, value, strings.Join(choices, ", "))
+}
+
 // maxShownValue is the length up to which an error repeats a wrong number or duration. A longer one may be an API key.
 const maxShownValue = 12
 

@@ -5,18 +5,15 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"slices"
 
 	"github.com/spf13/cobra"
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
 
 	adminv1 "github.com/overten/sluice/proto/sluice/admin/v1"
 )
 
 // newForget returns the command `sluice forget`.
 func newForget() *cobra.Command {
-	var flags adminFlags
+	var flags nodeFlags
 	cmd := &cobra.Command{
 		Use:   "forget NAME",
 		Short: "Stop expecting a node back that is gone for good",
@@ -33,60 +30,48 @@ It exits with 0 if all members have forgotten the node, else with 2, and names t
 			}
 			return nil
 		},
-		RunE: func(cmd *cobra.Command, args []string) error {
-			admin, err := flags.connect()
+		RunE: flags.withAdmin(func(cmd *cobra.Command, args []string, admin adminv1.AdminServiceClient) error {
+			resp, err := admin.Forget(cmd.Context(), &adminv1.ForgetRequest{Name: args[0]})
 			if err != nil {
-				return err
+				return explainForget(cmd.Context(), admin, err)
 			}
-			defer admin.Close()
-			ctx, cancel := admin.bounded(cmd.Context())
-			defer cancel()
-			resp, err := admin.Forget(ctx, &adminv1.ForgetRequest{Name: args[0]})
-			if err != nil {
-				return explainForget(ctx, admin, err)
-			}
-			if err := printForgotten(cmd.OutOrStdout(), flags.output, args[0], resp); err != nil {
+			out := map[string]any{"found": resp.GetFound(), "failed": append([]string{}, resp.GetFailed()...)}
+			if err := flags.output.print(cmd.OutOrStdout(), out, func(w io.Writer) { printForgotten(w, args[0], resp) }); err != nil {
 				return err
 			}
 			if len(resp.GetFailed()) > 0 {
 				return exitError(exitFailed)
 			}
 			return nil
-		},
+		}),
 	}
-	flags.add(cmd)
+	flags.addForOperators(cmd)
 	return cmd
 }
 
 // explainForget returns the error of a call of Forget as people should read it. A port that does not know the call is either no
 // operators' port, or that of an earlier version, which answers Members.
-func explainForget(ctx context.Context, admin *adminClient, err error) error {
-	each := unansweredError{{err: err}}
-	errors.As(err, &each)
-	if slices.ContainsFunc(each, func(of nodeError) bool { return status.Code(of.err) == codes.Unimplemented }) {
+func explainForget(ctx context.Context, admin adminv1.AdminServiceClient, err error) error {
+	if errors.Is(err, errOtherPort) {
 		if resp, err := admin.Members(ctx, new(adminv1.MembersRequest)); err == nil {
 			return fmt.Errorf("--admin: the version of %s cannot forget a member: upgrade or restart each such node, and it has forgotten. "+
 				"Until then sluice status --members %d expects no other", resp.GetAnsweredBy(), len(resp.GetMembers()))
 		}
 	}
-	return admin.readable(err)
+	return err
 }
 
-// printForgotten writes what came of forgetting the node of that name. output is text or json.
-func printForgotten(w io.Writer, output, name string, resp *adminv1.ForgetResponse) error {
-	if output == "json" {
-		return printJSON(w, map[string]any{"found": resp.GetFound(), "failed": append([]string{}, resp.GetFailed()...)})
-	}
-	line := name + " is forgotten"
+// printForgotten writes to w as text what came of forgetting the node of that name.
+func printForgotten(w io.Writer, name string, resp *adminv1.ForgetResponse) {
 	switch {
 	case len(resp.GetFailed()) > 0:
-		line = "these members may still expect " + name + " back:"
-	case !resp.GetFound():
-		line = name + " was forgotten already"
+		fmt.Fprintln(w, "these members may still expect", name, "back:")
+	case resp.GetFound():
+		fmt.Fprintln(w, name, "is forgotten")
+	default:
+		fmt.Fprintln(w, name, "was forgotten already")
 	}
-	_, err := fmt.Fprintln(w, line)
 	for _, failed := range resp.GetFailed() {
 		printWrapped(w, "  ", failed)
 	}
-	return err
 }

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -16,7 +17,7 @@ import (
 // newInspect returns the command `sluice inspect`.
 func newInspect() *cobra.Command {
 	var (
-		flags adminFlags
+		flags nodeFlags
 		tier  tierFlags
 		of    keyFlags
 		reset bool
@@ -44,7 +45,7 @@ shell nor in the list of processes; a key in SLUICE_KEY shows in neither, too.`,
   pass show api/key | sluice inspect --key - --admin 10.0.0.2:7090
   sluice inspect --key sk_live_abc --reset            # show it, then forget what it used`,
 		Args: onlyFlags,
-		RunE: func(cmd *cobra.Command, _ []string) error {
+		RunE: flags.withAdmin(func(cmd *cobra.Command, _ []string, admin adminv1.AdminServiceClient) error {
 			req, err := of.read(cmd)
 			if err != nil {
 				return err
@@ -57,55 +58,31 @@ shell nor in the list of processes; a key in SLUICE_KEY shows in neither, too.`,
 				return errors.New("--organization: has the tier that the policy names: leave out --tier and --limit")
 			}
 			req.Tier += named
-			admin, err := flags.connect()
+			resp, err := admin.Inspect(cmd.Context(), req)
 			if err != nil {
-				return err
+				return tier.rename(explainLookup(req, err))
 			}
-			defer admin.Close()
-			out, err := inspect(cmd, admin, req, reset)
-			if err != nil {
-				return of.explain(admin, req, err)
+			out := keyOf(resp)
+			if reset {
+				r, err := admin.Reset(cmd.Context(), resetRequest(req))
+				if err != nil {
+					return explainLookup(req, err)
+				}
+				out.Reset, out.Forgotten = new(r.GetFound()), forgottenOf(r)
 			}
-			if flags.output == "json" {
-				return printJSON(cmd.OutOrStdout(), out)
-			}
-			return printKey(cmd.OutOrStdout(), out)
-		},
+			return flags.output.print(cmd.OutOrStdout(), out, out.print)
+		}),
 	}
-	flags.add(cmd)
+	flags.addForOperators(cmd)
 	tier.add(cmd)
 	of.add(cmd)
 	cmd.Flags().BoolVar(&reset, "reset", false, "afterwards forget what was admitted to the key, so that all of its limit is free")
 	return cmd
 }
 
-// inspect returns what the cluster knows of the key of req. With reset it then makes the cluster forget what was admitted to the
-// key; the result still shows the key as it was. An empty tier leaves the choice to the node. Both calls together may
-// take as long as --timeout allows.
-func inspect(cmd *cobra.Command, admin *adminClient, req *adminv1.InspectRequest, reset bool) (keyJSON, error) {
-	ctx, cancel := admin.bounded(cmd.Context())
-	defer cancel()
-	resp, err := admin.Inspect(ctx, req)
-	if err != nil {
-		return keyJSON{}, err
-	}
-	out := keyOf(resp)
-	if reset {
-		r, err := admin.Reset(ctx, resetRequest(req))
-		if err != nil {
-			return keyJSON{}, err
-		}
-		out.Reset, out.Forgotten = new(r.GetFound()), forgottenOf(r)
-	}
-	return out, nil
-}
-
-// printKey writes k to w as text, in lines of at most lineWidth columns where the content allows.
-func printKey(w io.Writer, k keyJSON) error {
-	copies := strings.Join(k.Copies, ", ")
-	if copies == "" {
-		copies = "none: a crash of the holder loses what is below"
-	}
+// print writes k to w as text, in lines of at most lineWidth columns where the content allows.
+func (k keyJSON) print(w io.Writer) {
+	copies := cmp.Or(strings.Join(k.Copies, ", "), "none: a crash of the holder loses what is below")
 	waits := textUnless(k.Permitted, ", NOT permitted at the moment: calls wait")
 	if name := k.label(); name != "" {
 		printWrapped(w, "name       ", name)
@@ -118,24 +95,22 @@ func printKey(w io.Writer, k keyJSON) error {
 	printWrapped(w, "held by    ", fmt.Sprintf("%s, partition %d, generation %s%s", dash(k.Holder), k.Partition, dash(k.Generation), waits))
 	printWrapped(w, "copied by  ", copies)
 	printWrapped(w, "exactness  ", dash(explainExactness(k.Exactness)))
-	err := printWindows(w, k)
+	printWindows(w, k)
 	printHistory(w, k)
-	err = errors.Join(err, printLeases(w, k))
+	printLeases(w, k)
 	if k.Reset != nil {
 		fmt.Fprintf(w, "\n%s\n", resetLine(*k.Reset, k.Forgotten))
 	}
-	return err
 }
 
 // printWindows writes a table of the windows of the tier and its meters, if there are any, and what else there is to say of meters.
-func printWindows(w io.Writer, k keyJSON) (err error) {
+func printWindows(w io.Writer, k keyJSON) {
 	rows := append([][]string{{"window", "used", "remaining", "grows in"}}, usageRows("", k.Windows, k.Truncated)...)
 	for _, m := range k.Meters {
 		rows = append(rows, usageRows(m.Name, m.Windows, m.Truncated)...)
 	}
 	if len(rows) > 1 {
-		fmt.Fprintln(w)
-		err = printTable(w, "", rows)
+		fmt.Fprint(w, "\n", table("", rows))
 	}
 	for _, m := range k.Meters {
 		if len(m.Windows) == 0 {
@@ -145,7 +120,6 @@ func printWindows(w io.Writer, k keyJSON) (err error) {
 			fmt.Fprintf(w, "%s: %d of those used are reserved, until leases settle them\n", m.Name, m.Reserved)
 		}
 	}
-	return err
 }
 
 // usageRows returns a row for each window of a meter, or of the tier if meter is "". If the node left out older entries of the history, the
@@ -184,20 +158,12 @@ const (
 	asShadow      = " (shadow: its limits deny nothing)"
 )
 
-// textUnless returns "" if condition is true, else text.
-func textUnless(condition bool, text string) string {
-	if condition {
-		return ""
-	}
-	return text
-}
-
 // maxPrintedLeases is how many leases of a key the text has. A tier may allow tens of thousands.
 const maxPrintedLeases = 50
 
 // printLeases writes how many runs hold a slot of the key and what is reserved, and a table of the oldest of both. For an
 // unknown key without runs it writes nothing of runs.
-func printLeases(w io.Writer, k keyJSON) error {
+func printLeases(w io.Writer, k keyJSON) {
 	runs, reserved := len(k.Leases), uint64(0)
 	for _, l := range k.Leases {
 		if l.WithoutSlot {
@@ -215,18 +181,8 @@ func printLeases(w io.Writer, k keyJSON) error {
 		fmt.Fprintf(w, "reservations: %d%s\n", n, textUnless(reserved == 0, fmt.Sprintf(", of %d units", reserved)))
 	}
 	shown := k.Leases[:min(maxPrintedLeases, len(k.Leases))]
-	if err := printLeaseTable(w, "  ", shown); err != nil || len(shown) == len(k.Leases) {
-		return err
+	fmt.Fprint(w, leaseTable("  ", shown))
+	if more := len(k.Leases) - len(shown); more > 0 {
+		fmt.Fprintf(w, "  … and %d younger ones: -o json has all\n", more)
 	}
-	_, err := fmt.Fprintf(w, "  … and %d younger ones: -o json has all\n", len(k.Leases)-len(shown))
-	return err
-}
-
-// quoted returns s in quotes, with control characters escaped, or "-" if s is empty. Clients choose these texts, and
-// one could have control sequences for the terminal.
-func quoted(s string) string {
-	if s == "" {
-		return "-"
-	}
-	return fmt.Sprintf("%q", s)
 }

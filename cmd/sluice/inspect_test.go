@@ -256,3 +256,11 @@ func TestAnEarlierNodeResetsNoKeyForAnOrganization(t *testing.T) {
 		t.Errorf("a key: %d, %s, %d resets", code, stderr, node.resets.Load())
 	}
 }
+
+// The node speaks of the tier, where the user has typed --limit.
+func TestInspectNamesTheFlagOfLimits(t *testing.T) {
+	code, _, stderr := command(t, "", "inspect", "--admin", three().serve(t), "--key", operatedKey, "--limit", "5/1m")
+	if code != exitFailed || !strings.HasPrefix(stderr, "sluice: --limit: ") {
+		t.Errorf("%d %s", code, stderr)
+	}
+}

@@ -19,12 +19,7 @@ func (f *keyFlags) add(cmd *cobra.Command) {
 	cmd.Flags().StringVar(&f.key, "key", "", "the API key; -: the one on standard input")
 	cmd.Flags().StringVar(&f.name, "name", "", "in place of a key, the name that the policy gives it or an organization; SLUICE_NAME does not set it")
 	cmd.Flags().StringVar(&f.hash, "hash", "", "in place of a key, the first 8 or more `digits` of its identity or its sha256")
-	addOrganization(cmd, &f.organization, "in place of a key, the `name` of an organization in the policy: what its keys share")
-}
-
-// addOrganization defines the flag --organization on cmd.
-func addOrganization(cmd *cobra.Command, name *string, usage string) {
-	cmd.Flags().StringVar(name, "organization", "", usage)
+	cmd.Flags().StringVar(&f.organization, "organization", "", "in place of a key, the `name` of an organization in the policy: what its keys share")
 }
 
 // read returns a request for the key or organization that the flags of cmd name. The command line comes before the
@@ -64,11 +59,11 @@ func (f *keyFlags) read(cmd *cobra.Command) (req *adminv1.InspectRequest, err er
 	return req, err
 }
 
-// explain returns the error of a call for req as people should read it.
-func (f *keyFlags) explain(admin *adminClient, req *adminv1.InspectRequest, err error) error {
-	switch err = admin.readable(err); {
-	case err.Error() != "--key: is required":
-		return explainOrganization(f.organization, err)
+// explainLookup returns err, the error of a call about the key or organization of req, with the flag that caused it.
+func explainLookup(req *adminv1.InspectRequest, err error) error {
+	switch {
+	case err.Error() != "--key: is required": // which a node says that knows neither names nor hashes
+		return explainOrganization(req.GetTier(), err)
 	case req.GetName() != "":
 		return errOlderNode("--name")
 	}
@@ -80,13 +75,13 @@ func errOlderNode(flag string) error {
 	return fmt.Errorf("%s: the node that was asked has an earlier version, which cannot do that: name an upgraded one by --admin", flag)
 }
 
-// explainOrganization returns an error about an organization that the policy lacks as one about the flag. It returns
-// other errors as they are.
-func explainOrganization(name string, err error) error {
-	if name == "" || !strings.Contains(err.Error(), "is the name of no organization") {
+// explainOrganization returns an error about an organization that the policy lacks as one about the flag. tier is that of the request
+// that failed. It returns other errors as they are.
+func explainOrganization(tier string, err error) error {
+	if tier != policy.OrganizationTier || !strings.Contains(err.Error(), "is the name of no organization") {
 		return err
 	}
-	return errors.New("--organization: is none of the organizations that the policy file lists") // without name, which may be an API key
+	return errors.New("--organization: is none of the organizations that the policy file lists") // without the name, which may be an API key
 }
 
 // textsValue is the value of a flag that may be given several times, each time with one text. A comma separates nothing,

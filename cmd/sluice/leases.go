@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"slices"
@@ -20,7 +21,7 @@ type leasesJSON struct {
 // newLeases returns the command `sluice leases`.
 func newLeases() *cobra.Command {
 	var (
-		flags adminFlags
+		flags nodeFlags
 		limit uint32
 	)
 	cmd := &cobra.Command{
@@ -34,17 +35,10 @@ policy gives it. sluice inspect shows the leases of one key, and what they reser
 		Example: `  sluice leases
   sluice leases --limit 5 --admin 10.0.0.2:7090 -o json`,
 		Args: onlyFlags,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			admin, err := flags.connect()
+		RunE: flags.withAdmin(func(cmd *cobra.Command, _ []string, admin adminv1.AdminServiceClient) error {
+			resp, err := admin.ListLeases(cmd.Context(), &adminv1.ListLeasesRequest{Limit: limit})
 			if err != nil {
 				return err
-			}
-			defer admin.Close()
-			ctx, cancel := admin.bounded(cmd.Context())
-			defer cancel()
-			resp, err := admin.ListLeases(ctx, &adminv1.ListLeasesRequest{Limit: limit})
-			if err != nil {
-				return admin.readable(err)
 			}
 			out := leasesJSON{Leases: []leaseJSON{}, More: resp.GetMore()}
 			for _, l := range resp.GetLeases() {
@@ -52,35 +46,30 @@ policy gives it. sluice inspect shows the leases of one key, and what they reser
 				of.Identity, of.ownerJSON = l.GetIdentity(), ownerOf(l)
 				out.Leases = append(out.Leases, of)
 			}
-			if flags.output == "json" {
-				return printJSON(cmd.OutOrStdout(), out)
-			}
-			return printLeaseList(cmd.OutOrStdout(), out)
-		},
+			return flags.output.print(cmd.OutOrStdout(), out, out.print)
+		}),
 	}
-	flags.add(cmd)
+	flags.addForOperators(cmd)
 	cmd.Flags().Uint32Var(&limit, "limit", 1000, "how many leases to show, 1 to 10000")
 	return cmd
 }
 
-// printLeaseList writes leases of several keys to w as text.
-func printLeaseList(w io.Writer, all leasesJSON) error {
+// print writes leases of several keys to w as text.
+func (all leasesJSON) print(w io.Writer) {
 	if len(all.Leases) == 0 {
-		_, err := fmt.Fprintln(w, "no run is under way, and nothing is reserved")
-		return err
+		fmt.Fprintln(w, "no run is under way, and nothing is reserved")
 	}
-	if err := printLeaseTable(w, "", all.Leases); err != nil || !all.More {
-		return err
+	fmt.Fprint(w, leaseTable("", all.Leases))
+	if all.More {
+		fmt.Fprintln(w, "\nthere are more: show them by a higher --limit")
 	}
-	_, err := fmt.Fprintln(w, "\nthere are more: show them by a higher --limit")
-	return err
 }
 
-// printLeaseTable writes a table of leases, if there are any, with indent before each line. It has a column for units if
+// leaseTable returns a table of leases with indent before each line, or "" if there are none. It has a column for units if
 // a lease took some, and one for the key if the leases name it, in place of the request.
-func printLeaseTable(w io.Writer, indent string, leases []leaseJSON) error {
+func leaseTable(indent string, leases []leaseJSON) string {
 	if len(leases) == 0 {
-		return nil
+		return ""
 	}
 	units := slices.ContainsFunc(leases, func(l leaseJSON) bool { return l.RequestCost > 0 || l.WithoutSlot })
 	of := "request"
@@ -94,10 +83,7 @@ func printLeaseTable(w io.Writer, indent string, leases []leaseJSON) error {
 	var owners []ownerJSON
 	for _, l := range leases {
 		owners = append(owners, l.ownerJSON)
-		of := l.Identity
-		if of == "" {
-			of = quoted(l.RequestID)
-		}
+		of := cmp.Or(l.Identity, quoted(l.RequestID))
 		row := []string{quoted(l.RunID), quoted(l.TaskID), of, l.Tier, brief(millis(l.AgeMS)), health.Wait(millis(l.ExpiresInMS))}
 		if units {
 			row = append(row, l.holds())
@@ -105,9 +91,9 @@ func printLeaseTable(w io.Writer, indent string, leases []leaseJSON) error {
 		rows = append(rows, row)
 	}
 	if addNames(rows, 2, owners) {
-		return printTable(w, indent, rows, 0, 1, 2, 4)
+		return table(indent, rows, 0, 1, 2, 4)
 	}
-	return printTable(w, indent, rows, 0, 1, 2, 3)
+	return table(indent, rows, 0, 1, 2, 3)
 }
 
 // holds returns what the lease holds, in words.

@@ -189,9 +189,9 @@ func TestAScopedKeyIsFoundByItsText(t *testing.T) {
 
 func TestAnUnknownTierIsSaid(t *testing.T) {
 	var out strings.Builder
-	err := printKey(&out, keyOf(&adminv1.InspectResponse{Found: true, HorizonMs: 60_000, History: []*adminv1.Admission{{AgeMs: 5, Units: 3}}}))
-	if want := `(?s)tier +unknown, as is the name, until the key's next request.*--key.*3 admitted in the last 1m`; err != nil || !regexp.MustCompile(want).MatchString(out.String()) {
-		t.Errorf("%v:\n%s", err, &out)
+	keyOf(&adminv1.InspectResponse{Found: true, HorizonMs: 60_000, History: []*adminv1.Admission{{AgeMs: 5, Units: 3}}}).print(&out)
+	if want := `(?s)tier +unknown, as is the name, until the key's next request.*--key.*3 admitted in the last 1m`; !regexp.MustCompile(want).MatchString(out.String()) {
+		t.Error(&out)
 	}
 }
 

@@ -6,7 +6,6 @@ import (
 	"io"
 	"maps"
 	"slices"
-	"text/tabwriter"
 
 	"github.com/spf13/cobra"
 
@@ -32,7 +31,8 @@ func newPolicy() *cobra.Command {
 
 // newPolicyCheck returns the command `sluice policy check`.
 func newPolicyCheck() *cobra.Command {
-	var output, envoyConfig, key string
+	var output outputFlag
+	var envoyConfig, key string
 	cmd := &cobra.Command{
 		Use:   "check FILE",
 		Short: "Check a policy file and show what it says",
@@ -52,18 +52,15 @@ a folder with such files. Give both to see whether they fit together.`,
 			return nil
 		},
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if output != "text" && output != "json" {
-				return fmt.Errorf("--output: %q is none of text, json", output)
+			if err := output.check(); err != nil {
+				return err
 			}
 			if envoyConfig == "" && isEnvoyConfig(args[0]) {
 				c, err := rules.Load(args[0], false)
 				if err != nil {
 					return err
 				}
-				if output == "json" {
-					return printJSON(cmd.OutOrStdout(), envoyConfigToJSON(c))
-				}
-				return printEnvoyConfig(cmd.OutOrStdout(), c)
+				return output.print(cmd.OutOrStdout(), envoyConfigToJSON(c), func(w io.Writer) { printEnvoyConfig(w, c) })
 			}
 			if key == "-" {
 				var err error
@@ -74,10 +71,10 @@ a folder with such files. Give both to see whether they fit together.`,
 			if key == "" && cmd.Flags().Changed("key") {
 				return errors.New("--key: is missing: the variable that should have it may not be set")
 			}
-			return checkPolicy(cmd.OutOrStdout(), args[0], envoyConfig, key, output == "json")
+			return checkPolicy(cmd.OutOrStdout(), output, args[0], envoyConfig, key)
 		},
 	}
-	cmd.Flags().StringVarP(&output, "output", "o", "text", "how the answer reads: text or json")
+	output.add(cmd)
 	cmd.Flags().StringVar(&envoyConfig, "envoy-config", "", "`file` or folder of envoyproxy/ratelimit that nodes have beside the policy")
 	cmd.Flags().StringVar(&key, "key", "", "an API key, to show what the policy says of it; -: the one on standard input")
 	return cmd
@@ -85,16 +82,18 @@ a folder with such files. Give both to see whether they fit together.`,
 
 // checkPolicy writes to w what the policy file at path says, and the files of envoyproxy/ratelimit at envoyConfig, unless that is "".
 // If key is not "", it also writes what the policy says of that API key.
-func checkPolicy(w io.Writer, path, envoyConfig, key string, asJSON bool) error {
+func checkPolicy(w io.Writer, output outputFlag, path, envoyConfig, key string) error {
 	p, err := policy.Load(path)
 	if err != nil {
 		return err
 	}
+	out := policyToJSON(p)
 	var ofKey policy.Resolution
 	if key != "" {
 		if ofKey, err = resolveKey(p, key); err != nil {
 			return err
 		}
+		out.Key = policyKeyToJSON(p, ofKey)
 	}
 	var c *rules.Config
 	if envoyConfig != "" {
@@ -104,31 +103,21 @@ func checkPolicy(w io.Writer, path, envoyConfig, key string, asJSON bool) error 
 		if err := c.CheckCharges(p.Envoy().Charges, path); err != nil {
 			return err
 		}
+		out.EnvoyConfig = new(envoyConfigToJSON(c))
+		out.EnvoyConfig.WithPolicy = c.FingerprintWith(p.Fingerprint())
 	}
-	if asJSON {
-		out := policyToJSON(p)
-		if c != nil {
-			out.EnvoyConfig = new(envoyConfigToJSON(c))
-			out.EnvoyConfig.WithPolicy = c.FingerprintWith(p.Fingerprint())
-		}
+	return output.print(w, out, func(w io.Writer) {
 		if key != "" {
-			out.Key = policyKeyToJSON(p, ofKey)
+			printPolicyKey(w, p, ofKey)
+			fmt.Fprintln(w)
 		}
-		return printJSON(w, out)
-	}
-	if key != "" {
-		printPolicyKey(w, p, ofKey)
-		fmt.Fprintln(w)
-	}
-	if err := printPolicy(w, p); err != nil || c == nil {
-		return err
-	}
-	fmt.Fprintln(w)
-	if err := printEnvoyConfig(w, c); err != nil {
-		return err
-	}
-	fmt.Fprintf(w, "\nfingerprint of both, which nodes compare: %s\n", c.FingerprintWith(p.Fingerprint()))
-	return nil
+		printPolicy(w, p)
+		if c != nil {
+			fmt.Fprintln(w)
+			printEnvoyConfig(w, c)
+			fmt.Fprintf(w, "\nfingerprint of both, which nodes compare: %s\n", out.EnvoyConfig.WithPolicy)
+		}
+	})
 }
 
 // newPolicyHash returns the command `sluice policy hash`.
@@ -228,24 +217,20 @@ func limitsToJSON(t *limiter.Tier) (all []limitJSON) {
 
 // printPolicy writes a table of the tiers of p to w, and below it what happens to keys that the directory does not
 // list.
-func printPolicy(w io.Writer, p *policy.Policy) error {
-	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
-	fmt.Fprint(t, "tier\twindows\truns\tmax body\n")
+func printPolicy(w io.Writer, p *policy.Policy) {
+	rows := [][]string{{"tier", "windows", "runs", "max body"}}
 	for _, tier := range p.Tiers() {
-		name := tier.Name()
-		if tier == p.DefaultTier() {
-			name += " (default)"
-		}
-		if tier.Shadow() {
-			name += " (shadow)"
-		}
+		name := tier.Name() + textUnless(tier != p.DefaultTier(), " (default)") + textUnless(!tier.Shadow(), " (shadow)")
 		body := "any"
 		if n := tier.MaxBody(); n > 0 {
 			body = fmt.Sprintf("%d bytes", n)
 		}
-		fmt.Fprintf(t, "%s\t%s\t%d\t%s\n", name, windowsText(tier), tier.Concurrent(), body)
-		printMeters(t, "\t", tier, "\t\t")
+		rows = append(rows, []string{name, windowsText(tier), fmt.Sprint(tier.Concurrent()), body})
+		for _, m := range tier.Meters() {
+			rows = append(rows, []string{"", windowsText(m), "", ""})
+		}
 	}
+	fmt.Fprint(w, table("", rows))
 	unknown := "served by the tier of the call, or the default"
 	switch {
 	case p.RequireKnownKeys():
@@ -253,17 +238,16 @@ func printPolicy(w io.Writer, p *policy.Policy) error {
 	case p.DefaultTier() == nil:
 		unknown = "served by the tier of the call, which fails if it names none, as there is no default_tier"
 	}
-	fmt.Fprintf(t, "\n%d keys in the directory, %d with limits of their own; others are %s\n", p.Keys(), p.Overrides(), unknown)
+	fmt.Fprintf(w, "\n%d keys in the directory, %d with limits of their own; others are %s\n", p.Keys(), p.Overrides(), unknown)
 	if most, ok := p.CallLimits(); ok {
-		fmt.Fprintf(t, "calls may bring limits of up to %d units, for periods of up to %v, and up to %d runs\n", most.Limit, limiter.FormatPeriod(most.Per), most.Concurrent)
+		fmt.Fprintf(w, "calls may bring limits of up to %d units, for periods of up to %v, and up to %d runs\n", most.Limit, limiter.FormatPeriod(most.Per), most.Concurrent)
 	}
 	bounds := p.MeterBounds()
 	for _, name := range slices.Sorted(maps.Keys(bounds)) {
-		fmt.Fprintf(t, "calls may bring limits of up to %d %s, for periods of up to %v\n", bounds[name].Limit, name, limiter.FormatPeriod(bounds[name].Per))
+		fmt.Fprintf(w, "calls may bring limits of up to %d %s, for periods of up to %v\n", bounds[name].Limit, name, limiter.FormatPeriod(bounds[name].Per))
 	}
 	for _, warning := range policyWarnings(p) {
-		fmt.Fprintf(t, "warning: %s\n", warning)
+		fmt.Fprintf(w, "warning: %s\n", warning)
 	}
-	fmt.Fprintf(t, "fingerprint %s\n", p.Fingerprint())
-	return t.Flush()
+	fmt.Fprintf(w, "fingerprint %s\n", p.Fingerprint())
 }

@@ -78,11 +78,11 @@ func printPolicyKey(w io.Writer, p *policy.Policy, r policy.Resolution) {
 	}
 	fmt.Fprintf(w, "tier    %s%s%s\n", r.Tier.Name(), textUnless(!r.OwnLimits(), withOwnLimits), textUnless(!r.Tier.Shadow(), asShadow))
 	fmt.Fprintf(w, "limits  %s; %d runs\n", windowsText(r.Tier), r.Tier.Concurrent())
-	printMeters(w, "        ", r.Tier, "")
+	printMeters(w, r.Tier)
 	if o := r.Organization; o != nil {
 		fmt.Fprintf(w, "shared  %s; %d runs, by all keys of the organization %s\n", windowsText(o.Tier), o.Tier.Concurrent(),
 			o.Name+textUnless(o.DisplayName == "", " ("+o.DisplayName+")"))
-		printMeters(w, "        ", o.Tier, "")
+		printMeters(w, o.Tier)
 	}
 }
 
@@ -95,10 +95,10 @@ func windowsText(t *limiter.Tier) string {
 	return strings.Join(windows, ", ")
 }
 
-// printMeters writes a line for each meter of t, between these texts.
-func printMeters(w io.Writer, before string, t *limiter.Tier, after string) {
+// printMeters writes an indented line for each meter of t.
+func printMeters(w io.Writer, t *limiter.Tier) {
 	for _, m := range t.Meters() {
-		fmt.Fprintln(w, before+windowsText(m)+after)
+		fmt.Fprintf(w, "        %s\n", windowsText(m))
 	}
 }
 

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -16,7 +17,7 @@ import (
 // newRelease returns the command `sluice release`.
 func newRelease() *cobra.Command {
 	var (
-		flags  clientFlags
+		flags  nodeFlags
 		lease  string
 		meters meterUnits
 		cost   = costValue{meters: &meters}
@@ -37,31 +38,26 @@ A command that sluice acquire runs needs no --lease-id, as SLUICE_LEASE_ID names
 			if lease == "" {
 				return errors.New("--lease-id: is missing: sluice acquire prints it, and a command that it runs has it in SLUICE_LEASE_ID")
 			}
-			if flags.output != "text" && flags.output != "json" {
-				return fmt.Errorf("--output: %q is none of text, json", flags.output)
-			}
-			conns, err := flags.dial.connectAll("--addr", flags.addr, "7070")
+			nodes, err := flags.connect()
 			if err != nil {
 				return err
 			}
-			defer conns.Close()
+			defer nodes.Close()
 			req := &sluicev1.ReleaseRequest{LeaseId: lease, Meters: meters}
 			if cost.named {
 				req.Cost = &cost.units
 			}
-			ctx, cancel := context.WithTimeout(cmd.Context(), flags.timeout)
-			defer cancel()
-			resp, err := release(ctx, sluicev1.NewRateLimiterServiceClient(conns), req)
+			resp, err := release(cmd.Context(), sluicev1.NewRateLimiterServiceClient(nodes), req)
 			switch {
 			case status.Code(err) == codes.NotFound:
 				return errors.New("--lease-id: the cluster has given no such lease: is --addr a node of the one that did?")
 			case err != nil:
-				return explainCall(err, "--addr", flags.addr, flags.timeout)
+				return err
 			}
-			return printRelease(cmd, flags.output, req, resp)
+			return printRelease(cmd.OutOrStdout(), flags.output, req, resp)
 		},
 	}
-	flags.add(cmd)
+	flags.addForGateways(cmd)
 	cmd.Flags().StringVar(&lease, "lease-id", "", "the lease's id, as sluice acquire prints it")
 	cmd.Flags().Var(&cost, "cost", "units that the work has really cost (default: what was taken stays counted)")
 	meters.addFlag(cmd, "that the work has really used of a meter")
@@ -71,14 +67,13 @@ A command that sluice acquire runs needs no --lease-id, as SLUICE_LEASE_ID names
 // release ends the lease of req, also if the node refuses its meters: a wrong name must not keep a slot taken.
 func release(ctx context.Context, nodes sluicev1.RateLimiterServiceClient, req *sluicev1.ReleaseRequest) (*sluicev1.ReleaseResponse, error) {
 	resp, err := nodes.Release(ctx, req)
-	refusal := status.Convert(err)
-	if !strings.HasPrefix(refusal.Message(), "/meters") {
+	if !strings.HasPrefix(status.Convert(err).Message(), "/meters") {
 		return resp, err
 	}
 	if _, err := nodes.Release(ctx, &sluicev1.ReleaseRequest{LeaseId: req.GetLeaseId(), Cost: req.Cost}); err != nil {
 		return nil, err
 	}
-	return nil, status.Error(refusal.Code(), refusal.Message()+"; the lease has ended, and what it reserved of meters stays counted")
+	return nil, fmt.Errorf("%w; the lease has ended, and what it reserved of meters stays counted", err)
 }
 
 // releaseJSON is what a release did, named as in the API.
@@ -89,19 +84,12 @@ type releaseJSON struct {
 	MetersSettled bool `json:"meters_settled,omitempty"`
 }
 
-// printRelease prints what a release did. It returns an error if the cost that it named does not count.
-func printRelease(cmd *cobra.Command, output string, req *sluicev1.ReleaseRequest, resp *sluicev1.ReleaseResponse) error {
-	if output == "json" {
-		if err := printJSON(cmd.OutOrStdout(), releaseJSON{resp.GetReleased(), resp.GetSettled(), resp.GetMetersSettled()}); err != nil {
-			return err
-		}
-	}
-	meters := meterUnits(req.GetMeters())
-	if req.Cost != nil && !resp.GetSettled() || len(meters) > 0 && !resp.GetMetersSettled() {
-		return errors.New("the cost does not count, and what was taken stays counted: the lease had ended before")
-	}
-	if output == "json" {
-		return nil
+// printRelease writes to w what the release req did. It returns an error if the cost that req named does not count, and writes only JSON then.
+func printRelease(w io.Writer, output outputFlag, req *sluicev1.ReleaseRequest, resp *sluicev1.ReleaseResponse) error {
+	out, meters := releaseJSON{resp.GetReleased(), resp.GetSettled(), resp.GetMetersSettled()}, meterUnits(req.GetMeters())
+	if req.Cost != nil && !out.Settled || len(meters) > 0 && !out.MetersSettled {
+		return errors.Join(output.print(w, out, func(io.Writer) {}),
+			errors.New("the cost does not count, and what was taken stays counted: the lease had ended before"))
 	}
 	text := "released"
 	switch {
@@ -115,6 +103,5 @@ func printRelease(cmd *cobra.Command, output string, req *sluicev1.ReleaseReques
 	if len(meters) > 0 && resp.GetReleased() {
 		text += "; settled " + meters.String()
 	}
-	_, err := fmt.Fprintln(cmd.OutOrStdout(), text)
-	return err
+	return output.printLine(w, out, text)
 }

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 	"strings"
 
@@ -26,7 +25,7 @@ type resetJSON struct {
 // newReset returns the command `sluice reset`.
 func newReset() *cobra.Command {
 	var (
-		flags adminFlags
+		flags nodeFlags
 		of    keyFlags
 		meter string
 	)
@@ -45,7 +44,7 @@ key, as for sluice top. To be sure, name it by --meter.`,
   sluice reset --organization acme
   pass show api/key | sluice reset --key -`,
 		Args: onlyFlags,
-		RunE: func(cmd *cobra.Command, _ []string) error {
+		RunE: flags.withAdmin(func(cmd *cobra.Command, _ []string, admin adminv1.AdminServiceClient) error {
 			req, err := of.read(cmd)
 			if err != nil {
 				return err
@@ -53,26 +52,16 @@ key, as for sluice top. To be sure, name it by --meter.`,
 			if meter == "" && cmd.Flags().Changed("meter") {
 				return errors.New("--meter: is empty: name one, or leave it out to reset all")
 			}
-			admin, err := flags.connect()
-			if err != nil {
-				return err
-			}
-			defer admin.Close()
-			ctx, cancel := admin.bounded(cmd.Context())
-			defer cancel()
-			resp, err := forget(ctx, admin, req, meter)
+			resp, err := resetKey(cmd.Context(), admin, req, meter)
 			if meter != "" && status.Convert(err).Message() == "/key: is required" {
 				return errOlderNode("--meter")
 			}
 			if err != nil {
-				return of.explain(admin, req, err)
+				return explainLookup(req, err)
 			}
 			out := resetJSON{Found: resp.GetFound(), ownerJSON: ownerOf(resp), Forgotten: forgottenOf(resp)}
 			if req.GetKey() == "" {
 				out.Identity = resp.GetIdentity()
-			}
-			if flags.output == "json" {
-				return printJSON(cmd.OutOrStdout(), out)
 			}
 			line := resetLine(out.Found, out.Forgotten)
 			if out.Name != "" || out.Identity != "" {
@@ -81,18 +70,17 @@ key, as for sluice top. To be sure, name it by --meter.`,
 			if !out.Found && meter != "" && meter != contract.Requests { // if calls may bring meters, nodes take any name
 				line += "; is --meter spelled right? sluice inspect shows the meters of a key"
 			}
-			_, err = fmt.Fprintln(cmd.OutOrStdout(), line)
-			return err
-		},
+			return flags.output.printLine(cmd.OutOrStdout(), out, line)
+		}),
 	}
-	flags.add(cmd)
+	flags.addForOperators(cmd)
 	of.add(cmd)
 	cmd.Flags().StringVar(&meter, "meter", "", "`name` of the only meter to reset; requests: only the tier's windows")
 	return cmd
 }
 
-// forget makes the cluster forget what was admitted to the key or organization of req: of one meter, or all if that is "".
-func forget(ctx context.Context, admin *adminClient, req *adminv1.InspectRequest, meter string) (*adminv1.ResetResponse, error) {
+// resetKey makes the cluster forget what was admitted to the key or organization of req: of one meter, or all if that is "".
+func resetKey(ctx context.Context, admin adminv1.AdminServiceClient, req *adminv1.InspectRequest, meter string) (*adminv1.ResetResponse, error) {
 	if meter != "" {
 		only := &adminv1.MeterOfKey{Key: req.GetKey(), Tier: req.GetTier(), Name: req.GetName(), Hash: req.GetHash(), Meter: meter}
 		return admin.Reset(ctx, &adminv1.ResetRequest{Only: only})

@@ -72,7 +72,7 @@ func (f *portFlags) check() error {
 type dialFlags struct {
 	secure.Dialer
 	prefix string              // of the flags' names
-	opened *secure.Credentials // set by clientOptions; nil: the connection is in plain text
+	opened *secure.Credentials // set by open; nil: the connection is in plain text
 }
 
 // add defines the flags on to, with prefix before their names.
@@ -86,48 +86,35 @@ func (f *dialFlags) add(to *pflag.FlagSet, prefix string) {
 	to.StringVar(&f.TokenFile, prefix+"token-file", "", "`file` with the token to show the node")
 }
 
-// check returns an error with a line for each flag whose file is missing or wrong.
-func (f *dialFlags) check() error {
-	return checkCredentials(f.prefix, f.CA, f.Cert, f.Key, flagFile{f.prefix + "token-file", f.TokenFile, tokens})
-}
-
-// clientOptions reads the files for TLS and the token, and returns the options for a client of the gateways' port. It
-// sets f.opened. If a file changes later and is of no use then, that goes to log.
-func (f *dialFlags) clientOptions(log *slog.Logger) (options []client.Option, err error) {
-	if err := f.check(); err != nil {
+// open reads the files for TLS and the token, and sets f.opened. token is nil without a file for it. An error names each flag whose
+// file is missing or wrong. If a file changes later and is of no use then, that goes to log.
+func (f *dialFlags) open(log *slog.Logger) (token func() string, err error) {
+	if err := checkCredentials(f.prefix, f.CA, f.Cert, f.Key, flagFile{f.prefix + "token-file", f.TokenFile, tokens}); err != nil {
 		return nil, err
 	}
 	if f.opened, err = f.Open(log); err != nil {
 		return nil, fmt.Errorf("TLS: %w", err)
 	}
-	options = append(options, client.WithDialOptions(securerpc.OptionsOf(f.opened)...))
-	token, err := f.Token()
-	if err != nil {
-		return nil, fmt.Errorf("--%stoken-file: %w", f.prefix, err)
-	}
+	token, err = f.Token()
+	return token, forFlag(f.prefix+"token-file", err)
+}
+
+// clientOptions calls open, and returns the options for the Go client.
+func (f *dialFlags) clientOptions(log *slog.Logger) ([]client.Option, error) {
+	token, err := f.open(log)
+	options := []client.Option{client.WithDialOptions(securerpc.OptionsOf(f.opened)...)}
 	if token != nil {
 		options = append(options, client.WithToken(token))
 	}
-	return options, nil
+	return options, err
 }
 
-// operatorOptions reads the files for TLS and the token, and returns the options to connect to a port by gRPC alone,
-// without the Go client: for operators' commands, and to release a lease.
-func (f *dialFlags) operatorOptions() ([]grpc.DialOption, error) {
-	if err := f.check(); err != nil {
-		return nil, err
-	}
-	secured, err := securerpc.ClientOptions(f.Dialer, slog.Default())
-	if err != nil {
-		return nil, fmt.Errorf("TLS: %w", err)
-	}
-	options := append([]grpc.DialOption{grpc.WithTransportCredentials(insecure.NewCredentials())}, secured...)
-	token, err := f.Token()
-	if err != nil {
-		return nil, fmt.Errorf("--%stoken-file: %w", f.prefix, err)
-	}
+// grpcOptions calls open, and returns the options to connect by gRPC alone, without the Go client.
+func (f *dialFlags) grpcOptions() ([]grpc.DialOption, error) {
+	token, err := f.open(slog.Default())
+	options := append([]grpc.DialOption{grpc.WithTransportCredentials(insecure.NewCredentials())}, securerpc.OptionsOf(f.opened)...)
 	if token != nil {
 		options = append(options, grpc.WithPerRPCCredentials(client.Token(token)))
 	}
-	return options, nil
+	return options, err
 }

@@ -49,7 +49,7 @@ It exits with 1 if the node cannot be asked, with 2 if the cluster is not health
 // newStatus returns the command `sluice status`.
 func newStatus() *cobra.Command {
 	var (
-		flags    adminFlags
+		flags    nodeFlags
 		watch    watchFlags
 		expected int
 	)
@@ -66,29 +66,33 @@ func newStatus() *cobra.Command {
 			if expected < 0 {
 				return unreachable(cmd, fmt.Errorf("--members: is %d, must not be negative", expected))
 			}
-			admin, err := flags.connect()
+			nodes, err := flags.connect()
 			if err != nil {
 				return unreachable(cmd, err)
 			}
-			defer admin.Close()
-			if watch.on {
-				return watch.run(cmd, flags.output, func(w io.Writer) error {
-					_, err := showStatus(cmd, admin, w, statusView{expected, flags.output})
+			defer nodes.Close()
+			var s statusJSON
+			err = watch.run(cmd, &flags.output, func(w io.Writer) error {
+				resp, err := adminv1.NewAdminServiceClient(nodes).Members(cmd.Context(), new(adminv1.MembersRequest))
+				if err != nil {
 					return err
-				})
-			}
-			healthy, err := showStatus(cmd, admin, cmd.OutOrStdout(), statusView{expected, flags.output})
+				}
+				s = statusOf(resp, expected)
+				return flags.output.print(w, s, s.print)
+			})
 			switch {
+			case watch.on:
+				return err
 			case err != nil:
 				return unreachable(cmd, err)
-			case !healthy:
+			case !s.Healthy:
 				return exitError(exitUnhealthy)
 			}
 			return nil
 		},
 	}
 	cmd.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error { return unreachable(cmd, explainFlag(cmd, err)) })
-	flags.add(cmd)
+	flags.addForOperators(cmd)
 	cmd.Flags().IntVar(&expected, "members", 0, "how many members there should be; 0: those that are there, and those that vanished lately")
 	watch.add(cmd)
 	return cmd
@@ -101,30 +105,8 @@ func unreachable(cmd *cobra.Command, err error) error {
 	return exitError(exitUnreachable)
 }
 
-// A statusView says how a status is judged and printed.
-type statusView struct {
-	expected int    // how many members there should be; 0: those that the nodes have seen
-	output   string // text or json
-}
-
-// showStatus asks for the status of the cluster once, writes it to w, and reports whether the cluster is healthy. If
-// no node can be asked, it returns false and an error.
-func showStatus(cmd *cobra.Command, admin *adminClient, w io.Writer, view statusView) (healthy bool, err error) {
-	ctx, cancel := admin.bounded(cmd.Context())
-	defer cancel()
-	resp, err := admin.Members(ctx, &adminv1.MembersRequest{})
-	if err != nil {
-		return false, admin.readable(err)
-	}
-	s := statusOf(resp, view.expected)
-	if view.output == "json" {
-		return s.Healthy, printJSON(w, s)
-	}
-	return s.Healthy, printStatus(w, s)
-}
-
-// printStatus writes the status to w as text: the verdict, the problems, and a table of present and former members.
-func printStatus(w io.Writer, s statusJSON) error {
+// print writes the status to w as text: the verdict, the problems, and a table of present and former members.
+func (s statusJSON) print(w io.Writer) {
 	verdict, numbers, _ := strings.Cut(s.headline, "; ")
 	fmt.Fprintln(w, verdict)
 	printWrapped(w, "", numbers)
@@ -149,7 +131,7 @@ func printStatus(w io.Writer, s statusJSON) error {
 	for _, f := range s.Former {
 		rows = append(rows, []string{f.Name, f.State, dash(f.GRPC), health.Ago(f.GoneMS) + " ago", "-", "-", "-", "-", "-", "-"})
 	}
-	err := printTable(w, "", rows, 0, 2)
+	fmt.Fprint(w, table("", rows, 0, 2))
 	gap := "\n"
 	for _, m := range s.Members {
 		if m.XDS != nil {
@@ -157,7 +139,6 @@ func printStatus(w io.Writer, s statusJSON) error {
 			gap = ""
 		}
 	}
-	return err
 }
 
 // unbroken matches what people copy from a problem, or search for.

@@ -19,13 +19,16 @@ const (
 	minCell = 8
 )
 
-// printTable writes rows to w as a table with aligned columns, and indent before each line. All rows must have as
+// printTable writes the [table] of rows to w.
+func printTable(w io.Writer, indent string, rows [][]string, flexible ...int) error {
+	_, err := io.WriteString(w, table(indent, rows, flexible...))
+	return err
+}
+
+// table returns rows as lines with aligned columns, and indent before each. There must be a first row, and all must have as
 // many cells as the first. If lines would be longer than lineWidth, it shortens cells in the columns whose indexes
 // are in flexible, the widest column first. Lines can still be too long after that, as different cells never look alike.
-func printTable(w io.Writer, indent string, rows [][]string, flexible ...int) error {
-	if len(rows) == 0 {
-		return nil
-	}
+func table(indent string, rows [][]string, flexible ...int) string {
 	widths := make([]int, len(rows[0]))
 	total := len(indent) - len(gap)
 	for i := range widths {
@@ -51,17 +54,16 @@ func printTable(w io.Writer, indent string, rows [][]string, flexible ...int) er
 		widths[i] = max(widths[i], utf8.RuneCountInString(rows[0][i]))
 		short[i], widths[i] = shortenAll(cells, widths[i])
 	}
+	var lines strings.Builder
 	for _, row := range rows {
 		line := indent
 		for i, cell := range row {
 			cell = cmp.Or(short[i][cell], cell)
 			line += cell + strings.Repeat(" ", widths[i]-utf8.RuneCountInString(cell)) + gap
 		}
-		if _, err := fmt.Fprintln(w, strings.TrimRight(line, " ")); err != nil {
-			return err
-		}
+		fmt.Fprintln(&lines, strings.TrimRight(line, " "))
 	}
-	return nil
+	return lines.String()
 }
 
 // shortenAll returns a short form for each of cells that has more than width characters. It raises width until different

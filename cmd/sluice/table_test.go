@@ -20,9 +20,7 @@ func TestTablesLeaveOutWhatNamesShare(t *testing.T) {
 		for name := range strings.FieldsSeq(c.names) {
 			rows = append(rows, []string{name, ""})
 		}
-		var out strings.Builder
-		printTable(&out, "", rows, 0)
-		if got := strings.Fields(out.String())[2:]; !slices.Equal(got, strings.Fields(c.want)) {
+		if got := strings.Fields(table("", rows, 0))[2:]; !slices.Equal(got, strings.Fields(c.want)) {
 			t.Errorf("got %s, want %s", got, c.want)
 		}
 	}

@@ -41,7 +41,7 @@ type limitedKeyJSON struct {
 // newTop returns the command `sluice top`.
 func newTop() *cobra.Command {
 	var (
-		flags adminFlags
+		flags nodeFlags
 		watch watchFlags
 		limit uint32
 		by    string
@@ -69,44 +69,31 @@ beginning of the sha256 that the policy has for it. sluice inspect takes each of
   sluice top --by used --watch
   sluice top --limit 5 --admin 10.0.0.2:7090 -o json`,
 		Args: onlyFlags,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			ranking, ok := map[string]adminv1.Ranking{
+		RunE: flags.withAdmin(func(cmd *cobra.Command, _ []string, admin adminv1.AdminServiceClient) error {
+			if err := oneOf("by", by, "denials", "requests", "used"); err != nil {
+				return err
+			}
+			ranking := map[string]adminv1.Ranking{
 				"denials": adminv1.Ranking_RANKING_UNSPECIFIED, "requests": adminv1.Ranking_RANKING_REQUESTS, "used": adminv1.Ranking_RANKING_USED,
 			}[by]
-			if !ok {
-				return fmt.Errorf("--by: %q is none of denials, requests, used", by)
-			}
 			if limit > maxTop {
 				return fmt.Errorf("--limit: is %d, must be from 1 to %d", limit, maxTop)
 			}
-			admin, err := flags.connect()
-			if err != nil {
-				return err
-			}
-			defer admin.Close()
-			show := func(w io.Writer) error {
-				ctx, cancel := admin.bounded(cmd.Context())
-				defer cancel()
-				resp, err := admin.ListLimited(ctx, &adminv1.ListLimitedRequest{Limit: limit, By: ranking})
+			return watch.run(cmd, &flags.output, func(w io.Writer) error {
+				resp, err := admin.ListLimited(cmd.Context(), &adminv1.ListLimitedRequest{Limit: limit, By: ranking})
 				if err != nil {
-					return admin.readable(err)
+					return err
 				}
 				if resp.GetBy() != ranking {
 					return errOlderNode("--by")
 				}
-				out := limitedOf(resp, by, time.Now())
-				if flags.output == "json" {
-					return printJSON(w, out)
-				}
-				return printTop(w, out, time.Now())
-			}
-			if watch.on {
-				return watch.run(cmd, flags.output, show)
-			}
-			return show(cmd.OutOrStdout())
-		},
+				now := time.Now()
+				out := limitedOf(resp, by, now)
+				return flags.output.print(w, out, func(w io.Writer) { printTop(w, out, now) })
+			})
+		}),
 	}
-	flags.add(cmd)
+	flags.addForOperators(cmd)
 	watch.add(cmd)
 	cmd.Flags().Uint32Var(&limit, "limit", 20, "how many keys to show, 1 to 100")
 	cmd.Flags().StringVar(&by, "by", "denials", "which keys come first: denials, requests or used")
@@ -139,7 +126,7 @@ func limitedOf(resp *adminv1.ListLimitedResponse, by string, now time.Time) limi
 }
 
 // printTop writes top to w as text. now is the current time, for how long ago a key was first limited.
-func printTop(w io.Writer, top limitedJSON, now time.Time) error {
+func printTop(w io.Writer, top limitedJSON, now time.Time) {
 	counted, none, title, columns := "requests", "no key had a request", "most requests", []string{"requests"}
 	switch top.By {
 	case "denials":
@@ -159,8 +146,8 @@ func printTop(w io.Writer, top limitedJSON, now time.Time) error {
 	}
 	over := limiter.FormatPeriod(millis(top.OverMS).Truncate(time.Second))
 	if len(top.Keys) == 0 {
-		_, err := fmt.Fprintf(w, "%s in the last %s\n", none, over)
-		return err
+		fmt.Fprintf(w, "%s in the last %s\n", none, over)
+		return
 	}
 	fmt.Fprintf(w, "%s in the last %s:\n\n", title, over)
 	rows := [][]string{append([]string{"identity", "sha256", "tier"}, columns...)}
@@ -169,10 +156,11 @@ func printTop(w io.Writer, top limitedJSON, now time.Time) error {
 		rows = append(rows, slices.Concat([]string{k.Identity, dash(shortHash(k.SHA256)), k.Tier}, k.figures(now)))
 		owners = append(owners, k.ownerJSON)
 	}
+	flexible := []int{2}
 	if addNames(rows, 0, owners) {
-		return printTable(w, "", rows, 0, 3)
+		flexible = []int{0, 3}
 	}
-	return printTable(w, "", rows, 2)
+	fmt.Fprint(w, table("", rows, flexible...))
 }
 
 // figures returns the cells of k that follow its tier.

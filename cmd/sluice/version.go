@@ -52,18 +52,14 @@ func newVersion() *cobra.Command {
 		Example: `  sluice version -o json`,
 		Args:    onlyFlags,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			v := currentVersion()
-			switch output {
-			case "json":
-				return printJSON(cmd.OutOrStdout(), v)
-			case "text":
-				_, err := fmt.Fprintln(cmd.OutOrStdout(), v)
+			o, v := outputFlag{format: output}, currentVersion()
+			if err := o.check(); err != nil {
 				return err
 			}
-			return fmt.Errorf("--output: %q is none of text, json", output)
+			return o.printLine(cmd.OutOrStdout(), v, v.String())
 		},
 	}
-	cmd.Flags().StringVarP(&output, "output", "o", "text", "how the answer reads: text or json")
+	cmd.Flags().StringVarP(&output, "output", "o", "text", outputUsage)
 	return cmd
 }
 

@@ -2,7 +2,6 @@ package main
 
 import (
 	"bytes"
-	"encoding/json"
 	"fmt"
 	"io"
 	"os"
@@ -26,16 +25,21 @@ func (f *watchFlags) add(cmd *cobra.Command) {
 	cmd.Flags().DurationVar(&f.every, "every", 2*time.Second, "how long --watch waits in between")
 }
 
-// run prints what show writes again and again, until the context of cmd ends; then it returns nil.
-// If show fails, it prints why and tries again. It returns an error only if --every is not positive or the
-// output cannot be written.
-func (f *watchFlags) run(cmd *cobra.Command, output string, show func(io.Writer) error) error {
+// run calls show with the standard output, and without --watch returns its error.
+//
+// With --watch it calls show again and again until the context of cmd ends, and sets output to write JSON in one line. If show
+// fails, it prints why and tries again. It then returns an error only if --every is not positive or the output cannot be written.
+func (f *watchFlags) run(cmd *cobra.Command, output *outputFlag, show func(io.Writer) error) error {
+	out := cmd.OutOrStdout()
+	if !f.on {
+		return show(out)
+	}
 	if f.every <= 0 {
 		return fmt.Errorf("--every: is %v, must be above 0", f.every)
 	}
-	out := cmd.OutOrStdout()
+	output.oneLine = true
 	var between string // is written before each page but the first
-	if output == "text" {
+	if !output.isJSON() {
 		between = "\n"
 		if isTerminal(out) {
 			between = clearScreen
@@ -48,7 +52,7 @@ func (f *watchFlags) run(cmd *cobra.Command, output string, show func(io.Writer)
 		if !first {
 			page.WriteString(between)
 		}
-		err := showPage(&page, output, show)
+		err := show(&page)
 		if cmd.Context().Err() != nil {
 			return nil
 		}
@@ -65,21 +69,6 @@ func (f *watchFlags) run(cmd *cobra.Command, output string, show func(io.Writer)
 		case <-tick.C:
 		}
 	}
-}
-
-// showPage has show write to page. JSON takes a single line there.
-func showPage(page *bytes.Buffer, output string, show func(io.Writer) error) error {
-	if output != "json" {
-		return show(page)
-	}
-	var indented bytes.Buffer
-	if err := show(&indented); err != nil {
-		return err
-	}
-	if err := json.Compact(page, indented.Bytes()); err != nil {
-		return err
-	}
-	return page.WriteByte('\n')
 }
 
 // isTerminal reports whether w is a terminal or another character device, such as /dev/null.

@@ -46,10 +46,10 @@ func TestWaitsAndReasonsForPeople(t *testing.T) {
 		719*time.Hour + 57*time.Minute + 47739*time.Millisecond: "29d23h57m47s",
 	} {
 		var out strings.Builder
-		err := printDecision(&out, "text", client.Decision{Reason: client.ConcurrencyLimited, Reset: wait, RetryAfter: wait}, time.Unix(0, 0))
+		printDecision(&out, client.Decision{Reason: client.ConcurrencyLimited, Reset: wait, RetryAfter: wait}, time.Unix(0, 0))
 		for _, part := range []string{"denied: too many runs\n", " in " + want + ",", "retry after  " + want + "\n"} {
-			if err != nil || !strings.Contains(out.String(), part) {
-				t.Errorf("%v: %v, %q lacks %q", wait, err, out.String(), part)
+			if !strings.Contains(out.String(), part) {
+				t.Errorf("%v: %q lacks %q", wait, out.String(), part)
 			}
 		}
 	}

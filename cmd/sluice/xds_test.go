@@ -33,10 +33,8 @@ func TestStatusShowsXDS(t *testing.T) {
 		{Name: "b", Xds: &adminv1.XdsStatus{SinceMs: 4000}},
 	}}, 0)
 	var text strings.Builder
-	if err := printStatus(&text, s); err != nil {
-		t.Fatal(err)
-	}
-	if err := printJSON(&text, s); err != nil {
+	s.print(&text)
+	if err := (&outputFlag{format: "json"}).print(&text, s, nil); err != nil {
 		t.Fatal(err)
 	}
 	for _, want := range []string{
