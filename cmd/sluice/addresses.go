@@ -5,27 +5,24 @@ import (
 	"fmt"
 	"net"
 	"slices"
+	"syscall"
 
 	"github.com/overten/sluice/internal/address"
 	"github.com/overten/sluice/server/trace"
+)
+
+const (
+	usualGRPC  = "127.0.0.1:7070" // where commands look for a node
+	usualAdmin = "127.0.0.1:7090"
+	anyPort    = "127.0.0.1:0"
 )
 
 // checkAddresses returns an error that names each flag with an invalid address, or nil. It opens no port.
 func (f *serveFlags) checkAddresses() error {
 	errs := []error{
 		checkListen("grpc", f.grpc, "7070"), checkListen("peer", f.peer, "7071"), checkListen("gossip", f.gossip, "7946"),
-	}
-	if f.http != "" {
-		errs = append(errs, checkListen("http", f.http, "7080"))
-	}
-	if f.admin != "" {
-		errs = append(errs, checkListen("admin", f.admin, "7090"))
-	}
-	if f.healthcheck != "" {
-		errs = append(errs, checkListen("healthcheck", f.healthcheck, "8080"))
-	}
-	if f.metrics != "" {
-		errs = append(errs, checkListen("metrics", f.metrics, "9090"))
+		checkOptional("http", f.http, "7080"), checkOptional("admin", f.admin, "7090"),
+		checkOptional("healthcheck", f.healthcheck, "8080"), checkOptional("metrics", f.metrics, "9090"),
 	}
 	if f.advertise != "" {
 		errs = append(errs, forFlag("advertise", address.Host(f.advertise)))
@@ -64,6 +61,29 @@ func (f *serveFlags) beyondLoopback(flags ...string) string {
 // an address without a known port, it uses usualPort.
 func checkListen(flag, value, usualPort string) error {
 	return forFlag(flag, address.Listen(value, usualPort))
+}
+
+// checkOptional is checkListen for a flag whose empty value means no such port.
+func checkOptional(flag, value, usualPort string) error {
+	if value == "" {
+		return nil
+	}
+	return checkListen(flag, value, usualPort)
+}
+
+// errTaken returns an error if another program listens on addr. Other errors are left to whoever opens the port.
+func errTaken(addr string) error {
+	if addr == "" {
+		return nil
+	}
+	lis, err := net.Listen("tcp", addr)
+	if err == nil {
+		return lis.Close()
+	}
+	if errors.Is(err, syscall.EADDRINUSE) {
+		return address.ExplainListen(err)
+	}
+	return nil
 }
 
 // forFlag returns err with the flag's name in front, or nil if err is nil.

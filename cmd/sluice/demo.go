@@ -10,7 +10,6 @@ import (
 	"net/http"
 	"net/url"
 	"os"
-	"syscall"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -23,12 +22,6 @@ import (
 	"github.com/overten/sluice/internal/address"
 	"github.com/overten/sluice/server"
 	"github.com/overten/sluice/server/secure"
-)
-
-const (
-	usualGRPC  = "127.0.0.1:7070" // where commands look for a node
-	usualAdmin = "127.0.0.1:7090"
-	anyPort    = "127.0.0.1:0"
 )
 
 // demoPorts are the addresses that the flags of `sluice demo` give.
@@ -70,11 +63,7 @@ is closed. Beside it sluice top, status, inspect and check work without an addre
 // complete checks the addresses, and says what to type if one is taken. In place of a default for operators that is taken it
 // chooses a free port.
 func (p *demoPorts) complete(flags *pflag.FlagSet) error {
-	errs := []error{checkListen("listen", p.listen, "8080"), checkListen("grpc", p.grpc, "7070")}
-	if p.admin != "" {
-		errs = append(errs, checkListen("admin", p.admin, "7090"))
-	}
-	if err := errors.Join(errs...); err != nil {
+	if err := errors.Join(checkListen("listen", p.listen, "8080"), checkListen("grpc", p.grpc, "7070"), checkOptional("admin", p.admin, "7090")); err != nil {
 		return err
 	}
 	var taken []error
@@ -97,21 +86,6 @@ func (p *demoPorts) complete(flags *pflag.FlagSet) error {
 	return nil
 }
 
-// errTaken returns an error if another program listens on addr. Other errors are left to whoever opens the port.
-func errTaken(addr string) error {
-	if addr == "" {
-		return nil
-	}
-	lis, err := net.Listen("tcp", addr)
-	if err == nil {
-		return lis.Close()
-	}
-	if errors.Is(err, syscall.EADDRINUSE) {
-		return address.ExplainListen(err)
-	}
-	return nil
-}
-
 // runDemo runs the node, the API and the gateway until ctx ends. Then it stops the gateway first and the node last.
 // It prints to out what to try. It returns an error if one of them cannot start, or if the gateway fails.
 func runDemo(ctx context.Context, out io.Writer, ports demoPorts, log *slog.Logger) error {
@@ -126,7 +100,7 @@ func runDemo(ctx context.Context, out io.Writer, ports demoPorts, log *slog.Logg
 	if err != nil {
 		return err
 	}
-	defer shutdown(ctx, node.Shutdown)
+	defer func() { _ = shutdown(ctx, node.Shutdown) }()
 	if err := node.Cluster().AwaitSettled(ctx); err != nil && ctx.Err() == nil {
 		return err
 	}
@@ -148,7 +122,7 @@ func runDemo(ctx context.Context, out io.Writer, ports demoPorts, log *slog.Logg
 			log.Error("the demo's API ended", "error", err)
 		}
 	}()
-	defer shutdown(ctx, apiServer.Shutdown)
+	defer func() { _ = shutdown(ctx, apiServer.Shutdown) }()
 
 	lis, err := net.Listen("tcp", ports.listen)
 	if err != nil {
@@ -161,13 +135,6 @@ func runDemo(ctx context.Context, out io.Writer, ports demoPorts, log *slog.Logg
 		drainTimeout: gateway.DefaultDrainTimeout, clients: secure.Limit(lis, 0, log),
 	}
 	return run.serve(ctx)
-}
-
-// shutdown calls f with a context that lasts for shutdownTimeout, even if ctx has ended. It ignores the error of f.
-func shutdown(ctx context.Context, f func(context.Context) error) {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), shutdownTimeout)
-	defer cancel()
-	_ = f(ctx)
 }
 
 // greet prints the keys of the demo and requests to try. addr is the address of the gateway, grpc and admin are those of the node.

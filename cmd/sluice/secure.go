@@ -78,12 +78,17 @@ type dialFlags struct {
 // add defines the flags on to, with prefix before their names.
 func (f *dialFlags) add(to *pflag.FlagSet, prefix string) {
 	f.prefix = prefix
-	to.BoolVar(&f.Encrypted, prefix+"tls", false, "speak TLS to the node, and trust whom the system trusts")
-	to.StringVar(&f.CA, prefix+"tls-ca", "", "`file` in PEM with the authorities that sign the node's certificate: speak TLS")
-	to.StringVar(&f.Cert, prefix+"tls-cert", "", "`file` in PEM with the certificate to show the node")
-	to.StringVar(&f.Key, prefix+"tls-key", "", "`file` in PEM with its key")
-	to.StringVar(&f.Name, prefix+"tls-name", "", "`name` in the node's certificate (default the host that is asked)")
+	addDialer(to, &f.Dialer, prefix, "the node")
 	to.StringVar(&f.TokenFile, prefix+"token-file", "", "`file` with the token to show the node")
+}
+
+// addDialer defines the flags for TLS of d, with prefix before their names. server names whom d connects to in the help texts.
+func addDialer(to *pflag.FlagSet, d *secure.Dialer, prefix, server string) {
+	to.BoolVar(&d.Encrypted, prefix+"tls", false, "speak TLS to "+server+", and trust whom the system trusts")
+	to.StringVar(&d.CA, prefix+"tls-ca", "", "`file` in PEM with the authorities that sign "+server+"'s certificate: speak TLS")
+	to.StringVar(&d.Cert, prefix+"tls-cert", "", "`file` in PEM with the certificate to show "+server)
+	to.StringVar(&d.Key, prefix+"tls-key", "", "`file` in PEM with its key")
+	to.StringVar(&d.Name, prefix+"tls-name", "", "`name` in "+server+"'s certificate (default the host that is asked)")
 }
 
 // open reads the files for TLS and the token, and sets f.opened. token is nil without a file for it. An error names each flag whose

@@ -8,7 +8,6 @@ import (
 	"net"
 	"os"
 	"sync"
-	"syscall"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -139,7 +138,7 @@ func (f *serveFlags) serve(cmd *cobra.Command, log *slog.Logger, hangups <-chan 
 
 // add defines the flags on to, except those of logs and ports.
 func (f *serveFlags) add(to *pflag.FlagSet) {
-	to.StringVar(&f.grpc, "grpc", "127.0.0.1:7070", "`address` for gateways")
+	to.StringVar(&f.grpc, "grpc", usualGRPC, "`address` for gateways")
 	to.StringVar(&f.http, "http", "127.0.0.1:7080", "`address` for gateways that ask over HTTP; empty for none")
 	to.StringVar(&f.httpTokenFile, "http-token-file", "", "`file` with the tokens, one a line, of HTTP callers whose tier and cost count")
 	to.BoolVar(&f.httpFields, "http-ietf-headers", false, "answer over HTTP, and Envoy, with RateLimit and RateLimit-Policy too")
@@ -157,7 +156,7 @@ func (f *serveFlags) add(to *pflag.FlagSet) {
 	to.StringVar(&f.name, "name", "", "unique `name` in the cluster, the same after a restart (default the host's name)")
 	to.StringVar(&f.peer, "peer", "127.0.0.1:7071", "`address` for other nodes")
 	to.StringVar(&f.gossip, "gossip", "127.0.0.1:7946", "`address` for gossip, TCP and UDP")
-	to.StringVar(&f.admin, "admin", "127.0.0.1:7090", "`address` for operators")
+	to.StringVar(&f.admin, "admin", usualAdmin, "`address` for operators")
 	to.StringVar(&f.healthcheck, "healthcheck", "", "`address` of a port in plain text that only has /healthcheck: 500 until the node is ready for the first time, then 200 until SIGTERM (default none)")
 	to.StringVar(&f.metrics, "metrics", "", "`address` of a port in plain text that only has /metrics, for everybody (default none)")
 	to.StringVar(&f.advertise, "advertise", "", "`IP` or host name by which others reach this node (default that of --gossip)")
@@ -176,15 +175,7 @@ func (f *serveFlags) add(to *pflag.FlagSet) {
 // join no other.
 func (f *serveFlags) avoidTakenPorts(flags *pflag.FlagSet, log *slog.Logger) {
 	for name, address := range map[string]*string{"http": &f.http, "peer": &f.peer, "gossip": &f.gossip, "admin": &f.admin} {
-		if flags.Changed(name) {
-			continue
-		}
-		lis, err := net.Listen("tcp", *address)
-		if err == nil {
-			_ = lis.Close()
-			continue
-		}
-		if errors.Is(err, syscall.EADDRINUSE) {
+		if !flags.Changed(name) && errTaken(*address) != nil {
 			log.Warn("the usual port is taken: using another", "flag", "--"+name, "usual", *address)
 			host, _, _ := net.SplitHostPort(*address)
 			*address = net.JoinHostPort(host, "0")
@@ -258,16 +249,10 @@ func (f *serveFlags) cluster() (*cluster.Config, error) {
 		}
 		c.Name = host
 	}
-	switch f.whenLost {
-	case "open":
-		c.Lost = ownership.LostOpen
-	case "half":
-		c.Lost = ownership.LostHalf
-	case "closed":
-		c.Lost = ownership.LostClosed
-	default:
-		return nil, fmt.Errorf("--when-lost: %q is none of open, half, closed", f.whenLost)
+	if err := oneOf("when-lost", f.whenLost, "open", "half", "closed"); err != nil {
+		return nil, err
 	}
+	c.Lost = map[string]ownership.Lost{"open": ownership.LostOpen, "half": ownership.LostHalf, "closed": ownership.LostClosed}[f.whenLost]
 	if f.gossipKeyFile != "" {
 		var err error
 		if c.GossipKeys, err = readGossipKeys(f.gossipKeyFile); err != nil {
@@ -283,15 +268,8 @@ const keysToDisplace = 20_000
 
 // parseWhenFull returns the value of --when-full, or an error that names the flag.
 func parseWhenFull(s string) (limiter.WhenFull, error) {
-	switch s {
-	case "open":
-		return limiter.Open, nil
-	case "displace":
-		return limiter.Displace, nil
-	case "closed":
-		return limiter.Closed, nil
-	}
-	return 0, fmt.Errorf("--when-full: %q is none of open, displace, closed", s)
+	values := map[string]limiter.WhenFull{"open": limiter.Open, "displace": limiter.Displace, "closed": limiter.Closed}
+	return values[s], oneOf("when-full", s, "open", "displace", "closed")
 }
 
 // reloadOnHangup makes node read its policy file again at each signal from hangups. It returns when ctx ends.
@@ -314,12 +292,17 @@ func untilDone(ctx context.Context, node *server.Node) error {
 	case <-ctx.Done():
 	case failed = <-node.Failed():
 	}
-	grace, cancel := context.WithTimeout(context.WithoutCancel(ctx), shutdownTimeout)
-	defer cancel()
-	if err := node.Shutdown(grace); err != nil && failed == nil {
+	if err := shutdown(ctx, node.Shutdown); err != nil && failed == nil {
 		return unclean(err)
 	}
 	return failed
+}
+
+// shutdown calls stop with a context that lasts for shutdownTimeout, even if ctx has ended, and returns its error.
+func shutdown(ctx context.Context, stop func(context.Context) error) error {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), shutdownTimeout)
+	defer cancel()
+	return stop(ctx)
 }
 
 // unclean returns the error of a shutdown with what it means for callers: calls were cut off if err says that the

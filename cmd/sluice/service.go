@@ -42,15 +42,13 @@ func (f *logFlags) logger(w io.Writer) (*slog.Logger, error) {
 	if err := level.UnmarshalText([]byte(f.level)); err != nil {
 		return nil, fmt.Errorf("--log-level: %q is none of debug, info, warn, error", f.level)
 	}
-	options := &slog.HandlerOptions{Level: level}
-	switch f.format {
-	case "text":
-		options.ReplaceAttr = writePeriod
-		return slog.New(slog.NewTextHandler(w, options)), nil
-	case "json":
-		return slog.New(slog.NewJSONHandler(w, options)), nil
+	if err := oneOf("log-format", f.format, "text", "json"); err != nil {
+		return nil, err
 	}
-	return nil, fmt.Errorf("--log-format: %q is none of text, json", f.format)
+	if f.format == "json" {
+		return slog.New(slog.NewJSONHandler(w, &slog.HandlerOptions{Level: level})), nil
+	}
+	return slog.New(slog.NewTextHandler(w, &slog.HandlerOptions{Level: level, ReplaceAttr: writePeriod})), nil
 }
 
 // reportLost logs to w how many lines were lost. It does nothing if the flags are invalid.

@@ -21,11 +21,7 @@ func (f *xdsFlags) add(to *pflag.FlagSet) {
 	to.StringVar(&f.server, "xds-server", "", "`address` of an xDS server, such as Envoy Gateway, that has the rules for Envoy's rate limit service, in place of --envoy-config")
 	to.StringVar(&f.nodeID, "xds-node-id", server.DefaultXDSNodeID, "node `id` for which the xDS server has the rules")
 	to.BoolVar(&f.wait, "xds-wait", true, "be not ready until there are rules by xDS; false: wait only for the first attempt, 3 s at most")
-	to.BoolVar(&f.tls.Encrypted, "xds-tls", false, "speak TLS to the xDS server, and trust whom the system trusts")
-	to.StringVar(&f.tls.CA, "xds-tls-ca", "", "`file` in PEM with the authorities that sign the xDS server's certificate: speak TLS")
-	to.StringVar(&f.tls.Cert, "xds-tls-cert", "", "`file` in PEM with the certificate to show the xDS server")
-	to.StringVar(&f.tls.Key, "xds-tls-key", "", "`file` in PEM with its key")
-	to.StringVar(&f.tls.Name, "xds-tls-name", "", "`name` in the xDS server's certificate (default the host of --xds-server)")
+	addDialer(to, &f.tls, "xds-", "the xDS server")
 }
 
 // config returns the node's settings for xDS, nil without --xds-server.
