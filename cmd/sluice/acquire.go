@@ -46,18 +46,19 @@ func newAcquire() *cobra.Command {
 		Long: `Acquire takes a lease for one run, runs the command, and releases the lease when that ends.
 While it runs the lease is renewed; the command finds its id in SLUICE_LEASE_ID.
 
-With --reserve it takes units in place of a run: the most that the command can cost. What it
-really cost the command says at its end by sluice release --cost; else all of it stays counted.
-With --meter either also reserves units of a meter, which sluice release --meter settles.
+With --reserve it takes units in place of a run: the most that the command can cost. At its end
+the command reports the real cost by sluice release --cost; else all of it stays counted.
+--meter also reserves units of a meter, which sluice release --meter settles.
 
 Without a command it prints the lease's id, and leaves the lease to whoever releases it, or
 until --ttl has passed.
 
 It exits as the command does, with 1 if the run is denied, or with 2 if nothing was decided.
-SIGTERM, SIGINT, SIGQUIT and SIGHUP (unless nohup had it ignored) end the command by SIGTERM,
-and if it is there 10 s later by SIGKILL. After SIGINT acquire ends the lease and dies by that
-signal, unless the command ended with 0. The command stays in the process group of acquire:
-what kills or stops that group, as timeout does, reaches both.
+
+On SIGTERM, SIGINT, SIGQUIT and SIGHUP (unless under nohup) the command gets SIGTERM, and 10 s
+later SIGKILL. After SIGINT acquire releases the lease and dies by that signal, unless the command
+ended with 0. The command stays in the process group of acquire: what kills or stops that group,
+as timeout does, reaches both.
 
 On Linux, programs that the command starts get these signals too, and the lease stays until
 the last of them has ended, also in the background. Daemons, which start a session as setsid does,
@@ -67,7 +68,7 @@ do not count. On other systems only the command itself counts.`,
   sluice acquire --key sk_live_abc --limit 60/1m --runs 2 -- ./job
   sluice acquire --key sk_live_abc --reserve 2000 -- sh -c './ask > tokens; sluice release --cost "$(cat tokens)"'
   sluice acquire --key sk_live_abc --reserve 1 --meter tokens=2000 -- sh -c 'sluice release --meter tokens="$(./ask)"'
-  lease=$(sluice acquire --key sk_live_abc --ttl 10m) && ./job; sluice release --lease-id "$lease"`,
+  lease=$(sluice acquire --key sk_live_abc --ttl 10m) && { ./job; sluice release --lease-id "$lease"; }`,
 		RunE: a.run,
 	}
 	a.flags.addForGateways(cmd)
@@ -78,9 +79,9 @@ do not count. On other systems only the command itself counts.`,
 	f.StringVar(&a.req.RunID, "run", "", "name of the run, unique within its key (default random)")
 	f.StringVar(&a.req.TaskID, "task", "", "task that the run belongs to, for support")
 	f.DurationVar(&a.req.TTL, "ttl", client.DefaultTTL, "how long the lease lasts if this program dies, 1s to 10m")
-	f.Var(&a.cost, "request-cost", "units of the tier's windows to take in the same step (default: they are not asked)")
+	f.Var(&a.cost, "request-cost", "units of the tier's windows to take in the same step (default none)")
 	f.Var(&a.reserve, "reserve", "units to reserve in place of a run: the most that the command can cost")
-	a.meters.addFlag(cmd, "to reserve of a meter")
+	a.meters.addFlag(cmd, "units to reserve of a meter")
 	f.BoolVar(&a.killOnLoss, "kill-on-loss", false, "end the command if its lease is lost, rather than only say so")
 	f.SetInterspersed(false)
 	return cmd

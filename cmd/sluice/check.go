@@ -82,10 +82,10 @@ A key in SLUICE_KEY does not show in the list of processes.`,
 	flags.addForGateways(cmd)
 	tier.add(cmd)
 	f := cmd.Flags()
-	f.Var(&keys, "key", "the API key that the request counts for; several, each with this flag, allow it together or not at all")
+	f.Var(&keys, "key", "the API key that the request counts for; may be repeated")
 	f.StringVar(&shared, "organization", "", "the `name` of an organization in the policy that must allow the request too")
-	f.Var(&cost, "cost", "units that the request takes, which meters may follow; 0 looks and counts nothing")
-	meters.addFlag(cmd, "that the request takes of a meter")
+	f.Var(&cost, "cost", "units that the request takes of the tier's windows; 0 looks and counts nothing")
+	meters.addFlag(cmd, "units that the request takes of a meter")
 	f.BoolVar(&explain, "explain", false, "show each window")
 	return cmd
 }

@@ -54,7 +54,7 @@ is closed. Beside it sluice top, status, inspect and check work without an addre
 	}
 	f := cmd.Flags()
 	f.StringVar(&ports.listen, "listen", "127.0.0.1:8080", "`address` of the gateway")
-	f.StringVar(&ports.grpc, "grpc", usualGRPC, "`address` of the node")
+	f.StringVar(&ports.grpc, "grpc", usualGRPC, "`address` of the node's port for gateways")
 	f.StringVar(&ports.admin, "admin", usualAdmin, "`address` for operators; a free port if the default is taken, and none if empty")
 	logs.add(cmd)
 	return cmd

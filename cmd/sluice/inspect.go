@@ -25,18 +25,18 @@ func newInspect() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "inspect --key KEY",
 		Short: "Show what counts against a key, and who decides for it",
-		Long: `Inspect asks a node, any of them, for all that the cluster knows of a key: what each window
-and meter counts, when units were admitted, which runs are under way, where the key is decided and
-how sure that is. It counts nothing. Of many runs it lists the 50 oldest; -o json has all.
+		Long: `Inspect shows all that the cluster knows of a key: what each window and meter counts, when units
+were admitted, which runs are under way, where the key is decided and how exact its count is. It
+counts nothing. Of many runs it lists the 50 oldest; -o json has all.
 
 --name and --hash must fit exactly one key. Nodes find a key by its name or its sha256 once
 one of them had a request of it since it started, and by its identity while anything is
 counted for it.
 
-It exits with 0 if the key was explained, also if nothing is known of it, else with 2: also
-if what --key has is rather the name or the hash of a key.
-With --key - the key is read from standard input, and shows neither in the history of the
-shell nor in the list of processes; a key in SLUICE_KEY shows in neither, too.`,
+With --key -, or in SLUICE_KEY, the key does not show in the list of processes.
+
+It exits with 0 if the key was shown, also if nothing is counted for it, and else with 2. A --key
+that is really the name or the hash of a key is refused.`,
 		Example: `  sluice inspect --key sk_live_abc
   sluice inspect --key sk_live_abc --tier pro -o json
   sluice inspect --name 'Acme GmbH'

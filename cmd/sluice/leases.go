@@ -27,8 +27,8 @@ func newLeases() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "leases",
 		Short: "Show the runs under way, and what is reserved",
-		Long: `Leases asks a node, any of them, for the runs under way and for the reservations of
-units, of all keys, the oldest first: one that is older than any job may have been forgotten.
+		Long: `Leases lists the runs under way and the reservations of units, of all keys, the oldest first.
+If one is older than any job should be, its holder may have forgotten to release it.
 
 A key appears as its identity, the hash by which nodes know it, and with the name that the
 policy gives it. sluice inspect shows the leases of one key, and what they reserve of meters.`,

@@ -92,15 +92,16 @@ func newRoot() *cobra.Command {
 		Long: `Sluice decides whether a request may pass, exactly: no key ever gets more than its
 limit in any window, and the wait that a denial names is the true one.
 
-Every flag can also be given in the environment: --max-keys as SLUICE_MAX_KEYS, without the
-blanks and quotes around its value. An empty variable counts as not set. But SLUICE_HTTP and SLUICE_ADMIN then mean none, and a list of
-who may come must name somebody. Lists are separated by commas or line breaks.`,
-		Example: `  sluice serve                                    # a node on loopback
+Each flag can also be set in the environment: --max-keys as SLUICE_MAX_KEYS. Blanks and quotes
+around a value do not count. Commas or line breaks separate the entries of a list. An empty
+variable counts as not set, except that SLUICE_HTTP and SLUICE_ADMIN then turn the port off, and
+that a list of allowed names is refused.`,
+		Example: `  sluice demo                                     # node, gateway and a small API to try
+  sluice serve                                    # a node on loopback
   sluice check --key sk_live_abc --tier pro       # may a request pass?
   sluice acquire --key sk_live_abc -- ./job       # run a job within the key's limit of runs
   sluice status                                   # how is the cluster?
-  sluice top                                      # which keys are limited most?
-  sluice demo                                     # node, gateway and a small API to try`,
+  sluice top                                      # which keys are limited most?`,
 		Version:           currentVersion().String(),
 		SilenceUsage:      true,
 		SilenceErrors:     true,

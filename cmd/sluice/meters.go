@@ -21,9 +21,9 @@ type meterUnits map[string]uint32
 // A meterError says what is wrong with the meters in a flag's value, without the value.
 type meterError struct{ error }
 
-// addFlag defines --meter on cmd.
+// addFlag defines --meter on cmd. Its help begins with usage.
 func (m *meterUnits) addFlag(cmd *cobra.Command, usage string) {
-	cmd.Flags().Var(m, "meter", "`name=units` "+usage+", such as tokens=2000; may be repeated")
+	cmd.Flags().Var(m, "meter", usage+", as `name=units`, such as tokens=2000; may be repeated")
 }
 
 // Set adds the meters in text.

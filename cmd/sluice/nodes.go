@@ -32,7 +32,7 @@ type nodeFlags struct {
 // addForGateways defines on cmd the flags of a command that asks the port for gateways.
 func (f *nodeFlags) addForGateways(cmd *cobra.Command) {
 	f.flag, f.callers, f.usualPort = "--addr", "gateways", "7070"
-	cmd.Flags().StringVar(&f.addr, "addr", usualGRPC, "`address` of a node, or several of one cluster, separated by commas")
+	cmd.Flags().StringVar(&f.addr, "addr", usualGRPC, "`address` of any node's port for gateways, or several of one cluster, separated by commas")
 	cmd.Flags().DurationVar(&f.timeout, "timeout", 2*time.Second, "how long to wait for an answer")
 	f.output.add(cmd)
 	f.dial.add(cmd.Flags(), "")
@@ -41,7 +41,7 @@ func (f *nodeFlags) addForGateways(cmd *cobra.Command) {
 // addForOperators defines on cmd the flags of a command that asks the port for operators.
 func (f *nodeFlags) addForOperators(cmd *cobra.Command) {
 	f.flag, f.callers, f.usualPort = "--admin", "operators", "7090"
-	cmd.Flags().StringVar(&f.addr, "admin", usualAdmin, "operators' `address` of a node, or several, separated by commas: the next is asked if one does not answer")
+	cmd.Flags().StringVar(&f.addr, "admin", usualAdmin, "`address` of any node's port for operators, or several, separated by commas: the next is asked if one does not answer")
 	cmd.Flags().DurationVar(&f.timeout, "timeout", 5*time.Second, "how long to wait for an answer")
 	f.output.add(cmd)
 	f.dial.add(cmd.Flags(), "admin-")

@@ -76,7 +76,7 @@ a folder with such files. Give both to see whether they fit together.`,
 	}
 	output.add(cmd)
 	cmd.Flags().StringVar(&envoyConfig, "envoy-config", "", "`file` or folder of envoyproxy/ratelimit that nodes have beside the policy")
-	cmd.Flags().StringVar(&key, "key", "", "an API key, to show what the policy says of it; -: the one on standard input")
+	cmd.Flags().StringVar(&key, "key", "", "an API key, to show what the policy says of it, or - to read it from standard input")
 	return cmd
 }
 
@@ -124,7 +124,7 @@ func checkPolicy(w io.Writer, output outputFlag, path, envoyConfig, key string) 
 func newPolicyHash() *cobra.Command {
 	return &cobra.Command{
 		Use:     "hash",
-		Short:   "Print the SHA-256 of the key on standard input, as the directory wants it",
+		Short:   "Print the SHA-256 of the key on standard input, for the keys of a policy file",
 		Example: `  printf %s "$API_KEY" | sluice policy hash`,
 		Args:    onlyFlags,
 		RunE: func(cmd *cobra.Command, _ []string) error {

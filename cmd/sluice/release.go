@@ -25,9 +25,10 @@ func newRelease() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "release",
 		Short: "End a lease, and say what its work has really cost",
-		Long: `Release ends a lease that sluice acquire has taken, for a run or a reservation. With
---cost only so many units stay counted: what was reserved beyond is free again at once, and
-what is missing is counted. --meter does the same for a meter; of others what was reserved stays.
+		Long: `Release ends a lease that sluice acquire has taken, for a run or a reservation. With --cost
+exactly so many units stay counted: what was reserved beyond them is free again at once, and what
+was used beyond the reservation is counted now. --meter does the same for a meter. Of meters that
+it does not name, all that was reserved stays counted.
 
 A command that sluice acquire runs needs no --lease-id, as SLUICE_LEASE_ID names its lease.`,
 		Example: `  sluice release --cost 730                     # in a command of sluice acquire --reserve 2000
@@ -60,7 +61,7 @@ A command that sluice acquire runs needs no --lease-id, as SLUICE_LEASE_ID names
 	flags.addForGateways(cmd)
 	cmd.Flags().StringVar(&lease, "lease-id", "", "the lease's id, as sluice acquire prints it")
 	cmd.Flags().Var(&cost, "cost", "units that the work has really cost (default: what was taken stays counted)")
-	meters.addFlag(cmd, "that the work has really used of a meter")
+	meters.addFlag(cmd, "units that the work has really used of a meter")
 	return cmd
 }
 

@@ -39,7 +39,7 @@ func (f *portFlags) add(to *pflag.FlagSet) {
 // addPort defines the flags for the certificates of the port p, with prefix before their names. whose names the
 // callers of the port in the help texts.
 func addPort(to *pflag.FlagSet, p *secure.Port, prefix, whose string) {
-	to.StringVar(&p.Cert, prefix+"tls-cert", "", "`file` in PEM with the certificate that "+whose+" see: then the port speaks TLS 1.3 only; files of certificates, keys and tokens are read again when they change")
+	to.StringVar(&p.Cert, prefix+"tls-cert", "", "`file` in PEM with the certificate that "+whose+" see: then the port speaks TLS 1.3 only")
 	to.StringVar(&p.Key, prefix+"tls-key", "", "`file` in PEM with its key")
 	to.StringVar(&p.CA, prefix+"tls-ca", "", "`file` in PEM with the authorities that sign the certificates of "+whose+", which then must have one")
 }

@@ -55,25 +55,24 @@ func newServe() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "serve",
 		Short: "Run a node",
-		Long: `Serve runs a node until it gets SIGTERM or SIGINT. It then hands what it holds to the
-other nodes, answers the calls under way, and ends: within a second or so, 40 at most.
+		Long: `Serve runs a node until it gets SIGTERM or SIGINT. It then hands its keys to the other nodes,
+answers the calls under way, and ends: within about a second, 40 at most.
 
-Nodes that are given each other's gossip addresses with --join form a cluster: they share
-the keys among them, and any of them answers for every key. Without --join a node starts
-alone; others may join it.
+Nodes that have each other's gossip addresses in --join form a cluster: they share the keys, and
+each of them answers for every key. All need the same --key-file, unless all their addresses
+are on loopback: then they use a secret that everybody knows, for development.
 
-The files of --policy and --envoy-config are read again when they change, and on SIGHUP. A wrong
-policy or rule is refused, and the old one stays. What was counted is kept. SIGHUP never ends a node,
-nor does a log that nobody reads: lines beyond 1 MiB are lost then, and counted.
-
-With --trace-endpoint, or OTEL_EXPORTER_OTLP_ENDPOINT in the environment, calls that come with
-a sampled traceparent are told to an OpenTelemetry collector. A node begins no trace itself.
+Without --join a node starts alone, and others may join it. If it has no --key-file either, it
+makes a secret of its own: no other node can join it, and a restart voids its lease ids.
 
 Without --policy it has the tiers free (10 requests a minute, 2 runs), pro (60, 10) and
-enterprise (600, 50). Without --key-file a node that joins none makes a secret of its own:
-lease ids are then void after a restart, and no other node can join it. With --join it needs
---key-file, unless all its addresses are on loopback: then it uses a secret that everybody
-knows, for development.`,
+enterprise (600, 50). Keys have the tier free unless a call names another.
+
+The files of --policy and --envoy-config are read again when they change, and on SIGHUP; those of
+certificates and tokens when they change. A wrong file is refused, and the old contents stay in
+use. Counts are kept.
+
+A log that nobody reads does not stop a node: lines beyond 1 MiB are lost, and counted.`,
 		Example: `  sluice serve
   sluice serve --policy policy.yaml --key-file /etc/sluice/key --max-keys 2000000
   SLUICE_GRPC=0.0.0.0:7070 sluice serve --log-format json
@@ -138,32 +137,32 @@ func (f *serveFlags) serve(cmd *cobra.Command, log *slog.Logger, hangups <-chan 
 
 // add defines the flags on to, except those of logs and ports.
 func (f *serveFlags) add(to *pflag.FlagSet) {
-	to.StringVar(&f.grpc, "grpc", usualGRPC, "`address` for gateways")
-	to.StringVar(&f.http, "http", "127.0.0.1:7080", "`address` for gateways that ask over HTTP; empty for none")
-	to.StringVar(&f.httpTokenFile, "http-token-file", "", "`file` with the tokens, one a line, of HTTP callers whose tier and cost count")
-	to.BoolVar(&f.httpFields, "http-ietf-headers", false, "answer over HTTP, and Envoy, with RateLimit and RateLimit-Policy too")
+	to.StringVar(&f.grpc, "grpc", usualGRPC, "`address` for gateways and clients that ask over gRPC")
+	to.StringVar(&f.http, "http", "127.0.0.1:7080", "`address` for gateways and clients that ask over HTTP; empty for none")
+	to.StringVar(&f.httpTokenFile, "http-token-file", "", "`file` with tokens, one a line: JSON calls on --http then need one, and at /v1/auth one lets a gateway choose tier and cost")
+	to.BoolVar(&f.httpFields, "http-ietf-headers", false, "add the headers RateLimit and RateLimit-Policy to answers over HTTP and to Envoy")
 	to.BoolVar(&f.envoyRateLimit, "envoy-ratelimit", true, "serve Envoy's rate limit service on --grpc too")
 	to.BoolVar(&f.envoyAuthz, "envoy-authz", true, "serve Envoy's external authorization on --grpc too")
-	to.StringVar(&f.envoyConfig, "envoy-config", "", "configuration of envoyproxy/ratelimit, a `file` or a folder of files, that Envoy's rate limit service goes by for the domains in it")
+	to.StringVar(&f.envoyConfig, "envoy-config", "", "`file` or folder with rules for Envoy's rate limit service, in the format of envoyproxy/ratelimit")
 	f.xds.add(to)
 	to.StringVar(&f.policyFile, "policy", "", "policy `file`: tiers, and which key has which")
 	to.StringVar(&f.keyFile, "key-file", "", "`file` with the cluster's secret, at least 16 bytes")
-	to.IntVar(&f.maxKeys, "max-keys", 10_000_000, "keys with history or leases at a time, copies for other nodes included, about 100 bytes each: 100,000,000 at most; by default fewer where memory is small")
+	to.IntVar(&f.maxKeys, "max-keys", 10_000_000, "how many keys the node may have in memory, copies included, about 100 bytes each: up to 100,000,000; the default is lower where memory is small")
 	to.StringVar(&f.whenFull, "when-full", "closed", "what becomes of new keys beyond --max-keys: open (allowed uncounted), displace (each takes the place of a key that has used next to nothing) or closed (denied)")
 
-	to.StringVar(&f.traceEndpoint, "trace-endpoint", "", "`address` of an OpenTelemetry collector, OTLP over gRPC: host:port, or https://host:port for TLS (default that of OTEL_EXPORTER_OTLP_ENDPOINT; none: nothing is traced)")
+	to.StringVar(&f.traceEndpoint, "trace-endpoint", "", "`address` of an OpenTelemetry collector (OTLP over gRPC) for calls that come with a sampled traceparent: host:port, or https://host:port for TLS (default that of OTEL_EXPORTER_OTLP_ENDPOINT)")
 
 	to.StringVar(&f.name, "name", "", "unique `name` in the cluster, the same after a restart (default the host's name)")
 	to.StringVar(&f.peer, "peer", "127.0.0.1:7071", "`address` for other nodes")
 	to.StringVar(&f.gossip, "gossip", "127.0.0.1:7946", "`address` for gossip, TCP and UDP")
-	to.StringVar(&f.admin, "admin", usualAdmin, "`address` for operators")
+	to.StringVar(&f.admin, "admin", usualAdmin, "`address` for operators: sluice status and its like, /statusz, /metrics; empty for none")
 	to.StringVar(&f.healthcheck, "healthcheck", "", "`address` of a port in plain text that only has /healthcheck: 500 until the node is ready for the first time, then 200 until SIGTERM (default none)")
 	to.StringVar(&f.metrics, "metrics", "", "`address` of a port in plain text that only has /metrics, for everybody (default none)")
 	to.StringVar(&f.advertise, "advertise", "", "`IP` or host name by which others reach this node (default that of --gossip)")
 	to.StringSliceVar(&f.join, "join", nil, "gossip `addresses` of other nodes, DNS names too, separated by commas; its own may be among them")
 	to.DurationVar(&f.bootstrapAfter, "bootstrap-after", cluster.DefaultBootstrapAfter, "with --join: start alone if no other node was reached for so long")
-	to.IntVar(&f.minMembers, "min-members", 1, "refuse to decide while fewer members than this are in sight; above 1, also tell what is allowed only once a copy has it")
-	to.StringVar(&f.whenLost, "when-lost", "open", "how keys are treated whose counts were lost with their node and its copy, for as long as what was lost would have counted: open (from nothing), half (half the limits) or closed (not at all)")
+	to.IntVar(&f.minMembers, "min-members", 1, "decide nothing while fewer members than this can be reached; above 1, an allowed request also waits until another node has a copy")
+	to.StringVar(&f.whenLost, "when-lost", "open", "what keys get whose counts were lost with both their node and its copy, until these would have expired: open (their full limits), half (half of them) or closed (no answer)")
 	to.StringVar(&f.gossipKeyFile, "gossip-key-file", "", "`file` with keys that encrypt gossip, one a line in base64, of 16, 24 or 32 bytes: the first encrypts, all decrypt")
 	to.StringVar((*string)(&f.gossipKeyMode), "gossip-key-mode", "", "with --gossip-key-file, how nodes speak while encryption is turned on or off, one step after the other on all nodes: accept (send plain text, take both), dial (send encrypted, take both) or require (encrypted only, as without this flag)")
 	to.StringVar(&f.dataDir, "data-dir", "", "`directory` of this node alone where counts and leases are kept for when all nodes stop; needs --key-file (default: a stop of all nodes forgets them)")

@@ -24,8 +24,8 @@ type logFlags struct {
 
 // add defines the flags on cmd.
 func (f *logFlags) add(cmd *cobra.Command) {
-	cmd.Flags().StringVar(&f.level, "log-level", "info", "least level that is logged: debug, info, warn or error")
-	cmd.Flags().StringVar(&f.format, "log-format", "text", "how log lines read: text or json")
+	cmd.Flags().StringVar(&f.level, "log-level", "info", "lowest level that is logged: debug, info, warn or error")
+	cmd.Flags().StringVar(&f.format, "log-format", "text", "format of the log: text or json")
 }
 
 // writePeriod makes a log for people show a duration as a policy file has it.

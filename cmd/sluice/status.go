@@ -19,32 +19,30 @@ const (
 	exitUnhealthy   = 2
 )
 
-const statusHelp = `Status asks a node, any of them, how all members of its cluster are. The first line says
-whether all is well, and whether all requests are answered; what is amiss follows. Of
-partitions the table tells how many a member
+const statusHelp = `Status shows how all members of a cluster are. The first line says whether all is well, and
+whether all requests are answered; problems follow. The table has for each member:
 
-  held      decides for
-  waiting   holds without being permitted to decide at the moment: calls wait
-  copies    has a copy of, for the case that their holder dies
-  uncopied  holds without anybody having a copy
+  held      partitions that it decides for
+  waiting   of these, those that it may not decide for at the moment: calls wait
+  copies    partitions that it has a copy of, in case their holder dies
+  uncopied  held partitions of which no other member has a copy
+  lag       how far behind its copies are
+  keys      how many it has in memory
 
-lag is how far behind its copies are, keys how many it has in memory. Instead of its uptime
-a node that is no member any more has how long ago it left, or vanished without leaving.
--o json has more of each.
+For a former member uptime says how long ago it left or vanished. -o json has more of each.
 
-It exits with 0 if the cluster is healthy: all members answer, serve and agree, every
-partition is held and permitted, and has a copy if there is more than one member; no member
-has a full table of keys, has refused its policy, has wrong or old rules by xDS, or has
-counts that its disk does not take.
-After a change of the policy the members have two minutes to follow: Kubernetes brings them
-the new file one by one. Members that vanished in the last 24 hours without leaving are
-expected back, as far as the nodes that answer have seen them.
-Nodes that start anew have seen none: after a restart say with --members how many there
-should be. If a node that vanished does not come back, run sluice forget with its name.
-Nodes that run by the name ratelimit miss one only until another node has started.
+A cluster is healthy if
+  - all members answer, serve and agree. They have two minutes to follow a change of the policy
+  - each partition is held and permitted, and has a copy if there is more than one member
+  - no member has a full table of keys, has refused its policy, has wrong or old rules by xDS,
+    or has counts that it cannot write to its disk
+  - no member has vanished, without leaving, in the last 24 hours. If one is gone for good, run
+    sluice forget. Nodes that run as ratelimit miss one only until another has started
 
-It exits with 1 if the node cannot be asked, with 2 if the cluster is not healthy. With
---watch it exits with 0 when it is interrupted.`
+Nodes that have all restarted miss nobody: say with --members how many there should be.
+
+It exits with 0 if the cluster is healthy, 1 if no node can be asked, and 2 if it is not
+healthy. With --watch it exits with 0 when it is interrupted.`
 
 // newStatus returns the command `sluice status`.
 func newStatus() *cobra.Command {

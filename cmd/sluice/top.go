@@ -49,8 +49,7 @@ func newTop() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "top",
 		Short: "Show which keys are limited most, send most, or are nearest to their limit",
-		Long: `Top asks a node, any of them, about the keys of the last one to two minutes. --by says which
-come first:
+		Long: `Top lists keys of the last one to two minutes, from all nodes. --by says which come first:
 
   denials   those denied most because of their limits, and since when: a whole minute of the
             clock without any denial ends it. If a meter denied last, it follows the number
@@ -60,8 +59,8 @@ come first:
             looked at
 
 Above 2,000 denials or 250 requests a second a node counts a sample of these, and top says so.
-Above 4,096 keys a count is a range. Not counted are peeks, keys that the policy refuses, and
-denials that a Go client answered by itself, as it knew the key's wait.
+Above 4,096 keys a count is a range. Not counted are checks of cost 0, keys that the policy
+refuses, and denials that a Go client answered by itself, as it knew the key's wait.
 
 A key appears as its identity, the hash by which nodes know it, and with the name and the
 beginning of the sha256 that the policy has for it. sluice inspect takes each of these.`,

@@ -20,7 +20,7 @@ type xdsFlags struct {
 func (f *xdsFlags) add(to *pflag.FlagSet) {
 	to.StringVar(&f.server, "xds-server", "", "`address` of an xDS server, such as Envoy Gateway, that has the rules for Envoy's rate limit service, in place of --envoy-config")
 	to.StringVar(&f.nodeID, "xds-node-id", server.DefaultXDSNodeID, "node `id` for which the xDS server has the rules")
-	to.BoolVar(&f.wait, "xds-wait", true, "be not ready until there are rules by xDS; false: wait only for the first attempt, 3 s at most")
+	to.BoolVar(&f.wait, "xds-wait", true, "become ready only once there are rules by xDS; false: wait only for the first attempt, 3 s at most")
 	addDialer(to, &f.tls, "xds-", "the xDS server")
 }
 
