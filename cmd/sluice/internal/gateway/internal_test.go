@@ -3,7 +3,6 @@ package gateway
 import (
 	"crypto/x509"
 	"errors"
-	"io"
 	"net/http"
 	"net/netip"
 	"net/url"
@@ -286,25 +285,10 @@ func FuzzParseConfig(f *testing.F) {
 	})
 }
 
-// An upstream whose certificate has another name, or that speaks no HTTP/1.1, is explained.
+// An upstream whose certificate has another name is explained.
 func TestWrongUpstreamIsExplained(t *testing.T) {
-	for remedy, err := range map[string]error{
-		"write a name of the certificate in --upstream": x509.HostnameError{Certificate: new(x509.Certificate), Host: "api.example"},
-		"write the API's own port in --upstream":        errors.New(`net/http: HTTP/1.x transport connection broken: malformed HTTP response "\x00"`),
-	} {
-		if got := explainUpstream("https", err); !strings.Contains(got.Error(), err.Error()) || !strings.Contains(got.Error(), remedy) {
-			t.Errorf("%v, want %s", got, remedy)
-		}
-	}
-}
-
-// The hint to try https is only for upstreams that the gateway calls in plain text.
-func TestClosedConnectionIsExplained(t *testing.T) {
-	const advice = "it may want https:// in --upstream"
-	if text := explainUpstream("http", io.EOF).Error(); !strings.Contains(text, advice) {
-		t.Errorf("http: %s", text)
-	}
-	if err := explainUpstream("https", io.EOF); err != io.EOF { //nolint:errorlint // it is to be the same
-		t.Errorf("https: %v", err)
+	err := x509.HostnameError{Certificate: new(x509.Certificate), Host: "api.example"}
+	if got := explainUpstream(err).Error(); got != err.Error()+" (write a name of the certificate in --upstream)" {
+		t.Error(got)
 	}
 }

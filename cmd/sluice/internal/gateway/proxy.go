@@ -6,13 +6,11 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
-	"io"
 	"net"
 	"net/http"
 	"net/http/httputil"
 	"strings"
 	"sync"
-	"syscall"
 	"time"
 
 	"github.com/overten/sluice/internal/modelapi"
@@ -167,7 +165,7 @@ func (x *exchange) fail(err error) {
 	case x.uploadBroke.Load():
 		x.refuse(*uploadRefusal(err), 0)
 	default:
-		x.warn("upstream failed", explainUpstream(x.gateway.upstream.Scheme, err))
+		x.warn("upstream failed", explainUpstream(err))
 		x.refuse(contract.Error{Code: contract.UpstreamError}, 0)
 	}
 }
@@ -177,10 +175,8 @@ func (x *exchange) ceilingError() error {
 	return fmt.Errorf("the response took longer than sync_ceiling, which is %v", limiter.FormatPeriod(x.rules.SyncCeiling))
 }
 
-// explainUpstream returns err, which is why an upstream of this scheme gave no response, with a hint if the likely
-// cause is known.
-func explainUpstream(scheme string, err error) error {
-	closed := errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE)
+// explainUpstream returns err, which is why the upstream gave no response, with the remedy if TLS has failed.
+func explainUpstream(err error) error {
 	var plain tls.RecordHeaderError
 	var untrusted x509.UnknownAuthorityError
 	var named x509.HostnameError
@@ -191,10 +187,6 @@ func explainUpstream(scheme string, err error) error {
 		return fmt.Errorf("%w (name a file in PEM with the authority of the upstream's certificate in SSL_CERT_FILE)", err)
 	case errors.As(err, &named):
 		return fmt.Errorf("%w (write a name of the certificate in --upstream)", err)
-	case strings.Contains(err.Error(), "malformed HTTP response"):
-		return fmt.Errorf("%w (the upstream does not speak HTTP/1.1 there: write the API's own port in --upstream)", err)
-	case closed && scheme == "http":
-		return fmt.Errorf("%w (the upstream closed the connection without an answer: if it always does, it may want https:// in --upstream)", err)
 	}
 	return err
 }

@@ -314,25 +314,9 @@ func TestUpstreamWithAnotherScheme(t *testing.T) {
 	defer encrypted.Close()
 	plain := httptest.NewServer(http.NotFoundHandler())
 	defer plain.Close()
-	silent, err := net.Listen("tcp", "127.0.0.1:0") // as many servers of TLS are towards plain text
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer silent.Close()
-	go func() {
-		for {
-			conn, err := silent.Accept()
-			if err != nil {
-				return
-			}
-			_, _ = conn.Read(make([]byte, 1<<10))
-			_ = conn.Close()
-		}
-	}()
 	for at, remedy := range map[string]string{
 		encrypted.URL: "in SSL_CERT_FILE)",
 		"https://" + plain.Listener.Addr().String(): "write http:// in --upstream)",
-		"http://" + silent.Addr().String():          "it may want https:// in --upstream)",
 	} {
 		r := newRig(t, setup{at: at})
 		r.request(t, "GET", "/", pro, nil).wantError(t, contract.UpstreamError)
