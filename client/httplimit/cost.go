@@ -24,6 +24,7 @@ var errOneKey = errors.New("httplimit: Config.Also needs a limiter with the meth
 type settlement struct {
 	outer    context.Context // of the request as the middleware got it, which has the settlement of an outer one
 	reserved client.Meters
+	end      func() // gives up the leases; only its first call does anything
 
 	mu   sync.Mutex // guards the rest
 	cost *uint32    // nil: not said
@@ -65,6 +66,19 @@ func SetCost(ctx context.Context, units uint32) {
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		s.cost = client.Cost(min(units, maxCost))
+	}
+}
+
+// Settle does at once what the middleware otherwise does when the handler returns: it settles what [SetCost] and [SetMeter] have
+// said, and gives up the slot of a run. Call it before you write the end of a long or flushed response, so that a client which
+// has read the response finds the slot free and the cost settled. ctx is that of the request.
+//
+// Call it in the handler's goroutine, and after WriteHeader if the status is 202. It blocks as long as calls of the limiter may
+// take, and logs failures to Config.Log. It reaches all of nested middlewares. Later calls of Settle, SetCost and SetMeter do
+// nothing, and so does Settle for a request that is no run and has reserved nothing.
+func Settle(ctx context.Context) {
+	for s := settlementOf(ctx); s != nil; s = settlementOf(s.outer) {
+		s.end()
 	}
 }
 

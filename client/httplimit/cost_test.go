@@ -122,3 +122,24 @@ func TestLongestWaitOfTheKeysThatRefuse(t *testing.T) {
 		}
 	}
 }
+
+// After Settle the slots of all middlewares are free and the cost is settled, while the handler still runs.
+func TestSettleBeforeTheHandlerReturns(t *testing.T) {
+	outer, inner, cfg := clienttest.New(t), clienttest.New(t), config()
+	inner.Limit(apiKey, 100)
+	cfg.Cost = func(*http.Request) uint32 { return 60 }
+	c := inner.Client()
+	wantLeft := func(when string) {
+		d, err := c.Check(t.Context(), client.CheckRequest{Key: apiKey, Cost: client.Cost(0)})
+		if runs := len(outer.Runs(apiKey)) + len(inner.Runs(apiKey)); err != nil || d.Remaining != 75 || runs > 0 {
+			t.Errorf("%s: %d units left, want 75; %d runs (%v)", when, d.Remaining, runs, err)
+		}
+	}
+	serve(limited(t, outer.Client(), config(), limited(t, c, cfg, func(_ http.ResponseWriter, r *http.Request) {
+		httplimit.SetCost(r.Context(), 25)
+		httplimit.Settle(r.Context())
+		wantLeft("in the handler")
+		httplimit.SetCost(r.Context(), 1)
+	}).ServeHTTP), request(http.MethodPost))
+	wantLeft("after the handler")
+}

@@ -28,7 +28,7 @@
 //
 // A tier also limits how many runs a key may have at the same time. [Config].Run says which requests are runs. Such a
 // request needs a slot besides its units, and gets both or neither. The slot is freed when the handler returns or
-// panics, with two exceptions:
+// panics, or earlier by [Settle], with two exceptions:
 //
 //   - A goroutine that goes on after the handler keeps the slot by [TakeLease].
 //   - After a response with 202 the slot stays taken for a worker in another process, to which the handler gave the id

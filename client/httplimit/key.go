@@ -56,6 +56,15 @@ func tiersToLog(r *http.Request, own string, further []client.CheckRequest) stri
 	return strings.Join(tiers, ",")
 }
 
+// withoutKey returns err, or if its text reveals key, an error with that text and "…" in place of the key. The errors of a
+// *client.Client have no key, but those of another Limiter may.
+func withoutKey(err error, key string) error {
+	if !contract.TellsKey(err.Error(), key) {
+		return err
+	}
+	return errors.New(strings.ReplaceAll(err.Error(), key, "…"))
+}
+
 // typesOf returns the types of err and of all errors that it wraps, such as "*url.Error: *net.OpError".
 func typesOf(err error) string {
 	types := fmt.Sprintf("%T", err)

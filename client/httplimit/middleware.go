@@ -7,6 +7,7 @@ import (
 	"maps"
 	"net/http"
 	"strconv"
+	"sync"
 	"time"
 	"unicode/utf8"
 
@@ -183,7 +184,7 @@ func (m *middleware) answer(w *response, r *http.Request, next http.Handler, key
 	a, err := m.askLimiter(r, key, tier, run)
 	now := time.Now()
 	h, limit := w.Header(), m.known.RateLimit(key, m.limit(tier), a.decision, now)
-	if !a.allowed || !showsTighter(h, contract.HeaderRemaining, contract.HeaderReset, limit, now) {
+	if !a.allowed || !showsTighter(h, remainingField, resetField, limit, now) {
 		limit.Set(h, now)
 	}
 	w.keepHeaders(m.showMeters(h, key, &a, now))
@@ -196,7 +197,7 @@ func (m *middleware) answer(w *response, r *http.Request, next http.Handler, key
 	case err != nil:
 		e, wait := Failure(err)
 		if e.Code == contract.InternalError {
-			m.warn(r, "limiter refused the call", err, "tier", tiersToLog(r, tier, a.further))
+			m.warn(r, "limiter refused the call", withoutKey(err, key), "tier", tiersToLog(r, tier, a.further))
 		}
 		refuse(w, e, wait)
 	case !a.allowed:
@@ -267,20 +268,22 @@ func (m *middleware) askLimiter(r *http.Request, key, tier string, run bool) (an
 }
 
 // serveHolding has next serve a run or a request whose cost is reserved, of which a is the answer. The lease is nil if it
-// passed without a decision. serveHolding settles the cost and gives up the lease when next has returned or panicked,
-// before the end of the response is sent: a client that then starts its next run finds the slot free.
+// passed without a decision. serveHolding settles the cost and gives up the lease when next calls Settle, returns or panics.
+// That is before the end of a short response is sent: a client that then starts its next run finds the slot free.
 func (m *middleware) serveHolding(w *response, r *http.Request, next http.Handler, a *answer) {
 	s := &settlement{outer: r.Context(), reserved: a.meters}
-	defer func() {
-		err := a.giveUp(r.Context(), w.status, s)
+	s.end = sync.OnceFunc(func() {
 		var e *client.Error
-		if errors.As(err, &e) && e.Code == contract.Gone && !errors.Is(err, client.ErrNotSettled) {
-			return // a worker has finished the run before its 202 was sent
+		switch err := a.giveUp(r.Context(), w.status, s); {
+		case err == nil:
+		case errors.Is(err, client.ErrNotSettled):
+			m.warn(r, "the real cost does not count", err)
+		case errors.As(err, &e) && e.Code == contract.Gone: // a worker has finished the run before its 202 was sent
+		default:
+			m.warn(r, "the lease of a run is not released yet, or its cost not settled: the run may count until its lease expires", err)
 		}
-		if err != nil {
-			m.warn(r, "the lease of a run is not released yet, or its cost not settled", err)
-		}
-	}()
+	})
+	defer s.end()
 	ctx := context.WithValue(r.Context(), leaseContextKey{}, a.lease)
 	next.ServeHTTP(w.forHandler(), r.WithContext(context.WithValue(ctx, settlementContextKey{}, s)))
 }

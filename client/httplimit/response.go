@@ -11,17 +11,27 @@ import (
 	"github.com/overten/sluice/limiter/contract"
 )
 
+// The contract's headers as an http.Header has them.
+const (
+	limitField     = "X-Ratelimit-Limit"
+	remainingField = "X-Ratelimit-Remaining"
+	resetField     = "X-Ratelimit-Reset"
+)
+
+// A field is a header, by its name in an http.Header, and its value.
+type field struct{ name, value string }
+
 // A response is the http.ResponseWriter of a request's handler. It makes sure that the final response has each header
 // of the contract once: a handler may remove them, as httputil.ReverseProxy does after an informational response, or
 // add those of its upstream. It also holds back a short response while the request's body is still arriving, see
 // finish.
 type response struct {
 	http.ResponseWriter
-	required http.Header // the contract's headers with their values
-	implicit int         // status of a response that begins without one
-	status   int         // 0 until the final response has begun
-	informed bool        // an informational response was sent before it
-	hijacked bool        // the handler has taken the connection over
+	required []field // the contract's headers with their values
+	implicit int     // status of a response that begins without one
+	status   int     // 0 until the final response has begun
+	informed bool    // an informational response was sent before it
+	hijacked bool    // the handler has taken the connection over
 
 	upload    *upload       // nil: the request has no body to wait for
 	held      *heldResponse // nil: nothing is held back
@@ -34,13 +44,13 @@ type response struct {
 // keepHeaders remembers the contract's headers, and those of meters with these names, as they are set now: restoreHeaders
 // brings them back. An outer middleware remembers them too, or it would bring back its own.
 func (w *response) keepHeaders(ofMeters []string) {
-	if w.required == nil {
-		w.required = http.Header{}
-	}
-	for _, names := range [...][]string{{contract.HeaderLimit, contract.HeaderRemaining, contract.HeaderReset, contract.HeaderRequestID}, ofMeters} {
+	h, contractFields := w.Header(), [...]string{limitField, remainingField, resetField, contract.HeaderRequestID}
+	w.required = slices.Grow(w.required, len(contractFields)+len(ofMeters))
+	for _, names := range [...][]string{contractFields[:], ofMeters} {
 		for _, name := range names {
-			if values := w.Header().Values(name); len(values) > 0 {
-				w.required[http.CanonicalHeaderKey(name)] = slices.Clone(values)
+			if values := h[name]; len(values) > 0 {
+				w.required = slices.DeleteFunc(w.required, func(f field) bool { return f.name == name })
+				w.required = append(w.required, field{name, values[0]})
 			}
 		}
 	}
@@ -57,9 +67,9 @@ func (w *response) restoreHeaders() {
 		return
 	}
 	h := w.Header()
-	for name, values := range w.required {
-		if w.informed || len(h[name]) != 1 {
-			h[name] = values
+	for _, f := range w.required {
+		if w.informed || len(h[f.name]) != 1 {
+			h[f.name] = []string{f.value}
 		}
 	}
 }
@@ -136,8 +146,10 @@ type (
 
 func (f flusher) Flush() { _ = f.w.FlushError() }
 
-// Hijack gives the connection to the handler, after what was held back has been sent.
+// Hijack gives the connection to the handler, after what was held back has been sent. It restores the contract's headers, with
+// which httputil.ReverseProxy then answers an upgrade.
 func (h hijacker) Hijack() (net.Conn, *bufio.ReadWriter, error) {
+	h.w.restoreHeaders()
 	h.w.release()
 	conn, buffered, err := http.NewResponseController(h.w.ResponseWriter).Hijack()
 	h.w.hijacked = h.w.hijacked || err == nil

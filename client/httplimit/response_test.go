@@ -179,3 +179,19 @@ func TestHandlerMayHijack(t *testing.T) {
 		t.Errorf("answered %d %v", res.StatusCode, res.Header)
 	}
 }
+
+// A proxy removes all headers after an informational response, and answers an upgrade with those that it finds after Hijack.
+func TestHeadersOfAnUpgradeAfterEarlyHints(t *testing.T) {
+	res := served(t, limited(t, clienttest.New(t).Client(), config(), func(w http.ResponseWriter, _ *http.Request) {
+		w.WriteHeader(http.StatusEarlyHints)
+		clear(w.Header())
+		conn, _, err := http.NewResponseController(w).Hijack()
+		if err != nil {
+			t.Error(err)
+			return
+		}
+		defer conn.Close()
+		_ = (&http.Response{StatusCode: http.StatusNoContent, ProtoMajor: 1, ProtoMinor: 1, Header: w.Header()}).Write(conn)
+	}))
+	wantLimit(t, res.Header, "60", "59")
+}

@@ -14,31 +14,36 @@ import (
 
 // A response may be ready before the request's body has arrived: a refusal, or that of a handler which does not read
 // the body. Left alone, net/http first waits for a short body, however slowly it arrives, and cuts off a client that
-// sends a long one, which then never reads the response. So this package sends a response of up to maxHeld bytes at
-// once, and then discards the rest of the body within these bounds.
+// sends a long one, which then never reads the response. Over HTTP/2 it resets the stream, and some clients lose the
+// response or wait forever to send the rest. So this package sends a response of up to maxHeld bytes at once, and then
+// discards the rest of the body within these bounds.
 const (
 	discardTime  = 10 * time.Second
 	discardBytes = 64 << 20
 	// discardGrace is how long the response waits for the end of the body. If that comes, the connection can serve
 	// further requests.
 	discardGrace = 10 * time.Millisecond
+	// discardIdle is how long a client of HTTP/2 may send nothing. Many stop at a refusal, and wait for the end of its stream.
+	discardIdle = 500 * time.Millisecond
 	// shutdownDiscardTime is how long a client may go on sending once the server is shutting down.
 	shutdownDiscardTime = time.Second
-	// maxHeld is how many bytes of a response are held back. So many net/http also keeps until the handler returns.
-	maxHeld = 2048
+	// maxHeld is how many bytes of a response are held back: enough for a refusal that is a page of HTML.
+	maxHeld = 64 << 10
 )
 
-// An upload is the body of an HTTP/1 request. It notes how far the body was read. Its fields may be used while another
-// goroutine reads.
+// An upload is the body of a request. It notes how far the body was read. Its atomic fields may be used while another goroutine
+// reads.
 type upload struct {
 	io.ReadCloser
 	begun, ended atomic.Bool
+	bytes        atomic.Int64 // read so far
+
+	reading sync.Mutex // held during each Read: that of a proxy's transport may still be under way when finish begins to read
 }
 
-// newUpload returns the body of r. It returns nil if r has none, or is an HTTP/2 request, whose response never waits
-// for the body.
+// newUpload returns the body of r. It returns nil if r has none.
 func newUpload(r *http.Request) *upload {
-	if r.ProtoMajor != 1 || r.ContentLength == 0 || r.Body == nil || r.Body == http.NoBody {
+	if r.ContentLength == 0 || r.Body == nil || r.Body == http.NoBody {
 		return nil
 	}
 	return &upload{ReadCloser: r.Body}
@@ -46,9 +51,11 @@ func newUpload(r *http.Request) *upload {
 
 // Read reads the body, and notes when its end is reached.
 func (u *upload) Read(b []byte) (int, error) {
+	u.reading.Lock()
+	defer u.reading.Unlock()
 	u.begun.Store(true)
 	n, err := u.ReadCloser.Read(b)
-	if errors.Is(err, io.EOF) {
+	if u.bytes.Add(int64(n)); errors.Is(err, io.EOF) {
 		u.ended.Store(true)
 	}
 	return n, err
@@ -123,7 +130,7 @@ func (w *response) finish() {
 		_, _ = io.CopyN(io.Discard, w.upload, discardBytes)
 	}
 	// A client that sent "Expect: 100-continue" sends its body only when the server begins to read it. It must get the
-	// response first, and then need not send the body.
+	// response first, and then need not send the body. Over HTTP/2 the server hides that header, and such a client is asked.
 	asks := strings.EqualFold(w.request.Header.Get("Expect"), "100-continue") && !w.upload.begun.Load()
 	if !asks {
 		go discard()
@@ -132,24 +139,45 @@ func (w *response) finish() {
 		case <-time.After(discardGrace):
 		}
 	}
-	if w.upload.pending() {
+	w.held.setLength(w.request.Method)
+	if !w.upload.pending() {
+		_ = conn.SetReadDeadline(time.Time{})
+		w.release()
+		return
+	}
+	if w.request.ProtoMajor == 1 {
 		w.held.header.Set("Connection", "close") // the rest of the body must never be taken for the next request
 	}
 	shutdown := w.shutdowns.of(w.request)
-	w.held.setLength(w.request.Method)
 	w.release()
 	_ = conn.Flush()
 	if asks {
 		go discard()
 	}
-	select {
-	case <-discarded:
-	case <-shutdown:
-		_ = conn.SetReadDeadline(time.Now().Add(shutdownDiscardTime))
-		<-discarded
+	w.awaitDiscard(discarded, shutdown)
+}
+
+// awaitDiscard blocks until discarded is closed, which happens when the reading of the request's body ends. It ends that
+// reading soon after shutdown is closed, and if a client of HTTP/2 has stopped sending.
+func (w *response) awaitDiscard(discarded, shutdown <-chan struct{}) {
+	conn := http.NewResponseController(w.ResponseWriter)
+	var idle <-chan time.Time
+	if w.request.ProtoMajor != 1 {
+		idle = time.Tick(discardIdle)
 	}
-	if !w.upload.pending() {
-		_ = conn.SetReadDeadline(time.Time{})
+	for {
+		before := w.upload.bytes.Load()
+		select {
+		case <-discarded:
+			return
+		case <-shutdown:
+			shutdown = nil
+			_ = conn.SetReadDeadline(time.Now().Add(shutdownDiscardTime))
+		case <-idle:
+			if w.upload.bytes.Load() == before {
+				_ = conn.SetReadDeadline(time.Now())
+			}
+		}
 	}
 }
 

@@ -39,6 +39,8 @@ func answerers(t *testing.T) map[string]struct {
 	plain.Run = nil
 	own := plain
 	own.Refuse = func(w http.ResponseWriter, _ *http.Request, _ contract.Error) { io.WriteString(w, "wait") }
+	page, ownPage := strings.Repeat("wait", 10_000), plain
+	ownPage.Refuse = func(w http.ResponseWriter, _ *http.Request, _ contract.Error) { io.WriteString(w, page) }
 	noKey := plain
 	noKey.Key = func(*http.Request) (string, string, error) { return "", "", errors.New("no key") }
 	return map[string]struct {
@@ -48,14 +50,15 @@ func answerers(t *testing.T) map[string]struct {
 	}{
 		"denied":          {limited(t, denied, plain, nil), 429, string(contract.Error{Code: contract.RateLimitExceeded}.Body().Encode())},
 		"own refusal":     {limited(t, denied, own, nil), 429, "wait"},
+		"own page":        {limited(t, denied, ownPage, nil), 429, page},
 		"no key":          {limited(t, denied, noKey, nil), 401, string(contract.Error{Code: contract.InvalidAPIKey}.Body().Encode())},
 		"handler refuses": {limited(t, allowed, plain, func(w http.ResponseWriter, _ *http.Request) { http.Error(w, "no", http.StatusRequestEntityTooLarge) }), 413, "no\n"},
 		"silent handler":  {limited(t, allowed, plain, func(http.ResponseWriter, *http.Request) {}), 200, ""},
 		"no content":      {limited(t, allowed, plain, nil), 204, ""},
 		"long answer": {limited(t, allowed, plain, func(w http.ResponseWriter, _ *http.Request) {
 			w.Header().Set("Connection", "close") // what net/http says here by itself comes too late
-			io.Copy(w, strings.NewReader(strings.Repeat("long", 1000)))
-		}), 200, strings.Repeat("long", 1000)},
+			io.Copy(w, strings.NewReader(strings.Repeat("long", 20_000)))
+		}), 200, strings.Repeat("long", 20_000)},
 	}
 }
 
@@ -164,6 +167,36 @@ func TestSlotIsFreeBeforeTheUploadEnds(t *testing.T) {
 	readAnswer(t, in, 413, "no\n")
 	if runs := limiter.Runs(apiKey); len(runs) > 0 {
 		t.Errorf("runs %v have a slot", runs)
+	}
+}
+
+// Over HTTP/2 a client may send all of a body that nobody reads. One that stops sending gets the end of the response too.
+func TestAnswerBeforeAnUploadOverHTTP2(t *testing.T) {
+	srv := httptest.NewUnstartedServer(limited(t, clienttest.New(t).Client(), config(), func(w http.ResponseWriter, _ *http.Request) { io.WriteString(w, "early") }))
+	srv.EnableHTTP2 = true
+	srv.StartTLS()
+	defer srv.Close()
+	for _, ends := range []bool{true, false} {
+		body, upload := io.Pipe()
+		sent := make(chan error, 1)
+		go func() {
+			_, err := upload.Write(make([]byte, 5<<20))
+			if sent <- err; ends {
+				upload.Close()
+			}
+		}()
+		req, _ := http.NewRequestWithContext(t.Context(), "PUT", srv.URL, body)
+		req.Header.Set("Authorization", apiKey)
+		res, err := srv.Client().Do(req)
+		if err != nil {
+			t.Fatal(err)
+		}
+		b, err := io.ReadAll(res.Body)
+		res.Body.Close()
+		upload.Close()
+		if sendErr := <-sent; string(b) != "early" || err != nil || sendErr != nil {
+			t.Errorf("the upload ends: %v: answered %q, %v; the upload: %v", ends, b, err, sendErr)
+		}
 	}
 }
 
