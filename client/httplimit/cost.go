@@ -24,7 +24,8 @@ var errOneKey = errors.New("httplimit: Config.Also needs a limiter with the meth
 type settlement struct {
 	outer    context.Context // of the request as the middleware got it, which has the settlement of an outer one
 	reserved client.Meters
-	end      func() // gives up the leases; only its first call does anything
+	giveUp   func()    // settles, and gives up the leases
+	once     sync.Once // calls giveUp
 
 	mu   sync.Mutex // guards the rest
 	cost *uint32    // nil: not said
@@ -38,6 +39,9 @@ func settlementOf(ctx context.Context) *settlement {
 	s, _ := ctx.Value(settlementContextKey{}).(*settlement)
 	return s
 }
+
+// end settles what was said and gives up the leases, unless that was done before.
+func (s *settlement) end() { s.once.Do(s.giveUp) }
 
 func (s *settlement) setMeter(name string, units uint32) {
 	s.mu.Lock()

@@ -7,7 +7,6 @@ import (
 	"maps"
 	"net/http"
 	"strconv"
-	"sync"
 	"time"
 	"unicode/utf8"
 
@@ -272,7 +271,7 @@ func (m *middleware) askLimiter(r *http.Request, key, tier string, run bool) (an
 // That is before the end of a short response is sent: a client that then starts its next run finds the slot free.
 func (m *middleware) serveHolding(w *response, r *http.Request, next http.Handler, a *answer) {
 	s := &settlement{outer: r.Context(), reserved: a.meters}
-	s.end = sync.OnceFunc(func() {
+	s.giveUp = func() {
 		var e *client.Error
 		switch err := a.giveUp(r.Context(), w.status, s); {
 		case err == nil:
@@ -282,7 +281,7 @@ func (m *middleware) serveHolding(w *response, r *http.Request, next http.Handle
 		default:
 			m.warn(r, "the lease of a run is not released yet, or its cost not settled: the run may count until its lease expires", err)
 		}
-	})
+	}
 	defer s.end()
 	ctx := context.WithValue(r.Context(), leaseContextKey{}, a.lease)
 	next.ServeHTTP(w.forHandler(), r.WithContext(context.WithValue(ctx, settlementContextKey{}, s)))

@@ -10,7 +10,8 @@ import (
 
 // An addressCounter limits requests by client address within this process. The gateway uses one if the node cannot
 // count addresses, because its policy lacks their tier or requires every key to be listed. Another one limits
-// preflights. Its decisions are exact for this gateway, but it does not see the requests to other gateways.
+// preflights. Without them such requests would be refused, or pass without a limit. A counter is exact for this gateway,
+// but does not see the requests to other gateways.
 type addressCounter struct {
 	tier   *limiter.Tier
 	table  *limiter.Table

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"net/http"
+	"strconv"
 	"time"
 
 	"github.com/overten/sluice/client"
@@ -19,22 +20,24 @@ const longestRetry = 120 * time.Second
 // between returns a random time from least to most, so that clients do not all come back at once.
 func between(least, most time.Duration) time.Duration { return least + rand.N(most-least) }
 
-// writeError answers with e in the form of the route. In that of an API it has this status, and else the contract's.
-func (x *exchange) writeError(w http.ResponseWriter, e contract.Error, status int) {
+// writeError answers with e in the form of the route, and returns the status that it has written. In the form of an API that is
+// status, but for a timeout; in any other it is that of e.
+func (x *exchange) writeError(w http.ResponseWriter, e contract.Error, status int) int {
 	if x.route.API == "" {
 		x.rules.writeError(w, e)
-		return
+		return e.Status()
 	}
 	if e.Code == contract.SyncTimeoutUpgradeAsync { // clients repeat a 408, and the model would work in vain again
 		status, e.Message = http.StatusGatewayTimeout, "The model did not begin its answer in time. Please ask for a stream, or for a shorter answer."
 		w.Header().Set(modelapi.HeaderShouldRetry, "false")
 	}
 	if e.Code == contract.ServiceUnavailable { // the contract's words name a longer wait than apiWait
-		e.Message = cmp.Or(e.Message, "The service is at capacity or under maintenance. Please try again shortly.")
+		e.Message = "The service is at capacity or under maintenance. Please try again shortly."
 	}
 	message := cmp.Or(x.rules.Refusals[e.Code].Message, e.Body().Message)
 	body := x.route.API.ErrorBody(status, string(e.Code), x.deniedUnit, message)
 	contract.WriteErrorBody(withStatus{w, status}, e, "application/json", body)
+	return status
 }
 
 // withStatus writes its own status in place of the one that it is given.
@@ -65,8 +68,8 @@ type shortage struct {
 }
 
 // explainLimit returns the message and the wait for a request that a window has denied.
-func (x *exchange) explainLimit(a answer) (string, time.Duration) {
-	s := x.longestShortage(a)
+func (x *exchange) explainLimit() (string, time.Duration) {
+	s := x.longestShortage(x.answer)
 	x.deniedUnit = s.unit
 	if s.unit == x.route.Usage {
 		x.deniedUnit = "tokens"
@@ -77,7 +80,7 @@ func (x *exchange) explainLimit(a answer) (string, time.Duration) {
 
 // longestShortage returns the window of a denial that makes the request wait longest. One that only the reservations of
 // other requests fill asks for a short wait, since most of these come back.
-func (x *exchange) longestShortage(a answer) shortage {
+func (x *exchange) longestShortage(a *answer) shortage {
 	var longest shortage
 	soon := between(10*time.Second, 20*time.Second)
 	consider := func(unit string, requested, reserved uint32, windows []client.WindowState) {
@@ -91,10 +94,10 @@ func (x *exchange) longestShortage(a answer) shortage {
 		}
 	}
 	for _, d := range a.each {
-		if a.cost > 0 {
-			consider(contract.Requests, a.cost, 0, d.Windows)
+		if x.cost > 0 {
+			consider(contract.Requests, x.cost, 0, d.Windows)
 		}
-		for name, units := range a.meters.All() {
+		for name, units := range x.meters.All() {
 			consider(name, units, d.Meters[name].Reserved, d.Meters[name].Windows)
 		}
 	}
@@ -110,7 +113,7 @@ func (x *exchange) longestShortage(a answer) shortage {
 			}
 		}
 	}
-	return shortage{w, contract.Requests, a.cost}
+	return shortage{w, contract.Requests, x.cost}
 }
 
 // periodText returns what follows a limit in a message, such as " a minute"; "" for 0.
@@ -122,27 +125,29 @@ func periodText(per time.Duration) string {
 	return " in " + limiter.FormatPeriod(per)
 }
 
-// meterHeaders returns the headers about the meters of a, and those of the route's API. x.out.rateLimit must be set.
-func (x *exchange) meterHeaders(a answer, now time.Time) http.Header {
+// limitHeaders returns the headers about meters that the middleware has set, and the limits as the route's API has them. It
+// returns nil if there are none.
+func (x *exchange) limitHeaders(now time.Time) http.Header {
 	api := x.route.API
-	if api == "" && a.meters == (client.Meters{}) {
+	if x.answer == nil || api == "" && x.meters == (client.Meters{}) {
 		return nil
 	}
-	h := http.Header{}
-	for name := range a.meters.All() {
-		var least client.MeterState // of the key and its organization
-		for _, d := range a.each {
-			if m := d.Meters[name]; m.Limit > 0 && (least.Limit == 0 || m.Remaining < least.Remaining) {
-				least = m
-			}
+	shown, h, d := x.out.Header(), http.Header{}, x.answer.decision
+	for name := range x.meters.All() {
+		limit, remaining, reset := contract.MeterHeaders(name)
+		if shown[limit] == nil {
+			continue
 		}
-		contract.RateLimit{Limit: least.Limit, Remaining: least.Remaining, Reset: least.Reset}.SetMeter(h, name, now)
-		if least.Limit > 0 && api != "" && name == cmp.Or(x.route.Usage, "tokens") {
-			api.SetLimit(h, "tokens", least.Limit, least.Remaining, least.Reset, now)
+		h[limit], h[remaining], h[reset] = shown[limit], shown[remaining], shown[reset]
+		if api != "" && name == cmp.Or(x.route.Usage, "tokens") {
+			r := parseLimit(shown, limit, remaining, reset, now)
+			api.SetLimit(h, "tokens", r.Limit, r.Remaining, cmp.Or(d.Meters[name].Reset, r.Reset), now)
 		}
 	}
-	if r := x.out.rateLimit; api != "" {
-		for _, w := range a.decision.Windows { // the reset of a denial may be a meter's
+	if api != "" {
+		r := parseLimit(shown, contract.HeaderLimit, contract.HeaderRemaining, contract.HeaderReset, now)
+		r.Reset = cmp.Or(d.Reset, r.Reset)
+		for _, w := range d.Windows { // the reset of a denial may be a meter's
 			if w.Limit == r.Limit && w.Remaining == r.Remaining {
 				r.Reset = w.Reset
 			}
@@ -150,4 +155,14 @@ func (x *exchange) meterHeaders(a answer, now time.Time) http.Header {
 		api.SetLimit(h, contract.Requests, r.Limit, r.Remaining, r.Reset, now)
 	}
 	return h
+}
+
+// parseLimit returns the numbers in the headers of h that have these names. Reset counts from now, in whole seconds.
+func parseLimit(h http.Header, limit, remaining, reset string, now time.Time) contract.RateLimit {
+	number := func(name string) uint32 {
+		n, _ := strconv.ParseUint(h.Get(name), 10, 32) // the middleware has written it
+		return uint32(n)
+	}
+	left := time.Unix(int64(number(reset)), 0).Sub(now).Truncate(time.Second)
+	return contract.RateLimit{Limit: number(limit), Remaining: number(remaining), Reset: max(left, 0)}
 }

@@ -11,7 +11,8 @@ import (
 )
 
 // An upload is the body of a request as the transport reads it, to send it to the upstream. It cancels the call of
-// the upstream if the body is larger than the tier allows.
+// the upstream if the body is larger than the tier allows, so that a client cannot evade max_body by chunks. What the
+// transport has not begun to read is left to the middleware.
 type upload struct {
 	io.ReadCloser
 	exchange *exchange
@@ -121,7 +122,7 @@ func (x *exchange) progress() {
 	if x.route.API != "" {
 		x.ceiling.restart(x.rules.SyncCeiling)
 	}
-	if c := x.model; c != nil && c.answer != nil && c.answer.Complete() && x.cost.header == "" {
+	if c := x.model; c != nil && c.answer != nil && c.answer.Complete() && x.route.CostHeader == "" {
 		x.settle()
 	}
 }

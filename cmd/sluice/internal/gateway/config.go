@@ -3,7 +3,6 @@ package gateway
 import (
 	"errors"
 	"fmt"
-	"maps"
 	"net/http"
 	"net/netip"
 	"slices"
@@ -205,16 +204,6 @@ func (c *Config) keyProblems() []problem {
 		}
 	}
 	return found
-}
-
-// clone returns a copy of c. Changes to the lists and the map of one do not change the other.
-func (c Config) clone() Config {
-	c.KeyPrefixes, c.TrustedProxies = slices.Clone(c.KeyPrefixes), slices.Clone(c.TrustedProxies)
-	c.CORS.Origins, c.Routes, c.Refusals = slices.Clone(c.CORS.Origins), slices.Clone(c.Routes), maps.Clone(c.Refusals)
-	for i, r := range c.Routes {
-		c.Routes[i].Meters = maps.Clone(r.Meters)
-	}
-	return c
 }
 
 // routeProblems returns the problems of the routes. c.Policy must not be nil.

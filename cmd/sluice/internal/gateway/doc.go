@@ -1,13 +1,13 @@
 // Package gateway is a reverse proxy that enforces the API contract. It stands between the API's clients and an
 // upstream that checks neither limits nor keys.
 //
-// The way of a request:
+// Package httplimit limits the requests: it asks the nodes, sets the headers, holds and settles leases, and answers before an
+// upload has ended. The gateway configures it, and has the rest. The way of a request:
 //
-//	client ── key or address ──> limiter: one Check, or for a run one Acquire
-//	             │ denied: 429, 401, 403 …            │ allowed
-//	             ▼                                    ▼
-//	        contract error <── refused, broken ── upstream
-//	                              or too slow
+//	exchange.classify    caller, route, what it takes, and whether it must be refused
+//	httplimit            asks routeLimiter, which asks the nodes ── denied ──> exchange.deny
+//	exchange.serve       refuses, or forwards by httputil.ReverseProxy: rewrite, receive, fail
+//	exchange.end         settles, counts and logs
 //
 // A request that the limiter allows costs one unit, also if the gateway or the upstream then refuses it. Every
 // response has the X-RateLimit headers and X-Request-Id, and every error has the contract's body. The gateway

@@ -2,11 +2,11 @@ package gateway
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"log/slog"
 	"net/http"
 	"runtime/debug"
+	"strconv"
 	"sync/atomic"
 	"time"
 
@@ -16,132 +16,135 @@ import (
 	"github.com/overten/sluice/server/httpbody"
 )
 
-// An exchange is the handling of one request, from its arrival to the end of its response. Only the goroutine that
-// serves the request may use it, except for the fields that are marked as shared.
+// An exchange is the handling of one request, from its arrival to the end of its response. The gateway classifies the request,
+// the middleware of package httplimit limits it, and then calls serve or deny. Only the goroutine that serves the request may
+// use an exchange, except for the fields that are marked as shared.
 type exchange struct {
 	gateway *Gateway
 	rules   *rules
-	request *http.Request // as the client sent it, with its id
+	request *http.Request // as the client sent it; after enter with its id, and its lease in the context
 	id      string
 	begun   time.Time
-	caller  caller
-	route   *Route
-	out     *response
+	out     *response           // the writer that the middleware writes to
+	writer  http.ResponseWriter // the middleware's, to which responses are written; nil before enter
 
-	held  client.AllGrant // the leases of a run or reservation: of its key, and of its organization; empty once they are settled
-	cost  realCost        // for these leases
-	model *modelCall      // nil: the request has no usage to settle
+	// What classify finds.
+	caller    caller
+	route     *Route
+	preflight bool            // it counts against the address's limit of preflights
+	static    *contract.Error // what the request is refused with if its limit allows it; nil: it is forwarded
+	charged   *Route          // whose cost, meters and slot the request takes
+	cost      uint32
+	meters    client.Meters
+	model     *modelCall // nil: the request has no usage to settle
+
+	asked  time.Time     // when the middleware began
+	answer *answer       // nil: no node was asked
+	lease  *client.Lease // of a run or reservation; nil once it is settled
 
 	ctx            context.Context // of the call of the upstream; context.Cause returns why the call was ended
 	forwarded      time.Time       // when the call of the upstream began
+	attempts       int             // how often the upstream got the request: see boundAttempts
 	ceiling        ceiling
 	upstreamStatus int         // 0 until the upstream has answered
 	connection     []string    // the header Connection of the upstream's response
 	brokeOff       bool        // the upstream broke off its response
 	uploadBroke    atomic.Bool // shared with the transport: the client's body could not be read
 
+	status     int           // of the response to the client; 0: there is none yet
 	refusal    contract.Code // the error that the gateway answered with; "": none
 	deniedUnit string        // what the limit counts that denied the request, on a route with API
-	undecided  bool          // the request may pass although no node has decided
+	ended      bool          // end was called
 }
 
-// serve limits the request, and then forwards or refuses it. If the client has gone, it panics with
-// http.ErrAbortHandler; end must be deferred before.
-func (x *exchange) serve() {
-	g := x.gateway
-	x.caller = x.rules.callerOf(x.request)
-	x.out.rateLimit, x.out.decided = g.known.RateLimit(x.caller.key, x.caller.limit, client.Decision{}, x.begun), x.begun
-	if x.caller.address && x.rules.preflight(x.request) {
-		x.servePreflight()
-		return
-	}
-	route := x.rules.routes.match(x.request)
-	x.route = route
-	static := x.staticRefusal(route)
-	if route.Unlimited {
-		x.serveUnlimited(static)
-		return
-	}
-	if static == nil && route.Usage != "" && x.request.Method == http.MethodPost {
-		static = x.readPrompt()
-	}
-	asked := time.Now()
-	charged := route
-	if static != nil { // what is refused takes a unit, and no slot
-		charged = defaultRoute
-	}
-	a, err := x.ask(charged)
-	now := time.Now()
-	g.metrics.Decided(now.Sub(asked))
-	x.undecided = err == nil && a.allowed && !a.decision.Decided()
-	if x.caller.address && cannotCount(a, err) {
-		intended := err == nil && x.rules.Policy.RequireKnownKeys()
-		if !intended && g.warnedAddress.Due(now, time.Minute) {
-			g.log.Warn("the limiter's policy cannot count addresses, so this gateway counts them by itself: "+
-				"give both the same policy file, with the tier of anonymous.tier",
-				"tier", x.caller.named, "request_id", x.id, "reason", a.reason.String(), "error", x.errorText(err))
-		}
-		d := x.rules.addresses.check(x.caller.key, now)
-		a, err = answer{allowed: d.Allowed, reason: d.Reason, retryAfter: d.RetryAfter, decision: d}, nil
-	}
-	x.held, x.cost.header = a.held, route.CostHeader
-	x.out.rateLimit, x.out.decided = g.known.RateLimit(x.caller.key, x.caller.limit, a.decision, now), now
-	x.out.meters = x.meterHeaders(a, now)
-	x.comparePolicies(a.decision, now)
+type exchangeKey struct{}
 
-	switch {
-	case x.request.Context().Err() != nil:
+// exchangeOf returns the exchange of the request that has the context ctx.
+func exchangeOf(ctx context.Context) *exchange {
+	x, _ := ctx.Value(exchangeKey{}).(*exchange)
+	return x
+}
+
+// newExchange returns the exchange of r, with its caller. It removes a request id that reveals a key from the headers of r.
+func (g *Gateway) newExchange(w http.ResponseWriter, r *http.Request) *exchange {
+	rules := g.rules.Load()
+	if id := r.Header.Get(contract.HeaderRequestID); id != "" && (rules.keys.inID(id) || reveals(id, rules.keys.of(r.Header))) {
+		r.Header.Del(contract.HeaderRequestID)
+	}
+	x := &exchange{gateway: g, rules: rules, begun: time.Now(), caller: rules.callerOf(r), route: defaultRoute, charged: defaultRoute}
+	x.request = r.WithContext(context.WithValue(r.Context(), exchangeKey{}, x))
+	x.out = &response{
+		ResponseWriter: w, cors: rules.CORS, origin: r.Header.Get("Origin"),
+		last: g.ending.Load() && r.Header.Get("Upgrade") == "", http10: !r.ProtoAtLeast(1, 1),
+	}
+	return x
+}
+
+// classify finds the route of the request, whether it must be refused, and what it takes. It reads the body of a request to a
+// model. A request that must be refused takes one unit, and no slot.
+func (x *exchange) classify() {
+	if x.preflight = x.caller.address && x.rules.preflight(x.request); x.preflight {
+		x.static = x.staticRefusal(&Route{Public: true})
+		return
+	}
+	x.route = x.rules.routes.match(x.request)
+	x.static = x.staticRefusal(x.route)
+	if x.static == nil && x.route.Usage != "" && x.request.Method == http.MethodPost {
+		x.static = x.readPrompt()
+	}
+	if x.static != nil {
+		x.charge(defaultRoute)
+		return
+	}
+	x.charge(x.route)
+}
+
+// charge has the request take what route says, and the reservation of x.model.
+func (x *exchange) charge(route *Route) {
+	x.charged, x.cost, x.meters = route, max(route.Cost, 1), client.MetersOf(route.Meters)
+	if x.model != nil {
+		x.meters = x.meters.And(client.Meter(route.Usage, x.model.reserved))
+	}
+	if route.MetersOnly && x.meters != (client.Meters{}) {
+		x.cost = 0
+	}
+}
+
+// enter takes over the writer and the request from the middleware, which has set its headers. It aborts the request if the
+// client has gone.
+func (x *exchange) enter(w http.ResponseWriter, r *http.Request) {
+	x.writer, x.request, x.lease = w, r, httplimit.LeaseFromContext(r.Context())
+	if r.Context().Err() != nil {
 		x.abort()
-	case err != nil:
-		if !errors.Is(err, client.ErrUndecided) { // an outage is reported by the client
-			x.warn("limiter refused the call", err)
-		}
-		x.refuse(httplimit.Failure(err))
-	case !a.allowed:
-		e, wait := httplimit.Denial(a.reason, a.retryAfter)
-		e = contract.NameMeter(e, a.decision.DeniedBy)
-		if route.API != "" && a.reason == client.RateLimited {
-			e.Message, wait = x.explainLimit(a)
-		}
-		x.refuse(e, wait)
-	case static != nil:
-		x.refuse(*static, 0)
-	default:
-		x.forward()
 	}
+	x.out.limits = x.limitHeaders(time.Now())
 }
 
-// serveUnlimited forwards the request without asking a node, or refuses it with refusal if that is not nil.
-func (x *exchange) serveUnlimited(refusal *contract.Error) {
-	if refusal != nil {
-		x.refuse(*refusal, 0)
+// serve forwards a request that its limits allow, unless it must be refused for another reason.
+func (x *exchange) serve(w http.ResponseWriter, r *http.Request) {
+	defer x.end()
+	x.enter(w, r)
+	if x.static != nil {
+		x.refuse(*x.static, 0)
 		return
 	}
 	x.forward()
 }
 
-// servePreflight forwards a preflight to the upstream, which knows what it allows. Each request of a page may need a
-// preflight, so preflights do not count against the limit of the address. They have a limit of their own, which is
-// that of the most generous tier.
-func (x *exchange) servePreflight() {
-	now, counter := time.Now(), x.rules.preflights
-	d := counter.check(x.caller.key, now)
-	x.out.rateLimit = x.gateway.known.RateLimit("preflights of "+x.caller.key, counter.tier.Limit(), d, now)
-	x.out.decided = now
-	static := x.staticRefusal(&Route{Public: true})
-	switch {
-	case !d.Allowed:
-		x.refuse(httplimit.Denial(d.Reason, d.RetryAfter))
-	case static != nil:
-		x.refuse(*static, 0)
-	default:
-		x.forward()
+// deny answers with e, the middleware's error for a request that may not pass.
+func (x *exchange) deny(w http.ResponseWriter, r *http.Request, e contract.Error) {
+	defer x.end()
+	x.enter(w, r)
+	seconds, _ := strconv.Atoi(w.Header().Get(contract.HeaderRetryAfter))
+	wait := time.Duration(seconds) * time.Second
+	if x.route.API != "" && x.answer != nil && x.answer.reason == client.RateLimited {
+		e.Message, wait = x.explainLimit()
 	}
+	x.refuse(e, wait)
 }
 
-// refuse answers with e, and with the header Retry-After if wait is not 0. It does not wait for the request's body.
-// The response must not have begun. The client gets the answer after end has freed the run's slot, because net/http
-// buffers such a small answer.
+// refuse answers with e, and with the header Retry-After if wait is not 0. The response must not have begun. The client gets
+// the answer after end has freed the run's slot, because net/http buffers such a small answer.
 func (x *exchange) refuse(e contract.Error, wait time.Duration) {
 	x.refusal = e.Code
 	if x.route.API != "" {
@@ -153,49 +156,28 @@ func (x *exchange) refuse(e contract.Error, wait time.Duration) {
 	x.ceiling.lift()
 	if x.ceiling.reached() {
 		httpbody.Abandon(x.out, x.request) // the connection has deadlines now
-	} else if x.out.upload == nil || x.out.upload.stopUnread() {
-		x.out.upload = nil
-		httpbody.Settle(x.out, x.request)
+	} else if x.out.upload != nil && x.out.upload.stopUnread() {
+		x.out.upload = nil // the middleware discards it
 	}
 	x.out.own = true
-	x.writeError(x.out, e, e.Status())
+	x.status = x.writeError(x.writer, e, e.Status())
 }
 
 // abort ends the request without a complete response, because the client has gone or the response broke off. It does
 // not return: it panics with http.ErrAbortHandler, at which net/http closes the connection.
 func (x *exchange) abort() { panic(http.ErrAbortHandler) }
 
-// runStays is logged if a call that ends the gateway's part in a run has failed.
-const runStays = "the limiter has not confirmed that a request with a run is over: the run may count until its lease expires"
-
-// settle gives up the lease. If the upstream has said the real cost, that is settled. If it answered 202 without a cost,
-// the lease stays for the worker; otherwise it is released, and what it took stays counted. settle does nothing if there is no lease or it was called before. It may wait for a call of the limiter.
+// settle has the middleware settle what the request has used, and give up its lease. It does nothing if there is no lease or it
+// was called before. It may wait for a call of the limiter.
 func (x *exchange) settle() {
-	held := x.held
-	if leaseOf(held) == nil {
+	if x.lease == nil {
 		return
 	}
-	x.held = client.AllGrant{}
-	var err error
-	if used, ok := x.usedMeters(); ok {
-		err = held.SettleMeters(x.request.Context(), x.cost.units, used)
-	} else if x.cost.units != nil {
-		err = held.Settle(x.request.Context(), *x.cost.units)
-	} else {
-		also := client.AllGrant{Each: held.Each[1:]}
-		err = errors.Join(httplimit.Finish(x.request.Context(), leaseOf(held), x.upstreamStatus), also.Release(x.request.Context()))
+	x.lease = nil
+	if x.model != nil {
+		x.countTokens()
 	}
-	var e *client.Error
-	switch {
-	case err == nil:
-	case errors.Is(err, client.ErrNotSettled):
-		x.warn("the real cost does not count", err)
-	case errors.As(err, &e) && e.Code == contract.Gone:
-		// The worker has released the lease before its 202 arrived.
-		x.gateway.log.Debug("lease was over already", "request_id", x.id)
-	default:
-		x.warn(runStays, err)
-	}
+	httplimit.Settle(x.request.Context())
 }
 
 // flushBrokenOff sends the client what the upstream sent before it broke off its response. Otherwise the client might see a
@@ -203,33 +185,49 @@ func (x *exchange) settle() {
 func (x *exchange) flushBrokenOff() {
 	if x.brokeOff {
 		x.settle() // first, as a client that does not read may take long
-		_ = http.NewResponseController(x.out).Flush()
+		_ = http.NewResponseController(x.writer).Flush()
 	}
 }
 
-// end must be deferred. It settles the lease, counts and logs the request, and ends the reading of the upload, also
-// after a panic. After a panic that is a bug, it answers with internal_error if the response has not begun. If the
-// response is incomplete, end panics with http.ErrAbortHandler.
+// end must be deferred; only its first call does anything. It settles the lease, counts and logs the request, and ends the
+// forwarding of the upload, also after a panic. If the response is incomplete, end panics with http.ErrAbortHandler.
 func (x *exchange) end() {
+	if x.ended {
+		return
+	}
+	x.ended = true
 	p := recover()
 	x.ceiling.lift()
 	x.settle()
-	if p != nil && p != any(http.ErrAbortHandler) { //nolint:errorlint // a panic's value, not a wrapped error
-		x.gateway.log.Error("bug in the gateway", "request_id", x.id,
-			"panic", x.redact(fmt.Sprint(p)), "stack", x.redact(string(debug.Stack())))
-		if x.out.status == 0 {
-			p = nil
-			x.refuse(contract.Error{Code: contract.InternalError}, 0)
+	aborted := p != nil && (p == any(http.ErrAbortHandler) || !x.answerBug(p)) //nolint:errorlint // a panic's value, not a wrapped error
+	x.gateway.metrics.Ended(x.outcome(aborted), string(x.refusal))
+	x.logAccess(aborted)
+	if u := x.out.upload; u != nil && !u.complete.Load() && x.status != http.StatusSwitchingProtocols {
+		conn := http.NewResponseController(x.writer)
+		u.stop(conn)
+		if !aborted {
+			_ = conn.Flush() // else the middleware would wait for the rest of the upload
 		}
 	}
-	x.gateway.metrics.Ended(x.outcome(p != nil), string(x.refusal))
-	x.logAccess(p != nil)
-	if u := x.out.upload; u != nil && !u.complete.Load() {
-		u.stop(http.NewResponseController(x.out))
-	}
-	if p != nil {
+	if aborted {
 		x.abort()
 	}
+}
+
+// answerBug logs p, the value of a panic, and answers with internal_error. It returns false if a response has begun already.
+func (x *exchange) answerBug(p any) bool {
+	if x.writer == nil { // the middleware has not set its headers
+		x.writer, x.id = x.out, client.RequestID(httplimit.EnsureRequestID(x.out, x.request).Context())
+		limit := x.rules.limits[x.caller.named]
+		contract.RateLimit{Limit: limit, Remaining: limit}.Set(x.out.Header(), time.Now())
+		httpbody.Settle(x.out, x.request)
+	}
+	x.gateway.log.Error("bug in the gateway", "request_id", x.id, "panic", x.redact(fmt.Sprint(p)), "stack", x.redact(string(debug.Stack())))
+	if x.status != 0 {
+		return false
+	}
+	x.refuse(contract.Error{Code: contract.InternalError}, 0)
+	return true
 }
 
 // logAccess logs the request at level debug. aborted says that its response is incomplete.
@@ -242,7 +240,7 @@ func (x *exchange) logAccess(aborted bool) {
 		slog.String("request_id", x.id),
 		slog.String("method", x.redact(x.request.Method)),
 		slog.String("path", x.redact(x.request.URL.Path)),
-		slog.Int("status", x.out.status),
+		slog.Int("status", x.status),
 		slog.Int("upstream_status", x.upstreamStatus),
 		slog.Duration("took", time.Since(x.begun)),
 	}
@@ -258,8 +256,9 @@ func (x *exchange) logAccess(aborted bool) {
 	log.LogAttrs(x.request.Context(), slog.LevelDebug, "request", attrs...)
 }
 
+// warn logs a failure of the request, without API keys.
 func (x *exchange) warn(message string, err error) {
-	x.gateway.warnings.warn(message, "request_id", x.id, "error", x.errorText(err))
+	x.gateway.warn(message, "request_id", x.id, "error", x.errorText(err))
 }
 
 // errorText returns the text of err without API keys, or "" if err is nil.

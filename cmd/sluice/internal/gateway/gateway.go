@@ -13,10 +13,8 @@ import (
 	"time"
 
 	"github.com/overten/sluice/client"
-	"github.com/overten/sluice/client/httplimit"
 	"github.com/overten/sluice/internal/address"
 	"github.com/overten/sluice/internal/throttle"
-	"github.com/overten/sluice/limiter/contract"
 	"github.com/overten/sluice/server/metrics"
 )
 
@@ -28,9 +26,6 @@ type Limiter interface {
 	CheckAll(context.Context, ...client.CheckRequest) (client.AllDecision, error)
 	AcquireAll(context.Context, ...client.AcquireRequest) (client.AllGrant, error)
 }
-
-// knownKeys is for how many keys the gateway remembers the last numbers for the headers, in some megabytes.
-const knownKeys = 50_000
 
 // A Gateway is an http.Handler that limits requests and proxies them to its
 // upstream. Serve it with [Gateway.Serve].
@@ -48,15 +43,14 @@ type Gateway struct {
 	upstream  *url.URL
 	limiter   Limiter
 	log       *slog.Logger
-	known     *httplimit.LastKnown
 	transport *http.Transport
 	buffers   bufferPool
 
-	metrics  *metrics.Gateway
-	warnings *repeated
-	ending   atomic.Bool  // Serve is stopping
-	clients  atomic.Int64 // open connections, except upgraded ones
+	metrics *metrics.Gateway
+	ending  atomic.Bool  // Serve is stopping
+	clients atomic.Int64 // open connections, except upgraded ones
 
+	warnings                    throttle.Set // by message
 	warnedAddress, warnedPolicy throttle.Throttle
 
 	pending       pendingPrompts
@@ -69,12 +63,8 @@ type Gateway struct {
 
 // New returns a gateway in front of upstream, an http or https URL. If the URL has a path, it is put in front of the
 // path of each request. The error names the fields that are wrong. A nil logger means slog.Default; the gateway logs
-// no API key.
+// no API key. The lists and maps of cfg must not change afterwards.
 func New(cfg Config, upstream *url.URL, limiter Limiter, logger *slog.Logger) (*Gateway, error) {
-	rules, err := newRules(cfg, nil)
-	if err != nil {
-		return nil, err
-	}
 	if err := validUpstream(upstream); err != nil {
 		return nil, err
 	}
@@ -84,16 +74,16 @@ func New(cfg Config, upstream *url.URL, limiter Limiter, logger *slog.Logger) (*
 	if logger == nil {
 		logger = slog.Default()
 	}
-	known, err := httplimit.NewLastKnown(knownKeys)
-	if err != nil {
-		return nil, err
-	}
 	g := &Gateway{
 		DrainTimeout: DefaultDrainTimeout,
-		upstream:     upstream, limiter: limiter, log: logger, known: known,
+		upstream:     upstream, limiter: limiter, log: logger,
 		transport: newTransport(upstream.Scheme),
-		metrics:   metrics.NewGateway(), warnings: newRepeated(logger),
-		pending: pendingPrompts{bytes: map[string]int{}},
+		metrics:   metrics.NewGateway(),
+		pending:   pendingPrompts{bytes: map[string]int{}},
+	}
+	rules, err := g.newRules(cfg, &rules{})
+	if err != nil {
+		return nil, err
 	}
 	g.rules.Store(rules)
 	g.metrics.SetPolicy(cfg.Policy.Fingerprint())
@@ -131,21 +121,12 @@ func (g *Gateway) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	g.serving.RLock()
 	defer g.serving.RUnlock()
 	beginRequest(r)
-	rules := g.rules.Load()
-	if id := r.Header.Get(contract.HeaderRequestID); rules.keys.inID(id) || id != "" && reveals(id, rules.keys.of(r.Header)) {
-		r.Header.Del(contract.HeaderRequestID)
+	if r.TLS != nil && headerBytes(r) > maxHeaderBytes {
+		g.refuseUnread(w, r, errHeadersTooLarge)
+		return
 	}
-	r = httplimit.EnsureRequestID(w, r)
-	x := &exchange{
-		gateway: g,
-		rules:   rules,
-		route:   defaultRoute,
-		request: r,
-		id:      client.RequestID(r.Context()),
-		begun:   time.Now(),
-	}
-	x.out = &response{ResponseWriter: w, requestID: x.id, cors: x.rules.CORS, origin: r.Header.Get("Origin")}
-	x.out.last, x.out.http10 = g.ending.Load() && r.Header.Get("Upgrade") == "", !r.ProtoAtLeast(1, 1)
+	x := g.newExchange(w, r)
 	defer x.end()
-	x.serve()
+	x.classify()
+	x.rules.middleware.ServeHTTP(x.out, x.request)
 }

@@ -22,7 +22,7 @@ func (x *exchange) outcome(aborted bool) metrics.Outcome {
 		return metrics.UpstreamError
 	case x.upstreamStatus == 0:
 		return metrics.RefusedByCode
-	case x.undecided:
+	case x.answer != nil && !x.answer.decision.Decided():
 		return metrics.Undecided
 	}
 	return metrics.Passed

@@ -41,7 +41,8 @@ func isClean(p string) bool {
 var usualMethods = strings.Fields("GET HEAD POST PUT PATCH DELETE OPTIONS TRACE QUERY " +
 	"PROPFIND PROPPATCH MKCOL COPY MOVE LOCK UNLOCK REPORT SEARCH ACL MKCALENDAR PURGE")
 
-// unusualMethod returns the method of pattern if it is not among usualMethods, else "". pattern must be valid.
+// unusualMethod returns the method of pattern if it is not among usualMethods, else "". pattern must be valid. Without a warning
+// about it a misspelled method would silently leave the paths of its route open to all tiers.
 func unusualMethod(pattern string) string {
 	method, _, ok := strings.Cut(pattern, " ")
 	if !ok || slices.Contains(usualMethods, method) {

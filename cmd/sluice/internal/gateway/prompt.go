@@ -68,7 +68,6 @@ func (x *exchange) readPrompt() *contract.Error {
 	}
 	if err != nil {
 		httpbody.Abandon(x.out, r)
-		r.Body = http.NoBody
 		return uploadRefusal(err)
 	}
 	if c.partial = len(body) > modelapi.MaxRequest; c.partial {

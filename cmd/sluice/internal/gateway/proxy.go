@@ -37,7 +37,7 @@ func newTransport(scheme string) *http.Transport {
 	if scheme == "http" {
 		dial = dialUpstream
 	}
-	t := &http.Transport{
+	return &http.Transport{
 		DialContext:            dial,
 		TLSHandshakeTimeout:    5 * time.Second,
 		ForceAttemptHTTP2:      true,
@@ -47,8 +47,6 @@ func newTransport(scheme string) *http.Transport {
 		MaxResponseHeaderBytes: 1 << 20,
 		DisableCompression:     true, // bodies pass as they are
 	}
-	boundAttempts(t)
-	return t
 }
 
 // forward sends the request to the upstream and the response to the client. It returns when the response is complete,
@@ -60,9 +58,9 @@ func (x *exchange) forward() {
 	x.ctx, x.forwarded = ctx, time.Now()
 	client := http.NewResponseController(x.out)
 	x.ceiling.set(x.rules.SyncCeiling, client, func() { cancel(errCeiling) })
-	x.out.ctx, x.out.costHeader = ctx, x.cost.header
+	x.out.ctx, x.out.costHeader = ctx, x.route.CostHeader
 
-	out := x.request.WithContext(countAttempts(ctx))
+	out := x.request.WithContext(x.boundAttempts(ctx))
 	if r := x.request; r.Body != nil && r.Body != http.NoBody {
 		x.out.upload = x.newUpload(cancel)
 		out.Body = x.out.upload
@@ -70,7 +68,6 @@ func (x *exchange) forward() {
 		// response, and send the response only after that.
 		_ = client.EnableFullDuplex()
 	}
-	x.out.Header().Del(contract.HeaderRequestID) // WriteHeader sets it again
 	proxy := httputil.ReverseProxy{
 		Transport:      x,
 		Rewrite:        x.rewrite,
@@ -81,7 +78,7 @@ func (x *exchange) forward() {
 		FlushInterval:  flushInterval,
 	}
 	defer x.flushBrokenOff()
-	proxy.ServeHTTP(x.out, out)
+	proxy.ServeHTTP(x.writer, out)
 }
 
 // rewrite turns pr.Out, which has no hop-by-hop headers any more, into the request for the upstream.
@@ -113,7 +110,7 @@ func (x *exchange) rewrite(pr *httputil.ProxyRequest) {
 	if x.model != nil {
 		out.Set("Accept-Encoding", "identity")
 	}
-	if id := leaseOf(x.held).ID(); id != "" {
+	if id := x.lease.ID(); id != "" {
 		out.Set(LeaseHeader, id)
 	}
 	out.Set(contract.HeaderRequestID, x.id)
@@ -134,8 +131,8 @@ func (x *exchange) receive(res *http.Response) error {
 	x.readCost(res.Header)
 	x.filterTrailer(res.Trailer)
 	if res.StatusCode == http.StatusSwitchingProtocols {
-		x.ceiling.lift()           // an upgraded connection may last any time
-		x.out.setPromisedHeaders() // this response does not go through WriteHeader
+		x.ceiling.lift() // an upgraded connection may last any time
+		x.status = res.StatusCode
 		return nil
 	}
 	if res.StatusCode >= 400 {
@@ -146,6 +143,7 @@ func (x *exchange) receive(res *http.Response) error {
 	if c := x.model; c != nil && res.StatusCode < 300 {
 		c.answer = modelapi.ReadAnswer(res, c.Request, c.addedUsage)
 	}
+	x.status = res.StatusCode
 	res.Body = &download{ReadCloser: res.Body, exchange: x, response: res}
 	return nil
 }

@@ -70,7 +70,7 @@ func (g *Gateway) apply(cfg Config, err error) {
 			return
 		}
 		var next *rules
-		if next, err = newRules(cfg, old); err == nil {
+		if next, err = g.newRules(cfg, old); err == nil {
 			next.settled = time.Now().Add(policyGrace)
 			g.rules.Store(next)
 			g.metrics.SetPolicy(cfg.Policy.Fingerprint())
@@ -116,5 +116,5 @@ func (c *Config) same(other *Config) bool {
 		return false
 	}
 	a.Policy, b.Policy = nil, nil
-	return reflect.DeepEqual(a.clone(), b.clone())
+	return reflect.DeepEqual(a, b)
 }

@@ -190,3 +190,16 @@ func TestUnlimitedRoute(t *testing.T) {
 		t.Errorf("the limiter was asked %+v", asked)
 	}
 }
+
+// Responses without a decision show the last known numbers of a key, also after a new customer was added.
+func TestReloadKeepsTheLastKnownNumbers(t *testing.T) {
+	f := follow(t, setup{})
+	f.request(t, "GET", "/", pro, nil)
+	f.write(t, "policy.yaml", followedPolicy+listed(enterprise, "enterprise")+listed(free, "pro"))
+	until(t, "the new policy", func() bool { return f.logs.count("the configuration has changed") == 1 })
+	_ = f.client.Close()
+	res := f.request(t, "GET", "/", pro, nil)
+	if res.wantError(t, contract.ServiceUnavailable); res.number(t, contract.HeaderRemaining) != 59 {
+		t.Error(res.header)
+	}
+}

@@ -108,6 +108,9 @@ func (t *routeTable) alike(r *http.Request) bool {
 			return false
 		}
 	}
+	if !strings.Contains(r.URL.Path, ";") {
+		return true
+	}
 	segments := strings.Split(r.URL.EscapedPath(), "/")
 	for i, segment := range segments {
 		segments[i], _, _ = strings.Cut(segment, ";")

@@ -1,6 +1,7 @@
 package gateway
 
 import (
+	"maps"
 	"net/http"
 	"time"
 
@@ -13,27 +14,30 @@ type rules struct {
 	Config
 	keys       *keyForm
 	routes     *routeTable
-	addresses  *addressCounter // counts addresses if the node cannot
-	preflights *addressCounter // counts preflights; nil: they are treated like other requests
-	settled    time.Time       // when all nodes should have read the same policy
+	addresses  *addressCounter   // counts addresses if the node cannot
+	preflights *addressCounter   // counts preflights, of which each request of a page may need one; nil: they are like other requests
+	limits     map[string]uint32 // see shownLimits
+	middleware http.Handler      // see newMiddleware
+	settled    time.Time         // when all nodes should have read the same policy
 }
 
-// newRules returns the rules for cfg, or an error with the problems of cfg. The new rules share the counts of
-// addresses with old, which may be nil.
-func newRules(cfg Config, old *rules) (*rules, error) {
+// newRules returns the rules for cfg, or an error with the problems of cfg. They share the counts of addresses with old, which
+// is empty at the start. Unless the limits of tiers have changed, they also share the last known numbers of each key.
+func (g *Gateway) newRules(cfg Config, old *rules) (*rules, error) {
 	if err := cfg.validate(); err != nil {
 		return nil, err
 	}
-	cfg = cfg.clone()
 	r := &rules{Config: cfg, keys: newKeyForm(cfg.KeyPrefixes)}
-	r.routes, _ = newRouteTable(cfg.Routes) // validate found no problems
-	if old == nil {
-		old = &rules{}
-	}
+	r.routes, _ = newRouteTable(cfg.Routes)          // validate found no problems
 	tier, _ := cfg.Policy.OfCall(cfg.Anonymous.Tier) // validate found it
 	var err error
 	if r.addresses, err = old.addresses.withTier(tier); err != nil {
 		return nil, err
+	}
+	if r.limits, r.middleware = shownLimits(cfg.Policy, tier), old.middleware; !maps.Equal(r.limits, old.limits) {
+		if r.middleware, err = g.newMiddleware(r.limits); err != nil {
+			return nil, err
+		}
 	}
 	if len(cfg.CORS.Origins) > 0 {
 		r.preflights, err = old.preflights.withTier(highestTier(cfg.Policy.Tiers()))

@@ -21,7 +21,7 @@ import (
 // DefaultDrainTimeout is how long requests under way may take after the context of Serve has ended.
 const DefaultDrainTimeout = 30 * time.Second
 
-// Limits of the HTTP servers. There is none for the time of a request's body or its response: the sync ceiling ends
+// Limits of the HTTP server. There is none for the time of a request's body or its response: the sync ceiling ends
 // exchanges that are too slow.
 const (
 	readHeaderTimeout = 10 * time.Second
@@ -42,10 +42,12 @@ const (
 func (g *Gateway) Serve(ctx context.Context, l net.Listener) error {
 	base, cut := context.WithCancel(context.WithoutCancel(ctx))
 	defer cut()
-	s := g.newServers(base, l)
+	s, failed := g.newServer(base), make(chan error, 1)
+	var accepting sync.WaitGroup
+	accepting.Go(func() { failed <- s.Serve(g.listen(l)) })
 	var failure error
 	select {
-	case err := <-s.failed: // the listener broke
+	case err := <-failed: // the listener broke
 		failure = fmt.Errorf("gateway: %w", err)
 	case <-ctx.Done():
 		g.log.Info("stopping: requests under way may finish", "drain_timeout", g.DrainTimeout)
@@ -56,15 +58,15 @@ func (g *Gateway) Serve(ctx context.Context, l net.Listener) error {
 	defer stop()
 	_ = l.Close()
 	g.awaitLastRequests(drain)
-	if err := s.shutdown(drain); err != nil && failure == nil {
+	if err := s.Shutdown(drain); err != nil && !errors.Is(err, net.ErrClosed) && failure == nil {
 		failure = fmt.Errorf("gateway: requests still under way after %v were cut off", limiter.FormatPeriod(g.DrainTimeout))
 	}
 	cut()
-	s.close()        // closes the connections that are still open
+	_ = s.Close() // closes the connections that are still open
+	accepting.Wait()
 	g.serving.Lock() // waits until all requests have settled their leases
 	defer g.serving.Unlock()
 	g.transport.CloseIdleConnections()
-	g.warnings.flushAll()
 	return failure
 }
 
@@ -91,28 +93,13 @@ func (g *Gateway) awaitLastRequests(drain context.Context) {
 	}
 }
 
-// servers are the HTTP servers of a gateway: one, or with TLS one for each version of HTTP.
-type servers struct {
-	all     []*http.Server
-	failed  chan error // gets the error of each listener that is not served any more
-	serving sync.WaitGroup
-}
-
-// newServers starts to serve clients on l, in the background. Contexts of requests end with base.
-func (g *Gateway) newServers(base context.Context, l net.Listener) *servers {
-	s := &servers{failed: make(chan error, 2)}
+// listen returns the listener from which the HTTP server gets the connections of l. With TLS their handshakes are done.
+func (g *Gateway) listen(l net.Listener) net.Listener {
 	l = httpbody.Listen(l)
-	if g.TLS == nil {
-		s.serve(g.newServer(base), clientListener{l, g})
-		return s
+	if g.TLS != nil {
+		l = securehttp.TLSPort{Config: g.TLS, Timeout: readHeaderTimeout, Failed: g.HandshakeFailed, RefuseHTTP: g.refuseHTTP}.Listen(l)
 	}
-	// The server for HTTP/1.1 gets connections that hide TLS, as clientConn replaces some of its answers. That for HTTP/2
-	// needs the *tls.Conn.
-	port := securehttp.TLSPort{Config: g.TLS, Timeout: readHeaderTimeout, Failed: g.HandshakeFailed, RefuseHTTP: g.refuseHTTP}
-	http1, http2 := port.ListenByVersion(l)
-	s.serve(g.newServer(base), clientListener{http1, g})
-	s.serve(g.newHTTP2Server(base), http2)
-	return s
+	return clientListener{l, g}
 }
 
 // refuseHTTP returns the response to a client that sent plain HTTP to a port that speaks TLS.
@@ -121,37 +108,12 @@ func (g *Gateway) refuseHTTP(client net.Addr) []byte {
 	return g.wireError(e, client)
 }
 
-func (s *servers) serve(server *http.Server, l net.Listener) {
-	s.all = append(s.all, server)
-	s.serving.Go(func() { s.failed <- server.Serve(l) })
-}
-
-// shutdown waits until no request is under way, and returns nil, or until ctx ends, and returns its error. It closes
-// the listeners, which may be closed already.
-func (s *servers) shutdown(ctx context.Context) error {
-	errs := make(chan error, len(s.all))
-	for _, server := range s.all {
-		go func() { errs <- server.Shutdown(ctx) }()
-	}
-	var first error
-	for range s.all {
-		if err := <-errs; first == nil && !errors.Is(err, net.ErrClosed) {
-			first = err
-		}
-	}
-	return first
-}
-
-// close closes all connections, and waits until the servers have ended.
-func (s *servers) close() {
-	for _, server := range s.all {
-		_ = server.Close()
-	}
-	s.serving.Wait()
-}
-
 // newServer returns an HTTP server for this gateway. Contexts of requests end with base.
 func (g *Gateway) newServer(base context.Context) *http.Server {
+	maxRead := maxHeaderBytes
+	if g.TLS != nil {
+		maxRead = http.DefaultMaxHeaderBytes // the server's own refusal over HTTP/2 cannot be replaced, so ServeHTTP refuses
+	}
 	return &http.Server{
 		Handler:                      g,
 		BaseContext:                  func(net.Listener) context.Context { return base },
@@ -159,13 +121,13 @@ func (g *Gateway) newServer(base context.Context) *http.Server {
 		ConnState:                    g.connState,
 		ReadHeaderTimeout:            readHeaderTimeout,
 		IdleTimeout:                  idleTimeout,
-		MaxHeaderBytes:               maxHeaderBytes,
+		MaxHeaderBytes:               maxRead,
 		DisableGeneralOptionsHandler: true, // else OPTIONS * would be answered without the contract
 		ErrorLog:                     g.debugLog(func(s string) string { return g.rules.Load().keys.redact(s) }),
 	}
 }
 
-// connState counts connections, and notes when one becomes idle. The HTTP servers call it when the state of a
+// connState counts connections, and notes when one becomes idle. The HTTP server calls it when the state of a
 // connection changes.
 func (g *Gateway) connState(conn net.Conn, state http.ConnState) {
 	switch state {

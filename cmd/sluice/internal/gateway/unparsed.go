@@ -7,22 +7,20 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"net/url"
 	"strconv"
 	"sync/atomic"
 	"time"
 
-	"github.com/overten/sluice/client"
-	"github.com/overten/sluice/client/httplimit"
 	"github.com/overten/sluice/limiter/contract"
 	"github.com/overten/sluice/server/httpbody"
-	"github.com/overten/sluice/server/metrics"
 	"github.com/overten/sluice/server/secure"
 )
 
 // A clientConn is the connection of a client over HTTP/1.1. Go's server itself answers what it cannot parse as a
 // request, such as headers that are too large or an unknown version. A clientConn replaces such an answer by the
-// contract's error. Without it every such client would get plain text, without the code, request id and headers that the
-// contract promises.
+// contract's error. Without it a client with a bare % in its path, as in /files/100%, or with too many cookies would get
+// plain text, without the code, request id and headers that the contract promises.
 type clientConn struct {
 	net.Conn
 	gateway  *Gateway
@@ -32,22 +30,25 @@ type clientConn struct {
 
 type clientConnKey struct{}
 
-// A clientListener returns each connection as a *clientConn.
+// A clientListener returns each connection of HTTP/1.1 as a *clientConn.
 type clientListener struct {
 	net.Listener
 	gateway *Gateway
 }
 
-// Accept returns the next connection as a *clientConn.
+// Accept returns the next connection. One of HTTP/2 stays a *tls.Conn, by which Go's server knows its version.
 func (l clientListener) Accept() (net.Conn, error) {
 	conn, err := l.Listener.Accept()
 	if err != nil {
 		return nil, err
 	}
+	if c, ok := conn.(*tls.Conn); ok && c.ConnectionState().NegotiatedProtocol == "h2" {
+		return conn, nil
+	}
 	return &clientConn{Conn: conn, gateway: l.gateway}, nil
 }
 
-// withConn returns ctx with the connection c in it, for beginRequest. The HTTP servers call it as their ConnContext.
+// withConn returns ctx with the connection c in it, for beginRequest. The HTTP server calls it as its ConnContext.
 func withConn(ctx context.Context, c net.Conn) context.Context {
 	return context.WithValue(ctx, clientConnKey{}, c)
 }
@@ -113,7 +114,7 @@ func (g *Gateway) unparsedAnswer(own []byte, client net.Addr) []byte {
 // response is for.
 func (g *Gateway) wireError(e contract.Error, client net.Addr) []byte {
 	answer := replacement{header: http.Header{}}
-	g.refuseUnread(&answer, e, client.String())
+	g.refuseUnread(&answer, &http.Request{URL: &url.URL{}, RemoteAddr: client.String()}, e)
 	answer.header.Set("Date", time.Now().UTC().Format(http.TimeFormat))
 	res := http.Response{
 		StatusCode: answer.status, ProtoMajor: 1, ProtoMinor: 1, Header: answer.header,
@@ -124,13 +125,25 @@ func (g *Gateway) wireError(e contract.Error, client net.Addr) []byte {
 	return wire.Bytes()
 }
 
-// refuseUnread answers with e when there is no valid request. It takes nothing from any limit. The headers show the
-// limit of the client's address, which is in from.
-func (g *Gateway) refuseUnread(w http.ResponseWriter, e contract.Error, from string) {
-	rules := g.rules.Load()
-	out := &response{ResponseWriter: w, own: true, cors: rules.CORS, decided: time.Now()}
-	out.requestID = client.RequestID(httplimit.EnsureRequestID(out, &http.Request{Header: http.Header{}}).Context())
-	out.rateLimit = g.known.RateLimit(addressKey(parseHop(from)), rules.addresses.tier.Limit(), client.Decision{}, out.decided)
-	g.metrics.Ended(metrics.RefusedByCode, string(e.Code))
-	rules.writeError(out, e)
+// refuseUnread answers r with e, and ignores the headers of r. It takes nothing from any limit. The response shows the limit of
+// the address in r.RemoteAddr.
+func (g *Gateway) refuseUnread(w http.ResponseWriter, r *http.Request, e contract.Error) {
+	bare := *r
+	bare.Header = http.Header{}
+	x := g.newExchange(w, &bare)
+	x.route, x.static = &Route{Unlimited: true}, &e
+	x.rules.middleware.ServeHTTP(x.out, x.request)
+}
+
+var errHeadersTooLarge = contract.Error{Code: contract.InvalidRequest, Message: "The headers of the request are too large."}
+
+// headerBytes returns the size of the headers of r in bytes, about as HTTP/1.1 would send them.
+func headerBytes(r *http.Request) int {
+	size := len(r.Method) + len(r.RequestURI) + len(r.Host)
+	for name, values := range r.Header {
+		for _, value := range values {
+			size += len(name) + len(value) + len(": \r\n")
+		}
+	}
+	return size
 }

@@ -10,6 +10,9 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/overten/sluice/cmd/sluice/internal/gateway"
+	"github.com/overten/sluice/limiter/contract"
 )
 
 // The upstream gets the whole upload, also the part that the client sends after the response has begun.
@@ -231,6 +234,26 @@ func TestRefusedUploadCanBeRead(t *testing.T) {
 				}
 			})
 		}
+	}
+}
+
+// A client that reads only after its upload also gets the longest refusal that a configuration may have.
+func TestLongRefusalBehindAnUpload(t *testing.T) {
+	page := strings.Repeat("x", 64<<10)
+	r := newRig(t, setup{config: func(c *gateway.Config) {
+		c.Refusals = map[contract.Code]gateway.Refusal{contract.InvalidAPIKey: {Body: page}}
+	}})
+	conn := r.dial(t)
+	if _, err := fmt.Fprintf(conn, "POST /files HTTP/1.1\r\nHost: x\r\nContent-Length: %d\r\n\r\n%s", 20<<20, make([]byte, 20<<20)); err != nil {
+		t.Fatalf("the upload: %v", err)
+	}
+	res, err := http.ReadResponse(bufio.NewReader(conn), nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer res.Body.Close()
+	if b, err := io.ReadAll(res.Body); res.StatusCode != 401 || string(b) != page || err != nil {
+		t.Errorf("status %d, %d bytes, %v", res.StatusCode, len(b), err)
 	}
 }
 

@@ -31,7 +31,7 @@ func fits(code contract.Code, status int) bool {
 // status, such as Retry-After, if they are missing. It returns an error if the body cannot be read.
 func (x *exchange) checkError(res *http.Response) error {
 	if res.StatusCode == http.StatusUnauthorized && x.rules.UpstreamKey != "" && !x.caller.address {
-		x.gateway.warnings.warn("the upstream answers 401: check the key in upstream_key_file", "request_id", x.id)
+		x.gateway.warn("the upstream answers 401: check the key in upstream_key_file", "request_id", x.id)
 	}
 	own, err := x.mayPass(res)
 	if err != nil || own && (x.route.PassErrors || x.route.API != "") {
@@ -39,7 +39,7 @@ func (x *exchange) checkError(res *http.Response) error {
 	}
 	if !own {
 		if res.StatusCode >= 500 {
-			x.gateway.warnings.warn("upstream's error is not by the contract, and was replaced",
+			x.gateway.warn("upstream's error is not by the contract, and was replaced",
 				"request_id", x.id, "status", res.StatusCode)
 		}
 		x.refusal = contract.ForStatus(res.StatusCode)

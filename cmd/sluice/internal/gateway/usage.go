@@ -8,6 +8,7 @@ import (
 	"net/http"
 
 	"github.com/overten/sluice/client"
+	"github.com/overten/sluice/client/httplimit"
 	"github.com/overten/sluice/internal/modelapi"
 )
 
@@ -41,10 +42,10 @@ func (c *modelCall) capAt(limit uint32) bool {
 	return true
 }
 
-// capBy does as capAt with the limits that a has for meter, which the gateway's policy may lack.
-func (c *modelCall) capBy(a answer, meter string) (lowered bool) {
-	for _, d := range a.each {
-		state := d.Meters[meter]
+// capBy does as capAt with the limits that the nodes' answer has for meter, which the gateway's policy may lack.
+func (c *modelCall) capBy(answer client.AllGrant, meter string) (lowered bool) {
+	for _, g := range answer.Each {
+		state := g.Decision.Meters[meter]
 		lowered = c.capAt(state.Limit) || lowered
 		for _, w := range state.Windows {
 			lowered = c.capAt(w.Limit) || lowered
@@ -75,7 +76,7 @@ func (x *exchange) callModel(r *http.Request) (*http.Response, error) {
 			g.withoutUsage.Clear()
 		}
 		g.withoutUsage.Store(c.Model, true)
-		g.warnings.warn("the upstream refuses stream_options: the tokens of this model's streams are estimated from now on",
+		g.warn("the upstream refuses stream_options: the tokens of this model's streams are estimated from now on",
 			"request_id", x.id, "model", x.redact(c.Model))
 	}
 	return res, err
@@ -86,7 +87,8 @@ const maxRefusingModels = 1000
 
 // send calls the upstream with a copy of r that has this body.
 func (x *exchange) send(r *http.Request, body []byte) (*http.Response, error) {
-	r = r.Clone(countAttempts(r.Context()))
+	x.attempts = 0
+	r = r.Clone(r.Context())
 	r.Header.Del("Expect")
 	r.Body, r.ContentLength, r.TransferEncoding, r.Trailer = http.NoBody, int64(len(body)), nil, nil
 	if len(body) > 0 {
@@ -96,28 +98,25 @@ func (x *exchange) send(r *http.Request, body []byte) (*http.Response, error) {
 	return x.gateway.transport.RoundTrip(r)
 }
 
-// usedMeters returns what to settle of the route's Usage, as the comment of modelCall says, and counts it in the
-// metrics. It returns false if there is nothing to settle.
-func (x *exchange) usedMeters() (client.Meters, bool) {
+// countTokens tells the middleware what to settle of the route's Usage, as the comment of modelCall says, and counts it in the
+// metrics. x.model must not be nil.
+func (x *exchange) countTokens() {
 	c, meter := x.model, x.route.Usage
-	var tokens uint32
-	source := modelapi.Estimated
+	tokens, source := c.Prompt, modelapi.Estimated
 	switch {
-	case c == nil:
-		return client.Meters{}, false
 	case c.answer != nil:
 		tokens, source = c.answer.Used()
-	case x.ctx != nil && x.upstreamStatus == 0 && (x.clientLeft() || errors.Is(context.Cause(x.ctx), errCeiling)):
-		tokens = c.Prompt
-	default:
-		return client.Meter(meter, 0), true
+	case x.ctx == nil || x.upstreamStatus != 0 || !x.clientLeft() && !errors.Is(context.Cause(x.ctx), errCeiling):
+		httplimit.SetMeter(x.request.Context(), meter, 0)
+		return
 	}
 	if source == modelapi.Unknown {
 		tokens = c.reserved
-		x.gateway.warnings.warn("the upstream's answer has no usage: what was reserved stays counted", "request_id", x.id, "route", x.route.Pattern)
+		x.gateway.warn("the upstream's answer has no usage: what was reserved stays counted", "request_id", x.id, "route", x.route.Pattern)
+	} else {
+		httplimit.SetMeter(x.request.Context(), meter, tokens)
 	}
 	x.gateway.metrics.Settled(meter, string(source), tokens, source != modelapi.Reported)
-	return client.Meter(meter, tokens), source != modelapi.Unknown
 }
 
 // A readCloser reads from one source and closes another.

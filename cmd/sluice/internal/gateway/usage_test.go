@@ -451,3 +451,16 @@ func TestHeadersOfTheAPIs(t *testing.T) {
 		t.Errorf("%d tokens remain", got)
 	}
 }
+
+// Without a decision the headers about tokens are the last that are known, in the form of the API.
+func TestTokensInAnOutage(t *testing.T) {
+	r := modelRig(t, setup{})
+	r.post(t, chatPath, free, chat)
+	_ = r.client.Close()
+	res := r.post(t, chatPath, free, chat)
+	reset, err := time.ParseDuration(res.header.Get("X-Ratelimit-Reset-Tokens"))
+	if res.status != 503 || res.number(t, "X-Ratelimit-Remaining-Tokens") != 890 || res.number(t, "X-Ratelimit-Remaining-Requests") != 9 ||
+		err != nil || reset.Round(time.Hour) != time.Hour {
+		t.Errorf("status %d, %v", res.status, res.header)
+	}
+}

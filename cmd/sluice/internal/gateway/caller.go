@@ -1,0 +1,86 @@
+package gateway
+
+import (
+	"net/http"
+	"slices"
+	"strings"
+
+	"github.com/overten/sluice/client"
+	"github.com/overten/sluice/client/httplimit"
+	"github.com/overten/sluice/limiter"
+	"github.com/overten/sluice/limiter/contract"
+	"github.com/overten/sluice/limiter/policy"
+)
+
+// A caller is the API key that a request counts for, or the client's address if the request has no key.
+type caller struct {
+	key     string        // the API key, or the result of addressKey
+	address bool          // the request has no API key
+	named   string        // tier to send to the limiter; empty: the node's default
+	tier    *limiter.Tier // nil: the policy requires keys to be listed, and does not list this one
+	status  policy.Status
+	// organization is the one that the policy's directory has for the key, whose limit the request must fit too; "": none.
+	organization string
+	sharedTier   *limiter.Tier // that of the organization
+}
+
+// tiers returns the tier of c and that of its organization, as far as it has them.
+func (c caller) tiers() []*limiter.Tier {
+	return slices.DeleteFunc([]*limiter.Tier{c.tier, c.sharedTier}, func(t *limiter.Tier) bool { return t == nil })
+}
+
+// callerOf returns the caller of req, with its tier and status in the gateway's own policy. It asks no node.
+func (r *rules) callerOf(req *http.Request) caller {
+	p := r.Policy
+	key := r.keys.of(req.Header)
+	if key == "" {
+		key = addressKey(clientAddress(req, r.TrustedProxies))
+		tier := r.addresses.tier
+		c := caller{key: key, address: true, named: tier.Name(), tier: tier, status: policy.Active}
+		// The policy requires no address to be known, but may block one.
+		if res, _ := p.Resolve(key, c.named); res.Known { // no error: the tier was found in it
+			c.status = res.Status
+		}
+		return c
+	}
+	res, _ := p.Resolve(key, "") // no error: a policy without a default tier requires known keys
+	c := caller{key: key, tier: res.Tier, status: res.Status}
+	if res.Known {
+		c.named = res.Tier.Name()
+	}
+	if res.Organization != nil {
+		c.organization, c.sharedTier = res.Organization.Name, res.Organization.Tier
+	}
+	return c
+}
+
+// staticRefusal returns the error for a request that must not pass however much of its limit is left, such as one
+// with an unknown key. It returns nil if there is no such reason. x.caller must be set.
+func (x *exchange) staticRefusal(route *Route) *contract.Error {
+	r, c := x.request, x.caller
+	clear := unambiguous(r.URL) && plainMethod(r.Method) && x.rules.routes.alike(r)
+	switch {
+	case c.status == policy.Suspended:
+		e, _ := httplimit.Denial(client.KeySuspended, 0)
+		return &e
+	case c.address && !(route.Public && clear):
+		return &contract.Error{Code: contract.InvalidAPIKey}
+	case c.status != policy.Active:
+		return &contract.Error{Code: contract.InvalidAPIKey}
+	case !clear:
+		return &contract.Error{
+			Code:    contract.InvalidRequest,
+			Message: "The path has dot segments, escaped separators or parameters that hide them or its route, or the method is not in capitals or named by a header. Please send both in their plain form.",
+		}
+	case strings.ContainsFunc(r.Header.Get("Upgrade"), unprintable):
+		return &contract.Error{Code: contract.InvalidRequest, Message: "The Upgrade header names no protocol."}
+	case len(route.Tiers) > 0 && !slices.Contains(route.Tiers, c.tier.Name()):
+		return &contract.Error{Code: contract.Forbidden, Message: "The tier of this API key may not use this endpoint."}
+	case c.tier.MaxBody() > 0 && r.ContentLength > c.tier.MaxBody():
+		return &contract.Error{Code: contract.PayloadTooLarge}
+	}
+	return nil
+}
+
+// unprintable reports whether c is not of printable ASCII.
+func unprintable(c rune) bool { return c < ' ' || c > '~' }
