@@ -126,14 +126,8 @@ func parseUpstream(s string) (*url.URL, error) {
 	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Hostname() == "" {
 		return nil, fmt.Errorf("--upstream: %q is no URL of an API: write one such as http://127.0.0.1:9000", address.Redact(s))
 	}
-	if u.User != nil || u.RawQuery != "" || u.Fragment != "" {
-		plain := url.URL{Scheme: u.Scheme, Host: u.Host, Path: u.Path, RawPath: u.RawPath}
-		return nil, fmt.Errorf("--upstream: the URL has a user, a query or a fragment, which the API would not get: write %s", &plain)
-	}
-	if u.Port() != "" {
-		if _, _, err := address.Dial(u.Host, "9000"); err != nil {
-			return nil, fmt.Errorf("--upstream: %w", err)
-		}
+	if err := gateway.CheckUpstream(u); err != nil {
+		return nil, fmt.Errorf("--upstream: %w", err)
 	}
 	return u, nil
 }

@@ -186,7 +186,8 @@ func (run *gatewayRun) warnWithoutNode(ctx context.Context, limiter *client.Clie
 		return
 	}
 	meanwhile := "requests pass uncounted, as fail is open"
-	remedy := "start a node by sluice serve, or write the address of its --grpc as limiter into the file of --config"
+	remedy := "start a node by sluice serve, or write the address of its --grpc as limiter into the file of --config; " +
+		"if it runs, make the flags --tls-... fit it"
 	switch {
 	case !errors.Is(e, client.ErrUndecided):
 		meanwhile = "requests get 500"
@@ -194,7 +195,7 @@ func (run *gatewayRun) warnWithoutNode(ctx context.Context, limiter *client.Clie
 		meanwhile = "requests get 503, as fail is closed"
 	}
 	cause := strings.Replace(cmp.Or(address.ConnectProblem(e.Message), e.Message), "client.WithTLS", "--tls or --tls-ca", 1)
-	if e.GRPC == codes.Unauthenticated || e.GRPC == codes.PermissionDenied || strings.Contains(cause, "TLS") || strings.Contains(cause, "certificate") {
+	if e.GRPC == codes.Unauthenticated || e.GRPC == codes.PermissionDenied {
 		remedy = "make --token-file and the flags --tls-... fit the nodes"
 	}
 	run.log.Warn("no node answers this gateway", "limiter", run.config.Limiter, "cause", cause, "meanwhile", meanwhile, "remedy", remedy)

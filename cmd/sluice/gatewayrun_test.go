@@ -45,7 +45,7 @@ func TestGatewayWarnsWithoutANode(t *testing.T) {
 	}{
 		{takenAddress(t), "closed", 503, `meanwhile="requests get 503.*remedy="start a node`},
 		{api.Listener.Addr().String(), "open", 200, `meanwhile="requests pass uncounted.*remedy="start a node`},
-		{guarded(secure.Port{Cert: pair.Cert, Key: pair.Key}), "closed", 503, `speaks TLS.*add --tls.*remedy="make --token-file`},
+		{guarded(secure.Port{Cert: pair.Cert, Key: pair.Key}), "closed", 503, `speaks TLS.*add --tls.*remedy=".*make the flags --tls`},
 		{guarded(secure.Port{TokenFile: write("tokens", "a token of gateways")}), "open", 500, `meanwhile="requests get 500" remedy="make --token-file`},
 	} {
 		config := write("gateway.yaml", "{timeout: 1s, limiter: '"+c.limiter+"', fail: "+c.fail+"}")

@@ -65,8 +65,8 @@ type Gateway struct {
 // path of each request. The error names the fields that are wrong. A nil logger means slog.Default; the gateway logs
 // no API key. The lists and maps of cfg must not change afterwards.
 func New(cfg Config, upstream *url.URL, limiter Limiter, logger *slog.Logger) (*Gateway, error) {
-	if err := validUpstream(upstream); err != nil {
-		return nil, err
+	if err := CheckUpstream(upstream); err != nil {
+		return nil, fmt.Errorf("gateway: upstream: %w", err)
 	}
 	if limiter == nil {
 		return nil, errors.New("gateway: the limiter is missing")
@@ -98,22 +98,19 @@ func (g *Gateway) warnOfMistakes(c *Config) {
 	}
 }
 
-// validUpstream returns an error if u cannot be the URL of an upstream.
-func validUpstream(u *url.URL) error {
+// CheckUpstream returns an error if u, which may be nil, cannot be the URL of an upstream. The error has no password of u.
+func CheckUpstream(u *url.URL) error {
 	switch {
 	case u == nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "":
-		return errors.New("gateway: upstream must be a URL such as http://127.0.0.1:9000")
+		return errors.New("must be a URL such as http://127.0.0.1:9000")
 	case u.User != nil || u.RawQuery != "" || u.Fragment != "":
-		return errors.New("gateway: upstream must have no user, query or fragment")
+		plain := url.URL{Scheme: u.Scheme, Host: u.Host, Path: u.Path, RawPath: u.RawPath}
+		return fmt.Errorf("the URL has a user, a query or a fragment, which the API would not get: write %s", &plain)
+	case u.Port() == "":
+		return address.Host(u.Hostname())
 	}
-	err := address.Host(u.Hostname())
-	if u.Port() != "" {
-		_, _, err = address.Dial(u.Host, "9000")
-	}
-	if err != nil {
-		return fmt.Errorf("gateway: upstream: %w", err)
-	}
-	return nil
+	_, _, err := address.Dial(u.Host, "9000")
+	return err
 }
 
 // ServeHTTP limits a request, and forwards it to the upstream if it may pass.

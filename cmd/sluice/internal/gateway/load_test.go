@@ -272,7 +272,7 @@ func TestUnusualMethodIsWarnedOf(t *testing.T) {
 func TestUpstreamsOfNoUse(t *testing.T) {
 	for upstream, want := range map[string]string{
 		"http://api:99999": "has a port that is not from 1 to 65535", "http://api:0": "has a port", "http://*:9000": "has a '*' in it",
-		"http://a,b": "has a ',' in it", "http://:9000": "has no host", "ftp://api": "must be a URL", "http://api?x": "no user, query",
+		"http://a,b": "has a ',' in it", "http://:9000": "has no host", "ftp://api": "must be a URL", "http://api?x": "has a user, a query",
 		"http://api": "", "https://[::1]/v1": "", "http://api:9000/": "", "http://127.0.0.1:80": "",
 	} {
 		u, err := url.Parse(upstream)
