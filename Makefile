@@ -165,6 +165,11 @@ compatible: ## Fail if something is gone that users of the released commit rely 
 	cd deploy/check && $(GO) run ./compatible $(BASE)
 	$(MAKE) sim-versions SEEDS=400
 
+# List what the binary of BASE has, for make compatible. Run it, and commit the list, when BASE changes.
+.PHONY: compatible-list
+compatible-list:
+	cd deploy/check && $(GO) run ./compatible -record $(BASE)
+
 # Type-check the product and its tests for 32-bit Linux, arm, macOS and Windows.
 .PHONY: platforms
 platforms:

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"encoding/json"
 	"fmt"
 	"os"
 
@@ -9,37 +8,34 @@ import (
 	"github.com/spf13/pflag"
 )
 
-// With PRINT_COMMANDS in the environment the program prints its commands and flags, as JSON, and
-// ends. This file is no part of the product: deploy/check/compatible adds it to a build of its own.
+// With the only argument print-commands, the program prints its commands and flags, and ends. This file is no part of the
+// product: deploy/check/compatible adds it to its own build, because --help shows neither types nor deprecated flags.
 func init() {
-	if os.Getenv("PRINT_COMMANDS") == "" {
-		return
+	if len(os.Args) == 2 && os.Args[1] == "print-commands" {
+		printCommand(newRoot())
+		os.Exit(0)
 	}
-	all := make(map[string]string)
-	addCommand(all, newRoot())
-	_ = json.NewEncoder(os.Stdout).Encode(all)
-	os.Exit(0)
 }
 
-// addCommand adds a command, its flags, and the commands below it. Hidden and deprecated ones count,
-// as they work.
-func addCommand(all map[string]string, c *cobra.Command) {
+// printCommand prints a line for c, each alias and each flag, and then does so for its subcommands. A flag's line has the
+// default, because a new default changes the behaviour for users who never gave the flag.
+func printCommand(c *cobra.Command) {
 	path := c.CommandPath()
-	all[path] = "a command"
+	fmt.Println("command", path)
 	for _, alias := range c.Aliases {
-		all[path+" (alias "+alias+")"] = "a command"
+		fmt.Println("command", path, "has the alias", alias)
 	}
 	c.LocalFlags().VisitAll(func(f *pflag.Flag) {
 		byDefault := f.DefValue
 		if byDefault == "[]" { // how some types of flags write an empty list
 			byDefault = ""
 		}
-		all[path+" --"+f.Name] = fmt.Sprintf("%s, by default %q", f.Value.Type(), byDefault)
+		fmt.Printf("flag %s --%s: %s, by default %q\n", path, f.Name, f.Value.Type(), byDefault)
 		if f.Shorthand != "" {
-			all[path+" -"+f.Shorthand] = "short for --" + f.Name
+			fmt.Printf("flag %s -%s: short for --%s\n", path, f.Shorthand, f.Name)
 		}
 	})
 	for _, below := range c.Commands() {
-		addCommand(all, below)
+		printCommand(below)
 	}
 }

@@ -14,6 +14,8 @@ type edit struct{ file, old, new string }
 // edits break each thing once that users rely on, and add some that they don't have yet.
 var edits = []edit{
 	{"limiter/policy/policy.go", "func Default() *Policy", "func Default(...int) *Policy"},
+	{"limiter/contract/task.go", "func ParseFailedTask(", "func parseFailedTask("},
+	{"proto/sluice/v1/rate_limiter.proto", "string run_id = 3;", ""},
 	{"client/client.go", "\nfunc New(", "\nfunc Added() {}\n\nfunc New("},
 	{"proto/sluice/v1/rate_limiter.proto", "bool explain = 4;", "string explain = 4;\n  // Added.\n  bool added = 400;"},
 	{"cmd/sluice/serve.go", `"label", ""`, `"tag", ""`},
@@ -30,32 +32,36 @@ var edits = []edit{
 
 // reported is the report about the edits.
 const reported = `
+package limiter/contract: ParseFailedTask: removed
 package limiter/policy: Default: changed from func() *Policy to func(...int) *Policy
 proto/sluice/v1/rate_limiter.proto: Field "4" with name "explain" on message "CheckRequest" changed type from "bool" to "string".
-sluice serve --envoy-ratelimit: is bool, by default "false"; it was bool, by default "true"
-sluice serve --label: is gone; it was string, by default ""
-sluice version -o: is gone; it was short for --output
-policy file: tiers.max_body: is gone; it was a field
-cmd/sluice/internal/demo/policy.yaml as policy file: is refused: line 9: tiers.free.max_body: unknown field; the fields here are windows, concurrent, largest_body, shadow; it was valid, with the fingerprint 2fca49503f88ff9b
-docs/policy.yaml as policy file: is refused: line 23: tiers.free.max_body: unknown field; the fields here are windows, concurrent, largest_body, shadow; it was valid, with the fingerprint 3700e27d160a330b
-gateway file: sync_ceiling: is gone; it was a field
-docs/gateway.yaml as gateway file: is refused: line 22: policy: policy.yaml: line 23: tiers.free.max_body: unknown field; the fields here are windows, concurrent, largest_body, shadow; it was valid
---admin: GET /livez: is gone; it was a route
---http: GET /livez: is gone; it was a route
---grpc: envoy.service.ratelimit.v3.RateLimitService: is gone; it was a gRPC service
-metric sluice_calls_total: is a counter with the labels [call code]; it was a counter with the labels [code method]
-metric sluice_members: is gone; it was a gauge with the labels []
-metric sluice_partitions{state="uncopied"}: is gone; it was a series
+proto/sluice/v1/rate_limiter.proto: Previously present field "3" with name "run_id" on message "AcquireRequest" was deleted.
+gone or changed: flag sluice serve --envoy-ratelimit: bool, by default "true"
+gone or changed: flag sluice serve --label: string, by default ""
+gone or changed: flag sluice version -o: short for --output
+gone or changed: field of a policy file: tiers.max_body
+gone or changed: field of a gateway file: sync_ceiling
+gone or changed: file cmd/sluice/internal/demo/policy.yaml: loads, with the fingerprint 2fca49503f88ff9b
+gone or changed: file docs/policy.yaml: loads, with the fingerprint 3700e27d160a330b
+gone or changed: file docs/gateway.yaml: loads, with the fingerprint 3700e27d160a330b
+gone or changed: route of --admin: GET /livez
+gone or changed: route of --http: GET /livez
+gone or changed: service of --grpc: envoy.service.ratelimit.v3.RateLimitService
+gone or changed: metric sluice_calls_total: counter with the labels [code method]
+gone or changed: metric sluice_members: gauge with the labels []
+gone or changed: metric sluice_partitions{state="uncopied"}
 `
 
 func TestEachKindOfBreakIsReported(t *testing.T) {
-	ctx := t.Context()
-	dir, err := extract(ctx, "../../..", "81ade0e")
-	if err != nil {
-		t.Fatal(err)
+	const commit = "81ade0e"
+	released, broken := t.TempDir(), t.TempDir()
+	for _, dir := range []string{released, broken} {
+		if err := extract(t.Context(), "../../..", commit, dir); err != nil {
+			t.Fatal(err)
+		}
 	}
-	broken := filepath.Join(t.TempDir(), "broken")
-	if err := os.CopyFS(broken, os.DirFS(dir)); err != nil {
+	recorded, err := readLines(commit + ".txt")
+	if err != nil {
 		t.Fatal(err)
 	}
 	for _, e := range edits {
@@ -68,11 +74,11 @@ func TestEachKindOfBreakIsReported(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	got, err := compare(ctx, version{dir: dir, binary: filepath.Join(t.TempDir(), "sluice")}, version{dir: broken, binary: filepath.Join(t.TempDir(), "sluice")})
+	got, err := compare(t.Context(), released, broken, recorded)
 	if err != nil {
 		t.Fatal(err)
 	}
-	want := strings.Split(strings.TrimSpace(reported), "\n")
+	want := splitLines(reported)
 	for _, line := range got {
 		if !slices.Contains(want, line) {
 			t.Errorf("no break, but reported: %s", line)
@@ -86,7 +92,7 @@ func TestEachKindOfBreakIsReported(t *testing.T) {
 }
 
 func TestAMissingCommitIsNamedWithTheRemedy(t *testing.T) {
-	_, err := extract(t.Context(), "../../..", "0123456789012345678901234567890123456789")
+	err := extract(t.Context(), "../../..", "0123456789012345678901234567890123456789", t.TempDir())
 	if err == nil || !strings.Contains(err.Error(), "git fetch --unshallow") {
 		t.Errorf("got %v", err)
 	}

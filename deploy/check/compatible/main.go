@@ -1,23 +1,20 @@
-// Command compatible compares this checkout with a commit that was released, and fails for each
-// thing that users rely on and that is gone or something else: the exported Go API, the protos,
-// commands and flags, the fields of configuration files, HTTP routes, gRPC services and metrics.
-// What was added passes.
+// Command compatible fails for each thing that users of a released commit rely on and that this checkout has removed or
+// changed. Additions pass, and so do the breaks in accepted.txt. Run it in deploy/check:
 //
-//	go run ./compatible COMMIT
+//	go run ./compatible [-record] COMMIT
 //
-// It builds both versions and asks their binaries, as far as that is possible, in place of reading
-// their sources. Last it lets a node of each form one cluster, as they do during an upgrade.
-//
-// A break that is meant is accepted in the file accepted.txt.
+// apidiff compares the exported Go API, and buf the protos. For the rest, the file COMMIT.txt lists what the released binary
+// has: commands, flags, configuration files, routes, gRPC services and metrics. Today's binary must have every line of it.
+// -record writes that file.
 package main
 
 import (
 	"bytes"
 	"context"
-	_ "embed"
 	"errors"
+	"flag"
 	"fmt"
-	"maps"
+	"log"
 	"os"
 	"os/exec"
 	"os/signal"
@@ -28,117 +25,110 @@ import (
 )
 
 func main() {
+	log.SetFlags(0)
+	record := flag.Bool("record", false, "write the list of what the binary of COMMIT has")
+	flag.Parse()
+	if flag.NArg() != 1 {
+		log.Fatal("usage: compatible [-record] COMMIT")
+	}
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
-	breaks, err := run(ctx, os.Args[1:])
+	err := run(ctx, flag.Arg(0), *record)
 	stop()
-	switch {
-	case err != nil:
-		fmt.Fprintln(os.Stderr, "compatible:", err)
-		os.Exit(2)
-	case len(breaks) > 0:
-		fmt.Printf("\n%d breaks:\n\n%s\n\n", len(breaks), strings.Join(breaks, "\n"))
-		fmt.Println("Users rely on these: keep them, beside what is new. A break that is meant goes, as its line reads here,\n" +
-			"into deploy/check/compatible/accepted.txt, with the reason.")
-		os.Exit(1)
+	if err != nil {
+		log.Fatal(err)
 	}
-	fmt.Println("compatible")
 }
 
-// run returns the breaks that are not accepted, since the commit that args name.
-func run(ctx context.Context, args []string) (breaks []string, err error) {
-	if len(args) != 1 {
-		return nil, errors.New("usage: compatible COMMIT")
-	}
-	root, err := output(ctx, ".", "git", "rev-parse", "--show-toplevel")
+// run compares this checkout with a commit, and returns the breaks as an error. With record it only writes the commit's list.
+func run(ctx context.Context, commit string, record bool) error {
+	const root = "../.."
+	released, err := os.MkdirTemp("", "released")
 	if err != nil {
-		return nil, err
+		return err
 	}
-	breaks, err = sinceCommit(ctx, strings.TrimSpace(root), args[0])
-	return notAccepted(breaks), err
-}
-
-// sinceCommit returns what is broken in the checkout at root since a commit.
-func sinceCommit(ctx context.Context, root, commit string) (breaks []string, err error) {
-	scratch, err := os.MkdirTemp("", "compatible")
-	if err != nil {
-		return nil, err
+	defer func() { _ = os.RemoveAll(released) }()
+	if err := extract(ctx, root, commit, released); err != nil {
+		return err
 	}
-	defer func() { _ = os.RemoveAll(scratch) }()
-	dir, err := extract(ctx, root, commit)
-	if err != nil {
-		return nil, err
-	}
-	released, today := version{dir: dir, binary: filepath.Join(scratch, "released")}, version{dir: root, binary: filepath.Join(scratch, "today")}
-	found, err := compare(ctx, released, today)
-	if err != nil {
-		return nil, err
-	}
-	fmt.Println("trying meters beside a released node") // compare also takes two versions without meters
-	more, err := meters(ctx, released, today)
-	return append(found, more...), err
-}
-
-// compare returns a line for each break between two versions. It builds their binaries.
-func compare(ctx context.Context, released, today version) (breaks []string, err error) {
-	for _, v := range []version{released, today} {
-		if err := v.build(ctx); err != nil {
-			return nil, err
-		}
-	}
-	for _, part := range []struct {
-		what   string
-		breaks func(ctx context.Context, released, today version) ([]string, error)
-	}{
-		{"Go API", goAPI},
-		{"protos", protos},
-		{"commands and flags", commands},
-		{"configuration files", files},
-		{"routes, services and metrics", running},
-		{"costs during an upgrade", costs},
-	} {
-		fmt.Println("comparing", part.what)
-		found, err := part.breaks(ctx, released, today)
+	listFile := filepath.Join("compatible", commit+".txt")
+	if record {
+		lines, err := list(ctx, released, released)
 		if err != nil {
-			return nil, fmt.Errorf("%s: %w", part.what, err)
+			return err
 		}
-		breaks = append(breaks, found...)
+		return os.WriteFile(listFile, []byte(strings.Join(lines, "\n")+"\n"), 0o644)
+	}
+	recorded, err := readLines(listFile)
+	if err != nil {
+		return fmt.Errorf("%w; make compatible-list BASE=%s writes it", err, commit)
+	}
+	accepted, err := readLines("compatible/accepted.txt")
+	if err != nil {
+		return err
+	}
+	breaks, err := compare(ctx, released, root, recorded)
+	if err != nil {
+		return err
+	}
+	if breaks = without(breaks, accepted); len(breaks) > 0 {
+		return fmt.Errorf("%s\n\nUsers of %s rely on these: keep them, beside what is new. For an intended break, copy its line "+
+			"into deploy/check/compatible/accepted.txt, with the reason", strings.Join(breaks, "\n"), commit)
+	}
+	fmt.Println("compatible with", commit)
+	return nil
+}
+
+// compare returns a line for each break between the sources in the folders released and today. recorded is the list of the
+// released binary.
+func compare(ctx context.Context, released, today string, recorded []string) (breaks []string, err error) {
+	inGo, err := goBreaks(ctx, released, today)
+	if err != nil {
+		return nil, err
+	}
+	inProtos, err := protoBreaks(ctx, released, today)
+	if err != nil {
+		return nil, err
+	}
+	lines, err := list(ctx, released, today)
+	if err != nil {
+		return nil, err
+	}
+	breaks = slices.Concat(inGo, inProtos)
+	for _, line := range without(recorded, lines) {
+		breaks = append(breaks, "gone or changed: "+line)
 	}
 	return breaks, nil
 }
 
-// A surface is what users see of one version: by its name, what each thing is.
-type surface map[string]string
-
-// breaks returns a line for each thing of s that is gone from today, or is something else there.
-func (s surface) breaks(today surface) (lines []string) {
-	for _, name := range slices.Sorted(maps.Keys(s)) {
-		switch is, ok := today[name]; {
-		case !ok:
-			lines = append(lines, fmt.Sprintf("%s: is gone; it was %s", name, s[name]))
-		case is != s[name]:
-			lines = append(lines, fmt.Sprintf("%s: is %s; it was %s", name, is, s[name]))
-		}
+// extract writes the files of a commit of the repository at root into dir, an existing folder with an absolute path.
+func extract(ctx context.Context, root, commit, dir string) error {
+	archive := filepath.Join(dir, "sources.tar")
+	if _, err := output(ctx, root, "git", "archive", "--output", archive, commit); err != nil {
+		return fmt.Errorf("%w\nif this clone is shallow, get the whole history: git fetch --unshallow", err)
 	}
-	return lines
+	_, err := output(ctx, dir, "tar", "-xf", archive)
+	return err
 }
 
-//go:embed accepted.txt
-var accepted string
-
-// notAccepted returns the breaks that accepted.txt does not list.
-func notAccepted(breaks []string) []string {
-	lines := strings.Split(accepted, "\n")
-	return slices.DeleteFunc(breaks, func(b string) bool { return slices.Contains(lines, b) })
+// without returns the lines that are not among others.
+func without(lines, others []string) []string {
+	return slices.DeleteFunc(slices.Clone(lines), func(line string) bool { return slices.Contains(others, line) })
 }
 
-// output runs a program in dir and returns its output. An error has what it wrote to standard error.
+func readLines(path string) ([]string, error) {
+	text, err := os.ReadFile(path)
+	return splitLines(string(text)), err
+}
+
+func splitLines(text string) []string { return strings.Split(strings.TrimSpace(text), "\n") }
+
+// output runs a program in dir and returns its standard output, also if it fails. The error contains its standard error.
 func output(ctx context.Context, dir, name string, args ...string) (string, error) {
 	cmd := exec.CommandContext(ctx, name, args...)
-	var said bytes.Buffer
-	cmd.Dir, cmd.Stderr = dir, &said
+	cmd.Dir = dir
 	out, err := cmd.Output()
-	if err != nil {
-		err = fmt.Errorf("%s: %w\n%s", strings.Join(cmd.Args, " "), err, bytes.TrimSpace(said.Bytes()))
+	if exit, ok := errors.AsType[*exec.ExitError](err); ok {
+		err = fmt.Errorf("%s: %w\n%s", cmd, err, bytes.TrimSpace(exit.Stderr))
 	}
 	return string(out), err
 }
