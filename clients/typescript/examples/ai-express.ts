@@ -1,6 +1,6 @@
 // Limits each customer's requests and tokens before a model. The key's tier has `meters: {tokens: [{limit: 100000, per: 1m}]}`.
 import express from 'express'
-import OpenAI from 'openai'
+import OpenAI, { APIError } from 'openai'
 import { bearer, limitErrors, limitUsage, Sluice } from '@overten/sluice'
 
 const limiter = new Sluice(process.env.SLUICE ?? '127.0.0.1:7070')
@@ -9,7 +9,7 @@ const keyOf = bearer('sk_live_')
 const app = express()
 
 app.post('/v1/chat/completions', express.json({ limit: '10mb' }), async (request, response) => {
-  const body: OpenAI.ChatCompletionCreateParams = { ...request.body }
+  const body = { ...request.body } as OpenAI.ChatCompletionCreateParams
   const wantsUsage = body.stream_options?.include_usage
   if (body.stream) body.stream_options = { ...body.stream_options, include_usage: true }
   try {
@@ -21,8 +21,9 @@ app.post('/v1/chat/completions', express.json({ limit: '10mb' }), async (request
     }
     response.end('data: [DONE]\n\n')
   } catch (error) {
-    if (!(error instanceof OpenAI.APIError) || response.headersSent) throw error
-    response.status(error.status ?? 502).json({ error: error.error })
+    if (!(error instanceof APIError) || response.headersSent) throw error
+    const { status, error: details } = error as APIError
+    response.status(status ?? 502).json({ error: details })
   }
 })
 app.use(limitErrors)

@@ -82,7 +82,7 @@ class PendingCall<M extends keyof Methods> {
       if (!this.outcome) await this.event(Math.min(next, this.options.deadline))
     }
     this.tries.forEach(t => t.cancel())
-    return this.outcome!
+    return this.outcome
   }
 
   /** Begins a try if one is due, and returns when to look again unless something happens before. */

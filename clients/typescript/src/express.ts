@@ -1,4 +1,5 @@
 import type { IncomingMessage, ServerResponse } from 'node:http'
+// eslint-disable-next-line @typescript-eslint/ban-ts-comment -- only users without Express have an error here
 /** @ts-ignore Without the types of Express these are any. */
 import type { Request, Response } from 'express'
 import { bodyOf, decide, refusalOfThrown, setHeaders, type LimitOptions } from './http.js'

@@ -25,7 +25,7 @@ export class FakeSluice extends Sluice {
     super('fake:7070', rest)
     this.#limit = limit
     this.#limits = new Map(Object.entries({ ...checkMeters('meters', meters), requests: limit }))
-    this.ask = async call => (await this.#answer(call as unknown as Call)) as Result<(typeof call)['call']>
+    this.ask = call => this.#answer(call as unknown as Call)
   }
 
   /** Denies all requests and runs of a key from now on. */

@@ -151,7 +151,7 @@ export class Node {
     const token = this.credentials.token()
     if (token) metadata.set('authorization', `Bearer ${token}`)
     const call = this.client.makeUnaryRequest(path, requestSerialize, responseDeserialize, request, metadata, (error, response) =>
-      done(error, response as Methods[M][1] | undefined),
+      done(error, response),
     )
     return () => call.cancel()
   }

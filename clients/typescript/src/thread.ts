@@ -27,12 +27,12 @@ export class Thread {
   readonly ask = <K extends keyof Calls>(call: { call: K } & Omit<Calls[K], 'answer'>): Promise<Result<K>> => {
     if (this.isClosed) return Promise.resolve({ failure: closed })
     this.isClosed = call.call === 'close'
-    if (this.isClosed && !this.worker) return Promise.resolve({ answer: {} as Calls[K]['answer'] })
+    if (this.isClosed && !this.worker) return Promise.resolve({ answer: {} })
     const worker = (this.worker ??= this.start())
     if ((call.call === 'acquire' && !('letExpire' in call)) || call.call === 'attach') freeSlotsAtExit(this)
     return new Promise(resolve => {
       if (this.waiting.size === 0) worker.ref()
-      this.waiting.set(++this.last, resolve as (result: Result<keyof Calls>) => void)
+      this.waiting.set(++this.last, resolve)
       worker.postMessage({ ...(call as unknown as Call), number: this.last })
     })
   }

@@ -101,7 +101,7 @@ Object.assign(process, { noDeprecation: true })
 process.on('uncaughtException', error => send({ problem: String(error.stack) }))
 
 port.on('message', ({ number, ...c }: Call & { number: number }) => {
-  void handle(c as Call).then(result => {
+  void handle(c).then(result => {
     send({ number, result })
     if (c.call === 'close') port.close()
   })

@@ -63,7 +63,7 @@ async function loseGrant(t: TestContext): Promise<{ limiter: Sluice; other: Slui
   const { hosts } = await Cluster.start(t, 1)
   const answers: Socket[] = []
   const proxy = createServer(socket => {
-    const node = dial(7070, hosts[0]!)
+    const node = dial(7070, hosts[0])
     node.pipe(socket).pipe(node)
     node.on('error', () => {}) // it has ended
     node.on('close', () => socket.destroy())
@@ -83,7 +83,7 @@ async function loseGrant(t: TestContext): Promise<{ limiter: Sluice; other: Slui
 test('a slot whose grant was lost on the way is freed', async t => {
   const { other } = await loseGrant(t)
   const another = () => other.run('key', { tier: oneRun }, () => true)
-  await until('the slot is free', () => another().catch(error => (error instanceof LimitReached ? false : Promise.reject(error))))
+  await until('the slot is free', () => another().catch((error: Error) => (error instanceof LimitReached ? false : Promise.reject(error))))
 })
 
 test('a run whose grant was lost on the way gets its slot when it asks again', async t => {
@@ -97,7 +97,8 @@ test('a run whose grant was lost on the way gets its slot when it asks again', a
 
 test('a call that follows lost ones has one deadline, and continues that of each key', async t => {
   const require = createRequire(import.meta.url)
-  const { Leases } = require(join(dirname(require.resolve('@overten/sluice')), 'leases.js'))
+  type Leases = Record<'ask' | 'acquire', (runs: object[], options: object) => Promise<object>> & { adopt(run: object): void }
+  const { Leases } = require(join(dirname(require.resolve('@overten/sluice')), 'leases.js')) as { Leases: new () => Leases }
   const leases = new Leases()
   const ask = t.mock.method(leases, 'ask', async () => ({ answer: { granted: false, results: [] } }))
   const [key, organization] = [{ key: 'acme', tier: '', runId: 'one' }, { key: 'acme', tier: '@organization', runId: 'one' }]

@@ -125,17 +125,22 @@ test('wrong meters never fail open', async () => {
   }
 })
 
+/** The fields of requests that the tests read. */
+type Received = { meters: Meters; leaseId: string; cost?: number }
+
 /** Serves gRPC with these answers, and returns its address. */
-async function serveNode(t: TestContext, answers: Record<string, (request: any) => object>): Promise<string> {
+async function serveNode(t: TestContext, answers: Record<string, (request: Received) => object>): Promise<string> {
   const require = createRequire(import.meta.url)
-  const { methodOf } = require(join(dirname(require.resolve('@overten/sluice')), 'wire.js'))
+  const { methodOf } = require(join(dirname(require.resolve('@overten/sluice')), 'wire.js')) as {
+    methodOf: (name: string) => grpc.MethodDefinition<object, object>
+  }
   const server = new grpc.Server()
   t.after(() => server.forceShutdown())
-  for (const [name, answer] of Object.entries<(request: object) => object>({ CheckBatch: () => ({}), ...answers })) {
-    const handle: grpc.handleUnaryCall<object, object> = ({ request }, send) => send(null, answer(request))
+  for (const [name, answer] of Object.entries<(request: Received) => object>({ CheckBatch: () => ({}), ...answers })) {
+    const handle: grpc.handleUnaryCall<Received, object> = ({ request }, send) => send(null, answer(request))
     server.addService({ [name]: methodOf(name) }, { [name]: handle })
   }
-  const port = await new Promise(resolve => server.bindAsync('127.0.0.1:0', grpc.ServerCredentials.createInsecure(), (_, port) => resolve(port)))
+  const port = await new Promise<number>(resolve => server.bindAsync('127.0.0.1:0', grpc.ServerCredentials.createInsecure(), (_, port) => resolve(port)))
   return `127.0.0.1:${port}`
 }
 

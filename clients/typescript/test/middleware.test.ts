@@ -59,8 +59,8 @@ test('options of the middleware', async t => {
 
 test('CommonJS modules can require the package', () => {
   const require = createRequire(import.meta.url)
-  assert.equal(require('@overten/sluice').FakeSluice, FakeSluice)
-  assert.equal(typeof require('@overten/sluice/fastify').rateLimit, 'function')
+  assert.equal((require('@overten/sluice') as Record<string, unknown>).FakeSluice, FakeSluice)
+  assert.equal(typeof (require('@overten/sluice/fastify') as Record<string, unknown>).rateLimit, 'function')
 })
 
 test('a fake limiter', async () => {

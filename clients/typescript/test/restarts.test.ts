@@ -65,7 +65,7 @@ test('three nodes restart in turn and one hangs, under 50 requests a second and 
   for (const [key, times] of allowed) {
     // A request that was on its way when the node hung may have been counted just before, though its answer is read afterwards.
     const counted = times.filter(t => t.answered < hung - unsentMs || t.asked > hung).map(t => Math.round(t.answered - hung))
-    assert.ok(counted.length <= 10, `${key} has passed its limit of 10, at these times after the node hung: ${counted}`)
+    assert.ok(counted.length <= 10, `${key} has passed its limit of 10, at these times after the node hung: ${counted.join()}`)
   }
 
   const leases = await Promise.all(Array.from({ length: 10 }, () => limiter.acquire('runs', { tier: 'many' }))) // none is left behind

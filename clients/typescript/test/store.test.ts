@@ -3,6 +3,7 @@ import assert from 'node:assert/strict'
 import { createHash } from 'node:crypto'
 import { readFileSync } from 'node:fs'
 import { test, type TestContext } from 'node:test'
+import { runInNewContext } from 'node:vm'
 import express from 'express'
 import fastify from 'fastify'
 import { rateLimit, type Options } from 'express-rate-limit'
@@ -33,7 +34,7 @@ async function start(t: TestContext, more = ''): Promise<{ limiter: Sluice; targ
 
 /** Serves an app behind a limiter. A request names its key, and the status that it wants; 0 gets no answer. */
 async function serve(t: TestContext, options: Partial<Options>) {
-  const limit = rateLimit({ keyGenerator: request => String(request.query.key), ...options })
+  const limit = rateLimit({ keyGenerator: request => request.query.key as string, ...options })
   const unanswered: express.Response[] = []
   const app = express().set('env', 'test').use(limit, (request, response) => void (request.query.status === '0' ? unanswered.push(response) : response.sendStatus(Number(request.query.status))))
   const url = await listen(t, app)
@@ -150,17 +151,17 @@ test('the example of the README works with its policy', async t => {
   const warnings: string[] = []
   const limiter = await connect(t, (await Cluster.start(t, 1, [], policy)).target, { log: logTo(warnings) })
   const app = express()
-  new Function('app', 'limiter', 'rateLimit', 'SluiceStore', code!.replace(/^(import|const limiter) .*/gm, ''))(app, limiter, rateLimit, SluiceStore)
+  runInNewContext(code!.replace(/^(import|const limiter) .*/gm, ''), { app, limiter, rateLimit, SluiceStore })
   const url = await listen(t, app.use((_, response) => void response.end()))
   const statuses = []
-  for (const path of ['api', ...Array(5).fill('login')]) statuses.push((await fetch(`${url}/${path}`)).status)
+  for (const path of ['api', ...Array<string>(5).fill('login')]) statuses.push((await fetch(`${url}/${path}`)).status)
   assert.deepEqual([statuses, warnings], [[200, 200, 200, 200, 200, 429], []])
 })
 
 test('an error about the tier names it', async t => {
   const { limiter } = await start(t)
   for (const tier of ['logn', '=4/15m']) {
-    const { code } = await limiter.check('a', { tier }).catch(error => error)
+    const { code } = (await limiter.check('a', { tier }).catch((error: unknown) => error)) as { code: unknown }
     for (const prefix of [undefined, '']) {
       const store = new SluiceStore(limiter, { tier, prefix })
       rateLimit({ store, skipFailedRequests: true })
@@ -213,7 +214,7 @@ test('getKey counts nothing, and what a store cannot do brings a warning without
     assert.equal((await limit.getKey('secret'))?.totalHits, hits)
     await ask('secret')
   }
-  limit.resetKey('secret')
+  await limit.resetKey('secret')
   await store.decrement('secret')
   assert.match(warnings.join('\n'), /^.*sluice reset --key 'login:KEY'.*\n.*use skipFailedRequests.*$/)
   assert.doesNotMatch(warnings.join(), /secret/)

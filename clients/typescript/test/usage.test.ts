@@ -12,7 +12,9 @@ import { Cluster, connect, freePort, listen, until } from './nodes.js'
 
 declare global {
   /** The SDKs name it, and the types of Node.js 18 lack it. */
-  interface File extends Blob {}
+  interface File extends Blob {
+    readonly name: string
+  }
 }
 
 const limit = 10_000
@@ -117,12 +119,13 @@ test('the example for AI APIs', async t => {
   const { target } = await Cluster.start(t, 1, [], `tiers: {std: {windows: [{limit: 60, per: 1h}], meters: {tokens: [{limit: ${limit}, per: 1h}]}}}`)
   const limiter = await connect(t, target)
   const models = new EventEmitter()
-  const model = express().post('/chat/completions', express.json(), ({ body }, response) => {
+  const model = express().post('/chat/completions', express.json(), (request, response) => {
+    const body = request.body as OpenAI.ChatCompletionCreateParams
     if (body.model === 'none') return void response.status(404).json({ error: { code: 'model_not_found' } })
     if (!body.stream) return void response.json({ choices: [], usage: { total_tokens: body.model === 'large' ? 9900 : 42 } })
     response.type('text/event-stream').write(eventsOf([chunk]))
     if (body.model === 'slow') response.on('close', () => models.emit('canceled'))
-    else response.end(eventsOf(body.stream_options.include_usage ? [{ choices: [], usage }] : []))
+    else response.end(eventsOf(body.stream_options?.include_usage ? [{ choices: [], usage }] : []))
   })
   const port = await freePort()
   const env = { SLUICE: target, PORT: String(port), OPENAI_BASE_URL: await listen(t, model), OPENAI_API_KEY: 'none' }
