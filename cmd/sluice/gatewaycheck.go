@@ -81,8 +81,7 @@ func printGatewayConfig(w io.Writer, c *gateway.Config) error {
 		}
 		rows = append(rows, []string{r.Pattern, takes, who})
 	}
-	err := printTable(w, "", rows)
-	fmt.Fprintln(w)
+	_, err := fmt.Fprintln(w, table("", rows))
 	for _, m := range c.Mistakes() {
 		fmt.Fprintf(w, "warning: %s%s\n", m.Text, detailsText(m.Details))
 	}

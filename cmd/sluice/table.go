@@ -19,12 +19,6 @@ const (
 	minCell = 8
 )
 
-// printTable writes the [table] of rows to w.
-func printTable(w io.Writer, indent string, rows [][]string, flexible ...int) error {
-	_, err := io.WriteString(w, table(indent, rows, flexible...))
-	return err
-}
-
 // table returns rows as lines with aligned columns, and indent before each. There must be a first row, and all must have as
 // many cells as the first. If lines would be longer than lineWidth, it shortens cells in the columns whose indexes
 // are in flexible, the widest column first. Lines can still be too long after that, as different cells never look alike.

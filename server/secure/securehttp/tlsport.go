@@ -28,69 +28,54 @@ type TLSPort struct {
 // Handshakes run in the background, so that a silent client holds up no other. Closing the result closes lis and ends them.
 // If only lis is closed, Accept still returns the connections whose handshakes are under way.
 func (p TLSPort) Listen(lis net.Listener) net.Listener {
-	all := make(chan net.Conn)
-	return listener{p.start(lis, all, all), all}
-}
-
-// ListenByVersion is Listen with a listener for each version of HTTP. Closing one closes both.
-func (p TLSPort) ListenByVersion(lis net.Listener) (http1, http2 net.Listener) {
-	a := p.start(lis, make(chan net.Conn), make(chan net.Conn))
-	return listener{a, a.http1}, listener{a, a.http2}
-}
-
-// An acceptor accepts the connections of a TLSPort, and passes them to its listeners.
-type acceptor struct {
-	TLSPort
-	raw          net.Listener
-	cancel       context.CancelFunc // ends the handshakes
-	http1, http2 chan net.Conn
-	temporary    chan error    // errors of raw after which a server pauses and accepts again
-	ended        chan struct{} // closed when raw has failed for good, and no handshake is under way
-	err          error         // of raw; set before ended is closed
-}
-
-func (p TLSPort) start(raw net.Listener, http1, http2 chan net.Conn) *acceptor {
 	ctx, cancel := context.WithCancel(context.Background())
-	a := &acceptor{TLSPort: p, raw: raw, cancel: cancel, http1: http1, http2: http2, temporary: make(chan error), ended: make(chan struct{})}
-	go a.run(ctx)
-	return a
+	l := &listener{TLSPort: p, raw: lis, cancel: cancel, conns: make(chan net.Conn), temporary: make(chan error), ended: make(chan struct{})}
+	go l.run(ctx)
+	return l
 }
 
-func (a *acceptor) run(ctx context.Context) {
-	defer close(a.ended)
+// A listener accepts the connections of raw, and returns those whose handshake is done.
+type listener struct {
+	TLSPort
+	raw       net.Listener
+	cancel    context.CancelFunc // ends the handshakes
+	conns     chan net.Conn
+	temporary chan error    // errors of raw after which a server pauses and accepts again
+	ended     chan struct{} // closed when raw has failed for good, and no handshake is under way
+	err       error         // of raw; set before ended is closed
+}
+
+func (l *listener) run(ctx context.Context) {
+	defer close(l.ended)
 	var handshakes sync.WaitGroup
 	defer handshakes.Wait()
 	for {
-		conn, err := a.raw.Accept()
+		conn, err := l.raw.Accept()
 		var netErr net.Error
 		switch {
 		case err == nil:
-			handshakes.Go(func() { a.pass(ctx, conn) })
+			handshakes.Go(func() { l.pass(ctx, conn) })
 		case errors.As(err, &netErr) && netErr.Temporary() && ctx.Err() == nil: //nolint:staticcheck // as net/http does: there may be too many open files
 			select {
-			case a.temporary <- err:
+			case l.temporary <- err:
 			case <-ctx.Done():
 			}
 		default:
-			a.err = err
+			l.err = err
 			return
 		}
 	}
 }
 
-// pass does the handshake on raw, and waits until a listener takes the connection. It closes raw if either fails.
-func (a *acceptor) pass(ctx context.Context, raw net.Conn) {
-	conn, err := a.handshake(ctx, raw)
+// pass does the handshake on raw, and waits until Accept takes the connection. It closes raw if either fails.
+func (l *listener) pass(ctx context.Context, raw net.Conn) {
+	conn, err := l.handshake(ctx, raw)
 	if err != nil {
 		_ = raw.Close()
 		return
 	}
-	to := a.http1
-	if c, ok := conn.(*tls.Conn); ok && c.ConnectionState().NegotiatedProtocol == "h2" {
-		to = a.http2
-	}
 	select {
-	case to <- conn:
+	case l.conns <- conn:
 	case <-ctx.Done():
 		_ = raw.Close()
 	}
@@ -137,26 +122,20 @@ func isPlainHTTP(err error) bool {
 	return false
 }
 
-// A listener returns the connections that its acceptor passes to conns.
-type listener struct {
-	from  *acceptor
-	conns <-chan net.Conn
-}
-
-func (l listener) Accept() (net.Conn, error) {
+func (l *listener) Accept() (net.Conn, error) {
 	select {
 	case conn := <-l.conns:
 		return conn, nil
-	case err := <-l.from.temporary:
+	case err := <-l.temporary:
 		return nil, err
-	case <-l.from.ended:
-		return nil, l.from.err
+	case <-l.ended:
+		return nil, l.err
 	}
 }
 
-func (l listener) Addr() net.Addr { return l.from.raw.Addr() }
+func (l *listener) Addr() net.Addr { return l.raw.Addr() }
 
-func (l listener) Close() error {
-	l.from.cancel()
-	return l.from.raw.Close()
+func (l *listener) Close() error {
+	l.cancel()
+	return l.raw.Close()
 }
