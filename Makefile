@@ -34,6 +34,10 @@ test: ## Run all tests
 .PHONY: check
 check: lint race stale test-bench test-python ## Lint, race detector, stale code, tests of bench and of the docs' Python
 
+# Each of these needs a long build or a large download of its own.
+.PHONY: check-release
+check-release: build test-deploy test-browser compare-ratelimit ## Run the checks that CI leaves out, before a release
+
 .PHONY: lint
 lint: ## Look for mistakes in Go and protos
 	$(TOOL) golangci-lint run ./...
@@ -308,7 +312,12 @@ manifests: ## Render the chart's defaults to deploy/manifests, for kubectl
 		sed -e '/helm.sh\/chart:/d' -e '/managed-by:/d' -e '/^# Source:/d' sluice.yaml.new; } > sluice.yaml && rm sluice.yaml.new
 
 .PHONY: test-deploy
-test-deploy: test-alerts test-image ## Check chart, manifests, image, dashboard and alerts
+test-deploy: test-alerts test-image test-chart test-schemas ## Check chart, manifests, image, dashboard and alerts
+	$(CHECK) $(GO) test -vet=off -count 1 ./compatible
+
+# Lint and render the chart with each sample of values, into bin/deploy, and run real nodes as its pods.
+.PHONY: test-chart
+test-chart:
 	@rm -rf bin/deploy && mkdir -p bin/deploy/all bin/deploy/builtin
 	@set -e; cd deploy/check; for values in ../chart/ci/*-values.yaml; do \
 		name=$$(basename $$values); echo "helm lint, helm template: $$name"; \
@@ -316,8 +325,13 @@ test-deploy: test-alerts test-image ## Check chart, manifests, image, dashboard 
 		$(GO) tool helm template sluice --namespace limits $(HELM_ARGS) --values $$values > ../../bin/deploy/all/$$name; \
 		../chart/ci/builtin ../../bin/deploy/all/$$name > ../../bin/deploy/builtin/$$name; \
 	done
+	$(CHECK) $(GO) vet -tags schemas ./... && $(GO) test -vet=off -count 1 .
+
+# Validate chart and manifests by the schemas of the oldest Kubernetes that the chart supports. The tool takes minutes to build.
+.PHONY: test-schemas
+test-schemas: test-chart
 	$(CHECK) $(GO) tool -modfile=validate.mod kubectl-validate --version $(KUBE) ../../bin/deploy/builtin ../manifests
-	$(CHECK) $(GO) vet ./... && $(GO) test -vet=off -count 1 ./...
+	$(CHECK) $(GO) test -vet=off -count 1 -tags schemas -run '^TestEnvoyGatewayObjectsAreValid$$' .
 
 # Try alerts and dashboard with promtool, which it installs.
 .PHONY: test-alerts

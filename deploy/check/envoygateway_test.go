@@ -12,7 +12,6 @@ import (
 	"strings"
 	"testing"
 
-	"helm.sh/helm/v3/pkg/chart/loader"
 	"helm.sh/helm/v3/pkg/chartutil"
 	"helm.sh/helm/v3/pkg/strvals"
 	apps "k8s.io/api/apps/v1"
@@ -171,17 +170,8 @@ func variable(c *core.Container, name string) string {
 	return ""
 }
 
-func TestEnvoyGatewayObjectsAreValid(t *testing.T) {
+func TestEnvoyGatewayPodIsRestricted(t *testing.T) {
 	d, _ := gatewayDeployment(t)
-	file := filepath.Join(t.TempDir(), "deployment.yaml")
-	if err := os.WriteFile(file, must(yaml.Marshal(d))(t), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	oldest := must(minKubernetes(must(loader.Load(chart))(t)))(t)
-	validate := exec.Command("go", "tool", "-modfile=validate.mod", "kubectl-validate", "--version", oldest.Major+"."+oldest.Minor, file, gatewayNodes)
-	if out, err := validate.CombinedOutput(); err != nil {
-		t.Errorf("%v: %s", err, out)
-	}
 	if why := restricted(t, &d.Spec.Template); why != "" {
 		t.Error(why)
 	}
