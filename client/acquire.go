@@ -4,14 +4,8 @@ import (
 	"cmp"
 	"context"
 	"crypto/rand"
-	"errors"
-	"fmt"
-	"math"
 	"time"
 
-	"google.golang.org/grpc/codes"
-
-	"github.com/overten/sluice/limiter/contract"
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
 )
 
@@ -79,44 +73,24 @@ func (g Grant) Decided() bool { return g.Exactness != Undecided }
 // Final reports whether the run was denied and no wait is known to help, as when its tier allows no runs.
 func (g Grant) Final() bool { return g.Decided() && !g.Granted && g.RetryAfter <= 0 }
 
-// proto returns the request as a message. Set r.RunID before, and the message's Attempt after. The error names the
-// field that cannot be sent.
-func (r *AcquireRequest) proto() (*sluicev1.AcquireRequest, *Error) {
-	fields := [...]struct {
-		pointer, text string
-		maxBytes      int
-	}{
-		{"/key", r.Key, maxText}, {"/run_id", r.RunID, maxText}, {"/task_id", r.TaskID, maxText},
-	}
-	for _, f := range fields {
-		if e := checkText(f.pointer, f.text, f.maxBytes); e != nil {
-			return nil, e
-		}
-	}
-	if e := checkTier(r.Tier, r.Limits); e != nil {
-		return nil, e
-	}
-	if e := r.Meters.validate(); e != nil {
-		return nil, e
-	}
-	ms, e := ttlMillis(cmp.Or(r.TTL, DefaultTTL))
-	if e != nil {
-		return nil, e
-	}
-	return &sluicev1.AcquireRequest{
-		Key: r.Key, Tier: tierText(r.Tier, r.Limits), RunId: r.RunID, TaskId: r.TaskID,
-		TtlMs: ms, RequestCost: copyOf(r.RequestCost), Meters: r.Meters.proto(), WithoutSlot: r.WithoutSlot,
-	}, nil
+// validate returns an error that names a field for which r must not be sent, or nil. For other faults see refusal.
+func (r *AcquireRequest) validate() *Error {
+	return cmp.Or(
+		checkText("/key", r.Key, maxText), checkText("/run_id", r.RunID, maxText), checkText("/task_id", r.TaskID, maxText),
+		checkTier(r.Tier, r.Limits), r.Meters.validate(), checkTTL(cmp.Or(r.TTL, DefaultTTL)),
+	)
 }
 
-// ttlMillis returns a lease's time to live in milliseconds. The error is for a time below 1 ms or too long for a
-// uint32. The limiter checks the API's bounds, 1 s to 10 min.
-func ttlMillis(ttl time.Duration) (uint32, *Error) {
-	ms := ttl.Milliseconds()
-	if ms <= 0 || ms > math.MaxUint32 {
-		return 0, errField(contract.ValidationError, "/ttl_ms", fmt.Sprintf("is %v, must be from 1s to 10m", ttl))
+// proto returns the request as a message without an Attempt. Call validate first. Without a RunID the message gets a new one.
+func (r *AcquireRequest) proto() *sluicev1.AcquireRequest {
+	runID := r.RunID
+	if runID == "" {
+		runID = rand.Text()
 	}
-	return uint32(ms), nil
+	return &sluicev1.AcquireRequest{
+		Key: r.Key, Tier: tierText(r.Tier, r.Limits), RunId: runID, TaskId: r.TaskID, TtlMs: uint32(cmp.Or(r.TTL, DefaultTTL).Milliseconds()),
+		RequestCost: copyOf(r.RequestCost), Meters: r.Meters.proto(), WithoutSlot: r.WithoutSlot,
+	}
 }
 
 // Acquire asks for a slot, and for units if RequestCost or Meters are given: it gets all or nothing. The client renews
@@ -135,145 +109,7 @@ func ttlMillis(ttl time.Duration) (uint32, *Error) {
 // If you call Acquire with the same RunID before the slot is free, the new call
 // gets that slot and takes no further units. A later call takes units again.
 func (c *Client) Acquire(ctx context.Context, req AcquireRequest) (Grant, error) {
-	asked := time.Now()
-	g, err := c.acquire(ctx, req, asked)
-	if len(c.observers) > 0 {
-		c.observers.acquired(ctx, asked, &req, &g, err)
-	}
-	return g, err
-}
-
-// acquire does the work of Acquire, and returns what Acquire returns. It does not notify the observers: Acquire does.
-// asked is the present time.
-func (c *Client) acquire(ctx context.Context, req AcquireRequest, asked time.Time) (Grant, error) {
-	if req.WithoutSlot { // older nodes would take a slot, but they refuse AcquireAll
-		g, err := c.acquireAll(ctx, []AcquireRequest{req}, asked)
-		if len(g.Each) == 0 {
-			return Grant{}, err
-		}
-		return g.Each[0], err
-	}
-	if req.RunID == "" {
-		req.RunID = rand.Text()
-	}
-	message, e := req.proto()
-	if e != nil {
-		return Grant{}, e
-	}
-	timeout := c.timeoutOf(ctx)
-	call, e := c.runLocks.lock(ctx, &req, asked, asked.Add(timeout))
-	if e != nil {
-		return c.grantByPolicy(ctx, asked, e)
-	}
-	message.Attempt = call.attempt()
-	g, e := c.askForSlot(ctx, call, message, &req, timeout)
-	if takesUnits(message) && (g.Granted || e != nil && e.sent) {
-		c.denials.noteCounted(req.Key, asked)
-	}
-	if c.noteOutcome(ctx, asked, e); e != nil {
-		return c.grantByPolicy(ctx, asked, e)
-	}
-	return g, nil
-}
-
-// takesUnits reports whether a run may take units of its key's windows or meters.
-func takesUnits(req *sluicev1.AcquireRequest) bool {
-	return req.GetRequestCost() > 0 || len(req.GetMeters()) > 0
-}
-
-// askForSlot sends req, whose Attempt must be set, and returns the limiter's answer, with a Lease if it is granted. It
-// blocks for timeout at most. req was made of from: with its NoJoin the error is ErrRunning if the run had its slot
-// already. The caller must pass the error, or nil, to noteOutcome, and apply the fail policy.
-//
-// call must hold its run's lock. askForSlot gives up the lock and ends call: do not use call afterwards. If the answer
-// is lost, or the client is closed meanwhile, the slot is freed in the background. Close waits for that.
-func (c *Client) askForSlot(ctx context.Context, call *runCall, req *sluicev1.AcquireRequest, from *AcquireRequest, timeout time.Duration) (Grant, *Error) {
-	if !c.beginAcquire() {
-		call.unlockAndEnd()
-		return Grant{}, errClosed()
-	}
-	defer c.acquires.Done()
-	asking, cancel := context.WithCancel(ctx)
-	defer cancel()
-	defer context.AfterFunc(c.releasing, cancel)()
-	sent := time.Now()
-	partition := c.topology.Load().partition(req.GetKey())
-	res, e := invoke(asking, c, route{partition: partition, timeout: timeout}, sluicev1.RateLimiterServiceClient.Acquire, req)
-	if e == nil && (res.GetExactness() == 0 || res.GetGranted() && res.GetLeaseId() == "") {
-		e = errIncomplete("Acquire")
-	}
-	g := readGrant(res)
-	if e == nil {
-		e = from.Meters.checkAnswer(&g.Decision, g.Granted)
-	}
-	if e != nil {
-		if asking.Err() != nil && ctx.Err() == nil {
-			e = e.closed()
-		}
-		c.endFailed(ctx, call, req, e)
-		return Grant{}, e
-	}
-	defer call.unlockAndEnd()
-	if from.NoJoin && res.GetJoined() {
-		return Grant{}, errRunning("the run is going on already")
-	}
-	if g.Granted {
-		call.own()
-		s := &slot{
-			client: c, id: res.GetLeaseId(), runID: req.GetRunId(), partition: partition, key: c.denials.hash(req.GetKey()), limits: limitsOf(req.GetTier()),
-			reserved: req.RequestCost,
-		}
-		g.Lease = c.keepSlot(ctx, s, millis(req.GetTtlMs()), sent.Add(millis(res.GetExpiresInMs())))
-	}
-	return g, nil
-}
-
-// endFailed ends call, whose request has failed with e. If req may have taken a slot nonetheless, the slot is freed in
-// the background. call must hold its run's lock.
-func (c *Client) endFailed(ctx context.Context, call *runCall, req *sluicev1.AcquireRequest, e *Error) {
-	if undecided(e.GRPC) && e.sent || e.unanswered {
-		c.settle(ctx, call, req)
-	} else {
-		call.unlockAndEnd()
-	}
-}
-
-// keepSlot has the client renew s, which was just granted until expires, and returns its Lease. ttl is the time to live
-// that each renewal asks for. If this client acquired the same run before and still holds it, keepSlot returns the
-// Lease from then. If the client was closed meanwhile, the Lease is lost, and the slot is freed in the background.
-func (c *Client) keepSlot(ctx context.Context, s *slot, ttl time.Duration, expires time.Time) *Lease {
-	l := c.renewals.addAcquired(newLease(s, ttl), expires)
-	if errors.Is(l.Err(), ErrClosed) {
-		c.releaseSlot(ctx, s, time.Now().Add(ttl))
-	}
-	return l
-}
-
-// errRunning returns an error that is ErrRunning (errors.Is). message says why the call must not join the run.
-func errRunning(message string) *Error {
-	return &Error{Code: contract.Conflict, GRPC: codes.AlreadyExists, Message: "/run_id: " + message}
-}
-
-// grantByPolicy returns what Acquire returns for a call that was made at asked and failed with e, which must not be
-// nil. If the fail policy lets the run start, that is an undecided Grant without a Lease, and no error. Otherwise it is
-// the error e.
-func (c *Client) grantByPolicy(ctx context.Context, asked time.Time, e *Error) (Grant, error) {
-	if c.passes(ctx, asked, e) {
-		return Grant{Granted: true}, nil
-	}
-	return Grant{}, e
-}
-
-// readGrant returns res as a Grant without a Lease. If the run is granted the caller must add the Lease.
-func readGrant(res *sluicev1.AcquireResponse) Grant {
-	return Grant{
-		Granted:    res.GetGranted(),
-		Joined:     res.GetJoined(),
-		InUse:      res.GetInUse(),
-		Limit:      res.GetLimit(),
-		RetryAfter: millis(res.GetRetryAfterMs()),
-		Reason:     Reason(res.GetReason()),
-		Exactness:  Exactness(res.GetExactness()),
-		Decision:   readDecision(res.GetDecision()),
-	}
+	// Older nodes would take a slot despite WithoutSlot, but they refuse AcquireAll.
+	g, err := c.acquire(ctx, []AcquireRequest{req}, req.WithoutSlot)
+	return g.grant(0), err
 }

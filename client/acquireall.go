@@ -3,14 +3,9 @@ package client
 import (
 	"cmp"
 	"context"
-	"crypto/rand"
 	"errors"
-	"fmt"
 	"math"
-	"slices"
 	"time"
-
-	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
 )
 
 // An AllGrant is the answer to AcquireAll.
@@ -37,6 +32,14 @@ func (g AllGrant) Tightest() Grant {
 		tightest.Decision.Meters = addTighter(tightest.Decision.Meters, g.Each[i].Decision.Meters)
 	}
 	return tightest
+}
+
+// grant returns the Grant of the request with index i, and the zero Grant if g has none, as after an error.
+func (g AllGrant) grant(i int) Grant {
+	if i >= len(g.Each) {
+		return Grant{}
+	}
+	return g.Each[i]
 }
 
 // standing returns what g is compared by.
@@ -87,12 +90,7 @@ func (g AllGrant) SettleMeters(ctx context.Context, cost *uint32, used Meters) e
 	if first == nil {
 		return nil
 	}
-	timeout := make(chan time.Time)
-	defer time.AfterFunc(first.client.timeoutOf(ctx), func() { close(timeout) }).Stop()
-	for _, call := range calls {
-		errs = append(errs, call.await(timeout))
-	}
-	return errors.Join(errs...)
+	return errors.Join(append(errs, first.client.awaitCalls(ctx, calls...)...)...)
 }
 
 // AcquireAll asks for a lease of each of several keys, such as those of an API key and of its organization. Either all
@@ -102,164 +100,5 @@ func (g AllGrant) SettleMeters(ctx context.Context, cost *uint32, used Meters) e
 // It blocks as long as [Client.Acquire], and its errors are the same. If the limiter does not decide, the client's
 // [Policy] does so for all keys together. Nodes that are older than AcquireAll refuse it.
 func (c *Client) AcquireAll(ctx context.Context, reqs ...AcquireRequest) (AllGrant, error) {
-	asked := time.Now()
-	reqs = slices.Clone(reqs)
-	g, err := c.acquireAll(ctx, reqs, asked)
-	if len(c.observers) > 0 {
-		for i := range reqs {
-			var one Grant
-			if i < len(g.Each) {
-				one = g.Each[i]
-			}
-			c.observers.acquired(ctx, asked, &reqs[i], &one, err)
-		}
-	}
-	return g, err
-}
-
-// acquireAll does the work of AcquireAll, and returns what AcquireAll returns. It does not notify the observers:
-// AcquireAll does. It sets the missing run ids in reqs. asked is the present time.
-func (c *Client) acquireAll(ctx context.Context, reqs []AcquireRequest, asked time.Time) (AllGrant, error) {
-	message := &sluicev1.AcquireAllRequest{Runs: make([]*sluicev1.AcquireRequest, len(reqs))}
-	keys := make([]countedKey, len(reqs))
-	for i := range reqs {
-		reqs[i].RunID = cmp.Or(reqs[i].RunID, rand.Text())
-		run, e := reqs[i].proto()
-		if e != nil {
-			e.Message = fmt.Sprintf("/runs/%d%s", i, e.Message)
-			return AllGrant{}, e
-		}
-		message.Runs[i], keys[i] = run, countedKeyOf(reqs[i].Key, reqs[i].Tier)
-	}
-	if e := checkTogether("runs", keys); e != nil {
-		return AllGrant{}, e
-	}
-	timeout := c.timeoutOf(ctx)
-	calls, e := c.lockRuns(ctx, reqs, asked, asked.Add(timeout))
-	if e == nil {
-		for i, call := range calls {
-			message.Runs[i].Attempt = call.attempt()
-		}
-		var g AllGrant
-		g, e = c.askForAll(ctx, calls, message, reqs, timeout)
-		for i := range reqs {
-			if takesUnits(message.Runs[i]) && (g.Granted || e != nil && e.sent) {
-				c.denials.noteCounted(reqs[i].Key, asked)
-			}
-		}
-		if c.noteOutcome(ctx, asked, e); e == nil {
-			return g, nil
-		}
-	}
-	if !c.passes(ctx, asked, e) {
-		return AllGrant{}, e
-	}
-	g := AllGrant{Granted: true, Each: make([]Grant, len(reqs))}
-	for i := range g.Each {
-		g.Each[i].Granted = true
-	}
-	return g, nil
-}
-
-// lockRuns takes the locks of all runs, and returns a call for each, in the order of reqs. It waits for all of
-// them together, up to until. After an error none is locked. Calls for the same runs take the locks in the same order,
-// so there is no deadlock.
-func (c *Client) lockRuns(ctx context.Context, reqs []AcquireRequest, asked, until time.Time) ([]*runCall, *Error) {
-	order := make([]int, len(reqs))
-	for i := range order {
-		order[i] = i
-	}
-	slices.SortFunc(order, func(a, b int) int {
-		return cmp.Compare(countedKeyOf(reqs[a].Key, reqs[a].Tier), countedKeyOf(reqs[b].Key, reqs[b].Tier))
-	})
-	calls := make([]*runCall, len(reqs))
-	for _, i := range order {
-		call, e := c.runLocks.lock(ctx, &reqs[i], asked, until)
-		if e != nil {
-			for _, locked := range calls {
-				if locked != nil {
-					locked.unlockAndEnd()
-				}
-			}
-			return nil, e
-		}
-		calls[i] = call
-	}
-	return calls, nil
-}
-
-// askForAll sends message, in which each Attempt must be set, and returns the limiter's answer, with Leases if all are
-// granted. It blocks for timeout at most. The caller must pass the error, or nil, to noteOutcome, and apply the fail
-// policy. reqs are what message was made of.
-//
-// calls must hold the locks of their runs. askForAll gives them up and ends the calls. If the answer is lost, or the
-// client is closed meanwhile, what was taken is given back in the background.
-func (c *Client) askForAll(ctx context.Context, calls []*runCall, message *sluicev1.AcquireAllRequest, reqs []AcquireRequest, timeout time.Duration) (AllGrant, *Error) {
-	if !c.beginAcquire() {
-		for _, call := range calls {
-			call.unlockAndEnd()
-		}
-		return AllGrant{}, errClosed()
-	}
-	defer c.acquires.Done()
-	asking, cancel := context.WithCancel(ctx)
-	defer cancel()
-	defer context.AfterFunc(c.releasing, cancel)()
-	sent := time.Now()
-	r := route{partition: c.topology.Load().partition(reqs[0].Key), timeout: timeout}
-	res, e := invoke(asking, c, r, sluicev1.RateLimiterServiceClient.AcquireAll, message)
-	if e == nil && !isComplete(res, len(reqs)) {
-		e = errIncomplete("AcquireAll")
-	}
-	g := AllGrant{Granted: res.GetGranted(), RetryAfter: millis(res.GetRetryAfterMs()), Each: make([]Grant, len(reqs))}
-	joined := false
-	for i := 0; e == nil && i < len(reqs); i++ {
-		g.Each[i] = readGrant(res.GetResults()[i])
-		joined = joined || g.Each[i].Joined && reqs[i].NoJoin
-		e = reqs[i].Meters.checkAnswer(&g.Each[i].Decision, g.Granted)
-	}
-	if e != nil {
-		if asking.Err() != nil && ctx.Err() == nil {
-			e = e.closed()
-		}
-		for i, call := range calls {
-			c.endFailed(ctx, call, message.Runs[i], e)
-		}
-		return AllGrant{}, e
-	}
-	for i, one := range res.GetResults() {
-		if g.Granted {
-			calls[i].own()
-			s := &slot{
-				client: c, id: one.GetLeaseId(), runID: reqs[i].RunID, partition: c.topology.Load().partition(reqs[i].Key),
-				key: c.denials.hash(reqs[i].Key), limits: limitsOf(tierText(reqs[i].Tier, reqs[i].Limits)), reserved: message.Runs[i].RequestCost,
-			}
-			ttl := millis(message.Runs[i].GetTtlMs())
-			switch {
-			case !joined:
-				g.Each[i].Lease = c.keepSlot(ctx, s, ttl, sent.Add(millis(one.GetExpiresInMs())))
-			case !one.GetJoined():
-				s.cost, s.used = Cost(0), unused(message.Runs[i].GetMeters())
-				c.releaseSlot(ctx, s, time.Now().Add(ttl))
-			}
-		}
-		calls[i].unlockAndEnd()
-	}
-	if joined {
-		return AllGrant{}, errRunning("a run is going on already")
-	}
-	return g, nil
-}
-
-// isComplete reports whether res has all that the API promises for n runs.
-func isComplete(res *sluicev1.AcquireAllResponse, n int) bool {
-	if len(res.GetResults()) != n {
-		return false
-	}
-	for _, one := range res.GetResults() {
-		if one.GetExactness() == 0 || res.GetGranted() && one.GetLeaseId() == "" {
-			return false
-		}
-	}
-	return true
+	return c.acquire(ctx, reqs, true)
 }

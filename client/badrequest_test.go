@@ -205,3 +205,104 @@ func TestReleaseDespiteBadMetadata(t *testing.T) {
 		}
 	})
 }
+
+// ways are all calls that can let a request pass without a decision, with the fields that they share.
+var ways = map[string]func(context.Context, *client.Client, client.CheckRequest) (passes bool, err error){
+	"Check": func(ctx context.Context, c *client.Client, r client.CheckRequest) (bool, error) {
+		d, err := c.Check(ctx, r)
+		return d.Allowed, err
+	},
+	"CheckBatch": func(ctx context.Context, c *client.Client, r client.CheckRequest) (bool, error) {
+		results, err := c.CheckBatch(ctx, []client.CheckRequest{{Key: "other"}, r})
+		if err != nil {
+			return false, err
+		}
+		return results[1].Decision.Allowed, results[1].Err
+	},
+	"CheckAll": func(ctx context.Context, c *client.Client, r client.CheckRequest) (bool, error) {
+		d, err := c.CheckAll(ctx, client.CheckRequest{Key: "other"}, r)
+		return d.Allowed, err
+	},
+	"Start": func(ctx context.Context, c *client.Client, r client.CheckRequest) (bool, error) {
+		g, err := c.Start(ctx, client.RunRequest{Key: r.Key, Tier: r.Tier, Limits: r.Limits, Cost: r.Cost})
+		return g.Granted, err
+	},
+	"AcquireAll": func(ctx context.Context, c *client.Client, r client.CheckRequest) (bool, error) {
+		g, err := c.AcquireAll(ctx, client.AcquireRequest{Key: "other"}, client.AcquireRequest{Key: r.Key, Tier: r.Tier, Limits: r.Limits, RequestCost: r.Cost})
+		return g.Granted, err
+	},
+}
+
+// withoutNodes runs f with clients that fail open: one whose connections are refused, and one whose connections hang.
+func withoutNodes(t *testing.T, f func(t *testing.T, c *client.Client)) {
+	for _, hangs := range []bool{false, true} {
+		bubble(t, func(t *testing.T, limiter *fakelimiter.Limiter) {
+			f(t, newClient(t, limiter, client.WithPolicy(client.FailOpen), client.WithDialOptions(
+				grpc.WithContextDialer(func(ctx context.Context, _ string) (net.Conn, error) {
+					if hangs {
+						<-ctx.Done()
+					}
+					return nil, errors.New("connection refused")
+				}))))
+		})
+	}
+}
+
+// isRefusalOf reports whether a call has failed as wrong, with an error that names the field.
+func isRefusalOf(field string, passes bool, err error) bool {
+	var e *client.Error
+	return !passes && errors.As(err, &e) && e.GRPC == codes.InvalidArgument && strings.Contains(e.Message, field+": ")
+}
+
+func TestWrongRequestsDoNotPassWhileNoNodeAnswers(t *testing.T) {
+	withoutNodes(t, func(t *testing.T, c *client.Client) {
+		for name, ask := range ways {
+			for field, reqs := range map[string][]client.CheckRequest{
+				"/key": {{}},
+				"cost": {{Key: "k", Cost: client.Cost(1_000_000_001)}},
+				"/tier": {
+					{Key: "k", Tier: "=sk_live_1"}, {Key: "k", Tier: "60/1m"}, {Key: "k", Tier: "pro "}, {Key: "k", Limits: client.PerMinute(0)},
+					{Key: "k", Limits: client.PerMinute(1).Meter("tokens", client.Per(1, time.Millisecond))},
+				},
+			} {
+				for _, req := range reqs {
+					if passes, err := ask(t.Context(), c, req); !isRefusalOf(field, passes, err) || strings.Contains(err.Error(), "sk_live") {
+						t.Errorf("%s of %v: passes: %v, error: %v; want an error about %s", name, req, passes, err, field)
+					}
+				}
+			}
+			for _, tier := range []string{"", "Pro_2-b", "@organization", "=60/1m,1000/1h30m;5;tokens=9/30d"} {
+				if passes, err := ask(t.Context(), c, client.CheckRequest{Key: "k", Tier: tier, Cost: client.Cost(1_000_000_000)}); !passes || err != nil {
+					t.Errorf("%s in the tier %q: passes: %v, error: %v", name, tier, passes, err)
+				}
+			}
+			for what, md := range badMetadata {
+				if passes, err := ask(metadata.NewOutgoingContext(t.Context(), md), c, client.CheckRequest{Key: "k"}); !isRefusalOf("context", passes, err) {
+					t.Errorf("%s with metadata, %s: passes: %v, error: %v", name, what, passes, err)
+				}
+			}
+		}
+	})
+}
+
+func TestWrongRunsDoNotPassWhileNoNodeAnswers(t *testing.T) {
+	withoutNodes(t, func(t *testing.T, c *client.Client) {
+		for field, reqs := range map[string][]client.AcquireRequest{
+			"/ttl_ms":       {{Key: "k", TTL: 999 * time.Millisecond}, {Key: "k", TTL: 10*time.Minute + time.Millisecond}},
+			"/request_cost": {{Key: "k", WithoutSlot: true}, {Key: "k", WithoutSlot: true, RequestCost: client.Cost(0)}},
+		} {
+			for _, req := range reqs {
+				if g, err := c.Acquire(t.Context(), req); !isRefusalOf(field, g.Granted, err) {
+					t.Errorf("%v: %+v, %v; want an error about %s", req, g, err, field)
+				}
+			}
+		}
+		for _, req := range []client.AcquireRequest{
+			{Key: "k", TTL: time.Second}, {Key: "k", TTL: 10 * time.Minute}, {Key: "k", WithoutSlot: true, Meters: client.Meter("tokens", 1)},
+		} {
+			if g, err := c.Acquire(t.Context(), req); !g.Granted || err != nil {
+				t.Errorf("%v: %+v, %v", req, g, err)
+			}
+		}
+	})
+}

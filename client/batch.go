@@ -71,12 +71,15 @@ func (c *Client) checkBatch(ctx context.Context, checks []CheckRequest, asked ti
 			break
 		}
 	}
-	if b.failed != nil && !b.decided && !c.passes(ctx, b.asked, b.failed) {
-		return nil, b.failed
+	if b.failed != nil && !b.decided {
+		if err := c.applyPolicy(ctx, asked, b.failed, nil); err != nil {
+			return nil, err
+		}
 	}
 	for i, e := range b.errs {
 		if e != nil {
-			b.results[i].Decision, b.results[i].Err = c.decideByPolicy(ctx, b.asked, e)
+			err := c.applyPolicy(ctx, asked, e, inList("checks", i, checks[i].refusal()))
+			b.results[i] = Result{Decision{Allowed: err == nil}, err}
 		}
 	}
 	return b.results, nil
@@ -104,8 +107,7 @@ func (b *batch) prepare() (open []int) {
 	var sent map[string]bool // the keys of open; nil until there is a denial to repeat
 	for i := range b.checks {
 		if e := b.checks[i].validate(); e != nil {
-			e.Message = fmt.Sprintf("/checks/%d%s", i, e.Message)
-			b.errs[i] = e
+			b.errs[i] = inList("checks", i, e)
 			continue
 		}
 		if d, ok := b.client.denials.repeat(&b.checks[i], b.asked); ok {
@@ -143,16 +145,7 @@ func (b *batch) keysOf(indexes []int) map[string]bool {
 // after a pause. Checks whose call failed are not among them, as all nodes were tried.
 func (b *batch) askNodes(open []int) (again []int) {
 	top := b.client.topology.Load()
-	parts := map[*node][]int{} // by holder; nil: any node
-	for _, i := range open {
-		holder := top.holder(top.partition(b.checks[i].Key))
-		parts[holder] = append(parts[holder], i)
-	}
-	var calls sync.WaitGroup
-	for _, part := range parts {
-		calls.Go(func() { b.askNode(part, top.partition(b.checks[part[0]].Key)) })
-	}
-	calls.Wait()
+	askHolders(top, open, func(i int) int { return top.partition(b.checks[i].Key) }, b.askNode)
 	again, b.unavailable = b.unavailable, nil
 	slices.Sort(again)
 	return again

@@ -2,11 +2,8 @@ package client
 
 import (
 	"context"
-	"errors"
 	"strings"
 	"time"
-
-	"google.golang.org/grpc/codes"
 
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
 )
@@ -34,8 +31,8 @@ type CheckRequest struct {
 // Cost returns a pointer to n units, for fields where nil has a meaning of its own.
 func Cost(n uint32) *uint32 { return &n }
 
-// validate returns an error if the key or the tier is too long or not UTF-8, or the meters are wrong, else nil. The
-// limiter finds all other faults, such as an empty key.
+// validate returns an error if the key or the tier is too long or not UTF-8, or the meters are wrong, else nil. With
+// an error r must not be sent. For other faults see refusal.
 func (r *CheckRequest) validate() *Error {
 	if e := checkText("/key", r.Key, maxText); e != nil {
 		return e
@@ -140,7 +137,7 @@ func (c *Client) askLimiter(ctx context.Context, s settings, req *CheckRequest, 
 		if e.RequestID == "" {
 			e.RequestID = s.requestID // the node logs a check of a stream under it too
 		}
-		return c.handleFailure(ctx, req, asked, e, d)
+		return c.failCheck(ctx, req, asked, e, d)
 	}
 	c.outage.noteDecided()
 	*d = r.decision
@@ -152,16 +149,15 @@ func (c *Client) askLimiter(ctx context.Context, s settings, req *CheckRequest, 
 	return nil
 }
 
-// handleFailure applies the fail policy to a check that was made at asked, with context ctx, and failed with e: it
-// sets d to an undecided decision, and returns e unless that decision allows the request. No policy allows a request
-// that is wrong, or whose caller canceled ctx or made the check after the deadline of ctx. handleFailure also calls
-// noteOutcome, so the caller must not.
-func (c *Client) handleFailure(ctx context.Context, req *CheckRequest, asked time.Time, e *Error, d *Decision) (err error) {
+// failCheck ends a check that was made at asked, with the caller's context ctx, and has failed with e. It returns the error
+// for the caller, or nil if the fail policy lets the request pass: then it sets d.Allowed.
+func (c *Client) failCheck(ctx context.Context, req *CheckRequest, asked time.Time, e *Error, d *Decision) error {
 	if e.sent {
 		c.denials.noteCounted(req.Key, asked) // the limiter may have counted the request
 	}
 	c.noteOutcome(ctx, asked, e)
-	*d, err = c.decideByPolicy(ctx, asked, e)
+	err := c.applyPolicy(ctx, asked, e, req.refusal())
+	d.Allowed = err == nil
 	return err
 }
 
@@ -187,52 +183,4 @@ func replacePointer(message, pointer string) string {
 		return message
 	}
 	return pointer + strings.TrimLeft(rest, "0123456789")
-}
-
-// decideByPolicy returns what the caller gets for a check that was made at asked and failed with e, which must not be
-// nil. If the fail policy allows the request, that is an undecided decision that allows it, and no error. Otherwise it
-// is the error e. decideByPolicy does not notify c.outage: noteOutcome does.
-func (c *Client) decideByPolicy(ctx context.Context, asked time.Time, e *Error) (Decision, error) {
-	if c.passes(ctx, asked, e) {
-		return Decision{Allowed: true}, nil
-	}
-	return Decision{}, e
-}
-
-// passes reports whether the fail policy allows a request or run whose call was made at asked and failed with e, which
-// must not be nil. ctx is the context that the caller gave.
-func (c *Client) passes(ctx context.Context, asked time.Time, e *Error) bool {
-	return c.policy != FailClosed && c.isOutage(ctx, e) && !isAbandoned(ctx, asked)
-}
-
-// isOutage reports whether e, which must not be nil, means that the limiter decides nothing for this client, and not
-// that this request was wrong. That the limiter refuses this client's certificate or token counts only under
-// FailOpenRefused, and only if ctx has no outgoing metadata. The result is also true if the caller canceled the call:
-// ask isAbandoned too.
-func (c *Client) isOutage(ctx context.Context, e *Error) bool {
-	refused := e.GRPC == codes.Unauthenticated || e.GRPC == codes.PermissionDenied
-	return undecided(e.GRPC) || refused && c.policy == FailOpenRefused && !hasMetadata(ctx)
-}
-
-// isAbandoned reports whether a call that was made at asked, and has failed, did so because of its caller, who canceled
-// ctx or made the call after the deadline of ctx. A deadline that passed during the call does not count. An abandoned
-// call says nothing about the limiter, and never lets a request pass: the API's client may have caused it, as by a
-// deadline that it sends along.
-func isAbandoned(ctx context.Context, asked time.Time) bool {
-	end, ok := ctx.Deadline()
-	return ok && !asked.Before(end) || errors.Is(ctx.Err(), context.Canceled)
-}
-
-// noteOutcome reports to c.outage, which logs when an outage begins or ends, how a call that was made at asked has ended. e
-// is the error of the call, or nil. An error for which isOutage returns false, such as that of a wrong request, counts
-// as a decision. But if the request was so wrong that it could not be sent, the call does not count at all, and neither
-// does an undecided call that its caller abandoned. Do not call noteOutcome after askLimiter, which reports to c.outage
-// itself.
-func (c *Client) noteOutcome(ctx context.Context, asked time.Time, e *Error) {
-	switch outage := e != nil && c.isOutage(ctx, e); {
-	case e == nil || !outage && !e.unsendable:
-		c.outage.noteDecided()
-	case outage && !isAbandoned(ctx, asked):
-		c.outage.noteUndecided(time.Now(), e)
-	}
 }

@@ -2,11 +2,9 @@ package client
 
 import (
 	"context"
-	"fmt"
 	"slices"
 	"time"
 
-	"github.com/overten/sluice/limiter/contract"
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
 )
 
@@ -75,34 +73,6 @@ func (d Decision) standing() standing {
 	return standing{d.Allowed, d.Final(), d.RetryAfter, d.Remaining, d.Reset}
 }
 
-// maxTogether is how many keys the limiter decides together.
-const maxTogether = 8
-
-// A countedKey is what the limiter counts for. An API key and an organization of the same name are two keys.
-type countedKey string
-
-func countedKeyOf(key, tier string) countedKey {
-	if tier == "@organization" {
-		return countedKey("\xff" + key) // no key begins so, as keys are UTF-8
-	}
-	return countedKey(key)
-}
-
-// checkTogether returns the error with which the limiter would refuse to decide these keys together, or nil. list is
-// the name of their field. The client looks itself, so that such a request does not pass in an outage.
-func checkTogether(list string, keys []countedKey) *Error {
-	if len(keys) < 1 || len(keys) > maxTogether {
-		return errField(contract.ValidationError, "/"+list, fmt.Sprintf("has %d items, must have 1 to %d", len(keys), maxTogether))
-	}
-	for i, key := range keys {
-		if j := slices.Index(keys, key); j < i {
-			problem := fmt.Sprintf("is also that of %s[%d]: each item must have another", list, j)
-			return errField(contract.ValidationError, fmt.Sprintf("/%s/%d/key", list, i), problem)
-		}
-	}
-	return nil
-}
-
 // CheckAll asks whether the requests of several keys may all pass, such as those of an API key and of its organization.
 // All of them are counted, or none is. There may be 1 to 8 requests, each for another key.
 //
@@ -126,13 +96,12 @@ func (c *Client) CheckAll(ctx context.Context, reqs ...CheckRequest) (AllDecisio
 // checkAll does the work of CheckAll, and returns what CheckAll returns. It does not notify the observers: CheckAll does.
 // asked is the present time.
 func (c *Client) checkAll(ctx context.Context, reqs []CheckRequest, asked time.Time) (AllDecision, error) {
+	if e := firstInList("checks", reqs, (*CheckRequest).validate); e != nil {
+		return AllDecision{}, e
+	}
 	message := &sluicev1.CheckAllRequest{Checks: make([]*sluicev1.CheckRequest, len(reqs))}
 	keys := make([]countedKey, len(reqs))
 	for i := range reqs {
-		if e := reqs[i].validate(); e != nil {
-			e.Message = fmt.Sprintf("/checks/%d%s", i, e.Message)
-			return AllDecision{}, e
-		}
 		message.Checks[i], keys[i] = reqs[i].proto(), countedKeyOf(reqs[i].Key, reqs[i].Tier)
 	}
 	if e := checkTogether("checks", keys); e != nil {
@@ -153,20 +122,11 @@ func (c *Client) checkAll(ctx context.Context, reqs []CheckRequest, asked time.T
 			c.denials.noteCounted(reqs[i].Key, asked)
 		}
 	}
-	if c.noteOutcome(ctx, asked, e); e != nil {
-		if !c.passes(ctx, asked, e) {
-			return AllDecision{}, e
-		}
-		return AllDecision{Allowed: true, Each: allowedUndecided(len(reqs))}, nil
+	if c.noteOutcome(ctx, asked, e); e == nil {
+		return d, nil
 	}
-	return d, nil
-}
-
-// allowedUndecided returns n decisions of the fail policy that allow their requests.
-func allowedUndecided(n int) []Decision {
-	all := make([]Decision, n)
-	for i := range all {
-		all[i].Allowed = true
+	if err := c.applyPolicy(ctx, asked, e, firstInList("checks", reqs, (*CheckRequest).refusal)); err != nil {
+		return AllDecision{}, err
 	}
-	return all
+	return AllDecision{Allowed: true, Each: slices.Repeat([]Decision{{Allowed: true}}, len(reqs))}, nil
 }

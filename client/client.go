@@ -61,6 +61,7 @@ type Client struct {
 
 	renewals renewals
 	runLocks runLocks
+	lostRuns atomic.Int32 // calls of freeLostRun that have not finished
 	unfreed  unfreed
 
 	background context.Context // ends when Close is called
@@ -197,4 +198,15 @@ func (c *Client) spawn(f func()) bool {
 	}
 	c.tasks.Go(f)
 	return true
+}
+
+// spawnUntil is as spawn, for an f that frees a slot. The context that f gets has the values of ctx, and does not end with
+// it: it ends at the time until, or when Close waits no longer.
+func (c *Client) spawnUntil(ctx context.Context, until time.Time, f func(context.Context)) bool {
+	return c.spawn(func() {
+		ctx, cancel := context.WithDeadline(context.WithoutCancel(ctx), until)
+		defer cancel()
+		defer context.AfterFunc(c.releasing, cancel)()
+		f(ctx)
+	})
 }

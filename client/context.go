@@ -87,3 +87,10 @@ func (c *Client) timeoutOf(ctx context.Context) time.Duration { return c.timeout
 
 // timeoutFor returns how long a call may take whose context has the settings s, if that context does not end earlier.
 func (c *Client) timeoutFor(s settings) time.Duration { return cmp.Or(s.timeout, c.timeout) }
+
+// hasMetadata reports whether the caller has given ctx outgoing metadata. The request id of WithRequestID does not
+// count.
+func hasMetadata(ctx context.Context) bool {
+	md, _ := metadata.FromOutgoingContext(ctx)
+	return len(md) > 0
+}

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"strings"
 	"time"
-	"unicode/utf8"
 
 	"google.golang.org/genproto/googleapis/rpc/errdetails"
 	statuspb "google.golang.org/genproto/googleapis/rpc/status"
@@ -90,14 +89,9 @@ func undecided(c codes.Code) bool {
 	return false
 }
 
-// readError returns what grpc's error says, as an Error. err must not be nil. RequestID and sent are left to the
-// caller.
-func readError(err error) *Error {
-	st := status.Convert(err)
+// readError returns what a status other than OK says, as an Error. RequestID and sent are left to the caller.
+func readError(st *status.Status) *Error {
 	e := &Error{Code: codeOf(st.Code()), GRPC: st.Code(), Message: st.Message()}
-	if e.GRPC == codes.Unavailable {
-		e.Message = address.ExplainConnect(e.Message)
-	}
 	for _, detail := range st.Details() {
 		switch d := detail.(type) {
 		case *errdetails.ErrorInfo:
@@ -120,20 +114,23 @@ func readError(err error) *Error {
 
 // readStatus returns the status that a node sent about one check or lease, as an Error. st must not be OK. RequestID
 // and sent are left to the caller.
-func readStatus(st *statuspb.Status) *Error { return readError(status.FromProto(st).Err()) }
+func readStatus(st *statuspb.Status) *Error { return readError(status.FromProto(st)) }
 
-// explain returns grpc's message about a failed call to n. If the cause is known, the result says what is wrong
-// instead: DNS has no address for the name, the port is not the one for gateways, or the node is too old.
-func (n *node) explain(message string) string {
-	switch {
-	case n.names != nil && n.names.unknown.Load() && strings.Contains(message, "no children to pick from"):
+// explain returns the message of st, grpc's status of a failed call to n. If the cause is known, the result says what is
+// wrong instead: DNS has no address for the name, the port is not the one for gateways, or the node is too old. The last
+// two have the same code. The result is for people, and decides nothing.
+func (n *node) explain(st *status.Status) string {
+	switch message := st.Message(); {
+	case st.Code() == codes.Unavailable && n.names != nil && n.names.unknown.Load():
 		return "DNS has no address for " + n.address
-	case strings.Contains(message, "unknown service sluice.v1.RateLimiterService"):
+	case st.Code() == codes.Unavailable:
+		return address.ExplainConnect(message)
+	case st.Code() == codes.Unimplemented && strings.HasPrefix(message, "unknown service "):
 		return "the address is not that of a node's port for gateways, which is 7070 by default (" + message + ")"
-	case strings.HasPrefix(message, "unknown method "):
+	case st.Code() == codes.Unimplemented && strings.HasPrefix(message, "unknown method "):
 		return n.address + " is a node of an older version, which cannot do this: upgrade all nodes (" + message + ")"
 	}
-	return message
+	return st.Message()
 }
 
 // requestIDOf returns the request id in the header of an answer. If there is no valid one it returns sent, the id that
@@ -170,12 +167,6 @@ func codeOf(c codes.Code) contract.Code {
 	return contract.InternalError
 }
 
-// errField returns the error for a field that is wrong before anything is sent. pointer is its JSON pointer, which
-// begins the message. problem follows it, such as "is not valid UTF-8".
-func errField(code contract.Code, pointer, problem string) *Error {
-	return &Error{Code: code, GRPC: codes.InvalidArgument, Message: pointer + ": " + problem}
-}
-
 // errNotSettled returns the error for a lease that is released, and of which what does not count, such as "its cost".
 func errNotSettled(what string) *Error {
 	return &Error{
@@ -196,24 +187,4 @@ func errTooLate() *Error {
 // the method's name.
 func errIncomplete(rpc string) *Error {
 	return &Error{Code: contract.InternalError, GRPC: codes.Internal, Message: rpc + ": the response is incomplete", sent: true}
-}
-
-// The longest texts that the API takes, in bytes.
-const (
-	maxText    = 256 // a key, run id or task id, or limits with meters
-	maxTier    = 64
-	maxLeaseID = 128
-)
-
-// checkText returns an error if s is too long for the API or not UTF-8, else nil, also for an empty s. pointer is the
-// field's JSON pointer, for the error. Text with an error must not be sent: the whole message would be refused, with
-// the checks or leases of other callers in it.
-func checkText(pointer, s string, maxBytes int) *Error {
-	if len(s) > maxBytes {
-		return errField(contract.ValidationError, pointer, fmt.Sprintf("has %d bytes, may have %d", len(s), maxBytes))
-	}
-	if !utf8.ValidString(s) {
-		return errField(contract.InvalidRequest, pointer, "is not valid UTF-8")
-	}
-	return nil
 }

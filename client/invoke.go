@@ -7,6 +7,7 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/peer"
+	"google.golang.org/grpc/status"
 
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
 )
@@ -61,10 +62,13 @@ func send[Req, Res any](ctx context.Context, n *node, method rpc[Req, Res], req 
 	if err == nil {
 		return res, nil
 	}
-	e := faultOfRequest(ctx, readError(err), err)
-	e.Message = n.explain(e.Message)
+	st := status.Convert(err)
+	e := readError(st)
+	e.Message, e.sent = n.explain(st), server.Addr != nil
+	if len(st.Details()) == 0 { // only nodes send details, and their status is right
+		e = faultOfRequest(ctx, e)
+	}
 	e.RequestID = requestIDOf(header, id)
-	e.sent = server.Addr != nil
 	return res, e
 }
 

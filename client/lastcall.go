@@ -1,9 +1,9 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"time"
 
 	"google.golang.org/grpc/codes"
@@ -94,11 +94,7 @@ func (s *slot) sendRelease(ctx context.Context, timeout time.Duration, cost *uin
 func (s *slot) renewOnceLocked() func(ctx context.Context, timeout time.Duration) *Error {
 	req := renewRequestLocked([]*slot{s})
 	return func(ctx context.Context, timeout time.Duration) *Error {
-		r := route{partition: s.partition, timeout: timeout}
-		res, e := invoke(ctx, s.client, r, sluicev1.RateLimiterServiceClient.Renew, req)
-		if e == nil && len(res.GetResults()) != 1 {
-			e = errIncomplete("Renew")
-		}
+		res, e := s.client.sendRenewals(ctx, route{partition: s.partition, timeout: timeout}, req)
 		_, e = readRenewal(res, 0, time.Now(), e)
 		return e
 	}
@@ -112,12 +108,8 @@ func (s *slot) renewOnceLocked() func(ctx context.Context, timeout time.Duration
 // hold.
 func (c *Client) startLastCall(ctx context.Context, try func(ctx context.Context, timeout time.Duration) *Error, failed func(why error)) *lastCall {
 	call := &lastCall{done: make(chan struct{})}
-	ctx = context.WithoutCancel(ctx)
-	ok := c.spawn(func() {
+	ok := c.spawnUntil(ctx, time.Now().Add(lastCallFor), func(ctx context.Context) {
 		defer close(call.done)
-		ctx, cancel := context.WithTimeout(ctx, lastCallFor)
-		defer cancel()
-		defer context.AfterFunc(c.releasing, cancel)()
 		if e := c.repeatLastCall(ctx, try); e != nil {
 			call.err = e
 			failed(e)
@@ -151,52 +143,44 @@ func (c *Client) repeatLastCall(ctx context.Context, try func(ctx context.Contex
 	}
 }
 
-// awaitCall blocks until call is done, but not longer than c.timeoutOf(ctx), and returns the error of call. If call
-// is not done by then, the error is ErrUndecided (errors.Is), and call continues. The deadline and the end of ctx do
-// not shorten the wait. For a nil call awaitCall returns nil at once.
+// awaitCall is as awaitCalls for one call, and returns its error or nil. For a nil call it returns nil at once.
 func (c *Client) awaitCall(ctx context.Context, call *lastCall) error {
 	if call == nil {
 		return nil
 	}
-	timer := time.NewTimer(c.timeoutOf(ctx))
-	defer timer.Stop()
-	return call.await(timer.C)
+	return cmp.Or(c.awaitCalls(ctx, call)...)
 }
 
-// await blocks until the call is done and returns its error. If timeout delivers or is closed before, it returns an
-// error that is ErrUndecided.
-func (call *lastCall) await(timeout <-chan time.Time) error {
+// awaitCalls blocks until all calls are done, but not longer than c.timeoutOf(ctx): the deadline and the end of ctx do not
+// shorten the wait. It returns one error for each call that has failed or is not done. The error of the latter is
+// ErrUndecided (errors.Is), and such a call continues.
+func (c *Client) awaitCalls(ctx context.Context, calls ...*lastCall) (errs []error) {
+	timer := time.NewTimer(c.timeoutOf(ctx))
+	defer timer.Stop()
+	for _, call := range calls {
+		select {
+		case <-call.done:
+		case <-timer.C:
+			timer.Reset(0) // for the next calls
+		}
+		if err := call.result(); err != nil {
+			errs = append(errs, err)
+		}
+	}
+	return errs
+}
+
+// result returns the error of a call that is done, and otherwise an error that is ErrUndecided. It does not wait.
+func (call *lastCall) result() error {
 	select {
 	case <-call.done:
 		return call.err
 	default:
-	}
-	select {
-	case <-call.done:
-		return call.err
-	case <-timeout:
 		return &Error{
 			Code: contract.ServiceUnavailable, GRPC: codes.DeadlineExceeded,
 			Message: "no answer yet; still trying", cause: context.DeadlineExceeded,
 		}
 	}
-}
-
-// awaitAll blocks until all calls, none of them nil, are done or timeout is closed. To send to timeout is not enough,
-// as each call waits for it. awaitAll returns nil if all calls have succeeded. Otherwise the error says how many have
-// failed or are not done.
-func awaitAll(calls []*lastCall, timeout <-chan time.Time) error {
-	var failed int
-	var last error
-	for _, call := range calls {
-		if err := call.await(timeout); err != nil {
-			failed, last = failed+1, err
-		}
-	}
-	if last != nil {
-		return fmt.Errorf("client: %d of %d leases not released: %w", failed, len(calls), last)
-	}
-	return nil
 }
 
 // sleep waits for d and returns true. If ctx ends before, it returns false at once.

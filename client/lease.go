@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"time"
 
 	"google.golang.org/grpc/codes"
@@ -117,11 +118,7 @@ func (c *Client) AttachRun(leaseID, runID string, ttl time.Duration) *Lease {
 	}
 	l := newLease(&slot{client: c, id: leaseID, runID: runID, partition: anywhere}, ttl)
 	l.attached = true
-	e := checkText("/lease_id", leaseID, maxLeaseID)
-	if e == nil {
-		_, e = ttlMillis(ttl)
-	}
-	if e != nil { // it would make the renewal of other leases fail, which are sent along
+	if e := cmp.Or(checkText("/lease_id", leaseID, maxLeaseID), checkTTL(ttl)); e != nil { // the renewals of other leases would fail with it
 		l.state, l.err = leaseLost, e
 		close(l.lost)
 		return l
@@ -252,7 +249,8 @@ func (c *Client) ReleaseAll(ctx context.Context) error {
 			calls = append(calls, call)
 		}
 	}
-	timeout := make(chan time.Time)
-	defer time.AfterFunc(c.timeoutOf(ctx), func() { close(timeout) }).Stop()
-	return awaitAll(calls, timeout)
+	if errs := c.awaitCalls(ctx, calls...); len(errs) > 0 {
+		return fmt.Errorf("client: %d of %d leases not released: %w", len(errs), len(calls), errs[len(errs)-1])
+	}
+	return nil
 }

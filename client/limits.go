@@ -6,8 +6,6 @@ import (
 	"strconv"
 	"strings"
 	"time"
-
-	"github.com/overten/sluice/limiter/contract"
 )
 
 // Limits come along with a call and apply to its key in place of a tier's, for callers that have their customers' limits
@@ -85,7 +83,7 @@ func (l Limits) Runs(n uint32) Limits {
 //	client.PerMinute(60).Meter("tokens", client.PerMinute(100_000).And(client.PerDay(2_000_000)))
 func (l Limits) Meter(name string, windows Limits) Limits {
 	if windows.text == "" || strings.Contains(windows.text, ";") {
-		windows.text = "=?" // checkLimits refuses it
+		windows.text = "=?" // checkMeterLimits refuses it
 	}
 	p := l.split()
 	p.meters = append(p.meters, meterLimit{safeMeterName(name), windows.text})
@@ -154,39 +152,6 @@ func tierText(tier string, limits Limits) string {
 		return limits.text
 	}
 	return tier
-}
-
-// checkTier returns an error if a request has both a tier and limits, or a text that must not be sent; else nil.
-func checkTier(tier string, limits Limits) *Error {
-	if tier != "" && limits.text != "" {
-		return errField(contract.InvalidRequest, "/tier", "is given beside Limits: leave one of them out")
-	}
-	if strings.HasPrefix(limits.text, ";") {
-		return errField(contract.InvalidRequest, "/tier", "the limits have runs or meters and no window, as PerMinute returns it")
-	}
-	text := tierText(tier, limits)
-	if limitsOf(text) != "" && strings.Contains(text[1:], "=") {
-		return checkLimits(text)
-	}
-	return checkText("/tier", text, maxTier)
-}
-
-// checkLimits returns an error if the text of limits with meters must not be sent, else nil.
-func checkLimits(text string) *Error {
-	_, rest, _ := strings.Cut(text, ";")
-	for part := range strings.SplitSeq(rest, ";") {
-		name, windows, isMeter := strings.Cut(part, "=")
-		if !isMeter {
-			continue
-		}
-		if err := contract.CheckMeterName(name); err != nil {
-			return errField(contract.InvalidRequest, "/tier", err.Error())
-		}
-		if strings.Contains(windows, "?") {
-			return errField(contract.InvalidRequest, "/tier", "the limits of a meter must be windows, as PerMinute returns them, and have no runs or meters")
-		}
-	}
-	return checkText("/tier", text, maxText)
 }
 
 // observedTier returns the tier of a request as observers get it: there may be any number of limits, and metrics have a

@@ -27,9 +27,6 @@ type Meters struct {
 	text string // sorted by name: "search=1;tokens=2000"
 }
 
-// maxUnits is the most that a request can take of a meter.
-const maxUnits = 1_000_000_000
-
 // Meter returns so many units, up to 1,000,000,000, of one meter. With 0 the meter must have room for one unit, and
 // nothing is taken. A name is a small letter, followed by up to 31 small letters, digits and hyphens. Any other name
 // makes the call fail.

@@ -13,42 +13,6 @@ import (
 // DefaultTimeout is how long a call may take unless [WithTimeout] says otherwise.
 const DefaultTimeout = 50 * time.Millisecond
 
-// A Policy says what becomes of a request if the limiter does not decide: no node answers in time, or those that answer
-// cannot decide.
-//
-// Some calls fail under every policy, so that a client of your API cannot get past its limits by bad input:
-//   - a request that is wrong, such as one with an unknown tier, a key that is too long, or outgoing metadata that
-//     cannot be sent;
-//   - a call whose context was canceled, or had a deadline that passed before the call.
-//
-// A context whose deadline passes during the call follows the policy. If clients of your API can choose that deadline,
-// do not serve the request once its context has ended.
-type Policy int
-
-const (
-	// FailClosed: the call fails with an error that is ErrUndecided (errors.Is).
-	FailClosed Policy = iota
-	// FailOpen: the request is allowed, and the answer's Exactness is Undecided. But the call fails if the limiter
-	// refuses this client's certificate or token.
-	FailOpen
-	// FailOpenRefused: as FailOpen, and the request is also allowed if the limiter refuses this client's certificate or
-	// token. But the call fails if its context has outgoing metadata, as the limiter may refuse that.
-	FailOpenRefused
-)
-
-// String returns closed, open or open_refused, and Policy(n) for any other value n.
-func (p Policy) String() string {
-	switch p {
-	case FailClosed:
-		return "closed"
-	case FailOpen:
-		return "open"
-	case FailOpenRefused:
-		return "open_refused"
-	}
-	return fmt.Sprintf("Policy(%d)", int(p))
-}
-
 // An Option changes how a Client works. Pass it to [New].
 type Option func(*options)
 

@@ -1,13 +1,106 @@
 package client
 
 import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
 	"log/slog"
 	"sync"
 	"sync/atomic"
 	"time"
 
+	"google.golang.org/grpc/codes"
+
 	"github.com/overten/sluice/internal/throttle"
 )
+
+// A Policy says what becomes of a request if the limiter does not decide: no node answers in time, or those that answer
+// cannot decide.
+//
+// Some calls fail under every policy, so that a client of your API cannot get past its limits by bad input:
+//   - a request that is wrong, such as one with an unknown tier, a key that is too long, or outgoing metadata that
+//     cannot be sent;
+//   - a call whose context was canceled, or had a deadline that passed before the call.
+//
+// While no node answers, the client finds by itself what each node would refuse, such as an empty key or limits that cannot
+// be read. It does not know the limiter's policy: a tier or a meter that is not there passes then, and so do limits that the
+// policy does not allow.
+//
+// A context whose deadline passes during the call follows the policy. If clients of your API can choose that deadline,
+// do not serve the request once its context has ended.
+type Policy int
+
+const (
+	// FailClosed: the call fails with an error that is ErrUndecided (errors.Is).
+	FailClosed Policy = iota
+	// FailOpen: the request is allowed, and the answer's Exactness is Undecided. But the call fails if the limiter
+	// refuses this client's certificate or token.
+	FailOpen
+	// FailOpenRefused: as FailOpen, and the request is also allowed if the limiter refuses this client's certificate or
+	// token. But the call fails if its context has outgoing metadata, as the limiter may refuse that.
+	FailOpenRefused
+)
+
+// String returns closed, open or open_refused, and Policy(n) for any other value n.
+func (p Policy) String() string {
+	switch p {
+	case FailClosed:
+		return "closed"
+	case FailOpen:
+		return "open"
+	case FailOpenRefused:
+		return "open_refused"
+	}
+	return fmt.Sprintf("Policy(%d)", int(p))
+}
+
+// applyPolicy returns nil if the fail policy lets a request or run pass, and otherwise the error for its caller. Its call
+// was made at asked, with the caller's context ctx, and has failed with e, which must not be nil. refusal is the error with
+// which each node would refuse the request, or nil: it takes the place of an outage.
+func (c *Client) applyPolicy(ctx context.Context, asked time.Time, e, refusal *Error) error {
+	if !c.isOutage(ctx, e) || isAbandoned(ctx, asked) {
+		return e
+	}
+	if wrong := cmp.Or(refusal, checkMetadata(ctx)); wrong != nil {
+		return wrong
+	}
+	if c.policy == FailClosed {
+		return e
+	}
+	return nil
+}
+
+// isOutage reports whether e, which must not be nil, means that the limiter decides nothing for this client, and not
+// that this request was wrong. That the limiter refuses this client's certificate or token counts only under
+// FailOpenRefused, and only if ctx has no outgoing metadata. The result is also true if the caller canceled the call:
+// ask isAbandoned too.
+func (c *Client) isOutage(ctx context.Context, e *Error) bool {
+	refused := e.GRPC == codes.Unauthenticated || e.GRPC == codes.PermissionDenied
+	return undecided(e.GRPC) || refused && c.policy == FailOpenRefused && !hasMetadata(ctx)
+}
+
+// isAbandoned reports whether a call that was made at asked, and has failed, did so because of its caller, who canceled
+// ctx or made the call after the deadline of ctx. A deadline that passed during the call does not count. An abandoned
+// call says nothing about the limiter, and never lets a request pass: the API's client may have caused it, as by a
+// deadline that it sends along.
+func isAbandoned(ctx context.Context, asked time.Time) bool {
+	end, ok := ctx.Deadline()
+	return ok && !asked.Before(end) || errors.Is(ctx.Err(), context.Canceled)
+}
+
+// noteOutcome reports to c.outage, which logs when an outage begins or ends, how a call that was made at asked has ended. e
+// is the error of the call, or nil. An error for which isOutage returns false, such as that of a wrong request, counts
+// as a decision. But if the request was so wrong that it could not be sent, the call does not count at all, and neither
+// does an undecided call that its caller abandoned.
+func (c *Client) noteOutcome(ctx context.Context, asked time.Time, e *Error) {
+	switch outage := e != nil && c.isOutage(ctx, e); {
+	case e == nil || !outage && !e.unsendable:
+		c.outage.noteDecided()
+	case outage && !isAbandoned(ctx, asked):
+		c.outage.noteUndecided(time.Now(), e)
+	}
+}
 
 // outageLogPause is the least time between two log lines about the same subject: an outage fails every call.
 const outageLogPause = time.Second

@@ -10,7 +10,6 @@ import (
 
 	"google.golang.org/grpc/codes"
 
-	"github.com/overten/sluice/internal/address"
 	"github.com/overten/sluice/limiter/contract"
 )
 
@@ -289,7 +288,7 @@ func (p *pendingCall) timeoutError() *Error {
 // errUnavailable returns the error of a try that failed on this side of the connection. The error says that no node has
 // seen the request: set its field sent if one may have.
 func errUnavailable(message string) *Error {
-	return &Error{Code: contract.ServiceUnavailable, GRPC: codes.Unavailable, Message: address.ExplainConnect(message)}
+	return &Error{Code: contract.ServiceUnavailable, GRPC: codes.Unavailable, Message: message}
 }
 
 // errClosed returns the error of a call of a closed client. It is both ErrClosed and ErrUndecided (errors.Is).

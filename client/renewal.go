@@ -212,7 +212,9 @@ func (c *Client) renewLeases() {
 		due, lost, timeout, nextAt := c.renewals.takeDue(time.Now())
 		c.reportLost(lost)
 		if len(due) > 0 {
-			c.renew(due, timeout)
+			askHolders(c.topology.Load(), due, func(s *slot) int { return s.partition }, func(part []*slot, partition int) {
+				c.renew(part, route{partition: partition, timeout: timeout, once: true})
+			})
 			continue
 		}
 		timer.Reset(time.Until(nextAt))
@@ -224,47 +226,35 @@ func (c *Client) renewLeases() {
 	}
 }
 
-// renew renews the leases of these slots, by one call for each node that holds some of their keys. It blocks until all
-// calls have ended, timeout at most. It notes for each slot whether that succeeded, and reports those that are lost.
-// c.renewals.mu must not be locked.
-func (c *Client) renew(slots []*slot, timeout time.Duration) {
-	top := c.topology.Load()
-	parts := map[*node][]*slot{} // by the holder of their keys; nil: any node
-	for _, s := range slots {
-		holder := top.holder(s.partition)
-		parts[holder] = append(parts[holder], s)
-	}
-	var calls sync.WaitGroup
-	for _, part := range parts {
-		calls.Go(func() { c.renewByOneCall(part, timeout) })
-	}
-	calls.Wait()
-}
-
-// renewByOneCall renews leases whose keys have the same holder. It notes for each slot whether that succeeded, and
-// reports those that are lost; if the client is closed meanwhile, it does neither. It blocks for timeout at most. slots
-// must not be empty, and c.renewals.mu not locked.
-func (c *Client) renewByOneCall(slots []*slot, timeout time.Duration) {
+// renew renews the leases of slots by one call, and blocks for the timeout of r at most. It notes for each slot whether that
+// succeeded, and reports those that are lost; if the client is closed meanwhile, it does neither. c.renewals.mu must not be
+// locked.
+func (c *Client) renew(slots []*slot, r route) {
 	asked := time.Now()
-	r := route{partition: slots[0].partition, timeout: timeout, once: true}
 	c.renewals.mu.Lock()
 	req := renewRequestLocked(slots)
 	c.renewals.mu.Unlock()
-	res, e := invoke(c.background, c, r, sluicev1.RateLimiterServiceClient.Renew, req)
-	if e == nil && len(res.GetResults()) != len(slots) {
-		e = errIncomplete("Renew")
-	}
-	if errors.Is(c.background.Err(), context.Canceled) {
+	res, e := c.sendRenewals(c.background, r, req)
+	if c.background.Err() != nil {
 		return
 	}
 	c.noteOutcome(c.background, asked, e)
 	c.reportLost(c.renewals.noteRenewals(slots, res, asked, e))
 }
 
+// sendRenewals sends req as invoke does. Without an error the response has one result for each lease.
+func (c *Client) sendRenewals(ctx context.Context, r route, req *sluicev1.RenewRequest) (*sluicev1.RenewResponse, *Error) {
+	res, e := invoke(ctx, c, r, sluicev1.RateLimiterServiceClient.Renew, req)
+	if e == nil && len(res.GetResults()) != len(req.GetLeases()) {
+		e = errIncomplete("Renew")
+	}
+	return res, e
+}
+
 // noteRenewals notes for each slot whether a call that was made at asked has renewed its lease. res is the answer to
 // the call, with one result for each slot, in their order. If the call failed, e is its error, and the slots are tried
 // again later. noteRenewals returns the slots that are lost, as the limiter does not renew their leases any more: the
-// caller must pass them to reportLost.
+// caller must pass them to reportLost. noteRenewals locks r.mu.
 func (r *renewals) noteRenewals(slots []*slot, res *sluicev1.RenewResponse, asked time.Time, e *Error) (lost []*slot) {
 	now := time.Now()
 	r.mu.Lock()

@@ -221,7 +221,7 @@ func (s *stream) fail(err error) {
 
 	text := "the node ended the stream"
 	if err != nil && !errors.Is(err, io.EOF) {
-		text = s.node.explain(status.Convert(err).Message())
+		text = s.node.explain(status.Convert(err))
 	}
 	r := report{node: s.node, err: errUnavailable(text), broken: true}
 	code := status.Code(err)

@@ -1,0 +1,234 @@
+package client
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"google.golang.org/grpc/codes"
+
+	"github.com/overten/sluice/limiter/contract"
+	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
+)
+
+// An acquisition is a call of Acquire or AcquireAll that is under way. Its slices have one element for each request.
+type acquisition struct {
+	client   *Client
+	reqs     []AcquireRequest // the caller's
+	together bool             // they are sent by AcquireAll; false: the only one is sent by Acquire
+	runs     []*sluicev1.AcquireRequest
+	locks    []*runLock
+}
+
+// acquire does the work of Acquire and AcquireAll, and returns what AcquireAll returns. together says which method of the
+// limiter is called: AcquireAll, or for a single request Acquire.
+func (c *Client) acquire(ctx context.Context, reqs []AcquireRequest, together bool) (AllGrant, error) {
+	asked := time.Now()
+	a := acquisition{client: c, reqs: reqs, together: together}
+	g, err := a.decide(ctx, asked)
+	for i := 0; len(c.observers) > 0 && i < len(reqs); i++ {
+		one := g.grant(i)
+		c.observers.acquired(ctx, asked, &reqs[i], &one, err)
+	}
+	return g, err
+}
+
+// decide returns the answer of the limiter, or else that of the fail policy. asked is the present time. decide blocks for
+// the timeout of ctx while it waits for other calls for the same runs, and as long again for the limiter.
+func (a *acquisition) decide(ctx context.Context, asked time.Time) (g AllGrant, err error) {
+	c := a.client
+	if e := a.prepare(); e != nil {
+		return AllGrant{}, e
+	}
+	e := a.lockRuns(ctx, asked)
+	if e == nil {
+		g, e = a.ask(ctx)
+		for _, run := range a.runs {
+			if (run.GetRequestCost() > 0 || len(run.GetMeters()) > 0) && (g.Granted || e != nil && e.sent) {
+				c.denials.noteCounted(run.GetKey(), asked)
+			}
+		}
+		if c.noteOutcome(ctx, asked, e); e == nil {
+			return g, nil
+		}
+	}
+	if err := c.applyPolicy(ctx, asked, e, a.firstError((*AcquireRequest).refusal)); err != nil {
+		return AllGrant{}, err
+	}
+	return AllGrant{Granted: true, Each: slices.Repeat([]Grant{{Granted: true}}, len(a.reqs))}, nil
+}
+
+// firstError returns the first error that check has for a request, or nil. Its message names the field as nodes do.
+func (a *acquisition) firstError(check func(*AcquireRequest) *Error) *Error {
+	if a.together {
+		return firstInList("runs", a.reqs, check)
+	}
+	return check(&a.reqs[0])
+}
+
+// prepare sets a.runs, or returns why the requests must not be sent.
+func (a *acquisition) prepare() *Error {
+	if e := a.firstError((*AcquireRequest).validate); e != nil {
+		return e
+	}
+	keys := make([]countedKey, 0, maxTogether)
+	for i := range a.reqs {
+		a.runs, keys = append(a.runs, a.reqs[i].proto()), append(keys, countedKeyOf(a.reqs[i].Key, a.reqs[i].Tier))
+	}
+	return checkTogether("runs", keys)
+}
+
+// lockRuns takes the lock of each run, and sets its Attempt. It waits for all of them together, for the timeout of ctx
+// from asked on. After an error no run is locked; with NoJoin the error is ErrRunning, unless the caller has abandoned the
+// call. All calls take locks in the order of the keys, so there is no deadlock.
+func (a *acquisition) lockRuns(ctx context.Context, asked time.Time) *Error {
+	order := make([]int, 0, maxTogether)
+	for i := range a.runs {
+		order = append(order, i)
+	}
+	slices.SortFunc(order, func(i, j int) int { return cmp.Compare(runKeyOf(a.runs[i]).key, runKeyOf(a.runs[j]).key) })
+	a.locks = make([]*runLock, len(a.runs))
+	for _, i := range order {
+		l := a.client.runLocks.use(runKeyOf(a.runs[i]))
+		if err := l.lock(ctx, asked.Add(a.client.timeoutOf(ctx))); err != nil {
+			l.endUse()
+			a.unlockRuns()
+			const message = "another call for this run is under way"
+			if a.reqs[i].NoJoin && !isAbandoned(ctx, asked) {
+				return errRunning(message)
+			}
+			return &Error{Code: contract.ServiceUnavailable, GRPC: codes.DeadlineExceeded, Message: message, RequestID: RequestID(ctx), cause: err}
+		}
+		a.locks[i], a.runs[i].Attempt = l, l.nextAttempt()
+	}
+	return nil
+}
+
+// unlockRuns gives up the locks that lockRuns has taken. Call it once.
+func (a *acquisition) unlockRuns() {
+	for _, l := range a.locks {
+		if l != nil {
+			l.unlock()
+			l.endUse()
+		}
+	}
+}
+
+// ask returns the limiter's answer, with Leases if all runs are granted. It blocks for the timeout of ctx at most. The runs
+// must be locked, and ask unlocks them. If the answer is lost, or the client is closed meanwhile, the slots are freed in
+// the background, and Close waits for that.
+func (a *acquisition) ask(ctx context.Context) (AllGrant, *Error) {
+	c := a.client
+	defer a.unlockRuns()
+	if !c.beginAcquire() {
+		return AllGrant{}, errClosed()
+	}
+	defer c.acquires.Done()
+	asking, cancel := context.WithCancel(ctx)
+	defer cancel()
+	defer context.AfterFunc(c.releasing, cancel)()
+	sent := time.Now()
+	res, e := a.send(asking)
+	g := AllGrant{Granted: res.GetGranted(), RetryAfter: millis(res.GetRetryAfterMs()), Each: make([]Grant, len(a.runs))}
+	for i := 0; e == nil && i < len(a.runs); i++ {
+		g.Each[i] = readGrant(res.GetResults()[i])
+		e = a.reqs[i].Meters.checkAnswer(&g.Each[i].Decision, g.Granted)
+	}
+	if e == nil {
+		return a.keepSlots(ctx, g, res.GetResults(), sent)
+	}
+	if asking.Err() != nil && ctx.Err() == nil {
+		e = e.closed()
+	}
+	if undecided(e.GRPC) && e.sent || e.unanswered {
+		for i, run := range a.runs {
+			c.freeLostRun(ctx, a.locks[i], run)
+		}
+	}
+	return AllGrant{}, e
+}
+
+// send sends a.runs, and blocks for the timeout of ctx at most. Without an error the answer has a result for each run.
+func (a *acquisition) send(ctx context.Context) (res *sluicev1.AcquireAllResponse, e *Error) {
+	c := a.client
+	r := route{partition: c.topology.Load().partition(a.reqs[0].Key), timeout: c.timeoutOf(ctx)}
+	method := "AcquireAll"
+	if a.together {
+		res, e = invoke(ctx, c, r, sluicev1.RateLimiterServiceClient.AcquireAll, &sluicev1.AcquireAllRequest{Runs: a.runs})
+	} else {
+		var one *sluicev1.AcquireResponse
+		one, e = invoke(ctx, c, r, sluicev1.RateLimiterServiceClient.Acquire, a.runs[0])
+		method, res = "Acquire", &sluicev1.AcquireAllResponse{Granted: one.GetGranted(), Results: []*sluicev1.AcquireResponse{one}}
+	}
+	if e == nil && !isComplete(res, len(a.runs)) {
+		e = errIncomplete(method)
+	}
+	return res, e
+}
+
+// keepSlots returns g with a Lease for each run if all are granted, and has the client renew them. g was read from results,
+// the answers to a call that began at sent. If a request with NoJoin has joined a run, the error is ErrRunning, and what the
+// other requests have taken is given back in the background. The runs must be locked.
+func (a *acquisition) keepSlots(ctx context.Context, g AllGrant, results []*sluicev1.AcquireResponse, sent time.Time) (AllGrant, *Error) {
+	c := a.client
+	running := false
+	for i := range a.reqs {
+		running = running || a.reqs[i].NoJoin && g.Each[i].Joined
+	}
+	for i := 0; g.Granted && i < len(a.runs); i++ {
+		run, ttl := a.runs[i], millis(a.runs[i].GetTtlMs())
+		a.locks[i].takeOver()
+		s := &slot{
+			client: c, id: results[i].GetLeaseId(), runID: run.GetRunId(), partition: c.topology.Load().partition(run.GetKey()),
+			key: c.denials.hash(run.GetKey()), limits: limitsOf(run.GetTier()), reserved: run.RequestCost,
+		}
+		switch {
+		case !running:
+			g.Each[i].Lease = c.renewals.addAcquired(newLease(s, ttl), sent.Add(millis(results[i].GetExpiresInMs())))
+			if errors.Is(g.Each[i].Lease.Err(), ErrClosed) {
+				c.releaseSlot(ctx, s, time.Now().Add(ttl))
+			}
+		case !g.Each[i].Joined:
+			s.cost, s.used = Cost(0), unused(run.GetMeters())
+			c.releaseSlot(ctx, s, time.Now().Add(ttl))
+		}
+	}
+	if running {
+		return AllGrant{}, errRunning("the run is going on already")
+	}
+	return g, nil
+}
+
+// errRunning returns an error that is ErrRunning (errors.Is). message says why the call must not join the run.
+func errRunning(message string) *Error {
+	return &Error{Code: contract.Conflict, GRPC: codes.AlreadyExists, Message: "/run_id: " + message}
+}
+
+// readGrant returns res as a Grant without a Lease. If the run is granted the caller must add the Lease.
+func readGrant(res *sluicev1.AcquireResponse) Grant {
+	return Grant{
+		Granted:    res.GetGranted(),
+		Joined:     res.GetJoined(),
+		InUse:      res.GetInUse(),
+		Limit:      res.GetLimit(),
+		RetryAfter: millis(res.GetRetryAfterMs()),
+		Reason:     Reason(res.GetReason()),
+		Exactness:  Exactness(res.GetExactness()),
+		Decision:   readDecision(res.GetDecision()),
+	}
+}
+
+// isComplete reports whether res has all that the API promises for n runs.
+func isComplete(res *sluicev1.AcquireAllResponse, n int) bool {
+	if len(res.GetResults()) != n {
+		return false
+	}
+	for _, one := range res.GetResults() {
+		if one.GetExactness() == 0 || res.GetGranted() && one.GetLeaseId() == "" {
+			return false
+		}
+	}
+	return true
+}

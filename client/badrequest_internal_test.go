@@ -1,0 +1,47 @@
+package client
+
+import (
+	"strings"
+	"testing"
+
+	"pgregory.net/rapid"
+
+	"github.com/overten/sluice/limiter"
+	"github.com/overten/sluice/limiter/policy"
+)
+
+// The client refuses the limits that nodes cannot read, and no others.
+func TestLimitsAreReadAsNodesDo(t *testing.T) {
+	const (
+		window  = `(60|1000000000)/(1m|1h30m|30d|10ms|60s)`
+		windows = window + `(,` + window + `){0,4}`
+	)
+	mistakes := []string{"", "0", "1", "9", "+", ".", "d", "m", "s", "u", "/", ",", ";", "=", " ", ";5", ";a=1/1s"}
+	rapid.Check(t, func(t *rapid.T) {
+		right := rapid.StringMatching(`=`+windows+`(;(0|5|100000))?(;[ab]=`+window+`){0,2}`).Draw(t, "limits")
+		for i := 1; i <= len(right); i++ {
+			for _, mistake := range mistakes {
+				for _, text := range []string{right[:i] + mistake + right[i:], right[:i] + mistake + right[min(i+1, len(right)):]} {
+					req := CheckRequest{Key: "k", Tier: text}
+					refused := req.validate() != nil || req.refusal() != nil
+					_, err := policy.ParseCallLimits(text)
+					growsTooLong := err != nil && strings.Contains(err.Error(), "when each period has a single unit")
+					if refused != (err != nil) && !growsTooLong {
+						t.Fatalf("%q: the client refuses it: %v; nodes: %v", text, refused, err)
+					}
+				}
+			}
+		}
+	})
+}
+
+func TestBoundsAreThoseOfNodes(t *testing.T) {
+	got := [...]any{uint32(maxUnits), minTTL, maxTTL, minPeriod, maxPeriod, maxWindows, maxRuns, organizationTier}
+	want := [...]any{
+		uint32(limiter.MaxCost), limiter.MinTTL, limiter.MaxTTL, limiter.MinPer, limiter.MaxPer, limiter.MaxWindows, limiter.MaxConcurrent,
+		policy.OrganizationTier,
+	}
+	if got != want {
+		t.Errorf("%v, want %v", got, want)
+	}
+}
