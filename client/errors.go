@@ -188,3 +188,22 @@ func errTooLate() *Error {
 func errIncomplete(rpc string) *Error {
 	return &Error{Code: contract.InternalError, GRPC: codes.Internal, Message: rpc + ": the response is incomplete", sent: true}
 }
+
+// errUnavailable returns the error of a try that failed on this side of the connection. The error says that no node has
+// seen the request: set its field sent if one may have.
+func errUnavailable(message string) *Error {
+	return &Error{Code: contract.ServiceUnavailable, GRPC: codes.Unavailable, Message: message}
+}
+
+// errClosed returns the error of a call of a closed client. It is both ErrClosed and ErrUndecided (errors.Is).
+func errClosed() *Error {
+	return &Error{Code: contract.ServiceUnavailable, GRPC: codes.Canceled, Message: "the client is closed", cause: ErrClosed}
+}
+
+// closed returns the error to use in place of e if the call failed because the client was closed. It does not find out
+// whether that is so.
+func (e *Error) closed() *Error {
+	closed := errClosed()
+	closed.RequestID, closed.sent = e.RequestID, e.sent
+	return closed
+}

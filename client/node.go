@@ -180,9 +180,9 @@ func (n *node) noteAnswer(now time.Time) {
 // answeredSince reports whether the node has answered any call after t.
 func (n *node) answeredSince(t time.Time) bool { return n.answeredAt.Load() > int64(t.Sub(n.born)) }
 
-// enqueue sends t by one of the node's streams, and does not wait. The fields call, begun, due and deadline of t must
-// be set. streams says how many streams take turns, from 1 to maxStreams. The answer arrives as a report in
-// t.call.reports. If the node is closed, or does not answer in time, there is a report too.
+// enqueue sends t by one of the node's streams, and does not wait. The fields call, node, begun, due and deadline of t
+// must be set. streams says how many streams take turns, from 1 to maxStreams. The answer arrives as a report in
+// t.call.reports. If the node is closed there is a report too; for one that is silent see stream.add.
 func (n *node) enqueue(t *try, streams uint32) {
 	place := &n.streams[0]
 	if streams > 1 {

@@ -27,10 +27,10 @@ func TestNodeThatAnswersOthersIsNotAvoided(t *testing.T) {
 			n.noteAnswer(begun.Add(minTry))
 		}
 		for range maxMisses {
-			p := &pendingCall{reports: make(chan *report, reportsBuffered)}
-			(&try{call: p, begun: begun}).reportOverdue(n, now)
-			if r := <-p.reports; r.isAnswer() {
-				t.Errorf("its caller gets %+v", r)
+			p := &pendingCall{}
+			p.waitingFor = []*try{{call: p, node: n, begun: begun, due: begun.Add(minTry), deadline: begun.Add(time.Hour)}}
+			if p.noteOverdue(now); !p.needsTry {
+				t.Error("its caller asks no other node")
 			}
 		}
 		if n.isPromising() != answers {

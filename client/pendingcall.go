@@ -19,8 +19,8 @@ const (
 	maxPause = 100 * time.Millisecond
 )
 
-// A pendingCall is one call of the limiter, which may take several tries at several nodes. Only the goroutine of its
-// caller uses it; tries that run in other goroutines send reports.
+// A pendingCall is one call of the limiter, of any method, which may take several tries at several nodes. Only the
+// goroutine of its caller uses it, and decides when to ask whom; tries that run in other goroutines send reports.
 //
 //	try ── answer ─────────────────────────────────▶ returned
 //	  ├── connection failed ─ another node, at once ─▶ try   (no node is left: after a pause)
@@ -47,17 +47,18 @@ type pendingCall struct {
 	first   try
 	idle    bool // no try is left that could use this memory
 
-	waitingFor []*node       // asked, without an answer so far
+	waitingFor []*try        // without an answer so far
+	needsTry   bool          // a try has failed or is overdue, and no further one has begun
 	failed     []*node       // could not decide; not asked again before a pause
 	notBefore  time.Time     // when the next try may start
 	pause      time.Duration // the last one
 	paused     bool          // there was a pause since the last try that failed
 
-	unaryCtx   context.Context // of the tries that are unary calls; nil: there were none
-	cancel     context.CancelFunc
-	lastReport *report // the last that did not end the call; nil: there was none
-	lastErr    *Error  // of the last try that failed
-	sent       bool    // a server may have seen a try that has ended
+	unaryCtx context.Context // of the tries that are unary calls; nil: there were none
+	cancel   context.CancelFunc
+	retryOf  *report // why needsTry was last set: the node, and its error unless it is only late
+	lastErr  *Error  // of the last try that failed
+	sent     bool    // a server may have seen a try that has ended
 }
 
 // anywhere stands for the partition of a request without a key, or of any key while the partitions are not known.
@@ -85,10 +86,10 @@ func (p *pendingCall) do(now time.Time) (*report, *Error) {
 		return nil, errClosed()
 	}
 	if p.unaryCtx != nil {
-		return p.finish(p.firstReport())
+		return p.finish(p.awaitOnlyTry())
 	}
-	// A stream always sends a report, also when ctx has ended. To wait for ctx here as well would cost each check about
-	// as much as its answer.
+	// A stream always sends a report, also when the try is due or ctx has ended. A timer here, or to wait for ctx as well,
+	// would cost each check about as much as its answer.
 	r := <-p.reports
 	if r.err != nil || !r.isAnswer() {
 		return p.finish(r)
@@ -97,41 +98,42 @@ func (p *pendingCall) do(now time.Time) (*report, *Error) {
 	return r, nil
 }
 
-// firstReport blocks until the first report of a unary call arrives, which startTry must have begun. If p.ctx ends
-// before, it returns an empty report. Pass the result to finish in both cases.
-func (p *pendingCall) firstReport() *report {
+// awaitOnlyTry returns nil at once if another node may be asked before the deadline. Otherwise it blocks until the first
+// try, a unary call, has ended, and returns its report: at the deadline grpc says what it has waited for. If p.ctx ends
+// before, the result is nil.
+func (p *pendingCall) awaitOnlyTry() *report {
+	if p.first.due.Before(p.deadline) {
+		return nil
+	}
 	select {
 	case r := <-p.reports:
 		return r
 	case <-p.ctx.Done():
-		return new(report)
+		return nil
 	}
 }
 
-// finish continues a call whose first report is r. It returns r if r ends the call. Otherwise it makes further tries
-// and blocks until one ends the call, the deadline passes, the context ends, the client is closed or, with p.once,
-// every node has failed. It then cancels all tries that are unary calls. If the error is not nil, ignore the report.
+// finish continues a call whose first try has begun. r is the report that the try has sent, or nil if there is none yet.
+// finish makes further tries, and blocks and returns as do says. It then cancels all tries that are unary calls.
 func (p *pendingCall) finish(r *report) (*report, *Error) {
 	defer func() {
 		if p.cancel != nil {
 			p.cancel()
 		}
 	}()
-	if r.err == nil && r.isAnswer() {
+	if r != nil && r.err == nil && r.isAnswer() {
 		return r, nil
 	}
 	timer := time.NewTimer(time.Hour)
 	defer timer.Stop()
 	for {
 		now := time.Now()
-		if r.node != nil {
-			if r.isAnswer() {
-				if p.endsWith(r) {
-					return r, r.err
-				}
-				p.noteFailure(r, now)
+		p.noteOverdue(now)
+		if r != nil && r.isAnswer() {
+			if p.endsWith(r) {
+				return r, r.err
 			}
-			p.lastReport = r
+			p.noteFailure(r, now)
 		}
 		switch {
 		case p.client.over.Load():
@@ -139,24 +141,45 @@ func (p *pendingCall) finish(r *report) (*report, *Error) {
 		case p.ctx.Err() != nil || !now.Before(p.deadline):
 			return nil, p.timeoutError()
 		}
-		if !now.Before(p.notBefore) && !p.startTry(now) && len(p.failed) > 0 {
+		if p.needsTry && !now.Before(p.notBefore) && !p.startTry(now) && len(p.failed) > 0 {
 			if !p.once {
 				p.askFailedNodesAgain(now)
 			} else if len(p.waitingFor) == 0 {
 				return nil, p.lastErr
 			}
 		}
-		wakeAt := p.deadline
-		if now.Before(p.notBefore) {
-			wakeAt = earlier(p.notBefore, wakeAt)
-		}
-		timer.Reset(time.Until(wakeAt))
+		timer.Reset(time.Until(p.wakeAt(now)))
 		select {
 		case r = <-p.reports:
 		case <-timer.C:
-			r = new(report)
+			r = nil
 		case <-p.ctx.Done():
-			return nil, p.timeoutError()
+			r = nil
+		}
+	}
+}
+
+// wakeAt returns when finish has something to do even without a report: a pause ends, a try is overdue, or the deadline
+// has come. now is the present time.
+func (p *pendingCall) wakeAt(now time.Time) time.Time {
+	at := p.deadline
+	if now.Before(p.notBefore) {
+		at = earlier(at, p.notBefore)
+	}
+	for _, t := range p.waitingFor {
+		if !t.overdue {
+			at = earlier(at, t.overdueAt())
+		}
+	}
+	return at
+}
+
+// noteOverdue sets p.needsTry if a try has become overdue by now. That try continues, and its answer still counts.
+func (p *pendingCall) noteOverdue(now time.Time) {
+	for _, t := range p.waitingFor {
+		if !t.overdue && !now.Before(t.overdueAt()) {
+			t.setOverdue(now)
+			p.needsTry, p.retryOf = true, &report{node: t.node}
 		}
 	}
 }
@@ -182,6 +205,7 @@ func (p *pendingCall) endsWith(r *report) bool {
 // unary call. noteFailure neither waits nor begins a try.
 func (p *pendingCall) noteFailure(r *report, now time.Time) {
 	p.stopWaitingFor(r.node)
+	p.needsTry, p.retryOf = true, r
 	p.sent = p.sent || r.err.sent || !r.broken
 	if r.noStream { // the same node is asked again
 		p.unary = true
@@ -199,7 +223,7 @@ func (p *pendingCall) noteFailure(r *report, now time.Time) {
 // stopWaitingFor notes that the try at n has ended. It cancels nothing. startTry may then ask n again, unless n is in
 // p.failed.
 func (p *pendingCall) stopWaitingFor(n *node) {
-	p.waitingFor = slices.DeleteFunc(p.waitingFor, func(w *node) bool { return w == n })
+	p.waitingFor = slices.DeleteFunc(p.waitingFor, func(t *try) bool { return t.node == n })
 }
 
 // maybeSent reports whether a server may have seen the call, and so may have counted it.
@@ -229,17 +253,16 @@ func (p *pendingCall) startPause(now time.Time) {
 	p.notBefore, p.paused = now.Add(pause), true
 }
 
-// observeRetry notifies the observers that the call is sent again, because the node of p.lastReport failed or was late.
-// Call it for each try but the first. If p.lastReport is nil it does nothing.
+// observeRetry notifies the observers that the call is sent again, because of p.retryOf. Call it for each try but the first.
 func (p *pendingCall) observeRetry() {
-	if len(p.client.observers) == 0 || p.lastReport == nil {
+	if len(p.client.observers) == 0 {
 		return
 	}
-	why := p.lastReport.err
+	why := p.retryOf.err
 	if why == nil {
 		why = &Error{Code: contract.ServiceUnavailable, GRPC: codes.DeadlineExceeded, Message: "no answer yet", cause: context.DeadlineExceeded}
 	}
-	p.client.observers.retried(p.ctx, p.lastReport.node.address, why)
+	p.client.observers.retried(p.ctx, p.retryOf.node.address, why)
 }
 
 // explain returns the error of a unary call with a message that says more than grpc does about a closed client or a
@@ -283,23 +306,4 @@ func (p *pendingCall) timeoutError() *Error {
 		e.GRPC, e.Message, e.cause = codes.Canceled, "the caller canceled the call", cause
 	}
 	return e
-}
-
-// errUnavailable returns the error of a try that failed on this side of the connection. The error says that no node has
-// seen the request: set its field sent if one may have.
-func errUnavailable(message string) *Error {
-	return &Error{Code: contract.ServiceUnavailable, GRPC: codes.Unavailable, Message: message}
-}
-
-// errClosed returns the error of a call of a closed client. It is both ErrClosed and ErrUndecided (errors.Is).
-func errClosed() *Error {
-	return &Error{Code: contract.ServiceUnavailable, GRPC: codes.Canceled, Message: "the client is closed", cause: ErrClosed}
-}
-
-// closed returns the error to use in place of e if the call failed because the client was closed. It does not find out
-// whether that is so.
-func (e *Error) closed() *Error {
-	closed := errClosed()
-	closed.RequestID, closed.sent = e.RequestID, e.sent
-	return closed
 }

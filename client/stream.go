@@ -50,8 +50,8 @@ func newStream(n *node) *stream {
 	return &stream{node: n, wake: make(chan struct{}, 1), proceed: make(chan struct{}, 1), sent: map[uint64]*message{}}
 }
 
-// add queues t and returns true. It does not wait. The caller of t gets a report in any case from then on, at the
-// latest at its deadline: an error at once if the queue is full. If the stream has retired or ended, add returns false
+// add queues t and returns true. It does not wait. Unless t.awake is set, the caller of t gets a report in any case,
+// at t.due at the latest. If the queue is full it gets an error at once. If the stream has retired or ended, add returns false
 // and does nothing: t needs another stream.
 func (s *stream) add(t *try) bool {
 	s.mu.Lock()
@@ -156,8 +156,8 @@ func (s *stream) takeSent(sequence uint64) *message {
 	return m
 }
 
-// checkTimes is called when m's timer fires. It sends a report to each caller whose try is overdue or whose context has
-// ended, forgets the tries that nobody waits for, and sets the timer again if any are left.
+// checkTimes is called when m's timer fires. It wakes each caller whose try is due or whose context has ended, forgets
+// the tries that nobody waits for, and sets the timer again if any are left. It locks s.mu.
 func (s *stream) checkTimes(m *message) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -171,23 +171,19 @@ func (s *stream) checkTimes(m *message) {
 		if t == nil {
 			continue
 		}
-		if !t.overdue && !now.Before(t.due) && !t.extendDue(s.node, now) {
-			t.overdue = true
-			t.reportOverdue(s.node, now)
+		over := !now.Before(t.deadline) || t.call.ctx.Err() != nil
+		if !t.awake && (over || !now.Before(t.due)) {
+			t.awake = true
+			t.send(report{node: s.node})
 		}
-		next := t.due
-		if t.overdue {
-			next = t.deadline
+		if over {
+			m.tries[i] = nil
+			continue
 		}
-		switch {
-		case !now.Before(next):
-			m.tries[i] = nil
-		case t.call.ctx.Err() != nil:
-			t.send(report{})
-			m.tries[i] = nil
-		default:
-			waiting = true
-			m.timerAt = earlier(m.timerAt, next)
+		waiting = true
+		m.timerAt = earlier(m.timerAt, t.deadline)
+		if !t.awake {
+			m.timerAt = earlier(m.timerAt, t.due)
 		}
 	}
 	if waiting {

@@ -3,15 +3,15 @@ package client
 import (
 	"context"
 	"slices"
-	"sync"
 	"time"
 
 	"google.golang.org/grpc/codes"
 )
 
 // How long a node may take to answer before another node is asked too: a third of the time left, within these bounds. A
-// node that hangs costs a caller no more than that. A node that answers other calls meanwhile always has maxTry,
-// because a call that two nodes get may be counted twice.
+// node that hangs costs a caller no more than that. Without the second request each call for its keys would have no
+// decision until the node is avoided, and then one a second, and would wait for all of its timeout, however long. A node
+// that answers other calls meanwhile always has maxTry, because a call that two nodes get may be counted twice.
 const (
 	minTry = 40 * time.Millisecond
 	maxTry = 500 * time.Millisecond
@@ -20,17 +20,17 @@ const (
 // A try is one attempt of a pendingCall, at one node.
 type try struct {
 	call     *pendingCall
+	node     *node
 	begun    time.Time
-	due      time.Time // when another node is asked too
+	due      time.Time // when another node is asked too, unless this one answers other calls
 	deadline time.Time // the call's
-	overdue  bool      // the caller was notified that due has passed; a stream's mu guards due and overdue
+	overdue  bool      // the caller has found that it is; only the caller uses this
+	awake    bool      // the caller has a timer of its own, so that a stream need not wake it; the stream's mu guards this
 	decided  report    // memory for the decision that ends a try by a stream, so that nothing is allocated
 }
 
-// A report is what a try sends to the waiting caller. It has
-//   - node and one of decision, res and err: the answer, which ends the try;
-//   - only node: there is no answer at the time due, and the try continues;
-//   - nothing: the caller should look at the time and at its context.
+// A report is what a try sends to the waiting caller. With one of decision, res and err it is the answer, which ends the
+// try. Without, it only wakes the caller, who should look at the time and at its context.
 type report struct {
 	node     *node
 	decision Decision // of a check
@@ -40,7 +40,7 @@ type report struct {
 	noStream bool // the node must be asked again by a unary call
 }
 
-// isAnswer reports whether r has an answer or an error, and not only news about the time.
+// isAnswer reports whether r has an answer or an error, and does not only wake the caller.
 func (r *report) isAnswer() bool { return r.err != nil || r.res != nil || r.decision.Decided() }
 
 // reportsBuffered is above the number of reports that a single try sends.
@@ -65,44 +65,21 @@ func (t *try) sendDecision(n *node, d *Decision) {
 	t.sendPointer(&t.decided)
 }
 
-// latestDue returns when another node is asked too even if this one answers other calls meanwhile.
-func (t *try) latestDue() time.Time { return earlier(t.begun.Add(maxTry+t.call.work), t.deadline) }
-
-// extendDue moves due to latestDue if n has answered other calls since the try began. It returns false if n has not, if
-// due was moved before, or if latestDue has passed. The stream's mu must be locked.
-func (t *try) extendDue(n *node, now time.Time) bool {
-	latest := t.latestDue()
-	if !now.Before(latest) || !t.due.Before(latest) || !n.answeredSince(t.begun) {
-		return false
+// overdueAt returns when another node is asked too, as far as is known now: at t.due, or later if the node has answered
+// other calls since the try began. That is never after the call's deadline.
+func (t *try) overdueAt() time.Time {
+	if t.node.answeredSince(t.begun) {
+		return earlier(t.begun.Add(maxTry+t.call.work), t.deadline)
 	}
-	t.due = latest
-	return true
+	return t.due
 }
 
-// reportOverdue notifies the waiting caller that n has not answered in time, so that it asks another node too. The try
-// continues, and its answer still counts. reportOverdue also counts a miss of n, unless n answers other calls or had less
+// setOverdue notes that the node has not answered by now, and counts a miss of it, unless it answers other calls or had less
 // than minTry. Call it once for each try at most.
-func (t *try) reportOverdue(n *node, now time.Time) {
-	if now.Sub(t.begun) >= minTry && !n.answeredSince(t.begun) {
-		n.countMiss(now)
-	}
-	t.send(report{node: n})
-}
-
-// reportWhenDue calls reportOverdue once, in the background: at the time due, or at latestDue if n answers other calls
-// by then. Call stop when the try has ended; a report that is being sent by then still arrives.
-func (t *try) reportWhenDue(n *node) (stop func()) {
-	var once sync.Once
-	overdue := func() { once.Do(func() { t.reportOverdue(n, time.Now()) }) }
-	due := time.AfterFunc(time.Until(t.due), func() {
-		if !n.answeredSince(t.begun) {
-			overdue()
-		}
-	})
-	latest := time.AfterFunc(time.Until(t.latestDue()), overdue)
-	return func() {
-		due.Stop()
-		latest.Stop()
+func (t *try) setOverdue(now time.Time) {
+	t.overdue = true
+	if now.Sub(t.begun) >= minTry && !t.node.answeredSince(t.begun) {
+		t.node.countMiss(now)
 	}
 }
 
@@ -118,11 +95,11 @@ func (p *pendingCall) startTry(now time.Time) bool {
 	}
 	t := &p.first
 	if t.call != nil {
-		t = new(try)
+		t = &try{awake: true}
 		p.observeRetry()
 	}
-	t.call, t.begun, t.due, t.deadline = p, now, p.dueOf(top, n, now), p.deadline
-	p.waitingFor = append(p.waitingFor, n)
+	t.call, t.node, t.begun, t.due, t.deadline = p, n, now, p.dueOf(top, n, now), p.deadline
+	p.waitingFor, p.needsTry = append(p.waitingFor, t), false
 	if p.method == nil && !p.unary && !n.noStream.Load() {
 		n.enqueue(t, top.streamsPerNode())
 		return true
@@ -130,7 +107,7 @@ func (p *pendingCall) startTry(now time.Time) bool {
 	if p.unaryCtx == nil {
 		p.unaryCtx, p.cancel = context.WithDeadline(p.ctx, p.deadline)
 	}
-	go p.askUnary(n, t)
+	go p.askUnary(t)
 	return true
 }
 
@@ -147,25 +124,18 @@ func (p *pendingCall) dueOf(top *topology, n *node, now time.Time) time.Time {
 	return p.deadline
 }
 
-// askUnary makes the try t by a unary call of its own to n. It blocks until the call has ended, and then sends the
+// askUnary makes the try t by a unary call of its own. It blocks until the call has ended, and then sends the
 // answer or the error to the waiting caller, as a report. p.unaryCtx must be set.
-func (p *pendingCall) askUnary(n *node, t *try) {
-	if t.due.Before(t.deadline) {
-		defer t.reportWhenDue(n)()
-	}
+func (p *pendingCall) askUnary(t *try) {
+	n := t.node
 	r := report{node: n}
 	if p.method != nil {
 		r.res, r.err = p.method(p.unaryCtx, n)
 	} else {
 		r.decision, r.err = checkUnary(p.unaryCtx, n, p.check.CheckRequest)
 	}
-	switch {
-	case r.err == nil || !undecided(r.err.GRPC) && !r.err.unsendable:
+	if r.err == nil || !undecided(r.err.GRPC) && !r.err.unsendable {
 		n.noteAnswer(time.Now())
-	case r.err.GRPC == codes.DeadlineExceeded && !t.due.Before(t.deadline):
-		if now := time.Now(); now.Sub(t.begun) >= minTry {
-			n.countMiss(now)
-		}
 	}
 	if r.err != nil {
 		r.err = p.explain(r.err)
@@ -177,5 +147,5 @@ func (p *pendingCall) askUnary(n *node, t *try) {
 
 // excludes reports whether n must not be asked now, because it has failed or is still being waited for.
 func (p *pendingCall) excludes(n *node) bool {
-	return slices.Contains(p.waitingFor, n) || slices.Contains(p.failed, n)
+	return slices.ContainsFunc(p.waitingFor, func(t *try) bool { return t.node == n }) || slices.Contains(p.failed, n)
 }
