@@ -186,15 +186,18 @@ func (r *streamResult) parse(b []byte) bool {
 // must be added there too.
 func (d *Decision) parse(b []byte) bool {
 	for len(b) > 0 { // not by eachField, as this is the part that takes the time
-		f, n := consumeField(b)
-		if n < 0 {
+		var f field
+		var n int
+		if tag := b[0]; tag >= 1<<3 && tag < 0x80 && protowire.Type(tag&7) == protowire.VarintType { // as most fields are
+			b, f.number = b[1:], protowire.Number(tag>>3)
+			f.varint, n = protowire.ConsumeVarint(b)
+		} else {
+			f, n = consumeField(b)
+		}
+		if n < 0 || f.typ == protowire.BytesType && !d.parseDetail(f.number, f.bytes) {
 			return false
 		}
-		b = b[n:]
-		if f.typ == protowire.BytesType && !d.parseDetail(f.number, f.bytes) {
-			return false
-		}
-		if f.typ != protowire.VarintType {
+		if b = b[n:]; f.typ != protowire.VarintType {
 			continue
 		}
 		switch v := uint32(f.varint); f.number {
@@ -313,9 +316,6 @@ func eachField(b []byte, use func(field) bool) bool {
 // consumeField returns the first field of b and its length in bytes. The bytes of the field are a part of b. The length
 // is negative if b does not begin with a field.
 func consumeField(b []byte) (f field, n int) {
-	if len(b) > 1 && b[0] < 0x80 && b[0]>>3 > 0 && b[0]&7 == byte(protowire.VarintType) && b[1] < 0x80 {
-		return field{number: protowire.Number(b[0] >> 3), varint: uint64(b[1])}, 2 // most fields are so short
-	}
 	number, typ, tag := protowire.ConsumeTag(b)
 	if tag < 0 || number > protowire.MaxValidNumber {
 		return f, -1
