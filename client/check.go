@@ -2,7 +2,6 @@ package client
 
 import (
 	"context"
-	"strings"
 	"time"
 
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
@@ -159,28 +158,4 @@ func (c *Client) failCheck(ctx context.Context, req *CheckRequest, asked time.Ti
 	err := c.applyPolicy(ctx, asked, e, req.refusal())
 	d.Allowed = err == nil
 	return err
-}
-
-// checkUnary asks n for one decision by a unary call, once, and tries no other node. It blocks until n has answered or
-// ctx ends: it has no timeout of its own.
-func checkUnary(ctx context.Context, n *node, req CheckRequest) (Decision, *Error) {
-	res, e := send(ctx, n, sluicev1.RateLimiterServiceClient.Check, req.proto())
-	if e != nil {
-		return Decision{}, e
-	}
-	d := readDecision(res.GetDecision())
-	if !d.Decided() {
-		return Decision{}, errIncomplete("Check")
-	}
-	return d, nil
-}
-
-// replacePointer returns message with pointer in place of /checks/N at the beginning, by which a node names the check
-// with index N of those that were sent. A message that begins otherwise is returned unchanged.
-func replacePointer(message, pointer string) string {
-	rest, ok := strings.CutPrefix(message, "/checks/")
-	if !ok {
-		return message
-	}
-	return pointer + strings.TrimLeft(rest, "0123456789")
 }

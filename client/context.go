@@ -94,3 +94,32 @@ func hasMetadata(ctx context.Context) bool {
 	md, _ := metadata.FromOutgoingContext(ctx)
 	return len(md) > 0
 }
+
+// deadline returns when a call must end that begins at now: when timeout has passed, or at the deadline of ctx if that
+// is earlier.
+func deadline(ctx context.Context, now time.Time, timeout time.Duration) time.Time {
+	d := now.Add(timeout)
+	if own, ok := ctx.Deadline(); ok && own.Before(d) {
+		return own
+	}
+	return d
+}
+
+func earlier(a, b time.Time) time.Time {
+	if a.Before(b) {
+		return a
+	}
+	return b
+}
+
+// sleep waits for d and returns true. If ctx ends before, it returns false at once.
+func sleep(ctx context.Context, d time.Duration) bool {
+	timer := time.NewTimer(d)
+	defer timer.Stop()
+	select {
+	case <-timer.C:
+		return true
+	case <-ctx.Done():
+		return false
+	}
+}

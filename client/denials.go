@@ -32,7 +32,8 @@ const (
 )
 
 // denials remembers the keys that have nothing left, so that a flood on such a key costs the limiter about one call a
-// second, whatever the number of callers.
+// second, whatever the number of callers. Without the probe, for which the others wait when a denial ends, it would be 9 to
+// 40 calls.
 //
 // The invariant: a denial is repeated only while no request of its tier can pass, so that none can change the answer.
 // That holds for the denial of one unit, until its wait ends, and not for a larger cost. What else changes the answer,

@@ -44,3 +44,14 @@
 // one of the key's slots. [Client.Run] calls a function while it has a slot. [Client.Start] returns a [Lease] of the
 // slot, which you must release when the run ends.
 package client
+
+// To read the code, begin with call.go. A call of any method (check.go, batch.go, checkall.go, acquisition.go, renewal.go,
+// release.go) runs its one loop, which picks a node, asks it (try.go), and asks others until there is an answer or the time
+// is over. Four parts serve that loop:
+//
+//	members and who decides  members.go picks a node, watch.go learns the members, node.go and resolver.go connect to one
+//	a stream for each node   stream.go gathers checks, streamwriter.go sends them, wire.go has their bytes;
+//	                         denials.go spares a node the checks of a key that has nothing left
+//	leases                   slot.go has the holders, renewal.go renews, release.go frees; lostanswer.go frees a slot that
+//	                         no caller has learned of, and shutdown.go all that are left
+//	an outage                outage.go has the fail policy and the log; badrequest.go says what must not pass by it

@@ -207,3 +207,13 @@ func (e *Error) closed() *Error {
 	closed.RequestID, closed.sent = e.RequestID, e.sent
 	return closed
 }
+
+// replacePointer returns message with pointer in place of /checks/N at the beginning, by which a node names the check
+// with index N of those that were sent. A message that begins otherwise is returned unchanged.
+func replacePointer(message, pointer string) string {
+	rest, ok := strings.CutPrefix(message, "/checks/")
+	if !ok {
+		return message
+	}
+	return pointer + strings.TrimLeft(rest, "0123456789")
+}

@@ -1,7 +1,9 @@
 package client_test
 
 import (
+	"os"
 	"os/exec"
+	"regexp"
 	"strings"
 	"testing"
 )
@@ -86,4 +88,21 @@ func within(pkg, path string) bool {
 func standard(pkg string) bool {
 	first, _, _ := strings.Cut(pkg, "/")
 	return !strings.Contains(first, ".")
+}
+
+// The client shares grpc with the rest of its program, whose resolvers, codecs, balancers and log must stay as they are.
+func TestNoSettingOfTheProcessIsTouched(t *testing.T) {
+	const ourFiles = `{{if and .Module .Module.Main}}{{range .GoFiles}}{{$.Dir}}/{{.}}{{"\n"}}{{end}}{{end}}`
+	out, err := exec.Command("go", "list", "-deps", "-f", ourFiles, module+"client/httplimit", module+"client/clienttest").Output()
+	files := strings.Split(strings.TrimSpace(string(out)), "\n")
+	if err != nil || len(files) < 30 {
+		t.Fatalf("go list names %d files: %v", len(files), err)
+	}
+	setting := regexp.MustCompile(`\b(resolver|dns|balancer|encoding|gzip|grpclog|experimental|mem)\.(Register|Set)\w*\(|grpc\.EnableTracing|_ "google.golang.org/grpc`)
+	for _, file := range files {
+		code, err := os.ReadFile(file)
+		if found := setting.Find(code); err != nil || found != nil {
+			t.Errorf("%s has %s (%v)", file, found, err)
+		}
+	}
 }

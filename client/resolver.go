@@ -10,8 +10,11 @@ import (
 	"sync/atomic"
 	"time"
 
+	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/resolver"
+
+	"github.com/overten/sluice/internal/address"
 )
 
 // How often a name is looked up while connections to its addresses fail: at once if the last lookup was lookupCalm ago,
@@ -23,8 +26,8 @@ const (
 )
 
 // names is the resolver of a node's DNS name. grpc's own resolver waits 30 seconds between two lookups: for so long a
-// client would dial the old addresses of nodes that have all moved. So names makes a new resolver of grpc's for each
-// lookup.
+// client would dial the old addresses of nodes that have all moved. grpc can shorten that only for the whole process,
+// which is not the client's to change. So names makes a new resolver of grpc's for each lookup.
 type names struct {
 	dns       resolver.Builder
 	again     chan struct{} // has an element if the name is to be looked up again
@@ -181,4 +184,24 @@ func (l *lookup) setResult(found bool) {
 	case l.of.result <- found:
 	default:
 	}
+}
+
+// usualPort is the port on which nodes answer gateways, unless their operator chose another.
+const usualPort = "7070"
+
+// targets returns the rules by which address.Targets reads the target of New, as the caller's options may allow more.
+// It returns no addresses.
+func (o *options) targets() address.TargetOptions {
+	return address.TargetOptions{UsualPort: usualPort, AnyPort: o.anyPort, Resolves: o.resolves}
+}
+
+// resolves reports whether grpc has a resolver for scheme when it gets the caller's dial options. Only a
+// grpc.ClientConn knows that, so one is made, and closed before it connects to anything.
+func (o *options) resolves(scheme string) bool {
+	conn, err := grpc.NewClient(scheme+":///x", append(dialDefaults(), o.dial...)...)
+	if err != nil {
+		return false
+	}
+	defer conn.Close()
+	return strings.HasPrefix(conn.CanonicalTarget(), scheme+":")
 }

@@ -16,7 +16,8 @@ const (
 
 	// After such a wait the callers that just got their answers run first, as many of them ask again at once: the
 	// writer yields the processor up to maxYields times, as long as each time brings minPerYield further checks. One
-	// yield takes as long as all goroutines that are ready.
+	// yield takes as long as all goroutines that are ready. Without the yields a message has a fifth to a quarter fewer
+	// checks (BenchmarkCheck with 16 to 256 callers), and client and node pay for the further messages.
 	maxYields   = 3
 	minPerYield = 3
 
@@ -100,8 +101,8 @@ func (s *stream) endWait() {
 	}
 }
 
-// yieldToCallers lets other goroutines run, maxYields times at most, as long as they add enough checks to the queued
-// message.
+// yieldToCallers lets other goroutines run, maxYields times at most, as long as each time adds minPerYield checks to
+// the queued message, and that has fewer than enoughChecks. s.mu must not be locked.
 func (s *stream) yieldToCallers() {
 	for before, n := -minPerYield, 0; n < maxYields; n++ {
 		s.mu.Lock()

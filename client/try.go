@@ -5,7 +5,13 @@ import (
 	"slices"
 	"time"
 
+	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/metadata"
+	"google.golang.org/grpc/peer"
+	"google.golang.org/grpc/status"
+
+	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
 )
 
 // How long a node may take to answer before another node is asked too: a third of the time left, within these bounds. A
@@ -148,4 +154,44 @@ func (p *pendingCall) askUnary(t *try) {
 // excludes reports whether n must not be asked now, because it has failed or is still being waited for.
 func (p *pendingCall) excludes(n *node) bool {
 	return slices.ContainsFunc(p.waitingFor, func(t *try) bool { return t.node == n }) || slices.Contains(p.failed, n)
+}
+
+// send calls a method of one node, once, and blocks until it has answered or ctx has ended. The error's field sent
+// says whether the request may have reached the node. With an error the response must not be used.
+func send[Req, Res any](ctx context.Context, n *node, method rpc[Req, Res], req Req) (Res, *Error) {
+	id := RequestID(ctx)
+	callCtx := ctx
+	if id != "" {
+		callCtx = metadata.AppendToOutgoingContext(ctx, requestIDKey, id)
+	}
+	var (
+		header metadata.MD
+		server peer.Peer // has an address as soon as there was a connection for the call
+	)
+	res, err := method(n.rpc, callCtx, req, grpc.Header(&header), grpc.Peer(&server))
+	if err == nil {
+		return res, nil
+	}
+	st := status.Convert(err)
+	e := readError(st)
+	e.Message, e.sent = n.explain(st), server.Addr != nil
+	if len(st.Details()) == 0 { // only nodes send details, and their status is right
+		e = faultOfRequest(ctx, e)
+	}
+	e.RequestID = requestIDOf(header, id)
+	return res, e
+}
+
+// checkUnary asks n for one decision by a unary call, once, and tries no other node. It blocks until n has answered or
+// ctx ends: it has no timeout of its own.
+func checkUnary(ctx context.Context, n *node, req CheckRequest) (Decision, *Error) {
+	res, e := send(ctx, n, sluicev1.RateLimiterServiceClient.Check, req.proto())
+	if e != nil {
+		return Decision{}, e
+	}
+	d := readDecision(res.GetDecision())
+	if !d.Decided() {
+		return Decision{}, errIncomplete("Check")
+	}
+	return d, nil
 }

@@ -4,6 +4,9 @@
 //
 // All keys together share one count of units, and each key has the same number of slots, and meters of its own. A
 // test sees every call, and can make calls of each method fail, take longer, or get no answer.
+//
+// It does not use the engine, with which each user of package clienttest would compile a node, and get answers that
+// depend on the time. A test of clienttest compares its answers with those of a real node.
 package fakelimiter
 
 import (

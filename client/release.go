@@ -182,15 +182,3 @@ func (call *lastCall) result() error {
 		}
 	}
 }
-
-// sleep waits for d and returns true. If ctx ends before, it returns false at once.
-func sleep(ctx context.Context, d time.Duration) bool {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-		return true
-	case <-ctx.Done():
-		return false
-	}
-}

@@ -8,9 +8,11 @@ import (
 	"strings"
 	"time"
 
+	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 
 	"github.com/overten/sluice/limiter/contract"
+	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
 )
 
 // The pause after a node could not decide. It doubles each time, and each is shortened by up to a half at random.
@@ -18,6 +20,40 @@ const (
 	minPause = 2 * time.Millisecond
 	maxPause = 100 * time.Millisecond
 )
+
+// An rpc is a unary method of the limiter's API.
+type rpc[Req, Res any] func(sluicev1.RateLimiterServiceClient, context.Context, Req, ...grpc.CallOption) (Res, error)
+
+// A route says which node is asked first, and how long a call may take.
+type route struct {
+	partition int           // of the key, whose holder is best; or anywhere
+	timeout   time.Duration // of all tries together
+	once      bool          // each node is asked once at most, as the caller tries again by itself
+	work      time.Duration // how much longer than for a single check a node may take before another is asked too
+}
+
+// invoke calls a method of the limiter, and tries other nodes if one fails or is silent. It blocks until there is an
+// answer, the timeout of r has passed or ctx has ended; with r.once it also returns when every node has failed. The
+// response is the zero value if the error is not nil. Do not change req afterwards: a try may still read it. invoke
+// does not log outages: pass the error to Client.noteOutcome for that.
+func invoke[Req, Res any](ctx context.Context, c *Client, r route, method rpc[Req, Res], req Req) (Res, *Error) {
+	now := time.Now()
+	p := &pendingCall{
+		client: c, ctx: ctx, deadline: deadline(ctx, now, r.timeout), partition: r.partition, once: r.once, work: r.work,
+		reports: make(chan *report, reportsBuffered),
+		method: func(ctx context.Context, n *node) (any, *Error) {
+			res, e := send(ctx, n, method, req)
+			return res, e
+		},
+	}
+	answer, e := p.do(now)
+	if e != nil {
+		var none Res
+		return none, e
+	}
+	res, _ := answer.res.(Res)
+	return res, nil
+}
 
 // A pendingCall is one call of the limiter, of any method, which may take several tries at several nodes. Only the
 // goroutine of its caller uses it, and decides when to ask whom; tries that run in other goroutines send reports.
