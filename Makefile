@@ -84,11 +84,11 @@ sim-versions:
 
 .PHONY: chaos
 chaos: ## Let real nodes join, leave, die and sleep under load (ARGS=-short: a minute)
-	cd bench && $(GO) run ./cmd/chaos $(ARGS)
+	cd bench && $(GO) run ./cmd/siege chaos $(ARGS)
 
 .PHONY: rehearse
 rehearse: ## Upgrade, scale and evict real nodes under load (ARGS=-short: a minute)
-	cd bench && $(GO) run ./cmd/rehearse $(ARGS)
+	cd bench && $(GO) run ./cmd/siege rehearse -from $(BASE) $(ARGS)
 
 # Record anew the profile that the compiler optimises by, cmd/sluice/default.pgo.
 # A build with a profile takes a minute longer, so what is only tried or tested has none.
@@ -274,14 +274,14 @@ image: bin/image/ca-certificates.crt ## Write the image IMAGE for each ARCH to b
 # Its program is where the node's is in the other image, and is told what to do by the pod.
 .PHONY: load-image
 load-image: bin/image/ca-certificates.crt
-	set -e; for arch in $(ARCH); do CGO_ENABLED=0 GOOS=linux GOARCH=$$arch $(GO) build -C bench -trimpath -o ../bin/image/load-$$arch ./cmd/kubernetes; \
+	set -e; for arch in $(ARCH); do CGO_ENABLED=0 GOOS=linux GOARCH=$$arch $(GO) build -C bench -trimpath -o ../bin/image/load-$$arch ./cmd/siege; \
 		$(call archive,$(LOAD_IMAGE),load-$$arch); done
 
 # Try the chart with IMAGE on the cluster of KUBECONFIG, in a namespace of its own (ARGS="-from IMAGE" upgrades from another one).
 .PHONY: test-kubernetes
 test-kubernetes:
-	$(GO) build -C bench -o ../bin/test-kubernetes ./cmd/kubernetes
-	bin/test-kubernetes -image $(IMAGE) -load-image $(LOAD_IMAGE) $(ARGS)
+	$(GO) build -C bench -o ../bin/siege ./cmd/siege
+	bin/siege kubernetes -image $(IMAGE) -load-image $(LOAD_IMAGE) $(ARGS)
 
 # Test what make image writes, without building it.
 .PHONY: test-image

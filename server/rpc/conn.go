@@ -43,7 +43,7 @@ const (
 
 // A fairConn is a buffered connection that takes turns with other busy ones, and knows what its client has not read. Without it,
 // beside 50 clients that send without a pause, 31 of a gateway's 170 checks had no answer within a second; with it all of 3,261
-// had one (bench/cmd/hostile).
+// had one (the disturbance hostile of bench/cmd/siege).
 //
 // One goroutine at a time may read, and one may write, as grpc does.
 type fairConn struct {

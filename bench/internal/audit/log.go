@@ -17,6 +17,8 @@ const (
 	Failed // an error came: it may have been counted all the same, by a node behind
 )
 
+func (o Outcome) String() string { return [...]string{"unanswered", "allowed", "denied", "failed"}[o] }
+
 // Never is when an answer came that did not.
 const Never = time.Duration(math.MaxInt64)
 
@@ -55,6 +57,9 @@ type Log struct {
 
 // NewLog returns an empty log whose clock begins now.
 func NewLog() *Log { return &Log{start: time.Now()} }
+
+// Sibling returns an empty log with the clock of l.
+func (l *Log) Sibling() *Log { return &Log{start: l.start} }
 
 // Now is the time of the log's clock.
 func (l *Log) Now() time.Duration { return time.Since(l.start) }

@@ -1,5 +1,5 @@
 // Package fleet runs the nodes of a cluster, each in a process of its own. It stops, kills, pauses and restarts them and,
-// where each has a network namespace, cuts their connections.
+// in a [Network], cuts their connections and gives them wrong answers from DNS.
 //
 // All processes and namespaces end with the program that started them.
 package fleet
@@ -29,7 +29,7 @@ type Config struct {
 	Env        []string      // further variables, NAME=value
 	MinMembers int           // 0: the node's default
 	Kept       bool          // each node keeps its counts on disk, see Node.DataDir
-	Namespaces bool          // each node in a network namespace of its own: needs root on Linux
+	Network    *Network      // nil: all nodes are on loopback, and keep their addresses
 	Ready      time.Duration // how long a node may take to start
 }
 
@@ -37,7 +37,6 @@ type Config struct {
 type Fleet struct {
 	Nodes  []*Node
 	config Config
-	cables *cables // nil: all on loopback
 }
 
 // New prepares the nodes n1, n2, … and starts none.
@@ -57,19 +56,30 @@ func New(c Config) (_ *Fleet, err error) {
 			return f, err
 		}
 	}
-	var places []place
-	if c.Namespaces {
-		if f.cables, err = layCables(c.Nodes); err != nil {
+	for i := range c.Nodes {
+		p, err := c.newPlace()
+		if err != nil {
 			return f, err
 		}
-		places = f.cables.places
-	} else if places, err = loopback(c.Nodes); err != nil {
-		return f, err
-	}
-	for i, p := range places {
-		f.Nodes = append(f.Nodes, &Node{Name: fmt.Sprintf("n%d", i+1), place: p, fleet: f, number: i})
+		admin, err := dialAdmin(p.admin)
+		if err != nil {
+			return f, err
+		}
+		f.Nodes = append(f.Nodes, &Node{Name: fmt.Sprintf("n%d", i+1), Binary: c.Binary, place: p, fleet: f, admin: admin})
 	}
 	return f, nil
+}
+
+// newPlace returns a place that no other node has.
+func (c Config) newPlace() (place, error) {
+	if c.Network != nil {
+		return c.Network.attach()
+	}
+	free, err := FreeAddresses(4)
+	if err != nil {
+		return place{}, err
+	}
+	return place{grpc: free[0], admin: free[1], peer: free[2], gossip: free[3]}, nil
 }
 
 const (
@@ -81,13 +91,7 @@ const (
 func (f *Fleet) Close() error {
 	var errs []error
 	for _, n := range f.Nodes {
-		errs = append(errs, n.Kill())
-		if n.admin != nil {
-			errs = append(errs, n.admin.Close())
-		}
-	}
-	if f.cables != nil {
-		errs = append(errs, f.cables.remove())
+		errs = append(errs, n.Kill(), n.admin.Close(), n.place.detach())
 	}
 	return errors.Join(errs...)
 }
@@ -115,7 +119,7 @@ func (f *Fleet) CPU() (sum time.Duration) {
 func (f *Fleet) Dead() string {
 	for _, n := range f.Nodes {
 		if n.answers.Load() && n.ended() {
-			return fmt.Sprintf("%s ended by itself: %v; see %s", n.Name, n.program.Exit(), n.logFile())
+			return fmt.Sprintf("%s ended by itself: %v; see %s", n.Name, n.program.Exit(), n.LogFile())
 		}
 	}
 	return ""
@@ -128,7 +132,7 @@ const settlePoll = 50 * time.Millisecond
 // If ctx ends before, the error says what is missing.
 func (f *Fleet) Settle(ctx context.Context) error {
 	for {
-		amiss := f.amiss(ctx)
+		amiss := Amiss(ctx, f.Answering())
 		if amiss == nil {
 			return nil
 		}
@@ -143,33 +147,18 @@ func (f *Fleet) Settle(ctx context.Context) error {
 	}
 }
 
-// amiss returns why the nodes are not settled; nil if they are.
-func (f *Fleet) amiss(ctx context.Context) error {
-	var members []Member
-	for _, n := range f.Answering() {
-		members = append(members, Member{Name: n.Name, Admin: n.Admin()})
-	}
-	return Amiss(ctx, members)
-}
-
-// A Member is a node whose view of the cluster is compared with that of others.
-type Member struct {
-	Name  string
-	Admin adminv1.AdminServiceClient
-}
-
 // ErrRaw means that all members have the same view and hold the partitions that they own, but some partitions still lack a
 // copy or a permit.
 var ErrRaw = errors.New("held, but not yet for good")
 
 // Amiss returns why these members are not a settled cluster, see [Fleet.Settle]; nil if they are. The error is ErrRaw
 // (errors.Is) only if there is no other reason.
-func Amiss(ctx context.Context, members []Member) error {
+func Amiss(ctx context.Context, members []*Node) error {
 	var view uint64
 	var raw error
 	for _, n := range members {
 		ask, cancel := context.WithTimeout(ctx, time.Second)
-		resp, err := n.Admin.Members(ask, &adminv1.MembersRequest{})
+		resp, err := n.Admin().Members(ask, &adminv1.MembersRequest{})
 		cancel()
 		if err != nil {
 			return fmt.Errorf("%s does not answer: %w", n.Name, err)

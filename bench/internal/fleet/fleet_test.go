@@ -204,10 +204,10 @@ func TestNodeThatCannotStart(t *testing.T) {
 		t.Fatal(err)
 	}
 	err := n.Start(t.Context())
-	if err == nil || !strings.Contains(err.Error(), "exit status 3") || !strings.Contains(err.Error(), n.logFile()) {
+	if err == nil || !strings.Contains(err.Error(), "exit status 3") || !strings.Contains(err.Error(), n.LogFile()) {
 		t.Errorf("error %v, want one that says how it ended and where its log is", err)
 	}
-	if log, err := os.ReadFile(n.logFile()); err != nil || !strings.Contains(string(log), keyFile) {
+	if log, err := os.ReadFile(n.LogFile()); err != nil || !strings.Contains(string(log), keyFile) {
 		t.Errorf("its log is %q, %v", log, err)
 	}
 }
@@ -240,9 +240,12 @@ func TestFleetsHaveNothingInCommon(t *testing.T) {
 }
 
 func TestLoopback(t *testing.T) {
-	places, err := loopback(5)
-	if err != nil {
-		t.Fatal(err)
+	places := make([]place, 5)
+	for i := range places {
+		var err error
+		if places[i], err = (Config{}).newPlace(); err != nil {
+			t.Fatal(err)
+		}
 	}
 	seen := map[string]bool{}
 	for _, p := range places {

@@ -13,20 +13,6 @@ const (
 	lastPort  = 30_000
 )
 
-// loopback returns places for so many nodes on 127.0.0.1.
-func loopback(nodes int) ([]place, error) {
-	free, err := FreeAddresses(4 * nodes)
-	if err != nil {
-		return nil, err
-	}
-	places := make([]place, nodes)
-	for i := range places {
-		of := free[4*i:]
-		places[i] = place{grpc: of[0], admin: of[1], peer: of[2], gossip: of[3]}
-	}
-	return places, nil
-}
-
 // given counts the ports that this process was given or found taken. It begins at random, as other processes look for
 // ports too.
 var given atomic.Uint32

@@ -30,7 +30,7 @@ type place struct {
 // A Node is a node of a Fleet, running or not.
 type Node struct {
 	Name   string
-	number int
+	Binary string // of sluice, for its next start; at first Config.Binary
 	place  place
 	fleet  *Fleet
 
@@ -54,7 +54,8 @@ func (n *Node) Admin() adminv1.AdminServiceClient {
 // Answers reports whether the node runs and was not paused or cut off.
 func (n *Node) Answers() bool { return n.answers.Load() }
 
-func (n *Node) logFile() string { return filepath.Join(n.fleet.config.Dir, n.Name+".log") }
+// LogFile is where what the node writes is kept.
+func (n *Node) LogFile() string { return filepath.Join(n.fleet.config.Dir, n.Name+".log") }
 
 // DataDir is where the node keeps its counts, if Config.Kept says so.
 func (n *Node) DataDir() string { return filepath.Join(n.fleet.config.Dir, n.Name+".data") }
@@ -77,7 +78,7 @@ func (n *Node) Start(ctx context.Context) error {
 		}
 		select {
 		case <-n.program.Done:
-			return fmt.Errorf("%s ended as it started: %w; see %s", n.Name, n.program.Exit(), n.logFile())
+			return fmt.Errorf("%s ended as it started: %w; see %s", n.Name, n.program.Exit(), n.LogFile())
 		case <-ctx.Done():
 			return fmt.Errorf("%s is not ready after %v: %v: %w", n.Name, n.fleet.config.Ready, state, errors.Join(err, ctx.Err()))
 		case <-time.After(20 * time.Millisecond):
@@ -85,13 +86,15 @@ func (n *Node) Start(ctx context.Context) error {
 	}
 }
 
-// DialAdmin returns a connection to a node's port for operators. It does not wait for the node, which may start later.
-func DialAdmin(address string) (*grpc.ClientConn, error) {
+// QuickReconnect lets a connection find a node soon after that has started.
+var QuickReconnect = grpc.WithConnectParams(grpc.ConnectParams{
+	Backoff: backoff.Config{BaseDelay: 20 * time.Millisecond, Multiplier: 1.5, MaxDelay: 200 * time.Millisecond}, MinConnectTimeout: time.Second,
+})
+
+// dialAdmin returns a connection to a node's port for operators. It does not wait for the node, which may start later.
+func dialAdmin(address string) (*grpc.ClientConn, error) {
 	return grpc.NewClient("passthrough:///"+address, grpc.WithTransportCredentials(insecure.NewCredentials()),
-		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(64<<20)),
-		grpc.WithConnectParams(grpc.ConnectParams{
-			Backoff: backoff.Config{BaseDelay: 20 * time.Millisecond, Multiplier: 1.5, MaxDelay: 200 * time.Millisecond}, MinConnectTimeout: time.Second,
-		}))
+		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(64<<20)), QuickReconnect)
 }
 
 // launch starts the process.
@@ -99,20 +102,19 @@ func (n *Node) launch() error {
 	if !n.ended() {
 		return fmt.Errorf("%s runs already", n.Name)
 	}
-	if n.admin == nil {
-		var err error
-		if n.admin, err = DialAdmin(n.place.admin); err != nil {
+	var line []string
+	network := n.fleet.config.Network
+	if network != nil {
+		if err := network.move(&n.place); err != nil {
 			return err
 		}
+		line = []string{"ip", "netns", "exec", n.place.namespace} // ip replaces itself by the node, so that its process id is the node's
 	}
-	line := append([]string{n.fleet.config.Binary}, n.args()...)
-	if n.place.namespace != "" {
-		line = append([]string{"ip", "netns", "exec", n.place.namespace}, line...) // ip replaces itself by the node, so that its process id is the node's
-	}
+	line = append(append(line, n.Binary), n.args()...)
 	host, _, _ := net.SplitHostPort(n.place.grpc)
-	// In the environment, as an earlier build has no such flag.
+	// In the environment, so that Config.Env can name another address.
 	env := append(os.Environ(), "SLUICE_HTTP="+net.JoinHostPort(host, "0"))
-	program, err := process.Launch(line, append(env, n.fleet.config.Env...), n.logFile())
+	program, err := process.Launch(line, append(env, n.fleet.config.Env...), n.LogFile())
 	if err != nil {
 		return fmt.Errorf("%s: %w", n.Name, err)
 	}
@@ -120,25 +122,20 @@ func (n *Node) launch() error {
 		n.spent += n.program.CPU()
 	}
 	n.program = program
+	if network != nil {
+		go network.list(n.PeerAddress(), program.Done)
+	}
 	return nil
 }
 
 func (n *Node) args() []string {
 	c := n.fleet.config
-	var seeds []string
-	for _, other := range n.fleet.Nodes {
-		if other != n {
-			seeds = append(seeds, other.place.gossip)
-		}
-	}
 	args := []string{
 		"serve", "--name", n.Name, "--grpc", n.place.grpc, "--admin", n.place.admin,
-		"--peer", n.place.peer, "--gossip", n.place.gossip, "--bootstrap-after", "1s",
+		"--peer", n.place.peer, "--gossip", n.place.gossip,
 		"--policy", filepath.Join(c.Dir, policyFile), "--key-file", filepath.Join(c.Dir, keyFile), "--log-format", "json",
 	}
-	if len(seeds) > 0 {
-		args = append(args, "--join", strings.Join(seeds, ","))
-	}
+	args = append(args, n.joinArgs()...)
 	if c.Kept {
 		args = append(args, "--data-dir", n.DataDir())
 	}
@@ -151,6 +148,23 @@ func (n *Node) args() []string {
 	return args
 }
 
+// joinArgs returns the flags by which the node finds the others.
+func (n *Node) joinArgs() []string {
+	if n.fleet.config.Network != nil {
+		return []string{"--join", nodesName + ":7946"}
+	}
+	var seeds []string
+	for _, other := range n.fleet.Nodes {
+		if other != n {
+			seeds = append(seeds, other.place.gossip)
+		}
+	}
+	if len(seeds) == 0 {
+		return nil
+	}
+	return []string{"--join", strings.Join(seeds, ","), "--bootstrap-after", "1s"}
+}
+
 // cpu is the processor time that the node has had.
 func (n *Node) cpu() time.Duration {
 	if n.program == nil {
@@ -161,9 +175,6 @@ func (n *Node) cpu() time.Duration {
 
 // PID is the id of the node's process.
 func (n *Node) PID() int { return n.program.PID() }
-
-// LogFile is where what the node writes is kept.
-func (n *Node) LogFile() string { return n.logFile() }
 
 // state returns the state that the node reports of itself.
 func (n *Node) state(ctx context.Context) (adminv1.NodeState, error) {
@@ -190,7 +201,7 @@ func (n *Node) Stop(ctx context.Context) error {
 	select {
 	case <-n.program.Done:
 		if err := n.program.Exit(); err != nil {
-			return fmt.Errorf("%s, asked to leave: %w; see %s", n.Name, err, n.logFile())
+			return fmt.Errorf("%s, asked to leave: %w; see %s", n.Name, err, n.LogFile())
 		}
 		return nil
 	case <-ctx.Done():
@@ -236,26 +247,5 @@ func (n *Node) signal(s os.Signal) error {
 	if err := n.program.Signal(s); err != nil {
 		return fmt.Errorf("%s: %w", n.Name, err)
 	}
-	return nil
-}
-
-// CutPeers drops all packets between the node and the others. Gateways still reach it.
-func (n *Node) CutPeers() error {
-	n.answers.Store(false)
-	return n.fleet.cables.unplug(n.number, true, false)
-}
-
-// Cut drops all packets of the node.
-func (n *Node) Cut() error {
-	n.answers.Store(false)
-	return n.fleet.cables.unplug(n.number, true, true)
-}
-
-// Mend ends CutPeers and Cut.
-func (n *Node) Mend() error {
-	if err := n.fleet.cables.plug(n.number); err != nil {
-		return err
-	}
-	n.answers.Store(true)
 	return nil
 }

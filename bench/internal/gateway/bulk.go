@@ -81,7 +81,7 @@ func (d *Desk) each(ctx context.Context, c *Circle, ask []int, units []uint32) (
 func (d *Desk) batch(ctx context.Context, c *Circle, turn int, part []int, units []uint32, outcomes map[int]audit.Outcome) (some error) {
 	req := &sluicev1.CheckBatchRequest{}
 	for _, k := range part {
-		req.Checks = append(req.Checks, &sluicev1.CheckRequest{Key: d.Keys.Names[k], Cost: &units[k]})
+		req.Checks = append(req.Checks, &sluicev1.CheckRequest{Key: d.Keys.Names[k], Tier: d.Tier, Cost: &units[k]})
 		outcomes[k] = audit.Failed
 	}
 	began := d.Log.Now()
@@ -127,7 +127,7 @@ type Sight struct {
 }
 
 func (s Sight) String() string {
-	return fmt.Sprintf("%s (%s of partition %d)", s.Holder, s.Generation, s.Partition)
+	return fmt.Sprintf("%d units at %s (%s of partition %d, copies %v)", s.Count.Used, s.Holder, s.Generation, s.Partition, s.Copies)
 }
 
 // inspectors is how many keys Inspect asks about at the same time.
@@ -161,7 +161,7 @@ func (d *Desk) Inspect(ctx context.Context, nodes []adminv1.AdminServiceClient) 
 func (d *Desk) inspectOne(ctx context.Context, admin adminv1.AdminServiceClient, k int) (Sight, error) {
 	for {
 		asked := d.Log.Now()
-		r, err := admin.Inspect(ctx, &adminv1.InspectRequest{Key: d.Keys.Names[k]})
+		r, err := admin.Inspect(ctx, &adminv1.InspectRequest{Key: d.Keys.Names[k], Tier: d.Tier})
 		if err == nil && len(r.GetWindows()) == 1 && r.GetPlacement().GetHolder() != "" {
 			return Sight{
 				Count:     audit.Count{Asked: asked, Answered: d.Log.Now(), Used: r.GetWindows()[0].GetUsed()},

@@ -71,8 +71,8 @@ func (c *Circle) Ask(ctx context.Context, first int, do func(ctx context.Context
 	}
 }
 
-// callAny makes one call with up to LeaseTimeout of time, and tries several nodes, from the first on.
-func (c *Circle) callAny(ctx context.Context, first int, do func(ctx context.Context, node sluicev1.RateLimiterServiceClient) error) error {
+// Call makes one call with up to LeaseTimeout of time, and tries several nodes, from the one with the index first on.
+func (c *Circle) Call(ctx context.Context, first int, do func(ctx context.Context, node sluicev1.RateLimiterServiceClient) error) error {
 	ctx, cancel := context.WithTimeout(ctx, LeaseTimeout)
 	defer cancel()
 	return c.Ask(ctx, first, func(ctx context.Context, _ string, node sluicev1.RateLimiterServiceClient) error {

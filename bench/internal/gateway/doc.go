@@ -1,4 +1,3 @@
-// Package gateway makes the load of gateways on a cluster, and logs every call with its answer. [Traffic] is a steady
-// load by several [Gateway]s, and [Runs] are leases that they hold. A [Desk] has the keys and the log, and finds out
-// what the nodes have counted.
+// Package gateway makes the load of gateways on a cluster, logs every call with its answer, and audits that. A [Load] has all
+// of it: steady [Traffic] by several [Gateway]s, [Runs] that hold leases, and [Workers] that reserve units.
 package gateway

@@ -2,8 +2,6 @@ package gateway
 
 import (
 	"context"
-	"errors"
-	"io"
 	"log/slog"
 	"sync/atomic"
 	"time"
@@ -20,24 +18,13 @@ import (
 // A Gateway asks for one unit of the key with a number, and logs its tries and their answers.
 type Gateway interface {
 	Check(ctx context.Context, key int)
-	Close() error
 }
 
 // A Desk is what all gateways of one cluster share.
 type Desk struct {
 	Keys *Keys
+	Tier string // that Fill, Drain, Inspect and workers name; "": the default one
 	Log  *audit.Log
-}
-
-// CloseAll closes all gateways of all groups.
-func CloseAll(groups [][]Gateway) error {
-	var errs []error
-	for _, group := range groups {
-		for _, g := range group {
-			errs = append(errs, g.Close())
-		}
-	}
-	return errors.Join(errs...)
 }
 
 // Aware is a gateway with the Go client, which knows where keys are decided.
@@ -53,7 +40,7 @@ func (d *Desk) OpenAware(target string, group int, deadline time.Duration, opts 
 	t := &tap{Desk: d}
 	c, err := client.New(target, append([]client.Option{
 		client.WithTimeout(deadline),
-		client.WithLogger(slog.New(slog.NewTextHandler(io.Discard, nil))),
+		client.WithLogger(slog.New(slog.DiscardHandler)),
 		client.WithDialOptions(grpc.WithChainStreamInterceptor(t.stream), grpc.WithChainUnaryInterceptor(t.unary)),
 	}, opts...)...)
 	if err != nil {
@@ -87,7 +74,7 @@ type Plain struct {
 	turn     atomic.Uint32
 }
 
-// OpenPlain returns such a gateway, whose Close also closes c.
+// OpenPlain returns such a gateway, which asks through c. Its calls are logged as those of a group, and have a deadline.
 func (d *Desk) OpenPlain(c *Circle, group int, deadline time.Duration) *Plain {
 	return &Plain{Desk: d, Circle: c, group: group, deadline: deadline}
 }

@@ -107,7 +107,7 @@ func TestPlainGatewayMovesOn(t *testing.T) {
 		{"the first is silent", []node{isSilent, allows}, []audit.Outcome{audit.Unanswered, audit.Allowed}},
 	} {
 		addresses := serve(t, c.nodes...)
-		d := &Desk{Keys: MakeKeys(10), Log: audit.NewLog()}
+		d := &Desk{Keys: NameKeys("key", 10), Log: audit.NewLog()}
 		circle, err := Dial(addresses)
 		if err != nil {
 			t.Fatal(err)
@@ -134,7 +134,7 @@ func TestPlainGatewayMovesOn(t *testing.T) {
 
 // An impatient gateway has no time for a second try if the first node is silent.
 func TestImpatientGatewayFails(t *testing.T) {
-	d := &Desk{Keys: MakeKeys(2), Log: audit.NewLog()}
+	d := &Desk{Keys: NameKeys("key", 2), Log: audit.NewLog()}
 	circle, err := Dial(serve(t, isSilent, isSilent))
 	if err != nil {
 		t.Fatal(err)
@@ -165,7 +165,7 @@ func TestTapSeesTries(t *testing.T) {
 		return allows.answer(ctx)
 	}}
 	addresses := serve(t, refusesFirst, refusesFirst)
-	d := &Desk{Keys: MakeKeys(10), Log: audit.NewLog()}
+	d := &Desk{Keys: NameKeys("key", 10), Log: audit.NewLog()}
 	g, err := d.OpenAware(strings.Join(addresses, ","), group, patient)
 	if err != nil {
 		t.Fatal(err)

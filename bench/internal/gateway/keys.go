@@ -8,9 +8,6 @@ type Keys struct {
 	Number map[string]int
 }
 
-// MakeKeys names n keys.
-func MakeKeys(n int) *Keys { return NameKeys("key", n) }
-
 // NameKeys names n keys, each beginning with prefix: a cluster that was asked before knows none of a new prefix.
 func NameKeys(prefix string, n int) *Keys {
 	k := &Keys{Names: make([]string, n), Number: make(map[string]int, n)}

@@ -51,7 +51,6 @@ type Runs struct {
 
 // Leases sums up what has become of the leases of all runs.
 type Leases struct {
-	Held    int `json:"held"`    // in the end
 	Lost    int `json:"lost"`    // gone, though nothing released them
 	Doubled int `json:"doubled"` // slots in use beyond those of held leases
 	Left    int `json:"left"`    // still there after all were released
@@ -74,7 +73,7 @@ func (r *Runs) call(ctx context.Context, do func(ctx context.Context, node sluic
 	r.turn++
 	turn := r.turn
 	r.mu.Unlock()
-	return r.Circle.callAny(ctx, turn, do)
+	return r.Circle.Call(ctx, turn, do)
 }
 
 func (r *Runs) acquireOne(ctx context.Context, key, id string) (resp *sluicev1.AcquireResponse, err error) {
@@ -190,7 +189,6 @@ func (r *Runs) Count(ctx context.Context, admin adminv1.AdminServiceClient) (l L
 			gone[one.key] = append(gone[one.key], "not renewed in the end")
 		default:
 			held[one.key]++
-			l.Held++
 		}
 	}
 	for i := range runKeys {

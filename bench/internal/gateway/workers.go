@@ -19,10 +19,17 @@ type Workers struct {
 	*Desk
 	Client *client.Client
 	Circle *Circle
-	Number int
-	Group  int // of their calls in the log
 	Seed   uint64
 }
+
+// So many workers share so few keys that some are always denied, in so short a window that units leave it again and again.
+const (
+	workerCount    = 200
+	reservedKeys   = 20
+	reservedTier   = "reserved"
+	reservedLimit  = 800
+	reservedWindow = 3 * time.Second
+)
 
 const (
 	maxReserved  = 60                     // units at a time
@@ -36,7 +43,7 @@ const (
 func (w *Workers) Run(ctx context.Context) (all []audit.Reservation) {
 	var mu sync.Mutex // guards all
 	var workers sync.WaitGroup
-	for i := range w.Number {
+	for i := range workerCount {
 		workers.Go(func() {
 			worker := &worker{Workers: w, number: i, random: rand.New(rand.NewPCG(w.Seed, uint64(i)))}
 			worker.run(ctx)
@@ -81,7 +88,7 @@ func (w *worker) run(ctx context.Context) {
 		case end == nil:
 			one.Outcome = audit.Denied
 		}
-		w.Log.Call(audit.Call{Key: one.Key, Group: w.Group, Units: one.Units, Began: one.Began, Ended: one.Ended, Outcome: one.Outcome, Err: err})
+		w.Log.Call(audit.Call{Key: one.Key, Group: Patient, Units: one.Units, Began: one.Began, Ended: one.Ended, Outcome: one.Outcome, Err: err})
 		if one.Outcome == audit.Allowed && !abandons {
 			_ = Wait(ctx, w.pause())
 			one.Settlement = w.settle(calls, &one, end)
@@ -109,7 +116,7 @@ func (w *worker) settle(ctx context.Context, of *audit.Reservation, end end) *au
 		err = errNotSettled
 	}
 	s.Ended, s.Failed = w.Log.Now(), err != nil
-	call := audit.Call{Key: of.Key, Group: w.Group, Began: s.Began, Ended: s.Ended, Outcome: audit.Allowed, Err: err}
+	call := audit.Call{Key: of.Key, Group: Patient, Began: s.Began, Ended: s.Ended, Outcome: audit.Allowed, Err: err}
 	if s.Failed {
 		call.Outcome = audit.Failed
 	}
@@ -126,9 +133,9 @@ var errNotSettled = errors.New("the cost does not count")
 func (w *worker) reserve(ctx context.Context, key, run string, units uint32, ttl time.Duration) (end, error) {
 	var resp *sluicev1.AcquireResponse
 	req := &sluicev1.AcquireRequest{
-		Key: key, RunId: run, TtlMs: uint32(ttl.Milliseconds()), RequestCost: &units, WithoutSlot: true, Attempt: w.random.Uint64(),
+		Key: key, Tier: w.Tier, RunId: run, TtlMs: uint32(ttl.Milliseconds()), RequestCost: &units, WithoutSlot: true, Attempt: w.random.Uint64(),
 	}
-	err := w.Circle.callAny(ctx, w.random.IntN(len(w.Circle.Conns)), func(ctx context.Context, node sluicev1.RateLimiterServiceClient) (err error) {
+	err := w.Circle.Call(ctx, w.random.IntN(len(w.Circle.Conns)), func(ctx context.Context, node sluicev1.RateLimiterServiceClient) (err error) {
 		resp, err = node.Acquire(ctx, req)
 		return err
 	})
@@ -136,7 +143,7 @@ func (w *worker) reserve(ctx context.Context, key, run string, units uint32, ttl
 		return nil, err
 	}
 	return func(ctx context.Context, cost *uint32) (settled bool, err error) {
-		err = w.Circle.callAny(ctx, w.random.IntN(len(w.Circle.Conns)), func(ctx context.Context, node sluicev1.RateLimiterServiceClient) error {
+		err = w.Circle.Call(ctx, w.random.IntN(len(w.Circle.Conns)), func(ctx context.Context, node sluicev1.RateLimiterServiceClient) error {
 			resp, err := node.Release(ctx, &sluicev1.ReleaseRequest{LeaseId: resp.GetLeaseId(), Cost: cost})
 			settled = resp.GetSettled()
 			return err
@@ -147,7 +154,7 @@ func (w *worker) reserve(ctx context.Context, key, run string, units uint32, ttl
 
 // reserveByClient does the same by the Go client.
 func (w *worker) reserveByClient(ctx context.Context, key, run string, units uint32, ttl time.Duration) (end, error) {
-	g, err := w.Client.Acquire(ctx, client.AcquireRequest{Key: key, RunID: run, TTL: ttl, RequestCost: &units, WithoutSlot: true})
+	g, err := w.Client.Acquire(ctx, client.AcquireRequest{Key: key, Tier: w.Tier, RunID: run, TTL: ttl, RequestCost: &units, WithoutSlot: true})
 	if err != nil || !g.Granted {
 		return nil, err
 	}

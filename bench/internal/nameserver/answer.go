@@ -16,17 +16,16 @@ type Zone func(name string) (addresses []netip.Addr, exists bool)
 
 // A Trouble is a fault of answers. The zero value is none.
 type Trouble struct {
-	Delay time.Duration     // answers are late by this
-	Fail  bool              // SERVFAIL
-	Empty bool              // no error, and no address
-	Stale []netip.Addr      // these instead of the addresses of a name that exists
-	Until time.Time         // when it is over; zero: never
-	Names func(string) bool // reports whether a name is affected; nil: all are
+	Delay time.Duration // answers are late by this
+	Fail  bool          // SERVFAIL
+	Empty bool          // no error, and no address
+	Stale []netip.Addr  // these instead of the addresses of a name that exists
+	Until time.Time     // when it is over; zero: never
 }
 
-// at returns the trouble that a question for name at now has.
-func (t Trouble) at(now time.Time, name string) Trouble {
-	if !t.Until.IsZero() && !now.Before(t.Until) || t.Names != nil && !t.Names(name) {
+// at returns the trouble that a question at now has.
+func (t Trouble) at(now time.Time) Trouble {
+	if !t.Until.IsZero() && !now.Before(t.Until) {
 		return Trouble{}
 	}
 	return t

@@ -67,8 +67,8 @@ func TestAnswer(t *testing.T) {
 
 func TestTroublePasses(t *testing.T) {
 	now := time.Now()
-	bad := Trouble{Fail: true, Until: now.Add(time.Second), Names: func(n string) bool { return n == "a." }}
-	if !bad.at(now, "a.").Fail || bad.at(now, "b.").Fail || bad.at(now.Add(time.Second), "a.").Fail {
+	bad := Trouble{Fail: true, Until: now.Add(time.Second)}
+	if !bad.at(now).Fail || bad.at(now.Add(time.Second)).Fail {
 		t.Error("it is not there when it should be, or is when it should not")
 	}
 }

@@ -80,7 +80,7 @@ func (s *Server) reply(query []byte, to net.Addr) {
 	if udp, ok := to.(*net.UDPAddr); ok {
 		from = udp.AddrPort().Addr().Unmap()
 	}
-	trouble := s.troubleOf(from).at(time.Now(), q.Name.String())
+	trouble := s.troubleOf(from).at(time.Now())
 	select {
 	case <-s.over:
 		return

@@ -1,0 +1,127 @@
+package main
+
+import (
+	"context"
+	"time"
+
+	"github.com/overten/sluice/bench/internal/nameserver"
+	"github.com/overten/sluice/bench/internal/verdict"
+)
+
+// A disturbance is something that happens to a cluster under load, and what must hold then.
+type disturbance struct {
+	name   string
+	play   play
+	bounds bounds
+
+	nodes      int // at first; 0: three
+	spare      int // further nodes that may join
+	minMembers int
+	network    networkUse
+	dns        nameserver.Trouble // of all nodes at their first start
+	kept       bool               // nodes keep their counts on disk
+	previous   bool               // nodes begin with the earlier build
+	reserves   bool               // the load has reservations too
+
+	short bool // it is part of the short form
+	long  bool // it goes on for a while by itself, so it is played only once with each window
+}
+
+// A play makes a disturbance happen. Its error counts as a broken bound.
+type play func(context.Context, *stage) error
+
+// A networkUse says whether nodes run in a [fleet.Network].
+type networkUse int
+
+const (
+	loopback networkUse = iota
+	wanted              // where there is one
+	needed
+)
+
+// A set is what one command plays.
+type set struct {
+	disturbances []disturbance
+	windows      []time.Duration // each disturbance is played once with each; the short form has the first
+	keys         int             // the short form has a third
+	rate         int             // checks a second
+	probes       bool            // the time until keys are answered again is measured, which is load too
+}
+
+const (
+	longWindow  = 10 * time.Minute // longer than any disturbance: what was allowed too much stays to be seen
+	shortWindow = 10 * time.Second // hits leave it meanwhile, and the nodes' histories cover it, so that answers must be exact
+)
+
+var sets = map[string]set{
+	"chaos":    {disturbances: chaos, windows: []time.Duration{longWindow, longWindow, longWindow, shortWindow}, keys: 3000, rate: 1500, probes: true},
+	"rehearse": {disturbances: rehearse, windows: []time.Duration{longWindow}, keys: 1500, rate: 500},
+}
+
+type bounds = verdict.Bounds
+
+// planned must hold whenever nodes come and go as they should.
+var planned = bounds{Failures: verdict.NoneFail, Denials: verdict.DeniedNever}
+
+// chaos shows the bounds of docs/cluster.md.
+var chaos = []disturbance{
+	{name: "join-1-2", play: scale(2), bounds: planned, nodes: 1, spare: 1},
+	{name: "join-2-3", play: scale(3), bounds: planned, nodes: 2, spare: 1, short: true},
+	{name: "join-3-4", play: scale(4), bounds: planned, spare: 1},
+	{name: "stop", play: stop, bounds: planned, short: true},
+	{name: "rolling-restart", play: rollingRestart, bounds: planned},
+	{name: "kill", play: kill, bounds: bounds{Over: verdict.LostAnswers, Answered: time.Second}, short: true},
+	{name: "kill-quiet", play: killQuiet, bounds: bounds{Answered: time.Second}},
+	{name: "kill-restart", play: killRestart, bounds: bounds{Over: verdict.LostAnswers, Answered: 2 * time.Second}},
+	{name: "pause", play: pause, bounds: bounds{Over: verdict.LateAnswers, Answered: 1500 * time.Millisecond}, short: true},
+	{name: "gone", play: gone, bounds: bounds{Over: verdict.LostAnswers, Answered: 2 * time.Second}, network: needed},
+	{
+		name: "all", play: killAll, kept: true, short: true, long: true,
+		bounds: bounds{Over: verdict.LostAnswers, Denials: verdict.DeniedAnyway, Failures: verdict.AllFail, Leases: verdict.ReleasesForgotten},
+	},
+	{name: "two-of-five", play: killTwo, bounds: bounds{Over: verdict.Orphans, Denials: verdict.DeniedAnyway}, nodes: 5},
+	{
+		name: "split", play: split, network: needed,
+		bounds: bounds{Over: verdict.Twice, Denials: verdict.DeniedAnyway, Failures: verdict.AllFail, Agreed: 15 * time.Second},
+	},
+	{
+		name: "split-min-members", play: split, network: needed, minMembers: 2,
+		bounds: bounds{Denials: verdict.DeniedAnyway, Failures: verdict.AllFail, Agreed: 15 * time.Second},
+	},
+	{name: "reservations", play: comeAndGo, bounds: bounds{Over: verdict.LostAnswers}, spare: 1, reserves: true, short: true, long: true},
+	{name: "busy", play: busy, spare: 1, long: true},
+	{name: "hostile", play: hostile, bounds: bounds{Longest: time.Second}, nodes: 1, long: true},
+}
+
+// How long DNS is wrong: for less time than the nodes' --bootstrap-after, which is 10 s, and for more.
+const (
+	dnsFault  = 6 * time.Second
+	dnsOutage = 16 * time.Second
+	rejoin    = 5 * time.Second // within which a node that can find the others is a full member
+)
+
+var (
+	dnsSlow  = nameserver.Trouble{Delay: 3 * time.Second}
+	dnsFails = nameserver.Trouble{Fail: true}
+)
+
+// rehearse is the life of a cluster whose nodes find each other by DNS, and come back with other addresses.
+var rehearse = []disturbance{
+	{name: "first-start-slow", play: scale(), network: needed, dns: dnsSlow},
+	{name: "upgrade", play: upgrade(oneByOne), network: wanted, previous: true, reserves: true, short: true},
+	{name: "upgrade-stopped", play: upgrade(allAtOnce), bounds: bounds{Failures: verdict.AllFail}, previous: true, kept: true, short: true},
+	{name: "scale-up-stepwise", play: scale(4, 5, 6, 7), network: wanted, spare: 4},
+	{name: "scale-down-stepwise", play: scale(6, 5, 4, 3), network: wanted, nodes: 7},
+	{name: "scale-up-at-once", play: scale(7), network: wanted, spare: 4},
+	{name: "scale-down-at-once", play: scale(3), network: wanted, nodes: 7},
+	{name: "eviction", play: evict, bounds: bounds{Agreed: rejoin}, network: wanted, short: true},
+	{name: "node-lost", play: kill, bounds: bounds{Over: verdict.LostAnswers}, network: wanted},
+	{name: "dns-slow", play: mislead(dnsSlow, dnsOutage), bounds: bounds{Agreed: dnsSlow.Delay + rejoin}, network: needed},
+	{name: "dns-stale", play: staleNames, bounds: bounds{Agreed: dnsFault + rejoin}, network: needed},
+	{name: "dns-fails", play: mislead(dnsFails, dnsFault), bounds: bounds{Agreed: dnsFault + rejoin}, network: needed},
+	{name: "dns-empty", play: mislead(nameserver.Trouble{Empty: true}, dnsFault), bounds: bounds{Agreed: dnsFault + rejoin}, network: needed},
+	{name: "dns-gone", play: noNames, bounds: bounds{Over: verdict.Twice, Leases: verdict.LeasesLost, Agreed: dnsOutage + rejoin}, network: needed},
+	{name: "dns-gone-2", play: noNames, bounds: bounds{Agreed: dnsOutage + rejoin}, network: needed, minMembers: 2},
+	{name: "cut-off", play: cutOff, bounds: bounds{Over: verdict.Twice}, network: needed},
+	{name: "cut-off-2", play: cutOff, network: needed, minMembers: 2},
+}

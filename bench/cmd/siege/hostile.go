@@ -1,0 +1,181 @@
+package main
+
+import (
+	"bytes"
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"golang.org/x/net/http2"
+	"golang.org/x/net/http2/hpack"
+
+	"github.com/overten/sluice/bench/internal/gateway"
+	"github.com/overten/sluice/bench/internal/process"
+)
+
+// What misuses the node's port, and for how long.
+const (
+	hostileFor      = time.Minute
+	idleConnections = 10_000                // that say hello and then nothing
+	deafClients     = 50                    // that ask and never read
+	garbageEvery    = time.Millisecond      // a connection with random bytes
+	headersEvery    = 20 * time.Millisecond // one with oversized headers
+)
+
+// hostile lets clients misuse the gateways' port of a node, from a process of their own.
+func hostile(ctx context.Context, s *stage) error {
+	n := s.victim()
+	clients, err := process.Start(ctx, hostileCommand, n.Address())
+	if err != nil {
+		return err
+	}
+	waited := gateway.Wait(ctx, hostileFor)
+	did, stopped := clients.Result()
+	memory, err := process.ReadMemory(n.PID())
+	s.say("%s; %s had %d MiB at most", did, n.Name, memory.Peak>>20)
+	return errors.Join(waited, stopped, err)
+}
+
+// enemies are the clients that misuse a node. Their connections end with their process.
+type enemies struct {
+	address                 string
+	closed, deaf            atomic.Int64
+	garbage, headers, unmet atomic.Int64
+}
+
+// beHostile misuses the node at address until the parent stops this process, and then prints what it did.
+func beHostile(address string) error {
+	e := &enemies{address: address}
+	for i := range idleConnections {
+		c, err := e.greet()
+		if err != nil {
+			return fmt.Errorf("after %d idle connections (see ulimit -n): %w", i, err)
+		}
+		go func() {
+			_, _ = io.Copy(io.Discard, c)
+			_ = c.Close()
+			e.closed.Add(1)
+		}()
+	}
+	for range deafClients {
+		go e.askAndNeverRead()
+	}
+	go every(garbageEvery, e.talkGarbage)
+	go every(headersEvery, e.sendHeaders)
+	process.Hold("ready")
+	fmt.Printf("%d idle connections, of which the node closed %d; %d that never read, %d with garbage, %d with oversized headers; %d could not connect\n",
+		idleConnections, e.closed.Load(), e.deaf.Load(), e.garbage.Load(), e.headers.Load(), e.unmet.Load())
+	return nil
+}
+
+func (e *enemies) dial() (net.Conn, error) {
+	c, err := net.DialTimeout("tcp", e.address, 5*time.Second)
+	if err != nil {
+		e.unmet.Add(1)
+	}
+	return c, err
+}
+
+// greet connects as a client of gRPC does.
+func (e *enemies) greet() (net.Conn, error) {
+	c, err := e.dial()
+	if err != nil {
+		return nil, err
+	}
+	if _, err := io.WriteString(c, http2.ClientPreface); err != nil {
+		return nil, err
+	}
+	return c, http2.NewFramer(c, nil).WriteSettings()
+}
+
+// askAndNeverRead sends checks and reads no answers, until the node reads no more. It keeps the connection, and opens another
+// one when the node has closed it.
+func (e *enemies) askAndNeverRead() {
+	const most = 20_000 // calls: above what a connection may have at a time
+	body := []byte{0, 0, 0, 0, 6, 0x0a, 4, 's', 'l', 'o', 'w'}
+	for {
+		c, err := e.greet()
+		if err != nil {
+			return
+		}
+		_ = c.(*net.TCPConn).SetReadBuffer(4096)
+		e.deaf.Add(1)
+		framer := http2.NewFramer(c, nil)
+		for id := uint32(1); err == nil && id < 2*most; id += 2 {
+			_ = c.SetWriteDeadline(time.Now().Add(time.Minute))
+			if err = framer.WriteHeaders(http2.HeadersFrameParam{StreamID: id, BlockFragment: checkHeader, EndHeaders: true}); err == nil {
+				err = framer.WriteData(id, true, body)
+			}
+		}
+		for err == nil { // only a write shows whether the node has closed the connection
+			time.Sleep(time.Second)
+			_ = c.SetWriteDeadline(time.Now().Add(time.Minute))
+			err = framer.WriteSettingsAck()
+		}
+		_ = c.Close()
+	}
+}
+
+// talkGarbage sends random bytes.
+func (e *enemies) talkGarbage() {
+	c, err := e.dial()
+	if err != nil {
+		return
+	}
+	defer c.Close()
+	e.garbage.Add(1)
+	b := make([]byte, 512)
+	_, _ = rand.Read(b)
+	_, _ = c.Write(b)
+	_ = c.SetReadDeadline(time.Now().Add(time.Second))
+	_, _ = io.Copy(io.Discard, c)
+}
+
+// sendHeaders sends a header as large as a frame, in frame after frame that continue it.
+func (e *enemies) sendHeaders() {
+	c, err := e.greet()
+	if err != nil {
+		return
+	}
+	defer c.Close()
+	e.headers.Add(1)
+	framer := http2.NewFramer(c, nil)
+	block := slices.Concat(checkHeader, filler)
+	_ = c.SetDeadline(time.Now().Add(time.Second))
+	err = framer.WriteHeaders(http2.HeadersFrameParam{StreamID: 1, BlockFragment: block})
+	for n := 0; n < 100 && err == nil; n++ {
+		err = framer.WriteContinuation(1, n == 99, filler)
+	}
+	_, _ = io.Copy(io.Discard, c)
+}
+
+// every starts do in a goroutine once in each interval, and never returns. If the machine was too slow, it catches up.
+func every(interval time.Duration, do func()) {
+	for due := time.Now(); ; due = due.Add(interval) {
+		time.Sleep(time.Until(due))
+		go do()
+	}
+}
+
+// checkHeader is the header block of a check, and filler a field of 12 KiB.
+var (
+	checkHeader = encode(":method", "POST", ":scheme", "http", ":path", "/sluice.v1.RateLimiterService/Check", ":authority", "node",
+		"content-type", "application/grpc", "te", "trailers")
+	filler = encode("x-filler", string(make([]byte, 12<<10)))
+)
+
+// encode returns a header block of fields, which are names and values in turns.
+func encode(fields ...string) []byte {
+	var b bytes.Buffer
+	enc := hpack.NewEncoder(&b)
+	for f := range slices.Chunk(fields, 2) {
+		_ = enc.WriteField(hpack.HeaderField{Name: f[0], Value: f[1], Sensitive: true}) // a buffer never fails
+	}
+	return b.Bytes()
+}
