@@ -4,15 +4,14 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"math"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/metadata"
 
+	"github.com/overten/sluice/client/internal/tierfield"
 	"github.com/overten/sluice/limiter/contract"
 )
 
@@ -22,12 +21,9 @@ import (
 
 // The bounds of all nodes.
 const (
-	maxUnits             = 1_000_000_000 // of a cost, a meter or a window
-	minTTL, maxTTL       = time.Second, 10 * time.Minute
-	minPeriod, maxPeriod = 10 * time.Millisecond, 30 * 24 * time.Hour
-	maxWindows           = 4
-	maxRuns              = 100_000
-	maxMetadata          = 16 << 10 // bytes, as HTTP/2 counts them
+	maxUnits       = tierfield.MaxUnits
+	minTTL, maxTTL = time.Second, 10 * time.Minute
+	maxMetadata    = 16 << 10 // bytes, as HTTP/2 counts them
 )
 
 // refusal returns the error with which each node would refuse r, whatever its policy, or nil. validate must have accepted r.
@@ -41,7 +37,11 @@ func (r *AcquireRequest) refusal() *Error {
 		return errTTL(r.TTL)
 	}
 	if r.WithoutSlot && r.Meters.isNone() && unitsOf(r.RequestCost, 0) == 0 {
-		return errField(contract.InvalidRequest, "/request_cost", "must be at least 1 with WithoutSlot, unless there are Meters")
+		code := contract.ValidationError
+		if r.RequestCost == nil {
+			code = contract.InvalidRequest
+		}
+		return errField(code, "/request_cost", "must be at least 1 with WithoutSlot, unless there are Meters")
 	}
 	return cmp.Or(checkKey(r.Key), checkCost("/request_cost", r.RequestCost), checkTierText(tierText(r.Tier, r.Limits)))
 }
@@ -62,72 +62,12 @@ func checkCost(pointer string, cost *uint32) *Error {
 	return nil
 }
 
-// checkTierText returns an error if text, a message's field tier, is neither limits nor a name that a policy can have, else
-// nil. The error does not repeat text, which may be a key in the wrong place.
+// checkTierText returns an error if text, a message's field tier, is neither limits nor a name that a policy can have, else nil.
 func checkTierText(text string) *Error {
-	const nameChars = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789_-"
-	switch limits, isLimits := strings.CutPrefix(text, "="); {
-	case isLimits && !areLimits(limits):
-		return errField(contract.InvalidRequest, "/tier", "limits are written as =60/1m,1000/1h;5;tokens=100000/1m: up to 4 windows "+
-			"of 1 to 1000000000 units, each with another period of 10ms to 30d, up to 100000 runs, and each meter once")
-	case !isLimits && text != organizationTier && strings.Trim(text, nameChars) != "":
-		return errField(contract.InvalidRequest, "/tier", "no such tier: a name has letters, digits, _ and -, and limits begin with an equals sign")
+	if code, problem := tierfield.Check(text); code != "" {
+		return errField(code, "/tier", problem)
 	}
 	return nil
-}
-
-// areLimits reports whether nodes can read limits such as 60/1m,1000/1h;5;tokens=100000/1m. It leaves the names of meters
-// to checkMeterLimits, and to nodes a text that is too long only as they spell it. Their own parser would bring the engine and
-// YAML into each program, so a test compares the two.
-func areLimits(text string) bool {
-	parts := strings.Split(text, ";")
-	var meters []string
-	for i, part := range parts[1:] {
-		name, windows, isMeter := strings.Cut(part, "=")
-		if isMeter && areWindows(windows) && !slices.Contains(meters, name) {
-			meters = append(meters, name)
-		} else if _, isRuns := readNumber(part, maxRuns); i > 0 || !isRuns {
-			return false
-		}
-	}
-	return areWindows(parts[0])
-}
-
-// areWindows reports whether nodes can read windows such as 60/1m,1000/1h.
-func areWindows(text string) bool {
-	var periods []time.Duration
-	for window := range strings.SplitSeq(text, ",") {
-		limit, per, _ := strings.Cut(window, "/")
-		period := readPeriod(per)
-		if units, ok := readNumber(limit, maxUnits); !ok || units == 0 || period < minPeriod || period > maxPeriod || slices.Contains(periods, period) {
-			return false
-		}
-		periods = append(periods, period)
-	}
-	return len(periods) <= maxWindows
-}
-
-// readPeriod returns a period that is written as 30d, 1h30m or 500ms, and 0 for any other text.
-func readPeriod(text string) time.Duration {
-	if digits, ok := strings.CutSuffix(text, "d"); ok {
-		days, _ := readNumber(digits, math.MaxUint16)
-		return time.Duration(days) * 24 * time.Hour
-	}
-	period, err := time.ParseDuration(text)
-	if err != nil || strings.Trim(text, "0123456789hms") != "" {
-		return 0
-	}
-	return period
-}
-
-// readNumber returns the number that text has in decimal digits, and true. It returns 0 and false for any other text, for
-// leading zeros, and for a number above largest.
-func readNumber(text string, largest uint64) (uint64, bool) {
-	n, err := strconv.ParseUint(text, 10, 64)
-	if err != nil || n > largest || len(text) > 1 && text[0] == '0' {
-		return 0, false
-	}
-	return n, true
 }
 
 // checkMetadata returns an error if the HTTP/2 of each node refuses the outgoing metadata of ctx, else nil. The usual cause

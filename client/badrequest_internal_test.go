@@ -1,16 +1,19 @@
 package client
 
 import (
+	"errors"
 	"strings"
 	"testing"
 
 	"pgregory.net/rapid"
 
+	"github.com/overten/sluice/client/internal/tierfield"
 	"github.com/overten/sluice/limiter"
+	"github.com/overten/sluice/limiter/contract"
 	"github.com/overten/sluice/limiter/policy"
 )
 
-// The client refuses the limits that nodes cannot read, and no others.
+// The client refuses the limits that nodes cannot read, with the same code, and no others.
 func TestLimitsAreReadAsNodesDo(t *testing.T) {
 	const (
 		window  = `(60|1000000000)/(1m|1h30m|30d|10ms|60s)`
@@ -29,6 +32,11 @@ func TestLimitsAreReadAsNodesDo(t *testing.T) {
 					if refused != (err != nil) && !growsTooLong {
 						t.Fatalf("%q: the client refuses it: %v; nodes: %v", text, refused, err)
 					}
+					if wrong, ok := errors.AsType[*policy.CallLimitsError](err); ok && req.validate() == nil && !growsTooLong {
+						if code := req.refusal().Code; (code == contract.ValidationError) != wrong.OutOfRange {
+							t.Fatalf("%q: the client says %s; nodes: %+v", text, code, *wrong)
+						}
+					}
 				}
 			}
 		}
@@ -36,7 +44,10 @@ func TestLimitsAreReadAsNodesDo(t *testing.T) {
 }
 
 func TestBoundsAreThoseOfNodes(t *testing.T) {
-	got := [...]any{uint32(maxUnits), minTTL, maxTTL, minPeriod, maxPeriod, maxWindows, maxRuns, organizationTier}
+	got := [...]any{
+		uint32(maxUnits), minTTL, maxTTL, tierfield.MinPeriod, tierfield.MaxPeriod, tierfield.MaxWindows, tierfield.MaxRuns,
+		tierfield.Organization,
+	}
 	want := [...]any{
 		uint32(limiter.MaxCost), limiter.MinTTL, limiter.MaxTTL, limiter.MinPer, limiter.MaxPer, limiter.MaxWindows, limiter.MaxConcurrent,
 		policy.OrganizationTier,

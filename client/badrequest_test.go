@@ -306,3 +306,19 @@ func TestWrongRunsDoNotPassWhileNoNodeAnswers(t *testing.T) {
 		}
 	})
 }
+
+func TestCodesAreThoseOfNodesWhileNoneAnswers(t *testing.T) {
+	withoutNodes(t, func(t *testing.T, c *client.Client) {
+		for want, reqs := range map[contract.Code][]client.AcquireRequest{
+			contract.InvalidRequest:  {{Key: "k", Tier: "=60"}, {Key: "k", WithoutSlot: true}},
+			contract.ValidationError: {{Key: "k", Tier: "=60/31d"}, {Key: "k", Limits: client.PerMinute(0)}, {Key: "k", WithoutSlot: true, RequestCost: client.Cost(0)}},
+		} {
+			for _, req := range reqs {
+				_, err := c.Acquire(t.Context(), req)
+				if e, ok := errors.AsType[*client.Error](err); !ok || e.Code != want {
+					t.Errorf("%v: %v, want %s", req, err, want)
+				}
+			}
+		}
+	})
+}

@@ -10,6 +10,7 @@ import (
 
 	"google.golang.org/grpc/codes"
 
+	"github.com/overten/sluice/client/internal/tierfield"
 	"github.com/overten/sluice/limiter/contract"
 )
 
@@ -96,14 +97,11 @@ func checkMeterLimits(text string) *Error {
 // maxTogether is how many keys the limiter decides together.
 const maxTogether = 8
 
-// organizationTier is the tier of a request whose key is the name of an organization.
-const organizationTier = "@organization"
-
 // A countedKey is what the limiter counts for. An API key and an organization of the same name are two keys.
 type countedKey string
 
 func countedKeyOf(key, tier string) countedKey {
-	if tier == organizationTier {
+	if tier == tierfield.Organization {
 		return countedKey("\xff" + key) // no key begins so, as keys are UTF-8
 	}
 	return countedKey(key)

@@ -25,6 +25,9 @@
 // As long as nothing is limited, each answer has the numbers of a key's first request in its tier: of 10 units a minute
 // and 2 runs for free, 60 and 10 for pro, 600 and 50 for enterprise. Other tiers have those of free.
 //
+// A request that every node refuses, such as one with client.PerMinute(0), fails here too. The limiter has no policy, so it
+// takes any name that a tier or a meter can have.
+//
 // A denial lasts, with the same RetryAfter, until the test ends it, however slowly the test runs. To test code that
 // waits and tries again, use a bubble of testing/synctest: call New in it, and Allow by time.AfterFunc.
 package clienttest

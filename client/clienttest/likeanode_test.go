@@ -5,9 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"google.golang.org/grpc/metadata"
 
 	"github.com/overten/sluice/client"
 	"github.com/overten/sluice/client/clienttest"
@@ -115,15 +118,22 @@ func TestAnswersAreThoseOfANode(t *testing.T) {
 			return all
 		},
 		"what is wrong": func(c *client.Client) (all string) {
-			for _, req := range []client.CheckRequest{{}, {Key: "k", Cost: client.Cost(1_000_000_001)}} {
+			for _, req := range []client.CheckRequest{
+				{}, {Key: "k", Cost: client.Cost(1_000_000_001)}, {Key: "k", Tier: "60/1m"}, {Key: "k", Tier: "=60/31d"}, {Key: "k", Tier: "=1/1s,1/2s,1/3s,1/4s,1/5s"},
+				{Key: "k", Limits: client.PerMinute(0)}, {Key: "k", Limits: client.Per(5, 60)},
+			} {
 				all += describe(c.Check(t.Context(), req)) + "\n"
 			}
 			for _, req := range []client.AcquireRequest{
 				{RunID: "r"}, {Key: "k", RunID: "r", TTL: time.Millisecond}, {Key: "k", RunID: "r", TTL: time.Hour},
-				{Key: "k", RunID: "r", RequestCost: client.Cost(1_000_000_001)},
+				{Key: "k", RunID: "r", RequestCost: client.Cost(1_000_000_001)}, {Key: "k", Limits: client.PerMinute(1).Runs(100_001)},
+				{Key: "k", WithoutSlot: true}, {Key: "k", WithoutSlot: true, RequestCost: client.Cost(0)},
 			} {
 				all += describeRun(c.Acquire(t.Context(), req)) + "\n"
 			}
+			all += describe(c.Check(metadata.AppendToOutgoingContext(t.Context(), "x", strings.Repeat("a", 17<<10)), client.CheckRequest{Key: "k"})) + "\n"
+			g, err := c.Start(t.Context(), client.RunRequest{Key: "settled"})
+			all += describe(client.Decision{}, errors.Join(err, g.Lease.Settle(t.Context(), 1_000_000_001))) + "\n"
 			return all
 		},
 	} {
@@ -132,5 +142,17 @@ func TestAnswersAreThoseOfANode(t *testing.T) {
 				t.Errorf("answered\n%swhere a node answers\n%s", got, want)
 			}
 		})
+	}
+}
+
+func TestWrongCallForSeveralKeysTakesNothing(t *testing.T) {
+	l := clienttest.New(t)
+	l.Limit("k", 10)
+	c := l.Client()
+	_, err1 := c.CheckAll(t.Context(), client.CheckRequest{Key: "k"}, client.CheckRequest{})
+	_, err2 := c.AcquireAll(t.Context(), client.AcquireRequest{Key: "k"}, client.AcquireRequest{})
+	d, err := c.Check(t.Context(), client.CheckRequest{Key: "k", Cost: client.Cost(0)})
+	if err1 == nil || err2 == nil || err != nil || d.Remaining != 10 || len(l.Runs("k")) > 0 {
+		t.Errorf("after %v and %v: %d units left (%v), runs %v", err1, err2, d.Remaining, err, l.Runs("k"))
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
@@ -27,6 +28,8 @@ const (
 	maxWait = 30 * 24 * time.Hour
 	// beyondTTL is longer than the time to live of any lease.
 	beyondTTL = 24 * time.Hour
+	// maxMetadata is how many bytes of metadata nodes take with a call.
+	maxMetadata = 16 << 10
 )
 
 // A Limiter gives its clients the answers that the test chooses. Its methods may be called from many goroutines, and
@@ -46,7 +49,7 @@ type Limiter struct {
 // New returns a Limiter that allows everything. It is stopped when the test ends.
 func New(t testing.TB) *Limiter {
 	t.Helper()
-	l := &Limiter{t: t, fake: fakelimiter.Start(t), keys: map[string]*rules{}}
+	l := &Limiter{t: t, fake: fakelimiter.Start(t, grpc.MaxHeaderListSize(maxMetadata)), keys: map[string]*rules{}}
 	l.fake.Decide, l.fake.Grant, l.fake.Return = l.decide, l.grant, l.giveBack
 	l.fake.Wait = time.Minute                                           // of meters
 	l.fake.Before("CheckStream", fakelimiter.Fail(codes.Unimplemented)) // so that no check waits for others

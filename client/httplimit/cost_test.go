@@ -66,9 +66,11 @@ func TestFurtherKeyKeepsItsOwnCost(t *testing.T) {
 			l, cfg := clienttest.New(t), config()
 			cfg.Cost = func(*http.Request) uint32 { return reserved }
 			cfg.Reserve = func(*http.Request) bool { return true }
-			cfg.Also = func(*http.Request) []client.CheckRequest {
-				return []client.CheckRequest{{Key: "requests", Cost: client.Cost(1)}, {Key: "organization"}, {Key: "peek", Cost: client.Cost(0)}}
+			also := []client.CheckRequest{{Key: "requests", Cost: client.Cost(1)}, {Key: "organization"}}
+			if method == http.MethodPost { // nodes refuse a reservation of nothing
+				also = append(also, client.CheckRequest{Key: "peek", Cost: client.Cost(0)})
 			}
+			cfg.Also = func(*http.Request) []client.CheckRequest { return also }
 			left := map[string]uint32{apiKey: 75, "requests": 99, "organization": 75, "peek": 100}
 			for key := range left {
 				l.Limit(key, 100)

@@ -11,6 +11,7 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/overten/sluice/limiter/contract"
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
 )
 
@@ -189,6 +190,9 @@ func (f *Limiter) Renew(_ context.Context, req *sluicev1.RenewRequest) (*sluicev
 
 // Release frees the slot of a lease, and settles its cost and meters if they are given. It succeeds also if the lease has ended.
 func (f *Limiter) Release(_ context.Context, req *sluicev1.ReleaseRequest) (*sluicev1.ReleaseResponse, error) {
+	if req.GetCost() > maxCost {
+		return nil, invalid(contract.ValidationError, "/cost: is out of range")
+	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	l, held := f.liveLocked()[req.GetLeaseId()]

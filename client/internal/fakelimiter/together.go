@@ -10,6 +10,11 @@ import (
 
 // CheckAll decides several checks together: all of them are counted, or none is.
 func (f *Limiter) CheckAll(ctx context.Context, req *sluicev1.CheckAllRequest) (*sluicev1.CheckAllResponse, error) {
+	for _, check := range req.GetChecks() {
+		if err := validateCheck(check); err != nil {
+			return nil, err
+		}
+	}
 	res := &sluicev1.CheckAllResponse{Allowed: true}
 	for _, check := range req.GetChecks() {
 		one, err := f.Check(ctx, check)
@@ -43,6 +48,11 @@ func (f *Limiter) CheckAll(ctx context.Context, req *sluicev1.CheckAllRequest) (
 
 // AcquireAll grants all leases or none.
 func (f *Limiter) AcquireAll(ctx context.Context, req *sluicev1.AcquireAllRequest) (*sluicev1.AcquireAllResponse, error) {
+	for _, run := range req.GetRuns() {
+		if err := validateAcquire(run); err != nil {
+			return nil, err
+		}
+	}
 	res := &sluicev1.AcquireAllResponse{Granted: true}
 	for _, run := range req.GetRuns() {
 		one, err := f.Acquire(ctx, run)

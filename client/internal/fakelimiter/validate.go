@@ -1,8 +1,11 @@
 package fakelimiter
 
 import (
+	"cmp"
+
 	"google.golang.org/grpc/codes"
 
+	"github.com/overten/sluice/client/internal/tierfield"
 	"github.com/overten/sluice/internal/rpcerror"
 	"github.com/overten/sluice/limiter/contract"
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
@@ -11,7 +14,7 @@ import (
 // The bounds of nodes.
 const (
 	minTTL, maxTTL = 1000, 600_000 // milliseconds
-	maxCost        = 1_000_000_000
+	maxCost        = tierfield.MaxUnits
 )
 
 // validateCheck returns the error with which a node refuses a check, or nil if it is valid.
@@ -22,7 +25,7 @@ func validateCheck(req *sluicev1.CheckRequest) error {
 	case req.GetCost() > maxCost:
 		return invalid(contract.ValidationError, "/cost: is out of range")
 	}
-	return nil
+	return validateTier(req.GetTier())
 }
 
 // validateAcquire returns the error with which a node refuses the request for a run, or nil if it is valid.
@@ -34,8 +37,20 @@ func validateAcquire(req *sluicev1.AcquireRequest) error {
 		return invalid(contract.InvalidRequest, "/run_id: is required")
 	case req.GetRequestCost() > maxCost:
 		return invalid(contract.ValidationError, "/request_cost: is out of range")
+	case req.GetWithoutSlot() && len(req.GetMeters()) == 0 && req.RequestCost == nil:
+		return invalid(contract.InvalidRequest, "/request_cost: is required with without_slot")
+	case req.GetWithoutSlot() && len(req.GetMeters()) == 0 && req.GetRequestCost() == 0:
+		return invalid(contract.ValidationError, "/request_cost: must be at least 1 with without_slot")
 	}
-	return validateTTL(req.GetTtlMs())
+	return cmp.Or(validateTier(req.GetTier()), validateTTL(req.GetTtlMs()))
+}
+
+// validateTier does the same for the field tier. It takes each name and all limits that some policy allows.
+func validateTier(text string) error {
+	if code, problem := tierfield.Check(text); code != "" {
+		return invalid(code, "/tier: "+problem)
+	}
+	return nil
 }
 
 // validateTTL does the same for a time to live in milliseconds.
