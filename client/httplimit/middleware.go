@@ -49,8 +49,9 @@ type Config struct {
 	// Run reports whether a request is a run, which holds one of its key's slots while it is served. nil: none is.
 	Run func(*http.Request) bool
 
-	// Cost returns how many units a request takes. 0: it passes if a cost of 1 would, and takes nothing. nil: each
-	// takes 1.
+	// Cost returns how many units a request takes. 0: it passes if a cost of 1 would, and takes nothing. But a request
+	// that Reserve selects and that is no run must reserve something of each key: with 0 and no Meters it gets 500. In an
+	// outage a cost above 1,000,000,000 gets 422, as no tier has such a limit. nil: each takes 1.
 	Cost func(*http.Request) uint32
 
 	// Meters returns how many units a request takes of its key's meters, such as client.Meter("search", 1). Beside meters a
@@ -180,7 +181,14 @@ func (m *middleware) answer(w *response, r *http.Request, next http.Handler, key
 	}
 
 	run := m.Run != nil && m.Run(r)
-	a, err := m.askLimiter(r, key, tier, run)
+	cost := uint32(1)
+	if m.Cost != nil {
+		cost = m.Cost(r)
+	}
+	a, err := m.askLimiter(r, key, tier, min(cost, maxCost), run)
+	if cost > maxCost && (err == nil && !a.decided || errors.Is(err, client.ErrUndecided)) {
+		a.allowed, a.reason, err = false, client.CostExceedsLimit, nil // no tier has such a limit
+	}
 	now := time.Now()
 	h, limit := w.Header(), m.known.RateLimit(key, m.limit(tier), a.decision, now)
 	if !a.allowed || !showsTighter(h, remainingField, resetField, limit, now) {
@@ -241,13 +249,9 @@ type answer struct {
 	held       []client.Grant        // the grant of each of these, if leases were asked for
 }
 
-// askLimiter asks for the units of a request, and for a slot if it is a run. It blocks as long as calls of the limiter
-// may take.
-func (m *middleware) askLimiter(r *http.Request, key, tier string, run bool) (answer, error) {
-	cost := uint32(1)
-	if m.Cost != nil {
-		cost = min(m.Cost(r), maxCost) // the most that the limiter takes
-	}
+// askLimiter asks for the cost of a request, up to maxCost units, and for a slot if it is a run. It blocks as long as calls
+// of the limiter may take.
+func (m *middleware) askLimiter(r *http.Request, key, tier string, cost uint32, run bool) (answer, error) {
 	own := client.CheckRequest{Key: key, Tier: tier, Cost: &cost, Meters: m.metersOf(r)}
 	reserve := m.Reserve != nil && m.Reserve(r)
 	if m.Also != nil {

@@ -200,6 +200,22 @@ func TestCost(t *testing.T) {
 	}
 }
 
+func TestCostAboveEveryLimitIsRefusedInAnOutage(t *testing.T) {
+	limiter := clienttest.New(t)
+	limiter.SetDown(true)
+	for policy, usual := range map[client.Policy]int{client.FailOpen: 204, client.FailClosed: 503} {
+		for cost, want := range map[uint32]int{1_000_000_000: usual, 1_000_000_001: 422} {
+			cfg := config()
+			cfg.Cost = func(*http.Request) uint32 { return cost }
+			for _, method := range []string{"GET", "POST"} {
+				if w := serve(limited(t, limiter.Client(client.WithPolicy(policy)), cfg, nil), request(method)); w.Code != want {
+					t.Errorf("%v, %s with a cost of %d: %d %s, want %d", policy, method, cost, w.Code, w.Body, want)
+				}
+			}
+		}
+	}
+}
+
 func TestConfigIsValidated(t *testing.T) {
 	key := config().Key
 	for field, cfg := range map[string]httplimit.Config{
