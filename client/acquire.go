@@ -38,7 +38,8 @@ type AcquireRequest struct {
 	// what it really used.
 	Meters Meters `json:",omitzero"`
 	// WithoutSlot asks for a reservation: for RequestCost units or Meters, one of which is required, and no slot, so
-	// that the tier may have no runs. Lease.Settle says later what the work really cost. Older nodes refuse it.
+	// that the tier may have no runs. Without Meters, Cost(0) is refused. Lease.Settle says later what the work really
+	// cost. Older nodes refuse it.
 	WithoutSlot bool
 }
 
@@ -99,15 +100,15 @@ func (r *AcquireRequest) proto() *sluicev1.AcquireRequest {
 // A denial is a Grant that is not Granted, and no error. The error is ErrRunning (errors.Is) if the run is going on
 // already and NoJoin is set, or if it is going on with another Tier, Limits or TaskID. It is ErrUndecided if the limiter did
 // not decide and the client's [Policy] does not let the run start. With any other error the request was wrong, or the
-// limiter refuses this client's certificate or token.
+// limiter refuses this client (see [FailOpen]).
 //
 // Acquire blocks for the client's timeout ([WithTimeout]) at most, and for up to twice as long while another call for
 // the same run is under way.
 //
 // If the answer is lost, the run may have a slot that nobody knows of. The client then finds out in the background and
-// frees the slot. The units of RequestCost stay taken, and those of Meters are given back.
-// If you call Acquire with the same RunID before the slot is free, the new call
-// gets that slot and takes no further units. A later call takes units again.
+// frees the slot. The units of Meters are given back. Those of RequestCost stay taken, but with WithoutSlot they are given
+// back too. If you call Acquire with the same RunID before the slot is free, the new call gets that slot and takes no
+// further units. A later call takes units again.
 func (c *Client) Acquire(ctx context.Context, req AcquireRequest) (Grant, error) {
 	// Older nodes would take a slot despite WithoutSlot, but they refuse AcquireAll.
 	g, err := c.acquire(ctx, []AcquireRequest{req}, req.WithoutSlot)

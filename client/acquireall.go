@@ -90,7 +90,7 @@ func (g AllGrant) SettleMeters(ctx context.Context, cost *uint32, used Meters) e
 	if first == nil {
 		return nil
 	}
-	return errors.Join(append(errs, first.client.awaitCalls(ctx, calls...)...)...)
+	return orWrongUsage(errors.Join(append(errs, first.client.awaitCalls(ctx, calls...)...)...), cost, used)
 }
 
 // AcquireAll asks for a lease of each of several keys, such as those of an API key and of its organization. Either all

@@ -3,6 +3,7 @@ package client
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -46,6 +47,17 @@ func (r *AcquireRequest) refusal() *Error {
 	return cmp.Or(checkKey(r.Key), checkCost("/request_cost", r.RequestCost), checkTierText(tierText(r.Tier, r.Limits)))
 }
 
+// orWrongUsage returns err, the result of a release that settles cost and used. But if no node has judged these, and each
+// would refuse them, it returns that refusal, which is ErrNotSettled (errors.Is). cost may be nil.
+func orWrongUsage(err error, cost *uint32, used Meters) error {
+	wrong := cmp.Or(checkCost("/cost", cost), used.validate())
+	if wrong == nil || err != nil && !errors.Is(err, ErrUndecided) {
+		return err
+	}
+	wrong.cause, wrong.Message = ErrNotSettled, wrong.Message+"; what was reserved stays counted"
+	return wrong
+}
+
 // checkKey returns an error if key is empty, else nil.
 func checkKey(key string) *Error {
 	if key == "" {
@@ -70,14 +82,17 @@ func checkTierText(text string) *Error {
 	return nil
 }
 
-// checkMetadata returns an error if the HTTP/2 of each node refuses the outgoing metadata of ctx, else nil. The usual cause
-// is that somebody copied all headers of an HTTP/1.1 request.
+// checkMetadata returns an error if grpc, or the HTTP/2 of each node, refuses the outgoing metadata of ctx, else nil. The
+// usual cause is that somebody copied all headers of an HTTP/1.1 request. It cannot see that a name is in upper case.
 func checkMetadata(ctx context.Context) *Error {
 	const bytesPerHeader = 32 // that HTTP/2 counts beside name and value
 	md, _ := metadata.FromOutgoingContext(ctx)
 	size := 0
 	for name, values := range md {
 		for _, value := range values {
+			if !isHeader(name, value) {
+				return errUnsendable("a name must have only a-z, 0-9, dots, _ and -, and a value only printable ASCII unless its name ends in -bin")
+			}
 			size += len(name) + len(value) + bytesPerHeader
 		}
 	}
@@ -90,6 +105,17 @@ func checkMetadata(ctx context.Context) *Error {
 		return errUnsendable(fmt.Sprintf("it has %d bytes, and nodes take %d", size, maxMetadata))
 	}
 	return nil
+}
+
+// isHeader reports whether grpc takes this name and value as metadata. It leaves out names that begin with a colon.
+func isHeader(name, value string) bool {
+	isName := name != "" && (name[0] == ':' || strings.Trim(name, "abcdefghijklmnopqrstuvwxyz0123456789._-") == "")
+	return isName && (strings.HasSuffix(name, "-bin") || isPrintable(value))
+}
+
+// isPrintable reports whether s has only printable ASCII.
+func isPrintable(s string) bool {
+	return !strings.ContainsFunc(s, func(r rune) bool { return r < ' ' || r > '~' })
 }
 
 // grpc has no code of its own for a request that a proxy refuses, but these texts. Tests compare them with what it returns.

@@ -322,3 +322,72 @@ func TestCodesAreThoseOfNodesWhileNoneAnswers(t *testing.T) {
 		}
 	})
 }
+
+func TestWrongUsageIsNamedWhileNoNodeAnswers(t *testing.T) {
+	bubble(t, func(t *testing.T, limiter *fakelimiter.Limiter) {
+		c := newClient(t, limiter)
+		limiter.Before("Release", fakelimiter.Fail(codes.Unavailable))
+		lease := func(key string) *client.Lease { return acquire(t, c, client.AcquireRequest{Key: key}) }
+		all := client.AllGrant{Each: []client.Grant{{Lease: lease("a")}, {Lease: lease("b")}}}
+		for field, err := range map[string]error{
+			"/cost":   lease("c").Settle(t.Context(), 2e9),
+			"/meters": lease("d").SettleMeters(t.Context(), nil, client.Meter("Bad", 1)),
+			"meters":  all.SettleMeters(t.Context(), nil, client.Meter("tokens", 2e9)),
+		} {
+			if !isRefusalOf(field, false, err) || !errors.Is(err, client.ErrNotSettled) || errors.Is(err, client.ErrUndecided) {
+				t.Errorf("%v, want that it is not settled because of %s", err, field)
+			}
+		}
+		if err := lease("e").Settle(t.Context(), 1e9); !errors.Is(err, client.ErrUndecided) {
+			t.Errorf("a right cost: %v", err)
+		}
+		limiter.Before("Release", nil)
+		if pass(time.Second); len(limiter.Held()) > 0 {
+			t.Errorf("after the outage %v are held", limiter.Held())
+		}
+	})
+}
+
+func TestBatchOfWrongChecksIsNoOutage(t *testing.T) {
+	bubble(t, func(t *testing.T, limiter *fakelimiter.Limiter) {
+		c := newClient(t, limiter)
+		limiter.Before("CheckBatch", fakelimiter.Fail(codes.Unavailable))
+		results, err := c.CheckBatch(t.Context(), []client.CheckRequest{{}})
+		if err != nil || !isRefusalOf("/checks/0/key", results[0].Decision.Allowed, results[0].Err) {
+			t.Errorf("only a wrong check: %+v, %v", results, err)
+		}
+		if _, err := c.CheckBatch(t.Context(), []client.CheckRequest{{}, {Key: "k"}}); !errors.Is(err, client.ErrUndecided) {
+			t.Errorf("with a right check: %v", err)
+		}
+	})
+}
+
+func TestBadMetadataDoesNotPassAfterClose(t *testing.T) {
+	clusterBubble(t, 2, func(t *testing.T, _ *fakelimiter.Cluster, c *client.Client) {
+		c.Close()
+		for name, ask := range ways {
+			for what, md := range badMetadata {
+				if md["X-User"] != nil {
+					continue // grpc shows names only in lower case
+				}
+				if passes, err := ask(metadata.NewOutgoingContext(t.Context(), md), c, client.CheckRequest{Key: "k"}); !isRefusalOf("context", passes, err) {
+					t.Errorf("%s with metadata, %s: passes: %v, error: %v", name, what, passes, err)
+				}
+			}
+			right := metadata.AppendToOutgoingContext(t.Context(), "x-user_1.a", " ~", "x-bin", "\xff\n")
+			if passes, err := ask(right, c, client.CheckRequest{Key: "k"}); !passes || err != nil {
+				t.Errorf("%s with right metadata: passes: %v, error: %v", name, passes, err)
+			}
+		}
+	}, client.WithPolicy(client.FailOpen))
+}
+
+// A check leaves out a trace that is not sampled, so nodes decide it whatever the trace has.
+func TestTraceThatIsNotSentIsNoFault(t *testing.T) {
+	withoutNodes(t, func(t *testing.T, c *client.Client) {
+		ctx := metadata.AppendToOutgoingContext(t.Context(), "tracestate", strings.Repeat("é", 9<<10))
+		if d, err := c.Check(ctx, client.CheckRequest{Key: "k"}); !d.Allowed || err != nil {
+			t.Errorf("%+v, %v", d, err)
+		}
+	})
+}

@@ -36,7 +36,8 @@ type Result struct {
 // checks: give them seconds by [WithCallTimeout]. Checks without an answer in time may have been counted all the same.
 //
 // If CheckBatch returns an error, there are no results: there are too many checks, or every call of the limiter failed
-// and the client's [Policy] does not allow the checks. The error is an *[Error], as in Check.
+// and the client's [Policy] does not allow the checks. The error is an *[Error], as in Check. If all checks are wrong, each
+// has its own Err in an outage too.
 func (c *Client) CheckBatch(ctx context.Context, checks []CheckRequest) ([]Result, error) {
 	asked := time.Now()
 	results, err := c.checkBatch(ctx, checks, asked)
@@ -72,7 +73,9 @@ func (c *Client) checkBatch(ctx context.Context, checks []CheckRequest, asked ti
 		}
 	}
 	if b.failed != nil && !b.decided {
-		if err := c.applyPolicy(ctx, asked, b.failed, nil); err != nil {
+		isRight := func(r CheckRequest) bool { return r.validate() == nil && r.refusal() == nil }
+		onlyWrong := c.isOutage(ctx, b.failed) && !isAbandoned(ctx, asked) && !slices.ContainsFunc(checks, isRight)
+		if err := c.applyPolicy(ctx, asked, b.failed, nil); err != nil && !onlyWrong {
 			return nil, err
 		}
 	}

@@ -86,6 +86,7 @@ type pendingCall struct {
 	waitingFor []*try        // without an answer so far
 	needsTry   bool          // a try has failed or is overdue, and no further one has begun
 	failed     []*node       // could not decide; not asked again before a pause
+	wrongPorts []*node       // have answered that they do not serve the limiter
 	notBefore  time.Time     // when the next try may start
 	pause      time.Duration // the last one
 	paused     bool          // there was a pause since the last try that failed
@@ -166,6 +167,7 @@ func (p *pendingCall) finish(r *report) (*report, *Error) {
 		now := time.Now()
 		p.noteOverdue(now)
 		if r != nil && r.isAnswer() {
+			p.passOverWrongPort(r)
 			if p.endsWith(r) {
 				return r, r.err
 			}
@@ -217,6 +219,21 @@ func (p *pendingCall) noteOverdue(now time.Time) {
 			t.setOverdue(now)
 			p.needsTry, p.retryOf = true, &report{node: t.node}
 		}
+	}
+}
+
+// passOverWrongPort makes r the report of a failed connection if it comes from a wrong port, and another address may still
+// be a node's. Without that, one wrong address among several would fail right requests. If all addresses are wrong, r stays
+// as it is, so that the call fails under every policy.
+func (p *pendingCall) passOverWrongPort(r *report) {
+	if r.err == nil || !r.err.wrongPort {
+		return
+	}
+	if !slices.Contains(p.wrongPorts, r.node) {
+		p.wrongPorts = append(p.wrongPorts, r.node)
+	}
+	if len(p.wrongPorts) < len(p.client.topology.Load().nodes) {
+		r.err, r.broken = errUnavailable(r.node.address+": "+r.err.Message), true
 	}
 }
 

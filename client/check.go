@@ -4,6 +4,8 @@ import (
 	"context"
 	"time"
 
+	"google.golang.org/grpc/metadata"
+
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
 )
 
@@ -69,7 +71,7 @@ func copyOf(p *uint32) *uint32 {
 // fails with ErrUndecided.
 //
 // The error is an *[Error]. If the error is not ErrUndecided (errors.Is), the request was wrong, or the limiter
-// refuses this client's certificate or token.
+// refuses this client (see [FailOpen]).
 //
 // Checks made at the same time share messages, also those with a request id. A check whose ctx has outgoing gRPC
 // metadata is sent alone, which costs several times as much; a traceparent that is not sampled does not count. The
@@ -155,6 +157,9 @@ func (c *Client) failCheck(ctx context.Context, req *CheckRequest, asked time.Ti
 		c.denials.noteCounted(req.Key, asked) // the limiter may have counted the request
 	}
 	c.noteOutcome(ctx, asked, e)
+	if undecided(e.GRPC) && hasMetadata(ctx) && !needsOwnCall(ctx) {
+		ctx = metadata.NewOutgoingContext(ctx, nil) // a stream leaves it out, so it cannot be wrong
+	}
 	err := c.applyPolicy(ctx, asked, e, req.refusal())
 	d.Allowed = err == nil
 	return err

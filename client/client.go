@@ -34,7 +34,7 @@ import (
 //
 // The client asks another node, as long as the call has time:
 //
-//   - at once, if the connection fails or the node is shutting down;
+//   - at once, if the connection fails, the node is shutting down, or the address is that of another port;
 //   - after a pause of milliseconds, if the node answers that it cannot decide now (UNAVAILABLE);
 //   - after a third of the time left, but 40 to 500 ms, if there is no answer. Then the first answer of either node
 //     counts. A node that answers other calls meanwhile always has 500 ms. After three such failures in a row a node is

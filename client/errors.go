@@ -33,12 +33,12 @@ var (
 
 	// ErrNotSettled matches (errors.Is) the error of Settle and SettleMeters if the cost or the meters do not count, and
 	// what was reserved stays counted: the lease had ended before, the reservation was lost in a crash, the limiter refused
-	// a name or a number, or not all nodes of the limiter can do it yet. The slot is free nonetheless.
+	// a name or a number, or not all nodes of the limiter can do it yet. The slot is freed nonetheless, as by Release.
 	ErrNotSettled = errors.New("client: the cost was not settled")
 )
 
 // An Error says why a call, or one check of a batch, has no decision. Either it is ErrUndecided (errors.Is), or the
-// same call would fail again: the request was wrong, or the limiter refuses this client's certificate or token.
+// same call would fail again: the request was wrong, or the limiter refuses this client (see [FailOpen]).
 type Error struct {
 	// Code as in the API's contract, such as service_unavailable. It is never empty. It is about this program's call of
 	// the limiter, and not meant for clients of your API: see httplimit.Failure.
@@ -56,6 +56,7 @@ type Error struct {
 	sent       bool  // a node may have seen the request
 	unanswered bool  // a node other than the one that sent this error may have carried the request out
 	unsendable bool  // the request is wrong and no node has seen it, so that this says nothing about the limiter
+	wrongPort  bool  // the server is no node's port for gateways
 }
 
 // Error returns the message with both codes, and the request id if there is one.
@@ -125,12 +126,19 @@ func (n *node) explain(st *status.Status) string {
 		return "DNS has no address for " + n.address
 	case st.Code() == codes.Unavailable:
 		return address.ExplainConnect(message)
-	case st.Code() == codes.Unimplemented && strings.HasPrefix(message, "unknown service "):
+	case isWrongPort(st):
 		return "the address is not that of a node's port for gateways, which is 7070 by default (" + message + ")"
 	case st.Code() == codes.Unimplemented && strings.HasPrefix(message, "unknown method "):
 		return n.address + " is a node of an older version, which cannot do this: upgrade all nodes (" + message + ")"
 	}
 	return st.Message()
+}
+
+// isWrongPort reports whether st comes from a server without the limiter's service, such as a node's admin, peer or HTTP
+// port. Only grpc's text tells that from an older node, which lacks a single method.
+func isWrongPort(st *status.Status) bool {
+	return st.Code() == codes.Unimplemented &&
+		(strings.HasPrefix(st.Message(), "unknown service ") || strings.Contains(st.Message(), "received from server: 404"))
 }
 
 // requestIDOf returns the request id in the header of an answer. If there is no valid one it returns sent, the id that

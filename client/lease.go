@@ -182,14 +182,14 @@ func (l *Lease) Settle(ctx context.Context, cost uint32) error {
 // is nil. If several holders of this client name a meter, the last one counts.
 //
 // If a name or a number is wrong, the lease is released all the same and nothing is settled. The error is ErrNotSettled
-// (errors.Is) then, and says what is wrong.
+// (errors.Is) then, and says what is wrong, also while no node answers.
 func (l *Lease) SettleMeters(ctx context.Context, cost *uint32, used Meters) error {
 	if l.isNone() {
 		return nil
 	}
 	noted := l.noteUsage(cost, used)
 	if err := l.Release(ctx); err != nil || noted {
-		return err
+		return orWrongUsage(err, cost, used)
 	}
 	return errTooLate()
 }

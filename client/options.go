@@ -146,7 +146,7 @@ func (t Token) GetRequestMetadata(context.Context, ...string) (map[string]string
 		return nil, errors.New("client: the Token is nil")
 	}
 	token := strings.TrimSpace(t())
-	if strings.ContainsFunc(token, func(r rune) bool { return r < ' ' || r > '~' }) {
+	if !isPrintable(token) {
 		return nil, errors.New("client: the token has characters that are not printable ASCII")
 	}
 	return map[string]string{"authorization": "Bearer " + token}, nil

@@ -35,10 +35,13 @@ const (
 	// FailClosed: the call fails with an error that is ErrUndecided (errors.Is).
 	FailClosed Policy = iota
 	// FailOpen: the request is allowed, and the answer's Exactness is Undecided. But the call fails if the limiter
-	// refuses this client's certificate or token.
+	// refuses this client: a node answers that it does not take the token, or the name in the certificate.
+	//
+	// A TLS handshake that fails is an outage, so requests pass if this client's certificate is missing, has expired or is
+	// of another authority. Often the client sees only that the connection was closed. Call [Client.Ready] to find that out.
 	FailOpen
-	// FailOpenRefused: as FailOpen, and the request is also allowed if the limiter refuses this client's certificate or
-	// token. But the call fails if its context has outgoing metadata, as the limiter may refuse that.
+	// FailOpenRefused: as FailOpen, and the request is also allowed if the limiter refuses this client. But the call fails
+	// if its context has outgoing metadata, as the limiter may refuse that.
 	FailOpenRefused
 )
 

@@ -28,10 +28,11 @@ const (
 // decided. The first request then finds a connection, which can take longer to make than a request has time. Ready
 // takes no units, and does not find out whether the limiter can decide.
 //
-// Ready returns an error at once if a node refuses the client, if the server is no node, and if only one of the two
-// sides speaks TLS. As long as nobody answers, it tries again until ctx ends, or for 10 seconds if ctx has no deadline,
-// and then returns why the last try failed. The client's timeout and [Policy] do not count here. After an error the
-// client still works: a program that is to start during an outage too logs the error and goes on.
+// Ready returns an error at once if a node refuses the client's token or name, if no address is that of a node, and if
+// only one of the two sides speaks TLS. As long as nobody answers or TLS handshakes fail, as they may while certificates
+// are replaced, it tries again until ctx ends, or for 10 seconds if ctx has no deadline, and then returns why the last try
+// failed. The client's timeout and [Policy] do not count here. After an error the client still works: a program that is to
+// start during an outage too logs the error and goes on.
 func (c *Client) Ready(ctx context.Context) error {
 	end, ok := ctx.Deadline()
 	if !ok {

@@ -5,6 +5,7 @@ import (
 	"crypto/tls"
 	"errors"
 	"net"
+	"net/http"
 	"net/http/httptest"
 	"strings"
 	"testing"
@@ -98,5 +99,55 @@ func TestReadyFindsATLSMismatch(t *testing.T) {
 				t.Errorf("%v (%v), want an error that says %q before the context ends", err, ctx.Err(), tt.want)
 			}
 		})
+	}
+}
+
+// serveNothing serves grpc without the limiter's methods on loopback until the test ends, and returns its address.
+func serveNothing(t *testing.T, opts ...grpc.ServerOption) string {
+	t.Helper()
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	srv := grpc.NewServer(opts...)
+	go srv.Serve(listener)
+	t.Cleanup(srv.Stop)
+	return listener.Addr().String()
+}
+
+func TestWrongPortIsPassedOver(t *testing.T) {
+	cluster := fakelimiter.StartCluster(t, 1)
+	wrong := serveNothing(t) + "," + serveNothing(t) + "," + proxy(t, http.StatusNotFound)
+	open, patient := client.WithPolicy(client.FailOpen), client.WithTimeout(time.Minute)
+	req := client.CheckRequest{Key: "k"}
+	for name, ask := range ways {
+		if passes, err := ask(t.Context(), clusterClient(t, wrong+","+cluster.Target(), patient), req); !passes || err != nil {
+			t.Errorf("%s beside a node: passes: %v, error: %v", name, passes, err)
+		}
+		passes, err := ask(t.Context(), clusterClient(t, wrong, open, patient), req)
+		if e, ok := errors.AsType[*client.Error](err); passes || !ok || e.GRPC != codes.Unimplemented {
+			t.Errorf("%s with only wrong ports: passes: %v, error: %v", name, passes, err)
+		}
+	}
+	cluster.Nodes[0].Stop()
+	c := clusterClient(t, wrong+","+cluster.Target(), open)
+	for name, ask := range ways {
+		if passes, err := ask(t.Context(), c, req); !passes || err != nil {
+			t.Errorf("%s beside a node that is down: passes: %v, error: %v", name, passes, err)
+		}
+	}
+}
+
+func TestFailedHandshakeIsAnOutage(t *testing.T) {
+	certificate := httptest.NewUnstartedServer(nil)
+	certificate.StartTLS()
+	defer certificate.Close()
+	wantsCertificate := &tls.Config{Certificates: certificate.TLS.Certificates, ClientAuth: tls.RequireAnyClientCert}
+	target, clientTLS := serveNothing(t, grpc.Creds(credentials.NewTLS(wantsCertificate))), client.WithTLS(&tls.Config{InsecureSkipVerify: true})
+	for _, policy := range policies {
+		d, err := clusterClient(t, target, clientTLS, client.WithPolicy(policy)).Check(t.Context(), client.CheckRequest{Key: "k"})
+		if d.Allowed != (policy == client.FailOpen) || errors.Is(err, client.ErrUndecided) == d.Allowed {
+			t.Errorf("%v: %+v, %v", policy, d, err)
+		}
 	}
 }

@@ -174,7 +174,7 @@ func send[Req, Res any](ctx context.Context, n *node, method rpc[Req, Res], req 
 	}
 	st := status.Convert(err)
 	e := readError(st)
-	e.Message, e.sent = n.explain(st), server.Addr != nil
+	e.Message, e.sent, e.wrongPort = n.explain(st), server.Addr != nil, isWrongPort(st)
 	if len(st.Details()) == 0 { // only nodes send details, and their status is right
 		e = faultOfRequest(ctx, e)
 	}
