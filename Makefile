@@ -101,7 +101,6 @@ profile:
 .PHONY: bench
 bench: ## Measure the engine, a key's memory, and all scenarios
 	$(GO) test -run '^$$' -bench . -cpu 1 ./limiter
-	cd bench && $(GO) run ./cmd/memory
 	cd bench && $(GO) run ./cmd/bench $(ARGS)
 
 # Measure beside Gubernator, envoyproxy/ratelimit and redis_rate, which it builds and installs itself.
@@ -118,24 +117,16 @@ compare-ratelimit:
 	command -v redis-server >/dev/null || $(call install,redis-server)
 	cd bench/peers/ratelimit && $(GO) build -o ../../bin/ratelimit github.com/envoyproxy/ratelimit/src/service_cmd
 	cd bench/peers/ratelimit && $(GO) build -o ../../bin/ratelimit-client github.com/envoyproxy/ratelimit/src/client_cmd
-	cd bench && $(GO) run ./cmd/compareratelimit $(ARGS)
+	cd bench && $(GO) test -count 1 -tags ratelimit ./ratelimit $(ARGS)
 
-# Measure all that docs/performance.md tells of anew, into bin/bench (an hour; after make bench-peers).
+# Measure all that docs/performance.md tells of anew, into bin/bench (20 minutes; after make bench-peers).
 .PHONY: bench-report
 bench-report:
 	mkdir -p bin/bench
-	{ set -x; $(GO) version; git describe --always; \
-		$(GO) test -run '^$$' -bench 'Check|Recorded|Sliding|Apply' -benchtime 3000000x -cpu 1 -count 5 ./limiter && \
-		$(GO) test -run '^$$' -bench . -count 5 ./server/metrics && \
-		$(GO) test -run '^$$' -bench 'Copying' -count 5 ./cluster/peer; } > bin/bench/go.txt 2>&1
-	{ git describe --always; echo '$(GO) run ./cmd/memory'; cd bench && $(GO) run ./cmd/memory; } > bin/bench/memory.txt
-	cd bench && $(GO) run ./cmd/bench -only '^(unary|batches|client|httplimit|keys|gateways|proxy)$$' -out ../bin/bench/one-node
-	cd bench && $(GO) run ./cmd/bench -only '^(three-nodes|ring-aware|memory)$$' -out ../bin/bench/three-nodes
-	cd bench && $(GO) run ./cmd/bench -only '^(open|denied|hot|leases)$$' -out ../bin/bench/cluster
-	cd bench && $(GO) run ./cmd/bench -only '^join$$' -out ../bin/bench/join
-	cd bench && $(GO) run ./cmd/idle > ../bin/bench/idle.txt
-	cd bench && $(GO) run ./cmd/capacity ../bin/bench/*/report.json > ../bin/bench/capacity.md
-	cp bin/bench/one-node/unary.svg docs/bench/
+	{ $(GO) test -run '^$$' -bench '^BenchmarkCheck$$/keys=10000000$$' -benchtime 3000000x -cpu 1 -count 5 ./limiter && \
+		$(GO) test -run '^$$' -bench BesideBulkWork -benchtime 1x ./limiter && \
+		$(GO) test -run '^$$' -bench '^BenchmarkCall$$' -count 5 ./server/metrics; } > bin/bench/engine.txt
+	cd bench && $(GO) run ./cmd/bench $(ARGS) > ../bin/bench/report.md
 
 .PHONY: proto
 proto: ## Generate the Go code of the protos

@@ -1,17 +1,23 @@
-about: How the cost of a decision grows with the number of keys, in batches of 1,000, one node.
-order: 9
-pairs: 5
-load: {via: call, workers: 8, conns: 4, batch: 1000}
+about: Keys with four hits each, in the engine's table alone. Tables that double look good at one size and bad at the next, so the worst counts.
+pairs: 1
+all: {target: table, hits: 4, over: 40s, windows: [{limit: 600, per: 1m}]}
 contenders:
-  - {name: "1000", target: sluice, load: {keys: 1000, tier: unlimited}}
-  - {name: "100000", target: sluice, load: {keys: 100_000}}
-  - {name: "1000000", target: sluice, load: {keys: 1_000_000}}
-  - {name: "10000000", target: sluice, load: {keys: 10_000_000}}
-compare:
-  - {what: "server CPU of a decision in µs, 1,000 keys", measure: cpu, of: "1000"}
-  - {what: "100,000 keys", measure: cpu, of: "100000"}
-  - {what: "1,000,000 keys", measure: cpu, of: "1000000"}
-  - {what: "10,000,000 keys", measure: cpu, of: "10000000"}
-  - {what: "garbage collector's share of the server's CPU, 10,000,000 keys", measure: gc, of: "10000000", at_most: 0.03, aim: 0.01}
-  - {what: "bytes of memory a key, 1,000,000 keys under load", measure: resident, of: "1000000"}
-  - {what: "bytes of memory a key, 10,000,000 keys under load", measure: resident, of: "10000000"}
+  - {name: 800k, keys: 800_000}
+  - {name: 850k, keys: 850_000}
+  - {name: 900k, keys: 900_000}
+  - {name: 950k, keys: 950_000}
+  - {name: 1000k, keys: 1000_000}
+  - {name: 1050k, keys: 1050_000}
+  - {name: 1100k, keys: 1100_000}
+  - {name: 1150k, keys: 1150_000}
+  - {name: 1200k, keys: 1200_000}
+figures:
+  - {what: bytes a key of 800 thousand, measure: resident, of: 800k, at_most: 120}
+  - {what: bytes a key of 850 thousand, measure: resident, of: 850k, at_most: 120}
+  - {what: bytes a key of 900 thousand, measure: resident, of: 900k, at_most: 120}
+  - {what: bytes a key of 950 thousand, measure: resident, of: 950k, at_most: 120}
+  - {what: bytes a key of 1000 thousand, measure: resident, of: 1000k, at_most: 120}
+  - {what: bytes a key of 1050 thousand, measure: resident, of: 1050k, at_most: 120}
+  - {what: bytes a key of 1100 thousand, measure: resident, of: 1100k, at_most: 120}
+  - {what: bytes a key of 1150 thousand, measure: resident, of: 1150k, at_most: 120}
+  - {what: bytes a key of 1200 thousand, measure: resident, of: 1200k, at_most: 120}

@@ -1,10 +1,7 @@
-about: A lease taken, renewed and released, one after the other. It counts as one decision, of three calls.
-order: 10
-load: {via: lease, keys: 100_000}
+about: A lease taken, renewed and released, one after the other. That counts as one decision.
+pairs: 6
 contenders:
-  - {name: one-node, target: sluice}
-  - {name: three-nodes, target: sluice, nodes: 3, load: {conns: 6}}
-  - {name: echo, target: echo, load: {via: call}}
-compare:
-  - {what: "server CPU, against three empty calls", measure: cpu, of: one-node, to: echo + echo + echo}
-  - {what: "three nodes, any of which is asked; granted when the copy has it", measure: cpu, of: three-nodes, to: echo + echo + echo}
+  - {name: sluice, via: lease}
+  - {name: echo, target: echo}
+figures:
+  - {what: server CPU against three empty calls, measure: cpu, of: sluice, to: echo, per: 3}

@@ -1,12 +1,11 @@
 about: Three nodes, one check to a call, to any node. Two thirds of the calls are passed on.
-order: 4
+pairs: 6
+all: {conns: 6}
 contenders:
-  - {name: sluice, target: sluice, nodes: 3, load: {conns: 6}}
-  - {name: echo, target: echo, load: {conns: 6}}
-  - {name: echo-plain, target: echo-plain, load: {conns: 6}}
-  - {name: gubernator, target: gubernator, nodes: 3, load: {conns: 6}}
-compare:
-  - {what: "CPU of all servers, against one empty echo", measure: cpu, of: sluice, to: echo, at_most: 2, aim: 1.6}
-  - {what: "CPU of all servers, against one empty echo with grpc-go's own codec and connections, and exact timers", measure: cpu, of: sluice, to: echo-plain}
-  - {what: "Gubernator's, against one empty echo", measure: cpu, of: gubernator, to: echo}
-  - {what: against Gubernator, measure: cpu, of: sluice, to: gubernator}
+  - {name: sluice, nodes: 3}
+  - {name: echo, target: echo}
+  - {name: gubernator, target: gubernator, via: gubernator, nodes: 3}
+figures:
+  - {what: CPU of all nodes in µs, measure: cpu, of: sluice}
+  - {what: against one echo's, measure: cpu, of: sluice, to: echo, at_most: 2}
+  - {what: "Gubernator's three nodes, the same", measure: cpu, of: gubernator, to: echo}

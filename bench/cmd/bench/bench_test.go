@@ -2,144 +2,163 @@ package main
 
 import (
 	"bytes"
-	"encoding/json"
+	"context"
+	"errors"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
-	"github.com/overten/sluice/bench/internal/program"
 	"github.com/overten/sluice/bench/internal/scenario"
-	"github.com/overten/sluice/bench/internal/stat"
-	"github.com/overten/sluice/bench/internal/target"
+	"github.com/overten/sluice/server"
 )
 
-// TestMain is also the program that the tests run as echoes.
+// TestMain is also the program that the tests run as baselines, load generators and tables.
 func TestMain(m *testing.M) {
-	if len(os.Args) > 1 && os.Args[1] == target.ServeEcho {
-		program.ExitOn(target.Echo(os.Args[2:]))
-		return
+	if !runAsChild() {
+		os.Exit(m.Run())
 	}
-	os.Exit(m.Run())
 }
 
-// A whole measurement, too short to mean anything: every way of asking gets its answers, none is
-// denied or fails, and the report has them.
+// A whole measurement, too short to mean anything: each way of asking gets its answers, and only abusive keys are denied.
 func TestMeasure(t *testing.T) {
 	s, err := scenario.Parse("short", []byte(`
-about: All ways.
-pairs: 2
+pairs: 1
 for: 100ms
 warm_up: 100ms
-load: {workers: 4, conns: 2, keys: 1000, deadline: 20s, tier: unlimited}
+all: {workers: 4, conns: 2, keys: 1000, tier: unlimited, deadline: 20s}
 contenders:
-  - {name: call, target: sluice}
-  - {name: batch, target: sluice, load: {batch: 50}}
-  - {name: client, target: sluice, nodes: 2, load: {via: client}}
-  - {name: client-batch, target: sluice, load: {via: client, batch: 50, cost: 0}}
-  - {name: lease, target: sluice, load: {via: lease}}
-  - {name: open, target: sluice, load: {open: 0.2}}
+  - {name: call}
+  - {name: batch, batch: 50}
+  - {name: stream, via: stream, batch: 50}
+  - {name: client, via: client, nodes: 2}
+  - {name: client-batch, via: client, batch: 50}
+  - {name: httplimit, via: httplimit}
+  - {name: lease, via: lease}
+  - {name: ratelimit, via: ratelimit}
+  - {name: ext_authz, via: ext_authz}
+  - {name: gateway, target: gateway, via: http}
+  - {name: open, open: {rate: 200, bystander: true}}
   - {name: echo, target: echo}
+  - {name: abusive, abusive: 1, open: {rate: 20_000}}
   - {name: absent, target: gubernator}
-compare:
-  - {what: ratio, measure: cpu, of: call, to: echo}
-  - {what: difference, measure: cpu, of: batch - client-batch}
-  - {what: with one that is absent, measure: cpu, of: call, to: absent}
+  - {name: idle, via: none}
+  - {name: table, target: table, keys: 100_000, hits: 4, over: 40s, windows: [{limit: 4, per: 1m}]}
 `))
-	if err != nil {
-		t.Fatal(err)
-	}
-	scratch := t.TempDir()
-	tools, err := findTools(t.Context(), filepath.Join(scratch, "no such place"), scratch)
 	if err != nil {
 		t.Fatal(err)
 	}
 	var progress bytes.Buffer
-	b := &bench{tools: tools, dir: scratch, progress: &progress}
+	b := &bench{options: options{peers: t.TempDir()}, dir: t.TempDir(), progress: &progress}
+	if err := b.build(t.Context()); err != nil {
+		t.Fatal(err)
+	}
 	out, err := b.measure(t.Context(), s)
 	if err != nil {
 		t.Fatalf("%v\n%s", err, &progress)
 	}
-	if len(out.Results) != 7 || len(out.Missing) != 1 || len(out.Comparison) != 2 {
-		t.Fatalf("%d results, %d missing, %d comparisons:\n%s", len(out.Results), len(out.Missing), len(out.Comparison), &progress)
-	}
-	for _, r := range out.Results {
-		if r.Failed > 0 || r.Denied > 0 || r.Measures["cpu"].Least <= 0 || r.Measures["rate"].Least <= 0 || len(r.Turns) != 2 {
-			t.Errorf("%s: %+v", r.Name, r)
+	for _, c := range s.Contenders[:12] {
+		if got := out.samples[c.Name][0]; got["failed"] > 0 || got["denied"] > 0 || got["cpu"] <= 0 || got["client"] <= 0 || got["rate"] <= 0 {
+			t.Errorf("%s: %v", c.Name, got)
 		}
 	}
-	report := newReport(t.Context())
-	report.Scenarios = append(report.Scenarios, out)
-	if err := report.write(scratch); err != nil {
-		t.Fatal(err)
+	if got := out.samples["abusive"][0]; got["denied"] < 40 || got["reached"] <= 0 {
+		t.Errorf("2,000 calls for 100 keys with a limit of 10: %v, want about half or more denied", got)
 	}
-	for _, file := range []string{"report.md", "report.json", "short.svg"} {
-		b, err := os.ReadFile(filepath.Join(scratch, file))
-		if err != nil || len(b) == 0 || file == "report.json" && !json.Valid(b) {
-			t.Errorf("%s: %d bytes, %v", file, len(b), err)
-		}
+	if len(out.samples["absent"]) > 0 || !strings.Contains(out.notes["absent"], "left out") {
+		t.Errorf("a limiter that is not installed has %v and the note %q", out.samples["absent"], out.notes["absent"])
+	}
+	if _, ok := out.samples["idle"][0]["idle"]; !ok {
+		t.Errorf("a node without load: %v", out.samples["idle"])
+	}
+	if got := out.samples["table"][0]["resident"]; got < 64 {
+		t.Errorf("a key takes %v bytes, less than its record", got)
 	}
 }
 
-// Denied calls are counted, and are no failures, even if they are most.
-func TestDenied(t *testing.T) {
-	s, err := scenario.Parse("denied", []byte(`
-about: Denials.
-pairs: 1
-for: 300ms
-warm_up: 100ms
-load: {workers: 4, keys: 1000, deadline: 20s, abusive: {share: 0.9, keys: 2, tier: free}}
-contenders:
-  - {name: calls, target: sluice}
+// A slow turn slows both sides, so the median is of each turn's own ratio.
+func TestReport(t *testing.T) {
+	s, err := scenario.Parse("x", []byte(`
+about: About.
+contenders: [{name: a}, {name: b}, {name: absent}]
+figures:
+  - {what: ratio, measure: cpu, of: a, to: b, at_most: 1.25}
+  - {what: each turn, measure: cpu, of: a, to: b, at_most: 1.25, always: true}
+  - {what: difference, measure: cpu, of: a, minus: b, per: 2, at_least: 2}
+  - {what: not measured, measure: cpu, of: a, to: absent}
 `))
 	if err != nil {
 		t.Fatal(err)
 	}
-	scratch := t.TempDir()
-	tools, err := findTools(t.Context(), scratch, scratch)
-	if err != nil {
-		t.Fatal(err)
-	}
-	b := &bench{tools: tools, dir: scratch, progress: new(bytes.Buffer)}
-	out, err := b.measure(t.Context(), s)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if r := out.Results[0]; r.Failed > 0 || r.Denied < 0.8 || r.Denied > 0.95 {
-		t.Errorf("%.2f of the calls were denied and %d failed, want nine of ten and none", r.Denied, r.Failed)
+	o := outcome{Scenario: s, notes: map[string]string{"absent": "left out"}, samples: map[string][]sample{
+		"a": {{"cpu": 13, "failed": 0}, {"cpu": 22, "failed": 7}, {"cpu": 15, "failed": 0}},
+		"b": {{"cpu": 10}, {"cpu": 20}, {"cpu": 12}},
+	}}
+	var got strings.Builder
+	o.write(&got)
+	const want = `
+## x
+
+About.
+
+| what | figure | aim |  |
+|---|---|---|---|
+| ratio | 1.25 (1.1 to 1.3) | ≤ 1.25 | holds |
+| each turn | 1.25 (1.1 to 1.3) | ≤ 1.25 | falls short |
+| difference | 1.5 (1 to 1.5) | ≥ 2 | falls short |
+
+| contender | server µs | failed calls |
+|---|---|---|
+| a | 15 | 7 |
+| b | 12 |  |
+| absent |  |  |
+
+absent: left out
+`
+	if got.String() != want {
+		t.Errorf("got%s\nwant%s", &got, want)
 	}
 }
 
-// A slow turn slows both sides: the median is of each turn's own ratio.
-func TestCompare(t *testing.T) {
-	turns := func(cpu ...float64) (all []sample) {
-		for _, c := range cpu {
-			all = append(all, sample{Measures: map[string]float64{"cpu": c}})
-		}
-		return all
+func TestTableRefusesHitsBeyondItsLimit(t *testing.T) {
+	const contender = `{"Keys": 1, "Hits": 2, "Over": 1000000000, "Windows": [{"Limit": 1, "Per": 60000000000}]}`
+	if err := measureTable(strings.NewReader(contender), new(bytes.Buffer)); err == nil || !strings.Contains(err.Error(), "denied") {
+		t.Errorf("error %v, want one about a denied hit", err)
 	}
-	bar, aim := 1.3, 1.2
-	o := outcome{contenders: []scenario.Contender{{Name: "a"}, {Name: "b"}}, samples: [][]sample{turns(13, 22, 15), turns(10, 20, 12)}}
-	o.compare([]scenario.Compare{
-		{What: "ratio", Measure: "cpu", Of: "a", To: "b", Most: &bar, Aim: &aim},
-		{What: "difference", Measure: "cpu", Of: "a - b", Least: &bar},
-	})
-	if v := o.Comparison[0].Value; v != (stat.Spread{Least: 1.1, Quarter: 1.1, Median: 1.25, Quarter3: 1.3, Most: 1.3}) || o.Comparison[0].Verdict != "holds" {
-		t.Errorf("a to b: %+v, %s", v, o.Comparison[0].Verdict)
-	}
-	if v := o.Comparison[1].Value; v.Median != 3 || o.Comparison[1].Verdict != "holds" {
-		t.Errorf("a - b: %+v, %s", v, o.Comparison[1].Verdict)
+}
+
+func TestPartitionsAreThoseOfANode(t *testing.T) {
+	if partitions != server.Partitions {
+		t.Errorf("the table has %d partitions, a node's has %d", partitions, server.Partitions)
 	}
 }
 
 func TestParse(t *testing.T) {
-	for _, args := range [][]string{{"-only", "("}, {"-pairs", "-1"}, {"-o", "yaml"}, {"stray"}} {
+	for _, args := range [][]string{{"-only", "("}, {"-pairs", "-1"}, {"stray"}} {
 		if o, err := parse(args, &bytes.Buffer{}); err == nil {
 			t.Errorf("parse %q = %+v, want an error", args, o)
 		}
 	}
-	o, err := parse([]string{"-only", "^unary", "-for", "3s", "-o", "json"}, &bytes.Buffer{})
-	if err != nil || !o.only.MatchString("unary") || o.only.MatchString("x-unary") || o.period != 3*time.Second || !o.format.IsJSON() {
+	o, err := parse([]string{"-only", "^unary", "-for", "3s"}, &bytes.Buffer{})
+	if err != nil || !o.only.MatchString("unary") || o.only.MatchString("x-unary") || o.period != 3*time.Second {
 		t.Errorf("parse = %+v, %v", o, err)
+	}
+}
+
+// The servers' logs are kept if a run failed, and only then, as they may say why.
+func TestLogsOfAFailedRunAreKept(t *testing.T) {
+	for _, c := range []struct {
+		err  error
+		kept bool
+	}{{nil, false}, {context.Canceled, false}, {errors.New("a node has ended"), true}} {
+		dir := t.TempDir()
+		err := tidy(dir, c.err)
+		if entries, _ := filepath.Glob(dir); (len(entries) == 1) != c.kept {
+			t.Errorf("%v: there is %q, want it kept: %v", c.err, entries, c.kept)
+		}
+		if !errors.Is(err, c.err) || c.kept && !strings.Contains(err.Error(), dir) {
+			t.Errorf("%v became %v", c.err, err)
+		}
 	}
 }

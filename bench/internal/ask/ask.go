@@ -1,144 +1,110 @@
-// Package ask asks limiters for decisions, each by its own protocol. It writes requests and reads answers as bytes, without a
-// client library, so that most of the machine is left to the servers.
+// Package ask asks limiters for decisions, each by its own protocol. Where it can, it writes requests and reads answers as bytes,
+// without a client library, so that most of the machine is left to the servers.
 package ask
 
 import (
 	"context"
-	"errors"
 	"fmt"
+	"log/slog"
+	"time"
 
+	"github.com/redis/go-redis/v9"
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/encoding"
-	"google.golang.org/grpc/mem"
-	"google.golang.org/protobuf/encoding/protowire"
+	"google.golang.org/grpc/credentials/insecure"
+
+	"github.com/overten/sluice/client"
 )
 
-// An Asker asks for decisions, one for each key, and returns how many were denied. It is used by
-// one goroutine at a time.
-type Asker interface {
-	Ask(ctx context.Context, keys []string) (denied int, err error)
+const (
+	Limit     = 600 // what a key may use in a minute, with each limiter
+	KeyLength = 32  // bytes
+)
+
+// An Asker asks for one unit of each key, and returns how many were denied. One goroutine at a time may call it.
+type Asker func(ctx context.Context, keys []string) (denied int, err error)
+
+// A Way returns the Asker of worker i, for keys of a tier. A connection that this Asker has for itself is closed when ctx ends.
+type Way func(ctx context.Context, i int, tier string) Asker
+
+// Config says whom to ask, and how.
+type Config struct {
+	Via     string        // see Connect
+	Addrs   []string      // of gRPC, or of Redis
+	HTTP    string        // address
+	Conns   int           // how many gRPC connections the workers share, spread over Addrs
+	Workers int           // how many connections to Redis they share
+	Tier    string        // for httplimit, which ignores the tier of an Asker
+	Timeout time.Duration // of the Go client
 }
 
-// A Protocol is how one kind of limiter is asked over gRPC.
-type Protocol struct {
-	Method string // full name
-	// request appends a call that asks once for each key.
-	request func(b []byte, keys []string) []byte
-	// denied reads the answer to one that asked for n.
-	denied func(b []byte, n int) (int, error)
-}
-
-// A Caller asks by one gRPC call for all keys that it is given.
-type Caller struct {
-	conn     *grpc.ClientConn
-	protocol Protocol
-	request  []byte
-}
-
-// NewCaller returns a Caller over conn, which others may use as well.
-func NewCaller(conn *grpc.ClientConn, p Protocol) *Caller { return &Caller{conn: conn, protocol: p} }
-
-// Ask makes one call.
-func (c *Caller) Ask(ctx context.Context, keys []string) (int, error) {
-	c.request = c.protocol.request(c.request[:0], keys)
-	var answer []byte
-	if err := c.conn.Invoke(ctx, c.protocol.Method, c.request, &answer, grpc.ForceCodecV2(Raw{})); err != nil {
-		return 0, err
+// Connect returns the Way that c names. The connections that its Askers share last as long as the process. These are the
+// values of c.Via:
+//
+//	call        Check, or CheckBatch for several keys
+//	stream      CheckStream
+//	client      the Go client's Check, or its CheckBatch
+//	httplimit   the Go client's middleware, which gives each request an id
+//	lease       Acquire, Renew and Release, which count as one decision
+//	ratelimit   Envoy's rate limit service
+//	ext_authz   Envoy's external authorization
+//	http        GET /v1/auth
+//	gubernator  Gubernator's GetRateLimits
+//	redis_rate  the library of that name, which runs a script in Redis
+func Connect(c Config) (Way, error) {
+	switch c.Via {
+	case "http":
+		return func(ctx context.Context, _ int, _ string) Asker { return (&httpConn{address: c.HTTP, open: ctx}).ask }, nil
+	case "redis_rate":
+		pool := redis.NewClient(&redis.Options{Addr: c.Addrs[0], PoolSize: c.Workers, Protocol: 2})
+		return func(context.Context, int, string) Asker { return byRedisRate(pool) }, nil
+	case "client":
+		gateway, err := newClient(c)
+		return func(_ context.Context, _ int, tier string) Asker { return byClient(gateway, tier) }, err
+	case "httplimit":
+		gateway, err := newClient(c)
+		if err != nil {
+			return nil, err
+		}
+		shared, err := byMiddleware(gateway, c.Tier)
+		return func(context.Context, int, string) Asker { return shared }, err
 	}
-	return c.protocol.denied(answer, len(keys))
-}
-
-// Raw is a codec of grpc that passes a []byte through as it is, under the name of protobuf's.
-type Raw struct{}
-
-var _ encoding.CodecV2 = Raw{}
-
-// Marshal returns v, a []byte.
-func (Raw) Marshal(v any) (mem.BufferSlice, error) {
-	return mem.BufferSlice{mem.SliceBuffer(v.([]byte))}, nil
-}
-
-// Unmarshal sets v, a *[]byte, to data.
-func (Raw) Unmarshal(data mem.BufferSlice, v any) error {
-	*v.(*[]byte) = data.Materialize()
-	return nil
-}
-
-// Name returns the name of protobuf's codec.
-func (Raw) Name() string { return "proto" }
-
-// errAnswer is the error for an answer that cannot be parsed.
-var errAnswer = errors.New("the answer is not that of the protocol")
-
-// each calls f for every field of a message.
-func each(b []byte, f func(number protowire.Number, varint uint64, bytes []byte)) error {
-	for len(b) > 0 {
-		number, typ, n := protowire.ConsumeTag(b)
-		if n < 0 {
-			return errAnswer
+	askers := make([]func(tier string) Asker, c.Conns)
+	for i := range askers {
+		conn, err := Dial(c.Addrs[i%len(c.Addrs)])
+		if err != nil {
+			return nil, err
 		}
-		b = b[n:]
-		var varint uint64
-		var bytes []byte
-		switch typ {
-		case protowire.VarintType:
-			varint, n = protowire.ConsumeVarint(b)
-		case protowire.BytesType:
-			bytes, n = protowire.ConsumeBytes(b)
-		default:
-			n = protowire.ConsumeFieldValue(number, typ, b)
+		if askers[i], err = overGRPC(c.Via, conn); err != nil {
+			return nil, err
 		}
-		if n < 0 {
-			return errAnswer
-		}
-		b = b[n:]
-		f(number, varint, bytes)
 	}
-	return nil
+	return func(_ context.Context, i int, tier string) Asker { return askers[i%len(askers)](tier) }, nil
 }
 
-// results returns how many results in the message b are denials. They are the repeated field with that number, and there must
-// be n. one reports whether a result is a denial.
-func results(b []byte, number protowire.Number, n int, one func([]byte) (denied bool, err error)) (denied int, err error) {
-	got := 0
-	read := each(b, func(at protowire.Number, _ uint64, result []byte) {
-		if at != number {
-			return
-		}
-		got++
-		d, e := one(result)
-		if e != nil && err == nil {
-			err = e
-		}
-		if d {
-			denied++
-		}
-	})
-	switch {
-	case read != nil:
-		return 0, read
-	case err != nil:
-		return 0, err
-	case got != n:
-		return 0, fmt.Errorf("%d answers to %d requests", got, n)
+// overGRPC returns a function that makes Askers over conn for keys of a tier. via is as for Connect.
+func overGRPC(via string, conn *grpc.ClientConn) (func(tier string) Asker, error) {
+	switch via {
+	case "call":
+		return func(tier string) Asker { return byCall(conn, tier) }, nil
+	case "stream":
+		s, err := openStream(conn)
+		return s.asker, err
+	case "lease":
+		return func(tier string) Asker { return byLease(conn, tier) }, nil
 	}
-	return denied, nil
+	p, ok := map[string]protocol{"ratelimit": envoy(), "ext_authz": authz(), "gubernator": gubernator()}[via]
+	if !ok {
+		return nil, fmt.Errorf("via: there is no way %q to ask", via)
+	}
+	return func(string) Asker { return p.over(conn) }, nil
 }
 
-// size is the length of a field of that many bytes, whose number is below 16.
-func size(n int) int { return 1 + protowire.SizeBytes(n) }
-
-// text appends a field that is a string.
-func text(b []byte, number protowire.Number, s string) []byte {
-	return protowire.AppendString(protowire.AppendTag(b, number, protowire.BytesType), s)
+// Dial returns a gRPC connection in plain text. It does not wait for the server.
+func Dial(address string) (*grpc.ClientConn, error) {
+	return grpc.NewClient(address, grpc.WithTransportCredentials(insecure.NewCredentials()), grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(64<<20)))
 }
 
-// number appends a field that is a number.
-func number(b []byte, at protowire.Number, n uint64) []byte {
-	return protowire.AppendVarint(protowire.AppendTag(b, at, protowire.VarintType), n)
-}
-
-// head begins a message of n bytes in a field.
-func head(b []byte, at protowire.Number, n int) []byte {
-	return protowire.AppendVarint(protowire.AppendTag(b, at, protowire.BytesType), uint64(n))
+// newClient returns a Go client of the nodes at c.Addrs, which it learns from the first.
+func newClient(c Config) (*client.Client, error) {
+	return client.New(c.Addrs[0], client.WithTimeout(c.Timeout), client.WithLogger(slog.New(slog.DiscardHandler)))
 }

@@ -1,8 +1,11 @@
 package ask
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"math/rand/v2"
+	"strconv"
 
 	"github.com/go-redis/redis_rate/v10"
 	"github.com/redis/go-redis/v9"
@@ -12,104 +15,72 @@ import (
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
 )
 
-// A Client asks by Sluice's Go client: one key by Check, several by CheckBatch.
-type Client struct {
-	client *client.Client
-	tier   string
-	cost   *uint32
-	batch  []client.CheckRequest
-}
-
-// NewClient returns an asker with a client that others may use as well.
-func NewClient(c *client.Client, tier string, cost uint32) *Client {
-	out := &Client{client: c, tier: tier}
-	if cost != 1 {
-		out.cost = &cost
-	}
-	return out
-}
-
-// Ask makes one call of the client.
-func (c *Client) Ask(ctx context.Context, keys []string) (denied int, err error) {
-	if len(keys) > 1 {
-		return c.askTogether(ctx, keys)
-	}
-	d, err := c.client.Check(ctx, client.CheckRequest{Key: keys[0], Tier: c.tier, Cost: c.cost})
-	if err == nil && !d.Allowed {
-		denied = 1
-	}
-	return denied, err
-}
-
-func (c *Client) askTogether(ctx context.Context, keys []string) (denied int, err error) {
-	c.batch = c.batch[:0]
-	for _, key := range keys {
-		c.batch = append(c.batch, client.CheckRequest{Key: key, Tier: c.tier, Cost: c.cost})
-	}
-	all, err := c.client.CheckBatch(ctx, c.batch)
-	for _, r := range all {
-		err = errors.Join(err, r.Err)
-		if !r.Decision.Allowed {
-			denied++
+// byCall returns an Asker that asks for one key by Check, and for several by CheckBatch.
+func byCall(conn *grpc.ClientConn, tier string) Asker {
+	one, several := check(tier).over(conn), checkBatch(tier).over(conn)
+	return func(ctx context.Context, keys []string) (int, error) {
+		if len(keys) == 1 {
+			return one(ctx, keys)
 		}
+		return several(ctx, keys)
 	}
-	return denied, err
 }
 
-// A RedisRate asks by go-redis' redis_rate, which runs a script in Redis for each key. Several keys
-// are one pipeline.
-type RedisRate struct{ limiter *redis_rate.Limiter }
+// byClient returns an Asker that does the same by the Go client.
+func byClient(c *client.Client, tier string) Asker {
+	var batch []client.CheckRequest
+	return func(ctx context.Context, keys []string) (denied int, err error) {
+		if len(keys) == 1 {
+			d, err := c.Check(ctx, client.CheckRequest{Key: keys[0], Tier: tier})
+			if err != nil || d.Allowed {
+				return 0, err
+			}
+			return 1, nil
+		}
+		batch = batch[:0]
+		for _, key := range keys {
+			batch = append(batch, client.CheckRequest{Key: key, Tier: tier})
+		}
+		results, err := c.CheckBatch(ctx, batch)
+		for i := range results {
+			err = cmp.Or(err, results[i].Err)
+			if !results[i].Decision.Allowed {
+				denied++
+			}
+		}
+		return denied, err
+	}
+}
 
-// NewRedisRate returns an asker with a client of Redis that others may use as well.
-func NewRedisRate(c *redis.Client) *RedisRate { return &RedisRate{redis_rate.NewLimiter(c)} }
-
-// Ask runs the script for each key.
-func (r *RedisRate) Ask(ctx context.Context, keys []string) (denied int, err error) {
-	for _, key := range keys {
-		res, err := r.limiter.Allow(ctx, key, redis_rate.PerMinute(Limit))
+// byRedisRate returns an Asker for one key, by go-redis' redis_rate.
+func byRedisRate(pool *redis.Client) Asker {
+	limiter := redis_rate.NewLimiter(pool)
+	return func(ctx context.Context, keys []string) (int, error) {
+		result, err := limiter.Allow(ctx, keys[0], redis_rate.PerMinute(Limit))
 		if err != nil {
-			return denied, err
+			return 0, err
 		}
-		if res.Allowed == 0 {
-			denied++
-		}
+		return 1 - result.Allowed, nil
 	}
-	return denied, nil
 }
 
-// Leases takes, renews and releases a lease of each key: three calls, counted as one decision.
-type Leases struct {
-	rpc sluicev1.RateLimiterServiceClient
-	run func() string
-}
-
-// NewLeases returns an asker over conn; run makes a run id that nobody else has.
-func NewLeases(conn *grpc.ClientConn, run func() string) *Leases {
-	return &Leases{sluicev1.NewRateLimiterServiceClient(conn), run}
-}
-
-// Ask has a run of each key, one after the other.
-func (l *Leases) Ask(ctx context.Context, keys []string) (denied int, err error) {
-	for _, key := range keys {
-		granted, err := l.rpc.Acquire(ctx, &sluicev1.AcquireRequest{Key: key, Tier: Tier, RunId: l.run(), TtlMs: 30_000})
+// byLease returns an Asker that takes, renews and releases a lease of one key.
+func byLease(conn *grpc.ClientConn, tier string) Asker {
+	const ttl = 30_000 // ms
+	rpc := sluicev1.NewRateLimiterServiceClient(conn)
+	return func(ctx context.Context, keys []string) (int, error) {
+		granted, err := rpc.Acquire(ctx, &sluicev1.AcquireRequest{Key: keys[0], Tier: tier, RunId: strconv.FormatUint(rand.Uint64(), 36), TtlMs: ttl})
+		if err != nil || !granted.GetGranted() {
+			return 1, err
+		}
+		renewed, err := rpc.Renew(ctx, &sluicev1.RenewRequest{Leases: []*sluicev1.LeaseRenewal{{LeaseId: granted.GetLeaseId(), TtlMs: ttl}}})
 		if err != nil {
-			return denied, err
+			return 0, err
 		}
-		if !granted.GetGranted() {
-			denied++
-			continue
+		if failure := renewed.GetResults()[0].GetError(); failure != nil {
+			return 0, errors.New("a lease was not renewed: " + failure.GetMessage())
 		}
-		id := granted.GetLeaseId()
-		renewed, err := l.rpc.Renew(ctx, &sluicev1.RenewRequest{Leases: []*sluicev1.LeaseRenewal{{LeaseId: id, TtlMs: 30_000}}})
-		if err == nil && renewed.GetResults()[0].GetError() != nil {
-			err = errors.New("a lease was not renewed: " + renewed.GetResults()[0].GetError().GetMessage())
-		}
-		if err != nil {
-			return denied, err
-		}
-		if _, err := l.rpc.Release(ctx, &sluicev1.ReleaseRequest{LeaseId: id}); err != nil {
-			return denied, err
-		}
+		_, err = rpc.Release(ctx, &sluicev1.ReleaseRequest{LeaseId: granted.GetLeaseId()})
+		return 0, err
 	}
-	return denied, nil
 }

@@ -3,35 +3,43 @@ package ask
 import (
 	"context"
 	"errors"
+	"fmt"
 
 	"google.golang.org/grpc"
 	"google.golang.org/protobuf/encoding/protowire"
+
+	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
 )
 
-// Limit is what every key may have in a minute, and Tier is the name of that tier of a node.
-const (
-	Limit = 600
-	Tier  = "enterprise"
-)
-
-// Metered is the tier that has two meters besides. Each of its checks takes 100 tokens and one search.
-const Metered = "metered"
-
-// meters returns the encoded meters of a check in that tier.
-func meters(tier string) string {
-	if tier != Metered {
-		return ""
-	}
-	return "\x32\x0a\x0a\x06search\x10\x01" + "\x32\x0a\x0a\x06tokens\x10\x64"
+// A protocol is a method of gRPC that decides for keys.
+type protocol struct {
+	method  string                               // its full name
+	request func(b []byte, keys []string) []byte // appends a request for one unit of each key
+	denied  func(b []byte, n int) (int, error)   // counts the denials in the answer to a request for n keys
 }
 
-// Check is sluice.v1's Check, which takes one key. cost 1 is what is asked if nothing is said.
-func Check(tier string, cost uint32) Protocol {
-	return Protocol{
-		Method: "/sluice.v1.RateLimiterService/Check",
-		request: func(b []byte, keys []string) []byte {
-			return checkRequest(b, keys[0], tier, cost)
-		},
+// raw is the option of calls whose messages are bytes.
+var raw = grpc.ForceCodecV2(Raw{})
+
+// over returns an Asker that makes one call over conn for all its keys.
+func (p protocol) over(conn *grpc.ClientConn) Asker {
+	var request []byte
+	return func(ctx context.Context, keys []string) (int, error) {
+		request = p.request(request[:0], keys)
+		var answer []byte
+		if err := conn.Invoke(ctx, p.method, request, &answer, raw); err != nil {
+			request = nil // gRPC may still read it
+			return 0, err
+		}
+		return p.denied(answer, len(keys))
+	}
+}
+
+// check returns sluice.v1's Check, which takes one key.
+func check(tier string) protocol {
+	return protocol{
+		method:  sluicev1.RateLimiterService_Check_FullMethodName,
+		request: func(b []byte, keys []string) []byte { return text(text(b, 1, keys[0]), 2, tier) },
 		denied: func(b []byte, _ int) (int, error) {
 			denied, err := checkResult(b)
 			if denied {
@@ -42,30 +50,21 @@ func Check(tier string, cost uint32) Protocol {
 	}
 }
 
-// CheckBatch is sluice.v1's CheckBatch.
-func CheckBatch(tier string, cost uint32) Protocol {
-	return Protocol{
-		Method: "/sluice.v1.RateLimiterService/CheckBatch",
-		request: func(b []byte, keys []string) []byte {
-			for _, key := range keys {
-				n := size(len(key)) + size(len(tier)) + len(meters(tier))
-				if cost != 1 {
-					n += 1 + protowire.SizeVarint(uint64(cost))
-				}
-				b = checkRequest(head(b, 1, n), key, tier, cost)
-			}
-			return b
-		},
-		denied: func(b []byte, n int) (int, error) { return results(b, 1, n, checkResult) },
+// checkBatch returns sluice.v1's CheckBatch.
+func checkBatch(tier string) protocol {
+	return protocol{
+		method:  sluicev1.RateLimiterService_CheckBatch_FullMethodName,
+		request: func(b []byte, keys []string) []byte { return appendChecks(b, 1, keys, tier) },
+		denied:  func(b []byte, n int) (int, error) { return denials(b, 1, n, checkResult) },
 	}
 }
 
-func checkRequest(b []byte, key, tier string, cost uint32) []byte {
-	b = text(text(b, 1, key), 2, tier)
-	if cost != 1 {
-		b = number(b, 3, uint64(cost))
+// appendChecks appends a CheckRequest for each key, as the repeated field with the number field.
+func appendChecks(b []byte, field protowire.Number, keys []string, tier string) []byte {
+	for _, key := range keys {
+		b = text(text(head(b, field, size(len(key))+size(len(tier))), 1, key), 2, tier)
 	}
-	return append(b, meters(tier)...)
+	return b
 }
 
 // checkResult reads a CheckResponse or a CheckResult: both have the decision in field 1. A
@@ -85,11 +84,11 @@ func checkResult(b []byte) (denied bool, err error) {
 	return decision[0] != 1<<3, nil
 }
 
-// Gubernator is GetRateLimits of Gubernator. It has no sliding window: it counts by token bucket.
-func Gubernator() Protocol {
+// gubernator returns GetRateLimits of Gubernator. It has no sliding window: it counts by token bucket.
+func gubernator() protocol {
 	const name = "bench"
-	return Protocol{
-		Method: "/pb.gubernator.V1/GetRateLimits",
+	return protocol{
+		method: "/pb.gubernator.V1/GetRateLimits",
 		request: func(b []byte, keys []string) []byte {
 			for _, key := range keys {
 				n := size(len(name)) + size(len(key)) + 2 + 1 + protowire.SizeVarint(Limit) + 1 + protowire.SizeVarint(60_000)
@@ -99,7 +98,7 @@ func Gubernator() Protocol {
 			return b
 		},
 		denied: func(b []byte, n int) (int, error) {
-			return results(b, 1, n, func(result []byte) (denied bool, err error) {
+			return denials(b, 1, n, func(result []byte) (denied bool, err error) {
 				read := each(result, func(at protowire.Number, varint uint64, bytes []byte) {
 					switch at {
 					case 1:
@@ -114,25 +113,34 @@ func Gubernator() Protocol {
 	}
 }
 
-// GubernatorPeers returns how many nodes a node of Gubernator knows, itself included.
-func GubernatorPeers(ctx context.Context, conn *grpc.ClientConn) (peers int, err error) {
-	var answer []byte
-	if err := conn.Invoke(ctx, "/pb.gubernator.V1/HealthCheck", []byte{}, &answer, grpc.ForceCodecV2(Raw{})); err != nil {
-		return 0, err
+// GubernatorKnows returns an error unless the node of Gubernator at address knows so many nodes, itself included.
+func GubernatorKnows(ctx context.Context, address string, nodes int) error {
+	conn, err := Dial(address)
+	if err != nil {
+		return err
 	}
+	defer conn.Close()
+	var answer []byte
+	if err := conn.Invoke(ctx, "/pb.gubernator.V1/HealthCheck", []byte{}, &answer, raw); err != nil {
+		return err
+	}
+	known := 0
 	err = each(answer, func(at protowire.Number, varint uint64, _ []byte) {
-		if at == 3 {
-			peers = int(varint)
+		if at == 3 { // peer_count
+			known = int(varint)
 		}
 	})
-	return peers, err
+	if err == nil && known != nodes {
+		err = fmt.Errorf("gubernator at %s knows %d of %d nodes", address, known, nodes)
+	}
+	return err
 }
 
-// Envoy is ShouldRateLimit, as Envoy asks envoyproxy/ratelimit: a descriptor for each key.
-func Envoy() Protocol {
+// envoy returns ShouldRateLimit, as Envoy asks envoyproxy/ratelimit: a descriptor for each key.
+func envoy() protocol {
 	const domain, entry = "bench", "api_key"
-	return Protocol{
-		Method: "/envoy.service.ratelimit.v3.RateLimitService/ShouldRateLimit",
+	return protocol{
+		method: "/envoy.service.ratelimit.v3.RateLimitService/ShouldRateLimit",
 		request: func(b []byte, keys []string) []byte {
 			b = text(b, 1, domain)
 			for _, key := range keys {
@@ -142,7 +150,7 @@ func Envoy() Protocol {
 			return b
 		},
 		denied: func(b []byte, n int) (int, error) {
-			return results(b, 2, n, func(result []byte) (denied bool, err error) {
+			return denials(b, 2, n, func(result []byte) (denied bool, err error) {
 				limited := false
 				err = each(result, func(at protowire.Number, varint uint64, bytes []byte) {
 					switch at {

@@ -2,24 +2,24 @@ package process
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"strconv"
 )
 
 // Memory is how much memory of a process is in RAM.
 type Memory struct {
-	Resident int64 // bytes, now
-	Peak     int64 // bytes, the most there ever was
+	Resident  int64 // bytes, now
+	Peak      int64 // bytes, the most there ever was
+	Anonymous int64 // bytes of Resident without pages of files, which the system may drop at any time
 }
 
 // parseStatus reads /proc/PID/status.
 func parseStatus(status []byte) (Memory, error) {
-	resident, err := statusField(status, "VmRSS")
-	if err != nil {
-		return Memory{}, err
-	}
-	peak, err := statusField(status, "VmHWM")
-	return Memory{Resident: resident, Peak: peak}, err
+	resident, err1 := statusField(status, "VmRSS")
+	peak, err2 := statusField(status, "VmHWM")
+	anonymous, err3 := statusField(status, "RssAnon")
+	return Memory{Resident: resident, Peak: peak, Anonymous: anonymous}, errors.Join(err1, err2, err3)
 }
 
 // statusField returns the field of that name, which is in kB, in bytes.

@@ -1,6 +1,6 @@
-// Package target runs what is measured: nodes of Sluice, echoes, which show the least that a call can cost, and other limiters.
-// Each target is one or more processes on loopback, with the settings that its manual recommends. They end with the target, or
-// with this program.
+// Package target runs what is measured: nodes of Sluice, other limiters, and baselines, which do nothing and so show the least that
+// a call can cost. Each target is one or more processes on loopback, with the settings that its manual recommends. They end with
+// the target, or with this program.
 package target
 
 import (
@@ -11,7 +11,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"sync"
+	"slices"
 	"syscall"
 	"time"
 
@@ -21,90 +21,102 @@ import (
 
 // Config says what to run.
 type Config struct {
-	Kind    string // one that is Known
-	Nodes   int    // 1, unless the kind forms clusters
-	Spare   bool   // one more may Join
-	Keys    int    // about how many keys it will be asked for
-	Dir     string // for logs and what the processes read; must exist
-	Tools   Tools
-	Profile string // directory for profiles of the processes that are of this program; "": none
+	Kind   string // see Start
+	Nodes  int    // of a kind that forms clusters
+	Spare  bool   // one more node may Join
+	Keys   int    // about how many keys it will be asked for
+	Dir    string // for logs and what the processes read; must exist
+	Sluice string // the program
+	Peers  string // absolute path of the directory with the programs gubernator and ratelimit
 
 	RatelimitFiles string   // folder with the limits of envoyproxy/ratelimit; "": those of the measurements
-	Env            []string // further environment variables, NAME=value
+	RatelimitEnv   []string // its further environment variables, NAME=value, which override others
 }
 
-// Tools are the programs of those that are not this one.
-type Tools struct {
-	Sluice, Before, Gubernator, Ratelimit, Redis string // paths; Before is another build of Sluice
-}
-
-// A Target runs.
+// A Target is a running server or cluster.
 type Target struct {
-	Addrs    []string // where it is asked: any will do
-	HTTP     string   // where it is asked over HTTP; "": nowhere
-	PIDs     []int    // of all its processes
-	Settings string   // how it was started, for people
-	Logs     []string // of its processes
+	Addrs    []string // where it takes gRPC, or the protocol of Redis: any will do
+	HTTP     string   // where it takes HTTP; "": nowhere
+	Settings string   // what differs from its defaults, for the report
 
-	traced  bool // its logs have the lines of GODEBUG=gctrace=1
-	closers []func() error
-
-	fleet  *fleet.Fleet // of nodes; nil: it is no Sluice
-	mu     sync.Mutex   // guards joined
-	joined []int        // the process of the spare node, if that runs
+	config   Config
+	pids     []int // of the processes that are measured
+	programs []*process.Program
+	fleet    *fleet.Fleet // nil: it has no nodes of Sluice
 }
 
-// The kinds that are Sluice: as it is here, and another build of it.
-const (
-	Sluice = "sluice"
-	Before = "sluice-before"
-)
-
-// kinds are what can be run, by the name that scenarios give it.
-var kinds = map[string]func(context.Context, Config) (*Target, error){
-	Sluice:        startSluice,
-	Before:        startSluice,
-	"echo":        startEcho,
-	"echo-plain":  startEcho,
-	"echo-bare":   startEcho,
-	"gubernator":  startGubernator,
-	"ratelimit":   startRatelimit,
-	"redis":       startRedis,
-	"web":         startWeb,
-	"web-headers": startWeb,
-	"proxy":       startProxy,
-	"gateway":     startGateway,
+// kinds has the function that starts each kind of target.
+var kinds = map[string]func(*Target, context.Context) error{
+	"sluice":      (*Target).startNodes,
+	"gateway":     (*Target).startGateway,
+	"gubernator":  (*Target).startGubernator,
+	"ratelimit":   (*Target).startRatelimit,
+	"redis":       (*Target).startRedis,
+	"proxy":       (*Target).startProxy,
+	"echo":        (*Target).startBaseline,
+	"echo-plain":  (*Target).startBaseline,
+	"web":         (*Target).startBaseline,
+	"web-headers": (*Target).startBaseline,
 }
 
-// Known reports whether there is such a kind.
-func Known(kind string) bool { return kinds[kind] != nil }
+// ErrNoProgram means that a program of another limiter is not installed.
+var ErrNoProgram = errors.New("a program is missing, which make bench-peers brings")
 
-// Start starts a target, and returns when it answers.
+// Start starts a target of one of the kinds that bench/README.md lists, and returns when it takes connections. The error is
+// ErrNoProgram (errors.Is) if a program is missing.
 func Start(ctx context.Context, c Config) (*Target, error) {
 	start := kinds[c.Kind]
 	if start == nil {
-		return nil, fmt.Errorf("there is no %q to measure", c.Kind)
+		return nil, fmt.Errorf("there is no target %q", c.Kind)
 	}
-	t, err := start(ctx, c)
-	if err != nil {
-		return nil, fmt.Errorf("%s: %w", c.Kind, err)
+	t := &Target{config: c}
+	if err := start(t, ctx); err != nil {
+		return nil, errors.Join(err, t.Close())
 	}
 	return t, nil
 }
 
-// Close ends all processes, and waits until they have.
+// Close kills all processes, and waits until they have ended.
 func (t *Target) Close() error {
-	var errs []error
-	for i := len(t.closers) - 1; i >= 0; i-- {
-		errs = append(errs, t.closers[i]())
+	for _, p := range slices.Backward(t.programs) {
+		_ = p.Signal(syscall.SIGKILL) // it may have ended
+		<-p.Done
 	}
-	t.closers = nil
-	return errors.Join(errs...)
+	if t.fleet == nil {
+		return nil
+	}
+	return t.fleet.Close()
 }
 
-// CPU returns the processor time that all its processes have used.
+// Counts are what a target reports besides its processor time.
+type Counts struct {
+	Resident  int64         // bytes of memory that the measured processes have now
+	Collector time.Duration // processor time that nodes of Sluice have taken to collect garbage; 0 for other kinds
+	Decisions uint64        // that nodes of Sluice have made for their callers; 0 for other kinds
+}
+
+// Counts returns the target's counts. Reading them costs nodes processor time.
+func (t *Target) Counts(ctx context.Context) (c Counts, err error) {
+	for _, pid := range t.pids {
+		memory, err := process.ReadMemory(pid)
+		if err != nil {
+			return c, err
+		}
+		c.Resident += memory.Resident
+	}
+	if t.config.Kind != "sluice" {
+		return c, nil
+	}
+	if c.Collector, err = t.collectorTime(); err != nil {
+		return c, err
+	}
+	c.Decisions, err = t.fleet.Counter(ctx, "sluice_decisions_total")
+	return c, err
+}
+
+// CPU returns the processor time that the measured processes have used. It fails if one has ended.
 func (t *Target) CPU() (sum time.Duration, err error) {
-	for _, pid := range t.pids() {
+	for _, pid := range t.pids {
 		cpu, err := process.CPU(pid)
 		if err != nil {
 			return 0, err
@@ -114,77 +126,79 @@ func (t *Target) CPU() (sum time.Duration, err error) {
 	return sum, nil
 }
 
-// pids returns the processes that run.
-func (t *Target) pids() []int {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	return append(t.joined[:len(t.joined):len(t.joined)], t.PIDs...)
-}
-
-// Resident returns the resident memory of all its processes in bytes.
-func (t *Target) Resident() (sum int64, err error) {
-	for _, pid := range t.pids() {
-		m, err := process.ReadMemory(pid)
-		if err != nil {
-			return 0, err
+// Throttle lets the target have only so many cores, a fraction, until ctx ends: it stops the processes while they are over
+// their budget. That leaves the load generator enough of a small machine to overload them. If cores is 0 it returns at once.
+func (t *Target) Throttle(ctx context.Context, cores float64) error {
+	if cores == 0 {
+		return nil
+	}
+	const step = 2 * time.Millisecond
+	// The target saves, or owes, at most its budget of 150 ms. So it is never stopped for longer, even if this process wakes late.
+	maxBudget := time.Duration(cores * float64(150*time.Millisecond))
+	signal := func(s syscall.Signal) {
+		for _, pid := range t.pids {
+			_ = syscall.Kill(pid, s) // CPU reports a process that has ended
 		}
-		sum += m.Resident
 	}
-	return sum, nil
+	defer signal(syscall.SIGCONT)
+	var budget, usedBefore time.Duration
+	var before time.Time
+	for ; ctx.Err() == nil; time.Sleep(step) {
+		used, err := t.CPU()
+		if err != nil {
+			return err
+		}
+		now := time.Now()
+		if !before.IsZero() {
+			budget += time.Duration(cores*float64(now.Sub(before))) - (used - usedBefore)
+			budget = max(-maxBudget, min(budget, maxBudget))
+		}
+		before, usedBefore = now, used
+		if budget < 0 {
+			signal(syscall.SIGSTOP)
+		} else {
+			signal(syscall.SIGCONT)
+		}
+	}
+	return nil
 }
 
-// readyWithin is how long a process may take to answer.
-const readyWithin = 30 * time.Second
+// startWithin is how long a process may take to answer, and a cluster to agree.
+const startWithin = time.Minute
 
-// run starts a program, whose output goes to a log, and waits until an address can be connected
-// to.
-func (t *Target) run(ctx context.Context, c Config, name, address string, env []string, binary string, args ...string) error {
-	if binary == "" {
-		return fmt.Errorf("there is no program %s here", name)
+// launch starts the command line with the further environment variables env, and waits until address takes connections. The
+// process counts as measured, and writes to name.log.
+func (t *Target) launch(ctx context.Context, name, address string, env []string, line ...string) error {
+	if _, err := exec.LookPath(line[0]); err != nil {
+		return fmt.Errorf("%w: %s", ErrNoProgram, filepath.Base(line[0]))
 	}
-	file := filepath.Join(c.Dir, name+".log")
-	log, err := os.Create(file)
+	log := filepath.Join(t.config.Dir, name+".log")
+	p, err := process.Launch(line, append(os.Environ(), env...), log)
 	if err != nil {
 		return err
 	}
-	defer log.Close()
-	cmd := exec.Command(binary, args...)
-	cmd.Dir, cmd.Stdout, cmd.Stderr = c.Dir, log, log
-	cmd.Env = append(os.Environ(), env...)
-	cmd.SysProcAttr = process.Orphaned()
-	if err := cmd.Start(); err != nil {
-		return err
-	}
-	ended := make(chan error, 1)
-	go func() { ended <- cmd.Wait() }()
-	t.PIDs, t.Logs = append(t.PIDs, cmd.Process.Pid), append(t.Logs, file)
-	t.closers = append(t.closers, func() error { return end(cmd.Process, ended) })
-	late := time.After(readyWithin)
-	for {
-		if conn, err := net.DialTimeout("tcp", address, time.Second); err == nil {
-			return conn.Close()
+	t.programs, t.pids = append(t.programs, p), append(t.pids, p.PID())
+	err = poll(ctx, func() error {
+		if p.Ended() {
+			return nil
 		}
-		select {
-		case err := <-ended:
-			ended <- err
-			return fmt.Errorf("%s ended as it started: %w; see %s", name, err, file)
-		case <-late:
-			return fmt.Errorf("%s does not answer at %s after %v; see %s", name, address, readyWithin, file)
-		case <-ctx.Done():
-			return ctx.Err()
-		case <-time.After(20 * time.Millisecond):
+		conn, err := net.DialTimeout("tcp", address, time.Second)
+		if err != nil {
+			return fmt.Errorf("%s does not answer, see %s: %w", name, log, err)
 		}
+		return conn.Close()
+	})
+	if p.Ended() {
+		return fmt.Errorf("%s ended as it started, see %s", name, log)
 	}
+	return err
 }
 
-// end asks a process to end, and kills it after 5 seconds.
-func end(p *os.Process, ended chan error) error {
-	_ = p.Signal(syscall.SIGTERM) // it may have ended
-	select {
-	case <-ended:
-	case <-time.After(5 * time.Second):
-		_ = p.Kill()
-		<-ended
+// poll calls try until that returns nil. After startWithin, or when ctx ends, it returns the last error.
+func poll(ctx context.Context, try func() error) error {
+	for end := time.Now().Add(startWithin); ; time.Sleep(20 * time.Millisecond) {
+		if err := try(); err == nil || ctx.Err() != nil || time.Now().After(end) {
+			return err
+		}
 	}
-	return nil
 }

@@ -1,4 +1,6 @@
-package main
+//go:build ratelimit
+
+package ratelimit
 
 import (
 	"strings"

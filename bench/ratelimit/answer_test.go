@@ -1,4 +1,6 @@
-package main
+//go:build ratelimit
+
+package ratelimit
 
 import (
 	"encoding/json"
@@ -41,7 +43,7 @@ func text(resp *ratelimitv3.RateLimitResponse, err error) string {
 	return b.String()
 }
 
-// ask returns what a request asks for, for people.
+// askText returns what a request asks for, for people.
 func askText(req *ratelimitv3.RateLimitRequest) string {
 	var all []string
 	for _, d := range req.GetDescriptors() {

@@ -1,0 +1,63 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+
+	"github.com/overten/sluice/bench/internal/process"
+	"github.com/overten/sluice/bench/internal/program"
+)
+
+// A build has the programs of one version of Sluice.
+type build struct {
+	sluice string // nodes and gateway
+	bench  string // this program with that version's Go packages: load generators and tables
+}
+
+// build sets b.today, and b.other if -before is set. It builds what is missing into b.dir.
+func (b *bench) build(ctx context.Context) error {
+	root, err := program.Tree(ctx)
+	if err != nil {
+		return err
+	}
+	self, err := os.Executable()
+	if err != nil {
+		return err
+	}
+	b.today = build{sluice: filepath.Join(b.dir, "sluice"), bench: self}
+	if b.before != "" {
+		if b.other, err = b.buildOther(ctx, filepath.Join(root, "bench")); err != nil {
+			return fmt.Errorf("-before: %w", err)
+		}
+	}
+	return program.BuildSluice(ctx, root, b.today.sluice)
+}
+
+// buildOther returns the build that -before names. Of a checkout it builds sluice, and today's bench, whose module is in the
+// directory module, against the checkout's packages. So both builds are measured by the same code.
+func (b *bench) buildOther(ctx context.Context, module string) (build, error) {
+	path, err := filepath.Abs(b.before)
+	if err != nil {
+		return build{}, err
+	}
+	if info, err := os.Stat(path); err != nil || !info.IsDir() {
+		return build{sluice: path, bench: b.today.bench}, err
+	}
+	other := build{sluice: filepath.Join(b.dir, "sluice-before"), bench: filepath.Join(b.dir, "bench-before")}
+	modfile := filepath.Join(b.dir, "go.mod")
+	for _, line := range [][]string{
+		{"cp", "go.mod", "go.sum", b.dir},
+		{"go", "mod", "edit", "-replace", "github.com/overten/sluice=" + path, modfile},
+		{"go", "build", "-mod=mod", "-modfile", modfile, "-o", other.bench, "./cmd/bench"},
+	} {
+		cmd := exec.CommandContext(ctx, line[0], line[1:]...)
+		cmd.Dir = module
+		if _, err := process.Output(cmd); err != nil {
+			return other, err
+		}
+	}
+	return other, program.BuildSluice(ctx, path, other.sluice)
+}

@@ -1,0 +1,20 @@
+about: An open loop of 3,000 single checks a second, which each limiter can answer with ease. envoyproxy/ratelimit runs without its pipeline, which would let each call wait.
+pairs: 6
+for: 2s
+all: {open: {rate: 3000}}
+contenders:
+  - {name: sluice}
+  - {name: sluice-for-envoy, via: ratelimit}
+  - {name: echo, target: echo}
+  - {name: ratelimit, target: ratelimit, via: ratelimit, env: [REDIS_PIPELINE_WINDOW=0, REDIS_PIPELINE_LIMIT=0]}
+  - {name: gubernator, target: gubernator, via: gubernator}
+  - {name: redis_rate, target: redis, via: redis_rate}
+figures:
+  - {what: "half of the checks, ms", measure: p50, of: sluice}
+  - {what: "slowest of a hundred, ms", measure: p99, of: sluice}
+  - {what: half of the checks against envoyproxy/ratelimit and Redis, measure: p50, of: sluice-for-envoy, to: ratelimit}
+  - {what: "slowest of a hundred, the same", measure: p99, of: sluice-for-envoy, to: ratelimit}
+  - {what: half of the checks against Gubernator, measure: p50, of: sluice, to: gubernator}
+  - {what: "slowest of a hundred, the same", measure: p99, of: sluice, to: gubernator}
+  - {what: half of the checks against redis_rate, measure: p50, of: sluice, to: redis_rate}
+  - {what: "slowest of a hundred, the same", measure: p99, of: sluice, to: redis_rate}
