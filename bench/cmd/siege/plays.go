@@ -174,8 +174,9 @@ func busy(ctx context.Context, s *stage) (err error) {
 		}
 		defer func() { err = errors.Join(err, child.Stop()) }()
 	}
-	for i := 0; i < 10 && err == nil; i++ {
-		err = scale(4, 3)(ctx, s)
+	const rest = 2 * time.Second // each move delays hits a little, and the audit allows for a few moves in a window
+	for i := 0; i < 8 && err == nil; i++ {
+		err = errors.Join(scale(4)(ctx, s), gateway.Wait(ctx, rest), scale(3)(ctx, s), gateway.Wait(ctx, rest))
 	}
 	return err
 }

@@ -44,7 +44,7 @@ func (l *Load) Audit(ctx context.Context, c *Circle, nodes []adminv1.AdminServic
 	if err != nil {
 		return e, err
 	}
-	rule := audit.Rule{Limit: Limit, Window: l.config.Window, Late: late}
+	rule := audit.Rule{Limit: Limit, Window: l.config.Window, Late: l.late()}
 	for k, key := range l.byKey(rule.Judge(l.Log.Tries(), l.Log.Calls(), countsOf(after), l.losses), after) {
 		key.Before, key.Orphan = l.located[k], l.orphans[k]
 		e.Keys = append(e.Keys, key)
@@ -60,18 +60,26 @@ func (l *Load) auditReservations(ctx context.Context, c *Circle, nodes []adminv1
 	if err != nil {
 		return err
 	}
-	// Units of a key that moves leave the window late by as long as the quickest message took between nodes that have just met.
-	// On a busy machine that matters in so short a window. No message took longer than the longest call.
-	rule := audit.Rule{Limit: reservedLimit, Window: reservedWindow, Late: late}
-	for _, call := range w.Log.Calls() {
-		rule.Late = max(rule.Late, call.Ended-call.Began)
-	}
+	rule := audit.Rule{Limit: reservedLimit, Window: reservedWindow, Late: l.late()}
 	e.Keys = w.byKey(rule.JudgeReservations(l.reserved, countsOf(after)), after)
 	if err := Wait(ctx, rule.Window+rule.Late); err != nil {
 		return err
 	}
 	e.note(w.Fill(ctx, c, slices.Repeat([]uint32{reservedLimit}, reservedKeys)))
 	return nil
+}
+
+// late returns by how much a unit may leave its window late. Workers run while keys move again and again, and each move delays
+// units by as long as the quickest message took between nodes that have just met. On a busy machine that is more than maxLate, but
+// no message took longer than the workers' longest call.
+func (l *Load) late() time.Duration {
+	late := maxLate
+	if l.workers != nil {
+		for _, call := range l.workers.Log.Calls() {
+			late = max(late, call.Ended-call.Began)
+		}
+	}
+	return late
 }
 
 // note adds err to the problems, unless it is nil.

@@ -32,8 +32,8 @@ const (
 	Limit = 60
 	// minUsed is how many of them a key has used at least when the load begins.
 	minUsed = 20
-	// late is by how much a unit may leave its window late: a quantum, and a millisecond for each time that the key moved.
-	late = 5 * time.Millisecond
+	// maxLate is by how much a unit may leave its window late: a quantum, and a millisecond for each time that the key moved.
+	maxLate = 5 * time.Millisecond
 )
 
 // Policy returns a policy file with the tiers that a load needs. window is that of the default tier.
