@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -95,34 +96,43 @@ func (g *generator) prepare() (err error) {
 			return err
 		}
 	}
-	switch g.Target {
-	case "sluice", "gateway":
+	switch {
+	case g.Via == "client":
+		return g.fill(g.way, 8, 1000)
+	case g.Target == "sluice" || g.Target == "gateway":
 		config.Via = "call"
-		return g.fill(config, 1000)
-	case "gubernator", "ratelimit":
-		return g.fill(config, 100) // nodes of Gubernator fail larger calls, after half a second of waiting for each other
+		way, err := ask.Connect(config)
+		if err != nil {
+			return err
+		}
+		return g.fill(way, 8, 1000)
+	case g.Target == "gubernator" || g.Target == "ratelimit":
+		return g.fill(g.way, 1, 100) // nodes of Gubernator fail more, after half a second of waiting for each other
 	}
 	return nil
 }
 
-// fill asks for each key once, in calls of batch keys by the way of config, so that the target holds all keys before it is measured.
-func (g *generator) fill(config ask.Config, batch int) error {
-	way, err := ask.Connect(config)
-	if err != nil {
-		return err
+// fill has so many workers ask for each key once, in calls of batch keys, so that the target holds all keys before it is measured.
+func (g *generator) fill(way ask.Way, workers, batch int) error {
+	errs := make([]error, workers)
+	var all sync.WaitGroup
+	for w := range workers {
+		all.Go(func() {
+			asker := way(context.Background(), w, g.Tier)
+			for from := w * batch; from < g.Keys && errs[w] == nil; from += workers * batch {
+				some := make([]string, min(batch, g.Keys-from))
+				for i := range some {
+					some[i] = g.keys.at(from + i)
+				}
+				ctx, cancel := context.WithTimeout(context.Background(), 30*time.Second)
+				_, errs[w] = asker(ctx, some)
+				cancel()
+			}
+		})
 	}
-	asker := way(context.Background(), 0, g.Tier)
-	for from := 0; from < g.Keys; from += batch {
-		some := make([]string, min(batch, g.Keys-from))
-		for i := range some {
-			some[i] = g.keys.at(from + i)
-		}
-		ctx, cancel := context.WithTimeout(context.Background(), 30*time.Second)
-		_, err := asker(ctx, some)
-		cancel()
-		if err != nil {
-			return fmt.Errorf("filling: %w", err)
-		}
+	all.Wait()
+	if err := cmp.Or(errs...); err != nil {
+		return fmt.Errorf("filling: %w", err)
 	}
 	return nil
 }
