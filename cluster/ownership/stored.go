@@ -28,6 +28,7 @@ type disk struct {
 	parts         []diskState
 	lastRun       LastRun // zero without Files
 	awaitsHolders bool    // some partition may not have begun since this process started
+	anyBegun      bool    // some partition has
 	view          uint64  // id of the view that nameMembers last got
 	stopped       bool    // see Stop
 	restoredCount uint64  // how often it began with a state from disk, whose counts were not lost
@@ -86,11 +87,12 @@ func (m *Machine) setPosition(pt *partition, at Position) {
 	}
 }
 
-// nameMembers tells the Files, if there are any, who the members are, unless all of them drain. Until each partition has
-// begun it also names those that the files named before: they may have newer ones. If the files named nobody, they name
-// nobody until then, as this node's disk may be lost.
+// nameMembers tells the Files, if there are any, who the members are, unless all of them drain. Before any partition has
+// begun the files keep their names: after a start that ends there, they must still tell that a node was away when they were
+// written. Until each partition has begun they also name those that they named before, which may have newer states. If they
+// named nobody, they name nobody until then, as this node's disk may be lost.
 func (m *Machine) nameMembers() {
-	if m.Files == nil || m.view.Owner(0) == "" || m.disk.awaitsHolders && m.disk.lastRun.Members == nil {
+	if m.Files == nil || m.view.Owner(0) == "" || m.disk.awaitsHolders && (!m.disk.anyBegun || m.disk.lastRun.Members == nil) {
 		return
 	}
 	var names []string
@@ -116,18 +118,21 @@ func (m *Machine) reviewView() {
 // hasBegun reports whether this node has heard of a generation of the partition since it started.
 func (pt *partition) hasBegun() bool { return pt.latestGen.Number > 0 }
 
-// reviewMembers names the members anew once each partition has begun.
+// reviewMembers names the members anew once the first partition has begun, and once each has.
 func (m *Machine) reviewMembers() {
 	if !m.disk.awaitsHolders || m.view == nil {
 		return
 	}
+	begun := 0
 	for i := range m.parts {
-		if !m.parts[i].hasBegun() {
-			return
+		if m.parts[i].hasBegun() {
+			begun++
 		}
 	}
-	m.disk.awaitsHolders = false
-	m.nameMembers()
+	if begun == len(m.parts) || begun > 0 && !m.disk.anyBegun {
+		m.disk.anyBegun, m.disk.awaitsHolders = true, begun < len(m.parts)
+		m.nameMembers()
+	}
 }
 
 // awaitsMembers reports whether no partition may begin yet, as far as this node knows: a member that its files name is

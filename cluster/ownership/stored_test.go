@@ -247,3 +247,20 @@ func TestFilesLearnEverything(t *testing.T) {
 		t.Error("no change was recorded")
 	}
 }
+
+// b was away when a wrote last. If both end again before a partition begins, a's files must still say so.
+func TestFilesNameANewMemberOnlyOnceAPartitionHasBegun(t *testing.T) {
+	c, tier := newCluster(t, 1, 1), tierOf(t, 20)
+	f := filesOf(newTable(t, 1, tier, 1, c.now), 1, 7, "a", "missing")
+	c.files = map[string]*memoryFiles{"a": f, "b": filesOf(newTable(t, 1, tier, 1, c.now), 1, 6, "a", "b")}
+	c.start("a")
+	c.start("b")
+	c.run(bootstrapAfter / 2)
+	if f.members != nil {
+		t.Errorf("while the nodes wait for the missing one, the files come to name %v", f.members)
+	}
+	c.run(bootstrapAfter)
+	if !slices.Equal(f.members, []string{"a", "b"}) {
+		t.Errorf("after the partition has begun the files name %v, want a and b", f.members)
+	}
+}

@@ -12,9 +12,9 @@ import (
 
 // forks knows the generations that partitions have begun without.
 type forks struct {
-	bypassed map[fork]moment               // when that happened last
-	restored map[limiter.PartitionID]*disk // from which a node has restored such a generation, if none has decided since
-	outdated map[limiter.PartitionID]bool  // the same for an earlier generation than another disk has: see hasOldOrder
+	bypassed map[fork]moment              // when that happened last
+	restored map[limiter.PartitionID]bool // a node has restored such a generation, and none has decided since; true: it can know
+	outdated map[limiter.PartitionID]bool // the same for an earlier generation than another disk has: see hasOldOrder
 }
 
 type fork struct {
@@ -43,8 +43,17 @@ func (r *restarts) noteRestored(d *disk, p limiter.PartitionID) {
 		return o.disk != nil && o.disk.states[p].at.Gen.After(d.states[p].at.Gen) && o.hasOldOrder()
 	})
 	if at, ok := r.forks.bypassed[fork{p, d.states[p].at.Gen}]; ok && r.awaited[p] && at.add(time.Second) > d.metOthers {
-		r.forks.restored[p] = d
+		r.forks.restored[p] = !d.isBackup && r.showsFork(d, p)
 	}
+}
+
+// showsFork reports whether any disk can tell that p went on without the state that d has of it. None can if a backup has
+// replaced all that was written since.
+func (r *restarts) showsFork(d *disk, p limiter.PartitionID) bool {
+	at := r.forks.bypassed[fork{p, d.states[p].at.Gen}]
+	return slices.ContainsFunc(r.w.nodes, func(o *node) bool {
+		return o.disk != nil && o.disk != d && (!o.disk.isBackup || o.disk.states[p].complete >= at)
+	})
 }
 
 // noteMet records which nodes have run for long enough to know the others, when all are about to end.

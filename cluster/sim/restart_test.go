@@ -49,7 +49,7 @@ func RunRestarts(seed uint64, o Options) Result {
 	r := &restarts{w: w, writeEvery: w.between(20*time.Millisecond, 500*time.Millisecond)}
 	r.awaited, r.idleFrom, r.want = make([]bool, w.partitions), make([]moment, w.partitions), make([]limiter.Exactness, w.partitions)
 	r.wrote = make([]moment, w.partitions)
-	r.forks = forks{make(map[fork]moment), make(map[limiter.PartitionID]*disk), make(map[limiter.PartitionID]bool)}
+	r.forks = forks{make(map[fork]moment), make(map[limiter.PartitionID]bool), make(map[limiter.PartitionID]bool)}
 	w.restarts = r
 	least := 1 // of the times that all nodes end
 	if o.TwoVersions {
@@ -349,9 +349,9 @@ func (r *restarts) checkBegun(n *node) {
 		}
 		r.awaited[p] = false
 		until, id := r.mustHave(p), limiter.PartitionID(p)
-		if d := r.forks.restored[id]; d != nil {
+		if knows, ok := r.forks.restored[id]; ok {
 			until = never
-			if !d.isBackup && !slices.ContainsFunc(r.w.nodes, (*node).hasOldOrder) {
+			if knows && !slices.ContainsFunc(r.w.nodes, (*node).hasOldOrder) {
 				r.want[p] = limiter.Degraded
 			}
 			delete(r.forks.restored, id)
