@@ -3,6 +3,7 @@ package gateway
 import (
 	"crypto/x509"
 	"errors"
+	"io"
 	"net/http"
 	"net/netip"
 	"net/url"
@@ -289,6 +290,9 @@ func FuzzParseConfig(f *testing.F) {
 func TestWrongUpstreamIsExplained(t *testing.T) {
 	err := x509.HostnameError{Certificate: new(x509.Certificate), Host: "api.example"}
 	if got := explainUpstream(err).Error(); got != err.Error()+" (write a name of the certificate in --upstream)" {
+		t.Error(got)
+	}
+	if got := explainUpstream(io.EOF).Error(); !strings.Contains(got, "it may want https:// in --upstream") {
 		t.Error(got)
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"net/http"
 	"net/http/httputil"
@@ -173,7 +174,7 @@ func (x *exchange) ceilingError() error {
 	return fmt.Errorf("the response took longer than sync_ceiling, which is %v", limiter.FormatPeriod(x.rules.SyncCeiling))
 }
 
-// explainUpstream returns err, which is why the upstream gave no response, with the remedy if TLS has failed.
+// explainUpstream returns err, which is why the upstream gave no response, with the remedy if TLS may be the cause.
 func explainUpstream(err error) error {
 	var plain tls.RecordHeaderError
 	var untrusted x509.UnknownAuthorityError
@@ -185,6 +186,8 @@ func explainUpstream(err error) error {
 		return fmt.Errorf("%w (name a file in PEM with the authority of the upstream's certificate in SSL_CERT_FILE)", err)
 	case errors.As(err, &named):
 		return fmt.Errorf("%w (write a name of the certificate in --upstream)", err)
+	case errors.Is(err, io.EOF):
+		return fmt.Errorf("%w (the upstream closed the connection without an answer: if it always does, it may want https:// in --upstream)", err)
 	}
 	return err
 }
