@@ -10,7 +10,8 @@ import (
 
 // During a split each side may admit the whole limit. When the sides meet, the holder that yields keeps what it admitted
 // until the other one has merged it. Each change is merged once. If it is not known whether the other one has counted a
-// request, that is counted again: a key may then get less than its limit, not more.
+// request, that is counted again: a key may then get less than its limit, not more. So is the tick in which a state
+// that is sent since an instant begins, as an entry cannot be divided.
 
 // merges is what this node knows for merging.
 type merges struct {
