@@ -31,17 +31,28 @@ func (m *Machine) rememberDropped(pt *partition, c *copyProgress) {
 	s.dropped = d
 }
 
-// keepsForDropped reports whether a holder must log its changes for a dropped copy, and after which number it must keep them.
-// Once they take more than maxDroppedLog it keeps none.
+// keepsForDropped reports whether a holder must log its changes for a dropped copy, or for the holder that it has replaced,
+// and after which number it must keep them. Once they take more than maxDroppedLog it keeps none.
 func (m *Machine) keepsForDropped(pt *partition) (seq uint64, keeps bool) {
 	d, log := m.merges.parts[pt.id].dropped, &pt.holding.log
 	switch {
+	case m.keepsForParent(pt):
+		return 0, true
 	case d == nil || m.now > d.until:
 		return 0, false
 	case log.bytes > maxDroppedLog || !log.hasAllAfter(d.acked):
 		return math.MaxUint64, true
 	}
 	return d.acked, true
+}
+
+// keepsForParent reports whether a holder must keep all changes of its generation, as it has no registered copy yet. Until
+// then the holder that it has replaced can take the partition back, with the state that this generation began with. Without
+// the changes that node would get the whole state, and count all earlier requests twice. The limits are those for a dropped copy.
+func (m *Machine) keepsForParent(pt *partition) bool {
+	h := pt.holding
+	return pt.parent != (Position{}) && h.log.hasAllAfter(0) && !h.hasRegisteredCopy() &&
+		h.log.bytes <= maxDroppedLog && m.now.Sub(pt.holdingBegan) <= m.LongestWindow+time.Minute
 }
 
 // oldestRequestAfter returns an instant that is not after any request that the changes after number seq

@@ -50,6 +50,7 @@ type mergeLoad struct {
 // alone, a long split would count twice all that was admitted before it.
 type unmergedWrites struct {
 	gen         Generation   // the earlier holding
+	parent      Position     // the state that it began with; zero if there was none, or that came from a disk
 	first, last uint64       // its changes that the holder may lack
 	changes     []LogSegment // the same, with their content
 	versions    versions     // what the whole state includes of other generations
@@ -107,6 +108,9 @@ func (m *Machine) keepUnmerged(pt *partition) {
 	u := &unmergedWrites{
 		gen: pt.gen, first: log.last + 1, last: log.last,
 		changes: slices.Clone(log.segments), versions: m.unmergedVersions(pt), earlier: s.unmerged,
+	}
+	if m.disk.parts[pt.id].restored == 0 {
+		u.parent = pt.parent
 	}
 	if len(u.changes) > 0 {
 		u.first = u.changes[0].First
@@ -252,8 +256,9 @@ func (m *Machine) captureUnmerged(pt *partition) *limiter.Capture {
 func (m *Machine) mergeOwnWrites(pt *partition) {
 	u := m.merges.parts[pt.id].unmerged
 	r := u.request(pt.id)
-	for has, known := m.merges.parts[pt.id].versions.of(u.gen); u.form != sendWholeState && (!known || r.First > has+1); r = u.request(pt.id) {
+	for m.merges.parts[pt.id].versions.lackStartOf(r) {
 		u.widen()
+		r = u.request(pt.id)
 	}
 	if m.merge(pt, m.Name, r, 0) {
 		m.merges.parts[pt.id].forgetUnmerged()
@@ -280,6 +285,9 @@ func (u *unmergedWrites) request(p limiter.PartitionID) *MergeRequest {
 	switch u.form {
 	case sendChanges:
 		r.First, r.Changes = u.first, u.changes
+		if u.first == 1 && u.parent != (Position{}) {
+			r.Versions = []Position{u.parent}
+		}
 	case sendRecentState:
 		r.First, r.Captured = u.recentFrom, u.recent
 	case sendWholeState:
@@ -297,8 +305,7 @@ func (m *Machine) handleMergeRequest(pt *partition, p *peer, r *MergeRequest) {
 	if pt.role() != roleHolder || s.merging != nil {
 		return
 	}
-	has, known := s.versions.of(r.Gen)
-	needsMore := r.First > 0 && (!known || r.First > has+1) && !(known && has >= r.Last)
+	needsMore := s.versions.lackStartOf(r)
 	if needsMore || m.merge(pt, p.name, r, p.clockOffset.upperBound()) {
 		m.send(p.name, r.reply(needsMore))
 	}

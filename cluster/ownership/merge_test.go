@@ -197,3 +197,26 @@ func TestBatchesOfOneMergeAreSkippedTogether(t *testing.T) {
 		t.Errorf("missing are %v, want the sender's own decisions and the merge that did not end", pieces)
 	}
 }
+
+// The changes of a generation that a holder does not know are enough only if it has all that the generation began with.
+func TestFirstChangesNeedAllOfTheirParent(t *testing.T) {
+	parent := Generation{Number: 1, Name: "a", Boot: 1}
+	v := versions{{parent, 22}}
+	for name, c := range map[string]struct {
+		first     uint64
+		beganWith []Position
+		lacks     bool
+	}{
+		"the same state":     {1, []Position{{parent, 22}}, false},
+		"an earlier state":   {1, []Position{{parent, 20}}, false},
+		"a later state":      {1, []Position{{parent, 23}}, true},
+		"an unknown state":   {1, []Position{{Generation{Number: 1, Name: "c", Boot: 1}, 0}}, true},
+		"no state is named":  {1, nil, true},
+		"a change is absent": {2, []Position{{parent, 22}}, true},
+	} {
+		r := &MergeRequest{Gen: Generation{Number: 2, Name: "b", Boot: 1}, First: c.first, Last: 5, Versions: c.beganWith}
+		if got := v.lackStartOf(r); got != c.lacks {
+			t.Errorf("%s: lackStartOf is %v", name, got)
+		}
+	}
+}

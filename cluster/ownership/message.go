@@ -223,7 +223,7 @@ type MergeRequest struct {
 	Partition   limiter.PartitionID
 	Gen         Generation   // the earlier generation
 	First, Last uint64       // the changes of it that this covers; First 0: all that there were
-	Versions    []Position   // with State: what it includes of other generations
+	Versions    []Position   // with a whole state: what it includes of other generations; with First 1: what Gen began with, or nothing
 	Changes     []LogSegment // in order
 
 	// The state, in one of two forms. To encode a large one takes long, so the driver does it while its machine handles other events.

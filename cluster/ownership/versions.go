@@ -22,6 +22,20 @@ func (v versions) of(g Generation) (seq uint64, known bool) {
 	return 0, false
 }
 
+// lackStartOf reports whether the state lacks changes that come before those in r, so that r is not enough for a merge.
+// It is false if r has a whole state. Before the first change of a generation comes the state that it began with.
+func (v versions) lackStartOf(r *MergeRequest) bool {
+	if has, known := v.of(r.Gen); known {
+		return r.First > has+1 && has < r.Last
+	}
+	if r.First == 1 && len(r.Versions) == 1 {
+		parent := r.Versions[0]
+		has, known := v.of(parent.Gen)
+		return !known || has < parent.Seq
+	}
+	return r.First > 0
+}
+
 // add records that the state includes the changes up to each of the given positions. Zero positions are
 // ignored, and a lower number than the known one of a generation changes nothing. add changes v in place: to keep the
 // present versions, clone them first.

@@ -1859,7 +1859,7 @@ type MergeRequest struct {
 	First uint64 `protobuf:"varint,3,opt,name=first,proto3" json:"first,omitempty"`
 	// The last of them.
 	Last uint64 `protobuf:"varint,4,opt,name=last,proto3" json:"last,omitempty"`
-	// What else the state covers.
+	// What else a whole state covers. With changes from the first on: what the generation began with.
 	Versions []*Position `protobuf:"bytes,5,rep,name=versions,proto3" json:"versions,omitempty"`
 	// The changes.
 	Changes []*LogSegment `protobuf:"bytes,6,rep,name=changes,proto3" json:"changes,omitempty"`
