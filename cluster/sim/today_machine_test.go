@@ -76,7 +76,7 @@ func (m *todayMachine) SetView(now instant, v *view) {
 }
 
 func (m *todayMachine) Tick(now instant)          { m.Machine.Tick(limiter.Instant(now)) }
-func (m *todayMachine) Replicate(now instant)     { m.Machine.ContinueMerges(limiter.Instant(now)) }
+func (m *todayMachine) Replicate(now instant)     { m.ContinueMerges(limiter.Instant(now)) }
 func (m *todayMachine) RequestAcks(p partitionID) { m.Machine.RequestAcks(limiter.PartitionID(p)) }
 func (m *todayMachine) Stop(now instant) bool     { return m.Machine.Stop(limiter.Instant(now)) }
 
