@@ -54,7 +54,7 @@ var (
 	lossesDesc = prometheus.NewDesc("sluice_policy_losses_total",
 		"New policies that lack what the one before had: most keys, require_known_keys, tiers or their meters, default_tier or call_limits.", []string{"part"}, nil)
 	tierErrorsDesc = prometheus.NewDesc("sluice_tier_errors_total",
-		"Checks and acquisitions that failed for want of a tier: the policy lacks the one that was named (unknown), none was named and there is no default (missing), or the call brought limits that are wrong or not allowed (refused).",
+		"Checks and acquisitions that failed for want of a tier: the policy lacks the one that was named (unknown), none was named and there is no default (missing), the call brought limits that are wrong or not allowed (refused), or it named a meter that nothing defines (meter).",
 		[]string{"reason"}, nil)
 )
 
