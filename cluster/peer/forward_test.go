@@ -140,7 +140,7 @@ func TestDecidedCallsAreAnsweredOnClose(t *testing.T) {
 }
 
 func TestQueuesAreBounded(t *testing.T) {
-	// The clock stands still until calls were sent, however long the machine takes for that.
+	// Both clocks stand still until calls were sent, however long the machine takes for that.
 	var still atomic.Int64
 	clock := func(c *Config) {
 		c.Clock = func() limiter.Instant {
@@ -150,7 +150,7 @@ func TestQueuesAreBounded(t *testing.T) {
 			return now()
 		}
 	}
-	a, b := start(t, "a", 1, clock), start(t, "b", 1)
+	a, b := start(t, "a", 1, clock), start(t, "b", 1, clock)
 	r := newRelay(t, b.addr)
 	a.SetPeers([]Address{{Name: "b", Addr: r.addr}})
 	b.SetPeers([]Address{{Name: "a", Addr: a.addr}})
