@@ -111,7 +111,7 @@ bench-peers:
 	cd bench/peers/ratelimit && $(GO) build -o ../../bin/ratelimit github.com/envoyproxy/ratelimit/src/service_cmd
 	cd bench && $(GO) run ./cmd/bench $(ARGS)
 
-# Ask envoyproxy/ratelimit with Redis, and a node with the same files, the same: no answer may differ beyond docs/ratelimit.md.
+# Ask envoyproxy/ratelimit with Redis, and a node with the same files, the same: no answer may differ beyond docs/envoy-gateway.md.
 .PHONY: compare-ratelimit
 compare-ratelimit:
 	command -v redis-server >/dev/null || $(call install,redis-server)
@@ -225,7 +225,7 @@ bin/clients/sluice:
 .PHONY: test-clients
 test-clients: test-client-python test-client-typescript test-client-java ## Lint and test the clients of other languages, with real nodes
 
-# Run the Java of docs/clients.md, which it installs.
+# Run the Java of docs/code.md, which it installs.
 .PHONY: test-client-java
 test-client-java:
 	command -v java >/dev/null || $(call install,default-jdk-headless)

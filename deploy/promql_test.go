@@ -210,7 +210,7 @@ func TestAlertsAreTested(t *testing.T) {
 		if !quiet[name] {
 			t.Errorf("%s is not looked for in the record of healthy nodes: make alerts-healthy", name)
 		}
-		if !strings.Contains(page, "| `"+name+"`") {
+		if !regexp.MustCompile("(?m)^- (`\\w+`, )*`" + name + "`(, `\\w+`)*: ").MatchString(page) {
 			t.Errorf("docs/troubleshooting.md does not say what to do about %s", name)
 		}
 	}

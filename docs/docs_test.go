@@ -30,6 +30,12 @@ type timeline struct {
 	rows   [][]string
 }
 
+// allTimelines returns the timelines of limits.md, and the longer ones that it links to.
+func allTimelines(t *testing.T) []timeline {
+	t.Helper()
+	return slices.Concat(timelines(t, "limits.md"), timelines(t, "timelines.md"))
+}
+
 // timelines returns the timelines of a page.
 func timelines(t *testing.T, file string) []timeline {
 	t.Helper()
@@ -104,7 +110,7 @@ func (tl *timeline) tier(t *testing.T, row []string) *limiter.Tier {
 // TestWindowTimelines makes the requests of each timeline and compares the decisions.
 func TestWindowTimelines(t *testing.T) {
 	rows := 0
-	for _, tl := range timelines(t, "semantics.md") {
+	for _, tl := range allTimelines(t) {
 		if !tl.has("cost") || tl.has("keys") {
 			continue
 		}
@@ -159,7 +165,7 @@ var (
 // TestRunTimeline makes the calls of the timeline of runs and compares the answers.
 func TestRunTimeline(t *testing.T) {
 	rows := 0
-	for _, tl := range timelines(t, "semantics.md") {
+	for _, tl := range allTimelines(t) {
 		if !tl.has("in use") {
 			continue
 		}

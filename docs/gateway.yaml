@@ -4,7 +4,7 @@
 #
 # Each value here is what a gateway does without a file, but for `policy` and
 # `routes`: there are none by default. The file is strict: an unknown field or a value
-# out of range is an error with its line. See sluice-gateway.md.
+# out of range is an error with its line. See gateway.md.
 
 # The node: host:port of its port for gateways, or a target that grpc knows, as
 # dns:///sluice:7070. Not a URL. Several nodes of one cluster are a list, as
@@ -20,11 +20,12 @@ timeout: 50ms
 # the tier of each key.
 policy: policy.yaml
 
-# What API keys begin with. With [] any token is a key: see "Keys" in sluice-gateway.md first.
+# What API keys begin with. With [] any token is a key: see "Keys" in gateway.md first.
 key_prefixes: [sk_live_]
 
 # Requests without a key count for their client's address, under this tier: pro for
-# its 60 a minute. Better is a tier of their own, in the policy of node and gateway.
+# its 60 a minute. Better is a tier of their own, in the policy of node and gateway,
+# or limits such as "=60/1m".
 anonymous: {tier: pro}
 
 # Networks of proxies in front of the gateway, whose word about the client is believed, as
@@ -38,8 +39,14 @@ trusted_proxies: []
 # Own words for errors, by the contract's codes, as
 #     refusals:
 #       rate_limit_exceeded: {message: "Too many requests. Larger plans: https://example.com/plans"}
+# In place of message, body gives the whole body, and type its media type.
 
-# How long the upstream may take for a whole answer.
+# A file with the key that the upstream gets in place of the client's, as
+#     upstream_key_file: provider.key
+# Set require_known_keys in the policy too, or anybody can use that key.
+
+# How long a whole answer may take, upload included. Then the client gets 408, or its
+# stream is cut off. WebSockets have no limit.
 sync_ceiling: 300s
 
 # What is special. All else needs a key, is open to every tier and is no run. A

@@ -9,17 +9,18 @@ import (
 	"testing"
 )
 
-var quoted = regexp.MustCompile("`([^`]+)`")
+var (
+	quoted = regexp.MustCompile("`([^`]+)`")
+	// itemHead matches the quotations with which an item of a list begins.
+	itemHead = regexp.MustCompile("^- (`[^`]+`(, )?)+")
+)
 
 // Operators search troubleshooting.md for the messages that they see, so it must quote them as the program writes them. … stands for any text.
 func TestMessagesAreThoseOfTheProgram(t *testing.T) {
 	code := sources(t)
 	messages := 0
 	for line := range strings.Lines(read(t, "troubleshooting.md")) {
-		if !strings.HasPrefix(line, "| `") {
-			continue
-		}
-		for _, m := range quoted.FindAllStringSubmatch(cells(line)[0], -1) {
+		for _, m := range quoted.FindAllStringSubmatch(itemHead.FindString(line), -1) {
 			if !strings.Contains(m[1], " ") || strings.HasPrefix(m[1], "kubectl ") {
 				continue // a state, an alert, or a command
 			}

@@ -11,7 +11,7 @@ import (
 // TestMeters makes the requests of the timeline of meters and compares the decisions.
 func TestMeters(t *testing.T) {
 	rows := 0
-	for _, tl := range timelines(t, "semantics.md") {
+	for _, tl := range allTimelines(t) {
 		if !tl.has("takes") {
 			continue
 		}

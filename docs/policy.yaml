@@ -4,7 +4,7 @@
 #
 # The file is strict. An unknown field, a field given twice or a value out of
 # range is an error with its line, and the node does not start. Check a file with
-# `sluice policy check FILE`. All fields are explained in policy.md.
+# `sluice policy check FILE`. All fields are explained in limits.md.
 
 tiers:
   # A tier has a name, one to four windows, and a limit of concurrent runs.

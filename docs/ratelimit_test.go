@@ -8,9 +8,9 @@ import (
 	"testing"
 )
 
-// The table of settings in ratelimit.md has the variables that the program reads by the name ratelimit, and no others. … stands for any text.
+// The table of settings in envoy-gateway.md has the variables that the program reads by the name ratelimit, and no others. … stands for any text.
 func TestVariablesOfRatelimitAreThoseOfTheProgram(t *testing.T) {
-	_, table, _ := strings.Cut(read(t, "ratelimit.md"), "\n| variable |")
+	_, table, _ := strings.Cut(read(t, "envoy-gateway.md"), "\n| variable |")
 	table, _, _ = strings.Cut(table, "\n\n")
 	listed := submatches("`([A-Z][A-Z_…]+)`", table)
 	known := submatches(`"([A-Z]+_[A-Z_]*[A-Z]|HOST|PORT)"`, read(t, "../cmd/sluice/ratelimitenv.go"))
@@ -41,8 +41,8 @@ func TestQueriesForEnvoyGatewayHaveMetrics(t *testing.T) {
 		t.Fatalf("found only %v", names)
 	}
 	for _, name := range names {
-		if !regexp.MustCompile("\\| `" + name + "` \\| counter \\| `domain`, .*`rule` \\|").MatchString(read(t, "metrics.md")) {
-			t.Errorf("metrics.md has no counter %s by domain and rule", name)
+		if !regexp.MustCompile("`"+name+`\{domain,(\w+,)*rule\}`).MatchString(read(t, "troubleshooting.md")) || !strings.HasSuffix(name, "_total") {
+			t.Errorf("troubleshooting.md has no counter %s by domain and rule", name)
 		}
 	}
 }

@@ -18,7 +18,7 @@ var (
 // TestSettledCosts makes the calls of the timeline of reservations and compares the answers.
 func TestSettledCosts(t *testing.T) {
 	rows := 0
-	for _, tl := range timelines(t, "semantics.md") {
+	for _, tl := range allTimelines(t) {
 		if !tl.has("call") || tl.has("in use") {
 			continue
 		}
@@ -91,7 +91,7 @@ func (r *runs) settle(name string, cost *limiter.Cost) string {
 func TestKeysTogether(t *testing.T) {
 	names := []string{"a", "b", "all"}
 	rows := 0
-	for _, tl := range timelines(t, "semantics.md") {
+	for _, tl := range allTimelines(t) {
 		if !tl.has("keys") {
 			continue
 		}

@@ -271,7 +271,7 @@ func (r *rotation) operator(ctx context.Context, name string, dialer secure.Dial
 	})
 }
 
-// Every certificate, authority and token is replaced in a running cluster, by the steps of docs/certificates.md: trust
+// Every certificate, authority and token is replaced in a running cluster, by the steps of docs/security.md: trust
 // both, use the new one, trust only the new one.
 func TestNoCallFailsWhileCertificatesAndTokensAreRotated(t *testing.T) {
 	t.Parallel()
@@ -361,7 +361,7 @@ func TestNoCallFailsWhileNodesTrustDifferentAuthorities(t *testing.T) {
 	c.settle()
 }
 
-// A node reads the gossip keys only when it starts. So docs/certificates.md changes them by three rolling restarts.
+// A node reads the gossip keys only when it starts. So docs/security.md changes them by three rolling restarts.
 func TestNoCallFailsWhileGossipKeysAreRotated(t *testing.T) {
 	t.Parallel()
 	oldKey, newKey := bytes.Repeat([]byte{1}, 32), bytes.Repeat([]byte{2}, 32)

@@ -1,7 +1,7 @@
 //go:build ratelimit
 
 // Package ratelimit asks envoyproxy/ratelimit, with its Redis, and a node of Sluice the same, by the same files. No answer may
-// differ in another way than docs/ratelimit.md says. Run it by make compare-ratelimit.
+// differ in another way than docs/envoy-gateway.md says. Run it by make compare-ratelimit.
 //
 // The Go module proxy has an older version of envoyproxy/ratelimit than its newest source. So the files that only the newest takes
 // are in testdata/newest, and its answers in testdata/newest.txt.
@@ -52,11 +52,11 @@ func TestAnswers(t *testing.T) {
 }
 
 func TestDocsNameWhatDiffers(t *testing.T) {
-	page, err := os.ReadFile("../../docs/ratelimit.md")
+	page, err := os.ReadFile("../../docs/envoy-gateway.md")
 	must(t, err)
 	for _, row := range []string{refusedRow, severalRow, lookRow, negativeRow, largeRow, domainRow, metadataRow} {
 		if !strings.Contains(string(page), "\n| "+row+" |") {
-			t.Errorf("docs/ratelimit.md says no more what differs about %s", row)
+			t.Errorf("docs/envoy-gateway.md says no more what differs about %s", row)
 		}
 	}
 }
@@ -136,7 +136,7 @@ func (g group) compare(t *testing.T, lines []string, address string) {
 		case r.differs == "" && ours != theirs:
 			why = "the answers differ"
 		case r.differs != "" && ours == theirs:
-			why = "the answers are the same, though docs/ratelimit.md names " + r.differs
+			why = "the answers are the same, though docs/envoy-gateway.md names " + r.differs
 		case !strings.HasPrefix(ours, r.sluice):
 			why = "Sluice must answer " + r.sluice
 		default:

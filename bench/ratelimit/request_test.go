@@ -21,7 +21,7 @@ type group struct {
 // A request is one that both services are asked.
 type request struct {
 	*ratelimitv3.RateLimitRequest
-	// differs is the row of the table in docs/ratelimit.md that says why the answers differ, and sluice is how that of Sluice then begins. "":
+	// differs is the row of the table in docs/envoy-gateway.md that says why the answers differ, and sluice is how that of Sluice then begins. "":
 	// they are the same.
 	differs, sluice string
 }

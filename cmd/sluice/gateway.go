@@ -35,7 +35,7 @@ func newGateway() *cobra.Command {
 		Long: `Gateway puts the API contract in front of an upstream: keys, rate limits, runs, upload
 limits, and every error in the contract's shape. It asks a node for each request.
 
-Without --config it asks the node at 127.0.0.1:7070 and knows no runs. docs/sluice-gateway.md
+Without --config it asks the node at 127.0.0.1:7070 and knows no runs. docs/gateway.md
 explains the file. SIGTERM and SIGINT end it once the requests under way are answered;
 SIGHUP does not end it.
 

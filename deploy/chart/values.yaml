@@ -45,7 +45,7 @@ config:
 extraArgs: []
 extraEnv: []
 
-# Tiers and keys: docs/policy.md. A change reaches running nodes without a restart.
+# Tiers and keys: docs/limits.md. A change reaches running nodes without a restart.
 policy:
   # A ConfigMap of yours with the policy as policy.yaml, in place of `document`.
   existingConfigMap: ""
@@ -65,7 +65,7 @@ policy:
         concurrent: 50
         max_body: 200MiB
     default_tier: free
-  # A ConfigMap of yours with files of envoyproxy/ratelimit, which nodes go by too: docs/ratelimit.md. Empty: none.
+  # A ConfigMap of yours with files of envoyproxy/ratelimit, which nodes go by too: docs/envoy-gateway.md. Empty: none.
   envoyConfigMap: ""
   # Such rules from an xDS server, in place of envoyConfigMap: docs/envoy-gateway.md. Nodes are ready once they have them.
   xds:
@@ -100,7 +100,7 @@ tls:
     mode: ""
   # With a certificate nodes know each other by it: clientCA empty means ca.crt in `secret`.
   # mode turns TLS on and off in a running cluster: accept, then dial, then require, which is also
-  # what empty means. docs/certificates.md has the steps.
+  # what empty means. docs/security.md has the steps.
   peer: {secret: "", clientCA: "", allow: [], mode: ""}
   admin: {secret: "", clientCA: "", allow: []}
   # A certificate for all three ports, where they have none of their own, from cert-manager. Nodes know

@@ -12,7 +12,7 @@ const (
 )
 
 // pagesOfOperators have commands for a cluster of the chart.
-var pagesOfOperators = []string{operations, "../../docs/troubleshooting.md", "../../docs/certificates.md", chartReadme}
+var pagesOfOperators = []string{operations, "../../docs/troubleshooting.md", "../../docs/security.md", chartReadme}
 
 // codeBlocks returns the blocks of a Markdown file that are in a language.
 func codeBlocks(t *testing.T, file, language string) (blocks []string) {

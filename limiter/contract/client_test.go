@@ -112,7 +112,7 @@ func TestSampleClientBranches(t *testing.T) {
 }
 
 // The contract is at odds with itself over two codes, and no more.
-// docs/contract.md explains both.
+// docs/contract.md gives the rule for both.
 func TestWherePageAndRuleDiffer(t *testing.T) {
 	var got []Code
 	for _, c := range clientBranches {

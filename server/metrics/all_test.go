@@ -3,6 +3,7 @@ package metrics
 import (
 	"fmt"
 	"os"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -106,29 +107,40 @@ func TestReadingsAreCollected(t *testing.T) {
 	)
 }
 
-// docs/metrics.md lists every metric with its type and labels, and no others.
+// docs/troubleshooting.md lists every metric with its type and labels, and no others.
 func TestThePageHasAllMetrics(t *testing.T) {
 	want := append(rows(t, everything()), rows(t, everythingOfGateway())...)
 	slices.Sort(want)
 	want = slices.Compact(want) // nodes and gateways share some metrics
-	page, err := os.ReadFile("../../docs/metrics.md")
+	page, err := os.ReadFile("../../docs/troubleshooting.md")
 	if err != nil {
 		t.Fatal(err)
 	}
 	var got []string
-	for line := range strings.Lines(string(page)) {
-		if strings.HasPrefix(line, "| `sluice_") {
-			columns := strings.SplitAfterN(line, "|", 5)
-			got = append(got, strings.ReplaceAll(strings.Join(columns[:4], ""), "|  |", "| |"))
+	for _, head := range regexp.MustCompile("(?m)^- (`sluice_[^`]+`(, )?)+").FindAllString(string(page), -1) {
+		for metric := range strings.SplitSeq(strings.TrimPrefix(head, "- "), ", ") {
+			name, labels, _ := strings.Cut(strings.Trim(metric, "`}"), "{")
+			got = append(got, fmt.Sprintf("%s{%s} %s", name, labels, typeByName(name)))
 		}
 	}
 	slices.Sort(got)
 	if !slices.Equal(got, want) {
-		t.Errorf("docs/metrics.md has\n%s\nand there are\n%s", strings.Join(got, "\n"), strings.Join(want, "\n"))
+		t.Errorf("docs/troubleshooting.md has\n%s\nand there are\n%s", strings.Join(got, "\n"), strings.Join(want, "\n"))
 	}
 }
 
-// rows returns, for each of Sluice's own metrics, how its row in docs/metrics.md must begin.
+// typeByName returns the type that the page gives a metric by the end of its name.
+func typeByName(name string) string {
+	switch {
+	case strings.HasSuffix(name, "_total"):
+		return "counter"
+	case strings.HasSuffix(name, "_duration_seconds"):
+		return "histogram"
+	}
+	return "gauge"
+}
+
+// rows returns "name{labels} type" for each of Sluice's own metrics.
 func rows(t *testing.T, of prometheus.Gatherer) (all []string) {
 	t.Helper()
 	families, err := of.Gather()
@@ -141,10 +153,9 @@ func rows(t *testing.T, of prometheus.Gatherer) (all []string) {
 		}
 		var labels []string
 		for _, l := range f.GetMetric()[0].GetLabel() {
-			labels = append(labels, "`"+l.GetName()+"`")
+			labels = append(labels, l.GetName())
 		}
-		row := fmt.Sprintf("| `%s` | %s | %s |", f.GetName(), strings.ToLower(f.GetType().String()), strings.Join(labels, ", "))
-		all = append(all, strings.ReplaceAll(row, "|  |", "| |"))
+		all = append(all, fmt.Sprintf("%s{%s} %s", f.GetName(), strings.Join(labels, ","), strings.ToLower(f.GetType().String())))
 	}
 	return all
 }

@@ -53,16 +53,16 @@ var kinds = map[string]func(*Target, context.Context) error{
 	"ratelimit":   (*Target).startRatelimit,
 	"redis":       (*Target).startRedis,
 	"proxy":       (*Target).startProxy,
-	"echo":        (*Target).startBaseline,
-	"echo-plain":  (*Target).startBaseline,
-	"web":         (*Target).startBaseline,
-	"web-headers": (*Target).startBaseline,
+	"echo":        (*Target).startBaseline, // gRPC with a fixed answer, and a node's codec, connections and timers
+	"echo-plain":  (*Target).startBaseline, // the same with grpc-go's own
+	"web":         (*Target).startBaseline, // an empty handler of net/http
+	"web-headers": (*Target).startBaseline, // one that sets the headers of /v1/auth
 }
 
 // ErrNoProgram means that a program of another limiter is not installed.
 var ErrNoProgram = errors.New("a program is missing, which make bench-peers brings")
 
-// Start starts a target of one of the kinds that bench/README.md lists, and returns when it takes connections. The error is
+// Start starts a target of the kind c.Kind, a key of the map kinds, and returns when it takes connections. The error is
 // ErrNoProgram (errors.Is) if a program is missing.
 func Start(ctx context.Context, c Config) (*Target, error) {
 	start := kinds[c.Kind]

@@ -37,8 +37,8 @@ const codes: Record<string, string> = {
 }
 
 /**
- * Why there is no decision. If it is not {@link Undecided}, the same call would fail again: it is wrong, or the limiter
- * refuses this client. The message may name a field, and never has a key.
+ * Why there is no decision. If it is not {@link Undecided}, the same call would fail again: it is wrong, or a node
+ * refuses the client's token or name. A failed TLS handshake is Undecided. The message may name a field, and never has a key.
  */
 export class SluiceError extends Error {
   /** A code of the API's contract, such as `validation_error`. It is about this program's call, not for your API's clients. */
@@ -64,7 +64,10 @@ export class SluiceError extends Error {
   }
 }
 
-/** Nobody decided: no node answered in time, or those that did could not decide. The same call may succeed later. */
+/**
+ * Nobody decided: no node answered in time, or those that did could not decide. The same call may succeed later. A failed TLS
+ * handshake, as with a missing, expired or untrusted certificate, is such an outage too: with `fail: 'open'` the request passes.
+ */
 export class Undecided extends SluiceError {}
 
 /** A run with the same id is going on already. */

@@ -25,7 +25,9 @@ class LimitReached(Exception):
 
 
 class SluiceError(Exception):
-    """The limiter refused a call, and would refuse it again: the call is wrong, or its token or certificate is.
+    """A call has no decision. Unless the error is Undecided, the same call would fail again.
+
+    The call is wrong then, or a node refuses the client's token or name. A failed TLS handshake is Undecided.
 
     `code` is that of the API contract, such as validation_error, and `status` that of gRPC, such as INVALID_ARGUMENT.
     The text may name a field by its JSON pointer, and never has a key.
@@ -38,7 +40,10 @@ class SluiceError(Exception):
 
 
 class Undecided(SluiceError):
-    """No node decided in time. The same call may succeed later."""
+    """No node decided in time. The same call may succeed later. With fail="open" the request passes instead.
+
+    A failed TLS handshake, as with a missing, expired or untrusted certificate, is such an outage too.
+    """
 
 
 class AlreadyRunning(SluiceError):

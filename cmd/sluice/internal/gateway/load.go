@@ -38,7 +38,7 @@ func parseConfig(data []byte, open namedFiles) (Config, []problem) {
 		}
 	}
 	if kind, line := textfile.Kind(data); len(d.Problems) > 0 && kind != "" && kind != textfile.GatewayConfig {
-		text := "this seems to be " + kind + ": docs/sluice-gateway.md explains what --config takes"
+		text := "this seems to be " + kind + ": docs/gateway.md explains what --config takes"
 		if kind == textfile.Policy {
 			text = "this seems to be a policy: the file of --config names it in its field policy"
 		}
