@@ -1,6 +1,9 @@
 package limiter
 
-import "time"
+import (
+	"slices"
+	"time"
+)
 
 // PendingWait is the longest wait that is returned if only pending leases deny a request: see Acquisition.Pending. Nobody says
 // that a lease is kept, so it counts as pending for as long.
@@ -11,6 +14,7 @@ const maxPendingRuns = 32
 
 // notePending notes the run of a pending lease that s has got.
 func (s *leaseSet) notePending(run RunHash) {
+	s.pending = slices.DeleteFunc(s.pending, func(r RunHash) bool { return r == run }) // of a lease that was given back
 	if len(s.pending) == maxPendingRuns {
 		s.pending = append(s.pending[:0], s.pending[1:]...)
 	}

@@ -58,6 +58,9 @@ func TestPendingLeases(t *testing.T) {
 	if g, _ := b.acquire(a); !g.Granted || g.Decision.Remaining != 0 {
 		t.Errorf("the retry got %+v", g)
 	}
+	if d := b.table.Check(key, b.tier, 3, b.now); d.RetryAfter.Round(time.Millisecond) != time.Minute {
+		t.Errorf("a cost that would not fit without the retry either: %+v, want the whole wait", d)
+	}
 	a.Pending = false
 	if g, _ := b.acquire(a); !g.Granted {
 		t.Errorf("the same run got %+v", g)
