@@ -261,9 +261,9 @@ func TestPolicyThatListsAllKeysNeedsNoDefaultTier(t *testing.T) {
 // A misspelled method is valid in HTTP, so the gateway accepts it and logs a warning.
 func TestUnusualMethodIsWarnedOf(t *testing.T) {
 	r := newRig(t, setup{config: func(c *gateway.Config) {
-		c.Routes = []gateway.Route{{Pattern: "PSOT /run", Run: true}, {Pattern: "PROPFIND /x"}, {Pattern: "/y"}}
+		c.Routes = []gateway.Route{{Pattern: "PSOT /run", Run: true}, {Pattern: "GTE\t/z"}, {Pattern: "PROPFIND /x"}, {Pattern: "/y"}}
 	}})
-	if log := r.logs.String(); strings.Count(log, "method of a route is unusual") != 1 || !strings.Contains(log, "PSOT /run") {
+	if log := r.logs.String(); strings.Count(log, "method of a route is unusual") != 2 || !strings.Contains(log, "PSOT /run") {
 		t.Errorf("the log says %s", log)
 	}
 }

@@ -44,8 +44,8 @@ var usualMethods = strings.Fields("GET HEAD POST PUT PATCH DELETE OPTIONS TRACE 
 // unusualMethod returns the method of pattern if it is not among usualMethods, else "". pattern must be valid. Without a warning
 // about it a misspelled method would silently leave the paths of its route open to all tiers.
 func unusualMethod(pattern string) string {
-	method, _, ok := strings.Cut(pattern, " ")
-	if !ok || slices.Contains(usualMethods, method) {
+	method := patternParts.FindStringSubmatch(pattern)[1]
+	if slices.Contains(usualMethods, method) {
 		return ""
 	}
 	return method
