@@ -37,7 +37,9 @@ func (t *Table) AcquireAll(all []Acquisition, now Instant) (grants []KeyGrant, g
 }
 
 // acquireAllLocked decides acquisitions whose partitions are locked and may be decided for. If all are granted it takes their slots and
-// units, and records that for the copies. Afterwards the caller sets the permits in the answers.
+// units, and records that for the copies. Afterwards the caller sets the permits in the answers. Acquisition and mayRetake of
+// each run must be set; its result is in its answer field. If one is denied, has an error or is a Peek, granted is false and
+// nothing is taken.
 func (t *Table) acquireAllLocked(runs []acquiredKey, now Instant) (granted bool) {
 	granted = true
 	for i := range runs {
@@ -62,7 +64,10 @@ type acquiredKey struct {
 	free      bool // a lease may be granted
 }
 
-// decide sets what the key says to the acquisition, and takes nothing.
+// decide decides the acquisition for its key alone, and takes nothing. The caller has locked the key's partition and set
+// r.Acquisition and r.mayRetake; it calls conclude afterwards. r.free is set if a new lease may be granted; r.answer.Granted is
+// set only if the run has a lease already or needs none. Otherwise r.answer has the Reason or the Err. The meters are decided
+// into r.meters, and beside meters a nil r.Cost becomes 0.
 func (r *acquiredKey) decide(t *Table, now Instant) {
 	named := r.Meters.list()
 	if len(named) > 0 {
@@ -80,7 +85,9 @@ func (r *acquiredKey) decide(t *Table, now Instant) {
 func (r *acquiredKey) takesUnits() bool { return r.free && r.answer.Reason == ReasonNone }
 
 // makeRoom makes the records that are missing to grant the leases. If the table has no room for one, makeRoom denies that
-// acquisition, removes the records that it has made, and returns false.
+// acquisition, removes the records that it has made, and returns false. Call it after decide, with the partitions locked. With
+// Displace it may remove other keys, which stay removed after false. Pointers to records are void afterwards: findAgain must
+// follow, as in conclude.
 func (t *Table) makeRoom(runs []acquiredKey) bool {
 	var kept []Identity
 	sets := 0
@@ -104,7 +111,9 @@ func (t *Table) makeRoom(runs []acquiredKey) bool {
 	return true
 }
 
-// insertAll makes the records for the lease and for what it takes of meters, as tally.insert does.
+// insertAll makes the missing records of the key and of the meters that the lease takes units of. It displaces no key in kept. It
+// returns false if the table has no room for one: the caller then removes those already made, with removeNew and removeNewMeters.
+// The partition must be locked. Pointers to records are void afterwards.
 func (r *acquiredKey) insertAll(t *Table, kept []Identity) bool {
 	for i := range r.meters {
 		if m := &r.meters[i]; r.takesUnits() && m.Cost > 0 && !m.insert(t, kept) {
@@ -114,7 +123,9 @@ func (r *acquiredKey) insertAll(t *Table, kept []Identity) bool {
 	return r.insert(t, kept)
 }
 
-// conclude grants the lease if all are granted, and completes the answer.
+// conclude completes r.answer, but for its permits. granted says that all acquisitions of the call are granted and makeRoom has
+// succeeded: only then conclude takes the lease and its units, and records that for the copies. Otherwise answer.Granted says
+// whether this one would have been granted alone. Call it once, after decide, with the partition locked.
 func (r *acquiredKey) conclude(t *Table, granted bool) {
 	if r.partition == nil { // decide has refused it
 		return
@@ -137,7 +148,10 @@ func (r *acquiredKey) conclude(t *Table, granted bool) {
 	r.partition.recordRetention(r.id, &r.ev)
 }
 
-// concludeMeters reserves the costs of the meters if the lease is about to be granted, and completes their answers.
+// concludeMeters completes the answers of the meters, and sets the Exactness of r.answer to the least sure of key and meters.
+// granted says that the whole call is granted: if the run then gets a new lease that no limit is against, concludeMeters reserves
+// and counts the meters' costs. After a denial by a window or meter it fills *r.Windows, if that is wanted. Call it before
+// Table.grant, with the partition locked and r.Cost not nil.
 func (r *acquiredKey) concludeMeters(granted bool) {
 	g, takes := &r.answer.Grant, granted && r.takesUnits()
 	limited := g.Reason == ReasonRateLimited || g.Reason == ReasonCostExceedsLimit

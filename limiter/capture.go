@@ -52,7 +52,8 @@ func (t *Table) Capture(p PartitionID, scope Scope) (c *Capture, last uint64) {
 	return part.capture(scope, part.clock), part.lastChange()
 }
 
-// capture returns the state as of base, the present instant of its partition.
+// capture returns a Capture of s that later changes of s do not affect. scope says what its AppendTo leaves out. base is the
+// partition's clock: instants are encoded as differences to it. The partition must be locked.
 func (s *state) capture(scope Scope, base Instant) *Capture {
 	c := &Capture{
 		scope: scope, base: base, head: s.encodeHead(base),
@@ -76,7 +77,8 @@ func (s *state) capture(scope Scope, base Instant) *Capture {
 	return c
 }
 
-// encodeHead returns what a snapshot has before its keys.
+// encodeHead returns, in a new slice, what a snapshot has before its keys: the format, base, the largest limit and the doubts.
+// Instants are encoded as differences to base. The partition must be locked.
 func (s *state) encodeHead(base Instant) []byte {
 	b := binary.AppendUvarint([]byte{formatSnapshot}, uint64(base))
 	b = binary.AppendUvarint(b, uint64(s.largest))
@@ -116,7 +118,8 @@ func (c *Capture) AppendTo(b []byte) []byte {
 	return append(b, 0)
 }
 
-// appendLeases appends what the scope has of the leases of one key.
+// appendLeases appends the leases and tombstones of one key to the snapshot b, and returns the extended buffer. It leaves out
+// those that c.scope.OnlyNew excludes. The caller appends the key's identity and hits before, and noMoreLeases after.
 func (c *Capture) appendLeases(b []byte, set *capturedSet) []byte {
 	if !c.scope.OnlyNew {
 		for _, e := range set.ended { // as leases or tombstones that have expired: the copy then remembers their end as well
@@ -159,7 +162,8 @@ func (l *Lease) appendMark(b []byte, base Instant) []byte {
 	return l.appendTombstone(append(b, snapTombstone), base)
 }
 
-// appendToSnapshot appends the lease, or its tombstone unless it is live, behind its kind. reader.leaseOf reads it.
+// appendToSnapshot appends a byte for the kind and then l: the whole lease if live is true, else only its tombstone. Instants are
+// differences to base, the snapshot's. It returns the extended buffer. reader.leaseOf decodes it.
 func (l *Lease) appendToSnapshot(b []byte, live bool, base Instant) []byte {
 	switch {
 	case live && l.hasCost():

@@ -23,7 +23,8 @@ func emptyChunk(start span) chunk {
 	return c
 }
 
-// pack appends chunks with the entries in words, of which the first starts at start.
+// pack distributes the encoded entries in words over as many chunks as they need, appends these to to, and returns that. words
+// must hold only whole entries. start becomes the start of the first chunk. The chunks are plain values, from no pool.
 func pack(to []chunk, start span, words []word) []chunk {
 	for len(words) > 0 {
 		c := emptyChunk(start)
@@ -42,7 +43,8 @@ func (c *chunk) entries() []word { return c.words[:wholeEntries(c.words[:])] }
 // end returns the start of the next chunk.
 func (c *chunk) end() span { return c.start.plus(sumEntries(c.words[:])) }
 
-// fill appends as many of the entries in words as fit, and returns how many words they take.
+// fill appends to c as many whole entries from the beginning of words as fit. It returns how many words it has copied; 0 if the
+// first entry does not fit.
 func (c *chunk) fill(words []word) int {
 	free := c.words[:]
 	if !c.isEmpty() {

@@ -130,7 +130,8 @@ func (ev *evaluation) measure() {
 	}
 }
 
-// fits reports whether every window lets cost units pass. ev must have measured.
+// fits reports whether every window lets cost units pass. ev must have measured. Ask for a peek as 1: fits(0) is true even if
+// nothing is left.
 func (ev *evaluation) fits(cost uint32) bool {
 	for i := range ev.tier.n {
 		if ev.usage[i].remaining(ev.tier.windows[i]) < cost {

@@ -33,7 +33,8 @@ func (t *Table) displace(p *partition, ev *evaluation, id Identity) bool {
 }
 
 // answerFull sets d to the answer for a new key for which there is no room. As the table's WhenFull says,
-// that is a denial, or an approval that is not counted; its Exactness is Degraded. The Permit of d stays.
+// that is a denial, or an approval that is not counted; its Exactness is Degraded. The Permit of d stays. ev must have measured
+// the key, which has no record.
 func (t *Table) answerFull(ev *evaluation, d *Decision) {
 	*d = Decision{Exactness: Degraded, Permit: d.Permit}
 	ev.report(d)
@@ -46,7 +47,7 @@ func (t *Table) answerFull(ev *evaluation, d *Decision) {
 }
 
 // noteSmallest notes the smallest limit of a new key's tier. Any key in the table may have that tier, so no displaced
-// key may regain more than a share of the smallest limit of all.
+// key may regain more than a share of the smallest limit of all. It needs no lock.
 func (t *Table) noteSmallest(tier *Tier) {
 	for known := t.smallest.Load(); tier.minLimit < known; known = t.smallest.Load() {
 		t.smallest.CompareAndSwap(known, tier.minLimit)

@@ -36,9 +36,9 @@ func (ds *doubts) active(period time.Duration, now Instant) (found doubt) {
 	return found
 }
 
-// addDoubt adds d, whose exactness is Recovering or Degraded, to the state's doubts. d replaces a doubt with the same
-// exactness; of the two instants the later one stays. It records nothing for the copies: Table.Doubt does. The
-// partition must be locked.
+// addDoubt adds d, whose exactness is Recovering or Degraded, to the state's doubts. d replaces a doubt with the same exactness,
+// but the later since of the two stays: the instant before which hits may be missing. It records nothing for the copies:
+// Table.Doubt does. The partition must be locked.
 func (s *state) addDoubt(d doubt) {
 	var ds doubts
 	if s.doubts != nil {

@@ -30,7 +30,8 @@ func (s span) minus(t span) span { return span{s.ms - t.ms, s.units - t.units} }
 // within reports whether s does not go beyond limit in time, or does not in units.
 func (s span) within(limit span) bool { return s.ms <= limit.ms || s.units <= limit.units }
 
-// appendEntry appends the words of an entry, which has at least one unit.
+// appendEntry encodes the entry e in one to maxEntryWords words, appends them, and returns the extended slice. e.ms is the gap to
+// the next entry's tick; e.units must be at least 1.
 func appendEntry(words []word, e span) []word {
 	if e.units > 1 {
 		words = appendDigits(words, unitsDigit, unitsBits, e.units-1)
@@ -41,7 +42,8 @@ func appendEntry(words []word, e span) []word {
 	return append(words, word(e.ms%(1<<lowGapBits)))
 }
 
-// appendDigits appends n in words of the given kind, which have so many bits of it each.
+// appendDigits appends n as one to three digits of so many bits, the highest first and without leading zeros, and returns the
+// extended slice. Each digit is a word with the prefix kind: unitsDigit with unitsBits, or gapDigit with gapBits.
 func appendDigits(words []word, kind word, bits, n uint32) []word {
 	if n>>(2*bits) > 0 {
 		words = append(words, kind|word(n>>(2*bits)))
@@ -52,7 +54,8 @@ func appendDigits(words []word, kind word, bits, n uint32) []word {
 	return append(words, kind|word(n%(1<<bits)))
 }
 
-// readEntry returns the first entry in words, and how many words it takes; 0: there is none.
+// readEntry decodes the first entry in words: e.ms is the gap to the next entry's tick. n is how many words the entry takes, or 0
+// if words holds no whole entry. words must begin at an entry, and may end with noWord.
 func readEntry(words []word) (e span, n int) {
 	for i, w := range words {
 		switch {
@@ -67,7 +70,8 @@ func readEntry(words []word) (e span, n int) {
 	return span{}, 0
 }
 
-// sumEntries returns the span of all entries in words.
+// sumEntries returns the sum of the gaps, in milliseconds, and of the units of all whole entries in words. words must begin at an
+// entry, and may end with noWord.
 func sumEntries(words []word) (sum span) {
 	var high span // the digits so far
 	for _, w := range words {
@@ -83,7 +87,8 @@ func sumEntries(words []word) (sum span) {
 	return sum
 }
 
-// sumPlain is sumEntries if each entry takes one word, as ok says. It takes a third of the time.
+// sumPlain returns the sum of the gaps and of the units of the entries in words, in a third of the time of sumEntries. If an
+// entry takes more than one word, or words has noWord, ok is false and sum is zero: use sumEntries then.
 func sumPlain(words []word) (sum span, ok bool) {
 	for _, w := range words {
 		if w >= unitsDigit {

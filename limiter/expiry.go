@@ -138,7 +138,7 @@ func (q *expiryList) first() *lease {
 }
 
 // firstLive finds the first lease that expires after now. It returns its block, its index there, and how many
-// leases come before it. If there is none, block is len(q.blocks).
+// leases come before it. If there is none, block is len(q.blocks). The lease is q.blocks[block][at].
 func (q *expiryList) firstLive(now Instant) (block, at, expired int) {
 	live := func(e expiring) bool { return expiryOf(e.key, q.offset) > now }
 	for ; block < len(q.blocks); block++ {

@@ -2,7 +2,8 @@ package limiter
 
 // checkFast decides, counts and records a request without an evaluation, which takes a third of the time and gives the same
 // answer. It handles the usual request: one that a tier with a single window allows, for a key whose history is kept for just
-// that window. For any other it returns false, has counted nothing and has not changed d: the general path must decide.
+// that window. For any other it returns false, has counted nothing and has not changed d: the general path must decide. p must be
+// locked.
 //
 // r is the key's record, and may be nil. d is zero but for its Permit; if d is nil, checkFast only reports whether it would count
 // the request. Before, the caller asks mayDecide and calls raiseLargest.
@@ -41,7 +42,9 @@ func (p *partition) checkFast(r *record, tier *Tier, cost Cost, now Instant, d *
 	return true
 }
 
-// checkMetersFast is checkFast for a check and its meters, if it handles each of them. The caller has asked mayDecide.
+// checkMetersFast decides, counts and records a check and its meters, if checkFast would allow each of them. It then sets the
+// answers in meters, and d to that of the whole call. Otherwise it returns false and has counted nothing: the general path must
+// decide. It ignores check.Meters. d must be zero but for its Permit. The caller has locked p and asked mayDecide.
 func (p *partition) checkMetersFast(check *KeyCheck, meters Meters, now Instant, d *Decision) bool {
 	var found [4]struct {
 		record *record

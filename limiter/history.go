@@ -36,7 +36,8 @@ func openHistory(r *record, chunks *chunkPool) history {
 	return h
 }
 
-// load sets the ticks and the total of a new view.
+// load sets h.oldest, h.newest and h.total from h.record, which must not be nil. For a record without entries it changes nothing,
+// so h must be a new view, in which they are 0.
 func (h *history) load() {
 	words := h.recent()
 	if len(words) == 0 {
@@ -75,7 +76,8 @@ func (h *history) expiry(tick, per int64) Instant {
 	return millis(tick + per)
 }
 
-// usage returns what a window of per milliseconds counts at now.
+// usage returns how many units a window of per milliseconds that ends at now counts, and the tick of the oldest of them. If it
+// counts none, the result is zero. It changes nothing.
 func (h *history) usage(per int64, now Instant) windowUsage {
 	expired := now.floorMillis() - per // this tick, and all before
 	switch {
@@ -121,7 +123,9 @@ func (h *history) add(units uint32, quantum int64, now Instant) (grown bool) {
 	return h.addAt(tick, units, now)
 }
 
-// addAt is add for a given tick. If the newest tick is later, the units count for that.
+// addAt counts units, 1 or more, that are admitted at now, in the tick that ends at the given millisecond. If the newest entry
+// has that tick or a later one, the units join that entry. It checks no limit: the history must hold less than 2³² units with the
+// new ones. grown reports that it took a further chunk, which after a hit is the cue to call thin.
 func (h *history) addAt(tick int64, units uint32, now Instant) (grown bool) {
 	var room [recordWords + maxEntryWords + 2]word
 	*(*[recordWords]word)(room[:]) = h.words
@@ -143,7 +147,8 @@ func (h *history) addAt(tick int64, units uint32, now Instant) (grown bool) {
 }
 
 // refineNewest moves the newest tick, which a coarse quantum has put into the future, back to the millisecond of its
-// latest hit. Otherwise all hits until then would join that entry, and expire together with the last of them.
+// latest hit. Otherwise all hits until then would join that entry, and expire together with the last of them. The history must
+// have an entry. Its units stay the same.
 func (h *history) refineNewest() {
 	last := h.lastHit
 	tick := last.ceilMillis()
@@ -154,8 +159,9 @@ func (h *history) refineNewest() {
 	h.addAt(tick, units, last)
 }
 
-// store makes words the entries that follow those in the chunks, and reports whether that took a further chunk. The caller
-// has set the view's fields and lastHit.
+// store replaces the entries in the record by the encoded entries in words, which end with the newest. Older ones that do not fit
+// are appended to the chunks. Before, the caller sets h.oldest, h.newest, h.total and h.lastHit to what holds afterwards. grown
+// reports that store took a further chunk, which after a hit is the cue to call thin.
 func (h *history) store(words []word) (grown bool) {
 	for len(words) > h.room() {
 		older := words[:lastEntry(words)]
@@ -172,7 +178,8 @@ func (h *history) store(words []word) (grown bool) {
 	return grown
 }
 
-// expire drops the entries that have left a window as long as the retention at now.
+// expire drops the entries that are at least h.retention milliseconds old at now, which may be all. It updates both the view and
+// the record, and frees chunks that become empty. h must have a record.
 func (h *history) expire(now Instant) {
 	switch last := now - millis(int64(h.retention)); {
 	case h.lastHit <= last:
@@ -189,7 +196,8 @@ func (h *history) clear() {
 	h.save(0)
 }
 
-// dropUntil drops the entries whose tick ends at last or before. The newest must not be among them.
+// dropUntil drops the entries whose tick ends at last or before. The newest must not be among them. It updates both the view and
+// the record, and frees chunks that become empty.
 func (h *history) dropUntil(last Instant) {
 	if h.isLong() {
 		h.dropChunks(last)
@@ -200,7 +208,8 @@ func (h *history) dropUntil(last Instant) {
 	}
 }
 
-// dropChunks is dropUntil for the entries in chunks.
+// dropChunks drops the entries in chunks whose tick ends at last or before, frees the chunks that become empty, and updates view
+// and record. It drops no entry that is in the record, and may move the rest there: dropUntil goes on with these.
 func (h *history) dropChunks(last Instant) {
 	for h.isLong() && millis(h.oldest) <= last {
 		first, oldest, total := h.chunks.at(h.long().first), h.oldest, h.total
@@ -220,8 +229,9 @@ func (h *history) dropChunks(last Instant) {
 	h.compact()
 }
 
-// forget takes the entries whose tick ends at last or before out of the view, as far as they are in words, which begin with the
-// oldest. It returns how many words they take: the caller removes these.
+// forget advances h.oldest and lowers h.total past the entries in words whose tick ends at last or before. words must begin with
+// the oldest entry, and the newest must not be among those that go. It returns how many words these entries take, and leaves
+// words as it is: the caller removes them.
 func (h *history) forget(words []word, last Instant) (n int) {
 	oldest, total := h.oldest, h.total
 	for n < len(words) && millis(oldest) <= last {
@@ -237,7 +247,8 @@ func (h *history) forget(words []word, last Instant) (n int) {
 	return n
 }
 
-// compact moves a history with one chunk back into the record, if that leaves room there for the next hit.
+// compact moves a history with one chunk back into the record, if that leaves room there for the next hit. It frees the chunk
+// then; otherwise it does nothing. The view must be up to date.
 func (h *history) compact() {
 	if !h.isLong() || h.long().first != h.long().last {
 		return

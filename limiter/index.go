@@ -18,7 +18,8 @@ func (h *history) chunkCount() uint32 {
 	}
 }
 
-// chunk returns chunk i of the history, which must have it.
+// chunk returns chunk i of the history, where 0 is the oldest. i must be below chunkCount. The pointer is valid until the history
+// changes.
 func (h *history) chunk(i uint32) *chunk {
 	l := h.long()
 	if i == 0 {
@@ -32,7 +33,8 @@ func (h *history) chunk(i uint32) *chunk {
 	return h.chunks.at(l.last)
 }
 
-// addChunk appends an empty chunk, which the caller must fill. The first one overwrites the record's words beyond maxEntryWords.
+// addChunk appends an empty chunk to the history and returns it; the caller must put entries into it. The first chunk makes the
+// history long, which overwrites the record's words beyond maxEntryWords: copy them before. Afterwards the caller calls save.
 func (h *history) addChunk() *chunk {
 	l, ref := h.long(), h.chunks.alloc()
 	c := h.chunks.at(ref)
@@ -53,8 +55,9 @@ func (h *history) addChunk() *chunk {
 	return c
 }
 
-// keepChunks frees all chunks but those from from to before to. It takes few steps, however many go. The caller brings the view's
-// fields up to date, and calls store.
+// keepChunks keeps the chunks [from, to), where 0 is the oldest, and frees the others; with from == to it frees all. to must not
+// be above chunkCount. It takes few steps, however many go. Pointers to the history's chunks are void afterwards. If entries go,
+// the caller corrects h.oldest and h.total, and calls save or store.
 func (h *history) keepChunks(from, to uint32) {
 	if !h.isLong() {
 		return
@@ -108,7 +111,8 @@ func (p *chunkPool) node(ref uint32) *node { return (*node)(unsafe.Pointer(p.at(
 // shift returns log2 of how many leaves a branch of the index has room for.
 func (x *index) shift() uint32 { return fanBits * uint32(x.height) }
 
-// at returns the number of the chunk that is leaf i.
+// at returns the number in p of the chunk that is leaf i. i counts from the first leaf that the index has now, 0 to x.n-1: at
+// adds x.first itself.
 func (x *index) at(p *chunkPool, i uint32) (ref uint32) {
 	pos, shift := uint32(x.first)+i, x.shift()
 	for ref = x.branches[pos>>shift]; shift > 0; {
@@ -118,7 +122,8 @@ func (x *index) at(p *chunkPool, i uint32) (ref uint32) {
 	return ref
 }
 
-// add appends chunk ref as a leaf.
+// add appends chunk ref of p as the last leaf. It takes the nodes that it needs from p. The index owns the chunk then: keep frees
+// it.
 func (x *index) add(p *chunkPool, ref uint32) {
 	pos := uint32(x.first) + x.n
 	if int(pos>>x.shift()) == len(x.branches) { // a further level
@@ -140,7 +145,8 @@ func (x *index) add(p *chunkPool, ref uint32) {
 	x.n++
 }
 
-// keep frees all leaves but those from from to before to, and the nodes that have no leaf then.
+// keep keeps the leaves [from, to), where 0 is the first that the index has now and to is at most x.n. It gives the other leaves
+// back to p, and the nodes that have no leaf then. Leaf from is leaf 0 afterwards. The caller frees the chunk of x itself.
 func (x *index) keep(p *chunkPool, from, to uint32) {
 	first, end, shift := uint32(x.first), uint32(x.first)+x.n, x.shift()
 	from, to = first+from, first+to
@@ -161,7 +167,9 @@ type pruning struct {
 	gone, stay positions
 }
 
-// prune frees what goes below the branches, of which each has room for 1<<shift leaves, and the first begins at position start.
+// prune frees the leaves at p.gone that are below branches, and the nodes under which no leaf of p.stay is left. branches are
+// those of an index or a node. Each has room for 1<<shift leaves, and the first begins at position start. prune does not change
+// branches: the numbers of freed chunks stay in it.
 func (p pruning) prune(branches []uint32, start, shift uint32) {
 	for i := (max(p.gone.from, start) - start) >> shift; int(i) < len(branches); i++ {
 		below := positions{start + i<<shift, start + (i+1)<<shift}

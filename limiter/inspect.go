@@ -62,7 +62,8 @@ func (p *partition) inspect(id Identity, now Instant) (ks KeyState, live []share
 	return ks, live
 }
 
-// unitsBeforeNewest returns the units before the last parts of the history that have at least so many entries; 0 if it has fewer.
+// unitsBeforeNewest returns how many of the oldest units entriesAfter may skip and still yield at least the given number of
+// newest entries. It skips only whole chunks, so more entries may follow. It returns 0 if no chunk can be skipped.
 func (h *history) unitsBeforeNewest(entries int) uint32 {
 	for i := h.chunkCount(); i > 0; i-- {
 		words, start := h.part(i)
@@ -83,7 +84,8 @@ type HeldLease struct {
 }
 
 // Leases returns up to limit leases that are live at now, reservations included: those of the key *of or, if of is nil,
-// those of all keys of p. more says that there are others. limit must not be negative. The caller owns the result.
+// those of all keys of p. more says that there are others. limit must not be negative. The caller owns the result. Reservations
+// that only stand for a meter, or for a check of several keys, are left out.
 //
 // It needs no permit: if another node decides for p, the answer may be out of date. It holds the lock of p until it is
 // done; without of, that takes longer the more keys p has.

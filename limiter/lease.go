@@ -230,7 +230,8 @@ type lease struct {
 	read    bool    // it came with a whole state, and was neither renewed nor released since: see Scope.OnlyNew. It never changes
 }
 
-// add adds a lease, which expires at granted.Expiry, and returns it. Its run must have none here.
+// add adds a lease, which expires at granted.Expiry, and returns it. Its run must have none here. It takes granted.Run as the
+// hash to keep it by, and records nothing for the copies.
 func (s *leases) add(granted Lease) *lease {
 	if s.byRun == nil {
 		s.byRun = make(map[RunHash]*lease)

@@ -32,7 +32,8 @@ func (h RunHash) former(nonce uint64) RunHash {
 	return h.marked(formerKind)
 }
 
-// find returns the lease with this hash and nonce, nil if s has none. Either side may know it as a former one of its run.
+// find returns the lease of s that has this nonce and is kept by run or by run.former(nonce); nil if there is none. So run may be
+// either of these hashes. The lease may have expired.
 func (s *leases) find(run RunHash, nonce uint64) *lease {
 	for _, hash := range [...]RunHash{run, run.former(nonce)} {
 		if l := s.byRun[hash]; l != nil && l.granted.Nonce == nonce {

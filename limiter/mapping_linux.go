@@ -47,7 +47,8 @@ func (m *mapping) alloc(size uintptr) unsafe.Pointer {
 	return p
 }
 
-// newRegion maps size bytes, or returns nil if there would be less than heapRoom left.
+// newRegion maps size bytes of zeros, which the caller must unmap. It returns nil if the system refuses, or if less than heapRoom
+// of address space would be left.
 func newRegion(size int) []byte {
 	const readWrite, private = syscall.PROT_READ | syscall.PROT_WRITE, syscall.MAP_ANON | syscall.MAP_PRIVATE
 	rest, err := syscall.Mmap(-1, 0, heapRoom, readWrite, private)

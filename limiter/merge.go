@@ -67,7 +67,9 @@ func (t *Table) Merge(p PartitionID, other *Decoded, budget int, now Instant) (M
 	return Merged{before, batch, work + more, done && len(other.leases) == 0}, nil
 }
 
-// addPieces adds the units in pieces to the histories of d, and their leases to d.leases. After an error d must be released.
+// addPieces adds the units in pieces to the histories of d, and their leases to d.leases. After an error d must be released. d
+// belongs to no partition, so no lock is needed. shift is what to add to the sender's instants to make them this node's; now is
+// this node's. The error says that a piece is not valid, or that too many keys have leases.
 //
 // Each piece is applied to an empty state of its own: a history in it may have been shortened for the tiers that this piece
 // knows, and a piece has only the last lease of a run.
@@ -114,7 +116,9 @@ func (s *state) appendLeases(dst []keyLeases) []keyLeases {
 }
 
 // scattered yields the records from place from on, with their places, in an order of which each part is spread evenly over all
-// hashes. In the order of their slots they would crowd in a table that grows as they come, such as a copy's: see insertInOrder.
+// hashes. In the order of their slots they would crowd in a table that grows as they come, such as a copy's: see insertInOrder. A
+// place is a position in this order, not a slot: pass 0 to begin, or a yielded place to go on with that record. No record may be
+// inserted or removed meanwhile.
 func (s *state) scattered(from uint32) iter.Seq2[uint32, *record] {
 	return func(yield func(uint32, *record) bool) {
 		slots := s.records.slots()
@@ -129,7 +133,9 @@ func (s *state) scattered(from uint32) iter.Seq2[uint32, *record] {
 }
 
 // mergeHistories adds the next histories in other to those of p, until the work has reached budget, and records that for the
-// copies. done says that none is left. The caller counts new records in Table.keys.
+// copies. done says that none is left. The caller counts new records in Table.keys. A key adds keyWork to work, and each entry of
+// its two histories 1; the last key may exceed budget. other remembers where to go on. p must be locked. Pointers to its records
+// are void afterwards.
 func (p *partition) mergeHistories(other *Decoded, budget int, now Instant) (work int, done bool) {
 	var theirs timeline
 	for place, r := range other.state.scattered(other.merged) {

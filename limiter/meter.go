@@ -60,7 +60,9 @@ func (ms Meters) allow() bool {
 	return true
 }
 
-// join makes d, which is what the tier's windows say, the decision of the whole call. Limit and Remaining stay.
+// join makes d, which is what the tier's windows say, the decision of the whole call. The meters must have been decided. If one
+// denies, d is a denial. Of several denials by windows and meters, one that no wait helps prevails, else the one with the longest
+// wait; each prevails over the lack of a slot. Exactness becomes the least sure of all. Limit and Remaining stay.
 func (ms Meters) join(d *Decision) {
 	for i := range ms {
 		m := &ms[i]
@@ -114,7 +116,8 @@ func (t *Tier) Meter(name string) *Tier {
 // is that tier's, followed by # and the meter's name.
 func (t *Tier) MeterName() string { return t.meter }
 
-// addMeters checks the meters of the tier's spec, and makes a tier of each.
+// addMeters checks specs, makes a tier of each, and adds them to t.meters, sorted by name. t comes from newTier and is not shared
+// yet. The error names the wrong meter and field; t must not be used then.
 func (t *Tier) addMeters(specs []MeterSpec) error {
 	if len(specs) > MaxTierMeters {
 		return fmt.Errorf("meters: there are %d, must be at most %d", len(specs), MaxTierMeters)
@@ -140,8 +143,9 @@ type meterTally struct {
 	*Meter
 }
 
-// decideMeters has each meter of a call decide by itself, and counts nothing. It appends a tally to tallies for each that the tier has. The
-// key's partition must be locked.
+// decideMeters decides each of the meters for the key k by itself, sets its answer in meters, and counts nothing. A meter that
+// tier lacks is allowed. For each other one it appends a tally, which points into meters, to tallies, and returns that: the
+// caller must conclude each. The key's partition must be locked, and mayDecide true.
 func (t *Table) decideMeters(tallies []meterTally, k Key, tier *Tier, meters Meters, now Instant) []meterTally {
 	for i := range meters {
 		m := &meters[i]
@@ -163,7 +167,9 @@ func (t *Table) decideMeters(tallies []meterTally, k Key, tier *Tier, meters Met
 	return tallies
 }
 
-// noteReserved sets what leases have to do with the meter's denial.
+// noteReserved completes a meter's denial with ReasonRateLimited. It sets Reserved to the units that leases may give back, and
+// shortens the wait to PendingWait if only pending leases are in the way. It forgets some expired leases. s.ev must have
+// measured, and the partition must be locked.
 func (s *meterTally) noteReserved() {
 	set := s.partition.sets.get(s.ev.h.record)
 	if set == nil {

@@ -5,8 +5,9 @@ import "strings"
 // This file keeps what a lease has taken of meters: for each a reservation in the meter's record, with the run and the nonce of the lease.
 // They are renewed and ended with the lease, which finds them by the meters of its tier: see Config.Tier.
 
-// reserve notes that the lease of a takes the meter's cost, which the caller counts next. The meter has a record, and its partition room
-// for another set of leases.
+// reserve adds a reservation of the meter's cost to the meter's record, with the run, nonce and TTL of a, and records it for the
+// copies. It counts no units: the caller does that next, with conclude. The partition must be locked and have room for another
+// set of leases, and the meter must have a record.
 func (s *meterTally) reserve(a *Acquisition) {
 	p, now := s.partition, s.ev.now
 	s.findAgain()
@@ -39,7 +40,8 @@ func (l *Lease) tierName() string {
 	return name
 }
 
-// metersOf returns the meters of a lease's tier; nil if it has none, or is not known any more.
+// metersOf returns the meters of a lease's tier; nil if it has none, or is not known any more. It is also nil without
+// Config.Tier. The caller must not change the slice.
 func (t *Table) metersOf(l *Lease) []*Tier {
 	if t.tier == nil {
 		return nil
@@ -57,7 +59,9 @@ func (p *partition) findReservation(meter Key, l *Lease, now Instant) (*leases, 
 	return of, reservation
 }
 
-// renewMeters lets the reservations of l, a lease of k, expire no earlier than at expiry.
+// renewMeters lets the reservations of l, a lease of k, expire no earlier than at expiry. These are what l has reserved of the
+// meters of its tier; it makes none that are missing. It records the change for the copies. p is the partition of k, and must be
+// locked.
 func (t *Table) renewMeters(p *partition, k Key, l *Lease, expiry, now Instant) {
 	for _, m := range t.metersOf(l) {
 		meter := k.shifted(m.shift)
@@ -67,8 +71,10 @@ func (t *Table) renewMeters(p *partition, k Key, l *Lease, expiry, now Instant) 
 	}
 }
 
-// settleMeters ends the reservations of l, a lease of k that has just ended. Of each meter in used the Cost counts in place of what was
-// reserved, also if that was nothing.
+// settleMeters ends what l, a lease of k that has just ended, has reserved of meters, and records that for the copies. Of each
+// meter in used the Cost counts in place of what was reserved; if nothing was, only for a meter of the lease's tier. Of other
+// meters the reserved units stay counted. p is the partition of k, and must be locked. Pointers to its records are void
+// afterwards.
 func (t *Table) settleMeters(p *partition, k Key, l *Lease, used Meters, now Instant) {
 	ofTier := t.metersOf(l)
 	for i := range used {

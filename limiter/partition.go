@@ -86,8 +86,9 @@ func (s *state) history(r *record) history {
 	return openHistory(r, &s.chunks)
 }
 
-// raiseLargest makes each history of the partition keep at least its newest limit units from now on, and records that for
-// the copies. It does nothing if they keep so many already.
+// raiseLargest raises p.largest to limit, a window's limit in units, and records that for the copies. From then on trim leaves
+// each history at least so many of its newest units; they still expire. It does nothing if p.largest is no less. p must be
+// locked.
 func (p *partition) raiseLargest(limit uint32, now Instant) {
 	if limit > p.largest {
 		p.largest = limit

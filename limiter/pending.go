@@ -21,7 +21,8 @@ func (s *leaseSet) notePending(run RunHash) {
 	s.pending = append(s.pending, run)
 }
 
-// undecided returns what leases have taken that may be given back within moments. s may be nil.
+// undecided returns the units and slots that pending leases have taken within the last PendingWait before now: their callers may
+// still give them back. It looks only at the last maxPendingRuns such leases. s may be nil: both are 0 then.
 func (s *leaseSet) undecided(now Instant) (units, slots uint32) {
 	if s == nil {
 		return 0, 0
@@ -38,8 +39,8 @@ func (s *leaseSet) undecided(now Instant) (units, slots uint32) {
 	return units, slots
 }
 
-// shortenWait makes RetryAfter and Reset of a denial no longer than PendingWait if the request would pass without what is
-// undecided. s may be nil. ev must have measured.
+// shortenWait makes RetryAfter and Reset of the denial d no longer than PendingWait if cost would pass without the units that
+// pending leases have taken within the last PendingWait. Otherwise, or if s is nil, d stays. ev must have measured the key of s.
 func (s *leaseSet) shortenWait(ev *evaluation, cost Cost, d *Decision) {
 	units, _ := s.undecided(ev.now)
 	if units == 0 {

@@ -47,7 +47,8 @@ func (p *periods) list() []int64 {
 }
 
 // with adds to p those periods of tier's windows that are longer than a minute, unless p has them. It returns all
-// periods in p as list does.
+// periods in p as list does. The result is in milliseconds, ascending, or allPeriods if there are more than maxPeriods; it must
+// not be changed. Call with only when a request of tier is counted: it notes that for hasCounted.
 func (p *periods) with(tier *Tier) []int64 {
 	all := p.list()
 	if tier.longest <= longPeriod {
@@ -76,7 +77,8 @@ func (p *periods) hasCounted(longest int64) bool {
 	return counted != nil && slices.Contains(*counted, longest)
 }
 
-// noteCounted has hasCounted return true for a period, unless there are maxPeriods others.
+// noteCounted notes, for hasCounted, that the table has counted a request of a tier whose longest period is longest, in
+// milliseconds. If maxPeriods others are noted already it does nothing. It needs no lock.
 func (p *periods) noteCounted(longest int64) {
 	for !p.hasCounted(longest) {
 		old := p.counted.Load()

@@ -19,7 +19,8 @@ func (t *Table) Expect(k Key) {
 }
 
 // prefetchChunks starts to fetch the chunks that a hit at now will need: the first if its oldest entry leaves a window of per
-// milliseconds, and the last if the record is full. The history must be long.
+// milliseconds, and the last if the record is full. The history must be long. chunks is the pool of the record's partition, which
+// must be locked. It changes nothing and does not wait.
 func (r *record) prefetchChunks(per int64, now Instant, chunks *chunkPool) {
 	if uint32(now.floorMillis())-r.long().oldest >= uint32(per) {
 		prefetch(unsafe.Pointer(chunks.at(r.long().first)))
@@ -59,7 +60,7 @@ func skipHeader(b []byte) []byte {
 	return skipNumber(skipNumber(b[1:])) // the base and the largest limit
 }
 
-// skipNumber returns what follows the varint at the start of b; nil if there is none.
+// skipNumber returns what follows the varint at the start of b, which may be empty. It returns nil if b holds no whole varint.
 func skipNumber(b []byte) []byte {
 	for i, c := range b {
 		if c < 1<<7 {

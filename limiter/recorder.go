@@ -183,7 +183,8 @@ func (r *recorder) renewed(id Identity, l Lease, now Instant) {
 	r.lease(id, &l, now)
 }
 
-// lease records a lease that was granted just now.
+// lease records l, a live lease of the key id, for the copies, with what it has taken. It is for a lease that was granted at now,
+// before its units are counted: for any other use renewed. It does not add l to the partition.
 func (r *recorder) lease(id Identity, l *Lease, now Instant) {
 	kind := byte(changeLease)
 	if l.hasCost() {
@@ -196,7 +197,8 @@ func (r *recorder) lease(id Identity, l *Lease, now Instant) {
 	}
 }
 
-// tombstone records that a lease was released. l needs only what a tombstone has.
+// tombstone records for the copies that l, a lease of the key id, was released at now. Of l it reads only Run, Nonce, Expiry,
+// settled and returned. It does not end the lease in the partition.
 func (r *recorder) tombstone(id Identity, l *Lease, now Instant) {
 	kind := byte(changeTombstone)
 	if l.settled {

@@ -16,8 +16,9 @@ func (h *history) canRemove(tick int64) bool {
 	return n <= maxMoved || tick > h.oldest && n-h.findPart(span{ms: uint32(tick - h.oldest)}) <= maxMoved
 }
 
-// remove removes units from the entries whose tick does not end before the given one, the oldest first. It returns how many: fewer
-// than asked for if there are no more. It takes time by the number of their chunks.
+// remove takes up to so many units out of the entries whose tick ends at the millisecond tick or later, the oldest first. It
+// returns how many: fewer if these entries have no more. It updates view and record, and records nothing for the copies. It takes
+// time by the number of chunks from tick on: canRemove tells whether that is quick enough.
 func (h *history) remove(tick int64, units uint32) (removed uint32) {
 	if h.total == 0 || units == 0 || tick > h.newest {
 		return 0
@@ -58,7 +59,9 @@ func (h *history) remove(tick int64, units uint32) (removed uint32) {
 // repacked is how many further chunks replaceParts packs with those that it replaces, so that few chunks are left half empty.
 const repacked = 4
 
-// replaceParts puts words in place of the entries of the parts from first to last. The caller has set the view's fields.
+// replaceParts puts the encoded entries in words in place of those of the parts first to last, both included. The parts are the
+// chunks, from 0, and then the record. Before, the caller sets h.oldest, h.newest, h.total and h.lastHit to what holds
+// afterwards. It may append to words. Cursors are void afterwards.
 func (h *history) replaceParts(first, last uint32, words []word) {
 	n := h.chunkCount()
 	for next := last + 1; next <= n; next++ {
@@ -73,8 +76,9 @@ func (h *history) replaceParts(first, last uint32, words []word) {
 	h.store(words)
 }
 
-// replaceChunks puts words in place of the entries of the chunks from from to before to, and moves up the later chunks unread. If
-// the words need more chunks than these, it returns false and changes nothing.
+// replaceChunks puts the encoded entries in words, at least one, in place of those of the chunks [from, to), where 0 is the
+// oldest. It moves the later chunks up, corrects their starts, and frees those left over. The caller corrects the view and calls
+// save. If words needs more than to-from chunks, it returns false and changes nothing.
 func (h *history) replaceChunks(from, to uint32, words []word) bool {
 	var room [repacked + 2]chunk
 	packed := pack(room[:0], h.chunk(from).start, words)

@@ -107,7 +107,8 @@ func (a *Acquisition) tableFull() Grant {
 // Granted: the caller calls rejoin. Otherwise free says whether a lease may be granted, for which the caller calls grant, or else
 // g.Reason why not. The error is ErrConflict if the run has a live lease with another tier or task_id, and ErrGone for a
 // retry whose lease was released meanwhile. But mayRetake says that the call is over several keys: then a settled lease was perhaps given
-// back, and the retry may have a new one. ev is as tally.begin leaves it, and the meters of a have been decided.
+// back, and the retry may have a new one. ev is as tally.begin leaves it, and the meters of a have been decided. p must be
+// locked.
 func (p *partition) decideLocked(a *Acquisition, ev *evaluation, mayRetake bool) (g Grant, free bool, err error) {
 	g = Grant{Exactness: ev.exactness, Limit: a.Tier.Concurrent()}
 	run, set := a.run(), p.sets.get(ev.h.record)
@@ -144,7 +145,8 @@ func (p *partition) decideLocked(a *Acquisition, ev *evaluation, mayRetake bool)
 }
 
 // grant takes the slot and the units of an acquisition that nothing is against, or only a limit of a shadow tier, and
-// records that for the copies. It sets what g says of the lease. The key has a record, and p.sets has room.
+// records that for the copies. It sets what g says of the lease. The key has a record, and p.sets has room. Call it after
+// decideLocked has returned free, with the same ev and g, and with p locked. ev.h.record must be the key's present record.
 func (t *Table) grant(p *partition, a *Acquisition, ev *evaluation, g *Grant) {
 	if g.Exactness = ev.exactness; a.Cost != nil { // which insertKey may have changed
 		g.Decision.Exactness = ev.exactness
@@ -201,7 +203,8 @@ func (a *Acquisition) findRoom(set *leaseSet, now Instant, g *Grant) (held uint3
 
 // again sets g to the answer for a run that has the live lease held already. The run keeps that lease, which is not renewed,
 // and takes neither a further slot nor units. The caller sets InUse, Limit and Exactness of g before. If a has another tier
-// or task_id than the lease, again clears g and returns ErrConflict. An adopted lease has no task_id yet.
+// or task_id than the lease, again clears g and returns ErrConflict. An adopted lease has no task_id yet. ev is as tally.begin
+// leaves it. The partition must be locked.
 func (a *Acquisition) again(ev *evaluation, held Lease, g *Grant) error {
 	if held.Tier != a.Tier.Name() && held.tierName() != a.Tier.Name() || held.TaskID != a.TaskID && !held.Adopted {
 		*g = Grant{}
@@ -218,7 +221,8 @@ func (a *Acquisition) again(ev *evaluation, held Lease, g *Grant) error {
 }
 
 // rejoin gives the live lease of a's run the RunID, TaskID and RequestID of a, if it is an adopted one that has none yet. If
-// the lease is pending it is so no longer, as a counts on it now.
+// the lease is pending it is so no longer, as a counts on it now. It records the change for the copies. p must be locked, and the
+// run must have a live lease, unless a.takesNothing: then rejoin does nothing.
 func (p *partition) rejoin(a *Acquisition, now Instant) {
 	if a.takesNothing() {
 		return
@@ -285,7 +289,7 @@ func (p *partition) extend(id Identity, of *leases, l *lease, expiry, now Instan
 // adopt makes a lease for ref, which p does not know, if the lease of ref may have been lost. It returns ttl, which
 // is how long the new lease lives, or ErrGone. tier is the tier of the new lease; with a nil tier the result is
 // ErrGone. set is what findLease has returned, which must be called before; it may be nil. Pointers to records of p
-// may be void afterwards.
+// may be void afterwards. p must be locked. The copies learn of the new lease.
 func (t *Table) adopt(p *partition, set *leaseSet, ref LeaseRef, ttl time.Duration, tier *Tier, now Instant) (time.Duration, error) {
 	if tier == nil || !p.lostLeases().mayInclude(ref.Nonce, now) || p.sets.isFull() || set.provesEnded(ref) {
 		return 0, ErrGone
@@ -322,7 +326,8 @@ func (t *Table) Release(ref LeaseRef, now Instant) (bool, error) {
 // releaseUnknown handles the release of a lease that is not live in p. If the lease may have been lost,
 // releaseUnknown keeps a tombstone, so that neither a late renewal nor another holder's state brings the lease
 // back. If set.ended says that the lease has expired, its end becomes final instead: that has the same effect, but
-// the copies do not learn of it. set is what findLease has returned, which must be called before; it may be nil.
+// the copies do not learn of it. set is what findLease has returned, which must be called before; it may be nil. p must be
+// locked. Pointers to its records may be void afterwards.
 func (t *Table) releaseUnknown(p *partition, set *leaseSet, ref LeaseRef, now Instant) {
 	if !p.lostLeases().mayInclude(ref.Nonce, now) || p.sets.isFull() {
 		return
@@ -347,7 +352,7 @@ func (t *Table) releaseUnknown(p *partition, set *leaseSet, ref LeaseRef, now In
 }
 
 // recordOf returns the record of a key. If there is none it makes one and counts it in Table.keys, even in a full
-// table, as it is for leases that exist; pointers to other records are then void.
+// table, as it is for leases that exist; pointers to other records are then void. p must be locked.
 func (t *Table) recordOf(p *partition, id Identity) *record {
 	r := p.find(id)
 	if r == nil {
@@ -379,7 +384,7 @@ func (t *Table) Prolong(p PartitionID, d time.Duration, now Instant) {
 }
 
 // findLease returns the set of the key's leases, and the live lease that ref names with the list that it is in. Each is
-// nil if there is none. It forgets some expired leases of that key.
+// nil if there is none. It forgets some expired leases of that key. p must be locked.
 func (p *partition) findLease(ref LeaseRef, now Instant) (*leaseSet, *leases, *lease) {
 	set := p.sets.get(p.find(ref.Key.ID))
 	if set == nil {

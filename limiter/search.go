@@ -18,8 +18,8 @@ type cursor struct {
 // entry returns the gap and the units of the entry.
 func (c *cursor) entry() span { return c.end.minus(c.start) }
 
-// advance moves c on to the first entry of its part that ends beyond limit, both in time and in units. If there is none it
-// returns false, and c is at the last one.
+// advance moves c on, within its part, to the first entry whose end exceeds both fields of limit; it stays if its own does. limit
+// counts from the history's oldest entry. If the part has no such entry it returns false, and c is at the part's last.
 func (c *cursor) advance(limit span) bool {
 	start, end, from, to := c.start, c.end, c.from, c.to
 	for end.within(limit) {
@@ -50,7 +50,8 @@ func (h *history) findPart(limit span) uint32 {
 	}))
 }
 
-// part returns the words of part i, which may end with noWord, and the span from the oldest entry to its first.
+// part returns the words of part i, which may end with noWord, and the span from the oldest entry to the part's first. The chunks
+// are parts 0 to chunkCount-1, the oldest first, and the record is part chunkCount. The words share memory with the history.
 func (h *history) part(i uint32) (words []word, start span) {
 	switch {
 	case i < h.chunkCount():
@@ -62,7 +63,8 @@ func (h *history) part(i uint32) (words []word, start span) {
 	return h.recent(), start
 }
 
-// entriesAfter returns the entries that follow the oldest units, which must be those of whole entries.
+// entriesAfter skips so many of the history's oldest units, and yields the remaining entries, oldest first, expired or not. units
+// must be the sum of whole entries; 0 yields all, h.total or more none. The history must not change meanwhile.
 func (h *history) entriesAfter(units uint32) iter.Seq[entry] {
 	return func(yield func(entry) bool) {
 		if units >= h.total {

@@ -37,7 +37,8 @@ func (t *Table) Settle(ref LeaseRef, cost *Cost, now Instant) (released, settled
 }
 
 // SettleMeters is Settle, and also says what the run has really used of meters, by the Name and Cost of each. That counts as the cost does,
-// also for a meter of the lease's tier that was not reserved. Of other meters what was reserved stays. settled speaks for them too.
+// also for a meter of the lease's tier that was not reserved. Of other meters what was reserved stays. settled speaks for them
+// too. used may be nil. The error is ErrUndecided if the partition may not be decided for at now; nothing has changed then.
 func (t *Table) SettleMeters(ref LeaseRef, cost *Cost, used Meters, now Instant) (released, settled bool, err error) {
 	p := &t.partitions[ref.Key.Partition]
 	p.mu.Lock()
@@ -64,8 +65,9 @@ func (t *Table) SettleMeters(ref LeaseRef, cost *Cost, used Meters, now Instant)
 	return true, cost != nil, nil
 }
 
-// settle ends a live lease of the key id, counts cost in place of what it has taken, and records that for the copies. If cost is nil, what
-// was taken stays.
+// settle ends a live lease of the key id, leaves a tombstone, and records that for the copies. ended is the lease as
+// leases.current returns it. If *cost is less than the lease took, the rest leaves the history, as far as it may be returned; if
+// it is more, the difference is counted at now, whatever the limits. If cost is nil, what was taken stays. p must be locked.
 func (p *partition) settle(id Identity, ended Lease, cost *Cost, now Instant) {
 	taken, more := ended.Taken, uint32(0)
 	if cost != nil {
@@ -101,8 +103,9 @@ func (s *leaseSet) hasSettled(ref LeaseRef) bool {
 	return dead != nil && dead.granted.settled
 }
 
-// endLease ends the lease that dead names, if the key that r is of has it, returns the units that dead says, and keeps a
-// tombstone, which it returns: see leaseSet.addTombstone. s.sets must have room. It records nothing for the copies.
+// endLease ends the lease with the run and nonce of dead, if the key of r has it, and takes up to dead.returned of its units out
+// of the history. In any case it keeps a tombstone until dead.Expiry, and returns that. A lease of the same run with another
+// nonce ends too if it expires earlier. s.sets must have room. It records nothing for the copies. The partition must be locked.
 func (s *state) endLease(r *record, dead Lease, now Instant) *lease {
 	set := s.sets.getOrCreate(r)
 	if dead.returned > 0 {
@@ -113,7 +116,9 @@ func (s *state) endLease(r *record, dead Lease, now Instant) *lease {
 	return set.addTombstone(dead)
 }
 
-// returnUnits takes units of the lease l out of the history in r, unless that may have lost them. set is the key's.
+// returnUnits takes so many units out of the history in r, but no more than l.returnable, the oldest since l was acquired first.
+// It takes none if the history was reset since, if the units of l have expired at now, or if canRemove refuses. set is the key's.
+// It neither ends l nor records anything for the copies. The partition must be locked.
 func (s *state) returnUnits(r *record, set *leaseSet, l *Lease, units uint32, now Instant) {
 	if l.Acquired <= set.resetAt || l.Acquired+millis(int64(l.Taken.Period)) <= max(now, s.replayed) {
 		return

@@ -14,7 +14,8 @@ type Decoded struct {
 }
 
 // Decode reads a snapshot. It takes no partition's lock and changes nothing that a decision sees, so a large one is read while the
-// node goes on. Release the result after its use. Only nodes call Decode.
+// node goes on. Release the result after its use. Only nodes call Decode. The error says that the bytes are not valid, or that
+// too many keys have leases; the result is nil then.
 //
 // changes are only for Merge: successive changes of another holder, beside its snapshot or, if that is nil, in its place.
 //
@@ -138,8 +139,9 @@ func (r *reader) leases(s *state, rec *record) {
 	}
 }
 
-// leaseOf decodes a lease of the given kind from a snapshot. If live is false it is a tombstone. The caller must look at
-// err before it uses the result.
+// leaseOf decodes a lease from a snapshot; if live is false it is a tombstone. kind is the byte before it, which the caller has
+// read. At noMoreLeases the caller must stop instead: that, like any unknown kind, sets r.err. The caller must look at r.err
+// before it uses the result.
 func (r *reader) leaseOf(kind byte) (l Lease, live bool) {
 	switch kind {
 	case snapLease:

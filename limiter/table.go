@@ -93,8 +93,9 @@ func (t *Table) checkLocked(p *partition, id Identity, ev *evaluation, cost Cost
 	p.conclude(id, ev, cost, d, d.Allowed)
 }
 
-// conclude counts a request that was decided, if counts is set and the cost is not 0, and completes d. The key id must have
-// a record then.
+// conclude finishes a request of the key id that ev.decide has decided into d. If counts is set and cost is not 0, it counts cost
+// and records that for the copies: ev must have a record then. In any case it sets Limit, Remaining and Reset of d, and shortens
+// a wait that only pending leases cause. It never changes d.Allowed. p must be locked.
 func (p *partition) conclude(id Identity, ev *evaluation, cost Cost, d *Decision, counts bool) {
 	if counts && cost > 0 {
 		d.Exactness = ev.exactness // which insertKey may have changed
@@ -128,9 +129,9 @@ func (p *partition) recordRetention(id Identity, ev *evaluation) {
 	}
 }
 
-// insertKey makes a record for the new key id, sets it in ev, and counts it in Table.keys; pointers to other
-// records of p are then void. If the table holds Config.MaxKeys keys or gets no more memory, the new key must displace
-// another: ev is Degraded then. If it cannot, insertKey returns false and makes no record. p must be locked.
+// insertKey makes a record for the new key id, sets it in ev, and counts it in Table.keys; pointers to other records of p are
+// then void. If the table holds Config.MaxKeys keys or gets no more memory, insertKey returns false and changes no record. But
+// with Displace it first tries to remove a little used key instead; if that works, ev.exactness is Degraded. p must be locked.
 func (t *Table) insertKey(p *partition, ev *evaluation, id Identity) bool {
 	if t.whenFull == Displace {
 		t.noteSmallest(ev.tier)

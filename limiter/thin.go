@@ -36,8 +36,9 @@ type thinning struct {
 	now       int64   // ms
 }
 
-// thin leaves old entries out if there are many, and reports whether it did. The oldest entry stays. periods are what
-// periods.list returns. A hit must have been counted at now.
+// thin joins entries older than exactFor into later ones if there are many, and reports whether it did: usage measured before is
+// void then. No unit is lost, and the oldest entry stays. periods are what periods.list returns. A hit must have been counted at
+// now.
 func (h *history) thin(periods []int64, now Instant) bool {
 	t := thinning{periods, int64(h.retention), now.floorMillis()}
 	recent := t.now - exactFor - h.oldest // from the oldest entry to those that stay exact
@@ -62,7 +63,10 @@ func (h *history) thin(periods []int64, now Instant) bool {
 	return true
 }
 
-// appendThinned appends entries to replace those of the first n chunks of h. They have the same span, and the same first and last tick.
+// appendThinned appends to words encoded entries that can replace those of the first n chunks of h, and returns the result. They
+// cover the same time and units, and have the same first and last tick. The units of an entry that is left out count for the next
+// later one that stays. n is 1 to chunkCount, and these chunks must hold only entries older than exactFor. All fields of t must
+// be set. h does not change.
 func (t *thinning) appendThinned(words []word, h *history, n uint32) []word {
 	_, end := h.part(n)
 	c, before := h.find(span{}), uint32(0) // an entry that stays, and the units up to the one that stayed before it
@@ -80,7 +84,8 @@ func (t *thinning) appendThinned(words []word, h *history, n uint32) []word {
 	return appendEntry(words, span{c.entry().ms, end.units - before})
 }
 
-// enough returns how many chunks of old entries a history may have before some entries are left out.
+// enough returns how many chunks of old entries a history may have before some entries are left out. Old means older than
+// exactFor. t.retention must be above longPeriod.
 func (t *thinning) enough() uint32 {
 	if areAll(t.periods) {
 		return enoughForAll(t.retention)
@@ -96,7 +101,8 @@ func (t *thinning) enough() uint32 {
 }
 
 // late returns for how many milliseconds too long the units of an entry may count whose tick ends at the given
-// millisecond. It never grows with the tick.
+// millisecond. It never grows with the tick. That is a 250th of the shortest period whose window still counts the entry at t.now,
+// or of the retention; for allPeriods a 250th of the entry's age.
 func (t *thinning) late(tick int64) int64 {
 	if areAll(t.periods) {
 		return (t.now - tick) / maxLate

@@ -109,7 +109,8 @@ func NewTier(spec TierSpec) (*Tier, error) {
 	return t, nil
 }
 
-// newTier is NewTier for all of spec but its name and its meters.
+// newTier checks spec and returns its tier, or an error that names the wrong field and its range. It does not check spec.Name,
+// and makes no meters: NewTier does both. It copies spec.Windows, and takes DefaultRunRetryHint if RetryHint is 0.
 func newTier(spec TierSpec) (*Tier, error) {
 	switch {
 	case len(spec.Windows) < 1 || len(spec.Windows) > MaxWindows:

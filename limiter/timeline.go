@@ -166,8 +166,8 @@ func (p *timeline) dropExpired(now Instant) {
 	}
 }
 
-// bound removes old entries that no tier needs at now, so that p can be sent: an encoded history has a longest span and a
-// largest sum of units.
+// bound removes old entries, so that a reader accepts p: those that are at least MaxPer old at now, but never the newest. If p
+// still holds more than maxTotal units, bound keeps only the newest entries that hold MaxLimit.
 func (p *timeline) bound(now Instant) {
 	for len(p.entries) > 1 && millis(p.entries[0].tick)+Instant(MaxPer) <= now {
 		p.entries = p.entries[1:]

@@ -22,7 +22,9 @@ type KeyDecision struct {
 }
 
 // CheckAll decides requests for several keys together: all of them are counted, or none if a key denies its request. No
-// key may be there twice. The decisions are in the order of the checks, and all have the earliest Permit.
+// key may be there twice. The decisions are in the order of the checks, and all have the earliest Permit. allowed says whether
+// the call passes. If it does not, a key's decision may still be Allowed, although nothing was counted. Never counted are a Peek,
+// and a key of a shadow tier that is over its limit.
 //
 // With a shadow tier a key denies nothing here, but its Decision still says what the limits do: the caller passes it to
 // Shade. A key for which the table has no room is treated as Config.WhenFull says. A key that was displaced to make room
@@ -60,7 +62,10 @@ func (t *Table) CheckAll(checks []KeyCheck, now Instant) (decisions []KeyDecisio
 	return decisions, allowed
 }
 
-// CheckMeters is CheckAll for one key, with meters in place of check.Meters. For a few meters that allow the check it allocates nothing.
+// CheckMeters decides a request for one key and its meters, and counts all of their costs or none. It ignores check.Meters, and
+// sets the answer of each meter in meters. d is that of the whole call; with a shadow tier the caller passes it to Shade. If the
+// partition may not be decided for at now, its Exactness is Undecided and nothing is counted. For a few meters that allow the
+// check it allocates nothing.
 func (t *Table) CheckMeters(check KeyCheck, meters Meters, now Instant) (d KeyDecision) {
 	p := &t.partitions[check.Key.Partition]
 	p.mu.Lock()
@@ -74,7 +79,9 @@ func (t *Table) CheckMeters(check KeyCheck, meters Meters, now Instant) (d KeyDe
 	return d
 }
 
-// checkAllLocked does the work of CheckAll, when the partitions are locked and may be decided for. The caller sets the permits afterwards.
+// checkAllLocked decides the checks together, and counts them if allowed is true: no key denies, or only one of a shadow tier,
+// which is then not counted. KeyCheck and named of each key must be set, and no key may be there twice. Each result is in the
+// key's answer field, where the caller sets the Permit. The partitions must be locked, and mayDecide must be true of each.
 func (t *Table) checkAllLocked(keys []checkedKey, now Instant) (allowed bool) {
 	var room [2]meterTally
 	meters := room[:0] // of all keys
@@ -99,7 +106,8 @@ func (t *Table) checkAllLocked(keys []checkedKey, now Instant) (allowed bool) {
 }
 
 // lockAll locks partitions, each once, and returns their sorted list for unlockAll. All calls lock in ascending order, so
-// that none waits for another in a circle.
+// that none waits for another in a circle. It waits for each lock, so the caller must hold none. It sorts and overwrites the
+// given slice.
 func (t *Table) lockAll(partitions []PartitionID) []PartitionID {
 	slices.Sort(partitions)
 	partitions = slices.Compact(partitions)
@@ -117,7 +125,7 @@ func (t *Table) unlockAll(partitions []PartitionID) {
 }
 
 // mayDecideAll reports whether all of the partitions may be decided for at now, and returns the earliest of their permits.
-// They must be locked.
+// They must be locked. It advances their clocks to now, up to the first that may not be decided for.
 func (t *Table) mayDecideAll(partitions []PartitionID, now Instant) (permit Instant, decided bool) {
 	permit, decided = forEver, true
 	for _, id := range partitions {
@@ -137,7 +145,9 @@ type tally struct {
 	uncounted bool // there is no room for its record, and its decision says so
 }
 
-// begin prepares the evaluation of a key by a tier. The caller goes on with measure.
+// begin sets s up to decide key by tier at now: it finds the history, if there is one, and applies the partition's doubts. It
+// also advances the partition's clock and calls raiseLargest. s must be new, and the partition locked. The caller goes on with
+// s.ev.measure.
 func (s *tally) begin(t *Table, key Key, tier *Tier, now Instant) {
 	p := &t.partitions[key.Partition]
 	now = p.advanceClock(now)
@@ -150,7 +160,9 @@ func (s *tally) begin(t *Table, key Key, tier *Tier, now Instant) {
 // findAgain finds the record once more: those of other tallies may have moved it since begin.
 func (s *tally) findAgain() { s.ev.h.record = s.partition.records.find(s.id) }
 
-// insert makes the record unless there is one. It displaces no key of kept for that. It returns false if the table has no room.
+// insert makes the key's record unless begin has found one, and counts it in Table.keys. It returns false if the table has no
+// room. With Displace it may remove another key, but none in kept. The partition must be locked. Pointers to other records are
+// void afterwards: their tallies need findAgain.
 func (s *tally) insert(t *Table, kept []Identity) bool {
 	if s.ev.h.record != nil {
 		return true
@@ -198,7 +210,9 @@ type checkedKey struct {
 func (k *checkedKey) allows() bool { return k.answer.Allowed && k.named.allow() }
 
 // insertAll makes the records that are missing to count the checks. If the table has no room for one of them and denies it
-// for that, insertAll removes those that it has made, and returns false.
+// for that, insertAll removes those that it has made, and returns false. keys must have been decided, and their partitions be
+// locked. meters has the tallies of all keys. Where there is no room, the decision becomes what Config.WhenFull says. Displaced
+// keys stay removed. Pointers to records are void afterwards.
 func (t *Table) insertAll(keys []checkedKey, meters []meterTally) bool {
 	var kept []Identity
 	if t.whenFull == Displace {
@@ -227,7 +241,9 @@ func (t *Table) insertAll(keys []checkedKey, meters []meterTally) bool {
 	return true
 }
 
-// conclude counts the costs of the key and its meters if counts is set and its limits allow them, and completes the answer.
+// conclude completes k.answer, but for its Permit, and the answers of the meters. meters has the tallies of this key only. counts
+// says that the whole call is allowed and Table.insertAll has made the records. Then conclude counts the costs of the key and its
+// meters, unless it is a Peek or one of its limits denies it. The partition must be locked.
 func (k *checkedKey) conclude(meters []meterTally, counts bool) {
 	d, allows := &k.answer.Decision, k.allows()
 	counts = counts && allows && !k.Peek

@@ -7,9 +7,9 @@ package limiter
 // maxTombstones bounds the tombstones of one key: its runs may be short and its leases long.
 const maxTombstones = 1024
 
-// rememberEnded notes in s.ended that l has ended. final says that l was released, or replaced by another lease of its run:
-// otherwise l has only expired. A final note of an earlier lease of the run stays. expire drops all such notes when no
-// lease can be lost any more.
+// rememberEnded notes in s.ended that l has ended, so that a renewal does not take it for lost in a crash. final says that l was
+// released, or replaced by another lease of its run: otherwise l has only expired. The note replaces that of the same run; a
+// final one with another nonce is kept too, by RunHash.former. expire drops all notes when no lease can be lost any more.
 func (s *leaseSet) rememberEnded(l Lease, final bool) {
 	if old, ok := s.ended.byRun[l.Run]; ok {
 		s.ended.remove(old)
@@ -38,7 +38,8 @@ func (s *leaseSet) supersede(of *leases, l Lease) {
 }
 
 // keepTombstone adds a tombstone of a lease that has ended, in place of the one that s has by the same hash, and returns it.
-// Beyond maxTombstones, the one that expires first is dropped.
+// Beyond maxTombstones, the one that expires first is dropped. That may be the new one. keepTombstone does not remove the live
+// lease, and records nothing for the copies.
 func (s *leaseSet) keepTombstone(ended Lease) *lease {
 	if old, ok := s.tombstones.byRun[ended.Run]; ok {
 		s.tombstones.remove(old)

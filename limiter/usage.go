@@ -34,8 +34,8 @@ func (a *arena[T]) memory() (taken, used int64) {
 	return taken, (int64(a.next) - int64(len(a.free))) * int64(a.page) * size
 }
 
-// CountLeases returns how many leases of p are live at now. It needs no permit. It locks p while it goes through all
-// keys that have leases.
+// CountLeases returns how many leases of p are live at now and take a slot: reservations do not count. It needs no permit. It
+// locks p while it goes through all keys that have leases.
 func (t *Table) CountLeases(p PartitionID, now Instant) (n int) {
 	part := &t.partitions[p]
 	part.mu.Lock()

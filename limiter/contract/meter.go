@@ -57,6 +57,8 @@ func ParseCost(text string) (cost uint32, meters map[string]uint32, err error) {
 	return cost, meters, nil
 }
 
+// addMeter sets meters[name] to units and returns the map, which it makes if meters is nil. It returns nil and an error if name
+// is invalid or there already, or if meters has MaxMeters entries.
 func addMeter(meters map[string]uint32, name string, units uint32) (map[string]uint32, error) {
 	if err := CheckMeterName(name); err != nil {
 		return nil, err

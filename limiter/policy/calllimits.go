@@ -36,8 +36,8 @@ func (p *Policy) CallLimits() (most CallLimits, ok bool) {
 	return *p.callLimits, true
 }
 
-// callLimits reads the field call_limits. What it does not bound, the engine does. After a problem the result must not be
-// used.
+// callLimits reads the field call_limits, and returns nil if f is absent. A bound that f leaves out is the engine's maximum. It
+// also sets the policy's meterBounds. After a problem the result must not be used.
 func (b *builder) callLimits(f field) *CallLimits {
 	m, ok := b.Mapping(f, "limit", "per", "concurrent", "meters")
 	if !ok {
@@ -52,7 +52,8 @@ func (b *builder) callLimits(f field) *CallLimits {
 	return c
 }
 
-// bound reads the fields limit and per of m as the largest window that a call may bring.
+// bound reads the fields limit and per of m as the largest window that a call may bring. A field that is absent gives the
+// engine's maximum. After a problem the result must not be used.
 func (b *builder) bound(m mapping) limiter.Window {
 	most := limiter.Window{Limit: limiter.MaxLimit, Per: limiter.MaxPer}
 	if limit := m.Get("limit"); limit.Given() {
@@ -88,7 +89,8 @@ func (p *Policy) limitsOfCall(text string) (*limiter.Tier, error) {
 	return t, nil
 }
 
-// checkBound returns an error if a window of t is larger than most, which that field of the policy says.
+// checkBound returns a *CallLimitsError if a window of t has a higher limit or a longer period than most. It does not look at the
+// meters of t. field is what the error calls the policy's field that sets most, as "call_limits".
 func checkBound(t *limiter.Tier, most limiter.Window, field string) error {
 	switch {
 	case t.LargestLimit() > most.Limit:
@@ -120,7 +122,8 @@ type parsedText struct {
 // parsedSeed chooses the set of a text. Nobody can tell from outside which texts share one.
 var parsedSeed = maphash.MakeSeed()
 
-// get returns the tier of limits, or the error of ParseCallLimits. It does not keep text.
+// get returns the tier for text, limits such as "=60/1m", from the cache, or else parses and caches it. The error is that of
+// ParseCallLimits. It does not check what the policy allows, and keeps no reference to text.
 func (c *parsedLimits) get(text string) (*limiter.Tier, error) {
 	set := &c.sets[maphash.String(parsedSeed, text)%parsedSets]
 	for i := range set {
@@ -131,6 +134,8 @@ func (c *parsedLimits) get(text string) (*limiter.Tier, error) {
 	return c.add(set, text)
 }
 
+// add parses text, stores its tier in set, and returns the tier. set must be the one that text hashes to; another text may lose
+// its place there. After an error of ParseCallLimits it stores nothing. It keeps no reference to text.
 func (c *parsedLimits) add(set *[parsedInSet]atomic.Pointer[parsedText], text string) (*limiter.Tier, error) {
 	t, err := ParseCallLimits(text)
 	if err != nil {

@@ -36,7 +36,8 @@ func showable(name string) bool {
 	return wordLike.MatchString(name) && !strings.HasPrefix(lower, "sk_") && !strings.HasPrefix(lower, "sk-")
 }
 
-// namedField returns entry i of a mapping f in which the file chooses the names. Its path has the name if that is showable, else i.
+// namedField returns the name and the value of entry i, from 0, of a mapping in which the file chooses the names. f must be a
+// mapping with more than i entries. The path of entry has i in place of a name that may be a raw key.
 func namedField(f field, i int) (name *yaml.Node, entry field) {
 	name = f.Value.Content[2*i]
 	entry = field{Value: f.Value.Content[2*i+1], Line: name.Line, Path: yamlfile.Index(f.Path, i)}

@@ -46,7 +46,8 @@ func (b *builder) envoy(f field) Envoy {
 	}
 }
 
-// charges reads the list of rules on which each hit counts.
+// charges reads envoy.charges, the rules on which each hit counts, also that of a denied request; nil if f is absent. It reports
+// a rule that is incomplete or given twice: the result must not be used then.
 func (b *builder) charges(f field) (all []EnvoyRule) {
 	items, _ := b.Items(f)
 	lines := make(map[[2]string]int, len(items))
@@ -65,7 +66,8 @@ func (b *builder) charges(f field) (all []EnvoyRule) {
 	return all
 }
 
-// envoyHeaders reads the names of the headers of answers; nil if f is absent.
+// envoyHeaders reads envoy.headers, the names of the headers of answers. It returns nil if f is absent or no mapping, and empty
+// names, which mean no headers, for an empty mapping. Otherwise it reports each of the three names that is missing or invalid.
 func (b *builder) envoyHeaders(f field) *EnvoyHeaders {
 	m, ok := b.Mapping(f, "limit", "remaining", "reset")
 	if !ok {
@@ -86,7 +88,7 @@ func (b *builder) headerName(f field) string {
 	return name
 }
 
-// requiredText reads a text, and reports a field that is absent or empty.
+// requiredText reads a text, and reports a field that is absent or empty. After a problem it returns "".
 func (b *builder) requiredText(f field) string {
 	b.Require(f)
 	text, ok := b.Text(f)

@@ -62,7 +62,8 @@ func ParseCallLimits(text string) (*limiter.Tier, error) {
 	return t, nil
 }
 
-// parseWindows reads windows such as 60/1m,1000/1h.
+// parseWindows reads windows such as 60/1m,1000/1h. It keeps their order. The error is a *CallLimitsError, also for an empty
+// text, too many windows, or two with the same period.
 func parseWindows(text string) (windows []limiter.Window, err error) {
 	each := strings.Split(text, ",")
 	if len(each) > limiter.MaxWindows {
@@ -81,6 +82,8 @@ func parseWindows(text string) (windows []limiter.Window, err error) {
 	return windows, nil
 }
 
+// parseRuns reads how many runs a key may have at a time, from 0 to limiter.MaxConcurrent: the "5" of "=60/1m;5". The error is a
+// *CallLimitsError.
 func parseRuns(text string) (uint32, error) {
 	n, ok := parseDigits(text)
 	switch {
@@ -92,7 +95,9 @@ func parseRuns(text string) (uint32, error) {
 	return uint32(n), nil
 }
 
-// appendMeter reads a meter's windows, and adds it to meters, which stay sorted by name. It keeps no reference to name.
+// appendMeter reads text, windows such as 100/1m,900/1h, and returns meters with the meter of that name inserted. meters must be
+// sorted by name, and stays so. If name is invalid or there already, or text is wrong, it returns nil and a *CallLimitsError. It
+// keeps no reference to name.
 func appendMeter(meters []limiter.MeterSpec, name, text string) ([]limiter.MeterSpec, error) {
 	if err := checkMeterName(name); err != nil {
 		return nil, badLimits("%v", err)
@@ -109,7 +114,8 @@ func appendMeter(meters []limiter.MeterSpec, name, text string) ([]limiter.Meter
 	return slices.Insert(meters, at, limiter.MeterSpec{Name: strings.Clone(name), Windows: windows}), nil
 }
 
-// parseWindow reads a window such as 60/1m. number says which it is, from 1, for errors.
+// parseWindow reads a window such as 60/1m. number says which it is, from 1, for errors. The error is a *CallLimitsError, also
+// for a limit or a period that is out of range.
 func parseWindow(s string, number int) (w limiter.Window, err error) {
 	limit, per, ok := strings.Cut(s, "/")
 	if !ok {
@@ -138,7 +144,8 @@ func allDigits(s string) bool {
 	return s != "" && s[0] != '0' && strings.Trim(s, "0123456789") == ""
 }
 
-// spellLimits returns the text for a tier with the windows, runs and meters of spec.
+// spellLimits returns the windows, runs and meters of spec as ParseCallLimits reads them: "=60/1m;5;tokens=9000/1m". It keeps the
+// order of spec, whose meters must be sorted by name for the result to be the tier's one name.
 func spellLimits(spec *limiter.TierSpec) string {
 	b := appendWindows(make([]byte, 0, MaxCallLimits), spec.Windows)
 	if spec.Concurrent > 0 {
@@ -150,7 +157,7 @@ func spellLimits(spec *limiter.TierSpec) string {
 	return string(b)
 }
 
-// appendWindows appends an equals sign and the windows.
+// appendWindows appends windows to b as in "=60/1m,1000/1h", and returns the result. Without windows it appends nothing.
 func appendWindows(b []byte, windows []limiter.Window) []byte {
 	for i, w := range windows {
 		b = append(b, "=,"[min(i, 1)])
@@ -160,7 +167,8 @@ func appendWindows(b []byte, windows []limiter.Window) []byte {
 	return b
 }
 
-// spellPer returns a period of whole milliseconds as a number of the largest unit that it is a multiple of.
+// spellPer returns d, which must be whole milliseconds, in the largest of d, h, m, s and ms that it is a multiple of: "90s",
+// "2d".
 func spellPer(d time.Duration) string {
 	for _, unit := range [...]struct {
 		length time.Duration

@@ -39,7 +39,8 @@ func ShowMeter(name string) string {
 
 var meterName = regexp.MustCompile(`^[a-z][a-z0-9-]{0,31}$`)
 
-// checkMeterName returns what is wrong with the name of a meter. The contract has the same rule for callers, which a test holds.
+// checkMeterName returns nil if a meter may have this name, else an error that states the rule and does not repeat the name.
+// contract.CheckMeterName must keep the same rule.
 func checkMeterName(name string) error {
 	switch {
 	case !meterName.MatchString(name):
@@ -50,7 +51,8 @@ func checkMeterName(name string) error {
 	return nil
 }
 
-// eachMeter calls read for each entry of f, a mapping from the names of meters, and reports the names that are wrong.
+// eachMeter calls read for each entry of f, a mapping from the names of meters, and adds the name to the policy's meters. It
+// reports and skips a name that is invalid, repeated, or beyond MaxMeters. It does nothing if f is absent.
 func (b *builder) eachMeter(f field, read func(name string, value field)) {
 	if !b.Is(f, yaml.MappingNode, "a mapping from the names of meters") {
 		return
@@ -87,7 +89,7 @@ func (b *builder) meters(f field) (all []limiter.MeterSpec) {
 	return all
 }
 
-// withMetersOf returns own, followed by the meters of base that have other names.
+// withMetersOf returns own, followed by the meters of base that have other names. It appends to own, which may be nil.
 func withMetersOf(base *limiter.Tier, own []limiter.MeterSpec) []limiter.MeterSpec {
 	for _, m := range base.Meters() {
 		if !slices.ContainsFunc(own, func(o limiter.MeterSpec) bool { return o.Name == m.MeterName() }) {

@@ -45,8 +45,9 @@ type placedName struct {
 	at   field
 }
 
-// name reads the name of a key or an organization; "" if f is absent or empty. It takes the name as it is written, though
-// YAML may see a number or a date in it. A problem never repeats the name: it may be a raw key.
+// name reads the name of a key or an organization; "" if f is absent or empty. It takes the name as it is written, though YAML
+// may see a number or a date in it. A problem never repeats the name: it may be a raw key. After a problem it returns "". It
+// normalizes white space, and notes the name for refuseKeysAsNames.
 func (b *builder) name(f field) string {
 	if !f.Given() {
 		return ""

@@ -65,8 +65,9 @@ func (p *Policy) organizationOf(e entry) *Organization {
 	return p.organizations[e.organization-1]
 }
 
-// organizations reads all organizations into the policy. One with a problem is reported and left out. The result has
-// the number for entry.organization by name, also of those with problems.
+// organizations reads all organizations into the policy, whose tiers must have been read. It returns the value for
+// entry.organization, from 1, by name; nil if f is absent or unusable. One whose name is invalid or repeated is reported and left
+// out. One with another problem is reported and stays, perhaps with a nil Tier.
 func (b *builder) organizations(f field) map[string]uint16 {
 	if !b.Is(f, yaml.MappingNode, "a mapping") {
 		return nil
@@ -101,8 +102,9 @@ func (b *builder) organizations(f field) map[string]uint16 {
 	return numbers
 }
 
-// keyOrganization returns the number of the organization that a key's field f names; 0: none. numbers is what organizations
-// has returned.
+// keyOrganization returns the value for entry.organization of the organization that a key's field f names. It returns 0 if f is
+// absent, and after it has reported a problem, such as an unknown name. numbers is the result of builder.organizations, and may
+// be nil.
 func (b *builder) keyOrganization(f field, numbers map[string]uint16) uint16 {
 	name, ok := b.Text(f)
 	if !ok {

@@ -7,10 +7,9 @@ import (
 	"github.com/overten/sluice/limiter"
 )
 
-// addOverride makes a tier for a single key if the key's entry has limits of its own, and lets e refer to it.
-// m is the entry in the file, and h is the key's hash. The new tier is
-// the tier of e with these limits; it keeps the name, by which people know it. Without limits of its own, or
-// after a problem, e stays as it is.
+// addOverride adds a tier for a single key to the policy if m, the key's entry in the file, has windows, concurrent or meters,
+// and sets e.tier to it. h is the key's hash. e.tier must be the index of the key's named tier, from which the new one takes its
+// name and all that m does not give. e stays as it is without such limits, and after any problem in the file so far.
 func (b *builder) addOverride(e *entry, h keyHash, m mapping) {
 	windows, concurrent := m.Get("windows"), m.Get("concurrent")
 	meters := b.meters(m.Get("meters"))

@@ -87,7 +87,7 @@ func validName(name string) bool {
 	return name != "" && len(name) <= limiter.MaxTierName && strings.Trim(name, chars) == ""
 }
 
-// tier reads the tier of this name, or returns nil after it has reported what is wrong.
+// tier reads the tier of this name, or returns nil after it has reported what is wrong. The caller adds it to the policy.
 func (b *builder) tier(f field, name string) *limiter.Tier {
 	m, ok := b.Mapping(f, "windows", "concurrent", "max_body", "shadow", "meters")
 	if !ok {
@@ -151,8 +151,9 @@ func (b *builder) window(f field) limiter.Window {
 	return w
 }
 
-// tierName reads the name of a tier that the file declares, and returns "" if f has none. Its problem names the tier that
-// is probably meant if only the case differs.
+// tierName reads the name of a tier that the file declares; builder.tiers must have run. It returns "" if f is absent, if the
+// tiers could not be read, and after it has reported a problem, such as an unknown name. A declared tier that has a problem of
+// its own is not in the policy.
 func (b *builder) tierName(f field) string {
 	name, ok := b.Text(f)
 	if !ok || b.declared == nil {
@@ -171,9 +172,9 @@ func (b *builder) tierName(f field) string {
 	return ""
 }
 
-// keys reads the directory into the policy. hasDefault says that there is a default tier, so that an entry
-// need not name one. organizations is what that method has returned. An entry without a valid hash is reported and left
-// out.
+// keys reads the directory into the policy, whose tiers must have been read. It does nothing if f is absent. hasDefault says that
+// there is a default tier, so that an entry need not name one. organizations is the result of builder.organizations, and may be
+// nil. An entry whose hash is invalid or repeated is reported and left out.
 func (b *builder) keys(f field, hasDefault bool, organizations map[string]uint16) {
 	items, ok := b.Items(f)
 	if !ok {
