@@ -38,6 +38,8 @@ func (s *absences) set(name string, a absence) {
 }
 
 // update takes in the living members and those that gossip has lost, and reports each new loss of a node that is still heard.
+// former are the lost ones. heard reports whether a node's heartbeats still come; it runs with s.mu held. A node that is among
+// members no longer counts as ended.
 func (s *absences) update(members []gossip.Meta, former []gossip.Former, heard func(name string) bool, log *diagnosis.Log) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -58,8 +60,9 @@ func (s *absences) update(members []gossip.Meta, former []gossip.Former, heard f
 	}
 }
 
-// lostByGossip returns the nodes that gossip lost while they were heard, each with its address, if they are still away or were lost
-// again and again until lately.
+// lostByGossip returns "name (gossip address)", in no order, for each node that gossip lost while its heartbeats still came. It
+// lists a node only if former has it and it did not leave on purpose, or if it was lost twice within steadyAfter, last less than
+// steadyAfter ago.
 func (s *absences) lostByGossip(former []peer.Former, now time.Time) (nodes []string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -72,7 +75,8 @@ func (s *absences) lostByGossip(former []peer.Former, now time.Time) (nodes []st
 	return nodes
 }
 
-// silent returns the former members that may still run, and are not heard.
+// silent returns the names of those in former that may still run: they did not leave on purpose, their process is not known to
+// have ended, and heard is false for them. heard runs with s.mu held.
 func (s *absences) silent(former []peer.Former, heard func(name string) bool) (names []string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -8,8 +8,9 @@ import (
 	"github.com/overten/sluice/limiter"
 )
 
-// decideCall has a table decide a call, and sets a, which must be empty, to the answer. tier is the one that c names, nil if it is not
-// known. The result is false, and neither the table nor a has changed, if the table may not decide for the partition at now.
+// decideCall has a table decide a call, and sets a, which must be empty, to the answer. tier is the one that c names, nil if it
+// is not known. The result is false, and neither the table nor a has changed, if the table may not decide for the partition at
+// now. A denial or an error, which is in a.Err, counts as decided. Without a tier a check or an acquisition gets ErrUnknownTier.
 func decideCall(t *limiter.Table, c *peer.Call, tier *limiter.Tier, now limiter.Instant, a *peer.Answer) (decided bool) {
 	var err error
 	switch {
@@ -53,7 +54,8 @@ func costOf(c *peer.Call) *limiter.Cost {
 	return new(limiter.Cost(c.Cost))
 }
 
-// acquisitionOf returns what the call c, an Acquire, asks a table for. tier is the one that it names.
+// acquisitionOf returns what the call c, an Acquire, asks a table for. tier is the one that it names. If c has meters, the result
+// has a copy of them, which the table fills in: metersOf reads it.
 func acquisitionOf(c *peer.Call, tier *limiter.Tier) limiter.Acquisition {
 	a := limiter.Acquisition{
 		Key: c.Key, Tier: tier, Run: c.Run, RunID: c.RunID, TaskID: c.TaskID, RequestID: c.RequestID, TTL: c.TTL, Nonce: c.Nonce,

@@ -43,9 +43,10 @@ func (n *Node) CheckMeters(check limiter.KeyCheck, meters limiter.Meters, now li
 	return n.table.CheckMeters(check, meters, now)
 }
 
-// Ask returns the answers to calls, in their order. Each is decided by the node that holds its partition: this one or
-// another. Ask blocks until all are answered, which takes until a moment after the last deadline at most:
-// slowestRetry, or a tick if an answer waits for the copies. An answer that is Undecided or Unknown is final.
+// Ask returns the answers to calls, in their order. Each is decided by the node that holds its partition: this one or another.
+// Ask blocks until all are answered, which takes until a moment after the last deadline at most: slowestRetry, or a tick if an
+// answer waits for the copies. An answer that is Undecided or Unknown is final. Once ctx has ended, calls that are neither
+// decided nor forwarded yet are answered as Undecided.
 func (n *Node) Ask(ctx context.Context, calls []*peer.Call) []peer.Answer {
 	answers := make([]peer.Answer, len(calls))
 	var all sync.WaitGroup
@@ -58,7 +59,8 @@ func (n *Node) Ask(ctx context.Context, calls []*peer.Call) []peer.Answer {
 	return answers
 }
 
-// Decide answers calls that another node has forwarded. It blocks no longer than decide.
+// Decide decides calls that another node has forwarded, or forwards them once more. It waits for their turn at the Gate, but not
+// for answers: it calls answer once for each call, with its index, from any goroutine and perhaps after it has returned.
 func (h *handler) Decide(ctx context.Context, calls []*peer.Call, answer func(i int, a peer.Answer)) {
 	for _, c := range calls {
 		if c.Kind == peer.Renew || c.Kind == peer.Release {
@@ -77,8 +79,9 @@ func (h *handler) Decide(ctx context.Context, calls []*peer.Call, answer func(i 
 	n.decide(ctx, calls, answer)
 }
 
-// decide is Ask, but waits for the calls' turn only (see Gate), and not for answers: it calls answer once for each call,
-// from any goroutine and perhaps before it returns.
+// decide is Ask, but waits for the calls' turn only (see Gate), and not for answers: it calls answer once for each call, from any
+// goroutine and perhaps before it returns. i is the index in calls, which must not change until all are answered. A node that
+// sees too few members, or has just woken from a pause, answers Undecided at once.
 func (n *Node) decide(ctx context.Context, calls []*peer.Call, answer func(i int, a peer.Answer)) {
 	now := n.Clock()
 	refuses := n.refusing.Load() || n.pauses.refusing(now)
@@ -111,7 +114,8 @@ type request struct {
 	retries retries
 }
 
-// try takes each pending call one step further, and returns those that have to wait. It waits for no other node.
+// try answers or forwards each call in pending, which has indexes in r.calls. It returns those for which it can do neither yet:
+// the caller must pass them to tryLater. It waits for no other node. The caller must not hold Node.mu.
 func (r *request) try(pending []int) (waiting []int) {
 	var forward map[string][]int // by holder
 	now := r.node.Clock()
@@ -178,8 +182,9 @@ func (r *request) take(i int, now limiter.Instant) (next step, holder string) {
 	return toHolder, route.Holder
 }
 
-// decideHere has this node's table decide a call, and answers it. It returns false, and nothing has changed, if the table has no
-// permit for the partition.
+// decideHere has this node's table decide r.calls[i], and answers it: now, or later if the answer must wait for the copies. It
+// returns false, with nothing counted or answered, if the table may not decide for the partition. The caller must not hold
+// Node.mu.
 func (r *request) decideHere(i int) bool {
 	n, c, now := r.node, r.calls[i], r.node.Clock()
 	var a peer.Answer
@@ -191,7 +196,9 @@ func (r *request) decideHere(i int) bool {
 	return decided
 }
 
-// answerDecided answers a call that this node has decided at the instant at: once the copies have it if it needs them, else now.
+// answerDecided gives r.calls[i] the answer a, which this node's table decided at the instant at or later. It does not block: an
+// answer that needs the copies is sent once they have the change. Any other is sent now, but as Unknown if its permit has
+// expired.
 func (r *request) answerDecided(i int, a *peer.Answer, at limiter.Instant) {
 	switch n := r.node; {
 	case n.needsCopies(r.calls[i], a):
@@ -203,9 +210,10 @@ func (r *request) answerDecided(i int, a *peer.Answer, at limiter.Instant) {
 	}
 }
 
-// forward sends calls to the node to, which is their holder or passes them on to it. It does not block. A call that
-// comes back undecided is tried again; one that was written and not answered is never sent again, and its
-// answer is Unknown.
+// forward sends the calls whose indexes are in group to the node to, which is their holder or passes them on to it. holder is ""
+// if it is not known. forward does not block, and sees to it that each call is answered. A call that comes back undecided is
+// tried again, unless another node had forwarded it here. One that was written and not answered is never sent again: its answer
+// is Unknown. If to has just refused checks, those of a group of TurnCalls or more get ErrOverloaded at once.
 func (r *request) forward(to, holder string, group []int) {
 	n, sent := r.node, r.node.Clock()
 	if len(group) >= TurnCalls && n.busy.refuses(to, sent) {

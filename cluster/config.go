@@ -70,7 +70,8 @@ type Config struct {
 // DefaultBootstrapAfter is how long a node with seeds tries to reach one before it starts alone.
 const DefaultBootstrapAfter = 10 * time.Second
 
-// complete validates c and sets defaults.
+// complete sets the defaults of c. It checks only Name, MinMembers, BootstrapAfter and Lost, and leaves c unchanged if one is
+// wrong. Call it once: it adds PeerCredentials to PeerServer.
 func (c *Config) complete() error {
 	switch {
 	case c.Name == "":

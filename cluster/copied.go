@@ -35,7 +35,7 @@ type copyWaiter struct {
 	copied     bool
 }
 
-// sendAnswers answers the calls of waiters that wait no longer: with Unknown unless they were copied. The caller holds no lock.
+// sendAnswers answers the call of each waiter: with its result if copied is set, else with Unknown. The caller must hold no lock.
 func sendAnswers(resolved []*copyWaiter) {
 	for _, w := range resolved {
 		if !w.copied {
@@ -57,8 +57,9 @@ type uncopied struct {
 	resolved []*copyWaiter
 }
 
-// answerOnceCopied gives a call the answer a, which this node decided not before the instant at, as soon as every copy has the change.
-// If that is not known a tick after the call's deadline, the answer is Unknown. It does not block.
+// answerOnceCopied gives a call the answer a, which this node decided not before the instant at, as soon as every copy has the
+// change. If that is not known a tick after the call's deadline, the answer is Unknown. It does not block. i is the call's index
+// in r.calls. The answer is also Unknown if the node closes or loses the partition first, or if r.ctx ends.
 func (r *request) answerOnceCopied(i int, a peer.Answer, at limiter.Instant) {
 	u := &r.node.uncopied
 	u.mu.Lock()
@@ -81,7 +82,9 @@ func (u *uncopied) takeFresh() (fresh []*copyWaiter) {
 	return fresh
 }
 
-// registerLocked finds out for which change a fresh waiter waits. The caller has called Machine.Replicate since it took w.
+// registerLocked files a waiter from takeFresh: under uncopied.resolved if its outcome is known already, else under
+// uncopied.waiting, and then it asks the copies to acknowledge at once. It sends no answer. The caller holds n.mu, and has called
+// Machine.Replicate since it took w.
 func (n *Node) registerLocked(w *copyWaiter, now limiter.Instant) {
 	u, p := &n.uncopied, w.calls[w.call].Key.Partition
 	r := n.machine.Route(p)
@@ -98,8 +101,9 @@ func (n *Node) registerLocked(w *copyWaiter, now limiter.Instant) {
 	n.machine.RequestAcks(p)
 }
 
-// resolve sets w.copied by r, the route of its partition, and reports whether w waits no longer. It goes on waiting while this node
-// holds the partition and only lacks a permit, as that may come back.
+// resolve sets w.copied by r, the route of its partition, and reports whether w waits no longer. copied says that the decision is
+// safe: all registered copies have it and the permit holds, or it was handed over with the partition. w waits while this node
+// holds the partition in the same generation, even without a permit, until its deadline or the end of its context.
 func (w *copyWaiter) resolve(r ownership.Route, now limiter.Instant) bool {
 	if r.Held && r.Gen == w.generation {
 		w.copied = r.Replicated >= w.seq && now < r.Until
@@ -109,7 +113,8 @@ func (w *copyWaiter) resolve(r ownership.Route, now limiter.Instant) bool {
 	return true
 }
 
-// recheckLocked resolves the waiters of a partition whose route may have changed.
+// recheckLocked moves those waiters of p that wait no longer to uncopied.resolved, from where flushLocked returns them. It sends
+// no answer. The caller holds n.mu.
 func (n *Node) recheckLocked(p limiter.PartitionID) {
 	u := &n.uncopied
 	if len(u.waiting[p]) == 0 {
@@ -128,7 +133,7 @@ func (n *Node) recheckLocked(p limiter.PartitionID) {
 	}
 }
 
-// endWaiting answers all waiters, and those still to come, with Unknown: the node ends.
+// endWaiting answers all waiters, and those still to come, with Unknown: the node ends. The caller must not hold n.mu.
 func (n *Node) endWaiting() {
 	u := &n.uncopied
 	u.mu.Lock()

@@ -40,7 +40,7 @@ func (c *counts) lockedSince(began, now limiter.Instant) {
 	}
 }
 
-// forwarded counts a call that was forwarded and has come back with a.
+// forwarded counts a forwarded call by its answer a: as undecided, unknown, failed (a.Err) or decided, which includes denials.
 func (c *counts) forwarded(a *peer.Answer) {
 	switch {
 	case a.Undecided:
@@ -104,8 +104,8 @@ func (n *Node) LeasesInUse() (leases int) {
 	return leases
 }
 
-// Placement returns for each partition the node that should decide by this node's view, and the node that does as far as it knows.
-// Either is "" where it is not known.
+// Placement returns for each partition the node that should decide by this node's view, and the node that does as far as it
+// knows. Either is "" where it is not known. Both have names of nodes, are indexed by partition, and belong to the caller.
 func (n *Node) Placement() (owners, holders []string) {
 	owners, holders = make([]string, n.Partitions), make([]string, n.Partitions)
 	view := n.topology.currentView()

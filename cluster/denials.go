@@ -60,9 +60,10 @@ func (d *denial) isOf(c *peer.Call) bool {
 		slices.EqualFunc(d.meters, c.Meters, func(a, b limiter.Meter) bool { return a.Name == b.Name && a.Cost == b.Cost })
 }
 
-// note takes in the answer to a call that was sent to another node at asked and answered at came. A denial ends as if it was
-// decided at asked, so that no key is denied that has room again. Its waits count from came, so that no caller is back too early.
-// direct says that the node was asked as the holder: another node may itself have repeated the denial.
+// note remembers or forgets the denial of c.Key by the answer a to a call that was sent to another node at asked and answered at
+// came. It remembers only a rate-limit denial of a repeatable call, and only if direct: the node was asked as the holder, so did
+// not itself repeat a denial. It forgets if a shows that the key may have room. A denial ends as if it was decided at asked, so
+// that no key is denied that has room again. Its waits count from came, so that no caller is back too early.
 func (d *denials) note(c *peer.Call, a *peer.Answer, asked, came limiter.Instant, direct bool) {
 	of := a.Decision
 	switch {
@@ -92,7 +93,7 @@ func (d *denials) forget(k limiter.Key, now limiter.Instant) {
 	delete(s.denied, k)
 }
 
-// forgetAll forgets all denials, also those that are on their way at now.
+// forgetAll forgets all denials. note will also ignore the answers to calls that were sent before now.
 func (d *denials) forgetAll(now limiter.Instant) {
 	for i := range d.shards {
 		s := &d.shards[i]
@@ -102,7 +103,8 @@ func (d *denials) forgetAll(now limiter.Instant) {
 	}
 }
 
-// find returns the denial to repeat for a call, with its waits as they are now; false if there is none.
+// find returns the denial to repeat for a call, with its waits as they are now; false if there is none. The caller may change the
+// answer's Meters, but not its Windows, which are shared.
 func (d *denials) find(c *peer.Call, now limiter.Instant) (peer.Answer, bool) {
 	if !isRepeatable(c) {
 		return peer.Answer{}, false
@@ -132,7 +134,8 @@ func shorten(d *limiter.Decision, passed time.Duration) {
 }
 
 // repeatDenial answers a check with a denial that its holder gave lately and would repeat. It returns false if none is known, or
-// if this node holds the partition itself.
+// if this node holds the partition itself. i is the check's index in r.calls, and route that of its partition. After false the
+// call is still to be answered.
 func (r *request) repeatDenial(i int, route *route) bool {
 	if route.Held {
 		return false

@@ -34,7 +34,7 @@ type detours struct {
 	failed map[detour]limiter.Instant // and until when they are not tried
 }
 
-// close has a detour not tried for one heartbeat.
+// close makes isOpen false for w until one HeartbeatInterval after now.
 func (d *detours) close(w detour, now limiter.Instant) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -44,7 +44,7 @@ func (d *detours) close(w detour, now limiter.Instant) {
 	d.failed[w] = now.Add(ownership.HeartbeatInterval)
 }
 
-// isOpen reports whether a detour may be tried.
+// isOpen reports whether a detour may be tried: close was not called for it in the HeartbeatInterval before now.
 func (d *detours) isOpen(w detour, now limiter.Instant) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -56,8 +56,11 @@ func (d *detours) isOpen(w detour, now limiter.Instant) bool {
 	return !failed
 }
 
-// detour forwards calls for a holder that this node has not reached for apart, or does not know, by way of third nodes. It does not
-// block. It returns the calls that have to wait: the holder may have died, and the others take as long to notice.
+// detour forwards calls by way of third nodes, as this node has not reached their holder for the time apart, or does not know it
+// (""). group has indexes in r.calls. A call that another node has forwarded is answered as Undecided. If no third node is
+// reached, a known holder is tried all the same. detour does not block. It returns the calls that the caller must try again
+// later: those without an open detour, and all while apart is below HeartbeatInterval, as the holder may have died and the others
+// take as long to notice.
 func (r *request) detour(holder string, group []int, apart time.Duration) (waiting []int) {
 	groups := make(map[string][]int) // by the node that gets the calls
 	for _, i := range group {
@@ -84,6 +87,7 @@ func (r *request) detour(holder string, group []int, apart time.Duration) (waiti
 
 // findDetour returns a node that can pass a call on to its holder: the one with the partition's copy if possible, as it surely
 // hears the holder. via is "" if there is none whose detour is open; others reports whether this node reaches any third node.
+// holder is the holder's name, "" if it is not known.
 func (n *Node) findDetour(holder string, c *peer.Call) (via string, others bool) {
 	view := n.topology.currentView()
 	if view == nil {

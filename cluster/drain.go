@@ -29,7 +29,7 @@ func (n *Node) AwaitSettled(ctx context.Context) error {
 // hasJoined reports whether this node has its first view.
 func (n *Node) hasJoined() bool { return n.topology.currentView() != nil }
 
-// settled reports whether AwaitSettled is done.
+// settled reports whether this node has joined, knows a holder for each partition, and has a permit for each that it holds.
 func (n *Node) settled() bool {
 	if !n.hasJoined() {
 		return false
@@ -50,7 +50,8 @@ const (
 
 // Drain hands the partitions that this node holds to the others, and blocks until they have them all, with their copies. It gives
 // up after 30 s, when ctx ends, or when no other node is staying. It returns how many partitions this node still holds. The node
-// answers calls meanwhile, and afterwards.
+// answers calls meanwhile, and afterwards. A result of 0 does not prove success: when Drain gives up, copies or unmerged writes
+// may be left. Draining cannot be undone, and the caller must still call Close.
 func (n *Node) Drain(ctx context.Context) (left int) {
 	ctx, cancel := context.WithTimeout(ctx, drainTimeout)
 	defer cancel()
@@ -81,8 +82,8 @@ func (n *Node) Drain(ctx context.Context) (left int) {
 	}
 }
 
-// undrained returns how many partitions the node holds, how much else it has to hand over (copies, and writes that their holders
-// have yet to merge), and whether any other member is staying.
+// undrained returns how many partitions the node holds, and whether any other member is not draining. rest is the number of its
+// copies, plus 1 if it has writes that their holders have yet to merge. All are zero before the node has joined. It takes n.mu.
 func (n *Node) undrained() (held, rest int, anyStays bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()

@@ -28,7 +28,8 @@ func (e *ended) add(name string, boot uint64) {
 	e.changed.raise()
 }
 
-// heard removes a process from the list, as it has just sent something.
+// heard removes a process from the list, as it has just sent something. It does nothing unless the node of that name is listed
+// with this boot number. Otherwise it raises e.changed.
 func (e *ended) heard(name string, boot uint64) {
 	if !e.any.Load() {
 		return
@@ -45,7 +46,8 @@ func (e *ended) heard(name string, boot uint64) {
 	}
 }
 
-// without returns the members that are not listed. It also removes from the list those that are no members any more.
+// without returns the members that are not listed. It also removes from the list those that are no members any more. It does not
+// change members, but may return that very slice.
 func (e *ended) without(members []gossip.Meta) []gossip.Meta {
 	if !e.any.Load() {
 		return members

@@ -10,7 +10,8 @@ import (
 	"github.com/overten/sluice/limiter"
 )
 
-// viewChange returns the attributes of the log's line about a new view. old is nil before the first.
+// viewChange returns the attributes of the log's line about a new view. old is nil before the first. They are keys and values in
+// turn, for slog. A node that has restarted is both in "left" and in "joined".
 func viewChange(old, view *ring.View) []any {
 	var joined, left []string
 	var before []ring.Member
@@ -50,8 +51,9 @@ type losses struct {
 const lossesEvery = time.Second
 
 // log logs by how much counts have grown. They are since the node's start: promoted are partitions that continue from this node's
-// copies, begun those that began without any count, lost those of begun that had counts before, and bypassed those that other nodes
-// began without the counts on this node's disk.
+// copies, begun those that began without any count, lost those of begun that had counts before, and bypassed those that other
+// nodes began without the counts on this node's disk. It does nothing within lossesEvery of the last time that it looked. The
+// caller holds Node.mu.
 func (l *losses) log(log *diagnosis.Log, promoted, begun, lost, bypassed uint64, now limiter.Instant) {
 	if now < l.next {
 		return

@@ -18,8 +18,9 @@ func (n *Node) Forget(ctx context.Context, at, former string) (known bool, err e
 // forgetMember stops reporting a former member as missing, and dialling its last address. Without it one machine that is gone for good
 // keeps the cluster unhealthy for a day.
 //
-// Who decides does not change: the view, MinMembers and the members that the files in DataDir name go by the living members alone. The
-// boot number stays known, so that the node can join again.
+// Who decides does not change: the view, MinMembers and the members that the files in DataDir name go by the living members
+// alone. The boot number stays known, so that the node can join again. known reports whether gossip has ever heard of the name.
+// It fails if the node still counts as a member, or if this one is starting.
 func (n *Node) forgetMember(name string) (known bool, err error) {
 	g := n.startedGossip()
 	if g == nil {

@@ -27,7 +27,8 @@ import (
 // nonces. An overloaded node refuses no part of a group, as it refuses only checks, and a group has acquisitions.
 
 // decideGroups has this node's table decide the calls of each Group together, and answers them. It returns all other calls: those
-// without a group, and those that the table cannot decide together with others now.
+// without a group, and those that the table cannot decide together with others now. pending and others are indexes in r.calls,
+// and the calls of one Group must be next to each other. The result may be pending itself.
 func (r *request) decideGroups(pending []int) (others []int) {
 	if !slices.ContainsFunc(pending, func(i int) bool { return r.calls[i].Group != 0 }) {
 		return pending
@@ -54,7 +55,10 @@ func (r *request) endOfGroup(pending []int, n int) int {
 	return n
 }
 
-// decideGroup is decideGroups for the calls of one group.
+// decideGroup has this node's table decide in one step those calls of one Group that it can: acquisitions of a known tier, before
+// their deadline, for whose partitions it has a permit. It answers these, perhaps later, and returns the others, for the caller
+// to handle one by one. It returns all, with nothing taken, if the table is full or does not decide, or if it could decide just
+// one that is no Peek. group and others are indexes in r.calls. It sets each call's Of.
 func (r *request) decideGroup(group []int) (others []int) {
 	n, now := r.node, r.node.Clock()
 	var here []int

@@ -19,7 +19,9 @@ func (h *handler) HandleFrame(from string, boot uint64, f *ownership.Frame) {
 	n.do(func(m *ownership.Machine, now limiter.Instant) { m.Receive(now, from, boot, f) })
 }
 
-// HandleReplication handles states and changes of partitions that this node keeps a copy of.
+// HandleReplication handles states and changes of partitions that this node keeps a copy of. b came from the process boot of the
+// node from, and may also have acknowledgements. It blocks until the machine has handled all of b, which may take several events.
+// The snapshots' Decoded are void afterwards.
 func (h *handler) HandleReplication(from string, boot uint64, b *ownership.ReplicationBatch) {
 	n := (*Node)(h)
 	for i := range b.Snapshots {
@@ -53,7 +55,8 @@ func cutDeltas(all []ownership.Delta) (first, rest []ownership.Delta) {
 	return all[:n], all[n:]
 }
 
-// decodeAside is ownership.Config.Aside.
+// decodeAside calls work, which decodes size bytes: before it returns if size is below largeBytes, else in a new goroutine. done
+// does not block, and reports whether work has returned. It serves as ownership.Config.Aside.
 func decodeAside(size int, work func()) (done func() bool) {
 	var ended atomic.Bool
 	run := func() {
@@ -68,9 +71,10 @@ func decodeAside(size int, work func()) (done func() bool) {
 	return ended.Load
 }
 
-// decodeLarge decodes a large state while the machine handles other events. stamp is that of its message, which has just arrived from
-// the process from and boot. The caller releases the result. It is nil for a small state, which the machine decodes, and for one that
-// is not valid, which the machine rejects.
+// decodeLarge decodes a large state while the machine handles other events. stamp is that of its message, which has just arrived
+// from the process from and boot. The caller releases the result. It is nil for a small state, which the machine decodes, and for
+// one that is not valid, which the machine rejects. Small means below largeBytes. It blocks until the state is decoded. The
+// caller must not hold n.mu.
 func (n *Node) decodeLarge(state []byte, from string, boot uint64, stamp limiter.Instant) *limiter.Decoded {
 	if len(state) < largeBytes {
 		return nil

@@ -10,7 +10,7 @@ import (
 )
 
 // askMembers calls ask for all members at once, and blocks until all calls have returned. It returns the answers, and for members
-// without one the error, both by the member's name.
+// without one the error, both by the member's name. This node is one of them. Before it has joined, both maps are empty.
 func askMembers[T any](n *Node, ask func(name string) (T, error)) (answers map[string]T, errs map[string]error) {
 	top, _ := n.Topology()
 	answers, errs = make(map[string]T), make(map[string]error)
@@ -38,7 +38,8 @@ func (n *Node) Limited(ctx context.Context, by peer.Measure, most int) (answers 
 	return askMembers(n, func(name string) (peer.LimitedKeys, error) { return n.transport.Limited(ctx, name, by, most) })
 }
 
-// Limited returns the keys of which this node counted most, at most most.
+// Limited returns up to most keys for which this node counted the most requests, if by is peer.Requests, or else the most
+// denials. The result is empty if Config has no function for that measure.
 func (h *handler) Limited(by peer.Measure, most int) peer.LimitedKeys {
 	top := h.Config.Limited
 	if by == peer.Requests {
@@ -55,7 +56,8 @@ func (n *Node) Find(ctx context.Context, q peer.Query) (answers map[string][]pee
 	return askMembers(n, func(name string) ([]peer.FoundKey, error) { return n.transport.Find(ctx, name, q) })
 }
 
-// Find returns the keys that match q: those in this node's table, copies too, and the listed ones that it had calls for.
+// Find returns the keys that Config.Find returns for q, and then up to peer.MaxFound keys of this node's table, copies too, whose
+// identity begins with q.Prefix, unless that is "". A key may be there twice.
 func (h *handler) Find(q peer.Query) (found []peer.FoundKey) {
 	if h.Config.Find != nil {
 		found = h.Config.Find(q)

@@ -5,8 +5,9 @@ import (
 	"github.com/overten/sluice/limiter"
 )
 
-// do passes one event to the machine, and then sends and publishes what the machine decided. It blocks while another event
-// is handled, so f must be quick. Before the node has joined there is no machine, and do does nothing.
+// do passes one event to the machine, and then sends and publishes what the machine decided. It blocks while another event is
+// handled, so f must be quick. Before the node has joined there is no machine, and do does nothing. f runs with n.mu held, so
+// neither the caller may hold n.mu, nor f call do.
 func (n *Node) do(f func(m *ownership.Machine, now limiter.Instant)) {
 	n.mu.Lock()
 	if n.machine == nil {
@@ -22,7 +23,8 @@ func (n *Node) do(f func(m *ownership.Machine, now limiter.Instant)) {
 }
 
 // flushLocked sends the machine's messages and publishes the routes that it changed. It returns the results for answers that
-// waited for the copies: the caller passes them to sendAnswers once n.mu is free.
+// waited for the copies: the caller passes them to sendAnswers once n.mu is free. The caller holds n.mu, and n.machine must not
+// be nil.
 func (n *Node) flushLocked() (results []*copyWaiter) {
 	n.machine.TakeMessages(n.transport.Send)
 	changed := false

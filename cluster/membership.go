@@ -23,8 +23,9 @@ const (
 	refusedPoll = time.Second
 )
 
-// followMembers keeps the node's view of the cluster up to date until ctx ends. The node joins with its first view: when it
-// has reached a member, or alone after BootstrapAfter.
+// followMembers keeps the node's view of the cluster up to date until ctx ends. The node joins with its first view: when it has
+// reached a member, or alone after BootstrapAfter. Without seeds it starts alone after soloAfter. It does not start alone while
+// running nodes refuse it.
 func (n *Node) followMembers(ctx context.Context) {
 	alone := time.NewTimer(n.BootstrapAfter)
 	defer alone.Stop()
@@ -73,7 +74,9 @@ func (n *Node) Refusal() error {
 	return n.gossip.Refusal()
 }
 
-// updateView builds a view of the members that gossip knows, and has the node go by it.
+// updateView builds a view of the members that gossip knows, without processes that have ended, and passes it to the machine and
+// its addresses to the transport. With its first view the node joins, even alone: so followMembers first waits for gossip or for
+// BootstrapAfter. If no view can be built, it logs that and the old one stays. It takes n.viewing and n.mu.
 func (n *Node) updateView() {
 	n.viewing.Lock()
 	defer n.viewing.Unlock()
@@ -104,8 +107,9 @@ func (n *Node) updateView() {
 	sendAnswers(n.setView(view, members))
 }
 
-// setView has the node go by a view, unless it does already. The first view starts the machine, and so the node has joined.
-// The caller passes the results to sendAnswers.
+// setView passes a view to the machine and the topology, unless it has the ID of the present one. members is what gossip knows of
+// its nodes. The first view starts the machine, and so the node has joined. The caller holds n.viewing but not n.mu, and passes
+// the results to sendAnswers.
 func (n *Node) setView(view *ring.View, members []gossip.Meta) (results []*copyWaiter) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -126,7 +130,8 @@ func (n *Node) setView(view *ring.View, members []gossip.Meta) (results []*copyW
 	return results
 }
 
-// newMachine returns the machine of a node that is about to join. Its callbacks run with n.mu held.
+// newMachine returns the machine of a node that is about to join. Its callbacks run with n.mu held. The caller holds n.mu, and
+// stores the result in n.machine.
 func (n *Node) newMachine() *ownership.Machine {
 	c := ownership.Config{
 		Name: n.Name, Boot: n.Boot(), Partitions: n.Partitions, Store: n.table,
@@ -150,7 +155,8 @@ func (n *Node) startedGossip() *gossip.Gossip {
 	return n.gossip
 }
 
-// announce has gossip send the others what this node is now: its addresses, its policy, and whether it is leaving.
+// announce has gossip send the others what this node is now: its addresses, its policy, and whether it is leaving. It only logs a
+// failure, and does nothing before gossip has started. The caller must not hold n.mu.
 func (n *Node) announce() {
 	n.announcing.Lock()
 	defer n.announcing.Unlock()

@@ -18,8 +18,8 @@ func (n *Node) updateLackMeters() {
 	}
 }
 
-// refuseMeters returns an error for a call that takes of meters while a member would ignore them, whichever node holds its key: so a caller
-// learns of it by its first call. A release always goes on, as it frees a slot.
+// refuseMeters returns an error for a call with meters while a member of an older version would ignore them, whichever node holds
+// its key: so a caller learns of it by its first call. It returns nil for a release, as that frees a slot.
 func (n *Node) refuseMeters(c *peer.Call) error {
 	if len(c.Meters) == 0 || c.Kind == peer.Release {
 		return nil
@@ -44,8 +44,9 @@ func checkOf(c *peer.Call, tier *limiter.Tier) limiter.KeyCheck {
 	return limiter.KeyCheck{Key: c.Key, Tier: tier, Cost: limiter.Cost(c.Cost), Peek: c.Peek, Explain: c.Explain}
 }
 
-// withMeters returns another node's answer to c with the names and costs of its meters, which do not travel. An older node that has just
-// joined may have ignored the meters: then nobody knows whether the call may pass.
+// withMeters returns another node's answer to c with the names and costs of its meters, which do not travel. An older node that
+// has just joined may have ignored the meters: then nobody knows whether the call may pass. The result is Unknown in that case,
+// unless c is a release. It writes to the elements of a.Meters.
 func withMeters(a peer.Answer, c *peer.Call) peer.Answer {
 	switch {
 	case len(a.Meters) == len(c.Meters):

@@ -27,7 +27,8 @@ func (n *Node) Boot() uint64 { return n.boot.Load() }
 func (n *Node) Superseded() <-chan struct{} { return n.superseded }
 
 // riseAbove handles that another process of this name has the boot number highest. If that is higher than this node's, the node
-// takes a higher one, or, if it has joined already, ends in favour of the other.
+// takes a higher one, or, if it has joined already, ends in favour of the other. To end means only that Superseded is closed, up
+// to namesakeWait later. The caller must not hold n.mu.
 func (n *Node) riseAbove(highest uint64) {
 	n.mu.Lock()
 	older := highest > n.Boot()
@@ -50,7 +51,7 @@ func (n *Node) riseAbove(highest uint64) {
 	}
 }
 
-// namesake returns the address of another node that has the name of this one, "" if none is known.
+// namesake returns the address of another node that has the name of this one, "" if none is known. The caller must not hold n.mu.
 func (n *Node) namesake() string {
 	g := n.startedGossip()
 	if g == nil {

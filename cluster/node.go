@@ -155,7 +155,8 @@ func Start(c Config) (_ *Node, err error) {
 	return n, nil
 }
 
-// advertised returns the address by which others reach a listener: its own, with the given host unless that is "".
+// advertised returns the address by which others reach a listener: its own, with the given host unless that is "". listening and
+// the result are host:port. If listening has no port, it is returned as it is.
 func advertised(listening, host string) string {
 	if host == "" {
 		return listening

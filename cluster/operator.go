@@ -16,8 +16,9 @@ var errNotHeld = fmt.Errorf("this node does not hold the key's partition: %w", l
 // maxOperatorWait is how long an operator's call waits for a partition that moves or lacks its permit.
 const maxOperatorWait = time.Second
 
-// untilDecided repeats ask while it fails with limiter.ErrUndecided, by which nothing has changed. Without that, a partition that moves
-// would end the reset of a key between two of its meters.
+// untilDecided repeats ask while it fails with limiter.ErrUndecided, by which nothing has changed. Without that, a partition that
+// moves would end the reset of a key between two of its meters. It gives up after maxOperatorWait or when ctx ends, and returns
+// the last result of ask. It does not interrupt ask.
 func untilDecided[T any](ctx context.Context, ask func() (T, error)) (T, error) {
 	ctx, cancel := context.WithTimeout(ctx, maxOperatorWait)
 	defer cancel()
@@ -34,7 +35,8 @@ func untilDecided[T any](ctx context.Context, ask func() (T, error)) (T, error) 
 	}
 }
 
-// holder returns the name of the node that holds a key's partition, "" if it is this one. The error says that none is known.
+// holder returns the name of the node that holds a key's partition, "" if it is this one. The error says that none is known. It
+// wraps limiter.ErrUndecided.
 func (n *Node) holder(k limiter.Key) (string, error) {
 	r := n.route(k.Partition)
 	switch {
@@ -55,6 +57,8 @@ func (n *Node) Inspect(ctx context.Context, k limiter.Key, tier *limiter.Tier) (
 	return untilDecided(ctx, func() (peer.KeyStatus, error) { return n.inspect(ctx, k, name) })
 }
 
+// inspect is one try of Inspect: it asks the holder of k, which may be this node, and blocks until the answer comes or ctx ends.
+// tier is the Ref of a tier, or "". An error that wraps limiter.ErrUndecided is worth another try.
 func (n *Node) inspect(ctx context.Context, k limiter.Key, tier string) (peer.KeyStatus, error) {
 	to, err := n.holder(k)
 	switch {
@@ -66,8 +70,9 @@ func (n *Node) inspect(ctx context.Context, k limiter.Key, tier string) (peer.Ke
 	return (*handler)(n).Inspect(ctx, k, tier)
 }
 
-// Inspect returns what this node knows of a key. It fails if the node does not hold the key's partition. tier is the Ref of a tier, or
-// "".
+// Inspect returns what this node knows of a key. tier is the Ref of a tier, or "". s.Exactness is set only for a tier that this
+// node has. A key without any state is no error: s.Found is false. If the node has joined and does not hold the key's partition,
+// the error wraps limiter.ErrUndecided.
 func (h *handler) Inspect(_ context.Context, k limiter.Key, tier string) (s peer.KeyStatus, err error) {
 	n := (*Node)(h)
 	if int(k.Partition) >= n.Partitions {
@@ -94,7 +99,9 @@ func (h *handler) Inspect(_ context.Context, k limiter.Key, tier string) (s peer
 	return s, nil
 }
 
-// Leases returns live leases, at most most: those of k or, if k is nil, of all keys. more reports whether there are others.
+// Leases returns live leases, at most most: those of k or, if k is nil, of all keys. more reports whether there are others. It
+// asks the holder of k, or one member after the other, and blocks until they have answered or ctx ends. If one fails, it returns
+// no leases.
 func (n *Node) Leases(ctx context.Context, k *limiter.Key, most int) (leases []peer.LeaseStatus, more bool, err error) {
 	if k != nil {
 		to, err := n.holder(*k)
@@ -123,7 +130,8 @@ func (n *Node) Leases(ctx context.Context, k *limiter.Key, most int) (leases []p
 	return leases, more, nil
 }
 
-// Leases is Node.Leases for the partitions that this node holds.
+// Leases returns up to most live leases of the partitions that this node holds: those of k or, if k is nil, of all keys. more
+// reports whether there are others. A key that another node holds has none here. err is always nil.
 func (h *handler) Leases(_ context.Context, k *limiter.Key, most int) (leases []peer.LeaseStatus, more bool, err error) {
 	n := (*Node)(h)
 	now := n.Clock()
@@ -155,6 +163,8 @@ func (n *Node) Reset(ctx context.Context, k limiter.Key) (found bool, err error)
 	return untilDecided(ctx, func() (bool, error) { return n.reset(ctx, k) })
 }
 
+// reset is one try of Reset: it asks the holder of k, which may be this node, and blocks until the answer comes or ctx ends.
+// found reports whether k had units. After an error that wraps limiter.ErrUndecided nothing was reset.
 func (n *Node) reset(ctx context.Context, k limiter.Key) (found bool, err error) {
 	to, err := n.holder(k)
 	switch {

@@ -20,7 +20,8 @@ type pauses struct {
 	until  atomic.Int64 // limiter.Instant until which calls are refused
 }
 
-// tick notes that the process runs. It returns for how long it was paused before, 0 if it was not.
+// tick notes that the process runs. It returns for how long it was paused before, 0 if it was not. A pause is a time of more than
+// maxTickGap since the last tick, and the result is all of that time. Calls are then refused for refuseAfter.
 func (s *pauses) tick(now limiter.Instant) time.Duration {
 	gap := now.Sub(limiter.Instant(s.ticked.Swap(int64(now))))
 	if gap <= maxTickGap {

@@ -38,7 +38,9 @@ const (
 	failed                     // with an error, or nobody knows whether a run got its lease
 )
 
-// begin asks for all keys, and blocks until all have answered.
+// begin asks the holders of all keys for pending leases, and blocks until all have answered, for about maxPending at most. calls
+// are as for AskAll, and at least one. Unless isKept is true of the result, the caller must call giveBack. finish then returns
+// the answers.
 func (n *Node) begin(ctx context.Context, calls []*peer.Call) *pendingTry {
 	t := &pendingTry{node: n, calls: calls, asked: make([]*peer.Call, len(calls)), until: min(calls[0].Deadline, n.Clock().Add(maxPending))}
 	group := rand.Uint64()
@@ -53,7 +55,8 @@ func (n *Node) begin(ctx context.Context, calls []*peer.Call) *pendingTry {
 	return t
 }
 
-// pendingCall returns the call that is made for c, a check or an acquisition. A check becomes a reservation.
+// pendingCall returns the call that is made for c, a check or an acquisition. A check becomes a reservation. That is a pending
+// lease without a slot, with a random run and nonce. The result is a new Call, and c does not change.
 func pendingCall(c *peer.Call) *peer.Call {
 	if c.Kind == peer.Acquire {
 		p := *c
@@ -69,7 +72,8 @@ func pendingCall(c *peer.Call) *peer.Call {
 // isPendingCheck reports whether pendingCall has made c of a check. As that, it need not wait for the copies.
 func isPendingCheck(c *peer.Call) bool { return c.Pending && c.NoSlot && c.RunID == "" }
 
-// outcomeOf says what became of one call.
+// outcomeOf classifies t.answers[i], which must be there. The greatest outcome of all calls is that of the try. A check that
+// passes uncounted, as the table is full, counts as allTaken.
 func (t *pendingTry) outcomeOf(i int) togetherOutcome {
 	a := &t.answers[i]
 	switch {
@@ -98,8 +102,9 @@ func (t *pendingTry) hasTaken(i int) bool {
 	return t.answers[i].Grant.Granted && t.answers[i].Grant.Nonce != 0
 }
 
-// giveBack returns all that was taken, or may have been. It does not block; the result is closed when the holders have answered,
-// or after maxReturn.
+// giveBack releases, with a cost of 0, the pending leases that the try has taken or may have taken, so that their units count no
+// more. It does not block, and ignores failures; the result is closed when the holders have answered, or after maxReturn. Call it
+// before finish, which clears the grants of checks.
 func (t *pendingTry) giveBack() (returned <-chan struct{}) {
 	var calls []*peer.Call
 	until := t.node.Clock().Add(maxReturn)
@@ -121,7 +126,9 @@ func (t *pendingTry) giveBack() (returned <-chan struct{}) {
 	return done
 }
 
-// finish returns the answers to the calls, as if each had been decided alone, and nothing was taken unless all were allowed.
+// finish returns the answers to the calls, as if each had been decided alone, and nothing was taken unless all were allowed. It
+// gives nothing back: call giveBack first, unless isKept. Call it once, as it rewrites t.answers. It blocks as Ask does if a
+// check wants its windows explained.
 func (t *pendingTry) finish(ctx context.Context) []peer.Answer {
 	for i, c := range t.calls {
 		a, g := &t.answers[i], &t.answers[i].Grant
@@ -147,7 +154,8 @@ func (t *pendingTry) finish(ctx context.Context) []peer.Answer {
 	return t.answers
 }
 
-// explain adds the windows to the answers of those checks that want them.
+// explain adds the windows to the answers of those checks that want them. It asks the holders again, with a cost of 0, and blocks
+// as Ask does. It does nothing unless the outcome is allTaken or denied.
 func (t *pendingTry) explain(ctx context.Context) {
 	var peeks []*peer.Call
 	var places []int

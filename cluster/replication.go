@@ -18,7 +18,8 @@ const (
 	mergePause     = time.Millisecond
 )
 
-// setPaceLocked adjusts how soon changes are taken to whether this node is alone.
+// setPaceLocked lets changes wait for copyAfterAlone, without the table's limit maxBehind, while this node is alone. When it no
+// longer is, it restores the limit and has the changes sent at once. The caller holds n.mu, and n.machine must not be nil.
 func (n *Node) setPaceLocked() {
 	alone := n.machine.Alone()
 	if n.takesSeldom.Swap(alone) == alone {

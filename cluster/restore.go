@@ -15,8 +15,10 @@ import (
 // diskTimeout is how long the disk may take for each step before the node starts without it, or ends a start that has failed.
 const diskTimeout = 10 * time.Second
 
-// restore reads what an earlier process has left in DataDir, and begins to write there. An error says that DataDir is of no use: the node
-// must not start. A disk that does nothing for the given time is no such error: the result is nil then, and the node keeps nothing.
+// restore reads what an earlier process has left in DataDir, and begins to write there. An error says that DataDir is of no use:
+// the node must not start. A disk that does nothing for the given time is no such error: the result is nil then, and the node
+// keeps nothing. That time is patience. restore blocks until all is read. The states are not in the table yet: files.Restore puts
+// them there. The caller must call finish on a result that is not nil.
 func (n *Node) restore(patience time.Duration) (*files, error) {
 	l := &loader{table: n.table, clock: n.Clock, found: make([]*limiter.Decoded, n.Partitions)}
 	ctx, cancel := context.WithCancel(context.Background())
@@ -67,6 +69,8 @@ type loader struct {
 
 var errNoState = errors.New("there are changes and no state")
 
+// LoadState decodes state and keeps it as what was found of p, in place of anything read before. shift is what to add to its
+// instants to make them this process's. After an error nothing is kept of p.
 func (l *loader) LoadState(p limiter.PartitionID, state []byte, shift time.Duration) error {
 	l.drop(p)
 	d, err := l.table.Decode(state, nil, shift, l.clock())
@@ -76,6 +80,9 @@ func (l *loader) LoadState(p limiter.PartitionID, state []byte, shift time.Durat
 	return err
 }
 
+// LoadChanges applies changes, which begin with number from, to what was found of p, and returns the number of the last. It skips
+// those before number first. shift is what to add to their instants to make them this process's. It fails if no state of p was
+// loaded. After an error nothing is kept of p.
 func (l *loader) LoadChanges(p limiter.PartitionID, changes []byte, from, first uint64, shift time.Duration) (last uint64, err error) {
 	if l.found[p] == nil {
 		return 0, errNoState
@@ -95,8 +102,9 @@ func (l *loader) drop(p limiter.PartitionID) {
 // copiesTimeout is how long a node that ends waits until the copies have its last changes.
 const copiesTimeout = 200 * time.Millisecond
 
-// stopDeciding ends all decisions of this node, and blocks until the copies have them, but not for long. It reports whether the files
-// can be called complete once all is written.
+// stopDeciding withdraws all permits of this node for good, and blocks until the copies have all changes, for copiesTimeout at
+// most or until ctx ends. clean is for files.finish, and says nothing of the copies: it is false if the node never joined, or if
+// its files still have unused states of a process that crashed.
 func (n *Node) stopDeciding(ctx context.Context) (clean bool) {
 	ctx, cancel := context.WithTimeout(ctx, copiesTimeout)
 	defer cancel()

@@ -28,7 +28,7 @@ type retries struct {
 }
 
 // tryLater has calls tried again. It does not block. changed is what n.routesChanged was before they were last tried, so that no
-// change since is missed.
+// change since is missed. calls are indexes in r.calls. A goroutine tries them until each is answered or forwarded.
 func (r *request) tryLater(changed *chan struct{}, calls ...int) {
 	s := &r.retries
 	s.mu.Lock()
@@ -40,7 +40,8 @@ func (r *request) tryLater(changed *chan struct{}, calls ...int) {
 	}
 }
 
-// retry pauses, and then tries the waiting calls once.
+// retry waits until changed is closed or r.ctx ends, at most for delay, or longer if many requests wait. Then it tries all calls
+// in r.retries once, and passes those that must wait again to tryLater. Only tryLater starts it, as a goroutine.
 func (r *request) retry(changed *chan struct{}, delay time.Duration) {
 	n, s := r.node, &r.retries
 	n.retrying.Add(1)

@@ -24,7 +24,8 @@ func (n *Node) announceRoutes() {
 	}
 }
 
-// publishLocked makes the machine's route of p the current one, and reports whether it differs from the one before.
+// publishLocked makes the machine's route of p the current one, and reports whether it differs from the one before. The caller
+// holds n.mu, and must call announceRoutes after true, which wakes the calls that wait.
 func (n *Node) publishLocked(p limiter.PartitionID) (changed bool) {
 	old, r, now := n.route(p), n.machine.Route(p), n.Clock()
 	next := route{Holder: r.Holder, Held: r.Held, Gen: r.Gen, permitted: r.Held && r.Until > now, since: old.since}

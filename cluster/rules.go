@@ -23,7 +23,7 @@ type Rules struct {
 }
 
 // SetRules has the node decide by r, and gossip say that it does. A call that is under way is decided by the old rules or by the
-// new ones.
+// new ones. It also forgets the denials that the node repeats for others. r.Tier must not be nil.
 func (n *Node) SetRules(r Rules) {
 	if r.changed = n.rules.Load().changed; n.rules.Load().Policy != r.Policy {
 		r.changed = time.Now()
@@ -53,8 +53,8 @@ func (n *Node) tier(c *peer.Call) *limiter.Tier {
 	return n.rules.Load().Tier(c.Tier)
 }
 
-// EnvoyRulesOfOthers asks one member after the other for the rules that it has by xDS for a node id, each for up to wait. It yields the
-// names and answers of those that have any.
+// EnvoyRulesOfOthers asks one member after the other for the rules that it has by xDS for a node id, each for up to wait. It
+// yields the names and answers of those that have any. It asks only while the caller iterates, and skips a member that fails.
 func (n *Node) EnvoyRulesOfOthers(ctx context.Context, nodeID string, wait time.Duration) iter.Seq2[string, []byte] {
 	return func(yield func(string, []byte) bool) {
 		top, _ := n.Topology()

@@ -46,6 +46,7 @@ func (n *Node) Status() peer.NodeStatus {
 }
 
 // notes returns what operators should know about this node though it may be meant, or is over. former are the former members.
+// Each is a sentence. The caller must not hold n.mu.
 func (n *Node) notes(former []peer.Former) (all []string) {
 	if n.Notes != nil {
 		all = n.Notes()
@@ -121,7 +122,8 @@ func (n *Node) problems() (all []string) {
 // diskLate is for how long counts may wait to be written before that is a problem.
 const diskLate = 5 * time.Second
 
-// diskProblems returns what is wrong with the files in DataDir.
+// diskProblems returns one sentence if the disk of DataDir has a fault, or counts have waited for it for more than diskLate.
+// Otherwise, and without a DataDir, it returns nil.
 func (n *Node) diskProblems() (all []string) {
 	disk := n.Disk()
 	if disk.Fault == "" && disk.Behind > diskLate {
@@ -145,8 +147,8 @@ func whenFull(w limiter.WhenFull) string {
 	}
 }
 
-// former returns the nodes that were members lately: those that gossip has removed, and those whose process has ended although gossip
-// still lists them.
+// former returns the nodes that were members lately: those that gossip has removed, and those whose process has ended although
+// gossip still lists them. It returns nil before gossip has started. The caller must not hold n.mu.
 func (n *Node) former() (all []peer.Former) {
 	g := n.startedGossip()
 	if g == nil {
@@ -168,8 +170,8 @@ func (n *Node) former() (all []peer.Former) {
 // Status returns how this node is, for another node.
 func (h *handler) Status() peer.NodeStatus { return (*Node)(h).Status() }
 
-// members returns the members in the order of their names, and the nodes that gossip has lost though they are still heard: they go on
-// deciding for a while.
+// members returns the members, this node included, and the nodes that gossip has lost though they are still heard: they go on
+// deciding for a while. Of the latter only Name and GRPC are set. The result is sorted by name, and belongs to the caller.
 func (n *Node) members() []gossip.Meta {
 	top, _ := n.Topology()
 	members := slices.Clone(top.Members)

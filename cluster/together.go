@@ -29,6 +29,7 @@ func (n *Node) CheckAll(checks []limiter.KeyCheck, now limiter.Instant) ([]limit
 // AskAll returns the answers to calls that are allowed together or not at all: all are checks or all are acquisitions, each for
 // another key, with one deadline. It blocks as Ask does. If a key denies or does not answer, what others gave is given back in
 // the background. Only leases that this node granted, and whose copies it then lost, stay until they expire: a retry gets them.
+// There must be at least one call, and each must have its tier in Of.
 func (n *Node) AskAll(ctx context.Context, calls []*peer.Call) []peer.Answer {
 	if len(calls) == 1 && calls[0].Kind == peer.Acquire && !calls[0].Peek { // no other key can deny it, so it is never given back
 		return n.Ask(ctx, calls)
@@ -61,7 +62,9 @@ func (n *Node) AskAll(ctx context.Context, calls []*peer.Call) []peer.Answer {
 }
 
 // decideAllHere has this node's table decide calls together, and waits for the copies if the calls have to. It returns nil, and
-// nothing has changed, if another node holds one of the keys, or this one has no permit.
+// nothing has changed, if another node holds one of the keys, or this one has no permit. There must be at least one call, each
+// with its tier in Of, and all must be checks or all acquisitions. If the wait fails, the answers are Unknown, and the units may
+// stay counted. The caller must not hold n.mu.
 func (n *Node) decideAllHere(ctx context.Context, calls []*peer.Call) []peer.Answer {
 	for _, c := range calls {
 		if !n.route(c.Key.Partition).permitted {
@@ -98,8 +101,10 @@ func (n *Node) decideHeld(calls []*peer.Call, now limiter.Instant) (answers []pe
 	return answers, all
 }
 
-// decideTogether has a table decide calls together. all says that they are allowed. Otherwise nothing has changed, and a Grant has no
-// Nonce, even if the run has a lease. The answers are nil if the table has no permit for one of the keys.
+// decideTogether has a table decide calls together. all says that they are allowed. Otherwise nothing has changed, and a Grant
+// has no Nonce, even if the run has a lease. The answers are nil if the table has no permit for one of the keys. There must be at
+// least one call, each with its tier in Of, and all must be checks or all acquisitions. The answers are in their order. A key's
+// own answer may allow it although all is false.
 func decideTogether(t *limiter.Table, calls []*peer.Call, now limiter.Instant) (answers []peer.Answer, all bool) {
 	answers = make([]peer.Answer, len(calls))
 	if calls[0].Kind == peer.Check {

@@ -30,7 +30,8 @@ type topology struct {
 
 func (t *topology) init() { t.changed = make(chan struct{}) }
 
-// Topology returns the cluster as it is known now, and a channel that is closed when that changes.
+// Topology returns the cluster as it is known now, and a channel that is closed when that changes. Callers share the result, and
+// must not change it.
 func (n *Node) Topology() (*Topology, <-chan struct{}) {
 	t := &n.topology
 	t.mu.Lock()
@@ -58,7 +59,8 @@ func (t *topology) changedLocked() {
 	t.changed = make(chan struct{})
 }
 
-// setView sets the view and what gossip knows of its members. self replaces what it knows of this node.
+// setView sets the view and what gossip knows of its members. self replaces what it knows of this node. It wakes the watchers of
+// Topology. The holders stay as they are.
 func (t *topology) setView(v *ring.View, members []gossip.Meta, self gossip.Meta) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -75,7 +77,8 @@ func (t *topology) setView(v *ring.View, members []gossip.Meta, self gossip.Meta
 	t.changedLocked()
 }
 
-// setHolder sets the holder of a partition. If it is "", not known, the last one stays as the best guess.
+// setHolder sets the holder of a partition. If it is "", not known, the last one stays as the best guess. Otherwise it wakes the
+// watchers of Topology. Before the first view it does nothing.
 func (t *topology) setHolder(p limiter.PartitionID, holder string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

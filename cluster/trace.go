@@ -22,7 +22,9 @@ func (s spans) end(i int, a peer.Answer) {
 }
 
 // traceForward begins spans for calls that go to the node to, and names each in its call. Calls with one Trace, as those of a
-// batch, have one span together, which the first of them carries: there may be 100,000.
+// batch, have one span together, which the first of them carries: there may be 100,000. It overwrites the Trace of the calls, so
+// pass copies. Only calls next to each other share a span. The caller must call end on the result, which may be nil, with each
+// answer.
 func (n *Node) traceForward(calls []*peer.Call, to string) (all spans) {
 	if n.Tracer == nil {
 		return nil
@@ -43,7 +45,8 @@ func (n *Node) traceForward(calls []*peer.Call, to string) (all spans) {
 	return all
 }
 
-// traceDecide begins spans for calls that another node has forwarded, and names each in its call.
+// traceDecide begins a span for each call that has a Trace, and replaces that Trace by the span. It is for calls that another
+// node has forwarded. The caller must call end on the result, which may be nil, with each answer.
 func (n *Node) traceDecide(calls []*peer.Call) (all spans) {
 	if n.Tracer == nil {
 		return nil
@@ -56,7 +59,8 @@ func (n *Node) traceDecide(calls []*peer.Call) (all spans) {
 	return all
 }
 
-// add begins the span of call i, and returns s with it. s may be nil.
+// add calls begin, makes the span that it returns the Trace of c, and returns s with the span's end at index i. s may be nil. If
+// begin returns no end, nothing changes.
 func (s spans) add(i int, c *peer.Call, begin func() (*peer.Trace, func(peer.Answer))) spans {
 	span, end := begin()
 	if end == nil {

@@ -11,7 +11,9 @@ import (
 	"time"
 )
 
-// resolveAddresses sets the address to listen on, and the one that other nodes are given.
+// resolveAddresses sets s.bind from s.Bind, and s.advertise from s.Advertise. Without Advertise it picks an address of the
+// machine if Bind is for all interfaces, and else leaves s.advertise zero. s.Resolve and s.Timing must be set: each lookup of a
+// name blocks for up to Timing.Lookup. The error names the flag.
 func (s *settled) resolveAddresses(ctx context.Context) error {
 	host, port, err := splitHostPort(s.Bind)
 	if err != nil {
@@ -45,7 +47,8 @@ func (s *settled) resolveAddresses(ctx context.Context) error {
 	return nil
 }
 
-// oneAddress returns an IP for a host, which may be an IP or a name. Of several it prefers the first of IPv4.
+// oneAddress returns an IP for a host, which may be an IP or a name. Of several it prefers the first of IPv4. It blocks for up to
+// Timing.Lookup, and returns an error if the name has no address.
 func (s *settled) oneAddress(ctx context.Context, host string) (netip.Addr, error) {
 	if ip, err := netip.ParseAddr(host); err == nil {
 		return plain(ip), nil
@@ -68,7 +71,9 @@ func (s *settled) oneAddress(ctx context.Context, host string) (netip.Addr, erro
 }
 
 // OwnAddress returns the address of this machine at which other nodes most likely reach it. That is the first one that its host name has, if
-// an interface has it too: in a pod with IPv4 and IPv6 it is of the family that Services have by default.
+// an interface has it too: in a pod with IPv4 and IPv6 it is of the family that Services have by default. Otherwise it picks
+// among the interfaces, IPv4 first and then private addresses. It blocks for up to 2 s, and returns an error if there are only
+// loopback and link-local addresses.
 func OwnAddress(ctx context.Context) (netip.Addr, error) {
 	addrs, err := net.InterfaceAddrs()
 	if err != nil {
@@ -81,7 +86,8 @@ func OwnAddress(ctx context.Context) (netip.Addr, error) {
 	return preferNamed(addrs, named)
 }
 
-// preferNamed returns the first of named that is among addrs and that others can reach, or else what reachable does.
+// preferNamed returns the first of named, which are IPs as text, that is among addrs, the addresses of the interfaces, and is
+// neither loopback nor link-local. If there is none, it returns the result of reachable for addrs, with IPv6 allowed.
 func preferNamed(addrs []net.Addr, named []string) (netip.Addr, error) {
 	for _, name := range named {
 		for _, a := range addrs {
@@ -93,8 +99,9 @@ func preferNamed(addrs []net.Addr, named []string) (netip.Addr, error) {
 	return reachable(addrs, true)
 }
 
-// reachable returns the address of this machine that other nodes most likely reach: it prefers private addresses to
-// public ones, and IPv4 to IPv6. It considers IPv6 only if six is true.
+// reachable returns the one of addrs, the addresses of this machine's interfaces, that other nodes most likely reach. It prefers
+// IPv4 to IPv6, then private addresses to public ones, then the earlier one. It considers IPv6 only if six is true, and never
+// loopback or link-local addresses. It returns an error if none is left.
 func reachable(addrs []net.Addr, six bool) (netip.Addr, error) {
 	var best netip.Addr
 	var bestRank int
@@ -128,6 +135,8 @@ func reachable(addrs []net.Addr, six bool) (netip.Addr, error) {
 // plain returns ip as IPv4 if it is IPv4 mapped to IPv6, and without its zone, so that equal addresses compare equal.
 func plain(ip netip.Addr) netip.Addr { return ip.Unmap().WithZone("") }
 
+// splitHostPort splits host:port. The host may be empty, and the port must be a number from 0 to 65535. The error does not quote
+// text.
 func splitHostPort(text string) (host string, port uint16, err error) {
 	host, digits, err := net.SplitHostPort(text)
 	if err != nil {

@@ -45,6 +45,7 @@ type Timing struct {
 	Dead         time.Duration // for how long a dead member still gets messages, so that it can object (30 s)
 }
 
+// withDefaults returns a copy of t in which each interval that is 0 or negative has its default.
 func (t Timing) withDefaults() Timing {
 	or := func(d *time.Duration, def time.Duration) {
 		if *d <= 0 {
@@ -79,7 +80,8 @@ type seed struct {
 
 func (s seed) String() string { return net.JoinHostPort(s.host, strconv.Itoa(int(s.port))) }
 
-// settle validates a Config and resolves its addresses. Its error names the field.
+// settle validates a Config, and returns it with defaults and with its own addresses resolved, which may block for DNS. It parses
+// the seeds, but does not resolve them. Its error names the field or the flag.
 func settle(ctx context.Context, c Config) (settled, error) {
 	s := settled{Config: c}
 	s.Timing = c.Timing.withDefaults()
@@ -116,6 +118,7 @@ func settle(ctx context.Context, c Config) (settled, error) {
 	return s, nil
 }
 
+// checkKeys returns an error for the first key that has not 16, 24 or 32 bytes. An empty list is valid.
 func checkKeys(keys [][]byte) error {
 	for i, key := range keys {
 		if n := len(key); n != 16 && n != 24 && n != 32 {

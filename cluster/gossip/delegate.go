@@ -22,7 +22,8 @@ var (
 	_ memberlist.PingDelegate  = (*delegate)(nil)
 )
 
-// accept returns a node's decoded metadata, or logs and returns an error if the node cannot be a member.
+// accept returns a node's decoded metadata. If that cannot be decoded, or differs in what members must agree on, it logs and
+// counts a refusal and returns an error. It does not add the node to the roster. d.g.mu must not be held.
 func (d *delegate) accept(n *memberlist.Node) (Meta, error) {
 	d.g.mu.Lock()
 	ours := d.g.meta
@@ -40,7 +41,8 @@ func (d *delegate) accept(n *memberlist.Node) (Meta, error) {
 	return m, err
 }
 
-// NotifyAlive returns an error for a node that cannot be a member, whoever reported the node. Memberlist then ignores it.
+// NotifyAlive returns an error for a node that cannot be a member, whoever reported the node. Memberlist then ignores it. Of any
+// other node it records the process and its boot number in the roster, not yet as a member.
 func (d *delegate) NotifyAlive(n *memberlist.Node) error {
 	m, err := d.accept(n)
 	if err != nil {
@@ -54,7 +56,8 @@ func (d *delegate) NotifyAlive(n *memberlist.Node) error {
 const mergeRefused = "is refused"
 
 // NotifyMerge returns an error if a node that offers its list of members has one that cannot be a member here.
-// Memberlist then breaks off the exchange.
+// Memberlist then breaks off the exchange. Only nodes that are alive or suspect are checked. Of the others it records the boot
+// numbers, unless it returns an error.
 func (d *delegate) NotifyMerge(nodes []*memberlist.Node) error {
 	boots := make(map[string]uint64)
 	for _, n := range nodes {

@@ -57,7 +57,8 @@ type Gossip struct {
 }
 
 // Start opens the sockets and joins other members in the background, without waiting for them. Its error
-// names what is wrong in the Config, by its flag if there is one.
+// names what is wrong in the Config, by its flag if there is one. It may block to resolve the names in Bind and Advertise. The
+// caller must call Shutdown in the end.
 func Start(c Config) (*Gossip, error) {
 	ctx, stop := context.WithCancel(context.Background())
 	s, err := settle(ctx, c)
@@ -84,7 +85,9 @@ func Start(c Config) (*Gossip, error) {
 	return g, nil
 }
 
-// listen opens the sockets and starts memberlist.
+// listen opens the sockets and starts memberlist, but joins nobody. It sets g.transport, g.addr, g.keyring and g.list; g.roster
+// and g.encoded must be set before. id is memberlist's name for this process, unique to it. Dialled connections end with ctx.
+// After an error the sockets are closed.
 func (g *Gossip) listen(ctx context.Context, id string) error {
 	logger := log.New(memberlistLog{g.incidents, g.config.Log}, "", 0)
 	t, err := newTransport(ctx, g.config, logger, g.paths.dialled)
@@ -115,6 +118,8 @@ func (g *Gossip) listen(ctx context.Context, id string) error {
 	return err
 }
 
+// memberlistConfig returns memberlist's configuration for this node. id is memberlist's name for this process, unique to it.
+// g.addr must be set before, and g.keyring if there are keys.
 func (g *Gossip) memberlistConfig(id string, t *transport, logger *log.Logger) *memberlist.Config {
 	timing := g.config.Timing
 	d := &delegate{g: g}
@@ -221,9 +226,10 @@ func (g *Gossip) Highest(name string) uint64 { return g.roster.highest(name) }
 // Addr returns the IP:port at which other nodes reach this node's gossip.
 func (g *Gossip) Addr() string { return g.addr.String() }
 
-// Leave announces that this node leaves, and waits until some members have received that, for a second at
-// most, or until ctx is done. The others notice by probing. Afterwards this process is no member, not even in its
-// own list, and cannot join again.
+// Leave announces that this node leaves, and waits until the message has gone to some members, for a second at most, or until ctx
+// is done. The others notice by probing. Afterwards this process is no member, not even in its own list, and cannot join again.
+// That holds also after an error, which means that the wait ran out. Further calls wait for the first one. If Shutdown came
+// first, Leave returns nil. The caller must still call Shutdown.
 func (g *Gossip) Leave(ctx context.Context) error {
 	g.mu.Lock()
 	if g.left == nil && !g.down {
@@ -257,6 +263,8 @@ func (g *Gossip) Leave(ctx context.Context) error {
 // begun. It may be called several times.
 func (g *Gossip) Shutdown() error { return g.shutdown() }
 
+// shutDown does the work of Shutdown, and blocks until a Leave that has begun and all loops have ended. Only g.shutdown calls it,
+// once. Neither g.mu nor g.updating may be held.
 func (g *Gossip) shutDown() error {
 	g.stop()
 	g.mu.Lock()

@@ -57,7 +57,8 @@ var (
 	quotedText = regexp.MustCompile(`label ("(?:[^"\\]|\\.)*")`)
 )
 
-// Write takes one line.
+// Write takes one line of memberlist's log. It counts and reports a line about a refused node, or about a connection that could
+// not be accepted, as an incident, and logs any other at debug level. It always returns len(b) and nil.
 func (l memberlistLog) Write(b []byte) (int, error) {
 	line := strings.TrimSpace(string(b))
 	switch r := refusalIn(line); {

@@ -37,7 +37,8 @@ const metaFormat = 1
 
 const flagDraining = 1
 
-// encode returns the metadata as it is sent. Its error names the field.
+// encode returns the metadata as it is sent, without Gossip. It returns an error that names the field if the name is not valid,
+// or if the result would have more than maxMeta bytes.
 func (m Meta) encode() ([]byte, error) {
 	if err := checkName(m.Name); err != nil {
 		return nil, err
@@ -61,7 +62,8 @@ func (m Meta) encode() ([]byte, error) {
 	return b, nil
 }
 
-// decodeMeta decodes the result of encode, also that of newer versions.
+// decodeMeta decodes the result of encode, also that of newer versions. Gossip stays empty, and the result does not refer to b.
+// It returns an error if b has another format, is cut short, or has a name that is not valid.
 func decodeMeta(b []byte) (Meta, error) {
 	const fixed = 2 + 2 + 4*8
 	if len(b) == 0 || b[0] != metaFormat {
@@ -93,6 +95,7 @@ func decodeMeta(b []byte) (Meta, error) {
 	return m, nil
 }
 
+// checkName returns an error unless name is 1 to MaxName bytes of valid UTF-8.
 func checkName(name string) error {
 	switch {
 	case name == "":

@@ -23,7 +23,8 @@ const (
 	RequireEncrypted Mode = "require"
 )
 
-// validate returns an error if a node with so many keys cannot have this mode.
+// validate returns an error if m is no known mode, or if m is set and keys, the number of gossip keys, is 0. The empty mode is
+// always valid.
 func (m Mode) validate(keys int) error {
 	switch m {
 	case "":

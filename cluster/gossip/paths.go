@@ -37,7 +37,7 @@ func (p *paths) answered(addr netip.AddrPort) {
 	p.to[addr] = to
 }
 
-// dialled records whether a connection to an IP:port was made; err says why not.
+// dialled records the result of an attempt to connect to an IP:port by TCP. err is nil if it succeeded.
 func (p *paths) dialled(address string, err error) {
 	addr, _ := netip.ParseAddrPort(address) // review drops an invalid one
 	p.mu.Lock()
@@ -61,8 +61,9 @@ func (p *paths) undialled(living map[netip.AddrPort]bool) (all []netip.AddrPort)
 	return all
 }
 
-// review counts one more for the paths to the other living members, and forgets all else. maxUnanswered is for how many reviews a
-// member may answer no ping.
+// review begins the next interval of observation: it adds one to each member's count of reviews without an answered ping, and to
+// that of reviews without a connection if the last one failed. others is the result of roster.others; paths to all other
+// addresses are forgotten. closed reports UDP as closed after more than maxUnanswered reviews without an answer.
 func (p *paths) review(others map[string]life, maxUnanswered int) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -78,7 +79,8 @@ func (p *paths) review(others map[string]life, maxUnanswered int) {
 	p.to, p.maxUnanswered = living, maxUnanswered
 }
 
-// closed reports the paths that are closed to log, and returns a sentence about them for each network.
+// closed returns a sentence for each of TCP and UDP by which some members have not been reached for too many reviews; nil if
+// there are none. It also reports each such member to log, while it holds p.mu.
 func (p *paths) closed(log *diagnosis.Log) []string {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -21,8 +21,9 @@ const (
 	maxMissing  = 16 // last known addresses in a round, chosen at random
 )
 
-// rejoinLoop calls round again and again until ctx ends. Memberlist never tries again to reach a member that it took for
-// dead: without this loop two halves of a cluster would stay apart after a split.
+// rejoinLoop calls round at once, and again after each pause of about Timing.Rejoin, or a quarter of it until this node has
+// joined. It blocks until ctx ends. Memberlist never tries again to reach a member that it took for dead: without this loop two
+// halves of a cluster would stay apart after a split.
 func (g *Gossip) rejoinLoop(ctx context.Context, round func(context.Context)) {
 	for {
 		round(ctx)
@@ -38,7 +39,8 @@ func (g *Gossip) rejoinLoop(ctx context.Context, round func(context.Context)) {
 	}
 }
 
-// rejoinSeeds tries to join at all seeds, each as soon as its name is resolved.
+// rejoinSeeds tries once to join at all seeds that are not living members, each as soon as its name is resolved. It blocks until
+// all have answered or failed, logs the failures, and sets what Unreached returns.
 func (g *Gossip) rejoinSeeds(ctx context.Context) {
 	a := g.attempt()
 	inParallel(g.config.seeds, func(s seed) {
@@ -73,7 +75,8 @@ const refusalRounds = 4
 
 // rejoinMissing tries to join at the last known addresses of missing members. It needs no DNS. It also joins again at living members to
 // which the last connection failed, to see whether that lasts. A node that takes both plain text and encrypted gossip does so at all
-// living members: only their answer shows that they can read it.
+// living members: only their answer shows that they can read it. It tries up to maxMissing of all these addresses once, chosen at
+// random, and blocks until they have answered or failed.
 func (g *Gossip) rejoinMissing(ctx context.Context) {
 	a := g.attempt()
 	living, missing := g.roster.addresses()
@@ -109,8 +112,9 @@ func (a *attempt) failed(err error) {
 	a.errs = append(a.errs, err)
 }
 
-// refused records that the node at addr has answered, and could not be joined. Whatever err says, that is a refusal: its text only
-// chooses the words.
+// refused records that the node at addr has answered, and could not be joined, for Gossip.Refusal and in a.errs. err is the error
+// of the join, and must not be nil. Unless its text has mergeRefused, the refusal also counts for Gossip.Unread. a.mu must not be
+// held.
 func (a *attempt) refused(addr netip.AddrPort, err error) {
 	unread := !strings.Contains(err.Error(), mergeRefused)
 	if r := refusalIn(err.Error()); r != nil {
@@ -120,7 +124,8 @@ func (a *attempt) refused(addr netip.AddrPort, err error) {
 	a.failed(err)
 }
 
-// answered records that a node could be joined, which ends its refusal.
+// answered records that the node at addr was joined: it counts the node in a.reached, and tells the roster of the exchange. If
+// the last refusal was that node's, it clears it. a.mu must not be held.
 func (a *attempt) answered(addr netip.AddrPort) {
 	if r := a.g.refusal.Load(); r != nil && r.addr == addr {
 		a.g.refusal.CompareAndSwap(r, nil)
@@ -131,8 +136,9 @@ func (a *attempt) answered(addr netip.AddrPort) {
 	a.reached++
 }
 
-// join tries the addresses that this attempt has not tried, except those of living members unless a.again is set. It returns
-// when all have answered or failed.
+// join tries to join at addrs, and blocks until all have answered or failed. The results go to a.reached and a.errs. It skips
+// this node, addresses that this attempt has tried, and living members unless a.again is set. It overwrites addrs. Several
+// goroutines may call it at once, without a.mu.
 func (a *attempt) join(addrs []netip.AddrPort) {
 	living, _ := a.g.roster.addresses()
 	a.mu.Lock()
@@ -154,7 +160,8 @@ func (a *attempt) join(addrs []netip.AddrPort) {
 	})
 }
 
-// report logs the errors of the attempt: as a warning if this node has not met any member yet.
+// report logs the errors of the attempt, whose joins must have returned: as a warning if it reached nobody and this node has
+// never joined, else at debug level. It logs nothing once ctx has ended.
 func (a *attempt) report(ctx context.Context) {
 	switch {
 	case ctx.Err() != nil || len(a.errs) == 0:
@@ -165,7 +172,8 @@ func (a *attempt) report(ctx context.Context) {
 	}
 }
 
-// lookUp returns all current addresses of a host, which may be an IP. It resolves a name each time.
+// lookUp returns all current addresses of a host, which may be an IP. It resolves a name each time. That blocks for up to
+// Timing.Lookup.
 func (g *Gossip) lookUp(ctx context.Context, host string) ([]netip.Addr, error) {
 	if ip, err := netip.ParseAddr(host); err == nil {
 		return []netip.Addr{ip}, nil

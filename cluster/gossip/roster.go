@@ -52,6 +52,7 @@ type lost struct {
 	at   time.Time
 }
 
+// newRoster returns an empty roster. name is this node's Meta.Name.
 func newRoster(name string) *roster {
 	return &roster{
 		name:    name,
@@ -71,7 +72,9 @@ func (r *roster) signal() {
 	}
 }
 
-// heard records a process that memberlist may still refuse.
+// heard records a process that memberlist may still refuse, and its boot number. id is memberlist's name for the process, and
+// addr that of its gossip. The process is no member before present or reconcile says so. Of one that is a member already, heard
+// notes only the boot number. r.mu must not be held.
 func (r *roster) heard(id string, m Meta, addr netip.AddrPort) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -83,7 +86,8 @@ func (r *roster) heard(id string, m Meta, addr netip.AddrPort) {
 	}
 }
 
-// present records a process that memberlist accepted, or its new metadata.
+// present records a process that memberlist accepted as living, or its new metadata, and signals a change. id is memberlist's
+// name for the process, and addr that of its gossip. Its node is then no former member any more. r.mu must not be held.
 func (r *roster) present(id string, m Meta, addr netip.AddrPort) {
 	r.mu.Lock()
 	r.bootLocked(m.Name, m.Boot)
@@ -120,6 +124,9 @@ func (r *roster) gone(id string, now time.Time) {
 	r.signal()
 }
 
+// goneLocked removes the process that memberlist names id, if it is known. It remembers the node as gone at now: in r.left if it
+// drained, else in r.lost. It does not if the process was forgotten, has this node's name, or another process of its name lives.
+// The caller must hold r.mu, and signal the change.
 func (r *roster) goneLocked(id string, now time.Time) {
 	l := r.lives[id]
 	delete(r.lives, id)
@@ -134,7 +141,8 @@ func (r *roster) goneLocked(id string, now time.Time) {
 	remember(r.lost, l.meta.Name, e)
 }
 
-// remember adds a former member. If there are maxLost, it replaces the one that has been gone longest.
+// remember puts e into gone, which is a roster's lost or left, under the member's name. If the name is new and gone has maxLost
+// entries, it first removes the member that has been gone longest. The caller must hold the roster's mu.
 func remember(gone map[string]lost, name string, e lost) {
 	if _, known := gone[name]; !known && len(gone) >= maxLost {
 		oldest := ""
@@ -174,7 +182,9 @@ func (r *roster) former(now time.Time) (all []Former) {
 	return all
 }
 
-// forget does what Gossip.Forget says.
+// forget removes the node of that name from the former members, and marks its living processes, so that they do not become former
+// members when they end. They stay members until then. changed is false if there was nothing to remove or mark. r.mu must not be
+// held.
 func (r *roster) forget(name string) (changed bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -190,7 +200,8 @@ func (r *roster) forget(name string) (changed bool) {
 	return changed || vanished || left
 }
 
-// isForgotten does what Gossip.IsForgotten says.
+// isForgotten reports whether forget has marked all living processes of that name. It is true if there are none. r.mu must not be
+// held.
 func (r *roster) isForgotten(name string) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -202,6 +213,7 @@ func (r *roster) isForgotten(name string) bool {
 	return true
 }
 
+// aliveLocked reports whether a living process has this Meta.Name. The caller must hold r.mu.
 func (r *roster) aliveLocked(name string) bool {
 	for _, l := range r.lives {
 		if l.alive && l.meta.Name == name {
@@ -234,7 +246,8 @@ func (r *roster) members() []Meta {
 	return metas
 }
 
-// namesakes returns the addresses of living processes with this node's name, except own, the youngest first.
+// namesakes returns the gossip addresses of living processes with this node's name, the highest boot number first. It leaves out
+// own, the address of this process.
 func (r *roster) namesakes(own netip.AddrPort) (all []netip.AddrPort) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -258,8 +271,10 @@ func (r *roster) currentVersion() uint64 {
 	return r.version
 }
 
-// reconcile makes ids, memberlist's members, the living ones of the roster, and reports whether that changed anything. It
-// does nothing if there was an event since version.
+// reconcile makes the processes of ids, memberlist's names of its members, the living ones, and removes all others as gone at
+// now. It ignores an id that the roster has never heard of. If the living ones have changed, it signals that and returns true.
+// version is what currentVersion returned before ids were read: after an event since then, reconcile does nothing and returns
+// false. r.mu must not be held.
 func (r *roster) reconcile(ids []string, version uint64, now time.Time) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -340,7 +355,8 @@ func (r *roster) boot(name string, boot uint64) {
 	r.bootLocked(name, boot)
 }
 
-// bootLocked does what boot says, and forgets a name without a living process if there are too many names.
+// bootLocked records a boot number for a node's name, unless a higher one is known. If the name is new and there are maxBoots, it
+// forgets any other node's name without a living process. The caller must hold r.mu.
 func (r *roster) bootLocked(name string, boot uint64) {
 	if old, known := r.boots[name]; known {
 		r.boots[name] = max(old, boot)
@@ -373,7 +389,8 @@ func (r *roster) encodeBoots() []byte {
 	return b
 }
 
-// mergeBoots adds the result of another member's encodeBoots. After an error nothing was added.
+// mergeBoots adds the result of another member's encodeBoots. After an error nothing was added. For each name the higher number
+// stays. r.mu must not be held.
 func (r *roster) mergeBoots(b []byte) error {
 	if len(b) == 0 || b[0] != bootsFormat {
 		return errors.New("boot numbers are in a format that this version does not know")

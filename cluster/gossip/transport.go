@@ -49,6 +49,9 @@ type transport struct {
 
 var _ memberlist.NodeAwareTransport = (*transport)(nil)
 
+// newTransport opens the TCP and UDP sockets at s.bind, and returns their transport, which the caller must shut down. With port 0
+// the system picks one. The end of ctx closes the connections that the transport dials, but not the sockets. dialled is called
+// after each attempt to connect, with a nil error on success, and must not be nil.
 func newTransport(ctx context.Context, s settled, logger *log.Logger, dialled func(addr string, err error)) (*transport, error) {
 	tries := 1
 	if s.bind.Port() == 0 {
@@ -111,6 +114,9 @@ func (t *transport) WriteToAddress(b []byte, a memberlist.Address) (time.Time, e
 	return t.NetTransport.WriteToAddress(b, a)
 }
 
+// DialAddressTimeout connects to a.Addr by TCP, for memberlist, and passes the result to t.dialled. timeout bounds only the
+// dialling. The caller must close the connection; the end of t.ctx closes it too. If a.Name is that of a running join, that join
+// sees what is read from it.
 func (t *transport) DialAddressTimeout(a memberlist.Address, timeout time.Duration) (net.Conn, error) {
 	if t.cut != nil && t.cut("tcp", a.Addr) {
 		t.dialled(a.Addr, errCut)
@@ -150,6 +156,8 @@ type endingConn struct {
 	broken   bool // a Read has failed
 }
 
+// Read reads from the connection, and sets c.received and c.broken. Until gossip has been read, it returns errNoGossip if the
+// first byte is not that of an answer of memberlist's, and errNoAnswer in place of io.EOF.
 func (c *endingConn) Read(b []byte) (int, error) {
 	n, err := c.Conn.Read(b)
 	switch {
@@ -176,6 +184,7 @@ type acceptedConn struct {
 	received bool // something was read
 }
 
+// Read reads from the connection. It returns errNothingSent in place of io.EOF if no byte has ever come.
 func (c *acceptedConn) Read(b []byte) (int, error) {
 	n, err := c.Conn.Read(b)
 	c.received = c.received || n > 0

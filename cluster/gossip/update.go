@@ -9,7 +9,8 @@ import (
 
 // Update sends new metadata of this node to all members: that it drains, a higher boot number, another policy. It does not
 // wait until they have received it. It returns an error if the name or what members must agree on differs, and ErrStopped
-// after Leave or Shutdown.
+// after Leave or Shutdown. m replaces all of the metadata, and its Gossip is ignored. Metadata that is too long is an error too.
+// After an error nothing has changed.
 func (g *Gossip) Update(m Meta) error {
 	g.updating.Lock()
 	defer g.updating.Unlock()
@@ -75,7 +76,8 @@ func (g *Gossip) repeatLoop(ctx context.Context) {
 	}
 }
 
-// repeat sends the metadata of this node again, unless the node has left.
+// repeat queues the metadata of this node for all members again, unless Leave or Shutdown was called. It takes g.updating and
+// g.mu: neither may be held.
 func (g *Gossip) repeat() {
 	g.updating.Lock()
 	defer g.updating.Unlock()

@@ -47,7 +47,9 @@ type chain struct {
 	written  int64              // when the state last changed, in minutes since 1970
 }
 
-// interrupt notes that a segment cannot be read from an offset on.
+// interrupt notes in c.open that segment number cannot be read from the byte at offset on. known says that the loss needs no
+// report of its own: it was logged already, or will be with the useless files. An earlier open gap is closed first, unless its
+// file was only cut short.
 func (c *contents) interrupt(number uint64, offset int64, cause error, known bool) {
 	if c.open != nil && !errors.Is(c.open.cause, errCut) {
 		c.close()
@@ -60,8 +62,9 @@ var (
 	errBehind  = errors.New("the disk took nothing after that, until the last process ended")
 )
 
-// addSegment adds a segment, before its records. If the one before it lacks some that were there when this one was begun, changes in this
-// segment follow on from nothing.
+// addSegment adds a segment with the header h, which must not be zero, before its records are added. at is the clock of its first
+// block. If the files before it lack records that were written, addSegment notes a gap and ends all chains: a partition's later
+// changes count only after a new state. The caller sets the segment's size once it has read the records.
 func (c *contents) addSegment(number uint64, h *header, at clock) {
 	if n := len(c.segments); n > 0 {
 		switch before := &c.segments[n-1]; {
@@ -82,7 +85,8 @@ func (c *contents) addSegment(number uint64, h *header, at clock) {
 	c.clocks[h.life] = at
 }
 
-// close ends all chains if something is missing where the log ends so far.
+// close moves c.open to c.gaps and ends all open chains: a partition's later changes count only after a new state. It does
+// nothing if c.open is nil. It closes no file.
 func (c *contents) close() {
 	if c.open == nil {
 		return
@@ -96,8 +100,9 @@ func (c *contents) close() {
 	}
 }
 
-// end completes c after the last segment. behind says that the last process could not write all that happened. The result says that new
-// changes follow on from nothing.
+// end completes c, once, after the last segment was added: it ends the chains at an open gap, and counts the partitions of each
+// gap. behind says that the last process could not write all that happened. broken reports that the log ends with a gap, so that
+// the next segment must not continue it. A last file that is only cut short is no gap.
 func (c *contents) end(behind bool) (broken bool) {
 	if c.open != nil && errors.Is(c.open.cause, errCut) {
 		c.open, c.clean = nil, false // little is missing, as always when a process is killed
@@ -117,7 +122,9 @@ func (c *contents) end(behind bool) (broken bool) {
 	return broken
 }
 
-// add adds the next record of the segment that was added last.
+// add notes the next record of the segment that addSegment has added last. life is that of the segment's header, and at the clock
+// of the record's block. A state begins a new chain. Changes and positions lengthen an open chain, and are otherwise ignored. add
+// keeps r.members, but not r or its data.
 func (c *contents) add(r *record, life uint64, at clock) {
 	c.records++
 	c.clocks[life] = at

@@ -18,7 +18,8 @@ type useless struct {
 	cause   string
 }
 
-// moveAside moves files where nobody reads them, so that they can be brought back. The log has a line for each cause.
+// moveAside moves the files of these segments to the subdirectory asideDir, from which an operator can bring them back. For each
+// cause it logs a line and calls noteDamage, also if the move fails. Only Read may call it.
 func (j *Journal) moveAside(files []useless) {
 	aside := filepath.Join(j.Dir, asideDir)
 	for len(files) > 0 {
@@ -51,7 +52,8 @@ func andMore(name string, count int) string {
 	return fmt.Sprintf("%s (with %d more files)", name, count-1)
 }
 
-// reportGaps logs what is missing in the log of all partitions.
+// reportGaps logs the gaps, which contents.end must have completed, and calls noteDamage for those by which counts are lost. It
+// skips a known gap that affects no partition. Only Read may call it.
 func (j *Journal) reportGaps(gaps []gap) {
 	for i := range gaps {
 		g := &gaps[i]
@@ -77,7 +79,8 @@ func (j *Journal) reportGaps(gaps []gap) {
 	}
 }
 
-// noteDamage notes what could not be read, for operators.
+// noteDamage keeps the sentence what, which has no final period, for Status.Damage. Only the first one is kept: later calls add a
+// hint at the log. It takes no lock, so it may be called only during Read.
 func (j *Journal) noteDamage(what string) {
 	const more = ". The log has more"
 	switch {

@@ -26,8 +26,10 @@ type fault struct {
 // behindName is an empty file that is there during a fault: a process that finds it knows that its last one has counted more.
 const behindName = "behind"
 
-// giveUp begins a fault, or continues it: it ends the last segment and forgets what was reported and not written. The whole states of
-// all partitions are written once the disk works again.
+// giveUp begins a fault because of err, or continues it. It closes the last segment, drops what was reported and not written, and
+// pauses writing for retryAfter. If there is a fault already, it deletes the segments that were begun during it. The whole states
+// of all partitions are written once the disk works again. Only the goroutine that writes may call it, without j.mu. It waits for
+// the disk.
 func (j *Journal) giveUp(err error) {
 	cause := explain(j.Dir, err)
 	j.writer.retryAt = time.Now().Add(retryAfter)
@@ -69,8 +71,9 @@ func (j *Journal) giveUp(err error) {
 	}
 }
 
-// forgetAttempt forgets the segments that were begun since the fault began, and returns their numbers. They would fill a disk that has
-// no room for all states.
+// forgetAttempt removes the segments that were begun during the present fault from j.segments, clears j.fault.places, and returns
+// the segments' numbers. The caller must hold j.mu, and delete the files afterwards: they would fill a disk that has no room for
+// all states.
 func (j *Journal) forgetAttempt() (numbers []uint64) {
 	clear(j.fault.places)
 	j.segments = slices.DeleteFunc(j.segments, func(s segment) bool {
@@ -82,8 +85,9 @@ func (j *Journal) forgetAttempt() (numbers []uint64) {
 	return numbers
 }
 
-// resume ends the fault, if there is one. All whole states must have been written since it began. It returns false if the disk does not
-// keep them.
+// resume syncs the files and ends the fault. All whole states must have been written since it began. It returns true also if
+// there is no fault. After false the disk has failed again, and resume has called giveUp. Only the goroutine that writes may call
+// it, without j.mu.
 func (j *Journal) resume() (ok bool) {
 	if !j.failing() {
 		return true
@@ -121,7 +125,9 @@ var (
 	errInUse   = errors.New("another process uses it, and each node needs a directory of its own")
 )
 
-// claim has no other process use the directory. Since the last call it may have been replaced.
+// claim locks the directory against other processes, unless j.lock is still the lock file there: the directory may have been
+// replaced. It returns errInUse, without waiting, if the file cannot be locked, and the system's error if it cannot be opened.
+// Only Open and the goroutine that writes may call it, without j.mu.
 func (j *Journal) claim() error {
 	name := filepath.Join(j.Dir, lockName)
 	if j.lock != nil && isAt(j.lock, name) {
@@ -145,7 +151,7 @@ func (j *Journal) claim() error {
 	return nil
 }
 
-// isAt reports whether f is the file at the path name.
+// isAt reports whether f is the file at the path name. It returns false if either cannot be examined.
 func isAt(f *os.File, name string) bool {
 	there, err := os.Stat(name)
 	if err != nil {
@@ -155,7 +161,8 @@ func isAt(f *os.File, name string) bool {
 	return err == nil && os.SameFile(there, own)
 }
 
-// review notes which segments are still there after a failure, and numbers the next one after all of them.
+// review forgets the segments whose files are gone, and the places of states in them. It raises j.next above all files in the
+// directory. If the directory cannot be listed, it returns the error and changes nothing. j.mu must not be held.
 func (j *Journal) review() error {
 	numbers, err := list(j.Dir)
 	if err != nil {
@@ -177,8 +184,9 @@ func (j *Journal) review() error {
 	return nil
 }
 
-// checkPresence returns an error if the directory, or a file of this process in it, was deleted or replaced: the system still accepts
-// writes to deleted files.
+// checkPresence returns an error if the directory, its lock file or one of j.segments is gone, or the lock file was replaced: the
+// system still accepts writes to deleted files. During a fault, and while j.lock is nil, it checks nothing and returns nil. j.mu
+// must not be held.
 func (j *Journal) checkPresence() error {
 	j.mu.Lock()
 	lock, segments, failing := j.lock, slices.Clone(j.segments), j.fault.cause != ""
@@ -205,7 +213,7 @@ func isDiskError(err error) bool {
 	return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) || errors.Is(err, syscall.EROFS) || errors.Is(err, syscall.EIO)
 }
 
-// explain returns what is wrong with a directory that causes err, and what to do.
+// explain returns a text for operators, without a final period: dir, the cause in err, and what to do. err must not be nil.
 func explain(dir string, err error) string {
 	cause := err
 	if of := (*fs.PathError)(nil); errors.As(err, &of) {

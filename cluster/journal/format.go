@@ -42,8 +42,9 @@ func newBlock(b []byte) []byte {
 	return append(b[:0], make([]byte, blockHeader)...)
 }
 
-// seal completes a block whose records are all there. previous is the checksum of the block before, 0 for the first. It
-// returns that of this one.
+// seal fills in the length, checksum and clock at the start of b, which newBlock must have begun. Nothing may be appended
+// afterwards. previous is the checksum of the block before in the same segment, 0 for the first. seal returns the checksum of
+// this one.
 func seal(b []byte, now clock, previous uint32) (sum uint32) {
 	binary.LittleEndian.PutUint64(b[blockClock:], uint64(now.instant))
 	binary.LittleEndian.PutUint64(b[blockClock+8:], uint64(now.wall.UnixNano()))
@@ -65,6 +66,7 @@ type header struct {
 	length   int64
 }
 
+// append appends the encoded header to b, and returns the longer b.
 func (h *header) append(b []byte) []byte {
 	b = appendString(b, h.node)
 	b = binary.LittleEndian.AppendUint64(b, h.keys)
@@ -104,7 +106,8 @@ type record struct {
 	members   []string
 }
 
-// append encodes r. The caller appends the data of a recordState, with appendState.
+// append appends the encoded record to b, and returns the longer b. Of a recordState it leaves out r.data: the caller must call
+// appendState next.
 func (r *record) append(b []byte) []byte {
 	b = append(b, r.kind)
 	switch r.kind {
@@ -165,6 +168,7 @@ func (d *decoder) fail() {
 	d.b, d.err = nil, errRecord
 }
 
+// uvarint reads an unsigned varint. If there is no valid one, it sets d.err, drops the rest of the input and returns 0.
 func (d *decoder) uvarint() uint64 {
 	n, size := binary.Uvarint(d.b)
 	if size <= 0 {
@@ -175,6 +179,7 @@ func (d *decoder) uvarint() uint64 {
 	return n
 }
 
+// varint reads a signed varint. If there is no valid one, it sets d.err, drops the rest of the input and returns 0.
 func (d *decoder) varint() int64 {
 	n, size := binary.Varint(d.b)
 	if size <= 0 {
@@ -185,7 +190,7 @@ func (d *decoder) varint() int64 {
 	return n
 }
 
-// bytes returns the next n bytes, which share memory with the input.
+// bytes reads the next n bytes, which share memory with the input. If there are fewer, it sets d.err, drops them and returns nil.
 func (d *decoder) bytes(n uint64) []byte {
 	if n > uint64(len(d.b)) {
 		d.fail()
@@ -198,6 +203,7 @@ func (d *decoder) bytes(n uint64) []byte {
 
 func (d *decoder) string() string { return string(d.bytes(d.uvarint())) }
 
+// header reads what header.append has written. The result is of no use if d.err is set afterwards.
 func (d *decoder) header() header {
 	h := header{node: d.string()}
 	if keys := d.bytes(8); keys != nil {
@@ -212,8 +218,8 @@ func (d *decoder) position() ownership.Position {
 	return ownership.Position{Gen: ownership.Generation{Number: d.uvarint(), Name: d.string(), Boot: d.uvarint()}, Seq: d.uvarint()}
 }
 
-// next reads a record into r, and reports whether there was one. partitions is how many there are. The data of r shares
-// memory with the input. At the end, and after an error, next returns false: see err.
+// next overwrites r with the next record, and reports whether there was a valid one. After false, d.err is nil if the input has
+// ended. partitions is how many the cluster has: a record of another one is an error. r.data shares memory with the input.
 func (d *decoder) next(r *record, partitions int) bool {
 	if len(d.b) == 0 {
 		return false

@@ -73,7 +73,8 @@ const (
 )
 
 // Open returns the journal of a directory, which no other process can use until Finish. The error says what is wrong with the
-// directory. A disk that is full, read-only or failing is no error: the journal writes there once it can. Nothing is read or written yet.
+// directory. A disk that is full, read-only or failing is no error: the journal writes there once it can. Nothing is read or
+// written yet. The caller goes on with Read and Start, and must call Finish in the end.
 func Open(c Config) (*Journal, error) {
 	j := &Journal{Config: c, next: 1, segment: segmentBytes, syncDir: syncDir, stop: make(chan struct{})}
 	j.reports = reports{parts: make([]part, c.Partitions), places: make([]place, c.Partitions), pending: newBlock(nil), capturing: -1}
@@ -105,7 +106,7 @@ type Status struct {
 	Damage   string        // what the last process left and this one could not read; "" if nothing was lost
 }
 
-// Status returns how the journal is. It does not wait for the disk.
+// Status returns how the journal is. It does not wait for the disk. It takes j.mu, and must not run while Read does.
 func (j *Journal) Status() Status {
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -124,8 +125,10 @@ func (j *Journal) Status() Status {
 	return s
 }
 
-// Finish writes all that was reported, and ends the journal. clean says that this node has stopped to decide, so that nothing is missing
-// in the files. Finish gives up when ctx ends, as a disk may hang. The error says that something was not written.
+// Finish writes all that was reported, closes the files and unlocks the directory. It must be called only once. clean says that
+// this node has stopped deciding, so that the next process may take the files for complete. An error says that something may not
+// be on disk. Finish blocks until it is done or ctx ends, as a disk may hang: the work then goes on in the background, and the
+// directory stays locked meanwhile.
 func (j *Journal) Finish(ctx context.Context, clean bool) error {
 	close(j.stop)
 	done := make(chan error, 1)

@@ -24,7 +24,8 @@ type Loader interface {
 
 // Read passes to the Loader what the files have of each partition. What cannot be read is reported in the log, and left out. Read
 // blocks until all is read, and returns an error only if ctx ended before. If the last process ended as it should, Read also begins a
-// segment: this process may be killed before it writes anything else, and the next one must not take that for a clean end.
+// segment: this process may be killed before it writes anything else, and the next one must not take that for a clean end. Call
+// Read once, after Open and before Start.
 func (j *Journal) Read(ctx context.Context, to Loader) error {
 	began := time.Now()
 	numbers, err := list(j.Dir)
@@ -76,7 +77,9 @@ func last(numbers []uint64) uint64 {
 	return numbers[len(numbers)-1]
 }
 
-// scan adds the contents of a segment to c. It moves a file of another node aside.
+// scan reads segment number and notes in c which records it has; it loads no counts. Segments must be scanned in ascending order.
+// What cannot be read becomes a gap. A file that is not this node's, or not for this version, is added to c.useless: the caller
+// moves it aside. If ctx ends, scan returns early and c is incomplete.
 func (j *Journal) scan(ctx context.Context, number uint64, c *contents) {
 	r, err := openSegment(path(j.Dir, number))
 	if err == nil {
@@ -106,7 +109,9 @@ func (j *Journal) scan(ctx context.Context, number uint64, c *contents) {
 	}
 }
 
-// load passes what c says to the Loader.
+// load reads the segments again, and passes the records of each chain in c to the Loader, with instants shifted to now, this
+// process's clock. c.end must have been called. If the Loader rejects a record, load clears the partition's chain and reports the
+// damage. If ctx ends, it leaves the rest out: the caller must check ctx.
 func (j *Journal) load(ctx context.Context, c *contents, now clock, to Loader) {
 	unreadable, cause := 0, error(nil)
 	for _, s := range c.segments {
@@ -134,7 +139,9 @@ func (j *Journal) load(ctx context.Context, c *contents, now clock, to Loader) {
 	}
 }
 
-// load passes a record of the chain to the Loader.
+// load passes a state or changes to the Loader, and updates c.position, also for a recordPosition. r must be the chain's next
+// record. shift is what to add to the instants of the process that wrote r to make them this one's. The error is the Loader's:
+// the caller must then clear the chain.
 func (c *chain) load(r *record, shift time.Duration, to Loader) (err error) {
 	switch r.kind {
 	case recordState:
@@ -148,7 +155,8 @@ func (c *chain) load(r *record, shift time.Duration, to Loader) (err error) {
 	return err
 }
 
-// adopt makes the journal continue the log in the files.
+// adopt takes over the chains, segments and members of c, after load, so that the journal continues that log. now is this
+// process's clock. adopt takes no lock, so only Read may call it.
 func (j *Journal) adopt(c *contents, now clock) {
 	j.found = c.chains
 	j.lastRun = ownership.LastRun{Members: c.members, Clean: c.clean}
@@ -161,7 +169,8 @@ func (j *Journal) adopt(c *contents, now clock) {
 	}
 }
 
-// check returns why a segment with the header h is of no use to this node.
+// check returns an error if the header h has another node, key file or number of partitions than this journal, else nil. A zero
+// header, that of a segment whose start cannot be read, passes.
 func (j *Journal) check(h *header) error {
 	switch {
 	case h.life == 0:

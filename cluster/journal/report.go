@@ -52,7 +52,8 @@ func (j *Journal) SetMembers(names []string) {
 	j.add(&record{kind: recordMembers, members: names})
 }
 
-// Recorded says that this node, which holds p, has recorded changes. It keeps no reference to c.
+// Recorded queues changes that this node, which holds p, has recorded, to be written. It skips those that the state in the log
+// has already. Changes must be reported in order, and none left out. It does not wait for the disk, and keeps no reference to c.
 func (j *Journal) Recorded(p limiter.PartitionID, c *limiter.Changes) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -71,8 +72,9 @@ func (j *Journal) Applied(p limiter.PartitionID, changes []byte, from, first uin
 	j.addChanges(&record{kind: recordChanges, partition: p, from: from, skip: max(first, from) - from, shift: shift, data: changes})
 }
 
-// SetPosition says how far the state of p has come, after each of its changes but those that are Recorded. It is part of
-// [ownership.Files].
+// SetPosition notes that p's state in the table is at this position; zero means that it has none. Call it after each change of
+// the state that Recorded does not report. Only a new generation causes a write: of the position, or of the whole state if the
+// log lacks it. SetPosition does not wait for the disk. It is part of [ownership.Files].
 func (j *Journal) SetPosition(p limiter.PartitionID, at ownership.Position) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -97,8 +99,9 @@ func (j *Journal) Replaced(p limiter.PartitionID) {
 	j.replace(p)
 }
 
-// Restored says that p has the state that Read has found. It returns for how long no node could renew a lease, as far as the files
-// show: since the last process that wrote anything of p did its last write. Later processes may have ended before they had p.
+// Restored tells the journal that the caller has put the state that Read has found of p into use. If the log cannot continue that
+// state, it is written anew. idle is for how long no node could renew a lease, as far as the files show: from the last write of
+// the last process that wrote a state or changes of p, until Read. Later processes may have ended before they had p.
 func (j *Journal) Restored(p limiter.PartitionID) (idle time.Duration) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -120,7 +123,8 @@ func (j *Journal) Left(p limiter.PartitionID) {
 }
 
 // Forget says that another node holds p, so that what Read has found is outdated. The journal writes an empty state without a position in
-// its place: the segment with the old one may stay for long, and the next process must not begin with it.
+// its place: the segment with the old one may stay for long, and the next process must not begin with it. Forget does nothing if
+// the journal writes p, or is about to: for that there is Left.
 func (j *Journal) Forget(p limiter.PartitionID) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -130,14 +134,15 @@ func (j *Journal) Forget(p limiter.PartitionID) {
 	}
 }
 
-// leave has the log keep p only for a while.
+// leave stops writing p, and lets reclaim delete the segment with its state. The caller must hold j.mu.
 func (j *Journal) leave(p limiter.PartitionID) {
 	j.cancelCapture(p)
 	j.reports.parts[p], j.reports.places[p] = part{}, place{}
 	delete(j.fault.places, p)
 }
 
-// addChanges adds a recordChanges, unless the whole state will be written.
+// addChanges queues r, a recordChanges, and notes that its partition has changed. It drops r if the log has no state that r
+// continues. If r has more than maxChanges bytes, the whole state is written instead. The caller must hold j.mu.
 func (j *Journal) addChanges(r *record) {
 	part := &j.reports.parts[r.partition]
 	part.changed = j.reports.minute
@@ -150,7 +155,9 @@ func (j *Journal) addChanges(r *record) {
 	}
 }
 
-// add adds a record to those that wait to be written.
+// add encodes r and queues it for the writer; before Start and after Finish it does nothing. A record about the partition whose
+// state is being encoded is held back until that is written. Beyond maxPending bytes the waiting records are dropped, and whole
+// states are written instead. r must not be a recordState. The caller must hold j.mu.
 func (j *Journal) add(r *record) {
 	q := &j.reports
 	switch {
@@ -169,14 +176,14 @@ func (j *Journal) add(r *record) {
 	}
 }
 
-// replace has the whole state of p written, and no changes before that.
+// replace has the whole state of p written, and no changes before that. The caller must hold j.mu.
 func (j *Journal) replace(p limiter.PartitionID) {
 	j.cancelCapture(p)
 	j.reports.parts[p].follows = false
 	j.want(p)
 }
 
-// want has the whole state of p written.
+// want has the whole state of p written. The caller must hold j.mu.
 func (j *Journal) want(p limiter.PartitionID) {
 	if part := &j.reports.parts[p]; !part.wanted {
 		part.wanted = true
@@ -184,14 +191,15 @@ func (j *Journal) want(p limiter.PartitionID) {
 	}
 }
 
-// cancelCapture prevents that the writer writes the state of p that it may be encoding.
+// cancelCapture prevents that the writer writes the state of p that it may be encoding. The caller must hold j.mu.
 func (j *Journal) cancelCapture(p limiter.PartitionID) {
 	if j.reports.capturing == int(p) {
 		j.reports.capturing, j.reports.held = -1, nil
 	}
 }
 
-// drop forgets all that waits to be written. The whole states will be written instead.
+// drop discards j.reports.pending. Of each partition whose changes were being written, the whole state will be written instead.
+// The caller must hold j.mu.
 func (j *Journal) drop() {
 	j.reports.pending = newBlock(nil)
 	for p := range j.reports.parts {

@@ -34,7 +34,8 @@ func path(dir string, number uint64) string {
 	return filepath.Join(dir, fmt.Sprintf("%012d%s", number, suffix))
 }
 
-// list returns the numbers of the segments in dir, in order. Other files are ignored.
+// list returns the numbers of the segments in dir, ascending. Other files are ignored. With an error it returns those found so
+// far.
 func list(dir string) (numbers []uint64, err error) {
 	entries, err := os.ReadDir(dir)
 	for _, e := range entries {
@@ -71,8 +72,9 @@ type segmentReader struct {
 	record  record
 }
 
-// openSegment opens the segment at path and reads its header. The error is errForeign or errNewer if this version cannot read the file.
-// A segment that was cut or damaged within its header has no records, and a zero header: see err of the result.
+// openSegment opens the segment at path and reads its header. The caller must close the reader. The error is errForeign or
+// errNewer if this version cannot read the file, or else the system's. A segment that is cut or damaged within its header is no
+// error: the reader then has a zero header and no records, and its field err says why.
 func openSegment(path string) (*segmentReader, error) {
 	f, err := os.Open(path)
 	if err != nil {
@@ -88,7 +90,9 @@ func openSegment(path string) (*segmentReader, error) {
 
 func (r *segmentReader) close() { _ = r.file.Close() }
 
-// begin reads what comes before the first records.
+// begin reads the magic, the version and r.header from the start of the file. It returns errForeign or errNewer if this version
+// cannot read the file, or the system's error. If the file is cut early, or the header's block cannot be read, it returns nil,
+// sets r.err and leaves r.header zero.
 func (r *segmentReader) begin() error {
 	info, err := r.file.Stat()
 	if err != nil {
@@ -124,7 +128,9 @@ func (r *segmentReader) begin() error {
 	return nil
 }
 
-// each calls visit for the records that can be read, until ctx ends. r.at is then the clock of the record's block.
+// each calls visit for each remaining record, until the file ends, something cannot be read or ctx ends. r.err then says why, and
+// is nil at the end of the file. partitions is how many the cluster has. The record and its data are valid only during visit, and
+// r.at is then the clock of its block.
 func (r *segmentReader) each(ctx context.Context, partitions int, visit func(*record)) {
 	for before := r.read; r.next(ctx); before = r.read {
 		for r.records.next(&r.record, partitions) {
@@ -137,8 +143,9 @@ func (r *segmentReader) each(ctx context.Context, partitions int, visit func(*re
 	}
 }
 
-// next reads a block. It returns false if there is none that is sound, or if ctx has ended: r.err says why, unless the file ends there.
-// The records are valid until the next call.
+// next reads the next block into r.records and r.at, and advances r.read. The records are valid until the next call. It returns
+// false at the end of the file, with r.err nil. It also returns false if the block is cut or damaged, the disk fails or ctx has
+// ended: r.err says which, and next must not be called again.
 func (r *segmentReader) next(ctx context.Context) bool {
 	if r.err = ctx.Err(); r.err != nil || r.read == r.size {
 		return false
@@ -180,7 +187,9 @@ func (r *segmentReader) fill(b []byte) error {
 	return err
 }
 
-// isWhole reports whether a block with the given checksum ends somewhere in the rest of the file.
+// isWhole reports whether the bytes from the reader's place up to some later one have the checksum sum, begun with r.sum. If so,
+// a block that seems cut is complete, and only its length is damaged. isWhole consumes those bytes: no block can be read
+// afterwards.
 func (r *segmentReader) isWhole(sum uint32) bool {
 	next, running := [1]byte{}, r.sum
 	for n := 1; r.fill(next[:]) == nil; n++ {

@@ -16,7 +16,9 @@ const (
 	keepFor = time.Minute
 )
 
-// maintain syncs what was written, and deletes segments that are not needed any more.
+// maintain syncs what was written, checks that the files are still there, and deletes the segments that reclaim returns. After a
+// failure it deletes nothing, and leaves the error in j.trouble for the writer. It runs once, and waits for the disk. j.mu must
+// not be held.
 func (j *Journal) maintain() {
 	err := j.sync()
 	if err == nil {
@@ -33,7 +35,8 @@ func (j *Journal) maintain() {
 	}
 }
 
-// sync has the disk keep what was written, also if the machine fails.
+// sync blocks until the disk keeps what was written, also if the machine fails. It closes the files in j.full, even after an
+// error. It does not write records that are still queued. j.mu must not be held.
 func (j *Journal) sync() (err error) {
 	j.mu.Lock()
 	full, last := j.full, j.file
@@ -50,8 +53,9 @@ func (j *Journal) sync() (err error) {
 	return err
 }
 
-// reclaim returns the segments that are to be deleted, and forgets them. If the others take far more space than the states in them, it
-// has those states written anew that are in the oldest, so that it can be deleted later.
+// reclaim removes the segments that no partition has needed for keepFor from j.segments, and returns their numbers: the caller
+// must delete the files. The last segment always stays. If the needed segments take far more space than the states in them,
+// reclaim has the states in the oldest written anew, so that it can be deleted later. j.mu must not be held.
 func (j *Journal) reclaim(now time.Time) (unneeded []uint64) {
 	j.mu.Lock()
 	defer j.mu.Unlock()

@@ -36,7 +36,7 @@ func (j *Journal) Start() {
 	j.workers.Go(func() { j.every(syncEvery, j.maintain) })
 }
 
-// every calls f until Finish, with a pause in between.
+// every calls f at intervals of pause, first after one interval. It blocks until Finish is called.
 func (j *Journal) every(pause time.Duration, f func()) {
 	ticker := time.NewTicker(pause)
 	defer ticker.Stop()
@@ -50,7 +50,9 @@ func (j *Journal) every(pause time.Duration, f func()) {
 	}
 }
 
-// write writes the records that wait, and then whole states, of about so many bytes. It returns false if the disk does not take them.
+// write writes the queued records, and then whole states until none is wanted or they have taken states bytes. Once none is
+// wanted, it ends a fault. True does not mean that nothing is left. False means that the disk has failed, now or within the last
+// retryAfter; giveUp has then been called. Only the goroutine that writes may call it, without j.mu.
 func (j *Journal) write(states int) (ok bool) {
 	if time.Now().Before(j.writer.retryAt) {
 		return false
@@ -80,7 +82,8 @@ func (j *Journal) takeTrouble() error {
 	return err
 }
 
-// end writes all that waits, after the other goroutines have ended, and closes the files.
+// end writes all that waits, and syncs and closes the segments, but not j.lock. j.workers must have ended, and j.mu must not be
+// held. With clean it adds a recordEnd, if all else was written. An error says that not all counts are on disk.
 func (j *Journal) end(clean bool) error {
 	if err := j.takeTrouble(); err != nil {
 		j.giveUp(err) // so that all is written anew, as the disk may work again
@@ -109,7 +112,8 @@ func (j *Journal) end(clean bool) error {
 	return nil
 }
 
-// writePending writes the records that wait. It returns false if the disk does not take them.
+// writePending writes the queued records as one block, without a sync. It returns true also if there are none. After false they
+// are dropped, and giveUp has been called. Only the goroutine that writes may call it, without j.mu.
 func (j *Journal) writePending() (ok bool) {
 	j.mu.Lock()
 	q := &j.reports
@@ -135,7 +139,8 @@ func kept(b []byte) []byte {
 	return b
 }
 
-// nextWanted returns the next partition whose whole state is to be written. ok is false if there is none.
+// nextWanted takes the next partition whose whole state is to be written out of the queue. ok is false if there is none. The
+// caller must pass p to writeState, as nothing queues it again before. j.mu must not be held.
 func (j *Journal) nextWanted() (p limiter.PartitionID, ok bool) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -146,7 +151,9 @@ func (j *Journal) nextWanted() (p limiter.PartitionID, ok bool) {
 	return p, ok
 }
 
-// writeState writes the whole state of p, and returns about how many bytes that took. ok is false if the disk does not take it.
+// writeState captures the whole state of p, which nextWanted has returned, and writes it after the queued records. If p has left
+// or got another state meanwhile, it skips the state, and ok is true. bytes is about the state's encoded size, written or not.
+// After false, giveUp has been called. Only the goroutine that writes may call it, without j.mu.
 func (j *Journal) writeState(p limiter.PartitionID) (bytes int, ok bool) {
 	rec := record{kind: recordState, partition: p}
 	state := j.Source.Capture(p, func(last uint64) {
@@ -180,7 +187,8 @@ func (j *Journal) writeState(p limiter.PartitionID) (bytes int, ok bool) {
 	return size, ok || !current
 }
 
-// setPlace notes that the last segment has the whole state of p.
+// setPlace notes that the last segment has the whole state of p, of size bytes, so that reclaim keeps the segment. It does
+// nothing if p has left meanwhile. During a fault the note goes to j.fault.places. j.mu must not be held.
 func (j *Journal) setPlace(p limiter.PartitionID, size int) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -194,8 +202,8 @@ func (j *Journal) setPlace(p limiter.PartitionID, size int) {
 	}
 }
 
-// writeBlock completes b and writes it, to a new segment if there is none. If that fails it returns false, and the whole states of all
-// partitions are written once the disk works again.
+// writeBlock seals b, which newBlock must have begun, and appends it to the last segment, or to a new one if none is open. It
+// does not sync b. If it fails, it calls giveUp and returns false. Only the goroutine that writes may call it, without j.mu.
 func (j *Journal) writeBlock(b []byte) (ok bool) {
 	err := j.beginSegment()
 	if err == nil {
@@ -220,7 +228,9 @@ func (j *Journal) writeBlock(b []byte) (ok bool) {
 	return true
 }
 
-// beginSegment creates the next segment if there is none to write to.
+// beginSegment creates the next segment, with its header and the members, and makes it j.file. It does nothing if j.file is set.
+// During a fault, or without j.lock, it first locks the directory and forgets segments that are gone. The caller must pass an
+// error to giveUp. Only the goroutine that writes may call it, without j.mu.
 func (j *Journal) beginSegment() error {
 	j.mu.Lock()
 	there, failing := j.file != nil, j.fault.cause != ""
@@ -265,8 +275,9 @@ func (j *Journal) beginSegment() error {
 	return nil
 }
 
-// createSegment creates a file that begins with b, and syncs its directory: without that a power failure could take the whole file. After an
-// error there is none.
+// createSegment creates the file at the path name, which must not exist, writes b, and returns the file open for writing. It
+// syncs the directory, as a power failure could otherwise take the whole file, but does not sync b. After an error it removes the
+// file, if it has created one.
 func (j *Journal) createSegment(name string, b []byte) (*os.File, error) {
 	f, err := os.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
 	if err != nil {

@@ -58,7 +58,8 @@ func (m *core) sendAcksNow(p *peer) {
 	}
 }
 
-// addAcks moves the acknowledgements that wait for a peer, which may be nil, into a batch to it, if they are due.
+// addAcks moves the acknowledgements that wait for a peer, which may be nil, into a batch to it, if they are due. They are due if
+// sendAcksNow was called, or ackDelay after the last ones.
 func (m *core) addAcks(p *peer, b *ReplicationBatch) {
 	if p == nil || len(p.acks.partitions) == 0 || !p.acks.urgent && m.now.Sub(p.acks.lastSent) < ackDelay {
 		return

@@ -42,10 +42,12 @@ func (m *Machine) ContinueMerges(now limiter.Instant) {
 	m.mergeNextBatches()
 }
 
-// merge begins to add what r has and the state of a partition lacks, unless a merge of it is under way, and reports whether the
-// state has all of r now. If not, mergeNextBatches answers node from later. This node must hold the partition, and must not lack
-// changes of r.Gen before r.First. Of changes only the missing ones are added, but of a state all units: those that the partition
-// has already count twice then. offset is what to add to the sender's instants to make them this node's.
+// merge begins to add what r has and the state of a partition lacks, and reports whether the state has all of r now. If not,
+// mergeNextBatches answers node from later: but not if that is this node, if the store refuses r, or if another merge of the
+// partition was under way, in which case merge begins nothing. This node must hold the partition, and must not lack changes of
+// r.Gen before r.First. Of changes only the missing ones are added, but of a state all units: those that the partition has
+// already count twice then. offset is what to add to the sender's instants to make them this node's. The merge keeps the bytes of
+// r.
 func (m *Machine) merge(pt *partition, from string, r *MergeRequest, offset time.Duration) (done bool) {
 	s := &m.merges.parts[pt.id]
 	has, known := s.versions.of(r.Gen)
@@ -71,7 +73,9 @@ func (m *Machine) merge(pt *partition, from string, r *MergeRequest, offset time
 	return false
 }
 
-// mergeNextBatches does the next batches, and answers the requests that are merged then. It leaves out frozen partitions.
+// mergeNextBatches does the next batches, and answers the requests that are merged then. It leaves out frozen partitions. It
+// starts a new mergeBudget, and looks at the first maxDecoded merges of the queue. It sends no answer if the store refuses a
+// merge.
 func (m *Machine) mergeNextBatches() {
 	m.merges.work = 0
 	for i := 0; i < min(len(m.merges.queue), maxDecoded); {
@@ -93,8 +97,9 @@ func (m *Machine) mergeNextBatches() {
 	}
 }
 
-// mergeBatch has g decoded, and once that is done merges its next batch and sends it to the copies. It does nothing if
-// the budget is used up. It reports whether g has ended; then g.err says whether the store has refused it.
+// mergeBatch has g decoded, and once that is done merges its next batch and sends it to the copies. It does nothing if the budget
+// is used up. It reports whether g has ended; then g.err says whether the store has refused it. This node must hold the
+// partition, and g must be its present merge. The caller answers the request, and takes g off the queue.
 func (m *Machine) mergeBatch(g *merging) (ended bool) {
 	if m.merges.work >= mergeBudget {
 		return false
@@ -136,7 +141,8 @@ func (m *Machine) mergeBatch(g *merging) (ended bool) {
 	return true
 }
 
-// logMerged logs the changes that one call of Store.Merge has returned, and sends them to the copies. merged marks those of the batch.
+// logMerged logs the changes that one call of Store.Merge has returned, and sends them to the copies. merged marks those of the
+// batch. merged is partlyMerged, or for the last batch the position that the merge has reached. This node must hold pt.
 func (m *Machine) logMerged(pt *partition, result limiter.Merged, merged Position) {
 	for _, s := range [...]LogSegment{{Changes: result.Before}, {Changes: result.Batch, Merged: merged}} {
 		if s.Last > 0 {
@@ -150,7 +156,7 @@ func (m *Machine) logMerged(pt *partition, result limiter.Merged, merged Positio
 }
 
 // mergedBy returns what the merge has added to which the first of the segments belongs: the Merged of its last batch. The result
-// names no generation if that segment is of no merge, or of one that did not end.
+// names no generation if that segment is of no merge, or of one that did not end. segments must not be empty.
 func mergedBy(segments []LogSegment) Position {
 	if segments[0].Merged == partlyMerged {
 		for _, s := range segments {

@@ -20,8 +20,9 @@ func (m *core) handleSnapshot(pt *partition, p *peer, s *Snapshot) {
 	p.acks.add(pt.id)
 }
 
-// handleDelta applies those of a holder's changes that this node's copy lacks. If some before them are missing, or there
-// is no copy of the holder's generation, it applies none and reports a gap.
+// handleDelta applies those of a holder's changes that this node's copy lacks. If some before them are missing, or there is no
+// copy of the holder's generation, it applies none and reports a gap. It does the same, and gives the copy up, if the store
+// refuses them. A holder ignores d.
 func (m *core) handleDelta(pt *partition, p *peer, d *Delta) {
 	if pt.holding != nil {
 		return

@@ -80,8 +80,8 @@ func (m *core) SetView(now limiter.Instant, v *ring.View) {
 	m.evaluateQueued()
 }
 
-// applyView makes the pending view the view of this node. If it differs from the last one, the silence of holders
-// is counted anew.
+// applyView makes the pending view the view of this node. If it differs from the last one, the silence of holders is counted
+// anew. m.pendingView must not be nil, and is nil afterwards.
 func (m *core) applyView() {
 	last, v := m.view, m.pendingView
 	m.view, m.pendingView, m.evaluateAll = v, nil, true

@@ -19,7 +19,8 @@ type droppedCopy struct {
 // maxDroppedLog is how many bytes of a partition's log are kept for a dropped copy.
 const maxDroppedLog = 256 << 10
 
-// rememberDropped records what the node of c lacks, whose copy the holder has just dropped.
+// rememberDropped records what the node of c lacks, whose copy the holder has just dropped. It keeps that, combined with earlier
+// dropped copies, for the longest window and a minute. This node must hold pt.
 func (m *Machine) rememberDropped(pt *partition, c *copyProgress) {
 	s := &m.merges.parts[pt.id]
 	d := &droppedCopy{
@@ -31,8 +32,9 @@ func (m *Machine) rememberDropped(pt *partition, c *copyProgress) {
 	s.dropped = d
 }
 
-// keepsForDropped reports whether a holder must log its changes for a dropped copy, or for the holder that it has replaced,
-// and after which number it must keep them. Once they take more than maxDroppedLog it keeps none.
+// keepsForDropped reports whether a holder must log its changes for a dropped copy, or for the holder that it has replaced, and
+// after which number it must keep them. Once they take more than maxDroppedLog it keeps none. seq is MaxUint64 then, with keeps
+// true. This node must hold pt.
 func (m *Machine) keepsForDropped(pt *partition) (seq uint64, keeps bool) {
 	d, log := m.merges.parts[pt.id].dropped, &pt.holding.log
 	switch {

@@ -51,8 +51,8 @@ func (m *core) advanceHandoff(pt *partition) {
 	}
 }
 
-// handoffTarget returns the node that should hold a partition that this node holds: the owner, which may be this node.
-// A node that drains and cannot reach the owner takes the next best one.
+// handoffTarget returns the node that should hold a partition that this node holds: the owner, which may be this node. A node
+// that drains and cannot reach the owner takes the next best one. The result is "" if no node fits.
 func (m *core) handoffTarget(pt *partition) string {
 	owner := m.view.Owner(int(pt.id))
 	if m.hooks.nextHolder(pt) != "" || m.isDraining(m.Name) && !m.reachable(owner) {
@@ -82,7 +82,8 @@ func (m *core) countHandoffs() {
 	}
 }
 
-// freeze stops a holder's decisions and sends its last changes. to and boot say which process will hold the partition.
+// freeze stops a holder's decisions and sends its last changes. to and boot say which process will hold the partition. It
+// replaces a handoff that is under way. Unless to is this node, advanceHandoff later commits or cancels the new one.
 func (m *core) freeze(pt *partition, to string, boot uint64) {
 	h := pt.holding
 	m.handoffs++
@@ -135,8 +136,8 @@ func (m *core) commitHandoff(pt *partition) {
 	m.send(pt.commit.to, commit)
 }
 
-// reviewCommit sends a partition's commit again until a later holder is heard of, or the receiver has ended. It then
-// forgets the commit, once this node's copy is of another generation.
+// reviewCommit sends a partition's commit again until a later holder is heard of, or the receiver has ended. It then forgets the
+// commit, once this node's copy is of another generation. pt.commit must not be nil.
 func (m *core) reviewCommit(pt *partition) {
 	switch c := pt.commit; {
 	case c.confirmed || !m.sameProcess(c.to, c.boot):

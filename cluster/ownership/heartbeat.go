@@ -1,6 +1,6 @@
 package ownership
 
-// sendHeartbeats tells every known node which partitions this one holds.
+// sendHeartbeats tells every known node which partitions this one holds. m.view must not be nil.
 func (m *core) sendHeartbeats() {
 	h := &Heartbeat{View: m.view.ID(), JustStarted: m.justStarted(), Draining: m.isDraining(m.Name)}
 	h.Held = make([]HeldPartition, 0, m.outbox.lastHeld)
@@ -43,9 +43,9 @@ func (m *core) handleHeartbeat(p *peer, h *Heartbeat) {
 	})
 }
 
-// learnHolder records that p says it holds a partition in generation g, and whether it may decide at the moment. Of two
-// holders that this node knows, itself included, the earlier one is told of the later one, which it may not hear. A round
-// of this node ends if p may decide with a later state.
+// learnHolder records that p says it holds a partition in generation g, and whether it may decide at the moment. Of two holders
+// that this node knows, itself included, the earlier one is told of the later one, which it may not hear. A round of this node
+// ends if p may decide with a later state. If this node holds an earlier generation, it may yield: pt.holding is nil then.
 func (m *core) learnHolder(pt *partition, p *peer, g Generation, permitted bool) {
 	m.learnGeneration(pt, g)
 	if pt.holding != nil {

@@ -79,8 +79,8 @@ func (m *Machine) instantOf(p *peer, age HistoryAge) limiter.Instant {
 	return max(sent.Add(-time.Duration(age)*time.Millisecond), 1)
 }
 
-// decidedLately reports whether this node, or the holder that its copy follows, decided by this node's state less
-// than outranksFor ago.
+// decidedLately reports whether this node, or the holder that its copy follows, decided by this node's state less than
+// outranksFor ago. A holder that has a permit counts as deciding.
 func (m *Machine) decidedLately(pt *partition) bool {
 	last := pt.lastDecided
 	if h := pt.holding; h != nil {
@@ -105,9 +105,9 @@ func (m *Machine) outranksLatest(pt *partition) bool {
 	return pt.latestGen.After(own) && m.reachesFurther(m.histories[pt.id].began, m.histories[pt.id].latestBegan) && m.decidedLately(pt)
 }
 
-// compareWithCandidate returns -1, 0 or 1 if this node's state of a partition, which is at the given position, is a
-// worse one to decide by than that of a candidate, as good, or a better one. A longer history is better if a holder
-// decided by it lately. Otherwise the fresher state is better.
+// compareWithCandidate returns -1, 0 or 1 if this node's state of a partition, which is at the given position, is a worse one to
+// decide by than that of a candidate, as good, or a better one. A longer history is better if a holder decided by it lately.
+// Otherwise the fresher state is better. p is the candidate, and r its request, which must be the message that is being handled.
 func (m *Machine) compareWithCandidate(pt *partition, own Position, p *peer, r *VoteRequest) int {
 	if pt.hasCopy && r.Position != (Position{}) {
 		theirs := m.beganAt(p, r.History)
@@ -127,9 +127,10 @@ func (m *Machine) isOutrankedBy(pt *partition, p *peer, r *VoteRequest) bool {
 	return r.Purpose == Promote && r.DecidedLately && m.reachesFurther(m.beganAt(p, r.History), m.histories[pt.id].began)
 }
 
-// learnHistory records that generation g of a partition exists, and when its history began with nothing. A holder whose
-// state outranks g freezes the partition, to renew its holding, and cancels a handoff for that. Any other holder of an
-// earlier generation yields.
+// learnHistory records that generation g of a partition exists, and when its history began with nothing. A holder whose state
+// outranks g freezes the partition, to renew its holding, and cancels a handoff for that. Any other holder of an earlier
+// generation yields. began is an instant of this node's clock; 0 if the history covers all windows or is not known. pt.holding
+// may be nil afterwards.
 func (m *Machine) learnHistory(pt *partition, g Generation, began limiter.Instant) {
 	if h := &m.histories[pt.id]; g.After(pt.latestGen) || g == pt.latestGen && h.latestBegan == 0 {
 		h.latestBegan = began

@@ -98,8 +98,9 @@ func (m *core) allOthersDraining(pt *partition) bool {
 	return pt.owned && m.view.Successor(int(pt.id)) == ""
 }
 
-// reviewCopies lets go of the copies that are lost: of a registered one only by a round, as its node may be about to take
-// over. Once the copy at the node wanted is registered, it asks the other nodes to delete theirs, when pledges are due.
+// reviewCopies lets go of the copies that are lost: of a registered one only by a round, as its node may be about to take over.
+// Once the copy at the node wanted is registered, it asks the other nodes to delete theirs, when pledges are due. This node must
+// hold pt. wanted is what chooseCopy has returned, and may be "".
 func (m *core) reviewCopies(pt *partition, wanted string) {
 	h := pt.holding
 	w := h.findCopy(wanted)

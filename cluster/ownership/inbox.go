@@ -2,8 +2,9 @@ package ownership
 
 import "github.com/overten/sluice/limiter"
 
-// each calls handle for each message of p that is about a partition that exists, and that the hooks let pass. A node with
-// a different configuration may name other partitions.
+// each calls handle for each message of p that is about a partition that exists, and that the hooks let pass. A node with a
+// different configuration may name other partitions. handle gets a pointer into messages. The hooks may change the partition
+// before it runs.
 func each[M any, P interface {
 	*M
 	partition() limiter.PartitionID

@@ -76,7 +76,8 @@ func (m *core) logChanges(pt *partition) {
 	}
 }
 
-// trimLog deletes the segments that every copy has acknowledged. If nobody needs changes, the store stops recording them.
+// trimLog deletes the segments that every copy has acknowledged. If nobody needs changes, the store stops recording them. This
+// node must hold pt.
 func (m *core) trimLog(pt *partition) {
 	h, l := pt.holding, &pt.holding.log
 	acked, keeps := m.hooks.keepsLog(pt)

@@ -30,8 +30,9 @@ func (m *Machine) beginEmpty(pt *partition) {
 	m.doubtBeginning(pt, limiter.Degraded, last > 0)
 }
 
-// doubtBeginning marks the answers of a partition that this node has just begun as no more exact than e. If they are
-// degraded, and had says that there was a generation before, its counts are lost: Config.Lost then says how to answer.
+// doubtBeginning marks the answers of a partition that this node has just begun as no more exact than e. If they are degraded,
+// and had says that there was a generation before, its counts are lost: Config.Lost then says how to answer. The result reports
+// that case. This node must hold pt.
 func (m *Machine) doubtBeginning(pt *partition, e limiter.Exactness, had bool) (lost bool) {
 	lost = had && e == limiter.Degraded
 	if e > limiter.Exact {

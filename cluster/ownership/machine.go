@@ -92,6 +92,9 @@ func (m beside) allowsVote(pt *partition, p *peer, r *VoteRequest, reply *VoteRe
 	return !m.refusesBeginning(pt, p, r)
 }
 
+// allowsHandoff reports whether this node may freeze pt, which it holds, to hand it to the node to. usual says that it has a
+// permit, and room for another handoff. The answer is no during a merge; else yes if this node sees too few members; else no if
+// the receiver does. A closed partition needs the pledges for a permit, but not the permit.
 func (m beside) allowsHandoff(pt *partition, to string, usual bool) bool {
 	if m.merges.parts[pt.id].merging != nil {
 		return false // its first batches would count twice
@@ -119,6 +122,9 @@ func (m beside) compareStates(pt *partition, own Position, p *peer, r *VoteReque
 
 func (m beside) keepsLog(pt *partition) (uint64, bool) { return m.keepsForDropped(pt) }
 
+// takesStep does what is due, in place of the core, for a partition without a holding or round at this node. It may start a round
+// to begin from disk or to promote a copy that outranks, offer an unused copy for a merge, or just wait. After true the core must
+// do nothing for pt; after false nothing has changed.
 func (m beside) takesStep(pt *partition) bool {
 	switch {
 	case !pt.hasCopy:
@@ -149,6 +155,8 @@ func (m beside) snapshotScope(pt *partition) limiter.Scope {
 	return limiter.Scope{Restored: m.disk.parts[pt.id].restored} // for captureUnmerged at the copy
 }
 
+// sending fills in the fields of an outgoing message that the core does not know: histories, states on disk, members. msg is a
+// pointer to the message, and other types are ignored. to names the receiver; it is "" for a heartbeat.
 func (m beside) sending(to string, msg any) {
 	switch msg := msg.(type) {
 	case *Heartbeat:
@@ -182,6 +190,9 @@ func (m beside) sending(to string, msg any) {
 	}
 }
 
+// receiving shows a message of p to the parts beside the core before the core handles it. msg is a pointer, and its partition
+// must exist. A holder may yield or freeze by it. A *Frame comes after its messages, and has its merge requests and replies
+// handled. The result is false, and the core must skip the message, only for a PledgeReply that says Outranked.
 func (m beside) receiving(p *peer, msg any) bool {
 	switch msg := msg.(type) {
 	case *HeldPartition:
@@ -228,6 +239,9 @@ func (m beside) generationBegins(pt *partition, parent Position, g Generation) {
 
 func (m beside) replacingState(pt *partition) { m.saveUnmergedState(pt) }
 
+// stateReplaced resets what the parts beside the core know of this node's state of pt, after the snapshot s of the peer from has
+// replaced it. s and from are nil if the copy was deleted. began is what Store.Replace has returned: when the state's history
+// began with nothing.
 func (m beside) stateReplaced(pt *partition, from *peer, s *Snapshot, began limiter.Instant) {
 	h, d, merge, closedUntil := &m.histories[pt.id], &m.disk.parts[pt.id], &m.merges.parts[pt.id], &m.losses.closedUntil[pt.id]
 	if h.began, d.restored, merge.versions, *closedUntil = 0, 0, nil, 0; s == nil {
@@ -254,6 +268,8 @@ func (m beside) copyDropped(pt *partition, c *copyProgress) { m.rememberDropped(
 
 func (m beside) yielding(pt *partition) { m.keepUnmerged(pt) }
 
+// evaluated advances the renewals of holdings, and sends the merge requests that are due. The core calls it after each pass over
+// its partitions, and evaluates those that it enqueues.
 func (m beside) evaluated() {
 	for i := 0; m.handoffs > 0 && i < len(m.parts); i++ {
 		if pt := &m.parts[i]; m.isRenewing(pt) {

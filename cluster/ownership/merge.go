@@ -97,7 +97,8 @@ const (
 	maxMergeResend = 4 * time.Second
 )
 
-// keepUnmerged keeps what a holder that is about to yield has admitted, until the next holder has merged that.
+// keepUnmerged keeps what a holder that is about to yield has admitted, until the next holder has merged that. pt.holding must
+// still be set, and its permit withdrawn. A merge that is under way is given up.
 func (m *Machine) keepUnmerged(pt *partition) {
 	s, log := &m.merges.parts[pt.id], &pt.holding.log
 	if s.unmerged != nil {
@@ -125,8 +126,9 @@ func (m *Machine) keepUnmerged(pt *partition) {
 	s.unmerged = u
 }
 
-// inherit records that this node's state, which was at parent, has become that of generation g. Unmerged writes that g has
-// begun with need no merge, unless a later generation may lack them.
+// inherit records that this node's state, which was at parent, has become that of generation g. Unmerged writes that g has begun
+// with need no merge, unless a later generation may lack them. Call it once pt has its new role, and before the state changes in
+// the store.
 func (m *Machine) inherit(pt *partition, parent Position, g Generation) {
 	s, holds := &m.merges.parts[pt.id], pt.holding != nil
 	if u := s.unmerged; u != nil && (holds && u.gen == parent.Gen || !holds && u.state == nil && g == pt.latestGen) {
@@ -161,8 +163,9 @@ func (m *Machine) offerCopy(pt *partition) {
 	m.merges.parts[pt.id].unmerged = u
 }
 
-// sendMergeRequest sends a partition's unmerged writes to its holder, if it is time to and there is room. If
-// this node is the holder, it merges them itself, unless the partition is frozen. There must be such writes.
+// sendMergeRequest sends a partition's unmerged writes to its holder, if it is time to and there is room. If this node is the
+// holder, it merges them itself, unless the partition is frozen. There must be such writes. load describes the requests for that
+// holder, and is updated.
 func (m *Machine) sendMergeRequest(pt *partition, load *mergeLoad) {
 	switch pt.role() {
 	case roleFrozen:
@@ -251,8 +254,8 @@ func (m *Machine) captureUnmerged(pt *partition) *limiter.Capture {
 	return c
 }
 
-// mergeOwnWrites merges unmerged writes into the state of a partition that this node holds again. They are kept
-// until a call finds all of them merged. There must be such writes.
+// mergeOwnWrites merges unmerged writes into the state of a partition that this node holds again. They are kept until a call
+// finds all of them merged. There must be such writes. It may only begin the merge: mergeNextBatches goes on with it.
 func (m *Machine) mergeOwnWrites(pt *partition) {
 	u := m.merges.parts[pt.id].unmerged
 	r := u.request(pt.id)

@@ -92,7 +92,8 @@ func (m *core) TakeMessages(send func(to string, msg *Message)) {
 	m.outbox.receivers = m.outbox.receivers[:0]
 }
 
-// send puts one of the messages of a Frame, a Snapshot or an Ack into the outbox. The hooks fill in their fields.
+// send puts one of the messages of a Frame, a Snapshot or an Ack into the outbox. The hooks fill in their fields. to names the
+// receiver. Pass msg as a value: a pointer, a Heartbeat or a Delta is dropped without an error.
 func (m *core) send(to string, msg any) {
 	switch o := &m.outbox; msg := msg.(type) {
 	case PledgeRequest:

@@ -129,7 +129,8 @@ func (m *core) becomeHolder(pt *partition, number uint64, parent Position, hande
 	m.trace(pt, "begins %v from %v/%d", pt.gen, parent.Gen, parent.Seq)
 }
 
-// yield ends this node's holding in favour of another node's. This node keeps a copy.
+// yield ends this node's holding in favour of another node's. This node keeps a copy. It sends no commit. pt.holding must be set,
+// and is nil afterwards.
 func (m *core) yield(pt *partition) {
 	h := pt.holding
 	m.trace(pt, "yields %v at change %d to %v", pt.gen, h.log.last, pt.latestGen)

@@ -6,8 +6,9 @@ import (
 	"github.com/overten/sluice/limiter"
 )
 
-// requestPledges asks all copies for their pledges, registered or not. While none is registered the pledge of any node will
-// do, as every round needs that node's vote. So if none has pledged for 200 ms, the holder asks all other nodes too.
+// requestPledges asks all copies for their pledges, registered or not. While none is registered the pledge of any node will do,
+// as every round needs that node's vote. So if none has pledged for 200 ms, the holder asks all other nodes too. This node must
+// hold pt.
 func (m *core) requestPledges(pt *partition) {
 	h := pt.holding
 	r := PledgeRequest{Partition: pt.id, Number: pt.gen.Number, Parent: pt.parent, HandedOver: pt.handedOver, Copy: true}
@@ -50,8 +51,9 @@ func (m *core) updatePermit(pt *partition) {
 	m.setPermit(pt, until)
 }
 
-// computePermit returns until when the pledges of other nodes let a holder decide. A registered copy that lacks a change
-// ends the permit 200 ms after that change, which bounds what a crash loses.
+// computePermit returns until when the pledges of other nodes let a holder decide. A registered copy that lacks a change ends the
+// permit 200 ms after that change, which bounds what a crash loses. The result may be 0 or past. It changes nothing, and ignores
+// a freeze and the hooks. This node must hold pt.
 func (m *core) computePermit(pt *partition) limiter.Instant {
 	h := pt.holding
 	switch {

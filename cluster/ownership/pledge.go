@@ -85,8 +85,9 @@ func (m *core) handleVoteRequest(pt *partition, p *peer, r *VoteRequest) {
 	m.send(p.name, reply)
 }
 
-// acceptsCandidate reports whether p should hold a partition rather than this node. Of two candidates the one with the
-// better state goes on, and of equal ones that with the higher name: if that is p, this node withdraws its own round.
+// acceptsCandidate reports whether p should hold a partition rather than this node. Of two candidates the one with the better
+// state goes on, and of equal ones that with the higher name: if that is p, this node withdraws its own round. It may withdraw
+// and still return false: a round to Begin also needs the same view, unless views have differed for viewDelay.
 func (m *core) acceptsCandidate(pt *partition, p *peer, r *VoteRequest) bool {
 	if own := pt.round; own != nil {
 		if order := m.hooks.compareStates(pt, own.position, p, r); order > 0 || order == 0 && m.Name > p.name {

@@ -70,8 +70,8 @@ func (m *core) LinkReset(now limiter.Instant, name string) {
 	m.evaluateQueued()
 }
 
-// sendToCopies sends each copy what it lacks of the log, again if it was not acknowledged in time, or a snapshot if there
-// is room for one. It does not call logChanges first.
+// sendToCopies sends each copy what it lacks of the log, again if it was not acknowledged in time, or a snapshot if there is room
+// for one. It does not call logChanges first. This node must hold pt.
 func (m *core) sendToCopies(pt *partition) {
 	log := &pt.holding.log
 	for _, c := range pt.holding.copies {
@@ -164,7 +164,8 @@ func (m *core) handleAck(pt *partition, p *peer, a *Ack) {
 	m.updatePermit(pt)
 }
 
-// recordAck records that a copy has all changes up to number seq, unless that is old news, or more than there are.
+// recordAck records that a copy has all changes up to number seq, unless that is old news, or more than there are. This node must
+// hold pt. The caller must then call updatePermit.
 func (m *core) recordAck(pt *partition, c *copyProgress, seq uint64) {
 	if seq < c.acked || seq == c.acked && c.sent > seq || seq > pt.holding.log.last {
 		return

@@ -71,8 +71,9 @@ func (m *core) seemsUnheld(pt *partition) bool {
 	return (m.now.Sub(max(h.lastHeard, pt.watchedSince)) > beginTimeout || m.Alone()) && !m.justLostAllPeers()
 }
 
-// startRound starts a round, if this node may now: Promote for a copy, Begin for a node without one, Drop for a holder
-// with lost copies. A round that needs no vote is won before the return.
+// startRound starts a round, if this node may now: Promote for a copy, Begin for a node without one, Drop for a holder with lost
+// copies. A round that needs no vote is won before the return. If it may not, nothing happens: a later evaluate tries again. This
+// node must have a view.
 func (m *core) startRound(pt *partition, purpose Purpose) {
 	justWoke := m.now.Sub(m.lastWake) < PledgeDuration // it must first hear which nodes are there
 	if justWoke || pt.round != nil || m.now < pt.noRoundBefore || !m.hooks.allowsRound(pt, purpose) ||
@@ -142,7 +143,8 @@ func (m *core) handleVoteReply(pt *partition, p *peer, v *VoteReply) {
 	}
 }
 
-// checkRound wins a partition's round if no vote is missing, and withdraws from it if FailoverTimeout has passed.
+// checkRound wins a partition's round if no vote is missing, and withdraws from it if FailoverTimeout has passed. pt.round must
+// be set, and is nil after either.
 func (m *core) checkRound(pt *partition) {
 	r := pt.round
 	if len(r.voters) > 0 && !m.reachable(r.rival) { // it was asked, as it was still heard, and has fallen silent since
@@ -156,8 +158,8 @@ func (m *core) checkRound(pt *partition) {
 	}
 }
 
-// withdrawRound ends a partition's round without success, and frees the voters. Two candidates may each have had some
-// votes, so the next round waits for a random time. A holder has the whole state, and waits least.
+// withdrawRound ends a partition's round without success, and frees the voters. Two candidates may each have had some votes, so
+// the next round waits for a random time. A holder has the whole state, and waits least. pt.round must be set.
 func (m *core) withdrawRound(pt *partition) {
 	r := pt.round
 	pt.round = nil
@@ -178,8 +180,8 @@ func (m *core) withdrawRound(pt *partition) {
 	pt.noRoundBefore = m.now.Add(pause)
 }
 
-// winRound does what a partition's round was for. This node holds the partition afterwards, and the votes count as
-// pledges. They have also told it of the latest generation.
+// winRound does what a partition's round was for. This node holds the partition afterwards, and the votes count as pledges. They
+// have also told it of the latest generation. pt.round must be set, and is nil afterwards.
 func (m *core) winRound(pt *partition) {
 	r := pt.round
 	pt.round = nil
@@ -204,8 +206,8 @@ func (m *core) winRound(pt *partition) {
 	m.updatePermit(pt)
 }
 
-// promote makes this node's copy the holder. Answers are marked as recovering, as the old holder's last changes may be
-// lost. Leases last longer by the time in which nobody could renew them.
+// promote makes this node's copy the holder. Answers are marked as recovering, as the old holder's last changes may be lost.
+// Leases last longer by the time in which nobody could renew them. Only winRound calls it.
 func (m *core) promote(pt *partition) {
 	// The old holder may have decided until its next request for a pledge was due.
 	undecided := m.now.Sub(max(pt.lastDecided, 1)) - HeartbeatInterval

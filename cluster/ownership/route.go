@@ -73,8 +73,8 @@ func (m *Machine) TakeReplicated(each func(limiter.PartitionID)) {
 	m.outbox.replicated = m.outbox.replicated[:0]
 }
 
-// RegisteredCopies returns the names of the nodes that have a registered copy of a partition, in order. It
-// returns nil if there are none, or if this node does not hold the partition.
+// RegisteredCopies returns the sorted names of the nodes that have a registered copy of a partition. It returns nil if there are
+// none, or if this node does not hold the partition.
 func (m *Machine) RegisteredCopies(p limiter.PartitionID) []string {
 	var names []string
 	if h := m.parts[p].holding; h != nil {

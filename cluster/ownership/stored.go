@@ -61,9 +61,9 @@ func (m *Machine) readFiles() {
 	}
 }
 
-// reviewStored forgets what this node's files have of a partition if its latest holder has a history of some length, or
-// has begun without these files and has no higher number: at the next start of all nodes they would replace its counts.
-// The caller must just have heard of a holder.
+// reviewStored forgets what this node's files have of a partition if its latest holder has a history of some length, or has begun
+// without these files and has no higher number: at the next start of all nodes they would replace its counts. The caller must
+// just have heard of a holder. Some length means more than voidsFilesAfter.
 func (m *Machine) reviewStored(pt *partition) {
 	d := &m.disk.parts[pt.id]
 	if d.stored == nil {
@@ -87,10 +87,10 @@ func (m *Machine) setPosition(pt *partition, at Position) {
 	}
 }
 
-// nameMembers tells the Files, if there are any, who the members are, unless all of them drain. Before any partition has
-// begun the files keep their names: after a start that ends there, they must still tell that a node was away when they were
-// written. Until each partition has begun they also name those that they named before, which may have newer states. If they
-// named nobody, they name nobody until then, as this node's disk may be lost.
+// nameMembers tells the Files, if there are any, who the members are, unless all of them drain. Before any partition has begun
+// the files keep their names: after a start that ends there, they must still tell that a node was away when they were written.
+// Until each partition has begun they also name those that they named before, which may have newer states. If they named nobody,
+// they name nobody until then, as this node's disk may be lost. This node must have a view.
 func (m *Machine) nameMembers() {
 	if m.Files == nil || m.view.Owner(0) == "" || m.disk.awaitsHolders && (!m.disk.anyBegun || m.disk.lastRun.Members == nil) {
 		return
@@ -118,7 +118,8 @@ func (m *Machine) reviewView() {
 // hasBegun reports whether this node has heard of a generation of the partition since it started.
 func (pt *partition) hasBegun() bool { return pt.latestGen.Number > 0 }
 
-// reviewMembers names the members anew once the first partition has begun, and once each has.
+// reviewMembers passes the members to the Files anew, by nameMembers, when this node has first heard of a generation of any
+// partition, and again when it has of all. Tick calls it. Without Files or a view it does nothing.
 func (m *Machine) reviewMembers() {
 	if !m.disk.awaitsHolders || m.view == nil {
 		return
@@ -148,8 +149,8 @@ func (m *Machine) awaitsMembers() bool {
 	return !m.formerMembers(func(p *peer) bool { return !p.heartbeat.JustStarted })
 }
 
-// formerMembers reports whether each other member that this node's files name can be reached, and is what the function
-// says.
+// formerMembers reports whether each other member that this node's files name can be reached, and the function are is true of it.
+// It is true if the files name nobody.
 func (m *Machine) formerMembers(are func(*peer) bool) bool {
 	for _, name := range m.disk.lastRun.Members {
 		if name != m.Name && !(m.reachable(name) && are(m.peers[name])) {
@@ -159,8 +160,9 @@ func (m *Machine) formerMembers(are func(*peer) bool) bool {
 	return true
 }
 
-// storedExactness returns how exact a partition is that begins with the newest state on disk, as far as this node's files
-// tell. Undecided: it has none.
+// storedExactness returns how exact a partition is that begins with the newest state on disk, as far as this node's files tell.
+// Undecided: it has none. Degraded: a member that they name is not reached, or has no files. Recovering: the last process did not
+// stop cleanly. Otherwise it is Exact.
 func (m *Machine) storedExactness() limiter.Exactness {
 	switch {
 	case m.disk.lastRun.Members == nil:
@@ -183,7 +185,8 @@ func (m *Machine) exactnessWith(pt *partition, p *peer, r *VoteRequest) limiter.
 	return m.storedExactness()
 }
 
-// noteExactness records what the vote v of p says of states on disk, if this node's round waits for it.
+// noteExactness records what the vote v of p says of states on disk, if this node's round waits for it. Call it before the core
+// counts the vote. The worst exactness of the round's votes is kept, for beginStored.
 func (m *Machine) noteExactness(pt *partition, p *peer, v *VoteReply) {
 	if r := pt.round; r == nil || r.id != v.Round || !slices.Contains(r.waiting, p.name) {
 		return
@@ -207,11 +210,11 @@ func (m *Machine) mayBeginStored(pt *partition) bool {
 	return m.disk.parts[pt.id].stored != nil && !m.allStop(pt)
 }
 
-// compareStored returns -1, 0 or 1 if what this node has of a partition on disk is worse to begin with than what a
-// candidate has, as good, or better. The later generation is better, and within one the later change. Wall clocks only
-// order two generations with the same number, which two sides of a split have begun: by their names the side that stopped
-// first could win, and be called exact. The release before also needs the times. Of equal states that of the
-// partition's owner is better, as it need not be handed over.
+// compareStored returns -1, 0 or 1 if what this node has of a partition on disk is worse to begin with than what a candidate has,
+// as good, or better. The later generation is better, and within one the later change. Wall clocks only order two generations
+// with the same number, which two sides of a split have begun: by their names the side that stopped first could win, and be
+// called exact. The release before also needs the times. Of equal states that of the partition's owner is better, as it need not
+// be handed over. p is the candidate, and r its request. It may raise the Written of this node's state to that in r.
 func (m *Machine) compareStored(pt *partition, p *peer, r *VoteRequest) int {
 	own, theirs := m.disk.parts[pt.id].stored, r.Stored
 	switch {
@@ -248,9 +251,10 @@ func (m *Machine) refusesBeginning(pt *partition, p *peer, r *VoteRequest) bool 
 	return m.seesEnoughMembers() && m.mayBeginStored(pt) && m.compareStored(pt, p, r) > 0
 }
 
-// beginStored makes this node the holder of a partition that no node has, with the state that its files have. The history
-// of that state counts from now: a side of a split that lived on has a longer one. Answers are as exact as the voters of r
-// and this node can tell. Leases last longer by the time in which nobody could renew them.
+// beginStored makes this node the holder of a partition that no node has, with the state that its files have. The history of that
+// state counts from now: a side of a split that lived on has a longer one. Answers are as exact as the voters of r and this node
+// can tell. Leases last longer by the time in which nobody could renew them. r is the round that this node has just won. The
+// files must have a state of pt, and the store none.
 func (m *Machine) beginStored(pt *partition, r *round) {
 	d := &m.disk.parts[pt.id]
 	last, stored := pt.latestGen.Number, d.stored.Position
@@ -274,8 +278,8 @@ func (m *Machine) beginStored(pt *partition, r *round) {
 	}
 }
 
-// restoredAge returns what a snapshot says of when a state came from a disk: 0 once neither hits nor leases from there are
-// left.
+// restoredAge returns what a snapshot says of when a state came from a disk: 0 once neither hits nor leases from there are left.
+// The age is in milliseconds. It is also 0 for a state that came from no disk.
 func (m *Machine) restoredAge(pt *partition) HistoryAge {
 	restored := m.disk.parts[pt.id].restored
 	age := m.now.Sub(restored)

@@ -125,7 +125,9 @@ func (s *answerSender) receiveCalls(stream grpc.ServerStream) error {
 
 // decide passes the calls of one message to Handler.Decide, and blocks until that returns. stamp is when the other node sent them, by
 // its clock. A call whose deadline has passed on the way is Undecided, and does not reach the Handler. If the other node's clock stood
-// still, as in a virtual machine that was moved, its calls seem to come late for a few seconds.
+// still, as in a virtual machine that was moved, its calls seem to come late for a few seconds. Each answer goes to s.add,
+// perhaps after decide has returned. The Handler keeps pointers into received, so the caller must not use that slice again. Only
+// receiveCalls may call decide.
 func (s *answerSender) decide(ctx context.Context, stamp limiter.Instant, received []receivedCall) {
 	now := s.transport.Clock()
 	s.offset.Observe(stamp, now)

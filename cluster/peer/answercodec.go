@@ -63,7 +63,8 @@ type receivedAnswer struct {
 	id uint64
 }
 
-// decodeAnswers returns the answers in an encoded ForwardResponse, which do not refer to b. It overwrites answers, and uses its memory.
+// decodeAnswers returns the answers in an encoded ForwardResponse, which do not refer to b. It overwrites answers, and uses its
+// memory. answers may be nil. An error means that b is too large or not valid: the stream must then end.
 func decodeAnswers(answers []receivedAnswer, b rawMessage) ([]receivedAnswer, error) {
 	if isTooLarge(b) {
 		return nil, errLargeMessage
@@ -139,6 +140,7 @@ func windowsOf(ms []*peerv1.WindowState) []limiter.WindowState {
 	})
 }
 
+// grantToProto returns the message for g. It leaves out a zero Decision, and never encodes a permit.
 func grantToProto(g *limiter.Grant) *peerv1.Grant {
 	m := &peerv1.Grant{
 		Granted: g.Granted, Reason: uint32(g.Reason), Exactness: uint32(g.Exactness), InUse: g.InUse, Limit: g.Limit, Nonce: g.Nonce,

@@ -67,8 +67,9 @@ var (
 	errCallRange    = errors.New("calls: a number is out of range")
 )
 
-// isTooLarge reports whether an encoded ForwardRequest or ForwardResponse must not be decoded: an empty call has two bytes, and takes
-// hundreds of memory.
+// isTooLarge reports whether an encoded ForwardRequest or ForwardResponse must not be decoded: it has more than maxForwardMessage
+// bytes, or more than about maxSentCalls calls or answers. An empty call has two bytes, and takes hundreds once decoded. A long
+// message that cannot be parsed may count too; false does not mean that b is valid.
 func isTooLarge(b []byte) bool {
 	const maxFields = maxSentCalls + 2 // with the hello and the stamp
 	if len(b) > maxForwardMessage {
@@ -92,7 +93,7 @@ type receivedCall struct {
 }
 
 // decodeRequest returns the calls of an encoded ForwardRequest, which do not refer to b, and its stamp: when it was sent, by the
-// sender's clock.
+// sender's clock. The calls have no Deadline yet. If b is too large, or any call is not valid, it returns only an error.
 func decodeRequest(b rawMessage) (stamp limiter.Instant, calls []receivedCall, err error) {
 	if isTooLarge(b) {
 		return 0, nil, errLargeMessage
@@ -117,7 +118,8 @@ func decodeRequest(b rawMessage) (stamp limiter.Instant, calls []receivedCall, e
 const maxRemaining = time.Hour
 
 // set sets c, which must be zero, from m. Renew and Release get Ref, and neither Key, Run nor Nonce. likelyTier is a guess of the
-// tier's name, which saves memory if right.
+// tier's name, which saves memory if right. set copies all strings, and leaves Deadline unset. It returns an error for an unknown
+// kind, a number out of range, and too many or repeated meters: c is then of no use.
 func (c *receivedCall) set(m *peerv1.Call, likelyTier string) error {
 	switch {
 	case m.Kind < peerv1.Kind_KIND_CHECK || m.Kind > peerv1.Kind_KIND_RELEASE:

@@ -48,6 +48,7 @@ func (c codec) Marshal(v any) (mem.BufferSlice, error) {
 }
 
 // Unmarshal decodes data into v. A *rawMessage gets a copy of data. An envelope must be empty, and its receiver must release it.
+// The envelope's messages and chunk are valid until then.
 func (c codec) Unmarshal(data mem.BufferSlice, v any) error {
 	switch m := v.(type) {
 	case *envelope:
@@ -83,7 +84,8 @@ func appendMessage(b []byte, size int, marshal func([]byte) (int, error)) []byte
 	return b
 }
 
-// toMessages returns a message for each item, of which set must set all fields. list is nil, or an earlier result, which is overwritten.
+// toMessages returns a message for each item. list is nil, or an earlier result, whose messages it uses again without clearing
+// them: so set must set all fields.
 func toMessages[M, T any](list []*M, items []T, set func(*M, *T)) []*M {
 	list = slices.Grow(list[:0], len(items))[:len(items)]
 	for i := range items {

@@ -27,7 +27,8 @@ type FoundKey struct {
 }
 
 // Find asks the node of that name for the keys that match q. It blocks until the answer has come or ctx ends. A key may be
-// in the result twice.
+// in the result twice. name may be this node's. It returns an error if there is no connection to that node, or its version cannot
+// search.
 func (t *Transport) Find(ctx context.Context, name string, q Query) ([]FoundKey, error) {
 	c, err := t.operatorClient(name)
 	switch {

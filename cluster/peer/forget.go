@@ -10,7 +10,8 @@ import (
 )
 
 // Forget makes the node of the name at, which may be this one, forget a former member. It blocks until the answer has come or ctx ends.
-// known reports whether that node has ever heard of a member of this name.
+// known reports whether that node has ever heard of a member of this name. The error is ErrCannotForget if that node's version
+// cannot do this. Without a connection to the node, Forget fails at once.
 func (t *Transport) Forget(ctx context.Context, at, former string) (known bool, err error) {
 	c, err := t.operatorClient(at)
 	switch {

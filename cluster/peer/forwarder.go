@@ -79,8 +79,10 @@ func (f *forwarder) setConnected(connected bool) {
 	}
 }
 
-// forward queues calls, as Transport.Forward describes. It refuses a call at once if there is no connection, the queue is full, the
-// call is too large, or its deadline has passed.
+// forward queues calls for sendCalls, and never blocks. It calls answer once for each call, with the call's index; answer must
+// not block, and the caller must not change a call before. A call is Undecided before forward returns if there is no connection,
+// the queue is full, the call is too large, or its deadline has passed. Once ctx has ended, calls are no longer sent. f.mu must
+// not be held.
 func (f *forwarder) forward(ctx context.Context, calls []*Call, answer func(i int, a Answer)) {
 	now := f.clock()
 	var refused []pendingCall
@@ -102,7 +104,9 @@ func (f *forwarder) forward(ctx context.Context, calls []*Call, answer func(i in
 	answerAll(refused, Answer{Undecided: true})
 }
 
-// sendCalls sends queued calls on the stream. It blocks until ctx, the stream's context, ends or the stream is broken.
+// sendCalls sends queued calls on the stream. It blocks until ctx, the stream's context, ends or the stream is broken. Only one
+// may run at a time. Calls that it cannot send in time are answered as Undecided. Once it has returned, the caller must call
+// failAll for those that are left.
 func (f *forwarder) sendCalls(ctx context.Context, stream grpc.ClientStream) {
 	for {
 		select {
@@ -119,8 +123,10 @@ func (f *forwarder) sendCalls(ctx context.Context, stream grpc.ClientStream) {
 	}
 }
 
-// nextMessage moves as many calls from queue to sent as fit into one ForwardRequest, and returns that; nil if there are none. It
-// refuses calls that nobody waits for any more, and those beyond maxSentCalls: the caller must answer these.
+// nextMessage moves as many calls from queue to sent as fit into one ForwardRequest, and returns that, encoded; nil if there are
+// none. The caller must send it. refused are calls that it took out of queue because their deadline or context has ended, or sent
+// has maxSentCalls: the caller must answer them as Undecided, also if m is nil. If calls stay in queue, it raises f.wake. f.mu
+// must not be held.
 func (f *forwarder) nextMessage() (m rawMessage, refused []pendingCall) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -145,8 +151,9 @@ func (f *forwarder) nextMessage() (m rawMessage, refused []pendingCall) {
 	return m, refused
 }
 
-// receiveAnswers passes the answers that come on the stream to the callers. It blocks until the stream has ended, or a message cannot
-// be decoded, and returns the reason. silence is the stream's timer.
+// receiveAnswers passes the answers that come on the stream to the callbacks of their calls, and drops those that come too late.
+// It blocks until the stream has ended, or a message cannot be decoded, and returns the reason, never nil. It tells silence, the
+// stream's timer, when it waits. Afterwards the caller must stop silence, and call failAll for the calls that are left.
 func (f *forwarder) receiveAnswers(stream grpc.ClientStream, silence *silenceTimer) error {
 	var answers []receivedAnswer
 	for {
@@ -177,7 +184,8 @@ func (f *forwarder) takeSent(id uint64) (c pendingCall, ok bool) {
 	return c, ok
 }
 
-// scheduleExpiryLocked makes expireCalls run at the deadline at the latest, but no sooner than minExpiryDelay after now.
+// scheduleExpiryLocked sets the timer of expireCalls to the deadline, or to minExpiryDelay after now if that is later. A timer
+// that is set to run earlier stays so. Both instants are by f.clock. The caller must hold f.mu.
 func (f *forwarder) scheduleExpiryLocked(deadline, now limiter.Instant) {
 	at := max(deadline, now.Add(minExpiryDelay))
 	if f.expiryAt != 0 && f.expiryAt <= at {
@@ -191,7 +199,8 @@ func (f *forwarder) scheduleExpiryLocked(deadline, now limiter.Instant) {
 	f.expiryTimer.Reset(at.Sub(now))
 }
 
-// expireCalls answers the calls whose deadline has passed.
+// expireCalls answers the calls whose deadline has passed: as Undecided if they were not sent, else as Unknown. It sets the timer
+// for the others. f.mu must not be held.
 func (f *forwarder) expireCalls() {
 	now := f.clock()
 	f.giveUp(func(c *Call) bool {
@@ -208,7 +217,9 @@ func (f *forwarder) failAll() {
 	f.giveUp(func(*Call) bool { return true })
 }
 
-// giveUp stops the timer, and answers the calls for which isOver returns true. isOver runs under mu, and sets the timer for the others.
+// giveUp stops the expiry timer, removes the calls for which isOver returns true, and answers them: as Undecided if they were not
+// sent, else as Unknown. isOver runs under f.mu, and must call scheduleExpiryLocked for each call that stays. The caller must not
+// hold f.mu.
 func (f *forwarder) giveUp(isOver func(*Call) bool) {
 	var unsent, unanswered []pendingCall
 	moveTo := func(list *[]pendingCall, c pendingCall) bool {

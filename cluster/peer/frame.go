@@ -58,6 +58,8 @@ func appendFrame(b []byte, f *ownership.Frame) []byte {
 	return appendMessage(b, m.SizeVT(), m.MarshalToSizedBufferVT)
 }
 
+// setMergeRequest sets m from r, and does not change r. It encodes a captured state, which may take long. m refers to the bytes
+// in r and to the memory of e, so it must be encoded before e.release.
 func (e *encoder) setMergeRequest(m *peerv1.MergeRequest, r *ownership.MergeRequest) {
 	encoded := *r
 	encoded.Encode()
@@ -68,7 +70,7 @@ func (e *encoder) setMergeRequest(m *peerv1.MergeRequest, r *ownership.MergeRequ
 	})
 }
 
-// heartbeatToProto returns the message for h, nil if h is nil.
+// heartbeatToProto returns the message for h, nil if h is nil. The message is e's own: the next call overwrites it.
 func (e *encoder) heartbeatToProto(h *ownership.Heartbeat) *peerv1.Heartbeat {
 	if h == nil {
 		return nil
@@ -100,7 +102,8 @@ type frameDecoder struct {
 	heartbeat ownership.Heartbeat
 }
 
-// decode returns the frame that is encoded in b. The next call overwrites the frame. It does not refer to b.
+// decode returns the frame that is encoded in b, or nil and an error if b is not valid. The frame does not refer to b. The next
+// call overwrites the frame, even if it fails.
 func (d *frameDecoder) decode(b []byte) (*ownership.Frame, error) {
 	m := peerv1.FrameFromVTPool()
 	if len(b) <= chunkSize { // the pool is not to keep more
@@ -116,6 +119,8 @@ func (d *frameDecoder) decode(b []byte) (*ownership.Frame, error) {
 	return &d.frame, nil
 }
 
+// setFrame overwrites d.frame with what m has, and keeps no reference to m. d.begin must have been called with m.Processes. The
+// caller must check d.err afterwards.
 func (d *frameDecoder) setFrame(m *peerv1.Frame) {
 	f := &d.frame
 	f.Stamp, f.ReceivesNothing, f.Heartbeat = limiter.Instant(m.Stamp), m.ReceivesNothing, d.heartbeatOf(m.Heartbeat)
@@ -161,6 +166,7 @@ func (d *frameDecoder) setFrame(m *peerv1.Frame) {
 	})
 }
 
+// setMergeRequest sets r from m, with copies of all bytes. A value that is not valid sets d.err.
 func (d *frameDecoder) setMergeRequest(r *ownership.MergeRequest, m *peerv1.MergeRequest) {
 	r.Partition, r.Gen, r.First, r.Last = d.partition(m.Partition), d.generation(m.Generation), m.First, m.Last
 	r.Versions, r.State = d.positions(m.Versions), bytes.Clone(m.State)
@@ -177,7 +183,8 @@ func (d *frameDecoder) purpose(p peerv1.Purpose) ownership.Purpose {
 	return ownership.Purpose(p)
 }
 
-// heartbeatOf returns the heartbeat that m has, in the memory of the one before; nil if m is nil.
+// heartbeatOf returns the heartbeat that m has, in the memory of the one before; nil if m is nil. If m is not valid, it sets
+// d.err, and the result is nil or of no use.
 func (d *frameDecoder) heartbeatOf(m *peerv1.Heartbeat) *ownership.Heartbeat {
 	if m == nil {
 		return nil

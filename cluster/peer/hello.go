@@ -14,7 +14,8 @@ const Protocol = 1
 // maxNameLength is the longest name that another node may have, in bytes.
 const maxNameLength = 256
 
-// newHello returns the hello with which this node begins its side of a stream with the node named to.
+// newHello returns the hello with which this node begins its side of a stream with the node named to. It takes t.mu and that
+// node's mu: neither may be held.
 func (t *Transport) newHello(to string) *peerv1.Hello {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -58,7 +59,8 @@ func (u *helloError) GRPCStatus() *status.Status { return u.status }
 // *helloError says why the two nodes must not talk to each other, though the hello is valid; any other error means
 // that the hello is missing or not valid. A sender with this node's name is always refused. If that sender has a
 // higher boot number than SetBoot was given, checkHello first calls Handler.NewerProcess. checkHello does not find
-// out whether the sender is outdated: node.addStream does. No lock may be held.
+// out whether the sender is outdated: node.addStream does. No lock may be held. If this process is a newcomer to a node of a
+// release that is too old, checkHello also passes the error to Failed, after which the process must end.
 func (t *Transport) checkHello(h *peerv1.Hello) error {
 	refuse := func(reason, format string, args ...any) error {
 		return &helloError{reason, status.Newf(codes.FailedPrecondition, format, args...)}

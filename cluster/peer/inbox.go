@@ -71,7 +71,7 @@ func (in *inbox) waitUntilEmpty() {
 
 // queueConflictingLocked moves the states and changes out of b that are about a partition in the queue, and queues
 // copies of them. Acknowledgements stay in b. While too much is queued, queueConflictingLocked blocks and releases
-// in.mu.
+// in.mu. The caller must hold in.mu, and deliver what is left in b. boot is the number of the process that sent b.
 func (in *inbox) queueConflictingLocked(boot uint64, b *ownership.ReplicationBatch) {
 	for in.bytes > maxInboxBytes {
 		in.changed.Wait()

@@ -65,7 +65,7 @@ func newNode(t *Transport, name string) *node {
 
 // dialLocked ends the streams that this node has dialled to n. Then it keeps streams to addr open, until its next
 // call or Transport.Close, which waits for their end. With addr "", or after Transport.Close, it dials nobody. All of
-// that happens in the background: when dialLocked returns, the former streams may still be open.
+// that happens in the background: when dialLocked returns, the former streams may still be open. The caller must hold n.mu.
 func (n *node) dialLocked(addr string) {
 	if n.stopDialing != nil {
 		n.stopDialing()
@@ -156,7 +156,7 @@ func (n *node) unusedLocked() bool {
 }
 
 // restartStreams closes all streams between this node and n, and does not wait. Whichever node has dialled a
-// stream then dials it again, in the background.
+// stream then dials it again, in the background. n.mu must not be held.
 func (n *node) restartStreams() {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -189,7 +189,7 @@ func (n *node) retryDialing() {
 // addStream counts a stream that begins with h, the hello of n, which acceptHello must have accepted. addr is where
 // this node has dialled n, or "" if n has dialled this node. If h comes from an earlier process than the latest
 // known, addStream returns false and counts nothing. Otherwise the caller must call removeStream when the stream has
-// ended. The first stream of a later process replaces what was known of the one before.
+// ended. The first stream of a later process replaces what was known of the one before. n.mu must not be held.
 func (n *node) addStream(h *peerv1.Hello, addr string) bool {
 	boot := h.GetBoot()
 	n.mu.Lock()

@@ -113,7 +113,8 @@ func (o *outbox) addFrame(f *ownership.Frame) {
 
 // addFrameLocked queues f, which belongs to the outbox from then on. The caller must raise o.wake afterwards. A
 // frame that is larger than a chunk is split, so that a heartbeat does not wait for large merge requests: a late
-// heartbeat looks like a failure of this node. If a part is dropped for lack of room, o.dropped tells the sender.
+// heartbeat looks like a failure of this node. If a part is dropped for lack of room, o.dropped tells the sender. The caller must
+// hold o.mu.
 func (o *outbox) addFrameLocked(f *ownership.Frame) {
 	m := message{frame: f, size: maxFrameSize(f)}
 	if m.size <= chunkSize {
@@ -148,7 +149,8 @@ func (o *outbox) addBatch(b *ownership.ReplicationBatch) {
 // addBatchLocked queues b, which belongs to the outbox from then on. The caller must raise o.wake afterwards. b
 // becomes one small message if possible. Otherwise addBatchLocked splits b. States become large messages, and so does
 // a change that is larger than a chunk, or that must not overtake a large message about its partition. The rest
-// becomes small messages of up to chunkSize. If a message is dropped for lack of room, o.dropped tells the sender.
+// becomes small messages of up to chunkSize. If a message is dropped for lack of room, o.dropped tells the sender. The caller
+// must hold o.mu.
 func (o *outbox) addBatchLocked(b *ownership.ReplicationBatch) {
 	if m, ok := o.asOneMessageLocked(b); ok {
 		o.putLocked(&o.small, m)
@@ -191,7 +193,8 @@ func emptyPartOf(b *ownership.ReplicationBatch) message {
 }
 
 // addSnapshotsLocked queues the states in b as large messages, several in one while they fit into a chunk. It
-// drops those that there is no room for, and notes that in o.dropped.
+// drops those that there is no room for, and notes that in o.dropped. It ignores the changes and acknowledgements in b. The
+// caller must hold o.mu, and raise o.wake afterwards.
 func (o *outbox) addSnapshotsLocked(b *ownership.ReplicationBatch) {
 	var next message
 	flush := func() {
@@ -214,9 +217,9 @@ func (o *outbox) addSnapshotsLocked(b *ownership.ReplicationBatch) {
 	flush()
 }
 
-// asOneMessageLocked returns b as one small message, and queues nothing. ok is false if b has to be split: it has
-// states, is larger than a chunk, or a change in it must wait for a large message about the same partition. ok is also
-// false if b is empty, unless it asks for acknowledgements at once.
+// asOneMessageLocked returns b as one small message, and queues nothing. ok is false if b has to be split: it has states, is
+// larger than a chunk, or a change in it must wait for a large message about the same partition. ok is also false if b is empty
+// and has DelayAcks set: without that, an empty batch asks for acknowledgements at once. The caller must hold o.mu.
 func (o *outbox) asOneMessageLocked(b *ownership.ReplicationBatch) (m message, ok bool) {
 	m = message{batch: b, size: itemOverhead}
 	for i := range b.Acks {

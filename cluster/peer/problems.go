@@ -62,7 +62,7 @@ func (t *Transport) logDisconnect(d *dialer, addr string, err error, disconnecte
 }
 
 // connectionErrorText returns the text of err, which comes from a connection, without the words that gRPC puts
-// before the cause.
+// before the cause. err must not be nil.
 func connectionErrorText(err error) string {
 	text := status.Convert(err).Message()
 	for _, prefix := range []string{"authentication handshake failed: ", "error reading server preface: "} {

@@ -55,7 +55,7 @@ func extend[M any](list *[]M) *M {
 // linearSearchMax is how many processes are looked through one by one. Few messages have more.
 const linearSearchMax = 8
 
-// indexOf returns the index of g's process, which it adds if it is new.
+// indexOf returns the index of g's process, its name and boot number, in e.processes. It appends a process that is not there yet.
 func (e *encoder) indexOf(g *ownership.Generation) uint32 {
 	p := process{g.Name, g.Boot}
 	if i := slices.Index(e.processes[:min(len(e.processes), linearSearchMax)], p); i >= 0 {
@@ -75,7 +75,8 @@ func (e *encoder) indexOf(g *ownership.Generation) uint32 {
 	return i
 }
 
-// generation returns the message for g, nil if g is zero.
+// generation returns the message for g, nil if g is zero. The message is valid until e.release, and names its process by an index
+// into processList.
 func (e *encoder) generation(g *ownership.Generation) *peerv1.Generation {
 	if *g == (ownership.Generation{}) {
 		return nil
@@ -85,7 +86,8 @@ func (e *encoder) generation(g *ownership.Generation) *peerv1.Generation {
 	return m
 }
 
-// position returns the message for p, nil if p is zero.
+// position returns the message for p, nil if p is zero. The message is valid until e.release, and names its process by an index
+// into processList.
 func (e *encoder) position(p *ownership.Position) *peerv1.Position {
 	if *p == (ownership.Position{}) {
 		return nil
@@ -147,7 +149,8 @@ func (d *itemDecoder) partition(id uint32) limiter.PartitionID {
 	return limiter.PartitionID(id)
 }
 
-// generationOf returns the generation with that number of the process at index.
+// generationOf returns the generation with that number of the process at index in the list that begin was given. If there is no
+// such process, it sets d.err and returns a zero generation.
 func (d *itemDecoder) generationOf(number uint64, index uint32) ownership.Generation {
 	if int64(index) >= int64(len(d.processes)) {
 		d.fail(fmt.Errorf("process: is %d, and there are %d", index, len(d.processes)))

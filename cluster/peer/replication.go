@@ -59,7 +59,8 @@ type batchDecoder struct {
 	batch ownership.ReplicationBatch
 }
 
-// decode returns the batch that is encoded in b. The next call overwrites the batch. States and changes in it are parts of b.
+// decode returns the batch that is encoded in b. The next call overwrites the batch. States and changes in it are parts of b. So
+// b must not change while they are in use. If b is not valid, decode returns nil and an error.
 func (d *batchDecoder) decode(b []byte) (*ownership.ReplicationBatch, error) {
 	m := peerv1.ReplicationBatchFromVTPool()
 	if len(b) <= chunkSize { // the pool is not to keep more
@@ -75,6 +76,8 @@ func (d *batchDecoder) decode(b []byte) (*ownership.ReplicationBatch, error) {
 	return &d.batch, nil
 }
 
+// setBatch overwrites d.batch with what m has. States and changes share their bytes with m. d.begin must have been called with
+// m.Processes. The caller must check d.err afterwards.
 func (d *batchDecoder) setBatch(m *peerv1.ReplicationBatch) {
 	b := &d.batch
 	b.Stamp, b.DelayAcks = limiter.Instant(m.Stamp), m.DelayAcks

@@ -25,8 +25,9 @@ type dialedConn struct {
 	ours, theirs atomic.Int32
 }
 
-// noteLanguage sets what an end speaks, if b are the first bytes that it sends. TLS records begin with their type, 20 to 23. HTTP/2
-// begins with a P or with the length of a short frame.
+// noteLanguage stores inTLS or plainText in end, by the first byte of b, which one end of a connection has sent. It does nothing
+// if b is empty or end is set already. TLS records begin with their type, 20 to 23. HTTP/2 begins with a P or with the length of
+// a short frame.
 func noteLanguage(end *atomic.Int32, b []byte) {
 	switch {
 	case len(b) == 0 || end.Load() != 0:

@@ -19,6 +19,7 @@ type XDSStatus struct {
 	Mistake     string        // in the server's last response
 }
 
+// toProto returns the message for x, nil if x is nil.
 func (x *XDSStatus) toProto() *peerv1.XdsStatus {
 	if x == nil {
 		return nil
@@ -35,8 +36,9 @@ func xdsStatusOf(m *peerv1.XdsStatus) *XDSStatus {
 	return &XDSStatus{m.GetConnected(), clampDuration(m.GetSinceNs()), m.GetVersion(), m.GetFingerprint(), m.GetFromMember(), m.GetMistake()}
 }
 
-// EnvoyRules asks another node for the rules that it has by xDS for a node id, and blocks until the answer has come or ctx ends. It returns
-// nil if the node has none, is of an earlier version, or does not answer.
+// EnvoyRules asks the node of that name for the rules that it has by xDS, and returns them as an encoded response of the xDS
+// server. nodeID is the id by which a node names itself to that server. EnvoyRules blocks until the answer has come or ctx ends.
+// It returns nil if the node has none, is of an earlier version, is not connected, does not answer, or is this one.
 func (t *Transport) EnvoyRules(ctx context.Context, name, nodeID string) []byte {
 	c, _ := t.operatorClient(name)
 	if c == nil {

@@ -42,7 +42,8 @@ func (b *Builder) Build(members []Member) (*View, error) {
 }
 
 // table returns the table of names, from the cache or newly computed. A new table replaces the least recently used
-// one if the cache is full. names must be distinct and ascending; the table keeps the slice.
+// one if the cache is full. names must be distinct and ascending; the table keeps the slice. The error is that of newTable. table
+// takes b.mu, and holds it while it computes.
 func (b *Builder) table(names []string) (*table, error) {
 	var key []byte
 	for _, name := range names {

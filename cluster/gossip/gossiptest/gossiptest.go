@@ -16,7 +16,8 @@ import (
 // own node.
 const maxWait = 15 * time.Second
 
-// VerifyTestMain runs the tests of a package and fails if a goroutine outlives them.
+// VerifyTestMain runs the tests of a package and fails if a goroutine outlives them. It is for TestMain, and does not return: it
+// exits the process.
 func VerifyTestMain(m *testing.M) {
 	code := m.Run()
 	if code == 0 {
@@ -30,7 +31,7 @@ func VerifyTestMain(m *testing.M) {
 
 // Ended waits until no goroutine is left but those ignored, and returns an error that names
 // those that stay. Memberlist's shutdown does not wait for a probe under way, which ends by its
-// own time-out.
+// own time-out. Ended gives up after maxWait.
 func Ended(ignore ...goleak.Option) error {
 	var left error
 	for end := time.Now().Add(maxWait); time.Now().Before(end); {
