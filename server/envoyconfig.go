@@ -27,7 +27,7 @@ type envoyConfig struct {
 // hasEnvoyFiles reports whether the node has rules for Envoy from files.
 func (n *Node) hasEnvoyFiles() bool { return n.envoy != nil && n.xds == nil }
 
-// envoyServices returns the configuration of Envoy's services.
+// envoyServices returns the configuration of Envoy's services. n.decider must be set.
 func (n *Node) envoyServices(c *Config) envoy.Config {
 	of := envoy.Config{
 		Decider: n.decider, RateLimit: c.EnvoyRateLimit, Authz: c.EnvoyAuthz, Fields: c.HTTPFields,
@@ -42,7 +42,8 @@ func (n *Node) envoyServices(c *Config) envoy.Config {
 	return of
 }
 
-// initEnvoyConfig reads the files of c.EnvoyConfig, or prepares for c.XDS, if one is set. The node's policy must be there.
+// initEnvoyConfig reads the files of c.EnvoyConfig and activates their rules, or prepares for c.XDS, if one is set. Call it after
+// initPolicy, before n is shared. If only some rules are wrong, it logs that and returns nil.
 func (n *Node) initEnvoyConfig(c *Config) error {
 	if c.XDS != nil {
 		return n.initXDS(c)
@@ -77,7 +78,9 @@ func (n *Node) reportEnvoyMistakes(mistakes error) {
 	n.log.Error("parts of the files of --envoy-config are refused: a wrong rule stays as it was or is left out, and all others count", "error", mistakes.Error())
 }
 
-// load reads the files, and returns what rules.Reload does. If one cannot be read, the next Changed of watch returns true, so that the node tries again.
+// load reads the files and returns their rules, without activating them. If only some rules are wrong, it returns both rules and
+// an error; nil rules mean that nothing is usable. If a file cannot be read, the next Changed of watch returns true, so that the
+// node tries again. The caller must hold Node.policyMu.
 func (e *envoyConfig) load(of policy.Envoy) (*rules.Config, error) {
 	e.watch.BeginRead()
 	e.merged = of.MergeDomains
@@ -98,8 +101,10 @@ func (n *Node) rulesForEnvoy() *envoy.Ruleset {
 	return n.envoy.active.Load()
 }
 
-// reloadEnvoyConfigLocked reads the files again, applies the rules that are right, and logs the mistakes. If it can apply nothing, the node keeps
-// its rules and logs the error. It does not log the same read error twice in a row, unless always is set.
+// reloadEnvoyConfigLocked reads the files again, applies the rules that are right, and logs the mistakes. If it can apply
+// nothing, the node keeps its rules and logs the error. It does not log the same read error twice in a row, unless always is set.
+// Afterwards it retries a policy file that was refused for want of rules. The caller must hold n.policyMu, and hasEnvoyFiles must
+// be true.
 func (n *Node) reloadEnvoyConfigLocked(always bool) {
 	logged := n.envoy.readError
 	c, mistakes := n.envoy.load(n.ratelimit.envoySettings(n.policy))
@@ -134,8 +139,9 @@ func (n *Node) reloadEnvoyConfigLocked(always bool) {
 	}
 }
 
-// checkChargesLocked returns an error if a policy, read from the policy file, charges rules that the files lack. Both may change together, so it is
-// enough if these have the rules by now.
+// checkChargesLocked returns an error, and sets e.policyRefused, if of.Charges names rules that both the active rules and the
+// files on disk lack. It may read the files, but activates nothing. path is that of the policy file, for the error. The caller
+// must hold Node.policyMu.
 func (e *envoyConfig) checkChargesLocked(of policy.Envoy, path string) error {
 	err := e.config.CheckCharges(of.Charges, path)
 	if err == nil {
@@ -156,7 +162,8 @@ func (n *Node) policyPath() string {
 	return n.policyFile.path
 }
 
-// activateLocked has Envoy's requests go by c, with the current policy's settings for Envoy.
+// activateLocked makes c the rules for Envoy's requests, with the current policy's settings for Envoy, and updates the metrics
+// and the cluster. After an error the old rules stay. The caller must hold n.policyMu, and n.envoy must not be nil.
 func (n *Node) activateLocked(c *rules.Config) error {
 	of := n.ratelimit.envoySettings(n.policy)
 	if n.xds != nil && of.Headers == nil {
@@ -175,7 +182,8 @@ func (n *Node) activateLocked(c *rules.Config) error {
 	return nil
 }
 
-// setEnvoyConfigLocked activates c, which is from the files, and logs that.
+// setEnvoyConfigLocked activates c, which is from the files, and logs that. After an error the old rules stay. The caller must
+// hold n.policyMu.
 func (n *Node) setEnvoyConfigLocked(c *rules.Config) error {
 	before := n.envoy.config
 	if err := n.activateLocked(c); err != nil {
@@ -203,7 +211,8 @@ func (n *Node) fingerprintLocked() string {
 	return n.envoy.config.FingerprintWith(n.policy.Fingerprint())
 }
 
-// followPolicyLocked applies what a new policy says about Envoy.
+// followPolicyLocked applies what n.policy, which has just been replaced, says about Envoy. It reads the rule files again if the
+// new policy needs that. e must be n.envoy, and the caller must hold n.policyMu.
 func (e *envoyConfig) followPolicyLocked(n *Node) {
 	of := n.ratelimit.envoySettings(n.policy)
 	if n.hasEnvoyFiles() && (of.MergeDomains != e.merged || e.rulesRefused || e.config.CheckCharges(of.Charges, "") != nil) {

@@ -168,8 +168,9 @@ func Start(c Config) (_ *Node, err error) {
 	return n, nil
 }
 
-// complete sets the fields of c that have defaults, but for the policy, and returns the keys that follow from its Secret. The error
-// names the field that is wrong.
+// complete sets the fields of c that have defaults, except the policy, and returns the cryptographic keys that follow from its
+// Secret. It validates only the addresses and the secret. Without a Secret it makes a random one, which is an error with a data
+// dir.
 func (c *Config) complete() (limiter.Secrets, error) {
 	if err := c.checkAddresses(); err != nil {
 		return limiter.Secrets{}, err
@@ -214,7 +215,9 @@ func (n *Node) beginAlone(c *Config) (err error) {
 	return nil
 }
 
-// join starts the node's part in its cluster, and opens the port for operators.
+// join starts the node's part in its cluster, sets n.cluster and n.table, and listens on the port for operators if c has one. It
+// does not wait until the node has joined. c.Cluster, the policy, n.guards and n.grpcLis must be set. After an error the caller
+// must call cleanUp.
 func (n *Node) join(c *Config, secrets limiter.Secrets) (err error) {
 	if c.Admin != "" {
 		if n.adminLis, err = n.listen(c.Admin, n.guards.admin); err != nil {
@@ -265,7 +268,8 @@ func (n *Node) join(c *Config, secrets limiter.Secrets) (err error) {
 	return nil
 }
 
-// serve starts the servers and the background goroutines.
+// serve starts the servers and the background goroutines. It does not block. Call it once, after the listeners are open and
+// beginAlone or join has succeeded. Errors of the servers go to Failed.
 func (n *Node) serve(c *Config, secrets limiter.Secrets) {
 	hasher := limiter.NewHasher(secrets, c.partitions)
 	of := decide.Config{
@@ -314,7 +318,7 @@ func (n *Node) serve(c *Config, secrets limiter.Secrets) {
 	}
 }
 
-// serveHTTP starts the server for gateways that ask over HTTP.
+// serveHTTP starts the server for gateways that ask over HTTP. It does not block. n.httpLis and n.decider must be set.
 func (n *Node) serveHTTP(c *Config) {
 	n.http = httpauth.NewServer(httpauth.Config{
 		Decider: n.decider, Log: c.Log, Tokens: n.guards.tokens, Fields: c.HTTPFields,
@@ -324,7 +328,8 @@ func (n *Node) serveHTTP(c *Config) {
 	n.guards.http.WarnIfOpen("gateways that ask over HTTP", n.httpLis.Addr())
 }
 
-// serveAdmin starts the server for operators. Its status page samples counters until ctx ends.
+// serveAdmin starts the server for operators. Its status page samples counters until ctx ends. It does not block, and the server
+// runs until endAdmin. n.cluster, n.adminLis and n.rpc must be set.
 func (n *Node) serveAdmin(ctx context.Context, c *Config, hasher limiter.Hasher) {
 	n.admin = admin.NewServer(admin.Config{
 		Node: c.Cluster.Name, Partitions: c.partitions, Cluster: n.cluster, Hasher: hasher, Policy: c.Policy, Log: c.Log,
@@ -340,7 +345,8 @@ func (n *Node) serveAdmin(ctx context.Context, c *Config, hasher limiter.Hasher)
 	c.Log.Info("the status page", "url", statusURL(n.adminLis.Addr(), public, n.guards.admin.Encrypted()))
 }
 
-// watchCluster waits until the node's part in its cluster fails, or a newer node takes its name, and reports that. It returns when ctx ends.
+// watchCluster blocks until the node's part in its cluster fails or a newer node takes its name, and sends that error to Failed.
+// If ctx ends first, it sends nothing. The node must have a cluster.
 func (n *Node) watchCluster(ctx context.Context) {
 	select {
 	case err := <-n.cluster.Failed():
@@ -373,7 +379,7 @@ func advertised(at net.Addr, host string) string {
 	return at.String()
 }
 
-// cleanUp releases what a failed Start has opened.
+// cleanUp closes the listeners and the tracer that a failed Start has opened. It does not stop servers or the cluster.
 func (n *Node) cleanUp() {
 	for _, lis := range []net.Listener{n.grpcLis, n.httpLis, n.adminLis, n.probes.healthcheck, n.probes.metrics} {
 		if lis != nil {

@@ -24,7 +24,7 @@ func newPolicyFile(path string) *policyFile {
 }
 
 // load reads the file and returns its policy. If the file cannot be read, for example for want of permissions or file
-// descriptors, the next Changed of watch returns true, so that the node tries again.
+// descriptors, the next Changed of watch returns true, so that the node tries again. The caller must hold Node.policyMu.
 func (f *policyFile) load() (*policy.Policy, error) {
 	f.watch.BeginRead()
 	p, err := policy.Load(f.path)
@@ -36,7 +36,8 @@ func (f *policyFile) load() (*policy.Policy, error) {
 	return p, err
 }
 
-// initPolicy sets c.Policy and n.policy to the policy with which the node starts.
+// initPolicy sets c.Policy and n.policy to the policy with which the node starts. That is the one in c.PolicyFile, else c.Policy,
+// else the default. It fails if the file is unreadable or invalid.
 func (n *Node) initPolicy(c *Config) (err error) {
 	switch {
 	case c.PolicyFile != "":
@@ -88,7 +89,7 @@ func (n *Node) ReloadPolicy() {
 }
 
 // checkPolicyFileLocked applies the policy file if it has changed. If the file cannot be read, it logs each reason only once in a
-// row.
+// row. The caller must hold n.policyMu, and n.policyFile must not be nil.
 func (n *Node) checkPolicyFileLocked() {
 	if !n.policyFile.watch.Changed() {
 		return
@@ -99,7 +100,8 @@ func (n *Node) checkPolicyFileLocked() {
 	}
 }
 
-// applyReloadLocked applies the result of policyFile.load, and counts and logs what has changed.
+// applyReloadLocked takes both results of policyFile.load, makes p the policy if it differs, and counts and logs the outcome. The
+// old policy stays if err is not nil, or if p charges rules that the files for Envoy lack. The caller must hold n.policyMu.
 func (n *Node) applyReloadLocked(p *policy.Policy, err error) {
 	if err == nil && n.hasEnvoyFiles() {
 		err = n.envoy.checkChargesLocked(n.ratelimit.envoySettings(p), n.policyFile.path)
@@ -130,6 +132,8 @@ func (n *Node) SetPolicy(p *policy.Policy) {
 	n.setPolicyLocked(p)
 }
 
+// setPolicyLocked makes p, which must not be nil, the policy of all parts of a started node. It may read the rule files for Envoy
+// again. The caller must hold n.policyMu.
 func (n *Node) setPolicyLocked(p *policy.Policy) {
 	n.policy = p
 	if n.cluster != nil {
@@ -145,7 +149,8 @@ func (n *Node) setPolicyLocked(p *policy.Policy) {
 	}
 }
 
-// rulesLocked returns the part of the policy, and of the rules for Envoy, that package cluster needs.
+// rulesLocked returns the part of the policy, and of the rules for Envoy, that package cluster needs. The caller must hold
+// n.policyMu.
 func (n *Node) rulesLocked() cluster.Rules {
 	p := n.policy
 	r := cluster.Rules{

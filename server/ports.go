@@ -33,8 +33,8 @@ type guards struct {
 	maxConnections          int           // of each port
 }
 
-// openGuards reads the ports' certificates, keys and tokens. It also sets the fields of c.Ports that depend on the
-// port.
+// openGuards reads the ports' certificates, keys and tokens. It also sets the fields of c.Ports that depend on the port. c.Log
+// must be set. It opens no socket. After an error g must not be used.
 func openGuards(c *Config) (g guards, err error) {
 	if g.maxConnections = c.Ports.MaxConnections; g.maxConnections < 0 {
 		return g, fmt.Errorf("max connections is %d, must not be negative", g.maxConnections)
@@ -123,7 +123,8 @@ func (n *Node) watchCredentials(ctx context.Context) {
 	}
 }
 
-// listen opens a port. The guard limits its connections. The error names the port's flag.
+// listen listens on the TCP address at, host:port. g is the port's guard, which limits its connections. The caller must close the
+// listener. The error names the port's flag.
 func (n *Node) listen(at string, g *secure.Guard) (net.Listener, error) {
 	lis, err := net.Listen("tcp", at)
 	if err != nil {

@@ -15,7 +15,8 @@ type probePorts struct {
 	healthcheck, metrics net.Listener // nil: there is none
 }
 
-// listenForProbes opens the ports that c has an address for. The error names the port's flag.
+// listenForProbes listens on c.Healthcheck and c.Metrics, unless they are "", and stores the listeners in n.probes. n.guards must
+// be set. The error names the port's flag; the caller must call cleanUp then.
 func (n *Node) listenForProbes(c *Config) error {
 	for _, port := range []struct {
 		flag, at string
@@ -34,7 +35,8 @@ func (n *Node) listenForProbes(c *Config) error {
 	return nil
 }
 
-// serveProbes serves the ports until ctx ends.
+// serveProbes starts a goroutine for each port that listenForProbes has opened, which serves it until ctx ends. Their errors go
+// to Failed.
 func (n *Node) serveProbes(ctx context.Context, c *Config) {
 	if lis := n.probes.healthcheck; lis != nil {
 		n.workers.Go(func() {

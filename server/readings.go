@@ -47,7 +47,8 @@ func (n *Node) TableMemory() int64 {
 	return taken
 }
 
-// singleNodeReadings sets the values of a node without a cluster. It holds all partitions, and there are no copies.
+// singleNodeReadings sets Leases, Members and Partitions in r for a node without a cluster, which holds all partitions and has no
+// copies. r.Leases must be 0 before.
 func (n *Node) singleNodeReadings(r *metrics.Readings) {
 	now, _ := n.clock()
 	for p := range limiter.PartitionID(Partitions) {

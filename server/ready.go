@@ -37,7 +37,8 @@ func (n *Node) notReady() string {
 // whyUndecided returns what may have kept a call from being decided, "" if this node knows of nothing.
 func (n *Node) whyUndecided() string { return cmp.Or(n.notReady(), n.unreachedPeer()) }
 
-// whyJoining returns why a node with a cluster has not joined it, or is not ready though it has.
+// whyJoining returns why a node with a cluster has not joined it, or is not ready though it has. It never returns "", so call it
+// only while the node is joining.
 func (n *Node) whyJoining() string {
 	if err := n.cluster.Refusal(); err != nil {
 		return "running nodes of --join refuse this one: " + err.Error()
@@ -51,8 +52,8 @@ func (n *Node) whyJoining() string {
 	return cmp.Or(n.cluster.WhyWaiting(), "it is not settled yet who decides")
 }
 
-// unreachedPeer returns a clause that says why this node cannot connect to another member, and how many more there are. It
-// returns "" if there are connections to all members.
+// unreachedPeer returns a clause that says why this node cannot connect to another member, and how many more it cannot reach. It
+// returns "" if it has connections to all members, or no cluster.
 func (n *Node) unreachedPeer() string {
 	if n.cluster == nil {
 		return ""
@@ -97,7 +98,8 @@ func (n *Node) problems() (all []string) {
 	return all
 }
 
-// notes returns what operators should know about this node though it may be meant.
+// notes returns sentences for operators about what may be a mistake or on purpose: callers in plain text, and a replica that
+// counts alone. The node must have a cluster.
 func (n *Node) notes() []string {
 	all := n.plainTextNotes()
 	if n.unjoined {
@@ -108,8 +110,9 @@ func (n *Node) notes() []string {
 	return all
 }
 
-// awaitReady blocks until this node knows for each partition which node decides, or ctx ends. Then it reports the node
-// as ready. If the node waits for others meanwhile, it logs that once.
+// awaitReady blocks until this node knows for each partition which node decides, and then sets its phase from joining to ready.
+// It then waits for rules by xDS, if it needs any, and logs "ready". It returns early if ctx ends. If the node waits for others,
+// it logs that once. The node must have a cluster.
 func (n *Node) awaitReady(ctx context.Context, c *Config) {
 	for ctx.Err() == nil && !n.settlesSoon(ctx) {
 		if why := n.cluster.WhyWaiting(); why != "" {

@@ -8,7 +8,8 @@ import (
 // maxCauses is how many mistakes of a refused file the status names.
 const maxCauses = 3
 
-// causes returns the error of a refused file on one line, for the node's status. err has a line for each mistake.
+// causes returns the error of a refused file on one line, for the node's status. err has a line for each mistake. Only the first
+// maxCauses lines are kept. err must not be nil, and the result never is.
 func causes(err error) *string {
 	lines := strings.Split(err.Error(), "\n")
 	if len(lines) > maxCauses {

@@ -30,7 +30,8 @@ type XDS struct {
 // firstAttempt is how long a new node waits for the xDS server alone.
 const firstAttempt = 3 * time.Second
 
-// initXDS prepares the node for the rules of c.XDS.
+// initXDS validates c.XDS, which must not be nil, and sets n.xds and n.envoy, still without rules. It does not connect: followXDS
+// does.
 func (n *Node) initXDS(c *Config) error {
 	switch _, _, err := address.Dial(c.XDS.Server, "18001"); {
 	case err != nil:
@@ -69,8 +70,9 @@ func (n *Node) followXDS(ctx context.Context) {
 	})
 }
 
-// doWithoutServer asks the other members for their rules, until the node has any or ctx ends. Without that, a node that starts while the
-// xDS server is away would let all requests pass, or with failClosed none.
+// doWithoutServer asks the other members for their rules, until the node has any or ctx ends. Without that, a node that starts
+// while the xDS server is away would let all requests pass, or with failClosed none. It blocks, and pauses for a second between
+// attempts. With XDS.NoWait it lets the node become ready after the first attempt.
 func (n *Node) doWithoutServer(ctx context.Context) {
 	for n.rulesForEnvoy() == nil {
 		if n.cluster != nil && n.cluster.AwaitSettled(ctx) == nil {
@@ -91,8 +93,9 @@ func (n *Node) doWithoutServer(ctx context.Context) {
 	}
 }
 
-// takeRules applies the rules of a response, unless they mean what the present ones do. member is the one that has passed the response
-// on; "": it is from the server. The error says why the node has refused all of it.
+// takeRules applies the rules of a response, unless they mean what the present ones do. member names the node that has passed the
+// response on; "": it is from the server. A member's response is ignored if the node has rules. The error says why the node has
+// refused all of r; single wrong rules are only logged. It takes n.policyMu itself.
 func (n *Node) takeRules(r *xds.Response, member string) error {
 	n.policyMu.Lock()
 	defer n.policyMu.Unlock()
@@ -131,7 +134,8 @@ func (n *Node) awaitedRules() string {
 	return n.xds.whyNoRules()
 }
 
-// awaitRules blocks until the node waits for no rules, and reports whether that was before ctx ended.
+// awaitRules blocks until the node has rules by xDS or may be ready without them, and returns true. It returns false if ctx ends
+// first. Without xDS it returns true at once.
 func (n *Node) awaitRules(ctx context.Context) bool {
 	if n.xds == nil {
 		return true

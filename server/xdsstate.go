@@ -60,7 +60,8 @@ func (x *xdsRules) connected() {
 	x.isConnected, x.since = true, x.now()
 }
 
-// lost notes that there is no stream, and logs that once a minute.
+// lost notes that the stream to the xDS server has ended or could not be opened, and logs that at most once a minute. cause is
+// the error's text. It sets x.attempted, and takes x.mu itself.
 func (x *xdsRules) lost(cause string) {
 	defer x.attempted.set()
 	x.mu.Lock()
@@ -80,7 +81,8 @@ func (x *xdsRules) lost(cause string) {
 	}
 }
 
-// remedyForXDS returns what to add to the cause of a lost stream, "" if no setting is likely to be wrong. gRPC gives the cause only as text.
+// remedyForXDS returns advice to append to cause, the text of gRPC's error for a lost stream. The advice begins with ". ", so the
+// caller adds no separator. It is "" if no setting is likely to be wrong.
 func remedyForXDS(cause string) string {
 	for _, r := range [...]struct{ sign, remedy string }{
 		{"unknown authority", "Name the server's authority in --xds-tls-ca (CONFIG_GRPC_XDS_SERVER_TLS_CACERT)"},
@@ -95,7 +97,8 @@ func remedyForXDS(cause string) string {
 	return ""
 }
 
-// refused notes that the node has refused a whole response.
+// refused notes that the node has refused a whole response because of err, and logs that unless the last reason was the same. It
+// sets x.attempted, and takes x.mu itself.
 func (x *xdsRules) refused(err error) {
 	defer x.attempted.set()
 	x.mu.Lock()
@@ -107,7 +110,8 @@ func (x *xdsRules) refused(err error) {
 	x.outdated, x.refusal = cmp.Or(x.outdated, x.now()), why
 }
 
-// took notes that the node goes by the rules of r. err has the wrong ones, if there are any.
+// took notes that the node now uses the rules of r, which have this fingerprint, and sets x.ready and x.attempted. member names
+// the node that has passed r on; "": it is from the server. err lists the wrong rules, or is nil. It takes x.mu itself.
 func (x *xdsRules) took(r *xds.Response, member, fingerprint string, err error) {
 	defer x.attempted.set()
 	defer x.ready.set()
@@ -129,7 +133,8 @@ func (x *xdsRules) took(r *xds.Response, member, fingerprint string, err error) 
 	}
 }
 
-// whyOutdatedLocked returns a clause that says why the node may lack the server's rules.
+// whyOutdatedLocked returns a clause that says why the node may lack the server's rules. It never returns "", so call it only if
+// the rules are missing or outdated. The caller must hold x.mu.
 func (x *xdsRules) whyOutdatedLocked() string {
 	switch {
 	case !x.isConnected:
@@ -148,7 +153,7 @@ func (x *xdsRules) whyNoRules() string {
 	return "it has no rules for Envoy yet, as " + x.whyOutdatedLocked()
 }
 
-// problems returns what is wrong with the rules, for operators.
+// problems returns what is wrong with the rules, for operators. It returns nil if nothing is, and takes x.mu itself.
 func (x *xdsRules) problems() (all []string) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -173,7 +178,7 @@ func (x *xdsRules) firstMistakesLocked() string {
 	return oneLine(strings.Join(lines, "; "))
 }
 
-// status returns the state for operators.
+// status returns the state for operators. The result is a copy, never nil. It takes x.mu itself.
 func (x *xdsRules) status() *peer.XDSStatus {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -183,7 +188,7 @@ func (x *xdsRules) status() *peer.XDSStatus {
 	}
 }
 
-// readings returns the state for metrics.
+// readings returns the state for metrics. The result is a copy, never nil. It takes x.mu itself.
 func (x *xdsRules) readings() *metrics.XDS {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -194,7 +199,8 @@ func (x *xdsRules) readings() *metrics.XDS {
 	return r
 }
 
-// encoded returns the response in use, for another member. It is nil if there is none for that node id.
+// encoded returns the response in use, encoded for xds.Decode on another member. It returns nil if this node has no rules, or if
+// nodeID is not its xDS node id. It takes x.mu itself.
 func (x *xdsRules) encoded(nodeID string) []byte {
 	x.mu.Lock()
 	r := x.response

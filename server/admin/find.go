@@ -95,7 +95,9 @@ func (n *names) named(name string) []subject {
 	return slices.DeleteFunc(n.all(), func(c subject) bool { return norm.NFC.String(c.name) != name && c.organization != name })
 }
 
-// byName returns the one key or organization that has this name. No error repeats the name: it may be an API key.
+// byName returns the one key or organization that has this name. No error repeats the name: it may be an API key. For a key it
+// asks all nodes for the identity, which blocks. It fails if none or several have the name, or if no node has had a call for the
+// key.
 func (s *service) byName(ctx context.Context, n *names, name string) (subject, error) {
 	name = plainName(name)
 	if length := utf8.RuneCountInString(name); length == 0 || length > policy.MaxName {
@@ -124,6 +126,8 @@ func hashPrefix(text string) (prefix string, ok bool) {
 }
 
 // hashed returns the keys and organizations whose identity or SHA-256 begins with prefix, and the nodes that did not answer.
+// prefix must be lower-case hex digits, as hashPrefix returns them. It asks all nodes, which blocks. A key that only the policy
+// knows has a zero field key.
 func (s *service) hashed(ctx context.Context, n *names, prefix string) (fit []subject, unanswered []string) {
 	found, unanswered := s.find(ctx, n, peer.Query{Prefix: prefix})
 	if len(found) == 0 {
@@ -143,7 +147,9 @@ func (s *service) hashed(ctx context.Context, n *names, prefix string) (fit []su
 	return fit, unanswered
 }
 
-// byHash returns the one key or organization whose identity or SHA-256 begins with text. No error repeats text.
+// byHash returns the one key or organization whose identity or SHA-256 begins with text. No error repeats text. text needs
+// minPrefix hex digits at least, and surePrefix while a node does not answer. It asks all nodes, which blocks. It fails if none
+// or several fit, or if no node has had a call for the key.
 func (s *service) byHash(ctx context.Context, n *names, text string) (subject, error) {
 	prefix, ok := hashPrefix(text)
 	if !ok {
@@ -163,7 +169,8 @@ func (s *service) byHash(ctx context.Context, n *names, text string) (subject, e
 	return fit[0], nil
 }
 
-// find asks all nodes for the keys that match q. It returns these, and the nodes that did not answer, each with the reason.
+// find asks all nodes for the keys that match q. It returns these, and the nodes that did not answer, each with the reason. It
+// blocks for memberTimeout at most. n supplies the names.
 func (s *service) find(ctx context.Context, n *names, q peer.Query) (found map[limiter.Identity]subject, unanswered []string) {
 	ctx, cancel := context.WithTimeout(ctx, timeoutFor(ctx))
 	defer cancel()
@@ -221,8 +228,9 @@ func (n *names) ambiguous(by string, fit []subject) error {
 	return field(by).Invalid(fmt.Sprintf("fits %d; ask for one of them by its hash or as an organization:\n  %s", len(fit), strings.Join(lines, "\n  ")))
 }
 
-// nearest returns the end of an error that suggests the one of all whose name is most like name. Case does not count, and a
-// name that contains name comes first. Any other must differ in at most a third of the characters.
+// nearest returns the end of an error that suggests the one of all whose name is most like name. Case does not count, and a name
+// that contains name comes first. Any other must differ in at most a third of the characters. The text begins with its own
+// separator. It is "" if no name is near enough, and says so if all has no names at all.
 func nearest(all []subject, name string) string {
 	name = strings.ToLower(name)
 	var best subject

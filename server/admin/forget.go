@@ -45,8 +45,8 @@ func (s *service) Forget(ctx context.Context, req *adminv1.ForgetRequest) (*admi
 	return &adminv1.ForgetResponse{Found: found, Failed: failed}, nil
 }
 
-// forgetAt asks all members at once to forget name. It reports whether any has ever heard of it, and returns a sentence for each that
-// may still remember it.
+// forgetAt asks all members at once to forget name. It reports whether any has ever heard of it, and returns a sentence for each
+// that may still remember it. It blocks for memberTimeout at most.
 func (s *service) forgetAt(ctx context.Context, members []member, name string) (known bool, failed []string) {
 	ctx, cancel := context.WithTimeout(ctx, timeoutFor(ctx))
 	defer cancel()

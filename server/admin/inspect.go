@@ -45,6 +45,7 @@ func (s *service) Inspect(ctx context.Context, req *adminv1.InspectRequest) (*ad
 }
 
 // inspectResponse builds the response from what the key's holder knows, for the tier and status that the policy gives the key.
+// resolved.Tier may be nil: then the response has no windows. The caller adds the names and the meters.
 func inspectResponse(key limiter.Key, st peer.KeyStatus, resolved policy.Resolution) *adminv1.InspectResponse {
 	resp := &adminv1.InspectResponse{
 		Identity: key.ID.String(), Found: st.Found, Status: keyStatus(resolved.Status), Exactness: adminv1.Exactness(st.Exactness),

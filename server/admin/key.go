@@ -10,7 +10,8 @@ import (
 	adminv1 "github.com/overten/sluice/proto/sluice/admin/v1"
 )
 
-// keyOf validates the request's field key, and returns the key's hash. tier is the one that the request names, "" if none.
+// keyOf validates raw, the request's API key, and returns its partition and identity. tier is the one that the request names, ""
+// if none; with policy.OrganizationTier raw names an organization. The error says that raw is empty or too long.
 func (s *service) keyOf(raw, tier string) (limiter.Key, error) {
 	if raw == "" {
 		return limiter.Key{}, field("key").Invalid("is required")
@@ -29,7 +30,8 @@ type keyRequest interface {
 	GetTier() string
 }
 
-// subjectOf returns the key or organization that req names.
+// subjectOf returns the key or organization that req names. Exactly one of key, name and hash must be set. For a name or a hash
+// it may ask all nodes, which blocks. The error is ready for the operator.
 func (s *service) subjectOf(ctx context.Context, n *names, req keyRequest) (subject, error) {
 	raw, name, hash := req.GetKey(), req.GetName(), req.GetHash()
 	switch {
@@ -58,8 +60,9 @@ var (
 	errIsHash = field("key").Invalid("nothing is known of such a key, but a hash begins so: give it by --hash")
 )
 
-// mistaken returns errIsName or errIsHash if the key of req, for which nothing is counted, is rather the name or the hash of another.
-// It is not enough that it looks like a hash, as many API keys do.
+// mistaken returns errIsName or errIsHash if the key of req, for which nothing is counted, is rather the name or the hash of
+// another. It is not enough that it looks like a hash, as many API keys do. Else it returns nil, also if req names no key by its
+// text. of is what subjectOf returned for req. It may ask all nodes, which blocks.
 func (s *service) mistaken(ctx context.Context, n *names, of subject, req keyRequest) error {
 	if plainName(req.GetKey()) == "" || of.digits() != "" || of.organization != "" {
 		return nil
@@ -75,8 +78,9 @@ func (s *service) mistaken(ctx context.Context, n *names, of subject, req keyReq
 	return nil
 }
 
-// resolve returns the tier and status of the key or organization that req names. If only its identity is known, it counts as active in
-// the tier of req, or else of its recent requests. Without these the result is zero if the policy may list the key.
+// resolve returns the tier and status of the key or organization that req names. If only its identity is known, it counts as
+// active in the tier of req, or else of its recent requests. Without these the result is zero if the policy may list the key. of
+// is what subjectOf returned for req. It may ask all nodes, which blocks. The error is the policy's: pass it to resolveError.
 func (s *service) resolve(ctx context.Context, n *names, of subject, req keyRequest) (policy.Resolution, error) {
 	switch r := n.policy.Listed(of.sha256); {
 	case req.GetKey() != "":
@@ -115,6 +119,7 @@ func resolveError(err error) error {
 	return field("tier").Invalid("no such tier")
 }
 
+// keyStatus returns s as the API's enum. Any status but active, suspended and revoked is KEY_STATUS_UNKNOWN.
 func keyStatus(s policy.Status) adminv1.KeyStatus {
 	switch s {
 	case policy.Active:

@@ -76,7 +76,8 @@ func (s *service) ListLimited(ctx context.Context, req *adminv1.ListLimitedReque
 }
 
 // rankByUse asks the holders of keys how much each has used. It returns those that have used anything, the one with the largest
-// share of a window first, and counts in resp how many it has compared.
+// share of a window first, and counts in resp how many it has compared. It blocks for about memberTimeout at most. Keys without
+// an answer count in resp.Undecided, and keys without a tier are left out.
 func (s *service) rankByUse(ctx context.Context, n *names, keys []ranked, resp *adminv1.ListLimitedResponse) (used []ranked) {
 	var checks []limiter.KeyCheck
 	starts := make([]int, len(keys)+1) // where the checks of each key begin
@@ -107,7 +108,8 @@ func (s *service) rankByUse(ctx context.Context, n *names, keys []ranked, resp *
 	return used
 }
 
-// noteFullest sets the window of which k has used the largest share, if it has used any. windows has the answers to checks.
+// noteFullest sets k.fullest to the window with the largest used share, and k.meter to that window's meter. If nothing is used,
+// it changes nothing. windows[i] is the answer to checks[i]; checks may be longer.
 func (k *ranked) noteFullest(checks []limiter.KeyCheck, windows [][]limiter.WindowState) {
 	for i := range windows {
 		for _, w := range windows[i] {
@@ -137,7 +139,9 @@ func (s *service) recentTier(ctx context.Context, n *names, id limiter.Identity)
 	return nil
 }
 
-// recent returns the keys whose identity begins with prefix, and of which a node has noted a recent request.
+// recent returns the keys whose identity begins with prefix, and of which a node has noted a recent request. They have their
+// counts of requests or, only if no key fits there, of denials, the largest first. It asks all nodes, blocks for twice
+// memberTimeout at most, and ignores nodes that do not answer.
 func (s *service) recent(ctx context.Context, prefix string) []ranked {
 	for _, by := range []peer.Measure{peer.Requests, peer.Denials} {
 		gatherCtx, cancel := context.WithTimeout(ctx, timeoutFor(ctx))

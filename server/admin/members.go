@@ -85,7 +85,8 @@ func formerMembers(members []member) (all []*adminv1.FormerMember) {
 const noticeTime = 10 * time.Second
 
 // withoutReplaced removes from former one vanished node for each member that has started since. Without that, a cluster would be
-// unhealthy for a day after a Deployment has replaced a pod, as the new one has another name.
+// unhealthy for a day after a Deployment has replaced a pod, as the new one has another name. It changes former in place: use
+// only the result.
 func withoutReplaced(former []*adminv1.FormerMember, members []member) []*adminv1.FormerMember {
 	var uptimes []time.Duration
 	for _, m := range members {

@@ -13,8 +13,8 @@ import (
 
 // A meter is a record of its own, and nothing lists the meters of a key. So operators' calls look for each name that the key may have used.
 
-// meterNames returns the sorted names of the meters that a key may have used: those of the policy, of tier, which may be nil, and of the
-// limits that the key's recent calls have brought.
+// meterNames returns the sorted names of the meters that a key may have used: those of the policy, of tier, which may be nil, and
+// of the limits that the key's recent calls have brought. For the last it may ask all nodes, which blocks.
 func (s *service) meterNames(ctx context.Context, n *names, key limiter.Key, tier *limiter.Tier) []string {
 	tiers := []*limiter.Tier{tier}
 	if n.callsNameMeters() {
@@ -39,7 +39,9 @@ func (n *names) callsNameMeters() bool {
 	return allowed && n.policy.MeterBounds() == nil
 }
 
-// inspectMeters adds to resp the meters of tier, which may be nil, and the others of which something is counted for key.
+// inspectMeters adds to resp the meters of tier, which may be nil, and the others of which something is counted for key. It also
+// updates resp.Found and resp.Exactness. It asks the cluster for one meter after the other, and returns the cluster's first error
+// as it is; resp is incomplete then.
 func (s *service) inspectMeters(ctx context.Context, n *names, key limiter.Key, tier *limiter.Tier, resp *adminv1.InspectResponse) error {
 	for _, name := range s.meterNames(ctx, n, key, tier) {
 		of := limiter.KeyCheck{Key: key.Meter(name)}
@@ -62,8 +64,9 @@ func (s *service) inspectMeters(ctx context.Context, n *names, key limiter.Key, 
 	return nil
 }
 
-// meterWindows returns the windows of a meter, and whether they may count too little. A day of tokens often has more entries than st: then
-// the holder is asked for the sums.
+// meterWindows returns the windows of a meter, and whether they may count too little. of has the meter's key and tier, which must
+// not be nil, and st is what Inspect returned for it. If the history in st is cut short, as a day of tokens often is, it asks the
+// holder for the sums, which blocks; truncated is true only if that fails.
 func (s *service) meterWindows(ctx context.Context, of limiter.KeyCheck, st peer.KeyStatus) (windows []*adminv1.Window, truncated bool) {
 	if truncated = len(st.State.History) >= limiter.MaxInspected; truncated {
 		for _, w := range s.cluster.Peek(ctx, []limiter.KeyCheck{of}, timeoutFor(ctx))[0] {
@@ -80,7 +83,9 @@ func (s *service) meterWindows(ctx context.Context, of limiter.KeyCheck, st peer
 	return windows, truncated
 }
 
-// findByMeters returns the keys whose identity begins with prefix and that have used only meters, so that they have no record themselves.
+// findByMeters looks for keys that have only used meters, and so have no record themselves. It returns the keys whose identity
+// begins with prefix, in lower-case hex, and that have a record for a meter of the policy. If there are none and calls may bring
+// other meters, it returns those with recent requests. It blocks while it asks all nodes, and ignores those that do not answer.
 func (s *service) findByMeters(ctx context.Context, n *names, prefix string) map[limiter.Identity]subject {
 	found := make(map[limiter.Identity]subject)
 	if len(prefix) > len(limiter.Identity{}.String()) {

@@ -26,7 +26,8 @@ func (g guarded) Inspect(ctx context.Context, req *adminv1.InspectRequest) (*adm
 	return callGuarded(ctx, g.guard, adminv1.AdminService_Inspect_FullMethodName, g.service.inspectText, req)
 }
 
-// inspectText is Inspect for the form, whose one field takes a key, a name or a hash.
+// inspectText is Inspect for the form, whose one field takes a key, a name or a hash. It takes req.Key as an API key first, and
+// as a name or a hash only if nothing is known of such a key.
 func (s *service) inspectText(ctx context.Context, req *adminv1.InspectRequest) (*adminv1.InspectResponse, error) {
 	resp, err := s.Inspect(ctx, req)
 	switch {

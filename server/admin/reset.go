@@ -49,8 +49,8 @@ func (s *service) Reset(ctx context.Context, req *adminv1.ResetRequest) (*adminv
 	return &adminv1.ResetResponse{Found: found, Identity: of.key.ID.String(), Name: of.name, Organization: of.organization, Forgotten: forgotten}, nil
 }
 
-// resetOf returns the part of req that names the key, or what is wrong with its field only. No error repeats the meter's name, which may be
-// an API key.
+// resetOf returns the part of req that names the key: req.Only if that is set, else req. The error says that req names a key
+// beside Only, or that Only has a wrong meter. No error repeats the meter's name, which may be an API key.
 func (n *names) resetOf(req *adminv1.ResetRequest) (keyRequest, error) {
 	only := req.GetOnly()
 	switch _, known := n.policy.Meter(only.GetMeter()); {
@@ -69,7 +69,9 @@ func (n *names) resetOf(req *adminv1.ResetRequest) (keyRequest, error) {
 	return only, nil
 }
 
-// resetCounts resets these meters of a key, and its windows for contract.Requests. It returns those that had anything to forget.
+// resetCounts deletes the units of a key for each name in counts: a meter's, or contract.Requests for the key's own windows. It
+// returns the names that had any. It blocks, and stops at the cluster's first error: the earlier names stay reset, but are not
+// returned.
 func (s *service) resetCounts(ctx context.Context, key limiter.Key, counts []string) (forgotten []string, err error) {
 	for _, name := range counts {
 		record := key

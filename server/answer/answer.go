@@ -71,8 +71,8 @@ func (w Headers) AppendWindow(to []Header, of limiter.WindowState) []Header {
 	return appendWait(to, of.RetryAfter)
 }
 
-// ForClient appends all headers that the API's client gets with r, the defaults if no window was consulted. It also returns the error that
-// the client gets, which has no Code if the request may pass.
+// ForClient appends all headers that the API's client gets with r, the defaults if no window was consulted. It also returns the
+// error that the client gets, which has no Code if the request may pass. r.Err must be nil.
 func (w Headers) ForClient(to []Header, r *decide.Result) (_ []Header, denial contract.Error) {
 	if r.Limit == 0 {
 		to = w.AppendDefaults(to)
@@ -94,7 +94,7 @@ func (w Headers) ForClient(to []Header, r *decide.Result) (_ []Header, denial co
 	return to, contract.NameMeter(denial, r.DeniedBy())
 }
 
-// appendNumbers appends the three X-RateLimit-*.
+// appendNumbers appends X-RateLimit-Limit, -Remaining and -Reset, in this order. resetUnix is in Unix seconds.
 func appendNumbers(to []Header, limit, remaining uint32, resetUnix int64) []Header {
 	var room [40]byte // for all three, as one text takes one allocation
 	digits := strconv.AppendUint(room[:0], uint64(limit), 10)

@@ -39,6 +39,7 @@ func Decision(r *decide.Result) *sluicev1.Decision {
 	return d
 }
 
+// meterState returns m, one of the meters of r, as a message. That is empty, not nil, if m has no limit.
 func meterState(r *decide.Result, m *limiter.Meter) *sluicev1.MeterState {
 	if m.Limit == 0 {
 		return new(sluicev1.MeterState)
@@ -49,6 +50,7 @@ func meterState(r *decide.Result, m *limiter.Meter) *sluicev1.MeterState {
 	}
 }
 
+// windows returns states as messages, in their order; nil if there are none.
 func windows(states []limiter.WindowState) (all []*sluicev1.WindowState) {
 	for _, w := range states {
 		all = append(all, &sluicev1.WindowState{
@@ -58,7 +60,8 @@ func windows(states []limiter.WindowState) (all []*sluicev1.WindowState) {
 	return all
 }
 
-// Meters returns the costs of meters by their names as decide.Item has them.
+// Meters returns the costs of meters by their names as decide.Item has them. Their order is random. Of those beyond
+// contract.MaxMeters it keeps only one, so that validation fails.
 func Meters(costs map[string]uint32) (meters limiter.Meters) {
 	for name, cost := range costs {
 		if meters = append(meters, limiter.Meter{Name: name, Cost: limiter.Cost(cost)}); len(meters) > contract.MaxMeters {
@@ -68,7 +71,8 @@ func Meters(costs map[string]uint32) (meters limiter.Meters) {
 	return meters
 }
 
-// CheckBatch decides each check by itself.
+// CheckBatch decides each check by itself. The results are in the order of the checks, and a single check's failure is its
+// result. After an error the response must not be used.
 func CheckBatch(c *decide.Call, req *sluicev1.CheckBatchRequest) (*sluicev1.CheckBatchResponse, error) {
 	results, err := decideList(req.GetChecks(), CheckItem, c.Each)
 	resp := new(sluicev1.CheckBatchResponse)
@@ -84,7 +88,8 @@ func CheckBatch(c *decide.Call, req *sluicev1.CheckBatchRequest) (*sluicev1.Chec
 	return resp, err
 }
 
-// CheckAll counts all checks or none.
+// CheckAll counts all checks or none. A denial is no error. Each decision says what its own key allows, so it may be allowed
+// though nothing was counted. After an error the response is not nil, but must not be used.
 func CheckAll(c *decide.Call, req *sluicev1.CheckAllRequest) (*sluicev1.CheckAllResponse, error) {
 	results, err := decideList(req.GetChecks(), CheckItem, c.Together)
 	allowed, longest := decide.VerdictOfAll(results)
@@ -103,7 +108,8 @@ func RunItem(req *sluicev1.AcquireRequest) decide.Item {
 	}
 }
 
-// Grant returns the answer to req, whose result is r.
+// Grant returns the answer to req, whose result is r. r must have a Lease and no error. The answer has a Decision only if req has
+// a cost or meters.
 func Grant(req *sluicev1.AcquireRequest, r *decide.Result) *sluicev1.AcquireResponse {
 	l := r.Lease
 	resp := &sluicev1.AcquireResponse{
@@ -125,7 +131,8 @@ func Acquire(c *decide.Call, req *sluicev1.AcquireRequest) (*sluicev1.AcquireRes
 	return Grant(req, &r), nil
 }
 
-// AcquireAll gives all runs their leases, or none.
+// AcquireAll gives all runs their leases, or none. A denial is no error. Each result says what its own key allows, but has a
+// lease id only if all are granted. After an error the response is not nil, but must not be used.
 func AcquireAll(c *decide.Call, req *sluicev1.AcquireAllRequest) (*sluicev1.AcquireAllResponse, error) {
 	results, err := decideList(req.GetRuns(), RunItem, c.Together)
 	granted, longest := decide.VerdictOfAll(results)
@@ -136,7 +143,8 @@ func AcquireAll(c *decide.Call, req *sluicev1.AcquireAllRequest) (*sluicev1.Acqu
 	return resp, err
 }
 
-// Renew extends each lease by itself.
+// Renew extends each lease by itself. The results are in the order of the leases, and a single renewal's failure is its result.
+// After an error the response must not be used.
 func Renew(c *decide.Call, req *sluicev1.RenewRequest) (*sluicev1.RenewResponse, error) {
 	results, err := decideList(req.GetLeases(), func(l *sluicev1.LeaseRenewal) decide.Renewal {
 		return decide.Renewal{LeaseID: l.GetLeaseId(), TTL: duration(l.GetTtlMs()), Limits: l.GetLimits()}

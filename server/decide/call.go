@@ -115,7 +115,8 @@ const (
 	longestWait = time.Hour       // as nodes send each other no later deadline
 )
 
-// Deadline returns until when the call is to be decided, by the node's clock.
+// Deadline returns until when the call is to be decided, by the node's clock. Unless SetTimeout was called, the first call fixes
+// it: a little before the deadline of the context, or defaultWait after the call's beginning if that has none.
 func (c *Call) Deadline() limiter.Instant {
 	if c.deadline == 0 {
 		wait := defaultWait

@@ -24,9 +24,9 @@ func (c *Call) One(item Item) (Result, error) {
 	return results[0], results[0].Err
 }
 
-// Each decides each item by itself, in their order, and sets the result at the same index. It blocks until all are decided, or shortly
-// after the Deadline. An item that is wrong or was not decided has an error in its result. If Each itself returns one, no result may be
-// used, though items may have been counted.
+// Each decides each item by itself, in their order, and sets the result at the same index. It blocks until all are decided, or
+// shortly after the Deadline. An item that is wrong or was not decided has an error in its result. If Each itself returns one, no
+// result may be used, though items may have been counted. results must be as long as items.
 func (c *Call) Each(items []Item, results []Result) error {
 	var turn cluster.Turn
 	if gate := c.service.gate; gate != nil && len(items) >= cluster.TurnCalls && len(items) <= MaxBatch && items[0].Rule == nil {
@@ -41,8 +41,10 @@ func (c *Call) Each(items []Item, results []Result) error {
 	return c.FinishEach(results)
 }
 
-// StartEach is the half of Each that does not wait for other nodes: it decides what this node can, and defers the rest to FinishEach.
-// turn is the one that the call has among other batches, or nil; StartEach shares it and leaves it. The items are not needed afterwards.
+// StartEach is the half of Each that does not wait for other nodes: it decides what this node can, and defers the rest to
+// FinishEach. turn is the one that the call has among other batches, or nil; StartEach shares it and leaves it. The items are not
+// needed afterwards. results must be as long as items. Unless it returns an error, the caller must call FinishEach before it uses
+// any result. After an error some items may have been counted. The memory of the items' Meters is still used by the results.
 func (c *Call) StartEach(items []Item, results []Result, turn cluster.Turn) error {
 	if turn != nil {
 		defer turn.Leave()
@@ -63,7 +65,9 @@ func (c *Call) decideMany(items []Item, results []Result, turn cluster.Turn) err
 	return c.decideInGroups(make([]resolved, cluster.TurnCalls), items, results, turn)
 }
 
-// decideInGroups resolves as many items as group has room for, decides them, and goes on with the next ones.
+// decideInGroups decides the items that this node can decide, len(group) at a time, and defers the others. group is scratch
+// memory, and must not be empty. results must be as long as items. turn may be nil; it is shared between groups, which may block.
+// The only error is that the call's context has ended: earlier groups stay counted.
 func (c *Call) decideInGroups(group []resolved, items []Item, results []Result, turn cluster.Turn) error {
 	now, wall := c.began, c.wall
 	for first := 0; first < len(items); first += len(group) {
@@ -116,7 +120,8 @@ type resolved struct {
 	ofRule  bool
 }
 
-// resolve sets it to the item at a place of the call, or returns what is wrong with that.
+// resolve validates item, the one at the index place of the call, and overwrites *it with its key, tier and cost by the policy. A
+// key that the policy refuses is no error: it.refused says so. It takes no units. After an error *it must not be used.
 func (c *Call) resolve(it *resolved, item *Item, place int) (err error) {
 	*it = resolved{place: place, cost: 1, explain: item.Explain, period: item.Period}
 	if item.Rule != nil {
@@ -179,8 +184,9 @@ func (c *Call) prefetch(all []resolved) {
 	}
 }
 
-// decideHere sets and records the result r of an item without waiting, unless that has an error already. It defers the item if another
-// node decides, or if this one has to wait for others, as it does for all leases.
+// decideHere sets and records the result r of an item without waiting. If r.Err is set already, it only counts that failure. If
+// another node decides, or this one has to wait for others, as for all leases, it appends the item to c.deferred: r is then not
+// valid until ask has set it.
 func (c *Call) decideHere(it *resolved, item *Item, r *Result, now limiter.Instant, wall time.Time) {
 	switch {
 	case r.Err != nil:
@@ -209,7 +215,8 @@ func (c *Call) decideHere(it *resolved, item *Item, r *Result, now limiter.Insta
 	c.record(it, item, r, decidedBy{wall: wall})
 }
 
-// refuse sets r to the result of an item whose key the policy refuses.
+// refuse sets r, which must be zero, to the denial of an item whose key the policy refuses, with it.refused as the reason. It
+// records nothing.
 func (it *resolved) refuse(r *Result) {
 	if r.Meters = it.meters; it.lease == nil || it.lease.HasCost || len(it.meters) > 0 {
 		r.Decision = limiter.Decision{Reason: it.refused, Exactness: limiter.Exact, Limit: limitOf(it.tier), Permit: math.MaxInt64}
@@ -237,8 +244,9 @@ func (c *Call) deferItem(it *resolved, item *Item) {
 	c.deferred = append(c.deferred, d)
 }
 
-// ask has the cluster decide all deferred items, and sets their results. It records those that are each decided by themselves; if they are
-// decided together, the caller does. forwarded says that another node has decided one of them at least.
+// ask has the cluster decide all deferred items, and sets results at each item's place, with Err if there is no decision. It
+// blocks until shortly after the Deadline at most. With together, all are allowed or none, and the caller must record the
+// results; else ask does. forwarded says that another node has decided one at least. Call it once: c.deferred is not emptied.
 func (c *Call) ask(results []Result, together bool) (forwarded bool) {
 	if len(c.deferred) == 0 {
 		return false
@@ -306,7 +314,9 @@ type decidedBy struct {
 	overruled bool
 }
 
-// record completes a result for the caller, and counts, logs and traces it. Here a shadow tier's denial becomes an allowance.
+// record completes a result for the caller, and counts, logs and traces it. Here a shadow tier's denial becomes an allowance. It
+// sets DecidedAt, ResetUnix and Per in r. Call it once for each result without an error. Of item it needs only RequestID and Key,
+// which may be empty. Follow-ups and overruled items are not counted as decisions.
 func (c *Call) record(it *resolved, item *Item, r *Result, by decidedBy) {
 	counters := c.countersOf(it.tier)
 	if why := it.liftShadow(r); why != limiter.ReasonNone && (it.lease == nil || !by.overruled) {

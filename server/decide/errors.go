@@ -12,7 +12,8 @@ import (
 	"github.com/overten/sluice/limiter/policy"
 )
 
-// unresolved returns the error for the item at, whose tier the policy did not resolve because of err.
+// unresolved turns err, an error of Policy.Resolve, into the error for the caller, which names the field tier or key of the item
+// at. It never returns nil.
 func unresolved(err error, at rpcerror.Field) error {
 	var limits *policy.CallLimitsError
 	switch at = at.Named("tier"); {
@@ -36,8 +37,9 @@ func costOf(cost uint32, at rpcerror.Field, name string) (limiter.Cost, error) {
 	return limiter.Cost(cost), nil
 }
 
-// errorOf returns the error for the item at a place, for which the cluster's answer a has no decision. If nothing was decided, the error has
-// what this node knows of the cause.
+// errorOf returns the error for the item at a place, for which the cluster's answer a has no decision. If nothing was decided,
+// the error has what this node knows of the cause. a must be Undecided or Unknown, or have an Err. place is the item's index in
+// the call.
 func (c *Call) errorOf(a *peer.Answer, place int) error {
 	switch {
 	case a.Undecided:

@@ -25,7 +25,9 @@ func (s *Service) CheckRule(ctx context.Context, item Item) (Result, error) {
 	return c.One(item)
 }
 
-// GiveBack takes units of a key out of its windows again that were admitted in the last per: see limiter.Table.GiveBack.
+// GiveBack removes up to units from the key's windows, of those admitted in the last per. It blocks until the cluster has
+// answered, or about until the deadline of ctx. nil does not say how many were removed; after an error they may be removed or
+// not.
 func (s *Service) GiveBack(ctx context.Context, k limiter.Key, units limiter.Cost, per time.Duration) error {
 	c := s.beginFollowUp(ctx)
 	_, err := c.askOnce(&peer.Call{

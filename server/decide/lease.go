@@ -11,7 +11,8 @@ import (
 	"github.com/overten/sluice/limiter"
 )
 
-// resolveRun validates the run of an item, and adds it to it, which has the item's key and tier.
+// resolveRun validates item.Run, which must not be nil, and sets it.cost and it.lease, the acquisition to ask the cluster for.
+// resolve must have set the other fields of it. The error names the wrong field.
 func (c *Call) resolveRun(it *resolved, item *Item) (err error) {
 	run, at := item.Run, c.field(it.place)
 	switch {
@@ -56,7 +57,8 @@ func checkTTL(ttl time.Duration, at rpcerror.Field) error {
 	return nil
 }
 
-// leaseResult returns the cluster's answer to an acquisition, a renewal or a release as a result.
+// leaseResult returns the cluster's answer to an acquisition, a renewal or a release as a result. it.lease must be set, and a
+// must have a decision: no error, and neither Undecided nor Unknown. The result's Lease is never nil.
 func (c *Call) leaseResult(it *resolved, a *peer.Answer) Result {
 	asked, g := it.lease, &a.Grant
 	if asked.Kind != peer.Acquire {
@@ -71,8 +73,9 @@ func (c *Call) leaseResult(it *resolved, a *peer.Answer) Result {
 	return Result{Decision: g.Decision, Windows: a.Windows, Meters: a.Meters, Lease: l}
 }
 
-// retryAfter returns how long a denied run should wait: exactly as long as its windows say, and if all slots are taken at least as long as
-// a random hint, so that not all come back at once. 0: no wait is known to help.
+// retryAfter returns how long the run that asked should wait after the answer g. That is the wait of its windows or, if all slots
+// are taken and this is longer, a guess at when one is free. The guess is mostly random, so that not all come back at once. 0:
+// the run is granted, or no wait is known to help.
 func retryAfter(asked *peer.Call, g *limiter.Grant) time.Duration {
 	wait := g.Decision.RetryAfter
 	slotsTaken := !g.Granted && g.Reason == limiter.ReasonConcurrencyLimited || wait > 0 && g.InUse >= g.Limit && !asked.NoSlot
@@ -92,7 +95,9 @@ type Renewal struct {
 	Limits  string // those that the acquisition brought in the place of a tier, or ""
 }
 
-// Renew extends each lease by itself, and sets the result at the same index. It blocks, and has errors, as Each does.
+// Renew extends each lease by itself, and sets the result at the same index; results must be as long as renewals. It blocks until
+// shortly after the Deadline at most. A renewal that is wrong or fails has an error in its result. Renew itself fails only if
+// there are too many, and renews nothing then.
 func (c *Call) Renew(renewals []Renewal, results []Result) error {
 	if err := c.setLength(len(renewals)); err != nil {
 		return err
@@ -109,7 +114,8 @@ func (c *Call) Renew(renewals []Renewal, results []Result) error {
 	return nil
 }
 
-// resolveRenewal validates the renewal at, and returns what the cluster is asked for it.
+// resolveRenewal validates r, and returns what the cluster is asked for it. at is its place in the request, for errors. A lease
+// id that this cluster has not issued gives NotFound.
 func (c *Call) resolveRenewal(r *Renewal, at rpcerror.Field) (*peer.Call, error) {
 	if r.LeaseID == "" {
 		return nil, at.Named("lease_id").Invalid("is required")
@@ -124,8 +130,10 @@ func (c *Call) resolveRenewal(r *Renewal, at rpcerror.Field) (*peer.Call, error)
 	return &peer.Call{Kind: peer.Renew, Key: ref.Key, Ref: ref, TTL: r.TTL, Tier: c.rules.tierOfLease(ref, r.Limits, c.service.Sealer)}, nil
 }
 
-// Release ends a lease. cost is what its run has really cost, nil if the caller does not say, and used has the Name and the Cost of
-// meters, as Item.Meters. Release blocks until the Deadline at most. It goes on if the caller has gone, since the slot would stay taken otherwise.
+// Release ends a lease. cost is what its run has really cost, nil if the caller does not say, and used has the Name and the Cost
+// of meters, as Item.Meters. Release blocks until the Deadline at most. It goes on if the caller has gone, since the slot would
+// stay taken otherwise. A lease that has ended already is no error: Released is false then. An id that this cluster has not
+// issued gives NotFound. Release sorts used.
 func (c *Call) Release(leaseID string, cost *uint32, used limiter.Meters) (*Lease, error) {
 	if leaseID == "" {
 		return nil, rpcerror.Field{Name: "lease_id"}.Invalid("is required")

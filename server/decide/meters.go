@@ -10,7 +10,8 @@ import (
 	"github.com/overten/sluice/limiter/policy"
 )
 
-// resolveMeters validates the meters of an item, and sets them in it, which has the item's tier.
+// resolveMeters validates the meters of an item, and sets it.meters to the same slice, which it sorts in place. it.tier and
+// it.place must be set. The error names an unknown meter, a cost out of range, or too many meters.
 func (c *Call) resolveMeters(it *resolved, item *Item) error {
 	it.meters = item.Meters
 	return c.checkMeters(it.meters, c.field(it.place), func(name string) (string, bool) {
@@ -74,7 +75,8 @@ func (c *Call) checkMeters(meters limiter.Meters, at rpcerror.Field, ofCall func
 	return nil
 }
 
-// unknownMeter counts and logs that a call names a meter which nothing defines, and returns the error for the field at.
+// unknownMeter counts and logs that a call names a meter which nothing defines, and returns the error for the field at. A
+// malformed name only gets its error, and is not counted.
 func (c *Call) unknownMeter(name string, at rpcerror.Field) error {
 	if err := contract.CheckMeterName(name); err != nil {
 		return at.Invalid(err.Error())

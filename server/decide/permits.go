@@ -19,7 +19,8 @@ type permits struct {
 	partitions []uint64        // those with such decisions, a bit each; nil in a small batch, which needs no renewal
 }
 
-// add notes a decision for a partition, which may be returned until its permit ends.
+// add notes that the call has a decision for a partition, which may be returned only before the instant permit. It lowers p.until
+// to that. A permit of math.MaxInt64 has no end, and changes nothing.
 func (p *permits) add(partition limiter.PartitionID, permit limiter.Instant) {
 	if permit == math.MaxInt64 {
 		return

@@ -54,8 +54,9 @@ func (c *Call) recordFailure(item *Item, err error) {
 	c.tally.Add(c.service.Metrics.Part(c.stripe, c.method, code))
 }
 
-// recordLimited counts a denial for its key, if the key's own limits were the reason, so that operators see which keys are denied most. Only
-// some denials are counted, each for several.
+// recordLimited counts a denial for its key, if the key's own limits were the reason, so that operators see which keys are denied
+// most. Only some denials are counted, each for several. why is the reason of r's Verdict; for other reasons, ReasonNone
+// included, it does nothing.
 func (c *Call) recordLimited(it *resolved, r *Result, why limiter.Reason) {
 	switch why {
 	case limiter.ReasonRateLimited, limiter.ReasonConcurrencyLimited, limiter.ReasonCostExceedsLimit:
@@ -74,7 +75,8 @@ func (c *Call) addTo(s *topkeys.Sketch, it *resolved, meter string, n uint32) {
 	}
 }
 
-// recordMeters counts the units of an item with meters that passes, or the meter that denies it.
+// recordMeters adds to the metrics of the tier: if passes, the units of r's meters, except for a run that joined its lease; else
+// one denial for the meter that denied, if one did.
 func (c *Call) recordMeters(of *metrics.Tier, r *Result, passes bool) {
 	kind := metrics.Checked
 	switch {
@@ -128,7 +130,8 @@ func (it *resolved) isShadowedCheck() bool {
 	return it.lease == nil && it.refused == limiter.ReasonNone && it.tier.Shadow()
 }
 
-// liftShadow makes an allowance of what a shadow tier would have denied, and returns why it would have; ReasonNone for all other results.
+// liftShadow changes r, if a shadow tier would have denied it, into an allowance, and returns the reason of that denial. For all
+// other results it returns ReasonNone. Call it once for a result without an error.
 func (it *resolved) liftShadow(r *Result) (why limiter.Reason) {
 	for i := range r.Meters {
 		if it.refused == limiter.ReasonNone && (it.lease == nil || r.Lease.Granted) {
@@ -158,8 +161,9 @@ func (c *Call) recordShadow(it *resolved, why limiter.Reason) {
 	}
 }
 
-// CountRefusal counts a batch of so many checks, for all or some of which a node had no time. It logs the batch with the address of its
-// client: while a node is overloaded, that is mostly the one that sends too much.
+// CountRefusal counts one batch that the node had no time for, wholly or in part. checks is its length, which End then counts as
+// the call's items. At most once in refusalEvery it logs the address of the client: while a node is overloaded, that is mostly
+// the one that sends too much. It does not end the call.
 func (c *Call) CountRefusal(checks int) {
 	c.items = checks
 	c.service.Metrics.Refused(c.method)
@@ -239,8 +243,9 @@ func (d *denialLines) due(why limiter.Reason, now time.Time) bool {
 	return d.by[why%loggedReasons].lines.Due(now, denialEvery)
 }
 
-// logDenial logs a denial that was due, with the number of denials of its tier and reason since the last line. Those that are counted at
-// the same moment may be in the next line's number.
+// logDenial logs a denial that was due, with the number of denials of its tier and reason since the last line. Those that are
+// counted at the same moment may be in the next line's number. Call it only after denialLines.due has returned true, and after r
+// was added to c.tally, which it flushes.
 func (c *Call) logDenial(it *resolved, item *Item, r *Result) {
 	_, why, wait := r.Verdict()
 	of := c.countersOf(it.tier)

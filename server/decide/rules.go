@@ -70,8 +70,8 @@ func (r *rules) countersOf(tier *limiter.Tier) tierCounters {
 	return r.tiers[named]
 }
 
-// tierOfLease returns the name of the tier of a lease, "" if it is not known. It is that of limits, which came with the renewal, if they
-// are the lease's.
+// tierOfLease returns the name of the lease's tier, "" if it is not known. If the policy has no tier with the hash of.Tier, it
+// tries limits: the text of the limits that the renewal brought, or "". These count only if they have that hash.
 func (r *rules) tierOfLease(of limiter.LeaseRef, limits string, sealer *limiter.Sealer) string {
 	if name, ok := r.tierNames[of.Tier]; ok || !policy.IsCallLimits(limits) {
 		return name

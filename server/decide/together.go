@@ -8,9 +8,10 @@ import (
 	"github.com/overten/sluice/server/metrics"
 )
 
-// Together decides items of different keys, all checks or all runs: each takes its units and its slot, or none takes anything. The result
-// at an item's index says what its own key allows, and VerdictOfAll says the rest. Together blocks as Each does. The first item that is
-// wrong or was not decided makes it return an error, and no result may be used then.
+// Together decides items of different keys, all checks or all runs: each takes its units and its slot, or none takes anything.
+// The result at an item's index says what its own key allows, and VerdictOfAll says the rest. Together blocks as Each does. The
+// first item that is wrong or was not decided makes it return an error, and no result may be used then. results must be as long
+// as items. So a result may say allowed although nothing was taken, because another key denied.
 func (c *Call) Together(items []Item, results []Result) error {
 	if c.ctx.Err() != nil {
 		return expired(false)
@@ -65,7 +66,9 @@ func (c *Call) checkTogether(items []Item) error {
 	return nil
 }
 
-// decideTogether sets the results of items that are decided together. forwarded says that another node has decided one of them at least.
+// decideTogether has all items decided as one, all checks or all runs, and sets results at the same indexes without recording
+// them. It may block for other nodes. If the policy refuses one key, the others take nothing. forwarded says that another node
+// has decided one at least. After an error no result may be used.
 func (c *Call) decideTogether(all []resolved, results []Result) (forwarded bool, err error) {
 	peek := slices.ContainsFunc(all, func(it resolved) bool { return it.refused != limiter.ReasonNone }) // then the others take nothing either
 	for i := range all {
@@ -90,8 +93,9 @@ func (c *Call) decideTogether(all []resolved, results []Result) (forwarded bool,
 	return forwarded, nil
 }
 
-// checkAllHere sets the results of the deferred checks, if this node's table can decide them: then none is deferred any more. It returns
-// false if the permit of these decisions has ended.
+// checkAllHere sets the results of the deferred checks, of which there must be one at least, and empties c.deferred. If this node
+// cannot decide them, it changes nothing and returns true too: the caller must ask the cluster then. It returns false if the
+// permit has ended: the results must not be used, though they may be counted.
 func (c *Call) checkAllHere(results []Result) bool {
 	checks := make([]limiter.KeyCheck, len(c.deferred))
 	for i := range c.deferred {

@@ -23,7 +23,8 @@ type keyAnswer struct {
 	headers  headerList
 }
 
-// build returns the answer for descriptors with these results, nil for one without a key. The headers are those of the strictest result.
+// build returns the answer for descriptors with these results, nil for one without a key. The headers are those of the strictest
+// result. The answer is valid until the next build.
 func (a *keyAnswer) build(c *Config, results []*decide.Result) *envoyv1.RateLimitResponse {
 	resp := &a.response
 	*resp = envoyv1.RateLimitResponse{OverallCode: envoyv1.Code_CODE_OK, Statuses: resize(resp.GetStatuses(), len(results))}
@@ -57,7 +58,8 @@ type descriptorStatus struct {
 	reset  durationpb.Duration
 }
 
-// set returns the status of a descriptor with the result r, which is nil if the descriptor has no key.
+// set returns the status of a descriptor with the result r, which is nil if the descriptor has no key. The status points into d,
+// and is valid until the next set.
 func (d *descriptorStatus) set(r *decide.Result) *envoyv1.DescriptorStatus {
 	if r == nil {
 		d.status = envoyv1.DescriptorStatus{Code: envoyv1.Code_CODE_OK}
@@ -102,8 +104,9 @@ func unitsOf(per time.Duration) (_ envoyv1.Unit, times uint32) {
 	return envoyv1.Unit_UNIT_UNSPECIFIED, 0
 }
 
-// withLongestWait returns the strictest result, unless that is a denial and the request has used up another key for longer. That key
-// would deny the retry, so the denial has its numbers then.
+// withLongestWait returns the strictest result, unless that is a denial and the request has used up another key for longer. That
+// key would deny the retry, so the denial has its numbers then. all has the results of the request's descriptors, nil for one
+// without a key.
 func withLongestWait(strictest decide.Result, all []*decide.Result) decide.Result {
 	for _, r := range all {
 		if r != nil && !strictest.Allowed && r.Allowed && r.Remaining == 0 && r.Reset > waitOf(&strictest) {

@@ -36,6 +36,7 @@ type route struct {
 	ttl    time.Duration // of a lease
 }
 
+// handle reads a CheckRequest with decode, decides it, and returns the encoded CheckResponse. A denial is no error.
 func (s *authz) handle(ctx context.Context, decode func(any) error) ([]byte, error) {
 	req := new(authzRequest)
 	if err := decode(req); err != nil {
@@ -116,8 +117,8 @@ func routeOf(entries []*envoyv1.Entry) (route, error) {
 	return r, nil
 }
 
-// item returns a request of the route as an item. envoyID is Envoy's id for the request, or empty. It is the same if Envoy repeats the call, so a
-// run never takes two slots.
+// item returns a request of the route as an item. envoyID is Envoy's id for the request, or empty. It is the same if Envoy
+// repeats the call, so a run never takes two slots. explain asks for the state of each window in the result.
 func (r route) item(key string, envoyID []byte, explain bool) decide.Item {
 	item := decide.Item{Key: key, Tier: r.tier, Cost: r.cost, HasCost: true, Meters: api.Meters(r.meters), Explain: explain}
 	if r.lease {
@@ -129,7 +130,8 @@ func (r route) item(key string, envoyID []byte, explain bool) decide.Item {
 	return item
 }
 
-// decideRequest decides the item of a client's request with that id.
+// decideRequest decides item, as an acquisition if it has a Run and else as a check, and blocks until then. id is the request id;
+// it is sent to Envoy in the trailer. A denial is a result, and no error.
 func (s *authz) decideRequest(ctx context.Context, id string, item decide.Item) (_ decide.Result, err error) {
 	method := metrics.Check
 	if item.Run != nil {
@@ -154,7 +156,8 @@ func withTrace(ctx context.Context, headers map[string]string) context.Context {
 	return metadata.NewIncomingContext(ctx, md)
 }
 
-// denyResponse returns the answer with which Envoy denies a request.
+// denyResponse returns the answer with which Envoy denies a request. e gives the status and the body, and h the headers for the
+// client. It may reorder h.
 func denyResponse(e contract.Error, h []answer.Header) *envoyv1.CheckResponse {
 	if e.Status() == http.StatusUnauthorized {
 		h = append(h, answer.Header{Name: "Www-Authenticate", Value: contract.Challenge})
@@ -165,7 +168,7 @@ func denyResponse(e contract.Error, h []answer.Header) *envoyv1.CheckResponse {
 	}
 }
 
-// headerOptions returns the headers sorted by name. Each replaces a header of the same name.
+// headerOptions returns the headers sorted by name. Each replaces a header of the same name. It sorts h in place.
 func headerOptions(h []answer.Header) []*envoyv1.HeaderOption {
 	options := make([]*envoyv1.HeaderOption, len(h))
 	for i, header := range new(headerList).set(h) {
@@ -189,8 +192,8 @@ func codeOf(c contract.Code) codes.Code {
 
 // joinedHeader returns all values of a header, separated by commas. So two keys in one request are no valid key.
 //
-// Underscores in a header's name count as hyphens. A CGI application behind Envoy sees no difference between them, and
-// might take the key that was not counted.
+// Underscores in a header's name count as hyphens. A CGI application behind Envoy sees no difference between them, and might take
+// the key that was not counted. name must be written with hyphens. The result is "" if the header is absent.
 func joinedHeader(headers map[string]string, name string) string {
 	var all []string
 	for n, value := range headers {

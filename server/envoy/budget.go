@@ -31,7 +31,8 @@ type markers struct {
 	counted map[limiter.Key]time.Time
 }
 
-// due reports whether a look at now is to be counted for a marker, and notes it then.
+// due reports whether markEvery has passed since this node last counted a look (a hits_addend of 0) for the marker. If so it
+// notes now as that time, and the caller must count the look. It takes m.mu.
 func (m *markers) due(marker limiter.Key, now time.Time) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -52,8 +53,10 @@ func (m *markers) has(marker limiter.Key, now time.Time) bool {
 	return now.Sub(m.counted[marker]) < budgetPeriod.Length()
 }
 
-// settleBudgets marks the rules that the request looks at, and has hits that do not fit a budget take what is left. All rulings
-// must be decided. With together, a report that one budget refuses still counts on its other budgets.
+// settleBudgets counts a unit for the marker of each rule that the request asks with 0 hits, if that is due. Hits that do not fit
+// a budget take what is left of it. With together, which is the policy's envoy.together, the request's other budgets then count
+// their withheld hits too. Call it after decideRulings. It blocks for the limiter and updates all; after an error some hits may
+// be counted.
 func (s *rateLimit) settleBudgets(ctx context.Context, all []ruling, together bool) error {
 	overdrawn, known := false, make(map[limiter.Key]bool)
 	for i := range all {
@@ -87,8 +90,9 @@ func (s *rateLimit) markerOf(r *ruling) limiter.Key {
 	return s.Decider.Hasher.Rule(rules.AppendMarker(nil, r.Domain, r.matched, r.entries))
 }
 
-// isBudget reports whether the ruling's rule is always a budget, or any node has had a look at it within budgetPeriod. known has the
-// answers that the request has got so far, by marker: it may have a thousand descriptors of one rule.
+// isBudget reports whether the ruling's rule is always a budget, or any node was asked for it with 0 hits within budgetPeriod. It
+// may block to ask the marker's holder; without an answer it returns false. known, which must not be nil, caches these answers by
+// marker for one request: that may have a thousand descriptors of one rule.
 func (s *rateLimit) isBudget(ctx context.Context, r *ruling, known map[limiter.Key]bool) bool {
 	if r.matched != nil && r.matched.Budget {
 		return true
@@ -103,8 +107,9 @@ func (s *rateLimit) isBudget(ctx context.Context, r *ruling, known map[limiter.K
 	return known[marker]
 }
 
-// askMarker counts cost for the marker of the ruling's rule, and reports whether the marker has any units. It returns false if no node
-// decides for the marker: the request has its answer without that.
+// askMarker counts cost for the marker of the ruling's rule, and reports whether the marker has any units. It returns false if no
+// node decides for the marker: the request has its answer without that. A cost of 0 only reads. It blocks for at most half the
+// time that ctx has left.
 func (s *rateLimit) askMarker(ctx context.Context, r *ruling, cost limiter.Cost) bool {
 	tier, err := rules.Tier(markerLimit, budgetPeriod)
 	if err != nil {
@@ -119,8 +124,9 @@ func (s *rateLimit) askMarker(ctx context.Context, r *ruling, cost limiter.Cost)
 	return err == nil && len(d.Windows) > 0 && d.Windows[0].Used > 0
 }
 
-// takeRest counts the hits of r, which the limiter has not counted, or what is left if that is less. In that case the ruling is over its limit until the budget
-// has units again.
+// takeRest counts the hits of r, which the limiter has not counted, or what is left if that is less. In that case the ruling is
+// over its limit until the budget has units again. r must be decided, so that r.left is set. takeRest blocks for the limiter, and
+// updates r. If others take units meanwhile it tries maxTakes times, and then counts nothing and returns nil.
 func (s *rateLimit) takeRest(ctx context.Context, r *ruling) error {
 	for try := 0; try < maxTakes && r.left > 0; try++ {
 		cost := min(r.hits, limiter.Cost(r.left))

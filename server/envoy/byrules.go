@@ -13,7 +13,9 @@ import (
 	"github.com/overten/sluice/server/metrics"
 )
 
-// byRules answers a request of a domain that set has, as envoyproxy/ratelimit would.
+// byRules decides a request by the rules of set, which must have its domain, and answers as envoyproxy/ratelimit would. It counts
+// the hits, also for the metrics, and logs denials. A refusal is an answer; the error is for an invalid request, or if no
+// decision is possible.
 func (s *rateLimit) byRules(ctx context.Context, set *Ruleset, req *envoyv1.RateLimitRequest) (*envoyv1.RateLimitResponse, error) {
 	all := make([]ruling, len(req.GetDescriptors()))
 	for i, d := range req.GetDescriptors() {
@@ -54,7 +56,8 @@ func (s *rateLimit) byRules(ctx context.Context, set *Ruleset, req *envoyv1.Rate
 // hide returns what metrics show in place of a value that the files lack: what sluice inspect --key prints as its identity.
 func (s *rateLimit) hide(value string) string { return s.Decider.Hasher.Key(value).ID.String() }
 
-// dropReplaced removes the rules that others of the same request replace.
+// dropReplaced sets activeRule to nil in each ruling whose rule is named in Replaces of another ruling's rule. Unlimited rules
+// stay.
 func dropReplaced(all []ruling) {
 	replaced := make(map[string]bool)
 	for i := range all {
@@ -71,8 +74,9 @@ func dropReplaced(all []ruling) {
 	}
 }
 
-// decideRulings decides each ruling by itself or, if the policy says so, those that can refuse the request together. Then a request that is
-// refused counts only on charges; see settleBudgets for budgets.
+// decideRulings counts the hits and sets the verdict in each ruling that has a rule with a limit. It blocks for the limiter. It
+// decides each by itself or, with set.of.Together, those that can refuse the request together. A refused request then counts only
+// on charges, and the hits of rulings that would pass move to withheld. Call it after dropReplaced, and settleBudgets next.
 func (s *rateLimit) decideRulings(ctx context.Context, set *Ruleset, all []ruling) error {
 	var together, each []*ruling
 	refused := false
@@ -115,7 +119,8 @@ func (s *rateLimit) decideRulings(ctx context.Context, set *Ruleset, all []rulin
 	return s.ask(ctx, each, false)
 }
 
-// canJoin reports whether r can be decided together with others: their number is bounded, and each needs a history of its own.
+// canJoin reports whether r can be decided together with others: they are fewer than limiter.MaxTogether, and none has the key of
+// r.
 func canJoin(others []*ruling, r *ruling) bool {
 	for _, other := range others {
 		if other.key == r.key {
@@ -125,7 +130,8 @@ func canJoin(others []*ruling, r *ruling) bool {
 	return len(others) < limiter.MaxTogether
 }
 
-// giveBack gives negative hits back, if they are those of a charge, and counts them for the metrics otherwise. The ruling then only looks.
+// giveBack does nothing unless r.negative is set. Then it sets r.hits to 0, and has the limiter give those hits back if the rule
+// is a charge. For another rule it only counts the descriptor in the metrics, as uncounted.
 func (s *rateLimit) giveBack(ctx context.Context, set *Ruleset, r *ruling) error {
 	if !r.negative {
 		return nil
@@ -142,7 +148,8 @@ func (s *rateLimit) giveBack(ctx context.Context, set *Ruleset, r *ruling) error
 	return s.Decider.GiveBack(ctx, r.key, units, r.Unit.Length())
 }
 
-// ask has the limiter decide rulings, all of which have a limit above 0.
+// ask has the limiter decide rulings, all of which have a limit above 0, and stores the verdicts in them. It blocks until then.
+// With together, none counts its hits unless all pass. After an error no ruling is changed, but hits may have been counted.
 func (s *rateLimit) ask(ctx context.Context, all []*ruling, together bool) error {
 	if len(all) == 0 {
 		return nil
@@ -164,8 +171,9 @@ func (s *rateLimit) ask(ctx context.Context, all []*ruling, together bool) error
 	return nil
 }
 
-// headersByRule returns the headers of an answer by the ruling r. names are those that the policy gives them, nil for Sluice's own,
-// and empty for none. wait is for Retry-After; 0: there is none.
+// headersByRule returns the headers of an answer by the ruling r. names are those that the policy gives them, nil for Sluice's
+// own, and empty for none. wait is for Retry-After; 0: there is none. Only Sluice's own headers have Retry-After. r must have a
+// rule.
 func (s *rateLimit) headersByRule(names *policy.EnvoyHeaders, r *ruling, wait time.Duration) (all []*envoyv1.Header) {
 	if names != nil {
 		if *names == (policy.EnvoyHeaders{}) {

@@ -19,7 +19,8 @@ type ruleCounts struct {
 	logged atomic.Int64 // when that was written, in Unix nanoseconds
 }
 
-// countDenial counts a request that the rule denies. If a log line about it is due, it returns the number of requests for it, else 0.
+// countDenial counts a request that the rule denies. If a log line about it is due, it returns the number of requests for it,
+// else 0. That number covers the denials since the last line, and starts anew: the caller must write the line.
 func (c *ruleCounts) countDenial(now time.Time) int64 {
 	c.denied.Add(1)
 	last := c.logged.Load()
@@ -30,7 +31,7 @@ func (c *ruleCounts) countDenial(now time.Time) int64 {
 	return c.denied.Swap(0)
 }
 
-// logDenial logs that r denies a request, if a line is due.
+// logDenial counts that r denies a request, and logs the count at most once a second for each rule. r must have a rule.
 func (s *Ruleset) logDenial(r *ruling, now time.Time) {
 	denials := r.counts.countDenial(now)
 	if denials == 0 {

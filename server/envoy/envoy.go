@@ -68,8 +68,9 @@ type service interface {
 	handle(ctx context.Context, decode func(any) error) ([]byte, error)
 }
 
-// describe returns Envoy's description of a service with our handler. So health checks know the service by Envoy's name, and reflection
-// shows Envoy's whole messages.
+// describe returns Envoy's description of a service with our handler. So health checks know the service by Envoy's name, and
+// reflection shows Envoy's whole messages. It keeps only the first method of d. The handler needs a value that implements
+// service, and calls no interceptor.
 func describe(d grpc.ServiceDesc) *grpc.ServiceDesc {
 	d.HandlerType = (*service)(nil)
 	d.Methods = []grpc.MethodDesc{{
@@ -118,8 +119,10 @@ func sendRequestID(ctx context.Context, c *decide.Call, sent bool, err *error) {
 	}
 }
 
-// decideItems decides items in one call, each by itself or all together. The first item without a decision fails them all: failed is its
-// index then. metrics.Check takes one item.
+// decideItems decides items in one call, each by itself or all together, and blocks until then. It writes to results, which must
+// be as long as items. method labels the call in metrics and traces; metrics.Check takes one item. The first item without a
+// decision gives the error, though others may have counted. failed is its index, or 0 if the whole call failed; without an error
+// it means nothing.
 func (c *Config) decideItems(ctx context.Context, method metrics.Method, together bool, items []decide.Item, results []decide.Result) (failed int, err error) {
 	id := requestIDOf(ctx)
 	call := c.Decider.Begin(ctx, method, id)

@@ -6,8 +6,8 @@ import (
 	envoyv1 "github.com/overten/sluice/proto/sluice/envoy/v1"
 )
 
-// dynamicMetadata returns what Envoy shows to its other filters: the metadata of the rules that let the request pass, and the request. It
-// returns nil if none of these rules has metadata.
+// dynamicMetadata returns what Envoy shows to its other filters: the metadata of the rules that let the request pass, and the
+// request. It returns nil if none of these rules has metadata. all are the decided rulings of req.
 func dynamicMetadata(req *envoyv1.RateLimitRequest, all []ruling) *structpb.Struct {
 	merged := new(structpb.Struct)
 	for i := range all {

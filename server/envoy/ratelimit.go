@@ -37,6 +37,7 @@ type rateLimitCall struct {
 	answer  keyAnswer
 }
 
+// handle reads a RateLimitRequest with decode, decides it, and returns the encoded RateLimitResponse. A denial is no error.
 func (s *rateLimit) handle(ctx context.Context, decode func(any) error) ([]byte, error) {
 	c, ok := s.calls.Get().(*rateLimitCall)
 	if !ok {
@@ -57,7 +58,9 @@ func (s *rateLimit) handle(ctx context.Context, decode func(any) error) ([]byte,
 	return resp.MarshalVT()
 }
 
-// shouldRateLimit answers by the Ruleset if that has the request's domain, and otherwise by the keys in the request.
+// shouldRateLimit answers by the Ruleset if that has the request's domain, and otherwise by the keys in the request. c.request
+// must be decoded. The answer is valid until c is used again. The error is for an invalid request, if no rules have come by xDS
+// yet, or if no decision is possible.
 func (s *rateLimit) shouldRateLimit(ctx context.Context, c *rateLimitCall) (*envoyv1.RateLimitResponse, error) {
 	if c.request.tooLarge != nil {
 		return nil, s.reportInvalid(ctx, c.request.tooLarge)
@@ -80,8 +83,9 @@ func (s *rateLimit) ruleset() *Ruleset {
 	return s.Rules()
 }
 
-// byKeys decides each descriptor by itself: an allowed one counts even if another is denied. A descriptor without a key is OK, and one with
-// a malformed key is denied. The answer is valid until c is used again.
+// byKeys decides each descriptor by itself: an allowed one counts even if another is denied. A descriptor without a key is OK,
+// and one with a malformed key is denied. The answer is valid until c is used again. The error is for an invalid request, or if a
+// descriptor gets no decision; others may have counted then.
 func (s *rateLimit) byKeys(ctx context.Context, c *rateLimitCall, req *envoyv1.RateLimitRequest) (*envoyv1.RateLimitResponse, error) {
 	switch {
 	case len(req.GetDomain()) == 0:
@@ -133,8 +137,8 @@ func (s *rateLimit) methodOf(req *envoyv1.RateLimitRequest) metrics.Method {
 	return metrics.CheckBatch
 }
 
-// descriptorError returns the error err of a single check as one of the descriptor i. If a field is not valid, the error has its path in Envoy's
-// request.
+// descriptorError returns the error err of a single check as one of the descriptor i. If a field is not valid, the error has its
+// path in Envoy's request. Any other error is returned as it is.
 func descriptorError(err error, i int) error {
 	for _, detail := range status.Convert(err).Details() {
 		bad, ok := detail.(*errdetails.BadRequest)
@@ -148,7 +152,8 @@ func descriptorError(err error, i int) error {
 	return err
 }
 
-// readDescriptor sets the key, tier and cost of item to those of the request's descriptor i. The error names the field that is not valid.
+// readDescriptor sets the key, tier and cost of item to those of the request's descriptor i. The error names the field that is
+// not valid. hasKey reports whether the descriptor has an entry api_key; its value is not validated.
 func readDescriptor(item *decide.Item, req *envoyv1.RateLimitRequest, i int) (hasKey bool, err error) {
 	d := req.GetDescriptors()[i]
 	switch {

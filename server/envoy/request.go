@@ -86,7 +86,8 @@ const (
 	maxEntries     = 100_000
 )
 
-// checkSize returns an error if an encoded RateLimitRequest has too many descriptors or entries.
+// checkSize returns an error if an encoded RateLimitRequest has too many descriptors or entries. It counts only up to the first
+// malformed field, which is no error here.
 func checkSize(b []byte) error {
 	descriptors, entries := 0, 0
 	eachOf(b, 2, func(descriptor []byte) {
@@ -102,7 +103,8 @@ func checkSize(b []byte) error {
 	return nil
 }
 
-// eachOf calls f with each field of that number that holds bytes, whatever fields are between them.
+// eachOf calls f with each field of that number that holds bytes, whatever fields are between them. b is an encoded protobuf
+// message, and part points into it. eachOf stops silently at the first malformed field.
 func eachOf(b []byte, number protowire.Number, f func(part []byte)) {
 	for len(b) > 0 {
 		of, typ, tag := protowire.ConsumeTag(b)

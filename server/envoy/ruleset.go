@@ -37,7 +37,9 @@ type activeRule struct {
 	counts   *ruleCounts
 }
 
-// NewRuleset returns the Ruleset of a configuration. It logs charges of the policy that name no rule, and later what the rules deny.
+// NewRuleset returns the Ruleset of a configuration. It logs charges of the policy that name no rule, and later what the rules
+// deny. of is the section envoy of the policy. The rules get their counters in counts. The error names a rule whose limit or
+// metadata cannot be used.
 func NewRuleset(c *rules.Config, of policy.Envoy, counts *metrics.Metrics, log *slog.Logger) (*Ruleset, error) {
 	s := &Ruleset{
 		config: c, of: of, rules: make(map[*rules.Rule]*activeRule),
@@ -95,8 +97,9 @@ func (s *Ruleset) DropOtherCounts(counts *metrics.Metrics) {
 // overrideLabel is what metrics call all limits that requests bring.
 const overrideLabel = "(request)"
 
-// override returns the rule for a limit that the descriptor at the path at brings. matched is the rule of the files for it, nil if there is
-// none. The error names the field that is not valid.
+// override returns the rule for a limit that the descriptor at the path at brings. matched is the rule of the files for it, nil
+// if there is none. The error names the field that is not valid. at is written as descriptors[0]. Of matched, the new rule takes
+// only whether it is a charge.
 func (s *Ruleset) override(domain string, limit *envoyv1.Override, matched *activeRule, at string) (*activeRule, error) {
 	unit := ratelimitv3.RateLimitResponse_RateLimit_Unit(limit.GetUnit()) // it has the same numbers, and WEEK too
 	r := &rules.Rule{Domain: domain, Path: overrideLabel, Limit: limit.GetRequestsPerUnit(), Unit: rules.ParseUnit(unit.String())}

@@ -33,7 +33,9 @@ type ruling struct {
 	wait      time.Duration // until the hits would pass; 0: they did, or never will
 }
 
-// rulingOf returns what is to be decided for d, a descriptor of req that is at the path at. The error names the field that is not valid.
+// rulingOf returns what is to be decided for d, a descriptor of req that is at the path at. The error names the field that is not
+// valid. The ruling has no verdict yet. If no rule matches and d brings no limit, its activeRule is nil, and the metrics count d
+// as uncounted.
 func (s *rateLimit) rulingOf(set *Ruleset, req *envoyv1.RateLimitRequest, d *envoyv1.Descriptor, at string) (r ruling, err error) {
 	r.entries = make([]rules.Entry, len(d.GetEntries()))
 	for i, e := range d.GetEntries() {
@@ -65,7 +67,8 @@ func (s *rateLimit) rulingOf(set *Ruleset, req *envoyv1.RateLimitRequest, d *env
 // refuses reports whether the rule alone can refuse a request.
 func (r *ruling) refuses() bool { return !r.shadow && !r.Quota && !r.charge }
 
-// check returns the check to ask for. That of a charge has a limit that lets everything pass.
+// check returns the item with which the limiter decides r, whose rule must have a limit above 0. That of a charge has the limit
+// limiter.MaxLimit, so that its hits count even above the rule's limit.
 func (r *ruling) check() (decide.Item, error) {
 	c := decide.Item{Rule: &decide.Rule{Key: r.key, Tier: r.tier}, Cost: uint32(r.hits), Explain: r.charge || r.negative || r.Limit > limiter.MaxLimit}
 	var err error
@@ -75,7 +78,7 @@ func (r *ruling) check() (decide.Item, error) {
 	return c, err
 }
 
-// decided sets what was decided for the check.
+// decided sets over, remaining, left, reset and wait from d, the limiter's result for the item of r.check.
 func (r *ruling) decided(d *decide.Result) {
 	r.over, r.remaining, r.reset, r.wait = !d.Allowed, d.Remaining, d.Reset, d.RetryAfter
 	r.left = d.Remaining
@@ -91,7 +94,8 @@ func (r *ruling) decided(d *decide.Result) {
 	}
 }
 
-// count counts the hits for the metrics. hide returns what stands for a value that the files lack.
+// count adds the hits of r, which must have a rule and be decided, to the rule's metrics. hide returns what a label shows in
+// place of a request's value that the files lack.
 func (r *ruling) count(hide func(string) string) {
 	result, near := metrics.WithinLimit, false
 	switch {
@@ -111,7 +115,7 @@ func (r *ruling) count(hide func(string) string) {
 	to.Add(result, uint64(r.hits), near)
 }
 
-// status returns the answer for the descriptor.
+// status returns the answer for the descriptor. r must be decided. The code is OK without a rule, and in shadow mode.
 func (r *ruling) status() *envoyv1.DescriptorStatus {
 	s := &envoyv1.DescriptorStatus{Code: envoyv1.Code_CODE_OK}
 	switch {

@@ -9,8 +9,8 @@ import (
 	"github.com/overten/sluice/server/envoy/rules"
 )
 
-// longestRefusal returns the ruling that refuses the request for the longest time, nil if the request may pass. Quotas refuse only if
-// all are used up, and until the first of them has room again.
+// longestRefusal returns the ruling that refuses the request for the longest time, nil if the request may pass. Quotas refuse
+// only if all are used up, and until the first of them has room again. All rulings must be decided.
 func longestRefusal(all []ruling) *ruling {
 	var longest, quota *ruling
 	quotaLeft := false
@@ -39,8 +39,9 @@ func (r *ruling) refusesFor() time.Duration {
 	return r.wait
 }
 
-// longestWait returns how long a refused request must wait, 0 if no wait helps, and the ruling that says so. That is refuser, unless the
-// request has used up another rule for longer: that one would refuse the retry.
+// longestWait returns how long a refused request must wait, 0 if no wait helps, and the ruling that says so. That is refuser,
+// unless the request has used up another rule for longer: that one would refuse the retry. refuser is the result of
+// longestRefusal, and must not be nil.
 func longestWait(all []ruling, refuser *ruling) (longest *ruling, wait time.Duration) {
 	longest, wait = refuser, refuser.wait
 	for i := range all {
@@ -62,7 +63,9 @@ func leastRemaining(all []ruling) (found *ruling) {
 	return found
 }
 
-// findWaitsOfCharges sets how long the charges that are above their limits stay so. Their own checks do not say that, as they always pass.
+// findWaitsOfCharges sets how long the charges that are above their limits stay so. Their own checks do not say that, as they
+// always pass. All rulings must be decided. It blocks to ask the limiter once for each such charge, counts nothing, and sets wait
+// and reset.
 func (s *rateLimit) findWaitsOfCharges(ctx context.Context, all []ruling) error {
 	for i := range all {
 		r := &all[i]

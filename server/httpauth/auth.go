@@ -42,7 +42,8 @@ type authRequest struct {
 	denyStatus int           // HTTP status of all denials; 0: each has its own
 }
 
-// auth serves /v1/auth. It decides a request of the gateway's client by the headers that the gateway passes on.
+// auth serves /v1/auth. It decides a request of the gateway's client by the headers that the gateway passes on. w must be the
+// *exchange that wrap makes.
 func (s *Server) auth(w http.ResponseWriter, r *http.Request) {
 	a, err := s.readRequest(r, w.(*exchange).key)
 	if err != nil {
@@ -84,7 +85,8 @@ func (s *Server) setDefaults(w http.ResponseWriter) {
 	answer.Set(w.Header(), s.headers.AppendDefaults(nil))
 }
 
-// decideItem decides the item of a request for /v1/auth.
+// decideItem decides a check, or with item.Run an acquisition, as a call of its own in metrics and log. It blocks until about the
+// deadline of ctx at most. A denial is a result. Errors are those of package rpcerror.
 func (s *Server) decideItem(ctx context.Context, requestID string, item decide.Item) (_ decide.Result, err error) {
 	method := metrics.Check
 	if item.Run != nil {
@@ -98,8 +100,9 @@ func (s *Server) decideItem(ctx context.Context, requestID string, item decide.I
 	return c.One(item)
 }
 
-// readRequest returns the parameters in the headers and the query. key is the API key. The error is one line for the caller. Even then the result
-// is not nil, and has the parameters that were valid.
+// readRequest returns the parameters in the headers and the query. key is the API key. The error is one line for the caller. Even
+// then the result is not nil, and has the parameters that were valid. Tier and cost are read only if the caller has a valid
+// token; else the cost is 1.
 func (s *Server) readRequest(r *http.Request, key string) (*authRequest, error) {
 	a := &authRequest{item: decide.Item{Key: key, Cost: 1, HasCost: true, Explain: s.Fields}, ttl: defaultTTL}
 	var query url.Values

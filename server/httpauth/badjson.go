@@ -28,7 +28,8 @@ func badJSON(body []byte, want protoreflect.MessageDescriptor, err error) *contr
 // matches the field's type and name.
 var place = regexp.MustCompile(`\((line \d+:\d+)\): (?:(unknown|duplicate) field|invalid value for (\w+) field (\w+):)?`)
 
-// placeOf returns the position and kind of a parse error in parentheses, "" if err has no position.
+// placeOf returns the position and kind of err, an error of protojson for a message of the type want, as " (line 1:2: a syntax
+// error)", with the leading blank. It returns "" if err has no position.
 func placeOf(err error, want protoreflect.MessageDescriptor) string {
 	at := place.FindStringSubmatch(err.Error())
 	if at == nil {

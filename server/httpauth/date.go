@@ -14,6 +14,7 @@ type date struct {
 	value  []string // must not be changed
 }
 
+// at returns the value of the header Date for now. The slice is shared, and must not be changed. It is safe for concurrent use.
 func (c *dateCache) at(now time.Time) []string {
 	d := c.latest.Load()
 	if d == nil || d.second != now.Unix() {

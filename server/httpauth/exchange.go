@@ -68,7 +68,8 @@ func valueOf(h http.Header, name string) string {
 	return ""
 }
 
-// withTrace returns the context of a request, with its trace context as package decide takes that.
+// withTrace returns the context of r, with the headers Traceparent and Tracestate as incoming gRPC metadata, where package decide
+// looks for them. Without Traceparent it returns the context as it is.
 func withTrace(r *http.Request) context.Context {
 	parent := valueOf(r.Header, "Traceparent")
 	if parent == "" {
@@ -90,7 +91,8 @@ func checkUTF8(text string) error {
 }
 
 // contractError returns the contract's error for an error of the limiter. It sets Retry-After if a retry may help, and logs
-// internal errors. Their cause is not in the result.
+// internal errors. Their cause is not in the result. err must not be nil. It only sets headers in w: the caller writes the
+// answer.
 func (s *Server) contractError(w http.ResponseWriter, err error) contract.Error {
 	st := status.Convert(err)
 	e := contract.Error{Code: cmp.Or(rpcerror.Reason(err), contract.InternalError)}

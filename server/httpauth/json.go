@@ -127,7 +127,8 @@ func keysOf(req proto.Message) (keys []string) {
 	return keys
 }
 
-// readJSON reads the body of a request into m. The error quotes nothing of the body.
+// readJSON reads the body of a request into m. The error quotes nothing of the body. It returns nil on success. It writes no
+// answer: the caller sends the error. The body must be application/json, with at most maxBody bytes.
 func readJSON(w http.ResponseWriter, r *http.Request, m proto.Message) *contract.Error {
 	if kind, _, err := mime.ParseMediaType(r.Header.Get("Content-Type")); err != nil || kind != "application/json" {
 		return &contract.Error{Code: contract.InvalidRequest, Message: "Content-Type must be application/json."}

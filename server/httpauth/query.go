@@ -13,8 +13,9 @@ import (
 	"github.com/overten/sluice/internal/throttle"
 )
 
-// parseQuery returns the parameters in the query. If some of it says nothing to this node, as "lease=1;ttl=5s", the log has a warning: see
-// readWait for why that is no error. What the log says has nothing of the query, which may be a client's.
+// parseQuery returns the parameters in the query that can be parsed, unknown ones included. For unknown or malformed parts, as in
+// "lease=1;ttl=5s", it logs a warning, at most once a minute. They are no error, as the gateway's clients cannot correct them.
+// The log has nothing of the query, which may be a client's.
 func (s *Server) parseQuery(r *http.Request) url.Values {
 	query, err := url.ParseQuery(r.URL.RawQuery)
 	strange := err != nil
@@ -37,8 +38,9 @@ func (s *Server) warn(r *http.Request, mistake *throttle.Throttle, message strin
 	}
 }
 
-// readQuery reads the parameters that the gateway's configuration sets in the query. The query of the gateway's client
-// is not here, but in X-Forwarded-Uri.
+// readQuery sets a.denyStatus, a.lease and a.ttl from the query of /v1/auth, which may be nil. A missing parameter leaves its
+// field. It stops at the first wrong one, and returns an error for the gateway. The query of the gateway's client is not here,
+// but in X-Forwarded-Uri.
 func (a *authRequest) readQuery(q url.Values) error {
 	switch v := q.Get("deny_status"); v {
 	case "":

@@ -17,9 +17,11 @@ import (
 	"github.com/overten/sluice/server/metrics"
 )
 
-// admitRun decides a request that is a run: it takes a slot and the request's cost, or neither. ctx is the request's. Only this answer can
-// tell the gateway of the lease. So if the gateway has gone, or the node does not know what was decided, admitRun returns an error and frees
-// the slot: else the key would lack it for the lease's whole time to live. The cost stays counted, as the gateway may have let the request pass.
+// admitRun decides a request that is a run: it takes a slot and the request's cost, or neither. ctx is the request's. Only this
+// answer can tell the gateway of the lease. So if the gateway has gone, or the node does not know what was decided, admitRun
+// returns an error and frees the slot: else the key would lack it for the lease's whole time to live. The cost stays counted, as
+// the gateway may have let the request pass. It blocks for about a.wait at most, and frees in the background. It only reads the
+// request id from w: the caller answers.
 func (s *Server) admitRun(ctx context.Context, w http.ResponseWriter, a *authRequest) (decide.Result, error) {
 	item, requestID := a.item, valueOf(w.Header(), contract.HeaderRequestID)
 	item.Run = &decide.Run{ID: rand.Text(), TTL: a.ttl}
@@ -40,8 +42,9 @@ func (s *Server) admitRun(ctx context.Context, w http.ResponseWriter, a *authReq
 // freeTime is for how long a node tries to free a slot: longer than another node needs to take a partition over.
 const freeTime = 3 * time.Second
 
-// free tries once to end the lease that a run was granted, or may have been. If leaseID is "", it first joins the run to learn that, which
-// costs no units.
+// free tries once to end the lease that a run was granted, or may have been. If leaseID is "", it first joins the run to learn
+// that, which costs no units. run is the item that asked for the lease. It blocks for about freeTime at most, and reports no
+// failure: the lease expires then.
 func (s *Server) free(ctx context.Context, requestID string, run decide.Item, leaseID string) {
 	ctx, cancel := context.WithTimeout(ctx, freeTime)
 	defer cancel()
@@ -55,7 +58,8 @@ func (s *Server) free(ctx context.Context, requestID string, run decide.Item, le
 	_ = s.release(ctx, requestID, leaseID) // if that fails, the lease expires
 }
 
-// release ends a lease.
+// release ends a lease, as a call of its own in metrics and log, and leaves its cost as it was counted. It blocks until about the
+// deadline of ctx at most. A lease that has ended already is no error. Errors are those of package rpcerror.
 func (s *Server) release(ctx context.Context, requestID, leaseID string) (err error) {
 	c := s.Decider.Begin(ctx, metrics.Release, requestID)
 	defer c.End(&err)

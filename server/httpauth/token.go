@@ -26,9 +26,9 @@ func (s *Server) refuseToken(w http.ResponseWriter, r *http.Request) {
 	contract.WriteError(w, e)
 }
 
-// If the request's headers have a tier or a cost, ignoreHeaders logs why they are ignored. It must be called only for
-// callers without a valid token. The log line helps to find a gateway with an old token, all of whose keys get the
-// default tier.
+// ignoreHeaders counts and logs why the request's tier and cost headers are ignored, if it has either. It does not change the
+// request. Call it only for callers without a valid token. The log line helps to find a gateway with an old token, all of whose
+// keys get the default tier.
 func (s *Server) ignoreHeaders(r *http.Request) {
 	if valueOf(r.Header, TierHeader) == "" && valueOf(r.Header, CostHeader) == "" {
 		return
@@ -43,7 +43,8 @@ func (s *Server) ignoreHeaders(r *http.Request) {
 	s.reportToken(r, TierHeader+" and "+CostHeader+" of a caller do not count", why)
 }
 
-// reportToken counts and logs a caller without a valid token. what is the log message, why its reason.
+// reportToken counts and logs a caller without a valid token. what is the log message, why its reason. Without a Guard it does
+// nothing. It does not answer the request.
 func (s *Server) reportToken(r *http.Request, what, why string) {
 	cause := secure.WrongToken
 	if r.Header.Get(TokenHeader) == "" {

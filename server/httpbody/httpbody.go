@@ -108,7 +108,9 @@ func (a *answer) FlushError() error {
 	return http.NewResponseController(a.ResponseWriter).Flush()
 }
 
-// settle reads the rest of the body if it is short and there, and has the connection closed otherwise.
+// settle must run before the answer's header is written. It discards the rest of the request's body, and blocks up to grace for
+// that. If the rest is late or above maxDiscard, or the client waits for 100 Continue, it has the connection closed after the
+// answer. Further calls do nothing.
 func (a *answer) settle() {
 	if a.settled {
 		return
@@ -126,7 +128,8 @@ func (a *answer) settle() {
 	Abandon(a.ResponseWriter, a.request)
 }
 
-// discard reads the rest of the body, and reports whether it came within grace and the connection can go on.
+// discard reads the rest of the body, and reports whether it came within grace and the connection can go on. It drops what it
+// reads, returns false for more than maxDiscard bytes, and clears the read deadline.
 func (a *answer) discard(conn *http.ResponseController) bool {
 	deadline := time.Now().Add(grace)
 	if conn.SetReadDeadline(deadline) != nil {

@@ -70,7 +70,8 @@ func Linger(local net.Addr) {
 	}
 }
 
-// CloseWrite ends the server's side of the connection, if that has two.
+// CloseWrite ends the server's side of the connection, if that has two. A connection that lingers is then also drained and closed
+// in the background.
 func (c *conn) CloseWrite() error {
 	half, ok := c.Conn.(halfCloser)
 	switch {
@@ -93,7 +94,8 @@ func (c *conn) Close() error {
 	return c.linger()
 }
 
-// linger ends the server's side, and discards what comes in the background. Further calls do nothing.
+// linger closes the sending side and returns at once. In the background it discards what the client sends, up to lingerTime and
+// lingerBytes, and then closes the connection. One that cannot close a side alone is closed at once. Further calls do nothing.
 func (c *conn) linger() (err error) {
 	c.discard.Do(func() {
 		half, ok := c.Conn.(halfCloser)

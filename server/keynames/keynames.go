@@ -33,7 +33,8 @@ type listing struct {
 	partition limiter.PartitionID
 }
 
-// Find returns the keys that match q: see [peer.Query].
+// Find returns the seen keys whose SHA-256 or identity in hex begins with q.Prefix, at most peer.MaxFound and in any order, and
+// then those of q.Keys that were seen. An empty prefix matches none. A key that matches both ways is there twice.
 func (s *Seen) Find(q peer.Query) (found []peer.FoundKey) {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
@@ -97,8 +98,8 @@ func (n *Names) add(key string, r *policy.Resolution) {
 	n.noted[r.Index].Store(true)
 }
 
-// Name returns the name of a key or an organization, or "" if it has none. An organization without one goes by the name
-// under which the policy lists it.
+// Name returns the name of a key or an organization, or "" if it has none. An organization without one goes by the name under
+// which the policy lists it. A key has a name only if this node has noted a call for it.
 func (n *Names) Name(id limiter.Identity) string {
 	if o := n.organizations[id]; o != nil {
 		return cmp.Or(o.DisplayName, o.Name)

@@ -23,7 +23,7 @@ func handler(registry *prometheus.Registry) http.Handler {
 	return promhttp.HandlerFor(registry, promhttp.HandlerOpts{Registry: registry})
 }
 
-// registryOf returns a registry with counts, the build, the process and the Go runtime.
+// registryOf returns a registry with counts, the build, the process and the Go runtime. version is that of the program.
 func registryOf(counts prometheus.Collector, version string) *prometheus.Registry {
 	info := prometheus.NewGauge(prometheus.GaugeOpts{
 		Name: "sluice_build_info", Help: "1, labeled by the version of the program and of Go.",

@@ -21,6 +21,7 @@ func (g *Gateway) ReportLosses(log *slog.Logger, lost []policy.Loss) {
 	g.policy.reportLosses(log, lost)
 }
 
+// reportLosses counts each loss by its part of the policy, and logs one warning for all. If lost is empty it does nothing.
 func (p *policyState) reportLosses(log *slog.Logger, lost []policy.Loss) {
 	if len(lost) == 0 {
 		return

@@ -64,6 +64,7 @@ var (
 		"Calls that a shadow tier allowed and would otherwise have denied.", []string{"tier", "call", "reason"}, nil)
 )
 
+// collect sends the policy's fingerprint if it is set, the counts of reloads and losses, and whether the last reloads were good.
 func (p *policyState) collect(to chan<- prometheus.Metric) {
 	if fingerprint := p.fingerprint.Load(); fingerprint != nil {
 		to <- prometheus.MustNewConstMetric(policyDesc, prometheus.GaugeValue, 1, *fingerprint)

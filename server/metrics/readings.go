@@ -126,6 +126,7 @@ var readingDescs = []*prometheus.Desc{
 	xdsConnectedDesc, xdsSinceDesc, xdsOutdatedDesc, xdsRulesDesc, xdsWrongDesc,
 }
 
+// collect sends each reading as a metric.
 func (r *Readings) collect(to chan<- prometheus.Metric) {
 	gauge := func(d *prometheus.Desc, v float64, labels ...string) {
 		to <- prometheus.MustNewConstMetric(d, prometheus.GaugeValue, v, labels...)

@@ -48,7 +48,8 @@ type Rule struct {
 	labels map[string]*RuleHits
 }
 
-// Labeled returns the counters under another label than the rule's own. Beyond maxLabels those are the rule's.
+// Labeled returns the counters under label, and makes them at the first call. Once the rule has maxLabels labels, a new one gets
+// the rule's own counters.
 func (r *Rule) Labeled(label string) *RuleHits {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -179,6 +180,7 @@ func (c *envoyCounts) collect(to chan<- prometheus.Metric) {
 	}
 }
 
+// collect sends the counts that are not 0, with domain and rule as their labels.
 func (h *RuleHits) collect(to chan<- prometheus.Metric, domain, rule string) {
 	for result := range h.results {
 		if n := h.results[result].Load(); n > 0 {

@@ -67,7 +67,8 @@ func (j *job) awaitTurn() bool {
 	return <-j.turn
 }
 
-// share lets others have their turn, once a job has decided cluster.TurnCalls checks more.
+// share lets other connections have their turn. Call it for a running job after each cluster.TurnCalls checks, with j.now up to
+// date. It may block until the job's next turn, but the job is never refused. It takes a.mu itself.
 func (a *admission) share(j *job) {
 	a.mu.Lock()
 	alone := len(a.queue.turns) == 0

@@ -62,7 +62,7 @@ func (a *batchAnswer) add(results []decide.Result) {
 	}
 }
 
-// decision appends a result that is a decision.
+// decision appends r as a result with a decision. r.Err must be nil.
 func (a *batchAnswer) decision(r *decide.Result) {
 	const heads = 4 // of the result and of the decision in it: a tag and a length each
 	at := len(a.b)
@@ -98,7 +98,7 @@ func failedResult(err error) []byte {
 	return a.b
 }
 
-// repeat appends an encoded result n times.
+// repeat appends result, a whole field as failedResult returns it, n times. It does nothing if n is 0 or negative.
 func (a *batchAnswer) repeat(result []byte, n int) {
 	if n <= 0 {
 		return

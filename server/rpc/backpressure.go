@@ -40,7 +40,8 @@ func (c *fairConn) tooMuchUnread() bool {
 	return bytes > 0 && (bytes >= maxUnread || c.all.unread.Load() >= maxAllUnread)
 }
 
-// addUnread adds the memory of answers, or subtracts it if bytes is negative.
+// addUnread adds bytes, which may be negative, to the unread answers of c and of the server. It does nothing once c is closed,
+// and takes c.unread.mu itself.
 func (c *fairConn) addUnread(bytes int) {
 	c.unread.mu.Lock()
 	defer c.unread.mu.Unlock()
@@ -75,8 +76,9 @@ const (
 	maxReadPause      = 10 * time.Second
 )
 
-// awaitWrite is called before each read, and waits while a write is blocked. grpc itself stops reading only when 10,000 frames wait:
-// three clients that sent and cancelled calls, and read nothing, made a node take 150 MiB in place of 58.
+// awaitWrite blocks, for about maxReadPause at most, if one write has lasted for blockedAfterReads reads. Only Read may call it,
+// before each read from the socket. grpc itself stops reading only when 10,000 frames wait: three clients that sent and cancelled
+// calls, and read nothing, made a node take 150 MiB in place of 58.
 func (c *fairConn) awaitWrite() {
 	writes := c.writes.Load()
 	if writes%2 == 0 || writes != c.seenWrites {

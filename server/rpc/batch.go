@@ -8,7 +8,9 @@ import (
 	"github.com/overten/sluice/server/decide"
 )
 
-// checkBatch answers one CheckBatchRequest, if the node has the time for it.
+// checkBatch decides each check of a CheckBatchRequest, and returns the encoded response, which grpc frees. It blocks for its
+// turn and for other nodes. A single check's failure is in the response. The error is for the whole batch: it is malformed, the
+// node is overloaded, the client has too many unread answers, or the call ended. The caller ends c and frees in.
 func (s *service) checkBatch(ctx context.Context, c *decide.Call, in *batchRequest) (mem.Buffer, error) {
 	to, err := connForAnswer(ctx)
 	if err != nil {

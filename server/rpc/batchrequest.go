@@ -53,8 +53,9 @@ func (m *batch) takeFrames(frames mem.BufferSlice, number protowire.Number) bool
 	return true
 }
 
-// parseHead reads the fields before the first check, which clients write first, and estimates from the length of the first check how many
-// there are. b begins a message of size bytes. It returns false if b has no whole check.
+// parseHead sets m.sequence and m.timeoutMs from the fields before the first check, and m.estimate from that check's length. b is
+// the beginning of a message of size bytes, and number the field of the checks. It returns false, and leaves m.estimate, if b has
+// no whole check.
 func (m *batch) parseHead(b []byte, size int, number protowire.Number) bool {
 	for len(b) > 0 {
 		f, n := consumeField(b)
@@ -79,7 +80,9 @@ func (m *batch) setField(f *wireField, number protowire.Number) {
 	}
 }
 
-// parse parses the message, which has the type of kind, and makes room for a result for each check. Its error says what is wrong with it.
+// parse parses the held message into m.items, which share its memory, and makes m.results as long. Call it once. number is the
+// field of the checks. kind, which may be a nil pointer, gives the message's type for errors. The error says that the message is
+// malformed or has more than decide.MaxBatch checks.
 func (m *batch) parse(number protowire.Number, kind proto.Message) error {
 	b := m.joined()
 	checks, ok := m.parseChecks(b, number)
@@ -93,8 +96,8 @@ func (m *batch) parse(number protowire.Number, kind proto.Message) error {
 	return nil
 }
 
-// parseChecks parses the message b into m, which must have no checks. It returns how many there are, and whether b is such a message.
-// Beyond decide.MaxBatch they are only counted.
+// parseChecks parses the message b into m.items, which must be empty and then share the memory of b. number is the field of the
+// checks. It returns how many there are, and false if b is malformed. Checks beyond decide.MaxBatch are only counted.
 func (m *batch) parseChecks(b []byte, number protowire.Number) (checks int, ok bool) {
 	tag := byte(number)<<3 | byte(protowire.BytesType)
 	ok = true
@@ -127,7 +130,8 @@ func (m *batch) parseChecks(b []byte, number protowire.Number) (checks int, ok b
 	return checks, ok
 }
 
-// free empties m, and leaves its memory to another batch.
+// free empties m, and leaves its memory to another batch. Its items, results and their strings are void afterwards. A second call
+// does nothing.
 func (m *batch) free() {
 	m.rawMessage.free()
 	if n := cap(m.items); n > 0 && n <= keptChecks {

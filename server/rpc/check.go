@@ -18,7 +18,8 @@ import (
 // Checks and their decisions are parsed and encoded by hand: with generated code a check in a batch costs twice as much. The bytes mean
 // the same, which the tests compare.
 
-// check answers one CheckRequest.
+// check decides a parsed CheckRequest, and returns the encoded response. A denial is a response, not an error. It may block for
+// other nodes. The caller ends c and frees in.
 func (s *service) check(_ context.Context, c *decide.Call, in *checkRequest) (mem.Buffer, error) {
 	r, err := c.One(in.item)
 	if err != nil {
@@ -103,6 +104,8 @@ func parseCheck(c *decide.Item, b []byte, room *limiter.Meters) bool {
 }
 
 // parseMeter adds an entry of the map of meters to c, whose meters are the last in room. It returns false if b is no such entry.
+// The name shares the memory of b. A repeated name replaces the cost. Of the meters beyond contract.MaxMeters it keeps only one,
+// so that validation fails.
 func parseMeter(c *decide.Item, b []byte, room *limiter.Meters) bool {
 	var name string
 	var cost uint32
@@ -148,7 +151,8 @@ func view(b []byte) string { return unsafe.String(unsafe.SliceData(b), len(b)) }
 // resultBytes is room for a decision without windows, as a result. One that needs more only makes its buffer grow.
 const resultBytes = 48
 
-// appendDecision appends the fields of a Decision, as api.Decision has them.
+// appendDecision appends r as the fields of a sluice.v1.Decision, without a tag or length around them. They equal those of
+// api.Decision. r.Err must be nil.
 func appendDecision(b []byte, r *decide.Result) []byte {
 	if r.Allowed {
 		b = append(b, 1<<3, 1)
@@ -181,7 +185,8 @@ func appendDecision(b []byte, r *decide.Result) []byte {
 	return b
 }
 
-// appendMeter appends the fields of a MeterState, for one of the meters of r.
+// appendMeter appends the fields of a MeterState, for one of the meters of r. It writes no tag or length around them, and nothing
+// at all if m.Limit is 0.
 func appendMeter(b []byte, r *decide.Result, m *limiter.Meter) []byte {
 	if m.Limit == 0 {
 		return b
@@ -199,7 +204,7 @@ func appendMeter(b []byte, r *decide.Result, m *limiter.Meter) []byte {
 	return b
 }
 
-// appendWindow appends the fields of a WindowState.
+// appendWindow appends the fields of a WindowState. It writes no tag or length around them.
 func appendWindow(b []byte, w *limiter.WindowState) []byte {
 	b = appendUint32(b, 1, w.Limit)
 	b = appendUint32(b, 2, inMillis(w.Per))

@@ -19,7 +19,8 @@ func (in *checkAllRequest) receive(b mem.Buffer) {
 	in.err = checkCount(metrics.CheckAll, b.ReadOnlyData())
 }
 
-// checkAll answers one CheckAllRequest, as api.CheckAll does.
+// checkAll parses a CheckAllRequest, counts all its checks or none, and returns the encoded response. A denial is a response; one
+// wrong or undecided check makes the call an error. It may block for other nodes. The caller ends c and frees in.
 func (s *service) checkAll(_ context.Context, c *decide.Call, in *checkAllRequest) (mem.Buffer, error) {
 	if err := in.parse(1, (*sluicev1.CheckAllRequest)(nil)); err != nil {
 		return nil, err

@@ -16,6 +16,7 @@ type fairListener struct {
 	all *connections
 }
 
+// Accept waits for the next connection, and returns it as a *fairConn, which stays in l.all until it is closed.
 func (l fairListener) Accept() (net.Conn, error) {
 	conn, err := l.Listener.Accept()
 	if err != nil {
@@ -65,6 +66,8 @@ type fairConn struct {
 	flow    flow // of its batches
 }
 
+// Read reads as net.Conn does, through a buffer. Before it reads from the socket it may let other goroutines run, and may wait up
+// to maxReadPause while a write is blocked.
 func (c *fairConn) Read(p []byte) (int, error) {
 	if c.r == c.w {
 		if c.w == len(c.buf) && len(c.buf) < readBuffer {
@@ -91,8 +94,9 @@ func (c *fairConn) Read(p []byte) (int, error) {
 	return n, nil
 }
 
-// letOthersRun lets other goroutines run if there may be more to read, unless the rest of a long message is wanted: that
-// starts no further call. wanted is in bytes. Under TLS a message is a record: see secure.Guard.Server.
+// letOthersRun yields the processor if the last read was full, and adjusts c.chunk by how long that took. It does nothing if
+// wanted, the bytes that the reader asks for, exceeds minChunk: the rest of a long message starts no further call. Under TLS a
+// message is a record: see secure.Guard.Server. Only Read may call it.
 func (c *fairConn) letOthersRun(wanted int) {
 	if !c.more || wanted > minChunk {
 		return

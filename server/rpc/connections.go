@@ -30,6 +30,7 @@ const (
 	stallCheckEvery   = 2 * time.Second
 )
 
+// add registers an open connection, so that stalled watches it until remove. It takes s.mu itself.
 func (s *connections) add(c *fairConn) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -71,6 +72,8 @@ func (s *connections) closeStalled(ctx context.Context, draining <-chan struct{}
 }
 
 // stalled notes the progress of all clients, and returns those that are stalled for too long. Call it every stallCheckEvery.
+// shutdown says that the server shuts down, which shortens the time allowed. It takes s.mu itself, and the caller closes the
+// connections.
 //
 // A single write may take long for a client that is only slow, and the system alone sees that client's progress. So a
 // connection that is in a write is left to TCP_USER_TIMEOUT, except in a shutdown.

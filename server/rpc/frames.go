@@ -28,7 +28,8 @@ func (m *rawMessage) holdFrames(frames mem.BufferSlice) {
 	m.frames = frames
 }
 
-// joined returns the whole message, nil if none is held.
+// joined returns the whole message, nil if none is held. It first copies frames into one buffer, which voids cursors of m. The
+// bytes are read-only, and valid until free.
 func (m *rawMessage) joined() []byte {
 	if m.frames != nil {
 		m.hold(join(m.frames))
@@ -90,7 +91,8 @@ func (c *cursor) items(number protowire.Number) (n int) {
 	return n
 }
 
-// shortItems skips the fields with that tag that are in b as a whole, with a length of one byte. Nearly all are.
+// shortItems moves c past the consecutive fields with that tag at the start of c.b, and returns their number. It stops at a field
+// whose length takes more than one byte, or that is not wholly in c.b.
 func (c *cursor) shortItems(tag byte) (n int) {
 	b := c.b
 	for len(b) > 1 && b[0] == tag && b[1] < 0x80 && int(b[1])+2 <= len(b) {
@@ -109,7 +111,8 @@ func (c *cursor) more() bool {
 	return len(c.b) > 0
 }
 
-// skipValue returns false if there is no whole value of that type. The value of a group is the fields that follow.
+// skipValue moves c past the value of a field whose tag was just read. It returns false if there is no whole value of that type,
+// and c may have moved then. For the start or end of a group it skips nothing, and returns true.
 func (c *cursor) skipValue(typ protowire.Type) (ok bool) {
 	switch typ {
 	case protowire.VarintType:
@@ -128,6 +131,8 @@ func (c *cursor) skipValue(typ protowire.Type) (ok bool) {
 	return ok
 }
 
+// varint reads a varint, also across parts, and moves c past it. ok is false if the message ends first or the varint has more
+// than 10 bytes; c is past the bytes read then too.
 func (c *cursor) varint() (v uint64, ok bool) {
 	for shift := 0; shift < 64 && c.more(); shift += 7 {
 		next := c.b[0]
@@ -140,7 +145,7 @@ func (c *cursor) varint() (v uint64, ok bool) {
 	return 0, false
 }
 
-// skip returns false if fewer bytes are left.
+// skip moves c forward by so many bytes. If fewer are left, it moves to the end and returns false.
 func (c *cursor) skip(bytes uint64) bool {
 	for bytes > 0 && c.more() {
 		n := min(bytes, uint64(len(c.b)))

@@ -35,7 +35,8 @@ func (s *Server) followReadiness(ctx context.Context) {
 	}
 }
 
-// refreshHealth sets the health of all names to what Config.NotReady says at this moment.
+// refreshHealth sets the health of all names to what Config.NotReady says at this moment. Without NotReady it does nothing. It
+// takes s.refreshing itself.
 func (s *Server) refreshHealth() {
 	if s.notReady == nil {
 		return
@@ -117,6 +118,8 @@ type healthWatch struct {
 
 func (w *healthWatch) Context() context.Context { return w.ctx }
 
+// Send sends resp, and then leaves an element in w.notServing only if the status is not SERVING, even if sending failed. One
+// goroutine at a time may call it.
 func (w *healthWatch) Send(resp *healthgrpc.HealthCheckResponse) error {
 	select {
 	case <-w.notServing:

@@ -12,8 +12,9 @@ import (
 	"github.com/overten/sluice/limiter/contract"
 )
 
-// malformed returns the error for bytes that are no message of the type of kind. It names the field at fault if there is one, which
-// protobuf's own error does not for nested messages.
+// malformed returns the error for bytes that are no message of the type of kind. It names the field at fault if there is one,
+// which protobuf's own error does not for nested messages. Only the type of kind counts, so it may be a nil pointer. The result
+// is never nil: call it only after parsing b has failed.
 func malformed(kind proto.Message, b []byte) error {
 	m := kind.ProtoReflect().Descriptor()
 	at, what := locate(m, b, place{})

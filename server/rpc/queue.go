@@ -94,7 +94,9 @@ type job struct {
 	decided int             // checks
 }
 
-// arrive adds a job that can run as soon as there is a worker, and returns its state.
+// arrive adds a job and returns its state, without blocking. A running job must be ended by end. For a waiting one the caller
+// receives from j.turn after unlocking: true means running, false refused. A refused job is removed already. j needs flow, work
+// and deadline. The caller must hold admission.mu.
 func (q *queue) arrive(j *job, now limiter.Instant) state {
 	q.advance(now)
 	q.add(j)
@@ -105,7 +107,8 @@ func (q *queue) arrive(j *job, now limiter.Instant) state {
 	return q.start(j, now)
 }
 
-// hold adds a job that cannot run before release is called. It returns false if the job is refused.
+// hold adds a job that must not run yet. It returns false if the job is refused, and keeps nothing of it then; otherwise release
+// or drop must follow. The caller must hold admission.mu.
 func (q *queue) hold(j *job, now limiter.Instant) bool {
 	q.advance(now)
 	q.add(j)
@@ -117,7 +120,8 @@ func (q *queue) hold(j *job, now limiter.Instant) bool {
 	return true
 }
 
-// release lets a held job run as soon as there is a worker, and returns its state.
+// release ends the hold on a job, and returns its state without blocking: running (end must follow), waiting (receive from j.turn
+// after unlocking), or refused as too late (it is removed). The caller must hold admission.mu.
 func (q *queue) release(j *job, now limiter.Instant) state {
 	q.advance(now)
 	q.held--
@@ -134,7 +138,8 @@ func (q *queue) drop(j *job) {
 	q.remove(j)
 }
 
-// start runs a job, or makes it wait.
+// start gives a worker to a job whose work was added, and returns running. If none is free, it queues the job last in its flow
+// and returns waiting. It does not block. The caller must hold admission.mu.
 func (q *queue) start(j *job, now limiter.Instant) state {
 	if q.running < q.workers {
 		q.running++
@@ -145,7 +150,8 @@ func (q *queue) start(j *job, now limiter.Instant) state {
 	return waiting
 }
 
-// wait makes a job wait at a place among those of its flow.
+// wait inserts j at the index place of its flow's waiting jobs, 0 being the next to run, and makes j.turn if it is nil. It does
+// not block, and does not change q.running. The caller must hold admission.mu.
 func (q *queue) wait(j *job, place int) {
 	if j.turn == nil {
 		j.turn = make(chan bool, 1)
@@ -161,7 +167,9 @@ func (q *queue) refuses(j *job, checks int, now limiter.Instant) bool {
 	return j.flow.work.bytes > maxUnread || q.all.bytes > maxAllUnread || q.late(j, checks, now)
 }
 
-// late reports whether a job would be answered too late. Its flow has so many checks to decide until the job ends.
+// late reports whether j should be refused for lack of time: its deadline has passed or, once batches have waited for
+// overloadAfter, deciding it would take more than half of the time left. checks is how many its flow must decide until j ends,
+// j's included. The caller must hold admission.mu.
 func (q *queue) late(j *job, checks int, now limiter.Instant) bool {
 	left := j.deadline.Sub(now)
 	if q.busy < overloadAfter {
@@ -171,7 +179,9 @@ func (q *queue) late(j *job, checks int, now limiter.Instant) bool {
 	return time.Duration(min(checks*q.active, q.all.checks))*q.perCheck > left/2
 }
 
-// yield notes that a job has decided so many checks more, and reports whether it keeps running. Otherwise it waits.
+// yield notes that a running job has decided so many checks more, and reports whether it keeps its worker. If not, it has given
+// way to other flows, and the caller must unlock and receive from j.turn, which is then always true. The caller must hold
+// admission.mu.
 func (q *queue) yield(j *job, decided int, now limiter.Instant) (keepsRunning bool) {
 	q.advance(now)
 	q.measured.decided += decided
@@ -197,7 +207,8 @@ func (q *queue) end(j *job, now limiter.Instant) {
 	q.next(now)
 }
 
-// next runs the jobs whose turn it is.
+// next gives the free workers to waiting jobs, one flow after the other, and sends true to their turn. It removes a job that has
+// not begun and is too late, and sends it false. It does not block. The caller must hold admission.mu.
 func (q *queue) next(now limiter.Instant) {
 	for len(q.turns) > 0 && q.running < q.workers {
 		f := q.turns[0]
@@ -229,7 +240,8 @@ func (q *queue) add(j *job) {
 // remove counts the rest of a job's work no longer.
 func (q *queue) remove(j *job) { q.adjust(j.flow, work{-j.work.checks, -j.work.bytes}) }
 
-// adjust adds work to a flow.
+// adjust adds by, which may be negative, to the work of f and to the queue's totals. It does not change a job's work. The caller
+// must hold admission.mu.
 func (q *queue) adjust(f *flow, by work) {
 	if f.work.checks > 0 {
 		q.active--
@@ -243,7 +255,8 @@ func (q *queue) adjust(f *flow, by work) {
 	}
 }
 
-// advance notes the time since the queue was last used.
+// advance adds the time since the queue was last used to q.busy and to the estimate q.perCheck, or resets q.busy if no job waits
+// or is held. Call it before the queue changes, with admission.mu held. A now before the last one counts as no time.
 func (q *queue) advance(now limiter.Instant) {
 	step := max(now.Sub(q.last), 0)
 	q.last = max(q.last, now)

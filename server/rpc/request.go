@@ -34,8 +34,9 @@ type request[I any] interface {
 	free()
 }
 
-// unary makes a method of the service from a handler. In contrast to a generated method it also counts and logs a request that does not
-// parse, and names the field at fault.
+// unary makes a method of the service from a handler. In contrast to a generated method it also counts and logs a request that
+// does not parse, and names the field at fault. Before handle runs, unary begins the call; afterwards it ends the call and frees
+// the request, so the result must not share the request's memory. Interceptors are not run.
 func unary[I any, P request[I], R any](method metrics.Method, handle func(*service, context.Context, *decide.Call, P) (R, error)) grpc.MethodDesc {
 	return grpc.MethodDesc{
 		MethodName: method.String(),
@@ -81,6 +82,8 @@ type generatedRequest[M any, P message[M]] struct {
 	message M
 }
 
+// receive parses buffer into in.message, and frees buffer. If the message is malformed or has too many items or meters, it sets
+// in.err.
 func (in *generatedRequest[M, P]) receive(buffer mem.Buffer) {
 	defer buffer.Free()
 	b, m := buffer.ReadOnlyData(), P(&in.message)
@@ -107,7 +110,8 @@ func checkCount(method metrics.Method, b []byte) error {
 // The numbers of the field meters in an AcquireRequest and in a ReleaseRequest.
 const runMetersField, usedMetersField = 9, 3
 
-// checkRuns returns an error if the AcquireAllRequest b has too many runs, or one of them too many meters.
+// checkRuns returns an error if the encoded AcquireAllRequest b has too many runs, or one of them too many meters. A malformed or
+// empty b is no error here.
 func checkRuns(b []byte) error {
 	err := checkCount(metrics.AcquireAll, b)
 	for run := (rpcerror.Field{List: "runs"}); err == nil && len(b) > 0; {
@@ -138,7 +142,9 @@ func (c codec) Marshal(v any) (mem.BufferSlice, error) {
 	return c.CodecV2.Marshal(v)
 }
 
-// Unmarshal parses data into v.
+// Unmarshal hands data to v by the first of receiveFrames, receive and UnmarshalBinary that takes it, and else parses it as
+// protobuf. With the first two it returns nil even for a malformed message. The caller still owns data. UnmarshalBinary must not
+// keep its bytes.
 func (c codec) Unmarshal(data mem.BufferSlice, v any) error {
 	if in, ok := v.(framesReceiver); ok && in.receiveFrames(data) {
 		return nil

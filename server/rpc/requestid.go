@@ -38,7 +38,9 @@ type streamCall struct {
 	sent   bool   // the caller has sent one
 }
 
-// beginStream begins a stream. A caller that has sent a request id gets it back at once, any other one gets one with an error.
+// beginStream returns the record by which a stream's errors are logged; the caller must defer its end. A client that has sent a
+// request id gets the stream's id in the header, any other only with an error. A missing or invalid id is replaced by a random
+// one.
 func beginStream(ctx context.Context, log *slog.Logger, method string) *streamCall {
 	c := &streamCall{ctx: ctx, log: log, method: method}
 	if c.id, c.sent = requestIDOf(ctx); !contract.ValidRequestID(c.id) {
@@ -50,7 +52,8 @@ func beginStream(ctx context.Context, log *slog.Logger, method string) *streamCa
 	return c
 }
 
-// end turns a panic into an error in *err, and logs an error. Defer it.
+// end turns a panic into an error in *err. If *err is not nil, it logs it and makes sure that the client gets the request id.
+// Defer it directly, or it cannot recover.
 func (c *streamCall) end(err *error) {
 	if p := recover(); p != nil {
 		*err = decide.Panicked(c.log, c.method, c.id, p)

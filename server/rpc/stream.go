@@ -124,7 +124,8 @@ func (b *batches) serve() {
 	}
 }
 
-// receive waits for the next batch. The error is io.EOF if there is none.
+// receive waits until few enough checks are unanswered, and then for the next batch, which overwrites to.request. The error is
+// io.EOF if the client sends no more; any other says why the stream must end.
 func (b *batches) receive(to *streamBatch) (err error) {
 	defer b.recovered(&err)
 	if err := b.awaitFewer(); err != nil {
@@ -134,7 +135,8 @@ func (b *batches) receive(to *streamBatch) (err error) {
 	return b.stream.RecvMsg(&to.request)
 }
 
-// awaitFewer waits while too many checks are not answered. Its error is why the stream ends instead.
+// awaitFewer blocks while b.waiting exceeds maxWaiting. It returns a gRPC error if the stream's context ends or the server shuts
+// down meanwhile. Only the goroutine that reads may call it.
 func (b *batches) awaitFewer() error {
 	for b.waiting.Load() > maxWaiting {
 		ctx := b.stream.Context()
@@ -149,8 +151,9 @@ func (b *batches) awaitFewer() error {
 	return nil
 }
 
-// place decides what happens to a batch that was received: this goroutine decides it if it is running, the one that decides
-// others if it is waiting, and a refused one only gets an answer. It returns false if the stream has ended.
+// place begins the call of a received batch, and says what the caller must do. running: call decide. refused: call answerRefused.
+// waiting: another goroutine now owns the batch, so receive into a new one. If open is false, the stream has ended and the
+// request is freed. It takes b.mu itself.
 func (b *batches) place(batch *streamBatch) (s state, open bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -172,7 +175,8 @@ func (b *batches) place(batch *streamBatch) (s state, open bool) {
 	return running, true
 }
 
-// decide decides a batch, and those that another goroutine reads meanwhile. It returns whether this goroutine still reads.
+// decide answers a batch that place found running, and those that another goroutine reads meanwhile. If reads is false, the
+// caller must receive no more: another goroutine has taken that over, or err is set, with which the caller must end the stream.
 func (b *batches) decide(batch *streamBatch) (reads bool, err error) {
 	for batch != nil {
 		if err := b.answer(batch); err != nil {
@@ -186,7 +190,8 @@ func (b *batches) decide(batch *streamBatch) (reads bool, err error) {
 	return false, nil
 }
 
-// readAhead starts a goroutine that reads while this one decides, unless there is one.
+// readAhead starts a goroutine that reads while this one decides, unless there is one. Only the goroutine that decides may call
+// it, and it must not hold b.mu.
 func (b *batches) readAhead() {
 	if b.ahead {
 		return
@@ -198,6 +203,8 @@ func (b *batches) readAhead() {
 }
 
 // nextHeld returns the next batch to decide. If there is none it returns nil, and the goroutine that reads decides from then on.
+// A returned batch is counted in b.begun, so the caller must answer it. If none is left and the input has ended, it ends the
+// stream, which blocks until all batches are answered. It takes b.mu itself.
 func (b *batches) nextHeld() *streamBatch {
 	b.mu.Lock()
 	if len(b.held) > 0 {
@@ -218,6 +225,8 @@ func (b *batches) nextHeld() *streamBatch {
 }
 
 // endInput ends the stream once all that was received is decided. err is why there is no more, io.EOF if the client sends none.
+// If another goroutine still decides, it returns at once and that one ends the stream; else it blocks until all batches are
+// answered. It takes b.mu itself.
 func (b *batches) endInput(err error) {
 	if errors.Is(err, io.EOF) {
 		err = nil
@@ -240,7 +249,8 @@ func (b *batches) end(err error) {
 	}
 }
 
-// stop lets no further batch begin, and waits for those that were begun.
+// stop lets no further batch begin, drops the held ones without an answer, and blocks until those in b.begun are answered. It
+// takes b.mu itself, and may be called more than once.
 func (b *batches) stop() {
 	b.mu.Lock()
 	for _, batch := range b.held {
@@ -252,8 +262,9 @@ func (b *batches) stop() {
 	b.begun.Wait()
 }
 
-// endWithin is stop, but waits no longer than d, or until the server is cut off: a client that does not read holds up
-// nothing longer. Its batches end with the stream.
+// endWithin drops the held batches, lets no further one begin, and waits until those that have begun are answered: at most for d,
+// or until the server is cut off. So a client that does not read delays nothing longer. The caller then ends the stream by
+// returning from its handler.
 func (b *batches) endWithin(d time.Duration) {
 	stopped := make(chan struct{})
 	go func() {

@@ -20,7 +20,8 @@ type streamBatch struct {
 	weight  int64 // that it adds to batches.waiting until it is answered
 }
 
-// arrive begins the call of a batch that was received: its caller's timeout counts from now.
+// arrive begins the call of a batch that was received: its caller's timeout counts from now. by is its stream. It also sets the
+// batch's weight and job, but does not enter the queue. Only place calls it, with by.mu held.
 func (s *streamBatch) arrive(by *batches) {
 	in, ctx := &s.request, by.stream.Context()
 	s.call = by.decider.Begin(ctx, metrics.CheckStream, by.loggedID())
@@ -33,7 +34,9 @@ func (s *streamBatch) arrive(by *batches) {
 	}}
 }
 
-// answer decides a batch that was begun, and sends its results. If other nodes decide a part, that happens in the background.
+// answer waits for the batch's turn, decides it and sends its results, or a refusal. If other nodes decide a part, the answer is
+// sent in the background. The batch must be counted in b.begun; answer ends its call and frees its request, so the caller may
+// reuse it. An error must end the stream. The caller must not hold b.mu.
 func (b *batches) answer(batch *streamBatch) error {
 	if batch.turn.job.work.checks > letRun {
 		b.readAhead()
@@ -68,8 +71,9 @@ func (b *batches) admit(batch *streamBatch) bool {
 	return b.admission.enter(&batch.turn.job, batch.call.Began())
 }
 
-// start decides what this node decides of a batch that was admitted, and returns its answer, still without results. An error, a panic too,
-// ends the stream.
+// start decides what this node decides of a batch that was admitted, and returns its answer, still without results. An error, a
+// panic too, ends the stream. It always gives up the batch's turn. After success the caller must call finish; after an error it
+// must end the call, free the request and call answered.
 func (b *batches) start(batch *streamBatch) (_ *batchAnswer, err error) {
 	defer b.recovered(&err)
 	defer batch.turn.Leave() // if StartEach has not
@@ -96,7 +100,8 @@ func (b *batches) start(batch *streamBatch) (_ *batchAnswer, err error) {
 	return answer, nil
 }
 
-// finish waits for the rest of a batch that was started, and sends its answer. The error is that of sending: any other is in the results.
+// finish waits for the rest of a batch that was started, and sends its answer. The error is that of sending: any other is in the
+// results. answer is what start returned. finish ends the call, frees the request and the answer, and calls answered.
 func (b *batches) finish(batch *streamBatch, answer *batchAnswer) error {
 	defer b.answered(batch.weight)
 	results := batch.request.results
@@ -115,7 +120,8 @@ func finishCall(c *decide.Call, results []decide.Result) (err error) {
 	return c.FinishEach(results)
 }
 
-// answerRefused answers a batch that the node has no time for: each of its checks fails, and none counts. An error ends the stream.
+// answerRefused answers a batch that the node has no time for: each of its checks fails, and none counts. An error ends the
+// stream. It ends the call, frees the request and calls answered, so the batch must be counted in b.begun.
 func (b *batches) answerRefused(batch *streamBatch) error {
 	defer b.answered(batch.weight)
 	defer batch.request.free()
@@ -137,7 +143,8 @@ func (b *batches) answerRefused(batch *streamBatch) error {
 	return b.send(refusal.answer(whole.sequence, checks, to))
 }
 
-// answered notes that a batch was begun and is answered, or never will be.
+// answered takes one batch out of b.begun and its weight out of b.waiting, and wakes the reader if that makes room. Call it
+// exactly once for each batch in b.begun, also if no answer is sent.
 func (b *batches) answered(weight int64) {
 	b.begun.Done()
 	if left := b.waiting.Add(-weight); left <= maxWaiting && left+weight > maxWaiting {

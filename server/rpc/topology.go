@@ -57,8 +57,9 @@ const (
 	maxPause   = time.Second
 )
 
-// now returns the message for clients, and a channel that is closed when it may change. All clients get the same message, and the same
-// pointer again if nothing has changed.
+// now returns the message for clients, and a channel that is closed when it may change. All clients get the same message, and the
+// same pointer again if nothing has changed. Nobody may change the message. Its ViewId is 0 while the topology is not known. It
+// takes t.mu itself.
 func (t *topologyServer) now() (*sluicev1.WatchResponse, <-chan struct{}) {
 	state, changed := t.topology.Topology()
 	t.mu.Lock()
@@ -88,7 +89,8 @@ func (t *topologyServer) Watch(_ *sluicev1.WatchRequest, stream grpc.ServerStrea
 	}
 }
 
-// follow sends the topology now and at each change, until ctx ends or send fails.
+// follow sends the topology now and at each change, until ctx ends or send fails. It sends nothing while the view is not known,
+// and pauses after each message, so changes may be merged. The error is never nil.
 func (t *topologyServer) follow(ctx context.Context, send func(*sluicev1.WatchResponse) error) error {
 	t.watching.Add(1)
 	defer t.watching.Add(-1)

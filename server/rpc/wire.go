@@ -14,7 +14,8 @@ type wireField struct {
 	bytes  []byte // the value, if typ is BytesType
 }
 
-// consumeField returns the first field of b and its length in bytes, which is negative if b does not begin with one.
+// consumeField returns the first field of b and its length in bytes, which is negative if b does not begin with one. The length
+// includes the tag. f.bytes shares the memory of b.
 func consumeField(b []byte) (f wireField, n int) {
 	var tag int
 	if f.number, f.typ, tag = consumeTag(b); tag < 0 {
@@ -89,6 +90,8 @@ func beginMessage(b []byte, number protowire.Number) (_ []byte, at int) {
 	return b, len(b)
 }
 
+// endMessage writes the length of the message that beginMessage began at b[at], and returns the slice, which the caller must use
+// in place of b. A body of 128 bytes or more is moved, so offsets beyond at become void.
 func endMessage(b []byte, at int) []byte {
 	if n := len(b) - at; n < 0x80 {
 		b[at-1] = byte(n)

@@ -79,9 +79,9 @@ func certified(state *tls.ConnectionState) bool {
 	return state != nil && len(state.PeerCertificates) > 0
 }
 
-// Outdated reports whether a new connection with the same certificate would be refused: the certificate has expired,
-// unless the port is for nodes, or its authority was withdrawn. It returns false for callers without a certificate.
-// As long as nothing changes a call costs two comparisons.
+// Outdated reports whether a new connection with the same certificate would be refused: the certificate has expired, unless the
+// port is for nodes, or its authority was withdrawn. It returns false for callers without a certificate. As long as nothing
+// changes a call costs two comparisons. state is the connection's, nil for plain text.
 func (c *Caller) Outdated(state *tls.ConnectionState) bool {
 	if !certified(state) {
 		return false

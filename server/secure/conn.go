@@ -35,6 +35,7 @@ func (l *Limited) newConn(c net.Conn) net.Conn {
 	return &conn{Conn: c, port: l}
 }
 
+// Read reads from the client, and passes the first bytes to noteProtocol. It is for one goroutine at a time.
 func (c *conn) Read(b []byte) (int, error) {
 	n, err := c.Conn.Read(b)
 	if !c.begun && n > 0 {
@@ -47,8 +48,9 @@ func (c *conn) Read(b []byte) (int, error) {
 // tlsHandshake is how the records of a TLS handshake begin: their type, and the major version.
 var tlsHandshake = []byte{handshakeRecord, 3}
 
-// noteProtocol looks at the client's first bytes. It reports TLS on a port in plain text, whose server would say nothing of it. On
-// a port for gateways that takes both, it adds a client in plain text to the PlainCallers.
+// noteProtocol looks at the client's first bytes. It reports TLS on a port in plain text, whose server would say nothing of it.
+// On a port for gateways that takes both, it adds a client in plain text to the PlainCallers. first must not be empty. Call it
+// once, without c.mu.
 func (c *conn) noteProtocol(first []byte) {
 	switch g := c.port.guard; {
 	case g == nil:
@@ -64,6 +66,7 @@ func (c *conn) noteProtocol(first []byte) {
 	}
 }
 
+// Close closes the connection. The first call frees its place in the port's limit.
 func (c *conn) Close() error {
 	c.mu.Lock()
 	if !c.closed {

@@ -51,7 +51,8 @@ type Credentials struct {
 	read  time.Time
 }
 
-// refresh returns the files' contents, at most a second old.
+// refresh returns the contents in use, never nil. It first reads the files again if the last reading is a second old. New
+// contents come into use only once two readings agree. It takes c.mu.
 func (c *Credentials) refresh() *material {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -87,8 +88,8 @@ func (c *Credentials) Dial() (config *tls.Config, outdated func(tls.ConnectionSt
 	}
 }
 
-// Token returns a function that returns the current token; nil without a TokenFile. The function is safe for concurrent
-// use. If the file becomes unreadable, it returns the last token.
+// Token returns a function that returns the current token; nil without a TokenFile. The function is safe for concurrent use. If
+// the file becomes unreadable, it returns the last token. The error is for a file that cannot be read now, or has no valid token.
 func (d Dialer) Token() (func() string, error) {
 	if d.TokenFile == "" {
 		return nil, nil

@@ -23,6 +23,7 @@ type part struct {
 	expired  string   // the last logged error of those in use
 }
 
+// read returns the contents of the part's files, in the order of paths. It changes nothing in p.
 func (p *part) read() ([][]byte, error) {
 	contents := make([][]byte, len(p.paths))
 	for i, path := range p.paths {
@@ -34,8 +35,8 @@ func (p *part) read() ([][]byte, error) {
 	return contents, nil
 }
 
-// settled notes what a reload read, and reports whether the last one read the same. If not, the files may just be
-// being written.
+// settled notes what a reload read, and reports whether the last one read the same. If not, the files may just be being written.
+// contents and err are the results of p.read.
 func (p *part) settled(contents [][]byte, err error) bool {
 	what := ""
 	if err != nil {
@@ -71,7 +72,8 @@ type store struct {
 
 func (s *store) current() *material { return s.latest.Load() }
 
-// open reads the files for the first time. Expired certificates are used all the same, and logged.
+// open reads the files for the first time. Expired certificates are used all the same, and logged. It returns the first error of
+// reading, parsing or accept; current is nil then.
 func (s *store) open() error {
 	m := new(material)
 	for _, p := range s.parts {
@@ -94,8 +96,9 @@ func (s *store) open() error {
 	return nil
 }
 
-// reload reads the files again, and reports whether it replaced anything. New contents are used once two successive
-// calls have read the same.
+// reload reads the files again, and reports whether it replaced anything. New contents are used once two successive calls have
+// read the same. Contents that cannot be read or used are logged and counted once, and the old ones stay. It also warns of
+// expiry. Calls must not overlap.
 func (s *store) reload() (changed bool) {
 	now := time.Now()
 	for _, p := range s.parts {
@@ -127,8 +130,8 @@ func (s *store) reload() (changed bool) {
 	return changed
 }
 
-// replace starts to use new contents of a part, or returns an error. Certificates that have expired, or are not valid
-// yet, are refused unless those in use are no better.
+// replace starts to use new contents of a part, or returns an error. Certificates that have expired, or are not valid yet, are
+// refused unless those in use are no better. contents are the result of p.read. After an error nothing has changed.
 func (s *store) replace(p *part, contents [][]byte, now time.Time) error {
 	before := s.current()
 	next := *before

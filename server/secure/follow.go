@@ -24,7 +24,7 @@ type Follower struct {
 
 // Start returns at once, and calls outdated every two seconds until Stop is called. When that returns true, it calls
 // leave, which should ask the other end to open a new connection, and a Grace later end, which should close this one.
-// All three are called in other goroutines, never two at a time.
+// All three are called in other goroutines, one at a time, except that end is called even while leave still blocks.
 func (f *Follower) Start(outdated func() bool, leave, end func()) {
 	var check func()
 	check = func() {

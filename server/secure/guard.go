@@ -43,7 +43,8 @@ func Open(p Port, log *slog.Logger, protocols ...string) (*Guard, error) {
 
 func (g *Guard) current() *material { return g.files.current() }
 
-// accept adds the server's TLS configuration to new material. It returns an error if the port must not use it.
+// accept adds the server's TLS configuration to new material. It returns an error if the port must not use it. If the guard has a
+// separation, the caller holds its mu.
 func (g *Guard) accept(m *material) error {
 	if m.certificate != nil {
 		m.server = g.serverConfig(m)
@@ -54,7 +55,8 @@ func (g *Guard) accept(m *material) error {
 	return nil
 }
 
-// Watch reloads the files when their contents change, also behind symbolic links. It returns when ctx ends.
+// Watch reloads the files when their contents change, also behind symbolic links. It returns when ctx ends. For a port without
+// files it returns at once. Only one Watch may run for a guard.
 func (g *Guard) Watch(ctx context.Context) {
 	if len(g.files.parts) == 0 {
 		return
@@ -71,6 +73,8 @@ func (g *Guard) Watch(ctx context.Context) {
 	}
 }
 
+// reload reads the files again, and has callers verified anew if contents were replaced. It takes the lock of the guard's
+// separation. Calls must not overlap.
 func (g *Guard) reload() {
 	if g.separation != nil {
 		g.separation.mu.Lock()
@@ -107,6 +111,8 @@ func (g *Guard) oldestTLS() uint16 {
 	return tls.VersionTLS13
 }
 
+// serverConfig returns the port's TLS configuration for m, which must have a certificate. If m has authorities, callers need a
+// certificate of one, unless certificateOptional lets them show none.
 func (g *Guard) serverConfig(m *material) *tls.Config {
 	c := &tls.Config{
 		MinVersion: g.oldestTLS(), NextProtos: g.protocols, SessionTicketsDisabled: !g.Public,
@@ -170,7 +176,8 @@ func (g *Guard) verifyServer(chain []*x509.Certificate) error {
 	return nil
 }
 
-// allows returns ErrForbidden for a certificate that has none of the names which are allowed.
+// allows returns ErrForbidden for a certificate that has none of the names which are allowed. If Allow is empty it returns nil.
+// It does not verify the certificate.
 func (g *Guard) allows(c *x509.Certificate) error {
 	has := func(allowed string) bool {
 		return hasName(c, allowed) || g.LikeRatelimit && c.VerifyHostname(allowed) == nil

@@ -41,7 +41,8 @@ func (l *Limited) Open() int64 { return l.open.Load() }
 // warnEvery is the least time between two equal warnings of a listener.
 const warnEvery = 10 * time.Second
 
-// Accept returns the next connection that may be open.
+// Accept blocks until a connection comes that fits under the limit, and returns it. Those above the limit it closes, counts and
+// logs. A connection keeps its place until the caller closes it.
 func (l *Limited) Accept() (net.Conn, error) {
 	for {
 		c, err := l.Listener.Accept()

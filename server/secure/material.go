@@ -21,7 +21,8 @@ type material struct {
 	server      *tls.Config // for the port; nil in a client's
 }
 
-// pairPart returns the part for a certificate, with its intermediates, and its key.
+// pairPart returns the part for a certificate, with its intermediates, and its key. cert and key are paths of files in PEM, which
+// are not read yet.
 func pairPart(cert, key string) *part {
 	return &part{
 		paths: []string{cert, key},
@@ -158,8 +159,9 @@ func parseRoots(b []byte) (roots []*x509.Certificate) {
 	}
 }
 
-// verify returns an error if a chain of certificates, the leaf first, does not lead to one of the authorities at the
-// time at. until is when the longest valid chain expires.
+// verify returns an error if a chain of certificates, the leaf first, does not lead to one of the authorities at the time at.
+// until is when the longest valid chain expires. chain must not be empty, and usage is what the leaf must be good for. The zero
+// at means now. If m has no authorities, those of the system count.
 func (m *material) verify(chain []*x509.Certificate, usage x509.ExtKeyUsage, at time.Time) (until time.Time, err error) {
 	intermediates := x509.NewCertPool()
 	for _, c := range chain[1:] {

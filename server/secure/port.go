@@ -78,7 +78,8 @@ func validName(name string) error {
 	return nil
 }
 
-// matches reports whether a certificate's name fits an entry of Allow.
+// matches reports whether a certificate's name fits allowed, an entry of Allow. A leading "*." in allowed stands for exactly one
+// label. Case counts only in URIs.
 func matches(allowed, name string) bool {
 	if suffix, any := strings.CutPrefix(allowed, "*"); any {
 		label, ok := strings.CutSuffix(strings.ToLower(name), strings.ToLower(suffix))

@@ -36,7 +36,8 @@ func Take() error {
 	return errors.Join(again(), set(before))
 }
 
-// again begins the program anew. It returns only if it cannot.
+// again begins the program anew. It returns only if it cannot. The caller has locked its goroutine to its thread, and set that
+// thread's slack to Most.
 func again() error {
 	if got, err := get(); err != nil || got < int(Most) { // a thread with real-time priority has no slack
 		return errors.Join(errors.New("the system gives no slack"), err)

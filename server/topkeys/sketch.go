@@ -69,7 +69,8 @@ func (p *Picker) Pick(s *Sketch) uint32 {
 	return p.pick(s)
 }
 
-// pick is the slower part of Pick, apart from it so that the compiler can inline Pick.
+// pick decides for one event, when p.left is 0 or 1. It returns how many events this one stands for, or 0 if it is not recorded.
+// It is apart from Pick so that the compiler can inline Pick.
 func (p *Picker) pick(s *Sketch) uint32 {
 	if p.stride == 0 { // most calls have one event, for which draw would cost several times as much
 		if p.stride = s.stride.Load(); rand.Uint32()&(p.stride-1) != 0 {
@@ -95,7 +96,8 @@ func (p *Picker) draw(s *Sketch) {
 	}
 }
 
-// Add counts events of a key in a tier. at is the wall clock. The Sketch copies key.
+// Add counts events of a key in a tier. at is the wall clock. The Sketch copies key. events is the result of [Picker.Pick], and
+// must be above 0.
 func (s *Sketch) Add(key *Name, tier string, events uint32, at time.Time) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -110,7 +112,8 @@ func (s *Sketch) Add(key *Name, tier string, events uint32, at time.Time) {
 	})
 }
 
-// rotateLocked starts a new window if a minute of the clock has begun since the last call.
+// rotateLocked starts a new window if at, the wall clock, is in a later minute than the current window. It drops counts from
+// before the previous minute. The caller holds s.mu.
 func (s *Sketch) rotateLocked(at time.Time) {
 	if at.Unix()/60 <= s.current.began.Unix()/60 {
 		return
@@ -133,7 +136,7 @@ func (s *Sketch) Tick(now time.Time) {
 }
 
 // adaptLocked adjusts the stride, so that about maxRecorded events are recorded per period. It computes the stride anew each
-// period. If more are recorded within one, it doubles the stride at once.
+// period. If more are recorded within one, it doubles the stride at once. at is the wall clock. The caller holds s.mu.
 func (s *Sketch) adaptLocked(at time.Time) {
 	stride := s.stride.Load()
 	s.current.sampled = s.current.sampled || stride > 1
@@ -170,8 +173,8 @@ type Report struct {
 	Keys    []Key     // most events first
 }
 
-// Top returns the n keys with the most events in the current minute and the one before. now is the wall clock.
-// If fewer keys have a counter, it returns these.
+// Top returns the n keys with the most events in the current minute and the one before. now is the wall clock. If fewer keys have
+// a counter, it returns these. n must not be negative.
 func (s *Sketch) Top(n int, now time.Time) Report {
 	r := s.report(now)
 	slices.SortFunc(r.Keys, func(a, b Key) int {
@@ -181,7 +184,8 @@ func (s *Sketch) Top(n int, now time.Time) Report {
 	return r
 }
 
-// report returns all keys that have a counter, in any order.
+// report returns all keys that have a counter, in any order, with the counts of both minutes added up. now is the wall clock, by
+// which it first drops older counts. It takes s.mu.
 func (s *Sketch) report(now time.Time) Report {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -34,8 +34,9 @@ func (f forwards) Decide(c *peer.Call) (*peer.Trace, func(peer.Answer)) {
 	return f.begin(c, "Decide ", trace.SpanKindServer, attribute.Int("sluice.hops", c.Hops))
 }
 
-// begin starts a span whose parent is c.Trace. It returns the span's own context, to send along with the call, and a
-// function that ends the span with the answer. Both are nil if the parent is not valid or not sampled.
+// begin starts a span whose parent is c.Trace. It returns the span's own context, to send along with the call, and a function
+// that ends the span with the answer. Both are nil if the parent is not valid or not sampled. c.Trace must not be nil. The span's
+// name is what, which ends in a space, and the kind of the call; more is its first attribute.
 func (f forwards) begin(c *peer.Call, what string, kind trace.SpanKind, more attribute.KeyValue) (*peer.Trace, func(peer.Answer)) {
 	parent := decodeSpan(c.Trace)
 	if !parent.IsValid() || !parent.IsSampled() {

@@ -19,7 +19,8 @@ func CheckEndpoint(s string) error {
 	return err
 }
 
-// endpoint returns s, which is host:port or a URL, as a URL without a path.
+// endpoint returns s, which is host:port or a URL, as a URL without a path. host:port gets the scheme http. The error says what
+// is wrong with s, and what to write.
 func endpoint(s string) (string, error) {
 	scheme, at, ok := strings.Cut(s, "://")
 	if !ok {
@@ -50,8 +51,9 @@ func endpointVariable() (name, value string) {
 	return variable("OTEL_EXPORTER_OTLP_TRACES_ENDPOINT", "OTEL_EXPORTER_OTLP_ENDPOINT")
 }
 
-// environmentOptions returns what the exporter needs to reach the collector that the environment names, or an error if
-// the endpoint cannot work. The exporter takes a URL with http or https, whose path it ignores, and any target of gRPC.
+// environmentOptions returns what the exporter needs to reach the collector that the environment names, or an error if the
+// endpoint cannot work. The exporter takes a URL with http or https, whose path it ignores, and any target of gRPC. Both results
+// are nil if the exporter needs no option, also if no collector is named.
 func environmentOptions() ([]otlptracegrpc.Option, error) {
 	name, value := endpointVariable()
 	if _, _, err := address.Dial(value, "4317"); err == nil {

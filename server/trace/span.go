@@ -23,8 +23,8 @@ const (
 // service is the first part of the names of spans, as in gRPC's full method names.
 const service = "sluice.v1.RateLimiterService/"
 
-// Begin starts the span of a call. It returns nil unless the call's metadata has exactly one valid traceparent with the
-// sampled flag.
+// Begin starts the span of a call. It returns nil unless the call's metadata has exactly one valid traceparent with the sampled
+// flag. method is the bare name of the gRPC method, such as "Check". The caller must End the span.
 func (t *Tracer) Begin(ctx context.Context, method string) decide.Span {
 	parents := metadata.ValueFromIncomingContext(ctx, traceparent)
 	if len(parents) != 1 {

@@ -71,6 +71,8 @@ func ServePage(ctx context.Context, lis net.Listener, path string, page http.Han
 	return serve(ctx, lis, nil, mux, log)
 }
 
+// serve serves mux on lis until ctx ends, and closes lis and all connections. guard authenticates clients, except for the health
+// checks; nil accepts all. The error is nil if ctx ended.
 func serve(ctx context.Context, lis net.Listener, guard *secure.Guard, mux *http.ServeMux, log *slog.Logger) error {
 	server := &http.Server{
 		Handler: mux, MaxHeaderBytes: 16 << 10, ReadTimeout: 10 * time.Second, WriteTimeout: time.Minute, IdleTimeout: 5 * time.Minute,

@@ -43,8 +43,9 @@ type mark struct {
 	Title    string
 }
 
-// drawChart draws the outcomes first to last, without those that never occurred in all. If none occurred, the chart has
-// a single empty area.
+// drawChart returns the stacked chart of the intervals all, the oldest first, which may be none. It shows the outcomes first to
+// last, both included: these are values of limiter.Reason, and 0 is allowed. It leaves out those that never occurred; if none
+// did, the chart has one empty area. The caller sets Label.
 func drawChart(all []interval, first, last int) chart {
 	top := 0.0
 	var occurred []int
@@ -130,6 +131,7 @@ func timeX(ago time.Duration) float64 {
 	return chartLeft + (chartRight-chartLeft)*min(max(share, 0), 1)
 }
 
+// times returns the three lines of a chart's time axis: Span ago, half of that ago, and now.
 func times() (all []grid) {
 	for _, ago := range []time.Duration{Span, Span / 2, 0} {
 		label := "now"
@@ -141,7 +143,7 @@ func times() (all []grid) {
 	return all
 }
 
-// roundUp returns the next round number that is not below v, and at least 1.
+// roundUp returns the smallest number not below v that is 1, 2, 4, 6 or 8 times a power of ten, and at least 1.
 func roundUp(v float64) float64 {
 	if v <= 1 {
 		return 1

@@ -59,7 +59,8 @@ type bar struct {
 	Title     string
 }
 
-// inspectKey reads the form from r, and asks the cluster for the key. It returns the result and the HTTP status.
+// inspectKey reads the form from r, and asks the cluster for the key. It returns the result and the HTTP status. The result is
+// never nil: a failure is in its Error. It blocks for up to inspectTimeout for the cluster, and writes no answer to w.
 func (p *page) inspectKey(w http.ResponseWriter, r *http.Request) (answer *keyAnswer, code int) {
 	r.Body = http.MaxBytesReader(w, r.Body, maxBody)
 	if err := r.ParseForm(); err != nil {
@@ -122,6 +123,8 @@ func newKeyAnswer(resp *adminv1.InspectResponse) *keyAnswer {
 	return a
 }
 
+// newWindow returns what the page shows of a window. meter names the meter that it belongs to; "": it is the tier's own.
+// truncated says that the history lacks older units, so that more may be used.
 func newWindow(of *adminv1.Window, meter string, truncated bool) window {
 	within := "in "
 	if truncated {

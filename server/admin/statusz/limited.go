@@ -23,7 +23,8 @@ type limitedKey struct {
 	Since, Ago string
 }
 
-// limited asks the members for the keys. now is the wall clock.
+// limited asks the members for the keys that were denied most, and waits for the answers. now is the wall clock. If the call
+// fails, only Error is set.
 func (p *page) limited(ctx context.Context, now time.Time) limited {
 	resp, err := p.admin.ListLimited(ctx, new(adminv1.ListLimitedRequest))
 	if err != nil {

@@ -33,7 +33,8 @@ type row struct {
 	OtherPolicy, OtherView bool // differs from this node's
 }
 
-// members asks all members for their status.
+// members asks all members for their status, waits for the answers, and returns the page's table. If the call fails, only Error
+// is set.
 func (p *page) members(ctx context.Context) members {
 	resp, err := p.admin.Members(ctx, &adminv1.MembersRequest{})
 	if err != nil {

@@ -122,7 +122,8 @@ func setSecurityHeaders(h http.Header) {
 	h.Set("Cross-Origin-Resource-Policy", "same-origin")
 }
 
-// write renders the page with status code. It renders into memory first, so that an error does not leave half a page.
+// write renders the page with status code. It renders into memory first, so that an error does not leave half a page. answer is
+// the result of the form, nil if none was sent. It blocks while it asks the members.
 func (p *page) write(w http.ResponseWriter, r *http.Request, answer *keyAnswer, code int) {
 	now, wall := p.node.Clock()
 	owners, holders := p.node.Placement()

@@ -102,6 +102,7 @@ func shares(owners, holders []string) []share {
 	return all
 }
 
+// arcTitle returns the tooltip for the partitions [from, to). holder and owner are names of members, "" if not known.
 func arcTitle(from, to int, holder, owner string) string {
 	var b strings.Builder
 	if to == from+1 {

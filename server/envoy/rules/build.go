@@ -39,8 +39,10 @@ func newLevel(key, value string) *level {
 	return l
 }
 
-// place adds the last of levels below parent, with its rule, which may be nil. If the descriptor is wrong, the old rule stays. leaf says that
-// it has no descriptors. place returns the level that gets those, nil if it has added nothing.
+// place adds the last of levels below parent, and makes rule, which may be nil, its rule in c. levels lead down from the domain.
+// If wrong says that the descriptor has a mistake, the rule of r.old takes the place of rule. leaf says that no descriptors are
+// below it. If parent has a level of that name already, place reports that and uses this level. It returns the level to which the
+// caller adds the descriptors below; nil for a wrong leaf without an old rule, which it leaves out.
 func (r *reader) place(c *Config, parent *level, domain string, levels []*level, rule *Rule, wrong, leaf bool) *level {
 	l := levels[len(levels)-1]
 	if wrong {
@@ -80,7 +82,8 @@ func pathOf(levels []*level) string {
 	return strings.Join(names, ".")
 }
 
-// rule returns the rule for the last of levels. After a problem the result must not be used.
+// rule returns a new rule, never nil, with the limit f for the last of levels, which lead down from the domain. It keeps levels,
+// and adds the rule to no Config. It reports mistakes to r: if r.mistakes has grown, the result must not be used.
 func (r *reader) rule(domain string, levels []*level, f *limit, o options) *Rule {
 	rule := &Rule{
 		Domain: domain, Path: pathOf(levels), levels: levels, Limit: f.requests, Unit: r.unit(f), Unlimited: f.unlimited, Name: f.name,
@@ -102,7 +105,7 @@ func (r *reader) rule(domain string, levels []*level, f *limit, o options) *Rule
 	return rule
 }
 
-// unit returns the period of f. It is 0 for an unlimited one, and after a problem.
+// unit returns the period of f, with its multiplier. It returns 0 if f is unlimited, and after it has reported a mistake to r.
 func (r *reader) unit(f *limit) Unit {
 	const all = "second, minute, hour, day, week, month or year"
 	unit := ParseUnit(f.unit)
@@ -123,7 +126,7 @@ func (r *reader) unit(f *limit) Unit {
 	return 0
 }
 
-// warnUnused warns of rules that replace a name which no rule of their domain has.
+// warnUnused warns of rules that replace a name which no rule of their domain has. All rules must be in c. It changes r.file.
 func (r *reader) warnUnused(c *Config) {
 	type name struct{ domain, name string }
 	there := make(map[name]bool)

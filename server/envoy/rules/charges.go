@@ -36,7 +36,8 @@ func (c *Config) CheckCharges(all []policy.EnvoyRule, path string) error {
 	return &wrong
 }
 
-// rulesOf returns a clause with the rules of a domain, or with all domains if c lacks it.
+// rulesOf returns a clause for an error, such as "its rules are a, b". If c lacks the domain, the clause names the domains
+// instead.
 func (c *Config) rulesOf(domain string) string {
 	if c.domains[domain] == nil {
 		return "their domains are " + listed(c.Domains())

@@ -21,7 +21,8 @@ type Config struct {
 // Has reports whether the files have the domain.
 func (c *Config) Has(domain string) bool { return c.domains[domain] != nil }
 
-// Find returns the rule for a request's descriptor, nil if there is none.
+// Find returns the rule for a request's descriptor, nil if there is none. The rule must be at the level of the last entry: one
+// further up does not count.
 func (c *Config) Find(domain string, entries []Entry) *Rule {
 	at := c.domains[domain]
 	for _, e := range entries {
@@ -72,7 +73,8 @@ func (c *Config) FingerprintWith(policy string) string {
 	return hex.EncodeToString(sum[:8])
 }
 
-// computeFingerprint sets the fingerprint, of more and the rules. All rules must be there.
+// computeFingerprint sets c.fingerprint to a hash of the texts in more and of c.rules, in their order. Call it after the last
+// rule is added.
 func (c *Config) computeFingerprint(more ...string) {
 	hash := sha256.New()
 	for _, text := range more {

@@ -26,7 +26,8 @@ type descriptor struct {
 	replaces              *yaml.Node // a list
 }
 
-// descriptor reads the mapping n, in which the given fields have a meaning. It warns of others.
+// descriptor reads the fields named in meant from the mapping n, and reports wrong values to r. The result is never nil. It warns
+// of fields that belong elsewhere, and skips unknown ones: check reports those.
 func (r *reader) descriptor(n *yaml.Node, meant ...string) *descriptor {
 	d := new(descriptor)
 	for _, f := range r.fields(n) {
@@ -45,7 +46,7 @@ func (r *reader) descriptor(n *yaml.Node, meant ...string) *descriptor {
 	return d
 }
 
-// set sets what the field f with the value v stands for.
+// set stores v, the resolved value of the field f, in d. For a wrong value it reports a mistake and stores zero.
 func (r *reader) set(d *descriptor, f field, v *yaml.Node) {
 	switch f.name {
 	case "domain":
@@ -87,7 +88,8 @@ func (r *reader) set(d *descriptor, f field, v *yaml.Node) {
 	}
 }
 
-// of returns v if it is of that kind, or nil after it has reported that it is not.
+// of returns v if it is of that kind, or nil after it has reported that it is not. what names the kind in the report, as "a
+// list".
 func (r *reader) of(k yaml.Kind, f field, v *yaml.Node, what string) *yaml.Node {
 	if v.Kind != k {
 		r.report(f.line, f.name+": must be "+what)
@@ -104,6 +106,7 @@ func (r *reader) text(f field, v *yaml.Node) string {
 	return v.Value
 }
 
+// boolean returns v, the resolved value of f, as a boolean of YAML 1.1. For anything else it reports a mistake and returns false.
 func (r *reader) boolean(f field, v *yaml.Node) bool {
 	if v.Kind != yaml.ScalarNode || kindOf(v) != boolean {
 		r.report(f.line, f.name+": must be true or false, without quotes")
@@ -112,7 +115,8 @@ func (r *reader) boolean(f field, v *yaml.Node) bool {
 	return slices.Contains(trues, v.Value)
 }
 
-// number reads a whole number that must not be below minValue.
+// number returns v, the resolved value of f, as a whole number from minValue to math.MaxUint32. For anything else it reports a
+// mistake and returns 0.
 func (r *reader) number(f field, v *yaml.Node, minValue int64) uint32 {
 	if v.Kind == yaml.ScalarNode && kindOf(v) == integer {
 		if n, err := parseInteger(v.Value); err == nil && n >= minValue && n <= math.MaxUint32 {

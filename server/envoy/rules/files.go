@@ -19,7 +19,9 @@ func Parse(files []File, mergeDomains bool) (*Config, error) {
 	return parseAfter(nil, files, mergeDomains)
 }
 
-// parseAfter is Parse for files that replace the Config old, which may be nil: see [Reload].
+// parseAfter is Parse for files that replace the Config old, which may be nil. A rule that has become wrong stays as old has it,
+// and so do the rules of a file in which a mistake may hide them. With mistakes the error is an [*Error], and the Config is nil
+// if no rule is left or the files have too many values.
 func parseAfter(old *Config, files []File, mergeDomains bool) (*Config, error) {
 	c := &Config{domains: make(map[string]*level)}
 	r := reader{old: old, unclear: make(map[string]bool)}
@@ -46,7 +48,8 @@ func parseAfter(old *Config, files []File, mergeDomains bool) (*Config, error) {
 	return c, &r.wrong
 }
 
-// domain reads a file, whose top value is root, into c.
+// domain reads a file, whose top value is root, into c. The caller sets r.file first. Mistakes go to r. Without merge, a domain
+// that c has already is a mistake, but its rules are added all the same.
 func (r *reader) domain(c *Config, root *yaml.Node, merge bool) {
 	if root = r.resolve(root); root.Kind != yaml.MappingNode {
 		r.report(root.Line, "the file must be a mapping with the fields domain and descriptors")
@@ -82,7 +85,8 @@ func (r *reader) domain(c *Config, root *yaml.Node, merge bool) {
 // isEmpty reports whether a list is absent, or has nothing in it.
 func isEmpty(list *yaml.Node) bool { return list == nil || len(list.Content) == 0 }
 
-// children reads the list of descriptors below l. above are the levels down to l, without that of the domain.
+// children reads list, a list of descriptors or nil, and all below it: it adds their levels below l and their rules to c. above
+// are the levels down to and with l, without that of the domain. Mistakes go to r.
 func (r *reader) children(c *Config, l *level, domain string, above []*level, list *yaml.Node) {
 	if list == nil {
 		return
@@ -108,8 +112,9 @@ func (r *reader) children(c *Config, l *level, domain string, above []*level, li
 	}
 }
 
-// level reads an item of a list of descriptors, but not what its rate_limit and its descriptors contain. The level is nil if a mistake
-// leaves open which requests the item is for.
+// level reads an item of a list of descriptors, but not what its rate_limit and its descriptors contain. The level is nil if a
+// mistake leaves open which requests the item is for. item must be resolved. Both results are nil then; otherwise the caller must
+// still place the level.
 func (r *reader) level(item *yaml.Node) (*level, *descriptor) {
 	if item.Kind != yaml.MappingNode {
 		r.report(item.Line, "descriptors: each item must be a mapping, as \"- key: user\"")
@@ -143,7 +148,8 @@ func mayBeValue(f field) bool {
 	return f.name == "value" || !slices.Contains(names, f.name) && strings.HasPrefix(strings.ToLower(f.name), "v")
 }
 
-// limit reads the mapping n, which is a rate_limit.
+// limit reads the mapping n, which is a rate_limit. It reports wrong fields to r, and never returns nil. reader.rule checks the
+// unit and the names in replaces.
 func (r *reader) limit(n *yaml.Node) *limit {
 	r.check(n)
 	d := r.descriptor(n, "unit", "unit_multiplier", "requests_per_unit", "unlimited", "name", "replaces")

@@ -19,7 +19,8 @@ func (c *Config) ruleAt(domain string, levels []*level) *Rule {
 	return at.rule
 }
 
-// keepMissing adds the rules that old has from these files, and that c lacks. old may be nil.
+// keepMissing adds to c the rules that it lacks and that old has from the files whose paths are true in files. It adds their
+// domains and levels too. old may be nil.
 func (c *Config) keepMissing(old *Config, files map[string]bool) {
 	if old == nil {
 		return
@@ -43,7 +44,8 @@ func (c *Config) keepMissing(old *Config, files map[string]bool) {
 	}
 }
 
-// setRule makes rule that of the level l, in place of the one that l has. It does nothing if rule is nil.
+// setRule makes rule that of the level l, in place of the one that l has. It does nothing if rule is nil. It updates c.rules too,
+// so l must be a level of c.
 func (c *Config) setRule(l *level, rule *Rule) {
 	switch {
 	case rule == nil:

@@ -51,7 +51,9 @@ func isOther(name string) bool {
 	return strings.HasPrefix(name, "#") || slices.Contains([]string{".md", ".bak", ".orig", ".swp"}, filepath.Ext(name)) || strings.HasSuffix(name, "~")
 }
 
-// read returns the files at path, and the paths of others that it left out.
+// read returns the file at path or, for a folder, the files in it and below, up to maxSize bytes in all. others are the paths of
+// texts and editors' copies in the folder, which it does not read. It skips names that begin with a dot, and links to further
+// folders. The error names the path.
 func read(path string) (files []File, others []string, err error) {
 	info, err := os.Stat(path)
 	room := int64(maxSize)

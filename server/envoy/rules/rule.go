@@ -83,8 +83,9 @@ func matches(pattern, text string) bool {
 }
 
 // AppendHistory appends to b the name of the history in which a request with these entries is counted, and returns the longer b.
-// Different histories never have the same name. rule is nil for a limit that the request brings. unit is that of the limit: one request may bring
-// the same entries twice, as with a limit for an hour and one for a day.
+// Different histories never have the same name. rule is nil for a limit that the request brings. unit is that of the limit: one
+// request may bring the same entries twice, as with a limit for an hour and one for a day. Any other rule must be the one that
+// Find returns for entries.
 func AppendHistory(b []byte, domain string, rule *Rule, unit Unit, entries []Entry) []byte {
 	b = appendText(appendText(b, domain), unit.tag())
 	for i, e := range entries {
@@ -97,8 +98,9 @@ func AppendHistory(b []byte, domain string, rule *Rule, unit Unit, entries []Ent
 	return b
 }
 
-// AppendMarker appends to b a name for a rule as a whole, which no history has, and returns the longer b. rule is nil for a limit that
-// a request brings for entries without a rule: their keys stand for it then.
+// AppendMarker appends to b a name for a rule as a whole, which no history has, and returns the longer b. rule is nil for a limit
+// that a request brings for entries without a rule: their keys stand for it then. Any other rule must be the one that Find
+// returns for entries.
 func AppendMarker(b []byte, domain string, rule *Rule, entries []Entry) []byte {
 	b = appendText(appendText(b, domain), "marker")
 	for i, e := range entries {
@@ -119,8 +121,9 @@ func appendText(b []byte, s string) []byte {
 // pattern returns the value that is written in the files for l, which was found for e.
 func (l *level) pattern(e Entry) string { return strings.TrimPrefix(l.name, e.Key+"_") }
 
-// Label returns how metrics call the rule for a request with these entries. That is its Path, unless the files want to see
-// values that are not written there: then hide returns what stands for such a value, and varies is true.
+// Label returns how metrics call the rule for a request with these entries. That is its Path, unless the files want to see values
+// that are not written there: then hide returns what stands for such a value, and varies is true. Find must have returned r for
+// entries.
 func (r *Rule) Label(entries []Entry, hide func(value string) string) (label string, varies bool) {
 	if !r.LabelVaries() {
 		return r.Path, false

@@ -59,7 +59,7 @@ func parseInteger(v string) (int64, error) {
 	return strconv.ParseInt(strings.ReplaceAll(v, "_", ""), 0, 64)
 }
 
-// anyOf returns a value of the field metadata, as JSON has it.
+// anyOf returns n, a part of the field metadata, as encoding/json would: map[string]any, []any, float64, bool, string or nil.
 func (r *reader) anyOf(n *yaml.Node) any {
 	n = r.resolve(n)
 	switch n.Kind {

@@ -60,7 +60,8 @@ type xdsItem struct {
 	level *level
 }
 
-// children reads the descriptors below parent. above are the levels down to parent, without that of the domain.
+// children reads list and all below it: it adds their levels below parent and their rules to r.config. above are the levels down
+// to and with parent, without that of the domain; r.trail must have their descriptors. Mistakes go to r.
 func (r *xdsReader) children(parent *level, above []*level, list []*rlsv3.RateLimitDescriptor) {
 	r.trail = r.trail[:len(above)]
 	if len(list) > 0 && len(above) == maxLevels {
@@ -91,7 +92,9 @@ func (r *xdsReader) children(parent *level, above []*level, list []*rlsv3.RateLi
 	}
 }
 
-// merge reads descriptors of one name as one, into the last of levels.
+// merge reads items, one or more descriptors of one name, as one level: the last of levels, which lead down from the domain. It
+// adds that level below parent, with its rule and the descriptors of all items. Limits that differ are a mistake: then the old
+// rule counts, or without one the strictest.
 func (r *xdsReader) merge(parent *level, levels []*level, items []xdsItem) {
 	r.trail = append(r.trail[:len(levels)-1], items[0].RateLimitDescriptor)
 	before := r.mistakes
@@ -122,7 +125,8 @@ func (r *xdsReader) merge(parent *level, levels []*level, items []xdsItem) {
 	}
 }
 
-// ruleOf returns the rule of d, which has a limit. After a problem the result must not be used.
+// ruleOf returns a new rule for d, which must have a limit, at the last of levels. It adds the rule to no Config. It reports
+// mistakes to r: if r.mistakes has grown, the result must not be used.
 func (r *xdsReader) ruleOf(d *rlsv3.RateLimitDescriptor, levels []*level) *Rule {
 	of := d.GetRateLimit()
 	f := &limit{requests: of.GetRequestsPerUnit(), limited: true, unlimited: of.GetUnlimited(), name: of.GetName()}

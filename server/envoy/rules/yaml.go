@@ -130,8 +130,9 @@ type field struct {
 	value *yaml.Node
 }
 
-// fields returns the fields of a mapping, those included that merge keys (<<) bring, in the order in which they are first given. Of a field that
-// is given again the last value counts; if both are mappings, their fields are joined.
+// fields returns the fields of a mapping, those included that merge keys (<<) bring, in the order in which they are first given.
+// Of a field that is given again the last value counts; if both are mappings, their fields are joined. The caller must resolve
+// the values, which may be aliases.
 func (r *reader) fields(n *yaml.Node) (all []field) {
 	places := make(map[string]int, len(n.Content)/2) // in all
 	joined := make(map[*yaml.Node]bool)
@@ -167,7 +168,8 @@ func (r *reader) fields(n *yaml.Node) (all []field) {
 	return all
 }
 
-// merged returns the mappings that a merge key names.
+// merged returns the resolved mappings that n, the value of a merge key (<<), names, in their order. It reports and skips
+// anything else.
 func (r *reader) merged(n *yaml.Node) (all []*yaml.Node) {
 	n = r.resolve(n)
 	from := []*yaml.Node{n}

@@ -63,7 +63,8 @@ type Client struct {
 	Lost      func(cause string)    // an attempt has failed, or its stream has ended
 }
 
-// Run follows the server until ctx ends.
+// Run blocks until ctx ends. It passes each response of the server to Take. After a failure it calls Lost, pauses for up to 5 s,
+// and connects again.
 func (c *Client) Run(ctx context.Context) {
 	for retry := firstRetry; ; retry = min(2*retry, lastRetry) {
 		answered, err := c.attempt(ctx)
@@ -85,7 +86,8 @@ func (c *Client) Run(ctx context.Context) {
 	}
 }
 
-// attempt follows one stream, and returns why it has ended. answered says that it has brought a response that was taken.
+// attempt connects, and blocks while it passes the responses of one stream to Take. The error says why the stream has ended or
+// did not open, and is never nil. answered reports whether Take has accepted a response.
 func (c *Client) attempt(ctx context.Context) (answered bool, _ error) {
 	var last Response
 	conn, err := c.dial(&last)
@@ -113,7 +115,8 @@ func (c *Client) attempt(ctx context.Context) (answered bool, _ error) {
 	return answered, err
 }
 
-// dial returns a connection that keeps its latest response in last.
+// dial returns a client of c.Server, which connects at its first use. Its streams store each response in last. The caller closes
+// it.
 func (c *Client) dial(last *Response) (*grpc.ClientConn, error) {
 	dialer := net.Dialer{KeepAliveConfig: net.KeepAliveConfig{Enable: true, Idle: probeEvery, Interval: probeEvery, Count: int(silence/probeEvery) - 1}}
 	conn, err := grpc.NewClient("passthrough:///"+c.Server, append([]grpc.DialOption{

@@ -24,7 +24,9 @@ type Response struct {
 // use it for others.
 func (r *Response) Version() string { return fmt.Sprintf("%.100s", r.message.GetVersionInfo()) }
 
-// Rules returns what [rules.FromXDS] does. The Config is also nil if the response has anything but rules.
+// Rules returns the rules of the response, which replace old; that may be nil. If some are wrong, it returns a [*rules.Error] and
+// a Config, in which those are as old has them. After any other error the Config is nil: the response has anything but rules, or
+// a domain is empty or there twice.
 func (r *Response) Rules(old *rules.Config) (*rules.Config, error) {
 	if got := r.message.GetTypeUrl(); got != typeURL {
 		return nil, fmt.Errorf("it has the type %.200q, not %s", got, typeURL)

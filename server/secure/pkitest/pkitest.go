@@ -50,7 +50,8 @@ func (a *Authority) AuthorityUntil(d time.Duration, name string) *Authority {
 	return newAuthority(a.t, name, d, a)
 }
 
-// newAuthority returns one that another has signed, if not nil, or it itself.
+// newAuthority returns an authority that by has signed; if by is nil, it signs itself. It expires d from now; d may be negative.
+// An error fails the test.
 func newAuthority(t testing.TB, name string, d time.Duration, by *Authority) *Authority {
 	t.Helper()
 	a := &Authority{t: t, key: newKey(t)}
@@ -92,7 +93,8 @@ func (a *Authority) IssueTo(p Pair, d time.Duration, names ...string) {
 	a.IssueFrom(p, -2*time.Hour, d, names...)
 }
 
-// IssueChainTo does so with the certificate of the authority behind that of the pair.
+// IssueChainTo writes a new pair for names, which expires d from now, over the files of p. In p.Cert the certificate of a follows
+// the new one.
 func (a *Authority) IssueChainTo(p Pair, d time.Duration, names ...string) {
 	a.t.Helper()
 	a.IssueTo(p, d, names...)
@@ -103,7 +105,8 @@ func (a *Authority) IssueChainTo(p Pair, d time.Duration, names ...string) {
 	Write(a.t, p.Cert, append(leaf, block("CERTIFICATE", a.cert.Raw)...))
 }
 
-// IssueFrom writes a new pair over the files of another that is good from one time to another, seen from now.
+// IssueFrom writes a new pair, signed by a, to the files of p. It is valid from now+from to now+to, for servers and clients, for
+// 127.0.0.1 and for names, which are DNS names or URIs. An error fails the test.
 func (a *Authority) IssueFrom(p Pair, from, to time.Duration, names ...string) {
 	a.t.Helper()
 	key := newKey(a.t)
@@ -151,7 +154,7 @@ func (a *Authority) Client(p *Pair) *tls.Config {
 	return c
 }
 
-// Copy writes one file, or several one after another, over another as a whole.
+// Copy replaces the file to, atomically, by the contents of the files from, one after another. An error fails the test.
 func Copy(t testing.TB, to string, from ...string) {
 	t.Helper()
 	var all []byte
@@ -165,7 +168,7 @@ func Copy(t testing.TB, to string, from ...string) {
 	Write(t, to, all)
 }
 
-// Write writes a file as a whole, and returns its path.
+// Write creates or replaces a file atomically, and returns path. An error fails the test.
 func Write(t testing.TB, path string, content []byte) string {
 	t.Helper()
 	if err := os.WriteFile(path+".new", content, 0o600); err != nil {

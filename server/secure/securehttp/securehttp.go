@@ -28,9 +28,9 @@ type callerKey struct{}
 // A Refusal answers a caller that may not ask. err is [secure.ErrUnknown] or [secure.ErrForbidden] (errors.Is).
 type Refusal func(w http.ResponseWriter, r *http.Request, err error)
 
-// Protect makes s use the TLS configuration of g, and serve only clients that g accepts. refuse answers the others; nil: Refuse. The
-// paths in open have nothing confidential, and are served to every client that can connect. If g is nil, s stays as it is. Call Protect
-// before Serve.
+// Protect makes s use the TLS configuration of g, and serve only clients that g accepts. refuse answers the others; nil: Refuse.
+// The paths in open have nothing confidential, and are served to every client that can connect. If g is nil, s stays as it is.
+// Call Protect before Serve. s.Handler must be set before; Protect may wrap it, and replace s.ConnContext.
 func Protect(s *http.Server, g *secure.Guard, refuse Refusal, open ...string) {
 	if g == nil {
 		return
@@ -53,7 +53,8 @@ func Protect(s *http.Server, g *secure.Guard, refuse Refusal, open ...string) {
 const unavailable = "HTTP/1.0 503 Service Unavailable\r\n\r\nClient sent an HTTP request to an HTTPS server.\n"
 
 // Serve serves a server until it is shut down: it returns nil then. g is the guard that Protect had. A TLS handshake may take as
-// long as the server waits for a request's header.
+// long as the server waits for a request's header. g may be nil. For a port with TLS, s must have a ReadHeaderTimeout or a
+// ReadTimeout: otherwise every handshake fails.
 func Serve(s *http.Server, g *secure.Guard, lis net.Listener) error {
 	if g != nil && g.Encrypted() {
 		lis = TLSPort{
@@ -67,7 +68,9 @@ func Serve(s *http.Server, g *secure.Guard, lis net.Listener) error {
 	return nil
 }
 
-// admit returns a handler that passes requests of accepted clients, and for open paths, to next, and others to refuse.
+// admit returns a handler that passes requests of accepted clients, and for open paths, to next, and others to refuse. open has
+// exact paths, not prefixes. The server's ConnContext must store a *secure.Caller, as Protect arranges; otherwise all other
+// requests are refused.
 func admit(next http.Handler, refuse Refusal, open []string) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if slices.Contains(open, r.URL.Path) {
@@ -100,7 +103,8 @@ func token(h http.Header) string {
 	return ""
 }
 
-// Refuse answers a client that the guard does not accept, and says why.
+// Refuse answers a client that the guard does not accept, and says why. err is the error of [secure.Caller.Check]. A call of gRPC
+// gets a gRPC status, any other request an HTTP error.
 func Refuse(w http.ResponseWriter, r *http.Request, err error) {
 	if r.ProtoMajor == 2 && strings.HasPrefix(r.Header.Get("Content-Type"), "application/grpc") {
 		refuseRPC(w, status.Convert(securerpc.Denial(err)))

@@ -45,6 +45,8 @@ type listener struct {
 	err       error         // of raw; set before ended is closed
 }
 
+// run accepts connections of raw, and starts a handshake for each, until raw fails for good. It then waits for the handshakes and
+// closes l.ended. The end of ctx ends the handshakes, but run returns only once raw is closed too.
 func (l *listener) run(ctx context.Context) {
 	defer close(l.ended)
 	var handshakes sync.WaitGroup
@@ -81,7 +83,9 @@ func (l *listener) pass(ctx context.Context, raw net.Conn) {
 	}
 }
 
-// handshake returns the connection that a server gets for raw. It reports a failure, and answers plain HTTP.
+// handshake blocks up to p.Timeout for the TLS handshake on raw, and returns the *tls.Conn, or a plain connection if the port
+// takes plain text and the client speaks it. It reports a failed handshake to p.Failed, unless time ran out or ctx ended, and
+// answers plain HTTP by p.RefuseHTTP. After an error the caller closes raw.
 func (p TLSPort) handshake(ctx context.Context, raw net.Conn) (net.Conn, error) {
 	ctx, cancel := context.WithTimeout(ctx, p.Timeout)
 	defer cancel()
@@ -122,6 +126,8 @@ func isPlainHTTP(err error) bool {
 	return false
 }
 
+// Accept blocks until a connection has finished its handshake, and returns it. Its errors are those of raw: a failed handshake
+// gives none.
 func (l *listener) Accept() (net.Conn, error) {
 	select {
 	case conn := <-l.conns:

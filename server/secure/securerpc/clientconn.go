@@ -45,8 +45,8 @@ func (c *clientConn) Read(p []byte) (int, error) {
 	}
 }
 
-// takeWanted makes the GOAWAY frame the next to be read, if there is room for it, and reports whether one is
-// still wanted.
+// takeWanted puts the GOAWAY frame into c.rest, if one is wanted and the reader is between two frames. It returns true if the
+// frame must still wait for such a gap. Only Read may call it; it takes c.mu.
 func (c *clientConn) takeWanted() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()

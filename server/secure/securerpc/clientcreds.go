@@ -96,6 +96,8 @@ func (c *clientCreds) ClientHandshake(ctx context.Context, authority string, raw
 	return client, established.info, nil
 }
 
+// establish does the client's TLS handshake on raw with the newest certificates, and blocks until it is done or ctx ends.
+// authority is gRPC's name for the server, as host:port. After an error the caller closes raw.
 func (c *clientCreds) establish(ctx context.Context, authority string, raw net.Conn) (*establishedTLS, error) {
 	config, outdated := c.from.Dial()
 	conn, info, err := credentials.NewTLS(config).ClientHandshake(ctx, authority, raw)
@@ -116,8 +118,9 @@ const (
 	spareFor = 8 * time.Second
 )
 
-// prepare connects to a server with the newest certificates, and keeps the connection for the next ClientHandshake. It
-// returns an error if either side refuses the other.
+// prepare connects to a server with the newest certificates, and keeps the connection for the next ClientHandshake. It returns an
+// error if either side refuses the other. It blocks for up to twice prepareTimeout. The connection is closed if nobody takes it
+// within spareFor.
 func (c *clientCreds) prepare(authority string, at net.Addr) error {
 	ctx, cancel := context.WithTimeout(context.Background(), prepareTimeout)
 	defer cancel()
@@ -138,8 +141,9 @@ func (c *clientCreds) prepare(authority string, at net.Addr) error {
 	return nil
 }
 
-// awaitServer waits for the server's first byte, and returns a connection that reads it again. With TLS 1.3 a client
-// learns only after the handshake that the server refused its certificate.
+// awaitServer waits for the server's first byte, and returns a connection that reads it again. With TLS 1.3 a client learns only
+// after the handshake that the server refused its certificate. It waits for prepareTimeout at most. After an error the caller
+// closes conn.
 func awaitServer(conn net.Conn) (net.Conn, error) {
 	first := make([]byte, 1)
 	if err := conn.SetReadDeadline(time.Now().Add(prepareTimeout)); err != nil {
@@ -151,6 +155,7 @@ func awaitServer(conn net.Conn) (net.Conn, error) {
 	return &secure.Prefixed{Conn: conn, First: first}, conn.SetReadDeadline(time.Time{})
 }
 
+// keepSpare stores a connection for takeSpare, and closes it if nobody takes it within spareFor. It takes c.mu.
 func (c *clientCreds) keepSpare(to server, spare *establishedTLS) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -38,8 +38,8 @@ type frameReader struct {
 // gap reports whether there is room for a frame.
 func (f *frameReader) gap() bool { return f.have == 0 && f.left == 0 && f.opened && !f.block }
 
-// step returns how many bytes of p belong to the piece that passes at the moment, and takes them for passed:
-// the rest of a header or of a payload. p must not be empty.
+// step advances f over the first bytes of p, up to the end of the current header or payload, and returns their number. p must not
+// be empty.
 func (f *frameReader) step(p []byte) int {
 	if f.left > 0 {
 		n := min(f.left, len(p))
@@ -53,6 +53,7 @@ func (f *frameReader) step(p []byte) int {
 	return n
 }
 
+// begin moves on to the payload of a frame. f.header must be complete.
 func (f *frameReader) begin() {
 	f.have, f.opened = 0, true
 	f.left = int(f.header[0])<<16 | int(f.header[1])<<8 | int(f.header[2])

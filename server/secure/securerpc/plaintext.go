@@ -16,8 +16,8 @@ var unexpectedMessage = []byte{21, 3, 3, 0, 2, 2, 10}
 // alertTimeout is how long a refused node has to read the alert.
 const alertTimeout = time.Second
 
-// refusePlainText sends a TLS alert to a node that spoke plain text, so that it can log why it is refused. It does nothing
-// if err, with which the handshake failed, has another cause. The caller closes raw.
+// refusePlainText sends a TLS alert to a node that spoke plain text, so that it can log why it is refused. It does nothing if
+// err, with which the handshake failed, has another cause. The caller closes raw. It blocks for alertTimeout at most.
 func refusePlainText(raw net.Conn, err error) {
 	if noTLS := (tls.RecordHeaderError{}); !errors.As(err, &noTLS) || noTLS.Conn == nil {
 		return

@@ -95,7 +95,9 @@ func (s *serverCreds) ServerHandshake(raw net.Conn) (net.Conn, credentials.AuthI
 // apart.
 const nodeGrace = 5 * time.Minute
 
-// outdated returns a function that reports whether the caller's connection must be replaced.
+// outdated returns a function that reports whether the caller's connection must be replaced. c must have a TLS state. On a port
+// for nodes the function returns true only once the certificate has been outdated for nodeGrace, so call it regularly, and never
+// twice at a time.
 func (s *serverCreds) outdated(c *caller) func() bool {
 	if !s.guard.Nodes {
 		return func() bool { return c.Outdated(c.state) }

@@ -44,7 +44,8 @@ func (c *serverConn) Write(p []byte) (n int, err error) {
 	return n + more, err
 }
 
-// sendLocked writes the GOAWAY frame if there is room for it.
+// sendLocked writes the GOAWAY frame and sets c.sent, if the output is between two frames; otherwise it does nothing. The caller
+// holds c.mu, and has checked that the frame is wanted and not sent.
 func (c *serverConn) sendLocked() error {
 	if !c.frames.gap() {
 		return nil
