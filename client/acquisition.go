@@ -23,7 +23,8 @@ type acquisition struct {
 }
 
 // acquire does the work of Acquire and AcquireAll, and returns what AcquireAll returns. together says which method of the
-// limiter is called: AcquireAll, or for a single request Acquire.
+// limiter is called: AcquireAll, or for a single request Acquire. It notifies the observers, once for each request. If
+// together is false, reqs must have exactly one element.
 func (c *Client) acquire(ctx context.Context, reqs []AcquireRequest, together bool) (AllGrant, error) {
 	asked := time.Now()
 	a := acquisition{client: c, reqs: reqs, together: together}
@@ -35,8 +36,10 @@ func (c *Client) acquire(ctx context.Context, reqs []AcquireRequest, together bo
 	return g, err
 }
 
-// decide returns the answer of the limiter, or else that of the fail policy. asked is the present time. decide blocks for
-// the timeout of ctx while it waits for other calls for the same runs, and as long again for the limiter.
+// decide returns the answer of the limiter, or else that of the fail policy: a grant without Leases, or the error that
+// Acquire returns. asked is the present time. decide blocks for the call's timeout (Client.timeoutOf) at most while it waits
+// for other calls for the same runs, and as long again for the limiter. It calls prepare and lockRuns itself, and unlocks
+// the runs. Call it once. The caller passes the answer to the observers.
 func (a *acquisition) decide(ctx context.Context, asked time.Time) (g AllGrant, err error) {
 	c := a.client
 	if e := a.prepare(); e != nil {
@@ -68,7 +71,8 @@ func (a *acquisition) firstError(check func(*AcquireRequest) *Error) *Error {
 	return check(&a.reqs[0])
 }
 
-// prepare sets a.runs, or returns why the requests must not be sent.
+// prepare sets a.runs, the message of each request, and returns nil. It returns an error if the requests must not be sent:
+// validate refuses one, a key is there twice, or there are not 1 to 8. Call it once, before lockRuns.
 func (a *acquisition) prepare() *Error {
 	if e := a.firstError((*AcquireRequest).validate); e != nil {
 		return e
@@ -80,9 +84,11 @@ func (a *acquisition) prepare() *Error {
 	return checkTogether("runs", keys)
 }
 
-// lockRuns takes the lock of each run, and sets its Attempt. It waits for all of them together, for the timeout of ctx
-// from asked on. After an error no run is locked; with NoJoin the error is ErrRunning, unless the caller has abandoned the
-// call. All calls take locks in the order of the keys, so there is no deadlock.
+// lockRuns takes the lock of each run, and sets its Attempt. Call prepare before, and after a success call ask, which
+// unlocks the runs. lockRuns blocks until the call's timeout has passed since asked, for all locks together, or until ctx
+// ends. After an error no run is locked. The error is ErrUndecided; but it is ErrRunning if the run that lockRuns waited for
+// has NoJoin and the caller has not abandoned the call. All calls take locks in the order of the keys, so there is no
+// deadlock.
 func (a *acquisition) lockRuns(ctx context.Context, asked time.Time) *Error {
 	order := make([]int, 0, maxTogether)
 	for i := range a.runs {
@@ -116,9 +122,10 @@ func (a *acquisition) unlockRuns() {
 	}
 }
 
-// ask returns the limiter's answer, with Leases if all runs are granted. It blocks for the timeout of ctx at most. The runs
-// must be locked, and ask unlocks them. If the answer is lost, or the client is closed meanwhile, the slots are freed in
-// the background, and Close waits for that.
+// ask returns the limiter's answer, with Leases if all runs are granted. A denial is no error. ask blocks for the call's
+// timeout (Client.timeoutOf) at most. The runs must be locked, and ask unlocks them, also after an error. If the answer is
+// lost, or the client is closed meanwhile, the slots are freed in the background, and Close waits for that. The caller
+// passes the outcome to noteOutcome, and an error to applyPolicy.
 func (a *acquisition) ask(ctx context.Context) (AllGrant, *Error) {
 	c := a.client
 	defer a.unlockRuns()
@@ -150,7 +157,9 @@ func (a *acquisition) ask(ctx context.Context) (AllGrant, *Error) {
 	return AllGrant{}, e
 }
 
-// send sends a.runs, and blocks for the timeout of ctx at most. Without an error the answer has a result for each run.
+// send sends a.runs, to further nodes if need be, and blocks for the call's timeout (Client.timeoutOf) at most. The runs
+// must be locked. Without an error the answer has a result for each run, in their order, and the caller must pass granted
+// slots to keepSlots. After an error ignore res; the runs may have slots all the same.
 func (a *acquisition) send(ctx context.Context) (res *sluicev1.AcquireAllResponse, e *Error) {
 	c := a.client
 	r := route{partition: c.topology.Load().partition(a.reqs[0].Key), timeout: c.timeoutOf(ctx)}
@@ -168,9 +177,10 @@ func (a *acquisition) send(ctx context.Context) (res *sluicev1.AcquireAllRespons
 	return res, e
 }
 
-// keepSlots returns g with a Lease for each run if all are granted, and has the client renew them. g was read from results,
-// the answers to a call that began at sent. If a request with NoJoin has joined a run, the error is ErrRunning, and what the
-// other requests have taken is given back in the background. The runs must be locked.
+// keepSlots returns g with a Lease for each run if all are granted, and has the client renew them. It returns a denial
+// unchanged. g was read from results, the answers to a call that began at sent. If a request with NoJoin has joined a run,
+// the error is ErrRunning, and what the other requests have taken is given back in the background. If the client is closed,
+// the Leases are lost already, and their slots are freed. The runs must be locked, and stay so.
 func (a *acquisition) keepSlots(ctx context.Context, g AllGrant, results []*sluicev1.AcquireResponse, sent time.Time) (AllGrant, *Error) {
 	c := a.client
 	running := false
@@ -220,7 +230,7 @@ func readGrant(res *sluicev1.AcquireResponse) Grant {
 	}
 }
 
-// isComplete reports whether res has all that the API promises for n runs.
+// isComplete reports whether res has n results, each with an exactness and, if all are granted, a lease id. res may be nil.
 func isComplete(res *sluicev1.AcquireAllResponse, n int) bool {
 	if len(res.GetResults()) != n {
 		return false

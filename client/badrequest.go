@@ -33,6 +33,7 @@ func (r *CheckRequest) refusal() *Error {
 }
 
 // refusal returns the error with which each node would refuse r, whatever its policy, or nil. validate must have accepted r.
+// It looks for an empty key, a TTL or cost out of range, a malformed tier, and WithoutSlot with nothing to reserve.
 func (r *AcquireRequest) refusal() *Error {
 	if ttl := cmp.Or(r.TTL, DefaultTTL).Truncate(time.Millisecond); ttl < minTTL || ttl > maxTTL {
 		return errTTL(r.TTL)
@@ -47,8 +48,9 @@ func (r *AcquireRequest) refusal() *Error {
 	return cmp.Or(checkKey(r.Key), checkCost("/request_cost", r.RequestCost), checkTierText(tierText(r.Tier, r.Limits)))
 }
 
-// orWrongUsage returns err, the result of a release that settles cost and used. But if no node has judged these, and each
-// would refuse them, it returns that refusal, which is ErrNotSettled (errors.Is). cost may be nil.
+// orWrongUsage returns err, the result of a release that settles cost and used. But if cost is too large or used is invalid,
+// and err is nil or ErrUndecided, it returns an error that names the wrong field and is ErrNotSettled (errors.Is). cost may
+// be nil.
 func orWrongUsage(err error, cost *uint32, used Meters) error {
 	wrong := cmp.Or(checkCost("/cost", cost), used.validate())
 	if wrong == nil || err != nil && !errors.Is(err, ErrUndecided) {
@@ -127,8 +129,10 @@ var (
 	}
 )
 
-// faultOfRequest returns an error of errUnsendable if a unary call with ctx has failed with e because of its request, and
-// otherwise e. The status of such a call is INTERNAL or UNKNOWN, as if a server were broken. e.sent must be set.
+// faultOfRequest tells a wrong request from a broken server: both have the status INTERNAL or UNKNOWN. e is the error of a
+// unary call with ctx, not nil, whose field sent already says whether the call had a connection. If grpc or a proxy has
+// refused the request's metadata or size, the result is a new error of errUnsendable, which no fail policy lets pass.
+// Otherwise it is e.
 func faultOfRequest(ctx context.Context, e *Error) *Error {
 	if e.GRPC != codes.Internal && e.GRPC != codes.Unknown {
 		return e

@@ -154,9 +154,10 @@ func (b *batch) askNodes(open []int) (again []int) {
 	return again
 }
 
-// askNode sends the checks with the indexes of part by one call, to the holder of partition if possible. It blocks
-// until the call has ended. Then it takes b.mu, and stores each decision in b.results and each error in b.errs. It adds
-// the checks that the node could not decide now to b.unavailable.
+// askNode sends the checks with the indexes of part by one call, to the holder of partition if possible. It blocks until the
+// call has ended, until b.deadline at most. Then it takes b.mu, and stores each decision in b.results and each error in
+// b.errs. It adds the checks that the node could not decide now to b.unavailable. If the whole call fails it sets b.failed,
+// else b.decided. Calls for different indexes may run at the same time.
 func (b *batch) askNode(part []int, partition int) {
 	req := &sluicev1.CheckBatchRequest{Checks: make([]*sluicev1.CheckRequest, len(part))}
 	for j, i := range part {
@@ -190,8 +191,9 @@ func (b *batch) askNode(part []int, partition int) {
 	}
 }
 
-// read returns the decision or the error that r has about the check with index i. It does not store them in b, but
-// passes a decision to the cache of denials.
+// read returns the decision or the error that r has about the check with index i in b.checks. With an error the decision is
+// zero; a result that has neither is an error too. read does not store them in b, but passes a decision to the cache of
+// denials.
 func (b *batch) read(i int, r *sluicev1.CheckResult) (Decision, *Error) {
 	if d := r.GetDecision(); d.GetExactness() != 0 {
 		out := readDecision(d)

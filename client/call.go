@@ -212,7 +212,8 @@ func (p *pendingCall) wakeAt(now time.Time) time.Time {
 	return at
 }
 
-// noteOverdue sets p.needsTry if a try has become overdue by now. That try continues, and its answer still counts.
+// noteOverdue sets p.needsTry if a try has become overdue by now. That try continues, and its answer still counts. It marks
+// such a try, so that each counts once, and may count a miss of its node. The caller begins the next try.
 func (p *pendingCall) noteOverdue(now time.Time) {
 	for _, t := range p.waitingFor {
 		if !t.overdue && !now.Before(t.overdueAt()) {
@@ -222,9 +223,9 @@ func (p *pendingCall) noteOverdue(now time.Time) {
 	}
 }
 
-// passOverWrongPort makes r the report of a failed connection if it comes from a wrong port, and another address may still
-// be a node's. Without that, one wrong address among several would fail right requests. If all addresses are wrong, r stays
-// as it is, so that the call fails under every policy.
+// passOverWrongPort changes r into the report of a failed connection if r says that its address does not serve the limiter,
+// so that another node is asked. It notes that address in p.wrongPorts. Once all addresses are wrong, r stays as it is, so
+// that the call fails under every policy. Other reports stay too. Call it for each answer, before endsWith.
 func (p *pendingCall) passOverWrongPort(r *report) {
 	if r.err == nil || !r.err.wrongPort {
 		return

@@ -151,7 +151,9 @@ func (c *Client) askLimiter(ctx context.Context, s settings, req *CheckRequest, 
 }
 
 // failCheck ends a check that was made at asked, with the caller's context ctx, and has failed with e. It returns the error
-// for the caller, or nil if the fail policy lets the request pass: then it sets d.Allowed.
+// for the caller, or nil if the fail policy lets the request pass: then it sets d.Allowed. It reports the failure to
+// c.outage and c.denials, so the caller must not. e must not be nil, and *d must be zero. The caller passes the answer to
+// the observers.
 func (c *Client) failCheck(ctx context.Context, req *CheckRequest, asked time.Time, e *Error, d *Decision) error {
 	if e.sent {
 		c.denials.noteCounted(req.Key, asked) // the limiter may have counted the request

@@ -37,7 +37,8 @@ func (d AllDecision) Tightest() Decision {
 	return tightest
 }
 
-// tightestOf returns the tightest of the decisions or grants, the zero value if there are none.
+// tightestOf returns the decision or grant that refuses for longest or, if all allow, has the fewest units left. Of equal
+// ones it returns the first, and the zero value if there are none.
 func tightestOf[T interface{ standing() standing }](all []T) (tightest T) {
 	for i, one := range all {
 		if i == 0 || one.standing().isTighterThan(tightest.standing()) {
@@ -55,7 +56,9 @@ type standing struct {
 	reset          time.Duration
 }
 
-// isTighterThan reports whether s refuses for longer than other, or allows less.
+// isTighterThan reports whether s limits more than other. A denial is tighter than an allowance. Of two denials a final one
+// is tighter, else the one with the longer wait. Of two allowances the one with fewer units left is tighter, else the one
+// with the later reset. For equal ones the result is false.
 func (s standing) isTighterThan(other standing) bool {
 	switch {
 	case s.allowed != other.allowed:

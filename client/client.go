@@ -200,8 +200,9 @@ func (c *Client) spawn(f func()) bool {
 	return true
 }
 
-// spawnUntil is as spawn, for an f that frees a slot. The context that f gets has the values of ctx, and does not end with
-// it: it ends at the time until, or when Close waits no longer.
+// spawnUntil runs f, which frees a slot, in a new goroutine and returns true. Close waits for f. If Close has finished its
+// wait for calls of Acquire, spawnUntil returns false and does not run f. The context that f gets has the values of ctx, and
+// does not end with it: it ends at the time until, or when Close waits no longer. f must return soon after that.
 func (c *Client) spawnUntil(ctx context.Context, until time.Time, f func(context.Context)) bool {
 	return c.spawn(func() {
 		ctx, cancel := context.WithDeadline(context.WithoutCancel(ctx), until)

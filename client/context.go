@@ -57,8 +57,8 @@ func needsOwnCall(ctx context.Context) bool {
 	return false
 }
 
-// isSampled reports whether a W3C traceparent, such as 00-TRACE-SPAN-01, has the flag sampled. The result is false for
-// text that is no traceparent.
+// isSampled reports whether a W3C traceparent, such as 00-TRACE-SPAN-01, has the flag sampled. It reads only the two digits
+// of the flags, and returns false if they are missing or not hexadecimal.
 func isSampled(traceparent string) bool {
 	const start, end = 53, 55 // of the flags
 	if len(traceparent) < end {

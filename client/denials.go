@@ -90,7 +90,8 @@ func newDenials() *denials { return &denials{seed: maphash.MakeSeed(), born: tim
 // isValid reports whether the limiter would still deny at now, with the same numbers. Only then may e be repeated.
 func (e *denial) isValid(now time.Time) bool { return now.Before(e.validUntil) && !e.outdated.Load() }
 
-// isRepeatable reports whether r asks for one unit, as a peek does too, also of each meter, and wants no windows.
+// isRepeatable reports whether a remembered denial may answer r: r asks for at most one unit, of its cost and of each meter,
+// and does not set Explain.
 func isRepeatable(r *CheckRequest) bool {
 	for _, units := range r.Meters.All() {
 		if units > 1 {
@@ -126,8 +127,9 @@ func (s *denialSet) placeFor(e *denial) (place *atomic.Pointer[denial]) {
 	return place
 }
 
-// find returns the remembered denial of r, or nil if there is none. Before you repeat the denial ask isValid: the
-// limiter may allow r by now.
+// find returns the remembered denial of r, or nil if there is none. Before you repeat the denial ask isValid: the limiter
+// may allow r by now. find also returns a denial that is outdated, or that ended up to renewAfter ago. It returns nil for a
+// request that isRepeatable refuses. It does not wait.
 func (d *denials) find(r *CheckRequest, now time.Time) *denial {
 	if d.isEmpty(now) || !isRepeatable(r) {
 		return nil
@@ -166,8 +168,9 @@ func (e *denial) at(now time.Time) Decision {
 	return out
 }
 
-// age gives d copies of its windows and meters, as each caller may change its own, and shortens their times and d.Reset by
-// passed.
+// age shortens d.Reset, and each Reset and RetryAfter of d's windows and meters, by passed, to 0 at least. It leaves
+// d.RetryAfter to the caller. A rate-limited meter whose wait is over no longer denies. d first gets copies of its windows
+// and meters, as each caller may change its own: age(0) is for that. Afterwards d.Meters is not nil.
 func (d *Decision) age(passed time.Duration) {
 	left := func(t time.Duration) time.Duration { return max(0, t-passed) }
 	aged := func(windows []WindowState) []WindowState {
@@ -294,7 +297,8 @@ func (d *denials) hash(key string) uint64 {
 	return maphash.String(d.seed, key)
 }
 
-// outdate ends all denials of the key with this hash, also those that are on their way.
+// outdate makes all denials of a key invalid, so that its next check asks the limiter. hash is what d.hash returns for the
+// key. The denials of calls that are under way now will be invalid too. d may be nil.
 func (d *denials) outdate(hash uint64) {
 	if d == nil {
 		return

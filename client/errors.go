@@ -117,9 +117,9 @@ func readError(st *status.Status) *Error {
 // and sent are left to the caller.
 func readStatus(st *statuspb.Status) *Error { return readError(status.FromProto(st)) }
 
-// explain returns the message of st, grpc's status of a failed call to n. If the cause is known, the result says what is
-// wrong instead: DNS has no address for the name, the port is not the one for gateways, or the node is too old. The last
-// two have the same code. The result is for people, and decides nothing.
+// explain returns the message for people of st, grpc's status of a failed call to n. If the cause is known, the result says
+// what is wrong: DNS has no address for the name, the connection fails for a known reason, the port is not the one for
+// gateways, or the node is too old. Otherwise it is the message of st.
 func (n *node) explain(st *status.Status) string {
 	switch message := st.Message(); {
 	case st.Code() == codes.Unavailable && n.names != nil && n.names.unknown.Load():

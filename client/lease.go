@@ -194,8 +194,10 @@ func (l *Lease) SettleMeters(ctx context.Context, cost *uint32, used Meters) err
 	return errTooLate()
 }
 
-// noteUsage notes what the run really cost, unless cost is nil, and what it used of meters, for the release of its slot. If
-// l is not held any more it notes nothing, and returns whether the slot has such numbers already. l must have a slot.
+// noteUsage notes what the run really cost, unless cost is nil, and what it used of meters, for the release of its slot, and
+// returns true. The numbers replace earlier ones. If l is not held any more it notes nothing, and returns false if the
+// caller has a cost, or meters, and the slot got none before. l must have a slot. noteUsage locks renewals.mu, and sends
+// nothing.
 func (l *Lease) noteUsage(cost *uint32, used Meters) bool {
 	s := l.slot
 	s.client.renewals.mu.Lock()

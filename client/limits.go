@@ -36,8 +36,8 @@ func Per(n uint32, period time.Duration) Limits {
 	return Limits{"=" + strconv.FormatUint(uint64(n), 10) + "/" + spellPeriod(period)}
 }
 
-// spellPeriod returns a period as a number of the largest unit that it is a multiple of. The limiter refuses what has no
-// whole milliseconds.
+// spellPeriod returns a period as a number of the largest of the units d, h, m, s and ms that it is a multiple of, such as
+// 90s. A period without whole milliseconds is written as Duration.String does, which the limiter refuses.
 func spellPeriod(d time.Duration) string {
 	for _, unit := range [...]struct {
 		length time.Duration
@@ -100,6 +100,8 @@ type limitsParts struct {
 // A meterLimit is a meter's name and its windows, such as "=60/1m,1000/1h".
 type meterLimit struct{ name, windows string }
 
+// split returns the parts of l's text, which the caller may change and join again. It checks nothing: runs that are missing
+// or no number are 0.
 func (l Limits) split() (p limitsParts) {
 	var rest string
 	p.windows, rest, _ = strings.Cut(l.text, ";")
@@ -113,7 +115,8 @@ func (l Limits) split() (p limitsParts) {
 	return p
 }
 
-// join returns the Limits of these parts, which have each meter once, in alphabetical order.
+// join returns the Limits of these parts. p.meters may be in any order, and may name a meter several times: the result has
+// each meter once, with all its windows, in alphabetical order. join sorts p.meters in place.
 func (p limitsParts) join() Limits {
 	text := p.windows
 	if p.runs > 0 {

@@ -32,7 +32,8 @@ var errLostAnswer = errors.New("the answer to Acquire was lost")
 
 // freeLostRun frees the slot that run may have taken, in the background and even if ctx ends. It stops when a newer call
 // takes the run over, or the lease must have expired; once the client is being closed it tries a last time, and Close waits
-// for that. A slot that may stay taken is added to c.unfreed. The caller must hold l, the lock of the run, and keeps it.
+// for that. A slot that may stay taken is added to c.unfreed. The caller must hold l, the lock of the run, and keeps it. run
+// is the request whose answer was lost. It becomes l.lost, and a retry then gets its Attempt. freeLostRun does not block.
 func (c *Client) freeLostRun(ctx context.Context, l *runLock, run *sluicev1.AcquireRequest) {
 	l.lost, l.attempt = run, run.GetAttempt()
 	expires := time.Now().Add(millis(run.GetTtlMs()))
@@ -60,11 +61,13 @@ func (c *Client) freeLostRun(ctx context.Context, l *runLock, run *sluicev1.Acqu
 	}
 }
 
-// releaseRun asks for the run l.lost again, which returns the lease that it has, and releases that. It returns false if the
-// slot may still be taken. The caller must hold l. releaseRun blocks for two calls of the limiter, each freeTimeout at most.
+// releaseRun asks for the run l.lost again, which returns the lease that it has, and releases that. It returns true if
+// nothing is left to free, also if somebody else knows of the run, which then keeps its slot. It returns false if the slot
+// may still be taken: try again later. The caller must hold l, and l.lost must not be nil. releaseRun blocks for two calls
+// of the limiter, each freeTimeout at most.
 //
-// Of all errors only FAILED_PRECONDITION proves that the slot is free: the lease has ended. A refusal says nothing about
-// the slot, as the token may have expired, or the policy may have changed, since the lost call.
+// Of all errors only FAILED_PRECONDITION proves that the slot is free: the lease has ended. A refusal says nothing about the
+// slot, as the token may have expired, or the policy may have changed, since the lost call.
 func (c *Client) releaseRun(ctx context.Context, l *runLock) bool {
 	run := l.lost
 	s := &slot{client: c, partition: c.topology.Load().partition(run.GetKey()), used: unused(run.GetMeters())}
@@ -118,7 +121,8 @@ type runLocks struct {
 	locks map[runKey]*runLock
 }
 
-// use returns the lock of a run without taking it. All get the same lock until each use has had its endUse.
+// use returns the lock of a run without taking it, and makes one if there is none. The caller must call its endUse once when
+// it no longer needs the lock. Until then all callers get the same lock for key.
 func (r *runLocks) use(key runKey) *runLock {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -143,7 +147,9 @@ func (l *runLock) endUse() {
 	}
 }
 
-// lock takes l and returns nil. If somebody else holds l up to the time until, or until ctx ends, it returns a context's error.
+// lock blocks until it has taken l, and returns nil: the caller must then call unlock. It takes a free lock even if ctx has
+// ended. If somebody else holds l up to the time until, or until ctx ends, it returns a context's error. l must be in use:
+// between runLocks.use and endUse.
 func (l *runLock) lock(ctx context.Context, until time.Time) error {
 	select {
 	case l.locked <- struct{}{}:

@@ -56,9 +56,10 @@ func (t *topology) pick(p *pendingCall, now time.Time) *node {
 	return t.pickByRank(p, start)
 }
 
-// pickByRank returns the node of the best rank that p does not exclude, or nil if there is none. It is the last
-// resort: the caller must ask the node even if it is disconnected, draining or avoided. Of nodes with the same rank members
-// come first, and of these the first from the index start on. While p waits for an answer only members count.
+// pickByRank returns the node with the lowest node.rank that has not failed for p and that p does not wait for, or nil if
+// there is none. It is the last resort: the caller must ask the node even if it is disconnected, draining or avoided. Of
+// nodes with the same rank members come first, and of these the first from the index start in t.nodes on, which callers
+// choose at random. While p waits for an answer only members count.
 func (t *topology) pickByRank(p *pendingCall, start int) *node {
 	var best *node
 	bestRank := 0

@@ -60,8 +60,8 @@ func (m Meters) And(other Meters) Meters {
 	return m.merge(other, func(a, b uint32) uint32 { return a + min(b, math.MaxUint32-a) })
 }
 
-// merge returns the meters of both. The units of each meter of other are what combine returns for those of m, or 0, and
-// those of other.
+// merge returns the meters of both. A meter of other gets combine(a, b) units, where a is its units in m, or 0, and b its
+// units in other. If m or other is empty, merge returns the other one without calling combine: so combine(0, b) must be b.
 func (m Meters) merge(other Meters, combine func(a, b uint32) uint32) Meters {
 	if m.isNone() || other.isNone() {
 		return Meters{m.text + other.text}
@@ -118,7 +118,8 @@ func (m Meters) proto() map[string]uint32 {
 	return maps.Collect(m.All())
 }
 
-// validate returns an error if no limiter takes these meters, else nil.
+// validate returns an error if a name is not spelled as a meter's, a meter has more than maxUnits, or there are too many
+// meters; else nil. It does not know which meters the limiter's policy has.
 func (m Meters) validate() *Error {
 	n := 0
 	for name, units := range m.All() {
@@ -144,8 +145,9 @@ func unused(reserved map[string]uint32) (m Meters) {
 	return m
 }
 
-// checkAnswer returns an error if a request named m, and d, the decision about it, has no meters: an older node has
-// ignored them. The error is ErrUndecided (errors.Is). counted says whether that node has taken units or a slot.
+// checkAnswer returns an error if a request named m, and d, the decision about it, has no meters: an older node has ignored
+// them. The error is ErrUndecided (errors.Is). counted says whether that node has taken units or a slot. It becomes the
+// error's field sent. In all other cases the result is nil.
 func (m Meters) checkAnswer(d *Decision, counted bool) *Error {
 	if m.isNone() || len(d.Meters) > 0 {
 		return nil
@@ -193,8 +195,9 @@ func (m MeterState) standing() standing {
 	return standing{allowed, !allowed && m.RetryAfter <= 0, m.RetryAfter, m.Remaining, m.Reset}
 }
 
-// addTighter adds each of meters to tightest, unless that has a tighter one of the same name. It returns tightest, which
-// it makes if it is nil and there are meters.
+// addTighter puts each of meters into tightest, unless that has one of the same name that limits at least as much. It
+// changes and returns tightest; if that is nil, it returns a copy of meters. A denial limits more than an allowance, then a
+// longer wait, or fewer units left.
 func addTighter(tightest, meters map[string]MeterState) map[string]MeterState {
 	if tightest == nil {
 		return maps.Clone(meters)

@@ -180,9 +180,12 @@ func (n *node) noteAnswer(now time.Time) {
 // answeredSince reports whether the node has answered any call after t.
 func (n *node) answeredSince(t time.Time) bool { return n.answeredAt.Load() > int64(t.Sub(n.born)) }
 
-// enqueue sends t by one of the node's streams, and does not wait. The fields call, node, begun, due and deadline of t
-// must be set. streams says how many streams take turns, from 1 to maxStreams. The answer arrives as a report in
-// t.call.reports. If the node is closed there is a report too; for one that is silent see stream.add.
+// enqueue sends t by one of the node's streams, and does not wait. The fields call, node, begun, due and deadline of t must
+// be set; due is when another node is asked too. streams says how many streams take turns, from 1 to maxStreams.
+//
+// The answer arrives as a report in t.call.reports, and so does an error, as when the node is closed. A report is dropped if
+// that channel is full. If there is no answer by t.due, or the call's context ends, a report without an answer only wakes
+// the caller. With t.awake there is no such report: the caller needs a timer of its own.
 func (n *node) enqueue(t *try, streams uint32) {
 	place := &n.streams[0]
 	if streams > 1 {
@@ -199,8 +202,9 @@ func (n *node) enqueue(t *try, streams uint32) {
 	}
 }
 
-// replaceStream starts a new stream at place if old is still there: nil, or a stream that takes no further tries. It
-// returns the stream that is there then, which another goroutine may have started, or nil if the node is closed.
+// replaceStream starts a new stream at place if old is still there: nil, or a stream that takes no further tries. It returns
+// the stream that is there then, which another goroutine may have started, or nil if the node is closed. It locks n.mu, and
+// does not wait for the stream to open.
 func (n *node) replaceStream(place *atomic.Pointer[stream], old *stream) *stream {
 	n.mu.Lock()
 	defer n.mu.Unlock()

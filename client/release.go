@@ -70,7 +70,10 @@ func (s *slot) release(ctx context.Context, timeout time.Duration) *Error {
 	return e
 }
 
-// sendRelease makes one call of release, which settles cost unless it is nil, and used.
+// sendRelease asks the limiter to free the slot, and to settle used and, unless it is nil, cost. It blocks until there is an
+// answer, timeout has passed or ctx ends. It returns nil if the slot is free, also if the lease had ended before. The error
+// is ErrNotSettled if the slot is free but cost or used does not count. After any other error the slot may still be taken. A
+// settlement outdates the remembered denials of the key.
 func (s *slot) sendRelease(ctx context.Context, timeout time.Duration, cost *uint32, used Meters) *Error {
 	req := &sluicev1.ReleaseRequest{LeaseId: s.id, Cost: cost, Meters: used.proto()}
 	res, e := invoke(ctx, s.client, route{partition: s.partition, timeout: timeout}, sluicev1.RateLimiterServiceClient.Release, req)
@@ -123,9 +126,10 @@ func (c *Client) startLastCall(ctx context.Context, try func(ctx context.Context
 	return call
 }
 
-// repeatLastCall calls try, with pauses, until it succeeds, is refused or ctx ends, and blocks until then. So ctx must
-// have a deadline. It returns nil after a success, else the last error. If the caller's metadata in ctx is refused, it
-// tries again without that.
+// repeatLastCall calls try, with pauses, until it succeeds, is refused or ctx ends, and blocks until then. So ctx must have
+// a deadline. It returns nil after a success, else the last error. If the caller's metadata in ctx is refused, it tries
+// again without that. try gets the time that it may take: the call's timeout at first, then twice as much each time, up to
+// lastCallTimeout if that is longer. An error that is not ErrUndecided is a refusal.
 func (c *Client) repeatLastCall(ctx context.Context, try func(ctx context.Context, timeout time.Duration) *Error) *Error {
 	timeout := c.timeoutOf(ctx) // so that a caller who waits gets the first error
 	longest := max(lastCallTimeout, timeout)

@@ -53,10 +53,10 @@ func (r *renewals) init() {
 	r.held = map[string]*slot{}
 }
 
-// addAcquired has the slot of l renewed from now on, and returns l. The slot was just granted until expires. If this
-// client had acquired the same run before and still holds it, addAcquired returns that Lease instead, and l must be
-// dropped: to release it would free the slot. If the client is closed the returned lease is lost, and the caller must
-// free the slot.
+// addAcquired has the slot of l renewed from now on, and returns l. The slot was just granted until expires. If this client
+// had acquired the same run before and still holds it, addAcquired returns that Lease instead, and l must be dropped: to
+// release it would free the slot. If the client is closed the returned lease is lost, and the caller must free the slot.
+// addAcquired locks r.mu.
 func (r *renewals) addAcquired(l *Lease, expires time.Time) *Lease {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -88,7 +88,8 @@ func (r *renewals) acquirerLocked(id string) *Lease {
 }
 
 // addAttached makes l a holder of its slot, of which only the lease id is known. The slot is renewed at once, in the
-// background, if it is new to this client or must live longer than so far. If the client is closed l is lost.
+// background, if it is new to this client or must live longer than so far. If the client is closed l is lost. l comes from
+// newLease. If the client holds the slot already, l.slot becomes that slot. addAttached locks r.mu.
 func (r *renewals) addAttached(l *Lease) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -110,7 +111,7 @@ func (r *renewals) holds(id string) bool {
 	return r.held[id] != nil
 }
 
-// leases returns the leases of all holders, in no order.
+// leases returns a new slice with each Lease that is held now, in no order. It locks r.mu.
 func (r *renewals) leases() []*Lease {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -165,9 +166,9 @@ func (s *slot) notRenewedLocked(now time.Time, e *Error) {
 	s.dueAt = now.Add(time.Duration(float64(pause) * (0.8 + 0.4*rand.Float64())))
 }
 
-// takeDue returns the slots to renew now, at most maxRenewals, and how long that may take. They stay due until
-// noteRenewals gets the result. If there are none, call takeDue again at nextAt, or as soon as r.wake delivers. takeDue
-// also ends the slots whose leases have expired, and returns them as lost: the caller must pass them to reportLost.
+// takeDue returns the slots to renew now, at most maxRenewals, and how long that may take. They stay due until noteRenewals
+// gets the result. If there are none, call takeDue again at nextAt, or as soon as r.wake delivers. takeDue also ends the
+// slots whose leases have expired, and returns them as lost: the caller must pass them to reportLost. takeDue locks r.mu.
 func (r *renewals) takeDue(now time.Time) (due, lost []*slot, timeout time.Duration, nextAt time.Time) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -242,7 +243,8 @@ func (c *Client) renew(slots []*slot, r route) {
 	c.reportLost(c.renewals.noteRenewals(slots, res, asked, e))
 }
 
-// sendRenewals sends req as invoke does. Without an error the response has one result for each lease.
+// sendRenewals sends req, to further nodes if one fails, and blocks for the timeout of r at most. Without an error the
+// response has one result for each lease, in their order, which may be an error itself. It notes nothing in the slots.
 func (c *Client) sendRenewals(ctx context.Context, r route, req *sluicev1.RenewRequest) (*sluicev1.RenewResponse, *Error) {
 	res, e := invoke(ctx, c, r, sluicev1.RateLimiterServiceClient.Renew, req)
 	if e == nil && len(res.GetResults()) != len(req.GetLeases()) {

@@ -50,9 +50,10 @@ func newStream(n *node) *stream {
 	return &stream{node: n, wake: make(chan struct{}, 1), proceed: make(chan struct{}, 1), sent: map[uint64]*message{}}
 }
 
-// add queues t and returns true. It does not wait. Unless t.awake is set, the caller of t gets a report in any case,
-// at t.due at the latest. If the queue is full it gets an error at once. If the stream has retired or ended, add returns false
-// and does nothing: t needs another stream.
+// add queues t and returns true. It locks s.mu, and does not wait. The answer arrives as a report in t.call.reports. If
+// there is none by t.due, or the call's context ends, a report without an answer wakes the caller, unless t.awake is set. If
+// the queue is full, t gets an error at once, and the result is true too. If the stream has retired or ended, add returns
+// false and does nothing: t needs another stream.
 func (s *stream) add(t *try) bool {
 	s.mu.Lock()
 	if s.closed {
@@ -95,9 +96,9 @@ func (s *stream) retire() {
 	s.wakeWriter()
 }
 
-// run opens the stream and serves it. It blocks until the stream has ended and each try without an answer has got an
-// error. After retire, the stream ends when all that it carries is answered; node.close ends it at once, and waits for
-// run. Call run once.
+// run opens the stream and serves it. It blocks until the stream has ended and each try without an answer has got an error.
+// After retire, the stream ends when all that it carries is answered; node.close ends it at once. Start run once, by
+// n.tasks.Go while the node's mu is locked and the node is not closed, so that node.close waits for it.
 func (s *stream) run() {
 	ctx, cancel := context.WithCancel(s.node.ctx)
 	defer cancel()
@@ -111,8 +112,9 @@ func (s *stream) run() {
 	s.fail(err)
 }
 
-// read passes answers to the waiting callers until the stream ends, and returns why it did: io.EOF if the node ended
-// it.
+// read passes answers to the waiting callers until the stream ends, and returns why it did: io.EOF if the node ended it. It
+// blocks, and runs in one goroutine beside write. The result is never nil: pass it to fail, which answers the tries that are
+// left.
 func (s *stream) read(wire grpc.ClientStream) error {
 	res := new(streamResponse)
 	for {
@@ -137,9 +139,9 @@ func (s *stream) read(wire grpc.ClientStream) error {
 	}
 }
 
-// takeSent removes the message with this sequence, which was just answered, from s, stops its timer and returns it.
-// From then on the goroutine that called takeSent may use the tries of the message without s.mu. The result is nil if
-// nobody waits for the answer.
+// takeSent removes the message with this sequence, which was just answered, from s, stops its timer and returns it. From
+// then on the goroutine that called takeSent may use the tries of the message without s.mu. The result is nil if nobody
+// waits for the answer. takeSent locks s.mu, and lets the writer go on if it waits for this answer.
 func (s *stream) takeSent(sequence uint64) *message {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -197,9 +199,9 @@ func (s *stream) checkTimes(m *message) {
 	delete(s.sent, m.sequence)
 }
 
-// fail must be called when the stream has ended because of err; io.EOF: the node ended it. It refuses further tries,
-// and sends an error for each that still waits. If err may concern only some callers, or the node has no streams, each
-// is to ask the node again by a unary call.
+// fail must be called when the stream has ended because of err; io.EOF: the node ended it. It refuses further tries, and
+// sends an error for each that still waits. If err may concern only some callers, or the node has no streams, each is to ask
+// the node again by a unary call. Call it once, without s.mu, after read and write have returned.
 func (s *stream) fail(err error) {
 	s.mu.Lock()
 	s.closed = true

@@ -119,9 +119,10 @@ func (s *stream) yieldToCallers() {
 	}
 }
 
-// fill moves the queued message to req, which has no checks if nothing is queued. The message counts as sent from then
-// on: the caller must send req. fill returns true if the stream has retired, so that no further message follows: after
-// sending, the caller must then call CloseSend.
+// fill moves the queued message to req, which has no checks if nothing is queued. The message counts as sent from then on:
+// the caller must send req. fill returns true if the stream has retired, so that no further message follows: after sending,
+// the caller must then call CloseSend. fill locks s.mu, and overwrites the checks that req had. Do not send a req without
+// checks.
 func (s *stream) fill(req *streamRequest) (last bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -117,8 +117,9 @@ func (p *pendingCall) startTry(now time.Time) bool {
 	return true
 }
 
-// dueOf returns when another node is asked too if n, which is asked now, has not answered: at the deadline if there is
-// no other.
+// dueOf returns when another node is asked too if n, which is asked now, has not answered. That is after a third of the time
+// left, within minTry and maxTry, each plus p.work; after maxTry plus p.work if the other connected members of top are all
+// avoided; and at the deadline if there is no other. It is never after the deadline.
 func (p *pendingCall) dueOf(top *topology, n *node, now time.Time) time.Time {
 	left := p.deadline.Sub(now)
 	switch {

@@ -51,7 +51,8 @@ func inList(list string, index int, e *Error) *Error {
 	return e
 }
 
-// firstInList returns the first error that check has for one of items, as inList words it, or nil if there is none.
+// firstInList returns the first error that check has for one of items, or nil if there is none. list is the name of their
+// field, such as checks: the error's message then begins with the item's place, as in /checks/3/key.
 func firstInList[T any](list string, items []T, check func(*T) *Error) *Error {
 	for i := range items {
 		if e := check(&items[i]); e != nil {
@@ -61,7 +62,9 @@ func firstInList[T any](list string, items []T, check func(*T) *Error) *Error {
 	return nil
 }
 
-// checkTier returns an error if a request has both a tier and limits, or a text that must not be sent; else nil.
+// checkTier returns an error if a request has both a tier and limits, limits without a window or with a wrong meter, or a
+// text that is too long or not UTF-8; else nil, also if it has neither. The request must not be sent then. It does not check
+// the numbers, or whether the tier exists.
 func checkTier(tier string, limits Limits) *Error {
 	if tier != "" && limits.text != "" {
 		return errField(contract.InvalidRequest, "/tier", "is given beside Limits: leave one of them out")
@@ -76,7 +79,9 @@ func checkTier(tier string, limits Limits) *Error {
 	return checkText("/tier", text, maxTier)
 }
 
-// checkMeterLimits returns an error if the text of limits with meters must not be sent, else nil.
+// checkMeterLimits returns an error if text, limits such as =60/1m;5;tokens=1000/1m, must not be sent: a meter has a wrong
+// name or was not given plain windows, or text is too long or not UTF-8. Otherwise it returns nil. It does not check the
+// numbers.
 func checkMeterLimits(text string) *Error {
 	_, rest, _ := strings.Cut(text, ";")
 	for part := range strings.SplitSeq(rest, ";") {
@@ -107,8 +112,8 @@ func countedKeyOf(key, tier string) countedKey {
 	return countedKey(key)
 }
 
-// checkTogether returns the error with which the limiter would refuse to decide these keys together, or nil. list is
-// the name of their field. The client looks itself, so that such a request does not pass in an outage.
+// checkTogether returns an error if there are not 1 to 8 keys, or one is there twice; else nil. list is the name of their
+// field in the message, such as checks. The limiter would refuse these too, but such a request must not pass in an outage.
 func checkTogether(list string, keys []countedKey) *Error {
 	if len(keys) < 1 || len(keys) > maxTogether {
 		return errField(contract.ValidationError, "/"+list, fmt.Sprintf("has %d items, must have 1 to %d", len(keys), maxTogether))

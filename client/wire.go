@@ -220,8 +220,9 @@ func (d *Decision) parse(b []byte) bool {
 	return true
 }
 
-// parseDetail reads b, the field with this number of a Decision, if that is one which only requests with Explain or Meters
-// get. It returns false if b is wrong.
+// parseDetail reads b, the content of the Decision's field with this number, into d: it adds a window or a meter, or sets
+// DeniedBy. It returns false if b is malformed: d is then of no use. It ignores other numbers, and returns true. It keeps
+// nothing of b.
 func (d *Decision) parseDetail(number protowire.Number, b []byte) bool {
 	switch number {
 	case 9:
@@ -264,7 +265,8 @@ func (d *Decision) parseMeter(b []byte) bool {
 	return ok
 }
 
-// parse sets the fields of m that the message b has, as Decision.parse does. It returns false if b is not a MeterState.
+// parse sets the fields of m that the message b has, and leaves the others; windows are added to those of m. It returns
+// false if b is not a MeterState: m is then of no use.
 func (m *MeterState) parse(b []byte) bool {
 	return eachField(b, func(f field) bool {
 		if f.typ != protowire.VarintType {

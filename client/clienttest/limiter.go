@@ -167,7 +167,8 @@ func (l *Limiter) LimitRuns(key string, runs uint32) {
 	l.change(key, func(r *rules) { r.runs = &runs })
 }
 
-// change calls f with the rules of a key. An empty key fails the test.
+// change calls f with the rules of a key, for f to change them. It locks l.mu meanwhile, so neither the caller nor f may. An
+// empty key fails the test, and f is not called.
 func (l *Limiter) change(key string, f func(*rules)) {
 	l.t.Helper()
 	if key == "" {
@@ -179,7 +180,8 @@ func (l *Limiter) change(key string, f func(*rules)) {
 	f(l.rulesLocked(key))
 }
 
-// rulesLocked returns the rules of a key, which allow everything if the test has set none.
+// rulesLocked returns the rules of a key, for the caller to read or change. If the key has none, it stores new ones that
+// allow everything. l.mu must be locked.
 func (l *Limiter) rulesLocked(key string) *rules {
 	r := l.keys[key]
 	if r == nil {
@@ -230,7 +232,8 @@ func (l *Limiter) isDown() bool {
 	return l.down
 }
 
-// waitForLoss blocks until no client holds the lease with this id, which must have ended.
+// waitForLoss makes each client renew the lease with this id, and blocks until all have learned that it has ended. The lease
+// must have ended, and the limiter must not be down. l.mu must not be locked.
 func (l *Limiter) waitForLoss(id string) {
 	l.mu.Lock()
 	clients := slices.Clone(l.clients)
@@ -278,8 +281,9 @@ func (l *Limiter) Requests() []Request {
 // Runs returns the ids of the runs of key that have a slot now, in alphabetical order.
 func (l *Limiter) Runs(key string) []string { return l.fake.HeldBy(key) }
 
-// receive records a request before it is decided, and waits for the delay that the test has set. It returns an error
-// during an outage, or if ctx ends before.
+// receive is the hook that runs before a message is decided. It records each request in req for Requests, and waits for the
+// delay that the test has set. It returns an error, which is then the call's answer, if ctx ends before or the limiter is
+// down. It locks l.mu.
 func (l *Limiter) receive(ctx context.Context, req proto.Message) error {
 	id := strings.Join(metadata.ValueFromIncomingContext(ctx, "x-request-id"), ",")
 	l.mu.Lock()
@@ -297,7 +301,8 @@ func (l *Limiter) receive(ctx context.Context, req proto.Message) error {
 	return l.failIfDown(ctx, req)
 }
 
-// requestsIn returns what a message asks for, without the request id: one request for each key.
+// requestsIn returns what a message asks for, without the request id: one request for each key. For a message that is no
+// check and no acquisition it returns nil.
 func requestsIn(message proto.Message) (all []Request) {
 	switch m := message.(type) {
 	case *sluicev1.CheckRequest:

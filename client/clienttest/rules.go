@@ -15,8 +15,8 @@ import (
 // A tier has the limits of the contract: units in a minute, and runs at the same time.
 type tier struct{ units, runs uint32 }
 
-// tierOf returns the tier with this name. For any other name it is that of free, unless the name is what
-// [client.Limits] send: then it has their runs, and their smallest limit.
+// tierOf returns the limits of the tier pro or enterprise, and those of free for any other name. But a name that begins with
+// an equals sign is the text of [client.Limits]: the tier then has their runs, and their smallest limit.
 func tierOf(name string) tier {
 	if limits, ok := strings.CutPrefix(name, "="); ok {
 		return tierOfLimits(limits)
@@ -30,7 +30,8 @@ func tierOf(name string) tier {
 	return tier{10, 2}
 }
 
-// tierOfLimits returns the tier for limits such as 60/1m,1000/1h;5, which meters may follow.
+// tierOfLimits returns the tier for limits such as 60/1m,1000/1h;5, without the leading equals sign. Its units are the
+// smallest limit of the windows, whatever their periods. It ignores meters. A missing or unreadable number counts as 0.
 func tierOfLimits(limits string) tier {
 	windows, runs, _ := strings.Cut(limits, ";")
 	runs, _, _ = strings.Cut(runs, ";")
@@ -59,8 +60,9 @@ type rules struct {
 	runs    *uint32 // at a time; nil: any number
 }
 
-// decide decides a request, and counts its units if it is allowed. noSlot says that it is a run for which there is no
-// slot: then it is denied and takes nothing.
+// decide decides a request, and adds its cost to r.counted if it is allowed and the test has set a limit. noSlot says that
+// it is a run for which there is no slot: then it is denied and takes nothing. The meters are left to the caller, who must
+// hold the Limiter's mu.
 func (r *rules) decide(req *sluicev1.CheckRequest, noSlot bool) *sluicev1.Decision {
 	cost, limit := costOf(req), tierOf(req.GetTier()).units
 	left := limit
@@ -108,8 +110,8 @@ func refuse(d *sluicev1.Decision, reason client.Reason, wait time.Duration) {
 	}
 }
 
-// grant decides whether a run may start while its key has inUse others, and counts its units if so. The lease is left
-// to the caller.
+// grant decides whether a run may start while its key has inUse others, and counts its units if so. The lease is left to the
+// caller. The caller must hold the Limiter's mu. A request with WithoutSlot needs no free slot.
 func (r *rules) grant(req *sluicev1.AcquireRequest, inUse uint32) *sluicev1.AcquireResponse {
 	res := &sluicev1.AcquireResponse{
 		InUse: inUse, Limit: max(tierOf(req.GetTier()).runs, inUse+1), Exactness: sluicev1.Exactness_EXACTNESS_EXACT,

@@ -43,6 +43,8 @@ func settlementOf(ctx context.Context) *settlement {
 // end settles what was said and gives up the leases, unless that was done before.
 func (s *settlement) end() { s.once.Do(s.giveUp) }
 
+// setMeter notes that the request has used units of the meter name, cut to maxCost, in place of an earlier number. It locks
+// s.mu, and sends nothing: end does.
 func (s *settlement) setMeter(name string, units uint32) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -86,8 +88,10 @@ func Settle(ctx context.Context) {
 	}
 }
 
-// askAboutSeveral asks for the units of a request, of its own key and of further ones together, and for a slot of each if
-// it is a run. With reserve the units can be settled. own is for the key of the request.
+// askAboutSeveral asks for the units of a request, of its own key and of further ones together: it gets all or none. own is
+// for the key of the request. also is what Config.Also returned; a key without Cost or Meters takes those of own. With run
+// it asks for a slot of each key too, and with reserve for leases whose units can be settled. In both cases the caller must
+// end an allowed answer by giveUp. A denial is no error. It blocks as long as calls of the limiter may take.
 func (m *middleware) askAboutSeveral(r *http.Request, own client.CheckRequest, also []client.CheckRequest, run, reserve bool) (answer, error) {
 	limiter := m.limiter.(severalKeysLimiter) // New has checked it
 	checks := slices.Insert(slices.Clone(also), 0, own)
@@ -130,7 +134,10 @@ func (m *middleware) acquisition(of client.CheckRequest, id string, run bool) cl
 	}
 }
 
-// giveUp ends what a request holds, when it was answered with status, and settles what the handler has said in s.
+// giveUp releases the leases of a request, and settles the cost and the meters that the handler has noted in s. A further
+// key keeps a Cost or Meters of its own. status is that of the HTTP response: if it is 202 and the handler has noted
+// nothing, the lease of the request's own key is detached for a worker instead. giveUp blocks for the limiter's answers,
+// also if ctx has ended. It returns all errors joined, which are for the log. Call it once.
 func (a *answer) giveUp(ctx context.Context, status int, s *settlement) error {
 	cost, used := s.said()
 	if cost == nil && used == (client.Meters{}) {

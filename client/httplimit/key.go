@@ -40,8 +40,9 @@ func contractError(err error) (contract.Error, bool) {
 	return contract.Error{}, false
 }
 
-// tiersToLog returns the tiers that the limiter was asked about for r: that of its key, and those of further keys after
-// commas. What r has as its key is left out: Config.Key has returned key and tier in the wrong order then.
+// tiersToLog returns the tiers that the limiter was asked about for r, separated by commas: own, the tier of its key, and
+// then the tier or limits of each further key. A tier that equals an API key in r's headers becomes "?", as keys must not be
+// logged: Config.Key has returned key and tier in the wrong order then.
 func tiersToLog(r *http.Request, own string, further []client.CheckRequest) string {
 	tiers := []string{own}
 	for _, check := range further {

@@ -31,7 +31,8 @@ func SetMeter(ctx context.Context, name string, units uint32) {
 	}
 }
 
-// metersOf returns what Config.Meters says about r, with no more units of a meter than the limiter takes.
+// metersOf returns what Config.Meters says about r, with the units of each meter cut to maxCost. Without Config.Meters it
+// returns no meters.
 func (m *middleware) metersOf(r *http.Request) client.Meters {
 	if m.Meters == nil {
 		return client.Meters{}
@@ -47,9 +48,10 @@ func (m *middleware) metersOf(r *http.Request) client.Meters {
 	return meters
 }
 
-// showMeters sets the headers of each meter that a request has named and that has a limit, unless an outer middleware shows
-// tighter numbers of a meter that does not deny here. Without a decision the numbers are the last that are known for key.
-// It returns the names of the headers.
+// showMeters sets in h the headers of each meter that a request has named and that has a limit, unless an outer middleware
+// shows tighter numbers of a meter that does not deny here. It remembers the numbers of a under key, the request's API key.
+// Without a decision it shows the last that are known, or zeros. It returns the names of the headers, also of those that it
+// left as they were: pass them to keepHeaders.
 func (m *middleware) showMeters(h http.Header, key string, a *answer, now time.Time) (headers []string) {
 	named := a.meters
 	for i := range a.further {

@@ -95,7 +95,8 @@ type Config struct {
 // contractLimits are the units a minute of the contract's tiers.
 var contractLimits = map[string]uint32{"": 10, "free": 10, "pro": 60, "enterprise": 600}
 
-// complete sets the defaults. The error names the field that is wrong.
+// complete checks Key, RunTTL and Limits, sets the defaults of Limits and Log, and gives c its own copy of Limits. The error
+// names the field that is wrong.
 func (c *Config) complete() error {
 	if c.Key == nil {
 		return errors.New("httplimit: Config.Key is missing")
@@ -150,8 +151,9 @@ type middleware struct {
 	failures  throttle.Set // by kind
 }
 
-// serve answers r, by next if it may pass. It returns when the response is complete, and finish has dealt with what
-// was left of the request's body.
+// serve answers r: by next if it may pass, else by a refusal. It gives the request an id, and the response the rate-limit
+// headers. It blocks until the response is complete, and may then discard the rest of the request's body, for discardTime at
+// most.
 func (m *middleware) serve(out http.ResponseWriter, r *http.Request, next http.Handler) {
 	w := &response{ResponseWriter: out, implicit: http.StatusOK, write: m.Refuse, upload: newUpload(r), shutdowns: &m.shutdowns}
 	r = EnsureRequestID(w, r)
@@ -169,8 +171,9 @@ func (m *middleware) serve(out http.ResponseWriter, r *http.Request, next http.H
 	w.finish()
 }
 
-// answer decides about a request with this key and tier, and has it served by next or refuses it. err is that of
-// Config.Key.
+// answer asks the limiter about a request, sets the rate-limit headers, and has next serve the request or refuses it. key,
+// tier and err are what Config.Key returned: with an error or an invalid key the request is refused without asking. answer
+// blocks until next has returned and the request's leases are given up. The caller must call w.finish afterwards.
 func (m *middleware) answer(w *response, r *http.Request, next http.Handler, key, tier string, err error) {
 	if err == nil && (key == "" || len(key) > maxKey || !utf8.ValidString(key)) {
 		err = contract.Error{Code: contract.InvalidAPIKey}
@@ -217,8 +220,9 @@ func (m *middleware) answer(w *response, r *http.Request, next http.Handler, key
 	}
 }
 
-// showsTighter reports whether h has the numbers of an outer middleware that has less left than limit, or as much for longer.
-// remaining and reset are the names of the headers.
+// showsTighter reports whether the response headers h have the numbers of an outer middleware that has less left than limit,
+// or as much with a later reset. remaining and reset are the names of the two headers. The result is false if the header
+// remaining is missing or no number. now is the time from which limit.Reset counts.
 func showsTighter(h http.Header, remaining, reset string, limit contract.RateLimit, now time.Time) bool {
 	shown := h.Get(remaining)
 	if shown == "" {
@@ -249,8 +253,9 @@ type answer struct {
 	held       []client.Grant        // the grant of each of these, if leases were asked for
 }
 
-// askLimiter asks for the cost of a request, up to maxCost units, and for a slot if it is a run. It blocks as long as calls
-// of the limiter may take.
+// askLimiter asks for cost units of key, maxCost at most, and for a slot if run is set. It adds what Config.Meters,
+// Config.Reserve and Config.Also say about r. A denial is no error. If the answer has a lease, the caller must give it up,
+// as serveHolding does. askLimiter blocks as long as calls of the limiter may take.
 func (m *middleware) askLimiter(r *http.Request, key, tier string, cost uint32, run bool) (answer, error) {
 	own := client.CheckRequest{Key: key, Tier: tier, Cost: &cost, Meters: m.metersOf(r)}
 	reserve := m.Reserve != nil && m.Reserve(r)
@@ -291,8 +296,9 @@ func (m *middleware) serveHolding(w *response, r *http.Request, next http.Handle
 	next.ServeHTTP(w.forHandler(), r.WithContext(context.WithValue(ctx, settlementContextKey{}, s)))
 }
 
-// refuseKey answers a request without a valid key; err says why. If err is no contract.Error, the client gets
-// invalid_api_key, and only the types of err are logged.
+// refuseKey answers a request without a valid key, and does not ask the limiter. err, which must not be nil, says why: the
+// client gets the contract.Error in it. If it has none, the client gets invalid_api_key, and only the types of err are
+// logged. The rate-limit headers show the limit that Config.Limits has for tier, with all of it remaining.
 func (m *middleware) refuseKey(w *response, r *http.Request, tier string, err error) {
 	e, ok := contractError(err)
 	if !ok {
@@ -306,8 +312,9 @@ func (m *middleware) refuseKey(w *response, r *http.Request, tier string, err er
 	refuse(w, e, 0)
 }
 
-// refuse answers with e, by Config.Refuse if there is one. It sets Retry-After to wait. If wait is 0 there is none,
-// unless the contract promises it for e: then it is 30 to 60 seconds.
+// refuse writes the response for e, by Config.Refuse if there is one; if that writes nothing, the body is the contract's.
+// Set the rate-limit headers before. refuse sets Retry-After to wait. If wait is 0 there is no such header, except for
+// rate_limit_exceeded and service_unavailable: then it is 30 to 60 seconds.
 func refuse(w *response, e contract.Error, wait time.Duration) {
 	body, h := e.Body(), w.Header()
 	e = contract.Error{Code: body.Error, Message: body.Message}
@@ -342,8 +349,9 @@ func (m *middleware) limit(tier string) uint32 {
 // failuresEvery is the least time between two log lines about the same kind of failure.
 const failuresEvery = 10 * time.Second
 
-// warn logs a failure of r, unless one of the same kind was logged less than 10 seconds ago. err may be nil. attrs are as
-// for slog.Logger.Warn.
+// warn logs a failure of r, unless one of the same kind was logged less than 10 seconds ago: then it only counts it for the
+// next line. The kind is message, which must be constant, with the gRPC code of err. err may be nil. attrs are as for
+// slog.Logger.Warn. Neither may have an API key in it.
 func (m *middleware) warn(r *http.Request, message string, err error, attrs ...any) {
 	kind := message
 	var e *client.Error

@@ -41,8 +41,10 @@ type response struct {
 	write   func(http.ResponseWriter, *http.Request, contract.Error) // Config.Refuse
 }
 
-// keepHeaders remembers the contract's headers, and those of meters with these names, as they are set now: restoreHeaders
-// brings them back. An outer middleware remembers them too, or it would bring back its own.
+// keepHeaders remembers the present values of the three rate-limit headers, of the request id, and of the headers named in
+// ofMeters: restoreHeaders brings them back. ofMeters is what showMeters returned, or nil. Headers that are not set are
+// skipped, and those of earlier calls stay remembered. An outer middleware remembers them too, or it would bring back its
+// own.
 func (w *response) keepHeaders(ofMeters []string) {
 	h, contractFields := w.Header(), [...]string{limitField, remainingField, resetField, contract.HeaderRequestID}
 	w.required = slices.Grow(w.required, len(contractFields)+len(ofMeters))
@@ -77,7 +79,10 @@ func (w *response) restoreHeaders() {
 // Unwrap returns the server's writer, for http.ResponseController.
 func (w *response) Unwrap() http.ResponseWriter { return w.ResponseWriter }
 
-// WriteHeader begins the response. If the request's body is still arriving, a final response is held back at first.
+// WriteHeader sends an informational status (1xx, except 101) at once. The first other status begins the final response,
+// with the contract's headers restored. If the request's body is not read to its end, that response is held back until a
+// flush, more than maxHeld bytes, or finish; 101 never is. A further final status sends what is held back, and goes on to
+// the server's writer.
 func (w *response) WriteHeader(status int) {
 	switch {
 	case status < 200 && status != http.StatusSwitchingProtocols:

@@ -67,7 +67,8 @@ func (u *upload) pending() bool { return u != nil && !u.ended.Load() }
 // shutdowns has a channel for each server that serves requests, which is closed when the server shuts down.
 type shutdowns struct{ servers sync.Map } // *http.Server to chan struct{}
 
-// of returns the channel of r's server. It returns nil if r was not read by an http.Server.
+// of returns a channel that is closed when Shutdown of r's server is called. It misses a Shutdown that began before the
+// first call for that server. It returns nil if r was not read by an http.Server.
 func (s *shutdowns) of(r *http.Request) <-chan struct{} {
 	server, ok := r.Context().Value(http.ServerContextKey).(*http.Server)
 	if !ok {
@@ -88,7 +89,8 @@ type heldResponse struct {
 	body   []byte
 }
 
-// release sends what is held back, if anything is. What is written later is sent directly.
+// release writes the status, headers and body that are held back to the server's writer, if there are any. It does not
+// flush, and ignores errors. What is written later is no longer held back.
 func (w *response) release() {
 	held := w.held
 	if held == nil {
@@ -157,8 +159,9 @@ func (w *response) finish() {
 	w.awaitDiscard(discarded, shutdown)
 }
 
-// awaitDiscard blocks until discarded is closed, which happens when the reading of the request's body ends. It ends that
-// reading soon after shutdown is closed, and if a client of HTTP/2 has stopped sending.
+// awaitDiscard blocks until discarded is closed. The caller must have started a goroutine that reads the request's body and
+// then closes discarded, and must have set a read deadline. awaitDiscard ends that reading shutdownDiscardTime after
+// shutdown is closed, and when a client of HTTP/2 has sent nothing for discardIdle. shutdown may be nil.
 func (w *response) awaitDiscard(discarded, shutdown <-chan struct{}) {
 	conn := http.NewResponseController(w.ResponseWriter)
 	var idle <-chan time.Time

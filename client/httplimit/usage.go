@@ -28,7 +28,9 @@ func SettleUsage(ctx context.Context, meter string, res *http.Response) {
 	res.Body = body
 }
 
-// modelRequest returns what is known of r, the request to a model, which may be nil.
+// modelRequest returns what is needed to estimate the tokens of r, the request to a model. It parses a copy of the body,
+// from r.GetBody, and leaves r.Body alone. If r is nil or gives no copy, the result has only a Prompt: the most tokens that
+// a middleware has reserved of meter for the request of ctx, or 0.
 func modelRequest(ctx context.Context, meter string, r *http.Request) modelapi.Request {
 	if r != nil && r.GetBody != nil {
 		if body, err := r.GetBody(); err == nil {

@@ -68,7 +68,8 @@ func StartClusterInMemory(t testing.TB, nodes int) *Cluster {
 	return c
 }
 
-// start serves a node on each listener until the test ends. address returns the address of the node with index i.
+// start serves a node on each listener until the test ends. address returns the address of the node with index i. start also
+// sets the limits, c.Nodes and the first topology. It does not block. Call it once, with at least one listener.
 func (c *Cluster) start(t testing.TB, listeners []net.Listener, address func(int) string) {
 	c.Units, c.Slots = 1_000_000, 1000
 	c.changed = make(chan struct{})
@@ -127,7 +128,9 @@ func (c *Cluster) Key(node int) string {
 	}
 }
 
-// ChangeTopology calls change with a copy of the topology, which all nodes then send to their clients.
+// ChangeTopology calls change with a copy of the topology, which all nodes then send to their clients. The copy has the next
+// ViewId, and change edits it in place. c.mu is locked meanwhile, so change must not call ChangeTopology, Drain or Move.
+// ChangeTopology does not wait until clients have the topology.
 func (c *Cluster) ChangeTopology(change func(*sluicev1.WatchResponse)) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -160,7 +160,9 @@ func (f *Limiter) record(call Call) {
 	f.calls = append(f.calls, call)
 }
 
-// serve returns the answer of handle, or the error of the hook that runs before or after it.
+// serve runs the Before hook of call.Method, then handle, then the After hook. It stops at the first error and returns it:
+// ignore the answer then. What handle did stays done if the After hook fails. serve does not record the call. f.mu must not
+// be locked.
 func (f *Limiter) serve(ctx context.Context, call Call, handle func() (any, error)) (any, error) {
 	if err := f.runBefore(ctx, call.Method, call.Request); err != nil {
 		return nil, err
@@ -175,7 +177,8 @@ func (f *Limiter) serve(ctx context.Context, call Call, handle func() (any, erro
 	return res, err
 }
 
-// runBefore runs the Hook that Before has set for method, if there is one, and returns its error.
+// runBefore runs the Hook that Before has set for method, if there is one, and returns its error. It blocks as long as the
+// hook does. f.mu must not be locked.
 func (f *Limiter) runBefore(ctx context.Context, method string, req proto.Message) error {
 	f.mu.Lock()
 	before := f.before[method]
@@ -186,7 +189,8 @@ func (f *Limiter) runBefore(ctx context.Context, method string, req proto.Messag
 	return before(ctx, req)
 }
 
-// decideLocked decides about the cost of a request, and counts it if it is allowed. It leaves the meters to the caller.
+// decideLocked decides about the cost of a request, and counts it if it is allowed. It leaves the meters to the caller. If
+// f.Decide is set, that does all of this instead. f.mu must be locked.
 func (f *Limiter) decideLocked(req *sluicev1.CheckRequest) *sluicev1.Decision {
 	if f.Decide != nil {
 		return f.Decide(req)
@@ -213,7 +217,8 @@ func (f *Limiter) decideLocked(req *sluicev1.CheckRequest) *sluicev1.Decision {
 	return d
 }
 
-// Check decides one request.
+// Check decides one request, and counts its cost and meters if it is allowed. A denial is no error; an invalid request is.
+// Check itself runs no hooks and records no call. It locks f.mu.
 func (f *Limiter) Check(_ context.Context, req *sluicev1.CheckRequest) (*sluicev1.CheckResponse, error) {
 	if err := validateCheck(req); err != nil {
 		return nil, err

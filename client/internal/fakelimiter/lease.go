@@ -82,7 +82,8 @@ func (f *Limiter) EndRunsOf(key string) []string {
 	return ids
 }
 
-// Acquire grants a slot if one is free. A run that has a slot gets the same lease again, and takes nothing more.
+// Acquire grants a lease if a slot is free, or none is asked for, and the units and meters fit; it then counts them. A run
+// that has a lease gets the same again, and takes nothing more. A denial is no error; an invalid request is. It locks f.mu.
 func (f *Limiter) Acquire(_ context.Context, req *sluicev1.AcquireRequest) (*sluicev1.AcquireResponse, error) {
 	if err := validateAcquire(req); err != nil {
 		return nil, err
@@ -128,8 +129,8 @@ func (f *Limiter) Acquire(_ context.Context, req *sluicev1.AcquireRequest) (*slu
 	return res, nil
 }
 
-// grantLocked decides whether a run gets a slot and its units while its key has inUse others. The caller makes the
-// lease.
+// grantLocked decides whether a run gets a slot and its units while its key has inUse others. The caller makes the lease.
+// The units of a granted run are counted; its meters are left to the caller. f.mu must be locked.
 func (f *Limiter) grantLocked(req *sluicev1.AcquireRequest, inUse int) *sluicev1.AcquireResponse {
 	res := &sluicev1.AcquireResponse{Limit: uint32(f.Slots), InUse: uint32(inUse), Exactness: sluicev1.Exactness_EXACTNESS_EXACT}
 	if inUse >= f.Slots && !req.GetWithoutSlot() {
@@ -151,8 +152,8 @@ func (f *Limiter) grantLocked(req *sluicev1.AcquireRequest, inUse int) *sluicev1
 	return res
 }
 
-// peekLocked returns the decision about units for a run that has its slot already, which takes none. It returns nil if
-// req does not ask for units.
+// peekLocked returns the decision about units for a run that has its slot already, which takes none. It returns nil if req
+// does not ask for units. The decision always allows, and has the present numbers. f.mu must be locked.
 func (f *Limiter) peekLocked(req *sluicev1.AcquireRequest) *sluicev1.Decision {
 	if req.RequestCost == nil {
 		return nil
@@ -223,7 +224,8 @@ func (f *Limiter) Renewals(id string) []time.Time {
 	return at
 }
 
-// liveLocked removes expired leases and returns the others: the map itself, not a copy.
+// liveLocked removes expired leases and returns the others: the map itself, not a copy. Its keys are lease ids. f.mu must be
+// locked while the caller uses it.
 func (f *Limiter) liveLocked() map[string]*lease {
 	now := time.Now()
 	for id, l := range f.leases {

@@ -61,7 +61,9 @@ func (f *Limiter) known(meters map[string]uint32) map[string]uint32 {
 }
 
 // addMetersLocked adds the meters of req to d, the decision of the windows about it. counted says that the windows have
-// counted req. Then the meters count it too; or one of them denies it, and the windows get their units back.
+// counted req. Then the meters count it too; or one of them denies it, and the windows get their units back. A meter that
+// denies makes d a denial. If counted is false, nothing is counted or given back. For a request without meters it does
+// nothing. f.mu must be locked.
 func (f *Limiter) addMetersLocked(req *sluicev1.CheckRequest, d *sluicev1.Decision, counted bool) {
 	meters := f.known(req.GetMeters())
 	if len(meters) == 0 {
@@ -110,7 +112,9 @@ func isLimit(r sluicev1.Reason) bool {
 // minute is the period of all windows, in milliseconds.
 const minute = 60_000
 
-// meterStateLocked returns what a meter of key says about so many units. It counts nothing.
+// meterStateLocked returns the state of a meter of key, with a Reason if units more do not fit; 0 units need room for one. A
+// meter without a limit has Limit 0 and never denies. Nothing is counted, and Remaining does not take units into account.
+// f.mu must be locked.
 func (f *Limiter) meterStateLocked(key, name string, units uint32) *sluicev1.MeterState {
 	m := f.meters[meterID{key, name}]
 	limit := cmp.Or(m.limit, f.Meters[name])
@@ -133,7 +137,8 @@ func (f *Limiter) meterStateLocked(key, name string, units uint32) *sluicev1.Met
 	return s
 }
 
-// explainLocked gives d one window unless it has some, and each of its meters that has a limit.
+// explainLocked fills in the Windows of d, a decision about key: one window of a minute, made of d's own numbers, unless d
+// has windows or no limit. Each meter of d that has a limit gets one such window too. f.mu must be locked.
 func (f *Limiter) explainLocked(key string, d *sluicev1.Decision) {
 	if len(d.GetWindows()) == 0 && d.GetLimit() > 0 {
 		d.Windows = []*sluicev1.WindowState{{
@@ -153,7 +158,9 @@ func (f *Limiter) explainLocked(key string, d *sluicev1.Decision) {
 	}
 }
 
-// addMetersToRunLocked adds the meters of req to res, the answer about its slot and its units, as addMetersLocked does.
+// addMetersToRunLocked adds the meters of req to res, the answer about its slot and its units. If res is granted, it counts
+// the meters; or one of them denies, res becomes a denial, and the units are given back. It does nothing if res has no
+// Decision. Call it before the lease is made. f.mu must be locked.
 func (f *Limiter) addMetersToRunLocked(req *sluicev1.AcquireRequest, res *sluicev1.AcquireResponse) {
 	d := res.GetDecision()
 	if d == nil {

@@ -33,7 +33,8 @@ type Node struct {
 	hung chan struct{} // closed when the node answers again; nil: it does
 }
 
-// newNode returns a node that is not served yet.
+// newNode returns a node that is not served yet. It answers for f. index is its place in Cluster.Nodes, or 0 without a
+// Cluster. Call serve to start it, and Stop to end it.
 func newNode(f *Limiter, index int, opts ...grpc.ServerOption) *Node {
 	n := &Node{limiter: f, index: index, leaving: make(chan struct{})}
 	n.leave = sync.OnceFunc(func() { close(n.leaving) })
@@ -177,7 +178,9 @@ func (s *service) CheckStream(stream grpc.BidiStreamingServer[sluicev1.CheckStre
 	}
 }
 
-// answer decides the checks of one message. It returns nil if there is no answer before the message's timeout.
+// answer records the checks of one message, and decides them in order, each between the hooks of Check. The response has a
+// decision or an error for each. answer blocks while the node hangs or a hook runs. It returns nil if ctx ends or the
+// message's timeout passes before: send nothing then. Checks that were decided by then stay counted.
 func (s *service) answer(ctx context.Context, req *sluicev1.CheckStreamRequest) *sluicev1.CheckStreamResponse {
 	if ms := req.GetTimeoutMs(); ms > 0 {
 		var cancel context.CancelFunc

@@ -8,7 +8,9 @@ import (
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
 )
 
-// CheckAll decides several checks together: all of them are counted, or none is.
+// CheckAll decides several checks together: all of them are counted, or none is. If one is denied, each decision still says
+// what its own key would have answered. Other calls may see the units of a denied group before they are given back. An
+// invalid check fails the whole call.
 func (f *Limiter) CheckAll(ctx context.Context, req *sluicev1.CheckAllRequest) (*sluicev1.CheckAllResponse, error) {
 	for _, check := range req.GetChecks() {
 		if err := validateCheck(check); err != nil {
@@ -46,7 +48,8 @@ func (f *Limiter) CheckAll(ctx context.Context, req *sluicev1.CheckAllRequest) (
 	return res, nil
 }
 
-// AcquireAll grants all leases or none.
+// AcquireAll grants all leases or none. If one is denied, each result still says whether its own key would have granted it,
+// and has no lease id. An invalid run fails the whole call.
 func (f *Limiter) AcquireAll(ctx context.Context, req *sluicev1.AcquireAllRequest) (*sluicev1.AcquireAllResponse, error) {
 	for _, run := range req.GetRuns() {
 		if err := validateAcquire(run); err != nil {

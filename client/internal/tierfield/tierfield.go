@@ -34,7 +34,8 @@ const (
 
 // Check returns the code with which nodes refuse text, and what is wrong with it. The code is empty if text is limits or a
 // name that a policy can have. problem does not repeat text, which may be a key in the wrong place. Check looks neither at
-// the length of text nor at the names of meters: the client does before it sends a request.
+// the length of text nor at the names of meters: the client does before it sends a request. Ignore problem if the code is
+// empty: it may have a text all the same.
 func Check(text string) (code contract.Code, problem string) {
 	const nameChars = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789_-"
 	if limits, isLimits := strings.CutPrefix(text, "="); isLimits {
@@ -47,7 +48,8 @@ func Check(text string) (code contract.Code, problem string) {
 	return "", ""
 }
 
-// checkLimits returns the code of the first fault in limits such as 60/1m,1000/1h;5;tokens=100000/1m, or "" if there is none.
+// checkLimits returns the code of the first fault in limits such as 60/1m,1000/1h;5;tokens=100000/1m, or "" if there is
+// none. text must not have the leading equals sign.
 func checkLimits(text string) (code contract.Code) {
 	var meters []string
 	for i, part := range strings.Split(text, ";") {
@@ -91,7 +93,8 @@ func checkWindows(text string) contract.Code {
 	return ""
 }
 
-// readPeriod returns a period that is written as 30d, 1h30m or 500ms, and true. It returns false for any other text.
+// readPeriod returns a period that is written as 30d, 1h30m or 500ms, and true. It returns false for any other text. It does
+// not check the bounds of periods.
 func readPeriod(text string) (time.Duration, bool) {
 	if digits, ok := strings.CutSuffix(text, "d"); ok {
 		days, _ := strconv.Atoi(digits)
@@ -101,8 +104,8 @@ func readPeriod(text string) (time.Duration, bool) {
 	return period, err == nil && strings.Trim(text, "0123456789hms") == ""
 }
 
-// checkNumber returns "" if text is a number from least to most, in decimal digits without leading zeros, and else the code
-// of its fault.
+// checkNumber returns "" if text is a number from least to most, both included, in decimal digits without leading zeros. It
+// returns outOfRange for another such number, and unreadable for any other text.
 func checkNumber(text string, least, most uint64) contract.Code {
 	if text == "" || strings.Trim(text, "0123456789") != "" || len(text) > 1 && text[0] == '0' {
 		return unreadable
