@@ -87,7 +87,9 @@ do not count. On other systems only the command itself counts.`,
 	return cmd
 }
 
-// run acquires a lease and runs the command in args while it lasts, or leaves the lease if there is none.
+// run acquires a lease, runs the command in args until it ends, and then releases the lease. If args is empty it prints the
+// lease's id, and neither renews nor releases the lease. The error is an exitError after a denial, which run prints, and after a
+// command that failed.
 func (a *acquisition) run(cmd *cobra.Command, args []string) error {
 	if err := a.complete(cmd); err != nil {
 		return err
@@ -127,7 +129,8 @@ func (a *acquisition) run(cmd *cobra.Command, args []string) error {
 	return hold(cmd, messages, g.Lease, args, a.killOnLoss)
 }
 
-// complete fills in what the request has from several flags. Its errors name the flag.
+// complete sets the tier, run id, meters and cost of a.req from the parsed flags of cmd. Without --run the id is random. An error
+// names the flag that is wrong.
 func (a *acquisition) complete(cmd *cobra.Command) (err error) {
 	if a.req.Tier, err = a.tier.text(); err != nil {
 		return err
@@ -189,9 +192,9 @@ func endOn(cmd *cobra.Command, s os.Signal) (stop func()) {
 }
 
 // hold runs the command in args, and returns when all of its job has ended: nil after success, else an exitError with the
-// command's exit code, or the error that kept the command from running. The job gets SIGTERM if the context of
-// cmd ends, and with killOnLoss also if the lease is lost. hold reports a lost lease on messages. It does not release
-// the lease.
+// command's exit code, or the error that kept the command from running. The job gets SIGTERM if the context of cmd ends, and with
+// killOnLoss also if the lease is lost. hold reports a lost lease on messages. It does not release the lease. args must not be
+// empty. A job that outlasts SIGTERM by killDelay gets SIGKILL.
 func hold(cmd *cobra.Command, messages io.Writer, lease *client.Lease, args []string, killOnLoss bool) error {
 	ctx, cancel := context.WithCancel(cmd.Context())
 	defer cancel()

@@ -37,8 +37,9 @@ func (f *serveFlags) checkAddresses() error {
 	return errors.Join(errs...)
 }
 
-// beyondLoopback returns the first of these flags, with its value, whose address other machines may reach, or "". It looks
-// host names up, and counts one that it cannot find as reachable.
+// beyondLoopback returns the first of flags whose address other machines may reach, as "--peer 10.0.0.1:7071", or "" if there is
+// none. flags are names without dashes: grpc, http, peer, gossip, admin or advertise. It skips those with an empty value. It
+// blocks while it looks host names up, and counts one that it cannot find as reachable.
 func (f *serveFlags) beyondLoopback(flags ...string) string {
 	values := map[string]string{"grpc": f.grpc, "http": f.http, "peer": f.peer, "gossip": f.gossip, "admin": f.admin, "advertise": f.advertise}
 	for _, flag := range flags {
@@ -71,7 +72,8 @@ func checkOptional(flag, value, usualPort string) error {
 	return checkListen(flag, value, usualPort)
 }
 
-// errTaken returns an error if another program listens on addr. Other errors are left to whoever opens the port.
+// errTaken returns an error if the TCP address addr is in use. To find out, it opens the port and closes it again. It returns nil
+// for "", and if the port cannot be opened for another reason.
 func errTaken(addr string) error {
 	if addr == "" {
 		return nil

@@ -26,7 +26,8 @@ func (e callError) GRPCStatus() *status.Status { return e.status }
 // errOtherPort is in the error about an address that does not know the call.
 var errOtherPort = errors.New("is not a node's port")
 
-// explainCall returns st, the failure of a gRPC call to the node at addr, as people should read it.
+// explainCall returns st, the failure of a gRPC call to the node at addr, as people should read it. The result is never nil, and
+// has no gRPC status.
 func (f *nodeFlags) explainCall(addr string, st *status.Status) error {
 	if err := f.explainConnection(addr, st.Code(), st.Message()); err != nil {
 		return err
@@ -68,7 +69,8 @@ func (f *nodeFlags) explainConnection(addr string, code codes.Code, message stri
 	return nil
 }
 
-// withCredentials returns a node's message. If the node does not know the caller, it adds the flags that say who that is.
+// withCredentials returns message, the text of a node's error. If that says that the node does not know the caller, it appends
+// which flags for a token or a certificate to set or correct.
 func (f *nodeFlags) withCredentials(message string) string {
 	switch {
 	case !strings.Contains(message, secure.ErrUnknown.Error()):
@@ -79,7 +81,8 @@ func (f *nodeFlags) withCredentials(message string) string {
 	return fmt.Sprintf("%s: give --%[2]stoken-file, or --%[2]stls-cert and --%[2]stls-key", message, f.dial.prefix)
 }
 
-// withFlag returns a node's message with the flag's name in place of the request's field, if it begins with one.
+// withFlag returns message, the text of a node's error, with a flag in place of the request's field at its beginning: "/run_id:
+// ..." becomes "--run: ...". It also rewords "no such tier". It returns a message that begins with no field as it is.
 func withFlag(message string) string {
 	field, problem, ok := strings.Cut(message, ": ")
 	if !ok || !strings.HasPrefix(field, "/") {

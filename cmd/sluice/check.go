@@ -139,6 +139,7 @@ func toJSON(d client.Decision, now time.Time) decisionJSON {
 	return out
 }
 
+// windowsToJSON returns windows as -o json prints them, or nil if there are none.
 func windowsToJSON(windows []client.WindowState) (out []windowJSON) {
 	for _, w := range windows {
 		out = append(out, windowJSON{
@@ -171,7 +172,8 @@ func printDecision(w io.Writer, d client.Decision, now time.Time) {
 	}
 }
 
-// windowRows returns a row for each window that d has, of the tier and of meters: the window, what is used, what remains, and when that grows.
+// windowRows returns a row for each window of d, first of the tier and then of meters, without a heading. The cells are the
+// window, what is used, what remains, and how long until that grows. It returns nil if d has no windows, as without --explain.
 func windowRows(d client.Decision) (rows [][]string) {
 	add := func(meter string, windows []client.WindowState) {
 		for _, w := range windows {
@@ -185,7 +187,8 @@ func windowRows(d client.Decision) (rows [][]string) {
 	return rows
 }
 
-// explainExactness returns the name of an exactness, with an explanation unless it is "exact".
+// explainExactness returns e, the name of a client.Exactness. To the names of Degraded and Recovering it appends a colon and what
+// they mean.
 func explainExactness(e string) string {
 	switch e {
 	case client.Degraded.String():

@@ -24,8 +24,8 @@ type allJSON struct {
 	Decisions    []decisionJSON `json:"decisions"` // in the order of the keys, the organization last
 }
 
-// checkAll asks whether a request may pass that counts for several keys, and prints the answer. Its error is exitDenied
-// if one of them denies.
+// checkAll asks c whether one request may pass that counts for the keys of all requests, and prints the answer. The request is
+// counted for all keys or for none. The error is exitError(exitDenied) after a denial. Any other error is not yet printed.
 func checkAll(cmd *cobra.Command, c *client.Client, flags *nodeFlags, requests []client.CheckRequest) error {
 	d, err := c.CheckAll(cmd.Context(), requests...)
 	if err != nil {
@@ -51,7 +51,8 @@ func nameOf(requests []client.CheckRequest, i int) string {
 // aRequest is how explainClient names one of several requests, and its field.
 var aRequest = regexp.MustCompile(`^--checks/(\d+)/(\w+): `)
 
-// explainRequest returns an error about one of several requests with the name that the output has for it.
+// explainRequest returns err, a result of explainClient, in the terms of the command line: "--checks/1/tier: ..." becomes "--tier
+// of key 2: ...". It returns an error that is about none of requests as it is. err must not be nil.
 func explainRequest(requests []client.CheckRequest, err error) error {
 	of := aRequest.FindStringSubmatch(err.Error())
 	if of == nil {
@@ -74,7 +75,7 @@ func explainRequest(requests []client.CheckRequest, err error) error {
 	return fmt.Errorf("--%s of %s: %s", of[2], nameOf(requests, i), problem)
 }
 
-// printAll writes d, the answer to the requests, to w as text.
+// printAll writes d, the answer to the requests, to w as text. d.Each must be in the order of requests.
 func printAll(w io.Writer, requests []client.CheckRequest, d client.AllDecision) {
 	fmt.Fprintln(w, verdict(d.Allowed, d.Tightest().Reason)+deniedBy(d.Tightest()))
 	if d.RetryAfter > 0 {

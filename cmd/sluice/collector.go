@@ -24,9 +24,9 @@ const (
 	paceEvery         = 100 * time.Millisecond
 )
 
-// paceCollector adjusts GOGC to the memory in use until ctx ends, and then sets it to Go's default of 100. It returns
-// at once if the environment sets GOGC. GOMEMLIMIT keeps its effect on the heap. table returns how many bytes the
-// keys take.
+// paceCollector adjusts GOGC to the memory in use until ctx ends, and then sets it to Go's default of 100. It returns at once if
+// the environment sets GOGC. GOMEMLIMIT keeps its effect on the heap. table returns how many bytes the keys take. It blocks, so
+// run it in a goroutine, which then calls table every paceEvery.
 func paceCollector(ctx context.Context, table func() int64) {
 	if os.Getenv("GOGC") != "" {
 		return
@@ -57,10 +57,10 @@ func inUse() (live, roots uint64) {
 	return samples[0].Value.Uint64(), samples[1].Value.Uint64() + samples[2].Value.Uint64()
 }
 
-// collectorPercent returns the value for GOGC. live and roots are the results of inUse, keys the bytes that the keys
-// take outside the heap. GOGC is a percentage of the heap and the roots together: with ten thousand streams, stacks
-// are most of that. Before the first collection it returns Go's default of 100, as a higher value could put that
-// collection off for long.
+// collectorPercent returns the value for GOGC. live and roots are the results of inUse, keys the bytes that the keys take outside
+// the heap. GOGC is a percentage of the heap and the roots together: with ten thousand streams, stacks are most of that. Before
+// the first collection it returns Go's default of 100, as a higher value could put that collection off for long. The result is
+// from 100 to maxPercent.
 func collectorPercent(live, roots uint64, keys int64) int {
 	if live == 0 {
 		return 100

@@ -60,8 +60,9 @@ is closed. Beside it sluice top, status, inspect and check work without an addre
 	return cmd
 }
 
-// complete checks the addresses, and says what to type if one is taken. In place of a default for operators that is taken it
-// chooses a free port.
+// complete returns an error if an address of p is invalid or taken. For those that are taken the error has a command line to type
+// instead. If --admin was not given and its default is taken, it sets p.admin to anyPort. flags must be the parsed flags that are
+// bound to p.
 func (p *demoPorts) complete(flags *pflag.FlagSet) error {
 	if err := errors.Join(checkListen("listen", p.listen, "8080"), checkListen("grpc", p.grpc, "7070"), checkOptional("admin", p.admin, "7090")); err != nil {
 		return err
@@ -137,7 +138,8 @@ func runDemo(ctx context.Context, out io.Writer, ports demoPorts, log *slog.Logg
 	return run.serve(ctx)
 }
 
-// greet prints the keys of the demo and requests to try. addr is the address of the gateway, grpc and admin are those of the node.
+// greet prints the keys of the demo and requests to try. addr is the address of the gateway. grpc and admin are the node's
+// addresses for gateways and operators. If admin is "", it leaves out the commands for operators.
 func greet(out io.Writer, addr, grpc, admin string) {
 	fmt.Fprintf(out, `An API behind Sluice is at http://%[1]s. Its keys are %[2]s (10 requests a
 minute, 2 runs at a time), %[3]s (60, 10), %[4]s (600, 50),

@@ -11,7 +11,8 @@ import (
 	"github.com/overten/sluice/server/envoy/rules"
 )
 
-// isEnvoyConfig reports whether path is a folder, or a file for --envoy-config.
+// isEnvoyConfig reports whether path is any folder, or a regular file whose content looks like rules of envoyproxy/ratelimit. It
+// does not validate them. It returns false for a pipe, which it leaves unread, and for what it cannot find or read.
 func isEnvoyConfig(path string) bool {
 	info, err := os.Stat(path)
 	if err != nil || info.IsDir() {
@@ -46,7 +47,8 @@ func limitText(r *rules.Rule) string {
 	return fmt.Sprintf("%d per %v", r.Limit, r.Unit)
 }
 
-// modes returns in which ways a rule differs from one that refuses what is above its limit.
+// modes returns a short text for each way in which r differs from a plain rule that refuses what is above its limit, such as
+// "shadow" or "quota". It returns nil for a plain rule.
 func modes(r *rules.Rule) (all []string) {
 	if r.Unit.Shortened() {
 		all = append(all, "counts in 30 days")
@@ -84,6 +86,8 @@ type envoyRuleJSON struct {
 	Replaces   []string `json:"replaces,omitempty"`
 }
 
+// envoyConfigToJSON returns c as `policy check -o json` prints it. It leaves WithPolicy empty, for a caller that has a policy
+// too.
 func envoyConfigToJSON(c *rules.Config) envoyConfigJSON {
 	out := envoyConfigJSON{Fingerprint: c.Fingerprint(), Domains: len(c.Domains()), Rules: []envoyRuleJSON{}}
 	for _, r := range c.Rules() {

@@ -29,9 +29,9 @@ const (
 	tokens
 )
 
-// checkFiles returns an error with a line for each file that cannot be read, or that has something else than its flag wants. The line names
-// the flag, and says what the file seems to be. checkFiles leaves out pipes, which can be read only once, and does not check whether a
-// certificate is valid.
+// checkFiles returns an error with a line for each file that cannot be read, or that has something else than its flag wants. The
+// line names the flag, and says what the file seems to be. checkFiles leaves out pipes, which can be read only once, and does not
+// check whether a certificate is valid. It skips files whose path is "".
 func checkFiles(files []flagFile) error {
 	var errs []error
 	for _, f := range files {
@@ -52,7 +52,8 @@ func checkFiles(files []flagFile) error {
 	return errors.Join(errs...)
 }
 
-// check returns an error if the file with data lacks c. The error says what the file seems to be, or what to do.
+// check returns an error if data, the bytes of a file, lacks what c stands for: a certificate in PEM, a key in PEM without a
+// passphrase, or tokens. The error says what the file seems to be, or what to do. It names neither the file nor its flag.
 func (c content) check(data []byte) error {
 	if c == tokens {
 		return secure.CheckTokens(data)
@@ -96,7 +97,9 @@ func (c content) check(data []byte) error {
 	return fmt.Errorf("the file has no %s in PEM, which begins with -----BEGIN", wanted)
 }
 
-// checkPort is checkCredentials for the files of a port. allow is the flag with the names that callers may have, "" if there is none.
+// checkPort checks the files of p for TLS and those in more, and that no flag lacks another that it needs. The error has a line
+// for each flag that is missing or wrong. prefix is what precedes "tls-cert" in the flags' names, as "peer-", or "". allow is the
+// name of the flag for p.Allow, without dashes; "": there is none. p.TokenFile is checked only if it is in more.
 func checkPort(prefix, allow string, p secure.Port, more ...flagFile) error {
 	var missing error
 	switch {
@@ -108,8 +111,9 @@ func checkPort(prefix, allow string, p secure.Port, more ...flagFile) error {
 	return errors.Join(missing, checkCredentials(prefix, p.CA, p.Cert, p.Key, more...))
 }
 
-// checkCredentials checks the files of the flags --tls-ca, --tls-cert and --tls-key, with prefix in their names, and those in more. It
-// returns an error with a line for each that is missing or wrong.
+// checkCredentials checks the files at the paths ca, cert and key, and those in more. A path may be "", but cert and key need
+// each other. The error has a line for each flag that is missing or wrong. prefix is what precedes "tls-cert" in the flags'
+// names, as "peer-", or "". It does not check that the key fits the certificate.
 func checkCredentials(prefix, ca, cert, key string, more ...flagFile) error {
 	var missing error
 	switch {

@@ -24,8 +24,9 @@ func completeFlags(flags *pflag.FlagSet) error {
 	return errors.Join(errs...)
 }
 
-// fromEnvironment sets f from its environment variable. It does nothing if f is on the command line or if there is no
-// such variable. An empty variable sets only flags for which emptyCounts is true.
+// fromEnvironment sets f from its environment variable. It does nothing if f is on the command line or if there is no such
+// variable. An empty variable sets only flags for which emptyCounts is true. Afterwards f.Changed is true, as for a typed flag:
+// only the annotation setByVariable tells them apart. An error names the variable, whose value is invalid.
 func fromEnvironment(flags *pflag.FlagSet, f *pflag.Flag) error {
 	name := variable(f)
 	value, ok := os.LookupEnv(name)
@@ -44,10 +45,10 @@ func fromEnvironment(flags *pflag.FlagSet, f *pflag.Flag) error {
 // setByVariable is the annotation of flags that were set from the environment. Its value is the variable's name.
 const setByVariable = "variable"
 
-// withOrigin returns the text of err. To each line that begins with a flag, as "--admin: ...", it adds where the flag's value comes from
-// if it is not from the command line: the variable that sets the flag, or its default, if that is an address in the line. So it does for
-// the first line that begins with a file which a flag names. To the name of a flag that stands there without its dashes, as "admin: ..."
-// or "data dir: ...", it adds these. It leaves out API keys that were typed in a wrong place.
+// withOrigin returns the text of err for the user, with hints at where wrong values come from. A line that begins with a flag, as
+// "--admin: ...", gets the variable that set the flag, or a note that its address is the default. A first line that begins with a
+// value from a variable, such as a path, gets that variable. A line that begins with a flag's bare name, as "data dir: ...", gets
+// only the dashes. API keys among the values and arguments of flags are masked. err must not be nil.
 func withOrigin(flags *pflag.FlagSet, err error) string {
 	lines := strings.Split(err.Error(), "\n")
 	for i, line := range lines {
@@ -94,8 +95,8 @@ func unquoted(value string) string {
 	return value
 }
 
-// onlyFlags is the cobra.PositionalArgs of commands without arguments. Who gives one has mostly left out its flag, so the error shows an
-// example with flags. It does not repeat the argument, which may be an API key.
+// onlyFlags is the cobra.PositionalArgs of commands without arguments: it returns an error unless args is empty. The error shows
+// an example with flags, or advises quotes. It does not repeat the argument, which may be an API key.
 func onlyFlags(cmd *cobra.Command, args []string) error {
 	if len(args) == 0 {
 		return nil
@@ -204,7 +205,8 @@ func readListsAlike(root *cobra.Command) {
 	}
 }
 
-// Set adds the entries of text to the list. The first call replaces the default.
+// Set adds the entries of text to the list. The first call replaces the default. It returns an error, and changes nothing, if
+// text is not valid CSV.
 func (l *listValue) Set(text string) error {
 	r := csv.NewReader(strings.NewReader(text))
 	r.FieldsPerRecord, r.TrimLeadingSpace = -1, true

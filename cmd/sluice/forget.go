@@ -49,8 +49,8 @@ It exits with 0 if all members have forgotten the node, else with 2, and names t
 	return cmd
 }
 
-// explainForget returns the error of a call of Forget as people should read it. A port that does not know the call is either no
-// operators' port, or that of an earlier version, which answers Members.
+// explainForget returns err, the error of admin.Forget, as people should read it. If the port does not know that call, it calls
+// admin.Members and waits: a node that answers has an earlier version, and the result says so. Otherwise it returns err.
 func explainForget(ctx context.Context, admin adminv1.AdminServiceClient, err error) error {
 	if errors.Is(err, errOtherPort) {
 		if resp, err := admin.Members(ctx, new(adminv1.MembersRequest)); err == nil {

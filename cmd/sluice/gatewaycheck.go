@@ -42,8 +42,8 @@ if there is one. It asks no node.`,
 // everyPath matches the patterns that match all requests.
 var everyPath = regexp.MustCompile(`^/(\{[^/]+\.\.\.\})?$`)
 
-// printGatewayConfig writes a table of the routes of c to w, and below it its probable mistakes and its policy's
-// fingerprint.
+// printGatewayConfig writes a table of the routes of c to w, and below it its probable mistakes and its policy's fingerprint.
+// c.Policy must not be nil. An error comes from writing to w: the mistakes are only warnings.
 func printGatewayConfig(w io.Writer, c *gateway.Config) error {
 	rows := [][]string{{"route", "takes", "for"}}
 	routes := c.Routes

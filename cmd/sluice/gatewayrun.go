@@ -41,9 +41,9 @@ type gatewayRun struct {
 	background []func(context.Context, *gateway.Gateway)
 }
 
-// openPorts opens the ports for clients and operators, reads their certificates and tokens, and stores the results in
-// run. run.upstream must be set: openPorts refuses an upstream that is the gateway's own address. No port is left
-// open after an error.
+// openPorts opens the ports for clients and operators, reads their certificates and tokens, and stores the results in run.
+// run.upstream must be set: openPorts refuses an upstream that is the gateway's own address. No port is left open after an error.
+// run.log must be set too. Nothing is served yet: the caller must call run.serve, which also closes the ports.
 func (f *gatewayFlags) openPorts(run *gatewayRun) (err error) {
 	err = errors.Join(
 		checkPort("listen-", "", f.clientPort),
@@ -110,8 +110,8 @@ func (run *gatewayRun) follow(g *secure.Guard) {
 	run.background = append(run.background, func(ctx context.Context, _ *gateway.Gateway) { g.Watch(ctx) })
 }
 
-// serveOperators serves health, readiness and metrics of gw on lis until ctx ends. g is the guard of lis. If the port
-// fails, that is logged and the gateway keeps serving its clients.
+// serveOperators serves health, readiness and metrics of gw on lis until ctx ends. g is the guard of lis. If the port fails, that
+// is logged and the gateway keeps serving its clients. run.clients and run.guard must be set.
 func (run *gatewayRun) serveOperators(ctx context.Context, gw *gateway.Gateway, lis net.Listener, g *secure.Guard) {
 	gw.Metrics().SetReader(func() metrics.GatewayReadings {
 		r := metrics.GatewayReadings{Connections: run.clients.Open()}
@@ -177,7 +177,8 @@ func (run *gatewayRun) serve(ctx context.Context) error {
 // firstAnswerWait is how long a gateway that starts tries to reach a node before it warns.
 const firstAnswerWait = time.Second
 
-// warnWithoutNode logs a warning if no node answers limiter. Otherwise only the first request would show a wrong address or token.
+// warnWithoutNode blocks for up to firstAnswerWait until a node answers limiter, and logs a warning with cause and remedy if none
+// does. It logs nothing if ctx ends first.
 func (run *gatewayRun) warnWithoutNode(ctx context.Context, limiter *client.Client) {
 	wait, cancel := context.WithTimeout(ctx, firstAnswerWait)
 	defer cancel()

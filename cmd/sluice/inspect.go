@@ -103,7 +103,8 @@ func (k keyJSON) print(w io.Writer) {
 	}
 }
 
-// printWindows writes a table of the windows of the tier and its meters, if there are any, and what else there is to say of meters.
+// printWindows writes a table of the windows of k's tier and meters, if there are any. Below it a line names each meter that the
+// tier lacks, and each of which leases have reserved units.
 func printWindows(w io.Writer, k keyJSON) {
 	rows := append([][]string{{"window", "used", "remaining", "grows in"}}, usageRows("", k.Windows, k.Truncated)...)
 	for _, m := range k.Meters {
@@ -122,8 +123,9 @@ func printWindows(w io.Writer, k keyJSON) {
 	}
 }
 
-// usageRows returns a row for each window of a meter, or of the tier if meter is "". If the node left out older entries of the history, the
-// numbers are marked "at least" or "at most".
+// usageRows returns a row for each of windows: the window, what is used, what remains, and how long until that grows. meter is
+// the name of their meter, or "" for the tier's own. truncated says that the node left out older entries of the history: the
+// numbers are then marked "at least" or "at most".
 func usageRows(meter string, windows []usageJSON, truncated bool) (rows [][]string) {
 	least, most := textUnless(!truncated, "at least "), textUnless(!truncated, "at most ") // what is left out counts too
 	for _, win := range windows {

@@ -30,7 +30,9 @@ type job struct {
 	earlier map[int]string // on Linux: when the processes began that were there before the job, such as the tee of >(tee log)
 }
 
-// startJob starts command. If command is this process's only one, ownsProcess lets the job keep programs whose parent has ended.
+// startJob starts command and returns its job, on which the caller must call wait. After an error the job must not be used. Set
+// ownsProcess only if this process starts no other command: on Linux it then adopts orphans for good, so that programs whose
+// parent has ended stay in the job.
 func startJob(command *exec.Cmd, ownsProcess bool) (*job, error) {
 	if ownsProcess {
 		adoptOrphans()
@@ -39,8 +41,8 @@ func startJob(command *exec.Cmd, ownsProcess bool) (*job, error) {
 	return j, j.start()
 }
 
-// wait blocks until all of the job has ended, and returns the error of the command's Wait. When ctx ends the job gets SIGTERM, and
-// after grace SIGKILL.
+// wait blocks until all of the job has ended, and returns the error of the command's Wait. When ctx ends the job gets SIGTERM,
+// and after grace SIGKILL. If programs outlast the command by noticeDelay, it says so on messages. Call it once.
 func (j *job) wait(ctx context.Context, grace time.Duration, messages io.Writer) error {
 	var (
 		err                error

@@ -19,7 +19,8 @@ func adoptOrphans() { _ = unix.Prctl(unix.PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0) }
 // notifyOfOrphans sends a signal to c when an adopted process may have ended.
 func notifyOfOrphans(c chan<- os.Signal) { signal.Notify(c, syscall.SIGCHLD) }
 
-// start starts the command, which gets SIGTERM if this process is killed.
+// start starts the command without waiting for it, and notes in j.earlier which processes were there before. The command gets
+// SIGTERM if this process is killed.
 func (j *job) start() error {
 	j.earlier = make(map[int]string)
 	for _, p := range sessionProcesses() {
@@ -40,7 +41,8 @@ func (j *job) signal(s syscall.Signal) {
 	}
 }
 
-// reap removes the zombies of adopted processes, also those of daemons.
+// reap removes the zombies of all children of this process except the command, also those of daemons. It does not block, and does
+// nothing unless j.adopts is set. The command must have been started.
 func (j *job) reap() {
 	if !j.adopts {
 		return
@@ -62,7 +64,8 @@ func (j *job) running() bool {
 	return false
 }
 
-// programs returns the ids of the processes in this session that descend from the command, or from an orphan of the job.
+// programs returns the ids of the processes in this session that descend from the command, or with j.adopts from an orphan of the
+// job. The command itself is not among them. It must have been started.
 func (j *job) programs() (ids []int) {
 	children := make(map[int][]int)
 	for _, p := range sessionProcesses() {
@@ -95,7 +98,7 @@ type processInfo struct {
 	began      string // tells the process from a later one with its id
 }
 
-// sessionProcesses returns the processes of this one's session.
+// sessionProcesses returns all processes in the Unix session of this process, itself included, or nil if /proc cannot be used.
 func sessionProcesses() (all []processInfo) {
 	own, _ := unix.Getsid(0)
 	for _, id := range processIDs() {

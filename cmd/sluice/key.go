@@ -22,8 +22,9 @@ func (f *keyFlags) add(cmd *cobra.Command) {
 	cmd.Flags().StringVar(&f.organization, "organization", "", "in place of a key, the `name` of an organization in the policy: what its keys share")
 }
 
-// read returns a request for the key or organization that the flags of cmd name. The command line comes before the
-// environment, and SLUICE_NAME never counts: it names a node. A key may be on the standard input.
+// read returns a request for the key or organization that the flags of cmd name. It returns an error unless exactly one of --key,
+// --name, --hash and --organization has a value. Variables count only if none of these is typed, and SLUICE_NAME never does: it
+// names a node. For "--key -" it reads the standard input to its end.
 func (f *keyFlags) read(cmd *cobra.Command) (req *adminv1.InspectRequest, err error) {
 	var typed, inherited []string
 	for _, name := range []string{"key", "organization", "name", "hash"} {
@@ -59,7 +60,8 @@ func (f *keyFlags) read(cmd *cobra.Command) (req *adminv1.InspectRequest, err er
 	return req, err
 }
 
-// explainLookup returns err, the error of a call about the key or organization of req, with the flag that caused it.
+// explainLookup returns err, the error of a call about req, as one about a flag: if the node is too old for --name or --hash, or
+// if its policy lacks the organization. It returns other errors as they are. err must not be nil.
 func explainLookup(req *adminv1.InspectRequest, err error) error {
 	switch {
 	case err.Error() != "--key: is required": // which a node says that knows neither names nor hashes

@@ -65,8 +65,9 @@ func (all leasesJSON) print(w io.Writer) {
 	}
 }
 
-// leaseTable returns a table of leases with indent before each line, or "" if there are none. It has a column for units if
-// a lease took some, and one for the key if the leases name it, in place of the request.
+// leaseTable returns a table of leases with indent before each line, or "" if there are none. If the first lease has an Identity,
+// the key's identity takes the place of the request id. Columns for the owner's name and for units are there only if a lease has
+// some.
 func leaseTable(indent string, leases []leaseJSON) string {
 	if len(leases) == 0 {
 		return ""
@@ -96,7 +97,8 @@ func leaseTable(indent string, leases []leaseJSON) string {
 	return table(indent, rows, 0, 1, 2, 3)
 }
 
-// holds returns what the lease holds, in words.
+// holds returns what the lease holds, for a table: "run", "run, 5 units", "5 units", or "meters" if it has neither a slot nor
+// units of the tier.
 func (l *leaseJSON) holds() string {
 	switch {
 	case l.WithoutSlot && l.RequestCost == 0:

@@ -37,8 +37,9 @@ func memoryLimits() (limits []memoryLimit) {
 	return limits
 }
 
-// fitMemory lowers --max-keys to what the lowest of limits has room for, but not below minKeys. If the user has given
-// --max-keys, it stays, and fitMemory logs a warning if so many keys may not fit.
+// fitMemory lowers f.maxKeys to what the lowest of limits has room for, but not below minKeys, and logs the result. given says
+// that the user has set --max-keys: f.maxKeys then stays, and fitMemory logs a warning if so many keys may not fit. limits may be
+// empty.
 func (f *serveFlags) fitMemory(given bool, limits []memoryLimit, log *slog.Logger) {
 	if given {
 		for _, l := range limits {

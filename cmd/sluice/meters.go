@@ -26,7 +26,8 @@ func (m *meterUnits) addFlag(cmd *cobra.Command, usage string) {
 	cmd.Flags().Var(m, "meter", usage+", as `name=units`, such as tokens=2000; may be repeated")
 }
 
-// Set adds the meters in text.
+// Set adds the meters in text, as "tokens=2000" or "tokens=2000;search=1", to m. It returns a meterError, and changes nothing, if
+// text has another form or names a meter that m has already.
 func (m *meterUnits) Set(text string) error {
 	first, _, _ := strings.Cut(text, ";")
 	_, units, _ := strings.Cut(first, "=")
@@ -37,7 +38,9 @@ func (m *meterUnits) Set(text string) error {
 	return err
 }
 
-// addCost adds the meters of a text for contract.ParseCost, and returns its cost.
+// addCost adds the meters in text, as "5;tokens=2000", to m, and returns the leading number, or 1 if there is none. text must
+// name at least one meter. It returns a meterError, and changes nothing, if text is malformed or names a meter that m has
+// already.
 func (m *meterUnits) addCost(text string) (uint32, error) {
 	cost, more, err := contract.ParseCost(text)
 	if err != nil {
@@ -70,6 +73,9 @@ type costValue struct {
 	meters *meterUnits
 }
 
+// Set reads text, as "5", "5;tokens=2000" or "tokens=2000". It replaces c.units by the leading number, or by 1 if there is none,
+// and sets c.named to whether there is one. It adds the meters to c.meters, which must not be nil. It returns an error if text is
+// malformed or names a meter that c.meters has already.
 func (c *costValue) Set(text string) (err error) {
 	first, _, _ := strings.Cut(text, ";")
 	if c.named = !strings.Contains(first, "="); strings.Contains(text, "=") {

@@ -22,7 +22,8 @@ var (
 // mayRepeat reports whether an error may repeat a word of the command line.
 func mayRepeat(word string) bool { return plainWords.MatchString(word) && !apiKey.MatchString(word) }
 
-// withoutKeys returns text without the API keys that are among the values and arguments of flags.
+// withoutKeys returns text with each API key masked, as "sk_live_…", that is among the values and arguments of flags. It knows
+// only keys that begin with sk_live_, sk_test_ or sk-.
 func withoutKeys(flags *pflag.FlagSet, text string) string {
 	typed := slices.Clone(flags.Args())
 	flags.Visit(func(f *pflag.Flag) { typed = append(typed, f.Value.String()) })
@@ -35,8 +36,8 @@ func withoutKeys(flags *pflag.FlagSet, text string) string {
 // commandLine is the key of a context value with the arguments as they were typed, which cobra does not keep.
 type commandLine struct{}
 
-// explainFlag returns an error that says what to write, if err is about a flag or a command that does not exist, or about
-// the type of a value. Otherwise it returns err.
+// explainFlag returns an error that says what to write, if err is about a flag or a command that does not exist, or about the
+// type of a value. Otherwise it returns err. err must not be nil, and cmd must have a context, as it has once it is executed.
 func explainFlag(cmd *cobra.Command, err error) error {
 	args, _ := cmd.Context().Value(commandLine{}).([]string)
 	if m := unknownCommand.FindStringSubmatch(err.Error()); m != nil && !mayRepeat(m[1]) {
@@ -59,7 +60,8 @@ func explainFlag(cmd *cobra.Command, err error) error {
 	return fmt.Errorf("unknown flag, not repeated as it may hold an API key: %s", adviceForFlag(cmd, plain))
 }
 
-// mistypedFlag returns the flag that caused err, with its dashes, or "" if there is none.
+// mistypedFlag returns the unknown or malformed flag that caused err, with its dashes and perhaps with "=value", or "" if there
+// is none. args is the command line as it was typed. The result may hold an API key: do not print it unchecked.
 func mistypedFlag(flags *pflag.FlagSet, args []string, err error) string {
 	var (
 		unknown *pflag.NotExistError
@@ -86,7 +88,8 @@ func mistypedFlag(flags *pflag.FlagSet, args []string, err error) string {
 	return ""
 }
 
-// adviceForFlag says what to write in place of an unknown flag. name is its name in lower case, with dashes between its words.
+// adviceForFlag returns what to write in place of a flag that cmd lacks, as "did you mean --hash?", and never "". name is that
+// flag in lower case, with dashes between its words but none before. The advice has no separator before it.
 func adviceForFlag(cmd *cobra.Command, name string) string {
 	flags := cmd.Flags()
 	if flags.Lookup(name) != nil {
@@ -121,7 +124,8 @@ func adviceForFlag(cmd *cobra.Command, name string) string {
 	return strings.Join(append(advice, "see "+cmd.CommandPath()+" --help"), "; ")
 }
 
-// addressFlags returns the flags for a command's main addresses, with their defaults, if name is a word for an address.
+// addressFlags returns a text for each flag with a main address of the command, as "--addr, by default 127.0.0.1:7070". It
+// returns nil unless name, an unknown flag without dashes, is a word for an address, such as port or host.
 func addressFlags(flags *pflag.FlagSet, name string) (found []string) {
 	if !slices.Contains(strings.Fields("p port host bind listen addr address url server node endpoint admin grpc"), name) {
 		return nil
@@ -139,7 +143,8 @@ func addressFlags(flags *pflag.FlagSet, name string) (found []string) {
 	return found
 }
 
-// commandsWithFlag returns the commands below cmd that have the flag name, as in "policy check".
+// commandsWithFlag returns all commands below cmd, at any depth, that have the flag name, which is given without dashes. Each is
+// a path without the program's name, as "policy check".
 func commandsWithFlag(cmd *cobra.Command, name string) (found []string) {
 	for _, below := range cmd.Commands() {
 		if below.Flags().Lookup(name) != nil {
@@ -150,8 +155,9 @@ func commandsWithFlag(cmd *cobra.Command, name string) (found []string) {
 	return found
 }
 
-// similarFlags returns the flags that name most likely means. If it is misspelled, these are first those with the fewest
-// other letters, found as cobra finds commands. Else they are those that share its words, as --request-cost and --cost do.
+// similarFlags returns the names of the flags that the unknown flag name most likely means, or nil. No name has dashes before it.
+// misspelled says that no other command has the flag: names that begin with it, or differ by one or two letters, then win over
+// those that share its words, as request-cost and cost do. Otherwise those that share words win, and two letters are too many.
 func similarFlags(flags *pflag.FlagSet, name string, misspelled bool) (sharing []string) {
 	var names cobra.Command
 	flags.VisitAll(func(f *pflag.Flag) {

@@ -72,8 +72,8 @@ func (f *nodeFlags) newClient(log slog.Handler) (*client.Client, error) {
 	return client.New(f.addr, append(options, client.WithTimeout(f.timeout), client.WithLogger(slog.New(log)))...)
 }
 
-// withAdmin returns a RunE for cobra, which connects to the nodes and calls run. The calls of admin behave as
-// [nodeConns.Invoke] says.
+// withAdmin returns a RunE for cobra, which calls run with a client of the nodes that f names, and closes that client when run
+// returns. Each call of admin tries one node after the other, ends within --timeout, and has errors that are worded for people.
 func (f *nodeFlags) withAdmin(run func(cmd *cobra.Command, args []string, admin adminv1.AdminServiceClient) error) func(*cobra.Command, []string) error {
 	return func(cmd *cobra.Command, args []string) error {
 		nodes, err := f.connect()
@@ -132,8 +132,9 @@ func (n *nodeConns) NewStream(ctx context.Context, desc *grpc.StreamDesc, method
 	return n.conns[0].NewStream(ctx, desc, method, opts...)
 }
 
-// Invoke calls one node after the other until one answers, also with an error. It returns within --timeout: each node gets an equal
-// share of the time that is left. The error is a callError, or if no node answers the join of one for each.
+// Invoke calls one node after the other until one answers, also with an error. It returns within --timeout: each node gets an
+// equal share of the time that is left. The error is a callError, or if no node answers the join of one for each. A node that is
+// unreachable, too slow or without the method counts as not answering. So a call may take effect on several nodes.
 func (n *nodeConns) Invoke(ctx context.Context, method string, args, reply any, opts ...grpc.CallOption) error {
 	deadline := time.Now().Add(n.flags.timeout)
 	var unanswered []error

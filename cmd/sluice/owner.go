@@ -28,8 +28,9 @@ func (o ownerJSON) label() string {
 // shortHash returns as much of a hash as tables show. It is enough for --hash.
 func shortHash(digits string) string { return digits[:min(12, len(digits))] }
 
-// addNames adds a column of names to a table, and reports whether it did: not if no row has a name. owners are those of the
-// rows below the heading. The new column has the index at, which was that of the identities; these are shortened to make room.
+// addNames inserts a column of names into rows, in place, and reports whether it did: not if no owner has a name. rows[0] is the
+// heading, and owners has one entry for each further row. at is the index of the column of identities. The names take that index,
+// so later columns move right by one. The identities are cut to 12 digits, under the heading "identity".
 func addNames(rows [][]string, at int, owners []ownerJSON) bool {
 	if !slices.ContainsFunc(owners, func(o ownerJSON) bool { return o.label() != "" }) {
 		return false

@@ -80,8 +80,9 @@ a folder with such files. Give both to see whether they fit together.`,
 	return cmd
 }
 
-// checkPolicy writes to w what the policy file at path says, and the files of envoyproxy/ratelimit at envoyConfig, unless that is "".
-// If key is not "", it also writes what the policy says of that API key.
+// checkPolicy writes to w what the policy file at path says, and the files of envoyproxy/ratelimit at envoyConfig, unless that is
+// "". If key is not "", it also writes what the policy says of that API key. If a file is wrong, or the policy lists the key's
+// hash with a line end, it writes nothing and returns the error. Warnings are no error.
 func checkPolicy(w io.Writer, output outputFlag, path, envoyConfig, key string) error {
 	p, err := policy.Load(path)
 	if err != nil {
@@ -199,6 +200,7 @@ func policyToJSON(p *policy.Policy) policyJSON {
 	return out
 }
 
+// tierToJSON returns t with its meters as `policy check -o json` prints it. t must not be nil.
 func tierToJSON(t *limiter.Tier) tierJSON {
 	tier := tierJSON{Name: t.Name(), Concurrent: t.Concurrent(), MaxBody: t.MaxBody(), Shadow: t.Shadow(), Windows: limitsToJSON(t)}
 	tier.Meters = make(map[string][]limitJSON)
@@ -215,8 +217,8 @@ func limitsToJSON(t *limiter.Tier) (all []limitJSON) {
 	return all
 }
 
-// printPolicy writes a table of the tiers of p to w, and below it what happens to keys that the directory does not
-// list.
+// printPolicy writes a table of the tiers of p to w. Below it follow what happens to keys that the directory does not list, which
+// limits calls may bring, warnings, and the fingerprint.
 func printPolicy(w io.Writer, p *policy.Policy) {
 	rows := [][]string{{"tier", "windows", "runs", "max body"}}
 	for _, tier := range p.Tiers() {

@@ -27,7 +27,9 @@ type policyKeyJSON struct {
 var errHashedLineEnd = errors.New("--key: the policy lists the SHA-256 of this key and a line end, which no request has: " +
 	"take the one that sluice policy hash prints")
 
-// resolveKey returns what p says of key in a call that names no tier. The Tier of the result is nil if the key has none.
+// resolveKey returns what p says of key in a call that names no tier. The Tier of the result is nil if the key has none. key is
+// the raw API key. The error is errHashedLineEnd if p lists only the hash of key with a line end. A key that p refuses is no
+// error.
 func resolveKey(p *policy.Policy, key string) (policy.Resolution, error) {
 	r, err := p.Resolve(key, "")
 	if errors.Is(err, policy.ErrNoTier) {
@@ -102,7 +104,8 @@ func printMeters(w io.Writer, t *limiter.Tier) {
 	}
 }
 
-// policyWarnings returns what is valid in p and probably a mistake.
+// policyWarnings returns a text for each thing that is valid in p and probably a mistake, or nil: a window that never denies a
+// request, and a listed hash of an empty key.
 func policyWarnings(p *policy.Policy) (all []string) {
 	for _, tier := range p.Tiers() {
 		for _, t := range append([]*limiter.Tier{tier}, tier.Meters()...) {

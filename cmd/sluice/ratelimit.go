@@ -35,6 +35,7 @@ type standIn struct {
 // newRatelimit returns the program's only command by the name ratelimit.
 func newRatelimit() *cobra.Command { return new(standIn).command() }
 
+// command returns the command `ratelimit`, with its flags bound to s. It takes them from the environment alone, and runs a node.
 func (s *standIn) command() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: ratelimitName, Args: cobra.ArbitraryArgs, DisableFlagParsing: true, SilenceUsage: true, SilenceErrors: true,
@@ -77,7 +78,10 @@ func (s *standIn) configure(ctx context.Context, cmd *cobra.Command) error {
 	return s.env.err
 }
 
-// setClusterPorts opens the ports for other nodes on the pod's own address if the node joins others. Else they are free ports on loopback.
+// setClusterPorts sets the flags --name, --peer and --gossip, unless SLUICE_… variables have set them. It opens no port. A node
+// that joins others gets ports 7071 and 7946 on the host of --grpc, or on the machine's own address if that host is a wildcard;
+// --advertise or --admin may be set to match. Any other node gets free ports on loopback. s.env.setPorts must have run. Errors go
+// to s.env.err.
 func (s *standIn) setClusterPorts(ctx context.Context) {
 	e := &s.env
 	e.set("name", e.text("HOSTNAME", ""), "HOSTNAME")
@@ -116,7 +120,8 @@ func (s *standIn) adjustConfig(c *server.Config) {
 	}
 }
 
-// warn logs what the node does not do of what its environment and args ask for. It logs no value, as one may be a password.
+// warn logs warnings for the variables of envoyproxy/ratelimit that have no effect here, and for all of args, the program's
+// arguments. It logs no value of these, as one may be a password. configure must have run.
 func (s *standIn) warn(log *slog.Logger, args []string) {
 	e := &s.env
 	if e.isTrue("QUOTA_MODE") {
@@ -147,7 +152,8 @@ var (
 	pathOrigin = regexp.MustCompile(`(?m) \((\S+) sets --[a-z-]+\)$`)      // the same, after a line that names no flag
 )
 
-// errorText returns the text of an error of cmd, as withOrigin does. The command ratelimit takes no flags, so its errors name variables.
+// errorText returns the text to print for err, an error of cmd: with the variables that set wrong flags, and with typed API keys
+// masked. The command ratelimit takes no flags, so for it each flag is replaced by its variable. err must not be nil.
 func errorText(cmd *cobra.Command, err error) string {
 	text := withOrigin(cmd.Flags(), err)
 	if cmd.Name() != ratelimitName {

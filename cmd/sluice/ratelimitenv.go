@@ -25,7 +25,8 @@ type oldEnvironment struct {
 	err   error           // has a line for each variable with an invalid value
 }
 
-// setPorts sets the flags of the old service's ports, and turns off what that service lacks.
+// setPorts sets the flags for addresses and TLS from the variables of envoyproxy/ratelimit, and turns off --http and
+// --envoy-authz, which that service lacks. Flags that are set already stay. Errors go to e.err.
 func (e *oldEnvironment) setPorts() {
 	e.set("http", "", "")
 	e.set("envoy-authz", "false", "")
@@ -45,7 +46,7 @@ func (e *oldEnvironment) setPorts() {
 	}
 }
 
-// setLogs sets the flags of the log.
+// setLogs sets --log-level and --log-format from LOG_LEVEL, by default warn, and LOG_FORMAT. Flags that are set already stay.
 func (e *oldEnvironment) setLogs() {
 	level := strings.ToLower(e.text("LOG_LEVEL", "warn"))
 	nearest := map[string]string{"trace": "debug", "warning": "warn", "fatal": "error", "panic": "error"}
@@ -55,7 +56,8 @@ func (e *oldEnvironment) setLogs() {
 	}
 }
 
-// setRules sets the flags that say where the rules come from.
+// setRules sets --envoy-config, or the flags for xDS, as CONFIG_TYPE says. If --envoy-config or --xds-server is set already, that
+// chooses the source instead. Errors go to e.err.
 func (e *oldEnvironment) setRules() {
 	kind := e.text("CONFIG_TYPE", "FILE")
 	switch {
@@ -70,7 +72,8 @@ func (e *oldEnvironment) setRules() {
 	}
 }
 
-// setXDS sets the flags of the xDS client.
+// setXDS sets the --xds-… flags from the variables of envoyproxy/ratelimit, or to its defaults. Flags that are set already stay.
+// Errors go to e.err.
 func (e *oldEnvironment) setXDS() {
 	const server = "CONFIG_GRPC_XDS_SERVER_URL"
 	e.set("xds-server", strings.TrimPrefix(e.text(server, "localhost:18000"), "dns:///"), server)
@@ -86,7 +89,8 @@ func (e *oldEnvironment) setXDS() {
 	}
 }
 
-// answers returns how requests are to be decided and answered.
+// answers returns what the variables of envoyproxy/ratelimit say about deciding and answering requests: shadow mode, counting
+// together, merged domains and headers. It sets no flag. Errors go to e.err.
 func (e *oldEnvironment) answers() server.Ratelimit {
 	r := server.Ratelimit{
 		Shadow: e.isTrue("SHADOW_MODE"), Together: e.isTrue("STOP_CACHE_KEY_INCREMENT_WHEN_OVERLIMIT"), MergeDomains: e.isTrue("MERGE_DOMAIN_CONFIG"),
@@ -111,7 +115,8 @@ var oldVariable = regexp.MustCompile(`^(REDIS|MEMCACHE|RUNTIME|CONFIG_GRPC_XDS|X
 	`STATSD|STATS|USE_DOG|LOCAL_CACHE|LIMIT)_|^(DEBUG_HOST|DEBUG_PORT|USE_STATSD|DISABLE_STATS|EXTRA_TAGS|EXPIRATION_JITTER_MAX_SECONDS|NEAR_LIMIT_RATIO|` +
 	`CACHE_KEY_PREFIX|BACKEND_TYPE|RESPONSE_DYNAMIC_METADATA|FORCE_START_WITHOUT_INITIAL_CONFIG|HEALTHY_WITH_AT_LEAST_ONE_CONFIG_LOADED)$`)
 
-// unread returns, sorted, the names of the old service's variables that are set and have no meaning.
+// unread returns, sorted, the variables of envoyproxy/ratelimit that have a value which e has not read, and so have no effect.
+// Call it once, after all others were read: it marks those that it returns as read.
 func (e *oldEnvironment) unread() (names []string) {
 	for _, entry := range os.Environ() {
 		name, _, _ := strings.Cut(entry, "=")
@@ -125,7 +130,7 @@ func (e *oldEnvironment) unread() (names []string) {
 }
 
 // text returns the value of a variable, or fallback if it is empty. A link to a Service counts as empty: for one by the name grpc
-// Kubernetes sets GRPC_PORT=tcp://….
+// Kubernetes sets GRPC_PORT=tcp://…. It strips blanks and quotes, and marks the variable as read, so that unread leaves it out.
 func (e *oldEnvironment) text(name, fallback string) string {
 	e.read[name] = true
 	value := unquoted(os.Getenv(name))
@@ -167,8 +172,9 @@ func (e *oldEnvironment) setAddress(flag, host, port, usualPort string) {
 // copy sets a flag to the value of a variable, or to fallback if that is empty.
 func (e *oldEnvironment) copy(flag, name, fallback string) { e.set(flag, e.text(name, fallback), name) }
 
-// set sets a flag, unless its SLUICE_… variable has set it. origin is what errors call the flag, "" for that variable. An empty value sets
-// only flags for which it means none.
+// set sets the flag of that name, given without dashes, to value, unless a SLUICE_… variable or an earlier call has set it. An
+// empty value sets only --http, which it turns off. origin is the variable that errors name in place of the flag; "": its
+// SLUICE_… variable. If the flag refuses value, the error goes to e.err.
 func (e *oldEnvironment) set(flag, value, origin string) {
 	if e.flags.Changed(flag) {
 		return

@@ -65,7 +65,8 @@ A command that sluice acquire runs needs no --lease-id, as SLUICE_LEASE_ID names
 	return cmd
 }
 
-// release ends the lease of req, also if the node refuses its meters: a wrong name must not keep a slot taken.
+// release asks nodes to end the lease of req. If the node refuses the meters of req, release asks again without them, as a wrong
+// name must not keep a slot taken. It then returns nil and an error even if the lease has ended, which the error says.
 func release(ctx context.Context, nodes sluicev1.RateLimiterServiceClient, req *sluicev1.ReleaseRequest) (*sluicev1.ReleaseResponse, error) {
 	resp, err := nodes.Release(ctx, req)
 	if !strings.HasPrefix(status.Convert(err).Message(), "/meters") {

@@ -108,7 +108,8 @@ func forgottenOf(resp *adminv1.ResetResponse) []string {
 	return resp.GetForgotten()
 }
 
-// resetLine returns what a reset did. found says whether there was any history, and forgotten of what.
+// resetLine returns a line, without a line break, that says what a reset did. found says whether there was anything to forget.
+// forgotten is the result of forgottenOf, and may be nil.
 func resetLine(found bool, forgotten []string) string {
 	if len(forgotten) > 0 {
 		return "reset: what was admitted is forgotten (" + strings.Join(forgotten, ", ") + ")"

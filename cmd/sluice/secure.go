@@ -104,7 +104,8 @@ func (f *dialFlags) open(log *slog.Logger) (token func() string, err error) {
 	return token, forFlag(f.prefix+"token-file", err)
 }
 
-// clientOptions calls open, and returns the options for the Go client.
+// clientOptions reads the files for TLS and the token, sets f.opened, and returns the options for the Go client. After an error
+// the options must not be used. log is told if a file changes later and is of no use then.
 func (f *dialFlags) clientOptions(log *slog.Logger) ([]client.Option, error) {
 	token, err := f.open(log)
 	options := []client.Option{client.WithDialOptions(securerpc.OptionsOf(f.opened)...)}
@@ -114,7 +115,8 @@ func (f *dialFlags) clientOptions(log *slog.Logger) ([]client.Option, error) {
 	return options, err
 }
 
-// grpcOptions calls open, and returns the options to connect by gRPC alone, without the Go client.
+// grpcOptions reads the files for TLS and the token, sets f.opened, and returns the options for grpc.NewClient: plain text unless
+// the flags ask for TLS. After an error the options must not be used.
 func (f *dialFlags) grpcOptions() ([]grpc.DialOption, error) {
 	token, err := f.open(slog.Default())
 	options := append([]grpc.DialOption{grpc.WithTransportCredentials(insecure.NewCredentials())}, securerpc.OptionsOf(f.opened)...)

@@ -169,9 +169,9 @@ func (f *serveFlags) add(to *pflag.FlagSet) {
 	to.StringVar(&f.label, "label", "", "`label` of the cluster: nodes of another do not mix with it")
 }
 
-// avoidTakenPorts replaces each default port that is taken by port 0, which means any free port. So a second node can
-// start on the same machine. --grpc and the flags that the user has given stay as they are. It is only for nodes that
-// join no other.
+// avoidTakenPorts sets the port of f.http, f.peer, f.gossip and f.admin to 0, which means any free port, where the default is
+// taken, and logs a warning for each. So a second node can start on the same machine. Flags that the user has given stay as they
+// are. It is only for nodes that join no other.
 func (f *serveFlags) avoidTakenPorts(flags *pflag.FlagSet, log *slog.Logger) {
 	for name, address := range map[string]*string{"http": &f.http, "peer": &f.peer, "gossip": &f.gossip, "admin": &f.admin} {
 		if !flags.Changed(name) && errTaken(*address) != nil {

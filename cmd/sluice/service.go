@@ -58,10 +58,11 @@ func (f *logFlags) reportLost(w io.Writer, lost int) {
 	}
 }
 
-// runService runs serve for a command that ends only on request. If serve fails, runService prints the error and
-// returns an exitError. The command keeps running if its output cannot be written. SIGHUP does not end it either:
-// serve gets the signal from hangups, once for several that arrive together. runService returns after the output was
-// written, or after it has waited 5 seconds for that. It turns core dumps off for good, as memory has API keys.
+// runService calls serve, the work of a long-running command, with a logger as logs describes it, and blocks until serve returns.
+// It prints an error of serve or of logs, and returns an exitError for it. It replaces the outputs of cmd by buffers, so that a
+// slow or broken output does not stop the command, and at the end waits up to 5 seconds for each. SIGHUP no longer ends the
+// process: serve gets it from hangups, once for several that arrive together. If the context of cmd has ownProcess, core dumps
+// are turned off for good, as memory has API keys.
 func runService(cmd *cobra.Command, logs *logFlags, serve func(log *slog.Logger, hangups <-chan os.Signal) error) error {
 	hangups := make(chan os.Signal, 1)
 	signal.Notify(hangups, syscall.SIGHUP) // for good: a late one must not kill the process while it exits in order

@@ -60,8 +60,9 @@ func table(indent string, rows [][]string, flexible ...int) string {
 	return lines.String()
 }
 
-// shortenAll returns a short form for each of cells that has more than width characters. It raises width until different
-// cells look different, and returns that too.
+// shortenAll returns a map from each of cells that is too long to its short form with "…", and the width in characters that all
+// then fit. That is width, or more if different cells would look alike. Cells that fit are not in the map. width must be at least
+// 1.
 func shortenAll(cells []string, width int) (map[string]string, int) {
 	cells = slices.Compact(slices.Sorted(slices.Values(cells)))
 	for ; ; width++ {
@@ -89,8 +90,9 @@ func shortenAll(cells []string, width int) (map[string]string, int) {
 
 func ellipsis() []rune { return []rune{'…'} }
 
-// withoutShared returns names, which are all different, with "…" in place of the end that they share, and then of the
-// beginning, as far as the longest needs it to fit width. The word in which they differ keeps its end.
+// withoutShared returns names, which are all different, with "…" in place of the end that they share, and then of the beginning,
+// as far as the longest needs it to fit width. The word in which they differ keeps its end. width is in characters, and results
+// may still be longer. They are in the order of names, which is not changed.
 func withoutShared(names [][]rune, width int) [][]rune {
 	if len(names) < 2 {
 		return names

@@ -23,7 +23,8 @@ func (f *tierFlags) add(cmd *cobra.Command) {
 	cmd.Flags().StringSliceVar(&f.limits, "limit", nil, "`limits` in place of a tier, such as 60/1m,1000/1h or '60/1m;tokens=9000/1m', if the policy's call_limits allow them")
 }
 
-// text returns the tier as calls name it, or the limits in its place. The error names the flag.
+// text returns what a call names as its tier: the last --tier, or --limit and --runs as in "=60/1m;5", or "" without either. It
+// returns an error that names the flag if the limits are invalid, if both are given, or for --runs without --limit.
 func (f *tierFlags) text() (string, error) {
 	tier := ""
 	if len(f.tiers) > 0 {
@@ -49,7 +50,8 @@ func (f *tierFlags) text() (string, error) {
 	return t.Name(), nil
 }
 
-// each returns the tiers of so many keys as calls name them, "" where the nodes know it. The error names the flag.
+// each returns what calls name as the tier for each of so many keys, in their order; "": the nodes choose. keys must be at least
+// 1. Several keys need one --tier each or none at all, and no --limit: else the error names the flag.
 func (f *tierFlags) each(keys int) ([]string, error) {
 	switch {
 	case keys == 1:

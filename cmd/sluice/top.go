@@ -102,7 +102,8 @@ beginning of the sha256 that the policy has for it. sluice inspect takes each of
 // maxTop is how many keys a node lists at most.
 const maxTop = 100
 
-// limitedOf returns an answer of the node as `top -o json` prints it. now is when the answer arrived.
+// limitedOf returns an answer of the node as `top -o json` prints it. now is when the answer arrived. by is the value of --by:
+// denials, requests or used.
 func limitedOf(resp *adminv1.ListLimitedResponse, by string, now time.Time) limitedJSON {
 	out := limitedJSON{
 		By: by, Keys: []limitedKeyJSON{}, OverMS: resp.GetOverMs(), Unanswered: append([]string{}, resp.GetUnanswered()...),
@@ -162,7 +163,8 @@ func printTop(w io.Writer, top limitedJSON, now time.Time) {
 	fmt.Fprint(w, table("", rows, flexible...))
 }
 
-// figures returns the cells of k that follow its tier.
+// figures returns the cells of k's row that follow its tier: what is used and of which window, if k has a Window; else the
+// denials and since when, if it has Denials; else one cell with its requests. now is the current time.
 func (k *limitedKeyJSON) figures(now time.Time) []string {
 	count := func(n uint64) string {
 		return fmt.Sprint(n) + textUnless(k.Missing == 0, fmt.Sprintf(" to %d", n+k.Missing))

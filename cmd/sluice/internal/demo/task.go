@@ -57,8 +57,9 @@ func (ts *tasks) start(j job, leaseID string) *task {
 	return t
 }
 
-// work is what the worker of a real API would do with a run: it renews the lease, does the work, and releases the
-// lease, even if the work fails. It returns when the task t has ended.
+// work is what the worker of a real API would do with a run: it renews the lease, does the work, and releases the lease, even
+// if the work fails. It returns when the task t has ended. leaseID is "" for a run without a lease. The task fails early if
+// the lease is lost or ts is closed. The caller must have counted t in ts.running, which work lowers, and must not hold ts.mu.
 func (ts *tasks) work(t *task, j job, leaseID string) {
 	var lease *client.Lease // nil without an id: its methods do nothing then
 	if leaseID != "" {

@@ -43,7 +43,8 @@ func NewUpstream(leases Leases) *Upstream {
 // leases must stay open until then.
 func (u *Upstream) Close() { u.tasks.close() }
 
-// ServeHTTP answers a request to the API, see the comment of the package.
+// ServeHTTP answers a request to the demo's API. With ?fail=CODE any path answers with the contract's error of that code, or
+// with invalid_request if there is no such code.
 func (u *Upstream) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if query := r.URL.Query(); query.Has("fail") {
 		code := contract.Code(query.Get("fail"))
@@ -138,7 +139,8 @@ func (j job) outcome() *contract.Error {
 	return &contract.Error{Code: j.Fail}
 }
 
-// readJob returns the job in the body of r, or the error to answer with. An empty body is a job that takes no time.
+// readJob returns the job in the body of r, or the error to answer with. An empty body is a job that takes no time. It writes
+// no response: w is only for http.MaxBytesReader.
 func readJob(w http.ResponseWriter, r *http.Request) (job, *contract.Error) {
 	var j job
 	body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, maxJobBody))
@@ -163,7 +165,8 @@ func readJob(w http.ResponseWriter, r *http.Request) (job, *contract.Error) {
 	return j, nil
 }
 
-// task answers with the state of a task.
+// task answers with the state of the task that the path value id names: 200, also if the task has failed, or 404 if it is
+// unknown.
 func (u *Upstream) task(w http.ResponseWriter, r *http.Request) {
 	t := u.tasks.find(r.PathValue("id"))
 	if t == nil {

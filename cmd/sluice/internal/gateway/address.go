@@ -52,8 +52,9 @@ func contains(networks []netip.Prefix, a netip.Addr) bool {
 	return slices.ContainsFunc(networks, func(p netip.Prefix) bool { return p.Contains(a) })
 }
 
-// addressKey returns the key under which requests from a are counted. All IPv6 addresses of a /64 network share a
-// key, because a single client usually has the whole network.
+// addressKey returns the key under which requests from a are counted. All IPv6 addresses of a /64 network share a key, because
+// a single client usually has the whole network. The key is "ip:" and the address or network, or "ip:unknown" for the zero
+// Addr. An IPv4 address must not be in IPv6 notation.
 func addressKey(a netip.Addr) string {
 	switch {
 	case !a.IsValid():

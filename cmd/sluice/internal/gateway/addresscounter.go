@@ -53,7 +53,9 @@ func (c *addressCounter) withTier(tier *limiter.Tier) (*addressCounter, error) {
 	return &next, nil
 }
 
-// check counts one request under key, and returns the decision. With a shadow tier the request is always allowed.
+// check counts one request under key, and returns the decision. With a shadow tier the request is always allowed. key is
+// usually a result of addressKey, and now a recent result of time.Now. A denied request is not counted. check is safe for
+// concurrent use.
 func (c *addressCounter) check(key string, now time.Time) client.Decision {
 	at := limiter.Instant(now.Sub(c.origin))
 	c.table.Sweep(at, sweptPerCheck)

@@ -20,8 +20,9 @@ const longestRetry = 120 * time.Second
 // between returns a random time from least to most, so that clients do not all come back at once.
 func between(least, most time.Duration) time.Duration { return least + rand.N(most-least) }
 
-// writeError answers with e in the form of the route, and returns the status that it has written. In the form of an API that is
-// status, but for a timeout; in any other it is that of e.
+// writeError writes e to w, and returns the status that it has written. On a route without API it writes the contract's form
+// with the status of e, and ignores status. On a route with API it writes that API's form with status, but with 504 if e is
+// the error of the sync ceiling. The configuration's Refusals may replace the text.
 func (x *exchange) writeError(w http.ResponseWriter, e contract.Error, status int) int {
 	if x.route.API == "" {
 		x.rules.writeError(w, e)
@@ -48,8 +49,10 @@ type withStatus struct {
 
 func (w withStatus) WriteHeader(int) { w.ResponseWriter.WriteHeader(w.status) }
 
-// apiWait returns the time for Retry-After in place of the contract's wait, and tells clients in h if it is too long
-// for them.
+// apiWait returns the time for Retry-After of an error with this code on a route with API. wait is the time that other routes
+// would send; 0: none. The result is a random 1 to 10 s for service_unavailable, and for rate_limit_exceeded if wait is 0; h
+// may be nil then. Otherwise it is wait, and above longestRetry apiWait sets X-Should-Retry: false in h, the response's
+// header.
 func apiWait(h http.Header, code contract.Code, wait time.Duration) time.Duration {
 	if code == contract.ServiceUnavailable || code == contract.RateLimitExceeded && wait == 0 {
 		return between(time.Second, 10*time.Second)
@@ -67,7 +70,8 @@ type shortage struct {
 	requested uint32
 }
 
-// explainLimit returns the message and the wait for a request that a window has denied.
+// explainLimit returns the message and the wait for a request that a window has denied. It sets x.deniedUnit for the error's
+// body. x.answer must not be nil.
 func (x *exchange) explainLimit() (string, time.Duration) {
 	s := x.longestShortage(x.answer)
 	x.deniedUnit = s.unit
@@ -78,8 +82,10 @@ func (x *exchange) explainLimit() (string, time.Duration) {
 		s.Limit, s.unit, periodText(s.Per), s.Used, s.requested, (s.RetryAfter + time.Second - 1).Truncate(time.Second)), s.RetryAfter
 }
 
-// longestShortage returns the window of a denial that makes the request wait longest. One that only the reservations of
-// other requests fill asks for a short wait, since most of these come back.
+// longestShortage returns the window, of requests or of a meter, that makes the request wait longest. a is the limiter's
+// denial, and must not be nil. If only the reservations of other requests fill a window, its wait is cut to a random 10 to 20
+// s, since most reserved units are given back. If a lists no window with a wait, the result is built from a.decision. Its
+// RetryAfter is always above 0.
 func (x *exchange) longestShortage(a *answer) shortage {
 	var longest shortage
 	soon := between(10*time.Second, 20*time.Second)
@@ -125,8 +131,9 @@ func periodText(per time.Duration) string {
 	return " in " + limiter.FormatPeriod(per)
 }
 
-// limitHeaders returns the headers about meters that the middleware has set, and the limits as the route's API has them. It
-// returns nil if there are none.
+// limitHeaders returns the headers that x.out.limits adds to the response: those about meters that the middleware has set, and
+// on a route with API the limits in that API's form. Call it after the middleware has set its headers in x.out, which it only
+// reads. The result is nil or empty if no node was asked or there is nothing to add.
 func (x *exchange) limitHeaders(now time.Time) http.Header {
 	api := x.route.API
 	if x.answer == nil || api == "" && x.meters == (client.Meters{}) {
@@ -157,7 +164,9 @@ func (x *exchange) limitHeaders(now time.Time) http.Header {
 	return h
 }
 
-// parseLimit returns the numbers in the headers of h that have these names. Reset counts from now, in whole seconds.
+// parseLimit returns the numbers in the headers of h that have the names limit, remaining and reset; 0 for a missing one. The
+// header reset has a Unix time in seconds. Reset of the result is the time from now until then, rounded down to seconds, and
+// at least 0.
 func parseLimit(h http.Header, limit, remaining, reset string, now time.Time) contract.RateLimit {
 	number := func(name string) uint32 {
 		n, _ := strconv.ParseUint(h.Get(name), 10, 32) // the middleware has written it

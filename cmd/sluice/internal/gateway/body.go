@@ -25,7 +25,8 @@ type upload struct {
 	stopped bool       // further calls of Read return an error
 }
 
-// newUpload returns an upload of the request's body. It calls cancel with errUploadTooLarge if the body is too large.
+// newUpload returns an upload of the request's body. The upload's Read calls cancel with errUploadTooLarge once the body
+// exceeds the tier's max_body. x.caller.tier must not be nil.
 func (x *exchange) newUpload(cancel context.CancelCauseFunc) *upload {
 	body := x.request.Body
 	if most := x.caller.tier.MaxBody(); most > 0 {
@@ -35,7 +36,10 @@ func (x *exchange) newUpload(cancel context.CancelCauseFunc) *upload {
 	return &upload{ReadCloser: body, exchange: x, cancel: cancel}
 }
 
-// Read is called by the transport, also while the response is being sent.
+// Read reads the client's body for the transport, which may call it while the response is being sent. At the end of the body
+// it fills u.trailer and sets u.complete. If the body is too large, it cancels the call of the upstream; at other errors of
+// the body it sets the exchange's uploadBroke. Once the upload is stopped, it returns http.ErrBodyReadAfterClose. It holds
+// u.mu while it blocks.
 func (u *upload) Read(b []byte) (int, error) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
@@ -71,9 +75,10 @@ func (u *upload) stopUnread() bool {
 	return !u.begun
 }
 
-// stop makes the transport stop reading an upload that the exchange does not wait for. It also interrupts a Read
-// under way, because net/http would wait for that before it ends the response. The connection is closed after the
-// response, and discards what the client still sends.
+// stop makes the transport stop reading an upload that the exchange does not wait for. It also interrupts a Read under way,
+// because net/http would wait for that before it ends the response. The connection is closed after the response, and discards
+// what the client still sends. client controls the client's connection. If that takes no read deadline, stop does nothing. The
+// caller must not hold u.mu.
 func (u *upload) stop(client *http.ResponseController) {
 	if client.SetReadDeadline(time.Now()) != nil {
 		return // the connection is closed, or is not one of net/http
@@ -95,8 +100,8 @@ type download struct {
 	response *http.Response
 }
 
-// Read returns more of the response's body. At its end it settles the lease, as the comment of download explains. If
-// the upstream breaks off, Read logs the error.
+// Read returns more of the response's body. Before it returns io.EOF it filters the trailer, lifts the ceiling and settles the
+// lease, which may wait for the limiter. If the upstream breaks off, Read logs the error and sets the exchange's brokeOff.
 func (d *download) Read(b []byte) (int, error) {
 	n, err := d.ReadCloser.Read(b)
 	switch {
@@ -116,8 +121,9 @@ func (d *download) Read(b []byte) (int, error) {
 	return n, err
 }
 
-// progress notes that more of the response has come. A model may answer as long as it likes, if it is not silent. Its
-// clients do not wait for the end of the body, so its usage is settled before they get the last event.
+// progress must be called whenever more of the upstream's response has come. On a route with API it restarts the ceiling: a
+// model may answer as long as it likes, if it is not silent. Once a model's answer is complete it settles the lease, unless
+// the route has a CostHeader, because clients do not wait for the end of the body. That may wait for the limiter.
 func (x *exchange) progress() {
 	if x.route.API != "" {
 		x.ceiling.restart(x.rules.SyncCeiling)

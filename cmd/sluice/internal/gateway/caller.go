@@ -29,7 +29,9 @@ func (c caller) tiers() []*limiter.Tier {
 	return slices.DeleteFunc([]*limiter.Tier{c.tier, c.sharedTier}, func(t *limiter.Tier) bool { return t == nil })
 }
 
-// callerOf returns the caller of req, with its tier and status in the gateway's own policy. It asks no node.
+// callerOf returns the caller of req, with its tier and status in the gateway's own policy. It asks no node. Without an API
+// key the caller is the client's address, in the anonymous tier. The tier is nil for a key that the policy lacks although it
+// requires known keys.
 func (r *rules) callerOf(req *http.Request) caller {
 	p := r.Policy
 	key := r.keys.of(req.Header)
@@ -54,8 +56,9 @@ func (r *rules) callerOf(req *http.Request) caller {
 	return c
 }
 
-// staticRefusal returns the error for a request that must not pass however much of its limit is left, such as one
-// with an unknown key. It returns nil if there is no such reason. x.caller must be set.
+// staticRefusal returns the error for a request that must not pass however much of its limit is left, such as one with an
+// unknown key. It returns nil if there is no such reason. x.caller must be set. route has the rules to judge by, and must not
+// be nil. staticRefusal writes no response.
 func (x *exchange) staticRefusal(route *Route) *contract.Error {
 	r, c := x.request, x.caller
 	clear := unambiguous(r.URL) && plainMethod(r.Method) && x.rules.routes.alike(r)

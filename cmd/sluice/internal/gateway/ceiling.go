@@ -22,8 +22,9 @@ type ceiling struct {
 // small.
 const answerPatience = time.Second
 
-// set starts the ceiling. After d it calls end and sets the deadlines of client, unless lift was called before. It
-// must be called at most once.
+// set starts the ceiling. After d it calls end and sets the deadlines of client, unless lift was called before. It must be
+// called at most once. end runs in another goroutine with c.mu held, so it must not call a method of c. The caller must call
+// lift before its handler returns.
 func (c *ceiling) set(d time.Duration, client *http.ResponseController, end func()) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

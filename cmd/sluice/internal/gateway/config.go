@@ -141,7 +141,8 @@ func (c *Config) redact(found []problem) {
 	}
 }
 
-// problems returns all problems of c. They have no line, and may quote an API key: see redact.
+// problems returns the problems of c, or nil. Without a Policy it does not check the anonymous tier and the routes. The
+// problems have no Line, and may quote an API key: pass them to redact before they are shown.
 func (c *Config) problems() []problem {
 	var found []problem
 	report := func(field, format string, args ...any) {

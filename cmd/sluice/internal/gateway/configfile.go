@@ -76,7 +76,9 @@ func (f *ConfigFile) read() ([]byte, error) {
 	return data, nil
 }
 
-// beginRead returns the path and the watcher of a file that the configuration names, and notes its state for changed.
+// beginRead must be called by Load just before it reads a file that the configuration names. A relative path starts at the
+// folder of the configuration file. It adds the file to those that changed looks at, and returns the path to open and the
+// file's watcher. If reading fails, the caller must call ReadFailed of the watcher.
 func (f *ConfigFile) beginRead(path string) (string, *filewatch.Watcher) {
 	if !filepath.IsAbs(path) {
 		path = filepath.Join(filepath.Dir(f.path), path)
@@ -86,6 +88,9 @@ func (f *ConfigFile) beginRead(path string) (string, *filewatch.Watcher) {
 	return path, f.named[path]
 }
 
+// readPolicy loads the policy file at the path name, and watches it from now on. A relative path starts at the folder of the
+// configuration file. If the file cannot be read, as opposed to being invalid, readPolicy also sets f.unread. Only Load may
+// call it.
 func (f *ConfigFile) readPolicy(name string) (*policy.Policy, error) {
 	path, watch := f.beginRead(name)
 	p, err := policy.Load(path)
@@ -96,7 +101,9 @@ func (f *ConfigFile) readPolicy(name string) (*policy.Policy, error) {
 	return p, err
 }
 
-// readUpstreamKey returns the key in a file. The error lacks the file's name, which may be the key by mistake.
+// readUpstreamKey returns the upstream's key from the file at the path name, and watches the file from now on. A relative path
+// starts at the folder of the configuration file. If the file cannot be read, it sets f.unread. The error lacks name, which
+// may be the key by mistake. Only Load may call it.
 func (f *ConfigFile) readUpstreamKey(name string) (string, error) {
 	path, watch := f.beginRead(name)
 	if abs, err := filepath.Abs(path); err == nil { // the error of a relative path names the working directory

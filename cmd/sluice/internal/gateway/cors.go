@@ -52,7 +52,8 @@ func (c CORS) allowPage(h http.Header, origin string) {
 	}
 }
 
-// exposeHeaders adds the contract's headers, and more, to the list in h of headers that scripts may read.
+// exposeHeaders adds the contract's headers, and the names in more, to Access-Control-Expose-Headers in h, the header of a
+// response. Names that are there stay, and are not added again.
 func exposeHeaders(h http.Header, more ...string) {
 	var names []string
 	for _, value := range h.Values(headerExpose) {

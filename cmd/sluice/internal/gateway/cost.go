@@ -10,8 +10,9 @@ import (
 	"github.com/overten/sluice/limiter"
 )
 
-// readCost tells the middleware the cost that the upstream says in h, its header or trailer, and removes it from there: clients
-// do not see it. It warns if the value is no cost.
+// readCost removes the route's CostHeader from h, the upstream's header or trailer, and passes its last value to the
+// middleware as the request's real cost. If the value is no whole number from 0 to limiter.MaxCost, it logs a warning and
+// passes nothing. h may be nil or lack the header.
 func (x *exchange) readCost(h http.Header) {
 	name := http.CanonicalHeaderKey(x.route.CostHeader)
 	values := h[name]
@@ -29,9 +30,9 @@ func (x *exchange) readCost(h http.Header) {
 	httplimit.SetCost(x.request.Context(), uint32(units))
 }
 
-// tiersBelowCost returns the names of the tiers whose limit is below the cost of r, so that their requests can never
-// pass. It looks at the tiers of keys that may use the route, and on a public route at that of addresses. c must be
-// valid.
+// tiersBelowCost returns the names of the tiers whose limit is below the cost of r, so that their requests can never pass. It
+// looks at the tiers of keys that may use the route, and on a public route at that of addresses. c must be valid. It leaves
+// out shadow tiers, which deny nothing.
 func (c *Config) tiersBelowCost(r *Route) (names []string) {
 	if r.Unlimited || r.Cost <= 1 {
 		return nil

@@ -57,7 +57,8 @@ func (d *decoder) document(data []byte) *yaml.Node {
 	return doc.Root
 }
 
-// text stores a text, which must not be empty, in *to, and reports whether it did.
+// text stores a text, which must not be empty, in *to, and reports whether it did. An absent field is no problem. It reports
+// an empty text, or another type, as a problem of d.
 func (d *decoder) text(f field, to *string) bool {
 	text, ok := d.Text(f)
 	if ok && text == "" {
@@ -69,7 +70,8 @@ func (d *decoder) text(f field, to *string) bool {
 	return text != ""
 }
 
-// texts returns the texts in a list, with "" for an item that is none. If the list is empty, ifEmpty is the problem, unless that is "".
+// texts returns the texts in the list f, or nil if f is absent, empty or no list. An item that is empty or no text is reported
+// as a problem, and is "" in the result. ifEmpty is the text of the problem to report for an empty list; "": that is allowed.
 func (d *decoder) texts(f field, ifEmpty string) []string {
 	items, ok := d.Items(f)
 	if ok && len(items) == 0 && ifEmpty != "" {
@@ -84,7 +86,8 @@ func (d *decoder) texts(f field, ifEmpty string) []string {
 	return all
 }
 
-// number stores a whole number from 1 to maxValue in *to.
+// number stores a whole number from 1 to maxValue in *to. If f is absent, *to stays. It also stays if f has any other value,
+// which is reported as a problem. maxValue must fit a uint32.
 func (d *decoder) number(f field, maxValue int64, to *uint32) {
 	if !f.Given() {
 		return

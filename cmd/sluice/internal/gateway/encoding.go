@@ -42,7 +42,9 @@ func decoded(body []byte, encoding []string, limit int) ([]byte, bool) {
 	return body, true
 }
 
-// decompressor returns a reader that undoes one coding of body. The reader needs no Close.
+// decompressor returns a reader that undoes one coding of body. The reader needs no Close. coding is one name of
+// Content-Encoding, in lower case. The error is errors.ErrUnsupported for an unknown one. The caller must bound how much it
+// reads.
 func decompressor(coding string, body []byte) (io.Reader, error) {
 	r := bytes.NewReader(body)
 	switch coding {

@@ -80,8 +80,9 @@ func (g *Gateway) newExchange(w http.ResponseWriter, r *http.Request) *exchange 
 	return x
 }
 
-// classify finds the route of the request, whether it must be refused, and what it takes. It reads the body of a request to a
-// model. A request that must be refused takes one unit, and no slot.
+// classify sets x.route, x.preflight, x.static (the refusal, if any) and what the request takes: x.charged, x.cost and
+// x.meters. Call it once, before the middleware. It asks no node and writes no response. For a POST on a route with Usage it
+// reads the body, which may block up to the sync ceiling. A request that must be refused takes one unit, and no slot.
 func (x *exchange) classify() {
 	if x.preflight = x.caller.address && x.rules.preflight(x.request); x.preflight {
 		x.static = x.staticRefusal(&Route{Public: true})
@@ -99,7 +100,8 @@ func (x *exchange) classify() {
 	x.charge(x.route)
 }
 
-// charge has the request take what route says, and the reservation of x.model.
+// charge sets x.charged, x.cost and x.meters to what route takes, plus the reserved tokens of x.model if there is one. It
+// replaces earlier values, and asks no node. The cost is at least 1, but 0 if route is MetersOnly and a meter is taken.
 func (x *exchange) charge(route *Route) {
 	x.charged, x.cost, x.meters = route, max(route.Cost, 1), client.MetersOf(route.Meters)
 	if x.model != nil {
@@ -120,7 +122,9 @@ func (x *exchange) enter(w http.ResponseWriter, r *http.Request) {
 	x.out.limits = x.limitHeaders(time.Now())
 }
 
-// serve forwards a request that its limits allow, unless it must be refused for another reason.
+// serve forwards a request that its limits allow, unless it must be refused for another reason. The middleware calls it with
+// its writer and request. serve blocks until the response is written, and then ends the exchange. It panics with
+// http.ErrAbortHandler if the client has gone or the response breaks off.
 func (x *exchange) serve(w http.ResponseWriter, r *http.Request) {
 	defer x.end()
 	x.enter(w, r)
@@ -131,7 +135,8 @@ func (x *exchange) serve(w http.ResponseWriter, r *http.Request) {
 	x.forward()
 }
 
-// deny answers with e, the middleware's error for a request that may not pass.
+// deny answers with e, the middleware's error for a request that may not pass. The middleware calls it in place of serve, with
+// its headers set in w. deny ends the exchange. It panics with http.ErrAbortHandler if the client has gone.
 func (x *exchange) deny(w http.ResponseWriter, r *http.Request, e contract.Error) {
 	defer x.end()
 	x.enter(w, r)
@@ -144,7 +149,9 @@ func (x *exchange) deny(w http.ResponseWriter, r *http.Request, e contract.Error
 }
 
 // refuse answers with e, and with the header Retry-After if wait is not 0. The response must not have begun. The client gets
-// the answer after end has freed the run's slot, because net/http buffers such a small answer.
+// the answer after end has freed the run's slot, because net/http buffers such a small answer. x.writer must be set. On a
+// route with API, apiWait may replace wait, also 0. refuse lifts the ceiling, and sets x.status and x.refusal. It returns
+// normally, and the caller must write nothing more.
 func (x *exchange) refuse(e contract.Error, wait time.Duration) {
 	x.refusal = e.Code
 	if x.route.API != "" {
@@ -190,7 +197,9 @@ func (x *exchange) flushBrokenOff() {
 }
 
 // end must be deferred; only its first call does anything. It settles the lease, counts and logs the request, and ends the
-// forwarding of the upload, also after a panic. If the response is incomplete, end panics with http.ErrAbortHandler.
+// forwarding of the upload, also after a panic. If the response is incomplete, end panics with http.ErrAbortHandler. It
+// recovers from any other panic, logs it, and answers with internal_error if no response has begun. For that it must be
+// deferred directly: defer x.end().
 func (x *exchange) end() {
 	if x.ended {
 		return
@@ -215,6 +224,7 @@ func (x *exchange) end() {
 }
 
 // answerBug logs p, the value of a panic, and answers with internal_error. It returns false if a response has begun already.
+// The caller must then abort the request.
 func (x *exchange) answerBug(p any) bool {
 	if x.writer == nil { // the middleware has not set its headers
 		x.writer, x.id = x.out, client.RequestID(httplimit.EnsureRequestID(x.out, x.request).Context())

@@ -56,9 +56,10 @@ func removeForged(h http.Header) {
 	}
 }
 
-// forwardedHeaders sets the headers of pr.Out that describe the client. If the request comes from a trusted proxy,
-// that proxy's headers pass, but only in their usual spelling: a client may have sent other spellings through the
-// proxy.
+// forwardedHeaders sets the headers of pr.Out that describe the client, such as X-Forwarded-For. First it removes from the
+// header and trailer all that only a proxy or the gateway may set, so set the request id and the lease afterwards. trusted
+// says that the peer is a trusted proxy. Then that proxy's headers pass, but only in their usual spelling: a client may have
+// sent other spellings through the proxy.
 func forwardedHeaders(pr *httputil.ProxyRequest, trusted bool) {
 	removeForged(pr.Out.Header)
 	removeForged(pr.Out.Trailer)

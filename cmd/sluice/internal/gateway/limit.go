@@ -15,7 +15,8 @@ import (
 )
 
 // newMiddleware returns the handler that limits requests, and has their exchanges serve or deny them. Each request must have
-// its exchange in its context. limits are as for httplimit.Config.
+// its exchange in its context. limits has the limit that responses show as long as no decision is known, by the name of the
+// tier; "" is the default tier. The error is that of httplimit.New.
 func (g *Gateway) newMiddleware(limits map[string]uint32) (http.Handler, error) {
 	of := func(r *http.Request) *exchange { return exchangeOf(r.Context()) }
 	limit, err := httplimit.New(routeLimiter{g.limiter}, httplimit.Config{
@@ -46,7 +47,8 @@ func shownLimits(p *policy.Policy, addresses *limiter.Tier) map[string]uint32 {
 }
 
 // identify returns the key and the tier that the request counts for. r is the request with its id. The error is always nil, as
-// a request without a key counts for its address.
+// a request without a key counts for its address. It also sets x.id and x.asked. A preflight has a key apart from that of its
+// address.
 func (x *exchange) identify(r *http.Request) (key, tier string, err error) {
 	x.id, x.asked = client.RequestID(r.Context()), time.Now()
 	if x.preflight {
@@ -76,7 +78,9 @@ type answer struct {
 // addresses that their policy cannot count. It notes each other answer in the exchange, which must be in the call's context.
 type routeLimiter struct{ nodes Limiter }
 
-// Check decides about a request that takes no lease and has no organization.
+// Check decides about a request that takes no lease and has no organization. ctx must have the exchange. Unlimited routes are
+// allowed, and preflights are counted in this process, without a call of a node. If the nodes cannot count an address, the
+// gateway's own count replaces their answer and error.
 func (l routeLimiter) Check(ctx context.Context, req client.CheckRequest) (client.Decision, error) {
 	x := exchangeOf(ctx)
 	switch {
@@ -108,7 +112,9 @@ func (l routeLimiter) Acquire(ctx context.Context, run client.AcquireRequest) (c
 }
 
 // AcquireAll decides about a run or a reservation. If the answer shows that the nodes have a smaller limit of tokens than the
-// gateway's policy, it gives back what was granted, changes runs to a smaller reservation, and asks again.
+// gateway's policy, it gives back what was granted, changes runs to a smaller reservation, and asks again. It asks again only
+// once, with "-2" appended to each RunID in the caller's slice. runs has the key's request, and then that of its organization
+// if there is one. ctx must have the exchange, in which the answer is noted.
 func (l routeLimiter) AcquireAll(ctx context.Context, runs ...client.AcquireRequest) (client.AllGrant, error) {
 	x := exchangeOf(ctx)
 	all, err := l.acquire(ctx, runs)
@@ -131,7 +137,9 @@ func (l routeLimiter) AcquireAll(ctx context.Context, runs ...client.AcquireRequ
 	return all, err
 }
 
-// acquire asks once for the leases of runs. For a single run the result has one Grant, also with an error.
+// acquire asks once for the leases of runs. For a single run the result has one Grant, also with an error. runs must not be
+// empty, and ctx must have the exchange. If the nodes cannot count an address, the gateway's own count decides, without a
+// lease or an error.
 func (l routeLimiter) acquire(ctx context.Context, runs []client.AcquireRequest) (client.AllGrant, error) {
 	if len(runs) > 1 {
 		return l.nodes.AcquireAll(ctx, runs...)
@@ -144,7 +152,8 @@ func (l routeLimiter) acquire(ctx context.Context, runs []client.AcquireRequest)
 	return client.AllGrant{Granted: g.Granted, RetryAfter: g.RetryAfter, Each: []client.Grant{g}}, err
 }
 
-// giveBack releases the leases of granted, so that none of their units stay counted.
+// giveBack releases the leases of granted, so that none of their units stay counted. It waits for the limiter, and only logs a
+// failure. x.meters must still name the meters of granted.
 func (x *exchange) giveBack(ctx context.Context, granted client.AllGrant) {
 	var none client.Meters
 	for name := range x.meters.All() {
@@ -157,7 +166,7 @@ func (x *exchange) giveBack(ctx context.Context, granted client.AllGrant) {
 
 // nodesCannotCount reports whether the caller is an address that the nodes are unable to count, because their policy requires
 // all keys to be listed or lacks the tier of addresses. reason and err are their answer. It warns unless the gateway's policy
-// expects that.
+// expects that. After true the caller must count the request in x.rules.addresses.
 func (x *exchange) nodesCannotCount(reason client.Reason, err error) bool {
 	if !x.caller.address || err == nil && reason != client.KeyUnknown {
 		return false

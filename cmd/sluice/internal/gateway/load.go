@@ -52,7 +52,8 @@ func parseConfig(data []byte, open namedFiles) (Config, []problem) {
 // flagsNotFields are flags of the gateway that people look for in its file.
 var flagsNotFields = []string{"upstream", "listen", "admin"}
 
-// config stores the fields of root, which is the whole file, in c. c must have the defaults.
+// config stores the fields of root, which is the whole file, in c. c must have the defaults. It reports what it cannot read as
+// problems of d, but does not validate c as a whole. open reads the policy and the upstream's key, if root names their files.
 func (d *decoder) config(c *Config, root field, open namedFiles) {
 	m, _ := d.Mapping(root, "limiter", "fail", "timeout", "policy", "key_prefixes", "anonymous", "trusted_proxies", "cors", "refusals", "sync_ceiling", "upstream_key_file", "routes")
 	for i, p := range d.Problems {
@@ -104,7 +105,8 @@ func (d *decoder) addresses(f field, to *string) {
 	}
 }
 
-// route returns the route that a mapping describes.
+// route returns the route that the mapping f describes. It reports wrong fields, and a missing pattern, as problems of d; the
+// route must not be used then. It checks neither the pattern's syntax nor whether the fields fit together.
 func (d *decoder) route(f field) Route {
 	var r Route
 	m, ok := d.Mapping(f, "pattern", "run", "tiers", "public", "unlimited", "cost", "cost_header", "meters", "api", "usage", "errors", "host")
@@ -145,7 +147,8 @@ func (d *decoder) cors(f field, c *CORS) {
 	c.Origins = d.texts(m.Get("origins"), `must name at least one origin, or "*" for all pages`)
 }
 
-// refusals stores the refusals of a mapping in c. Its fields are the codes of the contract's errors.
+// refusals stores the entries of the mapping f in c.Refusals, which it makes if needed. The names in f are the codes of the
+// contract's errors. f may be absent. Unknown names and wrong types are reported as problems of d.
 func (d *decoder) refusals(f field, c *Config) {
 	var codes []string
 	for _, entry := range contract.Catalogue() {
@@ -168,7 +171,8 @@ func (d *decoder) refusals(f field, c *Config) {
 	}
 }
 
-// failPolicy stores open or closed in *p.
+// failPolicy stores client.FailOpen or client.FailClosed in *p, for the word open or closed in f. If f is absent, *p stays. It
+// also stays if f has any other value, which is reported as a problem.
 func (d *decoder) failPolicy(f field, p *client.Policy) {
 	var name string
 	if !d.text(f, &name) {
@@ -184,7 +188,8 @@ func (d *decoder) failPolicy(f field, p *client.Policy) {
 	}
 }
 
-// duration stores a duration, such as 50ms, in *to.
+// duration stores a duration, such as 50ms, in *to. If f is absent, *to stays. It also stays if f is no duration, which is
+// reported as a problem. The range is not checked.
 func (d *decoder) duration(f field, to *time.Duration) {
 	if !f.Given() {
 		return

@@ -7,7 +7,8 @@ import (
 )
 
 // ownLocation makes the header Location relative if it is a URL below upstream, whose address clients may not reach. An
-// upstream writes such URLs because the gateway calls it by that name. Other locations stay.
+// upstream writes such URLs because the gateway calls it by that name. Other locations stay. h is the header of the upstream's
+// response. The path of upstream is cut off too: with http://api/v1, the location http://api/v1/x?a becomes /x?a.
 func ownLocation(h http.Header, upstream *url.URL) {
 	location := h.Get("Location")
 	u, err := url.Parse(location)
@@ -30,7 +31,8 @@ func ownLocation(h http.Header, upstream *url.URL) {
 	h.Set("Location", path)
 }
 
-// origin returns the host and port of u, an http or https URL.
+// origin returns the host of u in lower case, a blank, and the port, as "api.example 443". It is only for comparing. u is an
+// http or https URL; without a port that of its scheme counts.
 func origin(u *url.URL) string {
 	port := u.Port()
 	if port == "" {

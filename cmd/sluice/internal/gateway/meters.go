@@ -16,7 +16,8 @@ import (
 	"github.com/overten/sluice/limiter/contract"
 )
 
-// meters returns the units in a mapping from the names of meters; nil if f is absent.
+// meters returns the units, by the meter's name, in a mapping such as {search: 1}. It returns nil if f is absent or no
+// mapping. Wrong values are reported as problems of d, and are 0 in the result. The names are not checked.
 func (d *decoder) meters(f field) map[string]uint32 {
 	if !d.Is(f, yaml.MappingNode, "a mapping such as {search: 1}") {
 		return nil
@@ -44,7 +45,8 @@ func (r *Route) meterNames() []string {
 	return names
 }
 
-// meterProblems returns the problems of the meters and the API of r, which is the field at.
+// meterProblems returns the problems of Meters, Usage and API of r, or nil. at is the path of r in the file, such as
+// routes[0], with which each problem's Field begins. It does not look at the policy.
 func (r *Route) meterProblems(at string) (found []problem) {
 	report := func(field, format string, args ...any) {
 		found = append(found, problem{Field: at + field, Text: fmt.Sprintf(format, args...)})
@@ -72,7 +74,8 @@ func (r *Route) meterProblems(at string) (found []problem) {
 	return found
 }
 
-// meterMistakes returns the probable mistakes in the meters of r.
+// meterMistakes returns a mistake for each meter of r that the policy lacks, and for each tier that may use r but whose limit
+// of a meter is below what one request takes. c must be valid.
 func (c *Config) meterMistakes(r *Route) (all []Mistake) {
 	for _, name := range r.meterNames() {
 		if _, ok := c.Policy.Meter(name); !ok {
@@ -107,7 +110,8 @@ func (c *Config) TiersWithout(r *Route, meter string) (names []string) {
 // modelPaths are the usual paths at which a POST uses tokens.
 var modelPaths = []string{"/v1/chat/completions", "/v1/completions", "/v1/responses", "/v1/embeddings", "/v1/messages"}
 
-// usageMistakes returns a mistake if some of modelPaths count tokens, and a tier that limits them may use others that do not.
+// usageMistakes returns one mistake, which lists the paths, if a POST to some of modelPaths counts tokens, and a tier that
+// limits those tokens may use others that count none. Otherwise it returns nil. c must be valid.
 func (c *Config) usageMistakes() []Mistake {
 	table, _ := newRouteTable(c.Routes)
 	routeOf := func(path string) *Route {

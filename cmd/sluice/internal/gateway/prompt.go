@@ -56,7 +56,11 @@ func (p *pendingPrompt) grow(n int) error {
 	return nil
 }
 
-// readPrompt reads the request's body for its estimate. It returns the refusal if the body is too large or broken.
+// readPrompt reads the request's body, up to about modelapi.MaxRequest bytes, and sets x.model with the tokens to reserve. It
+// blocks for the sync ceiling at most. A body that it has read whole moves to x.model.body; a longer one stays readable from
+// its start in x.request.Body. If the body exceeds the tier's max_body, is broken or too slow, or the key sends too many at
+// once, readPrompt returns the refusal for the caller to send, and x.model stays nil. The route must have Usage, and the
+// caller a tier.
 func (x *exchange) readPrompt() *contract.Error {
 	r, c := x.request, &modelCall{}
 	pending := &pendingPrompt{all: &x.gateway.pending, key: x.caller.key}
@@ -93,7 +97,10 @@ func (x *exchange) readPrompt() *contract.Error {
 	return nil
 }
 
-// readBody returns the request's body, or more than modelapi.MaxRequest bytes of it. It waits for the sync ceiling at most.
+// readBody reads the request's body and returns it. Of one that is longer than modelapi.MaxRequest it returns that many bytes
+// and one more, and leaves the rest unread. It blocks for the sync ceiling at most. It adds the bytes to pending, and the
+// caller must subtract them again, also after an error. Pass an error to uploadRefusal: the body exceeds max_body, is broken
+// or too slow, or the key has too many bytes pending.
 func (x *exchange) readBody(pending *pendingPrompt) ([]byte, error) {
 	body, conn := x.request.Body, http.NewResponseController(x.out)
 	if most := x.caller.tier.MaxBody(); most > 0 {
@@ -107,7 +114,8 @@ func (x *exchange) readBody(pending *pendingPrompt) ([]byte, error) {
 	return data, err
 }
 
-// uploadRefusal returns the error for a request whose body could not be read.
+// uploadRefusal returns the error for a request whose body could not be read. err is the error of reading. The result is never
+// nil: payload_too_large, rate_limit_exceeded for errTooManyPrompts, and else invalid_request.
 func uploadRefusal(err error) *contract.Error {
 	if tooLarge := (*http.MaxBytesError)(nil); errors.As(err, &tooLarge) {
 		return &contract.Error{Code: contract.PayloadTooLarge}

@@ -50,8 +50,9 @@ func newTransport(scheme string) *http.Transport {
 	}
 }
 
-// forward sends the request to the upstream and the response to the client. It returns when the response is complete,
-// or when an error was sent in its place.
+// forward sends the request to the upstream and the response to the client. It returns when the response is complete, or when
+// an error was sent in its place. Call it once, after enter, with x.end deferred: it starts the ceiling, and panics with
+// http.ErrAbortHandler if the client has gone or the response breaks off.
 func (x *exchange) forward() {
 	g := x.gateway
 	ctx, cancel := context.WithCancelCause(x.request.Context())
@@ -117,8 +118,10 @@ func (x *exchange) rewrite(pr *httputil.ProxyRequest) {
 	out.Set(contract.HeaderRequestID, x.id)
 }
 
-// receive changes the upstream's response before it is sent to the client: it removes headers that only the gateway
-// may set, makes redirects to the upstream's own address relative, and replaces errors that are not in the contract's form. After an error from receive the proxy calls fail.
+// receive changes the upstream's response before it is sent to the client: it removes headers that only the gateway may set,
+// makes redirects to the upstream's own address relative, and replaces errors that are not in the contract's form. After an
+// error from receive the proxy calls fail. It wraps res.Body, so that reading it to its end settles the lease; not for 101,
+// which lifts the ceiling. It fails only if the body of an error cannot be read.
 func (x *exchange) receive(res *http.Response) error {
 	x.upstreamStatus = res.StatusCode
 	x.gateway.metrics.Answered(time.Since(x.forwarded))
@@ -149,8 +152,9 @@ func (x *exchange) receive(res *http.Response) error {
 	return nil
 }
 
-// fail answers a request for which the upstream gave no usable response. err is the proxy's error. If the client has
-// gone or the gateway is stopping, fail aborts the request.
+// fail answers a request for which the upstream gave no usable response. err is the proxy's error. The answer names the cause:
+// the sync ceiling, an upload that is too large or broken, or else upstream_error. If the client has gone or the gateway cuts
+// requests off, fail panics with http.ErrAbortHandler instead. No response may have begun.
 func (x *exchange) fail(err error) {
 	cause := context.Cause(x.ctx)
 	switch {

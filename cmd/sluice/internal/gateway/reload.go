@@ -56,8 +56,9 @@ func (g *Gateway) reloadChanged(file *ConfigFile) {
 
 func (g *Gateway) reload(file *ConfigFile) { g.apply(file.Load()) }
 
-// apply makes cfg the configuration for new requests. If err is not nil or cfg is invalid, the old configuration
-// stays. apply logs and counts what it did.
+// apply makes cfg the configuration for new requests. If err is not nil or cfg is invalid, the old configuration stays. apply
+// logs and counts what it did. cfg and err are the results of ConfigFile.Load. Limiter, Fail and Timeout keep their old
+// values, with a warning if they differ. Calls must not overlap.
 func (g *Gateway) apply(cfg Config, err error) {
 	old := g.rules.Load()
 	var kept []string

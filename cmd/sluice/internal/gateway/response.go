@@ -75,8 +75,8 @@ func (w *response) Hijack() (net.Conn, *bufio.ReadWriter, error) {
 	return conn, rw, nil
 }
 
-// setPromisedHeaders completes the middleware's headers, and sets those that let pages read the response. Call it once, just
-// before the header is written.
+// setPromisedHeaders adds w.limits and the headers of CORS to the response's header, gives the contract's headers their exact
+// spelling, and keeps net/http from guessing a Content-Type. Call it once, just before the final header is written.
 func (w *response) setPromisedHeaders() {
 	h := w.Header()
 	if h.Get("Content-Type") == "" {

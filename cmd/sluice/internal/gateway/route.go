@@ -64,7 +64,7 @@ func registers(mux *http.ServeMux, pattern string) (ok bool) {
 // match returns the route of r, or defaultRoute if no pattern matches.
 //
 // It ignores slashes at the end of the path if nothing matches otherwise, because to many upstreams the path with and
-// without them is the same. So it does if only the path without them counts tokens.
+// without them is the same. It also ignores them if only the route of the path without them has Usage.
 func (t *routeTable) match(r *http.Request) *Route {
 	route := t.lookup(r)
 	if route.Usage != "" || !strings.HasSuffix(r.URL.Path, "/") {

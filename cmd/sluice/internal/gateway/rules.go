@@ -21,8 +21,9 @@ type rules struct {
 	settled    time.Time         // when all nodes should have read the same policy
 }
 
-// newRules returns the rules for cfg, or an error with the problems of cfg. They share the counts of addresses with old, which
-// is empty at the start. Unless the limits of tiers have changed, they also share the last known numbers of each key.
+// newRules returns the rules for cfg, or an error with the problems of cfg. It does not put them in force. old are the present
+// rules, or &rules{} at the start; never nil. The new rules share the counts of addresses with old. Unless the limits of tiers
+// have changed, they also share the last known numbers of each key.
 func (g *Gateway) newRules(cfg Config, old *rules) (*rules, error) {
 	if err := cfg.validate(); err != nil {
 		return nil, err

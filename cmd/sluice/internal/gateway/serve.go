@@ -78,7 +78,8 @@ func (g *Gateway) NotReady() string {
 	return ""
 }
 
-// awaitLastRequests waits for lastRequests, or until no client is connected or drain ends.
+// awaitLastRequests gives requests that are on their way time to arrive when the gateway stops. It blocks until no client is
+// connected or drain ends, but at most for the duration lastRequests. Upgraded connections do not count.
 func (g *Gateway) awaitLastRequests(drain context.Context) {
 	ctx, cancel := context.WithTimeout(drain, lastRequests)
 	defer cancel()

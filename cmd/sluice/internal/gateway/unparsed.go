@@ -94,8 +94,9 @@ func (c *clientConn) Write(b []byte) (int, error) {
 // client read the last response.
 func (c *clientConn) CloseWrite() error { return secure.CloseWrite(c.Conn) }
 
-// unparsedAnswer returns the contract's error, as a complete response, for own, which is what Go's server would send
-// to client.
+// unparsedAnswer returns a complete HTTP/1.1 response with the contract's error, to send to client in place of own. own is the
+// raw response of Go's server to a request that it could not parse; only its status counts. 501 gives not_implemented, and all
+// else invalid_request.
 func (g *Gateway) unparsedAnswer(own []byte, client net.Addr) []byte {
 	e := contract.Error{Code: contract.InvalidRequest}
 	// HTTP/1.1 501 Not Implemented

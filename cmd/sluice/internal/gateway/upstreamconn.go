@@ -44,7 +44,8 @@ func (c *upstreamConn) Read(b []byte) (int, error) {
 	return n, err
 }
 
-// Write sends b. If that fails, it returns the error after answerWait at the latest.
+// Write sends b. If that fails, it blocks until a Read has failed or the connection is closed, but at most for answerWait, and
+// then returns the error. So the transport can first read a response that has already arrived.
 func (c *upstreamConn) Write(b []byte) (int, error) {
 	n, err := c.Conn.Write(b)
 	if err != nil {

@@ -26,9 +26,10 @@ func fits(code contract.Code, status int) bool {
 	return contract.Error{Code: code}.Status() == status || keepsStatus(status) && code == contract.ForStatus(status)
 }
 
-// checkError leaves an error of the upstream as it is if it may pass. Otherwise it replaces the error by the gateway's
-// own for that status. Unless the route passes errors unchanged, it adds the headers that the contract promises with the
-// status, such as Retry-After, if they are missing. It returns an error if the body cannot be read.
+// checkError changes res, a response of the upstream with a status from 400 on, in place. If mayPass refuses it, checkError
+// replaces it by the gateway's own error for that status, and sets x.refusal. It adds the headers that the contract promises
+// with the status, such as Retry-After, except to an error that passes on a route with PassErrors or API. It returns an error
+// only if the body cannot be read.
 func (x *exchange) checkError(res *http.Response) error {
 	if res.StatusCode == http.StatusUnauthorized && x.rules.UpstreamKey != "" && !x.caller.address {
 		x.gateway.warn("the upstream answers 401: check the key in upstream_key_file", "request_id", x.id)
@@ -63,9 +64,11 @@ func (x *exchange) unavailableWait() time.Duration {
 	return contract.UnavailableRetryAfter(rand.Float64())
 }
 
-// mayPass reports whether the error res has the form of the route's API, or else the contract's with a code that fits
-// the status. With PassErrors any form will do. It must not have the upstream's key. mayPass reads the beginning of the
-// body, which can be read again afterwards. A response to HEAD has no body, so only its status counts.
+// mayPass reports whether the error res has the form of the route's API, or else the contract's with a code that fits the
+// status. With PassErrors any form will do. It must not have the upstream's key. mayPass reads the beginning of the body,
+// which can be read again afterwards. A response to HEAD has no body, so only its status counts. A body that cannot be
+// decoded, or is longer than maxErrorBody, passes only with PassErrors and without an upstream's key. The error is that of
+// reading the body.
 func (x *exchange) mayPass(res *http.Response) (bool, error) {
 	if res.Request.Method == http.MethodHead {
 		return x.route.PassErrors || fits(contract.ForStatus(res.StatusCode), res.StatusCode), nil
@@ -90,9 +93,10 @@ func (x *exchange) mayPass(res *http.Response) (bool, error) {
 	return ok && fits(body.Error, res.StatusCode), nil
 }
 
-// replace turns res into the gateway's response for e. Headers that do not describe the body stay, such as
-// Retry-After and those of CORS. If the upstream has set none of CORS, the pages that the configuration lists may
-// read the response, but no others: even the status may be private.
+// replace turns res into the gateway's response for e. Headers that do not describe the body stay, such as Retry-After and
+// those of CORS. If the upstream has set none of CORS, the pages that the configuration lists may read the response, but no
+// others: even the status may be private. It closes the old body and drops the trailer. The status becomes that of e, except
+// on a route with API and for 412, 416 and 417.
 func (x *exchange) replace(res *http.Response, e contract.Error) {
 	w := replacement{header: res.Header}
 	size := res.Header["Content-Range"] // of a 416: how long the whole is

@@ -14,7 +14,8 @@ import (
 // assignment matches a line of a file of environment variables.
 var assignment = regexp.MustCompile(`^[A-Z][A-Z_]*=[^=]`)
 
-// parseUpstreamKey returns the key in a file. The error quotes nothing of the file.
+// parseUpstreamKey returns the key in data, the contents of a file. Beside comments and empty lines the file must have one
+// line, with the key alone, in ASCII without blanks. The error quotes nothing of the file.
 func parseUpstreamKey(data []byte) (string, error) {
 	lines := slices.Collect(textfile.Lines(textfile.Decode(data)))
 	if len(lines) != 1 {
@@ -27,8 +28,10 @@ func parseUpstreamKey(data []byte) (string, error) {
 	return key, nil
 }
 
-// swapKey removes the client's key from the headers and the query of out, and puts the upstream's key where it was. A
-// request without a key gets none, and neither does TRACE, which servers answer with its headers.
+// swapKey removes the client's key from the headers and the query of out, and puts the upstream's key where it was. A request
+// without a key gets none, and neither does TRACE, which servers answer with its headers. out is the request for the upstream.
+// It loses Authorization and X-Api-Key in any case, and its trailer if the client has a key. x.rules.UpstreamKey must not be
+// empty.
 func (x *exchange) swapKey(out *http.Request) {
 	key, h := x.caller.key, out.Header
 	bearer := strings.Contains(h.Get("Authorization"), key)

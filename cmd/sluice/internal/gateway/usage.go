@@ -29,8 +29,9 @@ type modelCall struct {
 	answer     *modelapi.Answer // nil until a successful response has begun
 }
 
-// capAt lowers the reservation to half of a window's limit, and reports whether it did. A larger one would starve
-// while the key's smaller requests keep the window from emptying.
+// capAt lowers the reservation to half of a window's limit, and reports whether it did. A larger one would starve while the
+// key's smaller requests keep the window from emptying. limit is in tokens; 0 means none, and changes nothing. At least 1
+// stays reserved. If c is partial, c.Prompt is lowered too.
 func (c *modelCall) capAt(limit uint32) bool {
 	half := max(limit/2, 1)
 	if limit == 0 || c.reserved <= half {
@@ -42,7 +43,8 @@ func (c *modelCall) capAt(limit uint32) bool {
 	return true
 }
 
-// capBy does as capAt with the limits that the nodes' answer has for meter, which the gateway's policy may lack.
+// capBy lowers c.reserved to half of the smallest limit that the nodes' answer has for the meter of this name, and reports
+// whether it did. The gateway's policy may lack that limit. A lease that was already granted does not change.
 func (c *modelCall) capBy(answer client.AllGrant, meter string) (lowered bool) {
 	for _, g := range answer.Each {
 		state := g.Decision.Meters[meter]
@@ -54,8 +56,9 @@ func (c *modelCall) capBy(answer client.AllGrant, meter string) (lowered bool) {
 	return lowered
 }
 
-// callModel sends r with the body that is in memory. It asks for the usage of a stream. If the upstream refuses that
-// request and accepts the client's own, the gateway does not ask again for this model.
+// callModel sends r to the upstream with x.model.body, which must not be nil, as its body. For a stream of OpenAI that lacks a
+// usage it asks for one, and sets x.model.addedUsage. If the upstream answers that with 400 or 422, it sends the client's own
+// body instead; if this succeeds, later requests for the model do not ask. The caller must close the response's body.
 func (x *exchange) callModel(r *http.Request) (*http.Response, error) {
 	c, g := x.model, x.gateway
 	var asking []byte
@@ -85,7 +88,8 @@ func (x *exchange) callModel(r *http.Request) (*http.Response, error) {
 // maxRefusingModels bounds Gateway.withoutUsage, as some servers accept any name for their model.
 const maxRefusingModels = 1000
 
-// send calls the upstream with a copy of r that has this body.
+// send calls the upstream with a copy of r that has this body. It makes one round trip, for which x.attempts starts at 0
+// again, and returns when the response's header has come. The caller must close the response's body.
 func (x *exchange) send(r *http.Request, body []byte) (*http.Response, error) {
 	x.attempts = 0
 	r = r.Clone(r.Context())
@@ -98,8 +102,10 @@ func (x *exchange) send(r *http.Request, body []byte) (*http.Response, error) {
 	return x.gateway.transport.RoundTrip(r)
 }
 
-// countTokens tells the middleware what to settle of the route's Usage, as the comment of modelCall says, and counts it in the
-// metrics. x.model must not be nil.
+// countTokens tells the middleware how many tokens of the route's Usage to settle, and counts them in the metrics. After a
+// successful response has begun, that is what the answer has used; if that is unknown, the reservation stays. If the client or
+// the ceiling ended the call before any response, it is the prompt. Otherwise it is 0. Call it once, before httplimit.Settle.
+// x.model must not be nil.
 func (x *exchange) countTokens() {
 	c, meter := x.model, x.route.Usage
 	tokens, source := c.Prompt, modelapi.Estimated

@@ -70,8 +70,9 @@ func (w *Writer) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// enqueue queues a copy of p, or counts it as lost if the queue is full. It returns a channel that is closed when the
-// line was written, or nil if Write should not wait: the line is lost, or out is too slow.
+// enqueue queues a copy of p, or counts it as lost if the queue is full. It returns a channel that is closed when the line was
+// written, or nil if Write should not wait: the line is lost, or out is too slow. It takes w.mu, and does not wait for out.
+// After Close it drops p and returns nil.
 func (w *Writer) enqueue(p []byte) <-chan struct{} {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -116,7 +117,8 @@ func (w *Writer) Close() {
 	}
 }
 
-// run writes the lines of the queue. It returns when the Writer is closed and the queue is empty.
+// run writes the lines of the queue. It returns when the Writer is closed and the queue is empty. New starts it, once. It
+// closes w.done when it returns.
 func (w *Writer) run() {
 	defer close(w.done)
 	o := output{to: w.out, report: w.report}
@@ -136,9 +138,9 @@ func (w *Writer) run() {
 	}
 }
 
-// next removes the oldest line from the queue and returns it. If the queue is empty but lines were lost since the
-// last one, it returns a line without text, so that they are reported. Otherwise ok is false. closed says whether the
-// Writer is closed.
+// next removes the oldest line from the queue and returns it. If the queue is empty but lines were lost since the last one, it
+// returns a line without text, so that they are reported. Otherwise ok is false. closed says whether the Writer is closed. It
+// takes w.mu, and does not wait for a line. An empty queue also ends w.lagging.
 func (w *Writer) next() (l line, ok, closed bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
