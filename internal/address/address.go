@@ -85,7 +85,9 @@ var (
 	errPortRange = errors.New("has a port that is not from 1 to 65535")
 )
 
-// explain returns err with s in front and a suggestion behind, or nil if err is nil.
+// explain returns an error for people about the wrong address s, such as `"x" has no port: write x:7070`, or nil if err is
+// nil. err must continue a sentence that begins with s, and is wrapped. The suggestion has usualPort if s has no valid port. s
+// is shown without user name and password.
 func explain(s, usualPort string, err error) error {
 	if err == nil {
 		return nil
@@ -158,7 +160,8 @@ func split(s string) (host string, port uint16, err error) {
 	return host, port, err
 }
 
-// parsePort returns the number of a port. s is the number, or the name of a service such as http.
+// parsePort returns the number of a port. s is the number, or the name of a service such as http. "0" is valid. The error
+// continues a sentence that begins with the address, as in "has no port".
 func parsePort(s string) (uint16, error) {
 	if s == "" {
 		return 0, errNoPort
@@ -192,7 +195,8 @@ func bareIP(s string) (netip.Addr, bool) {
 
 func digits(s string) bool { return s != "" && strings.Trim(s, "0123456789") == "" }
 
-// checkHost returns an error if s is neither an IP address nor a possible name of a host.
+// checkHost returns an error if s is neither an IP address nor a possible name of a host. s has neither a port nor brackets.
+// The name is not looked up. The error continues a sentence that begins with s.
 func checkHost(s string) error {
 	if s == "" {
 		return errEmpty
@@ -218,7 +222,9 @@ func checkHost(s string) error {
 	return nil
 }
 
-// repair returns the address that s most likely means, in the form host:port. The result may still be invalid.
+// repair returns the address that s most likely means, in the form host:port. The result may still be invalid. It drops
+// scheme, user, path and quotes, takes a number alone for a port of 127.0.0.1, and puts usualPort in place of a port that is
+// missing, wrong or 0.
 func repair(s, usualPort string) string {
 	if _, rest, ok := strings.Cut(s, "://"); ok {
 		s = rest

@@ -12,8 +12,9 @@ var listenHints = []struct{ text, hint string }{
 	{"permission denied", "ports below 1024 are for privileged processes; choose a higher one"},
 }
 
-// ExplainListen returns err, with which a port could not be opened, with the cause and the remedy behind it. If it knows nothing of the
-// error, it returns err itself. It compares texts, as not all libraries keep the system's error.
+// ExplainListen returns err, with which a port could not be opened, with the cause and the remedy behind it. If it knows
+// nothing of the error, it returns err itself. It compares texts, as not all libraries keep the system's error. err must not
+// be nil, and the result wraps it.
 func ExplainListen(err error) error {
 	for _, h := range listenHints {
 		if strings.Contains(err.Error(), h.text) {

@@ -70,7 +70,9 @@ func (w *Watcher) IsPipe() bool {
 	return err == nil && s.isPipe()
 }
 
-// statesOf returns the states of the files at path by their paths.
+// statesOf returns the state of the file at path, or of all files in and below that folder, by their paths, which begin with
+// path. In a folder it skips names that begin with a dot, and folders get no entry. After an error the map is nil or
+// incomplete.
 func statesOf(path string) (map[string]*state, error) {
 	top, err := stateOf(path)
 	if err != nil {

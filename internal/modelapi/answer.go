@@ -43,8 +43,9 @@ type Answer struct {
 	err     error        // and after that
 }
 
-// ReadAnswer replaces the body of res, the response to req, by an Answer and returns that. With removeUsage a stream
-// loses the event that [AskForUsage] causes.
+// ReadAnswer replaces the body of res, the response to req, by an Answer and returns that. With removeUsage a stream loses the
+// event that [AskForUsage] causes. It reads nothing yet. A compressed body is not replaced, so its Answer sees nothing and
+// Used returns Unknown.
 func ReadAnswer(res *http.Response, req Request, removeUsage bool) *Answer {
 	a := &Answer{ReadCloser: res.Body, prompt: req.Prompt}
 	a.scanner.visit = a.usage.visit
@@ -61,7 +62,9 @@ func ReadAnswer(res *http.Response, req Request, removeUsage bool) *Answer {
 	return a
 }
 
-// Used returns the tokens that the answer has used so far.
+// Used returns the tokens of prompt and answer together, by what was read so far, and where the number comes from. For a
+// stream whose usage is missing or behind its text, it estimates the rest. It returns 0 and Unknown for a body that is no
+// stream and has had no usage. It must not be called during a Read.
 func (a *Answer) Used() (uint32, Source) {
 	u := a.usage
 	u.endEvent()
@@ -88,7 +91,8 @@ func (a *Answer) Complete() bool {
 	return a.usage.ended && a.stream || !a.stream && a.scanner.closed && a.usage.reported
 }
 
-// Read reads the body once at most. So it returns no bytes if all that came is held or removed.
+// Read returns more of the body, and notes the usage in it. If the usage event is to be removed, it holds each event back
+// until its end, up to maxHeld bytes. It reads the underlying body once at most, so it may return 0 and nil.
 func (a *Answer) Read(b []byte) (int, error) {
 	if !a.remove {
 		n, err := a.ReadCloser.Read(b)
@@ -109,6 +113,8 @@ func (a *Answer) Read(b []byte) (int, error) {
 	return n, a.err
 }
 
+// note scans b, the next bytes of the body, for their usage. It does not keep b. If a.remove is set, the bytes that the client
+// may get go to a.ready.
 func (a *Answer) note(b []byte) {
 	if !a.stream {
 		a.scanner.write(b)
@@ -119,7 +125,8 @@ func (a *Answer) note(b []byte) {
 	}
 }
 
-// next takes a byte of a stream of server-sent events.
+// next takes c, the next byte of a stream of server-sent events, and passes the values of data lines to the scanner. If
+// a.remove is set, it keeps c in a.held until the event ends or exceeds maxHeld; what the client may get then goes to a.ready.
 func (a *Answer) next(c byte) {
 	restOfBreak := c == '\n' && a.afterCR
 	a.afterCR = c == '\r'
@@ -150,6 +157,8 @@ func (a *Answer) next(c byte) {
 	}
 }
 
+// endLine must be called at each line break of a stream. An empty line ends the event. A comment at the start of an event goes
+// to a.ready at once.
 func (a *Answer) endLine() {
 	switch {
 	case len(a.field) == 0 && !a.inValue:
@@ -160,6 +169,8 @@ func (a *Answer) endLine() {
 	a.field, a.inValue = a.field[:0], false
 }
 
+// endEvent counts the event under way in a.usage, and resets the scanner for the next. It moves the held bytes to a.ready, but
+// drops them if the event has a usage and no choices, and none of it has been passed on yet.
 func (a *Answer) endEvent() {
 	e := a.usage.endEvent()
 	a.scanner.reset()

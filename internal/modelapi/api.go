@@ -31,8 +31,9 @@ var anthropicTypes = map[int]string{
 	http.StatusGatewayTimeout:        "timeout_error",
 }
 
-// ErrorBody returns the body of an error with this status. Only OpenAI's has the code and, with 429, the unit of the
-// limit: "" for requests.
+// ErrorBody returns the JSON body, with a line break at its end, of an error with this HTTP status in the form of a. code is
+// the error's name for programs, and message the text for people. unit is what the exceeded limit counts, such as "tokens"; ""
+// means requests. Only OpenAI's form has code, and unit only with 429.
 func (a API) ErrorBody(status int, code, unit, message string) []byte {
 	type fields = map[string]any
 	kind := "invalid_request_error"

@@ -34,8 +34,9 @@ type Request struct {
 // Estimate returns how many tokens to reserve for r: at least 1.
 func (r Request) Estimate() uint32 { return max(bounded(int64(r.Prompt)+int64(r.Answer)), 1) }
 
-// ParseRequest reads the JSON body of a request for urlPath, or its beginning. A body that is no JSON object counts as
-// one file.
+// ParseRequest estimates the tokens of a request from body, its JSON or the beginning of that. The last segment of urlPath
+// says whether an answer has tokens: that of embeddings has none. ParseRequest never fails: a body that is no JSON object
+// counts as a prompt of 1000 tokens, like one file.
 func ParseRequest(urlPath string, body []byte) Request {
 	p := requestParser{answers: 1}
 	s := scanner{visit: p.visit}
@@ -60,6 +61,8 @@ type requestParser struct {
 	asksForUsage      bool
 }
 
+// visit takes the next value of a request's body from the scanner. It notes the settings, such as model, stream and
+// max_tokens. It adds the text of the prompt to p.textBytes, and files and token numbers to p.tokens. It does not keep v.
 func (p *requestParser) visit(v *value) {
 	switch name, top := v.name(0), len(v.path) == 1; {
 	case v.kind == object:
@@ -112,8 +115,9 @@ func AskForUsage(body []byte) []byte {
 	})
 }
 
-// withMember returns a copy of a JSON object in which the member name has the value that change returns for its
-// present one, which may be nil. It returns nil if change does, or if source is no object.
+// withMember returns a copy of source, a JSON object, in which the top-level member name has the value that change returns.
+// change gets the present value as JSON, or nil if there is none; the member is then added at the end. All other bytes stay.
+// name must need no escapes. withMember returns nil if change does, or if source is no object.
 func withMember(source []byte, name string, change func([]byte) []byte) []byte {
 	d := json.NewDecoder(bytes.NewReader(source))
 	if first, _ := d.Token(); first != json.Delim('{') {

@@ -67,6 +67,8 @@ func (s *scanner) write(b []byte) {
 	}
 }
 
+// next takes c, the next byte of the JSON text. It calls s.visit if c ends a string or literal other than a member's name, or
+// begins an object. After the last byte call endValue, for a value that is still under way.
 func (s *scanner) next(c byte) {
 	switch {
 	case s.kind != text:
@@ -80,6 +82,9 @@ func (s *scanner) next(c byte) {
 	}
 }
 
+// outsideString takes the next byte c while no string is under way. White space and punctuation end a literal, and brackets
+// update the depth and the path. Any other byte is part of a literal. It calls s.visit for a literal that ends and for an
+// object that begins.
 func (s *scanner) outsideString(c byte) {
 	switch c {
 	case ' ', '\t', '\r', '\n', ':':
@@ -120,7 +125,9 @@ func (s *scanner) add(c byte) {
 	}
 }
 
-// unescape takes c as a part of an escape. What counts is its length: \n adds the letter n.
+// unescape takes c, the next byte of an escape in a string, beginning with the backslash. When the escape is complete, it adds
+// it to the value and empties s.escape. Only the length is right: \n adds the letter n, and a \u beyond ASCII adds to s.size
+// alone.
 func (s *scanner) unescape(c byte) {
 	s.escape = append(s.escape, c)
 	switch {
@@ -139,7 +146,8 @@ func (s *scanner) unescape(c byte) {
 	s.escape = s.escape[:0]
 }
 
-// endValue passes on the string or literal under way, if there is one.
+// endValue ends the string or literal under way, if there is one. A member's name becomes the last element of s.path; any
+// other value goes to s.visit.
 func (s *scanner) endValue() {
 	switch {
 	case s.kind == 0:

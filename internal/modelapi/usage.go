@@ -27,6 +27,9 @@ type event struct {
 
 var lastEvents = []string{"message_stop", "response.completed", "response.incomplete", "response.failed"}
 
+// visit takes the next value of an answer's JSON from the scanner. It stores the numbers of a usage in u, and notes in u.event
+// the bytes of generated text and whether the event is the last. The caller must call endEvent after each JSON text. visit
+// does not keep v.
 func (u *usage) visit(v *value) {
 	name, depth := v.name(0), len(v.path)
 	switch {
@@ -54,6 +57,8 @@ func (u *usage) visit(v *value) {
 	}
 }
 
+// set stores n tokens for the member of a usage that has the name field, such as prompt_tokens, and sets u.reported. n
+// replaces the earlier value. Unknown names change nothing.
 func (u *usage) set(field string, n int64) {
 	switch field {
 	case "total_tokens":
@@ -81,7 +86,8 @@ func (u *usage) sum() int64 {
 	return u.prompt() + u.output
 }
 
-// endEvent counts the event under way, and returns it.
+// endEvent ends the event under way, returns it, and begins an empty one. It adds the event's bytes to u.text and u.since, but
+// sets u.since to 0 if the reported sum of tokens has changed. After the last event it sets u.ended.
 func (u *usage) endEvent() event {
 	e := u.event
 	u.since += e.text + e.reasoning

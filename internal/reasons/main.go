@@ -107,8 +107,8 @@ func run() error {
 
 var value = regexp.MustCompile(`((?: *//.*\n)+) *(REASON_(\w+)) = (\d+);`)
 
-// parse returns the values of the enum Reason in the text of the proto file. They must be numbered from 0 without a
-// gap.
+// parse returns the values of the enum Reason in the text of the proto file. They must be numbered from 0 without a gap. It
+// misses a value that has no comment on the line above it.
 func parse(proto string) (all []reason, err error) {
 	_, enum, _ := strings.Cut(proto, "\nenum Reason {\n")
 	enum, _, found := strings.Cut(enum, "\n}")

@@ -49,7 +49,8 @@ type Set struct {
 	byName map[string]*Throttle
 }
 
-// Of returns the Throttle of name. It returns nil if name is new and the set has so many names already. It keeps no reference to name.
+// Of returns the Throttle of name, and adds one if name is new. It returns nil instead if the set already has maxNames names;
+// Of forgets none. It keeps no reference to name.
 func (s *Set) Of(name string, maxNames int) *Throttle {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -76,7 +77,8 @@ func (s *Set) Count(name, fallback string, now time.Time, every time.Duration) (
 	return s.ofLocked(name).Count(now, every)
 }
 
-// ofLocked returns the Throttle of name, and adds it if the set has none.
+// ofLocked returns the Throttle of name, and adds it if the set has none. The caller must hold s.mu. It does not bound the
+// number of names.
 func (s *Set) ofLocked(name string) *Throttle {
 	t := s.byName[name]
 	if t == nil {

@@ -86,8 +86,9 @@ func (d *Decoder) Require(f Field) bool {
 	return f.Given()
 }
 
-// Mapping reads a mapping whose fields may have the given names. It reports any other field, and one that is given again, and leaves
-// these out. If the result is false, all fields of the Mapping are absent.
+// Mapping reads a mapping whose fields may have the given names. It reports any other field, and one that is given again, and
+// leaves these out. If the result is false, all fields of the Mapping are absent. That is so if f is absent, which is no
+// problem, or is no mapping, which is reported. Unknown fields do not make it false.
 func (d *Decoder) Mapping(f Field, names ...string) (Mapping, bool) {
 	m := Mapping{Field: f}
 	if !d.Is(f, yaml.MappingNode, "a mapping") {
@@ -110,7 +111,8 @@ func (d *Decoder) Mapping(f Field, names ...string) (Mapping, bool) {
 	return m, true
 }
 
-// reportUnknown reports that item i of a mapping's content is none of names.
+// reportUnknown adds the problem that a mapping has a field whose name is none of names, the allowed ones. i is the index of
+// that name in mapping.Value.Content, where names and values alternate, so it is even.
 func (d *Decoder) reportUnknown(mapping Field, i int, names []string) {
 	n := mapping.Value
 	name, value := n.Content[i], n.Content[i+1]
@@ -127,7 +129,8 @@ func (d *Decoder) reportUnknown(mapping Field, i int, names []string) {
 	d.Report(at, "unknown field%s", FieldHint(name.Value, names))
 }
 
-// Items reads the items of a list.
+// Items returns the items of the list f. It returns nil and false if f is absent, which is no problem, or is no list, which it
+// reports.
 func (d *Decoder) Items(f Field) ([]Field, bool) {
 	if !d.Is(f, yaml.SequenceNode, "a list") {
 		return nil, false
@@ -147,7 +150,8 @@ func (d *Decoder) noteLine(f Field) Field {
 	return f
 }
 
-// Text reads a text, which may be empty.
+// Text returns the text in f, which may be empty. It returns false if f is absent, which is no problem, or has another type,
+// such as a number without quotes, which it reports.
 func (d *Decoder) Text(f Field) (string, bool) {
 	if !d.Is(f, yaml.ScalarNode, "text") {
 		return "", false
@@ -159,7 +163,8 @@ func (d *Decoder) Text(f Field) (string, bool) {
 	return f.Value.Value, true
 }
 
-// Bool reads true or false.
+// Bool returns the value of f. It also returns false if f is absent, which is no problem, or is neither true nor false, which
+// it reports.
 func (d *Decoder) Bool(f Field) bool {
 	if !f.Given() {
 		return false

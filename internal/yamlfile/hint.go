@@ -34,8 +34,9 @@ func PlainNumber(value string) string {
 	return ""
 }
 
-// FieldHint returns what to write after "unknown field": how to correct name if it is a frequent mistake, else the fields
-// that the mapping in a YAML file may have. The result does not repeat name, which may be a secret in the wrong place.
+// FieldHint returns what to write after "unknown field": how to correct name if it is a frequent mistake, else the fields that
+// the mapping in a YAML file may have. The result does not repeat name, which may be a secret in the wrong place. fields are
+// the allowed names. The result begins with ": " or "; ", so the caller adds no separator.
 func FieldHint(name string, fields []string) string {
 	if name == "<<" {
 		return ": merge keys (<<) are not read here, so write the fields themselves"
@@ -113,7 +114,7 @@ func wrongSpace(text []byte) (line int) {
 	return 1 + bytes.Count(bytes.Join(before, nil), []byte("\n"))
 }
 
-// failingLine returns the line at which text is no YAML, or the largest number if there is none.
+// failingLine returns the line, from 1, at which text is no YAML, or math.MaxInt if there is none.
 func failingLine(text []byte) int {
 	var at *yaml.LoadError
 	if errors.As(yaml.Load(text, new(yaml.Node)), &at) {

@@ -48,8 +48,9 @@ type Document struct {
 	Ignored int        // the line on which a second document begins, if the format is lenient; 0: none
 }
 
-// Load parses data, which is UTF-8, or UTF-16 with a byte-order mark. The problem is nil unless that fails. The YAML library needs
-// hundreds of bytes for each value, so the caller must bound how many data has.
+// Load parses data, which is UTF-8, or UTF-16 with a byte-order mark. The problem is nil unless that fails, or data has a
+// second document and f is not Lenient. The YAML library needs hundreds of bytes for each value, so the caller must bound the
+// size of data.
 func (f Format) Load(data []byte) (Document, *Problem) {
 	text := textfile.Decode(data)
 	if line, cause := textfile.Check(text); cause != "" {
