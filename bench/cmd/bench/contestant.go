@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"time"
 
+	"github.com/overten/sluice/bench/internal/ask"
 	"github.com/overten/sluice/bench/internal/scenario"
 	"github.com/overten/sluice/bench/internal/target"
 )
@@ -39,6 +40,7 @@ func (b *bench) start(ctx context.Context, contender scenario.Contender) (*conte
 	}
 	c.target, err = target.Start(ctx, target.Config{
 		Kind: c.Target, Nodes: c.Nodes, Spare: c.Joins, Keys: c.Keys, Dir: dir, Sluice: c.build.sluice, Peers: b.peers, RatelimitEnv: c.Env,
+		Meters: c.Tier == ask.Metered,
 	})
 	if err != nil || c.Via == "none" {
 		return c, err

@@ -35,11 +35,25 @@ func (p protocol) over(conn *grpc.ClientConn) Asker {
 	}
 }
 
+// Metered is the tier whose checks also take 100 of the meter tokens, and 1 of the meter search.
+const Metered = "metered"
+
+// besidesKey returns the fields of a CheckRequest in tier, but for its key.
+func besidesKey(tier string) []byte {
+	b := text(nil, 2, tier)
+	if tier == Metered {
+		b = text(b, 6, string(number(text(nil, 1, "search"), 2, 1)))
+		b = text(b, 6, string(number(text(nil, 1, "tokens"), 2, 100)))
+	}
+	return b
+}
+
 // check returns sluice.v1's Check, which takes one key.
 func check(tier string) protocol {
+	rest := besidesKey(tier)
 	return protocol{
 		method:  sluicev1.RateLimiterService_Check_FullMethodName,
-		request: func(b []byte, keys []string) []byte { return text(text(b, 1, keys[0]), 2, tier) },
+		request: func(b []byte, keys []string) []byte { return append(text(b, 1, keys[0]), rest...) },
 		denied: func(b []byte, _ int) (int, error) {
 			denied, err := checkResult(b)
 			if denied {
@@ -61,8 +75,9 @@ func checkBatch(tier string) protocol {
 
 // appendChecks appends a CheckRequest for each key, as the repeated field with the number field.
 func appendChecks(b []byte, field protowire.Number, keys []string, tier string) []byte {
+	rest := besidesKey(tier)
 	for _, key := range keys {
-		b = text(text(head(b, field, size(len(key))+size(len(tier))), 1, key), 2, tier)
+		b = append(text(head(b, field, size(len(key))+len(rest)), 1, key), rest...)
 	}
 	return b
 }

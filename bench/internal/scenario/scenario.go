@@ -15,6 +15,7 @@ import (
 
 	"go.yaml.in/yaml/v4"
 
+	"github.com/overten/sluice/bench/internal/ask"
 	"github.com/overten/sluice/limiter"
 )
 
@@ -184,8 +185,9 @@ func (s *Scenario) check() error {
 }
 
 // AgainstBefore returns a scenario in which each contender that runs Sluice's code has a twin of the other build, and that
-// compares the two by the costs of a decision and by the measures of the figures of s. It has no other contenders, so it may
-// have none. library says that the other build has Sluice's Go packages too, which the target Table needs.
+// compares the two by the costs of a decision and by the measures of the figures of s. It has no other contenders, nor those
+// with meters, which the other build may not know: so it may have none.
+// library says that the other build has Sluice's Go packages too, which the target Table needs.
 func (s Scenario) AgainstBefore(library bool) Scenario {
 	compared := map[string]bool{"rate": true, "cpu": true, "client": true}
 	for _, f := range s.Figures {
@@ -194,7 +196,7 @@ func (s Scenario) AgainstBefore(library bool) Scenario {
 	contenders := s.Contenders
 	s.Contenders, s.Figures = nil, nil
 	for _, c := range contenders {
-		if c.Target != "sluice" && c.Target != "gateway" && (c.Target != Table || !library) {
+		if c.Target != "sluice" && c.Target != "gateway" && (c.Target != Table || !library) || c.Tier == ask.Metered {
 			continue
 		}
 		twin := c

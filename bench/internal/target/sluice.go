@@ -24,6 +24,12 @@ tiers:
   unlimited:  {windows: [{limit: 1000000000, per: 1s}], concurrent: 50}
 `, ask.Limit)
 
+// meteredTier goes at the end of policy, but only where it is used: an earlier build may not know meters.
+var meteredTier = fmt.Sprintf(`  %s:
+    windows: [{limit: %d, per: 1m}]
+    meters: {tokens: [{limit: 100000, per: 1m}], search: [{limit: %[2]d, per: 1m}]}
+`, ask.Metered, ask.Limit)
+
 // startNodes starts nodes by `sluice serve`, with metrics and all else that they have in production, and waits until they
 // have shared the partitions. Only a single node takes HTTP at a known address.
 func (t *Target) startNodes(ctx context.Context) (err error) {
@@ -33,6 +39,9 @@ func (t *Target) startNodes(ctx context.Context) (err error) {
 	}
 	if c.Spare {
 		config.Nodes++
+	}
+	if c.Meters {
+		config.Policy, config.MaxKeys = policy+meteredTier, 3*config.MaxKeys // each meter counts as a key
 	}
 	if config.Nodes == 1 {
 		if t.HTTP, err = freeAddress(); err != nil {
