@@ -24,7 +24,8 @@ type AllGrant struct {
 func (g AllGrant) Decided() bool { return len(g.Each) > 0 && g.Each[0].Decided() }
 
 // Tightest returns the Grant that the client of an API should see: of the key that refuses for longest, or if all was
-// granted of the one that has the fewest units left. Each meter of its Decision is the tightest among all keys.
+// granted of the one that has the fewest units left. Each meter of its Decision is the tightest among all keys. Without any
+// Grant, as after an error, it returns the zero Grant.
 func (g AllGrant) Tightest() Grant {
 	tightest := tightestOf(g.Each)
 	tightest.Decision.Meters = nil
@@ -65,8 +66,10 @@ func (g AllGrant) Settle(ctx context.Context, cost uint32) error {
 	return g.SettleMeters(ctx, &cost, Meters{})
 }
 
-// SettleMeters releases all leases and says what the work really used of meters, as [Lease.SettleMeters] does for one.
-// used counts for all keys. cost, unless it is nil, counts for those that [AllGrant.Settle] names.
+// SettleMeters releases all leases and says what the work really used of meters, as [Lease.SettleMeters] does for one. used
+// counts for all keys. cost, unless it is nil, counts for the first key and for each key with the same RequestCost. It blocks for
+// the client's timeout at most. The error joins those of all leases: ErrNotSettled (errors.Is) if a usage does not count,
+// ErrUndecided if there was no answer yet. Without leases, as after a denial, it does nothing and returns nil.
 func (g AllGrant) SettleMeters(ctx context.Context, cost *uint32, used Meters) error {
 	var calls []*lastCall
 	var errs []error

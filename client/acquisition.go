@@ -23,8 +23,8 @@ type acquisition struct {
 }
 
 // acquire does the work of Acquire and AcquireAll, and returns what AcquireAll returns. together says which method of the
-// limiter is called: AcquireAll, or for a single request Acquire. It notifies the observers, once for each request. If
-// together is false, reqs must have exactly one element.
+// limiter is called: AcquireAll, or for a single request Acquire. It blocks for twice the call's timeout at most. It notifies the
+// observers, once for each request. If together is false, reqs must have exactly one element.
 func (c *Client) acquire(ctx context.Context, reqs []AcquireRequest, together bool) (AllGrant, error) {
 	asked := time.Now()
 	a := acquisition{client: c, reqs: reqs, together: together}
@@ -112,7 +112,8 @@ func (a *acquisition) lockRuns(ctx context.Context, asked time.Time) *Error {
 	return nil
 }
 
-// unlockRuns gives up the locks that lockRuns has taken. Call it once.
+// unlockRuns unlocks each run that lockRuns has locked, and calls endUse of its lock. Call it once: ask does so, and so does
+// lockRuns if it fails.
 func (a *acquisition) unlockRuns() {
 	for _, l := range a.locks {
 		if l != nil {
@@ -216,7 +217,8 @@ func errRunning(message string) *Error {
 	return &Error{Code: contract.Conflict, GRPC: codes.AlreadyExists, Message: "/run_id: " + message}
 }
 
-// readGrant returns res as a Grant without a Lease. If the run is granted the caller must add the Lease.
+// readGrant returns res as a Grant without a Lease. If the run is granted the caller must add the Lease. For a nil res it returns
+// the zero Grant.
 func readGrant(res *sluicev1.AcquireResponse) Grant {
 	return Grant{
 		Granted:    res.GetGranted(),

@@ -27,7 +27,8 @@ const (
 	maxMetadata    = 16 << 10 // bytes, as HTTP/2 counts them
 )
 
-// refusal returns the error with which each node would refuse r, whatever its policy, or nil. validate must have accepted r.
+// refusal returns the error with which each node would refuse r, whatever its policy, or nil. validate must have accepted r. It
+// looks for an empty key, a cost that is too large and a malformed tier.
 func (r *CheckRequest) refusal() *Error {
 	return cmp.Or(checkKey(r.Key), checkCost("/cost", r.Cost), checkTierText(r.tier()))
 }
@@ -48,9 +49,9 @@ func (r *AcquireRequest) refusal() *Error {
 	return cmp.Or(checkKey(r.Key), checkCost("/request_cost", r.RequestCost), checkTierText(tierText(r.Tier, r.Limits)))
 }
 
-// orWrongUsage returns err, the result of a release that settles cost and used. But if cost is too large or used is invalid,
-// and err is nil or ErrUndecided, it returns an error that names the wrong field and is ErrNotSettled (errors.Is). cost may
-// be nil.
+// orWrongUsage returns the error for the caller of a release that was to settle cost, which may be nil, and used. That is err,
+// the release's result, with one exception: if cost is too large or used is invalid, and err is nil or ErrUndecided, it is an
+// error that names the wrong field and is ErrNotSettled (errors.Is).
 func orWrongUsage(err error, cost *uint32, used Meters) error {
 	wrong := cmp.Or(checkCost("/cost", cost), used.validate())
 	if wrong == nil || err != nil && !errors.Is(err, ErrUndecided) {
@@ -85,7 +86,8 @@ func checkTierText(text string) *Error {
 }
 
 // checkMetadata returns an error if grpc, or the HTTP/2 of each node, refuses the outgoing metadata of ctx, else nil. The
-// usual cause is that somebody copied all headers of an HTTP/1.1 request. It cannot see that a name is in upper case.
+// usual cause is that somebody copied all headers of an HTTP/1.1 request. It cannot see that a name is in upper case. For a ctx
+// without metadata it returns nil.
 func checkMetadata(ctx context.Context) *Error {
 	const bytesPerHeader = 32 // that HTTP/2 counts beside name and value
 	md, _ := metadata.FromOutgoingContext(ctx)

@@ -53,8 +53,8 @@ func (c *Client) CheckBatch(ctx context.Context, checks []CheckRequest) ([]Resul
 	return results, err
 }
 
-// checkBatch does the work of CheckBatch, and returns what CheckBatch returns. It does not notify the observers:
-// CheckBatch does. asked is the present time.
+// checkBatch does the work of CheckBatch, and returns what CheckBatch returns. It blocks for the call's timeout at most, and
+// applies the fail policy itself. It does not notify the observers: CheckBatch does. asked is the present time.
 func (c *Client) checkBatch(ctx context.Context, checks []CheckRequest, asked time.Time) ([]Result, error) {
 	if len(checks) > maxChecks {
 		return nil, errField(contract.ValidationError, "/checks",
@@ -157,7 +157,8 @@ func (b *batch) askNodes(open []int) (again []int) {
 // askNode sends the checks with the indexes of part by one call, to the holder of partition if possible. It blocks until the
 // call has ended, until b.deadline at most. Then it takes b.mu, and stores each decision in b.results and each error in
 // b.errs. It adds the checks that the node could not decide now to b.unavailable. If the whole call fails it sets b.failed,
-// else b.decided. Calls for different indexes may run at the same time.
+// else b.decided. It calls noteOutcome itself, but leaves the fail policy to the caller. part must have only indexes that prepare
+// returned. Calls for different indexes may run at the same time.
 func (b *batch) askNode(part []int, partition int) {
 	req := &sluicev1.CheckBatchRequest{Checks: make([]*sluicev1.CheckRequest, len(part))}
 	for j, i := range part {
@@ -192,8 +193,8 @@ func (b *batch) askNode(part []int, partition int) {
 }
 
 // read returns the decision or the error that r has about the check with index i in b.checks. With an error the decision is
-// zero; a result that has neither is an error too. read does not store them in b, but passes a decision to the cache of
-// denials.
+// zero; a result that has neither is an error too. read does not store them in b, but itself passes a decision to the cache of
+// denials. It neither takes nor needs b.mu.
 func (b *batch) read(i int, r *sluicev1.CheckResult) (Decision, *Error) {
 	if d := r.GetDecision(); d.GetExactness() != 0 {
 		out := readDecision(d)

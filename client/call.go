@@ -34,8 +34,9 @@ type route struct {
 
 // invoke calls a method of the limiter, and tries other nodes if one fails or is silent. It blocks until there is an
 // answer, the timeout of r has passed or ctx has ended; with r.once it also returns when every node has failed. The
-// response is the zero value if the error is not nil. Do not change req afterwards: a try may still read it. invoke
-// does not log outages: pass the error to Client.noteOutcome for that.
+// response is the zero value if the error is not nil. Do not change req afterwards: a try may still read it. invoke neither logs
+// outages nor applies the fail policy: the caller passes the error to Client.noteOutcome and applyPolicy. method is a method
+// expression, such as sluicev1.RateLimiterServiceClient.Check.
 func invoke[Req, Res any](ctx context.Context, c *Client, r route, method rpc[Req, Res], req Req) (Res, *Error) {
 	now := time.Now()
 	p := &pendingCall{
@@ -137,7 +138,7 @@ func (p *pendingCall) do(now time.Time) (*report, *Error) {
 
 // awaitOnlyTry returns nil at once if another node may be asked before the deadline. Otherwise it blocks until the first
 // try, a unary call, has ended, and returns its report: at the deadline grpc says what it has waited for. If p.ctx ends
-// before, the result is nil.
+// before, the result is nil. Call it after the first startTry, and pass the result, also nil, to finish.
 func (p *pendingCall) awaitOnlyTry() *report {
 	if p.first.due.Before(p.deadline) {
 		return nil
@@ -150,8 +151,10 @@ func (p *pendingCall) awaitOnlyTry() *report {
 	}
 }
 
-// finish continues a call whose first try has begun. r is the report that the try has sent, or nil if there is none yet.
-// finish makes further tries, and blocks and returns as do says. It then cancels all tries that are unary calls.
+// finish continues a call whose first try has begun. r is the report that the try has sent, or nil if there is none yet. finish
+// makes further tries, and blocks until there is an answer, the deadline passes, p.ctx ends, the client is closed or, with
+// p.once, every node has failed. Without an error the report has the answer; with one, ignore the report. Before it returns,
+// finish cancels all tries that are unary calls.
 func (p *pendingCall) finish(r *report) (*report, *Error) {
 	defer func() {
 		if p.cancel != nil {
@@ -198,7 +201,7 @@ func (p *pendingCall) finish(r *report) (*report, *Error) {
 }
 
 // wakeAt returns when finish has something to do even without a report: a pause ends, a try is overdue, or the deadline
-// has come. now is the present time.
+// has come. now is the present time. It changes nothing. The result is never after p.deadline, and may be in the past.
 func (p *pendingCall) wakeAt(now time.Time) time.Time {
 	at := p.deadline
 	if now.Before(p.notBefore) {
@@ -239,8 +242,9 @@ func (p *pendingCall) passOverWrongPort(r *report) {
 }
 
 // endsWith reports whether r ends the call. r.isAnswer must be true. r ends the call unless the connection failed or
-// the node answered UNAVAILABLE: then the caller must pass r to noteFailure before the next try. If r ends the call
-// with an error, endsWith also sets r.err.sent and r.err.unanswered if another try may have reached a server.
+// the node answered UNAVAILABLE: then the caller must pass r to noteFailure before the next try. If r ends the call, endsWith
+// removes its try from p.waitingFor. With an error, endsWith also sets r.err.sent and r.err.unanswered if another try may have
+// reached a server.
 func (p *pendingCall) endsWith(r *report) bool {
 	if r.broken || r.err != nil && r.err.GRPC == codes.Unavailable {
 		return false
@@ -256,7 +260,8 @@ func (p *pendingCall) endsWith(r *report) bool {
 // noteFailure notes that the try which sent r has failed: startTry then passes over its node until askFailedNodesAgain
 // is called. If the node answered that it cannot decide, and p.once is not set, noteFailure also sets p.notBefore: the
 // caller must not call startTry earlier. But if r.noStream is set, startTry may ask the same node again at once, by a
-// unary call. noteFailure neither waits nor begins a try.
+// unary call. r.err must not be nil. noteFailure removes the try from p.waitingFor and sets p.needsTry, but neither waits nor
+// begins a try.
 func (p *pendingCall) noteFailure(r *report, now time.Time) {
 	p.stopWaitingFor(r.node)
 	p.needsTry, p.retryOf = true, r
@@ -307,7 +312,8 @@ func (p *pendingCall) startPause(now time.Time) {
 	p.notBefore, p.paused = now.Add(pause), true
 }
 
-// observeRetry notifies the observers that the call is sent again, because of p.retryOf. Call it for each try but the first.
+// observeRetry notifies the observers that the call is sent again, because of p.retryOf. That must not be nil. startTry calls it
+// for each try but the first. It blocks until the observers return.
 func (p *pendingCall) observeRetry() {
 	if len(p.client.observers) == 0 {
 		return

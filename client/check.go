@@ -93,8 +93,9 @@ func (c *Client) Check(ctx context.Context, req CheckRequest) (d Decision, err e
 
 // checkDenied decides req, for which c.denials.find has just returned a denial. It sets d to that denial, mostly
 // without waiting, or asks the limiter again. If another caller is asking already, checkDenied may first wait for that
-// answer, for 50 ms at most. asked is when Check was called, and s has the settings of ctx. The error is what Check
-// returns.
+// answer, for 50 ms at most. asked is when Check was called, and s has the settings of ctx. The error is what Check returns: the
+// fail policy is applied already. checkDenied blocks for the call's timeout at most, and itself wakes the callers that wait for
+// its answer. The caller notifies the observers.
 func (c *Client) checkDenied(ctx context.Context, s settings, req *CheckRequest, asked time.Time, d *Decision) (err error) {
 	until := deadline(ctx, asked, c.timeoutFor(s))
 	repeated, ok, probe := c.denials.repeatOrProbe(ctx, req, until)
@@ -114,7 +115,7 @@ func (c *Client) checkDenied(ctx context.Context, s settings, req *CheckRequest,
 // one, or until the call's deadline, which is the parameter until. If there is none by then, or the call fails, the
 // fail policy counts: d allows the request and is undecided, or askLimiter returns the error. asked is the present
 // time, and s has the settings of ctx. askLimiter also reports the outcome to c.outage and c.denials, so the caller must
-// not.
+// not. *d must be zero before. The caller notifies the observers.
 //
 // Hundreds of callers wait in here at a time, and continue faster if their stacks are still in the processor's caches. So
 // this function and those that it calls on the way to a stream keep little on the stack.

@@ -27,7 +27,7 @@ func (d AllDecision) Decided() bool { return len(d.Each) > 0 && d.Each[0].Decide
 // Tightest returns the decision that the client of an API should see, as in the headers of a response. If the requests
 // were denied, that is the one of the key that refuses for longest. Otherwise it is the one of the key that has the
 // fewest units left, and of several such keys the one that takes longest to have more. Each of its Meters is chosen in the
-// same way, by itself, among all keys.
+// same way, by itself, among all keys. Without any decision, as after an error, it returns the zero Decision.
 func (d AllDecision) Tightest() Decision {
 	tightest := tightestOf(d.Each)
 	tightest.Meters = nil
@@ -96,8 +96,8 @@ func (c *Client) CheckAll(ctx context.Context, reqs ...CheckRequest) (AllDecisio
 	return d, err
 }
 
-// checkAll does the work of CheckAll, and returns what CheckAll returns. It does not notify the observers: CheckAll does.
-// asked is the present time.
+// checkAll does the work of CheckAll, and returns what CheckAll returns. It validates reqs, blocks for the call's timeout at
+// most, and applies the fail policy itself. It does not notify the observers: CheckAll does. asked is the present time.
 func (c *Client) checkAll(ctx context.Context, reqs []CheckRequest, asked time.Time) (AllDecision, error) {
 	if e := firstInList("checks", reqs, (*CheckRequest).validate); e != nil {
 		return AllDecision{}, e

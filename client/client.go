@@ -176,7 +176,7 @@ func dialDefaults() []grpc.DialOption {
 }
 
 // beginAcquire makes Close wait for a call that may take a slot, and returns true: the caller must then call
-// c.acquires.Done. Once Close has begun it returns false, and the call must not be made.
+// c.acquires.Done. Once Close has begun it returns false, and the call must not be made. It locks c.mu.
 func (c *Client) beginAcquire() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -189,7 +189,7 @@ func (c *Client) beginAcquire() bool {
 
 // spawn runs f in a new goroutine and returns true. Close waits for f without a limit. So f must return soon after
 // c.background has ended; if f frees slots, soon after c.releasing has ended. spawn also works while Close still waits
-// for calls of Acquire. After that it returns false and does not run f.
+// for calls of Acquire. After that it returns false and does not run f. It locks c.mu.
 func (c *Client) spawn(f func()) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -202,7 +202,8 @@ func (c *Client) spawn(f func()) bool {
 
 // spawnUntil runs f, which frees a slot, in a new goroutine and returns true. Close waits for f. If Close has finished its
 // wait for calls of Acquire, spawnUntil returns false and does not run f. The context that f gets has the values of ctx, and
-// does not end with it: it ends at the time until, or when Close waits no longer. f must return soon after that.
+// does not end with it: it ends at the time until, or when Close waits no longer. f must return soon after that. spawnUntil locks
+// c.mu.
 func (c *Client) spawnUntil(ctx context.Context, until time.Time, f func(context.Context)) bool {
 	return c.spawn(func() {
 		ctx, cancel := context.WithDeadline(context.WithoutCancel(ctx), until)

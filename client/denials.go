@@ -90,8 +90,8 @@ func newDenials() *denials { return &denials{seed: maphash.MakeSeed(), born: tim
 // isValid reports whether the limiter would still deny at now, with the same numbers. Only then may e be repeated.
 func (e *denial) isValid(now time.Time) bool { return now.Before(e.validUntil) && !e.outdated.Load() }
 
-// isRepeatable reports whether a remembered denial may answer r: r asks for at most one unit, of its cost and of each meter,
-// and does not set Explain.
+// isRepeatable reports whether a remembered denial may answer r: its Cost is nil, 0 or 1, it asks for 0 or 1 unit of each meter,
+// and it does not set Explain.
 func isRepeatable(r *CheckRequest) bool {
 	for _, units := range r.Meters.All() {
 		if units > 1 {
@@ -108,7 +108,7 @@ func (d *denials) isEmpty(now time.Time) bool {
 
 // placeFor returns where the caller is to store e in s, which must be the set of e's key: in the place of an older
 // denial of the same request, else in an empty place, else in that of the denial that ends first. The result is never
-// nil.
+// nil. placeFor stores nothing, and needs no lock.
 func (s *denialSet) placeFor(e *denial) (place *atomic.Pointer[denial]) {
 	var first time.Time // when the denial at place ends; zero if there is none
 	for i := range s {
@@ -129,7 +129,7 @@ func (s *denialSet) placeFor(e *denial) (place *atomic.Pointer[denial]) {
 
 // find returns the remembered denial of r, or nil if there is none. Before you repeat the denial ask isValid: the limiter
 // may allow r by now. find also returns a denial that is outdated, or that ended up to renewAfter ago. It returns nil for a
-// request that isRepeatable refuses. It does not wait.
+// request that isRepeatable refuses. It needs no lock, and d may be nil. Other goroutines share the denial.
 func (d *denials) find(r *CheckRequest, now time.Time) *denial {
 	if d.isEmpty(now) || !isRepeatable(r) {
 		return nil
@@ -145,7 +145,8 @@ func (d *denials) find(r *CheckRequest, now time.Time) *denial {
 }
 
 // repeat returns the remembered denial of r and true if the caller can repeat it. It returns false if the caller must
-// ask the limiter: there is no valid denial, or it is time to ask again. It never waits.
+// ask the limiter: there is no valid denial, or it is time to ask again. It never waits, needs no lock, and begins no probe, so
+// no endProbe follows. d may be nil.
 func (d *denials) repeat(r *CheckRequest, now time.Time) (Decision, bool) {
 	if e := d.find(r, now); e != nil && e.isValid(now) && (now.Before(e.renewAt) || e.probing.Load()) {
 		return e.at(now), true
@@ -153,9 +154,9 @@ func (d *denials) repeat(r *CheckRequest, now time.Time) (Decision, bool) {
 	return Decision{}, false
 }
 
-// at returns the decision with which a caller is denied at now: it is Cached, and has the waits that are left. e must
-// be valid at now, see isValid: else the waits may be negative. As the limiter does, at rounds up to whole
-// milliseconds.
+// at returns the decision with which a caller is denied at now: it is Cached, and has the waits that are left, with RetryAfter
+// rounded up to whole milliseconds. The caller may change it; e stays as it is. e.isValid(now) must be true: else the waits may
+// be negative.
 func (e *denial) at(now time.Time) Decision {
 	out := e.decision
 	out.RetryAfter = (e.passesAt.Sub(now) + time.Millisecond - 1).Truncate(time.Millisecond)
@@ -191,7 +192,8 @@ func (d *Decision) age(passed time.Duration) {
 	d.Reset, d.Windows, d.Meters = left(d.Reset), aged(d.Windows), meters
 }
 
-// leastLeft returns the fewest units that the tier's windows or a meter with a limit have left.
+// leastLeft returns the smallest of d.Remaining, which counts even if d.Limit is 0, and the Remaining of each meter that has a
+// limit.
 func (d *Decision) leastLeft() uint32 {
 	least := d.Remaining
 	for _, m := range d.Meters {
@@ -208,7 +210,7 @@ func (d *Decision) leastLeft() uint32 {
 //   - neither: the caller asks the limiter, and no other waits for it.
 //
 // If the denial is no longer valid and another caller is asking, it waits for that answer: for probeWait, half of the
-// time until deadline, or until ctx ends, whichever is first.
+// time until deadline, or until ctx ends, whichever is first. deadline is that of the caller's check. It needs no lock.
 func (d *denials) repeatOrProbe(ctx context.Context, r *CheckRequest, deadline time.Time) (out Decision, ok bool, probe *denial) {
 	var timeout <-chan time.Time
 	for {
@@ -237,10 +239,11 @@ func (d *denials) repeatOrProbe(ctx context.Context, r *CheckRequest, deadline t
 	}
 }
 
-// endProbe wakes the callers that wait for probe. Call it once for each probe that repeatOrProbe returned. The
-// limiter was asked at asked, and answer, which may be undecided, was known at now. If answer is a denial,
-// noteDecision must have stored it before: the others repeat it. If the probe took the last unit, the others are
-// denied too. If few units are left, one of the others becomes the next probe. Otherwise all of them ask the limiter.
+// endProbe removes probe from the cache and wakes the callers that wait for it. It needs no lock, and does not block. Call it
+// once for each probe that repeatOrProbe returned. The limiter was asked at asked, and answer, which may be undecided, was known
+// at now. If answer is a denial, noteDecision must have stored it before: the others repeat it. If the probe took the last unit,
+// the others are denied too. If few units are left, one of the others becomes the next probe. Otherwise all of them ask the
+// limiter.
 func (d *denials) endProbe(probe *denial, answer *Decision, asked, now time.Time) {
 	allowed := answer.Decided() && answer.Allowed // and not only by the fail policy
 	var next *denial
@@ -263,7 +266,7 @@ func (d *denials) endProbe(probe *denial, answer *Decision, asked, now time.Time
 
 // noteDecision must be called with each decision out that the limiter, asked at asked, has made about r, but not with
 // one by the fail policy or from this cache. It remembers the denial of one unit. If out shows that units were left, the
-// denials of the key are outdated.
+// denials of the key are outdated. It needs no lock, and d may be nil. The caller may change r and out afterwards.
 func (d *denials) noteDecision(r *CheckRequest, out *Decision, asked time.Time) {
 	switch {
 	case out.Allowed || out.leastLeft() > 0:
@@ -298,7 +301,7 @@ func (d *denials) hash(key string) uint64 {
 }
 
 // outdate makes all denials of a key invalid, so that its next check asks the limiter. hash is what d.hash returns for the
-// key. The denials of calls that are under way now will be invalid too. d may be nil.
+// key. The denials of calls that are under way now will be invalid too. It needs no lock, and d may be nil.
 func (d *denials) outdate(hash uint64) {
 	if d == nil {
 		return
@@ -323,7 +326,7 @@ func newDenial(key uint64, about subject, d Decision, asked, now time.Time) *den
 }
 
 // store puts e in the place of an older denial of the same request. If its set is full, e replaces the denial that ends
-// first. d must not be nil.
+// first. It needs no lock. d must not be nil. Other goroutines read e from then on: change only its atomic fields.
 func (d *denials) store(e *denial) {
 	d.sets[e.key%denialSets].placeFor(e).Store(e)
 	until := int64(e.validUntil.Add(renewAfter).Sub(d.born))

@@ -59,7 +59,7 @@ type Error struct {
 	wrongPort  bool  // the server is no node's port for gateways
 }
 
-// Error returns the message with both codes, and the request id if there is one.
+// Error returns the message after e.Code and e.GRPC, and the request id if there is one.
 func (e *Error) Error() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "sluice: %s (%s): %s", e.Code, e.GRPC, e.Message)
@@ -90,7 +90,8 @@ func undecided(c codes.Code) bool {
 	return false
 }
 
-// readError returns what a status other than OK says, as an Error. RequestID and sent are left to the caller.
+// readError returns what a status other than OK says, as an Error. The result is never nil. Its Code and RetryAfter come from the
+// details of st; without details the Code follows from the gRPC code. The caller sets RequestID and sent.
 func readError(st *status.Status) *Error {
 	e := &Error{Code: codeOf(st.Code()), GRPC: st.Code(), Message: st.Message()}
 	for _, detail := range st.Details() {
@@ -150,7 +151,8 @@ func requestIDOf(header metadata.MD, sent string) string {
 	return sent
 }
 
-// codeOf returns the contract's code for a status that has no details, as it comes from a proxy or from grpc itself.
+// codeOf returns the contract's code for a status that has no details, as it comes from a proxy or from grpc itself. A status
+// that the contract has no code for, also OK, gives contract.InternalError.
 func codeOf(c codes.Code) contract.Code {
 	switch c {
 	case codes.InvalidArgument, codes.OutOfRange:

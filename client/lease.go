@@ -76,7 +76,8 @@ func (l *Lease) Lost() <-chan struct{} {
 	return l.lost
 }
 
-// Err returns why the lease is lost. It returns nil if the lease is held, or was released or detached.
+// Err returns why the lease is lost. It returns nil if the lease is held, or was released or detached. It is nil too for a run
+// without a slot. It does not wait for the limiter.
 func (l *Lease) Err() error {
 	if l.isNone() {
 		return nil
@@ -107,8 +108,12 @@ func (c *Client) Attach(leaseID string, ttl time.Duration) *Lease {
 	return c.AttachRun(leaseID, "", ttl)
 }
 
-// AttachRun is as [Client.Attach], for a worker that knows the id of the run, too: pass on what [Lease.RunID] returned
-// where the run was acquired. The id is only for [Lease.RunID], the log and observers here; the limiter does not see it.
+// AttachRun returns a Lease for a worker that takes part in a run which was acquired elsewhere, as [Client.Attach] does. leaseID
+// and runID are what [Lease.ID] and [Lease.RunID] returned there. runID may be empty: it is only for [Lease.RunID], the log and
+// observers here, and the limiter does not see it. AttachRun does not wait. The client renews the slot for ttl (1 s to 10 min; 0:
+// DefaultTTL) until you release or detach the Lease, which you must. For an empty leaseID the result is nil, whose methods do
+// nothing. If leaseID is wrong or its lease has ended, the Lease is lost at once or soon after; a ttl out of range can have the
+// same effect.
 func (c *Client) AttachRun(leaseID, runID string, ttl time.Duration) *Lease {
 	if leaseID == "" {
 		return nil
@@ -177,9 +182,11 @@ func (l *Lease) Settle(ctx context.Context, cost uint32) error {
 	return l.SettleMeters(ctx, &cost, Meters{})
 }
 
-// SettleMeters is as [Lease.Settle], and also says what the run really used of meters. It may name meters that the run
-// has not reserved. What was reserved of a meter that used leaves out stays counted, and so does the RequestCost if cost
-// is nil. If several holders of this client name a meter, the last one counts.
+// SettleMeters releases the lease and says what the run really cost, as [Lease.Settle] does, and also what it really used of
+// meters. It blocks for the client's timeout at most. The error is ErrUndecided (errors.Is) if there was no answer yet, and
+// ErrNotSettled if cost or used does not count. used may name meters that the run has not reserved. What was reserved of a meter
+// that used leaves out stays counted, and so does the RequestCost if cost is nil. If several holders of this client name a meter,
+// the last one counts.
 //
 // If a name or a number is wrong, the lease is released all the same and nothing is settled. The error is ErrNotSettled
 // (errors.Is) then, and says what is wrong, also while no node answers.
@@ -194,10 +201,10 @@ func (l *Lease) SettleMeters(ctx context.Context, cost *uint32, used Meters) err
 	return errTooLate()
 }
 
-// noteUsage notes what the run really cost, unless cost is nil, and what it used of meters, for the release of its slot, and
-// returns true. The numbers replace earlier ones. If l is not held any more it notes nothing, and returns false if the
-// caller has a cost, or meters, and the slot got none before. l must have a slot. noteUsage locks renewals.mu, and sends
-// nothing.
+// noteUsage notes, for the release of l's slot, what the run really cost, unless cost is nil, and what it used of meters. It
+// returns true. The cost, and the units of each meter in used, replace earlier ones. If l is not held any more it notes nothing.
+// It then returns false if the numbers come too late: cost is given and the slot has none, or used has meters and the slot has
+// none. l must have a slot. noteUsage locks renewals.mu. It neither validates nor sends: the caller releases l afterwards.
 func (l *Lease) noteUsage(cost *uint32, used Meters) bool {
 	s := l.slot
 	s.client.renewals.mu.Lock()
@@ -233,9 +240,9 @@ func (l *Lease) Detach(ctx context.Context) error {
 	return l.slot.client.awaitCall(ctx, last)
 }
 
-// letGo sets the state of l to by, which is leaseReleased or leaseDetached, if l is still held. l must have a slot.
-// letGo does not wait. It returns the slot's last call, for awaitCall, or nil if there is none to wait for, and the
-// state that l has then.
+// letGo sets the state of l to by, which is leaseReleased or leaseDetached, if l is still held. l must have a slot. If l was the
+// last holder, letGo begins the call that frees the slot or renews it for a worker. It locks renewals.mu, and does not wait. It
+// returns that call, for awaitCall, or nil if there is none to wait for, and the state that l has then.
 func (l *Lease) letGo(ctx context.Context, by leaseState) (*lastCall, leaseState) {
 	c := l.slot.client
 	return c.renewals.removeHolder(l, by, func(s *slot) *lastCall { return c.endSlotLocked(ctx, s) })

@@ -50,7 +50,8 @@ func spellPeriod(d time.Duration) string {
 	return d.String()
 }
 
-// And returns limits with the windows and the meters of both. If both have runs, the lower number counts.
+// And returns limits with the windows and the meters of both. If both have runs, the lower number counts. Neither l nor other
+// changes. Two windows with the same period are not merged: a call with such limits fails.
 func (l Limits) And(other Limits) Limits {
 	p, more := l.split(), other.split()
 	p.windows = joinWindows(p.windows, more.windows)

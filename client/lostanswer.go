@@ -63,8 +63,8 @@ func (c *Client) freeLostRun(ctx context.Context, l *runLock, run *sluicev1.Acqu
 
 // releaseRun asks for the run l.lost again, which returns the lease that it has, and releases that. It returns true if
 // nothing is left to free, also if somebody else knows of the run, which then keeps its slot. It returns false if the slot
-// may still be taken: try again later. The caller must hold l, and l.lost must not be nil. releaseRun blocks for two calls
-// of the limiter, each freeTimeout at most.
+// may still be taken: try again later. The caller must hold l, and unlocks it. l.lost must not be nil, and stays set. releaseRun
+// blocks for two calls of the limiter, each freeTimeout at most.
 //
 // Of all errors only FAILED_PRECONDITION proves that the slot is free: the lease has ended. A refusal says nothing about the
 // slot, as the token may have expired, or the policy may have changed, since the lost call.
@@ -122,7 +122,7 @@ type runLocks struct {
 }
 
 // use returns the lock of a run without taking it, and makes one if there is none. The caller must call its endUse once when
-// it no longer needs the lock. Until then all callers get the same lock for key.
+// it no longer needs the lock. Until then all callers get the same lock for key. use locks r.mu.
 func (r *runLocks) use(key runKey) *runLock {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -138,7 +138,8 @@ func (r *runLocks) use(key runKey) *runLock {
 	return l
 }
 
-// endUse must be called once for each call of runLocks.use. It does not unlock l.
+// endUse must be called once for each call of runLocks.use. The last call forgets l. endUse locks l.of.mu. It does not unlock l:
+// do that before.
 func (l *runLock) endUse() {
 	l.of.mu.Lock()
 	defer l.of.mu.Unlock()

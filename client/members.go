@@ -40,9 +40,10 @@ func (t *topology) holder(partition int) *node {
 	return t.holders[partition]
 }
 
-// pick returns the node that p should ask now, or nil if there is none. The best is the holder of p's key, then any
-// member that is connected, not draining and not avoided, then the node that pickByRank returns. The caller must ask
-// the node: if it was avoided, other calls rely on this one to find out whether it answers again.
+// pick returns the node that p should ask now, or nil if there is none. It passes over nodes that have failed for p or that p
+// waits for. The best is the holder of p's key, then any member that is connected, not draining and not avoided, then the node
+// that pickByRank returns. The caller must ask the node: if it was avoided, other calls rely on this one to find out whether it
+// answers again.
 func (t *topology) pick(p *pendingCall, now time.Time) *node {
 	if h := t.holder(p.partition); h != nil && h.isUsable() && !p.excludes(h) && h.admit(now) {
 		return h
@@ -59,7 +60,7 @@ func (t *topology) pick(p *pendingCall, now time.Time) *node {
 // pickByRank returns the node with the lowest node.rank that has not failed for p and that p does not wait for, or nil if
 // there is none. It is the last resort: the caller must ask the node even if it is disconnected, draining or avoided. Of
 // nodes with the same rank members come first, and of these the first from the index start in t.nodes on, which callers
-// choose at random. While p waits for an answer only members count.
+// choose at random. start must not be negative. While p waits for an answer only members count.
 func (t *topology) pickByRank(p *pendingCall, start int) *node {
 	var best *node
 	bestRank := 0
@@ -125,7 +126,8 @@ func readTopology(res *sluicev1.WatchResponse) (k0, k1 uint64, err error) {
 }
 
 // askHolders divides items by the nodes that hold their partitions in t, and calls ask for each part, all at the same time.
-// It blocks until all calls have returned. ask gets the items of one holder in their order, and the partition of the first.
+// It blocks until all calls have returned. ask gets the items of one holder in their order, and the partition of the first. Items
+// whose holder is not known make one part together. partitionOf may return anywhere, and is called from several goroutines.
 func askHolders[T any](t *topology, items []T, partitionOf func(T) int, ask func(part []T, partition int)) {
 	parts := map[*node][]T{} // nil: any node
 	for _, item := range items {

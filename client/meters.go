@@ -43,7 +43,8 @@ func safeMeterName(name string) string {
 	return name
 }
 
-// MetersOf returns the meters of a map from names to units, each as [Meter] does.
+// MetersOf returns the meters of a map from names to units; for an empty or nil map, the zero value. It does not keep the map. A
+// name or a number that [Meter] does not allow makes the call fail that uses the result.
 func MetersOf(units map[string]uint32) Meters {
 	if len(units) == 0 {
 		return Meters{}
@@ -94,7 +95,8 @@ func (m Meters) String() string { return m.text }
 // MarshalText returns what String does.
 func (m Meters) MarshalText() ([]byte, error) { return []byte(m.text), nil }
 
-// UnmarshalText reads what String returns.
+// UnmarshalText replaces m by the meters of text, which is what String returns. Empty text gives the zero value. After an error m
+// is unchanged.
 func (m *Meters) UnmarshalText(text []byte) error {
 	if len(text) == 0 {
 		*m = Meters{}

@@ -71,7 +71,7 @@ func newNode(address string, dial []grpc.DialOption) (*node, error) {
 }
 
 // close ends the connection at once. Calls under way fail with an error. close waits for the node's goroutines, so none
-// of them may call it. Call it once.
+// of them may call it. It locks n.mu. Call it once. The error is that of closing the connection; the node is closed all the same.
 func (n *node) close() error {
 	n.mu.Lock()
 	n.closed = true
@@ -117,7 +117,7 @@ func (n *node) is(state connectivity.State) bool { return n.state.Load() == int3
 func (n *node) isUsable() bool { return n.is(connectivity.Ready) && !n.draining.Load() }
 
 // admit reports whether a call may ask the node now: it is not avoided, or this call is the one that finds out whether
-// it answers again. So call it only if the node is then asked.
+// it answers again. So call it only if the node is then asked. It needs no lock, and does not look at the connection.
 func (n *node) admit(now time.Time) bool {
 	until := n.avoidedUntil.Load()
 	if until == 0 {
@@ -133,7 +133,8 @@ func (n *node) isPromising() bool {
 	return !n.is(connectivity.TransientFailure) && n.avoidedUntil.Load() == 0
 }
 
-// rank returns how good a choice the node is if no node is both usable and admitted: from 1, the best, to 4.
+// rank returns how good a choice the node is as a last resort: 1, the best, if it is connected; 2 if it is connected but avoided;
+// 3 if it is idle or connecting; 4 if its connection has failed. Draining does not count.
 func (n *node) rank() int {
 	switch {
 	case n.is(connectivity.TransientFailure):
@@ -148,7 +149,7 @@ func (n *node) rank() int {
 
 // countMiss counts a try without an answer. After maxMisses in a row the node is avoided, until it answers or has a new
 // connection. Its name is then looked up again in the background. If the client has its topology from this node, it
-// subscribes to another.
+// subscribes to another. countMiss needs no lock, and does not block.
 func (n *node) countMiss(now time.Time) {
 	if n.misses.Add(1) < maxMisses {
 		return
@@ -180,8 +181,9 @@ func (n *node) noteAnswer(now time.Time) {
 // answeredSince reports whether the node has answered any call after t.
 func (n *node) answeredSince(t time.Time) bool { return n.answeredAt.Load() > int64(t.Sub(n.born)) }
 
-// enqueue sends t by one of the node's streams, and does not wait. The fields call, node, begun, due and deadline of t must
-// be set; due is when another node is asked too. streams says how many streams take turns, from 1 to maxStreams.
+// enqueue sends t by one of the node's streams, and does not wait. It starts a stream if need be, so the caller must not hold
+// n.mu. The fields call, node, begun, due and deadline of t must be set; due is when another node is asked too. streams says how
+// many streams take turns, from 1 to maxStreams.
 //
 // The answer arrives as a report in t.call.reports, and so does an error, as when the node is closed. A report is dropped if
 // that channel is full. If there is no answer by t.due, or the call's context ends, a report without an answer only wakes
@@ -221,7 +223,7 @@ func (n *node) replaceStream(place *atomic.Pointer[stream], old *stream) *stream
 }
 
 // retireStreams has the next checks use new streams. The old ones end when all that they carry is answered;
-// retireStreams does not wait for that.
+// retireStreams does not wait for that. It locks the mu of each stream, and does not need n.mu.
 func (n *node) retireStreams() {
 	for i := range n.streams {
 		if s := n.streams[i].Load(); s != nil {

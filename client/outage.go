@@ -60,7 +60,9 @@ func (p Policy) String() string {
 
 // applyPolicy returns nil if the fail policy lets a request or run pass, and otherwise the error for its caller. Its call
 // was made at asked, with the caller's context ctx, and has failed with e, which must not be nil. refusal is the error with
-// which each node would refuse the request, or nil: it takes the place of an outage.
+// which each node would refuse the request, or nil: if e is an outage, refusal is returned in its place under every policy, and
+// so is an error about wrong metadata in ctx. An e that is no outage, or whose caller abandoned the call, is returned as it is.
+// applyPolicy logs nothing: the caller calls noteOutcome.
 func (c *Client) applyPolicy(ctx context.Context, asked time.Time, e, refusal *Error) error {
 	if !c.isOutage(ctx, e) || isAbandoned(ctx, asked) {
 		return e
@@ -95,7 +97,8 @@ func isAbandoned(ctx context.Context, asked time.Time) bool {
 // noteOutcome reports to c.outage, which logs when an outage begins or ends, how a call that was made at asked has ended. e
 // is the error of the call, or nil. An error for which isOutage returns false, such as that of a wrong request, counts
 // as a decision. But if the request was so wrong that it could not be sent, the call does not count at all, and neither
-// does an undecided call that its caller abandoned.
+// does an undecided call that its caller abandoned. It may notify the observers, so call it without a lock that a call of the
+// client needs.
 func (c *Client) noteOutcome(ctx context.Context, asked time.Time, e *Error) {
 	switch outage := e != nil && c.isOutage(ctx, e); {
 	case e == nil || !outage && !e.unsendable:
@@ -132,8 +135,8 @@ func (o *outage) noteUndecided(now time.Time, e *Error) {
 }
 
 // logBegin counts an undecided call. It logs the outage and returns true, unless that was done already or the last line
-// is too recent. In the second case a later call of logBegin logs the outage. If the result is true the caller must
-// notify the observers. logBegin locks o.mu.
+// is too recent. e says why the call was not decided. In the second case a later call of logBegin logs the outage. If the result
+// is true the caller must notify the observers. logBegin locks o.mu.
 func (o *outage) logBegin(now time.Time, e *Error) bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()

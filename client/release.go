@@ -51,7 +51,7 @@ func (c *Client) releaseSlot(ctx context.Context, s *slot, expires time.Time) *l
 // release asks the limiter to free the slot, and blocks until there is an answer or timeout has passed. It returns nil
 // also if the lease had ended before. It settles s.cost and s.used, and the error is ErrNotSettled if they do not count
 // although the slot is free. If they are wrong, it frees the slot without them, which may take another timeout. After
-// any other error it does not try again: startLastCall does. It does not end the holders' Leases.
+// any other error it does not try again: startLastCall does. It reads s without a lock, so s must have no holder any more.
 func (s *slot) release(ctx context.Context, timeout time.Duration) *Error {
 	if s.cost == nil && s.used.isNone() {
 		return s.sendRelease(ctx, timeout, nil, Meters{})
@@ -73,7 +73,8 @@ func (s *slot) release(ctx context.Context, timeout time.Duration) *Error {
 // sendRelease asks the limiter to free the slot, and to settle used and, unless it is nil, cost. It blocks until there is an
 // answer, timeout has passed or ctx ends. It returns nil if the slot is free, also if the lease had ended before. The error
 // is ErrNotSettled if the slot is free but cost or used does not count. After any other error the slot may still be taken. A
-// settlement outdates the remembered denials of the key.
+// settlement outdates the remembered denials of the key. sendRelease tries further nodes itself, and does not change s. Call it
+// without renewals.mu.
 func (s *slot) sendRelease(ctx context.Context, timeout time.Duration, cost *uint32, used Meters) *Error {
 	req := &sluicev1.ReleaseRequest{LeaseId: s.id, Cost: cost, Meters: used.proto()}
 	res, e := invoke(ctx, s.client, route{partition: s.partition, timeout: timeout}, sluicev1.RateLimiterServiceClient.Release, req)
@@ -104,7 +105,8 @@ func (s *slot) renewOnceLocked() func(ctx context.Context, timeout time.Duration
 }
 
 // startLastCall calls try in the background until try succeeds or is refused, or lastCallFor has passed. The end of ctx
-// does not stop that, and Close waits for it. To wait for the result call awaitCall.
+// does not stop that, and Close waits for it. try gets the time that it may take, and returns nil for a success; an error that is
+// not ErrUndecided is a refusal. startLastCall does not block and never returns nil: to wait for the result call awaitCall.
 //
 // If no try succeeds, startLastCall calls failed before the returned lastCall is done. If the client is closed,
 // startLastCall calls failed at once, and try not at all. failed must not take c.renewals.mu, which the caller may
@@ -157,7 +159,7 @@ func (c *Client) awaitCall(ctx context.Context, call *lastCall) error {
 
 // awaitCalls blocks until all calls are done, but not longer than c.timeoutOf(ctx): the deadline and the end of ctx do not
 // shorten the wait. It returns one error for each call that has failed or is not done. The error of the latter is
-// ErrUndecided (errors.Is), and such a call continues.
+// ErrUndecided (errors.Is), and such a call continues. No call may be nil. Call it without c.renewals.mu.
 func (c *Client) awaitCalls(ctx context.Context, calls ...*lastCall) (errs []error) {
 	timer := time.NewTimer(c.timeoutOf(ctx))
 	defer timer.Stop()

@@ -123,7 +123,8 @@ func (r *renewals) leases() []*Lease {
 }
 
 // close ends the leases of all slots with ErrClosed, and of any that is added later. It does not free the slots: it
-// calls each for every slot that was held. r.mu is locked meanwhile, so each must neither lock it nor block.
+// calls each for every slot that was held. close locks r.mu itself, so each must neither lock it nor block. Closing again does
+// nothing.
 func (r *renewals) close(each func(s *slot)) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -154,8 +155,8 @@ func (s *slot) renewedLocked(now, expires time.Time) {
 	s.dueAt = now.Add(expires.Sub(now) / dueAfter)
 }
 
-// notRenewedLocked notes that a renewal failed because of e, and when to try again. The slot is still held: takeDue
-// ends it when the lease has expired. client.renewals.mu must be locked.
+// notRenewedLocked notes that a renewal failed because of e, which must not be nil, and sets s.dueAt to when to try again. The
+// slot is still held: takeDue ends it when the lease has expired. client.renewals.mu must be locked.
 func (s *slot) notRenewedLocked(now time.Time, e *Error) {
 	pause := s.ttl / maxRenewalPause
 	if shift := min(s.failed, 16); s.ttl/minRenewalPause<<shift < pause {
@@ -228,8 +229,8 @@ func (c *Client) renewLeases() {
 }
 
 // renew renews the leases of slots by one call, and blocks for the timeout of r at most. It notes for each slot whether that
-// succeeded, and reports those that are lost; if the client is closed meanwhile, it does neither. c.renewals.mu must not be
-// locked.
+// succeeded, and itself passes those that are lost to reportLost; if the client is closed meanwhile, it does neither. There may
+// be maxRenewals slots at most. renew locks c.renewals.mu.
 func (c *Client) renew(slots []*slot, r route) {
 	asked := time.Now()
 	c.renewals.mu.Lock()
@@ -306,7 +307,7 @@ func renewRequestLocked(slots []*slot) *sluicev1.RenewRequest {
 }
 
 // reportLost logs slots that loseLocked has ended, and notifies the observers. Call it without c.renewals.mu: a lost slot
-// no longer changes.
+// no longer changes. It blocks until the observers return.
 func (c *Client) reportLost(slots []*slot) {
 	for _, s := range slots {
 		args := []any{"run_id", s.runID, "error", s.err}

@@ -72,7 +72,8 @@ func isPlainText(opts resolver.BuildOptions) bool {
 	return opts.DialCreds != nil && opts.DialCreds.Info().SecurityProtocol == insecure.NewCredentials().Info().SecurityProtocol
 }
 
-// withPort returns target with this port if it has none. grpc would take 443, whether TLS is spoken or not.
+// withPort returns a copy of target with this port, such as "7070", if it has none. grpc would take 443, whether TLS is spoken or
+// not.
 func withPort(target resolver.Target, port string) resolver.Target {
 	endpoint := target.Endpoint()
 	if _, _, err := net.SplitHostPort(endpoint); err == nil {
@@ -177,8 +178,8 @@ func (l *lookup) ReportError(err error) {
 	l.setResult(false)
 }
 
-// setResult reports to run whether the lookup found addresses that grpc can use. It never blocks: a second result is
-// dropped.
+// setResult reports to run whether the lookup found addresses that grpc can use. It never blocks: while run has not read the last
+// result, a further one is dropped.
 func (l *lookup) setResult(found bool) {
 	select {
 	case l.of.result <- found:

@@ -67,7 +67,8 @@ func (c *Client) Close() error {
 }
 
 // closeConnections closes the connections of all known nodes, and returns the first error. Calls under way fail. It
-// reads c.known, so call it only while watchTopology is not running.
+// reads c.known, so call it only while watchTopology is not running. It waits for the nodes' goroutines, and needs no lock. Call
+// it once.
 func (c *Client) closeConnections() error {
 	var first error
 	for _, n := range c.known {
@@ -86,7 +87,8 @@ type unfreed struct {
 	why     error // of the slot that was added last
 }
 
-// add notes a slot that was not freed because of why, and whose lease expires at the given time at the latest.
+// add notes a slot that was not freed because of why, and whose lease expires at the given time at the latest. It locks u.mu, and
+// does not try to free the slot.
 func (u *unfreed) add(expires time.Time, why error) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
@@ -97,7 +99,7 @@ func (u *unfreed) add(expires time.Time, why error) {
 }
 
 // err returns nil if the leases of all slots that were added have expired at now. Otherwise the error has the number of
-// the others, and why the last one was not freed.
+// the others, and why the last one was not freed. It locks u.mu, and forgets the expired slots.
 func (u *unfreed) err(now time.Time) error {
 	u.mu.Lock()
 	defer u.mu.Unlock()

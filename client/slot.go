@@ -81,9 +81,10 @@ func (r *renewals) addHolderLocked(l *Lease) (renewNow bool) {
 }
 
 // removeHolder ends l, if it is still held, and sets its state to by: leaseReleased or leaseDetached. If l was the last
-// holder of its slot, removeHolder calls end to begin the slot's last call, and returns that call. r.mu is locked
-// meanwhile, so end must neither lock it nor block. The call is nil if there is none to wait for, as when others still
-// hold the slot. removeHolder also returns the state of l: it is not by if l had ended in another way before.
+// holder of its slot, removeHolder calls end to begin the slot's last call, and returns that call. removeHolder locks r.mu
+// itself, so end must neither lock it nor block. The call is nil if there is none to wait for, as when others still hold the
+// slot. removeHolder also returns the state of l: it is not by if l had ended in another way before. If l had ended in the same
+// way before, the call is the one that was returned then.
 func (r *renewals) removeHolder(l *Lease, by leaseState, end func(s *slot) *lastCall) (*lastCall, leaseState) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -50,10 +50,10 @@ func newStream(n *node) *stream {
 	return &stream{node: n, wake: make(chan struct{}, 1), proceed: make(chan struct{}, 1), sent: map[uint64]*message{}}
 }
 
-// add queues t and returns true. It locks s.mu, and does not wait. The answer arrives as a report in t.call.reports. If
-// there is none by t.due, or the call's context ends, a report without an answer wakes the caller, unless t.awake is set. If
-// the queue is full, t gets an error at once, and the result is true too. If the stream has retired or ended, add returns
-// false and does nothing: t needs another stream.
+// add queues t and returns true. The fields call, begun, due and deadline of t must be set. add locks s.mu, and does not wait.
+// The answer arrives as a report in t.call.reports. If there is none by t.due, or the call's context ends, a report without an
+// answer wakes the caller, unless t.awake is set. If the queue is full, t gets an error at once, and the result is true too. If
+// the stream has retired or ended, add returns false and does nothing: t needs another stream.
 func (s *stream) add(t *try) bool {
 	s.mu.Lock()
 	if s.closed {
@@ -87,7 +87,7 @@ func (s *stream) add(t *try) bool {
 }
 
 // retire makes the stream refuse further tries. The stream ends by itself when all that it carries is answered; retire
-// does not wait for that.
+// does not wait for that. It locks s.mu, and may be called several times.
 func (s *stream) retire() {
 	s.mu.Lock()
 	s.closed = true

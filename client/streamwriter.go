@@ -27,7 +27,8 @@ const (
 
 // write sends the queued messages, one after the other. If mustWait says so, it first waits for an answer, for maxWait
 // at most. It blocks until the stream has ended, or has retired and sent its last message. ended gets the result of
-// read, and must have room for it: write leaves it there for the caller.
+// read, and must have room for it: write leaves it there for the caller. write locks s.mu as needed, and calls CloseSend itself
+// after the last message. Only run may call it, once.
 func (s *stream) write(wire grpc.ClientStream, ended chan error) {
 	req := new(streamRequest)
 	timer := time.NewTimer(time.Hour)
@@ -64,7 +65,7 @@ func (s *stream) write(wire grpc.ClientStream, ended chan error) {
 	}
 }
 
-// wakeWriter makes write look whether a message is queued or the stream has retired. It does not block.
+// wakeWriter makes write look whether a message is queued or the stream has retired. It does not block. It needs no lock.
 func (s *stream) wakeWriter() {
 	select {
 	case s.wake <- struct{}{}:
@@ -72,9 +73,9 @@ func (s *stream) wakeWriter() {
 	}
 }
 
-// mustWait reports whether the queued message is to wait for the answer to the one before. It does not wait itself. If
-// it returns true, the next call of proceedLocked sends an element to s.proceed, and the writer must call endWait after
-// its wait.
+// mustWait reports whether the queued message is to wait for the answer to the one before. It locks s.mu, and does not wait
+// itself. If it returns true, the next call of proceedLocked sends an element to s.proceed, and the writer must call endWait
+// after its wait.
 func (s *stream) mustWait() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -90,7 +91,8 @@ func (s *stream) proceedLocked() {
 	}
 }
 
-// endWait must be called after each wait, whatever ended it: it empties s.proceed for the next.
+// endWait ends the wait that mustWait has announced: it clears s.awaiting and empties s.proceed for the next. The writer must
+// call it after each such wait, whatever ended that. It locks s.mu, and does not block.
 func (s *stream) endWait() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -102,7 +104,7 @@ func (s *stream) endWait() {
 }
 
 // yieldToCallers lets other goroutines run, maxYields times at most, as long as each time adds minPerYield checks to
-// the queued message, and that has fewer than enoughChecks. s.mu must not be locked.
+// the queued message, and that has fewer than enoughChecks. It locks s.mu. The writer calls it after endWait and before fill.
 func (s *stream) yieldToCallers() {
 	for before, n := -minPerYield, 0; n < maxYields; n++ {
 		s.mu.Lock()

@@ -92,7 +92,8 @@ func (t *try) setOverdue(now time.Time) {
 // startTry asks the node that topology.pick returns: the best node that has not failed and is not being waited for.
 // While p waits for a node, pick considers only members. startTry does not wait for the answer, which arrives as a
 // report in p.reports. It does not wait until p.notBefore either: the caller must. If pick returns no node, startTry
-// asks nobody and returns false.
+// asks nobody and returns false. Otherwise it adds the try to p.waitingFor, clears p.needsTry, and notifies the observers of a
+// retry.
 func (p *pendingCall) startTry(now time.Time) bool {
 	top := p.client.topology.Load()
 	n := top.pick(p, now)
@@ -132,7 +133,8 @@ func (p *pendingCall) dueOf(top *topology, n *node, now time.Time) time.Time {
 }
 
 // askUnary makes the try t by a unary call of its own. It blocks until the call has ended, and then sends the
-// answer or the error to the waiting caller, as a report. p.unaryCtx must be set.
+// answer or the error to the waiting caller, as a report. Run it in a goroutine of its own. p.unaryCtx must be set, and ends the
+// call. askUnary calls noteAnswer of the node itself.
 func (p *pendingCall) askUnary(t *try) {
 	n := t.node
 	r := report{node: n}
@@ -158,7 +160,8 @@ func (p *pendingCall) excludes(n *node) bool {
 }
 
 // send calls a method of one node, once, and blocks until it has answered or ctx has ended. The error's field sent
-// says whether the request may have reached the node. With an error the response must not be used.
+// says whether the request may have reached the node. With an error the response must not be used. send adds the request id of
+// ctx to the call. It has no timeout of its own, and the caller calls n.noteAnswer.
 func send[Req, Res any](ctx context.Context, n *node, method rpc[Req, Res], req Req) (Res, *Error) {
 	id := RequestID(ctx)
 	callCtx := ctx

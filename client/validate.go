@@ -63,8 +63,8 @@ func firstInList[T any](list string, items []T, check func(*T) *Error) *Error {
 }
 
 // checkTier returns an error if a request has both a tier and limits, limits without a window or with a wrong meter, or a
-// text that is too long or not UTF-8; else nil, also if it has neither. The request must not be sent then. It does not check
-// the numbers, or whether the tier exists.
+// text that is too long or not UTF-8; else nil, also if it has neither. With an error the request must not be sent. It does not
+// check the numbers, or whether the tier exists.
 func checkTier(tier string, limits Limits) *Error {
 	if tier != "" && limits.text != "" {
 		return errField(contract.InvalidRequest, "/tier", "is given beside Limits: leave one of them out")

@@ -46,7 +46,8 @@ func (c *Client) watchTopology() {
 }
 
 // pickToWatch returns the node to subscribe to, never nil. If possible it is a node other than last that is connected,
-// not draining and not avoided. last is the node of the subscription before, or nil.
+// not draining and not avoided. Failing that it is any other node, and last only if there is no other. last is the node of the
+// subscription before, or nil.
 func (t *topology) pickToWatch(last *node) *node {
 	best := last
 	start := rand.IntN(t.members)
@@ -166,9 +167,9 @@ func (c *Client) member(address string) *node {
 	return n
 }
 
-// closeNodesExcept forgets all known nodes but these. It closes their connections in the background, after closeDelay,
-// so that calls under way can finish; at once if the client is closed meanwhile. Only the goroutine of watchTopology
-// may call it.
+// closeNodesExcept removes from c.known all nodes that are not in stay. It closes the connections of the removed nodes in the
+// background, after closeDelay, so that calls under way can finish; at once if the client is closed meanwhile. Only the goroutine
+// of watchTopology may call it.
 func (c *Client) closeNodesExcept(stay []*node) {
 	for address, n := range c.known {
 		if slices.Contains(stay, n) {

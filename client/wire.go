@@ -31,7 +31,7 @@ type streamCheck struct {
 	requestID string // see WithRequestID; "" if there is none
 }
 
-// append appends the message's bytes to b and returns the result.
+// append appends m, as a protobuf CheckStreamRequest, to b and returns the result.
 func (m *streamRequest) append(b []byte) []byte {
 	b = appendUint(b, 1, m.sequence)
 	b = appendUint(b, 2, uint64(m.timeoutMs))
@@ -53,7 +53,8 @@ func (m *streamRequest) maxSize() int {
 	return n
 }
 
-// size returns the exact number of bytes that append adds.
+// size returns the exact number of bytes that append adds. That is without the tag and the length that precede a check in a
+// message.
 func (r *streamCheck) size() (n int) {
 	if r.Key != "" {
 		n += 1 + protowire.SizeBytes(len(r.Key))
@@ -81,7 +82,8 @@ func meterSize(name string, units uint32) int {
 	return 1 + protowire.SizeBytes(len(name)) + 1 + protowire.SizeVarint(uint64(units))
 }
 
-// append appends the request's bytes, as a protobuf CheckRequest, to b and returns the result.
+// append appends the request's bytes, as a protobuf CheckRequest, to b and returns the result. It writes no tag or length before
+// them: the caller does. It validates nothing.
 func (r *streamCheck) append(b []byte) []byte {
 	if r.Key != "" {
 		b = protowire.AppendString(append(b, 1<<3|byte(protowire.BytesType)), r.Key)
@@ -128,7 +130,8 @@ type streamResult struct {
 	err      *Error
 }
 
-// sendTo passes the result, which came from n, to the waiting caller of t. Call it once for each try.
+// sendTo passes the result, which came from n, to the waiting caller of t. Call it once for each try. It does not block. A result
+// with neither error nor decision is sent as an error. r may be reused afterwards.
 func (r *streamResult) sendTo(t *try, n *node) {
 	switch {
 	case r.err != nil:
@@ -159,7 +162,8 @@ func (m *streamResponse) parse(b []byte) bool {
 	})
 }
 
-// parse sets r, which must be zero, to the message b. It returns false if b is not a CheckResult.
+// parse sets r, which must be zero, to the message b. It returns false if b is not a CheckResult. r is then of no use. It keeps
+// nothing of b. A CheckResult with an error gives true, and sets r.err.
 func (r *streamResult) parse(b []byte) bool {
 	var st *statuspb.Status
 	ok := eachField(b, func(f field) bool {
@@ -182,8 +186,8 @@ func (r *streamResult) parse(b []byte) bool {
 }
 
 // parse sets the fields of d that the message b has, and leaves the others; windows and meters are added to those of
-// d. It returns false if b is not a Decision. Decisions that do not come on a stream are read by readDecision: a new field
-// must be added there too.
+// d. It returns false if b is not a Decision: d is then of no use. It keeps nothing of b. Decisions that do not come on a stream
+// are read by readDecision: a new field must be added there too.
 func (d *Decision) parse(b []byte) bool {
 	for len(b) > 0 { // not by eachField, as this is the part that takes the time
 		var f field
@@ -244,7 +248,8 @@ func parseWindow(windows *[]WindowState, b []byte) bool {
 	return err == nil
 }
 
-// parseMeter adds b, an entry of the map meters, to d.Meters. It returns false if b is no such entry.
+// parseMeter adds b, one encoded entry of the Decision's map meters, to d.Meters, which it makes if need be. The entry replaces
+// one of the same name. It returns false if b is no such entry: d is then of no use. It keeps nothing of b.
 func (d *Decision) parseMeter(b []byte) bool {
 	var name []byte
 	var m MeterState
@@ -315,8 +320,8 @@ func eachField(b []byte, use func(field) bool) bool {
 	return true
 }
 
-// consumeField returns the first field of b and its length in bytes. The bytes of the field are a part of b. The length
-// is negative if b does not begin with a field.
+// consumeField returns the first field of b and its length in bytes, with its tag: the next field begins at b[n]. The bytes of
+// the field are a part of b. The length is negative if b does not begin with a field.
 func consumeField(b []byte) (f field, n int) {
 	number, typ, tag := protowire.ConsumeTag(b)
 	if tag < 0 || number > protowire.MaxValidNumber {
@@ -352,7 +357,8 @@ func (streamCodec) Marshal(v any) (mem.BufferSlice, error) {
 	return mem.BufferSlice{mem.NewBuffer(b, pool)}, nil
 }
 
-// Unmarshal parses data into v, which must be a *streamResponse. It keeps nothing of data.
+// Unmarshal parses data into v, which must be a *streamResponse. It keeps nothing of data. It returns an error if data is no
+// CheckStreamResponse.
 func (streamCodec) Unmarshal(data mem.BufferSlice, v any) error {
 	b := data.MaterializeToBuffer(mem.DefaultBufferPool())
 	defer b.Free()

@@ -37,9 +37,9 @@ func (s *absences) set(name string, a absence) {
 	s.of[name] = a
 }
 
-// update takes in the living members and those that gossip has lost, and reports each new loss of a node that is still heard.
-// former are the lost ones. heard reports whether a node's heartbeats still come; it runs with s.mu held. A node that is among
-// members no longer counts as ended.
+// update takes in the living members and those that gossip has lost (former), and reports to log each new loss of a node that is
+// still heard. A node among members no longer counts as ended. It locks s.mu, and calls heard with it: heard reports whether a
+// node's heartbeats still come.
 func (s *absences) update(members []gossip.Meta, former []gossip.Former, heard func(name string) bool, log *diagnosis.Log) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -62,7 +62,7 @@ func (s *absences) update(members []gossip.Meta, former []gossip.Former, heard f
 
 // lostByGossip returns "name (gossip address)", in no order, for each node that gossip lost while its heartbeats still came. It
 // lists a node only if former has it and it did not leave on purpose, or if it was lost twice within steadyAfter, last less than
-// steadyAfter ago.
+// steadyAfter ago. It locks s.mu.
 func (s *absences) lostByGossip(former []peer.Former, now time.Time) (nodes []string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -76,7 +76,7 @@ func (s *absences) lostByGossip(former []peer.Former, now time.Time) (nodes []st
 }
 
 // silent returns the names of those in former that may still run: they did not leave on purpose, their process is not known to
-// have ended, and heard is false for them. heard runs with s.mu held.
+// have ended, and heard is false for them. It locks s.mu, and calls heard with it.
 func (s *absences) silent(former []peer.Former, heard func(name string) bool) (names []string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

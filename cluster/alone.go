@@ -29,7 +29,8 @@ func (a Alone) CheckMeters(check limiter.KeyCheck, meters limiter.Meters, now li
 	return a.Table.CheckMeters(check, meters, now)
 }
 
-// Ask answers calls about leases at once, whatever their deadlines.
+// Ask has the table decide each call by itself, at once and whatever its deadline, and returns the answers in their order. A
+// call's tier is its Of: without one a check or an acquisition gets ErrUnknownTier.
 func (a Alone) Ask(_ context.Context, calls []*peer.Call) []peer.Answer {
 	answers, now := make([]peer.Answer, len(calls)), a.Clock()
 	for i, c := range calls {

@@ -45,7 +45,8 @@ func (n *Node) CheckMeters(check limiter.KeyCheck, meters limiter.Meters, now li
 
 // Ask returns the answers to calls, in their order. Each is decided by the node that holds its partition: this one or another.
 // Ask blocks until all are answered, which takes until a moment after the last deadline at most: slowestRetry, or a tick if an
-// answer waits for the copies. An answer that is Undecided or Unknown is final. Once ctx has ended, calls that are neither
+// answer waits for the copies. The caller sets each call's Key, Deadline, and Tier or Of. An answer that is Undecided (nothing
+// was counted) or Unknown (it may have been) is final: Ask has retried already. Once ctx has ended, calls that are neither
 // decided nor forwarded yet are answered as Undecided.
 func (n *Node) Ask(ctx context.Context, calls []*peer.Call) []peer.Answer {
 	answers := make([]peer.Answer, len(calls))
@@ -60,7 +61,8 @@ func (n *Node) Ask(ctx context.Context, calls []*peer.Call) []peer.Answer {
 }
 
 // Decide decides calls that another node has forwarded, or forwards them once more. It waits for their turn at the Gate, but not
-// for answers: it calls answer once for each call, with its index, from any goroutine and perhaps after it has returned.
+// for answers: it calls answer once for each call, with its index, from any goroutine and perhaps after it has returned. It sets
+// the Key of renewals and releases, from their Ref.
 func (h *handler) Decide(ctx context.Context, calls []*peer.Call, answer func(i int, a peer.Answer)) {
 	for _, c := range calls {
 		if c.Kind == peer.Renew || c.Kind == peer.Release {
@@ -79,9 +81,10 @@ func (h *handler) Decide(ctx context.Context, calls []*peer.Call, answer func(i 
 	n.decide(ctx, calls, answer)
 }
 
-// decide is Ask, but waits for the calls' turn only (see Gate), and not for answers: it calls answer once for each call, from any
-// goroutine and perhaps before it returns. i is the index in calls, which must not change until all are answered. A node that
-// sees too few members, or has just woken from a pause, answers Undecided at once.
+// decide has each call decided, here or by its holder. It blocks until the calls have their turn at the Gate, but not for
+// answers: it calls answer once for each call, from any goroutine, before or after it returns. i is the index in calls, which
+// must not change until all are answered. A node that sees too few members, or has just woken from a pause, answers Undecided at
+// once. The caller must not hold n.mu.
 func (n *Node) decide(ctx context.Context, calls []*peer.Call, answer func(i int, a peer.Answer)) {
 	now := n.Clock()
 	refuses := n.refusing.Load() || n.pauses.refusing(now)
@@ -159,7 +162,9 @@ const (
 //     other node may know more.
 //   - Otherwise the call waits, until its deadline.
 //
-// A call that another node has forwarded is answered as Undecided where it could only go back or on for ever.
+// take answers a call as Undecided after its deadline or the end of r.ctx, and a forwarded one where it could only go back or on
+// for ever. It may also repeat a holder's denial. Unless next is answered, the caller must forward r.calls[i] or try it again.
+// The caller must not hold Node.mu.
 func (r *request) take(i int, now limiter.Instant) (next step, holder string) {
 	n, c := r.node, r.calls[i]
 	route := n.route(c.Key.Partition)
@@ -211,9 +216,10 @@ func (r *request) answerDecided(i int, a *peer.Answer, at limiter.Instant) {
 }
 
 // forward sends the calls whose indexes are in group to the node to, which is their holder or passes them on to it. holder is ""
-// if it is not known. forward does not block, and sees to it that each call is answered. A call that comes back undecided is
-// tried again, unless another node had forwarded it here. One that was written and not answered is never sent again: its answer
-// is Unknown. If to has just refused checks, those of a group of TurnCalls or more get ErrOverloaded at once.
+// if it is not known. forward does not block, and sees to it that each call is answered: the caller does nothing more with them.
+// A call that comes back undecided is tried again, unless another node had forwarded it here. One that was written and not
+// answered is never sent again: its answer is Unknown. If to has just refused checks, those of a group of TurnCalls or more get
+// ErrOverloaded at once.
 func (r *request) forward(to, holder string, group []int) {
 	n, sent := r.node, r.node.Clock()
 	if len(group) >= TurnCalls && n.busy.refuses(to, sent) {

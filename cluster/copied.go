@@ -15,7 +15,9 @@ import (
 // waitsForCopies reports whether allowed checks wait too.
 func (n *Node) waitsForCopies() bool { return n.MinMembers > 1 }
 
-// needsCopies reports whether a, this node's answer to c, has to wait.
+// needsCopies reports whether a, this node's answer to c, must wait until the copies have the decision. With MinMembers above 1
+// all must, but for checks that were denied or have neither a cost nor meters. With 1, only calls about leases must, but for the
+// successful reservation of a check.
 func (n *Node) needsCopies(c *peer.Call, a *peer.Answer) bool {
 	if c.Kind == peer.Check {
 		return n.waitsForCopies() && a.Decision.Allowed && (c.Cost > 0 || len(c.Meters) > 0)
@@ -59,7 +61,8 @@ type uncopied struct {
 
 // answerOnceCopied gives a call the answer a, which this node decided not before the instant at, as soon as every copy has the
 // change. If that is not known a tick after the call's deadline, the answer is Unknown. It does not block. i is the call's index
-// in r.calls. The answer is also Unknown if the node closes or loses the partition first, or if r.ctx ends.
+// in r.calls. The answer is also Unknown if the node closes or loses the partition first, or if r.ctx ends. It locks uncopied.mu,
+// and does not need Node.mu.
 func (r *request) answerOnceCopied(i int, a peer.Answer, at limiter.Instant) {
 	u := &r.node.uncopied
 	u.mu.Lock()
@@ -133,7 +136,8 @@ func (n *Node) recheckLocked(p limiter.PartitionID) {
 	}
 }
 
-// endWaiting answers all waiters, and those still to come, with Unknown: the node ends. The caller must not hold n.mu.
+// endWaiting answers all waiters, and those still to come, with Unknown: the node ends. It locks uncopied.mu and n.mu. Call it
+// once no goroutine ticks or replicates any more.
 func (n *Node) endWaiting() {
 	u := &n.uncopied
 	u.mu.Lock()

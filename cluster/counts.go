@@ -81,8 +81,8 @@ func (n *Node) hears(name string) bool { return n.transport.UnreachableFor(name)
 // by then, and the node decides alone.
 const cutOffAfter = 10 * time.Second
 
-// IsCutOff reports whether there are other members, and this node has reached none of them at their ports for other nodes for cutOffAfter.
-// It can decide nothing then.
+// IsCutOff reports whether there are other members, and this node has reached none of them at their ports for other nodes for
+// cutOffAfter. It can decide nothing then.
 func (n *Node) IsCutOff() bool {
 	top, _ := n.Topology()
 	for _, m := range top.Members {

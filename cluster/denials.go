@@ -63,7 +63,8 @@ func (d *denial) isOf(c *peer.Call) bool {
 // note remembers or forgets the denial of c.Key by the answer a to a call that was sent to another node at asked and answered at
 // came. It remembers only a rate-limit denial of a repeatable call, and only if direct: the node was asked as the holder, so did
 // not itself repeat a denial. It forgets if a shows that the key may have room. A denial ends as if it was decided at asked, so
-// that no key is denied that has room again. Its waits count from came, so that no caller is back too early.
+// that no key is denied that has room again. Its waits count from came, so that no caller is back too early. It locks the key's
+// shard.
 func (d *denials) note(c *peer.Call, a *peer.Answer, asked, came limiter.Instant, direct bool) {
 	of := a.Decision
 	switch {
@@ -93,7 +94,8 @@ func (d *denials) forget(k limiter.Key, now limiter.Instant) {
 	delete(s.denied, k)
 }
 
-// forgetAll forgets all denials. note will also ignore the answers to calls that were sent before now.
+// forgetAll forgets all denials. note will also ignore the answers to calls that were sent before now. It locks one shard after
+// the other.
 func (d *denials) forgetAll(now limiter.Instant) {
 	for i := range d.shards {
 		s := &d.shards[i]
@@ -104,7 +106,7 @@ func (d *denials) forgetAll(now limiter.Instant) {
 }
 
 // find returns the denial to repeat for a call, with its waits as they are now; false if there is none. The caller may change the
-// answer's Meters, but not its Windows, which are shared.
+// answer's Meters, but not its Windows, which are shared. It locks the key's shard.
 func (d *denials) find(c *peer.Call, now limiter.Instant) (peer.Answer, bool) {
 	if !isRepeatable(c) {
 		return peer.Answer{}, false

@@ -34,7 +34,7 @@ type detours struct {
 	failed map[detour]limiter.Instant // and until when they are not tried
 }
 
-// close makes isOpen false for w until one HeartbeatInterval after now.
+// close makes isOpen false for w until one HeartbeatInterval after now. It locks d.mu.
 func (d *detours) close(w detour, now limiter.Instant) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -44,7 +44,7 @@ func (d *detours) close(w detour, now limiter.Instant) {
 	d.failed[w] = now.Add(ownership.HeartbeatInterval)
 }
 
-// isOpen reports whether a detour may be tried: close was not called for it in the HeartbeatInterval before now.
+// isOpen reports whether a detour may be tried: close was not called for it in the HeartbeatInterval before now. It locks d.mu.
 func (d *detours) isOpen(w detour, now limiter.Instant) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -58,9 +58,9 @@ func (d *detours) isOpen(w detour, now limiter.Instant) bool {
 
 // detour forwards calls by way of third nodes, as this node has not reached their holder for the time apart, or does not know it
 // (""). group has indexes in r.calls. A call that another node has forwarded is answered as Undecided. If no third node is
-// reached, a known holder is tried all the same. detour does not block. It returns the calls that the caller must try again
-// later: those without an open detour, and all while apart is below HeartbeatInterval, as the holder may have died and the others
-// take as long to notice.
+// reached, a known holder is tried all the same. detour does not block. It returns the calls that the caller must pass to
+// tryLater: those without an open detour, and all while apart is below HeartbeatInterval, as the holder may have died and the
+// others take as long to notice.
 func (r *request) detour(holder string, group []int, apart time.Duration) (waiting []int) {
 	groups := make(map[string][]int) // by the node that gets the calls
 	for _, i := range group {

@@ -11,8 +11,8 @@ import (
 // settlePoll is how often AwaitSettled looks.
 const settlePoll = 20 * time.Millisecond
 
-// AwaitSettled blocks until this node has joined and knows for each partition which node decides. If ctx ends first, it returns
-// its error.
+// AwaitSettled blocks until this node has joined, knows a holder for each partition, and has a permit for each that it holds. If
+// ctx ends first, it returns ctx.Err().
 func (n *Node) AwaitSettled(ctx context.Context) error {
 	for {
 		if n.settled() {

@@ -28,8 +28,8 @@ func (e *ended) add(name string, boot uint64) {
 	e.changed.raise()
 }
 
-// heard removes a process from the list, as it has just sent something. It does nothing unless the node of that name is listed
-// with this boot number. Otherwise it raises e.changed.
+// heard takes a process off the list, as it has just sent something, and raises e.changed. It does nothing unless the node of
+// that name is listed with this boot number. It locks e.mu.
 func (e *ended) heard(name string, boot uint64) {
 	if !e.any.Load() {
 		return
@@ -47,7 +47,7 @@ func (e *ended) heard(name string, boot uint64) {
 }
 
 // without returns the members that are not listed. It also removes from the list those that are no members any more. It does not
-// change members, but may return that very slice.
+// change members, but may return that very slice. It locks e.mu.
 func (e *ended) without(members []gossip.Meta) []gossip.Meta {
 	if !e.any.Load() {
 		return members

@@ -29,7 +29,8 @@ func (f *files) TakeInto(buf []byte, p limiter.PartitionID) (limiter.Changes, []
 	return c, buf
 }
 
-// Merge is Table.Merge, and passes the changes that it returns to the journal, also after an error.
+// Merge merges the next batch of other into p, by Table.Merge, and passes the changes that it returns to the journal, also after
+// an error. budget limits the work. The caller holds Node.mu, repeats the call until the result is Done, and releases other.
 func (f *files) Merge(p limiter.PartitionID, other *limiter.Decoded, budget int, now limiter.Instant) (limiter.Merged, error) {
 	all, err := f.Table.Merge(p, other, budget, now)
 	for _, c := range [...]*limiter.Changes{&all.Before, &all.Batch} {
@@ -48,8 +49,8 @@ func (f *files) ApplyFrom(p limiter.PartitionID, changes []byte, from, first uin
 	return err
 }
 
-// Replace is Table.Replace, and reports it to the journal. A nil state empties p. Any other also frees what an earlier process
-// has left of p.
+// Replace makes state the state of p in the table, and reports that to the journal. A nil state empties p. Any other also frees
+// what an earlier process has left of p. began is when the state's history began with nothing. The caller holds Node.mu.
 func (f *files) Replace(p limiter.PartitionID, state *limiter.Decoded, now limiter.Instant) (began limiter.Instant) {
 	began = f.Table.Replace(p, state, now)
 	if state == nil {
@@ -61,9 +62,9 @@ func (f *files) Replace(p limiter.PartitionID, state *limiter.Decoded, now limit
 	return began
 }
 
-// Restore makes what an earlier process has left of p the state of p, and returns for how long nobody could renew a lease. p must
-// be empty in the table. Call it at most once for p, as it uses up that state. If the files lack part of it, answers for p are
-// marked as degraded.
+// Restore makes what an earlier process has left of p the state of p, which must be empty in the table. It does not extend the
+// leases: the caller must, by Prolong with idle, the time in which nobody could renew them. If the files lack part of the state,
+// it marks answers for p as degraded. Call it at most once for p, with Node.mu held.
 func (f *files) Restore(p limiter.PartitionID, now limiter.Instant) (idle time.Duration) {
 	f.Table.Replace(p, f.found[p], now)
 	f.found[p] = nil

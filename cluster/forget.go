@@ -20,7 +20,7 @@ func (n *Node) Forget(ctx context.Context, at, former string) (known bool, err e
 //
 // Who decides does not change: the view, MinMembers and the members that the files in DataDir name go by the living members
 // alone. The boot number stays known, so that the node can join again. known reports whether gossip has ever heard of the name.
-// It fails if the node still counts as a member, or if this one is starting.
+// It fails if the node still counts as a member, or if this one is starting. The caller must not hold n.mu.
 func (n *Node) forgetMember(name string) (known bool, err error) {
 	g := n.startedGossip()
 	if g == nil {

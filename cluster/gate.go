@@ -32,10 +32,10 @@ const TurnCalls = 64
 // SetGate sets the Gate for calls that other nodes forward, and for those of Ask. Without one nothing is refused.
 func (n *Node) SetGate(g Gate) { n.gate.Store(&g) }
 
-// tryInTurn is try behind the Gate. It blocks until the calls have their turn. Checks that the node has no time for are answered
-// with ErrOverloaded. Calls about leases are not, as they are few, and releasing a lease lets others in. pending and waiting are
-// indexes in r.calls; the caller must pass waiting to tryLater. Without a Gate, or with fewer than TurnCalls calls, it needs no
-// turn.
+// tryInTurn blocks until the calls have their turn at the Gate, answers or forwards those that it can, and leaves the turn.
+// Checks that the node has no time for are answered with ErrOverloaded. Calls about leases are not, as they are few, and
+// releasing a lease lets others in. pending and waiting are indexes in r.calls; the caller must pass waiting to tryLater. Without
+// a Gate, or with fewer than TurnCalls calls, it needs no turn.
 func (r *request) tryInTurn(pending []int) (waiting []int) {
 	gate := r.node.gate.Load()
 	if gate == nil || len(pending) < TurnCalls {

@@ -28,7 +28,7 @@ import (
 
 // decideGroups has this node's table decide the calls of each Group together, and answers them. It returns all other calls: those
 // without a group, and those that the table cannot decide together with others now. pending and others are indexes in r.calls,
-// and the calls of one Group must be next to each other. The result may be pending itself.
+// and the calls of one Group must be next to each other. The result may be pending itself. The caller must not hold Node.mu.
 func (r *request) decideGroups(pending []int) (others []int) {
 	if !slices.ContainsFunc(pending, func(i int) bool { return r.calls[i].Group != 0 }) {
 		return pending
@@ -46,7 +46,8 @@ func (r *request) decideGroups(pending []int) (others []int) {
 	return others
 }
 
-// endOfGroup returns n, or more if a group would be cut in two before pending[n].
+// endOfGroup returns n, or more if a group would be cut in two before pending[n]. pending has indexes in r.calls, and n must be
+// from 1 to len(pending).
 func (r *request) endOfGroup(pending []int, n int) int {
 	group := r.calls[pending[n-1]].Group
 	for group != 0 && n < len(pending) && r.calls[pending[n]].Group == group {

@@ -21,7 +21,7 @@ func (h *handler) HandleFrame(from string, boot uint64, f *ownership.Frame) {
 
 // HandleReplication handles states and changes of partitions that this node keeps a copy of. b came from the process boot of the
 // node from, and may also have acknowledgements. It blocks until the machine has handled all of b, which may take several events.
-// The snapshots' Decoded are void afterwards.
+// It decodes large snapshots itself, and releases them: their Decoded are void afterwards. It locks Node.mu.
 func (h *handler) HandleReplication(from string, boot uint64, b *ownership.ReplicationBatch) {
 	n := (*Node)(h)
 	for i := range b.Snapshots {
@@ -46,7 +46,8 @@ func (h *handler) HandleReplication(from string, boot uint64, b *ownership.Repli
 // largeBytes is how much of states or changes takes too long for one event: a millisecond or more.
 const largeBytes = 32 << 10
 
-// cutDeltas returns the deltas for one event, and the rest. Many batches of a merge may come at once, as when they are sent again.
+// cutDeltas splits all into the deltas for one event and the rest. first ends with the delta that brings it to largeBytes, so it
+// is empty only if all is. Many batches of a merge may come at once, as when they are sent again.
 func cutDeltas(all []ownership.Delta) (first, rest []ownership.Delta) {
 	n := 0
 	for size := 0; n < len(all) && size < largeBytes; n++ {

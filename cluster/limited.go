@@ -71,7 +71,8 @@ func (h *handler) Find(q peer.Query) (found []peer.FoundKey) {
 }
 
 // Peek returns the state of the windows of each key, in the order of checks, whose costs it ignores. It counts nothing. For a key
-// that no node has decided within wait the result has no windows.
+// that no node has decided within wait the result has no windows. It blocks for about wait at most. Each check must have a Tier.
+// Meters are ignored.
 func (n *Node) Peek(ctx context.Context, checks []limiter.KeyCheck, wait time.Duration) [][]limiter.WindowState {
 	calls := make([]*peer.Call, len(checks))
 	deadline := n.Clock().Add(wait)

@@ -6,8 +6,8 @@ import (
 )
 
 // do passes one event to the machine, and then sends and publishes what the machine decided. It blocks while another event is
-// handled, so f must be quick. Before the node has joined there is no machine, and do does nothing. f runs with n.mu held, so
-// neither the caller may hold n.mu, nor f call do.
+// handled, so f must be quick. Before the node has joined there is no machine, and do does nothing. do locks n.mu and calls f
+// with it, so the caller must not hold n.mu, and f must not call do.
 func (n *Node) do(f func(m *ownership.Machine, now limiter.Instant)) {
 	n.mu.Lock()
 	if n.machine == nil {

@@ -25,7 +25,7 @@ const (
 
 // followMembers keeps the node's view of the cluster up to date until ctx ends. The node joins with its first view: when it has
 // reached a member, or alone after BootstrapAfter. Without seeds it starts alone after soloAfter. It does not start alone while
-// running nodes refuse it.
+// running nodes refuse it. It blocks: Start runs it in one goroutine.
 func (n *Node) followMembers(ctx context.Context) {
 	alone := time.NewTimer(n.BootstrapAfter)
 	defer alone.Stop()
@@ -55,8 +55,8 @@ func (n *Node) followMembers(ctx context.Context) {
 	}
 }
 
-// refusedByCluster reports whether running nodes of --join refuse this node, which has joined no other, and reports it. Such
-// a node must not start alone: it would count the same keys beside them, and give each its limit again.
+// refusedByCluster reports whether running nodes of --join refuse this node, which has joined no other, and logs that. Such a
+// node must not start alone: it would count the same keys beside them, and give each its limit again.
 func (n *Node) refusedByCluster() bool {
 	err := n.Refusal()
 	if err != nil {
@@ -108,7 +108,7 @@ func (n *Node) updateView() {
 }
 
 // setView passes a view to the machine and the topology, unless it has the ID of the present one. members is what gossip knows of
-// its nodes. The first view starts the machine, and so the node has joined. The caller holds n.viewing but not n.mu, and passes
+// its nodes. The first view starts the machine, and so the node has joined. It locks n.mu. The caller holds n.viewing, and passes
 // the results to sendAnswers.
 func (n *Node) setView(view *ring.View, members []gossip.Meta) (results []*copyWaiter) {
 	n.mu.Lock()

@@ -28,7 +28,7 @@ func (n *Node) Superseded() <-chan struct{} { return n.superseded }
 
 // riseAbove handles that another process of this name has the boot number highest. If that is higher than this node's, the node
 // takes a higher one, or, if it has joined already, ends in favour of the other. To end means only that Superseded is closed, up
-// to namesakeWait later. The caller must not hold n.mu.
+// to namesakeWait later. A lower or equal number, also 0, changes nothing. It locks n.mu.
 func (n *Node) riseAbove(highest uint64) {
 	n.mu.Lock()
 	older := highest > n.Boot()

@@ -196,8 +196,9 @@ func fingerprint(policy string) uint64 {
 // leaveTimeout is how long Close waits for gossip to spread that the node leaves.
 const leaveTimeout = 2 * time.Second
 
-// Close leaves the cluster and ends all connections. It waits for answers that are under way, until ctx ends. Partitions that
-// were not drained before are lost with their latest changes. Further calls do nothing.
+// Close leaves the cluster and ends all connections. It waits for answers that are under way, until ctx ends. It does not drain:
+// call Drain first, or the partitions' latest changes may be lost. With DataDir it writes the last changes to the disk. Further
+// calls do nothing, and return nil.
 func (n *Node) Close(ctx context.Context) (err error) {
 	n.closing.Do(func() {
 		superseded, clean := true, false

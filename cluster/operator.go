@@ -48,7 +48,8 @@ func (n *Node) holder(k limiter.Key) (string, error) {
 	return r.Holder, nil
 }
 
-// Inspect returns what the holder of k knows of it. The result's Exactness is that of a decision for tier, which may be nil.
+// Inspect returns what the holder of k knows of it. The result's Exactness is that of a decision for tier, which may be nil. It
+// blocks until the answer comes or ctx ends, and retries for up to 1 s while the partition moves.
 func (n *Node) Inspect(ctx context.Context, k limiter.Key, tier *limiter.Tier) (peer.KeyStatus, error) {
 	name := ""
 	if tier != nil {

@@ -126,9 +126,9 @@ func (t *pendingTry) giveBack() (returned <-chan struct{}) {
 	return done
 }
 
-// finish returns the answers to the calls, as if each had been decided alone, and nothing was taken unless all were allowed. It
-// gives nothing back: call giveBack first, unless isKept. Call it once, as it rewrites t.answers. It blocks as Ask does if a
-// check wants its windows explained.
+// finish returns the answers in the order of the calls. Each has the verdict of its own key, so one may allow although another
+// denies. Unless isKept, Remaining is as if nothing had been taken. It gives nothing back: call giveBack first, unless isKept.
+// Call it once, as it rewrites t.answers. It blocks as Ask does if a check wants its windows explained.
 func (t *pendingTry) finish(ctx context.Context) []peer.Answer {
 	for i, c := range t.calls {
 		a, g := &t.answers[i], &t.answers[i].Grant

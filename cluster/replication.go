@@ -33,8 +33,8 @@ func (n *Node) setPaceLocked() {
 	n.urgent.raise() // some changes may have waited for longer
 }
 
-// replicate sends changes to the copies until ctx ends: copyAfter the first change, or at once if an answer waits for the
-// copies.
+// replicate sends changes to the copies until ctx ends: copyAfter the first change, or at once if an answer waits for the copies.
+// It blocks: Start runs it in one goroutine.
 func (n *Node) replicate(ctx context.Context) {
 	for {
 		select {
@@ -75,7 +75,7 @@ func (n *Node) merge(ctx context.Context) {
 
 // catchUp sends all changes to the copies if this node has a permit for p, and reports whether it has. A call that the table has
 // refused calls it, and asks the table again. Without it the call would wait for replicate, which a busy processor may delay for
-// longer than maxBehind. It blocks as Node.do does.
+// longer than maxBehind. It locks n.mu.
 func (n *Node) catchUp(p limiter.PartitionID) bool {
 	if until, _ := n.table.PermitOf(p); until <= n.Clock() {
 		return false
@@ -84,7 +84,8 @@ func (n *Node) catchUp(p limiter.PartitionID) bool {
 	return true
 }
 
-// replicateLocked sends all changes to the copies, and finds out for which change each new waiter waits.
+// replicateLocked puts all changes into messages to the copies, and finds out for which change each new waiter waits. Pass it to
+// Node.do, which holds n.mu and sends the messages and answers.
 func (n *Node) replicateLocked(m *ownership.Machine, now limiter.Instant) {
 	waiters := n.uncopied.takeFresh()
 	m.Replicate(now)

@@ -104,7 +104,7 @@ const copiesTimeout = 200 * time.Millisecond
 
 // stopDeciding withdraws all permits of this node for good, and blocks until the copies have all changes, for copiesTimeout at
 // most or until ctx ends. clean is for files.finish, and says nothing of the copies: it is false if the node never joined, or if
-// its files still have unused states of a process that crashed.
+// its files still have unused states of a process that crashed. It locks n.mu.
 func (n *Node) stopDeciding(ctx context.Context) (clean bool) {
 	ctx, cancel := context.WithTimeout(ctx, copiesTimeout)
 	defer cancel()
@@ -121,8 +121,9 @@ func (n *Node) stopDeciding(ctx context.Context) (clean bool) {
 	return clean
 }
 
-// finish writes to the disk all that is not there yet, once this node does nothing else any more. clean says that nobody has decided
-// anything that this node does not know of.
+// finish frees the unused states of the earlier process, writes to the disk all that is not there yet, and closes the journal. It
+// blocks until that is done or ctx ends. Call it once, when this node does nothing else any more, without Node.mu. clean is the
+// result of stopDeciding, or false if another process may have decided under this node's name.
 func (f *files) finish(ctx context.Context, clean bool) error {
 	for p := range f.found {
 		f.release(limiter.PartitionID(p))

@@ -28,7 +28,8 @@ type retries struct {
 }
 
 // tryLater has calls tried again. It does not block. changed is what n.routesChanged was before they were last tried, so that no
-// change since is missed. calls are indexes in r.calls. A goroutine tries them until each is answered or forwarded.
+// change since is missed. calls are indexes in r.calls. A goroutine tries them until each is answered or forwarded. It locks
+// r.retries.mu.
 func (r *request) tryLater(changed *chan struct{}, calls ...int) {
 	s := &r.retries
 	s.mu.Lock()

@@ -23,7 +23,8 @@ type Rules struct {
 }
 
 // SetRules has the node decide by r, and gossip say that it does. A call that is under way is decided by the old rules or by the
-// new ones. It also forgets the denials that the node repeats for others. r.Tier must not be nil.
+// new ones. It also forgets the denials that the node repeats for others. r.Tier must not be nil. It locks n.mu. Two calls must
+// not run at the same time.
 func (n *Node) SetRules(r Rules) {
 	if r.changed = n.rules.Load().changed; n.rules.Load().Policy != r.Policy {
 		r.changed = time.Now()

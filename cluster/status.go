@@ -16,7 +16,7 @@ import (
 	"github.com/overten/sluice/limiter"
 )
 
-// Status returns how this node is, for operators.
+// Status returns how this node is, for operators. It asks no other node. It locks n.mu.
 func (n *Node) Status() peer.NodeStatus {
 	former := n.former()
 	s := peer.NodeStatus{
@@ -83,7 +83,8 @@ func (n *Node) UnreachedSeeds() string {
 	return ""
 }
 
-// WhyWaiting returns for whom this node waits after its start before any counting begins, and for how long. It returns "" if it does not wait.
+// WhyWaiting returns for whom this node waits after its start before any counting begins, and for how long. It returns "" if it
+// does not wait. The result is a sentence for operators. It locks n.mu.
 func (n *Node) WhyWaiting() string {
 	var missing []string
 	var waits bool
@@ -101,7 +102,8 @@ func (n *Node) WhyWaiting() string {
 // fullFor is for how long a table counts as full after it had no room for a new key, as keys come and go.
 const fullFor = time.Minute
 
-// problems returns what is wrong with this node itself, a sentence each.
+// problems returns what is wrong with this node itself, a sentence each: a full table, the disk, gossip, and Config.Problems. It
+// is nil if nothing is.
 func (n *Node) problems() (all []string) {
 	if at, ever := n.table.LastFull(); n.table.Keys() >= n.MaxKeys || ever && n.Clock().Sub(at) < fullFor {
 		all = append(all, fmt.Sprintf("its table of keys is full: %s (it has %d keys, copies included; --max-keys is %d)", whenFull(n.WhenFull), n.table.Keys(), n.MaxKeys))

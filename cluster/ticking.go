@@ -9,7 +9,7 @@ import (
 )
 
 // tick lets time pass for the machine, every ownership.TickInterval until ctx ends, and notices when this process or the whole
-// computer was paused.
+// computer was paused. It blocks: Start runs it in one goroutine.
 func (n *Node) tick(ctx context.Context) {
 	ticker := time.NewTicker(ownership.TickInterval)
 	defer ticker.Stop()

@@ -27,9 +27,10 @@ func (n *Node) CheckAll(checks []limiter.KeyCheck, now limiter.Instant) ([]limit
 }
 
 // AskAll returns the answers to calls that are allowed together or not at all: all are checks or all are acquisitions, each for
-// another key, with one deadline. It blocks as Ask does. If a key denies or does not answer, what others gave is given back in
-// the background. Only leases that this node granted, and whose copies it then lost, stay until they expire: a retry gets them.
-// There must be at least one call, and each must have its tier in Of.
+// another key, with one deadline. It blocks until a moment after that deadline at most. The answers are in the calls' order, and
+// each has the verdict of its own key: the calls are allowed only if all answers say so. If a key denies or does not answer, what
+// others gave is given back in the background. Only leases that this node granted, and whose copies it then lost, stay until they
+// expire: a retry gets them. There must be at least one call, and each must have its tier in Of.
 func (n *Node) AskAll(ctx context.Context, calls []*peer.Call) []peer.Answer {
 	if len(calls) == 1 && calls[0].Kind == peer.Acquire && !calls[0].Peek { // no other key can deny it, so it is never given back
 		return n.Ask(ctx, calls)
@@ -93,7 +94,9 @@ func (n *Node) decideAllHere(ctx context.Context, calls []*peer.Call) []peer.Ans
 	return answers
 }
 
-// decideHeld is decideTogether by this node's table, for calls whose keys the node holds. It blocks as catchUp does.
+// decideHeld has this node's table decide calls together: at least one, each with its tier in Of, all checks or all acquisitions.
+// all says that all are allowed; if not, nothing has changed. answers is nil if the table has no permit for one of the keys. It
+// may lock n.mu, and does not wait for the copies.
 func (n *Node) decideHeld(calls []*peer.Call, now limiter.Instant) (answers []peer.Answer, all bool) {
 	if answers, all = decideTogether(n.table, calls, now); answers == nil && n.catchUp(calls[0].Key.Partition) {
 		return decideTogether(n.table, calls, now)

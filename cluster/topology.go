@@ -60,7 +60,7 @@ func (t *topology) changedLocked() {
 }
 
 // setView sets the view and what gossip knows of its members. self replaces what it knows of this node. It wakes the watchers of
-// Topology. The holders stay as they are.
+// Topology. The holders stay as they are. It locks t.mu.
 func (t *topology) setView(v *ring.View, members []gossip.Meta, self gossip.Meta) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -77,8 +77,8 @@ func (t *topology) setView(v *ring.View, members []gossip.Meta, self gossip.Meta
 	t.changedLocked()
 }
 
-// setHolder sets the holder of a partition. If it is "", not known, the last one stays as the best guess. Otherwise it wakes the
-// watchers of Topology. Before the first view it does nothing.
+// setHolder sets the holder of a partition, and wakes the watchers of Topology. It does nothing before the first view, or if
+// holder is "", not known: the last one stays as the best guess. It locks t.mu.
 func (t *topology) setHolder(p limiter.PartitionID, holder string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -6,10 +6,10 @@ type KeyGrant struct {
 	Err error // see Table.Acquire; then the Grant says nothing but the Permit
 }
 
-// AcquireAll decides acquisitions for several keys together: all get their leases, or none takes anything. No key may be
-// there twice. The grants are in the order of the acquisitions, and all have the earliest Permit. granted says whether all
-// were granted. Otherwise each says whether it would have been granted alone, and its Nonce is 0; but a run that has a live
-// lease keeps that. An acquisition that returns an error has all denied.
+// AcquireAll decides acquisitions for several keys together: all get their leases, or none takes anything. No key may be there
+// twice. The grants are in the order of the acquisitions, and all have the earliest Permit. granted says whether all were
+// granted. Otherwise each says whether it would have been granted alone, and its Nonce is 0; but a run that has a live lease
+// keeps that. If one has an Err or is a Peek, granted is false. AcquireAll locks the partitions of all keys.
 //
 // If one of the partitions may not be decided for at now, the Err of all is ErrUndecided. A retry whose lease was settled gets a new
 // one, as an earlier try may have given it back: see Acquisition.Pending. For a full table, shadow tiers and the rest see Acquire.
@@ -36,10 +36,10 @@ func (t *Table) AcquireAll(all []Acquisition, now Instant) (grants []KeyGrant, g
 	return grants, granted
 }
 
-// acquireAllLocked decides acquisitions whose partitions are locked and may be decided for. If all are granted it takes their slots and
-// units, and records that for the copies. Afterwards the caller sets the permits in the answers. Acquisition and mayRetake of
-// each run must be set; its result is in its answer field. If one is denied, has an error or is a Peek, granted is false and
-// nothing is taken.
+// acquireAllLocked decides acquisitions whose partitions are locked and may be decided for. If all are granted it takes their
+// slots and units, and records that for the copies. Afterwards the caller sets the permits in the answers. Of each run the caller
+// sets only Acquisition, and mayRetake, which is true for a call over several keys. Its result is in its answer field. No key may
+// be there twice. If one is denied, has an error or is a Peek, granted is false and nothing is taken.
 func (t *Table) acquireAllLocked(runs []acquiredKey, now Instant) (granted bool) {
 	granted = true
 	for i := range runs {
@@ -64,10 +64,11 @@ type acquiredKey struct {
 	free      bool // a lease may be granted
 }
 
-// decide decides the acquisition for its key alone, and takes nothing. The caller has locked the key's partition and set
-// r.Acquisition and r.mayRetake; it calls conclude afterwards. r.free is set if a new lease may be granted; r.answer.Granted is
-// set only if the run has a lease already or needs none. Otherwise r.answer has the Reason or the Err. The meters are decided
-// into r.meters, and beside meters a nil r.Cost becomes 0.
+// decide decides the acquisition for its key and meters alone, and takes nothing. The caller has locked the key's partition,
+// asked mayDecide, and set r.Acquisition and r.mayRetake, which is true for a call over several keys. It calls conclude
+// afterwards. r.free says that slots, windows and meters allow a new lease, or that a shadow tier grants it despite
+// r.answer.Reason. r.answer.Granted says that the run has a lease already or needs none. If neither is set, r.answer has the
+// Reason or the Err. The meters are decided into r.meters, and beside meters a nil r.Cost becomes 0.
 func (r *acquiredKey) decide(t *Table, now Instant) {
 	named := r.Meters.list()
 	if len(named) > 0 {
@@ -85,9 +86,9 @@ func (r *acquiredKey) decide(t *Table, now Instant) {
 func (r *acquiredKey) takesUnits() bool { return r.free && r.answer.Reason == ReasonNone }
 
 // makeRoom makes the records that are missing to grant the leases. If the table has no room for one, makeRoom denies that
-// acquisition, removes the records that it has made, and returns false. Call it after decide, with the partitions locked. With
-// Displace it may remove other keys, which stay removed after false. Pointers to records are void afterwards: findAgain must
-// follow, as in conclude.
+// acquisition, removes the records that it has made, and returns false. Call it after decide has allowed all runs, with the
+// partitions locked. It updates Table.keys itself. With Displace it may remove other keys, which stay removed after false.
+// Pointers to records are void afterwards: the caller goes on with conclude, also after false, which finds them again.
 func (t *Table) makeRoom(runs []acquiredKey) bool {
 	var kept []Identity
 	sets := 0
@@ -113,7 +114,7 @@ func (t *Table) makeRoom(runs []acquiredKey) bool {
 
 // insertAll makes the missing records of the key and of the meters that the lease takes units of. It displaces no key in kept. It
 // returns false if the table has no room for one: the caller then removes those already made, with removeNew and removeNewMeters.
-// The partition must be locked. Pointers to records are void afterwards.
+// Call it after decide has set r.free, with the partition locked. Pointers to records are void afterwards.
 func (r *acquiredKey) insertAll(t *Table, kept []Identity) bool {
 	for i := range r.meters {
 		if m := &r.meters[i]; r.takesUnits() && m.Cost > 0 && !m.insert(t, kept) {
@@ -124,8 +125,9 @@ func (r *acquiredKey) insertAll(t *Table, kept []Identity) bool {
 }
 
 // conclude completes r.answer, but for its permits. granted says that all acquisitions of the call are granted and makeRoom has
-// succeeded: only then conclude takes the lease and its units, and records that for the copies. Otherwise answer.Granted says
-// whether this one would have been granted alone. Call it once, after decide, with the partition locked.
+// succeeded: only then conclude takes the lease and its units, and records that for the copies. If granted is false,
+// answer.Granted says whether this one would have been granted alone. It finds the record again and concludes the meters itself.
+// Call it once, after decide, with the partition locked.
 func (r *acquiredKey) conclude(t *Table, granted bool) {
 	if r.partition == nil { // decide has refused it
 		return

@@ -26,8 +26,10 @@ func (t *Table) ApplyFrom(p PartitionID, changes []byte, from, first uint64, shi
 	return nil
 }
 
-// ApplyFrom applies to d changes that were made after the state in it, as Table.ApplyFrom does to a copy. It returns the
-// sequence of the last change. d must have been neither used nor released. Only nodes call it.
+// ApplyFrom applies to d changes that were made after the state in it, and returns the sequence of the last. The first of them
+// has sequence from; those before sequence first, which must not be below from, are skipped. shift is what to add to the sender's
+// instants to make them this node's. After an error d is unchanged. d must have been neither used nor released. Only nodes call
+// it.
 func (d *Decoded) ApplyFrom(changes []byte, from, first uint64, shift time.Duration, now Instant) (last uint64, err error) {
 	n, err := d.state.applyChanges(changes, from, first, shift, now)
 	if err != nil {
@@ -57,10 +59,11 @@ type hitChange struct {
 	retention int64 // ms: the longest window of the tier
 }
 
-// applyChanges decodes all of b and then applies the changes in it. The first has sequence from; those before sequence
-// first are skipped. shift is what to add to the sender's instants to make them this node's; now is this node's. It
-// returns how many changes b has. After an error nothing has changed. The caller counts new records in
-// Table.keys, if s is the state of a partition.
+// applyChanges decodes all of b and then applies the changes in it. The first has sequence from; those before sequence first are
+// skipped. shift is what to add to the sender's instants to make them this node's; now is this node's. It returns how many
+// changes b has, the skipped ones included. After an error nothing has changed. The caller counts new records in Table.keys, if s
+// is the state of a partition. That partition must be locked. The error says that b is not valid, or that too many keys have
+// leases. It records nothing for the copies.
 //
 // Up to hitBatch hits, as b mostly has, are decoded once; anything else is decoded twice. Successive hits are applied
 // in batches.
@@ -173,9 +176,10 @@ func (r *reader) change(c *change) bool {
 	return r.err == nil
 }
 
-// apply makes a change that is not a hit; applyHits makes those. For a key that s does not know, it makes a record,
-// except that changeRetention and changeReset do nothing then. For a lease or a tombstone, s.sets must have room. apply records
-// nothing. Pointers to other records may be void afterwards.
+// apply makes a change that is not a hit; applyHits makes those. For a key that s does not know, it makes a record, except that
+// changeRetention and changeReset do nothing then. For a lease or a tombstone, s.sets must have room. apply records nothing for
+// the copies. If s is a partition's, the caller holds its lock and corrects Table.keys. Pointers to other records may be void
+// afterwards.
 //
 // As expired it drops only hits that had expired both when the holder made the change and at now. So the copy keeps
 // all that the holder kept.
@@ -206,9 +210,9 @@ func (s *state) apply(c *change, now Instant) {
 // hitBatch is how many hits applyHits takes at a time.
 const hitBatch = 16
 
-// applyHits counts up to hitBatch hits that the holder admitted, and checks no limit. s.largest must be at least the
-// holder's, or units that still count may be dropped. Keys that s does not know get a record. Pointers to records may be
-// void afterwards.
+// applyHits counts up to hitBatch hits that the holder admitted, and checks no limit. s.largest must be at least the holder's, or
+// units that still count may be dropped. Keys that s does not know get a record. If s is a partition's, the caller holds its lock
+// and counts these in Table.keys. Nothing is recorded for the copies. Pointers to records may be void afterwards.
 //
 // It finds all records first, so that the memory of one is fetched while others are counted.
 func (s *state) applyHits(hits []hitChange, now Instant) {
@@ -228,8 +232,9 @@ func (s *state) applyHits(hits []hitChange, now Instant) {
 	}
 }
 
-// applyHit counts a hit of the key that r is of. It checks no limit and records nothing. It drops the hits that had expired both
-// when the hit came and at now. Units that would raise the history above maxTotal are not counted.
+// applyHit counts a hit in r, a record of s, at hit.at; it ignores hit.id. It checks no limit and records nothing for the copies.
+// It drops the hits that had expired both at hit.at and at now, and thins and trims the history itself. Units that would raise
+// the history above maxTotal are not counted. If s is a partition's, that must be locked.
 func (s *state) applyHit(r *record, hit *hitChange, now Instant) {
 	h, expiredAt := s.history(r), min(hit.at, now)
 	h.extendRetention(hit.retention, expiredAt)

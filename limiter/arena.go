@@ -58,9 +58,9 @@ func (a *arena[T]) at(ref uint32) *T {
 	return (*T)(unsafe.Add(start, uintptr(ref%slabLines)*unsafe.Sizeof(*(*T)(nil))))
 }
 
-// allocPage returns the number of the first line of a free page, whose content is undefined. The others follow it.
-// Give the page back with freePage. If the system has refused memory, and no page is free, allocPage takes Go's heap:
-// so ask hasRoom before you add a key. It takes a.mu.
+// allocPage returns the number of the first line of a free page, whose content is undefined. The others follow it. Give the page
+// back with freePage. If the system has refused memory, and no page is free, allocPage takes Go's heap: so ask hasRoom before you
+// add a key. It locks a.mu.
 func (a *arena[T]) allocPage() uint32 {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -77,7 +77,8 @@ func (a *arena[T]) allocPage() uint32 {
 	return first
 }
 
-// grow adds a slab: the spare one or, if the system has refused, one from Go's heap. a.mu must be held.
+// grow adds a slab: the spare one or, if there is none to be had, one from Go's heap. It then takes the next spare slab from the
+// system. It never fails. The caller must hold a.mu.
 func (a *arena[T]) grow() {
 	var slabs []unsafe.Pointer
 	if old := a.slabs.Load(); old != nil {
@@ -104,9 +105,9 @@ func (a *arena[T]) takeSpare() {
 	a.hasSpare.Store(!a.refused)
 }
 
-// hasRoom reports whether there is memory for new keys. It reserves none. Once the system has refused to give more,
-// hasRoom returns true only while free pages add up to a slab or more, and does not ask the system again until
-// allowRetry. It may take a.mu.
+// hasRoom reports whether there is memory for new keys. It reserves none. Once the system has refused to give more, hasRoom
+// returns true only while free pages add up to a slab or more, and does not ask the system again until allowRetry. It may lock
+// a.mu, so the caller must not hold that.
 func (a *arena[T]) hasRoom() bool {
 	if a.hasSpare.Load() {
 		return true
@@ -119,8 +120,8 @@ func (a *arena[T]) hasRoom() bool {
 	return !a.refused || len(a.free) >= slabLines/int(a.page)
 }
 
-// allowRetry lets the next hasRoom ask the system for memory again, if the system has refused. It does not ask by
-// itself. It may take a.mu.
+// allowRetry lets the next hasRoom ask the system for memory again, if the system has refused. It does not ask by itself. It may
+// lock a.mu, so the caller must not hold that.
 func (a *arena[T]) allowRetry() {
 	if a.hasSpare.Load() {
 		return

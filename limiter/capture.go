@@ -40,8 +40,7 @@ type Scope struct {
 // CaptureOf returns the Capture of a snapshot that is encoded already. It keeps state, which must not change any more.
 func CaptureOf(state []byte) *Capture { return &Capture{head: state, size: len(state)} }
 
-// Capture returns the state of p as it is now. It copies the partition's memory under its lock, and needs no permit. Only nodes
-// call it.
+// Capture returns the state of p as it is now. It locks p while it copies its memory, and needs no permit. Only nodes call it.
 //
 // last is the sequence of the last recorded change of p, 0 if there is none. The state includes all changes up to that one,
 // also those that were not taken yet: a copy that gets both must skip these changes.
@@ -95,7 +94,8 @@ func (s *state) encodeHead(base Instant) []byte {
 // Size returns about how many bytes AppendTo appends: as a rule more.
 func (c *Capture) Size() int { return c.size }
 
-// AppendTo appends the snapshot, which Decode reads, and returns the extended buffer. For a large state that takes long.
+// AppendTo appends the snapshot, which Decode reads, and returns the extended buffer. For a large state that takes long. It needs
+// no lock, and may be called again.
 func (c *Capture) AppendTo(b []byte) []byte {
 	b = append(slices.Grow(b, c.size), c.head...)
 	if c.records == nil {

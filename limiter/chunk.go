@@ -86,7 +86,7 @@ func (p *chunkPool) at(ref uint32) *chunk {
 	return p.arena.at(ref)
 }
 
-// alloc returns the number of a free chunk. Its content is undefined. The caller must release it.
+// alloc returns the number of a chunk with undefined content, which the caller must release. It never fails, and moves no other.
 func (p *chunkPool) alloc() uint32 {
 	p.used++
 	if p.free != 0 {
@@ -105,8 +105,8 @@ func (p *chunkPool) alloc() uint32 {
 	return p.pages[len(p.pages)-1] + pageChunks - 1 - p.unusedInPage
 }
 
-// takeTop returns the number of the chunk at the top of a free tree, and leaves its branches free. There must be a
-// free tree. The caller counts the chunk in p.used.
+// takeTop removes the last tree from p.trees, which must have one, and returns the number of the chunk at its top. It puts the
+// branches back among the free chunks itself. The caller counts the returned chunk in p.used.
 func (p *chunkPool) takeTop() uint32 {
 	last := len(p.trees) - 1
 	t := p.trees[last]

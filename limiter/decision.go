@@ -152,8 +152,8 @@ func (ev *evaluation) wait(cost uint32) time.Duration {
 	return longest
 }
 
-// report sets Limit, Remaining and Reset of d. If d.RetryAfter is not 0, the caller must set d.Reset to it
-// afterwards. ev must have measured; after admit it reports what is left then.
+// report sets Limit, Remaining and Reset of d; Reset stays as it is if no unit is used. If d.RetryAfter is not 0, the caller must
+// set d.Reset to it afterwards. ev must have measured; after admit it reports what is left then.
 func (ev *evaluation) report(d *Decision) {
 	lowest := ev.usage[0].remaining(ev.tier.windows[0])
 	for i := 1; i < ev.tier.n; i++ {
@@ -201,10 +201,9 @@ func (ev *evaluation) decide(cost Cost, d *Decision) {
 	}
 }
 
-// admit counts cost units, 1 or more, and updates the usage. It checks no limit: decide must have allowed them. It
-// records nothing for the copies: partition.admit does both. There must be a record, and ev must have measured. The
-// history may forget what it holds beyond the given units, see history.trim. periods is what periods.with returns for the
-// tier.
+// admit counts cost units, 1 or more, and updates the usage. It checks no limit: decide must have allowed them. It records
+// nothing for the copies: partition.admit does both. There must be a record, and ev must have measured. admit itself thins the
+// history by periods, the result of periods.with, and trims it to its newest units, the result of leaseSet.unitsToKeep.
 func (ev *evaluation) admit(cost Cost, units uint32, periods []int64) {
 	h, newest := &ev.h, ev.h.newest
 	thinned := h.add(uint32(cost), ev.tier.quantum, ev.now) && h.thin(periods, ev.now)
@@ -221,10 +220,10 @@ func (ev *evaluation) admit(cost Cost, units uint32, periods []int64) {
 	}
 }
 
-// decideAcquisition returns what the windows say to an acquisition that takes *cost units. If cost is nil the windows
-// are not asked, and the Decision is zero. noSlot says that the run is denied for lack of a slot: then what the
-// windows allow is denied too. Call applyDoubts before; decideAcquisition calls measure itself. It counts nothing:
-// afterwards the caller calls partition.admit to count the units, or else partition.recordRetention.
+// decideAcquisition returns what the windows say to an acquisition that takes *cost units. If cost is nil the windows are not
+// asked, and the Decision is zero. noSlot says that the run is denied for lack of a slot: then what the windows allow is denied
+// too. Call applyDoubts before; with a cost decideAcquisition calls measure and report itself. It counts nothing: afterwards the
+// caller calls partition.admit to count the units, or else partition.recordRetention.
 func (ev *evaluation) decideAcquisition(cost *Cost, noSlot bool) Decision {
 	if cost == nil {
 		return Decision{}

@@ -32,9 +32,9 @@ func (t *Table) displace(p *partition, ev *evaluation, id Identity) bool {
 	return true
 }
 
-// answerFull sets d to the answer for a new key for which there is no room. As the table's WhenFull says,
-// that is a denial, or an approval that is not counted; its Exactness is Degraded. The Permit of d stays. ev must have measured
-// the key, which has no record.
+// answerFull sets d to the answer for a new key for which there is no room. As the table's WhenFull says, that is a denial, or an
+// approval that is not counted; its Exactness is Degraded. The Permit of d stays. ev must have measured the key, which has no
+// record. It needs no lock, and counts nothing.
 func (t *Table) answerFull(ev *evaluation, d *Decision) {
 	*d = Decision{Exactness: Degraded, Permit: d.Permit}
 	ev.report(d)
@@ -54,9 +54,10 @@ func (t *Table) noteSmallest(tier *Tier) {
 	}
 }
 
-// leastUsed returns the key with the fewest units that count at ev.now, among the neighbours of the key id; of several the
-// one that was idle for longest. Keys with more than maxUnits are passed over, and so are those in ev.kept and those with
-// leases, also if these were released and are remembered. If no key is left, ok is false. The partition must be locked.
+// leastUsed returns the key with the fewest units that count at ev.now, among the neighbours of the key id; of several the one
+// that was idle for longest. Keys with more than maxUnits are passed over, and so are those in ev.kept and those with leases,
+// also if these were released and are remembered. The neighbours are the next 16 records from where id belongs. If no key is
+// left, ok is false. It removes nothing. The partition must be locked.
 func (s *state) leastUsed(id Identity, maxUnits uint32, ev *evaluation) (least Identity, ok bool) {
 	fewest, lastHit := maxUnits, ev.now+1
 	left := min(neighbours, s.records.n)
@@ -81,8 +82,9 @@ func (s *state) leastUsed(id Identity, maxUnits uint32, ev *evaluation) (least I
 	return least, ok
 }
 
-// forget removes the history of the key id, and its record too unless that has leases. The caller subtracts the record from
-// Table.keys. If the key is not known forget does nothing. Pointers to records are void afterwards. The partition must be locked.
+// forget removes the history of the key id, and its record too unless that has leases. If the key is not known it does nothing.
+// The caller records that for the copies, and corrects Table.keys by how s.records.n has changed. Pointers to records are void
+// afterwards. The partition must be locked.
 func (s *state) forget(id Identity) {
 	h := s.history(s.find(id))
 	if h.record == nil {

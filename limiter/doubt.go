@@ -56,8 +56,9 @@ type verdict struct {
 	half      bool
 }
 
-// verdict returns what active says of every window that reaches back to the latest doubt. It returns the zero verdict
-// if that depends on whether the window also reaches back to the other doubt. ds must have a doubt.
+// verdict returns the exactness, and whether limits are halved, for every window that reaches back to the latest doubt. It
+// returns the zero verdict if that depends on whether the window also reaches back to the other doubt: the caller then asks
+// active. ds must have a doubt.
 func (ds *doubts) verdict() verdict {
 	degraded, recovering := ds[0], ds[1]
 	switch {
@@ -84,11 +85,11 @@ func (s *state) exactness(tier *Tier, now Instant) (e Exactness, half bool) {
 	return Exact, false
 }
 
-// Doubt notes that the partition p may lack some of what happened before the instant since. Each tier is affected
-// until its own longest window has passed after since: until then, decisions by that tier have the Exactness e. e must
-// be Recovering or Degraded; for any other e, Doubt does nothing. While a tier is affected by a doubt of each kind,
-// its decisions are Degraded. A second call with the same e replaces half, and replaces since if the new since is
-// later. Replace replaces all doubts of p, so call Doubt after it.
+// Doubt notes that the partition p may lack some of what happened before the instant since. Each tier is affected until its own
+// longest window has passed after since: until then, decisions by that tier have the Exactness e. e must be Recovering or
+// Degraded; for any other e, Doubt does nothing. While a tier is affected by a doubt of each kind, its decisions are Degraded. A
+// second call with the same e replaces half, and replaces since if the new since is later. Replace replaces all doubts of p, so
+// call Doubt after it. Doubt locks p, and records the doubt for the copies.
 //
 // If half is true, each window of an affected tier has half its limit, rounded up. The tier's Concurrent limit stays:
 // leases that the partition does not know come back when they are renewed, see Renew. Only nodes call Doubt.
@@ -106,8 +107,9 @@ func (t *Table) Doubt(p PartitionID, e Exactness, since Instant, half bool) {
 	}
 }
 
-// applyDoubts sets the exactness of the evaluation, and halves the tier's limits if a doubt demands it. Call it once,
-// before measure. ds may be nil: the history is complete then. The partition must be locked.
+// applyDoubts sets the exactness of the evaluation, by ev.tier and ev.now, which must be set. If a doubt halves the limits, it
+// replaces ev.tier by the halved tier and keeps the given one in ev.fullTier. Call it once, before measure. ds may be nil: the
+// history is complete then. The partition must be locked.
 func (ev *evaluation) applyDoubts(ds *doubts) {
 	ev.exactness = Exact
 	if ds == nil {

@@ -62,8 +62,9 @@ func appendString(b []byte, s string) []byte {
 	return append(binary.AppendUvarint(b, uint64(len(s))), s...)
 }
 
-// append encodes the lease, with instants as differences to base, and returns the extended buffer. base must be that
-// of the snapshot or, in a change, the time of the change.
+// append encodes the lease, with instants as differences to base, and returns the extended buffer. It leaves out Taken, NoSlot
+// and Pending: if hasCost, the caller adds appendTaken. base must be that of the snapshot or, in a change, the time of the
+// change.
 func (l *Lease) append(b []byte, base Instant) []byte {
 	b = l.appendTombstone(b, base)
 	b = binary.AppendVarint(b, int64(l.Acquired-base))
@@ -140,9 +141,9 @@ type reader struct {
 	err   error   // the first error
 }
 
-// newReader returns a reader that has read the header of b: the format, which must be the given one, and the base. The
-// caller must look at err. The next value to read is the largest limit. shift is what to add to the sender's instants
-// to make them this node's; now is this node's. The reader keeps a reference to b.
+// newReader returns a reader that has read the header of b: the format, which must be the given one, and the base. The caller
+// must look at err. Next comes the largest limit: reader.snapshot reads it itself, but before reader.change the caller does.
+// shift is what to add to the sender's instants to make them this node's; now is this node's. The reader keeps a reference to b.
 //
 // Shift is rounded up to whole milliseconds: units expire late rather than early, and all by the same time.
 func newReader(b []byte, format byte, shift time.Duration, now Instant) (r reader) {

@@ -56,7 +56,8 @@ func (q *expiryList) search(key Instant, run RunHash) (block, at int) {
 	return block, at
 }
 
-// add adds l, which is in no list, to expire at the given instant. The Expiry in l.granted does not matter.
+// add adds l, which is in no list, to expire at the given instant, and sets l.key. The Expiry in l.granted does not matter. The
+// list must have no other lease of the same run.
 func (q *expiryList) add(l *lease, expiry Instant) {
 	l.key = expiry - q.offset
 	q.n++
@@ -89,7 +90,7 @@ func (q *expiryList) split(block int) {
 	q.blocks = slices.Insert(q.blocks, block+1, second)
 }
 
-// remove removes l, which must be in the list.
+// remove removes l, which must be in the list. It joins short blocks itself. leases.byRun is left to the caller.
 func (q *expiryList) remove(l *lease) {
 	q.n--
 	block, at := q.search(l.key, l.granted.Run)
@@ -196,8 +197,9 @@ func (s sharedLease) lease() Lease {
 	return l
 }
 
-// appendLive appends the leases that expire after now to dst, the first to expire first, and returns dst. The result
-// refers to the leases, which takes far less time than copying them: sharedLease.lease does that, and needs no lock.
+// appendLive appends the leases that expire after now to dst, the first to expire first, and returns dst. With beforeAll as now
+// it appends all. The partition must be locked. The result refers to the leases, which takes far less time than copying them:
+// sharedLease.lease does that, and needs no lock.
 func (q *expiryList) appendLive(dst []sharedLease, now Instant) []sharedLease {
 	block, at, expired := q.firstLive(now)
 	dst = slices.Grow(dst, q.n-expired)

@@ -6,7 +6,7 @@ package limiter
 // locked.
 //
 // r is the key's record, and may be nil. d is zero but for its Permit; if d is nil, checkFast only reports whether it would count
-// the request. Before, the caller asks mayDecide and calls raiseLargest.
+// the request. Before, the caller calls advanceClock for now, asks mayDecide and calls raiseLargest.
 func (p *partition) checkFast(r *record, tier *Tier, cost Cost, now Instant, d *Decision) bool {
 	w := &tier.windows[0]
 	if r == nil || tier.n > 1 || int64(r.retention) != w.per || cost == 0 {
@@ -42,9 +42,10 @@ func (p *partition) checkFast(r *record, tier *Tier, cost Cost, now Instant, d *
 	return true
 }
 
-// checkMetersFast decides, counts and records a check and its meters, if checkFast would allow each of them. It then sets the
-// answers in meters, and d to that of the whole call. Otherwise it returns false and has counted nothing: the general path must
-// decide. It ignores check.Meters. d must be zero but for its Permit. The caller has locked p and asked mayDecide.
+// checkMetersFast decides, counts and records a check and up to four meters, if checkFast would allow each of them. It then sets
+// the answers in meters, and d to that of the whole call. If not, or with Peek or Explain, it returns false and has counted
+// nothing: the caller goes on with checkAllLocked. It ignores check.Meters, and calls raiseLargest itself. d must be zero but for
+// its Permit. The caller has locked p and asked mayDecide.
 func (p *partition) checkMetersFast(check *KeyCheck, meters Meters, now Instant, d *Decision) bool {
 	var found [4]struct {
 		record *record

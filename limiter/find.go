@@ -5,9 +5,9 @@ import (
 	"strings"
 )
 
-// Find returns up to limit keys of the table whose identity begins with prefix, which has at least one hex digit, in lower
-// case. It looks at all keys, and holds the lock of one partition at a time. It needs no permit. If none matches, or prefix is
-// not hex, it returns nil.
+// Find returns up to limit keys of the table whose identity begins with prefix, which has at least one hex digit, in lower case.
+// It looks at all keys, expired ones included, and locks one partition at a time. It needs no permit. If none matches, or prefix
+// is not hex, it returns nil.
 func (t *Table) Find(prefix string, limit int) (found []Key) {
 	head := prefix[:min(16, len(prefix))]
 	want, err := strconv.ParseUint(head, 16, 64)

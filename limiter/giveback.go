@@ -2,12 +2,12 @@ package limiter
 
 import "time"
 
-// GiveBack takes units of a key out of its windows again, the oldest first, but only those admitted in the last per, and never more than
-// there are. It is for who counted too much and cannot name a lease for it. run and nonce are random; a second call with the same
-// takes nothing.
+// GiveBack takes units of a key out of its windows again, the oldest first, but only those admitted in the last per, and never
+// more than there are. It is for who counted too much and cannot name a lease for it. run and nonce are random; a second call
+// with the same takes nothing. It locks the key's partition, and records the change for the copies.
 //
-// returned is false, and nothing has changed, if the key has no such units, or if too many keys have leases. The error
-// is ErrUndecided if the partition may not be decided for at now.
+// returned is false, and nothing has changed, if the key has no such units, or if too many keys have leases. The error is
+// ErrUndecided if the partition may not be decided for at now.
 func (t *Table) GiveBack(k Key, units Cost, per time.Duration, run RunHash, nonce uint64, now Instant) (returned bool, err error) {
 	p := &t.partitions[k.Partition]
 	p.mu.Lock()

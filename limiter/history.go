@@ -95,9 +95,9 @@ func (h *history) tickAfter(units uint32) int64 {
 	return h.oldest + int64(h.find(span{units: units}).start.ms)
 }
 
-// add counts units, 1 or more, that are admitted at now, in a tick of quantum milliseconds. It checks no limit. The caller has
-// called expire, and the history must hold less than 2³² units with the new ones. If add reports that it took a further chunk,
-// the caller calls thin.
+// add counts units, 1 or more, that are admitted at now, in a tick of quantum milliseconds (Tier.quantum). It checks no limit,
+// records nothing for the copies, and calls save itself. The caller has called expire, and the history must hold less than 2³²
+// units with the new ones. grown says that add took a chunk, the first included: then the caller calls thin.
 func (h *history) add(units uint32, quantum int64, now Instant) (grown bool) {
 	tick, words := now.ceilMillis(), h.recent()
 	if n, gap := len(words), tick-h.newest; quantum == 1 && n > 0 && !hasLongGap(words) { // most hits change a word or two in place
@@ -125,7 +125,7 @@ func (h *history) add(units uint32, quantum int64, now Instant) (grown bool) {
 
 // addAt counts units, 1 or more, that are admitted at now, in the tick that ends at the given millisecond. If the newest entry
 // has that tick or a later one, the units join that entry. It checks no limit: the history must hold less than 2³² units with the
-// new ones. grown reports that it took a further chunk, which after a hit is the cue to call thin.
+// new ones. It calls save itself. grown says that it took a chunk, the first included: after a hit the caller then calls thin.
 func (h *history) addAt(tick int64, units uint32, now Instant) (grown bool) {
 	var room [recordWords + maxEntryWords + 2]word
 	*(*[recordWords]word)(room[:]) = h.words
@@ -146,9 +146,9 @@ func (h *history) addAt(tick int64, units uint32, now Instant) (grown bool) {
 	return h.store(appendEntry(words, span{h.lead(), joined + units}))
 }
 
-// refineNewest moves the newest tick, which a coarse quantum has put into the future, back to the millisecond of its
-// latest hit. Otherwise all hits until then would join that entry, and expire together with the last of them. The history must
-// have an entry. Its units stay the same.
+// refineNewest moves the newest tick, which a coarse quantum has put into the future, back to the millisecond of its latest hit.
+// Otherwise all hits until then would join that entry, and expire together with the last of them. The history must have an entry.
+// Its units stay the same. It updates view and record.
 func (h *history) refineNewest() {
 	last := h.lastHit
 	tick := last.ceilMillis()
@@ -160,8 +160,8 @@ func (h *history) refineNewest() {
 }
 
 // store replaces the entries in the record by the encoded entries in words, which end with the newest. Older ones that do not fit
-// are appended to the chunks. Before, the caller sets h.oldest, h.newest, h.total and h.lastHit to what holds afterwards. grown
-// reports that store took a further chunk, which after a hit is the cue to call thin.
+// are appended to the chunks. Before, the caller sets h.oldest, h.newest, h.total and h.lastHit to what holds afterwards. store
+// calls save itself. grown says that it took a chunk, the first included: after a hit the caller then calls thin.
 func (h *history) store(words []word) (grown bool) {
 	for len(words) > h.room() {
 		older := words[:lastEntry(words)]
@@ -209,7 +209,8 @@ func (h *history) dropUntil(last Instant) {
 }
 
 // dropChunks drops the entries in chunks whose tick ends at last or before, frees the chunks that become empty, and updates view
-// and record. It drops no entry that is in the record, and may move the rest there: dropUntil goes on with these.
+// and record. The newest entry must end after last. It drops no entry that is in the record, and may move the rest there: if the
+// history is not long afterwards, the caller drops the old entries in the record.
 func (h *history) dropChunks(last Instant) {
 	for h.isLong() && millis(h.oldest) <= last {
 		first, oldest, total := h.chunks.at(h.long().first), h.oldest, h.total
@@ -231,7 +232,7 @@ func (h *history) dropChunks(last Instant) {
 
 // forget advances h.oldest and lowers h.total past the entries in words whose tick ends at last or before. words must begin with
 // the oldest entry, and the newest must not be among those that go. It returns how many words these entries take, and leaves
-// words as it is: the caller removes them.
+// words as it is: the caller removes them and calls save.
 func (h *history) forget(words []word, last Instant) (n int) {
 	oldest, total := h.oldest, h.total
 	for n < len(words) && millis(oldest) <= last {
@@ -247,8 +248,8 @@ func (h *history) forget(words []word, last Instant) (n int) {
 	return n
 }
 
-// compact moves a history with one chunk back into the record, if that leaves room there for the next hit. It frees the chunk
-// then; otherwise it does nothing. The view must be up to date.
+// compact moves a history with one chunk back into the record, if that leaves room there for the next hit. It then frees the
+// chunk and calls save. For any other history it does nothing. The view must be up to date.
 func (h *history) compact() {
 	if !h.isLong() || h.long().first != h.long().last {
 		return
@@ -261,9 +262,9 @@ func (h *history) compact() {
 	}
 }
 
-// trim drops the oldest entries as long as the rest holds at least so many units, and reports whether it dropped any. units is
-// what leaseSet.unitsToKeep returns for the largest limit of any window, so no decision and no wait changes. This bounds memory,
-// and keeps sums of units within 32 bits.
+// trim drops the oldest entries as long as the rest holds at least so many units, and reports whether it dropped any: usage
+// measured before is void then. It updates view and record. units, at least 1, is what leaseSet.unitsToKeep returns for the
+// largest limit of any window, so no decision and no wait changes. This bounds memory, and keeps sums within 32 bits.
 func (h *history) trim(units uint32) (trimmed bool) {
 	before := h.total
 	if before <= units {

@@ -4,7 +4,7 @@ import "unsafe"
 
 // This file keeps the list of a history's chunks. The record knows the first and the last, and an index those between.
 
-// chunkCount returns how many chunks hold entries of the history.
+// chunkCount returns how many chunks hold entries of the history; 0 if all are in the record. h must have a record.
 func (h *history) chunkCount() uint32 {
 	switch l := h.long(); {
 	case !h.isLong():
@@ -146,7 +146,8 @@ func (x *index) add(p *chunkPool, ref uint32) {
 }
 
 // keep keeps the leaves [from, to), where 0 is the first that the index has now and to is at most x.n. It gives the other leaves
-// back to p, and the nodes that have no leaf then. Leaf from is leaf 0 afterwards. The caller frees the chunk of x itself.
+// back to p, and the nodes that have no leaf then. Leaf from is leaf 0 afterwards; with from == to none is left. The caller frees
+// the chunk of x itself.
 func (x *index) keep(p *chunkPool, from, to uint32) {
 	first, end, shift := uint32(x.first), uint32(x.first)+x.n, x.shift()
 	from, to = first+from, first+to

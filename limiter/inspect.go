@@ -24,9 +24,9 @@ type Entry struct {
 	Units uint32
 }
 
-// Inspect returns what is known of a key at now, for operators: of its history the newest MaxInspected entries. It
-// returns false if there is nothing, or all has expired. It changes no decision. It needs no permit: if another node
-// decides for the partition, the answer may be out of date or empty.
+// Inspect returns what is known of a key at now, for operators: of its history the newest MaxInspected entries. It returns false
+// if there is nothing, or all has expired. It locks the key's partition, and changes no decision. It needs no permit: if another
+// node decides for the partition, the answer may be out of date or empty.
 func (t *Table) Inspect(k Key, now Instant) (KeyState, bool) {
 	ks, live := t.partitions[k.Partition].inspect(k.ID, now)
 	ks.Leases = slices.Grow(ks.Leases, len(live))
@@ -40,8 +40,8 @@ func (t *Table) Inspect(k Key, now Instant) (KeyState, bool) {
 	return ks, len(ks.History) > 0 || ks.Reserved > 0 || len(ks.Leases) > 0 || ks.Tombstones > 0
 }
 
-// inspect returns what is known of a key at now. ks lacks the leases, which are in live: the caller copies them
-// without the lock, as there may be many. Both are empty if the key is not known. It takes p.mu.
+// inspect returns what is known of a key at now. ks lacks the leases, which are in live: the caller copies them without the lock,
+// as there may be many. Both are empty if the key is not known. It locks p.mu itself.
 func (p *partition) inspect(id Identity, now Instant) (ks KeyState, live []sharedLease) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -87,8 +87,8 @@ type HeldLease struct {
 // those of all keys of p. more says that there are others. limit must not be negative. The caller owns the result. Reservations
 // that only stand for a meter, or for a check of several keys, are left out.
 //
-// It needs no permit: if another node decides for p, the answer may be out of date. It holds the lock of p until it is
-// done; without of, that takes longer the more keys p has.
+// It needs no permit: if another node decides for p, the answer may be out of date. It locks p until it is done; without of, that
+// takes longer the more keys p has.
 func (t *Table) Leases(p PartitionID, of *Identity, limit int, now Instant) (held []HeldLease, more bool) {
 	part := &t.partitions[p]
 	part.mu.Lock()
@@ -125,9 +125,10 @@ func (t *Table) Leases(p PartitionID, of *Identity, limit int, now Instant) (hel
 	return held, more
 }
 
-// Reset forgets the history of a key, so that all windows are as if nothing was admitted; its leases stay. It returns
-// whether there was any hit that still counted. The error is nil, or ErrUndecided if the partition may not be decided
-// for at now: then nothing has changed.
+// Reset forgets the history of a key, so that all windows are as if nothing was admitted; its leases stay. It returns whether
+// there was any hit that still counted. The error is nil, or ErrUndecided if the partition may not be decided for at now: then
+// nothing has changed. It locks the key's partition, and records the change for the copies. The key's meters stay: reset each by
+// its Key.Meter.
 func (t *Table) Reset(k Key, now Instant) (found bool, err error) {
 	p := &t.partitions[k.Partition]
 	p.mu.Lock()

@@ -95,9 +95,10 @@ func (s *leaseSet) expiring() [3]*leases {
 // calls forget the rest, which counts for nothing meanwhile.
 const expireBatch = 32
 
-// expire forgets up to expireBatch leases and tombstones that have expired at now, the first to expire first, and
-// returns how many. If a renewal could take a forgotten lease for lost, expire notes its end in s.ended. lost is what
-// state.lostLeases returns. s may be empty afterwards: leaseSets.expire also removes it then.
+// expire forgets up to expireBatch leases and tombstones that have expired at now, and returns how many. If a renewal could take
+// a forgotten lease for lost in a crash, expire notes its end in s.ended. lost is what state.lostLeases returns. It records
+// nothing for the copies. A set that becomes empty stays with its key: only leaseSets.expire removes it. The partition must be
+// locked.
 func (s *leaseSet) expire(now Instant, lost lostLeases) (forgotten int) {
 	if s.ended.byExpiry.n > 0 && now >= lost.until {
 		s.ended = leases{}
@@ -114,9 +115,10 @@ func (s *leaseSet) expire(now Instant, lost lostLeases) (forgotten int) {
 	return forgotten
 }
 
-// expireRun forgets the lease and the tombstone of the given run if they have expired at now, so that whatever s then
-// has of that run is live. It also forgets up to expireBatch others that have expired. lost is what state.lostLeases
-// returns.
+// expireRun forgets the lease and the tombstone of the given run if they have expired at now, so that whatever s then has of that
+// run is live. It also forgets up to expireBatch others that have expired. lost is what state.lostLeases returns. run is the hash
+// that the lease is kept by: the result of leaseHash. s stays with its key, even if it is empty then. The partition must be
+// locked.
 func (s *leaseSet) expireRun(run RunHash, now Instant, lost lostLeases) {
 	s.expire(now, lost)
 	for _, of := range s.expiring() {
@@ -153,8 +155,8 @@ func (s *leaseSet) listOf(l *Lease) *leases {
 	return &s.live
 }
 
-// liveOf returns the lease of a run that s has, and the list that it is in; both are nil if there is none. The lease may
-// have expired, so call expireRun first.
+// liveOf returns the lease or reservation that s keeps by run, a result of leaseHash, and the list that it is in; both are nil if
+// there is none. It ignores tombstones. The lease may have expired, so call expireRun first. s must not be nil.
 func (s *leaseSet) liveOf(run RunHash) (*leases, *lease) {
 	if l, ok := s.live.byRun[run]; ok {
 		return &s.live, l
@@ -172,10 +174,10 @@ func (s *leaseSet) add(l Lease) {
 	s.listOf(&l).add(l)
 }
 
-// replaceRun adds l, and removes the lease or the tombstone that s has of its run, even if that expires later than l.
-// For a lease from another holder, ask acceptsLease first. If s has the same lease with units to return, it keeps their
-// number and instant: l may only be a renewal, and an instant of another node is less exact each time. replaceRun records
-// nothing for the copies. It returns what it has added.
+// replaceRun adds l, and removes the lease or the tombstone that s has of its run, even if that expires later than l. Of one with
+// another nonce it keeps a tombstone. In a merge, ask acceptsLease first. If s has the same lease with units to return, it keeps
+// their number and instant: l may only be a renewal, and an instant of another node is less exact each time. replaceRun records
+// nothing for the copies. It returns what it has added. The partition must be locked.
 func (s *leaseSet) replaceRun(l Lease) *lease {
 	of, old := s.liveOf(l.Run)
 	if old != nil {
@@ -253,7 +255,8 @@ func (s *leases) remove(l *lease) {
 }
 
 // replaceGranted replaces l, which must be here, by a lease of the same run, perhaps with other names, and returns that. The
-// expiry stays, whatever granted.Expiry says, and Taken must be the same. l is not here afterwards.
+// expiry stays, whatever granted.Expiry says, and Taken must be the same. l is not here afterwards. The caller records the change
+// for the copies.
 func (s *leases) replaceGranted(l *lease, granted Lease) *lease {
 	next := &lease{granted: granted}
 	s.bytes += granted.size() - l.granted.size()
@@ -273,8 +276,8 @@ func (s *leases) current(l *lease) Lease {
 }
 
 // extend lets l, which must be here, expire no earlier than at the given instant. It returns the lease, which may be another one
-// than l: l is not here then. changed reports whether copies must learn of it: if the lease expires later than before, or this
-// is its first renewal since it came with a whole state.
+// than l: l is not here then. changed says that the caller must record it for the copies: if the lease expires later than before,
+// or this is its first renewal since it came with a whole state.
 func (s *leases) extend(l *lease, expiry Instant) (renewed *lease, changed bool) {
 	if l.read {
 		l, changed = s.replaceGranted(l, l.granted), true
@@ -307,7 +310,8 @@ func (s *leaseSets) isFull() bool { return s.room() == 0 }
 // room returns how many further sets there can be.
 func (s *leaseSets) room() int { return len(s.free) + maxLeaseSets - len(s.sets) }
 
-// getOrCreate returns the set of r's key. If there is none it makes an empty one: isFull must be false then.
+// getOrCreate returns the set of r's key. If there is none it makes an empty one and notes its number in r: isFull must be false
+// then. r must not be nil. The partition must be locked.
 func (s *leaseSets) getOrCreate(r *record) *leaseSet {
 	if set := s.get(r); set != nil {
 		return set
@@ -324,9 +328,9 @@ func (s *leaseSets) getOrCreate(r *record) *leaseSet {
 	return set
 }
 
-// expire forgets up to expireBatch leases and tombstones of r's key that have expired at now, and returns how many. A
-// result below expireBatch means that no more have expired. If the key's set is empty then, expire removes the set
-// from r, and pointers to the set are void. lost is what state.lostLeases returns.
+// expire forgets up to expireBatch leases and tombstones of r's key that have expired at now, and returns how many. A result
+// below expireBatch means that no more have expired. If the key's set is empty then, expire removes the set from r, and pointers
+// to the set are void. lost is what state.lostLeases returns. r stays, even if it is empty. The partition must be locked.
 func (s *leaseSets) expire(r *record, now Instant, lost lostLeases) (forgotten int) {
 	set := s.get(r)
 	if set == nil {

@@ -22,8 +22,8 @@ const heapRoom = 128 << 20
 // regionSlabs is how many slabs are mapped at a time. Those that are not used take addresses, but no memory.
 const regionSlabs = 16
 
-// alloc returns size bytes of zeros, at an address that is a multiple of size. size must be a power of two,
-// and the same in each call. It returns nil if the system gives no more. The memory is valid until release.
+// alloc returns size bytes of zeros, at an address that is a multiple of size. size must be a power of two, and the same in each
+// call. It returns nil if the system gives no more. The memory is valid until release. It takes no lock: calls must not overlap.
 //
 // It asks for huge pages, except for the first slab: a small table should take little memory. If the system
 // ignores that, look-ups are slower and nothing else changes.

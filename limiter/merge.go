@@ -33,12 +33,13 @@ type Merged struct {
 	Done          bool // this was the last batch
 }
 
-// Merge adds to p, which this node holds, the next batch of what another holder has admitted meanwhile. other comes from Decode of
-// this table, and remembers how far the merge has come. p needs no permit. The error says that too many keys have leases; then this
-// call has changed nothing, and no call has added units. Only nodes call it.
+// Merge adds to p, which this node holds, the next batch of what another holder has admitted meanwhile. other comes from Decode
+// of this table, and remembers how far the merge has come. p needs no permit. The error says that too many keys have leases; then
+// this call has changed nothing, and no call has added units. The caller calls Merge again until the result is Done, never after
+// that, and then releases other. Only nodes call it.
 //
 // A batch has whole keys, all leases before any history, and ends once its work has reached budget, which must be above 0. 20,000
-// take about a millisecond. Merge holds the lock of p for that time.
+// take about a millisecond. Merge locks p for that time.
 //
 // Units are added at their instants; units that both holders know are counted twice. Leases are merged by their run. Of two live
 // leases of a run the one that expires later stays. A tombstone ends the lease with its nonce. It also ends a lease of the same run
@@ -105,7 +106,8 @@ func (t *Table) addPieces(d *Decoded, pieces []Piece, shift time.Duration, now I
 	return nil
 }
 
-// appendLeases appends the leases of all keys to dst. They are shared with s, and outlive its release.
+// appendLeases appends to dst the set of leases of each key that has one, and returns dst. The sets are shared with s, and
+// outlive its release. It is for a state that belongs to no partition, and so takes no lock.
 func (s *state) appendLeases(dst []keyLeases) []keyLeases {
 	for _, r := range s.scattered(0) {
 		if set := s.sets.get(r); set != nil {
@@ -156,9 +158,10 @@ func (p *partition) mergeHistories(other *Decoded, budget int, now Instant) (wor
 	return work, true
 }
 
-// mergeHistory adds the entries of theirs to the history that is in r. Units that both have are counted twice. Entries
-// that have expired at now are dropped, and so are old entries that no limit needs. It neither changes theirs nor records
-// anything for the copies. It returns how many entries it has read, of both.
+// mergeHistory adds the entries of theirs to the history that is in r. Units that both have are counted twice. Entries that have
+// expired at now are dropped, and so are old entries that no limit needs. It neither changes theirs nor records anything for the
+// copies. It returns how many entries it has read, of both. It updates r itself, which keeps the longer retention. If s is a
+// partition's, that must be locked.
 func (s *state) mergeHistory(r *record, theirs *timeline, now Instant) (read int) {
 	h := s.history(r)
 	h.extendRetention(theirs.retention, now)
@@ -171,10 +174,9 @@ func (s *state) mergeHistory(r *record, theirs *timeline, now Instant) (read int
 	return len(own.entries) + len(theirs.entries)
 }
 
-// mergeLeases merges other, the live leases and tombstones that another holder has of the key id, with those of the
-// partition, and records what changes for the copies. other stays as it is. mergeLeases may insert a record for the
-// key: the caller must add it to Table.keys, and pointers to other records are void then. p.sets must have room for
-// one more set.
+// mergeLeases merges other, the live leases and tombstones that another holder has of the key id, with those of the partition,
+// and records what changes for the copies. other stays as it is. mergeLeases may insert a record for the key: the caller must add
+// it to Table.keys, and pointers to other records are void then. p.sets must have room for one more set. p must be locked.
 func (p *partition) mergeLeases(id Identity, other *leaseSet, now Instant) {
 	set := p.sets.get(p.find(id))
 	if set == nil {
@@ -205,8 +207,8 @@ func (p *partition) mergeLeases(id Identity, other *leaseSet, now Instant) {
 	}
 }
 
-// acceptsTombstone reports whether s must take over dead, a tombstone that another holder of the partition has. If
-// so, the caller passes dead to addTombstone. present is the epoch of the partition.
+// acceptsTombstone reports whether s must take over dead, a tombstone that another holder of the partition has. If so, the caller
+// passes dead to state.endLease: s does not change here. present is the epoch of the partition.
 //
 // If s has a live lease of the run, the result is false only if the run was acquired again after that release: the
 // lease has another nonce than dead, and it expires no earlier, or it is of the epoch present and dead is not, or s knows dead

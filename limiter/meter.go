@@ -60,9 +60,10 @@ func (ms Meters) allow() bool {
 	return true
 }
 
-// join makes d, which is what the tier's windows say, the decision of the whole call. The meters must have been decided. If one
-// denies, d is a denial. Of several denials by windows and meters, one that no wait helps prevails, else the one with the longest
-// wait; each prevails over the lack of a slot. Exactness becomes the least sure of all. Limit and Remaining stay.
+// join makes d, which is what the tier's windows say, the decision of the whole call, in place. With no meters d stays. The
+// meters must have been decided. If one denies, d is a denial. Of several denials by windows and meters, one that no wait helps
+// prevails, else the one with the longest wait; each prevails over the lack of a slot. Exactness becomes the least sure of all.
+// Limit and Remaining stay.
 func (ms Meters) join(d *Decision) {
 	for i := range ms {
 		m := &ms[i]
@@ -73,8 +74,8 @@ func (ms Meters) join(d *Decision) {
 	}
 }
 
-// Denier returns the meter whose denial is that of the whole call, which was decided as d: one that no wait helps, else the one with the
-// longest wait. It returns nil if the call was allowed, or denied by something else.
+// Denier returns the meter whose denial is that of the whole call, which was decided as d: one that no wait helps, else the one
+// with the longest wait. It returns nil if the call was allowed, or denied by something else. The result points into ms.
 func (ms Meters) Denier(d *Decision) *Meter {
 	for i := range ms {
 		if m := &ms[i]; !d.Allowed && !m.Allowed && m.Limit > 0 && m.Reason == d.Reason && m.RetryAfter == d.RetryAfter {
@@ -144,8 +145,9 @@ type meterTally struct {
 }
 
 // decideMeters decides each of the meters for the key k by itself, sets its answer in meters, and counts nothing. A meter that
-// tier lacks is allowed. For each other one it appends a tally, which points into meters, to tallies, and returns that: the
-// caller must conclude each. The key's partition must be locked, and mayDecide true.
+// tier lacks is allowed. For each other one it appends a tally, which points into meters, to tallies, which may be nil, and
+// returns that. The caller must conclude each, also after a denial, and insert the missing record of one that is to be counted.
+// The key's partition must be locked, and mayDecide true.
 func (t *Table) decideMeters(tallies []meterTally, k Key, tier *Tier, meters Meters, now Instant) []meterTally {
 	for i := range meters {
 		m := &meters[i]
@@ -168,8 +170,8 @@ func (t *Table) decideMeters(tallies []meterTally, k Key, tier *Tier, meters Met
 }
 
 // noteReserved completes a meter's denial with ReasonRateLimited. It sets Reserved to the units that leases may give back, and
-// shortens the wait to PendingWait if only pending leases are in the way. It forgets some expired leases. s.ev must have
-// measured, and the partition must be locked.
+// shortens the wait to PendingWait if only pending leases are in the way. It first forgets up to expireBatch expired leases.
+// Without leases it changes nothing. s.ev must have measured, and the partition must be locked.
 func (s *meterTally) noteReserved() {
 	set := s.partition.sets.get(s.ev.h.record)
 	if set == nil {
@@ -203,7 +205,8 @@ func removeNewMeters(t *Table, meters []meterTally) {
 	}
 }
 
-// ExpectMeters is [Table.Expect] for the meters of a call.
+// ExpectMeters starts to fetch the memory of those meters of k that tier has. It changes nothing, takes no lock and does not
+// wait.
 func (t *Table) ExpectMeters(k Key, tier *Tier, meters Meters) {
 	for i := range meters {
 		if of := tier.Meter(meters[i].Name); of != nil {

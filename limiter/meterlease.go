@@ -7,7 +7,7 @@ import "strings"
 
 // reserve adds a reservation of the meter's cost to the meter's record, with the run, nonce and TTL of a, and records it for the
 // copies. It counts no units: the caller does that next, with conclude. The partition must be locked and have room for another
-// set of leases, and the meter must have a record.
+// set of leases, and the meter must have a record, which reserve finds again itself.
 func (s *meterTally) reserve(a *Acquisition) {
 	p, now := s.partition, s.ev.now
 	s.findAgain()
@@ -60,8 +60,8 @@ func (p *partition) findReservation(meter Key, l *Lease, now Instant) (*leases, 
 }
 
 // renewMeters lets the reservations of l, a lease of k, expire no earlier than at expiry. These are what l has reserved of the
-// meters of its tier; it makes none that are missing. It records the change for the copies. p is the partition of k, and must be
-// locked.
+// meters of its tier; it makes none that are missing. It records the change for the copies. The caller extends l itself. p is the
+// partition of k, and must be locked.
 func (t *Table) renewMeters(p *partition, k Key, l *Lease, expiry, now Instant) {
 	for _, m := range t.metersOf(l) {
 		meter := k.shifted(m.shift)

@@ -41,6 +41,7 @@ func (s *leaseSet) undecided(now Instant) (units, slots uint32) {
 
 // shortenWait makes RetryAfter and Reset of the denial d no longer than PendingWait if cost would pass without the units that
 // pending leases have taken within the last PendingWait. Otherwise, or if s is nil, d stays. ev must have measured the key of s.
+// The partition must be locked.
 func (s *leaseSet) shortenWait(ev *evaluation, cost Cost, d *Decision) {
 	units, _ := s.undecided(ev.now)
 	if units == 0 {

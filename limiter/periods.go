@@ -46,9 +46,9 @@ func (p *periods) list() []int64 {
 	return nil
 }
 
-// with adds to p those periods of tier's windows that are longer than a minute, unless p has them. It returns all
-// periods in p as list does. The result is in milliseconds, ascending, or allPeriods if there are more than maxPeriods; it must
-// not be changed. Call with only when a request of tier is counted: it notes that for hasCounted.
+// with adds to p those periods of tier's windows that are longer than a minute, unless p has them. It returns all periods in p as
+// list does. The result is in milliseconds, ascending, or allPeriods if there are more than maxPeriods; it must not be changed.
+// Call with only when a request of tier is counted: it notes that for hasCounted. It needs no lock.
 func (p *periods) with(tier *Tier) []int64 {
 	all := p.list()
 	if tier.longest <= longPeriod {
@@ -111,8 +111,9 @@ func bounded(ms []int64) []int64 {
 	return ms
 }
 
-// SetPeriods sets the periods of the windows of all tiers, in place of those that the table knew. Only nodes call it:
-// at their start, and when the policy changes. The order does not matter, and the table does not keep the slice.
+// SetPeriods sets the periods of the windows of all tiers, in place of those that the table knew. Only nodes call it: at their
+// start, and when the policy changes. The order does not matter, and the table does not keep the slice. It takes no lock, and may
+// be called during decisions.
 //
 // The table leaves out old entries of long histories, as far as windows with these periods allow it: see the package
 // comment. If a shorter period is added later, its windows may count hits for too long until it has passed once. The

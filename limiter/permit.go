@@ -34,8 +34,8 @@ func (t *Table) PermitOf(p PartitionID) (until Instant, last uint64) {
 	return part.permit, part.lastChange()
 }
 
-// mayDecide reports whether p may be decided for at now: it must be permitted, and its oldest change that was not
-// taken must be no older than MaxBehind. The lock of p must be held.
+// mayDecide reports whether p may be decided for at now: it must be permitted, and its oldest change that TakeInto has not taken
+// must be no older than MaxBehind. It changes nothing. p must be locked, and now come from p.advanceClock.
 func (t *Table) mayDecide(p *partition, now Instant) bool {
 	if now >= p.permit {
 		return false

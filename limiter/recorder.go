@@ -29,9 +29,9 @@ type Changes struct {
 	Bytes       []byte
 }
 
-// Record starts (on) or stops recording the changes of p. Starting, even if it is recorded already, begins a new
-// sequence: the next change is number 1. Changes that were not taken are discarded, and a Pause ends. The state and
-// the permit of p stay as they are. Only nodes call it.
+// Record starts (on) or stops recording the changes of p. Starting, even if it is recorded already, begins a new sequence: the
+// next change is number 1. Changes that were not taken are discarded, and a Pause ends. The state and the permit of p stay as
+// they are. It locks p. Only nodes call it.
 func (t *Table) Record(p PartitionID, on bool) {
 	part := &t.partitions[p]
 	part.mu.Lock()
@@ -42,7 +42,7 @@ func (t *Table) Record(p PartitionID, on bool) {
 	}
 }
 
-// Pause stops the recording of p for a while (on), or resumes it, and returns the sequence of the last change. It is
+// Pause stops the recording of p for a while (on), or resumes it, and returns the sequence of the last change. It locks p. It is
 // for when no node keeps a copy, as recording is a good part of the time that a decision takes.
 //
 // All that changes in a pause counts as one change with a sequence of its own, which is never taken; changes that
@@ -63,9 +63,9 @@ func (t *Table) Pause(p PartitionID, on bool) (last uint64) {
 	return part.lastChange()
 }
 
-// lastChange returns the sequence of the last change of p since Record started the recording. A Pause counts as one
-// change, and lastChange returns its sequence while the Pause lasts. The result is 0 if nothing has changed since
-// Record, or if Record has not started the recording of p.
+// lastChange returns the sequence of the last change of p since Record started the recording. A Pause counts as one change, and
+// lastChange returns its sequence while the Pause lasts. The result is 0 if nothing has changed since Record, or if Record has
+// not started the recording of p. p must be locked.
 func (p *partition) lastChange() uint64 {
 	switch {
 	case p.recorder != nil:
@@ -90,9 +90,9 @@ func (t *Table) TakeInto(buf []byte, p PartitionID) (Changes, []byte) {
 	return part.recorder.takeInto(buf)
 }
 
-// takeInto returns the changes that were not taken yet, whose bytes it appends to buf, and the extended buf. They
-// count as taken then: the caller must send them to the copies. If there are none, or r is nil, it returns the zero
-// Changes, and buf as it was.
+// takeInto returns the changes that were not taken yet, whose bytes it appends to buf, and the extended buf. They count as taken
+// then: the caller must send them to the copies. If there are none, or r is nil, it returns the zero Changes, and buf as it was.
+// The partition must be locked.
 func (r *recorder) takeInto(buf []byte) (Changes, []byte) {
 	if !r.hasChanges() {
 		return Changes{}, buf
@@ -114,9 +114,9 @@ const (
 	maxKeptBytes = 4096 // the largest buffer that a recorder keeps after a take, as there are many recorders
 )
 
-// begin starts a change of the given kind, decided at now. The caller appends what belongs to that kind. The
-// first change after a take also starts the header. It marks the partition as dirty, which may call
-// Config.Wake.
+// begin starts a change of the given kind, such as changeHit, decided at now. It numbers the change and appends kind and time to
+// r.buf, after the header if r.buf is empty. The caller then appends what belongs to that kind. begin marks the partition as
+// dirty, which may call Config.Wake. The partition must be locked.
 func (r *recorder) begin(kind byte, now Instant) {
 	r.last++
 	if len(r.buf) == 0 {
@@ -183,8 +183,8 @@ func (r *recorder) renewed(id Identity, l Lease, now Instant) {
 	r.lease(id, &l, now)
 }
 
-// lease records l, a live lease of the key id, for the copies, with what it has taken. It is for a lease that was granted at now,
-// before its units are counted: for any other use renewed. It does not add l to the partition.
+// lease records l, a live lease of the key id, for the copies, with what it has taken. Call it for a lease granted at now, before
+// its units are counted; for an older one call renewed. It does not add l to the partition, which must be locked.
 func (r *recorder) lease(id Identity, l *Lease, now Instant) {
 	kind := byte(changeLease)
 	if l.hasCost() {
@@ -198,7 +198,7 @@ func (r *recorder) lease(id Identity, l *Lease, now Instant) {
 }
 
 // tombstone records for the copies that l, a lease of the key id, was released at now. Of l it reads only Run, Nonce, Expiry,
-// settled and returned. It does not end the lease in the partition.
+// settled and returned. It does not end the lease in the partition, which must be locked.
 func (r *recorder) tombstone(id Identity, l *Lease, now Instant) {
 	kind := byte(changeTombstone)
 	if l.settled {

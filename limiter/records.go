@@ -122,10 +122,10 @@ func (t *recordTable) insert(id Identity) *record {
 // isFull reports whether the table must grow before another record is inserted. The partition must be locked.
 func (t *recordTable) isFull() bool { return (t.n+1)*fullDen > t.slots()*fullNum }
 
-// insertInOrder makes an empty record for id, which must have none, and returns it. It is for records that come
-// sorted by lo, as in a snapshot. maxRecords is an upper bound of how many records the table will have. It does not
-// count the record in Table.keys: Table.Replace does that for a whole snapshot. Pointers to other records are void
-// afterwards. The partition must be locked.
+// insertInOrder makes an empty record for id, which must have none, and returns it. It is for records that come sorted by lo, as
+// in a snapshot. maxRecords is an upper bound of how many records the table will have; it only limits how far the table grows
+// ahead. It does not count the record in Table.keys: Table.Replace does that for a whole snapshot. Pointers to other records are
+// void afterwards. If the table is a partition's, that must be locked.
 //
 // The first records of such a sequence all have their homes at the start of the table. If the table grew only
 // as it fills they would crowd there, and each would find its place behind all others. So this estimates,
@@ -154,9 +154,9 @@ func (t *recordTable) reserve(more uint32) {
 // pagesFor returns how many pages a table needs for n records, with enough free slots to find them quickly.
 func pagesFor(n uint32) int { return int(n*fullDen/fullNum/PageRecords) + 1 }
 
-// openSlot makes a free slot where the record of id belongs, by moving the records behind it, and returns its number.
-// It returns false, having changed nothing, if they would run over the end of the table: it must grow first. The
-// caller must fill the slot, which still has old content, and count it in t.n. The partition must be locked.
+// openSlot makes a free slot where the record of id belongs, by moving the records behind it, and returns its number. It returns
+// false, having changed nothing, if they would run over the end of the table: it must grow first. The table must have slots, and
+// no record of id. The caller must fill the slot, which still has old content, and count it in t.n. The partition must be locked.
 func (t *recordTable) openSlot(id Identity) (slot uint32, ok bool) {
 	slots := t.slots()
 	i := t.homeOf(id)
@@ -174,10 +174,10 @@ func (t *recordTable) openSlot(id Identity) (slot uint32, ok bool) {
 	return i, true
 }
 
-// remove removes the record in slot i, and moves back those behind it that are not at their home. So slot i may hold
-// the next record afterwards. The record's chunks and leases must have been released. The caller subtracts the record
-// from Table.keys. The last record gives all pages back. Pointers to other records are void afterwards. The partition
-// must be locked.
+// remove removes the record in slot i, and moves back those behind it that are not at their home. So slot i may hold the next
+// record afterwards. The record's chunks and leases must have been released. The caller subtracts the record from Table.keys. If
+// no record is left, it gives all pages back: a loop must read slots() anew. Pointers to other records are void afterwards. The
+// partition must be locked.
 func (t *recordTable) remove(i uint32) {
 	if t.n == 1 {
 		t.release()
@@ -224,8 +224,8 @@ func (t *recordTable) fits(pages int) bool {
 	return end <= slots
 }
 
-// resize moves the records to a table of so many pages, or a few more if they do not fit into these. Pointers
-// to records are void afterwards. The partition must be locked.
+// resize moves the records to a table of so many pages, or a few more if they do not fit into these. pages is at least 1. It
+// takes, frees and publishes the pages itself. Pointers to records are void afterwards. The partition must be locked.
 //
 // It works in place: it packs all records at the end of the larger of both tables, and then moves each, from
 // the first on, to its home or behind the one before. So none is overwritten that has not been moved yet.

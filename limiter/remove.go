@@ -61,7 +61,7 @@ const repacked = 4
 
 // replaceParts puts the encoded entries in words in place of those of the parts first to last, both included. The parts are the
 // chunks, from 0, and then the record. Before, the caller sets h.oldest, h.newest, h.total and h.lastHit to what holds
-// afterwards. It may append to words. Cursors are void afterwards.
+// afterwards. replaceParts calls save itself, and frees or takes chunks. It may append to words. Cursors are void afterwards.
 func (h *history) replaceParts(first, last uint32, words []word) {
 	n := h.chunkCount()
 	for next := last + 1; next <= n; next++ {
@@ -77,8 +77,9 @@ func (h *history) replaceParts(first, last uint32, words []word) {
 }
 
 // replaceChunks puts the encoded entries in words, at least one, in place of those of the chunks [from, to), where 0 is the
-// oldest. It moves the later chunks up, corrects their starts, and frees those left over. The caller corrects the view and calls
-// save. If words needs more than to-from chunks, it returns false and changes nothing.
+// oldest. It moves the later chunks up, corrects their starts, and frees those left over. to must not be above chunkCount. The
+// caller corrects h.oldest and h.total, and calls save. If words needs more than to-from chunks, it returns false and changes
+// nothing.
 func (h *history) replaceChunks(from, to uint32, words []word) bool {
 	var room [repacked + 2]chunk
 	packed := pack(room[:0], h.chunk(from).start, words)

@@ -70,9 +70,9 @@ type Grant struct {
 	Decision Decision
 }
 
-// Acquire takes a slot for a run and, if a.Cost is not nil, units of the tier's windows: both or neither. If the run
-// is denied, Granted is false and Reason says why; this is no error. With a shadow tier a run is granted although a
-// limit is against it, but then it takes only the slot. Acquire itself passes the Decision of a granted run to Shade.
+// Acquire takes a slot for a run and, if a.Cost is not nil, units of the tier's windows: both or neither. If the run is denied,
+// Granted is false and Reason says why; this is no error. Acquire locks the key's partition. With a shadow tier a run is granted
+// although a limit is against it, but then it takes only the slot. Acquire itself passes the Decision of a granted run to Shade.
 //
 // A run that has a live lease gets the same lease again and takes nothing more. The lease does not live longer then,
 // whatever a.TTL is. SameAttempt tells, from a.Nonce and Grant.Nonce, whether that was a retry.
@@ -103,12 +103,12 @@ func (a *Acquisition) tableFull() Grant {
 	}}
 }
 
-// decideLocked decides an acquisition, and takes nothing. If the run has a live lease already, or needs none, g is the answer, and
-// Granted: the caller calls rejoin. Otherwise free says whether a lease may be granted, for which the caller calls grant, or else
-// g.Reason why not. The error is ErrConflict if the run has a live lease with another tier or task_id, and ErrGone for a
-// retry whose lease was released meanwhile. But mayRetake says that the call is over several keys: then a settled lease was perhaps given
-// back, and the retry may have a new one. ev is as tally.begin leaves it, and the meters of a have been decided. p must be
-// locked.
+// decideLocked decides an acquisition, and takes nothing. ev is as tally.begin leaves it, the meters of a have been decided, and
+// p must be locked. If the run has a live lease already, or needs none, g is the answer and is Granted: the caller calls rejoin.
+// If free is true, a new lease may be granted: the caller calls grant. If neither holds, g.Reason says why. With a shadow tier
+// free and a Reason may both be set. The error is ErrConflict if the run has a live lease with another tier or task_id, and
+// ErrGone for a retry whose lease was released meanwhile. Set mayRetake for a call over several keys (AcquireAll, or a.Pending):
+// then a retry whose lease was settled, and so perhaps given back, may have a new one.
 func (p *partition) decideLocked(a *Acquisition, ev *evaluation, mayRetake bool) (g Grant, free bool, err error) {
 	g = Grant{Exactness: ev.exactness, Limit: a.Tier.Concurrent()}
 	run, set := a.run(), p.sets.get(ev.h.record)
@@ -144,9 +144,10 @@ func (p *partition) decideLocked(a *Acquisition, ev *evaluation, mayRetake bool)
 	return g, free, nil
 }
 
-// grant takes the slot and the units of an acquisition that nothing is against, or only a limit of a shadow tier, and
-// records that for the copies. It sets what g says of the lease. The key has a record, and p.sets has room. Call it after
-// decideLocked has returned free, with the same ev and g, and with p locked. ev.h.record must be the key's present record.
+// grant adds the lease of a, counts its units, records both for the copies, and completes g but for its permits. If a limit of a
+// shadow tier is against a, it counts no units; it calls Shade itself. It reserves no meters: the caller does, before. Call it
+// after decideLocked has returned free, with the same ev and g, and with p locked. The key must have a record, ev.h.record must
+// be its present one, and p.sets must have room.
 func (t *Table) grant(p *partition, a *Acquisition, ev *evaluation, g *Grant) {
 	if g.Exactness = ev.exactness; a.Cost != nil { // which insertKey may have changed
 		g.Decision.Exactness = ev.exactness
@@ -177,9 +178,9 @@ func (t *Table) grant(p *partition, a *Acquisition, ev *evaluation, g *Grant) {
 	}
 }
 
-// findRoom sets Reason and FreesIn of g if the key has no slot left or, for a reservation, as many of those as a key may
-// have. It returns how many leases of that kind are live. set is the key's, and may be nil; g.InUse and g.Limit must be
-// set.
+// findRoom sets Reason and FreesIn of g if the key has no slot left or, for a reservation, as many of those as a key may have. It
+// takes nothing, and returns how many leases of that kind are live. set is the key's, and may be nil; g.InUse and g.Limit must be
+// set. The partition must be locked.
 func (a *Acquisition) findRoom(set *leaseSet, now Instant, g *Grant) (held uint32) {
 	held, limit := g.InUse, g.Limit
 	if a.NoSlot {
@@ -201,10 +202,10 @@ func (a *Acquisition) findRoom(set *leaseSet, now Instant, g *Grant) (held uint3
 	return held
 }
 
-// again sets g to the answer for a run that has the live lease held already. The run keeps that lease, which is not renewed,
-// and takes neither a further slot nor units. The caller sets InUse, Limit and Exactness of g before. If a has another tier
-// or task_id than the lease, again clears g and returns ErrConflict. An adopted lease has no task_id yet. ev is as tally.begin
-// leaves it. The partition must be locked.
+// again sets g to the answer for a run that has a live lease already: held, as leases.current returns it. The run keeps that
+// lease, which is not renewed, and takes neither a further slot nor units. The caller sets InUse, Limit and Exactness of g
+// before. If a has another tier or task_id than the lease, again clears g and returns ErrConflict. An adopted lease matches any
+// task_id; the caller names it with rejoin. ev is as tally.begin leaves it. The partition must be locked.
 func (a *Acquisition) again(ev *evaluation, held Lease, g *Grant) error {
 	if held.Tier != a.Tier.Name() && held.tierName() != a.Tier.Name() || held.TaskID != a.TaskID && !held.Adopted {
 		*g = Grant{}
@@ -251,9 +252,10 @@ func (p *partition) addLease(id Identity, set *leaseSet, l Lease, now Instant) {
 	}
 }
 
-// Renew lets a live lease expire no earlier than ttl (MinTTL to MaxTTL) from now. It returns how long the lease has:
-// more than ttl if the lease had more before. The error is ErrGone if the lease has ended, or ErrUndecided if the
-// partition may not be decided for at now: then the caller asks again, or another node.
+// Renew lets a live lease expire no earlier than ttl (MinTTL to MaxTTL) from now. It renews the lease's reservations of meters
+// too, and locks the key's partition. It returns how long the lease has: more than ttl if the lease had more before. The error is
+// ErrGone if the lease has ended, or ErrUndecided if the partition may not be decided for at now: then the caller asks again, or
+// another node.
 //
 // After a crash the partition may have lost a lease that a run still holds. So for MaxTTL after a Doubt, Renew adopts
 // a lease of an earlier epoch that the partition does not know: the run gets a new lease with the tier adopt, even
@@ -286,10 +288,10 @@ func (p *partition) extend(id Identity, of *leases, l *lease, expiry, now Instan
 	return of.expiry(l)
 }
 
-// adopt makes a lease for ref, which p does not know, if the lease of ref may have been lost. It returns ttl, which
-// is how long the new lease lives, or ErrGone. tier is the tier of the new lease; with a nil tier the result is
-// ErrGone. set is what findLease has returned, which must be called before; it may be nil. Pointers to records of p
-// may be void afterwards. p must be locked. The copies learn of the new lease.
+// adopt makes a lease for ref, which p does not know, if the lease of ref may have been lost. It returns ttl, which is how long
+// the new lease lives, or ErrGone. tier is the tier of the new lease; with a nil tier the result is ErrGone. findLease must have
+// found no lease for ref; set is the one that it has returned, and may be nil. adopt makes and counts a missing record itself,
+// even in a full table. Pointers to records of p may be void afterwards. p must be locked. The copies learn of the new lease.
 func (t *Table) adopt(p *partition, set *leaseSet, ref LeaseRef, ttl time.Duration, tier *Tier, now Instant) (time.Duration, error) {
 	if tier == nil || !p.lostLeases().mayInclude(ref.Nonce, now) || p.sets.isFull() || set.provesEnded(ref) {
 		return 0, ErrGone
@@ -303,9 +305,9 @@ func (t *Table) adopt(p *partition, set *leaseSet, ref LeaseRef, ttl time.Durati
 	return ttl, nil
 }
 
-// provesEnded reports whether s shows that the lease ref has ended: the run of ref has a live lease, or s has a
-// tombstone or another note of the end of ref. Call expireRun before, as an expired lease that was not forgotten
-// yet counts as live here. s may be nil: then the result is false.
+// provesEnded reports whether s shows that the lease ref has ended: its run has another live lease, or s has a tombstone or a
+// note in s.ended for it. Call it only after findLease has found no lease for ref: any lease of the run gives true, even ref
+// itself or an expired one. s may be nil: then the result is false. The partition must be locked.
 func (s *leaseSet) provesEnded(ref LeaseRef) bool {
 	if s == nil {
 		return false
@@ -323,11 +325,11 @@ func (t *Table) Release(ref LeaseRef, now Instant) (bool, error) {
 	return released, err
 }
 
-// releaseUnknown handles the release of a lease that is not live in p. If the lease may have been lost,
-// releaseUnknown keeps a tombstone, so that neither a late renewal nor another holder's state brings the lease
-// back. If set.ended says that the lease has expired, its end becomes final instead: that has the same effect, but
-// the copies do not learn of it. set is what findLease has returned, which must be called before; it may be nil. p must be
-// locked. Pointers to its records may be void afterwards.
+// releaseUnknown handles the release of a lease that is not live in p. It does nothing unless the lease may have been lost in a
+// crash and p.sets has room. Then it keeps a tombstone for MaxTTL and records that for the copies, so that neither a late renewal
+// nor another holder's state brings the lease back. If set.ended says that the lease has expired, its end becomes final instead:
+// that has the same effect, but the copies do not learn of it. set is what findLease has returned, which must be called before;
+// it may be nil. p must be locked. Pointers to its records may be void afterwards.
 func (t *Table) releaseUnknown(p *partition, set *leaseSet, ref LeaseRef, now Instant) {
 	if !p.lostLeases().mayInclude(ref.Nonce, now) || p.sets.isFull() {
 		return
@@ -362,8 +364,8 @@ func (t *Table) recordOf(p *partition, id Identity) *record {
 	return r
 }
 
-// Prolong lets all leases and tombstones of p expire later by d, or by MaxPer if d is longer. A d that is not
-// positive changes nothing. Only nodes call it.
+// Prolong lets all leases and tombstones of p expire later by d, or by MaxPer if d is longer. A d that is not positive changes
+// nothing. It locks p, and records the change for the copies. Only nodes call it.
 //
 // Prolong is for a time in which nobody could renew a lease: a lease that expired meanwhile is live again. d must
 // not be longer than the time since a node last decided for p, as leases that expired before that may be forgotten.
@@ -383,8 +385,9 @@ func (t *Table) Prolong(p PartitionID, d time.Duration, now Instant) {
 	}
 }
 
-// findLease returns the set of the key's leases, and the live lease that ref names with the list that it is in. Each is
-// nil if there is none. It forgets some expired leases of that key. p must be locked.
+// findLease returns the set of the key's leases, and the live lease that ref names with the list that it is in. Each is nil if
+// there is none. It calls expireRun for the run of ref, so whatever the set then has of that run is live. The set may be empty
+// afterwards: the caller leaves it to Sweep. p must be locked.
 func (p *partition) findLease(ref LeaseRef, now Instant) (*leaseSet, *leases, *lease) {
 	set := p.sets.get(p.find(ref.Key.ID))
 	if set == nil {

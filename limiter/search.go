@@ -19,7 +19,8 @@ type cursor struct {
 func (c *cursor) entry() span { return c.end.minus(c.start) }
 
 // advance moves c on, within its part, to the first entry whose end exceeds both fields of limit; it stays if its own does. limit
-// counts from the history's oldest entry. If the part has no such entry it returns false, and c is at the part's last.
+// counts from the history's oldest entry; a field of 0 sets no bound. If the part has no such entry it returns false, and c is at
+// the part's last.
 func (c *cursor) advance(limit span) bool {
 	start, end, from, to := c.start, c.end, c.from, c.to
 	for end.within(limit) {

@@ -36,9 +36,11 @@ func (t *Table) Settle(ref LeaseRef, cost *Cost, now Instant) (released, settled
 	return t.SettleMeters(ref, cost, nil, now)
 }
 
-// SettleMeters is Settle, and also says what the run has really used of meters, by the Name and Cost of each. That counts as the cost does,
-// also for a meter of the lease's tier that was not reserved. Of other meters what was reserved stays. settled speaks for them
-// too. used may be nil. The error is ErrUndecided if the partition may not be decided for at now; nothing has changed then.
+// SettleMeters ends the lease ref, frees its slot, and counts what the run has really used in place of what it took: cost of the
+// tier's windows, and the Cost of each meter in used, also of a meter of the lease's tier that was not reserved. If cost is nil,
+// or used lacks a meter, what was taken of it stays. used may be nil. It locks the key's partition. released is false if the
+// lease has ended before or is not known. settled says that cost and used count, by this call or by an earlier release; Settle
+// has the details. The error is ErrUndecided if the partition may not be decided for at now; nothing has changed then.
 func (t *Table) SettleMeters(ref LeaseRef, cost *Cost, used Meters, now Instant) (released, settled bool, err error) {
 	p := &t.partitions[ref.Key.Partition]
 	p.mu.Lock()
@@ -67,7 +69,8 @@ func (t *Table) SettleMeters(ref LeaseRef, cost *Cost, used Meters, now Instant)
 
 // settle ends a live lease of the key id, leaves a tombstone, and records that for the copies. ended is the lease as
 // leases.current returns it. If *cost is less than the lease took, the rest leaves the history, as far as it may be returned; if
-// it is more, the difference is counted at now, whatever the limits. If cost is nil, what was taken stays. p must be locked.
+// it is more, the difference is counted at now, whatever the limits. If cost is nil, what was taken stays; it must be nil if
+// ended.Taken.Period is 0. The caller settles the lease's meters. p must be locked.
 func (p *partition) settle(id Identity, ended Lease, cost *Cost, now Instant) {
 	taken, more := ended.Taken, uint32(0)
 	if cost != nil {
@@ -105,7 +108,8 @@ func (s *leaseSet) hasSettled(ref LeaseRef) bool {
 
 // endLease ends the lease with the run and nonce of dead, if the key of r has it, and takes up to dead.returned of its units out
 // of the history. In any case it keeps a tombstone until dead.Expiry, and returns that. A lease of the same run with another
-// nonce ends too if it expires earlier. s.sets must have room. It records nothing for the copies. The partition must be locked.
+// nonce ends too if it expires earlier. s.sets must have room. The caller records the tombstone for the copies. The partition
+// must be locked.
 func (s *state) endLease(r *record, dead Lease, now Instant) *lease {
 	set := s.sets.getOrCreate(r)
 	if dead.returned > 0 {

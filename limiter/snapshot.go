@@ -48,9 +48,10 @@ func (d *Decoded) Release() {
 	}
 }
 
-// Replace makes d, which Decode of this table has read from a snapshot, the state of p. d is used up then. With nil, p becomes
-// empty. Replace takes all keys, even beyond MaxKeys: state that exists must not be lost. The permit and the recorder of p stay,
-// its epoch becomes 0 until SetEpoch sets another, and nothing is recorded. Only nodes call it.
+// Replace makes d, which Decode of this table has read from a snapshot, the state of p. d is used up then, and needs no Release.
+// Replace locks p, and frees its former state. With nil, p becomes empty. Replace takes all keys, even beyond MaxKeys: state that
+// exists must not be lost. The permit and the recorder of p stay, its epoch becomes 0 until SetEpoch sets another, and nothing is
+// recorded. Only nodes call it.
 //
 // began says when the history of the new state began with nothing: the instant of its latest Degraded Doubt, and at least 1. It is 0
 // if there is none, or Sweep has forgotten it.
@@ -80,8 +81,9 @@ func (t *Table) Replace(p PartitionID, d *Decoded, now Instant) (began Instant) 
 // minKeyBytes is no more than a key takes in a snapshot.
 const minKeyBytes = 16
 
-// snapshot decodes a snapshot into s, which must be empty and belong to no partition. r must have read the header.
-// The caller must look at r.err: after an error s has a part of the snapshot, and the caller must release s.
+// snapshot decodes a snapshot into s, which must be empty and belong to no partition. r must be as newReader returns it: snapshot
+// reads all the rest, the largest limit included. The caller must look at r.err: after an error s has a part of the snapshot, and
+// the caller must release s.
 func (r *reader) snapshot(s *state) {
 	then := min(r.ours(r.base), r.now) // drop only what had expired when the snapshot was taken
 	s.replayed = r.ours(r.base)
@@ -112,8 +114,9 @@ func (r *reader) snapshot(s *state) {
 	}
 }
 
-// leases decodes the leases of one key into the set of rec, a record of s. It makes that set if there are any. After
-// an error, which is in r.err, the set has a part of them.
+// leases decodes the leases and tombstones of one key into the set of rec, a record of s. It makes that set if there are any. r
+// must be behind the key's hits; leases also reads the closing noMoreLeases. After an error, which is in r.err, the set has a
+// part of them.
 func (r *reader) leases(s *state, rec *record) {
 	for {
 		kind := r.byte()

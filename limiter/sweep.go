@@ -36,10 +36,10 @@ const maxSweptSlots = 256
 // forgotten so many.
 const maxSweptLeases = 256
 
-// sweep forgets what has expired and removes the records that hold nothing. It begins at slot from: 0, or next from
-// the last call. While the partition may not be decided for, sweep keeps expired data for copyGrace longer. It looks
-// at no more than maxSlots slots, and stops once it has forgotten maxSweptLeases leases; a key with many of them is
-// looked at several times. It takes the lock.
+// sweep forgets what has expired and removes the records that hold nothing. It begins at slot from: 0, or next from the last
+// call. While the partition may not be decided for, sweep keeps expired data for copyGrace longer. It looks at no more than
+// maxSlots slots, and stops once it has forgotten maxSweptLeases leases; a key with many of them is looked at several times. It
+// locks p.mu itself.
 //
 // It returns the slot to go on with, how many slots it looked at, and how many records it removed: the caller must
 // subtract these from Table.keys. finished says that sweep has reached the end: next is 0 then.

@@ -32,9 +32,9 @@ type Table struct {
 	sweepSlot      uint32
 }
 
-// Check decides a request that takes cost units (0 to MaxCost), and counts it if it is allowed. If the limits allow
-// the request, but its key is new and the table has no room for the key, Config.WhenFull decides. Then nothing is
-// counted, unless the key displaces another.
+// Check decides a request that takes cost units (0 to MaxCost), and counts it if it is allowed. If the limits allow the request,
+// but its key is new and the table has no room for the key, Config.WhenFull decides. Then nothing is counted, unless the key
+// displaces another. It locks the key's partition.
 //
 // Nothing is decided or counted, and the Exactness is Undecided, if the partition is not permitted at now or its
 // changes were not taken within MaxBehind. With a shadow tier the caller passes any other decision to Shade.
@@ -59,10 +59,10 @@ func (t *Table) Check(k Key, tier *Tier, cost Cost, now Instant) (d Decision) {
 	return d
 }
 
-// Explain decides a request and counts it if it is allowed, like Check. It also returns the state of each window of
-// the tier after that. If nothing was decided, states is nil and the Exactness of d is Undecided. With a shadow
-// tier the caller passes any other d to Shade. While a Doubt halves the limits, the states are those of windows
-// with half the limit: then their RetryAfter may differ from that of d.
+// Explain decides a request and counts it if it is allowed, like Check. It locks the key's partition. It also returns the state
+// of each window of the tier after that. If nothing was decided, states is nil and the Exactness of d is Undecided. With a shadow
+// tier the caller passes any other d to Shade. While a Doubt halves the limits, the states are those of windows with half the
+// limit: then their RetryAfter may differ from that of d.
 func (t *Table) Explain(k Key, tier *Tier, cost Cost, now Instant) (d Decision, states []WindowState) {
 	p := &t.partitions[k.Partition]
 	p.mu.Lock()
@@ -93,9 +93,9 @@ func (t *Table) checkLocked(p *partition, id Identity, ev *evaluation, cost Cost
 	p.conclude(id, ev, cost, d, d.Allowed)
 }
 
-// conclude finishes a request of the key id that ev.decide has decided into d. If counts is set and cost is not 0, it counts cost
-// and records that for the copies: ev must have a record then. In any case it sets Limit, Remaining and Reset of d, and shortens
-// a wait that only pending leases cause. It never changes d.Allowed. p must be locked.
+// conclude finishes a request of the key id that ev.decide has decided into d. counts says that the whole call passes: then it
+// counts a cost above 0, for which ev must have a record. It records all changes for the copies, sets Limit, Remaining and Reset
+// of d, and shortens a wait that only pending leases cause. It never changes d.Allowed. p must be locked.
 func (p *partition) conclude(id Identity, ev *evaluation, cost Cost, d *Decision, counts bool) {
 	if counts && cost > 0 {
 		d.Exactness = ev.exactness // which insertKey may have changed

@@ -37,8 +37,9 @@ type thinning struct {
 }
 
 // thin joins entries older than exactFor into later ones if there are many, and reports whether it did: usage measured before is
-// void then. No unit is lost, and the oldest entry stays. periods are what periods.list returns. A hit must have been counted at
-// now.
+// void then. No unit is lost, and the oldest entry stays. It updates the history and frees chunks itself. periods are the table's
+// periods above a minute in milliseconds, as periods.with or ofCopied returns them. Call it after add has reported grown for a
+// hit at now.
 func (h *history) thin(periods []int64, now Instant) bool {
 	t := thinning{periods, int64(h.retention), now.floorMillis()}
 	recent := t.now - exactFor - h.oldest // from the oldest entry to those that stay exact
@@ -85,7 +86,7 @@ func (t *thinning) appendThinned(words []word, h *history, n uint32) []word {
 }
 
 // enough returns how many chunks of old entries a history may have before some entries are left out. Old means older than
-// exactFor. t.retention must be above longPeriod.
+// exactFor. t.retention must be above longPeriod. t.periods must be set too.
 func (t *thinning) enough() uint32 {
 	if areAll(t.periods) {
 		return enoughForAll(t.retention)

@@ -147,8 +147,9 @@ func newTier(spec TierSpec) (*Tier, error) {
 // LargestLimit returns the largest limit of the tier's windows, in units, for Config.LargestLimit.
 func (t *Tier) LargestLimit() uint32 { return t.maxLimit }
 
-// halved returns a copy of the tier in which each window has half its limit, rounded up. Periods, quantum and
-// Concurrent stay as they are. Decisions use it while a partition may lack history, see Doubt.
+// halved returns a copy of the tier in which each window has half its limit, rounded up. Periods, quantum and Concurrent stay as
+// they are. Decisions use it while a partition may lack history, see Doubt. t must be complete but for half, which the caller
+// sets to the result. Meters are not halved: each has its own half.
 func (t *Tier) halved() *Tier {
 	h := *t
 	h.minLimit, h.maxLimit = h.minLimit-h.minLimit/2, h.maxLimit-h.maxLimit/2

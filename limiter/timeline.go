@@ -23,8 +23,9 @@ type entry struct {
 	units uint32
 }
 
-// copyTo overwrites p with what the history admitted after since; 0: all. An entry whose tick ends after
-// since is taken whole. p keeps its memory and shares none with the history.
+// copyTo overwrites p with the history's retention, its lastHit, and its entries after since; 0: all. An entry whose tick ends
+// after since is taken whole. Expired entries are copied too: if they matter, the caller calls expire before or p.dropExpired
+// after. p keeps its memory and shares none with the history. h must have a record, and does not change.
 func (h *history) copyTo(p *timeline, since Instant) {
 	p.retention, p.lastHit, p.entries = int64(h.retention), h.lastHit, p.entries[:0]
 	before := uint32(0)
@@ -40,9 +41,10 @@ func (h *history) copyTo(p *timeline, since Instant) {
 // hold the lock. Histories that this table made have fewer, see thin.
 const maxEntries = 1_000_000
 
-// rebuild replaces the history, with its retention, by p. The ticks of p must span less than 2³² ms, and p must
-// hold less than 2³² units: if need be, call dropExpired and trim before. If p has more than maxEntries entries it
-// is coarsened first, in place. The history keeps no reference to p.
+// rebuild replaces the history, with its retention, by p. The ticks of p must span less than 2³² ms, and p must hold less than
+// 2³² units: if need be, call dropExpired and trim before. If p has more than maxEntries entries it is coarsened first, in place.
+// The history keeps no reference to p. It updates view and record, frees the old chunks, and records nothing for the copies. h
+// must have a record.
 func (h *history) rebuild(p *timeline) {
 	if len(p.entries) > maxEntries {
 		p.coarsen()
@@ -73,8 +75,8 @@ func (p *timeline) total() (units uint64) {
 	return units
 }
 
-// add appends an entry. If its tick is not after the newest, its units join that entry. Units beyond MaxLimit
-// in one entry are dropped: they already fill every window. The caller sets lastHit.
+// add appends e, which has 1 to MaxLimit units. If its tick is not after the newest, its units join that entry. Units beyond
+// MaxLimit in one entry are dropped: they already fill every window. The caller sets lastHit.
 func (p *timeline) add(e entry) {
 	if n := len(p.entries); n > 0 && e.tick <= p.entries[n-1].tick {
 		e.tick = p.entries[n-1].tick
@@ -98,8 +100,8 @@ func (p *timeline) clampLastHit() {
 	p.lastHit = min(p.lastHit, millis(p.entries[n-1].tick))
 }
 
-// coarsen joins old entries, in place: of however many entries fewer than 50,000 are left. There must be an
-// entry.
+// coarsen joins old entries, in place: of however many entries fewer than 50,000 are left. There must be an entry. It corrects
+// lastHit itself.
 //
 // Each tick moves on by less than a thousandth of its age, so units leave windows late, never early. Ticks
 // move to multiples of a power of two, so that they hardly move again when p is coarsened again. Recent ticks
@@ -118,8 +120,9 @@ func (p *timeline) coarsen() {
 	p.clampLastHit()
 }
 
-// mergeTimelines returns a new timeline with the entries of both, in the order of their ticks. Units that
-// both have are counted twice. It shares no memory with either.
+// mergeTimelines returns a new timeline with the entries of both, in the order of their ticks. Units that both have are counted
+// twice. The result has the longer retention and a valid lastHit. Nothing is expired or trimmed. a and b may be empty but not
+// nil; they do not change, and share no memory with the result.
 func mergeTimelines(a, b *timeline) *timeline {
 	merged := &timeline{retention: max(a.retention, b.retention), entries: make([]entry, 0, len(a.entries)+len(b.entries))}
 	x, y := a.entries, b.entries
@@ -141,9 +144,9 @@ func mergeTimelines(a, b *timeline) *timeline {
 	return merged
 }
 
-// appendLater appends the entries of later if all their ticks come after those of p, and returns true. Otherwise, or
-// if either is empty, it returns false and changes nothing: the caller must use mergeTimelines, which takes longer.
-// later stays as it is.
+// appendLater appends the entries of later if all their ticks come after those of p, and returns true. p then has the longer
+// retention, and the lastHit of later. Otherwise, or if either is empty, it returns false and changes nothing: the caller must
+// use mergeTimelines, which takes longer. later stays as it is.
 func (p *timeline) appendLater(later *timeline) bool {
 	n := len(p.entries)
 	if n == 0 || len(later.entries) == 0 || later.entries[0].tick <= p.entries[n-1].tick {
@@ -187,8 +190,9 @@ func (p *timeline) trim(units uint32) {
 	}
 }
 
-// append encodes p, with instants as differences to base, and returns the extended buffer. The reader must know base,
-// and refuses a p that spans too long or holds too many units: call bound before if p may be such a one.
+// append encodes p, with instants as differences to base, and returns the extended buffer. The reader must know base, and refuses
+// a p that spans much more than MaxPer or holds more than maxTotal units. A copy of one history is within that; after a merge
+// call bound first.
 func (p *timeline) append(b []byte, base Instant) []byte {
 	b = binary.AppendUvarint(b, uint64(p.retention))
 	b = binary.AppendUvarint(b, uint64(len(p.entries)))

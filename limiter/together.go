@@ -21,10 +21,10 @@ type KeyDecision struct {
 	Windows  []WindowState // with Explain, and if a check with meters was denied
 }
 
-// CheckAll decides requests for several keys together: all of them are counted, or none if a key denies its request. No
-// key may be there twice. The decisions are in the order of the checks, and all have the earliest Permit. allowed says whether
-// the call passes. If it does not, a key's decision may still be Allowed, although nothing was counted. Never counted are a Peek,
-// and a key of a shadow tier that is over its limit.
+// CheckAll decides requests for several keys together: all of them are counted, or none if a key denies its request. No key may
+// be there twice. The decisions are in the order of the checks, and all have the earliest Permit. allowed says whether the call
+// passes. If it does not, a key's decision may still be Allowed, although nothing was counted. Never counted are a Peek, and a
+// key of a shadow tier that is over its limit. CheckAll locks the partitions of all keys.
 //
 // With a shadow tier a key denies nothing here, but its Decision still says what the limits do: the caller passes it to
 // Shade. A key for which the table has no room is treated as Config.WhenFull says. A key that was displaced to make room
@@ -65,7 +65,7 @@ func (t *Table) CheckAll(checks []KeyCheck, now Instant) (decisions []KeyDecisio
 // CheckMeters decides a request for one key and its meters, and counts all of their costs or none. It ignores check.Meters, and
 // sets the answer of each meter in meters. d is that of the whole call; with a shadow tier the caller passes it to Shade. If the
 // partition may not be decided for at now, its Exactness is Undecided and nothing is counted. For a few meters that allow the
-// check it allocates nothing.
+// check it allocates nothing. It locks the key's partition.
 func (t *Table) CheckMeters(check KeyCheck, meters Meters, now Instant) (d KeyDecision) {
 	p := &t.partitions[check.Key.Partition]
 	p.mu.Lock()
@@ -80,8 +80,9 @@ func (t *Table) CheckMeters(check KeyCheck, meters Meters, now Instant) (d KeyDe
 }
 
 // checkAllLocked decides the checks together, and counts them if allowed is true: no key denies, or only one of a shadow tier,
-// which is then not counted. KeyCheck and named of each key must be set, and no key may be there twice. Each result is in the
-// key's answer field, where the caller sets the Permit. The partitions must be locked, and mayDecide must be true of each.
+// which is then not counted. Of each key the caller sets only KeyCheck, and named to its meters or nil, and no key may be there
+// twice. Each result is in the key's answer field, where the caller sets the Permit. It makes missing records itself. The
+// partitions must be locked, and mayDecide must be true of each.
 func (t *Table) checkAllLocked(keys []checkedKey, now Instant) (allowed bool) {
 	var room [2]meterTally
 	meters := room[:0] // of all keys
@@ -124,8 +125,8 @@ func (t *Table) unlockAll(partitions []PartitionID) {
 	}
 }
 
-// mayDecideAll reports whether all of the partitions may be decided for at now, and returns the earliest of their permits.
-// They must be locked. It advances their clocks to now, up to the first that may not be decided for.
+// mayDecideAll reports whether all of the partitions may be decided for at now, and returns the earliest of their permits, also
+// with false. They must be locked. It advances their clocks to now, up to the first that may not be decided for.
 func (t *Table) mayDecideAll(partitions []PartitionID, now Instant) (permit Instant, decided bool) {
 	permit, decided = forEver, true
 	for _, id := range partitions {
@@ -160,9 +161,9 @@ func (s *tally) begin(t *Table, key Key, tier *Tier, now Instant) {
 // findAgain finds the record once more: those of other tallies may have moved it since begin.
 func (s *tally) findAgain() { s.ev.h.record = s.partition.records.find(s.id) }
 
-// insert makes the key's record unless begin has found one, and counts it in Table.keys. It returns false if the table has no
-// room. With Displace it may remove another key, but none in kept. The partition must be locked. Pointers to other records are
-// void afterwards: their tallies need findAgain.
+// insert makes the key's record unless begin has found one, and counts it in Table.keys. It returns true if the key has a record
+// then, and false if the table has no room. With Displace it may remove another key, but none in kept, which may be nil. The
+// partition must be locked. Pointers to other records are void afterwards: their tallies need findAgain.
 func (s *tally) insert(t *Table, kept []Identity) bool {
 	if s.ev.h.record != nil {
 		return true
@@ -209,10 +210,11 @@ type checkedKey struct {
 // allows reports whether the key's windows and meters let the check pass.
 func (k *checkedKey) allows() bool { return k.answer.Allowed && k.named.allow() }
 
-// insertAll makes the records that are missing to count the checks. If the table has no room for one of them and denies it
-// for that, insertAll removes those that it has made, and returns false. keys must have been decided, and their partitions be
-// locked. meters has the tallies of all keys. Where there is no room, the decision becomes what Config.WhenFull says. Displaced
-// keys stay removed. Pointers to records are void afterwards.
+// insertAll makes the records that are missing to count the checks and their meters, and counts them in Table.keys. keys must
+// have been decided, and their partitions be locked. meters has the tallies of all keys. Where there is no room, the decision
+// becomes what Config.WhenFull says. If that denies a key that is not of a shadow tier, insertAll removes the records that it has
+// made, and returns false; displaced keys stay removed. Pointers to records are void afterwards: the caller goes on with
+// conclude, also after false, which finds them again.
 func (t *Table) insertAll(keys []checkedKey, meters []meterTally) bool {
 	var kept []Identity
 	if t.whenFull == Displace {

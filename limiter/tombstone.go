@@ -9,7 +9,8 @@ const maxTombstones = 1024
 
 // rememberEnded notes in s.ended that l has ended, so that a renewal does not take it for lost in a crash. final says that l was
 // released, or replaced by another lease of its run: otherwise l has only expired. The note replaces that of the same run; a
-// final one with another nonce is kept too, by RunHash.former. expire drops all notes when no lease can be lost any more.
+// final one with another nonce is kept too, by RunHash.former. expire drops all notes when no lease can be lost any more. The
+// caller removes l from its list. Nothing is recorded for the copies.
 func (s *leaseSet) rememberEnded(l Lease, final bool) {
 	if old, ok := s.ended.byRun[l.Run]; ok {
 		s.ended.remove(old)
@@ -21,9 +22,10 @@ func (s *leaseSet) rememberEnded(l Lease, final bool) {
 	s.ended.add(Lease{Run: l.Run, Nonce: l.Nonce, Expiry: l.Expiry}).final = final
 }
 
-// supersede removes the lease or tombstone of l's run from the list of, which is one of s but not &s.ended. If the
-// removed one has another nonce than l, supersede keeps a tombstone of it as of a former lease, so that a late renewal cannot
-// bring that lease back once l has ended. supersede does not add l.
+// supersede removes the lease or tombstone of l's run from the list of, which is one of s but not &s.ended. If the removed one
+// has another nonce than l, supersede keeps a tombstone of it as of a former lease, so that a late renewal cannot bring that
+// lease back once l has ended. If the list has nothing of that run, supersede does nothing. It does not add l, and records
+// nothing for the copies.
 func (s *leaseSet) supersede(of *leases, l Lease) {
 	old, ok := of.byRun[l.Run]
 	if !ok {
@@ -63,9 +65,9 @@ func (s *leaseSet) leaseNamed(run RunHash, nonce uint64) (*leases, *lease) {
 	return nil, nil
 }
 
-// addTombstone ends the given lease, if s has it, and keeps a tombstone until its Expiry. A lease of the same run with
-// another nonce ends too if it expires earlier; otherwise that lease stays. It gives no units back, which state.endLease
-// does, and records nothing for the copies. It returns the tombstone.
+// addTombstone ends the lease with the Run and Nonce of ended, if s has it. In any case it keeps a tombstone until ended.Expiry.
+// A lease of the same run with another nonce ends too if it expires earlier; otherwise that lease stays. It gives no units back,
+// which state.endLease does, and records nothing for the copies. It returns the tombstone. The partition must be locked.
 func (s *leaseSet) addTombstone(ended Lease) *lease {
 	if of, l := s.leaseNamed(ended.Run, ended.Nonce); l != nil {
 		of.remove(l)

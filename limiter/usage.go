@@ -21,8 +21,8 @@ func (t *Table) Memory() (taken, used int64) {
 	return records + chunks, recordsUsed + chunksUsed
 }
 
-// memory returns how many bytes the arena has taken from the system, and how many of them are in pages that
-// partitions use. a.mu must not be held.
+// memory returns how many bytes the arena has taken from the system, and how many of them are in pages that partitions use. It
+// locks a.mu.
 func (a *arena[T]) memory() (taken, used int64) {
 	a.mu.Lock()
 	defer a.mu.Unlock()

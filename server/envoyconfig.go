@@ -27,7 +27,7 @@ type envoyConfig struct {
 // hasEnvoyFiles reports whether the node has rules for Envoy from files.
 func (n *Node) hasEnvoyFiles() bool { return n.envoy != nil && n.xds == nil }
 
-// envoyServices returns the configuration of Envoy's services. n.decider must be set.
+// envoyServices returns the configuration of Envoy's services, which the caller passes to envoy.Register. n.decider must be set.
 func (n *Node) envoyServices(c *Config) envoy.Config {
 	of := envoy.Config{
 		Decider: n.decider, RateLimit: c.EnvoyRateLimit, Authz: c.EnvoyAuthz, Fields: c.HTTPFields,
@@ -42,8 +42,9 @@ func (n *Node) envoyServices(c *Config) envoy.Config {
 	return of
 }
 
-// initEnvoyConfig reads the files of c.EnvoyConfig and activates their rules, or prepares for c.XDS, if one is set. Call it after
-// initPolicy, before n is shared. If only some rules are wrong, it logs that and returns nil.
+// initEnvoyConfig reads the files of c.EnvoyConfig and activates their rules, or prepares for c.XDS. With neither set it leaves
+// n.envoy nil. If only some rules are wrong, it logs that and returns nil; after an error the node must not start. Call it after
+// initPolicy, before n is shared: it takes no lock.
 func (n *Node) initEnvoyConfig(c *Config) error {
 	if c.XDS != nil {
 		return n.initXDS(c)
@@ -80,7 +81,8 @@ func (n *Node) reportEnvoyMistakes(mistakes error) {
 
 // load reads the files and returns their rules, without activating them. If only some rules are wrong, it returns both rules and
 // an error; nil rules mean that nothing is usable. If a file cannot be read, the next Changed of watch returns true, so that the
-// node tries again. The caller must hold Node.policyMu.
+// node tries again. The caller must hold Node.policyMu. of has the settings for Envoy, of which only MergeDomains counts. It logs
+// nothing.
 func (e *envoyConfig) load(of policy.Envoy) (*rules.Config, error) {
 	e.watch.BeginRead()
 	e.merged = of.MergeDomains
@@ -102,9 +104,9 @@ func (n *Node) rulesForEnvoy() *envoy.Ruleset {
 }
 
 // reloadEnvoyConfigLocked reads the files again, applies the rules that are right, and logs the mistakes. If it can apply
-// nothing, the node keeps its rules and logs the error. It does not log the same read error twice in a row, unless always is set.
-// Afterwards it retries a policy file that was refused for want of rules. The caller must hold n.policyMu, and hasEnvoyFiles must
-// be true.
+// nothing, the node keeps its rules and logs the error. It does not log the same read error twice in a row, unless always is set:
+// pass false when polling the files, true for a reload that was asked for. Afterwards it retries a policy file that was refused
+// for want of rules. The caller must hold n.policyMu, and hasEnvoyFiles must be true.
 func (n *Node) reloadEnvoyConfigLocked(always bool) {
 	logged := n.envoy.readError
 	c, mistakes := n.envoy.load(n.ratelimit.envoySettings(n.policy))
@@ -140,8 +142,8 @@ func (n *Node) reloadEnvoyConfigLocked(always bool) {
 }
 
 // checkChargesLocked returns an error, and sets e.policyRefused, if of.Charges names rules that both the active rules and the
-// files on disk lack. It may read the files, but activates nothing. path is that of the policy file, for the error. The caller
-// must hold Node.policyMu.
+// files on disk lack. It may read the files, but activates nothing. of belongs to a new policy, which the caller must refuse
+// after an error. path is that of its file, for the error's text. The caller must hold Node.policyMu.
 func (e *envoyConfig) checkChargesLocked(of policy.Envoy, path string) error {
 	err := e.config.CheckCharges(of.Charges, path)
 	if err == nil {
@@ -163,7 +165,8 @@ func (n *Node) policyPath() string {
 }
 
 // activateLocked makes c the rules for Envoy's requests, with the current policy's settings for Envoy, and updates the metrics
-// and the cluster. After an error the old rules stay. The caller must hold n.policyMu, and n.envoy must not be nil.
+// and the cluster. After an error the old rules stay. The caller must hold n.policyMu, and neither c nor n.envoy may be nil. The
+// caller checks the policy's charges against c, if they matter, and logs the change.
 func (n *Node) activateLocked(c *rules.Config) error {
 	of := n.ratelimit.envoySettings(n.policy)
 	if n.xds != nil && of.Headers == nil {
@@ -182,8 +185,9 @@ func (n *Node) activateLocked(c *rules.Config) error {
 	return nil
 }
 
-// setEnvoyConfigLocked activates c, which is from the files, and logs that. After an error the old rules stay. The caller must
-// hold n.policyMu.
+// setEnvoyConfigLocked makes c, which is from the files, the rules for Envoy's requests, updates the metrics and the cluster, and
+// logs that and the warnings of c. After an error the old rules stay, and the caller logs it. The caller must hold n.policyMu. c
+// and n.envoy must not be nil.
 func (n *Node) setEnvoyConfigLocked(c *rules.Config) error {
 	before := n.envoy.config
 	if err := n.activateLocked(c); err != nil {
@@ -212,7 +216,7 @@ func (n *Node) fingerprintLocked() string {
 }
 
 // followPolicyLocked applies what n.policy, which has just been replaced, says about Envoy. It reads the rule files again if the
-// new policy needs that. e must be n.envoy, and the caller must hold n.policyMu.
+// new policy needs that. It only logs errors. e must be n.envoy and not nil, and the caller must hold n.policyMu.
 func (e *envoyConfig) followPolicyLocked(n *Node) {
 	of := n.ratelimit.envoySettings(n.policy)
 	if n.hasEnvoyFiles() && (of.MergeDomains != e.merged || e.rulesRefused || e.config.CheckCharges(of.Charges, "") != nil) {

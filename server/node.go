@@ -170,7 +170,7 @@ func Start(c Config) (_ *Node, err error) {
 
 // complete sets the fields of c that have defaults, except the policy, and returns the cryptographic keys that follow from its
 // Secret. It validates only the addresses and the secret. Without a Secret it makes a random one, which is an error with a data
-// dir.
+// dir. Only Log, Clock, Secret and partitions have defaults here.
 func (c *Config) complete() (limiter.Secrets, error) {
 	if err := c.checkAddresses(); err != nil {
 		return limiter.Secrets{}, err
@@ -196,7 +196,8 @@ func (c *Config) complete() (limiter.Secrets, error) {
 
 // beginAlone makes the empty table of a node without a cluster, which is ready at once. An earlier process of the node may have
 // counted units and granted leases that are lost now. So decisions are marked as degraded until the longest window has passed. The
-// epoch is random, so that a lease of an earlier process counts as lost, and not as ended.
+// epoch is random, so that a lease of an earlier process counts as lost, and not as ended. Call it after initPolicy and before
+// serve. It sets n.table and the phase; the error is that of limiter.NewTable.
 func (n *Node) beginAlone(c *Config) (err error) {
 	n.table, err = limiter.NewTable(limiter.Config{
 		Partitions: Partitions, MaxKeys: c.MaxKeys, WhenFull: c.WhenFull, LargestLimit: c.Policy.LargestLimit(),
@@ -216,8 +217,8 @@ func (n *Node) beginAlone(c *Config) (err error) {
 }
 
 // join starts the node's part in its cluster, sets n.cluster and n.table, and listens on the port for operators if c has one. It
-// does not wait until the node has joined. c.Cluster, the policy, n.guards and n.grpcLis must be set. After an error the caller
-// must call cleanUp.
+// does not wait until the node has joined. secrets is the result of c.complete. Call it before n is shared: it takes no lock.
+// c.Cluster, the policy, n.guards and n.grpcLis must be set. After an error the caller must call cleanUp.
 func (n *Node) join(c *Config, secrets limiter.Secrets) (err error) {
 	if c.Admin != "" {
 		if n.adminLis, err = n.listen(c.Admin, n.guards.admin); err != nil {
@@ -269,7 +270,8 @@ func (n *Node) join(c *Config, secrets limiter.Secrets) (err error) {
 }
 
 // serve starts the servers and the background goroutines. It does not block. Call it once, after the listeners are open and
-// beginAlone or join has succeeded. Errors of the servers go to Failed.
+// beginAlone or join has succeeded. Errors of the servers go to Failed. secrets is the result of c.complete. Shutdown stops all
+// that it starts.
 func (n *Node) serve(c *Config, secrets limiter.Secrets) {
 	hasher := limiter.NewHasher(secrets, c.partitions)
 	of := decide.Config{
@@ -318,7 +320,8 @@ func (n *Node) serve(c *Config, secrets limiter.Secrets) {
 	}
 }
 
-// serveHTTP starts the server for gateways that ask over HTTP. It does not block. n.httpLis and n.decider must be set.
+// serveHTTP starts the server for gateways that ask over HTTP. It sets n.http and does not block. The server runs until Shutdown,
+// and its error goes to Failed. n.httpLis and n.decider must be set.
 func (n *Node) serveHTTP(c *Config) {
 	n.http = httpauth.NewServer(httpauth.Config{
 		Decider: n.decider, Log: c.Log, Tokens: n.guards.tokens, Fields: c.HTTPFields,
@@ -329,7 +332,8 @@ func (n *Node) serveHTTP(c *Config) {
 }
 
 // serveAdmin starts the server for operators. Its status page samples counters until ctx ends. It does not block, and the server
-// runs until endAdmin. n.cluster, n.adminLis and n.rpc must be set.
+// runs until endAdmin. n.cluster, n.adminLis and n.rpc must be set. hasher must be the one that n.decider uses. The server's
+// error goes to Failed.
 func (n *Node) serveAdmin(ctx context.Context, c *Config, hasher limiter.Hasher) {
 	n.admin = admin.NewServer(admin.Config{
 		Node: c.Cluster.Name, Partitions: c.partitions, Cluster: n.cluster, Hasher: hasher, Policy: c.Policy, Log: c.Log,

@@ -27,7 +27,7 @@ func (n *Node) page(ctx context.Context, maxKeys int) *statusz.Node {
 	}
 }
 
-// sample adds a sample to rates at once, and then at each SampleInterval until ctx ends.
+// sample adds the node's counts of decisions to rates at once, and then at each SampleInterval. It blocks until ctx ends.
 func (n *Node) sample(ctx context.Context, rates *statusz.Rates) {
 	ticker := time.NewTicker(statusz.SampleInterval)
 	defer ticker.Stop()
@@ -42,8 +42,8 @@ func (n *Node) sample(ctx context.Context, rates *statusz.Rates) {
 	}
 }
 
-// statusURL returns where a browser finds the status page of a port that listens at an address. If that stands for all interfaces, the URL
-// has the host of public, a host:port at which others reach this node.
+// statusURL returns the URL of the status page of the port that listens at the address at. If at stands for all interfaces, the
+// URL has its port with the host of public, a host:port at which others reach this node. encrypted says that the port speaks TLS.
 func statusURL(at net.Addr, public string, encrypted bool) string {
 	page := url.URL{Scheme: "http", Host: at.String(), Path: statusz.Path}
 	if encrypted {

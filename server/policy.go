@@ -23,8 +23,9 @@ func newPolicyFile(path string) *policyFile {
 	return &policyFile{path: path, watch: filewatch.New(path)}
 }
 
-// load reads the file and returns its policy. If the file cannot be read, for example for want of permissions or file
-// descriptors, the next Changed of watch returns true, so that the node tries again. The caller must hold Node.policyMu.
+// load reads the file and returns its policy, or an error if the file is unreadable or invalid. It applies and logs nothing. If
+// the file cannot be read, for example for want of permissions or file descriptors, the next Changed of watch returns true, so
+// that the node tries again. The caller must hold Node.policyMu once the node is shared.
 func (f *policyFile) load() (*policy.Policy, error) {
 	f.watch.BeginRead()
 	p, err := policy.Load(f.path)
@@ -37,7 +38,8 @@ func (f *policyFile) load() (*policy.Policy, error) {
 }
 
 // initPolicy sets c.Policy and n.policy to the policy with which the node starts. That is the one in c.PolicyFile, else c.Policy,
-// else the default. It fails if the file is unreadable or invalid.
+// else the default. It fails if the file is unreadable or invalid. It also sets n.policyFile if there is a file. Call it before n
+// is shared: it takes no lock.
 func (n *Node) initPolicy(c *Config) (err error) {
 	switch {
 	case c.PolicyFile != "":
@@ -53,7 +55,8 @@ func (n *Node) initPolicy(c *Config) (err error) {
 	return nil
 }
 
-// followFiles applies the policy file and those of Config.EnvoyConfig, if there are any, whenever they have changed, until ctx ends.
+// followFiles polls the policy file and those of Config.EnvoyConfig, if there are any, and applies them whenever they have
+// changed. It blocks until ctx ends, and only logs errors. It locks n.policyMu for each poll.
 func (n *Node) followFiles(ctx context.Context) {
 	ticker := time.NewTicker(filewatch.Interval)
 	defer ticker.Stop()
@@ -74,8 +77,10 @@ func (n *Node) followFiles(ctx context.Context) {
 	}
 }
 
-// ReloadPolicy reads the policy file, and the files of Config.EnvoyConfig, again, whether they have changed or not, and applies them. If
-// one has an error, the node keeps what it had and logs the error. Without such files ReloadPolicy does nothing.
+// ReloadPolicy reads the policy file, and the files of Config.EnvoyConfig, again, whether they have changed or not, and applies
+// each of the two by itself before it returns. Errors are logged. If the policy file has one, the old policy stays. If single
+// rules for Envoy are wrong, these stay as they were or are left out, and the others are applied; if the files are unusable, all
+// old rules stay. Without such files ReloadPolicy does nothing. It locks n.policyMu.
 func (n *Node) ReloadPolicy() {
 	n.policyMu.Lock()
 	defer n.policyMu.Unlock()
@@ -102,6 +107,7 @@ func (n *Node) checkPolicyFileLocked() {
 
 // applyReloadLocked takes both results of policyFile.load, makes p the policy if it differs, and counts and logs the outcome. The
 // old policy stays if err is not nil, or if p charges rules that the files for Envoy lack. The caller must hold n.policyMu.
+// n.policyFile must not be nil.
 func (n *Node) applyReloadLocked(p *policy.Policy, err error) {
 	if err == nil && n.hasEnvoyFiles() {
 		err = n.envoy.checkChargesLocked(n.ratelimit.envoySettings(p), n.policyFile.path)
@@ -133,7 +139,7 @@ func (n *Node) SetPolicy(p *policy.Policy) {
 }
 
 // setPolicyLocked makes p, which must not be nil, the policy of all parts of a started node. It may read the rule files for Envoy
-// again. The caller must hold n.policyMu.
+// again. The caller must hold n.policyMu. It does not check the charges of p against those rules, and does not log the change.
 func (n *Node) setPolicyLocked(p *policy.Policy) {
 	n.policy = p
 	if n.cluster != nil {
@@ -149,8 +155,8 @@ func (n *Node) setPolicyLocked(p *policy.Policy) {
 	}
 }
 
-// rulesLocked returns the part of the policy, and of the rules for Envoy, that package cluster needs. The caller must hold
-// n.policyMu.
+// rulesLocked returns the part of the policy, and of the rules for Envoy, that package cluster needs. The caller passes it to the
+// cluster, and must hold n.policyMu once n is shared.
 func (n *Node) rulesLocked() cluster.Rules {
 	p := n.policy
 	r := cluster.Rules{

@@ -34,7 +34,8 @@ type guards struct {
 }
 
 // openGuards reads the ports' certificates, keys and tokens. It also sets the fields of c.Ports that depend on the port. c.Log
-// must be set. It opens no socket. After an error g must not be used.
+// must be set. It opens no socket and starts nothing, so nothing is to be closed; watchCredentials follows the files later. After
+// an error g must not be used.
 func openGuards(c *Config) (g guards, err error) {
 	if g.maxConnections = c.Ports.MaxConnections; g.maxConnections < 0 {
 		return g, fmt.Errorf("max connections is %d, must not be negative", g.maxConnections)
@@ -124,7 +125,7 @@ func (n *Node) watchCredentials(ctx context.Context) {
 }
 
 // listen listens on the TCP address at, host:port. g is the port's guard, which limits its connections. The caller must close the
-// listener. The error names the port's flag.
+// listener. n.guards must be set. The error names the port's flag.
 func (n *Node) listen(at string, g *secure.Guard) (net.Listener, error) {
 	lis, err := net.Listen("tcp", at)
 	if err != nil {
@@ -151,7 +152,7 @@ func (n *Node) protectPeers(of *cluster.Config) {
 }
 
 // warnCluster logs a warning for each port between nodes that other machines can reach and that lacks encryption or
-// authentication.
+// authentication. c must not be nil, and n.guards must be set.
 func (n *Node) warnCluster(c *cluster.Config) {
 	if at, err := net.ResolveTCPAddr("tcp", c.Peer); err == nil {
 		n.guards.peer.WarnIfOpen("other nodes", at)

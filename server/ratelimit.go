@@ -22,7 +22,8 @@ func (n *Node) initReplica(c *Config) {
 	}
 }
 
-// envoySettings returns what p says about Envoy, completed by r. r may be nil.
+// envoySettings returns the settings for Envoy of p, which must not be nil. Together and MergeDomains are on if p or r has them
+// on, and the headers of r count if p names none. With a nil r the result is that of p alone. p is not changed.
 func (r *Ratelimit) envoySettings(p *policy.Policy) policy.Envoy {
 	of := p.Envoy()
 	if r == nil {

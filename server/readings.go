@@ -8,7 +8,8 @@ import (
 	"github.com/overten/sluice/server/metrics"
 )
 
-// readings returns the values that metrics read at each collection.
+// readings returns the values that metrics read at each collection. It asks no other node, and is safe for concurrent use once
+// n.table is set.
 func (n *Node) readings() metrics.Readings {
 	r := metrics.Readings{Keys: n.table.Keys(), Reloads: n.guards.reloads(), Expiry: n.guards.expiry(), Refusals: n.guards.refusals()}
 	r.TableTaken, r.TableUsed = n.table.Memory()

@@ -77,7 +77,8 @@ func (n *Node) unreachedPeer() string {
 	return fmt.Sprintf("there is no connection to %s at %s%s: %s%s", m.Name, m.Addr, more, m.Reason, remedy)
 }
 
-// problems returns what is wrong with this node, for operators. Problems of the cluster itself are not included.
+// problems returns what is wrong with this node, for operators. Problems of the cluster itself are not included. The result is
+// nil if nothing is wrong. The caller needs no lock.
 func (n *Node) problems() (all []string) {
 	if n.phase.Load() == joining {
 		if why, ok := strings.CutPrefix(n.notReady(), "joining: "); ok { // else its state says enough

@@ -19,7 +19,8 @@ func causes(err error) *string {
 	return &text
 }
 
-// oneLine returns text with blanks for all that is not printable. It also mends invalid UTF-8, which protobuf refuses.
+// oneLine returns text with a space for each character that is not printable, line breaks included. Invalid UTF-8, which protobuf
+// refuses, becomes U+FFFD.
 func oneLine(text string) string {
 	return strings.Map(func(r rune) rune {
 		if unicode.IsPrint(r) {

@@ -13,7 +13,7 @@ var errSecretShort = errors.New("the secret has fewer than 16 bytes; make one wi
 
 // ReadSecret reads a cluster's secret from a file, and removes the white space around it. All other bytes are part of
 // the secret, even quotes and a byte-order mark. This must never change, as nodes of different releases must read the
-// same secret from the same file.
+// same secret from the same file. It fails if the file cannot be read, or if the secret has fewer than 16 bytes.
 func ReadSecret(path string) ([]byte, error) {
 	b, err := textfile.Read(path, textfile.SmallFile)
 	if err != nil {

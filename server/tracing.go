@@ -2,7 +2,8 @@ package server
 
 import "github.com/overten/sluice/server/trace"
 
-// openTracer returns the tracer that c configures, nil if the node does not trace. The caller must shut it down.
+// openTracer returns the tracer that c configures, or nil and no error if c.Trace is nil. c.Log must be set. The caller must shut
+// it down.
 func openTracer(c *Config) (*trace.Tracer, error) {
 	if c.Trace == nil {
 		return nil, nil //nolint:nilnil // no tracer is not an error

@@ -31,7 +31,7 @@ type XDS struct {
 const firstAttempt = 3 * time.Second
 
 // initXDS validates c.XDS, which must not be nil, and sets n.xds and n.envoy, still without rules. It does not connect: followXDS
-// does.
+// does. c.Log must be set. Call it before n is shared: it takes no lock.
 func (n *Node) initXDS(c *Config) error {
 	switch _, _, err := address.Dial(c.XDS.Server, "18001"); {
 	case err != nil:
@@ -55,7 +55,8 @@ func (n *Node) initXDS(c *Config) error {
 	return err
 }
 
-// followXDS starts the goroutines that get the rules, until ctx ends.
+// followXDS starts the goroutines that get the rules from the xDS server or, while there are none, from other members. It does
+// not block. They run in n.workers until ctx ends. n.xds must not be nil.
 func (n *Node) followXDS(ctx context.Context) {
 	n.workers.Go(func() { n.xds.client.Run(ctx) })
 	n.workers.Go(func() {
@@ -72,7 +73,8 @@ func (n *Node) followXDS(ctx context.Context) {
 
 // doWithoutServer asks the other members for their rules, until the node has any or ctx ends. Without that, a node that starts
 // while the xDS server is away would let all requests pass, or with failClosed none. It blocks, and pauses for a second between
-// attempts. With XDS.NoWait it lets the node become ready after the first attempt.
+// attempts. With XDS.NoWait it lets the node become ready after the first attempt. It applies the rules itself, for which it
+// locks n.policyMu. n.xds must not be nil; a node without a cluster only waits.
 func (n *Node) doWithoutServer(ctx context.Context) {
 	for n.rulesForEnvoy() == nil {
 		if n.cluster != nil && n.cluster.AwaitSettled(ctx) == nil {
@@ -95,7 +97,8 @@ func (n *Node) doWithoutServer(ctx context.Context) {
 
 // takeRules applies the rules of a response, unless they mean what the present ones do. member names the node that has passed the
 // response on; "": it is from the server. A member's response is ignored if the node has rules. The error says why the node has
-// refused all of r; single wrong rules are only logged. It takes n.policyMu itself.
+// refused all of r; single wrong rules are only logged. It takes n.policyMu itself. It also updates n.xds, so the caller need not
+// call took or refused. n.xds must not be nil.
 func (n *Node) takeRules(r *xds.Response, member string) error {
 	n.policyMu.Lock()
 	defer n.policyMu.Unlock()

@@ -97,8 +97,8 @@ func remedyForXDS(cause string) string {
 	return ""
 }
 
-// refused notes that the node has refused a whole response because of err, and logs that unless the last reason was the same. It
-// sets x.attempted, and takes x.mu itself.
+// refused notes that the node has refused a whole response because of err, which must not be nil, and logs that unless the last
+// reason was the same. It sets x.attempted, and takes x.mu itself.
 func (x *xdsRules) refused(err error) {
 	defer x.attempted.set()
 	x.mu.Lock()
@@ -111,7 +111,8 @@ func (x *xdsRules) refused(err error) {
 }
 
 // took notes that the node now uses the rules of r, which have this fingerprint, and sets x.ready and x.attempted. member names
-// the node that has passed r on; "": it is from the server. err lists the wrong rules, or is nil. It takes x.mu itself.
+// the node that has passed r on; "": it is from the server. err lists the wrong rules, or is nil. It takes x.mu itself. It
+// applies nothing: the caller has activated the rules.
 func (x *xdsRules) took(r *xds.Response, member, fingerprint string, err error) {
 	defer x.attempted.set()
 	defer x.ready.set()

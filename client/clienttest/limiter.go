@@ -63,7 +63,7 @@ func New(t testing.TB) *Limiter {
 }
 
 // logUnusedKeys logs each key for which the test has set something and that no client used, as it may be misspelled. If
-// the test has not failed it does nothing.
+// the test has not failed it does nothing. It locks l.mu.
 func (l *Limiter) logUnusedKeys() {
 	if !l.t.Failed() {
 		return
@@ -143,7 +143,7 @@ func (l *Limiter) Limit(key string, units uint32) {
 }
 
 // LimitMeter lets this many units of a meter of key pass from now on, at least 1, as Limit does for the cost. Without it
-// a meter of any name has no limit.
+// a meter of any name has no limit. Units that were counted before no longer count.
 func (l *Limiter) LimitMeter(key, meter string, units uint32) {
 	l.t.Helper()
 	switch err := contract.CheckMeterName(meter); {
@@ -192,7 +192,7 @@ func (l *Limiter) rulesLocked(key string) *rules {
 }
 
 // Lose ends a lease, as if it had not been renewed in time. It blocks until all clients that hold the lease have lost
-// it (client.Lease.Lost). The slot is free then.
+// it (client.Lease.Lost). The slot is free then. The test fails if lease is nil or over already, or if the limiter is down.
 func (l *Limiter) Lose(lease *client.Lease) {
 	l.t.Helper()
 	switch {
@@ -208,7 +208,8 @@ func (l *Limiter) Lose(lease *client.Lease) {
 }
 
 // LoseRuns ends the leases of all runs that key has now, as Lose does for one. Use it if the test cannot get at a lease,
-// such as that of a request which is served behind package httplimit. The test fails if key has no runs.
+// such as that of a request which is served behind package httplimit. The test fails if key has no runs, or if the limiter is
+// down. It blocks until all clients have lost these leases.
 func (l *Limiter) LoseRuns(key string) {
 	l.t.Helper()
 	if l.isDown() {
@@ -233,7 +234,7 @@ func (l *Limiter) isDown() bool {
 }
 
 // waitForLoss makes each client renew the lease with this id, and blocks until all have learned that it has ended. The lease
-// must have ended, and the limiter must not be down. l.mu must not be locked.
+// must have ended, and the limiter must not be down. It locks l.mu.
 func (l *Limiter) waitForLoss(id string) {
 	l.mu.Lock()
 	clients := slices.Clone(l.clients)
@@ -323,7 +324,7 @@ func requestsIn(message proto.Message) (all []Request) {
 	return all
 }
 
-// failIfDown returns an error during an outage.
+// failIfDown is a hook: it returns a status error if SetDown has begun an outage, else nil. It locks l.mu.
 func (l *Limiter) failIfDown(context.Context, proto.Message) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -333,21 +334,22 @@ func (l *Limiter) failIfDown(context.Context, proto.Message) error {
 	return nil
 }
 
-// decide decides a request by the rules of its key.
+// decide decides a request by the rules of its key. It counts the cost if it is allowed, leaves meters to the caller, and locks
+// l.mu.
 func (l *Limiter) decide(req *sluicev1.CheckRequest) *sluicev1.Decision {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.rulesLocked(req.GetKey()).decide(req, false)
 }
 
-// grant decides whether a run may start while its key has inUse others.
+// grant decides whether a run may start while its key has inUse others. It counts the units if so, and locks l.mu.
 func (l *Limiter) grant(req *sluicev1.AcquireRequest, inUse int) *sluicev1.AcquireResponse {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.rulesLocked(req.GetKey()).grant(req, uint32(inUse))
 }
 
-// giveBack gives units of key back that decide or grant has counted.
+// giveBack gives units of key back that decide or grant has counted. It locks l.mu.
 func (l *Limiter) giveBack(key string, units uint32) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -137,7 +137,8 @@ func (m *middleware) acquisition(of client.CheckRequest, id string, run bool) cl
 // giveUp releases the leases of a request, and settles the cost and the meters that the handler has noted in s. A further
 // key keeps a Cost or Meters of its own. status is that of the HTTP response: if it is 202 and the handler has noted
 // nothing, the lease of the request's own key is detached for a worker instead. giveUp blocks for the limiter's answers,
-// also if ctx has ended. It returns all errors joined, which are for the log. Call it once.
+// also if ctx has ended. It returns all errors joined, which are for the log. It locks s.mu. Call it once, and only for an answer
+// that is allowed.
 func (a *answer) giveUp(ctx context.Context, status int, s *settlement) error {
 	cost, used := s.said()
 	if cost == nil && used == (client.Meters{}) {

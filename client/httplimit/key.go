@@ -58,7 +58,7 @@ func tiersToLog(r *http.Request, own string, further []client.CheckRequest) stri
 }
 
 // withoutKey returns err, or if its text reveals key, an error with that text and "…" in place of the key. The errors of a
-// *client.Client have no key, but those of another Limiter may.
+// *client.Client have no key, but those of another Limiter may. err must not be nil. The new error does not wrap it.
 func withoutKey(err error, key string) error {
 	if !contract.TellsKey(err.Error(), key) {
 		return err

@@ -66,7 +66,7 @@ func (l *LastKnown) RateLimit(key string, limit uint32, d client.Decision, now t
 	return contract.RateLimit{Limit: k.limit, Remaining: k.remaining, Reset: max(0, k.reset.Sub(now))}
 }
 
-// keepLocked remembers k for the key with the hash id. It may forget older entries.
+// keepLocked remembers k for the key with the hash id. It may forget older entries. l.mu must be locked.
 func (l *LastKnown) keepLocked(id uint64, k known) {
 	if _, ok := l.recent[id]; !ok && len(l.recent) >= l.half {
 		l.older, l.recent = l.recent, make(map[uint64]known, l.half)

@@ -153,7 +153,7 @@ type middleware struct {
 
 // serve answers r: by next if it may pass, else by a refusal. It gives the request an id, and the response the rate-limit
 // headers. It blocks until the response is complete, and may then discard the rest of the request's body, for discardTime at
-// most.
+// most. serve itself asks the limiter, and gives up the request's leases.
 func (m *middleware) serve(out http.ResponseWriter, r *http.Request, next http.Handler) {
 	w := &response{ResponseWriter: out, implicit: http.StatusOK, write: m.Refuse, upload: newUpload(r), shutdowns: &m.shutdowns}
 	r = EnsureRequestID(w, r)
@@ -253,9 +253,9 @@ type answer struct {
 	held       []client.Grant        // the grant of each of these, if leases were asked for
 }
 
-// askLimiter asks for cost units of key, maxCost at most, and for a slot if run is set. It adds what Config.Meters,
-// Config.Reserve and Config.Also say about r. A denial is no error. If the answer has a lease, the caller must give it up,
-// as serveHolding does. askLimiter blocks as long as calls of the limiter may take.
+// askLimiter asks for cost units of key, maxCost at most, and for a slot if run is set. tier is what Config.Key returned. It adds
+// what Config.Meters, Config.Reserve and Config.Also say about r. A denial is no error. If the answer has a lease, the caller
+// must give it up, as serveHolding does. askLimiter blocks as long as calls of the limiter may take.
 func (m *middleware) askLimiter(r *http.Request, key, tier string, cost uint32, run bool) (answer, error) {
 	own := client.CheckRequest{Key: key, Tier: tier, Cost: &cost, Meters: m.metersOf(r)}
 	reserve := m.Reserve != nil && m.Reserve(r)
@@ -275,9 +275,10 @@ func (m *middleware) askLimiter(r *http.Request, key, tier string, cost uint32, 
 	}, err
 }
 
-// serveHolding has next serve a run or a request whose cost is reserved, of which a is the answer. The lease is nil if it
-// passed without a decision. serveHolding settles the cost and gives up the lease when next calls Settle, returns or panics.
-// That is before the end of a short response is sent: a client that then starts its next run finds the slot free.
+// serveHolding has next serve a run or a request whose cost is reserved, of which a is the answer, an allowed one. It blocks
+// until next has returned, and logs failures. The lease is nil if it passed without a decision. serveHolding settles the cost and
+// gives up the lease when next calls Settle, returns or panics. That is before the end of a short response is sent: a client that
+// then starts its next run finds the slot free.
 func (m *middleware) serveHolding(w *response, r *http.Request, next http.Handler, a *answer) {
 	s := &settlement{outer: r.Context(), reserved: a.meters}
 	s.giveUp = func() {
@@ -312,9 +313,9 @@ func (m *middleware) refuseKey(w *response, r *http.Request, tier string, err er
 	refuse(w, e, 0)
 }
 
-// refuse writes the response for e, by Config.Refuse if there is one; if that writes nothing, the body is the contract's.
-// Set the rate-limit headers before. refuse sets Retry-After to wait. If wait is 0 there is no such header, except for
-// rate_limit_exceeded and service_unavailable: then it is 30 to 60 seconds.
+// refuse writes the response for e, by Config.Refuse if there is one; if that writes nothing, the body is the contract's. The
+// response must not have begun. Set the rate-limit headers before. refuse sets Retry-After to wait. If wait is 0 there is no such
+// header, except for rate_limit_exceeded and service_unavailable: then it is 30 to 60 seconds.
 func refuse(w *response, e contract.Error, wait time.Duration) {
 	body, h := e.Body(), w.Header()
 	e = contract.Error{Code: body.Error, Message: body.Message}

@@ -100,7 +100,8 @@ func (w *response) WriteHeader(status int) {
 	w.ResponseWriter.WriteHeader(status)
 }
 
-// Write adds to the response. A response that is held back is sent as soon as it is longer than maxHeld.
+// Write adds b to the response's body, after the implicit status if there is none yet. A response that is held back is sent as
+// soon as it is longer than maxHeld.
 func (w *response) Write(b []byte) (int, error) {
 	w.begin()
 	if w.held != nil && len(w.held.body)+len(b) <= maxHeld {
@@ -111,7 +112,8 @@ func (w *response) Write(b []byte) (int, error) {
 	return w.ResponseWriter.Write(b)
 }
 
-// ReadFrom writes all of r. io.Copy calls it, so that the server can copy a file without reading it into memory.
+// ReadFrom adds all of r to the response's body, as Write does, and returns the number of bytes. io.Copy calls it, so that the
+// server can copy a file without reading it into memory.
 func (w *response) ReadFrom(r io.Reader) (int64, error) {
 	w.begin()
 	if w.held != nil {

@@ -41,7 +41,8 @@ type upload struct {
 	reading sync.Mutex // held during each Read: that of a proxy's transport may still be under way when finish begins to read
 }
 
-// newUpload returns the body of r. It returns nil if r has none.
+// newUpload returns a wrapper of r.Body that notes how far it is read, or nil if r has no body. It does not change r: the caller
+// sets r.Body to the wrapper.
 func newUpload(r *http.Request) *upload {
 	if r.ContentLength == 0 || r.Body == nil || r.Body == http.NoBody {
 		return nil
@@ -49,7 +50,7 @@ func newUpload(r *http.Request) *upload {
 	return &upload{ReadCloser: r.Body}
 }
 
-// Read reads the body, and notes when its end is reached.
+// Read reads the body, and notes when its end is reached. It locks u.reading, so it also waits for a Read that is under way.
 func (u *upload) Read(b []byte) (int, error) {
 	u.reading.Lock()
 	defer u.reading.Unlock()
@@ -114,8 +115,8 @@ func replaceHeader(h, by http.Header) {
 }
 
 // finish sends the rest of the response when the handler has returned. If the request's body is still arriving and
-// the response was held back so far, finish then discards the body, and blocks until the body has ended or one of the
-// bounds above is reached. So call finish last, when the run has given up its slot. If the response was longer than
+// the response was held back so far, finish then discards the body, and blocks until the body has ended or a bound is reached,
+// such as discardTime or discardBytes. So call finish last, when the run has given up its slot. If the response was longer than
 // maxHeld or was flushed, net/http deals with the rest of the body.
 func (w *response) finish() {
 	if w.upload.pending() && !w.hijacked {

@@ -23,7 +23,7 @@ var (
 )
 
 // accept returns a node's decoded metadata. If that cannot be decoded, or differs in what members must agree on, it logs and
-// counts a refusal and returns an error. It does not add the node to the roster. d.g.mu must not be held.
+// counts a refusal and returns an error. It does not add the node to the roster. It locks d.g.mu.
 func (d *delegate) accept(n *memberlist.Node) (Meta, error) {
 	d.g.mu.Lock()
 	ours := d.g.meta

@@ -284,8 +284,8 @@ func (g *Gossip) shutDown() error {
 	return nil
 }
 
-// reconcileLoop regularly compares the roster with memberlist's members. Events keep the two equal; the loop
-// corrects and logs a difference all the same. It also reviews the paths to them. It returns when ctx ends.
+// reconcileLoop regularly compares the roster with memberlist's members. Events keep the two equal; the loop corrects and logs a
+// difference all the same. It also reviews the paths to them. It blocks until ctx ends: Start runs it in one goroutine.
 func (g *Gossip) reconcileLoop(ctx context.Context) {
 	ticker := time.NewTicker(g.config.Timing.Reconcile)
 	defer ticker.Stop()

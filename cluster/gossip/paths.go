@@ -37,7 +37,7 @@ func (p *paths) answered(addr netip.AddrPort) {
 	p.to[addr] = to
 }
 
-// dialled records the result of an attempt to connect to an IP:port by TCP. err is nil if it succeeded.
+// dialled records the result of an attempt to connect to an IP:port by TCP. err is nil if it succeeded. It locks p.mu.
 func (p *paths) dialled(address string, err error) {
 	addr, _ := netip.ParseAddrPort(address) // review drops an invalid one
 	p.mu.Lock()
@@ -49,7 +49,7 @@ func (p *paths) dialled(address string, err error) {
 	p.to[addr] = to
 }
 
-// undialled returns those addresses of living members to which the last connection failed.
+// undialled returns those addresses of living members to which the last connection failed. It locks p.mu.
 func (p *paths) undialled(living map[netip.AddrPort]bool) (all []netip.AddrPort) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -63,7 +63,7 @@ func (p *paths) undialled(living map[netip.AddrPort]bool) (all []netip.AddrPort)
 
 // review begins the next interval of observation: it adds one to each member's count of reviews without an answered ping, and to
 // that of reviews without a connection if the last one failed. others is the result of roster.others; paths to all other
-// addresses are forgotten. closed reports UDP as closed after more than maxUnanswered reviews without an answer.
+// addresses are forgotten. closed reports UDP as closed after more than maxUnanswered reviews without an answer. It locks p.mu.
 func (p *paths) review(others map[string]life, maxUnanswered int) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -79,8 +79,8 @@ func (p *paths) review(others map[string]life, maxUnanswered int) {
 	p.to, p.maxUnanswered = living, maxUnanswered
 }
 
-// closed returns a sentence for each of TCP and UDP by which some members have not been reached for too many reviews; nil if
-// there are none. It also reports each such member to log, while it holds p.mu.
+// closed returns a sentence for each of TCP and UDP by which some members have not been reached for more than maxUndialled (TCP)
+// or p.maxUnanswered (UDP) reviews; nil if there are none. It locks p.mu, and meanwhile reports each such member to log.
 func (p *paths) closed(log *diagnosis.Log) []string {
 	p.mu.Lock()
 	defer p.mu.Unlock()

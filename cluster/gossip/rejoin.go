@@ -137,8 +137,8 @@ func (a *attempt) answered(addr netip.AddrPort) {
 }
 
 // join tries to join at addrs, and blocks until all have answered or failed. The results go to a.reached and a.errs. It skips
-// this node, addresses that this attempt has tried, and living members unless a.again is set. It overwrites addrs. Several
-// goroutines may call it at once, without a.mu.
+// this node, addresses that this attempt has tried, and living members unless a.again is set. It overwrites addrs. It locks a.mu,
+// and several goroutines may call it at once.
 func (a *attempt) join(addrs []netip.AddrPort) {
 	living, _ := a.g.roster.addresses()
 	a.mu.Lock()

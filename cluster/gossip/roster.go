@@ -114,8 +114,8 @@ func (r *roster) synced(asked bool) {
 	r.signal()
 }
 
-// gone records that memberlist took a process for dead. If the process had drained, it has left on purpose, and no attempt
-// is made to reach it.
+// gone records that memberlist took a process for dead. If the process had drained, it has left on purpose, and no attempt is
+// made to reach it. id is memberlist's name for it. gone locks r.mu, and signals the change.
 func (r *roster) gone(id string, now time.Time) {
 	r.mu.Lock()
 	r.goneLocked(id, now)
@@ -165,7 +165,7 @@ type Former struct {
 	Left   bool      // it drained first; otherwise it vanished
 }
 
-// former returns the members that left in the last hour, or vanished in the last day, in any order.
+// former returns the members that left in the last hour, or vanished in the last day, in any order. It locks r.mu.
 func (r *roster) former(now time.Time) (all []Former) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -223,7 +223,8 @@ func (r *roster) aliveLocked(name string) bool {
 	return false
 }
 
-// members returns the living members in the order of their names: for each name the process with the highest boot number.
+// members returns the living members in the order of their names: for each name the process with the highest boot number. It
+// locks r.mu. The result includes this node, has Gossip filled in, and belongs to the caller.
 func (r *roster) members() []Meta {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -247,7 +248,7 @@ func (r *roster) members() []Meta {
 }
 
 // namesakes returns the gossip addresses of living processes with this node's name, the highest boot number first. It leaves out
-// own, the address of this process.
+// own, the address of this process. It locks r.mu.
 func (r *roster) namesakes(own netip.AddrPort) (all []netip.AddrPort) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -306,8 +307,8 @@ func (r *roster) reconcile(ids []string, version uint64, now time.Time) bool {
 	return changed
 }
 
-// addresses returns the addresses of living members, this node included, and the last known ones of members that
-// vanished.
+// addresses returns the gossip addresses of living processes, this one included, and the last known ones of members that vanished
+// without draining, however long ago. It locks r.mu. Both results belong to the caller.
 func (r *roster) addresses() (living map[netip.AddrPort]bool, missing []netip.AddrPort) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -323,7 +324,7 @@ func (r *roster) addresses() (living map[netip.AddrPort]bool, missing []netip.Ad
 	return living, missing
 }
 
-// others returns the living processes with other names, by memberlist's names.
+// others returns copies of the living processes that do not have this node's name, by memberlist's name for each. It locks r.mu.
 func (r *roster) others() map[string]life {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -376,7 +377,7 @@ func (r *roster) bootLocked(name string, boot uint64) {
 // bootsFormat is the first byte of encoded boot numbers.
 const bootsFormat = 1
 
-// encodeBoots returns all boot numbers, encoded for another member.
+// encodeBoots returns the highest known boot number of each name, encoded for mergeBoots of another member. It locks r.mu.
 func (r *roster) encodeBoots() []byte {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -83,7 +83,8 @@ func startTransport(ctx context.Context, t *memberlist.NetTransport, cut func(ne
 // StreamCh returns the channel from which memberlist takes accepted connections.
 func (t *transport) StreamCh() <-chan net.Conn { return t.accepted }
 
-// forwardAccepted passes accepted connections on to memberlist until Shutdown has closed the sockets.
+// forwardAccepted passes accepted connections on to memberlist until Shutdown has closed the sockets. It blocks: startTransport
+// runs it in one goroutine.
 func (t *transport) forwardAccepted() {
 	for {
 		select {
@@ -136,8 +137,9 @@ func (t *transport) DialAddressTimeout(a memberlist.Address, timeout time.Durati
 	return c, nil
 }
 
-// join has list, which uses t, exchange its members with the node at addr, and blocks until that has ended. answered reports whether
-// gossip has answered there, and the connection held. Only a running node with this one's label does that, also if the exchange fails.
+// join has list, which uses t, exchange its members with the node at addr, and blocks until that has ended. answered reports
+// whether gossip has answered there, and the connection held. Only a running node with this one's label does that, also if the
+// exchange fails. err is nil if the exchange succeeded.
 func (t *transport) join(list *memberlist.Memberlist, addr netip.AddrPort) (answered bool, err error) {
 	name, conn := rand.Text(), new(endingConn)
 	t.joining.Store(name, conn)

@@ -7,10 +7,10 @@ import (
 	"time"
 )
 
-// Update sends new metadata of this node to all members: that it drains, a higher boot number, another policy. It does not
-// wait until they have received it. It returns an error if the name or what members must agree on differs, and ErrStopped
-// after Leave or Shutdown. m replaces all of the metadata, and its Gossip is ignored. Metadata that is too long is an error too.
-// After an error nothing has changed.
+// Update sends new metadata of this node to all members: that it drains, a higher boot number, another policy. It does not wait
+// until they have received it. It returns an error if the name or what members must agree on differs, and ErrStopped after Leave
+// or Shutdown. m replaces all of the metadata, and its Gossip is ignored. Metadata that is too long is an error too. After an
+// error nothing has changed. It locks g.updating and g.mu, and repeats the message by itself.
 func (g *Gossip) Update(m Meta) error {
 	g.updating.Lock()
 	defer g.updating.Unlock()
@@ -53,7 +53,8 @@ func (g *Gossip) spread() {
 // policy at once. Members ignore what they know.
 var repetitions = []int{5, 10, 20, 40}
 
-// repeatLoop sends new metadata of this node again, as repetitions says. It returns when ctx ends.
+// repeatLoop sends the metadata of this node again after each Update, with the pauses in repetitions. It blocks until ctx ends:
+// Start runs it in one goroutine.
 func (g *Gossip) repeatLoop(ctx context.Context) {
 	again := time.NewTimer(0)
 	again.Stop()

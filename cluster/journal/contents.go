@@ -64,7 +64,8 @@ var (
 
 // addSegment adds a segment with the header h, which must not be zero, before its records are added. at is the clock of its first
 // block. If the files before it lack records that were written, addSegment notes a gap and ends all chains: a partition's later
-// changes count only after a new state. The caller sets the segment's size once it has read the records.
+// changes count only after a new state. It appends the segment to c.segments. The caller sets the segment's size once it has read
+// the records.
 func (c *contents) addSegment(number uint64, h *header, at clock) {
 	if n := len(c.segments); n > 0 {
 		switch before := &c.segments[n-1]; {

@@ -113,7 +113,7 @@ func (j *Journal) resume() (ok bool) {
 	return true
 }
 
-// failing reports whether there is a fault.
+// failing reports whether there is a fault. It locks j.mu.
 func (j *Journal) failing() bool {
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -126,8 +126,8 @@ var (
 )
 
 // claim locks the directory against other processes, unless j.lock is still the lock file there: the directory may have been
-// replaced. It returns errInUse, without waiting, if the file cannot be locked, and the system's error if it cannot be opened.
-// Only Open and the goroutine that writes may call it, without j.mu.
+// replaced. It sets j.lock, and closes the former one. It returns errInUse, without waiting, if the file cannot be locked, and
+// the system's error if it cannot be opened. Only Open and the goroutine that writes may call it, without j.mu.
 func (j *Journal) claim() error {
 	name := filepath.Join(j.Dir, lockName)
 	if j.lock != nil && isAt(j.lock, name) {
@@ -162,7 +162,8 @@ func isAt(f *os.File, name string) bool {
 }
 
 // review forgets the segments whose files are gone, and the places of states in them. It raises j.next above all files in the
-// directory. If the directory cannot be listed, it returns the error and changes nothing. j.mu must not be held.
+// directory. If the directory cannot be listed, it returns the error and changes nothing. It locks j.mu. Only the goroutine that
+// writes may call it.
 func (j *Journal) review() error {
 	numbers, err := list(j.Dir)
 	if err != nil {

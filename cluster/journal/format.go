@@ -107,7 +107,7 @@ type record struct {
 }
 
 // append appends the encoded record to b, and returns the longer b. Of a recordState it leaves out r.data: the caller must call
-// appendState next.
+// appendState next. The result does not refer to r.
 func (r *record) append(b []byte) []byte {
 	b = append(b, r.kind)
 	switch r.kind {

@@ -155,8 +155,8 @@ func (c *chain) load(r *record, shift time.Duration, to Loader) (err error) {
 	return err
 }
 
-// adopt takes over the chains, segments and members of c, after load, so that the journal continues that log. now is this
-// process's clock. adopt takes no lock, so only Read may call it.
+// adopt takes over the chains, segments and members of c, after load, so that the journal continues that log. It sets what
+// LastRun, Stored and Restored return. now is this process's clock. adopt takes no lock, so only Read may call it.
 func (j *Journal) adopt(c *contents, now clock) {
 	j.found = c.chains
 	j.lastRun = ownership.LastRun{Members: c.members, Clean: c.clean}

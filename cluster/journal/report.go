@@ -54,6 +54,7 @@ func (j *Journal) SetMembers(names []string) {
 
 // Recorded queues changes that this node, which holds p, has recorded, to be written. It skips those that the state in the log
 // has already. Changes must be reported in order, and none left out. It does not wait for the disk, and keeps no reference to c.
+// It locks j.mu. c must have at least one change.
 func (j *Journal) Recorded(p limiter.PartitionID, c *limiter.Changes) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -74,7 +75,7 @@ func (j *Journal) Applied(p limiter.PartitionID, changes []byte, from, first uin
 
 // SetPosition notes that p's state in the table is at this position; zero means that it has none. Call it after each change of
 // the state that Recorded does not report. Only a new generation causes a write: of the position, or of the whole state if the
-// log lacks it. SetPosition does not wait for the disk. It is part of [ownership.Files].
+// log lacks it. SetPosition locks j.mu, and does not wait for the disk. It is part of [ownership.Files].
 func (j *Journal) SetPosition(p limiter.PartitionID, at ownership.Position) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -101,7 +102,8 @@ func (j *Journal) Replaced(p limiter.PartitionID) {
 
 // Restored tells the journal that the caller has put the state that Read has found of p into use. If the log cannot continue that
 // state, it is written anew. idle is for how long no node could renew a lease, as far as the files show: from the last write of
-// the last process that wrote a state or changes of p, until Read. Later processes may have ended before they had p.
+// the last process that wrote a state or changes of p, until Read. The caller extends the leases by that time. Restored locks
+// j.mu, and does not wait for the disk.
 func (j *Journal) Restored(p limiter.PartitionID) (idle time.Duration) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -112,8 +114,8 @@ func (j *Journal) Restored(p limiter.PartitionID) (idle time.Duration) {
 	return j.idle[p]
 }
 
-// Left says that this node has p no more. The log keeps the state for a while: until the other nodes have written theirs it may be all
-// there is.
+// Left says that this node has p no more. The log keeps the state for a while: until the other nodes have written theirs it may
+// be all there is. Left locks j.mu, writes nothing, and does nothing if the journal does not write p.
 func (j *Journal) Left(p limiter.PartitionID) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -122,9 +124,9 @@ func (j *Journal) Left(p limiter.PartitionID) {
 	}
 }
 
-// Forget says that another node holds p, so that what Read has found is outdated. The journal writes an empty state without a position in
-// its place: the segment with the old one may stay for long, and the next process must not begin with it. Forget does nothing if
-// the journal writes p, or is about to: for that there is Left.
+// Forget says that another node holds p, so that what Read has found is outdated. The journal writes an empty state without a
+// position in its place: the segment with the old one may stay for long, and the next process must not begin with it. Forget does
+// nothing if the journal writes p, or is about to: for that there is Left. It locks j.mu, and does not wait for the disk.
 func (j *Journal) Forget(p limiter.PartitionID) {
 	j.mu.Lock()
 	defer j.mu.Unlock()

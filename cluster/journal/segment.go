@@ -129,8 +129,8 @@ func (r *segmentReader) begin() error {
 }
 
 // each calls visit for each remaining record, until the file ends, something cannot be read or ctx ends. r.err then says why, and
-// is nil at the end of the file. partitions is how many the cluster has. The record and its data are valid only during visit, and
-// r.at is then the clock of its block.
+// is nil at the end of the file. r.read is where the last sound block ends. partitions is how many the cluster has. The record
+// and its data are valid only during visit, and r.at is then the clock of its block.
 func (r *segmentReader) each(ctx context.Context, partitions int, visit func(*record)) {
 	for before := r.read; r.next(ctx); before = r.read {
 		for r.records.next(&r.record, partitions) {
@@ -178,7 +178,7 @@ func (r *segmentReader) next(ctx context.Context) bool {
 	return true
 }
 
-// fill reads as many bytes as b has.
+// fill reads len(b) bytes into b. It returns errCut if the file ends before, else the system's error. It does not advance r.read.
 func (r *segmentReader) fill(b []byte) error {
 	_, err := io.ReadFull(r.from, b)
 	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {

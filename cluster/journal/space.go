@@ -55,7 +55,8 @@ func (j *Journal) sync() (err error) {
 
 // reclaim removes the segments that no partition has needed for keepFor from j.segments, and returns their numbers: the caller
 // must delete the files. The last segment always stays. If the needed segments take far more space than the states in them,
-// reclaim has the states in the oldest written anew, so that it can be deleted later. j.mu must not be held.
+// reclaim has the states in the oldest written anew, so that it can be deleted later. keepFor counts from the first call that
+// finds a segment unneeded. It locks j.mu.
 func (j *Journal) reclaim(now time.Time) (unneeded []uint64) {
 	j.mu.Lock()
 	defer j.mu.Unlock()

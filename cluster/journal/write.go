@@ -27,7 +27,8 @@ type writer struct {
 	changes, state []byte // memory for blocks
 }
 
-// Start begins to write what is reported. Read must have returned without an error.
+// Start begins to write what is reported. Read must have returned without an error. It does not block: two goroutines write and
+// sync until Finish. Call it once.
 func (j *Journal) Start() {
 	j.mu.Lock()
 	j.reports.on, j.reports.minute = true, minutes(j.now().wall)
@@ -73,7 +74,8 @@ func (j *Journal) write(states int) (ok bool) {
 	return ok
 }
 
-// takeTrouble returns the error that maintain has met since the last call.
+// takeTrouble returns and clears the last error that maintain has met; nil if there is none. The caller must pass an error to
+// giveUp. It locks j.mu.
 func (j *Journal) takeTrouble() error {
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -83,7 +85,8 @@ func (j *Journal) takeTrouble() error {
 }
 
 // end writes all that waits, and syncs and closes the segments, but not j.lock. j.workers must have ended, and j.mu must not be
-// held. With clean it adds a recordEnd, if all else was written. An error says that not all counts are on disk.
+// held. With clean it adds a recordEnd, if all else was written. An error says that not all counts are on disk. Only Finish calls
+// it.
 func (j *Journal) end(clean bool) error {
 	if err := j.takeTrouble(); err != nil {
 		j.giveUp(err) // so that all is written anew, as the disk may work again
@@ -140,7 +143,7 @@ func kept(b []byte) []byte {
 }
 
 // nextWanted takes the next partition whose whole state is to be written out of the queue. ok is false if there is none. The
-// caller must pass p to writeState, as nothing queues it again before. j.mu must not be held.
+// caller must pass p to writeState, as nothing queues it again before. It locks j.mu.
 func (j *Journal) nextWanted() (p limiter.PartitionID, ok bool) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -153,7 +156,8 @@ func (j *Journal) nextWanted() (p limiter.PartitionID, ok bool) {
 
 // writeState captures the whole state of p, which nextWanted has returned, and writes it after the queued records. If p has left
 // or got another state meanwhile, it skips the state, and ok is true. bytes is about the state's encoded size, written or not.
-// After false, giveUp has been called. Only the goroutine that writes may call it, without j.mu.
+// After false, giveUp has been called. Only the goroutine that writes may call it, without j.mu. It calls Source.Capture, which
+// may block, and setPlace itself.
 func (j *Journal) writeState(p limiter.PartitionID) (bytes int, ok bool) {
 	rec := record{kind: recordState, partition: p}
 	state := j.Source.Capture(p, func(last uint64) {
@@ -188,7 +192,8 @@ func (j *Journal) writeState(p limiter.PartitionID) (bytes int, ok bool) {
 }
 
 // setPlace notes that the last segment has the whole state of p, of size bytes, so that reclaim keeps the segment. It does
-// nothing if p has left meanwhile. During a fault the note goes to j.fault.places. j.mu must not be held.
+// nothing if p has left meanwhile. During a fault the note goes to j.fault.places. It locks j.mu. Only the goroutine that writes
+// may call it, right after it has written the state.
 func (j *Journal) setPlace(p limiter.PartitionID, size int) {
 	j.mu.Lock()
 	defer j.mu.Unlock()

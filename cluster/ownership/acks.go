@@ -37,9 +37,9 @@ func (a *pendingAcks) reset(now limiter.Instant) {
 	a.partitions, a.urgent, a.lastSent = a.partitions[:0], false, now
 }
 
-// RequestAcks asks the copies of a partition to acknowledge at once what they have, because a call waits for that.
-// The driver calls it after Replicate and before TakeMessages, which sends the request. It does nothing if this
-// node does not hold the partition.
+// RequestAcks asks the copies of a partition to acknowledge at once what they have, because a call waits for that. The driver
+// calls it after Replicate and before TakeMessages, which sends the request. It does nothing if this node does not hold the
+// partition.
 func (m *core) RequestAcks(p limiter.PartitionID) {
 	if h := m.parts[p].holding; h != nil {
 		for _, c := range h.copies {
@@ -59,7 +59,7 @@ func (m *core) sendAcksNow(p *peer) {
 }
 
 // addAcks moves the acknowledgements that wait for a peer, which may be nil, into a batch to it, if they are due. They are due if
-// sendAcksNow was called, or ackDelay after the last ones.
+// sendAcksNow was called, or ackDelay after the last ones. TakeMessages calls it just before it sends b.
 func (m *core) addAcks(p *peer, b *ReplicationBatch) {
 	if p == nil || len(p.acks.partitions) == 0 || !p.acks.urgent && m.now.Sub(p.acks.lastSent) < ackDelay {
 		return

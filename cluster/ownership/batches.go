@@ -35,8 +35,8 @@ type merging struct {
 // IsMerging reports whether merges are under way. The driver should then call ContinueMerges every few milliseconds.
 func (m *Machine) IsMerging() bool { return len(m.merges.queue) > 0 }
 
-// ContinueMerges does what Replicate does, and merges the next batches. Each call may take about 2 ms, so the driver must leave a
-// pause between two calls for other events.
+// ContinueMerges puts recorded changes into messages to the copies, by Replicate, and merges the next batches. It is an event:
+// the driver then takes the messages. Each call may take about 2 ms, so the driver must leave a pause between two calls.
 func (m *Machine) ContinueMerges(now limiter.Instant) {
 	m.Replicate(now)
 	m.mergeNextBatches()
@@ -46,8 +46,8 @@ func (m *Machine) ContinueMerges(now limiter.Instant) {
 // mergeNextBatches answers node from later: but not if that is this node, if the store refuses r, or if another merge of the
 // partition was under way, in which case merge begins nothing. This node must hold the partition, and must not lack changes of
 // r.Gen before r.First. Of changes only the missing ones are added, but of a state all units: those that the partition has
-// already count twice then. offset is what to add to the sender's instants to make them this node's. The merge keeps the bytes of
-// r.
+// already count twice then. offset is what to add to the sender's instants to make them this node's. After true the caller
+// answers. The merge keeps the bytes of r, which must not change.
 func (m *Machine) merge(pt *partition, from string, r *MergeRequest, offset time.Duration) (done bool) {
 	s := &m.merges.parts[pt.id]
 	has, known := s.versions.of(r.Gen)
@@ -99,7 +99,8 @@ func (m *Machine) mergeNextBatches() {
 
 // mergeBatch has g decoded, and once that is done merges its next batch and sends it to the copies. It does nothing if the budget
 // is used up. It reports whether g has ended; then g.err says whether the store has refused it. This node must hold the
-// partition, and g must be its present merge. The caller answers the request, and takes g off the queue.
+// partition, and g must be its present merge. After true the caller takes g off the queue, and answers the request unless g.err
+// is set. After false it must call again later.
 func (m *Machine) mergeBatch(g *merging) (ended bool) {
 	if m.merges.work >= mergeBudget {
 		return false
@@ -141,8 +142,9 @@ func (m *Machine) mergeBatch(g *merging) (ended bool) {
 	return true
 }
 
-// logMerged logs the changes that one call of Store.Merge has returned, and sends them to the copies. merged marks those of the
-// batch. merged is partlyMerged, or for the last batch the position that the merge has reached. This node must hold pt.
+// logMerged logs the changes that one call of Store.Merge has returned, and sends them to the copies. merged is partlyMerged, or
+// for the last batch the position that the merge has reached. This node must hold pt, and the caller must have called logChanges
+// before Store.Merge.
 func (m *Machine) logMerged(pt *partition, result limiter.Merged, merged Position) {
 	for _, s := range [...]LogSegment{{Changes: result.Before}, {Changes: result.Batch, Merged: merged}} {
 		if s.Last > 0 {

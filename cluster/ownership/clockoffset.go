@@ -48,7 +48,8 @@ func (o *ClockOffset) observeReply(asked, sent limiter.Instant) {
 	o.current, o.previous = max(o.current, lowest), max(o.previous, lowest)
 }
 
-// observeReplies calls observeReply for the replies to this node's requests in a frame that has arrived now.
+// observeReplies raises an estimate that the pledge replies in f prove too low. f has arrived at now, by our clock. The caller
+// must have passed f.Stamp to Observe first.
 func (o *ClockOffset) observeReplies(f *Frame, now limiter.Instant) {
 	for i := range f.PledgeReplies {
 		if asked := f.PledgeReplies[i].Asked; asked > 0 && asked <= now {

@@ -1,7 +1,7 @@
 package ownership
 
-// handleSnapshot replaces this node's copy by the state that a holder sent. A holder or candidate ignores it. So does a
-// copy that is fresher, or knows of a later generation. If the store refuses the state, the copy stays as it was.
+// handleSnapshot replaces this node's copy by the state that holder p sent, and queues an acknowledgement. A holder or candidate
+// ignores it, as does a copy that is fresher or knows a later generation. If the store refuses s, the copy stays as it was.
 func (m *core) handleSnapshot(pt *partition, p *peer, s *Snapshot) {
 	outdated := pt.hasCopy && (pt.position.Compare(s.Position) > 0 || pt.latestGen.After(s.Position.Gen))
 	if pt.holding != nil || pt.round != nil || outdated || m.resists(pt, s.Position.Gen) {
@@ -22,7 +22,7 @@ func (m *core) handleSnapshot(pt *partition, p *peer, s *Snapshot) {
 
 // handleDelta applies those of a holder's changes that this node's copy lacks. If some before them are missing, or there is no
 // copy of the holder's generation, it applies none and reports a gap. It does the same, and gives the copy up, if the store
-// refuses them. A holder ignores d.
+// refuses them. In all other cases it queues an acknowledgement for the sender p. A holder ignores d.
 func (m *core) handleDelta(pt *partition, p *peer, d *Delta) {
 	if pt.holding != nil {
 		return

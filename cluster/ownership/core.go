@@ -81,7 +81,7 @@ func (m *core) SetView(now limiter.Instant, v *ring.View) {
 }
 
 // applyView makes the pending view the view of this node. If it differs from the last one, the silence of holders is counted
-// anew. m.pendingView must not be nil, and is nil afterwards.
+// anew. m.pendingView must not be nil, and is nil afterwards. The caller must then call evaluateQueued.
 func (m *core) applyView() {
 	last, v := m.view, m.pendingView
 	m.view, m.pendingView, m.evaluateAll = v, nil, true
@@ -125,7 +125,7 @@ func (m *core) Suspended(now limiter.Instant) {
 	m.evaluateQueued()
 }
 
-// advanceClock sets the time. If the last tick was more than 250 ms ago, this node was paused.
+// advanceClock begins an event: it raises m.now to now. If the last tick was over 250 ms ago, it calls handlePause.
 func (m *core) advanceClock(now limiter.Instant) {
 	m.now = max(m.now, now)
 	m.outbox.delayAcks = false
@@ -134,8 +134,8 @@ func (m *core) advanceClock(now limiter.Instant) {
 	}
 }
 
-// handlePause withdraws all permits and rounds, as others may have taken over. Holdings stay, but need new pledges.
-// Other nodes count as heard just now: what they sent meanwhile may still arrive.
+// handlePause withdraws all permits and rounds, as others may have taken over. Holdings stay, but need new pledges. Other nodes
+// count as heard just now: what they sent meanwhile may still arrive. New views wait for 2 s.
 func (m *core) handlePause() {
 	m.lastTick, m.lastWake = m.now, m.now
 	m.viewsHeldUntil, m.notAloneBefore = m.now.Add(viewDelay), m.now.Add(PledgeDuration)
@@ -169,8 +169,8 @@ func (m *core) enqueue(pt *partition) {
 	}
 }
 
-// evaluateQueued evaluates each partition that an event may concern, until nothing changes any more. Then it sends a
-// heartbeat if one is due. Before the first view it does nothing.
+// evaluateQueued evaluates each partition that an event may concern, until nothing changes any more. Then it sends a heartbeat if
+// one is due. Before the first view it does nothing. Call it last in an event, and never from within evaluate.
 func (m *core) evaluateQueued() {
 	if m.view == nil {
 		return
@@ -200,7 +200,7 @@ func (m *core) evaluateQueued() {
 	}
 }
 
-// evaluate does what is due for one partition, by this node's role, which may change. Others call enqueue instead.
+// evaluate does what is due for pt, by this node's role, which may change. Only evaluateQueued calls it: others call enqueue.
 func (m *core) evaluate(pt *partition) {
 	switch {
 	case pt.round != nil:

@@ -27,9 +27,9 @@ const (
 	minReturnInterval = time.Second // how long a partition is not handed back to the node that it came from
 )
 
-// advanceHandoff hands a partition that this node holds to the node that should hold it. It freezes the partition once
-// that node has a registered copy, and commits once every registered copy has the last change: pt.holding is nil then.
-// It cancels a handoff that takes longer than maxFreeze, or whose receiver no longer fits.
+// advanceHandoff hands a partition that this node holds to the node that should hold it. It freezes the partition once that node
+// has a registered copy, and commits once every registered copy has the last change: pt.holding is nil then. It cancels a handoff
+// that takes longer than maxFreeze, or whose receiver no longer fits.
 func (m *core) advanceHandoff(pt *partition) {
 	h := pt.holding
 	if h.handoff != nil && h.handoff.to == m.Name {
@@ -51,8 +51,8 @@ func (m *core) advanceHandoff(pt *partition) {
 	}
 }
 
-// handoffTarget returns the node that should hold a partition that this node holds: the owner, which may be this node. A node
-// that drains and cannot reach the owner takes the next best one. The result is "" if no node fits.
+// handoffTarget returns the node that should hold pt, which this node holds: the owner, which may be this node. If a hook names a
+// next holder, or this node drains and cannot reach the owner, it is the choice of chooseCopy. It is "" if no node fits.
 func (m *core) handoffTarget(pt *partition) string {
 	owner := m.view.Owner(int(pt.id))
 	if m.hooks.nextHolder(pt) != "" || m.isDraining(m.Name) && !m.reachable(owner) {
@@ -61,8 +61,8 @@ func (m *core) handoffTarget(pt *partition) string {
 	return owner
 }
 
-// mayFreeze reports whether the handoff to the node with copy c may begin now. That node must not be one that would soon
-// hand the partition back: one that drains, or has just handed it over, and so goes by another view.
+// mayFreeze reports whether the holder may now freeze pt for copy c. Yes if c is registered and follows, its node neither drains
+// nor has just handed pt over (it would hand it back), and hooks.allowsHandoff: as a rule with a permit and below maxHandoffs.
 func (m *core) mayFreeze(pt *partition, c *copyProgress) bool {
 	h, p := pt.holding, m.peers[c.name]
 	wouldReturn := p != nil && p.heartbeat.Draining ||
@@ -71,7 +71,7 @@ func (m *core) mayFreeze(pt *partition, c *copyProgress) bool {
 		m.hooks.allowsHandoff(pt, c.name, h.permittedUntil > m.now && m.handoffs < maxHandoffs)
 }
 
-// countHandoffs counts the partitions that are frozen, or whose commit is recent and not confirmed.
+// countHandoffs sets m.handoffs: how many partitions are frozen, or have an unconfirmed commit younger than maxFreeze.
 func (m *core) countHandoffs() {
 	m.handoffs = 0
 	for i := range m.parts {
@@ -82,8 +82,8 @@ func (m *core) countHandoffs() {
 	}
 }
 
-// freeze stops a holder's decisions and sends its last changes. to and boot say which process will hold the partition. It
-// replaces a handoff that is under way. Unless to is this node, advanceHandoff later commits or cancels the new one.
+// freeze stops decisions for pt, which this node must hold, and sends its last changes. to and boot name the next holder's
+// process. It replaces a handoff under way. Unless to is this node, advanceHandoff later commits or cancels the new one.
 func (m *core) freeze(pt *partition, to string, boot uint64) {
 	h := pt.holding
 	m.handoffs++
@@ -110,7 +110,7 @@ func (h *holding) copiesHaveAll() bool {
 	return true
 }
 
-// commitHandoff ends this node's holding of a frozen partition for good, and sends the commit. This node keeps a copy.
+// commitHandoff ends the holding of frozen pt for good, and sends the commit. copiesHaveAll must be true. This node keeps a copy.
 //
 // The receiver may decide at once, as it inherits the pledges of the copies, from when this node asked for the oldest. The
 // receiver's last message translates that instant to its clock, as if it had taken no time: too early, never too late.

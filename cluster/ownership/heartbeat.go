@@ -12,7 +12,7 @@ func (m *core) sendHeartbeats() {
 	m.broadcast(h)
 }
 
-// handleHeartbeat records how a peer is and which partitions it holds. One that it no longer lists has no known holder.
+// handleHeartbeat keeps a copy of h. A partition that p no longer lists has no known holder. This node may yield a listed one.
 func (m *core) handleHeartbeat(p *peer, h *Heartbeat) {
 	if p.heartbeat.JustStarted && !h.JustStarted {
 		m.evaluateAll = true
@@ -72,7 +72,7 @@ func (m *core) learnHolder(pt *partition, p *peer, g Generation, permitted bool)
 	}
 }
 
-// learnGeneration records that generation g of a partition exists. If this node holds an earlier one, it yields.
+// learnGeneration records that g exists. A holder of an earlier generation yields, unless a hook objects: pt.holding may be nil.
 func (m *core) learnGeneration(pt *partition, g Generation) {
 	if g.After(pt.latestGen) {
 		pt.latestGen = g

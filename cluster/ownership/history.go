@@ -69,8 +69,8 @@ func (m *Machine) beganAt(p *peer, age HistoryAge) limiter.Instant {
 	return m.instantOf(p, age)
 }
 
-// instantOf returns when something happened, by this node's clock, of which the message of p that is being handled says how
-// long ago that was. It returns 0 for 0.
+// instantOf returns the instant of this node's clock that lies age milliseconds before p sent its last message. So age must come
+// from the message that is being handled. The result is 0 if age is 0, and at least 1 otherwise.
 func (m *Machine) instantOf(p *peer, age HistoryAge) limiter.Instant {
 	if age == 0 {
 		return 0
@@ -142,8 +142,9 @@ func (m *Machine) learnHistory(pt *partition, g Generation, began limiter.Instan
 	}
 }
 
-// learnHoldersHistory is learnHistory for the generation with the given number that p holds. If this node's state outranks
-// that, p is told.
+// learnHoldersHistory records that p holds the generation with the given number. age is that of its history, from the message
+// that is being handled. If this node's state outranks it, p is told so. If this node holds an earlier generation, it freezes pt
+// to renew its holding, or yields: pt.holding may be nil afterwards.
 func (m *Machine) learnHoldersHistory(pt *partition, p *peer, number uint64, age HistoryAge) {
 	g := Generation{number, p.name, p.boot}
 	if m.learnHistory(pt, g, m.beganAt(p, age)); m.resists(pt, g) {
@@ -151,7 +152,8 @@ func (m *Machine) learnHoldersHistory(pt *partition, p *peer, number uint64, age
 	}
 }
 
-// handleOutranked withdraws a holder's permit for FailoverTimeout, as r says that another state outranks its own.
+// handleOutranked withdraws a holder's permit for FailoverTimeout, as r says that another state outranks its own. The caller must
+// have checked r.Outranked. It does nothing unless this node holds pt in the generation that r names.
 func (m *Machine) handleOutranked(pt *partition, r *PledgeReply) {
 	if pt.holding != nil && r.Number == pt.gen.Number && r.Asked <= m.now {
 		m.histories[pt.id].outrankedUntil = m.now.Add(FailoverTimeout)

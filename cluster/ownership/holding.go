@@ -42,8 +42,8 @@ func (h *holding) hasRegisteredCopy() bool {
 	return slices.ContainsFunc(h.copies, func(c *copyProgress) bool { return c.registered })
 }
 
-// maintainHolding does what is due for a partition that this node holds. A holder whose pledges have expired has no
-// permit, but stays the holder. If a handoff is committed, pt.holding is nil afterwards.
+// maintainHolding adds and drops copies, asks for pledges, sends changes, advances a handoff and updates the permit of pt, which
+// this node must hold. Without pledges it has no permit, but stays the holder. If a handoff is committed, pt.holding becomes nil.
 func (m *core) maintainHolding(pt *partition) {
 	h := pt.holding
 	if len(h.copies) > 0 { // otherwise nobody waits: Replicate takes them
@@ -153,7 +153,7 @@ func (m *core) removeCopy(pt *partition, c *copyProgress) {
 	pt.holding.copies = slices.DeleteFunc(pt.holding.copies, func(o *copyProgress) bool { return o == c })
 }
 
-// handleRemovedCopy ends the registration of a copy that p has deleted. If it is wanted again by now, it starts anew.
+// handleRemovedCopy unregisters the copy that p has deleted; one that is wanted again starts anew. It ignores an outdated r.
 func (m *core) handleRemovedCopy(pt *partition, p *peer, r *RemovedCopy) {
 	c := pt.copyAt(p)
 	if c == nil || r.Number != pt.gen.Number {

@@ -22,8 +22,8 @@ func (l *changeLog) append(s LogSegment) {
 	l.segments, l.last, l.bytes = append(l.segments, s), s.Last, l.bytes+s.size()
 }
 
-// after returns the segments that have changes after number seq, valid until the log changes. The first of them may have
-// earlier changes too.
+// after returns the segments that have changes after number seq, valid until the log changes. The first of them may have earlier
+// changes too. Trimmed changes are left out without notice: hasAllAfter tells whether there are any.
 func (l *changeLog) after(seq uint64) []LogSegment {
 	if seq >= l.last {
 		return nil
@@ -49,8 +49,8 @@ func (l *changeLog) oldestAfter(seq uint64) (decided limiter.Instant, ok bool) {
 	return 0, false
 }
 
-// logChanges moves the changes that the store has recorded for a partition, which this node holds, into the log. It
-// does not send them. If nobody needs the log, it only counts them.
+// logChanges moves the changes that the store has recorded for a partition, which this node holds, into the log. It does not send
+// them. If nobody needs the log, it empties the log and notes only the number of the last change.
 func (m *core) logChanges(pt *partition) {
 	h := pt.holding
 	var ch limiter.Changes
@@ -99,8 +99,8 @@ func (m *core) trimLog(pt *partition) {
 	}
 }
 
-// setRecording resumes or pauses the recording of changes, and then empties the log. All that changes in a pause counts
-// as one change, which is never logged: a copy that lacks it needs a snapshot.
+// setRecording resumes or pauses the recording of changes of pt, which this node must hold. If that is a switch, it empties the
+// log. All that changes in a pause counts as one change, which is never logged: a copy that lacks it needs a snapshot.
 func (m *core) setRecording(pt *partition, on bool) {
 	if l := &pt.holding.log; l.paused == on {
 		*l = changeLog{last: m.Store.Pause(pt.id, !on), paused: !on}

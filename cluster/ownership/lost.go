@@ -21,8 +21,9 @@ type losses struct {
 // isClosed reports whether nobody may decide for a partition, as its counts were lost.
 func (m *Machine) isClosed(pt *partition) bool { return m.losses.closedUntil[pt.id] > m.now }
 
-// beginEmpty makes this node the holder of a partition that no node has a state of. Its decisions are degraded until
-// every window has passed, also if there was no generation before: a restart of all nodes looks like a first start.
+// beginEmpty makes this node the holder of a partition that no node has a state of. Its decisions are degraded until every window
+// has passed, also if there was no generation before: a restart of all nodes looks like a first start. This node must just have
+// won a round to Begin, and the store must have nothing of pt. The caller then calls updatePermit.
 func (m *Machine) beginEmpty(pt *partition) {
 	last := pt.latestGen.Number
 	m.histories[pt.id].began = m.now
@@ -30,9 +31,9 @@ func (m *Machine) beginEmpty(pt *partition) {
 	m.doubtBeginning(pt, limiter.Degraded, last > 0)
 }
 
-// doubtBeginning marks the answers of a partition that this node has just begun as no more exact than e. If they are degraded,
-// and had says that there was a generation before, its counts are lost: Config.Lost then says how to answer. The result reports
-// that case. This node must hold pt.
+// doubtBeginning marks the answers of pt, which this node has just begun and holds, as no more exact than e, and logs that
+// change. had says that there was a generation before. lost is true if had is, and e is Degraded: doubtBeginning then counts the
+// loss, and halves the limits or closes pt if Config.Lost says so.
 func (m *Machine) doubtBeginning(pt *partition, e limiter.Exactness, had bool) (lost bool) {
 	lost = had && e == limiter.Degraded
 	if e > limiter.Exact {

@@ -47,8 +47,9 @@ func New(c Config) *Machine {
 	return m
 }
 
-// Tick does what is due by time. The driver calls it every TickInterval. At an event that comes more than 250 ms after
-// the last tick, the machine concludes that the process was paused, and withdraws its permits.
+// Tick does what is due by time: heartbeats, pledges, timeouts, the next batches of merges. The driver calls it every
+// TickInterval, and then takes the messages. At an event that comes more than 250 ms after the last tick, the machine concludes
+// that the process was paused, and withdraws its permits.
 func (m *Machine) Tick(now limiter.Instant) {
 	m.merges.savedBytes = 0
 	m.reviewMembers()
@@ -84,6 +85,8 @@ func (m beside) allowsRound(pt *partition, purpose Purpose) bool {
 	return !m.disk.stopped && (m.seesEnoughMembers() || m.minorityTarget(pt) != "")
 }
 
+// allowsVote reports whether the states on disk let this node vote for candidate p. That is always so unless the round is to
+// Begin. For such a round it also sets reply.Stored, whatever the result.
 func (m beside) allowsVote(pt *partition, p *peer, r *VoteRequest, reply *VoteReply) bool {
 	if r.Purpose != Begin {
 		return true
@@ -112,6 +115,9 @@ func (m beside) nextHolder(pt *partition) string { return m.minorityTarget(pt) }
 
 func (m beside) keepsState(pt *partition) bool { return m.outranksLatest(pt) }
 
+// compareStates returns -1, 0 or 1 if this node's state, which is at own, is worse than that of candidate p, as good, or better.
+// Histories count first, then positions, and in a round to Begin then the states on disk. r must be the message that is being
+// handled.
 func (m beside) compareStates(pt *partition, own Position, p *peer, r *VoteRequest) int {
 	order := m.compareWithCandidate(pt, own, p, r)
 	if order == 0 && r.Purpose == Begin {
@@ -229,6 +235,8 @@ func (m beside) begin(pt *partition, r *round) {
 	}
 }
 
+// generationBegins records that this node's state, which was at parent, has become that of g, as holder or as copy. Call it once
+// pt has its new role, and before the state changes in the store.
 func (m beside) generationBegins(pt *partition, parent Position, g Generation) {
 	if h := &m.histories[pt.id]; pt.holding != nil {
 		h.latestBegan, h.outrankedUntil = h.began, 0

@@ -98,7 +98,8 @@ const (
 )
 
 // keepUnmerged keeps what a holder that is about to yield has admitted, until the next holder has merged that. pt.holding must
-// still be set, and its permit withdrawn. A merge that is under way is given up.
+// still be set, and its permit withdrawn. A merge that is under way is given up. It logs the last changes itself. The state must
+// stay in the store until saveUnmergedState has copied it.
 func (m *Machine) keepUnmerged(pt *partition) {
 	s, log := &m.merges.parts[pt.id], &pt.holding.log
 	if s.unmerged != nil {
@@ -126,9 +127,9 @@ func (m *Machine) keepUnmerged(pt *partition) {
 	s.unmerged = u
 }
 
-// inherit records that this node's state, which was at parent, has become that of generation g. Unmerged writes that g has begun
-// with need no merge, unless a later generation may lack them. Call it once pt has its new role, and before the state changes in
-// the store.
+// inherit records that this node's state, which was at parent, has become that of generation g. It forgets unmerged writes that g
+// has begun with, unless a later generation may lack them, and saves the state of those that stay. Call it once pt has its new
+// role, and before the state changes in the store.
 func (m *Machine) inherit(pt *partition, parent Position, g Generation) {
 	s, holds := &m.merges.parts[pt.id], pt.holding != nil
 	if u := s.unmerged; u != nil && (holds && u.gen == parent.Gen || !holds && u.state == nil && g == pt.latestGen) {
@@ -202,8 +203,9 @@ func (u *unmergedWrites) due(to string, now limiter.Instant) bool {
 	return u.to != to || u.tries == 0 || now.Sub(u.sent) >= min(mergeResend<<min(u.tries-1, 8), maxMergeResend)
 }
 
-// sendMergeRequests sends the requests that are due and have room. Those with the fewest tries go first, so that none
-// blocks the others.
+// sendMergeRequests sends the unmerged writes of all partitions to their holders, where a request is due and about maxMergeBytes
+// for each holder leave room. Those with the fewest tries go first, so that none blocks the others. If this node is the holder,
+// it merges the writes itself.
 func (m *Machine) sendMergeRequests() {
 	var unmerged []*partition
 	loads := map[string]*mergeLoad{} // by node
@@ -254,8 +256,9 @@ func (m *Machine) captureUnmerged(pt *partition) *limiter.Capture {
 	return c
 }
 
-// mergeOwnWrites merges unmerged writes into the state of a partition that this node holds again. They are kept until a call
-// finds all of them merged. There must be such writes. It may only begin the merge: mergeNextBatches goes on with it.
+// mergeOwnWrites merges the latest unmerged writes of pt, which must exist, into its state. This node must hold pt. It may only
+// begin the merge: mergeNextBatches goes on with it, and enqueues pt at the end. The call that finds all of them merged forgets
+// them.
 func (m *Machine) mergeOwnWrites(pt *partition) {
 	u := m.merges.parts[pt.id].unmerged
 	r := u.request(pt.id)

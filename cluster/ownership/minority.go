@@ -45,10 +45,10 @@ func (m *Machine) RefusesCalls() bool {
 	return true
 }
 
-// minorityTarget returns the node that should get a partition because this one sees too few members to decide: a
-// node that it hears and that sees enough. It prefers the one that the partition is being handed to, then one with
-// a copy. It returns "" if it hears no such node, or if this node sees enough members, did so at a tick within
-// FailoverTimeout, or was paused then.
+// minorityTarget returns the node that should get a partition because this one sees too few members to decide: a node that it
+// hears and that sees enough. It prefers the one that the partition is being handed to, then one with a copy. It returns "" if it
+// hears no such node, or if this node sees enough members, did so at a tick within FailoverTimeout, or woke from a pause within
+// that time. This node need not hold pt.
 func (m *Machine) minorityTarget(pt *partition) string {
 	if m.now.Sub(max(m.lastWake, m.minority.lastEnough)) < FailoverTimeout || m.seesEnoughMembers() {
 		return ""

@@ -130,7 +130,8 @@ func push[M any](list *[]M, msg M) *M {
 	return &(*list)[len(*list)-1]
 }
 
-// sendDeltas puts segments of the log of a partition that this node holds into the outbox.
+// sendDeltas puts segments of the log of a partition that this node holds into the outbox. The caller updates the copy's
+// progress.
 func (m *core) sendDeltas(to string, pt *partition, segments []LogSegment) {
 	batch := m.outbox.batch(to)
 	batch.DelayAcks = batch.DelayAcks && m.outbox.delayAcks

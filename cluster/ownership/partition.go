@@ -76,8 +76,8 @@ func (pt *partition) role() role {
 	return roleNone
 }
 
-// becomeNone deletes this node's copy, if it has one, from the store too, and forgets the commit of its last handoff.
-// The node must not be the holder or a candidate.
+// becomeNone deletes this node's copy, if it has one, from the store too, and forgets the commit of its last handoff. The node
+// must not be the holder or a candidate. No message is sent.
 func (m *core) becomeNone(pt *partition) {
 	if pt.hasCopy || pt.position != (Position{}) {
 		m.hooks.replacingState(pt)

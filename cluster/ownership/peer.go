@@ -26,8 +26,8 @@ type peer struct {
 	acks                     pendingAcks
 }
 
-// ensurePeer returns the peer with a name, and creates it if it is new. A boot above the known one is a newer process,
-// which replaces in place all that was known. With a lower boot the result is the newer process.
+// ensurePeer returns the peer with a name, and creates it if it is new. A boot above the known one is a newer process, which
+// replaces in place all that was known. With a lower boot it returns the known peer unchanged: check p.boot.
 func (m *core) ensurePeer(name string, boot uint64) *peer {
 	p := m.peers[name]
 	if p == nil {
@@ -108,8 +108,8 @@ func (m *core) countHeardMembers() int {
 	return heard
 }
 
-// Alone reports whether no other node is there that could hold a partition or give a pledge. It is false for 550 ms
-// after a pause, and for 250 ms after the last other member has left the view: messages may be on their way.
+// Alone reports whether no other node could hold a partition or give a pledge: none is live, or all have just started. It is
+// false for 550 ms after a pause, and for 250 ms after the last other member has left the view: messages may be on their way.
 func (m *core) Alone() bool {
 	for _, p := range m.peers {
 		if m.isLive(p) && !p.heartbeat.JustStarted {

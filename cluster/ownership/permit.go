@@ -26,7 +26,7 @@ func (m *core) requestPledges(pt *partition) {
 	}
 }
 
-// handlePledgeReply updates a holder's permit by an answer to its request. A reply may also name a later generation.
+// handlePledgeReply updates a holder's permit and p's copy by r. If r names a later generation, it may yield: pt.holding is nil.
 func (m *core) handlePledgeReply(pt *partition, p *peer, r *PledgeReply) {
 	m.learnGeneration(pt, r.Latest)
 	h := pt.holding
@@ -42,7 +42,7 @@ func (m *core) handlePledgeReply(pt *partition, p *peer, r *PledgeReply) {
 	m.updatePermit(pt)
 }
 
-// updatePermit sets anew until when this node may decide for a partition that it holds.
+// updatePermit computes the permit of pt, which this node must hold, and sets it in the store: 0 if frozen or a hook forbids it.
 func (m *core) updatePermit(pt *partition) {
 	until := limiter.Instant(0)
 	if pt.holding.handoff == nil && m.hooks.allowsPermit(pt) {
@@ -81,8 +81,8 @@ func (m *core) computePermit(pt *partition) limiter.Instant {
 	return until
 }
 
-// setPermit lets the store decide for a partition that this node holds, before the instant until; 0 stops it at once.
-// It checks nothing, and the next updatePermit may undo it.
+// setPermit lets the store decide for a partition that this node holds, before the instant until; 0 stops it at once. It checks
+// nothing, and the next updatePermit may undo it. When a permit begins, it calls extendLeases itself.
 func (m *core) setPermit(pt *partition, until limiter.Instant) {
 	h := pt.holding
 	if h.permittedUntil == until {
@@ -105,8 +105,8 @@ func (m *core) setPermit(pt *partition, until limiter.Instant) {
 	m.Store.Permit(pt.id, until)
 }
 
-// extendLeases returns for how long a holder has had no permit. If that is more than 100 ms, the leases of clients last
-// longer by as much, as nobody could renew them. The caller must then set stoppedAt, so that no pause counts twice.
+// extendLeases returns for how long the holder, which must have no permit, has had none. Above 100 ms it extends clients' leases
+// by as much, as nobody could renew them. The caller must then set stoppedAt, so that no pause counts twice.
 func (m *core) extendLeases(pt *partition) time.Duration {
 	since := pt.holding.stoppedAt
 	if since == 0 {

@@ -74,7 +74,7 @@ func (m *core) handlePledgeRequest(pt *partition, p *peer, r *PledgeRequest) {
 	m.send(p.name, reply)
 }
 
-// handleVoteRequest answers a candidate. A vote binds this node for PledgeDuration, or until the round is withdrawn.
+// handleVoteRequest answers candidate p, and may end this node's round. A vote binds for PledgeDuration, or until p withdraws.
 func (m *core) handleVoteRequest(pt *partition, p *peer, r *VoteRequest) {
 	reply := VoteReply{Partition: pt.id, Round: r.Round, Latest: pt.latestGen}
 	free := pt.holding == nil && !m.hearsOtherHolder(pt, p.name) && m.hooks.allowsVote(pt, p, r, &reply)

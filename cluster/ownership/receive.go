@@ -45,8 +45,8 @@ func (m *core) ReceiveReplication(now limiter.Instant, from string, boot uint64,
 	m.evaluateQueued()
 }
 
-// hear records that a message arrived, and returns its sender. It returns nil if the message must be ignored: it came
-// from this node itself or from an earlier process, or the sender receives nothing from this node.
+// hear begins an event, and records a message that process boot of node from sent at stamp, by its clock. It returns the sender,
+// or nil if the event is over: the message is this node's own or an earlier process's, or the sender says receivesNothing.
 func (m *core) hear(now limiter.Instant, from string, boot uint64, stamp limiter.Instant, receivesNothing bool) *peer {
 	m.advanceClock(now)
 	if from == m.Name {

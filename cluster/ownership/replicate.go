@@ -57,7 +57,7 @@ func (m *core) Replicate(now limiter.Instant) {
 	}
 }
 
-// LinkReset reports that replication batches to a node may have been lost, as their stream was started anew.
+// LinkReset reports that batches to the named node may have been lost. Its copies are asked what they have, and get the rest.
 func (m *core) LinkReset(now limiter.Instant, name string) {
 	m.advanceClock(now)
 	for i := range m.parts {
@@ -103,8 +103,8 @@ func (m *core) sendToCopies(pt *partition) {
 	}
 }
 
-// updateCopy handles a copy's reply to a request for its pledge: it learns how far the copy has come, registers it or
-// ends that, and sends what is missing. The caller must then call updatePermit.
+// updateCopy handles a copy's reply to a request for its pledge: it learns how far the copy has come, registers it or ends that,
+// and sends what is missing. This node must hold pt in the generation of r. The caller then calls updatePermit.
 func (m *core) updateCopy(pt *partition, c *copyProgress, r *PledgeReply) {
 	switch {
 	case c.state == copyUnknown && r.Complete && pt.holding.log.hasAllAfter(r.Seq):
@@ -134,7 +134,7 @@ func (m *core) updateCopy(pt *partition, c *copyProgress, r *PledgeReply) {
 	m.sendToCopies(pt)
 }
 
-// handleAck records how far a copy has come, and sends what it lacks.
+// handleAck records how far the copy at p has come, sends what it lacks and updates the permit. Without such a copy it ignores a.
 func (m *core) handleAck(pt *partition, p *peer, a *Ack) {
 	c := pt.copyAt(p)
 	if c == nil {
@@ -182,7 +182,7 @@ func (m *core) recordAck(pt *partition, c *copyProgress, seq uint64) {
 	}
 }
 
-// rewind has the next sendToCopies send all again that a copy has not acknowledged.
+// rewind has the next sendToCopies send again what c has not acknowledged, or a snapshot if the log lacks it. pt must be held.
 func (m *core) rewind(pt *partition, c *copyProgress) {
 	c.lastRewind, c.lastProgress = m.now, m.now
 	if pt.holding.log.hasAllAfter(c.acked) {

@@ -23,8 +23,8 @@ type round struct {
 // RoundCounts says, for each Purpose, how many rounds this node won and how many it withdrew from.
 type RoundCounts [Begin + 1]struct{ Won, Withdrawn uint64 }
 
-// considerPromotion has a copy start a round if the holder's process has ended, or no holder was heard of for
-// PledgeDuration. While a holder is heard, it deletes a copy that is unused, if that is outdated or this node drains.
+// considerPromotion starts a round if the holder has ended, or none was heard of for PledgeDuration. While a holder is heard, it
+// deletes an unused copy, if that is outdated or this node drains. This node must have the role of a copy, and a view.
 func (m *core) considerPromotion(pt *partition) {
 	h := &pt.holder
 	ended := h.name != "" && !m.sameProcess(h.name, h.gen.Boot)
@@ -129,7 +129,7 @@ func (m *core) votersWithout(silent []string) (voters []string, ok bool) {
 	return voters, len(voters) > 0 || !skipped && m.Alone()
 }
 
-// handleVoteReply counts the vote of p in this node's round. A refusal ends the round.
+// handleVoteReply counts p's vote, if this node's round waits for it. The last vote wins the round, and a refusal ends it.
 func (m *core) handleVoteReply(pt *partition, p *peer, v *VoteReply) {
 	m.learnGeneration(pt, v.Latest)
 	switch r := pt.round; {
@@ -207,7 +207,7 @@ func (m *core) winRound(pt *partition) {
 }
 
 // promote makes this node's copy the holder. Answers are marked as recovering, as the old holder's last changes may be lost.
-// Leases last longer by the time in which nobody could renew them. Only winRound calls it.
+// Leases last longer by the time in which nobody could renew them. Only winRound calls it, and sets the permit.
 func (m *core) promote(pt *partition) {
 	// The old holder may have decided until its next request for a pledge was due.
 	undecided := m.now.Sub(max(pt.lastDecided, 1)) - HeartbeatInterval

@@ -71,8 +71,9 @@ func (m *Machine) RestoredPartitions() uint64 { return m.disk.restoredCount }
 // BypassedPartitions returns how often this node has forgotten a state on its disk, as another node had begun the partition without it.
 func (m *Machine) BypassedPartitions() uint64 { return m.disk.bypassedCount }
 
-// AwaitedMembers reports whether this node keeps partitions from beginning until Config.BootstrapAfter has passed, and returns the
-// members that its files name and that are missing. There are none if it has no files yet.
+// AwaitedMembers returns the other members that this node's files name and that it cannot reach; nil if it has no files yet.
+// waits says that it keeps partitions from beginning until they come or Config.BootstrapAfter has passed. Without files it waits
+// for members that it does not know. missing may be set though waits is false.
 func (m *Machine) AwaitedMembers() (missing []string, waits bool) {
 	for _, name := range m.disk.lastRun.Members {
 		if name != m.Name && !m.reachable(name) {

@@ -47,7 +47,8 @@ type diskState struct {
 // may not have a copy yet: if it dies, their files are all there is.
 const voidsFilesAfter = time.Minute
 
-// readFiles notes what an earlier process of this node has left, if it has Files.
+// readFiles notes what an earlier process of this node has left, if it has Files. New calls it once. It loads no state into the
+// store.
 func (m *Machine) readFiles() {
 	if m.Files == nil {
 		return
@@ -61,9 +62,9 @@ func (m *Machine) readFiles() {
 	}
 }
 
-// reviewStored forgets what this node's files have of a partition if its latest holder has a history of some length, or has begun
-// without these files and has no higher number: at the next start of all nodes they would replace its counts. The caller must
-// just have heard of a holder. Some length means more than voidsFilesAfter.
+// reviewStored deletes what this node's files have of pt in two cases: the latest holder's history is older than voidsFilesAfter,
+// or that holder has begun without these files and has no higher number, so that at the next start of all nodes they would
+// replace its counts. The caller must just have recorded a holder, by learnHoldersHistory.
 func (m *Machine) reviewStored(pt *partition) {
 	d := &m.disk.parts[pt.id]
 	if d.stored == nil {
@@ -242,8 +243,9 @@ func (m *Machine) compareStored(pt *partition, p *peer, r *VoteRequest) int {
 	return order
 }
 
-// refusesBeginning reports whether this node wants another one not to begin a partition, because of what it has on disk,
-// or another member may have: it will start a round itself.
+// refusesBeginning reports whether this node must refuse its vote to p, whose request r is to Begin. It must if it has a better
+// state on disk and may begin with that itself, or while it waits for members that may have one. A node without files does not
+// wait against a candidate that has a state.
 func (m *Machine) refusesBeginning(pt *partition, p *peer, r *VoteRequest) bool {
 	if m.awaitsMembers() && (m.disk.lastRun.Members != nil || r.Stored == (Stored{})) {
 		return true
@@ -310,7 +312,8 @@ func (m *Machine) Stop(now limiter.Instant) (clean bool) {
 	return clean
 }
 
-// CopiesAreComplete reports whether each registered copy of each partition that this node holds has all changes.
+// CopiesAreComplete reports whether each registered copy of each partition that this node holds has acknowledged all logged
+// changes. Changes that are still in the store do not count, so call Stop first. It is true if there is no registered copy.
 func (m *Machine) CopiesAreComplete() bool {
 	for i := range m.parts {
 		if h := m.parts[i].holding; h != nil && h.replicated() < h.log.last {

@@ -27,8 +27,8 @@ var (
 	errStarting       = status.Error(codes.Unavailable, "the node is starting")
 )
 
-// end asks the goroutine that serves the stream to end it with reason, a gRPC status, which must not be nil. end does
-// not wait, and the caller may hold a node's mu. Only the first reason counts.
+// end asks the goroutine that serves the stream to end it with reason, a gRPC status, which must not be nil. end locks s.mu and
+// does not wait, and the caller may hold a node's mu. Only the first reason counts.
 func (s *acceptedStream) end(reason error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

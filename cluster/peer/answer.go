@@ -82,8 +82,9 @@ func (s *service) Forward(stream grpc.BidiStreamingServer[peerv1.ForwardRequest,
 	}
 }
 
-// sendEncoded sends the answers that are ready. It blocks while the other node does not read. Only Forward may call it, as only one
-// goroutine at a time may send on a stream.
+// sendEncoded sends the answers that are ready. It locks s.mu to take them, and then blocks while the other node does not read.
+// After an error they are lost, and the stream must end. Only Forward may call it, as only one goroutine at a time may send on a
+// stream.
 func (s *answerSender) sendEncoded(stream grpc.ServerStream) error {
 	s.mu.Lock()
 	messages := s.encoded
@@ -104,8 +105,9 @@ func (s *answerSender) tooManyUnread() bool {
 	return len(s.encoded) > maxUnreadMessages
 }
 
-// receiveCalls passes the calls that come on the stream to the Handler. It blocks until it can read no more, and returns the reason:
-// io.EOF if the other node sends no more calls, else the gRPC status with which the stream must end.
+// receiveCalls passes the calls that come on the stream to the Handler. It blocks until it can read no more, and returns the
+// reason: io.EOF if the other node sends no more calls, else the gRPC status with which the stream must end. Forward runs it in
+// one goroutine for each stream, after it has read the hello.
 func (s *answerSender) receiveCalls(stream grpc.ServerStream) error {
 	for {
 		var m rawMessage
@@ -154,7 +156,8 @@ type callID struct {
 	kind Kind   // which says what to send of the answer
 }
 
-// add encodes the answer to a call, and has Forward send it. It does not block, and may be called from any goroutine.
+// add encodes the answer to a call, and has Forward send it. It locks s.mu, does not wait for the network, and keeps no reference
+// to answer. Any goroutine may call it.
 func (s *answerSender) add(call callID, answer *Answer) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

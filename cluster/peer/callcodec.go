@@ -21,8 +21,9 @@ func appendStamp(b []byte, now limiter.Instant) []byte {
 	return appendMessage(b, m.SizeVT(), m.MarshalToSizedBufferVT)
 }
 
-// appendCall appends a call to b, an encoded ForwardRequest, and returns the longer b. id is the number that the answer will have.
-// remaining is for how long somebody waits for the answer, counted from the request's stamp. Less than a microsecond counts as one.
+// appendCall appends a call to b, a ForwardRequest that appendStamp has begun, and returns the longer b. id is the number that
+// the answer will have. remaining is for how long somebody waits for the answer, counted from the request's stamp. Less than a
+// microsecond counts as one.
 func appendCall(b []byte, id uint64, c *Call, remaining time.Duration) []byte {
 	key, run, nonce := c.Key, c.Run, c.Nonce
 	if c.Kind == Renew || c.Kind == Release {

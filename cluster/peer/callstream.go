@@ -67,11 +67,10 @@ const (
 	drainPause = 500 * time.Millisecond // and then it lets them pass for so long
 )
 
-// drain blocks until no call waits for its answer, so that the connection can be replaced without losing any. To get
-// there, drain refuses new calls as Undecided for drainTime; if answers take longer, it lets new calls pass for
-// drainPause and tries again. After success calls are still refused, until the next forwardCalls has a stream. If ctx
-// ends, drain returns early, and calls may then be unanswered and new ones accepted. drain does not end the stream:
-// its caller does.
+// drain blocks until no call waits for its answer, so that the connection can be replaced without losing any. To get there, drain
+// refuses new calls as Undecided for drainTime; if answers take longer, it lets new calls pass for drainPause and tries again.
+// After success calls are still refused, until the next forwardCalls has a stream. If ctx ends, drain returns early, and calls
+// may then be unanswered and new ones accepted. drain does not end the stream: its caller does. f.mu must not be held.
 func (f *forwarder) drain(ctx context.Context) {
 	tick := time.NewTicker(time.Millisecond)
 	defer tick.Stop()

@@ -84,8 +84,8 @@ func appendMessage(b []byte, size int, marshal func([]byte) (int, error)) []byte
 	return b
 }
 
-// toMessages returns a message for each item. list is nil, or an earlier result, whose messages it uses again without clearing
-// them: so set must set all fields.
+// toMessages returns a message for each item, which set fills in. list is nil, or an earlier result, which becomes void: its
+// messages are used again without being cleared, so set must set all fields.
 func toMessages[M, T any](list []*M, items []T, set func(*M, *T)) []*M {
 	list = slices.Grow(list[:0], len(items))[:len(items)]
 	for i := range items {
@@ -97,7 +97,8 @@ func toMessages[M, T any](list []*M, items []T, set func(*M, *T)) []*M {
 	return list
 }
 
-// fromMessages returns an item for each message, which set fills in. list is nil, or an earlier result, which is overwritten.
+// fromMessages returns an item for each message, which set gets zeroed and fills in. list is nil, or an earlier result, which is
+// overwritten.
 func fromMessages[T, M any](list []T, messages []*M, set func(*T, *M)) []T {
 	clear(list)
 	list = slices.Grow(list[:0], len(messages))[:len(messages)]

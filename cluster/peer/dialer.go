@@ -66,8 +66,8 @@ type dialer struct {
 // protects that node: retryNow then shortens a later delay, but not this one.
 func (d *dialer) retryNow() { d.retry.raise() }
 
-// closeStream closes the stream, or breaks off the attempt to open one, and does not wait. The dialer then dials
-// again.
+// closeStream closes the stream, or breaks off the attempt to open one, and does not wait. The dialer then dials again. It locks
+// d.mu, and does nothing before the first attempt.
 func (d *dialer) closeStream() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -247,9 +247,9 @@ func (d *dialer) acceptServer(h *peerv1.Hello, addr string) (boot uint64, err er
 
 var errOutdatedServer = errors.New("an earlier process of the node answers there")
 
-// handleSilence is called by the stream's timer when nothing has come for silenceTimeout. It closes the stream. If
-// that is the one for frames it closes all streams that this node has dialled to the node, as the node seems to be
-// unreachable. The dialers then open new ones.
+// handleSilence is called by the stream's timer when nothing has come for silenceTimeout. It closes the stream. If that is the
+// one for frames it closes all streams that this node has dialled to the node, as the node seems to be unreachable. The dialers
+// then open new ones. The timer's mu is held meanwhile; the mu of no dialer may be.
 func (d *dialer) handleSilence() {
 	if d.kind == frameStream {
 		d.node.closeDialedStreams()

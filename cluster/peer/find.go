@@ -26,9 +26,9 @@ type FoundKey struct {
 	SHA256 [sha256.Size]byte // by which the policy lists the key; zero: it does not, or the node does not know
 }
 
-// Find asks the node of that name for the keys that match q. It blocks until the answer has come or ctx ends. A key may be
-// in the result twice. name may be this node's. It returns an error if there is no connection to that node, or its version cannot
-// search.
+// Find asks the node of that name for the keys that match q. It blocks until the answer has come or ctx ends. A key may be in the
+// result twice. name may be this node's. It fails at once without a connection to that node, and also if that node's version
+// cannot search.
 func (t *Transport) Find(ctx context.Context, name string, q Query) ([]FoundKey, error) {
 	c, err := t.operatorClient(name)
 	switch {

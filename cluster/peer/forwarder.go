@@ -70,7 +70,7 @@ func (f *forwarder) connection() (since limiter.Instant, connected bool) {
 	return f.connectionChanged, f.connected
 }
 
-// setConnected says whether new calls are taken. Those that are queued or sent stay so.
+// setConnected says whether new calls are taken. Those that are queued or sent stay so. It locks f.mu.
 func (f *forwarder) setConnected(connected bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -106,7 +106,7 @@ func (f *forwarder) forward(ctx context.Context, calls []*Call, answer func(i in
 
 // sendCalls sends queued calls on the stream. It blocks until ctx, the stream's context, ends or the stream is broken. Only one
 // may run at a time. Calls that it cannot send in time are answered as Undecided. Once it has returned, the caller must call
-// failAll for those that are left.
+// failAll for those that are left. f.mu must not be held.
 func (f *forwarder) sendCalls(ctx context.Context, stream grpc.ClientStream) {
 	for {
 		select {
@@ -153,7 +153,8 @@ func (f *forwarder) nextMessage() (m rawMessage, refused []pendingCall) {
 
 // receiveAnswers passes the answers that come on the stream to the callbacks of their calls, and drops those that come too late.
 // It blocks until the stream has ended, or a message cannot be decoded, and returns the reason, never nil. It tells silence, the
-// stream's timer, when it waits. Afterwards the caller must stop silence, and call failAll for the calls that are left.
+// stream's timer, when it waits. Afterwards the caller must stop silence, and call failAll for the calls that are left. f.mu must
+// not be held.
 func (f *forwarder) receiveAnswers(stream grpc.ClientStream, silence *silenceTimer) error {
 	var answers []receivedAnswer
 	for {
@@ -175,7 +176,8 @@ func (f *forwarder) receiveAnswers(stream grpc.ClientStream, silence *silenceTim
 	}
 }
 
-// takeSent takes a call out of sent. ok is false if it is not there, as after its deadline.
+// takeSent takes the call with that id out of sent: the caller must then answer it. ok is false if it is not there, as after its
+// deadline. It locks f.mu.
 func (f *forwarder) takeSent(id uint64) (c pendingCall, ok bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -200,7 +202,7 @@ func (f *forwarder) scheduleExpiryLocked(deadline, now limiter.Instant) {
 }
 
 // expireCalls answers the calls whose deadline has passed: as Undecided if they were not sent, else as Unknown. It sets the timer
-// for the others. f.mu must not be held.
+// for the others. It locks f.mu. Only that timer calls it.
 func (f *forwarder) expireCalls() {
 	now := f.clock()
 	f.giveUp(func(c *Call) bool {

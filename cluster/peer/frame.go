@@ -12,7 +12,8 @@ import (
 	peerv1 "github.com/overten/sluice/proto/sluice/peer/v1"
 )
 
-// appendFrame appends the encoded frame to b, and returns the longer b. It takes long for a merge request with a large state.
+// appendFrame appends the encoded frame to b, and returns the longer b. It takes long for a merge request with a large state. It
+// does not change f, and the result does not refer to f.
 func appendFrame(b []byte, f *ownership.Frame) []byte {
 	e := encoders.Get().(*encoder)
 	defer e.release()
@@ -176,6 +177,7 @@ func (d *frameDecoder) setMergeRequest(r *ownership.MergeRequest, m *peerv1.Merg
 	})
 }
 
+// purpose returns p as a Purpose. If p is not known it sets d.err, and the result is of no use.
 func (d *frameDecoder) purpose(p peerv1.Purpose) ownership.Purpose {
 	if p < peerv1.Purpose_PURPOSE_PROMOTE || p > peerv1.Purpose_PURPOSE_BEGIN {
 		d.fail(fmt.Errorf("vote_requests.purpose: %d is not known", p))

@@ -43,9 +43,10 @@ func newInbox(deliver func(uint64, *ownership.ReplicationBatch)) *inbox {
 // handOver passes b, which the process with this boot number sent, to the Handler. One goroutine must hand over all
 // batches of a stream, in their order.
 //
-// If b is large, which means that it came in chunks, it must have memory of its own: handOver queues it, keeps it, and
-// returns at once. Of any other batch handOver queues copies of what must wait, removes that from b, and returns when
-// the Handler has handled the rest: the caller may then use the memory of b again. It blocks while too much is queued.
+// If b is large, which means that it came in chunks, it must have memory of its own: handOver queues it, keeps it, and returns at
+// once. Of any other batch handOver queues copies of what must wait, removes that from b, and returns when the Handler has
+// handled the rest: the caller may then use the memory of b again. It blocks while too much is queued. It locks in.mu, but not
+// while the Handler runs.
 func (in *inbox) handOver(boot uint64, b *ownership.ReplicationBatch, large bool) {
 	in.mu.Lock()
 	if large {
@@ -60,7 +61,7 @@ func (in *inbox) handOver(boot uint64, b *ownership.ReplicationBatch, large bool
 	in.deliver(boot, b)
 }
 
-// waitUntilEmpty blocks until the Handler has handled all that is queued. handOver must not be called meanwhile.
+// waitUntilEmpty blocks until the Handler has handled all that is queued. handOver must not be called meanwhile. It locks in.mu.
 func (in *inbox) waitUntilEmpty() {
 	in.mu.Lock()
 	defer in.mu.Unlock()
@@ -100,8 +101,8 @@ func (in *inbox) queueConflictingLocked(boot uint64, b *ownership.ReplicationBat
 	}
 }
 
-// enqueueLocked adds a batch, which must have memory of its own, to the queue. It starts the goroutine that empties
-// the queue if there is none.
+// enqueueLocked adds a batch, which must have memory of its own, to the queue. It starts the goroutine that empties the queue if
+// there is none. The caller must hold in.mu. It does not block, however much is queued.
 func (in *inbox) enqueueLocked(b queuedBatch) {
 	in.bytes += b.size
 	eachPartition(b.ReplicationBatch, func(p limiter.PartitionID) { in.queuedPerPartition[p]++ })
@@ -110,8 +111,9 @@ func (in *inbox) enqueueLocked(b queuedBatch) {
 	}
 }
 
-// deliverQueued passes the queued batches to the Handler, one after the other, and returns when there are none left.
-// Only enqueueLocked starts it, with one batch in the queue, so that there is one such goroutine at a time.
+// deliverQueued passes the queued batches to the Handler, one after the other, and returns when there are none left. Only
+// enqueueLocked starts it, with one batch in the queue, so that there is one such goroutine at a time. It locks in.mu, but not
+// while the Handler runs.
 func (in *inbox) deliverQueued() {
 	in.mu.Lock()
 	defer in.mu.Unlock()

@@ -87,10 +87,10 @@ func (n *node) dialLocked(addr string) {
 	}
 }
 
-// setListed notes that n is a member which listens at addr. Unless addr is dialled already, setListed closes the streams
-// that this node has dialled to n, and dials addr in the background. boot is the number of the process there, or 0 if
-// that is not known. Another number than before closes no stream, but abilities that an earlier process has announced no
-// longer count.
+// setListed notes that n is a member which listens at addr. Unless addr is dialled already, setListed closes the streams that
+// this node has dialled to n, and dials addr in the background. boot is the number of the process there, or 0 if that is not
+// known. Another number than before closes no stream, but abilities that an earlier process has announced no longer count. It
+// locks n.mu.
 func (n *node) setListed(addr string, boot uint64) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -111,10 +111,10 @@ func (n *node) setListed(addr string, boot uint64) {
 // member that it cannot reach either.
 const connectGrace = 1500 * time.Millisecond
 
-// shouldBeConnected reports whether it is a fault that there has been no stream to n since disconnectedSince. The
-// caller must know that there was none: shouldBeConnected does not look for streams. It is a fault if n has been a
-// member, and without a stream, for more than connectGrace, unless the latest known process of n has ended, which
-// gossip may notice a moment later.
+// shouldBeConnected reports whether it is a fault that there has been no stream to n since disconnectedSince. The caller must
+// know that there was none: shouldBeConnected does not look for streams. It is a fault if n has been a member, and without a
+// stream, for more than connectGrace, unless the latest known process of n has ended, which gossip may notice a moment later. It
+// locks n.mu.
 func (n *node) shouldBeConnected(disconnectedSince, now time.Time) bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -122,9 +122,9 @@ func (n *node) shouldBeConnected(disconnectedSince, now time.Time) bool {
 	return n.listed && !ended && now.Sub(disconnectedSince) > connectGrace && now.Sub(n.listedSince) > connectGrace
 }
 
-// setUnlisted notes that n is no longer a member. If n was no member before, nothing changes. The streams that this node
-// has dialled to n stay open for forgetDelay; disconnectIfUnlisted then closes them, unless n has become a member again.
-// Streams that n has dialled stay open.
+// setUnlisted notes that n is no longer a member. If n was no member before, nothing changes. The streams that this node has
+// dialled to n stay open for forgetDelay; disconnectIfUnlisted then closes them, unless n has become a member again. Streams that
+// n has dialled stay open. It locks n.mu.
 func (n *node) setUnlisted() {
 	n.mu.Lock()
 	defer n.mu.Unlock()

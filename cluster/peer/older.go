@@ -51,7 +51,8 @@ func (t *Transport) isNewcomerTo(h *peerv1.Hello) bool {
 const tooOldText = "node %q has a release before 81ade0e: a cluster is upgraded one release at a time, so give all nodes 81ade0e first"
 
 // WithoutMeters returns the names, sorted, of the nodes that would ignore the Meters of a Call: members, former members that are
-// still connected, and nodes that have dialled this one. A node counts only once its latest process has said hello.
+// still connected, and nodes that have dialled this one. A node counts only once its latest process has said hello. It locks t.mu
+// and each node's mu.
 func (t *Transport) WithoutMeters() (names []string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -85,9 +85,9 @@ func (s *service) Status(context.Context, *peerv1.StatusRequest) (*peerv1.Status
 	return m, nil
 }
 
-// Inspect asks the node of that name what it knows of a key, and blocks until the answer has come or ctx ends. It
-// returns an error if that node does not hold the key's partition. For a key without history and leases it returns no
-// error, and Found is false.
+// Inspect asks the node of that name, which may be this one, what it knows of a key, and blocks until the answer has come or ctx
+// ends. It returns an error at once without a connection to that node, and one that wraps limiter.ErrUndecided if that node does
+// not hold the key's partition. For a key without history and leases it returns no error, and Found is false.
 //
 // tier names the tier that Exactness in the result is for, as limiter.Tier.Ref returns it; with "" Exactness is 0.
 // The instants in the result are by this node's clock, and Age in the result tells how long ago they were.
@@ -157,9 +157,10 @@ func (s *service) Inspect(ctx context.Context, req *peerv1.InspectRequest) (*pee
 	return m, nil
 }
 
-// Leases asks the node of that name for up to maxLeases live leases: those of one key, or, if key is nil, those of all
-// partitions that the node holds. It blocks until the answer has come or ctx ends. more reports whether there are
-// others. If the node does not hold the key's partition, there are no leases, and no error.
+// Leases asks the node of that name for up to maxLeases live leases: those of one key, or, if key is nil, those of all partitions
+// that the node holds. It blocks until the answer has come or ctx ends. more reports whether there are others. If the node does
+// not hold the key's partition, there are no leases, and no error. name may be this node's. Without a connection to that node,
+// Leases fails at once.
 func (t *Transport) Leases(ctx context.Context, name string, key *limiter.Key, maxLeases int) (leases []LeaseStatus, more bool, err error) {
 	c, err := t.operatorClient(name)
 	switch {
@@ -215,10 +216,10 @@ func (s *service) Leases(ctx context.Context, req *peerv1.LeasesRequest) (*peerv
 	return m, nil
 }
 
-// Reset makes the node of that name forget the history of a key; the key's leases stay. It blocks until the answer has
-// come or ctx ends. found reports whether there was a history that still counted. The error wraps limiter.ErrUndecided
-// if that node may not decide for the key's partition; nothing has changed then. If no answer came in time, the history
-// may be forgotten or not.
+// Reset makes the node of that name forget the history of a key; the key's leases stay. It blocks until the answer has come or
+// ctx ends. found reports whether there was a history that still counted. The error wraps limiter.ErrUndecided if that node may
+// not decide for the key's partition; nothing has changed then. If no answer came in time, the history may be forgotten or not.
+// name may be this node's. Without a connection to that node, Reset fails at once.
 func (t *Transport) Reset(ctx context.Context, name string, key limiter.Key) (found bool, err error) {
 	c, err := t.operatorClient(name)
 	switch {
@@ -248,9 +249,9 @@ func (s *service) Reset(ctx context.Context, req *peerv1.ResetRequest) (*peerv1.
 	return &peerv1.ResetResponse{Found: found}, nil
 }
 
-// Limited asks the node of that name for up to maxKeys keys: those of which it has counted most lately. maxKeys must
-// not be negative. Limited blocks until the answer has come or ctx ends. It returns an error if the node is of a version
-// that does not count by this measure.
+// Limited asks the node of that name for up to maxKeys keys: those of which it has counted most lately. maxKeys must not be
+// negative. Limited blocks until the answer has come or ctx ends. name may be this node's. It returns an error if there is no
+// connection to the node, or it is of a version that does not count by this measure.
 func (t *Transport) Limited(ctx context.Context, name string, by Measure, maxKeys int) (LimitedKeys, error) {
 	c, err := t.operatorClient(name)
 	switch {

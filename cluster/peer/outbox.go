@@ -102,8 +102,8 @@ func newOutbox() *outbox {
 	return &outbox{wake: newSignal(), largePending: make(map[limiter.PartitionID]int)}
 }
 
-// addFrame queues f and wakes the sender. It never blocks, and does not report what it drops for lack of room: the
-// sender logs that. f belongs to the outbox from then on.
+// addFrame queues f and wakes the sender. It never blocks, and does not report what it drops for lack of room: the sender logs
+// that. f belongs to the outbox from then on. It locks o.mu.
 func (o *outbox) addFrame(f *ownership.Frame) {
 	o.mu.Lock()
 	o.addFrameLocked(f)
@@ -137,8 +137,8 @@ func (o *outbox) addFrameLocked(f *ownership.Frame) {
 	}
 }
 
-// addBatch queues b and wakes the sender. It never blocks. If there is no room for a part of b, it drops that part, and
-// the sender then ends the stream, as no change may be missing. b belongs to the outbox from then on.
+// addBatch queues b and wakes the sender. It never blocks. If there is no room for a part of b, it drops that part, and the
+// sender then ends the stream, as no change may be missing. b belongs to the outbox from then on. It locks o.mu.
 func (o *outbox) addBatch(b *ownership.ReplicationBatch) {
 	o.mu.Lock()
 	o.addBatchLocked(b)
@@ -236,8 +236,9 @@ func (o *outbox) asOneMessageLocked(b *ownership.ReplicationBatch) (m message, o
 	return m, !empty && len(b.Snapshots) == 0 && m.size <= chunkSize
 }
 
-// putLargeLocked queues m as a large message. Until finishLarge is called for m, addBatchLocked queues later changes
-// of the same partitions behind it. If there is no room, putLargeLocked drops m, and o.dropped tells the sender.
+// putLargeLocked queues m as a large message. Until finishLarge is called for m, addBatchLocked queues later changes of the same
+// partitions behind it. If there is no room, putLargeLocked drops m, and o.dropped tells the sender. The caller must hold o.mu,
+// and raise o.wake afterwards.
 func (o *outbox) putLargeLocked(m message) {
 	if !o.putLocked(&o.large, m) {
 		return
@@ -264,17 +265,17 @@ func eachPartition(b *ownership.ReplicationBatch, f func(limiter.PartitionID)) {
 	}
 }
 
-// putLocked adds m to q, which is o.small or o.large, and reports whether there was room. If there was none, m is
-// dropped, and o.dropped tells the sender. A large batch must go through putLargeLocked, so that others do not overtake
-// it.
+// putLocked adds m to q, which is o.small or o.large, and reports whether there was room. If there was none, m is dropped, and
+// o.dropped tells the sender. A large batch must go through putLargeLocked, so that others do not overtake it. The caller must
+// hold o.mu, and raise o.wake afterwards.
 func (o *outbox) putLocked(q *messageQueue, m message) bool {
 	ok := q.put(m)
 	o.dropped = o.dropped || !ok
 	return ok
 }
 
-// takeSmall takes all small messages out of the outbox, appends them to dst, and returns the longer dst. dropped reports
-// whether any message, small or large, was dropped since the last call.
+// takeSmall takes all small messages out of the outbox, appends them to dst, and returns the longer dst. dropped reports whether
+// any message, small or large, was dropped since the last call. It locks o.mu, and frees the messages' room itself.
 func (o *outbox) takeSmall(dst []message) (messages []message, dropped bool) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -285,9 +286,9 @@ func (o *outbox) takeSmall(dst []message) (messages []message, dropped bool) {
 	return dst, dropped
 }
 
-// takeLarge takes the next large message out of the outbox; ok is false if there is none. The caller must call
-// finishLarge when the message has been sent. Until then the message counts against the bounds of the outbox,
-// and later messages about its partitions wait.
+// takeLarge takes the next large message out of the outbox; ok is false if there is none. The caller must call finishLarge when
+// the message has been sent. Until then the message counts against the bounds of the outbox, and later messages about its
+// partitions wait. It locks o.mu, and does not wait for a message.
 func (o *outbox) takeLarge() (m message, ok bool) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -303,8 +304,8 @@ func (o *outbox) takeLarge() (m message, ok bool) {
 	return m, true
 }
 
-// finishLarge must be called once for each message m that takeLarge has returned, when m has been sent. It makes room
-// for other messages, and lets those pass that are about the same partitions.
+// finishLarge must be called once for each message m that takeLarge has returned, when m has been sent. It makes room for other
+// messages, and lets those pass that are about the same partitions. It locks o.mu.
 func (o *outbox) finishLarge(m message) {
 	o.mu.Lock()
 	defer o.mu.Unlock()

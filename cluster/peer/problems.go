@@ -20,9 +20,8 @@ func (t *Transport) report(i diagnosis.Incident, node, reason string, attrs ...a
 	return t.incidents.Report(i, node+" "+reason, append([]any{"node", node, "reason", reason}, attrs...)...)
 }
 
-// logRefusal logs and counts that this node refuses a stream that another one has dialled. It does not refuse the
-// stream: the caller does, by returning err to gRPC. h is the hello of the other node, and err what acceptHello has
-// returned.
+// logRefusal logs and counts that this node refuses a stream that another one has dialled. It does not refuse the stream: the
+// caller does, by returning err to gRPC. h is the hello of the other node, or nil, and err what acceptHello has returned.
 func (t *Transport) logRefusal(h *peerv1.Hello, err error) {
 	cause := "hello"
 	if u := (*helloError)(nil); errors.As(err, &u) {
@@ -76,9 +75,9 @@ func connectionErrorText(err error) string {
 // An UnreachableMember is a member that this node cannot connect to, although its process should run.
 type UnreachableMember struct{ Name, Addr, Reason string }
 
-// UnreachableMembers returns the members that this node cannot connect to, sorted by name, each with the reason; nil
-// if there are none. A member that refuses this node is listed at once, a member that does not answer only after a
-// second or two (connectGrace). So nil does not mean that this node is connected to all members.
+// UnreachableMembers returns the members that this node cannot connect to, sorted by name, each with the reason; nil if there are
+// none. A member that refuses this node is listed at once, a member that does not answer only after a second or two
+// (connectGrace). So nil does not mean that this node is connected to all members. It locks t.mu and each node's mu.
 func (t *Transport) UnreachableMembers() (all []UnreachableMember) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -93,8 +92,9 @@ func (t *Transport) UnreachableMembers() (all []UnreachableMember) {
 	return all
 }
 
-// warnUnreachable keeps cause, why this node cannot connect to n, for UnreachableMembers, and reports the incident. The next
-// stream that this node opens to n clears the cause. n.mu must not be held.
+// warnUnreachable keeps cause, why this node cannot connect to n, for UnreachableMembers, and reports the incident i to the log,
+// with reason as its text and args as further keys and values. The next stream that this node opens to n clears the cause. n.mu
+// must not be held.
 func (n *node) warnUnreachable(cause string, i diagnosis.Incident, reason string, args ...any) {
 	n.mu.Lock()
 	defer n.mu.Unlock()

@@ -124,7 +124,8 @@ func (d *itemDecoder) fail(err error) {
 	}
 }
 
-// begin begins a message that has these processes.
+// begin starts to decode a message with these processes, whose names it copies. It clears d.err, and sets it if a name is not
+// UTF-8. Call it before any generation or position of that message is converted.
 func (d *itemDecoder) begin(processes []*peerv1.Process) {
 	d.err = nil
 	d.processes = slices.Grow(d.processes[:0], len(processes))[:len(processes)]

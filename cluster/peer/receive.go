@@ -16,9 +16,9 @@ import (
 // A messageStream is the client's side of any stream.
 type messageStream interface{ RecvMsg(m any) error }
 
-// receiveFrames opens a stream for frames through client, and passes those that come to Handler.HandleFrame. It
-// blocks until the stream has ended, as it does when ctx ends, and returns the reason. onHello checks the server's
-// hello.
+// receiveFrames opens a stream for frames through client, and passes those that come to Handler.HandleFrame. It blocks until the
+// stream has ended, as it does when ctx ends, and returns the reason. onHello checks the server's hello. receiveFrames counts the
+// end of the stream itself, by removeStream. The caller closes the connection.
 func (d *dialer) receiveFrames(ctx context.Context, client peerv1.PeerServiceClient, onHello helloHandler) error {
 	n := d.node
 	stream, err := client.Frames(ctx, &peerv1.FramesRequest{Hello: n.transport.newHello(n.name)})
@@ -37,8 +37,9 @@ func (d *dialer) receiveFrames(ctx context.Context, client peerv1.PeerServiceCli
 }
 
 // receiveReplication opens a stream for replication batches through client, and passes those that come to
-// Handler.HandleReplication. It blocks until the stream has ended, as it does when ctx ends, and the Handler has
-// handled all that came. It returns why the stream has ended. onHello checks the server's hello.
+// Handler.HandleReplication. It blocks until the stream has ended, as it does when ctx ends, and the Handler has handled all that
+// came. It returns why the stream has ended. onHello checks the server's hello. receiveReplication counts the end of the stream
+// itself, by removeStream. The caller closes the connection.
 func (d *dialer) receiveReplication(ctx context.Context, client peerv1.PeerServiceClient, onHello helloHandler) error {
 	n := d.node
 	stream, err := client.Copies(ctx, &peerv1.CopiesRequest{Hello: n.transport.newHello(n.name)})
@@ -65,11 +66,11 @@ func (d *dialer) receiveReplication(ctx context.Context, client peerv1.PeerServi
 	})
 }
 
-// receiveMessages passes each encoded message that comes on the stream to deliver, until the stream ends or deliver
-// fails, and returns why. boot is the number of the process that sent it. A large message belongs to deliver; the
-// memory of any other is used again when deliver has returned. Before it returns, receiveMessages calls
-// waitForHandler, which must block until everything that was delivered has been handled, and then removeStream: the
-// caller must not.
+// receiveMessages passes each encoded message that comes on the stream to deliver, until the stream ends or deliver fails, and
+// returns why. It first reads the server's hello, and passes it to onHello. boot is the number of the process that sent it. A
+// large message belongs to deliver; the memory of any other is used again when deliver has returned. Before it returns,
+// receiveMessages calls waitForHandler, which must block until everything that was delivered has been handled, and then
+// removeStream: the caller must not.
 func (d *dialer) receiveMessages(
 	stream messageStream, onHello helloHandler, waitForHandler func(), deliver func(boot uint64, message []byte, large bool) error,
 ) error {

@@ -10,7 +10,8 @@ import (
 	peerv1 "github.com/overten/sluice/proto/sluice/peer/v1"
 )
 
-// appendBatch appends the encoded replication batch to b, and returns the longer b. It takes long for a large state.
+// appendBatch appends the encoded replication batch to b, and returns the longer b. It takes long for a large state. It encodes
+// captured states itself, and does not change batch.
 func appendBatch(b []byte, batch *ownership.ReplicationBatch) []byte {
 	e := encoders.Get().(*encoder)
 	defer e.release()

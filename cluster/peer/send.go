@@ -32,9 +32,10 @@ type envelopeStream interface {
 	Context() context.Context
 }
 
-// serveMessages serves a stream on which another node gets frames or replication batches: it sends what is queued for
-// that node. h is the hello of that node, and kind is frameStream or replicationStream. serveMessages returns when the
-// stream has ended, with the reason. When Transport.Close is called, it sends what is left and returns.
+// serveMessages serves a stream on which another node gets frames or replication batches: it sends what is queued for that node.
+// h is the hello of that node, and kind is frameStream or replicationStream. serveMessages returns when the stream has ended,
+// with the reason. When Transport.Close is called, it sends what is left and returns. It calls acceptStream and closeAccepted
+// itself, and Handler.ReplicationRestarted for a replicationStream. No lock may be held.
 func (t *Transport) serveMessages(kind streamKind, h *peerv1.Hello, stream envelopeStream) error {
 	n, s, err := t.acceptStream(stream.Context(), kind, h, func(ours *peerv1.Hello) error { return stream.SendMsg(&peerv1.FramesResponse{Hello: ours}) })
 	if err != nil {

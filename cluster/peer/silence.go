@@ -52,8 +52,8 @@ func (s *silenceTimer) step() {
 	s.timer.Reset(s.timeout / stepsPerTimeout)
 }
 
-// setWaiting must be called with true before the reader waits for a message, and with false when it has got one. The
-// timer counts only between the two, and each call makes it count from zero.
+// setWaiting must be called with true before the reader waits for a message, and with false when it has got one. The timer counts
+// only between the two, and each call makes it count from zero. It locks s.mu.
 func (s *silenceTimer) setWaiting(waiting bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

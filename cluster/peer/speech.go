@@ -84,9 +84,9 @@ func insecureHere(ctx context.Context) bool {
 	return ok && auth.GetCommonAuthInfo().SecurityLevel == credentials.NoSecurity
 }
 
-// PlainPeers returns the names, sorted, of the nodes that dial this one in plain text although its port takes TLS
-// too. Only streams that are open now count, and not those that this node has dialled. If the port takes only plain
-// text, the result is nil.
+// PlainPeers returns the names, sorted, of the nodes that dial this one in plain text although its port takes TLS too. Only
+// streams that are open now count, and not those that this node has dialled. If the port takes only plain text, the result is
+// nil. It locks t.mu and each node's mu.
 func (t *Transport) PlainPeers() (names []string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

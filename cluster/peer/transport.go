@@ -121,9 +121,9 @@ func (t *Transport) fail(err error) {
 	}
 }
 
-// SetBoot sets the number of this process, which must be above that of every earlier process of this node. It must be
-// called before SetPeers. A later call with another number closes all streams to and from this node, which then begin
-// anew in the background. Such a call must not be made while this node holds a partition.
+// SetBoot sets the number of this process, which must be above that of every earlier process of this node. It must be called
+// before SetPeers. A later call with another number closes all streams to and from this node, which then begin anew in the
+// background. Such a call must not be made while this node holds a partition. boot must not be 0. It locks t.mu.
 func (t *Transport) SetBoot(boot uint64) {
 	t.mu.Lock()
 	again := t.boot != 0 && boot != t.boot
@@ -138,10 +138,10 @@ func (t *Transport) SetBoot(boot uint64) {
 	}
 }
 
-// SetPeers sets the other members of the cluster, in place of those of the previous call. SetBoot must have been
-// called before. SetPeers ignores this node, and members whose Addr is empty. It does not block: the Transport
-// dials the members in the background, and again whenever a connection ends. The Transport keeps its connections
-// to a former member for a minute, or until the process of that member ends. After Close, SetPeers does nothing.
+// SetPeers sets the other members of the cluster, in place of those of the previous call. SetBoot must have been called before.
+// SetPeers ignores this node, and members whose Addr is empty. It does not block: the Transport dials the members in the
+// background, and again whenever a connection ends. The Transport keeps its connections to a former member for a minute, or until
+// the process of that member ends. After Close, SetPeers does nothing. It locks t.mu.
 func (t *Transport) SetPeers(peers []Address) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -163,8 +163,8 @@ func (t *Transport) SetPeers(peers []Address) {
 	}
 }
 
-// findOrAddNodeLocked returns the node of that name. If there is none it adds one without connections. Whoever does
-// not use the new node must release t.mu and then call forgetIfUnused.
+// findOrAddNodeLocked returns the node of that name. If there is none it adds one without connections. Whoever does not use the
+// new node must release t.mu and then call forgetIfUnused. The caller must hold t.mu.
 func (t *Transport) findOrAddNodeLocked(name string) *node {
 	n := t.nodes[name]
 	if n == nil {

@@ -24,8 +24,9 @@ func NewBuilder(partitions int) *Builder {
 	return &Builder{partitions: partitions, tables: make(map[string]*table)}
 }
 
-// Build returns the view of these members, and the same errors as the function Build. It computes for some tens of
-// milliseconds if the table is not cached, and other calls wait meanwhile.
+// Build returns the view of these members, which may be in any order, and does not keep the slice. It returns an error if there
+// is no member, if a name is empty or occurs twice, or if the Builder's number of partitions is not from 1 to MaxPartitions. If
+// the table is not cached, it computes for some tens of milliseconds with b.mu locked, and other calls wait.
 func (b *Builder) Build(members []Member) (*View, error) {
 	if err := checkPartitions(b.partitions); err != nil {
 		return nil, err

@@ -87,9 +87,9 @@ do not count. On other systems only the command itself counts.`,
 	return cmd
 }
 
-// run acquires a lease, runs the command in args until it ends, and then releases the lease. If args is empty it prints the
-// lease's id, and neither renews nor releases the lease. The error is an exitError after a denial, which run prints, and after a
-// command that failed.
+// run calls complete, acquires a lease, runs the command in args until it ends, and then releases the lease. If args is empty it
+// prints the lease's id, and neither renews nor releases the lease. The error is an exitError after a denial, which run prints,
+// and after a command that failed.
 func (a *acquisition) run(cmd *cobra.Command, args []string) error {
 	if err := a.complete(cmd); err != nil {
 		return err
@@ -194,7 +194,8 @@ func endOn(cmd *cobra.Command, s os.Signal) (stop func()) {
 // hold runs the command in args, and returns when all of its job has ended: nil after success, else an exitError with the
 // command's exit code, or the error that kept the command from running. The job gets SIGTERM if the context of cmd ends, and with
 // killOnLoss also if the lease is lost. hold reports a lost lease on messages. It does not release the lease. args must not be
-// empty. A job that outlasts SIGTERM by killDelay gets SIGKILL.
+// empty. A job that outlasts SIGTERM by killDelay gets SIGKILL. hold blocks meanwhile. The command gets the streams of cmd, and
+// the lease's id in SLUICE_LEASE_ID.
 func hold(cmd *cobra.Command, messages io.Writer, lease *client.Lease, args []string, killOnLoss bool) error {
 	ctx, cancel := context.WithCancel(cmd.Context())
 	defer cancel()
@@ -249,7 +250,7 @@ type grantJSON struct {
 	Decision     *decisionJSON `json:"decision,omitempty"`
 }
 
-// grantOf returns g as -o json prints it.
+// grantOf returns g as -o json prints it. It has a Decision only if the limiter decided about units.
 func grantOf(g client.Grant) grantJSON {
 	out := grantJSON{
 		Granted: g.Granted, LeaseID: g.Lease.ID(), InUse: g.InUse, Limit: g.Limit, RetryAfterMS: g.RetryAfter.Milliseconds(), Exactness: g.Exactness.String(),

@@ -58,7 +58,7 @@ func (f *nodeFlags) explainClient(err error) error {
 }
 
 // explainConnection returns an error with cause and remedy if the code and message of a failed call say that addr cannot be
-// reached, or is another port. Otherwise it returns nil.
+// reached, or is another port. For any other failure it returns nil. addr only goes into the text: it connects to nothing.
 func (f *nodeFlags) explainConnection(addr string, code codes.Code, message string) error {
 	switch problem := address.ConnectProblem(message); {
 	case code == codes.Unimplemented, code == codes.Unavailable && problem == address.NotGRPCHint:

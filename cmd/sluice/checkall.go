@@ -25,7 +25,8 @@ type allJSON struct {
 }
 
 // checkAll asks c whether one request may pass that counts for the keys of all requests, and prints the answer. The request is
-// counted for all keys or for none. The error is exitError(exitDenied) after a denial. Any other error is not yet printed.
+// counted for all keys or for none. There may be 1 to 8 requests. flags gives the output format. The caller closes c. The error
+// is exitError(exitDenied) after a denial. Any other error is not yet printed.
 func checkAll(cmd *cobra.Command, c *client.Client, flags *nodeFlags, requests []client.CheckRequest) error {
 	d, err := c.CheckAll(cmd.Context(), requests...)
 	if err != nil {

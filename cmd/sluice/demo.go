@@ -62,7 +62,7 @@ is closed. Beside it sluice top, status, inspect and check work without an addre
 
 // complete returns an error if an address of p is invalid or taken. For those that are taken the error has a command line to type
 // instead. If --admin was not given and its default is taken, it sets p.admin to anyPort. flags must be the parsed flags that are
-// bound to p.
+// bound to p. To find out whether an address is taken, it opens the port and closes it again.
 func (p *demoPorts) complete(flags *pflag.FlagSet) error {
 	if err := errors.Join(checkListen("listen", p.listen, "8080"), checkListen("grpc", p.grpc, "7070"), checkOptional("admin", p.admin, "7090")); err != nil {
 		return err
@@ -88,7 +88,8 @@ func (p *demoPorts) complete(flags *pflag.FlagSet) error {
 }
 
 // runDemo runs the node, the API and the gateway until ctx ends. Then it stops the gateway first and the node last.
-// It prints to out what to try. It returns an error if one of them cannot start, or if the gateway fails.
+// It blocks meanwhile. Call ports.complete before. It prints to out what to try. It returns an error if one of them cannot start,
+// or if the gateway fails.
 func runDemo(ctx context.Context, out io.Writer, ports demoPorts, log *slog.Logger) error {
 	config, err := demo.GatewayConfig()
 	if err != nil {

@@ -141,7 +141,7 @@ const (
 )
 
 // printHistory draws when units were admitted to the key: one bar for each of historySlices equal parts of its span,
-// the oldest first.
+// the oldest first. If no units were admitted in that span, it writes one line that says so. Meters are not drawn.
 func printHistory(w io.Writer, k keyJSON) {
 	span := k.span()
 	var units [historySlices]uint64 // the oldest first

@@ -15,7 +15,8 @@ import (
 )
 
 // completeFlags sets each flag that is not on the command line from its SLUICE_… variable. The error names each
-// variable with an invalid value, and each list that was given without an entry.
+// variable with an invalid value, and each list that was given without an entry. Call it after the command line is parsed. The
+// valid variables are applied also after an error.
 func completeFlags(flags *pflag.FlagSet) error {
 	var errs []error
 	flags.VisitAll(func(f *pflag.Flag) {
@@ -24,9 +25,9 @@ func completeFlags(flags *pflag.FlagSet) error {
 	return errors.Join(errs...)
 }
 
-// fromEnvironment sets f from its environment variable. It does nothing if f is on the command line or if there is no such
-// variable. An empty variable sets only flags for which emptyCounts is true. Afterwards f.Changed is true, as for a typed flag:
-// only the annotation setByVariable tells them apart. An error names the variable, whose value is invalid.
+// fromEnvironment sets f from its environment variable. f must belong to flags. It does nothing if f is on the command line or if
+// there is no such variable. An empty variable sets only flags for which emptyCounts is true. Afterwards f.Changed is true, as
+// for a typed flag: only the annotation setByVariable tells them apart. An error names the variable, whose value is invalid.
 func fromEnvironment(flags *pflag.FlagSet, f *pflag.Flag) error {
 	name := variable(f)
 	value, ok := os.LookupEnv(name)
@@ -70,7 +71,8 @@ func withOrigin(flags *pflag.FlagSet, err error) string {
 	return withoutKeys(flags, strings.Join(lines, "\n"))
 }
 
-// withValue returns the flag that a variable has set to value, or nil if there is none.
+// withValue returns the flag that an environment variable has set to value, or nil if there is none. Of several it returns the
+// last in alphabetical order.
 func withValue(flags *pflag.FlagSet, value string) (found *pflag.Flag) {
 	flags.VisitAll(func(f *pflag.Flag) {
 		if len(f.Annotations[setByVariable]) > 0 && f.Value.String() == value {
@@ -125,8 +127,8 @@ func oneOf(flag, value string, choices ...string) error {
 // maxShownValue is the length up to which an error repeats a wrong number or duration. A longer one may be an API key.
 const maxShownValue = 12
 
-// explainValue returns an error that says what the flag expects, such as a whole number. It returns err itself if err
-// is not about a flag's value, or if it has no explanation for the flag's type.
+// explainValue rewords err, an error of pflag about a flag's value. The result says what the flag expects, such as a whole
+// number. It returns err itself if err is not about a flag's value, or if it has no explanation for the flag's type.
 func explainValue(err error) error {
 	invalid := (*pflag.InvalidValueError)(nil)
 	if !errors.As(err, &invalid) {

@@ -61,7 +61,8 @@ func explainForget(ctx context.Context, admin adminv1.AdminServiceClient, err er
 	return err
 }
 
-// printForgotten writes to w as text what came of forgetting the node of that name.
+// printForgotten writes to w as text what came of forgetting the node of that name. resp is the answer to Forget. If it names
+// members that failed, they are listed.
 func printForgotten(w io.Writer, name string, resp *adminv1.ForgetResponse) {
 	switch {
 	case len(resp.GetFailed()) > 0:

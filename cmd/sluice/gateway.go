@@ -72,7 +72,8 @@ The flags --tls-... are for the way to the nodes, --listen-tls-... for the API's
 
 // serve runs a gateway until ctx ends, and lets requests under way finish for --drain-timeout. It returns an error if
 // a flag, a file or a port cannot be used, or if requests were cut off. The gateway reads its configuration file
-// again when the file changes, and at each signal from hangups.
+// again when the file changes, and at each signal from hangups. serve blocks meanwhile. It checks the flags, and opens and closes
+// the ports, itself.
 func (f *gatewayFlags) serve(ctx context.Context, log *slog.Logger, hangups <-chan os.Signal) error {
 	if err := f.check(); err != nil {
 		return err

@@ -89,7 +89,8 @@ func printGatewayConfig(w io.Writer, c *gateway.Config) error {
 	return errors.Join(err, failed)
 }
 
-// detailsText returns names and values, which come in turn, as " (name value, name value)", or "" if there are none.
+// detailsText returns details, a name, its value, the next name and so on, as " (name value, name value)", or "" if there are
+// none.
 func detailsText(details []any) string {
 	var all []string
 	for i := 0; i+1 < len(details); i += 2 {

@@ -89,7 +89,7 @@ func (f *gatewayFlags) openPorts(run *gatewayRun) (err error) {
 }
 
 // sameAddress reports whether u leads to listener on this machine. It knows no host name but localhost, so it can
-// miss other names of this machine.
+// miss other names of this machine. u must name its port: the default port of its scheme does not count.
 func sameAddress(u *url.URL, listener net.Addr) bool {
 	own, ok := listener.(*net.TCPAddr)
 	if !ok || u.Port() != strconv.Itoa(own.Port) {
@@ -110,8 +110,8 @@ func (run *gatewayRun) follow(g *secure.Guard) {
 	run.background = append(run.background, func(ctx context.Context, _ *gateway.Gateway) { g.Watch(ctx) })
 }
 
-// serveOperators serves health, readiness and metrics of gw on lis until ctx ends. g is the guard of lis. If the port fails, that
-// is logged and the gateway keeps serving its clients. run.clients and run.guard must be set.
+// serveOperators serves health, readiness and metrics of gw on lis until ctx ends. It blocks meanwhile. lis must come from
+// g.Listen. If the port fails, that is logged and the gateway keeps serving its clients. run.clients and run.guard must be set.
 func (run *gatewayRun) serveOperators(ctx context.Context, gw *gateway.Gateway, lis net.Listener, g *secure.Guard) {
 	gw.Metrics().SetReader(func() metrics.GatewayReadings {
 		r := metrics.GatewayReadings{Connections: run.clients.Open()}
@@ -139,7 +139,8 @@ func (run *gatewayRun) serveOperators(ctx context.Context, gw *gateway.Gateway, 
 }
 
 // serve runs the gateway until ctx ends, and lets requests under way finish for drainTimeout. It returns an error if
-// the gateway cannot start or requests were cut off. run.clients must be open; serve closes it.
+// the gateway cannot start or requests were cut off. run.clients must be open; serve closes it. serve blocks. It makes and closes
+// the client of the limiter, and starts run.background and waits for its end.
 func (run *gatewayRun) serve(ctx context.Context) error {
 	limiter, err := client.New(run.config.Limiter, append(run.options,
 		client.WithTimeout(run.config.Timeout), client.WithPolicy(run.config.Fail), client.WithLogger(run.log))...)
@@ -202,8 +203,8 @@ func (run *gatewayRun) warnWithoutNode(ctx context.Context, limiter *client.Clie
 	run.log.Warn("no node answers this gateway", "limiter", run.config.Limiter, "cause", cause, "meanwhile", meanwhile, "remedy", remedy)
 }
 
-// captureStandardLog sends what the standard logger of package log gets to gw. The returned function restores the
-// logger's earlier output and flags.
+// captureStandardLog sends what the standard logger of package log gets to gw. That holds for the whole process. The caller must
+// call restore, which restores the logger's earlier output and flags.
 func captureStandardLog(gw *gateway.Gateway) (restore func()) {
 	writer, flags := log.Writer(), log.Flags()
 	log.SetOutput(gw.StandardLog())

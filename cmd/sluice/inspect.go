@@ -140,7 +140,8 @@ func usageRows(meter string, windows []usageJSON, truncated bool) (rows [][]stri
 	return rows
 }
 
-// tierLine returns the tier of the key, and why requests are denied if the key is not active.
+// tierLine returns the text for the line "tier" of inspect, without label and line break: the tier of the key, and why requests
+// are denied if the key is not active.
 func tierLine(k keyJSON) string {
 	tier := k.Tier + textUnless(!k.OwnLimits, withOwnLimits)
 	switch k.Status {
@@ -163,8 +164,8 @@ const (
 // maxPrintedLeases is how many leases of a key the text has. A tier may allow tens of thousands.
 const maxPrintedLeases = 50
 
-// printLeases writes how many runs hold a slot of the key and what is reserved, and a table of the oldest of both. For an
-// unknown key without runs it writes nothing of runs.
+// printLeases writes how many runs hold a slot of the key and what is reserved, and a table of the first maxPrintedLeases of
+// k.Leases, which must have the oldest first. For an unknown key without runs it writes nothing of runs.
 func printLeases(w io.Writer, k keyJSON) {
 	runs, reserved := len(k.Leases), uint64(0)
 	for _, l := range k.Leases {

@@ -20,7 +20,7 @@ func adoptOrphans() { _ = unix.Prctl(unix.PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0) }
 func notifyOfOrphans(c chan<- os.Signal) { signal.Notify(c, syscall.SIGCHLD) }
 
 // start starts the command without waiting for it, and notes in j.earlier which processes were there before. The command gets
-// SIGTERM if this process is killed.
+// SIGTERM if this process is killed. The error is that of exec.Cmd.Start. Only startJob may call it.
 func (j *job) start() error {
 	j.earlier = make(map[int]string)
 	for _, p := range sessionProcesses() {
@@ -30,7 +30,8 @@ func (j *job) start() error {
 	return j.command.Start()
 }
 
-// signal sends s once to each process of the job, and continues those that are stopped, so that they can act on it.
+// signal sends s once to each process of the job, and continues those that are stopped, so that they can act on it. The command
+// must have been started. signal ignores errors, and does not wait.
 func (j *job) signal(s syscall.Signal) {
 	programs := j.programs()
 	for _, s := range []syscall.Signal{s, syscall.SIGCONT} {
@@ -54,7 +55,8 @@ func (j *job) reap() {
 	}
 }
 
-// running reports whether a program of the job is left. The command must have been waited for.
+// running reports whether a program of the job is left. The command must have been waited for. running reaps zombies itself, and
+// does not block.
 func (j *job) running() bool {
 	for range 2 { // one look misses the child of a program that forks and ends meanwhile
 		if j.reap(); len(j.programs()) > 0 {

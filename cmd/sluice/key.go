@@ -24,7 +24,8 @@ func (f *keyFlags) add(cmd *cobra.Command) {
 
 // read returns a request for the key or organization that the flags of cmd name. It returns an error unless exactly one of --key,
 // --name, --hash and --organization has a value. Variables count only if none of these is typed, and SLUICE_NAME never does: it
-// names a node. For "--key -" it reads the standard input to its end.
+// names a node. For "--key -" it reads the standard input to its end. The flags must be parsed, and completeFlags must have run.
+// Only a request for an organization has a Tier.
 func (f *keyFlags) read(cmd *cobra.Command) (req *adminv1.InspectRequest, err error) {
 	var typed, inherited []string
 	for _, name := range []string{"key", "organization", "name", "hash"} {

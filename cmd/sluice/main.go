@@ -69,7 +69,8 @@ func dieByInterrupt() {
 }
 
 // run executes root with args, the command line without the program's name, and returns the exit code: 0, that of an exitError,
-// or exitFailed for any other error. It prints only these other errors.
+// or exitFailed for any other error. It prints only these other errors. It blocks until the command has ended. Commands get ctx,
+// and stop when it ends.
 func run(ctx context.Context, root *cobra.Command, args []string) int {
 	root.SetArgs(args)
 	cmd, err := root.ExecuteContextC(context.WithValue(ctx, commandLine{}, args))

@@ -67,7 +67,7 @@ type xdsJSON struct {
 	words       string
 }
 
-// xdsOf returns x as `status -o json` prints it, nil for nil.
+// xdsOf returns x as `status -o json` prints it, nil for nil. It also sets words, the text for people.
 func xdsOf(x *adminv1.XdsStatus) *xdsJSON {
 	if x == nil {
 		return nil

@@ -56,6 +56,7 @@ func (m *meterUnits) addCost(text string) (uint32, error) {
 	return cost, nil
 }
 
+// String returns the meters sorted by name and separated by blanks, as "search=1 tokens=2000", or "" if there are none.
 func (m *meterUnits) String() string {
 	var all []string
 	for _, name := range slices.Sorted(maps.Keys(*m)) {
@@ -103,7 +104,7 @@ type meterJSON struct {
 	Windows      []windowJSON `json:"windows,omitempty"`
 }
 
-// metersToJSON returns the meters of d as -o json prints them.
+// metersToJSON returns the meters of d as -o json prints them. The map is by name, and empty but not nil if there are none.
 func metersToJSON(d client.Decision) map[string]meterJSON {
 	all := make(map[string]meterJSON)
 	for name, m := range d.Meters {

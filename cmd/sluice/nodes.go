@@ -47,7 +47,8 @@ func (f *nodeFlags) addForOperators(cmd *cobra.Command) {
 	f.dial.add(cmd.Flags(), "admin-")
 }
 
-// targets returns the nodes' addresses, or an error that names the flag if one of them, or --output, is wrong.
+// targets returns the nodes' addresses, at least one, or an error that names the flag if one of them, or --output, is wrong. It
+// connects to nothing. addForGateways or addForOperators must have been called.
 func (f *nodeFlags) targets() ([]string, error) {
 	if err := f.output.check(); err != nil {
 		return nil, err

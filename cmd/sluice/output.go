@@ -27,8 +27,8 @@ func (o *outputFlag) check() error { return oneOf("output", o.format, "text", "j
 
 func (o *outputFlag) isJSON() bool { return o.format == "json" }
 
-// print writes a command's answer to w: value as JSON, or else what text writes. text writes to memory, so it has no errors to
-// handle. w gets all in one write, whose error print returns.
+// print writes a command's answer to w: value as JSON if the format is json, else what text writes; only then is text called.
+// text writes to memory, so it has no errors to handle. w gets all in one write, whose error print returns.
 func (o *outputFlag) print(w io.Writer, value any, text func(io.Writer)) error {
 	if o.isJSON() {
 		e := json.NewEncoder(w)

@@ -82,7 +82,8 @@ a folder with such files. Give both to see whether they fit together.`,
 
 // checkPolicy writes to w what the policy file at path says, and the files of envoyproxy/ratelimit at envoyConfig, unless that is
 // "". If key is not "", it also writes what the policy says of that API key. If a file is wrong, or the policy lists the key's
-// hash with a line end, it writes nothing and returns the error. Warnings are no error.
+// hash with a line end, it writes nothing and returns the error. Warnings are no error. key is the raw key, not "-". The caller
+// must have called output.check.
 func checkPolicy(w io.Writer, output outputFlag, path, envoyConfig, key string) error {
 	p, err := policy.Load(path)
 	if err != nil {

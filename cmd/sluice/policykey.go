@@ -46,7 +46,7 @@ func resolveKey(p *policy.Policy, key string) (policy.Resolution, error) {
 	return r, nil
 }
 
-// policyKeyToJSON returns what p says of a key, r, as `policy check -o json` prints it.
+// policyKeyToJSON returns r, the result of resolveKey for p, as `policy check -o json` prints it.
 func policyKeyToJSON(p *policy.Policy, r policy.Resolution) *policyKeyJSON {
 	out := &policyKeyJSON{Listed: r.Known, Status: r.Status.String(), OwnLimits: r.OwnLimits(), Name: p.KeyName(r.SHA256)}
 	if r.Tier != nil {
@@ -58,7 +58,8 @@ func policyKeyToJSON(p *policy.Policy, r policy.Resolution) *policyKeyJSON {
 	return out
 }
 
-// printPolicyKey writes what p says of a key, r, to w.
+// printPolicyKey writes r, the result of resolveKey for p, to w as text: the key's name, status and limits, and those of its
+// organization.
 func printPolicyKey(w io.Writer, p *policy.Policy, r policy.Resolution) {
 	if name := p.KeyName(r.SHA256); name != "" {
 		fmt.Fprintf(w, "name    %s\n", name)
@@ -126,7 +127,8 @@ func policyWarnings(p *policy.Policy) (all []string) {
 }
 
 // tighterWindow returns a window because of which windows[i] never denies a request, and false if there is none. Of two
-// equal windows the first counts.
+// equal windows the first is the tighter one. A window with exactly the same rate in a shorter period, as 10 a second beside 600
+// a minute, is not tighter.
 func tighterWindow(windows []limiter.Window, i int) (tighter limiter.Window, found bool) {
 	w := windows[i]
 	for j, other := range windows {

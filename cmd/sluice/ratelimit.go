@@ -63,8 +63,9 @@ func (s *standIn) command() *cobra.Command {
 	return cmd
 }
 
-// configure sets the flags of cmd from the SLUICE_… variables, and the others from those of the old service. The error has a line for each
-// variable with an invalid value.
+// configure sets the flags of cmd from the SLUICE_… variables, and the others from those of envoyproxy/ratelimit. It also sets
+// s.env, s.ratelimit and s.traces. cmd must come from s.command. Call it once, before the node starts. The error has a line for
+// each variable with an invalid value.
 func (s *standIn) configure(ctx context.Context, cmd *cobra.Command) error {
 	if err := completeFlags(cmd.Flags()); err != nil {
 		return err

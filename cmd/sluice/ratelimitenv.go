@@ -46,7 +46,8 @@ func (e *oldEnvironment) setPorts() {
 	}
 }
 
-// setLogs sets --log-level and --log-format from LOG_LEVEL, by default warn, and LOG_FORMAT. Flags that are set already stay.
+// setLogs sets --log-level and --log-format from LOG_LEVEL, by default warn, and LOG_FORMAT. Flags that are set already stay. It
+// does not check the level: logFlags.logger does.
 func (e *oldEnvironment) setLogs() {
 	level := strings.ToLower(e.text("LOG_LEVEL", "warn"))
 	nearest := map[string]string{"trace": "debug", "warning": "warn", "fatal": "error", "panic": "error"}
@@ -140,7 +141,8 @@ func (e *oldEnvironment) text(name, fallback string) string {
 	return value
 }
 
-// isTrue returns the value of a boolean variable, false if it is empty.
+// isTrue returns the value of the boolean environment variable name, or false if it is empty, and marks it as read. For a value
+// that is no boolean it returns false, and adds an error to e.err.
 func (e *oldEnvironment) isTrue(name string) bool {
 	value, err := strconv.ParseBool(e.text(name, "false"))
 	if err != nil {
@@ -151,7 +153,8 @@ func (e *oldEnvironment) isTrue(name string) bool {
 
 var headerName = regexp.MustCompile(`^[\w-]+$`)
 
-// header returns the value of a variable that names a header.
+// header returns the value of the environment variable name, or fallback if it is empty, and marks it as read. If the value is no
+// header's name, it adds an error to e.err, and returns the value all the same.
 func (e *oldEnvironment) header(name, fallback string) string {
 	value := e.text(name, fallback)
 	if !headerName.MatchString(value) {
@@ -160,7 +163,8 @@ func (e *oldEnvironment) header(name, fallback string) string {
 	return value
 }
 
-// setAddress sets a flag from the variables of a host and a port.
+// setAddress sets flag, given without dashes, to an address, unless it is set already. host and port are the names of environment
+// variables; without them the address has 0.0.0.0 and usualPort. An invalid port adds an error to e.err.
 func (e *oldEnvironment) setAddress(flag, host, port, usualPort string) {
 	ip, number := strings.Trim(e.text(host, "0.0.0.0"), "[]"), e.text(port, usualPort)
 	if _, err := strconv.ParseUint(number, 10, 16); err != nil && !e.flags.Changed(flag) {

@@ -66,7 +66,8 @@ A command that sluice acquire runs needs no --lease-id, as SLUICE_LEASE_ID names
 }
 
 // release asks nodes to end the lease of req. If the node refuses the meters of req, release asks again without them, as a wrong
-// name must not keep a slot taken. It then returns nil and an error even if the lease has ended, which the error says.
+// name must not keep a slot taken. It then returns nil and an error even if the lease has ended, which the error says. Without
+// such a refusal it returns the node's answer or error as it is. It blocks for up to two calls.
 func release(ctx context.Context, nodes sluicev1.RateLimiterServiceClient, req *sluicev1.ReleaseRequest) (*sluicev1.ReleaseResponse, error) {
 	resp, err := nodes.Release(ctx, req)
 	if !strings.HasPrefix(status.Convert(err).Message(), "/meters") {
@@ -86,7 +87,9 @@ type releaseJSON struct {
 	MetersSettled bool `json:"meters_settled,omitempty"`
 }
 
-// printRelease writes to w what the release req did. It returns an error if the cost that req named does not count, and writes only JSON then.
+// printRelease writes to w what the release req did. resp is the answer to req. If the cost or the meters that req named do not
+// count, it returns an error for the caller to print: it then writes the JSON, but no text. Any other error comes from writing to
+// w.
 func printRelease(w io.Writer, output outputFlag, req *sluicev1.ReleaseRequest, resp *sluicev1.ReleaseResponse) error {
 	out, meters := releaseJSON{resp.GetReleased(), resp.GetSettled(), resp.GetMetersSettled()}, meterUnits(req.GetMeters())
 	if req.Cost != nil && !out.Settled || len(meters) > 0 && !out.MetersSettled {

@@ -79,7 +79,9 @@ key, as for sluice top. To be sure, name it by --meter.`,
 	return cmd
 }
 
-// resetKey makes the cluster forget what was admitted to the key or organization of req: of one meter, or all if that is "".
+// resetKey makes the cluster forget what was admitted to the key or organization of req: of one meter, or all if that is "". req
+// is what keyFlags.read returned. The meter "requests" stands for the tier's windows. resetKey blocks for up to two calls of
+// admin. The caller passes an error to explainLookup.
 func resetKey(ctx context.Context, admin adminv1.AdminServiceClient, req *adminv1.InspectRequest, meter string) (*adminv1.ResetResponse, error) {
 	if meter != "" {
 		only := &adminv1.MeterOfKey{Key: req.GetKey(), Tier: req.GetTier(), Name: req.GetName(), Hash: req.GetHash(), Meter: meter}

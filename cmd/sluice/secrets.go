@@ -13,8 +13,8 @@ import (
 	"github.com/overten/sluice/limiter"
 )
 
-// probableMistake returns what a cluster's secret probably contains by mistake, such as "quotes or a comment", or "".
-// All nodes use the bytes of the file as they are, so one node alone must not leave the mistake out.
+// probableMistake returns what a cluster's secret probably contains by mistake, such as "quotes or a comment", or "". secret is
+// what server.ReadSecret returned. The caller should only warn, and use the secret as it is: all nodes must have the same bytes.
 func probableMistake(secret []byte) string {
 	text := textfile.Decode(secret)
 	lines := slices.Collect(textfile.Lines(text))
@@ -36,8 +36,9 @@ func probableMistake(secret []byte) string {
 	return ""
 }
 
-// readGossipKeys returns the AES keys in the file at path, at least one. The file has them in base64, one on each
-// line; see [textfile.Lines] for what else it may have.
+// readGossipKeys returns the AES keys in the file at path, at least one. The file has them in base64, one on each line, and may
+// have blank lines and comments. It returns an error if the file cannot be read, has no key, or has a line that is no key of 16,
+// 24 or 32 bytes.
 func readGossipKeys(path string) (keys [][]byte, err error) {
 	text, err := textfile.Read(path, textfile.SmallFile)
 	if err != nil {
@@ -61,7 +62,8 @@ func readGossipKeys(path string) (keys [][]byte, err error) {
 
 // readKey returns the API key that r has, without a byte-order mark and line breaks at the end. It returns an error
 // if there is more than the key, such as blanks, quotes or a second line: they would count as part of the key, and so
-// name another key.
+// name another key. An empty key, and one above limiter.MaxKeyLen bytes, are errors too. readKey blocks until r ends or has given
+// too much.
 func readKey(r io.Reader) (string, error) {
 	const most = 2*limiter.MaxKeyLen + 8 // in UTF-16, with a mark and the end of a line
 	b, err := io.ReadAll(io.LimitReader(r, most))

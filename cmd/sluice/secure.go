@@ -92,7 +92,7 @@ func addDialer(to *pflag.FlagSet, d *secure.Dialer, prefix, server string) {
 }
 
 // open reads the files for TLS and the token, and sets f.opened. token is nil without a file for it. An error names each flag whose
-// file is missing or wrong. If a file changes later and is of no use then, that goes to log.
+// file is missing or wrong. If a file changes later and is of no use then, that goes to log. It connects to nothing.
 func (f *dialFlags) open(log *slog.Logger) (token func() string, err error) {
 	if err := checkCredentials(f.prefix, f.CA, f.Cert, f.Key, flagFile{f.prefix + "token-file", f.TokenFile, tokens}); err != nil {
 		return nil, err

@@ -103,7 +103,8 @@ func (f *serveFlags) addAll(cmd *cobra.Command) {
 
 // serve runs a node until the context of cmd ends or the node fails, and then shuts it down. It returns an error if
 // the flags or files are wrong, if the node cannot start or fails, or if the shutdown is not clean. The node reads
-// its policy file again at each signal from hangups.
+// its policy file again at each signal from hangups. The flags of cmd must be parsed. serve blocks, and leaves it to the caller
+// to print the error.
 func (f *serveFlags) serve(cmd *cobra.Command, log *slog.Logger, hangups <-chan os.Signal) error {
 	if err := f.checkAddresses(); err != nil {
 		return err
@@ -171,7 +172,8 @@ func (f *serveFlags) add(to *pflag.FlagSet) {
 
 // avoidTakenPorts sets the port of f.http, f.peer, f.gossip and f.admin to 0, which means any free port, where the default is
 // taken, and logs a warning for each. So a second node can start on the same machine. Flags that the user has given stay as they
-// are. It is only for nodes that join no other.
+// are. It is only for nodes that join no other. flags must be the parsed flags that are bound to f. To test a port, it opens and
+// closes it.
 func (f *serveFlags) avoidTakenPorts(flags *pflag.FlagSet, log *slog.Logger) {
 	for name, address := range map[string]*string{"http": &f.http, "peer": &f.peer, "gossip": &f.gossip, "admin": &f.admin} {
 		if !flags.Changed(name) && errTaken(*address) != nil {
@@ -184,7 +186,8 @@ func (f *serveFlags) avoidTakenPorts(flags *pflag.FlagSet, log *slog.Logger) {
 
 // config returns the configuration of the node, and reads the files with secrets for it. It returns an error if a
 // flag is invalid, such a file cannot be read, or other machines could reach a cluster without a secret. It logs a warning
-// if the secret is missing otherwise, or probably has a mistake in it.
+// if the secret is missing otherwise, or probably has a mistake in it. It starts nothing. Call checkAddresses before. After an
+// error c must not be used.
 func (f *serveFlags) config(log *slog.Logger) (c server.Config, err error) {
 	c = server.Config{
 		GRPC: f.grpc, HTTP: f.http, HTTPTokenFile: f.httpTokenFile, HTTPFields: f.httpFields, EnvoyRateLimit: f.envoyRateLimit, EnvoyAuthz: f.envoyAuthz,
@@ -235,7 +238,8 @@ func (f *serveFlags) config(log *slog.Logger) (c server.Config, err error) {
 }
 
 // cluster returns the part of the configuration that is about the cluster, and reads --gossip-key-file for it.
-// Without --name the node gets the name of its host.
+// Without --name the node gets the name of its host. An error names the flag: --when-lost is invalid, that file is wrong, or the
+// host's name is not known.
 func (f *serveFlags) cluster() (*cluster.Config, error) {
 	c := &cluster.Config{
 		Name: f.name, Peer: f.peer, Gossip: f.gossip, Advertise: f.advertise, Join: f.join, BootstrapAfter: f.bootstrapAfter,
@@ -271,7 +275,8 @@ func parseWhenFull(s string) (limiter.WhenFull, error) {
 	return values[s], oneOf("when-full", s, "open", "displace", "closed")
 }
 
-// reloadOnHangup makes node read its policy file again at each signal from hangups. It returns when ctx ends.
+// reloadOnHangup makes node read its policy file again at each signal from hangups. It blocks until ctx ends, so run it in a
+// goroutine.
 func reloadOnHangup(ctx context.Context, hangups <-chan os.Signal, node *server.Node) {
 	for {
 		select {

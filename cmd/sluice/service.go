@@ -102,8 +102,8 @@ func ignoreBrokenOutput() (stop func()) {
 }
 
 // bufferLibraryLogs sends what libraries log to the standard error through a buffer, so that a slow reader does not
-// block them: gRPC logs while it serves calls. The returned function writes the rest of the buffer, for at most 5
-// seconds.
+// block them: gRPC logs while it serves calls. That holds for the whole process, so call it once, before gRPC is used. Call
+// finish before the process exits: it writes the rest of the buffer, for at most 5 seconds.
 func bufferLibraryLogs() (finish func()) {
 	w := logwriter.New(os.Stderr, nil)
 	log.SetOutput(w)

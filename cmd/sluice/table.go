@@ -19,9 +19,10 @@ const (
 	minCell = 8
 )
 
-// table returns rows as lines with aligned columns, and indent before each. There must be a first row, and all must have as
-// many cells as the first. If lines would be longer than lineWidth, it shortens cells in the columns whose indexes
-// are in flexible, the widest column first. Lines can still be too long after that, as different cells never look alike.
+// table returns rows as lines with aligned columns, and indent before each. Each line ends with a line break. There must be a
+// first row, the heading, and all must have as many cells as the first. If lines would be longer than lineWidth, it shortens
+// cells in the columns whose indexes are in flexible, the widest column first. Lines can still be too long after that, as
+// different cells never look alike.
 func table(indent string, rows [][]string, flexible ...int) string {
 	widths := make([]int, len(rows[0]))
 	total := len(indent) - len(gap)

@@ -67,7 +67,8 @@ func (f *tierFlags) each(keys int) ([]string, error) {
 	return f.tiers, nil
 }
 
-// rename returns an error about the tier as one about --limit, if that was given. It returns other errors as they are.
+// rename returns an error about the tier as one about --limit, if that was given. It returns other errors as they are. err must
+// not be nil, and is about the tier if its text begins with "--tier: ".
 func (f *tierFlags) rename(err error) error {
 	if problem, ok := strings.CutPrefix(err.Error(), "--tier: "); ok && len(f.limits) > 0 {
 		return fmt.Errorf("--limit: %s", problem)

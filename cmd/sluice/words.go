@@ -41,7 +41,7 @@ func quoted(s string) string {
 func millis[N uint32 | uint64](ms N) time.Duration { return time.Duration(ms) * time.Millisecond }
 
 // brief returns d as people read it, rounded down to the smaller of two units: "3d4h", "4h5m" or "5m6s". Below a
-// minute it returns seconds, and below 10 seconds also tenths.
+// minute it returns seconds, and below 10 seconds also tenths. d must not be negative.
 func brief(d time.Duration) string {
 	const day = 24 * time.Hour
 	switch {

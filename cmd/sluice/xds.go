@@ -24,7 +24,8 @@ func (f *xdsFlags) add(to *pflag.FlagSet) {
 	addDialer(to, &f.tls, "xds-", "the xDS server")
 }
 
-// config returns the node's settings for xDS, nil without --xds-server.
+// config returns the node's settings for xDS, nil without --xds-server. It returns an error if flags for TLS or the node id are
+// given without --xds-server, or if a file for TLS is wrong. The settings must not be used then.
 func (f *xdsFlags) config() (*server.XDS, error) {
 	switch {
 	case f.server == "" && (f.tls != secure.Dialer{} || f.nodeID != "" && f.nodeID != server.DefaultXDSNodeID):

@@ -45,10 +45,10 @@ func (w *Watcher) BeginRead() {
 // one, because what makes the file readable, such as other permissions, need not change its state.
 func (w *Watcher) ReadFailed() { w.read = nil }
 
-// Changed reports whether the caller should read the files. That is so if one differs from what was read last, is new or
-// gone, and nothing has changed since the last call: a file that is still being written is left alone. If the path is
-// missing for a few calls, that counts as a change until it is back, so that the caller reads it and gets the error to
-// report. A pipe never counts as changed, because it can be read only once.
+// Changed reports whether the caller should read the files. That is so if one differs from what was read last, is new or gone,
+// and nothing has changed since the last call: a file that is still being written is left alone. If the path is missing for a few
+// calls, that counts as a change until it is back, so that the caller reads it and gets the error to report. A pipe never counts
+// as changed, because it can be read only once. Changed reads no content, and stays true until the caller calls BeginRead.
 func (w *Watcher) Changed() bool {
 	all, err := statesOf(w.path)
 	if all[w.path].isPipe() || err != nil && w.read[w.path].isPipe() {

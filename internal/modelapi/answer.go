@@ -44,8 +44,8 @@ type Answer struct {
 }
 
 // ReadAnswer replaces the body of res, the response to req, by an Answer and returns that. With removeUsage a stream loses the
-// event that [AskForUsage] causes. It reads nothing yet. A compressed body is not replaced, so its Answer sees nothing and
-// Used returns Unknown.
+// event that [AskForUsage] causes. It reads nothing yet. A compressed body is not replaced, so its Answer sees nothing and Used
+// returns Unknown. The caller reads and closes res.Body as before, and then asks Used.
 func ReadAnswer(res *http.Response, req Request, removeUsage bool) *Answer {
 	a := &Answer{ReadCloser: res.Body, prompt: req.Prompt}
 	a.scanner.visit = a.usage.visit
@@ -157,8 +157,8 @@ func (a *Answer) next(c byte) {
 	}
 }
 
-// endLine must be called at each line break of a stream. An empty line ends the event. A comment at the start of an event goes
-// to a.ready at once.
+// endLine ends a line of a stream: call it once for each line break, after the break is in a.held if a.remove is set. For an
+// empty line it calls endEvent. A comment at the start of an event goes to a.ready at once.
 func (a *Answer) endLine() {
 	switch {
 	case len(a.field) == 0 && !a.inValue:

@@ -59,7 +59,9 @@ func IsError(body []byte) bool {
 	return json.Unmarshal(body, &e) == nil && e.Error != nil
 }
 
-// SetLimit writes the API's three headers about a limit in unit, which is requests or tokens. reset counts from now.
+// SetLimit sets the API's three headers about a limit in h, and replaces earlier values. unit is "requests" or "tokens". reset is
+// how long after now, the wall clock, remaining grows. OpenAI's form has it as a duration, and Anthropic's as a time, rounded up
+// to a second.
 func (a API) SetLimit(h http.Header, unit string, limit, remaining uint32, reset time.Duration, now time.Time) {
 	name, when := func(what string) string { return "X-Ratelimit-" + what + "-" + unit }, reset.Round(time.Millisecond).String()
 	if a == Anthropic {

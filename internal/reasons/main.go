@@ -78,7 +78,8 @@ func main() {
 	}
 }
 
-// run writes the files of all targets and the OpenAPI description. Files that are written before an error stay.
+// run writes the files of all targets and the OpenAPI description. Files that are written before an error stay. The working
+// directory must be the project's root.
 func run() error {
 	proto, err := os.ReadFile(protoFile)
 	if err != nil {
@@ -130,7 +131,8 @@ func parse(proto string) (all []reason, err error) {
 
 var described = regexp.MustCompile(`\[REASON_UNSPECIFIED[^\]]*\]`)
 
-// describe replaces the list of reasons in the OpenAPI description.
+// describe rewrites the file openAPI in place, with the API names of reasons in each list that begins with REASON_UNSPECIFIED. It
+// is an error if the file has no such list. The working directory must be the project's root.
 func describe(reasons []reason) error {
 	b, err := os.ReadFile(openAPI)
 	if err != nil {

@@ -55,8 +55,8 @@ func Read(path string, limit int64) ([]byte, error) {
 	return data, nil
 }
 
-// explainOpen returns err, the error of opening the file at path, with what people need to correct it: who may not read the file, or from
-// where a relative path counts.
+// explainOpen returns err, the error of opening the file at path, with what people need to correct it: who may not read the file,
+// or from where a relative path counts. The result is a new *fs.PathError that wraps the cause. err must not be nil.
 func explainOpen(path string, err error) error {
 	cause := err
 	if of := (*fs.PathError)(nil); errors.As(err, &of) {
@@ -72,8 +72,9 @@ func explainOpen(path string, err error) error {
 	return &fs.PathError{Op: "open", Path: path, Err: cause}
 }
 
-// readNamedPipe returns at most limit+1 bytes from the named pipe f. It returns an error after pipeTimeout. As long
-// as no program has opened the pipe for writing, reading it returns no bytes, so readNamedPipe tries again.
+// readNamedPipe returns at most limit+1 bytes from the named pipe f, which was opened with O_NONBLOCK. It blocks until the writer
+// closes the pipe or that many bytes have come, and returns an error after pipeTimeout. The caller checks the length and closes
+// f. As long as no program has opened the pipe for writing, reading it returns no bytes, so readNamedPipe tries again.
 func readNamedPipe(f *os.File, limit int64) ([]byte, error) {
 	deadline := time.Now().Add(pipeTimeout)
 	if err := f.SetReadDeadline(deadline); err != nil {

@@ -49,8 +49,8 @@ type Set struct {
 	byName map[string]*Throttle
 }
 
-// Of returns the Throttle of name, and adds one if name is new. It returns nil instead if the set already has maxNames names;
-// Of forgets none. It keeps no reference to name.
+// Of returns the Throttle of name, and adds one if name is new. It returns nil instead if the set already has maxNames names; Of
+// forgets none. It keeps no reference to name. It locks s.mu.
 func (s *Set) Of(name string, maxNames int) *Throttle {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -63,8 +63,9 @@ func (s *Set) Of(name string, maxNames int) *Throttle {
 // MaxNames is how many names [Set.Count] keeps apart.
 const MaxNames = 256
 
-// Count is [Throttle.Count] for the Throttle of name. A set that has MaxNames forgets those that had no line within every. If it is
-// still full, the event of a new name counts under fallback, which must be one of a few constant names.
+// Count counts an event of name at now. If no line of that name was due within every, it returns how many events the caller's
+// line stands for, this one included; if one was, 0. A set that has MaxNames forgets those that had no line within every. If it
+// is still full, the event of a new name counts under fallback, which must be one of a few constant names. It locks s.mu.
 func (s *Set) Count(name, fallback string, now time.Time, every time.Duration) (events int64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -81,8 +81,8 @@ func (f Format) Load(data []byte) (Document, *Problem) {
 
 func isNull(n *yaml.Node) bool { return n.Kind == yaml.ScalarNode && n.Tag == "!!null" }
 
-// syntaxProblem explains err, which the YAML library returned for text. It repeats the library's message only where that is a
-// fixed text: others quote the file, which may have an API key by mistake.
+// syntaxProblem returns a Problem, never nil, for err, which the YAML library returned for text, the whole file in UTF-8. It
+// repeats the library's message only where that is a fixed text: others quote the file, which may have an API key by mistake.
 func (f Format) syntaxProblem(text []byte, err error) *Problem {
 	var at *yaml.LoadError
 	if !errors.As(err, &at) {

@@ -71,8 +71,9 @@ func WriteError(w http.ResponseWriter, e Error) {
 	WriteErrorBody(w, e, "application/json", e.Body().Encode())
 }
 
-// WriteErrorBody sends the given body, whose media type is contentType, with the status and the headers that
-// [WriteError] sends for e.
+// WriteErrorBody sends body, whose media type is contentType, as the response to a request, with the status of e's code and
+// Cache-Control: no-store. A 401 gets a challenge. Headers that were set on w stay, except those that describe another body. The
+// response must not have begun. Unlike [WriteError], it does not send the message of e.
 func WriteErrorBody(w http.ResponseWriter, e Error, contentType string, body []byte) {
 	h := w.Header()
 	deleteBodyHeaders(h)

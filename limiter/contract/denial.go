@@ -37,8 +37,9 @@ func RunDenial(reason string, retryAfter time.Duration) Error {
 	return Denial(reason)
 }
 
-// NameMeter returns e, the error of a denial, with a message that names the meter which denied: else a client that has requests left
-// cannot tell why it must wait. If deniedBy is "" or [Requests], or e is not about a limit of units, it returns e as it is.
+// NameMeter returns e, the error of a denial, with a message that names the meter which denied: else a client that has requests
+// left cannot tell why it must wait. deniedBy is the meter's name, and e comes from [Denial] or [RunDenial]. If deniedBy is "" or
+// [Requests], or e is not about a limit of units, it returns e as it is.
 func NameMeter(e Error, deniedBy string) Error {
 	switch {
 	case deniedBy == "" || deniedBy == Requests:

@@ -32,8 +32,9 @@ func CheckMeterName(name string) error {
 }
 
 // ParseCost reads what a request takes, as headers and command lines spell it: "1" is one unit of the tier's windows, and
-// "1;tokens=2000" also 2,000 units of the meter tokens. Without the first number, as in "tokens=2000", the cost is 1. meters is nil if the
-// text names none. The error does not repeat the text.
+// "1;tokens=2000" also 2,000 units of the meter tokens. Without the first number, as in "tokens=2000", the cost is 1. meters is
+// nil if the text names none. These are errors: an empty text, a number that is no uint32, a meter's name that is invalid or
+// repeated, and more than MaxMeters meters. The error does not repeat the text.
 func ParseCost(text string) (cost uint32, meters map[string]uint32, err error) {
 	cost = 1
 	first := true
@@ -82,8 +83,9 @@ func MeterHeaders(meter string) (limit, remaining, reset string) {
 	return limitField + suffix, remainingField + suffix, resetField + suffix
 }
 
-// SetMeter writes the three headers of a meter to h, as Set does those of the tier's windows. It never writes Retry-After, and nothing at
-// all if Limit is 0: then the tier does not limit the meter.
+// SetMeter writes the three headers of a meter to h, and replaces what h has of them: X-RateLimit-Limit-Tokens and so on for the
+// meter tokens. That for Reset is now, the wall clock, plus r.Reset, in Unix seconds, rounded up. SetMeter never writes
+// Retry-After, and nothing at all if Limit is 0: then the tier does not limit the meter.
 func (r RateLimit) SetMeter(h http.Header, meter string, now time.Time) {
 	if r.Limit == 0 {
 		return

@@ -28,9 +28,9 @@ func NewFailedTask(taskID string, e Error, creditsUsed uint64, d time.Duration) 
 	}
 }
 
-// ParseFailedTask reads b as a failed task. It is as strict as ParseBody, and returns false unless b has the
-// five members and no other, the status failed, a task id that is not empty, and an error with a code of the
-// catalogue and a message.
+// ParseFailedTask reads b as a failed task. It returns false unless b is one JSON object in valid UTF-8 that has the five
+// members, each once, and no other, the status failed, a task id that is not empty, and an error with a code of the catalogue and
+// a message. The caller bounds the length of b.
 func ParseFailedTask(b []byte) (FailedTask, bool) {
 	members, ok := object(b, "task_id", "status", "error", "credits_used", "duration_ms")
 	if !ok {

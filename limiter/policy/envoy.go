@@ -35,7 +35,8 @@ func (e *Envoy) isZero() bool {
 	return len(e.Charges) == 0 && !e.Together && !e.MergeDomains && e.Headers == nil
 }
 
-// envoy reads the field envoy. After a problem the result must not be used.
+// envoy reads f, the field envoy, and returns the zero Envoy if it is absent. The caller stores the result in the policy. If it
+// reports a problem to b, the result must not be used.
 func (b *builder) envoy(f field) Envoy {
 	m, _ := b.Mapping(f, "charges", "together", "merge_domains", "headers")
 	return Envoy{
@@ -98,7 +99,8 @@ func (b *builder) requiredText(f field) string {
 	return text
 }
 
-// envoy writes all that e means.
+// envoy adds all that e means to the hash. It writes even for a zero e: the caller skips it then, so that older nodes compute the
+// same fingerprint.
 func (w fingerprintHash) envoy(e *Envoy) {
 	w.text("envoy")
 	w.boolean(e.Together)

@@ -16,8 +16,9 @@ import (
 // fingerprintVersion is part of each fingerprint. It goes up when the same policy must get another one.
 const fingerprintVersion = 2
 
-// computeFingerprint returns the fingerprint of a policy that is complete: a hash of its tiers, sorted by
-// name, its directory, sorted by hash, what calls may bring, its organizations, what it says about Envoy, and names.
+// computeFingerprint returns the fingerprint of a policy that is complete: a hash of its tiers, sorted by name, its directory,
+// sorted by hash, what calls may bring, its organizations, what it says about Envoy, and the names of keys and organizations. The
+// result has 16 hex digits; the caller stores it in p.fingerprint.
 func (p *Policy) computeFingerprint() string {
 	w := fingerprintHash{sha256.New()}
 	w.number(fingerprintVersion)
@@ -70,7 +71,7 @@ func (p *Policy) computeFingerprint() string {
 	return hex.EncodeToString(w.hash.Sum(nil)[:8])
 }
 
-// names writes the names of keys and organizations, sorted, and nothing if there are none.
+// names adds to the hash the names for people that p gives keys and organizations, sorted, and nothing if there are none.
 func (w fingerprintHash) names(p *Policy) {
 	var all []string
 	for hash, name := range p.AllKeys() {
@@ -89,7 +90,8 @@ func (w fingerprintHash) names(p *Policy) {
 	}
 }
 
-// organizations writes the organizations, sorted by name, and which key belongs to which.
+// organizations adds to the hash the name and tier of each organization of p, sorted by name, and which key belongs to which. It
+// writes a label even if p has none: the caller skips it then, so that older nodes compute the same fingerprint.
 func (w fingerprintHash) organizations(p *Policy) {
 	w.text("organizations")
 	for _, o := range slices.SortedFunc(slices.Values(p.organizations), func(a, b *Organization) int {
@@ -132,8 +134,8 @@ func (w fingerprintHash) text(s string) {
 	w.hash.Write([]byte(s))
 }
 
-// tier writes all that a tier means: name, windows in their order, concurrent runs, upload size, retry hint,
-// shadow and meters.
+// tier adds to the hash all that a tier means: name, windows in their order, concurrent runs, upload size, retry hint, shadow and
+// meters.
 func (w fingerprintHash) tier(t *limiter.Tier) {
 	w.text(t.Name())
 	w.number(int64(len(t.Windows())))

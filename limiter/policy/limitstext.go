@@ -18,10 +18,10 @@ const MaxCallLimits = limiter.MaxTierName
 // such a name.
 func IsCallLimits(tier string) bool { return tier != "" && tier[0] == '=' }
 
-// ParseCallLimits returns the tier that a call describes by itself: "=60/1m,1000/1h;5" has two windows, of 60 units a
-// minute and of 1000 an hour, and lets a key have 5 runs at a time. Without that number it has no runs. Meters follow in the same way,
-// as in "=60/1m;tokens=100000/1m,2000000/1d". The tier's name is the one spelling for all texts that mean the same. The error is a
-// [*CallLimitsError].
+// ParseCallLimits returns the tier that a call describes by itself: "=60/1m,1000/1h;5" has two windows, of 60 units a minute and
+// of 1000 an hour, and lets a key have 5 runs at a time. Without that number it has no runs. Meters follow in the same way, as in
+// "=60/1m;tokens=100000/1m,2000000/1d". The tier's name is the one spelling for all texts that mean the same. The error is a
+// [*CallLimitsError]. It does not ask whether a policy allows the limits: [Policy.OfCall] does.
 func ParseCallLimits(text string) (*limiter.Tier, error) {
 	longest := MaxCallLimits
 	if strings.LastIndexByte(text, '=') > 0 {

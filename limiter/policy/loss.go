@@ -31,9 +31,9 @@ type Loss struct {
 	Detail string // as "1200 of 1200 keys"
 }
 
-// Lost returns what p lacks that the policy before had; nil if nothing. A file that was cut off at the end of
-// a line is often still a valid policy, and this is how it shows. Fewer keys count as a loss only if more
-// than half of them are gone.
+// Lost returns what p lacks that the policy before had; nil if nothing. before must not be nil. A file that was cut off at the
+// end of a line is often still a valid policy, and this is how it shows. Fewer keys count as a loss only if more than half of
+// them are gone.
 func (p *Policy) Lost(before *Policy) (all []Loss) {
 	if had, has := before.Keys(), p.Keys(); 2*has < had {
 		all = append(all, Loss{PartKeys, fmt.Sprintf("%d of %d keys", had-has, had)})

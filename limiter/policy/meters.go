@@ -79,7 +79,8 @@ func (b *builder) eachMeter(f field, read func(name string, value field)) {
 	}
 }
 
-// meters reads the meters of a tier or a key; nil if f is absent. If it reports a problem, the result must not be used.
+// meters reads the meters of a tier or a key; nil if f is absent. It adds their names to the policy's meters. If it reports a
+// problem, the result must not be used.
 func (b *builder) meters(f field) (all []limiter.MeterSpec) {
 	b.eachMeter(f, func(name string, windows field) {
 		if b.Require(windows) {
@@ -99,7 +100,8 @@ func withMetersOf(base *limiter.Tier, own []limiter.MeterSpec) []limiter.MeterSp
 	return own
 }
 
-// meterBounds reads call_limits.meters: the largest window of each meter that calls may bring. It returns nil if f is absent.
+// meterBounds reads call_limits.meters: the largest window of each meter that calls may bring. It returns nil if f is absent. It
+// adds their names to the policy's meters; the caller stores the result. If it reports a problem, the result must not be used.
 func (b *builder) meterBounds(f field) map[string]limiter.Window {
 	if !f.Given() {
 		return nil
@@ -116,8 +118,9 @@ func (b *builder) meterBounds(f field) map[string]limiter.Window {
 	return bounds
 }
 
-// checkMetersOfCall returns an error if the policy does not allow the meters of t, the limits of a call. general is the bound of each if the
-// policy has no call_limits.meters.
+// checkMetersOfCall returns a *CallLimitsError if a meter of t, the limits of a call, exceeds its bound in call_limits.meters or
+// is not listed there. If the policy has no such field, any name is allowed, and general is the largest limit and period of each.
+// It does not look at the windows of t itself.
 func (p *Policy) checkMetersOfCall(t *limiter.Tier, general limiter.Window) error {
 	for _, m := range t.Meters() {
 		most, field := general, "call_limits, which have no field meters,"

@@ -71,8 +71,8 @@ func (b *builder) name(f field) string {
 	return name
 }
 
-// refuseKeysAsNames reports each name that has an API key in it, as logs and pages show names. The directory must be
-// complete.
+// refuseKeysAsNames reports each name of a key or organization that has an API key in it, as logs and pages show names: a listed
+// key of at least minSecret bytes, or a word that looks like sk_…. Call it after all organizations and keys are read.
 func (b *builder) refuseKeysAsNames() {
 	isKey := func(word string) bool {
 		_, listed := b.policy.keys[hashOf(word)]

@@ -169,7 +169,8 @@ func (p *Policy) Listed(hash [sha256.Size]byte) Resolution {
 }
 
 // OfCall returns the tier for what a call names: a tier of the policy, or limits for [ParseCallLimits]. The error is
-// [ErrUnknownTier] or a [*CallLimitsError].
+// [ErrUnknownTier] or a [*CallLimitsError]. The latter also says that the policy does not allow such limits. "" is an unknown
+// tier, not the default.
 func (p *Policy) OfCall(named string) (*limiter.Tier, error) {
 	if IsCallLimits(named) {
 		return p.limitsOfCall(named)

@@ -46,7 +46,7 @@ func (e *Error) Error() string {
 	return strings.Join(lines, "\n")
 }
 
-// errorOf returns the problems that d has found, sorted by line.
+// errorOf returns the problems that d has found, sorted by line. The result is never nil, even without any, and has no Path.
 func errorOf(d *yamlfile.Decoder) *Error {
 	e := &Error{Omitted: d.Omitted}
 	for _, p := range d.Problems {

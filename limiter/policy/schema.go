@@ -25,8 +25,8 @@ type builder struct {
 	names []placedName // of keys and organizations
 }
 
-// build reads the whole file, whose top value is root, into a new policy without a fingerprint. The result must not be used if it has
-// reported a problem to d.
+// build reads the whole file, whose top value is root, into a new policy, and reports all problems to d. After one the result
+// must not be used, and may be nil. The caller looks at d.Count, and sets the fingerprint.
 func build(d *yamlfile.Decoder, root field) *Policy {
 	b := builder{Decoder: d, policy: &Policy{byName: make(map[string]*limiter.Tier)}}
 	m, ok := b.Mapping(root, "tiers", "default_tier", "keys", "require_known_keys", "call_limits", "organizations", "envoy")
@@ -49,7 +49,8 @@ func build(d *yamlfile.Decoder, root field) *Policy {
 	return b.policy
 }
 
-// tiers reads all tiers into the policy. A tier with a problem is reported and left out.
+// tiers reads all tiers from f, the field tiers, into the policy, and reports f if it is absent. A tier with a problem is
+// reported and left out. It fills b.declared, so call it before anything reads the name of a tier.
 func (b *builder) tiers(f field) {
 	if !b.Require(f) || !b.Is(f, yaml.MappingNode, "a mapping") {
 		return
@@ -87,7 +88,8 @@ func validName(name string) bool {
 	return name != "" && len(name) <= limiter.MaxTierName && strings.Trim(name, chars) == ""
 }
 
-// tier reads the tier of this name, or returns nil after it has reported what is wrong. The caller adds it to the policy.
+// tier reads f, which must be given, as the tier of this name, which the caller has checked, or returns nil after it has reported
+// what is wrong. The caller adds it to the policy.
 func (b *builder) tier(f field, name string) *limiter.Tier {
 	m, ok := b.Mapping(f, "windows", "concurrent", "max_body", "shadow", "meters")
 	if !ok {
@@ -135,7 +137,8 @@ func (b *builder) windows(f field) []limiter.Window {
 	return windows
 }
 
-// window reads one window, whose period is a minute if none is given. If it reports a problem, the result must not be used.
+// window reads f, a mapping with a required limit and a per that is a minute if it is absent. f must be given. If it reports a
+// problem, the result must not be used.
 func (b *builder) window(f field) limiter.Window {
 	w := limiter.Window{Per: defaultPer}
 	m, ok := b.Mapping(f, "limit", "per")
@@ -172,9 +175,9 @@ func (b *builder) tierName(f field) string {
 	return ""
 }
 
-// keys reads the directory into the policy, whose tiers must have been read. It does nothing if f is absent. hasDefault says that
-// there is a default tier, so that an entry need not name one. organizations is the result of builder.organizations, and may be
-// nil. An entry whose hash is invalid or repeated is reported and left out.
+// keys reads the directory into the policy, whose tiers and default tier must have been read. It does nothing if f is absent.
+// hasDefault says that the file has a default tier, even a faulty one, so that an entry need not name one. organizations is the
+// result of builder.organizations, and may be nil. An entry whose hash is invalid or repeated is reported and left out.
 func (b *builder) keys(f field, hasDefault bool, organizations map[string]uint16) {
 	items, ok := b.Items(f)
 	if !ok {
@@ -215,8 +218,8 @@ func (b *builder) keys(f field, hasDefault bool, organizations map[string]uint16
 	}
 }
 
-// keyHash reads the hash of a key; ok is false after it has reported a problem. It takes the digits as they are
-// written, as a hash may look like a number to YAML. A problem never repeats them: they may be a raw key.
+// keyHash reads the hash of a key; ok is false after it has reported a problem, such as an absent f. It takes the digits as they
+// are written, as a hash may look like a number to YAML. A problem never repeats them: they may be a raw key.
 func (b *builder) keyHash(f field) (h keyHash, ok bool) {
 	if !b.Require(f) {
 		return h, false
@@ -230,8 +233,9 @@ func (b *builder) keyHash(f field) (h keyHash, ok bool) {
 	return h, false
 }
 
-// keyTier returns the index of a key's tier, which is the default tier if f is absent. hasDefault says that there is
-// a default tier. After a problem the result must not be used.
+// keyTier returns the index in policy.tiers of the tier that f names, or of the default tier if f is absent. Both must have been
+// read. hasDefault says that the file has a default tier, even a faulty one: without it an absent f is reported. After a problem
+// the result must not be used.
 func (b *builder) keyTier(f field, hasDefault bool) uint32 {
 	switch {
 	case f.Given():

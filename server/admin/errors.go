@@ -10,8 +10,8 @@ import (
 // field returns the field of a request that has this name, for errors.
 func field(name string) rpcerror.Field { return rpcerror.Field{Name: name} }
 
-// clusterError returns the error for a call of Cluster that failed with err, also with why this node is not ready. The operator may
-// retry.
+// clusterError returns the gRPC error Unavailable for a call of Cluster that failed with err, which must not be nil. The text
+// also says why this node is not ready, if it is not. The operator may retry.
 func (s *service) clusterError(err error) error {
 	why := err.Error()
 	if errors.Is(err, context.DeadlineExceeded) || errors.Is(err, context.Canceled) {

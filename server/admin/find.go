@@ -55,7 +55,8 @@ func (n *names) ofOrganization(o *policy.Organization) subject {
 	return subject{key: n.hasher.Organization(o.Name), name: o.DisplayName, organization: o.Name}
 }
 
-// all returns all keys and organizations that the policy lists.
+// all returns all keys and organizations that the policy lists. Keys have only sha256 and name: their field key is zero. The
+// caller may change the slice.
 func (n *names) all() (all []subject) {
 	for hash, name := range n.policy.AllKeys() {
 		all = append(all, subject{sha256: hash, name: name})
@@ -97,7 +98,7 @@ func (n *names) named(name string) []subject {
 
 // byName returns the one key or organization that has this name. No error repeats the name: it may be an API key. For a key it
 // asks all nodes for the identity, which blocks. It fails if none or several have the name, or if no node has had a call for the
-// key.
+// key. n is the current s.names. The errors are gRPC errors for the operator.
 func (s *service) byName(ctx context.Context, n *names, name string) (subject, error) {
 	name = plainName(name)
 	if length := utf8.RuneCountInString(name); length == 0 || length > policy.MaxName {
@@ -149,7 +150,8 @@ func (s *service) hashed(ctx context.Context, n *names, prefix string) (fit []su
 
 // byHash returns the one key or organization whose identity or SHA-256 begins with text. No error repeats text. text needs
 // minPrefix hex digits at least, and surePrefix while a node does not answer. It asks all nodes, which blocks. It fails if none
-// or several fit, or if no node has had a call for the key.
+// or several fit, or if no node has had a call for the key. n is the current s.names. The errors are gRPC errors for the
+// operator.
 func (s *service) byHash(ctx context.Context, n *names, text string) (subject, error) {
 	prefix, ok := hashPrefix(text)
 	if !ok {
@@ -208,7 +210,8 @@ func unseen(by string, of subject, unanswered []string) error {
 		"is listed, so its counts cannot be found: ask again after its next request, or by the key itself or its identity" + silent(unanswered))
 }
 
-// ambiguous returns the error for the field by, which fits several keys or organizations.
+// ambiguous returns the gRPC error for a request whose field by, "name" or "hash", fits all subjects in fit. The error lists up
+// to maxCandidates of them, with their tiers.
 func (n *names) ambiguous(by string, fit []subject) error {
 	lines := make([]string, len(fit))
 	for i, c := range fit {
@@ -228,8 +231,8 @@ func (n *names) ambiguous(by string, fit []subject) error {
 	return field(by).Invalid(fmt.Sprintf("fits %d; ask for one of them by its hash or as an organization:\n  %s", len(fit), strings.Join(lines, "\n  ")))
 }
 
-// nearest returns the end of an error that suggests the one of all whose name is most like name. Case does not count, and a name
-// that contains name comes first. Any other must differ in at most a third of the characters. The text begins with its own
+// nearest returns the end of an error that suggests the subject in all whose name is most like name. Case does not count, and a
+// name that contains name comes first. Any other must differ in at most a third of the characters. The text begins with its own
 // separator. It is "" if no name is near enough, and says so if all has no names at all.
 func nearest(all []subject, name string) string {
 	name = strings.ToLower(name)

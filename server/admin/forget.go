@@ -21,7 +21,8 @@ import (
 // member has ever heard of the name. The error is peer.ErrCannotForget for a member of an earlier version.
 type Forgetter func(ctx context.Context, at, former string) (known bool, err error)
 
-// Forget makes all members forget a former one. The response names those that have not.
+// Forget makes all members forget a former one. The response names those that have not. It blocks while it asks the members. It
+// fails if the name is empty, is still a member's, or is known to no member.
 func (s *service) Forget(ctx context.Context, req *adminv1.ForgetRequest) (*adminv1.ForgetResponse, error) {
 	name := req.GetName()
 	switch {
@@ -45,8 +46,8 @@ func (s *service) Forget(ctx context.Context, req *adminv1.ForgetRequest) (*admi
 	return &adminv1.ForgetResponse{Found: found, Failed: failed}, nil
 }
 
-// forgetAt asks all members at once to forget name. It reports whether any has ever heard of it, and returns a sentence for each
-// that may still remember it. It blocks for memberTimeout at most.
+// forgetAt asks each of members, all at once, to forget the former member name. s.forget must not be nil. It reports whether any
+// has ever heard of it, and returns a sentence for each that may still remember it. It blocks for memberTimeout at most.
 func (s *service) forgetAt(ctx context.Context, members []member, name string) (known bool, failed []string) {
 	ctx, cancel := context.WithTimeout(ctx, timeoutFor(ctx))
 	defer cancel()
@@ -83,8 +84,8 @@ func stillMember(m *member) error {
 	return rpcerror.New(codes.FailedPrecondition, contract.Conflict, why)
 }
 
-// unknownMember returns the error for a name that no node has had. It names the nearest one, of equally near ones that of a former
-// member. It does not repeat name, which may be an API key in the wrong place.
+// unknownMember returns the gRPC error NotFound for a name that no node has had. It names the nearest one, of equally near ones
+// that of a former member. It does not repeat name, which may be an API key in the wrong place.
 func unknownMember(name string, members []member) error {
 	why, minDistance := "no member knows a node of this name", math.MaxInt
 	consider := func(other, state string) {

@@ -45,7 +45,8 @@ func limitBodyTime(next http.Handler) http.Handler {
 	})
 }
 
-// pages returns the handler of all requests that are not gRPC.
+// pages returns the handler of all requests that are not gRPC. These are the probes, the metrics, the status page and the
+// profiles. g wraps the status page. s.service must be set. The handler authenticates nobody: the caller adds that.
 func (s *Server) pages(c *Config, g guard) http.Handler {
 	mux := http.NewServeMux()
 	probes.Handle(mux, c.Metrics, c.NotReady)

@@ -11,7 +11,9 @@ import (
 	adminv1 "github.com/overten/sluice/proto/sluice/admin/v1"
 )
 
-// Inspect returns what the cluster knows of one key: its tier, how much of each window is used, and its leases.
+// Inspect returns what the cluster knows of one key: its tier, how much of each window is used, and its leases. req names the key
+// by exactly one of key, name and hash. It counts nothing, and blocks while it asks other nodes. A key for which nothing is
+// counted is no error: Found is false. Errors are gRPC errors.
 func (s *service) Inspect(ctx context.Context, req *adminv1.InspectRequest) (*adminv1.InspectResponse, error) {
 	names := s.names.Load()
 	of, err := s.subjectOf(ctx, names, req)

@@ -31,7 +31,8 @@ type keyRequest interface {
 }
 
 // subjectOf returns the key or organization that req names. Exactly one of key, name and hash must be set. For a name or a hash
-// it may ask all nodes, which blocks. The error is ready for the operator.
+// it may ask all nodes, which blocks. The error is ready for the operator. n is the current s.names. A key that is given as text
+// need not be known to the policy or to any node.
 func (s *service) subjectOf(ctx context.Context, n *names, req keyRequest) (subject, error) {
 	raw, name, hash := req.GetKey(), req.GetName(), req.GetHash()
 	switch {
@@ -78,9 +79,11 @@ func (s *service) mistaken(ctx context.Context, n *names, of subject, req keyReq
 	return nil
 }
 
-// resolve returns the tier and status of the key or organization that req names. If only its identity is known, it counts as
-// active in the tier of req, or else of its recent requests. Without these the result is zero if the policy may list the key. of
-// is what subjectOf returned for req. It may ask all nodes, which blocks. The error is the policy's: pass it to resolveError.
+// resolve returns the tier and status of the key or organization that req names; of is what subjectOf returned for req. The
+// policy decides if req has the key's text or the policy lists the subject. Else only the identity is known, and the key counts
+// as active in the first of these: the tier of req, that of its recent requests, the default tier. The last counts only if the
+// policy lists no keys; if none applies, the result is zero. It may ask all nodes, which blocks. The error is the policy's: pass
+// it to resolveError.
 func (s *service) resolve(ctx context.Context, n *names, of subject, req keyRequest) (policy.Resolution, error) {
 	switch r := n.policy.Listed(of.sha256); {
 	case req.GetKey() != "":

@@ -15,7 +15,8 @@ const (
 )
 
 // ListLeases returns live leases, the oldest first: those of one key, or of all keys if the request has none. If there
-// are more than the limit, which of them are returned is not defined.
+// are more than the limit, which of them are returned is not defined. A limit of 0 means defaultLeases, and one above maxLeases
+// is an error. It blocks while it asks other nodes.
 func (s *service) ListLeases(ctx context.Context, req *adminv1.ListLeasesRequest) (*adminv1.ListLeasesResponse, error) {
 	limit := int(req.GetLimit())
 	switch {

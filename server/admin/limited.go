@@ -30,7 +30,8 @@ type ranked struct {
 }
 
 // ListLimited returns the keys with the most denials or requests, summed over all nodes, or those nearest to their limit. The
-// response names nodes that did not answer.
+// response names nodes that did not answer. A limit of 0 means defaultLimited, and one above maxLimited is an error. It blocks
+// while it asks all nodes.
 func (s *service) ListLimited(ctx context.Context, req *adminv1.ListLimitedRequest) (*adminv1.ListLimitedResponse, error) {
 	n := int(req.GetLimit())
 	if n > maxLimited {
@@ -155,7 +156,7 @@ func (s *service) recent(ctx context.Context, prefix string) []ranked {
 }
 
 // sumCounts sums the counts of each key over all nodes, and returns the keys with the largest first. A node that does not list
-// a key may still have counted up to Unseen for it, which counts as Missing.
+// a key may still have counted up to Unseen for it, which counts as Missing. answers is by the node's name, and is not changed.
 func sumCounts(answers map[string]peer.LimitedKeys) []ranked {
 	var unseen uint64 // sum of all nodes
 	for _, of := range answers {

@@ -25,7 +25,8 @@ func timeoutFor(ctx context.Context) time.Duration {
 	return memberTimeout
 }
 
-// Members returns the status of every member, sorted by name. A member that did not answer has an error instead.
+// Members returns the status of every member, sorted by name. A member that did not answer has an error instead. It blocks for
+// memberTimeout at most, and fails only if ctx has ended.
 func (s *service) Members(ctx context.Context, _ *adminv1.MembersRequest) (*adminv1.MembersResponse, error) {
 	members, err := s.members(ctx)
 	if err != nil {
@@ -42,7 +43,8 @@ func (s *service) Members(ctx context.Context, _ *adminv1.MembersRequest) (*admi
 	return resp, nil
 }
 
-// members asks all members for their status, and returns them sorted by name. It fails only if ctx has ended.
+// members asks all members for their status, and returns them sorted by name. It blocks for memberTimeout at most. A member that
+// did not answer is listed with its err. It fails only if ctx has ended, with a gRPC error.
 func (s *service) members(ctx context.Context) ([]member, error) {
 	gatherCtx, cancel := context.WithTimeout(ctx, timeoutFor(ctx))
 	defer cancel()
@@ -58,7 +60,7 @@ func (s *service) members(ctx context.Context) ([]member, error) {
 }
 
 // formerMembers returns the nodes that members have seen leave or vanish, without those that are members again. If several
-// members report the same node, the longest absence counts.
+// members report the same node, the longest absence counts. The result is sorted by name.
 func formerMembers(members []member) (all []*adminv1.FormerMember) {
 	gone := make(map[string]peer.Former)
 	for _, m := range members {

@@ -12,7 +12,9 @@ import (
 	adminv1 "github.com/overten/sluice/proto/sluice/admin/v1"
 )
 
-// Reset deletes the units counted for a key and its meters, or for one of these, and logs the key's identity and name. Its leases stay.
+// Reset deletes the units counted for a key and its meters, or for one of these, and logs the key's identity and name. Its leases
+// stay. It blocks while it asks other nodes. A key without units is no error: Found is false. After an error some counts may be
+// deleted already.
 func (s *service) Reset(ctx context.Context, req *adminv1.ResetRequest) (*adminv1.ResetResponse, error) {
 	names := s.names.Load()
 	whose, err := names.resetOf(req)

@@ -35,7 +35,9 @@ type Headers struct {
 	Fields  bool // also RateLimit and RateLimit-Policy of the IETF's draft, for checks that have their windows
 }
 
-// Append appends X-RateLimit-*, also those of meters, and Retry-After as r says. If no window was consulted, as for an unknown key, there are no X-RateLimit-*.
+// Append appends X-RateLimit-*, also those of meters, and Retry-After as r says. If no window was consulted, as for an unknown
+// key, there are no X-RateLimit-*. It returns the longer list. r.Err must be nil. With w.Fields a check that has r.Windows also
+// gets the IETF's headers.
 func (w Headers) Append(to []Header, r *decide.Result) []Header {
 	if r.Limit > 0 {
 		to = appendNumbers(to, r.Limit, r.Remaining, r.ResetUnix)

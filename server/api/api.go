@@ -23,7 +23,8 @@ func CheckItem(req *sluicev1.CheckRequest) decide.Item {
 	}
 }
 
-// Decision returns what the windows say in r. Package rpc encodes the same fields by hand.
+// Decision returns the verdict, windows and meters of r as a new message. r.Err must be nil. Package rpc encodes the same fields
+// by hand.
 func Decision(r *decide.Result) *sluicev1.Decision {
 	d := &sluicev1.Decision{
 		Allowed: r.Allowed, Limit: r.Limit, Remaining: r.Remaining, ResetUnix: r.ResetUnix, ResetAfterMs: millis(r.Reset),
@@ -72,7 +73,8 @@ func Meters(costs map[string]uint32) (meters limiter.Meters) {
 }
 
 // CheckBatch decides each check by itself. The results are in the order of the checks, and a single check's failure is its
-// result. After an error the response must not be used.
+// result. After an error the response must not be used. It blocks until all are decided. The caller begins c with
+// metrics.CheckBatch, and ends it.
 func CheckBatch(c *decide.Call, req *sluicev1.CheckBatchRequest) (*sluicev1.CheckBatchResponse, error) {
 	results, err := decideList(req.GetChecks(), CheckItem, c.Each)
 	resp := new(sluicev1.CheckBatchResponse)
@@ -89,7 +91,8 @@ func CheckBatch(c *decide.Call, req *sluicev1.CheckBatchRequest) (*sluicev1.Chec
 }
 
 // CheckAll counts all checks or none. A denial is no error. Each decision says what its own key allows, so it may be allowed
-// though nothing was counted. After an error the response is not nil, but must not be used.
+// though nothing was counted. After an error the response is not nil, but must not be used. It blocks until they are decided. The
+// caller begins c with metrics.CheckAll, and ends it.
 func CheckAll(c *decide.Call, req *sluicev1.CheckAllRequest) (*sluicev1.CheckAllResponse, error) {
 	results, err := decideList(req.GetChecks(), CheckItem, c.Together)
 	allowed, longest := decide.VerdictOfAll(results)
@@ -132,7 +135,8 @@ func Acquire(c *decide.Call, req *sluicev1.AcquireRequest) (*sluicev1.AcquireRes
 }
 
 // AcquireAll gives all runs their leases, or none. A denial is no error. Each result says what its own key allows, but has a
-// lease id only if all are granted. After an error the response is not nil, but must not be used.
+// lease id only if all are granted. After an error the response is not nil, but must not be used. It blocks until they are
+// decided. The caller begins c with metrics.AcquireAll, and ends it.
 func AcquireAll(c *decide.Call, req *sluicev1.AcquireAllRequest) (*sluicev1.AcquireAllResponse, error) {
 	results, err := decideList(req.GetRuns(), RunItem, c.Together)
 	granted, longest := decide.VerdictOfAll(results)
@@ -144,7 +148,8 @@ func AcquireAll(c *decide.Call, req *sluicev1.AcquireAllRequest) (*sluicev1.Acqu
 }
 
 // Renew extends each lease by itself. The results are in the order of the leases, and a single renewal's failure is its result.
-// After an error the response must not be used.
+// After an error the response must not be used. It blocks until all are answered. The caller begins c with metrics.Renew, and
+// ends it.
 func Renew(c *decide.Call, req *sluicev1.RenewRequest) (*sluicev1.RenewResponse, error) {
 	results, err := decideList(req.GetLeases(), func(l *sluicev1.LeaseRenewal) decide.Renewal {
 		return decide.Renewal{LeaseID: l.GetLeaseId(), TTL: duration(l.GetTtlMs()), Limits: l.GetLimits()}
@@ -171,7 +176,8 @@ func Release(c *decide.Call, req *sluicev1.ReleaseRequest) (*sluicev1.ReleaseRes
 	return &sluicev1.ReleaseResponse{Released: l.Released, Settled: l.Settled, MetersSettled: l.MetersSettled}, nil
 }
 
-// decideList translates a list of messages, and decides it by a method of a call. With an error there are no results.
+// decideList turns each message of list into an item by translate, and has method, such as Call.Each, decide them all at once. It
+// returns a result for each message, in their order, or nil and the error of method.
 func decideList[M, I any](list []M, translate func(M) I, method func([]I, []decide.Result) error) ([]decide.Result, error) {
 	items, results := make([]I, len(list)), make([]decide.Result, len(list))
 	for i, m := range list {

@@ -62,7 +62,8 @@ func (s *Service) Begin(ctx context.Context, method metrics.Method, requestID st
 	return c
 }
 
-// End counts the call with its result *err, logs an error, and ends the span. If it is deferred, it also turns a panic into an error in *err.
+// End counts the call with its result *err, logs an error, and ends the span. If it is deferred, it also turns a panic into an
+// error in *err. Call it once, as defer c.End(&err). err must not be nil.
 func (c *Call) End(err *error) {
 	if p := recover(); p != nil {
 		*err = Panicked(c.service.Log, c.method.String(), c.RequestID(), p)

@@ -26,7 +26,7 @@ func (c *Call) One(item Item) (Result, error) {
 
 // Each decides each item by itself, in their order, and sets the result at the same index. It blocks until all are decided, or
 // shortly after the Deadline. An item that is wrong or was not decided has an error in its result. If Each itself returns one, no
-// result may be used, though items may have been counted. results must be as long as items.
+// result may be used, though items may have been counted. results must be as long as items. The caller still ends the call.
 func (c *Call) Each(items []Item, results []Result) error {
 	var turn cluster.Turn
 	if gate := c.service.gate; gate != nil && len(items) >= cluster.TurnCalls && len(items) <= MaxBatch && items[0].Rule == nil {
@@ -67,7 +67,8 @@ func (c *Call) decideMany(items []Item, results []Result, turn cluster.Turn) err
 
 // decideInGroups decides the items that this node can decide, len(group) at a time, and defers the others. group is scratch
 // memory, and must not be empty. results must be as long as items. turn may be nil; it is shared between groups, which may block.
-// The only error is that the call's context has ended: earlier groups stay counted.
+// The only error is that the call's context has ended: earlier groups stay counted. The caller validates the number of items
+// before, leaves turn, and has FinishEach decide the deferred items.
 func (c *Call) decideInGroups(group []resolved, items []Item, results []Result, turn cluster.Turn) error {
 	now, wall := c.began, c.wall
 	for first := 0; first < len(items); first += len(group) {
@@ -121,7 +122,8 @@ type resolved struct {
 }
 
 // resolve validates item, the one at the index place of the call, and overwrites *it with its key, tier and cost by the policy. A
-// key that the policy refuses is no error: it.refused says so. It takes no units. After an error *it must not be used.
+// key that the policy refuses is no error: it.refused says so. It takes no units. After an error *it must not be used. It changes
+// item only by resolving its Meters in place. The caller counts and logs the error.
 func (c *Call) resolve(it *resolved, item *Item, place int) (err error) {
 	*it = resolved{place: place, cost: 1, explain: item.Explain, period: item.Period}
 	if item.Rule != nil {
@@ -172,7 +174,8 @@ func refusalOf(s policy.Status) limiter.Reason {
 	return limiter.ReasonKeyUnknown
 }
 
-// prefetch has the processor load the records of keys that are about to be decided, side by side.
+// prefetch has the processor load the records of keys that are about to be decided, side by side. It changes nothing, and skips
+// items without a key.
 func (c *Call) prefetch(all []resolved) {
 	for i := range all {
 		if it := &all[i]; it.key != (limiter.Key{}) {
@@ -186,7 +189,8 @@ func (c *Call) prefetch(all []resolved) {
 
 // decideHere sets and records the result r of an item without waiting. If r.Err is set already, it only counts that failure. If
 // another node decides, or this one has to wait for others, as for all leases, it appends the item to c.deferred: r is then not
-// valid until ask has set it.
+// valid until ask has set it. it is what resolve made of item, and r must be zero but for the error of resolve. now and wall are
+// a reading of the node's clock. The caller must check c.permits before it hands r out.
 func (c *Call) decideHere(it *resolved, item *Item, r *Result, now limiter.Instant, wall time.Time) {
 	switch {
 	case r.Err != nil:
@@ -288,7 +292,8 @@ func (c *Call) ask(results []Result, together bool) (forwarded bool) {
 	return forwarded
 }
 
-// deferredCalls returns what the cluster is asked for the deferred items.
+// deferredCalls returns what the cluster is asked for the deferred items. The calls are in the order of c.deferred, and have the
+// call's Deadline. It sends nothing.
 func (c *Call) deferredCalls() []*peer.Call {
 	calls, memory := make([]*peer.Call, len(c.deferred)), make([]peer.Call, len(c.deferred))
 	deadline, trace := c.Deadline(), c.trace()
@@ -353,7 +358,8 @@ func (c *Call) record(it *resolved, item *Item, r *Result, by decidedBy) {
 	}
 }
 
-// periodOf returns the length of the window that the limit in r is of, 0 if none was consulted.
+// periodOf returns the length of the window that the limit in r is of, 0 if none was consulted. r must be the item's decision,
+// with its Windows if the tier has several.
 func (it *resolved) periodOf(r *Result) time.Duration {
 	if it.refused != limiter.ReasonNone || r.Limit == 0 {
 		return 0
@@ -374,7 +380,8 @@ func limitOf(t *limiter.Tier) uint32 {
 	return t.Limit()
 }
 
-// checkKey returns what is wrong with the API key of the item at.
+// checkKey returns a gRPC error if the API key is empty or longer than limiter.MaxKeyLen, else nil. at is the item's place in the
+// request, which the error names.
 func checkKey(key string, at rpcerror.Field) error {
 	switch {
 	case key == "":

@@ -37,9 +37,9 @@ func costOf(cost uint32, at rpcerror.Field, name string) (limiter.Cost, error) {
 	return limiter.Cost(cost), nil
 }
 
-// errorOf returns the error for the item at a place, for which the cluster's answer a has no decision. If nothing was decided,
-// the error has what this node knows of the cause. a must be Undecided or Unknown, or have an Err. place is the item's index in
-// the call.
+// errorOf returns the gRPC error for an item for which the cluster's answer a has no decision. a must be Undecided or Unknown, or
+// have an Err. place is the item's index in the call. For Undecided the error has what this node knows of the cause. The caller
+// counts and logs the failure.
 func (c *Call) errorOf(a *peer.Answer, place int) error {
 	switch {
 	case a.Undecided:

@@ -27,7 +27,7 @@ func (s *Service) CheckRule(ctx context.Context, item Item) (Result, error) {
 
 // GiveBack removes up to units from the key's windows, of those admitted in the last per. It blocks until the cluster has
 // answered, or about until the deadline of ctx. nil does not say how many were removed; after an error they may be removed or
-// not.
+// not. k is the key of a Rule. It needs no Call, and does not count as one in metrics.
 func (s *Service) GiveBack(ctx context.Context, k limiter.Key, units limiter.Cost, per time.Duration) error {
 	c := s.beginFollowUp(ctx)
 	_, err := c.askOnce(&peer.Call{

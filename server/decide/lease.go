@@ -11,8 +11,9 @@ import (
 	"github.com/overten/sluice/limiter"
 )
 
-// resolveRun validates item.Run, which must not be nil, and sets it.cost and it.lease, the acquisition to ask the cluster for.
-// resolve must have set the other fields of it. The error names the wrong field.
+// resolveRun validates item.Run, which must not be nil, and sets it.cost and it.lease, the acquisition to ask the cluster for. It
+// asks nobody. The other fields of *it must be set already, as resolve does before it calls this. The error names the wrong
+// field.
 func (c *Call) resolveRun(it *resolved, item *Item) (err error) {
 	run, at := item.Run, c.field(it.place)
 	switch {
@@ -58,7 +59,8 @@ func checkTTL(ttl time.Duration, at rpcerror.Field) error {
 }
 
 // leaseResult returns the cluster's answer to an acquisition, a renewal or a release as a result. it.lease must be set, and a
-// must have a decision: no error, and neither Undecided nor Unknown. The result's Lease is never nil.
+// must have a decision: no error, and neither Undecided nor Unknown. The result's Lease is never nil. A granted acquisition gets
+// its lease id here. The caller records the result.
 func (c *Call) leaseResult(it *resolved, a *peer.Answer) Result {
 	asked, g := it.lease, &a.Grant
 	if asked.Kind != peer.Acquire {
@@ -97,7 +99,8 @@ type Renewal struct {
 
 // Renew extends each lease by itself, and sets the result at the same index; results must be as long as renewals. It blocks until
 // shortly after the Deadline at most. A renewal that is wrong or fails has an error in its result. Renew itself fails only if
-// there are too many, and renews nothing then.
+// there are too many, and renews nothing then. It counts failed renewals itself. c must have been begun with metrics.Renew, and
+// the caller ends it.
 func (c *Call) Renew(renewals []Renewal, results []Result) error {
 	if err := c.setLength(len(renewals)); err != nil {
 		return err
@@ -115,7 +118,7 @@ func (c *Call) Renew(renewals []Renewal, results []Result) error {
 }
 
 // resolveRenewal validates r, and returns what the cluster is asked for it. at is its place in the request, for errors. A lease
-// id that this cluster has not issued gives NotFound.
+// id that this cluster has not issued gives NotFound. It asks nobody, and leaves the call's Deadline unset.
 func (c *Call) resolveRenewal(r *Renewal, at rpcerror.Field) (*peer.Call, error) {
 	if r.LeaseID == "" {
 		return nil, at.Named("lease_id").Invalid("is required")
@@ -131,9 +134,9 @@ func (c *Call) resolveRenewal(r *Renewal, at rpcerror.Field) (*peer.Call, error)
 }
 
 // Release ends a lease. cost is what its run has really cost, nil if the caller does not say, and used has the Name and the Cost
-// of meters, as Item.Meters. Release blocks until the Deadline at most. It goes on if the caller has gone, since the slot would
-// stay taken otherwise. A lease that has ended already is no error: Released is false then. An id that this cluster has not
-// issued gives NotFound. Release sorts used.
+// of meters, as Item.Meters. Release blocks until the Deadline at most. It goes on if the call's context is canceled, since the
+// slot would stay taken otherwise. A lease that has ended already is no error: Released is false then. An id that this cluster
+// has not issued gives NotFound. Release sorts used. After an error the Lease is nil. The caller ends c.
 func (c *Call) Release(leaseID string, cost *uint32, used limiter.Meters) (*Lease, error) {
 	if leaseID == "" {
 		return nil, rpcerror.Field{Name: "lease_id"}.Invalid("is required")

@@ -10,8 +10,9 @@ import (
 	"github.com/overten/sluice/limiter/policy"
 )
 
-// resolveMeters validates the meters of an item, and sets it.meters to the same slice, which it sorts in place. it.tier and
-// it.place must be set. The error names an unknown meter, a cost out of range, or too many meters.
+// resolveMeters validates the meters of an item, and sets it.meters to the same slice, which it sorts in place. it.place and
+// it.tier, which is nil for a key without a tier, must be set. The error names an unknown meter, a cost out of range, or too many
+// meters.
 func (c *Call) resolveMeters(it *resolved, item *Item) error {
 	it.meters = item.Meters
 	return c.checkMeters(it.meters, c.field(it.place), func(name string) (string, bool) {
@@ -50,8 +51,10 @@ func CheckMeterCount(at rpcerror.Field, meters int) error {
 	return nil
 }
 
-// checkMeters returns what is wrong with the meters of the item at. A name is right if the policy has it, or ofCall returns it. checkMeters
-// sorts the meters, and replaces each name, which may be in the memory of a message, by the one that was found.
+// checkMeters returns an error for too many meters, an unknown name or a cost out of range, else nil. at is the item's place in
+// the request. A name is known if ofCall or the policy has it: ofCall returns the name as a string that may be kept, and true.
+// checkMeters sorts meters by name in place, and replaces each name, which may be in the memory of a message, by the one that was
+// found. It counts and logs an unknown name itself.
 func (c *Call) checkMeters(meters limiter.Meters, at rpcerror.Field, ofCall func(name string) (string, bool)) error {
 	if err := CheckMeterCount(at, len(meters)); err != nil {
 		return err

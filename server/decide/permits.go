@@ -20,7 +20,8 @@ type permits struct {
 }
 
 // add notes that the call has a decision for a partition, which may be returned only before the instant permit. It lowers p.until
-// to that. A permit of math.MaxInt64 has no end, and changes nothing.
+// to that. A permit of math.MaxInt64 has no end, and changes nothing. If p.partitions is not nil, it also notes the partition
+// there for renewPermits.
 func (p *permits) add(partition limiter.PartitionID, permit limiter.Instant) {
 	if permit == math.MaxInt64 {
 		return
@@ -35,8 +36,10 @@ func (p *permits) add(partition limiter.PartitionID, permit limiter.Instant) {
 	p.partitions[partition/64] |= 1 << (partition % 64)
 }
 
-// renewPermits extends the permits of a large batch, now and then, by those that the node has by now. After a gap between two permits it
-// does not: another node may have decided meanwhile. Call it before each group of decisions.
+// renewPermits extends c.permits.until to the earliest end of the permits that the node now has for the partitions of the call's
+// decisions. It does that only for a batch of more than cluster.TurnCalls items, and once in permitInterval. It extends nothing
+// if the old permit has ended: another node may have decided meanwhile. Call it before each group of decisions, with the node's
+// clock as now. It does not wait for permits: FinishEach notices one that has ended.
 func (c *Call) renewPermits(now limiter.Instant) {
 	p := &c.permits
 	if c.items > cluster.TurnCalls && p.partitions == nil {

@@ -39,7 +39,8 @@ func (c *Call) requestIDOf(item *Item) string {
 	return c.id
 }
 
-// recordFailure counts an item of a list whose result is an error, and logs it if the item has a request id of its own.
+// recordFailure counts an item of a list whose result is an error, and logs it if the item has a request id of its own. Call it
+// once for each such item. It does nothing in a call without a list, whose error End counts.
 func (c *Call) recordFailure(item *Item, err error) {
 	if c.list == "" {
 		return // the error is the call's
@@ -75,8 +76,8 @@ func (c *Call) addTo(s *topkeys.Sketch, it *resolved, meter string, n uint32) {
 	}
 }
 
-// recordMeters adds to the metrics of the tier: if passes, the units of r's meters, except for a run that joined its lease; else
-// one denial for the meter that denied, if one did.
+// recordMeters adds the meters of r to of, the metrics of the item's tier. passes is the first result of r.Verdict. If it is
+// true, their units are counted, except for a run that joined its lease; else one denial for the meter that denied, if one did.
 func (c *Call) recordMeters(of *metrics.Tier, r *Result, passes bool) {
 	kind := metrics.Checked
 	switch {
@@ -131,7 +132,8 @@ func (it *resolved) isShadowedCheck() bool {
 }
 
 // liftShadow changes r, if a shadow tier would have denied it, into an allowance, and returns the reason of that denial. For all
-// other results it returns ReasonNone. Call it once for a result without an error.
+// other results it returns ReasonNone. Call it once for a result without an error. The caller counts and logs that denial by
+// recordShadow.
 func (it *resolved) liftShadow(r *Result) (why limiter.Reason) {
 	for i := range r.Meters {
 		if it.refused == limiter.ReasonNone && (it.lease == nil || r.Lease.Granted) {
@@ -147,7 +149,8 @@ func (it *resolved) liftShadow(r *Result) (why limiter.Reason) {
 	return why
 }
 
-// recordShadow counts and logs that a shadow tier would have denied an item.
+// recordShadow counts that a shadow tier would have denied an item, and logs that at most once in shadowEvery. why is the result
+// of liftShadow, and must not be ReasonNone. The item's result is not changed.
 func (c *Call) recordShadow(it *resolved, why limiter.Reason) {
 	kind, call := metrics.ShadowedCheck, "check"
 	if it.lease != nil {
@@ -179,9 +182,10 @@ func (c *Call) CountRefusal(checks int) {
 		append(attrs, slog.Int64("more", events-1))...)
 }
 
-// recordUnknownTier counts and logs an item that fails as the policy lacks the tier name, or refuses such limits, or as the item names
-// none ("") and there is no default. A gateway that lets requests pass when their checks fail would otherwise limit no key of a removed
-// tier, and nobody would notice.
+// recordUnknownTier counts and logs an item that fails as the policy lacks the tier name, or refuses such limits, or as the item
+// names none ("") and there is no default. name is the item's Tier as the caller sent it. It logs once in unknownTierEvery at
+// most for each name. A gateway that lets requests pass when their checks fail would otherwise limit no key of a removed tier,
+// and nobody would notice.
 func (c *Call) recordUnknownTier(name string) {
 	why, msg := metrics.UnknownTier, "calls fail, as the policy lacks the tier that they name: add it to the policy, or correct the gateway's configuration"
 	switch {

@@ -23,7 +23,8 @@ type tierCounters struct {
 	denials *denialLines
 }
 
-// newRules returns the rules of a policy. old are the rules that they replace, or nil.
+// newRules returns the rules of a policy. names must be those of p. Each tier gets its counters in counts. old are the rules that
+// they replace, or nil: tiers of the same name share their denialLines. The caller stores the result.
 func newRules(p *policy.Policy, names *keynames.Names, sealer *limiter.Sealer, counts *metrics.Metrics, old *rules) *rules {
 	tiers := p.Tiers()
 	r := &rules{policy: p, names: names, tiers: make(map[*limiter.Tier]tierCounters, len(tiers)+1), tierNames: make(map[uint64]string, len(tiers))}
@@ -58,7 +59,8 @@ func (c *Call) countersOf(tier *limiter.Tier) tierCounters {
 }
 
 // countersOf returns the counters of a tier, which may be nil. A key with limits of its own has a tier of its own: it counts for the tier of
-// that name in the policy.
+// that name in the policy. All limits that calls bring share one set. A name that the policy lacks gets the counters of keys
+// without a tier.
 func (r *rules) countersOf(tier *limiter.Tier) tierCounters {
 	if tier != nil && policy.IsCallLimits(tier.Name()) {
 		return r.calls

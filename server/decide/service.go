@@ -68,7 +68,8 @@ type Service struct {
 	tierLines                                             throttle.Set
 }
 
-// New returns a Service.
+// New returns a Service that is ready for calls. The fields of c up to Log must be set, which it does not check. It starts no
+// goroutine.
 func New(c Config) *Service {
 	if c.Cluster == nil {
 		c.Cluster = cluster.Alone{Table: c.Table, Clock: func() limiter.Instant {

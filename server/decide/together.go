@@ -8,10 +8,11 @@ import (
 	"github.com/overten/sluice/server/metrics"
 )
 
-// Together decides items of different keys, all checks or all runs: each takes its units and its slot, or none takes anything.
-// The result at an item's index says what its own key allows, and VerdictOfAll says the rest. Together blocks as Each does. The
-// first item that is wrong or was not decided makes it return an error, and no result may be used then. results must be as long
-// as items. So a result may say allowed although nothing was taken, because another key denied.
+// Together decides 1 to limiter.MaxTogether items of different keys, all checks or all runs: each takes its units and its slot,
+// or none takes anything. results must be as long as items. The result at an item's index says what its own key allows, so it may
+// say allowed although another key denied; VerdictOfAll gives the verdict of all. Together blocks until shortly after the
+// Deadline at most. The first item that is wrong or was not decided makes it return an error, and no result may be used then. The
+// caller still ends the call.
 func (c *Call) Together(items []Item, results []Result) error {
 	if c.ctx.Err() != nil {
 		return expired(false)
@@ -46,8 +47,8 @@ func (c *Call) Together(items []Item, results []Result) error {
 	return nil
 }
 
-// checkTogether returns an error if there are too few or too many items, or if one has the key of an earlier one. An API key and an
-// organization of the same name are two keys.
+// checkTogether returns an error if there are no items or more than limiter.MaxTogether, or if one has the key of an earlier one.
+// An API key and an organization of the same name are two keys. Items with a Rule are not compared.
 func (c *Call) checkTogether(items []Item) error {
 	like := metrics.CheckAll // also for rules, whose call counts as a batch
 	if c.method == metrics.AcquireAll {
@@ -68,7 +69,8 @@ func (c *Call) checkTogether(items []Item) error {
 
 // decideTogether has all items decided as one, all checks or all runs, and sets results at the same indexes without recording
 // them. It may block for other nodes. If the policy refuses one key, the others take nothing. forwarded says that another node
-// has decided one at least. After an error no result may be used.
+// has decided one at least. After an error no result may be used. all has one item at least, each from resolve with its index as
+// its place, and results must be as long.
 func (c *Call) decideTogether(all []resolved, results []Result) (forwarded bool, err error) {
 	peek := slices.ContainsFunc(all, func(it resolved) bool { return it.refused != limiter.ReasonNone }) // then the others take nothing either
 	for i := range all {
@@ -94,8 +96,9 @@ func (c *Call) decideTogether(all []resolved, results []Result) (forwarded bool,
 }
 
 // checkAllHere sets the results of the deferred checks, of which there must be one at least, and empties c.deferred. If this node
-// cannot decide them, it changes nothing and returns true too: the caller must ask the cluster then. It returns false if the
-// permit has ended: the results must not be used, though they may be counted.
+// cannot decide them, it changes nothing and returns true too: c.deferred is still filled then, and the caller must call ask. It
+// waits for no other node, and records nothing. It returns false if the permit has ended: the results must not be used, though
+// they may be counted.
 func (c *Call) checkAllHere(results []Result) bool {
 	checks := make([]limiter.KeyCheck, len(c.deferred))
 	for i := range c.deferred {

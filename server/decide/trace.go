@@ -49,7 +49,8 @@ func (c *Call) trace() *peer.Trace {
 	return c.span.Trace()
 }
 
-// outcomeOf returns the result of an item as an Outcome. forwarded says that another node decided.
+// outcomeOf returns the result of an item as an Outcome. forwarded says that another node decided. r must have no error. it.tier
+// may be nil.
 func outcomeOf(it *resolved, r *Result, forwarded bool) Outcome {
 	o := Outcome{Exactness: r.Exactness, Cost: it.cost, Forwarded: forwarded}
 	o.Allowed, o.Reason, _ = r.Verdict()

@@ -23,8 +23,9 @@ type keyAnswer struct {
 	headers  headerList
 }
 
-// build returns the answer for descriptors with these results, nil for one without a key. The headers are those of the strictest
-// result. The answer is valid until the next build.
+// build returns the answer to a request. results has one element for each descriptor, nil for one without a key, and none with an
+// error. The answer is OVER_LIMIT if one is denied, and has the headers of the strictest result. It is valid until the next
+// build.
 func (a *keyAnswer) build(c *Config, results []*decide.Result) *envoyv1.RateLimitResponse {
 	resp := &a.response
 	*resp = envoyv1.RateLimitResponse{OverallCode: envoyv1.Code_CODE_OK, Statuses: resize(resp.GetStatuses(), len(results))}
@@ -85,8 +86,8 @@ func limitCode(allowed bool) envoyv1.Code {
 	return envoyv1.Code_CODE_OVER_LIMIT
 }
 
-// unitsOf returns the length of a window as a number of days, hours, minutes or seconds, in the largest unit that
-// divides it. If no unit divides the length, the unit is UNSPECIFIED.
+// unitsOf returns the length of a window as a number of days, hours, minutes or seconds, in the largest unit that divides it. If
+// no unit divides the length, or per is 0, the unit is UNSPECIFIED and times is 0.
 func unitsOf(per time.Duration) (_ envoyv1.Unit, times uint32) {
 	for _, u := range [...]struct {
 		length time.Duration
@@ -104,9 +105,10 @@ func unitsOf(per time.Duration) (_ envoyv1.Unit, times uint32) {
 	return envoyv1.Unit_UNIT_UNSPECIFIED, 0
 }
 
-// withLongestWait returns the strictest result, unless that is a denial and the request has used up another key for longer. That
-// key would deny the retry, so the denial has its numbers then. all has the results of the request's descriptors, nil for one
-// without a key.
+// withLongestWait returns the result whose numbers the client gets. That is strictest, the request's strictest result, unless it
+// is a denial and the request has taken the last unit of another key that stays used up for longer. That key would deny the
+// retry: the result is then a denial with its numbers and the reason of strictest. all has the results of the request's
+// descriptors, nil for one without a key, and is not changed.
 func withLongestWait(strictest decide.Result, all []*decide.Result) decide.Result {
 	for _, r := range all {
 		if r != nil && !strictest.Allowed && r.Allowed && r.Remaining == 0 && r.Reset > waitOf(&strictest) {

@@ -36,7 +36,8 @@ type route struct {
 	ttl    time.Duration // of a lease
 }
 
-// handle reads a CheckRequest with decode, decides it, and returns the encoded CheckResponse. A denial is no error.
+// handle reads a CheckRequest with decode, decides it, and returns the encoded CheckResponse. A denial is no error. It blocks for
+// the decision. It fails if the request cannot be read, its route's settings are invalid, or no decision is possible.
 func (s *authz) handle(ctx context.Context, decode func(any) error) ([]byte, error) {
 	req := new(authzRequest)
 	if err := decode(req); err != nil {
@@ -49,8 +50,8 @@ func (s *authz) handle(ctx context.Context, decode func(any) error) ([]byte, err
 	return resp.MarshalVT()
 }
 
-// check decides the HTTP request that req describes. A denial is a result. The error is for an invalid configuration of
-// Envoy, or if no decision is possible.
+// check decides the HTTP request that req describes. It counts the request's cost or takes its lease, and blocks until then. A
+// denial is a result, also for a missing key. The error is for an invalid configuration of Envoy, or if no decision is possible.
 func (s *authz) check(ctx context.Context, req *envoyv1.Attributes) (*envoyv1.CheckResponse, error) {
 	rt, err := routeOf(req.GetContextExtensions())
 	if err != nil {
@@ -87,7 +88,8 @@ func (s *authz) check(ctx context.Context, req *envoyv1.Attributes) (*envoyv1.Ch
 	}, nil
 }
 
-// routeOf reads the context extensions of a route. The error names the extension that is not valid.
+// routeOf reads the context extensions of a route. Without them the cost is 1, there is no lease, and the ttl is defaultTTL. The
+// gRPC error names the extension that is not valid.
 func routeOf(entries []*envoyv1.Entry) (route, error) {
 	extensions := make(map[string]string)
 	for _, e := range entries {
@@ -131,7 +133,7 @@ func (r route) item(key string, envoyID []byte, explain bool) decide.Item {
 }
 
 // decideRequest decides item, as an acquisition if it has a Run and else as a check, and blocks until then. id is the request id;
-// it is sent to Envoy in the trailer. A denial is a result, and no error.
+// it is sent to Envoy in the trailer. A denial is a result, and no error. It begins and ends the decide.Call itself.
 func (s *authz) decideRequest(ctx context.Context, id string, item decide.Item) (_ decide.Result, err error) {
 	method := metrics.Check
 	if item.Run != nil {
@@ -144,6 +146,7 @@ func (s *authz) decideRequest(ctx context.Context, id string, item decide.Item) 
 }
 
 // withTrace returns a context with the trace context of the client's request, if that has one, in place of that of Envoy's call.
+// headers is the result of headersOf. The new context has no other incoming metadata.
 func withTrace(ctx context.Context, headers map[string]string) context.Context {
 	parent := headers["traceparent"]
 	if parent == "" {
@@ -157,7 +160,7 @@ func withTrace(ctx context.Context, headers map[string]string) context.Context {
 }
 
 // denyResponse returns the answer with which Envoy denies a request. e gives the status and the body, and h the headers for the
-// client. It may reorder h.
+// client. It may reorder h. For status 401 it adds Www-Authenticate itself.
 func denyResponse(e contract.Error, h []answer.Header) *envoyv1.CheckResponse {
 	if e.Status() == http.StatusUnauthorized {
 		h = append(h, answer.Header{Name: "Www-Authenticate", Value: contract.Challenge})
@@ -205,7 +208,7 @@ func joinedHeader(headers map[string]string, name string) string {
 }
 
 // headersOf returns the headers of a request by their names in lower case. It may leave out those that are not needed. Envoy sends them
-// in one of two forms, by its configuration.
+// in one of two forms, by its configuration. Repeated headers are joined by commas. r may be nil; the result never is.
 func headersOf(r *envoyv1.HttpRequest) map[string]string {
 	headers := make(map[string]string)
 	if r.GetHeaderMap() == nil {

@@ -53,10 +53,10 @@ func (m *markers) has(marker limiter.Key, now time.Time) bool {
 	return now.Sub(m.counted[marker]) < budgetPeriod.Length()
 }
 
-// settleBudgets counts a unit for the marker of each rule that the request asks with 0 hits, if that is due. Hits that do not fit
-// a budget take what is left of it. With together, which is the policy's envoy.together, the request's other budgets then count
-// their withheld hits too. Call it after decideRulings. It blocks for the limiter and updates all; after an error some hits may
-// be counted.
+// settleBudgets counts a unit for the marker of each rule that the request asks with 0 hits, if that is due. A budget is a rule
+// that is also asked with 0 hits. If a descriptor has several hits that do not fit a budget, they take what is left of it. With
+// together, which is the policy's envoy.together, the request's other budgets then count their withheld hits too. Call it after
+// decideRulings. It blocks for the limiter and updates all; after an error some hits may be counted.
 func (s *rateLimit) settleBudgets(ctx context.Context, all []ruling, together bool) error {
 	overdrawn, known := false, make(map[limiter.Key]bool)
 	for i := range all {
@@ -125,8 +125,9 @@ func (s *rateLimit) askMarker(ctx context.Context, r *ruling, cost limiter.Cost)
 }
 
 // takeRest counts the hits of r, which the limiter has not counted, or what is left if that is less. In that case the ruling is
-// over its limit until the budget has units again. r must be decided, so that r.left is set. takeRest blocks for the limiter, and
-// updates r. If others take units meanwhile it tries maxTakes times, and then counts nothing and returns nil.
+// over its limit until the budget has units again. r must be a decided ruling of a budget with a limit above 0; if r.left is 0,
+// nothing happens. takeRest blocks for the limiter, and updates r. If others take units meanwhile it tries maxTakes times, and
+// then counts nothing and returns nil.
 func (s *rateLimit) takeRest(ctx context.Context, r *ruling) error {
 	for try := 0; try < maxTakes && r.left > 0; try++ {
 		cost := min(r.hits, limiter.Cost(r.left))

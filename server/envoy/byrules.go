@@ -15,7 +15,7 @@ import (
 
 // byRules decides a request by the rules of set, which must have its domain, and answers as envoyproxy/ratelimit would. It counts
 // the hits, also for the metrics, and logs denials. A refusal is an answer; the error is for an invalid request, or if no
-// decision is possible.
+// decision is possible. It blocks for the limiter. After an error some hits may be counted.
 func (s *rateLimit) byRules(ctx context.Context, set *Ruleset, req *envoyv1.RateLimitRequest) (*envoyv1.RateLimitResponse, error) {
 	all := make([]ruling, len(req.GetDescriptors()))
 	for i, d := range req.GetDescriptors() {
@@ -76,7 +76,8 @@ func dropReplaced(all []ruling) {
 
 // decideRulings counts the hits and sets the verdict in each ruling that has a rule with a limit. It blocks for the limiter. It
 // decides each by itself or, with set.of.Together, those that can refuse the request together. A refused request then counts only
-// on charges, and the hits of rulings that would pass move to withheld. Call it after dropReplaced, and settleBudgets next.
+// on charges, and the hits of rulings that would pass move to withheld. Call it after dropReplaced, and settleBudgets next. It
+// also gives negative hits back. After an error the rulings must not be used, though some hits may be counted.
 func (s *rateLimit) decideRulings(ctx context.Context, set *Ruleset, all []ruling) error {
 	var together, each []*ruling
 	refused := false
@@ -131,7 +132,8 @@ func canJoin(others []*ruling, r *ruling) bool {
 }
 
 // giveBack does nothing unless r.negative is set. Then it sets r.hits to 0, and has the limiter give those hits back if the rule
-// is a charge. For another rule it only counts the descriptor in the metrics, as uncounted.
+// is a charge. For another rule it only counts the descriptor in the metrics, as uncounted. r must have a rule that is not
+// unlimited. It blocks for the limiter, and returns its error.
 func (s *rateLimit) giveBack(ctx context.Context, set *Ruleset, r *ruling) error {
 	if !r.negative {
 		return nil
@@ -149,7 +151,8 @@ func (s *rateLimit) giveBack(ctx context.Context, set *Ruleset, r *ruling) error
 }
 
 // ask has the limiter decide rulings, all of which have a limit above 0, and stores the verdicts in them. It blocks until then.
-// With together, none counts its hits unless all pass. After an error no ruling is changed, but hits may have been counted.
+// With together, none counts its hits unless all pass. After an error no ruling is changed, but hits may have been counted. With
+// together there may be limiter.MaxTogether at most, each with another key. An empty list does nothing.
 func (s *rateLimit) ask(ctx context.Context, all []*ruling, together bool) error {
 	if len(all) == 0 {
 		return nil

@@ -20,7 +20,8 @@ type ruleCounts struct {
 }
 
 // countDenial counts a request that the rule denies. If a log line about it is due, it returns the number of requests for it,
-// else 0. That number covers the denials since the last line, and starts anew: the caller must write the line.
+// else 0. That number covers the denials since the last line, and starts anew: the caller must write the line. A line is due once
+// in deniedEvery. It is safe for concurrent use.
 func (c *ruleCounts) countDenial(now time.Time) int64 {
 	c.denied.Add(1)
 	last := c.logged.Load()

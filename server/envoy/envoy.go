@@ -41,7 +41,8 @@ type Config struct {
 	Invalid func(from string, err error)
 }
 
-// reportInvalid calls Invalid, if it is set, and returns err.
+// reportInvalid passes err, the error for a request that Envoy's configuration makes invalid, to c.Invalid if that is set, with
+// Envoy's address from ctx. It returns err unchanged.
 func (c *Config) reportInvalid(ctx context.Context, err error) error {
 	if c.Invalid != nil {
 		from := ""

@@ -40,7 +40,8 @@ func dynamicMetadata(req *envoyv1.RateLimitRequest, all []ruling) *structpb.Stru
 }
 
 // merge adds the fields of from to those of to. Where both have a value, that of to stays; if both are structures, they are merged. It
-// changes nothing that from refers to.
+// changes nothing that from refers to. to must not be nil; from may be. Values other than structures are shared afterwards, not
+// copied.
 func merge(to, from *structpb.Struct) {
 	if to.Fields == nil {
 		to.Fields = make(map[string]*structpb.Value)

@@ -37,7 +37,8 @@ type rateLimitCall struct {
 	answer  keyAnswer
 }
 
-// handle reads a RateLimitRequest with decode, decides it, and returns the encoded RateLimitResponse. A denial is no error.
+// handle reads a RateLimitRequest with decode, decides it, and returns the encoded RateLimitResponse. A denial is no error. It
+// blocks for the decision. It fails if the request is invalid, no rules have come by xDS yet, or no decision is possible.
 func (s *rateLimit) handle(ctx context.Context, decode func(any) error) ([]byte, error) {
 	c, ok := s.calls.Get().(*rateLimitCall)
 	if !ok {
@@ -58,9 +59,9 @@ func (s *rateLimit) handle(ctx context.Context, decode func(any) error) ([]byte,
 	return resp.MarshalVT()
 }
 
-// shouldRateLimit answers by the Ruleset if that has the request's domain, and otherwise by the keys in the request. c.request
-// must be decoded. The answer is valid until c is used again. The error is for an invalid request, if no rules have come by xDS
-// yet, or if no decision is possible.
+// shouldRateLimit answers by the Ruleset if that has the request's domain, and otherwise by the keys in the request. It counts
+// the hits, and blocks until they are decided. c.request must be decoded. The answer is valid until c is used again. The error is
+// for an invalid request, if no rules have come by xDS yet, or if no decision is possible.
 func (s *rateLimit) shouldRateLimit(ctx context.Context, c *rateLimitCall) (*envoyv1.RateLimitResponse, error) {
 	if c.request.tooLarge != nil {
 		return nil, s.reportInvalid(ctx, c.request.tooLarge)
@@ -83,8 +84,9 @@ func (s *rateLimit) ruleset() *Ruleset {
 	return s.Rules()
 }
 
-// byKeys decides each descriptor by itself: an allowed one counts even if another is denied. A descriptor without a key is OK,
-// and one with a malformed key is denied. The answer is valid until c is used again. The error is for an invalid request, or if a
+// byKeys decides each descriptor of req by itself, by its entry api_key, and blocks until then: an allowed one counts even if
+// another is denied. A descriptor without a key is OK, and one with a malformed key is denied. With s.RulesOnly all count as
+// without a key. c only lends its memory: the answer is valid until c is used again. The error is for an invalid request, or if a
 // descriptor gets no decision; others may have counted then.
 func (s *rateLimit) byKeys(ctx context.Context, c *rateLimitCall, req *envoyv1.RateLimitRequest) (*envoyv1.RateLimitResponse, error) {
 	switch {
@@ -137,8 +139,8 @@ func (s *rateLimit) methodOf(req *envoyv1.RateLimitRequest) metrics.Method {
 	return metrics.CheckBatch
 }
 
-// descriptorError returns the error err of a single check as one of the descriptor i. If a field is not valid, the error has its
-// path in Envoy's request. Any other error is returned as it is.
+// descriptorError returns err, the gRPC error of a check, as one of the request's descriptor at the index i. If err names an
+// invalid field, the result has that field's path in Envoy's request. Any other error is returned as it is.
 func descriptorError(err error, i int) error {
 	for _, detail := range status.Convert(err).Details() {
 		bad, ok := detail.(*errdetails.BadRequest)
@@ -153,7 +155,9 @@ func descriptorError(err error, i int) error {
 }
 
 // readDescriptor sets the key, tier and cost of item to those of the request's descriptor i. The error names the field that is
-// not valid. hasKey reports whether the descriptor has an entry api_key; its value is not validated.
+// not valid. hasKey reports whether the descriptor has an entry api_key; its value is not validated. The cost is the descriptor's
+// hits_addend, else the request's but at least 1. item must have no Key and Tier yet, and the caller sets its HasCost. A limit in
+// the descriptor and negative hits are errors.
 func readDescriptor(item *decide.Item, req *envoyv1.RateLimitRequest, i int) (hasKey bool, err error) {
 	d := req.GetDescriptors()[i]
 	switch {

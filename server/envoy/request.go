@@ -32,7 +32,9 @@ type rateLimitRequest struct {
 // maxSmall is the size in bytes up to which a request cannot have too many descriptors or entries: each takes two bytes at least.
 const maxSmall = 2 * maxDescriptors
 
-// UnmarshalBinary parses b in place of the last message, or sets tooLarge. It keeps no reference to b.
+// UnmarshalBinary parses b in place of the last message, whose fields become void. It keeps no reference to b. With too many
+// descriptors or entries it parses nothing, sets r.tooLarge and returns nil: the caller must look at that field. Above maxSmall
+// bytes it sets r.large, and r must not be used for another message.
 func (r *rateLimitRequest) UnmarshalBinary(b []byte) error {
 	if len(b) <= maxSmall {
 		r.ResetVT()

@@ -39,7 +39,7 @@ type activeRule struct {
 
 // NewRuleset returns the Ruleset of a configuration. It logs charges of the policy that name no rule, and later what the rules
 // deny. of is the section envoy of the policy. The rules get their counters in counts. The error names a rule whose limit or
-// metadata cannot be used.
+// metadata cannot be used. It keeps c and log, and activates nothing: the caller has Config.Rules return the result.
 func NewRuleset(c *rules.Config, of policy.Envoy, counts *metrics.Metrics, log *slog.Logger) (*Ruleset, error) {
 	s := &Ruleset{
 		config: c, of: of, rules: make(map[*rules.Rule]*activeRule),
@@ -82,7 +82,8 @@ func NewRuleset(c *rules.Config, of policy.Envoy, counts *metrics.Metrics, log *
 	return s, nil
 }
 
-// DropOtherCounts removes the counters of all rules and domains that s lacks.
+// DropOtherCounts removes from counts, the Metrics that NewRuleset got, the counters of all rules and domains that s lacks. Call
+// it once s has replaced the Ruleset before.
 func (s *Ruleset) DropOtherCounts(counts *metrics.Metrics) {
 	used := make(map[*metrics.Rule]bool, len(s.rules))
 	for _, r := range s.rules {
@@ -97,9 +98,9 @@ func (s *Ruleset) DropOtherCounts(counts *metrics.Metrics) {
 // overrideLabel is what metrics call all limits that requests bring.
 const overrideLabel = "(request)"
 
-// override returns the rule for a limit that the descriptor at the path at brings. matched is the rule of the files for it, nil
-// if there is none. The error names the field that is not valid. at is written as descriptors[0]. Of matched, the new rule takes
-// only whether it is a charge.
+// override returns a new rule for the limit that a descriptor brings. limit must not be nil, and s must have the domain. matched
+// is the rule of the files for the descriptor, or nil: the new rule takes from it only whether it is a charge. The error names
+// the field that is not valid, below at, the descriptor's path such as descriptors[0].
 func (s *Ruleset) override(domain string, limit *envoyv1.Override, matched *activeRule, at string) (*activeRule, error) {
 	unit := ratelimitv3.RateLimitResponse_RateLimit_Unit(limit.GetUnit()) // it has the same numbers, and WEEK too
 	r := &rules.Rule{Domain: domain, Path: overrideLabel, Limit: limit.GetRequestsPerUnit(), Unit: rules.ParseUnit(unit.String())}

@@ -33,9 +33,9 @@ type ruling struct {
 	wait      time.Duration // until the hits would pass; 0: they did, or never will
 }
 
-// rulingOf returns what is to be decided for d, a descriptor of req that is at the path at. The error names the field that is not
-// valid. The ruling has no verdict yet. If no rule matches and d brings no limit, its activeRule is nil, and the metrics count d
-// as uncounted.
+// rulingOf returns what is to be decided for d, a descriptor of req whose path for errors is at, such as descriptors[0]. set must
+// have the domain of req. The error names the field that is not valid. The ruling has no verdict yet. If no rule matches and d
+// brings no limit, its activeRule is nil, and the metrics count d as uncounted.
 func (s *rateLimit) rulingOf(set *Ruleset, req *envoyv1.RateLimitRequest, d *envoyv1.Descriptor, at string) (r ruling, err error) {
 	r.entries = make([]rules.Entry, len(d.GetEntries()))
 	for i, e := range d.GetEntries() {
@@ -78,7 +78,8 @@ func (r *ruling) check() (decide.Item, error) {
 	return c, err
 }
 
-// decided sets over, remaining, left, reset and wait from d, the limiter's result for the item of r.check.
+// decided sets over, remaining, left, reset and wait from d, the limiter's result for the item of r.check. d must have no error.
+// It changes nothing else, and asks nobody.
 func (r *ruling) decided(d *decide.Result) {
 	r.over, r.remaining, r.reset, r.wait = !d.Allowed, d.Remaining, d.Reset, d.RetryAfter
 	r.left = d.Remaining

@@ -53,7 +53,8 @@ func longestWait(all []ruling, refuser *ruling) (longest *ruling, wait time.Dura
 	return longest, wait
 }
 
-// leastRemaining returns the first ruling with the least remaining, nil if no rule has a limit.
+// leastRemaining returns a pointer to the first of all with the least remaining, among those whose rule has a limit; nil if there
+// is none. Shadow rules count too. All rulings must be decided.
 func leastRemaining(all []ruling) (found *ruling) {
 	for i := range all {
 		if r := &all[i]; r.activeRule != nil && !r.Unlimited && (found == nil || r.remaining < found.remaining) {
@@ -65,7 +66,7 @@ func leastRemaining(all []ruling) (found *ruling) {
 
 // findWaitsOfCharges sets how long the charges that are above their limits stay so. Their own checks do not say that, as they
 // always pass. All rulings must be decided. It blocks to ask the limiter once for each such charge, counts nothing, and sets wait
-// and reset.
+// and reset. A charge is a rule whose hits count even above its limit. It stops at the limiter's first error.
 func (s *rateLimit) findWaitsOfCharges(ctx context.Context, all []ruling) error {
 	for i := range all {
 		r := &all[i]

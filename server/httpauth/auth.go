@@ -43,7 +43,7 @@ type authRequest struct {
 }
 
 // auth serves /v1/auth. It decides a request of the gateway's client by the headers that the gateway passes on. w must be the
-// *exchange that wrap makes.
+// *exchange that wrap makes. It blocks for the decision, and always writes the answer: 200 lets the request pass.
 func (s *Server) auth(w http.ResponseWriter, r *http.Request) {
 	a, err := s.readRequest(r, w.(*exchange).key)
 	if err != nil {
@@ -128,7 +128,8 @@ func (s *Server) readRequest(r *http.Request, key string) (*authRequest, error) 
 	return a, nil
 }
 
-// apiKeyOf returns the API key in the headers, "" if there is no valid one.
+// apiKeyOf returns the API key in the headers, "" if there is no valid one. It reads Authorization: Bearer and X-Api-Key, in any
+// case and also with underscores.
 func apiKeyOf(h http.Header) string {
 	var authorization, apiKey []string
 	for name, values := range h {
@@ -156,8 +157,9 @@ func isNamed(header, name string) bool {
 	return len(header) == len(name) && strings.EqualFold(strings.ReplaceAll(header, "_", "-"), name)
 }
 
-// writeFailure answers a request for which the limiter returned err. If there was no decision, the answer keeps its own status
-// even with deny_status: then the gateway's own policy for failures applies.
+// writeFailure answers a request for which the limiter returned err, which must not be nil. It writes the whole answer, the
+// default rate limit headers included where they apply. a is the result of readRequest. If there was no decision, the answer
+// keeps its own status even with deny_status: then the gateway's own policy for failures applies.
 func (s *Server) writeFailure(w http.ResponseWriter, a *authRequest, err error) {
 	e := s.contractError(w, err)
 	decided := e.Code != contract.ServiceUnavailable && e.Code != contract.InternalError
@@ -172,7 +174,7 @@ func (s *Server) writeFailure(w http.ResponseWriter, a *authRequest, err error) 
 }
 
 // writeError answers with e. With deny_status it uses that status, and puts the real status and body into headers. Gateways
-// such as nginx can pass on only certain statuses.
+// such as nginx can pass on only certain statuses. The answer is complete afterwards, so the caller sets other headers before.
 func (a *authRequest) writeError(w http.ResponseWriter, e contract.Error) {
 	if a.denyStatus == 0 {
 		contract.WriteError(w, e)

@@ -12,7 +12,7 @@ import (
 )
 
 // badJSON returns an error that explains why protojson could not read body as a message of the type want. The error
-// quotes nothing of the body, which may have a key.
+// quotes nothing of the body, which may have a key. err is the error of protojson, and must not be nil. The result is never nil.
 func badJSON(body []byte, want protoreflect.MessageDescriptor, err error) *contract.Error {
 	problem := ": it is empty"
 	if text := bytes.TrimSpace(body); len(text) > 0 {
@@ -58,7 +58,8 @@ var valuesOf = map[string]string{
 	"uint64": "a whole number from 0 to 18446744073709551615", "string": "text in quotes", "bool": "true or false",
 }
 
-// fieldsOf lists the fields of a message. A field that holds messages is followed by their fields.
+// fieldsOf returns the names of the fields of m, separated by commas, for an error. A field that holds messages is followed by
+// their fields in brackets, so m must not contain itself.
 func fieldsOf(m protoreflect.MessageDescriptor) string {
 	var names []string
 	for i := range m.Fields().Len() {

@@ -46,8 +46,9 @@ func (s *Server) wrap(next http.Handler) http.Handler {
 // noStore is the value of Cache-Control. It must not be changed.
 var noStore = []string{"no-store"}
 
-// identify sets the id of a request that asks about keys, in the answer's header. The caller's own id is used unless it is not valid or
-// contains one of the keys: a key must not get into a log.
+// identify sets the header X-Request-Id of the answer, so call it before that is written. The id is the one that the answer has
+// already, else the request's. A random one replaces it if it is missing, not valid, or contains one of keys, the request's API
+// keys: a key must not get into a log. It may be called again with further keys.
 func identify(w http.ResponseWriter, r *http.Request, keys ...string) {
 	id := valueOf(w.Header(), contract.HeaderRequestID) // set by an earlier call of identify
 	if id == "" {

@@ -31,7 +31,8 @@ type message[M any] interface {
 // A jsonMethod decides a request by a call, sets the headers of its answer, and returns that.
 type jsonMethod[P, R any] func(c *decide.Call, h http.Header, req P) (R, error)
 
-// check is the method Check.
+// check decides req by c, and blocks until then. It sets the rate limit headers in h, the header of the answer. A denial is no
+// error. The caller begins and ends c, and writes the response.
 func (s *Server) check(c *decide.Call, h http.Header, req *sluicev1.CheckRequest) (*sluicev1.CheckResponse, error) {
 	r, err := c.One(api.CheckItem(req))
 	if err != nil {
@@ -41,7 +42,8 @@ func (s *Server) check(c *decide.Call, h http.Header, req *sluicev1.CheckRequest
 	return &sluicev1.CheckResponse{Decision: api.Decision(&r)}, nil
 }
 
-// acquire is the method Acquire.
+// acquire asks for the lease of req by c, and blocks until it is decided. It sets the rate limit headers in h, the header of the
+// answer. A denial is no error. The caller begins and ends c, and writes the response.
 func (s *Server) acquire(c *decide.Call, h http.Header, req *sluicev1.AcquireRequest) (*sluicev1.AcquireResponse, error) {
 	r, err := c.One(api.RunItem(req))
 	if err != nil {
@@ -56,7 +58,8 @@ func withoutHeaders[P, R any](f func(*decide.Call, P) (R, error)) jsonMethod[P, 
 	return func(c *decide.Call, _ http.Header, req P) (R, error) { return f(c, req) }
 }
 
-// withRetryAfter is withoutHeaders for an answer that has a retry_after_ms if it is a denial that ends by waiting.
+// withRetryAfter makes a method from f, a function of package api. The method sets the header Retry-After if the response has a
+// retry_after_ms above 0.
 func withRetryAfter[P any, R interface{ GetRetryAfterMs() uint32 }](f func(*decide.Call, P) (R, error)) jsonMethod[P, R] {
 	return func(c *decide.Call, h http.Header, req P) (R, error) {
 		resp, err := f(c, req)
@@ -68,7 +71,8 @@ func withRetryAfter[P any, R interface{ GetRetryAfterMs() uint32 }](f func(*deci
 }
 
 // asJSON returns a handler that serves a gRPC method in JSON. The fields have the names of the .proto files. If tokens are configured, the
-// caller must send one.
+// caller must send one. The handler reads the body, begins and ends the call, which metrics know by kind, gives method decideTime
+// to decide it, and writes the response or the error.
 func asJSON[M any, P message[M], R proto.Message](s *Server, kind metrics.Method, method jsonMethod[P, R]) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		if s.Tokens != nil && !s.trusted(r) {
@@ -108,7 +112,8 @@ func asJSON[M any, P message[M], R proto.Message](s *Server, kind metrics.Method
 	}
 }
 
-// keysOf returns the API keys in a request.
+// keysOf returns the API keys in a request. They are not validated, and may be empty. It returns nil for requests without keys,
+// such as renewals.
 func keysOf(req proto.Message) (keys []string) {
 	switch req := req.(type) {
 	case interface{ GetKey() string }:

@@ -66,9 +66,9 @@ func (a *authRequest) readQuery(q url.Values) error {
 	return nil
 }
 
-// readWait returns how long the decision may take. value is the query's wait. If it is not valid, the default applies
-// and the log has a warning. An error would not help: the gateway's clients cannot correct the query, and might even
-// pass without a limit.
+// readWait returns how long the decision may take. value is the query's wait: a duration from minWait to decideTime, or "" for
+// decideTime. Any other gives decideTime too, and a warning in the log that names the caller of r. An error would not help: the
+// gateway's clients cannot correct the query, and might even pass without a limit.
 func (s *Server) readWait(r *http.Request, value string) time.Duration {
 	if value == "" {
 		return decideTime

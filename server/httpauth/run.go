@@ -21,7 +21,7 @@ import (
 // answer can tell the gateway of the lease. So if the gateway has gone, or the node does not know what was decided, admitRun
 // returns an error and frees the slot: else the key would lack it for the lease's whole time to live. The cost stays counted, as
 // the gateway may have let the request pass. It blocks for about a.wait at most, and frees in the background. It only reads the
-// request id from w: the caller answers.
+// request id from w: the caller answers. A denial is no error. Without an error the result has a Lease.
 func (s *Server) admitRun(ctx context.Context, w http.ResponseWriter, a *authRequest) (decide.Result, error) {
 	item, requestID := a.item, valueOf(w.Header(), contract.HeaderRequestID)
 	item.Run = &decide.Run{ID: rand.Text(), TTL: a.ttl}
@@ -44,7 +44,7 @@ const freeTime = 3 * time.Second
 
 // free tries once to end the lease that a run was granted, or may have been. If leaseID is "", it first joins the run to learn
 // that, which costs no units. run is the item that asked for the lease. It blocks for about freeTime at most, and reports no
-// failure: the lease expires then.
+// failure: the lease expires then. ctx must outlive the request, as one of context.WithoutCancel does.
 func (s *Server) free(ctx context.Context, requestID string, run decide.Item, leaseID string) {
 	ctx, cancel := context.WithTimeout(ctx, freeTime)
 	defer cancel()

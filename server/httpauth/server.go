@@ -73,7 +73,8 @@ func NewServer(c Config) *Server {
 // Handler returns the handler of all requests.
 func (s *Server) Handler() http.Handler { return s.http.Handler }
 
-// pages returns the handler of all paths, without authentication.
+// pages returns the handler of all paths, without authentication. The caller must put Server.wrap around it, which /v1/auth
+// needs.
 func (s *Server) pages() http.Handler {
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /v1/auth", s.auth)
@@ -104,7 +105,7 @@ func (s *Server) pages() http.Handler {
 
 // refuseCaller answers a gateway that failed to authenticate. For /v1/auth the answer is that of a node that cannot
 // decide. Some gateways pass this answer on to their client, and the client's key is not the problem. The node's log
-// has the reason.
+// has the reason. err says why it failed. Other paths get the answer of securehttp.Refuse.
 func (s *Server) refuseCaller(w http.ResponseWriter, r *http.Request, err error) {
 	if r.URL.Path != "/v1/auth" {
 		securehttp.Refuse(w, r, err)

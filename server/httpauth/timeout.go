@@ -20,7 +20,8 @@ type timeout struct {
 // Deadline returns the deadline.
 func (t *timeout) Deadline() (time.Time, bool) { return t.deadline, true }
 
-// Done returns a channel that is closed at the deadline, or when the context below ends.
+// Done returns a channel that is closed at the deadline, or when the context below ends. It locks t.mu. The first call starts the
+// timer, which cancel stops.
 func (t *timeout) Done() <-chan struct{} {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -30,7 +31,8 @@ func (t *timeout) Done() <-chan struct{} {
 	return t.timed.Done()
 }
 
-// Err returns why the context has ended. While nobody waits, that is not the deadline.
+// Err returns why the context has ended, nil if it has not. Until Done was called it ignores the deadline, and returns the error
+// of the context below. It locks t.mu.
 func (t *timeout) Err() error {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -16,7 +16,8 @@ func (s *Server) trusted(r *http.Request) bool {
 	return s.Tokens != nil && s.Tokens.Knows(valueOf(r.Header, TokenHeader))
 }
 
-// refuseToken answers a caller without a valid token where one is required.
+// refuseToken counts and logs a caller that lacks a valid token where one is required, and writes the whole answer: 401. The
+// caller has checked the token.
 func (s *Server) refuseToken(w http.ResponseWriter, r *http.Request) {
 	e := contract.Error{Code: contract.InvalidAPIKey, Message: "A token is required in " + TokenHeader + "."}
 	if r.Header.Get(TokenHeader) != "" {

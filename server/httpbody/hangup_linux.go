@@ -10,6 +10,7 @@ import (
 
 // HasHungUp reports whether the client of a request has closed its connection. ctx is the request's. That ends only once net/http has read
 // the end of the connection, which is later than a node decides: so HasHungUp also asks the system, for a connection from Listen.
+// It does not block.
 func HasHungUp(ctx context.Context) bool {
 	closed := ctx.Err() != nil
 	addr, ok := ctx.Value(http.LocalAddrContextKey).(localAddr)

@@ -34,7 +34,8 @@ type listing struct {
 }
 
 // Find returns the seen keys whose SHA-256 or identity in hex begins with q.Prefix, at most peer.MaxFound and in any order, and
-// then those of q.Keys that were seen. An empty prefix matches none. A key that matches both ways is there twice.
+// then those of q.Keys that were seen. An empty prefix matches none. A key that matches both ways is there twice. q.Prefix must
+// be in lower case. It locks s.mu for reading.
 func (s *Seen) Find(q peer.Query) (found []peer.FoundKey) {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
@@ -72,7 +73,8 @@ type Names struct {
 	organizations map[limiter.Identity]*policy.Organization
 }
 
-// New returns the Names of p, which notes keys in seen. It removes the keys from seen that p does not list.
+// New returns the Names of p, which notes keys in seen. It removes the keys from seen that p does not list. seen must not be nil;
+// New locks seen.mu.
 func New(p *policy.Policy, hasher limiter.Hasher, seen *Seen) *Names {
 	seen.mu.Lock()
 	defer seen.mu.Unlock()
@@ -99,7 +101,7 @@ func (n *Names) add(key string, r *policy.Resolution) {
 }
 
 // Name returns the name of a key or an organization, or "" if it has none. An organization without one goes by the name under
-// which the policy lists it. A key has a name only if this node has noted a call for it.
+// which the policy lists it. A key has a name only if this node has noted a call for it. It locks n.seen.mu for reading.
 func (n *Names) Name(id limiter.Identity) string {
 	if o := n.organizations[id]; o != nil {
 		return cmp.Or(o.DisplayName, o.Name)

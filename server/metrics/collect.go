@@ -68,7 +68,8 @@ func (m *Metrics) Describe(to chan<- *prometheus.Desc) {
 	}
 }
 
-// Collect implements prometheus.Collector. It calls the function of SetReader.
+// Collect implements prometheus.Collector: it sends all metrics of the node to the channel. It calls the function of SetReader,
+// if one is set. It takes the locks itself, and is safe for concurrent use.
 func (m *Metrics) Collect(to chan<- prometheus.Metric) {
 	for name, t := range m.allTiers() {
 		t.collect(to, name)
@@ -86,7 +87,8 @@ func (m *Metrics) Collect(to chan<- prometheus.Metric) {
 	}
 }
 
-// collect sends the counts of a tier, but only outcomes that occurred. Most outcomes never occur in most tiers.
+// collect sends the counts of a tier, but only outcomes that occurred. Most outcomes never occur in most tiers. name is the
+// tier's, for the label.
 func (t *Tier) collect(to chan<- prometheus.Metric, name string) {
 	t.collectMeters(to, name)
 	for call := range shadowedCalls {

@@ -15,7 +15,8 @@ type Decisions struct {
 	Count [limiter.Reasons]uint64 // by limiter.Reason; index 0 is for those that were allowed
 }
 
-// Decisions returns the counts of all tiers, sorted by name. The counts never decrease.
+// Decisions returns the counts of all tiers, sorted by name. The counts never decrease. The slice is the caller's. It locks m.mu
+// briefly.
 func (m *Metrics) Decisions() []Decisions {
 	var all []Decisions
 	for name, t := range m.allTiers() {

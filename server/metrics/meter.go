@@ -53,7 +53,8 @@ func (m *Meter) find(name string) *Meter {
 	return m
 }
 
-// Meter returns the counters of the meter with this name, and makes them at the first call. They are never removed.
+// Meter returns the counters of the meter with this name, and makes them at the first call. They are never removed. It is safe
+// for concurrent use, and keeps name.
 func (t *Tier) Meter(name string) *Meter {
 	for {
 		first := t.meters.Load()

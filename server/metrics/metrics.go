@@ -45,7 +45,7 @@ func New() *Metrics { return &Metrics{tiers: make(map[string]*Tier)} }
 
 // Tier returns the counters of the tier with this name, and makes them at the first call. The name is "" for keys
 // without a tier. The counters are never removed: if a policy drops a tier and a later one has it again, its counts
-// continue.
+// continue. It locks m.mu.
 func (m *Metrics) Tier(name string) *Tier {
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -49,7 +49,7 @@ type Rule struct {
 }
 
 // Labeled returns the counters under label, and makes them at the first call. Once the rule has maxLabels labels, a new one gets
-// the rule's own counters.
+// the rule's own counters. It locks r.mu.
 func (r *Rule) Labeled(label string) *RuleHits {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -93,7 +93,8 @@ type envoyCounts struct {
 	domains map[string]*Domain
 }
 
-// Rule returns the counters of the rule with this name in a domain, and makes them at the first call.
+// Rule returns the counters of the rule with this name in a domain, and makes them at the first call. They last until KeepRules
+// removes them. It locks m.envoy.mu.
 func (m *Metrics) Rule(domain, name string) *Rule {
 	m.envoy.mu.Lock()
 	defer m.envoy.mu.Unlock()
@@ -108,7 +109,8 @@ func (m *Metrics) Rule(domain, name string) *Rule {
 	return r
 }
 
-// Domain returns the counters of a domain of the files, or with "" those of all others. It makes them at the first call.
+// Domain returns the counters of a domain of the files, or with "" those of all others. It makes them at the first call. It locks
+// m.envoy.mu.
 func (m *Metrics) Domain(name string) *Domain {
 	m.envoy.mu.Lock()
 	defer m.envoy.mu.Unlock()
@@ -123,8 +125,8 @@ func (m *Metrics) Domain(name string) *Domain {
 	return d
 }
 
-// KeepRules removes the counters of all other rules, and of the domains for which hasDomain returns false. Without it they would pile up
-// where routes come and go.
+// KeepRules removes the counters of all rules that are not true in rules, and of the domains other than "" for which hasDomain
+// returns false. Without it they would pile up where routes come and go. It locks m.envoy.mu, also while it calls hasDomain.
 func (m *Metrics) KeepRules(rules map[*Rule]bool, hasDomain func(name string) bool) {
 	m.envoy.mu.Lock()
 	defer m.envoy.mu.Unlock()
@@ -143,7 +145,7 @@ var (
 )
 
 // collect sends all counts, without those that are 0. Two rules may have the same label, if the files have changed meanwhile:
-// their counts are added up.
+// their counts are added up. It locks c.mu and each rule's mu itself.
 func (c *envoyCounts) collect(to chan<- prometheus.Metric) {
 	c.mu.Lock()
 	rules, domains := maps.Clone(c.rules), maps.Clone(c.domains)

@@ -56,7 +56,8 @@ func (t *Tier) Acquisitions(s Stripe, reason limiter.Reason, exactness limiter.E
 	return &t.each[s%stripes].acquisitions[reason%reasons][exactness%degrees]
 }
 
-// Denials returns how many checks and acquisitions were denied for the reason why.
+// Denials returns how many checks and acquisitions were denied for the reason why. It counts from the node's start, without what
+// a Tally has not flushed.
 func (t *Tier) Denials(why limiter.Reason) (n uint64) {
 	for e := range limiter.Exactness(degrees) {
 		d := &limiter.Decision{Reason: why, Exactness: e}
@@ -73,7 +74,8 @@ type Tally struct {
 	n       uint64 // not yet added to counter
 }
 
-// Add counts one decision on counter.
+// Add counts one decision for counter, which must not be nil. The counter gets it only at the next Flush, or when Add is called
+// with another counter.
 func (t *Tally) Add(counter *atomic.Uint64) {
 	if counter != t.counter {
 		t.Flush()

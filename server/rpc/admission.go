@@ -68,7 +68,8 @@ func (j *job) awaitTurn() bool {
 }
 
 // share lets other connections have their turn. Call it for a running job after each cluster.TurnCalls checks, with j.now up to
-// date. It may block until the job's next turn, but the job is never refused. It takes a.mu itself.
+// date. It may block until the job's next turn, but the job is never refused. It counts these checks as decided, and takes a.mu
+// itself.
 func (a *admission) share(j *job) {
 	a.mu.Lock()
 	alone := len(a.queue.turns) == 0

@@ -37,7 +37,8 @@ func (a *batchAnswer) recount() {
 // memory returns an empty slice with room for n bytes, from the pool buffers.
 func memory(n int) []byte { return (*buffers.Get(n))[:0] }
 
-// buffer returns the encoded answer. grpc frees it when it is sent; the batchAnswer must not be used any more.
+// buffer returns the encoded answer, and the batchAnswer must not be used any more. The caller passes the buffer to grpc, which
+// frees it when it is sent, or frees it itself. A long answer counts as unread for its connection until then.
 func (a *batchAnswer) buffer() mem.Buffer {
 	a.recount()
 	b := a.b
@@ -51,7 +52,8 @@ func (a *batchAnswer) buffer() mem.Buffer {
 // drop frees the memory of an answer that is not sent.
 func (a *batchAnswer) drop() { a.buffer().Free() }
 
-// add appends results.
+// add appends each of results to the answer, in their order: its error if it has one, else its decision. It keeps no reference to
+// them.
 func (a *batchAnswer) add(results []decide.Result) {
 	for i := range results {
 		if r := &results[i]; r.Err != nil {
@@ -98,7 +100,8 @@ func failedResult(err error) []byte {
 	return a.b
 }
 
-// repeat appends result, a whole field as failedResult returns it, n times. It does nothing if n is 0 or negative.
+// repeat appends result, a whole field as failedResult returns it, n times. It does nothing if n is 0 or negative. It copies
+// result, and makes room itself.
 func (a *batchAnswer) repeat(result []byte, n int) {
 	if n <= 0 {
 		return

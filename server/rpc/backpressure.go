@@ -76,9 +76,9 @@ const (
 	maxReadPause      = 10 * time.Second
 )
 
-// awaitWrite blocks, for about maxReadPause at most, if one write has lasted for blockedAfterReads reads. Only Read may call it,
-// before each read from the socket. grpc itself stops reading only when 10,000 frames wait: three clients that sent and cancelled
-// calls, and read nothing, made a node take 150 MiB in place of 58.
+// awaitWrite blocks, for about maxReadPause at most, until a write of c ends that has lasted for blockedAfterReads reads. Without
+// such a write it returns at once. Only Read may call it, before each read from the socket. grpc itself stops reading only when
+// 10,000 frames wait: three clients that sent and cancelled calls, and read nothing, made a node take 150 MiB in place of 58.
 func (c *fairConn) awaitWrite() {
 	writes := c.writes.Load()
 	if writes%2 == 0 || writes != c.seenWrites {

@@ -10,7 +10,8 @@ import (
 
 // checkBatch decides each check of a CheckBatchRequest, and returns the encoded response, which grpc frees. It blocks for its
 // turn and for other nodes. A single check's failure is in the response. The error is for the whole batch: it is malformed, the
-// node is overloaded, the client has too many unread answers, or the call ended. The caller ends c and frees in.
+// node is overloaded, the client has too many unread answers, or the call ended. The caller ends c and frees in. in need not be
+// parsed: checkBatch does that once its turn has come, and leaves the turn itself.
 func (s *service) checkBatch(ctx context.Context, c *decide.Call, in *batchRequest) (mem.Buffer, error) {
 	to, err := connForAnswer(ctx)
 	if err != nil {

@@ -97,7 +97,8 @@ func (m *batch) parse(number protowire.Number, kind proto.Message) error {
 }
 
 // parseChecks parses the message b into m.items, which must be empty and then share the memory of b. number is the field of the
-// checks. It returns how many there are, and false if b is malformed. Checks beyond decide.MaxBatch are only counted.
+// checks. It returns how many there are, and false if b is malformed. It also sets m.sequence and m.timeoutMs of a stream's
+// batch, and gets the memory for m.items itself. Checks beyond decide.MaxBatch are only counted.
 func (m *batch) parseChecks(b []byte, number protowire.Number) (checks int, ok bool) {
 	tag := byte(number)<<3 | byte(protowire.BytesType)
 	ok = true
@@ -130,8 +131,8 @@ func (m *batch) parseChecks(b []byte, number protowire.Number) (checks int, ok b
 	return checks, ok
 }
 
-// free empties m, and leaves its memory to another batch. Its items, results and their strings are void afterwards. A second call
-// does nothing.
+// free empties m, frees the message's bytes, and leaves its memory to another batch. Its items, results and their strings are
+// void afterwards. A second call does nothing.
 func (m *batch) free() {
 	m.rawMessage.free()
 	if n := cap(m.items); n > 0 && n <= keptChecks {

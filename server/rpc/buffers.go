@@ -17,7 +17,8 @@ var buffers bufferPool
 // bufferPool keeps buffers by size, in powers of two. It is a mem.BufferPool.
 type bufferPool struct{ sizes [bits.UintSize]sync.Pool }
 
-// Get returns a buffer of that length. It may hold old bytes: overwrite all that you use.
+// Get returns a buffer of that length. It may hold old bytes: overwrite all that you use. The caller may give it back by Put. It
+// is safe for concurrent use.
 func (p *bufferPool) Get(length int) *[]byte {
 	size := bits.Len(uint(max(length, 1) - 1)) // 2^size is enough
 	if b, ok := p.sizes[size].Get().(*[]byte); ok {

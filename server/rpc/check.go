@@ -52,8 +52,9 @@ const (
 	meterTag   = 6<<3 | byte(protowire.BytesType)
 )
 
-// parseCheck sets the fields of c, which must be empty, as protobuf would. Its strings then share the memory of b. It returns false if b
-// is no CheckRequest. Its meters are appended to those in room, which the checks of a batch share.
+// parseCheck sets the fields of c, which must be empty, as protobuf would. Its strings then share the memory of b. It returns
+// false if b is no CheckRequest, and c must not be used then. It does not validate the values. c.Meters becomes a part of *room,
+// which grows for it: room must not be nil, may be empty, and is shared by the checks of a batch.
 func parseCheck(c *decide.Item, b []byte, room *limiter.Meters) bool {
 	for len(b) > 0 {
 		// Nearly all fields have a tag of one byte, and a length or a value of one byte.
@@ -103,9 +104,9 @@ func parseCheck(c *decide.Item, b []byte, room *limiter.Meters) bool {
 	return true
 }
 
-// parseMeter adds an entry of the map of meters to c, whose meters are the last in room. It returns false if b is no such entry.
-// The name shares the memory of b. A repeated name replaces the cost. Of the meters beyond contract.MaxMeters it keeps only one,
-// so that validation fails.
+// parseMeter parses b, the body of one entry of the map of meters, and appends the meter to c.Meters and *room. c.Meters must be
+// empty or the end of *room. It returns false if b is no such entry. The name shares the memory of b. A repeated name replaces
+// the cost. Of the meters beyond contract.MaxMeters it keeps only one, so that validation fails.
 func parseMeter(c *decide.Item, b []byte, room *limiter.Meters) bool {
 	var name string
 	var cost uint32

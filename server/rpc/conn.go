@@ -16,7 +16,7 @@ type fairListener struct {
 	all *connections
 }
 
-// Accept waits for the next connection, and returns it as a *fairConn, which stays in l.all until it is closed.
+// Accept waits for the next connection, adds it to l.all, and returns it as a *fairConn. Closing that removes it again.
 func (l fairListener) Accept() (net.Conn, error) {
 	conn, err := l.Listener.Accept()
 	if err != nil {
@@ -138,7 +138,7 @@ type clientAddr struct {
 	conn *fairConn
 }
 
-// connOf returns the connection of a call, nil if it did not come over gRPC.
+// connOf returns the connection of a call, given its context; nil if it did not come by gRPC through a fairListener.
 func connOf(ctx context.Context) *fairConn {
 	if p, ok := peer.FromContext(ctx); ok {
 		if a, ok := p.Addr.(*clientAddr); ok {

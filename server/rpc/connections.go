@@ -46,7 +46,9 @@ func (s *connections) remove(c *fairConn) {
 	delete(s.open, c)
 }
 
-// closeStalled closes the connections of stalled clients until ctx ends. draining is closed when the server shuts down.
+// closeStalled blocks until ctx ends, and meanwhile closes the connections of clients that have not read their answers for
+// stallTimeout. Once draining is closed, as the server shuts down, drainStallTimeout counts instead and log gets a warning. It
+// takes s.mu itself.
 //
 // TCP_USER_TIMEOUT ends a client that leaves its socket unread, but not one that keeps the window of HTTP/2 closed. Four of
 // those would hold all of maxAllUnread for good, and one would hold up a shutdown until its deadline.

@@ -18,7 +18,8 @@ import (
 // exporter of traces.
 type registrar struct{ *grpc.Server }
 
-// RegisterService adds a service. Its methods are those of d, each behind refuseCompressed.
+// RegisterService adds the service d with the implementation impl, as grpc.Server.RegisterService does, but each method and
+// stream refuses compressed requests. It does not change d. Call it before the server serves.
 func (r registrar) RegisterService(d *grpc.ServiceDesc, impl any) {
 	of := *d
 	of.Methods = make([]grpc.MethodDesc, len(d.Methods))
@@ -46,7 +47,8 @@ func (r registrar) RegisterService(d *grpc.ServiceDesc, impl any) {
 	r.Server.RegisterService(&of, impl)
 }
 
-// refuseCompressed returns an error if the messages of a call may be compressed. Call it before one is read.
+// refuseCompressed returns the gRPC error Unimplemented if the call of ctx names a compression, else nil. With the error it sets
+// the header grpc-accept-encoding. Call it before a message is read.
 func refuseCompressed(ctx context.Context) error {
 	call, ok := grpc.ServerTransportStreamFromContext(ctx).(interface{ RecvCompress() string })
 	if !ok {

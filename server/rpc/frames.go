@@ -62,8 +62,9 @@ type cursor struct {
 	sequence uint64 // the last value of field 1 that items has passed, if that is a number
 }
 
-// items goes to the end of the message, or before the first field that is malformed. It returns how many fields of that number, up to 15,
-// it has passed that are messages or strings.
+// items moves c to the end of the message, or stops at the first field that is malformed. It returns how many fields of that
+// number, which must be up to 15, it has passed that are messages or strings; nested ones do not count. It also sets c.sequence.
+// c must be at the beginning of a field.
 func (c *cursor) items(number protowire.Number) (n int) {
 	tag := protowire.EncodeTag(number, protowire.BytesType)
 	for groups := 0; c.more(); {

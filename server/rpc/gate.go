@@ -10,7 +10,9 @@ func (s *Server) Gate() cluster.Gate { return gate{s.service} }
 
 type gate struct{ *service }
 
-// Enter is documented at cluster.Gate.
+// Enter blocks until a batch of so many calls may be decided, and returns its turn, which the caller must Leave. It returns nil
+// if the node has no time for the batch before deadline, by the node's clock: the caller must refuse the batch then, and count
+// that itself.
 func (g gate) Enter(calls int, deadline limiter.Instant) cluster.Turn {
 	now, _ := g.decider.Clock()
 	// A node sends its next message when this one is dealt with, and a connection of HTTP has one request at a time. So each can have a

@@ -21,7 +21,8 @@ func healthNames(service string) []string {
 // readinessPoll is how late a watch may learn that readiness has changed. Some causes are timeouts, which no event announces.
 const readinessPoll = 100 * time.Millisecond
 
-// followReadiness keeps the watches up to date until ctx ends.
+// followReadiness sets the server's health from Config.NotReady at each readinessPoll, so that watches learn of changes. It
+// blocks until ctx ends.
 func (s *Server) followReadiness(ctx context.Context) {
 	ticker := time.NewTicker(readinessPoll)
 	defer ticker.Stop()
@@ -81,7 +82,8 @@ func (s healthServer) List(ctx context.Context, req *healthgrpc.HealthListReques
 	return s.Server.List(ctx, req)
 }
 
-// Watch reports the health until the client ends the stream or the server shuts down.
+// Watch sends the health of the requested service at once and at each change. It blocks until the client ends the stream or the
+// server shuts down. In a shutdown it returns Unavailable, once it has sent NOT_SERVING or after answerTimeout.
 func (s healthServer) Watch(req *healthgrpc.HealthCheckRequest, stream grpc.ServerStreamingServer[healthgrpc.HealthCheckResponse]) error {
 	select {
 	case <-s.service.draining:
@@ -132,8 +134,8 @@ func (w *healthWatch) Send(resp *healthgrpc.HealthCheckResponse) error {
 	return err
 }
 
-// endReflection is an interceptor that ends the streams of the reflection service when the server shuts down, as healthServer does with
-// watches.
+// endReflection is a stream interceptor that runs handle. For a stream of the reflection service it returns Unavailable as soon
+// as the server shuts down, without waiting for handle. Other streams are passed on unchanged.
 func (s *service) endReflection(srv any, stream grpc.ServerStream, info *grpc.StreamServerInfo, handle grpc.StreamHandler) error {
 	if !strings.HasPrefix(info.FullMethod, "/grpc.reflection.") {
 		return handle(srv, stream)

@@ -47,7 +47,7 @@ func (p place) item(i int) place {
 }
 
 // locate returns the first place in b, the message of type m at the place at, that does not parse, and what is wrong with it: "" if all
-// of it parses.
+// of it parses. For the top message pass the zero place. where means nothing if what is "".
 func locate(m protoreflect.MessageDescriptor, b []byte, at place) (where place, what string) {
 	seen := make(map[protowire.Number]int) // of repeated fields
 	for len(b) > 0 {

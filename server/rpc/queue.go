@@ -108,7 +108,7 @@ func (q *queue) arrive(j *job, now limiter.Instant) state {
 }
 
 // hold adds a job that must not run yet. It returns false if the job is refused, and keeps nothing of it then; otherwise release
-// or drop must follow. The caller must hold admission.mu.
+// or drop must follow. The caller must hold admission.mu. It does not block. j needs flow, work and deadline.
 func (q *queue) hold(j *job, now limiter.Instant) bool {
 	q.advance(now)
 	q.add(j)
@@ -120,8 +120,8 @@ func (q *queue) hold(j *job, now limiter.Instant) bool {
 	return true
 }
 
-// release ends the hold on a job, and returns its state without blocking: running (end must follow), waiting (receive from j.turn
-// after unlocking), or refused as too late (it is removed). The caller must hold admission.mu.
+// release ends the hold on a job that hold has accepted, and returns its state without blocking: running (end must follow),
+// waiting (receive from j.turn after unlocking), or refused as too late (it is removed). The caller must hold admission.mu.
 func (q *queue) release(j *job, now limiter.Instant) state {
 	q.advance(now)
 	q.held--
@@ -139,7 +139,8 @@ func (q *queue) drop(j *job) {
 }
 
 // start gives a worker to a job whose work was added, and returns running. If none is free, it queues the job last in its flow
-// and returns waiting. It does not block. The caller must hold admission.mu.
+// and returns waiting. It does not block. The caller must hold admission.mu. It refuses nothing, and the caller has called
+// advance.
 func (q *queue) start(j *job, now limiter.Instant) state {
 	if q.running < q.workers {
 		q.running++
@@ -151,7 +152,8 @@ func (q *queue) start(j *job, now limiter.Instant) state {
 }
 
 // wait inserts j at the index place of its flow's waiting jobs, 0 being the next to run, and makes j.turn if it is nil. It does
-// not block, and does not change q.running. The caller must hold admission.mu.
+// not block, and does not change q.running. The caller must hold admission.mu. It also gives the flow a place in q.turns if it
+// has none. The job's work must be added already.
 func (q *queue) wait(j *job, place int) {
 	if j.turn == nil {
 		j.turn = make(chan bool, 1)
@@ -169,7 +171,7 @@ func (q *queue) refuses(j *job, checks int, now limiter.Instant) bool {
 
 // late reports whether j should be refused for lack of time: its deadline has passed or, once batches have waited for
 // overloadAfter, deciding it would take more than half of the time left. checks is how many its flow must decide until j ends,
-// j's included. The caller must hold admission.mu.
+// j's included. The caller must hold admission.mu. It changes nothing.
 func (q *queue) late(j *job, checks int, now limiter.Instant) bool {
 	left := j.deadline.Sub(now)
 	if q.busy < overloadAfter {
@@ -179,9 +181,9 @@ func (q *queue) late(j *job, checks int, now limiter.Instant) bool {
 	return time.Duration(min(checks*q.active, q.all.checks))*q.perCheck > left/2
 }
 
-// yield notes that a running job has decided so many checks more, and reports whether it keeps its worker. If not, it has given
-// way to other flows, and the caller must unlock and receive from j.turn, which is then always true. The caller must hold
-// admission.mu.
+// yield notes that a running job has decided so many checks more, and reports whether it keeps its worker. If not, yield has
+// queued it again and passed its worker on, and the caller must unlock and receive from j.turn, which is then always true. The
+// caller must hold admission.mu.
 func (q *queue) yield(j *job, decided int, now limiter.Instant) (keepsRunning bool) {
 	q.advance(now)
 	q.measured.decided += decided
@@ -208,7 +210,8 @@ func (q *queue) end(j *job, now limiter.Instant) {
 }
 
 // next gives the free workers to waiting jobs, one flow after the other, and sends true to their turn. It removes a job that has
-// not begun and is too late, and sends it false. It does not block. The caller must hold admission.mu.
+// not begun and is too late, and sends it false. It does not block. The caller must hold admission.mu. Call it after q.running
+// has fallen.
 func (q *queue) next(now limiter.Instant) {
 	for len(q.turns) > 0 && q.running < q.workers {
 		f := q.turns[0]

@@ -36,7 +36,8 @@ type request[I any] interface {
 
 // unary makes a method of the service from a handler. In contrast to a generated method it also counts and logs a request that
 // does not parse, and names the field at fault. Before handle runs, unary begins the call; afterwards it ends the call and frees
-// the request, so the result must not share the request's memory. Interceptors are not run.
+// the request, so the result must not share the request's memory. Interceptors are not run. method gives the method its name, and
+// its label in metrics. handle gets only requests without a fault, and returns a protobuf message or an encoded mem.Buffer.
 func unary[I any, P request[I], R any](method metrics.Method, handle func(*service, context.Context, *decide.Call, P) (R, error)) grpc.MethodDesc {
 	return grpc.MethodDesc{
 		MethodName: method.String(),
@@ -83,7 +84,7 @@ type generatedRequest[M any, P message[M]] struct {
 }
 
 // receive parses buffer into in.message, and frees buffer. If the message is malformed or has too many items or meters, it sets
-// in.err.
+// in.err. The message shares no memory with buffer.
 func (in *generatedRequest[M, P]) receive(buffer mem.Buffer) {
 	defer buffer.Free()
 	b, m := buffer.ReadOnlyData(), P(&in.message)
@@ -176,7 +177,8 @@ func (m *rawMessage) hold(b mem.Buffer) {
 	m.bytes = b
 }
 
-// free gives the request's bytes back. Call it when the call is over, or the batch of a stream.
+// free gives the request's bytes back to their pool; parsed strings that share them become void. Call it when the call is over,
+// or the batch of a stream. With nothing held, as at a second call, it does nothing.
 func (m *rawMessage) free() {
 	if m.bytes != nil {
 		m.bytes.Free()

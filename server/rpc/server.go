@@ -53,7 +53,8 @@ type Server struct {
 	refreshing sync.Mutex    // is held from a call of notReady until health has its result
 }
 
-// NewServer returns a Server that is ready to serve.
+// NewServer returns a Server with the rate limiter, health, reflection and, if c has one, the topology registered. It starts
+// nothing: add further services, then call [Server.Serve], and end it with [Server.Shutdown].
 func NewServer(c Config) *Server {
 	service := newService(c.Decider)
 	options := append(Options(), grpc.StreamInterceptor(service.endReflection))
@@ -80,7 +81,8 @@ func (s *Server) RegisterService(of *grpc.ServiceDesc, impl any) {
 }
 
 // SetServing sets the health that the server reports. Calls are answered in either case, as far as possible. A server without a
-// Cluster serves from the start.
+// Cluster serves from the start. With Config.NotReady, the next poll or health check overwrites it. After EndServing it has no
+// effect.
 func (s *Server) SetServing(serving bool) {
 	status := healthgrpc.HealthCheckResponse_NOT_SERVING
 	if serving {
@@ -115,7 +117,8 @@ func Options() []grpc.ServerOption {
 // Listen returns a listener for a server with Options. Its connections take turns as those of Serve do.
 func Listen(lis net.Listener) net.Listener { return fairListener{lis, new(connections)} }
 
-// Serve accepts connections until the Server is shut down. It returns nil then.
+// Serve accepts connections on lis, and blocks until the Server is shut down. It returns nil then, and else the listener's error.
+// It closes lis. lis need not come from Listen: Serve wraps it itself.
 func (s *Server) Serve(lis net.Listener) error {
 	ctx, stop := context.WithCancel(context.Background())
 	defer stop()

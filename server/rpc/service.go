@@ -52,7 +52,8 @@ func newService(decider *decide.Service) *service {
 // drain ends all streams, each once the batches that it has begun are answered.
 func (s *service) drain() { s.drainOne.Do(func() { close(s.draining) }) }
 
-// describe returns the generated description of the service with the handlers of this package.
+// describe returns the generated description of the service with the handlers of this package. Register it with a *service.
+// Interceptors do not run for its unary methods.
 func describe() *grpc.ServiceDesc {
 	d := sluicev1.RateLimiterService_ServiceDesc
 	d.HandlerType = (*any)(nil)

@@ -26,7 +26,9 @@ const (
 // answerTimeout is how long a shutdown waits for the client of a stream to take an answer.
 const answerTimeout = 2 * time.Second
 
-// checkStream serves one stream of batches.
+// checkStream serves one stream of batches, and blocks until that ends. srv must be a *service. It returns nil once the client
+// has sent its last batch and all are answered, Unavailable in a shutdown, and else why the stream failed. It logs the error
+// itself.
 //
 // The handler itself only waits for the end, so that a stream whose client never ends it does not hold up a shutdown.
 func checkStream(srv any, stream grpc.ServerStream) (err error) {
@@ -94,7 +96,9 @@ func (b *batches) recovered(err *error) {
 	}
 }
 
-// serve receives batches until another goroutine does or the stream ends. It decides them unless another goroutine does.
+// serve is the loop of a goroutine that reads the stream: start it with go, for one reader at a time. It decides each batch
+// itself, or queues it if another goroutine is deciding. It returns when the input or the stream has ended, or another goroutine
+// has taken over reading. It ends the stream itself after an error, which goes to b.over. The caller must not hold b.mu.
 func (b *batches) serve() {
 	batch := new(streamBatch)
 	for {
@@ -125,7 +129,8 @@ func (b *batches) serve() {
 }
 
 // receive waits until few enough checks are unanswered, and then for the next batch, which overwrites to.request. The error is
-// io.EOF if the client sends no more; any other says why the stream must end.
+// io.EOF if the client sends no more; any other says why the stream must end. The old request must have been freed. Only the
+// goroutine that reads may call it, without b.mu, and passes the batch to place next.
 func (b *batches) receive(to *streamBatch) (err error) {
 	defer b.recovered(&err)
 	if err := b.awaitFewer(); err != nil {
@@ -177,6 +182,7 @@ func (b *batches) place(batch *streamBatch) (s state, open bool) {
 
 // decide answers a batch that place found running, and those that another goroutine reads meanwhile. If reads is false, the
 // caller must receive no more: another goroutine has taken that over, or err is set, with which the caller must end the stream.
+// It blocks, and frees the batches. The caller must not hold b.mu.
 func (b *batches) decide(batch *streamBatch) (reads bool, err error) {
 	for batch != nil {
 		if err := b.answer(batch); err != nil {
@@ -264,7 +270,7 @@ func (b *batches) stop() {
 
 // endWithin drops the held batches, lets no further one begin, and waits until those that have begun are answered: at most for d,
 // or until the server is cut off. So a client that does not read delays nothing longer. The caller then ends the stream by
-// returning from its handler.
+// returning from its handler. It takes b.mu itself.
 func (b *batches) endWithin(d time.Duration) {
 	stopped := make(chan struct{})
 	go func() {

@@ -73,7 +73,7 @@ func (b *batches) admit(batch *streamBatch) bool {
 
 // start decides what this node decides of a batch that was admitted, and returns its answer, still without results. An error, a
 // panic too, ends the stream. It always gives up the batch's turn. After success the caller must call finish; after an error it
-// must end the call, free the request and call answered.
+// must end the call, free the request and call answered. The caller must not hold b.mu.
 func (b *batches) start(batch *streamBatch) (_ *batchAnswer, err error) {
 	defer b.recovered(&err)
 	defer batch.turn.Leave() // if StartEach has not
@@ -101,7 +101,8 @@ func (b *batches) start(batch *streamBatch) (_ *batchAnswer, err error) {
 }
 
 // finish waits for the rest of a batch that was started, and sends its answer. The error is that of sending: any other is in the
-// results. answer is what start returned. finish ends the call, frees the request and the answer, and calls answered.
+// results. answer is what start returned. finish ends the call, frees the request and the answer, and calls answered. The caller
+// must not hold b.mu.
 func (b *batches) finish(batch *streamBatch, answer *batchAnswer) error {
 	defer b.answered(batch.weight)
 	results := batch.request.results
@@ -121,7 +122,8 @@ func finishCall(c *decide.Call, results []decide.Result) (err error) {
 }
 
 // answerRefused answers a batch that the node has no time for: each of its checks fails, and none counts. An error ends the
-// stream. It ends the call, frees the request and calls answered, so the batch must be counted in b.begun.
+// stream. It ends the call, frees the request and calls answered, so the batch must be counted in b.begun. The batch must be out
+// of the queue, or never in it. It blocks while it sends, so the caller must not hold b.mu.
 func (b *batches) answerRefused(batch *streamBatch) error {
 	defer b.answered(batch.weight)
 	defer batch.request.free()
@@ -143,8 +145,8 @@ func (b *batches) answerRefused(batch *streamBatch) error {
 	return b.send(refusal.answer(whole.sequence, checks, to))
 }
 
-// answered takes one batch out of b.begun and its weight out of b.waiting, and wakes the reader if that makes room. Call it
-// exactly once for each batch in b.begun, also if no answer is sent.
+// answered takes one batch out of b.begun and its weight out of b.waiting, and wakes the reader if that makes room. weight is the
+// batch's field weight. It needs no lock. Call it exactly once for each batch in b.begun, also if no answer is sent.
 func (b *batches) answered(weight int64) {
 	b.begun.Done()
 	if left := b.waiting.Add(-weight); left <= maxWaiting && left+weight > maxWaiting {

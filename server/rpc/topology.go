@@ -73,8 +73,8 @@ func (t *topologyServer) now() (*sluicev1.WatchResponse, <-chan struct{}) {
 	return t.last, changed
 }
 
-// Watch sends the topology whenever it changes, until the client ends the stream or the server shuts down. Another goroutine sends, so
-// that a client that does not read delays no shutdown.
+// Watch sends the topology as soon as it is known and whenever it changes, and blocks until the client ends the stream or the
+// server shuts down. Another goroutine sends, so that a client that does not read delays no shutdown.
 func (t *topologyServer) Watch(_ *sluicev1.WatchRequest, stream grpc.ServerStreamingServer[sluicev1.WatchResponse]) (err error) {
 	defer beginStream(stream.Context(), t.log, "Watch").end(&err)
 	ctx, stop := context.WithCancel(stream.Context())
@@ -126,7 +126,8 @@ func pause(ctx context.Context, d time.Duration) bool {
 	}
 }
 
-// response returns s as a message.
+// response returns s as a new message. Its Holders have for each partition the holder's index in Nodes plus one, or 0 if that is
+// not known. It needs no lock.
 func (t *topologyServer) response(s TopologyState) *sluicev1.WatchResponse {
 	resp := &sluicev1.WatchResponse{
 		ViewId: s.ViewID, RoutingKey: t.routingKey, AnsweredBy: s.AnsweredBy,

@@ -35,7 +35,8 @@ func (g *Guard) Caller() *Caller {
 }
 
 // Check returns nil if the caller may use the port, else an error that is ErrUnknown or ErrForbidden (errors.Is). Nodes in plain text may if the port's
-// mode takes them. state is the connection's, nil for plain text; token is the one in the call, "" if there is none.
+// mode takes them. state is the connection's, nil for plain text; token is the one in the call, "" if there is none. Either an
+// allowed certificate or a known token is enough. It counts and logs nothing: after an error call ReportRefusal.
 func (c *Caller) Check(state *tls.ConnectionState, token string) error {
 	g := c.guard
 	if !g.Authenticated() || state == nil && g.Nodes && g.TakesPlainText() {
@@ -64,7 +65,8 @@ var (
 	errTwoSchemes    = fmt.Errorf(`%w: its token begins with "Bearer", so that the header has this word twice`, ErrUnknown)
 )
 
-// errUnknown returns the error for a caller without a certificate whose token, "" if there is none, is not good.
+// errUnknown returns the error for a caller without a certificate whose token, "" if there is none, is not good. It does not
+// check the token. The result is never nil, and is ErrUnknown (errors.Is).
 func errUnknown(token string) error {
 	switch {
 	case token == "":
@@ -81,7 +83,7 @@ func certified(state *tls.ConnectionState) bool {
 
 // Outdated reports whether a new connection with the same certificate would be refused: the certificate has expired, unless the
 // port is for nodes, or its authority was withdrawn. It returns false for callers without a certificate. As long as nothing
-// changes a call costs two comparisons. state is the connection's, nil for plain text.
+// changes a call costs two comparisons. state is the connection's, nil for plain text. It closes nothing.
 func (c *Caller) Outdated(state *tls.ConnectionState) bool {
 	if !certified(state) {
 		return false

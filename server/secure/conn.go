@@ -66,7 +66,7 @@ func (c *conn) noteProtocol(first []byte) {
 	}
 }
 
-// Close closes the connection. The first call frees its place in the port's limit.
+// Close closes the connection. The first call frees its place in the port's limit. It locks c.mu.
 func (c *conn) Close() error {
 	c.mu.Lock()
 	if !c.closed {

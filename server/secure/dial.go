@@ -18,8 +18,8 @@ type Dialer struct {
 	Encrypted bool   // use TLS even if all other fields are empty
 }
 
-// Open reads the files and returns the client's credentials, nil for plain text. Its error names the file; log gets
-// what is wrong with later contents.
+// Open reads the files and returns the client's credentials, or nil and no error for plain text. It ignores TokenFile, and starts
+// nothing that must be closed. Its error names the file; log gets what is wrong with later contents.
 func (d Dialer) Open(log *slog.Logger) (*Credentials, error) {
 	if (d.Cert == "") != (d.Key == "") {
 		return nil, errors.New("a certificate and its key go together: one of the two is missing")
@@ -67,7 +67,8 @@ func (c *Credentials) refresh() *material {
 func (c *Credentials) Log() *slog.Logger { return c.files.log }
 
 // Dial returns the TLS configuration for one connection. outdated reports, as long as the connection is open, whether
-// it should be replaced: there is a new certificate, or the authority of the port's certificate was withdrawn.
+// it should be replaced: there is a new certificate, or the authority of the port's certificate was withdrawn. It does not
+// connect. Both it and outdated lock c.mu, and may read the files again.
 func (c *Credentials) Dial() (config *tls.Config, outdated func(tls.ConnectionState) bool) {
 	m := c.refresh()
 	began := time.Now()

@@ -21,8 +21,8 @@ func expiryOf(c *x509.Certificate) Expiry {
 	return Expiry{At: c.NotAfter, RenewBy: c.NotAfter.Add(-min(c.NotAfter.Sub(c.NotBefore)/6, maxRenewal))}
 }
 
-// expiry returns the certificate in use that must be replaced first, and when; nil if there is none. Of several
-// authorities only the one that expires last counts.
+// expiry returns the dates of the certificate in use with the earliest RenewBy, and that certificate; zero and nil if there is
+// none. Of several authorities only the one that expires last counts.
 func (m *material) expiry() (first Expiry, of *x509.Certificate) {
 	var inUse []*x509.Certificate
 	if m.certificate != nil {
@@ -67,7 +67,8 @@ func (c *Credentials) Expiry() Expiry {
 	return e
 }
 
-// reportExpiring logs, once for each certificate, that one in use is past its RenewBy and still valid.
+// reportExpiring logs, once for each certificate, that one in use is past its RenewBy and still valid. It looks only at the one
+// with the earliest RenewBy. It must not run beside reload, except as a part of it.
 func (s *store) reportExpiring(now time.Time) {
 	e, c := s.current().expiry()
 	if c == nil || now.Before(e.RenewBy) || now.After(e.At) || e.At.Equal(s.expiring) {

@@ -23,7 +23,8 @@ type part struct {
 	expired  string   // the last logged error of those in use
 }
 
-// read returns the contents of the part's files, in the order of paths. It changes nothing in p.
+// read returns the contents of the part's files, in the order of paths. It changes nothing in p. It stops at the first file that
+// cannot be read, and returns nil and an error with its path.
 func (p *part) read() ([][]byte, error) {
 	contents := make([][]byte, len(p.paths))
 	for i, path := range p.paths {
@@ -73,7 +74,7 @@ type store struct {
 func (s *store) current() *material { return s.latest.Load() }
 
 // open reads the files for the first time. Expired certificates are used all the same, and logged. It returns the first error of
-// reading, parsing or accept; current is nil then.
+// reading, parsing or accept; current is nil then. s.parts and s.log must be set. Call it once, before s is shared.
 func (s *store) open() error {
 	m := new(material)
 	for _, p := range s.parts {
@@ -98,7 +99,7 @@ func (s *store) open() error {
 
 // reload reads the files again, and reports whether it replaced anything. New contents are used once two successive calls have
 // read the same. Contents that cannot be read or used are logged and counted once, and the old ones stay. It also warns of
-// expiry. Calls must not overlap.
+// expiry. open must have succeeded. It takes no lock: the caller sees to it that calls do not overlap.
 func (s *store) reload() (changed bool) {
 	now := time.Now()
 	for _, p := range s.parts {
@@ -131,7 +132,8 @@ func (s *store) reload() (changed bool) {
 }
 
 // replace starts to use new contents of a part, or returns an error. Certificates that have expired, or are not valid yet, are
-// refused unless those in use are no better. contents are the result of p.read. After an error nothing has changed.
+// refused unless those in use are no better. contents are the result of p.read. After an error nothing has changed. Only reload
+// may call it, and counts and logs the outcome.
 func (s *store) replace(p *part, contents [][]byte, now time.Time) error {
 	before := s.current()
 	next := *before
@@ -151,7 +153,8 @@ func (s *store) replace(p *part, contents [][]byte, now time.Time) error {
 	return nil
 }
 
-// reportExpired logs, once each, parts in use that have expired.
+// reportExpired logs a warning for each part in use whose certificates are not valid at now, unless it has logged the same at the
+// last call. It changes only p.expired. Calls must not overlap with each other or with reload.
 func (s *store) reportExpired(now time.Time) {
 	for _, p := range s.parts {
 		what := ""

@@ -24,7 +24,8 @@ type Follower struct {
 
 // Start returns at once, and calls outdated every two seconds until Stop is called. When that returns true, it calls
 // leave, which should ask the other end to open a new connection, and a Grace later end, which should close this one.
-// All three are called in other goroutines, one at a time, except that end is called even while leave still blocks.
+// All three are called in other goroutines, one at a time, except that end is called even while leave still blocks. Call Start
+// once, and Stop when the connection is closed. Both lock f.mu themselves.
 func (f *Follower) Start(outdated func() bool, leave, end func()) {
 	var check func()
 	check = func() {
@@ -48,7 +49,8 @@ func (f *Follower) after(d time.Duration, do func()) {
 	}
 }
 
-// Stop prevents further calls, but does not end one that has begun. It may be called again.
+// Stop prevents further calls of the functions that Start got, but neither ends nor waits for one that has begun. It closes
+// nothing. It locks f.mu, and may be called again, also from those functions.
 func (f *Follower) Stop() {
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -28,7 +28,8 @@ type Guard struct {
 }
 
 // Open reads the files of a port. protocols are what its TLS offers, as "h2". The error says
-// which flag or file is wrong. Certificates that have expired are no error: they are logged.
+// which flag or file is wrong. Certificates that have expired are no error: they are logged. It opens no socket, and the files
+// are read again only while the caller runs [Guard.Watch].
 func Open(p Port, log *slog.Logger, protocols ...string) (*Guard, error) {
 	g := &Guard{Port: p, protocols: protocols}
 	if err := p.validate(); err != nil {
@@ -55,8 +56,8 @@ func (g *Guard) accept(m *material) error {
 	return nil
 }
 
-// Watch reloads the files when their contents change, also behind symbolic links. It returns when ctx ends. For a port without
-// files it returns at once. Only one Watch may run for a guard.
+// Watch reloads the files when their contents change, also behind symbolic links. It blocks until ctx ends, and only logs errors.
+// For a port without files it returns at once. Only one Watch may run for a guard.
 func (g *Guard) Watch(ctx context.Context) {
 	if len(g.files.parts) == 0 {
 		return
@@ -74,7 +75,7 @@ func (g *Guard) Watch(ctx context.Context) {
 }
 
 // reload reads the files again, and has callers verified anew if contents were replaced. It takes the lock of the guard's
-// separation. Calls must not overlap.
+// separation itself. Calls must not overlap.
 func (g *Guard) reload() {
 	if g.separation != nil {
 		g.separation.mu.Lock()
@@ -112,7 +113,8 @@ func (g *Guard) oldestTLS() uint16 {
 }
 
 // serverConfig returns the port's TLS configuration for m, which must have a certificate. If m has authorities, callers need a
-// certificate of one, unless certificateOptional lets them show none.
+// certificate of one, unless certificateOptional lets them show none. It does not store the result in m, and does not check the
+// names of Allow: Caller.Check does.
 func (g *Guard) serverConfig(m *material) *tls.Config {
 	c := &tls.Config{
 		MinVersion: g.oldestTLS(), NextProtos: g.protocols, SessionTicketsDisabled: !g.Public,
@@ -134,9 +136,9 @@ func (g *Guard) certificateOptional() bool { return g.TokenFile != "" || g.Probe
 // Log returns the log that gets problems of the files and refused callers.
 func (g *Guard) Log() *slog.Logger { return g.files.log }
 
-// Dial returns the TLS configuration for one connection to another node's port of the same kind, which must be
-// encrypted. The other node is verified by its authority and the allowed names, not by its address, which nodes share
-// and change.
+// Dial returns the TLS configuration for one connection to another node's port of the same kind, and does not connect. The
+// guard's port must be encrypted. The other node is verified by its authority and the allowed names, not by its address, which
+// nodes share and change.
 //
 // outdated reports, as long as the connection is open, whether it should be replaced: this guard has a new
 // certificate, or the authority of the other node was withdrawn.
@@ -161,7 +163,7 @@ var (
 )
 
 // verifyServer returns an error if a server's certificates lead to none of the port's authorities, or have none of the
-// allowed names.
+// allowed names. chain has the leaf first. An empty chain, or a port without authorities, is an error too.
 func (g *Guard) verifyServer(chain []*x509.Certificate) error {
 	m := g.current()
 	if m.authorities == nil || len(chain) == 0 {
@@ -188,7 +190,8 @@ func (g *Guard) allows(c *x509.Certificate) error {
 	return nil
 }
 
-// hasName reports whether a certificate has a name that matches allowed, which may begin with "*.".
+// hasName reports whether one of a certificate's DNS names or URIs matches allowed. A leading "*." in allowed stands for exactly
+// one label of a DNS name; a URI must be equal. The subject's common name does not count.
 func hasName(c *x509.Certificate, allowed string) bool {
 	if slices.ContainsFunc(c.DNSNames, func(name string) bool { return matches(allowed, name) }) {
 		return true
@@ -201,8 +204,8 @@ func hasName(c *x509.Certificate, allowed string) bool {
 	return false
 }
 
-// WarnIfOpen logs a warning if other machines reach the address and the port lacks encryption or authentication.
-// whose names its callers, such as "gateways".
+// WarnIfOpen logs a warning if the port lacks encryption or authentication, or takes plain text too, unless at, the address that
+// it listens on, is a loopback one. whose names its callers, such as "gateways".
 func (g *Guard) WarnIfOpen(whose string, at net.Addr) {
 	if tcp, ok := at.(*net.TCPAddr); ok && tcp.IP.IsLoopback() {
 		return

@@ -70,7 +70,8 @@ func (l *Limited) count(cause Cause) {
 	}
 }
 
-// reportAcceptError counts and logs why no connection can be accepted, unless the listener was closed.
+// reportAcceptError counts err, an error of the listener's Accept, and logs it once in warnEvery at most. It ignores
+// net.ErrClosed.
 func (l *Limited) reportAcceptError(err error) {
 	if errors.Is(err, net.ErrClosed) {
 		return

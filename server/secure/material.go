@@ -52,8 +52,9 @@ func pairPart(cert, key string) *part {
 	}
 }
 
-// nodePairPart returns a pairPart that counts as invalid also if the port's own authorities refuse it: other nodes have
-// the same ones.
+// nodePairPart returns the part for a node's certificate and key, at these paths of files in PEM, which are not read yet. The
+// part is invalid if the certificate is out of date, or if the port's own authorities refuse it for a server or a client: other
+// nodes have the same ones.
 func nodePairPart(cert, key string) *part {
 	p := pairPart(cert, key)
 	outOfDate := p.invalid
@@ -78,8 +79,8 @@ func nodePairPart(cert, key string) *part {
 	return p
 }
 
-// authoritiesPart returns the part for the authorities that sign the other end's certificates. It is invalid when all
-// of them are.
+// authoritiesPart returns the part for the file in PEM at path, which is not read yet, with the authorities that sign the other
+// end's certificates. A file without a certificate does not parse. The part is invalid only if all authorities are out of date.
 func authoritiesPart(path string) *part {
 	return &part{
 		paths: []string{path},
@@ -110,7 +111,8 @@ func authoritiesPart(path string) *part {
 	}
 }
 
-// tokensPart returns the part for a file of tokens.
+// tokensPart returns the part for the file of tokens at path, one a line, which is not read yet. The part sets material.tokens,
+// and never expires.
 func tokensPart(path string) *part {
 	return &part{paths: []string{path}, parse: func(m *material, contents [][]byte) error {
 		tokens, err := parseTokens(contents[0])
@@ -211,7 +213,7 @@ func (m *material) signed(c *x509.Certificate) bool {
 	return err == nil
 }
 
-// knows reports whether a token is one of m's. It takes the same time for right and wrong tokens.
+// knows reports whether a token is one of m's. It takes the same time for right and wrong tokens. It needs no lock.
 func (m *material) knows(token string) bool {
 	sum := sha256.Sum256([]byte(token))
 	found := 0

@@ -14,8 +14,8 @@ import (
 const handshakeRecord = 0x16
 
 // DetectTLS waits for the first byte of a caller of a port that takes TLS and plain text, and reports whether it begins a TLS
-// handshake. The connection that it returns reads that byte again. If nothing comes before ctx ends, or the caller ends,
-// DetectTLS closes raw and returns an error.
+// handshake. The connection that it returns reads that byte again. If nothing comes before ctx ends, or the client closes the
+// connection, DetectTLS closes raw and returns an error.
 func DetectTLS(ctx context.Context, raw net.Conn) (conn net.Conn, encrypted bool, err error) {
 	stop := context.AfterFunc(ctx, func() { _ = raw.Close() })
 	first := make([]byte, 1)
@@ -74,7 +74,8 @@ type plainHost struct {
 	last time.Time // when one was opened or closed
 }
 
-// enter counts a connection from an address until the function that it returns is called, which must be once.
+// enter counts an open connection from the host of an address, until the caller calls leave, exactly once. Beyond maxPlainHosts
+// hosts it counts for "others". Both enter and leave lock p.mu.
 func (p *plainCallers) enter(from net.Addr) (leave func()) {
 	host, _, err := net.SplitHostPort(from.String())
 	if err != nil {

@@ -29,7 +29,8 @@ type Port struct {
 	Mode Mode // whether a port with Cert takes plain text too; "": RequireTLS
 }
 
-// parts returns the port's files. Authorities come first, as a new certificate may need the new authorities.
+// parts returns a part for each group of files that the port names, none of them read yet; nil without files. Authorities come
+// first, as a new certificate may need the new authorities.
 func (p Port) parts() (parts []*part) {
 	if p.CA != "" {
 		parts = append(parts, authoritiesPart(p.CA))
@@ -52,7 +53,7 @@ func (p Port) Encrypted() bool { return p.Cert != "" }
 // Authenticated reports whether callers need a certificate or a token.
 func (p Port) Authenticated() bool { return p.CA != "" || p.TokenFile != "" }
 
-// validate returns an error if fields contradict each other, a name cannot be matched, or the mode is unknown.
+// validate returns an error if fields contradict each other, a name cannot be matched, or the mode is unknown. It reads no file.
 func (p Port) validate() error {
 	switch {
 	case (p.Cert == "") != (p.Key == ""):

@@ -76,7 +76,8 @@ func (r *refusals) count(cause Cause) {
 }
 
 // due counts a refusal of the caller at the address from. If a log line is due, it returns how many refusals of the same
-// cause, text and host that line stands for; else 0. Beyond throttle.MaxNames, all further hosts share a line.
+// cause, text and host that line stands for; else 0. Beyond throttle.MaxNames, all further hosts share a line. what is the line's
+// text. A line is due once in refusalEvery. It locks r.mu, and the caller writes the line.
 func (r *refusals) due(cause Cause, what, from string, now time.Time) int64 {
 	host, _, err := net.SplitHostPort(from)
 	if err != nil {
@@ -96,8 +97,9 @@ func (g *Guard) Refusals() map[Cause]uint64 {
 	return all
 }
 
-// Refuse counts a caller that the port refused, and logs what with attrs: at once, then at most once a minute for each
-// cause and host. from is the caller's address. what must be one of a few constant texts, as each has log lines of its own.
+// Refuse counts a caller that the port refused, and logs what with attrs: at once, then at most once a minute for each cause and
+// host. from is the caller's address. what must be one of a few constant texts, as each has log lines of its own. Refuse neither
+// answers the caller nor closes its connection.
 //
 // On a public port it logs the mistakes of callers at debug level. But if callers refuse the port's own certificate,
 // operators must act: one warning a minute says so, for all callers together.
@@ -122,7 +124,7 @@ func (g *Guard) Refuse(cause Cause, from, what string, attrs ...slog.Attr) {
 }
 
 // ReportRefusal counts and logs that Check refused the caller. from is its address; state and token are the arguments
-// that Check had.
+// that Check had. It does not answer the caller.
 func (c *Caller) ReportRefusal(from string, state *tls.ConnectionState, token string) {
 	g := c.guard
 	cause, reason := NoCertificate, "it shows no certificate"

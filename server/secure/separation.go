@@ -38,8 +38,8 @@ func KeepApart(inner, outer []*Guard) error {
 	return nil
 }
 
-// check returns an error if an inner and an outer port had an authority in common once g used m. m is what g is about to use;
-// other guards count with their current contents. Once the guards are watched, the caller holds b.mu.
+// check returns an error if an inner and an outer port would have an authority in common if g used m. It changes nothing. m is
+// what g is about to use; other guards count with their current contents. Once the guards are watched, the caller holds b.mu.
 func (b *separation) check(g *Guard, m *material) error {
 	of := func(other *Guard) *material {
 		if other == g {

@@ -36,8 +36,8 @@ func CheckTokens(text []byte) error {
 	return nil
 }
 
-// parseTokens returns the hashes of the tokens in a file, one a line, as [textfile.Lines] reads them. An
-// error names the line, and never what is there.
+// parseTokens returns the hashes of the tokens in a file, one a line, as [textfile.Lines] reads them. It fails for a file without
+// tokens or of another kind, and for a token that is shorter than MinToken or has a control character. No error quotes the file.
 //
 // A line with quotes around the token or a comment behind it stands for two: for the token alone, and for
 // the whole line, which is what clients of earlier releases send if they have the same file.
@@ -71,7 +71,8 @@ func checkToken(line textfile.Line) error {
 	return nil
 }
 
-// firstToken returns the first token in a file, to be sent over gRPC. Its error begins with the path.
+// firstToken returns the first token in a file, to be sent over gRPC. Its error begins with the path. A file without a token, or
+// one that is not printable ASCII, is an error; the length is not checked.
 func firstToken(path string) (string, error) {
 	text, err := readText(path)
 	if err != nil {

@@ -8,7 +8,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// setUserTimeout sets TCP_USER_TIMEOUT of c. A connection that lacks the option, such as one in memory, stays as it is.
+// setUserTimeout sets TCP_USER_TIMEOUT of c. A connection that lacks the option, such as one in memory, stays as it is. Errors
+// are ignored.
 func setUserTimeout(c net.Conn, timeout time.Duration) {
 	socket, ok := c.(syscall.Conn)
 	if !ok {

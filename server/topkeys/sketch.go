@@ -70,7 +70,7 @@ func (p *Picker) Pick(s *Sketch) uint32 {
 }
 
 // pick decides for one event, when p.left is 0 or 1. It returns how many events this one stands for, or 0 if it is not recorded.
-// It is apart from Pick so that the compiler can inline Pick.
+// It updates p, and draws anew itself. It is apart from Pick so that the compiler can inline Pick.
 func (p *Picker) pick(s *Sketch) uint32 {
 	if p.stride == 0 { // most calls have one event, for which draw would cost several times as much
 		if p.stride = s.stride.Load(); rand.Uint32()&(p.stride-1) != 0 {
@@ -97,7 +97,7 @@ func (p *Picker) draw(s *Sketch) {
 }
 
 // Add counts events of a key in a tier. at is the wall clock. The Sketch copies key. events is the result of [Picker.Pick], and
-// must be above 0.
+// must be above 0. tier is the name that reports show. It locks s.mu.
 func (s *Sketch) Add(key *Name, tier string, events uint32, at time.Time) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -174,7 +174,7 @@ type Report struct {
 }
 
 // Top returns the n keys with the most events in the current minute and the one before. now is the wall clock. If fewer keys have
-// a counter, it returns these. n must not be negative.
+// a counter, it returns these. n must not be negative. It locks s.mu, and the result is the caller's.
 func (s *Sketch) Top(n int, now time.Time) Report {
 	r := s.report(now)
 	slices.SortFunc(r.Keys, func(a, b Key) int {

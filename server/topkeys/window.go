@@ -38,7 +38,7 @@ func (w *window) reset(began time.Time) {
 }
 
 // add counts n events of a key. If the key has no counter and none is free, it takes over the smallest. since returns
-// the time of the first event; add calls it only for a key that had no counter.
+// the time of the first event; add calls it only for a key that had no counter. It copies *key. The caller holds Sketch.mu.
 func (w *window) add(key *Name, tier string, n uint64, since func() time.Time) {
 	i, known := w.index[key.ID]
 	switch {

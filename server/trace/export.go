@@ -31,7 +31,8 @@ func newExporter(to sdktrace.SpanExporter, log *slog.Logger) *exporter {
 	return e
 }
 
-// ExportSpans sends a batch. It returns nil even if that fails: the spans are then lost, and the log has the error.
+// ExportSpans sends a batch. It returns nil even if that fails: the spans are then lost, and the log has the error. It blocks
+// until the batch is sent, ctx ends, or e.stop is called.
 func (e *exporter) ExportSpans(ctx context.Context, spans []sdktrace.ReadOnlySpan) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()

@@ -27,6 +27,7 @@ func decisionAttributes(o *decide.Outcome) []attribute.KeyValue {
 }
 
 // answerAttributes returns the attributes of the answer to a call of this kind. asked has the tier and the cost of the call.
+// Those of a decision are there only for a check or an acquisition that was decided.
 func answerAttributes(kind peer.Kind, a *peer.Answer, asked decide.Outcome) []attribute.KeyValue {
 	result := "decided"
 	switch {

@@ -55,7 +55,7 @@ type span struct {
 // Trace returns the span's context, to send to other nodes.
 func (s *span) Trace() *peer.Trace { return encodeSpan(s.of.SpanContext()) }
 
-// Decided records one decision of the call. A batch has many.
+// Decided records one decision of the call. A batch has many. It sends nothing: End puts the decisions into the span.
 func (s *span) Decided(o decide.Outcome) {
 	if s.decided++; s.decided == 1 {
 		s.first = o
@@ -70,7 +70,7 @@ func (s *span) Decided(o decide.Outcome) {
 func (s *span) Forwarded() { s.forwarded = true }
 
 // End ends the span with the code of the call. A single decision is recorded in full; of several only their number and
-// that of the denials.
+// that of the denials. Call it once. It does not block.
 func (s *span) End(code codes.Code) {
 	switch s.decided {
 	case 0:

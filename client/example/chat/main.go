@@ -23,6 +23,8 @@ func answer(w http.ResponseWriter, _ *http.Request) (tokens uint32) {
 	return 730
 }
 
+// newAPI returns the handler of the API, limited by limiter. Each request reserves maxTokens of its key and of its organization,
+// and settles what it really took. The error is that of httplimit.New. The caller closes limiter.
 func newAPI(limiter *client.Client) (http.Handler, error) {
 	keyOf := httplimit.Bearer("sk_live_")
 	limit, err := httplimit.New(limiter, httplimit.Config{

@@ -37,7 +37,8 @@ type Cluster struct {
 	changed  chan struct{}           // closed when topology is replaced
 }
 
-// StartCluster returns a Cluster that is served over loopback until the test ends, with 1,000,000 units and 1000 slots.
+// StartCluster returns a Cluster that is served over loopback until the test ends, with 1,000,000 units and 1000 slots. nodes
+// must be at least 1.
 func StartCluster(t testing.TB, nodes int) *Cluster {
 	t.Helper()
 	listeners := make([]net.Listener, nodes)
@@ -53,8 +54,8 @@ func StartCluster(t testing.TB, nodes int) *Cluster {
 	return c
 }
 
-// StartClusterInMemory returns a Cluster as StartCluster does, but served over connections in memory, so that it works
-// in a testing/synctest bubble. Clients need DialOption.
+// StartClusterInMemory returns a Cluster of at least one node, with 1,000,000 units and 1000 slots. It is served until the test
+// ends, over connections in memory, so that it works in a testing/synctest bubble. Clients need DialOption.
 func StartClusterInMemory(t testing.TB, nodes int) *Cluster {
 	t.Helper()
 	c := &Cluster{Limiter: newLimiter(), memory: map[string]*bufconn.Listener{}}
@@ -119,7 +120,8 @@ func (c *Cluster) Partition(key string) int {
 	return int(siphash.Hash(k0, k1, []byte(key)) % partitions)
 }
 
-// Key returns a key that the node with this index holds when the Cluster starts. It is always the same.
+// Key returns a key that the node with this index holds when the Cluster starts. It is always the same. node must be below
+// len(c.Nodes) and below 16, the number of partitions: else Key never returns.
 func (c *Cluster) Key(node int) string {
 	for i := 0; ; i++ {
 		if key := fmt.Sprint("key-", i); c.Partition(key)%len(c.Nodes) == node {
@@ -129,7 +131,7 @@ func (c *Cluster) Key(node int) string {
 }
 
 // ChangeTopology calls change with a copy of the topology, which all nodes then send to their clients. The copy has the next
-// ViewId, and change edits it in place. c.mu is locked meanwhile, so change must not call ChangeTopology, Drain or Move.
+// ViewId, and change edits it in place. ChangeTopology locks c.mu itself, so change must not call ChangeTopology, Drain or Move.
 // ChangeTopology does not wait until clients have the topology.
 func (c *Cluster) ChangeTopology(change func(*sluicev1.WatchResponse)) {
 	c.mu.Lock()

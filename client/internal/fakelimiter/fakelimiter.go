@@ -240,7 +240,7 @@ func (f *Limiter) Check(_ context.Context, req *sluicev1.CheckRequest) (*sluicev
 }
 
 // CheckBatch decides each check as Check does. An error of one check is its result, and the others are decided all the
-// same.
+// same. So the returned error is always nil. Before each check it runs the hook batched. It locks f.mu.
 func (f *Limiter) CheckBatch(ctx context.Context, req *sluicev1.CheckBatchRequest) (*sluicev1.CheckBatchResponse, error) {
 	res := &sluicev1.CheckBatchResponse{}
 	for _, check := range req.GetChecks() {

@@ -52,7 +52,7 @@ func runsOf(leases map[string]*lease) []string {
 	return runs
 }
 
-// Expires returns when the lease with this id expires if it is not renewed, or the zero time if it has ended.
+// Expires returns when the lease with this id expires if it is not renewed, or the zero time if it has ended. It locks f.mu.
 func (f *Limiter) Expires(id string) time.Time {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -62,7 +62,8 @@ func (f *Limiter) Expires(id string) time.Time {
 	return time.Time{}
 }
 
-// End ends the lease with this id, as an operator can. It returns false if the lease had ended before.
+// End ends the lease with this id, as an operator can. It returns false if the lease had ended before. It locks f.mu. Units and
+// meters stay counted.
 func (f *Limiter) End(id string) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -71,7 +72,8 @@ func (f *Limiter) End(id string) bool {
 	return held
 }
 
-// EndRunsOf ends the leases of the key's runs, as End does for one, and returns their ids.
+// EndRunsOf ends all live leases of key, also reservations, and returns their lease ids in no order. Units and meters stay
+// counted. It locks f.mu.
 func (f *Limiter) EndRunsOf(key string) []string {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -167,7 +169,8 @@ func (f *Limiter) peekLocked(req *sluicev1.AcquireRequest) *sluicev1.Decision {
 }
 
 // Renew makes each lease live for its time to live from now on. For a lease that has ended the result is
-// FAILED_PRECONDITION.
+// FAILED_PRECONDITION. For a time to live out of range it is INVALID_ARGUMENT. The returned error is always nil. Renew locks
+// f.mu.
 func (f *Limiter) Renew(_ context.Context, req *sluicev1.RenewRequest) (*sluicev1.RenewResponse, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -190,6 +193,7 @@ func (f *Limiter) Renew(_ context.Context, req *sluicev1.RenewRequest) (*sluicev
 }
 
 // Release frees the slot of a lease, and settles its cost and meters if they are given. It succeeds also if the lease has ended.
+// The response says what was done. The only error is a cost above maxCost: the lease then stays. It locks f.mu.
 func (f *Limiter) Release(_ context.Context, req *sluicev1.ReleaseRequest) (*sluicev1.ReleaseResponse, error) {
 	if req.GetCost() > maxCost {
 		return nil, invalid(contract.ValidationError, "/cost: is out of range")
@@ -211,7 +215,7 @@ func (f *Limiter) Release(_ context.Context, req *sluicev1.ReleaseRequest) (*slu
 	return &sluicev1.ReleaseResponse{Released: held, Settled: settled, MetersSettled: metersSettled}, nil
 }
 
-// Renewals returns the times at which renewals of the lease with this id have arrived.
+// Renewals returns the times at which renewals of the lease with this id have arrived. It locks f.mu.
 func (f *Limiter) Renewals(id string) []time.Time {
 	var at []time.Time
 	for _, c := range f.Calls("Renew") {
@@ -236,7 +240,8 @@ func (f *Limiter) liveLocked() map[string]*lease {
 	return f.leases
 }
 
-// liveOfLocked returns the leases of a key that have not expired, in a map of its own.
+// liveOfLocked returns the leases of a key that have not expired, in a map of its own. Its keys are lease ids. f.mu must be
+// locked.
 func (f *Limiter) liveOfLocked(key string) map[string]*lease {
 	leases := maps.Clone(f.liveLocked())
 	maps.DeleteFunc(leases, func(_ string, l *lease) bool { return l.key != key })

@@ -27,7 +27,7 @@ func (f *Limiter) LimitMeter(key, name string, units uint32) {
 	f.meters[meterID{key, name}] = meter{limit: units}
 }
 
-// UnlimitMeters takes back each LimitMeter of key. What the key has used stays counted.
+// UnlimitMeters takes back each LimitMeter of key. What the key has used stays counted. It locks f.mu.
 func (f *Limiter) UnlimitMeters(key string) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -45,7 +45,7 @@ func (f *Limiter) MeterUsed(key, name string) uint32 {
 	return f.meters[meterID{key, name}].used
 }
 
-// countMeterLocked counts units of a meter. To give n units back, pass -n modulo 2³².
+// countMeterLocked counts units of a meter. To give n units back, pass -n modulo 2³². f.mu must be locked.
 func (f *Limiter) countMeterLocked(key, name string, units uint32) {
 	m := f.meters[meterID{key, name}]
 	m.used += units

@@ -68,7 +68,8 @@ func (n *Node) Leave() {
 	n.serving.Wait()
 }
 
-// Hang makes the node stop answering until Wake is called. Its connections stay open.
+// Hang makes the node stop answering until Wake is called. Its connections stay open. It locks n.mu, and does not wait. For a
+// node that hangs already it does nothing.
 func (n *Node) Hang() {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -77,7 +78,8 @@ func (n *Node) Hang() {
 	}
 }
 
-// Wake makes the node answer again, also calls that came since Hang.
+// Wake makes the node answer again, also calls that came since Hang. It locks n.mu, and does not wait. For a node that does not
+// hang it does nothing.
 func (n *Node) Wake() {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -87,7 +89,7 @@ func (n *Node) Wake() {
 	}
 }
 
-// waitUntilAwake blocks while the node hangs. It returns an error if ctx ends before.
+// waitUntilAwake blocks while the node hangs. It returns an error if ctx ends before. It locks n.mu.
 func (n *Node) waitUntilAwake(ctx context.Context) error {
 	n.mu.Lock()
 	hung := n.hung
@@ -128,7 +130,8 @@ type service struct {
 }
 
 // CheckStream answers each message as soon as its checks are decided, which may change the order. If a hook loses one
-// check, its whole message gets no answer.
+// check, its whole message gets no answer. It blocks until the client ends the stream, and returns nil; or until the node leaves,
+// and returns UNAVAILABLE. An error of the hook CheckStream ends it at once.
 func (s *service) CheckStream(stream grpc.BidiStreamingServer[sluicev1.CheckStreamRequest, sluicev1.CheckStreamResponse]) error {
 	if err := s.runBefore(stream.Context(), "CheckStream", nil); err != nil {
 		return err

@@ -10,7 +10,7 @@ import (
 
 // CheckAll decides several checks together: all of them are counted, or none is. If one is denied, each decision still says
 // what its own key would have answered. Other calls may see the units of a denied group before they are given back. An
-// invalid check fails the whole call.
+// invalid check fails the whole call. A denial is no error. It locks f.mu.
 func (f *Limiter) CheckAll(ctx context.Context, req *sluicev1.CheckAllRequest) (*sluicev1.CheckAllResponse, error) {
 	for _, check := range req.GetChecks() {
 		if err := validateCheck(check); err != nil {
@@ -49,7 +49,8 @@ func (f *Limiter) CheckAll(ctx context.Context, req *sluicev1.CheckAllRequest) (
 }
 
 // AcquireAll grants all leases or none. If one is denied, each result still says whether its own key would have granted it,
-// and has no lease id. An invalid run fails the whole call.
+// and has no lease id. An invalid run fails the whole call. A denial is no error. It locks f.mu for each run by itself, so other
+// calls may see the leases of a denied group.
 func (f *Limiter) AcquireAll(ctx context.Context, req *sluicev1.AcquireAllRequest) (*sluicev1.AcquireAllResponse, error) {
 	for _, run := range req.GetRuns() {
 		if err := validateAcquire(run); err != nil {
@@ -83,7 +84,7 @@ func (f *Limiter) AcquireAll(ctx context.Context, req *sluicev1.AcquireAllReques
 	return res, nil
 }
 
-// returnLocked gives units back that were counted for a key.
+// returnLocked gives units back that were counted for a key. To count n more, pass -n modulo 2³². f.mu must be locked.
 func (f *Limiter) returnLocked(key string, units uint32) {
 	if f.Return != nil {
 		f.Return(key, units)

@@ -45,7 +45,8 @@ func validateAcquire(req *sluicev1.AcquireRequest) error {
 	return cmp.Or(validateTier(req.GetTier()), validateTTL(req.GetTtlMs()))
 }
 
-// validateTier does the same for the field tier. It takes each name and all limits that some policy allows.
+// validateTier returns the error with which a node refuses the field tier, or nil. It takes each name and all limits that some
+// policy allows.
 func validateTier(text string) error {
 	if code, problem := tierfield.Check(text); code != "" {
 		return invalid(code, "/tier: "+problem)
@@ -53,7 +54,7 @@ func validateTier(text string) error {
 	return nil
 }
 
-// validateTTL does the same for a time to live in milliseconds.
+// validateTTL returns the error with which a node refuses a time to live in milliseconds, or nil.
 func validateTTL(ms uint32) error {
 	if ms < minTTL || ms > maxTTL {
 		return invalid(contract.ValidationError, "/ttl_ms: is out of range")

@@ -44,7 +44,7 @@ func Of(resp *adminv1.MembersResponse, expected int) Report {
 }
 
 // plainTextNotes returns a note with the nodes that dial others in plain text although these have certificates, none if there
-// are no such nodes.
+// are no such nodes. answered has the members that answered.
 func plainTextNotes(answered []*adminv1.Member) []string {
 	var names []string
 	for _, m := range answered {
@@ -59,7 +59,8 @@ func plainTextNotes(answered []*adminv1.Member) []string {
 }
 
 // missingMembers returns a problem for each member that should be there and is not, and one if there are fewer than expected.
-// A vanished member is no problem if there are still as many as expected.
+// expected is how many members there should be. With 0 each member that vanished without leaving in good order is a problem; else
+// only while there are too few.
 func missingMembers(resp *adminv1.MembersResponse, expected int) (problems []string) {
 	members := len(resp.GetMembers())
 	if members < expected {
@@ -105,7 +106,8 @@ func memberProblems(members []*adminv1.Member) (problems []string) {
 	return append(problems, reports(members, (*adminv1.Member).GetProblems)...)
 }
 
-// reports returns what members report of themselves, each text once, with the names of those that report it.
+// reports returns a line "a, b: text" for each different text that the function of returns for members, with the names of those
+// that have it.
 func reports(members []*adminv1.Member, of func(*adminv1.Member) []string) (all []string) {
 	reporters := map[string][]string{} // by text
 	var texts []string
@@ -157,7 +159,8 @@ func disagreements(answered []*adminv1.Member) (problems []string) {
 }
 
 // holdingProblems returns a problem if partitions have no holder, or two that may decide. A holder that others have replaced without its
-// knowing is not permitted to: copyProblems names it. someSilent is true if a member did not answer, as that member may be the holder.
+// knowing is not permitted to: copyProblems names it. someSilent is true if a member did not answer, as that member may be the
+// holder. r.Held and r.Permitted must be set. It returns nil if there is no problem, and does not add to r.Problems.
 func (r *Report) holdingProblems(resp *adminv1.MembersResponse, someSilent bool) []string {
 	all := resp.GetPartitions()
 	switch {
@@ -171,8 +174,9 @@ func (r *Report) holdingProblems(resp *adminv1.MembersResponse, someSilent bool)
 	return nil
 }
 
-// copyProblems returns the problems of partitions whose calls have to wait, or whose counts a crash would lose. several is
-// false in a cluster of one node, where no copies can exist.
+// copyProblems returns the problems of partitions whose calls have to wait, or whose counts a crash would lose. answered has the
+// members that answered. Pass true for several if the cluster has more than one member, silent ones included: only then can
+// copies exist.
 func copyProblems(answered []*adminv1.Member, several bool) (problems []string) {
 	add := func(format string, args ...any) { problems = append(problems, fmt.Sprintf(format, args...)) }
 	for _, m := range answered {
@@ -192,7 +196,8 @@ func copyProblems(answered []*adminv1.Member, several bool) (problems []string) 
 }
 
 // headline returns the judgement in one line. Up to the first semicolon it says whether requests are answered. Scripts look for a
-// beginning such as "healthy: 3 members" or "not healthy:", so that stays first.
+// beginning such as "healthy: 3 members" or "not healthy:", so that stays first. r.Held, r.Permitted and r.Problems must be set.
+// answered has the members of resp without an error.
 func (r *Report) headline(resp *adminv1.MembersResponse, answered []*adminv1.Member) string {
 	members := plural(uint32(len(resp.GetMembers())), "member")
 	if len(answered) < len(resp.GetMembers()) {
@@ -211,8 +216,9 @@ func (r *Report) headline(resp *adminv1.MembersResponse, answered []*adminv1.Mem
 	return fmt.Sprintf("not healthy: %s; %s, %s; %s", r.requests(resp), members, agreement, held)
 }
 
-// requests says whether all requests are answered: each partition has a holder that may decide, and each member takes calls. Of a
-// member that did not answer, or that is joining, neither is known.
+// requests returns a clause for the headline that says whether all, some or no requests are answered. All are if each partition
+// has a holder that may decide, and each member takes calls. If a member did not answer or is joining, the clause says that some
+// may not be. r.Permitted must be set.
 func (r *Report) requests(resp *adminv1.MembersResponse) string {
 	some := func(state adminv1.NodeState) bool {
 		return slices.ContainsFunc(resp.GetMembers(), func(m *adminv1.Member) bool { return m.GetState() == state })

@@ -44,8 +44,8 @@ type mark struct {
 }
 
 // drawChart returns the stacked chart of the intervals all, the oldest first, which may be none. It shows the outcomes first to
-// last, both included: these are values of limiter.Reason, and 0 is allowed. It leaves out those that never occurred; if none
-// did, the chart has one empty area. The caller sets Label.
+// last, both included: these are values of limiter.Reason, where 0 stands for allowed requests. It leaves out those that never
+// occurred; if none did, the chart has one empty area. The caller sets Label.
 func drawChart(all []interval, first, last int) chart {
 	top := 0.0
 	var occurred []int
@@ -93,7 +93,8 @@ func drawChart(all []interval, first, last int) chart {
 
 // areaPath returns the outline of the area of one outcome as an SVG path. Each interval has one height, its average rate.
 // foot is where the area begins in each interval; areaPath adds the area's own height to it. top is the rate at the upper
-// edge of the chart.
+// edge of the chart. It must be above 0, and foot as long as all. reason is the outcome, a limiter.Reason. Without intervals the
+// path is "".
 func areaPath(all []interval, foot []float64, reason int, top float64) string {
 	var over, under strings.Builder
 	y := func(rate float64) float64 { return chartFoot - rate/top*(chartFoot-chartTop) }

@@ -23,7 +23,7 @@ type tierCount struct {
 }
 
 // decisions returns the charts of the last ten minutes, and the table of the last minute by tier. Keys without a tier
-// have a row only if there were any.
+// have a row only if there were any. now is the node's clock, as for Rates.Sample. It asks no other node.
 func (p *page) decisions(now limiter.Instant) decisions {
 	all, last := p.node.Rates.intervals(now), p.node.Rates.lastMinute(now)
 	d := decisions{Allowed: drawChart(all, 0, 0), Denied: drawChart(all, 1, limiter.Reasons-1), Over: limiter.FormatPeriod(last.over.Round(time.Second)), Ended: brief(last.ended)}

@@ -94,7 +94,8 @@ func httpCode(err error) int {
 	return http.StatusInternalServerError
 }
 
-// newKeyAnswer returns what the page shows of resp. Without a tier the bars cover the history's horizon.
+// newKeyAnswer returns what the page shows of resp, and keeps resp. The bar chart covers the tier's longest window or, if resp
+// has no windows, resp.HorizonMs.
 func newKeyAnswer(resp *adminv1.InspectResponse) *keyAnswer {
 	a := &keyAnswer{Key: resp, Status: keyStatus[resp.GetStatus()], Exact: exactness[resp.GetExactness()]}
 	span := resp.GetHorizonMs()

@@ -33,8 +33,8 @@ type sample struct {
 	tiers []metrics.Decisions // the same by tier; nil if the sample is older than the last minute
 }
 
-// Sample adds the current values of the counters. now must not be before that of the last call. Rates keeps tiers, so
-// the caller must not change the slice afterwards.
+// Sample adds tiers, the totals of decisions since the node's start, and drops samples that are no longer needed. It locks r.mu.
+// now must not be before that of the last call. Rates keeps tiers, so the caller must not change the slice afterwards.
 func (r *Rates) Sample(now limiter.Instant, tiers []metrics.Decisions) {
 	s := sample{at: now, tiers: tiers}
 	for i := range tiers {
@@ -57,7 +57,8 @@ func (r *Rates) Sample(now limiter.Instant, tiers []metrics.Decisions) {
 }
 
 // minuteStartLocked returns the index of the sample with which the last minute begins. This is the newest that is a minute
-// older than the last sample, or the first if none is. Samples may be 2.5 seconds early, as timers are not exact.
+// older than the last sample, or the first if none is. Samples may be 2.5 seconds early, as timers are not exact. The caller must
+// hold r.mu, and there must be a sample.
 func (r *Rates) minuteStartLocked() int {
 	begin := len(r.samples) - 1
 	for begin > 0 && r.samples[len(r.samples)-1].at.Sub(r.samples[begin].at) < time.Minute-SampleInterval/2 {
@@ -72,7 +73,8 @@ type interval struct {
 	rate     [limiter.Reasons]float64 // decisions per second, by limiter.Reason
 }
 
-// intervals returns the intervals between the samples, the oldest first. With fewer than two samples there are none.
+// intervals returns the intervals between the samples, the oldest first. With fewer than two samples there are none. Their ages
+// count back from now. It locks r.mu.
 func (r *Rates) intervals(now limiter.Instant) []interval {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -99,7 +101,8 @@ type lastMinute struct {
 	tiers []metrics.Decisions
 }
 
-// lastMinute returns the decisions of the minute before the last sample. Without a sample it returns the zero value.
+// lastMinute returns the decisions of the minute before the last sample. Without a sample it returns the zero value. now only
+// serves to compute m.ended. It locks r.mu.
 func (r *Rates) lastMinute(now limiter.Instant) (m lastMinute) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -76,7 +76,7 @@ func drawRing(owners, holders []string) ring {
 }
 
 // shares returns the share of each member, sorted by name. Members with neither a held nor an owned partition are
-// missing.
+// missing. owners and holders must be equally long: they have a member's name for each partition, "" if it is not known.
 func shares(owners, holders []string) []share {
 	names := slices.Compact(slices.Sorted(slices.Values(slices.Concat(owners, holders))))
 	names = slices.DeleteFunc(names, func(name string) bool { return name == "" })
@@ -121,7 +121,8 @@ func arcTitle(from, to int, holder, owner string) string {
 	return b.String()
 }
 
-// sector returns the SVG path around the partitions [from, to) of all, between the radii rim and foot.
+// sector returns the SVG path around the partitions [from, to) in a ring of all partitions, where all is their number. rim is the
+// outer radius and foot the inner one. The sector must not exceed half of the ring.
 func sector(from, to, all int, rim, foot float64) string {
 	at := func(p int, radius float64) (x, y float64) {
 		sin, cos := math.Sincos(2 * math.Pi * float64(p) / float64(all))

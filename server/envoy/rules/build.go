@@ -83,7 +83,7 @@ func pathOf(levels []*level) string {
 }
 
 // rule returns a new rule, never nil, with the limit f for the last of levels, which lead down from the domain. It keeps levels,
-// and adds the rule to no Config. It reports mistakes to r: if r.mistakes has grown, the result must not be used.
+// and adds the rule to no Config. It reports mistakes to r: if r.mistakes has grown during the call, the result must not be used.
 func (r *reader) rule(domain string, levels []*level, f *limit, o options) *Rule {
 	rule := &Rule{
 		Domain: domain, Path: pathOf(levels), levels: levels, Limit: f.requests, Unit: r.unit(f), Unlimited: f.unlimited, Name: f.name,
@@ -105,7 +105,8 @@ func (r *reader) rule(domain string, levels []*level, f *limit, o options) *Rule
 	return rule
 }
 
-// unit returns the period of f, with its multiplier. It returns 0 if f is unlimited, and after it has reported a mistake to r.
+// unit returns the period of f, with its multiplier. It returns 0 if f is unlimited, and after it has reported a mistake to r. It
+// also warns of a period above 30 days.
 func (r *reader) unit(f *limit) Unit {
 	const all = "second, minute, hour, day, week, month or year"
 	unit := ParseUnit(f.unit)
@@ -126,7 +127,8 @@ func (r *reader) unit(f *limit) Unit {
 	return 0
 }
 
-// warnUnused warns of rules that replace a name which no rule of their domain has. All rules must be in c. It changes r.file.
+// warnUnused warns of rules that replace a name which no rule of their domain has. All rules must be in c. It adds to r.warnings,
+// which the caller copies to c afterwards, and overwrites r.file.
 func (r *reader) warnUnused(c *Config) {
 	type name struct{ domain, name string }
 	there := make(map[name]bool)

@@ -10,8 +10,8 @@ import (
 // maxNamed is how many rules or domains an error names.
 const maxNamed = 10
 
-// CheckCharges returns an error if charges of a policy name rules that c lacks. path is that of the policy's file, for the error.
-// If the files have mistakes it returns nil, as those rules may be the wrong ones.
+// CheckCharges returns a [*policy.Error] if any of all, the policy's envoy.charges, names a rule that c lacks. path is that of
+// the policy's file, for the error. If the files have mistakes it returns nil, as those rules may be the wrong ones.
 func (c *Config) CheckCharges(all []policy.EnvoyRule, path string) error {
 	if c.partial {
 		return nil

@@ -73,8 +73,8 @@ func (c *Config) FingerprintWith(policy string) string {
 	return hex.EncodeToString(sum[:8])
 }
 
-// computeFingerprint sets c.fingerprint to a hash of the texts in more and of c.rules, in their order. Call it after the last
-// rule is added.
+// computeFingerprint sets c.fingerprint to a hash of the texts in more and of c.rules, in their order. more has what else
+// distinguishes the Config, such as domains without rules, and may be empty. Call it after the last rule is added.
 func (c *Config) computeFingerprint(more ...string) {
 	hash := sha256.New()
 	for _, text := range more {

@@ -27,7 +27,8 @@ type descriptor struct {
 }
 
 // descriptor reads the fields named in meant from the mapping n, and reports wrong values to r. The result is never nil. It warns
-// of fields that belong elsewhere, and skips unknown ones: check reports those.
+// of fields that belong elsewhere, and skips unknown ones: check reports those. n must be resolved, not an alias. Fields without
+// a value stay zero, and nested descriptors and rate_limit are not read.
 func (r *reader) descriptor(n *yaml.Node, meant ...string) *descriptor {
 	d := new(descriptor)
 	for _, f := range r.fields(n) {
@@ -46,7 +47,8 @@ func (r *reader) descriptor(n *yaml.Node, meant ...string) *descriptor {
 	return d
 }
 
-// set stores v, the resolved value of the field f, in d. For a wrong value it reports a mistake and stores zero.
+// set stores v, the resolved value of the field f, in d. For a wrong value it reports a mistake and stores zero. v must not be
+// null: the caller skips such fields. An unknown name does nothing.
 func (r *reader) set(d *descriptor, f field, v *yaml.Node) {
 	switch f.name {
 	case "domain":

@@ -21,7 +21,7 @@ func Parse(files []File, mergeDomains bool) (*Config, error) {
 
 // parseAfter is Parse for files that replace the Config old, which may be nil. A rule that has become wrong stays as old has it,
 // and so do the rules of a file in which a mistake may hide them. With mistakes the error is an [*Error], and the Config is nil
-// if no rule is left or the files have too many values.
+// if no rule is left or the files have too many values. With mergeDomains several files may have one domain. old is not changed.
 func parseAfter(old *Config, files []File, mergeDomains bool) (*Config, error) {
 	c := &Config{domains: make(map[string]*level)}
 	r := reader{old: old, unclear: make(map[string]bool)}
@@ -48,8 +48,8 @@ func parseAfter(old *Config, files []File, mergeDomains bool) (*Config, error) {
 	return c, &r.wrong
 }
 
-// domain reads a file, whose top value is root, into c. The caller sets r.file first. Mistakes go to r. Without merge, a domain
-// that c has already is a mistake, but its rules are added all the same.
+// domain reads a file, whose top value is root, into c. The caller sets r.file first. Mistakes go to r. merge is the policy's
+// envoy.merge_domains. Without it, a domain that c has already is a mistake, but its rules are added all the same.
 func (r *reader) domain(c *Config, root *yaml.Node, merge bool) {
 	if root = r.resolve(root); root.Kind != yaml.MappingNode {
 		r.report(root.Line, "the file must be a mapping with the fields domain and descriptors")
@@ -112,9 +112,9 @@ func (r *reader) children(c *Config, l *level, domain string, above []*level, li
 	}
 }
 
-// level reads an item of a list of descriptors, but not what its rate_limit and its descriptors contain. The level is nil if a
-// mistake leaves open which requests the item is for. item must be resolved. Both results are nil then; otherwise the caller must
-// still place the level.
+// level reads item, a resolved item of a list of descriptors, but not what its rate_limit and its descriptors contain. It returns
+// a new level and the item's fields, and reports mistakes to r. The caller must still build the rule and place the level. Both
+// results are nil if a mistake leaves open which requests the item is for.
 func (r *reader) level(item *yaml.Node) (*level, *descriptor) {
 	if item.Kind != yaml.MappingNode {
 		r.report(item.Line, "descriptors: each item must be a mapping, as \"- key: user\"")
@@ -148,8 +148,8 @@ func mayBeValue(f field) bool {
 	return f.name == "value" || !slices.Contains(names, f.name) && strings.HasPrefix(strings.ToLower(f.name), "v")
 }
 
-// limit reads the mapping n, which is a rate_limit. It reports wrong fields to r, and never returns nil. reader.rule checks the
-// unit and the names in replaces.
+// limit reads the resolved mapping n, which is a rate_limit. It reports wrong fields to r, and never returns nil. reader.rule
+// checks the unit and the names in replaces.
 func (r *reader) limit(n *yaml.Node) *limit {
 	r.check(n)
 	d := r.descriptor(n, "unit", "unit_multiplier", "requests_per_unit", "unlimited", "name", "replaces")

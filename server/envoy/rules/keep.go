@@ -4,7 +4,8 @@ import "slices"
 
 // Without what this file keeps of the previous Config, a typing error in a running node's files would switch a limit off.
 
-// ruleAt returns the rule of c whose levels have the names of these, nil if there is none. c may be nil.
+// ruleAt returns the rule of c whose levels have the names of these, nil if there is none. c may be nil. levels lead down from
+// the domain, without the domain's own level.
 func (c *Config) ruleAt(domain string, levels []*level) *Rule {
 	if c == nil {
 		return nil
@@ -20,7 +21,7 @@ func (c *Config) ruleAt(domain string, levels []*level) *Rule {
 }
 
 // keepMissing adds to c the rules that it lacks and that old has from the files whose paths are true in files. It adds their
-// domains and levels too. old may be nil.
+// domains and levels too. old may be nil. Call it after all files are read into c, and before computeFingerprint.
 func (c *Config) keepMissing(old *Config, files map[string]bool) {
 	if old == nil {
 		return

@@ -27,7 +27,9 @@ type File struct {
 func Load(path string, mergeDomains bool) (*Config, error) { return Reload(nil, path, mergeDomains) }
 
 // Reload is [Load] for files that replace the Config old, which may be nil. A rule that has become wrong stays as old has it. A file that
-// has a mistake outside of a rate_limit loses none of the rules that old has from it.
+// has a mistake outside of a rate_limit loses none of the rules that old has from it. path is a file or a folder. With
+// mergeDomains several files may have one domain. If the content has mistakes, the error is an [*Error], and the Config has the
+// usable rules or is nil without any. After any other error the Config is nil. old is not changed.
 func Reload(old *Config, path string, mergeDomains bool) (*Config, error) {
 	files, others, err := read(path)
 	if err != nil {
@@ -53,7 +55,7 @@ func isOther(name string) bool {
 
 // read returns the file at path or, for a folder, the files in it and below, up to maxSize bytes in all. others are the paths of
 // texts and editors' copies in the folder, which it does not read. It skips names that begin with a dot, and links to further
-// folders. The error names the path.
+// folders. The error names the path. More than maxSize bytes are an error. After an error the other results must not be used.
 func read(path string) (files []File, others []string, err error) {
 	info, err := os.Stat(path)
 	room := int64(maxSize)

@@ -41,8 +41,8 @@ func (e *Error) Error() string {
 	return strings.Join(lines, "\n")
 }
 
-// add adds a problem, or only counts it if there are maxProblems already. Of several on one line it keeps the first: the others
-// mostly follow from it.
+// add adds a problem, or only counts it if there are maxProblems already. It ignores a problem if one of the same file and line,
+// other than line 0, is listed: the later ones mostly follow from the first.
 func (e *Error) add(p Problem) {
 	for _, other := range e.Problems {
 		if p.Line > 0 && other.File == p.File && other.Line == p.Line {

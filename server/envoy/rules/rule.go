@@ -122,8 +122,8 @@ func appendText(b []byte, s string) []byte {
 func (l *level) pattern(e Entry) string { return strings.TrimPrefix(l.name, e.Key+"_") }
 
 // Label returns how metrics call the rule for a request with these entries. That is its Path, unless the files want to see values
-// that are not written there: then hide returns what stands for such a value, and varies is true. Find must have returned r for
-// entries.
+// that are not written there: then the label has the result of hide in place of each such value, and varies is true. Find must
+// have returned r for entries.
 func (r *Rule) Label(entries []Entry, hide func(value string) string) (label string, varies bool) {
 	if !r.LabelVaries() {
 		return r.Path, false

@@ -28,7 +28,7 @@ var (
 	infinite  = regexp.MustCompile(`^([-+]?\.(inf|Inf|INF)|\.(nan|NaN|NAN))$`)
 )
 
-// kindOf returns the kind of a scalar.
+// kindOf returns the kind of a scalar by YAML 1.1. One with quotes or a tag is text. n must be a resolved scalar node.
 func kindOf(n *yaml.Node) kind {
 	const quoted = yaml.SingleQuotedStyle | yaml.DoubleQuotedStyle | yaml.LiteralStyle | yaml.FoldedStyle
 	if n.Style&(quoted|yaml.TaggedStyle) != 0 { // a value with a tag is nearly always marked as text
@@ -59,7 +59,8 @@ func parseInteger(v string) (int64, error) {
 	return strconv.ParseInt(strings.ReplaceAll(v, "_", ""), 0, 64)
 }
 
-// anyOf returns n, a part of the field metadata, as encoding/json would: map[string]any, []any, float64, bool, string or nil.
+// anyOf returns n, a part of the field metadata, as encoding/json would: map[string]any, []any, float64, bool, string or nil. n
+// may be an alias: anyOf resolves it.
 func (r *reader) anyOf(n *yaml.Node) any {
 	n = r.resolve(n)
 	switch n.Kind {

@@ -61,7 +61,8 @@ type xdsItem struct {
 }
 
 // children reads list and all below it: it adds their levels below parent and their rules to r.config. above are the levels down
-// to and with parent, without that of the domain; r.trail must have their descriptors. Mistakes go to r.
+// to and with parent, without that of the domain; r.trail must have their descriptors. Mistakes go to r. It cuts r.trail to that
+// length itself. r.domain must be set.
 func (r *xdsReader) children(parent *level, above []*level, list []*rlsv3.RateLimitDescriptor) {
 	r.trail = r.trail[:len(above)]
 	if len(list) > 0 && len(above) == maxLevels {
@@ -94,7 +95,8 @@ func (r *xdsReader) children(parent *level, above []*level, list []*rlsv3.RateLi
 
 // merge reads items, one or more descriptors of one name, as one level: the last of levels, which lead down from the domain. It
 // adds that level below parent, with its rule and the descriptors of all items. Limits that differ are a mistake: then the old
-// rule counts, or without one the strictest.
+// rule counts, or without one the strictest. It reports mistakes to r, and sets the last element of r.trail itself; the ones
+// before must be set.
 func (r *xdsReader) merge(parent *level, levels []*level, items []xdsItem) {
 	r.trail = append(r.trail[:len(levels)-1], items[0].RateLimitDescriptor)
 	before := r.mistakes
@@ -126,7 +128,7 @@ func (r *xdsReader) merge(parent *level, levels []*level, items []xdsItem) {
 }
 
 // ruleOf returns a new rule for d, which must have a limit, at the last of levels. It adds the rule to no Config. It reports
-// mistakes to r: if r.mistakes has grown, the result must not be used.
+// mistakes to r: if r.mistakes has grown during the call, the result must not be used.
 func (r *xdsReader) ruleOf(d *rlsv3.RateLimitDescriptor, levels []*level) *Rule {
 	of := d.GetRateLimit()
 	f := &limit{requests: of.GetRequestsPerUnit(), limited: true, unlimited: of.GetUnlimited(), name: of.GetName()}
@@ -150,7 +152,8 @@ func (r *xdsReader) ruleOf(d *rlsv3.RateLimitDescriptor, levels []*level) *Rule 
 	return rule
 }
 
-// byStrictness orders rules of one level, those first that let less pass. It returns 0 only if they say the same.
+// byStrictness compares two rules of one level, for sorting. It is negative if a lets fewer requests a second pass than b.
+// Unlimited and shadow rules come last. It returns 0 only if they say the same.
 func byStrictness(a, b *Rule) int {
 	rate := func(r *Rule) float64 {
 		if r.Unlimited || r.Shadow {
@@ -161,7 +164,8 @@ func byStrictness(a, b *Rule) int {
 	return cmp.Or(cmp.Compare(rate(a), rate(b)), strings.Compare(a.meaning(), b.meaning()))
 }
 
-// position returns where the reader is, for problems: the domain, and the descriptors from the outside in.
+// position returns where the reader is, for problems: the domain, and the descriptors from the outside in, as r.domain and
+// r.trail have them. What may be an API key is hidden.
 func (r *xdsReader) position() string {
 	names := []string{"domain " + r.domain}
 	for i, d := range r.trail {

@@ -52,7 +52,8 @@ func (r *reader) problem(line int, text string) Problem {
 	return Problem{r.file, line, text}
 }
 
-// document returns the top value of a file, or nil after it has reported why there is none.
+// document parses data, the text of r.file, and returns its top value, or nil after it has reported why there is none. It warns
+// of repeated names and of a second document, which it ignores. No alias in the result contains itself.
 func (r *reader) document(data []byte) *yaml.Node {
 	if bytes.Count(data, []byte("\n"))+bytes.Count(data, []byte(",")) > maxLines { // the YAML library would need hundreds of bytes for each
 		r.report(0, "the file has too many values")
@@ -78,7 +79,8 @@ func (r *reader) document(data []byte) *yaml.Node {
 	return doc.Root
 }
 
-// warnOfRepeated warns of names that a mapping in n has twice, as after a block was pasted: limits may be lost so.
+// warnOfRepeated warns of names that a mapping in n has twice, as after a block was pasted: limits may be lost so. It walks all
+// of n, but follows no alias.
 func (r *reader) warnOfRepeated(n *yaml.Node) {
 	if n.Kind == yaml.MappingNode {
 		lines := make(map[string]int, len(n.Content)/2)
@@ -95,7 +97,8 @@ func (r *reader) warnOfRepeated(n *yaml.Node) {
 	}
 }
 
-// endless returns an alias in n that stands for one of the nodes around it, nil if there is none. around are those around n.
+// endless returns an alias in n that stands for a node that contains it, so that expanding it would never end; nil if there is
+// none. around are the nodes that contain n: pass nil for the root.
 func endless(n *yaml.Node, around []*yaml.Node) *yaml.Node {
 	if n.Kind == yaml.AliasNode && slices.Contains(around, n.Alias) {
 		return n
@@ -109,7 +112,8 @@ func endless(n *yaml.Node, around []*yaml.Node) *yaml.Node {
 	return nil
 }
 
-// resolve returns n, or what the alias n stands for. It counts n: beyond maxValues it reports that, and returns an empty value.
+// resolve returns n, or what the alias n stands for. Each call counts in r.values. Beyond maxValues it reports a mistake, once,
+// and returns a null scalar. The result is never nil.
 func (r *reader) resolve(n *yaml.Node) *yaml.Node {
 	if r.values++; r.values > maxValues {
 		if r.values == maxValues+1 {
@@ -132,7 +136,7 @@ type field struct {
 
 // fields returns the fields of a mapping, those included that merge keys (<<) bring, in the order in which they are first given.
 // Of a field that is given again the last value counts; if both are mappings, their fields are joined. The caller must resolve
-// the values, which may be aliases.
+// the values, which may be aliases. n itself must be a resolved mapping.
 func (r *reader) fields(n *yaml.Node) (all []field) {
 	places := make(map[string]int, len(n.Content)/2) // in all
 	joined := make(map[*yaml.Node]bool)
@@ -191,7 +195,8 @@ var names = strings.Fields(`domain key value descriptors rate_limit unit unit_mu
 	replaces detailed_metric value_to_metric share_threshold metadata`)
 
 // check reports names that no field has, and values of a kind that nothing has, anywhere in the mapping n. It leaves out the
-// values of the fields of n that are in skip.
+// values of the fields of n that are in skip. n must be resolved. Those names are still checked, and metadata may hold anything.
+// Mistakes go to r.
 func (r *reader) check(n *yaml.Node, skip ...string) {
 	for _, f := range r.fields(n) {
 		if !slices.Contains(names, f.name) {

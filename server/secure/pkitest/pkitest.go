@@ -138,7 +138,8 @@ func (a *Authority) IssueFrom(p Pair, from, to time.Duration, names ...string) {
 	Write(a.t, p.Key, block("PRIVATE KEY", private))
 }
 
-// Client returns what a caller dials with that trusts a, and shows the pair if there is one.
+// Client returns a TLS configuration for a client that trusts only a, and shows the certificate of p; p may be nil. It reads the
+// files now, and an error fails the test. The configuration has no ServerName.
 func (a *Authority) Client(p *Pair) *tls.Config {
 	a.t.Helper()
 	c := &tls.Config{RootCAs: x509.NewCertPool(), MinVersion: tls.VersionTLS13}

@@ -52,9 +52,9 @@ func Protect(s *http.Server, g *secure.Guard, refuse Refusal, open ...string) {
 // though the gateway itself must speak TLS. After a 503 it asks another node, or applies its fail policy.
 const unavailable = "HTTP/1.0 503 Service Unavailable\r\n\r\nClient sent an HTTP request to an HTTPS server.\n"
 
-// Serve serves a server until it is shut down: it returns nil then. g is the guard that Protect had. A TLS handshake may take as
-// long as the server waits for a request's header. g may be nil. For a port with TLS, s must have a ReadHeaderTimeout or a
-// ReadTimeout: otherwise every handshake fails.
+// Serve serves s on lis, and blocks until s is shut down or closed: it returns nil then. It does the TLS handshakes itself, and
+// closes lis. g is the guard that Protect had. A TLS handshake may take as long as the server waits for a request's header. g may
+// be nil. For a port with TLS, s must have a ReadHeaderTimeout or a ReadTimeout: otherwise every handshake fails.
 func Serve(s *http.Server, g *secure.Guard, lis net.Listener) error {
 	if g != nil && g.Encrypted() {
 		lis = TLSPort{
@@ -104,7 +104,7 @@ func token(h http.Header) string {
 }
 
 // Refuse answers a client that the guard does not accept, and says why. err is the error of [secure.Caller.Check]. A call of gRPC
-// gets a gRPC status, any other request an HTTP error.
+// gets a gRPC status, any other request an HTTP error. It writes the whole answer, and counts and logs nothing.
 func Refuse(w http.ResponseWriter, r *http.Request, err error) {
 	if r.ProtoMajor == 2 && strings.HasPrefix(r.Header.Get("Content-Type"), "application/grpc") {
 		refuseRPC(w, status.Convert(securerpc.Denial(err)))
@@ -118,7 +118,8 @@ func Refuse(w http.ResponseWriter, r *http.Request, err error) {
 	contract.WriteError(w, e)
 }
 
-// refuseRPC ends a call of gRPC with a status.
+// refuseRPC writes the whole answer to a call of gRPC: HTTP status 200, with st in the headers and no body. Nothing may have been
+// written to w.
 func refuseRPC(w http.ResponseWriter, st *status.Status) {
 	h := w.Header()
 	h.Set("Content-Type", "application/grpc")

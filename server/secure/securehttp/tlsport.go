@@ -46,7 +46,8 @@ type listener struct {
 }
 
 // run accepts connections of raw, and starts a handshake for each, until raw fails for good. It then waits for the handshakes and
-// closes l.ended. The end of ctx ends the handshakes, but run returns only once raw is closed too.
+// closes l.ended. The end of ctx ends the handshakes, but run returns only once raw is closed too. It blocks, so start it once in
+// a goroutine of its own.
 func (l *listener) run(ctx context.Context) {
 	defer close(l.ended)
 	var handshakes sync.WaitGroup
@@ -69,7 +70,8 @@ func (l *listener) run(ctx context.Context) {
 	}
 }
 
-// pass does the handshake on raw, and waits until Accept takes the connection. It closes raw if either fails.
+// pass does the handshake on raw, and blocks until Accept takes the connection. If the handshake fails or ctx ends first, it
+// closes raw itself.
 func (l *listener) pass(ctx context.Context, raw net.Conn) {
 	conn, err := l.handshake(ctx, raw)
 	if err != nil {

@@ -25,7 +25,8 @@ type clientConn struct {
 	deadline time.Time  // for reading, as grpc has set it
 }
 
-// Read reads from the server, and a GOAWAY frame between two frames if one is wanted.
+// Read reads from the server. After leave it also returns a GOAWAY frame of its own, between two of the server's frames. It is
+// for one goroutine at a time, and locks c.mu itself, but not while it waits.
 func (c *clientConn) Read(p []byte) (int, error) {
 	for {
 		wanted := c.takeWanted()

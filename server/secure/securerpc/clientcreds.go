@@ -66,8 +66,10 @@ type establishedTLS struct {
 	outdated func(tls.ConnectionState) bool
 }
 
-// ClientHandshake returns an encrypted connection to the server: the spare one if there is one, which then replaces raw.
-// The connection is followed, and replaced when its certificates are outdated.
+// ClientHandshake returns an encrypted connection to the server, and blocks until the handshake on raw is done or ctx ends. If
+// there is a spare connection to that server, it closes raw and returns that instead. authority is gRPC's name for the server.
+// Until the caller closes the result, its certificates are watched in the background, and grpc is made to connect anew when they
+// are outdated. After an error the caller closes raw. It locks c.mu itself.
 func (c *clientCreds) ClientHandshake(ctx context.Context, authority string, raw net.Conn) (net.Conn, credentials.AuthInfo, error) {
 	at := raw.RemoteAddr()
 	established := c.takeSpare(server{authority, at.String()})
@@ -120,7 +122,7 @@ const (
 
 // prepare connects to a server with the newest certificates, and keeps the connection for the next ClientHandshake. It returns an
 // error if either side refuses the other. It blocks for up to twice prepareTimeout. The connection is closed if nobody takes it
-// within spareFor.
+// within spareFor. authority is gRPC's name for the server, and at its address. It locks c.mu itself.
 func (c *clientCreds) prepare(authority string, at net.Addr) error {
 	ctx, cancel := context.WithTimeout(context.Background(), prepareTimeout)
 	defer cancel()
@@ -166,7 +168,8 @@ func (c *clientCreds) keepSpare(to server, spare *establishedTLS) {
 	time.AfterFunc(spareFor, func() { c.dropSpare(to, spare) })
 }
 
-// dropSpare closes a connection if it is still spare.
+// dropSpare removes and closes a connection if it is still among the spare ones of the server, and else does nothing. It locks
+// c.mu.
 func (c *clientCreds) dropSpare(to server, spare *establishedTLS) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -176,7 +179,7 @@ func (c *clientCreds) dropSpare(to server, spare *establishedTLS) {
 	}
 }
 
-// takeSpare removes and returns a spare connection to a server, nil if there is none.
+// takeSpare removes and returns a spare connection to a server, nil if there is none. The caller must close it. It locks c.mu.
 func (c *clientCreds) takeSpare(to server) *establishedTLS {
 	c.mu.Lock()
 	defer c.mu.Unlock()

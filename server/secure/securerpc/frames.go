@@ -53,7 +53,8 @@ func (f *frameReader) step(p []byte) int {
 	return n
 }
 
-// begin moves on to the payload of a frame. f.header must be complete.
+// begin moves on to the payload of a frame. f.header must be complete. It sets f.left to the payload's length, and notes whether
+// a header block continues.
 func (f *frameReader) begin() {
 	f.have, f.opened = 0, true
 	f.left = int(f.header[0])<<16 | int(f.header[1])<<8 | int(f.header[2])

@@ -27,7 +27,7 @@ import (
 const healthService = "/grpc.health.v1.Health/"
 
 // ServerOptions returns the options by which a grpc server authenticates callers with g. It refuses callers before it
-// reads their requests. For an open port there are no options.
+// reads their requests. For an open port there are no options. g must not be nil.
 func ServerOptions(g *secure.Guard) []grpc.ServerOption {
 	var options []grpc.ServerOption
 	if g.Authenticated() {
@@ -57,7 +57,8 @@ const handshakeTimeout = 5 * time.Second
 
 // ServerHandshake returns the encrypted connection. If the port takes plain text and the caller speaks it, the connection
 // is in plain text, and has no state of TLS. ServerHandshake reports failures to the
-// guard, and has the connection closed gracefully once the caller's certificate is outdated.
+// guard, and has the connection closed gracefully once the caller's certificate is outdated. It blocks for about handshakeTimeout
+// at most, and closes raw itself after an error. On a port without TLS it returns raw at once.
 func (s *serverCreds) ServerHandshake(raw net.Conn) (net.Conn, credentials.AuthInfo, error) {
 	c := caller{Caller: s.guard.Caller(), CommonAuthInfo: credentials.CommonAuthInfo{SecurityLevel: credentials.NoSecurity}}
 	if !s.guard.Encrypted() {
@@ -135,7 +136,9 @@ func (s *serverCreds) Clone() credentials.TransportCredentials { return s }
 // OverrideServerName returns an error: these credentials are a server's.
 func (s *serverCreds) OverrideServerName(string) error { return errServerOnly }
 
-// admit is the tap handle that refuses calls of callers that the guard does not accept.
+// admit is the tap handle that refuses calls of callers that the guard does not accept, and counts and logs them. It returns ctx,
+// or nil and a gRPC error. Health checks always pass. The server must have the credentials of ServerOptions: else all other calls
+// are refused.
 func admit(ctx context.Context, info *tap.Info) (context.Context, error) {
 	if strings.HasPrefix(info.FullMethodName, healthService) {
 		return ctx, nil

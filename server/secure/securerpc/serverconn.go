@@ -26,7 +26,8 @@ type serverConn struct {
 	sent   bool
 }
 
-// Write writes p, and a GOAWAY frame between two frames of it if one is wanted.
+// Write writes p, and a GOAWAY frame between two frames of it if one is wanted. n counts only bytes of p. It locks c.mu for the
+// whole write.
 func (c *serverConn) Write(p []byte) (n int, err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -55,7 +56,8 @@ func (c *serverConn) sendLocked() error {
 	return err
 }
 
-// leave asks the client to connect anew. It blocks while the client does not read.
+// leave asks the client to connect anew, by a GOAWAY frame: at once if the output is between two frames, else in a later Write.
+// It does not close the connection, and further calls do nothing. It locks c.mu, and blocks while the client does not read.
 func (c *serverConn) leave() {
 	c.mu.Lock()
 	defer c.mu.Unlock()

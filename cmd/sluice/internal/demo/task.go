@@ -37,8 +37,8 @@ func newTasks(leases Leases) *tasks {
 	return &tasks{leases: leases, ctx: ctx, stop: stop, byID: map[string]*task{}}
 }
 
-// start runs j in the background, and returns its task. If leaseID is not empty, the task holds that lease until it
-// ends. start returns nil if too many tasks are running, or after close.
+// start runs j in the background, and returns its task. If leaseID is not empty, the task renews that lease, and releases it when
+// it ends. start returns nil if too many tasks are running, or after close. The lease is then left alone. start locks ts.mu.
 func (ts *tasks) start(j job, leaseID string) *task {
 	t := newTask()
 	ts.mu.Lock()
@@ -89,7 +89,7 @@ func (ts *tasks) find(id string) *task {
 	return ts.byID[id]
 }
 
-// close ends all tasks, and returns when they have released their leases.
+// close ends all tasks, and returns when they have released their leases. It locks ts.mu. No task starts afterwards.
 func (ts *tasks) close() {
 	ts.mu.Lock()
 	ts.closed = true
@@ -130,7 +130,7 @@ type report struct {
 	DurationMS  *int64  `json:"duration_ms,omitempty"`
 }
 
-// report returns what clients get to see of the task: a report, or a contract.FailedTask if the task has failed.
+// report returns what clients get to see of the task: a report, or a contract.FailedTask if the task has failed. It locks t.mu.
 func (t *task) report() any {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -24,7 +24,8 @@ type Upstream struct {
 	tasks *tasks
 }
 
-// NewUpstream returns an upstream whose tasks renew and release their leases through leases.
+// NewUpstream returns an upstream whose tasks renew and release their leases through leases. The caller must close the upstream,
+// and keep leases usable until then.
 func NewUpstream(leases Leases) *Upstream {
 	u := &Upstream{mux: http.NewServeMux(), tasks: newTasks(leases)}
 	u.mux.HandleFunc("GET /{$}", index)
@@ -97,7 +98,8 @@ const (
 )
 
 // generate runs a job, and answers when the job has ended. An asynchronous job runs in the background, and the answer
-// is 202 with its task.
+// is 202 with its task. The job is the request's body; a wrong one is answered with an error. The task takes over the lease that
+// the header gateway.LeaseHeader names.
 func (u *Upstream) generate(w http.ResponseWriter, r *http.Request) {
 	j, e := readJob(w, r)
 	if e != nil {

@@ -25,7 +25,8 @@ const (
 	sweptPerCheck     = 4       // places of the table: enough to remove idle addresses faster than new ones arrive
 )
 
-// newAddressCounter returns a counter that limits addresses by tier and has counted nothing yet.
+// newAddressCounter returns a counter that limits addresses by tier and has counted nothing yet. tier must not be nil. The
+// counter starts no goroutine.
 func newAddressCounter(tier *limiter.Tier) (*addressCounter, error) {
 	secret := make([]byte, 32)
 	_, _ = rand.Read(secret) // never fails

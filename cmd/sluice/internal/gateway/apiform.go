@@ -22,7 +22,8 @@ func between(least, most time.Duration) time.Duration { return least + rand.N(mo
 
 // writeError writes e to w, and returns the status that it has written. On a route without API it writes the contract's form
 // with the status of e, and ignores status. On a route with API it writes that API's form with status, but with 504 if e is
-// the error of the sync ceiling. The configuration's Refusals may replace the text.
+// the error of the sync ceiling. The configuration's Refusals may replace the text. It sets neither Retry-After nor x.status: the
+// caller does.
 func (x *exchange) writeError(w http.ResponseWriter, e contract.Error, status int) int {
 	if x.route.API == "" {
 		x.rules.writeError(w, e)

@@ -10,7 +10,8 @@ import (
 // closed because it was idle, just when the gateway used it.
 const maxAttempts = 2
 
-// boundAttempts returns a context by which the transport sends the request at most maxAttempts times.
+// boundAttempts returns a child of ctx, for the request to the upstream. With it the transport sends that request at most
+// maxAttempts times, which it counts in x.attempts.
 //
 // If the upstream closes a connection that was used before, in place of a response, http.Transport sends requests such as GET
 // again, on the next idle connection. Without a bound a request at which the upstream crashes would reach it once for each idle

@@ -26,7 +26,8 @@ type upload struct {
 }
 
 // newUpload returns an upload of the request's body. The upload's Read calls cancel with errUploadTooLarge once the body
-// exceeds the tier's max_body. x.caller.tier must not be nil.
+// exceeds the tier's max_body. x.caller.tier must not be nil. It does not change x: the caller stores the upload in x.out.upload,
+// and makes it the body for the upstream.
 func (x *exchange) newUpload(cancel context.CancelCauseFunc) *upload {
 	body := x.request.Body
 	if most := x.caller.tier.MaxBody(); most > 0 {
@@ -38,8 +39,8 @@ func (x *exchange) newUpload(cancel context.CancelCauseFunc) *upload {
 
 // Read reads the client's body for the transport, which may call it while the response is being sent. At the end of the body
 // it fills u.trailer and sets u.complete. If the body is too large, it cancels the call of the upstream; at other errors of
-// the body it sets the exchange's uploadBroke. Once the upload is stopped, it returns http.ErrBodyReadAfterClose. It holds
-// u.mu while it blocks.
+// the body it sets the exchange's uploadBroke. Once the upload is stopped, it returns http.ErrBodyReadAfterClose. It locks u.mu
+// itself, and holds it while it blocks.
 func (u *upload) Read(b []byte) (int, error) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
@@ -65,7 +66,8 @@ func (u *upload) Read(b []byte) (int, error) {
 }
 
 // stopUnread stops the transport from reading the upload, if it has not begun to. It then returns true, and the
-// caller may read the request's body itself. It returns false, and changes nothing, if the transport has called Read.
+// caller may read the request's body itself. It returns false, and changes nothing, if the transport has called Read. It tries to
+// lock u.mu, and never blocks.
 func (u *upload) stopUnread() bool {
 	if !u.mu.TryLock() {
 		return false // a Read is under way

@@ -22,9 +22,9 @@ type ceiling struct {
 // small.
 const answerPatience = time.Second
 
-// set starts the ceiling. After d it calls end and sets the deadlines of client, unless lift was called before. It must be
-// called at most once. end runs in another goroutine with c.mu held, so it must not call a method of c. The caller must call
-// lift before its handler returns.
+// set starts the ceiling. After d it calls end and sets the deadlines of client, unless lift was called before. It locks c.mu,
+// does not wait, and must be called at most once. end runs in another goroutine with c.mu held, so it must not call a method of
+// c. The caller must call lift before its handler returns.
 func (c *ceiling) set(d time.Duration, client *http.ResponseController, end func()) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -43,7 +43,7 @@ func (c *ceiling) set(d time.Duration, client *http.ResponseController, end func
 	})
 }
 
-// restart gives the exchange d from now on, unless the ceiling was reached or lifted. set must have been called.
+// restart gives the exchange d from now on, unless the ceiling was reached or lifted. set must have been called. It locks c.mu.
 func (c *ceiling) restart(d time.Duration) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -54,7 +54,7 @@ func (c *ceiling) restart(d time.Duration) {
 }
 
 // lift stops the ceiling. Once it has returned, the ceiling does not touch the connection any more. It may be called
-// without set, and more than once.
+// without set, and more than once. It locks c.mu, and does not take back deadlines that the ceiling has set.
 func (c *ceiling) lift() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -66,7 +66,7 @@ func (c *ceiling) lift() {
 
 // boundLastBytes sets the write deadline for the end of the response, after the ceiling was lifted. It is the time at
 // which the ceiling would have been reached, but at least answerPatience from now. It changes nothing if the ceiling
-// was reached, since the connection has a deadline then. set must have been called.
+// was reached, since the connection has a deadline then. set must have been called. It locks c.mu.
 func (c *ceiling) boundLastBytes(now time.Time) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

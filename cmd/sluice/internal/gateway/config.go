@@ -117,7 +117,7 @@ func DefaultConfig() Config {
 	}
 }
 
-// validate returns an error with one line for each problem of c, or nil. It has no API key in it.
+// validate returns an error with one line for each problem of c, or nil. Texts that look like API keys are masked in it.
 func (c *Config) validate() error {
 	var errs []error
 	found := c.problems()
@@ -190,7 +190,8 @@ func (c *Config) problems() []problem {
 // How many prefixes of keys there may be, and how short and long each.
 const maxKeyPrefixes, minKeyPrefix, maxKeyPrefix = 20, 2, 64
 
-// keyProblems returns the problems of KeyPrefixes.
+// keyProblems returns the problems of c.KeyPrefixes, or nil: there are too many, or one has a wrong length or a character that no
+// key has.
 func (c *Config) keyProblems() []problem {
 	if len(c.KeyPrefixes) > maxKeyPrefixes {
 		return []problem{{Field: "key_prefixes", Text: fmt.Sprintf("must be at most %d, are %d", maxKeyPrefixes, len(c.KeyPrefixes))}}
@@ -207,7 +208,8 @@ func (c *Config) keyProblems() []problem {
 	return found
 }
 
-// routeProblems returns the problems of the routes. c.Policy must not be nil.
+// routeProblems returns the problems of c.Routes, also of their patterns and meters, or nil. They have no Line, and may quote an
+// API key. c.Policy must not be nil.
 func (c *Config) routeProblems() []problem {
 	var found []problem
 	report := func(field, format string, args ...any) {

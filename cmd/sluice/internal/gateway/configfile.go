@@ -118,7 +118,8 @@ func (f *ConfigFile) readUpstreamKey(name string) (string, error) {
 	return parseUpstreamKey(data)
 }
 
-// changed reports whether one of the files should be read again. It should be called every [filewatch.Interval].
+// changed reports whether the configuration file, or one that it names, should be read again: the caller then calls Load. Call it
+// every [filewatch.Interval], and never at the same time as Load.
 func (f *ConfigFile) changed() bool {
 	changed := f.watch.Changed()
 	for _, watch := range f.named {

@@ -35,9 +35,9 @@ var exposed = []string{
 	contract.HeaderLimit, contract.HeaderRemaining, contract.HeaderReset, contract.HeaderRetryAfter, contract.HeaderRequestID,
 }
 
-// allowPage sets the headers in h that let a page read a response, if c allows the page. origin is the Origin of the
-// request. The gateway must have written the body of the response: such a body does not depend on cookies, so the
-// page may send cookies too.
+// allowPage sets the headers in h that let a page read a response, if c allows the page. h is the response's header, and origin
+// the Origin of the request, or "". Without c.Origins all pages are allowed. The gateway must have written the body of the
+// response: such a body does not depend on cookies, so the page may send cookies too.
 func (c CORS) allowPage(h http.Header, origin string) {
 	if len(c.Origins) == 0 || slices.Contains(c.Origins, anyOrigin) {
 		h.Set(headerAllowOrigin, anyOrigin)
@@ -72,7 +72,8 @@ func exposeHeaders(h http.Header, more ...string) {
 }
 
 // preflight reports whether req is a preflight from an allowed page. With a preflight a browser asks whether the page
-// may send another request. It has no key, no body and no headers of the page.
+// may send another request. It has no key, no body and no headers of the page. It returns false if the configuration lists no
+// origins.
 func (r *rules) preflight(req *http.Request) bool {
 	origin := req.Header.Get("Origin")
 	return r.preflights != nil && req.Method == http.MethodOptions &&
@@ -81,7 +82,8 @@ func (r *rules) preflight(req *http.Request) bool {
 		(slices.Contains(r.CORS.Origins, anyOrigin) || slices.Contains(r.CORS.Origins, origin))
 }
 
-// problems returns the problems of the origins.
+// problems returns a problem for each of c.Origins that is not written as browsers send it, and for * beside other origins; or
+// nil.
 func (c CORS) problems() []problem {
 	var found []problem
 	for i, origin := range c.Origins {

@@ -12,7 +12,8 @@ import (
 
 // readCost removes the route's CostHeader from h, the upstream's header or trailer, and passes its last value to the
 // middleware as the request's real cost. If the value is no whole number from 0 to limiter.MaxCost, it logs a warning and
-// passes nothing. h may be nil or lack the header.
+// passes nothing. h may be nil or lack the header. For a route without CostHeader it does nothing. The cost is settled later, by
+// settle.
 func (x *exchange) readCost(h http.Header) {
 	name := http.CanonicalHeaderKey(x.route.CostHeader)
 	values := h[name]

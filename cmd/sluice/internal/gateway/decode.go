@@ -44,7 +44,8 @@ func (d *decoder) line(path string) int {
 // plainBraces matches a route's pattern that has braces and no quotes. YAML takes such braces for a mapping.
 var plainBraces = regexp.MustCompile(`pattern:\s*[^"'\s,}][^"',}]*\{`)
 
-// document returns the top value of the file. It is nil if the file is empty, and after a problem.
+// document parses data, the whole file, and returns its top value. It returns nil if the file is empty. If the file cannot be
+// parsed, it adds a problem to d.Problems and returns nil too.
 func (d *decoder) document(data []byte) *yaml.Node {
 	doc, p := d.Format.Load(data)
 	if p != nil {

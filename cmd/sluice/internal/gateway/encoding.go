@@ -19,8 +19,9 @@ const (
 	maxZstdWindow = 8 << 20 // in bytes, as RFC 9659 has it for HTTP
 )
 
-// decoded returns the text of a body with these values of Content-Encoding. It returns false if a coding is unknown, if
-// the body is damaged, or if it has more than limit bytes at any step.
+// decoded returns the text of a body with these values of Content-Encoding. It returns false if there are more than maxCodings,
+// if one is unknown, if the body is damaged, or if it has more than limit bytes after any step. Without a coding it returns body
+// itself, however long.
 //
 // The gateway must read a compressed error to judge it: unread it would either lose the API's message, or pass on a
 // stack trace.

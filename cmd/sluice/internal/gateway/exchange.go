@@ -65,7 +65,9 @@ func exchangeOf(ctx context.Context) *exchange {
 	return x
 }
 
-// newExchange returns the exchange of r, with its caller. It removes a request id that reveals a key from the headers of r.
+// newExchange returns the exchange of r, with its caller. It removes a request id that reveals a key from the headers of r. It
+// reads no body and asks no node. From then on use x.request and x.out in place of r and w. The caller defers end, and calls
+// classify before the middleware.
 func (g *Gateway) newExchange(w http.ResponseWriter, r *http.Request) *exchange {
 	rules := g.rules.Load()
 	if id := r.Header.Get(contract.HeaderRequestID); id != "" && (rules.keys.inID(id) || reveals(id, rules.keys.of(r.Header))) {
@@ -112,8 +114,9 @@ func (x *exchange) charge(route *Route) {
 	}
 }
 
-// enter takes over the writer and the request from the middleware, which has set its headers. It aborts the request if the
-// client has gone.
+// enter stores w and r, the middleware's writer and request, in x, with the request's lease. It also sets x.out.limits. Call it
+// once, at the start of serve or deny, when the middleware has set its headers. It panics with http.ErrAbortHandler if the client
+// has gone, so defer end before.
 func (x *exchange) enter(w http.ResponseWriter, r *http.Request) {
 	x.writer, x.request, x.lease = w, r, httplimit.LeaseFromContext(r.Context())
 	if r.Context().Err() != nil {
@@ -175,7 +178,8 @@ func (x *exchange) refuse(e contract.Error, wait time.Duration) {
 func (x *exchange) abort() { panic(http.ErrAbortHandler) }
 
 // settle has the middleware settle what the request has used, and give up its lease. It does nothing if there is no lease or it
-// was called before. It may wait for a call of the limiter.
+// was called before. It may wait for a call of the limiter. The cost and the status must be known before: later ones do not
+// count. settle calls countTokens itself.
 func (x *exchange) settle() {
 	if x.lease == nil {
 		return
@@ -188,7 +192,8 @@ func (x *exchange) settle() {
 }
 
 // flushBrokenOff sends the client what the upstream sent before it broke off its response. Otherwise the client might see a
-// connection that closes without a response, after which some clients send the request again by themselves.
+// connection that closes without a response, after which some clients send the request again by themselves. It settles the lease
+// first, and does nothing unless x.brokeOff is set.
 func (x *exchange) flushBrokenOff() {
 	if x.brokeOff {
 		x.settle() // first, as a client that does not read may take long
@@ -240,7 +245,8 @@ func (x *exchange) answerBug(p any) bool {
 	return true
 }
 
-// logAccess logs the request at level debug. aborted says that its response is incomplete.
+// logAccess logs the request at level debug. aborted says that its response is incomplete. It masks API keys itself. end calls
+// it, once.
 func (x *exchange) logAccess(aborted bool) {
 	log := x.gateway.log
 	if !log.Enabled(x.request.Context(), slog.LevelDebug) {

@@ -113,7 +113,8 @@ func CheckUpstream(u *url.URL) error {
 	return err
 }
 
-// ServeHTTP limits a request, and forwards it to the upstream if it may pass.
+// ServeHTTP limits a request, and forwards it to the upstream if it may pass. It blocks until the response is written and the
+// request's lease is given up. It panics with http.ErrAbortHandler if the client has gone or the response breaks off.
 func (g *Gateway) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	g.serving.RLock()
 	defer g.serving.RUnlock()

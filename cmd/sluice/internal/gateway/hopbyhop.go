@@ -7,7 +7,7 @@ import (
 
 // removeConnectionHeaders removes from h the headers that concern one connection only: the standard ones, and those that
 // connection, the values of a header Connection, names. httputil.ReverseProxy leaves them in informational responses and
-// in trailers, and a client of HTTP/2 ends the stream at one.
+// in trailers, and a client of HTTP/2 ends the stream at one. h and connection may be nil.
 func removeConnectionHeaders(h http.Header, connection []string) {
 	if len(h) == 0 {
 		return
@@ -24,7 +24,9 @@ func removeConnectionHeaders(h http.Header, connection []string) {
 	}
 }
 
-// RoundTrip calls the upstream. It notes the response's header Connection, which the proxy removes before the trailers come.
+// RoundTrip sends r to the upstream, by callModel if the body of a model's request is in memory. It blocks until the response's
+// header has come, and the caller must close the body. It notes the response's header Connection, which the proxy removes before
+// the trailers come.
 func (x *exchange) RoundTrip(r *http.Request) (*http.Response, error) {
 	call := x.gateway.transport.RoundTrip
 	if x.model != nil && x.model.body != nil {

@@ -36,8 +36,9 @@ func (g *Gateway) newMiddleware(limits map[string]uint32) (http.Handler, error) 
 	return limit(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { of(r).serve(w, r) })), nil
 }
 
-// shownLimits returns the limits that responses show as long as no decision is known, by the tiers that calls name. addresses
-// is the tier of requests without a key.
+// shownLimits returns the limits that responses show as long as no decision is known, by the tiers that calls name. The entry ""
+// has that of the default tier, or of the first if there is no default. addresses is the tier of requests without a key, and must
+// not be nil.
 func shownLimits(p *policy.Policy, addresses *limiter.Tier) map[string]uint32 {
 	limits := map[string]uint32{"": cmp.Or(p.DefaultTier(), p.Tiers()[0]).Limit(), addresses.Name(): addresses.Limit()}
 	for _, t := range p.Tiers() {
@@ -80,7 +81,8 @@ type routeLimiter struct{ nodes Limiter }
 
 // Check decides about a request that takes no lease and has no organization. ctx must have the exchange. Unlimited routes are
 // allowed, and preflights are counted in this process, without a call of a node. If the nodes cannot count an address, the
-// gateway's own count replaces their answer and error.
+// gateway's own count replaces their answer and error. Except for unlimited routes and preflights, it notes the answer in the
+// exchange.
 func (l routeLimiter) Check(ctx context.Context, req client.CheckRequest) (client.Decision, error) {
 	x := exchangeOf(ctx)
 	switch {
@@ -197,7 +199,8 @@ func (x *exchange) noteAnswer(a answer) {
 //
 // Half the limit is no difference if the node has lost part of the key's history. The warning waits for policyGrace,
 // and is dropped if the gateway has new rules by then, because the node and the gateway read a changed policy at
-// slightly different times.
+// slightly different times. comparePolicies itself does not wait. It warns once a minute at most, and never for a key with an
+// organization.
 func (x *exchange) comparePolicies(d client.Decision, now time.Time) {
 	t, g, rules := x.caller.tier, x.gateway, x.rules
 	if t == nil || x.caller.organization != "" || !d.Decided() || d.Limit == 0 || now.Before(rules.settled) {

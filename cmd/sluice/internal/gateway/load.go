@@ -24,7 +24,8 @@ type namedFiles struct {
 }
 
 // parseConfig returns the configuration in data, and its problems in the order of their lines. If there are problems,
-// the Config must not be used. open reads the files that it names.
+// the Config must not be used. open reads the files that it names. It sets the defaults, validates the result, and masks API keys
+// in the problems.
 func parseConfig(data []byte, open namedFiles) (Config, []problem) {
 	d := newDecoder()
 	c := DefaultConfig()
@@ -96,7 +97,8 @@ func (d *decoder) config(c *Config, root field, open namedFiles) {
 	}
 }
 
-// addresses stores a text or a list of texts in *to, separated by commas.
+// addresses stores a text or a list of texts in *to, separated by commas. If f is absent, *to stays. An empty list, and an item
+// that is empty or no text, are reported as problems of d. It does not check that the texts are addresses.
 func (d *decoder) addresses(f field, to *string) {
 	if !f.Given() || f.Value.Kind != yaml.SequenceNode {
 		d.text(f, to)
@@ -129,7 +131,8 @@ func (d *decoder) route(f field) Route {
 	return r
 }
 
-// choice reports whether f is the word other. It must be that, or usual, or absent.
+// choice returns true if f is the word other, and false if f is the word usual or absent. Any other value is reported as a
+// problem of d, and gives false.
 func (d *decoder) choice(f field, usual, other string) bool {
 	word := usual
 	if d.text(f, &word); word != usual && word != other {
@@ -138,7 +141,8 @@ func (d *decoder) choice(f field, usual, other string) bool {
 	return word == other
 }
 
-// cors stores the fields of a mapping in c.
+// cors sets c.Origins from the mapping f; to nil if f is absent. A missing or empty list of origins, and wrong types, are
+// reported as problems of d. It does not check the form of the origins.
 func (d *decoder) cors(f field, c *CORS) {
 	m, ok := d.Mapping(f, "origins")
 	if ok && !m.Get("origins").Given() {
@@ -202,8 +206,8 @@ func (d *decoder) duration(f field, to *time.Duration) {
 	*to = v
 }
 
-// network returns the network that a text names: a CIDR such as 10.0.0.0/8, or a single address. After a problem
-// the result is not valid or not meaningful.
+// network returns the network that the text f names: a CIDR such as 10.0.0.0/8, or a single address. Bits beyond the prefix are
+// cleared. Any other value is reported as a problem of d, and the result must not be used then.
 func (d *decoder) network(f field) netip.Prefix {
 	var s string
 	if !d.text(f, &s) {

@@ -97,7 +97,8 @@ func (r *Route) isFor(t *limiter.Tier) bool {
 	return len(r.Tiers) == 0 || slices.Contains(r.Tiers, t.Name())
 }
 
-// TiersWithout returns the names of the tiers that may use r and do not limit this meter.
+// TiersWithout returns the names of the tiers that may use r and do not limit this meter. It looks only at the tiers that keys
+// can have. c.Policy must not be nil.
 func (c *Config) TiersWithout(r *Route, meter string) (names []string) {
 	for _, t := range c.Policy.KeyTiers() {
 		if r.isFor(t) && t.Meter(meter) == nil {

@@ -8,8 +8,9 @@ type Mistake struct {
 	Details []any // names and values in turn, as for slog.Logger.Warn
 }
 
-// Mistakes returns the probable mistakes in c: a route whose method no client uses, a route that costs more than a tier's
-// limit, or settings by which any token is an API key. c must be valid.
+// Mistakes returns the probable mistakes in c, or nil. Among them are a route whose method no client uses, a route that costs
+// more than a tier's limit or names a meter that the policy lacks, and settings by which any token is an API key. c must be
+// valid.
 func (c *Config) Mistakes() (all []Mistake) {
 	warn := func(text string, details ...any) { all = append(all, Mistake{text, details}) }
 	for _, route := range c.Routes {

@@ -12,7 +12,8 @@ import (
 // Metrics returns the gateway's counts.
 func (g *Gateway) Metrics() *metrics.Gateway { return g.metrics }
 
-// outcome returns how the exchange ended, for the metrics. aborted says that the response is incomplete.
+// outcome returns how the exchange ended, for the metrics. aborted says that the response is incomplete. Call it when the
+// response is over. It counts nothing itself.
 func (x *exchange) outcome(aborted bool) metrics.Outcome {
 	switch {
 	case aborted && x.clientLeft():

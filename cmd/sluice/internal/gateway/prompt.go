@@ -29,7 +29,8 @@ type pendingPrompts struct {
 	bytes map[string]int
 }
 
-// add counts n more bytes for key, or fewer if n is negative, and returns its sum.
+// add counts n more bytes for key, or fewer if n is negative, and returns how many it then has. It locks p.mu, and refuses
+// nothing: the caller compares the sum with maxPending.
 func (p *pendingPrompts) add(key string, n int) int {
 	p.mu.Lock()
 	defer p.mu.Unlock()

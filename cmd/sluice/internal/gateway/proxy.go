@@ -83,7 +83,9 @@ func (x *exchange) forward() {
 	proxy.ServeHTTP(x.writer, out)
 }
 
-// rewrite turns pr.Out, which has no hop-by-hop headers any more, into the request for the upstream.
+// rewrite turns pr.Out, which has no hop-by-hop headers any more, into the request for the upstream. It sets the URL, the headers
+// about the client, the request id, the lease's id and, if there is one, the upstream's key. It allows no upgrade but to
+// websocket. It leaves the body alone. The proxy calls it once, within forward.
 func (x *exchange) rewrite(pr *httputil.ProxyRequest) {
 	in, out := pr.In.Header, pr.Out.Header
 	pr.SetURL(x.gateway.upstream)
@@ -178,7 +180,8 @@ func (x *exchange) ceilingError() error {
 	return fmt.Errorf("the response took longer than sync_ceiling, which is %v", limiter.FormatPeriod(x.rules.SyncCeiling))
 }
 
-// explainUpstream returns err, which is why the upstream gave no response, with the remedy if TLS may be the cause.
+// explainUpstream returns err, which is why the upstream gave no response, with the remedy if TLS may be the cause. It returns
+// any other error as it is.
 func explainUpstream(err error) error {
 	var plain tls.RecordHeaderError
 	var untrusted x509.UnknownAuthorityError

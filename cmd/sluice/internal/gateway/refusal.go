@@ -20,7 +20,8 @@ type Refusal struct {
 	Type string
 }
 
-// writeError answers with e, with the text of the configuration if there is one for e.Code.
+// writeError writes the status and the body for e to w, with the message or body of the configuration if there is one for e.Code.
+// The caller sets Retry-After and the rate-limit headers before.
 func (r *rules) writeError(w http.ResponseWriter, e contract.Error) {
 	own := r.Refusals[e.Code]
 	if own.Body != "" {
@@ -33,7 +34,7 @@ func (r *rules) writeError(w http.ResponseWriter, e contract.Error) {
 	contract.WriteError(w, e)
 }
 
-// mediaType returns the value of Content-Type for Body.
+// mediaType returns the value of Content-Type for Body: Type, or without one JSON if Body is that, else plain text.
 func (f Refusal) mediaType() string {
 	switch {
 	case f.Type != "":
@@ -44,7 +45,8 @@ func (f Refusal) mediaType() string {
 	return "text/plain; charset=utf-8"
 }
 
-// refusalProblems returns the problems of Refusals.
+// refusalProblems returns the problems of c.Refusals, or nil: an unknown code, neither or both of message and body, a body that
+// is too long, or a type that is wrong or has no body.
 func (c *Config) refusalProblems() []problem {
 	var found []problem
 	report := func(field, format string, args ...any) {

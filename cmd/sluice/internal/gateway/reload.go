@@ -15,8 +15,8 @@ import (
 const policyGrace = 4 * filewatch.Interval
 
 // Follow reads the configuration again, and applies it, whenever file or one that it names has changed, and at each
-// signal from hangups. It returns when ctx ends. file is the one that the gateway was started with, or nil if there
-// is none; then Follow only logs the signals.
+// signal from hangups. It blocks until ctx ends. Run only one at a time. file is the one that the gateway was started with, or
+// nil if there is none; then Follow only logs the signals.
 //
 // If anything in the new configuration is wrong, the gateway keeps the old one. Limiter, Fail and Timeout cannot
 // change. Requests under way keep the configuration that they began with, and counts are kept.
@@ -45,7 +45,7 @@ func (g *Gateway) Follow(ctx context.Context, file *ConfigFile, hangups <-chan o
 }
 
 // reloadChanged reads and applies a file that has changed. If the file cannot be read several times in a row for the
-// same reason, only the first time is logged and counted.
+// same reason, only the first time is logged and counted. It calls file.Load and apply itself. Only Follow may call it.
 func (g *Gateway) reloadChanged(file *ConfigFile) {
 	before := file.unread
 	cfg, err := file.Load()
@@ -110,7 +110,8 @@ func (g *Gateway) warnKept(fields []string) {
 	}
 }
 
-// same reports whether the gateway treats requests alike with both configurations. Their policies must not be nil.
+// same reports whether both configurations have equal fields, and policies with the same fingerprint. Their policies must not be
+// nil.
 func (c *Config) same(other *Config) bool {
 	a, b := *c, *other
 	if a.Policy.Fingerprint() != b.Policy.Fingerprint() {

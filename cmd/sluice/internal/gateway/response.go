@@ -57,7 +57,8 @@ func (w *response) WriteHeader(status int) {
 }
 
 // Hijack returns the client's connection, for a protocol that the request upgrades to. The connection is closed when
-// the call of the upstream ends, even if the client has stopped reading.
+// the call of the upstream ends, even if the client has stopped reading. w.ctx must be set, as forward does. Hijack completes the
+// response's header, but the caller must write it.
 func (w *response) Hijack() (net.Conn, *bufio.ReadWriter, error) {
 	conn, rw, err := http.NewResponseController(w.ResponseWriter).Hijack()
 	if c, ok := conn.(*clientConn); ok {

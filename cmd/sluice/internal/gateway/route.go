@@ -34,8 +34,9 @@ func newRouteTable(routes []Route) (*routeTable, []problem) {
 	return t, bad
 }
 
-// add adds r and returns "", or returns the reason why the pattern of r cannot be added. before has the routes that
-// come before r in the configuration.
+// add adds r to t and returns "". If the pattern of r is invalid or conflicts with another, it adds nothing, and returns the
+// reason. t keeps the pointer r. before has the routes that come before r in the configuration, only to name the other one of a
+// conflict.
 func (t *routeTable) add(r *Route, before []Route) string {
 	if text := checkPattern(r.Pattern); text != "" {
 		return text
@@ -61,7 +62,7 @@ func registers(mux *http.ServeMux, pattern string) (ok bool) {
 	return true
 }
 
-// match returns the route of r, or defaultRoute if no pattern matches.
+// match returns the route of r, or defaultRoute if no pattern matches: never nil. Requests share the route, so do not change it.
 //
 // It ignores slashes at the end of the path if nothing matches otherwise, because to many upstreams the path with and
 // without them is the same. It also ignores them if only the route of the path without them has Usage.

@@ -46,7 +46,8 @@ func (g *Gateway) newRules(cfg Config, old *rules) (*rules, error) {
 	return r, err
 }
 
-// highestTier returns the tier with the highest limit. There must be at least one tier.
+// highestTier returns the tier with the highest Limit, whatever its period; of equal ones the first. There must be at least one
+// tier.
 func highestTier(tiers []*limiter.Tier) *limiter.Tier {
 	most := tiers[0]
 	for _, t := range tiers {

@@ -109,7 +109,8 @@ func (g *Gateway) refuseHTTP(client net.Addr) []byte {
 	return g.wireError(e, client)
 }
 
-// newServer returns an HTTP server for this gateway. Contexts of requests end with base.
+// newServer returns an HTTP server for this gateway. Contexts of requests end with base. It does not start the server: the caller
+// serves it on the result of g.listen. g.TLS must be set before, if at all.
 func (g *Gateway) newServer(base context.Context) *http.Server {
 	maxRead := maxHeaderBytes
 	if g.TLS != nil {

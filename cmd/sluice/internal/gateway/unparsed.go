@@ -75,8 +75,9 @@ func endRequest(conn net.Conn) {
 	}
 }
 
-// Write sends b if it belongs to the response to a request. Otherwise b is an answer of Go's server, and Write sends
-// the contract's error in its place, once.
+// Write sends b if it belongs to the response to a request. That is so from beginRequest to endRequest. At other times b is an
+// answer of Go's server: the first such Write sends the contract's error in its place, and later ones send nothing. Both return
+// len(b) unless sending fails.
 func (c *clientConn) Write(b []byte) (int, error) {
 	if c.serving.Load() {
 		return c.Conn.Write(b)

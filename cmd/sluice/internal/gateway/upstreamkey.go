@@ -56,7 +56,8 @@ func (x *exchange) swapKey(out *http.Request) {
 	}
 }
 
-// removeSecret removes the headers from h that reveal secret.
+// removeSecret removes from h each header with a value that has secret in it, also with the escapes of URLs. For the secret "" it
+// removes nothing.
 func removeSecret(h http.Header, secret string) {
 	for name, values := range h {
 		if slices.ContainsFunc(values, func(v string) bool { return reveals(v, secret) }) {
@@ -65,7 +66,8 @@ func removeSecret(h http.Header, secret string) {
 	}
 }
 
-// reveals reports whether s has secret in it, also with the escapes of URLs. The secret "" is nowhere.
+// reveals reports whether s has secret in it, also with the escapes of URLs. The secret "" is nowhere. One with fewer than
+// longSecret bytes counts only as a word of its own.
 func reveals(s, secret string) bool {
 	if secret == "" {
 		return false

@@ -52,7 +52,7 @@ func New(out io.Writer, report func(w io.Writer, lost int)) *Writer {
 }
 
 // Write queues a copy of p, which should be a whole line, and waits up to 10 ms until it is written. It returns
-// len(p) and nil even if the line is lost.
+// len(p) and nil even if the line is lost. It locks w.mu. While the other writer lags behind, it does not wait.
 func (w *Writer) Write(p []byte) (int, error) {
 	written := w.enqueue(p)
 	if written == nil {
@@ -94,7 +94,7 @@ func (w *Writer) enqueue(p []byte) <-chan struct{} {
 	return l.written
 }
 
-// notify wakes run. It does not block.
+// notify wakes run. It does not block. It needs no lock.
 func (w *Writer) notify() {
 	select {
 	case w.wake <- struct{}{}:
@@ -103,7 +103,7 @@ func (w *Writer) notify() {
 }
 
 // Close waits until all lines are written, for at most 5 seconds. It does not close the underlying writer. Lines that
-// are written to a closed Writer are lost.
+// are written to a closed Writer are lost. Close locks w.mu, and may be called more than once.
 func (w *Writer) Close() {
 	w.mu.Lock()
 	w.closed = true
@@ -162,7 +162,8 @@ type output struct {
 	torn   bool // only a part of the last line was written
 }
 
-// write reports the lines that were lost before l, and then writes l. If l cannot be written, it counts as lost.
+// write reports the lines that were lost before l, and then writes l. If l cannot be written, it counts as lost. It blocks as
+// long as o.to does. The caller closes l.written.
 func (o *output) write(l line) {
 	if o.lost += l.lost; o.lost > 0 && o.report != nil {
 		var notice bytes.Buffer
@@ -177,7 +178,7 @@ func (o *output) write(l line) {
 }
 
 // pass writes text, and reports whether all of it was written. If the last line was only written in part, it begins a
-// new line first.
+// new line first. For an empty text it writes nothing, and returns true. It blocks as long as o.to does, and counts no loss.
 func (o *output) pass(text []byte) bool {
 	if len(text) == 0 {
 		return true
