@@ -8,11 +8,12 @@ import (
 	"testing"
 )
 
-// The table of settings in envoy-gateway.md has the variables that the program reads by the name ratelimit, and no others. … stands for any text.
+// The list of settings in envoy-gateway.md has the variables that the program reads by the name ratelimit, and no others. … stands for any text.
 func TestVariablesOfRatelimitAreThoseOfTheProgram(t *testing.T) {
-	_, table, _ := strings.Cut(read(t, "envoy-gateway.md"), "\n| variable |")
-	table, _, _ = strings.Cut(table, "\n\n")
-	listed := submatches("`([A-Z][A-Z_…]+)`", table)
+	_, section, _ := strings.Cut(read(t, "envoy-gateway.md"), "\n## Settings\n")
+	_, list, _ := strings.Cut(section, "\n- ")
+	list, _, _ = strings.Cut(list, "\n\n")
+	listed := submatches("`([A-Z][A-Z_…]+)`", list)
 	known := submatches(`"([A-Z]+_[A-Z_]*[A-Z]|HOST|PORT)"`, read(t, "../cmd/sluice/ratelimitenv.go"))
 	known = slices.DeleteFunc(known, func(name string) bool { return name == "GRPC_XDS_SOTW" }) // a value
 	if len(known) < 20 {
@@ -24,7 +25,7 @@ func TestVariablesOfRatelimitAreThoseOfTheProgram(t *testing.T) {
 	}
 	for _, name := range known {
 		if !slices.ContainsFunc(listed, func(pattern string) bool { return covers(pattern, name) }) {
-			t.Errorf("the table lacks %s", name)
+			t.Errorf("the list lacks %s", name)
 		}
 	}
 	for _, pattern := range listed {
