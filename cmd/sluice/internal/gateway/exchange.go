@@ -218,6 +218,7 @@ func (x *exchange) end() {
 	x.logAccess(aborted)
 	if u := x.out.upload; u != nil && !u.complete.Load() && x.status != http.StatusSwitchingProtocols {
 		conn := http.NewResponseController(x.writer)
+		x.out.last = true // even if the upload ends just now: after a read deadline net/http cancels the connection's next request
 		u.stop(conn)
 		if !aborted {
 			_ = conn.Flush() // else the middleware would wait for the rest of the upload

@@ -25,7 +25,7 @@ type response struct {
 	ctx    context.Context // of the call of the upstream, once the request is forwarded
 
 	costHeader string // in which the upstream says the real cost, or empty
-	last       bool   // the connection is closed after this response, as the gateway is ending
+	last       bool   // the connection is closed after this response
 	http10     bool   // the client speaks HTTP/1.0, which has no informational responses
 }
 

@@ -7,7 +7,9 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"net/http/httptest"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -136,6 +138,36 @@ func TestAnswerOfAnUpstreamThatClosesBeforeTheUpload(t *testing.T) {
 		if res := r.request(t, "POST", "/files", enterprise, bytes.NewReader(upload)); res.status != 200 || string(res.body) != "early" {
 			t.Fatalf("upload %d: status %d, %q, %v", i, res.status, res.body, res.err)
 		}
+	}
+}
+
+// A lateUpload is a client's connection whose upload ends just when the gateway stops reading it.
+type lateUpload struct {
+	*httptest.ResponseRecorder
+	stop    func()
+	stopped chan struct{}
+}
+
+func (c lateUpload) SetReadDeadline(time.Time) error {
+	c.stop()
+	return nil
+}
+
+func (c lateUpload) Read([]byte) (int, error) {
+	<-c.stopped
+	return 0, io.EOF
+}
+
+// After a read deadline net/http cancels each further request of the connection, so the client must not send one.
+func TestConnectionIsClosedIfTheUploadEndsAsItIsStopped(t *testing.T) {
+	r := newRig(t, setup{unserved: true, at: answering(t, "HTTP/1.1 200 OK\r\nContent-Length: 5\r\n\r\nearly")})
+	stopped := make(chan struct{})
+	conn := lateUpload{httptest.NewRecorder(), sync.OnceFunc(func() { close(stopped) }), stopped}
+	req := httptest.NewRequestWithContext(t.Context(), "POST", "/files", conn)
+	req.Header.Set("Authorization", "Bearer "+enterprise)
+	r.gateway.ServeHTTP(conn, req)
+	if res := conn.Result(); conn.Body.String() != "early" || res.Header.Get("Connection") != "close" {
+		t.Errorf("the answer is %q with Connection %q, want early with close", conn.Body, res.Header.Get("Connection"))
 	}
 }
 
