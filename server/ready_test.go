@@ -8,6 +8,7 @@ import (
 	"net"
 	"net/http"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -135,10 +136,13 @@ func TestNotReadyWithTooFewMembers(t *testing.T) {
 	a.saysWhyUndecided(t, "refusing: too few members are in sight (--min-members is 2)")
 }
 
-// saysWhyUndecided checks that calls which the node cannot decide fail before their deadline, with an error that has why.
+// saysWhyUndecided checks that calls which the node cannot decide fail with an error that has why. They have no deadline: the node
+// answers 50 ms before one, which on a busy machine may be too late.
 func (m *member) saysWhyUndecided(t *testing.T, why string) {
 	t.Helper()
 	one, other := &sluicev1.CheckRequest{Key: "k", Tier: "ten"}, &sluicev1.CheckRequest{Key: "other", Tier: "ten"}
+	var calls sync.WaitGroup
+	defer calls.Wait()
 	for name, call := range map[string]func(context.Context) error{
 		"check": func(ctx context.Context) error {
 			_, err := m.rpc.Check(ctx, one)
@@ -153,11 +157,11 @@ func (m *member) saysWhyUndecided(t *testing.T, why string) {
 			return err
 		},
 	} {
-		ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second)
-		if err := call(ctx); status.Code(err) != codes.Unavailable || !strings.Contains(err.Error(), why) {
-			t.Errorf("%s: %v, want UNAVAILABLE with %q", name, err, why)
-		}
-		cancel()
+		calls.Go(func() {
+			if err := call(t.Context()); status.Code(err) != codes.Unavailable || !strings.Contains(err.Error(), why) {
+				t.Errorf("%s: %v, want UNAVAILABLE with %q", name, err, why)
+			}
+		})
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 	"math"
 	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
 	"unsafe"
 
@@ -49,6 +50,22 @@ default_tier: small
 		change(&c)
 	}
 	return New(c)
+}
+
+// A call gives up early enough for its error, which says why, to reach the caller.
+func TestCallEndsBeforeItsCallersDeadline(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var now limiter.Instant
+		s := newService(t, &now, nil)
+		for timeout, want := range map[time.Duration]time.Duration{2 * time.Second: 1950 * time.Millisecond, 100 * time.Millisecond: 95 * time.Millisecond} {
+			ctx, cancel := context.WithTimeout(t.Context(), timeout)
+			defer cancel()
+			c := s.Begin(ctx, metrics.Check, "")
+			if got := c.Deadline().Sub(now); got != want {
+				t.Errorf("with a timeout of %v it waits for %v, want %v", timeout, got, want)
+			}
+		}
+	})
 }
 
 // A deadline beyond what an Instant holds was once in the past.
