@@ -72,7 +72,7 @@ func (n *Node) inspect(ctx context.Context, k limiter.Key, tier string) (peer.Ke
 }
 
 // Inspect returns what this node knows of a key. tier is the Ref of a tier, or "". s.Exactness is set only for a tier that this
-// node has. A key without any state is no error: s.Found is false. If the node has joined and does not hold the key's partition,
+// node has. A key without any state is no error: s.Found is false. If the node does not hold the key's partition,
 // the error wraps limiter.ErrUndecided.
 func (h *handler) Inspect(_ context.Context, k limiter.Key, tier string) (s peer.KeyStatus, err error) {
 	n := (*Node)(h)
@@ -80,16 +80,15 @@ func (h *handler) Inspect(_ context.Context, k limiter.Key, tier string) (s peer
 		return s, errNotHeld
 	}
 	now := n.Clock()
+	held := false // stays so if the node has not joined
 	n.do(func(m *ownership.Machine, _ limiter.Instant) {
-		r := m.Route(k.Partition)
-		if !r.Held {
-			err = errNotHeld
-			return
+		if r := m.Route(k.Partition); r.Held {
+			held = true
+			s.Generation, s.Copies, s.Permitted = r.Gen.String(), m.RegisteredCopies(k.Partition), r.Until > now
 		}
-		s.Generation, s.Copies, s.Permitted = r.Gen.String(), m.RegisteredCopies(k.Partition), r.Until > now
 	})
-	if err != nil {
-		return s, err
+	if !held {
+		return s, errNotHeld
 	}
 	s.Node, s.Partition = n.Name, k.Partition
 	s.State, s.Found = n.table.Inspect(k, now)
@@ -132,12 +131,15 @@ func (n *Node) Leases(ctx context.Context, k *limiter.Key, most int) (leases []p
 }
 
 // Leases returns up to most live leases of the partitions that this node holds: those of k or, if k is nil, of all keys. more
-// reports whether there are others. A key that another node holds has none here. err is always nil.
+// reports whether there are others. If the node does not hold the partition of k, the error wraps limiter.ErrUndecided.
 func (h *handler) Leases(_ context.Context, k *limiter.Key, most int) (leases []peer.LeaseStatus, more bool, err error) {
 	n := (*Node)(h)
 	now := n.Clock()
 	var of *limiter.Identity
 	if k != nil {
+		if int(k.Partition) >= n.Partitions || !n.route(k.Partition).Held {
+			return nil, false, errNotHeld
+		}
 		of = &k.ID
 	}
 	for p := range n.Partitions {
