@@ -124,7 +124,7 @@ func (n *Node) reloadEnvoyConfigLocked(always bool) {
 	switch {
 	case err == nil && mistakes != nil:
 		n.reportEnvoyMistakes(mistakes)
-	case same:
+	case err == nil && same:
 		n.metrics.EnvoyConfigReloaded(metrics.Unchanged)
 		n.log.Info("the files of --envoy-config mean what they meant", "fingerprint", c.Fingerprint())
 		return
