@@ -139,7 +139,7 @@ func (m *member) toProto() *adminv1.Member {
 		ViewId: m.View, ViewMembers: clampUint32(m.Members), Policy: m.Policy, Keys: uint64(max(0, m.Keys)),
 		Owned: clampUint32(m.Owned), Held: clampUint32(m.Held), Waiting: clampUint32(m.Waiting),
 		Copies: clampUint32(m.Copies), Uncopied: clampUint32(m.Uncopied), Unsent: clampUint32(m.Unsent), CopyLagMs: ceilMillis(m.CopyLag),
-		Problems: m.Problems, PlainPeers: m.PlainPeers, PolicyAgeMs: uint64(ceilMillis(m.PolicyAge)), Notes: m.Notes,
+		Problems: m.Problems, PlainPeers: m.PlainPeers, PolicyAgeMs: ceilMillis64(m.PolicyAge), Notes: m.Notes,
 	}
 	if x := m.XDS; x != nil {
 		out.Xds = &adminv1.XdsStatus{

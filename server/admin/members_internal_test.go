@@ -30,3 +30,12 @@ func TestEachNewMemberReplacesOneThatVanishedBefore(t *testing.T) {
 		}
 	}
 }
+
+func TestThePolicyMayBeOlderThan49Days(t *testing.T) {
+	for age, want := range map[time.Duration]uint64{0: 0, time.Nanosecond: 1, 100 * 24 * time.Hour: 8_640_000_000} {
+		m := member{NodeStatus: peer.NodeStatus{PolicyAge: age}}
+		if got := m.toProto().GetPolicyAgeMs(); got != want {
+			t.Errorf("%v are %d ms, want %d", age, got, want)
+		}
+	}
+}

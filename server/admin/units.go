@@ -16,11 +16,14 @@ func floorMillis(d time.Duration) uint32 { return uint32(min(floorMillis64(d), m
 func floorMillis64(d time.Duration) uint64 { return uint64(max(0, d) / time.Millisecond) }
 
 // ceilMillis returns d in milliseconds, rounded up. It is for times to wait: they are never too short.
-func ceilMillis(d time.Duration) uint32 {
+func ceilMillis(d time.Duration) uint32 { return uint32(min(ceilMillis64(d), math.MaxUint32)) }
+
+// ceilMillis64 is ceilMillis for durations above 49 days.
+func ceilMillis64(d time.Duration) uint64 {
 	d = max(0, d)
 	ms := d / time.Millisecond
 	if d%time.Millisecond > 0 {
 		ms++
 	}
-	return uint32(min(ms, math.MaxUint32))
+	return uint64(ms)
 }

@@ -161,8 +161,8 @@ func roundUp(v float64) float64 {
 // rate formats a number per second with two or three digits, such as 12.5 or 1.25M.
 func rate(v float64) string {
 	switch {
-	case v >= 1e6:
-		return fmt.Sprintf("%.3gM", v/1e6)
+	case v >= 999_500: // which three digits round to a million
+		return fmt.Sprintf("%.3gM", max(1, v/1e6))
 	case v >= 1e4:
 		return fmt.Sprintf("%.3gk", v/1e3)
 	case v >= 100 || v == math.Trunc(v):

@@ -64,7 +64,7 @@ func TestChart(t *testing.T) {
 			t.Errorf("area %d is %s, want %s", n, got, want)
 		}
 	}
-	for v, want := range map[float64]string{0: "0", 0.04: "0.04", 2.5: "2.5", 99.96: "100.0", 1234.5: "1234", 12_345: "12.3k", 2e6: "2M"} {
+	for v, want := range map[float64]string{0: "0", 0.04: "0.04", 2.5: "2.5", 99.96: "100.0", 1234.5: "1234", 12_345: "12.3k", 999_499: "999k", 999_500: "1M", 2e6: "2M"} {
 		if got := rate(v); got != want {
 			t.Errorf("%v is written %s, want %s", v, got, want)
 		}
