@@ -32,6 +32,9 @@ type Guard struct {
 // are read again only while the caller runs [Guard.Watch].
 func Open(p Port, log *slog.Logger, protocols ...string) (*Guard, error) {
 	g := &Guard{Port: p, protocols: protocols}
+	if slices.Contains(protocols, "http/1.1") { // else the handshake fails for a client that offers only HTTP/1.0, as curl -0 does
+		g.protocols = append(slices.Clone(protocols), "http/1.0")
+	}
 	if err := p.validate(); err != nil {
 		return nil, fmt.Errorf("%s: %w", p.Name, err)
 	}

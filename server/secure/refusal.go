@@ -166,6 +166,9 @@ func (g *Guard) ReportHandshake(from, reason string) {
 	cause, attrs := OtherHandshake, []slog.Attr{slog.String("reason", reason)}
 	for _, f := range failures {
 		if strings.Contains(reason, f.text) {
+			if f.cause == OldTLS && g.oldestTLS() == tls.VersionTLS12 {
+				f.remedy = "this port speaks TLS 1.2 and 1.3: let the caller offer one of them"
+			}
 			cause, attrs = f.cause, append(attrs, slog.String("remedy", f.remedy))
 			break
 		}

@@ -315,3 +315,25 @@ func eventually(t *testing.T, what string, holds func() bool) {
 		<-time.After(10 * time.Millisecond)
 	}
 }
+
+// The remedy for a caller whose TLS is too old names the versions that its port takes.
+func TestTheRemedyForOldTLSFitsThePort(t *testing.T) {
+	for _, test := range []struct {
+		port secure.Port
+		says string
+	}{
+		{secure.Port{}, "TLS 1.3 only"},
+		{secure.Port{Public: true}, "TLS 1.2 and 1.3"},
+		{secure.Port{LikeRatelimit: true}, "TLS 1.2 and 1.3"},
+	} {
+		log := new(testlog.Log)
+		g, err := secure.Open(test.port, log.Logger(slog.LevelDebug))
+		if err != nil {
+			t.Fatal(err)
+		}
+		g.ReportHandshake("192.0.2.1:1", "tls: client offered only unsupported versions: [302 301]")
+		if !strings.Contains(log.String(), test.says) {
+			t.Errorf("want %q: %s", test.says, log)
+		}
+	}
+}

@@ -2,6 +2,7 @@ package securehttp
 
 import (
 	"bufio"
+	"bytes"
 	"crypto/tls"
 	"errors"
 	"io"
@@ -131,4 +132,21 @@ func TestAShutdownDropsSilentCallers(t *testing.T) {
 			t.Errorf("the shutdown took %v", waited)
 		}
 	})
+}
+
+// Clients of HTTP/1.0, such as health checks, may name that protocol in the handshake, or none.
+func TestHTTP10OverTLS(t *testing.T) {
+	s, lis, config := serveMixed(t)
+	defer s.Close()
+	for _, protocols := range [][]string{nil, {"http/1.0"}} {
+		config.NextProtos = protocols
+		c := tls.Client(lis.dial(), config)
+		if _, err := io.WriteString(c, "GET / HTTP/1.0\r\n\r\n"); err != nil {
+			t.Fatalf("%q: %v", protocols, err)
+		}
+		if answer, err := io.ReadAll(c); err != nil || !bytes.HasPrefix(answer, []byte("HTTP/1.0 200 OK")) {
+			t.Errorf("%q: got %q, %v", protocols, answer, err)
+		}
+		_ = c.Close()
+	}
 }
