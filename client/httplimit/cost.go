@@ -66,6 +66,9 @@ func (s *settlement) said() (cost *uint32, used client.Meters) {
 // back, and what it took too little is counted, even above the limit. A key of Config.Also that has a Cost of its own
 // keeps that.
 //
+// Settling ends a run, also after a response with 202. If a worker in another process goes on with the run, leave the cost
+// to it: see client.Lease.Settle.
+//
 // It works for runs and for requests that Config.Reserve selects. For others it does nothing: their cost is Config.Cost.
 func SetCost(ctx context.Context, units uint32) {
 	if s := settlementOf(ctx); s != nil {

@@ -145,3 +145,29 @@ func TestSettleBeforeTheHandlerReturns(t *testing.T) {
 	}).ServeHTTP), request(http.MethodPost))
 	wantLeft("after the handler")
 }
+
+// Only a release settles, so a handler that says the cost ends its run also with 202, unless a goroutine has taken the lease.
+func TestCostEndsAnAcceptedRun(t *testing.T) {
+	for _, goesOn := range []bool{false, true} {
+		l := clienttest.New(t)
+		l.Limit(apiKey, 100)
+		c := l.Client()
+		var taken *client.Lease
+		serve(limited(t, c, config(), func(w http.ResponseWriter, r *http.Request) {
+			if goesOn {
+				taken = httplimit.TakeLease(r.Context())
+			}
+			httplimit.SetCost(r.Context(), 25)
+			w.WriteHeader(http.StatusAccepted)
+		}), request(http.MethodPost))
+		if runs := l.Runs(apiKey); (len(runs) > 0) != goesOn {
+			t.Errorf("lease taken %t: runs %v have a slot", goesOn, runs)
+		}
+		if err := taken.Release(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		if d, err := c.Check(t.Context(), client.CheckRequest{Key: apiKey, Cost: client.Cost(0)}); err != nil || d.Remaining != 75 {
+			t.Errorf("lease taken %t: %d units are left, want 75 (%v)", goesOn, d.Remaining, err)
+		}
+	}
+}

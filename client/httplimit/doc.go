@@ -33,6 +33,7 @@
 //   - A goroutine that goes on after the handler keeps the slot by [TakeLease].
 //   - After a response with 202 the slot stays taken for a worker in another process, to which the handler gave the id
 //     of the lease ([LeaseFromContext]). If no worker attaches the lease, the slot comes free after [Config].RunTTL.
+//     A handler that calls [SetCost] or [SetMeter] leaves no slot for such a worker.
 //
 // # Meters
 //

@@ -14,8 +14,8 @@
 // replaces an error of the upstream that has another body.
 //
 // A run holds a lease while it is served. The upstream gets the lease's id in [LeaseHeader]; clients never see it.
-// If the upstream answers 202, the lease stays for the worker that has the id. Otherwise the gateway releases it
-// when the response ends, also if the response breaks off.
+// If the upstream answers 202 without a cost, the lease stays for the worker that has the id. Otherwise the gateway
+// releases it when the response ends, also if the response breaks off.
 //
 // [Config] has the settings, [ConfigFile] reads them from a file, and docs/gateway.md explains them.
 package gateway
