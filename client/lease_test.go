@@ -312,3 +312,23 @@ func TestReleaseAll(t *testing.T) {
 		}
 	})
 }
+
+// A run that cost more than the limit leaves nothing for the next request.
+func TestOverdrawnWindowDenies(t *testing.T) {
+	f := fakelimiter.Start(t)
+	c, err := client.New(fakelimiter.Target, client.WithDialOptions(f.DialOption()), client.WithTimeout(time.Minute))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	g, err := c.Acquire(t.Context(), client.AcquireRequest{Key: "k", RunID: "r", RequestCost: client.Cost(1)})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := g.Lease.Settle(t.Context(), f.Units+5); err != nil {
+		t.Fatal(err)
+	}
+	if d, err := c.Check(t.Context(), client.CheckRequest{Key: "k"}); err != nil || d.Allowed || d.Remaining != 0 {
+		t.Errorf("%+v, %v", d, err)
+	}
+}

@@ -349,11 +349,11 @@ func (l *Limiter) grant(req *sluicev1.AcquireRequest, inUse int) *sluicev1.Acqui
 	return l.rulesLocked(req.GetKey()).grant(req, uint32(inUse))
 }
 
-// giveBack gives units of key back that decide or grant has counted. It locks l.mu.
-func (l *Limiter) giveBack(key string, units uint32) {
+// giveBack gives units of key back that decide or grant has counted, or counts more if units is negative. It locks l.mu.
+func (l *Limiter) giveBack(key string, units int64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if r := l.rulesLocked(key); r.units != nil {
-		r.counted -= units
+		r.counted = fakelimiter.AddUnits(r.counted, -units)
 	}
 }

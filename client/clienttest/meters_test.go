@@ -125,3 +125,45 @@ func TestLimitsWithMetersBeforeANode(t *testing.T) {
 		t.Errorf("want 830 tokens used of one key and 30 of the other: %+v", d)
 	}
 }
+
+// Settlements neither take a count below 0, when Limit has forgotten what was reserved, nor around from its largest value.
+func TestSettlementsDoNotWrapAround(t *testing.T) {
+	for _, test := range []struct {
+		name       string
+		limitAgain bool
+		used       []uint32 // by one reservation each
+		left       uint32
+	}{
+		{"overdrawn", false, []uint32{150}, 0},
+		{"overdrawn by 2³²", false, []uint32{1e9, 1e9, 1e9, 1e9, 1<<32 - 4e9}, 0},
+		{"given back after Limit", true, []uint32{0}, 100},
+	} {
+		l := clienttest.New(t)
+		c := l.Client()
+		limit := func() {
+			l.Limit("k", 100)
+			l.LimitMeter("k", "tokens", 100)
+		}
+		limit()
+		var leases []*client.Lease
+		for i := range test.used {
+			g, err := c.Acquire(t.Context(), client.AcquireRequest{Key: "k", RunID: fmt.Sprint(i), RequestCost: client.Cost(10), Meters: tokens(10)})
+			if err != nil || !g.Granted {
+				t.Fatalf("%s: %+v, %v", test.name, g, err)
+			}
+			leases = append(leases, g.Lease)
+		}
+		if test.limitAgain {
+			limit()
+		}
+		for i, units := range test.used {
+			if err := leases[i].SettleMeters(t.Context(), &units, tokens(units)); err != nil {
+				t.Fatal(err)
+			}
+		}
+		d, err := c.Check(t.Context(), client.CheckRequest{Key: "k", Cost: client.Cost(0), Meters: tokens(0)})
+		if err != nil || d.Remaining != test.left || d.Meters["tokens"].Remaining != test.left {
+			t.Errorf("%s: %d units and %d tokens are left, want %d (%v)", test.name, d.Remaining, d.Meters["tokens"].Remaining, test.left, err)
+		}
+	}
+}

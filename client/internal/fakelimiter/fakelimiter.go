@@ -49,8 +49,8 @@ type Limiter struct {
 	Grant func(req *sluicev1.AcquireRequest, inUse int) *sluicev1.AcquireResponse
 
 	// Return, if set, gives units back that Decide or Grant has counted for a key. If more were used than counted, units
-	// is that number modulo 2³². It must not call methods of the Limiter, which is locked meanwhile.
-	Return func(key string, units uint32)
+	// is negative. It must not call methods of the Limiter, which is locked meanwhile.
+	Return func(key string, units int64)
 	// IgnoresCosts says that releases settle no costs, as those of older nodes.
 	IgnoresCosts bool
 	// IgnoresMeters says that calls are answered as if they named no meters, as by older nodes.
@@ -196,7 +196,7 @@ func (f *Limiter) decideLocked(req *sluicev1.CheckRequest) *sluicev1.Decision {
 		return f.Decide(req)
 	}
 	cost := costOf(req)
-	d := &sluicev1.Decision{Limit: f.Units, Remaining: f.Units - f.used, Exactness: sluicev1.Exactness_EXACTNESS_EXACT}
+	d := &sluicev1.Decision{Limit: f.Units, Remaining: f.Units - min(f.used, f.Units), Exactness: sluicev1.Exactness_EXACTNESS_EXACT}
 	switch {
 	case f.Deny != 0:
 		d.Reason = f.Deny

@@ -138,7 +138,7 @@ func (f *Limiter) grantLocked(req *sluicev1.AcquireRequest, inUse int) *sluicev1
 	if inUse >= f.Slots && !req.GetWithoutSlot() {
 		res.Reason, res.RetryAfterMs = sluicev1.Reason_REASON_CONCURRENCY_LIMITED, proto.Uint32(4_200)
 		if req.RequestCost != nil {
-			res.Decision = &sluicev1.Decision{Allowed: true, Limit: f.Units, Remaining: f.Units - f.used, Exactness: res.Exactness}
+			res.Decision = &sluicev1.Decision{Allowed: true, Limit: f.Units, Remaining: f.Units - min(f.used, f.Units), Exactness: res.Exactness}
 		}
 		return res
 	}
@@ -204,12 +204,12 @@ func (f *Limiter) Release(_ context.Context, req *sluicev1.ReleaseRequest) (*slu
 	delete(f.leases, req.GetLeaseId())
 	settled := held && req.Cost != nil && !f.IgnoresCosts
 	if settled {
-		f.returnLocked(l.key, l.units-req.GetCost()) // which wraps around if it cost more
+		f.returnLocked(l.key, int64(l.units)-int64(req.GetCost()))
 	}
 	metersSettled := held && len(f.known(req.GetMeters())) > 0
 	if metersSettled {
 		for name, units := range req.GetMeters() {
-			f.countMeterLocked(l.key, name, units-l.meters[name])
+			f.countMeterLocked(l.key, name, int64(units)-int64(l.meters[name]))
 		}
 	}
 	return &sluicev1.ReleaseResponse{Released: held, Settled: settled, MetersSettled: metersSettled}, nil

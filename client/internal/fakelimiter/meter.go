@@ -45,10 +45,10 @@ func (f *Limiter) MeterUsed(key, name string) uint32 {
 	return f.meters[meterID{key, name}].used
 }
 
-// countMeterLocked counts units of a meter. To give n units back, pass -n modulo 2³². f.mu must be locked.
-func (f *Limiter) countMeterLocked(key, name string, units uint32) {
+// countMeterLocked counts units of a meter. Negative units are given back. f.mu must be locked.
+func (f *Limiter) countMeterLocked(key, name string, units int64) {
 	m := f.meters[meterID{key, name}]
-	m.used += units
+	m.used = AddUnits(m.used, units)
 	f.meters[meterID{key, name}] = m
 }
 
@@ -88,13 +88,13 @@ func (f *Limiter) addMetersLocked(req *sluicev1.CheckRequest, d *sluicev1.Decisi
 	switch {
 	case counted && d.GetAllowed():
 		for name, units := range meters {
-			f.countMeterLocked(req.GetKey(), name, units)
+			f.countMeterLocked(req.GetKey(), name, int64(units))
 			if m := d.Meters[name]; m.GetLimit() > 0 && units > 0 {
 				m.Remaining, m.ResetAfterMs = m.GetRemaining()-units, minute
 			}
 		}
 	case counted:
-		f.returnLocked(req.GetKey(), costOf(req))
+		f.returnLocked(req.GetKey(), int64(costOf(req)))
 		if d.Remaining = min(d.GetRemaining()+costOf(req), d.GetLimit()); d.GetRemaining() == d.GetLimit() {
 			d.ResetAfterMs = 0
 		}

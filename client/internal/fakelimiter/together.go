@@ -2,6 +2,7 @@ package fakelimiter
 
 import (
 	"context"
+	"math"
 
 	"google.golang.org/protobuf/proto"
 
@@ -34,10 +35,10 @@ func (f *Limiter) CheckAll(ctx context.Context, req *sluicev1.CheckAllRequest) (
 	var waits allWaits
 	for i, d := range res.GetDecisions() {
 		if check := req.GetChecks()[i]; d.GetAllowed() {
-			f.returnLocked(check.GetKey(), costOf(check))
+			f.returnLocked(check.GetKey(), int64(costOf(check)))
 			d.Remaining += costOf(check)
 			for name, m := range d.GetMeters() {
-				f.countMeterLocked(check.GetKey(), name, -check.GetMeters()[name])
+				f.countMeterLocked(check.GetKey(), name, -int64(check.GetMeters()[name]))
 				m.Remaining = min(m.GetRemaining()+check.GetMeters()[name], m.GetLimit())
 			}
 		} else {
@@ -84,13 +85,18 @@ func (f *Limiter) AcquireAll(ctx context.Context, req *sluicev1.AcquireAllReques
 	return res, nil
 }
 
-// returnLocked gives units back that were counted for a key. To count n more, pass -n modulo 2³². f.mu must be locked.
-func (f *Limiter) returnLocked(key string, units uint32) {
+// returnLocked gives units back that were counted for a key, or counts more if units is negative. f.mu must be locked.
+func (f *Limiter) returnLocked(key string, units int64) {
 	if f.Return != nil {
 		f.Return(key, units)
 		return
 	}
-	f.used -= units
+	f.used = AddUnits(f.used, -units)
+}
+
+// AddUnits returns count plus units, which may be negative. The result stops at 0 and at the largest uint32.
+func AddUnits(count uint32, units int64) uint32 {
+	return uint32(min(max(int64(count)+units, 0), math.MaxUint32))
 }
 
 // allWaits finds the longest wait of several denials.
