@@ -11,6 +11,7 @@ import (
 	"os"
 	"os/exec"
 	"os/signal"
+	"strings"
 	"sync/atomic"
 	"syscall"
 	"time"
@@ -107,7 +108,11 @@ func (a *acquisition) run(cmd *cobra.Command, args []string) error {
 	defer messages.Close()
 	g, err := c.Acquire(cmd.Context(), a.req)
 	if err != nil {
-		return a.tier.rename(a.flags.explainClient(err))
+		err = a.tier.rename(a.flags.explainClient(err))
+		if problem, ok := strings.CutPrefix(err.Error(), "--request-cost: "); ok && a.req.WithoutSlot {
+			return errors.New("--reserve: " + problem)
+		}
+		return err
 	}
 	if !g.Granted {
 		// The text goes to the standard error, as the standard output belongs to the command.

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"strings"
@@ -91,8 +92,7 @@ func withFlag(message string) string {
 	if problem == "no such tier" {
 		problem = "the node's policy has no such tier; upper and lower case count"
 	}
-	if field == "/meters" {
-		field = "/meter"
-	}
-	return "--" + strings.ReplaceAll(strings.TrimSuffix(field[1:], "_id"), "_", "-") + ": " + problem
+	field = strings.TrimPrefix(field[1:], "runs/0/") // the client sends a reservation as a list of one
+	flag := map[string]string{"meters": "meter", "run_id": "run", "task_id": "task", "ttl_ms": "ttl"}[field]
+	return "--" + cmp.Or(flag, strings.ReplaceAll(field, "_", "-")) + ": " + problem
 }

@@ -185,6 +185,16 @@ func emptyCounts(f *pflag.Flag) bool {
 	return isList || f.Name == "http" || f.Name == "admin"
 }
 
+// A numberValue is the value of a flag that takes a whole number. Leading zeros do not count: pflag would read 010 as 8.
+type numberValue struct{ pflag.Value }
+
+// leadingZeros matches the zeros with which a number begins, and the digit after them.
+var leadingZeros = regexp.MustCompile(`^0[0_]*(\d)`)
+
+func (n numberValue) Set(text string) error {
+	return n.Value.Set(leadingZeros.ReplaceAllString(text, "$1"))
+}
+
 // A listValue is the value of a flag that takes a list. Entries are separated by commas or line breaks. White space
 // around an entry, and empty entries, are dropped. As in CSV, an entry in quotes may contain commas.
 type listValue struct {
@@ -194,16 +204,19 @@ type listValue struct {
 	hasText bool // the last text for Set was not empty
 }
 
-// readListsAlike replaces the value of each list flag, of root and all its subcommands, by a listValue. It must be called
-// before flags are parsed.
-func readListsAlike(root *cobra.Command) {
+// readValuesAlike replaces the value of each list flag, of root and all its subcommands, by a listValue, and that of each flag for
+// a whole number by a numberValue. It must be called before flags are parsed.
+func readValuesAlike(root *cobra.Command) {
 	root.Flags().VisitAll(func(f *pflag.Flag) {
 		if list, ok := f.Value.(pflag.SliceValue); ok && f.Value.Type() == "stringSlice" {
 			f.Value, f.DefValue = &listValue{Value: f.Value, SliceValue: list}, strings.Trim(f.DefValue, "[]")
 		}
+		if f.Value.Type() == "int" || f.Value.Type() == "uint32" {
+			f.Value = numberValue{f.Value}
+		}
 	})
 	for _, cmd := range root.Commands() {
-		readListsAlike(cmd)
+		readValuesAlike(cmd)
 	}
 }
 

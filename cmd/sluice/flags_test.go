@@ -163,3 +163,24 @@ func TestArgumentsInPlaceOfFlags(t *testing.T) {
 		}
 	}
 }
+
+// Scripts pad numbers with zeros, which does not make them octal. A prefix that names a base still counts.
+func TestLeadingZerosDoNotCount(t *testing.T) {
+	numbers := 0
+	for _, root := range []*cobra.Command{newRoot(), newRatelimit()} {
+		eachFlag(root, func(cmd *cobra.Command, flag *pflag.Flag) {
+			if !strings.Contains(flag.Value.Type(), "int") {
+				return
+			}
+			numbers++
+			for text, want := range map[string]string{"010": "10", "009": "9", "0_10": "10", "00": "0", "100": "100", "1_000": "1000", "0x10": "16", "0o10": "8"} {
+				if err := flag.Value.Set(text); err != nil || flag.Value.String() != want {
+					t.Errorf("%s --%s %s is %s, want %s (%v)", cmd.Name(), flag.Name, text, flag.Value, want, err)
+				}
+			}
+		})
+	}
+	if numbers < 10 {
+		t.Errorf("only %d flags for numbers were found", numbers)
+	}
+}

@@ -118,6 +118,6 @@ that a list of allowed names is refused.`,
 			return err
 		}
 	}
-	readListsAlike(root)
+	readValuesAlike(root)
 	return root
 }

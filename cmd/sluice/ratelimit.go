@@ -58,7 +58,7 @@ func (s *standIn) command() *cobra.Command {
 		},
 	}
 	s.addAll(cmd)
-	readListsAlike(cmd)
+	readValuesAlike(cmd)
 	s.adjust = s.adjustConfig
 	return cmd
 }

@@ -54,3 +54,22 @@ func TestReserveAndRelease(t *testing.T) {
 	t.Setenv(leaseVariable, "")
 	release("--lease-id: is missing: sluice acquire prints it")
 }
+
+// An error about a field of the request names the flag that has set it.
+func TestErrorsAboutLeasesNameTheirFlags(t *testing.T) {
+	addr := startNode(t, sharedPolicy)
+	for flag, value := range map[string]string{
+		"--ttl": "11m", "--request-cost": "1000000001", "--reserve": "1000000001", "--run": strings.Repeat("r", 300), "--task": strings.Repeat("t", 300),
+	} {
+		code, _, stderr := command(t, "", "acquire", "--addr", addr, "--key", "k", flag, value)
+		if code != exitFailed || !strings.HasPrefix(stderr, "sluice: "+flag+": ") {
+			t.Errorf("%s: %d %s", flag, code, stderr)
+		}
+	}
+	if _, _, stderr := command(t, "", "acquire", "--addr", addr, "--key", "k", "--reserve", "1", "--tier", "none"); !strings.HasPrefix(stderr, "sluice: --tier: ") {
+		t.Errorf("--tier of a reservation: %s", stderr)
+	}
+	if got := withFlag("/lease_id: is required"); got != "--lease-id: is required" {
+		t.Error(got)
+	}
+}
