@@ -52,12 +52,12 @@ func TestPolicyCheckHoldsChargesToTheRules(t *testing.T) {
 }
 
 // Envoy's rules know no API keys. A key in the environment is meant for other commands, and does no harm.
-func TestPolicyCheckRefusesAKeyForEnvoyConfigurations(t *testing.T) {
-	if code, out, stderr := command(t, "", "policy", "check", shopRules, "--key", "k"); code != exitFailed || !strings.Contains(stderr, "--key: needs a policy file") {
+func TestPolicyCheckWarnsOfAKeyForEnvoyConfigurations(t *testing.T) {
+	if code, out, stderr := command(t, "", "policy", "check", shopRules, "--key", "k"); code != 0 || !strings.Contains(stderr, "--key is ignored") {
 		t.Errorf("exit code %d: %s%s", code, out, stderr)
 	}
 	t.Setenv("SLUICE_KEY", "k")
-	if code, _, stderr := command(t, "", "policy", "check", shopRules); code != 0 {
+	if code, _, stderr := command(t, "", "policy", "check", shopRules); code != 0 || stderr != "" {
 		t.Errorf("with SLUICE_KEY: exit code %d: %s", code, stderr)
 	}
 }

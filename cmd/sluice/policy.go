@@ -57,7 +57,7 @@ a folder with such files. Give both to see whether they fit together.`,
 			}
 			if envoyConfig == "" && isEnvoyConfig(args[0]) {
 				if f := cmd.Flags().Lookup("key"); f.Changed && f.Annotations[setByVariable] == nil {
-					return errors.New("--key: needs a policy file, as the rules of envoyproxy/ratelimit know no API keys: give a policy, or leave --key out")
+					cmd.PrintErrln("sluice: --key is ignored, as the rules of envoyproxy/ratelimit know no API keys: it needs a policy file")
 				}
 				c, err := rules.Load(args[0], false)
 				if err != nil {
