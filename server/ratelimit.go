@@ -16,7 +16,7 @@ const countsAlone = "it has no --join (SLUICE_JOIN), so it counts alone: with se
 // count together without being told.
 func (n *Node) initReplica(c *Config) {
 	n.ratelimit = c.Ratelimit
-	n.unjoined = (c.Ratelimit != nil || c.XDS != nil) && (c.Cluster == nil || len(c.Cluster.Join) == 0)
+	n.unjoined = (c.Ratelimit != nil || c.XDS != nil) && (c.Cluster == nil || len(seeds(c.Cluster.Join)) == 0)
 	if n.unjoined {
 		n.log.Warn("this node may let too much pass", "cause", countsAlone)
 	}

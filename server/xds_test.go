@@ -198,7 +198,7 @@ func TestOperatorsSeeTheRulesByXDS(t *testing.T) {
 	t.Parallel()
 	c, x := newNodes(t), newXDSServer(t)
 	var log testlog.Log
-	m := c.start("a", x.with, func(c *server.Config) { c.Log = log.Logger(slog.LevelInfo) })
+	m := c.start("a", x.with, func(c *server.Config) { c.Log, c.Cluster.Join = log.Logger(slog.LevelInfo), []string{" "} })
 	year, other := shopByXDS(10, rlsv3.RateLimitUnit_YEAR), &rlsv3.RateLimitConfig{Domain: "other"}
 	x.send(year, other)
 	x.send(other, year)
