@@ -129,9 +129,6 @@ func (r *acquiredKey) insertAll(t *Table, kept []Identity) bool {
 // answer.Granted says whether this one would have been granted alone. It finds the record again and concludes the meters itself.
 // Call it once, after decide, with the partition locked.
 func (r *acquiredKey) conclude(t *Table, granted bool) {
-	if r.partition == nil { // decide has refused it
-		return
-	}
 	r.findAgain()
 	if len(r.Meters.list()) > 0 {
 		r.concludeMeters(granted)

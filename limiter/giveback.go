@@ -4,7 +4,7 @@ import "time"
 
 // GiveBack takes units of a key out of its windows again, the oldest first, but only those admitted in the last per, and never
 // more than there are. It is for who counted too much and cannot name a lease for it. run and nonce are random; a second call
-// with the same takes nothing. It locks the key's partition, and records the change for the copies.
+// with the same within MinTTL takes nothing. It locks the key's partition, and records the change for the copies.
 //
 // returned is false, and nothing has changed, if the key has no such units, or if too many keys have leases. The error is
 // ErrUndecided if the partition may not be decided for at now.
