@@ -224,3 +224,10 @@ func read(t *testing.T, file string) []byte {
 	}
 	return b
 }
+
+// A chart can read only its own files, so it has a copy.
+func TestTheChartHasTheSameAlerts(t *testing.T) {
+	if string(read(t, "chart/alerts.yaml")) != string(read(t, "alerts/alerts.yaml")) {
+		t.Error("run: cp deploy/alerts/alerts.yaml deploy/chart")
+	}
+}
