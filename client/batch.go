@@ -53,8 +53,9 @@ func (c *Client) CheckBatch(ctx context.Context, checks []CheckRequest) ([]Resul
 	return results, err
 }
 
-// checkBatch does the work of CheckBatch, and returns what CheckBatch returns. It blocks for the call's timeout at most, and
-// applies the fail policy itself. It does not notify the observers: CheckBatch does. asked is the present time.
+// checkBatch does the work of CheckBatch. It returns a result for each check, with its own Err, or nil and an error if the whole
+// batch has failed. It blocks for the call's timeout at most, and applies the fail policy itself. It does not notify the
+// observers: CheckBatch does. asked is the present time.
 func (c *Client) checkBatch(ctx context.Context, checks []CheckRequest, asked time.Time) ([]Result, error) {
 	if len(checks) > maxChecks {
 		return nil, errField(contract.ValidationError, "/checks",
@@ -156,9 +157,9 @@ func (b *batch) askNodes(open []int) (again []int) {
 
 // askNode sends the checks with the indexes of part by one call, to the holder of partition if possible. It blocks until the
 // call has ended, until b.deadline at most. Then it takes b.mu, and stores each decision in b.results and each error in
-// b.errs. It adds the checks that the node could not decide now to b.unavailable. If the whole call fails it sets b.failed,
-// else b.decided. It calls noteOutcome itself, but leaves the fail policy to the caller. part must have only indexes that prepare
-// returned. Calls for different indexes may run at the same time.
+// b.errs. It adds the checks that the node could not decide now to b.unavailable. If the whole call fails, each check gets
+// that error, none is unavailable, and it sets b.failed; else b.decided. It calls noteOutcome itself, but leaves the fail policy to
+// the caller. part must have only indexes that prepare returned. Calls for different indexes may run at the same time.
 func (b *batch) askNode(part []int, partition int) {
 	req := &sluicev1.CheckBatchRequest{Checks: make([]*sluicev1.CheckRequest, len(part))}
 	for j, i := range part {

@@ -37,8 +37,8 @@ func (d AllDecision) Tightest() Decision {
 	return tightest
 }
 
-// tightestOf returns the decision or grant that refuses for longest or, if all allow, has the fewest units left. Of equal
-// ones it returns the first, and the zero value if there are none.
+// tightestOf returns the decision or grant that refuses for longest or, if all allow, has the fewest units left, and of those the
+// latest reset. Of equal ones it returns the first, and the zero value if there are none.
 func tightestOf[T interface{ standing() standing }](all []T) (tightest T) {
 	for i, one := range all {
 		if i == 0 || one.standing().isTighterThan(tightest.standing()) {

@@ -54,7 +54,7 @@ func (o *options) refuse(problem string) {
 }
 
 // validate returns an error that names the first option that is wrong, or nil. Call it after all options are applied. For a
-// timeout below 1 ms it only logs a warning.
+// positive timeout below 1 ms it only logs a warning.
 func (o *options) validate() error {
 	if o.timeout <= 0 {
 		o.refuse(fmt.Sprintf("WithTimeout: %v is not positive", o.timeout))

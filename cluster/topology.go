@@ -77,8 +77,8 @@ func (t *topology) setView(v *ring.View, members []gossip.Meta, self gossip.Meta
 	t.changedLocked()
 }
 
-// setHolder sets the holder of a partition, and wakes the watchers of Topology. It does nothing before the first view, or if
-// holder is "", not known: the last one stays as the best guess. It locks t.mu.
+// setHolder sets the holder of a partition, and wakes the watchers of Topology, even if it is the same. It does nothing before
+// the first view, or if holder is "", not known: the last one stays as the best guess. It locks t.mu.
 func (t *topology) setHolder(p limiter.PartitionID, holder string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

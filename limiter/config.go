@@ -53,8 +53,9 @@ const MaxPartitions = 1 << 16
 // MaxKeys is the largest number of keys of a table.
 const MaxKeys = 100_000_000
 
-// NewTable checks c and returns an empty table, or an error that names the wrong field and its range. With c.Shared no partition
-// may be decided for until Permit; otherwise all may, for ever. The caller calls Sweep regularly; a table need not be closed.
+// NewTable checks c and returns an empty table, or an error that names the wrong field and its range. Partitions and MaxKeys
+// have no defaults. With c.Shared no partition may be decided for until Permit; otherwise all may, for ever. The caller calls
+// Sweep regularly; a table need not be closed.
 func NewTable(c Config) (*Table, error) {
 	switch {
 	case c.Partitions < 1 || c.Partitions > MaxPartitions:

@@ -155,7 +155,7 @@ func (s *leaseSet) listOf(l *Lease) *leases {
 	return &s.live
 }
 
-// liveOf returns the lease or reservation that s keeps by run, a result of leaseHash, and the list that it is in; both are nil if
+// liveOf returns the list that has the lease or reservation of run, a result of leaseHash, and that lease; both are nil if
 // there is none. It ignores tombstones. The lease may have expired, so call expireRun first. s must not be nil.
 func (s *leaseSet) liveOf(run RunHash) (*leases, *lease) {
 	if l, ok := s.live.byRun[run]; ok {

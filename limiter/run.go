@@ -78,8 +78,8 @@ type Grant struct {
 // whatever a.TTL is. SameAttempt tells, from a.Nonce and Grant.Nonce, whether that was a retry.
 //
 // The error is ErrConflict if the live lease has another tier or task_id, ErrGone for a retry whose lease was
-// released meanwhile, and ErrUndecided if the partition may not be
-// decided for at now. With an error nothing was taken, and of the Grant only the Permit counts. It keeps no reference to a.
+// released meanwhile, and ErrUndecided if the partition may not be decided for at now. With an error nothing was taken, and of
+// the Grant only the Permit counts: the instant before which the caller must send its reply. It keeps no reference to a.
 func (t *Table) Acquire(a *Acquisition, now Instant) (Grant, error) {
 	p := &t.partitions[a.Key.Partition]
 	p.mu.Lock()
