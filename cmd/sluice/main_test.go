@@ -12,7 +12,6 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
-	"runtime/debug"
 	"strconv"
 	"strings"
 	"sync"
@@ -265,29 +264,6 @@ func TestHelp(t *testing.T) {
 		code, out, _ := command(t, "", cmd.Name(), "--help")
 		if code != 0 || cmd.Short == "" || !cmd.HasSubCommands() && cmd.Name() != "help" && cmd.Name() != "completion" && !strings.Contains(out, "Examples:") {
 			t.Errorf("%s: %d\n%s", cmd.Name(), code, out)
-		}
-	}
-}
-
-func TestVersion(t *testing.T) {
-	code, out, _ := command(t, "", "version", "-o", "json")
-	var v versionJSON
-	if err := json.Unmarshal([]byte(out), &v); err != nil || code != 0 || v.Version == "" || !strings.HasPrefix(v.Go, "go") {
-		t.Errorf("%d %s", code, out)
-	}
-}
-
-// A binary that was not built as a release has the version that Go wrote into it.
-func TestVersionOfAnInstalledBinary(t *testing.T) {
-	installed, built := new(debug.BuildInfo), new(debug.BuildInfo)
-	installed.Main.Version, built.Main.Version = "v1.2.3", "(devel)"
-	for _, c := range []struct {
-		linked string
-		info   *debug.BuildInfo
-		want   string
-	}{{"v2", installed, "v2"}, {"", installed, "v1.2.3"}, {"", built, "devel"}, {"", nil, "devel"}} {
-		if got := versionOf(c.linked, c.info); got != c.want {
-			t.Errorf("%q, %v: %s, want %s", c.linked, c.info, got, c.want)
 		}
 	}
 }

@@ -1,7 +1,9 @@
 package main
 
 import (
+	_ "embed"
 	"fmt"
+	"regexp"
 	"runtime"
 	"runtime/debug"
 	"slices"
@@ -10,13 +12,19 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// The linker sets these variables for releases: see deploy/image/build. They are empty in other builds, so use
-// programVersion and fromGit.
+// versionFile has the version of all that is released: program, package, image, chart and clients.
+//
+//go:embed VERSION
+var versionFile string
+
+// The linker sets these variables for releases: see deploy/image/build. They are empty in other builds, so use currentVersion.
 var (
-	version string
-	commit  string
-	date    string // of the commit
+	commit string
+	date   string // of the commit
 )
+
+// dirty follows the commit of a program that was built with uncommitted changes.
+const dirty = "-dirty"
 
 // versionJSON is the version as `version -o json` prints it.
 type versionJSON struct {
@@ -30,9 +38,9 @@ type versionJSON struct {
 
 // currentVersion returns the version of this program.
 func currentVersion() versionJSON {
-	v := versionJSON{Version: programVersion(), Commit: commit, Date: date, Go: runtime.Version(), OS: runtime.GOOS, Arch: runtime.GOARCH}
-	if v.Commit == "" {
-		v.Commit, v.Date = fromGit()
+	v := versionJSON{Version: strings.TrimSpace(versionFile), Commit: commit, Date: date, Go: runtime.Version(), OS: runtime.GOOS, Arch: runtime.GOARCH}
+	if info, ok := debug.ReadBuildInfo(); ok && v.Commit == "" {
+		v.Commit, v.Date = commitOf(info)
 	}
 	return v
 }
@@ -63,38 +71,41 @@ func newVersion() *cobra.Command {
 	return cmd
 }
 
-// programVersion returns the version of the release, or the module's version that Go wrote into the binary, as `go
-// install` makes it do. Without either it returns "devel".
-func programVersion() string {
-	info, _ := debug.ReadBuildInfo()
-	return versionOf(version, info)
+// programVersion returns the version that nodes report to operators, in `sluice status`, metrics and traces.
+func programVersion() string { return currentVersion().withCommit() }
+
+// withCommit returns the version with the short commit, as 0.1.0+81ade0e12345 or 0.1.0+81ade0e12345-dirty, so that builds of
+// one version can be told apart during an upgrade. If the commit is not known, it returns the version alone.
+func (v versionJSON) withCommit() string {
+	if v.Commit == "" {
+		return v.Version
+	}
+	short := fmt.Sprintf("%s+%.12s", v.Version, strings.TrimSuffix(v.Commit, dirty))
+	if strings.HasSuffix(v.Commit, dirty) {
+		return short + dirty
+	}
+	return short
 }
 
-// versionOf returns linked if it is not empty, else the version in info, else "devel". info may be nil.
-func versionOf(linked string, info *debug.BuildInfo) string {
-	switch {
-	case linked != "":
-		return linked
-	case info == nil || info.Main.Version == "" || info.Main.Version == "(devel)":
-		return "devel"
-	}
-	return info.Main.Version
-}
+// pseudoVersion matches the version that Go gives a module at a commit without a tag. The group is the short commit.
+var pseudoVersion = regexp.MustCompile(`\d{14}-([0-9a-f]{12})$`)
 
-// fromGit returns the commit that the program was built from, and the commit's time, as Go wrote them into the
-// binary. Both are empty if it was not built in a git work tree.
-func fromGit() (commit, date string) {
-	info, ok := debug.ReadBuildInfo()
-	if !ok {
-		return "", ""
+// commitOf returns the commit that Go wrote into a binary, and the commit's time in RFC 3339. After `go install MODULE@COMMIT` it
+// returns the short commit and no time. Both are empty if info, which must not be nil, has no commit.
+func commitOf(info *debug.BuildInfo) (commit, date string) {
+	if m := pseudoVersion.FindStringSubmatch(info.Main.Version); m != nil {
+		commit = m[1]
 	}
+	var suffix string
 	for _, s := range info.Settings {
-		switch s.Key {
-		case "vcs.revision":
+		switch {
+		case s.Key == "vcs.revision":
 			commit = s.Value
-		case "vcs.time":
+		case s.Key == "vcs.time":
 			date = s.Value
+		case s.Key == "vcs.modified" && s.Value == "true":
+			suffix = dirty
 		}
 	}
-	return commit, date
+	return commit + suffix, date
 }

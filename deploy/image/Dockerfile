@@ -1,8 +1,8 @@
 # The image of a node: the static binary, and nothing else but the authorities that a collector's
-# certificate may need. `make image` writes the same without Docker. From the repository's root:
+# certificate may need. `make image` writes the same without Docker. From the repository's root (the build
+# arguments are optional: with them `sluice status` tells builds of one version apart):
 #
-#   docker build -f deploy/image/Dockerfile -t sluice \
-#     --build-arg VERSION="$(git describe --tags --always --abbrev=12)" --build-arg COMMIT="$(git rev-parse HEAD)" \
+#   docker build -f deploy/image/Dockerfile -t sluice --build-arg COMMIT="$(git rev-parse HEAD)" \
 #     --build-arg DATE="$(TZ=UTC git show -s --date=format-local:%Y-%m-%dT%H:%M:%SZ --format=%cd)" .
 ARG GO_VERSION=1.26.8
 
@@ -11,13 +11,11 @@ WORKDIR /src
 COPY go.mod go.sum ./
 RUN go mod download
 COPY . .
-ARG VERSION
 ARG COMMIT
 ARG DATE
 ARG TARGETOS
 ARG TARGETARCH
-RUN : "${VERSION:?give --build-arg VERSION}" "${COMMIT:?give --build-arg COMMIT}" "${DATE:?give --build-arg DATE}" && \
-    GOOS=$TARGETOS GOARCH=$TARGETARCH deploy/image/build /sluice
+RUN GOOS=$TARGETOS GOARCH=$TARGETARCH deploy/image/build /sluice
 RUN cd deploy/image && go run ./authorities > /ca-certificates.crt
 # Envoy Gateway runs /bin/ratelimit, and kubectl exec looks for sluice in PATH. COPY keeps the links in a folder.
 RUN mkdir /links && ln -s ../sluice /links/ratelimit && ln -s ../sluice /links/sluice
