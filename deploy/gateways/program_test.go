@@ -68,6 +68,8 @@ type setup struct {
 	listener   string    // "": a free address
 	edits      []edit
 	beside     map[string]string // files to copy into the gateway's folder, by their names there
+
+	keepAddresses bool // the files already have the addresses of this test
 }
 
 // The host and port of an address, as host:port or in Envoy's YAML.
@@ -173,6 +175,10 @@ func (p *program) write(t *testing.T, folder string, s setup) {
 
 // replacement returns what stands for an address of the files.
 func (s *setup) replacement(t *testing.T, host, port string, own map[string]string) string {
+	at := net.JoinHostPort(host, port)
+	if s.keepAddresses {
+		return at
+	}
 	node := host[len(host)-1] - '1'
 	switch port {
 	case "7070":
@@ -184,7 +190,6 @@ func (s *setup) replacement(t *testing.T, host, port string, own map[string]stri
 	case "8080":
 		return s.listener
 	}
-	at := net.JoinHostPort(host, port)
 	if own[at] == "" {
 		own[at] = freeAddress(t)
 	}
