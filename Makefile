@@ -268,6 +268,13 @@ load-image: bin/image/ca-certificates.crt
 	set -e; for arch in $(ARCH); do CGO_ENABLED=0 GOOS=linux GOARCH=$$arch $(GO) build -C bench -trimpath -o ../bin/image/load-$$arch ./cmd/siege; \
 		$(call archive,$(LOAD_IMAGE),load-$$arch); done
 
+PLATFORMS ?= $(foreach os,linux darwin windows,$(addprefix $(os)/,$(ARCH)))
+# Each of PLATFORMS takes minutes, as it is built with the compiler's profile.
+.PHONY: dist
+dist: ## Write archives, Debian packages, images and the chart to bin/dist
+	rm -rf bin/dist
+	GO=$(GO) deploy/dist bin/dist $(PLATFORMS)
+
 # Try the chart with IMAGE on the cluster of KUBECONFIG, in a namespace of its own (ARGS="-from IMAGE" upgrades from another one).
 .PHONY: test-kubernetes
 test-kubernetes:
@@ -307,7 +314,7 @@ manifests: ## Render the chart's defaults to deploy/manifests, for kubectl
 test-deploy: test-alerts test-image test-chart test-schemas ## Check chart, manifests, image, dashboard and alerts
 	$(CHECK) $(GO) test -vet=off -count 1 ./compatible
 
-# Lint and render the chart with each sample of values, into bin/deploy, and run real nodes as its pods.
+# Lint and render the chart with each sample of values, into bin/deploy, and run real nodes as its pods. Test what make dist packs.
 .PHONY: test-chart
 test-chart:
 	@rm -rf bin/deploy && mkdir -p bin/deploy/all bin/deploy/builtin
