@@ -5,6 +5,7 @@ import (
 	"hash/fnv"
 	"io"
 	"net"
+	"net/netip"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -127,6 +128,7 @@ func Start(c Config) (_ *Node, err error) {
 		return nil, err
 	}
 	n.Peer = advertised(lis.Addr().String(), c.Advertise)
+	n.replaceWildcards()
 	n.mu.Lock() // the transport serves at once, and its handlers read n.transport once they have had the lock
 	n.transport = peer.New(peer.Config{
 		Name: c.Name, Listener: lis, Cluster: c.Secrets, Handler: (*handler)(n), Log: c.Log, Clock: c.Clock,
@@ -166,6 +168,18 @@ func advertised(listening, host string) string {
 		return listening
 	}
 	return net.JoinHostPort(host, port)
+}
+
+// replaceWildcards gives those of n.Peer, n.GRPC and n.Admin that stand for all interfaces the IP of gossip. Whoever dials 0.0.0.0
+// reaches his own machine, so the nodes would form no cluster. Call it before n is shared. It may block to resolve a name.
+func (n *Node) replaceWildcards() {
+	for _, address := range []*string{&n.Peer, &n.GRPC, &n.Admin} {
+		if at, err := netip.ParseAddrPort(*address); err == nil && at.Addr().IsUnspecified() {
+			if ip, err := gossip.AnnouncedIP(n.Gossip, n.Advertise); err == nil { // else gossip.Start fails, and says why
+				*address = advertised(*address, ip.String())
+			}
+		}
+	}
 }
 
 // Failed returns a channel with an error after which the node must end: see [peer.Transport.Failed].

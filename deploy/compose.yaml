@@ -39,16 +39,13 @@ services:
   node-1:
     <<: *node
     hostname: node-1
-    environment: {SLUICE_ADVERTISE: node-1}
     ports: ["127.0.0.1:7090:7090"]
   node-2:
     <<: *node
     hostname: node-2
-    environment: {SLUICE_ADVERTISE: node-2}
   node-3:
     <<: *node
     hostname: node-3
-    environment: {SLUICE_ADVERTISE: node-3}
 
   nginx:
     image: nginx:1.28-alpine

@@ -342,11 +342,7 @@ func (n *Node) serveAdmin(ctx context.Context, c *Config, hasher limiter.Hasher)
 	})
 	n.workers.Go(func() { n.reportFailure(n.admin.Serve(n.adminLis)) })
 	n.guards.admin.WarnIfOpen("operators", n.adminLis.Addr())
-	public := n.cluster.GossipAddr()
-	if c.Cluster.Advertise != "" { // may be a name, which a certificate has
-		public = n.cluster.Admin
-	}
-	c.Log.Info("the status page", "url", statusURL(n.adminLis.Addr(), public, n.guards.admin.Encrypted()))
+	c.Log.Info("the status page", "url", statusURL(n.adminLis.Addr(), n.cluster.Admin, n.guards.admin.Encrypted()))
 }
 
 // watchCluster blocks until the node's part in its cluster fails or a newer node takes its name, and sends that error to Failed.

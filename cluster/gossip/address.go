@@ -1,6 +1,7 @@
 package gossip
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -46,6 +47,17 @@ func (s *settled) resolveAddresses(ctx context.Context) error {
 	}
 	return nil
 }
+
+// AnnouncedIP returns the IP at which other nodes reach a member with this Bind and Advertise. It may block to resolve names. Its
+// error is that of Start.
+func AnnouncedIP(bind, advertise string) (netip.Addr, error) {
+	s := withDefaults(Config{Bind: bind, Advertise: advertise})
+	err := s.resolveAddresses(context.Background())
+	return s.announced(), err
+}
+
+// announced returns the IP that others are told. resolveAddresses must have succeeded.
+func (s *settled) announced() netip.Addr { return cmp.Or(s.advertise, s.bind.Addr()) }
 
 // oneAddress returns an IP for a host, which may be an IP or a name. Of several it prefers the first of IPv4. It blocks for up to
 // Timing.Lookup, and returns an error if the name has no address.

@@ -80,9 +80,8 @@ type seed struct {
 
 func (s seed) String() string { return net.JoinHostPort(s.host, strconv.Itoa(int(s.port))) }
 
-// settle validates a Config, and returns it with defaults and with its own addresses resolved, which may block for DNS. It parses
-// the seeds, but does not resolve them. Its error names the field or the flag.
-func settle(ctx context.Context, c Config) (settled, error) {
+// withDefaults returns c with the defaults of Timing, Log and Resolve, and with no address resolved.
+func withDefaults(c Config) settled {
 	s := settled{Config: c}
 	s.Timing = c.Timing.withDefaults()
 	if s.Log == nil {
@@ -93,6 +92,13 @@ func settle(ctx context.Context, c Config) (settled, error) {
 			return net.DefaultResolver.LookupNetIP(ctx, "ip", host)
 		}
 	}
+	return s
+}
+
+// settle validates a Config, and returns it with defaults and with its own addresses resolved, which may block for DNS. It parses
+// the seeds, but does not resolve them. Its error names the field or the flag.
+func settle(ctx context.Context, c Config) (settled, error) {
+	s := withDefaults(c)
 	if _, err := c.Meta.encode(); err != nil {
 		return settled{}, err
 	}

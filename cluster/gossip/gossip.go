@@ -95,11 +95,7 @@ func (g *Gossip) listen(ctx context.Context, id string) error {
 		return err
 	}
 	g.transport = t
-	own := g.config.advertise
-	if !own.IsValid() {
-		own = g.config.bind.Addr()
-	}
-	g.addr = netip.AddrPortFrom(own, uint16(t.GetAutoBindPort()))
+	g.addr = netip.AddrPortFrom(g.config.announced(), uint16(t.GetAutoBindPort()))
 
 	if len(g.config.Keys) > 0 {
 		keys := make([][]byte, len(g.config.Keys))

@@ -81,7 +81,7 @@ func (s *standIn) configure(ctx context.Context, cmd *cobra.Command) error {
 
 // setClusterPorts sets the flags --name, --peer and --gossip, unless SLUICE_… variables have set them. It opens no port. A node
 // that joins others gets ports 7071 and 7946 on the host of --grpc, or on the machine's own address if that host is a wildcard;
-// --advertise or --admin may be set to match. Any other node gets free ports on loopback. s.env.setPorts must have run. Errors go
+// --admin may be set to match. Any other node gets free ports on loopback. s.env.setPorts must have run. Errors go
 // to s.env.err.
 func (s *standIn) setClusterPorts(ctx context.Context) {
 	e := &s.env
@@ -105,9 +105,6 @@ func (s *standIn) setClusterPorts(ctx context.Context) {
 			return
 		}
 		host = own.String()
-		if !e.flags.Changed("peer") && !e.flags.Changed("gossip") {
-			e.set("advertise", host, "") // else the others would show 0.0.0.0 as this node's address
-		}
 	}
 	e.set("peer", net.JoinHostPort(host, "7071"), "")
 	e.set("gossip", net.JoinHostPort(host, "7946"), "")

@@ -21,7 +21,6 @@ type service struct {
 	Build       struct{ Context, Dockerfile string }
 	Image       string
 	Hostname    string
-	Environment map[string]string
 	Command     []string
 	Volumes     []string // SOURCE:TARGET:ro
 	Ports       []string // IP:PORT:PORT
@@ -142,10 +141,6 @@ func (c *composition) mounts(name string) map[string]string {
 
 // startNode runs the command of the service called name until the test ends. It does not wait until the node is ready.
 func (c *composition) startNode(name string) *process {
-	// Here the node listens on the address that others dial. In its container it listens on all, and must say which is its own.
-	if env := c.services[name].Environment; !maps.Equal(env, map[string]string{"SLUICE_ADVERTISE": name}) {
-		c.t.Errorf("%s has the environment %v, want only SLUICE_ADVERTISE with its name", name, env)
-	}
 	log, err := os.Create(filepath.Join(c.t.TempDir(), name+".log"))
 	if err != nil {
 		c.t.Fatal(err)
