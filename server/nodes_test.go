@@ -75,7 +75,9 @@ func (m *member) end(t *testing.T) {
 func (m *member) kill() {
 	ctx, cancel := context.WithCancel(context.Background())
 	cancel()
-	_ = m.Shutdown(ctx) // which returns the error of ctx
+	// Both return the error of ctx. Shutdown alone would announce a drain, and others might hear that.
+	_ = m.Cluster().Close(ctx)
+	_ = m.Shutdown(ctx)
 	m.conn.Close()
 }
 
