@@ -92,7 +92,7 @@ func (n *Node) WhyWaiting() string {
 	if !waits {
 		return ""
 	}
-	wait := "it waits until " + limiter.FormatPeriod(n.BootstrapAfter) + " after its start (--bootstrap-after)"
+	wait := "it waits until " + limiter.FormatPeriod(n.BootstrapAfter) + " after it has joined or started alone (--bootstrap-after)"
 	if len(missing) == 0 {
 		return wait + ", as its --data-dir is new: nodes that have yet to start may have counts on their disks"
 	}

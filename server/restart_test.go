@@ -123,7 +123,7 @@ func (c *nodes) stopAll() {
 // New nodes with a directory wait for others that may have counts, and say so.
 func TestAFirstStartNamesItsWait(t *testing.T) {
 	t.Parallel()
-	const why = "it waits until 1h after its start (--bootstrap-after), as its --data-dir is new"
+	const why = "it waits until 1h after it has joined or started alone (--bootstrap-after), as its --data-dir is new"
 	var log testlog.Log
 	keep := keepIn(t.TempDir())
 	c := newNodes(t)
