@@ -70,8 +70,9 @@ func (c *contestant) warmUp(ctx context.Context, period time.Duration) (float64,
 	if c.target == nil {
 		return 0, nil
 	}
-	if c.Open.Times > 0 { // the capacity counts, so it is that of a warm target
-		if _, err := c.load(ctx, order{For: period}); err != nil {
+	if c.Open.Times > 0 && c.generator != nil {
+		// The capacity counts, so it is that of a warm target. A throttled one would still be growing its heap.
+		if err := c.generator.call(order{For: period}, new(loadResult)); err != nil {
 			return 0, err
 		}
 	}
