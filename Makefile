@@ -123,9 +123,7 @@ compare-ratelimit:
 .PHONY: bench-report
 bench-report:
 	mkdir -p bin/bench
-	{ $(GO) test -run '^$$' -bench '^BenchmarkCheck$$/keys=10000000$$' -benchtime 3000000x -cpu 1 -count 5 ./limiter && \
-		$(GO) test -run '^$$' -bench BesideBulkWork -benchtime 1x ./limiter && \
-		$(GO) test -run '^$$' -bench '^BenchmarkCall$$' -count 5 ./server/metrics; } > bin/bench/engine.txt
+	$(GO) test -run '^$$' -bench BesideBulkWork -benchtime 1x ./limiter > bin/bench/engine.txt
 	cd bench && $(GO) run ./cmd/bench $(ARGS) > ../bin/bench/report.md
 
 .PHONY: proto
