@@ -76,7 +76,9 @@ func (m *member) kill() {
 	ctx, cancel := context.WithCancel(context.Background())
 	cancel()
 	// Both return the error of ctx. Shutdown alone would announce a drain, and others might hear that.
-	_ = m.Cluster().Close(ctx)
+	if c := m.Cluster(); c != nil {
+		_ = c.Close(ctx)
+	}
 	_ = m.Shutdown(ctx)
 	m.conn.Close()
 }
