@@ -194,7 +194,7 @@ func (r *request) decideHere(i int) bool {
 	n, c, now := r.node, r.calls[i], r.node.Clock()
 	var a peer.Answer
 	tier := n.tier(c)
-	decided := decideCall(n.table, c, tier, now, &a) || n.catchUp(c.Key.Partition) && decideCall(n.table, c, tier, now, &a)
+	decided := decideCall(n.table, c, tier, now, &a) || n.catchUp(c.Key.Partition) && decideCall(n.table, c, tier, n.Clock(), &a)
 	if decided {
 		r.answerDecided(i, &a, now)
 	}

@@ -74,8 +74,8 @@ func (n *Node) merge(ctx context.Context) {
 }
 
 // catchUp sends all changes to the copies if this node has a permit for p, and reports whether it has. A call that the table has
-// refused calls it, and asks the table again. Without it the call would wait for replicate, which a busy processor may delay for
-// longer than maxBehind. It locks n.mu.
+// refused calls it, and asks the table again, by a new reading of the clock: it waits for n.mu. Without it the call would wait
+// for replicate, which a busy processor may delay for longer than maxBehind.
 func (n *Node) catchUp(p limiter.PartitionID) bool {
 	if until, _ := n.table.PermitOf(p); until <= n.Clock() {
 		return false

@@ -1,8 +1,10 @@
 package cluster
 
 import (
+	"bytes"
 	"context"
 	"log/slog"
+	"runtime"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -102,5 +104,29 @@ func TestAHolderDecidesWhenItsChangesAreLate(t *testing.T) {
 				t.Fatalf("%s: decided in one step: %v; %d calls have waited", what, decided, waited)
 			}
 		}
+	}
+}
+
+// A call that waits for the node's lock to send late changes must not be decided by the clock from before. It would be counted
+// after the permit's end, and its caller told that the outcome is unknown.
+func TestACallIsNotCountedIfThePermitEndsWhileChangesAreSent(t *testing.T) {
+	h := startStoppedHolder(t)
+	key := limiter.Key{Partition: h.held[0]}
+	h.table.Check(key, h.tier, 1, h.Clock())
+	h.stopped.Add(int64(maxBehind + 1))
+	until := h.Clock().Add(time.Millisecond) // too soon for the node to notice a pause
+	call := &peer.Call{Kind: peer.Check, Key: key, Tier: "t", Of: h.tier, Cost: 1, HasCost: true, Deadline: until}
+	answers := make(chan peer.Answer)
+	h.mu.Lock()
+	h.table.Permit(key.Partition, until)
+	go func() { answers <- h.Ask(t.Context(), []*peer.Call{call})[0] }()
+	(&linked{t: t}).eventually("the call waits for the lock", func() bool {
+		stacks := make([]byte, 1<<20)
+		return bytes.Contains(stacks[:runtime.Stack(stacks, true)], []byte(").do(")) && bytes.Contains(stacks, []byte(").catchUp("))
+	})
+	h.stopped.Store(int64(until))
+	h.mu.Unlock()
+	if a := <-answers; !a.Undecided {
+		t.Errorf("the answer is %+v, want it undecided", a)
 	}
 }

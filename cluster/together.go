@@ -99,7 +99,7 @@ func (n *Node) decideAllHere(ctx context.Context, calls []*peer.Call) []peer.Ans
 // may lock n.mu, and does not wait for the copies.
 func (n *Node) decideHeld(calls []*peer.Call, now limiter.Instant) (answers []peer.Answer, all bool) {
 	if answers, all = decideTogether(n.table, calls, now); answers == nil && n.catchUp(calls[0].Key.Partition) {
-		return decideTogether(n.table, calls, now)
+		return decideTogether(n.table, calls, n.Clock())
 	}
 	return answers, all
 }

@@ -148,6 +148,7 @@ func (r *replica) call(domain, key, value string) (*ratelimitv3.RateLimitRespons
 func (r *replica) ask(domain, key, value string) string {
 	resp, err := r.call(domain, key, value)
 	if err != nil {
+		r.t.Log(r.grpc, err)
 		return status.Code(err).String()
 	}
 	answer := resp.GetOverallCode().String()
