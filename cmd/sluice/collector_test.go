@@ -33,7 +33,8 @@ func TestCollectorPercent(t *testing.T) {
 	}
 }
 
-// GOGC also counts stacks. So many goroutines must not multiply the garbage.
+// GOGC also counts stacks. So many goroutines must not multiply the garbage. What earlier tests have left in the heap counts
+// too: if that and the stacks exceed maxGarbage, Go's default holds.
 func TestManyStacksDoNotMultiplyGarbage(t *testing.T) {
 	done := make(chan struct{})
 	defer close(done)
@@ -56,8 +57,9 @@ func TestManyStacksDoNotMultiplyGarbage(t *testing.T) {
 	defer debug.SetGCPercent(debug.SetGCPercent(collectorPercent(live, roots, 0)))
 	goal := []metrics.Sample{{Name: "/gc/heap/goal:bytes"}}
 	metrics.Read(goal)
-	if got := goal[0].Value.Uint64(); got > live+maxGarbage+1<<20 {
-		t.Errorf("with %d bytes of stacks the next collection is at %d bytes, want %d and %d at most", roots, got, live, maxGarbage)
+	garbage := max(maxGarbage, live+roots)
+	if got := goal[0].Value.Uint64(); got > live+garbage+1<<20 {
+		t.Errorf("with %d bytes of stacks the next collection is at %d bytes, want %d and %d at most", roots, got, live, garbage)
 	}
 }
 
