@@ -69,7 +69,9 @@ func (m *mergeRig) merge() {
 		other.Check(k, tier, 1, at)
 		if m.r.IntN(10) == 0 {
 			_, _ = other.Acquire(&Acquisition{Key: k, Tier: tier, Run: RunHash{m.r.Uint64N(5), 0}, TTL: MinTTL, Nonce: 9}, at)
-			pieces = append(pieces, take(other))
+			if piece := take(other); len(piece.Bytes) > 0 { // denials change nothing, and nodes keep no empty piece
+				pieces = append(pieces, piece)
+			}
 		}
 	}
 	var state []byte
