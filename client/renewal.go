@@ -19,13 +19,14 @@ import (
 //	T/4      it may be renewed, if another lease is due
 //	T/3      it is due
 //	…        if that fails: again after T/60, then after pauses that double up to T/6, each changed by up to a fifth at
-//	         random: about seven tries
+//	         random. None takes more than half of the time that is left, down to T/30: about nine tries
 //	T        it is lost
 const (
 	dueAfter        = 3  // part of T
 	earlyBy         = 12 // part of T by which a lease may be renewed before it is due
 	minRenewalPause = 60 // part of T
 	maxRenewalPause = 6  // part of T
+	lastTryWithin   = 30 // part of T. Without it a lease is lost although the limiter is back 6 s before its 30 s end
 
 	// maxRenewals is the most that the API takes in one call.
 	maxRenewals = 10_000
@@ -164,7 +165,8 @@ func (s *slot) notRenewedLocked(now time.Time, e *Error) {
 	}
 	s.failed++
 	s.err = e
-	s.dueAt = now.Add(time.Duration(float64(pause) * (0.8 + 0.4*rand.Float64())))
+	pause = time.Duration(float64(pause) * (0.8 + 0.4*rand.Float64()))
+	s.dueAt = now.Add(min(pause, max(s.expires.Sub(now)/2, s.ttl/lastTryWithin)))
 }
 
 // takeDue returns the slots to renew now, at most maxRenewals, and how long that may take. They stay due until noteRenewals

@@ -106,7 +106,7 @@ func TestTrapRenewalIsTriedSeveralTimes(t *testing.T) {
 		c := newClient(t, limiter)
 		l := acquire(t, c, client.AcquireRequest{Key: "k", RunID: "r"})
 		limiter.Before("Renew", fakelimiter.Fail(codes.Unavailable))
-		pass(25 * time.Second)
+		pass(28900 * time.Millisecond)
 		if isLost(l) {
 			t.Fatalf("lost before its ttl had passed: %v", l.Err())
 		}

@@ -1,7 +1,7 @@
 // The slots and reservations that this process holds. They are renewed until they are given up:
 //
 //	T/3    after the last renewal a lease with time to live T is due; from T/4 on it goes along with others
-//	…      if that fails: again after T/60, then after pauses that double up to T/6
+//	…      if that fails: again after T/60, then after pauses that double up to T/6, and shrink towards the end
 //	T      it is lost
 import { randomBytes } from 'node:crypto'
 import { call, type CallOptions, type Outcome } from './call.js'
@@ -19,6 +19,15 @@ const underWay: Failure = { grpc: 'DEADLINE_EXCEEDED', message: 'an earlier call
 
 /** How many lost answers are looked after at a time. The slots of others come free when their leases expire. */
 const maxOrphans = 1000
+
+/**
+ * Returns in how many milliseconds to try a renewal again, after so many failures before this one. leftMs is how long the lease
+ * still lives. A pause takes half of that at most, down to T/30: so the lease survives if the limiter is back just before its end.
+ */
+export function renewalPause(ttlMs: number, failures: number, leftMs: number): number {
+  const pause = Math.min(ttlMs / 6, (ttlMs / 60) * 2 ** failures) * (0.8 + 0.4 * Math.random())
+  return Math.min(pause, Math.max(leftMs / 2, ttlMs / 30))
+}
 
 interface Held {
   renewal: LeaseRenewal
@@ -252,8 +261,8 @@ export class Leases {
         this.lose(lease.renewal.leaseId, lease.why)
         return
       }
-      const ttl = lease.renewal.ttlMs
-      lease.due = performance.now() + Math.min(ttl / 6, (ttl / 60) * 2 ** lease.failures++) * (0.8 + 0.4 * Math.random())
+      const failedAt = performance.now()
+      lease.due = failedAt + renewalPause(lease.renewal.ttlMs, lease.failures++, lease.expires - failedAt)
     })
   }
 

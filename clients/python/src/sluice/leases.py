@@ -25,8 +25,9 @@ from .v1 import rate_limiter_pb2 as pb
 log = logging.getLogger("sluice")
 
 # When a lease with the time to live T is renewed: T/3 after its last renewal, or T/12 earlier if another one is due.
-# After a failure again T/60 later, then after pauses that double up to T/6.
-_DUE, _EARLY, _MIN_AGAIN, _MAX_AGAIN = 1 / 3, 1 / 12, 1 / 60, 1 / 6
+# After a failure again T/60 later, then after pauses that double up to T/6. None takes more than half of the
+# time that is left, down to T/30: so the lease survives if the limiter is back just before its end.
+_DUE, _EARLY, _MIN_AGAIN, _MAX_AGAIN, _LAST_TRY = 1 / 3, 1 / 12, 1 / 60, 1 / 6, 1 / 30
 _MAX_RENEWALS = 10_000  # in one call
 
 # How a lease is released: for so long, by calls of at most half a second.
@@ -69,7 +70,8 @@ class Slot:
         pause = min(self.ttl * _MIN_AGAIN * 2**self.failures, self.ttl * _MAX_AGAIN)
         self.failures = min(self.failures + 1, 16)
         self.error = error
-        self.due = time.monotonic() + pause * random.uniform(0.8, 1.2)
+        now = time.monotonic()
+        self.due = now + min(pause * random.uniform(0.8, 1.2), max((self.expires - now) / 2, self.ttl * _LAST_TRY))
 
 
 @dataclass(eq=False)
