@@ -11,7 +11,7 @@ import (
 // that starts again takes its name over from its earlier process. Of two nodes that run with one name, the older one ends.
 
 // ErrSuperseded is the reason why a node ends when a younger one has its name.
-var ErrSuperseded = errors.New("another node has the name of this one, and is younger")
+var ErrSuperseded = errors.New("another node has the name of this one, and is younger: give each node a --name of its own")
 
 // namesakeWait is how long gossip may take to say where another node with this one's name is.
 const namesakeWait = time.Second

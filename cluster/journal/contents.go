@@ -2,6 +2,7 @@ package journal
 
 import (
 	"errors"
+	"fmt"
 	"time"
 
 	"github.com/overten/sluice/cluster/ownership"
@@ -73,7 +74,7 @@ func (c *contents) addSegment(number uint64, h *header, at clock) {
 			c.open = nil
 		case h.previous == 0: // the same
 			if c.open == nil {
-				c.interrupt(before.number, before.size, errBehind, true)
+				c.interrupt(before.number, before.size, fmt.Errorf("%w, or later files were moved aside", errBehind), true)
 			}
 			c.open.known = true
 		case c.open == nil || c.open.segment != h.previous:

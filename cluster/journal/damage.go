@@ -38,7 +38,8 @@ func (j *Journal) moveAside(files []useless) {
 		if err != nil {
 			where, result = "It cannot be moved away: "+err.Error(), slog.Any("not_moved", err)
 		}
-		j.Log.Error("files of stored counts are of no use to this node: it starts without them. To use them, stop it, mend the cause, and move them back",
+		j.Log.Error("files of stored counts are of no use to this node: it starts without them. "+
+			"If no other node has these counts, stop all nodes, mend the cause, delete this node's new *.counts files, and move them back",
 			"files", count, "first", name, "cause", first.cause, result)
 		j.noteDamage(fmt.Sprintf("%s is of no use to it: %s. %s", andMore(name, count), first.cause, where))
 		files = others

@@ -174,6 +174,30 @@ func TestFilesOfOthersAreMovedAside(t *testing.T) {
 	}
 }
 
+// The remedy of the log and the manual brings the counts back, and leaves no damage to report.
+func TestFilesComeBackFromAside(t *testing.T) {
+	r := holding(t).restart()
+	want := r.stored()
+	wrong := r.restart(func(c *Config) { c.Keys++ })
+	wrong.hold(1, 7)
+	wrong.write(everything)
+	wrong.kill()
+	written, _ := filepath.Glob(filepath.Join(r.Dir, "*.counts"))
+	for _, name := range written {
+		if err := os.Remove(name); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if err := os.CopyFS(r.Dir, os.DirFS(filepath.Join(r.Dir, asideDir))); err != nil {
+		t.Fatal(err)
+	}
+	right := newRig(t, r.Dir)
+	right.read()
+	if got := right.stored(); len(want) == 0 || !maps.Equal(got, want) || right.Lacks(1) || right.Status().Damage != "" {
+		t.Errorf("found %v, want %v; %+v", got, want, right.Status())
+	}
+}
+
 // overwrite changes a byte of the only segment, unless it is changed already.
 func overwrite(t *testing.T, dir string, at int, to byte) {
 	t.Helper()

@@ -90,7 +90,7 @@ func withFlag(message string) string {
 		return message
 	}
 	if problem == "no such tier" {
-		problem = "the node's policy has no such tier; upper and lower case count"
+		problem = "the node's policy has no such tier; upper and lower case count, and sluice status tells whether policies differ"
 	}
 	field = strings.TrimPrefix(field[1:], "runs/0/") // the client sends a reservation as a list of one
 	flag := map[string]string{"meters": "meter", "run_id": "run", "task_id": "task", "ttl_ms": "ttl"}[field]

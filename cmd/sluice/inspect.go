@@ -29,9 +29,9 @@ func newInspect() *cobra.Command {
 were admitted, which runs are under way, where the key is decided and how exact its count is. It
 counts nothing. Of many runs it lists the 50 oldest; -o json has all.
 
---name and --hash must fit exactly one key. Nodes find a key by its name or its sha256 once
-one of them had a request of it since it started, and by its identity while anything is
-counted for it.
+--name and --hash must fit exactly one key. Nodes find a key that the policy lists by its
+name or its sha256 once one of them had a request of it since it started. They find any key
+by its identity while anything is counted for it.
 
 With --key -, or in SLUICE_KEY, the key does not show in the list of processes.
 
