@@ -109,11 +109,13 @@ func TestFullOutboxRestartsReplication(t *testing.T) {
 	close(b.block)
 	eventually(t, "the replication stream began anew", func() bool { return a.restartCount() > before })
 	eventually(t, "all is connected again", func() bool { return a.connected("b") })
-	a.Send("b", &ownership.Message{
-		Replication: &ownership.ReplicationBatch{Acks: []ownership.Ack{{Partition: 999}}},
-		Frame:       &ownership.Frame{CopyRemovals: []ownership.CopyRemoval{{Partition: 999}}},
-	})
+	a.Send("b", &ownership.Message{Frame: &ownership.Frame{CopyRemovals: []ownership.CopyRemoval{{Partition: 999}}}})
 	eventually(t, "messages arrive again", func() bool {
+		// A stream that began amid the flood has overflowed too. So send once on each new one, as a node does.
+		if now := a.restartCount(); now > before {
+			before = now
+			a.Send("b", &ownership.Message{Replication: &ownership.ReplicationBatch{Acks: []ownership.Ack{{Partition: 999}}}})
+		}
 		return slices.ContainsFunc(b.receivedBatches(), func(c *ownership.ReplicationBatch) bool { return len(c.Acks) == 1 }) &&
 			slices.ContainsFunc(b.receivedFrames(), func(f *ownership.Frame) bool { return len(f.CopyRemovals) == 1 })
 	})

@@ -115,7 +115,7 @@ func TestStrideFollowsTheCount(t *testing.T) {
 	if stride := s.stride.Load(); stride < 256 || stride > 1024 {
 		t.Errorf("one of %d is recorded at a million a second, want about one of 500", stride)
 	}
-	for i := range 5000 {
+	for i := range 50_000 { // without Tick only a recorded event lowers the stride, and of 5,000 none may be
 		new(Picker).deny(s, 1, start.Add(10*time.Minute+time.Duration(i)*time.Second))
 	}
 	if stride := s.stride.Load(); stride != 1 {
