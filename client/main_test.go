@@ -12,6 +12,7 @@ import (
 
 	"github.com/overten/sluice/client"
 	"github.com/overten/sluice/client/internal/fakelimiter"
+	"github.com/overten/sluice/internal/racetest"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -20,7 +21,7 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 // slots.
 func bubble(t *testing.T, f func(t *testing.T, limiter *fakelimiter.Limiter)) {
 	t.Helper()
-	synctest.Test(t, func(t *testing.T) { f(t, fakelimiter.Start(t)) })
+	racetest.Bubble(t, func(t *testing.T) { f(t, fakelimiter.Start(t)) })
 }
 
 func newClient(t *testing.T, limiter *fakelimiter.Limiter, opts ...client.Option) *client.Client {

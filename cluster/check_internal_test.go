@@ -6,11 +6,11 @@ import (
 	"net"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/overten/sluice/cluster/ownership"
 	"github.com/overten/sluice/cluster/peer"
+	"github.com/overten/sluice/internal/racetest"
 	"github.com/overten/sluice/limiter"
 )
 
@@ -92,7 +92,7 @@ func TestASlowCallDelaysNoOther(t *testing.T) {
 
 // A route that changes after a call was tried, and before it waits, wakes it at once.
 func TestWaitingCallsMissNoChange(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	racetest.Bubble(t, func(t *testing.T) {
 		n := &Node{Config: Config{Clock: func() limiter.Instant { return 1000 }}}
 		n.announceRoutes()
 		r := &request{node: n, ctx: t.Context()}

@@ -8,7 +8,6 @@ import (
 	"strconv"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"google.golang.org/grpc/codes"
@@ -17,6 +16,7 @@ import (
 
 	"github.com/overten/sluice/client"
 	"github.com/overten/sluice/client/internal/fakelimiter"
+	"github.com/overten/sluice/internal/racetest"
 	"github.com/overten/sluice/limiter/contract"
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
 )
@@ -109,7 +109,7 @@ func TestSharedKeys(t *testing.T) {
 // answerOfNode compares the response of a limited API at now, in Unix seconds, with want. prepare sets what the node
 // answers, and returns the method of the request.
 func answerOfNode(t *testing.T, now float64, policy client.Policy, want *sharedResponse, prepare func(*fakelimiter.Limiter) string) {
-	synctest.Test(t, func(t *testing.T) {
+	racetest.Bubble(t, func(t *testing.T) {
 		time.Sleep(time.Until(time.UnixMilli(int64(now * 1000)))) // before anything has a timer
 		f := fakelimiter.Start(t)
 		method := prepare(f)

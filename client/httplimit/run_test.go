@@ -15,11 +15,12 @@ import (
 	"github.com/overten/sluice/client"
 	"github.com/overten/sluice/client/clienttest"
 	"github.com/overten/sluice/client/httplimit"
+	"github.com/overten/sluice/internal/racetest"
 	"github.com/overten/sluice/limiter/contract"
 )
 
 func TestRunIsOneCall(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	racetest.Bubble(t, func(t *testing.T) {
 		limiter := clienttest.New(t)
 		h := limited(t, limiter.Client(), config(), func(w http.ResponseWriter, r *http.Request) {
 			if runs := limiter.Runs(apiKey); len(runs) != 1 {
@@ -45,7 +46,7 @@ func TestRunIsOneCall(t *testing.T) {
 }
 
 func TestThirdRunIsDenied(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	racetest.Bubble(t, func(t *testing.T) {
 		limiter := clienttest.New(t)
 		limiter.Limit(apiKey, 10)
 		limiter.LimitRuns(apiKey, 2)
@@ -75,7 +76,7 @@ func TestThirdRunIsDenied(t *testing.T) {
 }
 
 func TestPanicFreesTheSlot(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	racetest.Bubble(t, func(t *testing.T) {
 		limiter := clienttest.New(t)
 		h := limited(t, limiter.Client(), config(), func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) })
 		func() {
@@ -93,7 +94,7 @@ func TestPanicFreesTheSlot(t *testing.T) {
 }
 
 func TestClientGoneFreesTheSlot(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	racetest.Bubble(t, func(t *testing.T) {
 		limiter := clienttest.New(t)
 		ctx, cancel := context.WithCancel(t.Context())
 		h := limited(t, limiter.Client(), config(), func(_ http.ResponseWriter, r *http.Request) {
@@ -108,7 +109,7 @@ func TestClientGoneFreesTheSlot(t *testing.T) {
 }
 
 func TestAcceptedRunKeepsItsLease(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	racetest.Bubble(t, func(t *testing.T) {
 		limiter := clienttest.New(t)
 		var id string
 		h := limited(t, limiter.Client(), config(), func(w http.ResponseWriter, r *http.Request) {
@@ -197,7 +198,7 @@ func TestRepeatedRunIsRefused(t *testing.T) {
 		"id": "order-17", "long id": strings.Repeat("x", 300), "no text": "\xff", "the key": apiKey,
 	} {
 		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			racetest.Bubble(t, func(t *testing.T) {
 				limiter := clienttest.New(t)
 				limiter.LimitRuns(apiKey, 2)
 				cfg := config()
@@ -283,7 +284,7 @@ func TestGoroutineKeepsTheSlot(t *testing.T) {
 		},
 	} {
 		for _, status := range []int{http.StatusAccepted, http.StatusOK, http.StatusInternalServerError} {
-			synctest.Test(t, func(t *testing.T) {
+			racetest.Bubble(t, func(t *testing.T) {
 				limiter := clienttest.New(t)
 				limiter.LimitRuns(apiKey, 2)
 				c := limiter.Client()
@@ -319,7 +320,7 @@ func TestGoroutineKeepsTheSlot(t *testing.T) {
 
 // The goroutine may end before the handler returns.
 func TestGoroutineThatIsDoneEarlyFreesTheSlot(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	racetest.Bubble(t, func(t *testing.T) {
 		limiter := clienttest.New(t)
 		h := limited(t, limiter.Client(), config(), func(w http.ResponseWriter, r *http.Request) {
 			if err := httplimit.TakeLease(r.Context()).Release(r.Context()); err != nil {
@@ -352,7 +353,7 @@ func TestDenialOfATierWithoutRuns(t *testing.T) {
 // The handler or a worker in another process may end the run before the response with 202 is sent. Nothing is logged
 // then.
 func TestWorkDoneBeforeItsAnswer(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	racetest.Bubble(t, func(t *testing.T) {
 		limiter := clienttest.New(t)
 		worker := limiter.Client()
 		var log bytes.Buffer

@@ -12,11 +12,11 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/overten/sluice/client"
 	"github.com/overten/sluice/client/clienttest"
+	"github.com/overten/sluice/internal/racetest"
 	"github.com/overten/sluice/limiter/contract"
 )
 
@@ -226,7 +226,7 @@ func (l *pipeListener) Addr() net.Addr { return &net.TCPAddr{} }
 // A client that was refused and stops sending keeps its connection for 10 s, and delays a shutdown by 1 s at most.
 func TestStalledUploadIsGivenUp(t *testing.T) {
 	for _, shutdown := range []bool{false, true} {
-		synctest.Test(t, func(t *testing.T) {
+		racetest.Bubble(t, func(t *testing.T) {
 			srv := &http.Server{Handler: limited(t, deniedClient(t), config(), nil), ReadHeaderTimeout: time.Minute}
 			ours, theirs := net.Pipe()
 			defer ours.Close()

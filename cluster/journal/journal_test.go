@@ -9,10 +9,10 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/overten/sluice/cluster/ownership"
+	"github.com/overten/sluice/internal/racetest"
 	"github.com/overten/sluice/limiter"
 )
 
@@ -53,7 +53,7 @@ func TestARestartFindsWhatWasWritten(t *testing.T) {
 // decide something and be killed before it writes that.
 func TestACleanEnd(t *testing.T) {
 	dir := t.TempDir()
-	synctest.Test(t, func(t *testing.T) {
+	racetest.Bubble(t, func(t *testing.T) {
 		r := newRig(t, dir)
 		if err := r.Read(t.Context(), r); err != nil {
 			t.Fatal(err)

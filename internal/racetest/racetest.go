@@ -2,7 +2,11 @@
 // nothing in what one goroutine does alone. Only tests import it.
 package racetest
 
-import "testing"
+import (
+	"runtime"
+	"testing"
+	"testing/synctest"
+)
 
 // InOneGoroutine skips a long test that starts no goroutine if the race detector is on.
 func InOneGoroutine(t testing.TB) {
@@ -18,4 +22,14 @@ func Few(n int) int {
 		return 1
 	}
 	return n
+}
+
+// Bubble is synctest.Test, on one processor if the race detector is on. On two the detector of Go 1.26 crashes when
+// goroutines of a bubble fire timers at the same moment: https://go.dev/issue/78156.
+func Bubble(t *testing.T, f func(*testing.T)) {
+	t.Helper()
+	if detecting {
+		defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
+	}
+	synctest.Test(t, f)
 }

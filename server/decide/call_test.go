@@ -6,7 +6,6 @@ import (
 	"math"
 	"slices"
 	"testing"
-	"testing/synctest"
 	"time"
 	"unsafe"
 
@@ -15,6 +14,7 @@ import (
 
 	"github.com/overten/sluice/cluster"
 	"github.com/overten/sluice/cluster/peer"
+	"github.com/overten/sluice/internal/racetest"
 	"github.com/overten/sluice/internal/testlog"
 	"github.com/overten/sluice/limiter"
 	"github.com/overten/sluice/limiter/policy"
@@ -54,7 +54,7 @@ default_tier: small
 
 // A call gives up early enough for its error, which says why, to reach the caller.
 func TestCallEndsBeforeItsCallersDeadline(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	racetest.Bubble(t, func(t *testing.T) {
 		var now limiter.Instant
 		s := newService(t, &now, nil)
 		for timeout, want := range map[time.Duration]time.Duration{2 * time.Second: 1950 * time.Millisecond, 100 * time.Millisecond: 95 * time.Millisecond} {

@@ -9,6 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/overten/sluice/internal/racetest"
 	"github.com/overten/sluice/server/decide"
 )
 
@@ -92,7 +93,7 @@ func TestConnectionsTakeTurns(t *testing.T) {
 }
 
 func TestABlockedWritePausesReads(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	racetest.Bubble(t, func(t *testing.T) {
 		f := &flood{stuck: make(chan struct{})}
 		c := accept(t, f)
 		go c.Write([]byte("answer"))

@@ -5,6 +5,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/overten/sluice/internal/racetest"
 )
 
 func TestStalledClientsAreClosed(t *testing.T) {
@@ -25,7 +27,7 @@ func TestStalledClientsAreClosed(t *testing.T) {
 		"in a write in a shutdown":    {writing: true, shutdown: true, want: 6 * time.Second},
 	} {
 		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			racetest.Bubble(t, func(t *testing.T) {
 				f := &flood{stuck: make(chan struct{})}
 				defer close(f.stuck)
 				c := accept(t, f)

@@ -15,6 +15,7 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/overten/sluice/internal/racetest"
 	"github.com/overten/sluice/limiter"
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
 )
@@ -111,7 +112,7 @@ func TestWatchOfALoneNode(t *testing.T) {
 // A watcher gets at most one message in 20 ms, however much changes, and the last one is current. A topology that is not
 // known yet, or that has not changed, is not sent.
 func TestWatchGathersChanges(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	racetest.Bubble(t, func(t *testing.T) {
 		topology := newTopology(TopologyState{Nodes: []TopologyNode{{Name: "a"}}, AnsweredBy: "a"})
 		s := &topologyServer{topology: topology}
 		var times []time.Duration

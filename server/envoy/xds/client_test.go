@@ -15,6 +15,8 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/test/bufconn"
 	"google.golang.org/protobuf/types/known/anypb"
+
+	"github.com/overten/sluice/internal/racetest"
 )
 
 // A rig is a client with a server that the test speaks for, in virtual time.
@@ -116,7 +118,7 @@ func isFirst(req *discoveryv3.DiscoveryRequest) bool {
 }
 
 func TestResponsesAreAcknowledged(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	racetest.Bubble(t, func(t *testing.T) {
 		r := newRig(t)
 		if req := <-r.requests; !isFirst(req) {
 			t.Fatalf("the first request is %v", req)
@@ -135,7 +137,7 @@ func TestResponsesAreAcknowledged(t *testing.T) {
 }
 
 func TestWhatIsNoRulesIsRefused(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	racetest.Bubble(t, func(t *testing.T) {
 		r := newRig(t)
 		<-r.requests
 		r.send(response(t, "1"))
@@ -153,7 +155,7 @@ func TestWhatIsNoRulesIsRefused(t *testing.T) {
 }
 
 func TestGarbageEndsTheStream(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	racetest.Bubble(t, func(t *testing.T) {
 		r := newRig(t)
 		<-r.requests
 		garbage := new(discoveryv3.DiscoveryResponse)
@@ -165,7 +167,7 @@ func TestGarbageEndsTheStream(t *testing.T) {
 }
 
 func TestRefusalsComeMoreAndMoreSlowly(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	racetest.Bubble(t, func(t *testing.T) {
 		r := newRig(t)
 		<-r.requests
 		wrong := response(t, "1", new(rlsv3.RateLimitConfig))
@@ -182,7 +184,7 @@ func TestRefusalsComeMoreAndMoreSlowly(t *testing.T) {
 }
 
 func TestAPauseEndsWithItsConnection(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	racetest.Bubble(t, func(t *testing.T) {
 		r := newRig(t)
 		<-r.requests
 		wrong := response(t, "1", new(rlsv3.RateLimitConfig))
@@ -201,7 +203,7 @@ func TestAPauseEndsWithItsConnection(t *testing.T) {
 }
 
 func TestAServerThatIsBackIsAskedAfresh(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	racetest.Bubble(t, func(t *testing.T) {
 		r := newRig(t)
 		<-r.requests
 		r.send(response(t, "1"))
@@ -219,7 +221,7 @@ func TestAServerThatIsBackIsAskedAfresh(t *testing.T) {
 }
 
 func TestASilentServerIsWaitedFor(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	racetest.Bubble(t, func(t *testing.T) {
 		r := newRig(t)
 		<-time.After(2 * time.Hour)
 		if len(r.requests) != 1 || len(r.lost) > 0 {

@@ -13,6 +13,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/overten/sluice/internal/racetest"
 	"github.com/overten/sluice/server/secure"
 	"github.com/overten/sluice/server/secure/pkitest"
 )
@@ -82,7 +83,7 @@ func ask(t *testing.T, c net.Conn) {
 
 // A caller that sends nothing holds up no other, and is dropped after five seconds, as is one that begins and never ends.
 func TestSilentCallersAreDropped(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	racetest.Bubble(t, func(t *testing.T) {
 		s, lis, config := serveMixed(t)
 		began := time.Now()
 		for text, most := range map[string]time.Duration{"": 5 * time.Second, "G": 10 * time.Second, "\x16": 10 * time.Second} {
@@ -117,7 +118,7 @@ func TestSilentCallersAreDropped(t *testing.T) {
 
 // A server that shuts down does not wait for callers that have said nothing.
 func TestAShutdownDropsSilentCallers(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	racetest.Bubble(t, func(t *testing.T) {
 		s, lis, _ := serveMixed(t)
 		silent := lis.dial()
 		synctest.Wait()

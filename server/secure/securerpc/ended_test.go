@@ -13,6 +13,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/overten/sluice/internal/racetest"
 	"github.com/overten/sluice/server/secure"
 	"github.com/overten/sluice/server/secure/pkitest"
 )
@@ -30,7 +31,7 @@ func TestAWithdrawnAuthorityEndsConnections(t *testing.T) {
 		{false, secure.Grace, time.Minute, nil},
 		{true, nodeGrace, nodeGrace + time.Minute, []string{"h2"}},
 	} {
-		synctest.Test(t, func(t *testing.T) {
+		racetest.Bubble(t, func(t *testing.T) {
 			a, next := pkitest.New(t, "ours"), pkitest.New(t, "next")
 			own, caller := a.Issue("node.test"), a.Issue("caller.test")
 			trusted := filepath.Join(t.TempDir(), "ca.pem")

@@ -12,6 +12,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/overten/sluice/internal/racetest"
 	"github.com/overten/sluice/limiter/policy"
 )
 
@@ -206,7 +207,7 @@ func TestAddressCounterOfAShadowTier(t *testing.T) {
 
 // A ceiling that was lifted does nothing, even if its time is up.
 func TestCeiling(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	racetest.Bubble(t, func(t *testing.T) {
 		var set, lifted ceiling
 		calls := 0
 		rc := http.NewResponseController(nil)
@@ -238,7 +239,7 @@ func (w *deadlineWriter) SetWriteDeadline(t time.Time) error {
 
 // The client has the rest of the ceiling's time to receive the last bytes, and at least a second.
 func TestLastBytesAreBounded(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	racetest.Bubble(t, func(t *testing.T) {
 		var c ceiling
 		var w deadlineWriter
 		begun := time.Now()
