@@ -11,11 +11,10 @@ import (
 // settlePoll is how often AwaitSettled looks.
 const settlePoll = 20 * time.Millisecond
 
-// AwaitSettled blocks until this node has joined, knows a holder for each partition, and has a permit for each that it holds. If
-// ctx ends first, it returns ctx.Err().
+// AwaitSettled blocks until this node is [Node.Settled]. If ctx ends first, it returns ctx.Err().
 func (n *Node) AwaitSettled(ctx context.Context) error {
 	for {
-		if n.settled() {
+		if n.Settled() {
 			return nil
 		}
 		select {
@@ -29,8 +28,8 @@ func (n *Node) AwaitSettled(ctx context.Context) error {
 // hasJoined reports whether this node has its first view.
 func (n *Node) hasJoined() bool { return n.topology.currentView() != nil }
 
-// settled reports whether this node has joined, knows a holder for each partition, and has a permit for each that it holds.
-func (n *Node) settled() bool {
+// Settled reports whether this node has joined, knows a holder for each partition, and has a permit for each that it holds.
+func (n *Node) Settled() bool {
 	if !n.hasJoined() {
 		return false
 	}

@@ -55,7 +55,7 @@ func (n *Node) serveProbes(ctx context.Context, c *Config) {
 // unhealthy returns why /healthcheck of Config.Healthcheck fails, "" if it does not. Once it has passed, only a shutdown fails it: a
 // liveness probe would restart a node that has lost sight of the others, and its counts would be lost.
 func (n *Node) unhealthy() string {
-	if n.phase.Load() == ready {
+	if n.currentPhase() == ready {
 		return n.awaitedRules()
 	}
 	return n.notReady()

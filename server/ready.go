@@ -15,11 +15,20 @@ const (
 	draining
 )
 
+// currentPhase returns the phase. It ends that of joining as soon as it is settled who decides, and does not wait for awaitReady
+// to notice: whoever has seen the node settled finds it ready.
+func (n *Node) currentPhase() int32 {
+	if n.phase.Load() == joining && n.cluster.Settled() {
+		n.phase.CompareAndSwap(joining, ready)
+	}
+	return n.phase.Load()
+}
+
 // notReady returns why the node is not ready for calls, "" if it is. The health checks of all ports ask it. A node that is alone since
 // the network broke stays ready, unless --min-members says otherwise: it decides, and the others may not be in reach of its callers
 // either.
 func (n *Node) notReady() string {
-	switch phase := n.phase.Load(); {
+	switch phase := n.currentPhase(); {
 	case phase == draining:
 		return "draining"
 	case n.cluster == nil:
@@ -80,7 +89,7 @@ func (n *Node) unreachedPeer() string {
 // problems returns what is wrong with this node, for operators. Problems of the cluster itself are not included. The result is
 // nil if nothing is wrong. The caller needs no lock.
 func (n *Node) problems() (all []string) {
-	if n.phase.Load() == joining {
+	if n.currentPhase() == joining {
 		if why, ok := strings.CutPrefix(n.notReady(), "joining: "); ok { // else its state says enough
 			all = append(all, why)
 		}

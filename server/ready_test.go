@@ -192,3 +192,17 @@ func TestRefusedNodeDoesNotStartAlone(t *testing.T) {
 	delete(c.by, "refused")
 	refused.end(t)
 }
+
+// Whoever has seen a node settled finds it ready, however soon they ask.
+func TestASettledNodeIsReady(t *testing.T) {
+	t.Parallel()
+	m := newNodes(t).launch("a", withProbes)
+	for end := time.Now().Add(time.Minute); !m.Cluster().Settled(); <-time.After(100 * time.Microsecond) {
+		if time.Now().After(end) {
+			t.Fatal("it does not settle")
+		}
+	}
+	if status, why := m.page("/readyz"); status != http.StatusOK {
+		t.Errorf("%d %s", status, why)
+	}
+}
