@@ -263,6 +263,9 @@ func TestNilLimiter(t *testing.T) {
 
 // http.ListenAndServe does the same.
 func TestNilHandlerIsTheDefaultServeMux(t *testing.T) {
+	before := http.DefaultServeMux
+	http.DefaultServeMux = http.NewServeMux()
+	t.Cleanup(func() { http.DefaultServeMux = before })
 	http.HandleFunc("/registered", func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusTeapot) })
 	wrap, err := httplimit.New(clienttest.New(t).Client(), config())
 	if err != nil {

@@ -2,9 +2,10 @@ package main
 
 import (
 	"os"
+	"os/signal"
 	"testing"
 
-	"go.uber.org/goleak"
+	"github.com/overten/sluice/cluster/gossip/gossiptest"
 )
 
 // asSluice is the variable by which the test binary is the program itself: see process.
@@ -15,5 +16,9 @@ func TestMain(m *testing.M) {
 		main()
 		return
 	}
-	goleak.VerifyTestMain(m)
+	// A shell's & has SIGINT ignored, and the processes that tests start would inherit that. They don't inherit a handler.
+	if signal.Ignored(os.Interrupt) {
+		signal.Notify(make(chan os.Signal, 1), os.Interrupt)
+	}
+	gossiptest.VerifyTestMain(m)
 }
