@@ -333,6 +333,8 @@ func (p *pendingCall) explain(e *Error) *Error {
 	}
 	if waitedFor, ok := strings.CutPrefix(e.Message, context.DeadlineExceeded.Error()); ok {
 		e.Message = p.noAnswerText() + waitedFor // such as " while waiting for connections to become ready"
+	} else if e.GRPC == codes.DeadlineExceeded && strings.Contains(e.Message, "RST_STREAM") {
+		e.Message = p.noAnswerText() // the node's timer for the deadline was faster than the client's
 	}
 	return e
 }

@@ -320,6 +320,21 @@ func TestErrorsSayWhatEndedACall(t *testing.T) {
 	})
 }
 
+// A node resets a call at its deadline, and the client may see that before its own timer.
+func TestAResetAtTheDeadlineIsNoAnswer(t *testing.T) {
+	bubble(t, func(t *testing.T, limiter *fakelimiter.Limiter) {
+		c := newClient(t, limiter, client.WithDialOptions(grpc.WithUnaryInterceptor(
+			func(ctx context.Context, _ string, _, _ any, _ *grpc.ClientConn, _ grpc.UnaryInvoker, _ ...grpc.CallOption) error {
+				<-ctx.Done()
+				return status.Error(codes.DeadlineExceeded, "stream terminated by RST_STREAM with error code: CANCEL")
+			})))
+		_, err := c.CheckBatch(t.Context(), []client.CheckRequest{{Key: "k"}})
+		if !errors.Is(err, context.DeadlineExceeded) || !strings.HasSuffix(err.Error(), "no answer within 50ms") {
+			t.Error(err)
+		}
+	})
+}
+
 // TTL: 30 means 30 ns.
 func TestTTLWithoutAUnit(t *testing.T) {
 	bubble(t, func(t *testing.T, limiter *fakelimiter.Limiter) {
