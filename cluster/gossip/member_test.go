@@ -15,9 +15,7 @@ func TestNodesMeet(t *testing.T) {
 		if got := names(g); got != "a b c" {
 			t.Errorf("node %d knows %q", i, got)
 		}
-		if !g.Joined() {
-			t.Errorf("node %d knows two others and has not joined", i)
-		}
+		eventually(t, "it has joined", g.Joined) // a node hears of members before the exchange has ended
 		for j, other := range nodes {
 			m := g.Members()[j]
 			if m.Gossip != other.Addr() || m.Peer != "127.0.0.1:7071" || m.Ring != 0xabc || m.Boot != 1 {
