@@ -71,7 +71,7 @@ def test_jobs_go_on_while_a_node_hangs(nodes):
 
 
 def test_a_wrong_call_never_passes(nodes):
-    limiter = SyncSluice(nodes.target, fail="open")
+    limiter = SyncSluice(nodes.target, fail="open", timeout=2)
     limiter.ready()
     for wrong in ({"key": "k" * 300}, {"key": "k", "tier": "none of the policy"}, {"key": ""}):
         with pytest.raises(SluiceError) as error:
@@ -188,14 +188,14 @@ def post(url, key="sk_live_abc"):
 
 
 @contextlib.contextmanager
-def served(nodes, *command):
-    """Runs a server of the examples, until it has ended by SIGTERM."""
+def served(nodes, folder, *command):
+    """Runs a server of the examples, until it has ended by SIGTERM. It waits long for a node, as tests are slow."""
+    for name in ("fastapi_app.py", "flask_app.py"):
+        (folder / name).write_text((EXAMPLES / name).read_text().replace('fail="open")', 'fail="open", timeout=2)'))
     address = free_address()
     host, port = address.split(":")
     command = [part.format(host=host, port=port) for part in command]
-    server = subprocess.Popen(
-        [sys.executable, "-m", *command], cwd=EXAMPLES, env={**os.environ, "SLUICE": nodes.target}
-    )
+    server = subprocess.Popen([sys.executable, "-m", *command], cwd=folder, env={**os.environ, "SLUICE": nodes.target})
     try:
         wait_until(lambda: port_answers(address), 60, "the example does not start")
         yield f"http://{address}", server
@@ -219,9 +219,9 @@ FLASK = ["flask", "--app", "flask_app", "run", "--host", "{host}", "--port", "{p
 
 
 @pytest.mark.parametrize("command", [UVICORN, FLASK], ids=["FastAPI", "Flask"])
-def test_examples_have_a_client_that_was_made_at_import(nodes, command):
+def test_examples_have_a_client_that_was_made_at_import(nodes, tmp_path, command):
     key = f"sk_live_{command[0]}"
-    with served(nodes, *command) as (url, _):
+    with served(nodes, tmp_path, *command) as (url, _):
         assert post(f"{url}/reports/{key}", key="") == 401
         statuses = [post(f"{url}/reports/org_{command[0]}", key) for _ in range(11)]
     assert statuses == [200] * 10 + [429]

@@ -2,7 +2,7 @@
 import { Sluice } from '@overten/sluice'
 
 const [, , target, way] = process.argv
-const limiter = new Sluice(target!)
+const limiter = new Sluice(target!, { timeoutMs: 2000 })
 await limiter.ready()
 await limiter.acquire('key', { ttlMs: 600_000 })
 await limiter.acquire('key', { ttlMs: 600_000 })

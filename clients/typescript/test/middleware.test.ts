@@ -1,11 +1,9 @@
 import assert from 'node:assert/strict'
-import { spawn } from 'node:child_process'
 import { createRequire } from 'node:module'
 import { test } from 'node:test'
-import { fileURLToPath } from 'node:url'
 import express from 'express'
 import { AlreadyRunning, FakeSluice, LimitReached, rateLimit, Undecided, type Sluice } from '@overten/sluice'
-import { Cluster, freePort, listen, until } from './nodes.js'
+import { Cluster, freePort, listen, runExample, until } from './nodes.js'
 
 const keyed = { headers: { Authorization: 'Bearer sk_live_1' } }
 
@@ -13,9 +11,7 @@ for (const example of ['express', 'fastify']) {
   test(`the example for ${example}`, async t => {
     const cluster = await Cluster.start(t, 1)
     const port = await freePort()
-    const file = fileURLToPath(new URL(`../examples/${example}.js`, import.meta.url))
-    const app = spawn(process.execPath, [file], { env: { ...process.env, SLUICE: cluster.target, PORT: String(port) }, stdio: 'inherit' })
-    t.after(() => app.kill())
+    runExample(t, example, { SLUICE: cluster.target, PORT: String(port) })
     const get = (path: string, options: RequestInit = keyed) => fetch(`http://127.0.0.1:${port}${path}`, options)
     await until('it listens', () => get('/healthz', {}).then(r => r.ok, () => false))
 

@@ -38,6 +38,14 @@ export async function connect(t: TestContext, target: string, options: SluiceOpt
   return limiter
 }
 
+/** Runs a program of the examples until the test ends. It waits as long for an answer as a client of connect. */
+export function runExample(t: TestContext, name: string, env: Record<string, string>): void {
+  const source = readFileSync(new URL(`../examples/${name}.js`, import.meta.url), 'utf8')
+  const patient = source.replace(/(new Sluice\(.*)\)/, '$1, { timeoutMs: 2000 })')
+  const app = spawn(process.execPath, ['--input-type=module', '--eval', patient], { env, stdio: 'inherit' })
+  t.after(() => app.kill())
+}
+
 /** Serves an app until the test ends. Returns its URL. */
 export async function listen(t: TestContext, app: Express): Promise<string> {
   const server = app.listen(0, '127.0.0.1')

@@ -1,14 +1,12 @@
 import assert from 'node:assert/strict'
-import { spawn } from 'node:child_process'
 import { EventEmitter, once } from 'node:events'
 import type { ServerResponse } from 'node:http'
 import { test } from 'node:test'
-import { fileURLToPath } from 'node:url'
 import Anthropic from '@anthropic-ai/sdk'
 import express from 'express'
 import OpenAI from 'openai'
 import { FakeSluice, limitUsage, type Sluice } from '@overten/sluice'
-import { Cluster, connect, freePort, listen, until } from './nodes.js'
+import { Cluster, connect, freePort, listen, runExample, until } from './nodes.js'
 
 declare global {
   /** The SDKs name it, and the types of Node.js 18 lack it. */
@@ -129,8 +127,7 @@ test('the example for AI APIs', async t => {
   })
   const port = await freePort()
   const env = { SLUICE: target, PORT: String(port), OPENAI_BASE_URL: await listen(t, model), OPENAI_API_KEY: 'none' }
-  const app = spawn(process.execPath, [fileURLToPath(new URL('../examples/ai-express.js', import.meta.url))], { env, stdio: 'inherit' })
-  t.after(() => app.kill())
+  runExample(t, 'ai-express', env)
   const baseURL = `http://127.0.0.1:${port}/v1`
   await until('it listens', () => fetch(baseURL).then(() => true, () => false))
   const chat = (apiKey: string) => new OpenAI({ baseURL, apiKey, maxRetries: 0 }).chat.completions
