@@ -139,22 +139,26 @@ func TestAnswerBeforeAnUpload(t *testing.T) {
 	}
 }
 
-// After a short body the connection serves the next request.
+// After a short body the connection serves the next request. The bubble's clock stands still, so a busy machine cannot use up
+// the time for which a response waits for the body.
 func TestShortUploadKeepsTheConnection(t *testing.T) {
-	for name, test := range answerers(t) {
-		srv := httptest.NewServer(test.handler)
-		defer srv.Close()
-		t.Run(name, func(t *testing.T) {
-			request := "POST / HTTP/1.1\r\nHost: x\r\nAuthorization: sk_live_1\r\nContent-Length: 5\r\n\r\nshort"
-			conn, in := send(t, srv.URL, request)
-			for range 3 {
-				if res := readAnswer(t, in, test.status, test.body); res.Close {
-					return
-				}
-				io.WriteString(conn, request)
+	const request = "POST / HTTP/1.1\r\nHost: x\r\nAuthorization: sk_live_1\r\nContent-Length: 5\r\n\r\nshort"
+	racetest.Bubble(t, func(t *testing.T) {
+		for name, test := range answerers(t) {
+			if name == "long answer" {
+				continue // its handler closes the connection
 			}
-		})
-	}
+			srv := httptest.NewServer(test.handler)
+			defer srv.Close()
+			conn, in := send(t, srv.URL, "")
+			for range 3 {
+				io.WriteString(conn, request)
+				if readAnswer(t, in, test.status, test.body).Close {
+					t.Fatalf("%s: the connection is closed", name)
+				}
+			}
+		}
+	})
 }
 
 // When the response has arrived the run's slot is free, however long the client goes on sending.

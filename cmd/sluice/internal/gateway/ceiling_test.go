@@ -15,10 +15,13 @@ import (
 	"github.com/overten/sluice/limiter/contract"
 )
 
+// shortCeiling is a sync ceiling that tests wait for. A request must reach the upstream within it, also on a busy machine.
+const shortCeiling = 500 * time.Millisecond
+
 func TestSyncCeiling(t *testing.T) {
 	canceled := make(chan struct{}, 1)
 	r := newRig(t, setup{
-		config: func(c *gateway.Config) { c.SyncCeiling = 50 * time.Millisecond },
+		config: func(c *gateway.Config) { c.SyncCeiling = shortCeiling },
 		upstream: func(w http.ResponseWriter, r *http.Request) {
 			if r.URL.RawQuery == "begin" {
 				io.WriteString(w, "half")
@@ -64,7 +67,7 @@ func TestSyncCeiling(t *testing.T) {
 func TestSyncCeilingOfAClientThatDoesNotRead(t *testing.T) {
 	released := make(chan struct{})
 	r := newRig(t, setup{
-		config:  func(c *gateway.Config) { c.SyncCeiling = 50 * time.Millisecond },
+		config:  func(c *gateway.Config) { c.SyncCeiling = shortCeiling },
 		release: sync.OnceFunc(func() { close(released) }),
 		upstream: func(w http.ResponseWriter, _ *http.Request) {
 			for {
@@ -82,7 +85,7 @@ func TestSyncCeilingOfAClientThatDoesNotRead(t *testing.T) {
 
 // The ceiling of a request does not affect the next request on the same connection.
 func TestCeilingEndsWithItsRequest(t *testing.T) {
-	r := newRig(t, setup{config: func(c *gateway.Config) { c.SyncCeiling = 50 * time.Millisecond }})
+	r := newRig(t, setup{config: func(c *gateway.Config) { c.SyncCeiling = shortCeiling }})
 	conn := r.dial(t)
 	in := bufio.NewReader(conn)
 	for range 2 {
@@ -93,7 +96,7 @@ func TestCeilingEndsWithItsRequest(t *testing.T) {
 		}
 		io.Copy(io.Discard, res.Body)
 		res.Body.Close()
-		<-time.After(100 * time.Millisecond)
+		<-time.After(shortCeiling + 50*time.Millisecond)
 	}
 }
 

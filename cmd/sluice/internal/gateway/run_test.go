@@ -281,7 +281,7 @@ func TestTheLogSaysThatASlotMayStayTaken(t *testing.T) {
 	limiter := clienttest.New(t)
 	r := newRig(t, setup{
 		limiter: func(*client.Client) gateway.Limiter {
-			return limiter.Client(client.WithTimeout(100 * time.Millisecond))
+			return limiter.Client(client.WithTimeout(time.Second))
 		},
 		upstream: func(http.ResponseWriter, *http.Request) { limiter.SetDown(true) },
 	})

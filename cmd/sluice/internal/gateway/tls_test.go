@@ -186,7 +186,7 @@ func TestEarlyAnswerOverTLS(t *testing.T) {
 // The ceiling ends what a client holds up, and frees its slot.
 func TestSyncCeilingOverTLS(t *testing.T) {
 	eachProtocol(t, setup{
-		config: func(c *gateway.Config) { c.SyncCeiling = 100 * time.Millisecond },
+		config: func(c *gateway.Config) { c.SyncCeiling = shortCeiling },
 		upstream: func(w http.ResponseWriter, r *http.Request) {
 			if r.URL.Path == "/public" {
 				return

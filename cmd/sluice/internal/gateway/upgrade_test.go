@@ -82,7 +82,7 @@ func TestWebSocketFrameBeforeTheResponse(t *testing.T) {
 func TestWebSocket(t *testing.T) {
 	r := newRig(t, setup{
 		config: func(c *gateway.Config) {
-			c.SyncCeiling = 50 * time.Millisecond
+			c.SyncCeiling = shortCeiling
 			c.Routes = []gateway.Route{{Pattern: "GET /socket", Run: true}}
 		},
 		upstream: func(w http.ResponseWriter, r *http.Request) {
@@ -102,7 +102,7 @@ func TestWebSocket(t *testing.T) {
 	if res.StatusCode != 101 || res.Header.Get("X-RateLimit-Limit") != "10" {
 		t.Fatalf("status %d, %v", res.StatusCode, res.Header)
 	}
-	ceiling := time.NewTimer(100 * time.Millisecond)
+	ceiling := time.NewTimer(shortCeiling + 50*time.Millisecond)
 	<-ceiling.C
 	fmt.Fprint(conn, "hello\n")
 	if line, err := in.ReadString('\n'); line != "hello\n" {

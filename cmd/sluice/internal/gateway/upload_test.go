@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/overten/sluice/cmd/sluice/internal/gateway"
+	"github.com/overten/sluice/internal/racetest"
 	"github.com/overten/sluice/limiter/contract"
 )
 
@@ -290,24 +291,30 @@ func TestLongRefusalBehindAnUpload(t *testing.T) {
 }
 
 // A short upload that is refused leaves its connection to the next request, also when no upstream takes it.
+// The bubble's clock stands still, so a busy machine cannot use up the time for which a response waits for the body.
 func TestRefusedShortUploadKeepsItsConnection(t *testing.T) {
-	r := newRig(t, setup{at: "http://127.0.0.1:1"})
-	conn := r.dial(t)
-	in := bufio.NewReader(conn)
-	for _, request := range []struct {
-		key    string
-		status int
-	}{{"none", 401}, {pro, 502}, {suspended, 403}, {pro, 502}} {
-		fmt.Fprintf(conn, "POST /files HTTP/1.1\r\nHost: x\r\nAuthorization: Bearer %s\r\nContent-Length: 5\r\n\r\nshort", request.key)
-		res, err := http.ReadResponse(in, nil)
-		if err != nil {
-			t.Fatal(err)
+	racetest.Bubble(t, func(t *testing.T) {
+		r := newRig(t, setup{at: "http://127.0.0.1:1", unserved: true})
+		srv := httptest.NewServer(r.gateway)
+		defer srv.Close()
+		r.url = srv.URL
+		conn := r.dial(t)
+		in := bufio.NewReader(conn)
+		for _, request := range []struct {
+			key    string
+			status int
+		}{{"none", 401}, {pro, 502}, {suspended, 403}, {pro, 502}} {
+			fmt.Fprintf(conn, "POST /files HTTP/1.1\r\nHost: x\r\nAuthorization: Bearer %s\r\nContent-Length: 5\r\n\r\nshort", request.key)
+			res, err := http.ReadResponse(in, nil)
+			if err != nil {
+				t.Fatal(err)
+			}
+			if _, err := io.Copy(io.Discard, res.Body); err != nil || res.StatusCode != request.status || res.Close {
+				t.Errorf("%d, %v, closes: %v; want %d", res.StatusCode, err, res.Close, request.status)
+			}
+			res.Body.Close()
 		}
-		if _, err := io.Copy(io.Discard, res.Body); err != nil || res.StatusCode != request.status || res.Close {
-			t.Errorf("%d, %v, closes: %v; want %d", res.StatusCode, err, res.Close, request.status)
-		}
-		res.Body.Close()
-	}
+	})
 }
 
 // answering is the URL of an upstream that answers as soon as it has the header,
