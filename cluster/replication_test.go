@@ -126,7 +126,7 @@ func TestACallIsNotCountedIfThePermitEndsWhileChangesAreSent(t *testing.T) {
 	})
 	h.stopped.Store(int64(until))
 	h.mu.Unlock()
-	if a := <-answers; !a.Undecided {
-		t.Errorf("the answer is %+v, want it undecided", a)
+	if a := <-answers; !a.Undecided && a.Decision.Permit <= until { // a tick may come first, and renew the permit
+		t.Errorf("the answer is %+v, want it undecided, or decided under a later permit", a)
 	}
 }
