@@ -21,7 +21,7 @@ const module = "github.com/overten/sluice/"
 // Dependencies point one way: cmd → server → limiter, client → proto and the contract.
 var rules = []struct {
 	from   string // the folder that the rule is for, with all below it
-	except string // but not this one
+	except string // but not these, separated by spaces
 	banned string // an import, with all below it
 	why    string
 }{
@@ -63,6 +63,9 @@ var rules = []struct {
 	{"", "", module + "server/secure/pkitest", "certificates of tests are for tests"},
 	{"", "", module + "internal/racetest", "it is for tests"},
 	{"", "", module + "internal/testlog", "it is for tests"},
+	{"", "", module + "internal/testrand", "it is for tests"},
+	{"", "internal/testlog cluster/gossip/gossiptest", module + "internal/testwait", "it is for tests"},
+	{"", "cluster/gossip/gossiptest", module + "internal/memnet", "it is for tests"},
 	{"", "cluster/gossip/gossiptest", module + "cluster/gossip/gossiptest", "what looks for leaks is for tests"},
 	{"server", "", module + "client", "a node asks no node through the gateways' client"},
 	{"server", "", module + "cmd", "dependencies point one way: cmd imports server"},
@@ -101,7 +104,8 @@ func TestDependenciesPointOneWay(t *testing.T) {
 		for _, spec := range file.Imports {
 			imported, _ := strconv.Unquote(spec.Path.Value)
 			for _, r := range rules {
-				if within(filepath.ToSlash(path), r.from) && !(r.except != "" && within(filepath.ToSlash(path), r.except)) && within(imported, r.banned) {
+				in := func(folder string) bool { return within(filepath.ToSlash(path), folder) }
+				if in(r.from) && !slices.ContainsFunc(strings.Fields(r.except), in) && within(imported, r.banned) {
 					t.Errorf("%s imports %s: %s", path, imported, r.why)
 				}
 			}

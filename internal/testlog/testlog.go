@@ -2,12 +2,14 @@
 package testlog
 
 import (
+	"fmt"
 	"log/slog"
 	"slices"
 	"strings"
 	"sync"
 	"testing"
-	"time"
+
+	"github.com/overten/sluice/internal/testwait"
 )
 
 // A Log collects what is logged. The zero value is empty. It is safe for concurrent use.
@@ -55,12 +57,13 @@ func (l *Log) Lines(parts ...string) []string {
 	return found
 }
 
-// Await blocks until a line has all parts in it. The test fails if none has within 20 seconds.
+// Await waits until a line contains all parts. The test fails if none does by testwait.Deadline.
 func (l *Log) Await(t testing.TB, parts ...string) {
 	t.Helper()
-	for end := time.Now().Add(20 * time.Second); len(l.Lines(parts...)) == 0; <-time.After(10 * time.Millisecond) {
-		if time.Now().After(end) {
-			t.Fatalf("no line of the log has all of %q: %s", parts, l)
+	testwait.NoError(t, fmt.Sprintf("a line of the log contains %q", parts), func() error {
+		if len(l.Lines(parts...)) == 0 {
+			return fmt.Errorf("the log is:\n%s", l)
 		}
-	}
+		return nil
+	})
 }

@@ -7,14 +7,11 @@ import (
 	"fmt"
 	"os"
 	"testing"
-	"time"
 
 	"go.uber.org/goleak"
-)
 
-// maxWait is longer than the longest probe: memberlist lengthens the interval up to eightfold while it doubts the health of its
-// own node.
-const maxWait = 15 * time.Second
+	"github.com/overten/sluice/internal/testwait"
+)
 
 // VerifyTestMain runs the tests of a package and fails if a goroutine outlives them. It is for TestMain, and does not return: it
 // exits the process.
@@ -29,15 +26,8 @@ func VerifyTestMain(m *testing.M) {
 	os.Exit(code)
 }
 
-// Ended waits until no goroutine is left but those ignored, and returns an error that names
-// those that stay. Memberlist's shutdown does not wait for a probe under way, which ends by its
-// own time-out. Ended gives up after maxWait.
+// Ended waits until only the ignored goroutines are left, and returns an error that names any
+// others. It has to wait because memberlist's shutdown leaves a running probe to its timeout.
 func Ended(ignore ...goleak.Option) error {
-	var left error
-	for end := time.Now().Add(maxWait); time.Now().Before(end); {
-		if left = goleak.Find(ignore...); left == nil {
-			return nil
-		}
-	}
-	return left
+	return testwait.Poll(func() error { return goleak.Find(ignore...) })
 }
