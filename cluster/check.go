@@ -37,7 +37,7 @@ func (n *Node) Explain(k limiter.Key, tier *limiter.Tier, cost limiter.Cost, now
 
 // CheckMeters is Check for a check with meters, which get their answers.
 func (n *Node) CheckMeters(check limiter.KeyCheck, meters limiter.Meters, now limiter.Instant) limiter.KeyDecision {
-	if n.waitsForCopies() || n.lackMeters.Load() != nil {
+	if n.waitsForCopies() {
 		return limiter.KeyDecision{}
 	}
 	return n.table.CheckMeters(check, meters, now)
@@ -93,10 +93,6 @@ func (n *Node) decide(ctx context.Context, calls []*peer.Call, answer func(i int
 	for i, c := range calls {
 		if refuses || int(c.Key.Partition) >= n.Partitions {
 			answer(i, peer.Answer{Undecided: true})
-			continue
-		}
-		if err := n.refuseMeters(c); err != nil {
-			answer(i, peer.Answer{Err: err})
 			continue
 		}
 		pending = append(pending, i)

@@ -103,7 +103,6 @@ func (n *Node) updateView() {
 		return
 	}
 	n.transport.SetPeers(peers)
-	n.updateLackMeters()
 	sendAnswers(n.setView(view, members))
 }
 

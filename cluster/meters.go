@@ -1,34 +1,11 @@
 package cluster
 
 import (
-	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/overten/sluice/cluster/peer"
 	"github.com/overten/sluice/limiter"
 )
-
-// updateLackMeters notes which members would ignore meters.
-func (n *Node) updateLackMeters() {
-	if names := n.transport.WithoutMeters(); len(names) > 0 {
-		n.lackMeters.Store(new(strings.Join(names, ", ")))
-	} else {
-		n.lackMeters.Store(nil)
-	}
-}
-
-// refuseMeters returns an error for a call with meters while a member of an older version would ignore them, whichever node holds
-// its key: so a caller learns of it by its first call. It returns nil for a release, as that frees a slot.
-func (n *Node) refuseMeters(c *peer.Call) error {
-	if len(c.Meters) == 0 || c.Kind == peer.Release {
-		return nil
-	}
-	if names := n.lackMeters.Load(); names != nil {
-		return fmt.Errorf("meters need all nodes of the cluster to have this version, and nothing was decided: upgrade %s", *names)
-	}
-	return nil
-}
 
 // metersFor gives a the meters of c, and returns them for a table to fill in; nil if c has none.
 func metersFor(c *peer.Call, a *peer.Answer) *limiter.Meters {
@@ -44,9 +21,8 @@ func checkOf(c *peer.Call, tier *limiter.Tier) limiter.KeyCheck {
 	return limiter.KeyCheck{Key: c.Key, Tier: tier, Cost: limiter.Cost(c.Cost), Peek: c.Peek, Explain: c.Explain}
 }
 
-// withMeters returns another node's answer to c with the names and costs of its meters, which do not travel. An older node that
-// has just joined may have ignored the meters: then nobody knows whether the call may pass. The result is Unknown in that case,
-// unless c is a release. It writes to the elements of a.Meters.
+// withMeters returns another node's answer to c with the names and costs of its meters, which do not travel. It writes to the
+// elements of a.Meters. A decision that lacks the meters is malformed and becomes Unknown; a release has no decision.
 func withMeters(a peer.Answer, c *peer.Call) peer.Answer {
 	switch {
 	case len(a.Meters) == len(c.Meters):

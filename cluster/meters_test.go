@@ -41,7 +41,6 @@ func TestADenialWithMetersAnswersOnlyTheSameCall(t *testing.T) {
 	}
 }
 
-// An older node that has just joined answers as if the call had no meters.
 func TestAnAnswerWithoutMetersDecidesNothing(t *testing.T) {
 	meters := limiter.Meters{{Name: "tokens", Cost: 5}}
 	if a := withMeters(peer.Answer{Decision: limiter.Decision{Allowed: true}}, &peer.Call{Kind: peer.Check, Meters: meters}); !a.Unknown || a.Decision.Allowed {

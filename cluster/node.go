@@ -39,13 +39,12 @@ type Node struct {
 	unheard       atomic.Bool                   // Machine.IsUnheardByAll
 
 	// The way of a call: see check.go.
-	gate       atomic.Pointer[Gate] // nil: nothing is refused
-	pauses     pauses
-	lackMeters atomic.Pointer[string] // the names of the members that would ignore meters; nil: there are none
-	denials    denials
-	detours    detours
-	busy       overloaded
-	retrying   atomic.Int64 // requests of which calls wait
+	gate     atomic.Pointer[Gate] // nil: nothing is refused
+	pauses   pauses
+	denials  denials
+	detours  detours
+	busy     overloaded
+	retrying atomic.Int64 // requests of which calls wait
 
 	// Changes on their way to the copies: see replication.go.
 	changed     signal      // there are changes to copy

@@ -35,7 +35,6 @@ func (n *Node) tick(ctx context.Context) {
 // tickLocked is one tick: for the machine, and for answers whose deadline has passed while they waited for the copies. It also
 // logs partitions that began without a handoff. Pass it to Node.do, which holds n.mu and sends the answers.
 func (n *Node) tickLocked(m *ownership.Machine, now limiter.Instant) {
-	n.updateLackMeters()
 	m.Tick(now)
 	rounds := m.Rounds()
 	begun := rounds[ownership.Begin].Won - m.RestoredPartitions() // the journal has logged what it read

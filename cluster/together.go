@@ -3,7 +3,6 @@ package cluster
 import (
 	"context"
 	"errors"
-	"slices"
 	"sync"
 	"time"
 
@@ -20,7 +19,7 @@ import (
 // CheckAll decides checks of several keys by this node's table, which counts all of them or none. Nothing is decided, and the
 // Exactness of all is Undecided, in the cases of Check: pass the checks to AskAll then.
 func (n *Node) CheckAll(checks []limiter.KeyCheck, now limiter.Instant) ([]limiter.KeyDecision, bool) {
-	if n.waitsForCopies() || n.lackMeters.Load() != nil && slices.ContainsFunc(checks, func(c limiter.KeyCheck) bool { return c.Meters != nil }) {
+	if n.waitsForCopies() {
 		return make([]limiter.KeyDecision, len(checks)), false
 	}
 	return n.table.CheckAll(checks, now)
@@ -34,11 +33,6 @@ func (n *Node) CheckAll(checks []limiter.KeyCheck, now limiter.Instant) ([]limit
 func (n *Node) AskAll(ctx context.Context, calls []*peer.Call) []peer.Answer {
 	if len(calls) == 1 && calls[0].Kind == peer.Acquire && !calls[0].Peek { // no other key can deny it, so it is never given back
 		return n.Ask(ctx, calls)
-	}
-	for _, c := range calls {
-		if err := n.refuseMeters(c); err != nil {
-			return slices.Repeat([]peer.Answer{{Err: err}}, len(calls))
-		}
 	}
 	if answers := n.decideAllHere(ctx, calls); answers != nil {
 		return answers

@@ -108,7 +108,7 @@ func (s *state) applyChanges(b []byte, from, first uint64, shift time.Duration, 
 		s.replayed = max(s.replayed, last)
 		return n, nil
 	}
-	s.records.reserve(newKeys) // the keys of a merge by an earlier release come in order, see insertInOrder
+	s.records.reserve(newKeys) // old data directories have merges whose keys come in order, see insertInOrder
 	r = again
 	batch := hits[:0]
 	for seq := from; r.change(&c); seq++ {

@@ -2,8 +2,8 @@ package server_test
 
 import (
 	"context"
+	"errors"
 	"net"
-	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -12,6 +12,7 @@ import (
 	"google.golang.org/grpc/backoff"
 	"google.golang.org/grpc/credentials/insecure"
 
+	"github.com/overten/sluice/cluster/peer"
 	peerv1 "github.com/overten/sluice/proto/sluice/peer/v1"
 	"github.com/overten/sluice/server"
 )
@@ -54,13 +55,13 @@ func TestANodeFailsBesideAReleaseThatIsTooOld(t *testing.T) {
 	defer conn.Close()
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
-	hello := &peerv1.Hello{Protocol: 1, Name: "old", Boot: 1, Cluster: n.Cluster().Secrets, To: "a", Signs: true}
+	hello := &peerv1.Hello{Protocol: 1, Name: "old", Boot: 1, Cluster: n.Cluster().Secrets, To: "a", Abilities: []string{"ranks-histories", "settles-costs"}}
 	if _, err := peerv1.NewPeerServiceClient(conn).Frames(ctx, &peerv1.FramesRequest{Hello: hello}); err != nil {
 		t.Fatal(err)
 	}
 	select {
 	case err := <-n.Failed():
-		if !strings.Contains(err.Error(), "give all nodes 81ade0e first") {
+		if !errors.Is(err, peer.ErrOldRelease) {
 			t.Errorf("the error is %v", err)
 		}
 	case <-ctx.Done():

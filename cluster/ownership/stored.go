@@ -214,7 +214,7 @@ func (m *Machine) mayBeginStored(pt *partition) bool {
 // compareStored returns -1, 0 or 1 if what this node has of a partition on disk is worse to begin with than what a candidate has,
 // as good, or better. The later generation is better, and within one the later change. Wall clocks only order two generations
 // with the same number, which two sides of a split have begun: by their names the side that stopped first could win, and be
-// called exact. The release before also needs the times. Of equal states that of the partition's owner is better, as it need not
+// called exact. Of equal states that of the partition's owner is better, as it need not
 // be handed over. p is the candidate, and r its request. It may raise the Written of this node's state to that in r.
 func (m *Machine) compareStored(pt *partition, p *peer, r *VoteRequest) int {
 	own, theirs := m.disk.parts[pt.id].stored, r.Stored
@@ -227,7 +227,7 @@ func (m *Machine) compareStored(pt *partition, p *peer, r *VoteRequest) int {
 	order := cmp.Compare(own.Position.Gen.Number, theirs.Position.Gen.Number)
 	if order > 0 || own.Position.Gen == theirs.Position.Gen {
 		// The clocks may differ, and all nodes must see one order, or each refuses the other for ever. So this state takes
-		// the later time: a third generation is compared by it, and the release before compares times first.
+		// the later time: a third generation is compared by it.
 		own.Written = max(own.Written, theirs.Written)
 		theirs.Written = own.Written
 	}

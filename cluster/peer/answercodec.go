@@ -18,9 +18,7 @@ func appendAnswer(b []byte, call callID, a *Answer) []byte {
 	case peerv1.Outcome_OUTCOME_UNDECIDED:
 		m.Holder = truncate(a.Holder)
 	case peerv1.Outcome_OUTCOME_FAILED:
-		if m.Error = truncate(a.Err.Error()); errors.Is(a.Err, ErrOverloaded) {
-			m.Overloaded, m.Error = true, overloadedText
-		}
+		m.Error, m.Overloaded = truncate(a.Err.Error()), errors.Is(a.Err, ErrOverloaded)
 	case peerv1.Outcome_OUTCOME_DECIDED:
 		switch call.kind {
 		case Check:
@@ -100,7 +98,7 @@ func (a *receivedAnswer) set(m *peerv1.Answer) {
 	case peerv1.Outcome_OUTCOME_GONE:
 		a.Err = limiter.ErrGone
 	case peerv1.Outcome_OUTCOME_FAILED:
-		if a.Err = ErrOverloaded; !m.Overloaded && m.Error != overloadedText {
+		if a.Err = ErrOverloaded; !m.Overloaded {
 			a.Err = errors.New(strings.Clone(m.Error))
 		}
 	default:

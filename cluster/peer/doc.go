@@ -64,13 +64,13 @@
 //
 // # Upgrades
 //
-// Nodes of this release and of the one before form one cluster, and [Protocol] stays the same. Nodes of earlier releases are
-// refused. All that exists for the release before is in older.go.
+// Nodes of this release and of the previous one form one cluster, and [Protocol] stays the same.
+// Nodes of earlier releases are rejected: see older.go.
 //
-// A new field needs nothing if older nodes may ignore it. Anything else needs an ability: a name that a node announces in its
-// hello. Nodes use the new thing only while no member lacks the ability, as [Transport.WithoutMeters] shows. An older node may
-// join later, and it loses its copy of a partition by a kind of change or lease that it does not know. So states and changes
-// must stay readable for it.
+// A new field needs nothing if older nodes may ignore it. Anything else needs an ability: a name
+// that a node announces in its hello. Nodes must use the new feature only while no member lacks the
+// ability. An older node may still join later, and it loses its copy of a partition if it gets a
+// kind of change or lease that it doesn't know. So states and changes must stay readable for it.
 //
 // This package belongs to the implementation and may change without notice.
 package peer

@@ -4,9 +4,6 @@ import (
 	"context"
 	"crypto/sha256"
 
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
-
 	"github.com/overten/sluice/limiter"
 	peerv1 "github.com/overten/sluice/proto/sluice/peer/v1"
 )
@@ -27,8 +24,7 @@ type FoundKey struct {
 }
 
 // Find asks the node of that name for the keys that match q. It blocks until the answer has come or ctx ends. A key may be in the
-// result twice. name may be this node's. It fails at once without a connection to that node, and also if that node's version
-// cannot search.
+// result twice. name may be this node's. It fails at once without a connection to that node.
 func (t *Transport) Find(ctx context.Context, name string, q Query) ([]FoundKey, error) {
 	c, err := t.operatorClient(name)
 	switch {
@@ -42,9 +38,6 @@ func (t *Transport) Find(ctx context.Context, name string, q Query) ([]FoundKey,
 		req.Keys = append(req.Keys, keyToProto(k))
 	}
 	m, err := c.Find(ctx, req)
-	if status.Code(err) == codes.Unimplemented {
-		return nil, errNoFind
-	}
 	if err != nil {
 		return nil, errorFromStatus(name, err)
 	}

@@ -1,6 +1,8 @@
 package peer
 
 import (
+	"fmt"
+
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
@@ -75,11 +77,11 @@ func (t *Transport) checkHello(h *peerv1.Hello) error {
 	case h.GetName() == "" || len(h.GetName()) > maxNameLength || h.GetBoot() == 0:
 		return status.Error(codes.InvalidArgument, "hello.name or hello.boot is missing")
 	case isTooOld(h):
-		err := refuse("protocol", tooOldText, h.GetName())
+		err := fmt.Errorf("node %q runs a release older than 0.1.0: %w", h.GetName(), ErrOldRelease)
 		if t.isNewcomerTo(h) {
 			t.fail(err) // as a member that they cannot talk to, it could keep the older nodes from deciding
 		}
-		return err
+		return refuse("protocol", "%v", err)
 	case h.GetName() == t.Name:
 		t.mu.Lock()
 		boot := t.boot

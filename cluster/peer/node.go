@@ -3,7 +3,6 @@ package peer
 import (
 	"context"
 	"errors"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -44,7 +43,6 @@ type node struct {
 
 	// The latest process of n that was seen, by its hello:
 	boot        uint64
-	lacksMeters bool
 	reachedAddr string // where this node has reached it; "": nowhere yet
 	openStreams int    // to and from it
 	ended       bool   // the Handler knows that it has ended
@@ -89,8 +87,7 @@ func (n *node) dialLocked(addr string) {
 
 // setListed notes that n is a member which listens at addr. Unless addr is dialled already, setListed closes the streams that
 // this node has dialled to n, and dials addr in the background. boot is the number of the process there, or 0 if that is not
-// known. Another number than before closes no stream, but abilities that an earlier process has announced no longer count. It
-// locks n.mu.
+// known. A change of boot alone closes no stream.
 func (n *node) setListed(addr string, boot uint64) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -199,7 +196,6 @@ func (n *node) addStream(h *peerv1.Hello, addr string) bool {
 	}
 	if boot > n.boot {
 		n.boot, n.openStreams, n.reachedAddr = boot, 0, ""
-		n.lacksMeters = !slices.Contains(h.GetAbilities(), countsMeters)
 	}
 	if addr != "" {
 		n.reachedAddr, n.unreachableReason = addr, ""

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"testing"
 
 	"google.golang.org/protobuf/proto"
@@ -12,10 +11,12 @@ import (
 	peerv1 "github.com/overten/sluice/proto/sluice/peer/v1"
 )
 
-// released makes a node announce what one of 81ade0e does.
-func released(c *Config) { c.Abilities = []string{"ranks-histories", "settles-costs", "direct-calls"} }
+// withoutMeters makes a node announce what the release before 0.1.0 does.
+func withoutMeters(c *Config) {
+	c.Abilities = []string{"ranks-histories", "settles-costs", "direct-calls"}
+}
 
-// 81ade0e does less beside a node that lacks one of its abilities, and would open a connection of its own for "direct-calls".
+// 0.1.0 rejects a node that lacks one of these abilities, or stops counting meters.
 func TestHelloHasWhatTheReleaseBeforeAsksFor(t *testing.T) {
 	h := new(Transport).newHello("b")
 	if want := []string{"ranks-histories", "settles-costs", "meters"}; !slices.Equal(h.GetAbilities(), want) || !h.GetSigns() {
@@ -25,9 +26,9 @@ func TestHelloHasWhatTheReleaseBeforeAsksFor(t *testing.T) {
 
 // Whichever node dials, the log of this one has the remedy. The older node gets it with the refusal.
 func TestEarlierReleasesAreRefused(t *testing.T) {
-	const remedy = "give all nodes 81ade0e first"
+	remedy := ErrOldRelease.Error()
 	for _, dialsOld := range []bool{false, true} {
-		a, old := start(t, "a", 1), start(t, "old", 1, func(c *Config) { c.Abilities = []string{} })
+		a, old := start(t, "a", 1), start(t, "old", 1, withoutMeters)
 		if dialsOld {
 			a.SetPeers([]Address{{Name: "old", Addr: old.addr}})
 		} else {
@@ -45,28 +46,27 @@ func TestEarlierReleasesAreRefused(t *testing.T) {
 func TestOnlyANewcomerEndsBesideAnEarlierRelease(t *testing.T) {
 	first, newcomer, inCluster := start(t, "first", 1), start(t, "newcomer", 3), start(t, "in-cluster", 3)
 	connectAll(t, inCluster, start(t, "b", 1))
-	old := start(t, "old", 2, func(c *Config) { c.Abilities = []string{} })
+	old := start(t, "old", 2, withoutMeters)
 	old.SetPeers([]Address{{Name: "first", Addr: first.addr}, {Name: "newcomer", Addr: newcomer.addr}, {Name: "in-cluster", Addr: inCluster.addr}})
 	for m, ends := range map[*member]bool{first: false, newcomer: true, inCluster: false} {
 		eventually(t, m.name+" refuses the older node", func() bool { return m.Refusals()["protocol"] > 0 })
-		if failed := len(m.Failed()) > 0; failed != ends || failed && !strings.Contains((<-m.Failed()).Error(), "81ade0e first") {
+		if failed := len(m.Failed()) > 0; failed != ends || failed && !errors.Is(<-m.Failed(), ErrOldRelease) {
 			t.Errorf("%s has failed: %v, want %v with the remedy", m.name, failed, ends)
 		}
 	}
 }
 
-// Overload is known by a field, whatever the error says. 81ade0e knows it by one sentence, and sends only that.
+// Overload is known by a field, whatever the error says.
 func TestOverloadIsRecognisedBetweenReleases(t *testing.T) {
-	const sentence = "the node that decides is overloaded: nothing was decided"
 	var sent peerv1.ForwardResponse
 	reworded := Answer{Err: fmt.Errorf("in other words: %w", ErrOverloaded)}
 	if err := proto.Unmarshal(appendAnswer(nil, callID{1, Check}, &reworded), &sent); err != nil {
 		t.Fatal(err)
 	}
-	if a := sent.Answers[0]; a.Outcome != peerv1.Outcome_OUTCOME_FAILED || !a.Overloaded || a.Error != sentence {
+	if a := sent.Answers[0]; a.Outcome != peerv1.Outcome_OUTCOME_FAILED || !a.Overloaded {
 		t.Errorf("sent is %v", a)
 	}
-	for m, want := range map[*peerv1.Answer]bool{{Overloaded: true, Error: "busy"}: true, {Error: sentence}: true, {Error: "busy"}: false} {
+	for m, want := range map[*peerv1.Answer]bool{{Overloaded: true, Error: "busy"}: true, {Error: ErrOverloaded.Error()}: false} {
 		m.Outcome = peerv1.Outcome_OUTCOME_FAILED
 		got, err := decodeAnswers(nil, encoded(&peerv1.ForwardResponse{Answers: []*peerv1.Answer{m}}))
 		if err != nil || errors.Is(got[0].Err, ErrOverloaded) != want {
@@ -75,44 +75,16 @@ func TestOverloadIsRecognisedBetweenReleases(t *testing.T) {
 	}
 }
 
-func (m *member) awaitWithoutMeters(names ...string) {
-	m.t.Helper()
-	eventually(m.t, "the nodes without meters are known", func() bool { return slices.Equal(m.WithoutMeters(), names) })
-}
-
-// A node counts from when it joins until its process has ended, even if only that node has dialled.
-func TestNodeWithoutMetersIsNamed(t *testing.T) {
-	a, _ := startPair(t)
-	older := start(t, "older", 1, released)
-	older.SetPeers([]Address{{Name: "a", Addr: a.addr}})
-	a.awaitWithoutMeters("older")
-	older.stop()
-	a.awaitWithoutMeters()
-}
-
-// A former member is forgotten when the last stream to it has ended, also if it never dialled this node.
-func TestFormerMemberDoesNotCountOnceItsStreamsHaveEnded(t *testing.T) {
-	a, older := start(t, "a", 1), start(t, "older", 1, released)
-	a.SetPeers([]Address{{Name: "older", Addr: older.addr}})
-	a.awaitWithoutMeters("older")
+// A former member is forgotten when the last stream to it has ended, even if it never dialled this node.
+func TestFormerMemberIsForgottenOnceItsStreamsHaveEnded(t *testing.T) {
+	a, b := start(t, "a", 1), start(t, "b", 1)
+	a.SetPeers([]Address{{Name: "b", Addr: b.addr}})
+	eventually(t, "a has reached b", func() bool { return a.UnreachableFor("b") == 0 })
 	a.SetPeers(nil)
-	if len(a.WithoutMeters()) != 1 {
-		t.Error("a former member does not count, though it is still connected")
+	former := a.findNode("b")
+	if former == nil {
+		t.Fatal("a former member is forgotten while it is still connected")
 	}
-	a.findNode("older").disconnectIfUnlisted() // as forgetDelay has passed
-	eventually(t, "a has forgotten the older node", func() bool { return a.findNode("older") == nil })
-}
-
-func TestOnlyTheLatestProcessOfANodeCounts(t *testing.T) {
-	a, b := startPair(t)
-	b.stop()
-	older := startAt(t, listen(t, b.addr), "b", 2, released)
-	a.awaitWithoutMeters("b")
-	older.stop()
-	a.SetPeers([]Address{{Name: "b", Addr: b.addr, Boot: 3}}) // gossip knows of a process before it says hello
-	if names := a.WithoutMeters(); names != nil {
-		t.Errorf("what an earlier process of %v announced counts for the new one", names)
-	}
-	connectAll(t, a, startAt(t, listen(t, b.addr), "b", 3))
-	a.awaitWithoutMeters()
+	former.disconnectIfUnlisted() // as if forgetDelay had passed
+	eventually(t, "a has forgotten b", func() bool { return a.findNode("b") == nil })
 }

@@ -251,7 +251,7 @@ func (s *service) Reset(ctx context.Context, req *peerv1.ResetRequest) (*peerv1.
 
 // Limited asks the node of that name for up to maxKeys keys: those of which it has counted most lately. maxKeys must not be
 // negative. Limited blocks until the answer has come or ctx ends. name may be this node's. It returns an error if there is no
-// connection to the node, or it is of a version that does not count by this measure.
+// connection to the node.
 func (t *Transport) Limited(ctx context.Context, name string, by Measure, maxKeys int) (LimitedKeys, error) {
 	c, err := t.operatorClient(name)
 	switch {
@@ -263,9 +263,6 @@ func (t *Transport) Limited(ctx context.Context, name string, by Measure, maxKey
 	m, err := c.Limited(ctx, &peerv1.LimitedRequest{Most: uint32(maxKeys), Requests: by == Requests}, grpc.MaxCallRecvMsgSize(maxOperatorReply))
 	if err != nil {
 		return LimitedKeys{}, errorFromStatus(name, err)
-	}
-	if by == Requests && !m.GetRequests() {
-		return LimitedKeys{}, errNoRequests
 	}
 	all := LimitedKeys{Over: clampDuration(m.GetOverNs()), Unseen: m.GetUnseen(), Sampled: m.GetSampled()}
 	for _, k := range m.GetKeys() {

@@ -35,7 +35,7 @@ type Config struct {
 
 	Abilities []string // what this node announces; nil: those of this release. Tests set it to imitate another one
 
-	// ForgetMember makes this node forget a former member: see Transport.Forget. nil: this node answers as earlier versions do.
+	// ForgetMember makes this node forget a former member: see Transport.Forget. It is required.
 	ForgetMember func(name string) (known bool, err error)
 	// OwnEnvoyRules answers Transport.EnvoyRules of other nodes. nil: this node has none.
 	OwnEnvoyRules func(nodeID string) []byte

@@ -38,7 +38,7 @@ func xdsStatusOf(m *peerv1.XdsStatus) *XDSStatus {
 
 // EnvoyRules asks the node of that name for the rules that it has by xDS, and returns them as an encoded response of the xDS
 // server. nodeID is the id by which a node names itself to that server. EnvoyRules blocks until the answer has come or ctx ends.
-// It returns nil if the node has none, is of an earlier version, is not connected, does not answer, or is this one.
+// It returns nil if the node has none, is not connected, does not answer, or is this one.
 func (t *Transport) EnvoyRules(ctx context.Context, name, nodeID string) []byte {
 	c, _ := t.operatorClient(name)
 	if c == nil {

@@ -28,7 +28,7 @@
 //
 // Only the files today_* call machines, tables and codecs. Each of their top-level names begins with "today". The script
 // testdata/base/prepare takes the same files of BASE, renames those to "base", and builds them on the packages of BASE. So no
-// change of today's code reaches the old side. 81ade0e has no such files: they are in testdata/base/81ade0e, until BASE moves on.
+// change of today's code reaches the old side.
 //
 // # Files
 //

@@ -14,7 +14,6 @@ import (
 type forks struct {
 	bypassed map[fork]moment              // when that happened last
 	restored map[limiter.PartitionID]bool // a node has restored such a generation, and none has decided since; true: it can know
-	outdated map[limiter.PartitionID]bool // the same for an earlier generation than another disk has: see hasOldOrder
 }
 
 type fork struct {
@@ -39,9 +38,6 @@ func (r *restarts) noteBypassed(p limiter.PartitionID, begun generation) {
 // noteRestored records that a node begins p with what its disk d has. A disk whose node has met the others since they bypassed its
 // state has no excuse: the node had to forget that.
 func (r *restarts) noteRestored(d *disk, p limiter.PartitionID) {
-	r.forks.outdated[p] = r.clocksDiffer && slices.ContainsFunc(r.w.nodes, func(o *node) bool {
-		return o.disk != nil && o.disk.states[p].at.Gen.After(d.states[p].at.Gen) && o.hasOldOrder()
-	})
 	if at, ok := r.forks.bypassed[fork{p, d.states[p].at.Gen}]; ok && r.awaited[p] && at.add(time.Second) > d.metOthers {
 		r.forks.restored[p] = !d.isBackup && r.showsFork(d, p)
 	}
@@ -59,12 +55,8 @@ func (r *restarts) showsFork(d *disk, p limiter.PartitionID) bool {
 // noteMet records which nodes have run for long enough to know the others, when all are about to end.
 func (r *restarts) noteMet() {
 	for _, n := range r.w.nodes {
-		if n.up && n.disk != nil && !n.hasOldOrder() && r.w.now.since(n.files.opened) > 2*time.Second {
+		if n.up && n.disk != nil && r.w.now.since(n.files.opened) > 2*time.Second {
 			n.disk.metOthers = r.w.now
 		}
 	}
 }
-
-// hasOldOrder reports whether the node has the faults of 81ade0e: it prefers a state by the wall clock to its own later
-// generation, keeps states that the others have begun without, and does not tell of them in its votes. Delete it with that BASE.
-func (n *node) hasOldOrder() bool { return n.isBase() }

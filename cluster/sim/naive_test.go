@@ -199,18 +199,6 @@ func (s *naiveStore) dirty(each func(limiter.PartitionID)) {
 	}
 }
 
-// install replaces the state of a partition. After an error nothing has changed.
-//
-//nolint:unused // the release before calls it
-func (s *naiveStore) install(p limiter.PartitionID, snapshot []byte, shift time.Duration) error {
-	var c state
-	if err := c.decode(snapshot, 0, 0, shift); err != nil {
-		return err
-	}
-	s.partitions[p].state = c
-	return nil
-}
-
 // merge adds another holder's units and leases. Units that both have count twice.
 func (s *naiveStore) merge(p limiter.PartitionID, other state, now limiter.Instant) {
 	np := &s.partitions[p]

@@ -10,9 +10,8 @@ import (
 // restarts ends all nodes at once and starts them again with their disks, and checks what they then have counted. All
 // methods may be called on nil, which is the case in runs without disks.
 type restarts struct {
-	w            *world
-	writeEvery   time.Duration // the longest time between two writes of a partition's state
-	clocksDiffer bool          // wall clocks differ by days, not by milliseconds
+	w          *world
+	writeEvery time.Duration // the longest time between two writes of a partition's state
 
 	ends  int    // how often all nodes have ended
 	ended moment // when they did last
@@ -49,17 +48,14 @@ func RunRestarts(seed uint64, o Options) Result {
 	r := &restarts{w: w, writeEvery: w.between(20*time.Millisecond, 500*time.Millisecond)}
 	r.awaited, r.idleFrom, r.want = make([]bool, w.partitions), make([]moment, w.partitions), make([]limiter.Exactness, w.partitions)
 	r.wrote = make([]moment, w.partitions)
-	r.forks = forks{make(map[fork]moment), make(map[limiter.PartitionID]bool), make(map[limiter.PartitionID]bool)}
+	r.forks = forks{make(map[fork]moment), make(map[limiter.PartitionID]bool)}
 	w.restarts = r
 	least := 1 // of the times that all nodes end
 	if o.TwoVersions {
 		w.useTwoVersions()
 		least = 2
 	}
-	skew := 20 * time.Millisecond
-	if r.clocksDiffer = !o.TwoVersions || seed%2 == 1; r.clocksDiffer {
-		skew = 5 * 24 * 60 * wallMinute
-	}
+	const skew = 5 * 24 * 60 * wallMinute
 	for _, n := range w.nodes {
 		n.disk, n.wallSkew = newDisk(), w.between(0, skew)
 	}
@@ -351,14 +347,10 @@ func (r *restarts) checkBegun(n *node) {
 		until, id := r.mustHave(p), limiter.PartitionID(p)
 		if knows, ok := r.forks.restored[id]; ok {
 			until = never
-			if knows && !slices.ContainsFunc(r.w.nodes, (*node).hasOldOrder) {
+			if knows {
 				r.want[p] = limiter.Degraded
 			}
 			delete(r.forks.restored, id)
-		}
-		if r.forks.outdated[id] {
-			until, r.forks.outdated[id] = never, false
-			r.w.ledger.forgetReturned()
 		}
 		r.noteBypassed(id, n.machine.Route(id).Gen)
 		r.w.logf("partition %d begins again at %s, must have all until %v", p, n.name, time.Duration(until))

@@ -24,9 +24,6 @@ type callError struct {
 func (e callError) Unwrap() error              { return e.error }
 func (e callError) GRPCStatus() *status.Status { return e.status }
 
-// errOtherPort is in the error about an address that does not know the call.
-var errOtherPort = errors.New("is not a node's port")
-
 // explainCall returns st, the failure of a gRPC call to the node at addr, as people should read it. The result is never nil, and
 // has no gRPC status.
 func (f *nodeFlags) explainCall(addr string, st *status.Status) error {
@@ -63,7 +60,7 @@ func (f *nodeFlags) explainClient(err error) error {
 func (f *nodeFlags) explainConnection(addr string, code codes.Code, message string) error {
 	switch problem := address.ConnectProblem(message); {
 	case code == codes.Unimplemented, code == codes.Unavailable && problem == address.NotGRPCHint:
-		return fmt.Errorf("%s: %s %w for %s, which is %s by default", f.flag, addr, errOtherPort, f.callers, f.usualPort)
+		return fmt.Errorf("%s: %s is not a node's port for %s, which is %s by default", f.flag, addr, f.callers, f.usualPort)
 	case code == codes.Unavailable && problem != "":
 		return fmt.Errorf("%s: %s cannot be asked: %s", f.flag, addr, problem)
 	}

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -33,7 +32,7 @@ It exits with 0 if all members have forgotten the node, else with 2, and names t
 		RunE: flags.withAdmin(func(cmd *cobra.Command, args []string, admin adminv1.AdminServiceClient) error {
 			resp, err := admin.Forget(cmd.Context(), &adminv1.ForgetRequest{Name: args[0]})
 			if err != nil {
-				return explainForget(cmd.Context(), admin, err)
+				return err
 			}
 			out := map[string]any{"found": resp.GetFound(), "failed": append([]string{}, resp.GetFailed()...)}
 			if err := flags.output.print(cmd.OutOrStdout(), out, func(w io.Writer) { printForgotten(w, args[0], resp) }); err != nil {
@@ -47,18 +46,6 @@ It exits with 0 if all members have forgotten the node, else with 2, and names t
 	}
 	flags.addForOperators(cmd)
 	return cmd
-}
-
-// explainForget returns err, the error of admin.Forget, as people should read it. If the port does not know that call, it calls
-// admin.Members and waits: a node that answers has an earlier version, and the result says so. Otherwise it returns err.
-func explainForget(ctx context.Context, admin adminv1.AdminServiceClient, err error) error {
-	if errors.Is(err, errOtherPort) {
-		if resp, err := admin.Members(ctx, new(adminv1.MembersRequest)); err == nil {
-			return fmt.Errorf("--admin: the version of %s cannot forget a member: upgrade or restart each such node, and it has forgotten. "+
-				"Until then sluice status --members %d expects no other", resp.GetAnsweredBy(), len(resp.GetMembers()))
-		}
-	}
-	return err
 }
 
 // printForgotten writes to w as text what came of forgetting the node of that name. resp is the answer to Forget. If it names

@@ -32,10 +32,6 @@ func TestForget(t *testing.T) {
 			[]string{"node-d"}, map[string]error{"node-a": context.DeadlineExceeded, "node-b": errors.New("there is no connection to node-b")}, exitFailed,
 			"  node-a: no answer in time: repeat the command when that is over\n  node-b: there is no connection to node-b: repeat",
 		},
-		"earlier version that remembers": {
-			[]string{"node-d"}, map[string]error{"node-c": peer.ErrCannotForget}, exitFailed, "node-c: its version cannot forget a member: upgrade or restart it",
-		},
-		"earlier version that has restarted": {[]string{"node-d"}, map[string]error{"node-a": peer.ErrCannotForget}, 0, "node-d is forgotten"},
 	} {
 		o := three()
 		o.members[0].Former = []peer.Former{{Name: "node-d"}} // of node-c
@@ -43,17 +39,6 @@ func TestForget(t *testing.T) {
 		code, out, stderr := command(t, "", append([]string{"forget", "--admin", o.serve(t)}, c.args...)...)
 		if code != c.code || !strings.Contains(out+stderr, c.want) || strings.Contains(out+stderr, operatedKey) {
 			t.Errorf("%s: exit code %d: %s%s\nwant %d with %q", name, code, out, stderr, c.code, c.want)
-		}
-	}
-}
-
-// A node of an earlier version does not know the call, just as a wrong port does not.
-func TestForgetAtAnEarlierVersion(t *testing.T) {
-	old := three().serve(t)
-	for _, admin := range []string{old, old + "," + old} {
-		code, _, stderr := command(t, "", "forget", "node-d", "--admin", admin)
-		if code != exitFailed || !strings.Contains(stderr, "the version of node-a cannot forget a member: upgrade or restart") {
-			t.Errorf("%s: exit code %d: %s", admin, code, stderr)
 		}
 	}
 }

@@ -1,23 +1,15 @@
 package main
 
 import (
-	"context"
 	"encoding/json"
 	"fmt"
-	"net"
 	"strings"
-	"sync/atomic"
 	"testing"
 	"time"
-
-	"google.golang.org/grpc"
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
 
 	"github.com/overten/sluice/cluster/peer"
 	"github.com/overten/sluice/limiter"
 	"github.com/overten/sluice/limiter/policy"
-	adminv1 "github.com/overten/sluice/proto/sluice/admin/v1"
 )
 
 // busy is a key with history and leases, as its holder tells it.
@@ -220,40 +212,6 @@ func TestInspectManyRuns(t *testing.T) {
 	var k keyJSON
 	if err := json.Unmarshal([]byte(out), &k); err != nil || code != 0 || len(k.Leases) != 40_000 {
 		t.Errorf("%d %v, %d leases", code, err, len(k.Leases))
-	}
-}
-
-// An earlierNode knows no organizations, and ignores the tier of a reset.
-type earlierNode struct {
-	adminv1.UnimplementedAdminServiceServer
-	resets atomic.Int64
-}
-
-func (n *earlierNode) Inspect(_ context.Context, r *adminv1.InspectRequest) (*adminv1.InspectResponse, error) {
-	return nil, status.Errorf(codes.InvalidArgument, "tier: %q is unknown", r.GetTier())
-}
-
-func (n *earlierNode) Reset(context.Context, *adminv1.ResetRequest) (*adminv1.ResetResponse, error) {
-	n.resets.Add(1)
-	return &adminv1.ResetResponse{Found: true}, nil
-}
-
-// During an upgrade an earlier node must not take the name of an organization for an API key.
-func TestAnEarlierNodeResetsNoKeyForAnOrganization(t *testing.T) {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	node, s := new(earlierNode), grpc.NewServer()
-	adminv1.RegisterAdminServiceServer(s, node)
-	go s.Serve(l) //nolint:errcheck // it ends with Stop
-	defer s.Stop()
-	code, _, stderr := command(t, "", "reset", "--admin", l.Addr().String(), "--organization", "acme")
-	if code != exitFailed || !strings.Contains(stderr, "@organization") || node.resets.Load() != 0 {
-		t.Errorf("%d, %s, %d resets", code, stderr, node.resets.Load())
-	}
-	if code, _, stderr := command(t, "", "reset", "--admin", l.Addr().String(), "--key", "acme"); code != 0 || node.resets.Load() != 1 {
-		t.Errorf("a key: %d, %s, %d resets", code, stderr, node.resets.Load())
 	}
 }
 

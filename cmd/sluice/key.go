@@ -61,23 +61,6 @@ func (f *keyFlags) read(cmd *cobra.Command) (req *adminv1.InspectRequest, err er
 	return req, err
 }
 
-// explainLookup returns err, the error of a call about req, as one about a flag: if the node is too old for --name or --hash, or
-// if its policy lacks the organization. It returns other errors as they are. err must not be nil.
-func explainLookup(req *adminv1.InspectRequest, err error) error {
-	switch {
-	case err.Error() != "--key: is required": // which a node says that knows neither names nor hashes
-		return explainOrganization(req.GetTier(), err)
-	case req.GetName() != "":
-		return errOlderNode("--name")
-	}
-	return errOlderNode("--hash")
-}
-
-// errOlderNode returns the error for a flag that the node which was asked does not know.
-func errOlderNode(flag string) error {
-	return fmt.Errorf("%s: the node that was asked has an earlier version, which cannot do that: name an upgraded one by --admin", flag)
-}
-
 // explainOrganization returns an error about an organization that the policy lacks as one about the flag. tier is that of the request
 // that failed. It returns other errors as they are.
 func explainOrganization(tier string, err error) error {

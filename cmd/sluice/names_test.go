@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"io"
 	"log/slog"
-	"net"
 	"net/http"
 	"net/url"
 	"os"
@@ -14,10 +13,6 @@ import (
 	"strings"
 	"testing"
 	"time"
-
-	"google.golang.org/grpc"
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
 
 	"github.com/overten/sluice/cluster"
 	"github.com/overten/sluice/internal/testlog"
@@ -217,32 +212,4 @@ func (c *twoNodes) page(key string) string {
 		c.Fatal(err)
 	}
 	return string(page)
-}
-
-// withoutNames answers as a node that knows neither names, hashes nor rankings.
-type withoutNames struct {
-	adminv1.UnimplementedAdminServiceServer
-}
-
-func (withoutNames) Reset(context.Context, *adminv1.ResetRequest) (*adminv1.ResetResponse, error) {
-	return nil, status.Error(codes.InvalidArgument, "/key: is required")
-}
-
-func (withoutNames) ListLimited(context.Context, *adminv1.ListLimitedRequest) (*adminv1.ListLimitedResponse, error) {
-	return new(adminv1.ListLimitedResponse), nil
-}
-
-func TestAnEarlierVersionIsNamed(t *testing.T) {
-	lis, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	s := grpc.NewServer()
-	adminv1.RegisterAdminServiceServer(s, withoutNames{})
-	go func() { _ = s.Serve(lis) }()
-	defer s.Stop()
-	c := twoNodes{T: t, admin: lis.Addr().String()}
-	for _, args := range [][]string{{"top", "--by", "used"}, {"reset", "--name", "Acme"}, {"reset", "--hash", "abcdef01"}, {"reset", "--meter", "tokens", "--key", "k"}} {
-		c.says(2, args[1]+": the node that was asked has an earlier version", args...)
-	}
 }

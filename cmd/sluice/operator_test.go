@@ -49,7 +49,7 @@ type operated struct {
 	limited map[string]peer.LimitedKeys
 	silent  map[string]error // of Limited
 	found   bool
-	forget  admin.Forgetter // nil: it is of an earlier version
+	forget  admin.Forgetter
 	resets  atomic.Int64
 	policy  string // "": operatedPolicy
 	hasher  limiter.Hasher

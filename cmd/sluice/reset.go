@@ -8,7 +8,6 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
-	"google.golang.org/grpc/status"
 
 	"github.com/overten/sluice/limiter/contract"
 	adminv1 "github.com/overten/sluice/proto/sluice/admin/v1"
@@ -53,11 +52,8 @@ key, as for sluice top. To be sure, name it by --meter.`,
 				return errors.New("--meter: is empty: name one, or leave it out to reset all")
 			}
 			resp, err := resetKey(cmd.Context(), admin, req, meter)
-			if meter != "" && status.Convert(err).Message() == "/key: is required" {
-				return errOlderNode("--meter")
-			}
 			if err != nil {
-				return explainLookup(req, err)
+				return explainOrganization(req.GetTier(), err)
 			}
 			out := resetJSON{Found: resp.GetFound(), ownerJSON: ownerOf(resp), Forgotten: forgottenOf(resp)}
 			if req.GetKey() == "" {
@@ -80,19 +76,11 @@ key, as for sluice top. To be sure, name it by --meter.`,
 }
 
 // resetKey makes the cluster forget what was admitted to the key or organization of req: of one meter, or all if that is "". req
-// is what keyFlags.read returned. The meter "requests" stands for the tier's windows. resetKey blocks for up to two calls of
-// admin. The caller passes an error to explainLookup.
+// is what keyFlags.read returned. The meter "requests" stands for the tier's windows.
 func resetKey(ctx context.Context, admin adminv1.AdminServiceClient, req *adminv1.InspectRequest, meter string) (*adminv1.ResetResponse, error) {
 	if meter != "" {
 		only := &adminv1.MeterOfKey{Key: req.GetKey(), Tier: req.GetTier(), Name: req.GetName(), Hash: req.GetHash(), Meter: meter}
 		return admin.Reset(ctx, &adminv1.ResetRequest{Only: only})
-	}
-	if req.GetTier() != "" {
-		// A node of an earlier version ignores the tier of a reset, and would reset the API key that reads as the organization's name. It
-		// refuses to inspect that tier.
-		if _, err := admin.Inspect(ctx, req); err != nil {
-			return nil, err
-		}
 	}
 	return admin.Reset(ctx, resetRequest(req))
 }

@@ -83,9 +83,6 @@ beginning of the sha256 that the policy has for it. sluice inspect takes each of
 				if err != nil {
 					return err
 				}
-				if resp.GetBy() != ranking {
-					return errOlderNode("--by")
-				}
 				now := time.Now()
 				out := limitedOf(resp, by, now)
 				return flags.output.print(w, out, func(w io.Writer) { printTop(w, out, now) })

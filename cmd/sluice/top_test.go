@@ -84,9 +84,9 @@ func TestTopWatch(t *testing.T) {
 // What is not exact, or is missing, is said above the table.
 func TestTopSaysWhatItLacks(t *testing.T) {
 	o := three()
-	o.silent = map[string]error{"node-c": errors.New("its version does not count requests by key")}
+	o.silent = map[string]error{"node-c": errors.New("there is no connection")}
 	o.limited = map[string]peer.LimitedKeys{"node-a": {Sampled: true, Keys: []peer.LimitedKey{{ID: limiter.IdentityOf(1, 2), TierRef: "free", Count: 7}}}}
-	const want = "requests are missing of node-c: its version does not count requests by key\nkeys that are missing, as no node answered for them: 1\n" +
+	const want = "requests are missing of node-c: there is no connection\nkeys that are missing, as no node answered for them: 1\n" +
 		"requests are estimated from a sample"
 	if _, out, _ := command(t, "", "top", "--admin", o.serve(t), "--by", "used"); !strings.HasPrefix(out, want) {
 		t.Errorf("%s\nwant %s", out, want)

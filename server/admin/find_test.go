@@ -20,7 +20,7 @@ import (
 func TestResetByHashNeverGuesses(t *testing.T) {
 	one := peer.FoundKey{Key: limiter.Key{Partition: 1, ID: limiter.IdentityOf(0xabcdef01_11111111, 1)}}
 	two := peer.FoundKey{Key: limiter.Key{Partition: 2, ID: limiter.IdentityOf(0xabcdef01_22222222, 2)}}
-	silent := map[string]error{"c": errors.New("its version does not find keys by name or hash")}
+	silent := map[string]error{"c": errors.New("there is no connection")}
 	for _, tt := range []struct {
 		hash   string
 		keys   []peer.FoundKey
@@ -30,9 +30,9 @@ func TestResetByHashNeverGuesses(t *testing.T) {
 		{"ABCDEF01", []peer.FoundKey{one, one}, nil, ""},
 		{"abcdef01", []peer.FoundKey{one, two}, nil, "fits 2; ask for one of them by its hash or as an organization:\n  hash abcdef0111111111\n  hash abcdef0122222222"},
 		{"abcdef0", []peer.FoundKey{one}, nil, "must be 8 to 64 hex digits"},
-		{"abcdef01", []peer.FoundKey{one}, silent, "must have 12 digits while a node does not answer\n  no answer of c: its version"},
+		{"abcdef01", []peer.FoundKey{one}, silent, "must have 12 digits while a node does not answer\n  no answer of c: there is no connection"},
 		{"abcdef011111", []peer.FoundKey{one}, silent, ""},
-		{"abcdef011111", nil, silent, "no identity for which anything is counted\n  no answer of c: its version"},
+		{"abcdef011111", nil, silent, "no identity for which anything is counted\n  no answer of c: there is no connection"},
 	} {
 		t.Run(fmt.Sprint(tt.hash, len(tt.keys), len(tt.silent)), func(t *testing.T) {
 			cluster := &fakeCluster{keys: tt.keys, silent: tt.silent}

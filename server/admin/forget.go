@@ -2,7 +2,6 @@ package admin
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"math"
 	"slices"
@@ -18,17 +17,14 @@ import (
 )
 
 // A Forgetter makes the member of the name at forget a former member, and blocks until it has or ctx ends. known reports whether that
-// member has ever heard of the name. The error is peer.ErrCannotForget for a member of an earlier version.
+// member has ever heard of the name.
 type Forgetter func(ctx context.Context, at, former string) (known bool, err error)
 
 // Forget makes all members forget a former one. The response names those that have not. It blocks while it asks the members. It
 // fails if the name is empty, is still a member's, or is known to no member.
 func (s *service) Forget(ctx context.Context, req *adminv1.ForgetRequest) (*adminv1.ForgetResponse, error) {
 	name := req.GetName()
-	switch {
-	case s.forget == nil:
-		return s.UnimplementedAdminServiceServer.Forget(ctx, req)
-	case name == "":
+	if name == "" {
 		return nil, field("name").Invalid("is required")
 	}
 	members, err := s.members(ctx)
@@ -46,7 +42,7 @@ func (s *service) Forget(ctx context.Context, req *adminv1.ForgetRequest) (*admi
 	return &adminv1.ForgetResponse{Found: found, Failed: failed}, nil
 }
 
-// forgetAt asks each of members, all at once, to forget the former member name. s.forget must not be nil. It reports whether any
+// forgetAt asks each of members, all at once, to forget the former member name. It reports whether any
 // has ever heard of it, and returns a sentence for each that may still remember it. It blocks for memberTimeout at most.
 func (s *service) forgetAt(ctx context.Context, members []member, name string) (known bool, failed []string) {
 	ctx, cancel := context.WithTimeout(ctx, timeoutFor(ctx))
@@ -58,13 +54,9 @@ func (s *service) forgetAt(ctx context.Context, members []member, name string) (
 	}
 	all.Wait()
 	for i, m := range members {
-		switch err := errs[i]; {
-		case err == nil:
-		case !errors.Is(err, peer.ErrCannotForget):
+		if err := errs[i]; err != nil {
 			why := strings.TrimPrefix(errorText(err), fmt.Sprintf("node %q: ", m.Name))
 			failed = append(failed, fmt.Sprintf("%s: %s: repeat the command when that is over", m.Name, why))
-		case m.err != nil || m.remembers(name):
-			failed = append(failed, fmt.Sprintf("%s: %v: upgrade or restart it, and it has forgotten", m.Name, err))
 		}
 	}
 	return slices.Contains(knows, true), failed

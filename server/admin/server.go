@@ -45,7 +45,7 @@ type Config struct {
 	Page       *statusz.Node           // this node's part of the status page; nil: there is no such page
 	NotReady   func() string           // returns why the node is not ready for calls, "" if it is. nil: always ready
 	Health     healthgrpc.HealthServer // follows NotReady; nil: there is no such service
-	Forget     Forgetter               // nil: AdminService.Forget is not implemented
+	Forget     Forgetter               // required
 	Guard      *secure.Guard           // authenticates clients; nil: all are accepted
 	Replicas   bool                    // nodes are replaced under new names, so one that vanished is missed only until another starts
 }

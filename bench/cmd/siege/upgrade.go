@@ -5,15 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
-	"google.golang.org/grpc"
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
-
-	"github.com/overten/sluice/bench/internal/fleet"
-	"github.com/overten/sluice/bench/internal/gateway"
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
 )
 
@@ -28,11 +21,6 @@ const (
 func upgrade(atATime int) play {
 	return func(ctx context.Context, s *stage) error {
 		u := &upgrader{stage: s, atATime: atATime}
-		// An earlier build without meters refuses their limits, or ignores them.
-		left, err := u.remaining(ctx, 0, meteredCheck(0))
-		if u.lacksMeters = err != nil || left != meterLimit; u.lacksMeters {
-			s.say("the earlier build has no meters")
-		}
 		for _, step := range []func(context.Context) error{
 			u.beginJobs, u.switchTo(s.options.binary), u.reserveMeters, u.switchTo(s.options.previous), u.switchTo(s.options.binary), u.settleMeters, u.settleJobs,
 		} {
@@ -47,8 +35,7 @@ func upgrade(atATime int) play {
 // An upgrader changes the build of nodes, and has runs that go on meanwhile.
 type upgrader struct {
 	*stage
-	atATime     int
-	lacksMeters bool // the earlier build does
+	atATime int
 
 	round   int
 	jobs    [followedKeys]string // by key: the lease of its run
@@ -56,7 +43,7 @@ type upgrader struct {
 	metered [followedKeys]string // by key with meters: the lease of its run
 }
 
-// Limits stand in each call, as an earlier build may not read a policy with meters. No key reaches them.
+// These are per-request limits, so that the nodes need no policy for them. No key reaches them.
 const (
 	followedKeys = 20 // some of them are held by each node
 	jobLimits    = "=10000/1h;1"
@@ -87,7 +74,7 @@ func (u *upgrader) switchTo(binary string) func(context.Context) error {
 				n.Binary = binary
 			}
 			for _, step := range []func(context.Context) error{
-				func(ctx context.Context) error { return u.restart(ctx, nodes...) }, u.checkMetersRefused, u.settleJobs, u.beginJobs,
+				func(ctx context.Context) error { return u.restart(ctx, nodes...) }, u.settleJobs, u.beginJobs,
 			} {
 				if err := step(ctx); err != nil {
 					return err
@@ -119,7 +106,7 @@ func (u *upgrader) settleJobs(ctx context.Context) (err error) {
 	return err
 }
 
-// reserveMeters begins a run with tokens for each key with meters. All nodes must have meters.
+// reserveMeters begins a run with tokens for each key with meters.
 func (u *upgrader) reserveMeters(ctx context.Context) (err error) {
 	for k := 0; k < followedKeys && err == nil; k++ {
 		u.metered[k], err = u.acquire(ctx, k, &sluicev1.AcquireRequest{
@@ -136,38 +123,6 @@ func (u *upgrader) settleMeters(ctx context.Context) (err error) {
 		err = u.release(ctx, k, meteredCheck(k), end, meterLimit-meterReserve, meterLimit-meterCost)
 	}
 	return err
-}
-
-// checkMetersRefused returns an error unless, while a node lacks meters, each other node refuses each kind of call with meters, and
-// names a node to upgrade.
-func (u *upgrader) checkMetersRefused(ctx context.Context) error {
-	older := slices.DeleteFunc(slices.Clone(u.fleet.Nodes), func(n *fleet.Node) bool { return n.Binary == u.options.binary })
-	if !u.lacksMeters || len(older) == 0 {
-		return nil
-	}
-	for _, n := range u.fleet.Nodes {
-		for k := 0; k < followedKeys && !slices.Contains(older, n); k++ {
-			for _, err := range callWithMeters(ctx, u.probe.client(n), meteredCheck(k)) {
-				_, remedy, _ := strings.Cut(status.Convert(err).Message(), "upgrade ")
-				if status.Code(err) != codes.Unavailable || !strings.Contains(remedy, older[0].Name) {
-					return errors.Join(fmt.Errorf("%s does not refuse a call with meters with the name of %s, which lacks them", n.Name, older[0].Name), err)
-				}
-			}
-		}
-	}
-	return nil
-}
-
-// callWithMeters makes each kind of call for the key and the meters of check, and returns their errors, nil ones too.
-func callWithMeters(ctx context.Context, node sluicev1.RateLimiterServiceClient, check *sluicev1.CheckRequest) (errs [4]error) {
-	ctx, cancel := context.WithTimeout(ctx, gateway.LeaseTimeout)
-	defer cancel()
-	run := &sluicev1.AcquireRequest{Key: check.GetKey(), Tier: check.GetTier(), RunId: "refused", TtlMs: 1000, Meters: check.GetMeters()}
-	_, errs[0] = node.Check(ctx, check, grpc.WaitForReady(true)) // the node may just have started
-	_, errs[1] = node.CheckAll(ctx, &sluicev1.CheckAllRequest{Checks: []*sluicev1.CheckRequest{check}})
-	_, errs[2] = node.Acquire(ctx, run)
-	_, errs[3] = node.AcquireAll(ctx, &sluicev1.AcquireAllRequest{Runs: []*sluicev1.AcquireRequest{run}})
-	return errs
 }
 
 // acquire gives run an id and a TTL, begins it, and returns its lease. turn says which node is asked first.

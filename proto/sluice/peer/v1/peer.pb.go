@@ -2936,7 +2936,7 @@ type Answer struct {
 	// Of a Release: whether the real cost counts, by this call or an earlier one.
 	Settled bool `protobuf:"varint,10,opt,name=settled,proto3" json:"settled,omitempty"`
 	// One for each meter of a call that was decided, in their order; those of a RELEASE
-	// are empty. If there are none, the node has ignored the call's meters.
+	// are empty.
 	Meters []*MeterAnswer `protobuf:"bytes,11,rep,name=meters,proto3" json:"meters,omitempty"`
 	// Where failed: whether the node had no time for the check, which does not count.
 	Overloaded    bool `protobuf:"varint,12,opt,name=overloaded,proto3" json:"overloaded,omitempty"`
@@ -4974,7 +4974,7 @@ type LimitedResponse struct {
 	OverNs uint64 `protobuf:"varint,2,opt,name=over_ns,json=overNs,proto3" json:"over_ns,omitempty"`
 	// How many denials a key has at most that is not listed.
 	Unseen uint64 `protobuf:"varint,3,opt,name=unseen,proto3" json:"unseen,omitempty"`
-	// Whether all that is said of denials is of all requests. Nodes of earlier versions never set it.
+	// Whether all that is said of denials is of all requests.
 	Requests bool `protobuf:"varint,4,opt,name=requests,proto3" json:"requests,omitempty"`
 	// Whether the counts are estimates from a sample.
 	Sampled       bool `protobuf:"varint,5,opt,name=sampled,proto3" json:"sampled,omitempty"`
@@ -5066,8 +5066,7 @@ type LimitedKey struct {
 	Sha256 []byte `protobuf:"bytes,7,opt,name=sha256,proto3" json:"sha256,omitempty"`
 	// The partition that the key is in.
 	Partition uint32 `protobuf:"varint,8,opt,name=partition,proto3" json:"partition,omitempty"`
-	// Its tier as calls between nodes name it. Empty: the node has an earlier version, and tells no
-	// partition either.
+	// Its tier as calls between nodes name it.
 	TierRef       string `protobuf:"bytes,9,opt,name=tier_ref,json=tierRef,proto3" json:"tier_ref,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

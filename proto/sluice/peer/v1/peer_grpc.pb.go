@@ -61,22 +61,19 @@ type PeerServiceClient interface {
 	Forward(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[ForwardRequest, ForwardResponse], error)
 	// Status says how the node is.
 	Status(ctx context.Context, in *StatusRequest, opts ...grpc.CallOption) (*StatusResponse, error)
-	// Forget makes the node forget a former member. It fails if the node still hears that one. Nodes
-	// of earlier versions answer UNIMPLEMENTED.
+	// Forget makes the node forget a former member. It fails if the node still hears that one.
 	Forget(ctx context.Context, in *ForgetRequest, opts ...grpc.CallOption) (*ForgetResponse, error)
 	// Inspect explains one key whose partition the node holds.
 	Inspect(ctx context.Context, in *InspectRequest, opts ...grpc.CallOption) (*InspectResponse, error)
 	// Leases lists live leases of the partitions that the node holds.
 	Leases(ctx context.Context, in *LeasesRequest, opts ...grpc.CallOption) (*LeasesResponse, error)
 	// Find lists the keys that the node knows by the beginning of a hash, or tells their SHA-256.
-	// Nodes of earlier versions answer UNIMPLEMENTED.
 	Find(ctx context.Context, in *FindRequest, opts ...grpc.CallOption) (*FindResponse, error)
 	// Reset forgets the history of one key whose partition the node holds.
 	Reset(ctx context.Context, in *ResetRequest, opts ...grpc.CallOption) (*ResetResponse, error)
 	// Limited lists the keys that the node denied most lately.
 	Limited(ctx context.Context, in *LimitedRequest, opts ...grpc.CallOption) (*LimitedResponse, error)
-	// EnvoyRules passes on the rules that the node has by xDS. Nodes of earlier versions answer
-	// UNIMPLEMENTED.
+	// EnvoyRules passes on the rules that the node has by xDS.
 	EnvoyRules(ctx context.Context, in *EnvoyRulesRequest, opts ...grpc.CallOption) (*EnvoyRulesResponse, error)
 }
 
@@ -241,22 +238,19 @@ type PeerServiceServer interface {
 	Forward(grpc.BidiStreamingServer[ForwardRequest, ForwardResponse]) error
 	// Status says how the node is.
 	Status(context.Context, *StatusRequest) (*StatusResponse, error)
-	// Forget makes the node forget a former member. It fails if the node still hears that one. Nodes
-	// of earlier versions answer UNIMPLEMENTED.
+	// Forget makes the node forget a former member. It fails if the node still hears that one.
 	Forget(context.Context, *ForgetRequest) (*ForgetResponse, error)
 	// Inspect explains one key whose partition the node holds.
 	Inspect(context.Context, *InspectRequest) (*InspectResponse, error)
 	// Leases lists live leases of the partitions that the node holds.
 	Leases(context.Context, *LeasesRequest) (*LeasesResponse, error)
 	// Find lists the keys that the node knows by the beginning of a hash, or tells their SHA-256.
-	// Nodes of earlier versions answer UNIMPLEMENTED.
 	Find(context.Context, *FindRequest) (*FindResponse, error)
 	// Reset forgets the history of one key whose partition the node holds.
 	Reset(context.Context, *ResetRequest) (*ResetResponse, error)
 	// Limited lists the keys that the node denied most lately.
 	Limited(context.Context, *LimitedRequest) (*LimitedResponse, error)
-	// EnvoyRules passes on the rules that the node has by xDS. Nodes of earlier versions answer
-	// UNIMPLEMENTED.
+	// EnvoyRules passes on the rules that the node has by xDS.
 	EnvoyRules(context.Context, *EnvoyRulesRequest) (*EnvoyRulesResponse, error)
 	mustEmbedUnimplementedPeerServiceServer()
 }
