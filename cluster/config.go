@@ -61,6 +61,8 @@ type Config struct {
 	PeerServer []grpc.ServerOption                        // of that port, such as credentials; may be nil
 	PeerDial   []grpc.DialOption                          // for connections to other nodes; nil: plain text
 
+	Network gossip.Network // replaces the operating system's sockets in tests; otherwise nil
+
 	PeerCredentials credentials.TransportCredentials // of that port, unless PeerServer has some; nil: plain text
 
 	// Deprecated: PeerSecure is ignored. PeerDial secures all connections to other nodes.
@@ -87,6 +89,9 @@ func (c *Config) complete() error {
 	if c.BootstrapAfter == 0 {
 		c.BootstrapAfter = DefaultBootstrapAfter
 	}
+	if c.Listen == nil && c.Network != nil {
+		c.Listen = c.Network.Listen
+	}
 	if c.Listen == nil {
 		c.Listen = func(address string) (net.Listener, error) { return net.Listen("tcp", address) }
 	}
@@ -100,4 +105,12 @@ func (c *Config) complete() error {
 		c.Log = slog.Default()
 	}
 	return nil
+}
+
+// dialer returns the function that connects to other nodes, or nil for the operating system's.
+func (c *Config) dialer() func(context.Context, string) (net.Conn, error) {
+	if c.Network == nil {
+		return nil
+	}
+	return c.Network.Dial
 }

@@ -131,14 +131,14 @@ func Start(c Config) (_ *Node, err error) {
 	n.mu.Lock() // the transport serves at once, and its handlers read n.transport once they have had the lock
 	n.transport = peer.New(peer.Config{
 		Name: c.Name, Listener: lis, Cluster: c.Secrets, Handler: (*handler)(n), Log: c.Log, Clock: c.Clock,
-		ServerOptions: c.PeerServer, DialOptions: c.PeerDial,
+		ServerOptions: c.PeerServer, DialOptions: c.PeerDial, Dial: c.dialer(),
 		ForgetMember: n.forgetMember, OwnEnvoyRules: c.EnvoyRules,
 	})
 	n.mu.Unlock()
 	n.transport.SetBoot(n.Boot())
 	started, err := gossip.Start(gossip.Config{
 		Meta: n.meta(), Bind: c.Gossip, Advertise: c.Advertise, Seeds: c.Join, Label: c.Label,
-		Keys: c.GossipKeys, KeyMode: c.GossipKeyMode, Log: c.Log,
+		Keys: c.GossipKeys, KeyMode: c.GossipKeyMode, Log: c.Log, Network: c.Network,
 	})
 	if err != nil {
 		stop()

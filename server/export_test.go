@@ -1,7 +1,12 @@
 package server
 
+import "github.com/overten/sluice/cluster/gossip"
+
 // SetPartitions has a node of a cluster divide the keys into n partitions.
 func SetPartitions(c *Config, n int) { c.partitions = n }
 
 // SetDraining puts a node into the phase with which Shutdown begins, and leaves its ports open.
 func SetDraining(n *Node) { n.phase.Store(draining) }
+
+// SetNetwork makes a node use network instead of the operating system's sockets.
+func SetNetwork(c *Config, network gossip.Network) { c.network = network }

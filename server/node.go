@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/overten/sluice/cluster"
+	"github.com/overten/sluice/cluster/gossip"
 	"github.com/overten/sluice/limiter"
 	"github.com/overten/sluice/limiter/policy"
 	"github.com/overten/sluice/server/admin"
@@ -70,12 +71,14 @@ type Config struct {
 	Healthcheck string
 	Metrics     string // address, host:port, of a port in plain text that only has /metrics; "": none
 
-	partitions int // of a cluster in tests; 0: Partitions
+	partitions int            // of a cluster in tests; 0: Partitions
+	network    gossip.Network // replaces the operating system's sockets in tests; otherwise nil
 }
 
 // A Node is a running node. Its methods are safe for concurrent use. End it with [Node.Shutdown].
 type Node struct {
 	log      *slog.Logger
+	network  gossip.Network // of Config
 	table    *limiter.Table
 	clock    rpc.Clock
 	decider  *decide.Service
@@ -121,7 +124,7 @@ func Start(c Config) (_ *Node, err error) {
 	if err != nil {
 		return nil, err
 	}
-	n := &Node{log: c.Log, clock: c.Clock, failed: make(chan error, 6), metrics: metrics.New()}
+	n := &Node{log: c.Log, network: c.network, clock: c.Clock, failed: make(chan error, 6), metrics: metrics.New()}
 	n.initReplica(&c)
 	n.topKeys, n.requests = topkeys.New(n.wallTime()), topkeys.NewSparse(n.wallTime())
 	if err := n.initPolicy(&c); err != nil {
@@ -226,7 +229,7 @@ func (n *Node) join(c *Config, secrets limiter.Secrets) (err error) {
 		}
 	}
 	of := *c.Cluster
-	of.Join = seeds(of.Join)
+	of.Join, of.Network = seeds(of.Join), c.network
 	of.Partitions, of.MaxKeys, of.WhenFull, of.Log = c.partitions, c.MaxKeys, c.WhenFull, c.Log
 	of.GRPC = advertised(n.grpcLis.Addr(), of.Advertise)
 	if n.adminLis != nil {

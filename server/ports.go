@@ -127,11 +127,18 @@ func (n *Node) watchCredentials(ctx context.Context) {
 // listen listens on the TCP address at, host:port. g is the port's guard, which limits its connections. The caller must close the
 // listener. n.guards must be set. The error names the port's flag.
 func (n *Node) listen(at string, g *secure.Guard) (net.Listener, error) {
-	lis, err := net.Listen("tcp", at)
+	lis, err := n.listenTCP(at)
 	if err != nil {
 		return nil, fmt.Errorf("--%s: %w", g.Name, address.ExplainListen(err))
 	}
 	return g.Listen(lis, n.guards.maxConnections), nil
+}
+
+func (n *Node) listenTCP(at string) (net.Listener, error) {
+	if n.network != nil {
+		return n.network.Listen(at)
+	}
+	return net.Listen("tcp", at)
 }
 
 // plainTextNotes returns a note for each port for gateways that takes TLS and plain text, and has callers in plain text.
@@ -148,7 +155,11 @@ func (n *Node) plainTextNotes() (notes []string) {
 func (n *Node) protectPeers(of *cluster.Config) {
 	of.Listen = func(at string) (net.Listener, error) { return n.listen(at, n.guards.peer) }
 	of.PeerServer, of.PeerCredentials = securerpc.ServerOptions(n.guards.peer), nil
-	of.PeerDial = securerpc.DialOptions(n.guards.peer)
+	var dial securerpc.DialFunc
+	if n.network != nil {
+		dial = n.network.Dial
+	}
+	of.PeerDial = securerpc.DialOptionsOver(n.guards.peer, dial)
 }
 
 // warnCluster logs a warning for each port between nodes that other machines can reach and that lacks encryption or

@@ -25,7 +25,7 @@ func (n *Node) listenForProbes(c *Config) error {
 		if port.at == "" {
 			continue
 		}
-		lis, err := net.Listen("tcp", port.at)
+		lis, err := n.listenTCP(port.at)
 		if err != nil {
 			return fmt.Errorf("--%s: %w", port.flag, address.ExplainListen(err))
 		}

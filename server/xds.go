@@ -8,6 +8,8 @@ import (
 	"slices"
 	"time"
 
+	"google.golang.org/grpc"
+
 	"github.com/overten/sluice/internal/address"
 	"github.com/overten/sluice/server/envoy/rules"
 	"github.com/overten/sluice/server/envoy/xds"
@@ -44,6 +46,9 @@ func (n *Node) initXDS(c *Config) error {
 	options, err := securerpc.ClientOptions(c.XDS.TLS, c.Log)
 	if err != nil {
 		return fmt.Errorf("TLS for --xds-server: %w", err)
+	}
+	if n.network != nil {
+		options = append(options, grpc.WithContextDialer(n.network.Dial))
 	}
 	n.xds = newXDSRules(c.XDS, c.Log, n.wallTime)
 	n.xds.client = xds.Client{

@@ -29,6 +29,7 @@ type Config struct {
 	// For tests; nil outside of them.
 	Cut     func(network, addr string) bool                              // nothing is sent to this IP:port by "tcp" or "udp"
 	Resolve func(ctx context.Context, host string) ([]netip.Addr, error) // in place of DNS
+	Network Network                                                      // in place of the operating system's sockets
 }
 
 // A Timing holds the intervals of gossip. Zero values stand for the defaults, by which all members know after 1.5

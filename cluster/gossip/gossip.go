@@ -95,7 +95,7 @@ func (g *Gossip) listen(ctx context.Context, id string) error {
 		return err
 	}
 	g.transport = t
-	g.addr = netip.AddrPortFrom(g.config.announced(), uint16(t.GetAutoBindPort()))
+	g.addr = netip.AddrPortFrom(g.config.announced(), uint16(t.port))
 
 	if len(g.config.Keys) > 0 {
 		keys := make([][]byte, len(g.config.Keys))

@@ -35,7 +35,9 @@ const firstOfAnswers = "\x02\x06\x09\x0a\x0d"
 // A transport is memberlist's own over TCP and UDP, with two differences. The connections that it dials end with a
 // context: so a silent peer does not delay a shutdown. Those that it accepts are of the type acceptedConn.
 type transport struct {
-	*memberlist.NetTransport
+	memberlist.NodeAwareTransport
+	port    int     // of both sockets
+	network Network // nil: the operating system's
 	ctx     context.Context
 	cut     func(network, addr string) bool // nil: never
 	dialled func(addr string, err error)    // is called after each attempt to connect
@@ -53,11 +55,27 @@ var _ memberlist.NodeAwareTransport = (*transport)(nil)
 // the system picks one. The end of ctx closes the connections that the transport dials, but not the sockets. dialled is called
 // after each attempt to connect, with a nil error on success, and must not be nil.
 func newTransport(ctx context.Context, s settled, logger *log.Logger, dialled func(addr string, err error)) (*transport, error) {
+	sockets, port, err := openSockets(s, logger)
+	if err != nil {
+		return nil, err
+	}
+	t := &transport{
+		NodeAwareTransport: sockets, port: port, network: s.Network,
+		ctx: ctx, cut: s.Cut, dialled: dialled, accepted: make(chan net.Conn),
+	}
+	t.down, t.setDown = context.WithCancel(context.Background())
+	t.forwarding.Go(t.forwardAccepted)
+	return t, nil
+}
+
+func openSockets(s settled, logger *log.Logger) (sockets memberlist.NodeAwareTransport, port int, err error) {
+	if s.Network != nil {
+		return s.Network.ListenGossip(s.bind)
+	}
 	tries := 1
 	if s.bind.Port() == 0 {
 		tries = bindTries
 	}
-	var err error
 	for range tries {
 		var t *memberlist.NetTransport
 		t, err = memberlist.NewNetTransport(&memberlist.NetTransportConfig{
@@ -66,29 +84,21 @@ func newTransport(ctx context.Context, s settled, logger *log.Logger, dialled fu
 			Logger:    logger,
 		})
 		if err == nil {
-			return startTransport(ctx, t, s.Cut, dialled), nil
+			return t, t.GetAutoBindPort(), nil
 		}
 	}
-	return nil, err
-}
-
-// startTransport returns a transport that uses t. Shutdown must be called in the end.
-func startTransport(ctx context.Context, t *memberlist.NetTransport, cut func(network, addr string) bool, dialled func(addr string, err error)) *transport {
-	own := &transport{NetTransport: t, ctx: ctx, cut: cut, dialled: dialled, accepted: make(chan net.Conn)}
-	own.down, own.setDown = context.WithCancel(context.Background())
-	own.forwarding.Go(own.forwardAccepted)
-	return own
+	return nil, 0, err
 }
 
 // StreamCh returns the channel from which memberlist takes accepted connections.
 func (t *transport) StreamCh() <-chan net.Conn { return t.accepted }
 
-// forwardAccepted passes accepted connections on to memberlist until Shutdown has closed the sockets. It blocks: startTransport
+// forwardAccepted passes accepted connections on to memberlist until Shutdown has closed the sockets. It blocks: newTransport
 // runs it in one goroutine.
 func (t *transport) forwardAccepted() {
 	for {
 		select {
-		case conn := <-t.NetTransport.StreamCh():
+		case conn := <-t.NodeAwareTransport.StreamCh():
 			select {
 			case t.accepted <- &acceptedConn{Conn: conn}:
 			case <-t.down.Done():
@@ -102,7 +112,7 @@ func (t *transport) forwardAccepted() {
 
 // Shutdown closes the sockets and ends all goroutines. It may be called several times.
 func (t *transport) Shutdown() error {
-	err := t.NetTransport.Shutdown() // may wait until a connection is taken, so forwardAccepted ends later
+	err := t.NodeAwareTransport.Shutdown() // may wait until a connection is taken, so forwardAccepted ends later
 	t.setDown()
 	t.forwarding.Wait()
 	return err
@@ -112,7 +122,7 @@ func (t *transport) WriteToAddress(b []byte, a memberlist.Address) (time.Time, e
 	if t.cut != nil && t.cut("udp", a.Addr) {
 		return time.Now(), nil // lost, as a packet is
 	}
-	return t.NetTransport.WriteToAddress(b, a)
+	return t.NodeAwareTransport.WriteToAddress(b, a)
 }
 
 // DialAddressTimeout connects to a.Addr by TCP, for memberlist, and passes the result to t.dialled. timeout bounds only the
@@ -123,8 +133,7 @@ func (t *transport) DialAddressTimeout(a memberlist.Address, timeout time.Durati
 		t.dialled(a.Addr, errCut)
 		return nil, errCut
 	}
-	dialer := net.Dialer{Timeout: timeout}
-	conn, err := dialer.DialContext(t.ctx, "tcp", a.Addr)
+	conn, err := t.dial(a.Addr, timeout)
 	t.dialled(a.Addr, err)
 	if err != nil {
 		return nil, err
@@ -135,6 +144,14 @@ func (t *transport) DialAddressTimeout(a memberlist.Address, timeout time.Durati
 	}
 	c.Conn, c.forget = conn, context.AfterFunc(t.ctx, func() { _ = conn.Close() })
 	return c, nil
+}
+
+func (t *transport) dial(addr string, timeout time.Duration) (net.Conn, error) {
+	if t.network != nil {
+		return t.network.Dial(t.ctx, addr)
+	}
+	dialer := net.Dialer{Timeout: timeout}
+	return dialer.DialContext(t.ctx, "tcp", addr)
 }
 
 // join has list, which uses t, exchange its members with the node at addr, and blocks until that has ended. answered reports

@@ -129,8 +129,7 @@ func (d *dialer) connectOnce(ctx context.Context, addr string) (reached bool, er
 	d.mu.Unlock()
 
 	changesBefore := d.node.streamChangeCount()
-	tcp := net.Dialer{Timeout: dialTimeout, KeepAlive: -1}
-	dialed, err := tcp.DialContext(ctx, "tcp", addr)
+	dialed, err := d.node.transport.Dial(ctx, addr)
 	if err != nil {
 		d.node.handleDialError(addr, changesBefore, err)
 		return false, err
@@ -176,6 +175,11 @@ func (d *dialer) connectOnce(ctx context.Context, addr string) (reached bool, er
 		return true, apart
 	}
 	return true, err
+}
+
+func dialTCP(ctx context.Context, addr string) (net.Conn, error) {
+	tcp := net.Dialer{Timeout: dialTimeout, KeepAlive: -1}
+	return tcp.DialContext(ctx, "tcp", addr)
 }
 
 // waitForGoAway blocks until conn, once connected, takes no further streams, and returns true. That happens when the

@@ -32,6 +32,8 @@ type Config struct {
 
 	ServerOptions []grpc.ServerOption
 	DialOptions   []grpc.DialOption // connections are not encrypted if there are none
+	// Dial connects to another node's host:port. Only tests set it; nil means TCP.
+	Dial func(ctx context.Context, addr string) (net.Conn, error)
 
 	Abilities []string // what this node announces; nil: those of this release. Tests set it to imitate another one
 
@@ -84,6 +86,9 @@ func New(c Config) *Transport {
 	t := &Transport{
 		Config: c, stopServing: make(chan struct{}), allEnded: make(chan struct{}), failed: make(chan error, 1),
 		nodes: make(map[string]*node),
+	}
+	if t.Dial == nil {
+		t.Dial = dialTCP
 	}
 	t.incidents = diagnosis.NewLog(c.Log)
 	t.ctx, t.stopDialers = context.WithCancel(context.Background())

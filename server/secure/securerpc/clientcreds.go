@@ -16,11 +16,18 @@ import (
 )
 
 // DialOptions returns the options by which a node with the port of g dials other nodes. There are none for plain text.
-func DialOptions(g *secure.Guard) []grpc.DialOption {
+func DialOptions(g *secure.Guard) []grpc.DialOption { return DialOptionsOver(g, nil) }
+
+// A DialFunc connects to host:port.
+type DialFunc func(ctx context.Context, address string) (net.Conn, error)
+
+// DialOptionsOver is DialOptions for a node that connects with dial. The options use it for the
+// spare connection that they open before they replace one with outdated certificates.
+func DialOptionsOver(g *secure.Guard, dial DialFunc) []grpc.DialOption {
 	if !g.DialsTLS() {
 		return nil
 	}
-	return []grpc.DialOption{grpc.WithTransportCredentials(&clientCreds{from: g})}
+	return []grpc.DialOption{grpc.WithTransportCredentials(&clientCreds{from: g, dial: dial})}
 }
 
 // ClientOptions returns the options by which a client connects as d says. There are none for plain text. The client
@@ -49,7 +56,8 @@ type dialer interface {
 // connection before they make grpc leave an outdated one, so that no call waits for a handshake.
 type clientCreds struct {
 	from dialer
-	name string // in the server's certificate; "": the host that is dialed
+	name string   // in the server's certificate; "": the host that is dialed
+	dial DialFunc // opens spare connections; nil: the operating system does
 
 	mu    sync.Mutex                   // guards spare
 	spare map[server][]*establishedTLS // connections that grpc has not asked for yet
@@ -126,7 +134,7 @@ const (
 func (c *clientCreds) prepare(authority string, at net.Addr) error {
 	ctx, cancel := context.WithTimeout(context.Background(), prepareTimeout)
 	defer cancel()
-	raw, err := new(net.Dialer).DialContext(ctx, at.Network(), at.String())
+	raw, err := c.connect(ctx, at)
 	if err != nil {
 		return err
 	}
@@ -141,6 +149,13 @@ func (c *clientCreds) prepare(authority string, at net.Addr) error {
 	}
 	c.keepSpare(server{authority, at.String()}, spare)
 	return nil
+}
+
+func (c *clientCreds) connect(ctx context.Context, at net.Addr) (net.Conn, error) {
+	if c.dial != nil {
+		return c.dial(ctx, at.String())
+	}
+	return new(net.Dialer).DialContext(ctx, at.Network(), at.String())
 }
 
 // awaitServer waits for the server's first byte, and returns a connection that reads it again. With TLS 1.3 a client learns only
