@@ -9,10 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"google.golang.org/grpc"
-	"google.golang.org/grpc/credentials/insecure"
-	"google.golang.org/protobuf/proto"
-
+	"github.com/overten/sluice/internal/testwait"
 	"github.com/overten/sluice/limiter/policy"
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
 	"github.com/overten/sluice/server"
@@ -36,12 +33,9 @@ func startInProcess(t *testing.T, file string) *server.Node {
 	if err != nil {
 		t.Fatal(err)
 	}
-	n, err := server.Start(server.Config{GRPC: "127.0.0.1:0", Policy: p, MaxKeys: 1000})
-	if err != nil {
-		t.Fatal(err)
-	}
+	n := startNode(t, server.Config{GRPC: "127.0.0.1:0", Policy: p, MaxKeys: 1000})
 	t.Cleanup(func() {
-		ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
+		ctx, cancel := context.WithTimeout(context.Background(), testwait.Deadline)
 		defer cancel()
 		if err := n.Shutdown(ctx); err != nil {
 			t.Errorf("Shutdown: %v", err)
@@ -52,12 +46,7 @@ func startInProcess(t *testing.T, file string) *server.Node {
 
 func dial(t *testing.T, addr string) sluicev1.RateLimiterServiceClient {
 	t.Helper()
-	conn, err := grpc.NewClient(addr, grpc.WithTransportCredentials(insecure.NewCredentials()))
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { conn.Close() })
-	return sluicev1.NewRateLimiterServiceClient(conn)
+	return sluicev1.NewRateLimiterServiceClient(dialGRPC(t, addr))
 }
 
 // An admission is an allowed call. The node decided it at some time between the two.
@@ -73,62 +62,58 @@ func timed(t *testing.T, c sluicev1.RateLimiterServiceClient, key string) (*slui
 	return resp.GetDecision(), admission{sent, time.Now()}
 }
 
-func wait(t *testing.T, d time.Duration) {
-	t.Helper()
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-	case <-t.Context().Done():
-		t.Fatal("the test ended while it waited")
-	}
-}
-
 // TestExact lets many clients check one key of a real server for a while. By the clients' own clock no window ever has
 // more than its limit. At the end no unit is missing.
 func TestExact(t *testing.T) {
-	n := startInProcess(t, quickly)
-	var mu sync.Mutex
-	var admitted []admission
-	var wg sync.WaitGroup
-	start := time.Now()
-	const lasting = 2500 * time.Millisecond
-	for range 2 {
-		c := dial(t, n.Addr())
-		for range 4 {
-			wg.Go(func() {
-				for time.Since(start) < lasting && !t.Failed() {
-					d, a := timed(t, c, "hammered")
-					if d.GetAllowed() {
-						mu.Lock()
-						admitted = append(admitted, a)
-						mu.Unlock()
+	inBubble(t, func(t *testing.T) {
+		n := startInProcess(t, quickly)
+		var mu sync.Mutex
+		var admitted []admission
+		var wg sync.WaitGroup
+		start := time.Now()
+		const lasting = 2500 * time.Millisecond
+		for range 2 {
+			c := dial(t, n.Addr())
+			for range 4 {
+				wg.Go(func() {
+					for time.Since(start) < lasting && !t.Failed() {
+						d, a := timed(t, c, "hammered")
+						if d.GetAllowed() {
+							mu.Lock()
+							admitted = append(admitted, a)
+							mu.Unlock()
+						}
+						time.Sleep(2 * time.Millisecond)
 					}
-				}
-			})
+				})
+			}
 		}
-	}
-	wg.Wait()
-	if err := overAdmitted(admitted); err != nil {
-		t.Error(err)
-	}
-	// 20 at once, 10 when the first second is over, and 20 after two.
-	if len(admitted) < 30 {
-		t.Errorf("%d admitted in %v, want at least 30", len(admitted), lasting)
-	}
+		wg.Wait()
+		if err := overAdmitted(admitted); err != nil {
+			t.Error(err)
+		}
+		// 20 at once, 10 when the first second is over, and 20 after two.
+		if len(admitted) != 50 {
+			t.Errorf("%d admitted in %v, want 50", len(admitted), lasting)
+		}
 
-	// Without other traffic a request passes after RetryAfter.
-	c := dial(t, n.Addr())
-	for range 2 {
-		d, _ := timed(t, c, "hammered")
-		for d.GetAllowed() {
-			d, _ = timed(t, c, "hammered")
+		// Without other traffic a request passes after RetryAfter, and not before.
+		c := dial(t, n.Addr())
+		for range 2 {
+			d, _ := timed(t, c, "hammered")
+			for d.GetAllowed() {
+				d, _ = timed(t, c, "hammered")
+			}
+			time.Sleep(time.Duration(d.GetRetryAfterMs()-1) * time.Millisecond)
+			if d, _ := timed(t, c, "hammered"); d.GetAllowed() {
+				t.Errorf("a millisecond before the wait is over: %v", d)
+			}
+			time.Sleep(time.Millisecond)
+			if d, _ := timed(t, c, "hammered"); !d.GetAllowed() {
+				t.Errorf("after the wait: %v", d)
+			}
 		}
-		wait(t, time.Duration(d.GetRetryAfterMs())*time.Millisecond)
-		if d, _ := timed(t, c, "hammered"); !d.GetAllowed() {
-			t.Errorf("after the wait: %v", d)
-		}
-	}
+	})
 }
 
 // overAdmitted returns an error if a window certainly had more than its limit. It counts only calls that were both sent
@@ -178,55 +163,42 @@ func TestOverAdmittedSees(t *testing.T) {
 
 // TestRemaining makes as many requests as Remaining says, and requires that exactly these pass.
 func TestRemaining(t *testing.T) {
-	n := startInProcess(t, quickly)
-	c := dial(t, n.Addr())
-	for key := 0; ; key++ {
-		start := time.Now()
-		var answers []*sluicev1.Decision
-		for range 22 {
-			d, _ := timed(t, c, fmt.Sprint(key))
-			answers = append(answers, d)
-		}
-		if time.Since(start) >= time.Second {
-			continue // too slow to tell: the first has left the window
-		}
-		for i, d := range answers {
+	inBubble(t, func(t *testing.T) {
+		n := startInProcess(t, quickly)
+		c := dial(t, n.Addr())
+		for i := range 22 {
+			d, _ := timed(t, c, "k")
 			if want := uint32(max(0, 19-i)); d.GetAllowed() != (i < 20) || d.GetRemaining() != want || d.GetLimit() != 20 {
 				t.Errorf("request %d: %v, want %d remaining", i, d, want)
 			}
 		}
-		break
-	}
+	})
 }
 
 // TestKeysAreForgotten requires that the node removes idle keys without further calls.
 func TestKeysAreForgotten(t *testing.T) {
-	p, err := policy.Parse([]byte("tiers:\n  brief: {windows: [{limit: 1, per: 10ms}], concurrent: 1}\n"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	n, err := server.Start(server.Config{GRPC: "127.0.0.1:0", Policy: p, MaxKeys: 1})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer func() {
-		if err := n.Shutdown(t.Context()); err != nil {
-			t.Error(err)
-		}
-	}()
-	c := dial(t, n.Addr())
-	timed(t, c, "first")
-	for {
-		resp, err := c.Check(t.Context(), &sluicev1.CheckRequest{Key: "second", Tier: "brief", Cost: proto.Uint32(1)})
+	inBubble(t, func(t *testing.T) {
+		p, err := policy.Parse([]byte("tiers:\n  brief: {windows: [{limit: 1, per: 10ms}], concurrent: 1}\n"))
 		if err != nil {
 			t.Fatal(err)
 		}
-		if resp.GetDecision().GetAllowed() {
-			return
+		n := startNode(t, server.Config{GRPC: "127.0.0.1:0", Policy: p, MaxKeys: 1})
+		defer func() {
+			if err := n.Shutdown(t.Context()); err != nil {
+				t.Error(err)
+			}
+		}()
+		c := dial(t, n.Addr())
+		timed(t, c, "first")
+		if d, _ := timed(t, c, "second"); d.GetReason() != sluicev1.Reason_REASON_TABLE_FULL {
+			t.Fatalf("while the first key counts: %v", d)
 		}
-		if r := resp.GetDecision().GetReason(); r != sluicev1.Reason_REASON_TABLE_FULL {
-			t.Fatalf("denied for %v", r)
-		}
-		wait(t, 5*time.Millisecond)
-	}
+		testwait.Until(t, "there is room for the second key", func() bool {
+			d, _ := timed(t, c, "second")
+			if !d.GetAllowed() && d.GetReason() != sluicev1.Reason_REASON_TABLE_FULL {
+				t.Fatalf("denied for %v", d.GetReason())
+			}
+			return d.GetAllowed()
+		})
+	})
 }

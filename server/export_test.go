@@ -10,3 +10,5 @@ func SetDraining(n *Node) { n.phase.Store(draining) }
 
 // SetNetwork makes a node use network instead of the operating system's sockets.
 func SetNetwork(c *Config, network gossip.Network) { c.network = network }
+
+const MaxAdminDrain = maxAdminDrain

@@ -3,10 +3,10 @@ package server_test
 import (
 	"fmt"
 	"testing"
-	"time"
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/overten/sluice/internal/testwait"
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
 	"github.com/overten/sluice/server"
 )
@@ -61,28 +61,28 @@ func (m *member) settle(t *testing.T, lease string) {
 
 // Each node is asked for each key, so two of three calls are forwarded.
 func TestMetersInACluster(t *testing.T) {
-	t.Parallel()
 	for _, minMembers := range []int{0, 2} {
 		t.Run(fmt.Sprint("min-members ", minMembers), func(t *testing.T) {
-			t.Parallel()
-			c := newNodes(t)
-			c.min = minMembers
-			for _, name := range []string{"a", "b", "c"} {
-				c.launch(name, withMeters(t))
-			}
-			c.settle()
-			for i := range 3 {
-				deniesByMeters(t, c.any(i), key(i))
-				decidesMetersTogether(t, c, i)
-			}
-			for _, m := range c.by {
-				m.SetPolicy(parsed(t, fmt.Sprintf(metersPolicy, 200)))
-			}
-			for i := range 3 {
-				if got := c.any(i).left(t, key(0)); got != [3]uint32{9, 190, 0} {
-					t.Errorf("after another policy: %v", got)
+			inBubble(t, func(t *testing.T) {
+				c := newNodes(t)
+				c.min = minMembers
+				for _, name := range []string{"a", "b", "c"} {
+					c.launch(name, withMeters(t))
 				}
-			}
+				c.settle()
+				for i := range 3 {
+					deniesByMeters(t, c.any(i), key(i))
+					decidesMetersTogether(t, c, i)
+				}
+				for _, m := range c.by {
+					m.SetPolicy(parsed(t, fmt.Sprintf(metersPolicy, 200)))
+				}
+				for i := range 3 {
+					if got := c.any(i).left(t, key(0)); got != [3]uint32{9, 190, 0} {
+						t.Errorf("after another policy: %v", got)
+					}
+				}
+			})
 		})
 	}
 }
@@ -135,7 +135,7 @@ func decidesMetersTogether(t *testing.T, c *nodes, i int) {
 		t.Fatalf("%v, %v", denied, err)
 	}
 	for _, run := range runs.Runs[:6] {
-		c.eventually(10*time.Second, "what denied calls took is given back", func() bool { return m.left(t, run.GetKey()) == [3]uint32{9, 70, 1} })
+		testwait.Until(t, "what denied calls took is given back", func() bool { return m.left(t, run.GetKey()) == [3]uint32{9, 70, 1} })
 	}
 	runs.Runs = runs.Runs[:6]
 	granted, err := m.rpc.AcquireAll(t.Context(), runs)
@@ -152,40 +152,41 @@ func decidesMetersTogether(t *testing.T, c *nodes, i int) {
 
 // Leases are settled after handoffs, after a restart from disk, and after copies have taken over.
 func TestMetersOutliveTheirHolder(t *testing.T) {
-	t.Parallel()
-	keep := keepIn(t.TempDir())
-	c := newNodes(t)
-	defer c.stopAll()
-	leases := make([]string, 30)
-	a := c.start("a", keep, withMeters(t))
-	for i := range leases {
-		leases[i] = a.reserve(t, key(i))
-	}
-	for round, change := range []func(){
-		func() { c.start("b", keep, withMeters(t)) },
-		func() {
-			c.stopAll()
-			c.launch("a", keep, withMeters(t))
-			c.start("b", keep, withMeters(t))
-		},
-		func() {
-			c.start("c", withMeters(t))
-			c.by["c"].kill()
-			delete(c.by, "c")
-			c.settle()
-		},
-	} {
-		change()
-		for i, lease := range leases {
-			want := [3]uint32{10, 90, 0}
-			if i/10 == round {
-				c.any(i).settle(t, lease)
-			} else if i/10 > round {
-				want = [3]uint32{10, 40, 1}
-			}
-			if got := c.any(i).left(t, key(i)); got != want {
-				t.Fatalf("after change %d: %s has %v, want %v", round, key(i), got, want)
+	inBubble(t, func(t *testing.T) {
+		keep := keepIn(t.TempDir())
+		c := newNodes(t)
+		defer c.stopAll()
+		leases := make([]string, 30)
+		a := c.start("a", keep, withMeters(t))
+		for i := range leases {
+			leases[i] = a.reserve(t, key(i))
+		}
+		for round, change := range []func(){
+			func() { c.start("b", keep, withMeters(t)) },
+			func() {
+				c.stopAll()
+				c.launch("a", keep, withMeters(t))
+				c.start("b", keep, withMeters(t))
+			},
+			func() {
+				c.start("c", withMeters(t))
+				c.by["c"].kill()
+				delete(c.by, "c")
+				c.settle()
+			},
+		} {
+			change()
+			for i, lease := range leases {
+				want := [3]uint32{10, 90, 0}
+				if i/10 == round {
+					c.any(i).settle(t, lease)
+				} else if i/10 > round {
+					want = [3]uint32{10, 40, 1}
+				}
+				if got := c.any(i).left(t, key(i)); got != want {
+					t.Fatalf("after change %d: %s has %v, want %v", round, key(i), got, want)
+				}
 			}
 		}
-	}
+	})
 }

@@ -12,10 +12,10 @@ import (
 	"time"
 
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/credentials/insecure"
 
 	"github.com/overten/sluice/cluster"
 	"github.com/overten/sluice/cluster/peer"
+	"github.com/overten/sluice/internal/testwait"
 	"github.com/overten/sluice/limiter"
 	"github.com/overten/sluice/limiter/policy"
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
@@ -28,7 +28,7 @@ tiers:
   ten: {windows: [{limit: 10, per: 10m}], concurrent: 3}
 `
 
-// nodes is a cluster in this process, over loopback.
+// nodes is a cluster in this process, on the network of its test.
 type nodes struct {
 	t     *testing.T
 	seeds []string
@@ -41,6 +41,7 @@ type nodes struct {
 
 type member struct {
 	*server.Node
+	t    *testing.T
 	conn *grpc.ClientConn
 	rpc  sluicev1.RateLimiterServiceClient
 }
@@ -63,7 +64,7 @@ func newNodes(t *testing.T) *nodes {
 func (c *nodes) secret() []byte { return []byte("the secret of " + c.t.Name()) }
 
 func (m *member) end(t *testing.T) {
-	ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
+	ctx, cancel := context.WithTimeout(context.Background(), testwait.Deadline)
 	defer cancel()
 	if err := m.Shutdown(ctx); err != nil {
 		t.Errorf("shutdown: %v", err)
@@ -111,15 +112,9 @@ func (c *nodes) launch(name string, change ...func(*server.Config)) *member {
 	for _, f := range change {
 		f(&config)
 	}
-	node, err := server.Start(config)
-	if err != nil {
-		c.t.Fatal(err)
-	}
-	conn, err := grpc.NewClient(node.Addr(), grpc.WithTransportCredentials(insecure.NewCredentials()))
-	if err != nil {
-		c.t.Fatal(err)
-	}
-	m := &member{node, conn, sluicev1.NewRateLimiterServiceClient(conn)}
+	node := startNode(c.t, config)
+	conn := dialGRPC(c.t, node.Addr())
+	m := &member{node, c.t, conn, sluicev1.NewRateLimiterServiceClient(conn)}
 	c.by[name] = m
 	if node.Cluster() != nil {
 		c.seeds = append(c.seeds, node.Cluster().GossipAddr())
@@ -133,7 +128,7 @@ func (c *nodes) pass(d time.Duration) {
 	c.t.Helper()
 	c.ahead.Add(int64(d))
 	for _, m := range c.by {
-		c.eventually(15*time.Second, "a node decides again", func() bool {
+		testwait.Until(c.t, "a node decides again", func() bool {
 			_, err := m.rpc.Check(c.t.Context(), &sluicev1.CheckRequest{Key: "other", Tier: "ten"})
 			return err == nil
 		})
@@ -153,31 +148,21 @@ func (c *nodes) stop(name string) {
 // settle waits until all nodes agree, and every partition is held by its owner and has a copy.
 func (c *nodes) settle() {
 	c.t.Helper()
-	c.eventually(15*time.Second, "the cluster settles", func() bool {
+	testwait.NoError(c.t, "the cluster settles", func() error {
 		views, held := make(map[uint64]bool), 0
-		for _, m := range c.by {
+		for name, m := range c.by {
 			s := m.Cluster().Status()
 			views[s.View] = true
 			held += s.Held
 			if s.Members != len(c.by) || s.Held != s.Owned || s.Waiting > 0 || s.Unsent > 0 || len(c.by) > 1 && s.Uncopied > 0 || s.State != peer.Serving {
-				return false
+				return fmt.Errorf("the status of %s is %+v", name, s)
 			}
 		}
-		return len(views) == 1 && held == c.partitions
+		if len(views) != 1 || held != c.partitions {
+			return fmt.Errorf("there are %d views, and %d partitions are held", len(views), held)
+		}
+		return nil
 	})
-}
-
-func (c *nodes) eventually(within time.Duration, what string, holds func() bool) {
-	c.t.Helper()
-	for end := time.Now().Add(within); !holds(); {
-		if time.Now().After(end) {
-			for name, m := range c.by {
-				c.t.Logf("%s: %+v", name, m.Cluster().Status())
-			}
-			c.t.Fatalf("within %v it did not come to pass that %s", within, what)
-		}
-		<-time.After(10 * time.Millisecond)
-	}
 }
 
 // any returns the node with index i in the order of names. i may exceed the number of nodes.
@@ -192,7 +177,7 @@ func (c *nodes) any(i int) *member {
 
 func (m *member) check(t *testing.T, key string) *sluicev1.Decision {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
+	ctx, cancel := context.WithTimeout(context.Background(), testwait.Deadline)
 	defer cancel()
 	resp, err := m.rpc.Check(ctx, &sluicev1.CheckRequest{Key: key, Tier: "ten"})
 	if err != nil {

@@ -3,12 +3,12 @@ package server_test
 import (
 	"bytes"
 	"context"
-	"crypto/rand"
 	"crypto/tls"
 	"errors"
 	"fmt"
 	"io"
 	"log/slog"
+	"math/rand/v2"
 	"net"
 	"slices"
 	"strings"
@@ -27,6 +27,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/overten/sluice/internal/testlog"
+	"github.com/overten/sluice/internal/testrand"
 	"github.com/overten/sluice/limiter/policy"
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
 	"github.com/overten/sluice/server"
@@ -67,7 +68,7 @@ func TestNoKeyInLogOrErrors(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			k := &traffic{t: t, texts: make(map[string]string), dial: func() (net.Conn, error) { return net.Dial("tcp", node.Addr()) }}
+			k := &traffic{t: t, random: testrand.New(t), texts: make(map[string]string), dial: func() (net.Conn, error) { return net.Dial("tcp", node.Addr()) }}
 			if client != nil {
 				k.dial = func() (net.Conn, error) { return tls.Dial("tcp", node.Addr(), client) }
 			}
@@ -94,15 +95,19 @@ type traffic struct {
 	conn *grpc.ClientConn
 	dial func() (net.Conn, error) // a further connection
 
-	mu    sync.Mutex
-	texts map[string]string // the keys, by where each was sent
+	mu     sync.Mutex
+	random *rand.Rand
+	texts  map[string]string // the keys, by where each was sent
 }
 
 // key returns a key that was not used before.
 func (k *traffic) key(name string) string {
-	key := "sk_live_" + rand.Text() + rand.Text()
 	k.mu.Lock()
 	defer k.mu.Unlock()
+	key := "sk_live_"
+	for range 52 {
+		key += string(rune('A' + k.random.IntN(26)))
+	}
 	k.texts[fmt.Sprintf("%s (%d)", name, len(k.texts))] = strings.TrimPrefix(key, "sk_live_")
 	return key
 }

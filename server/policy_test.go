@@ -9,12 +9,12 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"time"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
 	"github.com/overten/sluice/internal/testlog"
+	"github.com/overten/sluice/internal/testwait"
 	"github.com/overten/sluice/limiter/policy"
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
 	"github.com/overten/sluice/server"
@@ -38,7 +38,7 @@ func parsed(t *testing.T, file string) *policy.Policy {
 // policies, and every unit must be counted.
 func underLoad(t *testing.T, times int, nodes []*member, set func(i int)) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	ctx, cancel := context.WithTimeout(t.Context(), testwait.Deadline)
 	defer cancel()
 	over, answered := make(chan struct{}), make(chan struct{}, 1)
 	var callers, begun sync.WaitGroup
@@ -133,40 +133,41 @@ func write(t *testing.T, path, content string) {
 // The file of a ConfigMap is a link to ..data/file, and ..data is a link to a folder. An update replaces only the
 // second link.
 func TestAPolicyBehindLinksIsFollowed(t *testing.T) {
-	t.Parallel()
-	dir := t.TempDir()
-	version := func(i int, content string) {
-		folder := filepath.Join(dir, fmt.Sprintf("..version%d", i))
-		if err := os.Mkdir(folder, 0o700); err != nil {
+	inBubble(t, func(t *testing.T) {
+		dir := t.TempDir()
+		version := func(i int, content string) {
+			folder := filepath.Join(dir, fmt.Sprintf("..version%d", i))
+			if err := os.Mkdir(folder, 0o700); err != nil {
+				t.Fatal(err)
+			}
+			write(t, filepath.Join(folder, "policy.yaml"), content)
+			if err := os.Symlink(filepath.Base(folder), filepath.Join(dir, "..new")); err != nil {
+				t.Fatal(err)
+			}
+			if err := os.Rename(filepath.Join(dir, "..new"), filepath.Join(dir, "..data")); err != nil {
+				t.Fatal(err)
+			}
+		}
+		version(1, lower)
+		path := filepath.Join(dir, "policy.yaml")
+		if err := os.Symlink("..data/policy.yaml", path); err != nil {
 			t.Fatal(err)
 		}
-		write(t, filepath.Join(folder, "policy.yaml"), content)
-		if err := os.Symlink(filepath.Base(folder), filepath.Join(dir, "..new")); err != nil {
-			t.Fatal(err)
+		var log testlog.Log
+		c := newNodes(t)
+		a := c.start("a", func(c *server.Config) { c.PolicyFile, c.Log = path, log.Logger(slog.LevelInfo) })
+		a.check(t, "k")
+		version(2, "tiers: {ten: {windows: [{limit: 0}]}}")
+		testwait.Until(t, "a bad file is refused", func() bool { return strings.Contains(log.String(), "the old policy stays") })
+		if d := a.check(t, "k"); d.Limit != 10000000 || d.Remaining != 9999998 {
+			t.Errorf("after a bad file: %v", d)
 		}
-		if err := os.Rename(filepath.Join(dir, "..new"), filepath.Join(dir, "..data")); err != nil {
-			t.Fatal(err)
+		version(3, higher)
+		testwait.Until(t, "the policy changes", func() bool { return strings.Contains(log.String(), "the policy has changed") })
+		if d := a.check(t, "k"); d.Limit != 20000000 || d.Remaining != 19999997 {
+			t.Errorf("after a good one: %v", d)
 		}
-	}
-	version(1, lower)
-	path := filepath.Join(dir, "policy.yaml")
-	if err := os.Symlink("..data/policy.yaml", path); err != nil {
-		t.Fatal(err)
-	}
-	var log testlog.Log
-	c := newNodes(t)
-	a := c.start("a", func(c *server.Config) { c.PolicyFile, c.Log = path, log.Logger(slog.LevelInfo) })
-	a.check(t, "k")
-	version(2, "tiers: {ten: {windows: [{limit: 0}]}}")
-	c.eventually(10*time.Second, "a bad file is refused", func() bool { return strings.Contains(log.String(), "the old policy stays") })
-	if d := a.check(t, "k"); d.Limit != 10000000 || d.Remaining != 9999998 {
-		t.Errorf("after a bad file: %v", d)
-	}
-	version(3, higher)
-	c.eventually(10*time.Second, "the policy changes", func() bool { return strings.Contains(log.String(), "the policy has changed") })
-	if d := a.check(t, "k"); d.Limit != 20000000 || d.Remaining != 19999997 {
-		t.Errorf("after a good one: %v", d)
-	}
+	})
 }
 
 const single = `
@@ -177,106 +178,110 @@ keys: [{sha256: %s, windows: [{limit: 3, per: 10m}], concurrent: 2}]
 
 // A key with limits of its own has them whichever node is asked.
 func TestAKeysOwnLimitsHoldInACluster(t *testing.T) {
-	t.Parallel()
-	c := newNodes(t)
-	for _, name := range []string{"a", "b", "c"} {
-		c.launch(name, func(c *server.Config) { c.Policy = parsed(t, fmt.Sprintf(single, policy.HashKey("special"))) })
-	}
-	c.settle()
-	for i := range 6 {
-		if d := c.any(i).check(t, "special"); d.Limit != 3 || d.Allowed != (i < 3) {
-			t.Errorf("call %d: %v", i, d)
+	inBubble(t, func(t *testing.T) {
+		c := newNodes(t)
+		for _, name := range []string{"a", "b", "c"} {
+			c.launch(name, func(c *server.Config) { c.Policy = parsed(t, fmt.Sprintf(single, policy.HashKey("special"))) })
 		}
-	}
-	for i := range 3 {
-		g, err := c.any(i).rpc.Acquire(t.Context(), &sluicev1.AcquireRequest{Key: "special", RunId: key(i), TtlMs: 60_000})
-		if err != nil || g.Limit != 2 || g.Granted != (i < 2) {
-			t.Errorf("run %d: %v, %v", i, g, err)
+		c.settle()
+		for i := range 6 {
+			if d := c.any(i).check(t, "special"); d.Limit != 3 || d.Allowed != (i < 3) {
+				t.Errorf("call %d: %v", i, d)
+			}
 		}
-	}
+		for i := range 3 {
+			g, err := c.any(i).rpc.Acquire(t.Context(), &sluicev1.AcquireRequest{Key: "special", RunId: key(i), TtlMs: 60_000})
+			if err != nil || g.Limit != 2 || g.Granted != (i < 2) {
+				t.Errorf("run %d: %v, %v", i, g, err)
+			}
+		}
+	})
 }
 
 // If a policy drops a tier, its leases can still be renewed and released. New calls cannot use the tier.
 func TestLeasesOutliveTheirTier(t *testing.T) {
-	t.Parallel()
-	c := newNodes(t)
-	a := c.start("a", func(c *server.Config) { c.Policy = parsed(t, fmt.Sprintf(single, policy.HashKey("special"))) })
-	acquire := &sluicev1.AcquireRequest{Key: "k", Tier: "gone", RunId: "r", TtlMs: 60_000}
-	g, err := a.rpc.Acquire(t.Context(), acquire)
-	if err != nil || !g.Granted {
-		t.Fatalf("%v, %v", g, err)
-	}
-	a.SetPolicy(parsed(t, clusterPolicy))
-	if _, err := a.rpc.Acquire(t.Context(), acquire); err == nil || !strings.Contains(err.Error(), "no such tier") {
-		t.Errorf("a tier that has gone: %v", err)
-	}
-	renewed, err := a.rpc.Renew(t.Context(), &sluicev1.RenewRequest{Leases: []*sluicev1.LeaseRenewal{{LeaseId: g.LeaseId, TtlMs: 60_000}}})
-	if err != nil || renewed.Results[0].GetExpiresInMs() == 0 {
-		t.Errorf("renew: %v, %v", renewed, err)
-	}
-	if resp, err := a.rpc.Release(t.Context(), &sluicev1.ReleaseRequest{LeaseId: g.LeaseId}); err != nil || !resp.Released {
-		t.Errorf("release: %v, %v", resp, err)
-	}
+	inBubble(t, func(t *testing.T) {
+		c := newNodes(t)
+		a := c.start("a", func(c *server.Config) { c.Policy = parsed(t, fmt.Sprintf(single, policy.HashKey("special"))) })
+		acquire := &sluicev1.AcquireRequest{Key: "k", Tier: "gone", RunId: "r", TtlMs: 60_000}
+		g, err := a.rpc.Acquire(t.Context(), acquire)
+		if err != nil || !g.Granted {
+			t.Fatalf("%v, %v", g, err)
+		}
+		a.SetPolicy(parsed(t, clusterPolicy))
+		if _, err := a.rpc.Acquire(t.Context(), acquire); status.Code(err) != codes.InvalidArgument {
+			t.Errorf("a tier that has gone: %v", err)
+		}
+		renewed, err := a.rpc.Renew(t.Context(), &sluicev1.RenewRequest{Leases: []*sluicev1.LeaseRenewal{{LeaseId: g.LeaseId, TtlMs: 60_000}}})
+		if err != nil || renewed.Results[0].GetExpiresInMs() == 0 {
+			t.Errorf("renew: %v, %v", renewed, err)
+		}
+		if resp, err := a.rpc.Release(t.Context(), &sluicev1.ReleaseRequest{LeaseId: g.LeaseId}); err != nil || !resp.Released {
+			t.Errorf("release: %v, %v", resp, err)
+		}
+	})
 }
 
 // A shadow tier denies nothing, whichever node holds the key, and counts no more than its limit.
 func TestAShadowTierDeniesNothing(t *testing.T) {
-	t.Parallel()
-	c := newNodes(t)
-	file := strings.Replace(clusterPolicy, "concurrent: 3", "concurrent: 1, shadow: true", 1)
-	for _, name := range []string{"a", "b", "c"} {
-		c.launch(name, func(c *server.Config) { c.Policy = parsed(t, file) })
-	}
-	c.settle()
-	for i := range 30 {
-		d := c.any(i).check(t, "k")
-		if left := uint32(max(0, 9-i)); !d.Allowed || d.Remaining != left || d.RetryAfterMs != nil || left == 0 && d.ResetAfterMs != 0 {
-			t.Errorf("call %d: %v", i, d)
+	inBubble(t, func(t *testing.T) {
+		c := newNodes(t)
+		file := strings.Replace(clusterPolicy, "concurrent: 3", "concurrent: 1, shadow: true", 1)
+		for _, name := range []string{"a", "b", "c"} {
+			c.launch(name, func(c *server.Config) { c.Policy = parsed(t, file) })
 		}
-	}
-	cost := uint32(1)
-	for i := range 3 {
-		g, err := c.any(i).rpc.Acquire(t.Context(), &sluicev1.AcquireRequest{Key: "k", Tier: "ten", RunId: key(i), TtlMs: 60_000, RequestCost: &cost})
-		if err != nil || !g.Granted || g.Reason != 0 || g.LeaseId == "" || g.RetryAfterMs != nil || g.InUse != uint32(i+1) || !g.Decision.GetAllowed() {
-			t.Errorf("run %d: %v, %v", i, g, err)
+		c.settle()
+		for i := range 30 {
+			d := c.any(i).check(t, "k")
+			if left := uint32(max(0, 9-i)); !d.Allowed || d.Remaining != left || d.RetryAfterMs != nil || left == 0 && d.ResetAfterMs != 0 {
+				t.Errorf("call %d: %v", i, d)
+			}
 		}
-	}
-	for _, m := range c.by {
-		m.SetPolicy(parsed(t, strings.Replace(clusterPolicy, "limit: 10", "limit: 11", 1)))
-	}
-	if d := c.any(0).check(t, "k"); !d.Allowed || d.Remaining != 0 {
-		t.Errorf("with one more: %v, want the last one", d)
-	}
-	if d := c.any(1).check(t, "k"); d.Allowed {
-		t.Errorf("when it is no shadow any more: %v", d)
-	}
+		cost := uint32(1)
+		for i := range 3 {
+			g, err := c.any(i).rpc.Acquire(t.Context(), &sluicev1.AcquireRequest{Key: "k", Tier: "ten", RunId: key(i), TtlMs: 60_000, RequestCost: &cost})
+			if err != nil || !g.Granted || g.Reason != 0 || g.LeaseId == "" || g.RetryAfterMs != nil || g.InUse != uint32(i+1) || !g.Decision.GetAllowed() {
+				t.Errorf("run %d: %v, %v", i, g, err)
+			}
+		}
+		for _, m := range c.by {
+			m.SetPolicy(parsed(t, strings.Replace(clusterPolicy, "limit: 10", "limit: 11", 1)))
+		}
+		if d := c.any(0).check(t, "k"); !d.Allowed || d.Remaining != 0 {
+			t.Errorf("with one more: %v, want the last one", d)
+		}
+		if d := c.any(1).check(t, "k"); d.Allowed {
+			t.Errorf("when it is no shadow any more: %v", d)
+		}
+	})
 }
 
 // While nodes have different policies, the holder of a key may lack the tier. The call then fails, may be retried, and
 // is not counted. If the holder lacks only the tier's variant, it decides by the tier itself.
 func TestATierThatTheHolderLacks(t *testing.T) {
-	t.Parallel()
-	c := newNodes(t)
-	c.launch("a", func(c *server.Config) { c.Policy = parsed(t, fmt.Sprintf(single, policy.HashKey(key(0)))) })
-	c.launch("b")
-	c.settle()
-	a, unknown, decided := c.by["a"].rpc, 0, 0
-	for i := range 40 {
-		resp, err := a.Check(t.Context(), &sluicev1.CheckRequest{Key: key(i), Tier: "gone"})
-		switch {
-		case i == 0: // it has limits of its own: here those, and there the tier's
-			if limit := resp.GetDecision().GetLimit(); limit != 3 && limit != 10 {
+	inBubble(t, func(t *testing.T) {
+		c := newNodes(t)
+		c.launch("a", func(c *server.Config) { c.Policy = parsed(t, fmt.Sprintf(single, policy.HashKey(key(0)))) })
+		c.launch("b")
+		c.settle()
+		a, unknown, decided := c.by["a"].rpc, 0, 0
+		for i := range 40 {
+			resp, err := a.Check(t.Context(), &sluicev1.CheckRequest{Key: key(i), Tier: "gone"})
+			switch {
+			case i == 0: // it has limits of its own: here those, and there the tier's
+				if limit := resp.GetDecision().GetLimit(); limit != 3 && limit != 10 {
+					t.Errorf("%v, %v", resp, err)
+				}
+			case err == nil && resp.Decision.Limit == 5:
+				decided++
+			case status.Code(err) == codes.Unavailable && strings.Contains(err.Error(), "has no such tier"):
+				unknown++
+			default:
 				t.Errorf("%v, %v", resp, err)
 			}
-		case err == nil && resp.Decision.Limit == 5:
-			decided++
-		case status.Code(err) == codes.Unavailable && strings.Contains(err.Error(), "has no such tier"):
-			unknown++
-		default:
-			t.Errorf("%v, %v", resp, err)
 		}
-	}
-	if unknown == 0 || decided == 0 {
-		t.Errorf("%d were decided, %d not, want some of each", decided, unknown)
-	}
+		if unknown == 0 || decided == 0 {
+			t.Errorf("%d were decided, %d not, want some of each", decided, unknown)
+		}
+	})
 }

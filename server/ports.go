@@ -141,6 +141,14 @@ func (n *Node) listenTCP(at string) (net.Listener, error) {
 	return net.Listen("tcp", at)
 }
 
+// dialer returns the function that connects to other servers, or nil for the operating system's.
+func (n *Node) dialer() securerpc.DialFunc {
+	if n.network == nil {
+		return nil
+	}
+	return n.network.Dial
+}
+
 // plainTextNotes returns a note for each port for gateways that takes TLS and plain text, and has callers in plain text.
 func (n *Node) plainTextNotes() (notes []string) {
 	for _, g := range []*secure.Guard{n.guards.grpc, n.guards.http} {
@@ -155,11 +163,7 @@ func (n *Node) plainTextNotes() (notes []string) {
 func (n *Node) protectPeers(of *cluster.Config) {
 	of.Listen = func(at string) (net.Listener, error) { return n.listen(at, n.guards.peer) }
 	of.PeerServer, of.PeerCredentials = securerpc.ServerOptions(n.guards.peer), nil
-	var dial securerpc.DialFunc
-	if n.network != nil {
-		dial = n.network.Dial
-	}
-	of.PeerDial = securerpc.DialOptionsOver(n.guards.peer, dial)
+	of.PeerDial = securerpc.DialOptionsOver(n.guards.peer, n.dialer())
 }
 
 // warnCluster logs a warning for each port between nodes that other machines can reach and that lacks encryption or

@@ -3,51 +3,37 @@ package server_test
 import (
 	"context"
 	"fmt"
-	"io"
 	"log/slog"
-	"net"
 	"net/http"
 	"strings"
 	"sync"
 	"testing"
 	"time"
 
-	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/credentials/insecure"
 	healthgrpc "google.golang.org/grpc/health/grpc_health_v1"
 	"google.golang.org/grpc/status"
 
 	"github.com/overten/sluice/internal/testlog"
+	"github.com/overten/sluice/internal/testwait"
 	adminv1 "github.com/overten/sluice/proto/sluice/admin/v1"
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
 	"github.com/overten/sluice/server"
 )
 
 // page requests a page of the operators' port. The status is 0 if there is no answer.
-func (m *member) page(path string) (status int, body string) { return get(m.AdminAddr(), path) }
+func (m *member) page(path string) (status int, body string) { return get(m.t, m.AdminAddr(), path) }
 
 // probe requests a health check on the HTTP port. The status is -1 if the operators' port answers otherwise, both before and after that: in
 // between the answer may change.
 func (m *member) probe(path string) (status int, body string) {
 	first, before := m.page(path)
-	status, body = get(m.HTTPAddr(), path)
+	status, body = get(m.t, m.HTTPAddr(), path)
 	last, after := m.page(path)
 	if (status != first || body != before) && (status != last || body != after) {
 		return -1, fmt.Sprintf("--http: %d %s; --admin: %d %s, then %d %s", status, body, first, before, last, after)
 	}
 	return status, body
-}
-
-func get(address, path string) (status int, body string) {
-	client := &http.Client{Transport: &http.Transport{DisableKeepAlives: true}, Timeout: 5 * time.Second}
-	resp, err := client.Get("http://" + address + path)
-	if err != nil {
-		return 0, err.Error()
-	}
-	defer resp.Body.Close()
-	b, _ := io.ReadAll(resp.Body)
-	return resp.StatusCode, strings.TrimSpace(string(b))
 }
 
 func withAdmin(c *server.Config) { c.Admin = "127.0.0.1:0" }
@@ -57,87 +43,78 @@ func withProbes(c *server.Config) { c.Admin, c.HTTP = "127.0.0.1:0", "127.0.0.1:
 // /readyz fails until the node has joined and settled, and again when the node drains. It succeeds even if the other
 // nodes are gone. /livez always succeeds. Both ports give the same answers.
 func TestReady(t *testing.T) {
-	t.Parallel()
-	lis, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	nobody := lis.Addr().String()
-	lis.Close()
-	c := newNodes(t)
-	c.seeds = []string{nobody} // it waits for that one
-	waiting := c.launch("waiting", withProbes)
-	if status, why := waiting.probe("/readyz"); status != 503 || !strings.Contains(why, "joining") {
-		t.Errorf("before it has joined: %d %q", status, why)
-	}
-	const why = "joining: it has reached none of the others that --join names"
-	waiting.saysWhyUndecided(t, why)
-	conn, err := grpc.NewClient(waiting.AdminAddr(), grpc.WithTransportCredentials(insecure.NewCredentials()))
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer conn.Close()
-	if _, err := adminv1.NewAdminServiceClient(conn).Inspect(t.Context(), &adminv1.InspectRequest{Key: "k", Tier: "ten"}); err == nil || !strings.Contains(err.Error(), why) {
-		t.Errorf("an operator who asks about a key: %v, want %q", err, why)
-	}
-	if status, body := waiting.probe("/livez"); status != 200 || body != "ok" {
-		t.Errorf("livez: %d %q", status, body)
-	}
-	delete(c.by, "waiting")
-	waiting.end(t)
+	inBubble(t, func(t *testing.T) {
+		c := newNodes(t)
+		c.seeds = []string{closedPort(t)} // it waits for that one
+		waiting := c.launch("waiting", withProbes)
+		if status, why := waiting.probe("/readyz"); status != 503 || !strings.Contains(why, "joining") {
+			t.Errorf("before it has joined: %d %q", status, why)
+		}
+		const why = "joining: it has reached none of the others that --join names"
+		waiting.saysWhyUndecided(t, why)
+		conn := dialGRPC(t, waiting.AdminAddr())
+		if _, err := adminv1.NewAdminServiceClient(conn).Inspect(t.Context(), &adminv1.InspectRequest{Key: "k", Tier: "ten"}); err == nil || !strings.Contains(err.Error(), why) {
+			t.Errorf("an operator who asks about a key: %v, want %q", err, why)
+		}
+		if status, body := waiting.probe("/livez"); status != 200 || body != "ok" {
+			t.Errorf("livez: %d %q", status, body)
+		}
+		delete(c.by, "waiting")
+		waiting.end(t)
 
-	c.seeds = nil
-	a := c.start("a", withProbes)
-	b := c.start("b", withProbes)
-	for _, m := range []*member{a, b} {
-		c.eventually(10*time.Second, "both are ready", func() bool {
-			status, body := m.probe("/readyz")
-			return status == 200 && body == "ok"
+		c.seeds = nil
+		a := c.start("a", withProbes)
+		b := c.start("b", withProbes)
+		for _, m := range []*member{a, b} {
+			testwait.Until(t, "both are ready", func() bool {
+				status, body := m.probe("/readyz")
+				return status == 200 && body == "ok"
+			})
+		}
+		ended := make(chan struct{})
+		go func() {
+			defer close(ended)
+			b.end(t)
+		}()
+		delete(c.by, "b")
+		testwait.Until(t, "b says that it drains", func() bool {
+			status, why := b.probe("/readyz")
+			return status == 503 && why == "draining"
 		})
-	}
-	ended := make(chan struct{})
-	go func() {
-		defer close(ended)
-		b.end(t)
-	}()
-	delete(c.by, "b")
-	c.eventually(10*time.Second, "b says that it drains", func() bool {
-		status, why := b.probe("/readyz")
-		return status == 503 && why == "draining"
+		if h, _ := healthgrpc.NewHealthClient(b.conn).Check(t.Context(), new(healthgrpc.HealthCheckRequest)); h.GetStatus() == healthgrpc.HealthCheckResponse_SERVING {
+			t.Error("gRPC's health check says that a node serves which drains")
+		}
+		<-ended
+		if status, body := a.probe("/readyz"); status != 200 {
+			t.Errorf("with the other gone: %d %q", status, body)
+		}
 	})
-	if h, _ := healthgrpc.NewHealthClient(b.conn).Check(t.Context(), new(healthgrpc.HealthCheckRequest)); h.GetStatus() == healthgrpc.HealthCheckResponse_SERVING {
-		t.Error("gRPC's health check says that a node serves which drains")
-	}
-	<-ended
-	if status, body := a.probe("/readyz"); status != 200 {
-		t.Errorf("with the other gone: %d %q", status, body)
-	}
 }
 
 // A node that refuses calls, as it sees too few members, must not be ready.
 func TestNotReadyWithTooFewMembers(t *testing.T) {
-	t.Parallel()
-	c := newNodes(t)
-	c.min = 2
-	a := c.launch("a", withProbes)
-	b := c.launch("b", withProbes)
-	for _, m := range []*member{a, b} {
-		c.eventually(10*time.Second, "both are ready", func() bool {
-			status, _ := m.probe("/readyz")
-			return status == 200
+	inBubble(t, func(t *testing.T) {
+		c := newNodes(t)
+		c.min = 2
+		a := c.launch("a", withProbes)
+		b := c.launch("b", withProbes)
+		for _, m := range []*member{a, b} {
+			testwait.Until(t, "both are ready", func() bool {
+				status, _ := m.probe("/readyz")
+				return status == 200
+			})
+		}
+		delete(c.by, "b")
+		b.end(t)
+		testwait.Until(t, "the one that is left says why it decides nothing", func() bool {
+			status, why := a.probe("/readyz")
+			return status == 503 && strings.Contains(why, "too few members")
 		})
-	}
-	delete(c.by, "b")
-	b.end(t)
-	c.eventually(10*time.Second, "the one that is left says why it decides nothing", func() bool {
-		status, why := a.probe("/readyz")
-		return status == 503 && strings.Contains(why, "too few members")
+		a.saysWhyUndecided(t, "refusing: too few members are in sight (--min-members is 2)")
 	})
-	a.saysWhyUndecided(t, "refusing: too few members are in sight (--min-members is 2)")
 }
 
-// saysWhyUndecided checks that calls which the node cannot decide fail with an error that has why. They have no deadline: the node
-// answers 50 ms before one, which on a busy machine may be too late.
+// saysWhyUndecided checks that calls which the node cannot decide fail with an error that has why.
 func (m *member) saysWhyUndecided(t *testing.T, why string) {
 	t.Helper()
 	one, other := &sluicev1.CheckRequest{Key: "k", Tier: "ten"}, &sluicev1.CheckRequest{Key: "other", Tier: "ten"}
@@ -168,41 +145,39 @@ func (m *member) saysWhyUndecided(t *testing.T, why string) {
 // If the running nodes refuse a new one, it must not start a cluster of its own, where each key would get its limit
 // again. It is never ready, and gives the reason in its log, on /readyz and in its status.
 func TestRefusedNodeDoesNotStartAlone(t *testing.T) {
-	t.Parallel()
-	c := newNodes(t)
-	c.start("a")
-	log := new(testlog.Log)
-	refused := c.launch("refused", withAdmin, func(n *server.Config) {
-		n.Secret = []byte("the secret of another cluster")
-		n.Cluster.BootstrapAfter = 2 * time.Second
-		n.Log = log.Logger(slog.LevelInfo)
+	inBubble(t, func(t *testing.T) {
+		c := newNodes(t)
+		c.start("a")
+		log := new(testlog.Log)
+		refused := c.launch("refused", withAdmin, func(n *server.Config) {
+			n.Secret = []byte("the secret of another cluster")
+			n.Cluster.BootstrapAfter = 2 * time.Second
+			n.Log = log.Logger(slog.LevelInfo)
+		})
+		testwait.Until(t, "the node decides whether to start alone", func() bool {
+			return strings.Contains(log.String(), "this node waits") || strings.Contains(log.String(), "starting alone")
+		})
+		if text := log.String(); strings.Contains(text, "starting alone") {
+			t.Errorf("it started beside a cluster that refuses it:\n%s", text)
+		}
+		if status, why := refused.page("/readyz"); status != 503 || !strings.Contains(why, "key file") {
+			t.Errorf("readyz: %d %q, want 503 with the reason", status, why)
+		}
+		if _, page := refused.page("/statusz"); !strings.Contains(page, "refused is joining") || !strings.Contains(page, "refused: running nodes of --join refuse this one") {
+			t.Errorf("its status does not give the reason: %s", page)
+		}
+		delete(c.by, "refused")
+		refused.end(t)
 	})
-	c.eventually(20*time.Second, "the node decides whether to start alone", func() bool {
-		return strings.Contains(log.String(), "this node waits") || strings.Contains(log.String(), "starting alone")
-	})
-	if text := log.String(); strings.Contains(text, "starting alone") {
-		t.Errorf("it started beside a cluster that refuses it:\n%s", text)
-	}
-	if status, why := refused.page("/readyz"); status != 503 || !strings.Contains(why, "key file") {
-		t.Errorf("readyz: %d %q, want 503 with the reason", status, why)
-	}
-	if _, page := refused.page("/statusz"); !strings.Contains(page, "refused is joining") || !strings.Contains(page, "refused: running nodes of --join refuse this one") {
-		t.Errorf("its status does not give the reason: %s", page)
-	}
-	delete(c.by, "refused")
-	refused.end(t)
 }
 
 // Whoever has seen a node settled finds it ready, however soon they ask.
 func TestASettledNodeIsReady(t *testing.T) {
-	t.Parallel()
-	m := newNodes(t).launch("a", withProbes)
-	for end := time.Now().Add(time.Minute); !m.Cluster().Settled(); <-time.After(100 * time.Microsecond) {
-		if time.Now().After(end) {
-			t.Fatal("it does not settle")
+	inBubble(t, func(t *testing.T) {
+		m := newNodes(t).launch("a", withProbes)
+		testwait.Until(t, "the node has settled", m.Cluster().Settled)
+		if status, why := m.page("/readyz"); status != http.StatusOK {
+			t.Errorf("%d %s", status, why)
 		}
-	}
-	if status, why := m.page("/readyz"); status != http.StatusOK {
-		t.Errorf("%d %s", status, why)
-	}
+	})
 }

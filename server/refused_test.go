@@ -12,6 +12,7 @@ import (
 	healthgrpc "google.golang.org/grpc/health/grpc_health_v1"
 
 	"github.com/overten/sluice/internal/testlog"
+	"github.com/overten/sluice/internal/testwait"
 	"github.com/overten/sluice/server"
 	"github.com/overten/sluice/server/secure"
 	"github.com/overten/sluice/server/secure/pkitest"
@@ -132,31 +133,33 @@ func TestEachCauseOfARefusalIsNamed(t *testing.T) {
 
 // If a caller speaks TLS to a port with plain text, the log says so.
 func TestTLSToAPlainPortIsNamed(t *testing.T) {
-	t.Parallel()
-	log, c := new(testlog.Log), newNodes(t)
-	a := c.start("a", withAdmin, func(c *server.Config) { c.HTTP, c.Log = "127.0.0.1:0", log.Logger(slog.LevelInfo) })
-	caller := credential{tls: &tls.Config{InsecureSkipVerify: true}}
-	for port, address := range map[string]string{"grpc": a.Addr(), "http": a.HTTPAddr(), "admin": a.AdminAddr(), "peer": a.Cluster().PeerAddr()} {
-		caller.get(t, address, "/")
-		log.Await(t, "level=WARN", "port="+port, "cause=tls")
-		metricsHave(t, a, `sluice_refused_connections_total{port="`+port+`",reason="tls"} 1`)
-	}
+	inBubble(t, func(t *testing.T) {
+		log, c := new(testlog.Log), newNodes(t)
+		a := c.start("a", withAdmin, func(c *server.Config) { c.HTTP, c.Log = "127.0.0.1:0", log.Logger(slog.LevelInfo) })
+		caller := credential{tls: &tls.Config{InsecureSkipVerify: true}}
+		for port, address := range map[string]string{"grpc": a.Addr(), "http": a.HTTPAddr(), "admin": a.AdminAddr(), "peer": a.Cluster().PeerAddr()} {
+			caller.get(t, address, "/")
+			log.Await(t, "level=WARN", "port="+port, "cause=tls")
+			metricsHave(t, a, `sluice_refused_connections_total{port="`+port+`",reason="tls"} 1`)
+		}
+	})
 }
 
 // If an invalid certificate keeps a node from connecting to another, /readyz names the certificate.
 func TestReadyzNamesTheCertificateThatKeepsNodesApart(t *testing.T) {
-	t.Parallel()
-	ours, theirs, c := pkitest.New(t, "ours"), pkitest.New(t, "theirs"), newNodes(t)
-	c.min = 2 // neither decides alone
-	with := func(pair pkitest.Pair) func(*server.Config) {
-		return func(c *server.Config) { c.Ports.Peer = secure.Port{Cert: pair.Cert, Key: pair.Key, CA: ours.File} }
-	}
-	a := c.launch("a", withAdmin, with(theirs.Issue("a.test")))
-	b := c.launch("b", withAdmin, with(ours.Issue("b.test")))
-	for m, why := range map[*member]string{a: "this node's certificates are not good", b: "no connection to a at " + a.Cluster().PeerAddr() + ": this node refuses the certificate"} {
-		c.eventually(20*time.Second, "/readyz says: "+why, func() bool {
-			code, text := m.page("/readyz")
-			return code == http.StatusServiceUnavailable && strings.Contains(text, why)
-		})
-	}
+	inBubble(t, func(t *testing.T) {
+		ours, theirs, c := pkitest.New(t, "ours"), pkitest.New(t, "theirs"), newNodes(t)
+		c.min = 2 // neither decides alone
+		with := func(pair pkitest.Pair) func(*server.Config) {
+			return func(c *server.Config) { c.Ports.Peer = secure.Port{Cert: pair.Cert, Key: pair.Key, CA: ours.File} }
+		}
+		a := c.launch("a", withAdmin, with(theirs.Issue("a.test")))
+		b := c.launch("b", withAdmin, with(ours.Issue("b.test")))
+		for m, why := range map[*member]string{a: "this node's certificates are not good", b: "no connection to a at " + a.Cluster().PeerAddr() + ": this node refuses the certificate"} {
+			testwait.Until(t, "/readyz says: "+why, func() bool {
+				code, text := m.page("/readyz")
+				return code == http.StatusServiceUnavailable && strings.Contains(text, why)
+			})
+		}
+	})
 }

@@ -2,7 +2,6 @@ package server_test
 
 import (
 	"log/slog"
-	"net"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -13,18 +12,22 @@ import (
 	"time"
 
 	"github.com/overten/sluice/internal/testlog"
+	"github.com/overten/sluice/internal/testwait"
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
 	"github.com/overten/sluice/server"
 )
 
 // The only node of a cluster keeps its counts over a restart.
-func TestALoneNodeForgetsNothing(t *testing.T) { forgetsNothing(t, "a") }
+func TestALoneNodeForgetsNothing(t *testing.T) {
+	inBubble(t, func(t *testing.T) { forgetsNothing(t, "a") })
+}
 
 // Nodes that are all stopped at once keep their counts.
-func TestAClusterForgetsNothing(t *testing.T) { forgetsNothing(t, "a", "b", "c") }
+func TestAClusterForgetsNothing(t *testing.T) {
+	inBubble(t, func(t *testing.T) { forgetsNothing(t, "a", "b", "c") })
+}
 
 func forgetsNothing(t *testing.T, names ...string) {
-	t.Parallel()
 	keep := keepIn(t.TempDir())
 	c := newNodes(t)
 	defer c.stopAll() // a node that is killed may still write while its directory is removed
@@ -55,51 +58,53 @@ func forgetsNothing(t *testing.T, names ...string) {
 
 // A node whose directory is gone, or had damaged files, still answers. Its status says what is wrong, for as long as it is.
 func TestANodeSaysWhatIsWrongWithItsDisk(t *testing.T) {
-	dir := t.TempDir()
-	c := newNodes(t)
-	defer c.stopAll()
-	a := c.start("a", keepIn(dir), withAdmin)
-	c.pass(10 * time.Minute)
-	said := func(what string) func() bool {
-		return func() bool { return strings.Contains(strings.Join(a.Cluster().Status().Problems, "; "), what) }
-	}
-	data := filepath.Join(dir, "a")
-	if err := os.Rename(data, data+".away"); err != nil {
-		t.Fatal(err)
-	}
-	c.eventually(10*time.Second, "the status names the directory", said("its counts have not reached the disk"))
-	if code, _ := a.page("/readyz"); code != http.StatusOK {
-		t.Errorf("the node is not ready: %d", code)
-	}
-	if d := a.check(t, key(1)); !d.Allowed || d.Exactness != sluicev1.Exactness_EXACTNESS_EXACT {
-		t.Errorf("without a disk: %v", d)
-	}
-	if err := os.Rename(data+".away", data); err != nil {
-		t.Fatal(err)
-	}
-	c.eventually(20*time.Second, "all is well", func() bool { return !said("disk")() })
-	c.stopAll()
+	inBubble(t, func(t *testing.T) {
+		dir := t.TempDir()
+		c := newNodes(t)
+		defer c.stopAll()
+		a := c.start("a", keepIn(dir), withAdmin)
+		c.pass(10 * time.Minute)
+		said := func(what string) func() bool {
+			return func() bool { return strings.Contains(strings.Join(a.Cluster().Status().Problems, "; "), what) }
+		}
+		data := filepath.Join(dir, "a")
+		if err := os.Rename(data, data+".away"); err != nil {
+			t.Fatal(err)
+		}
+		testwait.Until(t, "the status names the directory", said("its counts have not reached the disk"))
+		if code, _ := a.page("/readyz"); code != http.StatusOK {
+			t.Errorf("the node is not ready: %d", code)
+		}
+		if d := a.check(t, key(1)); !d.Allowed || d.Exactness != sluicev1.Exactness_EXACTNESS_EXACT {
+			t.Errorf("without a disk: %v", d)
+		}
+		if err := os.Rename(data+".away", data); err != nil {
+			t.Fatal(err)
+		}
+		testwait.Until(t, "all is well", func() bool { return !said("disk")() })
+		c.stopAll()
 
-	files, err := filepath.Glob(filepath.Join(data, "*.counts"))
-	if err != nil || len(files) == 0 {
-		t.Fatal("there are no files", err)
-	}
-	last := slices.Max(files)
-	b, err := os.ReadFile(last)
-	if err != nil {
-		t.Fatal(err)
-	}
-	b[len(b)-20] ^= 1
-	if err := os.WriteFile(last, b, 0o600); err != nil {
-		t.Fatal(err)
-	}
-	a = c.start("a", keepIn(dir), withAdmin)
-	if s := a.Cluster().Status(); said("counts")() || !strings.Contains(strings.Join(s.Notes, "; "), last+" cannot be used from byte") {
-		t.Errorf("with a damaged file, which is no problem any more: problems %q, notes %q", s.Problems, s.Notes)
-	}
-	if d := a.check(t, key(1)); d.Remaining != 8 || d.Exactness != sluicev1.Exactness_EXACTNESS_DEGRADED {
-		t.Errorf("with a damaged file: %v", d)
-	}
+		files, err := filepath.Glob(filepath.Join(data, "*.counts"))
+		if err != nil || len(files) == 0 {
+			t.Fatal("there are no files", err)
+		}
+		last := slices.Max(files)
+		b, err := os.ReadFile(last)
+		if err != nil {
+			t.Fatal(err)
+		}
+		b[len(b)-20] ^= 1
+		if err := os.WriteFile(last, b, 0o600); err != nil {
+			t.Fatal(err)
+		}
+		a = c.start("a", keepIn(dir), withAdmin)
+		if s := a.Cluster().Status(); said("counts")() || !strings.Contains(strings.Join(s.Notes, "; "), last+" cannot be used from byte") {
+			t.Errorf("with a damaged file, which is no problem any more: problems %q, notes %q", s.Problems, s.Notes)
+		}
+		if d := a.check(t, key(1)); d.Remaining != 8 || d.Exactness != sluicev1.Exactness_EXACTNESS_DEGRADED {
+			t.Errorf("with a damaged file: %v", d)
+		}
+	})
 }
 
 // keepIn has nodes keep their counts in folders of dir.
@@ -122,23 +127,19 @@ func (c *nodes) stopAll() {
 
 // New nodes with a directory wait for others that may have counts, and say so.
 func TestAFirstStartNamesItsWait(t *testing.T) {
-	t.Parallel()
-	const why = "it waits until 1h after it has joined or started alone (--bootstrap-after), as its --data-dir is new"
-	var log testlog.Log
-	keep := keepIn(t.TempDir())
-	c := newNodes(t)
-	defer c.stopAll()
-	wait := func(of *server.Config) { of.Cluster.BootstrapAfter, of.Log = time.Hour, log.Logger(slog.LevelInfo) }
-	silent, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	c.seeds = []string{silent.Addr().String()} // without a seed the first node would start alone
-	silent.Close()
-	c.launch("a", keep, wait)
-	b := c.launch("b", keep, wait, withAdmin)
-	c.eventually(30*time.Second, "/readyz, the status and the log name the wait", func() bool {
-		_, ready := b.page("/readyz")
-		return strings.Contains(ready, why) && strings.Contains(strings.Join(b.Cluster().Status().Problems, "; "), why) && strings.Contains(log.String(), why)
+	inBubble(t, func(t *testing.T) {
+		const why = "it waits until 1h after it has joined or started alone (--bootstrap-after), as its --data-dir is new"
+		var log testlog.Log
+		keep := keepIn(t.TempDir())
+		c := newNodes(t)
+		defer c.stopAll()
+		wait := func(of *server.Config) { of.Cluster.BootstrapAfter, of.Log = time.Hour, log.Logger(slog.LevelInfo) }
+		c.seeds = []string{closedPort(t)} // without a seed the first node would start alone
+		c.launch("a", keep, wait)
+		b := c.launch("b", keep, wait, withAdmin)
+		testwait.Until(t, "/readyz, the status and the log name the wait", func() bool {
+			_, ready := b.page("/readyz")
+			return strings.Contains(ready, why) && strings.Contains(strings.Join(b.Cluster().Status().Problems, "; "), why) && strings.Contains(log.String(), why)
+		})
 	})
 }

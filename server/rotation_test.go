@@ -18,12 +18,11 @@ import (
 	"time"
 
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/credentials"
-	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/peer"
 
 	"github.com/overten/sluice/client"
 	"github.com/overten/sluice/internal/testlog"
+	"github.com/overten/sluice/internal/testwait"
 	adminv1 "github.com/overten/sluice/proto/sluice/admin/v1"
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
 	"github.com/overten/sluice/server"
@@ -35,11 +34,6 @@ import (
 
 const oldToken, newToken = "the old token, long enough", "the new token, long enough"
 
-// errNotDecided is returned by a node whose process has just been paused: it cannot know whether another node decides
-// in its place. The node has accepted the caller, so this is no failure of the test. Package client would retry; the
-// other callers here do so themselves.
-var errNotDecided = errors.New("the node could not decide")
-
 // load asks the same again and again.
 type load struct {
 	name          string
@@ -47,21 +41,18 @@ type load struct {
 	first         atomic.Pointer[error] // why a call failed
 }
 
-// run makes calls until ctx ends, and records the first error.
+// run makes a call every 5 ms until ctx ends, and records the first error. It needs a bubble.
 func (l *load) run(ctx context.Context, call func(ctx context.Context) error) {
 	for ctx.Err() == nil {
 		within, cancel := context.WithTimeout(context.Background(), 10*time.Second)
 		err := call(within)
-		for errors.Is(err, errNotDecided) && within.Err() == nil {
-			err = call(within)
-		}
 		cancel()
 		l.calls.Add(1)
 		if err != nil {
 			l.failed.Add(1)
 			l.first.CompareAndSwap(nil, &err)
 		}
-		<-time.After(5 * time.Millisecond)
+		time.Sleep(5 * time.Millisecond)
 	}
 }
 
@@ -119,7 +110,7 @@ func (r *rotation) step(change func(i interface {
 	for _, s := range []*secret{r.grpcTokens, r.httpTokens, r.adminTokens} {
 		change(s)
 	}
-	r.nodes.eventually(30*time.Second, "the new files are in use", func() bool {
+	testwait.Until(r.t, "the new files are in use", func() bool {
 		for i, log := range r.logs {
 			if count(log)-before[i] < parts {
 				return false
@@ -143,7 +134,7 @@ func (r *rotation) more(calls int64) {
 		before[i] = l.calls.Load()
 	}
 	for i, l := range r.loads {
-		r.nodes.eventually(time.Minute, l.name+" asks on", func() bool { return l.calls.Load()-before[i] >= calls })
+		testwait.Until(r.t, l.name+" asks on", func() bool { return l.calls.Load()-before[i] >= calls })
 	}
 }
 
@@ -173,11 +164,7 @@ func (r *rotation) ownConfig(own *identity) *tls.Config {
 
 // gateway makes calls as the command sluice gateway does. Some of them are runs.
 func (r *rotation) gateway(ctx context.Context, name, target string, options ...client.Option) {
-	c, err := client.New(target, append(options, client.WithTimeout(5*time.Second), client.WithoutDenyCache())...)
-	if err != nil {
-		r.t.Fatal(err)
-	}
-	r.t.Cleanup(func() { _ = c.Close() })
+	c := newClient(r.t, target, options...)
 	i := 0
 	r.start(ctx, name, func(ctx context.Context) error {
 		i++
@@ -197,11 +184,7 @@ func (r *rotation) gateway(ctx context.Context, name, target string, options ...
 
 // raw makes gRPC calls to one node, without package client. The other two nodes hold most of the keys.
 func (r *rotation) raw(ctx context.Context) {
-	conn, err := grpc.NewClient(r.nodes.any(1).Addr(), grpc.WithTransportCredentials(credentials.NewTLS(r.ownConfig(r.gateways))))
-	if err != nil {
-		r.t.Fatal(err)
-	}
-	r.t.Cleanup(func() { _ = conn.Close() })
+	conn := credential{tls: r.ownConfig(r.gateways)}.dial(r.t, r.nodes.any(1).Addr())
 	rpc, i := sluicev1.NewRateLimiterServiceClient(conn), 0
 	r.start(ctx, "a gRPC client with a TLS configuration of its own", func(ctx context.Context) error {
 		i++
@@ -210,15 +193,13 @@ func (r *rotation) raw(ctx context.Context) {
 		if p.LocalAddr != nil {
 			r.addresses.Store(p.LocalAddr.String(), true)
 		}
-		if reasonOf(err) == "SERVICE_UNAVAILABLE" {
-			return errNotDecided
-		}
 		return err
 	})
 }
 
 func (r *rotation) http(ctx context.Context, name, url string, own *identity, header string, token func() string) {
-	transport := &http.Transport{TLSClientConfig: r.ownConfig(own), ForceAttemptHTTP2: strings.Contains(name, "HTTP/2")}
+	transport := newTransport(r.t, r.ownConfig(own))
+	transport.ForceAttemptHTTP2 = strings.Contains(name, "HTTP/2")
 	r.t.Cleanup(transport.CloseIdleConnections)
 	r.start(ctx, name, func(ctx context.Context) error {
 		req, err := http.NewRequestWithContext(ctx, "GET", url, nil)
@@ -237,9 +218,6 @@ func (r *rotation) http(ctx context.Context, name, url string, own *identity, he
 		if _, err := io.Copy(io.Discard, resp.Body); err != nil {
 			return err
 		}
-		if resp.StatusCode == http.StatusServiceUnavailable {
-			return errNotDecided
-		}
 		if resp.StatusCode != http.StatusOK && resp.StatusCode != http.StatusTooManyRequests {
 			return errors.New(resp.Status)
 		}
@@ -247,21 +225,21 @@ func (r *rotation) http(ctx context.Context, name, url string, own *identity, he
 	})
 }
 
-func (r *rotation) operator(ctx context.Context, name string, dialer secure.Dialer, token func() string) {
-	options, err := securerpc.ClientOptions(dialer, slog.New(slog.DiscardHandler))
+// dialOptions returns the options with which a command connects.
+func (r *rotation) dialOptions(d secure.Dialer) []grpc.DialOption {
+	opened, err := d.Open(slog.New(slog.DiscardHandler))
 	if err != nil {
 		r.t.Fatal(err)
 	}
-	options = append([]grpc.DialOption{grpc.WithTransportCredentials(insecure.NewCredentials())}, options...)
+	return securerpc.OptionsOver(opened, dialer(r.t))
+}
+
+func (r *rotation) operator(ctx context.Context, name string, d secure.Dialer, token func() string) {
+	options := r.dialOptions(d)
 	if token != nil {
 		options = append(options, grpc.WithPerRPCCredentials(client.Token(token)))
 	}
-	conn, err := grpc.NewClient(r.nodes.any(2).AdminAddr(), options...)
-	if err != nil {
-		r.t.Fatal(err)
-	}
-	r.t.Cleanup(func() { _ = conn.Close() })
-	rpc := adminv1.NewAdminServiceClient(conn)
+	rpc := adminv1.NewAdminServiceClient(dialGRPC(r.t, r.nodes.any(2).AdminAddr(), options...))
 	r.start(ctx, name, func(ctx context.Context) error {
 		res, err := rpc.Members(ctx, new(adminv1.MembersRequest))
 		if err == nil && len(res.GetMembers()) != 3 {
@@ -274,121 +252,117 @@ func (r *rotation) operator(ctx context.Context, name string, dialer secure.Dial
 // Every certificate, authority and token is replaced in a running cluster, by the steps of docs/security.md: trust
 // both, use the new one, trust only the new one.
 func TestNoCallFailsWhileCertificatesAndTokensAreRotated(t *testing.T) {
-	t.Parallel()
-	r := newRotation(t)
-	ctx, stop := context.WithCancel(t.Context())
-	defer r.working.Wait()
-	defer stop()
-	dialer := func(own *identity) secure.Dialer {
-		return secure.Dialer{CA: r.serving.trusted, Cert: own.pair.Cert, Key: own.pair.Key}
-	}
-	ours, err := securerpc.ClientOptions(dialer(r.gateways), slog.New(slog.DiscardHandler))
-	if err != nil {
-		t.Fatal(err)
-	}
-	onlyTrust, err := securerpc.ClientOptions(secure.Dialer{CA: r.serving.trusted}, slog.New(slog.DiscardHandler))
-	if err != nil {
-		t.Fatal(err)
-	}
-	at := r.nodes.any(0)
-	r.gateway(ctx, "a gateway of the commands", at.Addr(), client.WithDialOptions(ours...))
-	r.gateway(ctx, "a gateway with a token", at.Addr(), client.WithDialOptions(onlyTrust...), client.WithToken(r.grpcTokens.token()))
-	r.gateway(ctx, "a gateway with a TLS configuration of its own", at.Addr(), client.WithTLS(r.ownConfig(r.gateways)))
-	r.raw(ctx)
-	r.http(ctx, "a gateway over HTTP/1.1", "https://"+at.HTTPAddr()+"/v1/auth", r.gateways, httpauth.TokenHeader, r.httpTokens.token())
-	r.http(ctx, "a gateway over HTTP/2", "https://"+at.HTTPAddr()+"/v1/auth", r.gateways, httpauth.TokenHeader, r.httpTokens.token())
-	r.http(ctx, "metrics", "https://"+at.AdminAddr()+"/metrics", r.operators, "", nil)
-	r.operator(ctx, "an operator with a certificate", dialer(r.operators), nil)
-	r.operator(ctx, "an operator with a token", secure.Dialer{CA: r.serving.trusted}, r.adminTokens.token())
-	r.more(20)
+	inBubble(t, func(t *testing.T) {
+		r := newRotation(t)
+		ctx, stop := context.WithCancel(t.Context())
+		defer r.working.Wait()
+		defer stop()
+		showing := func(own *identity) secure.Dialer {
+			return secure.Dialer{CA: r.serving.trusted, Cert: own.pair.Cert, Key: own.pair.Key}
+		}
+		ours, onlyTrust := r.dialOptions(showing(r.gateways)), r.dialOptions(secure.Dialer{CA: r.serving.trusted})
+		at := r.nodes.any(0)
+		r.gateway(ctx, "a gateway of the commands", at.Addr(), client.WithDialOptions(ours...))
+		r.gateway(ctx, "a gateway with a token", at.Addr(), client.WithDialOptions(onlyTrust...), client.WithToken(r.grpcTokens.token()))
+		r.gateway(ctx, "a gateway with a TLS configuration of its own", at.Addr(), client.WithTLS(r.ownConfig(r.gateways)))
+		r.raw(ctx)
+		r.http(ctx, "a gateway over HTTP/1.1", "https://"+at.HTTPAddr()+"/v1/auth", r.gateways, httpauth.TokenHeader, r.httpTokens.token())
+		r.http(ctx, "a gateway over HTTP/2", "https://"+at.HTTPAddr()+"/v1/auth", r.gateways, httpauth.TokenHeader, r.httpTokens.token())
+		r.http(ctx, "metrics", "https://"+at.AdminAddr()+"/metrics", r.operators, "", nil)
+		r.operator(ctx, "an operator with a certificate", showing(r.operators), nil)
+		r.operator(ctx, "an operator with a token", secure.Dialer{CA: r.serving.trusted}, r.adminTokens.token())
+		r.more(20)
 
-	type kind = interface {
-		trustBoth()
-		renew()
-		trustNew()
-	}
-	r.step(func(k kind) { k.trustBoth() }, 4+3) // authorities of callers on four ports, and three files of tokens
-	r.more(20)
-	r.step(func(k kind) { k.renew() }, 4)
-	r.nodes.eventually(30*time.Second, "clients show the new tokens", func() bool {
-		return r.grpcTokens.replaced() && r.httpTokens.replaced() && r.adminTokens.replaced()
+		type kind = interface {
+			trustBoth()
+			renew()
+			trustNew()
+		}
+		r.step(func(k kind) { k.trustBoth() }, 4+3) // authorities of callers on four ports, and three files of tokens
+		r.more(20)
+		r.step(func(k kind) { k.renew() }, 4)
+		testwait.Until(t, "clients show the new tokens", func() bool {
+			return r.grpcTokens.replaced() && r.httpTokens.replaced() && r.adminTokens.replaced()
+		})
+		r.more(2) // calls with the old ones have ended
+		r.step(func(k kind) { k.trustNew() }, 4+3)
+		testwait.Until(t, "a client that does not follow its files was sent away", func() bool {
+			n := 0
+			r.addresses.Range(func(any, any) bool { n++; return true })
+			return n > 1
+		})
+		r.more(100)
+		stop()
+		r.working.Wait()
+		r.verdict()
 	})
-	r.more(2) // calls with the old ones have ended
-	r.step(func(k kind) { k.trustNew() }, 4+3)
-	r.nodes.eventually(30*time.Second, "a client that does not follow its files was sent away", func() bool {
-		n := 0
-		r.addresses.Range(func(any, any) bool { n++; return true })
-		return n > 1
-	})
-	r.more(100)
-	stop()
-	r.working.Wait()
-	r.verdict()
 }
 
 // cert-manager writes a certificate and its authority into the same Secret. Both change at once, but on each machine at
 // a different time.
 func TestNoCallFailsWhileNodesTrustDifferentAuthorities(t *testing.T) {
-	t.Parallel()
-	c := newNodes(t)
-	r := &rotation{t: t, nodes: c}
-	old, next := pkitest.New(t, "old"), pkitest.New(t, "new")
-	own := map[string]secure.Port{}
-	for _, name := range []string{"a", "b", "c"} {
-		pair, log := old.Issue("node.test"), new(testlog.Log)
-		trusted := filepath.Join(t.TempDir(), "ca.pem")
-		pkitest.Copy(t, trusted, old.File)
-		own[name] = secure.Port{Cert: pair.Cert, Key: pair.Key, CA: trusted}
-		r.logs = append(r.logs, log)
-		c.launch(name, func(config *server.Config) { config.Ports.Peer, config.Log = own[name], log.Logger(slog.LevelInfo) })
-	}
-	c.settle()
-	ctx, stop := context.WithCancel(t.Context())
-	defer r.working.Wait()
-	defer stop()
-	r.gateway(ctx, "a gateway", c.any(0).Addr())
-	for i, name := range []string{"a", "b", "c"} {
-		next.IssueTo(pkitest.Pair{Cert: own[name].Cert, Key: own[name].Key}, time.Hour, "node.test")
-		pkitest.Copy(t, own[name].CA, next.File)
-		if i < 2 { // it finds that the others are not as far
-			r.logs[i].Await(t, "the connection keeps those that it began with")
+	inBubble(t, func(t *testing.T) {
+		c := newNodes(t)
+		r := &rotation{t: t, nodes: c}
+		old, next := pkitest.New(t, "old"), pkitest.New(t, "new")
+		own := map[string]secure.Port{}
+		for _, name := range []string{"a", "b", "c"} {
+			pair, log := old.Issue("node.test"), new(testlog.Log)
+			trusted := filepath.Join(t.TempDir(), "ca.pem")
+			pkitest.Copy(t, trusted, old.File)
+			own[name] = secure.Port{Cert: pair.Cert, Key: pair.Key, CA: trusted}
+			r.logs = append(r.logs, log)
+			c.launch(name, func(config *server.Config) { config.Ports.Peer, config.Log = own[name], log.Logger(slog.LevelInfo) })
 		}
-		r.more(20)
-	}
-	stop()
-	r.working.Wait()
-	r.verdict()
-	c.settle()
+		c.settle()
+		ctx, stop := context.WithCancel(t.Context())
+		defer r.working.Wait()
+		defer stop()
+		r.gateway(ctx, "a gateway", c.any(0).Addr())
+		for i, name := range []string{"a", "b", "c"} {
+			next.IssueTo(pkitest.Pair{Cert: own[name].Cert, Key: own[name].Key}, time.Hour, "node.test")
+			pkitest.Copy(t, own[name].CA, next.File)
+			if i < 2 { // it finds that the others are not as far
+				r.logs[i].Await(t, "the connection keeps those that it began with")
+			}
+			r.more(20)
+		}
+		stop()
+		r.working.Wait()
+		r.verdict()
+		c.settle()
+	})
 }
 
 // A node reads the gossip keys only when it starts. So docs/security.md changes them by three rolling restarts.
 func TestNoCallFailsWhileGossipKeysAreRotated(t *testing.T) {
-	t.Parallel()
-	oldKey, newKey := bytes.Repeat([]byte{1}, 32), bytes.Repeat([]byte{2}, 32)
-	c := newNodes(t)
-	with := func(keys ...[]byte) func(*server.Config) {
-		return func(config *server.Config) { config.Cluster.GossipKeys = keys }
-	}
-	names := []string{"a", "b", "c"}
-	var addresses []string
-	for _, name := range names {
-		addresses = append(addresses, c.launch(name, with(oldKey)).Addr())
-	}
-	c.settle()
-
-	ctx, stop := context.WithCancel(t.Context())
-	r := &rotation{t: t, nodes: c}
-	defer r.working.Wait()
-	defer stop()
-	r.gateway(ctx, "a gateway", strings.Join(addresses, ","))
-	for _, keys := range someOf([][][]byte{{oldKey, newKey}, {newKey, oldKey}, {newKey}}) {
-		for _, name := range names {
-			c.stop(name)
-			c.start(name, with(keys...))
-			r.more(10)
+	inBubble(t, func(t *testing.T) {
+		oldKey, newKey := bytes.Repeat([]byte{1}, 32), bytes.Repeat([]byte{2}, 32)
+		c := newNodes(t)
+		with := func(keys ...[]byte) func(*server.Config) {
+			return func(config *server.Config) { config.Cluster.GossipKeys = keys }
 		}
-	}
-	stop()
-	r.working.Wait()
-	r.verdict()
+		names := []string{"a", "b", "c"}
+		var addresses []string
+		for _, name := range names {
+			addresses = append(addresses, c.launch(name, with(oldKey)).Addr())
+		}
+		c.settle()
+
+		ctx, stop := context.WithCancel(t.Context())
+		r := &rotation{t: t, nodes: c}
+		defer r.working.Wait()
+		defer stop()
+		r.gateway(ctx, "a gateway", strings.Join(addresses, ","))
+		for _, keys := range someOf([][][]byte{{oldKey, newKey}, {newKey, oldKey}, {newKey}}) {
+			for _, name := range names {
+				c.stop(name)
+				c.start(name, with(keys...))
+				r.more(10)
+			}
+		}
+		stop()
+		r.working.Wait()
+		r.verdict()
+	})
 }

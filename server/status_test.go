@@ -7,92 +7,97 @@ import (
 	"testing"
 	"time"
 
+	"github.com/overten/sluice/internal/testwait"
 	"github.com/overten/sluice/limiter"
 	"github.com/overten/sluice/server"
 )
 
 // The status of a node reports a full table, and a policy file that was refused.
 func TestANodeSaysWhatIsWrongWithIt(t *testing.T) {
-	t.Parallel()
-	file := filepath.Join(t.TempDir(), "policy.yaml")
-	write(t, file, clusterPolicy)
-	c := newNodes(t)
-	c.start("a", withAdmin)
-	b := c.start("b", withAdmin, func(c *server.Config) { c.MaxKeys, c.WhenFull, c.PolicyFile = 5, limiter.Displace, file })
-	said := func(what string) bool {
-		return strings.Contains(strings.Join(b.Cluster().Status().Problems, "; "), what)
-	}
-	if all := b.Cluster().Status().Problems; len(all) != 0 {
-		t.Errorf("before: %q", all)
-	}
-	for i := range 40 {
-		b.check(t, key(i))
-	}
-	if !said("its table of keys is full: each new one displaces one") {
-		t.Errorf("with a full table: %q", b.Cluster().Status().Problems)
-	}
-	if err := os.WriteFile(file, []byte("tiers: nonsense"), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	b.ReloadPolicy()
-	if !said("it refused its policy file") {
-		t.Errorf("with a policy that is none: %q", b.Cluster().Status().Problems)
-	}
-	c.eventually(10*time.Second, "the page of the other node shows both", func() bool {
-		_, page := c.by["a"].page("/statusz")
-		return strings.Contains(page, "not healthy") && strings.Contains(page, "b: its table of keys is full") && strings.Contains(page, "b: it refused")
+	inBubble(t, func(t *testing.T) {
+		file := filepath.Join(t.TempDir(), "policy.yaml")
+		write(t, file, clusterPolicy)
+		c := newNodes(t)
+		c.start("a", withAdmin)
+		b := c.start("b", withAdmin, func(c *server.Config) { c.MaxKeys, c.WhenFull, c.PolicyFile = 5, limiter.Displace, file })
+		said := func(what string) bool {
+			return strings.Contains(strings.Join(b.Cluster().Status().Problems, "; "), what)
+		}
+		if all := b.Cluster().Status().Problems; len(all) != 0 {
+			t.Errorf("before: %q", all)
+		}
+		for i := range 40 {
+			b.check(t, key(i))
+		}
+		if !said("its table of keys is full: each new one displaces one") {
+			t.Errorf("with a full table: %q", b.Cluster().Status().Problems)
+		}
+		if err := os.WriteFile(file, []byte("tiers: nonsense"), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		b.ReloadPolicy()
+		if !said("it refused its policy file") {
+			t.Errorf("with a policy that is none: %q", b.Cluster().Status().Problems)
+		}
+		testwait.Until(t, "the page of the other node shows both", func() bool {
+			_, page := c.by["a"].page("/statusz")
+			return strings.Contains(page, "not healthy") && strings.Contains(page, "b: its table of keys is full") && strings.Contains(page, "b: it refused")
+		})
+		write(t, file, clusterPolicy)
+		b.ReloadPolicy()
+		if said("refused") {
+			t.Errorf("with a good policy: %q", b.Cluster().Status().Problems)
+		}
 	})
-	write(t, file, clusterPolicy)
-	b.ReloadPolicy()
-	if said("refused") {
-		t.Errorf("with a good policy: %q", b.Cluster().Status().Problems)
-	}
 }
 
 // A node that left in good order is listed as a former member, but is no problem.
 func TestWhoLeftIsShown(t *testing.T) {
-	t.Parallel()
-	c := newNodes(t)
-	a := c.start("a", withAdmin)
-	c.start("b")
-	c.stop("b")
-	c.eventually(10*time.Second, "the page shows who left", func() bool {
-		_, page := a.page("/statusz")
-		return strings.Contains(page, "healthy: 1 member") && !strings.Contains(page, "not healthy") && strings.Contains(page, "left ")
+	inBubble(t, func(t *testing.T) {
+		c := newNodes(t)
+		a := c.start("a", withAdmin)
+		c.start("b")
+		c.stop("b")
+		testwait.Until(t, "the page shows who left", func() bool {
+			_, page := a.page("/statusz")
+			return strings.Contains(page, "healthy: 1 member") && !strings.Contains(page, "not healthy") && strings.Contains(page, "left ")
+		})
 	})
 }
 
 // While a new policy spreads over the nodes, their cluster is healthy.
 func TestANewPolicyOnOneNodeIsNoIllness(t *testing.T) {
-	t.Parallel()
-	c := newNodes(t)
-	a := c.start("a", withAdmin)
-	b := c.start("b", withAdmin)
-	c.settle()
-	if age := b.Cluster().Status().PolicyAge; age != 0 {
-		t.Errorf("the policy of the start is replaced, %v ago", age)
-	}
-	b.SetPolicy(parsed(t, strings.Replace(clusterPolicy, "limit: 10", "limit: 11", 1)))
-	if age := b.Cluster().Status().PolicyAge; age <= 0 {
-		t.Errorf("the policy was replaced %v ago", age)
-	}
-	c.eventually(10*time.Second, "the page of the other node says that a policy is on its way", func() bool {
-		_, page := a.page("/statusz")
-		return strings.Contains(page, "healthy: 2 members, all requests are answered; a new policy is on its way") && !strings.Contains(page, "not healthy")
+	inBubble(t, func(t *testing.T) {
+		c := newNodes(t)
+		a := c.start("a", withAdmin)
+		b := c.start("b", withAdmin)
+		c.settle()
+		if age := b.Cluster().Status().PolicyAge; age != 0 {
+			t.Errorf("the policy of the start is replaced, %v ago", age)
+		}
+		b.SetPolicy(parsed(t, strings.Replace(clusterPolicy, "limit: 10", "limit: 11", 1)))
+		if age := b.Cluster().Status().PolicyAge; age <= 0 {
+			t.Errorf("the policy was replaced %v ago", age)
+		}
+		testwait.Until(t, "the page of the other node says that a policy is on its way", func() bool {
+			_, page := a.page("/statusz")
+			return strings.Contains(page, "healthy: 2 members, all requests are answered; a new policy is on its way") && !strings.Contains(page, "not healthy")
+		})
 	})
 }
 
 // A node that reached nobody of --join is healthy, as it may be the first one. It says whom it could not reach, as a mistake there gives each
 // key a second limit.
 func TestANodeThatReachedNobodySaysSo(t *testing.T) {
-	t.Parallel()
-	c := newNodes(t)
-	a := c.launch("a", withAdmin, func(c *server.Config) {
-		c.Cluster.Join, c.Cluster.BootstrapAfter = []string{"127.0.0.1:1"}, time.Millisecond
-	})
-	c.eventually(10*time.Second, "the page has the note", func() bool {
-		_, page := a.page("/statusz")
-		return strings.Contains(page, "healthy: 1 member") && !strings.Contains(page, "not healthy") &&
-			strings.Contains(page, "a: it reached none of the others that --join names") && strings.Contains(page, "127.0.0.1:1")
+	inBubble(t, func(t *testing.T) {
+		c := newNodes(t)
+		a := c.launch("a", withAdmin, func(c *server.Config) {
+			c.Cluster.Join, c.Cluster.BootstrapAfter = []string{"127.0.0.1:1"}, time.Millisecond
+		})
+		testwait.Until(t, "the page has the note", func() bool {
+			_, page := a.page("/statusz")
+			return strings.Contains(page, "healthy: 1 member") && !strings.Contains(page, "not healthy") &&
+				strings.Contains(page, "a: it reached none of the others that --join names") && strings.Contains(page, "127.0.0.1:1")
+		})
 	})
 }

@@ -23,6 +23,7 @@ import (
 	"github.com/overten/sluice/client"
 	"github.com/overten/sluice/cluster"
 	"github.com/overten/sluice/internal/testlog"
+	"github.com/overten/sluice/internal/testwait"
 	adminv1 "github.com/overten/sluice/proto/sluice/admin/v1"
 	peerv1 "github.com/overten/sluice/proto/sluice/peer/v1"
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
@@ -65,13 +66,10 @@ func newFortress(t *testing.T, tokens bool) *fortress {
 		Ports:   server.Ports{GRPC: grpcPort, HTTP: httpPort, Peer: peerPort, Admin: adminPort},
 	}
 	server.SetPartitions(&config, partitions)
-	node, err := server.Start(config)
-	if err != nil {
-		t.Fatal(err)
-	}
+	node := startNode(t, config)
 	f.Node = node
 	t.Cleanup(func() {
-		ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
+		ctx, cancel := context.WithTimeout(context.Background(), testwait.Deadline)
 		defer cancel()
 		if err := node.Shutdown(ctx); err != nil {
 			t.Errorf("shutdown: %v", err)
@@ -96,24 +94,19 @@ func (c credential) dial(t *testing.T, address string) *grpc.ClientConn {
 	if c.token != "" {
 		options = append(options, grpc.WithPerRPCCredentials(client.Token(func() string { return c.token })))
 	}
-	conn, err := grpc.NewClient(address, options...)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = conn.Close() })
-	return conn
+	return dialGRPC(t, address, options...)
 }
 
 // get makes an HTTP request, and returns the status and the body. The status is 0 if there was no answer.
 func (c credential) get(t *testing.T, address, path string) (int, string) {
 	t.Helper()
-	transport := &http.Transport{TLSClientConfig: c.tls}
+	transport := newTransport(t, c.tls)
 	defer transport.CloseIdleConnections()
 	scheme := "http"
 	if c.tls != nil {
 		scheme = "https"
 	}
-	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), testwait.Deadline)
 	defer cancel()
 	req, err := http.NewRequestWithContext(ctx, "GET", scheme+"://"+address+path, nil)
 	if err != nil {
@@ -134,7 +127,7 @@ func (c credential) get(t *testing.T, address, path string) (int, string) {
 
 // ask calls a gRPC service on each port, and returns the errors.
 func (f *fortress) ask(c credential) (gateways, peers, operators error) {
-	ctx, cancel := context.WithTimeout(f.t.Context(), 10*time.Second)
+	ctx, cancel := context.WithTimeout(f.t.Context(), testwait.Deadline)
 	defer cancel()
 	_, gateways = sluicev1.NewRateLimiterServiceClient(c.dial(f.t, f.Addr())).Check(ctx, &sluicev1.CheckRequest{Key: "k"})
 	stream, peers := peerv1.NewPeerServiceClient(c.dial(f.t, f.Cluster().PeerAddr())).Frames(ctx, &peerv1.FramesRequest{})
@@ -259,22 +252,23 @@ func TestEachPortHasItsOwnCallers(t *testing.T) {
 
 // The gateways' port does not have the services for operators and nodes.
 func TestServicesAreOnTheirPortOnly(t *testing.T) {
-	t.Parallel()
-	c := newNodes(t)
-	m := c.start("a", func(config *server.Config) { config.Admin = "127.0.0.1:0" })
-	if _, err := adminv1.NewAdminServiceClient(m.conn).Members(t.Context(), new(adminv1.MembersRequest)); status.Code(err) != codes.Unimplemented {
-		t.Errorf("operators' on the gateways' port: %v", err)
-	}
-	stream, err := peerv1.NewPeerServiceClient(m.conn).Frames(t.Context(), new(peerv1.FramesRequest))
-	if err == nil {
-		_, err = stream.Recv()
-	}
-	if status.Code(err) != codes.Unimplemented {
-		t.Errorf("nodes' on the gateways' port: %v", err)
-	}
-	if _, err := sluicev1.NewRateLimiterServiceClient(credential{}.dial(t, m.AdminAddr())).Check(t.Context(), &sluicev1.CheckRequest{Key: "k"}); status.Code(err) != codes.Unimplemented {
-		t.Errorf("gateways' on the operators' port: %v", err)
-	}
+	inBubble(t, func(t *testing.T) {
+		c := newNodes(t)
+		m := c.start("a", func(config *server.Config) { config.Admin = "127.0.0.1:0" })
+		if _, err := adminv1.NewAdminServiceClient(m.conn).Members(t.Context(), new(adminv1.MembersRequest)); status.Code(err) != codes.Unimplemented {
+			t.Errorf("operators' on the gateways' port: %v", err)
+		}
+		stream, err := peerv1.NewPeerServiceClient(m.conn).Frames(t.Context(), new(peerv1.FramesRequest))
+		if err == nil {
+			_, err = stream.Recv()
+		}
+		if status.Code(err) != codes.Unimplemented {
+			t.Errorf("nodes' on the gateways' port: %v", err)
+		}
+		if _, err := sluicev1.NewRateLimiterServiceClient(credential{}.dial(t, m.AdminAddr())).Check(t.Context(), &sluicev1.CheckRequest{Key: "k"}); status.Code(err) != codes.Unimplemented {
+			t.Errorf("gateways' on the operators' port: %v", err)
+		}
+	})
 }
 
 // Nodes with certificates form a cluster with common counts. A node without a certificate cannot join.
@@ -308,51 +302,41 @@ func TestClusterOverTLS(t *testing.T) {
 
 // No call fails while certificates are replaced, whether files or links to them change.
 func TestCertificatesAreReplacedUnderLoad(t *testing.T) {
-	t.Parallel()
-	f := newFortress(t, false)
-	gateway := f.authority.Issue("spiffe://test/gateway")
-	ctx, stop := context.WithCancel(t.Context())
-	failed := make(chan error, 1)
-	calls := 0
-	go func() {
-		defer close(failed)
-		for ctx.Err() == nil {
-			conn := credential{tls: f.authority.Client(&gateway)}.dialNow(f.Addr())
-			rpc := sluicev1.NewRateLimiterServiceClient(conn)
-			for range 5 {
-				calls++
-				if _, err := rpc.Check(context.Background(), &sluicev1.CheckRequest{Key: "k"}); err != nil {
-					failed <- err
-					break
+	inBubble(t, func(t *testing.T) {
+		f := newFortress(t, false)
+		gateway := f.authority.Issue("spiffe://test/gateway")
+		ctx, stop := context.WithCancel(t.Context())
+		failed := make(chan error, 1)
+		calls := 0
+		go func() {
+			defer close(failed)
+			for ctx.Err() == nil {
+				conn := credential{tls: f.authority.Client(&gateway)}.dial(t, f.Addr())
+				rpc := sluicev1.NewRateLimiterServiceClient(conn)
+				for range 5 {
+					calls++
+					if _, err := rpc.Check(context.Background(), &sluicev1.CheckRequest{Key: "k"}); err != nil {
+						failed <- err
+						break
+					}
 				}
+				_ = conn.Close()
+				time.Sleep(20 * time.Millisecond)
 			}
-			_ = conn.Close()
+		}()
+		first := f.shown(gateway)
+		pkitest.Write(t, f.node.Cert, []byte("no certificate"))
+		f.log.Await(t, "old ones stay")
+		f.authority.IssueTo(f.node, time.Hour, "node.sluice.test")
+		testwait.Until(t, "the new certificate is served", func() bool { return !bytes.Equal(f.shown(gateway), first) })
+		stop()
+		if err := <-failed; err != nil {
+			t.Errorf("after %d calls: %v", calls, err)
 		}
-	}()
-	first := f.shown(gateway)
-	pkitest.Write(t, f.node.Cert, []byte("no certificate"))
-	f.log.Await(t, "old ones stay")
-	f.authority.IssueTo(f.node, time.Hour, "node.sluice.test")
-	for end := time.Now().Add(20 * time.Second); bytes.Equal(f.shown(gateway), first); {
-		if time.Now().After(end) {
-			t.Fatal("the new certificate was not shown")
+		if calls == 0 {
+			t.Error("there was no load")
 		}
-	}
-	stop()
-	if err := <-failed; err != nil {
-		t.Errorf("after %d calls: %v", calls, err)
-	}
-	if calls == 0 {
-		t.Error("there was no load")
-	}
-}
-
-func (c credential) dialNow(address string) *grpc.ClientConn {
-	conn, err := grpc.NewClient(address, grpc.WithTransportCredentials(credentials.NewTLS(c.tls)))
-	if err != nil {
-		panic(err) // only for an address that cannot be parsed
-	}
-	return conn
+	})
 }
 
 // shown returns the certificate that the gateways' port presents.
@@ -360,10 +344,5 @@ func (f *fortress) shown(p pkitest.Pair) []byte {
 	f.t.Helper()
 	config := f.authority.Client(&p)
 	config.NextProtos = []string{"h2"}
-	conn, err := tls.Dial("tcp", f.Addr(), config)
-	if err != nil {
-		f.t.Fatal(err)
-	}
-	defer conn.Close()
-	return conn.ConnectionState().PeerCertificates[0].Raw
+	return servedCertificate(f.t, f.Addr(), config)
 }

@@ -3,12 +3,10 @@ package server_test
 import (
 	"context"
 	"fmt"
-	"net"
 	"net/http"
 	"strings"
 	"sync"
 	"testing"
-	"time"
 
 	collectorpb "go.opentelemetry.io/proto/otlp/collector/trace/v1"
 	commonpb "go.opentelemetry.io/proto/otlp/common/v1"
@@ -18,6 +16,7 @@ import (
 	"google.golang.org/protobuf/encoding/prototext"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/overten/sluice/internal/testwait"
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
 	"github.com/overten/sluice/server"
 	"github.com/overten/sluice/server/trace"
@@ -41,10 +40,7 @@ type collected struct {
 func newCollector(t *testing.T) *collector {
 	t.Helper()
 	t.Setenv("OTEL_BSP_SCHEDULE_DELAY", "20")
-	lis, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	lis := listen(t)
 	c := &collector{addr: lis.Addr().String()}
 	s := grpc.NewServer()
 	collectorpb.RegisterTraceServiceServer(s, c)
@@ -136,7 +132,7 @@ func (c *collector) awaitForward(t *testing.T, all *nodes, ask func(g gatewaySpa
 	for i := range 100 {
 		g = newGatewaySpan(i)
 		ask(g, key(i))
-		all.eventually(10*time.Second, "the span of the call arrives", func() bool {
+		testwait.Until(t, "the span of the call arrives", func() bool {
 			found := c.children(g.traceID, g.id)
 			if len(found) == 1 {
 				asked = found[0]
@@ -154,7 +150,7 @@ func (c *collector) awaitForward(t *testing.T, all *nodes, ask func(g gatewaySpa
 // only waits until parent has exactly one child, and returns it.
 func (c *collector) only(all *nodes, of gatewaySpan, parent collected) (child collected) {
 	all.t.Helper()
-	all.eventually(10*time.Second, "the child of "+parent.Name+" arrives", func() bool {
+	testwait.Until(all.t, "the child of "+parent.Name+" arrives", func() bool {
 		found := c.children(of.traceID, string(parent.SpanId))
 		if len(found) == 1 {
 			child = found[0]
@@ -280,7 +276,7 @@ func TestOnlySampledCallsAreTraced(t *testing.T) {
 	if _, err := a.Check(last.context(t.Context(), "01"), &sluicev1.CheckRequest{Key: "key", Tier: "ten"}); err != nil {
 		t.Fatal(err)
 	}
-	all.eventually(10*time.Second, "a span arrives", func() bool { return len(c.children(last.traceID, last.id)) == 1 })
+	testwait.Until(t, "a span arrives", func() bool { return len(c.children(last.traceID, last.id)) == 1 })
 	for name := range all.by {
 		all.by[name].end(t)
 		delete(all.by, name)
@@ -292,13 +288,10 @@ func TestOnlySampledCallsAreTraced(t *testing.T) {
 	}
 }
 
-// If the collector does not answer, calls are decided all the same, and the node ends in time.
+// If the collector does not answer, calls are decided all the same, and the node can still shut down.
 func TestACollectorMayBeGone(t *testing.T) {
 	t.Parallel()
-	lis, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	lis := listen(t)
 	all := newNodes(t)
 	a := all.start("a", func(of *server.Config) { of.Trace = &trace.Config{Endpoint: lis.Addr().String()} })
 	_ = lis.Close()
@@ -307,7 +300,7 @@ func TestACollectorMayBeGone(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), testwait.Deadline)
 	defer cancel()
 	if err := a.Shutdown(ctx); err != nil {
 		t.Error(err)

@@ -9,6 +9,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/overten/sluice/internal/testwait"
 	"github.com/overten/sluice/server"
 )
 
@@ -23,7 +24,7 @@ func TestEveryPortHasAUserTimeout(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		c.eventually(20*time.Second, "the socket of --"+port+" has a TCP_USER_TIMEOUT of 20 s", func() bool {
+		testwait.Until(t, "the socket of --"+port+" has a TCP_USER_TIMEOUT of 20 s", func() bool {
 			return userTimeoutAtServer(t, client) == 20*time.Second
 		})
 		_ = client.Close()

@@ -81,7 +81,7 @@ func newWays(t *testing.T, file string) *ways {
 	if err != nil {
 		t.Fatal(err)
 	}
-	m := &member{Node: n, conn: conn}
+	m := &member{Node: n, t: t, conn: conn}
 	t.Cleanup(func() { m.end(t) })
 	w := &ways{
 		t: t, rpc: sluicev1.NewRateLimiterServiceClient(conn), limits: ratelimitv3.NewRateLimitServiceClient(conn),

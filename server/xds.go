@@ -43,10 +43,11 @@ func (n *Node) initXDS(c *Config) error {
 	case !c.EnvoyRateLimit:
 		return errors.New("--xds-server: it needs Envoy's rate limit service, which --envoy-ratelimit has turned off")
 	}
-	options, err := securerpc.ClientOptions(c.XDS.TLS, c.Log)
+	credentials, err := c.XDS.TLS.Open(c.Log)
 	if err != nil {
 		return fmt.Errorf("TLS for --xds-server: %w", err)
 	}
+	options := securerpc.OptionsOver(credentials, n.dialer())
 	if n.network != nil {
 		options = append(options, grpc.WithContextDialer(n.network.Dial))
 	}

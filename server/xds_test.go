@@ -3,7 +3,6 @@ package server_test
 import (
 	"crypto/tls"
 	"log/slog"
-	"net"
 	"net/http"
 	"strconv"
 	"strings"
@@ -22,6 +21,7 @@ import (
 	"google.golang.org/protobuf/types/known/anypb"
 
 	"github.com/overten/sluice/internal/testlog"
+	"github.com/overten/sluice/internal/testwait"
 	"github.com/overten/sluice/server"
 	"github.com/overten/sluice/server/secure"
 	"github.com/overten/sluice/server/secure/pkitest"
@@ -39,10 +39,7 @@ type xdsServer struct {
 }
 
 func newXDSServer(t *testing.T, options ...grpc.ServerOption) *xdsServer {
-	lis, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	lis := listen(t)
 	x := &xdsServer{
 		t: t, addr: lis.Addr().String(),
 		responses: make(chan *discoveryv3.DiscoveryResponse), answers: make(chan *discoveryv3.DiscoveryRequest, 1), away: make(chan struct{}),
@@ -90,7 +87,7 @@ func (x *xdsServer) send(all ...*rlsv3.RateLimitConfig) string {
 	}
 	select {
 	case x.responses <- resp:
-	case <-time.After(20 * time.Second):
+	case <-time.After(testwait.Deadline):
 		x.t.Fatal("no node asks for rules")
 	}
 	return (<-x.answers).GetErrorDetail().GetMessage()
@@ -119,7 +116,7 @@ func (m *member) askShop(t *testing.T) (*ratelimitv3.RateLimitResponse, error) {
 func (c *nodes) shows(m *member, path string, parts ...string) {
 	c.t.Helper()
 	for _, part := range parts {
-		c.eventually(20*time.Second, path+" shows "+part, func() bool {
+		testwait.Until(c.t, path+" shows "+part, func() bool {
 			_, page := m.page(path)
 			return strings.Contains(page, part)
 		})
@@ -128,156 +125,162 @@ func (c *nodes) shows(m *member, path string, parts ...string) {
 
 func (c *nodes) awaitReady(m *member) {
 	c.t.Helper()
-	c.eventually(20*time.Second, "the node is ready", func() bool {
+	testwait.Until(c.t, "the node is ready", func() bool {
 		code, _ := m.page("/readyz")
 		return code == http.StatusOK
 	})
 }
 
 func TestANodeWaitsForItsRulesByXDS(t *testing.T) {
-	t.Parallel()
-	c, x := newNodes(t), newXDSServer(t)
-	m := c.start("a", x.with)
-	c.shows(m, "/readyz", "has sent nothing for the node id envoy-ratelimit")
-	c.shows(m, "/statusz", "it has no rules for Envoy, whose calls fail", "no rules</small>", "it counts alone")
-	if _, err := m.askShop(t); status.Code(err) != codes.Unavailable || !strings.Contains(err.Error(), x.addr) {
-		t.Errorf("without rules: %v", err)
-	}
-	x.send()
-	c.awaitReady(m)
-	if resp, err := m.askShop(t); resp.GetOverallCode() != ratelimitv3.RateLimitResponse_OK {
-		t.Errorf("before its domain is known: %v, %v", resp, err)
-	}
-	x.send(shopByXDS(10, rlsv3.RateLimitUnit_DAY))
-	m.ReloadPolicy()
-	m.SetPolicy(parsed(t, clusterPolicy))
-	if resp, err := m.askShop(t); resp.GetStatuses()[0].GetLimitRemaining() != 4 || len(resp.GetResponseHeadersToAdd()) > 0 {
-		t.Errorf("with rules: %v, %v", resp, err)
-	}
-	m.SetPolicy(parsed(t, clusterPolicy+"envoy: {headers: {limit: L, remaining: R, reset: S}}\n"))
-	if resp, err := m.askShop(t); len(resp.GetResponseHeadersToAdd()) != 3 {
-		t.Errorf("with headers in the policy: %v, %v", resp, err)
-	}
+	inBubble(t, func(t *testing.T) {
+		c, x := newNodes(t), newXDSServer(t)
+		m := c.start("a", x.with)
+		c.shows(m, "/readyz", "has sent nothing for the node id envoy-ratelimit")
+		c.shows(m, "/statusz", "it has no rules for Envoy, whose calls fail", "no rules</small>", "it counts alone")
+		if _, err := m.askShop(t); status.Code(err) != codes.Unavailable || !strings.Contains(err.Error(), x.addr) {
+			t.Errorf("without rules: %v", err)
+		}
+		x.send()
+		c.awaitReady(m)
+		if resp, err := m.askShop(t); resp.GetOverallCode() != ratelimitv3.RateLimitResponse_OK {
+			t.Errorf("before its domain is known: %v, %v", resp, err)
+		}
+		x.send(shopByXDS(10, rlsv3.RateLimitUnit_DAY))
+		m.ReloadPolicy()
+		m.SetPolicy(parsed(t, clusterPolicy))
+		if resp, err := m.askShop(t); resp.GetStatuses()[0].GetLimitRemaining() != 4 || len(resp.GetResponseHeadersToAdd()) > 0 {
+			t.Errorf("with rules: %v, %v", resp, err)
+		}
+		m.SetPolicy(parsed(t, clusterPolicy+"envoy: {headers: {limit: L, remaining: R, reset: S}}\n"))
+		if resp, err := m.askShop(t); len(resp.GetResponseHeadersToAdd()) != 3 {
+			t.Errorf("with headers in the policy: %v, %v", resp, err)
+		}
+	})
 }
 
 func TestANodeNeedNotWaitForRulesByXDS(t *testing.T) {
-	t.Parallel()
-	c := newNodes(t)
-	var log testlog.Log
-	m := c.start("a", newXDSServer(t).with, func(c *server.Config) { c.XDS.NoWait, c.Log = true, log.Logger(slog.LevelWarn) })
-	c.awaitReady(m)
-	log.Await(t, "Envoy's calls fail", "expects another --xds-node-id (CONFIG_GRPC_XDS_NODE_ID)")
-	c.shows(m, "/statusz", "some requests are not answered")
-	if _, err := m.askShop(t); status.Code(err) != codes.Unavailable {
-		t.Errorf("without rules: %v", err)
-	}
+	inBubble(t, func(t *testing.T) {
+		c := newNodes(t)
+		var log testlog.Log
+		m := c.start("a", newXDSServer(t).with, func(c *server.Config) { c.XDS.NoWait, c.Log = true, log.Logger(slog.LevelWarn) })
+		c.awaitReady(m)
+		log.Await(t, "Envoy's calls fail", "expects another --xds-node-id (CONFIG_GRPC_XDS_NODE_ID)")
+		c.shows(m, "/statusz", "some requests are not answered")
+		if _, err := m.askShop(t); status.Code(err) != codes.Unavailable {
+			t.Errorf("without rules: %v", err)
+		}
+	})
 }
 
 func TestQuotasByXDSAreBudgets(t *testing.T) {
-	t.Parallel()
-	c, x := newNodes(t), newXDSServer(t)
-	m := c.start("a", x.with)
-	shop := shopByXDS(100, rlsv3.RateLimitUnit_DAY)
-	for _, of := range []struct {
-		user  string
-		quota bool
-		left  uint32
-	}{{"ann", false, 98}, {"bob", true, 0}} {
-		shop.Descriptors[0].QuotaMode = of.quota
-		x.send(shop)
-		c.awaitReady(m)
-		m.hit(t, of.user, 1)
-		m.hit(t, of.user, 500)
-		if left, _ := m.hit(t, of.user, 1); left != of.left {
-			t.Errorf("%+v: %d are left", of, left)
+	inBubble(t, func(t *testing.T) {
+		c, x := newNodes(t), newXDSServer(t)
+		m := c.start("a", x.with)
+		shop := shopByXDS(100, rlsv3.RateLimitUnit_DAY)
+		for _, of := range []struct {
+			user  string
+			quota bool
+			left  uint32
+		}{{"ann", false, 98}, {"bob", true, 0}} {
+			shop.Descriptors[0].QuotaMode = of.quota
+			x.send(shop)
+			c.awaitReady(m)
+			m.hit(t, of.user, 1)
+			m.hit(t, of.user, 500)
+			if left, _ := m.hit(t, of.user, 1); left != of.left {
+				t.Errorf("%+v: %d are left", of, left)
+			}
 		}
-	}
+	})
 }
 
 func TestOperatorsSeeTheRulesByXDS(t *testing.T) {
-	t.Parallel()
-	c, x := newNodes(t), newXDSServer(t)
-	var log testlog.Log
-	m := c.start("a", x.with, func(c *server.Config) { c.Log, c.Cluster.Join = log.Logger(slog.LevelInfo), []string{" "} })
-	year, other := shopByXDS(10, rlsv3.RateLimitUnit_YEAR), &rlsv3.RateLimitConfig{Domain: "other"}
-	x.send(year, other)
-	x.send(other, year)
-	x.send(year)
-	if reloads, warnings := log.Lines(`msg="rules for Envoy"`), log.Lines("counts in 30 days"); len(reloads) != 2 || len(warnings) != 1 || len(log.Lines("counts alone")) != 1 {
-		t.Errorf("the log:\n%s", log.String())
-	}
-	c.shows(m, "/metrics", "sluice_xds_connected 1", "sluice_xds_rules_outdated_seconds 0\n", `",version="3"} 1`)
-
-	for range 2 {
-		if refusal := x.send(shopByXDS(20, rlsv3.RateLimitUnit_UNKNOWN)); refusal != "" {
-			t.Errorf("a wrong rule costs the response: %s", refusal)
+	inBubble(t, func(t *testing.T) {
+		c, x := newNodes(t), newXDSServer(t)
+		var log testlog.Log
+		m := c.start("a", x.with, func(c *server.Config) { c.Log, c.Cluster.Join = log.Logger(slog.LevelInfo), []string{" "} })
+		year, other := shopByXDS(10, rlsv3.RateLimitUnit_YEAR), &rlsv3.RateLimitConfig{Domain: "other"}
+		x.send(year, other)
+		x.send(other, year)
+		x.send(year)
+		if reloads, warnings := log.Lines(`msg="rules for Envoy"`), log.Lines("counts in 30 days"); len(reloads) != 2 || len(warnings) != 1 || len(log.Lines("counts alone")) != 1 {
+			t.Errorf("the log:\n%s", log.String())
 		}
-	}
-	if _, limit := m.hit(t, "ann", 1); limit != 10 || len(log.Lines("domain shop > user: unit: is required")) != 1 {
-		t.Errorf("the wrong rule has the limit %d, and the log is:\n%s", limit, log.String())
-	}
-	c.shows(m, "/metrics", "sluice_xds_wrong_rules 1", `sluice_envoy_hits_total{domain="shop"`)
-	c.shows(m, "/statusz", "not healthy", "domain shop &gt; user: unit: is required")
+		c.shows(m, "/metrics", "sluice_xds_connected 1", "sluice_xds_rules_outdated_seconds 0\n", `",version="3"} 1`)
 
-	if refusal := x.send(other, other); refusal == "" || m.Cluster().Status().XDS.Mistake != refusal || m.Cluster().Status().XDS.Version != "5" {
-		t.Errorf("after the refusal %q: %+v", refusal, m.Cluster().Status().XDS)
-	}
-	c.shows(m, "/statusz", "its rules for Envoy may be old")
+		for range 2 {
+			if refusal := x.send(shopByXDS(20, rlsv3.RateLimitUnit_UNKNOWN)); refusal != "" {
+				t.Errorf("a wrong rule costs the response: %s", refusal)
+			}
+		}
+		if _, limit := m.hit(t, "ann", 1); limit != 10 || len(log.Lines("domain shop > user: unit: is required")) != 1 {
+			t.Errorf("the wrong rule has the limit %d, and the log is:\n%s", limit, log.String())
+		}
+		c.shows(m, "/metrics", "sluice_xds_wrong_rules 1", `sluice_envoy_hits_total{domain="shop"`)
+		c.shows(m, "/statusz", "not healthy", "domain shop &gt; user: unit: is required")
 
-	x.send(other)
-	if _, page := m.page("/metrics"); strings.Contains(page, `domain="shop"`) || len(m.Cluster().Status().Problems) > 0 {
-		t.Errorf("metrics of a rule that is gone, or problems: %q", m.Cluster().Status().Problems)
-	}
-	x.away <- struct{}{}
-	log.Await(t, "no connection to the xDS server", "the server has ended the stream")
-	if _, page := m.page("/metrics"); strings.Contains(page, "sluice_xds_rules_outdated_seconds 0\n") {
-		t.Error("the rules count as current before the server has sent them again")
-	}
+		if refusal := x.send(other, other); refusal == "" || m.Cluster().Status().XDS.Mistake != refusal || m.Cluster().Status().XDS.Version != "5" {
+			t.Errorf("after the refusal %q: %+v", refusal, m.Cluster().Status().XDS)
+		}
+		c.shows(m, "/statusz", "its rules for Envoy may be old")
+
+		x.send(other)
+		if _, page := m.page("/metrics"); strings.Contains(page, `domain="shop"`) || len(m.Cluster().Status().Problems) > 0 {
+			t.Errorf("metrics of a rule that is gone, or problems: %q", m.Cluster().Status().Problems)
+		}
+		x.away <- struct{}{}
+		log.Await(t, "no connection to the xDS server", "the server has ended the stream")
+		if _, page := m.page("/metrics"); strings.Contains(page, "sluice_xds_rules_outdated_seconds 0\n") {
+			t.Error("the rules count as current before the server has sent them again")
+		}
+	})
 }
 
 func TestANewNodeTakesTheRulesOfAMember(t *testing.T) {
-	t.Parallel()
-	c, x, silent := newNodes(t), newXDSServer(t), newXDSServer(t)
-	c.start("0-without-rules")
-	a := c.start("a", x.with)
-	x.send(shopByXDS(10, rlsv3.RateLimitUnit_DAY))
-	a.hit(t, "ann", 3)
-	stranger := c.start("c", newXDSServer(t).with, func(c *server.Config) { c.XDS.NodeID, c.XDS.NoWait = "another", true })
-	b := c.start("b", silent.with)
-	c.awaitReady(b)
-	if remaining, limit := b.hit(t, "ann", 1); remaining != 6 || limit != 10 {
-		t.Errorf("%d of %d remain", remaining, limit)
-	}
-	c.shows(a, "/statusz", "version &#34;1&#34;, from a", "b: its rules for Envoy may be old")
-	c.awaitReady(stranger)
-	if _, err := stranger.askShop(t); status.Code(err) != codes.Unavailable {
-		t.Errorf("a node of another id has rules: %v", err)
-	}
-	silent.send(shopByXDS(20, rlsv3.RateLimitUnit_DAY))
-	if _, limit := b.hit(t, "ann", 1); limit != 20 || b.Cluster().Status().XDS.FromMember != "" {
-		t.Errorf("after its server has answered, the limit is %d: %+v", limit, b.Cluster().Status().XDS)
-	}
+	inBubble(t, func(t *testing.T) {
+		c, x, silent := newNodes(t), newXDSServer(t), newXDSServer(t)
+		c.start("0-without-rules")
+		a := c.start("a", x.with)
+		x.send(shopByXDS(10, rlsv3.RateLimitUnit_DAY))
+		a.hit(t, "ann", 3)
+		stranger := c.start("c", newXDSServer(t).with, func(c *server.Config) { c.XDS.NodeID, c.XDS.NoWait = "another", true })
+		b := c.start("b", silent.with)
+		c.awaitReady(b)
+		if remaining, limit := b.hit(t, "ann", 1); remaining != 6 || limit != 10 {
+			t.Errorf("%d of %d remain", remaining, limit)
+		}
+		c.shows(a, "/statusz", "version &#34;1&#34;, from a", "b: its rules for Envoy may be old")
+		c.awaitReady(stranger)
+		if _, err := stranger.askShop(t); status.Code(err) != codes.Unavailable {
+			t.Errorf("a node of another id has rules: %v", err)
+		}
+		silent.send(shopByXDS(20, rlsv3.RateLimitUnit_DAY))
+		if _, limit := b.hit(t, "ann", 1); limit != 20 || b.Cluster().Status().XDS.FromMember != "" {
+			t.Errorf("after its server has answered, the limit is %d: %+v", limit, b.Cluster().Status().XDS)
+		}
+	})
 }
 
 func TestCertificatesForXDSAreReadAgain(t *testing.T) {
-	t.Parallel()
-	old, next := pkitest.New(t, "old"), pkitest.New(t, "next")
-	own, ofServer := old.Issue("limits"), next.Issue("envoy-gateway")
-	pair, err := tls.LoadX509KeyPair(ofServer.Cert, ofServer.Key)
-	if err != nil {
-		t.Fatal(err)
-	}
-	c, x := newNodes(t), newXDSServer(t, grpc.Creds(credentials.NewTLS(&tls.Config{
-		MinVersion: tls.VersionTLS13, Certificates: []tls.Certificate{pair}, ClientAuth: tls.RequireAndVerifyClientCert, ClientCAs: next.Client(nil).RootCAs,
-	})))
-	m := c.start("a", x.with, func(c *server.Config) {
-		c.XDS.TLS = secure.Dialer{CA: old.File, Cert: own.Cert, Key: own.Key, Name: "envoy-gateway"}
+	inBubble(t, func(t *testing.T) {
+		old, next := pkitest.New(t, "old"), pkitest.New(t, "next")
+		own, ofServer := old.Issue("limits"), next.Issue("envoy-gateway")
+		pair, err := tls.LoadX509KeyPair(ofServer.Cert, ofServer.Key)
+		if err != nil {
+			t.Fatal(err)
+		}
+		c, x := newNodes(t), newXDSServer(t, grpc.Creds(credentials.NewTLS(&tls.Config{
+			MinVersion: tls.VersionTLS13, Certificates: []tls.Certificate{pair}, ClientAuth: tls.RequireAndVerifyClientCert, ClientCAs: next.Client(nil).RootCAs,
+		})))
+		m := c.start("a", x.with, func(c *server.Config) {
+			c.XDS.TLS = secure.Dialer{CA: old.File, Cert: own.Cert, Key: own.Key, Name: "envoy-gateway"}
+		})
+		c.shows(m, "/readyz", "unknown authority", "--xds-tls-ca (CONFIG_GRPC_XDS_SERVER_TLS_CACERT)")
+		pkitest.Copy(t, old.File, next.File)
+		next.IssueTo(own, time.Hour, "limits")
+		x.send()
+		c.awaitReady(m)
 	})
-	c.shows(m, "/readyz", "unknown authority", "--xds-tls-ca (CONFIG_GRPC_XDS_SERVER_TLS_CACERT)")
-	pkitest.Copy(t, old.File, next.File)
-	next.IssueTo(own, time.Hour, "limits")
-	x.send()
-	c.awaitReady(m)
 }
 
 func TestWrongSettingsForXDSAreRefused(t *testing.T) {

@@ -18,7 +18,7 @@ import (
 // DialOptions returns the options by which a node with the port of g dials other nodes. There are none for plain text.
 func DialOptions(g *secure.Guard) []grpc.DialOption { return DialOptionsOver(g, nil) }
 
-// A DialFunc connects to host:port.
+// A DialFunc connects to host:port. nil stands for the operating system's TCP.
 type DialFunc func(ctx context.Context, address string) (net.Conn, error)
 
 // DialOptionsOver is DialOptions for a node that connects with dial. The options use it for the
@@ -39,11 +39,14 @@ func ClientOptions(d secure.Dialer, log *slog.Logger) ([]grpc.DialOption, error)
 }
 
 // OptionsOf returns the dial options for opened credentials, none for nil.
-func OptionsOf(c *secure.Credentials) []grpc.DialOption {
+func OptionsOf(c *secure.Credentials) []grpc.DialOption { return OptionsOver(c, nil) }
+
+// OptionsOver is OptionsOf for a client that connects with dial: see DialOptionsOver.
+func OptionsOver(c *secure.Credentials, dial DialFunc) []grpc.DialOption {
 	if c == nil {
 		return nil
 	}
-	return []grpc.DialOption{grpc.WithTransportCredentials(&clientCreds{from: c, name: c.Name})}
+	return []grpc.DialOption{grpc.WithTransportCredentials(&clientCreds{from: c, name: c.Name, dial: dial})}
 }
 
 // A dialer is a secure.Guard or secure.Credentials.
@@ -57,7 +60,7 @@ type dialer interface {
 type clientCreds struct {
 	from dialer
 	name string   // in the server's certificate; "": the host that is dialed
-	dial DialFunc // opens spare connections; nil: the operating system does
+	dial DialFunc // opens spare connections
 
 	mu    sync.Mutex                   // guards spare
 	spare map[server][]*establishedTLS // connections that grpc has not asked for yet
