@@ -103,13 +103,16 @@ bench: ## Measure the engine, a key's memory, and all scenarios
 	$(GO) test -run '^$$' -bench . -cpu 1 ./limiter
 	cd bench && $(GO) run ./cmd/bench $(ARGS)
 
-# Measure beside Gubernator, envoyproxy/ratelimit and redis_rate, which it builds and installs itself.
+# Compare with Gubernator, envoyproxy/ratelimit and redis_rate, which it builds and installs. A peer that can't be built is left
+# out, and named in the report and at the end.
+PEERS := gubernator ratelimit
 .PHONY: bench-peers
 bench-peers:
 	command -v redis-server >/dev/null || $(call install,redis-server)
-	cd bench/peers/gubernator && $(GO) build -o ../../bin/gubernator github.com/gubernator-io/gubernator/v2/cmd/gubernator
-	cd bench/peers/ratelimit && $(GO) build -o ../../bin/ratelimit github.com/envoyproxy/ratelimit/src/service_cmd
+	for peer in $(PEERS); do rm -f bench/bin/$$peer; $(GO) build -C bench/peers/$$peer -o ../../bin/$$peer tool || true; done
 	cd bench && $(GO) run ./cmd/bench $(ARGS)
+	@for peer in $(PEERS); do [ -x bench/bin/$$peer ] || \
+		echo "Left out $$peer: bench/peers/$$peer could not be built. The error is at the start of this output." >&2; done
 
 # Ask envoyproxy/ratelimit with Redis, and a node with the same files, the same: no answer may differ beyond docs/envoy-gateway.md.
 .PHONY: compare-ratelimit
@@ -152,8 +155,8 @@ stale: proto proto-clients manifests
 	@git diff --exit-code -- deploy/manifests || \
 		{ echo 'the manifests are not what the chart makes: run make manifests and commit'; exit 1; }
 
-# BASE is the commit that users have: what they rely on there must go on working.
-BASE ?= 81ade0e
+# BASE is the latest release, 0.1.0. Whatever its users rely on must keep working.
+BASE ?= 00633dd
 .PHONY: compatible
 compatible: ## Fail if something is gone that users of the released commit rely on
 	cd deploy/check && $(GO) run ./compatible $(BASE)

@@ -29,16 +29,16 @@ func (b *bench) build(ctx context.Context) error {
 	}
 	b.today = build{sluice: filepath.Join(b.dir, "sluice"), bench: self}
 	if b.before != "" {
-		if b.other, err = b.buildOther(ctx, filepath.Join(root, "bench")); err != nil {
+		if b.other, err = b.buildOther(ctx, root); err != nil {
 			return fmt.Errorf("-before: %w", err)
 		}
 	}
-	return program.BuildSluice(ctx, root, b.today.sluice)
+	return program.BuildSluice(ctx, root, b.today.sluice, "-trimpath")
 }
 
-// buildOther returns the build that -before names. Of a checkout it builds sluice, and today's bench, whose module is in the
-// directory module, against the checkout's packages. So both builds are measured by the same code.
-func (b *bench) buildOther(ctx context.Context, module string) (build, error) {
+// buildOther returns the build that -before names. Of a checkout it builds sluice, and the bench of
+// the tree root against the checkout's packages. So both builds are measured by the same code, and use the same module versions.
+func (b *bench) buildOther(ctx context.Context, root string) (build, error) {
 	path, err := filepath.Abs(b.before)
 	if err != nil {
 		return build{}, err
@@ -47,17 +47,20 @@ func (b *bench) buildOther(ctx context.Context, module string) (build, error) {
 		return build{sluice: path, bench: b.today.bench}, err
 	}
 	other := build{sluice: filepath.Join(b.dir, "sluice-before"), bench: filepath.Join(b.dir, "bench-before")}
-	modfile := filepath.Join(b.dir, "go.mod")
+	source, modfile := filepath.Join(b.dir, "source-before"), filepath.Join(b.dir, "go.mod")
+	if err := program.OldSource(ctx, root, path, source); err != nil {
+		return other, err
+	}
 	for _, line := range [][]string{
 		{"cp", "go.mod", "go.sum", b.dir},
-		{"go", "mod", "edit", "-replace", "github.com/overten/sluice=" + path, modfile},
+		{"go", "mod", "edit", "-replace", "github.com/overten/sluice=" + source, modfile},
 		{"go", "build", "-mod=mod", "-modfile", modfile, "-o", other.bench, "./cmd/bench"},
 	} {
 		cmd := exec.CommandContext(ctx, line[0], line[1:]...)
-		cmd.Dir = module
+		cmd.Dir = filepath.Join(root, "bench")
 		if _, err := process.Output(cmd); err != nil {
 			return other, err
 		}
 	}
-	return other, program.BuildSluice(ctx, path, other.sluice)
+	return other, program.BuildSluice(ctx, source, other.sluice, "-trimpath") // so that the cache serves it in any directory
 }

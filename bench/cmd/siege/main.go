@@ -19,7 +19,6 @@ import (
 	"io"
 	"math/rand/v2"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"runtime"
 	"slices"
@@ -234,14 +233,9 @@ func buildAll(ctx context.Context, o *options, dir string) error {
 	if o.from == "" {
 		return errors.New("an upgrade needs -from or -previous")
 	}
-	tree, archive := filepath.Join(dir, "tree"), filepath.Join(dir, "tree.tar")
-	if err := os.MkdirAll(tree, 0o700); err != nil {
-		return err
-	}
-	for _, line := range [][]string{{"git", "-C", root, "archive", "-o", archive, o.from}, {"tar", "-C", tree, "-xf", archive}} {
-		if _, err := process.Output(exec.CommandContext(ctx, line[0], line[1:]...)); err != nil {
-			return fmt.Errorf("-from: %w", err)
-		}
+	tree := filepath.Join(dir, "tree")
+	if err := program.OldSource(ctx, root, o.from, tree); err != nil {
+		return fmt.Errorf("-from: %w", err)
 	}
 	o.previous = filepath.Join(dir, "previous")
 	return program.BuildSluice(ctx, tree, o.previous, buildFlags...)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"os/exec"
+	"path/filepath"
 
 	"github.com/overten/sluice/bench/internal/process"
 )
@@ -22,5 +23,12 @@ func BuildSluice(ctx context.Context, root, path string, flags ...string) error 
 	cmd := exec.CommandContext(ctx, "go", append(append([]string{"build", "-o", path}, flags...), "./cmd/sluice")...)
 	cmd.Dir = root
 	_, err := process.Output(cmd)
+	return err
+}
+
+// OldSource copies another version's source into dir, so that it builds with the module versions of
+// the tree root. from is a commit, or the absolute path of a checkout.
+func OldSource(ctx context.Context, root, from, dir string) error {
+	_, err := process.Output(exec.CommandContext(ctx, filepath.Join(root, "deploy", "check", "oldsource"), from, dir))
 	return err
 }

@@ -61,7 +61,7 @@ var kinds = map[string]func(*Target, context.Context) error{
 }
 
 // ErrNoProgram means that a program of another limiter is not installed.
-var ErrNoProgram = errors.New("a program is missing, which make bench-peers brings")
+var ErrNoProgram = errors.New("a program is missing, which make bench-peers builds if its modules are available")
 
 // Start starts a target of the kind c.Kind, a key of the map kinds, and returns when it takes connections. The error is
 // ErrNoProgram (errors.Is) if a program is missing.

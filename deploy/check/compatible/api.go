@@ -18,7 +18,8 @@ const module = "github.com/overten/sluice/"
 // public has the packages that users compile against, each with a regular expression for its public names. Empty means all
 // exported names.
 var public = map[string]string{
-	"client": "", "client/httplimit": "", "limiter": "", "limiter/contract": "", "limiter/policy": "", "server": "",
+	"client": "", "client/clienttest": "", "client/httplimit": "",
+	"limiter": "", "limiter/contract": "", "limiter/policy": "", "server": "",
 
 	// These belong to the implementation, but server.Config is made of a few of their types.
 	"cluster": "Config", "cluster/ownership": "Lost.*", "server/rpc": "Clock", "server/secure": "Port", "server/trace": "Config",

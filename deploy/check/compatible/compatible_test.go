@@ -53,7 +53,7 @@ gone or changed: metric sluice_partitions{state="uncopied"}
 `
 
 func TestEachKindOfBreakIsReported(t *testing.T) {
-	const commit = "81ade0e"
+	const commit = "00633dd"
 	released, broken := t.TempDir(), t.TempDir()
 	for _, dir := range []string{released, broken} {
 		if err := extract(t.Context(), "../../..", commit, dir); err != nil {

@@ -1,5 +1,6 @@
 // Command compatible fails for each thing that users of a released commit rely on and that this checkout has removed or
-// changed. Additions pass, and so do the breaks in accepted.txt. Run it in deploy/check:
+// changed. Additions pass. So would breaks listed in accepted.txt, but that file must stay empty.
+// Run it in deploy/check:
 //
 //	go run ./compatible [-record] COMMIT
 //
@@ -71,8 +72,7 @@ func run(ctx context.Context, commit string, record bool) error {
 		return err
 	}
 	if breaks = without(breaks, accepted); len(breaks) > 0 {
-		return fmt.Errorf("%s\n\nUsers of %s rely on these: keep them, beside what is new. For an intended break, copy its line "+
-			"into deploy/check/compatible/accepted.txt, with the reason", strings.Join(breaks, "\n"), commit)
+		return fmt.Errorf("%s\n\nUsers of %s rely on these. Keep them, and add what is new next to them", strings.Join(breaks, "\n"), commit)
 	}
 	fmt.Println("compatible with", commit)
 	return nil
@@ -100,13 +100,9 @@ func compare(ctx context.Context, released, today string, recorded []string) (br
 	return breaks, nil
 }
 
-// extract writes the files of a commit of the repository at root into dir, an existing folder with an absolute path.
+// extract writes the source of a commit into dir. root is the root of this checkout.
 func extract(ctx context.Context, root, commit, dir string) error {
-	archive := filepath.Join(dir, "sources.tar")
-	if _, err := output(ctx, root, "git", "archive", "--output", archive, commit); err != nil {
-		return fmt.Errorf("%w\nif this clone is shallow, get the whole history: git fetch --unshallow", err)
-	}
-	_, err := output(ctx, dir, "tar", "-xf", archive)
+	_, err := output(ctx, root, "deploy/check/oldsource", commit, dir)
 	return err
 }
 
