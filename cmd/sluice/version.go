@@ -74,7 +74,7 @@ func newVersion() *cobra.Command {
 // programVersion returns the version that nodes report to operators, in `sluice status`, metrics and traces.
 func programVersion() string { return currentVersion().withCommit() }
 
-// withCommit returns the version with the short commit, as 0.1.0+81ade0e12345 or 0.1.0+81ade0e12345-dirty, so that builds of
+// withCommit returns the version with the short commit, as 1.2.3+0123456789ab or 1.2.3+0123456789ab-dirty, so that builds of
 // one version can be told apart during an upgrade. If the commit is not known, it returns the version alone.
 func (v versionJSON) withCommit() string {
 	if v.Commit == "" {
