@@ -214,7 +214,7 @@ func (a *acquisition) keepSlots(ctx context.Context, g AllGrant, results []*slui
 
 // errRunning returns an error that is ErrRunning (errors.Is). message says why the call must not join the run.
 func errRunning(message string) *Error {
-	return &Error{Code: contract.Conflict, GRPC: codes.AlreadyExists, Message: "/run_id: " + message}
+	return &Error{Code: contract.Conflict, GRPC: codes.AlreadyExists, Field: "/run_id", Message: "/run_id: " + message}
 }
 
 // readGrant returns res as a Grant without a Lease. If the run is granted the caller must add the Lease. For a nil res it returns

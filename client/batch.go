@@ -213,6 +213,6 @@ func (b *batch) read(i int, r *sluicev1.CheckResult) (Decision, *Error) {
 	}
 	e := readStatus(st)
 	e.RequestID = RequestID(b.ctx)
-	e.Message = replacePointer(e.Message, fmt.Sprintf("/checks/%d", i))
+	e.moveCheck(fmt.Sprintf("/checks/%d", i))
 	return Decision{}, e
 }

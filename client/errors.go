@@ -14,6 +14,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/overten/sluice/internal/address"
+	"github.com/overten/sluice/internal/rpcerror"
 	"github.com/overten/sluice/limiter/contract"
 )
 
@@ -47,12 +48,16 @@ type Error struct {
 	GRPC codes.Code
 	// Message for people. It may name a field by its JSON pointer, and never has a key.
 	Message string
+	// Field is the JSON pointer of the request's field that is wrong, such as /tier or /checks/2/key. Message then begins
+	// with it. It is empty if the error is not about one field.
+	Field string
 	// RetryAfter is how long the limiter advises to wait. 0: it has no advice.
 	RetryAfter time.Duration
 	// RequestID under which the limiter logged the call, if it got there. Empty: it is not known.
 	RequestID string
 
 	cause      error // ErrClosed, a context's error, or nil
+	diagnosis  error // why the node could not be reached or used: a cause of package address, or nil
 	sent       bool  // a node may have seen the request
 	unanswered bool  // a node other than the one that sent this error may have carried the request out
 	unsendable bool  // the request is wrong and no node has seen it, so that this says nothing about the limiter
@@ -72,7 +77,8 @@ func (e *Error) Error() string {
 // Is reports whether target is ErrUndecided or ErrRunning and e is that. errors.Is calls it, and finds ErrClosed and
 // the errors of contexts by Unwrap.
 func (e *Error) Is(target error) bool {
-	return target == ErrUndecided && undecided(e.GRPC) || target == ErrRunning && e.Code == contract.Conflict
+	return target == ErrUndecided && undecided(e.GRPC) || target == ErrRunning && e.Code == contract.Conflict ||
+		e.diagnosis != nil && errors.Is(e.diagnosis, target)
 }
 
 // Unwrap returns context.DeadlineExceeded, context.Canceled or ErrClosed if that is what ended the call, ErrNotSettled
@@ -90,10 +96,11 @@ func undecided(c codes.Code) bool {
 	return false
 }
 
-// readError returns what a status other than OK says, as an Error. The result is never nil. Its Code and RetryAfter come from the
+// readError returns what a status other than OK says, as an Error. The result is never nil. Its Code, Field and RetryAfter come from the
 // details of st; without details the Code follows from the gRPC code. The caller sets RequestID and sent.
 func readError(st *status.Status) *Error {
 	e := &Error{Code: codeOf(st.Code()), GRPC: st.Code(), Message: st.Message()}
+	e.Field, _ = rpcerror.Violation(st)
 	for _, detail := range st.Details() {
 		switch d := detail.(type) {
 		case *errdetails.ErrorInfo:
@@ -118,21 +125,21 @@ func readError(st *status.Status) *Error {
 // and sent are left to the caller.
 func readStatus(st *statuspb.Status) *Error { return readError(status.FromProto(st)) }
 
-// explain returns the message for people of st, grpc's status of a failed call to n. If the cause is known, the result says
+// explain returns the message for people and the diagnosis of st, grpc's status of a failed call to n. If the cause is known, the result says
 // what is wrong: DNS has no address for the name, the connection fails for a known reason, the port is not the one for
 // gateways, or the node is too old. Otherwise it is the message of st.
-func (n *node) explain(st *status.Status) string {
-	switch message := st.Message(); {
+func (n *node) explain(st *status.Status) (message string, diagnosis error) {
+	switch message = st.Message(); {
 	case st.Code() == codes.Unavailable && n.names != nil && n.names.unknown.Load():
-		return "DNS has no address for " + n.address
+		return "DNS has no address for " + n.address, address.ErrUnknownName
 	case st.Code() == codes.Unavailable:
-		return address.ExplainConnect(message)
+		return address.ExplainConnect(message), address.Diagnose(message)
 	case isWrongPort(st):
-		return "the address is not that of a node's port for gateways, which is 7070 by default (" + message + ")"
+		return "the address is not that of a node's port for gateways, which is 7070 by default (" + message + ")", nil
 	case st.Code() == codes.Unimplemented && strings.HasPrefix(message, "unknown method "):
-		return n.address + " is a node of an older version, which cannot do this: upgrade all nodes (" + message + ")"
+		return n.address + " is a node of an older version, which cannot do this: upgrade all nodes (" + message + ")", address.ErrUnknownMethod
 	}
-	return st.Message()
+	return message, nil
 }
 
 // isWrongPort reports whether st comes from a server without the limiter's service, such as a node's admin, peer or HTTP
@@ -218,12 +225,12 @@ func (e *Error) closed() *Error {
 	return closed
 }
 
-// replacePointer returns message with pointer in place of /checks/N at the beginning, by which a node names the check
-// with index N of those that were sent. A message that begins otherwise is returned unchanged.
-func replacePointer(message, pointer string) string {
-	rest, ok := strings.CutPrefix(message, "/checks/")
-	if !ok {
-		return message
+// moveCheck puts pointer in place of /checks/N, by which a node names the check with index N of
+// those that were sent. It leaves an error that is about no check unchanged.
+func (e *Error) moveCheck(pointer string) {
+	for _, text := range []*string{&e.Field, &e.Message} {
+		if rest, ok := strings.CutPrefix(*text, "/checks/"); ok {
+			*text = pointer + strings.TrimLeft(rest, "0123456789")
+		}
 	}
-	return pointer + strings.TrimLeft(rest, "0123456789")
 }

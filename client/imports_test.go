@@ -17,6 +17,7 @@ var may = []string{
 	module + "limiter/contract",
 	module + "internal/address",
 	module + "internal/modelapi",
+	module + "internal/rpcerror",
 	module + "internal/throttle",
 	"google.golang.org/grpc",
 	"google.golang.org/protobuf",

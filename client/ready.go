@@ -6,7 +6,6 @@ import (
 	"errors"
 	"net"
 	"slices"
-	"strings"
 	"time"
 
 	"google.golang.org/grpc"
@@ -68,15 +67,16 @@ func (c *Client) askAnyNode(ctx context.Context, timeout time.Duration) *Error {
 // then says what to change: isTLSMismatch sets it if need be. To find out, it may connect to the target's addresses,
 // and blocks for a second for each at most.
 func (c *Client) isTLSMismatch(ctx context.Context, e *Error) bool {
-	if strings.Contains(e.Message, address.PlainTextHint) {
+	if errors.Is(e, address.ErrPlainText) {
 		return true
 	}
-	if !strings.Contains(e.Message, address.ClosedHint) {
+	if !errors.Is(e, address.ErrClosedAtOnce) {
 		return false
 	}
 	for _, n := range c.seeds {
 		if n.names.plainText.Load() && speaksTLS(ctx, n.address, c.dial) {
 			e.Message = n.address + " speaks TLS and this client does not: add client.WithTLS, or use a port without TLS"
+			e.diagnosis = address.ErrNeedsTLS
 			return true
 		}
 	}

@@ -217,11 +217,11 @@ func (s *stream) fail(err error) {
 	}
 	s.mu.Unlock()
 
-	text := "the node ended the stream"
+	failure := *errUnavailable("the node ended the stream")
 	if err != nil && !errors.Is(err, io.EOF) {
-		text = s.node.explain(status.Convert(err))
+		failure.Message, failure.diagnosis = s.node.explain(status.Convert(err))
 	}
-	r := report{node: s.node, err: errUnavailable(text), broken: true}
+	r := report{node: s.node, err: new(failure), broken: true}
 	code := status.Code(err)
 	if code == codes.Unimplemented {
 		s.node.noStream.Store(true)
@@ -230,7 +230,7 @@ func (s *stream) fail(err error) {
 	if queued != nil {
 		queued.send(r)
 	}
-	r.err = errUnavailable(text)
+	r.err = &failure
 	r.err.sent = true
 	for _, m := range sent {
 		m.send(r)

@@ -178,7 +178,8 @@ func send[Req, Res any](ctx context.Context, n *node, method rpc[Req, Res], req 
 	}
 	st := status.Convert(err)
 	e := readError(st)
-	e.Message, e.sent, e.wrongPort = n.explain(st), server.Addr != nil, isWrongPort(st)
+	e.Message, e.diagnosis = n.explain(st)
+	e.sent, e.wrongPort = server.Addr != nil, isWrongPort(st)
 	if len(st.Details()) == 0 { // only nodes send details, and their status is right
 		e = faultOfRequest(ctx, e)
 	}

@@ -19,7 +19,7 @@ import (
 // errField returns the error for a field that is wrong before anything is sent. pointer is its JSON pointer, which
 // begins the message. problem follows it, such as "is not valid UTF-8".
 func errField(code contract.Code, pointer, problem string) *Error {
-	return &Error{Code: code, GRPC: codes.InvalidArgument, Message: pointer + ": " + problem}
+	return &Error{Code: code, GRPC: codes.InvalidArgument, Field: pointer, Message: pointer + ": " + problem}
 }
 
 // The longest texts that the API takes, in bytes.
@@ -46,7 +46,8 @@ func checkText(pointer, s string, maxBytes int) *Error {
 // field of that item. It changes and returns e, which may be nil.
 func inList(list string, index int, e *Error) *Error {
 	if e != nil {
-		e.Message = fmt.Sprintf("/%s/%d%s", list, index, e.Message)
+		item := fmt.Sprintf("/%s/%d", list, index)
+		e.Field, e.Message = item+e.Field, item+e.Message
 	}
 	return e
 }

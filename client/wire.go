@@ -135,7 +135,7 @@ type streamResult struct {
 func (r *streamResult) sendTo(t *try, n *node) {
 	switch {
 	case r.err != nil:
-		r.err.Message = replacePointer(r.err.Message, "")
+		r.err.moveCheck("")
 		t.send(report{node: n, err: r.err})
 	case !r.decision.Decided():
 		t.send(report{node: n, err: errIncomplete("Check")})

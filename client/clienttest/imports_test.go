@@ -18,7 +18,7 @@ func TestImportsAreThoseOfTheClient(t *testing.T) {
 		return strings.Fields(string(out))
 	}
 	ofClient := deps("client")
-	own := []string{module + "client/clienttest", module + "client/internal/fakelimiter", module + "internal/rpcerror", "google.golang.org/grpc/test/bufconn"}
+	own := []string{module + "client/clienttest", module + "client/internal/fakelimiter", "google.golang.org/grpc/test/bufconn"}
 	for _, dep := range deps("client/clienttest") {
 		first, _, _ := strings.Cut(dep, "/")
 		if standard := !strings.Contains(first, "."); !standard && !slices.Contains(ofClient, dep) && !slices.Contains(own, dep) {

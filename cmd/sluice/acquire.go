@@ -11,7 +11,6 @@ import (
 	"os"
 	"os/exec"
 	"os/signal"
-	"strings"
 	"sync/atomic"
 	"syscall"
 	"time"
@@ -96,7 +95,7 @@ func (a *acquisition) run(cmd *cobra.Command, args []string) error {
 		return err
 	}
 	var granted atomic.Bool
-	c, err := a.flags.newClient(mutedLog{slog.Default().Handler(), &granted})
+	c, err := a.flags.newClient(cmd.Context(), mutedLog{slog.Default().Handler(), &granted})
 	if err != nil {
 		return err
 	}
@@ -108,9 +107,9 @@ func (a *acquisition) run(cmd *cobra.Command, args []string) error {
 	defer messages.Close()
 	g, err := c.Acquire(cmd.Context(), a.req)
 	if err != nil {
-		err = a.tier.rename(a.flags.explainClient(err))
-		if problem, ok := strings.CutPrefix(err.Error(), "--request-cost: "); ok && a.req.WithoutSlot {
-			return errors.New("--reserve: " + problem)
+		err = a.tier.rename(explainTier(a.req.Tier, a.flags.explainClient(err)))
+		if e := invalidField(err, "request_cost"); e != nil && a.req.WithoutSlot {
+			e.flag = "--reserve"
 		}
 		return err
 	}
@@ -171,10 +170,12 @@ func (l mutedLog) Enabled(ctx context.Context, level slog.Level) bool {
 	return l.begun.Load() && l.Handler.Enabled(ctx, level)
 }
 
-// Handle drops the client's record of a lost lease, which hold reports.
+// Handle drops the client's warning about the run, which says that its lease is lost: hold reports that.
 func (l mutedLog) Handle(ctx context.Context, r slog.Record) error {
-	if r.Message == "lease lost" {
-		return nil
+	for attr := range r.Attrs {
+		if attr.Key == "run_id" && r.Level == slog.LevelWarn {
+			return nil
+		}
 	}
 	return l.Handler.Handle(ctx, r)
 }

@@ -61,7 +61,7 @@ A key in SLUICE_KEY does not show in the list of processes.`,
 			if shared != "" {
 				add(shared, policy.OrganizationTier)
 			}
-			c, err := flags.newClient(slog.DiscardHandler) // a log line would repeat the error that is printed
+			c, err := flags.newClient(cmd.Context(), slog.DiscardHandler) // a log line would repeat the error that is printed
 			if err != nil {
 				return err
 			}
@@ -72,7 +72,7 @@ A key in SLUICE_KEY does not show in the list of processes.`,
 			req := append(requests, client.CheckRequest{})[0] // without a key the error names the flag
 			d, err := c.Check(cmd.Context(), req)
 			if err != nil {
-				return explainOrganization(req.Tier, tier.rename(flags.explainClient(err)))
+				return explainTier(req.Tier, tier.rename(flags.explainClient(err)))
 			}
 			now := time.Now()
 			err = flags.output.print(cmd.OutOrStdout(), toJSON(d, now), func(w io.Writer) { printDecision(w, d, now) })

@@ -5,8 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"regexp"
-	"strconv"
 	"strings"
 	"time"
 
@@ -49,31 +47,18 @@ func nameOf(requests []client.CheckRequest, i int) string {
 	return fmt.Sprintf("key %d", i+1)
 }
 
-// aRequest is how explainClient names one of several requests, and its field.
-var aRequest = regexp.MustCompile(`^--checks/(\d+)/(\w+): `)
-
-// explainRequest returns err, a result of explainClient, in the terms of the command line: "--checks/1/tier: ..." becomes "--tier
-// of key 2: ...". It returns an error that is about none of requests as it is. err must not be nil.
+// explainRequest makes a result of explainClient say which of several requests it is about, as in
+// "--tier of key 2: ...". It changes and returns err.
 func explainRequest(requests []client.CheckRequest, err error) error {
-	of := aRequest.FindStringSubmatch(err.Error())
-	if of == nil {
+	e, ok := errors.AsType[*fieldError](err)
+	if !ok || e.item < 0 || e.item >= len(requests) || e.field == "meters" { // all requests have the same meters
 		return err
 	}
-	i, _ := strconv.Atoi(of[1])
-	if i >= len(requests) {
-		return err
+	for i := range requests { // the problem may name another request
+		e.problem = strings.ReplaceAll(e.problem, fmt.Sprintf("checks[%d]", i), nameOf(requests, i))
 	}
-	problem := err.Error()[len(of[0]):]
-	if of[2] == "meters" { // all requests have the same
-		return errors.New("--meter: " + problem)
-	}
-	if r := requests[i]; r.Tier == policy.OrganizationTier {
-		return explainOrganization(r.Tier, err)
-	}
-	for j := range requests { // of which a problem may name another
-		problem = strings.ReplaceAll(problem, fmt.Sprintf("checks[%d]", j), nameOf(requests, j))
-	}
-	return fmt.Errorf("--%s of %s: %s", of[2], nameOf(requests, i), problem)
+	e.flag += " of " + nameOf(requests, e.item)
+	return explainTier(requests[e.item].Tier, err)
 }
 
 // printAll writes d, the answer to the requests, to w as text. d.Each must be in the order of requests.

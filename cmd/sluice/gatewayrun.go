@@ -10,7 +10,6 @@ import (
 	"net"
 	"net/url"
 	"strconv"
-	"strings"
 	"sync"
 	"time"
 
@@ -196,7 +195,10 @@ func (run *gatewayRun) warnWithoutNode(ctx context.Context, limiter *client.Clie
 	case run.config.Fail == client.FailClosed:
 		meanwhile = "requests get 503, as fail is closed"
 	}
-	cause := strings.Replace(cmp.Or(address.ConnectProblem(e.Message), e.Message), "client.WithTLS", "--tls or --tls-ca", 1)
+	cause := cmp.Or(address.ConnectProblem(e.Message), e.Message)
+	if errors.Is(e, address.ErrNeedsTLS) {
+		cause = "the node speaks TLS and this client does not: add --tls or --tls-ca, or use a port without TLS"
+	}
 	if e.GRPC == codes.Unauthenticated || e.GRPC == codes.PermissionDenied {
 		remedy = "make --token-file and the flags --tls-... fit the nodes"
 	}

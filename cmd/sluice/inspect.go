@@ -60,13 +60,13 @@ that is really the name or the hash of a key is refused.`,
 			req.Tier += named
 			resp, err := admin.Inspect(cmd.Context(), req)
 			if err != nil {
-				return tier.rename(explainOrganization(req.GetTier(), err))
+				return tier.rename(explainTier(req.GetTier(), err))
 			}
 			out := keyOf(resp)
 			if reset {
 				r, err := admin.Reset(cmd.Context(), resetRequest(req))
 				if err != nil {
-					return explainOrganization(req.GetTier(), err)
+					return explainTier(req.GetTier(), err)
 				}
 				out.Reset, out.Forgotten = new(r.GetFound()), forgottenOf(r)
 			}

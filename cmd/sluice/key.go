@@ -61,15 +61,6 @@ func (f *keyFlags) read(cmd *cobra.Command) (req *adminv1.InspectRequest, err er
 	return req, err
 }
 
-// explainOrganization returns an error about an organization that the policy lacks as one about the flag. tier is that of the request
-// that failed. It returns other errors as they are.
-func explainOrganization(tier string, err error) error {
-	if tier != policy.OrganizationTier || !strings.Contains(err.Error(), "is the name of no organization") {
-		return err
-	}
-	return errors.New("--organization: is none of the organizations that the policy file lists") // without the name, which may be an API key
-}
-
 // textsValue is the value of a flag that may be given several times, each time with one text. A comma separates nothing,
 // as keys may have some.
 type textsValue []string

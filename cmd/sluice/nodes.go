@@ -60,9 +60,17 @@ func (f *nodeFlags) targets() ([]string, error) {
 	return targets, nil
 }
 
+// dialOptionsKey is the context key under which tests pass a command further []grpc.DialOption.
+type dialOptionsKey struct{}
+
+func extraDialOptions(ctx context.Context) []grpc.DialOption {
+	options, _ := ctx.Value(dialOptionsKey{}).([]grpc.DialOption)
+	return options
+}
+
 // newClient returns a Go client of the nodes, which logs to log. An error names the flag that is wrong. It does not wait
 // for a connection. The caller must close the client, and pass its errors through explainClient.
-func (f *nodeFlags) newClient(log slog.Handler) (*client.Client, error) {
+func (f *nodeFlags) newClient(ctx context.Context, log slog.Handler) (*client.Client, error) {
 	if _, err := f.targets(); err != nil {
 		return nil, err
 	}
@@ -70,14 +78,15 @@ func (f *nodeFlags) newClient(log slog.Handler) (*client.Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	return client.New(f.addr, append(options, client.WithTimeout(f.timeout), client.WithLogger(slog.New(log)))...)
+	return client.New(f.addr, append(options, client.WithDialOptions(extraDialOptions(ctx)...),
+		client.WithTimeout(f.timeout), client.WithLogger(slog.New(log)))...)
 }
 
 // withAdmin returns a RunE for cobra, which calls run with a client of the nodes that f names, and closes that client when run
 // returns. Each call of admin tries one node after the other, ends within --timeout, and has errors that are worded for people.
 func (f *nodeFlags) withAdmin(run func(cmd *cobra.Command, args []string, admin adminv1.AdminServiceClient) error) func(*cobra.Command, []string) error {
 	return func(cmd *cobra.Command, args []string) error {
-		nodes, err := f.connect()
+		nodes, err := f.connect(cmd.Context())
 		if err != nil {
 			return err
 		}
@@ -97,7 +106,7 @@ type nodeConns struct {
 
 // connect returns connections to the nodes. An error names the flag that is wrong. It does not wait for a connection. The
 // caller must close the result.
-func (f *nodeFlags) connect() (*nodeConns, error) {
+func (f *nodeFlags) connect(ctx context.Context) (*nodeConns, error) {
 	targets, err := f.targets()
 	if err != nil {
 		return nil, err
@@ -109,6 +118,7 @@ func (f *nodeFlags) connect() (*nodeConns, error) {
 	const maxAnswer = 64 << 20 // bytes: a key may have a hundred thousand leases
 	options = append(options, grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(maxAnswer)))
 	options = append(options, grpc.WithNoProxy()) // nodes are in the same network: ignore HTTPS_PROXY
+	options = append(options, extraDialOptions(ctx)...)
 	nodes := &nodeConns{flags: f}
 	for _, target := range targets {
 		conn, err := grpc.NewClient(target, options...)

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"strings"
 
 	"github.com/spf13/cobra"
 	"google.golang.org/grpc/codes"
@@ -39,7 +38,7 @@ A command that sluice acquire runs needs no --lease-id, as SLUICE_LEASE_ID names
 			if lease == "" {
 				return errors.New("--lease-id: is missing: sluice acquire prints it, and a command that it runs has it in SLUICE_LEASE_ID")
 			}
-			nodes, err := flags.connect()
+			nodes, err := flags.connect(cmd.Context())
 			if err != nil {
 				return err
 			}
@@ -70,7 +69,7 @@ A command that sluice acquire runs needs no --lease-id, as SLUICE_LEASE_ID names
 // such a refusal it returns the node's answer or error as it is. It blocks for up to two calls.
 func release(ctx context.Context, nodes sluicev1.RateLimiterServiceClient, req *sluicev1.ReleaseRequest) (*sluicev1.ReleaseResponse, error) {
 	resp, err := nodes.Release(ctx, req)
-	if !strings.HasPrefix(status.Convert(err).Message(), "/meters") {
+	if invalidField(err, "meters") == nil {
 		return resp, err
 	}
 	if _, err := nodes.Release(ctx, &sluicev1.ReleaseRequest{LeaseId: req.GetLeaseId(), Cost: req.Cost}); err != nil {

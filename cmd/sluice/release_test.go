@@ -4,6 +4,8 @@ import (
 	"encoding/json"
 	"strings"
 	"testing"
+
+	"github.com/overten/sluice/limiter/contract"
 )
 
 // remaining returns how many units a key has left.
@@ -69,7 +71,7 @@ func TestErrorsAboutLeasesNameTheirFlags(t *testing.T) {
 	if _, _, stderr := command(t, "", "acquire", "--addr", addr, "--key", "k", "--reserve", "1", "--tier", "none"); !strings.HasPrefix(stderr, "sluice: --tier: ") {
 		t.Errorf("--tier of a reservation: %s", stderr)
 	}
-	if got := withFlag("/lease_id: is required"); got != "--lease-id: is required" {
+	if got := newFieldError(contract.InvalidRequest, "/lease_id", "is required").Error(); got != "--lease-id: is required" {
 		t.Error(got)
 	}
 }

@@ -64,7 +64,7 @@ func newStatus() *cobra.Command {
 			if expected < 0 {
 				return unreachable(cmd, fmt.Errorf("--members: is %d, must not be negative", expected))
 			}
-			nodes, err := flags.connect()
+			nodes, err := flags.connect(cmd.Context())
 			if err != nil {
 				return unreachable(cmd, err)
 			}

@@ -67,11 +67,10 @@ func (f *tierFlags) each(keys int) ([]string, error) {
 	return f.tiers, nil
 }
 
-// rename returns an error about the tier as one about --limit, if that was given. It returns other errors as they are. err must
-// not be nil, and is about the tier if its text begins with "--tier: ".
+// rename makes an error about the tier one about --limit, if that was given. It changes and returns err.
 func (f *tierFlags) rename(err error) error {
-	if problem, ok := strings.CutPrefix(err.Error(), "--tier: "); ok && len(f.limits) > 0 {
-		return fmt.Errorf("--limit: %s", problem)
+	if e := invalidField(err, "tier"); e != nil && len(f.limits) > 0 {
+		e.flag = "--limit"
 	}
 	return err
 }

@@ -104,3 +104,17 @@ func (f Field) path() string {
 	}
 	return fmt.Sprintf("%s[%d].%s", f.List, f.Index, f.Name)
 }
+
+// Violation returns the field that an error of this package names, as a JSON pointer, and what is
+// wrong with it. Both are "" if the error names no field.
+func Violation(st *status.Status) (pointer, what string) {
+	for _, d := range st.Details() {
+		bad, _ := d.(*errdetails.BadRequest)
+		for _, v := range bad.GetFieldViolations() {
+			if v.GetField() != "" {
+				return "/" + strings.NewReplacer("].", "/", "[", "/", "]", "", ".", "/").Replace(v.GetField()), v.GetDescription()
+			}
+		}
+	}
+	return "", ""
+}

@@ -32,6 +32,9 @@ func TestAnErrorNamesItsFieldAndReason(t *testing.T) {
 				path = bad.GetFieldViolations()[0].GetField()
 			}
 		}
+		if pointer, what := rpcerror.Violation(st); (pointer != "") != (c.path != "") || pointer != "" && pointer+": "+what != c.message {
+			t.Errorf("%v: the violation is %q, %q", c.err, pointer, what)
+		}
 		if st.Code() != c.code || rpcerror.Reason(c.err) != c.reason || st.Message() != c.message || path != c.path {
 			t.Errorf("%v has the reason %q and the field %q, want %+v", c.err, rpcerror.Reason(c.err), path, c)
 		}

@@ -23,6 +23,7 @@ import (
 	"google.golang.org/grpc/test/bufconn"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/overten/sluice/internal/rpcerror"
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
 )
 
@@ -220,7 +221,7 @@ func (f *Limiter) decideLocked(req *sluicev1.CheckRequest) *sluicev1.Decision {
 // Check decides one request, and counts its cost and meters if it is allowed. A denial is no error; an invalid request is.
 // Check itself runs no hooks and records no call. It locks f.mu.
 func (f *Limiter) Check(_ context.Context, req *sluicev1.CheckRequest) (*sluicev1.CheckResponse, error) {
-	if err := validateCheck(req); err != nil {
+	if err := validateCheck(req, rpcerror.Field{}); err != nil {
 		return nil, err
 	}
 	f.mu.Lock()

@@ -11,7 +11,7 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/overten/sluice/limiter/contract"
+	"github.com/overten/sluice/internal/rpcerror"
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
 )
 
@@ -87,7 +87,7 @@ func (f *Limiter) EndRunsOf(key string) []string {
 // Acquire grants a lease if a slot is free, or none is asked for, and the units and meters fit; it then counts them. A run
 // that has a lease gets the same again, and takes nothing more. A denial is no error; an invalid request is. It locks f.mu.
 func (f *Limiter) Acquire(_ context.Context, req *sluicev1.AcquireRequest) (*sluicev1.AcquireResponse, error) {
-	if err := validateAcquire(req); err != nil {
+	if err := validateAcquire(req, rpcerror.Field{}); err != nil {
 		return nil, err
 	}
 	f.mu.Lock()
@@ -177,7 +177,7 @@ func (f *Limiter) Renew(_ context.Context, req *sluicev1.RenewRequest) (*sluicev
 	res := &sluicev1.RenewResponse{}
 	for _, r := range req.GetLeases() {
 		one := &sluicev1.LeaseRenewalResult{Result: &sluicev1.LeaseRenewalResult_ExpiresInMs{ExpiresInMs: r.GetTtlMs()}}
-		l, err := f.liveLocked()[r.GetLeaseId()], validateTTL(r.GetTtlMs())
+		l, err := f.liveLocked()[r.GetLeaseId()], validateTTL(r.GetTtlMs(), rpcerror.Field{})
 		switch {
 		case l == nil:
 			st := status.New(codes.FailedPrecondition, "the lease is over")
@@ -196,7 +196,7 @@ func (f *Limiter) Renew(_ context.Context, req *sluicev1.RenewRequest) (*sluicev
 // The response says what was done. The only error is a cost above maxCost: the lease then stays. It locks f.mu.
 func (f *Limiter) Release(_ context.Context, req *sluicev1.ReleaseRequest) (*sluicev1.ReleaseResponse, error) {
 	if req.GetCost() > maxCost {
-		return nil, invalid(contract.ValidationError, "/cost: is out of range")
+		return nil, rpcerror.Field{Name: "cost"}.OutOfRange("is out of range")
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()

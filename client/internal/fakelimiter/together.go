@@ -6,6 +6,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/overten/sluice/internal/rpcerror"
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
 )
 
@@ -13,8 +14,8 @@ import (
 // what its own key would have answered. Other calls may see the units of a denied group before they are given back. An
 // invalid check fails the whole call. A denial is no error. It locks f.mu.
 func (f *Limiter) CheckAll(ctx context.Context, req *sluicev1.CheckAllRequest) (*sluicev1.CheckAllResponse, error) {
-	for _, check := range req.GetChecks() {
-		if err := validateCheck(check); err != nil {
+	for i, check := range req.GetChecks() {
+		if err := validateCheck(check, rpcerror.Field{List: "checks", Index: i}); err != nil {
 			return nil, err
 		}
 	}
@@ -53,8 +54,8 @@ func (f *Limiter) CheckAll(ctx context.Context, req *sluicev1.CheckAllRequest) (
 // and has no lease id. An invalid run fails the whole call. A denial is no error. It locks f.mu for each run by itself, so other
 // calls may see the leases of a denied group.
 func (f *Limiter) AcquireAll(ctx context.Context, req *sluicev1.AcquireAllRequest) (*sluicev1.AcquireAllResponse, error) {
-	for _, run := range req.GetRuns() {
-		if err := validateAcquire(run); err != nil {
+	for i, run := range req.GetRuns() {
+		if err := validateAcquire(run, rpcerror.Field{List: "runs", Index: i}); err != nil {
 			return nil, err
 		}
 	}

@@ -3,8 +3,6 @@ package fakelimiter
 import (
 	"cmp"
 
-	"google.golang.org/grpc/codes"
-
 	"github.com/overten/sluice/client/internal/tierfield"
 	"github.com/overten/sluice/internal/rpcerror"
 	"github.com/overten/sluice/limiter/contract"
@@ -17,52 +15,51 @@ const (
 	maxCost        = tierfield.MaxUnits
 )
 
-// validateCheck returns the error with which a node refuses a check, or nil if it is valid.
-func validateCheck(req *sluicev1.CheckRequest) error {
+// validateCheck returns the error with which a node refuses a check, or nil if it is valid. at is
+// the place of the check in its request, here and in the functions below.
+func validateCheck(req *sluicev1.CheckRequest, at rpcerror.Field) error {
 	switch {
 	case req.GetKey() == "":
-		return invalid(contract.InvalidRequest, "/key: is required")
+		return at.Named("key").Invalid("is required")
 	case req.GetCost() > maxCost:
-		return invalid(contract.ValidationError, "/cost: is out of range")
+		return at.Named("cost").OutOfRange("is out of range")
 	}
-	return validateTier(req.GetTier())
+	return validateTier(req.GetTier(), at)
 }
 
 // validateAcquire returns the error with which a node refuses the request for a run, or nil if it is valid.
-func validateAcquire(req *sluicev1.AcquireRequest) error {
+func validateAcquire(req *sluicev1.AcquireRequest, at rpcerror.Field) error {
 	switch {
 	case req.GetKey() == "":
-		return invalid(contract.InvalidRequest, "/key: is required")
+		return at.Named("key").Invalid("is required")
 	case req.GetRunId() == "":
-		return invalid(contract.InvalidRequest, "/run_id: is required")
+		return at.Named("run_id").Invalid("is required")
 	case req.GetRequestCost() > maxCost:
-		return invalid(contract.ValidationError, "/request_cost: is out of range")
+		return at.Named("request_cost").OutOfRange("is out of range")
 	case req.GetWithoutSlot() && len(req.GetMeters()) == 0 && req.RequestCost == nil:
-		return invalid(contract.InvalidRequest, "/request_cost: is required with without_slot")
+		return at.Named("request_cost").Invalid("is required with without_slot")
 	case req.GetWithoutSlot() && len(req.GetMeters()) == 0 && req.GetRequestCost() == 0:
-		return invalid(contract.ValidationError, "/request_cost: must be at least 1 with without_slot")
+		return at.Named("request_cost").OutOfRange("must be at least 1 with without_slot")
 	}
-	return cmp.Or(validateTier(req.GetTier()), validateTTL(req.GetTtlMs()))
+	return cmp.Or(validateTier(req.GetTier(), at), validateTTL(req.GetTtlMs(), at))
 }
 
 // validateTier returns the error with which a node refuses the field tier, or nil. It takes each name and all limits that some
 // policy allows.
-func validateTier(text string) error {
-	if code, problem := tierfield.Check(text); code != "" {
-		return invalid(code, "/tier: "+problem)
+func validateTier(text string, at rpcerror.Field) error {
+	switch code, problem := tierfield.Check(text); code {
+	case contract.InvalidRequest:
+		return at.Named("tier").Invalid(problem)
+	case contract.ValidationError:
+		return at.Named("tier").OutOfRange("%s", problem)
 	}
 	return nil
 }
 
 // validateTTL returns the error with which a node refuses a time to live in milliseconds, or nil.
-func validateTTL(ms uint32) error {
+func validateTTL(ms uint32, at rpcerror.Field) error {
 	if ms < minTTL || ms > maxTTL {
-		return invalid(contract.ValidationError, "/ttl_ms: is out of range")
+		return at.Named("ttl_ms").OutOfRange("is out of range")
 	}
 	return nil
-}
-
-// invalid returns the error of a request that is wrong, with the details that nodes add.
-func invalid(code contract.Code, message string) error {
-	return rpcerror.New(codes.InvalidArgument, code, message)
 }
