@@ -63,7 +63,7 @@ func TestCommandsBesideTheDemo(t *testing.T) {
 		if line == nil {
 			t.Fatalf("no %s in %s", name, greeting)
 		}
-		code, out, stderr := command(t, "", append(strings.Fields(line[1]), "--timeout", "20s")...)
+		code, out, stderr := command(t, "", strings.Fields(line[1])...)
 		if code != 0 && name != "check" || !strings.Contains(out, want) {
 			t.Errorf("%s: %d %s%s", line[1], code, out, stderr)
 		}

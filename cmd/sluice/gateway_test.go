@@ -18,6 +18,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/overten/sluice/internal/testwait"
 	"github.com/overten/sluice/server/secure/pkitest"
 )
 
@@ -119,19 +120,14 @@ func TestGatewayPorts(t *testing.T) {
 	}
 
 	ca.IssueTo(pair, 48*time.Hour, "127.0.0.1")
-	for deadline := time.Now().Add(20 * time.Second); ; <-time.After(20 * time.Millisecond) {
+	testwait.Until(t, "the new certificate is served", func() bool {
 		conn, err := tls.Dial("tcp", listen, ca.Client(nil))
 		if err != nil {
 			t.Fatal(err)
 		}
-		conn.Close()
-		if !conn.ConnectionState().PeerCertificates[0].Equal(first) {
-			break
-		}
-		if time.Now().After(deadline) {
-			t.Fatal("the new certificate is not used")
-		}
-	}
+		defer conn.Close()
+		return !conn.ConnectionState().PeerCertificates[0].Equal(first)
+	})
 }
 
 func TestGatewayRefusesFlags(t *testing.T) {

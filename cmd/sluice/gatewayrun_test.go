@@ -13,12 +13,21 @@ import (
 	"strings"
 	"testing"
 
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/credentials"
+
+	"github.com/overten/sluice/client"
+	"github.com/overten/sluice/cmd/sluice/internal/gateway"
+	"github.com/overten/sluice/internal/memnet"
+	"github.com/overten/sluice/internal/racetest"
+	"github.com/overten/sluice/internal/testlog"
 	"github.com/overten/sluice/server"
 	"github.com/overten/sluice/server/secure"
 	"github.com/overten/sluice/server/secure/pkitest"
+	"github.com/overten/sluice/server/secure/securerpc"
 )
 
-// A gateway that no node answers serves, and says what its clients get.
+// A gateway that no node answers logs that it is ready, then warns, and serves by its fail policy.
 func TestGatewayWarnsWithoutANode(t *testing.T) {
 	api := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
 	defer api.Close()
@@ -39,16 +48,15 @@ func TestGatewayWarnsWithoutANode(t *testing.T) {
 		return node.Addr()
 	}
 	for _, c := range []struct {
-		limiter, fail string
-		status        int
-		want          string
+		limiter, fail, timeout string
+		status                 int
 	}{
-		{takenAddress(t), "closed", 503, `meanwhile="requests get 503.*remedy="start a node`},
-		{api.Listener.Addr().String(), "open", 200, `meanwhile="requests pass uncounted.*remedy="start a node`},
-		{guarded(secure.Port{Cert: pair.Cert, Key: pair.Key}), "closed", 503, `speaks TLS.*add --tls.*remedy=".*make the flags --tls`},
-		{guarded(secure.Port{TokenFile: write("tokens", "a token of gateways")}), "open", 500, `meanwhile="requests get 500" remedy="make --token-file`},
+		{takenAddress(t), "closed", "50ms", 503},
+		{api.Listener.Addr().String(), "open", "50ms", 200},
+		{guarded(secure.Port{Cert: pair.Cert, Key: pair.Key}), "closed", "50ms", 503},
+		{guarded(secure.Port{TokenFile: write("tokens", "a token of gateways")}), "open", "10s", 500}, // the node must answer; 10s is the most allowed
 	} {
-		config := write("gateway.yaml", "{timeout: 1s, limiter: '"+c.limiter+"', fail: "+c.fail+"}")
+		config := write("gateway.yaml", "{timeout: "+c.timeout+", limiter: '"+c.limiter+"', fail: "+c.fail+"}")
 		cmd := process(t, "gateway", "--upstream", api.URL, "--listen", anyPort, "--config", config)
 		stderr, err := cmd.StderrPipe()
 		if err != nil {
@@ -62,12 +70,58 @@ func TestGatewayWarnsWithoutANode(t *testing.T) {
 		lines.Scan()
 		_, listen, ready := strings.Cut(lines.Text(), "msg=ready listen=")
 		lines.Scan()
-		if want := `WARN msg="no node answers this gateway" limiter=` + c.limiter + ` cause=".+` + c.want; !ready || !regexp.MustCompile(want).MatchString(lines.Text()) {
+		if want := `level=WARN .* limiter=` + c.limiter + ` cause=`; !ready || !regexp.MustCompile(want).MatchString(lines.Text()) {
 			t.Fatalf("ready first: %v, then %s\nwant %s", ready, lines.Text(), want)
 		}
 		t.Log(lines.Text())
 		if status, _ := get(t, http.DefaultClient, "http://"+strings.Fields(listen)[0], "sk_live_"+strconv.Itoa(c.status)); status != c.status {
 			t.Errorf("%s: a request got %d", lines.Text(), status)
 		}
+	}
+}
+
+// The warning names the cause, what clients get meanwhile, and the flags that fix it.
+func TestWarningWithoutANodeNamesTheFix(t *testing.T) {
+	needsTLS := func(t *testing.T) grpc.ServerOption {
+		pair := pkitest.New(t, "ca").Issue("127.0.0.1")
+		creds, err := credentials.NewServerTLSFromFile(pair.Cert, pair.Key)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return grpc.Creds(creds)
+	}
+	needsToken := func(*testing.T) grpc.ServerOption {
+		return grpc.UnknownServiceHandler(func(any, grpc.ServerStream) error { return securerpc.Denial(secure.ErrUnknown) })
+	}
+	for _, c := range []struct {
+		node func(*testing.T) grpc.ServerOption // nil: the port never answers
+		fail client.Policy
+		want string
+	}{
+		{nil, client.FailClosed, `cause=".+meanwhile="requests get 503.*remedy="start a node`},
+		{nil, client.FailOpen, `cause=".+meanwhile="requests pass uncounted.*remedy="start a node`},
+		{needsTLS, client.FailClosed, `speaks TLS.*add --tls.*remedy=".*make the flags --tls`},
+		{needsToken, client.FailOpen, `meanwhile="requests get 500" remedy="make --token-file`},
+	} {
+		racetest.Bubble(t, func(t *testing.T) {
+			network, log := new(memnet.Network), new(testlog.Log)
+			lis := listenOn(t, network)
+			if c.node != nil {
+				node := grpc.NewServer(c.node(t))
+				go node.Serve(lis)
+				defer node.Stop()
+			}
+			limiter, err := client.New(lis.Addr().String(),
+				client.WithDialOptions(grpc.WithContextDialer(network.Dial)), client.WithLogger(slog.New(slog.DiscardHandler)))
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer limiter.Close()
+			run := gatewayRun{config: gateway.Config{Fail: c.fail}, log: log.Logger(slog.LevelWarn)}
+			run.warnWithoutNode(t.Context(), limiter)
+			if !regexp.MustCompile(c.want).MatchString(log.String()) {
+				t.Errorf("the log is %q, want %s", log, c.want)
+			}
+		})
 	}
 }

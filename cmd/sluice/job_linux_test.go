@@ -15,6 +15,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/overten/sluice/internal/testwait"
 )
 
 // worker is a program of a job. It prints its process id, and works until it is ended.
@@ -43,7 +45,7 @@ func remainingLines(lines *bufio.Scanner) (all []string) {
 // awaitState waits until a process is in a state, as /proc names it. One that is gone counts as a zombie, Z.
 func awaitState(t *testing.T, p *os.Process, state string) {
 	t.Helper()
-	awaitTrue(t, fmt.Sprintf("process %d is in state %s", p.Pid, state), func() bool {
+	testwait.Until(t, fmt.Sprintf("process %d is in state %s", p.Pid, state), func() bool {
 		stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", p.Pid))
 		return err != nil && state == "Z" || strings.Contains(string(stat), ") "+state+" ")
 	})
@@ -85,7 +87,7 @@ func startInSession(t *testing.T, cmd *exec.Cmd, terminal bool) (*bufio.Scanner,
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
-	ours.SetReadDeadline(time.Now().Add(time.Minute))
+	ours.SetReadDeadline(time.Now().Add(testwait.Deadline))
 	return bufio.NewScanner(ours), ours
 }
 
@@ -110,7 +112,7 @@ func TestSignalsEndAllOfAJob(t *testing.T) {
 			syscall.SIGQUIT: "env -i " + worker + "; echo done",
 		} {
 			// The shell ignores the hangup at the end of the session, which would end the worker too.
-			cmd := process(t, "acquire", "--addr", d.node, "--timeout", "20s", "--key", "sk_live_demo_pro", "--", "sh", "-c", "trap '' HUP; "+script)
+			cmd := process(t, "acquire", "--addr", d.node, "--timeout", patience, "--key", "sk_live_demo_pro", "--", "sh", "-c", "trap '' HUP; "+script)
 			lines, _ := startInSession(t, cmd, terminal)
 			_, runs := awaitWorker(t, lines)
 			signalTo(t, cmd, s)
@@ -130,7 +132,7 @@ func TestSignalsEndAllOfAJob(t *testing.T) {
 func TestTheSlotStaysForProgramsInTheBackground(t *testing.T) {
 	addr := startNode(t, "tiers: {free: {windows: [{limit: 10}]}}\ncall_limits: {}\n")
 	for _, terminal := range []bool{false, true} {
-		acquire := []string{"acquire", "--addr", addr, "--timeout", "20s", "--key", "k", "--limit", "60/1m", "--runs", "1", "--", "sh", "-c"}
+		acquire := []string{"acquire", "--addr", addr, "--timeout", patience, "--key", "k", "--limit", "60/1m", "--runs", "1", "--", "sh", "-c"}
 		daemon := process(t, append(acquire, "setsid "+worker+" &")...)
 		lines, _ := startInSession(t, daemon, false)
 		_, runs := awaitWorker(t, lines)
@@ -154,12 +156,12 @@ func TestTheSlotStaysForProgramsInTheBackground(t *testing.T) {
 
 func TestALostLeaseEndsAllOfAJob(t *testing.T) {
 	d := startDemo(t)
-	cmd := process(t, "acquire", "--addr", d.node, "--timeout", "20s", "--key", "sk_live_demo_pro", "--ttl", "3s", "--kill-on-loss", "--",
+	cmd := process(t, "acquire", "--addr", d.node, "--timeout", patience, "--key", "sk_live_demo_pro", "--ttl", "3s", "--kill-on-loss", "--",
 		"sh", "-c", `echo "lease $SLUICE_LEASE_ID"; `+worker+"; echo done")
 	lines, _ := startInSession(t, cmd, false)
 	lease := lineAfter(t, lines, "lease ")
 	_, runs := awaitWorker(t, lines)
-	if code, _, stderr := command(t, "", "release", "--addr", d.node, "--timeout", "20s", "--lease-id", lease); code != 0 {
+	if code, _, stderr := command(t, "", "release", "--addr", d.node, "--lease-id", lease); code != 0 {
 		t.Fatal(stderr)
 	}
 	if got := remainingLines(lines); len(got) != 1 || !strings.HasPrefix(got[0], "sluice: the lease is lost") {
@@ -205,7 +207,7 @@ fg
 `), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	sluice := process(t, "acquire", "--addr", d.node, "--timeout", "20s", "--key", "sk_live_demo_pro", "--")
+	sluice := process(t, "acquire", "--addr", d.node, "--timeout", patience, "--key", "sk_live_demo_pro", "--")
 	shell := exec.CommandContext(t.Context(), "sh", append([]string{script}, sluice.Args...)...)
 	shell.Env = sluice.Env
 	shell.Env = append(shell.Env, "WORKER="+strings.Replace(worker, "echo", `trap "" HUP; echo`, 1))
@@ -231,7 +233,7 @@ fg
 // What cannot be passed on, as timeout -s KILL sends it, reaches the job by itself.
 func TestAJobStopsAndDiesWithAcquire(t *testing.T) {
 	d := startDemo(t)
-	acquire := []string{"acquire", "--addr", d.node, "--timeout", "20s", "--key", "sk_live_demo_pro", "--", "sh", "-c"}
+	acquire := []string{"acquire", "--addr", d.node, "--timeout", patience, "--key", "sk_live_demo_pro", "--", "sh", "-c"}
 	cmd := process(t, append(acquire, worker+"; echo done")...)
 	lines, _ := startInSession(t, cmd, false)
 	p, _ := awaitWorker(t, lines)
@@ -252,14 +254,14 @@ func TestAJobStopsAndDiesWithAcquire(t *testing.T) {
 // A child from before the job, such as the tee of >(tee log), is no part of it. Orphans of the job leave no zombies.
 func TestEarlierChildrenAndOrphans(t *testing.T) {
 	d := startDemo(t)
-	sluice := process(t, "acquire", "--addr", d.node, "--timeout", "20s", "--key", "sk_live_demo_pro", "--",
+	sluice := process(t, "acquire", "--addr", d.node, "--timeout", patience, "--key", "sk_live_demo_pro", "--",
 		"sh", "-c", `(setsid sh -c 'echo "orphan $$"' &); exec sleep 600`)
 	cmd := exec.CommandContext(t.Context(), "sh", append([]string{"-c", `sleep 600 & echo "worker $!"; exec "$@"`, "sh"}, sluice.Args...)...)
 	cmd.Env = sluice.Env
 	lines, _ := startInSession(t, cmd, false)
 	_, runs := awaitWorker(t, lines)
 	orphan := lineAfter(t, lines, "orphan ")
-	awaitTrue(t, "the orphan is reaped", func() bool { _, err := os.Stat("/proc/" + orphan); return err != nil })
+	testwait.Until(t, "the orphan is reaped", func() bool { _, err := os.Stat("/proc/" + orphan); return err != nil })
 	signalTo(t, cmd, syscall.SIGTERM)
 	if cmd.Wait(); cmd.ProcessState.ExitCode() != 128+15 || !runs() {
 		t.Errorf("%v, the earlier child runs: %v", cmd.ProcessState, runs())
@@ -269,7 +271,7 @@ func TestEarlierChildrenAndOrphans(t *testing.T) {
 // Bash goes on with a loop after Ctrl-C unless the program dies by the signal.
 func TestCtrlCEndsALoop(t *testing.T) {
 	addr := startNode(t, "tiers: {free: {windows: [{limit: 10}], concurrent: 1}}\n")
-	acquire := []string{"acquire", "--addr", addr, "--timeout", "20s", "--key", "k", "--", "sh", "-c"}
+	acquire := []string{"acquire", "--addr", addr, "--timeout", patience, "--key", "k", "--", "sh", "-c"}
 	for _, job := range []string{"exec " + worker, "trap '' INT; exec " + worker} {
 		sluice := process(t, append(acquire, job)...)
 		shell := exec.CommandContext(t.Context(), "bash", append([]string{"-c", `for i in 1; do "$@"; echo "went on"; done`, "bash"}, sluice.Args...)...)

@@ -15,20 +15,58 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"syscall"
 	"testing"
 	"time"
+
+	"google.golang.org/grpc"
+
+	"github.com/overten/sluice/internal/address"
+	"github.com/overten/sluice/internal/memnet"
+	"github.com/overten/sluice/internal/racetest"
+	"github.com/overten/sluice/internal/testwait"
 )
 
-// command runs the program in this process and returns its exit code and output.
+// patience is the --timeout of commands that a node is expected to answer.
+var patience = testwait.Deadline.String()
+
+// command runs the program in this process and returns its exit code and output. The default of
+// --timeout is patience, because the machine may be busy.
 func command(t *testing.T, stdin string, args ...string) (code int, stdout, stderr string) {
 	t.Helper()
+	return commandWith(t.Context(), stdin, args)
+}
+
+// commandOn is command for a test in a bubble: it connects to nodes over network.
+func commandOn(t *testing.T, network *memnet.Network, args ...string) (code int, stdout, stderr string) {
+	options := []grpc.DialOption{grpc.WithContextDialer(network.Dial)}
+	return commandWith(context.WithValue(t.Context(), dialOptionsKey{}, options), "", args)
+}
+
+func commandWith(ctx context.Context, stdin string, args []string) (code int, stdout, stderr string) {
 	var out, errOut bytes.Buffer
 	root := newRoot()
+	for _, cmd := range root.Commands() {
+		if timeout := cmd.Flags().Lookup("timeout"); timeout != nil {
+			_ = timeout.Value.Set(patience)
+		}
+	}
 	root.SetIn(strings.NewReader(stdin))
 	root.SetOut(&out)
 	root.SetErr(&errOut)
-	code = run(t.Context(), root, args)
+	code = run(ctx, root, args)
 	return code, out.String(), errOut.String()
+}
+
+// listenOn opens a port of network until the test ends.
+func listenOn(t *testing.T, network *memnet.Network) net.Listener {
+	t.Helper()
+	lis, err := network.Listen(anyPort)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { lis.Close() })
+	return lis
 }
 
 // demoRun is `sluice demo` on free ports.
@@ -114,9 +152,10 @@ func TestDemoTenRequestsAndTheEleventh(t *testing.T) {
 		number(t, res, "X-RateLimit-Reset")
 		res.Body.Close()
 	}
+	before := time.Now().Unix()
 	res := d.get(t, http.MethodGet, "/verify", "sk_live_demo_free", "")
 	defer res.Body.Close()
-	now := time.Now().Unix()
+	after := time.Now().Unix()
 	body, _ := io.ReadAll(res.Body)
 	var e struct {
 		Success *bool
@@ -130,8 +169,8 @@ func TestDemoTenRequestsAndTheEleventh(t *testing.T) {
 	if res.StatusCode != http.StatusTooManyRequests || wait < 1 || wait > 60 || number(t, res, "X-RateLimit-Remaining") != 0 {
 		t.Errorf("%s %v", res.Status, res.Header)
 	}
-	if late := reset - (now + wait); late < -1 || late > 1 {
-		t.Errorf("X-RateLimit-Reset %d, now + Retry-After %d", reset, now+wait)
+	if decided := reset - wait; decided < before-1 || decided > after+1 { // both headers are rounded
+		t.Errorf("X-RateLimit-Reset minus Retry-After is %d, but the request ran from %d to %d", decided, before, after)
 	}
 
 	// The node says the same of the key, and counts nothing when it is only looked at.
@@ -182,7 +221,7 @@ func TestAcquireHoldsTheSlotWhileTheCommandRuns(t *testing.T) {
 	if code, _, _ := acquire("--", "sh", "-c", "kill -TERM $$"); code != 128+15 {
 		t.Errorf("a command that a signal ended: exit code %d", code)
 	}
-	hungUp := process(t, "acquire", "--addr", d.node, "--key", "sk_live_demo_pro", "--", "sh", "-c", "kill -HUP $PPID; exec sleep 60")
+	hungUp := process(t, "acquire", "--addr", d.node, "--timeout", patience, "--key", "sk_live_demo_pro", "--", "sh", "-c", "kill -HUP $PPID; exec sleep 60")
 	if out, _ := hungUp.CombinedOutput(); hungUp.ProcessState.ExitCode() != 128+15 {
 		t.Errorf("the terminal hung up: %v, %s", hungUp.ProcessState, out)
 	}
@@ -274,28 +313,29 @@ func TestAcquireTellsAnErrorOnce(t *testing.T) {
 	before := slog.Default()
 	defer slog.SetDefault(before)
 	slog.SetDefault(slog.New(slog.NewTextHandler(&logged, nil)))
-	code, _, stderr := command(t, "", "acquire", "--addr", "127.0.0.1:1", "--key", "k", "--", "true")
-	if code != exitFailed || strings.Count(stderr, "refused") != 1 || logged.Len() > 0 {
+	code, _, stderr := command(t, "", "acquire", "--addr", "127.0.0.1:1", "--key", "k", "--timeout", "50ms", "--", "true")
+	if code != exitFailed || strings.Count(stderr, "\n") != 1 || logged.Len() > 0 {
 		t.Errorf("%d %q, logged %q", code, stderr, logged.String())
 	}
 }
 
 // A command that calls the wrong kind of port prints that, once.
 func TestCheckOfTheWrongPort(t *testing.T) {
-	lis, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer lis.Close()
-	go func() {
-		for conn, err := lis.Accept(); err == nil; conn, err = lis.Accept() {
-			conn.Close() // as a port with TLS does
+	racetest.Bubble(t, func(t *testing.T) {
+		network := new(memnet.Network)
+		lis := listenOn(t, network)
+		go func() {
+			for conn, err := lis.Accept(); err == nil; conn, err = lis.Accept() {
+				conn.Close() // as a port with TLS does
+			}
+		}()
+		for addr, want := range map[string]error{lis.Addr().String(): address.ErrClosedAtOnce, "127.0.0.1:1": syscall.ECONNREFUSED} {
+			code, _, stderr := commandOn(t, network, "check", "--addr", addr, "--key", "k", "--timeout", "2s")
+			if code != exitFailed || !strings.Contains(stderr, want.Error()) || strings.Count(stderr, "\n") != 1 {
+				t.Errorf("%d %q, want %q", code, stderr, want)
+			}
 		}
-	}()
-	code, _, stderr := command(t, "", "check", "--addr", lis.Addr().String(), "--key", "k", "--timeout", "2s")
-	if code != exitFailed || !strings.Contains(stderr, "may want TLS") || strings.Count(stderr, "\n") != 1 {
-		t.Errorf("%d %q", code, stderr)
-	}
+	})
 }
 
 // Exit codes distinguish a denial from a failure.

@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"io"
 	"log/slog"
 	"net/http"
@@ -12,10 +13,10 @@ import (
 	"regexp"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/overten/sluice/cluster"
 	"github.com/overten/sluice/internal/testlog"
+	"github.com/overten/sluice/internal/testwait"
 	"github.com/overten/sluice/limiter/policy"
 	adminv1 "github.com/overten/sluice/proto/sluice/admin/v1"
 	"github.com/overten/sluice/server"
@@ -68,22 +69,20 @@ func startTwoNodesWith(t *testing.T, policyText string) *twoNodes {
 			c.addr, c.calledAdmin, seeds = n.Addr(), n.AdminAddr(), []string{n.Cluster().GossipAddr()}
 		}
 	}
-	for end := time.Now().Add(time.Minute); ; <-time.After(50 * time.Millisecond) {
-		code, out, _ := command(t, "", "status", "--admin", c.admin, "--members", "2")
-		if code == 0 {
-			return c
+	testwait.NoError(t, "both nodes are healthy", func() error {
+		if code, out, stderr := command(t, "", "status", "--admin", c.admin, "--members", "2"); code != 0 {
+			return errors.New(out + stderr)
 		}
-		if time.Now().After(end) {
-			t.Fatal(out)
-		}
-	}
+		return nil
+	})
+	return c
 }
 
 // call runs a command for gateways so many times. It may be denied.
 func (c *twoNodes) call(times int, args ...string) {
 	c.Helper()
 	for range times {
-		if code, _, stderr := command(c.T, "", append(args, "--addr", c.addr, "--timeout", "20s")...); code > 1 {
+		if code, _, stderr := command(c.T, "", append(args, "--addr", c.addr)...); code > 1 {
 			c.Fatalf("%v: %s", args, stderr)
 		}
 	}

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/overten/sluice/cluster/peer"
+	"github.com/overten/sluice/internal/testwait"
 	"github.com/overten/sluice/limiter"
 	"github.com/overten/sluice/limiter/policy"
 	"github.com/overten/sluice/server/admin"
@@ -120,6 +121,15 @@ keys: [{sha256: "` + policy.HashKey("sk_suspended") + `", tier: pro, status: sus
 // serve shows the cluster to operators and returns the address.
 func (o *operated) serve(t *testing.T) string {
 	t.Helper()
+	lis, err := net.Listen("tcp", anyPort)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return o.serveOn(t, lis)
+}
+
+func (o *operated) serveOn(t *testing.T, lis net.Listener) string {
+	t.Helper()
 	secrets, err := limiter.NewSecrets([]byte("the secret of the cluster"))
 	if err != nil {
 		t.Fatal(err)
@@ -136,14 +146,10 @@ func (o *operated) serve(t *testing.T) string {
 	s := admin.NewServer(admin.Config{
 		Node: "node-a", Partitions: 1021, Cluster: o, Hasher: o.hasher, Policy: tiers, Log: slog.New(slog.DiscardHandler), Forget: o.forget,
 	})
-	lis, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
 	served := make(chan error, 1)
 	go func() { served <- s.Serve(lis) }()
 	t.Cleanup(func() {
-		ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
+		ctx, cancel := context.WithTimeout(context.Background(), testwait.Deadline)
 		defer cancel()
 		if err := errors.Join(s.Shutdown(ctx), <-served); err != nil {
 			t.Error(err)

@@ -17,7 +17,8 @@ import (
 	"strings"
 	"syscall"
 	"testing"
-	"time"
+
+	"github.com/overten/sluice/internal/testwait"
 )
 
 // process returns the program as a process of its own, which ends with the test at the latest.
@@ -136,21 +137,17 @@ func TestANodeGoesOnWhileNobodyReadsItsLog(t *testing.T) {
 			node = m[1]
 		}
 	}
-	if code, _, errOut := command(t, "", "check", "--addr", node, "--key", "k", "--timeout", "20s"); code != 0 {
+	if code, _, errOut := command(t, "", "check", "--addr", node, "--key", "k"); code != 0 {
 		t.Errorf("check: %d %s", code, errOut)
 	}
 	cancel()
-	for end := time.Now().Add(20 * time.Second); ; {
+	testwait.Until(t, "the node closes its port while nobody reads its log", func() bool {
 		conn, err := net.Dial("tcp", node)
-		if err != nil {
-			break
+		if err == nil {
+			conn.Close()
 		}
-		conn.Close()
-		if time.Now().After(end) {
-			t.Fatal("the node does not leave while nobody reads its log")
-		}
-		<-time.After(10 * time.Millisecond)
-	}
+		return err != nil
+	})
 	rest, _ := io.ReadAll(stderr)
 	if code := <-done; code != 0 || !regexp.MustCompile(`(?s)shutting down.*msg=stopped`).Match(rest) {
 		t.Errorf("exit code %d, the log ends with\n%s", code, rest)
@@ -169,7 +166,7 @@ func TestNodesAreNotAskedThroughAProxy(t *testing.T) {
 		// No proxy is ever asked for localhost, but for it in capitals.
 		last := len(args) - 1
 		args[last] = strings.Replace(args[last], "127.0.0.1", "LOCALHOST", 1)
-		cmd := process(t, append(args, "--timeout", "20s")...)
+		cmd := process(t, append(args, "--timeout", patience)...)
 		cmd.Env = append(cmd.Env, "HTTPS_PROXY="+proxy.URL, "NO_PROXY=")
 		out, err := cmd.CombinedOutput()
 		if exit := (*exec.ExitError)(nil); err != nil && (!errors.As(err, &exit) || args[0] == "check" || exit.ExitCode() == exitUnreachable) {

@@ -29,7 +29,7 @@ func TestRatelimitBehindEnvoyGateway(t *testing.T) {
 	if status := statusOfPage(r.metrics, "/metrics"); status != http.StatusOK {
 		t.Errorf("/metrics: %d", status)
 	}
-	if _, out, errOut := command(t, "", "status", "--admin", r.admin, "--timeout", "20s"); !strings.Contains(out, "SLUICE_JOIN") {
+	if _, out, errOut := command(t, "", "status", "--admin", r.admin); !strings.Contains(out, "SLUICE_JOIN") {
 		t.Errorf("sluice status does not say that the replica counts alone:\n%s%s", out, errOut)
 	}
 	r.end()

@@ -4,7 +4,6 @@ import (
 	"context"
 	"crypto/tls"
 	"fmt"
-	"math/rand/v2"
 	"net"
 	"net/http"
 	"os"
@@ -12,7 +11,6 @@ import (
 	"path/filepath"
 	"syscall"
 	"testing"
-	"time"
 
 	commonv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/common/ratelimit/v3"
 	ratelimitv3 "github.com/envoyproxy/go-control-plane/envoy/service/ratelimit/v3"
@@ -22,14 +20,14 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/overten/sluice/internal/testlog"
+	"github.com/overten/sluice/internal/testwait"
 )
 
 // unusedAddress returns an address on loopback that is free for TCP and UDP. Its port is below those that the system hands out, so it stays
-// free while nothing listens there. The test's other calls return other ports.
+// free while nothing listens there. Other calls, also in other processes, return other ports until the test ends.
 func unusedAddress(t *testing.T) string {
 	t.Helper()
-	for range 100 {
-		port := 20_000 + 2*rand.N(5000)
+	for port := 20_000; port < 30_000; port += 2 {
 		mark, err := net.Listen("tcp", fmt.Sprint("127.0.0.1:", port+1)) // reserves port until the test ends
 		if err != nil {
 			continue
@@ -56,6 +54,7 @@ type replica struct {
 	log                          *testlog.Log
 	grpc, health, metrics, admin string
 	envoy                        ratelimitv3.RateLimitServiceClient
+	probes                       int // each call of awaitLimit counts for a new descriptor
 }
 
 // startReplica starts a replica with env and free ports, and does not wait. It asks the replica with TLS unless proxy is nil.
@@ -109,11 +108,7 @@ func (r *replica) connect(proxy *tls.Config) {
 // await polls until holds returns true.
 func (r *replica) await(what string, holds func() bool) {
 	r.t.Helper()
-	for end := time.Now().Add(time.Minute); !holds(); <-time.After(50 * time.Millisecond) {
-		if time.Now().After(end) {
-			r.t.Fatalf("waited in vain until the replica at %s %s", r.grpc, what)
-		}
-	}
+	testwait.Until(r.t, "the replica at "+r.grpc+" "+what, holds)
 }
 
 func (r *replica) healthy() bool { return statusOfPage(r.health, "/healthcheck") == http.StatusOK }
@@ -122,7 +117,8 @@ func (r *replica) healthy() bool { return statusOfPage(r.health, "/healthcheck")
 func (r *replica) awaitLimit(key string, limit uint32) {
 	r.t.Helper()
 	r.await(fmt.Sprint("limits ", key, " to ", limit), func() bool {
-		resp, err := r.call(gatewayDomain, key, fmt.Sprint(rand.Int()))
+		r.probes++
+		resp, err := r.call(gatewayDomain, key, fmt.Sprint("probe-", r.grpc, "-", r.probes))
 		return err == nil && resp.GetStatuses()[0].GetCurrentLimit().GetRequestsPerUnit() == limit
 	})
 }
@@ -137,7 +133,7 @@ func (r *replica) end() {
 }
 
 func (r *replica) call(domain, key, value string) (*ratelimitv3.RateLimitResponse, error) {
-	ctx, cancel := context.WithTimeout(r.t.Context(), 20*time.Second)
+	ctx, cancel := context.WithTimeout(r.t.Context(), testwait.Deadline)
 	defer cancel()
 	return r.envoy.ShouldRateLimit(ctx, &ratelimitv3.RateLimitRequest{
 		Domain: domain, Descriptors: []*commonv3.RateLimitDescriptor{{Entries: []*commonv3.RateLimitDescriptor_Entry{{Key: key, Value: value}}}},
@@ -170,7 +166,7 @@ func (r *replica) expect(domain, key, value string, answers ...string) {
 
 // statusOfPage returns the status of a page, 0 if there is no answer.
 func statusOfPage(address, path string) int {
-	client := http.Client{Transport: &http.Transport{DisableKeepAlives: true}, Timeout: 20 * time.Second}
+	client := http.Client{Transport: &http.Transport{DisableKeepAlives: true}, Timeout: testwait.Deadline}
 	resp, err := client.Get("http://" + address + path)
 	if err != nil {
 		return 0

@@ -5,12 +5,15 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"net"
 	"strings"
 	"testing"
 	"time"
 
+	"google.golang.org/grpc"
+
 	"github.com/overten/sluice/cluster/peer"
+	"github.com/overten/sluice/internal/memnet"
+	"github.com/overten/sluice/internal/racetest"
 )
 
 // node returns member i of three, without any problem.
@@ -113,21 +116,24 @@ func TestStatusUnreachable(t *testing.T) {
 
 // If one of several nodes is down, hangs or has no port for operators at that address, the command asks the next.
 func TestStatusAsksTheNextNode(t *testing.T) {
-	hanging, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer hanging.Close()
-	admin := three().serve(t)
-	for _, first := range []string{"127.0.0.1:1", hanging.Addr().String(), startDemo(t).node} {
-		if code, out, stderr := command(t, "", "status", "--timeout", "4s", "--admin", first+","+admin); code != 0 || !strings.Contains(out, "healthy") {
-			t.Errorf("%s: %d %q %q", first, code, out, stderr)
+	racetest.Bubble(t, func(t *testing.T) {
+		network := new(memnet.Network)
+		admin, hanging, otherPort := three().serveOn(t, listenOn(t, network)), listenOn(t, network), listenOn(t, network)
+		other := grpc.NewServer()
+		go other.Serve(otherPort)
+		defer other.Stop()
+		for first, delay := range map[string]time.Duration{"127.0.0.1:1": 0, hanging.Addr().String(): 2 * time.Second, otherPort.Addr().String(): 0} {
+			began := time.Now()
+			code, out, stderr := commandOn(t, network, "status", "--timeout", "4s", "--admin", first+","+admin)
+			if took := time.Since(began); code != 0 || !strings.Contains(out, "healthy") || took != delay {
+				t.Errorf("%s: exit code %d after %v, want 0 after %v: %q %q", first, code, took, delay, out, stderr)
+			}
 		}
-	}
-	code, _, stderr := command(t, "", "status", "--admin", "127.0.0.1:1, 127.0.0.1:2")
-	if code != exitUnreachable || !strings.Contains(stderr, "127.0.0.1:1 cannot be asked") || !strings.Contains(stderr, "127.0.0.1:2 cannot be asked") {
-		t.Errorf("%d %q", code, stderr)
-	}
+		code, _, stderr := commandOn(t, network, "status", "--admin", "127.0.0.1:1, 127.0.0.1:2")
+		if code != exitUnreachable || !strings.Contains(stderr, "127.0.0.1:1 cannot be asked") || !strings.Contains(stderr, "127.0.0.1:2 cannot be asked") {
+			t.Errorf("%d %q", code, stderr)
+		}
+	})
 }
 
 // watch runs `sluice status --watch` until the cluster is asked the given time, for which

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"math/rand/v2"
 	"net/http"
 	"net/http/httptest"
 	"net/http/httptrace"
@@ -19,6 +18,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/overten/sluice/internal/testwait"
 	"github.com/overten/sluice/limiter/policy"
 )
 
@@ -67,7 +67,7 @@ func (l *load) send(ctx context.Context, transport *http.Transport, client, n in
 	switch {
 	case errors.Is(err, syscall.ECONNREFUSED), errors.Is(err, syscall.ECONNRESET) && !reused:
 		l.refused.Add(1)
-		<-time.After(5 * time.Millisecond)
+		time.Sleep(5 * time.Millisecond) // leave the processors to the gateway that is starting
 		return
 	case err != nil:
 		l.fail(fmt.Sprintf("request %d of client %d, on a connection that served before: %t: %v", n, client, reused, err))
@@ -114,17 +114,6 @@ func (s *service) restart(t *testing.T) {
 	s.start(t, "msg=ready")
 }
 
-// awaitTrue polls until done returns true.
-func awaitTrue(t *testing.T, what string, done func() bool) {
-	t.Helper()
-	for deadline := time.Now().Add(60 * time.Second); !done(); {
-		if time.Now().After(deadline) {
-			t.Fatalf("%s: not within a minute", what)
-		}
-		<-time.After(10 * time.Millisecond)
-	}
-}
-
 // The policy of a gateway under load changes, and each node and the gateway restart. Only requests that find the
 // gateway's port closed may fail.
 func TestNoRequestFailsWhileAllIsChanged(t *testing.T) {
@@ -142,8 +131,9 @@ func TestNoRequestFailsWhileAllIsChanged(t *testing.T) {
 	vip := func(key string) string { return "  - {sha256: " + policy.HashKey(key) + ", tier: vip}\n" }
 	policyFile := write("policy.yaml", tiers+vip("sk_live_old"))
 
-	// Addresses of this test's own: ports that are free while a node is down could be taken by a connection of the load.
-	host := func(n int) string { return fmt.Sprintf("127.%d.%d.%d", 100+rand.N(100), rand.N(250), n) }
+	// Addresses of this process's own: ports that are free while a node is down could be taken by a connection of the load.
+	pid := os.Getpid()
+	host := func(n int) string { return fmt.Sprintf("127.%d.%d.%d", 100+pid/250%100, pid%250, n) }
 	hosts := []string{host(1), host(2), host(3)}
 	var nodes []*service
 	for i, at := range hosts[:2] {
@@ -166,7 +156,7 @@ func TestNoRequestFailsWhileAllIsChanged(t *testing.T) {
 		status = out + problem
 		return code == 0 && strings.Contains(out, "2 members")
 	}
-	awaitTrue(t, "the cluster", healthy)
+	testwait.Until(t, "the cluster", healthy)
 
 	config := write("gateway.yaml", fmt.Sprintf("limiter: [\"%s:7070\", \"%s:7070\"]\ntimeout: 10s\npolicy: policy.yaml\nanonymous: {tier: usual}\nroutes: [{pattern: /vip, tiers: [vip]}]\n", hosts[0], hosts[1]))
 	gateway := &service{args: []string{"gateway", "--listen", hosts[2] + ":8080", "--admin", hosts[2] + ":8090", "--upstream", api.URL, "--config", config}}
@@ -179,12 +169,12 @@ func TestNoRequestFailsWhileAllIsChanged(t *testing.T) {
 	more := func(what string) {
 		t.Helper()
 		from := l.passed.Load()
-		awaitTrue(t, "requests after "+what, func() bool { return l.passed.Load() > from+100 })
+		testwait.Until(t, "requests after "+what, func() bool { return l.passed.Load() > from+100 })
 	}
 	more("the start")
 
 	write("policy.yaml", tiers+vip("sk_live_old")+vip("sk_live_new"))
-	awaitTrue(t, "the new policy", func() bool {
+	testwait.Until(t, "the new policy", func() bool {
 		req, _ := http.NewRequestWithContext(ctx, http.MethodGet, l.url+"vip", nil)
 		req.Header.Set("Authorization", "Bearer sk_live_new")
 		res, err := http.DefaultClient.Do(req)
@@ -197,7 +187,7 @@ func TestNoRequestFailsWhileAllIsChanged(t *testing.T) {
 	more("the new policy")
 	for _, n := range nodes {
 		n.restart(t)
-		awaitTrue(t, "the cluster", healthy)
+		testwait.Until(t, "the cluster", healthy)
 		more("the restart of a node")
 	}
 	closed := l.refused.Load()

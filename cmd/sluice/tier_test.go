@@ -7,8 +7,8 @@ import (
 	"log/slog"
 	"strings"
 	"testing"
-	"time"
 
+	"github.com/overten/sluice/internal/testwait"
 	"github.com/overten/sluice/limiter/policy"
 	"github.com/overten/sluice/server"
 )
@@ -25,7 +25,7 @@ func startNode(t *testing.T, file string) string {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() {
-		ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
+		ctx, cancel := context.WithTimeout(context.Background(), testwait.Deadline)
 		defer cancel()
 		if err := n.Shutdown(ctx); err != nil {
 			t.Error(err)
