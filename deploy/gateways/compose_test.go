@@ -14,6 +14,8 @@ import (
 	"testing"
 
 	"go.yaml.in/yaml/v4"
+
+	"github.com/overten/sluice/internal/testwait"
 )
 
 // A service is what the test reads of one in ../compose.yaml.
@@ -44,9 +46,9 @@ func TestCompose(t *testing.T) {
 		nodes = append(nodes, c.startNode(name))
 	}
 	for _, name := range names {
-		waitFor(t, name+" is healthy", func() bool { return c.exec(name, c.services[name].Healthcheck.Test[2:]...) == nil })
+		testwait.Until(t, name+" is healthy", func() bool { return c.exec(name, c.services[name].Healthcheck.Test[2:]...) == nil })
 	}
-	waitFor(t, "the nodes are one cluster", func() bool { return c.exec("node-1", "status", "--members", "3") == nil })
+	testwait.Until(t, "the nodes are one cluster", func() bool { return c.exec("node-1", "status", "--members", "3") == nil })
 	c.startNginx("api", c.address("api", "9000"))
 	g := c.startNginx("nginx", c.published("nginx", "8080"))
 

@@ -22,6 +22,7 @@ import (
 	healthpb "google.golang.org/grpc/health/grpc_health_v1"
 	"google.golang.org/grpc/status"
 
+	"github.com/overten/sluice/internal/testwait"
 	"github.com/overten/sluice/limiter"
 	"github.com/overten/sluice/limiter/policy"
 	"github.com/overten/sluice/server"
@@ -68,7 +69,7 @@ keys:
 		t.Fatal(err)
 	}
 	t.Cleanup(func() {
-		ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
+		ctx, cancel := context.WithTimeout(context.Background(), testwait.Deadline)
 		defer cancel()
 		if err := node.Shutdown(ctx); err != nil {
 			t.Error(err)
@@ -99,7 +100,7 @@ func startStrangeLimiter(t *testing.T) *strangeLimiter {
 	ended, end := context.WithCancel(context.Background())
 
 	httpLis := listen(t)
-	web := &http.Server{ReadHeaderTimeout: 10 * time.Second, Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	web := &http.Server{ReadHeaderTimeout: testwait.Deadline, Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch does := int(s.does.Load()); {
 		case !strings.HasPrefix(r.URL.Path, "/v1/auth"): // /readyz
 		case does == hangs:
@@ -185,15 +186,3 @@ func freeAddress(t *testing.T) string {
 var nextPort atomic.Int64
 
 func init() { nextPort.Store(int64(os.Getpid() * 97 % 10_000)) } // apart from other tests that run now
-
-// waitFor polls a condition, for 20 seconds at most.
-func waitFor(t *testing.T, what string, holds func() bool) {
-	t.Helper()
-	tick := time.NewTicker(20 * time.Millisecond)
-	defer tick.Stop()
-	for deadline := time.Now().Add(20 * time.Second); !holds(); <-tick.C {
-		if time.Now().After(deadline) {
-			t.Fatalf("not so within 20 s: %s", what)
-		}
-	}
-}

@@ -11,6 +11,8 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"github.com/overten/sluice/internal/testwait"
 )
 
 // A process is a node in a process of its own, that can be killed and frozen.
@@ -112,7 +114,7 @@ func (n *process) end() {
 
 func (n *process) waitUntilReady() {
 	n.t.Helper()
-	waitFor(n.t, n.admin+" is ready", func() bool {
+	testwait.Until(n.t, n.admin+" is ready", func() bool {
 		resp, err := http.Get("http://" + n.admin + "/readyz")
 		if err != nil {
 			return false

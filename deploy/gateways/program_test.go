@@ -32,6 +32,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/overten/sluice/internal/testwait"
 	"github.com/overten/sluice/server"
 	"github.com/overten/sluice/server/secure/pkitest"
 )
@@ -113,7 +114,7 @@ func (p *program) start(t *testing.T, s setup) *gateway {
 			t.Logf("%s said: %s", p.name, g.log)
 		}
 	})
-	waitFor(t, p.name+" has its routes", func() bool {
+	testwait.Until(t, p.name+" has its routes", func() bool {
 		select {
 		case <-ended:
 			t.Fatal(p.name, " ended")

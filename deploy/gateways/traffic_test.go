@@ -8,10 +8,10 @@ import (
 	"net/http"
 	"strings"
 	"testing"
-	"time"
 
 	"golang.org/x/net/websocket"
 
+	"github.com/overten/sluice/internal/testwait"
 	"github.com/overten/sluice/limiter/contract"
 )
 
@@ -121,7 +121,7 @@ func passesEventsAtOnce(t *testing.T, g *gateway) {
 }
 
 func (g *gateway) readEvents(t *testing.T, path string) {
-	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second) // an event that is held back never comes
+	ctx, cancel := context.WithTimeout(t.Context(), testwait.Deadline) // an event that is held back never comes
 	defer cancel()
 	r, err := http.NewRequestWithContext(ctx, "GET", g.url+path, nil)
 	if err != nil {

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/overten/sluice/internal/testwait"
 	"github.com/overten/sluice/server"
 	"github.com/overten/sluice/server/secure"
 	"github.com/overten/sluice/server/secure/pkitest"
@@ -48,7 +49,7 @@ func asksAnotherNode(t *testing.T, p *program) {
 	s := before(node.Addr(), node.HTTPAddr(), startAPI(t).at)
 	s.grpc[1], s.http[1] = limiter.grpcAt, limiter.httpAt
 	g := p.start(t, s)
-	waitFor(t, "the node that cannot decide was asked", func() bool { // a gateway may check it first
+	testwait.Until(t, "the node that cannot decide was asked", func() bool { // a gateway may check it first
 		g.countPassed(t, "/api/items", newKey())
 		return limiter.asked.Load() > 0
 	})
