@@ -10,13 +10,13 @@ import (
 	"net/url"
 	"strings"
 	"testing"
-	"time"
 
 	"go.uber.org/goleak"
 
 	"github.com/overten/sluice/client"
 	"github.com/overten/sluice/cmd/sluice/internal/demo"
 	"github.com/overten/sluice/cmd/sluice/internal/gateway"
+	"github.com/overten/sluice/internal/testwait"
 	"github.com/overten/sluice/limiter/contract"
 	"github.com/overten/sluice/limiter/policy"
 	"github.com/overten/sluice/server"
@@ -53,8 +53,9 @@ func TestPolicy(t *testing.T) {
 	}
 }
 
-// api starts the whole demo, with node, gateway and upstream, and returns the URL of the gateway.
-func api(t *testing.T) string {
+// api starts the whole demo, with node, gateway and upstream, and returns the URL of the gateway
+// and the upstream.
+func api(t *testing.T) (string, http.Handler) {
 	t.Helper()
 	cfg, err := demo.GatewayConfig()
 	if err != nil {
@@ -91,12 +92,12 @@ func api(t *testing.T) string {
 			t.Error(err)
 		}
 	})
-	return "http://" + srv.Listener.Addr().String()
+	return "http://" + srv.Listener.Addr().String(), up
 }
 
 func dial(t *testing.T, node string) *client.Client {
 	t.Helper()
-	c, err := client.New(node, client.WithTimeout(20*time.Second), client.WithLogger(slog.New(slog.DiscardHandler)))
+	c, err := client.New(node, client.WithTimeout(testwait.Deadline), client.WithLogger(slog.New(slog.DiscardHandler)))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -140,7 +141,7 @@ func call(t *testing.T, base, request, key, body string) (int, map[string]any) {
 }
 
 func TestTour(t *testing.T) {
-	base := api(t)
+	base, _ := api(t)
 	for _, step := range []struct {
 		request, key, body string
 		status             int
@@ -177,7 +178,7 @@ func TestTour(t *testing.T) {
 
 // With ?fail=CODE any path returns any error of the catalogue, and the gateway passes it on.
 func TestEveryError(t *testing.T) {
-	base := api(t)
+	base, _ := api(t)
 	for _, e := range contract.Catalogue() {
 		for _, request := range []string{"GET /verify", "POST /excel/generate"} {
 			status, said := call(t, base, request+"?fail="+string(e.Code), demo.KeyEnterprise, "")
@@ -190,7 +191,7 @@ func TestEveryError(t *testing.T) {
 
 // A task holds the slot of its run until it ends. So a free key, with two slots, cannot have three runs.
 func TestTaskHoldsItsSlot(t *testing.T) {
-	base := api(t)
+	base, _ := api(t)
 	var ids []string
 	for range 2 {
 		status, said := call(t, base, "POST /excel/generate", demo.KeyFree, `{"ms": 600000, "async": true}`)
@@ -208,7 +209,7 @@ func TestTaskHoldsItsSlot(t *testing.T) {
 }
 
 func TestTaskEnds(t *testing.T) {
-	base := api(t)
+	base, up := api(t)
 	for body, want := range map[string]string{
 		`{"async": true}`: "succeeded",
 		`{"async": true, "ms": 1, "fail": "internal_error"}`: "failed",
@@ -217,7 +218,7 @@ func TestTaskEnds(t *testing.T) {
 		if status != 202 {
 			t.Fatalf("%d %v", status, said)
 		}
-		said = await(t, base, said["task_id"].(string))
+		said = await(t, up, base, said["task_id"].(string))
 		if said["status"] != want {
 			t.Errorf("%s: %v", body, said)
 		}
@@ -234,23 +235,25 @@ func TestTaskEnds(t *testing.T) {
 		if status != 202 {
 			t.Fatalf("%d %v", status, said)
 		}
-		await(t, base, said["task_id"].(string))
+		await(t, up, base, said["task_id"].(string))
 	}
 }
 
-// await polls a task, without a key's limit in the way, until it does not run.
-func await(t *testing.T, base, id string) map[string]any {
+// await waits until a task has ended, and returns its report from the gateway. It polls the
+// upstream directly, because a long wait would use up the key's limit.
+func await(t *testing.T, up http.Handler, base, id string) map[string]any {
 	t.Helper()
-	tick := time.NewTicker(5 * time.Millisecond)
-	defer tick.Stop()
-	for range 500 {
-		if _, said := call(t, base, "GET /tasks/"+id, demo.KeyEnterprise, ""); said["status"] != "running" {
-			return said
+	testwait.Until(t, "the task ends", func() bool {
+		w := httptest.NewRecorder()
+		up.ServeHTTP(w, httptest.NewRequest("GET", "/tasks/"+id, nil))
+		var said map[string]any
+		if err := json.Unmarshal(w.Body.Bytes(), &said); err != nil {
+			t.Fatal(err)
 		}
-		<-tick.C
-	}
-	t.Fatal("the task does not end")
-	return nil
+		return said["status"] != "running"
+	})
+	_, said := call(t, base, "GET /tasks/"+id, demo.KeyEnterprise, "")
+	return said
 }
 
 // The upstream also works without a limiter, and forgets its oldest tasks.
