@@ -6,67 +6,76 @@ import (
 
 	"github.com/overten/sluice/client"
 	"github.com/overten/sluice/cmd/sluice/internal/gateway"
+	"github.com/overten/sluice/internal/racetest"
 	"github.com/overten/sluice/limiter/contract"
 	"github.com/overten/sluice/limiter/policy"
 )
 
 // An address that the gateway's policy blocks is refused even if no node decides.
 func TestBlockedAddressInAnOutage(t *testing.T) {
-	p := testPolicy(t, "  - {sha256: "+policy.HashKey("ip:127.0.0.1")+", status: suspended}\n")
-	r := newRig(t, setup{config: func(c *gateway.Config) { c.Policy = p }, limiter: deadLimiter(t, client.FailOpen)})
-	for _, path := range []string{"/public", "/"} {
-		r.request(t, "GET", path, "", nil).wantError(t, contract.Forbidden)
-	}
-	if res := r.request(t, "GET", "/public", free, nil); res.status != 200 {
-		t.Errorf("with a key: status %d", res.status)
-	}
+	racetest.Bubble(t, func(t *testing.T) {
+		p := testPolicy(t, "  - {sha256: "+policy.HashKey("ip:127.0.0.1")+", status: suspended}\n")
+		r := newRig(t, setup{config: func(c *gateway.Config) { c.Policy = p }, limiter: deadLimiter(t, client.FailOpen)})
+		for _, path := range []string{"/public", "/"} {
+			r.request(t, "GET", path, "", nil).wantError(t, contract.Forbidden)
+		}
+		if res := r.request(t, "GET", "/public", free, nil); res.status != 200 {
+			t.Errorf("with a key: status %d", res.status)
+		}
+	})
 }
 
 func TestAnonymous(t *testing.T) {
-	r := newRig(t, setup{})
-	for want := int64(4); want >= 1; want-- {
-		res := r.request(t, "GET", "/", "", nil)
-		res.wantError(t, contract.InvalidAPIKey)
-		if got := res.number(t, contract.HeaderRemaining); got != want {
-			t.Errorf("remaining is %d, want %d", got, want)
+	racetest.Bubble(t, func(t *testing.T) {
+		r := newRig(t, setup{})
+		for want := int64(4); want >= 1; want-- {
+			res := r.request(t, "GET", "/", "", nil)
+			res.wantError(t, contract.InvalidAPIKey)
+			if got := res.number(t, contract.HeaderRemaining); got != want {
+				t.Errorf("remaining is %d, want %d", got, want)
+			}
 		}
-	}
-	if res := r.request(t, "GET", "/public", "", nil); res.status != 200 || res.number(t, contract.HeaderRemaining) != 0 {
-		t.Errorf("public route: status %d", res.status)
-	}
-	r.request(t, "GET", "/", "", nil).wantError(t, contract.RateLimitExceeded)
-	r.request(t, "GET", "/public", "", nil).wantError(t, contract.RateLimitExceeded)
-	if res := r.request(t, "GET", "/public", free, nil); res.number(t, contract.HeaderLimit) != 10 {
-		t.Error("with a key, the public route does not count for the key")
-	}
+		if res := r.request(t, "GET", "/public", "", nil); res.status != 200 || res.number(t, contract.HeaderRemaining) != 0 {
+			t.Errorf("public route: status %d", res.status)
+		}
+		r.request(t, "GET", "/", "", nil).wantError(t, contract.RateLimitExceeded)
+		r.request(t, "GET", "/public", "", nil).wantError(t, contract.RateLimitExceeded)
+		if res := r.request(t, "GET", "/public", free, nil); res.number(t, contract.HeaderLimit) != 10 {
+			t.Error("with a key, the public route does not count for the key")
+		}
+	})
 }
 
 // Addresses may have limits that no tier of the policy has.
 func TestAnonymousWithLimits(t *testing.T) {
-	p := testPolicy(t, "call_limits: {limit: 100}\n")
-	r := newRig(t, setup{node: p, config: func(c *gateway.Config) { c.Policy, c.Anonymous.Tier = p, "=3/1m" }})
-	for want := int64(2); want >= 0; want-- {
-		res := r.request(t, "GET", "/public", "", nil)
-		if got := res.number(t, contract.HeaderRemaining); res.status != 200 || got != want || res.number(t, contract.HeaderLimit) != 3 {
-			t.Errorf("status %d, remaining %d; want 200, %d", res.status, got, want)
+	racetest.Bubble(t, func(t *testing.T) {
+		p := testPolicy(t, "call_limits: {limit: 100}\n")
+		r := newRig(t, setup{node: p, config: func(c *gateway.Config) { c.Policy, c.Anonymous.Tier = p, "=3/1m" }})
+		for want := int64(2); want >= 0; want-- {
+			res := r.request(t, "GET", "/public", "", nil)
+			if got := res.number(t, contract.HeaderRemaining); res.status != 200 || got != want || res.number(t, contract.HeaderLimit) != 3 {
+				t.Errorf("status %d, remaining %d; want 200, %d", res.status, got, want)
+			}
 		}
-	}
-	r.request(t, "GET", "/public", "", nil).wantError(t, contract.RateLimitExceeded)
-	if n := r.logs.count("the limiter's policy cannot count addresses"); n != 0 {
-		t.Error("the node did not count the address")
-	}
+		r.request(t, "GET", "/public", "", nil).wantError(t, contract.RateLimitExceeded)
+		if n := r.logs.count("the limiter's policy cannot count addresses"); n != 0 {
+			t.Error("the node did not count the address")
+		}
+	})
 }
 
 // The built-in policy of a node has no tier for addresses: they get 60 a minute.
 func TestAnonymousWithoutConfiguration(t *testing.T) {
-	r := newRig(t, setup{config: func(c *gateway.Config) { *c = gateway.DefaultConfig() }})
-	for range 60 {
-		r.request(t, "GET", "/", "", nil).wantError(t, contract.InvalidAPIKey)
-	}
-	r.request(t, "GET", "/", "", nil).wantError(t, contract.RateLimitExceeded)
-	if n := r.logs.count("the limiter's policy cannot count addresses"); n != 0 {
-		t.Error("the node did not count the address")
-	}
+	racetest.Bubble(t, func(t *testing.T) {
+		r := newRig(t, setup{config: func(c *gateway.Config) { *c = gateway.DefaultConfig() }})
+		for range 60 {
+			r.request(t, "GET", "/", "", nil).wantError(t, contract.InvalidAPIKey)
+		}
+		r.request(t, "GET", "/", "", nil).wantError(t, contract.RateLimitExceeded)
+		if n := r.logs.count("the limiter's policy cannot count addresses"); n != 0 {
+			t.Error("the node did not count the address")
+		}
+	})
 }
 
 func TestNodeThatCannotCountAddresses(t *testing.T) {
@@ -74,7 +83,7 @@ func TestNodeThatCannotCountAddresses(t *testing.T) {
 		"all keys must be known": testPolicy(t, "require_known_keys: true\n"),
 		"no such tier":           policy.Default(),
 	} {
-		t.Run(name, func(t *testing.T) {
+		runInBubble(t, name, func(t *testing.T) {
 			r := newRig(t, setup{node: node})
 			for want := int64(4); want >= 0; want-- {
 				res := r.request(t, "GET", "/public", "", nil)
@@ -85,7 +94,7 @@ func TestNodeThatCannotCountAddresses(t *testing.T) {
 			}
 			res := r.request(t, "GET", "/", "", nil)
 			res.wantError(t, contract.RateLimitExceeded)
-			if wait := res.number(t, contract.HeaderRetryAfter); wait < 1 || wait > 60 {
+			if wait := res.number(t, contract.HeaderRetryAfter); wait != 60 {
 				t.Errorf("Retry-After is %d", wait)
 			}
 			if n := r.logs.count("the limiter's policy cannot count addresses"); n != 1 {
@@ -96,12 +105,14 @@ func TestNodeThatCannotCountAddresses(t *testing.T) {
 }
 
 func TestRequiringKnownKeysIsNoMistake(t *testing.T) {
-	p := testPolicy(t, "require_known_keys: true\n")
-	r := newRig(t, setup{node: p, config: func(c *gateway.Config) { c.Policy = p }})
-	r.request(t, "GET", "/", "", nil).wantError(t, contract.InvalidAPIKey)
-	if n := r.logs.count("the limiter's policy cannot count addresses"); n != 0 {
-		t.Errorf("warned %d times", n)
-	}
+	racetest.Bubble(t, func(t *testing.T) {
+		p := testPolicy(t, "require_known_keys: true\n")
+		r := newRig(t, setup{node: p, config: func(c *gateway.Config) { c.Policy = p }})
+		r.request(t, "GET", "/", "", nil).wantError(t, contract.InvalidAPIKey)
+		if n := r.logs.count("the limiter's policy cannot count addresses"); n != 0 {
+			t.Errorf("warned %d times", n)
+		}
+	})
 }
 
 func TestAddresses(t *testing.T) {
@@ -124,7 +135,7 @@ func TestAddresses(t *testing.T) {
 		{"ports", trusted, "203.0.113.7:1234", "203.0.113.7:99", true},
 	}
 	for _, test := range tests {
-		t.Run(test.name, func(t *testing.T) {
+		runInBubble(t, test.name, func(t *testing.T) {
 			r := newRig(t, setup{config: func(c *gateway.Config) { c.TrustedProxies = test.trusted }})
 			for i, xff := range []string{test.a, test.b} {
 				res := r.request(t, "GET", "/", "", nil, header{"X-Forwarded-For", xff})

@@ -34,7 +34,7 @@ func TestRequestIsRepeatedOnce(t *testing.T) {
 				upstream.StartTLS() // speaks HTTP/1.1 only
 			}
 			t.Cleanup(upstream.Close)
-			r := newRig(t, setup{at: upstream.URL})
+			r := newRig(t, setup{network: loopback{}, at: upstream.URL})
 			if scheme == "https" {
 				r.gateway.TrustUpstream(upstream.Certificate())
 			}

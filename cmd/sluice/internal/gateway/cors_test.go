@@ -2,12 +2,12 @@ package gateway_test
 
 import (
 	"io"
-	"net"
 	"net/http"
 	"strings"
 	"testing"
 
 	"github.com/overten/sluice/cmd/sluice/internal/gateway"
+	"github.com/overten/sluice/internal/racetest"
 	"github.com/overten/sluice/limiter/contract"
 	"github.com/overten/sluice/limiter/policy"
 )
@@ -43,15 +43,10 @@ func TestPagesReadRefusals(t *testing.T) {
 		{"a page that is not", []string{"https://other.example"}, page, "", "", "Origin"},
 		{"no page", []string{page}, "", "", "", "Origin"},
 	} {
-		t.Run(test.name, func(t *testing.T) {
-			down, err := net.Listen("tcp", "127.0.0.1:0")
-			if err != nil {
-				t.Fatal(err)
-			}
-			down.Close()
+		runInBubble(t, test.name, func(t *testing.T) {
 			r := newRig(t, setup{
 				config: func(c *gateway.Config) { c.CORS.Origins = test.origins },
-				at:     "http://" + down.Addr().String(),
+				at:     nowhere,
 			})
 			var headers []header
 			if test.from != "" {
@@ -79,38 +74,40 @@ func TestPagesReadRefusals(t *testing.T) {
 
 // The upstream decides which pages may read its responses. These pages may also read the contract's headers.
 func TestPagesReadTheUpstream(t *testing.T) {
-	const page = "https://app.example"
-	upstream := func(w http.ResponseWriter, r *http.Request) {
-		if r.URL.Query().Has("cors") {
-			w.Header().Set("Access-Control-Allow-Origin", page)
-			w.Header().Set("Vary", "Origin")
-			w.Header().Set("Access-Control-Expose-Headers", "X-Mine, retry-after")
+	racetest.Bubble(t, func(t *testing.T) {
+		const page = "https://app.example"
+		upstream := func(w http.ResponseWriter, r *http.Request) {
+			if r.URL.Query().Has("cors") {
+				w.Header().Set("Access-Control-Allow-Origin", page)
+				w.Header().Set("Vary", "Origin")
+				w.Header().Set("Access-Control-Expose-Headers", "X-Mine, retry-after")
+			}
+			if r.URL.Path == "/broken" {
+				http.Error(w, "trace", http.StatusInternalServerError)
+			}
 		}
-		if r.URL.Path == "/broken" {
-			http.Error(w, "trace", http.StatusInternalServerError)
+		const merged = "X-Mine, retry-after, X-RateLimit-Limit, X-RateLimit-Remaining, X-RateLimit-Reset, X-Request-Id"
+		for _, test := range []struct {
+			path                         string
+			origins                      []string
+			origin, credentials, exposed string
+			vary                         string
+		}{
+			{"/?cors", nil, page, "", merged, "Origin"},
+			{"/", nil, "", "", "", ""},
+			{"/broken?cors", nil, page, "", merged, "Origin"},
+			{"/broken", nil, "", "", "", ""},
+			{"/?cors", []string{page}, page, "", merged, "Origin"},
+			{"/", []string{page}, "", "", "", ""},
+			{"/broken?cors", []string{page}, page, "", merged, "Origin"},
+			{"/broken", []string{page}, page, "true", exposed, "Origin"},
+			{"/broken", []string{"*"}, "*", "", exposed, ""},
+		} {
+			r := newRig(t, setup{upstream: upstream, config: func(c *gateway.Config) { c.CORS.Origins = test.origins }})
+			t.Logf("%s with %q", test.path, test.origins)
+			r.request(t, "GET", test.path, free, nil, header{"Origin", page}).wantCORS(t, test.origin, test.credentials, test.exposed, test.vary)
 		}
-	}
-	const merged = "X-Mine, retry-after, X-RateLimit-Limit, X-RateLimit-Remaining, X-RateLimit-Reset, X-Request-Id"
-	for _, test := range []struct {
-		path                         string
-		origins                      []string
-		origin, credentials, exposed string
-		vary                         string
-	}{
-		{"/?cors", nil, page, "", merged, "Origin"},
-		{"/", nil, "", "", "", ""},
-		{"/broken?cors", nil, page, "", merged, "Origin"},
-		{"/broken", nil, "", "", "", ""},
-		{"/?cors", []string{page}, page, "", merged, "Origin"},
-		{"/", []string{page}, "", "", "", ""},
-		{"/broken?cors", []string{page}, page, "", merged, "Origin"},
-		{"/broken", []string{page}, page, "true", exposed, "Origin"},
-		{"/broken", []string{"*"}, "*", "", exposed, ""},
-	} {
-		r := newRig(t, setup{upstream: upstream, config: func(c *gateway.Config) { c.CORS.Origins = test.origins }})
-		t.Logf("%s with %q", test.path, test.origins)
-		r.request(t, "GET", test.path, free, nil, header{"Origin", page}).wantCORS(t, test.origin, test.credentials, test.exposed, test.vary)
-	}
+	})
 }
 
 // A preflight from a listed page reaches the upstream without a key, and takes no units.
@@ -132,7 +129,7 @@ func TestPreflight(t *testing.T) {
 		{"another method", []string{page}, "POST", preflight, 401},
 		{"another method in a header", []string{page}, "OPTIONS", append(preflight, header{"X-HTTP-Method-Override", "POST"}), 401},
 	} {
-		t.Run(test.name, func(t *testing.T) {
+		runInBubble(t, test.name, func(t *testing.T) {
 			r := newRig(t, setup{
 				config: func(c *gateway.Config) {
 					c.CORS.Origins = test.origins
@@ -162,61 +159,65 @@ func TestPreflight(t *testing.T) {
 
 // Preflights have the limit of the most generous tier, and are refused from blocked addresses.
 func TestPreflightsAreLimited(t *testing.T) {
-	preflight := []header{{"Origin", "https://app.example"}, {"Access-Control-Request-Method", "POST"}}
-	r := newRig(t, setup{config: func(c *gateway.Config) { c.CORS.Origins = []string{"*"} }})
-	for i := range 600 {
-		if res := r.request(t, "OPTIONS", "/", "", nil, preflight...); res.status != 200 {
-			t.Fatalf("preflight %d: status %d", i, res.status)
+	racetest.Bubble(t, func(t *testing.T) {
+		preflight := []header{{"Origin", "https://app.example"}, {"Access-Control-Request-Method", "POST"}}
+		r := newRig(t, setup{config: func(c *gateway.Config) { c.CORS.Origins = []string{"*"} }})
+		for i := range 600 {
+			if res := r.request(t, "OPTIONS", "/", "", nil, preflight...); res.status != 200 {
+				t.Fatalf("preflight %d: status %d", i, res.status)
+			}
 		}
-	}
-	res := r.request(t, "OPTIONS", "/", "", nil, preflight...)
-	res.wantError(t, contract.RateLimitExceeded)
-	if res.number(t, contract.HeaderRetryAfter) < 1 {
-		t.Error("no wait")
-	}
+		res := r.request(t, "OPTIONS", "/", "", nil, preflight...)
+		res.wantError(t, contract.RateLimitExceeded)
+		if res.number(t, contract.HeaderRetryAfter) < 1 {
+			t.Error("no wait")
+		}
 
-	p := testPolicy(t, "  - {sha256: "+policy.HashKey("ip:127.0.0.1")+", status: suspended}\n")
-	r = newRig(t, setup{config: func(c *gateway.Config) { c.Policy, c.CORS.Origins = p, []string{"*"} }})
-	r.request(t, "OPTIONS", "/", "", nil, preflight...).wantError(t, contract.Forbidden)
+		p := testPolicy(t, "  - {sha256: "+policy.HashKey("ip:127.0.0.1")+", status: suspended}\n")
+		r = newRig(t, setup{config: func(c *gateway.Config) { c.Policy, c.CORS.Origins = p, []string{"*"} }})
+		r.request(t, "OPTIONS", "/", "", nil, preflight...).wantError(t, contract.Forbidden)
+	})
 }
 
 // The configured text for an error is used wherever the gateway writes that error.
 func TestOwnRefusals(t *testing.T) {
-	r := newRig(t, setup{
-		config: func(c *gateway.Config) {
-			c.Refusals = map[contract.Code]gateway.Refusal{
-				contract.InvalidAPIKey: {Message: "Get a key at https://example.com"},
-				contract.Forbidden:     {Body: `{"status":403}`, Type: "application/problem+json"},
-				contract.NotFound:      {Body: `{"errors":[]}`},
-				contract.Gone:          {Body: "It is gone."},
-			}
-		},
-		upstream: func(w http.ResponseWriter, r *http.Request) {
-			w.Header().Set("Content-Digest", "sha-256=:eA==:")
-			if r.URL.Path == "/gone" {
-				w.WriteHeader(http.StatusGone)
-			} else {
-				w.WriteHeader(http.StatusNotFound)
-			}
-			io.WriteString(w, "no page")
-		},
-	})
-	if body := r.request(t, "GET", "/", "", nil).wantError(t, contract.InvalidAPIKey); body.Message != "Get a key at https://example.com" {
-		t.Errorf("message is %q", body.Message)
-	}
-	for _, test := range []struct {
-		path, key string
-		status    int
-		body, typ string
-	}{
-		{"/", suspended, 403, `{"status":403}`, "application/problem+json"},
-		{"/", pro, 404, `{"errors":[]}`, "application/json"},
-		{"/gone", pro, 410, "It is gone.", "text/plain; charset=utf-8"},
-	} {
-		res := r.request(t, "GET", test.path, test.key, nil)
-		res.wantHeaders(t)
-		if res.status != test.status || string(res.body) != test.body || res.header.Get("Content-Type") != test.typ || res.header.Get("Content-Digest") != "" {
-			t.Errorf("%s: status %d, %q, %v", test.path, res.status, res.body, res.header)
+	racetest.Bubble(t, func(t *testing.T) {
+		r := newRig(t, setup{
+			config: func(c *gateway.Config) {
+				c.Refusals = map[contract.Code]gateway.Refusal{
+					contract.InvalidAPIKey: {Message: "Get a key at https://example.com"},
+					contract.Forbidden:     {Body: `{"status":403}`, Type: "application/problem+json"},
+					contract.NotFound:      {Body: `{"errors":[]}`},
+					contract.Gone:          {Body: "It is gone."},
+				}
+			},
+			upstream: func(w http.ResponseWriter, r *http.Request) {
+				w.Header().Set("Content-Digest", "sha-256=:eA==:")
+				if r.URL.Path == "/gone" {
+					w.WriteHeader(http.StatusGone)
+				} else {
+					w.WriteHeader(http.StatusNotFound)
+				}
+				io.WriteString(w, "no page")
+			},
+		})
+		if body := r.request(t, "GET", "/", "", nil).wantError(t, contract.InvalidAPIKey); body.Message != "Get a key at https://example.com" {
+			t.Errorf("message is %q", body.Message)
 		}
-	}
+		for _, test := range []struct {
+			path, key string
+			status    int
+			body, typ string
+		}{
+			{"/", suspended, 403, `{"status":403}`, "application/problem+json"},
+			{"/", pro, 404, `{"errors":[]}`, "application/json"},
+			{"/gone", pro, 410, "It is gone.", "text/plain; charset=utf-8"},
+		} {
+			res := r.request(t, "GET", test.path, test.key, nil)
+			res.wantHeaders(t)
+			if res.status != test.status || string(res.body) != test.body || res.header.Get("Content-Type") != test.typ || res.header.Get("Content-Digest") != "" {
+				t.Errorf("%s: status %d, %q, %v", test.path, res.status, res.body, res.header)
+			}
+		}
+	})
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/overten/sluice/client"
 	"github.com/overten/sluice/cmd/sluice/internal/gateway"
+	"github.com/overten/sluice/internal/racetest"
 	"github.com/overten/sluice/limiter/policy"
 )
 
@@ -24,19 +25,21 @@ func costly(c *gateway.Config) {
 }
 
 func TestRouteSaysTheCost(t *testing.T) {
-	r := newRig(t, setup{config: costly})
-	r.request(t, "POST", "/export", free, nil)
-	if got := r.left(t, free); got != 6 {
-		t.Errorf("%d units left of 10, want 6", got)
-	}
-	// A tier that may not use the route pays for a request, and not for an export.
-	r = newRig(t, setup{config: func(c *gateway.Config) {
-		c.Routes = []gateway.Route{{Pattern: "POST /export", Cost: 4, Tiers: []string{"pro"}}}
-	}})
-	r.request(t, "POST", "/export", free, nil)
-	if got := r.left(t, free); got != 9 {
-		t.Errorf("after a refusal %d units are left of 10, want 9", got)
-	}
+	racetest.Bubble(t, func(t *testing.T) {
+		r := newRig(t, setup{config: costly})
+		r.request(t, "POST", "/export", free, nil)
+		if got := r.left(t, free); got != 6 {
+			t.Errorf("%d units left of 10, want 6", got)
+		}
+		// A tier that may not use the route pays for a request, and not for an export.
+		r = newRig(t, setup{config: func(c *gateway.Config) {
+			c.Routes = []gateway.Route{{Pattern: "POST /export", Cost: 4, Tiers: []string{"pro"}}}
+		}})
+		r.request(t, "POST", "/export", free, nil)
+		if got := r.left(t, free); got != 9 {
+			t.Errorf("after a refusal %d units are left of 10, want 9", got)
+		}
+	})
 }
 
 // A route that costs more than a tier's limit refuses all requests of that tier, which nobody sees from the files.
@@ -54,7 +57,7 @@ func TestCostAboveTheLimitOfATierIsWarnedOf(t *testing.T) {
 		"addresses":                   {"require_known_keys: true", gateway.Route{Cost: 70, Public: true}, "pro"},
 		"addresses, with a key":       {"require_known_keys: true", gateway.Route{Cost: 70}, ""},
 	} {
-		t.Run(name, func(t *testing.T) {
+		runInBubble(t, name, func(t *testing.T) {
 			tiers := "tiers:\n  free: {windows: [{limit: 1000, per: 1h}, {limit: 10, per: 1m}]}\n  pro: {windows: [{limit: 60, per: 1m}]}\n" +
 				"  trial: {windows: [{limit: 5, per: 1m}], shadow: true}\ndefault_tier: free\n"
 			p, err := policy.Parse([]byte(tiers + test.policy))
@@ -90,9 +93,9 @@ func TestUpstreamSaysTheRealCost(t *testing.T) {
 		"a trailer":            {trailer(http.TrailerPrefix + costHeader), 7},
 	} {
 		for _, path := range []string{"/chat", "/long-chat"} {
-			t.Run(name+path, func(t *testing.T) {
+			runInBubble(t, name+path, func(t *testing.T) {
 				r := newRig(t, setup{config: costly, upstream: test.answer})
-				res, err := transport.RoundTrip(post(t, r.url+path, free))
+				res, err := r.transport.RoundTrip(post(t, r.url+path, free))
 				if err != nil {
 					t.Fatal(err)
 				}
@@ -144,8 +147,9 @@ func post(t *testing.T, url, key string) *http.Request {
 
 // The directory's organization has a limit that its keys share, and a made-up key with its name does not reach it.
 func TestOrganizationLimitsItsKeys(t *testing.T) {
-	const first, second = "sk_live_acme_1", "sk_live_acme_2"
-	p, err := policy.Parse([]byte(fmt.Sprintf(`
+	racetest.Bubble(t, func(t *testing.T) {
+		const first, second = "sk_live_acme_1", "sk_live_acme_2"
+		p, err := policy.Parse([]byte(fmt.Sprintf(`
 tiers:
   free: {windows: [{limit: 10}], concurrent: 5}
   company: {windows: [{limit: 12}], concurrent: 5}
@@ -155,39 +159,40 @@ keys:
   - {sha256: %s, organization: acme}
   - {sha256: %s, organization: acme}
 `, policy.HashKey(first), policy.HashKey(second))))
-	if err != nil {
-		t.Fatal(err)
-	}
-	r := newRig(t, setup{config: func(c *gateway.Config) {
-		costly(c)
-		c.Policy, c.Anonymous.Tier = p, "free"
-		c.Routes = c.Routes[len(c.Routes)-3:]
-	}, upstream: func(w http.ResponseWriter, _ *http.Request) { w.Header().Set(costHeader, "5") }})
-	left := func(key, tier string) uint32 {
-		t.Helper()
-		d, err := r.client.Check(t.Context(), client.CheckRequest{Key: key, Tier: tier, Cost: client.Cost(0)})
 		if err != nil {
 			t.Fatal(err)
 		}
-		return d.Remaining
-	}
-	for i, path := range []string{"/export", "/chat"} { // 4, and 6 that turn out to be 5
-		if res := r.request(t, "POST", path, []string{first, second}[i], nil); res.status != http.StatusOK {
-			t.Fatalf("%s: answered %d", path, res.status)
+		r := newRig(t, setup{config: func(c *gateway.Config) {
+			costly(c)
+			c.Policy, c.Anonymous.Tier = p, "free"
+			c.Routes = c.Routes[len(c.Routes)-3:]
+		}, upstream: func(w http.ResponseWriter, _ *http.Request) { w.Header().Set(costHeader, "5") }})
+		left := func(key, tier string) uint32 {
+			t.Helper()
+			d, err := r.client.Check(t.Context(), client.CheckRequest{Key: key, Tier: tier, Cost: client.Cost(0)})
+			if err != nil {
+				t.Fatal(err)
+			}
+			return d.Remaining
 		}
-	}
-	if res := r.request(t, "POST", "/long-chat", first, nil); res.status != http.StatusTooManyRequests {
-		t.Errorf("6 of 6 units of the key, and 3 of its organization: answered %d", res.status)
-	}
-	for key, want := range map[string]uint32{first: 6, second: 5} {
-		if got := left(key, ""); got != want {
-			t.Errorf("%s has %d units left, want %d", key, got, want)
+		for i, path := range []string{"/export", "/chat"} { // 4, and 6 that turn out to be 5
+			if res := r.request(t, "POST", path, []string{first, second}[i], nil); res.status != http.StatusOK {
+				t.Fatalf("%s: answered %d", path, res.status)
+			}
 		}
-	}
-	if got := left("acme", policy.OrganizationTier); got != 3 {
-		t.Errorf("the organization has %d units left, want 3", got)
-	}
-	if got := left("acme", ""); got != 10 {
-		t.Errorf("a key with the organization's name has %d units left, want 10", got)
-	}
+		if res := r.request(t, "POST", "/long-chat", first, nil); res.status != http.StatusTooManyRequests {
+			t.Errorf("6 of 6 units of the key, and 3 of its organization: answered %d", res.status)
+		}
+		for key, want := range map[string]uint32{first: 6, second: 5} {
+			if got := left(key, ""); got != want {
+				t.Errorf("%s has %d units left, want %d", key, got, want)
+			}
+		}
+		if got := left("acme", policy.OrganizationTier); got != 3 {
+			t.Errorf("the organization has %d units left, want 3", got)
+		}
+		if got := left("acme", ""); got != 10 {
+			t.Errorf("a key with the organization's name has %d units left, want 10", got)
+		}
+	})
 }

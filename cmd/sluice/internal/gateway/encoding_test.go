@@ -48,7 +48,7 @@ func TestCompressedErrors(t *testing.T) {
 		"GZIP": "gzip", "x-gzip": "gzip", "deflate": "zlib", "Deflate": "flate", "br": "br", "zstd": "zstd", "Identity": "",
 		"gzip, br": "gzip br", "zstd\nidentity,gzip": "zstd gzip",
 	} {
-		t.Run(encoding, func(t *testing.T) {
+		runInBubble(t, encoding, func(t *testing.T) {
 			bodies := map[string][]byte{
 				"/own":     compressed([]byte(own), formats),
 				"/trace":   compressed([]byte(`{"trace":"main.go:17"}`), formats),

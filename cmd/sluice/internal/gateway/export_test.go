@@ -3,11 +3,30 @@ package gateway
 import (
 	"crypto/tls"
 	"crypto/x509"
-	"time"
 )
 
-// SetDrain sets how long requests may last after Serve was asked to stop.
-func (g *Gateway) SetDrain(d time.Duration) { g.DrainTimeout = d }
+// The gateway's timeouts, for tests that assert them.
+const (
+	AnswerPatience    = answerPatience
+	FlushInterval     = flushInterval
+	PolicyGrace       = policyGrace
+	ReadHeaderTimeout = readHeaderTimeout
+)
+
+// DialUpstreamWith makes the gateway connect to its upstream with dial. Call it right after New.
+func (g *Gateway) DialUpstreamWith(dial dialFunc) {
+	g.transport = newTransport(g.upstream.Scheme, dial)
+}
+
+// WaitsForLeases reports whether Serve has reached its last step, in which it waits for requests
+// to settle their leases.
+func (g *Gateway) WaitsForLeases() bool {
+	if !g.serving.TryRLock() {
+		return true
+	}
+	g.serving.RUnlock()
+	return false
+}
 
 // TrustUpstream lets the gateway call an upstream over TLS that has this certificate. Call it before the first request.
 func (g *Gateway) TrustUpstream(c *x509.Certificate) {

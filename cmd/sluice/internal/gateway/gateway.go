@@ -77,7 +77,7 @@ func New(cfg Config, upstream *url.URL, limiter Limiter, logger *slog.Logger) (*
 	g := &Gateway{
 		DrainTimeout: DefaultDrainTimeout,
 		upstream:     upstream, limiter: limiter, log: logger,
-		transport: newTransport(upstream.Scheme),
+		transport: newTransport(upstream.Scheme, upstreamDialer.DialContext),
 		metrics:   metrics.NewGateway(),
 		pending:   pendingPrompts{bytes: map[string]int{}},
 	}

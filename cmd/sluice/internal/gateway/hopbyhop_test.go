@@ -3,11 +3,11 @@ package gateway_test
 import (
 	"bufio"
 	"fmt"
-	"net"
 	"net/http"
 	"reflect"
-	"strings"
 	"testing"
+
+	"github.com/overten/sluice/internal/racetest"
 )
 
 const connectionHeaders = "Connection: keep-alive, x-hop\r\nX-Hop: 1\r\nKeep-Alive: timeout=5\r\nUpgrade: h2c\r\nProxy-Connection: keep-alive\r\n"
@@ -17,11 +17,9 @@ func TestConnectionHeadersStayWithTheUpstream(t *testing.T) {
 		answer := fmt.Sprintf("HTTP/1.1 %d X\r\nLink: </a.css>\r\n%s: 1\r\nX-RateLimit-Limit: 7\r\n%s\r\n", c.informational, costHeader, connectionHeaders) +
 			fmt.Sprintf("HTTP/1.1 %d X\r\nTransfer-Encoding: chunked\r\nTrailer: X-Sum, X-Hop\r\n%s\r\n", c.final, connectionHeaders) +
 			"2\r\nok\r\n0\r\nX-Sum: 9\r\n" + connectionHeaders + "\r\n"
-		for _, protocol := range []string{"HTTP/1.1", "HTTP/2.0"} {
-			t.Run(fmt.Sprint(c, protocol), func(t *testing.T) {
-				r := overTLS(t, setup{at: answering(t, answer), config: costly})
-				v := &visitor{r, &http.Transport{TLSClientConfig: r.trust.Clone(), ForceAttemptHTTP2: protocol == "HTTP/2.0"}}
-				defer v.transport.CloseIdleConnections()
+		for _, protocol := range protocols {
+			runInBubble(t, fmt.Sprint(c, protocol), func(t *testing.T) {
+				v := visit(t, protocol, setup{raw: answer, config: costly})
 				var hints http.Header
 				res := v.request(t, "POST", "/chat", free, nil, func(r *http.Request) {
 					*r = *r.WithContext(withHints(r.Context(), func(h http.Header) { hints = h }))
@@ -45,14 +43,12 @@ func TestConnectionHeadersStayWithTheUpstream(t *testing.T) {
 
 // A client of HTTP/1.0, such as nginx by default, would take an informational response for the final one.
 func TestHTTP10GetsNoInformationalResponse(t *testing.T) {
-	r := newRig(t, setup{at: answering(t, "HTTP/1.1 103 Early Hints\r\nLink: </a.css>\r\n\r\nHTTP/1.1 200 OK\r\nContent-Length: 0\r\n\r\n")})
-	conn, err := net.Dial("tcp", strings.TrimPrefix(r.url, "http://"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer conn.Close()
-	fmt.Fprintf(conn, "GET / HTTP/1.0\r\nAuthorization: Bearer %s\r\n\r\n", free)
-	if res, err := http.ReadResponse(bufio.NewReader(conn), nil); err != nil || res.StatusCode != 200 {
-		t.Errorf("%v, %v", res, err)
-	}
+	racetest.Bubble(t, func(t *testing.T) {
+		r := newRig(t, setup{raw: "HTTP/1.1 103 Early Hints\r\nLink: </a.css>\r\n\r\nHTTP/1.1 200 OK\r\nContent-Length: 0\r\n\r\n"})
+		conn := r.dial(t)
+		fmt.Fprintf(conn, "GET / HTTP/1.0\r\nAuthorization: Bearer %s\r\n\r\n", free)
+		if res, err := http.ReadResponse(bufio.NewReader(conn), nil); err != nil || res.StatusCode != 200 {
+			t.Errorf("%v, %v", res, err)
+		}
+	})
 }

@@ -4,9 +4,7 @@ import (
 	"bytes"
 	"crypto/tls"
 	"io"
-	"strings"
 	"testing"
-	"time"
 
 	"golang.org/x/net/http2"
 	"golang.org/x/net/http2/hpack"
@@ -15,15 +13,10 @@ import (
 // Some clients of HTTP/2 read the response only after they have sent everything, and would wait forever if their
 // stream ended earlier. The gateway lets them send.
 func TestRefusedUploadOverHTTP2(t *testing.T) {
-	r := overTLS(t, setup{})
+	r := overTLS(t, setup{network: loopback{}})
 	config := r.trust.Clone()
 	config.NextProtos = []string{"h2"}
-	conn, err := tls.Dial("tcp", strings.TrimPrefix(r.url, "https://"), config)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer conn.Close()
-	_ = conn.SetDeadline(time.Now().Add(time.Minute))
+	conn := tls.Client(r.dial(t), config)
 	_, _ = io.WriteString(conn, http2.ClientPreface)
 	frames := http2.NewFramer(conn, conn)
 	_ = frames.WriteSettings()

@@ -217,7 +217,7 @@ func TestCeiling(t *testing.T) {
 			t.Error("reached at once")
 		}
 		lifted.lift()
-		<-time.After(time.Minute) // in the bubble
+		time.Sleep(time.Minute)
 		synctest.Wait()
 		if calls != 1 || !set.reached() || lifted.reached() {
 			t.Errorf("%d calls", calls)

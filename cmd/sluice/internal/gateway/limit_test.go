@@ -5,51 +5,55 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/overten/sluice/client"
 	"github.com/overten/sluice/client/clienttest"
 	"github.com/overten/sluice/cmd/sluice/internal/gateway"
+	"github.com/overten/sluice/internal/racetest"
 	"github.com/overten/sluice/limiter/contract"
 	"github.com/overten/sluice/limiter/policy"
 )
 
 func TestElevenRequests(t *testing.T) {
-	r := newRig(t, setup{})
-	for want := int64(9); want >= 0; want-- {
-		res := r.request(t, "GET", "/verify", free, nil)
-		res.wantHeaders(t)
-		if res.status != 200 || string(res.body) != "fine" {
-			t.Fatalf("status %d, body %q", res.status, res.body)
+	racetest.Bubble(t, func(t *testing.T) {
+		r := newRig(t, setup{})
+		for want := int64(9); want >= 0; want-- {
+			res := r.request(t, "GET", "/verify", free, nil)
+			res.wantHeaders(t)
+			if res.status != 200 || string(res.body) != "fine" {
+				t.Fatalf("status %d, body %q", res.status, res.body)
+			}
+			if got := res.number(t, contract.HeaderRemaining); got != want {
+				t.Errorf("remaining is %d, want %d", got, want)
+			}
+			if got := res.number(t, contract.HeaderLimit); got != 10 {
+				t.Errorf("limit is %d, want 10", got)
+			}
+			if res.header.Get(contract.HeaderRetryAfter) != "" {
+				t.Error("Retry-After on a request that passed")
+			}
 		}
-		if got := res.number(t, contract.HeaderRemaining); got != want {
-			t.Errorf("remaining is %d, want %d", got, want)
-		}
-		if got := res.number(t, contract.HeaderLimit); got != 10 {
-			t.Errorf("limit is %d, want 10", got)
-		}
-		if res.header.Get(contract.HeaderRetryAfter) != "" {
-			t.Error("Retry-After on a request that passed")
-		}
-	}
 
-	res := r.request(t, "GET", "/verify", free, nil)
-	now := time.Now().Unix()
-	res.wantError(t, contract.RateLimitExceeded)
-	const body = `{"success":false,"error":"rate_limit_exceeded","message":"Too many requests. Please wait a moment and try again."}` + "\n"
-	if string(res.body) != body {
-		t.Errorf("body is %q, want %q", res.body, body)
-	}
-	if got := res.number(t, contract.HeaderRemaining); got != 0 {
-		t.Errorf("remaining is %d, want 0", got)
-	}
-	wait := res.number(t, contract.HeaderRetryAfter)
-	if wait < 1 || wait > 60 {
-		t.Errorf("Retry-After is %d, want 1 to 60", wait)
-	}
-	if off := res.number(t, contract.HeaderReset) - (now + wait); off < -1 || off > 1 {
-		t.Errorf("reset is %d s off now + Retry-After", off)
-	}
+		res := r.request(t, "GET", "/verify", free, nil)
+		now := time.Now().Unix()
+		res.wantError(t, contract.RateLimitExceeded)
+		const body = `{"success":false,"error":"rate_limit_exceeded","message":"Too many requests. Please wait a moment and try again."}` + "\n"
+		if string(res.body) != body {
+			t.Errorf("body is %q, want %q", res.body, body)
+		}
+		if got := res.number(t, contract.HeaderRemaining); got != 0 {
+			t.Errorf("remaining is %d, want 0", got)
+		}
+		wait := res.number(t, contract.HeaderRetryAfter)
+		if wait != 60 {
+			t.Errorf("Retry-After is %d, want 60", wait)
+		}
+		if off := res.number(t, contract.HeaderReset) - (now + wait); off != 0 {
+			t.Errorf("reset is %d s off now + Retry-After", off)
+		}
+	})
 }
 
 // A refused request gets the right error and headers. It takes one unit, unless the limiter denied it.
@@ -88,7 +92,7 @@ func TestRefusals(t *testing.T) {
 		{"upload without key", "POST", "/public", "", 1025, nil, contract.PayloadTooLarge, 0},
 	}
 	for _, test := range tests {
-		t.Run(test.name, func(t *testing.T) {
+		runInBubble(t, test.name, func(t *testing.T) {
 			r := newRig(t, setup{upstream: func(http.ResponseWriter, *http.Request) {
 				t.Error("the upstream was asked")
 			}})
@@ -107,38 +111,41 @@ func TestRefusals(t *testing.T) {
 }
 
 func TestUnknownKey(t *testing.T) {
-	p := testPolicy(t, "require_known_keys: true\n")
-	r := newRig(t, setup{config: func(c *gateway.Config) { c.Policy = p }})
-	res := r.request(t, "GET", "/", unlisted, nil)
-	res.wantError(t, contract.InvalidAPIKey)
-	if got := res.number(t, contract.HeaderRemaining); got != 0 {
-		t.Errorf("remaining is %d, want 0", got)
-	}
+	racetest.Bubble(t, func(t *testing.T) {
+		p := testPolicy(t, "require_known_keys: true\n")
+		r := newRig(t, setup{config: func(c *gateway.Config) { c.Policy = p }})
+		res := r.request(t, "GET", "/", unlisted, nil)
+		res.wantError(t, contract.InvalidAPIKey)
+		if got := res.number(t, contract.HeaderRemaining); got != 0 {
+			t.Errorf("remaining is %d, want 0", got)
+		}
+	})
 }
 
 // Each 401 has a challenge, as HTTP requires.
 func TestChallenge(t *testing.T) {
-	r := newRig(t, setup{upstream: func(w http.ResponseWriter, r *http.Request) {
-		if r.URL.Path == "/own" {
-			w.WriteHeader(http.StatusUnauthorized)
-			fmt.Fprint(w, `{"success":false,"error":"invalid_api_key","message":"Who?"}`)
-			return
+	racetest.Bubble(t, func(t *testing.T) {
+		r := newRig(t, setup{upstream: func(w http.ResponseWriter, r *http.Request) {
+			if r.URL.Path == "/own" {
+				w.WriteHeader(http.StatusUnauthorized)
+				fmt.Fprint(w, `{"success":false,"error":"invalid_api_key","message":"Who?"}`)
+				return
+			}
+			http.Error(w, "who?", http.StatusUnauthorized)
+		}})
+		for path, key := range map[string]string{"/": "", "/revoked": revoked, "/own": free, "/other": free} {
+			res := r.request(t, "GET", path, key, nil)
+			if body, _ := contract.ParseBody(res.body); res.status != 401 || body.Error != contract.InvalidAPIKey {
+				t.Errorf("%s: status %d, %s", path, res.status, res.body)
+			}
+			if got := res.header.Values("WWW-Authenticate"); len(got) != 1 || got[0] != `Bearer realm="api"` {
+				t.Errorf("%s: WWW-Authenticate is %q", path, got)
+			}
 		}
-		http.Error(w, "who?", http.StatusUnauthorized)
-	}})
-	for path, key := range map[string]string{"/": "", "/revoked": revoked, "/own": free, "/other": free} {
-		res := r.request(t, "GET", path, key, nil)
-		if body, _ := contract.ParseBody(res.body); res.status != 401 || body.Error != contract.InvalidAPIKey {
-			t.Errorf("%s: status %d, %s", path, res.status, res.body)
-		}
-		if got := res.header.Values("WWW-Authenticate"); len(got) != 1 || got[0] != `Bearer realm="api"` {
-			t.Errorf("%s: WWW-Authenticate is %q", path, got)
-		}
-	}
+	})
 }
 
 func TestKeyPrefixes(t *testing.T) {
-	seen := make(chan http.Header, 1)
 	for _, test := range []struct {
 		name     string
 		prefixes []string
@@ -154,7 +161,8 @@ func TestKeyPrefixes(t *testing.T) {
 		{"two keys", nil, []header{{"Authorization", "Bearer 0a1b"}, {"X-Api-Key", "other"}}, false},
 		{"two keys, an underscore", nil, []header{{"Authorization", "Bearer 0a1b"}, {"X_Api_Key", "other"}}, false},
 	} {
-		t.Run(test.name, func(t *testing.T) {
+		runInBubble(t, test.name, func(t *testing.T) {
+			seen := make(chan http.Header, 1)
 			r := newRig(t, setup{
 				config:   func(c *gateway.Config) { c.KeyPrefixes = test.prefixes },
 				upstream: func(_ http.ResponseWriter, r *http.Request) { seen <- r.Header },
@@ -179,51 +187,69 @@ func TestKeyPrefixes(t *testing.T) {
 
 // A request that would be refused anyway gets 429 if the key has no units left.
 func TestDenialComesBeforeStaticRefusal(t *testing.T) {
-	r := newRig(t, setup{})
-	for range 10 {
-		r.request(t, "POST", "/templates", free, nil).wantError(t, contract.Forbidden)
-	}
-	r.request(t, "POST", "/templates", free, nil).wantError(t, contract.RateLimitExceeded)
+	racetest.Bubble(t, func(t *testing.T) {
+		r := newRig(t, setup{})
+		for range 10 {
+			r.request(t, "POST", "/templates", free, nil).wantError(t, contract.Forbidden)
+		}
+		r.request(t, "POST", "/templates", free, nil).wantError(t, contract.RateLimitExceeded)
+	})
 }
 
 // A key that is revoked in the gateway's policy does not pass, even if the node allows it.
 func TestStricterPolicyCounts(t *testing.T) {
-	r := newRig(t, setup{node: policy.Default(), upstream: func(http.ResponseWriter, *http.Request) {
-		t.Error("the upstream was asked")
-	}})
-	r.request(t, "GET", "/", revoked, nil).wantError(t, contract.InvalidAPIKey)
-	r.request(t, "POST", "/run", suspended, nil).wantError(t, contract.Forbidden)
-	if n := r.inUse(t, suspended); n != 0 {
-		t.Errorf("%d runs in use", n)
-	}
+	racetest.Bubble(t, func(t *testing.T) {
+		r := newRig(t, setup{node: policy.Default(), upstream: func(http.ResponseWriter, *http.Request) {
+			t.Error("the upstream was asked")
+		}})
+		r.request(t, "GET", "/", revoked, nil).wantError(t, contract.InvalidAPIKey)
+		r.request(t, "POST", "/run", suspended, nil).wantError(t, contract.Forbidden)
+		if n := r.inUse(t, suspended); n != 0 {
+			t.Errorf("%d runs in use", n)
+		}
+	})
 }
 
 func TestDirectoryOfTheGatewayNamesTheTier(t *testing.T) {
-	r := newRig(t, setup{node: policy.Default()})
-	if got := r.request(t, "GET", "/", pro, nil).number(t, contract.HeaderLimit); got != 60 {
-		t.Errorf("limit is %d, want 60", got)
-	}
+	racetest.Bubble(t, func(t *testing.T) {
+		r := newRig(t, setup{node: policy.Default()})
+		if got := r.request(t, "GET", "/", pro, nil).number(t, contract.HeaderLimit); got != 60 {
+			t.Errorf("limit is %d, want 60", got)
+		}
+	})
 }
 
 func TestWarnsOfAnotherPolicy(t *testing.T) {
-	r := newRig(t, setup{config: func(c *gateway.Config) {
-		c.Policy, c.Anonymous.Tier, c.Routes = policy.Default(), "pro", nil
-	}, node: testPolicy(t, "")})
-	for range 3 {
-		r.request(t, "GET", "/", enterprise, nil)
-	}
-	until(t, "the warning", func() bool { return r.logs.count("the limiter decides by another policy") == 1 })
+	racetest.Bubble(t, func(t *testing.T) {
+		r := newRig(t, setup{config: func(c *gateway.Config) {
+			c.Policy, c.Anonymous.Tier, c.Routes = policy.Default(), "pro", nil
+		}, node: testPolicy(t, "")})
+		for range 3 {
+			r.request(t, "GET", "/", enterprise, nil)
+		}
+		const warning = "the limiter decides by another policy"
+		time.Sleep(gateway.PolicyGrace - time.Nanosecond)
+		synctest.Wait()
+		r.logs.want(t, warning, 0)
+		time.Sleep(time.Nanosecond)
+		synctest.Wait()
+		r.logs.want(t, warning, 1)
+	})
 }
 
 // A node that lost a key's history with --when-lost half decides by half its limit.
 func TestHalvedLimitIsNoOtherPolicy(t *testing.T) {
-	r := newRig(t, setup{limiter: func(c *client.Client) gateway.Limiter { return halvingLimiter{c} }})
-	if got := r.request(t, "GET", "/", free, nil).number(t, contract.HeaderLimit); got != 5 {
-		t.Fatalf("limit is %d, want 5", got)
-	}
-	if n := r.logs.count("the limiter decides by another policy"); n != 0 {
-		t.Errorf("warned %d times", n)
-	}
+	racetest.Bubble(t, func(t *testing.T) {
+		r := newRig(t, setup{limiter: func(c *client.Client) gateway.Limiter { return halvingLimiter{c} }})
+		if got := r.request(t, "GET", "/", free, nil).number(t, contract.HeaderLimit); got != 5 {
+			t.Fatalf("limit is %d, want 5", got)
+		}
+		time.Sleep(gateway.PolicyGrace)
+		synctest.Wait()
+		if n := r.logs.count("the limiter decides by another policy"); n != 0 {
+			t.Errorf("warned %d times", n)
+		}
+	})
 }
 
 // deadLimiter is a client of a limiter that does not answer.
@@ -236,7 +262,7 @@ func deadLimiter(t *testing.T, p client.Policy) func(*client.Client) gateway.Lim
 }
 
 func TestLimiterOutOfReach(t *testing.T) {
-	t.Run("closed", func(t *testing.T) {
+	runInBubble(t, "closed", func(t *testing.T) {
 		r := newRig(t, setup{limiter: deadLimiter(t, client.FailClosed)})
 		for _, path := range []string{"/run", "/files", "/public"} {
 			res := r.request(t, "POST", path, pro, nil)
@@ -249,7 +275,7 @@ func TestLimiterOutOfReach(t *testing.T) {
 			}
 		}
 	})
-	t.Run("open", func(t *testing.T) {
+	runInBubble(t, "open", func(t *testing.T) {
 		lease := make(chan string, 1)
 		r := newRig(t, setup{
 			limiter:  deadLimiter(t, client.FailOpen),
@@ -268,19 +294,21 @@ func TestLimiterOutOfReach(t *testing.T) {
 
 // Without a decision the headers have the last known numbers of the key.
 func TestLastKnownHeaders(t *testing.T) {
-	var failing failingLimiter
-	r := newRig(t, setup{limiter: func(c *client.Client) gateway.Limiter {
-		failing.Limiter = c
-		return &failing
-	}})
-	r.request(t, "GET", "/", free, nil)
-	failing.err = &client.Error{Code: contract.InternalError, Message: "for " + free}
-	res := r.request(t, "GET", "/", free, nil)
-	res.wantError(t, contract.InternalError)
-	if got := res.number(t, contract.HeaderRemaining); got != 9 {
-		t.Errorf("remaining is %d, want 9", got)
-	}
-	if r.logs.count("limiter refused the call") != 1 || strings.Contains(r.logs.String(), free) {
-		t.Errorf("log is %s", r.logs)
-	}
+	racetest.Bubble(t, func(t *testing.T) {
+		var failing failingLimiter
+		r := newRig(t, setup{limiter: func(c *client.Client) gateway.Limiter {
+			failing.Limiter = c
+			return &failing
+		}})
+		r.request(t, "GET", "/", free, nil)
+		failing.err = &client.Error{Code: contract.InternalError, Message: "for " + free}
+		res := r.request(t, "GET", "/", free, nil)
+		res.wantError(t, contract.InternalError)
+		if got := res.number(t, contract.HeaderRemaining); got != 9 {
+			t.Errorf("remaining is %d, want 9", got)
+		}
+		if r.logs.count("limiter refused the call") != 1 || strings.Contains(r.logs.String(), free) {
+			t.Errorf("log is %s", r.logs)
+		}
+	})
 }

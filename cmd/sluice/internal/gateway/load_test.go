@@ -15,6 +15,7 @@ import (
 	"github.com/overten/sluice/client"
 	"github.com/overten/sluice/cmd/sluice/internal/gateway"
 	"github.com/overten/sluice/internal/address"
+	"github.com/overten/sluice/internal/racetest"
 	"github.com/overten/sluice/limiter/contract"
 	"github.com/overten/sluice/limiter/policy"
 )
@@ -260,12 +261,14 @@ func TestPolicyThatListsAllKeysNeedsNoDefaultTier(t *testing.T) {
 
 // A misspelled method is valid in HTTP, so the gateway accepts it and logs a warning.
 func TestUnusualMethodIsWarnedOf(t *testing.T) {
-	r := newRig(t, setup{config: func(c *gateway.Config) {
-		c.Routes = []gateway.Route{{Pattern: "PSOT /run", Run: true}, {Pattern: "GTE\t/z"}, {Pattern: "PROPFIND /x"}, {Pattern: "/y"}}
-	}})
-	if log := r.logs.String(); strings.Count(log, "method of a route is unusual") != 2 || !strings.Contains(log, "PSOT /run") {
-		t.Errorf("the log says %s", log)
-	}
+	racetest.Bubble(t, func(t *testing.T) {
+		r := newRig(t, setup{config: func(c *gateway.Config) {
+			c.Routes = []gateway.Route{{Pattern: "PSOT /run", Run: true}, {Pattern: "GTE\t/z"}, {Pattern: "PROPFIND /x"}, {Pattern: "/y"}}
+		}})
+		if log := r.logs.String(); strings.Count(log, "method of a route is unusual") != 2 || !strings.Contains(log, "PSOT /run") {
+			t.Errorf("the log says %s", log)
+		}
+	})
 }
 
 // New refuses an upstream that cannot be reached because its URL is wrong.

@@ -9,49 +9,56 @@ import (
 	"testing"
 
 	"github.com/overten/sluice/cmd/sluice/internal/gateway"
+	"github.com/overten/sluice/internal/racetest"
 	"github.com/overten/sluice/limiter/contract"
 )
 
 func TestRequestID(t *testing.T) {
-	seen := make(chan string, 1)
-	r := newRig(t, setup{upstream: func(w http.ResponseWriter, r *http.Request) {
-		w.Header().Set(contract.HeaderRequestID, "the-upstreams-own")
-		seen <- r.Header.Get(contract.HeaderRequestID)
-	}})
-	for sent, kept := range map[string]bool{
-		"abc-1.2_3": true, "": false, "no spaces": false, strings.Repeat("x", 129): false, free: false,
-	} {
-		res := r.request(t, "GET", "/", pro, nil, header{contract.HeaderRequestID, sent}, header{"Connection", "X-Request-Id"})
-		res.wantHeaders(t)
-		got := res.header.Get(contract.HeaderRequestID)
-		if up := <-seen; up != got {
-			t.Errorf("client got %q, upstream %q", got, up)
+	racetest.Bubble(t, func(t *testing.T) {
+		seen := make(chan string, 1)
+		r := newRig(t, setup{upstream: func(w http.ResponseWriter, r *http.Request) {
+			w.Header().Set(contract.HeaderRequestID, "the-upstreams-own")
+			seen <- r.Header.Get(contract.HeaderRequestID)
+		}})
+		for sent, kept := range map[string]bool{
+			"abc-1.2_3": true, "": false, "no spaces": false, strings.Repeat("x", 129): false, free: false,
+		} {
+			res := r.request(t, "GET", "/", pro, nil, header{contract.HeaderRequestID, sent}, header{"Connection", "X-Request-Id"})
+			res.wantHeaders(t)
+			got := res.header.Get(contract.HeaderRequestID)
+			if up := <-seen; up != got {
+				t.Errorf("client got %q, upstream %q", got, up)
+			}
+			if kept && got != sent || !kept && len(got) != 32 {
+				t.Errorf("sent %q, got %q", sent, got)
+			}
 		}
-		if kept && got != sent || !kept && len(got) != 32 {
-			t.Errorf("sent %q, got %q", sent, got)
+		if strings.Contains(r.logs.String(), free) {
+			t.Error("a key that was sent as a request id is in the log")
 		}
-	}
-	if strings.Contains(r.logs.String(), free) {
-		t.Error("a key that was sent as a request id is in the log")
-	}
+	})
 }
 
 // The log never contains an API key, wherever the client or the upstream puts it.
 func TestKeyIsNeverLogged(t *testing.T) {
-	for _, prefixes := range [][]string{{"sk_live_"}, {"sk_"}, nil} {
-		testKeyIsNeverLogged(t, prefixes)
-	}
+	racetest.Bubble(t, func(t *testing.T) {
+		for _, prefixes := range [][]string{{"sk_live_"}, {"sk_"}, nil} {
+			testKeyIsNeverLogged(t, prefixes)
+		}
+	})
 }
 
 // The standard library quotes an upstream's broken trailer in its own log lines.
 func TestKeyInATrailerIsNotLogged(t *testing.T) {
-	r := newRig(t, setup{at: answering(t, "HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n0\r\nno trailer "+free+"\r\n\r\n")})
-	conn := r.dial(t)
-	fmt.Fprintf(conn, "GET / HTTP/1.1\r\nHost: x\r\nAuthorization: Bearer %s\r\n\r\n", pro)
-	io.Copy(io.Discard, conn) // the answer breaks off
-	if log := r.logs.String(); !strings.Contains(log, "no trailer sk_live_…") || strings.Contains(log, free) {
-		t.Errorf("log is %s", log)
-	}
+	racetest.Bubble(t, func(t *testing.T) {
+		r := newRig(t, setup{raw: "HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n0\r\nno trailer " + free + "\r\n\r\n"})
+		conn := r.dial(t)
+		fmt.Fprintf(conn, "GET / HTTP/1.1\r\nHost: x\r\nAuthorization: Bearer %s\r\n\r\n", pro)
+		io.Copy(io.Discard, conn) // the answer breaks off
+		if log := r.logs.String(); !strings.Contains(log, "no trailer sk_live_…") || strings.Contains(log, free) {
+			t.Errorf("log is %s", log)
+		}
+	})
 }
 
 func testKeyIsNeverLogged(t *testing.T, prefixes []string) {

@@ -8,39 +8,43 @@ import (
 	"path/filepath"
 	"reflect"
 	"strings"
-	"syscall"
 	"testing"
 
 	"github.com/overten/sluice/cmd/sluice/internal/gateway"
+	"github.com/overten/sluice/internal/racetest"
 	"github.com/overten/sluice/limiter/contract"
 )
 
 func TestARouteTakesFromAMeter(t *testing.T) {
-	r := modelRig(t, setup{})
-	for _, want := range []int64{1, 0} {
-		if res := r.request(t, "GET", "/search", free, nil); res.status != 200 || res.number(t, "X-RateLimit-Remaining-Search") != want {
-			t.Errorf("status %d, %v", res.status, res.header)
+	racetest.Bubble(t, func(t *testing.T) {
+		r := modelRig(t, setup{})
+		for _, want := range []int64{1, 0} {
+			if res := r.request(t, "GET", "/search", free, nil); res.status != 200 || res.number(t, "X-RateLimit-Remaining-Search") != want {
+				t.Errorf("status %d, %v", res.status, res.header)
+			}
 		}
-	}
-	res := r.request(t, "GET", "/search", free, nil)
-	if res.wantError(t, contract.RateLimitExceeded); !strings.Contains(res.header.Get("Access-Control-Expose-Headers"), "X-Ratelimit-Reset-Search") {
-		t.Error(res.header)
-	}
-	if !strings.Contains(string(res.body), "for the search limit") {
-		t.Errorf("the refusal does not name the meter: %s", res.body)
-	}
-	if left := r.left(t, free); left != 10 {
-		t.Errorf("%d requests are left", left)
-	}
+		res := r.request(t, "GET", "/search", free, nil)
+		if res.wantError(t, contract.RateLimitExceeded); !strings.Contains(res.header.Get("Access-Control-Expose-Headers"), "X-Ratelimit-Reset-Search") {
+			t.Error(res.header)
+		}
+		if !strings.Contains(string(res.body), "for the search limit") {
+			t.Errorf("the refusal does not name the meter: %s", res.body)
+		}
+		if left := r.left(t, free); left != 10 {
+			t.Errorf("%d requests are left", left)
+		}
+	})
 }
 
 func TestARoutePassesErrorsAndKeepsTheHost(t *testing.T) {
-	long := strings.Repeat(".", 100<<10)
-	r := modelRig(t, setup{upstream: func(w http.ResponseWriter, req *http.Request) { replying(418, req.Host+long)(w, req) }})
-	if res := r.request(t, "GET", "/own", free, nil); res.status != 418 || "http://"+string(res.body) != r.url+long {
-		t.Errorf("status %d, %.40s", res.status, res.body)
-	}
-	r.request(t, "GET", "/other", free, nil).wantError(t, contract.InvalidRequest)
+	racetest.Bubble(t, func(t *testing.T) {
+		long := strings.Repeat(".", 100<<10)
+		r := modelRig(t, setup{upstream: func(w http.ResponseWriter, req *http.Request) { replying(418, req.Host+long)(w, req) }})
+		if res := r.request(t, "GET", "/own", free, nil); res.status != 418 || "http://"+string(res.body) != r.url+long {
+			t.Errorf("status %d, %.40s", res.status, res.body)
+		}
+		r.request(t, "GET", "/other", free, nil).wantError(t, contract.InvalidRequest)
+	})
 }
 
 const providerKey = "provider-0123456789abcdef"
@@ -48,38 +52,42 @@ const providerKey = "provider-0123456789abcdef"
 func withProviderKey(c *gateway.Config) { c.UpstreamKey = providerKey }
 
 func TestTheUpstreamGetsItsOwnKey(t *testing.T) {
-	r := modelRig(t, setup{config: withProviderKey, upstream: func(w http.ResponseWriter, req *http.Request) {
-		if all := fmt.Sprint(req.Header, req.URL.Query()); strings.Contains(all, "sk_live_") {
-			t.Errorf("the upstream got %s", all)
+	racetest.Bubble(t, func(t *testing.T) {
+		r := modelRig(t, setup{config: withProviderKey, upstream: func(w http.ResponseWriter, req *http.Request) {
+			if all := fmt.Sprint(req.Header, req.URL.Query()); strings.Contains(all, "sk_live_") {
+				t.Errorf("the upstream got %s", all)
+			}
+			io.WriteString(w, req.Header.Get("Authorization")+"|"+req.Header.Get("X-Api-Key")+"|"+req.URL.RawQuery)
+		}})
+		for want, res := range map[string]result{
+			"Bearer " + providerKey + "||a=1&b": r.request(t, "GET", "/x?a=1&key=sk%5Flive_test_free&b", free, nil, header{"Cookie", "k=" + free}, header{"Api-Key", free}),
+			"|" + providerKey + "|":             r.request(t, "GET", "/x", "", nil, header{"X-Api-Key", free}, header{"Authorization", "Bearer other"}),
+			"||public":                          r.request(t, "GET", "/public?public", pro, nil, header{"X-Api-Key", free}),
+			"||trace":                           r.request(t, "TRACE", "/x?trace", free, nil),
+		} {
+			if string(res.body) != want {
+				t.Errorf("got %s, want %s", res.body, want)
+			}
 		}
-		io.WriteString(w, req.Header.Get("Authorization")+"|"+req.Header.Get("X-Api-Key")+"|"+req.URL.RawQuery)
-	}})
-	for want, res := range map[string]result{
-		"Bearer " + providerKey + "||a=1&b": r.request(t, "GET", "/x?a=1&key=sk%5Flive_test_free&b", free, nil, header{"Cookie", "k=" + free}, header{"Api-Key", free}),
-		"|" + providerKey + "|":             r.request(t, "GET", "/x", "", nil, header{"X-Api-Key", free}, header{"Authorization", "Bearer other"}),
-		"||public":                          r.request(t, "GET", "/public?public", pro, nil, header{"X-Api-Key", free}),
-		"||trace":                           r.request(t, "TRACE", "/x?trace", free, nil),
-	} {
-		if string(res.body) != want {
-			t.Errorf("got %s, want %s", res.body, want)
-		}
-	}
+	})
 }
 
 func TestNobodySeesTheUpstreamsKey(t *testing.T) {
-	r := modelRig(t, setup{config: withProviderKey, upstream: func(w http.ResponseWriter, req *http.Request) {
-		w.Header().Set("Location", "/login?key="+providerKey)
-		replying(401, `{"error":{"message":"`+providerKey+` is wrong"}}`)(w, req)
-	}})
-	for _, path := range []string{chatPath, "/own"} {
-		res := r.post(t, path, free, chat)
-		if all := fmt.Sprint(res.header, string(res.body), r.logs.Lines("")); res.status != 401 || strings.Contains(all, providerKey) {
-			t.Errorf("status %d, %s", res.status, all)
+	racetest.Bubble(t, func(t *testing.T) {
+		r := modelRig(t, setup{config: withProviderKey, upstream: func(w http.ResponseWriter, req *http.Request) {
+			w.Header().Set("Location", "/login?key="+providerKey)
+			replying(401, `{"error":{"message":"`+providerKey+` is wrong"}}`)(w, req)
+		}})
+		for _, path := range []string{chatPath, "/own"} {
+			res := r.post(t, path, free, chat)
+			if all := fmt.Sprint(res.header, string(res.body), r.logs.Lines("")); res.status != 401 || strings.Contains(all, providerKey) {
+				t.Errorf("status %d, %s", res.status, all)
+			}
 		}
-	}
-	if r.logs.count("the upstream answers 401") == 0 {
-		t.Error("no warning")
-	}
+		if r.logs.count("the upstream answers 401") == 0 {
+			t.Error("no warning")
+		}
+	})
 }
 
 // loadWithKey loads a configuration beside the file provider.key.
@@ -139,14 +147,17 @@ func TestTheFieldsOfMetersAndModels(t *testing.T) {
 }
 
 func TestTheUpstreamsKeyIsReadAgain(t *testing.T) {
-	f := follow(t, setup{upstream: func(w http.ResponseWriter, r *http.Request) { io.WriteString(w, r.Header.Get("Authorization")) }})
-	f.write(t, "provider.key", "first")
-	f.write(t, "gateway.yaml", followedConfig+"upstream_key_file: provider.key\n")
-	f.hangups <- syscall.SIGHUP
-	until(t, "the first key", func() bool { return f.logs.count("the configuration has changed") == 1 })
-	f.write(t, "provider.key", "second")
-	until(t, "the second key", func() bool { return f.logs.count("the configuration has changed") == 2 })
-	if got := f.request(t, "GET", "/", pro, nil).body; string(got) != "Bearer second" {
-		t.Errorf("the upstream got %s", got)
-	}
+	racetest.Bubble(t, func(t *testing.T) {
+		f := follow(t, setup{upstream: func(w http.ResponseWriter, r *http.Request) { io.WriteString(w, r.Header.Get("Authorization")) }})
+		f.write(t, "provider.key", "first")
+		f.write(t, "gateway.yaml", followedConfig+"upstream_key_file: provider.key\n")
+		f.hangUp()
+		f.wantChanges(t, 1)
+		f.write(t, "provider.key", "second")
+		f.awaitPolls()
+		f.wantChanges(t, 2)
+		if got := f.request(t, "GET", "/", pro, nil).body; string(got) != "Bearer second" {
+			t.Errorf("the upstream got %s", got)
+		}
+	})
 }

@@ -31,12 +31,14 @@ const flushInterval = 100 * time.Millisecond
 
 var upstreamDialer = net.Dialer{Timeout: 5 * time.Second}
 
+// A dialFunc opens a connection, like net.Dialer.DialContext.
+type dialFunc func(ctx context.Context, network, address string) (net.Conn, error)
+
 // newTransport returns the transport for an upstream of this scheme, http or https. It ignores the proxy that the
 // environment names, because the upstream is usually in the same network.
-func newTransport(scheme string) *http.Transport {
-	dial := upstreamDialer.DialContext
+func newTransport(scheme string, dial dialFunc) *http.Transport {
 	if scheme == "http" {
-		dial = dialUpstream
+		dial = withUpstreamConn(dial)
 	}
 	return &http.Transport{
 		DialContext:            dial,

@@ -7,143 +7,152 @@ import (
 	"fmt"
 	"io"
 	"log"
-	"net"
 	"net/http"
-	"net/http/httptest"
 	"net/netip"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/overten/sluice/cmd/sluice/internal/gateway"
+	"github.com/overten/sluice/internal/racetest"
 	"github.com/overten/sluice/limiter/contract"
 )
 
 func TestUpstreamRequest(t *testing.T) {
-	seen := make(chan *http.Request, 1)
-	r := newRig(t, setup{upstream: func(_ http.ResponseWriter, r *http.Request) { seen <- r }})
-	r.request(t, "POST", "/a%20b/c?x=1", pro, nil,
-		header{"X-Forwarded-For", "1.2.3.4"}, header{"X-Forwarded-Proto", "https"}, header{"Forwarded", "for=1.2.3.4"},
-		header{"Connection", "X-Hop"}, header{"X-Hop", "1"}, header{"X-Mine", "2"})
-	got := <-seen
-	for name, want := range map[string]string{
-		"Authorization": "Bearer " + pro, "X-Mine": "2", "X-Hop": "", "Forwarded": "",
-		"X-Forwarded-For": "127.0.0.1", "X-Forwarded-Proto": "http", "X-Forwarded-Host": strings.TrimPrefix(r.url, "http://"),
-	} {
-		if v := strings.Join(got.Header.Values(name), "|"); v != want {
-			t.Errorf("%s is %q, want %q", name, v, want)
+	racetest.Bubble(t, func(t *testing.T) {
+		seen := make(chan *http.Request, 1)
+		r := newRig(t, setup{upstream: func(_ http.ResponseWriter, r *http.Request) { seen <- r }})
+		r.request(t, "POST", "/a%20b/c?x=1", pro, nil,
+			header{"X-Forwarded-For", "1.2.3.4"}, header{"X-Forwarded-Proto", "https"}, header{"Forwarded", "for=1.2.3.4"},
+			header{"Connection", "X-Hop"}, header{"X-Hop", "1"}, header{"X-Mine", "2"})
+		got := <-seen
+		for name, want := range map[string]string{
+			"Authorization": "Bearer " + pro, "X-Mine": "2", "X-Hop": "", "Forwarded": "",
+			"X-Forwarded-For": "127.0.0.1", "X-Forwarded-Proto": "http", "X-Forwarded-Host": strings.TrimPrefix(r.url, "http://"),
+		} {
+			if v := strings.Join(got.Header.Values(name), "|"); v != want {
+				t.Errorf("%s is %q, want %q", name, v, want)
+			}
 		}
-	}
-	if got.RequestURI != "/a%20b/c?x=1" {
-		t.Errorf("request is for %s", got.RequestURI)
-	}
+		if got.RequestURI != "/a%20b/c?x=1" {
+			t.Errorf("request is for %s", got.RequestURI)
+		}
+	})
 }
 
 // The upstream gets the query byte for byte, even if Go's parser does not understand it.
 func TestQueryPassesAsItIs(t *testing.T) {
-	seen := make(chan string, 1)
-	r := newRig(t, setup{upstream: func(_ http.ResponseWriter, r *http.Request) { seen <- r.RequestURI }})
-	for _, uri := range []string{"/x?filter=a;b&z=1&a=2", "/x?q=100%&z=1&a=2", "/x?sig=%zz", "/x?b=1&a=%2f", "/x?", "/x"} {
-		conn := r.dial(t)
-		fmt.Fprintf(conn, "GET %s HTTP/1.1\r\nHost: x\r\nAuthorization: Bearer %s\r\nConnection: close\r\n\r\n", uri, pro)
-		io.Copy(io.Discard, conn)
-		if got := <-seen; got != uri {
-			t.Errorf("%s arrived as %s", uri, got)
+	racetest.Bubble(t, func(t *testing.T) {
+		seen := make(chan string, 1)
+		r := newRig(t, setup{upstream: func(_ http.ResponseWriter, r *http.Request) { seen <- r.RequestURI }})
+		for _, uri := range []string{"/x?filter=a;b&z=1&a=2", "/x?q=100%&z=1&a=2", "/x?sig=%zz", "/x?b=1&a=%2f", "/x?", "/x"} {
+			conn := r.dial(t)
+			fmt.Fprintf(conn, "GET %s HTTP/1.1\r\nHost: x\r\nAuthorization: Bearer %s\r\nConnection: close\r\n\r\n", uri, pro)
+			io.Copy(io.Discard, conn)
+			if got := <-seen; got != uri {
+				t.Errorf("%s arrived as %s", uri, got)
+			}
 		}
-	}
+	})
 }
 
 // Clients cannot forge the gateway's headers with underscores, which servers for CGI and WSGI read as hyphens.
 func TestOwnHeadersHaveOneSpelling(t *testing.T) {
-	seen := make(chan http.Header, 1)
-	for _, trusted := range [][]netip.Prefix{nil, {netip.MustParsePrefix("127.0.0.1/32")}} {
-		r := newRig(t, setup{
-			config:   func(c *gateway.Config) { c.TrustedProxies = trusted },
-			upstream: func(_ http.ResponseWriter, r *http.Request) { seen <- r.Header },
-		})
-		r.request(t, "POST", "/run", pro, nil, header{"X_Forwarded_For", "forged"}, header{"x_forwarded-for", "forged"},
-			header{"X_FORWARDED_HOST", "forged"}, header{"X-Forwarded_Proto", "forged"}, header{"X_Request_Id", "forged"},
-			header{"X_RateLimit_Lease", "forged"}, header{"X_Mine", "kept"})
-		h := <-seen
-		if s := fmt.Sprint(h); strings.Contains(s, "forged") || !strings.Contains(s, "kept") {
-			t.Errorf("trusted %v: the upstream got %v", trusted, h)
-		}
-		for _, name := range []string{"X-Forwarded-For", "X-Forwarded-Host", "X-Forwarded-Proto", "X-Request-Id", gateway.LeaseHeader} {
-			if n := len(h.Values(name)); n != 1 {
-				t.Errorf("trusted %v: the upstream got %d of %s", trusted, n, name)
+	racetest.Bubble(t, func(t *testing.T) {
+		seen := make(chan http.Header, 1)
+		for _, trusted := range [][]netip.Prefix{nil, {netip.MustParsePrefix("127.0.0.1/32")}} {
+			r := newRig(t, setup{
+				config:   func(c *gateway.Config) { c.TrustedProxies = trusted },
+				upstream: func(_ http.ResponseWriter, r *http.Request) { seen <- r.Header },
+			})
+			r.request(t, "POST", "/run", pro, nil, header{"X_Forwarded_For", "forged"}, header{"x_forwarded-for", "forged"},
+				header{"X_FORWARDED_HOST", "forged"}, header{"X-Forwarded_Proto", "forged"}, header{"X_Request_Id", "forged"},
+				header{"X_RateLimit_Lease", "forged"}, header{"X_Mine", "kept"})
+			h := <-seen
+			if s := fmt.Sprint(h); strings.Contains(s, "forged") || !strings.Contains(s, "kept") {
+				t.Errorf("trusted %v: the upstream got %v", trusted, h)
+			}
+			for _, name := range []string{"X-Forwarded-For", "X-Forwarded-Host", "X-Forwarded-Proto", "X-Request-Id", gateway.LeaseHeader} {
+				if n := len(h.Values(name)); n != 1 {
+					t.Errorf("trusted %v: the upstream got %d of %s", trusted, n, name)
+				}
 			}
 		}
-	}
+	})
 }
 
 func TestTrustedProxyIsBelieved(t *testing.T) {
-	seen := make(chan http.Header, 1)
-	r := newRig(t, setup{
-		config:   func(c *gateway.Config) { c.TrustedProxies = []netip.Prefix{netip.MustParsePrefix("127.0.0.1/32")} },
-		upstream: func(_ http.ResponseWriter, r *http.Request) { seen <- r.Header },
+	racetest.Bubble(t, func(t *testing.T) {
+		seen := make(chan http.Header, 1)
+		r := newRig(t, setup{
+			config:   func(c *gateway.Config) { c.TrustedProxies = []netip.Prefix{netip.MustParsePrefix("127.0.0.1/32")} },
+			upstream: func(_ http.ResponseWriter, r *http.Request) { seen <- r.Header },
+		})
+		r.request(t, "GET", "/", pro, nil, header{"X-Forwarded-For", "1.2.3.4"},
+			header{"X-Forwarded-Proto", "https"}, header{"X-Forwarded-Host", "api.example"})
+		h := <-seen
+		got := h.Get("X-Forwarded-For") + " " + h.Get("X-Forwarded-Proto") + " " + h.Get("X-Forwarded-Host")
+		if want := "1.2.3.4, 127.0.0.1 https api.example"; got != want {
+			t.Errorf("forwarded is %q, want %q", got, want)
+		}
 	})
-	r.request(t, "GET", "/", pro, nil, header{"X-Forwarded-For", "1.2.3.4"},
-		header{"X-Forwarded-Proto", "https"}, header{"X-Forwarded-Host", "api.example"})
-	h := <-seen
-	got := h.Get("X-Forwarded-For") + " " + h.Get("X-Forwarded-Proto") + " " + h.Get("X-Forwarded-Host")
-	if want := "1.2.3.4, 127.0.0.1 https api.example"; got != want {
-		t.Errorf("forwarded is %q, want %q", got, want)
-	}
 }
 
 // The gateway replaces the upstream's headers about limits, and passes on the rest.
 func TestUpstreamResponse(t *testing.T) {
-	const text = "as it is"
-	var packed bytes.Buffer
-	z := gzip.NewWriter(&packed)
-	io.WriteString(z, text)
-	z.Close()
-	r := newRig(t, setup{upstream: func(w http.ResponseWriter, r *http.Request) {
-		h := w.Header()
-		h.Set("X-RateLimit-Limit", "1")
-		h.Set("X-RateLimit-Remaining", "1")
-		h.Set("X-RateLimit-Reset", "1")
-		h.Set("Retry-After", "7")
-		h.Set("ETag", `"v1"`)
-		switch r.URL.Path {
-		case "/gzip":
-			h.Set("Content-Encoding", "gzip")
-			w.Write(packed.Bytes())
-		case "/304":
-			w.WriteHeader(http.StatusNotModified)
-		case "/302":
-			http.Redirect(w, r, "http://"+r.Host+"/elsewhere", http.StatusFound)
-		case "/201":
-			w.WriteHeader(http.StatusCreated)
-			io.WriteString(w, text)
-		default:
-			io.WriteString(w, text)
+	racetest.Bubble(t, func(t *testing.T) {
+		const text = "as it is"
+		var packed bytes.Buffer
+		z := gzip.NewWriter(&packed)
+		io.WriteString(z, text)
+		z.Close()
+		r := newRig(t, setup{upstream: func(w http.ResponseWriter, r *http.Request) {
+			h := w.Header()
+			h.Set("X-RateLimit-Limit", "1")
+			h.Set("X-RateLimit-Remaining", "1")
+			h.Set("X-RateLimit-Reset", "1")
+			h.Set("Retry-After", "7")
+			h.Set("ETag", `"v1"`)
+			switch r.URL.Path {
+			case "/gzip":
+				h.Set("Content-Encoding", "gzip")
+				w.Write(packed.Bytes())
+			case "/304":
+				w.WriteHeader(http.StatusNotModified)
+			case "/302":
+				http.Redirect(w, r, "http://"+r.Host+"/elsewhere", http.StatusFound)
+			case "/201":
+				w.WriteHeader(http.StatusCreated)
+				io.WriteString(w, text)
+			default:
+				io.WriteString(w, text)
+			}
+		}})
+		tests := []struct {
+			method, path string
+			status       int
+			body         string
+		}{
+			{"GET", "/", 200, text}, {"HEAD", "/", 200, ""}, {"GET", "/304", 304, ""},
+			{"POST", "/201", 201, text}, {"POST", "/302", 302, ""}, {"GET", "/gzip", 200, packed.String()},
 		}
-	}})
-	tests := []struct {
-		method, path string
-		status       int
-		body         string
-	}{
-		{"GET", "/", 200, text}, {"HEAD", "/", 200, ""}, {"GET", "/304", 304, ""},
-		{"POST", "/201", 201, text}, {"POST", "/302", 302, ""}, {"GET", "/gzip", 200, packed.String()},
-	}
-	for _, test := range tests {
-		res := r.request(t, test.method, test.path, enterprise, nil)
-		res.wantHeaders(t)
-		if res.status != test.status || string(res.body) != test.body || res.err != nil {
-			t.Errorf("%s %s: status %d, %q, %v", test.method, test.path, res.status, res.body, res.err)
+		for _, test := range tests {
+			res := r.request(t, test.method, test.path, enterprise, nil)
+			res.wantHeaders(t)
+			if res.status != test.status || string(res.body) != test.body || res.err != nil {
+				t.Errorf("%s %s: status %d, %q, %v", test.method, test.path, res.status, res.body, res.err)
+			}
+			if got := res.header.Get("Location"); (got == "/elsewhere") != (test.status == 302) {
+				t.Errorf("%s %s: Location is %q", test.method, test.path, got)
+			}
+			if got := res.number(t, contract.HeaderLimit); got != 600 {
+				t.Errorf("%s %s: limit is %d, want 600", test.method, test.path, got)
+			}
+			if res.header.Get("ETag") != `"v1"` || res.header.Get("Retry-After") != "7" {
+				t.Errorf("%s %s: headers are %v", test.method, test.path, res.header)
+			}
 		}
-		if got := res.header.Get("Location"); (got == "/elsewhere") != (test.status == 302) {
-			t.Errorf("%s %s: Location is %q", test.method, test.path, got)
-		}
-		if got := res.number(t, contract.HeaderLimit); got != 600 {
-			t.Errorf("%s %s: limit is %d, want 600", test.method, test.path, got)
-		}
-		if res.header.Get("ETag") != `"v1"` || res.header.Get("Retry-After") != "7" {
-			t.Errorf("%s %s: headers are %v", test.method, test.path, res.header)
-		}
-	}
+	})
 }
 
 func TestUpstreamErrors(t *testing.T) {
@@ -185,7 +194,7 @@ func TestUpstreamErrors(t *testing.T) {
 		{"run", "RUN", 422, "", "bad", contract.ValidationError},
 	}
 	for _, test := range tests {
-		t.Run(test.name, func(t *testing.T) {
+		runInBubble(t, test.name, func(t *testing.T) {
 			r := newRig(t, setup{upstream: func(w http.ResponseWriter, _ *http.Request) {
 				w.Header().Set("Content-Type", "text/x-own")
 				w.Header().Set("Www-Authenticate", "Bearer")
@@ -233,138 +242,146 @@ func TestUpstreamErrors(t *testing.T) {
 // HTTP clients act by themselves on some statuses that the contract lacks. At a 416 a download that is resumed knows that
 // it has all.
 func TestStatusesForHTTPClientsStay(t *testing.T) {
-	const own = `{"success":false,"error":"invalid_request","message":"own words"}`
-	r := newRig(t, setup{upstream: func(w http.ResponseWriter, r *http.Request) {
-		switch r.URL.Path {
-		case "/range":
-			http.ServeContent(w, r, "x.bin", time.Time{}, strings.NewReader("12345"))
-		case "/match":
-			http.Error(w, "a stack", http.StatusPreconditionFailed)
-		case "/expect":
-			w.WriteHeader(http.StatusExpectationFailed)
-			io.WriteString(w, own)
+	racetest.Bubble(t, func(t *testing.T) {
+		const own = `{"success":false,"error":"invalid_request","message":"own words"}`
+		r := newRig(t, setup{upstream: func(w http.ResponseWriter, r *http.Request) {
+			switch r.URL.Path {
+			case "/range":
+				http.ServeContent(w, r, "x.bin", time.Time{}, strings.NewReader("12345"))
+			case "/match":
+				http.Error(w, "a stack", http.StatusPreconditionFailed)
+			case "/expect":
+				w.WriteHeader(http.StatusExpectationFailed)
+				io.WriteString(w, own)
+			}
+		}})
+		for _, test := range []struct {
+			method, path string
+			status       int
+			size         string
+		}{
+			{"GET", "/range", 416, "bytes */5"}, {"HEAD", "/range", 416, "bytes */5"}, {"GET", "/match", 412, ""}, {"GET", "/expect", 417, ""},
+		} {
+			res := r.request(t, test.method, test.path, pro, nil, header{"Range", "bytes=5-"})
+			res.wantHeaders(t)
+			body, ok := contract.ParseBody(res.body)
+			if res.status != test.status || res.header.Get("Content-Range") != test.size ||
+				test.method != "HEAD" && (!ok || body.Error != contract.InvalidRequest) || (test.path == "/expect") != (string(res.body) == own) {
+				t.Errorf("%s %s: status %d, Content-Range %q, %q", test.method, test.path, res.status, res.header.Get("Content-Range"), res.body)
+			}
 		}
-	}})
-	for _, test := range []struct {
-		method, path string
-		status       int
-		size         string
-	}{
-		{"GET", "/range", 416, "bytes */5"}, {"HEAD", "/range", 416, "bytes */5"}, {"GET", "/match", 412, ""}, {"GET", "/expect", 417, ""},
-	} {
-		res := r.request(t, test.method, test.path, pro, nil, header{"Range", "bytes=5-"})
-		res.wantHeaders(t)
-		body, ok := contract.ParseBody(res.body)
-		if res.status != test.status || res.header.Get("Content-Range") != test.size ||
-			test.method != "HEAD" && (!ok || body.Error != contract.InvalidRequest) || (test.path == "/expect") != (string(res.body) == own) {
-			t.Errorf("%s %s: status %d, Content-Range %q, %q", test.method, test.path, res.status, res.header.Get("Content-Range"), res.body)
-		}
-	}
+	})
 }
 
 // The gateway does not add a Content-Type to a response without one.
 func TestAnswerWithoutAType(t *testing.T) {
-	r := newRig(t, setup{at: answering(t, "HTTP/1.1 200 OK\r\nContent-Length: 6\r\n\r\n<html>")})
-	res := r.request(t, "GET", "/", free, nil)
-	if got := res.header.Values("Content-Type"); string(res.body) != "<html>" || len(got) != 0 {
-		t.Errorf("body %q, Content-Type %q", res.body, got)
-	}
+	racetest.Bubble(t, func(t *testing.T) {
+		r := newRig(t, setup{raw: "HTTP/1.1 200 OK\r\nContent-Length: 6\r\n\r\n<html>"})
+		res := r.request(t, "GET", "/", free, nil)
+		if got := res.header.Values("Content-Type"); string(res.body) != "<html>" || len(got) != 0 {
+			t.Errorf("body %q, Content-Type %q", res.body, got)
+		}
+	})
 }
 
 func TestRetryAfterOfTheUpstreamStays(t *testing.T) {
-	r := newRig(t, setup{upstream: func(w http.ResponseWriter, _ *http.Request) {
-		w.Header().Set("Retry-After", "99")
-		http.Error(w, "busy", http.StatusServiceUnavailable)
-	}})
-	res := r.request(t, "GET", "/", free, nil)
-	res.wantError(t, contract.ServiceUnavailable)
-	if got := res.header.Get("Retry-After"); got != "99" {
-		t.Errorf("Retry-After is %s, want the upstream's", got)
-	}
+	racetest.Bubble(t, func(t *testing.T) {
+		r := newRig(t, setup{upstream: func(w http.ResponseWriter, _ *http.Request) {
+			w.Header().Set("Retry-After", "99")
+			http.Error(w, "busy", http.StatusServiceUnavailable)
+		}})
+		res := r.request(t, "GET", "/", free, nil)
+		res.wantError(t, contract.ServiceUnavailable)
+		if got := res.header.Get("Retry-After"); got != "99" {
+			t.Errorf("Retry-After is %s, want the upstream's", got)
+		}
+	})
 }
 
 func TestUpstreamDown(t *testing.T) {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	l.Close()
-	r := newRig(t, setup{at: "http://" + l.Addr().String()})
-	res := r.request(t, "POST", "/run", free, strings.NewReader("x"))
-	res.wantError(t, contract.UpstreamError)
-	if n := r.inUse(t, free); n != 0 {
-		t.Errorf("%d runs in use", n)
-	}
-	if log := r.logs.String(); !strings.Contains(log, res.header.Get(contract.HeaderRequestID)) || r.logs.count("upstream failed") != 1 {
-		t.Errorf("log is %s", log)
-	}
-	for range 20 { // an outage is no line for each request
-		r.request(t, "GET", "/", enterprise, nil).wantError(t, contract.UpstreamError)
-	}
-	if n := r.logs.count("upstream failed"); n != 1 {
-		t.Errorf("%d lines", n)
-	}
+	racetest.Bubble(t, func(t *testing.T) {
+		r := newRig(t, setup{at: nowhere})
+		res := r.request(t, "POST", "/run", free, strings.NewReader("x"))
+		res.wantError(t, contract.UpstreamError)
+		if n := r.inUse(t, free); n != 0 {
+			t.Errorf("%d runs in use", n)
+		}
+		if log := r.logs.String(); !strings.Contains(log, res.header.Get(contract.HeaderRequestID)) || r.logs.count("upstream failed") != 1 {
+			t.Errorf("log is %s", log)
+		}
+		for range 20 { // an outage is no line for each request
+			r.request(t, "GET", "/", enterprise, nil).wantError(t, contract.UpstreamError)
+		}
+		if n := r.logs.count("upstream failed"); n != 1 {
+			t.Errorf("%d lines", n)
+		}
+	})
 }
 
 // The log says what to do when --upstream has the wrong scheme, or a certificate of an authority that is not trusted.
 func TestUpstreamWithAnotherScheme(t *testing.T) {
-	encrypted := httptest.NewUnstartedServer(http.NotFoundHandler())
-	encrypted.Config.ErrorLog = log.New(io.Discard, "", 0)
-	encrypted.StartTLS()
-	defer encrypted.Close()
-	plain := httptest.NewServer(http.NotFoundHandler())
-	defer plain.Close()
-	for at, remedy := range map[string]string{
-		encrypted.URL: "in SSL_CERT_FILE)",
-		"https://" + plain.Listener.Addr().String(): "write http:// in --upstream)",
-	} {
-		r := newRig(t, setup{at: at})
-		r.request(t, "GET", "/", pro, nil).wantError(t, contract.UpstreamError)
-		if !strings.Contains(r.logs.String(), remedy) {
-			t.Errorf("%s: the log lacks %q:\n%s", at, remedy, r.logs)
+	racetest.Bubble(t, func(t *testing.T) {
+		network := newMemoryNetwork(t)
+		encrypted, plain := newUpstream(t, network, http.NotFound), newUpstream(t, network, http.NotFound)
+		encrypted.Config.ErrorLog = log.New(io.Discard, "", 0)
+		encrypted.StartTLS()
+		plain.Start()
+		for at, remedy := range map[string]string{
+			encrypted.URL: "in SSL_CERT_FILE)",
+			"https://" + plain.Listener.Addr().String(): "write http:// in --upstream)",
+		} {
+			r := newRig(t, setup{network: network, at: at})
+			r.request(t, "GET", "/", pro, nil).wantError(t, contract.UpstreamError)
+			if !strings.Contains(r.logs.String(), remedy) {
+				t.Errorf("%s: the log lacks %q:\n%s", at, remedy, r.logs)
+			}
 		}
-	}
+	})
 }
 
 func TestUploadThatGrowsTooLarge(t *testing.T) {
-	got := make(chan int64, 1)
-	r := newRig(t, setup{upstream: func(_ http.ResponseWriter, r *http.Request) {
-		n, err := io.Copy(io.Discard, r.Body)
-		if err != nil {
-			n = -1
-		}
-		got <- n
-	}})
-	for size, want := range map[int]int64{1024: 1024, 1025: -1, 1 << 20: -1} {
-		for path, key := range map[string]string{"/run": free, "/public": ""} {
-			// A reader of another type than those that net/http knows has no length.
-			body := io.MultiReader(strings.NewReader(strings.Repeat("x", size)))
-			res := r.request(t, "POST", path, key, body)
-			if want < 0 {
-				res.wantError(t, contract.PayloadTooLarge)
-			} else if res.status != 200 {
-				t.Errorf("%d bytes: status %d, %s", size, res.status, res.body)
+	racetest.Bubble(t, func(t *testing.T) {
+		got := make(chan int64, 1)
+		r := newRig(t, setup{upstream: func(_ http.ResponseWriter, r *http.Request) {
+			n, err := io.Copy(io.Discard, r.Body)
+			if err != nil {
+				n = -1
 			}
-			if n := <-got; n != want {
-				t.Errorf("%d bytes: the upstream got %d, want %d", size, n, want)
+			got <- n
+		}})
+		for size, want := range map[int]int64{1024: 1024, 1025: -1, 1 << 20: -1} {
+			for path, key := range map[string]string{"/run": free, "/public": ""} {
+				// A reader of another type than those that net/http knows has no length.
+				body := io.MultiReader(strings.NewReader(strings.Repeat("x", size)))
+				res := r.request(t, "POST", path, key, body)
+				if want < 0 {
+					res.wantError(t, contract.PayloadTooLarge)
+				} else if res.status != 200 {
+					t.Errorf("%d bytes: status %d, %s", size, res.status, res.body)
+				}
+				if n := <-got; n != want {
+					t.Errorf("%d bytes: the upstream got %d, want %d", size, n, want)
+				}
 			}
 		}
-	}
-	if n := r.inUse(t, free); n != 0 {
-		t.Errorf("%d runs in use", n)
-	}
+		if n := r.inUse(t, free); n != 0 {
+			t.Errorf("%d runs in use", n)
+		}
+	})
 }
 
 func TestUploadThatIsBroken(t *testing.T) {
-	r := newRig(t, setup{upstream: func(_ http.ResponseWriter, r *http.Request) { io.Copy(io.Discard, r.Body) }})
-	conn := r.dial(t)
-	fmt.Fprintf(conn, "POST /run HTTP/1.1\r\nHost: x\r\nAuthorization: Bearer %s\r\nTransfer-Encoding: chunked\r\n\r\nnonsense\r\n", free)
-	res, err := http.ReadResponse(bufio.NewReader(conn), nil)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer res.Body.Close()
-	b, _ := io.ReadAll(res.Body)
-	result{status: res.StatusCode, header: res.Header, body: b}.wantError(t, contract.InvalidRequest)
-	r.waitInUse(t, free, 0)
+	racetest.Bubble(t, func(t *testing.T) {
+		r := newRig(t, setup{upstream: func(_ http.ResponseWriter, r *http.Request) { io.Copy(io.Discard, r.Body) }})
+		conn := r.dial(t)
+		fmt.Fprintf(conn, "POST /run HTTP/1.1\r\nHost: x\r\nAuthorization: Bearer %s\r\nTransfer-Encoding: chunked\r\n\r\nnonsense\r\n", free)
+		res, err := http.ReadResponse(bufio.NewReader(conn), nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer res.Body.Close()
+		b, _ := io.ReadAll(res.Body)
+		result{status: res.StatusCode, header: res.Header, body: b}.wantError(t, contract.InvalidRequest)
+		r.waitInUse(t, free, 0)
+	})
 }

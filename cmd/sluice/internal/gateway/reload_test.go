@@ -8,11 +8,14 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/overten/sluice/client"
 	"github.com/overten/sluice/client/clienttest"
 	"github.com/overten/sluice/cmd/sluice/internal/gateway"
+	"github.com/overten/sluice/internal/filewatch"
+	"github.com/overten/sluice/internal/racetest"
 	"github.com/overten/sluice/limiter/contract"
 	"github.com/overten/sluice/limiter/policy"
 )
@@ -66,140 +69,161 @@ func (f *followed) write(t *testing.T, name, text string) {
 	}
 }
 
-// until polls until done returns true.
-func until(t *testing.T, what string, done func() bool) {
+// hangUp sends SIGHUP, and returns when the gateway has handled it.
+func (f *followed) hangUp() {
+	f.hangups <- syscall.SIGHUP
+	synctest.Wait()
+}
+
+// awaitPolls waits for the two polls that notice a changed file: the second sees that it is no
+// longer being written.
+func (f *followed) awaitPolls() {
+	time.Sleep(2 * filewatch.Interval)
+	synctest.Wait()
+}
+
+// wantChanges requires that the gateway has applied n new configurations.
+func (f *followed) wantChanges(t *testing.T, n int) {
 	t.Helper()
-	tick := time.NewTicker(5 * time.Millisecond)
-	defer tick.Stop()
-	deadline := time.After(20 * time.Second)
-	for !done() {
-		select {
-		case <-tick.C:
-		case <-deadline:
-			t.Fatalf("%s: not within 20 s", what)
-		}
-	}
+	f.logs.want(t, "the configuration has changed", n)
 }
 
 // A customer becomes enterprise while the gateway serves, then the route is closed.
 func TestPolicyAndRoutesAreReadAgain(t *testing.T) {
-	f := follow(t, setup{})
-	f.request(t, "GET", "/templates", pro, nil).wantError(t, contract.Forbidden)
-	f.write(t, "policy.yaml", followedPolicy+listed(enterprise, "enterprise")+listed(pro, "enterprise"))
-	until(t, "the new policy", func() bool { return f.logs.count("the configuration has changed") == 1 })
-	if res := f.request(t, "GET", "/templates", pro, nil); res.status != http.StatusOK {
-		t.Errorf("the new customer: status %d, %s", res.status, res.body)
-	}
-	f.write(t, "gateway.yaml", strings.Replace(followedConfig, "[enterprise]", "[pro]", 1))
-	until(t, "the new routes", func() bool { return f.logs.count("the configuration has changed") == 2 })
-	f.request(t, "GET", "/templates", pro, nil).wantError(t, contract.Forbidden)
+	racetest.Bubble(t, func(t *testing.T) {
+		f := follow(t, setup{})
+		f.request(t, "GET", "/templates", pro, nil).wantError(t, contract.Forbidden)
+		f.write(t, "policy.yaml", followedPolicy+listed(enterprise, "enterprise")+listed(pro, "enterprise"))
+		f.awaitPolls()
+		f.wantChanges(t, 1)
+		if res := f.request(t, "GET", "/templates", pro, nil); res.status != http.StatusOK {
+			t.Errorf("the new customer: status %d, %s", res.status, res.body)
+		}
+		f.write(t, "gateway.yaml", strings.Replace(followedConfig, "[enterprise]", "[pro]", 1))
+		f.awaitPolls()
+		f.wantChanges(t, 2)
+		f.request(t, "GET", "/templates", pro, nil).wantError(t, contract.Forbidden)
+	})
 }
 
 // A request keeps the configuration that it began with.
 func TestReloadLeavesRequestsUnderWayAlone(t *testing.T) {
-	started, finish := make(chan struct{}), make(chan struct{})
-	f := follow(t, setup{upstream: func(w http.ResponseWriter, _ *http.Request) {
-		close(started)
-		<-finish
-		w.WriteHeader(http.StatusNotFound) // the gateway writes the body
-	}})
-	answer := make(chan result)
-	go func() { answer <- f.request(t, "GET", "/", pro, nil) }()
-	<-started
-	f.write(t, "gateway.yaml", followedConfig+"refusals: {not_found: {message: New words.}}\n")
-	f.hangups <- syscall.SIGHUP
-	until(t, "the new words", func() bool { return f.logs.count("the configuration has changed") == 1 })
-	close(finish)
-	if res := <-answer; res.status != http.StatusNotFound || strings.Contains(string(res.body), "New words.") {
-		t.Errorf("status %d, %s", res.status, res.body)
-	}
+	racetest.Bubble(t, func(t *testing.T) {
+		started, finish := make(chan struct{}), make(chan struct{})
+		f := follow(t, setup{upstream: func(w http.ResponseWriter, _ *http.Request) {
+			close(started)
+			<-finish
+			w.WriteHeader(http.StatusNotFound) // the gateway writes the body
+		}})
+		answer := make(chan result)
+		go func() { answer <- f.request(t, "GET", "/", pro, nil) }()
+		<-started
+		f.write(t, "gateway.yaml", followedConfig+"refusals: {not_found: {message: New words.}}\n")
+		f.hangUp()
+		f.wantChanges(t, 1)
+		close(finish)
+		if res := <-answer; res.status != http.StatusNotFound || strings.Contains(string(res.body), "New words.") {
+			t.Errorf("status %d, %s", res.status, res.body)
+		}
+	})
 }
 
 // A configuration with a mistake is refused as a whole, and so is a file that a full disk has left empty.
 func TestABadConfigurationIsRefused(t *testing.T) {
-	f := follow(t, setup{})
-	for i, bad := range []string{"routes: [{patern: /}]", "", "policy: missing.yaml", "policy: [a]"} {
-		f.write(t, "gateway.yaml", bad)
-		f.hangups <- syscall.SIGHUP
-		until(t, bad, func() bool { return f.logs.count("the new configuration is refused") > i })
-		f.request(t, "GET", "/templates", pro, nil).wantError(t, contract.Forbidden)
-	}
-	f.write(t, "gateway.yaml", followedConfig)
-	f.hangups <- syscall.SIGHUP
-	until(t, "the old file", func() bool { return f.logs.count("the configuration means what it meant") == 1 })
+	racetest.Bubble(t, func(t *testing.T) {
+		f := follow(t, setup{})
+		for i, bad := range []string{"routes: [{patern: /}]", "", "policy: missing.yaml", "policy: [a]"} {
+			f.write(t, "gateway.yaml", bad)
+			f.hangUp()
+			f.logs.want(t, "the new configuration is refused", i+1)
+			f.request(t, "GET", "/templates", pro, nil).wantError(t, contract.Forbidden)
+		}
+		f.write(t, "gateway.yaml", followedConfig)
+		f.hangUp()
+		f.logs.want(t, "the configuration means what it meant", 1)
+	})
 }
 
 // The settings of the client for the nodes stay until a restart. The rest of the file is applied.
 func TestWhatNeedsARestartIsRefused(t *testing.T) {
-	f := follow(t, setup{})
-	f.write(t, "gateway.yaml", strings.Replace(followedConfig, ":7070", ":7071\nfail: open\ntimeout: 1s", 1)+"cors: {origins: [\"*\"]}\n")
-	f.hangups <- syscall.SIGHUP
-	until(t, "the warning", func() bool { return f.logs.count("some new values are refused until the gateway restarts") == 1 })
-	if f.logs.count("the configuration has changed") != 1 || !strings.Contains(f.logs.String(), `"fields":"limiter, fail, timeout"`) {
-		t.Errorf("the log is\n%s", f.logs)
-	}
+	racetest.Bubble(t, func(t *testing.T) {
+		f := follow(t, setup{})
+		f.write(t, "gateway.yaml", strings.Replace(followedConfig, ":7070", ":7071\nfail: open\ntimeout: 1s", 1)+"cors: {origins: [\"*\"]}\n")
+		f.hangUp()
+		f.logs.want(t, "some new values are refused until the gateway restarts", 1)
+		if f.logs.count("the configuration has changed") != 1 || !strings.Contains(f.logs.String(), `"fields":"limiter, fail, timeout"`) {
+			t.Errorf("the log is\n%s", f.logs)
+		}
+	})
 }
 
 // A reload keeps the gateway's own counts of addresses.
 func TestReloadForgetsNoAddress(t *testing.T) {
-	f := follow(t, setup{})
-	const open = "policy: policy.yaml\nanonymous: {tier: low}\nroutes: [{pattern: /, public: true}]\n"
-	withLow := strings.Replace(followedPolicy, "tiers:\n", "tiers:\n  low: {windows: [{limit: 2}]}\n", 1) + listed(pro, "pro")
-	f.write(t, "policy.yaml", withLow) // the node has no such tier
-	f.write(t, "gateway.yaml", open)
-	f.hangups <- syscall.SIGHUP
-	until(t, "the tier", func() bool { return f.logs.count("the configuration has changed") == 1 })
-	for range 2 {
-		if res := f.request(t, "GET", "/", "", nil); res.status != http.StatusOK {
-			t.Fatalf("status %d, %s", res.status, res.body)
+	racetest.Bubble(t, func(t *testing.T) {
+		f := follow(t, setup{})
+		const open = "policy: policy.yaml\nanonymous: {tier: low}\nroutes: [{pattern: /, public: true}]\n"
+		withLow := strings.Replace(followedPolicy, "tiers:\n", "tiers:\n  low: {windows: [{limit: 2}]}\n", 1) + listed(pro, "pro")
+		f.write(t, "policy.yaml", withLow) // the node has no such tier
+		f.write(t, "gateway.yaml", open)
+		f.hangUp()
+		f.wantChanges(t, 1)
+		for range 2 {
+			if res := f.request(t, "GET", "/", "", nil); res.status != http.StatusOK {
+				t.Fatalf("status %d, %s", res.status, res.body)
+			}
 		}
-	}
-	f.write(t, "gateway.yaml", open+"sync_ceiling: 10s\n")
-	f.hangups <- syscall.SIGHUP
-	until(t, "the ceiling", func() bool { return f.logs.count("the configuration has changed") == 2 })
-	f.request(t, "GET", "/", "", nil).wantError(t, contract.RateLimitExceeded)
+		f.write(t, "gateway.yaml", open+"sync_ceiling: 10s\n")
+		f.hangUp()
+		f.wantChanges(t, 2)
+		f.request(t, "GET", "/", "", nil).wantError(t, contract.RateLimitExceeded)
+	})
 }
 
 // A route without limits needs no node, and keeps the rest of its rules.
 func TestUnlimitedRoute(t *testing.T) {
-	down := clienttest.New(t)
-	down.SetDown(true)
-	r := newRig(t, setup{
-		limiter: func(*client.Client) gateway.Limiter { return down.Client() },
-		config: func(c *gateway.Config) {
-			c.Routes = []gateway.Route{
-				{Pattern: "GET /health", Public: true, Unlimited: true},
-				{Pattern: "GET /mine", Unlimited: true, Tiers: []string{"pro"}},
+	racetest.Bubble(t, func(t *testing.T) {
+		down := clienttest.New(t)
+		down.SetDown(true)
+		r := newRig(t, setup{
+			limiter: func(*client.Client) gateway.Limiter { return down.Client() },
+			config: func(c *gateway.Config) {
+				c.Routes = []gateway.Route{
+					{Pattern: "GET /health", Public: true, Unlimited: true},
+					{Pattern: "GET /mine", Unlimited: true, Tiers: []string{"pro"}},
+				}
+			},
+		})
+		for i := range 100 {
+			if res := r.request(t, "GET", "/health", "", nil); res.status != http.StatusOK {
+				t.Fatalf("probe %d: status %d, %s", i, res.status, res.body)
+			} else if i == 0 {
+				res.wantHeaders(t)
 			}
-		},
-	})
-	for i := range 100 {
-		if res := r.request(t, "GET", "/health", "", nil); res.status != http.StatusOK {
-			t.Fatalf("probe %d: status %d, %s", i, res.status, res.body)
-		} else if i == 0 {
-			res.wantHeaders(t)
 		}
-	}
-	if res := r.request(t, "GET", "/mine", pro, nil); res.status != http.StatusOK {
-		t.Errorf("with a key: status %d, %s", res.status, res.body)
-	}
-	r.request(t, "GET", "/mine", "", nil).wantError(t, contract.InvalidAPIKey)
-	r.request(t, "GET", "/mine", suspended, nil).wantError(t, contract.Forbidden)
-	r.request(t, "GET", "/mine", free, nil).wantError(t, contract.Forbidden)
-	if asked := down.Requests(); len(asked) != 0 {
-		t.Errorf("the limiter was asked %+v", asked)
-	}
+		if res := r.request(t, "GET", "/mine", pro, nil); res.status != http.StatusOK {
+			t.Errorf("with a key: status %d, %s", res.status, res.body)
+		}
+		r.request(t, "GET", "/mine", "", nil).wantError(t, contract.InvalidAPIKey)
+		r.request(t, "GET", "/mine", suspended, nil).wantError(t, contract.Forbidden)
+		r.request(t, "GET", "/mine", free, nil).wantError(t, contract.Forbidden)
+		if asked := down.Requests(); len(asked) != 0 {
+			t.Errorf("the limiter was asked %+v", asked)
+		}
+	})
 }
 
 // Responses without a decision show the last known numbers of a key, also after a new customer was added.
 func TestReloadKeepsTheLastKnownNumbers(t *testing.T) {
-	f := follow(t, setup{})
-	f.request(t, "GET", "/", pro, nil)
-	f.write(t, "policy.yaml", followedPolicy+listed(enterprise, "enterprise")+listed(free, "pro"))
-	until(t, "the new policy", func() bool { return f.logs.count("the configuration has changed") == 1 })
-	_ = f.client.Close()
-	res := f.request(t, "GET", "/", pro, nil)
-	if res.wantError(t, contract.ServiceUnavailable); res.number(t, contract.HeaderRemaining) != 59 {
-		t.Error(res.header)
-	}
+	racetest.Bubble(t, func(t *testing.T) {
+		f := follow(t, setup{})
+		f.request(t, "GET", "/", pro, nil)
+		f.write(t, "policy.yaml", followedPolicy+listed(enterprise, "enterprise")+listed(free, "pro"))
+		f.awaitPolls()
+		f.wantChanges(t, 1)
+		_ = f.client.Close()
+		res := f.request(t, "GET", "/", pro, nil)
+		if res.wantError(t, contract.ServiceUnavailable); res.number(t, contract.HeaderRemaining) != 59 {
+			t.Error(res.header)
+		}
+	})
 }

@@ -1,18 +1,21 @@
 package gateway_test
 
 import (
+	"cmp"
 	"context"
-	"crypto/rand"
+	"fmt"
 	"io"
 	"log/slog"
+	"net"
 	"net/http"
-	"net/http/httptest"
 	"net/http/httptrace"
 	"net/textproto"
 	"net/url"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"go.uber.org/goleak"
@@ -20,10 +23,11 @@ import (
 
 	"github.com/overten/sluice/client"
 	"github.com/overten/sluice/cmd/sluice/internal/gateway"
+	"github.com/overten/sluice/internal/memnet"
 	"github.com/overten/sluice/internal/testlog"
+	"github.com/overten/sluice/internal/testwait"
 	"github.com/overten/sluice/limiter/contract"
 	"github.com/overten/sluice/limiter/policy"
-	"github.com/overten/sluice/server"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -65,28 +69,54 @@ keys:
 	return p
 }
 
-// A rig is a gateway between an upstream and a node, all over real connections.
+// A rig is a gateway between an upstream and a node. By default it runs on a network in memory,
+// and the test must be in a bubble:
+//
+//	racetest.Bubble(t, func(t *testing.T) {
+//		r := newRig(t, setup{})
+//		r.request(t, "GET", "/", free, nil)
+//	})
+//
+// Timeouts take no real time there, so keep their defaults and assert exact durations. A bubble
+// cannot have subtests: give each case its own with runInBubble. Make channels inside the bubble.
+//
+// A test about what the kernel does sets network to loopback{} and uses no bubble. It may assert
+// the order of events, but no duration.
 type rig struct {
-	url     string
-	gateway *gateway.Gateway
-	node    string         // its address
-	client  *client.Client // of the node
-	logs    *logs
+	url       string
+	gateway   *gateway.Gateway
+	network   network
+	transport *http.Transport // to the gateway; it doesn't decompress responses
+	node      string          // its address
+	client    *client.Client  // of the node
+	logs      *logs
+	probes    atomic.Int64 // makes run IDs unique
 }
 
 // A setup is what a test may choose. What it leaves out is chosen for it.
 type setup struct {
+	network  network        // nil: a new one in memory
 	node     *policy.Policy // nil: the gateway's
 	config   func(*gateway.Config)
 	limiter  func(*client.Client) gateway.Limiter
 	release  func()           // runs before each call of Release
 	upstream http.HandlerFunc // nil: 200 with the body "fine"
+	raw      string           // what the upstream sends, instead of a handler: see startRawUpstream
 	at       string           // the upstream's URL, instead of a handler
 	unserved bool             // do not serve the gateway
 }
 
+// nowhere is a URL at which nothing listens on a network in memory.
+const nowhere = "http://127.0.0.1:1"
+
+// syncCeiling is the sync ceiling of a rig, unless the test sets another.
+var syncCeiling = gateway.DefaultConfig().SyncCeiling
+
 func newRig(t testing.TB, s setup) *rig {
 	t.Helper()
+	if s.network == nil {
+		s.network = newMemoryNetwork(t)
+	}
 	cfg := gateway.DefaultConfig()
 	cfg.Policy = testPolicy(t, "")
 	cfg.Anonymous.Tier = "anonymous"
@@ -100,17 +130,23 @@ func newRig(t testing.TB, s setup) *rig {
 	if s.config != nil {
 		s.config(&cfg)
 	}
-	r := &rig{logs: &logs{}}
+	r := &rig{network: s.network, logs: &logs{}}
+	r.transport = &http.Transport{DialContext: r.network.DialContext, DisableCompression: true}
 	log := slog.New(slog.NewJSONHandler(r.logs, &slog.HandlerOptions{Level: slog.LevelDebug}))
-	r.client, r.node = newNode(t, s, cfg.Policy, log)
+	r.node = startNode(t, r.network, cmp.Or(s.node, cfg.Policy), log)
+	r.connect(t, s.release, log)
 
 	target := s.at
-	if target == "" {
+	switch {
+	case target != "":
+	case s.raw != "":
+		target = startRawUpstream(t, r.network, s.raw)
+	default:
 		if s.upstream == nil {
 			s.upstream = func(w http.ResponseWriter, _ *http.Request) { io.WriteString(w, "fine") }
 		}
-		upstream := httptest.NewServer(s.upstream)
-		t.Cleanup(upstream.Close)
+		upstream := newUpstream(t, r.network, s.upstream)
+		upstream.Start()
 		target = upstream.URL
 	}
 	u, err := url.Parse(target)
@@ -124,53 +160,80 @@ func newRig(t testing.TB, s setup) *rig {
 	if r.gateway, err = gateway.New(cfg, u, limiter, log); err != nil {
 		t.Fatal(err)
 	}
+	if _, ok := r.network.(*memnet.Network); ok {
+		r.gateway.DialUpstreamWith(r.network.DialContext)
+	}
 	if !s.unserved {
 		r.serve(t)
 	}
 	return r
 }
 
-// serve serves the gateway until the test ends.
-func (r *rig) serve(t testing.TB) {
+// serve serves the gateway until stop is called or the test ends. done delivers what Serve
+// returned, and is then closed.
+func (r *rig) serve(t testing.TB) (stop func(), done <-chan error) {
 	t.Helper()
-	srv := httptest.NewUnstartedServer(nil)
-	l := srv.Listener
+	l := listen(t, r.network)
 	ctx, stop := context.WithCancel(context.Background())
-	done := make(chan error, 1)
-	go func() { done <- r.gateway.Serve(ctx, l) }()
+	served := make(chan error, 1)
+	go func() {
+		defer close(served)
+		served <- r.gateway.Serve(ctx, l)
+	}()
 	r.url = "http://" + l.Addr().String()
 	t.Cleanup(func() {
-		transport.CloseIdleConnections()
+		r.transport.CloseIdleConnections()
 		stop()
-		<-done
+		<-served
 	})
+	return stop, served
 }
 
-// newNode starts a node, and returns a client of it with a long timeout, as the
-// machine may be busy.
-func newNode(t testing.TB, s setup, p *policy.Policy, log *slog.Logger) (*client.Client, string) {
+// address returns the gateway's host and port.
+func (r *rig) address() string {
+	_, address, _ := strings.Cut(r.url, "://")
+	return address
+}
+
+// dial opens a connection to the gateway that is closed when the test ends.
+func (r *rig) dial(t testing.TB) net.Conn {
 	t.Helper()
-	if s.node != nil {
-		p = s.node
-	}
-	node, err := server.Start(server.Config{GRPC: "127.0.0.1:0", Policy: p, MaxKeys: 10_000, Log: log})
+	conn, err := r.network.DialContext(t.Context(), "tcp", r.address())
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() { _ = node.Shutdown(context.Background()) })
+	t.Cleanup(func() { conn.Close() })
+	patience := testwait.Deadline
+	if inBubble() {
+		patience = 24 * time.Hour // longer than any timeout of the gateway
+	}
+	conn.SetDeadline(time.Now().Add(patience))
+	return conn
+}
+
+// connect sets r.client. release, if not nil, runs before each call of Release.
+func (r *rig) connect(t testing.TB, release func(), log *slog.Logger) {
+	t.Helper()
 	before := func(ctx context.Context, method string, req, res any, conn *grpc.ClientConn, call grpc.UnaryInvoker, opts ...grpc.CallOption) error {
-		if s.release != nil && strings.HasSuffix(method, "/Release") {
-			s.release()
+		if release != nil && strings.HasSuffix(method, "/Release") {
+			release()
 		}
 		return call(ctx, method, req, res, conn, opts...)
 	}
-	c, err := client.New(node.Addr(), client.WithTimeout(20*time.Second), client.WithLogger(log),
-		client.WithDialOptions(grpc.WithUnaryInterceptor(before)))
+	var err error
+	r.client, err = r.newClient(client.WithLogger(log), client.WithDialOptions(grpc.WithUnaryInterceptor(before)))
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() { _ = c.Close() })
-	return c, node.Addr()
+	t.Cleanup(func() { _ = r.client.Close() })
+}
+
+// newClient returns a client of the node, which the caller must close.
+func (r *rig) newClient(opts ...client.Option) (*client.Client, error) {
+	dial := grpc.WithContextDialer(func(ctx context.Context, address string) (net.Conn, error) {
+		return r.network.DialContext(ctx, "tcp", address)
+	})
+	return client.New(r.node, append(opts, client.WithTimeout(testwait.Deadline), client.WithDialOptions(dial))...)
 }
 
 // held returns how many runs key has, and leaves one more.
@@ -193,7 +256,7 @@ func (r *rig) inUse(t testing.TB, key string) uint32 {
 // probe starts a run if it can, and returns how many there were before.
 func (r *rig) probe(t testing.TB, key string) (uint32, *client.Lease) {
 	t.Helper()
-	g, err := r.client.Acquire(context.Background(), client.AcquireRequest{Key: key, RunID: "probe-" + rand.Text()})
+	g, err := r.client.Acquire(context.Background(), client.AcquireRequest{Key: key, RunID: fmt.Sprint("probe-", r.probes.Add(1))})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -203,25 +266,23 @@ func (r *rig) probe(t testing.TB, key string) (uint32, *client.Lease) {
 	return g.InUse - 1, g.Lease
 }
 
-// waitInUse waits until key has n runs, for what happens after a connection broke.
+// waitInUse waits until key has n runs, for what happens after a connection broke. In a bubble
+// no time passes.
 func (r *rig) waitInUse(t testing.TB, key string, n uint32) {
 	t.Helper()
-	ctx, stop := context.WithTimeout(context.Background(), 20*time.Second)
-	defer stop()
-	tick := time.NewTicker(5 * time.Millisecond)
-	defer tick.Stop()
-	for r.inUse(t, key) != n {
-		select {
-		case <-tick.C:
-		case <-ctx.Done():
-			t.Fatalf("%d runs in use, want %d", r.inUse(t, key), n)
+	if inBubble() {
+		synctest.Wait()
+		if got := r.inUse(t, key); got != n {
+			t.Fatalf("%d runs in use, want %d", got, n)
 		}
+		return
 	}
+	testwait.Until(t, fmt.Sprintf("%d runs are in use", n), func() bool { return r.inUse(t, key) == n })
 }
 
 // release ends a lease as a worker does that has a client of its own.
 func (r *rig) release(lease string) error {
-	c, err := client.New(r.node, client.WithTimeout(20*time.Second))
+	c, err := r.newClient()
 	if err != nil {
 		return err
 	}
@@ -274,16 +335,13 @@ func (r *rig) request(t testing.TB, method, path, key string, body io.Reader, he
 	for _, h := range headers {
 		req.Header[h.name] = append(req.Header[h.name], h.value)
 	}
-	return do(t, req)
+	return r.do(t, req)
 }
 
-// transport shows responses as they are.
-var transport = &http.Transport{DisableCompression: true}
-
 // do sends req and reads the response.
-func do(t testing.TB, req *http.Request) result {
+func (r *rig) do(t testing.TB, req *http.Request) result {
 	t.Helper()
-	res, err := transport.RoundTrip(req)
+	res, err := r.transport.RoundTrip(req)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -320,6 +378,8 @@ func (r result) wantError(t testing.TB, code contract.Code) contract.Body {
 	return body
 }
 
+var testsBegan = time.Now()
+
 // wantHeaders requires what every response has.
 func (r result) wantHeaders(t testing.TB) {
 	t.Helper()
@@ -327,8 +387,15 @@ func (r result) wantHeaders(t testing.TB) {
 	if limit < 1 || remaining < 0 || remaining > limit {
 		t.Errorf("status %d: limit %d, remaining %d", r.status, limit, remaining)
 	}
-	if in := r.number(t, contract.HeaderReset) - time.Now().Unix(); in < -1 || in > 61 {
-		t.Errorf("status %d: reset is in %d s", r.status, in)
+	now, earliest := time.Now().Unix(), testsBegan.Unix() // a real response may be of any age
+	if inBubble() {
+		earliest = now
+	}
+	if r.status == http.StatusRequestTimeout { // the headers date from when the request was admitted
+		earliest -= int64(syncCeiling.Seconds())
+	}
+	if reset := r.number(t, contract.HeaderReset); reset < earliest-1 || reset > now+61 {
+		t.Errorf("status %d: reset is in %d s", r.status, reset-now)
 	}
 	if ids := r.header.Values(contract.HeaderRequestID); len(ids) != 1 || !contract.ValidRequestID(ids[0]) {
 		t.Errorf("status %d: request ids are %q", r.status, ids)
@@ -345,3 +412,11 @@ type logs struct{ testlog.Log }
 
 // count returns how many lines have a message that begins so.
 func (l *logs) count(message string) int { return len(l.Lines(`"msg":"` + message)) }
+
+// want requires n lines with a message that begins so.
+func (l *logs) want(t testing.TB, message string, n int) {
+	t.Helper()
+	if got := l.count(message); got != n {
+		t.Fatalf("%q was logged %d times, want %d; the log is:\n%s", message, got, n, l)
+	}
+}

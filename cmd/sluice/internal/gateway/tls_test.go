@@ -11,10 +11,13 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/overten/sluice/cmd/sluice/internal/gateway"
+	"github.com/overten/sluice/internal/racetest"
 	"github.com/overten/sluice/internal/testlog"
+	"github.com/overten/sluice/internal/testwait"
 	"github.com/overten/sluice/limiter/contract"
 	"github.com/overten/sluice/server/secure"
 	"github.com/overten/sluice/server/secure/pkitest"
@@ -24,6 +27,8 @@ import (
 type secured struct {
 	*rig
 	trust *tls.Config
+	stop  func() // see rig.serve
+	done  <-chan error
 }
 
 func overTLS(t *testing.T, s setup) *secured {
@@ -37,31 +42,45 @@ func overTLS(t *testing.T, s setup) *secured {
 	s.unserved = true
 	r := newRig(t, s)
 	r.gateway.TLS = guard.TLS()
-	r.serve(t)
+	stop, done := r.serve(t)
 	r.url = strings.Replace(r.url, "http:", "https:", 1)
-	return &secured{r, ca.Client(nil)}
+	trust := ca.Client(nil)
+	trust.ServerName = "127.0.0.1"
+	return &secured{r, trust, stop, done}
 }
 
 // A visitor is a client with one protocol.
 type visitor struct {
 	*secured
-	transport *http.Transport
+	protocol string
 }
 
 // eachProtocol runs a test with clients of HTTP/1.1 and of HTTP/2.
-func eachProtocol(t *testing.T, s setup, test func(t *testing.T, v *visitor)) {
+var protocols = []string{"HTTP/1.1", "HTTP/2.0"}
+
+// eachProtocol runs a test for HTTP/1.1 and for HTTP/2, each in a bubble.
+func eachProtocol(t *testing.T, test func(t *testing.T, protocol string)) {
+	t.Helper()
+	for _, protocol := range protocols {
+		runInBubble(t, protocol, func(t *testing.T) { test(t, protocol) })
+	}
+}
+
+// eachProtocolOnSockets runs a test for HTTP/1.1 and for HTTP/2, each with a gateway on real sockets.
+func eachProtocolOnSockets(t *testing.T, s setup, test func(t *testing.T, v *visitor)) {
+	t.Helper()
+	s.network = loopback{}
+	for _, protocol := range protocols {
+		t.Run(protocol, func(t *testing.T) { test(t, visit(t, protocol, s)) })
+	}
+}
+
+// visit starts a gateway with TLS, and returns a client of it that speaks protocol.
+func visit(t *testing.T, protocol string, s setup) *visitor {
 	t.Helper()
 	r := overTLS(t, s)
-	for _, protocol := range []string{"HTTP/1.1", "HTTP/2.0"} {
-		t.Run(protocol, func(t *testing.T) {
-			v := &visitor{r, &http.Transport{TLSClientConfig: r.trust.Clone(), DisableCompression: true, ForceAttemptHTTP2: protocol == "HTTP/2.0"}}
-			defer v.transport.CloseIdleConnections()
-			if res := v.ask(t, "GET", "/public", "", nil); res.Proto != protocol {
-				t.Fatalf("the gateway speaks %s", res.Proto)
-			}
-			test(t, v)
-		})
-	}
+	r.transport.TLSClientConfig, r.transport.ForceAttemptHTTP2 = r.trust.Clone(), protocol == "HTTP/2.0"
+	return &visitor{r, protocol}
 }
 
 // ask sends a request, and closes the answer at the end of the test.
@@ -82,6 +101,9 @@ func (v *visitor) ask(t *testing.T, method, path, key string, body io.Reader, ch
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = res.Body.Close() })
+	if res.Proto != v.protocol {
+		t.Fatalf("the gateway speaks %s", res.Proto)
+	}
 	return res
 }
 
@@ -96,7 +118,7 @@ func (v *visitor) request(t *testing.T, method, path, key string, body io.Reader
 
 // Refusals, limits of uploads and headers are the same over TLS.
 func TestContractOverTLS(t *testing.T) {
-	eachProtocol(t, setup{upstream: func(w http.ResponseWriter, r *http.Request) {
+	eachProtocolOnSockets(t, setup{upstream: func(w http.ResponseWriter, r *http.Request) {
 		_, _ = io.Copy(io.Discard, r.Body)
 		fmt.Fprint(w, r.Header.Get("X-Forwarded-Proto"))
 	}}, func(t *testing.T, v *visitor) {
@@ -112,9 +134,9 @@ func TestContractOverTLS(t *testing.T) {
 		long := func(r *http.Request) { r.Header.Set("X-Long", strings.Repeat("x", 80<<10)) }
 		v.request(t, "GET", "/", enterprise, nil, long).wantError(t, contract.InvalidRequest)
 		for range 10 {
-			v.request(t, "GET", "/", unlisted+v.transportName(), nil)
+			v.request(t, "GET", "/", unlisted, nil)
 		}
-		denied := v.request(t, "GET", "/", unlisted+v.transportName(), nil)
+		denied := v.request(t, "GET", "/", unlisted, nil)
 		denied.wantError(t, contract.RateLimitExceeded)
 		if wait := denied.number(t, contract.HeaderRetryAfter); wait < 1 || wait > 60 {
 			t.Errorf("Retry-After is %d", wait)
@@ -122,23 +144,21 @@ func TestContractOverTLS(t *testing.T) {
 	})
 }
 
-// transportName is different for HTTP/1.1 and HTTP/2.
-func (v *visitor) transportName() string { return fmt.Sprint(v.transport.ForceAttemptHTTP2) }
-
 // A response can be sent while the upload is still arriving.
 func TestFullDuplexOverTLS(t *testing.T) {
-	eachProtocol(t, setup{upstream: func(w http.ResponseWriter, r *http.Request) {
-		client := http.NewResponseController(w)
-		_ = client.EnableFullDuplex()
-		b := make([]byte, 1)
-		for {
-			if _, err := io.ReadFull(r.Body, b); err != nil {
-				return
+	eachProtocol(t, func(t *testing.T, protocol string) {
+		v := visit(t, protocol, setup{upstream: func(w http.ResponseWriter, r *http.Request) {
+			client := http.NewResponseController(w)
+			_ = client.EnableFullDuplex()
+			b := make([]byte, 1)
+			for {
+				if _, err := io.ReadFull(r.Body, b); err != nil {
+					return
+				}
+				_, _ = w.Write(b)
+				_ = client.Flush()
 			}
-			_, _ = w.Write(b)
-			_ = client.Flush()
-		}
-	}}, func(t *testing.T, v *visitor) {
+		}})
 		body, upload := io.Pipe()
 		go func() { _, _ = io.WriteString(upload, "a") }()
 		res := v.ask(t, "POST", "/", enterprise, body)
@@ -160,15 +180,16 @@ func TestFullDuplexOverTLS(t *testing.T) {
 
 // An answer before the end of the upload arrives, and with HTTP/2 other requests of the connection go on.
 func TestEarlyAnswerOverTLS(t *testing.T) {
-	release := make(chan struct{})
-	eachProtocol(t, setup{upstream: func(w http.ResponseWriter, r *http.Request) {
-		_ = http.NewResponseController(w).EnableFullDuplex() // else it waits for the upload
-		if r.URL.Path == "/slow" {
-			_ = http.NewResponseController(w).Flush()
-			<-release
-		}
-		_, _ = io.WriteString(w, "done")
-	}}, func(t *testing.T, v *visitor) {
+	eachProtocol(t, func(t *testing.T, protocol string) {
+		release := make(chan struct{})
+		v := visit(t, protocol, setup{upstream: func(w http.ResponseWriter, r *http.Request) {
+			_ = http.NewResponseController(w).EnableFullDuplex() // else it waits for the upload
+			if r.URL.Path == "/slow" {
+				_ = http.NewResponseController(w).Flush()
+				<-release
+			}
+			_, _ = io.WriteString(w, "done")
+		}})
 		slow := v.ask(t, "GET", "/slow", enterprise, nil)
 		body, upload := io.Pipe()
 		defer upload.Close()
@@ -185,39 +206,36 @@ func TestEarlyAnswerOverTLS(t *testing.T) {
 
 // The ceiling ends what a client holds up, and frees its slot.
 func TestSyncCeilingOverTLS(t *testing.T) {
-	eachProtocol(t, setup{
-		config: func(c *gateway.Config) { c.SyncCeiling = shortCeiling },
-		upstream: func(w http.ResponseWriter, r *http.Request) {
-			if r.URL.Path == "/public" {
+	eachProtocol(t, func(t *testing.T, protocol string) {
+		v := visit(t, protocol, setup{upstream: func(w http.ResponseWriter, r *http.Request) {
+			if r.URL.RawQuery == "endless" {
+				flood(w, r)
 				return
 			}
-			if r.URL.RawQuery != "endless" {
-				_, _ = io.Copy(io.Discard, r.Body)
-				<-r.Context().Done()
-				return
-			}
-			for {
-				if _, err := w.Write(make([]byte, 1<<20)); err != nil {
-					return
-				}
-			}
-		},
-	}, func(t *testing.T, v *visitor) {
+			_, _ = io.Copy(io.Discard, r.Body)
+			<-r.Context().Done()
+		}})
 		body, upload := io.Pipe()
 		defer upload.Close()
 		go func() { _, _ = io.WriteString(upload, "half") }()
+		start := time.Now()
 		v.request(t, "POST", "/run", free, body).wantError(t, contract.SyncTimeoutUpgradeAsync)
+		wantElapsed(t, start, syncCeiling)
 		v.waitInUse(t, free, 0)
 
 		v.ask(t, "POST", "/run?endless", free, nil) // nobody reads the answer
-		v.waitInUse(t, free, 0)
+		want := syncCeiling + gateway.AnswerPatience
+		if protocol == "HTTP/1.1" {
+			want += 5 * time.Second // the failed write closes the connection, and crypto/tls tries this long to send its alert
+		}
+		v.wantSlotFreedAfter(t, free, want)
 	})
 }
 
 // A client that leaves frees its slot.
 func TestClientGoneOverTLS(t *testing.T) {
 	started := make(chan struct{})
-	eachProtocol(t, setup{upstream: func(_ http.ResponseWriter, r *http.Request) {
+	eachProtocolOnSockets(t, setup{upstream: func(_ http.ResponseWriter, r *http.Request) {
 		if r.URL.Path == "/run" {
 			started <- struct{}{}
 			<-r.Context().Done()
@@ -246,17 +264,16 @@ func TestClientGoneOverTLS(t *testing.T) {
 // tlsDial opens a connection with HTTP/1.1.
 func (s *secured) tlsDial(t *testing.T) *tls.Conn {
 	t.Helper()
-	conn, err := tls.Dial("tcp", strings.TrimPrefix(s.url, "https://"), s.trust)
-	if err != nil {
+	conn := tls.Client(s.dial(t), s.trust)
+	if err := conn.Handshake(); err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() { _ = conn.Close() })
 	return conn
 }
 
 // WebSockets are opened over HTTP/1.1, beside HTTP/2.
 func TestWebSocketOverTLS(t *testing.T) {
-	s := overTLS(t, setup{upstream: func(w http.ResponseWriter, _ *http.Request) {
+	s := overTLS(t, setup{network: loopback{}, upstream: func(w http.ResponseWriter, _ *http.Request) {
 		conn, rw := upgrade(t, w, "")
 		defer conn.Close()
 		line, _ := rw.ReadString('\n')
@@ -277,66 +294,84 @@ func TestWebSocketOverTLS(t *testing.T) {
 
 // Data that is not a request gets the contract's error, also from a client that does not speak TLS.
 func TestUnparsedRequestsOverTLS(t *testing.T) {
-	s := overTLS(t, setup{})
-	secured := s.tlsDial(t)
-	plain := (&rig{url: strings.Replace(s.url, "https:", "http:", 1)}).dial(t)
-	for name, conn := range map[string]io.ReadWriter{"nonsense\r\n\r\n": secured, "GET / HTTP/1.1\r\nHost: x\r\n\r\n": plain} {
-		io.WriteString(conn, name)
-		res, err := http.ReadResponse(bufio.NewReader(conn), nil)
-		if err != nil {
-			t.Fatalf("%q: %v", name, err)
+	racetest.Bubble(t, func(t *testing.T) {
+		s := overTLS(t, setup{})
+		secured := s.tlsDial(t)
+		plain := s.dial(t)
+		for name, conn := range map[string]io.ReadWriter{"nonsense\r\n\r\n": secured, "GET / HTTP/1.1\r\nHost: x\r\n\r\n": plain} {
+			io.WriteString(conn, name)
+			res, err := http.ReadResponse(bufio.NewReader(conn), nil)
+			if err != nil {
+				t.Fatalf("%q: %v", name, err)
+			}
+			b, _ := io.ReadAll(res.Body)
+			res.Body.Close()
+			result{status: res.StatusCode, header: res.Header, body: b}.wantError(t, contract.InvalidRequest)
 		}
-		b, _ := io.ReadAll(res.Body)
-		res.Body.Close()
-		result{status: res.StatusCode, header: res.Header, body: b}.wantError(t, contract.InvalidRequest)
-	}
+	})
 }
 
-// A client that never completes its handshake delays neither other clients nor the end of the gateway.
+// A client that never completes its handshake doesn't delay other clients, and is disconnected
+// after a timeout.
 func TestStalledHandshake(t *testing.T) {
-	s := overTLS(t, setup{})
-	stalled := (&rig{url: strings.Replace(s.url, "https:", "http:", 1)}).dial(t)
-	io.WriteString(stalled, "\x16\x03\x01")
-	for range 3 {
-		if err := s.tlsDial(t).Handshake(); err != nil {
+	racetest.Bubble(t, func(t *testing.T) {
+		s := overTLS(t, setup{})
+		stalled, start := s.dial(t), time.Now()
+		io.WriteString(stalled, "\x16\x03\x01")
+		for range 3 {
+			s.tlsDial(t)
+		}
+		wantElapsed(t, start, 0)
+		io.Copy(io.Discard, stalled)
+		wantElapsed(t, start, gateway.ReadHeaderTimeout)
+	})
+}
+
+// Such a client doesn't delay the end of the gateway either.
+func TestStopDuringAStalledHandshake(t *testing.T) {
+	racetest.Bubble(t, func(t *testing.T) {
+		s := overTLS(t, setup{})
+		io.WriteString(s.dial(t), "\x16\x03\x01")
+		synctest.Wait()
+		start := time.Now()
+		s.stop()
+		if err := testwait.Receive(t, "Serve returns", s.done); err != nil {
 			t.Error(err)
 		}
-	}
+		wantElapsed(t, start, 0)
+	})
 }
 
 // When clients refuse the gateway's certificate, every customer is shut out: the default log says so, in one line a
 // minute for all clients together. What strangers do wrong is counted alone.
 func TestClientsThatRefuseTheCertificateAreLogged(t *testing.T) {
-	var log testlog.Log
-	pair := pkitest.New(t, "ca").Issue("127.0.0.1")
-	guard, err := secure.Open(secure.Port{Name: "listen", Cert: pair.Cert, Key: pair.Key, Public: true}, log.Logger(slog.LevelInfo), "http/1.1")
-	if err != nil {
-		t.Fatal(err)
-	}
-	r := newRig(t, setup{unserved: true})
-	r.gateway.TLS, r.gateway.HandshakeFailed = guard.TLS(), guard.ReportHandshake
-	r.serve(t)
-	address := strings.TrimPrefix(r.url, "http://")
-
-	for range 2 {
-		if conn, err := tls.Dial("tcp", address, pkitest.New(t, "another").Client(nil)); err == nil {
-			conn.Close()
-			t.Fatal("a client takes a certificate of an authority that it does not know")
+	racetest.Bubble(t, func(t *testing.T) {
+		var log testlog.Log
+		pair := pkitest.New(t, "ca").Issue("127.0.0.1")
+		guard, err := secure.Open(secure.Port{Name: "listen", Cert: pair.Cert, Key: pair.Key, Public: true}, log.Logger(slog.LevelInfo), "http/1.1")
+		if err != nil {
+			t.Fatal(err)
 		}
-	}
-	res, err := http.Get(r.url)
-	if err != nil {
-		t.Fatal(err)
-	}
-	res.Body.Close()
+		r := newRig(t, setup{unserved: true})
+		r.gateway.TLS, r.gateway.HandshakeFailed = guard.TLS(), guard.ReportHandshake
+		r.serve(t)
 
-	want := map[secure.Cause]uint64{secure.Distrusted: 2, secure.PlainText: 1, secure.NotAccepted: 0}
-	for end := time.Now().Add(10 * time.Second); !maps.Equal(guard.Refusals(), want); <-time.After(time.Millisecond) {
-		if time.Now().After(end) {
-			t.Fatalf("counted %v, want %v", guard.Refusals(), want)
+		for range 2 {
+			trust := pkitest.New(t, "another").Client(nil)
+			trust.ServerName = "127.0.0.1"
+			if tls.Client(r.dial(t), trust).Handshake() == nil {
+				t.Fatal("a client takes a certificate of an authority that it does not know")
+			}
 		}
-	}
-	if lines := strings.Split(strings.TrimSpace(log.String()), "\n"); len(lines) != 1 || !strings.Contains(lines[0], "cause=certificate_distrusted") {
-		t.Errorf("the log has %q", lines)
-	}
+		r.request(t, "GET", "/", "", nil)
+		synctest.Wait()
+
+		want := map[secure.Cause]uint64{secure.Distrusted: 2, secure.PlainText: 1, secure.NotAccepted: 0}
+		if got := guard.Refusals(); !maps.Equal(got, want) {
+			t.Errorf("counted %v, want %v", got, want)
+		}
+		if lines := strings.Split(strings.TrimSpace(log.String()), "\n"); len(lines) != 1 || !strings.Contains(lines[0], "cause=certificate_distrusted") {
+			t.Errorf("the log has %q", lines)
+		}
+	})
 }

@@ -12,7 +12,7 @@ import (
 
 // Python's standard library gets the refusal of a long upload. It needs python3 and fails without it.
 func TestPythonUpload(t *testing.T) {
-	r := newRig(t, setup{})
+	r := newRig(t, setup{network: loopback{}})
 	if _, err := r.client.Check(t.Context(), client.CheckRequest{Key: enterprise, Cost: client.Cost(600)}); err != nil {
 		t.Fatal(err)
 	}

@@ -5,7 +5,6 @@ import (
 	"bytes"
 	"fmt"
 	"io"
-	"net"
 	"net/http"
 	"net/http/httptest"
 	"strings"
@@ -20,64 +19,67 @@ import (
 
 // The upstream gets the whole upload, also the part that the client sends after the response has begun.
 func TestUploadGoesOnAfterTheAnswerHasBegun(t *testing.T) {
-	got := make(chan string, 1)
-	r := newRig(t, setup{upstream: func(w http.ResponseWriter, r *http.Request) {
-		rc := http.NewResponseController(w)
-		rc.EnableFullDuplex()
-		first := make([]byte, 4)
-		io.ReadFull(r.Body, first)
-		io.WriteString(w, "begun")
-		rc.Flush()
-		n, err := io.Copy(io.Discard, r.Body)
-		got <- fmt.Sprintf("%s and %d, %v", first, n, err)
-		io.WriteString(w, " and done")
-	}})
-	part := strings.Repeat("x", 1000)
-	for framing, send := range map[string][3]string{
-		"Transfer-Encoding: chunked": {"4\r\nhalf\r\n", "3e8\r\n" + part + "\r\n", "0\r\n\r\n"},
-		"Content-Length: 100004":     {"half", part, ""},
-	} {
-		conn := r.dial(t)
-		conn.SetDeadline(time.Now().Add(10 * time.Second))
-		fmt.Fprintf(conn, "POST /upload HTTP/1.1\r\nHost: x\r\nAuthorization: Bearer %s\r\n%s\r\n\r\n%s", pro, framing, send[0])
-		res, err := http.ReadResponse(bufio.NewReader(conn), nil)
-		if err != nil {
-			t.Fatalf("%s: %v", framing, err)
+	racetest.Bubble(t, func(t *testing.T) {
+		got := make(chan string, 1)
+		r := newRig(t, setup{upstream: func(w http.ResponseWriter, r *http.Request) {
+			rc := http.NewResponseController(w)
+			rc.EnableFullDuplex()
+			first := make([]byte, 4)
+			io.ReadFull(r.Body, first)
+			io.WriteString(w, "begun")
+			rc.Flush()
+			n, err := io.Copy(io.Discard, r.Body)
+			got <- fmt.Sprintf("%s and %d, %v", first, n, err)
+			io.WriteString(w, " and done")
+		}})
+		part := strings.Repeat("x", 1000)
+		for framing, send := range map[string][3]string{
+			"Transfer-Encoding: chunked": {"4\r\nhalf\r\n", "3e8\r\n" + part + "\r\n", "0\r\n\r\n"},
+			"Content-Length: 100004":     {"half", part, ""},
+		} {
+			conn := r.dial(t)
+			fmt.Fprintf(conn, "POST /upload HTTP/1.1\r\nHost: x\r\nAuthorization: Bearer %s\r\n%s\r\n\r\n%s", pro, framing, send[0])
+			res, err := http.ReadResponse(bufio.NewReader(conn), nil)
+			if err != nil {
+				t.Fatalf("%s: %v", framing, err)
+			}
+			begun := make([]byte, 5)
+			io.ReadFull(res.Body, begun)
+			for range 100 {
+				io.WriteString(conn, send[1])
+			}
+			io.WriteString(conn, send[2])
+			rest, err := io.ReadAll(res.Body)
+			res.Body.Close()
+			if answer := string(begun) + string(rest); answer != "begun and done" || err != nil {
+				t.Errorf("%s: answer is %q, %v", framing, answer, err)
+			}
+			if s := <-got; s != "half and 100000, <nil>" {
+				t.Errorf("%s: the upstream got %s", framing, s)
+			}
 		}
-		begun := make([]byte, 5)
-		io.ReadFull(res.Body, begun)
-		for range 100 {
-			io.WriteString(conn, send[1])
-		}
-		io.WriteString(conn, send[2])
-		rest, err := io.ReadAll(res.Body)
-		res.Body.Close()
-		if answer := string(begun) + string(rest); answer != "begun and done" || err != nil {
-			t.Errorf("%s: answer is %q, %v", framing, answer, err)
-		}
-		if s := <-got; s != "half and 100000, <nil>" {
-			t.Errorf("%s: the upstream got %s", framing, s)
-		}
-	}
+	})
 }
 
 // After an upload that was read to its end the connection serves the next request.
 func TestConnectionServesTheNextUpload(t *testing.T) {
-	r := newRig(t, setup{upstream: func(w http.ResponseWriter, r *http.Request) { io.Copy(w, r.Body) }})
-	conn := r.dial(t)
-	in := bufio.NewReader(conn)
-	for _, upload := range []string{"Transfer-Encoding: chunked\r\n\r\n4\r\nsent\r\n0\r\n\r\n", "Content-Length: 4\r\n\r\nsent", "Content-Length: 0\r\n\r\n"} {
-		fmt.Fprintf(conn, "POST /run HTTP/1.1\r\nHost: x\r\nAuthorization: Bearer %s\r\n%s", free, upload)
-		res, err := http.ReadResponse(in, nil)
-		if err != nil {
-			t.Fatal(err)
+	racetest.Bubble(t, func(t *testing.T) {
+		r := newRig(t, setup{upstream: func(w http.ResponseWriter, r *http.Request) { io.Copy(w, r.Body) }})
+		conn := r.dial(t)
+		in := bufio.NewReader(conn)
+		for _, upload := range []string{"Transfer-Encoding: chunked\r\n\r\n4\r\nsent\r\n0\r\n\r\n", "Content-Length: 4\r\n\r\nsent", "Content-Length: 0\r\n\r\n"} {
+			fmt.Fprintf(conn, "POST /run HTTP/1.1\r\nHost: x\r\nAuthorization: Bearer %s\r\n%s", free, upload)
+			res, err := http.ReadResponse(in, nil)
+			if err != nil {
+				t.Fatal(err)
+			}
+			b, err := io.ReadAll(res.Body)
+			res.Body.Close()
+			if err != nil || res.Close || res.StatusCode != 200 {
+				t.Errorf("status %d, %q, %v; closes: %v", res.StatusCode, b, err, res.Close)
+			}
 		}
-		b, err := io.ReadAll(res.Body)
-		res.Body.Close()
-		if err != nil || res.Close || res.StatusCode != 200 {
-			t.Errorf("status %d, %q, %v; closes: %v", res.StatusCode, b, err, res.Close)
-		}
-	}
+	})
 }
 
 // Neither the response nor the end of its connection waits for the rest of an upload.
@@ -91,10 +93,9 @@ func TestAnswerBeforeTheUpload(t *testing.T) {
 		{"chunks, answered in chunks", "Transfer-Encoding: chunked", "4\r\nhalf\r\n", chunked},
 	}
 	for _, test := range tests {
-		t.Run(test.name, func(t *testing.T) {
-			r := newRig(t, setup{at: answering(t, "HTTP/1.1 200 OK\r\n"+test.answer)})
-			conn := r.dial(t)
-			conn.SetDeadline(time.Now().Add(10 * time.Second))
+		runInBubble(t, test.name, func(t *testing.T) {
+			r := newRig(t, setup{raw: "HTTP/1.1 200 OK\r\n" + test.answer})
+			conn, start := r.dial(t), time.Now()
 			fmt.Fprintf(conn, "POST /run HTTP/1.1\r\nHost: x\r\nAuthorization: Bearer %s\r\n%s\r\n\r\n%s", free, test.framing, test.begun)
 			in := bufio.NewReader(conn)
 			res, err := http.ReadResponse(in, nil)
@@ -111,17 +112,14 @@ func TestAnswerBeforeTheUpload(t *testing.T) {
 			if _, err := in.ReadByte(); err != io.EOF {
 				t.Errorf("behind the answer: %v, want the connection's end", err)
 			}
+			wantElapsed(t, start, 50*time.Millisecond) // how long http.Transport waits to see if it can reuse the connection
 		})
 	}
 }
 
 // The answer of an upstream that closes the connection without reading the upload reaches the client.
 func TestAnswerOfAnUpstreamThatClosesBeforeTheUpload(t *testing.T) {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer l.Close()
+	l := listen(t, loopback{})
 	go func() {
 		for {
 			conn, err := l.Accept()
@@ -133,7 +131,7 @@ func TestAnswerOfAnUpstreamThatClosesBeforeTheUpload(t *testing.T) {
 			_ = conn.Close() // as there is something unread, this resets the connection
 		}
 	}()
-	r := newRig(t, setup{at: "http://" + l.Addr().String()})
+	r := newRig(t, setup{network: loopback{}, at: "http://" + l.Addr().String()})
 	upload := make([]byte, 2<<20)
 	for i := range 100 { // the write fails before the answer was read in some of them
 		if res := r.request(t, "POST", "/files", enterprise, bytes.NewReader(upload)); res.status != 200 || string(res.body) != "early" {
@@ -161,58 +159,62 @@ func (c lateUpload) Read([]byte) (int, error) {
 
 // After a read deadline net/http cancels each further request of the connection, so the client must not send one.
 func TestConnectionIsClosedIfTheUploadEndsAsItIsStopped(t *testing.T) {
-	r := newRig(t, setup{unserved: true, at: answering(t, "HTTP/1.1 200 OK\r\nContent-Length: 5\r\n\r\nearly")})
-	stopped := make(chan struct{})
-	conn := lateUpload{httptest.NewRecorder(), sync.OnceFunc(func() { close(stopped) }), stopped}
-	req := httptest.NewRequestWithContext(t.Context(), "POST", "/files", conn)
-	req.Header.Set("Authorization", "Bearer "+enterprise)
-	r.gateway.ServeHTTP(conn, req)
-	if res := conn.Result(); conn.Body.String() != "early" || res.Header.Get("Connection") != "close" {
-		t.Errorf("the answer is %q with Connection %q, want early with close", conn.Body, res.Header.Get("Connection"))
-	}
+	racetest.Bubble(t, func(t *testing.T) {
+		r := newRig(t, setup{unserved: true, raw: "HTTP/1.1 200 OK\r\nContent-Length: 5\r\n\r\nearly"})
+		stopped := make(chan struct{})
+		conn := lateUpload{httptest.NewRecorder(), sync.OnceFunc(func() { close(stopped) }), stopped}
+		req := httptest.NewRequestWithContext(t.Context(), "POST", "/files", conn)
+		req.Header.Set("Authorization", "Bearer "+enterprise)
+		r.gateway.ServeHTTP(conn, req)
+		if res := conn.Result(); conn.Body.String() != "early" || res.Header.Get("Connection") != "close" {
+			t.Errorf("the answer is %q with Connection %q, want early with close", conn.Body, res.Header.Get("Connection"))
+		}
+	})
 }
 
 // If a response breaks off, the client notices, even if it has stopped sending its upload.
 func TestBrokenAnswerBeforeTheUpload(t *testing.T) {
-	r := newRig(t, setup{at: answering(t, "HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n5\r\nearly\r\nnonsense\r\n")})
-	conn := r.dial(t)
-	conn.SetDeadline(time.Now().Add(10 * time.Second))
-	fmt.Fprintf(conn, "POST /run HTTP/1.1\r\nHost: x\r\nAuthorization: Bearer %s\r\nContent-Length: 1000\r\n\r\nhalf", free)
-	res, err := http.ReadResponse(bufio.NewReader(conn), nil)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer res.Body.Close()
-	if b, err := io.ReadAll(res.Body); string(b) != "early" || err != io.ErrUnexpectedEOF {
-		t.Errorf("answer is %q, %v; want one that breaks off", b, err)
-	}
+	racetest.Bubble(t, func(t *testing.T) {
+		r := newRig(t, setup{raw: "HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n5\r\nearly\r\nnonsense\r\n"})
+		conn := r.dial(t)
+		fmt.Fprintf(conn, "POST /run HTTP/1.1\r\nHost: x\r\nAuthorization: Bearer %s\r\nContent-Length: 1000\r\n\r\nhalf", free)
+		res, err := http.ReadResponse(bufio.NewReader(conn), nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer res.Body.Close()
+		if b, err := io.ReadAll(res.Body); string(b) != "early" || err != io.ErrUnexpectedEOF {
+			t.Errorf("answer is %q, %v; want one that breaks off", b, err)
+		}
+	})
 }
 
 // After a broken upload the gateway takes nothing on the connection for a request, as it may belong to the upload.
 func TestNoRequestBehindABrokenUpload(t *testing.T) {
-	r := newRig(t, setup{upstream: func(w http.ResponseWriter, r *http.Request) {
-		io.Copy(io.Discard, r.Body)
-		if r.URL.Path == "/smuggled" {
-			t.Error("it was served")
+	racetest.Bubble(t, func(t *testing.T) {
+		r := newRig(t, setup{upstream: func(w http.ResponseWriter, r *http.Request) {
+			io.Copy(io.Discard, r.Body)
+			if r.URL.Path == "/smuggled" {
+				t.Error("it was served")
+			}
+		}})
+		conn := r.dial(t)
+		fmt.Fprintf(conn, "POST /run HTTP/1.1\r\nHost: x\r\nAuthorization: Bearer %s\r\nTransfer-Encoding: chunked\r\n\r\nnonsense\r\n"+
+			"GET /smuggled HTTP/1.1\r\nHost: x\r\nAuthorization: Bearer %[1]s\r\n\r\n", free)
+		b, _ := io.ReadAll(conn)
+		if n := strings.Count(string(b), "HTTP/1.1 "); n != 1 || !strings.HasPrefix(string(b), "HTTP/1.1 400") {
+			t.Errorf("%d answers: %q", n, b)
 		}
-	}})
-	conn := r.dial(t)
-	conn.SetDeadline(time.Now().Add(10 * time.Second))
-	fmt.Fprintf(conn, "POST /run HTTP/1.1\r\nHost: x\r\nAuthorization: Bearer %s\r\nTransfer-Encoding: chunked\r\n\r\nnonsense\r\n"+
-		"GET /smuggled HTTP/1.1\r\nHost: x\r\nAuthorization: Bearer %[1]s\r\n\r\n", free)
-	b, _ := io.ReadAll(conn)
-	if n := strings.Count(string(b), "HTTP/1.1 "); n != 1 || !strings.HasPrefix(string(b), "HTTP/1.1 400") {
-		t.Errorf("%d answers: %q", n, b)
-	}
-	if got := r.left(t, free); got != 9 {
-		t.Errorf("%d units left, want 9", got)
-	}
+		if got := r.left(t, free); got != 9 {
+			t.Errorf("%d units left, want 9", got)
+		}
+	})
 }
 
 // A client that reads only after it has sent its whole upload gets the refusal. No part of the upload is taken for a
 // request.
 func TestRefusedUploadCanBeRead(t *testing.T) {
-	r := newRig(t, setup{upstream: func(w http.ResponseWriter, r *http.Request) {
+	r := newRig(t, setup{network: loopback{}, upstream: func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Path == "/smuggled" {
 			t.Error("a part of an upload was served")
 		}
@@ -273,7 +275,7 @@ func TestRefusedUploadCanBeRead(t *testing.T) {
 // A client that reads only after its upload also gets the longest refusal that a configuration may have.
 func TestLongRefusalBehindAnUpload(t *testing.T) {
 	page := strings.Repeat("x", 64<<10)
-	r := newRig(t, setup{config: func(c *gateway.Config) {
+	r := newRig(t, setup{network: loopback{}, config: func(c *gateway.Config) {
 		c.Refusals = map[contract.Code]gateway.Refusal{contract.InvalidAPIKey: {Body: page}}
 	}})
 	conn := r.dial(t)
@@ -294,10 +296,7 @@ func TestLongRefusalBehindAnUpload(t *testing.T) {
 // The bubble's clock stands still, so a busy machine cannot use up the time for which a response waits for the body.
 func TestRefusedShortUploadKeepsItsConnection(t *testing.T) {
 	racetest.Bubble(t, func(t *testing.T) {
-		r := newRig(t, setup{at: "http://127.0.0.1:1", unserved: true})
-		srv := httptest.NewServer(r.gateway)
-		defer srv.Close()
-		r.url = srv.URL
+		r := newRig(t, setup{at: nowhere})
 		conn := r.dial(t)
 		in := bufio.NewReader(conn)
 		for _, request := range []struct {
@@ -315,37 +314,4 @@ func TestRefusedShortUploadKeepsItsConnection(t *testing.T) {
 			res.Body.Close()
 		}
 	})
-}
-
-// answering is the URL of an upstream that answers as soon as it has the header,
-// reads nothing behind it, and keeps its connections.
-func answering(t *testing.T, answer string) string {
-	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { l.Close() })
-	ended := make(chan struct{})
-	t.Cleanup(func() { close(ended) })
-	go func() {
-		for {
-			conn, err := l.Accept()
-			if err != nil {
-				return
-			}
-			go func() {
-				defer conn.Close()
-				in := bufio.NewReader(conn)
-				for line := ""; line != "\r\n"; {
-					if line, err = in.ReadString('\n'); err != nil {
-						return
-					}
-				}
-				io.WriteString(conn, answer)
-				<-ended
-			}()
-		}
-	}()
-	return "http://" + l.Addr().String()
 }

@@ -24,13 +24,15 @@ type upstreamConn struct {
 	ended chan struct{} // closed when a Read has failed, or the connection is closed
 }
 
-// dialUpstream connects to an upstream that speaks plain text. The connection is an *upstreamConn.
-func dialUpstream(ctx context.Context, network, address string) (net.Conn, error) {
-	conn, err := upstreamDialer.DialContext(ctx, network, address)
-	if err != nil {
-		return nil, err
+// withUpstreamConn wraps each connection that dial opens in an *upstreamConn.
+func withUpstreamConn(dial dialFunc) dialFunc {
+	return func(ctx context.Context, network, address string) (net.Conn, error) {
+		conn, err := dial(ctx, network, address)
+		if err != nil {
+			return nil, err
+		}
+		return &upstreamConn{Conn: conn, ended: make(chan struct{})}, nil
 	}
-	return &upstreamConn{Conn: conn, ended: make(chan struct{})}, nil
 }
 
 func (c *upstreamConn) end() { c.once.Do(func() { close(c.ended) }) }

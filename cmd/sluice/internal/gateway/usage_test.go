@@ -19,6 +19,7 @@ import (
 	"github.com/overten/sluice/client"
 	"github.com/overten/sluice/cmd/sluice/internal/gateway"
 	"github.com/overten/sluice/internal/modelapi"
+	"github.com/overten/sluice/internal/racetest"
 	"github.com/overten/sluice/limiter/policy"
 )
 
@@ -109,7 +110,7 @@ func (r *rig) open(t *testing.T, key, body string) io.ReadCloser {
 	t.Helper()
 	req, _ := http.NewRequestWithContext(t.Context(), "POST", r.url+chatPath, strings.NewReader(body))
 	req.Header.Set("Authorization", "Bearer "+key)
-	res, err := transport.RoundTrip(req)
+	res, err := r.transport.RoundTrip(req)
 	if err != nil || res.StatusCode != 200 {
 		t.Fatal(res, err)
 	}
@@ -159,7 +160,7 @@ func TestUsageIsSettled(t *testing.T) {
 		{"responses", "/v1/responses", chatStream, 200, `data: {"type":"response.completed","response":{"usage":{"total_tokens":7}}}` + "\n\n", "", 7, ""},
 		{"the server's error", chatPath, chat, 400, `{"error":{"code":"context_length_exceeded"}}`, "", 0, ""},
 	} {
-		t.Run(c.name, func(t *testing.T) {
+		runInBubble(t, c.name, func(t *testing.T) {
 			r := modelRig(t, setup{upstream: replying(c.status, c.answer)})
 			res := r.post(t, c.path, free, c.request)
 			if want := strings.Replace(c.answer, c.removed, "", 1); res.status != c.status || res.err != nil || string(res.body) != want {
@@ -182,231 +183,254 @@ func TestUsageIsSettled(t *testing.T) {
 }
 
 func TestTheReservationIsHalfOfTheSmallestWindowAtMost(t *testing.T) {
-	withoutMeters := func(c *gateway.Config) { c.Policy = testPolicy(t, "") }
-	for _, c := range []struct {
-		key, request string
-		config       func(*gateway.Config)
-		want         uint32
-	}{
-		{free, `{"max_tokens":9999}`, nil, 500},
-		{daily, chat, nil, 50},
-		{member, chat, nil, 100},
-		{unlisted, `{"max_tokens":9999}`, withoutMeters, 500},
-		{unlisted, `{"max_tokens":900}`, withoutMeters, 500},
-	} {
-		r := modelRig(t, setup{upstream: replying(200, "{}"), config: c.config})
-		if res := r.post(t, chatPath, c.key, c.request); res.status != 200 {
-			t.Fatalf("status %d, %s", res.status, res.body)
+	racetest.Bubble(t, func(t *testing.T) {
+		withoutMeters := func(c *gateway.Config) { c.Policy = testPolicy(t, "") }
+		for _, c := range []struct {
+			key, request string
+			config       func(*gateway.Config)
+			want         uint32
+		}{
+			{free, `{"max_tokens":9999}`, nil, 500},
+			{daily, chat, nil, 50},
+			{member, chat, nil, 100},
+			{unlisted, `{"max_tokens":9999}`, withoutMeters, 500},
+			{unlisted, `{"max_tokens":900}`, withoutMeters, 500},
+		} {
+			r := modelRig(t, setup{upstream: replying(200, "{}"), config: c.config})
+			if res := r.post(t, chatPath, c.key, c.request); res.status != 200 {
+				t.Fatalf("status %d, %s", res.status, res.body)
+			}
+			r.wantTokens(t, c.key, "", c.want)
+			if left := r.left(t, c.key); left != 9 {
+				t.Errorf("%d requests are left", left)
+			}
 		}
-		r.wantTokens(t, c.key, "", c.want)
-		if left := r.left(t, c.key); left != 9 {
-			t.Errorf("%d requests are left", left)
-		}
-	}
+	})
 }
 
 func TestUsageCountsForTheOrganization(t *testing.T) {
-	r := modelRig(t, setup{upstream: replying(200, `{"usage":{"total_tokens":150}}`)})
-	if left := r.post(t, chatPath, member, chat).number(t, "X-Ratelimit-Remaining-Tokens"); left != 100 {
-		t.Errorf("%d tokens remain", left)
-	}
-	r.wantTokens(t, member, "", 150)
-	r.wantTokens(t, "acme", policy.OrganizationTier, 150)
-	if got := r.post(t, chatPath, member, chat).wantAPIError(t, 429, "tokens"); !strings.HasPrefix(got, "Limit of 200 tokens an hour: 150 used, 100 requested.") {
-		t.Error(got)
-	}
+	racetest.Bubble(t, func(t *testing.T) {
+		r := modelRig(t, setup{upstream: replying(200, `{"usage":{"total_tokens":150}}`)})
+		if left := r.post(t, chatPath, member, chat).number(t, "X-Ratelimit-Remaining-Tokens"); left != 100 {
+			t.Errorf("%d tokens remain", left)
+		}
+		r.wantTokens(t, member, "", 150)
+		r.wantTokens(t, "acme", policy.OrganizationTier, 150)
+		if got := r.post(t, chatPath, member, chat).wantAPIError(t, 429, "tokens"); !strings.HasPrefix(got, "Limit of 200 tokens an hour: 150 used, 100 requested.") {
+			t.Error(got)
+		}
+	})
 }
 
 func TestBodiesThatAreNoPlainJSONPassUnchanged(t *testing.T) {
-	var zipped bytes.Buffer
-	z := gzip.NewWriter(&zipped)
-	io.WriteString(z, chatStream)
-	z.Close()
-	for _, c := range []struct {
-		body     string
-		header   header
-		reserved uint32
-	}{
-		{zipped.String(), header{"Content-Encoding", "gzip"}, 110},
-		{"--b\r\n\r\nsound\r\n--b--", header{"Content-Type", "multipart/form-data; boundary=b"}, 500},
-		{`{"stream":true,"max_tokens":1,"prompt":"` + strings.Repeat("a", 33<<20) + `"}`, header{"Accept-Encoding", "gzip"}, 500},
-	} {
-		r := modelRig(t, setup{upstream: func(w http.ResponseWriter, req *http.Request) {
-			if got, _ := io.ReadAll(req.Body); string(got) != c.body || req.Header.Get("Accept-Encoding") != "identity" {
-				t.Errorf("%v: the upstream got %d bytes of %d, and %v", c.header, len(got), len(c.body), req.Header)
-			}
-			replying(200, "{}")(w, req)
-		}})
-		r.post(t, chatPath, free, c.body, c.header)
-		r.wantTokens(t, free, "", c.reserved)
-	}
+	racetest.Bubble(t, func(t *testing.T) {
+		var zipped bytes.Buffer
+		z := gzip.NewWriter(&zipped)
+		io.WriteString(z, chatStream)
+		z.Close()
+		for _, c := range []struct {
+			body     string
+			header   header
+			reserved uint32
+		}{
+			{zipped.String(), header{"Content-Encoding", "gzip"}, 110},
+			{"--b\r\n\r\nsound\r\n--b--", header{"Content-Type", "multipart/form-data; boundary=b"}, 500},
+			{`{"stream":true,"max_tokens":1,"prompt":"` + strings.Repeat("a", 33<<20) + `"}`, header{"Accept-Encoding", "gzip"}, 500},
+		} {
+			r := modelRig(t, setup{upstream: func(w http.ResponseWriter, req *http.Request) {
+				if got, _ := io.ReadAll(req.Body); string(got) != c.body || req.Header.Get("Accept-Encoding") != "identity" {
+					t.Errorf("%v: the upstream got %d bytes of %d, and %v", c.header, len(got), len(c.body), req.Header)
+				}
+				replying(200, "{}")(w, req)
+			}})
+			r.post(t, chatPath, free, c.body, c.header)
+			r.wantTokens(t, free, "", c.reserved)
+		}
+	})
 }
 
 func TestOnlyAPostHasAUsage(t *testing.T) {
-	r := modelRig(t, setup{upstream: replying(200, `{"usage":{"total_tokens":42}}`)})
-	r.request(t, "GET", "/v1/responses/1", free, nil)
-	r.wantTokens(t, free, "", 0)
+	racetest.Bubble(t, func(t *testing.T) {
+		r := modelRig(t, setup{upstream: replying(200, `{"usage":{"total_tokens":42}}`)})
+		r.request(t, "GET", "/v1/responses/1", free, nil)
+		r.wantTokens(t, free, "", 0)
+	})
 }
 
 func TestStreamOptionsAreLeftOutOnceTheyWereRefused(t *testing.T) {
-	var mu sync.Mutex
-	var got []string
-	r := modelRig(t, setup{upstream: func(w http.ResponseWriter, req *http.Request) {
-		body, _ := io.ReadAll(req.Body)
+	racetest.Bubble(t, func(t *testing.T) {
+		var mu sync.Mutex
+		var got []string
+		r := modelRig(t, setup{upstream: func(w http.ResponseWriter, req *http.Request) {
+			body, _ := io.ReadAll(req.Body)
+			mu.Lock()
+			defer mu.Unlock()
+			if got = append(got, string(body)); req.ContentLength != int64(len(body)) {
+				t.Errorf("Content-Length is %d", req.ContentLength)
+			}
+			if req.URL.RawQuery == "wrong" || bytes.Contains(body, []byte("stream_options")) {
+				replying(422, `{"error":{}}`)(w, req)
+				return
+			}
+			replying(200, textEvent+doneEvent)(w, req)
+		}})
+		statuses := []int{r.post(t, chatPath+"?wrong", free, chatStream).status, r.post(t, chatPath, free, chatStream).status, r.post(t, chatPath, free, chatStream).status}
+		asking := strings.TrimSuffix(chatStream, "}") + `,"stream_options":{"include_usage":true}}`
 		mu.Lock()
 		defer mu.Unlock()
-		if got = append(got, string(body)); req.ContentLength != int64(len(body)) {
-			t.Errorf("Content-Length is %d", req.ContentLength)
+		if !slices.Equal(statuses, []int{422, 200, 200}) || !slices.Equal(got, []string{asking, chatStream, asking, chatStream, chatStream}) {
+			t.Errorf("statuses %v, requests %q", statuses, got)
 		}
-		if req.URL.RawQuery == "wrong" || bytes.Contains(body, []byte("stream_options")) {
-			replying(422, `{"error":{}}`)(w, req)
-			return
-		}
-		replying(200, textEvent+doneEvent)(w, req)
-	}})
-	statuses := []int{r.post(t, chatPath+"?wrong", free, chatStream).status, r.post(t, chatPath, free, chatStream).status, r.post(t, chatPath, free, chatStream).status}
-	asking := strings.TrimSuffix(chatStream, "}") + `,"stream_options":{"include_usage":true}}`
-	mu.Lock()
-	defer mu.Unlock()
-	if !slices.Equal(statuses, []int{422, 200, 200}) || !slices.Equal(got, []string{asking, chatStream, asking, chatStream, chatStream}) {
-		t.Errorf("statuses %v, requests %q", statuses, got)
-	}
-	r.wantTokens(t, free, "", 24)
+		r.wantTokens(t, free, "", 24)
+	})
 }
 
 func TestAStreamIsSettledBeforeItsLastEvent(t *testing.T) {
-	r := modelRig(t, setup{upstream: stalling(textEvent + usageEvent + doneEvent)})
-	if _, err := io.ReadFull(r.open(t, free, chatStream), make([]byte, len(textEvent+doneEvent))); err != nil {
-		t.Fatal(err)
-	}
-	r.wantTokens(t, free, "", 42)
+	racetest.Bubble(t, func(t *testing.T) {
+		r := modelRig(t, setup{upstream: stalling(textEvent + usageEvent + doneEvent)})
+		if _, err := io.ReadFull(r.open(t, free, chatStream), make([]byte, len(textEvent+doneEvent))); err != nil {
+			t.Fatal(err)
+		}
+		r.wantTokens(t, free, "", 42)
+	})
 }
 
 func TestAClientThatLeavesPaysForWhatWasSeen(t *testing.T) {
-	r := modelRig(t, setup{upstream: stalling(textEvent)})
-	body := r.open(t, free, chatStream)
-	if _, err := bufio.NewReader(body).ReadString('\n'); err != nil {
-		t.Fatal(err)
-	}
-	body.Close()
-	r.waitInUse(t, free, 0)
-	r.wantTokens(t, free, "", 12)
+	racetest.Bubble(t, func(t *testing.T) {
+		r := modelRig(t, setup{upstream: stalling(textEvent)})
+		body := r.open(t, free, chatStream)
+		if _, err := bufio.NewReader(body).ReadString('\n'); err != nil {
+			t.Fatal(err)
+		}
+		body.Close()
+		r.waitInUse(t, free, 0)
+		r.wantTokens(t, free, "", 12)
+	})
 }
 
 func TestAClientThatLeavesBeforeTheAnswerPaysForThePrompt(t *testing.T) {
-	ctx, leave := context.WithCancel(t.Context())
-	defer leave()
-	r := modelRig(t, setup{upstream: func(w http.ResponseWriter, req *http.Request) { leave(); stalling("")(w, req) }})
-	req, _ := http.NewRequestWithContext(ctx, "POST", r.url+chatPath, strings.NewReader(chat))
-	req.Header.Set("X-Api-Key", free)
-	if res, err := transport.RoundTrip(req); err == nil {
-		res.Body.Close()
-		t.Fatal(res.Status)
-	}
-	r.waitInUse(t, free, 0)
-	r.wantTokens(t, free, "", 10)
+	racetest.Bubble(t, func(t *testing.T) {
+		ctx, leave := context.WithCancel(t.Context())
+		defer leave()
+		r := modelRig(t, setup{upstream: func(w http.ResponseWriter, req *http.Request) { leave(); stalling("")(w, req) }})
+		req, _ := http.NewRequestWithContext(ctx, "POST", r.url+chatPath, strings.NewReader(chat))
+		req.Header.Set("X-Api-Key", free)
+		if res, err := r.transport.RoundTrip(req); err == nil {
+			res.Body.Close()
+			t.Fatal(res.Status)
+		}
+		r.waitInUse(t, free, 0)
+		r.wantTokens(t, free, "", 10)
+	})
 }
 
 func TestAServerThatDies(t *testing.T) {
-	for sent, tokens := range map[string]uint32{"": 0, textEvent: 12} {
-		r := modelRig(t, setup{upstream: func(w http.ResponseWriter, req *http.Request) {
-			if sent != "" {
-				replying(200, sent)(w, req)
-				w.(http.Flusher).Flush()
+	racetest.Bubble(t, func(t *testing.T) {
+		for sent, tokens := range map[string]uint32{"": 0, textEvent: 12} {
+			r := modelRig(t, setup{upstream: func(w http.ResponseWriter, req *http.Request) {
+				if sent != "" {
+					replying(200, sent)(w, req)
+					w.(http.Flusher).Flush()
+				}
+				panic(http.ErrAbortHandler)
+			}})
+			if res := r.post(t, chatPath, free, chatStream); sent == "" {
+				res.wantAPIError(t, 502, "server_error")
+			} else if res.err == nil || string(res.body) != sent {
+				t.Errorf("body %q, %v", res.body, res.err)
 			}
-			panic(http.ErrAbortHandler)
-		}})
-		if res := r.post(t, chatPath, free, chatStream); sent == "" {
-			res.wantAPIError(t, 502, "server_error")
-		} else if res.err == nil || string(res.body) != sent {
-			t.Errorf("body %q, %v", res.body, res.err)
+			r.wantTokens(t, free, "", tokens)
 		}
-		r.wantTokens(t, free, "", tokens)
-	}
+	})
 }
 
 func TestTheCeilingOfAModel(t *testing.T) {
-	const ceiling = time.Second
-	short := func(c *gateway.Config) { c.SyncCeiling = ceiling }
-	t.Run("no answer", func(t *testing.T) {
-		t.Parallel()
-		r := modelRig(t, setup{upstream: stalling(""), config: short})
+	runInBubble(t, "no answer", func(t *testing.T) {
+		r := modelRig(t, setup{upstream: stalling("")})
+		start := time.Now()
 		res := r.post(t, chatPath, free, chat)
 		if res.wantAPIError(t, 504, "server_error"); res.header.Get("X-Should-Retry") != "false" {
 			t.Error(res.header)
 		}
+		wantElapsed(t, start, syncCeiling)
 		r.wantTokens(t, free, "", 10)
 	})
-	t.Run("a long stream that falls silent", func(t *testing.T) {
-		t.Parallel()
-		const events = 100
-		r := modelRig(t, setup{config: short, upstream: func(w http.ResponseWriter, req *http.Request) {
-			tick := time.NewTicker(2 * ceiling / events)
-			defer tick.Stop()
+	runInBubble(t, "a long stream that falls silent", func(t *testing.T) {
+		const events = 5
+		pause := syncCeiling - time.Nanosecond
+		r := modelRig(t, setup{upstream: func(w http.ResponseWriter, req *http.Request) {
 			for range events {
-				<-tick.C
+				time.Sleep(pause)
 				io.WriteString(w, textEvent)
 				w.(http.Flusher).Flush()
 			}
 			stalling("")(w, req)
 		}})
+		start := time.Now()
 		if res := r.post(t, chatPath, free, chatStream); res.err == nil || len(res.body) != events*len(textEvent) {
 			t.Errorf("%d events, %v", len(res.body)/len(textEvent), res.err)
 		}
+		wantElapsed(t, start, events*pause+syncCeiling)
 		r.waitInUse(t, free, 0)
 		r.wantTokens(t, free, "", 10+2*events)
 	})
 }
 
 func TestALimitIsExplained(t *testing.T) {
-	r := modelRig(t, setup{upstream: replying(200, `{"usage":{"total_tokens":990}}`)})
-	r.post(t, chatPath, free, chat)
-	for path, kind := range map[string]string{chatPath: "tokens", "/v1/messages": "rate_limit_error"} {
-		res := r.post(t, path, free, chat)
-		wait := time.Duration(res.number(t, "Retry-After")) * time.Second
-		want := fmt.Sprintf("Limit of 1000 tokens an hour: 990 used, 110 requested. Please try again in %v.", wait)
-		if got := res.wantAPIError(t, 429, kind); got != want || wait < 50*time.Minute || res.header.Get("X-Should-Retry") != "false" {
+	racetest.Bubble(t, func(t *testing.T) {
+		r := modelRig(t, setup{upstream: replying(200, `{"usage":{"total_tokens":990}}`)})
+		r.post(t, chatPath, free, chat)
+		for path, kind := range map[string]string{chatPath: "tokens", "/v1/messages": "rate_limit_error"} {
+			res := r.post(t, path, free, chat)
+			wait := time.Duration(res.number(t, "Retry-After")) * time.Second
+			want := fmt.Sprintf("Limit of 1000 tokens an hour: 990 used, 110 requested. Please try again in %v.", wait)
+			if got := res.wantAPIError(t, 429, kind); got != want || wait < 50*time.Minute || res.header.Get("X-Should-Retry") != "false" {
+				t.Errorf("%s, %v", got, res.header)
+			}
+		}
+		reset := r.post(t, chatPath, free, chat).header.Get("X-Ratelimit-Reset-Requests")
+		if got, err := time.ParseDuration(reset); err != nil || got > time.Minute {
+			t.Errorf("requests, which count for a minute, are reset in %q", reset)
+		}
+		r.request(t, "GET", "/v1/models", pro, nil)
+		res := r.request(t, "GET", "/v1/models", pro, nil)
+		if got := res.wantAPIError(t, 429, "requests"); !strings.HasPrefix(got, "Limit of 1 requests a minute: 1 used, 1 requested.") || res.header.Get("X-Should-Retry") != "" {
 			t.Errorf("%s, %v", got, res.header)
 		}
-	}
-	reset := r.post(t, chatPath, free, chat).header.Get("X-Ratelimit-Reset-Requests")
-	if got, err := time.ParseDuration(reset); err != nil || got > time.Minute {
-		t.Errorf("requests, which count for a minute, are reset in %q", reset)
-	}
-	r.request(t, "GET", "/v1/models", pro, nil)
-	res := r.request(t, "GET", "/v1/models", pro, nil)
-	if got := res.wantAPIError(t, 429, "requests"); !strings.HasPrefix(got, "Limit of 1 requests a minute: 1 used, 1 requested.") || res.header.Get("X-Should-Retry") != "" {
-		t.Errorf("%s, %v", got, res.header)
-	}
+	})
 }
 
 func TestReservationsOfOthersMakeAShortWait(t *testing.T) {
-	r := modelRig(t, setup{upstream: stalling(textEvent)})
-	r.open(t, free, `{"max_tokens":500}`)
-	r.open(t, free, `{"max_tokens":500}`)
-	res := r.post(t, "/v1/completions", free, chat)
-	res.wantAPIError(t, 429, "tokens")
-	if wait := res.number(t, "Retry-After"); wait < 10 || wait > 20 || res.header.Get("X-Should-Retry") != "" {
-		t.Error(res.header)
-	}
+	racetest.Bubble(t, func(t *testing.T) {
+		r := modelRig(t, setup{upstream: stalling(textEvent)})
+		r.open(t, free, `{"max_tokens":500}`)
+		r.open(t, free, `{"max_tokens":500}`)
+		res := r.post(t, "/v1/completions", free, chat)
+		res.wantAPIError(t, 429, "tokens")
+		if wait := res.number(t, "Retry-After"); wait < 10 || wait > 20 || res.header.Get("X-Should-Retry") != "" {
+			t.Error(res.header)
+		}
+	})
 }
 
 func TestOwnRefusalsHaveTheFormOfTheAPI(t *testing.T) {
-	r := modelRig(t, setup{upstream: replying(500, "Traceback")})
-	r.post(t, "/v1/messages", "", chat).wantAPIError(t, 401, "authentication_error")
-	r.post(t, "/v1/messages", suspended, chat).wantAPIError(t, 403, "permission_error")
-	r.request(t, "POST", "/v1/messages", pro, io.MultiReader(strings.NewReader(strings.Repeat(" ", 2000)))).wantAPIError(t, 413, "request_too_large")
-	r.post(t, "/v1/messages", free, chat).wantAPIError(t, 500, "api_error")
-	r.held(t, free)
-	r.held(t, free)
-	r.post(t, chatPath, free, chat).wantAPIError(t, 429, "requests")
-	r.wantTokens(t, free, "", 0)
+	racetest.Bubble(t, func(t *testing.T) {
+		r := modelRig(t, setup{upstream: replying(500, "Traceback")})
+		r.post(t, "/v1/messages", "", chat).wantAPIError(t, 401, "authentication_error")
+		r.post(t, "/v1/messages", suspended, chat).wantAPIError(t, 403, "permission_error")
+		r.request(t, "POST", "/v1/messages", pro, io.MultiReader(strings.NewReader(strings.Repeat(" ", 2000)))).wantAPIError(t, 413, "request_too_large")
+		r.post(t, "/v1/messages", free, chat).wantAPIError(t, 500, "api_error")
+		r.held(t, free)
+		r.held(t, free)
+		r.post(t, chatPath, free, chat).wantAPIError(t, 429, "requests")
+		r.wantTokens(t, free, "", 0)
 
-	r = modelRig(t, setup{limiter: func(c *client.Client) gateway.Limiter { return &failingLimiter{Limiter: c, err: client.ErrUndecided} }})
-	res := r.request(t, "GET", "/v1/models", free, nil)
-	if got := res.wantAPIError(t, 503, "server_error"); res.number(t, "Retry-After") > 10 || strings.Contains(got, "minute") {
-		t.Error(got, res.header)
-	}
+		r = modelRig(t, setup{limiter: func(c *client.Client) gateway.Limiter { return &failingLimiter{Limiter: c, err: client.ErrUndecided} }})
+		res := r.request(t, "GET", "/v1/models", free, nil)
+		if got := res.wantAPIError(t, 503, "server_error"); res.number(t, "Retry-After") > 10 || strings.Contains(got, "minute") {
+			t.Error(got, res.header)
+		}
+	})
 }
 
 // An openLimiter lets runs pass without a decision.
@@ -417,50 +441,56 @@ func (openLimiter) Acquire(context.Context, client.AcquireRequest) (client.Grant
 }
 
 func TestAModelAnswersWithoutADecision(t *testing.T) {
-	r := modelRig(t, setup{
-		upstream: replying(200, textEvent+usageEvent+doneEvent),
-		limiter:  func(c *client.Client) gateway.Limiter { return openLimiter{c} },
+	racetest.Bubble(t, func(t *testing.T) {
+		r := modelRig(t, setup{
+			upstream: replying(200, textEvent+usageEvent+doneEvent),
+			limiter:  func(c *client.Client) gateway.Limiter { return openLimiter{c} },
+		})
+		if res := r.post(t, chatPath, free, chatStream); string(res.body) != textEvent+doneEvent {
+			t.Errorf("status %d, %q", res.status, res.body)
+		}
 	})
-	if res := r.post(t, chatPath, free, chatStream); string(res.body) != textEvent+doneEvent {
-		t.Errorf("status %d, %q", res.status, res.body)
-	}
 }
 
 func TestHeadersOfTheAPIs(t *testing.T) {
-	r := modelRig(t, setup{upstream: func(w http.ResponseWriter, req *http.Request) {
-		for _, name := range []string{"X-Ratelimit-Limit-Tokens", "X-Ratelimit-Limit-Images", "Anthropic-Ratelimit-Input-Tokens-Limit", "Retry-After"} {
-			w.Header().Set(name, "7")
+	racetest.Bubble(t, func(t *testing.T) {
+		r := modelRig(t, setup{upstream: func(w http.ResponseWriter, req *http.Request) {
+			for _, name := range []string{"X-Ratelimit-Limit-Tokens", "X-Ratelimit-Limit-Images", "Anthropic-Ratelimit-Input-Tokens-Limit", "Retry-After"} {
+				w.Header().Set(name, "7")
+			}
+			replying(429, `{"error":{}}`)(w, req)
+		}})
+		res := r.post(t, chatPath, free, chat)
+		for name, want := range map[string]string{
+			"X-Ratelimit-Limit-Tokens": "1000", "X-Ratelimit-Remaining-Tokens": "890", "X-Ratelimit-Limit-Requests": "10", "X-Ratelimit-Remaining-Requests": "9",
+			"X-Ratelimit-Limit-Images": "", "Anthropic-Ratelimit-Input-Tokens-Limit": "", "Retry-After": "7",
+		} {
+			if got := strings.Join(res.header.Values(name), ","); got != want {
+				t.Errorf("%s is %q, want %q", name, got, want)
+			}
 		}
-		replying(429, `{"error":{}}`)(w, req)
-	}})
-	res := r.post(t, chatPath, free, chat)
-	for name, want := range map[string]string{
-		"X-Ratelimit-Limit-Tokens": "1000", "X-Ratelimit-Remaining-Tokens": "890", "X-Ratelimit-Limit-Requests": "10", "X-Ratelimit-Remaining-Requests": "9",
-		"X-Ratelimit-Limit-Images": "", "Anthropic-Ratelimit-Input-Tokens-Limit": "", "Retry-After": "7",
-	} {
-		if got := strings.Join(res.header.Values(name), ","); got != want {
-			t.Errorf("%s is %q, want %q", name, got, want)
+		for name, want := range map[string]time.Duration{"X-Ratelimit-Reset-Requests": time.Minute, "X-Ratelimit-Reset-Tokens": time.Hour} {
+			if got, err := time.ParseDuration(res.header.Get(name)); err != nil || got.Round(want) != want {
+				t.Errorf("%s is %v, %v", name, got, err)
+			}
 		}
-	}
-	for name, want := range map[string]time.Duration{"X-Ratelimit-Reset-Requests": time.Minute, "X-Ratelimit-Reset-Tokens": time.Hour} {
-		if got, err := time.ParseDuration(res.header.Get(name)); err != nil || got.Round(want) != want {
-			t.Errorf("%s is %v, %v", name, got, err)
+		if got := r.post(t, "/v1/messages", free, chat).number(t, "Anthropic-Ratelimit-Tokens-Remaining"); got != 890 {
+			t.Errorf("%d tokens remain", got)
 		}
-	}
-	if got := r.post(t, "/v1/messages", free, chat).number(t, "Anthropic-Ratelimit-Tokens-Remaining"); got != 890 {
-		t.Errorf("%d tokens remain", got)
-	}
+	})
 }
 
 // Without a decision the headers about tokens are the last that are known, in the form of the API.
 func TestTokensInAnOutage(t *testing.T) {
-	r := modelRig(t, setup{})
-	r.post(t, chatPath, free, chat)
-	_ = r.client.Close()
-	res := r.post(t, chatPath, free, chat)
-	reset, err := time.ParseDuration(res.header.Get("X-Ratelimit-Reset-Tokens"))
-	if res.status != 503 || res.number(t, "X-Ratelimit-Remaining-Tokens") != 890 || res.number(t, "X-Ratelimit-Remaining-Requests") != 9 ||
-		err != nil || reset.Round(time.Hour) != time.Hour {
-		t.Errorf("status %d, %v", res.status, res.header)
-	}
+	racetest.Bubble(t, func(t *testing.T) {
+		r := modelRig(t, setup{})
+		r.post(t, chatPath, free, chat)
+		_ = r.client.Close()
+		res := r.post(t, chatPath, free, chat)
+		reset, err := time.ParseDuration(res.header.Get("X-Ratelimit-Reset-Tokens"))
+		if res.status != 503 || res.number(t, "X-Ratelimit-Remaining-Tokens") != 890 || res.number(t, "X-Ratelimit-Remaining-Requests") != 9 ||
+			err != nil || reset.Round(time.Hour) != time.Hour {
+			t.Errorf("status %d, %v", res.status, res.header)
+		}
+	})
 }
