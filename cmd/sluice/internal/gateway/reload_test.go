@@ -16,6 +16,7 @@ import (
 	"github.com/overten/sluice/cmd/sluice/internal/gateway"
 	"github.com/overten/sluice/internal/filewatch"
 	"github.com/overten/sluice/internal/racetest"
+	"github.com/overten/sluice/internal/testwait"
 	"github.com/overten/sluice/limiter/contract"
 	"github.com/overten/sluice/limiter/policy"
 )
@@ -117,12 +118,12 @@ func TestReloadLeavesRequestsUnderWayAlone(t *testing.T) {
 		}})
 		answer := make(chan result)
 		go func() { answer <- f.request(t, "GET", "/", pro, nil) }()
-		<-started
+		testwait.Receive(t, "the upstream has the request", started)
 		f.write(t, "gateway.yaml", followedConfig+"refusals: {not_found: {message: New words.}}\n")
 		f.hangUp()
 		f.wantChanges(t, 1)
 		close(finish)
-		if res := <-answer; res.status != http.StatusNotFound || strings.Contains(string(res.body), "New words.") {
+		if res := testwait.Receive(t, "the response arrives", answer); res.status != http.StatusNotFound || strings.Contains(string(res.body), "New words.") {
 			t.Errorf("status %d, %s", res.status, res.body)
 		}
 	})

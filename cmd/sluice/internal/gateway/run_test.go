@@ -14,6 +14,7 @@ import (
 	"github.com/overten/sluice/client/clienttest"
 	"github.com/overten/sluice/cmd/sluice/internal/gateway"
 	"github.com/overten/sluice/internal/racetest"
+	"github.com/overten/sluice/internal/testwait"
 	"github.com/overten/sluice/limiter/contract"
 )
 
@@ -27,7 +28,7 @@ func TestThirdRunIsDenied(t *testing.T) {
 		done := make(chan result)
 		for range 2 {
 			go func() { done <- r.request(t, "POST", "/run", free, nil) }()
-			<-started
+			testwait.Receive(t, "the upstream has the request", started)
 		}
 		res := r.request(t, "POST", "/run", free, nil)
 		if body := res.wantError(t, contract.RateLimitExceeded); !strings.Contains(body.Message, "concurrent runs") {
@@ -41,7 +42,7 @@ func TestThirdRunIsDenied(t *testing.T) {
 		}
 		close(finish)
 		for range 2 {
-			res := <-done
+			res := testwait.Receive(t, "the response arrives", done)
 			res.wantHeaders(t)
 		}
 		if n := r.inUse(t, free); n != 0 {
@@ -98,7 +99,7 @@ func TestRepeatedRunsAreCounted(t *testing.T) {
 		}
 		close(finish)
 		for range runs {
-			<-answers
+			testwait.Receive(t, "the response arrives", answers)
 		}
 	})
 }
@@ -222,13 +223,13 @@ func TestClientGoneFreesTheSlot(t *testing.T) {
 					}
 				}
 			}()
-			<-working
+			testwait.Receive(t, "the upstream has the request", working)
 			if n := r.inUse(t, free); n != 1 {
 				t.Errorf("%d runs in use, want 1", n)
 			}
 			leave()
 			<-gone
-			<-canceled
+			testwait.Receive(t, "the upstream's request is canceled", canceled)
 			r.waitInUse(t, free, 0)
 			if r.logs.count("upstream failed") != 0 {
 				t.Error("the upstream was blamed")

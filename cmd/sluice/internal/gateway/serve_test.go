@@ -33,14 +33,14 @@ func TestStopLetsRequestsFinish(t *testing.T) {
 		stop, done := r.serve(t)
 		answer := make(chan result)
 		go func() { answer <- r.request(t, "POST", "/run", free, nil) }()
-		<-started
+		testwait.Receive(t, "the upstream has the request", started)
 		stop()
 		time.Sleep(gateway.DefaultDrainTimeout - time.Second)
 		if _, err := r.network.DialContext(t.Context(), "tcp", r.address()); !errors.Is(err, syscall.ECONNREFUSED) {
 			t.Errorf("a new connection got %v, want it to be refused", err)
 		}
 		close(finish)
-		if res := <-answer; res.status != 200 || string(res.body) != "done" {
+		if res := testwait.Receive(t, "the response arrives", answer); res.status != 200 || string(res.body) != "done" {
 			t.Errorf("status %d, %q", res.status, res.body)
 		}
 		if err := <-done; err != nil {
@@ -101,7 +101,7 @@ func TestStopCutsOffWhatDoesNotFinish(t *testing.T) {
 			}
 			broke <- err
 		}()
-		<-started
+		testwait.Receive(t, "the upstream has the request", started)
 		start := time.Now()
 		stop()
 		if err := <-done; err == nil || !strings.Contains(err.Error(), "cut off") {

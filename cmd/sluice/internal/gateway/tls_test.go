@@ -252,7 +252,7 @@ func TestClientGoneOverTLS(t *testing.T) {
 			}
 			gone <- err
 		}()
-		<-started
+		testwait.Receive(t, "the upstream has the request", started)
 		leave()
 		if <-gone == nil {
 			t.Error("the client got an answer")
