@@ -12,7 +12,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/overten/sluice/internal/memnet"
 	"github.com/overten/sluice/internal/racetest"
+	"github.com/overten/sluice/internal/testwait"
 	adminv1 "github.com/overten/sluice/proto/sluice/admin/v1"
 	"github.com/overten/sluice/server/admin"
 	"github.com/overten/sluice/server/secure"
@@ -54,24 +56,24 @@ func TestPagesBesideCalls(t *testing.T) {
 	}
 }
 
-// A profile of a minute does not delay the shutdown.
+// A profile of an hour does not delay the shutdown.
 func TestShutdownEndsProfile(t *testing.T) {
 	r := serve(t, &fakeCluster{}, tiers(t))
 	answered := make(chan struct{})
 	go func() {
 		defer close(answered)
-		r.get(t, "/debug/pprof/profile?seconds=60")
+		r.get(t, "/debug/pprof/profile?seconds=3600")
 	}()
-	for begun := false; !begun && !t.Failed(); {
+	testwait.Until(t, "the profile has begun", func() bool {
 		_, stacks := r.get(t, "/debug/pprof/goroutine?debug=2")
-		begun = strings.Contains(stacks, "pprof.Profile(")
-	}
-	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
+		return strings.Contains(stacks, "pprof.Profile(") || t.Failed()
+	})
+	ctx, cancel := context.WithTimeout(t.Context(), testwait.Deadline)
 	defer cancel()
 	if err := r.server.Shutdown(ctx); err != nil {
 		t.Errorf("Shutdown: %v", err)
 	}
-	<-answered
+	testwait.Receive(t, "the request for the profile ends", answered)
 }
 
 // A client that sends a part of a body and stalls is answered at once, and its connection is closed. This holds with
@@ -125,11 +127,17 @@ func inMemory(t *testing.T, tokens string) net.Conn {
 		}
 		c.Guard = guard
 	}
-	server, lis := admin.NewServer(c), memory{accept: make(chan net.Conn, 1), closed: make(chan struct{})}
+	server, network := admin.NewServer(c), new(memnet.Network)
+	lis, err := network.Listen("127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
 	served := make(chan error, 1)
 	go func() { served <- server.Serve(lis) }()
-	ours, theirs := net.Pipe()
-	lis.accept <- theirs
+	ours, err := network.Dial(t.Context(), lis.Addr().String())
+	if err != nil {
+		t.Fatal(err)
+	}
 	t.Cleanup(func() {
 		_ = ours.Close()
 		if err := errors.Join(server.Shutdown(context.Background()), <-served); err != nil {
@@ -138,25 +146,3 @@ func inMemory(t *testing.T, tokens string) net.Conn {
 	})
 	return ours
 }
-
-// memory is a listener. Its Accept returns the connections that the test sends to accept.
-type memory struct {
-	accept chan net.Conn
-	closed chan struct{}
-}
-
-func (m memory) Accept() (net.Conn, error) {
-	select {
-	case c := <-m.accept:
-		return c, nil
-	case <-m.closed:
-		return nil, net.ErrClosed
-	}
-}
-
-func (m memory) Close() error {
-	close(m.closed)
-	return nil
-}
-
-func (m memory) Addr() net.Addr { return &net.UnixAddr{Name: "memory"} }

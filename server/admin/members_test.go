@@ -10,6 +10,8 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/overten/sluice/cluster/peer"
+	"github.com/overten/sluice/internal/memnet"
+	"github.com/overten/sluice/internal/racetest"
 	adminv1 "github.com/overten/sluice/proto/sluice/admin/v1"
 )
 
@@ -75,16 +77,22 @@ func TestMembersAreReturned(t *testing.T) {
 
 // If a member does not answer, the caller still gets the answers of the others before its own deadline.
 func TestMembersAnswersBeforeTheDeadline(t *testing.T) {
-	r := serve(t, &fakeCluster{members: func(ctx context.Context) []member {
-		<-ctx.Done()
-		return []member{up("a", 1, "p"), {NodeStatus: peer.NodeStatus{Name: "b"}, err: ctx.Err()}}
-	}}, tiers(t))
-	ctx, cancel := context.WithTimeout(t.Context(), 800*time.Millisecond)
-	defer cancel()
-	resp, err := r.Members(ctx, &adminv1.MembersRequest{})
-	if err != nil || len(resp.GetMembers()) != 2 || resp.GetMembers()[1].GetError() == "" {
-		t.Errorf("%v, %v", resp, err)
-	}
+	racetest.Bubble(t, func(t *testing.T) {
+		r := serveOn(t, new(memnet.Network), &fakeCluster{members: func(ctx context.Context) []member {
+			<-ctx.Done()
+			return []member{up("a", 1, "p"), {NodeStatus: peer.NodeStatus{Name: "b"}, err: ctx.Err()}}
+		}}, tiers(t))
+		ctx, cancel := context.WithTimeout(t.Context(), 800*time.Millisecond)
+		defer cancel()
+		begun := time.Now()
+		resp, err := r.Members(ctx, &adminv1.MembersRequest{})
+		if err != nil || len(resp.GetMembers()) != 2 || resp.GetMembers()[1].GetError() == "" {
+			t.Errorf("%v, %v", resp, err)
+		}
+		if took := time.Since(begun); took != 600*time.Millisecond {
+			t.Errorf("the response came after %v, want three quarters of the caller's 800ms", took)
+		}
+	})
 }
 
 // After a panic the caller gets an internal error without the cause, and the node continues to answer.

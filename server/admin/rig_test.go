@@ -20,7 +20,9 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/overten/sluice/cluster/peer"
+	"github.com/overten/sluice/internal/memnet"
 	"github.com/overten/sluice/internal/testlog"
+	"github.com/overten/sluice/internal/testwait"
 	"github.com/overten/sluice/limiter"
 	"github.com/overten/sluice/limiter/policy"
 	adminv1 "github.com/overten/sluice/proto/sluice/admin/v1"
@@ -133,6 +135,12 @@ type rig struct {
 // serve starts a server on loopback, and ends it with the test. change may adjust its configuration.
 func serve(t *testing.T, cluster admin.Cluster, p *policy.Policy, change ...func(*admin.Config)) *rig {
 	t.Helper()
+	return serveOn(t, nil, cluster, p, change...)
+}
+
+// serveOn is serve on a network in memory, for a bubble. A nil network is loopback.
+func serveOn(t *testing.T, network *memnet.Network, cluster admin.Cluster, p *policy.Policy, change ...func(*admin.Config)) *rig {
+	t.Helper()
 	secrets, err := limiter.NewSecrets([]byte("the secret of the cluster"))
 	if err != nil {
 		t.Fatal(err)
@@ -147,13 +155,18 @@ func serve(t *testing.T, cluster admin.Cluster, p *policy.Policy, change ...func
 		f(&config)
 	}
 	r.server = admin.NewServer(config)
-	lis, err := net.Listen("tcp", "127.0.0.1:0")
+	listen := func(address string) (net.Listener, error) { return net.Listen("tcp", address) }
+	options := []grpc.DialOption{grpc.WithTransportCredentials(insecure.NewCredentials())}
+	if network != nil {
+		listen, options = network.Listen, append(options, grpc.WithContextDialer(network.Dial))
+	}
+	lis, err := listen("127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
 	served := make(chan error, 1)
 	go func() { served <- r.server.Serve(lis) }()
-	conn, err := grpc.NewClient(lis.Addr().String(), grpc.WithTransportCredentials(insecure.NewCredentials()))
+	conn, err := grpc.NewClient(lis.Addr().String(), options...)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -161,7 +174,7 @@ func serve(t *testing.T, cluster admin.Cluster, p *policy.Policy, change ...func
 	r.AdminServiceClient = adminv1.NewAdminServiceClient(conn)
 	t.Cleanup(func() {
 		_ = conn.Close()
-		ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
+		ctx, cancel := context.WithTimeout(context.Background(), testwait.Deadline)
 		defer cancel()
 		if err := errors.Join(r.server.Shutdown(ctx), <-served); err != nil {
 			t.Error(err)

@@ -18,6 +18,7 @@ import (
 	healthgrpc "google.golang.org/grpc/health/grpc_health_v1"
 	"google.golang.org/grpc/status"
 
+	"github.com/overten/sluice/internal/testwait"
 	"github.com/overten/sluice/limiter"
 	"github.com/overten/sluice/limiter/policy"
 	"github.com/overten/sluice/server"
@@ -85,7 +86,7 @@ keys:
 	r.limits, r.authz = ratelimitv3.NewRateLimitServiceClient(conn), authv3.NewAuthorizationClient(conn)
 	t.Cleanup(func() {
 		conn.Close()
-		ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
+		ctx, cancel := context.WithTimeout(context.Background(), testwait.Deadline)
 		defer cancel()
 		if err := node.Shutdown(ctx); err != nil {
 			t.Error(err)

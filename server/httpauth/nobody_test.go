@@ -3,39 +3,64 @@ package httpauth_test
 import (
 	"bufio"
 	"fmt"
-	"net"
+	"io"
+	"log/slog"
 	"net/http"
-	"strings"
 	"testing"
 	"time"
+
+	"github.com/overten/sluice/cluster"
+	"github.com/overten/sluice/internal/memnet"
+	"github.com/overten/sluice/internal/racetest"
+	"github.com/overten/sluice/internal/testwait"
+	"github.com/overten/sluice/server/decide"
+	"github.com/overten/sluice/server/secure"
 )
 
 // A request may announce a body and never send it. The answer must come at once, as the request has already been
 // counted.
 func TestAnswersThoughTheBodyNeverComes(t *testing.T) {
-	r := start(t, nil)
-	for request, want := range map[string]int{
-		"GET /v1/auth":                200,
-		"GET /v1/auth?lease=1":        200,
-		"DELETE /v1/leases/no-such":   404,
-		"GET /v1/openapi.yaml":        200,
-		"POST /v1/nothing":            404,
-		"PUT /v1/auth":                404,
-		"POST /v1/check":              401, // for want of a token
-		"GET /v1/auth?deny_status=99": 400,
-	} {
-		conn, err := net.Dial("tcp", strings.TrimPrefix(r.url, "http://"))
+	racetest.Bubble(t, func(t *testing.T) {
+		tokens, err := secure.Open(secure.Port{Name: "http", TokenFile: tokenFile(t)}, slog.New(slog.DiscardHandler))
 		if err != nil {
 			t.Fatal(err)
 		}
-		_ = conn.SetDeadline(time.Now().Add(5 * time.Second)) // half of what it was
-		fmt.Fprintf(conn, "%s HTTP/1.1\r\nHost: n\r\nX-Api-Key: %s\r\nContent-Length: 5\r\n\r\n", request, request[:3])
-		resp, err := http.ReadResponse(bufio.NewReader(conn), nil)
+		s := newServer(t, io.Discard, func(alone cluster.Alone) decide.Cluster { return alone })
+		s.Tokens = tokens
+		network := new(memnet.Network)
+		lis, err := network.Listen("127.0.0.1:0")
 		if err != nil {
-			t.Errorf("%s: %v", request, err)
-		} else if _ = resp.Body.Close(); resp.StatusCode != want {
-			t.Errorf("%s: %s, want %d", request, resp.Status, want)
+			t.Fatal(err)
 		}
-		_ = conn.Close()
-	}
+		go func() { _ = s.Serve(lis) }()
+		defer func() { _ = s.Shutdown(t.Context()) }()
+		for request, want := range map[string]int{
+			"GET /v1/auth":                200,
+			"GET /v1/auth?lease=1":        200,
+			"DELETE /v1/leases/no-such":   404,
+			"GET /v1/openapi.yaml":        200,
+			"POST /v1/nothing":            404,
+			"PUT /v1/auth":                404,
+			"POST /v1/check":              401, // for want of a token
+			"GET /v1/auth?deny_status=99": 400,
+		} {
+			conn, err := network.Dial(t.Context(), lis.Addr().String())
+			if err != nil {
+				t.Fatal(err)
+			}
+			begun := time.Now()
+			_ = conn.SetDeadline(begun.Add(testwait.Deadline))
+			fmt.Fprintf(conn, "%s HTTP/1.1\r\nHost: n\r\nX-Api-Key: %s\r\nContent-Length: 5\r\n\r\n", request, request[:3])
+			resp, err := http.ReadResponse(bufio.NewReader(conn), nil)
+			if err != nil {
+				t.Errorf("%s: %v", request, err)
+			} else if _ = resp.Body.Close(); resp.StatusCode != want {
+				t.Errorf("%s: %s, want %d", request, resp.Status, want)
+			}
+			if took := time.Since(begun); took != 10*time.Millisecond {
+				t.Errorf("%s: the response came after %v, want it after the 10ms that a body may be late", request, took)
+			}
+			_ = conn.Close()
+		}
+	})
 }

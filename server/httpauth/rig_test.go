@@ -16,6 +16,7 @@ import (
 
 	"github.com/overten/sluice/cluster"
 	"github.com/overten/sluice/cluster/peer"
+	"github.com/overten/sluice/internal/testwait"
 	"github.com/overten/sluice/limiter"
 	"github.com/overten/sluice/limiter/policy"
 	"github.com/overten/sluice/server"
@@ -69,7 +70,7 @@ func start(t *testing.T, change func(*server.Config)) *rig {
 	r.url = "http://" + r.node.HTTPAddr()
 	t.Cleanup(func() {
 		http.DefaultClient.CloseIdleConnections()
-		ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
+		ctx, cancel := context.WithTimeout(context.Background(), testwait.Deadline)
 		defer cancel()
 		if err := r.node.Shutdown(ctx); err != nil {
 			t.Error(err)

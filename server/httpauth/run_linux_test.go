@@ -4,7 +4,8 @@ import (
 	"fmt"
 	"net"
 	"testing"
-	"time"
+
+	"github.com/overten/sluice/internal/testwait"
 )
 
 // A node that stood still finds the request and the end of its connection together.
@@ -26,9 +27,5 @@ func TestALeaseIsFreedIfTheGatewayHasGoneBeforeTheRequestIsRead(t *testing.T) {
 	s := slots.server(t)
 	go func() { _ = s.Serve(lis) }()
 	defer func() { _ = s.Shutdown(t.Context()) }()
-	select {
-	case <-slots.freed:
-	case <-time.After(time.Minute):
-		t.Error("the slot stays taken")
-	}
+	testwait.Receive(t, "the slot is freed", slots.freed)
 }

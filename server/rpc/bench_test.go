@@ -88,10 +88,11 @@ func benchmarkBatch(b *testing.B, keys, hits int, tier string, apart time.Durati
 		Policy: parsePolicy(b, benchmarked), Clock: func() (limiter.Instant, time.Time) { return now, start.Add(time.Duration(now)) },
 		Log: slog.New(slog.DiscardHandler),
 	}))
+	random := rand.New(rand.NewPCG(1, 2))
 	requests := make([][]byte, max(keys/checks, 100))
 	for i := range requests {
 		for range checks {
-			item := wire(b, checkIn(tier, fmt.Sprintf("sk_live_%024x", rand.IntN(keys))))
+			item := wire(b, checkIn(tier, fmt.Sprintf("sk_live_%024x", random.IntN(keys))))
 			requests[i] = protowire.AppendBytes(protowire.AppendTag(requests[i], 3, protowire.BytesType), item)
 		}
 	}

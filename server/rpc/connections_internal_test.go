@@ -45,7 +45,7 @@ func TestStalledClientsAreClosed(t *testing.T) {
 				var got time.Duration
 				for passed := time.Second; passed < 5*time.Minute && got == never; passed += time.Second {
 					c.written.Add(test.reads)
-					<-time.After(time.Second)
+					time.Sleep(time.Second)
 					synctest.Wait()
 					if f.closed.Load() {
 						got = passed - stallCheckEvery

@@ -3,7 +3,6 @@ package rpc
 import (
 	"context"
 	"testing"
-	"time"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
@@ -14,6 +13,7 @@ import (
 	"google.golang.org/grpc/stats"
 	"google.golang.org/grpc/status"
 
+	"github.com/overten/sluice/internal/testwait"
 	"github.com/overten/sluice/limiter"
 )
 
@@ -87,7 +87,7 @@ func TestClientsThatCheckHealthWatchOnce(t *testing.T) {
 	}
 	defer conn.Close()
 	conn.Connect()
-	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), testwait.Deadline)
 	defer cancel()
 	await := func(want connectivity.State) {
 		t.Helper()

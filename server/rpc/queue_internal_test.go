@@ -8,18 +8,21 @@ import (
 	"time"
 
 	"github.com/overten/sluice/cluster"
+	"github.com/overten/sluice/internal/testrand"
 	"github.com/overten/sluice/limiter"
 )
 
 // simulated is a node in virtual time whose batches go through a queue. Each check takes as long.
 type simulated struct {
 	t       *testing.T
+	random  *rand.Rand
 	queue   queue
 	now     limiter.Instant
 	running []*simulatedBatch
 	parked  []*simulatedBatch
 	settled int                         // how often
 	streams map[*flow][]*simulatedBatch // held batches of the flows that are streams, whose batches are decided one by one
+	order   []*flow                     // the keys of streams, in an order that is the same in every run
 
 	inTime, late, refused int
 	slowest               time.Duration // of those that were answered
@@ -39,7 +42,7 @@ const (
 )
 
 func newSimulated(t *testing.T, workers int) *simulated {
-	return &simulated{t: t, queue: queue{workers: workers}, now: 1}
+	return &simulated{t: t, random: testrand.New(t), queue: queue{workers: workers}, now: 1}
 }
 
 // arrive has a batch arrive that was due at some time.
@@ -70,12 +73,13 @@ func (s *simulated) place(b *simulatedBatch, in state) {
 
 // deciding reports whether a batch of a flow runs or waits for a worker.
 func (s *simulated) deciding(f *flow) bool {
-	return slices.ContainsFunc(slices.Concat(s.running, s.parked), func(b *simulatedBatch) bool { return b.flow == f })
+	inFlow := func(b *simulatedBatch) bool { return b.flow == f }
+	return slices.ContainsFunc(s.running, inFlow) || slices.ContainsFunc(s.parked, inFlow)
 }
 
 // release goes on with the next batches of streams that decide none.
 func (s *simulated) release() {
-	for f := range s.streams {
+	for _, f := range s.order {
 		for len(s.streams[f]) > 0 && !s.deciding(f) {
 			b := s.streams[f][0]
 			s.streams[f] = s.streams[f][1:]
@@ -192,6 +196,7 @@ func (s *simulated) flood(streams bool, load float64, lasts time.Duration, stops
 		s.streams = map[*flow][]*simulatedBatch{}
 		for i := range flows {
 			s.streams[&flows[i]] = nil
+			s.order = append(s.order, &flows[i])
 		}
 	}
 	small = new(simulated)
@@ -203,9 +208,9 @@ func (s *simulated) flood(streams bool, load float64, lasts time.Duration, stops
 			paused = due
 		}
 		s.advance(max(s.now, due))
-		s.arrive(&flows[rand.IntN(len(flows))], checks, due, s)
+		s.arrive(&flows[s.random.IntN(len(flows))], checks, due, s)
 		for ; asked < due; asked = asked.Add(10 * time.Millisecond) {
-			s.arrive(mine, 1+rand.IntN(8), due, small)
+			s.arrive(mine, 1+s.random.IntN(8), due, small)
 		}
 	}
 	s.advance(s.now.Add(time.Hour))

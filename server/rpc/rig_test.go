@@ -18,7 +18,9 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/overten/sluice/internal/memnet"
 	"github.com/overten/sluice/internal/testlog"
+	"github.com/overten/sluice/internal/testwait"
 	"github.com/overten/sluice/limiter"
 	"github.com/overten/sluice/limiter/policy"
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
@@ -78,7 +80,7 @@ func (c *handClock) hold() (held <-chan struct{}, release func()) {
 	return h, sync.OnceFunc(func() { close(r) })
 }
 
-// rig is a server on loopback and a client of it.
+// rig is a server and a client of it.
 type rig struct {
 	sluicev1.RateLimiterServiceClient
 	conn   *grpc.ClientConn
@@ -89,6 +91,7 @@ type rig struct {
 
 	topology Topology // for serve, as options; may be nil
 	options  []grpc.ServerOption
+	network  *memnet.Network // for serve; nil: loopback
 }
 
 func parsePolicy(t testing.TB, file string) *policy.Policy {
@@ -131,6 +134,15 @@ func serve(t testing.TB, file string) *rig {
 	return serveTable(t, file, limiter.Config{MaxKeys: 1000})
 }
 
+// serveInMemory is serve for a bubble.
+func serveInMemory(t testing.TB, file string) *rig {
+	t.Helper()
+	c, r := newConfig(t, file, limiter.Config{MaxKeys: 1000})
+	r.network = new(memnet.Network)
+	r.serve(t, c)
+	return r
+}
+
 func serveTable(t testing.TB, file string, table limiter.Config) *rig {
 	t.Helper()
 	c, r := newConfig(t, file, table)
@@ -141,21 +153,26 @@ func serveTable(t testing.TB, file string, table limiter.Config) *rig {
 // serve starts the server of c and connects to it. Both end with the test.
 func (r *rig) serve(t testing.TB, c decide.Config) {
 	t.Helper()
-	lis, err := net.Listen("tcp", "127.0.0.1:0")
+	listen := func(address string) (net.Listener, error) { return net.Listen("tcp", address) }
+	options := []grpc.DialOption{grpc.WithTransportCredentials(insecure.NewCredentials())}
+	if r.network != nil {
+		listen, options = r.network.Listen, append(options, grpc.WithContextDialer(r.network.Dial))
+	}
+	lis, err := listen("127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
 	r.server = NewServer(Config{Decider: decide.New(c), Topology: r.topology, Options: r.options})
 	served := make(chan error, 1)
 	go func() { served <- r.server.Serve(lis) }()
-	r.conn, err = grpc.NewClient(lis.Addr().String(), grpc.WithTransportCredentials(insecure.NewCredentials()))
+	r.conn, err = grpc.NewClient(lis.Addr().String(), options...)
 	if err != nil {
 		t.Fatal(err)
 	}
 	r.RateLimiterServiceClient = sluicev1.NewRateLimiterServiceClient(r.conn)
 	t.Cleanup(func() {
 		_ = r.conn.Close()
-		ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
+		ctx, cancel := context.WithTimeout(context.Background(), testwait.Deadline)
 		defer cancel()
 		if err := r.server.Shutdown(ctx); err != nil {
 			t.Errorf("Shutdown: %v", err)
@@ -164,6 +181,17 @@ func (r *rig) serve(t testing.TB, c decide.Config) {
 			t.Errorf("Serve: %v", err)
 		}
 	})
+}
+
+// shutdownTakes shuts down a server in a bubble, and fails the test unless that takes exactly want.
+func (r *rig) shutdownTakes(t testing.TB, want time.Duration) {
+	t.Helper()
+	ctx, cancel := context.WithTimeout(t.Context(), testwait.Deadline)
+	defer cancel()
+	begun := time.Now()
+	if err := r.server.Shutdown(ctx); err != nil || time.Since(begun) != want {
+		t.Fatalf("Shutdown returned %v after %v, want nil after %v", err, time.Since(begun), want)
+	}
 }
 
 // bareCodec passes bytes through as they are.

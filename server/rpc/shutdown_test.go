@@ -3,11 +3,10 @@ package rpc
 import (
 	"context"
 	"errors"
-	"runtime"
 	"slices"
 	"strings"
 	"testing"
-	"time"
+	"testing/synctest"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
@@ -19,6 +18,8 @@ import (
 	"google.golang.org/protobuf/types/descriptorpb"
 
 	"github.com/overten/sluice/cluster/peer"
+	"github.com/overten/sluice/internal/racetest"
+	"github.com/overten/sluice/internal/testwait"
 	"github.com/overten/sluice/limiter"
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
 	"github.com/overten/sluice/server/metrics"
@@ -55,7 +56,7 @@ func TestHealthAndShutdown(t *testing.T) {
 		answered <- err
 	}()
 	<-held
-	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), testwait.Deadline)
 	defer cancel()
 	down := make(chan error, 2)
 	for range 2 { // twice is safe
@@ -168,52 +169,51 @@ func TestBounds(t *testing.T) {
 
 // An open reflection stream once held up every shutdown until its deadline.
 func TestShutdownEndsReflection(t *testing.T) {
-	r := serve(t, small)
-	stream, err := reflectiongrpc.NewServerReflectionClient(r.conn).ServerReflectionInfo(t.Context())
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := stream.Send(&reflectiongrpc.ServerReflectionRequest{
-		MessageRequest: &reflectiongrpc.ServerReflectionRequest_ListServices{},
-	}); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := stream.Recv(); err != nil {
-		t.Fatal(err)
-	}
-	if err := r.server.Shutdown(t.Context()); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := stream.Recv(); status.Code(err) != codes.Unavailable {
-		t.Errorf("the stream ended with %v", err)
-	}
+	racetest.Bubble(t, func(t *testing.T) {
+		r := serveInMemory(t, small)
+		stream, err := reflectiongrpc.NewServerReflectionClient(r.conn).ServerReflectionInfo(t.Context())
+		if err != nil {
+			t.Fatal(err)
+		}
+		if err := stream.Send(&reflectiongrpc.ServerReflectionRequest{
+			MessageRequest: &reflectiongrpc.ServerReflectionRequest_ListServices{},
+		}); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := stream.Recv(); err != nil {
+			t.Fatal(err)
+		}
+		r.shutdownTakes(t, 0)
+		if _, err := stream.Recv(); status.Code(err) != codes.Unavailable {
+			t.Errorf("the stream ended with %v", err)
+		}
+	})
 }
 
 // A client that takes no answers once held up a shutdown until its deadline; and, if its answer was on
 // its way before, for forty seconds.
 func TestShutdownWaitsForNoClientThatDoesNotRead(t *testing.T) {
-	r := serve(t, small)
-	stream := r.stream(t, t.Context())
-	checks := make([]*sluicev1.CheckRequest, 10_000)
-	for i := range checks {
-		checks[i] = &sluicev1.CheckRequest{Key: "k"}
-	}
-	sendBatch(t, stream, &sluicev1.CheckStreamRequest{Checks: checks}) // far beyond a stream's window
-	for waits, begun := false, time.Now(); !waits; runtime.Gosched() {
-		if time.Since(begun) > 30*time.Second {
-			t.Fatal("there is no answer that the client could take")
+	racetest.Bubble(t, func(t *testing.T) {
+		r := serveInMemory(t, small)
+		stream := r.stream(t, t.Context())
+		checks := make([]*sluicev1.CheckRequest, 10_000)
+		for i := range checks {
+			checks[i] = &sluicev1.CheckRequest{Key: "k"}
 		}
+		sendBatch(t, stream, &sluicev1.CheckStreamRequest{Checks: checks}) // far beyond a stream's window
+		synctest.Wait()
+		waits := false
 		r.server.open.mu.Lock()
 		for c := range r.server.open.open {
 			waits = waits || c.unread.bytes.Load() > 0 && c.written.Load() > 1<<15 // as much as the window lets
 		}
 		r.server.open.mu.Unlock()
-	}
-	ctx, cancel := context.WithTimeout(t.Context(), stallTimeout/2)
-	defer cancel()
-	if err := r.server.Shutdown(ctx); err != nil {
-		t.Fatal(err)
-	}
+		if !waits {
+			t.Fatal("there is no answer that the client could take")
+		}
+		// The first check sees the progress up to the full window, and the second one sees the stall.
+		r.shutdownTakes(t, 2*stallCheckEvery+drainStallTimeout)
+	})
 }
 
 // Whatever a call waits for, Shutdown returns when its context ends: a Release kept it until the Release's own deadline.
@@ -259,7 +259,7 @@ func TestShutdownKeepsToItsContext(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			c, r := newConfig(t, small, limiter.Config{MaxKeys: 1000})
-			callerCtx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
+			callerCtx, cancel := context.WithTimeout(t.Context(), testwait.Deadline)
 			defer cancel()
 			waiting := make(chan struct{}, 1)
 			c.Cluster = others(func(ctx context.Context, _ []*peer.Call) { // other nodes do not answer

@@ -3,13 +3,14 @@ package rpc
 import (
 	"context"
 	"testing"
-	"time"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 
+	"github.com/overten/sluice/internal/racetest"
+	"github.com/overten/sluice/internal/testwait"
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
 )
 
@@ -107,54 +108,54 @@ func TestStreamError(t *testing.T) {
 }
 
 func TestShutdownEndsIdleStream(t *testing.T) {
-	r := serve(t, small)
-	s := r.stream(t, t.Context())
-	sendBatch(t, s, &sluicev1.CheckStreamRequest{})
-	if _, err := s.Recv(); err != nil {
-		t.Fatal(err)
-	}
-	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
-	defer cancel()
-	if err := r.server.Shutdown(ctx); err != nil {
-		t.Errorf("Shutdown: %v", err)
-	}
-	_, err := s.Recv()
-	notNow.check(t, err)
+	racetest.Bubble(t, func(t *testing.T) {
+		r := serveInMemory(t, small)
+		s := r.stream(t, t.Context())
+		sendBatch(t, s, &sluicev1.CheckStreamRequest{})
+		if _, err := s.Recv(); err != nil {
+			t.Fatal(err)
+		}
+		r.shutdownTakes(t, 0)
+		_, err := s.Recv()
+		notNow.check(t, err)
+	})
 }
 
 // TestShutdownAnswersBatch holds that a batch that is being decided is answered first.
 func TestShutdownAnswersBatch(t *testing.T) {
-	r := serve(t, small)
-	s := r.stream(t, t.Context())
-	idle := r.stream(t, t.Context())
-	if err := idle.Send(&sluicev1.CheckStreamRequest{}); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := idle.Recv(); err != nil {
-		t.Fatal(err)
-	}
-	held, release := r.clock.hold()
-	defer release()
-	sendBatch(t, s, &sluicev1.CheckStreamRequest{Sequence: 7, Checks: []*sluicev1.CheckRequest{{Key: "k"}}})
-	sendBatch(t, s, &sluicev1.CheckStreamRequest{Sequence: 8, Checks: []*sluicev1.CheckRequest{{Key: "k"}}})
-	<-held
-	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
-	defer cancel()
-	down := make(chan error, 1)
-	go func() { down <- r.server.Shutdown(ctx) }()
-	_, err := idle.Recv() // the server knows by now
-	notNow.check(t, err)
-	release()
-	if resp, err := s.Recv(); err != nil || resp.GetSequence() != 7 || !resp.GetResults()[0].GetDecision().GetAllowed() {
-		t.Fatalf("the batch under way: %v, %v", resp, err)
-	}
-	// The one behind it may have begun before the end was seen.
-	resp, err := s.Recv()
-	if err == nil && resp.GetSequence() == 8 {
-		_, err = s.Recv()
-	}
-	notNow.check(t, err)
-	if err := <-down; err != nil {
-		t.Errorf("Shutdown: %v", err)
-	}
+	racetest.Bubble(t, func(t *testing.T) {
+		r := serveInMemory(t, small)
+		s := r.stream(t, t.Context())
+		idle := r.stream(t, t.Context())
+		if err := idle.Send(&sluicev1.CheckStreamRequest{}); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := idle.Recv(); err != nil {
+			t.Fatal(err)
+		}
+		held, release := r.clock.hold()
+		defer release()
+		sendBatch(t, s, &sluicev1.CheckStreamRequest{Sequence: 7, Checks: []*sluicev1.CheckRequest{{Key: "k"}}})
+		sendBatch(t, s, &sluicev1.CheckStreamRequest{Sequence: 8, Checks: []*sluicev1.CheckRequest{{Key: "k"}}})
+		<-held
+		ctx, cancel := context.WithTimeout(t.Context(), testwait.Deadline)
+		defer cancel()
+		down := make(chan error, 1)
+		go func() { down <- r.server.Shutdown(ctx) }()
+		_, err := idle.Recv() // the server knows by now
+		notNow.check(t, err)
+		release()
+		if resp, err := s.Recv(); err != nil || resp.GetSequence() != 7 || !resp.GetResults()[0].GetDecision().GetAllowed() {
+			t.Fatalf("the batch under way: %v, %v", resp, err)
+		}
+		// The one behind it may have begun before the end was seen.
+		resp, err := s.Recv()
+		if err == nil && resp.GetSequence() == 8 {
+			_, err = s.Recv()
+		}
+		notNow.check(t, err)
+		if err := <-down; err != nil {
+			t.Errorf("Shutdown: %v", err)
+		}
+	})
 }

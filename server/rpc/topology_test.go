@@ -15,6 +15,7 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/overten/sluice/internal/memnet"
 	"github.com/overten/sluice/internal/racetest"
 	"github.com/overten/sluice/limiter"
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
@@ -65,40 +66,38 @@ func (r *rig) watch(t *testing.T) sluicev1.TopologyService_WatchClient {
 // A watcher gets the topology at once and after each change, and can find the holder of a
 // key from that alone. When the node shuts down, the stream ends with an error that sends it to another node.
 func TestWatchSendsTheTopology(t *testing.T) {
-	c, r := newConfig(t, small, limiter.Config{MaxKeys: 1000})
-	topology := newTopology(two(7, "a", "b", "", "gone", "b", "a", "a"))
-	r.topology = topology
-	r.serve(t, c)
-	w := r.watch(t)
-	got, err := w.Recv()
-	if err != nil {
-		t.Fatal(err)
-	}
-	want := &sluicev1.WatchResponse{
-		ViewId:  7,
-		Nodes:   []*sluicev1.Node{{Name: "a", Address: "10.0.0.1:7070"}, {Name: "b", Address: "10.0.0.2:7070", Draining: true}},
-		Holders: []uint32{1, 2, 0, 0, 2, 1, 1}, RoutingKey: c.Hasher.RoutingKey(), AnsweredBy: "b",
-	}
-	if !proto.Equal(got, want) {
-		t.Errorf("sent %v, want %v", got, want)
-	}
-	k := got.GetRoutingKey()
-	p := siphash.Hash(binary.LittleEndian.Uint64(k), binary.LittleEndian.Uint64(k[8:]), []byte("some key")) % uint64(len(got.GetHolders()))
-	if key := c.Hasher.Key("some key"); uint64(key.Partition) != p {
-		t.Errorf("the key is in partition %d, by the message in %d", key.Partition, p)
-	}
-	topology.set(two(8, "b", "b", "b", "b", "b", "b", "b"))
-	if got, err = w.Recv(); err != nil || got.GetViewId() != 8 || got.GetHolders()[0] != 2 {
-		t.Errorf("after the change: %v, %v", got, err)
-	}
+	racetest.Bubble(t, func(t *testing.T) {
+		c, r := newConfig(t, small, limiter.Config{MaxKeys: 1000})
+		topology := newTopology(two(7, "a", "b", "", "gone", "b", "a", "a"))
+		r.topology, r.network = topology, new(memnet.Network)
+		r.serve(t, c)
+		w := r.watch(t)
+		got, err := w.Recv()
+		if err != nil {
+			t.Fatal(err)
+		}
+		want := &sluicev1.WatchResponse{
+			ViewId:  7,
+			Nodes:   []*sluicev1.Node{{Name: "a", Address: "10.0.0.1:7070"}, {Name: "b", Address: "10.0.0.2:7070", Draining: true}},
+			Holders: []uint32{1, 2, 0, 0, 2, 1, 1}, RoutingKey: c.Hasher.RoutingKey(), AnsweredBy: "b",
+		}
+		if !proto.Equal(got, want) {
+			t.Errorf("sent %v, want %v", got, want)
+		}
+		k := got.GetRoutingKey()
+		p := siphash.Hash(binary.LittleEndian.Uint64(k), binary.LittleEndian.Uint64(k[8:]), []byte("some key")) % uint64(len(got.GetHolders()))
+		if key := c.Hasher.Key("some key"); uint64(key.Partition) != p {
+			t.Errorf("the key is in partition %d, by the message in %d", key.Partition, p)
+		}
+		topology.set(two(8, "b", "b", "b", "b", "b", "b", "b"))
+		if got, err = w.Recv(); err != nil || got.GetViewId() != 8 || got.GetHolders()[0] != 2 {
+			t.Errorf("after the change: %v, %v", got, err)
+		}
 
-	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
-	defer cancel()
-	if err := r.server.Shutdown(ctx); err != nil {
-		t.Errorf("the watcher held up the shutdown: %v", err)
-	}
-	_, err = w.Recv()
-	notNow.check(t, err)
+		r.shutdownTakes(t, 0)
+		_, err = w.Recv()
+		notNow.check(t, err)
+	})
 }
 
 // Without a topology there is no such service.

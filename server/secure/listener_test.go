@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/overten/sluice/internal/testlog"
+	"github.com/overten/sluice/internal/testwait"
 	"github.com/overten/sluice/server/secure"
 )
 
@@ -24,7 +25,7 @@ func TestARefusalArrivesBehindTheLimit(t *testing.T) {
 		t.Fatal(err)
 	}
 	server := &http.Server{
-		Handler: http.NotFoundHandler(), MaxHeaderBytes: 1 << 10, ReadHeaderTimeout: 10 * time.Second,
+		Handler: http.NotFoundHandler(), MaxHeaderBytes: 1 << 10, ReadHeaderTimeout: testwait.Deadline,
 		ErrorLog: slog.NewLogLogger(slog.DiscardHandler, slog.LevelDebug),
 	}
 	served := make(chan error, 1)
@@ -40,7 +41,7 @@ func TestARefusalArrivesBehindTheLimit(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer c.Close()
-	_ = c.SetDeadline(time.Now().Add(20 * time.Second))
+	_ = c.SetDeadline(time.Now().Add(testwait.Deadline))
 	large := append([]byte("GET / HTTP/1.1\r\nHost: a\r\nX-Large: "), bytes.Repeat([]byte("x"), 64<<10)...)
 	if _, err := c.Write(large); err != nil {
 		t.Fatal(err)

@@ -42,7 +42,7 @@ func watch(t *testing.T, p secure.Port) watched {
 
 // pass lets enough time go by for new files to be read.
 func pass(d time.Duration) {
-	<-time.After(d)
+	time.Sleep(d)
 	synctest.Wait()
 }
 

@@ -16,7 +16,9 @@ import (
 
 	"go.uber.org/goleak"
 
+	"github.com/overten/sluice/internal/racetest"
 	"github.com/overten/sluice/internal/testlog"
+	"github.com/overten/sluice/internal/testwait"
 	"github.com/overten/sluice/server/secure"
 	"github.com/overten/sluice/server/secure/pkitest"
 )
@@ -138,73 +140,75 @@ type ends struct{ server, client *tls.Conn }
 // Links are followed: a ConfigMap's files are links into a folder that is a link, and that one
 // is replaced. What is withdrawn is worth nothing any more, also on connections that are open.
 func TestFilesBehindLinksAreReadAgain(t *testing.T) {
-	old, next := pkitest.New(t, "old"), pkitest.New(t, "new")
-	dir := t.TempDir()
-	for name, a := range map[string]*pkitest.Authority{"1": old, "2": next} {
-		if err := os.Mkdir(filepath.Join(dir, name), 0o700); err != nil {
-			t.Fatal(err)
+	racetest.Bubble(t, func(t *testing.T) {
+		old, next := pkitest.New(t, "old"), pkitest.New(t, "new")
+		dir := t.TempDir()
+		for name, a := range map[string]*pkitest.Authority{"1": old, "2": next} {
+			if err := os.Mkdir(filepath.Join(dir, name), 0o700); err != nil {
+				t.Fatal(err)
+			}
+			a.IssueTo(pkitest.Pair{Cert: filepath.Join(dir, name, "cert"), Key: filepath.Join(dir, name, "key")}, time.Hour, "node.test")
+			ca, err := os.ReadFile(a.File)
+			if err != nil {
+				t.Fatal(err)
+			}
+			pkitest.Write(t, filepath.Join(dir, name, "ca"), ca)
+			pkitest.Write(t, filepath.Join(dir, name, "tokens"), []byte("the token of folder "+name+"\n"))
 		}
-		a.IssueTo(pkitest.Pair{Cert: filepath.Join(dir, name, "cert"), Key: filepath.Join(dir, name, "key")}, time.Hour, "node.test")
-		ca, err := os.ReadFile(a.File)
+		link := func(to string) {
+			if err := os.Symlink(to, filepath.Join(dir, "next")); err != nil {
+				t.Fatal(err)
+			}
+			if err := os.Rename(filepath.Join(dir, "next"), filepath.Join(dir, "data")); err != nil {
+				t.Fatal(err)
+			}
+		}
+		link("1")
+		at := func(name string) string { return filepath.Join(dir, "data", name) }
+		log := new(testlog.Log)
+		g, err := secure.Open(secure.Port{Name: "grpc", Cert: at("cert"), Key: at("key"), CA: at("ca"), TokenFile: at("tokens")}, log.Logger(slog.LevelInfo))
 		if err != nil {
 			t.Fatal(err)
 		}
-		pkitest.Write(t, filepath.Join(dir, name, "ca"), ca)
-		pkitest.Write(t, filepath.Join(dir, name, "tokens"), []byte("the token of folder "+name+"\n"))
-	}
-	link := func(to string) {
-		if err := os.Symlink(to, filepath.Join(dir, "next")); err != nil {
-			t.Fatal(err)
-		}
-		if err := os.Rename(filepath.Join(dir, "next"), filepath.Join(dir, "data")); err != nil {
-			t.Fatal(err)
-		}
-	}
-	link("1")
-	at := func(name string) string { return filepath.Join(dir, "data", name) }
-	log := new(testlog.Log)
-	g, err := secure.Open(secure.Port{Name: "grpc", Cert: at("cert"), Key: at("key"), CA: at("ca"), TokenFile: at("tokens")}, log.Logger(slog.LevelInfo))
-	if err != nil {
-		t.Fatal(err)
-	}
-	ctx, stop := context.WithCancel(t.Context())
-	var watching sync.WaitGroup
-	watching.Go(func() { g.Watch(ctx) })
-	defer watching.Wait()
-	defer stop()
+		ctx, stop := context.WithCancel(t.Context())
+		var watching sync.WaitGroup
+		watching.Go(func() { g.Watch(ctx) })
+		defer watching.Wait()
+		defer stop()
 
-	theirs := old.Issue("gw.test")
-	state, _, err := handshake(t, g, old.Client(&theirs))
-	if err != nil {
-		t.Fatal(err)
-	}
-	caller := g.Caller()
-	if err := caller.Check(state, ""); err != nil {
-		t.Fatal(err)
-	}
-	if caller.Outdated(state) {
-		t.Error("a new connection is outdated")
-	}
-	link("2")
-	eventually(t, "the connection is outdated whose authority was withdrawn", func() bool { return caller.Outdated(state) })
-	if err := caller.Check(state, ""); err != nil {
-		t.Errorf("a call that crosses the request to connect anew: %v", err)
-	}
-	eventually(t, "the new tokens are known", func() bool { return g.Knows("the token of folder 2") })
-	if err := g.Caller().Check(nil, "the token of folder 1"); !errors.Is(err, secure.ErrUnknown) {
-		t.Errorf("a token that was withdrawn: %v", err)
-	}
-	if err := g.Caller().Check(nil, "the token of folder 2"); err != nil {
-		t.Errorf("a new token: %v", err)
-	}
-	pkitest.Write(t, filepath.Join(dir, "2", "tokens"), []byte("short\n"))
-	log.Await(t, "old ones stay")
-	if err := g.Caller().Check(nil, "the token of folder 2"); err != nil {
-		t.Errorf("while the file is bad: %v", err)
-	}
-	if strings.Contains(log.String(), "folder") {
-		t.Errorf("the log has a token: %s", log)
-	}
+		theirs := old.Issue("gw.test")
+		state, _, err := handshake(t, g, old.Client(&theirs))
+		if err != nil {
+			t.Fatal(err)
+		}
+		caller := g.Caller()
+		if err := caller.Check(state, ""); err != nil {
+			t.Fatal(err)
+		}
+		if caller.Outdated(state) {
+			t.Error("a new connection is outdated")
+		}
+		link("2")
+		testwait.Until(t, "the connection is outdated whose authority was withdrawn", func() bool { return caller.Outdated(state) })
+		if err := caller.Check(state, ""); err != nil {
+			t.Errorf("a call that crosses the request to connect anew: %v", err)
+		}
+		testwait.Until(t, "the new tokens are known", func() bool { return g.Knows("the token of folder 2") })
+		if err := g.Caller().Check(nil, "the token of folder 1"); !errors.Is(err, secure.ErrUnknown) {
+			t.Errorf("a token that was withdrawn: %v", err)
+		}
+		if err := g.Caller().Check(nil, "the token of folder 2"); err != nil {
+			t.Errorf("a new token: %v", err)
+		}
+		pkitest.Write(t, filepath.Join(dir, "2", "tokens"), []byte("short\n"))
+		log.Await(t, "old ones stay")
+		if err := g.Caller().Check(nil, "the token of folder 2"); err != nil {
+			t.Errorf("while the file is bad: %v", err)
+		}
+		if strings.Contains(log.String(), "folder") {
+			t.Errorf("the log has a token: %s", log)
+		}
+	})
 }
 
 // One connection too many is closed at once; when another ends there is room.
@@ -305,16 +309,6 @@ type only struct{ conn net.Conn }
 func (o only) Accept() (net.Conn, error) { return o.conn, nil }
 func (o only) Close() error              { return nil }
 func (o only) Addr() net.Addr            { return o.conn.LocalAddr() }
-
-func eventually(t *testing.T, what string, holds func() bool) {
-	t.Helper()
-	for end := time.Now().Add(20 * time.Second); !holds(); {
-		if time.Now().After(end) {
-			t.Fatalf("it did not come to pass that %s", what)
-		}
-		<-time.After(10 * time.Millisecond)
-	}
-}
 
 // The remedy for a caller whose TLS is too old names the versions that its port takes.
 func TestTheRemedyForOldTLSFitsThePort(t *testing.T) {

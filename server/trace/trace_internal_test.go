@@ -5,16 +5,16 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"net"
 	"strings"
 	"testing"
 	"time"
 
+	sdktrace "go.opentelemetry.io/otel/sdk/trace"
 	"go.opentelemetry.io/otel/sdk/trace/tracetest"
 	"go.uber.org/goleak"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/metadata"
-
-	sdktrace "go.opentelemetry.io/otel/sdk/trace"
 
 	"github.com/overten/sluice/cluster/peer"
 	"github.com/overten/sluice/limiter"
@@ -140,7 +140,12 @@ func TestOnlyCallsWithASampledParentHaveSpans(t *testing.T) {
 
 // A node that is ended at once has no time left for its tracer. The check for goroutines after all tests finds what stays.
 func TestATracerEndsWithoutTime(t *testing.T) {
-	tracer, err := New(Config{Endpoint: "127.0.0.1:1", Log: slog.New(slog.DiscardHandler)})
+	silent, err := net.Listen("tcp", "127.0.0.1:0") // a collector that never responds
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer silent.Close()
+	tracer, err := New(Config{Endpoint: silent.Addr().String(), Log: slog.New(slog.DiscardHandler)})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -208,7 +208,7 @@ func TestAServerThatIsBackIsAskedAfresh(t *testing.T) {
 		<-r.requests
 		r.send(response(t, "1"))
 		r.down()
-		<-time.After(10 * time.Minute)
+		time.Sleep(10 * time.Minute)
 		if attempts := len(r.lost); attempts < 120 || attempts > 250 {
 			t.Errorf("%d attempts in 10 minutes", attempts)
 		}
@@ -223,7 +223,7 @@ func TestAServerThatIsBackIsAskedAfresh(t *testing.T) {
 func TestASilentServerIsWaitedFor(t *testing.T) {
 	racetest.Bubble(t, func(t *testing.T) {
 		r := newRig(t)
-		<-time.After(2 * time.Hour)
+		time.Sleep(2 * time.Hour)
 		if len(r.requests) != 1 || len(r.lost) > 0 {
 			t.Errorf("%d requests, and %d streams have ended", len(r.requests), len(r.lost))
 		}

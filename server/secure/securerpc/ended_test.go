@@ -63,10 +63,10 @@ func TestAWithdrawnAuthorityEndsConnections(t *testing.T) {
 			if _, err := conn.Write(conversation(t, nil)); err != nil {
 				t.Fatal(err)
 			}
-			<-time.After(2 * nodeGrace) // nothing changes
+			time.Sleep(2 * nodeGrace) // nothing changes
 			withdrawn := time.Now()
 			pkitest.Copy(t, trusted, next.File)
-			<-time.After(2 * nodeGrace)
+			time.Sleep(2 * nodeGrace)
 			synctest.Wait()
 			if took := ended.Sub(withdrawn); took < test.after || took > test.before {
 				t.Errorf("of nodes: %v, protocols %q; it was closed after %v, want %v to %v", test.nodes, test.protocols, took, test.after, test.before)

@@ -15,6 +15,9 @@ import (
 	healthgrpc "google.golang.org/grpc/health/grpc_health_v1"
 	"google.golang.org/grpc/peer"
 
+	"github.com/overten/sluice/internal/memnet"
+	"github.com/overten/sluice/internal/racetest"
+	"github.com/overten/sluice/internal/testwait"
 	"github.com/overten/sluice/server/secure"
 	"github.com/overten/sluice/server/secure/pkitest"
 )
@@ -22,61 +25,82 @@ import (
 // A client whose certificate was renewed has its next connection before it leaves the old one: no call waits for a
 // handshake, which this server never ends after the second.
 func TestTheNextConnectionIsReadyBeforeTheOldOneIsLeft(t *testing.T) {
-	authority := pkitest.New(t, "ours")
-	own, caller := authority.Issue("node.test"), authority.Issue("caller.test")
-	pair, err := tls.LoadX509KeyPair(own.Cert, own.Key)
-	if err != nil {
-		t.Fatal(err)
-	}
-	var handshakes atomic.Int32
-	ended := make(chan struct{})
-	config := &tls.Config{Certificates: []tls.Certificate{pair}, ClientAuth: tls.RequireAnyClientCert, NextProtos: []string{"h2"}, MinVersion: tls.VersionTLS13}
-	config.GetConfigForClient = func(*tls.ClientHelloInfo) (*tls.Config, error) {
-		if handshakes.Add(1) > 2 {
-			<-ended
+	racetest.Bubble(t, func(t *testing.T) {
+		authority := pkitest.New(t, "ours")
+		own, caller := authority.Issue("node.test"), authority.Issue("caller.test")
+		pair, err := tls.LoadX509KeyPair(own.Cert, own.Key)
+		if err != nil {
+			t.Fatal(err)
 		}
-		return nil, nil
-	}
-	var shown atomic.Pointer[string] // by the latest call: the serial number of its certificate
-	srv := grpc.NewServer(grpc.Creds(credentials.NewTLS(config)), grpc.ConnectionTimeout(time.Minute),
-		grpc.UnaryInterceptor(func(ctx context.Context, req any, _ *grpc.UnaryServerInfo, next grpc.UnaryHandler) (any, error) {
-			p, _ := peer.FromContext(ctx)
-			serial := p.AuthInfo.(credentials.TLSInfo).State.PeerCertificates[0].SerialNumber.String()
-			shown.Store(&serial)
-			return next(ctx, req)
-		}))
-	healthgrpc.RegisterHealthServer(srv, health.NewServer())
+		var handshakes atomic.Int32
+		ended := make(chan struct{})
+		config := &tls.Config{Certificates: []tls.Certificate{pair}, ClientAuth: tls.RequireAnyClientCert, NextProtos: []string{"h2"}, MinVersion: tls.VersionTLS13}
+		config.GetConfigForClient = func(*tls.ClientHelloInfo) (*tls.Config, error) {
+			if handshakes.Add(1) > 2 {
+				<-ended
+			}
+			return nil, nil
+		}
+		var shown atomic.Pointer[string] // by the latest call: the serial number of its certificate
+		srv := grpc.NewServer(grpc.Creds(credentials.NewTLS(config)), grpc.ConnectionTimeout(time.Minute),
+			grpc.UnaryInterceptor(func(ctx context.Context, req any, _ *grpc.UnaryServerInfo, next grpc.UnaryHandler) (any, error) {
+				p, _ := peer.FromContext(ctx)
+				serial := p.AuthInfo.(credentials.TLSInfo).State.PeerCertificates[0].SerialNumber.String()
+				shown.Store(&serial)
+				return next(ctx, req)
+			}))
+		healthgrpc.RegisterHealthServer(srv, health.NewServer())
+		network := new(memnet.Network)
+		lis, err := network.Listen("127.0.0.1:0")
+		if err != nil {
+			t.Fatal(err)
+		}
+		go func() { _ = srv.Serve(lis) }()
+		defer srv.Stop()
+		defer close(ended)
+
+		from, err := secure.Dialer{CA: authority.File, Cert: caller.Cert, Key: caller.Key, Name: "node.test"}.Open(slog.New(slog.DiscardHandler))
+		if err != nil {
+			t.Fatal(err)
+		}
+		creds := &clientCreds{from: from, name: from.Name, dial: network.Dial}
+		conn, err := grpc.NewClient(lis.Addr().String(), grpc.WithTransportCredentials(creds), grpc.WithContextDialer(network.Dial))
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer conn.Close()
+		ctx, cancel := context.WithTimeout(t.Context(), testwait.Deadline)
+		defer cancel()
+		ask := func() string {
+			t.Helper()
+			begun := time.Now()
+			if _, err := healthgrpc.NewHealthClient(conn).Check(ctx, new(healthgrpc.HealthCheckRequest)); err != nil || time.Since(begun) != 0 {
+				t.Fatalf("a call returned %v after %v, want a response at once", err, time.Since(begun))
+			}
+			return *shown.Load()
+		}
+		first := ask()
+		authority.IssueTo(caller, time.Hour, "caller.test")
+		testwait.Until(t, "calls show the new certificate", func() bool { return ask() != first })
+		if n := handshakes.Load(); n != 2 {
+			t.Errorf("%d handshakes, want 2", n)
+		}
+	})
+}
+
+// Without a DialFunc, the operating system opens the spare connection.
+func TestSpareConnectionOverLoopback(t *testing.T) {
 	lis, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
-	go func() { _ = srv.Serve(lis) }()
-	defer srv.Stop()
-	defer close(ended)
-
-	options, err := ClientOptions(secure.Dialer{CA: authority.File, Cert: caller.Cert, Key: caller.Key, Name: "node.test"}, slog.New(slog.DiscardHandler))
-	if err != nil {
-		t.Fatal(err)
-	}
-	conn, err := grpc.NewClient(lis.Addr().String(), options...)
+	defer lis.Close()
+	conn, err := new(clientCreds).connect(t.Context(), lis.Addr())
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer conn.Close()
-	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
-	defer cancel()
-	ask := func() string {
-		t.Helper()
-		if _, err := healthgrpc.NewHealthClient(conn).Check(ctx, new(healthgrpc.HealthCheckRequest)); err != nil {
-			t.Fatal(err)
-		}
-		return *shown.Load()
-	}
-	first := ask()
-	authority.IssueTo(caller, time.Hour, "caller.test")
-	for ask() == first {
-	}
-	if n := handshakes.Load(); n != 2 {
-		t.Errorf("%d handshakes, want 2", n)
+	if got, want := conn.RemoteAddr().String(), lis.Addr().String(); got != want {
+		t.Errorf("connected to %s, want %s", got, want)
 	}
 }
