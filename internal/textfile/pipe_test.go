@@ -9,7 +9,10 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
+	"github.com/overten/sluice/internal/racetest"
+	"github.com/overten/sluice/internal/testwait"
 	"github.com/overten/sluice/internal/textfile"
 )
 
@@ -42,12 +45,23 @@ func TestReadPipes(t *testing.T) {
 
 	path := namedPipe(t)
 	go func() { _ = os.WriteFile(path, []byte("from a vault"), 0o600) }()
-	if got, err := textfile.Read(path, textfile.SmallFile); err != nil || string(got) != "from a vault" {
+	if got, err := textfile.ReadWithin(path, textfile.SmallFile, testwait.Deadline); err != nil || string(got) != "from a vault" {
 		t.Errorf("a named pipe: %q, %v", got, err)
 	}
-	if _, err := textfile.Read(namedPipe(t), textfile.SmallFile); err == nil || !strings.Contains(err.Error(), "is a pipe that nobody wrote") {
-		t.Errorf("a pipe without a writer: %v", err)
-	}
+}
+
+// Reading a pipe that has no writer never blocks in the kernel, so the bubble's clock advances.
+func TestReadPipeWithoutAWriter(t *testing.T) {
+	racetest.Bubble(t, func(t *testing.T) {
+		begun := time.Now()
+		_, err := textfile.Read(namedPipe(t), textfile.SmallFile)
+		if err == nil || !strings.Contains(err.Error(), "is a pipe that nobody wrote and closed within 5s") {
+			t.Errorf("got %v, want an error that names the cause and the timeout", err)
+		}
+		if took, want := time.Since(begun), 5*time.Second+textfile.PipePoll; took != want {
+			t.Errorf("Read gave up after %v, want %v", took, want)
+		}
+	})
 }
 
 // Read returns an error if a writer never closes the pipe.
@@ -62,7 +76,7 @@ func TestReadEndlessPipe(t *testing.T) {
 	if _, err := writer.WriteString("begun"); err != nil {
 		t.Fatal(err)
 	}
-	if got, err := textfile.Read(path, textfile.SmallFile); err == nil || !strings.Contains(err.Error(), "closed within 5s") {
+	if got, err := textfile.ReadWithin(path, textfile.SmallFile, 50*time.Millisecond); err == nil || !strings.Contains(err.Error(), "closed within 50ms") {
 		t.Errorf("%q, %v", got, err)
 	}
 }

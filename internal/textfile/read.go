@@ -29,7 +29,10 @@ const (
 //
 // On a named pipe Read blocks for at most 5 seconds. On a pipe that the shell passes as /dev/stdin or /dev/fd/N it
 // blocks until the end, because a person may still have to type a passphrase.
-func Read(path string, limit int64) ([]byte, error) {
+func Read(path string, limit int64) ([]byte, error) { return readWithin(path, limit, pipeTimeout) }
+
+// readWithin is Read with the timeout for named pipes as a parameter.
+func readWithin(path string, limit int64, timeout time.Duration) ([]byte, error) {
 	// Without O_NONBLOCK, opening a named pipe blocks until a program opens it for writing.
 	f, err := os.OpenFile(path, os.O_RDONLY|syscall.O_NONBLOCK, 0)
 	if err != nil {
@@ -42,7 +45,7 @@ func Read(path string, limit int64) ([]byte, error) {
 	}
 	var data []byte
 	if info.Mode()&fs.ModeNamedPipe != 0 && !strings.HasPrefix(path, "/dev/") {
-		data, err = readNamedPipe(f, limit)
+		data, err = readNamedPipe(f, limit, timeout)
 	} else {
 		data, err = io.ReadAll(io.LimitReader(f, limit+1))
 	}
@@ -73,10 +76,10 @@ func explainOpen(path string, err error) error {
 }
 
 // readNamedPipe returns at most limit+1 bytes from the named pipe f, which was opened with O_NONBLOCK. It blocks until the writer
-// closes the pipe or that many bytes have come, and returns an error after pipeTimeout. The caller checks the length and closes
+// closes the pipe or that many bytes have come, and returns an error after timeout. The caller checks the length and closes
 // f. As long as no program has opened the pipe for writing, reading it returns no bytes, so readNamedPipe tries again.
-func readNamedPipe(f *os.File, limit int64) ([]byte, error) {
-	deadline := time.Now().Add(pipeTimeout)
+func readNamedPipe(f *os.File, limit int64, timeout time.Duration) ([]byte, error) {
+	deadline := time.Now().Add(timeout)
 	if err := f.SetReadDeadline(deadline); err != nil {
 		return nil, err
 	}
@@ -84,7 +87,7 @@ func readNamedPipe(f *os.File, limit int64) ([]byte, error) {
 		data, err := io.ReadAll(io.LimitReader(f, limit+1))
 		switch {
 		case errors.Is(err, os.ErrDeadlineExceeded) || len(data) == 0 && time.Now().After(deadline):
-			err = fmt.Errorf("is a pipe that nobody wrote and closed within %v: name a regular file", pipeTimeout)
+			err = fmt.Errorf("is a pipe that nobody wrote and closed within %v: name a regular file", timeout)
 			return nil, &fs.PathError{Op: "read", Path: f.Name(), Err: err}
 		case err != nil || len(data) > 0:
 			return data, err
