@@ -9,7 +9,6 @@ import (
 	"net/http/httptest"
 	"strings"
 	"testing"
-	"time"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials"
@@ -18,7 +17,25 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/overten/sluice/internal/address"
+	"github.com/overten/sluice/internal/testwait"
 )
+
+// closedPort returns an address that rejects connections. It is the client's end of a connection that stays open
+// until the test ends, so the system does not give the port to a server meanwhile.
+func closedPort(t *testing.T) string {
+	t.Helper()
+	lis, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { lis.Close() })
+	conn, err := net.Dial("tcp", lis.Addr().String())
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { conn.Close() })
+	return conn.LocalAddr().String()
+}
 
 // The test provokes the errors, because other versions of gRPC may word them differently.
 func TestExplainConnect(t *testing.T) {
@@ -53,7 +70,7 @@ func TestExplainConnect(t *testing.T) {
 		credentials credentials.TransportCredentials
 		hint        string
 	}{
-		"a port that is closed":              {"127.0.0.1:1", insecure.NewCredentials(), "nothing listens there"},
+		"a port that is closed":              {closedPort(t), insecure.NewCredentials(), "nothing listens there"},
 		"a certificate of another authority": {encrypted.Listener.Addr().String(), withTLS, "trust the authority"},
 		"a certificate with another name":    {encrypted.Listener.Addr().String(), otherName, "set that name in the TLS options"},
 		"HTTP/2 without gRPC":                {encrypted.Listener.Addr().String(), trusting, "not gRPC"},
@@ -65,7 +82,7 @@ func TestExplainConnect(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
+		ctx, cancel := context.WithTimeout(t.Context(), testwait.Deadline)
 		_, err = healthv1.NewHealthClient(conn).Check(ctx, &healthv1.HealthCheckRequest{})
 		cancel()
 		message := status.Convert(err).Message()

@@ -5,6 +5,8 @@ import (
 	"path/filepath"
 	"testing"
 	"time"
+
+	"github.com/overten/sluice/internal/testwait"
 )
 
 // cp -p and rsync -t keep the modification time, so a changed file may have the same time and size.
@@ -27,13 +29,11 @@ func TestFileOfTheSameTimeAndSize(t *testing.T) {
 		t.Fatal("a file that stays as it is counts as changed")
 	}
 	before := f.read[path].changed
-	for deadline := time.Now().Add(10 * time.Second); f.last[path].changed.Equal(before); { // file systems count in ticks
-		if time.Now().After(deadline) {
-			t.Fatal("the file's change is not seen")
-		}
+	testwait.Until(t, "the file's change is seen", func() bool { // file systems count in ticks
 		write("99")
 		f.Changed()
-	}
+		return !f.last[path].changed.Equal(before)
+	})
 	if !f.Changed() {
 		t.Fatal("the new file does not count as changed")
 	}
