@@ -15,6 +15,9 @@ import (
 
 	"github.com/overten/sluice/client"
 	"github.com/overten/sluice/client/internal/fakelimiter"
+	"github.com/overten/sluice/internal/memnet"
+	"github.com/overten/sluice/internal/racetest"
+	"github.com/overten/sluice/internal/testwait"
 	"github.com/overten/sluice/limiter/contract"
 )
 
@@ -58,7 +61,7 @@ var calls = map[string]func(context.Context, *client.Client) (passes bool, err e
 func overLoopback(t *testing.T, policy client.Policy, opts ...client.Option) *client.Client {
 	t.Helper()
 	limiter := fakelimiter.Start(t, grpc.MaxHeaderListSize(16<<10))
-	return newClient(t, limiter, append([]client.Option{client.WithPolicy(policy), client.WithTimeout(20 * time.Second)}, opts...)...)
+	return newClient(t, limiter, append([]client.Option{client.WithPolicy(policy), client.WithTimeout(testwait.Deadline)}, opts...)...)
 }
 
 // mustBeWrong fails the test if a call passed, or if its error could mean that the limiter is out of reach.
@@ -120,28 +123,25 @@ func TestRequestsThatAProxyRefuses(t *testing.T) {
 		{http.StatusInternalServerError, withMetadata, false},
 	} {
 		t.Run(http.StatusText(tt.status), func(t *testing.T) {
-			c, err := client.New(proxy(t, tt.status), client.WithPolicy(client.FailOpen), client.WithTimeout(time.Second))
-			if err != nil {
-				t.Fatal(err)
-			}
-			defer c.Close()
-			passes, err := calls["Acquire"](metadata.NewOutgoingContext(t.Context(), tt.md), c)
-			if tt.wrong {
-				mustBeWrong(t, passes, err)
-			} else if !passes || err != nil {
-				t.Errorf("passes: %v, error: %v; want that it passes", passes, err)
-			}
+			racetest.Bubble(t, func(t *testing.T) {
+				network := new(memnet.Network)
+				c := clusterClient(t, proxy(t, network, tt.status), over(network), client.WithPolicy(client.FailOpen))
+				passes, err := calls["Acquire"](metadata.NewOutgoingContext(t.Context(), tt.md), c)
+				if tt.wrong {
+					mustBeWrong(t, passes, err)
+				} else if !passes || err != nil {
+					t.Errorf("passes: %v, error: %v; want that it passes", passes, err)
+				}
+			})
 		})
 	}
 }
 
-// proxy serves HTTP/2 that answers every request with this status, and returns its address.
-func proxy(t *testing.T, status int) string {
+// proxy serves HTTP/2 that answers every request with this status, and returns its address. A nil network
+// is loopback.
+func proxy(t *testing.T, network *memnet.Network, status int) string {
 	t.Helper()
-	listener, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	listener := listen(t, network)
 	srv := &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(status) }), Protocols: new(http.Protocols)}
 	srv.Protocols.SetUnencryptedHTTP2(true)
 	served := make(chan struct{})

@@ -31,7 +31,7 @@ func TestNilOptionsAreErrors(t *testing.T) {
 		"WithToken":       client.WithToken(nil),
 		"WithDialOptions": client.WithDialOptions(nil),
 	} {
-		c, err := client.New("127.0.0.1:1", opt)
+		c, err := unconnected(opt)
 		if err == nil {
 			c.Close()
 		}
@@ -42,7 +42,7 @@ func TestNilOptionsAreErrors(t *testing.T) {
 	for name, opt := range map[string]client.Option{
 		"WithLogger": client.WithLogger(nil), "WithTLS": client.WithTLS(nil), "WithObserver": client.WithObserver(client.Observer{}),
 	} {
-		c, err := client.New("127.0.0.1:1", opt)
+		c, err := unconnected(opt)
 		if err != nil {
 			t.Errorf("%s without anything, which is the default: %v", name, err)
 			continue
@@ -66,7 +66,7 @@ func TestZeroLeaseDoesNothing(t *testing.T) {
 func TestTimeoutWithoutAUnitIsWarnedOf(t *testing.T) {
 	for timeout, warns := range map[time.Duration]bool{50: true, time.Millisecond: false} {
 		var log bytes.Buffer
-		c, err := client.New("127.0.0.1:1", client.WithTimeout(timeout), client.WithLogger(slog.New(slog.NewTextHandler(&log, nil))))
+		c, err := unconnected(client.WithTimeout(timeout), client.WithLogger(slog.New(slog.NewTextHandler(&log, nil))))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -176,7 +176,7 @@ func TestNoKeyIsPrinted(t *testing.T) {
 func TestReasonsAreLoggedByName(t *testing.T) {
 	var log bytes.Buffer
 	denied := client.Decision{Reason: client.CostExceedsLimit, Exactness: client.Exact}
-	c, err := client.New("127.0.0.1:1", client.WithLogger(slog.New(slog.DiscardHandler)))
+	c, err := unconnected(client.WithLogger(slog.New(slog.DiscardHandler)))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -124,7 +124,7 @@ func TestRepeatedDenialsAreWhatTheLimiterWouldSay(t *testing.T) {
 				case 0:
 					_, err = c.Acquire(t.Context(), client.AcquireRequest{Key: "k", Tier: tier, RunID: fmt.Sprint(step), RequestCost: &cost})
 					if err != nil {
-						t.Fatal(err)
+						t.Fatalf("seed %d, step %d: %v", seed, step, err)
 					}
 					continue
 				case 1:
@@ -135,7 +135,7 @@ func TestRepeatedDenialsAreWhatTheLimiterWouldSay(t *testing.T) {
 					got, err = c.Check(t.Context(), req)
 				}
 				if err != nil {
-					t.Fatal(err)
+					t.Fatalf("seed %d, step %d: %v", seed, step, err)
 				}
 				retry := time.Duration(want.GetRetryAfterMs()) * time.Millisecond
 				if got.Cached {

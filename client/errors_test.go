@@ -14,6 +14,7 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/overten/sluice/client"
+	"github.com/overten/sluice/internal/testwait"
 )
 
 // The error of a wrong port, or of missing TLS, says what to change.
@@ -49,7 +50,7 @@ func TestErrorsOfWrongAddressesSayWhatToDo(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		eventually(t, want, func() bool {
+		testwait.Until(t, want, func() bool {
 			_, err := c.Check(t.Context(), client.CheckRequest{Key: "k"})
 			return err != nil && strings.Contains(err.Error(), want)
 		})

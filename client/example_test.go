@@ -17,7 +17,7 @@ import (
 // memory, which allows 10 units and 2 runs.
 func dial() (c *client.Client, stop func()) {
 	limiter, end := fakelimiter.Serve()
-	c, err := client.New(fakelimiter.Target, client.WithTimeout(5*time.Second),
+	c, err := client.New(fakelimiter.Target, client.WithTimeout(time.Minute),
 		client.WithDialOptions(limiter.DialOption()))
 	if err != nil {
 		log.Fatal(err)
@@ -68,8 +68,10 @@ func Example_check() {
 
 // Without an answer within 50 ms a request fails, or passes: that is the gateway's choice.
 func Example_failPolicy() {
+	limiter, stop := fakelimiter.Serve()
+	stop() // the limiter is down
 	for _, policy := range []client.Policy{client.FailClosed, client.FailOpen} {
-		c, err := client.New("127.0.0.1:1", client.WithPolicy(policy)) // where nobody listens
+		c, err := client.New(fakelimiter.Target, client.WithPolicy(policy), client.WithDialOptions(limiter.DialOption()))
 		if err != nil {
 			log.Fatal(err)
 		}
@@ -115,7 +117,7 @@ func ExampleWithObserver() {
 	answers := map[string]int{} // a prometheus.CounterVec, in life
 	limiter, end := fakelimiter.Serve()
 	defer end()
-	c, err := client.New(fakelimiter.Target, client.WithDialOptions(limiter.DialOption()), client.WithTimeout(5*time.Second),
+	c, err := client.New(fakelimiter.Target, client.WithDialOptions(limiter.DialOption()), client.WithTimeout(time.Minute),
 		client.WithObserver(client.Observer{
 			Decided: func(ctx context.Context, o client.Observation) {
 				answers[o.Outcome()]++ // answers.WithLabelValues(o.Outcome()).Inc()

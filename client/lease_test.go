@@ -15,6 +15,7 @@ import (
 
 	"github.com/overten/sluice/client"
 	"github.com/overten/sluice/client/internal/fakelimiter"
+	"github.com/overten/sluice/internal/testwait"
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
 )
 
@@ -316,7 +317,7 @@ func TestReleaseAll(t *testing.T) {
 // A run that cost more than the limit leaves nothing for the next request.
 func TestOverdrawnWindowDenies(t *testing.T) {
 	f := fakelimiter.Start(t)
-	c, err := client.New(fakelimiter.Target, client.WithDialOptions(f.DialOption()), client.WithTimeout(time.Minute))
+	c, err := client.New(fakelimiter.Target, client.WithDialOptions(f.DialOption()), client.WithTimeout(testwait.Deadline))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -6,20 +6,20 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
-	"time"
 
 	"github.com/overten/sluice/client"
 	"github.com/overten/sluice/client/internal/fakelimiter"
+	"github.com/overten/sluice/internal/testwait"
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
 )
 
-// load makes checks from several goroutines. made returns their number so far; stop ends them and returns how long the
-// slowest took. A check that fails fails the test.
-func load(t *testing.T, c *client.Client) (made func() int64, stop func() time.Duration) {
+// load makes checks from several goroutines. made returns their number so far; stop ends them. A check that
+// fails fails the test.
+func load(t *testing.T, c *client.Client) (made func() int64, stop func()) {
 	ctx, cancel := context.WithCancel(t.Context())
 	var (
-		calls, longest atomic.Int64
-		all            sync.WaitGroup
+		calls atomic.Int64
+		all   sync.WaitGroup
 	)
 	for g := range 8 {
 		all.Go(func() {
@@ -28,29 +28,18 @@ func load(t *testing.T, c *client.Client) (made func() int64, stop func() time.D
 				if i%8 == 0 {
 					asked = alone(asked)
 				}
-				start := time.Now()
 				d, err := c.Check(asked, client.CheckRequest{Key: fmt.Sprint("key-", g, "-", i%50)})
 				if err != nil || !d.Allowed || !d.Decided() {
-					t.Errorf("a call failed after %v: %+v, %v", time.Since(start), d, err)
+					t.Errorf("a call failed: %+v, %v", d, err)
 					return
 				}
 				calls.Add(1)
-				if took := int64(time.Since(start)); took > longest.Load() {
-					longest.Store(took)
-				}
 			}
 		})
 	}
-	return calls.Load, func() time.Duration { cancel(); all.Wait(); return time.Duration(longest.Load()) }
-}
-
-// eventually waits until cond holds, and fails the test if it does not within 20 s.
-func eventually(t *testing.T, what string, cond func() bool) {
-	t.Helper()
-	for end := time.Now().Add(20 * time.Second); !cond(); time.Sleep(2 * time.Millisecond) {
-		if time.Now().After(end) {
-			t.Fatalf("not within 20 s: %s", what)
-		}
+	return calls.Load, func() {
+		cancel()
+		all.Wait()
 	}
 }
 
@@ -69,18 +58,19 @@ func TestNoCallFailsWhenANodeGoes(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			cluster := fakelimiter.StartCluster(t, 2)
 			cluster.Units = 1_000_000_000
-			c := clusterClient(t, cluster.Target(), client.WithTimeout(5*time.Second))
+			c := clusterClient(t, cluster.Target(), client.WithTimeout(testwait.Deadline))
 			made, stop := load(t, c)
-			eventually(t, "both nodes are asked", func() bool {
+			defer stop()
+			testwait.Until(t, "both nodes are asked", func() bool {
 				asked := cluster.Asked("Check")
 				return asked[0] > 100 && asked[1] > 100
 			})
 			goes(t, cluster)
 			before := made()
-			eventually(t, "calls go on", func() bool { return made() > before+2000 })
-			longest := stop()
+			testwait.Until(t, "calls go on", func() bool { return made() > before+2000 })
+			stop()
 			used, calls := int64(cluster.Used()), made()
-			t.Logf("%d calls, %d units counted, longest %v", calls, used, longest)
+			t.Logf("%d calls, %d units counted", calls, used)
 			if used < calls {
 				t.Errorf("%d calls were allowed, %d counted", calls, used)
 			}
@@ -101,30 +91,25 @@ func TestDeadAddressIsPassedOver(t *testing.T) {
 			topology.Holders[p] = 2
 		}
 	})
-	c := clusterClient(t, cluster.Target(0, 1), client.WithTimeout(5*time.Second))
+	c := clusterClient(t, cluster.Target(0, 1), client.WithTimeout(testwait.Deadline))
 	for range 20 {
 		mustCheck(t, c, "k")
 	}
 }
 
-// Over real connections, with the default timeout.
+// Over real connections, every check for a node that hangs is decided by the other node.
+// TestHangingNode covers the default timeout and how long the checks take.
 func TestHangingNodeOverLoopback(t *testing.T) {
 	cluster := fakelimiter.StartCluster(t, 2)
-	c := clusterClient(t, cluster.Target())
+	c := clusterClient(t, cluster.Target(), client.WithTimeout(testwait.Deadline))
 	key := cluster.Key(0)
-	eventually(t, "the key goes to its holder", func() bool {
+	testwait.Until(t, "the key goes to its holder", func() bool {
 		before := cluster.Asked("Check")[0]
 		_, err := c.Check(t.Context(), client.CheckRequest{Key: key})
 		return err == nil && cluster.Asked("Check")[0] > before
 	})
 	cluster.Nodes[0].Hang()
-	answered := 0
 	for range 100 {
-		if d, err := c.Check(t.Context(), client.CheckRequest{Key: key}); err == nil && d.Decided() {
-			answered++
-		}
-	}
-	if answered < 90 { // all, on a machine that has nothing else to do
-		t.Errorf("%d of 100 checks were answered", answered)
+		mustCheck(t, c, key)
 	}
 }

@@ -3,15 +3,18 @@ package client_test
 import (
 	"context"
 	"log/slog"
+	"net"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"go.uber.org/goleak"
+	"google.golang.org/grpc"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/overten/sluice/client"
 	"github.com/overten/sluice/client/internal/fakelimiter"
+	"github.com/overten/sluice/internal/memnet"
 	"github.com/overten/sluice/internal/racetest"
 )
 
@@ -36,6 +39,31 @@ func newClient(t *testing.T, limiter *fakelimiter.Limiter, opts ...client.Option
 	}
 	t.Cleanup(func() { c.Close() })
 	return c
+}
+
+// listen opens a free port on a network in memory, or on loopback if network is nil.
+func listen(t *testing.T, network *memnet.Network) (listener net.Listener) {
+	t.Helper()
+	var err error
+	if network != nil {
+		listener, err = network.Listen("127.0.0.1:0")
+	} else {
+		listener, err = net.Listen("tcp", "127.0.0.1:0")
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	return listener
+}
+
+// over makes a client connect over a network in memory.
+func over(network *memnet.Network) client.Option {
+	return client.WithDialOptions(grpc.WithContextDialer(network.Dial))
+}
+
+// unconnected is client.New for a test that needs no node. The client's network is empty.
+func unconnected(opts ...client.Option) (*client.Client, error) {
+	return client.New("127.0.0.1:1", append(opts, over(new(memnet.Network)))...)
 }
 
 func acquire(t *testing.T, c *client.Client, req client.AcquireRequest) *client.Lease {

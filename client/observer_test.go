@@ -12,6 +12,8 @@ import (
 
 	"github.com/overten/sluice/client"
 	"github.com/overten/sluice/client/internal/fakelimiter"
+	"github.com/overten/sluice/internal/racetest"
+	"github.com/overten/sluice/internal/testwait"
 )
 
 // A counter counts events by name, as Prometheus would.
@@ -88,22 +90,24 @@ func TestObserver(t *testing.T) {
 }
 
 func TestObserverOfRetries(t *testing.T) {
-	cluster := fakelimiter.StartCluster(t, 2)
-	failed := make(chan string, 100)
-	c := clusterClient(t, cluster.Target(), client.WithTimeout(5*time.Second), client.WithObserver(client.Observer{
-		Retried: func(_ context.Context, node string, why error) {
-			if !errors.Is(why, client.ErrUndecided) {
-				t.Errorf("retried because of %v", why)
-			}
-			failed <- node
-		},
-	}))
-	cluster.Nodes[0].Hang()
-	eventually(t, "a call is sent again", func() bool {
-		mustCheck(t, c, cluster.Key(0))
-		return len(failed) > 0
+	racetest.Bubble(t, func(t *testing.T) {
+		cluster := fakelimiter.StartClusterInMemory(t, 2)
+		failed := make(chan string, 100)
+		c := clusterClient(t, cluster.Target(), client.WithDialOptions(cluster.DialOption()), client.WithTimeout(5*time.Second), client.WithObserver(client.Observer{
+			Retried: func(_ context.Context, node string, why error) {
+				if !errors.Is(why, client.ErrUndecided) {
+					t.Errorf("retried because of %v", why)
+				}
+				failed <- node
+			},
+		}))
+		cluster.Nodes[0].Hang()
+		testwait.Until(t, "a call is sent again", func() bool {
+			mustCheck(t, c, cluster.Key(0))
+			return len(failed) > 0
+		})
+		if node := <-failed; node != cluster.Nodes[0].Address {
+			t.Errorf("retried because of %s, want %s", node, cluster.Nodes[0].Address)
+		}
 	})
-	if node := <-failed; node != cluster.Nodes[0].Address {
-		t.Errorf("retried because of %s, want %s", node, cluster.Nodes[0].Address)
-	}
 }

@@ -209,7 +209,7 @@ func TestOptionsAreValidated(t *testing.T) {
 		"WithTimeout": client.WithTimeout(0),
 		"WithPolicy":  client.WithPolicy(7),
 	} {
-		if _, err := client.New("127.0.0.1:1", opt); err == nil || !strings.Contains(err.Error(), name) {
+		if _, err := unconnected(opt); err == nil || !strings.Contains(err.Error(), name) {
 			t.Errorf("%s: %v, want an error that names it", name, err)
 		}
 	}

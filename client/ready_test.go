@@ -4,7 +4,6 @@ import (
 	"context"
 	"crypto/tls"
 	"errors"
-	"net"
 	"net/http"
 	"net/http/httptest"
 	"strings"
@@ -19,6 +18,9 @@ import (
 
 	"github.com/overten/sluice/client"
 	"github.com/overten/sluice/client/internal/fakelimiter"
+	"github.com/overten/sluice/internal/memnet"
+	"github.com/overten/sluice/internal/racetest"
+	"github.com/overten/sluice/internal/testwait"
 )
 
 func TestReady(t *testing.T) {
@@ -38,28 +40,28 @@ func TestReady(t *testing.T) {
 }
 
 func TestReadyFindsAWrongAddress(t *testing.T) {
-	listener, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	another := grpc.NewServer()
-	healthgrpc.RegisterHealthServer(another, health.NewServer())
-	go another.Serve(listener)
-	defer another.Stop()
-	c, err := client.New(listener.Addr().String(), client.WithPolicy(client.FailOpen))
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer c.Close()
-	if err := c.Ready(t.Context()); err == nil || !strings.Contains(err.Error(), "7070") {
-		t.Errorf("another service: %v, want an error that names the usual port", err)
-	}
-	another.Stop()
-	ctx, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond)
-	defer cancel()
-	if err := c.Ready(ctx); err == nil || !strings.Contains(err.Error(), "refused") {
-		t.Errorf("nobody listens: %v, want why", err)
-	}
+	racetest.Bubble(t, func(t *testing.T) {
+		network := new(memnet.Network)
+		listener := listen(t, network)
+		another := grpc.NewServer()
+		healthgrpc.RegisterHealthServer(another, health.NewServer())
+		go another.Serve(listener)
+		defer another.Stop()
+		c, err := client.New(listener.Addr().String(), over(network), client.WithPolicy(client.FailOpen))
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer c.Close()
+		if err := c.Ready(t.Context()); err == nil || !strings.Contains(err.Error(), "7070") {
+			t.Errorf("another service: %v, want an error that names the usual port", err)
+		}
+		another.Stop()
+		ctx, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond)
+		defer cancel()
+		if err := c.Ready(ctx); err == nil || !strings.Contains(err.Error(), "refused") {
+			t.Errorf("nobody listens: %v, want why", err)
+		}
+	})
 }
 
 // If only one side speaks TLS no further try can help, and Ready returns while its context has time left.
@@ -81,23 +83,23 @@ func TestReadyFindsATLSMismatch(t *testing.T) {
 		"only the client": {nil, []client.Option{clientTLS}, "leave out the TLS options"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			listener, err := net.Listen("tcp", "127.0.0.1:0")
-			if err != nil {
-				t.Fatal(err)
-			}
-			var opts []grpc.ServerOption
-			if tt.server != nil {
-				opts = append(opts, grpc.Creds(credentials.NewTLS(tt.server)))
-			}
-			srv := grpc.NewServer(opts...)
-			go srv.Serve(listener)
-			defer srv.Stop()
-			c := clusterClient(t, listener.Addr().String(), tt.opts...)
-			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-			defer cancel()
-			if err := c.Ready(ctx); err == nil || ctx.Err() != nil || !strings.Contains(err.Error(), tt.want) {
-				t.Errorf("%v (%v), want an error that says %q before the context ends", err, ctx.Err(), tt.want)
-			}
+			racetest.Bubble(t, func(t *testing.T) {
+				network := new(memnet.Network)
+				listener := listen(t, network)
+				var opts []grpc.ServerOption
+				if tt.server != nil {
+					opts = append(opts, grpc.Creds(credentials.NewTLS(tt.server)))
+				}
+				srv := grpc.NewServer(opts...)
+				go srv.Serve(listener)
+				defer srv.Stop()
+				c := clusterClient(t, listener.Addr().String(), append(tt.opts, over(network))...)
+				ctx, cancel := context.WithTimeout(t.Context(), testwait.Deadline)
+				defer cancel()
+				if err := c.Ready(ctx); err == nil || ctx.Err() != nil || !strings.Contains(err.Error(), tt.want) {
+					t.Errorf("%v (%v), want an error that says %q before the context ends", err, ctx.Err(), tt.want)
+				}
+			})
 		})
 	}
 }
@@ -105,10 +107,7 @@ func TestReadyFindsATLSMismatch(t *testing.T) {
 // serveNothing serves grpc without the limiter's methods on loopback until the test ends, and returns its address.
 func serveNothing(t *testing.T, opts ...grpc.ServerOption) string {
 	t.Helper()
-	listener, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	listener := listen(t, nil)
 	srv := grpc.NewServer(opts...)
 	go srv.Serve(listener)
 	t.Cleanup(srv.Stop)
@@ -117,8 +116,8 @@ func serveNothing(t *testing.T, opts ...grpc.ServerOption) string {
 
 func TestWrongPortIsPassedOver(t *testing.T) {
 	cluster := fakelimiter.StartCluster(t, 1)
-	wrong := serveNothing(t) + "," + serveNothing(t) + "," + proxy(t, http.StatusNotFound)
-	open, patient := client.WithPolicy(client.FailOpen), client.WithTimeout(time.Minute)
+	wrong := serveNothing(t) + "," + serveNothing(t) + "," + proxy(t, nil, http.StatusNotFound)
+	open, patient := client.WithPolicy(client.FailOpen), client.WithTimeout(testwait.Deadline)
 	req := client.CheckRequest{Key: "k"}
 	for name, ask := range ways {
 		if passes, err := ask(t.Context(), clusterClient(t, wrong+","+cluster.Target(), patient), req); !passes || err != nil {

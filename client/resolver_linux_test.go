@@ -13,6 +13,7 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/overten/sluice/client"
+	"github.com/overten/sluice/internal/testwait"
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
 )
 
@@ -118,7 +119,9 @@ func serveAt(t *testing.T, address string) (port string, stop func()) {
 }
 
 // After all nodes behind a name have moved, the client finds them as soon as the name has the new address.
+// TestPausesBetweenLookups covers how often it looks.
 func TestNameIsLookedUpAgainWhenConnectionsFail(t *testing.T) {
+	t.Parallel()
 	names := startNameServer(t)
 	names.move("127.0.0.2")
 	port, stop := serveAt(t, "127.0.0.2:0")
@@ -133,22 +136,19 @@ func TestNameIsLookedUpAgainWhenConnectionsFail(t *testing.T) {
 		d, err := c.Check(t.Context(), client.CheckRequest{Key: "k"})
 		return err == nil && d.Decided()
 	}
-	eventually(t, "the first address answers", answers)
+	testwait.Until(t, "the first address answers", answers)
 
-	stop()
 	serveAt(t, "127.0.0.3:"+port)
+	stop()
 	before := names.lookups()
-	eventually(t, "the name is looked up though it still has the old address", func() bool { answers(); return names.lookups() > before })
+	testwait.Until(t, "the name is looked up though it still has the old address", func() bool { answers(); return names.lookups() > before })
 	names.move("127.0.0.3")
-	begun, before := time.Now(), names.lookups()
-	eventually(t, "the new address answers", answers)
-	if n, most := names.lookups()-before, 1+int(time.Since(begun)/time.Second); n > most {
-		t.Errorf("%d lookups, want %d at most: one a second", n, most)
-	}
+	testwait.Until(t, "the new address answers", answers)
 }
 
 // The DNS server does not work yet when the client starts.
 func TestNameIsLookedUpAgainWhenThatFailed(t *testing.T) {
+	t.Parallel()
 	names := startNameServer(t)
 	port, _ := serveAt(t, "127.0.0.2:0")
 	c, err := client.New("dns://"+names.conn.LocalAddr().String()+"/sluice.test.:"+port,
@@ -161,7 +161,7 @@ func TestNameIsLookedUpAgainWhenThatFailed(t *testing.T) {
 		t.Error("a name without an address has a node")
 	}
 	names.move("127.0.0.2")
-	eventually(t, "the node answers", func() bool {
+	testwait.Until(t, "the node answers", func() bool {
 		_, err := c.Check(t.Context(), client.CheckRequest{Key: "k"})
 		return err == nil
 	})
@@ -178,7 +178,7 @@ func TestNameThatDoesNotExist(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer c.Close()
-	eventually(t, "the error names what has no address", func() bool {
+	testwait.Until(t, "the error names what has no address", func() bool {
 		_, err := c.Check(t.Context(), client.CheckRequest{Key: "k"})
 		return err != nil && strings.Contains(err.Error(), "DNS has no address for") && strings.Contains(err.Error(), "no-sluice.test.:7070")
 	})

@@ -8,6 +8,7 @@ import (
 
 	"github.com/overten/sluice/client/clienttest"
 	"github.com/overten/sluice/client/httplimit"
+	"github.com/overten/sluice/internal/testwait"
 )
 
 // What follows is how programs test what they do at their limits.
@@ -49,7 +50,7 @@ func TestRunStopsWhenItsLeaseIsLost(t *testing.T) {
 		select {
 		case <-lease.Lost():
 			w.WriteHeader(http.StatusServiceUnavailable)
-		case <-time.After(time.Minute): // the work
+		case <-time.After(testwait.Deadline): // the work
 		}
 	})
 	if w.Code != http.StatusServiceUnavailable {

@@ -14,6 +14,7 @@ import (
 
 	"github.com/overten/sluice/client"
 	"github.com/overten/sluice/client/clienttest"
+	"github.com/overten/sluice/internal/testwait"
 	"github.com/overten/sluice/limiter"
 	"github.com/overten/sluice/limiter/policy"
 	"github.com/overten/sluice/server"
@@ -53,7 +54,7 @@ keys:
 	}
 	ahead.Store(int64(time.Minute)) // its history covers the window
 	t.Cleanup(func() { _ = node.Shutdown(context.Background()) })
-	c, err := client.New(node.Addr(), client.WithTimeout(20*time.Second), client.WithoutDenyCache(), client.WithLogger(log))
+	c, err := client.New(node.Addr(), client.WithTimeout(testwait.Deadline), client.WithoutDenyCache(), client.WithLogger(log))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -226,26 +226,28 @@ func TestLoseRuns(t *testing.T) {
 }
 
 func TestDown(t *testing.T) {
-	l := clienttest.New(t)
-	closed, open := l.Client(), l.Client(client.WithPolicy(client.FailOpen))
-	begun := time.Now()
-	l.SetDown(true)
-	if _, err := closed.Check(t.Context(), client.CheckRequest{Key: "k"}); !errors.Is(err, client.ErrUndecided) {
-		t.Errorf("fail closed: %v", err)
-	}
-	if d, err := open.Check(t.Context(), client.CheckRequest{Key: "k"}); err != nil || !d.Allowed || d.Decided() {
-		t.Errorf("fail open: %+v, %v", d, err)
-	}
-	if g, err := open.Acquire(t.Context(), client.AcquireRequest{Key: "k", RunID: "run"}); err != nil || !g.Granted || g.Decided() {
-		t.Errorf("fail open: %+v, %v", g, err)
-	}
-	if took := time.Since(begun); took > 5*time.Second { // half of what one call may take
-		t.Errorf("that took %v: calls are tried again", took)
-	}
-	l.SetDown(false)
-	if d := check(t, closed, client.CheckRequest{Key: "k"}); !d.Decided() {
-		t.Errorf("after the outage: %+v", d)
-	}
+	racetest.Bubble(t, func(t *testing.T) {
+		l := clienttest.New(t)
+		closed, open := l.Client(), l.Client(client.WithPolicy(client.FailOpen))
+		begun := time.Now()
+		l.SetDown(true)
+		if _, err := closed.Check(t.Context(), client.CheckRequest{Key: "k"}); !errors.Is(err, client.ErrUndecided) {
+			t.Errorf("fail closed: %v", err)
+		}
+		if d, err := open.Check(t.Context(), client.CheckRequest{Key: "k"}); err != nil || !d.Allowed || d.Decided() {
+			t.Errorf("fail open: %+v, %v", d, err)
+		}
+		if g, err := open.Acquire(t.Context(), client.AcquireRequest{Key: "k", RunID: "run"}); err != nil || !g.Granted || g.Decided() {
+			t.Errorf("fail open: %+v, %v", g, err)
+		}
+		if took := time.Since(begun); took != 0 {
+			t.Errorf("that took %v: calls are tried again", took)
+		}
+		l.SetDown(false)
+		if d := check(t, closed, client.CheckRequest{Key: "k"}); !d.Decided() {
+			t.Errorf("after the outage: %+v", d)
+		}
+	})
 }
 
 func TestDelay(t *testing.T) {

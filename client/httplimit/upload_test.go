@@ -3,6 +3,7 @@ package httplimit_test
 import (
 	"bufio"
 	"bytes"
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -10,13 +11,14 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
 	"github.com/overten/sluice/client"
 	"github.com/overten/sluice/client/clienttest"
+	"github.com/overten/sluice/internal/memnet"
 	"github.com/overten/sluice/internal/racetest"
+	"github.com/overten/sluice/internal/testwait"
 	"github.com/overten/sluice/limiter/contract"
 )
 
@@ -69,7 +71,7 @@ func send(t *testing.T, url, text string) (net.Conn, *bufio.Reader) {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { conn.Close() })
-	conn.SetDeadline(time.Now().Add(time.Minute))
+	conn.SetDeadline(time.Now().Add(testwait.Deadline))
 	if _, err := io.WriteString(conn, text); err != nil {
 		t.Fatalf("the upload: %v", err)
 	}
@@ -148,9 +150,8 @@ func TestShortUploadKeepsTheConnection(t *testing.T) {
 			if name == "long answer" {
 				continue // its handler closes the connection
 			}
-			srv := httptest.NewServer(test.handler)
-			defer srv.Close()
-			conn, in := send(t, srv.URL, "")
+			_, conn := serveInMemory(t, test.handler)
+			in := bufio.NewReader(conn)
 			for range 3 {
 				io.WriteString(conn, request)
 				if readAnswer(t, in, test.status, test.body).Close {
@@ -176,68 +177,71 @@ func TestSlotIsFreeBeforeTheUploadEnds(t *testing.T) {
 
 // Over HTTP/2 a client may send all of a body that nobody reads. One that stops sending gets the end of the response too.
 func TestAnswerBeforeAnUploadOverHTTP2(t *testing.T) {
-	srv := httptest.NewUnstartedServer(limited(t, clienttest.New(t).Client(), config(), func(w http.ResponseWriter, _ *http.Request) { io.WriteString(w, "early") }))
-	srv.EnableHTTP2 = true
-	srv.StartTLS()
-	defer srv.Close()
-	for _, ends := range []bool{true, false} {
-		body, upload := io.Pipe()
-		sent := make(chan error, 1)
-		go func() {
-			_, err := upload.Write(make([]byte, 5<<20))
-			if sent <- err; ends {
-				upload.Close()
-			}
-		}()
-		req, _ := http.NewRequestWithContext(t.Context(), "PUT", srv.URL, body)
-		req.Header.Set("Authorization", apiKey)
-		res, err := srv.Client().Do(req)
+	racetest.Bubble(t, func(t *testing.T) {
+		network := new(memnet.Network)
+		lis, err := network.Listen("127.0.0.1:0")
 		if err != nil {
 			t.Fatal(err)
 		}
-		b, err := io.ReadAll(res.Body)
-		res.Body.Close()
-		upload.Close()
-		if sendErr := <-sent; string(b) != "early" || err != nil || sendErr != nil {
-			t.Errorf("the upload ends: %v: answered %q, %v; the upload: %v", ends, b, err, sendErr)
+		handler := limited(t, clienttest.New(t).Client(), config(), func(w http.ResponseWriter, _ *http.Request) { io.WriteString(w, "early") })
+		srv := &httptest.Server{Listener: lis, Config: &http.Server{Handler: handler, ReadHeaderTimeout: testwait.Deadline}}
+		srv.EnableHTTP2 = true
+		srv.StartTLS()
+		defer srv.Close()
+		srv.Client().Transport.(*http.Transport).DialContext = network.DialContext
+		for _, ends := range []bool{true, false} {
+			body, upload := io.Pipe()
+			sent := make(chan error, 1)
+			go func() {
+				_, err := upload.Write(make([]byte, 5<<20))
+				if sent <- err; ends {
+					upload.Close()
+				}
+			}()
+			req, _ := http.NewRequestWithContext(t.Context(), "PUT", srv.URL, body)
+			req.Header.Set("Authorization", apiKey)
+			res, err := srv.Client().Do(req)
+			if err != nil {
+				t.Fatal(err)
+			}
+			b, err := io.ReadAll(res.Body)
+			res.Body.Close()
+			upload.Close()
+			if sendErr := <-sent; string(b) != "early" || err != nil || sendErr != nil {
+				t.Errorf("the upload ends: %v: answered %q, %v; the upload: %v", ends, b, err, sendErr)
+			}
 		}
+	})
+}
+
+// serveInMemory serves handler until the test ends, and returns the server and a connection to it.
+func serveInMemory(t *testing.T, handler http.Handler) (*http.Server, net.Conn) {
+	t.Helper()
+	network := new(memnet.Network)
+	lis, err := network.Listen("127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
 	}
-}
-
-// A pipeListener accepts the connections in conns.
-type pipeListener struct {
-	conns  chan net.Conn
-	closed chan struct{}
-	once   sync.Once
-}
-
-func (l *pipeListener) Accept() (net.Conn, error) {
-	select {
-	case conn := <-l.conns:
-		return conn, nil
-	case <-l.closed:
-		return nil, net.ErrClosed
+	conn, err := network.Dial(t.Context(), lis.Addr().String())
+	if err != nil {
+		t.Fatal(err)
 	}
+	srv := &http.Server{Handler: handler, ReadHeaderTimeout: testwait.Deadline}
+	served := make(chan error, 1)
+	go func() { served <- srv.Serve(lis) }()
+	t.Cleanup(func() {
+		conn.Close()
+		_ = srv.Shutdown(context.Background())
+		<-served
+	})
+	return srv, conn
 }
-
-func (l *pipeListener) Close() error {
-	l.once.Do(func() { close(l.closed) })
-	return nil
-}
-
-func (l *pipeListener) Addr() net.Addr { return &net.TCPAddr{} }
 
 // A client that was refused and stops sending keeps its connection for 10 s, and delays a shutdown by 1 s at most.
 func TestStalledUploadIsGivenUp(t *testing.T) {
 	for _, shutdown := range []bool{false, true} {
 		racetest.Bubble(t, func(t *testing.T) {
-			srv := &http.Server{Handler: limited(t, deniedClient(t), config(), nil), ReadHeaderTimeout: time.Minute}
-			ours, theirs := net.Pipe()
-			defer ours.Close()
-			lis := &pipeListener{conns: make(chan net.Conn, 1), closed: make(chan struct{})}
-			lis.conns <- theirs
-			served := make(chan error, 1)
-			go func() { served <- srv.Serve(lis) }()
+			srv, ours := serveInMemory(t, limited(t, deniedClient(t), config(), nil))
 			begun := time.Now()
 			io.WriteString(ours, "PUT / HTTP/1.1\r\nHost: x\r\nAuthorization: sk_live_1\r\nContent-Length: 100\r\n\r\npart")
 			in := bufio.NewReader(ours)
@@ -255,8 +259,6 @@ func TestStalledUploadIsGivenUp(t *testing.T) {
 			if rest, err := io.ReadAll(in); len(rest) > 0 || err != nil || time.Since(begun).Round(time.Second) != want {
 				t.Errorf("behind the answer: %q, %v after %v, want the end after %v", rest, err, time.Since(begun), want)
 			}
-			_ = srv.Shutdown(t.Context())
-			<-served
 		})
 	}
 }
@@ -273,7 +275,7 @@ func TestWriterKeepsItsAbilities(t *testing.T) {
 				_, got.push = w.(http.Pusher)
 				_, got.closeNotify = w.(interface{ CloseNotify() <-chan bool })
 				_, got.readFrom = w.(io.ReaderFrom)
-				if err := http.NewResponseController(w).SetWriteDeadline(time.Now().Add(time.Minute)); err != nil {
+				if err := http.NewResponseController(w).SetWriteDeadline(time.Now().Add(testwait.Deadline)); err != nil {
 					t.Error(err)
 				}
 			}))
