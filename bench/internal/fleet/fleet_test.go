@@ -16,6 +16,7 @@ import (
 
 	"google.golang.org/grpc"
 
+	"github.com/overten/sluice/internal/testwait"
 	adminv1 "github.com/overten/sluice/proto/sluice/admin/v1"
 )
 
@@ -122,7 +123,7 @@ func start(t *testing.T) (*Fleet, *Node) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	f, err := New(Config{Binary: self, Dir: t.TempDir(), Nodes: 1, Limit: 60, Window: time.Minute, Concurrent: 2, Ready: 20 * time.Second})
+	f, err := New(Config{Binary: self, Dir: t.TempDir(), Nodes: 1, Limit: 60, Window: time.Minute, Concurrent: 2, Ready: testwait.Deadline})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -139,7 +140,7 @@ func start(t *testing.T) (*Fleet, *Node) {
 
 func TestNodeComesAndGoes(t *testing.T) {
 	f, n := start(t)
-	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), testwait.Deadline)
 	defer cancel()
 	if err := f.Settle(ctx); err != nil {
 		t.Error(err)
@@ -177,7 +178,7 @@ func TestNodeIsPaused(t *testing.T) {
 	if err := n.Resume(); err != nil {
 		t.Fatal(err)
 	}
-	long, cancel := context.WithTimeout(t.Context(), 20*time.Second)
+	long, cancel := context.WithTimeout(t.Context(), testwait.Deadline)
 	defer cancel()
 	if _, err := n.state(long); err != nil || !n.Answers() {
 		t.Errorf("it does not answer after it was paused: %v", err)

@@ -14,13 +14,16 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/overten/sluice/bench/internal/audit"
+	"github.com/overten/sluice/internal/memnet"
+	"github.com/overten/sluice/internal/racetest"
+	"github.com/overten/sluice/internal/testwait"
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
 )
 
 // What the gateways are opened with.
 const (
 	group     = 1
-	patient   = 5 * time.Second
+	patient   = testwait.Deadline
 	impatient = 50 * time.Millisecond
 )
 
@@ -71,11 +74,15 @@ var (
 	}}
 )
 
-// serve serves nodes and returns their addresses.
-func serve(t *testing.T, nodes ...node) (addresses []string) {
+// serve serves nodes and returns their addresses. A nil network is loopback.
+func serve(t *testing.T, network *memnet.Network, nodes ...node) (addresses []string) {
 	t.Helper()
+	listen := func(address string) (net.Listener, error) { return net.Listen("tcp", address) }
+	if network != nil {
+		listen = network.Listen
+	}
 	for _, n := range nodes {
-		lis, err := net.Listen("tcp", "127.0.0.1:0")
+		lis, err := listen("127.0.0.1:0")
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -97,61 +104,67 @@ func outcomes(l *audit.Log) (out []audit.Outcome) {
 }
 
 func TestPlainGatewayMovesOn(t *testing.T) {
-	for _, c := range []struct {
-		name  string
-		nodes []node
-		want  []audit.Outcome // of its tries; the last is the call's
-	}{
-		{"the first answers", []node{allows, refuses}, []audit.Outcome{audit.Allowed}},
-		{"the first refuses", []node{refuses, allows}, []audit.Outcome{audit.Failed, audit.Allowed}},
-		{"the first is silent", []node{isSilent, allows}, []audit.Outcome{audit.Unanswered, audit.Allowed}},
-	} {
-		addresses := serve(t, c.nodes...)
-		d := &Desk{Keys: NameKeys("key", 10), Log: audit.NewLog()}
-		circle, err := Dial(addresses)
-		if err != nil {
-			t.Fatal(err)
-		}
-		g := d.OpenPlain(circle, group, patient)
-		g.turn.Store(uint32(len(addresses)) - 1) // so that the first is asked first
-		g.Check(t.Context(), 3)
-		got := outcomes(d.Log)
-		if len(got) != len(c.want) {
-			t.Fatalf("%s: tries %v, want %v", c.name, d.Log.Tries(), c.want)
-		}
-		for i := range got {
-			if got[i] != c.want[i] || d.Log.Tries()[i].Node != addresses[i] || d.Log.Tries()[i].Key != 3 {
-				t.Errorf("%s: try %d is %+v, want outcome %v at %s", c.name, i, d.Log.Tries()[i], c.want[i], addresses[i])
+	racetest.Bubble(t, func(t *testing.T) {
+		for _, c := range []struct {
+			name  string
+			nodes []node
+			want  []audit.Outcome // of its tries; the last is the call's
+		}{
+			{"the first answers", []node{allows, refuses}, []audit.Outcome{audit.Allowed}},
+			{"the first refuses", []node{refuses, allows}, []audit.Outcome{audit.Failed, audit.Allowed}},
+			{"the first is silent", []node{isSilent, allows}, []audit.Outcome{audit.Unanswered, audit.Allowed}},
+		} {
+			network := new(memnet.Network)
+			addresses := serve(t, network, c.nodes...)
+			d := &Desk{Keys: NameKeys("key", 10), Log: audit.NewLog()}
+			circle, err := Dial(addresses, grpc.WithContextDialer(network.Dial))
+			if err != nil {
+				t.Fatal(err)
 			}
+			g := d.OpenPlain(circle, group, patient)
+			g.turn.Store(uint32(len(addresses)) - 1) // so that the first is asked first
+			g.Check(t.Context(), 3)
+			got := outcomes(d.Log)
+			if len(got) != len(c.want) {
+				t.Fatalf("%s: tries %v, want %v", c.name, d.Log.Tries(), c.want)
+			}
+			for i := range got {
+				if got[i] != c.want[i] || d.Log.Tries()[i].Node != addresses[i] || d.Log.Tries()[i].Key != 3 {
+					t.Errorf("%s: try %d is %+v, want outcome %v at %s", c.name, i, d.Log.Tries()[i], c.want[i], addresses[i])
+				}
+			}
+			calls := d.Log.Calls()
+			if len(calls) != 1 || calls[0].Outcome != c.want[len(c.want)-1] || calls[0].Group != group || calls[0].Err != nil {
+				t.Errorf("%s: calls %+v", c.name, calls)
+			}
+			circle.Close()
 		}
-		calls := d.Log.Calls()
-		if len(calls) != 1 || calls[0].Outcome != c.want[len(c.want)-1] || calls[0].Group != group || calls[0].Err != nil {
-			t.Errorf("%s: calls %+v", c.name, calls)
-		}
-		circle.Close()
-	}
+	})
 }
 
 // An impatient gateway has no time for a second try if the first node is silent.
 func TestImpatientGatewayFails(t *testing.T) {
-	d := &Desk{Keys: NameKeys("key", 2), Log: audit.NewLog()}
-	circle, err := Dial(serve(t, isSilent, isSilent))
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer circle.Close()
-	g := d.OpenPlain(circle, group, impatient)
-	g.Check(t.Context(), 1)
-	calls := d.Log.Calls()
-	if len(calls) != 1 || calls[0].Outcome != audit.Failed || calls[0].Err == nil {
-		t.Fatalf("calls %+v, want one that failed", calls)
-	}
-	if took := calls[0].Ended - calls[0].Began; took < impatient || took > time.Second {
-		t.Errorf("it took %v, want its deadline", took)
-	}
-	if got := outcomes(d.Log); len(got) != 1 || got[0] != audit.Unanswered {
-		t.Errorf("tries %+v, want one without an answer", d.Log.Tries())
-	}
+	racetest.Bubble(t, func(t *testing.T) {
+		d := &Desk{Keys: NameKeys("key", 2), Log: audit.NewLog()}
+		network := new(memnet.Network)
+		circle, err := Dial(serve(t, network, isSilent, isSilent), grpc.WithContextDialer(network.Dial))
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer circle.Close()
+		g := d.OpenPlain(circle, group, impatient)
+		g.Check(t.Context(), 1)
+		calls := d.Log.Calls()
+		if len(calls) != 1 || calls[0].Outcome != audit.Failed || calls[0].Err == nil {
+			t.Fatalf("calls %+v, want one that failed", calls)
+		}
+		if took := calls[0].Ended - calls[0].Began; took != impatient {
+			t.Errorf("it took %v, want its deadline", took)
+		}
+		if got := outcomes(d.Log); len(got) != 1 || got[0] != audit.Unanswered {
+			t.Errorf("tries %+v, want one without an answer", d.Log.Tries())
+		}
+	})
 }
 
 // All tries of the Go client are seen, although it sends them on streams of its own.
@@ -164,7 +177,7 @@ func TestTapSeesTries(t *testing.T) {
 		}
 		return allows.answer(ctx)
 	}}
-	addresses := serve(t, refusesFirst, refusesFirst)
+	addresses := serve(t, nil, refusesFirst, refusesFirst)
 	d := &Desk{Keys: NameKeys("key", 10), Log: audit.NewLog()}
 	g, err := d.OpenAware(strings.Join(addresses, ","), group, patient)
 	if err != nil {

@@ -16,6 +16,7 @@ import (
 	"github.com/overten/sluice/bench/internal/gateway"
 	"github.com/overten/sluice/bench/internal/verdict"
 	nodes "github.com/overten/sluice/cluster"
+	"github.com/overten/sluice/internal/testwait"
 	"github.com/overten/sluice/limiter/policy"
 	"github.com/overten/sluice/server"
 )
@@ -35,7 +36,7 @@ func startNode(t *testing.T, limit int) *server.Node {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() {
-		ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
+		ctx, cancel := context.WithTimeout(context.Background(), testwait.Deadline)
 		defer cancel()
 		if err := n.Shutdown(ctx); err != nil {
 			t.Error(err)

@@ -10,6 +10,9 @@ import (
 	"time"
 
 	"golang.org/x/net/dns/dnsmessage"
+
+	"github.com/overten/sluice/internal/racetest"
+	"github.com/overten/sluice/internal/testwait"
 )
 
 var (
@@ -84,7 +87,7 @@ func TestResolver(t *testing.T) {
 		return new(net.Dialer).DialContext(ctx, "udp", s.Address())
 	}}
 	lookUp := func() ([]netip.Addr, error) {
-		ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
+		ctx, cancel := context.WithTimeout(t.Context(), testwait.Deadline)
 		defer cancel()
 		got, err := r.LookupNetIP(ctx, "ip", "gossip.test.")
 		for i := range got {
@@ -109,15 +112,42 @@ func TestResolver(t *testing.T) {
 	if got, err := lookUp(); err != nil || !slices.Equal(got, []netip.Addr{two}) {
 		t.Errorf("where it is stale: %v, %v", got, err)
 	}
-	const late = 100 * time.Millisecond
-	s.Trouble(local, Trouble{Delay: late})
-	began := time.Now()
-	if got, err := lookUp(); err != nil || len(got) != 2 || time.Since(began) < late {
-		t.Errorf("where it is slow: %v, %v, after %v", got, err, time.Since(began))
+	s.Trouble(local, Trouble{Delay: time.Millisecond})
+	if got, err := lookUp(); err != nil || len(got) != 2 {
+		t.Errorf("where it is slow: %v, %v", got, err)
 	}
 	s.Trouble(netip.MustParseAddr("127.0.0.2"), Trouble{Fail: true}) // somebody else's
 	s.Trouble(local, Trouble{})
 	if got, err := lookUp(); err != nil || len(got) != 2 {
 		t.Errorf("when it is over: %v, %v", got, err)
 	}
+}
+
+// sentAt is a socket that records when a response is sent.
+type sentAt struct {
+	net.PacketConn
+	time time.Time
+}
+
+func (s *sentAt) WriteTo(b []byte, _ net.Addr) (int, error) {
+	s.time = time.Now()
+	return len(b), nil
+}
+
+func TestDelay(t *testing.T) {
+	racetest.Bubble(t, func(t *testing.T) {
+		const delay = 3 * time.Second
+		query, err := (&dnsmessage.Message{Questions: []dnsmessage.Question{
+			{Name: dnsmessage.MustNewName("gossip.test."), Type: dnsmessage.TypeA, Class: dnsmessage.ClassINET},
+		}}).Pack()
+		if err != nil {
+			t.Fatal(err)
+		}
+		sent, began := new(sentAt), time.Now()
+		s := &Server{conn: sent, zone: zone, troubles: map[netip.Addr]Trouble{local: {Delay: delay}}}
+		s.reply(query, net.UDPAddrFromAddrPort(netip.AddrPortFrom(local, 1)))
+		if took := sent.time.Sub(began); took != delay {
+			t.Errorf("the response was sent after %v, want %v", took, delay)
+		}
+	})
 }
