@@ -23,7 +23,7 @@ import (
 )
 
 // A client whose certificate was renewed has its next connection before it leaves the old one: no call waits for a
-// handshake, which this server never ends after the second.
+// handshake. This server is slow in the second handshake, and never ends a later one.
 func TestTheNextConnectionIsReadyBeforeTheOldOneIsLeft(t *testing.T) {
 	racetest.Bubble(t, func(t *testing.T) {
 		authority := pkitest.New(t, "ours")
@@ -36,7 +36,9 @@ func TestTheNextConnectionIsReadyBeforeTheOldOneIsLeft(t *testing.T) {
 		ended := make(chan struct{})
 		config := &tls.Config{Certificates: []tls.Certificate{pair}, ClientAuth: tls.RequireAnyClientCert, NextProtos: []string{"h2"}, MinVersion: tls.VersionTLS13}
 		config.GetConfigForClient = func(*tls.ClientHelloInfo) (*tls.Config, error) {
-			if handshakes.Add(1) > 2 {
+			if n := handshakes.Add(1); n == 2 {
+				time.Sleep(time.Second)
+			} else if n > 2 {
 				<-ended
 			}
 			return nil, nil
