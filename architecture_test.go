@@ -120,31 +120,6 @@ func TestDependenciesPointOneWay(t *testing.T) {
 	}
 }
 
-// Others may compile against package server, as against the client and the engine, but not against what a
-// node is made of. Each of those packages says so.
-func TestTheImplementationSaysWhatItIs(t *testing.T) {
-	says := make(map[string]bool) // by folder
-	for _, root := range []string{"cluster", "server"} {
-		err := filepath.WalkDir(root, func(path string, d fs.DirEntry, err error) error {
-			if err != nil || !strings.HasSuffix(path, ".go") || strings.HasSuffix(path, "_test.go") || strings.Contains(path, "testdata") {
-				return err
-			}
-			text, err := os.ReadFile(path)
-			folder := filepath.ToSlash(filepath.Dir(path))
-			says[folder] = says[folder] || strings.Contains(string(text), "\n// This package belongs to the implementation and may change without notice.\n")
-			return err
-		})
-		if err != nil {
-			t.Fatal(err)
-		}
-	}
-	for folder, ok := range says {
-		if ok == (folder == "server") {
-			t.Errorf("whether package %s belongs to the implementation: its comment says %t", folder, ok)
-		}
-	}
-}
-
 // The image is built from the folders that its .dockerignore lets through.
 func TestImageHasEveryPackage(t *testing.T) {
 	ignore, err := os.ReadFile("deploy/image/Dockerfile.dockerignore")

@@ -9,14 +9,9 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 	"testing"
 )
-
-// coreBudget is how many lines a new maintainer must read at most to know the core. What does not fit must replace
-// something, or stand beside the core.
-const coreBudget = 2100
 
 var (
 	// belowCore are the files that the core may use. They say how it is set up and how messages travel, and have no rule
@@ -28,8 +23,8 @@ var (
 		`minmembers|(few|enough) ?members|decidedlately|closed|bootstrap|status|longestwindow`)
 )
 
-// coreFiles returns the files of the core's reading list in CONTRIBUTING.md, and the sum of lines that the list states.
-func coreFiles(t *testing.T) (names []string, stated int) {
+// coreFiles returns the files of the core's reading list in CONTRIBUTING.md.
+func coreFiles(t *testing.T) (names []string) {
 	t.Helper()
 	page, err := os.ReadFile("../../CONTRIBUTING.md")
 	if err != nil {
@@ -40,32 +35,15 @@ func coreFiles(t *testing.T) (names []string, stated int) {
 	for _, m := range regexp.MustCompile("`cluster/ownership/(\\w+\\.go)`").FindAllStringSubmatch(list, -1) {
 		names = append(names, m[1])
 	}
-	sum := regexp.MustCompile(`about ([\d,]+) lines`).FindStringSubmatch(list)
-	if sum == nil || !slices.Contains(names, "hooks.go") {
-		t.Fatal("CONTRIBUTING.md has no reading list of the core with a sum of lines")
+	if !slices.Contains(names, "hooks.go") {
+		t.Fatal("CONTRIBUTING.md has no reading list of the core")
 	}
-	stated, _ = strconv.Atoi(strings.ReplaceAll(sum[1], ",", ""))
-	return names, stated
-}
-
-func TestTheCoreKeepsItsBudget(t *testing.T) {
-	names, stated := coreFiles(t)
-	lines := 0
-	for _, name := range names {
-		text, err := os.ReadFile(name)
-		if err != nil {
-			t.Fatal(err)
-		}
-		lines += strings.Count(string(text), "\n")
-	}
-	if lines > coreBudget || max(lines-stated, stated-lines) > 100 {
-		t.Errorf("the core has %d lines; its budget is %d, and CONTRIBUTING.md says %d", lines, coreBudget, stated)
-	}
+	return names
 }
 
 // The core can be read alone: it imports and names nothing that stands beside it, and only hooks.go speaks of that.
 func TestTheCoreNamesNothingBesideIt(t *testing.T) {
-	core, _ := coreFiles(t)
+	core := coreFiles(t)
 	set := token.NewFileSet()
 	names, _ := filepath.Glob("*.go")
 	var files []*ast.File

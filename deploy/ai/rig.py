@@ -65,7 +65,7 @@ class Gateway:
             except httpx2.ConnectError:
                 return False
 
-        wait_until(is_ready, PATIENCE, f"the gateway is not ready: see {self.log}")
+        wait_until(is_ready, f"the gateway is not ready: see {self.log}")
 
     def stop(self) -> None:
         self.process.kill()
@@ -100,5 +100,5 @@ class Customer:
 
     def used(self) -> Used:
         """Waits until the key's runs are settled, and returns what counts then."""
-        wait_until(lambda: self._look()["in_use"] == 0, PATIENCE, "a run is not released")
+        wait_until(lambda: self._look()["in_use"] == 0, "a run is not released")
         return self.counted()

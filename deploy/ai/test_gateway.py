@@ -19,7 +19,7 @@ import pytest
 from cluster import Cluster, free_address, wait_until
 
 from fake_model import JSON, TOO_LONG, FakeModel, Kind, Model
-from rig import BRIEF_KEY, BUSY_KEY, HTTP, PATIENCE, PROVIDER_KEY, Customer, Gateway, Used
+from rig import BRIEF_KEY, BUSY_KEY, HTTP, PROVIDER_KEY, Customer, Gateway, Used
 
 pytestmark = pytest.mark.filterwarnings("ignore:deprecated")  # completions, which local servers still have
 
@@ -74,7 +74,6 @@ def under_way(fake: FakeModel, send: Callable[[str], object], count: int = 1) ->
         try:
             wait_until(
                 lambda: len(fake.received(name)) == count or any(call.done() and call.result() for call in calls),
-                PATIENCE,
                 "the requests do not reach the model",
             )
             yield
@@ -207,7 +206,7 @@ def test_a_stream_without_usage_counts_what_was_seen(
     read_pieces(stream)
     if end == "client leaves":
         stream.close()
-        wait_until(lambda: fake.received(model)[0].canceled, PATIENCE, "the upstream's request is not canceled")
+        wait_until(lambda: fake.received(model)[0].canceled, "the upstream's request is not canceled")
     elif end == "server dies":
         with pytest.raises(CUT_OFF):
             list(stream)
@@ -221,7 +220,7 @@ def test_json_without_usage_keeps_the_reservation(start_gateway: StartGateway, c
     customer = customer_of(gateway)
     ask(customer, "chat", "no-usage")
     assert customer.used() == Used(1, about(3000))
-    wait_until(lambda: re.search(r"WARN.*usage", gateway.log.read_text()), PATIENCE, "the log has no warning")
+    wait_until(lambda: re.search(r"WARN.*usage", gateway.log.read_text()), "the log has no warning")
     assert re.search(r"^sluice_gateway_\w*usage\S* 1$", HTTP.get(f"http://{gateway.admin}/metrics").text, re.M)
 
 
@@ -330,7 +329,7 @@ def test_the_ceiling_ends_a_request_without_an_answer(
     response = refusal(customer, "chat", model)
     assert (response.status_code, response.headers["x-should-retry"]) == (504, "false")
     [request] = fake.received(model)
-    wait_until(lambda: request.canceled, PATIENCE, "the upstream's request is not canceled")
+    wait_until(lambda: request.canceled, "the upstream's request is not canceled")
 
 
 def test_the_ceiling_cuts_only_a_silent_stream(impatient: Gateway, customer_of: CustomerOf, fake: FakeModel) -> None:
@@ -381,7 +380,7 @@ def test_fifty_clients_stay_within_the_limit(
     with ThreadPoolExecutor(50) as pool:
         clients = pool.map(ask_until_refused, range(50))
         try:
-            wait_until(lambda: len(answers()) + len(refusals) == 50, PATIENCE, "not all 50 requests are decided")
+            wait_until(lambda: len(answers()) + len(refusals) == 50, "not all 50 requests are decided")
             assert len(answers()) == 33
         finally:
             resume.set()

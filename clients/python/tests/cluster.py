@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import itertools
 import os
 import signal
 import socket
@@ -42,8 +43,8 @@ class Node:
         with open(self.folder / f"{self.name}.log", "ab") as log:
             self.process = subprocess.Popen(self._command, stdout=log, stderr=log)
 
-    def wait_until_ready(self, seconds: float = 60) -> None:
-        wait_until(lambda: self._is_ready(), seconds, f"{self.name} is not ready: see {self.folder}")
+    def wait_until_ready(self) -> None:
+        wait_until(lambda: self._is_ready(), f"{self.name} is not ready: see {self.folder}")
 
     def _is_ready(self) -> bool:
         try:
@@ -109,9 +110,17 @@ def free_address() -> str:
                 return f"127.0.0.1:{port}"
 
 
-def wait_until(condition: object, seconds: float, problem: str) -> None:
-    """Polls the condition. Fails with the problem when the time is over."""
-    end = time.monotonic() + seconds
+_keys = itertools.count()
+
+
+def new_key() -> str:
+    """Returns a key that no other test of this run has used."""
+    return f"unused-key-{next(_keys)}"
+
+
+def wait_until(condition: object, problem: str) -> None:
+    """Polls the condition. Fails with the problem after a minute, which only a hanging test reaches."""
+    end = time.monotonic() + 60
     while not condition():  # type: ignore[operator]
         if time.monotonic() > end:
             raise AssertionError(problem)

@@ -83,7 +83,7 @@ def serve(app):
         thread = threading.Thread(target=server.run, args=([listener],), daemon=True)
         thread.start()
         try:
-            wait_until(lambda: server.started, 60, "the server has not started")
+            wait_until(lambda: server.started, "the server has not started")
             yield f"http://127.0.0.1:{listener.getsockname()[1]}"
         finally:
             server.should_exit = True

@@ -172,7 +172,7 @@ def test_a_slot_whose_answer_was_lost_is_freed(nodes, limiter):
         proxy.loses = 1
         with pytest.raises(Undecided), forgotten.run("orphan", tier="=100000/1m;1", ttl=600):
             pass
-        wait_until(lambda: slots_taken(limiter, "orphan", 1) == 0, 30, "the slot is still taken")
+        wait_until(lambda: slots_taken(limiter, "orphan", 1) == 0, "the slot is still taken")
 
 
 def test_a_repeated_run_takes_the_slot_whose_answer_was_lost(nodes, limiter):

@@ -50,9 +50,9 @@ def test_certificates(secured, tmp_path):
     limiter.ready()
     assert answer(limiter) == "decided"
     write_certificate(trustme.CA(), own)  # of an authority that the node does not know
-    wait_until(lambda: answer(limiter) != "decided", 30, "the old certificate is still used")
+    wait_until(lambda: answer(limiter) != "decided", "the old certificate is still used")
     write_certificate(clients_ca, own)
-    wait_until(lambda: answer(limiter) == "decided", 30, "the new certificate is not used")
+    wait_until(lambda: answer(limiter) == "decided", "the new certificate is not used")
     stranger = SyncSluice(node.grpc, tls=TLS(folder / "clients-ca.pem", own, own, "sluice.internal"))
     assert answer(stranger) is Undecided
 
@@ -68,7 +68,7 @@ def test_token(secured, tmp_path):
     assert refused.value.status == "UNAUTHENTICATED"
     assert answer(limiter) is SluiceError  # it never passes
     token.write_text('# ours\n"0123456789abcdef" # since today\n')
-    wait_until(lambda: answer(limiter) == "decided", 30, "the new token is not used")
+    wait_until(lambda: answer(limiter) == "decided", "the new token is not used")
 
 
 def test_errors_name_the_right_port_and_what_is_wrong_with_tls(secured, nodes, tmp_path):

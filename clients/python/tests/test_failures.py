@@ -121,7 +121,7 @@ def test_only_a_decision_ends_the_time_for_the_first_call(nodes):
     limiter = SyncSluice(nodes.target)
     engine = limiter._engines.get()
     engine.born = time.monotonic() + 1000  # its first second does not end during this test
-    wait_until(lambda: all(node.answered_at for node in engine.nodes.all), 10, "the nodes answer no probe")
+    wait_until(lambda: all(node.answered_at for node in engine.nodes.all), "the nodes answer no probe")
     assert engine.deadline() > engine.born
     limiter.check("k")
     assert engine.deadline() < engine.born
@@ -168,7 +168,7 @@ def test_connected_again_when_all_nodes_are_back(nodes):
         with contextlib.suppress(Undecided):
             return limiter.check("k", cost=0).decided
 
-    wait_until(answers, 10, "the client has not connected again")
+    wait_until(answers, "the client has not connected again")
 
 
 def test_the_first_program_of_the_readme(nodes):
@@ -197,7 +197,7 @@ def served(nodes, folder, *command):
     command = [part.format(host=host, port=port) for part in command]
     server = subprocess.Popen([sys.executable, "-m", *command], cwd=folder, env={**os.environ, "SLUICE": nodes.target})
     try:
-        wait_until(lambda: port_answers(address), 60, "the example does not start")
+        wait_until(lambda: port_answers(address), "the example does not start")
         yield f"http://{address}", server
     finally:
         server.terminate()

@@ -2,14 +2,13 @@
 
 import re
 import time
-import uuid
 from pathlib import Path
 
 import flask
 import flask_limiter
 import pytest
 import slowapi
-from cluster import POLICY, Cluster, free_address
+from cluster import POLICY, Cluster, free_address, new_key
 from fastapi import FastAPI, Request, Response
 from limits import parse
 from limits.errors import StorageError
@@ -37,7 +36,7 @@ def flask_app(target, key, **options):
 
 
 def test_two_processes_of_flask_limiter_share_a_count(nodes):
-    key = uuid.uuid4().hex
+    key = new_key()
     one, other = flask_app(nodes.target, key), flask_app(nodes.target, key)
     answers = [app.get("/") for app in (one, other, one)]
     assert [(a.status_code, a.headers["X-RateLimit-Remaining"]) for a in answers] == [
@@ -49,7 +48,7 @@ def test_two_processes_of_flask_limiter_share_a_count(nodes):
 
 
 def test_slowapi(nodes):
-    key, app = uuid.uuid4().hex, FastAPI()
+    key, app = new_key(), FastAPI()
     options = {"storage_uri": f"sluice://{nodes.target}", "strategy": "moving-window", "storage_options": PATIENT}
     app.state.limiter = slowapi.Limiter(lambda: key, headers_enabled=True, **options)
     app.add_exception_handler(slowapi.errors.RateLimitExceeded, slowapi._rate_limit_exceeded_handler)
@@ -126,7 +125,7 @@ def test_the_policy_of_the_readme(tmp_path):
 
 
 def test_a_limit_of_a_year_makes_the_fallback_take_over_for_all_routes(nodes, caplog):
-    key = uuid.uuid4().hex
+    key = new_key()
     app = flask_app(nodes.target, key, in_memory_fallback_enabled=True)
     (limiter,) = app.application.extensions["limiter"]
     app.application.get("/year", endpoint="year")(limiter.limit("1000/year")(lambda: "ok"))

@@ -1,11 +1,10 @@
 """Meters: before real nodes, in the fake, in the middlewares, and before a node that does not know them."""
 
 import asyncio
-import uuid
 
 import flask
 import pytest
-from cluster import wait_until
+from cluster import new_key, wait_until
 from django.http import HttpResponse
 from django.test import RequestFactory
 from fastapi import Depends, FastAPI
@@ -32,7 +31,7 @@ from sluice.v1 import rate_limiter_pb2 as pb
 
 @pytest.fixture
 def key():
-    return uuid.uuid4().hex
+    return new_key()
 
 
 @pytest.fixture
@@ -132,7 +131,7 @@ def test_a_reservation_whose_answer_was_lost(real, key, monkeypatch):
         patch.setattr("sluice.call.Call._end", lambda call, answer: call.future.set_exception(Undecided("lost")))
         with pytest.raises(Undecided), real.reserve(key, tier="ai", meters={"tokens": 2000}):
             pass
-    wait_until(lambda: left(real, key) == (60, 10000), 30, "the reservation stays")
+    wait_until(lambda: left(real, key) == (60, 10000), "the reservation stays")
 
 
 @pytest.mark.parametrize(

@@ -6,14 +6,13 @@ import functools
 import runpy
 import sys
 import types
-import uuid
 from pathlib import Path
 
 import anthropic
 import model
 import openai
 import pytest
-from cluster import wait_until
+from cluster import new_key, wait_until
 
 import sluice
 from sluice import FakeSluice, LimitReached, Sluice, Usage, UsageMiddleware, bearer, reserve_usage
@@ -37,7 +36,7 @@ def ask(url, api, name, **more):
 
 def settled(limiter):
     """Returns the requests and tokens that count when all leases have ended."""
-    wait_until(lambda: not limiter._memory._leases, 30, "a lease goes on")
+    wait_until(lambda: not limiter._memory._leases, "a lease goes on")
     return limiter.used["sk_live_abc"], limiter.used_of("tokens")["sk_live_abc"]
 
 
@@ -138,7 +137,7 @@ def test_the_estimate(body, estimate):
 def test_half_a_window_at_most_and_an_early_retry(nodes):
     async def waits():
         limiter, found = Sluice(nodes.target, timeout=5), []
-        reserve = functools.partial(reserve_usage, limiter, uuid.uuid4().hex, {"max_tokens": 50000}, tier="ai")
+        reserve = functools.partial(reserve_usage, limiter, new_key(), {"max_tokens": 50000}, tier="ai")
 
         async def wait():
             with pytest.raises(LimitReached) as denial:
