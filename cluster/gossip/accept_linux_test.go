@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/overten/sluice/internal/testlog"
+	"github.com/overten/sluice/internal/testwait"
 )
 
 // Only a line of memberlist's log says that the port can accept no connection. The test takes all files from its process, so it runs alone.
@@ -14,7 +15,7 @@ func TestAPortWithoutFilesIsCounted(t *testing.T) {
 	var log testlog.Log
 	c := configOf("a")
 	c.Log = log.Logger(slog.LevelInfo)
-	g := start(t, c)
+	g := start(t, realSockets, c)
 	var limit syscall.Rlimit
 	if err := syscall.Getrlimit(syscall.RLIMIT_NOFILE, &limit); err != nil {
 		t.Fatal(err)
@@ -28,7 +29,7 @@ func TestAPortWithoutFilesIsCounted(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer conn.Close()
-	eventually(t, "it is counted and logged", func() bool {
+	testwait.Until(t, "it is counted and logged", func() bool {
 		return g.Refusals()["not_accepted"] > 0 && len(log.Lines("WARN", "too many open files")) == 1
 	})
 }

@@ -50,28 +50,29 @@ func TestStartRefuses(t *testing.T) {
 
 // What others are given as our address.
 func TestAdvertisedAddress(t *testing.T) {
-	t.Parallel()
-	for _, c := range []struct{ bind, advertise, want string }{
-		{"127.0.0.1:0", "", "127.0.0.1"},
-		{"node.test:0", "", "127.0.0.1"}, // its IPv4 address, of several
-		{"0.0.0.0:0", "10.1.2.3", "10.1.2.3"},
-		{":0", "node.test", "127.0.0.1"},
-		{"0.0.0.0:0", "fd00::7", "fd00::7"},
-	} {
-		config := configOf("a")
-		config.Bind, config.Advertise = c.bind, c.advertise
-		config.Resolve = func(context.Context, string) ([]netip.Addr, error) {
-			return []netip.Addr{netip.MustParseAddr("::1"), netip.MustParseAddr("127.0.0.1")}, nil
+	inBubble(t, func(t *testing.T, nw Network) {
+		for _, c := range []struct{ bind, advertise, want string }{
+			{"127.0.0.1:0", "", "127.0.0.1"},
+			{"node.test:0", "", "127.0.0.1"}, // its IPv4 address, of several
+			{"0.0.0.0:0", "10.1.2.3", "10.1.2.3"},
+			{":0", "node.test", "127.0.0.1"},
+			{"0.0.0.0:0", "fd00::7", "fd00::7"},
+		} {
+			config := configOf("a")
+			config.Bind, config.Advertise = c.bind, c.advertise
+			config.Resolve = func(context.Context, string) ([]netip.Addr, error) {
+				return []netip.Addr{netip.MustParseAddr("::1"), netip.MustParseAddr("127.0.0.1")}, nil
+			}
+			g := start(t, nw, config)
+			host, port, err := net.SplitHostPort(g.Addr())
+			if err != nil || host != c.want || port == "0" {
+				t.Errorf("bound to %s, advertising %q: others are given %s", c.bind, c.advertise, g.Addr())
+			}
+			if got := memberNamed(g, "a").Gossip; got != g.Addr() {
+				t.Errorf("members learn the address %s, Addr is %s", got, g.Addr())
+			}
 		}
-		g := start(t, config)
-		host, port, err := net.SplitHostPort(g.Addr())
-		if err != nil || host != c.want || port == "0" {
-			t.Errorf("bound to %s, advertising %q: others are given %s", c.bind, c.advertise, g.Addr())
-		}
-		if got := memberNamed(g, "a").Gossip; got != g.Addr() {
-			t.Errorf("members learn the address %s, Addr is %s", got, g.Addr())
-		}
-	}
+	})
 }
 
 func TestReachableAddress(t *testing.T) {

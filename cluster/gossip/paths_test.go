@@ -7,41 +7,44 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/overten/sluice/cluster/diagnosis"
 	"github.com/overten/sluice/internal/testlog"
+	"github.com/overten/sluice/internal/testwait"
 )
 
 // If only UDP or only TCP is closed on the way to a member, it stays a member. The nodes say what to open, until it is open.
 func TestAPortThatIsClosedForUDPOrTCP(t *testing.T) {
-	t.Parallel()
 	for _, network := range []string{"udp", "tcp"} {
 		t.Run(network, func(t *testing.T) {
-			t.Parallel()
-			var closed atomic.Pointer[string] // the address to which a sends nothing by network
-			closed.Store(new(string))
-			var log testlog.Log
-			nodes := startAll(t, 3, func(i int, c *Config) {
-				if i == 0 {
-					c.Log = log.Logger(slog.LevelInfo)
-					c.Cut = func(by, addr string) bool { return by == network && addr == *closed.Load() }
+			inBubble(t, func(t *testing.T, nw Network) {
+				var closed atomic.Pointer[string] // the address to which a sends nothing by network
+				closed.Store(new(string))
+				var log testlog.Log
+				nodes := startAll(t, nw, 3, func(i int, c *Config) {
+					if i == 0 {
+						c.Timing.Sync = time.Second // each exchange dials one member at random, and one must pick b
+						c.Log = log.Logger(slog.LevelInfo)
+						c.Cut = func(by, addr string) bool { return by == network && addr == *closed.Load() }
+					}
+				})
+				during(t, time.Minute, "open ports are no problem", func() bool { return len(nodes[0].Closed()) == 0 })
+				b := nodes[1].Addr()
+				closed.Store(&b)
+				testwait.Until(t, "a says what is closed", func() bool { return len(nodes[0].Closed()) > 0 })
+				upper := strings.ToUpper(network)
+				remedy := "open the ports for gossip for " + upper + ", in both directions"
+				says := fmt.Sprintf("gossip by %s does not get through to b (%s): %s", upper, b, remedy)
+				if got := nodes[0].Closed(); names(nodes[0]) != "a b c" || len(got) != 1 || !strings.HasPrefix(got[0], says) {
+					t.Errorf("members %s: %q, want %q", names(nodes[0]), got, says)
 				}
+				testwait.Until(t, "so does the log", func() bool {
+					return len(log.Lines("WARN", upper+" does not get through to a member", "member=b", b, remedy)) == 1
+				})
+				closed.Store(new(string))
+				testwait.Until(t, "all is well again", func() bool { return len(nodes[0].Closed()) == 0 })
 			})
-			during(t, 2*quick.Sync, "open ports are no problem", func() bool { return len(nodes[0].Closed()) == 0 })
-			b := nodes[1].Addr()
-			closed.Store(&b)
-			eventually(t, "a says what is closed", func() bool { return len(nodes[0].Closed()) > 0 })
-			upper := strings.ToUpper(network)
-			remedy := "open the ports for gossip for " + upper + ", in both directions"
-			says := fmt.Sprintf("gossip by %s does not get through to b (%s): %s", upper, b, remedy)
-			if got := nodes[0].Closed(); names(nodes[0]) != "a b c" || len(got) != 1 || !strings.HasPrefix(got[0], says) {
-				t.Errorf("members %s: %q, want %q", names(nodes[0]), got, says)
-			}
-			eventually(t, "so does the log", func() bool {
-				return len(log.Lines("WARN", upper+" does not get through to a member", "member=b", b, remedy)) == 1
-			})
-			closed.Store(new(string))
-			eventually(t, "all is well again", func() bool { return len(nodes[0].Closed()) == 0 })
 		})
 	}
 }

@@ -2,45 +2,67 @@ package gossip
 
 import (
 	"fmt"
+	"net"
 	"slices"
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/overten/sluice/cluster/gossip/gossiptest"
+	"github.com/overten/sluice/internal/racetest"
+	"github.com/overten/sluice/internal/testwait"
 )
 
 func TestMain(m *testing.M) { gossiptest.VerifyTestMain(m) }
 
-// maxWait is how long a test waits for what must happen. It is reached only by tests that fail.
-const maxWait = 30 * time.Second
+// defaults are the intervals of production, which nodes in a bubble use.
+var defaults = Timing{}.withDefaults()
 
-// quick is a clockwork some times faster than the default.
-var quick = Timing{
-	Probe:        200 * time.Millisecond,
-	ProbeTimeout: 100 * time.Millisecond,
-	Gossip:       20 * time.Millisecond,
-	Sync:         time.Second,
-	Reconcile:    100 * time.Millisecond,
-	Rejoin:       200 * time.Millisecond,
-	Connect:      time.Second,
-	Dead:         2 * time.Second,
+// realSockets stands for the network of the operating system.
+var realSockets Network
+
+// inBubble runs a test with a virtual clock, on a network in memory.
+func inBubble(t *testing.T, test func(t *testing.T, nw Network)) {
+	t.Helper()
+	racetest.Bubble(t, func(t *testing.T) {
+		t.Cleanup(func() { time.Sleep(time.Minute) }) // memberlist leaves running probes to their timeouts
+		test(t, new(gossiptest.Network))
+	})
+}
+
+// listen opens a TCP port that is closed when the test ends.
+func listen(t *testing.T, nw Network) net.Listener {
+	t.Helper()
+	open := func(address string) (net.Listener, error) { return net.Listen("tcp", address) }
+	if nw != realSockets {
+		open = nw.Listen
+	}
+	l, err := open("127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { l.Close() })
+	return l
 }
 
 // configOf returns a node of that name on a port of its own.
 func configOf(name string, seeds ...string) Config {
 	return Config{
-		Meta:   Meta{Name: name, Boot: 1, Peer: "127.0.0.1:7071", Protocol: 1, Ring: 0xabc, Keys: 0xdef},
-		Bind:   "127.0.0.1:0",
-		Seeds:  seeds,
-		Timing: quick,
+		Meta:  Meta{Name: name, Boot: 1, Peer: "127.0.0.1:7071", Protocol: 1, Ring: 0xabc, Keys: 0xdef},
+		Bind:  "127.0.0.1:0",
+		Seeds: seeds,
 	}
 }
 
 // start starts a node that is shut down when the test ends.
-func start(t *testing.T, c Config) *Gossip {
+func start(t *testing.T, nw Network, c Config) *Gossip {
 	t.Helper()
+	c.Network = nw
+	if nw == realSockets { // a busy machine must not look like a dead node
+		c.Timing.Probe, c.Timing.ProbeTimeout, c.Timing.Connect = time.Hour, testwait.Deadline, testwait.Deadline
+	}
 	g, err := Start(c)
 	if err != nil {
 		t.Fatal(err)
@@ -54,7 +76,7 @@ func start(t *testing.T, c Config) *Gossip {
 }
 
 // startAll starts nodes a, b, c, … that join by the first, and waits until all know all.
-func startAll(t *testing.T, n int, change func(i int, c *Config)) []*Gossip {
+func startAll(t *testing.T, nw Network, n int, change func(i int, c *Config)) []*Gossip {
 	t.Helper()
 	var nodes []*Gossip
 	for i := range n {
@@ -65,43 +87,25 @@ func startAll(t *testing.T, n int, change func(i int, c *Config)) []*Gossip {
 		if change != nil {
 			change(i, &c)
 		}
-		nodes = append(nodes, start(t, c))
+		nodes = append(nodes, start(t, nw, c))
 	}
 	for _, g := range nodes {
-		eventually(t, fmt.Sprintf("%s knows all", g.Addr()), func() bool { return len(g.Members()) == n })
+		testwait.Until(t, fmt.Sprintf("%s knows all", g.Addr()), func() bool { return len(g.Members()) == n })
 	}
 	return nodes
 }
 
-// eventually waits until ok, looking at each change and now and then besides.
-func eventually(t *testing.T, what string, ok func() bool) {
-	t.Helper()
-	poll := time.NewTicker(5 * time.Millisecond)
-	defer poll.Stop()
-	deadline := time.After(maxWait)
-	for !ok() {
-		select {
-		case <-poll.C:
-		case <-deadline:
-			t.Fatalf("not within %v: %s", maxWait, what)
-		}
-	}
-}
-
-// during checks that something stays true for a while in which what must not happen would.
+// during lets d pass in a bubble, and checks at each interval of gossip that ok is still true.
 func during(t *testing.T, d time.Duration, what string, ok func() bool) {
 	t.Helper()
-	poll := time.NewTicker(5 * time.Millisecond)
-	defer poll.Stop()
-	for end := time.After(d); ; {
-		if !ok() {
-			t.Fatalf("no longer so: %s", what)
+	for passed := time.Duration(0); ; passed += defaults.Gossip {
+		if synctest.Wait(); !ok() {
+			t.Fatalf("no longer true after %v: %s", passed, what)
 		}
-		select {
-		case <-poll.C:
-		case <-end:
+		if passed >= d {
 			return
 		}
+		time.Sleep(defaults.Gossip)
 	}
 }
 

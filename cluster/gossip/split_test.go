@@ -9,17 +9,19 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/overten/sluice/internal/testlog"
+	"github.com/overten/sluice/internal/testwait"
 )
 
 // split starts four nodes that know each other, cuts a and b off from c and d, and waits until each
 // side has given the other up, and longer than the dead are talked to.
-func split(t *testing.T, change func(*Config)) ([]*Gossip, *switchboard) {
+func split(t *testing.T, nw Network, change func(*Config)) ([]*Gossip, *switchboard) {
 	t.Helper()
 	board := newSwitchboard()
-	nodes := startAll(t, 4, func(_ int, c *Config) {
+	nodes := startAll(t, nw, 4, func(_ int, c *Config) {
 		c.Cut = board.cut(c.Meta.Name)
 		if change != nil {
 			change(c)
@@ -27,10 +29,10 @@ func split(t *testing.T, change func(*Config)) ([]*Gossip, *switchboard) {
 	})
 	board.know(nodes...)
 	board.move(1, "c", "d")
-	eventually(t, "each side knows itself only", func() bool {
+	testwait.Until(t, "each side knows itself only", func() bool {
 		return names(nodes[0]) == "a b" && names(nodes[1]) == "a b" && names(nodes[2]) == "c d" && names(nodes[3]) == "c d"
 	})
-	during(t, quick.Dead+quick.Rejoin, "no side knows the other", func() bool {
+	during(t, defaults.Dead+defaults.Rejoin, "no side knows the other", func() bool {
 		return !strings.ContainsAny(names(nodes[0])+names(nodes[1]), "cd") && !strings.ContainsAny(names(nodes[2])+names(nodes[3]), "ab")
 	})
 	return nodes, board
@@ -39,113 +41,117 @@ func split(t *testing.T, change func(*Config)) ([]*Gossip, *switchboard) {
 func healed(t *testing.T, nodes []*Gossip) {
 	t.Helper()
 	for _, g := range nodes {
-		eventually(t, "all know all again", func() bool { return names(g) == "a b c d" })
+		testwait.Until(t, "all know all again", func() bool { return names(g) == "a b c d" })
 	}
 }
 
 // Two halves that have declared each other dead meet again without any seed: by the addresses at
 // which the missing were last.
 func TestSplitHealsThroughLastKnownAddresses(t *testing.T) {
-	t.Parallel()
-	var mu sync.Mutex
-	gone := false
-	nodes, board := split(t, func(c *Config) {
-		if len(c.Seeds) == 0 {
-			return
-		}
-		first := netip.MustParseAddrPort(c.Seeds[0])
-		c.Seeds = []string{net.JoinHostPort("seeds.test", portOf(c.Seeds[0]))}
-		c.Resolve = func(context.Context, string) ([]netip.Addr, error) {
-			mu.Lock()
-			defer mu.Unlock()
-			if gone {
-				return nil, errors.New("no such host")
+	inBubble(t, func(t *testing.T, nw Network) {
+		var mu sync.Mutex
+		gone := false
+		nodes, board := split(t, nw, func(c *Config) {
+			if len(c.Seeds) == 0 {
+				return
 			}
-			return []netip.Addr{first.Addr()}, nil
-		}
+			first := netip.MustParseAddrPort(c.Seeds[0])
+			c.Seeds = []string{net.JoinHostPort("seeds.test", portOf(c.Seeds[0]))}
+			c.Resolve = func(context.Context, string) ([]netip.Addr, error) {
+				mu.Lock()
+				defer mu.Unlock()
+				if gone {
+					return nil, errors.New("no such host")
+				}
+				return []netip.Addr{first.Addr()}, nil
+			}
+		})
+		mu.Lock()
+		gone = true
+		mu.Unlock()
+		board.move(0, "c", "d")
+		healed(t, nodes)
 	})
-	mu.Lock()
-	gone = true
-	mu.Unlock()
-	board.move(0, "c", "d")
-	healed(t, nodes)
 }
 
 // And without any address kept, by the seeds of one side.
 func TestSplitHealsThroughSeeds(t *testing.T) {
-	t.Parallel()
-	nodes, board := split(t, nil)
-	for _, g := range nodes {
-		g.roster.mu.Lock()
-		if len(g.roster.lost) != 2 {
-			t.Errorf("%s looks for %d members, should for 2", g.roster.name, len(g.roster.lost))
+	inBubble(t, func(t *testing.T, nw Network) {
+		nodes, board := split(t, nw, nil)
+		for _, g := range nodes {
+			g.roster.mu.Lock()
+			if len(g.roster.lost) != 2 {
+				t.Errorf("%s looks for %d members, should for 2", g.roster.name, len(g.roster.lost))
+			}
+			clear(g.roster.lost)
+			g.roster.mu.Unlock()
 		}
-		clear(g.roster.lost)
-		g.roster.mu.Unlock()
-	}
-	board.move(0, "c", "d")
-	healed(t, nodes)
+		board.move(0, "c", "d")
+		healed(t, nodes)
+	})
 }
 
 // A node that was cut off, and so has lost all others, joins them again.
 func TestIsolatedNodeComesBack(t *testing.T) {
-	t.Parallel()
-	board := newSwitchboard()
-	nodes := startAll(t, 3, func(_ int, c *Config) { c.Cut = board.cut(c.Meta.Name) })
-	board.know(nodes...)
-	board.move(1, "a") // the seed of the others, which has no seed itself
-	eventually(t, "a is alone", func() bool { return names(nodes[0]) == "a" })
-	eventually(t, "the others are without a", func() bool { return names(nodes[1]) == "b c" && names(nodes[2]) == "b c" })
-	board.move(0, "a")
-	for _, g := range nodes {
-		eventually(t, "all know all again", func() bool { return names(g) == "a b c" })
-	}
+	inBubble(t, func(t *testing.T, nw Network) {
+		board := newSwitchboard()
+		nodes := startAll(t, nw, 3, func(_ int, c *Config) { c.Cut = board.cut(c.Meta.Name) })
+		board.know(nodes...)
+		board.move(1, "a") // the seed of the others, which has no seed itself
+		testwait.Until(t, "a is alone", func() bool { return names(nodes[0]) == "a" })
+		testwait.Until(t, "the others are without a", func() bool { return names(nodes[1]) == "b c" && names(nodes[2]) == "b c" })
+		board.move(0, "a")
+		for _, g := range nodes {
+			testwait.Until(t, "all know all again", func() bool { return names(g) == "a b c" })
+		}
+	})
 }
 
 // The first node, seed of all others and with no seed of its own, restarts at the same address. It must not
 // stay a cluster of one.
 func TestSeedThatRestartsIsFoundAgain(t *testing.T) {
-	t.Parallel()
-	nodes := startAll(t, 3, nil)
-	addr := nodes[0].Addr()
-	nodes[0].Shutdown()
-	c := configOf("a")
-	c.Meta.Boot = 2
-	c.Bind = addr
-	again := start(t, c)
-	for _, g := range []*Gossip{again, nodes[1], nodes[2]} {
-		eventually(t, "all know the new life", func() bool { return names(g) == "a b c" && memberNamed(g, "a").Boot == 2 })
-	}
+	inBubble(t, func(t *testing.T, nw Network) {
+		nodes := startAll(t, nw, 3, nil)
+		addr := nodes[0].Addr()
+		nodes[0].Shutdown()
+		c := configOf("a")
+		c.Meta.Boot = 2
+		c.Bind = addr
+		again := start(t, nw, c)
+		for _, g := range []*Gossip{again, nodes[1], nodes[2]} {
+			testwait.Until(t, "all know the new life", func() bool { return names(g) == "a b c" && memberNamed(g, "a").Boot == 2 })
+		}
+	})
 }
 
 // Nodes that come up before their seed wait for it, in the background.
 func TestSeedThatComesLate(t *testing.T) {
-	t.Parallel()
-	listener, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	addr := listener.Addr().String()
-	listener.Close()
-	var log testlog.Log
-	c := configOf("b", addr)
-	c.Log = log.Logger(slog.LevelInfo)
-	early := start(t, c)
-	eventually(t, "it says that it is alone", func() bool { return len(log.Lines("WARN", "no member was reached")) > 0 })
-	if early.Joined() {
-		t.Error("a node that met nobody says that it joined")
-	}
-	c = configOf("a")
-	c.Bind = addr
-	late := start(t, c)
-	eventually(t, "both know both", func() bool { return names(early) == "a b" && names(late) == "a b" })
+	inBubble(t, func(t *testing.T, nw Network) {
+		listener := listen(t, nw)
+		addr := listener.Addr().String()
+		listener.Close()
+		var log testlog.Log
+		c := configOf("b", addr)
+		c.Log = log.Logger(slog.LevelInfo)
+		early := start(t, nw, c)
+		testwait.Until(t, "it says that it is alone", func() bool { return len(log.Lines("WARN", "no member was reached")) > 0 })
+		if early.Joined() {
+			t.Error("a node that met nobody says that it joined")
+		}
+		c = configOf("a")
+		c.Bind = addr
+		late := start(t, nw, c)
+		testwait.Until(t, "both know both", func() bool { return names(early) == "a b" && names(late) == "a b" })
+	})
 }
 
-// A seed's name is asked for anew each time, and all its addresses are tried.
+// A seed's name is asked for anew each time, and all its addresses are tried. This needs real
+// sockets, as the network in memory does not tell IP addresses apart.
 func TestSeedNamesAreResolvedAnew(t *testing.T) {
 	t.Parallel()
-	first := start(t, configOf("a"))
+	first := start(t, realSockets, configOf("a"))
 	c := configOf("b", net.JoinHostPort("seeds.test", portOf(first.Addr())))
+	c.Timing.Rejoin = 20 * time.Millisecond
 	var mu sync.Mutex
 	asked := 0
 	c.Resolve = func(_ context.Context, host string) ([]netip.Addr, error) {
@@ -162,59 +168,58 @@ func TestSeedNamesAreResolvedAnew(t *testing.T) {
 		}
 		return []netip.Addr{netip.MustParseAddr("127.0.0.2"), netip.MustParseAddr("::ffff:127.0.0.1")}, nil
 	}
-	g := start(t, c)
-	eventually(t, "it has joined", g.Joined)
+	g := start(t, realSockets, c)
+	testwait.Until(t, "it has joined", g.Joined)
 }
 
 // DNS may be slower than a connection may be, and names that it does not answer delay nobody else.
 func TestSlowNames(t *testing.T) {
-	t.Parallel()
-	first := start(t, configOf("a"))
-	c := configOf("b", net.JoinHostPort("never.test", "1"), net.JoinHostPort("slow.test", portOf(first.Addr())))
-	c.Timing.Connect, c.Timing.Lookup = 100*time.Millisecond, time.Hour
-	c.Resolve = func(ctx context.Context, host string) ([]netip.Addr, error) {
-		if host == "slow.test" {
-			select {
-			case <-time.After(3 * c.Timing.Connect):
-				return []netip.Addr{netip.MustParseAddr("127.0.0.1")}, nil
-			case <-ctx.Done():
+	inBubble(t, func(t *testing.T, nw Network) {
+		first := start(t, nw, configOf("a"))
+		c := configOf("b", net.JoinHostPort("never.test", "1"), net.JoinHostPort("slow.test", portOf(first.Addr())))
+		slow := 3 * defaults.Connect
+		c.Resolve = func(ctx context.Context, host string) ([]netip.Addr, error) {
+			if host == "slow.test" {
+				select {
+				case <-time.After(slow):
+					return []netip.Addr{netip.MustParseAddr("127.0.0.1")}, nil
+				case <-ctx.Done():
+				}
 			}
+			<-ctx.Done()
+			return nil, ctx.Err()
 		}
-		<-ctx.Done()
-		return nil, ctx.Err()
-	}
-	g := start(t, c)
-	eventually(t, "it has joined", g.Joined)
+		g := start(t, nw, c)
+		time.Sleep(slow)
+		if synctest.Wait(); !g.Joined() {
+			t.Errorf("it has not joined when the name was resolved, after %v", slow)
+		}
+	})
 }
 
 // A seed that takes connections and says nothing delays neither the others nor a shutdown.
 func TestSilentSeedHoldsUpNothing(t *testing.T) {
-	t.Parallel()
-	silent, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer silent.Close()
-	first := start(t, configOf("a"))
-	c := configOf("b", silent.Addr().String(), first.Addr())
-	c.Timing.Connect = time.Hour
-	g := start(t, c)
-	conn, err := silent.Accept()
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer conn.Close()
-	eventually(t, "it has joined by the other seed", g.Joined)
-	done := make(chan error)
-	go func() { done <- g.Shutdown() }()
-	select {
-	case err := <-done:
+	inBubble(t, func(t *testing.T, nw Network) {
+		silent := listen(t, nw)
+		first := start(t, nw, configOf("a"))
+		c := configOf("b", silent.Addr().String(), first.Addr())
+		began := time.Now()
+		g := start(t, nw, c)
+		conn, err := silent.Accept()
 		if err != nil {
+			t.Fatal(err)
+		}
+		defer conn.Close()
+		if synctest.Wait(); !g.Joined() {
+			t.Error("it has not joined by the other seed")
+		}
+		if err := g.Shutdown(); err != nil {
 			t.Error(err)
 		}
-	case <-time.After(maxWait):
-		t.Fatal("the shutdown waits for the silent seed")
-	}
+		if took := time.Since(began); took != 0 {
+			t.Errorf("it waited %v for the silent seed", took)
+		}
+	})
 }
 
 // Members that left on purpose are not looked for; those that are back no more.
