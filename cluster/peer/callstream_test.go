@@ -8,13 +8,15 @@ import (
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/keepalive"
+
+	"github.com/overten/sluice/internal/testwait"
 )
 
 // A node asks for new connections when its certificates were replaced. No call is lost by that: each is
 // answered, or was not sent and can be sent to another node.
 func TestNoCallIsLostOnGoAway(t *testing.T) {
-	a := start(t, "a", 1)
-	b := start(t, "b", 1, func(c *Config) {
+	a := realSockets.start(t, "a", 1)
+	b := realSockets.start(t, "b", 1, func(c *Config) {
 		c.ServerOptions = append(c.ServerOptions, grpc.KeepaliveParams(keepalive.ServerParameters{MaxConnectionAge: 300 * time.Millisecond}))
 	})
 	connectAll(t, a, b)
@@ -36,9 +38,9 @@ func TestNoCallIsLostOnGoAway(t *testing.T) {
 		})
 	}
 	before := b.restartCount()
-	eventually(t, "connections were replaced", func() bool { return b.restartCount() >= before+5 })
+	testwait.Until(t, "connections were replaced", func() bool { return b.restartCount() >= before+5 })
 	answered := decided.Load()
-	eventually(t, "calls are answered on a new one", func() bool { return decided.Load() > answered })
+	testwait.Until(t, "calls are answered on a new one", func() bool { return decided.Load() > answered })
 	over.Store(true)
 	callers.Wait()
 	if n := lost.Load(); n > 0 {

@@ -3,6 +3,7 @@ package peer
 import (
 	"bufio"
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"net"
@@ -13,13 +14,14 @@ import (
 	"time"
 
 	"github.com/overten/sluice/cluster/ownership"
+	"github.com/overten/sluice/internal/testwait"
 	"github.com/overten/sluice/limiter"
 )
 
 const childEnv = "SLUICE_TEST_PEER_CHILD"
 
 // runAsChild makes this process a node that a test kills, if the environment says so. The node sends changes to
-// node "a" at the given address, as fast as it can, and prints how many it has sent.
+// node "a" at the given address, one after the other.
 func runAsChild() bool {
 	at := os.Getenv(childEnv)
 	if at == "" {
@@ -30,29 +32,30 @@ func runAsChild() bool {
 		panic(err)
 	}
 	t := New(Config{
-		Name: "child", Listener: l, Cluster: 7, Handler: new(member), Clock: now, Log: slog.New(slog.DiscardHandler),
+		Name: "child", Listener: l, Cluster: 7, Handler: new(member), Clock: realSockets.now, Log: slog.New(slog.DiscardHandler),
 	})
 	t.SetBoot(5)
 	t.SetPeers([]Address{{Name: "a", Addr: at}})
 	fmt.Println(l.Addr())
-	for {
-		n := t.findNode("a")
-		if s := n.acceptedStream(replicationStream); s != nil {
-			break
+	if err := testwait.Poll(func() error {
+		if t.findNode("a").acceptedStream(replicationStream) == nil {
+			return errors.New("node a has not connected")
 		}
-		time.Sleep(time.Millisecond)
+		return nil
+	}); err != nil {
+		panic(err)
 	}
+	pace := time.NewTicker(100 * time.Microsecond) // so that the outbox does not overflow
 	for seq := uint64(1); ; seq++ {
 		t.Send("a", &ownership.Message{Replication: &ownership.ReplicationBatch{Deltas: []ownership.Delta{
 			{Partition: 1, Number: seq, Changes: limiter.Changes{Bytes: make([]byte, 1000)}},
 		}}})
-		fmt.Println(seq)
-		time.Sleep(100 * time.Microsecond)
+		<-pace.C
 	}
 }
 
-// startChild starts such a process. It returns its address and what it prints afterwards.
-func startChild(t *testing.T, at string) (cmd *exec.Cmd, addr string, printed *bufio.Scanner) {
+// startChild starts such a process. It returns the process and its address.
+func startChild(t *testing.T, at string) (cmd *exec.Cmd, addr string) {
 	t.Helper()
 	cmd = exec.CommandContext(context.Background(), os.Args[0])
 	cmd.Env = append(os.Environ(), childEnv+"="+at)
@@ -67,9 +70,9 @@ func startChild(t *testing.T, at string) (cmd *exec.Cmd, addr string, printed *b
 		_ = cmd.Process.Kill()
 		_ = cmd.Wait()
 	})
-	printed = bufio.NewScanner(out)
+	printed := bufio.NewScanner(out)
 	if !printed.Scan() {
 		t.Fatal("the child printed nothing")
 	}
-	return cmd, strings.TrimSpace(printed.Text()), printed
+	return cmd, strings.TrimSpace(printed.Text())
 }

@@ -8,9 +8,11 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/overten/sluice/cluster/ownership"
+	"github.com/overten/sluice/internal/testwait"
 	"github.com/overten/sluice/limiter"
 )
 
@@ -18,207 +20,210 @@ import (
 func (m *member) forwardOne(to string, c *Call) Answer {
 	got := make(chan Answer, 2)
 	if c.Deadline == 0 {
-		c.Deadline = now().Add(10 * time.Second)
+		c.Deadline = m.Clock().Add(testwait.Deadline)
 	}
 	m.Forward(context.Background(), to, []*Call{c}, func(_ int, a Answer) { got <- a })
 	return <-got
 }
 
 func TestConcurrentCallsShareMessages(t *testing.T) {
-	a, b := startPair(t)
-	const callers, each = 1000, 10
-	before := b.inMsgs.Load()
-	var wg sync.WaitGroup
-	var wrong atomic.Int64
-	for i := range callers {
-		wg.Go(func() {
-			for j := range each {
-				cost := uint32(i*each + j)
-				if got := a.forwardOne("b", &Call{Kind: Check, Tier: "free", Cost: cost}); got.Decision.Remaining != cost || !got.Decision.Allowed {
-					wrong.Add(1)
+	inBubble(t, func(t *testing.T, nw *network) {
+		a, b := nw.startPair(t)
+		const callers, each = 1000, 10
+		before := b.inMsgs.Load()
+		var wg sync.WaitGroup
+		var wrong atomic.Int64
+		for i := range callers {
+			wg.Go(func() {
+				for j := range each {
+					cost := uint32(i*each + j)
+					if got := a.forwardOne("b", &Call{Kind: Check, Tier: "free", Cost: cost}); got.Decision.Remaining != cost || !got.Decision.Allowed {
+						wrong.Add(1)
+					}
 				}
-			}
-		})
-	}
-	wg.Wait()
-	if n := wrong.Load(); n > 0 {
-		t.Errorf("%d calls had the answer of another", n)
-	}
-	messages := b.inMsgs.Load() - before
-	t.Logf("%d calls in %d messages", callers*each, messages)
-	if messages > callers*each/4 {
-		t.Errorf("%d calls took %d messages", callers*each, messages)
-	}
+			})
+		}
+		wg.Wait()
+		if n := wrong.Load(); n > 0 {
+			t.Errorf("%d calls had the answer of another", n)
+		}
+		messages := b.inMsgs.Load() - before
+		t.Logf("%d calls in %d messages", callers*each, messages)
+		if messages > callers*each/4 {
+			t.Errorf("%d calls took %d messages", callers*each, messages)
+		}
+	})
 }
 
 func TestOutcomesAreReturned(t *testing.T) {
-	a, b := startPair(t)
-	for _, want := range []Answer{
-		{Undecided: true, Holder: "c"},
-		{Unknown: true},
-		{Err: limiter.ErrConflict},
-		{Err: limiter.ErrGone},
-	} {
+	inBubble(t, func(t *testing.T, nw *network) {
+		a, b := nw.startPair(t)
+		for _, want := range []Answer{
+			{Undecided: true, Holder: "c"},
+			{Unknown: true},
+			{Err: limiter.ErrConflict},
+			{Err: limiter.ErrGone},
+		} {
+			b.mu.Lock()
+			b.decide = func(_ context.Context, calls []*Call, done func(int, Answer)) {
+				for i := range calls {
+					go done(i, want) // from any goroutine
+				}
+			}
+			b.mu.Unlock()
+			if got := a.forwardOne("b", &Call{Kind: Acquire}); got.Undecided != want.Undecided || got.Holder != want.Holder ||
+				got.Unknown != want.Unknown || !errors.Is(got.Err, want.Err) {
+				t.Errorf("got %+v, want %+v", got, want)
+			}
+		}
 		b.mu.Lock()
 		b.decide = func(_ context.Context, calls []*Call, done func(int, Answer)) {
 			for i := range calls {
-				go done(i, want) // from any goroutine
+				done(i, Answer{Err: fmt.Errorf("out of luck: %w", limiter.ErrUndecided)})
 			}
 		}
 		b.mu.Unlock()
-		if got := a.forwardOne("b", &Call{Kind: Acquire}); got.Undecided != want.Undecided || got.Holder != want.Holder ||
-			got.Unknown != want.Unknown || !errors.Is(got.Err, want.Err) {
-			t.Errorf("got %+v, want %+v", got, want)
+		if got := a.forwardOne("b", &Call{Kind: Renew}); !got.Undecided || got.Err != nil {
+			t.Errorf("got %+v, want undecided", got)
 		}
-	}
-	b.mu.Lock()
-	b.decide = func(_ context.Context, calls []*Call, done func(int, Answer)) {
-		for i := range calls {
-			done(i, Answer{Err: fmt.Errorf("out of luck: %w", limiter.ErrUndecided)})
+		if got := a.forwardOne("nobody", &Call{Kind: Check}); !got.Undecided {
+			t.Errorf("got %+v, want undecided", got)
 		}
-	}
-	b.mu.Unlock()
-	if got := a.forwardOne("b", &Call{Kind: Renew}); !got.Undecided || got.Err != nil {
-		t.Errorf("got %+v, want undecided", got)
-	}
-	if got := a.forwardOne("nobody", &Call{Kind: Check}); !got.Undecided {
-		t.Errorf("got %+v, want undecided", got)
-	}
+	})
 }
 
 func TestCallEndsAtItsDeadline(t *testing.T) {
-	a, b := startPair(t)
-	b.mu.Lock()
-	b.decide = func(context.Context, []*Call, func(int, Answer)) {}
-	b.mu.Unlock()
-	began := time.Now()
-	got := a.forwardOne("b", &Call{Kind: Check, Deadline: now().Add(50 * time.Millisecond)})
-	if took := time.Since(began); !got.Unknown || took < 50*time.Millisecond || took > 2*time.Second {
-		t.Errorf("%+v after %v, want unknown after 50 ms", got, took)
-	}
-	if got := a.forwardOne("b", &Call{Kind: Check, Deadline: now().Add(-1)}); !got.Undecided {
-		t.Errorf("%+v, want undecided: it was too late", got)
-	}
-	ended, end := context.WithCancel(context.Background())
-	end()
-	answered := make(chan Answer, 1)
-	a.Forward(ended, "b", []*Call{{Kind: Check, Deadline: now().Add(time.Minute)}}, func(_ int, a Answer) { answered <- a })
-	if got := <-answered; !got.Undecided {
-		t.Errorf("%+v, want undecided: nobody waits for it", got)
-	}
+	inBubble(t, func(t *testing.T, nw *network) {
+		a, b := nw.startPair(t)
+		b.mu.Lock()
+		b.decide = func(context.Context, []*Call, func(int, Answer)) {}
+		b.mu.Unlock()
+		began := time.Now()
+		got := a.forwardOne("b", &Call{Kind: Check, Deadline: nw.now().Add(50 * time.Millisecond)})
+		if took := time.Since(began); !got.Unknown || took != 50*time.Millisecond {
+			t.Errorf("%+v after %v, want unknown after 50 ms", got, took)
+		}
+		if got := a.forwardOne("b", &Call{Kind: Check, Deadline: nw.now().Add(-1)}); !got.Undecided {
+			t.Errorf("%+v, want undecided: it was too late", got)
+		}
+		ended, end := context.WithCancel(context.Background())
+		end()
+		answered := make(chan Answer, 1)
+		a.Forward(ended, "b", []*Call{{Kind: Check, Deadline: nw.now().Add(time.Minute)}}, func(_ int, a Answer) { answered <- a })
+		if got := <-answered; !got.Undecided {
+			t.Errorf("%+v, want undecided: nobody waits for it", got)
+		}
+	})
 }
 
 func TestCallsOfBrokenStreamAreUnknown(t *testing.T) {
-	a, b := startPair(t)
-	arrived := make(chan struct{})
-	b.mu.Lock()
-	b.decide = func(context.Context, []*Call, func(int, Answer)) { close(arrived) }
-	b.mu.Unlock()
-	got := make(chan Answer, 1)
-	a.Forward(context.Background(), "b", []*Call{{Kind: Check, Deadline: now().Add(time.Minute)}}, func(_ int, a Answer) { got <- a })
-	<-arrived
-	b.stop()
-	if answer := <-got; !answer.Unknown {
-		t.Errorf("got %+v, want unknown", answer)
-	}
-	if answer := a.forwardOne("b", &Call{Kind: Check}); !answer.Undecided {
-		t.Errorf("got %+v, want undecided: nobody is there", answer)
-	}
+	inBubble(t, func(t *testing.T, nw *network) {
+		a, b := nw.startPair(t)
+		arrived := make(chan struct{})
+		b.mu.Lock()
+		b.decide = func(context.Context, []*Call, func(int, Answer)) { close(arrived) }
+		b.mu.Unlock()
+		got := make(chan Answer, 1)
+		a.Forward(context.Background(), "b", []*Call{{Kind: Check, Deadline: nw.now().Add(time.Minute)}}, func(_ int, a Answer) { got <- a })
+		<-arrived
+		b.stop()
+		if answer := <-got; !answer.Unknown {
+			t.Errorf("got %+v, want unknown", answer)
+		}
+		if answer := a.forwardOne("b", &Call{Kind: Check}); !answer.Undecided {
+			t.Errorf("got %+v, want undecided: nobody is there", answer)
+		}
+	})
 }
 
 func TestDecidedCallsAreAnsweredOnClose(t *testing.T) {
-	a, b := startPair(t)
-	b.mu.Lock()
-	b.decide = func(_ context.Context, calls []*Call, done func(int, Answer)) {
-		done(0, Answer{Released: true})
-		go b.stop()
-	}
-	b.mu.Unlock()
-	if got := a.forwardOne("b", &Call{Kind: Release}); !got.Released {
-		t.Errorf("got %+v, want the answer", got)
-	}
+	inBubble(t, func(t *testing.T, nw *network) {
+		a, b := nw.startPair(t)
+		b.mu.Lock()
+		b.decide = func(_ context.Context, calls []*Call, done func(int, Answer)) {
+			done(0, Answer{Released: true})
+			go b.stop()
+		}
+		b.mu.Unlock()
+		if got := a.forwardOne("b", &Call{Kind: Release}); !got.Released {
+			t.Errorf("got %+v, want the answer", got)
+		}
+	})
 }
 
 func TestQueuesAreBounded(t *testing.T) {
-	// Both clocks stand still until calls were sent, however long the machine takes for that.
-	var still atomic.Int64
-	clock := func(c *Config) {
-		c.Clock = func() limiter.Instant {
-			if at := still.Load(); at != 0 {
-				return limiter.Instant(at)
-			}
-			return now()
+	inBubble(t, func(t *testing.T, nw *network) {
+		a, b := nw.start(t, "a", 1), nw.start(t, "b", 1)
+		r := nw.connectThroughRelay(t, a, b)
+		b.mu.Lock()
+		b.decide = func(context.Context, []*Call, func(int, Answer)) {}
+		b.mu.Unlock()
+		const n = 200_000
+		var answered [n]atomic.Int32
+		var undecided, unknown, decided atomic.Int64
+		const timeout = 500 * time.Millisecond
+		deadline := nw.now().Add(timeout)
+		calls := make([]*Call, n)
+		for i := range calls {
+			calls[i] = &Call{Kind: Acquire, Tier: "enterprise", RunID: "0123456789", Deadline: deadline}
 		}
-	}
-	a, b := start(t, "a", 1, clock), start(t, "b", 1, clock)
-	r := newRelay(t, b.addr)
-	a.SetPeers([]Address{{Name: "b", Addr: r.addr}})
-	b.SetPeers([]Address{{Name: "a", Addr: a.addr}})
-	eventually(t, "they are connected", func() bool { return a.connected("b") })
-	b.mu.Lock()
-	b.decide = func(context.Context, []*Call, func(int, Answer)) {}
-	b.mu.Unlock()
-	const n = 200_000
-	var answered [n]atomic.Int32
-	var undecided, unknown, decided atomic.Int64
-	began := now()
-	still.Store(int64(began))
-	deadline := began.Add(500 * time.Millisecond)
-	calls := make([]*Call, n)
-	for i := range calls {
-		calls[i] = &Call{Kind: Acquire, Tier: "enterprise", RunID: "0123456789", Deadline: deadline}
-	}
-	forward := func(from, to int) {
-		a.Forward(context.Background(), "b", calls[from:to], func(i int, answer Answer) {
-			answered[from+i].Add(1)
-			switch {
-			case answer.Undecided:
-				undecided.Add(1)
-			case answer.Unknown:
-				unknown.Add(1)
-			default:
-				decided.Add(1)
+		forward := func(from, to int) {
+			a.Forward(context.Background(), "b", calls[from:to], func(i int, answer Answer) {
+				answered[from+i].Add(1)
+				switch {
+				case answer.Undecided:
+					undecided.Add(1)
+				case answer.Unknown:
+					unknown.Add(1)
+				default:
+					decided.Add(1)
+				}
+			})
+		}
+		forward(0, 100)
+		if synctest.Wait(); !a.hasSentCalls("b") {
+			t.Fatal("no call was sent")
+		}
+		r.setPaused(true)
+		for from := 100; from < n; from += 100 {
+			forward(from, from+100)
+		}
+		if undecided.Load() < n-maxQueuedCalls-maxSentCalls {
+			t.Errorf("%d of %d refused at once", undecided.Load(), n)
+		}
+		time.Sleep(timeout)
+		synctest.Wait()
+		if got := undecided.Load() + unknown.Load() + decided.Load(); got != n {
+			t.Fatalf("%d of %d calls were answered by their deadline", got, n)
+		}
+		r.setPaused(false)
+		var late atomic.Bool
+		b.mu.Lock()
+		b.decide = func(_ context.Context, calls []*Call, done func(int, Answer)) {
+			for i, c := range calls {
+				if c.RunID != "last" {
+					late.Store(true)
+				}
+				done(i, Answer{})
 			}
+		}
+		b.mu.Unlock()
+		testwait.Until(t, "calls go through again", func() bool {
+			answer := a.forwardOne("b", &Call{Kind: Acquire, RunID: "last"})
+			return !answer.Undecided && !answer.Unknown
 		})
-	}
-	forward(0, 100)
-	eventually(t, "calls are sent", func() bool { return a.hasSentCalls("b") || unknown.Load() > 0 })
-	r.setPaused(true)
-	for from := 100; from < n; from += 100 {
-		forward(from, from+100)
-	}
-	if undecided.Load() < n-maxQueuedCalls-maxSentCalls {
-		t.Errorf("%d of %d refused at once", undecided.Load(), n)
-	}
-	still.Store(0)
-	eventually(t, "every call was answered", func() bool { return undecided.Load()+unknown.Load()+decided.Load() >= n })
-	r.setPaused(false)
-	var late atomic.Bool
-	b.mu.Lock()
-	b.decide = func(_ context.Context, calls []*Call, done func(int, Answer)) {
-		for i, c := range calls {
-			if c.RunID != "last" {
-				late.Store(true)
+		if late.Load() {
+			t.Error("calls were handed over after their deadline")
+		}
+		for i := range answered {
+			if k := answered[i].Load(); k != 1 {
+				t.Fatalf("call %d was answered %d times", i, k)
 			}
-			done(i, Answer{})
 		}
-	}
-	b.mu.Unlock()
-	eventually(t, "calls go through again", func() bool {
-		answer := a.forwardOne("b", &Call{Kind: Acquire, RunID: "last"})
-		return !answer.Undecided && !answer.Unknown
+		if decided.Load() > 0 || unknown.Load() == 0 {
+			t.Errorf("%d decided, %d unknown of a node that hangs", decided.Load(), unknown.Load())
+		}
 	})
-	if late.Load() {
-		t.Error("calls were handed over after their deadline")
-	}
-	for i := range answered {
-		if k := answered[i].Load(); k != 1 {
-			t.Fatalf("call %d was answered %d times", i, k)
-		}
-	}
-	if decided.Load() > 0 || unknown.Load() == 0 {
-		t.Errorf("%d decided, %d unknown of a node that hangs", decided.Load(), unknown.Load())
-	}
 }
 
 func TestDeadlinesAreTranslatedBetweenClocks(t *testing.T) {
@@ -271,8 +276,8 @@ func TestUnreadAnswersAreBounded(t *testing.T) {
 }
 
 func TestOperatorsAreAnswered(t *testing.T) {
-	a, b := startPair(t)
-	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
+	a, b := realSockets.startPair(t)
+	ctx, cancel := context.WithTimeout(context.Background(), testwait.Deadline)
 	defer cancel()
 	key := limiter.Key{Partition: 9, ID: limiter.IdentityOf(1, 2)}
 	if got, err := a.Transport.Status(ctx, "b"); err != nil || !reflect.DeepEqual(got, b.Status()) {
@@ -284,7 +289,7 @@ func TestOperatorsAreAnswered(t *testing.T) {
 	if _, err := a.Transport.Status(ctx, "c"); err == nil {
 		t.Error("a node that is not there has a status")
 	}
-	then := now()
+	then := realSockets.now()
 	b.key = KeyStatus{
 		Node: "b", Partition: 9, Generation: "3@b", Copies: []string{"a"}, Permitted: true, Exactness: limiter.Exact, Found: true,
 		State: limiter.KeyState{
@@ -315,7 +320,7 @@ func TestOperatorsAreAnswered(t *testing.T) {
 }
 
 func BenchmarkForward(b *testing.B) {
-	a, _ := startPair(b)
+	a, _ := realSockets.startPair(b)
 	key := limiter.Key{Partition: 9, ID: limiter.IdentityOf(1, 2)}
 	b.SetParallelism(256)
 	b.ReportAllocs()
@@ -325,7 +330,7 @@ func BenchmarkForward(b *testing.B) {
 		calls := []*Call{c}
 		done := func(_ int, a Answer) { got <- a }
 		for pb.Next() {
-			c.Deadline = now().Add(time.Second)
+			c.Deadline = a.Clock().Add(testwait.Deadline)
 			a.Forward(context.Background(), "b", calls, done)
 			if answer := <-got; !answer.Decision.Allowed {
 				b.Error("not allowed")

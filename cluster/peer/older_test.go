@@ -5,9 +5,12 @@ import (
 	"fmt"
 	"slices"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/overten/sluice/internal/testwait"
 	peerv1 "github.com/overten/sluice/proto/sluice/peer/v1"
 )
 
@@ -26,34 +29,38 @@ func TestHelloHasWhatTheReleaseBeforeAsksFor(t *testing.T) {
 
 // Whichever node dials, the log of this one has the remedy. The older node gets it with the refusal.
 func TestEarlierReleasesAreRefused(t *testing.T) {
-	remedy := ErrOldRelease.Error()
-	for _, dialsOld := range []bool{false, true} {
-		a, old := start(t, "a", 1), start(t, "old", 1, withoutMeters)
-		if dialsOld {
-			a.SetPeers([]Address{{Name: "old", Addr: old.addr}})
-		} else {
-			old.SetPeers([]Address{{Name: "a", Addr: a.addr}})
-			eventually(t, "the older node logs the remedy", func() bool { return len(old.log.Lines(remedy)) > 0 })
+	inBubble(t, func(t *testing.T, nw *network) {
+		remedy := ErrOldRelease.Error()
+		for _, dialsOld := range []bool{false, true} {
+			a, old := nw.start(t, "a", 1), nw.start(t, "old", 1, withoutMeters)
+			if dialsOld {
+				a.SetPeers([]Address{{Name: "old", Addr: old.addr}})
+			} else {
+				old.SetPeers([]Address{{Name: "a", Addr: a.addr}})
+				testwait.Until(t, "the older node logs the remedy", func() bool { return len(old.log.Lines(remedy)) > 0 })
+			}
+			testwait.Until(t, "the log has the remedy", func() bool { return len(a.log.Lines(remedy)) > 0 })
+			if a.UnreachableFor("old") == 0 || old.UnreachableFor("a") == 0 {
+				t.Error("calls can be forwarded")
+			}
 		}
-		eventually(t, "the log has the remedy", func() bool { return len(a.log.Lines(remedy)) > 0 })
-		if a.UnreachableFor("old") == 0 || old.UnreachableFor("a") == 0 {
-			t.Error("calls can be forwarded")
-		}
-	}
+	})
 }
 
 // A node that comes to a cluster of an earlier release ends. One that was there first, or that has a cluster of its own, goes on.
 func TestOnlyANewcomerEndsBesideAnEarlierRelease(t *testing.T) {
-	first, newcomer, inCluster := start(t, "first", 1), start(t, "newcomer", 3), start(t, "in-cluster", 3)
-	connectAll(t, inCluster, start(t, "b", 1))
-	old := start(t, "old", 2, withoutMeters)
-	old.SetPeers([]Address{{Name: "first", Addr: first.addr}, {Name: "newcomer", Addr: newcomer.addr}, {Name: "in-cluster", Addr: inCluster.addr}})
-	for m, ends := range map[*member]bool{first: false, newcomer: true, inCluster: false} {
-		eventually(t, m.name+" refuses the older node", func() bool { return m.Refusals()["protocol"] > 0 })
-		if failed := len(m.Failed()) > 0; failed != ends || failed && !errors.Is(<-m.Failed(), ErrOldRelease) {
-			t.Errorf("%s has failed: %v, want %v with the remedy", m.name, failed, ends)
+	inBubble(t, func(t *testing.T, nw *network) {
+		first, newcomer, inCluster := nw.start(t, "first", 1), nw.start(t, "newcomer", 3), nw.start(t, "in-cluster", 3)
+		connectAll(t, inCluster, nw.start(t, "b", 1))
+		old := nw.start(t, "old", 2, withoutMeters)
+		old.SetPeers([]Address{{Name: "first", Addr: first.addr}, {Name: "newcomer", Addr: newcomer.addr}, {Name: "in-cluster", Addr: inCluster.addr}})
+		for m, ends := range map[*member]bool{first: false, newcomer: true, inCluster: false} {
+			testwait.Until(t, m.name+" refuses the older node", func() bool { return m.Refusals()["protocol"] > 0 })
+			if failed := len(m.Failed()) > 0; failed != ends || failed && !errors.Is(<-m.Failed(), ErrOldRelease) {
+				t.Errorf("%s has failed: %v, want %v with the remedy", m.name, failed, ends)
+			}
 		}
-	}
+	})
 }
 
 // Overload is known by a field, whatever the error says.
@@ -77,14 +84,18 @@ func TestOverloadIsRecognisedBetweenReleases(t *testing.T) {
 
 // A former member is forgotten when the last stream to it has ended, even if it never dialled this node.
 func TestFormerMemberIsForgottenOnceItsStreamsHaveEnded(t *testing.T) {
-	a, b := start(t, "a", 1), start(t, "b", 1)
-	a.SetPeers([]Address{{Name: "b", Addr: b.addr}})
-	eventually(t, "a has reached b", func() bool { return a.UnreachableFor("b") == 0 })
-	a.SetPeers(nil)
-	former := a.findNode("b")
-	if former == nil {
-		t.Fatal("a former member is forgotten while it is still connected")
-	}
-	former.disconnectIfUnlisted() // as if forgetDelay had passed
-	eventually(t, "a has forgotten b", func() bool { return a.findNode("b") == nil })
+	inBubble(t, func(t *testing.T, nw *network) {
+		a, b := nw.start(t, "a", 1), nw.start(t, "b", 1)
+		a.SetPeers([]Address{{Name: "b", Addr: b.addr}})
+		testwait.Until(t, "a has reached b", func() bool { return a.UnreachableFor("b") == 0 })
+		a.SetPeers(nil)
+		time.Sleep(forgetDelay - 1)
+		if synctest.Wait(); a.findNode("b") == nil {
+			t.Fatal("a former member is forgotten while it is still connected")
+		}
+		time.Sleep(1)
+		if synctest.Wait(); a.findNode("b") != nil {
+			t.Errorf("a former member is still known after %v", forgetDelay)
+		}
+	})
 }

@@ -7,12 +7,14 @@ import (
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials"
+
+	"github.com/overten/sluice/internal/testwait"
 )
 
 // listenAndClose returns a port that closes each connection at once, until the test ends.
-func listenAndClose(t *testing.T) net.Listener {
+func (nw *network) listenAndClose(t *testing.T) net.Listener {
 	t.Helper()
-	lis := listen(t, "127.0.0.1:0")
+	lis := nw.listen(t, "127.0.0.1:0")
 	t.Cleanup(func() { _ = lis.Close() })
 	go func() {
 		for {
@@ -29,52 +31,54 @@ func listenAndClose(t *testing.T) net.Listener {
 // Two members gossip with each other but cannot connect. That is logged as a warning: nothing else tells why neither
 // becomes ready.
 func TestMemberThatCannotBeReachedIsReported(t *testing.T) {
-	t.Parallel()
-	closing := listenAndClose(t)
-	m, addr := start(t, "m", 1), closing.Addr().String()
-	m.SetPeers([]Address{{Name: "other", Addr: addr, Boot: 1}})
-	eventually(t, "the log names the member, its address and the cause", func() bool {
-		return len(m.log.Lines(`level=WARN msg="peer: a member cannot be reached" node=other reason="no connection to its port`)) > 0 && len(m.log.Lines("addr="+addr+` error=`)) > 0
+	inBubble(t, func(t *testing.T, nw *network) {
+		closing := nw.listenAndClose(t)
+		m, addr := nw.start(t, "m", 1), closing.Addr().String()
+		m.SetPeers([]Address{{Name: "other", Addr: addr, Boot: 1}})
+		testwait.Until(t, "the log names the member, its address and the cause", func() bool {
+			return len(m.log.Lines(`level=WARN msg="peer: a member cannot be reached" node=other reason="no connection to its port`)) > 0 && len(m.log.Lines("addr="+addr+` error=`)) > 0
+		})
+		if all := m.UnreachableMembers(); len(all) != 1 || all[0].Name != "other" || all[0].Addr != addr || all[0].Reason == "" {
+			t.Errorf("unreachable members: %v", all)
+		}
 	})
-	if all := m.UnreachableMembers(); len(all) != 1 || all[0].Name != "other" || all[0].Addr != addr || all[0].Reason == "" {
-		t.Errorf("unreachable members: %v", all)
-	}
 }
 
 // Once the member can be reached the log says so, as nothing else tells when the problem has ended. The operator who asks for its state
 // meanwhile learns the port that does not answer.
 func TestMemberThatIsReachedAgainIsReported(t *testing.T) {
-	t.Parallel()
-	closing := listenAndClose(t)
-	addr := closing.Addr().String()
-	m := start(t, "m", 1)
-	m.SetPeers([]Address{{Name: "other", Addr: addr, Boot: 1}})
-	eventually(t, "the log names the member", func() bool { return len(m.log.Lines(`msg="peer: a member cannot be reached" node=other`)) > 0 })
-	if _, err := m.Transport.Status(t.Context(), "other"); err == nil || err.Error() != "there is no connection to other at "+addr {
-		t.Errorf("its state: %v", err)
-	}
-	const again = `level=INFO msg="peer: a member is reached again" node=other`
-	if lines := m.log.Lines(again); len(lines) > 0 {
-		t.Errorf("it is not reached yet: %q", lines)
-	}
-	_ = closing.Close()
-	other := startAt(t, listen(t, addr), "other", 1)
-	other.SetPeers([]Address{{Name: "m", Addr: m.addr, Boot: 1}})
-	eventually(t, "the log says that the member is reached", func() bool { return len(m.log.Lines(again)) > 0 })
-	if lines := m.log.Lines(again); len(lines) != 1 {
-		t.Errorf("one line is enough: %q", lines)
-	}
+	inBubble(t, func(t *testing.T, nw *network) {
+		closing := nw.listenAndClose(t)
+		addr := closing.Addr().String()
+		m := nw.start(t, "m", 1)
+		m.SetPeers([]Address{{Name: "other", Addr: addr, Boot: 1}})
+		testwait.Until(t, "the log names the member", func() bool { return len(m.log.Lines(`msg="peer: a member cannot be reached" node=other`)) > 0 })
+		if _, err := m.Transport.Status(t.Context(), "other"); err == nil || err.Error() != "there is no connection to other at "+addr {
+			t.Errorf("its state: %v", err)
+		}
+		const again = `level=INFO msg="peer: a member is reached again" node=other`
+		if lines := m.log.Lines(again); len(lines) > 0 {
+			t.Errorf("it is not reached yet: %q", lines)
+		}
+		_ = closing.Close()
+		other := nw.startAt(t, nw.listen(t, addr), "other", 1)
+		other.SetPeers([]Address{{Name: "m", Addr: m.addr, Boot: 1}})
+		testwait.Until(t, "the log says that the member is reached", func() bool { return len(m.log.Lines(again)) > 0 })
+		if lines := m.log.Lines(again); len(lines) != 1 {
+			t.Errorf("one line is enough: %q", lines)
+		}
+	})
 }
 
 // One of two members dials TLS, and the other speaks plain text. The log and the reason name the cause.
 func TestMemberThatSpeaksPlainTextIsReported(t *testing.T) {
 	t.Parallel()
-	plain := start(t, "plain", 1)
-	secured := start(t, "secured", 1, func(c *Config) {
+	plain := realSockets.start(t, "plain", 1)
+	secured := realSockets.start(t, "secured", 1, func(c *Config) {
 		c.DialOptions = []grpc.DialOption{grpc.WithTransportCredentials(credentials.NewTLS(nil))}
 	})
 	secured.SetPeers([]Address{{Name: "plain", Addr: plain.addr, Boot: 1}})
-	eventually(t, "the log names the member and the cause", func() bool {
+	testwait.Until(t, "the log names the member and the cause", func() bool {
 		return len(secured.log.Lines(`level=WARN msg="peer: a member cannot be reached" node=plain reason="`+errNoTLS.Error()+`" addr=`+plain.addr)) > 0
 	})
 	if all := secured.UnreachableMembers(); len(all) != 1 || all[0].Name != "plain" || all[0].Reason != errNoTLS.Error() {

@@ -1,6 +1,7 @@
 package peer
 
 import (
+	"context"
 	"net"
 	"sync"
 	"testing"
@@ -20,8 +21,8 @@ type relay struct {
 	conns      []net.Conn
 }
 
-func newRelay(t testing.TB, to string) *relay {
-	r := &relay{l: listen(t, "127.0.0.1:0"), full: make(chan struct{})}
+func (nw *network) newRelay(t testing.TB, to string) *relay {
+	r := &relay{l: nw.listen(t, "127.0.0.1:0"), full: make(chan struct{})}
 	r.addr = r.l.Addr().String()
 	r.resumed = sync.NewCond(&r.mu)
 	r.wg.Go(func() {
@@ -31,7 +32,7 @@ func newRelay(t testing.TB, to string) *relay {
 			if err != nil {
 				return
 			}
-			out, err := net.Dial("tcp", to)
+			out, err := nw.dial(context.Background(), to)
 			if err != nil {
 				in.Close()
 				continue
@@ -61,6 +62,13 @@ func (r *relay) copy(dst, src net.Conn) {
 			return
 		}
 	}
+}
+
+// accepted returns how many connections the relay has forwarded since closeConnections.
+func (r *relay) accepted() int {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return len(r.conns) / 2
 }
 
 // blackhole lets the i-th connection carry nothing any more, without closing it.

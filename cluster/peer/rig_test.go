@@ -16,7 +16,10 @@ import (
 	"google.golang.org/grpc/stats"
 
 	"github.com/overten/sluice/cluster/ownership"
+	"github.com/overten/sluice/internal/memnet"
+	"github.com/overten/sluice/internal/racetest"
 	"github.com/overten/sluice/internal/testlog"
+	"github.com/overten/sluice/internal/testwait"
 	"github.com/overten/sluice/limiter"
 )
 
@@ -51,35 +54,52 @@ type member struct {
 	err      error
 }
 
-var origin = time.Now()
+// A network connects the members of a test, and has their clock.
+type network struct {
+	open   func(addr string) (net.Listener, error)
+	dial   func(ctx context.Context, addr string) (net.Conn, error)
+	origin time.Time
+}
 
-func now() limiter.Instant { return limiter.Instant(time.Since(origin) + time.Hour) }
+// realSockets is the network of the operating system, with the real clock.
+var realSockets = &network{
+	open: func(addr string) (net.Listener, error) { return net.Listen("tcp", addr) }, dial: dialTCP, origin: time.Now(),
+}
+
+// inBubble runs a test with a virtual clock, on a network in memory.
+func inBubble(t *testing.T, test func(t *testing.T, nw *network)) {
+	t.Helper()
+	racetest.Bubble(t, func(t *testing.T) {
+		var memory memnet.Network
+		test(t, &network{open: memory.Listen, dial: memory.Dial, origin: time.Now()})
+	})
+}
+
+func (nw *network) now() limiter.Instant { return limiter.Instant(time.Since(nw.origin) + time.Hour) }
 
 type option func(*Config)
 
 func withFingerprint(fingerprint uint64) option { return func(c *Config) { c.Cluster = fingerprint } }
 
-func listen(t testing.TB, addr string) net.Listener {
+func (nw *network) listen(t testing.TB, addr string) net.Listener {
 	t.Helper()
-	var l net.Listener
-	eventually(t, "the address is free", func() bool {
-		var err error
-		l, err = net.Listen("tcp", addr)
-		return err == nil
-	})
+	l, err := nw.open(addr)
+	if err != nil {
+		t.Fatal(err)
+	}
 	return l
 }
 
-func start(t testing.TB, name string, boot uint64, options ...option) *member {
+func (nw *network) start(t testing.TB, name string, boot uint64, options ...option) *member {
 	t.Helper()
-	return startAt(t, listen(t, "127.0.0.1:0"), name, boot, options...)
+	return nw.startAt(t, nw.listen(t, "127.0.0.1:0"), name, boot, options...)
 }
 
-func startAt(t testing.TB, l net.Listener, name string, boot uint64, options ...option) *member {
+func (nw *network) startAt(t testing.TB, l net.Listener, name string, boot uint64, options ...option) *member {
 	t.Helper()
 	m := &member{t: t, name: name, addr: l.Addr().String(), log: new(testlog.Log)}
 	c := Config{
-		Name: name, Listener: l, Cluster: 7, Handler: m, Clock: now,
+		Name: name, Listener: l, Cluster: 7, Handler: m, Clock: nw.now, Dial: nw.dial,
 		Log:           m.log.Logger(slog.LevelDebug),
 		ServerOptions: []grpc.ServerOption{grpc.StatsHandler(counter{&m.inMsgs})},
 	}
@@ -96,7 +116,7 @@ func startAt(t testing.TB, l net.Listener, name string, boot uint64, options ...
 
 func (m *member) stop() {
 	m.t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
+	ctx, cancel := context.WithTimeout(context.Background(), testwait.Deadline)
 	defer cancel()
 	if err := m.Close(ctx); err != nil {
 		m.t.Errorf("%s: %v", m.name, err)
@@ -104,9 +124,9 @@ func (m *member) stop() {
 }
 
 // startPair starts two members that are connected both ways.
-func startPair(t testing.TB) (a, b *member) {
+func (nw *network) startPair(t testing.TB) (a, b *member) {
 	t.Helper()
-	a, b = start(t, "a", 1), start(t, "b", 1)
+	a, b = nw.start(t, "a", 1), nw.start(t, "b", 1)
 	connectAll(t, a, b)
 	return a, b
 }
@@ -124,10 +144,20 @@ func connectAll(t testing.TB, members ...*member) {
 	for _, m := range members {
 		for _, o := range members {
 			if m != o {
-				eventually(t, m.name+" and "+o.name+" are connected", func() bool { return m.connected(o.name) })
+				testwait.Until(t, m.name+" and "+o.name+" are connected", func() bool { return m.connected(o.name) })
 			}
 		}
 	}
+}
+
+// connectThroughRelay connects a and b. The connections that a dials go through the returned relay.
+func (nw *network) connectThroughRelay(t testing.TB, a, b *member) *relay {
+	t.Helper()
+	r := nw.newRelay(t, b.addr)
+	a.SetPeers([]Address{{Name: b.name, Addr: r.addr}})
+	b.SetPeers([]Address{{Name: a.name, Addr: a.addr}})
+	testwait.Until(t, "they are connected", func() bool { return a.connected(b.name) })
+	return r
 }
 
 // hasSentCalls reports whether answers of a node are outstanding.
@@ -150,23 +180,6 @@ func (m *member) connected(name string) bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return asks && n.openStreams >= 2*int(streamKinds)
-}
-
-// eventually waits until ok returns true, for ten seconds at most.
-func eventually(t testing.TB, what string, ok func() bool) {
-	t.Helper()
-	within(t, 10*time.Second, what, ok)
-}
-
-func within(t testing.TB, d time.Duration, what string, ok func() bool) {
-	t.Helper()
-	deadline := time.Now().Add(d)
-	for !ok() {
-		if time.Now().After(deadline) {
-			t.Fatalf("not within %v: %s", d, what)
-		}
-		time.Sleep(time.Millisecond)
-	}
 }
 
 func (m *member) waitIfBlocked() {

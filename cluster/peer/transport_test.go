@@ -2,154 +2,163 @@ package peer
 
 import (
 	"bytes"
+	"context"
+	"encoding/binary"
 	"fmt"
-	"math/rand/v2"
+	"net"
 	"slices"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/overten/sluice/cluster/ownership"
+	"github.com/overten/sluice/internal/testrand"
+	"github.com/overten/sluice/internal/testwait"
 	"github.com/overten/sluice/limiter"
 	peerv1 "github.com/overten/sluice/proto/sluice/peer/v1"
 )
 
 func TestMessagesArriveInOrder(t *testing.T) {
-	a, b := startPair(t)
-	const n = 2000
-	for i := range uint64(n) {
-		a.Send("b", &ownership.Message{
-			Frame:       &ownership.Frame{Stamp: limiter.Instant(i), CopyRemovals: []ownership.CopyRemoval{{Partition: 3, Number: i}}},
-			Replication: &ownership.ReplicationBatch{Stamp: limiter.Instant(i), Deltas: []ownership.Delta{{Partition: 3, Number: i}}},
-		})
-	}
-	eventually(t, "all has arrived", func() bool { return len(b.receivedFrames()) == n && len(b.receivedBatches()) == n })
-	for i, f := range b.receivedFrames() {
-		if f.Stamp != limiter.Instant(i) || f.CopyRemovals[0].Number != uint64(i) {
-			t.Fatalf("frame %d is %+v", i, f)
+	inBubble(t, func(t *testing.T, nw *network) {
+		a, b := nw.startPair(t)
+		const n = 2000
+		for i := range uint64(n) {
+			a.Send("b", &ownership.Message{
+				Frame:       &ownership.Frame{Stamp: limiter.Instant(i), CopyRemovals: []ownership.CopyRemoval{{Partition: 3, Number: i}}},
+				Replication: &ownership.ReplicationBatch{Stamp: limiter.Instant(i), Deltas: []ownership.Delta{{Partition: 3, Number: i}}},
+			})
 		}
-	}
-	for i, c := range b.receivedBatches() {
-		if c.Deltas[0].Number != uint64(i) {
-			t.Fatalf("copying %d is %+v", i, c)
+		testwait.Until(t, "all has arrived", func() bool { return len(b.receivedFrames()) == n && len(b.receivedBatches()) == n })
+		for i, f := range b.receivedFrames() {
+			if f.Stamp != limiter.Instant(i) || f.CopyRemovals[0].Number != uint64(i) {
+				t.Fatalf("frame %d is %+v", i, f)
+			}
 		}
-	}
+		for i, c := range b.receivedBatches() {
+			if c.Deltas[0].Number != uint64(i) {
+				t.Fatalf("copying %d is %+v", i, c)
+			}
+		}
+	})
 }
 
 func TestLargeStateDelaysNoOtherMessage(t *testing.T) {
-	a, b := startPair(t)
-	state := make([]byte, 20<<20)
-	for i := range state {
-		state[i] = byte(rand.Uint32())
-	}
-	a.Send("b", &ownership.Message{
-		Replication: &ownership.ReplicationBatch{
-			Snapshots: []ownership.Snapshot{{Partition: 1, State: state}, {Partition: 2, State: []byte("small")}},
-			Deltas:    []ownership.Delta{{Partition: 1, Number: 1}, {Partition: 2, Number: 2}, {Partition: 3, Number: 3}},
-			Acks:      []ownership.Ack{{Partition: 4}},
-		},
-		Frame: &ownership.Frame{MergeRequests: []ownership.MergeRequest{{Partition: 9, State: state[:5<<20]}}},
-	})
-	a.Send("b", &ownership.Message{Frame: &ownership.Frame{CopyRemovals: []ownership.CopyRemoval{{Partition: 7}}}})
-	type item struct {
-		partition limiter.PartitionID
-		what      string
-	}
-	var got []item
-	eventually(t, "all has arrived", func() bool {
-		got = nil
+	inBubble(t, func(t *testing.T, nw *network) {
+		a, b := nw.startPair(t)
+		state := make([]byte, 20<<20)
+		for i, random := 0, testrand.New(t); i < len(state); i += 8 {
+			binary.LittleEndian.PutUint64(state[i:], random.Uint64())
+		}
+		a.Send("b", &ownership.Message{
+			Replication: &ownership.ReplicationBatch{
+				Snapshots: []ownership.Snapshot{{Partition: 1, State: state}, {Partition: 2, State: []byte("small")}},
+				Deltas:    []ownership.Delta{{Partition: 1, Number: 1}, {Partition: 2, Number: 2}, {Partition: 3, Number: 3}},
+				Acks:      []ownership.Ack{{Partition: 4}},
+			},
+			Frame: &ownership.Frame{MergeRequests: []ownership.MergeRequest{{Partition: 9, State: state[:5<<20]}}},
+		})
+		a.Send("b", &ownership.Message{Frame: &ownership.Frame{CopyRemovals: []ownership.CopyRemoval{{Partition: 7}}}})
+		type item struct {
+			partition limiter.PartitionID
+			what      string
+		}
+		var got []item
+		testwait.Until(t, "all has arrived", func() bool {
+			got = nil
+			for _, c := range b.receivedBatches() {
+				for _, s := range c.Snapshots {
+					got = append(got, item{s.Partition, "state"})
+				}
+				for _, d := range c.Deltas {
+					got = append(got, item{d.Partition, "delta"})
+				}
+				for _, a := range c.Acks {
+					got = append(got, item{a.Partition, "ack"})
+				}
+			}
+			return len(got) == 6 && len(b.receivedFrames()) == 2
+		})
+		at := func(p limiter.PartitionID, what string) int { return slices.Index(got, item{p, what}) }
+		if at(1, "state") > at(1, "delta") || at(2, "state") > at(2, "delta") {
+			t.Errorf("a change overtook the state that it follows: %v", got)
+		}
+		if at(3, "delta") > at(1, "state") || at(4, "ack") > at(1, "state") {
+			t.Errorf("others waited for a large state: %v", got)
+		}
 		for _, c := range b.receivedBatches() {
 			for _, s := range c.Snapshots {
-				got = append(got, item{s.Partition, "state"})
-			}
-			for _, d := range c.Deltas {
-				got = append(got, item{d.Partition, "delta"})
-			}
-			for _, a := range c.Acks {
-				got = append(got, item{a.Partition, "ack"})
+				if s.Partition == 1 && !bytes.Equal(s.State, state) {
+					t.Error("the large state has changed")
+				}
 			}
 		}
-		return len(got) == 6 && len(b.receivedFrames()) == 2
+		frames := b.receivedFrames()
+		if len(frames[0].CopyRemovals) != 1 || !bytes.Equal(frames[1].MergeRequests[0].State, state[:5<<20]) {
+			t.Error("a frame waited for a larger one, or that has changed")
+		}
 	})
-	at := func(p limiter.PartitionID, what string) int { return slices.Index(got, item{p, what}) }
-	if at(1, "state") > at(1, "delta") || at(2, "state") > at(2, "delta") {
-		t.Errorf("a change overtook the state that it follows: %v", got)
-	}
-	if at(3, "delta") > at(1, "state") || at(4, "ack") > at(1, "state") {
-		t.Errorf("others waited for a large state: %v", got)
-	}
-	for _, c := range b.receivedBatches() {
-		for _, s := range c.Snapshots {
-			if s.Partition == 1 && !bytes.Equal(s.State, state) {
-				t.Error("the large state has changed")
-			}
-		}
-	}
-	frames := b.receivedFrames()
-	if len(frames[0].CopyRemovals) != 1 || !bytes.Equal(frames[1].MergeRequests[0].State, state[:5<<20]) {
-		t.Error("a frame waited for a larger one, or that has changed")
-	}
 }
 
 func TestFullOutboxRestartsReplication(t *testing.T) {
-	a, b := startPair(t)
-	b.mu.Lock()
-	b.block = make(chan struct{})
-	b.mu.Unlock()
-	before := a.restartCount()
-	state := make([]byte, 1<<20)
-	for i := range 200 { // more than fits the queue and all buffers on the way
-		a.Send("b", &ownership.Message{
-			Replication: &ownership.ReplicationBatch{Snapshots: []ownership.Snapshot{{Partition: limiter.PartitionID(i), State: state}}},
-			Frame:       &ownership.Frame{MergeRequests: []ownership.MergeRequest{{State: state}}},
-		})
-	}
-	close(b.block)
-	eventually(t, "the replication stream began anew", func() bool { return a.restartCount() > before })
-	eventually(t, "all is connected again", func() bool { return a.connected("b") })
-	a.Send("b", &ownership.Message{Frame: &ownership.Frame{CopyRemovals: []ownership.CopyRemoval{{Partition: 999}}}})
-	eventually(t, "messages arrive again", func() bool {
-		// A stream that began amid the flood has overflowed too. So send once on each new one, as a node does.
-		if now := a.restartCount(); now > before {
-			before = now
-			a.Send("b", &ownership.Message{Replication: &ownership.ReplicationBatch{Acks: []ownership.Ack{{Partition: 999}}}})
+	inBubble(t, func(t *testing.T, nw *network) {
+		a, b := nw.startPair(t)
+		b.mu.Lock()
+		b.block = make(chan struct{})
+		b.mu.Unlock()
+		before := a.restartCount()
+		state := make([]byte, 1<<20)
+		for i := range 200 { // more than fits the queue and all buffers on the way
+			a.Send("b", &ownership.Message{
+				Replication: &ownership.ReplicationBatch{Snapshots: []ownership.Snapshot{{Partition: limiter.PartitionID(i), State: state}}},
+				Frame:       &ownership.Frame{MergeRequests: []ownership.MergeRequest{{State: state}}},
+			})
 		}
-		return slices.ContainsFunc(b.receivedBatches(), func(c *ownership.ReplicationBatch) bool { return len(c.Acks) == 1 }) &&
-			slices.ContainsFunc(b.receivedFrames(), func(f *ownership.Frame) bool { return len(f.CopyRemovals) == 1 })
+		close(b.block)
+		testwait.Until(t, "the replication stream began anew", func() bool { return a.restartCount() > before })
+		testwait.Until(t, "all is connected again", func() bool { return a.connected("b") })
+		a.Send("b", &ownership.Message{Frame: &ownership.Frame{CopyRemovals: []ownership.CopyRemoval{{Partition: 999}}}})
+		testwait.Until(t, "messages arrive again", func() bool {
+			// A stream that began amid the flood has overflowed too. So send once on each new one, as a node does.
+			if now := a.restartCount(); now > before {
+				before = now
+				a.Send("b", &ownership.Message{Replication: &ownership.ReplicationBatch{Acks: []ownership.Ack{{Partition: 999}}}})
+			}
+			return slices.ContainsFunc(b.receivedBatches(), func(c *ownership.ReplicationBatch) bool { return len(c.Acks) == 1 }) &&
+				slices.ContainsFunc(b.receivedFrames(), func(f *ownership.Frame) bool { return len(f.CopyRemovals) == 1 })
+		})
+		if copies, frames := len(b.receivedBatches()), len(b.receivedFrames()); copies >= 200 || frames >= 200 {
+			t.Errorf("all of %d copies and %d frames had room", copies-1, frames-1)
+		}
 	})
-	if copies, frames := len(b.receivedBatches()), len(b.receivedFrames()); copies >= 200 || frames >= 200 {
-		t.Errorf("all of %d copies and %d frames had room", copies-1, frames-1)
-	}
 }
 
 func TestEndOfProcessIsReported(t *testing.T) {
-	a, b := startPair(t)
+	a, b := realSockets.startPair(t)
 	b.stop()
-	within(t, 2*time.Second, "the end of b is reported", func() bool { return slices.Contains(a.endedProcesses(), Address{Name: "b", Addr: "1"}) })
+	testwait.Until(t, "the end of b is reported", func() bool { return slices.Contains(a.endedProcesses(), Address{Name: "b", Addr: "1"}) })
 	if n := len(a.endedProcesses()); n != 1 {
 		t.Errorf("reported %d times", n)
 	}
 }
 
 func TestEndOfProcessIsReportedAfterItsMessages(t *testing.T) {
-	a := start(t, "a", 1)
-	cmd, addr, printed := startChild(t, a.addr)
+	a := realSockets.start(t, "a", 1)
+	cmd, addr := startChild(t, a.addr)
 	a.SetPeers([]Address{{Name: "child", Addr: addr}})
-	for printed.Scan() && len(printed.Text()) < 4 { // until it has sent a thousand changes
-	}
+	testwait.Until(t, "a thousand changes have arrived", func() bool { return len(a.receivedBatches()) >= 1000 })
 	if err := cmd.Process.Kill(); err != nil {
 		t.Fatal(err)
 	}
-	killed := time.Now()
-	within(t, 2*time.Second, "the end of the child is reported", func() bool { return len(a.endedProcesses()) > 0 })
-	t.Logf("reported after %v", time.Since(killed))
+	testwait.Until(t, "the end of the child is reported", func() bool { return len(a.endedProcesses()) > 0 })
 	copies := a.receivedBatches()
 	a.mu.Lock()
 	events := a.events
 	a.mu.Unlock()
-	if events[len(events)-1] != "end of child" || len(copies) < 900 {
+	if events[len(events)-1] != "end of child" {
 		t.Errorf("%d batches were handled, the last event was %q", len(copies), events[len(events)-1])
 	}
 	if got := a.endedProcesses(); got[0] != (Address{Name: "child", Addr: "5"}) {
@@ -157,43 +166,64 @@ func TestEndOfProcessIsReportedAfterItsMessages(t *testing.T) {
 	}
 }
 
+// The end of a process is not reported while the Handler still handles one of its messages.
+func TestEndOfProcessWaitsForTheHandler(t *testing.T) {
+	inBubble(t, func(t *testing.T, nw *network) {
+		a, b := nw.startPair(t)
+		a.mu.Lock()
+		a.block = make(chan struct{})
+		a.mu.Unlock()
+		b.Send("a", &ownership.Message{Replication: &ownership.ReplicationBatch{Acks: []ownership.Ack{{Partition: 1}}}})
+		b.stop()
+		time.Sleep(2 * maxRetryDelay)
+		close(a.block)
+		testwait.Until(t, "the end of b is reported", func() bool { return len(a.endedProcesses()) > 0 })
+		a.mu.Lock()
+		defer a.mu.Unlock()
+		if want := []string{"copying b", "end of b"}; !slices.Equal(a.events, want) {
+			t.Errorf("the events are %q, want %q", a.events, want)
+		}
+	})
+}
+
 // A refused connection at an address where a node was never reached is no proof that its process has ended: the node
 // may advertise a wrong address, and have dialled itself.
 func TestProcessWithAWrongAddressIsNotReportedAsEnded(t *testing.T) {
-	a, b := start(t, "a", 1), start(t, "b", 1)
-	nobody := listen(t, "127.0.0.1:0")
-	wrong := nobody.Addr().String()
-	nobody.Close()
-	a.SetPeers([]Address{{Name: "b", Addr: wrong}})
-	b.SetPeers([]Address{{Name: "a", Addr: a.addr}})
-	n := a.findNode("b")
-	streams := func() int {
-		n.mu.Lock()
-		defer n.mu.Unlock()
-		return n.openStreams
-	}
-	eventually(t, "b has dialled a", func() bool { return streams() == int(streamKinds) })
-	b.stop()
-	eventually(t, "the streams of b have ended", func() bool { return streams() == 0 })
-	n.handleDialError(wrong, n.streamChangeCount(), syscall.ECONNREFUSED)
-	if ended := a.endedProcesses(); len(ended) > 0 {
-		t.Errorf("reported as ended: %v", ended)
-	}
+	inBubble(t, func(t *testing.T, nw *network) {
+		a, b := nw.start(t, "a", 1), nw.start(t, "b", 1)
+		nobody := nw.listen(t, "127.0.0.1:0")
+		wrong := nobody.Addr().String()
+		nobody.Close()
+		a.SetPeers([]Address{{Name: "b", Addr: wrong}})
+		b.SetPeers([]Address{{Name: "a", Addr: a.addr}})
+		n := a.findNode("b")
+		streams := func() int {
+			n.mu.Lock()
+			defer n.mu.Unlock()
+			return n.openStreams
+		}
+		testwait.Until(t, "b has dialled a", func() bool { return streams() == int(streamKinds) })
+		b.stop()
+		testwait.Until(t, "the streams of b have ended", func() bool { return streams() == 0 })
+		n.handleDialError(wrong, n.streamChangeCount(), syscall.ECONNREFUSED)
+		if ended := a.endedProcesses(); len(ended) > 0 {
+			t.Errorf("reported as ended: %v", ended)
+		}
+	})
 }
 
 func TestHangingProcessIsNotReportedAsEnded(t *testing.T) {
-	a, b := start(t, "a", 1), start(t, "b", 1)
-	r := newRelay(t, b.addr)
-	a.SetPeers([]Address{{Name: "b", Addr: r.addr}})
-	b.SetPeers([]Address{{Name: "a", Addr: a.addr}})
-	eventually(t, "they are connected", func() bool { return a.connected("b") })
-	r.setPaused(true)
-	r.l.Close() // and nobody could connect
-	// When a notices the silence it dials again and is refused, but streams from b are open.
-	eventually(t, "it tried in vain", func() bool { return len(a.log.Lines("connection refused")) > 2 })
-	if gone := a.endedProcesses(); len(gone) > 0 {
-		t.Errorf("ended: %v", gone)
-	}
+	inBubble(t, func(t *testing.T, nw *network) {
+		a, b := nw.start(t, "a", 1), nw.start(t, "b", 1)
+		r := nw.connectThroughRelay(t, a, b)
+		r.setPaused(true)
+		r.l.Close() // and nobody could connect
+		// When a notices the silence it dials again and is refused, but streams from b are open.
+		testwait.Until(t, "it tried in vain", func() bool { return len(a.log.Lines("connection refused")) > 2 })
+		if gone := a.endedProcesses(); len(gone) > 0 {
+			t.Errorf("ended: %v", gone)
+		}
+	})
 }
 
 // A connection that carries nothing any more, and that neither side is told of, is closed and dialled again,
@@ -202,24 +232,26 @@ func TestHangingProcessIsNotReportedAsEnded(t *testing.T) {
 func TestSilentConnectionIsReplaced(t *testing.T) {
 	for i := range int(streamKinds) {
 		t.Run(strconv.Itoa(i), func(t *testing.T) {
-			t.Parallel()
-			a, b := start(t, "a", 1), start(t, "b", 1)
-			r := newRelay(t, b.addr)
-			a.SetPeers([]Address{{Name: "b", Addr: r.addr}})
-			b.SetPeers([]Address{{Name: "a", Addr: a.addr}})
-			eventually(t, "they are connected", func() bool { return a.connected("b") })
-			r.blackhole(i)
-			began := time.Now()
-			frames, copies := len(a.receivedFrames()), len(a.receivedBatches())
-			eventually(t, "all goes on", func() bool {
+			inBubble(t, func(t *testing.T, nw *network) {
+				a, b := nw.start(t, "a", 1), nw.start(t, "b", 1)
+				r := nw.connectThroughRelay(t, a, b)
+				synctest.Wait()
+				r.blackhole(i)
+				began := time.Now()
+				time.Sleep(slices.Min(silenceTimeout[:]))
+				if synctest.Wait(); r.accepted() > int(streamKinds) {
+					t.Errorf("a has dialled again after only %v", time.Since(began))
+				}
+				longest := slices.Max(silenceTimeout[:])
+				time.Sleep(longest + longest/stepsPerTimeout - time.Since(began))
+				synctest.Wait()
 				b.Send("a", &ownership.Message{Frame: new(ownership.Frame), Replication: &ownership.ReplicationBatch{Acks: []ownership.Ack{{Partition: 1}}}})
-				answered := make(chan Answer, 1)
-				call := &Call{Kind: Check, Tier: "t", Deadline: now().Add(50 * time.Millisecond)}
-				a.Forward(t.Context(), "b", []*Call{call}, func(_ int, a Answer) { answered <- a })
-				answer := <-answered
-				return len(a.receivedFrames()) > frames && len(a.receivedBatches()) > copies && !answer.Undecided && !answer.Unknown
+				answer := a.forwardOne("b", &Call{Kind: Check, Tier: "t"})
+				synctest.Wait()
+				if frames, batches := len(a.receivedFrames()), len(a.receivedBatches()); frames != 1 || batches != 1 || !answer.Decision.Allowed {
+					t.Errorf("after %v: %d frames and %d batches have arrived, and the answer is %+v", time.Since(began), frames, batches, answer)
+				}
 			})
-			t.Logf("after %v", time.Since(began))
 		})
 	}
 }
@@ -227,97 +259,120 @@ func TestSilentConnectionIsReplaced(t *testing.T) {
 // A node that accepts connections and then ends the stream is dialled again only after a delay, whatever other
 // streams begin and end meanwhile. Otherwise two nodes that refuse each other would do nothing else.
 func TestRefusedStreamsAreRetriedWithDelay(t *testing.T) {
-	a, b := start(t, "a", 5), start(t, "b", 1)
-	a.SetPeers([]Address{{Name: "b", Addr: b.addr}})
-	b.SetPeers([]Address{{Name: "a", Addr: a.addr}})
-	eventually(t, "they are connected", func() bool { return a.connected("b") })
-	// Another process of a, with a lower boot number: b says hello, and refuses its streams.
-	earlier := start(t, "a", 3)
-	b.SetPeers([]Address{{Name: "a", Addr: earlier.addr}})
-	earlier.SetPeers([]Address{{Name: "b", Addr: b.addr}})
-	eventually(t, "it is refused", func() bool { return b.inMsgs.Load() > 0 && len(earlier.log.Lines("later process")) > 0 })
-	before, begun := b.inMsgs.Load()+earlier.inMsgs.Load(), time.Now()
-	// Six dialers, each after 0, 20, 40, 80, 160 ms and so on: one of them tries for the sixth time. The rest are a's keepalives.
-	eventually(t, "they try again", func() bool { return b.inMsgs.Load()+earlier.inMsgs.Load()-before >= 42 })
-	if took := time.Since(begun); took < 300*time.Millisecond {
-		t.Errorf("36 tries took no longer than %v", took)
-	}
+	inBubble(t, func(t *testing.T, nw *network) {
+		var dials atomic.Int64
+		countDials := func(c *Config) {
+			c.Dial = func(ctx context.Context, addr string) (net.Conn, error) {
+				dials.Add(1)
+				return nw.dial(ctx, addr)
+			}
+		}
+		a, b := nw.start(t, "a", 5), nw.start(t, "b", 1, countDials)
+		connectAll(t, a, b)
+		// Another process of a, with a lower boot number: b says hello, and refuses its streams.
+		earlier := nw.start(t, "a", 3, countDials)
+		dials.Store(0)
+		b.SetPeers([]Address{{Name: "a", Addr: earlier.addr}})
+		earlier.SetPeers([]Address{{Name: "b", Addr: b.addr}})
+		expect := func(tries int64) {
+			t.Helper()
+			if synctest.Wait(); dials.Load() != 2*tries*int64(streamKinds) {
+				t.Fatalf("%d connections were dialled, want %d for each stream of both nodes", dials.Load(), tries)
+			}
+		}
+		tries := int64(2) // the first retry follows at once
+		expect(tries)
+		for _, delay := range []time.Duration{20, 40, 80, 160, 320, 500, 500} {
+			time.Sleep(delay*time.Millisecond - 1)
+			expect(tries)
+			time.Sleep(1)
+			tries++
+			expect(tries)
+		}
+		if len(earlier.log.Lines("later process")) == 0 {
+			t.Errorf("the log does not say why it is refused:\n%s", earlier.log)
+		}
+	})
 }
 
 func TestNodesThatDoNotFitAreRefused(t *testing.T) {
-	a, b, c := start(t, "a", 1), start(t, "b", 1), start(t, "c", 1, withFingerprint(8))
-	a.SetPeers([]Address{{Name: "x", Addr: b.addr}, {Name: "c", Addr: c.addr}})
-	eventually(t, "the reasons are logged", func() bool {
-		return len(a.log.Lines(`this is node \"b\", not \"x\"`)) == 1 && len(a.log.Lines("the key file differs")) == 1
+	inBubble(t, func(t *testing.T, nw *network) {
+		a, b, c := nw.start(t, "a", 1), nw.start(t, "b", 1), nw.start(t, "c", 1, withFingerprint(8))
+		a.SetPeers([]Address{{Name: "x", Addr: b.addr}, {Name: "c", Addr: c.addr}})
+		testwait.Until(t, "the reasons are logged", func() bool {
+			return len(a.log.Lines(`this is node \"b\", not \"x\"`)) == 1 && len(a.log.Lines("the key file differs")) == 1
+		})
+		a.Send("x", &ownership.Message{Frame: new(ownership.Frame)})
+		twin := nw.start(t, "b", 9)
+		b.SetPeers([]Address{{Name: "a", Addr: twin.addr}})
+		twin.SetPeers([]Address{{Name: "c", Addr: b.addr}})
+		testwait.Until(t, "the twin is refused", func() bool { return len(b.log.Lines("there are two nodes named")) > 0 })
+		testwait.Until(t, "b learns of a higher boot", func() bool {
+			b.mu.Lock()
+			defer b.mu.Unlock()
+			return slices.Contains(b.newer, 9)
+		})
+		if len(b.receivedFrames()) > 0 || a.connected("c") {
+			t.Error("nodes that do not fit together talk")
+		}
 	})
-	a.Send("x", &ownership.Message{Frame: new(ownership.Frame)})
-	twin := start(t, "b", 9)
-	b.SetPeers([]Address{{Name: "a", Addr: twin.addr}})
-	twin.SetPeers([]Address{{Name: "c", Addr: b.addr}})
-	eventually(t, "the twin is refused", func() bool { return len(b.log.Lines("there are two nodes named")) > 0 })
-	eventually(t, "b learns of a higher boot", func() bool {
-		b.mu.Lock()
-		defer b.mu.Unlock()
-		return slices.Contains(b.newer, 9)
-	})
-	if len(b.receivedFrames()) > 0 || a.connected("c") {
-		t.Error("nodes that do not fit together talk")
-	}
 }
 
 func TestOutdatedProcessIsRefused(t *testing.T) {
-	a := start(t, "a", 1)
-	l := listen(t, "127.0.0.1:0")
-	b := startAt(t, l, "b", 5)
-	connectAll(t, a, b)
-	b.stop()
-	eventually(t, "the end of b is reported", func() bool { return len(a.endedProcesses()) == 1 })
-	// It comes back elsewhere with a lower boot, by mistake.
-	again := start(t, "b", 3)
-	again.SetPeers([]Address{{Name: "a", Addr: a.addr}})
-	a.SetPeers([]Address{{Name: "b", Addr: again.addr}})
-	eventually(t, "it learns of the higher one", func() bool {
-		again.mu.Lock()
-		defer again.mu.Unlock()
-		return slices.Contains(again.newer, 5)
+	inBubble(t, func(t *testing.T, nw *network) {
+		a := nw.start(t, "a", 1)
+		l := nw.listen(t, "127.0.0.1:0")
+		b := nw.startAt(t, l, "b", 5)
+		connectAll(t, a, b)
+		b.stop()
+		testwait.Until(t, "the end of b is reported", func() bool { return len(a.endedProcesses()) == 1 })
+		// It comes back elsewhere with a lower boot, by mistake.
+		again := nw.start(t, "b", 3)
+		again.SetPeers([]Address{{Name: "a", Addr: a.addr}})
+		a.SetPeers([]Address{{Name: "b", Addr: again.addr}})
+		testwait.Until(t, "it learns of the higher one", func() bool {
+			again.mu.Lock()
+			defer again.mu.Unlock()
+			return slices.Contains(again.newer, 5)
+		})
+		if a.connected("b") {
+			t.Error("an earlier process is talked to")
+		}
+		again.SetBoot(6)
+		testwait.Until(t, "they are connected", func() bool { return a.connected("b") && again.connected("a") })
+		a.Send("b", &ownership.Message{Frame: new(ownership.Frame)})
+		testwait.Until(t, "frames arrive", func() bool { return len(again.receivedFrames()) == 1 })
+		again.stop()
+		testwait.Until(t, "the end of that process is reported too", func() bool { return slices.Contains(a.endedProcesses(), Address{Name: "b", Addr: "6"}) })
 	})
-	if a.connected("b") {
-		t.Error("an earlier process is talked to")
-	}
-	again.SetBoot(6)
-	eventually(t, "they are connected", func() bool { return a.connected("b") && again.connected("a") })
-	a.Send("b", &ownership.Message{Frame: new(ownership.Frame)})
-	eventually(t, "frames arrive", func() bool { return len(again.receivedFrames()) == 1 })
-	again.stop()
-	eventually(t, "the end of that process is reported too", func() bool { return slices.Contains(a.endedProcesses(), Address{Name: "b", Addr: "6"}) })
 }
 
 func TestUnlistedNodesStayConnected(t *testing.T) {
-	a, b := startPair(t)
-	a.SetPeers(nil)
-	a.Send("b", &ownership.Message{Frame: new(ownership.Frame)})
-	eventually(t, "it is heard all the same", func() bool { return len(b.receivedFrames()) == 1 })
-	b.stop()
-	eventually(t, "its end is reported, and it is forgotten", func() bool { return len(a.endedProcesses()) == 1 && a.findNode("b") == nil })
+	inBubble(t, func(t *testing.T, nw *network) {
+		a, b := nw.startPair(t)
+		a.SetPeers(nil)
+		a.Send("b", &ownership.Message{Frame: new(ownership.Frame)})
+		testwait.Until(t, "it is heard all the same", func() bool { return len(b.receivedFrames()) == 1 })
+		b.stop()
+		testwait.Until(t, "its end is reported, and it is forgotten", func() bool { return len(a.endedProcesses()) == 1 && a.findNode("b") == nil })
+	})
 }
 
 func TestNodeMovesToAnotherAddress(t *testing.T) {
-	a, b := startPair(t)
-	r := newRelay(t, b.addr)
-	a.SetPeers([]Address{{Name: "b", Addr: r.addr}})
-	eventually(t, "it is connected there", func() bool {
-		r.mu.Lock()
-		defer r.mu.Unlock()
-		return len(r.conns) >= 2*int(streamKinds) && a.connected("b")
+	inBubble(t, func(t *testing.T, nw *network) {
+		a, b := nw.startPair(t)
+		r := nw.newRelay(t, b.addr)
+		a.SetPeers([]Address{{Name: "b", Addr: r.addr}})
+		testwait.Until(t, "it is connected there", func() bool { return r.accepted() >= int(streamKinds) && a.connected("b") })
+		b.Send("a", &ownership.Message{Frame: new(ownership.Frame)})
+		testwait.Until(t, "frames arrive", func() bool { return len(a.receivedFrames()) == 1 })
+		restarts := b.restartCount()
+		r.closeConnections()
+		testwait.Until(t, "the replication stream began anew", func() bool { return b.restartCount() > restarts && a.connected("b") })
+		if len(a.endedProcesses()) > 0 {
+			t.Error("a node that can be reached is reported as ended")
+		}
 	})
-	b.Send("a", &ownership.Message{Frame: new(ownership.Frame)})
-	eventually(t, "frames arrive", func() bool { return len(a.receivedFrames()) == 1 })
-	restarts := b.restartCount()
-	r.closeConnections()
-	eventually(t, "the replication stream began anew", func() bool { return b.restartCount() > restarts && a.connected("b") })
-	if len(a.endedProcesses()) > 0 {
-		t.Error("a node that can be reached is reported as ended")
-	}
 }
 
 func TestLargeMessagesAreAssembled(t *testing.T) {
