@@ -80,7 +80,7 @@ func openSegment(path string) (*segmentReader, error) {
 	if err != nil {
 		return nil, err
 	}
-	r := &segmentReader{file: f, from: bufio.NewReaderSize(f, 64<<10)}
+	r := &segmentReader{file: f}
 	if err := r.begin(); err != nil {
 		_ = f.Close()
 		return nil, err
@@ -99,6 +99,7 @@ func (r *segmentReader) begin() error {
 		return err
 	}
 	r.size = info.Size()
+	r.from = bufio.NewReaderSize(r.file, int(min(r.size, 64<<10)))
 	var start [preamble]byte
 	n, err := io.ReadFull(r.from, start[:])
 	switch {
