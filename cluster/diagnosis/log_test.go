@@ -23,7 +23,7 @@ func TestAnIncidentHasOneLineAMinuteForEachSubject(t *testing.T) {
 			{0, Unreachable, "x", true}, {time.Minute - 1, Unreachable, "x", false}, {0, Unreachable, "y", true}, {0, SlowPeer, "x", true},
 			{1, Unreachable, "x", true}, {1, Unreachable, "x", false},
 		} {
-			<-time.After(step.wait)
+			time.Sleep(step.wait)
 			if step.logged {
 				lines++
 			}

@@ -245,49 +245,52 @@ func TestTheLogStaysSmall(t *testing.T) {
 
 // While the disk fails nothing is kept. When it works again the whole states are written.
 func TestADiskThatFails(t *testing.T) {
-	r := newRig(t, t.TempDir())
-	r.segment = 1 // so that each write needs a new file
-	r.read()
-	r.hold(1, 5)
-	r.decide(1, 'x')
-	r.take(1)
-	if !r.write(everything) {
-		t.Fatal("the disk fails already")
-	}
-	away := r.Dir + ".away"
-	if err := os.Rename(r.Dir, away); err != nil {
-		t.Fatal(err)
-	}
-	r.decide(1, 'y')
-	r.take(1)
-	if r.write(everything) || r.Status().Failures != 1 {
-		t.Errorf("%+v", r.Status())
-	}
-	r.clock.instant += limiter.Instant(time.Minute)
-	if s := r.Status(); s.Behind != time.Minute {
-		t.Errorf("a minute later: %+v", s)
-	}
-	r.writer.retryAt = time.Now()
-	r.decide(1, 'v')
-	r.take(1)
-	if r.write(everything) || r.Status().Behind != time.Minute {
-		t.Errorf("after another try: %+v", r.Status())
-	}
-	if err := os.Rename(away, r.Dir); err != nil {
-		t.Fatal(err)
-	}
-	r.decide(1, 'z')
-	r.take(1)
-	if r.write(everything) {
-		t.Error("it tries again at once")
-	}
-	r.writer.retryAt = time.Now()
-	if !r.write(everything) || r.Status().Behind != 0 {
-		t.Errorf("when the disk works again: %+v", r.Status())
-	}
-	if got := r.restart().stored(); !maps.Equal(got, texts("xyvz")) {
-		t.Errorf("found %v", got)
-	}
+	racetest.Bubble(t, func(t *testing.T) {
+		r := newRig(t, t.TempDir())
+		r.segment = 1 // so that each write needs a new file
+		r.read()
+		r.hold(1, 5)
+		r.decide(1, 'x')
+		r.take(1)
+		if !r.write(everything) {
+			t.Fatal("the disk fails already")
+		}
+		away := r.Dir + ".away"
+		if err := os.Rename(r.Dir, away); err != nil {
+			t.Fatal(err)
+		}
+		r.decide(1, 'y')
+		r.take(1)
+		if r.write(everything) || r.Status().Failures != 1 {
+			t.Errorf("%+v", r.Status())
+		}
+		r.clock.instant += limiter.Instant(time.Minute)
+		if s := r.Status(); s.Behind != time.Minute {
+			t.Errorf("a minute later: %+v", s)
+		}
+		time.Sleep(retryAfter)
+		r.decide(1, 'v')
+		r.take(1)
+		if r.write(everything) || r.Status().Behind != time.Minute {
+			t.Errorf("after another try: %+v", r.Status())
+		}
+		if err := os.Rename(away, r.Dir); err != nil {
+			t.Fatal(err)
+		}
+		r.decide(1, 'z')
+		r.take(1)
+		time.Sleep(retryAfter - 1)
+		if r.write(everything) {
+			t.Error("it tries again too early")
+		}
+		time.Sleep(1)
+		if !r.write(everything) || r.Status().Behind != 0 {
+			t.Errorf("when the disk works again: %+v", r.Status())
+		}
+		if got := r.restart().stored(); !maps.Equal(got, texts("xyvz")) {
+			t.Errorf("found %v", got)
+		}
+	})
 }
 
 // A disk that hangs costs no more memory than maxPending.
