@@ -3,14 +3,15 @@ package cluster
 import (
 	"context"
 	"log/slog"
-	"net"
 	"sync/atomic"
 	"testing"
 	"time"
 
+	"github.com/overten/sluice/cluster/gossip"
 	"github.com/overten/sluice/cluster/ownership"
 	"github.com/overten/sluice/cluster/peer"
 	"github.com/overten/sluice/internal/racetest"
+	"github.com/overten/sluice/internal/testwait"
 	"github.com/overten/sluice/limiter"
 )
 
@@ -44,50 +45,51 @@ func (o *other) Decide(_ context.Context, calls []*peer.Call, done func(int, pee
 
 // A call that comes back undecided is tried again at once, and does not wait for others that were forwarded with it.
 func TestASlowCallDelaysNoOther(t *testing.T) {
-	tier, err := limiter.NewTier(limiter.TierSpec{Name: "t", Windows: []limiter.Window{{Limit: 10, Per: time.Minute}}})
-	if err != nil {
-		t.Fatal(err)
-	}
-	origin := time.Now()
-	clock := func() limiter.Instant { return limiter.Instant(1000 * time.Hour).Add(time.Since(origin)) }
-	n := &Node{Config: Config{Name: "me", Partitions: 3, Clock: clock, MinMembers: 1}, routes: make([]atomic.Pointer[route], 3)}
-	n.rules.Store(&Rules{Tier: func(string) *limiter.Tier { return tier }})
-	n.announceRoutes()
-	n.pauses.ticked.Store(int64(clock().Add(time.Hour)))
-	for i := range n.routes {
-		n.routes[i].Store(&route{Holder: "other"})
-	}
-	if n.table, err = limiter.NewTable(limiter.Config{Partitions: 3, MaxKeys: 10, Shared: true}); err != nil {
-		t.Fatal(err)
-	}
-	theirs := &other{released: make(chan struct{}), answered: func() { // the handoff of partition 1 ends
-		n.table.Permit(1, clock().Add(time.Hour))
-		n.routes[1].Store(&route{Holder: "me", Held: true, permitted: true})
-		n.announceRoutes()
-	}}
-	mine, me := transportOf(t, "me", &other{}, clock)
-	theirTransport, them := transportOf(t, "other", theirs, clock)
-	n.transport = mine
-	mine.SetPeers([]peer.Address{me, them})
-	theirTransport.SetPeers([]peer.Address{me, them})
-
-	var calls []*peer.Call
-	for p := range limiter.PartitionID(3) {
-		if p > 0 {
-			calls = append(calls, &peer.Call{
-				Kind: peer.Check, Key: limiter.Key{Partition: p}, Of: tier, Cost: 1, HasCost: true, Deadline: clock().Add(20 * time.Second),
-			})
+	inBubble(t, func(t *testing.T, nw gossip.Network) {
+		tier, err := limiter.NewTier(limiter.TierSpec{Name: "t", Windows: []limiter.Window{{Limit: 10, Per: time.Minute}}})
+		if err != nil {
+			t.Fatal(err)
 		}
-	}
-	first, second := make(chan peer.Answer, 1), make(chan peer.Answer, 1)
-	ctx, cancel := context.WithCancel(t.Context())
-	n.decide(ctx, calls, func(i int, a peer.Answer) { [2]chan peer.Answer{first, second}[i] <- a })
-	if a := <-first; a.Undecided || !a.Decision.Allowed {
-		t.Errorf("it was answered only after the slow one: %+v", a)
-	}
-	cancel()
-	close(theirs.released)
-	<-second
+		clock := newClock()
+		n := &Node{Config: Config{Name: "me", Partitions: 3, Clock: clock, MinMembers: 1}, routes: make([]atomic.Pointer[route], 3)}
+		n.rules.Store(&Rules{Tier: func(string) *limiter.Tier { return tier }})
+		n.announceRoutes()
+		n.pauses.ticked.Store(int64(clock().Add(time.Hour)))
+		for i := range n.routes {
+			n.routes[i].Store(&route{Holder: "other"})
+		}
+		if n.table, err = limiter.NewTable(limiter.Config{Partitions: 3, MaxKeys: 10, Shared: true}); err != nil {
+			t.Fatal(err)
+		}
+		theirs := &other{released: make(chan struct{}), answered: func() { // the handoff of partition 1 ends
+			n.table.Permit(1, clock().Add(time.Hour))
+			n.routes[1].Store(&route{Holder: "me", Held: true, permitted: true})
+			n.announceRoutes()
+		}}
+		mine, me := transportOf(t, nw, "me", &other{}, clock)
+		theirTransport, them := transportOf(t, nw, "other", theirs, clock)
+		n.transport = mine
+		mine.SetPeers([]peer.Address{me, them})
+		theirTransport.SetPeers([]peer.Address{me, them})
+
+		var calls []*peer.Call
+		for p := range limiter.PartitionID(3) {
+			if p > 0 {
+				calls = append(calls, &peer.Call{
+					Kind: peer.Check, Key: limiter.Key{Partition: p}, Of: tier, Cost: 1, HasCost: true, Deadline: clock().Add(20 * time.Second),
+				})
+			}
+		}
+		first, second := make(chan peer.Answer, 1), make(chan peer.Answer, 1)
+		ctx, cancel := context.WithCancel(t.Context())
+		n.decide(ctx, calls, func(i int, a peer.Answer) { [2]chan peer.Answer{first, second}[i] <- a })
+		if a := <-first; a.Undecided || !a.Decision.Allowed {
+			t.Errorf("it was answered only after the slow one: %+v", a)
+		}
+		cancel()
+		close(theirs.released)
+		<-second
+	})
 }
 
 // A route that changes after a call was tried, and before it waits, wakes it at once.
@@ -128,16 +130,16 @@ func TestManyWaitingRequestsTryLessOften(t *testing.T) {
 }
 
 // transportOf starts a transport on a free port, and returns its address with it.
-func transportOf(t *testing.T, name string, h peer.Handler, clock func() limiter.Instant) (*peer.Transport, peer.Address) {
+func transportOf(t *testing.T, nw gossip.Network, name string, h peer.Handler, clock func() limiter.Instant) (*peer.Transport, peer.Address) {
 	t.Helper()
-	lis, err := net.Listen("tcp", "127.0.0.1:0")
+	lis, err := nw.Listen("127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
-	tr := peer.New(peer.Config{Name: name, Listener: lis, Cluster: 7, Handler: h, Log: slog.New(slog.DiscardHandler), Clock: clock})
+	tr := peer.New(peer.Config{Name: name, Listener: lis, Cluster: 7, Handler: h, Log: slog.New(slog.DiscardHandler), Clock: clock, Dial: nw.Dial})
 	tr.SetBoot(1)
 	t.Cleanup(func() {
-		ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
+		ctx, cancel := context.WithTimeout(context.Background(), testwait.Deadline)
 		defer cancel()
 		if err := tr.Close(ctx); err != nil {
 			t.Error(err)

@@ -5,7 +5,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/overten/sluice/cluster/gossip"
 	"github.com/overten/sluice/cluster/peer"
+	"github.com/overten/sluice/internal/testwait"
 	"github.com/overten/sluice/limiter"
 )
 
@@ -105,21 +107,23 @@ func TestRepeatedDenialsAreWhatTheHolderSays(t *testing.T) {
 
 // A flood on a key that has nothing left stays at the node that is asked, until that node resets the key.
 func TestDenialIsRepeatedUntilAReset(t *testing.T) {
-	l := startLinked(t, 1)
-	n := l.nodes[0]
-	away := 0
-	for n.route(limiter.PartitionID(away)).Held {
-		away++
-	}
-	l.decided(n, away, peer.Call{Kind: peer.Check, Cost: 10})
-	l.eventually("the denial is repeated", func() bool {
-		a, _ := l.decided(n, away, peer.Call{Kind: peer.Check, Cost: 1})
-		return !a.Decision.Allowed && !a.Forwarded
+	inBubble(t, func(t *testing.T, nw gossip.Network) {
+		l := startLinked(t, nw, 1)
+		n := l.nodes[0]
+		away := 0
+		for n.route(limiter.PartitionID(away)).Held {
+			away++
+		}
+		l.decided(n, away, peer.Call{Kind: peer.Check, Cost: 10})
+		testwait.Until(t, "the denial is repeated", func() bool {
+			a, _ := l.decided(n, away, peer.Call{Kind: peer.Check, Cost: 1})
+			return !a.Decision.Allowed && !a.Forwarded
+		})
+		if found, err := n.Reset(t.Context(), limiter.Key{Partition: limiter.PartitionID(away)}); !found || err != nil {
+			t.Fatalf("Reset = %v, %v", found, err)
+		}
+		if a, _ := l.decided(n, away, peer.Call{Kind: peer.Check, Cost: 1}); !a.Decision.Allowed {
+			t.Errorf("after the reset: %+v", a.Decision)
+		}
 	})
-	if found, err := n.Reset(t.Context(), limiter.Key{Partition: limiter.PartitionID(away)}); !found || err != nil {
-		t.Fatalf("Reset = %v, %v", found, err)
-	}
-	if a, _ := l.decided(n, away, peer.Call{Kind: peer.Check, Cost: 1}); !a.Decision.Allowed {
-		t.Errorf("after the reset: %+v", a.Decision)
-	}
 }

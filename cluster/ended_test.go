@@ -4,10 +4,7 @@ import (
 	"testing"
 
 	"github.com/overten/sluice/cluster/gossip"
-	"github.com/overten/sluice/cluster/gossip/gossiptest"
 )
-
-func TestMain(m *testing.M) { gossiptest.VerifyTestMain(m) }
 
 // A process that has certainly ended is no member, whatever gossip says, until one of its name starts or it is heard after all.
 func TestEndedProcessesAreNoMembers(t *testing.T) {

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/overten/sluice/cluster/diagnosis"
+	"github.com/overten/sluice/cluster/gossip"
 	"github.com/overten/sluice/cluster/ownership"
 	"github.com/overten/sluice/cluster/ring"
 	"github.com/overten/sluice/internal/testlog"
@@ -59,13 +60,15 @@ func TestLossesShareALine(t *testing.T) {
 
 // The log names the node whose data the table cannot read.
 func TestTheLogNamesWhoseDataIsRejected(t *testing.T) {
-	var log testlog.Log
-	n := begin(t, "s", &log)
-	request := ownership.MergeRequest{Gen: ownership.Generation{Number: 1, Name: "x", Boot: 1}, Last: 9, State: []byte("garbled")}
-	for range 3 {
-		(*handler)(n).HandleFrame("x", 1, &ownership.Frame{Stamp: n.Clock(), MergeRequests: []ownership.MergeRequest{request}})
-	}
-	if lines := len(log.Lines("node=x partition=0 error=")); lines != 1 {
-		t.Errorf("it was logged %d times, want once", lines)
-	}
+	inBubble(t, func(t *testing.T, nw gossip.Network) {
+		var log testlog.Log
+		n := begin(t, nw, "s", &log)
+		request := ownership.MergeRequest{Gen: ownership.Generation{Number: 1, Name: "x", Boot: 1}, Last: 9, State: []byte("garbled")}
+		for range 3 {
+			(*handler)(n).HandleFrame("x", 1, &ownership.Frame{Stamp: n.Clock(), MergeRequests: []ownership.MergeRequest{request}})
+		}
+		if lines := len(log.Lines("node=x partition=0 error=")); lines != 1 {
+			t.Errorf("it was logged %d times, want once", lines)
+		}
+	})
 }

@@ -4,12 +4,13 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
-	"math/rand/v2"
 	"path/filepath"
 	"syscall"
 	"testing"
 	"time"
 
+	"github.com/overten/sluice/internal/testrand"
+	"github.com/overten/sluice/internal/testwait"
 	"github.com/overten/sluice/limiter"
 )
 
@@ -25,6 +26,7 @@ func BenchmarkDataDir(b *testing.B) {
 					b.Fatal(err)
 				}
 				const burst = 100
+				random := testrand.New(b)
 				ticker := time.NewTicker(burst * time.Second / 50_000)
 				defer ticker.Stop()
 				b.ResetTimer()
@@ -32,7 +34,7 @@ func BenchmarkDataDir(b *testing.B) {
 				for i := 0; i < b.N; {
 					<-ticker.C
 					for ; i < b.N && i%burst < burst-1; i++ {
-						k := limiter.Key{Partition: limiter.PartitionID(rand.N(1021)), ID: limiter.IdentityOf(rand.Uint64N(100), 0)}
+						k := limiter.Key{Partition: limiter.PartitionID(random.IntN(1021)), ID: limiter.IdentityOf(random.Uint64N(100), 0)}
 						n := all[0]
 						for _, other := range all {
 							if other.route(k.Partition).Held {
@@ -74,9 +76,10 @@ func benchmarkNodes(b *testing.B, count int, kept bool) (all []*Node) {
 		all, seeds = append(all, n), append(seeds, n.GossipAddr())
 	}
 	for _, n := range all {
-		for s := n.Status(); s.Held == 0 || s.Held != s.Owned || s.Members != count || count > 1 && s.Uncopied > 0; s = n.Status() {
-			<-time.After(20 * time.Millisecond)
-		}
+		testwait.Until(b, n.Name+" has settled", func() bool {
+			s := n.Status()
+			return s.Held > 0 && s.Held == s.Owned && s.Members == count && (count == 1 || s.Uncopied == 0)
+		})
 	}
 	return all
 }

@@ -8,7 +8,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/overten/sluice/cluster/gossip"
 	"github.com/overten/sluice/cluster/peer"
+	"github.com/overten/sluice/internal/testwait"
 	"github.com/overten/sluice/limiter"
 )
 
@@ -126,35 +128,31 @@ func (b *busyNode) Decide(_ context.Context, calls []*peer.Call, answer func(int
 
 // On a detour the node that has refused is left alone, and not the holder, which may not even be known.
 func TestTheNodeThatRefusesCountsAsOverloaded(t *testing.T) {
-	for _, holder := range []string{"holder", ""} {
-		n, via := holderOf(t, nil), new(busyNode)
-		n.transport, _ = transportOf(t, "me", &other{}, n.Clock)
-		_, at := transportOf(t, "via", via, n.Clock)
-		n.transport.SetPeers([]peer.Address{at})
-		poll := time.NewTicker(time.Millisecond)
-		defer poll.Stop()
-		for end := time.Now().Add(10 * time.Second); n.transport.UnreachableFor("via") > 0; {
-			if (<-poll.C).After(end) {
-				t.Fatal("there is no connection")
+	inBubble(t, func(t *testing.T, nw gossip.Network) {
+		for _, holder := range []string{"holder", ""} {
+			n, via := holderOf(t, nil), new(busyNode)
+			n.transport, _ = transportOf(t, nw, "me", &other{}, n.Clock)
+			_, at := transportOf(t, nw, "via", via, n.Clock)
+			n.transport.SetPeers([]peer.Address{at})
+			testwait.Until(t, "they are connected", func() bool { return n.transport.UnreachableFor("via") == 0 })
+			answers := make(chan peer.Answer, TurnCalls)
+			r := &request{
+				node: n, ctx: t.Context(), answer: func(_ int, a peer.Answer) { answers <- a },
+				calls: []*peer.Call{{Kind: peer.Check, Deadline: n.Clock().Add(time.Minute)}},
 			}
-		}
-		answers := make(chan peer.Answer, TurnCalls)
-		r := &request{
-			node: n, ctx: t.Context(), answer: func(_ int, a peer.Answer) { answers <- a },
-			calls: []*peer.Call{{Kind: peer.Check, Deadline: n.Clock().Add(time.Minute)}},
-		}
-		for range 2 {
-			r.forward("via", holder, make([]int, TurnCalls))
-			for range TurnCalls {
-				if a := <-answers; !errors.Is(a.Err, ErrOverloaded) {
-					t.Fatalf("got %+v", a)
+			for range 2 {
+				r.forward("via", holder, make([]int, TurnCalls))
+				for range TurnCalls {
+					if a := <-answers; !errors.Is(a.Err, ErrOverloaded) {
+						t.Fatalf("got %+v", a)
+					}
 				}
 			}
+			if asked, blamed := via.asked.Load(), n.busy.refuses(holder, n.Clock()); asked != TurnCalls || blamed {
+				t.Errorf("holder %q: the other node was asked %d times, want %d; the holder counts as overloaded: %v", holder, asked, TurnCalls, blamed)
+			}
 		}
-		if asked, blamed := via.asked.Load(), n.busy.refuses(holder, n.Clock()); asked != TurnCalls || blamed {
-			t.Errorf("holder %q: the other node was asked %d times, want %d; the holder counts as overloaded: %v", holder, asked, TurnCalls, blamed)
-		}
-	}
+	})
 }
 
 // Leases are renewed and released however much there is to do: their slots would be taken for longer.

@@ -2,15 +2,15 @@ package cluster
 
 import (
 	"bytes"
-	"context"
-	"log/slog"
 	"net"
 	"slices"
 	"sync"
 	"testing"
 	"time"
 
+	"github.com/overten/sluice/cluster/gossip"
 	"github.com/overten/sluice/cluster/peer"
+	"github.com/overten/sluice/internal/testwait"
 	"github.com/overten/sluice/limiter"
 )
 
@@ -24,12 +24,12 @@ type links struct {
 }
 
 // listen returns the Config.Listen of a node, whose connections then pass l.
-func (l *links) listen(name string) func(address string) (net.Listener, error) {
+func (l *links) listen(nw gossip.Network, name string) func(address string) (net.Listener, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.names = append(l.names, name)
 	return func(address string) (net.Listener, error) {
-		lis, err := net.Listen("tcp", address)
+		lis, err := nw.Listen(address)
 		return &linkListener{lis, l, name}, err
 	}
 }
@@ -125,33 +125,25 @@ type linked struct {
 	nodes []*Node
 }
 
-// startLinked starts the cluster, and waits until it is at rest.
-func startLinked(t *testing.T, minMembers int) *linked {
+// startLinked starts the cluster, and waits until it is at rest. With a nil network it uses real
+// sockets, and its links cannot be cut.
+func startLinked(t *testing.T, nw gossip.Network, minMembers int) *linked {
 	t.Helper()
 	tier, err := limiter.NewTier(limiter.TierSpec{Name: "t", Concurrent: 1, Windows: []limiter.Window{{Limit: 10, Per: 10 * time.Minute}}})
 	if err != nil {
 		t.Fatal(err)
 	}
 	l := &linked{t: t, tier: tier}
-	origin := time.Now()
+	clock := newClock()
 	var join []string
 	for _, name := range []string{"alpha", "bravo", "charlie"} {
-		n, err := Start(Config{
-			Name: name, Partitions: 31, Peer: "127.0.0.1:0", Gossip: "127.0.0.1:0", Join: join, Secrets: 1, MaxKeys: 1000,
-			Rules:      Rules{Policy: "p", Tier: func(string) *limiter.Tier { return tier }, Horizon: 10 * time.Minute, LargestLimit: 10},
-			Clock:      func() limiter.Instant { return limiter.Instant(1000 * time.Hour).Add(time.Since(origin)) },
-			MinMembers: minMembers, Listen: l.net.listen(name), Log: slog.New(slog.DiscardHandler),
-		})
-		if err != nil {
-			t.Fatal(err)
+		c := configOf(nw, name, join...)
+		c.Rules = Rules{Policy: "p", Tier: func(string) *limiter.Tier { return tier }, Horizon: 10 * time.Minute, LargestLimit: 10}
+		c.Clock, c.MinMembers = clock, minMembers
+		if nw != nil {
+			c.Listen = l.net.listen(nw, name)
 		}
-		t.Cleanup(func() {
-			ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
-			defer cancel()
-			if err := n.Close(ctx); err != nil {
-				t.Errorf("%s: %v", name, err)
-			}
-		})
+		n := startNode(t, c)
 		join = append(join, n.GossipAddr())
 		l.nodes = append(l.nodes, n)
 	}
@@ -162,7 +154,7 @@ func startLinked(t *testing.T, minMembers int) *linked {
 // settle waits until each partition is with its owner, and copied.
 func (l *linked) settle() {
 	l.t.Helper()
-	l.eventually("the cluster settles", func() bool {
+	testwait.Until(l.t, "the cluster settles", func() bool {
 		held := 0
 		for _, n := range l.nodes {
 			s := n.Status()
@@ -175,16 +167,6 @@ func (l *linked) settle() {
 	})
 }
 
-// eventually waits until holds returns true, and fails the test after 20 s.
-func (l *linked) eventually(what string, holds func() bool) {
-	l.t.Helper()
-	for end := time.Now().Add(20 * time.Second); !holds(); <-time.After(10 * time.Millisecond) {
-		if time.Now().After(end) {
-			l.t.Fatalf("20 s have passed before %s", what)
-		}
-	}
-}
-
 // ask returns a node's answer to a call for the key of a partition.
 func (l *linked) ask(n *Node, p int, c peer.Call) peer.Answer {
 	c.Key, c.Tier, c.Deadline = limiter.Key{Partition: limiter.PartitionID(p)}, "t", n.Clock().Add(500*time.Millisecond)
@@ -195,7 +177,7 @@ func (l *linked) ask(n *Node, p int, c peer.Call) peer.Answer {
 // decided asks a node until it returns a decision. unknown is how many further calls may have been counted.
 func (l *linked) decided(n *Node, p int, c peer.Call) (a peer.Answer, unknown int) {
 	l.t.Helper()
-	l.eventually(n.Name+" answers", func() bool {
+	testwait.Until(l.t, n.Name+" answers", func() bool {
 		a = l.ask(n, p, c)
 		if a.Unknown {
 			unknown++
@@ -208,59 +190,75 @@ func (l *linked) decided(n *Node, p int, c peer.Call) (a peer.Answer, unknown in
 	return a, unknown
 }
 
+// Nodes form a cluster over real sockets, and each of them gets a decision for every partition.
+func TestAClusterOnRealSockets(t *testing.T) {
+	l := startLinked(t, nil, 1)
+	for _, n := range l.nodes {
+		for p := range n.Partitions {
+			if a, _ := l.decided(n, p, peer.Call{Kind: peer.Check}); !a.Decision.Allowed {
+				t.Errorf("partition %d, asked %s: %+v", p, n.Name, a.Decision)
+			}
+		}
+	}
+}
+
 // Two nodes that only reach each other by way of a third decide for all keys, and count them together.
 func TestCallsGoAroundACutLink(t *testing.T) {
 	for name, minMembers := range map[string]int{"one member is enough": 1, "two members": 2} {
 		t.Run(name, func(t *testing.T) {
-			l := startLinked(t, minMembers)
-			l.net.sever("alpha", "bravo")
-			allowed, unknown := make([]int, 31), make([]int, 31)
-			check := func(n *Node, p int) bool {
-				a, lost := l.decided(n, p, peer.Call{Kind: peer.Check, Cost: 1})
-				unknown[p] += lost
-				if a.Decision.Allowed {
-					allowed[p]++
+			inBubble(t, func(t *testing.T, nw gossip.Network) {
+				l := startLinked(t, nw, minMembers)
+				l.net.sever("alpha", "bravo")
+				allowed, unknown := make([]int, 31), make([]int, 31)
+				check := func(n *Node, p int) bool {
+					a, lost := l.decided(n, p, peer.Call{Kind: peer.Check, Cost: 1})
+					unknown[p] += lost
+					if a.Decision.Allowed {
+						allowed[p]++
+					}
+					return a.Decision.Allowed
 				}
-				return a.Decision.Allowed
-			}
-			exhaust := func(when string) {
-				t.Helper()
+				exhaust := func(when string) {
+					t.Helper()
+					for p := range allowed {
+						for i := 0; check(l.nodes[i%3], p); i++ {
+						}
+						if allowed[p] > 10 || allowed[p]+unknown[p] < 10 {
+							t.Errorf("%s: of 10 requests of partition %d's key %d were allowed, and %d have no answer", when, p, allowed[p], unknown[p])
+						}
+					}
+				}
 				for p := range allowed {
-					for i := 0; check(l.nodes[i%3], p); i++ {
+					for _, n := range l.nodes {
+						check(n, p)
 					}
-					if allowed[p] > 10 || allowed[p]+unknown[p] < 10 {
-						t.Errorf("%s: of 10 requests of partition %d's key %d were allowed, and %d have no answer", when, p, allowed[p], unknown[p])
-					}
+					l.run(p)
 				}
-			}
-			for p := range allowed {
-				for _, n := range l.nodes {
-					check(n, p)
-				}
-				l.run(p)
-			}
-			exhaust("while the link is cut")
-			l.net.heal()
-			l.settle()
-			exhaust("after it was mended")
+				exhaust("while the link is cut")
+				l.net.heal()
+				l.settle()
+				exhaust("after it was mended")
+			})
 		})
 	}
 }
 
 // A node whose port is cut does not learn that others have taken over what it holds. It passes calls on to them.
 func TestANodeWhosePortIsCutPassesCallsOn(t *testing.T) {
-	l := startLinked(t, 1)
-	l.net.shutPort("bravo")
-	for p := range 31 {
-		for i := range 3 {
-			a, unknown := l.decided(l.nodes[i], p, peer.Call{Kind: peer.Check, Cost: 1})
-			if left := int(a.Decision.Remaining); !a.Decision.Allowed || left > 9-i || left < 9-i-unknown {
-				t.Errorf("partition %d, asked %s: %+v after %d requests", p, l.nodes[i].Name, a.Decision, i)
+	inBubble(t, func(t *testing.T, nw gossip.Network) {
+		l := startLinked(t, nw, 1)
+		l.net.shutPort("bravo")
+		for p := range 31 {
+			for i := range 3 {
+				a, unknown := l.decided(l.nodes[i], p, peer.Call{Kind: peer.Check, Cost: 1})
+				if left := int(a.Decision.Remaining); !a.Decision.Allowed || left > 9-i || left < 9-i-unknown {
+					t.Errorf("partition %d, asked %s: %+v after %d requests", p, l.nodes[i].Name, a.Decision, i)
+				}
 			}
 		}
-	}
-	l.net.heal()
-	l.settle()
+		l.net.heal()
+		l.settle()
+	})
 }
 
 // run acquires a lease at one of the two nodes whose link is cut, and renews and releases it at the other, and the other way round. The
