@@ -2,7 +2,6 @@ package limiter
 
 import (
 	"errors"
-	"math/rand/v2"
 	"testing"
 	"time"
 )
@@ -87,7 +86,7 @@ func TestRetryInAnotherEpoch(t *testing.T) {
 	if _, again := b.acquire(a); again != first || !SameAttempt(again.Nonce, a.Nonce) {
 		t.Errorf("a retry got %+v, want %+v", again, first)
 	}
-	if g, _ := b.acquire(b.acquisition("k", "run", MinTTL)); g.Nonce != first.Nonce || SameAttempt(g.Nonce, rand.Uint64()) {
+	if g, _ := b.acquire(b.acquisition("k", "run", MinTTL)); g.Nonce != first.Nonce || SameAttempt(g.Nonce, b.random.Uint64()) {
 		t.Errorf("another request got %+v", g)
 	}
 	b.release(first, b.now)

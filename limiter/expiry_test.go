@@ -3,6 +3,7 @@ package limiter
 import (
 	"cmp"
 	"errors"
+	"fmt"
 	"math/rand/v2"
 	"slices"
 	"testing"
@@ -30,56 +31,58 @@ func liveOf(all []naiveLease, now Instant) (live []*naiveLease) {
 func TestManyExpiredLeasesEqualANaiveList(t *testing.T) {
 	const limit, before, after = 10 * expireBatch, 7, 8
 	for seed := range uint64(few(8)) {
-		r := rand.New(rand.NewPCG(seed, 1))
-		b := newLeaseTest(t, TierSpec{Concurrent: limit})
-		key := b.hasher.Key("k")
-		b.table.SetEpoch(key.Partition, before)
-		var all []naiveLease
-		for step := range 4000 {
-			if step == 1500 {
-				b.table.SetEpoch(key.Partition, after)
-				b.table.Doubt(key.Partition, Recovering, b.now, false)
-				// What ended before the crash may be forgotten, and then comes back.
-				all = slices.DeleteFunc(all, func(l naiveLease) bool { return l.expiry <= b.now })
-			}
-			if r.IntN(400) == 0 {
-				b.now = b.now.Add(time.Duration(r.IntN(4)) * time.Second) // whole seconds, so that many expire together
-			}
-			live := liveOf(all, b.now)
-			ttl := time.Duration(1+r.IntN(3)) * time.Second
-			switch op := r.IntN(20); {
-			case op < 14:
-				a := b.acquisition("k", "", ttl)
-				a.Run = RunHash{r.Uint64N(2 * limit), 0}
-				g, ref := b.acquire(a)
-				if added := checkGrant(t, g, ref, live, limit, b.now, ttl); added {
-					all = append(all, naiveLease{ref, b.now.Add(ttl)})
+		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
+			r := rand.New(rand.NewPCG(seed, 1))
+			b := newLeaseTest(t, TierSpec{Concurrent: limit})
+			key := b.hasher.Key("k")
+			b.table.SetEpoch(key.Partition, before)
+			var all []naiveLease
+			for step := range 4000 {
+				if step == 1500 {
+					b.table.SetEpoch(key.Partition, after)
+					b.table.Doubt(key.Partition, Recovering, b.now, false)
+					// What ended before the crash may be forgotten, and then comes back.
+					all = slices.DeleteFunc(all, func(l naiveLease) bool { return l.expiry <= b.now })
 				}
-			case op < 17 && len(all) > 0:
-				l := &all[r.IntN(len(all))]
-				left, err := b.table.Renew(l.ref, ttl, b.tier, b.now)
-				if l.expiry <= b.now {
-					if !errors.Is(err, ErrGone) {
-						t.Fatalf("seed %d, step %d: a lease that had ended was renewed: %v", seed, step, err)
+				if r.IntN(400) == 0 {
+					b.now = b.now.Add(time.Duration(r.IntN(4)) * time.Second) // whole seconds, so that many expire together
+				}
+				live := liveOf(all, b.now)
+				ttl := time.Duration(1+r.IntN(3)) * time.Second
+				switch op := r.IntN(20); {
+				case op < 14:
+					a := b.acquisition("k", "", ttl)
+					a.Run = RunHash{r.Uint64N(2 * limit), 0}
+					g, ref := b.acquire(a)
+					if added := checkGrant(t, g, ref, live, limit, b.now, ttl); added {
+						all = append(all, naiveLease{ref, b.now.Add(ttl)})
 					}
-					continue
+				case op < 17 && len(all) > 0:
+					l := &all[r.IntN(len(all))]
+					left, err := b.table.Renew(l.ref, ttl, b.tier, b.now)
+					if l.expiry <= b.now {
+						if !errors.Is(err, ErrGone) {
+							t.Fatalf("step %d: a lease that had ended was renewed: %v", step, err)
+						}
+						continue
+					}
+					if l.expiry = max(l.expiry, b.now.Add(ttl)); err != nil || left != l.expiry.Sub(b.now) {
+						t.Fatalf("step %d: renewed for %v, %v; want %v", step, left, err, l.expiry.Sub(b.now))
+					}
+				case op < 19 && len(all) > 0:
+					l := &all[r.IntN(len(all))]
+					if released := b.release(l.ref, b.now); released != (l.expiry > b.now) {
+						t.Fatalf("step %d: released: %v; it expires in %v", step, released, l.expiry.Sub(b.now))
+					}
+					l.expiry = min(l.expiry, b.now)
+				default:
+					b.table.Sweep(b.now, 1+r.IntN(3))
 				}
-				if l.expiry = max(l.expiry, b.now.Add(ttl)); err != nil || left != l.expiry.Sub(b.now) {
-					t.Fatalf("seed %d, step %d: renewed for %v, %v; want %v", seed, step, left, err, l.expiry.Sub(b.now))
+				if step%10 == 0 { // grants count the live leases too
+					checkLive(t, b.table, key, liveOf(all, b.now), b.now)
 				}
-			case op < 19 && len(all) > 0:
-				l := &all[r.IntN(len(all))]
-				if released := b.release(l.ref, b.now); released != (l.expiry > b.now) {
-					t.Fatalf("seed %d, step %d: released: %v; it expires in %v", seed, step, released, l.expiry.Sub(b.now))
-				}
-				l.expiry = min(l.expiry, b.now)
-			default:
-				b.table.Sweep(b.now, 1+r.IntN(3))
 			}
-			if step%10 == 0 { // grants count the live leases too
-				checkLive(t, b.table, key, liveOf(all, b.now), b.now)
-			}
-		}
+		})
 	}
 }
 

@@ -6,6 +6,8 @@ import (
 	"math/rand/v2"
 	"testing"
 	"time"
+
+	"github.com/overten/sluice/internal/testrand"
 )
 
 // A leaseTest is a table with what a test needs to acquire leases in it.
@@ -16,6 +18,7 @@ type leaseTest struct {
 	sealer *Sealer
 	tier   *Tier
 	now    Instant
+	random *rand.Rand
 }
 
 // newLeaseTest returns an empty table and a tier of the given spec, whose name is "test". Without windows the
@@ -38,13 +41,13 @@ func newLeaseTest(t *testing.T, spec TierSpec) *leaseTest {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return &leaseTest{t, table, NewHasher(secrets, 7), NewSealer(secrets, 7), tier, Instant(time.Hour)}
+	return &leaseTest{t, table, NewHasher(secrets, 7), NewSealer(secrets, 7), tier, Instant(time.Hour), testrand.New(t)}
 }
 
 // acquisition asks for a run of a key, with a new nonce and without a cost.
 func (b *leaseTest) acquisition(key, run string, ttl time.Duration) *Acquisition {
 	return &Acquisition{
-		Key: b.hasher.Key(key), Tier: b.tier, Run: b.hasher.Run(run), RunID: run, TTL: ttl, Nonce: rand.Uint64(),
+		Key: b.hasher.Key(key), Tier: b.tier, Run: b.hasher.Run(run), RunID: run, TTL: ttl, Nonce: b.random.Uint64(),
 	}
 }
 
@@ -74,7 +77,7 @@ func (b *leaseTest) release(ref LeaseRef, now Instant) bool { return released(b.
 // inUse returns how many leases of a key are live.
 func (b *leaseTest) inUse(key string) uint32 {
 	b.t.Helper()
-	g, _ := b.acquire(&Acquisition{Key: b.hasher.Key(key), Tier: b.tier, TTL: MinTTL, Cost: new(Cost), Nonce: rand.Uint64()})
+	g, _ := b.acquire(&Acquisition{Key: b.hasher.Key(key), Tier: b.tier, TTL: MinTTL, Cost: new(Cost), Nonce: b.random.Uint64()})
 	if g.Granted {
 		b.release(LeaseRef{Key: b.hasher.Key(key), Nonce: g.Nonce}, b.now)
 		g.InUse--

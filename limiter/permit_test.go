@@ -8,6 +8,8 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/overten/sluice/internal/testwait"
 )
 
 // Without a permit, or while changes wait for too long, nothing is decided and nothing changes.
@@ -140,7 +142,7 @@ func TestEveryChangeIsFollowedByAWake(t *testing.T) {
 		wg.Wait()
 		final <- [2]uint64{holder.Permit(0, 0), holder.Permit(1, 0)}
 	}()
-	deadline := time.After(time.Minute)
+	deadline := time.After(testwait.Deadline)
 	var have, want [2]uint64
 	for want[0] == 0 || have != want {
 		select {

@@ -83,10 +83,10 @@ func TestRecordsThatComeInOrderDoNotCrowd(t *testing.T) {
 		}
 		checkOrder(t, &table)
 		if furthest > 1000 {
-			t.Errorf("of %d records one is %d slots from home", n, furthest)
+			t.Errorf("seed %d: of %d records one is %d slots from home", seed, n, furthest)
 		}
 		if limit := pagesFor(uint32(n)) * 5 / 4; len(table.pages) > limit+1 {
-			t.Errorf("%d records take %d pages, more than %d", n, len(table.pages), limit)
+			t.Errorf("seed %d: %d records take %d pages, more than %d", seed, n, len(table.pages), limit)
 		}
 	}
 }

@@ -34,7 +34,9 @@ func TestRemovedUnitsLeaveTheRest(t *testing.T) {
 		t.Fatal(err)
 	}
 	var heights [4]int
-	for seed := range uint64(1500) {
+	var seed uint64
+	defer func() { t.Logf("the last seed was %d", seed) }() // checkHistory does not name it
+	for seed = range uint64(1500) {
 		r := rand.New(rand.NewPCG(seed, 5))
 		inPlace, anew := &table.partitions[0].state, &table.partitions[1].state
 		id, now := Identity{1, 1}, Instant(time.Hour)
