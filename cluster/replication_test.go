@@ -2,7 +2,8 @@ package cluster
 
 import (
 	"bytes"
-	"runtime"
+	"context"
+	"runtime/debug"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -20,6 +21,7 @@ type stoppedHolder struct {
 	tier    *limiter.Tier
 	held    []limiter.PartitionID // two partitions, which have copies
 	stopped atomic.Int64          // the clock's instant; 0 while it runs
+	jumpTo  atomic.Int64          // unless 0, the clock jumps to it as soon as catchUp has got the node's lock
 }
 
 func startStoppedHolder(t *testing.T, nw gossip.Network) *stoppedHolder {
@@ -30,6 +32,9 @@ func startStoppedHolder(t *testing.T, nw gossip.Network) *stoppedHolder {
 	}
 	h, l, running := &stoppedHolder{tier: tier}, &linked{t: t}, newClock()
 	clock := func() limiter.Instant {
+		if at := h.jumpTo.Load(); at != 0 && isCatchingUp() {
+			h.stopped.Store(at)
+		}
 		if at := h.stopped.Load(); at != 0 {
 			return limiter.Instant(at)
 		}
@@ -100,28 +105,22 @@ func TestACallIsNotCountedIfThePermitEndsWhileChangesAreSent(t *testing.T) {
 		h.stopped.Add(int64(maxBehind + 1))
 		until := h.Clock().Add(time.Millisecond) // too soon for the node to notice a pause
 		call := &peer.Call{Kind: peer.Check, Key: key, Tier: "t", Of: h.tier, Cost: 1, HasCost: true, Deadline: until}
-		answers := make(chan peer.Answer, 1)
-		h.mu.Lock()
 		h.table.Permit(key.Partition, until)
-		go func() { answers <- h.Ask(t.Context(), []*peer.Call{call})[0] }()
-		// The bubble's clock stands still while a goroutine waits for a mutex, so this must not sleep.
-		for len(answers) == 0 && !isCatchingUp() {
-			runtime.Gosched()
+		h.jumpTo.Store(int64(until))
+		ctx, cancel := context.WithTimeout(t.Context(), time.Millisecond) // the stopped clock ends no call
+		defer cancel()
+		a := h.Ask(ctx, []*peer.Call{call})[0]
+		if h.Clock() != until {
+			t.Fatal("the call has not sent the late changes")
 		}
-		if len(answers) > 0 {
-			t.Error("the call has not waited for the lock")
-		}
-		h.stopped.Store(int64(until))
-		h.mu.Unlock()
-		if a := <-answers; !a.Undecided {
+		if !a.Undecided {
 			t.Errorf("the answer is %+v, want it undecided", a)
 		}
 	})
 }
 
-// isCatchingUp reports whether a goroutine is in Node.do on behalf of Node.catchUp.
+// isCatchingUp reports whether its caller runs in Node.do, on behalf of Node.catchUp.
 func isCatchingUp() bool {
-	stacks := make([]byte, 1<<20)
-	stacks = stacks[:runtime.Stack(stacks, true)]
-	return bytes.Contains(stacks, []byte(").do(")) && bytes.Contains(stacks, []byte(").catchUp("))
+	stack := debug.Stack()
+	return bytes.Contains(stack, []byte(").do(")) && bytes.Contains(stack, []byte(").catchUp("))
 }

@@ -263,7 +263,9 @@ func TestRefusedStreamsAreRetriedWithDelay(t *testing.T) {
 		var dials atomic.Int64
 		countDials := func(c *Config) {
 			c.Dial = func(ctx context.Context, addr string) (net.Conn, error) {
-				dials.Add(1)
+				if dials.Add(1) > 1000 { // dialling without a delay would keep the bubble busy for ever
+					<-ctx.Done()
+				}
 				return nw.dial(ctx, addr)
 			}
 		}
