@@ -4,6 +4,10 @@ TOOL  := $(GO) tool -modfile=tools.mod
 FUZZ  ?= 30s
 ARGS  ?=
 
+# Tests draw the same random numbers in every run. make test TEST_SEED=7 tries others.
+export TEST_SEED  ?= 1
+export RAPID_SEED ?= $(TEST_SEED)
+
 # $(call install,PACKAGES) installs packages of Debian, and starts no service. Targets that run side by side take turns.
 install = flock $(CURDIR)/Makefile sh -c 'apt-get update -qq && RUNLEVEL=1 apt-get -o DPkg::Lock::Timeout=300 install -y -qq --no-install-recommends $(1)'
 
@@ -26,10 +30,10 @@ demo: ## Run a node, a gateway on 127.0.0.1:8080 and a small API, to try with cu
 build: ## Build bin/sluice
 	$(GO) build -trimpath -o bin/sluice ./cmd/sluice
 
-# The package that takes longest begins first.
+# The packages that take longest start first.
 .PHONY: test
-test: ## Run all tests
-	$(GO) test -pgo=off ./server ./...
+test: ## Run all tests (ARGS=-count=1 ignores cached results)
+	$(GO) test -pgo=off $(ARGS) ./cmd/sluice ./server ./...
 
 .PHONY: check
 check: lint race stale test-bench test-python ## Lint, race detector, stale code, tests of bench and of the docs' Python
