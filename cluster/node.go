@@ -15,6 +15,7 @@ import (
 	"github.com/overten/sluice/cluster/ownership"
 	"github.com/overten/sluice/cluster/peer"
 	"github.com/overten/sluice/cluster/ring"
+	"github.com/overten/sluice/internal/chanlock"
 	"github.com/overten/sluice/limiter"
 )
 
@@ -58,7 +59,7 @@ type Node struct {
 	views      *ring.Builder // used by updateView only
 	topology   topology
 	ended      ended
-	announcing sync.Mutex // held while gossip gets new metadata, so that the last one is the newest
+	announcing chanlock.Mutex // held while gossip gets new metadata, so that the last one is the newest
 	draining   atomic.Bool
 
 	// Other processes with this name: see namesake.go.

@@ -15,6 +15,7 @@ import (
 
 	"github.com/overten/sluice/cluster"
 	"github.com/overten/sluice/cluster/gossip"
+	"github.com/overten/sluice/internal/chanlock"
 	"github.com/overten/sluice/limiter"
 	"github.com/overten/sluice/limiter/policy"
 	"github.com/overten/sluice/server/admin"
@@ -102,8 +103,8 @@ type Node struct {
 	topKeys    *topkeys.Sketch // of denials
 	requests   *topkeys.Sketch
 	seen       keynames.Seen
-	policyFile *policyFile // nil: there is none
-	policyMu   sync.Mutex  // guards policy and policyFile, and is held while the policy is replaced
+	policyFile *policyFile    // nil: there is none
+	policyMu   chanlock.Mutex // guards policy and policyFile, and is held while the policy is replaced
 	policy     *policy.Policy
 	envoy      *envoyConfig // nil: there is none
 	xds        *xdsRules    // nil: the node gets no rules by xDS

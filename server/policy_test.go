@@ -285,3 +285,23 @@ func TestATierThatTheHolderLacks(t *testing.T) {
 		}
 	})
 }
+
+// A node that announces a new policy waits for a timer while it holds locks. That must not stop
+// the clock of a bubble when changes overlap.
+func TestOverlappingPolicyChangesEnd(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		c := newNodes(t)
+		a := c.start("a")
+		c.start("b")
+		policies := []*policy.Policy{parsed(t, lower), parsed(t, higher)}
+		var changes sync.WaitGroup
+		for _, p := range policies {
+			changes.Go(func() { a.SetPolicy(p) })
+		}
+		c.stop("a")
+		changes.Wait()
+		if got := a.Cluster().Status().Policy; got != policies[0].Fingerprint() && got != policies[1].Fingerprint() {
+			t.Errorf("the node has the policy %s, which is neither of the new ones", got)
+		}
+	})
+}

@@ -17,6 +17,7 @@ import (
 
 	"github.com/overten/sluice/cluster/diagnosis"
 	"github.com/overten/sluice/internal/address"
+	"github.com/overten/sluice/internal/chanlock"
 )
 
 const maxLabel = memberlist.LabelMaxSize
@@ -43,8 +44,8 @@ type Gossip struct {
 	stop  context.CancelFunc // ends the loops and every connection attempt
 	loops sync.WaitGroup
 
-	updating sync.Mutex    // serializes Update, its repetitions, Leave and Shutdown
-	updated  chan struct{} // signals that Update has new metadata, to be sent repeatedly
+	updating chanlock.Mutex // serializes Update, its repetitions, Leave and Shutdown
+	updated  chan struct{}  // signals that Update has new metadata, to be sent repeatedly
 
 	mu       sync.Mutex    // guards what follows
 	meta     Meta          // our own
