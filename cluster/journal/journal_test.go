@@ -283,7 +283,7 @@ func TestADiskThatFails(t *testing.T) {
 		if r.write(everything) {
 			t.Error("it tries again too early")
 		}
-		time.Sleep(1)
+		time.Sleep(time.Nanosecond)
 		if !r.write(everything) || r.Status().Behind != 0 {
 			t.Errorf("when the disk works again: %+v", r.Status())
 		}

@@ -93,7 +93,7 @@ func TestFormerMemberIsForgottenOnceItsStreamsHaveEnded(t *testing.T) {
 		if synctest.Wait(); a.findNode("b") == nil {
 			t.Fatal("a former member is forgotten while it is still connected")
 		}
-		time.Sleep(1)
+		time.Sleep(time.Nanosecond)
 		if synctest.Wait(); a.findNode("b") != nil {
 			t.Errorf("a former member is still known after %v", forgetDelay)
 		}

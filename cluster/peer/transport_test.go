@@ -287,7 +287,7 @@ func TestRefusedStreamsAreRetriedWithDelay(t *testing.T) {
 		for _, delay := range []time.Duration{20, 40, 80, 160, 320, 500, 500} {
 			time.Sleep(delay*time.Millisecond - 1)
 			expect(tries)
-			time.Sleep(1)
+			time.Sleep(time.Nanosecond)
 			tries++
 			expect(tries)
 		}
