@@ -61,8 +61,8 @@ func (u *helloError) GRPCStatus() *status.Status { return u.status }
 // *helloError says why the two nodes must not talk to each other, though the hello is valid; any other error means
 // that the hello is missing or not valid. A sender with this node's name is always refused. If that sender has a
 // higher boot number than SetBoot was given, checkHello first calls Handler.NewerProcess. checkHello does not find
-// out whether the sender is outdated: node.addStream does. No lock may be held. If this process is a newcomer to a node of a
-// release that is too old, checkHello also passes the error to Failed, after which the process must end.
+// out whether the sender is outdated: node.addStream does. No lock may be held. A sender whose release is too old may also end
+// this process: see failIfNewcomer.
 func (t *Transport) checkHello(h *peerv1.Hello) error {
 	refuse := func(reason, format string, args ...any) error {
 		return &helloError{reason, status.Newf(codes.FailedPrecondition, format, args...)}
@@ -78,9 +78,7 @@ func (t *Transport) checkHello(h *peerv1.Hello) error {
 		return status.Error(codes.InvalidArgument, "hello.name or hello.boot is missing")
 	case isTooOld(h):
 		err := fmt.Errorf("node %q runs a release older than 0.1.0: %w", h.GetName(), ErrOldRelease)
-		if t.isNewcomerTo(h) {
-			t.fail(err) // as a member that they cannot talk to, it could keep the older nodes from deciding
-		}
+		t.failIfNewcomer(h, err)
 		return refuse("protocol", "%v", err)
 	case h.GetName() == t.Name:
 		t.mu.Lock()

@@ -3,6 +3,7 @@ package peer
 import (
 	"errors"
 	"slices"
+	"time"
 
 	peerv1 "github.com/overten/sluice/proto/sluice/peer/v1"
 )
@@ -27,15 +28,25 @@ func isTooOld(h *peerv1.Hello) bool {
 	return slices.ContainsFunc(requiredAbilities, func(a string) bool { return !slices.Contains(h.GetAbilities(), a) })
 }
 
-// isNewcomerTo reports whether this process has started after the sender of a hello, and has not met any node that it can talk to.
-func (t *Transport) isNewcomerTo(h *peerv1.Hello) bool {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	return t.boot > h.GetBoot() && !t.hasMetNode
+// failIfNewcomer passes err to Failed if this process was started into a cluster whose release is
+// too old. As a member that those nodes can't talk to, it could keep them from deciding. h is the
+// hello of one of them.
+//
+// The process stays if it was there first, or if it meets a compatible node within connectGrace:
+// then the old node is the stray one.
+func (t *Transport) failIfNewcomer(h *peerv1.Hello, err error) {
+	boot := h.GetBoot()
+	time.AfterFunc(connectGrace, func() {
+		t.mu.Lock()
+		defer t.mu.Unlock()
+		if t.boot > boot && !t.hasMetNode {
+			t.fail(err)
+		}
+	})
 }
 
 // ErrOldRelease is the error of a node that meets one of a release that is too old.
-var ErrOldRelease = errors.New("a cluster is upgraded one release at a time, so upgrade all nodes to 0.1.0 first")
+var ErrOldRelease = errors.New("a cluster is upgraded one release at a time, so upgrade all nodes to 0.1.0 first, or stop that node")
 
 // ErrCannotForget is never returned.
 //

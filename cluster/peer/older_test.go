@@ -56,9 +56,25 @@ func TestOnlyANewcomerEndsBesideAnEarlierRelease(t *testing.T) {
 		old.SetPeers([]Address{{Name: "first", Addr: first.addr}, {Name: "newcomer", Addr: newcomer.addr}, {Name: "in-cluster", Addr: inCluster.addr}})
 		for m, ends := range map[*member]bool{first: false, newcomer: true, inCluster: false} {
 			testwait.Until(t, m.name+" refuses the older node", func() bool { return m.Refusals()["protocol"] > 0 })
+			time.Sleep(connectGrace)
+			synctest.Wait()
 			if failed := len(m.Failed()) > 0; failed != ends || failed && !errors.Is(<-m.Failed(), ErrOldRelease) {
 				t.Errorf("%s has failed: %v, want %v with the remedy", m.name, failed, ends)
 			}
+		}
+	})
+}
+
+// One stray old node must not end a member that restarts, even if its hello is the first to arrive.
+func TestARestartingMemberStaysBesideAStrayOldNode(t *testing.T) {
+	inBubble(t, func(t *testing.T, nw *network) {
+		restarted, old := nw.start(t, "restarted", 3), nw.start(t, "old", 2, withoutMeters)
+		old.SetPeers([]Address{{Name: "restarted", Addr: restarted.addr}})
+		testwait.Until(t, "the old node is rejected", func() bool { return restarted.Refusals()["protocol"] > 0 })
+		connectAll(t, restarted, nw.start(t, "b", 1))
+		time.Sleep(2 * connectGrace)
+		if len(restarted.Failed()) > 0 {
+			t.Errorf("it has failed: %v", <-restarted.Failed())
 		}
 	})
 }
