@@ -67,7 +67,7 @@ A key in SLUICE_KEY does not show in the list of processes.`,
 			}
 			defer c.Close()
 			if len(requests) > 1 {
-				return checkAll(cmd, c, &flags, requests)
+				return checkAll(cmd, c, &flags, &tier, requests)
 			}
 			req := append(requests, client.CheckRequest{})[0] // without a key the error names the flag
 			d, err := c.Check(cmd.Context(), req)

@@ -25,10 +25,10 @@ type allJSON struct {
 // checkAll asks c whether one request may pass that counts for the keys of all requests, and prints the answer. The request is
 // counted for all keys or for none. There may be 1 to 8 requests. flags gives the output format. The caller closes c. The error
 // is exitError(exitDenied) after a denial. Any other error is not yet printed.
-func checkAll(cmd *cobra.Command, c *client.Client, flags *nodeFlags, requests []client.CheckRequest) error {
+func checkAll(cmd *cobra.Command, c *client.Client, flags *nodeFlags, tier *tierFlags, requests []client.CheckRequest) error {
 	d, err := c.CheckAll(cmd.Context(), requests...)
 	if err != nil {
-		return explainRequest(requests, flags.explainClient(err))
+		return explainRequest(requests, tier.rename(flags.explainClient(err)))
 	}
 	out := allJSON{Allowed: d.Allowed, RetryAfterMS: d.RetryAfter.Milliseconds()}
 	now := time.Now()

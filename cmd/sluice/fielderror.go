@@ -3,7 +3,6 @@ package main
 import (
 	"cmp"
 	"errors"
-	"regexp"
 	"strconv"
 	"strings"
 
@@ -43,8 +42,6 @@ func invalidField(err error, field string) *fieldError {
 	return nil
 }
 
-var tierName = regexp.MustCompile(`^[\w-]+$`)
-
 // explainTier rewords the error of a request if its policy lacks the tier or the organization. tier
 // is the request's. It changes and returns err.
 func explainTier(tier string, err error) error {
@@ -52,8 +49,9 @@ func explainTier(tier string, err error) error {
 		// The message leaves out the name, which may be an API key.
 		e.flag, e.problem = "--organization", "is none of the organizations that the policy file lists"
 	}
-	// A well-formed name can only be invalid because the policy lacks it.
-	if e := invalidField(err, "tier"); e != nil && e.code == contract.InvalidRequest && tierName.MatchString(tier) {
+	// Unless the tier is missing or looks like limits, it can only be invalid because the policy lacks it.
+	isName := tier != "" && !strings.ContainsAny(tier, "=/;")
+	if e := invalidField(err, "tier"); e != nil && e.code == contract.InvalidRequest && isName {
 		e.problem = "the node's policy has no such tier; upper and lower case count, and sluice status tells whether policies differ"
 	}
 	return err

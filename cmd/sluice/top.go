@@ -1,6 +1,7 @@
 package main
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"slices"
@@ -82,6 +83,9 @@ beginning of the sha256 that the policy has for it. sluice inspect takes each of
 				resp, err := admin.ListLimited(cmd.Context(), &adminv1.ListLimitedRequest{Limit: limit, By: ranking})
 				if err != nil {
 					return err
+				}
+				if resp.GetBy() != ranking { // the list would be wrong without any sign of it
+					return errors.New("--by: the node ignored it, because it is older than 0.1.0: upgrade the node")
 				}
 				now := time.Now()
 				out := limitedOf(resp, by, now)

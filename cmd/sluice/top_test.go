@@ -10,8 +10,12 @@ import (
 	"time"
 	"unicode/utf8"
 
+	"google.golang.org/grpc"
+
 	"github.com/overten/sluice/cluster/peer"
+	"github.com/overten/sluice/internal/memnet"
 	"github.com/overten/sluice/limiter"
+	adminv1 "github.com/overten/sluice/proto/sluice/admin/v1"
 )
 
 // fits requires that text fits a terminal of 100 columns.
@@ -90,5 +94,26 @@ func TestTopSaysWhatItLacks(t *testing.T) {
 		"requests are estimated from a sample"
 	if _, out, _ := command(t, "", "top", "--admin", o.serve(t), "--by", "used"); !strings.HasPrefix(out, want) {
 		t.Errorf("%s\nwant %s", out, want)
+	}
+}
+
+// ignoresRankings lists denials, whatever it is asked for.
+type ignoresRankings struct {
+	adminv1.UnimplementedAdminServiceServer
+}
+
+func (ignoresRankings) ListLimited(context.Context, *adminv1.ListLimitedRequest) (*adminv1.ListLimitedResponse, error) {
+	return new(adminv1.ListLimitedResponse), nil
+}
+
+func TestTopShowsNoOtherRankingThanTheOneAskedFor(t *testing.T) {
+	network, node := new(memnet.Network), grpc.NewServer()
+	adminv1.RegisterAdminServiceServer(node, ignoresRankings{})
+	lis := listenOn(t, network)
+	go node.Serve(lis)
+	defer node.Stop()
+	code, out, stderr := commandOn(t, network, "top", "--by", "used", "--admin", lis.Addr().String())
+	if code != exitFailed || out != "" || !strings.HasPrefix(stderr, "sluice: --by: ") {
+		t.Errorf("%d %q %q", code, out, stderr)
 	}
 }
