@@ -11,7 +11,7 @@ tiers:
   pro: {windows: [{limit: 10, per: 1h}], concurrent: 2}
   company: {windows: [{limit: 15, per: 1h}]}
 default_tier: pro
-call_limits: {}
+call_limits: {limit: 1000}
 organizations: {acme: {tier: company}}
 `
 
@@ -47,7 +47,7 @@ func TestCheckSeveralKeys(t *testing.T) {
 		{[]string{"--key", "a", "--key", "b", "--limit", "5/1m"}, "--limit: is for one key"},
 		{[]string{"--key", "a", "--tier", "", "--key", "b", "--tier", "gold"}, "--tier of key 2: the node's policy has no such tier"},
 		{[]string{"--key", "a", "--tier", "", "--key", "b", "--tier", "a b"}, "--tier of key 2: the node's policy has no such tier"},
-		{[]string{"--key", "a", "--limit", "0/1m", "--organization", "acme"}, "--limit of key 1: "},
+		{[]string{"--key", "a", "--limit", "5000/1m", "--organization", "acme"}, "--limit of key 1: "},
 		{[]string{"--key", "a", "--key", "a"}, "--key of key 2: is also that of key 1"},
 		{[]string{"--key", "a", "--organization", "nobody"}, `--organization: is none of the organizations`},
 		{[]string{"--organization", "nobody"}, `--organization: is none of the organizations`},
