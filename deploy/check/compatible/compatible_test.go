@@ -36,12 +36,14 @@ package limiter/contract: ParseFailedTask: removed
 package limiter/policy: Default: changed from func() *Policy to func(...int) *Policy
 proto/sluice/v1/rate_limiter.proto: Field "4" with name "explain" on message "CheckRequest" changed type from "bool" to "string".
 proto/sluice/v1/rate_limiter.proto: Previously present field "3" with name "run_id" on message "AcquireRequest" was deleted.
+proto/sluice/v1/rate_limiter.proto: Field "4" with name "explain" on message "CheckRequest" changed type from "bool" to "string". See https://developers.google.com/protocol-buffers/docs/proto3#updating for wire compatibility rules.
+proto/sluice/v1/rate_limiter.proto: Previously present field "3" with name "run_id" on message "AcquireRequest" was deleted without reserving the number "3".
 gone or changed: flag sluice serve --envoy-ratelimit: bool, by default "true"
 gone or changed: flag sluice serve --label: string, by default ""
 gone or changed: flag sluice version -o: short for --output
 gone or changed: field of a policy file: tiers.max_body
 gone or changed: field of a gateway file: sync_ceiling
-gone or changed: file cmd/sluice/internal/demo/policy.yaml: loads, with the fingerprint 2fca49503f88ff9b
+gone or changed: file cmd/sluice/internal/demo/policy.yaml: loads, with the fingerprint 79e0fe8127691461
 gone or changed: file docs/policy.yaml: loads, with the fingerprint 3700e27d160a330b
 gone or changed: file docs/gateway.yaml: loads, with the fingerprint 3700e27d160a330b
 gone or changed: route of --admin: GET /livez
