@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"math"
+	"slices"
 	"time"
 )
 
@@ -16,12 +17,13 @@ type AllGrant struct {
 	// all was granted, or no wait is known to help one of them.
 	RetryAfter time.Duration
 	// Each has one Grant for each request, in their order, with a Lease if all were granted. If Granted is false, each
-	// says whether its own key would have granted the request.
+	// says whether its own key would have granted the request. If a remembered denial stands in for the nodes, the other
+	// keys have the zero Grant.
 	Each []Grant
 }
 
 // Decided reports whether the limiter decided this. If not, Granted is what the fail policy says.
-func (g AllGrant) Decided() bool { return len(g.Each) > 0 && g.Each[0].Decided() }
+func (g AllGrant) Decided() bool { return slices.ContainsFunc(g.Each, Grant.Decided) }
 
 // Tightest returns the Grant that the client of an API should see: of the key that refuses for longest, or if all was
 // granted of the one that has the fewest units left. Each meter of its Decision is the tightest among all keys. Without any

@@ -36,31 +36,43 @@ func (c *Client) acquire(ctx context.Context, reqs []AcquireRequest, together bo
 	return g, err
 }
 
-// decide returns the answer of the limiter, or else that of the fail policy: a grant without Leases, or the error that
-// Acquire returns. asked is the present time. decide blocks for the call's timeout (Client.timeoutOf) at most while it waits
-// for other calls for the same runs, and as long again for the limiter. It calls prepare and lockRuns itself, and unlocks
-// the runs. Call it once. The caller passes the answer to the observers.
-func (a *acquisition) decide(ctx context.Context, asked time.Time) (g AllGrant, err error) {
-	c := a.client
+// decide returns the answer of the limiter, or else a remembered denial or what the fail policy says. asked is the present
+// time. It waits for other calls for the same runs for the call's timeout at most, and as long again for the limiter.
+func (a *acquisition) decide(ctx context.Context, asked time.Time) (AllGrant, error) {
 	if e := a.prepare(); e != nil {
 		return AllGrant{}, e
 	}
-	e := a.lockRuns(ctx, asked)
-	if e == nil {
-		g, e = a.ask(ctx)
-		for _, run := range a.runs {
-			if (run.GetRequestCost() > 0 || len(run.GetMeters()) > 0) && (g.Granted || e != nil && e.sent) {
-				c.denials.noteCounted(run.GetKey(), asked)
-			}
-		}
-		if c.noteOutcome(ctx, asked, e); e == nil {
-			return g, nil
+	g := a.group()
+	if e := a.lockRuns(ctx, asked); e != nil {
+		return a.client.failGroup(ctx, g, asked, e)
+	}
+	defer a.unlockRuns()
+	// A node grants a run that is going on already, or whose answer was lost, even if its key has nothing left.
+	mayJoin := slices.ContainsFunc(a.reqs, func(r AcquireRequest) bool { return r.RunID != "" && !r.NoJoin })
+	retries := slices.ContainsFunc(a.locks, func(l *runLock) bool { return l.lost != nil })
+	g.repeatable = g.refusal == nil && !mayJoin && !retries
+	return a.client.decideGroup(ctx, g, asked, func(r route) (AllGrant, *Error) { return a.ask(ctx, r) })
+}
+
+// group returns what the runs need of their keys' limits.
+func (a *acquisition) group() *group {
+	g := &group{
+		checks: make([]CheckRequest, len(a.reqs)), takes: make([]taking, len(a.reqs)),
+		refusal: a.firstError((*AcquireRequest).refusal),
+	}
+	for i := range a.reqs {
+		r := &a.reqs[i]
+		g.checks[i] = CheckRequest{Key: r.Key, Tier: r.Tier, Limits: r.Limits, Cost: cmp.Or(r.RequestCost, Cost(0)), Meters: r.Meters}
+		switch {
+		case r.WithoutSlot:
+			g.takes[i] = reservation
+		case r.RequestCost == nil && r.Meters.isNone():
+			g.takes[i] = slotOnly
+		default:
+			g.takes[i] = slotAndUnits
 		}
 	}
-	if err := c.applyPolicy(ctx, asked, e, a.firstError((*AcquireRequest).refusal)); err != nil {
-		return AllGrant{}, err
-	}
-	return AllGrant{Granted: true, Each: slices.Repeat([]Grant{{Granted: true}}, len(a.reqs))}, nil
+	return g
 }
 
 // firstError returns the first error that check has for a request, or nil. Its message names the field as nodes do.
@@ -84,8 +96,8 @@ func (a *acquisition) prepare() *Error {
 	return checkTogether("runs", keys)
 }
 
-// lockRuns takes the lock of each run, and sets its Attempt. Call prepare before, and after a success call ask, which
-// unlocks the runs. lockRuns blocks until the call's timeout has passed since asked, for all locks together, or until ctx
+// lockRuns takes the lock of each run, and sets its Attempt. Call prepare before, and after a success
+// unlockRuns. lockRuns blocks until the call's timeout has passed since asked, for all locks together, or until ctx
 // ends. After an error no run is locked. The error is ErrUndecided; but it is ErrRunning if the run that lockRuns waited for
 // has NoJoin and the caller has not abandoned the call. All calls take locks in the order of the keys, so there is no
 // deadlock.
@@ -112,8 +124,7 @@ func (a *acquisition) lockRuns(ctx context.Context, asked time.Time) *Error {
 	return nil
 }
 
-// unlockRuns unlocks each run that lockRuns has locked, and calls endUse of its lock. Call it once: ask does so, and so does
-// lockRuns if it fails.
+// unlockRuns unlocks each run that lockRuns has locked, and calls endUse of its lock.
 func (a *acquisition) unlockRuns() {
 	for _, l := range a.locks {
 		if l != nil {
@@ -123,13 +134,11 @@ func (a *acquisition) unlockRuns() {
 	}
 }
 
-// ask returns the limiter's answer, with Leases if all runs are granted. A denial is no error. ask blocks for the call's
-// timeout (Client.timeoutOf) at most. The runs must be locked, and ask unlocks them, also after an error. If the answer is
-// lost, or the client is closed meanwhile, the slots are freed in the background, and Close waits for that. The caller
-// passes the outcome to noteOutcome, and an error to applyPolicy.
-func (a *acquisition) ask(ctx context.Context) (AllGrant, *Error) {
+// ask returns the limiter's answer, with Leases if all runs are granted. A denial is no error. The runs must be
+// locked. If the answer is lost, or the client is closed meanwhile, the slots are freed in the background, and Close waits
+// for that.
+func (a *acquisition) ask(ctx context.Context, r route) (AllGrant, *Error) {
 	c := a.client
-	defer a.unlockRuns()
 	if !c.beginAcquire() {
 		return AllGrant{}, errClosed()
 	}
@@ -138,7 +147,7 @@ func (a *acquisition) ask(ctx context.Context) (AllGrant, *Error) {
 	defer cancel()
 	defer context.AfterFunc(c.releasing, cancel)()
 	sent := time.Now()
-	res, e := a.send(asking)
+	res, e := a.send(asking, r)
 	g := AllGrant{Granted: res.GetGranted(), RetryAfter: millis(res.GetRetryAfterMs()), Each: make([]Grant, len(a.runs))}
 	for i := 0; e == nil && i < len(a.runs); i++ {
 		g.Each[i] = readGrant(res.GetResults()[i])
@@ -158,19 +167,20 @@ func (a *acquisition) ask(ctx context.Context) (AllGrant, *Error) {
 	return AllGrant{}, e
 }
 
-// send sends a.runs, to further nodes if need be, and blocks for the call's timeout (Client.timeoutOf) at most. The runs
+// send sends a.runs, to further nodes if need be, within the time limit of r. The runs
 // must be locked. Without an error the answer has a result for each run, in their order, and the caller must pass granted
 // slots to keepSlots. After an error ignore res; the runs may have slots all the same.
-func (a *acquisition) send(ctx context.Context) (res *sluicev1.AcquireAllResponse, e *Error) {
+func (a *acquisition) send(ctx context.Context, r route) (res *sluicev1.AcquireAllResponse, e *Error) {
 	c := a.client
-	r := route{partition: c.topology.Load().partition(a.reqs[0].Key), timeout: c.timeoutOf(ctx)}
 	method := "AcquireAll"
 	if a.together {
 		res, e = invoke(ctx, c, r, sluicev1.RateLimiterServiceClient.AcquireAll, &sluicev1.AcquireAllRequest{Runs: a.runs})
 	} else {
 		var one *sluicev1.AcquireResponse
 		one, e = invoke(ctx, c, r, sluicev1.RateLimiterServiceClient.Acquire, a.runs[0])
-		method, res = "Acquire", &sluicev1.AcquireAllResponse{Granted: one.GetGranted(), Results: []*sluicev1.AcquireResponse{one}}
+		method, res = "Acquire", &sluicev1.AcquireAllResponse{
+			Granted: one.GetGranted(), RetryAfterMs: new(one.GetRetryAfterMs()), Results: []*sluicev1.AcquireResponse{one},
+		}
 	}
 	if e == nil && !isComplete(res, len(a.runs)) {
 		e = errIncomplete(method)

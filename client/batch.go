@@ -65,39 +65,54 @@ func (c *Client) checkBatch(ctx context.Context, checks []CheckRequest, asked ti
 		client: c, ctx: ctx, asked: asked, checks: checks,
 		requests: make([]*sluicev1.CheckRequest, len(checks)), results: make([]Result, len(checks)), errs: make([]*Error, len(checks)),
 	}
-	b.deadline = deadline(ctx, b.asked, c.timeoutOf(ctx))
+	b.limit = c.newTimeLimit(ctx, asked, c.timeoutOf(ctx))
 	open := b.prepare()
 	for pause := minPause; len(open) > 0; pause = min(2*pause, maxPause) {
 		open = b.askNodes(open)
-		if len(open) == 0 || time.Until(b.deadline) <= pause || !sleep(ctx, pause) {
+		if len(open) == 0 || b.limit.left(time.Now()) <= pause || !sleep(ctx, pause) {
 			break
-		}
-	}
-	if b.failed != nil && !b.decided {
-		isRight := func(r CheckRequest) bool { return r.validate() == nil && r.refusal() == nil }
-		onlyWrong := c.isOutage(ctx, b.failed) && !isAbandoned(ctx, asked) && !slices.ContainsFunc(checks, isRight)
-		if err := c.applyPolicy(ctx, asked, b.failed, nil); err != nil && !onlyWrong {
-			return nil, err
 		}
 	}
 	for i, e := range b.errs {
 		if e != nil {
-			err := c.applyPolicy(ctx, asked, e, inList("checks", i, checks[i].refusal()))
-			b.results[i] = Result{Decision{Allowed: err == nil}, err}
+			result := &b.results[i]
+			result.Decision, result.Err = c.withoutDecision(ctx, &checks[i], asked, e, inList("checks", i, checks[i].refusal()))
+			b.decided = b.decided || result.Decision.Decided()
 		}
+	}
+	if err := b.failure(); err != nil {
+		return nil, err
 	}
 	return b.results, nil
 }
 
+// failure returns the error of the whole batch: that of its last call, if no check has a decision and the fail policy
+// lets none pass. If all checks are wrong, each has an error of its own instead.
+func (b *batch) failure() error {
+	c := b.client
+	if b.failed == nil || b.decided {
+		return nil
+	}
+	isRight := func(r CheckRequest) bool { return r.validate() == nil && r.refusal() == nil }
+	if c.isOutage(b.ctx, b.failed) && !isAbandoned(b.ctx, b.asked) && !slices.ContainsFunc(b.checks, isRight) {
+		return nil
+	}
+	if err := c.unlessOutage(b.ctx, b.asked, b.failed, nil); err != nil || c.policy != FailClosed {
+		return err
+	}
+	return b.failed
+}
+
 // A batch is a call of CheckBatch under way. Checks are known by their index in the caller's slice.
 type batch struct {
-	client          *Client
-	ctx             context.Context
-	asked, deadline time.Time
-	checks          []CheckRequest           // the caller's
-	requests        []*sluicev1.CheckRequest // by the same index; nil: not to be sent
-	results         []Result
-	errs            []*Error // by the same index: why there is no decision so far
+	client   *Client
+	ctx      context.Context
+	asked    time.Time
+	limit    timeLimit
+	checks   []CheckRequest           // the caller's
+	requests []*sluicev1.CheckRequest // by the same index; nil: not to be sent
+	results  []Result
+	errs     []*Error // by the same index: why there is no decision so far
 
 	mu          sync.Mutex // guards the rest. Goroutines write to results and errs at indexes of their own
 	decided     bool       // at least one check has a decision
@@ -142,7 +157,7 @@ func (b *batch) keysOf(indexes []int) map[string]bool {
 }
 
 // askNodes sends the checks with these indexes, which prepare has returned, to the holders of their keys, all at the
-// same time. It blocks until each call has ended, until b.deadline at most. Then b.results has the decisions, and
+// same time. It blocks until each call has ended, until b.limit at most. Then b.results has the decisions, and
 // b.errs the errors.
 //
 // askNodes returns, in order, the indexes of the checks that a node could not decide now: call askNodes with these
@@ -156,7 +171,7 @@ func (b *batch) askNodes(open []int) (again []int) {
 }
 
 // askNode sends the checks with the indexes of part by one call, to the holder of partition if possible. It blocks until the
-// call has ended, until b.deadline at most. Then it takes b.mu, and stores each decision in b.results and each error in
+// call has ended, until b.limit at most. Then it takes b.mu, and stores each decision in b.results and each error in
 // b.errs. It adds the checks that the node could not decide now to b.unavailable. If the whole call fails, each check gets
 // that error, none is unavailable, and it sets b.failed; else b.decided. It calls noteOutcome itself, but leaves the fail policy to
 // the caller. part must have only indexes that prepare returned. Calls for different indexes may run at the same time.
@@ -165,7 +180,7 @@ func (b *batch) askNode(part []int, partition int) {
 	for j, i := range part {
 		req.Checks[j] = b.requests[i]
 	}
-	r := route{partition: partition, timeout: time.Until(b.deadline), work: time.Duration(len(part)) * workPerCheck}
+	r := route{partition: partition, limit: b.limit, work: time.Duration(len(part)) * workPerCheck}
 	res, e := invoke(b.ctx, b.client, r, sluicev1.RateLimiterServiceClient.CheckBatch, req)
 	if e == nil && len(res.GetResults()) != len(part) {
 		e = errIncomplete("CheckBatch")

@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"google.golang.org/grpc"
@@ -27,27 +28,31 @@ type rpc[Req, Res any] func(sluicev1.RateLimiterServiceClient, context.Context, 
 // A route says which node is asked first, and how long a call may take.
 type route struct {
 	partition int           // of the key, whose holder is best; or anywhere
-	timeout   time.Duration // of all tries together
+	limit     timeLimit     // of all tries together
 	once      bool          // each node is asked once at most, as the caller tries again by itself
 	work      time.Duration // how much longer than for a single check a node may take before another is asked too
 }
 
+// routeTo returns the route of a call that begins now.
+func (c *Client) routeTo(ctx context.Context, partition int, timeout time.Duration) route {
+	return route{partition: partition, limit: c.newTimeLimit(ctx, time.Now(), timeout)}
+}
+
 // invoke calls a method of the limiter, and tries other nodes if one fails or is silent. It blocks until there is an
-// answer, the timeout of r has passed or ctx has ended; with r.once it also returns when every node has failed. The
+// answer, the time limit of r has passed or ctx has ended; with r.once it also returns when every node has failed. The
 // response is the zero value if the error is not nil. Do not change req afterwards: a try may still read it. invoke neither logs
 // outages nor applies the fail policy: the caller passes the error to Client.noteOutcome and applyPolicy. method is a method
 // expression, such as sluicev1.RateLimiterServiceClient.Check.
 func invoke[Req, Res any](ctx context.Context, c *Client, r route, method rpc[Req, Res], req Req) (Res, *Error) {
-	now := time.Now()
 	p := &pendingCall{
-		client: c, ctx: ctx, deadline: deadline(ctx, now, r.timeout), partition: r.partition, once: r.once, work: r.work,
+		client: c, ctx: ctx, limit: r.limit, partition: r.partition, once: r.once, work: r.work,
 		reports: make(chan *report, reportsBuffered),
 		method: func(ctx context.Context, n *node) (any, *Error) {
 			res, e := send(ctx, n, method, req)
 			return res, e
 		},
 	}
-	answer, e := p.do(now)
+	answer, e := p.do(time.Now())
 	if e != nil {
 		var none Res
 		return none, e
@@ -66,8 +71,14 @@ func invoke[Req, Res any](ctx context.Context, c *Client, r route, method rpc[Re
 type pendingCall struct {
 	client    *Client
 	ctx       context.Context
-	deadline  time.Time
+	limit     timeLimit
 	partition int // of the key, or anywhere
+
+	// What limit said when the caller last looked: see catchUp.
+	delay    time.Duration
+	deadline time.Time
+
+	ended atomic.Bool // the caller has stopped waiting, so streams drop its tries
 
 	// The request: check, or what method sends.
 	check  streamCheck // its Cost points to cost, as the caller may change its own once the call is over
@@ -92,24 +103,26 @@ type pendingCall struct {
 	pause      time.Duration // the last one
 	paused     bool          // there was a pause since the last try that failed
 
-	unaryCtx context.Context // of the tries that are unary calls; nil: there were none
-	cancel   context.CancelFunc
-	retryOf  *report // why needsTry was last set: the node, and its error unless it is only late
-	lastErr  *Error  // of the last try that failed
-	sent     bool    // a server may have seen a try that has ended
+	unaryCtx   context.Context // of the tries that are unary calls; nil: there were none
+	cancel     context.CancelCauseFunc
+	retryOf    *report // why needsTry was last set: the node, and its error unless it is only late
+	lastErr    *Error  // of the last try that failed
+	lastFailed *node   // the node of that try
+	sent       bool    // a server may have seen a try that has ended
 }
 
 // anywhere stands for the partition of a request without a key, or of any key while the partitions are not known.
 const anywhere = -1
 
 // do makes the call. It blocks until there is an answer, the deadline passes, the context ends, the client is closed
-// or, with p.once, every node has failed. now is the present time. The caller must have set the client, ctx, deadline,
+// or, with p.once, every node has failed. now is the present time. The caller must have set the client, ctx, limit,
 // partition, request and reports of p.
 //
 // If the error is nil the report has the answer. Otherwise ignore the report: the error is that of the last try, or
 // says that there was no answer in time. Call do once for each p. Only if p.idle is true afterwards may p be reset for
 // another call. The report is part of p: copy the answer out of it first.
 func (p *pendingCall) do(now time.Time) (*report, *Error) {
+	p.catchUp(now)
 	if p.ctx.Err() != nil || !now.Before(p.deadline) {
 		e := p.timeoutError()
 		if e.GRPC == codes.DeadlineExceeded {
@@ -120,6 +133,8 @@ func (p *pendingCall) do(now time.Time) (*report, *Error) {
 		}
 		return nil, e
 	}
+	p.client.delays.begin(now)
+	defer p.client.delays.end()
 	if !p.startTry(now) {
 		return nil, errClosed()
 	}
@@ -136,18 +151,38 @@ func (p *pendingCall) do(now time.Time) (*report, *Error) {
 	return r, nil
 }
 
-// awaitOnlyTry returns nil at once if another node may be asked before the deadline. Otherwise it blocks until the first
-// try, a unary call, has ended, and returns its report: at the deadline grpc says what it has waited for. If p.ctx ends
-// before, the result is nil. Call it after the first startTry, and pass the result, also nil, to finish.
+// catchUp moves the deadline by the time that this process has lost so far.
+func (p *pendingCall) catchUp(now time.Time) {
+	p.delay = p.limit.delay(now)
+	p.deadline = p.limit.deadlineAfter(p.delay)
+}
+
+// errTimedOut is the cause with which a call cancels its only try at the deadline.
+var errTimedOut = errors.New("the time for the call is over")
+
+// awaitOnlyTry returns nil at once if another node may be asked before the deadline. Otherwise it
+// waits for the first try, a unary call, and returns its report, or nil if p.ctx ends first. At the
+// deadline it cancels the try and still waits, because gRPC then says what it was waiting for and
+// whether the request was sent.
 func (p *pendingCall) awaitOnlyTry() *report {
 	if p.first.due.Before(p.deadline) {
 		return nil
 	}
-	select {
-	case r := <-p.reports:
-		return r
-	case <-p.ctx.Done():
-		return nil
+	timer := time.NewTimer(time.Until(p.deadline))
+	defer timer.Stop()
+	for {
+		select {
+		case r := <-p.reports:
+			return r
+		case <-p.ctx.Done():
+			return nil
+		case <-timer.C:
+			if left := p.limit.left(time.Now()); left > 0 {
+				timer.Reset(left)
+			} else {
+				p.cancel(errTimedOut)
+			}
+		}
 	}
 }
 
@@ -157,8 +192,9 @@ func (p *pendingCall) awaitOnlyTry() *report {
 // finish cancels all tries that are unary calls.
 func (p *pendingCall) finish(r *report) (*report, *Error) {
 	defer func() {
+		p.ended.Store(true)
 		if p.cancel != nil {
-			p.cancel()
+			p.cancel(nil)
 		}
 	}()
 	if r != nil && r.err == nil && r.isAnswer() {
@@ -168,10 +204,11 @@ func (p *pendingCall) finish(r *report) (*report, *Error) {
 	defer timer.Stop()
 	for {
 		now := time.Now()
+		p.catchUp(now)
 		p.noteOverdue(now)
 		if r != nil && r.isAnswer() {
 			p.passOverWrongPort(r)
-			if p.endsWith(r) {
+			if p.endsWith(r, now) {
 				return r, r.err
 			}
 			p.noteFailure(r, now)
@@ -242,11 +279,14 @@ func (p *pendingCall) passOverWrongPort(r *report) {
 }
 
 // endsWith reports whether r ends the call. r.isAnswer must be true. r ends the call unless the connection failed or
-// the node answered UNAVAILABLE: then the caller must pass r to noteFailure before the next try. If r ends the call, endsWith
+// the node answered UNAVAILABLE, or the node gave up at a deadline that has moved since. Then the caller must pass r to noteFailure before the next try. If r ends the call, endsWith
 // removes its try from p.waitingFor. With an error, endsWith also sets r.err.sent and r.err.unanswered if another try may have
 // reached a server.
-func (p *pendingCall) endsWith(r *report) bool {
+func (p *pendingCall) endsWith(r *report, now time.Time) bool {
 	if r.broken || r.err != nil && r.err.GRPC == codes.Unavailable {
+		return false
+	}
+	if r.err != nil && r.err.GRPC == codes.DeadlineExceeded && p.delay > 0 && now.Before(p.deadline) {
 		return false
 	}
 	p.stopWaitingFor(r.node)
@@ -270,7 +310,7 @@ func (p *pendingCall) noteFailure(r *report, now time.Time) {
 		p.unary = true
 		return
 	}
-	p.lastErr = r.err
+	p.lastErr, p.lastFailed = r.err, r.node
 	p.failed = append(p.failed, r.node)
 	if r.broken || p.once {
 		p.paused = false
@@ -325,47 +365,36 @@ func (p *pendingCall) observeRetry() {
 	p.client.observers.retried(p.ctx, p.retryOf.node.address, why)
 }
 
-// explain returns the error of a unary call with a message that says more than grpc does about a closed client or a
-// deadline. It may change and return e itself. p.unaryCtx must be set. The goroutine of a try may call explain.
-func (p *pendingCall) explain(e *Error) *Error {
-	if e.GRPC == codes.Canceled && p.client.over.Load() && p.unaryCtx.Err() == nil {
+// explain returns the error of the unary try t with a message that says more than grpc does about a
+// closed client or a deadline. It may change and return e itself. It runs in the try's goroutine.
+func (t *try) explain(e *Error) *Error {
+	p, ended := t.call, context.DeadlineExceeded
+	switch {
+	case e.GRPC != codes.Canceled:
+	case context.Cause(p.unaryCtx) == errTimedOut:
+		e.GRPC, e.cause, ended = codes.DeadlineExceeded, context.DeadlineExceeded, context.Canceled
+	case p.client.over.Load() && p.unaryCtx.Err() == nil:
 		return e.closed()
 	}
-	if waitedFor, ok := strings.CutPrefix(e.Message, context.DeadlineExceeded.Error()); ok {
-		e.Message = p.noAnswerText() + waitedFor // such as " while waiting for connections to become ready"
+	had := p.limit.deadline(time.Now()).Sub(p.first.begun)
+	if waitedFor, ok := strings.CutPrefix(e.Message, ended.Error()); ok {
+		e.Message = noAnswerText(had) + waitedFor // such as " while waiting for connections to become ready"
 	} else if e.GRPC == codes.DeadlineExceeded && strings.Contains(e.Message, "RST_STREAM") {
-		e.Message = p.noAnswerText() // the node's timer for the deadline was faster than the client's
+		e.Message = noAnswerText(had) // the node's timer for the deadline was faster than the client's
 	}
 	return e
-}
-
-// noAnswerText returns the message for a call without an answer in time. It means nothing before the first try has
-// begun.
-func (p *pendingCall) noAnswerText() string {
-	had := p.deadline.Sub(p.first.begun)
-	if had < time.Millisecond { // rounded it could say 0s
-		return "no answer within " + had.String()
-	}
-	return "no answer within " + had.Round(time.Millisecond).String()
 }
 
 // timeoutError returns the error of a call whose deadline has passed or whose context has ended: why its last try
 // failed, or else that there was no answer. If the caller canceled the call the error always says so. Otherwise, if no
 // try has begun yet, set the Message yourself: it names a wrong time.
 func (p *pendingCall) timeoutError() *Error {
-	cause := p.ctx.Err()
-	canceled := errors.Is(cause, context.Canceled)
-	if p.lastErr != nil && !canceled {
-		e := *p.lastErr
-		e.sent = p.maybeSent()
-		return &e
+	e := errNoAnswer(p.ctx, p.deadline.Sub(p.first.begun))
+	if p.lastErr != nil && e.GRPC != codes.Canceled {
+		*e = *p.lastErr
+		// The queue of a node that answers nothing is full because of the outage.
+		e.queued = e.queued && p.lastFailed.answeredSince(p.limit.begun)
 	}
-	e := &Error{
-		Code: contract.ServiceUnavailable, GRPC: codes.DeadlineExceeded, Message: p.noAnswerText(),
-		RequestID: RequestID(p.ctx), cause: context.DeadlineExceeded, sent: p.maybeSent(),
-	}
-	if canceled {
-		e.GRPC, e.Message, e.cause = codes.Canceled, "the caller canceled the call", cause
-	}
+	e.sent = p.maybeSent()
 	return e
 }

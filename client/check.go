@@ -64,11 +64,11 @@ func copyOf(p *uint32) *uint32 {
 // Check asks for one decision, and counts the request if it is allowed. A denial is a decision, not an error.
 //
 // Check blocks until there is an answer, but not longer than the client's timeout, even if ctx has more time left.
-// The timeout is 50 ms unless [WithTimeout] or [WithCallTimeout] sets another. If there is no answer in time, the
-// client's [Policy] decides: the call fails with [ErrUndecided], or the request is allowed and the error is nil. The
-// same applies if the deadline of ctx passes during the call. But if ctx is canceled before there is an answer, or if
-// the deadline of ctx had passed before the call began, the Policy does not count: the call of a valid request then
-// fails with ErrUndecided.
+// The timeout is 50 ms unless [WithTimeout] or [WithCallTimeout] sets another, and is extended in a busy process. If there
+// is no answer in time, the client's [Policy] decides: the call fails with [ErrUndecided], or the request is allowed and
+// the error is nil. The same applies if the deadline of ctx passes during the call. But if ctx is canceled before there
+// is an answer, or if the deadline of ctx had passed before the call began, the Policy does not count: the call of a valid
+// request then fails with ErrUndecided.
 //
 // The error is an *[Error]. If the error is not ErrUndecided (errors.Is), the request was wrong, or the limiter
 // refuses this client (see [FailOpen]).
@@ -78,12 +78,13 @@ func copyOf(p *uint32) *uint32 {
 // comment of [Client] says when a check may be counted twice.
 func (c *Client) Check(ctx context.Context, req CheckRequest) (d Decision, err error) {
 	asked, settings := time.Now(), settingsOf(ctx)
+	limit := c.newTimeLimit(ctx, asked, c.timeoutFor(settings))
 	if e := req.validate(); e != nil {
 		err = e
 	} else if e := c.denials.find(&req, asked); e != nil && ctx.Err() == nil {
-		err = c.checkDenied(ctx, settings, &req, asked, &d)
+		err = c.checkDenied(ctx, settings, &req, &limit, &d)
 	} else {
-		err = c.askLimiter(ctx, settings, &req, asked, deadline(ctx, asked, c.timeoutFor(settings)), &d)
+		err = c.askLimiter(ctx, settings, &req, asked, &limit, &d)
 	}
 	if len(c.observers) > 0 {
 		c.observers.checked(ctx, asked, &req, &d, err)
@@ -91,47 +92,64 @@ func (c *Client) Check(ctx context.Context, req CheckRequest) (d Decision, err e
 	return d, err
 }
 
-// checkDenied decides req, for which c.denials.find has just returned a denial. It sets d to that denial, mostly
-// without waiting, or asks the limiter again. If another caller is asking already, checkDenied may first wait for that
-// answer, for 50 ms at most. asked is when Check was called, and s has the settings of ctx. The error is what Check returns: the
-// fail policy is applied already. checkDenied blocks for the call's timeout at most, and itself wakes the callers that wait for
-// its answer. The caller notifies the observers.
-func (c *Client) checkDenied(ctx context.Context, s settings, req *CheckRequest, asked time.Time, d *Decision) (err error) {
-	until := deadline(ctx, asked, c.timeoutFor(s))
-	repeated, ok, probe := c.denials.repeatOrProbe(ctx, req, until)
-	if ok {
-		*d = repeated
+// checkDenied is as askLimiter for a request that was denied lately. Mostly it repeats that denial
+// at once. If another caller is already asking again, it may first wait for that answer.
+func (c *Client) checkDenied(ctx context.Context, s settings, req *CheckRequest, limit *timeLimit, d *Decision) error {
+	denied, probe, now := awaitProbe(ctx, func(now time.Time) *denial { return c.denials.find(req, now) }, limit)
+	if denied != nil {
+		*d = denied.at(now)
 		return nil
 	}
-	asked = time.Now() // a node's time to answer begins when it is asked, and not with the wait for another caller's answer
-	err = c.askLimiter(ctx, s, req, asked, until, d)
+	err := c.askLimiter(ctx, s, req, now, limit, d)
 	if probe != nil {
-		c.denials.endProbe(probe, d, asked, time.Now())
+		c.denials.endProbe(probe, d, now, time.Now())
 	}
 	return err
 }
 
-// askLimiter sets d to the limiter's decision about req, which validate must have accepted. It blocks until there is
-// one, or until the call's deadline, which is the parameter until. If there is none by then, or the call fails, the
-// fail policy counts: d allows the request and is undecided, or askLimiter returns the error. asked is the present
-// time, and s has the settings of ctx. askLimiter also reports the outcome to c.outage and c.denials, so the caller must
-// not. *d must be zero before. The caller notifies the observers.
+// askLimiter sets d, which is zero, to the limiter's decision about a valid request, or else to what failCheck says. asked
+// is the present time, and s has the settings of ctx. It updates c.outage and c.denials, but doesn't notify the observers.
 //
 // Hundreds of callers wait in here at a time, and continue faster if their stacks are still in the processor's caches. So
 // this function and those that it calls on the way to a stream keep little on the stack.
-func (c *Client) askLimiter(ctx context.Context, s settings, req *CheckRequest, asked, until time.Time, d *Decision) error {
+func (c *Client) askLimiter(ctx context.Context, s settings, req *CheckRequest, asked time.Time, limit *timeLimit, d *Decision) error {
+	t, e := c.queues.enter(ctx, req.Key, limit)
+	if e != nil {
+		return c.failCheck(ctx, req, asked, e, d)
+	}
+	sent := asked
+	if t.waited {
+		sent = time.Now()
+		if denied := c.denials.find(req, sent); denied.isFresh(sent) {
+			c.queues.giveBack(t)
+			*d = denied.at(sent)
+			return nil
+		}
+	}
+	if e = c.sendCheck(ctx, s, req, sent, limit, d); e == nil {
+		c.outage.noteDecided()
+		c.denials.noteDecision(req, d, sent) // before the turn ends, so that the next in the queue finds a denial
+	}
+	if e = c.queues.leave(t, limit.begun, e); e != nil {
+		return c.failCheck(ctx, req, asked, e, d)
+	}
+	return nil
+}
+
+// sendCheck sets d to a node's decision about req, or returns why there is none within limit.
+func (c *Client) sendCheck(ctx context.Context, s settings, req *CheckRequest, now time.Time, limit *timeLimit, d *Decision) *Error {
 	p, ok := c.idleCalls.Get().(*pendingCall)
 	if !ok {
 		p = &pendingCall{client: c, reports: make(chan *report, reportsBuffered)}
 	}
-	p.ctx, p.deadline = ctx, until
+	p.ctx, p.limit = ctx, *limit
 	p.partition = c.topology.Load().partition(req.Key)
 	p.check, p.unary = streamCheck{*req, s.requestID}, needsOwnCall(ctx)
 	if req.Cost != nil {
 		p.cost = *req.Cost
 		p.check.Cost = &p.cost
 	}
-	r, e := p.do(asked)
+	r, e := p.do(now)
 	if e == nil { // not in a try, after which the next older node would count the request too
 		e = req.Meters.checkAnswer(&r.decision, r.decision.Allowed)
 	}
@@ -139,23 +157,19 @@ func (c *Client) askLimiter(ctx context.Context, s settings, req *CheckRequest, 
 		if e.RequestID == "" {
 			e.RequestID = s.requestID // the node logs a check of a stream under it too
 		}
-		return c.failCheck(ctx, req, asked, e, d)
+		return e
 	}
-	c.outage.noteDecided()
 	*d = r.decision
 	if p.idle {
 		*p = pendingCall{client: c, reports: p.reports, waitingFor: p.waitingFor[:0]}
 		c.idleCalls.Put(p)
 	}
-	c.denials.noteDecision(req, d, asked)
 	return nil
 }
 
-// failCheck ends a check that was made at asked, with the caller's context ctx, and has failed with e. It returns the error
-// for the caller, or nil if the fail policy lets the request pass: then it sets d.Allowed. It reports the failure to
-// c.outage and c.denials, so the caller must not. e must not be nil, and *d must be zero. The caller passes the answer to
-// the observers.
-func (c *Client) failCheck(ctx context.Context, req *CheckRequest, asked time.Time, e *Error, d *Decision) error {
+// failCheck ends a check that was made at asked and has failed with e. It sets d, which is zero, to a remembered denial or
+// to what the fail policy allows, or returns the error for the caller.
+func (c *Client) failCheck(ctx context.Context, req *CheckRequest, asked time.Time, e *Error, d *Decision) (err error) {
 	if e.sent {
 		c.denials.noteCounted(req.Key, asked) // the limiter may have counted the request
 	}
@@ -163,7 +177,22 @@ func (c *Client) failCheck(ctx context.Context, req *CheckRequest, asked time.Ti
 	if undecided(e.GRPC) && hasMetadata(ctx) && !needsOwnCall(ctx) {
 		ctx = metadata.NewOutgoingContext(ctx, nil) // a stream leaves it out, so it cannot be wrong
 	}
-	err := c.applyPolicy(ctx, asked, e, req.refusal())
-	d.Allowed = err == nil
+	*d, err = c.withoutDecision(ctx, req, asked, e, req.refusal())
 	return err
+}
+
+// withoutDecision returns what the caller gets of a check that has failed with e. For refusal see unlessOutage.
+func (c *Client) withoutDecision(ctx context.Context, req *CheckRequest, asked time.Time, e, refusal *Error) (Decision, error) {
+	if err := c.unlessOutage(ctx, asked, e, refusal); err != nil {
+		return Decision{}, err
+	}
+	now := time.Now()
+	if d, ok := c.lastingDenial(req, e, now); ok {
+		if d.leastLeft() == 0 {
+			c.denials.remember(req, &d, now) // so that only one caller a second waits for the nodes
+		}
+		return d, nil
+	}
+	err := c.applyPolicy(req.Key, e)
+	return Decision{Allowed: err == nil}, err
 }

@@ -17,12 +17,12 @@ type AllDecision struct {
 	// 0 does not mean now: the requests were allowed, or no wait is known to help one of them.
 	RetryAfter time.Duration
 	// Each has one decision for each request, in their order. If Allowed is false, each says whether its own key would
-	// have let the request pass.
+	// have let the request pass. If a remembered denial stands in for the nodes, the other keys have the zero Decision.
 	Each []Decision
 }
 
 // Decided reports whether the limiter decided this. If not, Allowed is what the fail policy says.
-func (d AllDecision) Decided() bool { return len(d.Each) > 0 && d.Each[0].Decided() }
+func (d AllDecision) Decided() bool { return slices.ContainsFunc(d.Each, Decision.Decided) }
 
 // Tightest returns the decision that the client of an API should see, as in the headers of a response. If the requests
 // were denied, that is the one of the key that refuses for longest. Otherwise it is the one of the key that has the
@@ -102,34 +102,47 @@ func (c *Client) checkAll(ctx context.Context, reqs []CheckRequest, asked time.T
 	if e := firstInList("checks", reqs, (*CheckRequest).validate); e != nil {
 		return AllDecision{}, e
 	}
-	message := &sluicev1.CheckAllRequest{Checks: make([]*sluicev1.CheckRequest, len(reqs))}
 	keys := make([]countedKey, len(reqs))
 	for i := range reqs {
-		message.Checks[i], keys[i] = reqs[i].proto(), countedKeyOf(reqs[i].Key, reqs[i].Tier)
+		keys[i] = countedKeyOf(reqs[i].Key, reqs[i].Tier)
 	}
 	if e := checkTogether("checks", keys); e != nil {
 		return AllDecision{}, e
 	}
-	r := route{partition: c.topology.Load().partition(reqs[0].Key), timeout: c.timeoutOf(ctx), work: time.Duration(len(reqs)) * workPerCheck}
-	res, e := invoke(ctx, c, r, sluicev1.RateLimiterServiceClient.CheckAll, message)
-	if e == nil && len(res.GetDecisions()) != len(reqs) {
-		e = errIncomplete("CheckAll")
-	}
-	d := AllDecision{Allowed: res.GetAllowed(), RetryAfter: millis(res.GetRetryAfterMs()), Each: make([]Decision, len(reqs))}
-	for i := 0; e == nil && i < len(reqs); i++ {
-		d.Each[i] = readDecision(res.GetDecisions()[i])
-		e = reqs[i].Meters.checkAnswer(&d.Each[i], d.Allowed)
-	}
-	if e == nil && d.Allowed || e != nil && e.sent {
-		for i := range reqs {
-			c.denials.noteCounted(reqs[i].Key, asked)
-		}
-	}
-	if c.noteOutcome(ctx, asked, e); e == nil {
-		return d, nil
-	}
-	if err := c.applyPolicy(ctx, asked, e, firstInList("checks", reqs, (*CheckRequest).refusal)); err != nil {
+	g := &group{checks: reqs, takes: make([]taking, len(reqs)), refusal: firstInList("checks", reqs, (*CheckRequest).refusal)}
+	g.repeatable = g.refusal == nil && !slices.ContainsFunc(reqs, func(r CheckRequest) bool { return r.Explain })
+	answer, err := c.decideGroup(ctx, g, asked, func(r route) (AllGrant, *Error) { return c.sendCheckAll(ctx, r, reqs) })
+	if err != nil {
 		return AllDecision{}, err
 	}
-	return AllDecision{Allowed: true, Each: slices.Repeat([]Decision{{Allowed: true}}, len(reqs))}, nil
+	d := AllDecision{Allowed: answer.Granted, RetryAfter: answer.RetryAfter, Each: make([]Decision, len(reqs))}
+	for i := range d.Each {
+		d.Each[i] = answer.Each[i].Decision
+		d.Each[i].Allowed = answer.Each[i].Granted
+	}
+	return d, nil
+}
+
+// sendCheckAll returns the nodes' decisions about reqs, as grants without leases.
+func (c *Client) sendCheckAll(ctx context.Context, r route, reqs []CheckRequest) (AllGrant, *Error) {
+	message := &sluicev1.CheckAllRequest{Checks: make([]*sluicev1.CheckRequest, len(reqs))}
+	for i := range reqs {
+		message.Checks[i] = reqs[i].proto()
+	}
+	r.work = time.Duration(len(reqs)) * workPerCheck
+	res, e := invoke(ctx, c, r, sluicev1.RateLimiterServiceClient.CheckAll, message)
+	if e != nil {
+		return AllGrant{}, e
+	}
+	if len(res.GetDecisions()) != len(reqs) {
+		return AllGrant{}, errIncomplete("CheckAll")
+	}
+	answer := AllGrant{Granted: res.GetAllowed(), RetryAfter: millis(res.GetRetryAfterMs()), Each: make([]Grant, len(reqs))}
+	for i := range reqs {
+		answer.Each[i] = grantOf(readDecision(res.GetDecisions()[i]))
+		if e := reqs[i].Meters.checkAnswer(&answer.Each[i].Decision, answer.Granted); e != nil {
+			return AllGrant{}, e
+		}
+	}
+	return answer, nil
 }

@@ -49,8 +49,11 @@ type Client struct {
 	outage  outage
 	target  string // as New got it, without passwords
 
-	observers observers
-	denials   *denials // nil: none are remembered
+	observers  observers
+	denials    *denials    // nil: none are remembered
+	allowances *allowances // nil: failing open has no limit
+	queues     *keyQueues
+	delays     *delayMeter
 
 	dial     []grpc.DialOption
 	seeds    []*node          // that the target names
@@ -107,10 +110,12 @@ func New(target string, opts ...Option) (*Client, error) {
 		outage:  outage{log: o.log, policy: o.policy, observers: o.observers},
 		target:  address.Redact(target),
 
-		observers: o.observers,
-		dial:      append(dialDefaults(), o.dial...),
-		known:     map[string]*node{},
-		ended:     make(chan struct{}),
+		observers:  o.observers,
+		allowances: newAllowances(o.allowance),
+		queues:     newKeyQueues(),
+		dial:       append(dialDefaults(), o.dial...),
+		known:      map[string]*node{},
+		ended:      make(chan struct{}),
 	}
 	if o.denials {
 		c.denials = newDenials()
@@ -118,6 +123,7 @@ func New(target string, opts ...Option) (*Client, error) {
 	if err := c.connect(addresses); err != nil {
 		return nil, err
 	}
+	c.delays = newDelayMeter()
 	c.background, c.stop = context.WithCancel(context.Background())
 	c.releasing, c.giveUp = context.WithCancel(context.Background())
 	c.renewals.init()

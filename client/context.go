@@ -95,16 +95,6 @@ func hasMetadata(ctx context.Context) bool {
 	return len(md) > 0
 }
 
-// deadline returns when a call must end that begins at now: when timeout has passed, or at the deadline of ctx if that
-// is earlier.
-func deadline(ctx context.Context, now time.Time, timeout time.Duration) time.Time {
-	d := now.Add(timeout)
-	if own, ok := ctx.Deadline(); ok && own.Before(d) {
-		return own
-	}
-	return d
-}
-
 func earlier(a, b time.Time) time.Time {
 	if a.Before(b) {
 		return a

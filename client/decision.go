@@ -28,8 +28,8 @@ type Decision struct {
 	Reason Reason
 	// Exactness says how sure the answer is.
 	Exactness Exactness
-	// Cached says that the client has given this answer without asking the limiter, as it learned about a second ago
-	// at most that the key has nothing left. See [WithoutDenyCache].
+	// Cached says that the client has repeated an earlier denial. That is about a second old at most, unless the nodes
+	// have stopped answering. See [WithoutDenyCache].
 	Cached bool
 	// Windows are the numbers of each window, in the order of the tier, if CheckRequest.Explain asked for them, or if
 	// a limit denied a request with Meters.

@@ -3,6 +3,7 @@ package client
 import (
 	"context"
 	"hash/maphash"
+	"maps"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -40,6 +41,9 @@ const (
 // such as a settlement, outdates the denial if this client does it, and is otherwise noticed after renewAfter. A denial
 // with meters answers only requests with the same meters and costs. Other requests may pass meanwhile, and outdate it.
 //
+// Calls about several keys, runs and reservations have their denials here too: see group.go. A second table keeps denials
+// for as long as their wait, for use in an outage: see lastingdenials.go.
+//
 // It holds hashes of keys under a random seed, never the keys. Its methods may be called from many goroutines. A nil
 // *denials remembers nothing.
 type denials struct {
@@ -52,6 +56,9 @@ type denials struct {
 	sets        [denialSets]denialSet // by the key's hash, so that all denials of a key are in one set
 	// changedAt is when the denials of any key of the set were last outdated, from born on.
 	changedAt [denialSets]atomic.Int64
+
+	lasting      [denialSets]lastingSet
+	lastingUntil atomic.Int64 // when the last of them ends, from born on
 }
 
 type denialSet [denialWays]atomic.Pointer[denial]
@@ -66,29 +73,41 @@ type denial struct {
 	key                 uint64 // hash of the key
 	about               subject
 	renewAt, validUntil time.Time
-	passesAt            time.Time // when a unit will pass, as the caller was told
-	decision            Decision
+	deniedAnswer
+	group AllGrant // the answer if it is about a group; decision then has only the shortest wait
 
 	outdated atomic.Bool   // the units of the key may have changed since: it is no longer valid, whatever validUntil says
 	probing  atomic.Bool   // a caller asks the limiter again
 	probed   chan struct{} // closed when that caller has its answer; by then the denial is replaced or removed
 }
 
+// A deniedAnswer is a denial whose wait counts down.
+type deniedAnswer struct {
+	decision Decision
+	passesAt time.Time // when the request will pass, as the caller was told
+}
+
 // A subject is what requests of a key must have in common to get the same denial.
 type subject struct {
 	tier       string
 	meters     Meters
-	onlyMeters bool // the tier's windows are left out
+	onlyMeters bool   // the tier's windows are left out
+	group      uint64 // stands for all requests of a group, in place of the other fields; 0 for a single check
 }
 
 func subjectOf(r *CheckRequest) subject {
-	return subject{r.tier(), r.Meters, !r.Meters.isNone() && r.Cost != nil && *r.Cost == 0}
+	return subject{tier: r.tier(), meters: r.Meters, onlyMeters: r.leavesWindowsOut()}
 }
 
 func newDenials() *denials { return &denials{seed: maphash.MakeSeed(), born: time.Now()} }
 
 // isValid reports whether the limiter would still deny at now, with the same numbers. Only then may e be repeated.
 func (e *denial) isValid(now time.Time) bool { return now.Before(e.validUntil) && !e.outdated.Load() }
+
+// isFresh reports whether a caller can repeat e at now without becoming its probe. e may be nil.
+func (e *denial) isFresh(now time.Time) bool {
+	return e != nil && e.isValid(now) && (now.Before(e.renewAt) || e.probing.Load())
+}
 
 // isRepeatable reports whether a remembered denial may answer r: its Cost is nil, 0 or 1, it asks for 0 or 1 unit of each meter,
 // and it does not set Explain.
@@ -134,10 +153,14 @@ func (d *denials) find(r *CheckRequest, now time.Time) *denial {
 	if d.isEmpty(now) || !isRepeatable(r) {
 		return nil
 	}
-	key := maphash.String(d.seed, r.Key)
-	set := &d.sets[key%denialSets]
+	return d.lookUp(r.Key, subjectOf(r), now)
+}
+
+func (d *denials) lookUp(key string, about subject, now time.Time) *denial {
+	hash := d.hash(key)
+	set := &d.sets[hash%denialSets]
 	for i := range set {
-		if e := set[i].Load(); e != nil && e.key == key && e.about == subjectOf(r) && now.Sub(e.validUntil) <= renewAfter {
+		if e := set[i].Load(); e != nil && e.key == hash && e.about == about && now.Sub(e.validUntil) <= renewAfter {
 			return e
 		}
 	}
@@ -148,18 +171,17 @@ func (d *denials) find(r *CheckRequest, now time.Time) *denial {
 // ask the limiter: there is no valid denial, or it is time to ask again. It never waits, needs no lock, and begins no probe, so
 // no endProbe follows. d may be nil.
 func (d *denials) repeat(r *CheckRequest, now time.Time) (Decision, bool) {
-	if e := d.find(r, now); e != nil && e.isValid(now) && (now.Before(e.renewAt) || e.probing.Load()) {
+	if e := d.find(r, now); e.isFresh(now) {
 		return e.at(now), true
 	}
 	return Decision{}, false
 }
 
 // at returns the decision with which a caller is denied at now: it is Cached, and has the waits that are left, with RetryAfter
-// rounded up to whole milliseconds. The caller may change it; e stays as it is. e.isValid(now) must be true: else the waits may
-// be negative.
-func (e *denial) at(now time.Time) Decision {
+// rounded up to whole milliseconds. The caller may change it; e stays as it is. now must be before e.passesAt.
+func (e *deniedAnswer) at(now time.Time) Decision {
 	out := e.decision
-	out.RetryAfter = (e.passesAt.Sub(now) + time.Millisecond - 1).Truncate(time.Millisecond)
+	out.RetryAfter = e.waitAt(now)
 	if out.Meters == nil {
 		out.Reset = out.RetryAfter
 	} else {
@@ -169,9 +191,13 @@ func (e *denial) at(now time.Time) Decision {
 	return out
 }
 
+func (e *deniedAnswer) waitAt(now time.Time) time.Duration {
+	return (e.passesAt.Sub(now) + time.Millisecond - 1).Truncate(time.Millisecond)
+}
+
 // age shortens d.Reset, and each Reset and RetryAfter of d's windows and meters, by passed, to 0 at least. It leaves
 // d.RetryAfter to the caller. A rate-limited meter whose wait is over no longer denies. d first gets copies of its windows
-// and meters, as each caller may change its own: age(0) is for that. Afterwards d.Meters is not nil.
+// and meters, as each caller may change its own: age(0) is for that.
 func (d *Decision) age(passed time.Duration) {
 	left := func(t time.Duration) time.Duration { return max(0, t-passed) }
 	aged := func(windows []WindowState) []WindowState {
@@ -181,7 +207,7 @@ func (d *Decision) age(passed time.Duration) {
 		}
 		return windows
 	}
-	meters := make(map[string]MeterState, len(d.Meters))
+	meters := maps.Clone(d.Meters)
 	for name, m := range d.Meters {
 		m.Reset, m.RetryAfter, m.Windows = left(m.Reset), left(m.RetryAfter), aged(m.Windows)
 		if m.Reason == RateLimited && m.RetryAfter == 0 { // another limit makes the request wait for longer
@@ -204,43 +230,43 @@ func (d *Decision) leastLeft() uint32 {
 	return least
 }
 
-// repeatOrProbe decides what a caller does about r, which was denied lately. It returns one of
-//   - a decision and true: the denial to repeat;
-//   - a probe: the caller must ask the limiter, and then call endProbe, as others may wait for that;
+// awaitProbe decides what a caller does about a request whose denial, if there is one, find returns.
+// It returns the present time and one of
+//   - denied: the denial to repeat;
+//   - probe: the caller must ask the limiter, and then call endProbe, as others may wait for that;
 //   - neither: the caller asks the limiter, and no other waits for it.
 //
 // If the denial is no longer valid and another caller is asking, it waits for that answer: for probeWait, half of the
-// time until deadline, or until ctx ends, whichever is first. deadline is that of the caller's check. It needs no lock.
-func (d *denials) repeatOrProbe(ctx context.Context, r *CheckRequest, deadline time.Time) (out Decision, ok bool, probe *denial) {
+// call's time, or until ctx ends, whichever is first.
+func awaitProbe(ctx context.Context, find func(now time.Time) *denial, limit *timeLimit) (denied, probe *denial, now time.Time) {
 	var timeout <-chan time.Time
-	for {
-		now := time.Now()
-		e := d.find(r, now)
+	for now = limit.begun; ; now = time.Now() {
+		e := find(now)
 		switch {
 		case e == nil:
-			return Decision{}, false, nil
+			return nil, nil, now
 		case now.Before(e.renewAt) && e.isValid(now):
-			return e.at(now), true, nil
+			return e, nil, now
 		case e.probing.CompareAndSwap(false, true):
-			return Decision{}, false, e
+			return nil, e, now
 		case e.isValid(now):
-			return e.at(now), true, nil
+			return e, nil, now
 		}
 		if timeout == nil {
-			timeout = time.After(min(probeWait, deadline.Sub(now)/2))
+			timeout = time.After(min(probeWait, limit.left(now)/2))
 		}
 		select {
 		case <-e.probed:
 		case <-timeout:
-			return Decision{}, false, nil
+			return nil, nil, time.Now()
 		case <-ctx.Done():
-			return Decision{}, false, nil
+			return nil, nil, time.Now()
 		}
 	}
 }
 
 // endProbe removes probe from the cache and wakes the callers that wait for it. It needs no lock, and does not block. Call it
-// once for each probe that repeatOrProbe returned. The limiter was asked at asked, and answer, which may be undecided, was known
+// once for each probe that awaitProbe returned. The limiter was asked at asked, and answer, which may be undecided, was known
 // at now. If answer is a denial, noteDecision must have stored it before: the others repeat it. If the probe took the last unit,
 // the others are denied too. If few units are left, one of the others becomes the next probe. Otherwise all of them ask the
 // limiter.
@@ -248,7 +274,7 @@ func (d *denials) endProbe(probe *denial, answer *Decision, asked, now time.Time
 	allowed := answer.Decided() && answer.Allowed // and not only by the fail policy
 	var next *denial
 	switch {
-	case allowed && answer.Meters == nil && answer.Remaining == 0 && answer.Reset > 0: // a shadow tier has no Reset then
+	case allowed && probe.about.group == 0 && answer.Meters == nil && answer.Remaining == 0 && answer.Reset > 0: // a shadow tier has no Reset then
 		denied := *answer
 		denied.Allowed, denied.Reason, denied.RetryAfter = false, RateLimited, answer.Reset
 		d.store(newDenial(probe.key, probe.about, denied, asked, now))
@@ -265,23 +291,39 @@ func (d *denials) endProbe(probe *denial, answer *Decision, asked, now time.Time
 }
 
 // noteDecision must be called with each decision out that the limiter, asked at asked, has made about r, but not with
-// one by the fail policy or from this cache. It remembers the denial of one unit. If out shows that units were left, the
-// denials of the key are outdated. It needs no lock, and d may be nil. The caller may change r and out afterwards.
+// one by the fail policy or from this cache. It remembers denials. If out shows that units were left, the denials of the
+// key are outdated. d may be nil. The caller may change r and out afterwards.
 func (d *denials) noteDecision(r *CheckRequest, out *Decision, asked time.Time) {
-	switch {
-	case out.Allowed || out.leastLeft() > 0:
+	d.updateLasting(r, out, asked)
+	if out.Allowed || out.leastLeft() > 0 {
 		d.noteCounted(r.Key, asked)
-	case d == nil || !isRepeatable(r) || !out.Decided():
-	case out.Reason == RateLimited && out.RetryAfter > 0 && out.RetryAfter != pendingWait:
-		about := subjectOf(r)
-		about.tier = strings.Clone(about.tier)
-		e := newDenial(d.hash(r.Key), about, *out, asked, time.Now())
-		if out.Meters != nil {
-			e.decision.age(0) // the caller keeps out
-		}
-		e.outdated.Store(int64(asked.Sub(d.born)) < d.changedAt[e.key%denialSets].Load()) // it may be older than the change
-		d.store(e)
+	} else {
+		d.remember(r, out, asked)
 	}
+}
+
+// remember keeps out for repeating if it is the denial of one unit.
+func (d *denials) remember(r *CheckRequest, out *Decision, asked time.Time) {
+	if d == nil || !isRepeatable(r) || !out.isRememberable() {
+		return
+	}
+	about := subjectOf(r)
+	about.tier = strings.Clone(about.tier)
+	e := newDenial(d.hash(r.Key), about, *out, asked, time.Now())
+	e.decision.age(0) // the caller keeps out
+	d.storeUnlessChanged(e, asked)
+}
+
+// isRememberable reports whether d is a denial that holds until its wait is over.
+func (d *Decision) isRememberable() bool {
+	return d.Decided() && !d.Allowed && d.Reason == RateLimited && d.RetryAfter > 0 && d.RetryAfter != pendingWait
+}
+
+// storeUnlessChanged stores e, the answer to a call that was sent at asked. If the key's units have changed since, e is
+// outdated from the start.
+func (d *denials) storeUnlessChanged(e *denial, asked time.Time) {
+	e.outdated.Store(int64(asked.Sub(d.born)) < d.changedAt[e.key%denialSets].Load())
+	d.store(e)
 }
 
 // noteCounted must be called when the limiter has counted units of key, or may have, for a call that was made at asked.
@@ -320,7 +362,7 @@ func (d *denials) outdate(hash uint64) {
 // pass. Its RetryAfter counts from now, so that no caller comes back too early.
 func newDenial(key uint64, about subject, d Decision, asked, now time.Time) *denial {
 	return &denial{
-		key: key, about: about, decision: d, probed: make(chan struct{}), renewAt: now.Add(renewAfter), passesAt: now.Add(d.RetryAfter),
+		key: key, about: about, deniedAnswer: deniedAnswer{d, now.Add(d.RetryAfter)}, probed: make(chan struct{}), renewAt: now.Add(renewAfter),
 		validUntil: earlier(asked.Add(d.RetryAfter), now.Add(renewAfter+probeWait)),
 	}
 }
@@ -329,7 +371,11 @@ func newDenial(key uint64, about subject, d Decision, asked, now time.Time) *den
 // first. It needs no lock. d must not be nil. Other goroutines read e from then on: change only its atomic fields.
 func (d *denials) store(e *denial) {
 	d.sets[e.key%denialSets].placeFor(e).Store(e)
-	until := int64(e.validUntil.Add(renewAfter).Sub(d.born))
-	for last := d.matterUntil.Load(); last < until && !d.matterUntil.CompareAndSwap(last, until); last = d.matterUntil.Load() {
+	raise(&d.matterUntil, int64(e.validUntil.Add(renewAfter).Sub(d.born)))
+}
+
+// raise sets n to least if it is smaller.
+func raise(n *atomic.Int64, least int64) {
+	for old := n.Load(); old < least && !n.CompareAndSwap(old, least); old = n.Load() {
 	}
 }

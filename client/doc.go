@@ -26,11 +26,19 @@
 //
 // # What happens in an outage
 //
-// A call never takes longer than 50 ms ([WithTimeout]). Meanwhile the client tries other nodes. If none decides, the
-// call fails with ErrUndecided; with the option [WithPolicy] ([FailOpen]) the request is allowed instead, and
-// [Decision.Decided] returns false. The client logs when an outage begins and ends, and recovers by itself. Call
-// [Client.Ready] at the start of the process: it finds a wrong address, token or TLS setting, which would otherwise
-// look like an outage.
+// A call waits 50 ms for the nodes ([WithTimeout]), and meanwhile tries others. If none decides, the call fails with
+// ErrUndecided. With the option [WithPolicy] ([FailOpen]) the request is allowed instead, and [Decision.Decided] returns
+// false; [WithAllowance] limits how many such requests pass. Under either policy, a key that is known to be over its limit
+// stays denied until its wait is over.
+//
+// The client logs when an outage begins and ends, and recovers by itself. Call [Client.Ready] at the start of the process:
+// it finds a wrong address, token or TLS setting, which would otherwise look like an outage.
+//
+// # What happens in a flood
+//
+// A flood doesn't count as an outage. While this process is too busy to read responses, a call's timeout is extended, to
+// one second in all. A key has up to 128 calls in flight, so it can't delay other keys. Its further calls wait in a queue,
+// and those whose time runs out there fail with ErrUndecided under every policy, unless the nodes have stopped answering.
 //
 // # Meters
 //
@@ -47,11 +55,14 @@ package client
 
 // To read the code, begin with call.go. A call of any method (check.go, batch.go, checkall.go, acquisition.go, renewal.go,
 // release.go) runs its one loop, which picks a node, asks it (try.go), and asks others until there is an answer or the time
-// is over. Four parts serve that loop:
+// is over. Five parts serve that loop:
 //
+//	a call's time and turn   timelimit.go has the deadline, which delay.go moves; keyqueue.go holds back the calls of a busy
+//	                         key; group.go leads CheckAll and acquisitions through these steps, as check.go does a check
 //	members and who decides  members.go picks a node, watch.go learns the members, node.go and resolver.go connect to one
 //	a stream for each node   stream.go gathers checks, streamwriter.go sends them, wire.go has their bytes;
 //	                         denials.go spares a node the checks of a key that has nothing left
 //	leases                   slot.go has the holders, renewal.go renews, release.go frees; lostanswer.go frees a slot that
 //	                         no caller has learned of, and shutdown.go all that are left
-//	an outage                outage.go has the fail policy and the log; badrequest.go says what must not pass by it
+//	an outage                outage.go has the fail policy and the log; badrequest.go, lastingdenials.go and allowance.go
+//	                         say what must not pass by it

@@ -20,8 +20,8 @@ import (
 
 var (
 	// ErrUndecided matches (errors.Is) the error of a call that the limiter did not decide: there was no answer in time,
-	// no connection, the limiter is overloaded or shutting down, or the caller canceled the call. The same call may
-	// succeed later, unless the error matches ErrClosed too.
+	// no connection, the limiter is overloaded or shutting down, too many calls of the key were waiting, or the caller
+	// canceled the call. The same call may succeed later, unless the error matches ErrClosed too.
 	ErrUndecided = errors.New("client: the limiter did not decide")
 
 	// ErrRunning matches (errors.Is) the error of a call for a run that is going on already and that this call must
@@ -62,6 +62,7 @@ type Error struct {
 	unanswered bool  // a node other than the one that sent this error may have carried the request out
 	unsendable bool  // the request is wrong and no node has seen it, so that this says nothing about the limiter
 	wrongPort  bool  // the server is no node's port for gateways
+	queued     bool  // the call didn't get through a queue of this client although nodes answer, so this is no outage
 }
 
 // Error returns the message after e.Code and e.GRPC, and the request id if there is one.
@@ -210,6 +211,26 @@ func errIncomplete(rpc string) *Error {
 // seen the request: set its field sent if one may have.
 func errUnavailable(message string) *Error {
 	return &Error{Code: contract.ServiceUnavailable, GRPC: codes.Unavailable, Message: message}
+}
+
+// errNoAnswer returns the error of a call that had no answer within the time had, or whose ctx was
+// canceled.
+func errNoAnswer(ctx context.Context, had time.Duration) *Error {
+	e := &Error{
+		Code: contract.ServiceUnavailable, GRPC: codes.DeadlineExceeded, Message: noAnswerText(had),
+		RequestID: RequestID(ctx), cause: context.DeadlineExceeded,
+	}
+	if cause := ctx.Err(); errors.Is(cause, context.Canceled) {
+		e.GRPC, e.Message, e.cause = codes.Canceled, "the caller canceled the call", cause
+	}
+	return e
+}
+
+func noAnswerText(had time.Duration) string {
+	if had >= time.Millisecond { // a shorter time could be rounded to 0s
+		had = had.Round(time.Millisecond)
+	}
+	return "no answer within " + had.String()
 }
 
 // errClosed returns the error of a call of a closed client. It is both ErrClosed and ErrUndecided (errors.Is).

@@ -78,7 +78,7 @@ func (c *Client) releaseRun(ctx context.Context, l *runLock) bool {
 	if again.WithoutSlot {
 		again.RequestCost, s.cost = Cost(1), Cost(0) // a cost is required, and is given back
 	}
-	res, e := invoke(ctx, c, route{partition: s.partition, timeout: freeTimeout}, sluicev1.RateLimiterServiceClient.Acquire, again)
+	res, e := invoke(ctx, c, c.routeTo(ctx, s.partition, freeTimeout), sluicev1.RateLimiterServiceClient.Acquire, again)
 	if e != nil {
 		return e.GRPC == codes.FailedPrecondition
 	}

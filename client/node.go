@@ -182,7 +182,7 @@ func (n *node) noteAnswer(now time.Time) {
 func (n *node) answeredSince(t time.Time) bool { return n.answeredAt.Load() > int64(t.Sub(n.born)) }
 
 // enqueue sends t by one of the node's streams, and does not wait. It starts a stream if need be, so the caller must not hold
-// n.mu. The fields call, node, begun, due and deadline of t must be set; due is when another node is asked too. streams says how
+// n.mu. The fields call, node, begun and due of t must be set; due is when another node is asked too. streams says how
 // many streams take turns, from 1 to maxStreams.
 //
 // The answer arrives as a report in t.call.reports, and so does an error, as when the node is closed. A report is dropped if

@@ -27,8 +27,8 @@ func TestNodeThatAnswersOthersIsNotAvoided(t *testing.T) {
 			n.noteAnswer(begun.Add(minTry))
 		}
 		for range maxMisses {
-			p := &pendingCall{}
-			p.waitingFor = []*try{{call: p, node: n, begun: begun, due: begun.Add(minTry), deadline: begun.Add(time.Hour)}}
+			p := &pendingCall{deadline: begun.Add(time.Hour)}
+			p.waitingFor = []*try{{call: p, node: n, begun: begun, due: begun.Add(minTry)}}
 			if p.noteOverdue(now); !p.needsTry {
 				t.Error("its caller asks no other node")
 			}

@@ -90,7 +90,7 @@ func (os observers) checked(ctx context.Context, asked time.Time, req *CheckRequ
 func (os observers) acquired(ctx context.Context, asked time.Time, req *AcquireRequest, g *Grant, err error) {
 	os.decided(ctx, Observation{
 		Run: true, Tier: observedTier(req.Tier, req.Limits), Allowed: g.Granted, Reason: g.Reason, Exactness: g.Exactness,
-		Err: err, Took: time.Since(asked),
+		Cached: g.Decision.Cached, Err: err, Took: time.Since(asked),
 	})
 }
 

@@ -28,6 +28,8 @@ type options struct {
 	log     *slog.Logger
 	denials bool // rate denials are remembered
 
+	allowance *Allowance // nil: failing open has no limit
+
 	observers observers
 
 	err error // the first option that is wrong
@@ -69,8 +71,12 @@ func (o *options) validate() error {
 	return o.err
 }
 
-// WithTimeout sets how long each call may take, with all its tries. It must be positive; without this option it is
-// DefaultTimeout. A call ends earlier if its context does. For a longer timeout of single calls see [WithCallTimeout].
+// WithTimeout sets how long each call waits for the nodes, with all its tries. It must be positive; the default is
+// DefaultTimeout. For a longer timeout of single calls see [WithCallTimeout].
+//
+// Time that the call loses in this process doesn't count: while the process is short of CPU time or paused, or while the
+// call waits behind others of its key. That extends a call to one second at most, and never beyond the deadline of its
+// context. So for a hard limit below one second, give the context a deadline.
 func WithTimeout(d time.Duration) Option { return func(o *options) { o.timeout = d } }
 
 // WithPolicy sets what becomes of requests that the limiter does not decide. Without this option they fail:
@@ -100,12 +106,16 @@ func WithLogger(l *slog.Logger) Option {
 	}
 }
 
-// WithoutDenyCache sends every check to the limiter.
+// WithoutDenyCache sends every call to the limiter, and remembers no denial.
 //
-// Without this option the client remembers that a key has nothing left, and gives the same answer ([Decision].Cached)
-// to further checks of the same key and tier that cost 1 or 0, until a unit is free. About once a second one of these
-// checks is sent to the limiter. So a flood on such a key costs the limiter one call a second, whatever the number of
-// callers. Checks of a larger cost are always sent.
+// Without this option the client remembers that a key has nothing left, and repeats that denial ([Decision].Cached) until a
+// unit is free. About once a second one call is sent to the limiter, so a flood on such a key costs the limiter one call a
+// second, whatever the number of callers. This applies to checks of the same tier that cost 1 or 0, and, if a request window
+// is empty, to CheckAll, runs and reservations. An Acquire that may join a run is always sent.
+//
+// If a call gets no decision, a remembered denial takes the place of the fail policy until its wait is over. It then covers
+// every request of the tier that needs at least as much of the same limit. Up to 65,536 denials are kept, by hashes of
+// their keys.
 func WithoutDenyCache() Option { return func(o *options) { o.denials = false } }
 
 // WithTLS encrypts the connections to the nodes, which are plain text otherwise. Each node's certificate must be valid

@@ -13,6 +13,7 @@ import (
 	"google.golang.org/grpc/codes"
 
 	"github.com/overten/sluice/internal/throttle"
+	"github.com/overten/sluice/limiter/contract"
 )
 
 // A Policy says what becomes of a request if the limiter does not decide: no node answers in time, or those that answer
@@ -26,6 +27,10 @@ import (
 // While no node answers, the client finds by itself what each node would refuse, such as an empty key or limits that cannot
 // be read. It does not know the limiter's policy: a tier or a meter that is not there passes then, and so do limits that the
 // policy does not allow.
+//
+// The policy doesn't apply to a key that is known to be over its limit, which stays denied until its wait is over (see
+// [WithoutDenyCache]). Nor does a call pass that timed out in a queue of this client while the nodes were answering.
+// [WithAllowance] limits how many other requests pass.
 //
 // A context whose deadline passes during the call follows the policy. If clients of your API can choose that deadline,
 // do not serve the request once its context has ended.
@@ -58,20 +63,46 @@ func (p Policy) String() string {
 	return fmt.Sprintf("Policy(%d)", int(p))
 }
 
-// applyPolicy returns nil if the fail policy lets a request or run pass, and otherwise the error for its caller. Its call
-// was made at asked, with the caller's context ctx, and has failed with e, which must not be nil. refusal is the error with
-// which each node would refuse the request, or nil: if e is an outage, refusal is returned in its place under every policy, and
-// so is an error about wrong metadata in ctx. An e that is no outage, or whose caller abandoned the call, is returned as it is.
-// applyPolicy logs nothing: the caller calls noteOutcome.
-func (c *Client) applyPolicy(ctx context.Context, asked time.Time, e, refusal *Error) error {
+// A call that has failed goes through three steps, until one has a result:
+//
+//  1. unlessOutage returns errors that the caller must get under every policy.
+//  2. lastingDenial denies a key that is known to be over its limit.
+//  3. applyPolicy lets the request pass, or returns the error.
+
+// unlessOutage returns nil if a call failed only because it got no decision, and otherwise the
+// error for its caller. The call was made at asked and has failed with e. refusal is the error with
+// which every node would reject the request, or nil.
+func (c *Client) unlessOutage(ctx context.Context, asked time.Time, e, refusal *Error) error {
 	if !c.isOutage(ctx, e) || isAbandoned(ctx, asked) {
 		return e
 	}
 	if wrong := cmp.Or(refusal, checkMetadata(ctx)); wrong != nil {
 		return wrong
 	}
-	if c.policy == FailClosed {
+	return nil
+}
+
+// lastingDenial returns the remembered denial that takes the place of e, the error of a call for r.
+func (c *Client) lastingDenial(r *CheckRequest, e *Error, now time.Time) (Decision, bool) {
+	if errors.Is(e, ErrClosed) && c.policy == FailClosed {
+		return Decision{}, false
+	}
+	return c.denials.findLasting(r, now)
+}
+
+// applyPolicy returns nil if a request of key, whose call failed with e, passes without a decision.
+// It counts the request against the allowance.
+func (c *Client) applyPolicy(key string, e *Error) error {
+	if c.policy == FailClosed || e.queued {
 		return e
+	}
+	if !c.allowances.take(key) {
+		over := *e
+		over.Message += "; the allowance for requests without a decision is used up"
+		if !undecided(e.GRPC) { // FailOpenRefused treats a refusal as an outage
+			over.Code, over.GRPC = contract.ServiceUnavailable, codes.Unavailable
+		}
+		return &over
 	}
 	return nil
 }
@@ -101,6 +132,8 @@ func isAbandoned(ctx context.Context, asked time.Time) bool {
 // client needs.
 func (c *Client) noteOutcome(ctx context.Context, asked time.Time, e *Error) {
 	switch outage := e != nil && c.isOutage(ctx, e); {
+	case e != nil && e.queued:
+		c.outage.noteQueued(time.Now(), e)
 	case e == nil || !outage && !e.unsendable:
 		c.outage.noteDecided()
 	case outage && !isAbandoned(ctx, asked):
@@ -120,6 +153,7 @@ type outage struct {
 
 	logged atomic.Bool // the last log line says that the limiter does not decide
 	lines  throttle.Throttle
+	queued throttle.Throttle // of the lines about calls that a queue has rejected
 
 	mu        sync.Mutex // guards the rest, and changes of logged
 	undecided int        // calls since the last log line that says that the limiter decides
@@ -131,6 +165,16 @@ type outage struct {
 func (o *outage) noteUndecided(now time.Time, e *Error) {
 	if o.logBegin(now, e) {
 		o.observers.outage(e)
+	}
+}
+
+// queuedLogPause is the least time between two log lines about calls that a queue has rejected.
+const queuedLogPause = 10 * time.Second
+
+// noteQueued logs that a call didn't get through a queue of this client. That is no outage.
+func (o *outage) noteQueued(now time.Time, e *Error) {
+	if o.queued.Due(now, queuedLogPause) {
+		o.log.Warn("calls arrive faster than the limiter decides them, so some are rejected", "error", e)
 	}
 }
 

@@ -58,7 +58,8 @@ func (c *Client) Ready(ctx context.Context) error {
 // accepts the client, and otherwise the node's error. If no node answers, each is asked once, and the error is that of
 // the last. It blocks for timeout at most.
 func (c *Client) askAnyNode(ctx context.Context, timeout time.Duration) *Error {
-	r := route{partition: anywhere, timeout: timeout, once: true}
+	r := c.routeTo(ctx, anywhere, timeout)
+	r.once = true
 	_, e := invoke(ctx, c, r, sluicev1.RateLimiterServiceClient.CheckBatch, new(sluicev1.CheckBatchRequest))
 	return e
 }

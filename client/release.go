@@ -77,9 +77,9 @@ func (s *slot) release(ctx context.Context, timeout time.Duration) *Error {
 // without renewals.mu.
 func (s *slot) sendRelease(ctx context.Context, timeout time.Duration, cost *uint32, used Meters) *Error {
 	req := &sluicev1.ReleaseRequest{LeaseId: s.id, Cost: cost, Meters: used.proto()}
-	res, e := invoke(ctx, s.client, route{partition: s.partition, timeout: timeout}, sluicev1.RateLimiterServiceClient.Release, req)
+	res, e := invoke(ctx, s.client, s.client.routeTo(ctx, s.partition, timeout), sluicev1.RateLimiterServiceClient.Release, req)
 	if res.GetSettled() || res.GetMetersSettled() {
-		s.client.denials.outdate(s.key)
+		s.client.denials.noteSettled(s.key, res.GetSettled() && (s.reserved == nil || unitsOf(cost, 0) < uint64(*s.reserved)))
 	}
 	switch {
 	case e != nil && e.GRPC != codes.FailedPrecondition:
@@ -98,7 +98,7 @@ func (s *slot) sendRelease(ctx context.Context, timeout time.Duration, cost *uin
 func (s *slot) renewOnceLocked() func(ctx context.Context, timeout time.Duration) *Error {
 	req := renewRequestLocked([]*slot{s})
 	return func(ctx context.Context, timeout time.Duration) *Error {
-		res, e := s.client.sendRenewals(ctx, route{partition: s.partition, timeout: timeout}, req)
+		res, e := s.client.sendRenewals(ctx, s.client.routeTo(ctx, s.partition, timeout), req)
 		_, e = readRenewal(res, 0, time.Now(), e)
 		return e
 	}
@@ -161,19 +161,25 @@ func (c *Client) awaitCall(ctx context.Context, call *lastCall) error {
 // shorten the wait. It returns one error for each call that has failed or is not done. The error of the latter is
 // ErrUndecided (errors.Is), and such a call continues. No call may be nil. Call it without c.renewals.mu.
 func (c *Client) awaitCalls(ctx context.Context, calls ...*lastCall) (errs []error) {
-	timer := time.NewTimer(c.timeoutOf(ctx))
-	defer timer.Stop()
+	limit := c.newTimeLimit(context.Background(), time.Now(), c.timeoutOf(ctx))
 	for _, call := range calls {
-		select {
-		case <-call.done:
-		case <-timer.C:
-			timer.Reset(0) // for the next calls
-		}
+		call.wait(&limit)
 		if err := call.result(); err != nil {
 			errs = append(errs, err)
 		}
 	}
 	return errs
+}
+
+// wait blocks until the call is done or limit has passed.
+func (call *lastCall) wait(limit *timeLimit) {
+	for left := limit.left(time.Now()); left > 0; left = limit.left(time.Now()) {
+		select {
+		case <-call.done:
+			return
+		case <-time.After(left):
+		}
+	}
 }
 
 // result returns the error of a call that is done, and otherwise an error that is ErrUndecided. It does not wait.

@@ -217,7 +217,9 @@ func (c *Client) renewLeases() {
 		c.reportLost(lost)
 		if len(due) > 0 {
 			askHolders(c.topology.Load(), due, func(s *slot) int { return s.partition }, func(part []*slot, partition int) {
-				c.renew(part, route{partition: partition, timeout: timeout, once: true})
+				r := c.routeTo(c.background, partition, timeout)
+				r.once = true
+				c.renew(part, r)
 			})
 			continue
 		}

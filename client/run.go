@@ -34,9 +34,11 @@ type RunRequest struct {
 // must release its Lease when it ends: the end of ctx does not release it. [Client.Run] does that for you. If Granted
 // is false and the error is nil, the run was denied.
 //
-// The error is ErrRunning (errors.Is) if the run is going on already, or another call for it is under way. Otherwise it
-// is as in [Client.Check]. After an error there is nothing to release: if the limiter granted a slot and its answer was
-// lost, the client frees that slot in the background.
+// The error is ErrRunning (errors.Is) if the run is going on already, or another call for it is under way; but a key with
+// nothing left may get its remembered denial instead. Other errors are as in [Client.Check].
+//
+// After an error there is nothing to release: if the limiter granted a slot and its answer was lost, the client frees that
+// slot in the background.
 //
 // If the limiter does not decide, the client's [Policy] may let the run start without a slot. The Lease is nil then,
 // and its methods do nothing.

@@ -63,6 +63,7 @@ func (c *Client) Close() error {
 	c.tasks.Wait()
 	c.giveUp()
 	c.over.Store(true)
+	c.delays.close()
 	return c.closeConnections()
 }
 

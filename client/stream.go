@@ -50,7 +50,7 @@ func newStream(n *node) *stream {
 	return &stream{node: n, wake: make(chan struct{}, 1), proceed: make(chan struct{}, 1), sent: map[uint64]*message{}}
 }
 
-// add queues t and returns true. The fields call, begun, due and deadline of t must be set. add locks s.mu, and does not wait.
+// add queues t and returns true. The fields call, begun and due of t must be set. add locks s.mu, and does not wait.
 // The answer arrives as a report in t.call.reports. If there is none by t.due, or the call's context ends, a report without an
 // answer wakes the caller, unless t.awake is set. If the queue is full, t gets an error at once, and the result is true too. If
 // the stream has retired or ended, add returns false and does nothing: t needs another stream.
@@ -68,7 +68,9 @@ func (s *stream) add(t *try) bool {
 		s.queued = m
 	case len(m.tries) == maxChecksPerMessage:
 		s.mu.Unlock()
-		t.send(report{node: s.node, err: errUnavailable("too many calls wait for the connection"), broken: true})
+		full := errUnavailable("too many calls wait for the connection")
+		full.queued = true
+		t.send(report{node: s.node, err: full, broken: true})
 		return true
 	case t.due.Before(m.timerAt):
 		m.timerAt = t.due
@@ -173,7 +175,7 @@ func (s *stream) checkTimes(m *message) {
 		if t == nil {
 			continue
 		}
-		over := !now.Before(t.deadline) || t.call.ctx.Err() != nil
+		over := t.call.ended.Load() || t.call.ctx.Err() != nil
 		if !t.awake && (over || !now.Before(t.due)) {
 			t.awake = true
 			t.send(report{node: s.node})
@@ -183,7 +185,6 @@ func (s *stream) checkTimes(m *message) {
 			continue
 		}
 		waiting = true
-		m.timerAt = earlier(m.timerAt, t.deadline)
 		if !t.awake {
 			m.timerAt = earlier(m.timerAt, t.due)
 		}

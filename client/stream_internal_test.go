@@ -10,9 +10,9 @@ import (
 func TestLateTimerStillSendsAReport(t *testing.T) {
 	n := &node{born: time.Now().Add(-time.Hour)}
 	n.noteAnswer(time.Now())
-	p := &pendingCall{reports: make(chan *report, reportsBuffered)}
+	p := &pendingCall{ctx: t.Context(), reports: make(chan *report, reportsBuffered)}
 	begun := time.Now().Add(-time.Second)
-	late := &try{call: p, begun: begun, due: begun.Add(40 * time.Millisecond), deadline: begun.Add(50 * time.Millisecond)}
+	late := &try{call: p, begun: begun, due: begun.Add(40 * time.Millisecond)}
 	m := &message{tries: []*try{late}, timer: time.NewTimer(time.Hour)}
 	newStream(n).checkTimes(m)
 	select {

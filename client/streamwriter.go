@@ -134,23 +134,23 @@ func (s *stream) fill(req *streamRequest) (last bool) {
 	if m == nil {
 		return s.closed
 	}
-	var deadline time.Time // the latest
+	now, left := time.Now(), time.Millisecond // the longest that a caller waits
 	tries := m.tries[:0]
 	for _, t := range m.tries {
-		if t == nil {
+		if t == nil || t.call.ended.Load() {
 			continue
 		}
 		tries = append(tries, t)
 		req.checks = append(req.checks, t.call.check)
-		if t.deadline.After(deadline) {
-			deadline = t.deadline
-		}
+		left = max(left, t.call.limit.left(now))
 	}
-	m.tries = tries
+	if m.tries = tries; len(tries) == 0 {
+		return s.closed // its timer finds that nobody waits
+	}
 	s.lastSent++
 	m.sequence = s.lastSent
 	s.sent[m.sequence] = m
 	req.sequence = m.sequence
-	req.timeoutMs = uint32(min(max(time.Until(deadline), time.Millisecond), maxBatchTimeout).Milliseconds())
+	req.timeoutMs = uint32(min(left, maxBatchTimeout).Milliseconds())
 	return s.closed
 }

@@ -25,14 +25,14 @@ const (
 
 // A try is one attempt of a pendingCall, at one node.
 type try struct {
-	call     *pendingCall
-	node     *node
-	begun    time.Time
-	due      time.Time // when another node is asked too, unless this one answers other calls
-	deadline time.Time // the call's
-	overdue  bool      // the caller has found that it is; only the caller uses this
-	awake    bool      // the caller has a timer of its own, so that a stream need not wake it; the stream's mu guards this
-	decided  report    // memory for the decision that ends a try by a stream, so that nothing is allocated
+	call    *pendingCall
+	node    *node
+	begun   time.Time
+	due     time.Time     // when another node is asked too, unless this one answers other calls
+	delay   time.Duration // of the call when the try began
+	overdue bool          // the caller has found that it is; only the caller uses this
+	awake   bool          // the caller has a timer of its own, so that a stream need not wake it; the stream's mu guards this
+	decided report        // memory for the decision that ends a try by a stream, so that nothing is allocated
 }
 
 // A report is what a try sends to the waiting caller. With one of decision, res and err it is the answer, which ends the
@@ -72,19 +72,23 @@ func (t *try) sendDecision(n *node, d *Decision) {
 }
 
 // overdueAt returns when another node is asked too, as far as is known now: at t.due, or later if the node has answered
-// other calls since the try began. That is never after the call's deadline.
+// other calls since the try began, or this process was delayed. That is never after the call's deadline.
 func (t *try) overdueAt() time.Time {
+	due := t.due
 	if t.node.answeredSince(t.begun) {
-		return earlier(t.begun.Add(maxTry+t.call.work), t.deadline)
+		due = t.begun.Add(maxTry + t.call.work)
 	}
-	return t.due
+	return earlier(due.Add(t.lost()), t.call.deadline)
 }
+
+// lost returns how long this process has been delayed since the try began. The node is not to blame for that time.
+func (t *try) lost() time.Duration { return t.call.delay - t.delay }
 
 // setOverdue notes that the node has not answered by now, and counts a miss of it, unless it answers other calls or had less
 // than minTry. Call it once for each try at most.
 func (t *try) setOverdue(now time.Time) {
 	t.overdue = true
-	if now.Sub(t.begun) >= minTry && !t.node.answeredSince(t.begun) {
+	if now.Sub(t.begun)-t.lost() >= minTry && !t.node.answeredSince(t.begun) {
 		t.node.countMiss(now)
 	}
 }
@@ -105,14 +109,14 @@ func (p *pendingCall) startTry(now time.Time) bool {
 		t = &try{awake: true}
 		p.observeRetry()
 	}
-	t.call, t.node, t.begun, t.due, t.deadline = p, n, now, p.dueOf(top, n, now), p.deadline
+	t.call, t.node, t.begun, t.due, t.delay = p, n, now, p.dueOf(top, n, now), p.delay
 	p.waitingFor, p.needsTry = append(p.waitingFor, t), false
 	if p.method == nil && !p.unary && !n.noStream.Load() {
 		n.enqueue(t, top.streamsPerNode())
 		return true
 	}
 	if p.unaryCtx == nil {
-		p.unaryCtx, p.cancel = context.WithDeadline(p.ctx, p.deadline)
+		p.unaryCtx, p.cancel = context.WithCancelCause(p.ctx)
 	}
 	go p.askUnary(t)
 	return true
@@ -138,16 +142,17 @@ func (p *pendingCall) dueOf(top *topology, n *node, now time.Time) time.Time {
 func (p *pendingCall) askUnary(t *try) {
 	n := t.node
 	r := report{node: n}
+	ctx := advisoryDeadline{p.unaryCtx, p.limit.deadline(time.Now())}
 	if p.method != nil {
-		r.res, r.err = p.method(p.unaryCtx, n)
+		r.res, r.err = p.method(ctx, n)
 	} else {
-		r.decision, r.err = checkUnary(p.unaryCtx, n, p.check.CheckRequest)
+		r.decision, r.err = checkUnary(ctx, n, p.check.CheckRequest)
 	}
 	if r.err == nil || !undecided(r.err.GRPC) && !r.err.unsendable {
 		n.noteAnswer(time.Now())
 	}
 	if r.err != nil {
-		r.err = p.explain(r.err)
+		r.err = t.explain(r.err)
 		r.res = nil // the method may return a typed nil beside its error
 		r.broken = r.err.GRPC == codes.Unavailable && !r.err.sent
 	}

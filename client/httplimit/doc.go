@@ -44,9 +44,10 @@
 //
 // # In an outage
 //
-// If the limiter does not decide, the fail policy of the client counts: under client.FailOpen the request passes, under
-// client.FailClosed, the default, it is answered with 503. A request whose own deadline has passed by then always gets
-// 503.
+// If the limiter does not decide, the client's fail policy applies: under client.FailClosed, the default, the request gets
+// 503, and under client.FailOpen it passes. To limit how many pass for each key, create the client with
+// client.WithAllowance; further requests get 503. A request whose own deadline has passed always gets 503, and a key that
+// is known to be over its limit keeps getting 429.
 //
 // # Other gateways
 //

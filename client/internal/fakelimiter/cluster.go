@@ -92,14 +92,15 @@ func (c *Cluster) start(t testing.TB, listeners []net.Listener, address func(int
 func (n *Node) name() string { return fmt.Sprintf("node-%d", n.index) }
 
 // DialOption returns the option that clients of a Cluster in memory need.
-func (c *Cluster) DialOption() grpc.DialOption {
-	return grpc.WithContextDialer(func(ctx context.Context, address string) (net.Conn, error) {
-		l := c.memory[address]
-		if l == nil {
-			return nil, errors.New("connection refused")
-		}
-		return l.DialContext(ctx)
-	})
+func (c *Cluster) DialOption() grpc.DialOption { return grpc.WithContextDialer(c.DialNode) }
+
+// DialNode returns a new connection to a node of a Cluster in memory.
+func (c *Cluster) DialNode(ctx context.Context, address string) (net.Conn, error) {
+	l := c.memory[address]
+	if l == nil {
+		return nil, errors.New("connection refused")
+	}
+	return l.DialContext(ctx)
 }
 
 // Target returns the addresses of the nodes with these indexes, as a client's target; of all nodes if there are no

@@ -1,0 +1,27 @@
+package client
+
+import "time"
+
+// DelayProbes makes c find that its process is late by d() at each probe. Call it before c's first call.
+func DelayProbes(c *Client, d func() time.Duration) { c.delays.probe = func() { time.Sleep(d()) } }
+
+// CallsInFlightPerKey is how many calls of one key are sent at a time.
+const CallsInFlightPerKey = sharedSlots + ownSlots
+
+// QueuedKeys returns how many keys have a queue.
+func QueuedKeys(c *Client) int {
+	c.queues.mu.Lock()
+	defer c.queues.mu.Unlock()
+	return len(c.queues.queues)
+}
+
+// StreamQueues is how many checks can wait for the streams of a single node.
+const StreamQueues = maxStreams * maxChecksPerMessage
+
+// StallStreams gives the first node streams that send nothing.
+func StallStreams(c *Client) {
+	n := c.seeds[0]
+	for i := range n.streams {
+		n.streams[i].Store(newStream(n))
+	}
+}

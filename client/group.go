@@ -1,0 +1,213 @@
+package client
+
+import (
+	"context"
+	"encoding/binary"
+	"hash/maphash"
+	"slices"
+	"time"
+
+	"github.com/overten/sluice/limiter/contract"
+)
+
+// A group is the requests of a call of CheckAll, Acquire or AcquireAll, which all pass or all fail.
+// These calls share their way through remembered denials, the key's queue and the fail policy. The
+// answer to CheckAll is an AllGrant without leases here.
+type group struct {
+	// checks has what each request needs of its key's limits. For a run that needs no units,
+	// takes[i] is slotOnly and only the key and tier count.
+	checks []CheckRequest
+	takes  []taking
+	// repeatable says that a remembered denial may answer the call without asking a node.
+	repeatable bool
+	// refusal is the error with which every node would reject the call, or nil.
+	refusal *Error
+}
+
+// A taking says what a request of a group takes.
+type taking byte
+
+const (
+	unitsOnly taking = iota
+	reservation
+	slotAndUnits
+	slotOnly
+)
+
+// decideGroup returns a remembered denial, the answer that ask gets from the nodes, or what the
+// fail policy says. asked is when the caller made the call, and the timeout begins now.
+func (c *Client) decideGroup(ctx context.Context, g *group, asked time.Time, ask func(route) (AllGrant, *Error)) (AllGrant, error) {
+	r := c.routeTo(ctx, c.topology.Load().partition(g.checks[0].Key), c.timeoutOf(ctx))
+	var answer AllGrant
+	if ctx.Err() == nil {
+		find := func(now time.Time) *denial { return c.denials.findGroup(g, now) }
+		denied, probe, now := awaitProbe(ctx, find, &r.limit)
+		if denied != nil {
+			return denied.groupAt(now), nil
+		}
+		if probe != nil {
+			defer func() {
+				d := answer.Tightest().Decision
+				d.Allowed = answer.Granted
+				c.denials.endProbe(probe, &d, now, time.Now())
+			}()
+		}
+	}
+	answer, e := c.askInTurn(ctx, g, r, ask)
+	if e == nil {
+		return answer, nil
+	}
+	c.noteOutcome(ctx, asked, e)
+	return c.failGroup(ctx, g, asked, e)
+}
+
+// askInTurn calls ask when it is the turn of the first key, and updates the remembered denials.
+func (c *Client) askInTurn(ctx context.Context, g *group, r route, ask func(route) (AllGrant, *Error)) (AllGrant, *Error) {
+	t, e := c.queues.enter(ctx, g.checks[0].Key, &r.limit)
+	if e != nil {
+		return AllGrant{}, e
+	}
+	sent := time.Now()
+	if t.waited {
+		if denied := c.denials.findGroup(g, sent); denied.isFresh(sent) {
+			c.queues.giveBack(t)
+			return denied.groupAt(sent), nil
+		}
+	}
+	answer, e := ask(r)
+	for i := range g.checks {
+		if g.takes[i] != slotOnly && (answer.Granted || e != nil && e.sent) {
+			c.denials.noteCounted(g.checks[i].Key, sent)
+		}
+		if g.takes[i] != slotOnly && e == nil {
+			c.denials.updateLasting(&g.checks[i], &answer.Each[i].Decision, sent)
+		}
+	}
+	if e == nil {
+		c.outage.noteDecided()
+		c.denials.rememberGroup(g, answer, sent)
+	}
+	return answer, c.queues.leave(t, r.limit.begun, e)
+}
+
+// failGroup returns what the caller gets of a call that has failed with e.
+func (c *Client) failGroup(ctx context.Context, g *group, asked time.Time, e *Error) (AllGrant, error) {
+	if err := c.unlessOutage(ctx, asked, e, g.refusal); err != nil {
+		return AllGrant{}, err
+	}
+	now := time.Now()
+	denied := AllGrant{Each: make([]Grant, len(g.checks))}
+	for i := range g.checks {
+		if d, ok := c.lastingDenial(&g.checks[i], e, now); ok && g.takes[i] != slotOnly {
+			denied.Each[i], denied.RetryAfter = grantOf(d), max(denied.RetryAfter, d.RetryAfter)
+		}
+	}
+	if denied.RetryAfter > 0 {
+		c.denials.rememberGroup(g, denied, now)
+		return denied, nil
+	}
+	if err := c.applyPolicy(g.checks[0].Key, e); err != nil {
+		return AllGrant{}, err
+	}
+	return AllGrant{Granted: true, Each: slices.Repeat([]Grant{{Granted: true}}, len(g.checks))}, nil
+}
+
+// grantOf returns a grant without a slot that says what d does.
+func grantOf(d Decision) Grant {
+	return Grant{Granted: d.Allowed, RetryAfter: d.RetryAfter, Reason: d.Reason, Exactness: d.Exactness, Decision: d}
+}
+
+// groupSubject returns what calls must have in common to get the same denial: their keys, tiers,
+// costs and the names of their meters. The meters' units are left out, because they differ for each
+// request to a model, and don't matter while a request window is empty.
+func (d *denials) groupSubject(g *group) subject {
+	var h maphash.Hash
+	h.SetSeed(d.seed)
+	write := func(s string) {
+		_, _ = h.WriteString(s)
+		_ = h.WriteByte(0xff) // no UTF-8 has this byte
+	}
+	for i := range g.checks {
+		r := &g.checks[i]
+		var numbers [5]byte
+		binary.BigEndian.PutUint32(numbers[:], r.unitsNeeded(""))
+		numbers[4] = byte(g.takes[i])
+		_, _ = h.Write(numbers[:])
+		write(r.Key)
+		write(r.tier())
+		for name := range r.Meters.All() {
+			write(name)
+		}
+		write("")
+	}
+	return subject{group: h.Sum64() | 1}
+}
+
+// findGroup is as find for a group. Its denial is kept under the key whose window is empty.
+func (d *denials) findGroup(g *group, now time.Time) *denial {
+	if d.isEmpty(now) || !g.repeatable {
+		return nil
+	}
+	about := d.groupSubject(g)
+	for i := range g.checks {
+		if e := d.lookUp(g.checks[i].Key, about, now); e != nil && !g.exceedsAMeter(e.group) {
+			return e
+		}
+	}
+	return nil
+}
+
+// exceedsAMeter reports whether g asks for more of a meter than its limit, according to an earlier
+// answer. No wait helps such a call, which only a node can say.
+func (g *group) exceedsAMeter(earlier AllGrant) bool {
+	for i := range earlier.Each {
+		for name, units := range g.checks[i].Meters.All() {
+			if limit := earlier.Each[i].Decision.Meters[name].Limit; limit > 0 && units > limit {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// rememberGroup keeps answer for repeating if an empty request window causes its longest wait. The
+// call was sent at asked.
+func (d *denials) rememberGroup(g *group, answer AllGrant, asked time.Time) {
+	if d == nil || answer.Granted || !g.repeatable {
+		return
+	}
+	tightest, shortest := 0, answer.RetryAfter
+	for i, one := range answer.Each {
+		if one.standing().isTighterThan(answer.Each[tightest].standing()) {
+			tightest = i
+		}
+		if one.RetryAfter > 0 {
+			shortest = min(shortest, one.RetryAfter)
+		}
+	}
+	denial := answer.Each[tightest].Decision
+	byWindows := denial.DeniedBy == "" || denial.DeniedBy == contract.Requests
+	if !denial.isRememberable() || denial.Remaining > 0 || !byWindows {
+		return
+	}
+	now := time.Now()
+	e := newDenial(d.hash(g.checks[tightest].Key), d.groupSubject(g), Decision{RetryAfter: min(shortest, denial.RetryAfter)}, asked, now)
+	e.group = answer.aged(0)
+	d.storeUnlessChanged(e, asked)
+}
+
+// groupAt returns the remembered answer to a group, with the waits that are left at now.
+func (e *denial) groupAt(now time.Time) AllGrant {
+	return e.group.aged(e.decision.RetryAfter - e.waitAt(now))
+}
+
+// aged returns a deep copy of a denial, marked as cached and with all waits shorter by passed.
+func (g AllGrant) aged(passed time.Duration) AllGrant {
+	g.RetryAfter, g.Each = g.RetryAfter-passed, slices.Clone(g.Each)
+	for i := range g.Each {
+		one, d := &g.Each[i], &g.Each[i].Decision
+		one.RetryAfter, d.RetryAfter, d.Cached = max(0, one.RetryAfter-passed), max(0, d.RetryAfter-passed), d.Decided()
+		d.age(passed)
+	}
+	return g
+}

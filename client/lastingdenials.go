@@ -1,0 +1,182 @@
+package client
+
+import (
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/overten/sluice/limiter/contract"
+)
+
+// A lastingDenial records that one limit of a key has no room for so many units until its wait is
+// over. It stands in for a missing decision, so that an outage doesn't free a key that is known to
+// be over its limit. It is never used instead of calling a node.
+//
+// It covers every request of the same tier that needs at least as many units of that limit,
+// whatever else the request needs. Other requests can only make the wait longer. It is dropped when
+// this client learns that there is room again, as after a reset or a settlement.
+type lastingDenial struct {
+	deniedAnswer
+	key   uint64 // its hash
+	tier  string
+	meter string // empty for the tier's request windows
+	units uint32
+	known time.Time // when the decision arrived
+}
+
+type lastingSet [denialWays]atomic.Pointer[lastingDenial]
+
+// unitsNeeded returns how many units must be free in a meter for r to pass, or in the request
+// windows if meter is empty. It returns 0 if r doesn't depend on that limit.
+func (r *CheckRequest) unitsNeeded(meter string) uint32 {
+	if meter == "" {
+		if r.leavesWindowsOut() {
+			return 0
+		}
+		return max(1, uint32(unitsOf(r.Cost, 1)))
+	}
+	for name, units := range r.Meters.All() {
+		if name == meter {
+			return max(1, units)
+		}
+	}
+	return 0
+}
+
+func (r *CheckRequest) leavesWindowsOut() bool {
+	return !r.Meters.isNone() && r.Cost != nil && *r.Cost == 0
+}
+
+// covers reports whether e denies r, a request of e's key.
+func (e *lastingDenial) covers(r *CheckRequest) bool {
+	return e.tier == r.tier() && r.unitsNeeded(e.meter) >= e.units
+}
+
+// isRefutedBy reports whether d, the decision about r, shows that e's limit has room.
+func (e *lastingDenial) isRefutedBy(r *CheckRequest, d *Decision) bool {
+	left := d.Remaining
+	if e.meter != "" {
+		left = d.Meters[e.meter].Remaining
+	}
+	return d.Allowed && e.covers(r) || left >= e.units && e.tier == r.tier()
+}
+
+// replaces reports whether e is a newer version of old. A denial of a larger cost doesn't replace
+// that of a single unit, which covers more requests.
+func (e *lastingDenial) replaces(old *lastingDenial) bool {
+	return e.key == old.key && e.tier == old.tier && e.meter == old.meter && (e.units == 1) == (old.units == 1)
+}
+
+// findLasting returns the denial that r gets if no node decides it: of those that cover r, the one
+// with the longest wait.
+func (d *denials) findLasting(r *CheckRequest, now time.Time) (Decision, bool) {
+	if !d.hasLasting(now) {
+		return Decision{}, false
+	}
+	var longest *lastingDenial
+	key := d.hash(r.Key)
+	set := &d.lasting[key%denialSets]
+	for i := range set {
+		e := set[i].Load()
+		if e != nil && e.key == key && now.Before(e.passesAt) && e.covers(r) && (longest == nil || e.passesAt.After(longest.passesAt)) {
+			longest = e
+		}
+	}
+	if longest == nil {
+		return Decision{}, false
+	}
+	out := longest.at(now)
+	if longest.meter == "" && !r.Meters.isNone() {
+		out.DeniedBy = contract.Requests
+	}
+	return out, true
+}
+
+func (d *denials) hasLasting(now time.Time) bool {
+	return d != nil && int64(now.Sub(d.born)) < d.lastingUntil.Load()
+}
+
+// updateLasting takes note of out, a node's decision about r in a call that began at asked.
+func (d *denials) updateLasting(r *CheckRequest, out *Decision, asked time.Time) {
+	if d.hasLasting(asked) {
+		// Responses are handled in any order, so only a later call can refute a denial.
+		d.dropLasting(d.hash(r.Key), func(e *lastingDenial) bool { return !asked.Before(e.known) && e.isRefutedBy(r, out) })
+	}
+	if d == nil || out.Reason != RateLimited || out.Allowed {
+		return
+	}
+	denial := Decision{Limit: out.Limit, Remaining: out.Remaining, Reset: out.Reset, Reason: RateLimited, Exactness: out.Exactness}
+	denial.RetryAfter = out.windowsWait()
+	d.storeLasting(r, "", denial)
+	for name, m := range out.Meters {
+		if m.Reason == RateLimited && m.Reserved == 0 { // reserved units may come back at any moment
+			denial.RetryAfter, denial.DeniedBy, denial.Meters = m.RetryAfter, name, map[string]MeterState{name: m}
+			denial.age(0) // the caller keeps m.Windows
+			d.storeLasting(r, name, denial)
+		}
+	}
+}
+
+// windowsWait returns how long the request windows alone make a rate-limited request wait.
+func (d *Decision) windowsWait() (wait time.Duration) {
+	if d.DeniedBy == "" || d.DeniedBy == contract.Requests {
+		return d.RetryAfter
+	}
+	for _, w := range d.Windows {
+		wait = max(wait, w.RetryAfter)
+	}
+	return wait
+}
+
+// storeLasting remembers that a meter, or the request windows, denied r. If the key's set is full,
+// the denial that was confirmed longest ago makes room.
+func (d *denials) storeLasting(r *CheckRequest, meter string, denial Decision) {
+	units := r.unitsNeeded(meter)
+	if units == 0 || denial.RetryAfter <= 0 || denial.RetryAfter == pendingWait {
+		return
+	}
+	now := time.Now()
+	e := &lastingDenial{
+		deniedAnswer: deniedAnswer{denial, now.Add(denial.RetryAfter)},
+		key:          d.hash(r.Key), tier: strings.Clone(r.tier()), meter: meter, units: units, known: now,
+	}
+	d.lasting[e.key%denialSets].placeFor(e).Store(e)
+	raise(&d.lastingUntil, int64(e.passesAt.Sub(d.born)))
+}
+
+func (s *lastingSet) placeFor(e *lastingDenial) (place *atomic.Pointer[lastingDenial]) {
+	var oldest time.Time // when the denial at place was confirmed; zero if the place is free
+	for i := range s {
+		old := s[i].Load()
+		if old != nil && e.replaces(old) {
+			return &s[i]
+		}
+		var known time.Time
+		if old != nil && e.known.Before(old.passesAt) {
+			known = old.known
+		}
+		if place == nil || known.Before(oldest) {
+			place, oldest = &s[i], known
+		}
+	}
+	return place
+}
+
+// dropLasting forgets the denials of the key with this hash for which pred is true.
+func (d *denials) dropLasting(key uint64, pred func(*lastingDenial) bool) {
+	set := &d.lasting[key%denialSets]
+	for i := range set {
+		if e := set[i].Load(); e != nil && e.key == key && pred(e) {
+			set[i].CompareAndSwap(e, nil)
+		}
+	}
+}
+
+// noteSettled takes note that the nodes have settled a lease of the key with this hash. refunded
+// says that its request windows got units back; its meters may have in any case.
+func (d *denials) noteSettled(key uint64, refunded bool) {
+	if d != nil {
+		d.outdate(key)
+		d.dropLasting(key, func(e *lastingDenial) bool { return refunded || e.meter != "" })
+	}
+}
