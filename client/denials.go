@@ -69,15 +69,20 @@ type denialSet [denialWays]atomic.Pointer[denial]
 //	 all callers │ one caller (the     │ one caller asks, the   │ forgotten
 //	 repeat it   │ probe) asks, the    │ others wait for its    │
 //	             │ others repeat it    │ answer                 │
+//
+// A probe that began before validUntil keeps the denial valid while it is in flight, up to graceUntil. In a busy process
+// it may take much longer than probeWait, and all callers of a flood would otherwise ask too.
 type denial struct {
 	key                 uint64 // hash of the key
 	about               subject
 	renewAt, validUntil time.Time
+	graceUntil          time.Time
 	deniedAnswer
 	group AllGrant // the answer if it is about a group; decision then has only the shortest wait
 
 	outdated atomic.Bool   // the units of the key may have changed since: it is no longer valid, whatever validUntil says
 	probing  atomic.Bool   // a caller asks the limiter again
+	timely   atomic.Bool   // that caller began before validUntil
 	probed   chan struct{} // closed when that caller has its answer; by then the denial is replaced or removed
 }
 
@@ -102,7 +107,9 @@ func subjectOf(r *CheckRequest) subject {
 func newDenials() *denials { return &denials{seed: maphash.MakeSeed(), born: time.Now()} }
 
 // isValid reports whether the limiter would still deny at now, with the same numbers. Only then may e be repeated.
-func (e *denial) isValid(now time.Time) bool { return now.Before(e.validUntil) && !e.outdated.Load() }
+func (e *denial) isValid(now time.Time) bool {
+	return (now.Before(e.validUntil) || e.timely.Load() && now.Before(e.graceUntil)) && !e.outdated.Load()
+}
 
 // isFresh reports whether a caller can repeat e at now without becoming its probe. e may be nil.
 func (e *denial) isFresh(now time.Time) bool {
@@ -248,6 +255,7 @@ func awaitProbe(ctx context.Context, find func(now time.Time) *denial, limit *ti
 		case now.Before(e.renewAt) && e.isValid(now):
 			return e, nil, now
 		case e.probing.CompareAndSwap(false, true):
+			e.timely.Store(now.Before(e.validUntil))
 			return nil, e, now
 		case e.isValid(now):
 			return e, nil, now
@@ -364,6 +372,7 @@ func newDenial(key uint64, about subject, d Decision, asked, now time.Time) *den
 	return &denial{
 		key: key, about: about, deniedAnswer: deniedAnswer{d, now.Add(d.RetryAfter)}, probed: make(chan struct{}), renewAt: now.Add(renewAfter),
 		validUntil: earlier(asked.Add(d.RetryAfter), now.Add(renewAfter+probeWait)),
+		graceUntil: earlier(asked.Add(d.RetryAfter), now.Add(renewAfter+maxExtendedTimeout)),
 	}
 }
 

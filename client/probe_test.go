@@ -56,6 +56,24 @@ func TestOneCallerRenewsADenial(t *testing.T) {
 	})
 }
 
+// A slow renewal doesn't send the flood to the limiter, unless the denial was already stale when it began.
+func TestDenialIsRepeatedDuringASlowRenewal(t *testing.T) {
+	for pause, want := range map[time.Duration]int{time.Second: 0, 1500 * time.Millisecond: 10} {
+		bubble(t, func(t *testing.T, limiter *fakelimiter.Limiter) {
+			c := slowClient(t, limiter, 400*time.Millisecond, client.WithTimeout(time.Second))
+			exhaust(t, c, "k")
+			pass(pause)
+			go callKinds["Check"].flood(t, c, "k", 1)
+			pass(300 * time.Millisecond)
+			before := len(limiter.Calls("Check"))
+			if got := callKinds["Check"].flood(t, c, "k", 10); got.denied != 10 || len(limiter.Calls("Check"))-before != want {
+				t.Errorf("after %v: %+v for %d calls, want %d", pause, got, len(limiter.Calls("Check"))-before, want)
+			}
+			pass(time.Second)
+		})
+	}
+}
+
 // When a denial has ended one caller asks the limiter, and its answer decides what the others do.
 func TestProbeAnswersForTheOthers(t *testing.T) {
 	const took = 10 * time.Millisecond
