@@ -219,16 +219,24 @@ func headersOf(r *envoyv1.HttpRequest) map[string]string {
 		}
 		return headers
 	}
+	var repeated map[string][]string
 	for _, h := range r.GetHeaderMap().GetHeaders() {
 		value := text(h.GetValue())
 		if value == "" {
 			value = string(h.GetRawValue())
 		}
 		name := strings.ToLower(text(h.GetKey()))
-		if before, ok := headers[name]; ok {
-			value = before + "," + value // in the other form Envoy does the same
+		if _, seen := headers[name]; !seen {
+			headers[name] = value
+			continue
 		}
-		headers[name] = value
+		if repeated == nil {
+			repeated = make(map[string][]string)
+		}
+		repeated[name] = append(repeated[name], value)
+	}
+	for name, values := range repeated {
+		headers[name] += "," + strings.Join(values, ",") // in the other form Envoy does the same
 	}
 	return headers
 }
