@@ -45,7 +45,7 @@ func TestAskForUsageChangesNothingElse(t *testing.T) {
 		`{"a":`:                                              "",
 		`[]`:                                                 "",
 	} {
-		if got := string(modelapi.AskForUsage([]byte(body))); got != want {
+		if got := askForUsage([]byte(body)); got != want {
 			t.Errorf("%s: %s, want %s", body, got, want)
 		}
 	}

@@ -3,7 +3,6 @@ package modelapi
 import (
 	"bytes"
 	"cmp"
-	"encoding/json"
 	"path"
 	"slices"
 )
@@ -103,47 +102,3 @@ func isFile(v *value) bool {
 func tokensOf(textBytes int64) int64 { return (textBytes + bytesPerToken - 1) / bytesPerToken }
 
 func bounded(tokens int64) uint32 { return uint32(min(tokens, MaxTokens)) }
-
-// AskForUsage returns a copy of a request's body in which stream_options.include_usage is true, and all other bytes are
-// the same. It returns nil if the body or its stream_options is no JSON object.
-func AskForUsage(body []byte) []byte {
-	return withMember(body, "stream_options", func(options []byte) []byte {
-		if options == nil || string(options) == "null" {
-			options = []byte("{}")
-		}
-		return withMember(options, "include_usage", func([]byte) []byte { return []byte("true") })
-	})
-}
-
-// withMember returns a copy of source, a JSON object, in which the top-level member name has the value that change returns.
-// change gets the present value as JSON, or nil if there is none; the member is then added at the end. All other bytes stay.
-// name must need no escapes. withMember returns nil if change does, or if source is no object.
-func withMember(source []byte, name string, change func([]byte) []byte) []byte {
-	d := json.NewDecoder(bytes.NewReader(source))
-	if first, _ := d.Token(); first != json.Delim('{') {
-		return nil
-	}
-	var old json.RawMessage
-	end, before := d.InputOffset(), `"`+name+`":`
-	for first := true; d.More(); first = false {
-		var member json.RawMessage
-		key, err := d.Token()
-		if err != nil || d.Decode(&member) != nil {
-			return nil
-		}
-		if first {
-			before = "," + before
-		}
-		if key == name {
-			old, before = member, ""
-		}
-		if key == name || old == nil {
-			end = d.InputOffset()
-		}
-	}
-	changed := change(old)
-	if changed == nil {
-		return nil
-	}
-	return slices.Concat(source[:int(end)-len(old)], []byte(before), changed, source[end:])
-}

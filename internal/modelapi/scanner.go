@@ -98,7 +98,9 @@ func (s *scanner) outsideString(c byte) {
 	case '{', '[':
 		s.endValue()
 		if s.isName = c == '{' && s.depth < maxDepth; s.isName {
-			s.visit(&value{path: s.path, kind: object})
+			s.kind = object
+			s.visit(&s.value)
+			s.kind = 0
 			s.objects |= 1 << s.depth
 			s.path = append(s.path, "")
 		}

@@ -272,7 +272,7 @@ func (b *builder) size(f field) int64 {
 		return 0
 	}
 	if f.Value.Kind == yaml.ScalarNode {
-		if n, ok := parseSize(f.Value.Value); ok {
+		if n, ok := ParseSize(f.Value.Value); ok {
 			return n
 		}
 	}

@@ -36,9 +36,9 @@ var sizeUnits = []struct {
 	{"B", 1}, {"", 1},
 }
 
-// parseSize reads a number of bytes, such as 10MiB, 500kB or 1048576. It returns false for anything else, for
+// ParseSize reads a number of bytes, such as 10MiB, 500kB or 1048576. It returns false for anything else, for
 // less than one byte, and for what does not fit into an int64.
-func parseSize(s string) (int64, bool) {
+func ParseSize(s string) (int64, bool) {
 	for _, u := range sizeUnits {
 		digits, ok := strings.CutSuffix(s, u.suffix)
 		if !ok {

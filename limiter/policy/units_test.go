@@ -45,13 +45,13 @@ func TestParseSize(t *testing.T) {
 		"500kB": 500_000, "10MB": 10_000_000, "3GB": 3e9, "4TB": 4e12, "9223372036854775807": math.MaxInt64,
 		"8388607TiB": 8388607 << 40,
 	} {
-		if got, ok := parseSize(s); !ok || got != want {
-			t.Errorf("parseSize(%q) = %d, %v; want %d", s, got, ok, want)
+		if got, ok := ParseSize(s); !ok || got != want {
+			t.Errorf("ParseSize(%q) = %d, %v; want %d", s, got, ok, want)
 		}
 	}
 	for _, s := range []string{"", "0", "0MiB", "-1", "-1MiB", "+1", "MiB", "10 MiB", "1.5MiB", "10mib", "10KB", "10K", "1e3", "0x10", "010", "1_000", "8388608TiB", "9223372036854775808"} {
-		if got, ok := parseSize(s); ok {
-			t.Errorf("parseSize(%q) = %d, want none", s, got)
+		if got, ok := ParseSize(s); ok {
+			t.Errorf("ParseSize(%q) = %d, want none", s, got)
 		}
 	}
 }

@@ -20,6 +20,15 @@ const (
 	Canceled      Outcome = "canceled"       // the client left before the answer was complete
 )
 
+// A MemoryUse names one of a gateway's memory limits.
+type MemoryUse string
+
+// The memory limits of a gateway.
+const (
+	Prompts     MemoryUse = "prompts"
+	Connections MemoryUse = "connections"
+)
+
 // GatewayReadings are values that a gateway reads when Prometheus collects.
 type GatewayReadings struct {
 	Connections int64     // open connections of clients
@@ -31,6 +40,7 @@ type GatewayReadings struct {
 // A Gateway has the metrics of one gateway. It is safe for concurrent use.
 type Gateway struct {
 	requests, tokens, missing *prometheus.CounterVec
+	evictions                 *prometheus.CounterVec
 	limiter, upstream         prometheus.Histogram
 	policy                    policyState
 	read                      atomic.Pointer[func() GatewayReadings] // nil until SetReader is called
@@ -41,7 +51,7 @@ func NewGateway() *Gateway {
 	seconds := func(name, help string) prometheus.Histogram {
 		return prometheus.NewHistogram(prometheus.HistogramOpts{Name: name, Help: help, Buckets: prometheus.ExponentialBuckets(0.0005, 2, 18)})
 	}
-	return &Gateway{
+	g := &Gateway{
 		requests: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "sluice_gateway_requests_total", Help: "Requests of clients that ended, by what became of them and the error's code.",
 		}, []string{"outcome", "code"}),
@@ -51,10 +61,19 @@ func NewGateway() *Gateway {
 		missing: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "sluice_gateway_missing_usage_total", Help: "Answers without a complete usage, by what was counted in its place.",
 		}, []string{"meter", "source"}),
+		evictions: prometheus.NewCounterVec(prometheus.CounterOpts{
+			Name: "sluice_gateway_evictions_total", Help: "Prompts dropped and connections or streams closed because their memory limit was reached.",
+		}, []string{"memory"}),
 		limiter:  seconds("sluice_gateway_limiter_duration_seconds", "How long the gateway waited for a decision."),
 		upstream: seconds("sluice_gateway_upstream_duration_seconds", "How long the upstream took until the header of its answer."),
 	}
+	g.evictions.WithLabelValues(string(Prompts))
+	g.evictions.WithLabelValues(string(Connections))
+	return g
 }
+
+// Evicted counts something that the gateway gave up to stay within a memory limit.
+func (g *Gateway) Evicted(use MemoryUse) { g.evictions.WithLabelValues(string(use)).Inc() }
 
 // Ended counts a request. code is the code of the error that the gateway answered with, "" if the upstream answered.
 func (g *Gateway) Ended(o Outcome, code string) { g.requests.WithLabelValues(string(o), code).Inc() }
@@ -90,7 +109,7 @@ var connectionsDesc = prometheus.NewDesc("sluice_gateway_connections", "Open con
 
 // Describe implements prometheus.Collector.
 func (g *Gateway) Describe(to chan<- *prometheus.Desc) {
-	for _, c := range []prometheus.Collector{g.requests, g.tokens, g.missing, g.limiter, g.upstream} {
+	for _, c := range []prometheus.Collector{g.requests, g.tokens, g.missing, g.evictions, g.limiter, g.upstream} {
 		c.Describe(to)
 	}
 	for _, d := range []*prometheus.Desc{connectionsDesc, policyDesc, reloadsDesc, reloadedDesc, lossesDesc, credentialsDesc, expiryDesc, renewByDesc, refusalsDesc} {
@@ -100,7 +119,7 @@ func (g *Gateway) Describe(to chan<- *prometheus.Desc) {
 
 // Collect implements prometheus.Collector. It calls the function of SetReader.
 func (g *Gateway) Collect(to chan<- prometheus.Metric) {
-	for _, c := range []prometheus.Collector{g.requests, g.tokens, g.missing, g.limiter, g.upstream} {
+	for _, c := range []prometheus.Collector{g.requests, g.tokens, g.missing, g.evictions, g.limiter, g.upstream} {
 		c.Collect(to)
 	}
 	g.policy.collect(to)

@@ -8,6 +8,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/overten/sluice/internal/modelapi"
 )
 
 // An upload is the body of a request as the transport reads it, to send it to the upstream. It cancels the call of
@@ -30,6 +32,9 @@ type upload struct {
 // and makes it the body for the upstream.
 func (x *exchange) newUpload(cancel context.CancelCauseFunc) *upload {
 	body := x.request.Body
+	if x.prompt != nil { // it has the beginning of the body
+		body = readCloser{io.MultiReader(x.prompt.open(modelapi.Edit{}), body), body}
+	}
 	if most := x.caller.tier.MaxBody(); most > 0 {
 		// MaxBytesReader would change the header of a writer, which belongs to another goroutine.
 		body = http.MaxBytesReader(nil, body, most)

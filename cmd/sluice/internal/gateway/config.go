@@ -54,6 +54,8 @@ type Config struct {
 	Refusals map[contract.Code]Refusal
 	// SyncCeiling is how long a request may take at the upstream, until the last byte of its response: 10 ms to 24 h.
 	SyncCeiling time.Duration
+	// Memory limits the memory that clients can hold.
+	Memory Memory
 	// UpstreamKey is what the upstream gets in place of the client's key. Empty: it gets the client's.
 	UpstreamKey string
 	// Routes are the exceptions, up to 1000. A request that matches none of them needs a key, is open to all tiers,
@@ -167,6 +169,7 @@ func (c *Config) problems() []problem {
 		}
 	}
 	found = append(found, c.keyProblems()...)
+	found = append(found, c.Memory.problems()...)
 	found = append(found, c.CORS.problems()...)
 	found = append(found, c.refusalProblems()...)
 	if c.Policy == nil {

@@ -27,6 +27,7 @@ type exchange struct {
 	begun   time.Time
 	out     *response           // the writer that the middleware writes to
 	writer  http.ResponseWriter // the middleware's, to which responses are written; nil before enter
+	claim   *requestClaim
 
 	// What classify finds.
 	caller    caller
@@ -37,6 +38,9 @@ type exchange struct {
 	cost      uint32
 	meters    client.Meters
 	model     *modelCall // nil: the request has no usage to settle
+
+	prompt      *promptBuffer    // nil: the body is not buffered
+	earlyDenial *client.Decision // the nodes' denial before the prompt was read; nil: none
 
 	asked  time.Time     // when the middleware began
 	answer *answer       // nil: no node was asked
@@ -65,12 +69,13 @@ func exchangeOf(ctx context.Context) *exchange {
 	return x
 }
 
-// newExchange returns the exchange of r, with its caller. It removes a request id that reveals a key from the headers of r. It
+// newExchange returns the exchange of r, with its caller. It removes a request id that is invalid or reveals a key. It
 // reads no body and asks no node. From then on use x.request and x.out in place of r and w. The caller defers end, and calls
 // classify before the middleware.
 func (g *Gateway) newExchange(w http.ResponseWriter, r *http.Request) *exchange {
 	rules := g.rules.Load()
-	if id := r.Header.Get(contract.HeaderRequestID); id != "" && (rules.keys.inID(id) || reveals(id, rules.keys.of(r.Header))) {
+	id := r.Header.Get(contract.HeaderRequestID)
+	if id != "" && (!contract.ValidRequestID(id) || rules.keys.inID(id) || reveals(id, rules.keys.of(r.Header))) {
 		r.Header.Del(contract.HeaderRequestID)
 	}
 	x := &exchange{gateway: g, rules: rules, begun: time.Now(), caller: rules.callerOf(r), route: defaultRoute, charged: defaultRoute}
@@ -166,8 +171,11 @@ func (x *exchange) refuse(e contract.Error, wait time.Duration) {
 	x.ceiling.lift()
 	if x.ceiling.reached() {
 		httpbody.Abandon(x.out, x.request) // the connection has deadlines now
-	} else if x.out.upload != nil && x.out.upload.stopUnread() {
-		x.out.upload = nil // the middleware discards it
+	} else {
+		_ = http.NewResponseController(x.out).SetWriteDeadline(time.Now().Add(refusalTimeout))
+		if x.out.upload != nil && x.out.upload.stopUnread() {
+			x.out.upload = nil // the middleware discards it
+		}
 	}
 	x.out.own = true
 	x.status = x.writeError(x.writer, e, e.Status())
@@ -212,6 +220,9 @@ func (x *exchange) end() {
 	x.ended = true
 	p := recover()
 	x.ceiling.lift()
+	if x.prompt != nil {
+		x.prompt.close()
+	}
 	x.settle()
 	aborted := p != nil && (p == any(http.ErrAbortHandler) || !x.answerBug(p)) //nolint:errorlint // a panic's value, not a wrapped error
 	x.gateway.metrics.Ended(x.outcome(aborted), string(x.refusal))
@@ -288,8 +299,5 @@ func (x *exchange) errorText(err error) string {
 
 // redact returns s without API keys, and without what the request sent in place of a key.
 func (x *exchange) redact(s string) string {
-	if key := x.rules.UpstreamKey; key != "" {
-		s = hide(s, key)
-	}
-	return x.rules.keys.redactFor(x.request.Header, s)
+	return x.rules.keys.redactFor(x.request.Header, s, x.rules.UpstreamKey)
 }

@@ -10,6 +10,8 @@ const (
 	AnswerPatience    = answerPatience
 	FlushInterval     = flushInterval
 	PolicyGrace       = policyGrace
+	PromptSilence     = promptSilence
+	RefusalTimeout    = refusalTimeout
 	ReadHeaderTimeout = readHeaderTimeout
 )
 
@@ -37,3 +39,14 @@ func (g *Gateway) TrustUpstream(c *x509.Certificate) {
 
 // AddPending counts n bytes as prompts of key that are being read, and returns how many more it may have.
 func (g *Gateway) AddPending(key string, n int) int { return maxPending - g.pending.add(key, n) }
+
+// HeldMemory returns the bytes that are claimed for prompts and for connections.
+func (g *Gateway) HeldMemory() (prompts, connections int64) {
+	return g.promptMemory.held(), g.connectionMemory.held()
+}
+
+func (b *budget) held() int64 {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.used
+}

@@ -53,6 +53,8 @@ type Gateway struct {
 	warnings                    throttle.Set // by message
 	warnedAddress, warnedPolicy throttle.Throttle
 
+	promptMemory, connectionMemory *budget
+
 	pending       pendingPrompts
 	withoutUsage  sync.Map     // has the names of the models for which the upstream refuses stream_options
 	modelsRefused atomic.Int64 // how often one was added
@@ -81,14 +83,22 @@ func New(cfg Config, upstream *url.URL, limiter Limiter, logger *slog.Logger) (*
 		metrics:   metrics.NewGateway(),
 		pending:   pendingPrompts{bytes: map[string]int{}},
 	}
+	g.promptMemory = g.newBudget(metrics.Prompts, "the memory for prompts is full, so the oldest are dropped")
+	g.connectionMemory = g.newBudget(metrics.Connections, "the memory for idle and rejected connections is full, so the oldest are closed")
 	rules, err := g.newRules(cfg, &rules{})
 	if err != nil {
 		return nil, err
 	}
-	g.rules.Store(rules)
-	g.metrics.SetPolicy(cfg.Policy.Fingerprint())
+	g.setRules(rules)
 	g.warnOfMistakes(&rules.Config)
 	return g, nil
+}
+
+// setRules makes r the rules for new requests.
+func (g *Gateway) setRules(r *rules) {
+	g.rules.Store(r)
+	g.setMemory(r.Memory)
+	g.metrics.SetPolicy(r.Policy.Fingerprint())
 }
 
 // warnOfMistakes logs a warning for each of c.Mistakes.
@@ -119,11 +129,19 @@ func (g *Gateway) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	g.serving.RLock()
 	defer g.serving.RUnlock()
 	beginRequest(r)
+	claim := claimRequest(w, r)
+	defer claim.end()
 	if r.TLS != nil && headerBytes(r) > maxHeaderBytes {
 		g.refuseUnread(w, r, errHeadersTooLarge)
-		return
+	} else {
+		g.handle(w, r, &claim)
 	}
+	claim.flush()
+}
+
+func (g *Gateway) handle(w http.ResponseWriter, r *http.Request, claim *requestClaim) {
 	x := g.newExchange(w, r)
+	x.claim = claim
 	defer x.end()
 	x.classify()
 	x.rules.middleware.ServeHTTP(x.out, x.request)

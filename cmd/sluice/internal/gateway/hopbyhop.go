@@ -29,7 +29,7 @@ func removeConnectionHeaders(h http.Header, connection []string) {
 // the trailers come.
 func (x *exchange) RoundTrip(r *http.Request) (*http.Response, error) {
 	call := x.gateway.transport.RoundTrip
-	if x.model != nil && x.model.body != nil {
+	if x.model != nil && x.model.buffered {
 		call = x.callModel
 	}
 	res, err := call(r)

@@ -50,34 +50,70 @@ func (f *keyForm) redact(s string) string {
 	return f.like.ReplaceAllString(s, "$1…")
 }
 
-// redactFor returns s without API keys, like redact, and also without the credentials in h, the headers of a request,
-// whether they look like keys or not.
-func (f *keyForm) redactFor(h http.Header, s string) string {
-	for _, secret := range contract.Credentials(h) {
-		s = hide(s, secret)
+// maxSecrets limits how often redactFor searches a text. The longest usual credentials, those of
+// Digest and OAuth 1, have about a dozen words.
+const maxSecrets = 32
+
+// redactFor returns s without API keys, like redact. It also removes the given secrets and the
+// credentials in the request headers h, whether they look like keys or not. If there are more than
+// maxSecrets in all, it hides the whole text.
+func (f *keyForm) redactFor(h http.Header, s string, secrets ...string) string {
+	secrets = append(contract.Credentials(h), secrets...)
+	if len(secrets) > maxSecrets {
+		return "…"
 	}
-	return f.redact(s)
+	return f.redact(hide(s, secrets))
 }
 
 // inID reports whether a request id contains an API key. Such an id must not be used, as ids are logged.
 func (f *keyForm) inID(id string) bool { return f.like != nil && f.like.MatchString(id) }
 
-// longSecret is the length from which hide also replaces a secret within words.
+// longSecret is the length from which a secret is also found within words.
 const longSecret = 16
 
-// hide returns s with "…" in place of secret. A short secret may occur in ordinary words, so hide only replaces it
-// where it is a word of its own. secret must not be empty.
-func hide(s, secret string) string {
-	parts := strings.Split(s, secret)
-	text := parts[0]
-	for _, part := range parts[1:] {
-		if len(secret) >= longSecret || !endsInWord(text) && !beginsInWord(part) {
-			text += "…" + part
-		} else {
-			text += secret + part
+// hide returns s with "…" in place of each secret that findSecret finds. It searches only the
+// original text: a secret can be one byte of "…", and replacing within replacements would make the
+// text grow exponentially.
+func hide(s string, secrets []string) string {
+	hidden := make([]bool, len(s))
+	for _, secret := range secrets {
+		for start, end := findSecret(s, secret, 0); start >= 0; start, end = findSecret(s, secret, end) {
+			for i := start; i < end; i++ {
+				hidden[i] = true
+			}
 		}
 	}
-	return text
+	var text strings.Builder
+	text.Grow(len(s))
+	for i := range len(s) {
+		if !hidden[i] {
+			text.WriteByte(s[i])
+		} else if i == 0 || !hidden[i-1] {
+			text.WriteString("…")
+		}
+	}
+	return text.String()
+}
+
+// findSecret returns the bounds of the first occurrence of secret in s at or after from, including
+// any immediate repetitions. start is -1 if there is none, or if secret is empty. A short secret
+// may occur in ordinary words, so it counts only as a word of its own.
+func findSecret(s, secret string, from int) (start, end int) {
+	for end = from; secret != ""; {
+		i := strings.Index(s[end:], secret)
+		if i < 0 {
+			break
+		}
+		start = end + i
+		end = start + len(secret)
+		for strings.HasPrefix(s[end:], secret) {
+			end += len(secret)
+		}
+		if len(secret) >= longSecret || !endsInWord(s[:start]) && !beginsInWord(s[end:]) {
+			return start, end
+		}
+	}
+	return -1, -1
 }
 
 func endsInWord(s string) bool   { return s != "" && wordByte(s[len(s)-1]) }

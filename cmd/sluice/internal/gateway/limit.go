@@ -60,7 +60,7 @@ func (x *exchange) identify(r *http.Request) (key, tier string, err error) {
 
 // organization returns the check of the caller's organization, or nil if there is none to ask about.
 func (x *exchange) organization() []client.CheckRequest {
-	if x.caller.organization == "" || x.route.Unlimited {
+	if x.caller.organization == "" || x.route.Unlimited || x.earlyDenial != nil {
 		return nil
 	}
 	return []client.CheckRequest{{Key: x.caller.organization, Tier: policy.OrganizationTier}}
@@ -90,6 +90,10 @@ func (l routeLimiter) Check(ctx context.Context, req client.CheckRequest) (clien
 		return client.Decision{Allowed: true}, nil // as it is undecided, the headers are the last that are known
 	case x.preflight:
 		return x.rules.preflights.check(req.Key, x.asked), nil
+	case x.earlyDenial != nil:
+		d := *x.earlyDenial
+		x.noteAnswer(answer{d.Allowed, d.Reason, d.RetryAfter, d, []client.Decision{d}})
+		return d, nil
 	}
 	d, err := l.nodes.Check(ctx, req)
 	if x.nodesCannotCount(d.Reason, err) {

@@ -56,7 +56,7 @@ var flagsNotFields = []string{"upstream", "listen", "admin"}
 // config stores the fields of root, which is the whole file, in c. c must have the defaults. It reports what it cannot read as
 // problems of d, but does not validate c as a whole. open reads the policy and the upstream's key, if root names their files.
 func (d *decoder) config(c *Config, root field, open namedFiles) {
-	m, _ := d.Mapping(root, "limiter", "fail", "timeout", "policy", "key_prefixes", "anonymous", "trusted_proxies", "cors", "refusals", "sync_ceiling", "upstream_key_file", "routes")
+	m, _ := d.Mapping(root, "limiter", "fail", "timeout", "policy", "key_prefixes", "anonymous", "trusted_proxies", "cors", "refusals", "sync_ceiling", "memory", "upstream_key_file", "routes")
 	for i, p := range d.Problems {
 		if slices.Contains(flagsNotFields, p.Field) {
 			d.Problems[i].Text = "is not a field but a flag of sluice gateway: --" + p.Field
@@ -66,6 +66,7 @@ func (d *decoder) config(c *Config, root field, open namedFiles) {
 	d.failPolicy(m.Get("fail"), &c.Fail)
 	d.duration(m.Get("timeout"), &c.Timeout)
 	d.duration(m.Get("sync_ceiling"), &c.SyncCeiling)
+	d.memory(m.Get("memory"), &c.Memory)
 	var file string
 	if f := m.Get("policy"); d.text(f, &file) {
 		if p, err := open.policy(file); err != nil {

@@ -1,7 +1,8 @@
 package gateway
 
 import (
-	"bytes"
+	"cmp"
+	"context"
 	"errors"
 	"io"
 	"net/http"
@@ -9,19 +10,31 @@ import (
 	"sync"
 	"time"
 
+	"github.com/overten/sluice/client"
 	"github.com/overten/sluice/internal/modelapi"
 	"github.com/overten/sluice/limiter/contract"
 	"github.com/overten/sluice/server/httpbody"
 )
 
-// maxPending is how many bytes of one key's prompts may be read at a time. A prompt is read before the limiter
-// is asked, so without this bound a key that is over its limit could fill the gateway's memory.
+// maxPending is how many bytes of one key's prompts may be read at a time. A prompt is read before
+// its tokens are reserved, so the key's limits don't cover this memory.
 const maxPending = 4 * modelapi.MaxRequest
+
+// largePrompt is the size above which the gateway asks whether the key is denied anyway, before it
+// buffers more. For a smaller prompt that call would cost more than it saves.
+const largePrompt = 256 << 10
+
+// A compressed prompt is decoded up to minDecoded bytes plus maxExpansion times its size. Real text
+// stays far below that, while a few hundred bytes can be made to decode to 32 MiB.
+const minDecoded, maxExpansion = 64 << 10, 100
 
 // partialPrompt is the estimate of a prompt that the gateway cannot read to its end, which may hide any text.
 const partialPrompt = modelapi.MaxRequest / 4
 
-var errTooManyPrompts = errors.New("too many prompts are being read")
+var (
+	errTooManyPrompts = errors.New("too many prompts are being read")
+	errDeniedEarly    = errors.New("the key is denied, whatever its prompt")
+)
 
 // pendingPrompts counts, by key, the bytes of prompts that are being read. It is safe for concurrent use.
 type pendingPrompts struct {
@@ -41,52 +54,71 @@ func (p *pendingPrompts) add(key string, n int) int {
 	return sum
 }
 
-// A pendingPrompt is one request's part of pendingPrompts. It counts what is written to it.
-type pendingPrompt struct {
-	all   *pendingPrompts
-	key   string
-	bytes int
+// A promptUpload reads a prompt from the client, and accounts for its memory.
+type promptUpload struct {
+	exchange *exchange
+	body     io.Reader
+	end      time.Time // of the sync ceiling
+	bytes    int       // counted for the key and in the budget
+	checked  bool      // deniedEarly was called
 }
 
-func (p *pendingPrompt) Write(b []byte) (int, error) { return len(b), p.grow(len(b)) }
+func (u *promptUpload) Read(b []byte) (int, error) {
+	if err := u.checkKey(); err != nil {
+		return 0, err
+	}
+	u.exchange.prompt.awaitMore(u.end)
+	n, err := u.body.Read(b)
+	if err := u.grow(n); err != nil {
+		return n, err
+	}
+	return n, err
+}
 
-func (p *pendingPrompt) grow(n int) error {
-	if p.bytes += n; p.all.add(p.key, n) > maxPending {
-		return errTooManyPrompts
+// checkKey returns errDeniedEarly if the prompt is large and its key is denied. It asks only once.
+func (u *promptUpload) checkKey() error {
+	if u.checked || max(int64(u.bytes), u.exchange.request.ContentLength) <= largePrompt {
+		return nil
+	}
+	u.checked = true
+	if u.exchange.deniedEarly() {
+		return errDeniedEarly
 	}
 	return nil
 }
 
-// readPrompt reads the request's body, up to about modelapi.MaxRequest bytes, and sets x.model with the tokens to reserve. It
-// blocks for the sync ceiling at most. A body that it has read whole moves to x.model.body; a longer one stays readable from
-// its start in x.request.Body. If the body exceeds the tier's max_body, is broken or too slow, or the key sends too many at
-// once, readPrompt returns the refusal for the caller to send, and x.model stays nil. The route must have Usage, and the
-// caller a tier.
-func (x *exchange) readPrompt() *contract.Error {
-	r, c := x.request, &modelCall{}
-	pending := &pendingPrompt{all: &x.gateway.pending, key: x.caller.key}
-	defer func() { pending.all.add(pending.key, -pending.bytes) }()
-	body, err := x.readBody(pending)
-	coding := r.Header["Content-Encoding"]
-	if err == nil && coding != nil {
-		err = pending.grow(modelapi.MaxRequest)
+// grow accounts for n more bytes, and returns an error if the key or the process has no room.
+func (u *promptUpload) grow(n int) error {
+	x := u.exchange
+	u.bytes += n
+	if x.gateway.pending.add(x.caller.key, n) > maxPending {
+		return errTooManyPrompts
 	}
+	if !x.prompt.claim.resize(int64(u.bytes)) {
+		return errPromptEvicted
+	}
+	return nil
+}
+
+// readPrompt buffers the request's body in x.prompt, and sets x.model with the tokens to reserve.
+// It blocks for the sync ceiling at most. If the request must be rejected, x.model stays nil and
+// readPrompt returns the error for the client. The route must have Usage, and the caller a tier.
+func (x *exchange) readPrompt() *contract.Error {
+	x.prompt = newPromptBuffer(x.gateway.promptMemory, x.promptOwner(), http.NewResponseController(x.out))
+	c, err := x.parsePrompt()
 	if err != nil {
-		httpbody.Abandon(x.out, r)
+		x.prompt.close()
+		if errors.Is(err, errPromptEvicted) || errors.Is(err, os.ErrDeadlineExceeded) {
+			// net/http takes an interrupted read for a client that has gone, but this one gets an error.
+			x.request = x.request.WithContext(context.WithoutCancel(x.request.Context()))
+		}
+		if !errors.Is(err, errDeniedEarly) { // the middleware discards the rest after a denial
+			httpbody.Abandon(x.out, x.request)
+		}
 		return uploadRefusal(err)
 	}
-	if c.partial = len(body) > modelapi.MaxRequest; c.partial {
-		r.Body = readCloser{io.MultiReader(bytes.NewReader(body), r.Body), r.Body}
-	} else {
-		c.body, r.Body = body, http.NoBody
-	}
-	if coding != nil {
-		var whole bool
-		body, whole = decoded(body, coding, modelapi.MaxRequest)
-		c.partial = c.partial || !whole
-	}
-	if c.Request = modelapi.ParseRequest(r.URL.Path, body); c.partial {
-		c.Prompt = partialPrompt
+	if c.buffered {
+		x.request.Body = http.NoBody
 	}
 	c.reserved = c.Estimate()
 	for _, tier := range x.caller.tiers() {
@@ -98,26 +130,66 @@ func (x *exchange) readPrompt() *contract.Error {
 	return nil
 }
 
-// readBody reads the request's body and returns it. Of one that is longer than modelapi.MaxRequest it returns that many bytes
-// and one more, and leaves the rest unread. It blocks for the sync ceiling at most. It adds the bytes to pending, and the
-// caller must subtract them again, also after an error. Pass an error to uploadRefusal: the body exceeds max_body, is broken
-// or too slow, or the key has too many bytes pending.
-func (x *exchange) readBody(pending *pendingPrompt) ([]byte, error) {
-	body, conn := x.request.Body, http.NewResponseController(x.out)
+// promptOwner returns who the prompt's memory counts for. Keys that the policy doesn't list count
+// for the client's address, because a client can invent any number of them.
+func (x *exchange) promptOwner() string {
+	if x.caller.named != "" {
+		return x.caller.key
+	}
+	return addressKey(clientAddress(x.request, x.rules.TrustedProxies))
+}
+
+// parsePrompt reads the body into x.prompt and estimates it. Of a body that is longer than
+// modelapi.MaxRequest it reads that many bytes and one more.
+func (x *exchange) parsePrompt() (*modelCall, error) {
+	r := x.request
+	upload := &promptUpload{exchange: x, body: r.Body, end: time.Now().Add(x.rules.SyncCeiling)}
+	defer func() { x.gateway.pending.add(x.caller.key, -upload.bytes) }()
 	if most := x.caller.tier.MaxBody(); most > 0 {
-		body = http.MaxBytesReader(nil, body, most)
+		upload.body = http.MaxBytesReader(nil, r.Body, most)
 	}
-	_ = conn.SetReadDeadline(time.Now().Add(x.rules.SyncCeiling))
-	data, err := io.ReadAll(io.TeeReader(io.LimitReader(body, modelapi.MaxRequest+1), pending))
-	if err == nil {
-		_ = conn.SetReadDeadline(time.Time{})
+	body, err := io.ReadAll(io.LimitReader(upload, modelapi.MaxRequest+1))
+	if err = x.prompt.endUpload(body, err); err != nil {
+		return nil, err
 	}
-	return data, err
+	c := &modelCall{size: len(body), buffered: len(body) <= modelapi.MaxRequest}
+	whole := true
+	if coding := r.Header["Content-Encoding"]; coding != nil {
+		limit := int(min(minDecoded+maxExpansion*int64(c.size), modelapi.MaxRequest))
+		if err := cmp.Or(upload.grow(limit), upload.checkKey()); err != nil {
+			return nil, err
+		}
+		defer x.prompt.claim.resize(int64(c.size))
+		body, whole = decoded(body, coding, limit)
+	}
+	c.Request = modelapi.ParseRequest(r.URL.Path, body)
+	if c.partial = !c.buffered || !whole; c.partial {
+		c.Prompt = partialPrompt
+	}
+	return c, nil
+}
+
+// deniedEarly reports whether the nodes deny the key any request, and notes that in x.earlyDenial.
+// It takes nothing from a limit. Without a decision it returns false.
+func (x *exchange) deniedEarly() bool {
+	if x.caller.address || x.route.MetersOnly {
+		return false
+	}
+	check := client.CheckRequest{Key: x.caller.key, Tier: x.caller.named, Cost: client.Cost(0)}
+	d, err := x.gateway.limiter.Check(x.request.Context(), check)
+	if err != nil || !d.Decided() || d.Allowed {
+		return false
+	}
+	x.earlyDenial = &d
+	return true
 }
 
 // uploadRefusal returns the error for a request whose body could not be read. err is the error of reading. The result is never
-// nil: payload_too_large, rate_limit_exceeded for errTooManyPrompts, and else invalid_request.
+// nil.
 func uploadRefusal(err error) *contract.Error {
+	if errors.Is(err, errPromptEvicted) {
+		return &contract.Error{Code: contract.ServiceUnavailable}
+	}
 	if tooLarge := (*http.MaxBytesError)(nil); errors.As(err, &tooLarge) {
 		return &contract.Error{Code: contract.PayloadTooLarge}
 	}

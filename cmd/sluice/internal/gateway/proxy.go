@@ -57,6 +57,7 @@ func newTransport(scheme string, dial dialFunc) *http.Transport {
 // http.ErrAbortHandler if the client has gone or the response breaks off.
 func (x *exchange) forward() {
 	g := x.gateway
+	x.claim.forward()
 	ctx, cancel := context.WithCancelCause(x.request.Context())
 	defer cancel(nil)
 	x.ctx, x.forwarded = ctx, time.Now()
@@ -129,6 +130,9 @@ func (x *exchange) rewrite(pr *httputil.ProxyRequest) {
 func (x *exchange) receive(res *http.Response) error {
 	x.upstreamStatus = res.StatusCode
 	x.gateway.metrics.Answered(time.Since(x.forwarded))
+	if x.prompt != nil {
+		x.prompt.noteAnswer()
+	}
 	removeOwnHeaders(res.Header)
 	removeSecret(res.Header, x.rules.UpstreamKey)
 	if x.route.API != "" {
@@ -169,6 +173,8 @@ func (x *exchange) fail(err error) {
 		x.refuse(contract.Error{Code: contract.PayloadTooLarge}, 0)
 	case cause != nil: // the client has gone, or the gateway is shutting down
 		x.abort()
+	case x.prompt != nil && x.prompt.wasMissed():
+		x.refuse(*uploadRefusal(errPromptEvicted), 0)
 	case x.uploadBroke.Load():
 		x.refuse(*uploadRefusal(err), 0)
 	default:

@@ -73,8 +73,7 @@ func (g *Gateway) apply(cfg Config, err error) {
 		var next *rules
 		if next, err = g.newRules(cfg, old); err == nil {
 			next.settled = time.Now().Add(policyGrace)
-			g.rules.Store(next)
-			g.metrics.SetPolicy(cfg.Policy.Fingerprint())
+			g.setRules(next)
 			g.metrics.Reloaded(metrics.Applied)
 			g.log.Info("the configuration has changed", "routes", len(cfg.Routes),
 				"policy", cfg.Policy.Fingerprint(), "before", old.Policy.Fingerprint(), "known_keys", cfg.Policy.Keys())

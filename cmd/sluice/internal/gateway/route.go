@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"slices"
 	"strings"
 
 	"github.com/overten/sluice/internal/yamlfile"
@@ -101,10 +102,19 @@ func unambiguous(u *url.URL) bool {
 	return true
 }
 
+// maxOverrides limits the different methods that the headers of a request may name, because each
+// one costs a lookup of the whole path.
+const maxOverrides = 3
+
 // alike reports whether r has the same route for upstreams that read requests differently: some ignore what follows a
 // semicolon in a segment, and some take the method from a header.
 func (t *routeTable) alike(r *http.Request) bool {
-	for _, method := range methodOverrides(r.Header) {
+	overrides := methodOverrides(r.Header)
+	slices.Sort(overrides)
+	if overrides = slices.Compact(overrides); len(overrides) > maxOverrides {
+		return false
+	}
+	for _, method := range overrides {
 		if t.match(&http.Request{Method: strings.ToUpper(method), Host: r.Host, URL: r.URL}) != t.match(r) {
 			return false
 		}

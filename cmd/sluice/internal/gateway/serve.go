@@ -28,6 +28,14 @@ const (
 	idleTimeout       = 2 * time.Minute
 	maxHeaderBytes    = 64 << 10
 
+	// refusalTimeout is how long a client has to read the gateway's own error. It exceeds the 10 s
+	// for which the middleware discards an upload, because over HTTP/2 it ends the whole stream.
+	refusalTimeout = 15 * time.Second
+
+	// maxFrameSize is HTTP/2's default. net/http allocates a frame's length when it has read the
+	// frame's header, and would accept 1 MiB.
+	maxFrameSize = 16 << 10
+
 	// lastRequests is how long idle connections stay open when the gateway stops, for requests that are already on
 	// their way. The responses ask the client to use another connection.
 	lastRequests     = time.Second
@@ -96,7 +104,11 @@ func (g *Gateway) awaitLastRequests(drain context.Context) {
 
 // listen returns the listener from which the HTTP server gets the connections of l. With TLS their handshakes are done.
 func (g *Gateway) listen(l net.Listener) net.Listener {
-	l = httpbody.Listen(l)
+	budgeted := budgetedListener{l, g.connectionMemory, plainConnMemory}
+	if g.TLS != nil {
+		budgeted.base = tlsConnMemory
+	}
+	l = httpbody.Listen(budgeted)
 	if g.TLS != nil {
 		l = securehttp.TLSPort{Config: g.TLS, Timeout: readHeaderTimeout, Failed: g.HandshakeFailed, RefuseHTTP: g.refuseHTTP}.Listen(l)
 	}
@@ -114,8 +126,12 @@ func (g *Gateway) refuseHTTP(client net.Addr) []byte {
 func (g *Gateway) newServer(base context.Context) *http.Server {
 	maxRead := maxHeaderBytes
 	if g.TLS != nil {
-		maxRead = http.DefaultMaxHeaderBytes // the server's own refusal over HTTP/2 cannot be replaced, so ServeHTTP refuses
+		// The server's own error over HTTP/2 cannot be replaced, so leave room for ServeHTTP to reject.
+		maxRead = 2 * maxHeaderBytes
 	}
+	// The ceiling ends a request over HTTP/2 by sending a reset, which is stuck too if the client
+	// reads nothing at all.
+	stuck := max(g.rules.Load().SyncCeiling, DefaultConfig().SyncCeiling)
 	return &http.Server{
 		Handler:                      g,
 		BaseContext:                  func(net.Listener) context.Context { return base },
@@ -124,6 +140,7 @@ func (g *Gateway) newServer(base context.Context) *http.Server {
 		ReadHeaderTimeout:            readHeaderTimeout,
 		IdleTimeout:                  idleTimeout,
 		MaxHeaderBytes:               maxRead,
+		HTTP2:                        &http.HTTP2Config{MaxReadFrameSize: maxFrameSize, WriteByteTimeout: stuck},
 		DisableGeneralOptionsHandler: true, // else OPTIONS * would be answered without the contract
 		ErrorLog:                     g.debugLog(func(s string) string { return g.rules.Load().keys.redact(s) }),
 	}

@@ -72,6 +72,10 @@ func reveals(s, secret string) bool {
 	if secret == "" {
 		return false
 	}
+	if start, _ := findSecret(s, secret, 0); start >= 0 {
+		return true
+	}
 	plain, _ := url.PathUnescape(s)
-	return hide(s, secret) != s || hide(plain, secret) != plain
+	start, _ := findSecret(plain, secret, 0)
+	return start >= 0
 }

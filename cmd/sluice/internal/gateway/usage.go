@@ -1,7 +1,6 @@
 package gateway
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"io"
@@ -23,7 +22,8 @@ import (
 type modelCall struct {
 	modelapi.Request
 	reserved   uint32
-	body       []byte           // as the client sent it; nil: it is not in memory, and passes as any upload
+	size       int              // bytes in the exchange's prompt buffer
+	buffered   bool             // that is the whole body; otherwise the rest passes like any upload
 	partial    bool             // the gateway could not read all of the prompt, which then counts as much as is reserved
 	addedUsage bool             // the gateway asked for the usage of a stream, which the client must not see
 	answer     *modelapi.Answer // nil until a successful response has begun
@@ -56,25 +56,19 @@ func (c *modelCall) capBy(answer client.AllGrant, meter string) (lowered bool) {
 	return lowered
 }
 
-// callModel sends r to the upstream with x.model.body, which must not be nil, as its body. For a stream of OpenAI that lacks a
+// callModel sends r to the upstream with the buffered prompt as its body. For a stream of OpenAI that lacks a
 // usage it asks for one, and sets x.model.addedUsage. If the upstream answers that with 400 or 422, it sends the client's own
 // body instead; if this succeeds, later requests for the model do not ask. The caller must close the response's body.
 func (x *exchange) callModel(r *http.Request) (*http.Response, error) {
 	c, g := x.model, x.gateway
-	var asking []byte
-	if _, refused := g.withoutUsage.Load(c.Model); c.LacksUsage && x.route.API == modelapi.OpenAI && !refused {
-		asking = modelapi.AskForUsage(c.body)
-	}
-	if asking == nil {
-		return x.send(r, c.body)
-	}
-	res, err := x.send(r, asking)
-	if err != nil || res.StatusCode != http.StatusBadRequest && res.StatusCode != http.StatusUnprocessableEntity {
-		c.addedUsage = true
+	edit, asks := x.askForUsage()
+	res, err := x.send(r, edit)
+	if !asks || err != nil || res.StatusCode != http.StatusBadRequest && res.StatusCode != http.StatusUnprocessableEntity {
+		c.addedUsage = asks
 		return res, err
 	}
 	_ = res.Body.Close()
-	if res, err = x.send(r, c.body); err == nil && res.StatusCode < 300 {
+	if res, err = x.send(r, modelapi.Edit{}); err == nil && res.StatusCode < 300 {
 		if g.modelsRefused.Add(1)%maxRefusingModels == 0 {
 			g.withoutUsage.Clear()
 		}
@@ -85,18 +79,28 @@ func (x *exchange) callModel(r *http.Request) (*http.Response, error) {
 	return res, err
 }
 
+// askForUsage returns the edit that makes the upstream report the usage of a stream, and false if
+// the prompt is to be sent unchanged.
+func (x *exchange) askForUsage() (modelapi.Edit, bool) {
+	if _, refused := x.gateway.withoutUsage.Load(x.model.Model); refused || !x.model.LacksUsage || x.route.API != modelapi.OpenAI {
+		return modelapi.Edit{}, false
+	}
+	body, _ := x.prompt.bytes() // if it was dropped, sending fails
+	return modelapi.AskForUsage(body)
+}
+
 // maxRefusingModels bounds Gateway.withoutUsage, as some servers accept any name for their model.
 const maxRefusingModels = 1000
 
-// send calls the upstream with a copy of r that has this body. It makes one round trip, for which x.attempts starts at 0
+// send calls the upstream with a copy of r that has the edited prompt. It makes one round trip, for which x.attempts starts at 0
 // again, and returns when the response's header has come. The caller must close the response's body.
-func (x *exchange) send(r *http.Request, body []byte) (*http.Response, error) {
+func (x *exchange) send(r *http.Request, edit modelapi.Edit) (*http.Response, error) {
 	x.attempts = 0
 	r = r.Clone(r.Context())
 	r.Header.Del("Expect")
-	r.Body, r.ContentLength, r.TransferEncoding, r.Trailer = http.NoBody, int64(len(body)), nil, nil
-	if len(body) > 0 {
-		r.GetBody = func() (io.ReadCloser, error) { return io.NopCloser(bytes.NewReader(body)), nil }
+	r.Body, r.ContentLength, r.TransferEncoding, r.Trailer = http.NoBody, int64(edit.Len(x.model.size)), nil, nil
+	if r.ContentLength > 0 {
+		r.GetBody = func() (io.ReadCloser, error) { return io.NopCloser(x.prompt.open(edit)), nil }
 		r.Body, _ = r.GetBody()
 	}
 	return x.gateway.transport.RoundTrip(r)
