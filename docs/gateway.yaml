@@ -16,6 +16,11 @@ limiter: 127.0.0.1:7070
 fail: closed
 timeout: 50ms
 
+# The emergency switch. Within 2 s of adding the line
+#     limiting: off
+# no request is counted or limited, and no node is called. Remove the line to switch back.
+# Keys, tiers and max_body are still checked. See "First aid" in troubleshooting.md.
+
 # The node's own policy file, by a path from this file's folder: it tells the gateway
 # the tier of each key.
 policy: policy.yaml

@@ -69,6 +69,8 @@ func printGatewayConfig(w io.Writer, c *gateway.Config) error {
 		}
 		if r.Unlimited {
 			takes = "nothing"
+		} else if c.LimitingOff {
+			takes = "nothing while limiting is off"
 		}
 		if len(r.Tiers) > 0 {
 			who = "keys of " + strings.Join(r.Tiers, ", ")

@@ -36,6 +36,10 @@ func TestGatewayCheck(t *testing.T) {
 		!strings.Contains(out, "(pattern /v1/, meter tokens)\nfingerprint of the policy ") {
 		t.Error(out)
 	}
+	code, out, _ = check("limiting: off\nroutes: [{pattern: /a, cost: 2}]\n")
+	if code != 0 || strings.Count(out, "nothing while limiting is off") != 2 || !strings.Contains(out, "warning: limiting is off") {
+		t.Errorf("%d\n%s", code, out)
+	}
 	if code, out, stderr := check("routes:\n  - {pattern: /a, cost: 10k}\n"); code != exitFailed || out != "" || !strings.Contains(stderr, path+": line 2: routes[0].cost: ") {
 		t.Errorf("%d %s %s", code, out, stderr)
 	}

@@ -190,6 +190,8 @@ func (run *gatewayRun) warnWithoutNode(ctx context.Context, limiter *client.Clie
 	remedy := "start a node by sluice serve, or write the address of its --grpc as limiter into the file of --config; " +
 		"if it runs, make the flags --tls-... fit it"
 	switch {
+	case run.config.LimitingOff:
+		meanwhile = "requests pass uncounted, as limiting is off"
 	case !errors.Is(e, client.ErrUndecided):
 		meanwhile = "requests get 500"
 	case run.config.Fail == client.FailClosed:

@@ -42,6 +42,7 @@ type Gateway struct {
 	requests, tokens, missing *prometheus.CounterVec
 	evictions                 *prometheus.CounterVec
 	limiter, upstream         prometheus.Histogram
+	limitingOff               prometheus.Gauge
 	policy                    policyState
 	read                      atomic.Pointer[func() GatewayReadings] // nil until SetReader is called
 }
@@ -64,6 +65,9 @@ func NewGateway() *Gateway {
 		evictions: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "sluice_gateway_evictions_total", Help: "Prompts dropped and connections or streams closed because their memory limit was reached.",
 		}, []string{"memory"}),
+		limitingOff: prometheus.NewGauge(prometheus.GaugeOpts{
+			Name: "sluice_gateway_limiting_off", Help: "1 while the configuration switches all limits off, else 0.",
+		}),
 		limiter:  seconds("sluice_gateway_limiter_duration_seconds", "How long the gateway waited for a decision."),
 		upstream: seconds("sluice_gateway_upstream_duration_seconds", "How long the upstream took until the header of its answer."),
 	}
@@ -95,6 +99,15 @@ func (g *Gateway) Answered(took time.Duration) { g.upstream.Observe(took.Seconds
 // SetPolicy sets the fingerprint of the policy in use.
 func (g *Gateway) SetPolicy(fingerprint string) { g.policy.fingerprint.Store(&fingerprint) }
 
+// SetLimitingOff records whether the configuration switches all limits off.
+func (g *Gateway) SetLimitingOff(off bool) {
+	if off {
+		g.limitingOff.Set(1)
+	} else {
+		g.limitingOff.Set(0)
+	}
+}
+
 // Reloaded counts that the gateway read its configuration and policy again, with the result r.
 func (g *Gateway) Reloaded(r Reload) { g.policy.reloaded(r) }
 
@@ -109,7 +122,7 @@ var connectionsDesc = prometheus.NewDesc("sluice_gateway_connections", "Open con
 
 // Describe implements prometheus.Collector.
 func (g *Gateway) Describe(to chan<- *prometheus.Desc) {
-	for _, c := range []prometheus.Collector{g.requests, g.tokens, g.missing, g.evictions, g.limiter, g.upstream} {
+	for _, c := range []prometheus.Collector{g.requests, g.tokens, g.missing, g.evictions, g.limitingOff, g.limiter, g.upstream} {
 		c.Describe(to)
 	}
 	for _, d := range []*prometheus.Desc{connectionsDesc, policyDesc, reloadsDesc, reloadedDesc, lossesDesc, credentialsDesc, expiryDesc, renewByDesc, refusalsDesc} {
@@ -119,7 +132,7 @@ func (g *Gateway) Describe(to chan<- *prometheus.Desc) {
 
 // Collect implements prometheus.Collector. It calls the function of SetReader.
 func (g *Gateway) Collect(to chan<- prometheus.Metric) {
-	for _, c := range []prometheus.Collector{g.requests, g.tokens, g.missing, g.evictions, g.limiter, g.upstream} {
+	for _, c := range []prometheus.Collector{g.requests, g.tokens, g.missing, g.evictions, g.limitingOff, g.limiter, g.upstream} {
 		c.Collect(to)
 	}
 	g.policy.collect(to)

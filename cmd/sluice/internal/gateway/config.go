@@ -39,6 +39,10 @@ type Config struct {
 	Fail    client.Policy
 	Timeout time.Duration
 
+	// LimitingOff is the emergency switch: no request is counted or limited, and no node is called.
+	// What the gateway rejects by its own Policy and Routes is still rejected.
+	LimitingOff bool
+
 	// Policy should be the same as the node's. The gateway looks up in it which tier a key has, how much the tier
 	// may upload, and the limit for the headers while there is no decision.
 	Policy *policy.Policy

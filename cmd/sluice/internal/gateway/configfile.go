@@ -36,7 +36,7 @@ func OpenConfig(path string) *ConfigFile {
 //
 // Load returns an error for an unknown field, a field that is given twice, a value of the wrong type or out of range,
 // and a route that cannot work. The error has a line for each problem, with the file's path and, if it is known, the
-// number of the line.
+// number of the line. With an error the Config has only LimitingOff, as far as that could be read.
 func (f *ConfigFile) Load() (Config, error) {
 	f.unread = ""
 	data, err := f.read()
@@ -50,7 +50,7 @@ func (f *ConfigFile) Load() (Config, error) {
 		errs = append(errs, fmt.Errorf("%s: %v", f.path, p))
 	}
 	if len(errs) > 0 {
-		return Config{}, errors.Join(errs...)
+		return Config{LimitingOff: c.LimitingOff}, errors.Join(errs...)
 	}
 	f.loaded = true
 	return c, nil

@@ -97,15 +97,18 @@ func (x *exchange) classify() {
 	}
 	x.route = x.rules.routes.match(x.request)
 	x.static = x.staticRefusal(x.route)
-	if x.static == nil && x.route.Usage != "" && x.request.Method == http.MethodPost {
+	if x.static == nil && !x.unlimited() && x.route.Usage != "" && x.request.Method == http.MethodPost {
 		x.static = x.readPrompt()
 	}
-	if x.static != nil {
+	if x.static != nil || x.unlimited() {
 		x.charge(defaultRoute)
 		return
 	}
 	x.charge(x.route)
 }
+
+// unlimited reports whether the request passes the limiter without a call of a node.
+func (x *exchange) unlimited() bool { return x.route.Unlimited || x.rules.LimitingOff }
 
 // charge sets x.charged, x.cost and x.meters to what route takes, plus the reserved tokens of x.model if there is one. It
 // replaces earlier values, and asks no node. The cost is at least 1, but 0 if route is MetersOnly and a meter is taken.

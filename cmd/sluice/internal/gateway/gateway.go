@@ -98,6 +98,7 @@ func New(cfg Config, upstream *url.URL, limiter Limiter, logger *slog.Logger) (*
 func (g *Gateway) setRules(r *rules) {
 	g.rules.Store(r)
 	g.setMemory(r.Memory)
+	g.metrics.SetLimitingOff(r.LimitingOff)
 	g.metrics.SetPolicy(r.Policy.Fingerprint())
 }
 

@@ -60,7 +60,7 @@ func (x *exchange) identify(r *http.Request) (key, tier string, err error) {
 
 // organization returns the check of the caller's organization, or nil if there is none to ask about.
 func (x *exchange) organization() []client.CheckRequest {
-	if x.caller.organization == "" || x.route.Unlimited || x.earlyDenial != nil {
+	if x.caller.organization == "" || x.unlimited() || x.earlyDenial != nil {
 		return nil
 	}
 	return []client.CheckRequest{{Key: x.caller.organization, Tier: policy.OrganizationTier}}
@@ -86,7 +86,7 @@ type routeLimiter struct{ nodes Limiter }
 func (l routeLimiter) Check(ctx context.Context, req client.CheckRequest) (client.Decision, error) {
 	x := exchangeOf(ctx)
 	switch {
-	case x.route.Unlimited:
+	case x.unlimited():
 		return client.Decision{Allowed: true}, nil // as it is undecided, the headers are the last that are known
 	case x.preflight:
 		return x.rules.preflights.check(req.Key, x.asked), nil

@@ -24,7 +24,7 @@ type namedFiles struct {
 }
 
 // parseConfig returns the configuration in data, and its problems in the order of their lines. If there are problems,
-// the Config must not be used. open reads the files that it names. It sets the defaults, validates the result, and masks API keys
+// only LimitingOff of the Config may be used. open reads the files that it names. It sets the defaults, validates the result, and masks API keys
 // in the problems.
 func parseConfig(data []byte, open namedFiles) (Config, []problem) {
 	d := newDecoder()
@@ -56,7 +56,7 @@ var flagsNotFields = []string{"upstream", "listen", "admin"}
 // config stores the fields of root, which is the whole file, in c. c must have the defaults. It reports what it cannot read as
 // problems of d, but does not validate c as a whole. open reads the policy and the upstream's key, if root names their files.
 func (d *decoder) config(c *Config, root field, open namedFiles) {
-	m, _ := d.Mapping(root, "limiter", "fail", "timeout", "policy", "key_prefixes", "anonymous", "trusted_proxies", "cors", "refusals", "sync_ceiling", "memory", "upstream_key_file", "routes")
+	m, _ := d.Mapping(root, "limiter", "fail", "timeout", "limiting", "policy", "key_prefixes", "anonymous", "trusted_proxies", "cors", "refusals", "sync_ceiling", "memory", "upstream_key_file", "routes")
 	for i, p := range d.Problems {
 		if slices.Contains(flagsNotFields, p.Field) {
 			d.Problems[i].Text = "is not a field but a flag of sluice gateway: --" + p.Field
@@ -65,6 +65,7 @@ func (d *decoder) config(c *Config, root field, open namedFiles) {
 	d.addresses(m.Get("limiter"), &c.Limiter)
 	d.failPolicy(m.Get("fail"), &c.Fail)
 	d.duration(m.Get("timeout"), &c.Timeout)
+	c.LimitingOff = d.choice(m.Get("limiting"), "on", "off")
 	d.duration(m.Get("sync_ceiling"), &c.SyncCeiling)
 	d.memory(m.Get("memory"), &c.Memory)
 	var file string

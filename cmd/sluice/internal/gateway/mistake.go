@@ -13,6 +13,9 @@ type Mistake struct {
 // valid.
 func (c *Config) Mistakes() (all []Mistake) {
 	warn := func(text string, details ...any) { all = append(all, Mistake{text, details}) }
+	if c.LimitingOff {
+		warn(limitingOffWarning)
+	}
 	for _, route := range c.Routes {
 		if method := unusualMethod(route.Pattern); method != "" {
 			warn("the method of a route is unusual: if it is misspelled, the route matches no request",

@@ -18,11 +18,14 @@ const policyGrace = 4 * filewatch.Interval
 // signal from hangups. It blocks until ctx ends. Run only one at a time. file is the one that the gateway was started with, or
 // nil if there is none; then Follow only logs the signals.
 //
-// If anything in the new configuration is wrong, the gateway keeps the old one. Limiter, Fail and Timeout cannot
-// change. Requests under way keep the configuration that they began with, and counts are kept.
+// If anything in the new configuration is wrong, the gateway keeps the old one, except that it
+// still switches limiting off if asked to. Limiter, Fail and Timeout cannot change. In-flight
+// requests keep the configuration that they began with, and counts are kept.
 func (g *Gateway) Follow(ctx context.Context, file *ConfigFile, hangups <-chan os.Signal) {
 	ticker := time.NewTicker(filewatch.Interval)
 	defer ticker.Stop()
+	reminder := time.NewTicker(remindEvery)
+	defer reminder.Stop()
 	for {
 		select {
 		case <-ctx.Done():
@@ -36,6 +39,8 @@ func (g *Gateway) Follow(ctx context.Context, file *ConfigFile, hangups <-chan o
 			default:
 				g.reload(file)
 			}
+		case <-reminder.C:
+			g.warnWhileOff()
 		case <-ticker.C:
 			if file != nil && file.changed() {
 				g.reloadChanged(file)
@@ -78,6 +83,9 @@ func (g *Gateway) apply(cfg Config, err error) {
 			g.log.Info("the configuration has changed", "routes", len(cfg.Routes),
 				"policy", cfg.Policy.Fingerprint(), "before", old.Policy.Fingerprint(), "known_keys", cfg.Policy.Keys())
 			g.metrics.ReportLosses(g.log, cfg.Policy.Lost(old.Policy))
+			if old.LimitingOff && !cfg.LimitingOff {
+				g.log.Info("limiting is on again")
+			}
 			g.warnOfMistakes(&next.Config)
 			g.warnKept(kept)
 			return
@@ -85,6 +93,25 @@ func (g *Gateway) apply(cfg Config, err error) {
 	}
 	g.metrics.Reloaded(metrics.Refused)
 	g.log.Error("the new configuration is refused: the old one stays", "policy", old.Policy.Fingerprint(), "error", err.Error())
+	if cfg.LimitingOff && !old.LimitingOff {
+		// The switch must work when a broken policy file is the cause of the emergency.
+		next := *old
+		next.LimitingOff = true
+		g.setRules(&next)
+		g.warnWhileOff()
+	}
+}
+
+// limitingOffWarning is logged when limiting is switched off, and then every remindEvery.
+const (
+	limitingOffWarning = "limiting is off, so no request is counted or limited: to switch it back on, remove limiting: off from the configuration"
+	remindEvery        = time.Minute
+)
+
+func (g *Gateway) warnWhileOff() {
+	if g.rules.Load().LimitingOff {
+		g.log.Warn(limitingOffWarning)
+	}
 }
 
 // keepFixed sets the fields of c that only a restart can change to their values in old. It returns the names of those
