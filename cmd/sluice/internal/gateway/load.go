@@ -137,6 +137,10 @@ func (d *decoder) route(f field) Route {
 // problem of d, and gives false.
 func (d *decoder) choice(f field, usual, other string) bool {
 	word := usual
+	if f.Given() && f.Value.Tag == "!!bool" {
+		d.Report(f, "must be %s or %s, is %s", other, usual, f.Value.Value)
+		return false
+	}
 	if d.text(f, &word); word != usual && word != other {
 		d.Report(f, "must be %s or %s, is %q", other, usual, word)
 	}

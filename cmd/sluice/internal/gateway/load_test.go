@@ -76,6 +76,7 @@ refusals:
 anonymous: {tier: low}
 trusted_proxies: [10.0.0.0/8, "::1", 192.0.2.1]
 sync_ceiling: 2m
+memory: {prompts: 64MiB, connections: 1GiB}
 routes:
   - {pattern: POST /runs, run: true, tiers: [high]}
   - pattern: "/files/{id}"
@@ -90,6 +91,7 @@ routes:
 	want := gateway.Config{
 		Limiter: "dns:///sluice:7070", Fail: client.FailOpen, Timeout: 20 * time.Millisecond, Policy: got.Policy,
 		KeyPrefixes: []string{"ab_", "sk_test_"},
+		Memory:      gateway.Memory{Prompts: 64 << 20, Connections: 1 << 30},
 		CORS:        gateway.CORS{Origins: []string{"https://app.example", "http://localhost:3000"}},
 		Refusals: map[contract.Code]gateway.Refusal{
 			contract.RateLimitExceeded: {Message: "Slow down."}, contract.Forbidden: {Body: "<p>No.", Type: "text/html"},
@@ -167,6 +169,9 @@ func TestLoadConfigRefuses(t *testing.T) {
 		{"timeout a list", "timeout: [50ms]", "line 1: timeout: must be a duration"},
 		{"timeout too long", "timeout: 1m", "line 1: timeout: must be from 1ms to 10s, is 1m"},
 		{"timeout negative", "timeout: -1s", "line 1: timeout: must be from"},
+		{"limiting", "limiting: false", "line 1: limiting: must be off or on"},
+		{"memory without a size", "memory: {prompts: lots}", "line 1: memory.prompts: must be a size"},
+		{"memory without a unit", "memory: {connections: 512}", "line 1: memory.connections: must be at least 1MiB"},
 		{"ceiling in days", "sync_ceiling: 2d", "line 1: sync_ceiling: must be from 10ms to 1d, is 2d"},
 		{"ceiling", "fail: open\nsync_ceiling: 0s", "line 2: sync_ceiling: must be from 10ms to 1d, is 0s"},
 		{"policy missing", "policy: missing", "line 1: policy: "},
