@@ -24,16 +24,23 @@ var bodyHeaders = []string{
 // describesBody reports whether the response header of this name, in any case, says something about the body
 // or how long it may be stored.
 func describesBody(name string) bool {
-	lower := strings.ToLower(name)
 	switch {
-	case strings.HasPrefix(lower, "content-security-policy"):
+	case hasPrefixFold(name, "content-security-policy"):
 		return false
-	case strings.HasPrefix(lower, "content-"),
-		strings.HasPrefix(lower, "x-accel-"),      // nginx: another body, and how to store and send it
-		strings.HasSuffix(lower, "cache-control"): // also those for one kind of cache, as CDN-Cache-Control
+	case hasPrefixFold(name, "content-"),
+		hasPrefixFold(name, "x-accel-"),      // nginx: another body, and how to store and send it
+		hasSuffixFold(name, "cache-control"): // also those for one kind of cache, as CDN-Cache-Control
 		return true
 	}
-	return slices.ContainsFunc(bodyHeaders, func(h string) bool { return strings.EqualFold(h, name) })
+	return slices.ContainsFunc(bodyHeaders, func(h string) bool { return len(h) == len(name) && strings.EqualFold(h, name) })
+}
+
+func hasPrefixFold(s, prefix string) bool {
+	return len(s) >= len(prefix) && strings.EqualFold(s[:len(prefix)], prefix)
+}
+
+func hasSuffixFold(s, suffix string) bool {
+	return len(s) >= len(suffix) && strings.EqualFold(s[len(s)-len(suffix):], suffix)
 }
 
 // deleteBodyHeaders removes from h all headers that describe a body.

@@ -35,12 +35,14 @@ var exposed = []string{
 	contract.HeaderLimit, contract.HeaderRemaining, contract.HeaderReset, contract.HeaderRetryAfter, contract.HeaderRequestID,
 }
 
+var exposedList = strings.Join(exposed, ", ")
+
 // allowPage sets the headers in h that let a page read a response, if c allows the page. h is the response's header, and origin
 // the Origin of the request, or "". Without c.Origins all pages are allowed. The gateway must have written the body of the
 // response: such a body does not depend on cookies, so the page may send cookies too.
 func (c CORS) allowPage(h http.Header, origin string) {
 	if len(c.Origins) == 0 || slices.Contains(c.Origins, anyOrigin) {
-		h.Set(headerAllowOrigin, anyOrigin)
+		h[headerAllowOrigin] = []string{anyOrigin}
 		exposeHeaders(h)
 		return
 	}
@@ -55,6 +57,10 @@ func (c CORS) allowPage(h http.Header, origin string) {
 // exposeHeaders adds the contract's headers, and the names in more, to Access-Control-Expose-Headers in h, the header of a
 // response. Names that are there stay, and are not added again.
 func exposeHeaders(h http.Header, more ...string) {
+	if len(more) == 0 && h[headerExpose] == nil { // as with every rejection
+		h[headerExpose] = []string{exposedList}
+		return
+	}
 	var names []string
 	for _, value := range h.Values(headerExpose) {
 		for name := range strings.SplitSeq(value, ",") {

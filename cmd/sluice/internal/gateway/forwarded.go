@@ -45,6 +45,9 @@ func plainName(name string) string {
 	}, name)
 }
 
+// beginsWithX saves the allocation of plainName for most headers.
+func beginsWithX(name string) bool { return name != "" && (name[0] == 'X' || name[0] == 'x') }
+
 // removeForged removes from h all headers that an upstream would believe to come from the gateway or another proxy.
 // It also removes Proxy, which CGI programs take for the address of a proxy to use.
 func removeForged(h http.Header) {

@@ -31,8 +31,18 @@ func (r *rules) writeError(w http.ResponseWriter, e contract.Error) {
 	if own.Message != "" {
 		e.Message = own.Message
 	}
+	if e.Body() == usualDenial {
+		contract.WriteErrorBody(w, e, "application/json", usualDenialJSON)
+		return
+	}
 	contract.WriteError(w, e)
 }
+
+// The body that answers a flood is encoded only once.
+var (
+	usualDenial     = contract.Error{Code: contract.RateLimitExceeded}.Body()
+	usualDenialJSON = usualDenial.Encode()
+)
 
 // mediaType returns the value of Content-Type for Body: Type, or without one JSON if Body is that, else plain text.
 func (f Refusal) mediaType() string {

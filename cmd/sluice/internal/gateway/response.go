@@ -100,6 +100,9 @@ func (w *response) setPromisedHeaders() {
 // set. Retry-After stays, because errors of the upstream may have their own.
 func removeOwnHeaders(h http.Header) {
 	for name := range h {
+		if !beginsWithX(name) {
+			continue
+		}
 		switch plainName(name) {
 		case "x-ratelimit-lease", "x-ratelimit-limit", "x-ratelimit-remaining", "x-ratelimit-reset", "x-request-id":
 			delete(h, name)

@@ -82,6 +82,9 @@ func (t *routeTable) match(r *http.Request) *Route {
 }
 
 func (t *routeTable) lookup(r *http.Request) *Route {
+	if len(t.byPattern) == 0 {
+		return defaultRoute
+	}
 	_, pattern := t.mux.Handler(r)
 	return cmp.Or(t.byPattern[pattern], defaultRoute)
 }
@@ -135,6 +138,9 @@ func (t *routeTable) alike(r *http.Request) bool {
 func methodOverrides(h http.Header) []string {
 	var methods []string
 	for name, values := range h {
+		if !beginsWithX(name) {
+			continue
+		}
 		switch plainName(name) {
 		case "x-http-method-override", "x-http-method", "x-method-override":
 			methods = append(methods, values...)
