@@ -11,8 +11,11 @@
 #     limiter: [sluice-0:7070, sluice-1:7070]
 limiter: 127.0.0.1:7070
 
-# What becomes of a request about which the node cannot decide in time: closed
-# answers it with 503, open lets it pass.
+# What happens to a request that no node decides in time: closed rejects it with 503,
+# and open lets it pass. With open, you can limit how many pass each second, as in
+#     allowance: {per_key: 10, total: 1000}
+# The others get 503. A key may send twice its number in a burst. The timeout is
+# extended, up to 1 s, while the gateway itself is too busy to read the nodes' responses.
 fail: closed
 timeout: 50ms
 

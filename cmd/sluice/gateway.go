@@ -40,8 +40,8 @@ explains the file. SIGTERM and SIGINT end it once the requests under way are ans
 SIGHUP does not end it.
 
 The files of the configuration and of its policy are read again when they change, and on
-SIGHUP. What is wrong is refused, and the old configuration stays. limiter, fail and
-timeout count from the next start. In an emergency, the line "limiting: off" in the
+SIGHUP. What is wrong is refused, and the old configuration stays. limiter, fail,
+allowance and timeout need a restart. In an emergency, the line "limiting: off" in the
 configuration switches off all limits until you remove it.
 
 The flags --tls-... are for the way to the nodes, --listen-tls-... for the API's clients.`,

@@ -9,6 +9,7 @@ import (
 	"log/slog"
 	"net"
 	"net/url"
+	"slices"
 	"strconv"
 	"sync"
 	"time"
@@ -141,8 +142,7 @@ func (run *gatewayRun) serveOperators(ctx context.Context, gw *gateway.Gateway, 
 // the gateway cannot start or requests were cut off. run.clients must be open; serve closes it. serve blocks. It makes and closes
 // the client of the limiter, and starts run.background and waits for its end.
 func (run *gatewayRun) serve(ctx context.Context) error {
-	limiter, err := client.New(run.config.Limiter, append(run.options,
-		client.WithTimeout(run.config.Timeout), client.WithPolicy(run.config.Fail), client.WithLogger(run.log))...)
+	limiter, err := client.New(run.config.Limiter, slices.Concat(run.options, run.config.ClientOptions(), []client.Option{client.WithLogger(run.log)})...)
 	if err != nil {
 		run.clients.Close()
 		return err
@@ -196,6 +196,8 @@ func (run *gatewayRun) warnWithoutNode(ctx context.Context, limiter *client.Clie
 		meanwhile = "requests get 500"
 	case run.config.Fail == client.FailClosed:
 		meanwhile = "requests get 503, as fail is closed"
+	case run.config.Allowance != nil:
+		meanwhile = "requests within the allowance pass uncounted, and the others get 503"
 	}
 	cause := cmp.Or(address.ConnectProblem(e.Message), e.Message)
 	if errors.Is(e, address.ErrNeedsTLS) {

@@ -27,17 +27,19 @@ const (
 	minTimeout, maxTimeout = time.Millisecond, 10 * time.Second
 	minCeiling, maxCeiling = 10 * time.Millisecond, 24 * time.Hour
 	maxRoutes              = 1000
+	maxAllowance           = 1_000_000
 )
 
 // A Config says how a gateway works. Begin with [DefaultConfig].
 type Config struct {
 	// Limiter is the node's address, host:port, or another target of gRPC such as dns:///sluice:7070, or several of
-	// them separated by commas. Fail says what happens to requests that no node decides, and Timeout (1 ms to 10 s)
-	// how long a call of the node may take. The gateway does not apply these three itself: the caller of [New] must
-	// make the limiter's client with them.
-	Limiter string
-	Fail    client.Policy
-	Timeout time.Duration
+	// them separated by commas. Fail says what happens to requests that no node decides, Allowance how many of them
+	// may fail open (nil: all), and Timeout (1 ms to 10 s) how long a call waits for the nodes. The limiter's client
+	// applies these, so create it with [Config.ClientOptions].
+	Limiter   string
+	Fail      client.Policy
+	Allowance *client.Allowance
+	Timeout   time.Duration
 
 	// LimitingOff is the emergency switch: no request is counted or limited, and no node is called.
 	// What the gateway rejects by its own Policy and Routes is still rejected.
@@ -121,6 +123,15 @@ func DefaultConfig() Config {
 		Anonymous:   Anonymous{Tier: defaultAnonymousTier},
 		SyncCeiling: 300 * time.Second,
 	}
+}
+
+// ClientOptions returns the options for the limiter's client that follow from c.
+func (c *Config) ClientOptions() []client.Option {
+	options := []client.Option{client.WithTimeout(c.Timeout), client.WithPolicy(c.Fail)}
+	if c.Allowance != nil {
+		options = append(options, client.WithAllowance(*c.Allowance))
+	}
+	return options
 }
 
 // validate returns an error with one line for each problem of c, or nil. Texts that look like API keys are masked in it.

@@ -18,8 +18,8 @@ import (
 	"github.com/overten/sluice/server/metrics"
 )
 
-// A Limiter decides about requests and runs. *client.Client is one; it must have been made with the Config's Fail and
-// Timeout, because the Gateway adds no deadline of its own.
+// A Limiter decides about requests and runs. *client.Client is one; it must have been made with [Config.ClientOptions],
+// because the Gateway adds no deadline of its own.
 type Limiter interface {
 	Check(context.Context, client.CheckRequest) (client.Decision, error)
 	Acquire(context.Context, client.AcquireRequest) (client.Grant, error)

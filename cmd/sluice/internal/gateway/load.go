@@ -56,7 +56,7 @@ var flagsNotFields = []string{"upstream", "listen", "admin"}
 // config stores the fields of root, which is the whole file, in c. c must have the defaults. It reports what it cannot read as
 // problems of d, but does not validate c as a whole. open reads the policy and the upstream's key, if root names their files.
 func (d *decoder) config(c *Config, root field, open namedFiles) {
-	m, _ := d.Mapping(root, "limiter", "fail", "timeout", "limiting", "policy", "key_prefixes", "anonymous", "trusted_proxies", "cors", "refusals", "sync_ceiling", "memory", "upstream_key_file", "routes")
+	m, _ := d.Mapping(root, "limiter", "fail", "allowance", "timeout", "limiting", "policy", "key_prefixes", "anonymous", "trusted_proxies", "cors", "refusals", "sync_ceiling", "memory", "upstream_key_file", "routes")
 	for i, p := range d.Problems {
 		if slices.Contains(flagsNotFields, p.Field) {
 			d.Problems[i].Text = "is not a field but a flag of sluice gateway: --" + p.Field
@@ -64,6 +64,7 @@ func (d *decoder) config(c *Config, root field, open namedFiles) {
 	}
 	d.addresses(m.Get("limiter"), &c.Limiter)
 	d.failPolicy(m.Get("fail"), &c.Fail)
+	c.Allowance = d.allowance(m.Get("allowance"))
 	d.duration(m.Get("timeout"), &c.Timeout)
 	c.LimitingOff = d.choice(m.Get("limiting"), "on", "off")
 	d.duration(m.Get("sync_ceiling"), &c.SyncCeiling)
@@ -97,6 +98,18 @@ func (d *decoder) config(c *Config, root field, open namedFiles) {
 	for _, f := range routes {
 		c.Routes = append(c.Routes, d.route(f))
 	}
+}
+
+// allowance returns the rates in the mapping f, with defaults for those that it lacks, or nil if f is absent.
+func (d *decoder) allowance(f field) *client.Allowance {
+	if !f.Given() {
+		return nil
+	}
+	m, _ := d.Mapping(f, "per_key", "total")
+	var perKey, total uint32 = client.DefaultAllowancePerKey, client.DefaultAllowanceTotal
+	d.number(m.Get("per_key"), maxAllowance, &perKey)
+	d.number(m.Get("total"), maxAllowance, &total)
+	return &client.Allowance{PerKey: int(perKey), Total: int(total)}
 }
 
 // addresses stores a text or a list of texts in *to, separated by commas. If f is absent, *to stays. An empty list, and an item

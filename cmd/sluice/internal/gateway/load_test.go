@@ -66,6 +66,7 @@ func TestLoadConfig(t *testing.T) {
 	got, err := load(write(t, `
 limiter: dns:///sluice:7070
 fail: open
+allowance: {per_key: 5}
 timeout: 20ms
 policy: policy.yaml
 key_prefixes: [ab_, sk_test_]
@@ -90,6 +91,7 @@ routes:
 	}
 	want := gateway.Config{
 		Limiter: "dns:///sluice:7070", Fail: client.FailOpen, Timeout: 20 * time.Millisecond, Policy: got.Policy,
+		Allowance:   &client.Allowance{PerKey: 5, Total: 1000},
 		KeyPrefixes: []string{"ab_", "sk_test_"},
 		Memory:      gateway.Memory{Prompts: 64 << 20, Connections: 1 << 30},
 		CORS:        gateway.CORS{Origins: []string{"https://app.example", "http://localhost:3000"}},
@@ -166,6 +168,8 @@ func TestLoadConfigRefuses(t *testing.T) {
 		{"fail", "fail: shut", `line 1: fail: must be open or closed, is "shut"`},
 		{"fail as YAML's no", "fail: false", "line 1: fail: must be text, is true or false"},
 		{"timeout without a unit", "timeout: 50", "line 1: timeout: must be a duration with its unit"},
+		{"an allowance of nothing", "allowance: {total: 0}", "line 1: allowance.total: must be a whole number from 1 to 1000000"},
+		{"an allowance without fields", "allowance: 10", "line 1: allowance: must be"},
 		{"timeout a list", "timeout: [50ms]", "line 1: timeout: must be a duration"},
 		{"timeout too long", "timeout: 1m", "line 1: timeout: must be from 1ms to 10s, is 1m"},
 		{"timeout negative", "timeout: -1s", "line 1: timeout: must be from"},

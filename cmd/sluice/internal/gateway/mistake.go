@@ -1,6 +1,10 @@
 package gateway
 
-import "strings"
+import (
+	"strings"
+
+	"github.com/overten/sluice/client"
+)
 
 // A Mistake is a setting of a Config that is valid but probably wrong.
 type Mistake struct {
@@ -15,6 +19,9 @@ func (c *Config) Mistakes() (all []Mistake) {
 	warn := func(text string, details ...any) { all = append(all, Mistake{text, details}) }
 	if c.LimitingOff {
 		warn(limitingOffWarning)
+	}
+	if c.Allowance != nil && c.Fail == client.FailClosed {
+		warn("allowance has no effect, because no request passes without a decision: set fail: open, or remove allowance")
 	}
 	for _, route := range c.Routes {
 		if method := unusualMethod(route.Pattern); method != "" {

@@ -19,8 +19,8 @@ const policyGrace = 4 * filewatch.Interval
 // nil if there is none; then Follow only logs the signals.
 //
 // If anything in the new configuration is wrong, the gateway keeps the old one, except that it
-// still switches limiting off if asked to. Limiter, Fail and Timeout cannot change. In-flight
-// requests keep the configuration that they began with, and counts are kept.
+// still switches limiting off if asked to. Limiter, Fail, Allowance and Timeout cannot change.
+// In-flight requests keep the configuration that they began with, and counts are kept.
 func (g *Gateway) Follow(ctx context.Context, file *ConfigFile, hangups <-chan os.Signal) {
 	ticker := time.NewTicker(filewatch.Interval)
 	defer ticker.Stop()
@@ -62,7 +62,7 @@ func (g *Gateway) reloadChanged(file *ConfigFile) {
 func (g *Gateway) reload(file *ConfigFile) { g.apply(file.Load()) }
 
 // apply makes cfg the configuration for new requests. If err is not nil or cfg is invalid, the old configuration stays. apply
-// logs and counts what it did. cfg and err are the results of ConfigFile.Load. Limiter, Fail and Timeout keep their old
+// logs and counts what it did. cfg and err are the results of ConfigFile.Load. The fields of keepFixed keep their old
 // values, with a warning if they differ. Calls must not overlap.
 func (g *Gateway) apply(cfg Config, err error) {
 	old := g.rules.Load()
@@ -123,10 +123,13 @@ func (c *Config) keepFixed(old *Config) (kept []string) {
 	if c.Fail != old.Fail {
 		kept = append(kept, "fail")
 	}
+	if !reflect.DeepEqual(c.Allowance, old.Allowance) {
+		kept = append(kept, "allowance")
+	}
 	if c.Timeout != old.Timeout {
 		kept = append(kept, "timeout")
 	}
-	c.Limiter, c.Fail, c.Timeout = old.Limiter, old.Fail, old.Timeout
+	c.Limiter, c.Fail, c.Allowance, c.Timeout = old.Limiter, old.Fail, old.Allowance, old.Timeout
 	return kept
 }
 

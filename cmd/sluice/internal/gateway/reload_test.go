@@ -149,10 +149,10 @@ func TestABadConfigurationIsRefused(t *testing.T) {
 func TestWhatNeedsARestartIsRefused(t *testing.T) {
 	racetest.Bubble(t, func(t *testing.T) {
 		f := follow(t, setup{})
-		f.write(t, "gateway.yaml", strings.Replace(followedConfig, ":7070", ":7071\nfail: open\ntimeout: 1s", 1)+"cors: {origins: [\"*\"]}\n")
+		f.write(t, "gateway.yaml", strings.Replace(followedConfig, ":7070", ":7071\nfail: open\nallowance: {}\ntimeout: 1s", 1)+"cors: {origins: [\"*\"]}\n")
 		f.hangUp()
 		f.logs.want(t, "some new values are refused until the gateway restarts", 1)
-		if f.logs.count("the configuration has changed") != 1 || !strings.Contains(f.logs.String(), `"fields":"limiter, fail, timeout"`) {
+		if f.logs.count("the configuration has changed") != 1 || !strings.Contains(f.logs.String(), `"fields":"limiter, fail, allowance, timeout"`) {
 			t.Errorf("the log is\n%s", f.logs)
 		}
 	})
