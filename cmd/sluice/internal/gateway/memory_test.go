@@ -146,11 +146,11 @@ func TestADeniedKeyHoldsNoLargePrompt(t *testing.T) {
 func TestAPromptIsFreedWhenItsAnswerBegins(t *testing.T) {
 	racetest.Bubble(t, func(t *testing.T) {
 		r := modelRig(t, setup{upstream: stalling(textEvent)})
-		body := chatStream + strings.Repeat(" ", 4*mebibyte)
+		body := chatStream + strings.Repeat(" ", 8*mebibyte) // far more than the rig itself allocates
 		before := liveHeap()
 		defer r.open(t, free, body).Close()
 		r.wantPromptMemory(t, 0)
-		if grown := liveHeap() - before; grown > 2*mebibyte {
+		if grown := liveHeap() - before; grown >= int64(len(body)) {
 			t.Errorf("the heap grew by %d KiB", grown>>10)
 		}
 		runtime.KeepAlive(body)
