@@ -32,7 +32,8 @@ type Allowance struct {
 // a decision. Those beyond the allowance fail as with [FailClosed]. Without this option there is no
 // limit. Requests that the limiter decides never count.
 //
-// Each Client counts by itself. A call of CheckAll or AcquireAll counts for its first key.
+// Each Client counts by itself. A call of CheckAll or AcquireAll counts for its first key. A check
+// with Cost(0) and no meters needs room in the allowance, and takes nothing from it.
 func WithAllowance(a Allowance) Option {
 	return func(o *options) {
 		if min(a.PerKey, a.Total) < 0 || max(a.PerKey, a.Total) > maxAllowance {
@@ -81,9 +82,9 @@ func newAllowances(a *Allowance) *allowances {
 	}
 }
 
-// take reports whether a request of key may pass, and if so counts it. A rejected request counts
-// nowhere, so one busy key can't use up the total.
-func (a *allowances) take(key string) bool {
+// take reports whether a request of key may pass, and if so counts it, unless it is a peek. A
+// rejected request counts nowhere, so one busy key can't use up the total.
+func (a *allowances) take(key string, peek bool) bool {
 	if a == nil {
 		return true
 	}
@@ -99,6 +100,8 @@ func (a *allowances) take(key string) bool {
 	if !keyHasRoom || !totalHasRoom {
 		return false
 	}
-	a.recent[hash], a.totalFullAt = keyFullAt, totalFullAt
+	if !peek {
+		a.recent[hash], a.totalFullAt = keyFullAt, totalFullAt
+	}
 	return true
 }

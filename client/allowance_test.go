@@ -70,6 +70,18 @@ func TestAllowanceAgainstTokenBuckets(t *testing.T) {
 	})
 }
 
+func TestPeekTakesNothingFromTheAllowance(t *testing.T) {
+	bubble(t, func(t *testing.T, limiter *fakelimiter.Limiter) {
+		c := newClient(t, limiter, failOpen, client.WithAllowance(client.Allowance{PerKey: 1}))
+		setOutage(limiter, unavailable)
+		for i, cost := range []uint32{0, 0, 0, 1, 1, 0} {
+			if d, _ := c.Check(t.Context(), client.CheckRequest{Key: "k", Cost: &cost}); d.Allowed != (i < 5) {
+				t.Errorf("check %d: %+v", i, d)
+			}
+		}
+	})
+}
+
 func TestWrongAllowance(t *testing.T) {
 	for _, a := range []client.Allowance{{PerKey: -1}, {Total: -1}, {PerKey: 1_000_001}, {Total: 1_000_001}} {
 		if _, err := unconnected(client.WithAllowance(a)); err == nil || !strings.Contains(err.Error(), "WithAllowance") {

@@ -193,6 +193,6 @@ func (c *Client) withoutDecision(ctx context.Context, req *CheckRequest, asked t
 		}
 		return d, nil
 	}
-	err := c.applyPolicy(req.Key, e)
+	err := c.applyPolicy(req.Key, unitsOf(req.Cost, 1) == 0 && req.Meters.isNone(), e)
 	return Decision{Allowed: err == nil}, err
 }

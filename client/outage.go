@@ -91,12 +91,12 @@ func (c *Client) lastingDenial(r *CheckRequest, e *Error, now time.Time) (Decisi
 }
 
 // applyPolicy returns nil if a request of key, whose call failed with e, passes without a decision.
-// It counts the request against the allowance.
-func (c *Client) applyPolicy(key string, e *Error) error {
+// It counts the request against the allowance, unless it is a peek.
+func (c *Client) applyPolicy(key string, peek bool, e *Error) error {
 	if c.policy == FailClosed || e.queued {
 		return e
 	}
-	if !c.allowances.take(key) {
+	if !c.allowances.take(key, peek) {
 		over := *e
 		over.Message += "; the allowance for requests without a decision is used up"
 		if !undecided(e.GRPC) { // FailOpenRefused treats a refusal as an outage
