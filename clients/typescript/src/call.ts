@@ -4,8 +4,12 @@
 //	  ├── connection failed ─ another node, at once ─▶ try
 //	  ├── UNAVAILABLE ─ a short pause ───────────────▶ try   at another node if there is one
 //	  └── no answer in time ─ another node too ──────▶ try   and the first answer counts
+//
+// Lag of this thread is never held against a node: it causes neither a second try, which could count the request twice, nor a miss.
 import { status, type ServiceError } from '@grpc/grpc-js'
+import type { Deadline } from './deadline.js'
 import { isUndecided, type Failure } from './errors.js'
+import type { Mark } from './lag.js'
 import type { Methods } from './messages.js'
 import type { Node } from './node.js'
 import { afterReading, type Nodes } from './nodes.js'
@@ -20,8 +24,7 @@ const minPauseMs = 2
 const maxPauseMs = 100
 
 export interface CallOptions {
-  /** When the call must end, by performance.now(). */
-  deadline: number
+  deadline: Deadline
   requestId?: string
   /** Each node is asked once at most, as the caller tries again by itself. */
   once?: boolean
@@ -37,7 +40,9 @@ export interface Outcome<T> {
 
 interface Try {
   node: Node
-  begun: number
+  begun: Mark
+  /** How long the node has before another one is asked too. */
+  patienceMs: number
   cancel: () => void
   overdue: boolean
 }
@@ -49,7 +54,7 @@ export function call<M extends keyof Methods>(
   request: Methods[M][0],
   options: CallOptions,
 ): Promise<Outcome<Methods[M][1]>> {
-  return new PendingCall(nodes, method, request, options).run()
+  return options.deadline.lag.during(() => new PendingCall(nodes, method, request, options).run())
 }
 
 class PendingCall<M extends keyof Methods> {
@@ -60,7 +65,6 @@ class PendingCall<M extends keyof Methods> {
   private sent = false
   private notBefore = 0 // when the next try may begin
   private pauseMs = 0
-  private readonly begun = performance.now()
   private wake: () => void = () => {}
 
   constructor(
@@ -71,18 +75,26 @@ class PendingCall<M extends keyof Methods> {
   ) {}
 
   async run(): Promise<Outcome<Methods[M][1]>> {
+    const { deadline } = this.options
+    deadline.onAbort = () => this.wake()
     while (!this.outcome) {
-      const now = performance.now()
-      if (now >= this.options.deadline) {
-        const failure = this.lastFailure ?? (await this.noAnswer(now))
-        this.outcome ??= { failure, maybeDone: this.sent } // unless an answer has come meanwhile
-        break
+      if (deadline.leftMs() <= 0) {
+        await this.giveUp()
+        continue
       }
-      const next = this.proceed(now)
-      if (!this.outcome) await this.event(Math.min(next, this.options.deadline))
+      const next = this.proceed(performance.now())
+      if (!this.outcome) await this.event(Math.min(next, performance.now() + deadline.leftMs()))
     }
     this.tries.forEach(t => t.cancel())
     return this.outcome
+  }
+
+  /** Ends the call without an answer, unless one has already arrived, or lag has extended the deadline meanwhile. */
+  private async giveUp(): Promise<void> {
+    await afterReading()
+    if (this.outcome || this.options.deadline.leftMs() > 0) return
+    const failure = this.lastFailure ?? (await this.noAnswer(performance.now()))
+    this.outcome ??= { failure, maybeDone: this.sent }
   }
 
   /** Begins a try if one is due, and returns when to look again unless something happens before. */
@@ -92,12 +104,12 @@ class PendingCall<M extends keyof Methods> {
       if (due > now) return due
       if (!t.overdue) {
         t.overdue = true
-        if (t.node.answeredAt < t.begun) t.node.countMiss(now)
+        if (t.node.answeredAt < t.begun.at) t.node.countMiss(now)
       }
     }
     if (now < this.notBefore) return this.notBefore
     const node = this.nodes.pick(this.excluded, now)
-    if (node) return this.dueOf(this.begin(node, now), now)
+    if (node) return this.dueOf(this.begin(node), now)
     if (this.failed.size > 0 && this.tries.size === 0) {
       if (this.options.once) {
         this.outcome = { failure: this.lastFailure!, maybeDone: this.sent }
@@ -115,15 +127,24 @@ class PendingCall<M extends keyof Methods> {
   private dueOf(t: Try, now: number): number {
     if (t.overdue) return now
     if (!this.nodes.hasOther(this.excluded)) return Infinity
-    if (t.node.answeredAt > t.begun) return t.begun + maxTryMs
-    return t.begun + Math.min(maxTryMs, Math.max(minTryMs, (this.options.deadline - t.begun) / 3))
+    const patienceMs = t.node.answeredAt > t.begun.at ? maxTryMs : t.patienceMs
+    return now + patienceMs - this.elapsedOf(t)
   }
 
-  private begin(node: Node, now: number): Try {
-    const t: Try = { node, begun: now, overdue: false, cancel: () => {} }
+  private elapsedOf(t: Try): number {
+    return this.options.deadline.lag.elapsedSince(t.begun)
+  }
+
+  private begin(node: Node): Try {
+    const { deadline, requestId = '' } = this.options
+    const leftMs = deadline.leftMs()
+    const patienceMs = Math.min(maxTryMs, Math.max(minTryMs, leftMs / 3))
+    const t: Try = { node, begun: deadline.lag.mark(), patienceMs, overdue: false, cancel: () => {} }
     this.tries.set(node, t)
     this.sent = true
-    t.cancel = node.send(this.method, this.request, this.options.deadline - now, this.options.requestId ?? '', (error, response) => {
+    // A node gives up when the time that it was told is over, which would undo an extension.
+    const timeoutMs = deadline.lag.isLagging ? deadline.mostLeftMs() : leftMs
+    t.cancel = node.send(this.method, this.request, timeoutMs, requestId, (error, response) => {
       if (this.outcome) return
       this.tries.delete(node)
       if (error) this.noteError(node, error)
@@ -160,9 +181,9 @@ class PendingCall<M extends keyof Methods> {
   /** Returns the failure of a call that no node has answered in time. */
   private async noAnswer(now: number): Promise<Failure> {
     for (const t of this.tries.values()) {
-      if (!t.overdue && now - t.begun >= minTryMs && t.node.answeredAt < t.begun) t.node.countMiss(now)
+      if (!t.overdue && this.elapsedOf(t) >= minTryMs && t.node.answeredAt < t.begun.at) t.node.countMiss(now)
     }
-    const within = `within ${Math.max(0, Math.round(this.options.deadline - this.begun))} ms`
+    const within = `within ${Math.round(this.options.deadline.timeoutMs)} ms`
     const message = this.sent ? `no answer ${within}` : `no node was connected ${within}${await this.nodes.whyNotConnected()}`
     return { grpc: 'DEADLINE_EXCEEDED', message, info: '' }
   }

@@ -8,9 +8,13 @@ export interface Failure {
   message: string
   /** ErrorInfo.reason of the node, such as VALIDATION_ERROR. Empty: no node has sent one. */
   info: string
+  /** The client has rejected the call itself, because its key has too many. Such a call never fails open. */
+  isOverload?: boolean
 }
 
 export const closed: Failure = { grpc: 'CANCELLED', message: 'the client is closed', info: '' }
+export const aborted: Failure = { grpc: 'CANCELLED', message: 'the caller has aborted the call', info: '' }
+export const overloaded: Failure = { grpc: 'UNAVAILABLE', message: 'too many calls for this key are waiting in the client', info: '', isOverload: true }
 
 const undecided = new Set(['UNAVAILABLE', 'DEADLINE_EXCEEDED', 'CANCELLED', 'ABORTED', 'INTERNAL', 'UNKNOWN', 'DATA_LOSS'])
 
@@ -67,6 +71,8 @@ export class SluiceError extends Error {
 /**
  * Nobody decided: no node answered in time, or those that did could not decide. The same call may succeed later. A failed TLS
  * handshake, as with a missing, expired or untrusted certificate, is such an outage too: with `fail: 'open'` the request passes.
+ *
+ * It is also thrown, even with `fail: 'open'`, if one key has more calls than the client can send in time.
  */
 export class Undecided extends SluiceError {}
 

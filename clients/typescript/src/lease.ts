@@ -11,7 +11,7 @@ export class Lease {
    */
   readonly signal: AbortSignal
   readonly #controller = new AbortController()
-  readonly #parts: Part[] // whoever knows their ids can release the lease, so no log should show them
+  readonly #parts: Part[] // they have the keys, and whoever knows their ids can release the lease, so no log should show them
   #cost: number | undefined
   #meters: Meters | undefined
   readonly #end: (detach: boolean) => Promise<void>

@@ -5,7 +5,9 @@
 //	T      it is lost
 import { randomBytes } from 'node:crypto'
 import { call, type CallOptions, type Outcome } from './call.js'
+import { Deadline, extendedMs } from './deadline.js'
 import { closed, isUndecided, type Failure } from './errors.js'
+import type { LagMonitor } from './lag.js'
 import type { AcquireAllResponse, AcquireRequest, AcquireResponse, LeaseRenewal, ReleaseRequest } from './messages.js'
 import type { Nodes } from './nodes.js'
 import { identityOf, unused } from './options.js'
@@ -58,6 +60,7 @@ export class Leases {
   /** @param lost is called with a lease's id when the slot may belong to somebody else */
   constructor(
     private readonly nodes: Nodes,
+    private readonly lag: LagMonitor,
     private readonly lost: (leaseId: string, why: Failure) => void,
   ) {}
 
@@ -71,7 +74,7 @@ export class Leases {
    */
   async acquire(runs: AcquireRequest[], options: CallOptions, letExpire = false): Promise<Outcome<AcquireAllResponse>> {
     const earlier = runs.flatMap(run => this.orphans.get(nameOf(run))?.trying ?? [])
-    if (earlier.length > 0 && !(await Promise.race([Promise.all(earlier), sleep(options.deadline - performance.now())]))) return { failure: underWay, maybeDone: false }
+    if (earlier.length > 0 && !(await endsInTime(Promise.all(earlier), options.deadline))) return { failure: underWay, maybeDone: false }
     for (const run of runs) run.attempt = this.takeOrphan(run)
     if (this.isClosing) return { failure: closed, maybeDone: false }
     const begun = performance.now()
@@ -165,7 +168,7 @@ export class Leases {
   }
 
   private async releaseOnce(request: ReleaseRequest, timeoutMs: number): Promise<Failure | undefined> {
-    const { answer, failure } = await call(this.nodes, 'Release', request, { deadline: performance.now() + timeoutMs })
+    const { answer, failure } = await call(this.nodes, 'Release', request, { deadline: new Deadline(this.lag, timeoutMs) })
     if (failure?.grpc === 'INVALID_ARGUMENT' && request.meters) {
       // A meter that nobody knows must not keep the slot taken.
       await this.release({ ...request, meters: undefined }, timeoutMs)
@@ -178,7 +181,7 @@ export class Leases {
   }
 
   private async renewOnce(renewal: LeaseRenewal, timeoutMs: number): Promise<Failure | undefined> {
-    const { answer, failure } = await call(this.nodes, 'Renew', { leases: [renewal] }, { deadline: performance.now() + timeoutMs })
+    const { answer, failure } = await call(this.nodes, 'Renew', { leases: [renewal] }, { deadline: new Deadline(this.lag, timeoutMs) })
     const error = answer?.results[0]?.error
     return error ? failureOfStatus(error) : failure
   }
@@ -236,16 +239,18 @@ export class Leases {
     if (due.length > 0) {
       this.isRenewing = true
       const shortest = due.reduce((least, l) => Math.min(least, l.expires - now), Infinity)
-      await this.renew(due, now, Math.min(1000, Math.max(50, shortest / 4)))
+      const timeoutMs = Math.min(1000, Math.max(50, shortest / 4))
+      // An extension must not delay the news that a lease has expired.
+      await this.renew(due, now, new Deadline(this.lag, timeoutMs, Math.min(extendedMs, shortest)))
       this.isRenewing = false
     }
     this.schedule()
   }
 
   /** Renews these leases by one call. */
-  private async renew(leases: Held[], now: number, timeoutMs: number): Promise<void> {
+  private async renew(leases: Held[], now: number, deadline: Deadline): Promise<void> {
     const request = { leases: leases.map(l => l.renewal) }
-    const { answer, failure } = await call(this.nodes, 'Renew', request, { deadline: performance.now() + timeoutMs, once: true })
+    const { answer, failure } = await call(this.nodes, 'Renew', request, { deadline, once: true })
     leases.forEach((lease, i) => {
       const result = answer?.results[i]
       if (this.held.get(lease.renewal.leaseId) !== lease) return // given up meanwhile
@@ -305,7 +310,7 @@ export class Leases {
     const { requestCost: _, meters: __, ...rest } = run
     const again: AcquireRequest = { ...rest, ttlMs: 1000 }
     if (run.withoutSlot) again.requestCost = 1 // required; it is given back
-    const { answer, failure } = await this.ask([again], { deadline: performance.now() + 1000 })
+    const { answer, failure } = await this.ask([again], { deadline: new Deadline(this.lag, 1000) })
     if (!answer && failure!.grpc !== 'FAILED_PRECONDITION') return false
     delete orphan.attempt
     if (!answer) return true // the lease has ended
@@ -318,6 +323,14 @@ export class Leases {
 
 function nameOf(run: AcquireRequest): string {
   return `${run.runId}\n${identityOf(run)}`
+}
+
+/** Waits for work until the deadline, and reports whether it has ended. */
+async function endsInTime(work: Promise<unknown>, deadline: Deadline): Promise<boolean> {
+  const ended = work.then(() => true)
+  const aborted = new Promise<void>(resolve => (deadline.onAbort = resolve))
+  if (await Promise.race([ended, aborted, sleep(deadline.leftMs())])) return true
+  return deadline.leftMs() > 0 && endsInTime(work, deadline)
 }
 
 function sleep(ms: number): Promise<void> {

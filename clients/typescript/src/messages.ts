@@ -8,6 +8,8 @@ export interface CheckRequest {
   tier: string
   cost?: number
   explain?: boolean
+  /** Only counts in a batch. */
+  requestId?: string
   meters?: Meters
 }
 
@@ -115,7 +117,7 @@ export interface ReleaseResponse {
 export interface Methods {
   Check: [CheckRequest, { decision?: Decision | null }]
   CheckAll: [{ checks: CheckRequest[] }, CheckAllResponse]
-  CheckBatch: [{ checks: CheckRequest[] }, { results: unknown[] }]
+  CheckBatch: [{ checks: CheckRequest[] }, { results: { decision?: Decision | null; error?: Status | null }[] }]
   Acquire: [AcquireRequest, AcquireResponse]
   AcquireAll: [{ runs: AcquireRequest[] }, AcquireAllResponse]
   Renew: [{ leases: LeaseRenewal[] }, RenewResponse]

@@ -17,10 +17,14 @@ export interface TLSFiles {
 export interface SluiceOptions {
   /**
    * What becomes of a request when no node decides: `closed` throws {@link Undecided}, `open` lets it pass. A call that is
-   * wrong, or refused for its token, throws in both cases. Default: `closed`.
+   * wrong, refused for its token, or one too many for its key's queue throws in both cases. A key that is known to have
+   * nothing left stays denied until its wait is over. Default: `closed`.
    */
   fail?: 'closed' | 'open'
-  /** How long a call may take, with all its tries. Default: 50. */
+  /**
+   * How long a call may take, with all its tries. If this process delays the call, a shorter timeout is extended up to one
+   * second in all. Default: 50.
+   */
   timeoutMs?: number
   /** Encrypts the connections. `{}` trusts the authorities of Node.js. Absent: plain text. */
   tls?: TLSFiles
@@ -60,7 +64,7 @@ export interface CheckOptions extends Omit<Key, 'key'> {
 export interface AttachOptions {
   /** How long the slot stays taken if this process dies: 1,000 to 600,000. Work may take longer. Default: 30,000. */
   ttlMs?: number
-  /** Ends the context of the work too. */
+  /** Ends the context of the work too. Once it is aborted, the timeout of the call is no longer extended. */
   signal?: AbortSignal
 }
 
@@ -165,6 +169,8 @@ export function checkTTL(ttlMs = 30_000): number {
 /** The lease of one of a run's keys. */
 export interface Part {
   leaseId: string
+  /** What {@link identityOf} returns for the key. Absent if another process has acquired the run. */
+  identity?: string
   /** The key has a cost of its own, which {@link Lease.cost} does not replace. */
   keepsCost: boolean
   /** The same for {@link Lease.meters}. */

@@ -1,5 +1,5 @@
 // What the application's thread and the client's own thread send each other.
-import type { AcquireAllResponse, AcquireRequest, CheckAllResponse, CheckRequest, ReleaseRequest } from './messages.js'
+import type { AcquireAllResponse, AcquireRequest, CheckAllResponse, CheckRequest, Decision, ReleaseRequest } from './messages.js'
 import type { Failure } from './errors.js'
 
 /** The calls that the client's thread takes, each with its arguments and its answer. */
@@ -9,21 +9,26 @@ export interface Calls {
   check: { checks: CheckRequest[]; requestId: string; timeoutMs: number; answer: CheckAllResponse }
   /** The leases that are granted are renewed from then on, unless they are left to expire. */
   acquire: { runs: AcquireRequest[]; letExpire?: boolean; requestId: string; timeoutMs: number; answer: AcquireAllResponse }
+  /** Looks for a remembered denial, and calls no node. */
+  recall: { check: CheckRequest; answer: { denial?: Decision } }
   attach: { leaseId: string; ttlMs: number; answer: object }
-  /** Releases a lease. With `keep` its slot stays taken, for a worker in another process. */
-  giveUp: { release: ReleaseRequest; keep: boolean; timeoutMs: number; answer: object }
+  /** Releases a lease. With `keep` its slot stays taken, for a worker in another process. `identity` is that of its key, if known. */
+  giveUp: { release: ReleaseRequest; identity?: string; keep: boolean; timeoutMs: number; answer: object }
   /** Releases a lease that was left to expire. */
-  release: { release: ReleaseRequest; timeoutMs: number; answer: object }
+  release: { release: ReleaseRequest; identity: string; timeoutMs: number; answer: object }
   /** Releases all leases. `flag` is set to 1 when that is done, for a caller whose event loop has ended. */
   close: { flag?: SharedArrayBuffer; answer: object }
 }
 
 export type Call = { [K in keyof Calls]: { call: K } & Omit<Calls[K], 'answer'> }[keyof Calls]
 
-/** Makes a call. The promise is never rejected. */
-export type Ask = <K extends keyof Calls>(call: { call: K } & Omit<Calls[K], 'answer'>) => Promise<Result<K>>
+/** Makes a call. The promise is never rejected. The signal ends an acquisition's wait in its queue, and the extension of its timeout. */
+export type Ask = <K extends keyof Calls>(call: { call: K } & Omit<Calls[K], 'answer'>, signal?: AbortSignal) => Promise<Result<K>>
 
-export type Result<K extends keyof Calls> = { answer: Calls[K]['answer']; failure?: undefined } | { answer?: undefined; failure: Failure }
+/** With `inPlaceOf` the answer is a remembered denial, and the call itself has failed in that way. */
+export type Result<K extends keyof Calls> =
+  | { answer: Calls[K]['answer']; inPlaceOf?: Failure; failure?: undefined }
+  | { answer?: undefined; inPlaceOf?: undefined; failure: Failure }
 
 /** What the application is told without having asked. */
 export interface Events {
@@ -32,5 +37,7 @@ export interface Events {
   /** Something is wrong with the client itself. */
   problem(message: string): void
 }
+
+export type ToThread = (Call & { number: number }) | { abort: number }
 
 export type FromThread = { number: number; result: Result<keyof Calls> } | { lost: string[]; why: Failure } | { problem: string }

@@ -7,6 +7,7 @@ import {
   checkRequestId,
   checksOf,
   checkTTL,
+  identityOf,
   keyOf,
   partsOfText,
   runsOf,
@@ -82,9 +83,9 @@ export class Sluice {
   async check(key: string, options: CheckOptions = {}): Promise<Decision> {
     const checks = checksOf(key, options)
     const requestId = checkRequestId(options.requestId)
-    const { answer, failure } = await this.ask({ call: 'check', checks, requestId, timeoutMs: this.timeoutMs })
+    const { answer, failure, inPlaceOf } = await this.ask({ call: 'check', checks, requestId, timeoutMs: this.timeoutMs })
     if (failure) return this.pass(failure, checks.length)
-    this.outage.noteDecided()
+    this.noteAnswer(inPlaceOf)
     return tightest(answer.decisions)
   }
 
@@ -155,14 +156,25 @@ export class Sluice {
   async countTentatively(key: string, options: Pick<RunOptions, 'tier' | 'ttlMs'>): Promise<Tentative> {
     const { timeoutMs } = this
     const runs = runsOf(key, options, true, randomUUID)
-    const { answer, failure } = await this.ask({ call: 'acquire', runs, letExpire: true, requestId: '', timeoutMs })
+    const { answer, failure, inPlaceOf } = await this.ask({ call: 'acquire', runs, letExpire: true, requestId: '', timeoutMs })
     if (failure) return { decision: this.pass(failure, 1) }
-    this.outage.noteDecided()
+    this.noteAnswer(inPlaceOf)
     const takeBack = async () => {
-      const { failure } = await this.ask({ call: 'release', release: { leaseId: answer.results[0]!.leaseId, cost: 0 }, timeoutMs })
+      const release = { leaseId: answer.results[0]!.leaseId, cost: 0 }
+      const { failure } = await this.ask({ call: 'release', release, identity: identityOf(runs[0]!), timeoutMs })
       if (failure && !isUndecided(failure)) this.log.warn(`sluice: a request that is to be skipped stays counted: ${failure.message}`)
     }
     return { decision: tightest(answer.results.map(decisionOfRun)), takeBack: answer.granted ? takeBack : undefined }
+  }
+
+  /**
+   * Returns the remembered denial of one request, if there is one. It calls no node.
+   *
+   * @internal
+   */
+  async recall(key: string, tier: string | undefined): Promise<Decision | undefined> {
+    const { answer } = await this.ask({ call: 'recall', check: checksOf(key, { tier })[0]! })
+    return answer?.denial && new Decision(answer.denial)
   }
 
   /** @internal */
@@ -172,13 +184,14 @@ export class Sluice {
     const runId = runs[0]!.runId
     const own = [undefined, ...(options.also ?? []).map(keyOf)].map(k => ({ keepsCost: typeof k?.cost === 'number', keepsMeters: !!k?.meters }))
     options.signal?.throwIfAborted()
-    const { answer, failure } = await this.ask({ call: 'acquire', runs, requestId, timeoutMs: this.timeoutMs })
+    const { answer, failure, inPlaceOf } = await this.ask({ call: 'acquire', runs, requestId, timeoutMs: this.timeoutMs }, options.signal)
+    if (failure ?? inPlaceOf) options.signal?.throwIfAborted() // the abort may be why there is no decision
     if (failure) return this.newLease(runId, this.pass(failure, runs.length), [], options.signal)
-    this.outage.noteDecided()
+    this.noteAnswer(inPlaceOf)
     if (answer.results.some(r => r.joined)) throw new AlreadyRunning({ grpc: 'ALREADY_EXISTS', message: 'the run is going on already', info: 'CONFLICT' })
     const decision = tightest(answer.results.map(decisionOfRun))
     if (!answer.granted) throw new LimitReached(decision)
-    const parts = answer.results.map((r, i) => ({ leaseId: r.leaseId, ...own[i]! }))
+    const parts = answer.results.map((r, i) => ({ leaseId: r.leaseId, identity: identityOf(runs[i]!), ...own[i]! }))
     const lease = this.newLease(runId, decision, parts, options.signal)
     if (options.signal?.aborted) {
       lease.meters = unused(runs[0]!)
@@ -197,11 +210,11 @@ export class Sluice {
   private async end(lease: Lease, parts: Part[], detach: boolean): Promise<void> {
     const timeoutMs = this.timeoutMs
     await Promise.all(
-      parts.map(async ({ leaseId, keepsCost, keepsMeters }) => {
+      parts.map(async ({ leaseId, identity, keepsCost, keepsMeters }) => {
         if (!this.leases.get(leaseId)?.delete(lease)) return // it was lost
         if (this.leases.get(leaseId)!.size === 0) this.leases.delete(leaseId)
         const release = detach ? { leaseId } : { leaseId, cost: keepsCost ? undefined : lease.cost, meters: keepsMeters ? undefined : lease.meters }
-        const { failure } = await this.ask({ call: 'giveUp', release, keep: detach, timeoutMs })
+        const { failure } = await this.ask({ call: 'giveUp', release, identity, keep: detach, timeoutMs })
         if (failure && !isUndecided(failure)) this.log.warn(`sluice: run ${lease.runId}: ${failure.message}`)
       }),
     )
@@ -219,11 +232,17 @@ export class Sluice {
     }
   }
 
+  /** A remembered denial is no sign that the nodes decide. */
+  private noteAnswer(inPlaceOf: Failure | undefined): void {
+    if (inPlaceOf) this.outage.noteUndecided(inPlaceOf)
+    else this.outage.noteDecided()
+  }
+
   /** Returns a decision that lets the request pass if nobody decided and the client fails open. Otherwise throws. */
   private pass(failure: Failure, keys: number): Decision {
     if (!isUndecided(failure)) throw errorOf(failure)
     this.outage.noteUndecided(failure)
-    if (!this.isOpen) throw errorOf(failure)
+    if (!this.isOpen || failure.isOverload) throw errorOf(failure)
     return tightest(Array.from({ length: keys }, () => ({ allowed: true })))
   }
 }

@@ -1,7 +1,7 @@
 import { AsyncLocalStorage } from 'node:async_hooks'
 import { createHash } from 'node:crypto'
 import type { Decision } from './decision.js'
-import { SluiceError } from './errors.js'
+import { SluiceError, Undecided } from './errors.js'
 import { checkLimiter, identityOf } from './options.js'
 import type { Sluice, Tentative } from './sluice.js'
 
@@ -124,13 +124,30 @@ export class SluiceStore {
   async #decide(key: string, ask: (name: string) => Promise<Tentative>): Promise<Tentative> {
     await this.#refunds.get(key)
     if (this.prefix === '') return ask(key)
-    const plain = await this.#check(key, 0)
-    if (isBarred(plain.decision) || !plain.decision.decided) return plain
     const fits = Buffer.byteLength(this.prefix + key) <= 256
-    const answer = await ask(this.prefix + (fits ? key : createHash('sha256').update(key).digest('hex')))
+    const name = this.prefix + (fits ? key : createHash('sha256').update(key).digest('hex'))
+    const final = await this.#screen(key, name)
+    if (final) return { decision: final }
+    const answer = await ask(name)
     if (answer.decision.reason !== 'key_unknown') return answer
     this.#warn(`the policy has require_known_keys, so this store shares each key's count with others: list '${this.prefix}KEY' there too`)
     return ask(key)
+  }
+
+  /**
+   * Returns a decision if the key without its prefix settles the matter: the policy bars it, or nobody decided. In the second
+   * case a remembered denial of `name` still applies.
+   */
+  async #screen(key: string, name: string): Promise<Decision | undefined> {
+    try {
+      const { decision } = await this.#check(key, 0)
+      if (decision.decided) return isBarred(decision) ? decision : undefined
+      return (await this.#limiter.recall(name, this.#tier)) ?? decision
+    } catch (error) {
+      const denial = error instanceof Undecided && (await this.#limiter.recall(name, this.#tier))
+      if (!denial) throw error
+      return denial
+    }
   }
 
   /** Counts a request, and warns if the middleware's options are not those of the tier. */

@@ -24,7 +24,7 @@ export class Thread {
   ) {}
 
   /** Makes a call. The promise is never rejected. The process does not end while a call is under way. */
-  readonly ask = <K extends keyof Calls>(call: { call: K } & Omit<Calls[K], 'answer'>): Promise<Result<K>> => {
+  readonly ask = <K extends keyof Calls>(call: { call: K } & Omit<Calls[K], 'answer'>, signal?: AbortSignal): Promise<Result<K>> => {
     if (this.isClosed) return Promise.resolve({ failure: closed })
     this.isClosed = call.call === 'close'
     if (this.isClosed && !this.worker) return Promise.resolve({ answer: {} })
@@ -32,8 +32,14 @@ export class Thread {
     if ((call.call === 'acquire' && !('letExpire' in call)) || call.call === 'attach') freeSlotsAtExit(this)
     return new Promise(resolve => {
       if (this.waiting.size === 0) worker.ref()
-      this.waiting.set(++this.last, resolve)
-      worker.postMessage({ ...(call as unknown as Call), number: this.last })
+      const number = ++this.last
+      const abort = () => worker.postMessage({ abort: number })
+      signal?.addEventListener('abort', abort)
+      this.waiting.set(number, result => {
+        signal?.removeEventListener('abort', abort)
+        resolve(result)
+      })
+      worker.postMessage({ ...(call as unknown as Call), number })
     })
   }
 

@@ -26,7 +26,7 @@ export function failureOf(error: ServiceError): Failure {
   return { grpc: status[error.code] ?? 'UNKNOWN', message: info ? error.details : withHint(error.details), info }
 }
 
-/** Returns the failure in a status that a node has sent about one lease. */
+/** Returns the failure in a status that a node has sent about one lease, or one check of a batch. */
 export function failureOfStatus(st: Status): Failure {
   return { grpc: status[st.code] ?? 'UNKNOWN', message: st.message, info: infoOf(st) }
 }

@@ -1,15 +1,17 @@
 // The client's own thread. It speaks to the nodes, so that a blocked event loop of the application neither delays an answer
 // nor loses a lease.
 import { parentPort, workerData } from 'node:worker_threads'
-import { call, type CallOptions, type Outcome } from './call.js'
+import { call } from './call.js'
 import { Credentials } from './credentials.js'
-import { isUndecided, type Failure } from './errors.js'
+import { Deadline } from './deadline.js'
+import { Decider } from './decider.js'
+import { Denials } from './denials.js'
+import { LagMonitor } from './lag.js'
 import { Leases } from './leases.js'
-import type { CheckAllResponse, CheckRequest } from './messages.js'
 import { Nodes } from './nodes.js'
 import type { TLSFiles } from './options.js'
-import type { Call, Calls, FromThread, Result } from './protocol.js'
-import { incomplete, lacksMeters, olderNode } from './wire.js'
+import type { Call, Calls, FromThread, Result, ToThread } from './protocol.js'
+import { KeyQueues } from './queues.js'
 
 export interface WorkerData {
   target: string[]
@@ -24,45 +26,46 @@ const data = workerData as WorkerData
 const port = parentPort!
 const credentials = new Credentials(data.tls, data.tokenFile)
 const nodes = new Nodes(data.target, credentials)
-const leases = new Leases(nodes, (id, why) => send({ lost: [id], why }))
+const lag = new LagMonitor()
+const leases = new Leases(nodes, lag, (id, why) => send({ lost: [id], why }))
+const denials = new Denials()
+const decider = new Decider(nodes, leases, new KeyQueues(lag), denials)
 const firstUntil = performance.now() + firstMs
-let isFirst = true
+
+/** The deadlines of acquisitions that have not ended, by the number of their message. */
+const abortable = new Map<number, Deadline>()
 
 function send(message: FromThread): void {
   port.postMessage(message)
 }
 
-function deadlineAfter(timeoutMs: number): number {
-  const deadline = performance.now() + timeoutMs
-  return isFirst ? Math.max(deadline, firstUntil) : deadline
-}
-
-/** Returns what a call has brought as it is sent to the application. */
-function resultOf<T>(outcome: { answer?: T; failure?: Failure }): { answer: T; failure?: undefined } | { answer?: undefined; failure: Failure } {
-  if (outcome.answer || !isUndecided(outcome.failure!)) isFirst = false
-  return outcome.answer ? { answer: outcome.answer } : { failure: outcome.failure! }
+function deadlineAfter(timeoutMs: number): Deadline {
+  return new Deadline(lag, decider.hasResponded ? timeoutMs : Math.max(timeoutMs, firstUntil - performance.now()))
 }
 
 const done = { answer: {} }
 
-async function handle(c: Call): Promise<Result<keyof Calls>> {
+async function handle(c: Call, number: number): Promise<Result<keyof Calls>> {
   switch (c.call) {
     case 'check':
-      return check(c.checks, { deadline: deadlineAfter(c.timeoutMs), requestId: c.requestId })
-    case 'acquire':
-      return resultOf(await leases.acquire(c.runs, { deadline: deadlineAfter(c.timeoutMs), requestId: c.requestId }, c.letExpire))
-    case 'ready':
-      return resultOf(await call(nodes, 'CheckBatch', { checks: [] }, { deadline: performance.now() + c.timeoutMs }))
+      return decider.check(c.checks, { deadline: deadlineAfter(c.timeoutMs), requestId: c.requestId })
+    case 'acquire': {
+      const deadline = deadlineAfter(c.timeoutMs)
+      abortable.set(number, deadline)
+      return decider.acquire(c.runs, { deadline, requestId: c.requestId }, c.letExpire).finally(() => abortable.delete(number))
+    }
+    case 'recall':
+      return { answer: { denial: denials.recall(c.check) } }
+    case 'ready': // its timeout is the caller's own deadline, so it is not extended
+      return decider.resultOf(await call(nodes, 'CheckBatch', { checks: [] }, { deadline: new Deadline(lag, c.timeoutMs, c.timeoutMs) }))
     case 'attach': {
       const failure = await leases.attach(c.leaseId, c.ttlMs)
       return failure ? { failure } : done
     }
-    case 'giveUp': {
-      const failure = await leases.giveUp(c.release, c.timeoutMs, c.keep)
-      return failure ? { failure } : done
-    }
+    case 'giveUp':
     case 'release': {
-      const failure = await leases.release(c.release, c.timeoutMs)
+      const failure = await (c.call === 'giveUp' ? leases.giveUp(c.release, c.timeoutMs, c.keep) : leases.release(c.release, c.timeoutMs))
+      if (c.identity) denials.noteRelease(c.identity, c.release)
       return failure ? { failure } : done
     }
     case 'close':
@@ -78,31 +81,17 @@ async function handle(c: Call): Promise<Result<keyof Calls>> {
   }
 }
 
-async function check(checks: CheckRequest[], options: CallOptions): Promise<Result<'check'>> {
-  const outcome = checks.length === 1 ? await checkOne(checks[0]!, options) : await call(nodes, 'CheckAll', { checks }, options)
-  const decisions = outcome.answer?.decisions.filter(d => d.exactness !== 'EXACTNESS_UNSPECIFIED')
-  if (decisions && decisions.length !== checks.length) return { failure: incomplete('Check') }
-  const result = resultOf(outcome)
-  return decisions?.some((d, i) => lacksMeters(checks[i]!, d)) ? { failure: olderNode } : result
-}
-
-/** Makes a usual check, which costs a node less than one of several keys, and returns the same for it. */
-async function checkOne(request: CheckRequest, options: CallOptions): Promise<Outcome<CheckAllResponse>> {
-  const { answer, ...rest } = await call(nodes, 'Check', request, options)
-  if (!answer) return rest
-  const decisions = answer.decision ? [answer.decision] : []
-  return { ...rest, answer: { allowed: decisions.every(d => d.allowed), decisions } }
-}
-
 // grpc gives TLS an IP address as a name, which Node.js ignores and warns of.
 Object.assign(process, { noDeprecation: true })
 
 // All leases would be lost with this thread. A call that an error has interrupted ends at its deadline.
 process.on('uncaughtException', error => send({ problem: String(error.stack) }))
 
-port.on('message', ({ number, ...c }: Call & { number: number }) => {
-  void handle(c).then(result => {
-    send({ number, result })
-    if (c.call === 'close') port.close()
+port.on('message', (message: ToThread) => {
+  if ('abort' in message) return abortable.get(message.abort)?.abort()
+  const { number } = message
+  void lag.during(async () => {
+    send({ number, result: await handle(message, number) })
+    if (message.call === 'close') port.close()
   })
 })

@@ -103,7 +103,7 @@ test('a call that follows lost ones has one deadline, and continues that of each
   const ask = t.mock.method(leases, 'ask', async () => ({ answer: { granted: false, results: [] } }))
   const [key, organization] = [{ key: 'acme', tier: '', runId: 'one' }, { key: 'acme', tier: '@organization', runId: 'one' }]
   for (const [i, run] of [key, organization].entries()) leases.adopt({ ...run, attempt: String(i), ttlMs: 1000 })
-  const options = { deadline: performance.now() + 1000 }
+  const options = { deadline: { leftMs: () => 1000 } }
   await leases.acquire([key, organization], options)
   assert.deepEqual(ask.mock.calls[0]!.arguments, [[{ ...key, attempt: '0' }, { ...organization, attempt: '1' }], options])
 })

@@ -1,0 +1,111 @@
+// The way of a check or an acquisition through the client's thread: its key's queue, a node, and if that brings no decision,
+// a remembered denial.
+import { Batches } from './batches.js'
+import { call, type CallOptions, type Outcome } from './call.js'
+import type { Denials } from './denials.js'
+import { isUndecided, type Failure } from './errors.js'
+import type { Leases } from './leases.js'
+import type { AcquireAllResponse, AcquireRequest, AcquireResponse, CheckAllResponse, CheckRequest, Decision } from './messages.js'
+import type { Nodes } from './nodes.js'
+import { identityOf, type Key } from './options.js'
+import type { Result } from './protocol.js'
+import type { KeyQueues } from './queues.js'
+import { incomplete, lacksMeters, olderNode } from './wire.js'
+
+/** What is known about a key without a remembered denial, next to one that has one. */
+const unknown: Decision = { allowed: true, limit: 0, remaining: 0, resetAfterMs: 0, reason: 0, exactness: 0, windows: [], meters: {}, deniedBy: '' }
+
+export class Decider {
+  /** Whether any node has responded to a call so far. */
+  hasResponded = false
+  private readonly batches: Batches
+
+  constructor(
+    private readonly nodes: Nodes,
+    private readonly leases: Leases,
+    private readonly queues: KeyQueues,
+    private readonly denials: Denials,
+  ) {
+    this.batches = new Batches(nodes)
+  }
+
+  async check(checks: CheckRequest[], options: CallOptions): Promise<Result<'check'>> {
+    const { answer, failure } = await this.queues.run<CheckAllResponse>(queueOf(checks), {
+      deadline: options.deadline,
+      send: hasWaited => this.sendChecks(checks, options, hasWaited),
+      signature: () => JSON.stringify(checks),
+      isDenial: response => !response.allowed,
+    })
+    if (!failure) return { answer }
+    const decisions = this.recall(checks, failure)
+    return decisions ? { answer: { allowed: false, decisions }, inPlaceOf: failure } : { failure }
+  }
+
+  async acquire(runs: AcquireRequest[], options: CallOptions, letExpire?: boolean): Promise<Result<'acquire'>> {
+    const { answer, failure } = await this.queues.run<AcquireAllResponse>(queueOf(runs), {
+      deadline: options.deadline,
+      send: () => this.sendRuns(runs, options, letExpire),
+      signature: () => JSON.stringify(runs.map(run => [checkOf(run), run.withoutSlot])),
+      isDenial: response => !response.granted && !response.results.some(r => r.joined),
+    })
+    if (!failure) return { answer }
+    const decisions = this.recall(runs.map(checkOf), failure)
+    return decisions ? { answer: { granted: false, results: decisions.map(resultOfRun) }, inPlaceOf: failure } : { failure }
+  }
+
+  /** Returns the result of a call as it is sent to the application. */
+  resultOf<T>({ answer, failure }: Outcome<T>): { answer: T; failure?: undefined } | { answer?: undefined; failure: Failure } {
+    if (answer || !isUndecided(failure!)) this.hasResponded = true
+    return answer ? { answer } : { failure: failure! }
+  }
+
+  private async sendChecks(checks: CheckRequest[], options: CallOptions, hasWaited: boolean): Promise<Result<'check'>> {
+    const sentAt = performance.now()
+    const outcome = checks.length === 1 ? await this.sendOne(checks[0]!, options, hasWaited) : await call(this.nodes, 'CheckAll', { checks }, options)
+    const decisions = outcome.answer?.decisions.filter(d => d.exactness !== 'EXACTNESS_UNSPECIFIED')
+    if (decisions && decisions.length !== checks.length) return { failure: incomplete('Check') }
+    const result = this.resultOf(outcome)
+    if (decisions?.some((d, i) => lacksMeters(checks[i]!, d))) return { failure: olderNode }
+    decisions?.forEach((d, i) => this.denials.note(checks[i]!, d, sentAt))
+    return result
+  }
+
+  /** Makes a usual check, which costs a node less than one of several keys, and returns the same for it. */
+  private async sendOne(request: CheckRequest, options: CallOptions, hasWaited: boolean): Promise<Outcome<CheckAllResponse>> {
+    const { answer, ...rest } = await (hasWaited ? this.batches.check(request, options) : call(this.nodes, 'Check', request, options))
+    if (!answer) return rest
+    const decisions = answer.decision ? [answer.decision] : []
+    return { ...rest, answer: { allowed: decisions.every(d => d.allowed), decisions } }
+  }
+
+  private async sendRuns(runs: AcquireRequest[], options: CallOptions, letExpire?: boolean): Promise<Result<'acquire'>> {
+    const sentAt = performance.now()
+    const outcome = await this.leases.acquire(runs, options, letExpire)
+    outcome.answer?.results.forEach(({ decision, joined }, i) => {
+      if (decision && !joined) this.denials.note(checkOf(runs[i]!), decision, sentAt)
+    })
+    return this.resultOf(outcome)
+  }
+
+  /** Returns a decision for each key if nobody decided and at least one of the keys has a remembered denial. */
+  private recall(checks: CheckRequest[], failure: Failure): Decision[] | undefined {
+    if (!isUndecided(failure)) return undefined
+    const denials = checks.map(check => this.denials.recall(check))
+    return denials.some(d => d) ? denials.map(d => d ?? unknown) : undefined
+  }
+}
+
+/** Calls share a queue if they have all keys in common. So a key that many customers share does not put them in one queue. */
+function queueOf(keys: Key[]): string {
+  return keys.length === 1 ? identityOf(keys[0]!) : JSON.stringify(keys.map(identityOf))
+}
+
+/** Returns what a run asks of its key's windows and meters. */
+function checkOf({ key, tier, requestCost, meters }: AcquireRequest): CheckRequest {
+  return { key, tier, cost: requestCost, meters }
+}
+
+function resultOfRun(decision: Decision): AcquireResponse {
+  const { allowed, reason, exactness, retryAfterMs } = decision
+  return { granted: allowed, leaseId: '', expiresInMs: 0, inUse: 0, limit: 0, retryAfterMs, reason, exactness, decision, joined: false }
+}

@@ -1,0 +1,155 @@
+// The parts of the client's thread in virtual time, in front of nodes that the test plays.
+import { createRequire } from 'node:module'
+import { dirname, join } from 'node:path'
+import type { TestContext } from 'node:test'
+import { setImmediate as nextTurn } from 'node:timers/promises'
+import { Sluice, type SluiceOptions } from '@overten/sluice'
+
+const require = createRequire(import.meta.url)
+const folder = dirname(require.resolve('@overten/sluice'))
+
+/** Makes an object of a class in one of the package's private modules. */
+export function make<T>(module: string, name: string, ...parts: unknown[]): T {
+  const classes = require(join(folder, `${module}.js`)) as Record<string, new (...parts: unknown[]) => T>
+  return new classes[name]!(...parts)
+}
+
+/** Replaces performance.now and setTimeout until the test ends. */
+class Clock {
+  now = 0
+  private readonly timers = new Set<{ at: number; callback: () => void }>()
+
+  constructor(t: TestContext) {
+    // The mocks of the test runner would record each of the many calls.
+    const real = { setTimeout, clearTimeout }
+    performance.now = () => this.now
+    Object.assign(globalThis, { setTimeout: this.setTimeout, clearTimeout: (timer: never) => this.timers.delete(timer) })
+    t.after(() => {
+      Reflect.deleteProperty(performance, 'now')
+      Object.assign(globalThis, real)
+    })
+  }
+
+  private readonly setTimeout = (callback: () => void, ms: number) => {
+    const timer = { at: this.now + Math.max(1, ms), callback }
+    this.timers.add(timer)
+    return timer
+  }
+
+  /** Lets time pass on an idle thread. With 0 it only does what is due. */
+  async run(ms = 0): Promise<void> {
+    for (const end = this.now + ms; ; this.now++) {
+      for (const timer of [...this.timers].filter(timer => timer.at <= this.now)) {
+        if (this.timers.delete(timer)) timer.callback()
+      }
+      for (let i = 0; i < 8; i++) await nextTurn()
+      if (this.now >= end) return
+    }
+  }
+
+  /** Lets time pass while the thread stands still. */
+  stall(ms: number): void {
+    this.now += ms
+  }
+}
+
+export interface Request {
+  key: string
+  requestId?: string
+  checks?: Request[]
+  runs?: Request[]
+}
+
+/** A call that a node has received. */
+export interface Received {
+  method: string
+  request: Request
+  timeoutMs: number
+  respond(response: object): void
+}
+
+/** Stands in for the class Node, and records what the client holds against it. */
+class PlayedNode {
+  answeredAt = -Infinity
+  misses = 0
+
+  constructor(private readonly pending: Set<Received>) {}
+
+  countMiss(): void {
+    this.misses++
+  }
+
+  noteAnswer(now: number): void {
+    this.answeredAt = now
+  }
+
+  send(method: string, request: Request, timeoutMs: number, _id: string, done: (error: null, response: object) => void): () => void {
+    const call: Received = { method, request, timeoutMs, respond: response => void (this.pending.delete(call) && done(null, response)) }
+    this.pending.add(call)
+    return () => this.pending.delete(call)
+  }
+}
+
+export const allowed = { allowed: true, limit: 10, remaining: 5, resetAfterMs: 0, reason: 0, exactness: 'EXACTNESS_EXACT', windows: [], meters: {}, deniedBy: '' }
+
+export function denied(retryAfterMs: number, more: object = {}): object {
+  return { ...allowed, allowed: false, remaining: 0, reason: 'REASON_RATE_LIMITED', resetAfterMs: retryAfterMs, retryAfterMs, ...more }
+}
+
+/** Returns the response to a call in which each check or run has this decision. */
+function responseOf({ method, request }: Received, decision: typeof allowed): object {
+  const run = { ...decision, granted: decision.allowed, leaseId: decision.allowed ? 'lease' : '', expiresInMs: 30_000, decision }
+  if (method === 'Check') return { decision }
+  if (method === 'CheckBatch') return { results: request.checks!.map(() => ({ decision })) }
+  if (method === 'CheckAll') return { allowed: decision.allowed, decisions: request.checks!.map(() => decision) }
+  return method === 'Acquire' ? run : { granted: run.granted, results: request.runs!.map(() => run) }
+}
+
+interface Call {
+  call: string
+  timeoutMs: number
+  requestId: string
+  checks: object[]
+  runs: object[]
+}
+
+/** A client whose calls reach the played nodes without a thread. It makes checks and acquisitions only. */
+export class Rig {
+  readonly clock: Clock
+  /** The calls that the nodes have, and that are neither answered nor canceled. */
+  readonly pending = new Set<Received>()
+  readonly nodes: PlayedNode[]
+  readonly limiter: Sluice
+  readonly warnings: string[] = []
+
+  constructor(t: TestContext, options: SluiceOptions = {}, size = 1) {
+    this.clock = new Clock(t)
+    this.nodes = Array.from({ length: size }, () => new PlayedNode(this.pending))
+    const pick = (excluded: (node: PlayedNode) => boolean) => this.nodes.find(node => !excluded(node))
+    const nodes = { pick, hasOther: pick, onChange: () => () => {} }
+    const lag = make<{ during(work: () => Promise<object>): Promise<object> }>('lag', 'LagMonitor')
+    const parts = [nodes, make('leases', 'Leases', nodes, lag, () => {}), make('queues', 'KeyQueues', lag), make('denials', 'Denials')]
+    const decider = make<Record<string, (requests: object[], options: object) => Promise<object>>>('decider', 'Decider', ...parts)
+    const ask = ({ call, checks, runs, timeoutMs, requestId }: Call, signal?: AbortSignal) => {
+      const deadline = make<{ abort(): void }>('deadline', 'Deadline', lag, timeoutMs)
+      signal?.addEventListener('abort', () => deadline.abort())
+      return lag.during(() => decider[call]!(checks ?? runs, { deadline, requestId }))
+    }
+    const log = { info() {}, warn: (message: string) => void this.warnings.push(message) }
+    this.limiter = Object.assign(new Sluice('virtual:7070', { fail: 'open', log, ...options }), { ask })
+  }
+
+  /** Returns the checks or runs of a key that the nodes have. */
+  inFlight(key: string): Request[] {
+    return [...this.pending].flatMap(({ request }) => request.checks ?? request.runs ?? request).filter(r => r.key === key)
+  }
+
+  /** Answers the calls that the nodes have now, or only those of one key, and lets the client react. */
+  async respond(decision: object, key?: string): Promise<void> {
+    for (const call of [...this.pending]) {
+      const { request } = call
+      if (!key || ((request.checks ?? request.runs)?.[0] ?? request).key === key) call.respond(responseOf(call, decision as typeof allowed))
+    }
+    await this.clock.run()
+  }
+}
