@@ -173,6 +173,12 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: Nodes go by {{ $value }} different policies
+      - alert: SluiceGatewayLimitingOff
+        expr: sluice_gateway_limiting_off == 1
+        for: 15m
+        labels: {severity: ticket}
+        annotations:
+          summary: Limiting is still switched off in the sluice gateway {{ $labels.instance }}
       - alert: SluiceXDSRulesOld
         expr: sluice_xds_rules_outdated_seconds > 300
         labels: {severity: ticket}

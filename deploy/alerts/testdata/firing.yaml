@@ -56,6 +56,19 @@ tests:
           - exp_labels: {severity: page, job: gateway}
             exp_annotations: {summary: 75% of the requests to sluice gateway pass or fail without a decision}
 
+  - name: limiting stays switched off in one gateway
+    interval: 1m
+    input_series:
+      - {series: 'sluice_gateway_limiting_off{job="gateway",instance="a"}', values: '1x20'}
+      - {series: 'sluice_gateway_limiting_off{job="gateway",instance="b"}', values: '1x5 0x15'}
+    alert_rule_test:
+      - {eval_time: 10m, alertname: SluiceGatewayLimitingOff, exp_alerts: []}
+      - eval_time: 16m
+        alertname: SluiceGatewayLimitingOff
+        exp_alerts:
+          - exp_labels: {severity: ticket, job: gateway, instance: a}
+            exp_annotations: {summary: Limiting is still switched off in the sluice gateway a}
+
   - name: partitions wait for permits, and one node's have no copy
     interval: 15s
     input_series:

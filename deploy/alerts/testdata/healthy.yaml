@@ -1051,6 +1051,9 @@ tests:
           alertname: SluicePoliciesDiffer
           exp_alerts: []
         - eval_time: 2m
+          alertname: SluiceGatewayLimitingOff
+          exp_alerts: []
+        - eval_time: 2m
           alertname: SluiceXDSRulesOld
           exp_alerts: []
         - eval_time: 2m
@@ -1138,6 +1141,9 @@ tests:
           alertname: SluicePoliciesDiffer
           exp_alerts: []
         - eval_time: 5m
+          alertname: SluiceGatewayLimitingOff
+          exp_alerts: []
+        - eval_time: 5m
           alertname: SluiceXDSRulesOld
           exp_alerts: []
         - eval_time: 5m
@@ -1225,6 +1231,9 @@ tests:
           alertname: SluicePoliciesDiffer
           exp_alerts: []
         - eval_time: 20m
+          alertname: SluiceGatewayLimitingOff
+          exp_alerts: []
+        - eval_time: 20m
           alertname: SluiceXDSRulesOld
           exp_alerts: []
         - eval_time: 20m
@@ -1310,6 +1319,9 @@ tests:
           exp_alerts: []
         - eval_time: 39m
           alertname: SluicePoliciesDiffer
+          exp_alerts: []
+        - eval_time: 39m
+          alertname: SluiceGatewayLimitingOff
           exp_alerts: []
         - eval_time: 39m
           alertname: SluiceXDSRulesOld
