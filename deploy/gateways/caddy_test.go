@@ -21,5 +21,8 @@ var caddy = &program{
 	tls:        edit{"# tls_", "tls_"},
 	sixAtOnce:  edit{"request_count 500", "request_count 2"},
 	byRoute:    edit{"# vars", "vars"},
-	cannot:     map[string]string{"pages": "its file lists none: preflights are the API's to answer"},
+	cannot: map[string]string{
+		"pages":     "its file lists none: preflights are the API's to answer",
+		"allowance": "it has no counter for each key",
+	},
 }

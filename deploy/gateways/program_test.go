@@ -8,7 +8,8 @@
 //
 // Each gateway is a [program] with a file of its own, such as nginx_test.go, and a place in programs. All go through the same
 // cases: [cases] with one gateway before a healthy node, [TestVariants] with what users change in the files, [TestUndecided] before
-// limiters that decide nothing, and [TestBadDay] before three processes of `sluice serve` that are restarted, killed and frozen.
+// limiters that decide nothing, [TestAllowance] for how many requests pass then, and [TestBadDay]
+// before three processes of `sluice serve` that are restarted, killed and frozen.
 // To add a program:
 //
 //  1. Write its files as users need them. They name the nodes as 127.0.0.1 to 127.0.0.3 with the default ports, the API as
@@ -55,6 +56,9 @@ type program struct {
 	// byRoute gives requests to /api/reports/ a cost of 5, and those to /api/partners/ the tier enterprise. The token that
 	// allows it to is routeToken.
 	byRoute edit
+	// smallAllowance changes the four numbers of the allowance to smallKeyAllowance and
+	// smallTotalAllowance.
+	smallAllowance edit
 
 	cannot map[string]string // names of cases that are left out, and why it cannot pass them
 }
