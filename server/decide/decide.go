@@ -144,7 +144,7 @@ func (c *Call) resolve(it *resolved, item *Item, place int) (err error) {
 	c.rules.names.Note(item.Key, &of)
 	it.tier, it.listed, it.refused = of.Tier, of.SHA256, refusalOf(of.Status)
 	if it.refused == limiter.ReasonNone {
-		it.key = policy.KeyOf(&c.service.Hasher, item.Key, item.Tier)
+		it.key = policy.KeyOf(&c.service.Hasher, item.countedKey(), item.Tier)
 		it.explain = it.explain || it.period && len(it.tier.Windows()) > 1 // only that says which window the limit is of
 	}
 	if len(item.Meters) > 0 {

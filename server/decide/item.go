@@ -13,6 +13,7 @@ import (
 // reference to Key, Tier and RequestID, so they may share the memory of a message.
 type Item struct {
 	Key       string
+	Scope     string // gives the key a separate count, under Key + "/" + Scope; the policy still looks up Key
 	Tier      string // a tier's name, or limits; "": the policy says it
 	RequestID string // for the log, of an item in a batch that has an id of its own
 	Cost      uint32
@@ -24,6 +25,14 @@ type Item struct {
 	Meters limiter.Meters
 	Run    *Run  // nil: the item is a check
 	Rule   *Rule // takes the place of Key and Tier; nil: these count
+}
+
+// countedKey returns the key under which the item is counted.
+func (item *Item) countedKey() string {
+	if item.Scope == "" {
+		return item.Key
+	}
+	return item.Key + "/" + item.Scope
 }
 
 // A Run asks for a lease: see sluice.v1.AcquireRequest.

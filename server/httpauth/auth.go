@@ -22,6 +22,7 @@ import (
 const (
 	TierHeader   = "X-Sluice-Tier"      // request of a trusted caller: the key's tier
 	CostHeader   = "X-Sluice-Cost"      // request of a trusted caller: units that the request costs, as 1 or 1;tokens=2000
+	ScopeHeader  = "X-Sluice-Scope"     // request with the query scoped=1: the scope that the gateway appended to the key
 	LeaseHeader  = "X-RateLimit-Lease"  // answer: id of the run's lease
 	BodyHeader   = "X-RateLimit-Body"   // answer with deny_status: the denial's real body, on one line
 	StatusHeader = "X-RateLimit-Status" // answer with deny_status: the denial's real status
@@ -55,6 +56,9 @@ func (s *Server) auth(w http.ResponseWriter, r *http.Request) {
 		s.setDefaults(w)
 		a.writeError(w, contract.Error{Code: contract.InvalidAPIKey})
 		return
+	}
+	if a.item.Scope != "" {
+		identify(w, r, a.item.Key) // the request id may hold the key without its scope
 	}
 	var result decide.Result
 	if a.lease {
@@ -113,6 +117,9 @@ func (s *Server) readRequest(r *http.Request, key string) (*authRequest, error) 
 	if err := a.readQuery(query); err != nil {
 		return a, err
 	}
+	if query.Get("scoped") == "1" {
+		a.splitScope(valueOf(r.Header, ScopeHeader))
+	}
 	if !s.trusted(r) {
 		s.ignoreHeaders(r)
 		return a, nil
@@ -126,6 +133,16 @@ func (s *Server) readRequest(r *http.Request, key string) (*authRequest, error) 
 		a.item.Cost, a.item.Meters = units, api.Meters(meters)
 	}
 	return a, nil
+}
+
+// splitScope takes the scope off a key of the form KEY/SCOPE, and leaves any other key as it is.
+// Gateways send that form so that nodes that know no scopes use the same count. Only the query may
+// turn this on: some gateways pass on all headers, and their clients could choose a new count for
+// every request.
+func (a *authRequest) splitScope(scope string) {
+	if key, ok := strings.CutSuffix(a.item.Key, "/"+scope); ok && key != "" && scope != "" {
+		a.item.Key, a.item.Scope = key, scope
+	}
 }
 
 // apiKeyOf returns the API key in the headers, "" if there is no valid one. It reads Authorization: Bearer and X-Api-Key, in any

@@ -21,6 +21,8 @@ paths:
         - {name: lease, in: query, schema: {type: string, enum: ["0", "1"]}, description: "1: the request is a run, and takes a slot"}
         - {name: wait, in: query, schema: {type: string, default: 1s}, description: "How long the node may take to decide, 10ms to 1s; then it answers 503. Any other value counts as 1s, and is logged"}
         - {name: ttl, in: query, schema: {type: string, default: 30s}, description: "How long the run's lease lives, 1s to 10m"}
+        - {name: scoped, in: query, schema: {type: string, enum: ["0", "1"]}, description: "1: the key has the form KEY/SCOPE. It is counted as a whole, but has the tier and status of KEY"}
+        - {name: X-Sluice-Scope, in: header, schema: {type: string}, description: "SCOPE, with scoped=1. A key that does not end in it is taken as it is"}
       responses: &decided
         "200":
           description: "The request may pass. Each meter of the cost that the tier limits has the first three headers too, as X-RateLimit-Limit-Tokens: also on a denial, and from /v1/check and /v1/acquire"

@@ -29,7 +29,7 @@ func (s *Server) parseQuery(r *http.Request) url.Values {
 }
 
 // parameters are those that the query of /v1/auth may have.
-var parameters = []string{"deny_status", "wait", "lease", "ttl"}
+var parameters = []string{"deny_status", "wait", "lease", "ttl", "scoped"}
 
 // warn logs a mistake in the configuration of a gateway, at most once a minute.
 func (s *Server) warn(r *http.Request, mistake *throttle.Throttle, message string) {

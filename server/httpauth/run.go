@@ -49,7 +49,7 @@ func (s *Server) free(ctx context.Context, requestID string, run decide.Item, le
 	ctx, cancel := context.WithTimeout(ctx, freeTime)
 	defer cancel()
 	if leaseID == "" {
-		joined, err := s.decideItem(ctx, requestID, decide.Item{Key: run.Key, Tier: run.Tier, Run: &decide.Run{ID: run.Run.ID, TTL: limiter.MinTTL}})
+		joined, err := s.decideItem(ctx, requestID, decide.Item{Key: run.Key, Scope: run.Scope, Tier: run.Tier, Run: &decide.Run{ID: run.Run.ID, TTL: limiter.MinTTL}})
 		if err != nil || !joined.Lease.Granted {
 			return
 		}
