@@ -51,6 +51,7 @@ services:
     image: nginx:1.28-alpine
     volumes:
       - ./compose/nginx.conf:/etc/nginx/nginx.conf:ro
+      - ./gateways/sluice-allowance.conf:/etc/nginx/sluice-allowance.conf:ro
       - ./gateways/sluice-http.conf:/etc/nginx/sluice-http.conf:ro
       - ./gateways/sluice-server.conf:/etc/nginx/sluice-server.conf:ro
     ports: ["127.0.0.1:8080:8080"]

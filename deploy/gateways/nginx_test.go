@@ -12,16 +12,20 @@ import (
 )
 
 var nginx = &program{
-	name:  "nginx",
-	files: []string{"nginx.conf", "sluice-http.conf", "sluice-server.conf", "sluice-tls.conf", "sluice-meters.conf"},
+	name: "nginx",
+	files: []string{
+		"nginx.conf", "sluice-http.conf", "sluice-server.conf", "sluice-location.conf",
+		"sluice-allowance.conf", "sluice-tls.conf", "sluice-meters.conf",
+	},
 	command: func(_ *testing.T, folder string) *exec.Cmd {
 		return exec.Command("nginx", "-p", folder, "-c", filepath.Join(folder, "nginx.conf"), "-e", "stderr", "-g",
 			"daemon off; pid "+filepath.Join(folder, "pid")+";")
 	},
-	failClosed: edit{"set $sluice_fail open;", "set $sluice_fail closed;"},
-	tls:        edit{"# set $sluice_scheme", "set $sluice_scheme", "# proxy_ssl_", "proxy_ssl_"},
-	sixAtOnce:  edit{"max_conns=250", "max_conns=1"},
-	byRoute:    edit{"# set $sluice_t", "set $sluice_t", "# set $sluice_cost", "set $sluice_cost"},
+	failClosed:     edit{"set $sluice_fail open;", "set $sluice_fail closed;"},
+	tls:            edit{"# set $sluice_scheme", "set $sluice_scheme", "# proxy_ssl_", "proxy_ssl_"},
+	sixAtOnce:      edit{"max_conns=250", "max_conns=1"},
+	byRoute:        edit{"# set $sluice_t", "set $sluice_t", "# set $sluice_cost", "set $sluice_cost"},
+	smallAllowance: edit{"rate=10r/s", "rate=2r/s", "burst=20 ", "burst=5 ", "rate=1000r/s", "rate=4r/s", "burst=1000 ", "burst=30 "},
 }
 
 // nginxExample returns the first lines for nginx below a heading of docs/gateway.md.
@@ -62,6 +66,14 @@ func TestNginxCountsAddressesAndEndpoints(t *testing.T) {
 		{"/api/search", newKey(), nil, 200, "1"},
 		{"/api/search", newKey(), []string{"X-Api-Key", key}, 401, ""}, // the API might take either
 		{"/api/search", "", nil, 401, ""},
+		{"/api/search", key, []string{"X-Api-Key", key}, 429, "0"}, // no spelling falls back to the key's other count
+		{"/api/search", "", []string{"Authorization", "bearer\t" + key}, 429, "0"},
+		{"/api/search", "", []string{"Authorization", "Basic abc", "X-Api-Key", key}, 429, "0"},
+		{"/api/search", "schlüssel", nil, 200, "1"},
+		{"/api/items", "schlüssel", nil, 200, "1"},
+		{"/api/search", suspended, nil, 403, ""}, // the policy still applies
+		{"/api/search", large, nil, 200, "99"},
+		{"/api/items", large, nil, 200, "99"},
 		{"/api/items", key, nil, 200, "0"},
 		{"/api/login", "", nil, 200, "1"}, // by address: whatever the key
 		{"/api/login", newKey(), nil, 200, "0"},
@@ -94,10 +106,11 @@ func TestNginxInDebiansLayout(t *testing.T) {
 	second := freeAddress(t)
 	debian := *nginx
 	debian.texts = map[string]string{
-		"nginx.conf":                  debianLayout,
-		"conf.d/sluice-http.conf":     shipped["sluice-http.conf"],
-		"snippets/sluice-server.conf": shipped["sluice-server.conf"],
-		"sites-enabled/api":           nginxExample(t, "Add it to your own nginx.conf"),
+		"nginx.conf":                   debianLayout,
+		"conf.d/sluice-allowance.conf": shipped["sluice-allowance.conf"],
+		"conf.d/sluice-http.conf":      shipped["sluice-http.conf"],
+		"snippets/sluice-server.conf":  shipped["sluice-server.conf"],
+		"sites-enabled/api":            nginxExample(t, "Add it to your own nginx.conf"),
 		"sites-enabled/shop": `server {
   listen localhost:` + second[len("127.0.0.1:"):] + `;
   include snippets/sluice-server.conf;
@@ -143,11 +156,19 @@ func TestNginxInDebiansLayout(t *testing.T) {
 	api.send(t, "GET", "/api/items", key, "").wants(t, 200)
 	shop.send(t, "GET", "/items", key, "").wants(t, 503)
 	shop.send(t, "GET", "/open/", key, "").wants(t, 200)
+	sharesAllowanceAmongSpellings(t, api)
 }
 
 // Users who have merged the nginx.conf of the released commit into their own need not change it.
 func TestReleasedNginxConf(t *testing.T) {
 	t.Parallel()
+	upgradedNginx(t).runCases(t)
+}
+
+// upgradedNginx returns nginx with the operator's files of the released commit, and today's
+// sluice-http.conf and sluice-server.conf.
+func upgradedNginx(t *testing.T) *program {
+	t.Helper()
 	makefile, err := os.ReadFile("../../Makefile")
 	if err != nil {
 		t.Fatal(err)
@@ -162,5 +183,8 @@ func TestReleasedNginxConf(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	released.runCases(t)
+	for _, name := range []string{"sluice-http.conf", "sluice-server.conf"} {
+		released.texts[name] = nginx.read(t)[name]
+	}
+	return &released
 }
