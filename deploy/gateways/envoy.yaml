@@ -31,6 +31,7 @@ static_resources:
                       mutations:
                         - remove_on_match: {key_matcher: {prefix: x-sluice-}} # these are for gateways, not for their clients
                         - remove: x-ratelimit-lease
+                        - remove: x-envoy-auth-failure-mode-allowed
                         # A client's own id stays if it is valid. Else there is none, and Envoy makes one.
                         - append:
                             header:
@@ -42,11 +43,18 @@ static_resources:
                         - remove: x-sluice-id
                 local_reply_config: # what Envoy itself answers: errors in the form of the API contract
                   mappers:
-                    - filter: # a node did not decide, and requests do not pass then
+                    - filter: # no node decided, and Envoy fails closed or the allowance is used up
                         and_filter:
                           filters:
-                            - {response_flag_filter: {flags: [UAEX, RLSE]}}
                             - {status_code_filter: {comparison: {op: EQ, value: {default_value: 503, runtime_key: none}}}}
+                            - or_filter:
+                                filters:
+                                  - {response_flag_filter: {flags: [UAEX, RLSE]}}
+                                  - extension_filter:
+                                      name: envoy.access_loggers.extension_filters.cel
+                                      typed_config:
+                                        "@type": type.googleapis.com/envoy.extensions.access_loggers.filters.cel.v3.ExpressionFilter
+                                        expression: response.code_details == 'local_rate_limited'
                       headers_to_add:
                         - {header: {key: retry-after, value: "30"}, append_action: ADD_IF_ABSENT}
                         - {header: {key: cache-control, value: no-store}, append_action: OVERWRITE_IF_EXISTS_OR_ADD}
@@ -65,7 +73,8 @@ static_resources:
                     typed_config:
                       "@type": type.googleapis.com/envoy.extensions.filters.http.ext_authz.v3.ExtAuthz
                       transport_api_version: V3
-                      failure_mode_allow: true # without a decision requests pass (fail open); false: they get 503 (fail closed)
+                      failure_mode_allow: true # without a decision requests pass, within the allowance (fail open); false: they get 503 (fail closed)
+                      failure_mode_allow_header_add: true # marks these requests for the allowance
                       status_on_error: {code: ServiceUnavailable}
                       encode_raw_headers: true # or Envoy would change keys that are not UTF-8
                       allowed_headers: # what a node needs
@@ -78,7 +87,47 @@ static_resources:
                           - {key: x-envoy-retry-grpc-on, value: "unavailable,deadline-exceeded,cancelled"}
                           - {key: x-envoy-max-retries, value: "5"} # the next one may meet the same node
                           - {key: x-envoy-upstream-rq-per-try-timeout-ms, value: "300"}
-                  # The rate limit service, in place of ext_authz, is simpler to combine with limits of other kinds. But it knows no denial
+                  # The allowance limits how many requests pass without a decision, and the others get 503. Without it, a customer
+                  # who overloads Envoy or the nodes escapes its limit. The numbers apply to each Envoy: max_tokens is the burst.
+                  - name: envoy.filters.http.local_ratelimit
+                    typed_config:
+                      "@type": type.googleapis.com/envoy.extensions.filters.http.local_ratelimit.v3.LocalRateLimit
+                      stat_prefix: allowance
+                      descriptors: # Envoy takes from the lower rate first, so what a key's allowance rejects does not use up the total
+                        - entries: [{key: undecided, value: "true"}, {key: key}] # for each key
+                          token_bucket: {max_tokens: 20, tokens_per_fill: 10, fill_interval: 1s}
+                        - entries: [{key: undecided, value: "true"}] # for all keys together
+                          token_bucket: {max_tokens: 1000, tokens_per_fill: 1000, fill_interval: 1s}
+                      max_dynamic_descriptors: 10000 # Envoy remembers this many keys, and forgets the least recently used
+                      always_consume_default_token_bucket: false
+                      filter_enabled: {default_value: {numerator: 100}}
+                      filter_enforced: {default_value: {numerator: 100}}
+                      status: {code: ServiceUnavailable}
+                      rate_limits:
+                        - actions:
+                            - request_headers: {header_name: x-envoy-auth-failure-mode-allowed, descriptor_key: undecided}
+                        - actions:
+                            - request_headers: {header_name: x-envoy-auth-failure-mode-allowed, descriptor_key: undecided}
+                            - extension:
+                                name: envoy.rate_limit_descriptors.expr
+                                typed_config:
+                                  "@type": type.googleapis.com/envoy.extensions.rate_limit_descriptors.expr.v3.Descriptor
+                                  descriptor_key: key
+                                  # The key as a node reads it from the two headers. Keys that are invalid or not ASCII share
+                                  # one allowance, under a name that no key has.
+                                  text: |
+                                    'authorization' in request.headers && request.headers.authorization.matches(r'(?i)^[\s\x85\pZ]*bearer[\s\x85\pZ]')
+                                      ? (request.headers.authorization.matches(r'^\W*\w+[\s\x85\pZ]+[!-+\--~]+[\s\x85\pZ]*$')
+                                          && size(re.extract(request.headers.authorization, r'([!-~]+)[^!-~]*$', r'\1')) <= 256
+                                          && (!('x-api-key' in request.headers) || request.headers['x-api-key'] == ''
+                                            || request.headers['x-api-key'] == re.extract(request.headers.authorization, r'([!-~]+)[^!-~]*$', r'\1'))
+                                        ? re.extract(request.headers.authorization, r'([!-~]+)[^!-~]*$', r'\1') : 'no key')
+                                      : ('x-api-key' in request.headers && request.headers['x-api-key'].matches(r'^[!-+\--~]+$')
+                                          && size(request.headers['x-api-key']) <= 256
+                                        ? request.headers['x-api-key'] : 'no key')
+
+                  # The rate limit service has no allowance, as Envoy does not mark its failures: only fail closed holds in a flood.
+                  # The rate limit service, in place of the two filters above, is simpler to combine with limits of other kinds. But it knows no denial
                   # other than 429, and no key other than that of X-Api-Key: requests without this header are not limited.
                   # - name: envoy.filters.http.ratelimit
                   #   typed_config:
@@ -115,6 +164,7 @@ static_resources:
                   virtual_hosts:
                     - name: api
                       domains: ["*"]
+                      request_headers_to_remove: [x-envoy-auth-failure-mode-allowed]
                       # The client gets one of each: the node's, not the API's.
                       response_headers_to_remove: [x-ratelimit-limit, x-ratelimit-remaining, x-ratelimit-reset, ratelimit, ratelimit-policy]
                       response_headers_to_add:

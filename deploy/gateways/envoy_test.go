@@ -23,7 +23,11 @@ var envoy = &program{
 	tls:        uncommented("envoy.yaml", "# TLS to the nodes, which speak 1.3 only:"),
 	sixAtOnce:  edit{"max_requests: 1000", "max_requests: 6"},
 	byRoute:    uncommented("envoy.yaml", "# Routes may have a cost of their own, or a tier of the policy:"),
-	cannot:     map[string]string{"pages": "lists no pages"},
+	smallAllowance: edit{
+		"max_tokens: 20, tokens_per_fill: 10,", "max_tokens: 5, tokens_per_fill: 2,",
+		"max_tokens: 1000, tokens_per_fill: 1000,", "max_tokens: 30, tokens_per_fill: 4,",
+	},
+	cannot: map[string]string{"pages": "lists no pages"},
 }
 
 // The file has the rate limit service as a comment, to take the place of external authorization.
