@@ -3,6 +3,7 @@
 package gateways_test
 
 import (
+	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -19,10 +20,46 @@ var caddy = &program{
 	},
 	failClosed: edit{"import api # fail open", "import unavailable # fail open"},
 	tls:        edit{"# tls_", "tls_"},
-	sixAtOnce:  edit{"request_count 500", "request_count 2"},
+	sixAtOnce:  edit{"max_conns_per_host 128", "max_conns_per_host 6", "1500ms", "300ms"}, // the others wait for their turn
 	byRoute:    edit{"# vars", "vars"},
 	cannot: map[string]string{
-		"pages":     "its file lists none: preflights are the API's to answer",
-		"allowance": "it has no counter for each key",
+		"pages":                  "its file lists none: preflights are the API's to answer",
+		"allowance":              "it has no counter for each key",
+		passesWhileNodesAreReady: "without an allowance it fails open only in an outage",
 	},
+}
+
+// Caddy has no allowance, so a request without a decision passes only if no node is ready.
+func TestCaddyFailsOpenOnlyInAnOutage(t *testing.T) {
+	t.Parallel()
+	var limiters [3]*strangeLimiter
+	api := startAPI(t)
+	s := setup{api: api.at}
+	for i := range limiters {
+		limiters[i] = startStrangeLimiter(t)
+		limiters[i].does.Store(http.StatusServiceUnavailable) // Caddy's passive checks then mark it as failed
+		s.http[i] = limiters[i].httpAt
+	}
+	g := caddy.startWithoutKeysInLog(t, s)
+	g.api = api
+	for _, limiter := range limiters {
+		for range 10 {
+			failsClosed(t, g)
+		}
+		limiter.stop()
+	}
+	failsOpen(t, g)
+}
+
+// Nodes that accept connections but never respond are an outage too.
+func TestCaddyFailsOpenIfAllNodesAreFrozen(t *testing.T) {
+	t.Parallel()
+	frozen := listen(t)
+	defer frozen.Close()
+	api := startAPI(t)
+	s := before("", frozen.Addr().String(), api.at)
+	s.edits = []edit{{"timeout 3s", "timeout 200ms", "health_timeout 1s", "health_timeout 200ms"}}
+	g := caddy.start(t, s)
+	g.api = api
+	failsOpen(t, g)
 }

@@ -5,6 +5,7 @@ package gateways_test
 import (
 	"bufio"
 	"context"
+	"fmt"
 	"net/http"
 	"strings"
 	"testing"
@@ -36,7 +37,7 @@ func repeatsNothing(t *testing.T, g *gateway) {
 		methods = methods[:2]
 	}
 	for _, method := range methods {
-		path := "/api/hangup/" + newKey()
+		path := fmt.Sprint("/api/hangup/", keys.Add(1))
 		if a, err := g.try(t, method, path, newKey(), ""); err == nil && a.status < 500 {
 			t.Errorf("%s: %d", method, a.status)
 		}

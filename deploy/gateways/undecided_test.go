@@ -14,6 +14,9 @@ const (
 	failClosed = "fail closed"
 )
 
+// passesWhileNodesAreReady is the name, for program.cannot, of failing open although nodes pass their health checks.
+const passesWhileNodesAreReady = "fail open while nodes are ready"
+
 // strange is what limiters do that decide nothing.
 var strange = []struct {
 	name string
@@ -37,11 +40,15 @@ func TestUndecided(t *testing.T) {
 				if name == failClosed {
 					s.edits = []edit{p.failClosed}
 				}
-				g := p.start(t, s)
+				g := p.startWithoutKeysInLog(t, s)
 				g.api = api
+				whileReady := check
+				if !p.can(t, passesWhileNodesAreReady) {
+					whileReady = failsClosed
+				}
 				for _, s := range strange {
 					limiter.does.Store(s.does)
-					t.Run(name+", limiter "+s.name, func(t *testing.T) { check(t, g) })
+					t.Run(name+", limiter "+s.name, func(t *testing.T) { whileReady(t, g) })
 				}
 				limiter.stop()
 				t.Run(name+", limiter is gone", func(t *testing.T) { check(t, g) })
@@ -75,7 +82,11 @@ func TestRequestsAtOnceAreBounded(t *testing.T) {
 			limiter.does.Store(http.StatusUnauthorized) // after time-outs gateways would ask no node for a while
 			s := before(limiter.grpcAt, limiter.httpAt, startAPI(t).at)
 			s.edits = []edit{p.sixAtOnce}
-			g := p.start(t, s)
+			g := p.startWithoutKeysInLog(t, s)
+			want := http.StatusOK
+			if !p.can(t, passesWhileNodesAreReady) {
+				want = http.StatusServiceUnavailable
+			}
 			limiter.does.Store(hangs)
 			var all sync.WaitGroup
 			for range 60 {
@@ -85,7 +96,7 @@ func TestRequestsAtOnceAreBounded(t *testing.T) {
 						t.Error(err)
 						return
 					}
-					a.wants(t, 200, "X-RateLimit-Remaining", "")
+					a.wants(t, want, "X-RateLimit-Remaining", "")
 				})
 			}
 			all.Wait()

@@ -105,9 +105,13 @@ func findsNodesByName(t *testing.T, p *program) {
 func speaksTLS(t *testing.T, p *program) {
 	nodes, gateways, api := pkitest.New(t, "nodes"), pkitest.New(t, "gateways"), startAPI(t)
 	serving, own := nodes.Issue("sluice.internal"), gateways.Issue("a.gateways.internal")
+	refused := failsOpen
+	if !p.can(t, passesWhileNodesAreReady) {
+		refused = failsClosed // /readyz is open to every certificate of the CA
+	}
 	for welcome, check := range map[string]func(*testing.T, *gateway){
 		"*.gateways.internal":  func(t *testing.T, g *gateway) { g.countPassed(t, "/api/items", newKey()) },
-		"*.operators.internal": failsOpen,
+		"*.operators.internal": refused,
 	} {
 		node := startNode(t, func(c *server.Config) {
 			for _, port := range []*secure.Port{&c.Ports.GRPC, &c.Ports.HTTP} {
