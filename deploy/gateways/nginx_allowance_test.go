@@ -4,6 +4,7 @@ package gateways_test
 
 import (
 	"net/http"
+	"strings"
 	"testing"
 )
 
@@ -95,4 +96,23 @@ func TestNginxHasNoAllowanceAfterAnUpgrade(t *testing.T) {
 		c.request(t, "POST", "X-Api-Key", key)
 	}
 	c.wantsAtLeast(t, 5*keyAllowance.burst)
+}
+
+// If a header takes a regular expression to its limits, nginx logs the header.
+func TestNginxReadsKeysFromLongHeaders(t *testing.T) {
+	t.Parallel()
+	g := nginx.startUndecided(t, inHTTP("large_client_header_buffers 4 64k;"))
+	valid, invalid, key := newTally(g), newTally(g), newKey()
+	for range 8 {
+		for _, blank := range []string{" ", "\t", "\u2003"} {
+			blanks := strings.Repeat(blank, 10_000)
+			valid.request(t, "GET", "Authorization", "Bearer"+blanks+key+blanks)
+			invalid.request(t, "GET", "Authorization", "Bearer "+newKey()+blanks+"x")
+			invalid.request(t, "GET", "Authorization", "Bearer "+newKey()+strings.Repeat(blank+"x", 10_000))
+			invalid.request(t, "GET", "X-Api-Key", newKey()+blanks+"x")
+		}
+	}
+	valid.wantsAtLeast(t, keyAllowance.burst)
+	valid.wantsWithin(t, keyAllowance)
+	invalid.wantsWithin(t, keyAllowance)
 }
