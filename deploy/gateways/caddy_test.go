@@ -49,6 +49,7 @@ func TestCaddyFailsOpenOnlyInAnOutage(t *testing.T) {
 		limiter.stop()
 	}
 	failsOpen(t, g)
+	g.send(t, "GET", "/api/items", "", "", "X-Api-Key", newKey()).wants(t, 200) // Caddy itself hides only Authorization in its log
 }
 
 // Nodes that accept connections but never respond are an outage too.

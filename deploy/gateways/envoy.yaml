@@ -126,8 +126,8 @@ static_resources:
                                           && size(request.headers['x-api-key']) <= 256
                                         ? request.headers['x-api-key'] : 'no key')
 
-                  # The rate limit service has no allowance, as Envoy does not mark its failures: only fail closed holds in a flood.
-                  # The rate limit service, in place of the two filters above, is simpler to combine with limits of other kinds. But it knows no denial
+                  # The rate limit service, in place of the two filters above, is simpler to combine with limits of other kinds. But it has
+                  # no allowance, as Envoy does not mark its failures: if it fails open, a flood can escape the limit. It knows no denial
                   # other than 429, and no key other than that of X-Api-Key: requests without this header are not limited.
                   # - name: envoy.filters.http.ratelimit
                   #   typed_config:
