@@ -32,35 +32,46 @@ http:
         customRequestHeaders: {X-Sluice-Tier: "", X-Sluice-Cost: "", X-Sluice-Token: ""}
     costs5: {headers: {customRequestHeaders: {X-Sluice-Cost: "5"}}}
     enterprise: {headers: {customRequestHeaders: {X-Sluice-Tier: enterprise}}}
-    limit:
+    limit: {chain: {middlewares: [limit-repeat, limit-ask]}}
+    run: {chain: {middlewares: [run-repeat, run-ask]}}
+    limit-ask:
       forwardAuth:
-        address: http://127.0.0.1:7077/v1/auth?deny_status=403&wait=200ms
+        address: &limit http://127.0.0.1:7077/v1/auth?deny_status=403&wait=200ms
         trustForwardHeader: false
         maxResponseBodySize: 65536
         authRequestHeaders: &ask [Authorization, X-Api-Key, X-Request-Id, X-Sluice-Tier, X-Sluice-Cost]
         # The API gets these from the node. Those that the node did not send are removed.
         # Add those of your meters, as X-RateLimit-Remaining-Search, here and to the names of the plugin ratelimitheaders.
         authResponseHeaders: &take [X-RateLimit-Limit, X-RateLimit-Remaining, X-RateLimit-Reset, RateLimit-Policy, RateLimit, X-RateLimit-Lease, X-Request-Id, X-Sluice-Tier, X-Sluice-Cost]
-    run:
+    run-ask:
       forwardAuth:
-        address: http://127.0.0.1:7077/v1/auth?deny_status=403&wait=200ms&lease=1&ttl=60s
+        address: &run http://127.0.0.1:7077/v1/auth?deny_status=403&wait=200ms&lease=1&ttl=60s
         trustForwardHeader: false
         maxResponseBodySize: 65536
         authRequestHeaders: *ask
         authResponseHeaders: *take
+    # These repeat the denial of a key that has nothing left, so that a flood reaches neither forwardAuth nor the nodes.
+    limit-repeat: {plugin: {ratelimitanswers: {repeatDenialsOf: *limit}}}
+    run-repeat: {plugin: {ratelimitanswers: {repeatDenialsOf: *run}}}
     tell: # the client gets them too,
       plugin: {ratelimitheaders: {}}
     hide: # and none of the API's own
       headers:
         customResponseHeaders: {X-RateLimit-Limit: "", X-RateLimit-Remaining: "", X-RateLimit-Reset: "", RateLimit-Policy: "", RateLimit: "", X-Request-Id: ""}
     answer:
-      plugin: {ratelimitanswers: {failOpen: true}} # without a decision requests pass (fail open); false: they get 503 (fail closed)
+      plugin:
+        ratelimitanswers:
+          failOpen: true # without a decision requests pass (fail open); false: they get 503 (fail closed)
+          # When failing open, only so many requests without a decision pass, for each API key and for all keys together. The others
+          # get 503. Rates are per second. Without this line they all pass.
+          allowance: {keyRate: 10, keyBurst: 20, totalRate: 1000, totalBurst: 1000}
     # At most 1500 requests wait for all nodes, and further ones get no decision: overloaded nodes would answer all of them too late.
     # Take 500 for each node, and less if you have more than four gateways for each core of a node.
     bound: {inFlightReq: {amount: 1500}}
     token: {headers: {customRequestHeaders: {X-Sluice-Token: ""}}} # a line of the nodes' --http-token-file; the API does not see it
     again: # another node, if one does not answer or cannot decide
-      retry: {attempts: 5, timeout: 1s, status: [502-504]}
+      # The calls have no body. Without maxRequestBodyBytes, Traefik allocates 2 MiB for that of each.
+      retry: {attempts: 5, timeout: 1s, status: [502-504], maxRequestBodyBytes: 64}
   services:
     api:
       loadBalancer:

@@ -4,20 +4,20 @@ package gateways_test
 
 import (
 	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
 	"testing"
 )
 
 var traefik = &program{
-	name: "traefik",
-	files: []string{
-		"traefik-static.yaml", "traefik.yaml",
-		"plugins-local/src/ratelimitanswers/.traefik.yml", "plugins-local/src/ratelimitanswers/answers.go",
-		"plugins-local/src/ratelimitheaders/.traefik.yml", "plugins-local/src/ratelimitheaders/headers.go",
-	},
+	name:  "traefik",
+	files: append([]string{"traefik-static.yaml", "traefik.yaml"}, traefikPlugins()...),
 	command: func(t *testing.T, _ string) *exec.Cmd {
 		return exec.Command(installed(t, "bin/traefik"), "--configFile=traefik-static.yaml")
 	},
-	failClosed: edit{"failOpen: true", "failOpen: false"},
+	failClosed:     edit{"failOpen: true", "failOpen: false"},
+	smallAllowance: edit{"keyRate: 10, keyBurst: 20, totalRate: 1000, totalBurst: 1000", "keyRate: 2, keyBurst: 5, totalRate: 4, totalBurst: 30"},
 	tls: append(uncommented("traefik.yaml", "# TLS to the nodes, whose addresses above then begin with https:"),
 		"http://127.0.0.1:7080", "https://127.0.0.1:7080", "http://127.0.0.2:7080", "https://127.0.0.2:7080", "http://127.0.0.3:7080", "https://127.0.0.3:7080"),
 	sixAtOnce: edit{"amount: 1500", "amount: 6"},
@@ -27,4 +27,13 @@ var traefik = &program{
 		"pages":           "lists no pages",
 		"the API is gone": "its errors middleware cannot tell its own 502 from the API's",
 	},
+}
+
+// traefikPlugins returns the files of the plugins, without their tests.
+func traefikPlugins() []string {
+	files, err := filepath.Glob("plugins-local/src/*/*")
+	if err != nil {
+		panic(err)
+	}
+	return slices.DeleteFunc(files, func(name string) bool { return strings.HasSuffix(name, "_test.go") })
 }

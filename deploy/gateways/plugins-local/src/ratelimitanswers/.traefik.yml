@@ -1,5 +1,5 @@
 displayName: Sluice's answers
 type: middleware
 import: ratelimitanswers
-summary: Tells a node's denials from answers without a decision, which pass or get 503.
+summary: Tells a node's denials from responses without a decision, repeats denials, and limits failing open.
 testData: {}
