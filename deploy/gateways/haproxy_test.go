@@ -3,9 +3,19 @@
 package gateways_test
 
 import (
+	"fmt"
+	"io"
+	"net"
+	"net/http"
 	"os/exec"
 	"path/filepath"
+	"strings"
+	"sync"
+	"sync/atomic"
 	"testing"
+	"time"
+
+	"github.com/overten/sluice/limiter/policy"
 )
 
 var haproxy = &program{
@@ -14,11 +24,12 @@ var haproxy = &program{
 	command: func(_ *testing.T, folder string) *exec.Cmd {
 		return exec.Command("haproxy", "-f", filepath.Join(folder, "haproxy.cfg"))
 	},
-	failClosed: edit{"SLUICE_FAIL_CLOSED 0", "SLUICE_FAIL_CLOSED 1"},
-	tls:        edit{"# default-server ssl", "default-server ssl"},
-	sixAtOnce:  edit{"maxconn 500", "maxconn 2"},
-	byRoute:    edit{"# http-request set-var", "http-request set-var"},
-	cannot:     map[string]string{"pages": "its file lists none: preflights are the API's to answer"},
+	failClosed:     edit{"SLUICE_FAIL_CLOSED 0", "SLUICE_FAIL_CLOSED 1"},
+	smallAllowance: edit{"KEY_RATE 10", "KEY_RATE 2", "KEY_BURST 20", "KEY_BURST 5", "TOTAL_RATE 1000", "TOTAL_RATE 4", "TOTAL_BURST 1000", "TOTAL_BURST 30"},
+	tls:            edit{"# default-server ssl", "default-server ssl"},
+	sixAtOnce:      edit{"maxconn 500", "maxconn 2"},
+	byRoute:        edit{"# http-request set-var", "http-request set-var"},
+	cannot:         map[string]string{"pages": "its file lists none: preflights are the API's to answer"},
 }
 
 // An error in haproxy.lua is no decision: it does not let requests pass where HAProxy fails closed.
@@ -31,4 +42,52 @@ func TestHAProxyFailsClosedAfterLuaErrors(t *testing.T) {
 	failsOpen(t, g)
 	s.edits = append(s.edits, haproxy.failClosed)
 	failsClosed(t, haproxy.start(t, s))
+}
+
+// Each thread of HAProxy has its own copy of the script, and all take from the same allowance.
+func TestHAProxyThreadsShareTheAllowance(t *testing.T) {
+	t.Parallel()
+	g := haproxy.startUndecided(t, edit{"global\n", "global\n  nbthread 4\n", "KEY_RATE 10", "KEY_RATE 1", "KEY_BURST 20", "KEY_BURST 100"})
+	key, began := newKey(), time.Now()
+	var passed atomic.Int32
+	var clients sync.WaitGroup
+	for range 20 {
+		clients.Go(func() {
+			for range 20 {
+				if a, err := g.try(t, "GET", "/api/items", key, "", "Connection", "close"); err == nil && a.fromAPI() {
+					passed.Add(1)
+				}
+			}
+		})
+	}
+	clients.Wait()
+	if n, most := int(passed.Load()), 100+int(time.Since(began).Seconds()); n < 100 || n > most {
+		t.Errorf("%d requests passed, want 100 to %d", n, most)
+	}
+}
+
+// Whoever can read HAProxy's stick tables and maps finds the hash of a key, and neither the key nor a token.
+func TestHAProxyStoresOnlyHashes(t *testing.T) {
+	t.Parallel()
+	stats := freeAddress(t)
+	_, statsPort, _ := strings.Cut(stats, ":")
+	g, node := haproxy.startRelayed(t, haproxy.byRoute, edit{"global\n", "global\n  stats socket ipv4@localhost:" + statsPort + " level admin\n"})
+	denied, undecided := newKey(), newKey()
+	g.exhaust(t, denied)
+	node.fails.Store(true)
+	g.send(t, "GET", "/api/items", undecided, "").wants(t, http.StatusOK)
+
+	for command, key := range map[string]string{"show map /dev/./null": denied, "show table allowances": undecided} {
+		conn, err := net.Dial("tcp", stats)
+		if err != nil {
+			t.Fatal(err)
+		}
+		fmt.Fprintln(conn, command)
+		out, err := io.ReadAll(conn)
+		conn.Close()
+		text := strings.ToLower(string(out))
+		if err != nil || !strings.Contains(text, fmt.Sprint(policy.HashKey(key))) || strings.Contains(text, key) || strings.Contains(text, routeToken) {
+			t.Errorf("%s: %q, %v", command, out, err)
+		}
+	}
 }
