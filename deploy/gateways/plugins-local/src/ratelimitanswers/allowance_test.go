@@ -1,6 +1,9 @@
 package ratelimitanswers
 
 import (
+	"context"
+	"net/http"
+	"net/http/httptest"
 	"testing"
 	"time"
 )
@@ -44,5 +47,18 @@ func TestAllowancesOutliveAReload(t *testing.T) {
 func TestIncompleteAllowancesAreRejected(t *testing.T) {
 	if _, err := New(t.Context(), nil, &Config{Allowance: Allowance{KeyRate: 10}}, t.Name()); err == nil {
 		t.Error("an allowance without bursts was accepted")
+	}
+}
+
+func TestAClientThatHasGoneTakesNothing(t *testing.T) {
+	handler, err := New(t.Context(), http.NotFoundHandler(), &Config{FailOpen: true, Allowance: shipped}, t.Name())
+	if err != nil {
+		t.Fatal(err)
+	}
+	gone, cancel := context.WithCancel(t.Context())
+	cancel()
+	handler.ServeHTTP(httptest.NewRecorder(), httptest.NewRequestWithContext(gone, http.MethodGet, "/v1/auth", nil))
+	if n := len(bucketsOf(t.Name(), shipped).recent); n != 0 {
+		t.Errorf("%d keys took a token", n)
 	}
 }

@@ -91,6 +91,8 @@ func (a *answerer) serve(w http.ResponseWriter, r *http.Request) {
 	case node.Code == http.StatusBadRequest, node.Code == http.StatusRequestHeaderFieldsTooLarge:
 		// These are the client's fault. If they passed, long headers would be a way around the limit.
 		answer(w, node.Code, h, node.Body.String())
+	case r.Context().Err() != nil:
+		w.WriteHeader(statusClientClosedRequest) // a client that has gone takes nothing from the allowance
 	default:
 		a.serveUndecided(w, req)
 	}
