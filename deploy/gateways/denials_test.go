@@ -8,8 +8,7 @@ import (
 	"net/http/httptest"
 	"net/http/httputil"
 	"net/url"
-	"os"
-	"path/filepath"
+	"os/exec"
 	"reflect"
 	"strconv"
 	"strings"
@@ -219,6 +218,9 @@ func endsDenials(t *testing.T, g *gateway, node *relay) {
 	testwait.Until(t, "the key is served", func() bool { return g.send(t, "GET", "/api/items", key, "").status == 200 })
 }
 
+// beforeAllowance is the last release whose configurations have no allowance.
+const beforeAllowance = "00633dd"
+
 // Users who replace only the script or the plugins keep their configuration. They get remembered denials, and no allowance.
 func TestReleasedConfigurationsWork(t *testing.T) {
 	for p := range remembering {
@@ -228,7 +230,7 @@ func TestReleasedConfigurationsWork(t *testing.T) {
 			released.texts = p.read(t)
 			for name := range released.texts {
 				if strings.HasSuffix(name, ".cfg") || strings.HasSuffix(name, ".yaml") {
-					text, err := os.ReadFile(filepath.Join("testdata", "0.1.0", name))
+					text, err := exec.Command("git", "show", beforeAllowance+":./"+name).Output()
 					if err != nil {
 						t.Fatal(err)
 					}
