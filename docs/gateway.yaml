@@ -59,11 +59,7 @@ sync_ceiling: 300s
 
 # Limits on the memory that all clients together can hold. The defaults are
 #     memory: {prompts: 256MiB, connections: 512MiB}
-# prompts is for the request bodies that routes with usage buffer. connections is for
-# connections and HTTP/2 streams with no request at the upstream: 32 KiB each, 64 KiB for
-# a connection with TLS, and more with large headers. At a limit the gateway drops the
-# oldest, first those of a key or address that holds over a quarter of it. A dropped prompt
-# gets 503. Garbage comes on top, so give the process three to four times the sum.
+# See "Memory" in gateway.md.
 
 # What is special. All else needs a key, is open to every tier and is no run. A
 # pattern is that of Go's net/http.ServeMux; where several match, the most specific
