@@ -197,10 +197,25 @@ bin/%/installed: deploy/%/requirements.txt
 	$(PYTHON)
 	python3 -m venv --clear $(@D) && $(@D)/bin/pip install -q --disable-pip-version-check -r $< && touch $@
 
+# Install nginx, Caddy, HAProxy, Envoy and Traefik, and ip for network namespaces.
+.PHONY: install-gateways
+install-gateways: bin/gateways/installed
+	for p in nginx caddy haproxy ip; do command -v $$p; done | wc -l | grep -qx 4 || $(call install,nginx-light caddy haproxy iproute2)
+
 .PHONY: test-gateways
-test-gateways: bin/gateways/installed ## Run real gateways with the configurations of deploy/gateways
-	for p in nginx caddy haproxy; do command -v $$p; done | wc -l | grep -qx 3 || $(call install,nginx-light caddy haproxy)
+test-gateways: install-gateways ## Run real gateways with the configurations of deploy/gateways
 	$(GO) test -pgo=off -count 1 -tags gateways ./deploy/gateways
+
+# The clients are installed as for their tests: into TEST_DIR unless it already has them, or else into a temporary folder.
+.PHONY: test-flood
+test-flood: install-gateways bin/clients/sluice ## Flood each gateway and middleware as one busy customer (ARGS=-short: 40 s)
+	set -e; if [ -z "$$TEST_DIR" ]; then TEST_DIR=$$(mktemp -d); export TEST_DIR; trap 'rm -rf "$$TEST_DIR"' EXIT; fi; \
+		$(MAKE) --assume-old=bin/clients/sluice test-client-python test-client-typescript ARGS=--prepare; \
+		cd bench && $(GO) run ./cmd/gateways flood -binary ../bin/clients/sluice -clients "$$TEST_DIR" $(ARGS)
+
+.PHONY: bench-gateways
+bench-gateways: install-gateways ## Measure what Sluice costs each of six gateways
+	cd bench && $(GO) run ./cmd/gateways speed $(ARGS)
 
 # Chromium shows the page of a node; tmux, for the pictures, what a command writes to a terminal.
 CHROMIUM = command -v chromium >/dev/null && command -v tmux >/dev/null || $(call install,chromium tmux fonts-dejavu-core)

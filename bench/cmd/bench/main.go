@@ -18,8 +18,10 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"strings"
 	"time"
 
+	"github.com/overten/sluice/bench/internal/markdown"
 	"github.com/overten/sluice/bench/internal/program"
 	"github.com/overten/sluice/bench/internal/scenario"
 	"github.com/overten/sluice/bench/internal/target"
@@ -98,7 +100,7 @@ func run(ctx context.Context, o options, report, progress io.Writer) (err error)
 	if err := b.build(ctx); err != nil {
 		return err
 	}
-	writeHeading(ctx, report)
+	markdown.Heading(ctx, report, "bench "+strings.Join(os.Args[1:], " "))
 	for _, s := range all {
 		if o.before != "" {
 			s = s.AgainstBefore(b.other.bench != b.today.bench)

@@ -30,6 +30,7 @@ type Config struct {
 	MinMembers int           // 0: the node's default
 	Kept       bool          // each node keeps its counts on disk, see Node.DataDir
 	Network    *Network      // nil: all nodes are on loopback, and keep their addresses
+	Standard   bool          // node N has the default ports at 127.0.0.N, as in deploy/gateways; call [OwnLoopback] first
 	Ready      time.Duration // how long a node may take to start
 }
 
@@ -57,7 +58,7 @@ func New(c Config) (_ *Fleet, err error) {
 		}
 	}
 	for i := range c.Nodes {
-		p, err := c.newPlace()
+		p, err := c.newPlace(i + 1)
 		if err != nil {
 			return f, err
 		}
@@ -70,8 +71,11 @@ func New(c Config) (_ *Fleet, err error) {
 	return f, nil
 }
 
-// newPlace returns a place that no other node has.
-func (c Config) newPlace() (place, error) {
+// newPlace returns a place for the nth node that no other node has.
+func (c Config) newPlace(nth int) (place, error) {
+	if c.Standard {
+		return standardPlace(nth), nil
+	}
 	if c.Network != nil {
 		return c.Network.attach()
 	}

@@ -244,7 +244,7 @@ func TestLoopback(t *testing.T) {
 	places := make([]place, 5)
 	for i := range places {
 		var err error
-		if places[i], err = (Config{}).newPlace(); err != nil {
+		if places[i], err = (Config{}).newPlace(1); err != nil {
 			t.Fatal(err)
 		}
 	}

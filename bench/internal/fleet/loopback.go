@@ -1,6 +1,7 @@
 package fleet
 
 import (
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"net"
@@ -49,4 +50,24 @@ func isFree(address string) bool {
 		return false
 	}
 	return udp.Close() == nil
+}
+
+// OwnLoopback brings up the loopback interface in a program that [Isolated] has started, where
+// every port is free. It needs the program ip, of iproute2. In a network that is already in use it
+// changes nothing and returns an error.
+func OwnLoopback() error {
+	lo, err := net.InterfaceByName("lo")
+	if err != nil {
+		return err
+	}
+	if lo.Flags&net.FlagUp != 0 {
+		return errors.New("this process has no network namespace of its own")
+	}
+	return ip("link set lo up")
+}
+
+// standardPlace returns the addresses that the files of deploy/gateways expect of the nth node.
+func standardPlace(nth int) place {
+	host := fmt.Sprintf("127.0.0.%d", nth)
+	return place{grpc: host + ":7070", http: host + ":7080", admin: host + ":7090", peer: host + ":7071", gossip: host + ":7946"}
 }

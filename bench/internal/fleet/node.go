@@ -1,6 +1,7 @@
 package fleet
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -24,6 +25,7 @@ import (
 // A place has the addresses of a node, and its namespace or "".
 type place struct {
 	grpc, admin, peer, gossip string
+	http                      string // "": any free port
 	namespace                 string
 }
 
@@ -113,7 +115,7 @@ func (n *Node) launch() error {
 	line = append(append(line, n.Binary), n.args()...)
 	host, _, _ := net.SplitHostPort(n.place.grpc)
 	// In the environment, so that Config.Env can name another address.
-	env := append(os.Environ(), "SLUICE_HTTP="+net.JoinHostPort(host, "0"))
+	env := append(os.Environ(), "SLUICE_HTTP="+cmp.Or(n.place.http, net.JoinHostPort(host, "0")))
 	program, err := process.Launch(line, append(env, n.fleet.config.Env...), n.LogFile())
 	if err != nil {
 		return fmt.Errorf("%s: %w", n.Name, err)

@@ -1,9 +1,11 @@
 package process
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
+	"syscall"
 	"time"
 )
 
@@ -16,14 +18,17 @@ type Program struct {
 }
 
 // Launch starts a program, which is killed when this one ends. Its output is appended to the file log.
-func Launch(line, env []string, log string) (*Program, error) {
+func Launch(line, env []string, log string) (*Program, error) { return LaunchIn("", line, env, log) }
+
+// LaunchIn is Launch with the working directory dir.
+func LaunchIn(dir string, line, env []string, log string) (*Program, error) {
 	file, err := os.OpenFile(log, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
 	if err != nil {
 		return nil, err
 	}
 	defer file.Close()
 	cmd := exec.Command(line[0], line[1:]...)
-	cmd.Stdout, cmd.Stderr, cmd.Env = file, file, env
+	cmd.Stdout, cmd.Stderr, cmd.Env, cmd.Dir = file, file, env, dir
 	cmd.SysProcAttr = Orphaned()
 	if err := cmd.Start(); err != nil {
 		return nil, err
@@ -67,5 +72,15 @@ func (p *Program) Signal(s os.Signal) error {
 	if err := p.cmd.Process.Signal(s); err != nil {
 		return fmt.Errorf("%v: %w", s, err)
 	}
+	return nil
+}
+
+// KillGroup kills the program and the processes that it has started, such as nginx's workers. It
+// waits only for the program itself.
+func (p *Program) KillGroup() error {
+	if err := syscall.Kill(-p.PID(), syscall.SIGKILL); err != nil && !errors.Is(err, syscall.ESRCH) {
+		return err
+	}
+	<-p.Done
 	return nil
 }

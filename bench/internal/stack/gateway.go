@@ -1,0 +1,134 @@
+package stack
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"os"
+	"path/filepath"
+	"time"
+
+	"github.com/overten/sluice/bench/internal/process"
+	"github.com/overten/sluice/bench/internal/traffic"
+)
+
+// A Gateway is a running Target.
+type Gateway struct {
+	target  Target
+	program *process.Program
+	log     string // the file with its output
+	probe   []byte // a request that is always within its limit
+}
+
+// Launch starts a target. It may not listen yet: see [Gateway.Await].
+func (s *Stack) Launch(t Target) (*Gateway, error) { return s.launch(t, false) }
+
+// LaunchPlain starts the program of a gateway as a plain proxy, which calls no node.
+func (s *Stack) LaunchPlain(t Target) (*Gateway, error) { return s.launch(t, true) }
+
+func (s *Stack) launch(t Target, plain bool) (*Gateway, error) {
+	dir, err := os.MkdirTemp(s.config.Dir, t.Name+"-")
+	if err != nil {
+		return nil, err
+	}
+	line, err := t.prepare(launch{Config: s.config, dir: dir, nodes: s.nodeList(), plain: plain})
+	if err != nil {
+		return nil, err
+	}
+	g := &Gateway{
+		target: t, log: filepath.Join(dir, "output.log"),
+		probe: traffic.Get(Address, "/api/probe", "Authorization: Bearer "+s.config.ProbeKey),
+	}
+	// Nothing else is inherited: proxy variables or those of Sluice would change what the target does.
+	env := []string{"PATH=" + os.Getenv("PATH"), "HOME=" + dir, "NODES=" + s.nodeList()}
+	if g.program, err = process.LaunchIn(dir, line, env, g.log); err != nil {
+		return nil, err
+	}
+	return g, nil
+}
+
+// Served reports whether a request has reached the API.
+func Served(r traffic.Response) bool { return r.Status == http.StatusOK }
+
+// Decided reports whether a request has reached the API because a node allowed it.
+func Decided(r traffic.Response) bool { return Served(r) && r.Counted }
+
+// Unavailable reports whether a request was rejected for lack of a decision.
+func Unavailable(r traffic.Response) bool { return r.Status == http.StatusServiceUnavailable }
+
+// Await repeats a request that is within its limit until the response is as wanted.
+func (g *Gateway) Await(ctx context.Context, wanted func(traffic.Response) bool) error {
+	err := poll(ctx, func() (bool, error) {
+		if g.program.Ended() {
+			return true, fmt.Errorf("it ended by itself: %v", g.program.Exit())
+		}
+		r, err := traffic.Once(Address, g.probe, 5*time.Second)
+		if err == nil && !wanted(r) {
+			err = fmt.Errorf("the last response was %+v", r)
+		}
+		return err == nil, err
+	})
+	if err != nil {
+		return fmt.Errorf("%s is not ready: %w; see %s", g.target.Name, err, g.log)
+	}
+	return nil
+}
+
+// Reached returns how many requests the API has served, by path. The counts include those that
+// earlier gateways of the Stack let through.
+func (g *Gateway) Reached(ctx context.Context) (paths map[string]int, err error) {
+	address := apiAddress
+	if g.target.app {
+		address = Address
+	}
+	ctx, cancel := context.WithTimeout(ctx, startTimeout)
+	defer cancel()
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+address+reachedPath, nil)
+	if err != nil {
+		return nil, err
+	}
+	request.Close = true // an app does not outlive the flood
+	response, err := http.DefaultClient.Do(request)
+	if err != nil {
+		return nil, err
+	}
+	defer response.Body.Close()
+	err = json.NewDecoder(response.Body).Decode(&paths)
+	return paths, err
+}
+
+// Close kills the gateway, and waits until its port is free. It returns an error if the gateway had
+// already ended.
+func (g *Gateway) Close() error {
+	var crash error
+	if g.program.Ended() {
+		crash = fmt.Errorf("%s ended by itself: %v; see %s", g.target.Name, g.program.Exit(), g.log)
+	}
+	return errors.Join(crash, g.program.KillGroup(), poll(context.Background(), func() (bool, error) {
+		listener, err := net.Listen("tcp", Address)
+		if err != nil {
+			return false, err
+		}
+		return true, listener.Close()
+	}))
+}
+
+// poll calls try until it is done or startTimeout has passed, and returns its last error.
+func poll(ctx context.Context, try func() (done bool, err error)) error {
+	ctx, cancel := context.WithTimeout(ctx, startTimeout)
+	defer cancel()
+	for {
+		done, err := try()
+		if done {
+			return err
+		}
+		select {
+		case <-ctx.Done():
+			return errors.Join(err, ctx.Err())
+		case <-time.After(20 * time.Millisecond):
+		}
+	}
+}

@@ -1,0 +1,9 @@
+http:
+  routers:
+    api:
+      rule: PathPrefix(`/api/`)
+      service: api
+  services:
+    api:
+      loadBalancer:
+        servers: [{url: "http://127.0.0.1:9000"}]
