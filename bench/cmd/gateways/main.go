@@ -87,12 +87,12 @@ func buildAndIsolate(ctx context.Context, args []string, dir string) error {
 	if err != nil {
 		return err
 	}
-	trial, err := fleet.Isolated(ctx, isolatedCommand)
-	if err == nil {
-		_, err = process.Output(trial)
-	}
-	if err != nil {
-		return fmt.Errorf("a network namespace needs the program ip, and user namespaces or root: %w", err)
+	if err := tryNamespace(ctx); err != nil {
+		if flood, ok := c.(*floodCommand); ok && flood.short && ctx.Err() == nil { // CI runs on such machines too
+			fmt.Println("All floods are left out:", err)
+			return nil
+		}
+		return err
 	}
 	if err := c.build(ctx); err != nil {
 		return err
@@ -106,6 +106,17 @@ func buildAndIsolate(ctx context.Context, args []string, dir string) error {
 		return fmt.Errorf("%s failed (%w); the logs are in %s", args[0], err, logs(dir))
 	}
 	return errors.Join(ctx.Err(), os.RemoveAll(logs(dir)))
+}
+
+func tryNamespace(ctx context.Context) error {
+	probe, err := fleet.Isolated(ctx, isolatedCommand)
+	if err == nil {
+		_, err = process.Output(probe)
+	}
+	if err != nil {
+		return fmt.Errorf("a network namespace needs the program ip, and user namespaces or root: %w", err)
+	}
+	return nil
 }
 
 func runIsolated(ctx context.Context, args []string) error {

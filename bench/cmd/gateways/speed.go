@@ -127,7 +127,9 @@ func (c *speedCommand) measurePlain(ctx context.Context, target stack.Target, re
 	if err := g.Await(ctx, stack.Served); err != nil {
 		return err
 	}
-	*result, err = c.measure(ctx, allowedTraffic, traffic.Response{Status: http.StatusOK})
+	if *result, err = c.measure(ctx, allowedTraffic, stack.Served); err == nil && result.checks > 0 {
+		return errors.New("nodes got calls while the gateway ran without the limiter")
+	}
 	return err
 }
 
@@ -143,10 +145,10 @@ func (c *speedCommand) measureLimited(ctx context.Context, target stack.Target, 
 	if err := g.Await(ctx, stack.Decided); err != nil {
 		return err
 	}
-	if result.allowed, err = c.measure(ctx, allowedTraffic, traffic.Response{Status: http.StatusOK, Counted: true}); err != nil {
+	if result.allowed, err = c.measure(ctx, allowedTraffic, stack.Decided); err != nil {
 		return err
 	}
-	result.denied, err = c.measure(ctx, deniedTraffic, traffic.Response{Status: http.StatusTooManyRequests, Counted: true})
+	result.denied, err = c.measure(ctx, deniedTraffic, denied)
 	return err
 }
 
@@ -169,8 +171,10 @@ func allowedTraffic(connection int) traffic.Source {
 
 func deniedTraffic(int) traffic.Source { return traffic.Repeat(bearer("/api/denied", deniedKey)) }
 
+func denied(r traffic.Response) bool { return r.Status == http.StatusTooManyRequests }
+
 // measure warms up the gateway that runs, and measures how fast it gives the expected response.
-func (c *speedCommand) measure(ctx context.Context, source func(connection int) traffic.Source, expected traffic.Response) (sample, error) {
+func (c *speedCommand) measure(ctx context.Context, source func(connection int) traffic.Source, expected func(traffic.Response) bool) (sample, error) {
 	sources := make([]traffic.Source, c.connections)
 	for i := range sources {
 		sources[i] = source(i)

@@ -19,10 +19,15 @@ type sample struct {
 
 // newSample returns an error if more than 1 in 100 responses were not as expected: then something
 // else was measured, such as how fast the gateway fails open.
-func newSample(tally traffic.Tally, expected traffic.Response, took time.Duration, checks uint64) (sample, error) {
-	total, good := tally.Total(), tally[expected]
+func newSample(tally traffic.Tally, expected func(traffic.Response) bool, took time.Duration, checks uint64) (sample, error) {
+	total, good := tally.Total(), 0
+	for response, n := range tally {
+		if expected(response) {
+			good += n
+		}
+	}
 	if good == 0 || 100*(total-good) > total {
-		return sample{}, fmt.Errorf("only %d of %d responses were %+v (%v)", good, total, expected, tally)
+		return sample{}, fmt.Errorf("only %d of %d responses {%v} had the expected status and rate limit headers", good, total, tally)
 	}
 	return sample{rate: float64(good) / took.Seconds(), checks: 100 * float64(checks) / float64(total), unexpected: total - good}, nil
 }

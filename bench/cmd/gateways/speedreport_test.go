@@ -5,17 +5,18 @@ import (
 	"testing"
 	"time"
 
+	"github.com/overten/sluice/bench/internal/stack"
 	"github.com/overten/sluice/bench/internal/traffic"
 )
 
 func TestOnlyExpectedResponsesCount(t *testing.T) {
 	decided, undecided := traffic.Response{Status: 200, Counted: true}, traffic.Response{Status: 200}
-	got, err := newSample(traffic.Tally{decided: 990, undecided: 10}, decided, 2*time.Second, 250)
+	got, err := newSample(traffic.Tally{decided: 990, undecided: 10}, stack.Decided, 2*time.Second, 250)
 	if want := (sample{rate: 495, checks: 25, unexpected: 10}); err != nil || got != want {
 		t.Errorf("got %+v, %v, want %+v", got, err, want)
 	}
 	for _, tally := range []traffic.Tally{{decided: 989, undecided: 11}, {}} {
-		if got, err := newSample(tally, decided, time.Second, 0); err == nil {
+		if got, err := newSample(tally, stack.Decided, time.Second, 0); err == nil {
 			t.Errorf("%v is a valid sample: %+v", tally, got)
 		}
 	}
