@@ -159,12 +159,19 @@ const (
 	shortPatience = 1500 * time.Millisecond
 )
 
-func (c *floodCommand) flood(ctx context.Context, t trial, g *stack.Gateway) (o outcome, err error) {
-	connections := c.connections
-	if t.variant.nodes == allStopped {
-		connections = min(connections, 128) // nothing gets a decision anyway, and fewer are quicker
+// connectionsOf returns the size of a flood. It is smaller where more connections only cost time.
+func (c *floodCommand) connectionsOf(t trial) int {
+	switch {
+	case t.variant.nodes == allStopped: // no overload is needed to go without a decision
+		return min(c.connections, 128)
+	case c.short && t.subject.oneThread:
+		return min(c.connections, 1000)
 	}
-	flood, err := traffic.Connect(stack.Address, t.sources(connections))
+	return c.connections
+}
+
+func (c *floodCommand) flood(ctx context.Context, t trial, g *stack.Gateway) (o outcome, err error) {
+	flood, err := traffic.Connect(stack.Address, t.sources(c.connectionsOf(t)))
 	if err != nil {
 		return o, err
 	}

@@ -18,6 +18,8 @@ type subject struct {
 	ownClient bool
 	// It has no counter for each key, so it may reject the quiet customer together with the overflow.
 	indiscriminate bool
+	// It runs on one thread, and a third of the connections already keep it busy for a second.
+	oneThread bool
 }
 
 // An outageRule says which requests pass when all nodes are down.
@@ -41,8 +43,8 @@ var subjects = []subject{
 	{Target: stack.Sluice, outage: passAll, ownClient: true},
 	{Target: stack.SluiceClosed, outage: passNone, ownClient: true},
 	{Target: stack.HTTPLimit, outage: passAll, ownClient: true},
-	{Target: stack.Express, outage: passAll, ownClient: true},
-	{Target: stack.FastAPI, outage: passAll, ownClient: true},
+	{Target: stack.Express, outage: passAll, ownClient: true, oneThread: true},
+	{Target: stack.FastAPI, outage: passAll, ownClient: true, oneThread: true},
 }
 
 // A variant is a kind of flood.
