@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"time"
 
@@ -151,7 +152,7 @@ func (c *floodCommand) beginOutage(ctx context.Context, s subject, g *stack.Gate
 }
 
 const (
-	quietRate = 5                // requests a second
+	quietRate = 5                // requests a second, over as many connections
 	patience  = 10 * time.Second // how long a customer waits for a response
 
 	// shortPatience is how long the short form waits for the flood's last responses. A gateway can
@@ -171,21 +172,25 @@ func (c *floodCommand) connectionsOf(t trial) int {
 }
 
 func (c *floodCommand) flood(ctx context.Context, t trial, g *stack.Gateway) (o outcome, err error) {
-	flood, err := traffic.Connect(stack.Address, t.sources(c.connectionsOf(t)))
+	busyPool, err := traffic.Connect(stack.Address, t.sources(c.connectionsOf(t)))
 	if err != nil {
 		return o, err
 	}
-	defer flood.Close()
+	defer busyPool.Close()
+	quietPool, err := traffic.Connect(stack.Address, slices.Repeat([]traffic.Source{traffic.Repeat(bearer(t.path(quiet), t.key(quiet)))}, quietRate))
+	if err != nil {
+		return o, err
+	}
+	defer quietPool.Close()
 
 	began, period := time.Now(), t.variant.period
-	steady := traffic.Steady{Address: stack.Address, Request: bearer(t.path(quiet), t.key(quiet)), Rate: quietRate, For: period, Timeout: patience}
 	drain := patience
 	if c.short {
 		drain = shortPatience
 	}
 	var customers sync.WaitGroup
-	customers.Go(func() { o.flood, _ = flood.Run(ctx, period, drain) })
-	customers.Go(func() { o.quiet = steady.Run(ctx) })
+	customers.Go(func() { o.flood, _ = busyPool.Flood(ctx, period, drain) })
+	customers.Go(func() { o.quiet = quietPool.Pace(ctx, period, patience) })
 	if t.variant.nodes == oneFrozen {
 		time.Sleep(period / 2)
 		err = c.stack.WithFrozenNode(customers.Wait)

@@ -179,17 +179,17 @@ func (c *speedCommand) measure(ctx context.Context, source func(connection int) 
 	for i := range sources {
 		sources[i] = source(i)
 	}
-	flood, err := traffic.Connect(stack.Address, sources)
+	pool, err := traffic.Connect(stack.Address, sources)
 	if err != nil {
 		return sample{}, err
 	}
-	defer flood.Close()
-	flood.Run(ctx, c.warmUp, patience)
+	defer pool.Close()
+	pool.Flood(ctx, c.warmUp, patience)
 	from, err := c.stack.Checks(ctx)
 	if err != nil {
 		return sample{}, err
 	}
-	tally, took := flood.Run(ctx, c.period, patience)
+	tally, took := pool.Flood(ctx, c.period, patience)
 	to, err := c.stack.Checks(ctx)
 	if err != nil {
 		return sample{}, err

@@ -64,38 +64,39 @@ func (t Tally) String() string {
 	return strings.Join(slices.Sorted(maps.Keys(parts)), ", ")
 }
 
-// A Flood is a set of connections, each of which sends its next request as soon as it has a response.
-type Flood struct {
+// A Pool is a set of connections, each with its own source of requests.
+type Pool struct {
 	conns   []*conn
 	sources []Source
 }
 
-// connectTimeout is how long a server may take to accept all connections of a flood.
+// connectTimeout is how long a server may take to accept all connections of a pool.
 const connectTimeout = time.Minute
 
 // Connect opens a connection for each source. It does so before the first request, because an
-// overloaded server accepts few connections, and the flood would then be smaller than it claims.
-func Connect(address string, sources []Source) (*Flood, error) {
-	f := &Flood{sources: sources}
+// overloaded server accepts few connections, and a flood would then be smaller than it claims.
+func Connect(address string, sources []Source) (*Pool, error) {
+	p := &Pool{sources: sources}
 	deadline := time.Now().Add(connectTimeout)
 	for i := range sources {
 		c := &conn{address: address, deadline: deadline}
-		f.conns = append(f.conns, c)
+		p.conns = append(p.conns, c)
 		if err := c.connect(); err != nil {
-			f.Close()
+			p.Close()
 			return nil, fmt.Errorf("connection %d of %d: %w", i+1, len(sources), err)
 		}
 	}
-	return f, nil
+	return p, nil
 }
 
-// Run sends requests for the given period, and then waits for those in flight, for at most
-// patience. It returns the responses, and how long all of that took.
-func (f *Flood) Run(ctx context.Context, period, patience time.Duration) (Tally, time.Duration) {
+// Flood sends the next request over each connection as soon as it has a response. After the given
+// period it waits for the requests in flight, for at most patience. It returns the responses, and
+// how long all of that took.
+func (p *Pool) Flood(ctx context.Context, period, patience time.Duration) (Tally, time.Duration) {
 	deadline := time.Now().Add(period + patience)
 	var tallies []Tally // one for each connection, so that counting takes no lock
-	result := load.Closed{Workers: len(f.conns), For: period}.Run(ctx, func() load.Call {
-		c, next, tally := f.conns[len(tallies)], f.sources[len(tallies)], Tally{}
+	result := load.Closed{Workers: len(p.conns), For: period}.Run(ctx, func() load.Call {
+		c, next, tally := p.conns[len(tallies)], p.sources[len(tallies)], Tally{}
 		tallies = append(tallies, tally)
 		c.setDeadline(deadline)
 		return func(context.Context) error {
@@ -114,8 +115,8 @@ func (f *Flood) Run(ctx context.Context, period, patience time.Duration) (Tally,
 }
 
 // Close closes the connections.
-func (f *Flood) Close() {
-	for _, c := range f.conns {
+func (p *Pool) Close() {
+	for _, c := range p.conns {
 		c.close()
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"maps"
 	"net/http"
 	"net/http/httptest"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -65,24 +66,28 @@ func TestFloodCountsWhatTheServerSent(t *testing.T) {
 	for _, path := range []string{"/counted", "/counted", "/chunked", "/last"} {
 		sources = append(sources, Repeat(Get(address, path)))
 	}
-	flood, err := Connect(address, sources)
+	pool, err := Connect(address, sources)
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer flood.Close()
-	if got, _ := flood.Run(t.Context(), 50*time.Millisecond, time.Minute); !maps.Equal(got, sent()) {
+	defer pool.Close()
+	if got, _ := pool.Flood(t.Context(), 50*time.Millisecond, time.Minute); !maps.Equal(got, sent()) {
 		t.Errorf("got %#v, and the server sent %#v", got, sent())
 	}
 }
 
-func TestSteadySendsEveryRequestThatIsDue(t *testing.T) {
+func TestPaceSpreadsRequestsOverASecond(t *testing.T) {
 	address, _ := serve(t)
-	steady := Steady{Address: address, Request: Get(address, "/chunked"), Rate: 1000, For: 20 * time.Millisecond, Timeout: time.Minute}
+	pool, err := Connect(address, slices.Repeat([]Source{Repeat(Get(address, "/chunked"))}, 100))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer pool.Close()
 	got := Tally{}
-	for _, e := range steady.Run(t.Context()) {
+	for _, e := range pool.Pace(t.Context(), 50*time.Millisecond, time.Minute) {
 		got[e.Response]++
 	}
-	if got.String() != "429: 20" {
-		t.Errorf("got %v, want 429: 20", got)
+	if got.String() != "429: 5" {
+		t.Errorf("got %v, want 429: 5", got)
 	}
 }
