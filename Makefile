@@ -208,7 +208,7 @@ test-gateways: install-gateways ## Run real gateways with the configurations of 
 
 # The clients are installed as for their tests: into TEST_DIR unless it already has them, or else into a temporary folder.
 .PHONY: test-flood
-test-flood: install-gateways bin/clients/sluice ## Flood each gateway and middleware as one busy customer (ARGS=-short: 40 s)
+test-flood: install-gateways bin/clients/sluice ## Flood each gateway and middleware as one busy customer (ARGS=-short: 45 s)
 	set -e; if [ -z "$$TEST_DIR" ]; then TEST_DIR=$$(mktemp -d); export TEST_DIR; trap 'rm -rf "$$TEST_DIR"' EXIT; fi; \
 		$(MAKE) --assume-old=bin/clients/sluice test-client-python test-client-typescript ARGS=--prepare; \
 		cd bench && $(GO) run ./cmd/gateways flood -binary ../bin/clients/sluice -clients "$$TEST_DIR" $(ARGS)
