@@ -48,7 +48,7 @@ func (c *floodCommand) trials() (trials []trial) {
 	}
 	for _, v := range variants {
 		for _, s := range subjects {
-			if c.variants.Has(v.name) && c.only.Has(s.Name) && (v.only == nil || v.only(s)) {
+			if c.variants.Has(v.name) && c.only.Has(s.Name) && v.isFor(s) {
 				trials = append(trials, trial{s, v})
 			}
 		}

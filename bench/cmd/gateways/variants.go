@@ -20,6 +20,8 @@ type subject struct {
 	indiscriminate bool
 	// It runs on one thread, and a third of the connections already keep it busy for a second.
 	oneThread bool
+	// It differs from another subject only in an outage, so it is flooded only then.
+	outageOnly bool
 }
 
 // An outageRule says which requests pass when all nodes are down.
@@ -43,6 +45,7 @@ var subjects = []subject{
 	{Target: stack.Sluice, outage: passAll, ownClient: true},
 	{Target: stack.SluiceClosed, outage: passNone, ownClient: true},
 	{Target: stack.HTTPLimit, outage: passAll, ownClient: true},
+	{Target: stack.HTTPLimitAllowance, ownClient: true, outageOnly: true},
 	{Target: stack.Express, outage: passAll, ownClient: true, oneThread: true},
 	{Target: stack.FastAPI, outage: passAll, ownClient: true, oneThread: true},
 }
@@ -82,6 +85,10 @@ var shortVariants = []variant{
 	{name: "mixed", busyKeys: 3, spellings: true, randomEvery: 50, period: 1500 * time.Millisecond, only: lacksAllowance},
 	{name: "mixed-frozen", busyKeys: 3, spellings: true, randomEvery: 50, nodes: oneFrozen, period: 1500 * time.Millisecond, only: hasAllowance},
 	{name: "stopped", busyKeys: 1, spellings: true, nodes: allStopped, period: 400 * time.Millisecond},
+}
+
+func (v variant) isFor(s subject) bool {
+	return (v.only == nil || v.only(s)) && (!s.outageOnly || v.nodes == allStopped)
 }
 
 // A trial is one flood of one subject. It has keys of its own, so trials can share a cluster, and

@@ -54,7 +54,8 @@ func TestShortFormFloodsEachSubjectWithAndWithoutNodes(t *testing.T) {
 		states[tr.subject.Name] = append(states[tr.subject.Name], last)
 	}
 	for _, s := range subjects {
-		if got := states[s.Name]; len(got) != 2 || got[0] == allStopped || got[1] != allStopped {
+		got := states[s.Name]
+		if len(got) == 0 || got[len(got)-1] != allStopped || s.outageOnly != (got[0] == allStopped) {
 			t.Errorf("%s is flooded with nodes in the states %v", s.Name, got)
 		}
 	}

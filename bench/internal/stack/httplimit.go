@@ -7,11 +7,15 @@ import (
 	"github.com/overten/sluice/client/httplimit"
 )
 
-const httplimitCommand = "httplimit"
+// The first arguments with which the running program serves the app.
+const (
+	httplimitCommand = "httplimit"
+	allowanceCommand = "httplimit-allowance"
+)
 
 // runHTTPLimit serves an API that limits itself with the Go middleware, until the process is killed.
-func runHTTPLimit(nodes string) error {
-	limiter, err := client.New(nodes, client.WithPolicy(client.FailOpen))
+func runHTTPLimit(nodes string, options ...client.Option) error {
+	limiter, err := client.New(nodes, append(options, client.WithPolicy(client.FailOpen))...)
 	if err != nil {
 		return err
 	}

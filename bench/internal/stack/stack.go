@@ -15,6 +15,7 @@ import (
 
 	"github.com/overten/sluice/bench/internal/fleet"
 	"github.com/overten/sluice/bench/internal/process"
+	"github.com/overten/sluice/client"
 )
 
 // Address is where every gateway listens.
@@ -79,6 +80,8 @@ func RunChild(args []string) (ran bool, err error) {
 		return true, runAPI()
 	case len(args) == 2 && args[0] == httplimitCommand:
 		return true, runHTTPLimit(args[1])
+	case len(args) == 2 && args[0] == allowanceCommand:
+		return true, runHTTPLimit(args[1], client.WithAllowance(client.Allowance{}))
 	}
 	return false, nil
 }

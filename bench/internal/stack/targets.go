@@ -41,9 +41,11 @@ var (
 	Envoy        = Target{Name: "envoy", prepare: envoy}
 	Sluice       = Target{Name: "sluice", prepare: sluiceGateway("fail: open\n")}
 	SluiceClosed = Target{Name: "sluice-closed", prepare: sluiceGateway("fail: closed\n")}
-	HTTPLimit    = Target{Name: "httplimit", app: true, prepare: httplimitApp}
+	HTTPLimit    = Target{Name: "httplimit", app: true, prepare: goApp(httplimitCommand)}
 	Express      = Target{Name: "express", app: true, prepare: expressApp}
 	FastAPI      = Target{Name: "fastapi", app: true, prepare: fastAPIApp}
+
+	HTTPLimitAllowance = Target{Name: "httplimit-allowance", app: true, prepare: goApp(allowanceCommand)}
 )
 
 // copyFiles copies the configurations of all proxies, with or without the limiter.
@@ -138,9 +140,11 @@ func sluiceGateway(settings string) func(launch) ([]string, error) {
 	}
 }
 
-func httplimitApp(l launch) ([]string, error) {
-	self, err := os.Executable()
-	return []string{self, httplimitCommand, l.nodes}, err
+func goApp(command string) func(launch) ([]string, error) {
+	return func(l launch) ([]string, error) {
+		self, err := os.Executable()
+		return []string{self, command, l.nodes}, err
+	}
 }
 
 func expressApp(l launch) ([]string, error) {
