@@ -29,7 +29,7 @@ from sluice import (
     Undecided,
     bearer,
 )
-from sluice.client import _Run
+from sluice.jobs import Acquisition, Run
 
 settings.configure()
 API_KEY = {"Authorization": "Bearer sk_live_abc"}
@@ -257,7 +257,7 @@ def test_a_run_that_is_going_on_is_refused_by_the_deadline_of_the_call():
     engine.leases._timeout = 3600
     engine.deadline = lambda: time.monotonic() + 1
     try:
-        acquisition = _Run([Key("k"), Key("org")], 1, True, 30, "report-17", "", "").begin(engine)
+        acquisition = Acquisition(engine, Run([Key("k"), Key("org")], 1, True, 30, "report-17", "", "")).begin()
         assert isinstance(acquisition.exception(60), AlreadyRunning)
     finally:
         limiter.close()

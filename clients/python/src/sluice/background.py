@@ -23,9 +23,10 @@ class Background:
     def __init__(self) -> None:
         self.loop = asyncio.new_event_loop()
         self._lock = threading.Lock()  # guards what follows
-        self._alarms: list[tuple[float, int, Callable[[], object]]] = []
+        self._alarms: list[tuple[float, int, Callable[[], object], Future[Any] | None]] = []
         self._numbers = itertools.count()
         self._rings_at = math.inf
+        self._timer: asyncio.TimerHandle | None = None  # for the first alarm; only the thread uses it
         threading.Thread(target=self._run_loop, name="sluice", daemon=True).start()
 
     def stop(self) -> None:
@@ -35,10 +36,13 @@ class Background:
     def run(self, work: Coroutine[Any, Any, T]) -> Future[T]:
         return asyncio.run_coroutine_threadsafe(work, self.loop)
 
-    def call_at(self, when: float, function: Callable[[], object]) -> None:
-        """Calls the function in the thread, at a time of time.monotonic()."""
+    def call_at(self, when: float, function: Callable[[], object], unless_done: Future[Any] | None = None) -> None:
+        """Calls the function in the thread, at a time of time.monotonic().
+
+        Once `unless_done` is done the alarm may be dropped, which saves waking the thread for each call that has ended.
+        """
         with self._lock:
-            heapq.heappush(self._alarms, (when, next(self._numbers), function))
+            heapq.heappush(self._alarms, (when, next(self._numbers), function, unless_done))
             if when >= self._rings_at:
                 return  # the thread wakes before, and sees it then
             self._rings_at = when
@@ -55,12 +59,19 @@ class Background:
     def _ring(self) -> None:
         due = []
         now = time.monotonic()
+        if self._timer is not None:
+            self._timer.cancel()
         with self._lock:
-            while self._alarms and self._alarms[0][0] <= now:
-                due.append(heapq.heappop(self._alarms)[2])
+            while self._alarms:
+                when, _, function, unless_done = self._alarms[0]
+                if when <= now:
+                    due.append(function)
+                elif unless_done is None or not unless_done.done():
+                    break
+                heapq.heappop(self._alarms)
             self._rings_at = self._alarms[0][0] if self._alarms else math.inf
             if self._alarms:
-                self.loop.call_later(self._rings_at - now, self._ring)
+                self._timer = self.loop.call_later(self._rings_at - now, self._ring)
         for function in due:
             function()
 

@@ -4,25 +4,39 @@ try ── answer ────────────────────�
   ├── connection failed ─ another node, now ─▶ try    (no node is left: after a pause)
   ├── UNAVAILABLE ─ a short pause ───────────▶ try    at another node if there is one
   └── silence ─ another node ────────────────▶ try    and the first answer counts
+
+Silence and the timeout are measured without the delays of this process. Each try gives gRPC the latest time to which
+the timeout can grow, so that no request has to be sent again, and a timer ends the call earlier if nothing delayed it.
 """
 
 from __future__ import annotations
 
+import logging
 import random
 import threading
 import time
+from collections.abc import Callable
 from concurrent.futures import Future, InvalidStateError
 from typing import Any
 
 import grpc
 
+from .deadline import Deadline, Stopwatch
 from .errors import SluiceError, Undecided, from_call, undecided
 from .nodes import Node, Nodes
+
+log = logging.getLogger("sluice")
 
 # How long a node may be silent before another is asked too: a third of the time left, within these bounds. A node that
 # answers other calls meanwhile has the longer time, as a request that two nodes get may be counted twice.
 _MIN_SILENCE = 0.04
 _MAX_SILENCE = 0.5
+# A process that is always busy must leave a frozen node too. Once the timer of DelayMonitor has run this often, gRPC's
+# thread has had its turns as well, and delay no longer explains that a node answers nothing at all.
+_SILENT_TICKS = 50
+_MIN_ALARM = 0.001
+# How often a check that has timed out stays open, so that the node can say why it does not decide.
+_EXPLAIN_EVERY = 10.0
 # The pause after a node could not decide. It doubles each time.
 _MIN_PAUSE = 0.002
 _MAX_PAUSE = 0.1
@@ -35,7 +49,7 @@ class Call:
     """
 
     def __init__(
-        self, nodes: Nodes, method: str, request: Any, deadline: float, request_id: str = "", once: bool = False
+        self, nodes: Nodes, method: str, request: Any, deadline: Deadline, request_id: str = "", once: bool = False
     ) -> None:
         self.future: Future[Any] = Future()
         #: A node may have done what was asked although its answer did not arrive. Read it when `future` is done.
@@ -43,8 +57,7 @@ class Call:
         self._nodes = nodes
         self._method = method
         self._request = request
-        self._begun = time.monotonic()
-        self._deadline = deadline  # as time.monotonic() has it
+        self._deadline = deadline
         self._metadata = nodes.credentials.metadata(request_id)
         self._once = once
         self._lock = threading.RLock()  # guards what follows
@@ -52,6 +65,8 @@ class Call:
         self._failed: set[Node] = set()  # not asked again before a pause
         self._pause = 0.0
         self._error: SluiceError | None = None  # of the last try that failed
+        self._timed = False  # an alarm is set for the deadline
+        self._explaining = False  # the call has timed out, and its tries stay open
         nodes.calls.add(self)
         self._try()
         self.future.add_done_callback(self._cancel_tries)
@@ -62,47 +77,76 @@ class Call:
         with self._lock:
             if self.future.done():
                 return
-            left = self._deadline - begun
+            left = self._deadline.left(begun)
             node = self._nodes.pick({*self._waiting, *self._failed}) if left > 0 else None
             if node is None:
                 if left > 0 and self._failed and not self._once:
                     self._failed.clear()
+                    if not self._waiting:  # all nodes have failed, which no delay explains
+                        self._deadline.stop_extending()
                     self._try_after_pause()
                 elif not self._waiting:
                     self._end(self._error or self._no_answer())
                 return
+            stopwatch = Stopwatch(self._nodes.delays, begun)
             try:
-                call = node.ask(self._method, self._request, left, self._metadata)
+                call = node.ask(self._method, self._request, self._deadline.limit - begun, self._metadata)
             except ValueError:  # the channel is closed
                 self._end(undecided("the client is closed", "CANCELLED"))
                 return
             self._waiting[node] = call
             others = len(self._nodes.all) > len(self._waiting) + len(self._failed)
-        call.add_done_callback(lambda call: self._ended(node, call))
-        if others:
-            silence = min(max(left / 3, _MIN_SILENCE), _MAX_SILENCE)
-            if silence < left:
-                self._nodes.background.call_at(begun + silence, lambda: self._silent(node, begun))
+        call.add_done_callback(lambda call: self._ended(node, call, begun))
+        silence = min(max(left / 3, _MIN_SILENCE), _MAX_SILENCE)
+        if others and silence < left:
+            self._call_at(begun + silence, lambda: self._silent(node, stopwatch, silence))
+        else:
+            self._time()
 
-    def _silent(self, node: Node, begun: float) -> None:
-        """Asks another node too, as this one has not answered in time."""
+    def _silent(self, node: Node, stopwatch: Stopwatch, silence: float) -> None:
+        """Asks another node too if this one has not answered in time."""
+        if self.future.done():
+            return
+        self._time()
+        if node not in self._waiting:
+            return
         now = time.monotonic()
-        if self.future.done() or node not in self._waiting:
+        answers_others = node.answered_at > stopwatch.begun
+        left = (_MAX_SILENCE if answers_others else silence) - stopwatch.elapsed(now)
+        if left > 0 and (answers_others or stopwatch.ticks() < _SILENT_TICKS):
+            self._call_at(now + max(left, _MIN_ALARM), lambda: self._silent(node, stopwatch, silence))
             return
-        latest = begun + _MAX_SILENCE
-        if node.answered_at > begun and now < min(latest, self._deadline):
-            self._nodes.background.call_at(latest, lambda: self._silent(node, begun))
-            return
-        if node.answered_at < begun:
+        if not answers_others:
             self._nodes.note_miss(node)
         self._try()
 
-    def _ended(self, node: Node, call: Any) -> None:
+    def _time(self) -> None:
+        """Sets the alarm for the deadline, once. Most calls have ended before they need one."""
+        if not self._timed:
+            self._timed = True
+            self._expire()
+
+    def _expire(self) -> None:
+        """Ends the call if its time is over, and otherwise looks again later."""
+        now = time.monotonic()
+        left = self._deadline.left(now)
+        # At the limit gRPC ends the tries itself, and still delivers a response that has arrived but was not read yet.
+        if self.future.done() or now + left >= self._deadline.limit - _MIN_ALARM:
+            return
+        if left > 0:
+            self._call_at(now + max(left, _MIN_ALARM), self._expire)
+            return
+        with self._lock:
+            if self._method.startswith("Check") and now >= self._nodes.explain_at:
+                self._explaining, self._nodes.explain_at = True, now + _EXPLAIN_EVERY
+            self._end(self._error or self._no_answer())
+
+    def _ended(self, node: Node, call: Any, begun: float) -> None:
         """Takes the result of a try. grpc calls it once for each, in a thread of its own or in that of _try."""
         code = call.code()
         if code is grpc.StatusCode.OK:
             node.note_answer()
-            self._nodes.has_decided = True
+            self._nodes.decided_at = node.answered_at
             with self._lock:
                 self._end(call.result())
             return
@@ -110,9 +154,14 @@ class Call:
         with self._lock:
             self._waiting.pop(node, None)
             if self.future.done():
+                if self._explaining and from_node:
+                    self._explaining = False
+                    log.warning("%s explains a timeout: %s", node.address, error)
                 return
             self.lost = self.lost or isinstance(error, Undecided) and not _never_sent(error)
             if isinstance(error, Undecided) and code is grpc.StatusCode.DEADLINE_EXCEEDED and not from_node:
+                if node.answered_at < begun and self._nodes.decided_at > begun + _MAX_SILENCE:
+                    self._nodes.note_miss(node)  # others were heard, however busy this process is
                 if not self._waiting:
                     self._end(self._error or self._no_answer())
                 return
@@ -132,8 +181,12 @@ class Call:
     def _try_after_pause(self) -> None:
         """Lets the nodes have a little time. The lock must be held."""
         self._pause = min(max(2 * self._pause, _MIN_PAUSE), _MAX_PAUSE)
-        until = time.monotonic() + self._pause * random.uniform(0.5, 1)
-        self._nodes.background.call_at(min(until, self._deadline), self._try)
+        now = time.monotonic()
+        pause = min(self._pause * random.uniform(0.5, 1), self._deadline.left(now))
+        self._call_at(now + pause, self._try)
+
+    def _call_at(self, when: float, function: Callable[[], None]) -> None:
+        self._nodes.background.call_at(when, function, unless_done=self.future)
 
     def _end(self, result: Any) -> None:
         """Ends the call with an answer or an error, unless it has ended. The lock must be held."""
@@ -148,11 +201,12 @@ class Call:
 
     def _cancel_tries(self, _: object) -> None:
         self._nodes.calls.discard(self)
-        for call in list(self._waiting.values()):
-            call.cancel()
+        if not self._explaining:
+            for call in list(self._waiting.values()):
+                call.cancel()
 
     def _no_answer(self) -> SluiceError:
-        patience = round(1000 * (self._deadline - self._begun))
+        patience = round(1000 * self._deadline.granted(time.monotonic()))
         text = f"no answer within {patience} ms" if patience > 0 else "the time was over before a node could be asked"
         return undecided(text, "DEADLINE_EXCEEDED")
 

@@ -3,33 +3,21 @@
 from __future__ import annotations
 
 import time
-import uuid
-from collections.abc import AsyncIterator, Callable, Iterator, Sequence
+from collections.abc import AsyncIterator, Callable, Iterator
 from concurrent.futures import Future
 from contextlib import AbstractAsyncContextManager, AbstractContextManager, asynccontextmanager, contextmanager
-from dataclasses import dataclass
 from typing import Any, Literal
 
 from .background import wait_for
 from .call import Call
 from .credentials import TLS, Credentials, Path
-from .decision import (
-    Decision,
-    Key,
-    Keys,
-    Meters,
-    check_requests,
-    check_text,
-    key_list,
-    read_decision,
-    read_grant,
-    require_meters,
-    together,
-)
+from .deadline import Deadline
+from .decision import Decision, Key, Keys, Meters, check_requests, key_list
 from .engine import Engine, Engines
-from .errors import LimitReached, SluiceError, Undecided, incomplete
+from .errors import KeyBusy, LimitReached, Undecided
 from .held import Lease, SyncLease
-from .leases import Slot, milliseconds
+from .jobs import Acquisition, Check, LimiterJob, Run
+from .leases import Slot
 from .v1 import rate_limiter_pb2 as pb
 
 MAX_TIMEOUT = 10
@@ -51,7 +39,9 @@ class _Client:
 
         target: addresses of nodes, as "a:7070,b:7070,c:7070"; while one is down the others are asked.
         fail: what becomes of a request if no node decides: "closed" raises Undecided, "open" lets it pass.
-        timeout: how long a call may take with all its tries, in seconds.
+            Either way a key that is known to have nothing left is denied until its wait is over.
+        timeout: how long a call may take with all its tries, in seconds. While this process is too busy to read
+            responses, a shorter timeout grows to one second at most.
         tls: files for encrypted connections; None: plain text.
         token_file: a file with the token that nodes ask for.
         """
@@ -62,95 +52,25 @@ class _Client:
         self._open = fail == "open"
         self._engines = Engines(target, Credentials(tls, token_file), timeout)
 
-    def _ask(self, requests: list[pb.CheckRequest], request_id: str) -> Future[Any]:
-        engine = self._engines.get()
-        if len(requests) == 1:
-            return engine.call("Check", requests[0], request_id).future
-        return engine.call("CheckAll", pb.CheckAllRequest(checks=requests), request_id).future
-
     def _ping(self, timeout: float) -> Future[Any]:
         nodes = self._engines.get().nodes
-        return Call(nodes, "CheckBatch", pb.CheckBatchRequest(), time.monotonic() + timeout).future
+        deadline = Deadline(nodes.delays, time.monotonic(), timeout, at_most=timeout)
+        return Call(nodes, "CheckBatch", pb.CheckBatchRequest(), deadline).future
 
-    def _pass(self, error: Undecided) -> Decision:
+    def _pass(self, error: Undecided, job: LimiterJob | None = None) -> Decision:
         """Returns the decision if no node made one, or raises the error."""
         self._engines.get().note_undecided(error)
-        if self._open:
+        if job is not None and (denial := job.remembered()) is not None:
+            return denial
+        if self._open and not isinstance(error, KeyBusy):
             return Decision(allowed=True)
         raise error
 
 
-def _read_check(answer: Any, requests: list[pb.CheckRequest]) -> Decision:
-    if len(requests) == 1:
-        if not answer.decision.exactness:
-            raise incomplete("Check")
-        require_meters([requests[0].meters], [answer.decision])
-        return read_decision(answer.decision)
-    if len(answer.decisions) != len(requests):
-        raise incomplete("CheckAll")
-    require_meters((request.meters for request in requests), answer.decisions)
-    wait = answer.retry_after_ms / 1000 if answer.HasField("retry_after_ms") else None
-    return together([read_decision(d) for d in answer.decisions], answer.allowed, wait)
-
-
-def _require(decision: Decision) -> Decision:
+def _require(decision: Decision, what: str = "request") -> Decision:
     if not decision.allowed:
-        raise LimitReached(decision, "request")
+        raise LimitReached(decision, what)
     return decision
-
-
-def _read_acquisition(answer: Any) -> Decision:
-    """Returns the decision, or raises LimitReached."""
-    if isinstance(answer, pb.AcquireResponse):
-        decision = read_grant(answer)
-    else:
-        wait = answer.retry_after_ms / 1000 if answer.HasField("retry_after_ms") else None
-        decision = together([read_grant(r) for r in answer.results], answer.granted, wait)
-    if not decision.allowed:
-        raise LimitReached(decision)
-    return decision
-
-
-@dataclass(frozen=True)
-class _Run:
-    """What a run or a reservation asks for."""
-
-    keys: Sequence[Key]
-    cost: int
-    slot: bool
-    ttl: float
-    run_id: str
-    task_id: str
-    request_id: str
-    meters: Meters | None = None
-
-    def begin(self, engine: Engine) -> Future[tuple[Any, list[Slot]]]:
-        """Asks for the slots. Raises SluiceError if the request must not be sent."""
-        check_text("/run_id", self.run_id, 256)
-        check_text("/task_id", self.task_id, 256)
-        runs = [
-            pb.AcquireRequest(
-                key=check.key,
-                tier=check.tier,
-                run_id=self.run_id,
-                task_id=self.task_id,
-                ttl_ms=milliseconds(self.ttl),
-                request_cost=check.cost,
-                meters=check.meters,
-                without_slot=not self.slot,
-            )
-            for check in check_requests(self.keys, self.cost, self.meters, False, "runs")
-        ]
-        for i, run in enumerate(runs):
-            if run.without_slot and not run.request_cost and not run.meters:
-                raise SluiceError(
-                    f"/runs/{i}/request_cost: is 0, a reservation must take at least 1", "validation_error"
-                )
-        return engine.background.run(engine.leases.acquire(runs, self.keys, engine.deadline(), self.request_id))
-
-
-def _new_id() -> str:
-    return uuid.uuid4().hex
 
 
 class Sluice(_Client):
@@ -204,10 +124,11 @@ class Sluice(_Client):
         `meters`, as {"tokens": 2000}, are taken in the same step. Beside them a cost of 0 leaves the windows out.
         """
         requests = check_requests([Key(key, tier), *key_list(also)], cost, meters, explain)
+        job = Check(self._engines.get(), requests, request_id)
         try:
-            return _read_check(await wait_for(self._ask(requests, request_id), Future.cancel), requests)
+            return job.read(await wait_for(job.begin(), Future.cancel))
         except Undecided as error:
-            return self._pass(error)
+            return self._pass(error, job)
 
     def run(
         self,
@@ -227,9 +148,7 @@ class Sluice(_Client):
         The slot is renewed until the job ends. If this process dies, it comes free after `ttl` seconds. A `run_id` that
         is going on already raises AlreadyRunning; empty: a new one. `task_id` is for operators.
         """
-        return self._hold(
-            _Run([Key(key, tier), *key_list(also)], cost, True, ttl, run_id or _new_id(), task_id, request_id, meters)
-        )
+        return self._hold(Run([Key(key, tier), *key_list(also)], cost, True, ttl, run_id, task_id, request_id, meters))
 
     def reserve(
         self,
@@ -243,7 +162,7 @@ class Sluice(_Client):
         request_id: str = "",
     ) -> AbstractAsyncContextManager[Lease]:
         """Takes the most that a job can cost, and no slot. Settle it by `lease.cost` and `lease.meters`."""
-        return self._hold(_Run([Key(key, tier), *key_list(also)], cost, False, ttl, _new_id(), "", request_id, meters))
+        return self._hold(Run([Key(key, tier), *key_list(also)], cost, False, ttl, "", "", request_id, meters))
 
     @asynccontextmanager
     async def attach(self, detached: str, *, ttl: float = 30.0) -> AsyncIterator[Lease]:
@@ -263,15 +182,16 @@ class Sluice(_Client):
             engine.end()
 
     @asynccontextmanager
-    async def _hold(self, run: _Run) -> AsyncIterator[Lease]:
+    async def _hold(self, run: Run) -> AsyncIterator[Lease]:
         engine = self._engines.get()
+        job = Acquisition(engine, run)
         slots: list[Slot] = []
         try:
-            answer, slots = await wait_for(run.begin(engine), _free_later(engine))
-            decision = _read_acquisition(answer)
+            answer, slots = await wait_for(job.begin(), _free_later(engine))
+            decision = job.read(answer)
         except Undecided as error:
-            decision = self._pass(error)
-        lease = Lease(engine, slots, run.run_id, decision)
+            decision = self._pass(error, job)
+        lease = Lease(engine, slots, job.run_id, _require(decision, "run"))
         try:
             yield lease
         finally:
@@ -324,10 +244,11 @@ class SyncSluice(_Client):
     ) -> Decision:
         """Asks whether a request may pass, and counts it if so: see Sluice.check."""
         requests = check_requests([Key(key, tier), *key_list(also)], cost, meters, explain)
+        job = Check(self._engines.get(), requests, request_id)
         try:
-            return _read_check(self._ask(requests, request_id).result(), requests)
+            return job.read(job.begin().result())
         except Undecided as error:
-            return self._pass(error)
+            return self._pass(error, job)
 
     def run(
         self,
@@ -343,9 +264,7 @@ class SyncSluice(_Client):
         request_id: str = "",
     ) -> AbstractContextManager[SyncLease]:
         """Holds one of the key's slots for a job: see Sluice.run."""
-        return self._hold(
-            _Run([Key(key, tier), *key_list(also)], cost, True, ttl, run_id or _new_id(), task_id, request_id, meters)
-        )
+        return self._hold(Run([Key(key, tier), *key_list(also)], cost, True, ttl, run_id, task_id, request_id, meters))
 
     def reserve(
         self,
@@ -359,7 +278,7 @@ class SyncSluice(_Client):
         request_id: str = "",
     ) -> AbstractContextManager[SyncLease]:
         """Takes the most that a job can cost, and no slot: see Sluice.reserve."""
-        return self._hold(_Run([Key(key, tier), *key_list(also)], cost, False, ttl, _new_id(), "", request_id, meters))
+        return self._hold(Run([Key(key, tier), *key_list(also)], cost, False, ttl, "", "", request_id, meters))
 
     @contextmanager
     def attach(self, detached: str, *, ttl: float = 30.0) -> Iterator[SyncLease]:
@@ -379,20 +298,21 @@ class SyncSluice(_Client):
             engine.end()
 
     @contextmanager
-    def _hold(self, run: _Run) -> Iterator[SyncLease]:
+    def _hold(self, run: Run) -> Iterator[SyncLease]:
         engine = self._engines.get()
+        job = Acquisition(engine, run)
         slots: list[Slot] = []
         try:
-            acquisition = run.begin(engine)
+            acquisition = job.begin()
             try:
                 answer, slots = acquisition.result()
             except BaseException:  # such as KeyboardInterrupt
                 _free_later(engine)(acquisition)
                 raise
-            decision = _read_acquisition(answer)
+            decision = job.read(answer)
         except Undecided as error:
-            decision = self._pass(error)
-        lease = SyncLease(engine, slots, run.run_id, decision)
+            decision = self._pass(error, job)
+        lease = SyncLease(engine, slots, job.run_id, _require(decision, "run"))
         try:
             yield lease
         finally:

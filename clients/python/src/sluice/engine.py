@@ -9,14 +9,14 @@ import re
 import threading
 import time
 from concurrent.futures import TimeoutError as NotInTime
-from typing import Any
 
 from .background import Background
-from .call import Call
 from .credentials import Credentials
+from .denials import MAX_DENIED_KEYS, Denials
 from .errors import SluiceError
 from .leases import Leases
 from .nodes import Nodes
+from .queues import Queues
 
 log = logging.getLogger("sluice")
 
@@ -34,12 +34,14 @@ _CONNECTIONS_TO_A_NAME = 3
 
 
 class Engine:
-    def __init__(self, addresses: list[str], credentials: Credentials, timeout: float) -> None:
+    def __init__(self, addresses: list[str], credentials: Credentials, timeout: float, denied_keys: int) -> None:
         self.born = time.monotonic()
         self.timeout = timeout
         self.background = Background()
         self.nodes = Nodes(addresses, credentials, self.background)
-        self.leases = Leases(self.nodes, self.background, timeout)
+        self.queues = Queues(self.nodes.delays)
+        self.denials = Denials(denied_keys)
+        self.leases = Leases(self.nodes, self.background, self.denials, timeout)
         self.ended = False
         self._undecided = 0  # since the last line of the log
         self._log_at = 0.0
@@ -53,12 +55,9 @@ class Engine:
             self._undecided, self._log_at = 0, time.monotonic() + _LOG_EVERY
 
     def deadline(self) -> float:
-        """Returns when a call must end that begins now."""
+        """Returns when a call that begins now must end, unless this process is delayed."""
         end = time.monotonic() + self.timeout
-        return end if self.nodes.has_decided else max(end, self.born + _CONNECT_FOR)
-
-    def call(self, method: str, request: Any, request_id: str) -> Call:
-        return Call(self.nodes, method, request, self.deadline(), request_id)
+        return end if self.nodes.decided_at else max(end, self.born + _CONNECT_FOR)
 
     def end(self) -> None:
         """Ends connections and the thread, once the leases are closed."""
@@ -72,10 +71,13 @@ class Engine:
 class Engines:
     """The engines of one client. A process never uses that of the process from which it was forked."""
 
-    def __init__(self, target: str, credentials: Credentials, timeout: float) -> None:
+    def __init__(
+        self, target: str, credentials: Credentials, timeout: float, denied_keys: int = MAX_DENIED_KEYS
+    ) -> None:
         self._addresses = addresses(target, credentials.tls is not None)
         self._credentials = credentials
         self._timeout = timeout
+        self._denied_keys = denied_keys
         self._by_process: dict[int, Engine] = {}  # inherited ones stay, as gRPC must not end them here
 
     def get(self) -> Engine:
@@ -86,7 +88,8 @@ class Engines:
                 if engine is None or engine.ended:
                     if _grpc_is_broken:
                         raise SluiceError(_BROKEN, "internal_error", "FAILED_PRECONDITION")
-                    engine = self._by_process[_forks] = Engine(self._addresses, self._credentials, self._timeout)
+                    engine = Engine(self._addresses, self._credentials, self._timeout, self._denied_keys)
+                    self._by_process[_forks] = engine
         return engine
 
     def take(self) -> Engine | None:

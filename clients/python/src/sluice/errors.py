@@ -43,7 +43,16 @@ class Undecided(SluiceError):
     """No node decided in time. The same call may succeed later. With fail="open" the request passes instead.
 
     A failed TLS handshake, as with a missing, expired or untrusted certificate, is such an outage too.
+
+    A call that is rejected because too many calls of its key are waiting raises this even with fail="open".
     """
+
+
+class KeyBusy(Undecided):
+    """The key has more calls waiting than this client can send in time. This is no outage, so it never fails open."""
+
+    def __init__(self, message: str, code: str = "service_unavailable", status: str = "UNAVAILABLE") -> None:
+        super().__init__(message, code, status)
 
 
 class AlreadyRunning(SluiceError):

@@ -17,6 +17,7 @@ from .v1 import rate_limiter_pb2 as pb
 
 _TARGET = "127.0.0.1:0"  # nothing connects to it
 _TIMEOUT = 5.0  # tests may be slow, and nothing here is
+_DENIED_KEYS = 0  # what a test sees in an outage must not depend on its earlier calls
 
 
 class _Limiter(Credentials):
@@ -179,7 +180,10 @@ class _Fake:
 
     @property
     def down(self) -> bool:
-        """Whether no node answers, as in an outage. Set it to begin or end one."""
+        """Whether no node answers, as in an outage. Set it to begin or end one.
+
+        Unlike a real client, the fake does not repeat earlier denials then.
+        """
         return self._memory.down
 
     @down.setter
@@ -206,7 +210,7 @@ class FakeSluice(_Fake, Sluice):
     ) -> None:
         super().__init__(_TARGET, fail=fail)
         self._memory = _Limiter(limit, meters)
-        self._engines = Engines(_TARGET, self._memory, _TIMEOUT)
+        self._engines = Engines(_TARGET, self._memory, _TIMEOUT, _DENIED_KEYS)
 
 
 class FakeSyncSluice(_Fake, SyncSluice):
@@ -221,4 +225,4 @@ class FakeSyncSluice(_Fake, SyncSluice):
     ) -> None:
         super().__init__(_TARGET, fail=fail)
         self._memory = _Limiter(limit, meters)
-        self._engines = Engines(_TARGET, self._memory, _TIMEOUT)
+        self._engines = Engines(_TARGET, self._memory, _TIMEOUT, _DENIED_KEYS)

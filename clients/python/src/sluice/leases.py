@@ -17,7 +17,9 @@ from typing import Any
 
 from .background import Background
 from .call import Call
+from .deadline import MAX_EXTENDED, Deadline
 from .decision import Key, check_text, require_meters
+from .denials import REQUESTS, Denials
 from .errors import AlreadyRunning, SluiceError, Undecided, from_status, incomplete, undecided
 from .nodes import Nodes
 from .v1 import rate_limiter_pb2 as pb
@@ -54,6 +56,7 @@ class Slot:
     own_cost: bool = False  # its key was given a cost of its own, which the run's cost does not replace
     meters: dict[str, int] = field(default_factory=dict)  # what the run really used
     own_meters: bool = False  # as own_cost
+    key_hash: bytes = b""  # as Denials has it; empty for an attached lease, whose key is not known
     expires: float = 0.0  # as time.monotonic() has it
     due: float = 0.0
     failures: int = 0
@@ -84,9 +87,10 @@ class _Orphan:
 
 
 class Leases:
-    def __init__(self, nodes: Nodes, background: Background, timeout: float) -> None:
+    def __init__(self, nodes: Nodes, background: Background, denials: Denials, timeout: float) -> None:
         self._nodes = nodes
         self._background = background
+        self._denials = denials
         self._timeout = timeout
         self._slots: set[Slot] = set()
         self._orphans: dict[tuple[str, str], _Orphan] = {}
@@ -96,7 +100,7 @@ class Leases:
         self._closing = asyncio.Event()
 
     async def acquire(
-        self, runs: list[pb.AcquireRequest], keys: Sequence[Key], deadline: float, request_id: str
+        self, runs: list[pb.AcquireRequest], keys: Sequence[Key], deadline: Deadline, request_id: str
     ) -> tuple[Any, list[Slot]]:
         """Returns the answer, and a slot for each run if they were granted. `keys` has the key of each run.
 
@@ -123,6 +127,8 @@ class Leases:
                     self._settle(run)
             raise
         slots = [_slot(*each, sent_at) for each in zip(runs, results, keys)] if answer.granted else []
+        for slot, run in zip(slots, runs):
+            slot.key_hash = self._denials.hash(run.key)
         try:
             if answer.granted and any(result.joined for result in results):
                 raise AlreadyRunning("/run_id: the run is going on already", "conflict", "ALREADY_EXISTS")
@@ -131,7 +137,7 @@ class Leases:
             for slot, result in zip(slots, results):
                 slot.cost, slot.meters = 0, dict.fromkeys(result.decision.meters, 0)
             unused = [slot for slot, result in zip(slots, results) if not result.joined]
-            await self._release_all(unused, deadline - time.monotonic())
+            await self._release_all(unused, deadline.left(time.monotonic()))
             raise
         for slot in slots:
             self._keep(slot)
@@ -219,17 +225,18 @@ class Leases:
             return
         due = [s for s in self._slots if s.due - s.ttl * _EARLY <= now][:_MAX_RENEWALS]
         shortest = min(s.expires - now for s in self._slots)
-        await self._renew(due, min(max(shortest / 4, 0.05), 1.0))
+        await self._renew(due, min(max(shortest / 4, 0.05), 1.0), min(shortest / 2, MAX_EXTENDED))
 
-    async def _renew(self, slots: list[Slot], timeout: float) -> SluiceError | None:
-        """Renews the leases by one call, and returns the last error."""
+    async def _renew(self, slots: list[Slot], timeout: float, at_most: float = MAX_EXTENDED) -> SluiceError | None:
+        """Renews the leases by one call, and returns the last error. Delays extend the timeout to `at_most`."""
         asked = time.monotonic()
+        deadline = Deadline(self._nodes.delays, asked, timeout, at_most)
         request = pb.RenewRequest(
             leases=[pb.LeaseRenewal(lease_id=s.lease_id, ttl_ms=round(s.ttl * 1000), limits=s.limits) for s in slots]
         )
         last: SluiceError | None = None
         try:
-            answer = await asyncio.wrap_future(Call(self._nodes, "Renew", request, asked + timeout, once=True).future)
+            answer = await asyncio.wrap_future(Call(self._nodes, "Renew", request, deadline, once=True).future)
             if len(answer.results) != len(slots):
                 raise incomplete("Renew")
         except SluiceError as error:
@@ -269,6 +276,7 @@ class Leases:
         while True:
             try:
                 answer = await self._ask("Release", request, timeout)
+                self._denials.forget(slot.key_hash, [*request.meters, *([] if slot.cost is None else [REQUESTS])])
                 if slot.cost is not None and not answer.settled or request.meters and not answer.meters_settled:
                     log.warning("the cost of run %s does not count: what it reserved stays counted", slot.run_id)
                 return True
@@ -286,17 +294,18 @@ class Leases:
             timeout, pause = max(min(2 * timeout, _RELEASE_TIMEOUT), self._timeout), 2 * pause
 
     async def _ask(self, method: str, request: Any, timeout: float) -> Any:
-        return await asyncio.wrap_future(Call(self._nodes, method, request, time.monotonic() + timeout).future)
+        deadline = Deadline(self._nodes.delays, time.monotonic(), timeout)
+        return await asyncio.wrap_future(Call(self._nodes, method, request, deadline).future)
 
     # Acquisitions whose answers were lost
 
-    async def _attempt(self, run: pb.AcquireRequest, deadline: float) -> int:
+    async def _attempt(self, run: pb.AcquireRequest, deadline: Deadline) -> int:
         """Returns the number by which nodes tell a repeated acquisition from a new one."""
         orphan = self._orphans.get((run.key, run.run_id))
         if orphan is None:
             return _new_attempt()
         try:
-            await asyncio.wait_for(orphan.busy.acquire(), deadline - time.monotonic())
+            await asyncio.wait_for(orphan.busy.acquire(), deadline.left(time.monotonic()))
         except asyncio.TimeoutError:
             raise undecided("the lease of an earlier call for this run is being released") from None
         orphan.taken = True

@@ -85,6 +85,8 @@ class SluiceStorage(Storage, MovingWindowSupport):
                 cause = from_call(error)[0]
                 problem = f"admin={self._admin!r}, which must be the operators' address of a node: {cause}"
                 raise type(cause)(problem, cause.code, cause.status) from None
+        denials = self._limiter._engines.get().denials
+        denials.forget(denials.hash(_name(key)))
 
     def reset(self) -> NoReturn:
         raise NotImplementedError("nodes do not forget all keys at once: clear single ones, or use memory:// in tests")

@@ -12,6 +12,7 @@ import grpc
 
 from .background import Background
 from .credentials import Credentials
+from .deadline import DelayMonitor
 from .v1 import rate_limiter_pb2 as pb
 
 # A node that was silent so often in a row is asked by probes alone until it answers one.
@@ -91,7 +92,9 @@ class Nodes:
         self.credentials = credentials
         self.background = background
         self.calls: set[object] = set()  # that are under way
-        self.has_decided = False  # a call was answered, and not only a probe
+        self.delays = DelayMonitor(background, lambda: bool(self.calls))
+        self.decided_at = 0.0  # when a call was last answered, and not only a probe
+        self.explain_at = 0.0  # when a call may next wait for a node to explain a timeout
         self._turns = itertools.count()
         self._lock = threading.Lock()  # guards changes of Node.avoided, and new connections
         self.all = [Node(address, credentials) for address in addresses]

@@ -1,0 +1,128 @@
+"""Timeouts that leave out the time in which this process was too busy to read a response.
+
+gRPC hands each response to a Python thread, which needs the GIL and a CPU. In a busy process the response of a healthy
+node can wait there for much longer than the timeout, and would look like an outage.
+"""
+
+from __future__ import annotations
+
+import sys
+import threading
+import time
+from collections.abc import Callable
+
+from .background import Background
+
+#: A shorter timeout is extended to this many seconds at most.
+MAX_EXTENDED = 1.0
+
+_TICK = 0.005
+# How late a tick may be in an idle process. A thread that has to take the GIL from another one is 5 ms late. The timers
+# of Windows have steps of 16 ms.
+_TOLERANCE = 0.02 if sys.platform == "win32" else 0.003
+# A process that uses this share of a CPU may have a backlog of responses even though its timers are on time.
+_BUSY_SHARE = 0.5
+
+
+class DelayMonitor:
+    """Measures for how long this process is delayed, with a timer that ticks while calls are in flight.
+
+    The whole time between two ticks counts as delay if the second one is late, or if the process was busy. Subtracting
+    only the lateness would not be enough, because a response needs the GIL many times and a tick needs it once.
+    The interval after such a one counts too, as a busy process has single ticks that happen to look calm.
+    """
+
+    def __init__(self, background: Background, has_calls: Callable[[], bool]) -> None:
+        self.ticks = 0
+        self._loop = background.loop
+        self._has_calls = has_calls
+        self._lock = threading.Lock()  # guards what follows
+        self._total = 0.0  # seconds of delay up to the last tick
+        self._ticked_at: float | None = None  # None while the timer is off
+        self._cpu_time = 0.0  # of the process, at the last tick
+        self._was_delayed = False  # by the last tick
+        self._wanted = False  # `start` was called since the last tick
+
+    def start(self, now: float) -> float:
+        """Makes sure that the timer is on, and returns the total delay so far."""
+        with self._lock:
+            self._wanted = True
+            if self._ticked_at is not None:
+                return self._total_locked(now)
+            self._ticked_at, self._cpu_time, total = now, time.process_time(), self._total
+        self._loop.call_soon_threadsafe(self._loop.call_at, now + _TICK, self._on_timer)
+        return total
+
+    def total(self, now: float) -> float:
+        """Returns the seconds of delay so far, including those of a tick that is overdue."""
+        with self._lock:
+            return self._total_locked(now)
+
+    def _tick(self, now: float, cpu_time: float) -> bool:
+        """Accounts for the time since the last tick, and returns whether the timer stays on."""
+        with self._lock:
+            elapsed = 0.0 if self._ticked_at is None else now - self._ticked_at
+            delayed = elapsed > _TICK + _TOLERANCE or cpu_time - self._cpu_time >= _BUSY_SHARE * elapsed
+            if delayed or self._was_delayed:
+                self._total += elapsed
+            self.ticks += 1
+            stays_on = self._wanted or self._has_calls()
+            self._was_delayed = delayed and stays_on
+            self._ticked_at, self._cpu_time, self._wanted = now if stays_on else None, cpu_time, False
+            return stays_on
+
+    def _on_timer(self) -> None:
+        if self._tick(time.monotonic(), time.process_time()):
+            self._loop.call_later(_TICK, self._on_timer)
+
+    def _total_locked(self, now: float) -> float:
+        elapsed = 0.0 if self._ticked_at is None else now - self._ticked_at
+        return self._total + (elapsed if elapsed > _TICK + _TOLERANCE else 0)
+
+
+class Stopwatch:
+    """Measures how long this process has been able to read responses. Times are those of time.monotonic()."""
+
+    def __init__(self, delays: DelayMonitor, now: float) -> None:
+        self.begun = now
+        self._delays = delays
+        self._delay_before = delays.start(now)
+        self._ticks_before = delays.ticks
+
+    def elapsed(self, now: float) -> float:
+        """Returns the seconds since the start, without delays."""
+        return max(0.0, now - self.begun - (self._delays.total(now) - self._delay_before))
+
+    def ticks(self) -> int:
+        """Returns how often the timer has run since the start, on time or not."""
+        return self._delays.ticks - self._ticks_before
+
+
+class Deadline:
+    """When a call ends: after `timeout` seconds without delays, and at `limit` in any case.
+
+    `at_most` is how many seconds the timeout may grow to. A longer timeout stays as it is.
+    """
+
+    def __init__(self, delays: DelayMonitor, now: float, timeout: float, at_most: float = MAX_EXTENDED) -> None:
+        self.begun = now
+        self.limit = now + max(timeout, at_most)
+        self._timeout = timeout
+        self._stopwatch = Stopwatch(delays, now)
+
+    def left(self, now: float) -> float:
+        """Returns the seconds that are left if the process is not delayed any more. At 0 or below the time is over."""
+        return min(self._timeout - self._stopwatch.elapsed(now), self.limit - now)
+
+    def granted(self, now: float) -> float:
+        """Returns the timeout with its extension so far."""
+        return now - self.begun + self.left(now)
+
+    def count_from(self, stopwatch: Stopwatch) -> None:
+        """Treats all time before the start of the stopwatch as delay."""
+        if stopwatch.begun > self._stopwatch.begun:
+            self._stopwatch = stopwatch
+
+    def stop_extending(self) -> None:
+        """Goes back to the plain timeout, for a call that has failed for another reason than delay."""
+        self.limit = min(self.limit, self._stopwatch.begun + self._timeout)

@@ -1,0 +1,159 @@
+"""The calls that need a decision, from their key's queue to the result: checks, and runs or reservations."""
+
+from __future__ import annotations
+
+import time
+import uuid
+from collections.abc import Hashable, Iterable, Sequence
+from concurrent.futures import Future
+from dataclasses import dataclass
+from typing import Any
+
+from .call import Call
+from .deadline import Deadline
+from .decision import (
+    Decision,
+    Key,
+    Meters,
+    check_requests,
+    check_text,
+    read_decision,
+    read_grant,
+    require_meters,
+    together,
+)
+from .engine import Engine
+from .errors import SluiceError, incomplete
+from .leases import Slot, milliseconds
+from .queues import Job
+from .v1 import rate_limiter_pb2 as pb
+
+
+@dataclass(frozen=True)
+class Run:
+    """What a run or a reservation asks for. An empty `run_id` stands for a new one."""
+
+    keys: Sequence[Key]
+    cost: int
+    slot: bool
+    ttl: float
+    run_id: str
+    task_id: str
+    request_id: str
+    meters: Meters | None = None
+
+
+class LimiterJob(Job):
+    """What checks and acquisitions have in common. The timeout runs from the moment that one is made."""
+
+    def __init__(self, engine: Engine, requests: list[pb.CheckRequest], request_id: str) -> None:
+        now = time.monotonic()
+        self.deadline = Deadline(engine.nodes.delays, now, engine.deadline() - now)
+        self.engine = engine
+        self.requests = requests
+        self.request_id = request_id
+
+    def begin(self) -> Future[Any]:
+        """Sends the call in its turn. Raises KeyBusy if its queue is full."""
+        # Calls share a queue only if all their keys are the same. Otherwise one busy customer would hold up all others
+        # through a key that they have in common, such as that of their organization.
+        return self.engine.queues.submit(tuple(request.key for request in self.requests), self)
+
+    def signature(self) -> Hashable:
+        return tuple(request.SerializeToString(deterministic=True) for request in self.requests)
+
+    def remembered(self) -> Decision | None:
+        """Returns the remembered denial that stands in if no node decides."""
+        return self.engine.denials.find(self.requests, time.monotonic())
+
+    def _room(self, decisions: Iterable[pb.Decision]) -> int:
+        return min((d.remaining // max(request.cost, 1) for request, d in zip(self.requests, decisions)), default=0)
+
+    def _note(self, decision: Decision) -> Decision:
+        self.engine.denials.note(self.requests, decision, self.deadline.begun, time.monotonic())
+        return decision
+
+
+class Check(LimiterJob):
+    """A check of one or several keys. Its result is the node's response."""
+
+    def send(self) -> Future[Any]:
+        nodes, requests = self.engine.nodes, self.requests
+        if len(requests) == 1:
+            return Call(nodes, "Check", requests[0], self.deadline, self.request_id).future
+        return Call(nodes, "CheckAll", pb.CheckAllRequest(checks=requests), self.deadline, self.request_id).future
+
+    def is_denial(self, result: Any) -> bool:
+        return not (result.decision.allowed if len(self.requests) == 1 else result.allowed)
+
+    def room(self, result: Any) -> int:
+        return self._room([result.decision] if len(self.requests) == 1 else result.decisions)
+
+    def read(self, answer: Any) -> Decision:
+        """Returns the decision in a response."""
+        requests = self.requests
+        if len(requests) == 1:
+            if not answer.decision.exactness:
+                raise incomplete("Check")
+            require_meters([requests[0].meters], [answer.decision])
+            return self._note(read_decision(answer.decision))
+        if len(answer.decisions) != len(requests):
+            raise incomplete("CheckAll")
+        require_meters((request.meters for request in requests), answer.decisions)
+        return self._note(together([read_decision(d) for d in answer.decisions], answer.allowed, _wait(answer)))
+
+
+class Acquisition(LimiterJob):
+    """A run or a reservation. Its result is the node's response and the slots that it granted."""
+
+    def __init__(self, engine: Engine, run: Run) -> None:
+        """Raises SluiceError if the request must not be sent."""
+        check_text("/run_id", run.run_id, 256)
+        check_text("/task_id", run.task_id, 256)
+        super().__init__(engine, check_requests(run.keys, run.cost, run.meters, False, "runs"), run.request_id)
+        for i, request in enumerate(self.requests):
+            if not run.slot and not request.cost and not request.meters:
+                raise SluiceError(
+                    f"/runs/{i}/request_cost: is 0, a reservation must take at least 1", "validation_error"
+                )
+        self.run_id = run.run_id or uuid.uuid4().hex
+        self._run = run
+        self._ttl_ms = milliseconds(run.ttl)
+
+    def send(self) -> Future[tuple[Any, list[Slot]]]:
+        runs = [
+            pb.AcquireRequest(
+                key=request.key,
+                tier=request.tier,
+                run_id=self.run_id,
+                task_id=self._run.task_id,
+                ttl_ms=self._ttl_ms,
+                request_cost=request.cost,
+                meters=request.meters,
+                without_slot=not self._run.slot,
+            )
+            for request in self.requests
+        ]
+        engine = self.engine
+        return engine.background.run(engine.leases.acquire(runs, self._run.keys, self.deadline, self.request_id))
+
+    def signature(self) -> Hashable:
+        # A run that the caller has named may be going on already, and then it is not denied.
+        return super().signature(), self._run.slot, self._run.run_id
+
+    def is_denial(self, result: Any) -> bool:
+        return not result[0].granted
+
+    def room(self, result: Any) -> int:
+        answer = result[0]
+        return self._room(r.decision for r in ([answer] if isinstance(answer, pb.AcquireResponse) else answer.results))
+
+    def read(self, answer: Any) -> Decision:
+        """Returns the decision in a response."""
+        if isinstance(answer, pb.AcquireResponse):
+            return self._note(read_grant(answer))
+        return self._note(together([read_grant(r) for r in answer.results], answer.granted, _wait(answer)))
+
+
+def _wait(answer: Any) -> float | None:
+    return answer.retry_after_ms / 1000 if answer.HasField("retry_after_ms") else None

@@ -1,0 +1,203 @@
+"""A queue for each busy key, so that its calls cannot delay those of other keys.
+
+call ── few in flight ──────────────────────────────────▶ sent
+  ├── the queue is full ────────────────────────────────▶ KeyBusy
+  └── waits ─┬─ an equal call, sent later, was denied ──▶ the same denial
+             ├─ its turn comes in time ─────────────────▶ sent
+             └─ its time is over ───────────────────────▶ no decision
+
+A call that has waited and gets no decision, sent or not, fails with KeyBusy if nodes are answering. Otherwise it is an
+outage, and the fail policy applies.
+
+Queues need no timers: the calls in flight began before those that wait, so they also end first.
+"""
+
+from __future__ import annotations
+
+import threading
+import time
+from abc import ABC, abstractmethod
+from collections import deque
+from collections.abc import Hashable
+from concurrent.futures import Future, InvalidStateError
+from dataclasses import dataclass, field
+from typing import Any
+
+from .deadline import Deadline, DelayMonitor, Stopwatch
+from .errors import KeyBusy, Undecided, undecided
+
+# A key may have as many calls in flight as would pass by its last response, within these limits. So a flood above the
+# limit is held back early, and a short hiccup does not put a key that is within its limit into the queue.
+MIN_IN_FLIGHT = 64
+MAX_IN_FLIGHT = 256  # half of what a node takes on one connection
+# After a denial most calls can share the next one. That costs far less CPU time than sending them, which leaves more for
+# the requests of other keys.
+DENIED_IN_FLIGHT = 4
+MAX_WAITING = 10_000  # calls of one key
+
+# The share of its longest time that a call may spend waiting. If calls were sent at the last moment, nodes would count
+# them all and answer none in time.
+_WAIT_SHARE = 0.75
+_MAX_SHARED = 64  # different denials in one queue
+
+
+class Job(ABC):
+    """A check, a run or a reservation, as a queue sees it."""
+
+    deadline: Deadline
+
+    @abstractmethod
+    def send(self) -> Future[Any]:
+        """Starts the call, which ends by the deadline. The future is canceled if the caller cancels its own."""
+
+    @abstractmethod
+    def signature(self) -> Hashable:
+        """Returns a value that is equal for calls that would get the same denial."""
+
+    @abstractmethod
+    def is_denial(self, result: Any) -> bool:
+        """Reports whether the result of `send` is a denial."""
+
+    @abstractmethod
+    def room(self, result: Any) -> int:
+        """Returns how many more such calls would pass, by a result that is no denial."""
+
+
+@dataclass(eq=False)
+class _Waiter:
+    job: Job
+    future: Future[Any] = field(default_factory=Future)
+
+
+@dataclass(eq=False)
+class _Queue:
+    keys: Hashable
+    in_flight: int = 0
+    max_in_flight: int = MIN_IN_FLIGHT
+    waiting: deque[_Waiter] = field(default_factory=deque)
+    draining: bool = False  # a thread is taking calls from `waiting`
+    since_answer: Stopwatch | None = None  # started by the last response that came while calls waited
+    denials: dict[Hashable, tuple[float, Any]] = field(default_factory=dict)  # by signature: when it was sent, result
+
+
+class Queues:
+    """The queues of all keys that have calls in flight. Its methods may be called from any thread."""
+
+    def __init__(self, delays: DelayMonitor) -> None:
+        self._delays = delays
+        self._answered_at = 0.0  # the last time that a call of any key was decided
+        self._lock = threading.Lock()  # guards the queues
+        self._queues: dict[Hashable, _Queue] = {}
+
+    def submit(self, keys: Hashable, job: Job) -> Future[Any]:
+        """Sends the call now or in its turn, and returns its result. Raises KeyBusy if the queue is full."""
+        with self._lock:
+            queue = self._queues.get(keys) or self._queues.setdefault(keys, _Queue(keys))
+            if len(queue.waiting) >= MAX_WAITING:
+                raise KeyBusy(f"{MAX_WAITING} calls of this key are waiting already")
+            if queue.waiting or queue.in_flight >= queue.max_in_flight:
+                waiter = _Waiter(job)
+                queue.waiting.append(waiter)
+                return waiter.future
+            queue.in_flight += 1
+        sent = _send(job)
+        sent.add_done_callback(lambda _: self._finish(queue, job, sent))
+        return sent
+
+    def _finish(self, queue: _Queue, job: Job, sent: Future[Any]) -> None:
+        """Gives the place of a call that has ended to those that wait."""
+        if _has_result(sent):
+            now = self._answered_at = time.monotonic()
+            queue.max_in_flight = _max_in_flight(job, sent.result())
+            if queue.waiting:
+                queue.since_answer = Stopwatch(self._delays, now)
+        with self._lock:
+            queue.in_flight -= 1
+            if queue.draining:  # also keeps calls that end at once from recursing
+                return
+            queue.draining = True
+        while (waiter := self._next(queue)) is not None:
+            if not self._serve(queue, waiter):
+                with self._lock:
+                    queue.in_flight -= 1
+
+    def _next(self, queue: _Queue) -> _Waiter | None:
+        """Reserves a place for the next call and returns it, or ends the draining."""
+        with self._lock:
+            if queue.waiting and queue.in_flight < queue.max_in_flight:
+                queue.in_flight += 1
+                return queue.waiting.popleft()
+            queue.draining = False
+            if not queue.in_flight:
+                del self._queues[queue.keys]
+            return None
+
+    def _serve(self, queue: _Queue, waiter: _Waiter) -> bool:
+        """Sends a call whose turn has come, or ends it. Returns whether it was sent."""
+        job, deadline, now = waiter.job, waiter.job.deadline, time.monotonic()
+        if waiter.future.cancelled():
+            return False
+        if queue.denials and (shared := queue.denials.get(job.signature())) and shared[0] > deadline.begun:
+            _resolve(waiter.future, shared[1])
+            return False
+        if queue.since_answer is not None:  # waiting in a queue that moves is a delay in this process
+            deadline.count_from(queue.since_answer)
+        too_late = now - deadline.begun > _WAIT_SHARE * (deadline.limit - deadline.begun)
+        if too_late or deadline.left(now) <= 0:
+            self._fail(waiter, undecided("no answer to earlier calls of this key", "DEADLINE_EXCEEDED"))
+            return False
+        sent = _send(job)
+        waiter.future.add_done_callback(lambda future: sent.cancel() if future.cancelled() else None)
+        sent.add_done_callback(lambda _: self._deliver(queue, waiter, sent, now))
+        return True
+
+    def _deliver(self, queue: _Queue, waiter: _Waiter, sent: Future[Any], sent_at: float) -> None:
+        """Passes on the result of a call that has waited."""
+        if _has_result(sent):
+            if waiter.job.is_denial(sent.result()):
+                if len(queue.denials) >= _MAX_SHARED:
+                    queue.denials.clear()
+                queue.denials[waiter.job.signature()] = sent_at, sent.result()
+            _resolve(waiter.future, sent.result())
+        elif sent.cancelled():
+            waiter.future.cancel()
+        else:
+            self._fail(waiter, sent.exception())
+        self._finish(queue, waiter.job, sent)
+
+    def _fail(self, waiter: _Waiter, error: BaseException | None) -> None:
+        # Responses in the first half of the wait don't count: an outage may have begun since.
+        answering = self._answered_at > (waiter.job.deadline.begun + time.monotonic()) / 2
+        if answering and isinstance(error, Undecided):
+            error = KeyBusy("the time ran out behind other calls of this key")
+        _resolve(waiter.future, error)
+
+
+def _max_in_flight(job: Job, result: Any) -> int:
+    if job.is_denial(result):
+        return DENIED_IN_FLIGHT
+    return min(max(job.room(result), MIN_IN_FLIGHT), MAX_IN_FLIGHT)
+
+
+def _send(job: Job) -> Future[Any]:
+    """Returns even an unexpected exception in the future, so that the call gives its place back."""
+    try:
+        return job.send()
+    except BaseException as error:
+        failed: Future[Any] = Future()
+        failed.set_exception(error)
+        return failed
+
+
+def _has_result(future: Future[Any]) -> bool:
+    return not future.cancelled() and future.exception() is None
+
+
+def _resolve(future: Future[Any], outcome: Any) -> None:
+    try:
+        if isinstance(outcome, BaseException):
+            future.set_exception(outcome)
+        else:
+            future.set_result(outcome)
+    except InvalidStateError:  # its caller has given up
+        pass

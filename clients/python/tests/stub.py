@@ -1,0 +1,137 @@
+"""Nodes whose calls a test answers by hand, and a clock that it moves by hand. No thread or socket is involved."""
+
+from __future__ import annotations
+
+import heapq
+import itertools
+from collections.abc import Callable
+from concurrent.futures import Future
+from types import SimpleNamespace
+from typing import Any
+
+import grpc
+import pytest
+from google.rpc import status_pb2
+
+from sluice import SyncSluice
+from sluice.fake import _Limiter
+from sluice.jobs import Check
+from sluice.v1 import rate_limiter_pb2 as pb
+
+
+class Clock:
+    """Stands in for the module `time`, and for the event loop of the client's background thread."""
+
+    def __init__(self) -> None:
+        self.now = 1000.0
+        self.cpu = 0.0
+        self._timers: list[tuple[float, int, Callable[[], object]]] = []
+        self._numbers = itertools.count()
+
+    def monotonic(self) -> float:
+        return self.now
+
+    def process_time(self) -> float:
+        return self.cpu
+
+    def call_at(self, when: float, function: Callable[[], object], unless_done: object = None) -> None:
+        heapq.heappush(self._timers, (when, next(self._numbers), function))
+
+    def call_later(self, delay: float, function: Callable[[], object]) -> None:
+        self.call_at(self.now + delay, function)
+
+    def call_soon_threadsafe(self, function: Callable[..., object], *arguments: object) -> None:
+        function(*arguments)
+
+    def idle(self, seconds: float, cpu_share: float = 0.0) -> None:
+        """Lets time pass while all timers are on time."""
+        end = self.now + seconds
+        while self._timers and self._timers[0][0] <= end:
+            when, _, function = heapq.heappop(self._timers)
+            self._move_to(when, cpu_share)
+            function()
+        self._move_to(end, cpu_share)
+
+    def stall(self, seconds: float) -> None:
+        """Lets time pass while no thread of the client runs, and then runs the timers that are overdue."""
+        self.now += seconds
+        self.idle(0)
+
+    def _move_to(self, when: float, cpu_share: float) -> None:
+        self.cpu += cpu_share * max(when - self.now, 0)
+        self.now = max(when, self.now)
+
+
+class Try:
+    """A call of gRPC that a node has received."""
+
+    def __init__(self, node: str, request: Any, timeout: float) -> None:
+        self.node, self.request, self.timeout = node, request, timeout
+        self._code: grpc.StatusCode | None = None
+        self._result: Any = None
+        self._status: status_pb2.Status | None = None
+        self._ended: Future[None] = Future()
+
+    def allow(self, remaining: int = 0) -> None:
+        self._answer(allowed=True, remaining=remaining)
+
+    def deny(self) -> None:
+        self._answer(reason=pb.REASON_RATE_LIMITED, retry_after_ms=60_000)
+
+    def end(self, code: grpc.StatusCode, message_of_node: str = "") -> None:
+        if self._code is None:
+            self._code = code
+            self._status = status_pb2.Status(code=code.value[0], message=message_of_node) if message_of_node else None
+            self._ended.set_result(None)
+
+    def _answer(self, **fields: Any) -> None:
+        self._result = pb.CheckResponse(decision=pb.Decision(limit=10**6, exactness=pb.EXACTNESS_EXACT, **fields))
+        self.end(grpc.StatusCode.OK)
+
+    def code(self) -> grpc.StatusCode | None:
+        return self._code
+
+    def result(self) -> Any:
+        return self._result
+
+    def details(self) -> str:
+        return "told to fail"
+
+    def trailing_metadata(self) -> list[tuple[str, bytes]]:
+        return [("grpc-status-details-bin", self._status.SerializeToString())] if self._status else []
+
+    def add_done_callback(self, function: Callable[[Try], object]) -> None:
+        self._ended.add_done_callback(lambda _: function(self))
+
+    def cancel(self) -> None:
+        self.end(grpc.StatusCode.CANCELLED)
+
+
+class Stub:
+    """A client that fails open, with three nodes that answer nothing by themselves."""
+
+    def __init__(self, monkeypatch: pytest.MonkeyPatch, timeout: float = 0.05) -> None:
+        self.clock = clock = Clock()
+        self.tries: list[Try] = []
+        for module in ("call", "client", "deadline", "engine", "jobs", "nodes", "queues"):
+            monkeypatch.setattr(f"sluice.{module}.time", clock)
+        monkeypatch.setattr("sluice.engine._engines", [])
+        monkeypatch.setattr("sluice.engine.Background", lambda: SimpleNamespace(loop=clock, call_at=clock.call_at))
+        monkeypatch.setattr("sluice.client.Credentials", lambda *_: _Limiter(None, None))
+        self.limiter = SyncSluice("a:7070,b:7070,c:7070", fail="open", timeout=timeout)
+        self.engine = self.limiter._engines.get()
+        for node in self.engine.nodes.all:
+            monkeypatch.setattr(node, "ask", lambda _, request, left, __, to=node.address: self._ask(to, request, left))
+        clock.idle(2)  # the first calls of a process have a longer timeout
+
+    def check(self, key: str = "busy", cost: int = 1) -> Future[Any]:
+        return Check(self.engine, [pb.CheckRequest(key=key, cost=cost)], "").begin()
+
+    def open_tries(self) -> list[Try]:
+        return [sent for sent in self.tries if sent.code() is None]
+
+    def _ask(self, node: str, request: Any, timeout: float) -> Try:
+        sent = Try(node, request, timeout)
+        self.tries.append(sent)
+        self.clock.call_later(timeout, lambda: sent.end(grpc.StatusCode.DEADLINE_EXCEEDED))
+        return sent

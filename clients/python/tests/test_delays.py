@@ -1,0 +1,147 @@
+"""A busy caller is not an outage. These tests run in virtual time."""
+
+import grpc
+import pytest
+from stub import Stub
+
+from sluice import Undecided
+from sluice.background import Background
+
+
+@pytest.fixture
+def stub(monkeypatch):
+    return Stub(monkeypatch)
+
+
+def waits_for_the_gil(clock, seconds):
+    for _ in range(round(seconds / 0.03)):
+        clock.stall(0.0249)
+        clock.idle(0.0051)  # one tick is lucky
+
+
+DELAYS = {
+    "one long stall": lambda clock, seconds: clock.stall(seconds),
+    "other threads have the GIL": waits_for_the_gil,
+    "a backlog with timers on time": lambda clock, seconds: clock.idle(seconds, cpu_share=1),
+}
+
+
+def failed(call):
+    return type(call.exception(0)) is Undecided
+
+
+def test_an_idle_caller_notices_an_outage_within_its_timeout(stub):
+    call = stub.check()
+    stub.clock.idle(0.049)
+    assert not call.done()
+    assert len({sent.node for sent in stub.tries}) == 2
+    stub.clock.idle(0.002)
+    assert failed(call)
+    assert "within 50 ms" in str(call.exception())
+
+
+@pytest.mark.parametrize("delay", DELAYS)
+def test_a_delay_fails_no_call_repeats_none_and_avoids_no_node(stub, delay):
+    calls = [stub.check() for _ in range(12)]
+    DELAYS[delay](stub.clock, 0.21)
+    stub.clock.idle(0.02)
+    assert len(stub.open_tries()) == len(stub.tries) == 12
+    assert not any(node.avoided or node.misses for node in stub.engine.nodes.all)
+    for sent in stub.tries:
+        sent.allow()
+    assert all(call.result(0).decision.allowed for call in calls)
+
+
+@pytest.mark.parametrize("delay", DELAYS)
+def test_a_timeout_grows_to_one_second_in_all(stub, delay):
+    call = stub.check()
+    DELAYS[delay](stub.clock, 0.99)
+    assert not call.done()
+    DELAYS[delay](stub.clock, 0.03)
+    assert failed(call)
+
+
+def test_only_the_delay_is_added(stub):
+    call = stub.check()
+    stub.clock.stall(0.2)
+    stub.clock.idle(0.005 + 0.049)  # the tick after a delay counts as delay too
+    assert not call.done()
+    stub.clock.idle(0.002)
+    assert failed(call)
+
+
+def test_a_long_timeout_stays_as_it_is(monkeypatch):
+    stub = Stub(monkeypatch, timeout=3)
+    call = stub.check()
+    stub.clock.stall(2.9)
+    assert not call.done()
+    assert len(stub.tries) == 1
+    stub.clock.idle(0.101)
+    assert failed(call)
+
+
+def test_the_timeout_of_ready_is_the_callers_deadline(stub):
+    call = stub.limiter._ping(0.2)
+    stub.clock.stall(0.201)
+    assert failed(call)
+
+
+def test_refused_connections_are_an_outage_for_a_busy_caller_too(stub):
+    call = stub.check()
+    for _ in range(51):
+        while tries := stub.open_tries():
+            tries[0].end(grpc.StatusCode.UNAVAILABLE)
+        stub.clock.idle(0.001, cpu_share=1)
+    assert failed(call)
+
+
+def test_a_caller_that_is_always_busy_still_passes_over_a_frozen_node(stub):
+    call = stub.check()
+    stub.clock.idle(0.35, cpu_share=1)
+    frozen, other = stub.tries
+    other.allow()
+    assert call.result(0).decision.allowed
+    assert frozen.code() is grpc.StatusCode.CANCELLED
+
+
+@pytest.mark.parametrize("others_answer", [True, False])
+def test_a_starved_caller_avoids_a_silent_node_only_if_it_hears_others(stub, others_answer):
+    for _ in range(9):
+        stub.check()
+    frozen = stub.engine.nodes.all[0]
+    stub.clock.stall(0.9)
+    for sent in stub.tries:
+        if others_answer and sent.node != frozen.address:
+            sent.allow()
+    stub.clock.stall(0.101)
+    assert [node for node in stub.engine.nodes.all if node.avoided] == ([frozen] if others_answer else [])
+
+
+def test_one_check_stays_open_for_the_nodes_explanation(stub, caplog):
+    calls = [stub.check("first"), stub.check("second")]
+    stub.clock.idle(0.051)
+    assert all(map(failed, calls))
+    assert len({sent.request.key for sent in stub.open_tries()}) == 1
+    for sent in stub.open_tries():
+        sent.end(grpc.StatusCode.UNAVAILABLE, "too few members")
+    assert caplog.text.count("too few members") == 1
+
+
+def test_the_timer_is_off_while_there_are_no_calls(stub):
+    stub.check()
+    stub.tries[0].allow()
+    stub.clock.idle(10)
+    assert stub.engine.nodes.delays.ticks == 2
+
+
+def test_earlier_alarms_leave_no_timers_behind():
+    background = Background()
+
+    async def count_timers():
+        for earlier in range(10):
+            background.call_at(background.loop.time() + 1000 - earlier, print)
+            background._ring()
+        return sum(not timer.cancelled() for timer in background.loop._scheduled)
+
+    assert background.run(count_timers()).result(60) == 1
+    background.stop()
