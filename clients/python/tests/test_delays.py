@@ -64,7 +64,7 @@ def test_a_timeout_grows_to_one_second_in_all(stub, delay):
 def test_only_the_delay_is_added(stub):
     call = stub.check()
     stub.clock.stall(0.2)
-    stub.clock.idle(0.005 + 0.049)  # the tick after a delay counts as delay too
+    stub.clock.idle(0.005 + 0.049)  # the tick after a long delay counts as delay too
     assert not call.done()
     stub.clock.idle(0.002)
     assert failed(call)

@@ -69,6 +69,18 @@ def test_calls_whose_time_runs_out_in_a_moving_queue_are_rejected_unsent(stub):
     assert len(stub.tries) == MIN_IN_FLIGHT + sum(call.exception() is None for call in calls)
 
 
+def test_a_stall_while_the_queue_is_drained_is_no_outage(stub):
+    first, *others = flood(stub, 10)
+    stub.clock.stall(0.8)
+
+    def stall(_):
+        stub.clock.now += 2
+
+    first.add_done_callback(stall)
+    stub.tries[0].allow()
+    assert outcomes(others) == {KeyBusy}
+
+
 def test_waiting_calls_are_rejected_while_other_keys_are_answered(stub):
     calls = flood(stub, 100)
     stub.clock.idle(0.03)

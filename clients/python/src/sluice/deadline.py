@@ -22,6 +22,8 @@ _TICK = 0.005
 _TOLERANCE = 0.02 if sys.platform == "win32" else 0.003
 # A process that uses this share of a CPU may have a backlog of responses even though its timers are on time.
 _BUSY_SHARE = 0.5
+# After so long a delay the next tick counts as delay too, as a busy process has single ticks that happen to look calm.
+_LONG_DELAY = 0.015
 
 
 class DelayMonitor:
@@ -29,7 +31,6 @@ class DelayMonitor:
 
     The whole time between two ticks counts as delay if the second one is late, or if the process was busy. Subtracting
     only the lateness would not be enough, because a response needs the GIL many times and a tick needs it once.
-    The interval after such a one counts too, as a busy process has single ticks that happen to look calm.
     """
 
     def __init__(self, background: Background, has_calls: Callable[[], bool]) -> None:
@@ -40,7 +41,7 @@ class DelayMonitor:
         self._total = 0.0  # seconds of delay up to the last tick
         self._ticked_at: float | None = None  # None while the timer is off
         self._cpu_time = 0.0  # of the process, at the last tick
-        self._was_delayed = False  # by the last tick
+        self._streak = 0.0  # seconds of uninterrupted delay up to the last tick
         self._wanted = False  # `start` was called since the last tick
 
     def start(self, now: float) -> float:
@@ -63,11 +64,11 @@ class DelayMonitor:
         with self._lock:
             elapsed = 0.0 if self._ticked_at is None else now - self._ticked_at
             delayed = elapsed > _TICK + _TOLERANCE or cpu_time - self._cpu_time >= _BUSY_SHARE * elapsed
-            if delayed or self._was_delayed:
+            if delayed or self._streak >= _LONG_DELAY:
                 self._total += elapsed
             self.ticks += 1
             stays_on = self._wanted or self._has_calls()
-            self._was_delayed = delayed and stays_on
+            self._streak = self._streak + elapsed if delayed and stays_on else 0.0
             self._ticked_at, self._cpu_time, self._wanted = now if stays_on else None, cpu_time, False
             return stays_on
 

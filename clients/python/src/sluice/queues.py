@@ -30,8 +30,8 @@ from .errors import KeyBusy, Undecided, undecided
 # limit is held back early, and a short hiccup does not put a key that is within its limit into the queue.
 MIN_IN_FLIGHT = 64
 MAX_IN_FLIGHT = 256  # half of what a node takes on one connection
-# After a denial most calls can share the next one. That costs far less CPU time than sending them, which leaves more for
-# the requests of other keys.
+# After a denial most calls can share the next one. That costs far less CPU time than sending them, which leaves more
+# for the requests of other keys.
 DENIED_IN_FLIGHT = 4
 MAX_WAITING = 10_000  # calls of one key
 
@@ -39,6 +39,7 @@ MAX_WAITING = 10_000  # calls of one key
 # them all and answer none in time.
 _WAIT_SHARE = 0.75
 _MAX_SHARED = 64  # different denials in one queue
+_TIME_RAN_OUT = "the time ran out behind other calls of this key"
 
 
 class Job(ABC):
@@ -76,6 +77,7 @@ class _Queue:
     max_in_flight: int = MIN_IN_FLIGHT
     waiting: deque[_Waiter] = field(default_factory=deque)
     draining: bool = False  # a thread is taking calls from `waiting`
+    answered: bool = False  # the call that ended last got a response
     since_answer: Stopwatch | None = None  # started by the last response that came while calls waited
     denials: dict[Hashable, tuple[float, Any]] = field(default_factory=dict)  # by signature: when it was sent, result
 
@@ -106,7 +108,8 @@ class Queues:
 
     def _finish(self, queue: _Queue, job: Job, sent: Future[Any]) -> None:
         """Gives the place of a call that has ended to those that wait."""
-        if _has_result(sent):
+        answered = queue.answered = _has_result(sent)
+        if answered:
             now = self._answered_at = time.monotonic()
             queue.max_in_flight = _max_in_flight(job, sent.result())
             if queue.waiting:
@@ -144,7 +147,9 @@ class Queues:
             deadline.count_from(queue.since_answer)
         too_late = now - deadline.begun > _WAIT_SHARE * (deadline.limit - deadline.begun)
         if too_late or deadline.left(now) <= 0:
-            self._fail(waiter, undecided("no answer to earlier calls of this key", "DEADLINE_EXCEEDED"))
+            # A starved thread can get here long after the response that it is handling. That is no outage.
+            silence = undecided("no answer to earlier calls of this key", "DEADLINE_EXCEEDED")
+            self._fail(waiter, KeyBusy(_TIME_RAN_OUT) if queue.answered else silence)
             return False
         sent = _send(job)
         waiter.future.add_done_callback(lambda future: sent.cancel() if future.cancelled() else None)
@@ -169,7 +174,7 @@ class Queues:
         # Responses in the first half of the wait don't count: an outage may have begun since.
         answering = self._answered_at > (waiter.job.deadline.begun + time.monotonic()) / 2
         if answering and isinstance(error, Undecided):
-            error = KeyBusy("the time ran out behind other calls of this key")
+            error = KeyBusy(_TIME_RAN_OUT)
         _resolve(waiter.future, error)
 
 
