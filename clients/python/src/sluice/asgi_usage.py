@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from collections import deque
 from collections.abc import Awaitable, Callable
 from contextlib import AsyncExitStack
 
@@ -12,7 +11,8 @@ from .contract import Refusal
 from .decision import Keys, check_meters
 from .errors import LimitReached, SluiceError
 from .http import Headers, Request, add_headers
-from .usage import MAX_BODY, Usage, parse_json, reserve_usage
+from .uploads import Uploads
+from .usage import MAX_BODY, Usage, reserve_usage
 
 
 class UsageMiddleware(SluiceMiddleware):
@@ -37,6 +37,7 @@ class UsageMiddleware(SluiceMiddleware):
         check_meters("/meter", {meter: 0})
         self._meter = meter
         self._run = run
+        self._uploads = Uploads()
 
     async def _limit(self, request: Request, scope: Message, receive: Receive, send: Send) -> None:
         if request.method != "POST":
@@ -47,11 +48,11 @@ class UsageMiddleware(SluiceMiddleware):
         question = self._rules.question(await resolve(self._rules.key(request)), request.headers.get("x-request-id"))
         if not question.keys:
             return await send_refusal(self._rules.refusal(None, question.request_id), send)
-        body, receive = await _read_ahead(receive)
         arguments = question.arguments()
         del arguments["explain"]
         async with AsyncExitStack() as stack:
             try:
+                body, receive = await self._uploads.read_ahead(receive)
                 usage = await stack.enter_async_context(
                     reserve_usage(self._limiter, request=body, meter=self._meter, run=self._run, **arguments)
                 )
@@ -60,20 +61,6 @@ class UsageMiddleware(SluiceMiddleware):
             add_headers(scope, self._rules.headers(usage.decision, question.request_id))
             scope.setdefault("state", {})["usage"] = usage
             await self._app(scope, receive, _Reader(usage, send))
-
-
-async def _read_ahead(receive: Receive) -> tuple[object, Receive]:
-    """Returns the JSON of the request's body, and a `receive` that begins with the body again."""
-    messages: deque[Message] = deque()
-    body = bytearray()
-    while len(body) <= MAX_BODY and (not messages or messages[-1].get("more_body")):
-        messages.append(await receive())
-        body += messages[-1].get("body", b"")
-
-    async def again() -> Message:
-        return messages.popleft() if messages else await receive()
-
-    return parse_json(bytes(body)), again
 
 
 class _Reader:
