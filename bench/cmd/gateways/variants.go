@@ -44,6 +44,7 @@ var subjects = []subject{
 	{Target: stack.Envoy},
 	{Target: stack.Sluice, outage: passAll, ownClient: true},
 	{Target: stack.SluiceClosed, outage: passNone, ownClient: true},
+	{Target: stack.SluiceAllowance, ownClient: true, outageOnly: true},
 	{Target: stack.HTTPLimit, outage: passAll, ownClient: true},
 	{Target: stack.HTTPLimitAllowance, ownClient: true, outageOnly: true},
 	{Target: stack.Express, outage: passAll, ownClient: true, oneThread: true},

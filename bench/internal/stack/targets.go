@@ -45,6 +45,7 @@ var (
 	Express      = Target{Name: "express", app: true, prepare: expressApp}
 	FastAPI      = Target{Name: "fastapi", app: true, prepare: fastAPIApp}
 
+	SluiceAllowance    = Target{Name: "sluice-allowance", prepare: sluiceGateway("fail: open\nallowance: {}\n")}
 	HTTPLimitAllowance = Target{Name: "httplimit-allowance", app: true, prepare: goApp(allowanceCommand)}
 )
 
