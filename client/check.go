@@ -98,6 +98,7 @@ func (c *Client) checkDenied(ctx context.Context, s settings, req *CheckRequest,
 	denied, probe, now := awaitProbe(ctx, func(now time.Time) *denial { return c.denials.find(req, now) }, limit)
 	if denied != nil {
 		*d = denied.at(now)
+		c.slowDown(ctx, limit, now)
 		return nil
 	}
 	err := c.askLimiter(ctx, s, req, now, limit, d)

@@ -99,3 +99,33 @@ func TestBusyCallerGetsABatchAndARelease(t *testing.T) {
 		pass(time.Second)
 	})
 }
+
+func TestBusyProcessRepeatsDenialsLate(t *testing.T) {
+	const ms = time.Millisecond
+	for _, tt := range []struct{ lag, deadline, want time.Duration }{
+		{40 * ms, time.Hour, 0}, {200 * ms, time.Hour, 200 * ms}, {700 * ms, time.Hour, 500 * ms}, {200 * ms, 30 * ms, 30 * ms},
+	} {
+		forEachCall(t, func(t *testing.T, limiter *fakelimiter.Limiter, call callKind) {
+			c := slowClient(t, limiter, 10*ms)
+			exhaust(t, c, "k")
+			pass(time.Second)
+			client.DelayProbes(c, always(tt.lag))
+			begun := time.Now()
+			call.flood(t, c, "k", 1)
+			pass(time.Until(begun.Add(5*ms + tt.lag))) // the call's only probe ends now
+			ctx, cancel := context.WithTimeout(t.Context(), tt.deadline)
+			defer cancel()
+			begun = time.Now()
+			if d, err := call.do(ctx, c, "k"); err != nil || !d.Cached || time.Since(begun) != tt.want {
+				t.Errorf("%+v: %+v, %v after %v", tt, d, err, time.Since(begun))
+			}
+			pass(10 * time.Second)
+			client.DelayProbes(c, always(0))
+			call.flood(t, c, "k", 1)
+			begun = time.Now()
+			if call.flood(t, c, "k", 1); time.Since(begun) != 0 {
+				t.Errorf("%+v: a denial is still %v late after the process has calmed down", tt, time.Since(begun))
+			}
+		})
+	}
+}

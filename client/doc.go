@@ -39,6 +39,7 @@
 // A flood doesn't count as an outage. While this process is too busy to read responses, a call's timeout is extended, to
 // one second in all. A key has up to 128 calls in flight, so it can't delay other keys. Its further calls wait in a queue,
 // and those whose time runs out there fail with ErrUndecided under every policy, unless the nodes have stopped answering.
+// While the process is busy, a repeated denial is returned up to half a second late, which slows the flood down.
 //
 // # Meters
 //

@@ -2,7 +2,7 @@ package client
 
 import "time"
 
-// DelayProbes makes c find that its process is late by d() at each probe. Call it before c's first call.
+// DelayProbes makes c find that its process is late by d() at each probe. No probe may be running.
 func DelayProbes(c *Client, d func() time.Duration) { c.delays.probe = func() { time.Sleep(d()) } }
 
 // CallsInFlightPerKey is how many calls of one key are sent at a time.

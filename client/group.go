@@ -43,6 +43,7 @@ func (c *Client) decideGroup(ctx context.Context, g *group, asked time.Time, ask
 		find := func(now time.Time) *denial { return c.denials.findGroup(g, now) }
 		denied, probe, now := awaitProbe(ctx, find, &r.limit)
 		if denied != nil {
+			c.slowDown(ctx, &r.limit, now)
 			return denied.groupAt(now), nil
 		}
 		if probe != nil {
