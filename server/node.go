@@ -325,13 +325,13 @@ func (n *Node) serve(c *Config, secrets limiter.Secrets) {
 }
 
 // serveHTTP starts the server for gateways that ask over HTTP. It sets n.http and does not block. The server runs until Shutdown,
-// and its error goes to Failed. n.httpLis and n.decider must be set.
+// and its error goes to Failed. n.httpLis, n.decider and n.rpc must be set.
 func (n *Node) serveHTTP(c *Config) {
 	n.http = httpauth.NewServer(httpauth.Config{
 		Decider: n.decider, Log: c.Log, Tokens: n.guards.tokens, Fields: c.HTTPFields,
 		NotReady: n.notReady, Guard: n.guards.http,
 	})
-	n.workers.Go(func() { n.reportFailure(n.http.Serve(n.httpLis)) })
+	n.workers.Go(func() { n.reportFailure(n.http.Serve(n.rpc.Turns().Listen(n.httpLis))) })
 	n.guards.http.WarnIfOpen("gateways that ask over HTTP", n.httpLis.Addr())
 }
 

@@ -77,7 +77,7 @@ const (
 )
 
 // awaitWrite blocks, for about maxReadPause at most, until a write of c ends that has lasted for blockedAfterReads reads. Without
-// such a write it returns at once. Only Read may call it, before each read from the socket. grpc itself stops reading only when
+// such a write it returns at once. It is called before each read from the socket. grpc itself stops reading only when
 // 10,000 frames wait: three clients that sent and cancelled calls, and read nothing, made a node take 150 MiB in place of 58.
 func (c *fairConn) awaitWrite() {
 	writes := c.writes.Load()

@@ -1,9 +1,7 @@
 package rpc
 
 import (
-	"bytes"
 	"net"
-	"slices"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -11,19 +9,21 @@ import (
 
 	"github.com/overten/sluice/internal/racetest"
 	"github.com/overten/sluice/server/decide"
+	"github.com/overten/sluice/server/secure/securerpc"
+	"github.com/overten/sluice/server/turns"
 )
+
+var _ securerpc.TLSWrapper = (*fairConn)(nil)
 
 // flood is a connection on which there is always more to read. Writes go on as long as stuck is not
 // closed.
 type flood struct {
 	net.Conn
 	stuck  chan struct{}
-	asked  []int // how much each read asked for
 	closed atomic.Bool
 }
 
 func (f *flood) Read(p []byte) (int, error) {
-	f.asked = append(f.asked, len(p))
 	for i := range p {
 		p[i] = 'k'
 	}
@@ -51,45 +51,11 @@ func (l one) Accept() (net.Conn, error) { return l.conn, nil }
 
 func accept(t *testing.T, conn net.Conn) *fairConn {
 	t.Helper()
-	c, err := fairListener{one{conn: conn}, new(connections)}.Accept()
+	c, err := fairListener{one{conn: conn}, new(connections), turns.NewScheduler()}.Accept()
 	if err != nil {
 		t.Fatal(err)
 	}
 	return c.(*fairConn)
-}
-
-func TestConnectionsTakeTurns(t *testing.T) {
-	for _, c := range []struct {
-		share int
-		late  time.Duration
-		want  int
-	}{
-		{minChunk, 0, 2 * minChunk},
-		{readBuffer, 0, readBuffer},
-		{readBuffer, longTurn, readBuffer},
-		{readBuffer, longTurn + 1, readBuffer / 2},
-		{minChunk, time.Second, minChunk},
-	} {
-		if got := nextChunk(c.share, c.late); got != c.want {
-			t.Errorf("%d after %v: %d, want %d", c.share, c.late, got, c.want)
-		}
-	}
-	f := new(flood)
-	conn := accept(t, f)
-	p := make([]byte, 9)
-	for range 100_000 {
-		if n, err := conn.Read(p); n == 0 || err != nil || !bytes.Equal(p[:n], bytes.Repeat([]byte{'k'}, n)) {
-			t.Fatalf("%q, %v", p[:n], err)
-		}
-	}
-	if f.asked[0] != minChunk {
-		t.Errorf("a new connection is read %d bytes at once", f.asked[0])
-	}
-	for i, n := range f.asked[1:] {
-		if n > 2*f.asked[i] || n > readBuffer {
-			t.Errorf("read %d takes %d bytes after %d", i+1, n, f.asked[i])
-		}
-	}
 }
 
 func TestABlockedWritePausesReads(t *testing.T) {
@@ -101,7 +67,7 @@ func TestABlockedWritePausesReads(t *testing.T) {
 		read := func(times int) time.Duration {
 			began := time.Now()
 			for range times {
-				if _, err := c.Read(make([]byte, readBuffer)); err != nil {
+				if _, err := c.Read(make([]byte, 32<<10)); err != nil {
 					t.Fatal(err)
 				}
 			}
@@ -118,28 +84,6 @@ func TestABlockedWritePausesReads(t *testing.T) {
 			t.Errorf("reads waited for %v, want the second until the write ended", took)
 		}
 	})
-}
-
-// A payload that has begun starts no further calls: it takes no turns, and as much as there is.
-func TestLongMessagesAreReadAtOnce(t *testing.T) {
-	f := new(flood)
-	c := accept(t, f)
-	header, payload := make([]byte, 9), make([]byte, 16<<10)
-	for range 100 {
-		for _, p := range [][]byte{header, payload} {
-			for len(p) > 0 {
-				c.chunk = minChunk // as it is where there is much to do
-				n, err := c.Read(p)
-				if err != nil {
-					t.Fatal(err)
-				}
-				p = p[n:]
-			}
-		}
-	}
-	if small := len(slices.DeleteFunc(f.asked, func(n int) bool { return n > minChunk })); small > 100 {
-		t.Errorf("of 100 messages of 16 KiB %d pieces were small", small)
-	}
 }
 
 func TestUnreadAnswersAreCounted(t *testing.T) {

@@ -16,6 +16,7 @@ import (
 	"github.com/overten/sluice/cluster"
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
 	"github.com/overten/sluice/server/decide"
+	"github.com/overten/sluice/server/turns"
 )
 
 // Bounds on what one client can make the node hold.
@@ -48,6 +49,7 @@ type Server struct {
 	alone   bool     // it has no Cluster, so it serves from the start
 	service *service
 	open    connections
+	turns   *turns.Scheduler
 
 	notReady   func() string // see Config
 	refreshing sync.Mutex    // is held from a call of notReady until health has its result
@@ -59,6 +61,7 @@ func NewServer(c Config) *Server {
 	service := newService(c.Decider)
 	options := append(Options(), grpc.StreamInterceptor(service.endReflection))
 	s := &Server{grpc: grpc.NewServer(append(options, c.Options...)...), health: health.NewServer(), service: service}
+	s.turns = turns.NewScheduler()
 	_, s.alone = c.Decider.Cluster.(cluster.Alone)
 	s.named, s.notReady = []string{""}, c.NotReady
 	s.RegisterService(describe(), s.service)
@@ -115,7 +118,12 @@ func Options() []grpc.ServerOption {
 }
 
 // Listen returns a listener for a server with Options. Its connections take turns as those of Serve do.
-func Listen(lis net.Listener) net.Listener { return fairListener{lis, new(connections)} }
+func Listen(lis net.Listener) net.Listener {
+	return fairListener{lis, new(connections), turns.NewScheduler()}
+}
+
+// Turns returns the scheduler of the server's connections, which the node's other ports share.
+func (s *Server) Turns() *turns.Scheduler { return s.turns }
 
 // Serve accepts connections on lis, and blocks until the Server is shut down. It returns nil then, and else the listener's error.
 // It closes lis. lis need not come from Listen: Serve wraps it itself.
@@ -124,7 +132,7 @@ func (s *Server) Serve(lis net.Listener) error {
 	defer stop()
 	go s.followReadiness(ctx)
 	go s.open.closeStalled(ctx, s.service.draining, s.service.decider.Log)
-	err := s.grpc.Serve(fairListener{lis, &s.open})
+	err := s.grpc.Serve(fairListener{lis, &s.open, s.turns})
 	if errors.Is(err, grpc.ErrServerStopped) {
 		return nil
 	}

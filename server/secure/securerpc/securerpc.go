@@ -55,6 +55,12 @@ func (caller) AuthType() string { return "sluice" }
 // handshakeTimeout bounds a TLS handshake.
 const handshakeTimeout = 5 * time.Second
 
+// A TLSWrapper is a raw connection that also needs to see the decrypted reads. Those of the
+// gateways' port do, to take turns between requests.
+type TLSWrapper interface {
+	WrapTLS(plain net.Conn) net.Conn
+}
+
 // ServerHandshake returns the encrypted connection. If the port takes plain text and the caller speaks it, the connection
 // is in plain text, and has no state of TLS. ServerHandshake reports failures to the
 // guard, and has the connection closed gracefully once the caller's certificate is outdated. It blocks for about handshakeTimeout
@@ -66,6 +72,7 @@ func (s *serverCreds) ServerHandshake(raw net.Conn) (net.Conn, credentials.AuthI
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), handshakeTimeout)
 	defer cancel()
+	wrapper, wraps := raw.(TLSWrapper)
 	if s.guard.TakesPlainText() {
 		var encrypted bool
 		var err error
@@ -84,10 +91,14 @@ func (s *serverCreds) ServerHandshake(raw net.Conn) (net.Conn, credentials.AuthI
 	}
 	state := conn.ConnectionState()
 	c.state, c.SecurityLevel = &state, credentials.PrivacyAndIntegrity
-	if len(state.PeerCertificates) == 0 {
-		return conn, c, nil
+	var plain net.Conn = conn
+	if wraps {
+		plain = wrapper.WrapTLS(conn)
 	}
-	followed := &serverConn{Conn: conn}
+	if len(state.PeerCertificates) == 0 {
+		return plain, c, nil
+	}
+	followed := &serverConn{Conn: plain}
 	followed.follower.Start(s.outdated(&c), followed.leave, func() { _ = followed.Close() })
 	return followed, c, nil
 }
