@@ -51,6 +51,10 @@ type Call struct {
 
 	Ref limiter.LeaseRef // Renew, Release
 
+	// Flow is a comparable value that is the same for the calls in all batches of one client, which may then wait for each other
+	// but hold up no one else's. It is nil for a call that is not part of a batch, and is not sent.
+	Flow any
+
 	Trace    *Trace          // nil: nobody traces the call
 	Hops     int             // how often the call was forwarded, this time included; 0 to 255
 	Deadline limiter.Instant // by the clock of the node that has the Call: nobody waits for the answer afterwards

@@ -28,8 +28,8 @@ const (
 // A forwarder sends calls to one node, and passes the answers on. A lone call is sent at once. Calls that are made while a message is
 // being sent share the next one.
 //
-// A call is first in queue, then in sent. Whoever takes it out for good answers it, after releasing mu, as the callback may forward
-// further calls. If the other node gives no answer, a call from queue is Undecided, and one from sent is Unknown.
+// A call is first in queue, then in sent. Before that it is held in flows if its client has many calls under way. Whoever takes it out for good answers it, after releasing mu, as the callback may forward
+// further calls. If the other node gives no answer, a call from sent is Unknown, and any other is Undecided.
 type forwarder struct {
 	clock func() limiter.Instant
 	wake  signal // for sendCalls
@@ -37,6 +37,7 @@ type forwarder struct {
 	mu                sync.Mutex      // guards what follows
 	connected         bool            // new calls are taken
 	connectionChanged limiter.Instant // when connected changed last
+	flows             flows
 	queue             []pendingCall
 	sent              map[uint64]pendingCall // by id
 	lastID            uint64
@@ -90,11 +91,10 @@ func (f *forwarder) forward(ctx context.Context, calls []*Call, answer func(i in
 	wasEmpty := len(f.queue) == 0
 	for i, call := range calls {
 		c := pendingCall{ctx, call, i, answer}
-		if !f.connected || len(f.queue) >= maxQueuedCalls || call.Deadline <= now || maxCallSize(call) > maxForwardedSize {
+		if !f.connected || call.Deadline <= now || maxCallSize(call) > maxForwardedSize || !f.addLocked(c) {
 			refused = append(refused, c)
 			continue
 		}
-		f.queue = append(f.queue, c)
 		f.scheduleExpiryLocked(call.Deadline, now)
 	}
 	f.mu.Unlock()
@@ -102,6 +102,27 @@ func (f *forwarder) forward(ctx context.Context, calls []*Call, answer func(i in
 		f.wake.raise()
 	}
 	answerAll(refused, Answer{Undecided: true})
+}
+
+// addLocked queues or holds a call. It returns false if there is no room for it.
+func (f *forwarder) addLocked(c pendingCall) bool {
+	if len(f.queue) >= maxQueuedCalls {
+		return false
+	}
+	if !f.flows.enter(c.call) {
+		return f.flows.hold(c)
+	}
+	f.queue = append(f.queue, c)
+	return true
+}
+
+// removedLocked must be called for each call that leaves queue or sent for good. It queues the next
+// held call of the same flow.
+func (f *forwarder) removedLocked(c pendingCall) {
+	if next, ok := f.flows.leave(c.call); ok {
+		f.queue = append(f.queue, next)
+		f.wake.raise()
+	}
 }
 
 // sendCalls sends queued calls on the stream. It blocks until ctx, the stream's context, ends or the stream is broken. Only one
@@ -136,6 +157,7 @@ func (f *forwarder) nextMessage() (m rawMessage, refused []pendingCall) {
 		c := f.queue[n]
 		if c.call.Deadline <= now || c.ctx.Err() != nil || len(f.sent) >= maxSentCalls {
 			refused = append(refused, c)
+			f.removedLocked(c)
 			continue
 		}
 		if m == nil {
@@ -157,6 +179,7 @@ func (f *forwarder) nextMessage() (m rawMessage, refused []pendingCall) {
 // not be held.
 func (f *forwarder) receiveAnswers(stream grpc.ClientStream, silence *silenceTimer) error {
 	var answers []receivedAnswer
+	var calls []pendingCall
 	for {
 		var m rawMessage
 		silence.setWaiting(true)
@@ -168,22 +191,30 @@ func (f *forwarder) receiveAnswers(stream grpc.ClientStream, silence *silenceTim
 		if answers, err = decodeAnswers(answers, m); err != nil {
 			return status.Error(codes.Internal, err.Error())
 		}
-		for i := range answers {
-			if c, ok := f.takeSent(answers[i].id); ok {
+		calls = f.takeSent(calls[:0], answers)
+		for i, c := range calls {
+			if c.call != nil {
 				c.callback(c.index, answers[i].Answer)
 			}
 		}
+		clear(calls)
 	}
 }
 
-// takeSent takes the call with that id out of sent: the caller must then answer it. ok is false if it is not there, as after its
-// deadline. It locks f.mu.
-func (f *forwarder) takeSent(id uint64) (c pendingCall, ok bool) {
+// takeSent takes the call of each answer out of sent, and appends it to calls. The caller must then
+// answer them. For a call that is no longer there, as after its deadline, it appends a zero value.
+func (f *forwarder) takeSent(calls []pendingCall, answers []receivedAnswer) []pendingCall {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	c, ok = f.sent[id]
-	delete(f.sent, id)
-	return c, ok
+	for i := range answers {
+		c, ok := f.sent[answers[i].id]
+		if ok {
+			delete(f.sent, answers[i].id)
+			f.removedLocked(c)
+		}
+		calls = append(calls, c)
+	}
+	return calls
 }
 
 // scheduleExpiryLocked sets the timer of expireCalls to the deadline, or to minExpiryDelay after now if that is later. A timer
@@ -223,7 +254,7 @@ func (f *forwarder) failAll() {
 // sent, else as Unknown. isOver runs under f.mu, and must call scheduleExpiryLocked for each call that stays. The caller must not
 // hold f.mu.
 func (f *forwarder) giveUp(isOver func(*Call) bool) {
-	var unsent, unanswered []pendingCall
+	var held, unsent, unanswered []pendingCall
 	moveTo := func(list *[]pendingCall, c pendingCall) bool {
 		over := isOver(c.call)
 		if over {
@@ -235,9 +266,14 @@ func (f *forwarder) giveUp(isOver func(*Call) bool) {
 	if f.expiryAt = 0; f.expiryTimer != nil {
 		f.expiryTimer.Stop()
 	}
+	f.flows.deleteHeld(func(c pendingCall) bool { return moveTo(&held, c) })
 	f.queue = slices.DeleteFunc(f.queue, func(c pendingCall) bool { return moveTo(&unsent, c) })
 	maps.DeleteFunc(f.sent, func(_ uint64, c pendingCall) bool { return moveTo(&unanswered, c) })
+	for _, c := range slices.Concat(unsent, unanswered) {
+		f.removedLocked(c)
+	}
 	f.mu.Unlock()
+	answerAll(held, Answer{Undecided: true})
 	answerAll(unsent, Answer{Undecided: true})
 	answerAll(unanswered, Answer{Unknown: true})
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"log/slog"
 	"math"
+	"net"
 	"slices"
 	"testing"
 	"time"
@@ -11,6 +12,8 @@ import (
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+
+	grpcpeer "google.golang.org/grpc/peer"
 
 	"github.com/overten/sluice/cluster"
 	"github.com/overten/sluice/cluster/peer"
@@ -159,5 +162,45 @@ func TestRenewalsAreNoRefusedBatch(t *testing.T) {
 	err := c.Renew([]Renewal{{LeaseID: s.Sealer.Seal(limiter.LeaseRef{Key: s.Hasher.Key("k")}), TTL: time.Minute}}, results)
 	if c.End(&err); err != nil || status.Code(results[0].Err) != codes.Unavailable || log.String() != "" {
 		t.Errorf("%v, the lease has %v, and the log %q", err, results[0].Err, log)
+	}
+}
+
+// flowRecorder is a Cluster that defers all checks, and records the flow of the last call.
+type flowRecorder struct {
+	Cluster
+	flow any
+}
+
+func (*flowRecorder) Check(limiter.Key, *limiter.Tier, limiter.Cost, limiter.Instant) limiter.Decision {
+	return limiter.Decision{}
+}
+
+func (r *flowRecorder) Ask(_ context.Context, calls []*peer.Call) []peer.Answer {
+	r.flow = calls[0].Flow
+	return slices.Repeat([]peer.Answer{{Undecided: true}}, len(calls))
+}
+
+func TestBatchesOfAConnectionShareAFlow(t *testing.T) {
+	now, recorder := limiter.Instant(time.Hour), new(flowRecorder)
+	s := newService(t, &now, func(c *Config) { c.Cluster = recorder })
+	flowOf := func(ctx context.Context, method metrics.Method) any {
+		recorder.flow = nil
+		c := s.Begin(ctx, method, "")
+		if err := c.Each([]Item{{Key: "key"}}, make([]Result, 1)); err != nil {
+			t.Fatal(err)
+		}
+		return recorder.flow
+	}
+	one := grpcpeer.NewContext(t.Context(), &grpcpeer.Peer{Addr: &net.TCPAddr{Port: 1}})
+	other := grpcpeer.NewContext(t.Context(), &grpcpeer.Peer{Addr: &net.TCPAddr{Port: 2}})
+	if flow := flowOf(one, metrics.Check); flow != nil {
+		t.Errorf("a single check has the flow %v", flow)
+	}
+	flow := flowOf(one, metrics.CheckBatch)
+	if flow == nil || flow != flowOf(one, metrics.CheckStream) || flow == flowOf(other, metrics.CheckBatch) {
+		t.Error("flows are not those of connections")
+	}
+	if flow := flowOf(t.Context(), metrics.CheckBatch); flow == nil || flow == flowOf(t.Context(), metrics.CheckBatch) {
+		t.Error("a batch over HTTP has no flow of its own")
 	}
 }

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"time"
 
+	grpcpeer "google.golang.org/grpc/peer"
+
 	"github.com/overten/sluice/cluster"
 	"github.com/overten/sluice/cluster/peer"
 	"github.com/overten/sluice/internal/rpcerror"
@@ -257,9 +259,9 @@ func (c *Call) ask(results []Result, together bool) (forwarded bool) {
 	}
 	var answers []peer.Answer
 	if together {
-		answers = c.service.Cluster.AskAll(c.ctx, c.deferredCalls())
+		answers = c.service.Cluster.AskAll(c.ctx, c.deferredCalls(nil))
 	} else {
-		answers = c.service.Cluster.Ask(c.ctx, c.deferredCalls())
+		answers = c.service.Cluster.Ask(c.ctx, c.deferredCalls(c.flow()))
 	}
 	wall := c.service.Now()
 	var overloaded error // the same for all checks of a batch that are refused
@@ -292,9 +294,21 @@ func (c *Call) ask(results []Result, together bool) (forwarded bool) {
 	return forwarded
 }
 
+// flow returns the peer.Call.Flow of the deferred items. All batches of a gRPC connection share one.
+// Over HTTP each batch has its own.
+func (c *Call) flow() any {
+	if c.list == "" {
+		return nil
+	}
+	if client, ok := grpcpeer.FromContext(c.ctx); ok {
+		return client.Addr
+	}
+	return &c.deferred[0]
+}
+
 // deferredCalls returns what the cluster is asked for the deferred items. The calls are in the order of c.deferred, and have the
 // call's Deadline. It sends nothing.
-func (c *Call) deferredCalls() []*peer.Call {
+func (c *Call) deferredCalls(flow any) []*peer.Call {
 	calls, memory := make([]*peer.Call, len(c.deferred)), make([]peer.Call, len(c.deferred))
 	deadline, trace := c.Deadline(), c.trace()
 	for i := range c.deferred {
@@ -304,7 +318,7 @@ func (c *Call) deferredCalls() []*peer.Call {
 		} else {
 			call.Kind, call.Key, call.Tier, call.Of, call.Cost, call.Explain = peer.Check, d.key, d.tier.Ref(), d.tier, uint32(d.cost), d.explain
 		}
-		call.Deadline, call.Trace, call.Peek = deadline, trace, d.peek
+		call.Deadline, call.Trace, call.Peek, call.Flow = deadline, trace, d.peek, flow
 		call.Meters = slices.Clone(d.meters) // the call may wait to be sent after the item's memory is used again
 		calls[i] = call
 	}
