@@ -14,7 +14,7 @@ import (
 )
 
 // Clients that pipeline requests on the HTTP port take turns with a gateway on the gRPC port. The
-// test counts their responses in place of time.
+// test counts their responses instead of measuring time.
 func TestAFloodOverHTTPDoesNotStarveAGateway(t *testing.T) {
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
 	inBubble(t, func(t *testing.T) {

@@ -51,8 +51,8 @@ type Call struct {
 
 	Ref limiter.LeaseRef // Renew, Release
 
-	// Flow is a comparable value that is the same for the calls in all batches of one client, which may then wait for each other
-	// but hold up no one else's. It is nil for a call that is not part of a batch, and is not sent.
+	// Flow is a comparable value that identifies the client of a batch, so that its calls don't hold
+	// up those of other clients. It is nil for a call that is not part of a batch, and is not sent.
 	Flow any
 
 	Trace    *Trace          // nil: nobody traces the call

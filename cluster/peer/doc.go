@@ -45,7 +45,7 @@
 // A node gets a check for a key whose partition another node holds. It passes the check as a [Call] to Transport.Forward. The
 // forwarder of the other node queues it, and sends it together with other calls of that moment. On the other
 // side answerSender.decide passes them to Handler.Decide. The answers go back together too, and the forwarder finds the caller
-// of each by its id. A client that sends batches has only a limited number of calls under way: see flow.go.
+// of each by its id. A client that sends batches has only a limited number of calls in flight: see flow.go.
 //
 // Each call gets one answer, and the caller never waits past its deadline. The answer is what was decided; or Undecided, when
 // the call was certainly not decided and may be sent to another node; or Unknown, when it was sent and no answer came. Clocks of

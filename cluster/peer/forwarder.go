@@ -28,8 +28,10 @@ const (
 // A forwarder sends calls to one node, and passes the answers on. A lone call is sent at once. Calls that are made while a message is
 // being sent share the next one.
 //
-// A call is first in queue, then in sent. Before that it is held in flows if its client has many calls under way. Whoever takes it out for good answers it, after releasing mu, as the callback may forward
-// further calls. If the other node gives no answer, a call from sent is Unknown, and any other is Undecided.
+// A call is first in queue, then in sent. Before that, it is held in flows if its client has many
+// calls in flight. Whoever takes it out for good answers it, after releasing mu, as the callback may
+// forward further calls. If the other node gives no answer, a call from sent is Unknown, and any
+// other is Undecided.
 type forwarder struct {
 	clock func() limiter.Instant
 	wake  signal // for sendCalls

@@ -36,7 +36,7 @@ const (
 
 	earnedCredit = 32 * request   // a connection keeps its credit if no more is waiting on average
 	maxCredit    = 4096 * request // enough for a gateway's backlog after a pause of a few seconds
-	creditShare  = 16             // a turn is at least this fraction of the credit
+	creditShare  = 16             // a turn is at least credit/creditShare
 )
 
 // A node is busy if a connection waits longer than this for its turn.
