@@ -250,3 +250,21 @@ func TestAReaderReturnsTheBytesOfItsSocket(t *testing.T) {
 		}
 	}
 }
+
+func TestABurstOfConnectionsIsAcceptedInTurns(t *testing.T) {
+	racetest.Bubble(t, func(t *testing.T) {
+		const turns = 10
+		n := newBusyNode()
+		n.connectFloods(ports["gRPC"], 50)
+		lis, began := n.PaceAccepts(oneConn{}), time.Now()
+		for range turns*acceptsPerTurn + 1 {
+			_, _ = lis.Accept()
+		}
+		took := time.Since(began)
+		n.runFor(0)
+		// The listener alternates with the floods, and doesn't wait in their queue.
+		if took < turns*slot || took > 3*turns*slot {
+			t.Errorf("%d turns took %v; a turn takes %v", turns, took, slot)
+		}
+	})
+}
