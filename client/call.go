@@ -371,7 +371,7 @@ func (t *try) explain(e *Error) *Error {
 	p, ended := t.call, context.DeadlineExceeded
 	switch {
 	case e.GRPC != codes.Canceled:
-	case context.Cause(p.unaryCtx) == errTimedOut:
+	case errors.Is(context.Cause(p.unaryCtx), errTimedOut):
 		e.GRPC, e.cause, ended = codes.DeadlineExceeded, context.DeadlineExceeded, context.Canceled
 	case p.client.over.Load() && p.unaryCtx.Err() == nil:
 		return e.closed()
