@@ -22,6 +22,11 @@ type lastingDenial struct {
 	meter string // empty for the tier's request windows
 	units uint32
 	known time.Time // when the decision arrived
+
+	// dormant marks the wait of a request that took the last unit. It denies nothing until a denial
+	// confirms it whose own wait is pendingWait: nodes report only that much just after a call about
+	// several keys, and the true wait would be lost if an outage followed.
+	dormant bool
 }
 
 type lastingSet [denialWays]atomic.Pointer[lastingDenial]
@@ -52,6 +57,10 @@ func (e *lastingDenial) covers(r *CheckRequest) bool {
 	return e.tier == r.tier() && r.unitsNeeded(e.meter) >= e.units
 }
 
+func (e *lastingDenial) denies(r *CheckRequest, now time.Time) bool {
+	return !e.dormant && now.Before(e.passesAt) && e.covers(r)
+}
+
 // isRefutedBy reports whether d, the decision about r, shows that e's limit has room.
 func (e *lastingDenial) isRefutedBy(r *CheckRequest, d *Decision) bool {
 	left := d.Remaining
@@ -78,7 +87,7 @@ func (d *denials) findLasting(r *CheckRequest, now time.Time) (Decision, bool) {
 	set := &d.lasting[key%denialSets]
 	for i := range set {
 		e := set[i].Load()
-		if e != nil && e.key == key && now.Before(e.passesAt) && e.covers(r) && (longest == nil || e.passesAt.After(longest.passesAt)) {
+		if e != nil && e.key == key && e.denies(r, now) && (longest == nil || e.passesAt.After(longest.passesAt)) {
 			longest = e
 		}
 	}
@@ -102,11 +111,49 @@ func (d *denials) updateLasting(r *CheckRequest, out *Decision, asked time.Time)
 		// Responses are handled in any order, so only a later call can refute a denial.
 		d.dropLasting(d.hash(r.Key), func(e *lastingDenial) bool { return !asked.Before(e.known) && e.isRefutedBy(r, out) })
 	}
-	if d == nil || out.Reason != RateLimited || out.Allowed {
-		return
+	switch {
+	case d == nil:
+	case out.Allowed && out.Remaining == 0 && out.Reset > 0:
+		d.noteLastUnit(r, out)
+	case !out.Allowed && out.Reason == RateLimited:
+		d.noteDenied(r, out)
 	}
-	denial := Decision{Limit: out.Limit, Remaining: out.Remaining, Reset: out.Reset, Reason: RateLimited, Exactness: out.Exactness}
-	denial.RetryAfter = out.windowsWait()
+}
+
+// windowsDenial returns a denial with d's numbers of the request windows, and this wait.
+func (d *Decision) windowsDenial(wait time.Duration) Decision {
+	return Decision{Limit: d.Limit, Remaining: d.Remaining, Reset: d.Reset, RetryAfter: wait, Reason: RateLimited, Exactness: d.Exactness}
+}
+
+// noteLastUnit stores a dormant denial, unless a real one has overtaken the response.
+func (d *denials) noteLastUnit(r *CheckRequest, out *Decision) {
+	one := CheckRequest{Key: r.Key, Tier: r.Tier, Limits: r.Limits}
+	if _, denied := d.findLasting(&one, time.Now()); !denied {
+		e := d.newLasting(&one, "", out.windowsDenial(out.Reset))
+		e.dormant = true
+		d.putLasting(e)
+	}
+}
+
+// confirmDormant makes the dormant denial of r's key and tier a real one.
+func (d *denials) confirmDormant(r *CheckRequest) {
+	key := d.hash(r.Key)
+	set := &d.lasting[key%denialSets]
+	for i := range set {
+		if e := set[i].Load(); e != nil && e.key == key && e.dormant && e.covers(r) {
+			confirmed := *e
+			confirmed.dormant = false
+			set[i].CompareAndSwap(e, &confirmed)
+		}
+	}
+}
+
+// noteDenied stores a denial for each limit that has denied r.
+func (d *denials) noteDenied(r *CheckRequest, out *Decision) {
+	denial := out.windowsDenial(out.windowsWait())
+	if denial.RetryAfter == pendingWait && out.Remaining == 0 {
+		d.confirmDormant(r)
+	}
 	d.storeLasting(r, "", denial)
 	for name, m := range out.Meters {
 		if m.Reason == RateLimited && m.Reserved == 0 { // reserved units may come back at any moment
@@ -128,18 +175,23 @@ func (d *Decision) windowsWait() (wait time.Duration) {
 	return wait
 }
 
-// storeLasting remembers that a meter, or the request windows, denied r. If the key's set is full,
-// the denial that was confirmed longest ago makes room.
+// storeLasting remembers that a meter, or the request windows, denied r.
 func (d *denials) storeLasting(r *CheckRequest, meter string, denial Decision) {
-	units := r.unitsNeeded(meter)
-	if units == 0 || denial.RetryAfter <= 0 || denial.RetryAfter == pendingWait {
-		return
+	if r.unitsNeeded(meter) > 0 && denial.RetryAfter > 0 && denial.RetryAfter != pendingWait {
+		d.putLasting(d.newLasting(r, meter, denial))
 	}
+}
+
+func (d *denials) newLasting(r *CheckRequest, meter string, denial Decision) *lastingDenial {
 	now := time.Now()
-	e := &lastingDenial{
+	return &lastingDenial{
 		deniedAnswer: deniedAnswer{denial, now.Add(denial.RetryAfter)},
-		key:          d.hash(r.Key), tier: strings.Clone(r.tier()), meter: meter, units: units, known: now,
+		key:          d.hash(r.Key), tier: strings.Clone(r.tier()), meter: meter, units: r.unitsNeeded(meter), known: now,
 	}
+}
+
+// putLasting stores e. If its set is full, the denial that was confirmed longest ago makes room.
+func (d *denials) putLasting(e *lastingDenial) {
 	d.lasting[e.key%denialSets].placeFor(e).Store(e)
 	raise(&d.lastingUntil, int64(e.passesAt.Sub(d.born)))
 }

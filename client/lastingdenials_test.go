@@ -9,6 +9,7 @@ import (
 
 	"github.com/overten/sluice/client"
 	"github.com/overten/sluice/client/internal/fakelimiter"
+	"github.com/overten/sluice/limiter"
 )
 
 // setOutage makes all calls of the limiter end by hook. nil ends the outage.
@@ -190,6 +191,26 @@ func TestExhaustedOrganizationDeniesItsOtherKeysInAnOutage(t *testing.T) {
 			}
 		}
 	})
+}
+
+// Just after a call about keys on several nodes, a denial has a provisional wait of 250 ms.
+func TestDenialWithAProvisionalWaitLastsAsLongAsTheLastUnit(t *testing.T) {
+	for _, denied := range []bool{true, false} {
+		forEachCall(t, func(t *testing.T, fake *fakelimiter.Limiter, call callKind) {
+			fake.Units, fake.Wait = 1, limiter.PendingWait
+			c := newClient(t, fake, failOpen)
+			if call.flood(t, c, "k", 1); denied {
+				call.flood(t, c, "k", 1)
+			}
+			setOutage(fake, fakelimiter.Lose)
+			pass(10 * time.Second)
+			d, err := call.do(t.Context(), c, "k")
+			if err != nil || d.Allowed == denied || denied && d.RetryAfter != 50*time.Second-client.DefaultTimeout {
+				t.Errorf("the key was denied: %v; %+v, %v", denied, d, err)
+			}
+			setOutage(fake, nil)
+		})
+	}
 }
 
 func TestBatchKeepsADenialInAnOutage(t *testing.T) {
