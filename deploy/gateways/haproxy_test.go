@@ -7,6 +7,7 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
@@ -15,6 +16,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/overten/sluice/internal/testwait"
 	"github.com/overten/sluice/limiter/policy"
 )
 
@@ -89,5 +91,60 @@ func TestHAProxyStoresOnlyHashes(t *testing.T) {
 		if err != nil || !strings.Contains(text, fmt.Sprint(policy.HashKey(key))) || strings.Contains(text, key) || strings.Contains(text, routeToken) {
 			t.Errorf("%s: %q, %v", command, out, err)
 		}
+	}
+}
+
+// A reload keeps the master's environment, which has the values that the file set before.
+func TestHAProxyReloadAppliesChangedSettings(t *testing.T) {
+	for name, tt := range map[string]struct {
+		env    []string
+		change edit
+		passed int // of 3 requests
+	}{
+		"fail closed":     {nil, haproxy.failClosed, 0},
+		"allowance":       {nil, edit{"KEY_RATE 10", "KEY_RATE 1", "KEY_BURST 20", "KEY_BURST 1"}, 1},
+		"the environment": {[]string{"SLUICE_FAIL_CLOSED=1"}, edit{}, 0},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			var file string
+			control := freeAddress(t)
+			p := *haproxy
+			p.command = func(_ *testing.T, folder string) *exec.Cmd {
+				file = filepath.Join(folder, "haproxy.cfg")
+				master := exec.Command("haproxy", "-W", "-S", control, "-f", file)
+				master.Env = append(os.Environ(), tt.env...)
+				return master
+			}
+			g := p.startUndecided(t)
+			text, err := os.ReadFile(file)
+			if err != nil {
+				t.Fatal(err)
+			}
+			marker := edit{"  default_backend app", "  http-after-response set-header Reloaded yes\n  default_backend app"}
+			if err := os.WriteFile(file, []byte(strings.NewReplacer(append(marker, tt.change...)...).Replace(string(text))), 0o600); err != nil {
+				t.Fatal(err)
+			}
+			var conn net.Conn // SIGUSR2 would be simpler, but the master ignores it until it has started
+			testwait.Until(t, "the master takes commands", func() bool {
+				conn, err = net.Dial("tcp", control)
+				return err == nil
+			})
+			defer conn.Close()
+			fmt.Fprintln(conn, "reload")
+			key, reloaded, passed := newKey(), 0, 0
+			began := time.Now()
+			testwait.Until(t, "the new process has got three requests", func() bool {
+				if a, err := g.try(t, "GET", "/api/items", key, "", "Connection", "close"); err == nil && a.header.Get("Reloaded") != "" {
+					if reloaded++; a.fromAPI() {
+						passed++
+					}
+				}
+				return reloaded == 3
+			})
+			if most := tt.passed * (1 + int(time.Since(began).Seconds())); passed < tt.passed || passed > most {
+				t.Errorf("%d of 3 requests passed, want %d to %d", passed, tt.passed, most)
+			}
+		})
 	}
 }
