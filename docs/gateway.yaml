@@ -14,8 +14,9 @@ limiter: 127.0.0.1:7070
 # What happens to a request that no node decides in time: closed rejects it with 503,
 # and open lets it pass. With open, you can limit how many pass each second, as in
 #     allowance: {per_key: 10, total: 1000}
-# The others get 503. A key may send twice its number in a burst. The timeout is
-# extended, up to 1 s, while the gateway itself is too busy to read the nodes' responses.
+# These are also the numbers for a field that you leave out. The other requests get 503.
+# A key may send twice its number in a burst. The timeout is extended, up to 1 s, while
+# the gateway itself is too busy to read the nodes' responses.
 fail: closed
 timeout: 50ms
 

@@ -23,6 +23,10 @@ func (c *Config) Mistakes() (all []Mistake) {
 	if c.Allowance != nil && c.Fail == client.FailClosed {
 		warn("allowance has no effect, because no request passes without a decision: set fail: open, or remove allowance")
 	}
+	if a := c.Allowance; a != nil && a.PerKey >= a.Total {
+		warn("one key can use up the allowance of all keys: make allowance.total larger than allowance.per_key",
+			"per_key", a.PerKey, "total", a.Total)
+	}
 	for _, route := range c.Routes {
 		if method := unusualMethod(route.Pattern); method != "" {
 			warn("the method of a route is unusual: if it is misspelled, the route matches no request",

@@ -2,6 +2,7 @@ package gateway_test
 
 import (
 	"context"
+	"fmt"
 	"log/slog"
 	"net"
 	"net/http"
@@ -75,6 +76,19 @@ func TestKeyOverItsLimitStaysDeniedInAnOutage(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+func TestMistakesInTheAllowance(t *testing.T) {
+	for text, want := range map[string]string{
+		"allowance: {}":                          "no effect",
+		"fail: open\nallowance: {per_key: 1000}": "use up the allowance",
+		"fail: open\nallowance: {}":              "[]",
+	} {
+		c, err := load(write(t, text))
+		if got := fmt.Sprint(c.Mistakes()); err != nil || !strings.Contains(got, want) {
+			t.Errorf("%q: %s, %v; want %q", text, got, err, want)
+		}
 	}
 }
 

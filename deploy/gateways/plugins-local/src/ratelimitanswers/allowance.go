@@ -1,7 +1,7 @@
 package ratelimitanswers
 
 import (
-	"errors"
+	"fmt"
 	"sync"
 	"time"
 )
@@ -17,9 +17,10 @@ func (a Allowance) check() error {
 	if a == none {
 		return nil
 	}
-	for _, n := range []int{a.KeyRate, a.KeyBurst, a.TotalRate, a.TotalBurst} {
+	names := []string{"keyRate", "keyBurst", "totalRate", "totalBurst"}
+	for i, n := range []int{a.KeyRate, a.KeyBurst, a.TotalRate, a.TotalBurst} {
 		if n < 1 || n > 500000 {
-			return errors.New("allowance needs keyRate, keyBurst, totalRate and totalBurst, each from 1 to 500000")
+			return fmt.Errorf("allowance.%s is missing or out of range: it must be a whole number from 1 to 500000", names[i])
 		}
 	}
 	return nil

@@ -4,6 +4,7 @@ import (
 	"context"
 	"net/http"
 	"net/http/httptest"
+	"strings"
 	"testing"
 	"time"
 )
@@ -45,8 +46,8 @@ func TestAllowancesOutliveAReload(t *testing.T) {
 }
 
 func TestIncompleteAllowancesAreRejected(t *testing.T) {
-	if _, err := New(t.Context(), nil, &Config{Allowance: Allowance{KeyRate: 10}}, t.Name()); err == nil {
-		t.Error("an allowance without bursts was accepted")
+	if _, err := New(t.Context(), nil, &Config{Allowance: Allowance{KeyRate: 10}}, t.Name()); err == nil || !strings.Contains(err.Error(), "keyBurst") {
+		t.Errorf("an allowance without bursts: %v", err)
 	}
 }
 
