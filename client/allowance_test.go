@@ -37,10 +37,10 @@ func TestAllowanceOfAKey(t *testing.T) {
 func TestAllowanceAgainstTokenBuckets(t *testing.T) {
 	random := testrand.New(t)
 	bubble(t, func(t *testing.T, limiter *fakelimiter.Limiter) {
-		const perKey, total, unit = 4, 10, int(time.Second)
+		const perKey, total, unit = 4, 10, time.Second
 		c := newClient(t, limiter, failOpen, client.WithAllowance(client.Allowance{PerKey: perKey, Total: total}))
 		setOutage(limiter, fakelimiter.Lose)
-		all, keys := total*unit, []int{2 * perKey * unit, 2 * perKey * unit, 2 * perKey * unit}
+		all, keys := total*unit, []time.Duration{2 * perKey * unit, 2 * perKey * unit, 2 * perKey * unit}
 		for last, step := time.Now(), 0; step < 200; step++ {
 			pass(time.Duration(random.IntN(1<<random.IntN(13))) * time.Millisecond)
 			checks, of := make([]client.CheckRequest, 1+random.IntN(12)), []int{}
@@ -52,7 +52,7 @@ func TestAllowanceAgainstTokenBuckets(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			passed := int(time.Since(last))
+			passed := time.Since(last)
 			last, all = time.Now(), min(all+passed*total, total*unit)
 			for k := range keys {
 				keys[k] = min(keys[k]+passed*perKey, 2*perKey*unit)

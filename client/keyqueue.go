@@ -45,7 +45,7 @@ type keyQueue struct {
 	users     int    // calls that have a slot or wait for one
 	slots     chan struct{}
 	born      time.Time
-	decidedAt atomic.Int64 // when a call with one of the slots last got a decision, counted from born
+	decidedAt atomic.Int64 // when a call with one of the slots last got a response, counted from born
 }
 
 // A turn is a call's right to be in flight. Pass it to keyQueues.leave when the call has ended.
@@ -89,7 +89,7 @@ func (qs *keyQueues) leave(t turn, begun time.Time, e *Error) *Error {
 	case q == nil:
 		t.shared.Add(-1)
 		return e
-	case e == nil:
+	case e == nil || !undecided(e.GRPC): // a flood of invalid requests is no outage either
 		q.decidedAt.Store(int64(time.Since(q.born)))
 	case t.waited:
 		e = q.explain(e, begun)

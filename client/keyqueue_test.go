@@ -4,9 +4,11 @@ import (
 	"context"
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
+	"google.golang.org/grpc/codes"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/overten/sluice/client"
@@ -63,6 +65,25 @@ func TestQueueNeverFailsOpenWhileNodesAnswer(t *testing.T) {
 			t.Errorf("%+v after %v, want three rounds of decisions, and the rest rejected after 1s", got, time.Since(begun))
 		}
 		pass(5 * time.Second)
+	})
+}
+
+func TestFloodOfInvalidRequestsDoesNotFailOpen(t *testing.T) {
+	bubble(t, func(t *testing.T, limiter *fakelimiter.Limiter) {
+		limiter.Before("Check", fakelimiter.Fail(codes.InvalidArgument))
+		c := slowClient(t, limiter, 20*time.Millisecond, failOpen)
+		var all sync.WaitGroup
+		var passed atomic.Int32
+		for range 600 {
+			all.Go(func() {
+				if _, err := c.Check(t.Context(), client.CheckRequest{Key: "k", Tier: "unknown"}); err == nil {
+					passed.Add(1)
+				}
+			})
+		}
+		if all.Wait(); passed.Load() > 0 {
+			t.Errorf("%d of 600 invalid requests passed", passed.Load())
+		}
 	})
 }
 
