@@ -10,6 +10,7 @@ import (
 
 // Each probe must take its byte out of the pipe again, or the pipe would fill up and block.
 func TestProbeCanBeRepeatedAndClosed(t *testing.T) {
+	racetest.InOneGoroutine(t)
 	m := newDelayMeter()
 	for range 1<<16 + 1 {
 		m.probe()

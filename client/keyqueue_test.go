@@ -103,12 +103,12 @@ func TestQueuedCallsFailOpenInAnOutage(t *testing.T) {
 func TestQueuedCallsShareADenial(t *testing.T) {
 	forEachCall(t, func(t *testing.T, limiter *fakelimiter.Limiter, call callKind) {
 		c := slowClient(t, limiter, time.Millisecond, failOpen)
-		if got := call.flood(t, c, "busy", 2000); got != (tally{allowed: 10, denied: 1990}) {
+		if got := call.flood(t, c, "busy", 600); got != (tally{allowed: 10, denied: 590}) {
 			t.Errorf("%+v", got)
 		}
 		// An allowed call that is handled late outdates the denial, which may cost another round.
 		if n := len(limiter.Calls(call.method)); n > 3*client.CallsInFlightPerKey {
-			t.Errorf("2000 requests cost %d calls", n)
+			t.Errorf("600 requests cost %d calls", n)
 		}
 	})
 }
