@@ -15,12 +15,13 @@ import (
 )
 
 // completeFlags sets each flag that is not on the command line from its SLUICE_… variable. The error names each
-// variable with an invalid value, and each list that was given without an entry. Call it after the command line is parsed. The
+// variable with an invalid value, each list that was given without an entry, and each flag that must not be repeated.
+// Call it after the command line is parsed. The
 // valid variables are applied also after an error.
 func completeFlags(flags *pflag.FlagSet) error {
 	var errs []error
 	flags.VisitAll(func(f *pflag.Flag) {
-		errs = append(errs, fromEnvironment(flags, f), checkList(f))
+		errs = append(errs, fromEnvironment(flags, f), checkList(f), checkRepeated(f))
 	})
 	return errors.Join(errs...)
 }
@@ -205,7 +206,7 @@ type listValue struct {
 }
 
 // readValuesAlike replaces the value of each list flag, of root and all its subcommands, by a listValue, and that of each flag for
-// a whole number by a numberValue. It must be called before flags are parsed.
+// a whole number by a numberValue, and for a text by a textValue. It must be called before flags are parsed.
 func readValuesAlike(root *cobra.Command) {
 	root.Flags().VisitAll(func(f *pflag.Flag) {
 		if list, ok := f.Value.(pflag.SliceValue); ok && f.Value.Type() == "stringSlice" {
@@ -213,6 +214,9 @@ func readValuesAlike(root *cobra.Command) {
 		}
 		if f.Value.Type() == "int" || f.Value.Type() == "uint32" {
 			f.Value = numberValue{f.Value}
+		}
+		if _, several := f.Value.(*textsValue); f.Value.Type() == "string" && !several {
+			f.Value = newTextValue(root, f)
 		}
 	})
 	for _, cmd := range root.Commands() {

@@ -7,6 +7,8 @@ import (
 	"log/slog"
 	"net/url"
 	"os"
+	"regexp"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -41,8 +43,8 @@ SIGHUP does not end it.
 
 The files of the configuration and of its policy are read again when they change, and on
 SIGHUP. What is wrong is refused, and the old configuration stays. limiter, fail,
-allowance and timeout need a restart. In an emergency, the line "limiting: off" in the
-configuration switches off all limits until you remove it.
+allowance, timeout and upstream_proxy need a restart. In an emergency, the line
+"limiting: off" in the configuration switches off all limits until you remove it.
 
 The flags --tls-... are for the way to the nodes, --listen-tls-... for the API's clients.`,
 		Example: `  sluice gateway --upstream http://127.0.0.1:9000
@@ -121,9 +123,16 @@ func (f *gatewayFlags) check() error {
 	return errors.Join(errs...)
 }
 
+// severalURLs matches a list of upstreams: a second URL or host:port after a separator, or a comma in
+// the host. A comma alone may be part of a path.
+var severalURLs = regexp.MustCompile(`(?i)[,;\s]\s*(https?://|[\w.-]+:\d+(/|,|$))|^https?://[^/@]*,[^/@]*(/|$)`)
+
 // parseUpstream returns the URL that --upstream gives. It must be http or https, with a host. No error contains a
 // password from the URL.
 func parseUpstream(s string) (*url.URL, error) {
+	if severalURLs.MatchString(strings.TrimSpace(s)) {
+		return nil, errors.New("--upstream: is a list, but " + oneUpstream)
+	}
 	u, err := url.Parse(s)
 	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Hostname() == "" {
 		return nil, fmt.Errorf("--upstream: %q is no URL of an API: write one such as http://127.0.0.1:9000", address.Redact(s))

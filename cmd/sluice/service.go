@@ -78,6 +78,7 @@ func runService(cmd *cobra.Command, logs *logFlags, serve func(log *slog.Logger,
 		if unknown := unknownVariables(cmd.Root(), os.Environ()); len(unknown) > 0 {
 			log.Warn("environment variables that name no flag have no effect: see --help for the flags", "variables", unknown)
 		}
+		warnOfRepeated(cmd.Flags(), log)
 		if cmd.Context().Value(ownProcess{}) != nil {
 			if err := disableCoreDumps(); err != nil {
 				log.Warn("core dumps cannot be turned off, and one may contain API keys: turn them off in the system", "error", err.Error())
