@@ -52,7 +52,13 @@ trusted_proxies: []
 
 # A file with the key that the upstream gets in place of the client's, as
 #     upstream_key_file: provider.key
-# Set require_known_keys in the policy too, or anybody can use that key.
+# Set require_known_keys in the policy too, or anybody can use that key. The key goes
+# into the header that the client used, unless you name the one that the upstream reads:
+#     upstream_key_header: Authorization
+
+# A proxy through which the gateway reaches the upstream, as
+#     upstream_proxy: http://proxy.internal:3128
+# The word environment selects HTTPS_PROXY or HTTP_PROXY, which are otherwise ignored.
 
 # How long a whole answer may take, upload included. Then the client gets 408, or its
 # stream is cut off. WebSockets have no limit.

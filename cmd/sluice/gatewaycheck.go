@@ -42,8 +42,8 @@ if there is one. It asks no node.`,
 // everyPath matches the patterns that match all requests.
 var everyPath = regexp.MustCompile(`^/(\{[^/]+\.\.\.\})?$`)
 
-// printGatewayConfig writes a table of the routes of c to w, and below it its probable mistakes and its policy's fingerprint.
-// c.Policy must not be nil. An error comes from writing to w: the mistakes are only warnings.
+// printGatewayConfig writes a table of the routes of c to w, and below it its settings for the upstream, its probable
+// mistakes and its policy's fingerprint. c.Policy must not be nil. An error comes from writing to w: the mistakes are only warnings.
 func printGatewayConfig(w io.Writer, c *gateway.Config) error {
 	rows := [][]string{{"route", "takes", "for"}}
 	routes := c.Routes
@@ -60,6 +60,9 @@ func printGatewayConfig(w io.Writer, c *gateway.Config) error {
 		}
 		if r.Usage != "" {
 			takes += ", the answer's usage of " + r.Usage
+		}
+		if r.MaxAnswerReservation > 0 {
+			takes += fmt.Sprintf(" (reserves at most %d for each answer)", r.MaxAnswerReservation)
 		}
 		if r.CostHeader != "" {
 			takes += ", then what " + r.CostHeader + " says"
@@ -84,6 +87,12 @@ func printGatewayConfig(w io.Writer, c *gateway.Config) error {
 		rows = append(rows, []string{r.Pattern, takes, who})
 	}
 	_, err := fmt.Fprintln(w, table("", rows))
+	if c.UpstreamKeyHeader != "" {
+		fmt.Fprintf(w, "the upstream gets its key in the header %s\n", c.UpstreamKeyHeader)
+	}
+	if proxy := c.ProxyName(); proxy != "" {
+		fmt.Fprintf(w, "proxy for the upstream: %s\n", proxy)
+	}
 	for _, m := range c.Mistakes() {
 		fmt.Fprintf(w, "warning: %s%s\n", m.Text, detailsText(m.Details))
 	}

@@ -76,3 +76,22 @@ func TestGatewayCheckOfAModel(t *testing.T) {
 		}
 	}
 }
+
+func TestGatewayCheckShowsTheUpstreamsSettings(t *testing.T) {
+	t.Chdir(t.TempDir())
+	for name, text := range map[string]string{
+		"provider.key": "hush",
+		"gateway.yaml": "upstream_key_file: provider.key\nupstream_key_header: api-key\nupstream_proxy: http://me:hush@proxy:3128\n" +
+			"routes: [{pattern: /, api: openai, usage: tokens, max_answer_reservation: 4000}]\n",
+	} {
+		if err := os.WriteFile(name, []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	_, out, stderr := command(t, "", "gateway", "check", "gateway.yaml")
+	for _, want := range []string{"at most 4000 for each answer", "header api-key\n", ": http://proxy:3128\n", "upstream_key_file is short"} {
+		if !strings.Contains(out, want) || strings.Contains(out, "hush") {
+			t.Errorf("want %q and no secret:\n%s%s", want, out, stderr)
+		}
+	}
+}

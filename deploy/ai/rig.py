@@ -48,7 +48,9 @@ class Gateway:
     def __init__(self, folder: Path, upstream: str, limiter: str, more: str) -> None:
         (folder / "policy.yaml").write_text(policy())
         (folder / "provider.key").write_text(PROVIDER_KEY + "\n")
-        (folder / "gateway.yaml").write_text(f"{file_of_page('gateway.yaml')}{more}limiter: [{limiter}]\n")
+        (folder / "gateway.yaml").write_text(
+            f"{file_of_page('gateway.yaml')}{more}upstream_key_file: provider.key\nlimiter: [{limiter}]\n"
+        )
         listen, self.admin = free_address(), free_address()
         self.url, self.log = f"http://{listen}", folder / "gateway.log"
         command = [os.environ["SLUICE_BINARY"], "gateway", "--upstream", upstream, "--config", "gateway.yaml"]

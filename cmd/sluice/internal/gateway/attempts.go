@@ -1,37 +1,109 @@
 package gateway
 
 import (
-	"context"
-	"crypto/tls"
+	"errors"
+	"io"
+	"net/http"
 	"net/http/httptrace"
+	"strings"
+	"sync/atomic"
 )
 
-// maxAttempts is how often the upstream may get one request. The second attempt is for a connection that the upstream
-// closed because it was idle, just when the gateway used it.
+// maxAttempts is how often the upstream may get one request. The second attempt is for a
+// connection that the upstream closed because it was idle, just when the gateway used it.
 const maxAttempts = 2
 
-// boundAttempts returns a child of ctx, for the request to the upstream. With it the transport sends that request at most
-// maxAttempts times, which it counts in x.attempts.
+// A delivery takes one request to the upstream. It vets each HTTP/1 connection that the pool
+// offers, before anything is written to it:
 //
-// If the upstream closes a connection that was used before, in place of a response, http.Transport sends requests such as GET
-// again, on the next idle connection. Without a bound a request at which the upstream crashes would reach it once for each idle
-// connection, up to 257 times. HTTP/2 needs no bound: there only requests that the upstream did not begin with are sent again.
-func (x *exchange) boundAttempts(ctx context.Context) context.Context {
-	return httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
-		GetConn: func(string) {
-			// The last attempt needs a new connection. If a firewall has forgotten the idle ones, it would fail too, and so would
-			// the POSTs that come next.
-			if x.attempts > 0 {
-				x.gateway.transport.CloseIdleConnections()
-			}
-		},
-		GotConn: func(info httptrace.GotConnInfo) {
-			if c, ok := info.Conn.(*tls.Conn); ok && c.ConnectionState().NegotiatedProtocol == "h2" {
-				return
-			}
-			if x.attempts++; x.attempts > maxAttempts {
-				_ = info.Conn.Close() // nothing is sent, and the transport gives up once that has happened on a new connection
-			}
-		},
-	})
+//   - A connection that the upstream may be closing is skipped: see upstreamConn.mayBeClosing. No
+//     byte is sent and none of the body is read, so any request can move on to another connection.
+//   - After maxAttempts no connection is used. If a reused connection closes without a response,
+//     http.Transport repeats requests such as GET on the next idle one. A request that crashes the
+//     upstream would otherwise reach it up to 257 times.
+//
+// HTTP/2 needs neither: a server says which requests it has not begun, and only these are repeated.
+type delivery struct {
+	pool     *http.Transport
+	attempts int
+	conn     *upstreamConn // the last one offered; nil for HTTP/2
+	skipped  atomic.Bool   // conn was closed without being used
 }
+
+// deliver sends r on a connection of pool, and returns when the response's header has arrived.
+func deliver(pool *http.Transport, r *http.Request) (*http.Response, error) {
+	d := &delivery{pool: pool}
+	r = r.WithContext(httptrace.WithClientTrace(r.Context(), &httptrace.ClientTrace{GetConn: d.getConn, GotConn: d.gotConn}))
+	if r.GetBody != nil {
+		r.Header = withoutReplay(r.Header)
+	} else if r.Body != nil && r.Body != http.NoBody {
+		r.Body = guardedBody{r.Body, d}
+	}
+	for {
+		res, err := pool.RoundTrip(r)
+		if err == nil && d.conn != nil {
+			d.conn.noteResponse(res)
+		}
+		if err == nil || !d.skipped.Swap(false) {
+			return res, err
+		}
+		if r.GetBody != nil {
+			r = r.WithContext(r.Context()) // a copy, as the pool may still refer to the request
+			if r.Body, err = r.GetBody(); err != nil {
+				return nil, err
+			}
+		}
+	}
+}
+
+func (d *delivery) getConn(string) {
+	// The last attempt needs a new connection. If a firewall has forgotten the idle ones, it would
+	// fail too, and so would the POSTs that come next.
+	if d.attempts > 0 {
+		d.pool.CloseIdleConnections()
+	}
+}
+
+func (d *delivery) gotConn(info httptrace.GotConnInfo) {
+	d.conn = http1Conn(info.Conn)
+	skip := d.conn != nil && d.conn.mayBeClosing(info.IdleTime)
+	d.skipped.Store(skip)
+	if d.conn != nil && !skip {
+		d.attempts++
+	}
+	if skip || d.conn != nil && d.attempts > maxAttempts {
+		_ = d.conn.Close() // the pool gives up once that has happened to a new connection
+	}
+}
+
+// withoutReplay returns h with its idempotency keys in lower case, where http.Transport does not
+// see them. It would otherwise repeat a buffered prompt that the model may have begun, and model
+// servers ignore these keys. h itself is not changed.
+func withoutReplay(h http.Header) http.Header {
+	for _, name := range []string{"Idempotency-Key", "X-Idempotency-Key"} {
+		if values, ok := h[name]; ok {
+			h = h.Clone()
+			delete(h, name)
+			h[strings.ToLower(name)] = values
+		}
+	}
+	return h
+}
+
+var errConnSkipped = errors.New("the connection was skipped")
+
+// A guardedBody keeps a body that can be read only once intact while a connection is skipped.
+type guardedBody struct {
+	body     io.Reader
+	delivery *delivery
+}
+
+func (b guardedBody) Read(p []byte) (int, error) {
+	if b.delivery.skipped.Load() {
+		return 0, errConnSkipped
+	}
+	return b.body.Read(p)
+}
+
+// Close does nothing: httputil.ReverseProxy closes the body when the exchange ends.
+func (guardedBody) Close() error { return nil }

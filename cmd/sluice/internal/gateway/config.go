@@ -64,6 +64,12 @@ type Config struct {
 	Memory Memory
 	// UpstreamKey is what the upstream gets in place of the client's key. Empty: it gets the client's.
 	UpstreamKey string
+	// UpstreamKeyHeader is the header in which the upstream gets UpstreamKey: as a Bearer token in
+	// Authorization, and alone in any other. Empty: the header that the client used.
+	UpstreamKeyHeader string
+	// UpstreamProxy is the URL of the proxy through which the upstream is reached, or "environment"
+	// for that of HTTPS_PROXY or HTTP_PROXY. Empty: none. It may have a password, so show ProxyName.
+	UpstreamProxy string
 	// Routes are the exceptions, up to 1000. A request that matches none of them needs a key, is open to all tiers,
 	// takes one unit and is no run.
 	Routes []Route
@@ -101,6 +107,9 @@ type Route struct {
 	API modelapi.API
 	// Usage names the meter that counts the tokens of a POST: see modelCall. It needs API.
 	Usage string
+	// MaxAnswerReservation caps the tokens that are reserved for each answer, up to 1,000,000,000.
+	// 0: no cap. It needs Usage.
+	MaxAnswerReservation uint32
 	// PassErrors: the upstream's errors pass in any form.
 	PassErrors bool
 	// KeepHost: the upstream gets the client's header Host.
@@ -154,6 +163,9 @@ func (c *Config) redact(found []problem) {
 	}
 	keys := newKeyForm(prefixes)
 	for i, p := range found {
+		if strings.Contains(p.Field, "@") { // after a typo, the URL of upstream_proxy can be read as a field's name
+			p.Field = address.Redact(p.Field)
+		}
 		found[i].Field, found[i].Text = keys.redact(p.Field), keys.redact(p.Text)
 	}
 }
@@ -184,6 +196,8 @@ func (c *Config) problems() []problem {
 		}
 	}
 	found = append(found, c.keyProblems()...)
+	found = append(found, c.keyHeaderProblems()...)
+	found = append(found, c.proxyProblems()...)
 	found = append(found, c.Memory.problems()...)
 	found = append(found, c.CORS.problems()...)
 	found = append(found, c.refusalProblems()...)
@@ -245,6 +259,12 @@ func (c *Config) routeProblems() []problem {
 		}
 		if r.Cost > uint32(limiter.MaxCost) {
 			report(at+".cost", "must be from 1 to %d, is %d", limiter.MaxCost, r.Cost)
+		}
+		if r.MaxAnswerReservation > uint32(limiter.MaxCost) {
+			report(at+".max_answer_reservation", "must be from 1 to %d, is %d", limiter.MaxCost, r.MaxAnswerReservation)
+		}
+		if r.MaxAnswerReservation > 0 && r.Usage == "" {
+			report(at+".max_answer_reservation", "caps the tokens that usage reserves: add usage to this route, or remove the field")
 		}
 		if r.CostHeader != "" && !isToken(r.CostHeader) {
 			report(at+".cost_header", "must be the name of a header, such as X-Request-Cost")

@@ -17,7 +17,7 @@ const (
 
 // DialUpstreamWith makes the gateway connect to its upstream with dial. Call it right after New.
 func (g *Gateway) DialUpstreamWith(dial dialFunc) {
-	g.transport = newTransport(g.upstream.Scheme, dial)
+	g.transport = newTransport(g.upstream.Scheme, g.transport.proxy, dial)
 }
 
 // WaitsForLeases reports whether Serve has reached its last step, in which it waits for requests
@@ -34,7 +34,7 @@ func (g *Gateway) WaitsForLeases() bool {
 func (g *Gateway) TrustUpstream(c *x509.Certificate) {
 	pool := x509.NewCertPool()
 	pool.AddCert(c)
-	g.transport.TLSClientConfig = &tls.Config{RootCAs: pool, MinVersion: tls.VersionTLS12}
+	g.transport.direct.TLSClientConfig = &tls.Config{RootCAs: pool, MinVersion: tls.VersionTLS12}
 }
 
 // AddPending counts n bytes as prompts of key that are being read, and returns how many more it may have.

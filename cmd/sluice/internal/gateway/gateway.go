@@ -43,7 +43,7 @@ type Gateway struct {
 	upstream  *url.URL
 	limiter   Limiter
 	log       *slog.Logger
-	transport *http.Transport
+	transport *upstreamTransport
 	buffers   bufferPool
 
 	metrics *metrics.Gateway
@@ -79,9 +79,8 @@ func New(cfg Config, upstream *url.URL, limiter Limiter, logger *slog.Logger) (*
 	g := &Gateway{
 		DrainTimeout: DefaultDrainTimeout,
 		upstream:     upstream, limiter: limiter, log: logger,
-		transport: newTransport(upstream.Scheme, upstreamDialer.DialContext),
-		metrics:   metrics.NewGateway(),
-		pending:   pendingPrompts{bytes: map[string]int{}},
+		metrics: metrics.NewGateway(),
+		pending: pendingPrompts{bytes: map[string]int{}},
 	}
 	g.promptMemory = g.newBudget(metrics.Prompts, "the memory for prompts is full, so the oldest are dropped")
 	g.connectionMemory = g.newBudget(metrics.Connections, "the memory for idle and rejected connections is full, so the oldest are closed")
@@ -89,6 +88,11 @@ func New(cfg Config, upstream *url.URL, limiter Limiter, logger *slog.Logger) (*
 	if err != nil {
 		return nil, err
 	}
+	proxy, err := chooseProxy(cfg.UpstreamProxy, upstream, logger)
+	if err != nil {
+		return nil, fmt.Errorf("gateway: upstream_proxy: %w", err)
+	}
+	g.transport = newTransport(upstream.Scheme, proxy, upstreamDialer.DialContext)
 	g.setRules(rules)
 	g.warnOfMistakes(&rules.Config)
 	return g, nil

@@ -43,6 +43,6 @@ func (x *exchange) RoundTrip(r *http.Request) (*http.Response, error) {
 func (x *exchange) filterTrailer(trailer http.Header) {
 	x.readCost(trailer)
 	removeOwnHeaders(trailer)
-	removeSecret(trailer, x.rules.UpstreamKey)
+	x.hideAccount(trailer)
 	removeConnectionHeaders(trailer, x.connection)
 }

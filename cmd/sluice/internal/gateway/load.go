@@ -56,7 +56,7 @@ var flagsNotFields = []string{"upstream", "listen", "admin"}
 // config stores the fields of root, which is the whole file, in c. c must have the defaults. It reports what it cannot read as
 // problems of d, but does not validate c as a whole. open reads the policy and the upstream's key, if root names their files.
 func (d *decoder) config(c *Config, root field, open namedFiles) {
-	m, _ := d.Mapping(root, "limiter", "fail", "allowance", "timeout", "limiting", "policy", "key_prefixes", "anonymous", "trusted_proxies", "cors", "refusals", "sync_ceiling", "memory", "upstream_key_file", "routes")
+	m, _ := d.Mapping(root, "limiter", "fail", "allowance", "timeout", "limiting", "policy", "key_prefixes", "anonymous", "trusted_proxies", "cors", "refusals", "sync_ceiling", "memory", "upstream_key_file", "upstream_key_header", "upstream_proxy", "routes")
 	for i, p := range d.Problems {
 		if slices.Contains(flagsNotFields, p.Field) {
 			d.Problems[i].Text = "is not a field but a flag of sluice gateway: --" + p.Field
@@ -83,6 +83,8 @@ func (d *decoder) config(c *Config, root field, open namedFiles) {
 			d.Report(f, "%v", err)
 		}
 	}
+	d.text(m.Get("upstream_key_header"), &c.UpstreamKeyHeader)
+	d.text(m.Get("upstream_proxy"), &c.UpstreamProxy)
 	anonymous, _ := d.Mapping(m.Get("anonymous"), "tier")
 	d.text(anonymous.Get("tier"), &c.Anonymous.Tier)
 	if f := m.Get("key_prefixes"); f.Given() {
@@ -126,7 +128,7 @@ func (d *decoder) addresses(f field, to *string) {
 // route must not be used then. It checks neither the pattern's syntax nor whether the fields fit together.
 func (d *decoder) route(f field) Route {
 	var r Route
-	m, ok := d.Mapping(f, "pattern", "run", "tiers", "public", "unlimited", "cost", "cost_header", "meters", "api", "usage", "errors", "host")
+	m, ok := d.Mapping(f, "pattern", "run", "tiers", "public", "unlimited", "cost", "cost_header", "meters", "api", "usage", "max_answer_reservation", "errors", "host")
 	if ok && !m.Get("pattern").Given() {
 		d.Report(f, "pattern is required")
 	}
@@ -135,6 +137,7 @@ func (d *decoder) route(f field) Route {
 	r.Meters = d.meters(m.Get("meters"))
 	d.text(m.Get("api"), (*string)(&r.API))
 	d.text(m.Get("usage"), &r.Usage)
+	d.number(m.Get("max_answer_reservation"), int64(limiter.MaxCost), &r.MaxAnswerReservation)
 	r.PassErrors, r.KeepHost = d.choice(m.Get("errors"), "replace", "pass"), d.choice(m.Get("host"), "upstream", "keep")
 	if cost := m.Get("cost"); cost.Given() && cost.Value.Value == "0" && len(r.meterNames()) > 0 {
 		r.MetersOnly = true

@@ -47,5 +47,14 @@ func (c *Config) Mistakes() (all []Mistake) {
 		warn("anybody can make up a key, and use the upstream with that of upstream_key_file: " +
 			"list the keys in the policy, and set require_known_keys")
 	}
+	switch {
+	case c.UpstreamKey == "" || len(c.UpstreamKey) >= longSecret:
+	case c.upstreamSecret() == "":
+		warn("the key in upstream_key_file is a short placeholder, and is not kept secret: if the upstream needs no key, " +
+			"remove upstream_key_file (the upstream then gets the clients' keys); otherwise put its key into the file")
+	default:
+		warn("the key in upstream_key_file is short, and the upstream's errors and headers are hidden whenever they contain it as a word: "+
+			"use a longer key, or remove upstream_key_file if the upstream needs none", "recommended_length", longSecret)
+	}
 	return append(all, c.usageMistakes()...)
 }

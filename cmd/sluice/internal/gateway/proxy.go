@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net"
 	"net/http"
 	"net/http/httputil"
 	"strings"
@@ -29,29 +28,6 @@ var (
 // nothing of others.
 const flushInterval = 100 * time.Millisecond
 
-var upstreamDialer = net.Dialer{Timeout: 5 * time.Second}
-
-// A dialFunc opens a connection, like net.Dialer.DialContext.
-type dialFunc func(ctx context.Context, network, address string) (net.Conn, error)
-
-// newTransport returns the transport for an upstream of this scheme, http or https. It ignores the proxy that the
-// environment names, because the upstream is usually in the same network.
-func newTransport(scheme string, dial dialFunc) *http.Transport {
-	if scheme == "http" {
-		dial = withUpstreamConn(dial)
-	}
-	return &http.Transport{
-		DialContext:            dial,
-		TLSHandshakeTimeout:    5 * time.Second,
-		ForceAttemptHTTP2:      true,
-		MaxIdleConnsPerHost:    256,
-		IdleConnTimeout:        90 * time.Second,
-		ExpectContinueTimeout:  time.Second,
-		MaxResponseHeaderBytes: 1 << 20,
-		DisableCompression:     true, // bodies pass as they are
-	}
-}
-
 // forward sends the request to the upstream and the response to the client. It returns when the response is complete, or when
 // an error was sent in its place. Call it once, after enter, with x.end deferred: it starts the ceiling, and panics with
 // http.ErrAbortHandler if the client has gone or the response breaks off.
@@ -63,9 +39,9 @@ func (x *exchange) forward() {
 	x.ctx, x.forwarded = ctx, time.Now()
 	client := http.NewResponseController(x.out)
 	x.ceiling.set(x.rules.SyncCeiling, client, func() { cancel(errCeiling) })
-	x.out.ctx, x.out.costHeader = ctx, x.route.CostHeader
+	x.out.ctx, x.out.costHeader, x.out.hideAccount = ctx, x.route.CostHeader, x.hideAccount
 
-	out := x.request.WithContext(x.boundAttempts(ctx))
+	out := x.request.WithContext(ctx)
 	if r := x.request; r.Body != nil && r.Body != http.NoBody {
 		x.out.upload = x.newUpload(cancel)
 		out.Body = x.out.upload
@@ -134,13 +110,10 @@ func (x *exchange) receive(res *http.Response) error {
 		x.prompt.noteAnswer()
 	}
 	removeOwnHeaders(res.Header)
-	removeSecret(res.Header, x.rules.UpstreamKey)
-	if x.route.API != "" {
-		modelapi.RemoveLimits(res.Header)
-	}
 	x.progress()
-	ownLocation(res.Header, x.gateway.upstream)
 	x.readCost(res.Header)
+	x.hideAccount(res.Header)
+	ownLocation(res.Header, x.gateway.upstream)
 	x.filterTrailer(res.Trailer)
 	if res.StatusCode == http.StatusSwitchingProtocols {
 		x.ceiling.lift() // an upgraded connection may last any time
@@ -177,6 +150,9 @@ func (x *exchange) fail(err error) {
 		x.refuse(*uploadRefusal(errPromptEvicted), 0)
 	case x.uploadBroke.Load():
 		x.refuse(*uploadRefusal(err), 0)
+	case errors.As(err, new(*proxyError)):
+		x.warn("upstream_proxy failed", err)
+		x.refuse(contract.Error{Code: contract.UpstreamError}, 0)
 	default:
 		x.warn("upstream failed", explainUpstream(err))
 		x.refuse(contract.Error{Code: contract.UpstreamError}, 0)

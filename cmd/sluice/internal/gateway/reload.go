@@ -19,7 +19,7 @@ const policyGrace = 4 * filewatch.Interval
 // nil if there is none; then Follow only logs the signals.
 //
 // If anything in the new configuration is wrong, the gateway keeps the old one, except that it
-// still switches limiting off if asked to. Limiter, Fail, Allowance and Timeout cannot change.
+// still switches limiting off if asked to. Limiter, Fail, Allowance, Timeout and UpstreamProxy cannot change.
 // In-flight requests keep the configuration that they began with, and counts are kept.
 func (g *Gateway) Follow(ctx context.Context, file *ConfigFile, hangups <-chan os.Signal) {
 	ticker := time.NewTicker(filewatch.Interval)
@@ -129,6 +129,10 @@ func (c *Config) keepFixed(old *Config) (kept []string) {
 	if c.Timeout != old.Timeout {
 		kept = append(kept, "timeout")
 	}
+	if c.UpstreamProxy != old.UpstreamProxy {
+		kept = append(kept, "upstream_proxy")
+	}
+	c.UpstreamProxy = old.UpstreamProxy
 	c.Limiter, c.Fail, c.Allowance, c.Timeout = old.Limiter, old.Fail, old.Allowance, old.Timeout
 	return kept
 }

@@ -24,6 +24,8 @@ type response struct {
 	upload *upload         // the body of a forwarded request; nil: there is none
 	ctx    context.Context // of the call of the upstream, once the request is forwarded
 
+	hideAccount func(http.Header) // see exchange.hideAccount; set once the request is forwarded
+
 	costHeader string // in which the upstream says the real cost, or empty
 	last       bool   // the connection is closed after this response
 	http10     bool   // the client speaks HTTP/1.0, which has no informational responses
@@ -44,6 +46,9 @@ func (w *response) WriteHeader(status int) {
 		maps.DeleteFunc(h, func(name string, _ []string) bool { return w.limits[name] != nil })
 		removeConnectionHeaders(h, h["Connection"])
 		h.Del(w.costHeader)
+		if w.hideAccount != nil {
+			w.hideAccount(h)
+		}
 	default:
 		w.setPromisedHeaders()
 		if w.last {

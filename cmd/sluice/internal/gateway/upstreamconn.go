@@ -4,6 +4,7 @@ import (
 	"context"
 	"net"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/overten/sluice/server/secure"
@@ -12,7 +13,8 @@ import (
 // answerWait is how long a failed Write waits until the upstream's response was read.
 const answerWait = 5 * time.Second
 
-// An upstreamConn is a plain-text connection to the upstream that does not lose a response when a write fails.
+// An upstreamConn is a connection to the upstream or its proxy, below any TLS. It knows whether it may be reused (see
+// mayBeClosing). To a plain-text upstream it also does not lose a response when a write fails.
 //
 // Many servers refuse an upload without reading it: they respond and close the connection. The gateway's next write
 // then fails, and http.Transport would return that error and drop the response, although it has arrived: the client
@@ -20,18 +22,22 @@ const answerWait = 5 * time.Second
 // when everything was read, or the connection is closed.
 type upstreamConn struct {
 	net.Conn
+	plain bool // the upstream speaks no TLS
 	once  sync.Once
 	ended chan struct{} // closed when a Read has failed, or the connection is closed
+
+	retired     atomic.Bool  // it must carry no further request
+	idleTimeout atomic.Int64 // the time.Duration that the upstream has announced; 0: none
 }
 
 // withUpstreamConn wraps each connection that dial opens in an *upstreamConn.
-func withUpstreamConn(dial dialFunc) dialFunc {
+func withUpstreamConn(dial dialFunc, plain bool) dialFunc {
 	return func(ctx context.Context, network, address string) (net.Conn, error) {
 		conn, err := dial(ctx, network, address)
 		if err != nil {
 			return nil, err
 		}
-		return &upstreamConn{Conn: conn, ended: make(chan struct{})}, nil
+		return &upstreamConn{Conn: conn, plain: plain, ended: make(chan struct{})}, nil
 	}
 }
 
@@ -46,11 +52,11 @@ func (c *upstreamConn) Read(b []byte) (int, error) {
 	return n, err
 }
 
-// Write sends b. If that fails, it blocks until a Read has failed or the connection is closed, but at most for answerWait, and
+// Write sends b. If that fails in plain text, it blocks until a Read has failed or the connection is closed, but at most for answerWait, and
 // then returns the error. So the transport can first read a response that has already arrived.
 func (c *upstreamConn) Write(b []byte) (int, error) {
 	n, err := c.Conn.Write(b)
-	if err != nil {
+	if err != nil && c.plain {
 		timeout := time.NewTimer(answerWait)
 		defer timeout.Stop()
 		select {

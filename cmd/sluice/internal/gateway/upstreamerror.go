@@ -32,7 +32,7 @@ func fits(code contract.Code, status int) bool {
 // only if the body cannot be read.
 func (x *exchange) checkError(res *http.Response) error {
 	if res.StatusCode == http.StatusUnauthorized && x.rules.UpstreamKey != "" && !x.caller.address {
-		x.gateway.warn("the upstream answers 401: check the key in upstream_key_file", "request_id", x.id)
+		x.gateway.warn("the upstream answers 401: check the key in upstream_key_file, and that upstream_key_header names the header that the upstream reads", "request_id", x.id)
 	}
 	own, err := x.mayPass(res)
 	if err != nil || own && (x.route.PassErrors || x.route.API != "") {
@@ -79,7 +79,7 @@ func (x *exchange) mayPass(res *http.Response) (bool, error) {
 	}
 	res.Body = readCloser{io.MultiReader(bytes.NewReader(raw), res.Body), res.Body}
 	text, ok := decoded(raw, res.Header["Content-Encoding"], maxErrorBody)
-	switch key := x.rules.UpstreamKey; {
+	switch key := x.rules.upstreamSecret(); {
 	case !ok || len(raw) > maxErrorBody:
 		return x.route.PassErrors && key == "", nil
 	case reveals(string(text), key):

@@ -28,19 +28,55 @@ func parseUpstreamKey(data []byte) (string, error) {
 	return key, nil
 }
 
-// swapKey removes the client's key from the headers and the query of out, and puts the upstream's key where it was. A request
-// without a key gets none, and neither does TRACE, which servers answer with its headers. out is the request for the upstream.
-// It loses Authorization and X-Api-Key in any case, and its trailer if the client has a key. x.rules.UpstreamKey must not be
-// empty.
+// upstreamSecret returns the upstream's key if clients must not see it, and otherwise "". The
+// usual placeholders for a server that needs no key protect nothing, and occur in ordinary errors.
+func (c *Config) upstreamSecret() string {
+	if strings.EqualFold(c.UpstreamKey, "none") || c.UpstreamKey == "EMPTY" {
+		return ""
+	}
+	return c.UpstreamKey
+}
+
+// reservedHeaders cannot carry the upstream's key, because HTTP or the gateway needs them.
+var reservedHeaders = headerSet{
+	names: []string{
+		"host", "connection", "keep-alive", "te", "trailer", "transfer-encoding", "upgrade", "http2-settings",
+		"expect", "accept", "range", "forwarded", "via", "x-request-id",
+	},
+	prefixes: []string{"content-", "accept-", "if-", "proxy-", "sec-websocket-", "x-forwarded-", "x-ratelimit-"},
+}
+
+// keyHeaderProblems returns the problem of c.UpstreamKeyHeader, or nil. It does not quote the value,
+// which may be the key by mistake.
+func (c *Config) keyHeaderProblems() []problem {
+	const examples = "such as Authorization, X-Api-Key or api-key"
+	var text string
+	switch name := c.UpstreamKeyHeader; {
+	case name == "":
+		return nil
+	case !isToken(name) || reveals(name, c.UpstreamKey) && len(c.UpstreamKey) >= longSecret:
+		text = "must be only the name of a header, " + examples
+	case strings.EqualFold(name, "Bearer"):
+		text = "must be the name of a header: write Authorization, which sends the key as a Bearer token"
+	case reservedHeaders.has(plainName(name)):
+		text = "names a header that HTTP or the gateway needs: name the one from which the upstream reads its key, " + examples
+	case c.UpstreamKey == "":
+		text = "says where the upstream gets the key of upstream_key_file: add upstream_key_file, or remove this field"
+	default:
+		return nil
+	}
+	return []problem{{Field: "upstream_key_header", Text: text}}
+}
+
+// swapKey removes the client's credentials and its choice of account from out, the request for the
+// upstream, and adds the upstream's key. A request without a key gets none, and neither does TRACE,
+// which servers answer with its headers. If the client has a key, out loses its trailer.
+// x.rules.UpstreamKey must not be empty.
 func (x *exchange) swapKey(out *http.Request) {
 	key, h := x.caller.key, out.Header
-	bearer := strings.Contains(h.Get("Authorization"), key)
-	inHeader := !bearer || strings.Contains(h.Get("X-Api-Key"), key)
-	for name := range h {
-		if plain := plainName(name); plain == "authorization" || plain == "x-api-key" {
-			delete(h, name)
-		}
-	}
+	names := x.keyHeaders(h)
+	x.removeAccountChoices(h)
+	x.removeAccountChoices(out.Trailer)
 	if x.caller.address {
 		return
 	}
@@ -48,12 +84,30 @@ func (x *exchange) swapKey(out *http.Request) {
 	out.Trailer = nil
 	params := slices.DeleteFunc(strings.Split(out.URL.RawQuery, "&"), func(p string) bool { return reveals(p, key) })
 	out.URL.RawQuery = strings.Join(params, "&")
-	if bearer && out.Method != http.MethodTrace {
-		h.Set("Authorization", "Bearer "+x.rules.UpstreamKey)
+	if out.Method == http.MethodTrace {
+		return
 	}
-	if inHeader && out.Method != http.MethodTrace {
-		h.Set("X-Api-Key", x.rules.UpstreamKey)
+	for _, name := range names {
+		if strings.EqualFold(name, "Authorization") {
+			h.Set(name, "Bearer "+x.rules.UpstreamKey)
+		} else {
+			h.Set(name, x.rules.UpstreamKey)
+		}
 	}
+}
+
+// keyHeaders returns the headers in which the upstream gets its key: upstream_key_header, or else
+// those of h that have the client's key.
+func (x *exchange) keyHeaders(h http.Header) []string {
+	switch key := x.caller.key; {
+	case x.rules.UpstreamKeyHeader != "":
+		return []string{x.rules.UpstreamKeyHeader}
+	case !strings.Contains(h.Get("Authorization"), key):
+		return []string{"X-Api-Key"}
+	case strings.Contains(h.Get("X-Api-Key"), key):
+		return []string{"Authorization", "X-Api-Key"}
+	}
+	return []string{"Authorization"}
 }
 
 // removeSecret removes from h each header with a value that has secret in it, also with the escapes of URLs. For the secret "" it

@@ -1,0 +1,201 @@
+package gateway
+
+import (
+	"bufio"
+	"cmp"
+	"context"
+	"crypto/tls"
+	"encoding/base64"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"net"
+	"net/http"
+	"net/url"
+	"strconv"
+	"strings"
+	"time"
+
+	"golang.org/x/net/http/httpproxy"
+)
+
+// proxyFromEnvironment is the value of upstream_proxy that selects HTTPS_PROXY or HTTP_PROXY.
+const proxyFromEnvironment = "environment"
+
+// tunnelTimeout is how long a proxy may take to open a tunnel.
+const tunnelTimeout = 10 * time.Second
+
+// proxyPorts has the supported schemes of proxies, with their default ports.
+var proxyPorts = map[string]string{"http": "80", "https": "443", "socks5": "1080", "socks5h": "1080"}
+
+func isSOCKS(proxy *url.URL) bool { return strings.HasPrefix(proxy.Scheme, "socks") }
+
+// parseProxy returns the URL of a proxy. The error quotes nothing of text, which may have a password.
+func parseProxy(text string) (*url.URL, error) {
+	u, err := url.Parse(text)
+	if err == nil && proxyPorts[u.Scheme] != "" && u.Hostname() != "" && !strings.Contains(u.Host, ",") &&
+		strings.Trim(u.Path, "/") == "" && u.RawQuery == "" && u.Fragment == "" {
+		if port, err := strconv.ParseUint(cmp.Or(u.Port(), "1"), 10, 16); err == nil && port > 0 {
+			return u, nil
+		}
+	}
+	return nil, errors.New("must be one http, https or socks5 URL without a path, such as http://proxy.internal:3128 or " +
+		"http://USER:PASSWORD@proxy.internal:3128 (percent-encode special characters in the password, such as %2F for /)")
+}
+
+// proxyName returns the URL of proxy without its user and password.
+func proxyName(proxy *url.URL) string { return proxy.Scheme + "://" + proxy.Host }
+
+// ProxyName returns UpstreamProxy without its user and password, or "" if there is none.
+func (c *Config) ProxyName() string {
+	if c.UpstreamProxy == proxyFromEnvironment {
+		return c.UpstreamProxy
+	}
+	if proxy, err := parseProxy(c.UpstreamProxy); err == nil {
+		return proxyName(proxy)
+	}
+	return ""
+}
+
+func (c *Config) proxyProblems() []problem {
+	if c.UpstreamProxy == "" || c.UpstreamProxy == proxyFromEnvironment {
+		return nil
+	}
+	if _, err := parseProxy(c.UpstreamProxy); err != nil {
+		return []problem{{Field: "upstream_proxy", Text: err.Error() + ", or the word environment"}}
+	}
+	return nil
+}
+
+// chooseProxy returns the proxy that setting, the value of upstream_proxy, selects for upstream,
+// or nil for none. It logs the choice.
+func chooseProxy(setting string, upstream *url.URL, log *slog.Logger) (proxy *url.URL, err error) {
+	switch setting {
+	case "":
+	case proxyFromEnvironment:
+		proxy, err = environmentProxy(upstream, log)
+	default:
+		proxy, err = parseProxy(setting)
+	}
+	if proxy != nil {
+		log.Info("requests reach the upstream through a proxy", "proxy", proxyName(proxy))
+	}
+	return proxy, err
+}
+
+func environmentProxy(upstream *url.URL, log *slog.Logger) (*url.URL, error) {
+	env := httpproxy.FromEnvironment()
+	variable, text := "HTTP_PROXY", env.HTTPProxy
+	if upstream.Scheme == "https" {
+		variable, text = "HTTPS_PROXY", env.HTTPSProxy
+	}
+	const unused = "upstream_proxy is environment, but the gateway connects to the upstream directly"
+	if text == "" {
+		log.Warn(unused, "cause", variable+" is not set")
+		return nil, nil
+	}
+	if !strings.Contains(text, "://") {
+		text = "http://" + text
+	}
+	proxy, err := parseProxy(text)
+	if err != nil {
+		return nil, fmt.Errorf("%s %w", variable, err)
+	}
+	exceptions := httpproxy.Config{HTTPProxy: text, HTTPSProxy: text, NoProxy: env.NoProxy}
+	if chosen, _ := exceptions.ProxyFunc()(upstream); chosen == nil { // it fails only in CGI programs
+		log.Warn(unused, "cause", "the upstream is in NO_PROXY, or is a loopback address")
+		return nil, nil
+	}
+	return proxy, nil
+}
+
+// needsTunnel reports whether r cannot be handed to a proxy as a plain request. The proxy would
+// take a kept Host for the destination, so that clients could choose it. It would drop an Upgrade,
+// and may answer TRACE with the request's headers, which include its password.
+func needsTunnel(r *http.Request) bool {
+	return r.Host != "" && r.Host != r.URL.Host || r.Header.Get("Upgrade") != "" || r.Method == http.MethodTrace
+}
+
+// tunnelThrough returns a dialFunc whose connections are CONNECT tunnels through an HTTP proxy.
+// http.Transport has such tunnels only for https upstreams.
+func tunnelThrough(proxy *url.URL, dial dialFunc) dialFunc {
+	proxyAddress := net.JoinHostPort(proxy.Hostname(), cmp.Or(proxy.Port(), proxyPorts[proxy.Scheme]))
+	return func(ctx context.Context, network, address string) (net.Conn, error) {
+		conn, err := dial(ctx, network, proxyAddress)
+		if err != nil {
+			return nil, unreachableProxy(proxy, err)
+		}
+		if proxy.Scheme == "https" {
+			conn = tls.Client(conn, &tls.Config{ServerName: proxy.Hostname(), MinVersion: tls.VersionTLS12})
+		}
+		if err := openTunnel(conn, proxy, address); err != nil {
+			_ = conn.Close()
+			return nil, err
+		}
+		return conn, nil
+	}
+}
+
+// openTunnel asks the proxy at the other end of conn for a tunnel to address.
+func openTunnel(conn net.Conn, proxy *url.URL, address string) error {
+	_ = conn.SetDeadline(time.Now().Add(tunnelTimeout)) // on a broken connection the write fails too
+	req := &http.Request{Method: http.MethodConnect, URL: &url.URL{Opaque: address}, Host: address, Header: http.Header{}}
+	if user := proxy.User; user != nil {
+		password, _ := user.Password()
+		req.Header.Set("Proxy-Authorization", "Basic "+base64.StdEncoding.EncodeToString([]byte(user.Username()+":"+password)))
+	}
+	if err := req.Write(conn); err != nil {
+		return unreachableProxy(proxy, err)
+	}
+	// The buffer takes no bytes of the upstream, which is silent until it gets a request.
+	res, err := http.ReadResponse(bufio.NewReader(io.LimitReader(conn, maxResponseHeader)), req) //nolint:bodyclose // the body is the tunnel
+	if netErr := net.Error(nil); errors.As(err, &netErr) {
+		return unreachableProxy(proxy, err)
+	} else if err != nil { // it may quote the response, and that may echo the password
+		return &proxyError{proxy, "sent no HTTP response to CONNECT: check the scheme and the port in upstream_proxy"}
+	}
+	if res.StatusCode/100 != 2 {
+		return refusedByProxy(proxy, "a tunnel (CONNECT) to "+address, res.StatusCode)
+	}
+	return conn.SetDeadline(time.Time{})
+}
+
+// isProxyRefusal reports whether res, the response to a relayed request, is recognizably the
+// proxy's own error. Proxy-Status is defined by RFC 9209.
+func isProxyRefusal(res *http.Response) bool {
+	return res.StatusCode == http.StatusProxyAuthRequired || res.StatusCode >= 400 &&
+		(res.Header.Get("X-Squid-Error") != "" || strings.Contains(strings.Join(res.Header["Proxy-Status"], ","), "error="))
+}
+
+// A proxyError says why the proxy did not take a request to the upstream.
+type proxyError struct {
+	proxy *url.URL
+	cause string // continues a sentence that begins with the proxy
+}
+
+func (e *proxyError) Error() string { return "the proxy " + proxyName(e.proxy) + " " + e.cause }
+
+func unreachableProxy(proxy *url.URL, err error) error {
+	return &proxyError{proxy, fmt.Sprintf("cannot be used: %v (check upstream_proxy)", err)}
+}
+
+func refusedByProxy(proxy *url.URL, what string, status int) error {
+	fix := "check that it allows the upstream's host and port, and can reach them"
+	if status == http.StatusProxyAuthRequired {
+		fix = "put a valid user and password into its URL, as in http://USER:PASSWORD@" + proxy.Host
+	}
+	return &proxyError{proxy, fmt.Sprintf("rejected %s with status %d: %s", what, status, fix)}
+}
+
+// blameProxy returns a *proxyError if err says that http.Transport failed to connect through proxy.
+// Otherwise it returns err, which may be nil.
+func blameProxy(proxy *url.URL, err error) error {
+	if proxy == nil || err == nil {
+		return err
+	}
+	if op := (*net.OpError)(nil); errors.As(err, &op) && (op.Op == "proxyconnect" || strings.HasPrefix(op.Op, "socks")) {
+		return unreachableProxy(proxy, op.Err)
+	}
+	return err
+}
