@@ -16,8 +16,7 @@ import (
 
 // completeFlags sets each flag that is not on the command line from its SLUICE_… variable. The error names each
 // variable with an invalid value, each list that was given without an entry, and each flag that must not be repeated.
-// Call it after the command line is parsed. The
-// valid variables are applied also after an error.
+// Call it after the command line is parsed. The valid variables are applied also after an error.
 func completeFlags(flags *pflag.FlagSet) error {
 	var errs []error
 	flags.VisitAll(func(f *pflag.Flag) {
@@ -216,7 +215,7 @@ func readValuesAlike(root *cobra.Command) {
 			f.Value = numberValue{f.Value}
 		}
 		if _, several := f.Value.(*textsValue); f.Value.Type() == "string" && !several {
-			f.Value = newTextValue(root, f)
+			f.Value = &textValue{Value: f.Value}
 		}
 	})
 	for _, cmd := range root.Commands() {

@@ -104,10 +104,13 @@ that a list of allowed names is refused.`,
   sluice acquire --key sk_live_abc -- ./job       # run a job within the key's limit of runs
   sluice status                                   # how is the cluster?
   sluice top                                      # which keys are limited most?`,
-		Version:           currentVersion().String(),
-		SilenceUsage:      true,
-		SilenceErrors:     true,
-		PersistentPreRunE: func(cmd *cobra.Command, _ []string) error { return completeFlags(cmd.Flags()) },
+		Version:       currentVersion().String(),
+		SilenceUsage:  true,
+		SilenceErrors: true,
+		PersistentPreRunE: func(cmd *cobra.Command, _ []string) error {
+			warnOfRepeatedSubjects(cmd.Flags(), cmd.ErrOrStderr())
+			return completeFlags(cmd.Flags())
+		},
 	}
 	root.AddCommand(newServe(), newGateway(), newDemo(), newCheck(), newAcquire(), newRelease(), newStatus(), newForget(), newTop(), newInspect(), newLeases(), newReset(), newPolicy(), newVersion())
 	root.SetVersionTemplate("{{.Version}}\n")

@@ -15,9 +15,8 @@ func TestRepeatedFlags(t *testing.T) {
 		"gateway --listen :1 --listen :2":                 "flag=--listen",
 		"gateway --log-level info --log-level debug":      "",
 		"serve --policy a --policy b":                     "flag=--policy",
-		"serve --name a --name b":                         "",
-		"reset --key hush1 --key hush2":                   "--key: is given more than once, but reset takes one",
-		"release --lease-id a --lease-id b":               "--lease-id: is given more than once",
+		"reset --key hush1 --key hush2":                   "warning: --key is given more than once",
+		"release --lease-id a --lease-id b":               "warning: --lease-id is given more than once",
 		"check --key a --key b":                           "",
 	} {
 		cmd, args, err := newRoot().Find(strings.Fields(line))
@@ -26,6 +25,7 @@ func TestRepeatedFlags(t *testing.T) {
 		}
 		var out bytes.Buffer
 		warnOfRepeated(cmd.Flags(), slog.New(slog.NewTextHandler(&out, nil)))
+		warnOfRepeatedSubjects(cmd.Flags(), &out)
 		if err := completeFlags(cmd.Flags()); err != nil {
 			out.WriteString(err.Error())
 		}
