@@ -16,6 +16,7 @@ var may = []string{
 	module + "proto/sluice/v1",
 	module + "limiter/contract",
 	module + "internal/address",
+	module + "internal/admit",
 	module + "internal/modelapi",
 	module + "internal/rpcerror",
 	module + "internal/throttle",

@@ -171,3 +171,46 @@ func TestCostEndsAnAcceptedRun(t *testing.T) {
 		}
 	}
 }
+
+func TestSetCostReachesTheNestedMiddlewaresThatReserved(t *testing.T) {
+	always := func(*http.Request) bool { return true }
+	kinds := map[string]func(*httplimit.Config){
+		"reserves": func(c *httplimit.Config) {
+			c.Run, c.Reserve, c.Cost = nil, always, func(*http.Request) uint32 { return 1000 }
+		},
+		"runs": func(*httplimit.Config) {},
+		"meters": func(c *httplimit.Config) {
+			c.Run, c.Reserve, c.Meters = nil, always, func(*http.Request) client.Meters { return client.Meter("tokens", 9) }
+		},
+	}
+	for _, c := range []struct {
+		outer, inner string
+		want         [2]uint32
+	}{
+		{"reserves", "runs", [2]uint32{5000, 1}},
+		{"runs", "reserves", [2]uint32{1, 5000}},
+		{"reserves", "reserves", [2]uint32{5000, 5000}},
+		{"reserves", "meters", [2]uint32{5000, 1}},
+		{"meters", "runs", [2]uint32{1, 5000}},
+		{"runs", "runs", [2]uint32{1, 5000}},
+	} {
+		l, keys := clienttest.New(t), [2]string{"organization", "user"}
+		nodes := l.Client()
+		layer := func(key, kind string, next http.HandlerFunc) http.HandlerFunc {
+			l.Limit(key, 10_000)
+			l.LimitMeter(key, "tokens", 100)
+			cfg := config()
+			cfg.Key = func(*http.Request) (string, string, error) { return key, "pro", nil }
+			kinds[kind](&cfg)
+			return limited(t, nodes, cfg, next).ServeHTTP
+		}
+		setCost := func(_ http.ResponseWriter, r *http.Request) { httplimit.SetCost(r.Context(), 5000) }
+		serve(layer(keys[0], c.outer, layer(keys[1], c.inner, setCost)), request(http.MethodPost))
+		for i, key := range keys {
+			d, err := nodes.Check(t.Context(), client.CheckRequest{Key: key, Cost: client.Cost(0)})
+			if got := d.Limit - d.Remaining; err != nil || got != c.want[i] {
+				t.Errorf("outer %s, inner %s: the %s has used %d, want %d (%v)", c.outer, c.inner, key, got, c.want[i], err)
+			}
+		}
+	}
+}

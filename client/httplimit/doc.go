@@ -40,7 +40,9 @@
 // [Config].Meters says what a request takes of its key's meters, such as tokens. For each that the tier limits, responses
 // have X-RateLimit-Limit-Tokens, X-RateLimit-Remaining-Tokens and X-RateLimit-Reset-Tokens, with the meter's name at the
 // end. The handler of a run, or of a request that [Config].Reserve selects, says by [SetMeter] what it really used.
-// [SettleUsage] reads that from the response of a model.
+//
+// In front of a model, [Config].Usage reserves an estimate of each request's tokens, and [SettleUsage] counts what the
+// model's responses report.
 //
 // # In an outage
 //

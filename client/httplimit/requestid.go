@@ -1,12 +1,10 @@
 package httplimit
 
 import (
-	"crypto/rand"
-	"encoding/hex"
 	"net/http"
-	"slices"
 
 	"github.com/overten/sluice/client"
+	"github.com/overten/sluice/internal/admit"
 	"github.com/overten/sluice/limiter/contract"
 )
 
@@ -17,13 +15,7 @@ import (
 // A valid id that came with r is kept, unless it has the API key in it, as ids are logged. Otherwise the id is 128
 // random bits in hexadecimal.
 func EnsureRequestID(w http.ResponseWriter, r *http.Request) *http.Request {
-	id := r.Header.Get(contract.HeaderRequestID)
-	holdsKey := slices.ContainsFunc(contract.Credentials(r.Header), func(key string) bool { return contract.TellsKey(id, key) })
-	if !contract.ValidRequestID(id) || holdsKey {
-		var b [16]byte
-		rand.Read(b[:]) // never fails
-		id = hex.EncodeToString(b[:])
-	}
+	id := admit.RequestID(r.Header)
 	w.Header().Set(contract.HeaderRequestID, id)
 	r2 := r.WithContext(client.WithRequestID(r.Context(), id))
 	r2.Header = r.Header.Clone()

@@ -2,14 +2,9 @@ package httplimit
 
 import (
 	"context"
-	"crypto/rand"
-	"crypto/sha256"
-	"fmt"
-	"net/http"
-	"unicode/utf8"
 
 	"github.com/overten/sluice/client"
-	"github.com/overten/sluice/limiter/contract"
+	"github.com/overten/sluice/internal/admit"
 )
 
 type leaseContextKey struct{}
@@ -44,28 +39,5 @@ func LeaseFromContext(ctx context.Context) *client.Lease {
 // client tries again, and at worst the slot comes free when the lease expires. The middleware itself calls
 // Finish.
 func Finish(ctx context.Context, lease *client.Lease, status int) error {
-	if status == http.StatusAccepted {
-		return lease.Detach(ctx)
-	}
-	return lease.Release(ctx)
-}
-
-// maxRunID is the length of the longest run id that the limiter takes, in bytes.
-const maxRunID = 256
-
-// runID returns the name of a run: that of Config.RunID, or a new one if there is none. If the name of Config.RunID
-// is too long, not UTF-8 or has the key in it, which must not be logged, runID returns a hash of the name.
-func (m *middleware) runID(r *http.Request, key string) string {
-	id := ""
-	if m.RunID != nil {
-		id = m.RunID(r)
-	}
-	switch {
-	case id == "":
-		// With the request's id in it, the run is found in the logs. Two requests with the same id are two runs.
-		return client.RequestID(r.Context()) + "-" + rand.Text()
-	case len(id) > maxRunID || !utf8.ValidString(id) || contract.TellsKey(id, key):
-		return fmt.Sprintf("sha256-%x", sha256.Sum256([]byte(id)))
-	}
-	return id
+	return admit.Finish(ctx, lease, status)
 }

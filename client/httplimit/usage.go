@@ -2,63 +2,140 @@ package httplimit
 
 import (
 	"context"
+	"errors"
 	"io"
-	"maps"
 	"net/http"
+	"sync"
 
+	"github.com/overten/sluice/internal/admit"
 	"github.com/overten/sluice/internal/modelapi"
 )
 
-// SettleUsage counts the tokens of res, the response of a model with OpenAI's or Anthropic's API, as [SetMeter] does.
-// ctx is that of the request that the handler serves. Call it before you read res.Body, which it replaces: the usage
-// is noted as you read, in JSON or in a stream, and nothing is changed or delayed.
+// SettleUsage counts the tokens of res, the response of a model with OpenAI's or Anthropic's API.
+// ctx is that of the request that the handler serves. Call it before you read res.Body, which it
+// replaces: the usage is noted as you read, in JSON or in a stream, and nothing is changed or delayed.
 //
-// An error status counts no tokens. Of JSON without a usage, and of a compressed body, the reservation stays. A stream
-// without a usage, as one that you stop reading, counts a token for every 4 bytes of the prompt and of the text that was
-// read. If res.Request has no GetBody, as in a reverse proxy, the reservation stands for the prompt. Streams of OpenAI's
-// chat only have a usage if the request has "stream_options": {"include_usage": true}.
+// If the handler calls the model several times, call SettleUsage for each response. Their tokens add
+// up, and the sum is passed on as by [SetMeter].
+//
+// An error before any output counts no tokens, whatever its status. JSON without usage, or a
+// compressed body, counts as much as was reserved. A stream without usage, such as one that you
+// stop reading, counts a token for every 4 bytes of the prompt and of the text that was read. That
+// prompt is the one of res.Request.GetBody, or else the one that Config.Usage has read; without
+// both, the reservation stands for it. Streams of OpenAI's chat have usage only if the request has
+// "stream_options": {"include_usage": true}.
 func SettleUsage(ctx context.Context, meter string, res *http.Response) {
+	body := &usageBody{meter: meter, settlements: reservingMeter(ctx, meter)}
 	if res.StatusCode >= http.StatusMultipleChoices {
-		SetMeter(ctx, meter, 0)
+		body.note(callUsage{calls: 1})
 		return
 	}
-	answer := modelapi.ReadAnswer(res, modelRequest(ctx, meter, res.Request), false)
-	body := &usageBody{answer, func(tokens uint32) { SetMeter(ctx, meter, tokens) }}
-	body.note()
+	body.Answer = modelapi.ReadAnswer(res, body.modelRequest(res.Request), false)
+	body.noteAnswer()
 	res.Body = body
 }
 
-// modelRequest returns what is needed to estimate the tokens of r, the request to a model. It parses a copy of the body,
-// from r.GetBody, and leaves r.Body alone. If r is nil or gives no copy, the result has only a Prompt: the most tokens that
-// a middleware has reserved of meter for the request of ctx, or 0.
-func modelRequest(ctx context.Context, meter string, r *http.Request) modelapi.Request {
-	if r != nil && r.GetBody != nil {
-		if body, err := r.GetBody(); err == nil {
-			defer body.Close()
-			data, _ := io.ReadAll(io.LimitReader(body, modelapi.MaxRequest)) // a part will do for an estimate
-			return modelapi.ParseRequest(r.URL.Path, data)
-		}
-	}
-	var reserved uint32
-	for s := settlementOf(ctx); s != nil; s = settlementOf(s.outer) {
-		reserved = max(reserved, maps.Collect(s.reserved.All())[meter])
-	}
-	return modelapi.Request{Prompt: reserved}
-}
-
-// A usageBody tells set the tokens after each Read, since any may be the last.
+// A usageBody updates the request's sum after each Read, since any may be the last.
 type usageBody struct {
 	*modelapi.Answer
-	set func(tokens uint32)
+	meter       string
+	settlements []*settlement
+	noted       callUsage // what this call has added to the sum
 }
 
 func (b *usageBody) Read(p []byte) (int, error) {
-	defer b.note()
+	defer b.noteAnswer()
 	return b.Answer.Read(p)
 }
 
-func (b *usageBody) note() {
-	if tokens, source := b.Used(); source != modelapi.Unknown {
-		b.set(tokens)
+func (b *usageBody) noteAnswer() {
+	if tokens, source := b.Used(); source == modelapi.Unknown {
+		b.note(callUsage{calls: 1, unknown: 1})
+	} else {
+		b.note(callUsage{calls: 1, tokens: int64(tokens)})
+	}
+}
+
+func (b *usageBody) note(now callUsage) {
+	if now == b.noted {
+		return
+	}
+	for _, s := range b.settlements {
+		s.calls.replace(s.ticket, b.meter, b.noted, now)
+	}
+	b.noted = now
+}
+
+// modelRequest returns what is known about sent, the request to the model, which may be nil.
+func (b *usageBody) modelRequest(sent *http.Request) modelapi.Request {
+	if sent != nil && sent.GetBody != nil {
+		if body, err := sent.GetBody(); err == nil {
+			defer body.Close()
+			data, _ := io.ReadAll(io.LimitReader(body, modelapi.MaxRequest)) // a part will do for an estimate
+			return modelapi.ParseRequest(sent.URL.Path, data)
+		}
+	}
+	var most uint32
+	for _, s := range b.settlements {
+		reserved, _ := s.ticket.Reserved(b.meter)
+		if model := s.request.model; model != nil {
+			return model.Within(reserved)
+		}
+		most = max(most, reserved)
+	}
+	return modelapi.Request{Prompt: most}
+}
+
+// A callUsage is what one or more model calls have used.
+type callUsage struct {
+	calls, unknown int64 // how many there are, and how many of them have reported nothing
+	tokens         int64 // of the others
+}
+
+// modelCalls adds up the model calls of a request, which may run concurrently.
+type modelCalls struct {
+	mu   sync.Mutex
+	sums map[string]callUsage // by meter
+}
+
+// replace changes a call's share of the sum from before to now, and notes the sum in the ticket.
+func (c *modelCalls) replace(ticket *admit.Ticket, meter string, before, now callUsage) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.sums == nil {
+		c.sums = map[string]callUsage{}
+	}
+	sum := c.sums[meter]
+	sum.calls += now.calls - before.calls
+	sum.unknown += now.unknown - before.unknown
+	sum.tokens += now.tokens - before.tokens
+	c.sums[meter] = sum
+	if sum.calls > 1 || sum.unknown == 0 { // otherwise each key keeps its own reservation
+		reserved, _ := ticket.Reserved(meter)
+		ticket.SetMeter(meter, uint32(min(sum.tokens+sum.unknown*int64(reserved), admit.MaxCost)))
+	}
+}
+
+func (c *modelCalls) has(meter string) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.sums[meter].calls > 0
+}
+
+// countUnreported notes the tokens of a request of Config.Usage whose handler has reported none,
+// because it failed or its client left before the model responded.
+func (s *settlement) countUnreported(panicked bool) {
+	if s.request.model == nil {
+		return
+	}
+	meter, status := s.request.Tokens.Meter, s.writer.Status()
+	succeeded := status != 0 && status < http.StatusMultipleChoices
+	switch {
+	case succeeded || s.calls.has(meter) || s.ticket.IsSet(meter):
+	case errors.Is(s.outer.Context().Err(), context.Canceled):
+		reserved, _ := s.ticket.Reserved(meter)
+		s.ticket.SetMeter(meter, s.request.model.Within(reserved).Prompt)
+	case status != 0 || panicked:
+		s.ticket.SetMeter(meter, 0)
 	}
 }

@@ -9,12 +9,17 @@ import (
 	"github.com/overten/sluice/client/httplimit"
 )
 
-// limitModel returns a proxy for a model server. Each request reserves 2,000 tokens, and counts what its answer says.
+// limitModel returns a proxy for a model server. Each POST reserves an estimate of its tokens, and
+// counts what the model reports.
 func limitModel(limiter *client.Client, model *url.URL) (http.Handler, error) {
 	limit, err := httplimit.New(limiter, httplimit.Config{
-		Key:     httplimit.Bearer("sk_live_"),
-		Meters:  func(*http.Request) client.Meters { return client.Meter("tokens", 2000) },
-		Reserve: func(*http.Request) bool { return true },
+		Key: httplimit.Bearer("sk_live_"),
+		Usage: func(r *http.Request) string {
+			if r.Method == http.MethodPost {
+				return "tokens"
+			}
+			return ""
+		},
 	})
 	if err != nil {
 		return nil, err
@@ -22,17 +27,24 @@ func limitModel(limiter *client.Client, model *url.URL) (http.Handler, error) {
 	return limit(&httputil.ReverseProxy{
 		Rewrite: func(r *httputil.ProxyRequest) {
 			r.SetURL(model)
-			r.Out.Header.Del("Authorization")
-			r.Out.Header.Del("X-Api-Key")
-			r.Out.Header.Del("Accept-Encoding")
+			// The customer's key and account headers stay here, and the response comes uncompressed.
+			r.Out.Header = only(r.In.Header, "Content-Type", "Anthropic-Version", "Anthropic-Beta")
 		},
 		ModifyResponse: func(res *http.Response) error {
+			res.Header = only(res.Header, "Content-Type", "Retry-After") // nothing about the provider account
 			httplimit.SettleUsage(res.Request.Context(), "tokens", res)
 			return nil
 		},
-		ErrorHandler: func(w http.ResponseWriter, r *http.Request, _ error) {
-			httplimit.SetMeter(r.Context(), "tokens", 0)
-			w.WriteHeader(http.StatusBadGateway)
-		},
 	}), nil
+}
+
+// only returns the headers of h that have these names.
+func only(h http.Header, names ...string) http.Header {
+	kept := http.Header{}
+	for _, name := range names {
+		if values := h[name]; values != nil {
+			kept[name] = values
+		}
+	}
+	return kept
 }

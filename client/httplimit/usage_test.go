@@ -1,11 +1,13 @@
 package httplimit_test
 
 import (
+	"context"
 	"io"
 	"net/http"
 	"net/http/httptest"
 	"net/url"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/overten/sluice/client"
@@ -22,12 +24,18 @@ func TestTheExampleSettlesAUsage(t *testing.T) {
 		tokens       uint32
 	}{
 		{200, "application/json", `{"usage":{"total_tokens":42}}`, 42},
-		{200, "application/json", `{}`, 2000},
+		{200, "application/json", `{}`, 510},
+		{200, "application/json", `{"usage":{"total_tokens":0}}`, 510},
+		{200, "text/event-stream", `data: {"error":{}}` + "\n\n", 0},
 		{200, "text/event-stream", textEvent + `data: {"choices":[],"usage":{"total_tokens":42}}` + "\n\n", 42},
-		{200, "text/event-stream", textEvent, 2002},
+		{200, "text/event-stream", textEvent, 12},
 		{400, "application/json", `{"error":{}}`, 0},
 	} {
-		model := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		model := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			if body, _ := io.ReadAll(r.Body); string(body) != prompt(10, 500) || r.Header["Authorization"] != nil || r.Header["Openai-Organization"] != nil {
+				t.Errorf("the model got %s with %v", body, r.Header)
+			}
+			w.Header().Set("Openai-Organization", "of the operator")
 			w.Header().Set("Content-Type", c.kind)
 			w.WriteHeader(c.status)
 			io.WriteString(w, c.answer)
@@ -40,9 +48,10 @@ func TestTheExampleSettlesAUsage(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		r := request(http.MethodPost)
+		r := modelRequest(prompt(10, 500))
 		r.Header.Set("Authorization", "Bearer "+apiKey)
-		if w := serve(h, r); w.Code != c.status || w.Body.String() != c.answer || l.MeterUsed(apiKey, "tokens") != c.tokens {
+		r.Header.Set("Openai-Organization", "of the customer")
+		if w := serve(h, r); w.Code != c.status || w.Body.String() != c.answer || w.Header()["Openai-Organization"] != nil || l.MeterUsed(apiKey, "tokens") != c.tokens {
 			t.Errorf("%s: answered %d %s, and counted %d", c.answer, w.Code, w.Body, l.MeterUsed(apiKey, "tokens"))
 		}
 	}
@@ -61,5 +70,70 @@ func TestAStreamThatIsLeftCountsThePromptAndWhatWasRead(t *testing.T) {
 		if got := l.MeterUsed(apiKey, "tokens"); got != want {
 			t.Errorf("after %d events %d tokens are counted, want %d", events, got, want)
 		}
+	}
+}
+
+// callModel passes a model's response through SettleUsage, and reads it.
+func callModel(r *http.Request, status int, body string) {
+	res := &http.Response{StatusCode: status, Header: http.Header{}, Body: io.NopCloser(strings.NewReader(body))}
+	if strings.HasPrefix(body, "data:") {
+		res.Header.Set("Content-Type", "text/event-stream")
+	}
+	httplimit.SettleUsage(r.Context(), "tokens", res)
+	io.Copy(io.Discard, res.Body)
+}
+
+func TestWhatARequestToAModelCounts(t *testing.T) {
+	const large, small = `{"usage":{"total_tokens":5000}}`, `data: {"choices":[],"usage":{"total_tokens":7}}` + "\n\n"
+	for name, c := range map[string]struct {
+		handler func(w http.ResponseWriter, r *http.Request, leave func())
+		tokens  uint32
+	}{
+		"two calls": {func(_ http.ResponseWriter, r *http.Request, _ func()) {
+			callModel(r, 200, large)
+			callModel(r, 200, small)
+		}, 5007},
+		"concurrent calls": {func(_ http.ResponseWriter, r *http.Request, _ func()) {
+			var calls sync.WaitGroup
+			for range 10 {
+				calls.Go(func() { callModel(r, 200, textEvent+small) })
+			}
+			calls.Wait()
+		}, 70},
+		"the second call fails": {func(w http.ResponseWriter, r *http.Request, _ func()) {
+			callModel(r, 200, large)
+			callModel(r, 500, "{}")
+			w.WriteHeader(http.StatusBadGateway)
+		}, 5000},
+		"the second call has no usage": {func(_ http.ResponseWriter, r *http.Request, _ func()) {
+			callModel(r, 200, large)
+			callModel(r, 200, "{}")
+		}, 5510},
+		"SetMeter has the last word": {func(_ http.ResponseWriter, r *http.Request, _ func()) {
+			callModel(r, 200, large)
+			httplimit.SetMeter(r.Context(), "tokens", 9)
+		}, 9},
+		"no report": {func(http.ResponseWriter, *http.Request, func()) {}, 510},
+		"an error":  {func(w http.ResponseWriter, _ *http.Request, _ func()) { w.WriteHeader(http.StatusBadGateway) }, 0},
+		"a panic":   {func(http.ResponseWriter, *http.Request, func()) { panic("a bug") }, 0},
+		"the client leaves": {func(w http.ResponseWriter, _ *http.Request, leave func()) {
+			leave()
+			w.WriteHeader(http.StatusBadGateway)
+		}, 10},
+	} {
+		t.Run(name, func(t *testing.T) {
+			l := clienttest.New(t)
+			l.LimitMeter(apiKey, "tokens", 10_000)
+			ctx, leave := context.WithCancel(t.Context())
+			defer leave()
+			h := limited(t, l.Client(), modelConfig(), func(w http.ResponseWriter, r *http.Request) { c.handler(w, r, leave) })
+			func() {
+				defer func() { _ = recover() }()
+				serve(h, modelRequest(prompt(10, 500)).WithContext(ctx))
+			}()
+			if got := l.MeterUsed(apiKey, "tokens"); got != c.tokens {
+				t.Errorf("%d tokens are counted, want %d", got, c.tokens)
+			}
+		})
 	}
 }

@@ -1,60 +1,53 @@
 package modelapi
 
 import (
-	"bytes"
+	"context"
+	"errors"
 	"io"
 	"net/http"
 	"strings"
 )
-
-// maxHeld is how many bytes of an unfinished event an Answer keeps back, as long as it may be the one to remove.
-const maxHeld = 64 << 10
 
 // A Source says where a number of tokens comes from.
 type Source string
 
 // The sources.
 const (
-	Reported  Source = "usage"       // the server has said it
-	Estimated Source = "estimate"    // the prompt and what was seen of a stream
-	Unknown   Source = "reservation" // there is no number, so what was reserved stays
+	Reported  Source = "usage"       // the server reported it
+	Estimated Source = "estimate"    // at least a part is estimated from the prompt and the output
+	Unknown   Source = "reservation" // there is no number, so the reservation stays
 )
 
-// An Answer is the body of a successful response, which notes the usage while it is read. Its memory is bounded,
-// however long the body and its lines are.
+// An Answer is the body of a successful response. It counts the tokens while it is read, in a
+// fixed amount of memory however long the body and its lines are.
 type Answer struct {
-	io.ReadCloser
-	prompt  uint32
-	stream  bool
-	usage   usage
+	body    lookahead
+	ctx     context.Context // of the request; nil: unknown
+	tally   tally
 	scanner scanner
-
-	// Of a stream:
-	field   []byte // the first bytes of the line under way, up to its colon
-	inValue bool   // that colon has come
-	afterCR bool   // the last byte was a carriage return
-
-	// Of a stream whose usage is removed:
-	remove  bool
-	held    []byte       // the event under way; clients do nothing with an event before its end
-	passing bool         // that event is too long to be held
-	removed bool         // the last event was removed
-	ready   bytes.Buffer // what Read returns next
-	err     error        // and after that
+	event   event // the one being read
+	line    sseLine
+	filter  *usageFilter // nil: the body passes unchanged
+	done    bool         // the last event was OpenAI's [DONE]
+	err     error        // that ended the body
 }
 
-// ReadAnswer replaces the body of res, the response to req, by an Answer and returns that. With removeUsage a stream loses the
-// event that [AskForUsage] causes. It reads nothing yet. A compressed body is not replaced, so its Answer sees nothing and Used
-// returns Unknown. The caller reads and closes res.Body as before, and then asks Used.
+// ReadAnswer replaces the body of res, the response to req, with an Answer and returns that. With
+// removeUsage a stream loses the event that [AskForUsage] causes. The caller reads and closes
+// res.Body as before. A compressed body is left alone, so its tokens are Unknown.
 func ReadAnswer(res *http.Response, req Request, removeUsage bool) *Answer {
-	a := &Answer{ReadCloser: res.Body, prompt: req.Prompt}
-	a.scanner.visit = a.usage.visit
+	a := &Answer{body: lookahead{ReadCloser: res.Body}, tally: tally{request: req}}
+	a.scanner.visit = a.visit
+	if res.Request != nil {
+		a.ctx = res.Request.Context()
+	}
 	media, coding := strings.ToLower(res.Header.Get("Content-Type")), res.Header.Get("Content-Encoding")
 	if coding != "" && !strings.EqualFold(coding, "identity") {
-		return a // which nobody reads
+		return a
 	}
-	a.stream = strings.HasPrefix(media, "text/event-stream") || req.Stream && !strings.Contains(media, "json")
-	if a.remove = a.stream && removeUsage; a.remove {
+	a.tally.stream = strings.HasPrefix(media, "text/event-stream") || req.Stream && !strings.Contains(media, "json")
+	if a.tally.stream && removeUsage {
+		a.filter = new(usageFilter)
 		res.Header.Del("Content-Length")
 		res.ContentLength = -1
 	}
@@ -62,126 +55,156 @@ func ReadAnswer(res *http.Response, req Request, removeUsage bool) *Answer {
 	return a
 }
 
-// Used returns the tokens of prompt and answer together, by what was read so far, and where the number comes from. For a
-// stream whose usage is missing or behind its text, it estimates the rest. It returns 0 and Unknown for a body that is no
-// stream and has had no usage. It must not be called during a Read.
+// Used returns the tokens of the prompt and the output together, by what was read so far. Where a
+// stream's usage is missing or behind its text, it estimates the rest. It must not be called during
+// a Read.
 func (a *Answer) Used() (uint32, Source) {
-	u := a.usage
-	u.endEvent()
-	switch {
-	case u.reported && u.timings && u.severalChoices:
-		return bounded(max(u.prompt(), int64(a.prompt)) + max(u.output, tokensOf(u.text))), Estimated
-	case !a.stream && u.reported:
-		return bounded(u.sum()), Reported
-	case !a.stream:
-		return 0, Unknown
+	t := a.tally
+	if a.event != (event{}) {
+		t.add(&a.event)
 	}
-	estimated := tokensOf(u.since)
-	if u.total == 0 && u.prompt() == 0 {
-		estimated += int64(a.prompt)
+	if a.brokeOff() && (t.stream || !a.scanner.closed && !t.call.hasReport()) {
+		t.call.failed = true
 	}
-	if estimated > 0 || !u.reported {
-		return bounded(u.sum() + estimated), Estimated
-	}
-	return bounded(u.sum()), Reported
+	return t.used()
 }
 
-// Complete reports whether the last event, or a whole body with a usage, has been read. Clients do not wait for more.
+// brokeOff reports whether the server has failed in the middle of the body. An error is not the
+// server's if the caller canceled the request.
+func (a *Answer) brokeOff() bool {
+	return a.err != nil && !errors.Is(a.err, io.EOF) && (a.ctx == nil || a.ctx.Err() == nil)
+}
+
+// Fail notes that the caller gives up on the server, so the call costs nothing if it has no output.
+func (a *Answer) Fail() { a.tally.call.failed = true }
+
+// Complete reports whether the count is final although the body may not have been read to its end.
+// Clients don't wait for that end, so this is the last moment to settle before their next request.
+//
+// Only OpenAI's [DONE] is sure to be a stream's last event. After another kind of last event a
+// further model call may follow, so Complete waits a moment to see whether the body ends.
 func (a *Answer) Complete() bool {
-	return a.usage.ended && a.stream || !a.stream && a.scanner.closed && a.usage.reported
+	switch {
+	case !a.tally.stream:
+		return a.scanner.closed && (a.tally.calls > 0 || a.tally.call.hasReport())
+	case !a.tally.call.ended || a.event != (event{}):
+		return false
+	}
+	return a.done || a.err != nil || a.body.ends()
 }
 
-// Read returns more of the body, and notes the usage in it. If the usage event is to be removed, it holds each event back
-// until its end, up to maxHeld bytes. It reads the underlying body once at most, so it may return 0 and nil.
+// Read returns more of the body, and counts the tokens in it. It reads the underlying body once at
+// most, so it may return 0 and nil.
 func (a *Answer) Read(b []byte) (int, error) {
-	if !a.remove {
-		n, err := a.ReadCloser.Read(b)
-		a.note(b[:n])
-		return n, err
+	f := a.filter
+	if f == nil {
+		n := a.fill(b)
+		return n, a.err
 	}
-	if a.ready.Len() == 0 && a.err == nil {
-		var n int
-		n, a.err = a.ReadCloser.Read(b)
-		if a.note(b[:n]); a.err != nil {
-			a.endEvent()
-		}
+	if f.holdsFinish() && f.ready.Len() == 0 && a.err == nil && !a.body.wait() {
+		f.releaseFinish()
 	}
-	n, _ := a.ready.Read(b)
-	if a.ready.Len() > 0 {
+	if f.ready.Len() == 0 && a.err == nil {
+		a.fill(b)
+	}
+	n, _ := f.ready.Read(b)
+	if f.ready.Len() > 0 {
 		return n, nil
 	}
 	return n, a.err
 }
 
-// note scans b, the next bytes of the body, for their usage. It does not keep b. If a.remove is set, the bytes that the client
-// may get go to a.ready.
-func (a *Answer) note(b []byte) {
-	if !a.stream {
-		a.scanner.write(b)
-		return
+// Close closes the underlying body.
+func (a *Answer) Close() error { return a.body.Close() }
+
+// fill reads from the underlying body into b, and scans what it gets.
+func (a *Answer) fill(b []byte) (n int) {
+	n, a.err = a.body.Read(b)
+	if !a.tally.stream {
+		a.scanner.write(b[:n])
+		return n
 	}
-	for _, c := range b {
+	for _, c := range b[:n] {
 		a.next(c)
 	}
+	if a.err != nil && a.filter != nil {
+		a.endEvent()
+		a.filter.releaseFinish()
+	}
+	return n
 }
 
-// next takes c, the next byte of a stream of server-sent events, and passes the values of data lines to the scanner. If
-// a.remove is set, it keeps c in a.held until the event ends or exceeds maxHeld; what the client may get then goes to a.ready.
-func (a *Answer) next(c byte) {
-	restOfBreak := c == '\n' && a.afterCR
-	a.afterCR = c == '\r'
-	if restOfBreak && len(a.held) == 0 { // it goes where its line has gone
-		if a.remove && !a.removed {
-			a.ready.WriteByte(c)
-		}
+func (a *Answer) visit(t *token) {
+	a.event.visit(t)
+	if a.tally.stream || t.kind != objectEnd || len(t.path) > 0 {
 		return
 	}
-	if a.removed = false; a.remove {
-		if a.held = append(a.held, c); a.passing || len(a.held) > maxHeld {
-			a.passing = true
-			a.release()
-		}
+	if t.depth > 0 { // in an array of answers, which llama.cpp sends for several choices
+		a.tally.nextCall()
+	}
+	a.tally.add(&a.event)
+	a.event = event{}
+}
+
+// An sseLine is the line of server-sent events that is being read.
+type sseLine struct {
+	field   []byte // its first bytes, up to the colon
+	value   []byte // the first bytes after the colon, unless the field is data
+	inValue bool
+	afterCR bool // the last byte was a carriage return
+}
+
+// next scans the next byte of a stream, and passes the values of data lines to the scanner.
+func (a *Answer) next(c byte) {
+	line := &a.line
+	restOfBreak := c == '\n' && line.afterCR
+	line.afterCR = c == '\r'
+	if a.filter != nil {
+		a.filter.add(c, restOfBreak)
 	}
 	switch {
 	case restOfBreak:
 	case c == '\r' || c == '\n':
 		a.endLine()
-	case a.inValue:
-		if string(a.field) == "data" {
-			a.scanner.next(c)
-		}
-	case c == ':':
-		a.inValue = true
-	case len(a.field) < maxText:
-		a.field = append(a.field, c)
+	case !line.inValue && c == ':':
+		line.inValue = true
+	case !line.inValue:
+		line.field = appendShort(line.field, c)
+	case string(line.field) == "data":
+		a.scanner.next(c)
+	default:
+		line.value = appendShort(line.value, c)
 	}
 }
 
-// endLine ends a line of a stream: call it once for each line break, after the break is in a.held if a.remove is set. For an
-// empty line it calls endEvent. A comment at the start of an event goes to a.ready at once.
+func appendShort(b []byte, c byte) []byte {
+	if len(b) < maxText {
+		return append(b, c)
+	}
+	return b
+}
+
 func (a *Answer) endLine() {
-	switch {
-	case len(a.field) == 0 && !a.inValue:
+	line := &a.line
+	switch field := string(line.field); {
+	case field == "" && !line.inValue:
 		a.endEvent()
-	case len(a.held) > 0 && a.held[0] == ':': // a comment, which keeps the connection alive
-		a.release()
+	case field == "" && a.filter != nil:
+		a.filter.endComment()
+	case field == "error", field == "event" && strings.TrimSpace(string(line.value)) == "error":
+		a.event.failed = true
 	}
-	a.field, a.inValue = a.field[:0], false
+	line.field, line.value, line.inValue = line.field[:0], line.value[:0], false
 }
 
-// endEvent counts the event under way in a.usage, and resets the scanner for the next. It moves the held bytes to a.ready, but
-// drops them if the event has a usage and no choices, and none of it has been passed on yet.
 func (a *Answer) endEvent() {
-	e := a.usage.endEvent()
-	a.scanner.reset()
-	if a.removed = e.usage && !e.choices && !a.passing; a.removed {
-		a.held = a.held[:0]
+	if a.event != (event{}) {
+		a.tally.add(&a.event)
+		a.done = a.event.done
 	}
-	a.passing = false
-	a.release()
-}
-
-func (a *Answer) release() {
-	a.ready.Write(a.held)
-	a.held = a.held[:0]
+	if a.filter != nil {
+		a.filter.endEvent(&a.event)
+	}
+	a.event = event{}
+	a.scanner.reset()
 }

@@ -4,7 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"path"
-	"slices"
+	"strings"
 )
 
 // MaxTokens is the largest number that this package returns.
@@ -13,90 +13,161 @@ const MaxTokens = 1_000_000_000
 // MaxRequest is how many bytes of a request should be kept in memory for its estimate.
 const MaxRequest = 32 << 20
 
-// The rules of estimates.
 const (
 	bytesPerToken = 4
 	fileTokens    = 1000 // for each image or file
 	defaultAnswer = 1000 // for an answer whose length the request leaves open
+	unreadPrompt  = MaxRequest / bytesPerToken
 )
 
-// A Request is what the body of a request says about its tokens.
+// DeferredMessage is the error message for a Request that is Deferred.
+const DeferredMessage = "Background and batch requests are not supported, because their token usage is reported " +
+	"only after the response and can't be counted. Please send the request directly, or as a stream."
+
+// A Request is what a request to a model says about its tokens.
 type Request struct {
-	Prompt uint32 // the estimated tokens of the prompt
-	Answer uint32 // how many tokens its answers may have
-	Model  string // the first bytes of the model's name
-	Stream bool   // it asks for server-sent events
-	// LacksUsage says that it asks for a stream of chat or completions without a usage: see [AskForUsage].
-	LacksUsage bool
+	// Prompt is the estimated size of the prompt in tokens. KnownPrompt is the part of it that was
+	// read; the rest is a guess for a body that is not JSON or was read only in part.
+	Prompt, KnownPrompt uint32
+
+	Answers      uint32 // how many answers it asks for, over all of its prompts
+	AnswerLength uint32 // the most tokens that each may have
+	PerPrompt    uint32 // how many answers the client gets for each prompt
+
+	Model      string // the first bytes of the model's name
+	Stream     bool   // it asks for server-sent events
+	LacksUsage bool   // it asks for a stream of chat or completions without usage: see [AskForUsage]
+	Deferred   bool   // the model goes on after the response, so the response has no usage
 }
 
-// Estimate returns how many tokens to reserve for r: at least 1.
-func (r Request) Estimate() uint32 { return max(bounded(int64(r.Prompt)+int64(r.Answer)), 1) }
+// Need returns the tokens to reserve for r. Unless maxAnswer is 0, it caps those for each answer.
+func (r Request) Need(maxAnswer uint32) Need {
+	length := min(r.AnswerLength, cmp.Or(maxAnswer, MaxTokens))
+	return Need{Prompt: r.KnownPrompt, Answers: bounded(int64(r.Prompt-r.KnownPrompt) + int64(r.Answers)*int64(length))}
+}
 
-// ParseRequest estimates the tokens of a request from body, its JSON or the beginning of that. The last segment of urlPath
-// says whether an answer has tokens: that of embeddings has none. ParseRequest never fails: a body that is no JSON object
-// counts as a prompt of 1000 tokens, like one file.
+// Within returns r with a Prompt of at most reserved tokens. A prompt that could not be read then
+// counts as much as was reserved for it.
+func (r Request) Within(reserved uint32) Request {
+	r.Prompt = max(min(r.Prompt, reserved), r.KnownPrompt)
+	return r
+}
+
+// ParseRequest estimates the tokens of a request from its URL's path and its body. It never fails:
+// a body that is not a JSON object is guessed to be one file.
 func ParseRequest(urlPath string, body []byte) Request {
-	p := requestParser{answers: 1}
-	s := scanner{visit: p.visit}
-	s.write(body)
-	s.endValue()
-	if !bytes.HasPrefix(bytes.TrimLeft(body, "\ufeff \t\r\n"), []byte("{")) {
-		p = requestParser{answers: 1, tokens: fileTokens}
-	}
-	p.Prompt = bounded(p.tokens + tokensOf(p.textBytes))
-	endpoint := path.Base(urlPath)
-	if !slices.Contains([]string{"embeddings", "moderations", "rerank", "count_tokens", "input_tokens"}, endpoint) {
-		p.Answer = bounded(cmp.Or(p.longest, defaultAnswer) * p.answers)
-	}
-	p.LacksUsage = p.Stream && endpoint == "completions" && !p.asksForUsage
-	return p.Request
-}
-
-type requestParser struct {
-	Request
-	textBytes, tokens int64 // of the prompt: its text, and all else
-	longest, answers  int64
-	asksForUsage      bool
-}
-
-// visit takes the next value of a request's body from the scanner. It notes the settings, such as model, stream and
-// max_tokens. It adds the text of the prompt to p.textBytes, and files and token numbers to p.tokens. It does not keep v.
-func (p *requestParser) visit(v *value) {
-	switch name, top := v.name(0), len(v.path) == 1; {
-	case v.kind == object:
-	case top && name == "model":
-		p.Model = string(v.text)
-	case top && name == "stream":
-		p.Stream = string(v.text) == "true"
-	case top && name == "n":
-		n, _ := v.count()
-		p.answers = max(n, 1)
-	case top && (name == "max_completion_tokens" || name == "max_tokens" || name == "max_output_tokens"):
-		n, _ := v.count()
-		p.longest = max(p.longest, n)
-	case len(v.path) == 2 && v.name(1) == "stream_options" && name == "include_usage":
-		p.asksForUsage = string(v.text) == "true"
-	case v.kind == literal:
-		if top && (name == "prompt" || name == "input") { // a list of token numbers
-			p.tokens++
+	var p requestParser
+	isObject := bytes.HasPrefix(bytes.TrimLeft(body, "\ufeff"+whitespace), []byte("{")) && bytes.IndexByte(body, 0) < 0
+	if isObject {
+		s := scanner{visit: p.visit}
+		s.write(body)
+		if len(body) < MaxRequest { // a string that goes on beyond that is too long for a text
+			s.endValue()
 		}
-	case isFile(v):
-		p.tokens += fileTokens
-	case !slices.Contains([]string{"role", "type", "detail", "media_type", "signature", "encrypted_content"}, name):
-		p.textBytes += v.size
+	}
+	r := p.request(strings.TrimRight(urlPath, "/"))
+	if !isObject {
+		r.Prompt = fileTokens
+	}
+	return r
+}
+
+// ParsePartialRequest is like ParseRequest for a body of which only the beginning could be read.
+// The rest may hide any amount of text.
+func ParsePartialRequest(urlPath string, beginning []byte) Request {
+	r := ParseRequest(urlPath, beginning)
+	r.Prompt = max(r.KnownPrompt, unreadPrompt)
+	return r
+}
+
+// A requestParser collects the settings of a request, and the size of its prompt.
+type requestParser struct {
+	prompt promptSize
+	model  string
+
+	longest, n, bestOf int64
+	listed             int64 // elements in the list "prompt" that are prompts themselves
+	listHasTokens      bool  // that list has token ids, so it is a single prompt
+	hasInput           bool
+
+	stream, asksForUsage, deferred bool
+}
+
+func (p *requestParser) visit(t *token) {
+	if len(t.path) == 0 {
+		return
+	}
+	field := t.path[0]
+	switch {
+	case t.depth == 1 && t.kind == memberName:
+		p.hasInput = p.hasInput || field == "input"
+		p.asksForUsage = p.asksForUsage && field != "stream_options" // of two such members the last counts
+	case isPromptField(field):
+		p.prompt.add(t)
+		if field == "prompt" && t.depth == 2 && len(t.path) == 1 && t.kind != objectEnd {
+			p.listed++
+			p.listHasTokens = p.listHasTokens || t.isNumber()
+		}
+	case t.kind != text && t.kind != literal:
+	case t.depth == 1:
+		p.setting(field, t)
+	case t.depth == 2 && field == "stream_options" && t.name(0) == "include_usage":
+		p.asksForUsage = t.isTrue()
 	}
 }
 
-// isFile reports whether the string v is the content or the address of an image or another file.
-func isFile(v *value) bool {
-	switch v.name(0) {
-	case "image_url", "images", "file_data", "file_id", "file_url":
-		return true
-	case "url", "data":
-		return slices.Contains([]string{"image_url", "audio_url", "video_url", "input_audio", "source"}, v.name(1))
+func (p *requestParser) setting(field string, t *token) {
+	switch field {
+	case "model":
+		if t.kind == text {
+			p.model = string(t.text)
+		}
+	case "stream":
+		p.stream = t.isTrue()
+	case "background", "deferred":
+		p.deferred = p.deferred || t.isTrue()
+	case "n", "n_cmpl":
+		p.n = max(p.n, t.integer())
+	case "best_of":
+		p.bestOf = max(p.bestOf, t.integer())
+	case "max_tokens", "max_completion_tokens", "max_output_tokens", "max_new_tokens", "n_predict":
+		length := t.integer()
+		if length < 0 { // no limit; llama.cpp prefers its n_predict to a max_tokens next to it
+			length = defaultAnswer
+		}
+		p.longest = max(p.longest, length)
 	}
-	return false
+}
+
+func (p *requestParser) request(urlPath string) Request {
+	endpoint := path.Base(urlPath)
+	r := Request{
+		Prompt: p.prompt.tokens(), KnownPrompt: p.prompt.tokens(),
+		AnswerLength: uint32(cmp.Or(p.longest, defaultAnswer)), PerPrompt: uint32(max(p.n, 1)),
+		Model: p.model, Stream: p.stream,
+		LacksUsage: p.stream && endpoint == "completions" && !p.asksForUsage,
+		Deferred:   p.deferred || strings.HasSuffix(urlPath, "/v1/batches") || strings.HasSuffix(urlPath, "/messages/batches"),
+	}
+	if p.generates(endpoint) {
+		prompts := max(p.listed, 1)
+		if p.listHasTokens {
+			prompts = 1
+		}
+		r.Answers = bounded(prompts * max(p.n, p.bestOf, 1))
+	}
+	return r
+}
+
+// generates reports whether the response has generated tokens. Libraries may not know the path,
+// and then recognize a request for embeddings by its model.
+func (p *requestParser) generates(endpoint string) bool {
+	switch endpoint {
+	case "embeddings", "moderations", "rerank", "count_tokens", "input_tokens":
+		return false
+	case "completions", "responses", "messages":
+		return true
+	}
+	return !p.hasInput || p.longest > 0 || !strings.Contains(strings.ToLower(p.model), "embed")
 }
 
 func tokensOf(textBytes int64) int64 { return (textBytes + bytesPerToken - 1) / bytesPerToken }

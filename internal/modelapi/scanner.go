@@ -1,64 +1,97 @@
 package modelapi
 
 import (
+	"math"
+	"regexp"
 	"strconv"
+	"strings"
+	"unicode/utf16"
 	"unicode/utf8"
 )
 
-// Bounds of what a scanner keeps.
+// Limits on what a scanner keeps.
 const (
-	maxDepth = 64 // objects and arrays within each other; the names of deeper members are taken for values
+	maxDepth = 64 // of nested objects and arrays; the names of deeper members are taken for values
 	maxText  = 64 // bytes of a name or value
 )
 
-// The kinds of values.
+// The kinds of tokens.
 const (
-	object  = '{'
-	text    = '"'
-	literal = '0' // a number, true, false or null
+	objectStart = '{'
+	objectEnd   = '}'
+	arrayStart  = '['
+	memberName  = ':'
+	text        = '"'
+	literal     = '0' // a number, true, false or null
 )
 
-// A value is a string or literal of a JSON text, or the beginning of an object.
-type value struct {
-	path []string // the names of the members around it; arrays add nothing
-	kind byte
-	text []byte // its first maxText bytes
-	size int64  // of a string without its escapes, in bytes
+// A token is a piece of a JSON text.
+type token struct {
+	path  []string // the names of the members around it, with its own if it is a memberName
+	depth int      // how many objects and arrays are around it
+	kind  byte
+	text  []byte // its first maxText bytes, without quotes and escapes
+	size  int64  // how long text would be if it were complete
 }
 
-// name returns the name of the member that has v, for up = 0, or of one around that; "" if there is none.
-func (v *value) name(up int) string {
-	if up >= len(v.path) {
+// name returns the name of the member that t belongs to if up is 0, of the member around that if up
+// is 1, and so on. It returns "" if there is none.
+func (t *token) name(up int) string {
+	if up >= len(t.path) {
 		return ""
 	}
-	return v.path[len(v.path)-1-up]
+	return t.path[len(t.path)-1-up]
 }
 
-// count returns v as a number from 0 to MaxTokens, and false if it is no number or negative.
-func (v *value) count() (int64, bool) {
-	n, err := strconv.ParseFloat(string(v.text), 64)
-	if err != nil || !(n >= 0) {
-		return 0, false
+func (t *token) isNumber() bool {
+	return t.kind == literal && (t.text[0] == '-' || '0' <= t.text[0] && t.text[0] <= '9')
+}
+
+var decimal = regexp.MustCompile(`^-?[0-9]+(\.[0-9]+)?$`)
+
+// integer returns t as a whole number from -1 to MaxTokens, or 0 if it is not a number. Servers
+// that are written in Python accept a number in a string, too.
+func (t *token) integer() int64 {
+	if !t.isNumber() && (t.kind != text || !decimal.Match(t.text)) {
+		return 0
 	}
-	return int64(min(n, MaxTokens)), true
+	if t.size > maxText {
+		return MaxTokens // the digits that decide its size were not kept
+	}
+	n, _ := strconv.ParseFloat(string(t.text), 64) // infinite if it is out of range, and 0 if it is invalid
+	if math.IsNaN(n) {
+		return 0
+	}
+	return int64(min(max(n, -1), MaxTokens))
 }
 
-// A scanner finds the values of a JSON text that arrives byte by byte. With encoding/json each string, such as an image
-// or a long answer, would have to be in memory. It does not check the syntax.
-type scanner struct {
-	visit func(*value) // must not keep the value
+// isTrue reports whether t is true, or something that lenient servers take for true.
+func (t *token) isTrue() bool {
+	if t.isNumber() {
+		return t.integer() == 1
+	}
+	switch strings.ToLower(string(t.text)) {
+	case "true", "t", "yes", "y", "on", "1":
+		return true
+	}
+	return false
+}
 
-	value          // the one under way; its kind is 0 between values
-	depth   int    // open objects and arrays
-	objects uint64 // bit i: what was opened at depth i is an object
+// A scanner finds the tokens of a JSON text that arrives in pieces. encoding/json would hold each
+// string in memory, such as an image or a long answer. The scanner doesn't check the syntax.
+type scanner struct {
+	visit func(*token) // must not keep the token
+
+	token          // the one being read; its kind is 0 between tokens
+	objects uint64 // bit i is set if what was opened at depth i is an object
 	isName  bool   // the next string is a member's name
-	escape  []byte // the escape under way, with its backslash
-	closed  bool   // the outermost value has ended
+	escape  []byte // the escape sequence being read, with its backslash
+	closed  bool   // the outermost object or array has ended
 }
 
 // reset prepares s for another text.
 func (s *scanner) reset() {
-	*s = scanner{visit: s.visit, value: value{path: s.path[:0], text: s.text[:0]}, escape: s.escape[:0]}
+	*s = scanner{visit: s.visit, token: token{path: s.path[:0], text: s.text[:0]}, escape: s.escape[:0]}
 }
 
 func (s *scanner) write(b []byte) {
@@ -67,8 +100,7 @@ func (s *scanner) write(b []byte) {
 	}
 }
 
-// next takes c, the next byte of the JSON text. It calls s.visit if c ends a string or literal other than a member's name, or
-// begins an object. After the last byte call endValue, for a value that is still under way.
+// next scans the next byte.
 func (s *scanner) next(c byte) {
 	switch {
 	case s.kind != text:
@@ -82,9 +114,6 @@ func (s *scanner) next(c byte) {
 	}
 }
 
-// outsideString takes the next byte c while no string is under way. White space and punctuation end a literal, and brackets
-// update the depth and the path. Any other byte is part of a literal. It calls s.visit for a literal that ends and for an
-// object that begins.
 func (s *scanner) outsideString(c byte) {
 	switch c {
 	case ' ', '\t', '\r', '\n', ':':
@@ -97,67 +126,94 @@ func (s *scanner) outsideString(c byte) {
 		s.isName = s.inObject()
 	case '{', '[':
 		s.endValue()
-		if s.isName = c == '{' && s.depth < maxDepth; s.isName {
-			s.kind = object
-			s.visit(&s.value)
-			s.kind = 0
-			s.objects |= 1 << s.depth
-			s.path = append(s.path, "")
-		}
-		s.depth++
+		s.open(c)
 	case '}', ']':
 		s.endValue()
-		if s.inObject() {
-			s.objects &^= 1 << (s.depth - 1)
-			s.path = s.path[:len(s.path)-1]
-		}
-		s.depth = max(s.depth-1, 0)
-		s.isName, s.closed = false, s.depth == 0
+		s.close()
 	default:
 		s.kind = literal
 		s.add(c)
 	}
 }
 
+// open begins an object or an array.
+func (s *scanner) open(kind byte) {
+	s.isName = kind == objectStart && s.depth < maxDepth
+	if s.depth < maxDepth {
+		s.emit(kind)
+	}
+	if s.isName {
+		s.objects |= 1 << s.depth
+		s.path = append(s.path, "")
+	}
+	s.depth++
+	s.closed = false
+}
+
+// close ends the innermost object or array.
+func (s *scanner) close() {
+	wasObject := s.inObject()
+	s.depth = max(s.depth-1, 0)
+	s.isName, s.closed = false, s.depth == 0
+	if wasObject {
+		s.objects &^= 1 << s.depth
+		s.path = s.path[:len(s.path)-1]
+		s.emit(objectEnd)
+	}
+}
+
 func (s *scanner) inObject() bool { return s.depth > 0 && s.objects>>(s.depth-1)&1 == 1 }
 
 func (s *scanner) add(c byte) {
-	if s.size++; len(s.text) < maxText {
+	s.size++
+	if len(s.text) < maxText {
 		s.text = append(s.text, c)
 	}
 }
 
-// unescape takes c, the next byte of an escape in a string, beginning with the backslash. When the escape is complete, it adds
-// it to the value and empties s.escape. Only the length is right: \n adds the letter n, and a \u beyond ASCII adds to s.size
-// alone.
+// unescape scans the next byte of an escape sequence, beginning with its backslash.
 func (s *scanner) unescape(c byte) {
 	s.escape = append(s.escape, c)
 	switch {
 	case len(s.escape) == 2 && c != 'u':
+		if i := strings.IndexByte("bfnrt", c); i >= 0 {
+			c = "\b\f\n\r\t"[i]
+		}
 		s.add(c)
 	case len(s.escape) == len(`\u0000`):
 		code, _ := strconv.ParseUint(string(s.escape[2:]), 16, 16)
-		if code < utf8.RuneSelf {
-			s.add(byte(code))
-		} else {
-			s.size += int64(max(utf8.RuneLen(rune(code)), 2)) // half a surrogate pair has no length of its own
-		}
+		s.addRune(rune(code))
 	default:
 		return
 	}
 	s.escape = s.escape[:0]
 }
 
-// endValue ends the string or literal under way, if there is one. A member's name becomes the last element of s.path; any
-// other value goes to s.visit.
+func (s *scanner) addRune(r rune) {
+	if utf16.IsSurrogate(r) {
+		r = '¿' // each half of a pair stands for two of the character's four bytes
+	}
+	var buffer [utf8.UTFMax]byte
+	for _, c := range utf8.AppendRune(buffer[:0], r) {
+		s.add(c)
+	}
+}
+
+// endValue ends the string or literal that is being read, if there is one.
 func (s *scanner) endValue() {
 	switch {
 	case s.kind == 0:
-		return
 	case s.isName:
+		s.isName = false
 		s.path[len(s.path)-1] = string(s.text)
+		s.emit(memberName)
 	default:
-		s.visit(&s.value)
+		s.emit(s.kind)
 	}
-	s.kind, s.text, s.size, s.isName = 0, s.text[:0], 0, false
+}
+
+func (s *scanner) emit(kind byte) {
+	s.kind = kind
+	s.visit(&s.token)
+	s.kind, s.text, s.size = 0, s.text[:0], 0
 }

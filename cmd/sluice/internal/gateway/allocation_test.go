@@ -82,7 +82,7 @@ func withLargeWindow(coding, text string) string {
 }
 
 func TestCompressedPromptsCostInProportionToTheirSize(t *testing.T) {
-	bomb := `{"stream":true,"prompt":"` + strings.Repeat("a", 6<<20) + `"}`
+	bomb := `{"stream":true,"padding":"` + strings.Repeat("a", 6<<20) + `"}`
 	const estimated, unread = 12, 502 // tokens: an unread prompt counts half the limit
 	for name, test := range map[string]struct {
 		coding, body string

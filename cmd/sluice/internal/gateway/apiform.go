@@ -5,10 +5,10 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"net/http"
-	"strconv"
 	"time"
 
 	"github.com/overten/sluice/client"
+	"github.com/overten/sluice/internal/admit"
 	"github.com/overten/sluice/internal/modelapi"
 	"github.com/overten/sluice/limiter"
 	"github.com/overten/sluice/limiter/contract"
@@ -64,63 +64,22 @@ func apiWait(h http.Header, code contract.Code, wait time.Duration) time.Duratio
 	return wait
 }
 
-// A shortage is a window that denies a request.
-type shortage struct {
-	client.WindowState
-	unit      string
-	requested uint32
-}
-
-// explainLimit returns the message and the wait for a request that a window has denied. It sets x.deniedUnit for the error's
-// body. x.answer must not be nil.
-func (x *exchange) explainLimit() (string, time.Duration) {
-	s := x.longestShortage(x.answer)
-	x.deniedUnit = s.unit
-	if s.unit == x.route.Usage {
+// explainLimit returns the message and the wait for a request that the window s has denied. It sets
+// x.deniedUnit for the error's body.
+func (x *exchange) explainLimit(s admit.Shortage) (string, time.Duration) {
+	x.deniedUnit = s.Unit
+	if s.Unit == x.route.Usage {
 		x.deniedUnit = "tokens"
 	}
-	return fmt.Sprintf("Limit of %d %s%s: %d used, %d requested. Please try again in %v.",
-		s.Limit, s.unit, periodText(s.Per), s.Used, s.requested, (s.RetryAfter + time.Second - 1).Truncate(time.Second)), s.RetryAfter
-}
-
-// longestShortage returns the window, of requests or of a meter, that makes the request wait longest. a is the limiter's
-// denial, and must not be nil. If only the reservations of other requests fill a window, its wait is cut to a random 10 to 20
-// s, since most reserved units are given back. If a lists no window with a wait, the result is built from a.decision. Its
-// RetryAfter is always above 0.
-func (x *exchange) longestShortage(a *answer) shortage {
-	var longest shortage
-	soon := between(10*time.Second, 20*time.Second)
-	consider := func(unit string, requested, reserved uint32, windows []client.WindowState) {
-		for _, w := range windows {
-			if reserved > 0 && uint64(w.Used)+uint64(requested) <= uint64(w.Limit)+uint64(reserved) {
-				w.RetryAfter = min(w.RetryAfter, soon)
-			}
-			if w.RetryAfter > longest.RetryAfter {
-				longest = shortage{w, unit, requested}
-			}
-		}
-	}
-	for _, d := range a.each {
-		if x.cost > 0 {
-			consider(contract.Requests, x.cost, 0, d.Windows)
-		}
-		for name, units := range x.meters.All() {
-			consider(name, units, d.Meters[name].Reserved, d.Meters[name].Windows)
-		}
-	}
-	if longest.RetryAfter > 0 {
-		return longest
-	}
-	d := a.decision // of a call without meters, which has no windows
-	w := client.WindowState{Limit: d.Limit, Used: d.Limit - d.Remaining, RetryAfter: max(a.retryAfter, 1)}
-	for _, tier := range x.caller.tiers() {
+	for _, tier := range x.caller.tiers() { // a request without meters isn't told the period
 		for _, own := range tier.Windows() {
-			if own.Limit == d.Limit {
-				w.Per = cmp.Or(w.Per, own.Per)
+			if own.Limit == s.Limit {
+				s.Per = cmp.Or(s.Per, own.Per)
 			}
 		}
 	}
-	return shortage{w, contract.Requests, x.cost}
+	return fmt.Sprintf("Limit of %d %s%s: %d used, %d requested. Please try again in %v.",
+		s.Limit, s.Unit, periodText(s.Per), s.Used, s.Requested, (s.RetryAfter + time.Second - 1).Truncate(time.Second)), s.RetryAfter
 }
 
 // periodText returns what follows a limit in a message, such as " a minute"; "" for 0.
@@ -132,29 +91,22 @@ func periodText(per time.Duration) string {
 	return " in " + limiter.FormatPeriod(per)
 }
 
-// limitHeaders returns the headers that x.out.limits adds to the response: those about meters that the middleware has set, and
-// on a route with API the limits in that API's form. Call it after the middleware has set its headers in x.out, which it only
-// reads. The result is nil or empty if no node was asked or there is nothing to add.
-func (x *exchange) limitHeaders(now time.Time) http.Header {
+// limitHeaders returns the headers about limits that replace any of the upstream's: those about
+// meters, and on a route with API all limits in that API's format. d is the decision behind limits.
+func (x *exchange) limitHeaders(limits admit.Limits, d client.Decision, now time.Time) http.Header {
 	api := x.route.API
-	if x.answer == nil || api == "" && x.meters == (client.Meters{}) {
+	if api == "" && len(limits.Meters) == 0 {
 		return nil
 	}
-	shown, h, d := x.out.Header(), http.Header{}, x.answer.decision
-	for name := range x.meters.All() {
-		limit, remaining, reset := contract.MeterHeaders(name)
-		if shown[limit] == nil {
-			continue
-		}
-		h[limit], h[remaining], h[reset] = shown[limit], shown[remaining], shown[reset]
-		if api != "" && name == cmp.Or(x.route.Usage, "tokens") {
-			r := parseLimit(shown, limit, remaining, reset, now)
-			api.SetLimit(h, "tokens", r.Limit, r.Remaining, cmp.Or(d.Meters[name].Reset, r.Reset), now)
+	h := http.Header{}
+	for _, m := range limits.Meters {
+		m.SetMeter(h, m.Name, now)
+		if api != "" && m.Name == cmp.Or(x.route.Usage, "tokens") {
+			api.SetLimit(h, "tokens", m.Limit, m.Remaining, m.Reset, now)
 		}
 	}
 	if api != "" {
-		r := parseLimit(shown, contract.HeaderLimit, contract.HeaderRemaining, contract.HeaderReset, now)
-		r.Reset = cmp.Or(d.Reset, r.Reset)
+		r := limits.Requests
 		for _, w := range d.Windows { // the reset of a denial may be a meter's
 			if w.Limit == r.Limit && w.Remaining == r.Remaining {
 				r.Reset = w.Reset
@@ -163,16 +115,4 @@ func (x *exchange) limitHeaders(now time.Time) http.Header {
 		api.SetLimit(h, contract.Requests, r.Limit, r.Remaining, r.Reset, now)
 	}
 	return h
-}
-
-// parseLimit returns the numbers in the headers of h that have the names limit, remaining and reset; 0 for a missing one. The
-// header reset has a Unix time in seconds. Reset of the result is the time from now until then, rounded down to seconds, and
-// at least 0.
-func parseLimit(h http.Header, limit, remaining, reset string, now time.Time) contract.RateLimit {
-	number := func(name string) uint32 {
-		n, _ := strconv.ParseUint(h.Get(name), 10, 32) // the middleware has written it
-		return uint32(n)
-	}
-	left := time.Unix(int64(number(reset)), 0).Sub(now).Truncate(time.Second)
-	return contract.RateLimit{Limit: number(limit), Remaining: number(remaining), Reset: max(left, 0)}
 }

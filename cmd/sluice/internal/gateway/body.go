@@ -14,7 +14,7 @@ import (
 
 // An upload is the body of a request as the transport reads it, to send it to the upstream. It cancels the call of
 // the upstream if the body is larger than the tier allows, so that a client cannot evade max_body by chunks. What the
-// transport has not begun to read is left to the middleware.
+// transport has not begun to read is discarded by the exchange's writer.
 type upload struct {
 	io.ReadCloser
 	exchange *exchange
@@ -135,7 +135,7 @@ func (x *exchange) progress() {
 	if x.route.API != "" {
 		x.ceiling.restart(x.rules.SyncCeiling)
 	}
-	if c := x.model; c != nil && c.answer != nil && c.answer.Complete() && x.route.CostHeader == "" {
+	if c := x.model; c != nil && c.answer != nil && x.ticket.Lease() != nil && x.route.CostHeader == "" && c.answer.Complete() {
 		x.settle()
 	}
 }

@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/overten/sluice/client"
-	"github.com/overten/sluice/client/httplimit"
+	"github.com/overten/sluice/internal/admit"
 	"github.com/overten/sluice/limiter"
 	"github.com/overten/sluice/limiter/contract"
 	"github.com/overten/sluice/limiter/policy"
@@ -64,7 +64,7 @@ func (x *exchange) staticRefusal(route *Route) *contract.Error {
 	clear := unambiguous(r.URL) && plainMethod(r.Method) && x.rules.routes.alike(r)
 	switch {
 	case c.status == policy.Suspended:
-		e, _ := httplimit.Denial(client.KeySuspended, 0)
+		e, _ := admit.Denial(client.KeySuspended, 0)
 		return &e
 	case c.address && !(route.Public && clear):
 		return &contract.Error{Code: contract.InvalidAPIKey}

@@ -6,13 +6,12 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/overten/sluice/client/httplimit"
 	"github.com/overten/sluice/limiter"
 )
 
-// readCost removes the route's CostHeader from h, the upstream's header or trailer, and passes its last value to the
-// middleware as the request's real cost. If the value is no whole number from 0 to limiter.MaxCost, it logs a warning and
-// passes nothing. h may be nil or lack the header. For a route without CostHeader it does nothing. The cost is settled later, by
+// readCost removes the route's CostHeader from h, the upstream's header or trailer, and notes its last value in the
+// ticket as the request's real cost. If the value is no whole number from 0 to limiter.MaxCost, it logs a warning and
+// notes nothing. h may be nil or lack the header. For a route without CostHeader it does nothing. The cost is settled later, by
 // settle.
 func (x *exchange) readCost(h http.Header) {
 	name := http.CanonicalHeaderKey(x.route.CostHeader)
@@ -28,7 +27,7 @@ func (x *exchange) readCost(h http.Header) {
 			"request_id", x.id, "header", x.route.CostHeader, "value", x.redact(value[:min(len(value), 40)]))
 		return
 	}
-	httplimit.SetCost(x.request.Context(), uint32(units))
+	x.ticket.SetCost(uint32(units))
 }
 
 // tiersBelowCost returns the names of the tiers whose limit is below the cost of r, so that their requests can never pass. It

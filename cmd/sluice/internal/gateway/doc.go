@@ -1,13 +1,12 @@
 // Package gateway is a reverse proxy that enforces the API contract. It stands between the API's clients and an
 // upstream that checks neither limits nor keys.
 //
-// Package httplimit limits the requests: it asks the nodes, sets the headers, holds and settles leases, and answers before an
-// upload has ended. The gateway configures it, and has the rest. The way of a request:
+// exchange.serve has the steps of a request:
 //
-//	exchange.classify    caller, route, what it takes, and whether it must be refused
-//	httplimit            asks routeLimiter, which asks the nodes ── denied ──> exchange.deny
-//	exchange.serve       refuses, or forwards by httputil.ReverseProxy: rewrite, receive, fail
-//	exchange.end         settles, counts and logs
+//	classify   finds the caller and the route, reads a prompt, and sees whether it must be rejected
+//	admit      asks the nodes through package admit, which package httplimit uses too
+//	forward    calls the upstream with httputil.ReverseProxy: rewrite, receive, fail
+//	settle     reports what the request used, before the client gets the end of the response
 //
 // A request that the limiter allows costs one unit, also if the gateway or the upstream then refuses it. Every
 // response has the X-RateLimit headers and X-Request-Id, and every error has the contract's body. The gateway

@@ -21,8 +21,8 @@ const (
 )
 
 // decoded returns the text of a body with these values of Content-Encoding. It returns false if there are more than maxCodings,
-// if one is unknown, if the body is damaged, or if it has more than limit bytes after any step. Without a coding it returns body
-// itself, however long.
+// if one is unknown, if the body is damaged, or if it has more than limit bytes after any step. With false it returns as much
+// of the text as it has read. Without a coding it returns body itself, however long.
 //
 // The gateway must read a compressed error to judge it: unread it would either lose the API's message, or pass on a
 // stack trace.
@@ -31,12 +31,15 @@ func decoded(body []byte, encoding []string, limit int) ([]byte, bool) {
 	if len(codings) > maxCodings {
 		return nil, false
 	}
-	for _, coding := range slices.Backward(codings) {
+	for i, coding := range slices.Backward(codings) {
 		r, err := decompressor(coding, body, limit)
 		if err != nil {
 			return nil, false
 		}
 		body, err = io.ReadAll(io.LimitReader(r, int64(limit)+1))
+		if i == 0 && (err != nil || len(body) > limit) {
+			return body, false
+		}
 		if err != nil || len(body) > limit {
 			return nil, false
 		}

@@ -7,12 +7,13 @@ import (
 
 // The gateway's timeouts, for tests that assert them.
 const (
-	AnswerPatience    = answerPatience
-	FlushInterval     = flushInterval
-	PolicyGrace       = policyGrace
-	PromptSilence     = promptSilence
-	RefusalTimeout    = refusalTimeout
-	ReadHeaderTimeout = readHeaderTimeout
+	AnswerPatience      = answerPatience
+	FlushInterval       = flushInterval
+	PolicyGrace         = policyGrace
+	PromptSilence       = promptSilence
+	RefusalTimeout      = refusalTimeout
+	ReadHeaderTimeout   = readHeaderTimeout
+	StreamOptionsMemory = streamOptionsMemory
 )
 
 // DialUpstreamWith makes the gateway connect to its upstream with dial. Call it right after New.

@@ -1,7 +1,6 @@
 package gateway
 
 import (
-	"context"
 	"crypto/tls"
 	"errors"
 	"fmt"
@@ -12,20 +11,16 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/overten/sluice/client"
 	"github.com/overten/sluice/internal/address"
+	"github.com/overten/sluice/internal/admit"
+	"github.com/overten/sluice/internal/admit/reply"
 	"github.com/overten/sluice/internal/throttle"
 	"github.com/overten/sluice/server/metrics"
 )
 
 // A Limiter decides about requests and runs. *client.Client is one; it must have been made with [Config.ClientOptions],
 // because the Gateway adds no deadline of its own.
-type Limiter interface {
-	Check(context.Context, client.CheckRequest) (client.Decision, error)
-	Acquire(context.Context, client.AcquireRequest) (client.Grant, error)
-	CheckAll(context.Context, ...client.CheckRequest) (client.AllDecision, error)
-	AcquireAll(context.Context, ...client.AcquireRequest) (client.AllGrant, error)
-}
+type Limiter = admit.GroupLimiter
 
 // A Gateway is an http.Handler that limits requests and proxies them to its
 // upstream. Serve it with [Gateway.Serve].
@@ -55,9 +50,10 @@ type Gateway struct {
 
 	promptMemory, connectionMemory *budget
 
-	pending       pendingPrompts
-	withoutUsage  sync.Map     // has the names of the models for which the upstream refuses stream_options
-	modelsRefused atomic.Int64 // how often one was added
+	pending   pendingPrompts
+	shutdowns reply.Shutdowns
+
+	acceptsOptions, rejectsOptions recentSet // see callModel
 
 	// Each request read-locks serving until its lease is settled. Serve locks it to wait for all requests.
 	serving sync.RWMutex
@@ -147,7 +143,6 @@ func (g *Gateway) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 func (g *Gateway) handle(w http.ResponseWriter, r *http.Request, claim *requestClaim) {
 	x := g.newExchange(w, r)
 	x.claim = claim
-	defer x.end()
-	x.classify()
-	x.rules.middleware.ServeHTTP(x.out, x.request)
+	x.serve()
+	x.writer.Finish()
 }

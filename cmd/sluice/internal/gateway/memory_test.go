@@ -114,7 +114,7 @@ func TestAStalledPromptIsDropped(t *testing.T) {
 		start := time.Now()
 		r.wantPromptMemory(t, 501)
 		wantStatus(t, conn, http.StatusBadRequest)
-		wantElapsed(t, start, gateway.PromptSilence+10*time.Millisecond) // the middleware waits for the rest
+		wantElapsed(t, start, gateway.PromptSilence+10*time.Millisecond) // the gateway waits for the rest
 		r.wantPromptMemory(t, 0)
 	})
 }

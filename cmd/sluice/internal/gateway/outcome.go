@@ -23,7 +23,7 @@ func (x *exchange) outcome(aborted bool) metrics.Outcome {
 		return metrics.UpstreamError
 	case x.upstreamStatus == 0:
 		return metrics.RefusedByCode
-	case x.answer != nil && !x.answer.decision.Decided():
+	case x.undecided:
 		return metrics.Undecided
 	}
 	return metrics.Passed

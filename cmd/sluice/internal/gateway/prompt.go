@@ -28,9 +28,6 @@ const largePrompt = 256 << 10
 // stays far below that, while a few hundred bytes can be made to decode to 32 MiB.
 const minDecoded, maxExpansion = 64 << 10, 100
 
-// partialPrompt is the estimate of a prompt that the gateway cannot read to its end, which may hide any text.
-const partialPrompt = modelapi.MaxRequest / 4
-
 var (
 	errTooManyPrompts = errors.New("too many prompts are being read")
 	errDeniedEarly    = errors.New("the key is denied, whatever its prompt")
@@ -100,7 +97,7 @@ func (u *promptUpload) grow(n int) error {
 	return nil
 }
 
-// readPrompt buffers the request's body in x.prompt, and sets x.model with the tokens to reserve.
+// readPrompt buffers the request's body in x.prompt, and sets x.model with its estimate.
 // It blocks for the sync ceiling at most. If the request must be rejected, x.model stays nil and
 // readPrompt returns the error for the client. The route must have Usage, and the caller a tier.
 func (x *exchange) readPrompt() *contract.Error {
@@ -112,7 +109,7 @@ func (x *exchange) readPrompt() *contract.Error {
 			// net/http takes an interrupted read for a client that has gone, but this one gets an error.
 			x.request = x.request.WithContext(context.WithoutCancel(x.request.Context()))
 		}
-		if !errors.Is(err, errDeniedEarly) { // the middleware discards the rest after a denial
+		if !errors.Is(err, errDeniedEarly) { // after a denial the rest is discarded
 			httpbody.Abandon(x.out, x.request)
 		}
 		return uploadRefusal(err)
@@ -120,11 +117,9 @@ func (x *exchange) readPrompt() *contract.Error {
 	if c.buffered {
 		x.request.Body = http.NoBody
 	}
-	c.reserved = c.Estimate()
-	for _, tier := range x.caller.tiers() {
-		if meter := tier.Meter(x.route.Usage); meter != nil {
-			c.capAt(meter.Limit())
-		}
+	if c.Deferred {
+		x.prompt.close()
+		return &contract.Error{Code: contract.InvalidRequest, Message: modelapi.DeferredMessage}
 	}
 	x.model = c
 	return nil
@@ -162,9 +157,10 @@ func (x *exchange) parsePrompt() (*modelCall, error) {
 		defer x.prompt.claim.resize(int64(c.size))
 		body, whole = decoded(body, coding, limit)
 	}
-	c.Request = modelapi.ParseRequest(r.URL.Path, body)
-	if c.partial = !c.buffered || !whole; c.partial {
-		c.Prompt = partialPrompt
+	if c.buffered && whole {
+		c.Request = modelapi.ParseRequest(r.URL.Path, body)
+	} else {
+		c.Request = modelapi.ParsePartialRequest(r.URL.Path, body)
 	}
 	return c, nil
 }

@@ -13,7 +13,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/overten/sluice/internal/modelapi"
 	"github.com/overten/sluice/limiter"
 	"github.com/overten/sluice/limiter/contract"
 )
@@ -29,7 +28,7 @@ var (
 const flushInterval = 100 * time.Millisecond
 
 // forward sends the request to the upstream and the response to the client. It returns when the response is complete, or when
-// an error was sent in its place. Call it once, after enter, with x.end deferred: it starts the ceiling, and panics with
+// an error was sent in its place. It starts the ceiling, and panics with
 // http.ErrAbortHandler if the client has gone or the response breaks off.
 func (x *exchange) forward() {
 	g := x.gateway
@@ -93,7 +92,7 @@ func (x *exchange) rewrite(pr *httputil.ProxyRequest) {
 	if x.model != nil {
 		out.Set("Accept-Encoding", "identity")
 	}
-	if id := x.lease.ID(); id != "" {
+	if id := x.ticket.Lease().ID(); id != "" {
 		out.Set(LeaseHeader, id)
 	}
 	out.Set(contract.HeaderRequestID, x.id)
@@ -125,8 +124,8 @@ func (x *exchange) receive(res *http.Response) error {
 			return err
 		}
 	}
-	if c := x.model; c != nil && res.StatusCode < 300 {
-		c.answer = modelapi.ReadAnswer(res, c.Request, c.addedUsage)
+	if x.model != nil && res.StatusCode < 300 {
+		x.watchAnswer(res)
 	}
 	x.status = res.StatusCode
 	res.Body = &download{ReadCloser: res.Body, exchange: x, response: res}

@@ -13,7 +13,7 @@ import (
 	"github.com/overten/sluice/server/secure"
 )
 
-// A response writes to the client what the middleware passes on. It adds the headers of CORS and of a model's API, and removes
+// A response writes to the client. It adds the headers of CORS and of a model's API, and removes
 // from informational responses what is not for clients.
 type response struct {
 	http.ResponseWriter
@@ -35,7 +35,7 @@ type response struct {
 func (w *response) Unwrap() http.ResponseWriter { return w.ResponseWriter }
 
 // WriteHeader begins the response, or sends an informational one (1xx) before it. If the upload was not read to its
-// end, the connection is closed after the response. The middleware calls it before any Write or Flush.
+// end, the connection is closed after the response. The exchange's writer calls it before any Write or Flush.
 func (w *response) WriteHeader(status int) {
 	switch {
 	case status < 200 && w.http10:

@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"time"
 
+	"github.com/overten/sluice/internal/admit"
 	"github.com/overten/sluice/limiter"
 )
 
@@ -17,7 +18,7 @@ type rules struct {
 	addresses  *addressCounter   // counts addresses if the node cannot
 	preflights *addressCounter   // counts preflights, of which each request of a page may need one; nil: they are like other requests
 	limits     map[string]uint32 // see shownLimits
-	middleware http.Handler      // see newMiddleware
+	known      *admit.LastKnown  // the last numbers of each key, for responses without a decision
 	settled    time.Time         // when all nodes should have read the same policy
 }
 
@@ -35,10 +36,9 @@ func (g *Gateway) newRules(cfg Config, old *rules) (*rules, error) {
 	if r.addresses, err = old.addresses.withTier(tier); err != nil {
 		return nil, err
 	}
-	if r.limits, r.middleware = shownLimits(cfg.Policy, tier), old.middleware; !maps.Equal(r.limits, old.limits) {
-		if r.middleware, err = g.newMiddleware(r.limits); err != nil {
-			return nil, err
-		}
+	r.limits, r.known = shownLimits(cfg.Policy, tier), old.known
+	if !maps.Equal(r.limits, old.limits) {
+		r.known = admit.NewLastKnown(admit.LastKnownKeys)
 	}
 	if len(cfg.CORS.Origins) > 0 {
 		r.preflights, err = old.preflights.withTier(highestTier(cfg.Policy.Tiers()))

@@ -29,7 +29,7 @@ const (
 	maxHeaderBytes    = 64 << 10
 
 	// refusalTimeout is how long a client has to read the gateway's own error. It exceeds the 10 s
-	// for which the middleware discards an upload, because over HTTP/2 it ends the whole stream.
+	// for which an upload is discarded, because over HTTP/2 it ends the whole stream.
 	refusalTimeout = 15 * time.Second
 
 	// maxFrameSize is HTTP/2's default. net/http allocates a frame's length when it has read the

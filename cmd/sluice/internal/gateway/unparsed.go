@@ -134,7 +134,8 @@ func (g *Gateway) refuseUnread(w http.ResponseWriter, r *http.Request, e contrac
 	bare.Header = http.Header{}
 	x := g.newExchange(w, &bare)
 	x.route, x.static = &Route{Unlimited: true}, &e
-	x.rules.middleware.ServeHTTP(x.out, x.request)
+	x.serve()
+	x.writer.Finish()
 }
 
 var errHeadersTooLarge = contract.Error{Code: contract.InvalidRequest, Message: "The headers of the request are too large."}

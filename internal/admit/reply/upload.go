@@ -1,4 +1,4 @@
-package httplimit
+package reply
 
 import (
 	"errors"
@@ -38,7 +38,7 @@ type upload struct {
 	begun, ended atomic.Bool
 	bytes        atomic.Int64 // read so far
 
-	reading sync.Mutex // held during each Read: that of a proxy's transport may still be under way when finish begins to read
+	reading sync.Mutex // held during each Read: that of a proxy's transport may still be under way when Finish begins to read
 }
 
 // newUpload returns a wrapper of r.Body that notes how far it is read, or nil if r has no body. It does not change r: the caller
@@ -65,12 +65,12 @@ func (u *upload) Read(b []byte) (int, error) {
 // pending reports whether the end of the body was not read yet. For a nil upload it returns false.
 func (u *upload) pending() bool { return u != nil && !u.ended.Load() }
 
-// shutdowns has a channel for each server that serves requests, which is closed when the server shuts down.
-type shutdowns struct{ servers sync.Map } // *http.Server to chan struct{}
+// Shutdowns has a channel for each server that serves requests, which is closed when the server shuts down.
+type Shutdowns struct{ servers sync.Map } // *http.Server to chan struct{}
 
 // of returns a channel that is closed when Shutdown of r's server is called. It misses a Shutdown that began before the
 // first call for that server. It returns nil if r was not read by an http.Server.
-func (s *shutdowns) of(r *http.Request) <-chan struct{} {
+func (s *Shutdowns) of(r *http.Request) <-chan struct{} {
 	server, ok := r.Context().Value(http.ServerContextKey).(*http.Server)
 	if !ok {
 		return nil
@@ -92,7 +92,7 @@ type heldResponse struct {
 
 // release writes the status, headers and body that are held back to the server's writer, if there are any. It does not
 // flush, and ignores errors. What is written later is no longer held back.
-func (w *response) release() {
+func (w *Writer) release() {
 	held := w.held
 	if held == nil {
 		return
@@ -114,11 +114,11 @@ func replaceHeader(h, by http.Header) {
 	maps.Copy(h, by)
 }
 
-// finish sends the rest of the response when the handler has returned. If the request's body is still arriving and
-// the response was held back so far, finish then discards the body, and blocks until the body has ended or a bound is reached,
-// such as discardTime or discardBytes. So call finish last, when the run has given up its slot. If the response was longer than
+// Finish sends the rest of the response when the handler has returned. If the request's body is still arriving and
+// the response was held back so far, Finish then discards the body, and blocks until the body has ended or a bound is reached,
+// such as discardTime or discardBytes. So call Finish last, when the run has given up its slot. If the response was longer than
 // maxHeld or was flushed, net/http deals with the rest of the body.
-func (w *response) finish() {
+func (w *Writer) Finish() {
 	if w.upload.pending() && !w.hijacked {
 		w.begin()
 	}
@@ -163,7 +163,7 @@ func (w *response) finish() {
 // awaitDiscard blocks until discarded is closed. The caller must have started a goroutine that reads the request's body and
 // then closes discarded, and must have set a read deadline. awaitDiscard ends that reading shutdownDiscardTime after
 // shutdown is closed, and when a client of HTTP/2 has sent nothing for discardIdle. shutdown may be nil.
-func (w *response) awaitDiscard(discarded, shutdown <-chan struct{}) {
+func (w *Writer) awaitDiscard(discarded, shutdown <-chan struct{}) {
 	conn := http.NewResponseController(w.ResponseWriter)
 	var idle <-chan time.Time
 	if w.request.ProtoMajor != 1 {

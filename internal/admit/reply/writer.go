@@ -1,4 +1,6 @@
-package httplimit
+// Package reply has the http.ResponseWriter of a limited request. It keeps the contract's headers in
+// the response, and gets an early response to a client that is still uploading.
+package reply
 
 import (
 	"bufio"
@@ -21,11 +23,11 @@ const (
 // A field is a header, by its name in an http.Header, and its value.
 type field struct{ name, value string }
 
-// A response is the http.ResponseWriter of a request's handler. It makes sure that the final response has each header
+// A Writer is the http.ResponseWriter of a request's handler. It makes sure that the final response has each header
 // of the contract once: a handler may remove them, as httputil.ReverseProxy does after an informational response, or
 // add those of its upstream. It also holds back a short response while the request's body is still arriving, see
-// finish.
-type response struct {
+// Finish.
+type Writer struct {
 	http.ResponseWriter
 	required []field // the contract's headers with their values
 	implicit int     // status of a response that begins without one
@@ -35,20 +37,35 @@ type response struct {
 
 	upload    *upload       // nil: the request has no body to wait for
 	held      *heldResponse // nil: nothing is held back
-	shutdowns *shutdowns
+	shutdowns *Shutdowns
 
 	request *http.Request
-	write   func(http.ResponseWriter, *http.Request, contract.Error) // Config.Refuse
 }
 
-// keepHeaders remembers the present values of the three rate-limit headers, of the request id, and of the headers named in
-// ofMeters: restoreHeaders brings them back. ofMeters is what showMeters returned, or nil. Headers that are not set are
+// NewWriter returns the writer for the response to r. It wraps r.Body, to see how far that is read.
+// Call Finish when the response is written.
+func NewWriter(w http.ResponseWriter, r *http.Request, shutdowns *Shutdowns) *Writer {
+	writer := &Writer{ResponseWriter: w, implicit: http.StatusOK, upload: newUpload(r), shutdowns: shutdowns, request: r}
+	if writer.upload != nil {
+		r.Body = writer.upload
+	}
+	return writer
+}
+
+// Status returns the status of the final response, or 0 if that has not begun.
+func (w *Writer) Status() int { return w.status }
+
+// SetImplicitStatus sets the status for a response that begins without one, in place of 200.
+func (w *Writer) SetImplicitStatus(status int) { w.implicit = status }
+
+// KeepHeaders remembers the present values of the three rate-limit headers, of the request id, and of the headers named in
+// meterHeaders: RestoreHeaders brings them back. meterHeaders is what admit.Limits.Set returned, or nil. Headers that are not set are
 // skipped, and those of earlier calls stay remembered. An outer middleware remembers them too, or it would bring back its
 // own.
-func (w *response) keepHeaders(ofMeters []string) {
+func (w *Writer) KeepHeaders(meterHeaders []string) {
 	h, contractFields := w.Header(), [...]string{limitField, remainingField, resetField, contract.HeaderRequestID}
-	w.required = slices.Grow(w.required, len(contractFields)+len(ofMeters))
-	for _, names := range [...][]string{contractFields[:], ofMeters} {
+	w.required = slices.Grow(w.required, len(contractFields)+len(meterHeaders))
+	for _, names := range [...][]string{contractFields[:], meterHeaders} {
 		for _, name := range names {
 			if values := h[name]; len(values) > 0 {
 				w.required = slices.DeleteFunc(w.required, func(f field) bool { return f.name == name })
@@ -56,15 +73,15 @@ func (w *response) keepHeaders(ofMeters []string) {
 			}
 		}
 	}
-	if outer, ok := find[interface{ keepHeaders([]string) }](w.ResponseWriter); ok {
-		outer.keepHeaders(ofMeters)
+	if outer, ok := find[interface{ KeepHeaders([]string) }](w.ResponseWriter); ok {
+		outer.KeepHeaders(meterHeaders)
 	}
 }
 
-// restoreHeaders sets the contract's headers that are missing or there more than once. It does nothing once the final
+// RestoreHeaders sets the contract's headers that are missing or there more than once. It does nothing once the final
 // response has begun. A single value that the handler has set stays, unless an informational response was sent: then a
 // proxy has replaced all headers by those of its upstream.
-func (w *response) restoreHeaders() {
+func (w *Writer) RestoreHeaders() {
 	if w.status != 0 {
 		return
 	}
@@ -77,18 +94,18 @@ func (w *response) restoreHeaders() {
 }
 
 // Unwrap returns the server's writer, for http.ResponseController.
-func (w *response) Unwrap() http.ResponseWriter { return w.ResponseWriter }
+func (w *Writer) Unwrap() http.ResponseWriter { return w.ResponseWriter }
 
 // WriteHeader sends an informational status (1xx, except 101) at once. The first other status begins the final response,
 // with the contract's headers restored. If the request's body is not read to its end, that response is held back until a
-// flush, more than maxHeld bytes, or finish; 101 never is. A further final status sends what is held back, and goes on to
+// flush, more than maxHeld bytes, or Finish; 101 never is. A further final status sends what is held back, and goes on to
 // the server's writer.
-func (w *response) WriteHeader(status int) {
+func (w *Writer) WriteHeader(status int) {
 	switch {
 	case status < 200 && status != http.StatusSwitchingProtocols:
 		w.informed = true
 	case w.status == 0:
-		w.restoreHeaders()
+		w.RestoreHeaders()
 		w.status = status
 		if status >= 200 && w.upload.pending() {
 			w.held = &heldResponse{status: status, header: w.Header().Clone()}
@@ -102,7 +119,7 @@ func (w *response) WriteHeader(status int) {
 
 // Write adds b to the response's body, after the implicit status if there is none yet. A response that is held back is sent as
 // soon as it is longer than maxHeld.
-func (w *response) Write(b []byte) (int, error) {
+func (w *Writer) Write(b []byte) (int, error) {
 	w.begin()
 	if w.held != nil && len(w.held.body)+len(b) <= maxHeld {
 		w.held.body = append(w.held.body, b...)
@@ -114,7 +131,7 @@ func (w *response) Write(b []byte) (int, error) {
 
 // ReadFrom adds all of r to the response's body, as Write does, and returns the number of bytes. io.Copy calls it, so that the
 // server can copy a file without reading it into memory.
-func (w *response) ReadFrom(r io.Reader) (int64, error) {
+func (w *Writer) ReadFrom(r io.Reader) (int64, error) {
 	w.begin()
 	if w.held != nil {
 		return io.Copy(struct{ io.Writer }{w}, r)
@@ -123,7 +140,7 @@ func (w *response) ReadFrom(r io.Reader) (int64, error) {
 }
 
 // FlushError sends what was written so far, also what is held back. http.ResponseController calls it.
-func (w *response) FlushError() error {
+func (w *Writer) FlushError() error {
 	w.begin()
 	w.release()
 	return http.NewResponseController(w.ResponseWriter).Flush()
@@ -131,24 +148,24 @@ func (w *response) FlushError() error {
 
 // CloseNotify returns a channel that gets an element when the client has gone or the request is over. Only handlers
 // that do not know the context of a request need it.
-func (w *response) CloseNotify() <-chan bool {
+func (w *Writer) CloseNotify() <-chan bool {
 	gone := make(chan bool, 1)
 	context.AfterFunc(w.request.Context(), func() { gone <- true })
 	return gone
 }
 
 // begin writes the implicit status if there is none yet.
-func (w *response) begin() {
+func (w *Writer) begin() {
 	if w.status == 0 {
 		w.WriteHeader(w.implicit)
 	}
 }
 
 // Interfaces that a handler may look for by a type assertion, as libraries for WebSockets do. They are types of their
-// own, so that forHandler can offer just those that the server's writer has.
+// own, so that ForHandler can offer just those that the server's writer has.
 type (
-	flusher  struct{ w *response }
-	hijacker struct{ w *response }
+	flusher  struct{ w *Writer }
+	hijacker struct{ w *Writer }
 )
 
 func (f flusher) Flush() { _ = f.w.FlushError() }
@@ -156,16 +173,16 @@ func (f flusher) Flush() { _ = f.w.FlushError() }
 // Hijack gives the connection to the handler, after what was held back has been sent. It restores the contract's headers, with
 // which httputil.ReverseProxy then answers an upgrade.
 func (h hijacker) Hijack() (net.Conn, *bufio.ReadWriter, error) {
-	h.w.restoreHeaders()
+	h.w.RestoreHeaders()
 	h.w.release()
 	conn, buffered, err := http.NewResponseController(h.w.ResponseWriter).Hijack()
 	h.w.hijacked = h.w.hijacked || err == nil
 	return conn, buffered, err
 }
 
-// forHandler returns w with those of the interfaces http.Flusher, http.Hijacker and http.Pusher that the server's
+// ForHandler returns w with those of the interfaces http.Flusher, http.Hijacker and http.Pusher that the server's
 // writer has, and no others.
-func (w *response) forHandler() http.ResponseWriter {
+func (w *Writer) ForHandler() http.ResponseWriter {
 	_, flushes := find[http.Flusher](w.ResponseWriter)
 	_, hijacks := find[http.Hijacker](w.ResponseWriter)
 	pusher, pushes := find[http.Pusher](w.ResponseWriter)
@@ -173,42 +190,42 @@ func (w *response) forHandler() http.ResponseWriter {
 	switch {
 	case flushes && hijacks && pushes:
 		return struct {
-			*response
+			*Writer
 			http.Flusher
 			http.Hijacker
 			http.Pusher
 		}{w, f, h, pusher}
 	case flushes && hijacks:
 		return struct {
-			*response
+			*Writer
 			http.Flusher
 			http.Hijacker
 		}{w, f, h}
 	case flushes && pushes:
 		return struct {
-			*response
+			*Writer
 			http.Flusher
 			http.Pusher
 		}{w, f, pusher}
 	case hijacks && pushes:
 		return struct {
-			*response
+			*Writer
 			http.Hijacker
 			http.Pusher
 		}{w, h, pusher}
 	case flushes:
 		return struct {
-			*response
+			*Writer
 			http.Flusher
 		}{w, f}
 	case hijacks:
 		return struct {
-			*response
+			*Writer
 			http.Hijacker
 		}{w, h}
 	case pushes:
 		return struct {
-			*response
+			*Writer
 			http.Pusher
 		}{w, pusher}
 	}

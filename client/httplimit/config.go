@@ -1,0 +1,115 @@
+package httplimit
+
+import (
+	"errors"
+	"log/slog"
+	"maps"
+	"net/http"
+	"time"
+
+	"github.com/overten/sluice/client"
+	"github.com/overten/sluice/limiter/contract"
+)
+
+// Config says how a handler is limited. Only Key is required.
+type Config struct {
+	// Key returns the key whose limits apply to a request, and its tier: "" for the limiter's default, or limits as text,
+	// such as client.PerMinute(60).String(). [Bearer] returns a function that suits most APIs.
+	//
+	// If the request has no key, return contract.Error{Code: contract.InvalidAPIKey}. The client gets any contract.Error
+	// that Key returns, so return contract.Error{Code: contract.ServiceUnavailable} while the database of keys is down.
+	// For any other error the client gets invalid_api_key, and the types of the error are logged. Its text is not, as it
+	// may have the key.
+	Key func(*http.Request) (key, tier string, err error)
+
+	// Refuse writes the response to a request that may not pass, for APIs with an error body of their own. All headers
+	// of the contract are set before, and e has a message for the client. If Refuse writes no status, that of e is
+	// used; if it writes nothing at all, or is nil, the body is the contract's.
+	Refuse func(w http.ResponseWriter, r *http.Request, e contract.Error)
+
+	// Run reports whether a request is a run, which holds one of its key's slots while it is served. nil: none is.
+	Run func(*http.Request) bool
+
+	// Cost returns how many units a request takes. 0: it passes if a cost of 1 would, and takes nothing. But a request
+	// that Reserve selects and that is no run must reserve something of each key: with 0 and no Meters it gets 500. In an
+	// outage a cost above 1,000,000,000 gets 422, as no tier has such a limit. nil: each takes 1.
+	Cost func(*http.Request) uint32
+
+	// Meters returns how many units a request takes of its key's meters, such as client.Meter("search", 1). Beside meters a
+	// Cost of 0 leaves the tier's windows out. nil: none takes any.
+	Meters func(*http.Request) client.Meters
+
+	// Reserve reports whether the handler says by [SetCost] or [SetMeter] what a request has really cost, as a number of
+	// tokens that is known at its end. Until then such a request holds the units of Cost and Meters, which should be what it
+	// costs at most. nil: none is.
+	Reserve func(*http.Request) bool
+
+	// Usage returns the meter that counts the tokens of a request to a model, or "" for other requests. The middleware
+	// then reads the body, which must have the format of OpenAI's or Anthropic's API, and reserves an estimate in addition
+	// to Meters. The handler gets the same body, and passes each response of the model to [SettleUsage]. nil: no request
+	// is for a model.
+	//
+	// A prompt above the limit gets 422. A background request gets 400, as its usage can't be counted. A body that is
+	// compressed or above 32 MiB reserves half of the limit, and so does one above 64 KiB while unfinished uploads hold
+	// 256 MiB. If the handler reports no usage, an error response or a panic counts no tokens, a client that leaves before
+	// the response pays for its prompt, and otherwise the reservation stays.
+	Usage func(*http.Request) string
+
+	// MaxAnswerReservation caps the tokens that Usage reserves for each answer. More requests then run at once if clients
+	// ask for far longer answers than they get, but a key can exceed its limit by as much as their answers exceed the cap.
+	// 0: no cap.
+	MaxAnswerReservation uint32
+
+	// Also returns further keys whose limits a request must fit, such as that of the organization which its API key
+	// belongs to, or one for the route: the request passes and counts for all, or for none. A run takes a slot of each key,
+	// so the tier of each must allow runs. The slots of further keys come free when the handler returns, also if the run
+	// goes on. If a Cost is nil, it is that of the request, also after [SetCost]. Any other Cost stays as it is. In the
+	// same way a key without Meters has those of the request and of Usage, also after [SetMeter]. Also is called if Key returned no
+	// error. nil: there are none.
+	Also func(*http.Request) []client.CheckRequest
+
+	// RunID returns a name for a run, unique within its key. Clients of the API may choose it, as by the header
+	// Idempotency-Key: a request whose run is still going on gets 409 and takes nothing. After that run has ended, the
+	// same request starts another: if it should get the first one's result instead, the handler must see to that. If
+	// RunID is nil or returns "", each run gets a new name.
+	RunID func(*http.Request) string
+
+	// RunTTL is how long slots stay taken if this process dies: 1 s to 10 min. 0: client.DefaultTTL. Runs may take
+	// longer. It is also how long a worker in another process has to attach the lease after a response with 202: if jobs
+	// wait longer in a queue, their slots come free before they start.
+	RunTTL time.Duration
+
+	// Limits are what X-RateLimit-Limit says about a key as long as no decision about it is known, by tier. The entry
+	// "" is required and stands for all other tiers. They limit nothing: the limiter's policy does. nil: 10, and 60 for
+	// pro and 600 for enterprise.
+	Limits map[string]uint32
+
+	// Log gets failures, and never a key: each kind every 10 seconds at most, with the number of times and the details of
+	// the last. nil: slog.Default.
+	Log *slog.Logger
+}
+
+// contractLimits are the units a minute of the contract's tiers.
+var contractLimits = map[string]uint32{"": 10, "free": 10, "pro": 60, "enterprise": 600}
+
+// complete checks Key, RunTTL and Limits, sets the defaults of Limits and Log, and gives c its own copy of Limits. The error
+// names the field that is wrong.
+func (c *Config) complete() error {
+	if c.Key == nil {
+		return errors.New("httplimit: Config.Key is missing")
+	}
+	if c.RunTTL < 0 || c.RunTTL > 0 && c.RunTTL < time.Second || c.RunTTL > 10*time.Minute {
+		return errors.New("httplimit: Config.RunTTL is not from 1 s to 10 min")
+	}
+	if c.Limits == nil {
+		c.Limits = contractLimits
+	}
+	if _, ok := c.Limits[""]; !ok {
+		return errors.New(`httplimit: Config.Limits[""] is missing`)
+	}
+	c.Limits = maps.Clone(c.Limits)
+	if c.Log == nil {
+		c.Log = slog.Default()
+	}
+	return nil
+}

@@ -1,0 +1,156 @@
+package admit
+
+import (
+	"context"
+	"crypto/rand"
+	"crypto/sha256"
+	"fmt"
+	"slices"
+	"unicode/utf8"
+
+	"github.com/overten/sluice/client"
+	"github.com/overten/sluice/internal/modelapi"
+	"github.com/overten/sluice/limiter/contract"
+)
+
+// Tokens are what a request to a model reserves in a meter.
+type Tokens struct {
+	Meter string
+	Need  modelapi.Need
+	// Limits has the smallest limit of the meter for the request's key and for each further one, as
+	// far as the caller knows them. They only save calls: the nodes report their own.
+	Limits []uint32
+}
+
+// maxAsks limits the calls for one reservation. It takes one call to learn the limit, one to learn
+// what is left, and one to reserve that. Another request may settle in between.
+const maxAsks = 4
+
+// acquire asks for the leases of a request. Each key reserves the tokens that suit its own limit
+// and balance, which the decisions reveal.
+func acquire(ctx context.Context, l Limiter, req Request) (Verdict, *Ticket) {
+	id, amounts := runID(ctx, req.RunID, req.Key), req.firstAmounts()
+	checks := req.withTokens(amounts)
+	all, err := acquireAll(ctx, l, &req, checks, id)
+	for asks := 1; asks < maxAsks && err == nil && req.refit(amounts, all); asks++ {
+		if all.Granted && giveBack(ctx, all, checks) != nil {
+			id = runID(ctx, "", req.Key) // the client keeps trying, and until then the run goes on
+		}
+		checks = req.withTokens(amounts)
+		all, err = acquireAll(ctx, l, &req, checks, id)
+	}
+
+	g := all.Tightest()
+	v := Verdict{
+		Allowed: all.Granted, Decided: all.Decided(), Reason: g.Reason, RetryAfter: all.RetryAfter, Decision: g.Decision, Err: err,
+		checks: checks, tokens: req.Tokens,
+	}
+	if err != nil {
+		return v, nil
+	}
+	if all.Granted {
+		return v, &Ticket{ctx: ctx, also: req.Also, reserved: checks[0].Meters, grants: all.Each}
+	}
+	for _, one := range all.Each {
+		v.each = append(v.each, one.Decision)
+	}
+	return v, nil
+}
+
+func acquireAll(ctx context.Context, l Limiter, req *Request, checks []client.CheckRequest, id string) (client.AllGrant, error) {
+	runs := make([]client.AcquireRequest, len(checks))
+	for i, c := range checks {
+		runs[i] = client.AcquireRequest{
+			Key: c.Key, Tier: c.Tier, Limits: c.Limits, RunID: id, NoJoin: true, TTL: req.TTL,
+			RequestCost: c.Cost, Meters: c.Meters, WithoutSlot: !req.Run,
+		}
+	}
+	if len(runs) == 1 {
+		g, err := l.Acquire(ctx, runs[0])
+		return client.AllGrant{Granted: g.Granted, RetryAfter: g.RetryAfter, Each: []client.Grant{g}}, err
+	}
+	group, ok := l.(GroupLimiter)
+	if !ok {
+		return client.AllGrant{}, errOneKey
+	}
+	return group.AcquireAll(ctx, runs...)
+}
+
+// firstAmounts returns the tokens to ask for from each key, or nil without Tokens. A key that has
+// meters of its own gets 0.
+func (r *Request) firstAmounts() []uint32 {
+	if r.Tokens == nil {
+		return nil
+	}
+	amounts := make([]uint32, 1+len(r.Also))
+	copy(amounts, r.Tokens.Limits)
+	for i, limit := range amounts {
+		amounts[i] = 0
+		if r.hasRequestMeters(i) {
+			amounts[i] = r.Tokens.Need.Under(limit)
+		}
+	}
+	return amounts
+}
+
+func (r *Request) withTokens(amounts []uint32) []client.CheckRequest {
+	checks := r.checks()
+	for i, amount := range amounts {
+		if amount > 0 {
+			checks[i].Meters = checks[i].Meters.And(client.Meter(r.Tokens.Meter, amount))
+		}
+	}
+	return checks
+}
+
+// refit lowers amounts according to the decision about them, and reports whether any has changed.
+func (r *Request) refit(amounts []uint32, all client.AllGrant) (changed bool) {
+	for i, asked := range amounts[:min(len(amounts), len(all.Each))] {
+		state := all.Each[i].Decision.Meters[r.Tokens.Meter]
+		amounts[i] = r.Tokens.Need.Refit(asked, modelapi.Balance{
+			Limit:     smallestWindow(state).Limit,
+			Remaining: state.Remaining,
+			Idle:      state.Reason == client.RateLimited && state.Reserved == 0,
+		})
+		changed = changed || amounts[i] != asked
+	}
+	return changed
+}
+
+// smallestWindow returns the window with the smallest limit. Only a denial lists the windows.
+func smallestWindow(state client.MeterState) client.WindowState {
+	if len(state.Windows) == 0 {
+		return client.WindowState{Limit: state.Limit}
+	}
+	return slices.MinFunc(state.Windows, func(a, b client.WindowState) int { return int(a.Limit) - int(b.Limit) })
+}
+
+// giveBack releases leases so that nothing of what checks took stays counted.
+func giveBack(ctx context.Context, granted client.AllGrant, checks []client.CheckRequest) (err error) {
+	for i, g := range granted.Each {
+		var none client.Meters
+		for name := range checks[i].Meters.All() {
+			none = none.And(client.Meter(name, 0))
+		}
+		if failed := g.Lease.SettleMeters(ctx, client.Cost(0), none); failed != nil {
+			err = failed
+		}
+	}
+	return err
+}
+
+// maxRunID is the longest run id that the limiter accepts, in bytes.
+const maxRunID = 256
+
+// runID returns the name of a run: chosen, or a new name if that is "". It returns a hash of chosen
+// if that is too long, is not UTF-8, or contains the key, which must not be logged.
+func runID(ctx context.Context, chosen, key string) string {
+	switch {
+	case chosen == "":
+		// The request id lets an operator find the run in the logs, but two requests may share one.
+		return client.RequestID(ctx) + "-" + rand.Text()
+	case len(chosen) > maxRunID || !utf8.ValidString(chosen) || contract.TellsKey(chosen, key):
+		return fmt.Sprintf("sha256-%x", sha256.Sum256([]byte(chosen)))
+	}
+	return chosen
+}

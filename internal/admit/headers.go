@@ -1,0 +1,88 @@
+package admit
+
+import (
+	"crypto/rand"
+	"encoding/hex"
+	"net/http"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/overten/sluice/client"
+	"github.com/overten/sluice/limiter/contract"
+)
+
+// RequestID returns the id for a request with the headers h. That is the client's own if it is
+// valid and doesn't contain its API key, as ids are logged. Otherwise it is 128 random bits.
+func RequestID(h http.Header) string {
+	id := h.Get(contract.HeaderRequestID)
+	tellsKey := func(key string) bool { return contract.TellsKey(id, key) }
+	if contract.ValidRequestID(id) && !slices.ContainsFunc(contract.Credentials(h), tellsKey) {
+		return id
+	}
+	var b [16]byte
+	rand.Read(b[:]) // never fails
+	return hex.EncodeToString(b[:])
+}
+
+// Limits are the numbers for the rate-limit headers of a response.
+type Limits struct {
+	Requests contract.RateLimit
+	Meters   []MeterLimit // of the meters that the request named and that have a limit
+	denied   bool
+}
+
+// A MeterLimit has the numbers of one meter.
+type MeterLimit struct {
+	contract.RateLimit
+	Name   string
+	denies bool
+}
+
+// Limits returns the numbers for the response to a request of key, and remembers them. Without a
+// decision they are the last that are known, or else limit for requests and zeros for meters.
+func (l *LastKnown) Limits(key string, limit uint32, v *Verdict, now time.Time) Limits {
+	limits := Limits{Requests: l.RateLimit(key, limit, v.Decision, now), denied: !v.Allowed}
+	named := v.meters
+	for i := range v.checks {
+		named = named.And(v.checks[i].Meters)
+	}
+	for name := range named.All() {
+		state := v.Decision.Meters[name]
+		if v.Decided && state.Limit == 0 {
+			continue
+		}
+		d := client.Decision{Limit: state.Limit, Remaining: state.Remaining, Reset: state.Reset, Exactness: v.Decision.Exactness}
+		numbers := l.RateLimit(key+"\xff"+name, 0, d, now) // no key has that byte, as keys are UTF-8
+		limits.Meters = append(limits.Meters, MeterLimit{numbers, name, state.Reason != client.NotDenied})
+	}
+	return limits
+}
+
+// Set sets the headers in h, and returns the names of those about meters. Where an outer middleware
+// has set tighter numbers, they stay unless this limit denies the request.
+func (l *Limits) Set(h http.Header, now time.Time) (meterHeaders []string) {
+	if l.denied || !showsTighter(h, "X-Ratelimit-Remaining", "X-Ratelimit-Reset", l.Requests, now) {
+		l.Requests.Set(h, now)
+	}
+	for _, m := range l.Meters {
+		limit, remaining, reset := contract.MeterHeaders(m.Name)
+		if m.denies || !showsTighter(h, remaining, reset, m.RateLimit, now) {
+			m.SetMeter(h, m.Name, now)
+		}
+		meterHeaders = append(meterHeaders, limit, remaining, reset)
+	}
+	return meterHeaders
+}
+
+// showsTighter reports whether the headers with the names remaining and reset say that less is left
+// than in limit, or as much with a later reset.
+func showsTighter(h http.Header, remaining, reset string, limit contract.RateLimit, now time.Time) bool {
+	shown := h.Get(remaining)
+	if shown == "" {
+		return false
+	}
+	left, err := strconv.ParseUint(shown, 10, 32)
+	until, _ := strconv.ParseInt(h.Get(reset), 10, 64)
+	return err == nil && (uint32(left) < limit.Remaining || uint32(left) == limit.Remaining && until > limit.ResetUnix(now))
+}

@@ -1,0 +1,66 @@
+package admit
+
+import (
+	"hash/maphash"
+	"sync"
+	"time"
+
+	"github.com/overten/sluice/client"
+	"github.com/overten/sluice/limiter/contract"
+)
+
+// LastKnownKeys is the usual size of a LastKnown, which then takes a few megabytes.
+const LastKnownKeys = 50_000
+
+// A LastKnown remembers the last decision about each key, so that responses without a decision can
+// have rate-limit headers too. It keeps only hashes of keys, and is safe for concurrent use.
+type LastKnown struct {
+	seed maphash.Seed
+	half int // entries in each of the two maps
+
+	mu sync.Mutex // guards the rest
+	// New entries go to recent. When recent is full it becomes older, and the older ones are forgotten. So at least the
+	// last half keys are known.
+	recent, older map[uint64]known
+}
+
+type known struct {
+	limit, remaining uint32
+	reset            time.Time
+}
+
+// NewLastKnown returns an empty LastKnown for at most size keys, which must be 2 or more.
+func NewLastKnown(size int) *LastKnown {
+	return &LastKnown{seed: maphash.MakeSeed(), half: size / 2, recent: map[uint64]known{}}
+}
+
+// RateLimit returns the numbers of d, and remembers them. If d has none, it returns the last that
+// are known about key, or else limit.
+func (l *LastKnown) RateLimit(key string, limit uint32, d client.Decision, now time.Time) contract.RateLimit {
+	id := maphash.String(l.seed, key)
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if d.Decided() && d.Limit > 0 {
+		l.keepLocked(id, known{d.Limit, d.Remaining, now.Add(d.Reset)})
+		return contract.RateLimit{Limit: d.Limit, Remaining: d.Remaining, Reset: d.Reset}
+	}
+	if d.Decided() && !d.Allowed {
+		return contract.RateLimit{Limit: limit}
+	}
+	k, ok := l.recent[id]
+	if !ok {
+		k, ok = l.older[id]
+	}
+	if !ok {
+		return contract.RateLimit{Limit: limit, Remaining: limit}
+	}
+	return contract.RateLimit{Limit: k.limit, Remaining: k.remaining, Reset: max(0, k.reset.Sub(now))}
+}
+
+// keepLocked remembers k for the key with the hash id. It may forget older entries. l.mu must be locked.
+func (l *LastKnown) keepLocked(id uint64, k known) {
+	if _, ok := l.recent[id]; !ok && len(l.recent) >= l.half {
+		l.older, l.recent = l.recent, make(map[uint64]known, l.half)
+	}
+	l.recent[id] = k
+}

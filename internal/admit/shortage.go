@@ -1,0 +1,56 @@
+package admit
+
+import (
+	"math/rand/v2"
+	"time"
+
+	"github.com/overten/sluice/client"
+	"github.com/overten/sluice/limiter/contract"
+)
+
+// A Shortage is a window that denies a request.
+type Shortage struct {
+	client.WindowState
+	Unit      string // the name of a meter, or contract.Requests
+	Requested uint32
+}
+
+// Shortage returns the window that makes a rate-limited request wait longest. Its RetryAfter is
+// above 0. If only other requests' reservations are in the way, the wait is cut to a random 10 to
+// 20 s, because most reserved units are given back.
+func (v *Verdict) Shortage() Shortage {
+	checks, each := v.checks, v.each
+	if checks == nil {
+		checks, each = []client.CheckRequest{{Cost: client.Cost(v.cost), Meters: v.meters}}, []client.Decision{v.Decision}
+	}
+	var longest Shortage
+	soon := 10*time.Second + rand.N(10*time.Second)
+	consider := func(unit string, requested, reserved uint32, windows []client.WindowState) {
+		needed := requested
+		if v.tokens != nil && unit == v.tokens.Meter { // once the key is idle, the prompt alone must fit
+			needed = max(v.tokens.Need.Prompt, 1)
+		}
+		for _, w := range windows {
+			if reserved > 0 && uint64(w.Used)+uint64(needed) <= uint64(w.Limit)+uint64(reserved) {
+				w.RetryAfter = min(w.RetryAfter, soon)
+			}
+			if w.RetryAfter > longest.RetryAfter {
+				longest = Shortage{w, unit, requested}
+			}
+		}
+	}
+	for i, d := range each {
+		if cost := *checks[i].Cost; cost > 0 {
+			consider(contract.Requests, cost, 0, d.Windows)
+		}
+		for name, units := range checks[i].Meters.All() {
+			consider(name, units, d.Meters[name].Reserved, d.Meters[name].Windows)
+		}
+	}
+	if longest.RetryAfter > 0 {
+		return longest
+	}
+	d := v.Decision // a call without meters gets no list of windows, and so no period
+	w := client.WindowState{Limit: d.Limit, Used: d.Limit - d.Remaining, RetryAfter: max(v.RetryAfter, 1)}
+	return Shortage{w, contract.Requests, *checks[0].Cost}
+}

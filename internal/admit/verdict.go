@@ -1,0 +1,106 @@
+package admit
+
+import (
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"time"
+
+	"github.com/overten/sluice/client"
+	"github.com/overten/sluice/limiter/contract"
+)
+
+// A Verdict is the decision about a request.
+type Verdict struct {
+	Allowed    bool
+	Decided    bool // by the limiter, and not by its client's fail policy
+	Reason     client.Reason
+	RetryAfter time.Duration
+	Decision   client.Decision // the tightest numbers of all keys; zero if there are none
+	Err        error           // of the call; the request is not allowed then
+
+	// What was asked of each key, and after a denial the decision about each. Both are nil for a
+	// single key without a lease, which has cost and meters instead.
+	checks []client.CheckRequest
+	each   []client.Decision
+	cost   uint32
+	meters client.Meters
+	tokens *Tokens
+}
+
+// Local returns the verdict for a decision that the caller has made about req without Admit.
+func Local(req *Request, d client.Decision) Verdict {
+	return Verdict{
+		Allowed: d.Allowed, Decided: d.Decided(), Reason: d.Reason, RetryAfter: d.RetryAfter, Decision: d,
+		cost: req.Cost, meters: req.Meters, tokens: req.Tokens,
+	}
+}
+
+// Refusal returns the error for the client and the time for Retry-After, which is 0 if there is
+// none. It returns false if the request may pass.
+func (v *Verdict) Refusal() (e contract.Error, wait time.Duration, refused bool) {
+	switch {
+	case v.Err != nil:
+		e, wait = Failure(v.Err)
+		return e, wait, true
+	case v.Allowed:
+		return e, 0, false
+	}
+	e, wait = Denial(v.Reason, v.RetryAfter)
+	e = contract.NameMeter(e, v.Decision.DeniedBy)
+	switch {
+	case v.tokens == nil:
+	case v.Reason == client.RateLimited:
+		wait = v.Shortage().RetryAfter
+	case v.Reason == client.CostExceedsLimit && v.Decision.DeniedBy == v.tokens.Meter:
+		e = PromptTooLarge(v.tokens, v.smallestLimit())
+	}
+	return e, wait, true
+}
+
+// smallestLimit returns the smallest limit of the Tokens' meter among the keys that it denies.
+func (v *Verdict) smallestLimit() uint32 {
+	limit := uint32(MaxCost)
+	for _, d := range v.each {
+		if state := d.Meters[v.tokens.Meter]; state.Reason == client.CostExceedsLimit {
+			limit = min(limit, smallestWindow(state).Limit)
+		}
+	}
+	return limit
+}
+
+// PromptTooLarge returns the error for a prompt that exceeds a limit on its own.
+func PromptTooLarge(t *Tokens, limit uint32) contract.Error {
+	return contract.Error{Code: contract.ValidationError, Message: fmt.Sprintf(
+		"The prompt is estimated at %d tokens, which is more than the %s limit of %d, so it can never pass. Please shorten it.",
+		t.Need.Prompt, t.Meter, limit)}
+}
+
+// Denial returns the error and the time for Retry-After of a denial.
+func Denial(reason client.Reason, retryAfter time.Duration) (contract.Error, time.Duration) {
+	switch e := contract.RunDenial(reason.String(), retryAfter); e.Code {
+	case contract.RateLimitExceeded:
+		return e, max(retryAfter, 1)
+	case contract.ServiceUnavailable: // for TableFull, and reasons that only newer nodes have
+		return Unavailable()
+	default:
+		return e, 0
+	}
+}
+
+// Unavailable returns the error and a random time for Retry-After if the limiter did not decide.
+func Unavailable() (contract.Error, time.Duration) {
+	return contract.Error{Code: contract.ServiceUnavailable}, contract.UnavailableRetryAfter(rand.Float64())
+}
+
+// Failure returns the error and the time for Retry-After if a call of the limiter failed with err.
+// The code internal_error means that the program calls the limiter wrongly, and should log err.
+func Failure(err error) (contract.Error, time.Duration) {
+	switch {
+	case errors.Is(err, client.ErrUndecided):
+		return Unavailable()
+	case errors.Is(err, client.ErrRunning):
+		return contract.Error{Code: contract.Conflict, Message: "A run with this id is going on already. Please wait until it has finished, or use another id."}, 0
+	}
+	return contract.Error{Code: contract.InternalError}, 0
+}

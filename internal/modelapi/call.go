@@ -1,0 +1,177 @@
+package modelapi
+
+// A call collects the events of one model call, and knows how many tokens it has used.
+//
+// A server reports usage in one of three ways: once for the whole call, as running totals on many
+// events, or (llama.cpp) once for each choice as it finishes. Only the last kind is added up.
+type call struct {
+	id        string
+	ended     bool // its last event has come
+	failed    bool
+	hasOutput bool
+
+	usage      counts // the latest numbers
+	iterations iterations
+	running    bool // usage has come with an unfinished choice
+	summarized bool // usage has come in an event without choices
+	hasTimings bool // the server is llama.cpp
+
+	choices, finished, cutOff int64 // as in an event
+	finishedAtReport          int64 // finished, when the last usage came
+	perChoice                 struct{ reports, prompt, output int64 }
+
+	text       int64 // bytes of output
+	unreported int64 // those that came after the usage last covered them
+}
+
+// precedes reports whether e belongs to another model call that follows c. An agent or a proxy may
+// send several calls in one stream.
+func (c *call) precedes(e *event) bool {
+	bothHaveIDs := c.id != "" && e.id != ""
+	switch {
+	case e.isFirst() && (c.ended || c.hasOutput):
+		return true
+	case bothHaveIDs && e.id != c.id && (c.ended || c.summarized): // some servers give each chunk a new id
+		return true
+	case !e.hasOutput():
+		return false
+	}
+	repeatsFinishedChoice := e.choices > 0 && e.choices <= c.choices && c.finished >= c.choices
+	return c.ended || repeatsFinishedChoice && (c.summarized || !bothHaveIDs || e.id != c.id)
+}
+
+// add notes the next event. stream is false if e is a whole answer.
+func (c *call) add(e *event, stream bool) {
+	if e.id != "" {
+		c.id = e.id
+	}
+	c.ended = c.ended || e.isLast()
+	c.failed = c.failed || e.isError()
+	c.hasOutput = c.hasOutput || e.hasOutput()
+	c.hasTimings = c.hasTimings || e.hasTimings
+	c.choices = max(c.choices, e.choices)
+	c.finished += e.finished
+	c.cutOff += e.cutOff
+	c.text += e.textBytes()
+	c.unreported += e.textBytes()
+	if e.iterations.tokens > 0 {
+		c.iterations = e.iterations
+	}
+	if report := e.report(); report != (counts{}) {
+		c.running = c.running || stream && e.choices > 0 && e.finished == 0
+		c.addReport(e, report)
+	}
+}
+
+func (c *call) addReport(e *event, report counts) {
+	before := c.reportedOutput()
+	c.usage.update(report)
+	c.summarized = c.summarized || e.choices == 0
+	if sum := &c.perChoice; !c.running && sum.reports < c.finished && (c.finished > c.finishedAtReport || e.hasTimings) {
+		sum.reports++
+		sum.prompt += report.promptTokens()
+		sum.output += report.outputTokens()
+	}
+	c.finishedAtReport = c.finished
+	// Anthropic's first event has a placeholder for the output.
+	reportsOutput := report.outputTokens() > 0 && !e.isFirst()
+	c.hasOutput = c.hasOutput || reportsOutput
+	// A number that merely repeats next to new text doesn't cover that text.
+	if c.reportedOutput() > before || reportsOutput && !e.hasOutput() {
+		c.unreported = 0
+	}
+}
+
+func (c *call) reportedOutput() int64 { return max(c.usage.outputTokens(), c.perChoice.output) }
+
+func (c *call) hasReport() bool { return c.usage != (counts{}) || c.iterations.tokens > 0 }
+
+// lacksChoices reports whether the usage so far covers only some of several choices.
+func (c *call) lacksChoices() bool {
+	return c.choices > 1 && (c.hasTimings && c.perChoice.reports < c.choices || c.running && !c.summarized)
+}
+
+// tokens returns how many tokens the call has used so far, and whether any of them are estimated.
+func (c *call) tokens(req Request) (tokens int64, estimated bool) {
+	if c.failed && !c.hasOutput {
+		return 0, false
+	}
+	// The choices for one prompt share it, although each reports it.
+	prompt := max(c.usage.promptTokens(), c.perChoice.prompt/int64(max(req.PerPrompt, 1)))
+	output := c.reportedOutput()
+	reported := c.withIterations(prompt + output)
+	switch {
+	case c.lacksChoices():
+		prompt = max(prompt, int64(req.Prompt))
+		// A choice that was cut off is as long as the request allows.
+		longest := min(c.usage.outputTokens(), int64(req.AnswerLength))
+		output = max(output, tokensOf(c.text), min(c.cutOff, MaxTokens)*longest)
+	case prompt == 0 && c.usage.total == 0 && !c.iterations.hasMessage:
+		prompt = int64(req.Prompt)
+		fallthrough
+	default:
+		output += tokensOf(c.unreported)
+	}
+	tokens = c.withIterations(prompt + output)
+	return tokens, tokens > reported || !c.hasReport()
+}
+
+// withIterations returns the tokens of all iterations, given those of the message itself.
+func (c *call) withIterations(message int64) int64 {
+	if c.iterations.hasMessage {
+		return max(message, c.iterations.tokens)
+	}
+	return message + c.iterations.tokens
+}
+
+// A tally adds up the model calls of one response.
+type tally struct {
+	request Request
+	stream  bool
+
+	call      call  // the current one
+	calls     int   // how many came before it
+	earlier   int64 // their tokens
+	estimated bool  // some of those are estimated
+}
+
+func (t *tally) add(e *event) {
+	if t.stream && t.call.precedes(e) {
+		t.nextCall()
+	}
+	t.call.add(e, t.stream)
+}
+
+func (t *tally) nextCall() {
+	if tokens, source := t.current(); source != Unknown {
+		t.calls++
+		t.earlier = min(t.earlier+tokens, MaxTokens)
+		t.estimated = t.estimated || source == Estimated
+	}
+	t.call = call{}
+}
+
+// current returns the tokens of the current call.
+func (t *tally) current() (int64, Source) {
+	c := &t.call
+	tokens, estimated := c.tokens(t.request)
+	switch {
+	case !estimated:
+		return tokens, Reported
+	case !c.hasReport() && (!t.stream || t.calls > 0 && !c.hasOutput):
+		return 0, Unknown
+	}
+	return tokens, Estimated
+}
+
+// used returns the tokens of all calls.
+func (t *tally) used() (uint32, Source) {
+	tokens, source := t.current()
+	switch {
+	case t.estimated:
+		source = Estimated
+	case source == Unknown && t.calls > 0:
+		source = Reported
+	}
+	return bounded(t.earlier + tokens), source
+}
