@@ -209,11 +209,11 @@ func (a *acquisition) keepSlots(ctx context.Context, g AllGrant, results []*slui
 		case !running:
 			g.Each[i].Lease = c.renewals.addAcquired(newLease(s, ttl), sent.Add(millis(results[i].GetExpiresInMs())))
 			if errors.Is(g.Each[i].Lease.Err(), ErrClosed) {
-				c.releaseSlot(ctx, s, time.Now().Add(ttl))
+				c.releaseSlot(ctx, s, ttl)
 			}
 		case !g.Each[i].Joined:
 			s.cost, s.used = Cost(0), unused(run.GetMeters())
-			c.releaseSlot(ctx, s, time.Now().Add(ttl))
+			c.releaseSlot(ctx, s, ttl)
 		}
 	}
 	if running {

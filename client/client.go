@@ -67,10 +67,15 @@ type Client struct {
 	lostRuns atomic.Int32 // calls of freeLostRun that have not finished
 	unfreed  unfreed
 
-	background context.Context // ends when Close is called
-	stop       context.CancelFunc
-	releasing  context.Context // ends when slots are no longer worth a try
-	giveUp     context.CancelFunc
+	retries   retryGate
+	unsettled unsettledLog
+
+	background    context.Context // ends when Close is called
+	stop          context.CancelFunc
+	settling      context.Context // ends when the closing client stops trying to settle
+	giveUp        context.CancelFunc
+	releasing     context.Context // the same for calls that settle nothing; ends with settling or earlier
+	stopReleasing context.CancelFunc
 
 	mu       sync.Mutex // guards closing and closed, and that nothing is added to acquires or tasks once they are set
 	closing  bool
@@ -111,6 +116,7 @@ func New(target string, opts ...Option) (*Client, error) {
 		target:  address.Redact(target),
 
 		observers:  o.observers,
+		unsettled:  unsettledLog{log: o.log},
 		allowances: newAllowances(o.allowance),
 		queues:     newKeyQueues(),
 		dial:       append(dialDefaults(), o.dial...),
@@ -125,7 +131,8 @@ func New(target string, opts ...Option) (*Client, error) {
 	}
 	c.delays = newDelayMeter()
 	c.background, c.stop = context.WithCancel(context.Background())
-	c.releasing, c.giveUp = context.WithCancel(context.Background())
+	c.settling, c.giveUp = context.WithCancel(context.Background())
+	c.releasing, c.stopReleasing = context.WithCancel(c.settling)
 	c.renewals.init()
 	c.tasks.Go(c.renewLeases)
 	c.tasks.Go(c.watchTopology)
@@ -194,7 +201,7 @@ func (c *Client) beginAcquire() bool {
 }
 
 // spawn runs f in a new goroutine and returns true. Close waits for f without a limit. So f must return soon after
-// c.background has ended; if f frees slots, soon after c.releasing has ended. spawn also works while Close still waits
+// c.background has ended; if f frees slots, soon after c.settling has ended. spawn also works while Close still waits
 // for calls of Acquire. After that it returns false and does not run f. It locks c.mu.
 func (c *Client) spawn(f func()) bool {
 	c.mu.Lock()
@@ -208,13 +215,13 @@ func (c *Client) spawn(f func()) bool {
 
 // spawnUntil runs f, which frees a slot, in a new goroutine and returns true. Close waits for f. If Close has finished its
 // wait for calls of Acquire, spawnUntil returns false and does not run f. The context that f gets has the values of ctx, and
-// does not end with it: it ends at the time until, or when Close waits no longer. f must return soon after that. spawnUntil locks
+// does not end with it: it ends at the time until, or with scope, which is c.releasing or c.settling. f must return soon after that. spawnUntil locks
 // c.mu.
-func (c *Client) spawnUntil(ctx context.Context, until time.Time, f func(context.Context)) bool {
+func (c *Client) spawnUntil(ctx, scope context.Context, until time.Time, f func(context.Context)) bool {
 	return c.spawn(func() {
 		ctx, cancel := context.WithDeadline(context.WithoutCancel(ctx), until)
 		defer cancel()
-		defer context.AfterFunc(c.releasing, cancel)()
+		defer context.AfterFunc(scope, cancel)()
 		f(ctx)
 	})
 }

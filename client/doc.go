@@ -63,7 +63,8 @@ package client
 //	members and who decides  members.go picks a node, watch.go learns the members, node.go and resolver.go connect to one
 //	a stream for each node   stream.go gathers checks, streamwriter.go sends them, wire.go has their bytes;
 //	                         denials.go spares a node the checks of a key that has nothing left
-//	leases                   slot.go has the holders, renewal.go renews, release.go frees; lostanswer.go frees a slot that
-//	                         no caller has learned of, and shutdown.go all that are left
+//	leases                   slot.go has the holders, renewal.go renews, release.go frees and settles; retrygate.go paces
+//	                         its retries, and unsettled.go logs what fails; lostanswer.go frees a slot that no caller
+//	                         has learned of, and shutdown.go all that are left
 //	an outage                outage.go has the fail policy and the log; badrequest.go, lastingdenials.go and allowance.go
 //	                         say what must not pass by it

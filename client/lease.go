@@ -158,8 +158,9 @@ func (l *Lease) Share() *Lease {
 // even if ctx was canceled: only the request id, the metadata and the [WithCallTimeout] of ctx count, and not its
 // deadline.
 //
-// If the error is ErrUndecided (errors.Is) there was no answer yet: the client goes on trying for up to three seconds,
-// and Close waits for that. A slot that cannot be freed stays taken until its lease expires.
+// If the error is ErrUndecided (errors.Is) there was no response yet. The client keeps trying in
+// the background for as long as the lease can live: its time to live, plus up to ten minutes by
+// which nodes extend it after an outage. [Client.Shutdown] and [Client.Close] end that earlier.
 func (l *Lease) Release(ctx context.Context) error {
 	if l.isNone() {
 		return nil
@@ -177,7 +178,10 @@ func (l *Lease) Release(ctx context.Context) error {
 // changes nothing.
 //
 // The error is ErrNotSettled (errors.Is) if the cost does not count, as after Release: what was reserved stays counted
-// then.
+// then. After ErrUndecided the client keeps trying, and logs a settlement that fails in the end.
+//
+// Settle also a lease that was lost in an outage. Nodes extend leases by the time for which they
+// were away, so the cost may still count.
 func (l *Lease) Settle(ctx context.Context, cost uint32) error {
 	return l.SettleMeters(ctx, &cost, Meters{})
 }
@@ -202,14 +206,14 @@ func (l *Lease) SettleMeters(ctx context.Context, cost *uint32, used Meters) err
 }
 
 // noteUsage notes, for the release of l's slot, what the run really cost, unless cost is nil, and what it used of meters. It
-// returns true. The cost, and the units of each meter in used, replace earlier ones. If l is not held any more it notes nothing.
+// returns true. The cost, and the units of each meter in used, replace earlier ones. If l is neither held nor lapsed it notes nothing.
 // It then returns false if the numbers come too late: cost is given and the slot has none, or used has meters and the slot has
 // none. l must have a slot. noteUsage locks renewals.mu. It neither validates nor sends: the caller releases l afterwards.
 func (l *Lease) noteUsage(cost *uint32, used Meters) bool {
 	s := l.slot
 	s.client.renewals.mu.Lock()
 	defer s.client.renewals.mu.Unlock()
-	if l.state == leaseHeld {
+	if l.state == leaseHeld || l.state == leaseLost && s.lapsed {
 		s.cost = cmp.Or(copyOf(cost), s.cost)
 		s.used = s.used.merge(used, func(_, last uint32) uint32 { return last })
 	}

@@ -219,11 +219,11 @@ func TestReleaseGivesUp(t *testing.T) {
 		l := acquire(t, c, client.AcquireRequest{Key: "k", RunID: "r"})
 		limiter.Before("Release", fakelimiter.Fail(codes.Unavailable))
 		l.Release(t.Context())
-		pass(5 * time.Second)
+		pass(client.DefaultTTL + 10*time.Minute) // nodes extend a lease by ten minutes at most
 		n := len(limiter.Calls("Release"))
 		pass(time.Minute)
 		if after := len(limiter.Calls("Release")); n < 4 || after != n {
-			t.Errorf("%d tries in 5 s, %d in all", n, after)
+			t.Errorf("%d tries while the lease may live, %d in all", n, after)
 		}
 	})
 }

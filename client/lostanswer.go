@@ -36,16 +36,21 @@ var errLostAnswer = errors.New("the answer to Acquire was lost")
 // is the request whose answer was lost. It becomes l.lost, and a retry then gets its Attempt. freeLostRun does not block.
 func (c *Client) freeLostRun(ctx context.Context, l *runLock, run *sluicev1.AcquireRequest) {
 	l.lost, l.attempt = run, run.GetAttempt()
-	expires := time.Now().Add(millis(run.GetTtlMs()))
+	ttl := millis(run.GetTtlMs())
+	expires := time.Now().Add(ttl)
+	if run.GetWithoutSlot() || len(run.GetMeters()) > 0 {
+		// A slot frees itself, but reserved units would stay counted for their whole window.
+		expires = expires.Add(maxLeaseExtension)
+	}
 	c.runLocks.use(l.key)
 	end := func(free bool) {
 		if !free {
-			c.unfreed.add(expires, errLostAnswer)
+			c.unfreed.add(earlier(expires, time.Now().Add(ttl)), errLostAnswer)
 		}
 		c.lostRuns.Add(-1)
 		l.endUse()
 	}
-	started := c.lostRuns.Add(1) <= maxLostRuns && c.spawnUntil(ctx, expires, func(ctx context.Context) {
+	started := c.lostRuns.Add(1) <= maxLostRuns && c.spawnUntil(ctx, c.releasing, expires, func(ctx context.Context) {
 		free, open := false, true
 		for pause := retryGrace; !free && open && ctx.Err() == nil; pause = min(2*pause, maxFreePause) {
 			open = sleep(c.background, pause)
@@ -87,7 +92,7 @@ func (c *Client) releaseRun(ctx context.Context, l *runLock) bool {
 		return true // there is no slot, or it belongs to a run that somebody knows of
 	}
 	l.attempt = 0 // its lease ends here, and nodes refuse it afterwards
-	e = s.release(ctx, freeTimeout)
+	e = s.release(ctx, freeTimeout, false)
 	return e == nil || errors.Is(e, ErrNotSettled)
 }
 

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"math/rand/v2"
 	"time"
 
 	"google.golang.org/grpc/codes"
@@ -13,13 +14,29 @@ import (
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
 )
 
-// How a slot's last call is made. It continues after Release or Detach has returned, but not for long: a failover takes
-// about half a second, and a slot that could not be freed comes free when its lease expires.
+// A slot's last call continues in the background after Release or Detach has returned:
+//
+//	first try ── no decision ─▶ waits at the retryGate ─▶ retry ── no decision ─▶ pause, and waits again
+//
+// It ends when a node accepts or rejects it, when its time is over, or when the client is closed.
+// Nodes settle a lease only once, so a release whose response was lost is safe to repeat.
 const (
-	lastCallFor      = 3 * time.Second        // all tries together
-	lastCallTimeout  = 500 * time.Millisecond // the longest for one try, unless the caller's timeout is longer
-	minLastCallPause = 50 * time.Millisecond  // after the first try; it doubles each time
+	// maxLeaseExtension is how much longer than its time to live a lease can last: nodes extend
+	// leases by the time in which none of them could renew one, up to this limit.
+	maxLeaseExtension = maxTTL
+
+	// failoverTime covers the loss of one node. Close waits that long, Detach is retried that long,
+	// and so long a release goes ahead of older ones, whose partitions may be unavailable for good.
+	failoverTime = 3 * time.Second
+
+	retryTimeout  = 500 * time.Millisecond // unless the caller's timeout is longer
+	minRetryPause = 50 * time.Millisecond
+	maxRetryPause = 500 * time.Millisecond
 )
+
+// A lastTry makes one try of a last call, and returns nil for a success. A retry asks each node
+// once at most.
+type lastTry func(ctx context.Context, timeout time.Duration, retry bool) *Error
 
 // A lastCall releases a slot, or renews it for a worker elsewhere, in the background.
 type lastCall struct {
@@ -33,37 +50,56 @@ type lastCall struct {
 // result, unlock c.renewals.mu and call awaitCall.
 func (c *Client) endSlotLocked(ctx context.Context, s *slot) *lastCall {
 	if s.isRunOver() {
-		return c.releaseSlot(ctx, s, s.expiresByLocked())
+		return c.releaseSlot(ctx, s, s.ttl)
 	}
-	return c.startLastCall(ctx, s.renewOnceLocked(), func(error) {})
+	return c.startLastCall(ctx, c.releasing, failoverTime, s.renewOnceLocked(), func(error, bool) {})
 }
 
-// releaseSlot begins to free a slot in the background, and does not wait: awaitCall and Close do. expires is when the
-// lease expires at the latest. If the slot cannot be freed, c.unfreed has it until then. c.renewals.mu may be locked.
-func (c *Client) releaseSlot(ctx context.Context, s *slot, expires time.Time) *lastCall {
-	return c.startLastCall(ctx, s.release, func(why error) {
-		if !errors.Is(why, ErrNotSettled) {
-			c.unfreed.add(expires, why)
+// releaseSlot begins to free a slot in the background, and keeps trying for as long as a lease with
+// this ttl can live. It does not wait: awaitCall and Close do. A slot that may stay taken is added
+// to c.unfreed. c.renewals.mu may be locked.
+func (c *Client) releaseSlot(ctx context.Context, s *slot, ttl time.Duration) *lastCall {
+	scope, try := c.settling, s.release
+	if !s.hasUsage() {
+		scope, try = c.releasing, s.releaseUnlessHeld
+	}
+	lifetime := ttl + maxLeaseExtension
+	expired := time.Now().Add(lifetime)
+	return c.startLastCall(ctx, scope, lifetime, try, func(why error, background bool) {
+		if now := time.Now(); !errors.Is(why, ErrNotSettled) && now.Before(expired) {
+			c.unfreed.add(now.Add(ttl), why)
+		}
+		if background && s.hasUsage() {
+			c.unsettled.add(why)
 		}
 	})
+}
+
+// releaseUnlessHeld is release, but stops retrying if this client holds the lease again, as after
+// a new Acquire of the same run. The new holder needs the slot, and frees it later.
+func (s *slot) releaseUnlessHeld(ctx context.Context, timeout time.Duration, retry bool) *Error {
+	if retry && s.client.renewals.holds(s.id) {
+		return nil
+	}
+	return s.release(ctx, timeout, retry)
 }
 
 // release asks the limiter to free the slot, and blocks until there is an answer or timeout has passed. It returns nil
 // also if the lease had ended before. It settles s.cost and s.used, and the error is ErrNotSettled if they do not count
 // although the slot is free. If they are wrong, it frees the slot without them, which may take another timeout. After
 // any other error it does not try again: startLastCall does. It reads s without a lock, so s must have no holder any more.
-func (s *slot) release(ctx context.Context, timeout time.Duration) *Error {
-	if s.cost == nil && s.used.isNone() {
-		return s.sendRelease(ctx, timeout, nil, Meters{})
+func (s *slot) release(ctx context.Context, timeout time.Duration, retry bool) *Error {
+	if !s.hasUsage() {
+		return s.sendRelease(ctx, timeout, retry, nil, Meters{})
 	}
 	e := s.used.validate()
 	if e == nil {
-		e = s.sendRelease(ctx, timeout, s.cost, s.used)
+		e = s.sendRelease(ctx, timeout, retry, s.cost, s.used)
 	}
 	if e == nil || e.GRPC != codes.InvalidArgument || e.unsendable {
 		return e
 	}
-	if plain := s.sendRelease(ctx, timeout, nil, Meters{}); plain != nil {
+	if plain := s.sendRelease(ctx, timeout, retry, nil, Meters{}); plain != nil {
 		return plain
 	}
 	e.cause, e.Message = ErrNotSettled, e.Message+"; the lease is released, and what was reserved stays counted"
@@ -75,9 +111,11 @@ func (s *slot) release(ctx context.Context, timeout time.Duration) *Error {
 // is ErrNotSettled if the slot is free but cost or used does not count. After any other error the slot may still be taken. A
 // settlement outdates the remembered denials of the key. sendRelease tries further nodes itself, and does not change s. Call it
 // without renewals.mu.
-func (s *slot) sendRelease(ctx context.Context, timeout time.Duration, cost *uint32, used Meters) *Error {
+func (s *slot) sendRelease(ctx context.Context, timeout time.Duration, once bool, cost *uint32, used Meters) *Error {
 	req := &sluicev1.ReleaseRequest{LeaseId: s.id, Cost: cost, Meters: used.proto()}
-	res, e := invoke(ctx, s.client, s.client.routeTo(ctx, s.partition, timeout), sluicev1.RateLimiterServiceClient.Release, req)
+	r := s.client.routeTo(ctx, s.partition, timeout)
+	r.once = once
+	res, e := invoke(ctx, s.client, r, sluicev1.RateLimiterServiceClient.Release, req)
 	if res.GetSettled() || res.GetMetersSettled() {
 		s.client.denials.noteSettled(s.key, res.GetSettled() && (s.reserved == nil || unitsOf(cost, 0) < uint64(*s.reserved)))
 	}
@@ -95,58 +133,79 @@ func (s *slot) sendRelease(ctx context.Context, timeout time.Duration, cost *uin
 // renewOnceLocked returns a function that renews this slot alone. The function blocks until there is an answer or its
 // timeout has passed, and does not note the result in s. c.renewals.mu must be locked for renewOnceLocked, but not when
 // the function is called.
-func (s *slot) renewOnceLocked() func(ctx context.Context, timeout time.Duration) *Error {
+func (s *slot) renewOnceLocked() lastTry {
 	req := renewRequestLocked([]*slot{s})
-	return func(ctx context.Context, timeout time.Duration) *Error {
-		res, e := s.client.sendRenewals(ctx, s.client.routeTo(ctx, s.partition, timeout), req)
+	return func(ctx context.Context, timeout time.Duration, retry bool) *Error {
+		r := s.client.routeTo(ctx, s.partition, timeout)
+		r.once = retry
+		res, e := s.client.sendRenewals(ctx, r, req)
 		_, e = readRenewal(res, 0, time.Now(), e)
 		return e
 	}
 }
 
-// startLastCall calls try in the background until try succeeds or is refused, or lastCallFor has passed. The end of ctx
-// does not stop that, and Close waits for it. try gets the time that it may take, and returns nil for a success; an error that is
-// not ErrUndecided is a refusal. startLastCall does not block and never returns nil: to wait for the result call awaitCall.
+// startLastCall calls try in the background until it succeeds or is rejected, lifetime has passed,
+// or scope ends. ctx only supplies values. To wait for the result, call awaitCall.
 //
-// If no try succeeds, startLastCall calls failed before the returned lastCall is done. If the client is closed,
-// startLastCall calls failed at once, and try not at all. failed must not take c.renewals.mu, which the caller may
-// hold.
-func (c *Client) startLastCall(ctx context.Context, try func(ctx context.Context, timeout time.Duration) *Error, failed func(why error)) *lastCall {
+// If no try succeeds, it calls failed before the lastCall is done. background is false if the
+// first try was rejected, so that a caller who waits gets the error. If the client is closed,
+// failed is called at once, so it must not take c.renewals.mu, which the caller may hold.
+func (c *Client) startLastCall(
+	ctx, scope context.Context, lifetime time.Duration, try lastTry, failed func(why error, background bool),
+) *lastCall {
 	call := &lastCall{done: make(chan struct{})}
-	ok := c.spawnUntil(ctx, time.Now().Add(lastCallFor), func(ctx context.Context) {
+	ok := c.spawnUntil(ctx, scope, time.Now().Add(lifetime), func(ctx context.Context) {
 		defer close(call.done)
-		if e := c.repeatLastCall(ctx, try); e != nil {
+		if retried, e := c.repeatLastCall(ctx, try); e != nil {
 			call.err = e
-			failed(e)
+			failed(e, retried)
 		}
 	})
 	if !ok {
 		call.err = ErrClosed
-		failed(ErrClosed)
+		failed(ErrClosed, true)
 		close(call.done)
 	}
 	return call
 }
 
-// repeatLastCall calls try, with pauses, until it succeeds, is refused or ctx ends, and blocks until then. So ctx must have
-// a deadline. It returns nil after a success, else the last error. If the caller's metadata in ctx is refused, it tries
-// again without that. try gets the time that it may take: the call's timeout at first, then twice as much each time, up to
-// lastCallTimeout if that is longer. An error that is not ErrUndecided is a refusal.
-func (c *Client) repeatLastCall(ctx context.Context, try func(ctx context.Context, timeout time.Duration) *Error) *Error {
-	timeout := c.timeoutOf(ctx) // so that a caller who waits gets the first error
-	longest := max(lastCallTimeout, timeout)
-	for pause := minLastCallPause; ; pause *= 2 {
-		e := try(ctx, timeout)
+// repeatLastCall calls try until it succeeds, is rejected or ctx ends, and returns the last error.
+// retried reports whether the first try got no decision.
+func (c *Client) repeatLastCall(ctx context.Context, try lastTry) (retried bool, e *Error) {
+	tryOnce := func(timeout time.Duration, retry bool) *Error {
+		e := try(ctx, timeout, retry)
 		if e != nil && (e.unsendable || e.GRPC == codes.Unauthenticated) && hasMetadata(ctx) {
-			// The slot must be freed even if the caller's metadata is refused.
+			// The slot must be freed even if the caller's metadata is rejected.
 			ctx = metadata.NewOutgoingContext(ctx, nil)
-			e = try(ctx, timeout)
+			e = try(ctx, timeout, retry)
 		}
-		timeout = min(2*timeout, longest)
-		if e == nil || !undecided(e.GRPC) || !sleep(ctx, pause) {
-			return e
-		}
+		return e
 	}
+	isPending := func() bool { return e != nil && undecided(e.GRPC) }
+
+	begun, timeout := time.Now(), c.timeoutOf(ctx)
+	if e = tryOnce(timeout, false); !isPending() {
+		return false, e
+	}
+	sleep(ctx, retryPause(0))
+	for isPending() && c.retries.enter(ctx, time.Since(begun) < failoverTime) {
+		// An attempt that ctx has interrupted says less about the cause than the one before.
+		if next := tryOnce(max(timeout, retryTimeout), true); next == nil || !undecided(next.GRPC) || ctx.Err() == nil {
+			e = next
+		}
+		if isPending() {
+			sleep(ctx, retryPause(time.Since(begun)))
+		}
+		c.retries.leave()
+	}
+	return true, e
+}
+
+// retryPause returns the pause for a call that has been failing for age. So pauses double up to
+// their cap, and each is shortened by up to a half at random.
+func retryPause(age time.Duration) time.Duration {
+	pause := min(max(age, minRetryPause), maxRetryPause)
+	return pause - rand.N(pause/2)
 }
 
 // awaitCall is as awaitCalls for one call, and returns its error or nil. For a nil call it returns nil at once.

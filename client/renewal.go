@@ -180,6 +180,7 @@ func (r *renewals) takeDue(now time.Time) (due, lost []*slot, timeout time.Durat
 	for _, s := range r.held {
 		if !now.Before(s.expires) {
 			r.loseLocked(s, errExpired(s.err))
+			s.lapsed = true
 			lost = append(lost, s)
 			continue
 		}
@@ -310,8 +311,8 @@ func renewRequestLocked(slots []*slot) *sluicev1.RenewRequest {
 	return req
 }
 
-// reportLost logs slots that loseLocked has ended, and notifies the observers. Call it without c.renewals.mu: a lost slot
-// no longer changes. It blocks until the observers return.
+// reportLost logs slots that loseLocked has ended, and notifies the observers. Call it without c.renewals.mu: the run id and
+// error of a lost slot no longer change. It blocks until the observers return.
 func (c *Client) reportLost(slots []*slot) {
 	for _, s := range slots {
 		args := []any{"run_id", s.runID, "error", s.err}

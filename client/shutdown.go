@@ -13,9 +13,10 @@ import (
 // does not wait for runs to end. Runs that are still going on lose their leases with ErrClosed, which ends the contexts
 // of functions called by Run.
 //
-// It blocks until that is done: three seconds at most, and no longer than until soon after ctx has ended. So do not
-// pass a context that has ended already, such as the one by which a signal stops the program: no time would be left to
-// free the slots.
+// It blocks until that is done or ctx ends. If no node answers, it keeps trying to settle costs and
+// meters until the deadline of ctx, or for three seconds if ctx has none. Releases that settle
+// nothing get three seconds at most. So do not pass a context that has ended already, such as the
+// one by which a signal stops the program: no time would be left to free the slots.
 //
 // It returns nil if every slot that this client took is free, or was detached for a worker in another process.
 // Otherwise the error says how many slots may stay taken until their leases expire, whether Shutdown or an earlier
@@ -25,7 +26,11 @@ import (
 func (c *Client) Shutdown(ctx context.Context) error {
 	c.renewals.close(func(s *slot) { c.endSlotLocked(ctx, s) })
 	defer context.AfterFunc(ctx, c.giveUp)()
-	err := c.Close()
+	settleFor := failoverTime
+	if deadline, ok := ctx.Deadline(); ok {
+		settleFor = time.Until(deadline)
+	}
+	err := c.closeWithin(settleFor)
 	<-c.ended // Close did not wait if another goroutine is closing the client
 	return cmp.Or(c.unfreed.err(time.Now()), err)
 }
@@ -33,13 +38,16 @@ func (c *Client) Shutdown(ctx context.Context) error {
 // Close closes the client without freeing the slots of runs that are still going on: they lose their leases with
 // ErrClosed, and the slots come free when these expire. Most programs call [Client.Shutdown] instead.
 //
-// Close first waits for calls of Acquire, Release and Detach that are under way, for three seconds at most. Closing
-// again does nothing, does not wait, and returns nil. After an error, which is that of a connection, the client is
-// closed all the same.
+// Close first waits for calls of Acquire, Release and Detach that are under way, for three seconds at most, and
+// logs how many leases stay unsettled. Closing again does nothing, does not wait, and returns nil. After an
+// error, which is that of a connection, the client is closed all the same.
 //
 // Other calls that are under way, and all later ones, get no decision: they fail with ErrClosed, or pass if the policy
 // lets them. So close the client when no request needs it any more.
-func (c *Client) Close() error {
+func (c *Client) Close() error { return c.closeWithin(failoverTime) }
+
+// closeWithin closes the client, and gives pending settlements settleFor to succeed.
+func (c *Client) closeWithin(settleFor time.Duration) error {
 	c.mu.Lock()
 	if c.closing {
 		c.mu.Unlock()
@@ -49,7 +57,10 @@ func (c *Client) Close() error {
 	c.mu.Unlock()
 
 	defer close(c.ended)
-	defer time.AfterFunc(lastCallFor, c.giveUp).Stop()
+	c.unsettled.hold()
+	defer c.unsettled.flush()
+	defer time.AfterFunc(settleFor, c.giveUp).Stop()
+	defer time.AfterFunc(failoverTime, c.stopReleasing).Stop()
 	c.stop()
 	c.renewals.close(func(s *slot) { // first, as nobody renews these leases while the calls below are waited for
 		if s.isRunOver() {

@@ -13,6 +13,7 @@ import (
 //	one holder ─────── releases ──────────────────▶ freed
 //	one holder ─────── detaches ──────────────────▶ renewed once more, for a worker in another process
 //	any ────────────── ended, or not renewed ─────▶ lost, and each holder is notified
+//	not renewed ────── a holder settles ──────────▶ released, as the nodes may have extended the lease
 //
 // What the last holder does counts for all, except as isRunOver says.
 type slot struct {
@@ -29,6 +30,7 @@ type slot struct {
 	holders  []*Lease // each in state leaseHeld; without any the slot is no longer renewed
 	detached bool     // a holder has left it to a worker
 	worked   bool     // a worker that attached it by this client has released it
+	lapsed   bool     // lost by this client's clock alone, and not released since
 	cost     *uint32  // what the run really cost; nil: not known
 	used     Meters   // what it really used of meters, as far as known
 
@@ -46,6 +48,9 @@ func (s *slot) hasOwnCost(first *slot) bool {
 	}
 	return *s.reserved != *first.reserved
 }
+
+// hasUsage reports whether the release of s settles a cost or meters.
+func (s *slot) hasUsage() bool { return s.cost != nil || !s.used.isNone() }
 
 // isRunOver says what is to become of the slot when its last holder has let go. If it returns true the slot must be
 // freed. If it returns false a holder has detached the slot for a worker in another process, and it must stay taken. A
@@ -84,17 +89,25 @@ func (r *renewals) addHolderLocked(l *Lease) (renewNow bool) {
 // holder of its slot, removeHolder calls end to begin the slot's last call, and returns that call. removeHolder locks r.mu
 // itself, so end must neither lock it nor block. The call is nil if there is none to wait for, as when others still hold the
 // slot. removeHolder also returns the state of l: it is not by if l had ended in another way before. If l had ended in the same
-// way before, the call is the one that was returned then.
+// way before, the call is the one that was returned then. To release a lapsed slot that has a usage begins its last call too.
 func (r *renewals) removeHolder(l *Lease, by leaseState, end func(s *slot) *lastCall) (*lastCall, leaseState) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	s := l.slot
+	if l.state == leaseLost && by == leaseReleased {
+		// Without a usage nothing is sent: another process may have joined the run since it was lost.
+		if s.lapsed && s.hasUsage() && (l.attached || s.isRunOver()) {
+			s.lapsed, s.worked = false, s.worked || l.attached
+			l.lastCall = end(s)
+		}
+		return l.lastCall, leaseLost
+	}
 	if l.state != leaseHeld {
 		if l.state != by {
 			return nil, l.state
 		}
 		return l.lastCall, by
 	}
-	s := l.slot
 	l.state = by
 	s.detached = s.detached || by == leaseDetached
 	s.worked = s.worked || by == leaseReleased && l.attached

@@ -66,7 +66,7 @@ The flags --tls-... are for the way to the nodes, --listen-tls-... for the API's
 	f.StringVar(&flags.admin, "admin", "", "`address` for operators: /livez, /readyz and /metrics (default none)")
 	addAdminPort(f, &flags.adminPort)
 	f.IntVar(&flags.maxConnections, "max-connections", 0, "connections of clients at a time: those beyond are closed at once (default as many as the system allows)")
-	f.DurationVar(&flags.drainTimeout, "drain-timeout", gateway.DefaultDrainTimeout, "how long requests under way may go on after SIGTERM")
+	f.DurationVar(&flags.drainTimeout, "drain-timeout", gateway.DefaultDrainTimeout, "how long requests under way, and their settlements, may go on after SIGTERM")
 	flags.dial.add(f, "")
 	flags.logs.add(cmd)
 	cmd.AddCommand(newGatewayCheck())

@@ -167,11 +167,27 @@ func (run *gatewayRun) serve(ctx context.Context) error {
 	}
 	run.log.Info("ready", "listen", run.clients.Addr().String(), "admin", run.admin, "upstream", run.upstream.Redacted(), "limiter", run.config.Limiter)
 	tasks.Go(func() { run.warnWithoutNode(served, limiter) })
-	if err := gw.Serve(ctx, run.clients); err != nil {
+	stopping := make(chan time.Time, 1)
+	defer context.AfterFunc(ctx, func() { stopping <- time.Now() })()
+	err = gw.Serve(ctx, run.clients)
+	if ctx.Err() != nil {
+		finishSettlements(served, limiter, (<-stopping).Add(run.drainTimeout))
+	}
+	if err != nil {
 		return err
 	}
 	run.log.Info("stopped")
 	return nil
+}
+
+// minSettleTime is how long pending settlements are retried even if requests have used up the drain timeout.
+const minSettleTime = 3 * time.Second
+
+// finishSettlements closes limiter, whose pending settlements may take the rest of the drain timeout, which ends at drained.
+func finishSettlements(ctx context.Context, limiter *client.Client, drained time.Time) {
+	ctx, cancel := context.WithTimeout(ctx, max(time.Until(drained), minSettleTime))
+	defer cancel()
+	_ = limiter.Shutdown(ctx) // the client logs what stays unsettled
 }
 
 // firstAnswerWait is how long a gateway that starts tries to reach a node before it warns.

@@ -23,6 +23,10 @@ export function isUndecided(failure: Failure): boolean {
   return undecided.has(failure.grpc)
 }
 
+export function unsettledMessage(leases: number, why: string): string {
+  return `leases were not settled, so what they reserved stays counted: ${leases}, the last one because: ${why}`
+}
+
 /** Contract's codes for a gRPC status that came without details, as from a proxy. */
 const codes: Record<string, string> = {
   INVALID_ARGUMENT: 'invalid_request',

@@ -66,7 +66,8 @@ export class Lease {
 
   /**
    * Frees the slot and settles cost and meters. It waits for the limiter no longer than other calls, and never throws: the client
-   * goes on trying for three seconds, and at worst the slot comes free when its time to live has passed.
+   * keeps trying in the background for as long as the lease can live, and logs a settlement that fails in the end. A lease that
+   * was lost in an outage is settled too, because nodes extend leases by the time for which they were away.
    */
   release(): Promise<void> {
     return (this.#ended ??= this.#end(false))

@@ -11,11 +11,11 @@ import type { LagMonitor } from './lag.js'
 import type { AcquireAllResponse, AcquireRequest, AcquireResponse, LeaseRenewal, ReleaseRequest } from './messages.js'
 import type { Nodes } from './nodes.js'
 import { identityOf, unused } from './options.js'
+import { failoverMs, maxLeaseExtensionMs, Releases, retryTimeoutMs, settles, sleep, type LastCall } from './releases.js'
 import { failureOfStatus, incomplete, lacksMeters, olderNode } from './wire.js'
 
-/** How long the last call for a lease is repeated in the background. */
-const lastCallForMs = 3000
-const lastCallTimeoutMs = 500
+/** Stands in for the time to live of a lease that is not held. */
+const maxTtlMs = 600_000
 
 const underWay: Failure = { grpc: 'DEADLINE_EXCEEDED', message: 'an earlier call for this run is still under way', info: '' }
 
@@ -53,16 +53,23 @@ export class Leases {
   private readonly held = new Map<string, Held>()
   private readonly orphans = new Map<string, Orphan>()
   private readonly lastCalls = new Set<Promise<unknown>>()
+  private readonly releases: Releases
   private timer: NodeJS.Timeout | undefined
   private isRenewing = false
   private isClosing = false
 
-  /** @param lost is called with a lease's id when the slot may belong to somebody else */
+  /**
+   * @param lost is called with a lease's id when the slot may belong to somebody else
+   * @param warn logs settlements that have failed in the background
+   */
   constructor(
     private readonly nodes: Nodes,
     private readonly lag: LagMonitor,
     private readonly lost: (leaseId: string, why: Failure) => void,
-  ) {}
+    warn: (message: string) => void,
+  ) {
+    this.releases = new Releases(nodes, lag, warn)
+  }
 
   /**
    * Asks for the leases of all runs together, and renews those that are granted. If the answer is lost, the leases are
@@ -89,7 +96,7 @@ export class Leases {
     const joined = answer.results.some(r => r.joined)
     if (joined || answer.results.some((r, i) => lacksMeters(runs[i]!, r.decision))) {
       answer.results.forEach((r, i) => {
-        if (answer.granted && !r.joined) void this.release({ leaseId: r.leaseId, cost: 0, meters: unused(runs[i]!) }, lastCallTimeoutMs)
+        if (answer.granted && !r.joined) this.release({ leaseId: r.leaseId, cost: 0, meters: unused(runs[i]!) }, retryTimeoutMs, runs[i]!.ttlMs)
       })
       return joined ? outcome : { failure: olderNode, maybeDone: false }
     }
@@ -129,7 +136,7 @@ export class Leases {
   async attach(leaseId: string, ttlMs: number): Promise<Failure | undefined> {
     const renewal = { leaseId, ttlMs, limits: '' }
     const expires = performance.now() + ttlMs
-    const failure = await this.renewOnce(renewal, lastCallTimeoutMs)
+    const failure = await this.renewOnce(renewal, retryTimeoutMs)
     if (failure && !isUndecided(failure)) return failure
     this.hold(renewal, expires)
     if (failure) this.held.get(leaseId)!.due = 0
@@ -150,34 +157,27 @@ export class Leases {
   }
 
   /**
-   * Gives a lease up, and returns what the first try brought. If nobody answered, further tries follow in the background.
+   * Gives a lease up. Returns the call, which is retried in the background if nobody answers, or undefined if none is needed.
    *
    * @param keep leaves the slot taken for a worker in another process, which has the whole time to live to attach it
    */
-  async giveUp(release: ReleaseRequest, timeoutMs: number, keep: boolean): Promise<Failure | undefined> {
+  giveUp(release: ReleaseRequest, timeoutMs: number, keep: boolean): LastCall | undefined {
     const lease = this.held.get(release.leaseId)
-    if (!lease) return undefined // it was lost
+    // Nodes may have extended a lost lease. It is released only to settle it: another process may have joined its run since.
+    if (!lease) return settles(release) ? this.release(release, timeoutMs) : undefined
     if (--lease.holders > 0) return undefined
     this.held.delete(release.leaseId)
-    return keep ? this.lastCall(ms => this.renewOnce(lease.renewal, ms), timeoutMs) : this.release(release, timeoutMs)
+    if (!keep) return this.release(release, timeoutMs, lease.renewal.ttlMs)
+    const renewal = this.releases.repeat(ms => this.renewOnce(lease.renewal, ms), timeoutMs, failoverMs)
+    this.remember(renewal.last)
+    return renewal
   }
 
   /** Releases a lease that is not held, and tries as {@link giveUp} does. */
-  release(request: ReleaseRequest, timeoutMs: number): Promise<Failure | undefined> {
-    return this.lastCall(ms => this.releaseOnce(request, ms), timeoutMs)
-  }
-
-  private async releaseOnce(request: ReleaseRequest, timeoutMs: number): Promise<Failure | undefined> {
-    const { answer, failure } = await call(this.nodes, 'Release', request, { deadline: new Deadline(this.lag, timeoutMs) })
-    if (failure?.grpc === 'INVALID_ARGUMENT' && request.meters) {
-      // A meter that nobody knows must not keep the slot taken.
-      await this.release({ ...request, meters: undefined }, timeoutMs)
-      return failure
-    }
-    if (answer && ((request.cost !== undefined && !answer.settled) || (request.meters && !answer.metersSettled))) {
-      return { grpc: 'FAILED_PRECONDITION', message: 'the lease is released, and its cost does not count: what was reserved stays counted', info: 'GONE' }
-    }
-    return failure?.grpc === 'FAILED_PRECONDITION' && request.cost === undefined && !request.meters ? undefined : failure
+  release(request: ReleaseRequest, timeoutMs: number, ttlMs = maxTtlMs): LastCall {
+    const release = this.releases.send(request, timeoutMs, ttlMs)
+    this.remember(release.last)
+    return release
   }
 
   private async renewOnce(renewal: LeaseRenewal, timeoutMs: number): Promise<Failure | undefined> {
@@ -186,38 +186,25 @@ export class Leases {
     return error ? failureOfStatus(error) : failure
   }
 
-  /** Repeats a call until a node has decided, for three seconds at most. Returns the result of the first try. */
-  private lastCall(once: (timeoutMs: number) => Promise<Failure | undefined>, timeoutMs: number): Promise<Failure | undefined> {
-    const first = once(timeoutMs)
-    const all = (async () => {
-      const end = performance.now() + lastCallForMs
-      for (let pause = 50, failure = await first; failure && isUndecided(failure) && performance.now() < end; pause *= 2) {
-        await sleep(pause)
-        failure = await once(lastCallTimeoutMs)
-      }
-    })()
-    this.remember(all)
-    return first
-  }
-
   private remember(work: Promise<unknown>): void {
     this.lastCalls.add(work)
     void work.finally(() => this.lastCalls.delete(work))
   }
 
-  /** Releases everything, and waits until that is done or has failed for good: three seconds at most. */
-  async close(): Promise<void> {
+  /** Releases everything, and waits for that for waitMs at most. Returns how many leases stay unsettled and are not logged yet. */
+  async close(waitMs = failoverMs): Promise<number> {
     this.isClosing = true
     clearTimeout(this.timer)
     this.releaseAll()
-    const end = sleep(lastCallForMs).then(() => this.lastCalls.clear())
+    const end = sleep(waitMs).then(() => this.lastCalls.clear())
     while (this.lastCalls.size > 0) await Promise.race([Promise.all(this.lastCalls), end])
+    return this.releases.close()
   }
 
   private releaseAll(): void {
     for (const [leaseId, lease] of [...this.held]) {
       lease.holders = 1
-      void this.giveUp({ leaseId }, lastCallTimeoutMs, false)
+      this.giveUp({ leaseId }, retryTimeoutMs, false)
     }
   }
 
@@ -289,7 +276,8 @@ export class Leases {
     if (this.orphans.size >= maxOrphans) return
     const orphan: Orphan = { attempt: run.attempt!, trying: Promise.resolve(), isTaken: false }
     this.orphans.set(nameOf(run), orphan)
-    const end = performance.now() + run.ttlMs
+    // A slot frees itself, but reserved units would stay counted for their whole window.
+    const end = performance.now() + run.ttlMs + (run.withoutSlot || run.meters ? maxLeaseExtensionMs : 0)
     this.remember(
       (async () => {
         for (let pause = 100; performance.now() < end; pause = Math.min(2 * pause, 2000)) {
@@ -316,7 +304,7 @@ export class Leases {
     if (!answer) return true // the lease has ended
     const lease = answer.results[0]!
     if (!answer.granted || lease.joined || this.held.has(lease.leaseId)) return true
-    const error = await this.releaseOnce({ leaseId: lease.leaseId, cost: run.withoutSlot ? 0 : undefined, meters: unused(run) }, 1000)
+    const error = await this.releases.tryOnce({ leaseId: lease.leaseId, cost: run.withoutSlot ? 0 : undefined, meters: unused(run) }, 1000)
     return !error || !isUndecided(error)
   }
 }
@@ -331,8 +319,4 @@ async function endsInTime(work: Promise<unknown>, deadline: Deadline): Promise<b
   const aborted = new Promise<void>(resolve => (deadline.onAbort = resolve))
   if (await Promise.race([ended, aborted, sleep(deadline.leftMs())])) return true
   return deadline.leftMs() > 0 && endsInTime(work, deadline)
-}
-
-function sleep(ms: number): Promise<void> {
-  return new Promise(resolve => setTimeout(resolve, ms))
 }

@@ -16,8 +16,11 @@ export interface Calls {
   giveUp: { release: ReleaseRequest; identity?: string; keep: boolean; timeoutMs: number; answer: object }
   /** Releases a lease that was left to expire. */
   release: { release: ReleaseRequest; identity: string; timeoutMs: number; answer: object }
-  /** Releases all leases. `flag` is set to 1 when that is done, for a caller whose event loop has ended. */
-  close: { flag?: SharedArrayBuffer; answer: object }
+  /**
+   * Releases all leases. `exit` is for a caller whose event loop has ended: after `waitMs` at most, `result` gets the number of
+   * leases that stay unsettled.
+   */
+  close: { exit?: { waitMs: number; result: SharedArrayBuffer }; answer: object }
 }
 
 export type Call = { [K in keyof Calls]: { call: K } & Omit<Calls[K], 'answer'> }[keyof Calls]
@@ -34,7 +37,7 @@ export type Result<K extends keyof Calls> =
 export interface Events {
   /** The slots of these leases may belong to somebody else. Without ids: those of all leases. */
   lost(why: Failure, leaseIds?: string[]): void
-  /** Something is wrong with the client itself. */
+  /** Something has gone wrong in the background. */
   problem(message: string): void
 }
 

@@ -45,6 +45,8 @@ export class Sluice {
   readonly log: NonNullable<SluiceOptions['log']>
   private readonly outage: Outage
   private readonly leases = new Map<string, Set<Lease>>()
+  /** Leases that were lost because nobody answered. Nodes may have extended them, so they are still settled. */
+  private readonly lapsed = new WeakSet<Lease>()
 
   /**
    * @param target addresses of nodes, each host:port, separated by commas. A name that has several addresses stands for all
@@ -211,8 +213,8 @@ export class Sluice {
     const timeoutMs = this.timeoutMs
     await Promise.all(
       parts.map(async ({ leaseId, identity, keepsCost, keepsMeters }) => {
-        if (!this.leases.get(leaseId)?.delete(lease)) return // it was lost
-        if (this.leases.get(leaseId)!.size === 0) this.leases.delete(leaseId)
+        if (!this.leases.get(leaseId)?.delete(lease) && !this.lapsed.has(lease)) return // it was lost
+        if (this.leases.get(leaseId)?.size === 0) this.leases.delete(leaseId)
         const release = detach ? { leaseId } : { leaseId, cost: keepsCost ? undefined : lease.cost, meters: keepsMeters ? undefined : lease.meters }
         const { failure } = await this.ask({ call: 'giveUp', release, identity, keep: detach, timeoutMs })
         if (failure && !isUndecided(failure)) this.log.warn(`sluice: run ${lease.runId}: ${failure.message}`)
@@ -227,6 +229,7 @@ export class Sluice {
       this.leases.delete(id)
       leases?.forEach(lease => {
         if (why !== closed) this.log.warn(`sluice: a lease is lost; run ${lease.runId}: ${why.message}`)
+        if (why !== closed && isUndecided(why)) this.lapsed.add(lease)
         lease.lose(why)
       })
     }

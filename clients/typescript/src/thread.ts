@@ -1,12 +1,15 @@
 // Starts the client's own thread and speaks to it.
 import { join } from 'node:path'
 import { Worker } from 'node:worker_threads'
-import { closed } from './errors.js'
+import { closed, unsettledMessage } from './errors.js'
 import type { Call, Calls, Events, FromThread, Result } from './protocol.js'
 import type { WorkerData } from './worker.js'
 
 /** How long the process waits at its end until slots are free. */
 const exitWaitMs = 1000
+
+/** How much longer the thread may take to report what stays unsettled. */
+const exitReportMs = 250
 
 /** The threads that may hold leases. */
 const open = new Set<Thread>()
@@ -71,9 +74,13 @@ export class Thread {
 
   /** Releases all leases while the event loop stands still, as at the end of the process. */
   closeNow(): void {
-    const flag = new SharedArrayBuffer(4)
-    this.worker?.postMessage({ call: 'close', flag, number: 0 })
-    if (this.worker) Atomics.wait(new Int32Array(flag), 0, 0, exitWaitMs)
+    if (!this.worker) return
+    const running = -1
+    const unsettled = new Int32Array(new SharedArrayBuffer(4)).fill(running)
+    this.worker.postMessage({ call: 'close', exit: { waitMs: exitWaitMs, result: unsettled.buffer }, number: 0 })
+    Atomics.wait(unsettled, 0, running, exitWaitMs + exitReportMs)
+    const leases = Atomics.load(unsettled, 0)
+    if (leases > 0) this.events.problem(unsettledMessage(leases, 'the process is ending'))
   }
 }
 

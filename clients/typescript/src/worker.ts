@@ -6,6 +6,7 @@ import { Credentials } from './credentials.js'
 import { Deadline } from './deadline.js'
 import { Decider } from './decider.js'
 import { Denials } from './denials.js'
+import { unsettledMessage } from './errors.js'
 import { LagMonitor } from './lag.js'
 import { Leases } from './leases.js'
 import { Nodes } from './nodes.js'
@@ -27,7 +28,7 @@ const port = parentPort!
 const credentials = new Credentials(data.tls, data.tokenFile)
 const nodes = new Nodes(data.target, credentials)
 const lag = new LagMonitor()
-const leases = new Leases(nodes, lag, (id, why) => send({ lost: [id], why }))
+const leases = new Leases(nodes, lag, (id, why) => send({ lost: [id], why }), problem => send({ problem }))
 const denials = new Denials()
 const decider = new Decider(nodes, leases, new KeyQueues(lag), denials)
 const firstUntil = performance.now() + firstMs
@@ -64,20 +65,26 @@ async function handle(c: Call, number: number): Promise<Result<keyof Calls>> {
     }
     case 'giveUp':
     case 'release': {
-      const failure = await (c.call === 'giveUp' ? leases.giveUp(c.release, c.timeoutMs, c.keep) : leases.release(c.release, c.timeoutMs))
-      if (c.identity) denials.noteRelease(c.identity, c.release)
+      const last = c.call === 'giveUp' ? leases.giveUp(c.release, c.timeoutMs, c.keep) : leases.release(c.release, c.timeoutMs)
+      const failure = await last?.first
+      const { identity, release } = c
+      if (identity) denials.noteRelease(identity, release)
+      if (identity && failure) void last?.last.then(stillFailing => stillFailing ?? denials.noteRelease(identity, release))
       return failure ? { failure } : done
     }
-    case 'close':
-      await leases.close()
-      if (c.flag) {
-        const flag = new Int32Array(c.flag)
-        Atomics.store(flag, 0, 1)
-        Atomics.notify(flag, 0)
+    case 'close': {
+      const unsettled = await leases.close(c.exit?.waitMs)
+      if (c.exit) {
+        const result = new Int32Array(c.exit.result)
+        Atomics.store(result, 0, unsettled)
+        Atomics.notify(result, 0)
+      } else if (unsettled > 0) {
+        send({ problem: unsettledMessage(unsettled, 'the client was closed') })
       }
       nodes.close()
       credentials.close()
       return done
+    }
   }
 }
 

@@ -19,9 +19,10 @@ from .background import Background
 from .call import Call
 from .deadline import MAX_EXTENDED, Deadline
 from .decision import Key, check_text, require_meters
-from .denials import REQUESTS, Denials
+from .denials import Denials
 from .errors import AlreadyRunning, SluiceError, Undecided, from_status, incomplete, undecided
 from .nodes import Nodes
+from .releases import FAILOVER_TIME, MAX_LEASE_EXTENSION, Release, Releases
 from .v1 import rate_limiter_pb2 as pb
 
 log = logging.getLogger("sluice")
@@ -32,10 +33,7 @@ log = logging.getLogger("sluice")
 _DUE, _EARLY, _MIN_AGAIN, _MAX_AGAIN, _LAST_TRY = 1 / 3, 1 / 12, 1 / 60, 1 / 6, 1 / 30
 _MAX_RENEWALS = 10_000  # in one call
 
-# How a lease is released: for so long, by calls of at most half a second.
-_RELEASE_FOR = 3.0
-_RELEASE_TIMEOUT = 0.5
-_MIN_RELEASE_PAUSE = 0.05
+_HANDOVER_TIMEOUT = 0.5  # of the renewal in attach and detach
 
 # How the slot of an acquisition is freed whose answer was lost.
 _SETTLE_TIMEOUT = 1.0
@@ -61,8 +59,13 @@ class Slot:
     due: float = 0.0
     failures: int = 0
     error: SluiceError | None = None  # of the last renewal
+    lapsed: bool = False  # lost by this process's clock alone, so the nodes may have extended it
     #: Gets the reason when the slot is gone. It never ends otherwise.
     lost: Future[SluiceError] = field(default_factory=Future)
+
+    def release(self) -> Release:
+        request = pb.ReleaseRequest(lease_id=self.lease_id, cost=self.cost, meters=self.meters)
+        return Release(request, self.run_id, self.ttl, self.key_hash)
 
     def renewed(self, expires: float) -> None:
         now = time.monotonic()
@@ -92,6 +95,7 @@ class Leases:
         self._background = background
         self._denials = denials
         self._timeout = timeout
+        self._releases = Releases(nodes, denials, timeout)
         self._slots: set[Slot] = set()
         self._orphans: dict[tuple[str, str], _Orphan] = {}
         self._tasks: set[asyncio.Task[Any]] = set()  # that close waits for
@@ -150,7 +154,7 @@ class Leases:
         slots = _parse_detached(detached, ttl)
         for slot in slots:
             slot.renewed(time.monotonic() + ttl)
-        error = await self._renew(slots, _RELEASE_TIMEOUT) if slots else None
+        error = await self._renew(slots, _HANDOVER_TIMEOUT) if slots else None
         if error is not None and not isinstance(error, Undecided):
             raise error
         for slot in slots:
@@ -159,30 +163,37 @@ class Leases:
 
     async def release(self, slots: list[Slot]) -> None:
         """Frees the slots. It returns when that is done, or the timeout is over: then it goes on in the background."""
-        held = [slot for slot in slots if slot in self._slots]
-        self._slots.difference_update(held)
-        await self._release_all(held, self._timeout)
+        # A lapsed slot is released only to settle it: another process may have joined its run since.
+        mine = [slot for slot in slots if slot in self._slots or slot.lapsed and slot.release().settles]
+        self._drop(slots)
+        await self._release_all(mine, self._timeout)
 
     async def detach(self, slots: list[Slot]) -> str:
         """Renews the leases for a worker elsewhere, forgets them, and returns the text for its `attach`."""
-        error = await self._renew(slots, _RELEASE_TIMEOUT) if slots else None
+        error = await self._renew(slots, _HANDOVER_TIMEOUT) if slots else None
         if error is not None:
             raise error
-        self._slots.difference_update(slots)
+        self._drop(slots)
         return _format_detached(slots)
 
     def idle(self) -> bool:
         return not self._slots and not self._tasks
 
     async def close(self) -> None:
-        """Frees all slots, and waits for that: three seconds at most."""
+        """Frees all slots, waits for that for three seconds at most, and logs what stays unsettled."""
         self._closing.set()
         if self._renewing is not None:
             self._renewing.cancel()
         for slot in list(self._slots):
             self._end(slot)
         if self._tasks:
-            await asyncio.wait(self._tasks, timeout=_RELEASE_FOR)
+            await asyncio.wait(self._tasks, timeout=FAILOVER_TIME)
+        await self._releases.close(list(self._tasks))
+
+    def _drop(self, slots: list[Slot]) -> None:
+        for slot in slots:
+            self._slots.discard(slot)
+            slot.lapsed = False
 
     def _end(self, slot: Slot) -> None:
         """Frees a slot whose run goes on, as the client is being closed."""
@@ -215,6 +226,7 @@ class Leases:
         for slot in [s for s in self._slots if s.expires <= now]:
             reason = slot.error or "it was not renewed in time"
             self._lose(slot, SluiceError(f"the lease has expired: {reason}", "gone", "FAILED_PRECONDITION"))
+            slot.lapsed = True
         next_at = min((min(s.due, s.expires) for s in self._slots), default=now + 3600)
         if next_at > now:
             self._wake.clear()
@@ -268,30 +280,8 @@ class Leases:
         if tasks := [self._spawn(self._release(slot)) for slot in slots]:
             await asyncio.wait(tasks, timeout=timeout)
 
-    async def _release(self, slot: Slot) -> bool:
-        """Frees the slot, and returns whether it is free."""
-        request = pb.ReleaseRequest(lease_id=slot.lease_id, cost=slot.cost, meters=slot.meters)
-        until = time.monotonic() + _RELEASE_FOR
-        timeout, pause = self._timeout, _MIN_RELEASE_PAUSE
-        while True:
-            try:
-                answer = await self._ask("Release", request, timeout)
-                self._denials.forget(slot.key_hash, [*request.meters, *([] if slot.cost is None else [REQUESTS])])
-                if slot.cost is not None and not answer.settled or request.meters and not answer.meters_settled:
-                    log.warning("the cost of run %s does not count: what it reserved stays counted", slot.run_id)
-                return True
-            except SluiceError as error:
-                if error.status == "FAILED_PRECONDITION":  # it had ended
-                    return True
-                if error.status == "INVALID_ARGUMENT" and request.meters:  # the slot must come free all the same
-                    log.error("the meters of run %s are not settled, what it reserved stays: %s", slot.run_id, error)
-                    request.ClearField("meters")
-                    continue
-                if not isinstance(error, Undecided) or time.monotonic() + pause > until:
-                    log.warning("run %s counts until its lease expires: %s", slot.run_id, error)
-                    return False
-            await asyncio.sleep(pause)
-            timeout, pause = max(min(2 * timeout, _RELEASE_TIMEOUT), self._timeout), 2 * pause
+    async def _release(self, slot: Slot) -> None:
+        await self._releases.send(slot.release())
 
     async def _ask(self, method: str, request: Any, timeout: float) -> Any:
         deadline = Deadline(self._nodes.delays, time.monotonic(), timeout)
@@ -328,6 +318,8 @@ class Leases:
         if run.without_slot:
             again.request_cost = 1  # required; it is given back
         expires = time.monotonic() + run.ttl_ms / 1000
+        if run.without_slot or run.meters:  # a slot frees itself, but reserved units would stay for their whole window
+            expires += MAX_LEASE_EXTENSION
         pause = _MIN_SETTLE_PAUSE
         free = last = False
         while not (free or last) and time.monotonic() < expires:
@@ -351,7 +343,8 @@ class Leases:
             return True
         orphan.attempt = 0  # its lease ends here
         cost = 0 if again.without_slot else None
-        return await self._release(Slot(answer.lease_id, again.run_id, 1, cost=cost, meters=meters))
+        slot = Slot(answer.lease_id, again.run_id, 1, cost=cost, meters=meters)
+        return await self._releases.try_once(slot.release(), _SETTLE_TIMEOUT) is None
 
     def _forget(self, run: pb.AcquireRequest, orphan: _Orphan) -> None:
         if self._orphans.get((run.key, run.run_id)) is orphan:

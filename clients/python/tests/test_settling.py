@@ -1,0 +1,151 @@
+"""Settlements during an outage, in virtual time."""
+
+from __future__ import annotations
+
+import asyncio
+import logging
+from types import SimpleNamespace
+
+import pytest
+
+from sluice.deadline import Deadline
+from sluice.decision import Key
+from sluice.denials import Denials
+from sluice.fake import _Limiter
+from sluice.leases import Leases
+from sluice.nodes import Nodes
+from sluice.v1 import rate_limiter_pb2 as pb
+
+KEY = "sk_live_secret"
+TIMEOUT = 0.05
+
+
+class VirtualLoop(asyncio.SelectorEventLoop):
+    """Jumps to the next timer instead of waiting for it."""
+
+    def __init__(self) -> None:
+        super().__init__()
+        self.now = 1000.0
+        self._selector.select = self._skip
+
+    def time(self) -> float:
+        return self.now
+
+    def _skip(self, timeout: float) -> list[object]:
+        self.now += timeout
+        return []
+
+
+class Rig:
+    """Leases in front of a fake node whose leases never expire, as if each outage extended them."""
+
+    def __init__(self, monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture) -> None:
+        self.loop = loop = VirtualLoop()
+        clock = SimpleNamespace(monotonic=loop.time, process_time=lambda: 0.0)
+        for module in ("call", "deadline", "leases", "nodes", "releases"):
+            monkeypatch.setattr(f"sluice.{module}.time", clock)
+        monkeypatch.setattr("sluice.deadline.DelayMonitor._on_timer", lambda _: None)  # it would tick every 5 ms
+        monkeypatch.setattr("sluice.deadline.DelayMonitor._total_locked", lambda *_: 0.0)
+        background = SimpleNamespace(loop=loop, call_at=lambda when, function, **_: loop.call_at(when, function))
+        self.node = _Limiter(None, None)
+        self.nodes = Nodes(["a:7070"], self.node, background)
+        self.leases = Leases(self.nodes, background, Denials(0), TIMEOUT)
+        self.releases: list[str] = []
+        self._caplog = caplog
+        ask = self.nodes.all[0].ask
+
+        def record(method, request, *more):
+            if method == "Release":
+                self.releases.append(request.lease_id)
+            return ask(method, request, *more)
+
+        monkeypatch.setattr(self.nodes.all[0], "ask", record)
+
+    def run(self, work):
+        return self.loop.run_until_complete(work)
+
+    def wait(self, seconds: float) -> None:
+        self.run(asyncio.sleep(seconds))
+
+    def reserve(self, *keys: str):
+        fields = {"run_id": "run", "ttl_ms": 30_000, "without_slot": True, "meters": {"tokens": 32_000}}
+        runs = [pb.AcquireRequest(key=key, **fields) for key in keys]
+        deadline = Deadline(self.nodes.delays, self.loop.now, TIMEOUT)
+        return self.run(self.leases.acquire(runs, [Key(key) for key in keys], deadline, ""))[1]
+
+    def settle_in_outage(self, slots) -> None:
+        self.node.down = True
+        for slot in slots:
+            slot.meters = {"tokens": 130}
+        begun = self.loop.now
+        self.run(self.leases.release(slots))
+        assert self.loop.now - begun == pytest.approx(TIMEOUT)
+
+    def tokens_after_outage(self) -> dict[str, int]:
+        self.node.down = False
+        self.wait(0.5)
+        return dict(self.node.metered["tokens"])
+
+    def unsettled(self) -> list[int]:
+        """Returns the number of leases in each line of the log about failed settlements."""
+        assert KEY not in self._caplog.text
+        return [r.args[0] for r in self._caplog.records if "not settled" in r.msg and r.levelno == logging.WARNING]
+
+
+@pytest.fixture
+def rig(monkeypatch, caplog):
+    rig = Rig(monkeypatch, caplog)
+    yield rig
+    rig.run(rig.leases.close())
+    rig.wait(0)
+    rig.loop.close()
+
+
+@pytest.mark.parametrize("outage", [6, 29, 620])
+def test_all_keys_are_settled_soon_after_an_outage(rig, outage):
+    rig.settle_in_outage(rig.reserve(KEY, "organization"))
+    rig.wait(outage)
+    assert rig.tokens_after_outage() == {KEY: 130, "organization": 130}
+    assert rig.unsettled() == []
+
+
+def test_retries_end_when_the_lease_must_have_expired(rig):
+    rig.settle_in_outage(rig.reserve(KEY, "b", "c"))
+    rig.wait(645)
+    assert rig.unsettled() == [1, 2]
+    assert rig.tokens_after_outage()[KEY] == 32_000
+
+
+def test_a_lease_that_only_the_client_lost_is_settled(rig):
+    settled, plain = rig.reserve(KEY), rig.reserve("plain")
+    rig.node.down = True
+    rig.wait(31)
+    assert settled[0].lost.done() and plain[0].lost.done()
+    rig.run(rig.leases.release(plain))
+    rig.settle_in_outage(settled)
+    assert rig.tokens_after_outage()[KEY] == 130
+    assert list(rig.node._leases) == [plain[0].lease_id]
+
+
+def test_many_pending_settlements_take_turns(rig):
+    *old, new = (rig.reserve(KEY)[0] for _ in range(301))
+    rig.settle_in_outage(old)
+    rig.wait(10)
+    rig.releases.clear()
+    rig.wait(5)
+    assert 0 < len(rig.releases) / 5 < 100
+
+    rig.settle_in_outage([new])
+    rig.wait(0.6)
+    assert rig.releases.count(new.lease_id) > 1
+    assert rig.tokens_after_outage() == {KEY: 130 * 301}
+
+
+def test_closing_reports_what_stays_unsettled(rig):
+    rig.settle_in_outage([rig.reserve(KEY)[0] for _ in range(40)])
+    rig.wait(10)
+    begun = rig.loop.now
+    rig.run(rig.leases.close())
+    assert rig.loop.now - begun == pytest.approx(3)
+    assert rig.unsettled() == [40]
+    assert rig.leases.idle()
