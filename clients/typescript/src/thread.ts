@@ -74,7 +74,8 @@ export class Thread {
 
   /** Releases all leases while the event loop stands still, as at the end of the process. */
   closeNow(): void {
-    if (!this.worker) return
+    const hasClosed = this.isClosed && this.waiting.size === 0
+    if (!this.worker || hasClosed) return
     const running = -1
     const unsettled = new Int32Array(new SharedArrayBuffer(4)).fill(running)
     this.worker.postMessage({ call: 'close', exit: { waitMs: exitWaitMs, result: unsettled.buffer }, number: 0 })
