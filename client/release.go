@@ -25,8 +25,9 @@ const (
 	// leases by the time in which none of them could renew one, up to this limit.
 	maxLeaseExtension = maxTTL
 
-	// failoverTime covers the loss of one node. Close waits that long, Detach is retried that long,
-	// and so long a release goes ahead of older ones, whose partitions may be unavailable for good.
+	// failoverTime covers the loss of one node. Callers and Close wait that long at most, and Detach
+	// is retried that long. For the same time a release goes ahead of older ones, whose partitions
+	// may be unavailable for much longer.
 	failoverTime = 3 * time.Second
 
 	retryTimeout  = 500 * time.Millisecond // unless the caller's timeout is longer
@@ -216,11 +217,11 @@ func (c *Client) awaitCall(ctx context.Context, call *lastCall) error {
 	return cmp.Or(c.awaitCalls(ctx, call)...)
 }
 
-// awaitCalls blocks until all calls are done, but not longer than c.timeoutOf(ctx): the deadline and the end of ctx do not
-// shorten the wait. It returns one error for each call that has failed or is not done. The error of the latter is
-// ErrUndecided (errors.Is), and such a call continues. No call may be nil. Call it without c.renewals.mu.
+// awaitCalls blocks until all calls are done, but not longer than c.timeoutOf(ctx) or failoverTime: the deadline and the end
+// of ctx do not shorten the wait. It returns one error for each call that has failed or is not done. The error of the
+// latter is ErrUndecided (errors.Is), and such a call continues. No call may be nil. Call it without c.renewals.mu.
 func (c *Client) awaitCalls(ctx context.Context, calls ...*lastCall) (errs []error) {
-	limit := c.newTimeLimit(context.Background(), time.Now(), c.timeoutOf(ctx))
+	limit := c.newTimeLimit(context.Background(), time.Now(), min(c.timeoutOf(ctx), failoverTime))
 	for _, call := range calls {
 		call.wait(&limit)
 		if err := call.result(); err != nil {

@@ -144,6 +144,19 @@ func TestSettlementIsRetriedWhileNodesMayExtendTheLease(t *testing.T) {
 	})
 }
 
+func TestCallerWithALongTimeoutWaitsForThreeSeconds(t *testing.T) {
+	settleBubble(t, func(t *testing.T, r *settleRig) {
+		lease := r.reserve(1)[0]
+		r.Before("Release", fakelimiter.Fail(codes.Unavailable))
+		begun := time.Now()
+		err := lease.SettleMeters(client.WithCallTimeout(t.Context(), 10*time.Second), nil, client.Meter("tokens", 130))
+		if took := time.Since(begun); took != 3*time.Second || !errors.Is(err, client.ErrUndecided) {
+			t.Errorf("%v after %v, want ErrUndecided after 3s", err, took)
+		}
+		r.expectAfterOutage(settleKey, 130)
+	})
+}
+
 func TestRejectedRetryIsLogged(t *testing.T) {
 	settleBubble(t, func(t *testing.T, r *settleRig) {
 		r.settleInOutage(r.reserve(1)...)

@@ -15,8 +15,8 @@ import type { Nodes } from './nodes.js'
 export const maxLeaseExtensionMs = 600_000
 
 /**
- * Covers the loss of one node. Closing waits that long, a detach is retried that long, and so long a release goes ahead of older
- * ones, whose partitions may be unavailable for good.
+ * Covers the loss of one node. Closing waits that long, and a detach is retried that long. For the same time a release goes ahead
+ * of older ones, whose partitions may be unavailable for much longer.
  */
 export const failoverMs = 3000
 

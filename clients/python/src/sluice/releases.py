@@ -28,8 +28,8 @@ log = logging.getLogger("sluice")
 
 #: Nodes extend leases by the time in which none of them could renew one, up to this many seconds.
 MAX_LEASE_EXTENSION = 600.0
-#: Covers the loss of one node. Closing waits that long, and so long a release goes ahead of older ones, whose
-#: partitions may be unavailable for good.
+#: Covers the loss of one node. Closing waits that long. For the same time a release goes ahead of older ones, whose
+#: partitions may be unavailable for much longer.
 FAILOVER_TIME = 3.0
 
 _RETRY_TIMEOUT = 0.5
