@@ -99,7 +99,7 @@ ESTIMATES = {
     "max_completion_tokens is larger": ("chat", {**user(), "max_tokens": 500, "max_completion_tokens": 700}, 1700),
     "max_tokens is larger": ("chat", {**user(), "max_tokens": 900, "max_completion_tokens": 700}, 1900),
     "n": ("chat", {**user(), "max_tokens": 500, "n": 3}, 2500),
-    "half of the smallest window": ("chat", {**user(), "max_tokens": 900_000}, 50_000),
+    "the answer gets half the limit": ("chat", {**user(), "max_tokens": 900_000}, 51_000),
     "responses": ("responses", {"input": PROMPT, "instructions": PROMPT, "max_output_tokens": 500}, 2500),
     "messages": ("messages", {**user(TEXT, ANTHROPIC_IMAGE), "system": PROMPT, "max_tokens": 500}, 3500),
 }

@@ -29,7 +29,7 @@ type call struct {
 func (c *call) precedes(e *event) bool {
 	bothHaveIDs := c.id != "" && e.id != ""
 	switch {
-	case e.isFirst() && (c.ended || c.hasOutput):
+	case e.isFirst() && c.ended, e.kind == "message_start" && c.hasOutput: // llama.cpp interleaves responses
 		return true
 	case bothHaveIDs && e.id != c.id && (c.ended || c.summarized): // some servers give each chunk a new id
 		return true
