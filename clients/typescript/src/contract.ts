@@ -9,7 +9,15 @@ export interface Refusal {
   body: { success: false; error: string; message: string }
 }
 
+/** A denial of a reservation, which may say how large the prompt is and which limit that exceeds. */
+export type Denial = Decision & { oversizedPrompt?: { tokens: number; limit: number } }
+
+const deferredMessage =
+  'Background and batch requests are not supported, because their token usage is reported ' +
+  "only after the response and can't be counted. Please send the request directly, or as a stream."
+
 const messages = {
+  invalid_request: [400, 'The request cannot be understood.'],
   invalid_api_key: [401, 'The API key is missing, malformed or no longer valid.'],
   forbidden: [403, 'The organization of this API key is suspended.'],
   conflict: [409, 'A run with this id is going on already. Please wait until it has finished, or use another id.'],
@@ -42,7 +50,7 @@ export function headersOf(d: Decision, nowMs = Date.now()): Record<string, strin
 }
 
 /** Returns the answer to a request that was denied. */
-export function refusalOfDenial(d: Decision, nowMs?: number): Refusal {
+export function refusalOfDenial(d: Denial, nowMs?: number): Refusal {
   const headers = headersOf(d, nowMs)
   const meter = d.deniedBy === 'requests' ? '' : d.deniedBy
   switch (d.reason) {
@@ -52,7 +60,14 @@ export function refusalOfDenial(d: Decision, nowMs?: number): Refusal {
     case 'concurrency_limited':
       if (!d.retryAfterMs) return refuse('forbidden', headers, 'The tier of this API key has no concurrent runs.')
       return refuse('rate_limit_exceeded', headers, 'This API key has as many concurrent runs as its tier allows. Please wait until one of them has finished.')
+    case 'usage_deferred':
+      return refuse('invalid_request', headers, deferredMessage)
     case 'cost_exceeds_limit':
+      if (d.oversizedPrompt) {
+        const { tokens, limit } = d.oversizedPrompt
+        const message = `The prompt is estimated at ${tokens} tokens, which is more than the ${meter} limit of ${limit}, so it can never pass. Please shorten it.`
+        return refuse('validation_error', headers, message)
+      }
       if (meter) return refuse('validation_error', headers, `/cost: this request costs more than the tier's ${meter} limit, so it can never pass.`)
       return refuse('validation_error', headers)
     case 'key_unknown':

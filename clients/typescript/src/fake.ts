@@ -60,7 +60,7 @@ export class FakeSluice extends Sluice {
   }
 
   #decide(key: string, cost: number, named: Meters = {}): Decision {
-    const meters = Object.entries(named).map(([name, units]) => [name, this.#state(key, name, Math.max(units, 1))] as const)
+    const meters = Object.entries(named).map(([name, units]) => [name, this.#meterState(key, name, Math.max(units, 1))] as const)
     const requests = this.#state(key, 'requests', meters.length > 0 ? cost : Math.max(cost, 1))
     const [deniedBy = '', denial] = [['requests', requests] as const, ...meters].find(([, state]) => state.reason) ?? []
     const verdict = { allowed: !denial, reason: denial?.reason ?? 0, retryAfterMs: denial?.retryAfterMs, deniedBy: meters.length > 0 ? deniedBy : '' }
@@ -77,6 +77,17 @@ export class FakeSluice extends Sluice {
     return { ...state, resetAfterMs: wait, retryAfterMs: wait, reason: 'RATE_LIMITED' }
   }
 
+  /** Adds what a node says about a meter that denies: whether waiting can help, and what leases have reserved. */
+  #meterState(key: string, name: string, needed: number): MeterState {
+    const state = this.#state(key, name, needed)
+    if (!state.reason || state.limit === 0 || this.#denied.has(key)) return state
+    const { limit, remaining, resetAfterMs, retryAfterMs } = state
+    const window = { limit, perMs: waitMs, used: this.#used.get(`${name} ${key}`) ?? 0, remaining, resetAfterMs }
+    if (needed > limit) return { ...state, reason: 'COST_EXCEEDS_LIMIT', retryAfterMs: undefined, windows: [window] }
+    const reserved = [...this.#leases.values()].filter(run => run.key === key).reduce((sum, run) => sum + unitsOf(run, name), 0)
+    return { ...state, reserved, windows: [{ ...window, retryAfterMs }] }
+  }
+
   #take(key: string, cost: number, meters: Meters | undefined, decision: Decision): void {
     for (const [name, units] of Object.entries({ ...meters, requests: cost })) {
       this.#count(key, name, units)
@@ -86,8 +97,7 @@ export class FakeSluice extends Sluice {
 
   #settle(run: AcquireRequest, { cost, meters = {} }: ReleaseRequest): void {
     if (cost !== undefined) this.#count(run.key, 'requests', cost - run.requestCost!)
-    const reserved = new Map(Object.entries(run.meters ?? {}))
-    for (const [name, units] of Object.entries(meters)) this.#count(run.key, name, units - (reserved.get(name) ?? 0))
+    for (const [name, units] of Object.entries(meters)) this.#count(run.key, name, units - unitsOf(run, name))
   }
 
   #count(key: string, name: string, units: number): void {
@@ -117,6 +127,11 @@ export class FakeSluice extends Sluice {
     this.#leases.set(result.leaseId, run)
     this.#take(run.key, run.requestCost!, run.meters, result.decision!)
   }
+}
+
+/** Returns the units of a meter that a run has reserved. */
+function unitsOf({ meters = {} }: AcquireRequest, name: string): number {
+  return Object.hasOwn(meters, name) ? meters[name]! : 0
 }
 
 /** Returns what the fake has for a lease id. */

@@ -59,6 +59,28 @@ export class Lease {
     this.#meters = checkMeters('meters', used)
   }
 
+  /**
+   * Makes {@link meters} apply to the key at this index, although it has reserved an amount of its own.
+   *
+   * @internal
+   */
+  shareMeters(index: number): void {
+    const part = this.#parts[index]
+    if (part) part.keepsMeters = false
+  }
+
+  /**
+   * Releases the lease as if it had never been granted: all keys get their cost and the named meters back.
+   *
+   * @internal
+   */
+  giveBack(meters: string[]): Promise<void> {
+    for (const part of this.#parts) part.keepsCost = part.keepsMeters = false
+    this.#cost = 0
+    this.#meters = Object.fromEntries(meters.map(name => [name, 0]))
+    return this.release()
+  }
+
   /** @internal */
   lose(why: Failure): void {
     this.#controller.abort(new SluiceError({ ...why, message: `the lease is lost: ${why.message}` }))

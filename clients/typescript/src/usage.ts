@@ -1,12 +1,14 @@
-// Reserves the tokens of a call of a model, and settles what its answer says.
-import type { ServerResponse } from 'node:http'
+// Reserves the tokens of a model call for the client of an HTTP response, and settles what the model used.
+import type { IncomingMessage, ServerResponse } from 'node:http'
+import { unescape } from 'node:querystring'
+import { Charge } from './charge.js'
 import { Decision } from './decision.js'
-import { LimitReached } from './errors.js'
+import { LimitReached, SluiceError } from './errors.js'
+import { estimateOf } from './estimate.js'
 import { isKey, setHeaders } from './http.js'
-import type { Lease } from './lease.js'
-import { checkLimiter, checkMeters, maxCost, type RunOptions } from './options.js'
+import { checkLimiter, maxCost, type RunOptions } from './options.js'
+import { needOf, reserve } from './reservation.js'
 import type { Sluice } from './sluice.js'
-import { estimateOf, Tally } from './tokens.js'
 
 export interface UsageOptions extends Omit<RunOptions, 'signal'> {
   /** Whom the call counts for. Without a key the answer is 401. */
@@ -15,17 +17,24 @@ export interface UsageOptions extends Omit<RunOptions, 'signal'> {
   body: unknown
   /** The meter that counts the tokens. Default: `tokens`. */
   meter?: string
-  /** The call also holds one of the key's slots. */
+  /** The call also holds one of the key's slots, until the model's answer is complete or the response has closed. */
   run?: boolean
+  /**
+   * The most tokens to reserve for each answer, from 1 to 1,000,000,000. With a lower value more calls run at once, but together
+   * they can exceed the limit by what their answers use beyond it. Default: the maximum length that the request allows.
+   */
+  maxAnswerReservation?: number
 }
 
 /** An answer of a model as {@link limitUsage} returns it. Of an SDK's stream only the events remain. */
 export type Counted<T> = T extends AsyncIterable<infer Event> ? AsyncIterable<Event> : T
 
 /**
- * Reserves an estimate of the tokens, sets the headers of `response`, and calls the model by `ask`. It returns what `ask` does: an
- * object or a stream of OpenAI's or Anthropic's SDK, or a Response of fetch. When `response` has ended, or its client has left,
- * the signal is aborted and the usage is settled. Throws {@link LimitReached}, which {@link limitErrors} answers.
+ * Reserves an estimate of the tokens, sets the headers of `response`, and calls the model with `ask`. It returns what `ask` does: an
+ * object or a stream of OpenAI's or Anthropic's SDK, or a Response of fetch. The usage is settled when the answer has ended, or
+ * at the latest when `response` closes, which also aborts the signal. Several calls for one response add up.
+ *
+ * Throws {@link LimitReached}, which {@link limitErrors} answers. Its reason is `usage_deferred` for a background or batch request.
  */
 export async function limitUsage<T>(
   limiter: Sluice,
@@ -34,73 +43,66 @@ export async function limitUsage<T>(
   ask: (signal: AbortSignal) => T | PromiseLike<T>,
 ): Promise<Counted<T>> {
   checkLimiter(limiter)
-  const { meter = 'tokens' } = options
-  const { prompt, answers } = estimateOf(options.body)
-  const closed = new AbortController()
-  response.once('close', () => closed.abort())
-  if (response.destroyed) closed.abort()
-  const lease = await reserve(limiter, { ...options, signal: closed.signal }, meter, Math.min(prompt + answers, maxCost))
-
-  const tally = new Tally()
-  let hasFailed = false
-  const fail = () => void (hasFailed = !tally.hasBegun) // the model's server has refused, or was not reached
-  closed.signal.addEventListener('abort', () => {
-    const used = hasFailed ? 0 : tally.end(prompt)
-    if (used === undefined) limiter.log.warn(`sluice: run ${lease.runId}: the model's answer has no usage, so the estimate stays counted`)
-    else lease.meters = { [meter]: Math.min(used, maxCost) }
-    void lease.release()
-  })
-  try {
-    if (!response.headersSent) setHeaders(response, { headers: lease.decision!.headers })
-    return watch(await ask(options.run ? lease.signal : closed.signal), tally, fail) as Counted<T>
-  } catch (error) {
-    fail()
-    throw error
-  }
-}
-
-/** Reserves the estimate. If the meter denies that, half of its smallest window must do: a busy key would never have room for more. */
-async function reserve(limiter: Sluice, options: UsageOptions & RunOptions, meter: string, estimate: number): Promise<Lease> {
-  const { key } = options
+  const { key, meter = 'tokens', run = false } = options
+  const maxAnswer = checkMaxAnswer(options.maxAnswerReservation)
   if (!isKey(key)) throw new LimitReached(new Decision({ reason: 'REASON_KEY_UNKNOWN' }))
-  const take = (units: number) => limiter.take(key, { ...options, meters: { ...checkMeters('meters', options.meters), [meter]: units } }, !options.run)
-  try {
-    return await take(estimate)
-  } catch (error) {
-    if (!(error instanceof LimitReached) || error.decision.deniedBy !== meter) throw error
-    const half = Math.ceil(Math.min(...error.decision.meters[meter]!.windows.map(w => w.limit)) / 2)
-    if (estimate <= half) throw error
-    return take(half)
-  }
+  const request = estimateOf(options.body, pathOf(response.req))
+  if (request.deferred) throw new LimitReached(new Decision({ reason: 'REASON_USAGE_DEFERRED' }))
+
+  // Each call has its own signal, because SDKs leave their listeners on it.
+  const call: Call = { controller: new AbortController() }
+  const { signal } = call.controller
+  const earlier = register(response, call)
+  await Promise.all(earlier.map(async ({ charge }) => charge?.makeRoom(run)))
+  const reserveOptions = { ...options, key, meter, signal }
+  const reservation = await reserve(limiter, reserveOptions, needOf(request, maxAnswer))
+  const { lease } = reservation
+  const charge = (call.charge = new Charge(limiter, reserveOptions, reservation, request))
+  if (run) lease.signal.addEventListener('abort', () => call.controller.abort(lease.signal.reason))
+  if (signal.aborted) charge.close(true)
+  return charge.watch(() => {
+    signal.throwIfAborted()
+    if (!response.headersSent) setHeaders(response, { headers: lease.decision!.headers })
+    return ask(signal)
+  }) as Promise<Counted<T>>
 }
 
-/** Returns an answer that is counted as it is read. */
-function watch(answer: unknown, tally: Tally, fail: () => void): unknown {
-  if (answer instanceof Response) {
-    if (!answer.ok) fail()
-    const counter = new TransformStream<Uint8Array, Uint8Array>({
-      transform(bytes, next) {
-        tally.addBytes(bytes)
-        next.enqueue(bytes)
-      },
-    })
-    return new Response(answer.body?.pipeThrough(counter), answer)
-  }
-  if (Symbol.asyncIterator in Object(answer)) return watchStream(answer as AsyncIterable<unknown>, tally, fail)
-  tally.isDocument = true
-  tally.addObject(answer)
-  return answer
+function checkMaxAnswer(tokens: number | undefined): number | undefined {
+  if (tokens === undefined || (Number.isInteger(tokens) && tokens >= 1 && tokens <= maxCost)) return tokens
+  const given = typeof tokens === 'number' ? String(tokens) : `of type ${typeof tokens}`
+  const message = `maxAnswerReservation: is ${given}, must be a whole number from 1 to ${maxCost}`
+  throw new SluiceError({ grpc: 'INVALID_ARGUMENT', info: 'VALIDATION_ERROR', message })
 }
 
-async function* watchStream(stream: AsyncIterable<unknown>, tally: Tally, fail: () => void): AsyncIterable<unknown> {
-  try {
-    for await (const event of stream) {
-      if (event instanceof Uint8Array) tally.addBytes(event)
-      else tally.addObject(event)
-      yield event
-    }
-  } catch (error) {
-    fail()
-    throw error
+/** Returns the path as routers match it. Express keeps the part that it has removed from `url` in `originalUrl`. */
+function pathOf(request: (IncomingMessage & { originalUrl?: string }) | undefined): string {
+  if (request?.method === 'GET') return '' // it may list batches, but creates none
+  const [path = ''] = (request?.originalUrl ?? request?.url ?? '').split('?')
+  return unescape(path).toLowerCase()
+}
+
+/** One call of limitUsage. It has a charge once its tokens are reserved. */
+interface Call {
+  controller: AbortController
+  charge?: Charge
+}
+
+/** The calls for each response, which share one listener. */
+const callsOf = new WeakMap<ServerResponse, Call[]>()
+
+/** Has a call aborted and settled when the response closes. Returns the earlier calls for the response. */
+function register(response: ServerResponse, call: Call): Call[] {
+  if (response.destroyed) call.controller.abort()
+  const earlier = callsOf.get(response) ?? []
+  callsOf.set(response, [...earlier, call])
+  if (earlier.length === 0) response.once('close', () => closeCalls(response))
+  return earlier
+}
+
+function closeCalls(response: ServerResponse): void {
+  const failed = response.statusCode >= 400 || Boolean(response.errored)
+  for (const { controller, charge } of callsOf.get(response) ?? []) {
+    charge?.close(failed)
+    controller.abort()
   }
 }

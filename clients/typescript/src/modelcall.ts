@@ -1,0 +1,122 @@
+import { tokensOf, type Estimate } from './estimate.js'
+import { Counts, type Iterations, type ModelEvent } from './event.js'
+
+/**
+ * Collects the events of one model call, and knows how many tokens it has used.
+ *
+ * A server reports usage once for the whole call, as running totals on many events, or (llama.cpp)
+ * once for each choice as it finishes. Only the last kind is added up.
+ */
+export class ModelCall {
+  id = ''
+  failed = false
+  hasOutput = false
+  /** Its last event has come. */
+  private ended = false
+
+  private readonly usage = new Counts()
+  private iterations: Iterations = { tokens: 0, hasMessage: false }
+  /** Usage has come with an unfinished choice. */
+  private running = false
+  /** Usage has come in an event without choices. */
+  private summarized = false
+  private hasTimings = false
+
+  private choices = 0
+  private finished = 0
+  private cutOff = 0
+  /** The value of `finished` when the last usage came. */
+  private finishedAtReport = 0
+  private readonly perChoice = { reports: 0, prompt: 0, output: 0 }
+
+  private textBytes = 0
+  /** The bytes of output that no usage covers yet. */
+  private unreportedBytes = 0
+
+  /** @param isStream false if its only event is a whole answer */
+  constructor(
+    private readonly request: Estimate,
+    private readonly isStream: boolean,
+  ) {}
+
+  get hasReport(): boolean {
+    return !this.usage.isEmpty || this.iterations.tokens > 0
+  }
+
+  /** Whether the model has finished, as far as the events so far show. */
+  get isFinished(): boolean {
+    return this.ended || (this.choices > 0 && this.finished >= Math.max(this.choices, this.request.perPrompt))
+  }
+
+  /** Reports whether an event belongs to the next model call. An agent or a proxy may send several in one stream. */
+  precedes(event: ModelEvent): boolean {
+    const bothHaveIds = this.id !== '' && event.id !== ''
+    const hasOtherId = bothHaveIds && event.id !== this.id // not enough, as some servers give each chunk a new id
+    if (event.isFirst && (this.ended || this.hasOutput)) return true
+    if (hasOtherId && (this.ended || this.summarized)) return true
+    if (!event.hasOutput) return false
+    const repeatsFinishedChoice = event.choices > 0 && event.choices <= this.choices && this.finished >= this.choices
+    return this.ended || (repeatsFinishedChoice && (this.summarized || !bothHaveIds || hasOtherId))
+  }
+
+  add(event: ModelEvent): void {
+    this.id = event.id || this.id
+    this.ended ||= event.isLast
+    this.failed ||= event.isError
+    this.hasOutput ||= event.hasOutput
+    this.hasTimings ||= event.hasTimings
+    this.choices = Math.max(this.choices, event.choices)
+    this.finished += event.finished
+    this.cutOff += event.cutOff
+    this.textBytes += event.textBytes
+    this.unreportedBytes += event.textBytes
+    if (event.iterations.tokens > 0) this.iterations = event.iterations
+    if (!event.report.isEmpty) this.addReport(event)
+  }
+
+  private addReport(event: ModelEvent): void {
+    const { report } = event
+    const before = this.reportedOutput
+    this.usage.update(report)
+    this.running ||= this.isStream && event.choices > 0 && event.finished === 0
+    this.summarized ||= event.choices === 0
+    if (!this.running && this.perChoice.reports < this.finished && (this.finished > this.finishedAtReport || event.hasTimings)) {
+      this.perChoice.reports++
+      this.perChoice.prompt += report.promptTokens
+      this.perChoice.output += report.outputTokens
+    }
+    this.finishedAtReport = this.finished
+    const reportsOutput = report.outputTokens > 0 && !event.isFirst // Anthropic's first event has a placeholder
+    this.hasOutput ||= reportsOutput
+    // A number that only repeats next to new text doesn't cover that text.
+    if (this.reportedOutput > before || (reportsOutput && !event.hasOutput)) this.unreportedBytes = 0
+  }
+
+  private get reportedOutput(): number {
+    return Math.max(this.usage.outputTokens, this.perChoice.output)
+  }
+
+  /** Whether the usage so far covers only some of several choices. */
+  private get lacksChoices(): boolean {
+    return this.choices > 1 && ((this.hasTimings && this.perChoice.reports < this.choices) || (this.running && !this.summarized))
+  }
+
+  /** Returns the tokens so far, with an estimate for what is not reported. Returns undefined for a whole answer without usage. */
+  tokens(): number | undefined {
+    if (this.failed && !this.hasOutput) return 0
+    if (!this.isStream && !this.hasReport) return undefined
+    const { request, usage, iterations } = this
+    // The choices for one prompt share it, although each reports it.
+    let prompt = Math.max(usage.promptTokens, Math.floor(this.perChoice.prompt / request.perPrompt))
+    let output = this.reportedOutput
+    if (this.lacksChoices) {
+      prompt = Math.max(prompt, request.prompt)
+      // A choice that was cut off is as long as the request allows.
+      output = Math.max(output, tokensOf(this.textBytes), this.cutOff * Math.min(usage.outputTokens, request.answerLength))
+    } else {
+      if (prompt === 0 && usage.total === 0 && !iterations.hasMessage) prompt = request.prompt
+      output += tokensOf(this.unreportedBytes)
+    }
+    return iterations.hasMessage ? Math.max(prompt + output, iterations.tokens) : prompt + output + iterations.tokens
+  }
+}

@@ -1,0 +1,140 @@
+// Reserves the tokens of a request for each of its keys.
+import type { Denial } from './contract.js'
+import type { Decision, Meter } from './decision.js'
+import { LimitReached, Undecided } from './errors.js'
+import type { Estimate } from './estimate.js'
+import type { Lease } from './lease.js'
+import { checksOf, keyOf, maxCost, type RunOptions } from './options.js'
+import type { Sluice } from './sluice.js'
+
+/** How often the limiter is called for one reservation, at most. */
+const maxAttempts = 4
+/** How many meters a release may name. */
+const maxMeters = 8
+/** A request that only other reservations keep out is told to wait between once and twice this long, at most. */
+const reservedWaitMs = 10_000
+
+/** How many tokens a request may use. The prompt is certain, while most answers are far shorter than allowed. */
+export interface Need {
+  /** Is always reserved in full. */
+  prompt: number
+  /** Is reserved as far as the limit allows. It includes any guess about the prompt. */
+  answers: number
+}
+
+export function needOf(request: Estimate, maxAnswer = maxCost): Need {
+  const answers = request.prompt - request.knownPrompt + request.answers * Math.min(request.answerLength, maxAnswer)
+  return { prompt: request.knownPrompt, answers: Math.min(answers, maxCost) }
+}
+
+/**
+ * Returns how many tokens to reserve under a limit, which is 0 if it is unknown. The answers get
+ * half of it at most, because a larger request would starve while smaller ones keep the window
+ * from emptying. The result exceeds the limit only if the prompt does.
+ */
+function amountUnder({ prompt, answers }: Need, limit: number): number {
+  if (limit === 0) return Math.max(Math.min(prompt + answers, maxCost), 1)
+  return Math.max(Math.min(prompt + Math.min(answers, Math.floor(limit / 2)), limit), prompt, 1)
+}
+
+/**
+ * Returns how many tokens to ask for, now that the meter's state is known. A key without other
+ * reservations takes what is left, so that it can use all of its allowance. If not even the prompt
+ * fits, asking for the prompt alone gets a denial with the right wait.
+ */
+function refit(need: Need, asked: number, state: Meter | undefined): number {
+  if (!state) return asked
+  const amount = Math.min(asked, amountUnder(need, smallestLimit(state)))
+  const isIdle = state.reason === 'rate_limited' && state.reserved === 0
+  return isIdle ? Math.min(amount, Math.max(state.remaining, need.prompt, 1)) : amount
+}
+
+function smallestLimit(state: Meter): number {
+  return Math.min(state.limit, ...state.windows.map(window => window.limit))
+}
+
+export interface ReserveOptions extends RunOptions {
+  key: string
+  meter: string
+  run?: boolean
+}
+
+export interface Reservation {
+  lease: Lease
+  /** The tokens that the first key has reserved. */
+  amount: number
+}
+
+/** The tokens to reserve for each key. Undefined for a key of `also` that has meters of its own. */
+type Amounts = [number, ...(number | undefined)[]]
+
+/** Reserves tokens, and asks again while the decision shows that another amount fits better. Throws {@link LimitReached}. */
+export async function reserve(limiter: Sluice, options: ReserveOptions, need: Need): Promise<Reservation> {
+  const { key, meter } = options
+  const meterNames = new Set([meter, ...checksOf(key, options).flatMap(check => Object.keys(check.meters ?? {}))])
+  const first = amountUnder(need, 0)
+  let amounts: Amounts = [first, ...(options.also ?? []).map(other => (keyOf(other).meters ? undefined : first))]
+  let exhausted: Decision | undefined
+  for (let attempt = 1; ; attempt++) {
+    const { lease, decision } = await take(limiter, options, amounts, exhausted)
+    const states = decision.each.map(each => stateOf(each, meter))
+    const next = amounts.map((amount, i) => amount && refit(need, amount, states[i])) as Amounts
+    const isFinal = attempt === maxAttempts || decision === exhausted || next.every((amount, i) => amount === amounts[i])
+    if (isFinal && !lease) throw new LimitReached(explain(decision, meter, need, amounts))
+    if (isFinal && lease && !options.signal?.aborted) return { lease, amount: amounts[0] }
+    await lease?.giveBack([...meterNames].slice(0, maxMeters))
+    options.signal?.throwIfAborted()
+    amounts = next
+    exhausted = !lease && states.some((state, i) => state?.reason && state.remaining < (next[i] ?? 0)) ? decision : undefined
+  }
+}
+
+/**
+ * Calls the limiter once. `exhausted` is an earlier denial which shows that these amounts don't
+ * fit either. It stands if no node decides, so that an outage doesn't let the request pass.
+ */
+async function take(limiter: Sluice, options: ReserveOptions, amounts: Amounts, exhausted?: Decision): Promise<{ lease?: Lease; decision: Decision }> {
+  const metersOf = (amount: number) => ({ ...options.meters, [options.meter]: amount })
+  const differs = (amount: number | undefined): amount is number => amount !== undefined && amount !== amounts[0]
+  const also = options.also?.map((other, i) => {
+    const amount = amounts[i + 1]
+    return differs(amount) ? { ...keyOf(other), meters: metersOf(amount) } : other
+  })
+  // After an abort, Sluice.take would leave the tokens of a key with its own amount counted.
+  const signal = amounts.some(differs) ? undefined : options.signal
+  try {
+    const lease = await limiter.take(options.key, { ...options, meters: metersOf(amounts[0]), also, signal }, !options.run)
+    if (exhausted && !lease.decision!.decided) return { decision: exhausted }
+    for (const [i, amount] of amounts.entries()) if (differs(amount)) lease.shareMeters(i)
+    return { lease, decision: lease.decision! }
+  } catch (error) {
+    if (error instanceof LimitReached) return { decision: error.decision }
+    if (error instanceof Undecided && exhausted) return { decision: exhausted }
+    throw error
+  }
+}
+
+function stateOf(decision: Decision, meter: string): Meter | undefined {
+  return Object.hasOwn(decision.meters, meter) ? decision.meters[meter] : undefined
+}
+
+/** Adds to a denial what the limiter can't know: the size of the prompt, and that a shorter wait will do. */
+function explain(denial: Decision, meter: string, { prompt }: Need, amounts: Amounts): Denial {
+  if (denial.deniedBy !== meter) return denial
+  const limit = smallestLimit(denial.meters[meter]!)
+  if (denial.reason === 'cost_exceeds_limit' && prompt > limit) return Object.assign(denial, { oversizedPrompt: { tokens: prompt, limit } })
+  if (denial.reason !== 'rate_limited') return denial
+  const shortWaitMs = Math.round(reservedWaitMs * (1 + Math.random())) // so that not all return at once
+  const waits = denial.each.map((each, i) => {
+    const state = stateOf(each, meter)
+    const waitMs = each.retryAfterMs ?? 0
+    if (each.deniedBy !== meter || !state || amounts[i] === undefined || !fitsWithoutReservations(state, prompt)) return waitMs
+    const otherLimits = [...each.windows, ...Object.values(each.meters).filter(other => other !== state)]
+    return Math.max(Math.min(waitMs, shortWaitMs), ...otherLimits.map(other => other.retryAfterMs ?? 0))
+  })
+  return Object.assign(denial, { retryAfterMs: Math.max(...waits) })
+}
+
+function fitsWithoutReservations({ reserved, windows }: Meter, prompt: number): boolean {
+  return reserved > 0 && windows.every(window => !window.retryAfterMs || window.used - reserved + Math.max(prompt, 1) <= window.limit)
+}
