@@ -36,8 +36,12 @@ func acquire(ctx context.Context, l Limiter, req Request) (Verdict, *Ticket) {
 		if all.Granted && giveBack(ctx, all, checks) != nil {
 			id = runID(ctx, "", req.Key) // the client keeps trying, and until then the run goes on
 		}
-		checks = req.withTokens(amounts)
-		all, err = acquireAll(ctx, l, &req, checks, id)
+		refitted := req.withTokens(amounts)
+		next, nextErr := acquireAll(ctx, l, &req, refitted, id)
+		if !next.Decided() && req.deniesToo(amounts, all) {
+			break // a client that fails open must not override what the nodes have just said
+		}
+		checks, all, err = refitted, next, nextErr
 	}
 
 	g := all.Tightest()
@@ -115,6 +119,16 @@ func (r *Request) refit(amounts []uint32, all client.AllGrant) (changed bool) {
 		changed = changed || amounts[i] != asked
 	}
 	return changed
+}
+
+// deniesToo reports whether the decision all shows that not even amounts would fit.
+func (r *Request) deniesToo(amounts []uint32, all client.AllGrant) bool {
+	for i, amount := range amounts[:min(len(amounts), len(all.Each))] {
+		if state := all.Each[i].Decision.Meters[r.Tokens.Meter]; state.Reason != client.NotDenied && state.Remaining < amount {
+			return true
+		}
+	}
+	return false
 }
 
 // smallestWindow returns the window with the smallest limit. Only a denial lists the windows.

@@ -3,10 +3,12 @@ package gateway_test
 import (
 	"bytes"
 	"compress/gzip"
+	"context"
 	"fmt"
 	"io"
 	"net/http"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -155,6 +157,31 @@ func TestTheWaitIsUntilThePromptFits(t *testing.T) {
 		time.Sleep(wait)
 		if res := r.post(t, chatPath, free, prompt(10, 32000)); res.status != 200 || wait > 11*time.Minute {
 			t.Errorf("status %d after %v", res.status, wait)
+		}
+	})
+}
+
+// A dyingLimiter fails open after its first decision.
+type dyingLimiter struct {
+	gateway.Limiter
+	dead atomic.Bool
+}
+
+func (l *dyingLimiter) Acquire(ctx context.Context, req client.AcquireRequest) (client.Grant, error) {
+	if l.dead.Swap(true) {
+		return client.Grant{Granted: true}, nil
+	}
+	return l.Limiter.Acquire(ctx, req)
+}
+
+func TestADenialStandsIfTheSecondCallGetsNoDecision(t *testing.T) {
+	racetest.Bubble(t, func(t *testing.T) {
+		for used, want := range map[uint32]int{995: 429, 990: 200} {
+			r := modelRig(t, setup{upstream: replying(200, "{}"), limiter: func(c *client.Client) gateway.Limiter { return &dyingLimiter{Limiter: c} }})
+			r.use(t, free, used)
+			if res := r.post(t, chatPath, free, chat); res.status != want {
+				t.Errorf("with %d tokens used: status %d, want %d", used, res.status, want)
+			}
 		}
 	})
 }
