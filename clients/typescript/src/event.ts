@@ -66,6 +66,7 @@ export interface ModelEvent {
   /** It begins or ends a model call. */
   isFirst: boolean
   isLast: boolean
+  isMessageStart: boolean
   isError: boolean
   report: Counts
   iterations: Iterations
@@ -97,6 +98,7 @@ export function eventOf(value: unknown): ModelEvent {
     id: stringOf(response.id) || stringOf(message.id) || stringOf(event.id),
     isFirst: type === 'message_start' || type === 'response.created',
     isLast: lastTypes.has(type),
+    isMessageStart: type === 'message_start',
     isError: isObject(event.error) || stringOf(event.error) !== '' || type === 'error' || type === 'response.failed',
     report: usesTimings ? new Counts([fieldsOf(event.timings)]) : usage,
     iterations: iterationsOf(usages),

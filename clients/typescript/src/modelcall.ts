@@ -52,7 +52,8 @@ export class ModelCall {
   precedes(event: ModelEvent): boolean {
     const bothHaveIds = this.id !== '' && event.id !== ''
     const hasOtherId = bothHaveIds && event.id !== this.id // not enough, as some servers give each chunk a new id
-    if (event.isFirst && (this.ended || this.hasOutput)) return true
+    if (event.isFirst && this.ended) return true
+    if (event.isMessageStart && this.hasOutput) return true // not so for responses, which llama.cpp interleaves
     if (hasOtherId && (this.ended || this.summarized)) return true
     if (!event.hasOutput) return false
     const repeatsFinishedChoice = event.choices > 0 && event.choices <= this.choices && this.finished >= this.choices
