@@ -5,6 +5,7 @@ import contextlib
 import json
 import socket
 import threading
+import uuid
 
 import uvicorn
 from cluster import wait_until
@@ -27,6 +28,9 @@ def respond(body, whole, words, end):
         return "".join((f"event: {e['type']}\n" if "type" in e else "") + f"data: {json.dumps(e)}\n\n" for e in events)
 
     async def stream():
+        if body["model"] == "error-event":
+            yield lines([{"error": {"message": "overloaded"}}])
+            return
         yield lines(words)
         if body["model"] == "hangs":
             await asyncio.Future()
@@ -41,27 +45,42 @@ def respond(body, whole, words, end):
 @app.post("/v1/chat/completions")
 async def chat(request: Request):
     body = await request.json()
-    head = {"id": "c", "created": 1, "model": "m", "object": "chat.completion.chunk"}
+    head = {"id": uuid.uuid4().hex, "created": 1, "model": "m", "object": "chat.completion.chunk"}
     choice = {"index": 0, "finish_reason": "stop", "message": {"role": "assistant", "content": WORDS}}
     words = [{**head, "choices": [{"index": 0, "delta": {"role": "assistant", "content": WORDS}}]}]
+    words[0]["received"] = {
+        "stream_options": body.get("stream_options"),
+        "organization": request.headers.get("openai-organization"),
+    }
     end = [{**head, "choices": [{"index": 0, "delta": {}, "finish_reason": "stop"}]}]
     if body.get("stream_options"):
-        end.append({**head, "choices": [], "usage": CHAT_USAGE})
+        end.append({**head, "choices": [], "usage": CHAT_USAGE, "timings": {"predicted_n": 30}})
     return respond(body, {**head, "object": "chat.completion", "choices": [choice], "usage": CHAT_USAGE}, words, end)
 
 
 @app.post("/v1/responses")
 async def responses(request: Request):
     usage = {"input_tokens": 300, "input_tokens_details": {"cached_tokens": 200}, "output_tokens": 30}
-    whole = {"id": "r", "object": "response", "created_at": 1, "output": [], "usage": {**usage, "total_tokens": 330}}
-    words = [{"type": "response.output_text.delta", "delta": WORDS}]
-    return respond(await request.json(), whole, words, [{"type": "response.completed", "response": whole}])
+    whole = {"object": "response", "created_at": 1, "output": [], "usage": {**usage, "total_tokens": 330}}
+    whole["id"], place = uuid.uuid4().hex, {"item_id": "i", "output_index": 0, "content_index": 0}
+    words = [
+        {"type": "response.created", "response": {**whole, "usage": None}},
+        {"type": "response.output_item.added", "item": {"id": "i", "type": "message", "content": []}, **place},
+        {"type": "response.content_part.added", "part": {"type": "output_text", "text": ""}, **place},
+        {"type": "response.output_text.delta", "delta": WORDS, "logprobs": [], "sequence_number": 3, **place},
+    ]
+    end = [
+        {"type": "response.output_item.done", "item": {"id": "i", "type": "message", "content": []}, **place},
+        {"type": "response.completed", "response": whole},
+    ]
+    return respond(await request.json(), whole, words, end)
 
 
 @app.post("/v1/messages")
 async def messages(request: Request):
     usage = {"input_tokens": 50, "cache_creation_input_tokens": 50, "cache_read_input_tokens": 200, "output_tokens": 1}
-    message = {"id": "m", "type": "message", "role": "assistant", "model": "m", "content": [], "usage": usage}
+    message = {"type": "message", "role": "assistant", "model": "m", "content": [], "usage": usage}
+    message["id"] = uuid.uuid4().hex
     words = [
         {"type": "message_start", "message": message},
         {"type": "content_block_start", "index": 0, "content_block": {"type": "text", "text": ""}},

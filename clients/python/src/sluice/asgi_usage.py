@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 from collections.abc import Awaitable, Callable
 from contextlib import AsyncExitStack
 
@@ -10,16 +11,22 @@ from .client import Sluice
 from .contract import Refusal
 from .decision import Keys, check_meters
 from .errors import LimitReached, SluiceError
+from .events import Event
 from .http import Headers, Request, add_headers
+from .json_values import MAX_BODY, parse_json
+from .sse import EventStream
 from .uploads import Uploads
-from .usage import MAX_BODY, Usage, reserve_usage
+from .usage import Usage, check_max_answer, reserve_usage
+
+_CLIENT_LEFT = 499  # nginx's status for that, which applications have adopted
 
 
 class UsageMiddleware(SluiceMiddleware):
     """A SluiceMiddleware that reserves an estimate of `meter` for each POST, and settles the response's `usage`.
 
-    It reads JSON and server-sent events as they pass. A route that answers in another form gives what the model said to
-    `request.state.usage.add`: then the response is not read. With `run` each POST takes a slot too.
+    It reads JSON and server-sent events as they pass. A route that answers in another form, or calls the model several
+    times, gives all that the model said to `request.state.usage.add`: then the response is not counted. With `run` each
+    POST takes a slot too. `max_answer_reservation` is as in Usage.
     """
 
     def __init__(
@@ -32,11 +39,12 @@ class UsageMiddleware(SluiceMiddleware):
         refuse: Callable[[Refusal], object] | None = None,
         meter: str = "tokens",
         run: bool = False,
+        max_answer_reservation: int | None = None,
     ) -> None:
         super().__init__(app, limiter=limiter, key=key, skip=skip, refuse=refuse)
         check_meters("/meter", {meter: 0})
-        self._meter = meter
-        self._run = run
+        check_max_answer(max_answer_reservation)
+        self._options = {"meter": meter, "run": run, "max_answer_reservation": max_answer_reservation}
         self._uploads = Uploads()
 
     async def _limit(self, request: Request, scope: Message, receive: Receive, send: Send) -> None:
@@ -48,46 +56,92 @@ class UsageMiddleware(SluiceMiddleware):
         question = self._rules.question(await resolve(self._rules.key(request)), request.headers.get("x-request-id"))
         if not question.keys:
             return await send_refusal(self._rules.refusal(None, question.request_id), send)
-        arguments = question.arguments()
+        arguments = {**question.arguments(), **self._options, "path": request.path}
         del arguments["explain"]
         async with AsyncExitStack() as stack:
             try:
                 body, receive = await self._uploads.read_ahead(receive)
-                usage = await stack.enter_async_context(
-                    reserve_usage(self._limiter, request=body, meter=self._meter, run=self._run, **arguments)
-                )
+                usage = await stack.enter_async_context(reserve_usage(self._limiter, request=body, **arguments))
             except (LimitReached, SluiceError) as error:
                 return await send_refusal(self._rules.refusal(error, question.request_id), send)
             add_headers(scope, self._rules.headers(usage.decision, question.request_id))
             scope.setdefault("state", {})["usage"] = usage
-            await self._app(scope, receive, _Reader(usage, send))
+            reader = _Reader(usage, send)
+            stack.push(reader.end)
+            await self._app(scope, receive, reader)
 
 
 class _Reader:
-    """The `send` of ASGI, which shows the response to a Usage. It delays and changes nothing."""
+    """The `send` of ASGI, which shows the response to a Usage. It changes nothing.
+
+    It settles before the response's last bytes go out, because the client may send its next request right after them.
+    """
 
     def __init__(self, usage: Usage, send: Send) -> None:
         self._usage = usage
         self._send = send
-        self._events = False  # the response is a stream of server-sent events
-        self._reading = False  # the Usage has its answer from here, not from the route
-        self._json = bytearray()
+        self._events: EventStream | None = None  # if the response is a stream
+        self._whole: bytearray | None = None  # if it is a whole answer that has not been counted yet
+        self._is_json = False
+        self._unsent = math.inf  # bytes, by Content-Length
 
     async def __call__(self, message: Message) -> None:
         if message["type"] == "http.response.start":
-            headers = Headers((n.decode("latin-1"), v.decode("latin-1")) for n, v in message.get("headers") or ())
-            self._events = "text/event-stream" in headers.get("content-type", "") and "content-encoding" not in headers
-            self._usage.failed = message["status"] >= 300
-        elif message["type"] == "http.response.body" and not self._usage.failed:
-            if self._reading or not self._usage.answered:
-                self._read(message.get("body", b""), last=not message.get("more_body"))
-                self._reading = self._usage.answered
-        await self._send(message)
+            self._start(message)
+        elif message["type"] == "http.response.body":
+            await self._read(message.get("body", b""), message.get("more_body", False))
+        try:
+            await self._send(message)
+        except OSError:
+            self._usage._client_left = True
+            raise
 
-    def _read(self, data: bytes, last: bool) -> None:
-        if self._events:
-            self._usage.add(data + b"\n" if last else data)
-            return
-        if len(self._json) <= MAX_BODY:
-            self._json += data
-        self._usage.add_json(bytes(self._json) if last else b"")
+    def end(self, error: type[BaseException] | None, *_: object) -> None:
+        """Counts a response that the application has not finished. JSON that breaks off is an error, not output."""
+        failed = error is not None and issubclass(error, Exception) and not self._usage._client_left
+        if self._whole and not (failed and self._is_json):
+            self._count_whole()
+
+    def _start(self, message: Message) -> None:
+        headers = Headers((n.decode("latin-1"), v.decode("latin-1")) for n, v in message.get("headers") or ())
+        media, length = headers.get("content-type", "").lower(), headers.get("content-length", "")
+        compressed = headers.get("content-encoding", "identity").lower() != "identity"
+        self._is_json = "json" in media
+        if length.isdecimal():
+            self._unsent = float(length)
+        if message["status"] >= 300:
+            self._usage.failed |= message["status"] != _CLIENT_LEFT
+        elif "text/event-stream" in media and not compressed:
+            self._events = EventStream()
+        else:
+            self._whole = bytearray()
+            if self._usage._request.stream and not self._is_json and not compressed:
+                self._events = EventStream()  # it may be a stream with the wrong type: its first event shows that
+
+    async def _read(self, data: bytes, more: bool) -> None:
+        self._unsent -= len(data)
+        last = not more or self._unsent <= 0
+        if self._events is not None:
+            for event in self._events.feed(data + b"\n\n" if last else data):
+                self._count_event(event)
+                self._whole = None
+                last |= event.done
+        if self._whole is not None:
+            if len(self._whole) <= MAX_BODY and not self._usage._from_caller:
+                self._whole += data
+            if last:
+                self._count_whole()
+        # If the response has no usage, the route may still report it, as from a background task.
+        if last and self._usage.tokens is not None:
+            await self._usage.settle()
+
+    def _count_event(self, event: Event) -> None:
+        if not self._usage._from_caller:
+            self._usage._count_event(event)
+        elif event.failed:  # the SDKs raise such an event, so the route has not added it
+            self._usage.failed = True
+
+    def _count_whole(self) -> None:
+        body, self._whole = self._whole or b"", None
+        if not self._usage._from_caller:
+            self._usage._count_answer(parse_json(body))

@@ -13,10 +13,11 @@ from typing import Protocol
 
 from .credentials import REQUEST_ID
 from .decision import Decision, Meter
-from .errors import AlreadyRunning, LimitReached, SluiceError, Undecided
+from .errors import AlreadyRunning, DeferredRequest, LimitReached, PromptTooLarge, SluiceError, Undecided
 
 # The codes of refusals, with their status and default message.
 _CATALOGUE = {
+    "invalid_request": (400, "The request cannot be understood."),
     "invalid_api_key": (401, "The API key is missing, malformed or no longer valid."),
     "forbidden": (403, "This API key is not permitted to do that."),
     "validation_error": (422, "A field of the request has a value that is not accepted."),
@@ -76,6 +77,10 @@ class Refusal:
 
 def refusal(cause: Decision | LimitReached | SluiceError | None) -> Refusal:
     """Returns the response after a denial or an error. None: the request has no valid key."""
+    if isinstance(cause, PromptTooLarge):
+        return Refusal("validation_error", cause.message, cause.decision, headers=rate_limit_headers(cause.decision))
+    if isinstance(cause, DeferredRequest):
+        return Refusal("invalid_request", str(cause), cause)
     if isinstance(cause, LimitReached):
         cause = cause.decision
     if cause is None:

@@ -24,6 +24,17 @@ class LimitReached(Exception):
         self.decision = decision
 
 
+class PromptTooLarge(LimitReached):
+    """The prompt of a request to a model is larger than the key's limit. `message` tells the API's client so."""
+
+    def __init__(self, decision: Decision, prompt: int, limit: int) -> None:
+        super().__init__(decision)
+        self.message = (
+            f"The prompt is estimated at {prompt} tokens and the limit is {limit}, so this request can never pass. "
+            "Please shorten the prompt."
+        )
+
+
 class SluiceError(Exception):
     """A call has no decision. Unless the error is Undecided, the same call would fail again.
 
@@ -57,6 +68,17 @@ class KeyBusy(Undecided):
 
 class AlreadyRunning(SluiceError):
     """The run with this run_id is going on already."""
+
+
+class DeferredRequest(SluiceError):
+    """A request to a model can't be counted. This is the fault of the API's client, who gets the text with a 400."""
+
+    def __init__(
+        self,
+        message: str = "Background and batch requests are not supported, because their token usage is reported only "
+        "after the response and can't be counted. Please send the request directly, or as a stream.",
+    ) -> None:
+        super().__init__(message)
 
 
 # The statuses that mean that nothing was decided. After all others the same call would fail again.

@@ -61,6 +61,7 @@ class _Limiter(Credentials):
             meter.remaining = max(0, meter.limit - self.metered[name][key])
             if name in self._meters and meter.remaining < max(units, 1):
                 meter.reason, meter.retry_after_ms, meter.reset_after_ms = pb.REASON_RATE_LIMITED, 60_000, 60_000
+                meter.reserved = sum(run.meters.get(name, 0) for run in self._leases.values() if run.key == key)
                 meter.windows.add(
                     limit=meter.limit, per_ms=60_000, used=self.metered[name][key], remaining=meter.remaining
                 )

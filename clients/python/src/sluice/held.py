@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import threading
+from collections.abc import Mapping
 from concurrent.futures import Future
 from types import MappingProxyType
 from typing import Any
@@ -52,6 +53,16 @@ class _Lease:
         for slot in self._slots:
             if not slot.own_meters:
                 slot.meters = checked
+
+    def _set_meters(self, used: Mapping[int, dict[str, int]]) -> None:
+        """Sets what single keys have used, by their index in the call."""
+        for i, slot in enumerate(self._slots):
+            slot.meters = used.get(i, slot.meters)
+
+    def _set_unused(self) -> None:
+        """Makes the release give back all that was taken, also for keys with a cost or meters of their own."""
+        for slot, decision in zip(self._slots, self.decision.each or (self.decision,)):
+            slot.cost, slot.meters = 0, dict.fromkeys(decision.meters, 0)
 
     def _release(self) -> Future[None]:
         return self._engine.background.run(self._engine.leases.release(self._slots))

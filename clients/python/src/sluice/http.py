@@ -12,7 +12,7 @@ from typing import Any, Generic, TypeVar
 from .client import Sluice, SyncSluice
 from .contract import HasHeaders, Refusal, bearer, ietf_headers, rate_limit_headers, refusal, request_id
 from .decision import Decision, Key, Keys, check_text, key_list
-from .errors import AlreadyRunning, LimitReached, SluiceError, Undecided
+from .errors import AlreadyRunning, DeferredRequest, LimitReached, SluiceError, Undecided
 
 log = logging.getLogger("sluice")
 
@@ -164,7 +164,7 @@ class Rules(Generic[R]):
 
     def refusal(self, cause: Decision | LimitReached | SluiceError | None, request_id: str) -> Refusal:
         """Returns the response to a request that may not pass, and logs faults of this program."""
-        if isinstance(cause, SluiceError) and not isinstance(cause, (Undecided, AlreadyRunning)):
+        if isinstance(cause, SluiceError) and not isinstance(cause, (Undecided, AlreadyRunning, DeferredRequest)):
             log.error("the limiter refused a call: %s [request %s]", cause, request_id)
         answer = refusal(cause)
         decision = cause.decision if isinstance(cause, LimitReached) else cause

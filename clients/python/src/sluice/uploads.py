@@ -6,7 +6,8 @@ from collections import deque
 
 from .asgi import Message, Receive
 from .errors import Undecided
-from .usage import MAX_BODY, parse_json
+from .estimate import TOO_LARGE
+from .json_values import MAX_BODY, parse_json
 
 # The most bytes that unfinished uploads may hold. The limiter is asked afterwards, so no key's limit covers them.
 MAX_UNFINISHED = 256 << 20
@@ -44,7 +45,10 @@ class Uploads:
         async def again() -> Message:
             return unread.popleft() if unread else await receive()
 
-        return parse_json(body), again
+        request = parse_json(body)
+        if request is None and len(body) > MAX_BODY and body.lstrip().startswith(b"{"):
+            request = TOO_LARGE
+        return request, again
 
     async def _read(self, upload: _Upload, receive: Receive) -> Message:
         """Reads to the end of the body, or just beyond MAX_BODY, and returns the last message."""

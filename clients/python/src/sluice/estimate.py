@@ -1,0 +1,144 @@
+"""Estimates the tokens of a request to a model. clients/usage-cases.json has the cases that all clients agree on."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import dataclass
+from typing import Any
+
+from .decision import MAX_COST
+from .json_values import BYTES_PER_TOKEN, MAX_BODY, as_object, integer, is_number, is_true, size, text, tokens_of
+
+#: Stands for a JSON body that is too large to read.
+TOO_LARGE = object()
+
+_FILE_TOKENS = 1000  # for each image or file
+_FILE_BYTES = _FILE_TOKENS * BYTES_PER_TOKEN
+_DEFAULT_ANSWER = 1000  # tokens, if the request leaves the length open
+_MAX_MARKUP = 64  # bytes; a longer role or type is counted as text
+
+# The top-level members that the model reads. It reads schemas as JSON, with the names of their members.
+_SCHEMAS = ("tools", "functions", "response_format", "output_config", "output_format", "text", "chat_template_kwargs")
+_CONTENT = (
+    *("messages", "prompt", "input", "system", "instructions", "suffix", "prediction"),  # OpenAI and Anthropic
+    *("query", "documents", "texts", "inputs", "content"),  # reranking and embeddings
+    *("input_prefix", "input_suffix", "input_extra", "chat_template"),  # llama.cpp and vLLM
+)
+_LENGTHS = ("max_tokens", "max_completion_tokens", "max_output_tokens", "max_new_tokens", "n_predict")
+_FILES = ("image", "images", "image_url", "file_data", "file_id", "file_url", "data", "result", "multimodal_data")
+_FILE_URLS = ("image_url", "audio_url", "video_url", "source")
+_OPAQUE = ("signature", "encrypted_content", "encrypted_index")
+_MARKUP = ("role", "type", "id", "detail", "media_type")
+
+
+@dataclass(frozen=True)
+class Need:
+    """The tokens that a request may use. The prompt is certain, while most answers are far shorter than allowed."""
+
+    prompt: int  # is always reserved in full
+    answers: int  # is reserved as far as the limit allows; it includes any guess about the prompt
+
+    def under(self, limit: int) -> int:
+        """Returns the tokens to reserve if the meter's smallest limit is `limit`, or 0 for unknown.
+
+        The answers get half of the limit at most. A request that needs more would starve while the key's smaller
+        requests keep the window from emptying.
+        """
+        if not limit:
+            return max(min(self.prompt + self.answers, MAX_COST), 1)
+        return max(min(self.prompt + min(self.answers, limit // 2), limit), self.prompt, 1)
+
+
+class ModelRequest:
+    """What a request's body and the path of its URL say about its tokens."""
+
+    def __init__(self, body: object, path: str = "") -> None:
+        found = as_object(body)
+        fields, path = found or {}, path.rstrip("/")
+        self._known_prompt = min(tokens_of(_prompt_bytes(fields)), MAX_COST)
+        #: The estimated tokens of the prompt. A body that is not a JSON object is guessed to be one file.
+        self.prompt = _FILE_TOKENS if found is None else self._known_prompt
+        self._guess = tokens_of(MAX_BODY) if body is TOO_LARGE else self.prompt - self._known_prompt
+        # A negative length means no limit, and llama.cpp prefers its n_predict to a max_tokens next to it.
+        longest = max(_DEFAULT_ANSWER if (n := integer(fields.get(name))) < 0 else n for name in _LENGTHS)
+        #: The most tokens that one answer may have.
+        self.answer_length = longest or _DEFAULT_ANSWER
+        #: How many answers the client gets for each prompt.
+        self.per_prompt = max(integer(fields.get("n")), integer(fields.get("n_cmpl")), 1)
+        generated = _prompts(fields.get("prompt")) * max(self.per_prompt, integer(fields.get("best_of")))
+        self._answers = generated if _generates(fields, path, longest) else 0
+        self.stream = is_true(fields.get("stream"))
+        #: Whether the model goes on after the response, which therefore has no usage.
+        self.deferred = (
+            is_true(fields.get("background"))
+            or is_true(fields.get("deferred"))
+            or path.endswith(("/v1/batches", "/messages/batches"))
+        )
+
+    def need(self, max_answer: int | None = None) -> Need:
+        """Returns the tokens to reserve, with at most `max_answer` for each answer."""
+        length = min(self.answer_length, max_answer or MAX_COST)
+        return Need(self._known_prompt, min(self._guess + self._answers * length, MAX_COST))
+
+
+def _prompts(prompt: object) -> int:
+    """Returns how many prompts the member "prompt" has. A list with token ids is a single one."""
+    if not isinstance(prompt, (list, tuple)) or any(map(is_number, prompt)):
+        return 1
+    return max(len(prompt), 1)
+
+
+def _generates(fields: Mapping[str, Any], path: str, longest: int) -> bool:
+    """Returns whether the response has generated tokens. At an unknown path, the model's name reveals embeddings."""
+    endpoint = path.rpartition("/")[2]
+    if endpoint in ("embeddings", "moderations", "rerank", "count_tokens", "input_tokens"):
+        return False
+    if endpoint in ("completions", "responses", "messages"):
+        return True
+    return "input" not in fields or longest > 0 or "embed" not in text(fields.get("model")).lower()
+
+
+def _prompt_bytes(fields: Mapping[str, Any]) -> int:
+    """Returns the size of the prompt as bytes of text, so that it is rounded only once."""
+    total = sum(_schema_bytes(fields[name]) for name in _SCHEMAS if name in fields)
+    unread = [("", name, fields[name]) for name in _CONTENT if name in fields]
+    while unread:
+        outer, name, value = unread.pop()
+        if outer and name == "input":  # of a tool
+            total += _schema_bytes(value)
+        elif isinstance(value, str):
+            total += _string_bytes(outer, name, value)
+        elif isinstance(value, (list, tuple)):
+            unread += ((outer, name, item) for item in value)
+        elif is_number(value):
+            total += 0 if outer else BYTES_PER_TOKEN  # a token id
+        elif part := as_object(value):
+            if name == "source" and part.get("type") == "text":  # Anthropic's document, whose data is not a file
+                total += size(text(part.get("data")))
+                part = {**part, "data": None}
+            unread += ((name, inner, item) for inner, item in part.items())
+    return total
+
+
+def _string_bytes(outer: str, name: str, value: str) -> int:
+    if name in _FILES or name == "url" and outer in _FILE_URLS:
+        return _FILE_BYTES
+    if name in _OPAQUE or name in _MARKUP and size(value) <= _MAX_MARKUP:
+        return 0
+    return size(value)
+
+
+def _schema_bytes(schema: object) -> int:
+    """Returns the size of all names and values. The client chooses these names, so none of them has a meaning."""
+    total, unread = 0, [schema]
+    while unread:
+        value = unread.pop()
+        if isinstance(value, str):
+            total += size(value)
+        elif isinstance(value, (list, tuple)):
+            unread += value
+        elif (part := as_object(value)) is not None:
+            unread += (*part.keys(), *part.values())
+        else:
+            total += BYTES_PER_TOKEN
+    return total
