@@ -198,6 +198,8 @@ START = {"type": "message_start", "message": {"id": "a", "usage": {"input_tokens
     [
         ([WHOLE, WHOLE, {"usage": {"total_tokens": 7}}, b'{"usage": {"total_tokens": 3}}'], False, 670),
         ([TEXT, WHOLE, TEXT], False, 550),
+        ([TEXT, TEXT, {"usage": {"total_tokens": 7}}], False, 7),
+        ([{"choices": [{"delta": {"content": "1234"}, "message": {"content": "1234"}}]}] * 3, False, 106),
         ([WHOLE, {"object": "chat.completion"}], False, 930),
         ([WHOLE, {"error": {"message": "overloaded"}}], False, 330),
         ([WHOLE, START], True, 330),

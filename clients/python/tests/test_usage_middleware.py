@@ -133,3 +133,23 @@ def test_rejected_requests(body, path, status, message, caplog):
 def test_what_is_reserved(body, path, options, reserved, monkeypatch):
     monkeypatch.setattr(uploads, "MAX_BODY", 1000)
     assert post(FakeSluice(meters={"tokens": 10000}), route(JSON, b"{"), body, path, **options)[1][1] == reserved
+
+
+def test_background_means_nothing_on_other_routes():
+    status, *_ = post(FakeSluice(meters={"tokens": 10000}), route(JSON, BODY, END), {"background": True}, "/reports")
+    assert status == 200
+
+
+@pytest.mark.parametrize("fail", ["open", "closed"])
+def test_a_denial_stands_if_the_second_call_gets_no_decision(fail, monkeypatch):
+    limiter = FakeSluice(meters={"tokens": 1000}, fail=fail)
+    limiter.used_of("tokens")["k"] = 999
+    decide = limiter._memory._decide
+
+    def decide_once(request):
+        limiter.down = True
+        return decide(request)
+
+    monkeypatch.setattr(limiter._memory, "_decide", decide_once)
+    status, *_ = post(limiter, route(JSON, BODY, END), {"prompt": "x" * 40, "max_tokens": 100})
+    assert (status, limiter.down) == (429, True)

@@ -43,6 +43,11 @@ export class ModelCall {
     return !this.usage.isEmpty || this.iterations.tokens > 0
   }
 
+  /** Whether it has output that no usage covers yet. */
+  get awaitsUsage(): boolean {
+    return this.unreportedBytes > 0
+  }
+
   /** Whether the model has finished, as far as the events so far show. */
   get isFinished(): boolean {
     return this.ended || (this.choices > 0 && this.finished >= Math.max(this.choices, this.request.perPrompt))

@@ -51,7 +51,7 @@ export class Tally {
   add(value: unknown): void {
     if (isBytes(value)) {
       this.parser.write(value)
-    } else if (formOf(value, this.request.stream) === 'answer') {
+    } else if (formOf(value, this.request.stream) === 'answer' && !(this.current?.awaitsUsage && isBareUsage(value))) {
       this.addAnswer(value)
       this.atEnd = false // a tool runner must not be advanced before its caller has seen the answer
     } else {
@@ -123,6 +123,12 @@ export class Tally {
     }
     return this.used
   }
+}
+
+/** Reports whether a value has a usage, and nothing that says whether it is an answer or an event. */
+function isBareUsage(value: unknown): boolean {
+  const { object, type, choices } = fieldsOf(value)
+  return object === undefined && type === undefined && choices === undefined
 }
 
 export function isBytes(value: unknown): value is Uint8Array | string {

@@ -69,11 +69,7 @@ class ModelRequest:
         self._answers = generated if _generates(fields, path, longest) else 0
         self.stream = is_true(fields.get("stream"))
         #: Whether the model goes on after the response, which therefore has no usage.
-        self.deferred = (
-            is_true(fields.get("background"))
-            or is_true(fields.get("deferred"))
-            or path.endswith(("/v1/batches", "/messages/batches"))
-        )
+        self.deferred = _is_deferred(fields, path)
 
     def need(self, max_answer: int | None = None) -> Need:
         """Returns the tokens to reserve, with at most `max_answer` for each answer."""
@@ -86,6 +82,14 @@ def _prompts(prompt: object) -> int:
     if not isinstance(prompt, (list, tuple)) or any(map(is_number, prompt)):
         return 1
     return max(len(prompt), 1)
+
+
+def _is_deferred(fields: Mapping[str, Any], path: str) -> bool:
+    """UsageMiddleware covers every POST, so "background" matters only in what looks like a request to a model."""
+    if path.endswith(("/v1/batches", "/messages/batches")):
+        return True
+    for_model = path.endswith(("/completions", "/responses")) or fields.keys() & {"model", "input", "messages"}
+    return bool(for_model) and (is_true(fields.get("background")) or is_true(fields.get("deferred")))
 
 
 def _generates(fields: Mapping[str, Any], path: str, longest: int) -> bool:

@@ -10,7 +10,7 @@ from dataclasses import replace
 
 from .client import Sluice
 from .decision import Decision, Key, Meter, Meters
-from .errors import LimitReached, PromptTooLarge, SluiceError
+from .errors import LimitReached, PromptTooLarge, SluiceError, Undecided
 from .estimate import Need
 from .held import Lease
 
@@ -45,9 +45,9 @@ class Reservation:
     async def take(self, need: Need) -> Decision:
         """Reserves tokens, or raises LimitReached. Only a decision tells the limits, so it may ask several times."""
         self.amounts = {i: need.under(0) for i, key in enumerate(self._keys) if key.meters is None}
-        asks = 0
+        asks, exhausted = 0, None
         while True:
-            decision, asks = await self._ask(), asks + 1
+            decision, asks = await self._ask(exhausted), asks + 1
             each = decision.each or (decision,) * len(self._keys)
             states = {i: each[i].meters.get(self._meter, Meter()) for i in self.amounts}
             fitted = {i: _refit(need, asked, states[i]) for i, asked in self.amounts.items()}
@@ -55,6 +55,7 @@ class Reservation:
                 break
             await self._give_back()
             self.amounts = fitted
+            exhausted = decision if any(s.reason and s.remaining < fitted[i] for i, s in states.items()) else None
         if decision.allowed:
             return decision
         limit = min(filter(None, map(_smallest_limit, states.values())), default=0)
@@ -81,11 +82,19 @@ class Reservation:
             else:
                 self._counted[i] = counted
 
-    async def _ask(self) -> Decision:
+    async def _ask(self, exhausted: Decision | None) -> Decision:
+        """`exhausted` is an earlier denial which shows that the amounts don't fit. It stands if no node decides."""
         try:
             self._lease = await self._stack.enter_async_context(self._hold())
         except LimitReached as denial:
             return denial.decision
+        except Undecided:
+            if exhausted is None:
+                raise
+            return exhausted
+        if exhausted is not None and not self._lease.decision.decided:
+            await self._give_back()
+            return exhausted
         return self._lease.decision
 
     def _hold(self) -> AbstractAsyncContextManager[Lease]:

@@ -51,7 +51,9 @@ class _Call:
         """Returns whether the event belongs to the next model call."""
         same_id = bool(self.id) and event.id == self.id
         other_id = bool(self.id and event.id) and not same_id
-        if event.is_first and (self.ended or self.has_output):
+        if event.is_first and self.ended:
+            return True
+        if event.kind == "message_start" and self.has_output:  # not so for responses, which llama.cpp interleaves
             return True
         if other_id and (self.ended or self.summarized):  # some servers give each chunk a new id
             return True
@@ -139,6 +141,11 @@ class Tally:
     def failed(self) -> bool:
         """Whether the last call has ended with an error."""
         return self._stream.failed or self._ended_in_error and self._stream == _Call()
+
+    @property
+    def awaits_usage(self) -> bool:
+        """Whether the stream has output that no usage covers yet."""
+        return self._stream.unreported_bytes > 0
 
     def copy(self) -> Tally:
         return replace(self, _stream=replace(self._stream))

@@ -122,7 +122,7 @@ class Usage:
             if answer is not self._last_answer:  # a tool runner returns its last message again
                 self._count_answer(fields)
             self._last_answer = None if isinstance(answer, Mapping) else answer
-        elif _is_event(fields):
+        elif _is_event(fields) or (self._tally.awaits_usage and fields.get("usage") is not None):
             self._count_event(read_event(fields))
         else:
             self._add_foreign(fields)
@@ -146,6 +146,8 @@ class Usage:
 def _is_answer(fields: Mapping[str, Any], stream: bool) -> bool:
     """Returns whether the object says that it is a whole answer."""
     choices = objects(fields.get("choices"))
+    if any(choice.get("delta") for choice in choices):  # some servers repeat the message so far next to each delta
+        return False
     has_text_and_usage = fields.get("usage") is not None and any("text" in choice for choice in choices)
     return (
         fields.get("object") in ("chat.completion", "response", "list")
