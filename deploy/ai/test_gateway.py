@@ -261,7 +261,7 @@ def test_more_than_reserved_counts_in_full(customer: Customer, fake: FakeModel) 
 
 
 def test_reservations_of_others_mean_a_short_wait(customer: Customer, fake: FakeModel) -> None:
-    with under_way(fake, lambda model: ask(customer, "chat", model, most=90_000), count=2):
+    with under_way(fake, lambda model: ask(customer, "chat", model, most=49_000), count=2):
         response = refusal(customer, "chat")
         assert response.status_code == 429
         assert 10 <= int(response.headers["Retry-After"]) <= 20
@@ -271,14 +271,14 @@ def test_reservations_of_others_mean_a_short_wait(customer: Customer, fake: Fake
 
 def test_a_short_wait_is_never_above_the_exact_one(gateway: Gateway, nodes: Cluster, fake: FakeModel) -> None:
     customer = Customer(BRIEF_KEY, gateway, nodes)
-    with under_way(fake, lambda model: ask(customer, "chat", model, most=90_000), count=2):
+    with under_way(fake, lambda model: ask(customer, "chat", model, most=49_000), count=2):
         assert 1 <= int(refusal(customer, "chat").headers["Retry-After"]) < 10
 
 
 def test_a_limit_has_the_form_of_the_api(customer: Customer, fake: FakeModel) -> None:
-    ask(customer, "chat", fake.add(Model(output_tokens=98_900)))
-    assert customer.used() == Used(1, 99_000)
-    words = r"Limit of 100000 tokens a minute: 99000 used, 30\d\d requested\. Please try again in (\d+s|1m0s)\."
+    ask(customer, "chat", fake.add(Model(output_tokens=99_400)))
+    assert customer.used() == Used(1, 99_500)
+    words = r"Limit of 100000 tokens a minute: 99500 used, 10\d\d requested\. Please try again in (\d+s|1m0s)\."
 
     response = refusal(customer, "chat")
     error = response.json()["error"]
@@ -291,7 +291,7 @@ def test_a_limit_has_the_form_of_the_api(customer: Customer, fake: FakeModel) ->
     body = response.json()
     assert (response.status_code, body["type"], body["error"]["type"]) == (429, "error", "rate_limit_error")
     assert re.fullmatch(words, body["error"]["message"])
-    assert customer.used() == Used(1, 99_000)
+    assert customer.used() == Used(1, 99_500)
 
 
 @pytest.mark.parametrize("api", ["chat", "messages"])
