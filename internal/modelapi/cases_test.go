@@ -12,6 +12,8 @@ import (
 	"strings"
 	"testing"
 	"testing/iotest"
+
+	"github.com/overten/sluice/internal/racetest"
 )
 
 // sharedCases are those of clients/usage-cases.json, which explains them.
@@ -84,6 +86,7 @@ func TestSharedRequests(t *testing.T) {
 }
 
 func TestSharedResponses(t *testing.T) {
+	racetest.InOneGoroutine(t)
 	for _, c := range loadCases(t).Responses {
 		req := ParseRequest("/v1/completions", []byte(cmp.Or(string(c.Request), `{"prompt":"`+strings.Repeat("x", 400)+`"}`)))
 		for _, removeUsage := range []bool{false, true} {

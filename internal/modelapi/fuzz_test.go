@@ -27,6 +27,7 @@ func addSeeds(f *testing.F) {
 			}
 		}
 	}
+	f.Add([]byte(`["` + strings.Repeat(`long, with \"escapes\" \u00e4 `, 40) + strings.Repeat("x", 1200) + `",1]`))
 	f.Add([]byte(`{"\n":"\u00e4\u20ac\ud83d\ude00\"\\\/","a":[[{}],-1e3,null]}`))
 }
 

@@ -1,6 +1,7 @@
 package modelapi
 
 import (
+	"bytes"
 	"math"
 	"regexp"
 	"strconv"
@@ -95,9 +96,29 @@ func (s *scanner) reset() {
 }
 
 func (s *scanner) write(b []byte) {
-	for _, c := range b {
-		s.next(c)
+	for len(b) > 0 {
+		if s.kind == text && len(s.text) == maxText && len(s.escape) == 0 { // only the size is still needed
+			n := plainBytes(b)
+			s.size += int64(n)
+			if b = b[n:]; len(b) == 0 {
+				return
+			}
+		}
+		s.next(b[0])
+		b = b[1:]
 	}
+}
+
+// plainBytes returns how many bytes at the start of b are neither a quote nor a backslash. It looks
+// at a limited number, so that a long string with many escapes takes linear time.
+func plainBytes(b []byte) int {
+	b = b[:min(len(b), 512)]
+	for _, special := range []byte{'"', '\\'} {
+		if i := bytes.IndexByte(b, special); i >= 0 {
+			b = b[:i]
+		}
+	}
+	return len(b)
 }
 
 // next scans the next byte.
