@@ -9,11 +9,12 @@ import (
 	"github.com/overten/sluice/client/httplimit"
 )
 
-// limitModel returns a proxy for a model server. Each POST reserves an estimate of its tokens, and
-// counts what the model reports.
+// limitModel returns a proxy for a model server. Each POST takes one of its key's concurrent
+// slots, reserves an estimate of its tokens, and counts what the model reports.
 func limitModel(limiter *client.Client, model *url.URL) (http.Handler, error) {
 	limit, err := httplimit.New(limiter, httplimit.Config{
 		Key: httplimit.Bearer("sk_live_"),
+		Run: func(r *http.Request) bool { return r.Method == http.MethodPost },
 		Usage: func(r *http.Request) string {
 			if r.Method == http.MethodPost {
 				return "tokens"

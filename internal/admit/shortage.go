@@ -13,6 +13,7 @@ type Shortage struct {
 	client.WindowState
 	Unit      string // the name of a meter, or contract.Requests
 	Requested uint32
+	Reserved  uint32 // the part of Used that requests in progress have reserved
 }
 
 // Shortage returns the window that makes a rate-limited request wait longest. Its RetryAfter is
@@ -35,7 +36,7 @@ func (v *Verdict) Shortage() Shortage {
 				w.RetryAfter = min(w.RetryAfter, soon)
 			}
 			if w.RetryAfter > longest.RetryAfter {
-				longest = Shortage{w, unit, requested}
+				longest = Shortage{w, unit, requested, min(reserved, w.Used)}
 			}
 		}
 	}
@@ -52,5 +53,5 @@ func (v *Verdict) Shortage() Shortage {
 	}
 	d := v.Decision // a call without meters gets no list of windows, and so no period
 	w := client.WindowState{Limit: d.Limit, Used: d.Limit - d.Remaining, RetryAfter: max(v.RetryAfter, 1)}
-	return Shortage{w, contract.Requests, *checks[0].Cost}
+	return Shortage{w, contract.Requests, *checks[0].Cost, 0}
 }

@@ -13,7 +13,7 @@ from sluice import Sluice, Usage, UsageMiddleware, bearer
 
 model = AsyncOpenAI()
 app = FastAPI()
-app.add_middleware(UsageMiddleware, limiter=Sluice(os.environ["SLUICE"]), key=bearer("sk_live_"))
+app.add_middleware(UsageMiddleware, limiter=Sluice(os.environ["SLUICE"]), key=bearer("sk_live_"), run=True)
 
 
 @app.post("/v1/chat/completions")

@@ -1,4 +1,5 @@
-// Limits each customer's requests and tokens in front of a model. The key's tier has `meters: {tokens: [{limit: 100000, per: 1m}]}`.
+// Limits each customer's requests and tokens in front of a model.
+// The key's tier has `concurrent: 10` and `meters: {tokens: [{limit: 100000, per: 1m}]}`.
 import express from 'express'
 import OpenAI, { APIError } from 'openai'
 import { bearer, limitErrors, limitUsage, Sluice } from '@overten/sluice'
@@ -14,7 +15,7 @@ app.post('/v1/chat/completions', express.json({ limit: '10mb' }), async (request
   if (body.stream) body.stream_options = { ...body.stream_options, include_usage: true }
   const send = (data: unknown) => response.write(`data: ${JSON.stringify(data)}\n\n`)
   try {
-    const answer = await limitUsage(limiter, response, { key: keyOf(request), body }, signal => openai.chat.completions.create(body, { signal }))
+    const answer = await limitUsage(limiter, response, { key: keyOf(request), body, run: true }, signal => openai.chat.completions.create(body, { signal }))
     if (!(Symbol.asyncIterator in answer)) return void response.json(answer)
     response.type('text/event-stream').flushHeaders()
     for await (const chunk of wantsUsage ? answer : withoutUsage(answer)) send(chunk)

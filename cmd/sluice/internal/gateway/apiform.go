@@ -78,8 +78,12 @@ func (x *exchange) explainLimit(s admit.Shortage) (string, time.Duration) {
 			}
 		}
 	}
-	return fmt.Sprintf("Limit of %d %s%s: %d used, %d requested. Please try again in %v.",
-		s.Limit, s.Unit, periodText(s.Per), s.Used, s.Requested, (s.RetryAfter + time.Second - 1).Truncate(time.Second)), s.RetryAfter
+	used := fmt.Sprintf("%d used", s.Used-s.Reserved)
+	if s.Reserved > 0 {
+		used += fmt.Sprintf(", %d reserved by requests in progress", s.Reserved)
+	}
+	return fmt.Sprintf("Limit of %d %s%s: %s, %d requested. Please try again in %v.",
+		s.Limit, s.Unit, periodText(s.Per), used, s.Requested, (s.RetryAfter + time.Second - 1).Truncate(time.Second)), s.RetryAfter
 }
 
 // periodText returns what follows a limit in a message, such as " a minute"; "" for 0.

@@ -43,7 +43,9 @@ func TestReservationsOfOthersMakeAShortWait(t *testing.T) {
 		r.open(t, free, `{"max_tokens":500}`)
 		r.open(t, free, `{"max_tokens":500}`)
 		res := r.post(t, "/v1/completions", free, chat)
-		res.wantAPIError(t, 429, "tokens")
+		if got := res.wantAPIError(t, 429, "tokens"); !strings.Contains(got, "0 used, 1000 reserved by requests in progress, 110 requested") {
+			t.Error(got)
+		}
 		if wait := res.number(t, "Retry-After"); wait < 10 || wait > 20 || res.header.Get("X-Should-Retry") != "" {
 			t.Error(res.header)
 		}
@@ -109,6 +111,16 @@ func TestTokensInAnOutage(t *testing.T) {
 		if res.status != 503 || res.number(t, "X-Ratelimit-Remaining-Tokens") != 890 || res.number(t, "X-Ratelimit-Remaining-Requests") != 9 ||
 			err != nil || reset.Round(time.Hour) != time.Hour {
 			t.Errorf("status %d, %v", res.status, res.header)
+		}
+	})
+}
+
+func TestAnUpstreamThatEndsInV1GetsAWarning(t *testing.T) {
+	racetest.Bubble(t, func(t *testing.T) {
+		for at, want := range map[string]int{"http://model.example/v1/": 1, "http://model.example/openai": 0} {
+			if got := modelRig(t, setup{at: at}).logs.count("the upstream gets paths with /v1/v1"); got != want {
+				t.Errorf("%s: %d warnings", at, got)
+			}
 		}
 	})
 }

@@ -7,6 +7,8 @@ import (
 	"log/slog"
 	"net/http"
 	"net/url"
+	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -91,7 +93,16 @@ func New(cfg Config, upstream *url.URL, limiter Limiter, logger *slog.Logger) (*
 	g.transport = newTransport(upstream.Scheme, proxy, upstreamDialer.DialContext)
 	g.setRules(rules)
 	g.warnOfMistakes(&rules.Config)
+	g.warnOfDoubledVersion(cfg.Routes)
 	return g, nil
+}
+
+// warnOfDoubledVersion points out an upstream that was written like the base URL of OpenAI's SDKs.
+func (g *Gateway) warnOfDoubledVersion(routes []Route) {
+	hasVersion := func(r Route) bool { return r.API != "" && strings.Contains(" "+r.Pattern, " /v1/") }
+	if strings.HasSuffix(strings.TrimRight(g.upstream.Path, "/"), "/v1") && slices.ContainsFunc(routes, hasVersion) {
+		g.log.Warn("the upstream gets paths with /v1/v1, because its URL's path is put in front of each request's: remove /v1 from --upstream")
+	}
 }
 
 // setRules makes r the rules for new requests.

@@ -164,6 +164,9 @@ func openTunnel(conn net.Conn, proxy *url.URL, address string) error {
 // isProxyRefusal reports whether res, the response to a relayed request, is recognizably the
 // proxy's own error. Proxy-Status is defined by RFC 9209.
 func isProxyRefusal(res *http.Response) bool {
+	if res.StatusCode == http.StatusUnauthorized && strings.Contains(res.Header.Get("Www-Authenticate"), `realm="Tinyproxy"`) {
+		return true // that is how Tinyproxy rejects a wrong password
+	}
 	return res.StatusCode == http.StatusProxyAuthRequired || res.StatusCode >= 400 &&
 		(res.Header.Get("X-Squid-Error") != "" || strings.Contains(strings.Join(res.Header["Proxy-Status"], ","), "error="))
 }
@@ -182,7 +185,7 @@ func unreachableProxy(proxy *url.URL, err error) error {
 
 func refusedByProxy(proxy *url.URL, what string, status int) error {
 	fix := "check that it allows the upstream's host and port, and can reach them"
-	if status == http.StatusProxyAuthRequired {
+	if status == http.StatusProxyAuthRequired || status == http.StatusUnauthorized {
 		fix = "put a valid user and password into its URL, as in http://USER:PASSWORD@" + proxy.Host
 	}
 	return &proxyError{proxy, fmt.Sprintf("rejected %s with status %d: %s", what, status, fix)}

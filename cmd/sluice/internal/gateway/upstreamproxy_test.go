@@ -110,6 +110,8 @@ func TestFailuresOfTheProxy(t *testing.T) {
 		{"http", "HTTP/1.1 407 hush", "rejected the request with status 407: put a valid user"},
 		{"https", "HTTP/1.1 407 hush", "with status 407: put a valid user"},
 		{"http", "HTTP/1.1 403 hush\r\nX-Squid-Error: ERR_ACCESS_DENIED 0", "with status 403: check that it allows"},
+		{"http", "HTTP/1.1 401 hush\r\nWWW-Authenticate: Basic realm=\"Tinyproxy\"", "with status 401: put a valid user"},
+		{"https", "HTTP/1.1 401 hush", "with status 401: put a valid user"},
 		{"https", "HTTP/1.1 403 hush", "(CONNECT) to api.example:443 with status 403"},
 		{"https", "hush", "sent no HTTP response"},
 		{"http", "", "cannot be used"},
