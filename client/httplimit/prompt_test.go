@@ -130,3 +130,22 @@ func TestTheHandlerSeesTheErrorOfAnUpload(t *testing.T) {
 		t.Errorf("status %d", w.Code)
 	}
 }
+
+func TestABodyThatHasEndedIsNotReadAgain(t *testing.T) {
+	l, r := clienttest.New(t), modelRequest(prompt(1, 1))
+	body := &closingBody{Reader: r.Body}
+	r.Body = body
+	serve(limited(t, l.Client(), modelConfig(), func(_ http.ResponseWriter, r *http.Request) {
+		body.Close() // as net/http does when the response begins
+		if got, err := io.ReadAll(r.Body); err != nil || string(got) != prompt(1, 1) {
+			t.Errorf("%s, %v", got, err)
+		}
+	}), r)
+}
+
+type closingBody struct{ io.Reader }
+
+func (b *closingBody) Close() error {
+	b.Reader = iotest.ErrReader(http.ErrBodyReadAfterClose)
+	return nil
+}

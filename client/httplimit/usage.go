@@ -18,13 +18,17 @@ import (
 // If the handler calls the model several times, call SettleUsage for each response. Their tokens add
 // up, and the sum is passed on as by [SetMeter].
 //
-// An error before any output counts no tokens, whatever its status. JSON without usage, or a
-// compressed body, counts as much as was reserved. A stream without usage, such as one that you
-// stop reading, counts a token for every 4 bytes of the prompt and of the text that was read. That
-// prompt is the one of res.Request.GetBody, or else the one that Config.Usage has read; without
-// both, the reservation stands for it. Streams of OpenAI's chat have usage only if the request has
-// "stream_options": {"include_usage": true}.
+// An error before any output counts no tokens, whatever its status. A stream without usage, such as
+// one that you stop reading, counts a token for every 4 bytes of the prompt and of the text that was
+// read. That prompt is the one of res.Request.GetBody, or else the one that Config.Usage has read;
+// without both, the reservation stands for it. After JSON without usage or a compressed body the
+// reservation stays, unless another call reports usage: then that response is estimated too.
+//
+// Streams of OpenAI's chat have usage only if the request has "stream_options": {"include_usage": true}.
 func SettleUsage(ctx context.Context, meter string, res *http.Response) {
+	if counted, ok := res.Body.(*usageBody); ok && counted.meter == meter {
+		return
+	}
 	body := &usageBody{meter: meter, settlements: reservingMeter(ctx, meter)}
 	if res.StatusCode >= http.StatusMultipleChoices {
 		body.note(callUsage{calls: 1})
@@ -49,11 +53,14 @@ func (b *usageBody) Read(p []byte) (int, error) {
 }
 
 func (b *usageBody) noteAnswer() {
-	if tokens, source := b.Used(); source == modelapi.Unknown {
-		b.note(callUsage{calls: 1, unknown: 1})
-	} else {
-		b.note(callUsage{calls: 1, tokens: int64(tokens)})
+	tokens, source := b.Used()
+	call := callUsage{calls: 1, tokens: int64(tokens)}
+	if source == modelapi.Unknown {
+		call.unknown, call.tokens = 1, int64(b.Seen())
+	} else if source == modelapi.Reported && tokens > 0 {
+		call.reported = 1
 	}
+	b.note(call)
 }
 
 func (b *usageBody) note(now callUsage) {
@@ -88,8 +95,8 @@ func (b *usageBody) modelRequest(sent *http.Request) modelapi.Request {
 
 // A callUsage is what one or more model calls have used.
 type callUsage struct {
-	calls, unknown int64 // how many there are, and how many of them have reported nothing
-	tokens         int64 // of the others
+	calls, tokens     int64
+	reported, unknown int64 // how many of the calls have usage, and how many are JSON without it
 }
 
 // modelCalls adds up the model calls of a request, which may run concurrently.
@@ -107,12 +114,17 @@ func (c *modelCalls) replace(ticket *admit.Ticket, meter string, before, now cal
 	}
 	sum := c.sums[meter]
 	sum.calls += now.calls - before.calls
+	sum.reported += now.reported - before.reported
 	sum.unknown += now.unknown - before.unknown
 	sum.tokens += now.tokens - before.tokens
 	c.sums[meter] = sum
-	if sum.calls > 1 || sum.unknown == 0 { // otherwise each key keeps its own reservation
+	tokens := uint32(min(sum.tokens, admit.MaxCost))
+	switch {
+	case sum.unknown == 0 || sum.reported > 0:
+		ticket.SetMeter(meter, tokens)
+	case sum.calls > 1: // after a single call, each key keeps its own reservation
 		reserved, _ := ticket.Reserved(meter)
-		ticket.SetMeter(meter, uint32(min(sum.tokens+sum.unknown*int64(reserved), admit.MaxCost)))
+		ticket.SetMeter(meter, max(tokens, reserved))
 	}
 }
 

@@ -108,7 +108,17 @@ func TestWhatARequestToAModelCounts(t *testing.T) {
 		"the second call has no usage": {func(_ http.ResponseWriter, r *http.Request, _ func()) {
 			callModel(r, 200, large)
 			callModel(r, 200, "{}")
-		}, 5510},
+		}, 5010},
+		"no call has usage": {func(_ http.ResponseWriter, r *http.Request, _ func()) {
+			callModel(r, 200, "{}")
+			callModel(r, 200, "{}")
+		}, 510},
+		"one response passed twice": {func(_ http.ResponseWriter, r *http.Request, _ func()) {
+			res := &http.Response{StatusCode: http.StatusOK, Body: io.NopCloser(strings.NewReader(large))}
+			httplimit.SettleUsage(r.Context(), "tokens", res)
+			httplimit.SettleUsage(r.Context(), "tokens", res)
+			io.Copy(io.Discard, res.Body)
+		}, 5000},
 		"SetMeter has the last word": {func(_ http.ResponseWriter, r *http.Request, _ func()) {
 			callModel(r, 200, large)
 			httplimit.SetMeter(r.Context(), "tokens", 9)

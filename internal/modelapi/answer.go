@@ -63,17 +63,26 @@ func (a *Answer) Used() (uint32, Source) {
 	if a.event != (event{}) {
 		t.add(&a.event)
 	}
-	if a.brokeOff() && (t.stream || !a.scanner.closed && !t.call.hasReport()) {
+	if a.interrupted() && !a.canceled() && (t.stream || !a.scanner.closed && !t.call.hasReport()) {
 		t.call.failed = true
+	}
+	// Some servers begin a response at once, and send white space until its JSON is ready.
+	if a.interrupted() && !t.call.failed && !t.stream && a.scanner.depth == 0 && !a.scanner.closed {
+		return t.request.Prompt, Estimated
 	}
 	return t.used()
 }
 
-// brokeOff reports whether the server has failed in the middle of the body. An error is not the
-// server's if the caller canceled the request.
-func (a *Answer) brokeOff() bool {
-	return a.err != nil && !errors.Is(a.err, io.EOF) && (a.ctx == nil || a.ctx.Err() == nil)
+// Seen returns an estimate from the known prompt and the output so far, for an Unknown answer.
+func (a *Answer) Seen() uint32 {
+	return bounded(int64(a.tally.request.KnownPrompt) + tokensOf(a.tally.call.text))
 }
+
+// interrupted reports whether reading failed in the middle of the body.
+func (a *Answer) interrupted() bool { return a.err != nil && !errors.Is(a.err, io.EOF) }
+
+// canceled reports whether the caller has lost interest. A deadline is the server's failure instead.
+func (a *Answer) canceled() bool { return a.ctx != nil && errors.Is(a.ctx.Err(), context.Canceled) }
 
 // Fail notes that the caller gives up on the server, so the call costs nothing if it has no output.
 func (a *Answer) Fail() { a.tally.call.failed = true }
@@ -81,8 +90,8 @@ func (a *Answer) Fail() { a.tally.call.failed = true }
 // Complete reports whether the count is final although the body may not have been read to its end.
 // Clients don't wait for that end, so this is the last moment to settle before their next request.
 //
-// Only OpenAI's [DONE] is sure to be a stream's last event. After another kind of last event a
-// further model call may follow, so Complete waits a moment to see whether the body ends.
+// A further model call may follow the last event of a stream, so Complete waits a moment to see
+// whether the body ends. If nothing comes, OpenAI's [DONE] is final unless the model calls a tool.
 func (a *Answer) Complete() bool {
 	switch {
 	case !a.tally.stream:
@@ -90,7 +99,13 @@ func (a *Answer) Complete() bool {
 	case !a.tally.call.ended || a.event != (event{}):
 		return false
 	}
-	return a.done || a.err != nil || a.body.ends()
+	if a.err != nil {
+		return true
+	}
+	if a.body.wait() {
+		return a.body.ended()
+	}
+	return a.done && !a.tally.call.callsTool
 }
 
 // Read returns more of the body, and counts the tokens in it. It reads the underlying body once at
@@ -198,12 +213,13 @@ func (a *Answer) endLine() {
 }
 
 func (a *Answer) endEvent() {
+	summary := a.tally.call.isSummary(&a.event)
 	if a.event != (event{}) {
 		a.tally.add(&a.event)
 		a.done = a.event.done
 	}
 	if a.filter != nil {
-		a.filter.endEvent(&a.event)
+		a.filter.endEvent(&a.event, summary)
 	}
 	a.event = event{}
 	a.scanner.reset()

@@ -36,6 +36,7 @@ func TestTheClientGetsTheStreamWithoutTheUsageThatItDidNotAskFor(t *testing.T) {
 		finishEvent + timedUsage + textEvent + finishEvent + timedUsage:                 timedFinish + textEvent + timedFinish,
 		finishEvent + finishEvent + ": ping\n" + usageEvent:                             finishEvent + finishEvent + ": ping\n",
 		long + usageEvent + textEvent:                                                   long + textEvent,
+		finishEvent + strings.Replace(usageEvent, "[]", `[{"delta":{}}]`, 1):            finishEvent,
 		textEvent + finishEvent:                                                         textEvent + finishEvent,
 		finishEvent + failure:                                                           finishEvent + failure,
 		withUsage + `data: {"cut`:                                                       withUsage + `data: {"cut`,
@@ -100,7 +101,9 @@ func TestWhenAnAnswerIsComplete(t *testing.T) {
 		waits time.Duration
 	}{
 		{[]string{textEvent + usageEvent, doneEvent}, false, 0},
-		{[]string{textEvent + doneEvent, ""}, true, 0},
+		{[]string{textEvent + doneEvent}, true, 0},
+		{[]string{textEvent + doneEvent, ""}, true, lookaheadWait},
+		{[]string{strings.Replace(finishEvent, "stop", "tool_calls", 1) + doneEvent, textEvent}, false, lookaheadWait},
 		{[]string{textEvent + doneEvent + textEvent, ""}, false, 0},
 		{[]string{stopEvent}, true, 0},
 		{[]string{stopEvent, textEvent}, false, lookaheadWait},
@@ -125,6 +128,8 @@ func TestWhenAnAnswerIsComplete(t *testing.T) {
 func TestOnlyTheServersFailureIsFree(t *testing.T) {
 	left, leave := context.WithCancel(t.Context())
 	leave()
+	late, cancel := context.WithTimeout(t.Context(), 0)
+	defer cancel()
 	for _, c := range []struct {
 		ctx          context.Context
 		kind, body   string
@@ -136,6 +141,9 @@ func TestOnlyTheServersFailureIsFree(t *testing.T) {
 		{t.Context(), "application/json", `{"choices":[`, 0, Reported},
 		{t.Context(), "application/json", `{"choices":[{"text":"1234"}`, 0, Unknown},
 		{left, "application/json", `{"choices":[`, 0, Unknown},
+		{left, "application/json", "\n\n", 100, Estimated},
+		{late, "application/json", "\n\n", 0, Reported},
+		{late, "text/event-stream", "", 0, Reported},
 	} {
 		res := &http.Response{
 			Header:  http.Header{"Content-Type": {c.kind}},

@@ -6,14 +6,17 @@ package modelapi
 // events, or (llama.cpp) once for each choice as it finishes. Only the last kind is added up.
 type call struct {
 	id        string
+	idChanges bool // some servers give each chunk a new id
+	callsTool bool // so an agent may go on with another call
 	ended     bool // its last event has come
 	failed    bool
 	hasOutput bool
 
 	usage      counts // the latest numbers
 	iterations iterations
+	images     int64
 	running    bool // usage has come with an unfinished choice
-	summarized bool // usage has come in an event without choices
+	summarized bool // usage has come in an event that is about no single choice
 	hasTimings bool // the server is llama.cpp
 
 	choices, finished, cutOff int64 // as in an event
@@ -27,24 +30,39 @@ type call struct {
 // precedes reports whether e belongs to another model call that follows c. An agent or a proxy may
 // send several calls in one stream.
 func (c *call) precedes(e *event) bool {
-	bothHaveIDs := c.id != "" && e.id != ""
+	sameID := c.id != "" && e.id == c.id
+	otherID := c.id != "" && e.id != "" && !sameID
+	reopensChoice := c.choicesAreFinished(e) && (e.hasOutput() || e.finished == 0)
 	switch {
 	case e.isFirst() && c.ended, e.kind == "message_start" && c.hasOutput: // llama.cpp interleaves responses
 		return true
-	case bothHaveIDs && e.id != c.id && (c.ended || c.summarized): // some servers give each chunk a new id
+	case otherID && c.ended:
 		return true
-	case !e.hasOutput():
-		return false
+	case otherID && !c.idChanges && e.isChunk && (c.summarized || reopensChoice && c.hasReport()):
+		return true
 	}
-	repeatsFinishedChoice := e.choices > 0 && e.choices <= c.choices && c.finished >= c.choices
-	return c.ended || repeatsFinishedChoice && (c.summarized || !bothHaveIDs || e.id != c.id)
+	return e.hasOutput() && (c.ended || reopensChoice && (c.summarized || !sameID))
+}
+
+// choicesAreFinished reports whether e has choices, and all of them have finished before it.
+func (c *call) choicesAreFinished(e *event) bool {
+	return 0 < e.choices && e.choices <= c.choices && c.choices <= c.finished
+}
+
+// isSummary reports whether e is about the call as a whole. Some proxies put an empty choice there.
+func (c *call) isSummary(e *event) bool {
+	return e.choices == 0 || c.choicesAreFinished(e) && e.finished == 0 && !e.hasOutput()
 }
 
 // add notes the next event. stream is false if e is a whole answer.
 func (c *call) add(e *event, stream bool) {
-	if e.id != "" {
+	summary := c.isSummary(e)
+	if e.id != "" && (c.id == "" || !c.choicesAreFinished(e)) { // an empty chunk may be the next call's first
+		c.idChanges = c.idChanges || c.id != "" && e.id != c.id
 		c.id = e.id
 	}
+	c.callsTool = c.callsTool || e.callsTool
+	c.images = max(c.images, e.images.promptTokens()+e.images.outputTokens())
 	c.ended = c.ended || e.isLast()
 	c.failed = c.failed || e.isError()
 	c.hasOutput = c.hasOutput || e.hasOutput()
@@ -58,7 +76,8 @@ func (c *call) add(e *event, stream bool) {
 		c.iterations = e.iterations
 	}
 	if report := e.report(); report != (counts{}) {
-		c.running = c.running || stream && e.choices > 0 && e.finished == 0
+		c.running = c.running || stream && !summary && e.finished == 0
+		c.summarized = c.summarized || summary
 		c.addReport(e, report)
 	}
 }
@@ -66,8 +85,8 @@ func (c *call) add(e *event, stream bool) {
 func (c *call) addReport(e *event, report counts) {
 	before := c.reportedOutput()
 	c.usage.update(report)
-	c.summarized = c.summarized || e.choices == 0
-	if sum := &c.perChoice; !c.running && sum.reports < c.finished && (c.finished > c.finishedAtReport || e.hasTimings) {
+	followsChoice := c.finished > c.finishedAtReport || e.hasTimings
+	if sum := &c.perChoice; followsChoice && !c.running && sum.reports < min(c.finished, c.choices) {
 		sum.reports++
 		sum.prompt += report.promptTokens()
 		sum.output += report.outputTokens()
@@ -113,7 +132,7 @@ func (c *call) tokens(req Request) (tokens int64, estimated bool) {
 		output += tokensOf(c.unreported)
 	}
 	tokens = c.withIterations(prompt + output)
-	return tokens, tokens > reported || !c.hasReport()
+	return tokens + c.images, tokens > reported || !c.hasReport()
 }
 
 // withIterations returns the tokens of all iterations, given those of the message itself.

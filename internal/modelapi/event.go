@@ -71,7 +71,10 @@ type event struct {
 	hasUsage, hasTimings bool
 	usage, timings       counts // llama.cpp has timings even where it has no usage
 	iterations           iterations
+	images               counts // of images, which OpenAI reports apart from the usage
 
+	isChunk          bool  // it has the member "choices", even if that is empty
+	callsTool        bool  // a choice ends with a tool call
 	choices          int64 // the highest index of its choices plus 1; 0: it has none
 	finished, cutOff int64 // choices that end here, and those of them that reached the maximum length
 	text, reasoning  int64 // bytes of output
@@ -90,6 +93,8 @@ func (e *event) visit(t *token) {
 		e.visitTop(t)
 	case t.path[0] == "timings":
 		e.timings.set(t.name(0), t.integer())
+	case isImageUsage(t.path):
+		e.images.set(t.name(0), t.integer())
 	case t.path[0] == "usage":
 		e.visitUsage(t, t.path[1:])
 	case t.path[1] == "usage" && slices.Contains([]string{"response", "message", "choices", "x_groq"}, t.path[0]):
@@ -99,12 +104,22 @@ func (e *event) visit(t *token) {
 	}
 }
 
+// isImageUsage reports whether path is that of a member of svg_usage or tool_usage.image_gen.
+func isImageUsage(path []string) bool {
+	if path[0] == "response" {
+		path = path[1:]
+	}
+	return len(path) == 2 && path[0] == "svg_usage" || len(path) == 3 && path[0] == "tool_usage" && path[1] == "image_gen"
+}
+
 func (e *event) visitTop(t *token) {
 	switch t.path[0] {
 	case "id":
 		e.setID(t)
 	case "type":
 		e.kind = string(t.text)
+	case "object":
+		e.failed = e.failed || string(t.text) == "error"
 	case "error":
 		e.failed = e.failed || t.kind == objectStart || t.kind == text && t.size > 0
 	case "usage":
@@ -112,6 +127,7 @@ func (e *event) visitTop(t *token) {
 	case "timings":
 		e.hasTimings = e.hasTimings || t.kind == objectStart
 	case "choices":
+		e.isChunk = e.isChunk || t.kind == arrayStart
 		if t.kind == objectStart {
 			e.choices = max(e.choices, 1)
 		}
@@ -149,12 +165,21 @@ func (e *event) visitNested(t *token) {
 	case direct && outer == "choices" && name == "index":
 		e.choices = max(e.choices, t.integer()+1)
 	case direct && outer == "choices" && name == "finish_reason" && t.kind == text && t.size > 0:
-		e.finished++
-		if string(t.text) == "length" {
-			e.cutOff++
-		}
+		e.finish(string(t.text))
 	default:
 		e.visitOutput(t)
+	}
+}
+
+func (e *event) finish(reason string) {
+	e.finished++
+	switch reason {
+	case "length":
+		e.cutOff++
+	case "error":
+		e.failed = true
+	case "tool_calls":
+		e.callsTool = true
 	}
 }
 

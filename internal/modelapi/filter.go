@@ -49,12 +49,12 @@ func (f *usageFilter) endComment() {
 	}
 }
 
-// endEvent decides about the event that is held.
-func (f *usageFilter) endEvent(e *event) {
+// endEvent decides about the event that is held. summary says that it is about no single choice.
+func (f *usageFilter) endEvent(e *event, summary bool) {
 	switch {
 	case f.passing:
 		f.passing = false
-	case e.hasUsage && e.choices == 0 && !e.isError():
+	case e.hasUsage && summary && !e.isError():
 		f.keepExtras(membersOf(f.held))
 		f.held, f.removed = f.held[:0], true
 		f.releaseFinish()

@@ -37,8 +37,8 @@ func (l *lookahead) wait() bool {
 	}
 }
 
-// ends reports whether the body ends within lookaheadWait, without further bytes.
-func (l *lookahead) ends() bool { return l.wait() && len(l.data) == 0 && l.err != nil }
+// ended reports, after wait has returned true, whether the body has no further bytes.
+func (l *lookahead) ended() bool { return len(l.data) == 0 && l.err != nil }
 
 func (l *lookahead) Read(b []byte) (int, error) {
 	if l.reading == nil {

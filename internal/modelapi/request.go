@@ -22,12 +22,12 @@ const (
 
 // DeferredMessage is the error message for a Request that is Deferred.
 const DeferredMessage = "Background and batch requests are not supported, because their token usage is reported " +
-	"only after the response and can't be counted. Please send the request directly, or as a stream."
+	"only after the response and can't be counted. Please send an ordinary request."
 
 // A Request is what a request to a model says about its tokens.
 type Request struct {
-	// Prompt is the estimated size of the prompt in tokens. KnownPrompt is the part of it that was
-	// read; the rest is a guess for a body that is not JSON or was read only in part.
+	// Prompt is the estimated size of the prompt in tokens. KnownPrompt is the part of it that is
+	// certain. The rest is text that the model may skip, or a guess for a body that can't be read.
 	Prompt, KnownPrompt uint32
 
 	Answers      uint32 // how many answers it asks for, over all of its prompts
@@ -76,7 +76,7 @@ func ParseRequest(urlPath string, body []byte) Request {
 // The rest may hide any amount of text.
 func ParsePartialRequest(urlPath string, beginning []byte) Request {
 	r := ParseRequest(urlPath, beginning)
-	r.Prompt = max(r.KnownPrompt, unreadPrompt)
+	r.Prompt = max(r.Prompt, unreadPrompt)
 	return r
 }
 
@@ -88,7 +88,7 @@ type requestParser struct {
 	longest, n, bestOf int64
 	listed             int64 // elements in the list "prompt" that are prompts themselves
 	listHasTokens      bool  // that list has token ids, so it is a single prompt
-	hasInput           bool
+	hasInput, hasBatch bool
 
 	stream, asksForUsage, deferred bool
 }
@@ -101,6 +101,7 @@ func (p *requestParser) visit(t *token) {
 	switch {
 	case t.depth == 1 && t.kind == memberName:
 		p.hasInput = p.hasInput || field == "input"
+		p.hasBatch = p.hasBatch || field == "input_file_id" || field == "requests"
 		p.asksForUsage = p.asksForUsage && field != "stream_options" // of two such members the last counts
 	case isPromptField(field):
 		p.prompt.add(t)
@@ -140,14 +141,14 @@ func (p *requestParser) setting(field string, t *token) {
 }
 
 func (p *requestParser) request(urlPath string) Request {
-	endpoint := path.Base(urlPath)
+	endpoint, parent := path.Base(urlPath), path.Base(path.Dir(urlPath))
 	r := Request{
-		Prompt: p.prompt.tokens(), KnownPrompt: p.prompt.tokens(),
 		AnswerLength: uint32(cmp.Or(p.longest, defaultAnswer)), PerPrompt: uint32(max(p.n, 1)),
 		Model: p.model, Stream: p.stream,
 		LacksUsage: p.stream && endpoint == "completions" && !p.asksForUsage,
-		Deferred:   p.deferred || strings.HasSuffix(urlPath, "/v1/batches") || strings.HasSuffix(urlPath, "/messages/batches"),
+		Deferred:   p.deferred || endpoint == "batches" && (p.hasBatch || parent == "v1" || parent == "messages"),
 	}
+	r.Prompt, r.KnownPrompt = p.prompt.tokens()
 	if p.generates(endpoint) {
 		prompts := max(p.listed, 1)
 		if p.listHasTokens {

@@ -11,8 +11,7 @@ import { Tally } from './tokens.js'
  *
  * It is settled as soon as the answer has ended, so that the reservation keeps out neither the
  * handler's next model call nor the client's next request. Settling also frees the slot of a run,
- * so a run whose answer is not complete waits until the response closes. The exception is a failed
- * run that the handler retries: its slot goes to the retry.
+ * so a run whose answer was abandoned waits until the response closes: the model may still be working.
  */
 export class Charge {
   private readonly tally: Tally
@@ -74,13 +73,13 @@ export class Charge {
   }
 
   private get maySettle(): boolean {
-    return this.options.run ? this.ending === 'complete' : this.ending !== undefined
+    return this.ending !== undefined && !(this.options.run && this.ending === 'abandoned')
   }
 
   /** Settles before a later call for the same response reserves, if the answer has ended. */
-  async makeRoom(forRun: boolean): Promise<void> {
+  async makeRoom(): Promise<void> {
     await this.stream?.readAhead()
-    if (this.maySettle || (this.ending === 'failed' && forRun)) await this.settle()
+    if (this.maySettle) await this.settle()
   }
 
   /** Settles because the response has closed. `failed` says that the application has ended it with an error. */
@@ -94,10 +93,11 @@ export class Charge {
 
   private release(failed: boolean): Promise<void> {
     const { lease, amount } = this.reservation
-    const { tokens, unknown } = this.tally.end(failed)
-    if (unknown > 0) this.limiter.log.warn(`sluice: run ${lease.runId}: the model's answer has no usage, so the estimate stays counted`)
+    const { tokens, unknown, unknownTokens, reported } = this.tally.end(failed)
+    const keeps = unknown > 0 && !reported
+    if (keeps) this.limiter.log.warn(`sluice: run ${lease.runId}: the model's answer has no usage, so the estimate stays counted`)
     // Without a number, each key keeps what it has reserved.
-    if (tokens > 0 || unknown !== 1) lease.meters = { [this.options.meter]: Math.min(tokens + unknown * amount, maxCost) }
+    if (tokens > 0 || unknown !== 1) lease.meters = { [this.options.meter]: Math.min(Math.max(tokens + unknownTokens, keeps ? amount : 0), maxCost) }
     return lease.release()
   }
 }

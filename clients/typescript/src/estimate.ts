@@ -1,6 +1,6 @@
 // Estimates the tokens of a request to OpenAI's or Anthropic's API. The clients for Go and Python
 // give the same results: see clients/usage-cases.json.
-import { fieldsOf, integerOf, isObject, isTrue, parse, stringOf, walk, type Fields, type Member } from './json.js'
+import { fieldsOf, integerOf, isObject, isTrue, objectsOf, parse, stringOf, walk, type Fields, type Member } from './json.js'
 import { maxCost } from './options.js'
 
 const bytesPerToken = 4
@@ -15,7 +15,7 @@ export const maxJSONLength = 32 << 20
 export interface Estimate {
   /** The tokens of the prompt. */
   prompt: number
-  /** The part of `prompt` that was read. The rest is a guess for a body that is not a JSON object. */
+  /** The part of `prompt` that is certain. The rest is text that the model may skip, or a guess for a body that is not a JSON object. */
   knownPrompt: number
   /** How many answers it asks for, over all of its prompts. */
   answers: number
@@ -37,14 +37,14 @@ export function estimateOf(body: unknown, path = ''): Estimate {
   const parsed = parseBody(body)
   const request = fieldsOf(parsed)
   const segments = path.split('/').filter(segment => segment !== '')
-  const knownPrompt = Math.min(tokensOf(promptBytes(request)), maxCost)
+  const bytes = promptBytes(request)
   const longest = longestAnswer(request)
   const perPrompt = Math.max(integerOf(request.n), integerOf(request.n_cmpl), 1)
   const answers = countPrompts(request.prompt) * Math.max(perPrompt, integerOf(request.best_of))
-  const isBatch = ['v1/batches', 'messages/batches'].includes(segments.slice(-2).join('/'))
+  const isBatch = segments.at(-1) === 'batches' && (['v1', 'messages'].includes(segments.at(-2) ?? '') || 'input_file_id' in request || 'requests' in request)
   return {
-    prompt: isObject(parsed) ? knownPrompt : fileTokens,
-    knownPrompt,
+    prompt: isObject(parsed) ? Math.min(tokensOf(bytes), maxCost) : fileTokens,
+    knownPrompt: Math.min(tokensOf(bytes - optionalBytes(request)), maxCost),
     answers: generates(request, segments.at(-1)) ? Math.min(answers, maxCost) : 0,
     answerLength: longest || defaultAnswer,
     perPrompt,
@@ -87,7 +87,11 @@ const contentFields = [
 /** The members that the model reads as JSON. */
 const schemaFields = ['tools', 'functions', 'response_format', 'output_config', 'output_format', 'text', 'chat_template_kwargs']
 
-const fileNames = new Set(['image', 'images', 'image_url', 'file_data', 'file_id', 'file_url', 'data', 'result', 'multimodal_data'])
+const fileNames = new Set([
+  ...['image', 'images', 'image_url', 'file_data', 'file_id', 'file_url', 'document_url', 'data', 'result'],
+  ...['multimodal_data', 'image_embeds', 'audio_embeds'],
+])
+const textNames = new Set(['content', 'text', 'prompt', 'system', 'instructions'])
 const urlHolders = new Set<unknown>(['image_url', 'audio_url', 'video_url', 'source'])
 const opaqueNames = new Set(['signature', 'encrypted_content', 'encrypted_index'])
 /** These structure the request, unless they are longer than maxMarkupBytes. */
@@ -97,24 +101,36 @@ const maxMarkupBytes = 64
 /** Returns the size of the prompt in bytes of text, so that it is rounded only once. */
 function promptBytes(request: Fields): number {
   let bytes = 0
-  for (const field of schemaFields) bytes += schemaBytes(request[field])
+  for (const field of schemaFields) bytes += schemaBytes(request[field], field)
   for (const field of contentFields) {
     walk(request[field], field, member => {
       const isToolInput = member.name === 'input' && member.parent !== undefined
-      bytes += isToolInput ? schemaBytes(member.value) : contentBytes(member)
+      bytes += isToolInput ? schemaBytes(member.value, member.name) : contentBytes(member)
       return !isToolInput
     })
   }
   return bytes
 }
 
+/** Returns the size of what the model may not read: deferred tools, and the messages before a compaction. */
+function optionalBytes(request: Fields): number {
+  const messages = objectsOf(request.messages)
+  const compacted = messages.map(message => objectsOf(message.content).some(block => block.type === 'compaction')).lastIndexOf(true)
+  return promptBytes({ tools: objectsOf(request.tools).filter(tool => tool.defer_loading === true), messages: messages.slice(0, Math.max(compacted, 0)) })
+}
+
+/** Reports whether a value is a file in base64, and not in a place where the model reads text. */
+function isDataURL(value: string, name: string): boolean {
+  return value.startsWith('data:') && value.slice(0, maxMarkupBytes).includes(';base64,') && !textNames.has(name)
+}
+
 /** Counts a schema or a tool's input, including the names of its members, which the client chooses. */
-function schemaBytes(schema: unknown): number {
+function schemaBytes(schema: unknown, field: string): number {
   let bytes = 0
-  walk(schema, '', ({ value }) => {
-    if (typeof value === 'string') bytes += Buffer.byteLength(value)
+  walk(schema, field, ({ value, name }) => {
+    if (typeof value === 'string') bytes += isDataURL(value, name) ? fileBytes : Buffer.byteLength(value)
     else if (typeof value === 'number' || typeof value === 'boolean' || value === null) bytes += bytesPerToken
-    else for (const name of Object.keys(fieldsOf(value))) bytes += Buffer.byteLength(name)
+    else for (const inner of Object.keys(fieldsOf(value))) bytes += Buffer.byteLength(inner)
   })
   return bytes
 }
@@ -122,6 +138,7 @@ function schemaBytes(schema: unknown): number {
 function contentBytes({ value, name, parent }: Member): number {
   if (typeof value === 'number' && !parent) return bytesPerToken // in a list of token ids
   if (typeof value !== 'string') return 0
+  if (isDataURL(value, name)) return fileBytes
   const size = Buffer.byteLength(value)
   if (parent?.name === 'source') {
     // Anthropic's source has either a file or plain text in its data.

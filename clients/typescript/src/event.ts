@@ -70,6 +70,10 @@ export interface ModelEvent {
   isError: boolean
   report: Counts
   iterations: Iterations
+  /** The tokens of images, which OpenAI reports apart from the usage. */
+  images: number
+  /** It has the member `choices`, even if that is empty. */
+  isChunk: boolean
   /** The server is llama.cpp. */
   hasTimings: boolean
   /** The highest index of its choices plus 1, or 0 if it has none. */
@@ -93,15 +97,18 @@ export function eventOf(value: unknown): ModelEvent {
   const reasons = choices.map(choice => stringOf(choice.finish_reason)).filter(reason => reason !== '')
   // llama.cpp has timings even where it has no usage.
   const usesTimings = usage.isEmpty && (choices.length === 0 || reasons.length > 0)
+  const images = new Counts([event, response].flatMap(holder => [holder.svg_usage, fieldsOf(holder.tool_usage).image_gen]).filter(isObject))
   const bytes = outputBytes(event)
   return {
     id: stringOf(response.id) || stringOf(message.id) || stringOf(event.id),
     isFirst: type === 'message_start' || type === 'response.created',
     isLast: lastTypes.has(type),
     isMessageStart: type === 'message_start',
-    isError: isObject(event.error) || stringOf(event.error) !== '' || type === 'error' || type === 'response.failed',
+    isError: isObject(event.error) || stringOf(event.error) !== '' || type === 'response.failed' || [type, event.object, ...reasons].includes('error'),
     report: usesTimings ? new Counts([fieldsOf(event.timings)]) : usage,
     iterations: iterationsOf(usages),
+    images: images.promptTokens + images.outputTokens,
+    isChunk: Array.isArray(event.choices),
     hasTimings: isObject(event.timings),
     choices: choices.reduce((most, choice) => Math.max(most, integerOf(choice.index) + 1, 1), 0),
     finished: reasons.length,

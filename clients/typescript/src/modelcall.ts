@@ -11,14 +11,17 @@ export class ModelCall {
   id = ''
   failed = false
   hasOutput = false
+  /** Some servers give each chunk a new id. */
+  private idChanges = false
   /** Its last event has come. */
   private ended = false
 
   private readonly usage = new Counts()
   private iterations: Iterations = { tokens: 0, hasMessage: false }
+  private images = 0
   /** Usage has come with an unfinished choice. */
   private running = false
-  /** Usage has come in an event without choices. */
+  /** Usage has come in an event that is about no single choice. */
   private summarized = false
   private hasTimings = false
 
@@ -56,17 +59,29 @@ export class ModelCall {
   /** Reports whether an event belongs to the next model call. An agent or a proxy may send several in one stream. */
   precedes(event: ModelEvent): boolean {
     const bothHaveIds = this.id !== '' && event.id !== ''
-    const hasOtherId = bothHaveIds && event.id !== this.id // not enough, as some servers give each chunk a new id
+    const hasOtherId = bothHaveIds && event.id !== this.id
     if (event.isFirst && this.ended) return true
     if (event.isMessageStart && this.hasOutput) return true // not so for responses, which llama.cpp interleaves
-    if (hasOtherId && (this.ended || this.summarized)) return true
-    if (!event.hasOutput) return false
-    const repeatsFinishedChoice = event.choices > 0 && event.choices <= this.choices && this.finished >= this.choices
-    return this.ended || (repeatsFinishedChoice && (this.summarized || !bothHaveIds || hasOtherId))
+    if (hasOtherId && this.ended) return true
+    const reopensChoice = this.hasFinished(event) && (event.hasOutput || event.finished === 0)
+    if (hasOtherId && !this.idChanges && event.isChunk && (this.summarized || (reopensChoice && this.hasReport))) return true
+    return event.hasOutput && (this.ended || (reopensChoice && (this.summarized || !bothHaveIds || hasOtherId)))
+  }
+
+  /** Reports whether an event has choices, and all of them have finished before it. */
+  private hasFinished(event: ModelEvent): boolean {
+    return event.choices > 0 && event.choices <= this.choices && this.choices <= this.finished
   }
 
   add(event: ModelEvent): void {
-    this.id = event.id || this.id
+    // Some proxies put an empty choice into the event that is about the call as a whole.
+    const isSummary = event.choices === 0 || (this.hasFinished(event) && event.finished === 0 && !event.hasOutput)
+    // An empty chunk after the finish may be the next call's first, so its id is not taken.
+    if (event.id !== '' && (this.id === '' || !this.hasFinished(event))) {
+      this.idChanges ||= this.id !== '' && event.id !== this.id
+      this.id = event.id
+    }
+    this.images = Math.max(this.images, event.images)
     this.ended ||= event.isLast
     this.failed ||= event.isError
     this.hasOutput ||= event.hasOutput
@@ -77,16 +92,17 @@ export class ModelCall {
     this.textBytes += event.textBytes
     this.unreportedBytes += event.textBytes
     if (event.iterations.tokens > 0) this.iterations = event.iterations
-    if (!event.report.isEmpty) this.addReport(event)
+    if (!event.report.isEmpty) this.addReport(event, isSummary)
   }
 
-  private addReport(event: ModelEvent): void {
+  private addReport(event: ModelEvent, isSummary: boolean): void {
     const { report } = event
     const before = this.reportedOutput
     this.usage.update(report)
-    this.running ||= this.isStream && event.choices > 0 && event.finished === 0
-    this.summarized ||= event.choices === 0
-    if (!this.running && this.perChoice.reports < this.finished && (this.finished > this.finishedAtReport || event.hasTimings)) {
+    this.running ||= this.isStream && !isSummary && event.finished === 0
+    this.summarized ||= isSummary
+    const followsChoice = this.finished > this.finishedAtReport || event.hasTimings
+    if (followsChoice && !this.running && this.perChoice.reports < Math.min(this.finished, this.choices)) {
       this.perChoice.reports++
       this.perChoice.prompt += report.promptTokens
       this.perChoice.output += report.outputTokens
@@ -123,6 +139,6 @@ export class ModelCall {
       if (prompt === 0 && usage.total === 0 && !iterations.hasMessage) prompt = request.prompt
       output += tokensOf(this.unreportedBytes)
     }
-    return iterations.hasMessage ? Math.max(prompt + output, iterations.tokens) : prompt + output + iterations.tokens
+    return this.images + (iterations.hasMessage ? Math.max(prompt + output, iterations.tokens) : prompt + output + iterations.tokens)
   }
 }

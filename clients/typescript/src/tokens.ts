@@ -1,15 +1,18 @@
 // Adds up the tokens of the model calls in what a handler receives: whole answers and streams, as
 // objects or as bytes.
 import { BodyParser } from './body.js'
-import type { Estimate } from './estimate.js'
+import { tokensOf, type Estimate } from './estimate.js'
 import { eventOf, formOf, type ModelEvent } from './event.js'
 import { fieldsOf, parse } from './json.js'
 import { ModelCall } from './modelcall.js'
 
 export interface Used {
   tokens: number
-  /** How many answers had no usage. Each counts as much as was reserved. */
+  /** How many answers had no usage, and an estimate of their tokens, which `tokens` leaves out. */
   unknown: number
+  unknownTokens: number
+  /** Whether the server has reported usage for any call. */
+  reported: boolean
 }
 
 /** Finds output in the beginning of a JSON answer. */
@@ -21,7 +24,7 @@ export class Tally {
   /** Whether the latest model call is known to have finished. */
   isFinished = false
 
-  private readonly used: Used = { tokens: 0, unknown: 0 }
+  private readonly used: Used = { tokens: 0, unknown: 0, unknownTokens: 0, reported: false }
   /** How many model calls are in `used`. */
   private calls = 0
   /** The streamed call that is not in `used` yet. */
@@ -76,15 +79,17 @@ export class Tally {
 
   private addAnswer(value: unknown): void {
     const call = new ModelCall(this.request, false)
-    call.add(eventOf(value))
+    const event = eventOf(value)
+    call.add(event)
     const tokens = call.tokens()
+    this.used.reported ||= call.hasReport
     if (call.id !== '' && call.id === this.current?.id) {
       // The SDKs' helpers repeat a stream as its final message.
       this.count(Math.max(tokens ?? 0, this.current.tokens() ?? 0))
       this.current = undefined
     } else {
       this.endStream()
-      this.count(tokens)
+      this.count(tokens, event.textBytes)
     }
     this.isFinished = tokens !== undefined || formOf(value, false) === 'answer' || Array.isArray(fieldsOf(value).choices)
   }
@@ -93,6 +98,7 @@ export class Tally {
     if (this.current?.precedes(event)) this.endStream()
     const call = (this.current ??= new ModelCall(this.request, true))
     call.add(event)
+    this.used.reported ||= call.hasReport
     this.isFinished = call.isFinished
     this.atEnd = call.isFinished && (event.isLast || !event.report.isEmpty)
   }
@@ -104,10 +110,12 @@ export class Tally {
     if (call && (this.calls === 0 || call.hasReport || call.hasOutput)) this.count(call.tokens())
   }
 
-  private count(tokens: number | undefined): void {
+  private count(tokens: number | undefined, textBytes = 0): void {
     this.calls++
-    if (tokens === undefined) this.used.unknown++
-    else this.used.tokens += tokens
+    this.used.tokens += tokens ?? 0
+    if (tokens !== undefined) return
+    this.used.unknown++
+    this.used.unknownTokens += this.request.prompt + tokensOf(textBytes)
   }
 
   /** Returns what was used. Call it once. If the latest model call has `failed` before any output, it costs nothing. */

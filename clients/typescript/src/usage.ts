@@ -17,7 +17,7 @@ export interface UsageOptions extends Omit<RunOptions, 'signal'> {
   body: unknown
   /** The meter that counts the tokens. Default: `tokens`. */
   meter?: string
-  /** The call also holds one of the key's slots, until the model's answer is complete or the response has closed. */
+  /** The call also holds one of the key's slots, until the model's answer is complete, the call has failed or the response has closed. */
   run?: boolean
   /**
    * The most tokens to reserve for each answer, from 1 to 1,000,000,000. With a lower value more calls run at once, but together
@@ -53,7 +53,7 @@ export async function limitUsage<T>(
   const call: Call = { controller: new AbortController() }
   const { signal } = call.controller
   const earlier = register(response, call)
-  await Promise.all(earlier.map(async ({ charge }) => charge?.makeRoom(run)))
+  await Promise.all(earlier.map(async ({ charge }) => charge?.makeRoom()))
   const reserveOptions = { ...options, key, meter, signal }
   const reservation = await reserve(limiter, reserveOptions, needOf(request, maxAnswer))
   const { lease } = reservation

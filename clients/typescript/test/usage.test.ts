@@ -79,7 +79,7 @@ test('answers and streams in one result add up', async () => {
     ['an answer after a stream', () => streamOf<object>(chunk, completion, ...chunks), 110 + 42 + 42],
     ['a bare usage that ends a stream', () => streamOf<object>(chunk, { usage }), 42],
     ['an answer after a stream, as bytes', () => asBytes([chunk], completion, [...chunks, '[DONE]']), 110 + 42 + 42],
-    ['an answer without usage', () => streamOf<object>(completion, noUsage), 642],
+    ['an answer without usage', () => streamOf<object>(completion, noUsage), 42 + 110],
     ['a failure after an answer', () => streamOf<object>(completion, role, failure), 42],
     ['a final message that repeats its stream', () => streamOf<object>(...messageEvents(), message), 42],
     ['lines of an unknown form', () => asBytes({ response: 'a' }, { response: 'b' }, { response: 'c' }), 600],
@@ -195,7 +195,7 @@ test('the calls of a tool loop add up, make room for each other and share one li
   assert.equal(await used(limiter), 16 * 42)
 })
 
-test('a run keeps its slot until its answer is complete or the response closes', async () => {
+test('a run keeps its slot until its answer is complete, its call fails or the response closes', async () => {
   const run = { ...options, run: true, cost: 0 }
   const hasSlot = (limiter: Sluice) => limiter.run('key', { cost: 0 }, () => true).catch(() => false)
   const leave = async (stream: AsyncIterable<unknown>) => {
@@ -208,8 +208,8 @@ test('a run keeps its slot until its answer is complete or the response closes',
     ['an unread stream', call => call(() => streamOf(...chunks)), false],
     ['an unread body', call => call(() => new Response(JSON.stringify(completion))), false],
     ['a stream that was left', call => call(() => streamOf<object>(chunk, finish)).then(leave), false],
-    ['a broken stream', call => assert.rejects(call(() => streamOf(chunk, failure)).then(readAll), failure), false],
-    ['a failure', call => assert.rejects(call(() => Promise.reject(failure)), failure), false],
+    ['a broken stream', call => assert.rejects(call(() => streamOf(chunk, failure)).then(readAll), failure), true],
+    ['a failure', call => assert.rejects(call(() => Promise.reject(failure)), failure), true],
     ['a result of an unknown form', call => call(() => ({ job: 1 })), false],
     ['no result', call => call(() => undefined), false],
   ]

@@ -54,6 +54,11 @@ func newUpload(r *http.Request) *upload {
 func (u *upload) Read(b []byte) (int, error) {
 	u.reading.Lock()
 	defer u.reading.Unlock()
+	if u.ended.Load() {
+		// net/http closes the body when the response begins. A proxy's transport that reads once
+		// more would take that for a failure, and cut the response off.
+		return 0, io.EOF
+	}
 	u.begun.Store(true)
 	n, err := u.ReadCloser.Read(b)
 	if u.bytes.Add(int64(n)); errors.Is(err, io.EOF) {

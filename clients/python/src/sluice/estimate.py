@@ -7,7 +7,18 @@ from dataclasses import dataclass
 from typing import Any
 
 from .decision import MAX_COST
-from .json_values import BYTES_PER_TOKEN, MAX_BODY, as_object, integer, is_number, is_true, size, text, tokens_of
+from .json_values import (
+    BYTES_PER_TOKEN,
+    MAX_BODY,
+    as_object,
+    integer,
+    is_number,
+    is_true,
+    objects,
+    size,
+    text,
+    tokens_of,
+)
 
 #: Stands for a JSON body that is too large to read.
 TOO_LARGE = object()
@@ -25,7 +36,11 @@ _CONTENT = (
     *("input_prefix", "input_suffix", "input_extra", "chat_template"),  # llama.cpp and vLLM
 )
 _LENGTHS = ("max_tokens", "max_completion_tokens", "max_output_tokens", "max_new_tokens", "n_predict")
-_FILES = ("image", "images", "image_url", "file_data", "file_id", "file_url", "data", "result", "multimodal_data")
+_FILES = (
+    *("image", "images", "image_url", "file_data", "file_id", "file_url", "document_url", "data", "result"),
+    *("multimodal_data", "image_embeds", "audio_embeds"),
+)
+_TEXTS = ("content", "text", "prompt", "system", "instructions")
 _FILE_URLS = ("image_url", "audio_url", "video_url", "source")
 _OPAQUE = ("signature", "encrypted_content", "encrypted_index")
 _MARKUP = ("role", "type", "id", "detail", "media_type")
@@ -55,9 +70,10 @@ class ModelRequest:
     def __init__(self, body: object, path: str = "") -> None:
         found = as_object(body)
         fields, path = found or {}, path.rstrip("/")
-        self._known_prompt = min(tokens_of(_prompt_bytes(fields)), MAX_COST)
+        prompt_bytes = _prompt_bytes(fields)
+        self._known_prompt = min(tokens_of(prompt_bytes - _optional_bytes(fields)), MAX_COST)
         #: The estimated tokens of the prompt. A body that is not a JSON object is guessed to be one file.
-        self.prompt = _FILE_TOKENS if found is None else self._known_prompt
+        self.prompt = _FILE_TOKENS if found is None else min(tokens_of(prompt_bytes), MAX_COST)
         self._guess = tokens_of(MAX_BODY) if body is TOO_LARGE else self.prompt - self._known_prompt
         # A negative length means no limit, and llama.cpp prefers its n_predict to a max_tokens next to it.
         longest = max(_DEFAULT_ANSWER if (n := integer(fields.get(name))) < 0 else n for name in _LENGTHS)
@@ -88,6 +104,8 @@ def _is_deferred(fields: Mapping[str, Any], path: str) -> bool:
     """UsageMiddleware covers every POST, so "background" matters only in what looks like a request to a model."""
     if path.endswith(("/v1/batches", "/messages/batches")):
         return True
+    if path.endswith("/batches") and fields.keys() & {"input_file_id", "requests"}:
+        return True
     for_model = path.endswith(("/completions", "/responses")) or fields.keys() & {"model", "input", "messages"}
     return bool(for_model) and (is_true(fields.get("background")) or is_true(fields.get("deferred")))
 
@@ -104,16 +122,18 @@ def _generates(fields: Mapping[str, Any], path: str, longest: int) -> bool:
 
 def _prompt_bytes(fields: Mapping[str, Any]) -> int:
     """Returns the size of the prompt as bytes of text, so that it is rounded only once."""
-    total = sum(_schema_bytes(fields[name]) for name in _SCHEMAS if name in fields)
+    total = sum(_schema_bytes(name, fields[name]) for name in _SCHEMAS if name in fields)
     unread = [("", name, fields[name]) for name in _CONTENT if name in fields]
     while unread:
         outer, name, value = unread.pop()
         if outer and name == "input":  # of a tool
-            total += _schema_bytes(value)
+            total += _schema_bytes(name, value)
         elif isinstance(value, str):
             total += _string_bytes(outer, name, value)
         elif isinstance(value, (list, tuple)):
-            unread += ((outer, name, item) for item in value)
+            others = [item for item in value if type(item) is not int]  # a list of token ids may have millions
+            total += 0 if outer else BYTES_PER_TOKEN * (len(value) - len(others))
+            unread += ((outer, name, item) for item in others)
         elif is_number(value):
             total += 0 if outer else BYTES_PER_TOKEN  # a token id
         elif part := as_object(value):
@@ -124,25 +144,41 @@ def _prompt_bytes(fields: Mapping[str, Any]) -> int:
     return total
 
 
+def _optional_bytes(fields: Mapping[str, Any]) -> int:
+    """Returns the size of what the model may not read: deferred tools, and the messages before a compaction."""
+    deferred = [tool for tool in objects(fields.get("tools")) if tool.get("defer_loading") is True]
+    messages, compacted = objects(fields.get("messages")), 0
+    for i, message in enumerate(messages):
+        if any(block.get("type") == "compaction" for block in objects(message.get("content"))):
+            compacted = i
+    return _prompt_bytes({"tools": deferred, "messages": messages[:compacted]})
+
+
+def _is_data_url(name: str, value: str) -> bool:
+    """Returns whether the value is a file in base64, and not in a place where the model reads text."""
+    return value.startswith("data:") and ";base64," in value[:_MAX_MARKUP] and name not in _TEXTS
+
+
 def _string_bytes(outer: str, name: str, value: str) -> int:
-    if name in _FILES or name == "url" and outer in _FILE_URLS:
+    if name in _FILES or name == "url" and outer in _FILE_URLS or _is_data_url(name, value):
         return _FILE_BYTES
     if name in _OPAQUE or name in _MARKUP and size(value) <= _MAX_MARKUP:
         return 0
     return size(value)
 
 
-def _schema_bytes(schema: object) -> int:
-    """Returns the size of all names and values. The client chooses these names, so none of them has a meaning."""
-    total, unread = 0, [schema]
+def _schema_bytes(name: str, schema: object) -> int:
+    """Returns the size of all names and values. The client chooses these names, so none of them marks a file."""
+    total, unread = 0, [(name, schema)]
     while unread:
-        value = unread.pop()
+        name, value = unread.pop()
         if isinstance(value, str):
-            total += size(value)
+            total += _FILE_BYTES if _is_data_url(name, value) else size(value)
         elif isinstance(value, (list, tuple)):
-            unread += value
+            unread += ((name, item) for item in value)
         elif (part := as_object(value)) is not None:
-            unread += (*part.keys(), *part.values())
+            total += sum(size(str(inner)) for inner in part)
+            unread += part.items()
         else:
             total += BYTES_PER_TOKEN
     return total

@@ -69,7 +69,9 @@ class Event:
     done: bool = False  # it is OpenAI's [DONE]
     report: Counts = Counts()
     iterations: Iterations = Iterations()
+    images: int = 0  # tokens of images, which OpenAI reports apart from the usage
     has_timings: bool = False  # the server is llama.cpp
+    is_chunk: bool = False  # it has the member "choices", even if that is empty
     choices: int = 0  # the highest index of its choices plus 1
     finished: int = 0  # choices that end here
     cut_off: int = 0  # those of them that reached the maximum length
@@ -95,13 +97,18 @@ def read_event(fields: Mapping[str, Any]) -> Event:
     report = _counts(usages)
     if not any(report) and (reasons or not choices):
         report = _counts(timings)
+    image_usages = [(part.get("svg_usage"), members(part.get("tool_usage")).get("image_gen")) for part in wrappers[:2]]
+    images = _counts(objects([usage for pair in image_usages for usage in pair]))
+    has_error = bool(text(error)) or as_object(error) is not None
     return Event(
         id=max(text(part.get("id")) for part in wrappers),
         kind=kind,
-        failed=kind in ("error", "response.failed") or bool(text(error)) or as_object(error) is not None,
+        failed=has_error or kind == "response.failed" or "error" in (kind, fields.get("object"), *reasons),
         report=report,
         iterations=_iterations([item for usage in usages for item in objects(usage.get("iterations"))]),
+        images=images.prompt_tokens + images.output_tokens,
         has_timings=bool(timings),
+        is_chunk=isinstance(fields.get("choices"), (list, tuple)),
         choices=max((max(integer(choice.get("index")), 0) + 1 for choice in choices), default=0),
         finished=len(reasons),
         cut_off=reasons.count("length"),

@@ -18,14 +18,16 @@ class _Call:
     """
 
     id: str = ""
+    id_changes: bool = False  # some servers give each chunk a new id
     ended: bool = False  # its last event has come
     failed: bool = False
     has_output: bool = False
 
     usage: Counts = Counts()  # the latest numbers
     iterations: Iterations = Iterations()
+    images: int = 0
     running: bool = False  # usage has come with an unfinished choice
-    summarized: bool = False  # usage has come in an event without choices
+    summarized: bool = False  # usage has come in an event that is about no single choice
     has_timings: bool = False
 
     choices: int = 0  # these three are as in Event
@@ -55,13 +57,25 @@ class _Call:
             return True
         if event.kind == "message_start" and self.has_output:  # not so for responses, which llama.cpp interleaves
             return True
-        if other_id and (self.ended or self.summarized):  # some servers give each chunk a new id
+        if other_id and self.ended:
             return True
-        repeats_finished_choice = 0 < event.choices <= self.choices <= self.finished
-        return event.has_output and (self.ended or repeats_finished_choice and (self.summarized or not same_id))
+        reopens_choice = self._has_finished(event) and (event.has_output or not event.finished)
+        if other_id and not self.id_changes and event.is_chunk:
+            if self.summarized or reopens_choice and self.has_report:
+                return True
+        return event.has_output and (self.ended or reopens_choice and (self.summarized or not same_id))
+
+    def _has_finished(self, event: Event) -> bool:
+        """Returns whether the event has choices, and all of them have finished before it."""
+        return 0 < event.choices <= self.choices <= self.finished
 
     def add(self, event: Event, stream: bool) -> None:
-        self.id = event.id or self.id
+        # Some proxies put an empty choice into the event that is about the call as a whole.
+        summary = not event.choices or self._has_finished(event) and not (event.finished or event.has_output)
+        if event.id and not (self.id and self._has_finished(event)):  # an empty chunk may be the next call's first
+            self.id_changes |= self.id not in ("", event.id)
+            self.id = event.id
+        self.images = max(self.images, event.images)
         self.ended |= event.is_last
         self.failed |= event.failed
         self.has_output |= event.has_output
@@ -74,15 +88,15 @@ class _Call:
         if event.iterations.tokens:
             self.iterations = event.iterations
         if any(event.report):
-            self.running |= stream and event.choices > 0 and not event.finished
+            self.running |= stream and not summary and not event.finished
+            self.summarized |= summary
             self._add_report(event)
 
     def _add_report(self, event: Event) -> None:
         report, before = event.report, self.reported_output
         self.usage = self.usage.updated(report)
-        self.summarized |= not event.choices
         follows_choice = self.finished > self.finished_at_report or event.has_timings
-        if follows_choice and not self.running and self.choice_reports < self.finished:
+        if follows_choice and not self.running and self.choice_reports < min(self.finished, self.choices):
             self.choice_reports += 1
             self.choice_prompts += report.prompt_tokens
             self.choice_outputs += report.output_tokens
@@ -110,8 +124,8 @@ class _Call:
                 prompt = request.prompt
             output += tokens_of(self.unreported_bytes)
         if self.iterations.has_message:
-            return max(prompt + output, self.iterations.tokens)
-        return prompt + output + self.iterations.tokens
+            return max(prompt + output, self.iterations.tokens) + self.images
+        return prompt + output + self.iterations.tokens + self.images
 
     def _lacks_choices(self) -> bool:
         """Returns whether the usage so far covers only some of several choices."""
@@ -124,8 +138,9 @@ class Tally:
     """The calls that have ended, and the stream that is being read."""
 
     request: ModelRequest
-    #: How many whole answers had no usage. Each counts as much as was reserved.
+    #: How many whole answers had no usage, and an estimate of their tokens.
     unknown: int = 0
+    unknown_tokens: int = 0
     _stream: _Call = field(default_factory=_Call)
     _ended_calls: int = 0
     _ended_tokens: int = 0
@@ -185,6 +200,7 @@ class Tally:
         self._ended_in_error = is_error
         if not reported and not is_error:
             self.unknown += 1
+            self.unknown_tokens += self.request.prompt + tokens_of(sum(call.text_bytes for call in calls))
 
     def _add_final_message(self, message: Event) -> None:
         """Ends the stream with the message that an SDK has assembled from it, which counts only if it says more."""

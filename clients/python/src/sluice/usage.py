@@ -70,7 +70,7 @@ class Usage:
             self._count_event(event)
 
     def add_json(self, body: bytes) -> None:
-        """Counts an answer that is not a stream. If it has no `usage`, it counts as much as was reserved."""
+        """Counts an answer that is not a stream. If no call has a `usage`, the reservation stays."""
         self._take_over()
         self._count_answer(parse_json(body))
 
@@ -95,7 +95,8 @@ class Usage:
             tally.add_event(last)
         known = tally.tokens(self.failed)
         keeps = self.keep_reservation and not (tally.has_report or self.failed or tally.failed)
-        tokens = known + tally.unknown * reserved
+        keeps |= tally.unknown > 0 and not tally.has_report
+        tokens = known + tally.unknown_tokens
         if keeps and tokens <= reserved or (known, tally.unknown) == (0, 1):
             return None
         return min(tokens, MAX_COST)
@@ -158,8 +159,8 @@ def _is_answer(fields: Mapping[str, Any], stream: bool) -> bool:
 
 
 def _is_event(fields: Mapping[str, Any]) -> bool:
-    is_chunk = fields.get("object") == "chat.completion.chunk"
-    return is_chunk or any(fields.get(name) is not None for name in ("choices", "type", "delta", "error"))
+    says_so = fields.get("object") in ("chat.completion.chunk", "error")
+    return says_so or any(fields.get(name) is not None for name in ("choices", "type", "delta", "error"))
 
 
 def check_max_answer(tokens: int | None) -> None:
@@ -205,6 +206,6 @@ async def reserve_usage(
         usage.failed |= not usage._client_left
         raise
     finally:
-        if usage.tokens is None or usage._tally.unknown:
+        if usage.tokens is None:
             log.warning("an answer has no usage, so its estimate stays counted [request %s]", request_id or "-")
         await usage.settle()

@@ -34,7 +34,7 @@ var (
 			"x-ms-deployment-name", "azureml-model-session",
 		},
 		prefixes: []string{
-			"openai-organization", "openai-project", "anthropic-organization", "anthropic-workspace",
+			"openai-organization", "openai-project", "anthropic-organization", "anthropic-workspace", "anthropic-user-profile",
 			"anthropic-ratelimit-", "anthropic-priority-", "anthropic-fast-", "ocp-apim-trace", "x-goog-iam-",
 			"x-ratelimit-limit-requests", "x-ratelimit-remaining-requests", "x-ratelimit-reset-requests",
 			"x-ratelimit-limit-tokens", "x-ratelimit-remaining-tokens", "x-ratelimit-reset-tokens",
