@@ -41,7 +41,9 @@ func (c *call) precedes(e *event) bool {
 	case otherID && !c.idChanges && e.isChunk && (c.summarized || reopensChoice && c.hasReport()):
 		return true
 	}
-	return e.hasOutput() && (c.ended || reopensChoice && (c.summarized || !sameID))
+	// Some servers repeat a finish_reason, with each of several tool calls.
+	repeatsFinish := sameID && !c.summarized && (e.finished > 0 || !c.hasReport())
+	return e.hasOutput() && (c.ended || reopensChoice && !repeatsFinish)
 }
 
 // choicesAreFinished reports whether e has choices, and all of them have finished before it.

@@ -35,6 +35,9 @@ func (c *counts) set(field string, n int64) {
 // update takes the numbers of a later report, but never a zero. The prompt's may shrink, because
 // some servers begin with an estimate, or move tokens to the cache's share later.
 func (c *counts) update(later counts) {
+	if later.promptTokens() == c.promptTokens() { // it divides the same prompt in another way
+		c.prompt, c.input, c.cacheWritten, c.cacheRead = 0, 0, 0, 0
+	}
 	c.total = cmp.Or(later.total, c.total)
 	c.prompt = cmp.Or(later.prompt, c.prompt)
 	c.input = cmp.Or(later.input, c.input)

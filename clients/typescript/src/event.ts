@@ -49,6 +49,8 @@ export class Counts {
    */
   update(later: Counts): void {
     const output = Math.max(this.output, later.output)
+    // The same prompt may be divided in another way.
+    if (later.promptTokens === this.promptTokens) this.prompt = this.input = this.cacheWritten = this.cacheRead = 0
     for (const kind of countKinds) this[kind] = later[kind] || this[kind]
     this.output = output
   }

@@ -65,7 +65,9 @@ export class ModelCall {
     if (hasOtherId && this.ended) return true
     const reopensChoice = this.hasFinished(event) && (event.hasOutput || event.finished === 0)
     if (hasOtherId && !this.idChanges && event.isChunk && (this.summarized || (reopensChoice && this.hasReport))) return true
-    return event.hasOutput && (this.ended || (reopensChoice && (this.summarized || !bothHaveIds || hasOtherId)))
+    // Some servers repeat a finish_reason, with each of several tool calls.
+    const repeatsFinish = bothHaveIds && !hasOtherId && !this.summarized && (event.finished > 0 || !this.hasReport)
+    return event.hasOutput && (this.ended || (reopensChoice && !repeatsFinish))
   }
 
   /** Reports whether an event has choices, and all of them have finished before it. */

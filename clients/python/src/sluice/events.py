@@ -27,7 +27,9 @@ class Counts(NamedTuple):
 
         The prompt's may shrink, because some servers begin with an estimate, or move tokens to the cache's share later.
         """
-        merged = Counts(*(new or old for old, new in zip(self, later)))
+        same_prompt = later.prompt_tokens == self.prompt_tokens  # it may be divided in another way
+        earlier = Counts(total=self.total) if same_prompt else self
+        merged = Counts(*(new or old for old, new in zip(earlier, later)))
         return merged._replace(output=max(self.output, later.output))
 
     @property

@@ -63,7 +63,9 @@ class _Call:
         if other_id and not self.id_changes and event.is_chunk:
             if self.summarized or reopens_choice and self.has_report:
                 return True
-        return event.has_output and (self.ended or reopens_choice and (self.summarized or not same_id))
+        # Some servers repeat a finish_reason, with each of several tool calls.
+        repeats_finish = same_id and not self.summarized and (event.finished > 0 or not self.has_report)
+        return event.has_output and (self.ended or reopens_choice and not repeats_finish)
 
     def _has_finished(self, event: Event) -> bool:
         """Returns whether the event has choices, and all of them have finished before it."""
