@@ -15,7 +15,7 @@ type call struct {
 	usage      counts // the latest numbers
 	iterations iterations
 	images     int64
-	running    bool // usage has come with an unfinished choice
+	running    bool // usage has come with the output of an unfinished choice
 	summarized bool // usage has come in an event that is about no single choice
 	hasTimings bool // the server is llama.cpp
 
@@ -78,7 +78,7 @@ func (c *call) add(e *event, stream bool) {
 		c.iterations = e.iterations
 	}
 	if report := e.report(); report != (counts{}) {
-		c.running = c.running || stream && !summary && e.finished == 0
+		c.running = c.running || stream && e.choices > 0 && e.finished == 0 && e.hasOutput()
 		c.summarized = c.summarized || summary
 		c.addReport(e, report)
 	}

@@ -19,7 +19,7 @@ export class ModelCall {
   private readonly usage = new Counts()
   private iterations: Iterations = { tokens: 0, hasMessage: false }
   private images = 0
-  /** Usage has come with an unfinished choice. */
+  /** Usage has come with the output of an unfinished choice. */
   private running = false
   /** Usage has come in an event that is about no single choice. */
   private summarized = false
@@ -101,7 +101,7 @@ export class ModelCall {
     const { report } = event
     const before = this.reportedOutput
     this.usage.update(report)
-    this.running ||= this.isStream && !isSummary && event.finished === 0
+    this.running ||= this.isStream && event.choices > 0 && event.finished === 0 && event.hasOutput
     this.summarized ||= isSummary
     const followsChoice = this.finished > this.finishedAtReport || event.hasTimings
     if (followsChoice && !this.running && this.perChoice.reports < Math.min(this.finished, this.choices)) {

@@ -26,7 +26,7 @@ class _Call:
     usage: Counts = Counts()  # the latest numbers
     iterations: Iterations = Iterations()
     images: int = 0
-    running: bool = False  # usage has come with an unfinished choice
+    running: bool = False  # usage has come with the output of an unfinished choice
     summarized: bool = False  # usage has come in an event that is about no single choice
     has_timings: bool = False
 
@@ -90,7 +90,7 @@ class _Call:
         if event.iterations.tokens:
             self.iterations = event.iterations
         if any(event.report):
-            self.running |= stream and not summary and not event.finished
+            self.running |= stream and event.choices > 0 and not event.finished and event.has_output
             self.summarized |= summary
             self._add_report(event)
 
