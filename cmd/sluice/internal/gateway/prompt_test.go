@@ -33,7 +33,7 @@ func TestAPromptCannotHide(t *testing.T) {
 			header header
 			tokens uint32
 		}{
-			{`{"padding":"` + strings.Repeat(" ", modelapi.MaxRequest) + `",` + chatStream[1:], header{"Content-Type", "application/json"}, 502},
+			{"{" + strings.Repeat(" ", modelapi.MaxRequest) + chatStream[1:], header{"Content-Type", "application/json"}, 502},
 			{chatStream, header{"Content-Encoding", "unknown"}, 502},
 			{`{"stream":true,"prompt":"` + strings.Repeat("a", 3200) + `"}`, header{"Content-Type", "multipart/form-data"}, 802},
 		} {
