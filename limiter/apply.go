@@ -48,6 +48,7 @@ type change struct {
 	lease    Lease   // also a tombstone
 	doubt    doubt
 	timeline timeline
+	note     note
 }
 
 // A hitChange is the change that one admitted request made: most changes are hits.
@@ -158,7 +159,9 @@ func (r *reader) change(c *change) bool {
 	case changeMerged:
 		r.timeline(&c.timeline)
 	case changeLease:
-		c.lease = r.lease()
+		if c.lease = r.lease(); c.id == notesKey {
+			c.kind, c.note = changeNote, r.note(&c.lease)
+		}
 	case changeTombstone:
 		c.lease = r.tombstone()
 	case changeCostedLease:
@@ -204,6 +207,8 @@ func (s *state) apply(c *change, now Instant) {
 		s.forget(c.id)
 	case changeDoubt:
 		s.addDoubt(c.doubt)
+	case changeNote:
+		s.applyNote(&c.note)
 	}
 }
 
@@ -240,7 +245,7 @@ func (s *state) applyHit(r *record, hit *hitChange, now Instant) {
 	h.extendRetention(hit.retention, expiredAt)
 	if room := maxTotal - h.total; room > 0 {
 		if h.add(min(hit.units, room), hit.quantum, hit.at) {
-			h.thin(s.periods.ofCopied(int64(h.retention)), expiredAt)
+			h.thin(s.periods.ofCopied(int64(h.retention)), s.sections, expiredAt)
 		}
 		h.trim(s.sets.get(r).unitsToKeep(s.largest))
 	}

@@ -76,8 +76,8 @@ func (s *state) capture(scope Scope, base Instant) *Capture {
 	return c
 }
 
-// encodeHead returns, in a new slice, what a snapshot has before its keys: the format, base, the largest limit and the doubts.
-// Instants are encoded as differences to base. The partition must be locked.
+// encodeHead returns, in a new slice, what a snapshot has before its keys: the format, base, the largest limit, the doubts and
+// the sections. Instants are encoded as differences to base. The partition must be locked.
 func (s *state) encodeHead(base Instant) []byte {
 	b := binary.AppendUvarint([]byte{formatSnapshot}, uint64(base))
 	b = binary.AppendUvarint(b, uint64(s.largest))
@@ -88,7 +88,7 @@ func (s *state) encodeHead(base Instant) []byte {
 			}
 		}
 	}
-	return append(b, 0)
+	return s.sections.appendAsKey(append(b, 0), base)
 }
 
 // Size returns about how many bytes AppendTo appends: as a rule more.

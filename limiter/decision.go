@@ -204,9 +204,9 @@ func (ev *evaluation) decide(cost Cost, d *Decision) {
 // admit counts cost units, 1 or more, and updates the usage. It checks no limit: decide must have allowed them. It records
 // nothing for the copies: partition.admit does both. There must be a record, and ev must have measured. admit itself thins the
 // history by periods, the result of periods.with, and trims it to its newest units, the result of leaseSet.unitsToKeep.
-func (ev *evaluation) admit(cost Cost, units uint32, periods []int64) {
+func (ev *evaluation) admit(cost Cost, units uint32, periods []int64, sections Sections) {
 	h, newest := &ev.h, ev.h.newest
-	thinned := h.add(uint32(cost), ev.tier.quantum, ev.now) && h.thin(periods, ev.now)
+	thinned := h.add(uint32(cost), ev.tier.quantum, ev.now) && h.thin(periods, sections, ev.now)
 	if h.trim(units) || thinned || ev.lostPrecision || h.newest < newest {
 		ev.measure()
 		return

@@ -111,6 +111,7 @@
 //	recorder, dirty            what changes, for the copies
 //	capture, snapshot          how a state leaves a table, and how it enters one
 //	apply, merge               changes for a copy; what two holders admitted at the same time
+//	section, note, mergestored the counts of a disk that arrives after the partition has begun
 //	encoding                   all of this as bytes
 //	inspect, usage             what operators ask
 package limiter

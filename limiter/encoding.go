@@ -30,6 +30,8 @@ const (
 
 	changeCostedLease // identity, lease, what it took
 	changeSettled     // identity, tombstone, returned units
+
+	changeNote = 0xff // only in memory: a changeLease of notesKey
 )
 
 // What a snapshot has of a key's leases: any number of them, and then noMoreLeases. A tombstone right before the lease or the

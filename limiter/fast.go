@@ -30,7 +30,7 @@ func (p *partition) checkFast(r *record, tier *Tier, cost Cost, now Instant, d *
 	}
 	if grown := h.add(uint32(cost), tier.quantum, now); w.per > longPeriod {
 		if periods := p.periods.with(tier); grown {
-			h.thin(periods, now)
+			h.thin(periods, p.sections, now)
 		}
 	}
 	if p.recorder != nil {

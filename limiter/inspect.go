@@ -137,6 +137,7 @@ func (t *Table) Reset(k Key, now Instant) (found bool, err error) {
 	if !t.mayDecide(p, now) {
 		return false, ErrUndecided
 	}
+	p.rememberReset(k.ID, now) // even if there are no hits here: a node that is missing may have some on its disk
 	h := p.history(p.find(k.ID))
 	if h.total == 0 {
 		return false, nil

@@ -41,7 +41,7 @@ type Merged struct {
 // A batch has whole keys, all leases before any history, and ends once its work has reached budget, which must be above 0. 20,000
 // take about a millisecond. Merge locks p for that time.
 //
-// Units are added at their instants; units that both holders know are counted twice. Leases are merged by their run. Of two live
+// Units are added at their instants; units that both holders know are counted twice, except after MarkStored. Leases are merged by their run. Of two live
 // leases of a run the one that expires later stays. A tombstone ends the lease with its nonce. It also ends a lease of the same run
 // with another nonce that expires earlier: the answer that granted such a lease was lost, and the run acquired another one. But such
 // a lease stays if a holder is known to have granted it after the released one, or if it was granted in the partition's present
@@ -56,13 +56,17 @@ func (t *Table) Merge(p PartitionID, other *Decoded, budget int, now Instant) (M
 	now = part.advanceClock(now)
 	before, _ := part.recorder.takeInto(nil)
 	part.raiseLargest(other.state.largest, now)
-	keys, work := part.records.n, 0
+	keys, work, mergeHistories := part.records.n, 0, part.mergeHistories
+	if other.stored {
+		part.prepareStored(other)
+		mergeHistories = part.mergeStored
+	}
 	for ; len(other.leases) > 0 && work < budget; other.leases = other.leases[1:] {
 		l := other.leases[0]
 		part.mergeLeases(l.id, l.set, now)
 		work += keyWork * (1 + len(l.set.live.byRun) + len(l.set.reservations.byRun) + len(l.set.tombstones.byRun))
 	}
-	more, done := part.mergeHistories(other, budget-work, now)
+	more, done := mergeHistories(other, budget-work, now)
 	batch, _ := part.recorder.takeInto(nil)
 	t.keys.Add(int64(part.records.n) - int64(keys))
 	return Merged{before, batch, work + more, done && len(other.leases) == 0}, nil
@@ -150,6 +154,7 @@ func (p *partition) mergeHistories(other *Decoded, budget int, now Instant) (wor
 			return work, false
 		}
 		theirs.bound(now)
+		p.rememberMixed(&theirs, now)
 		work += keyWork + p.mergeHistory(p.findOrInsert(r.id), &theirs, now)
 		if p.recorder != nil {
 			p.recorder.merged(r.id, &theirs, now)

@@ -12,7 +12,6 @@ type partition struct {
 	recorder *recorder // nil: changes are not recorded
 	state              // most decisions need only its first fields, which share a cache line with those above
 	paused   *recorder // the recorder during a Pause, when the field recorder is nil
-	_        [24]byte  // to the next cache line
 }
 
 // A state is what a partition knows of its keys. Leaving expired data in it changes no decision.
@@ -27,6 +26,7 @@ type state struct {
 	sets      leaseSets
 	doubts    *doubts  // nil: the histories are complete
 	periods   *periods // of the table
+	sections  Sections // nil unless the partition has begun at a node with a disk
 	// replayed is the latest instant at which changes of another holder were made that this state has: entries may have
 	// been dropped that had expired then.
 	replayed Instant

@@ -11,6 +11,8 @@ type Decoded struct {
 	state  *state      // nil after Replace and Release
 	leases []keyLeases // that Merge has not added yet: those of the snapshot, then those of changes in their order
 	merged uint32      // Merge has added the histories before this place: see scattered
+
+	stored, prepared bool // see MarkStored and prepareStored
 }
 
 // Decode reads a snapshot. It takes no partition's lock and changes nothing that a decision sees, so a large one is read while the
@@ -97,6 +99,10 @@ func (r *reader) snapshot(s *state) {
 	for r.bool() {
 		id := r.identity()
 		r.timeline(&p)
+		if id == notesKey {
+			r.notes(s)
+			continue
+		}
 		if r.err == nil && s.find(id) != nil {
 			r.fail("key %v is there twice", id)
 		}

@@ -115,7 +115,7 @@ func (p *partition) conclude(id Identity, ev *evaluation, cost Cost, d *Decision
 // admit counts cost units, 1 or more, for the key id, and records that for the copies. It does not ask whether they
 // fit: evaluation.decide does. ev must have measured the history, which has a record.
 func (p *partition) admit(id Identity, ev *evaluation, cost Cost) {
-	ev.admit(cost, p.sets.get(ev.h.record).unitsToKeep(p.largest), p.periods.with(ev.tier))
+	ev.admit(cost, p.sets.get(ev.h.record).unitsToKeep(p.largest), p.periods.with(ev.tier), p.sections)
 	if p.recorder != nil {
 		p.recorder.hit(id, uint32(cost), ev.tier.quantum, ev.tier.longest, ev.now)
 	}

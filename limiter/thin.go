@@ -31,17 +31,18 @@ const (
 
 // A thinning leaves entries out of a history at one instant.
 type thinning struct {
-	periods   []int64 // of all windows above a minute, as periods.list returns them
-	retention int64   // ms: longer windows don't matter
-	now       int64   // ms
+	sections  Sections // entries of two sections are never combined
+	periods   []int64  // of all windows above a minute, as periods.list returns them
+	retention int64    // ms: longer windows don't matter
+	now       int64    // ms
 }
 
 // thin joins entries older than exactFor into later ones if there are many, and reports whether it did: usage measured before is
 // void then. No unit is lost, and the oldest entry stays. It updates the history and frees chunks itself. periods are the table's
 // periods above a minute in milliseconds, as periods.with or ofCopied returns them. Call it after add has reported grown for a
 // hit at now.
-func (h *history) thin(periods []int64, now Instant) bool {
-	t := thinning{periods, int64(h.retention), now.floorMillis()}
+func (h *history) thin(periods []int64, sections Sections, now Instant) bool {
+	t := thinning{sections, periods, int64(h.retention), now.floorMillis()}
 	recent := t.now - exactFor - h.oldest // from the oldest entry to those that stay exact
 	if t.retention <= longPeriod || recent <= 0 || h.chunkCount() <= t.enough() {
 		return false
@@ -76,7 +77,7 @@ func (t *thinning) appendThinned(words []word, h *history, n uint32) []word {
 		before = c.end.units
 		// The next to stay is the last within reach, or else the next. No tick within reach has a shorter late.
 		tick := h.oldest + int64(kept)
-		reach := int64(kept) + t.late(tick+t.late(tick))
+		reach := min(tick+t.late(tick+t.late(tick)), t.sections.boundaryAfter(tick)) - h.oldest
 		if limit := (span{ms: uint32(min(max(reach, int64(c.end.ms)), int64(end.ms)-1))}); !c.advance(limit) {
 			c = h.find(limit)
 		}

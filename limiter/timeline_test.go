@@ -32,7 +32,7 @@ func TestHistoriesAreBounded(t *testing.T) {
 	start := Instant(time.Hour).floorMillis()
 	for i := range int64(hits) {
 		if h.add(1, 1, millis(start+i)) {
-			h.thin(nil, millis(start+i))
+			h.thin(nil, nil, millis(start+i))
 		}
 		if n := h.chunkCount(); n > exactFor/chunkWords+enoughChunks+2 {
 			t.Fatalf("after %d hits there are %d chunks", i+1, n)

@@ -1,0 +1,140 @@
+package limiter
+
+import "encoding/binary"
+
+// Snapshots and changes carry sections in notes. Release 0.1.0 must be able to read both, and rejects anything that it doesn't
+// know. So a note is encoded as a lease that has long expired, of the key notesKey, with the content in its RunID.
+//
+// That release may pass such a lease on after the note has become outdated. The content therefore repeats the base of the snapshot
+// or change that it was written for, and is ignored in any other.
+
+// notesKey is no real key's identity, as those are hashes.
+var notesKey = Identity{0, 0x736c75696365}
+
+// The kinds of notes, and what follows the kind and the base.
+const (
+	noteSections  = iota + 1 // all sections
+	noteBeginning            // the same, when a section begins: the reader ends all hits with the section before
+	noteReset                // the identity of a key that was reset
+	// The identity of a key whose history is emptied, to be written again. Unlike after a changeReset, which follows for release
+	// 0.1.0, its leases can still return their units.
+	noteRewrite
+)
+
+type note struct {
+	kind     byte // 0: there is no valid note
+	sections Sections
+	key      Identity
+}
+
+// lease returns the lease that stands for the note in a snapshot or change with this base.
+func (n *note) lease(base Instant) *Lease {
+	b := binary.AppendUvarint([]byte{n.kind}, uint64(base))
+	if n.kind == noteReset || n.kind == noteRewrite {
+		b = appendIdentity(b, n.key)
+	} else {
+		b = n.sections.append(b)
+	}
+	return &Lease{RunID: string(b)}
+}
+
+func (r *recorder) note(n *note, now Instant) { r.lease(notesKey, n.lease(now), now) }
+
+// appendAsKey appends the sections to a snapshot, in front of its first key.
+func (s Sections) appendAsKey(b []byte, base Instant) []byte {
+	if len(s) == 0 {
+		return b
+	}
+	b = new(timeline).append(appendIdentity(append(b, 1), notesKey), base)
+	n := note{kind: noteSections, sections: s}
+	return append(n.lease(base).appendToSnapshot(b, true, base), noMoreLeases)
+}
+
+func (s Sections) append(b []byte) []byte {
+	b = binary.AppendUvarint(b, uint64(len(s)))
+	for i := range s {
+		x := &s[i]
+		b = append(binary.BigEndian.AppendUint64(b, x.id), boolByte(x.incomplete))
+		for _, n := range [...]uint64{
+			uint64(x.start), uint64(x.end), uint64(x.mixedFrom), x.version.Generation, x.version.Holder, x.version.Seq, uint64(len(x.resets)),
+		} {
+			b = binary.AppendUvarint(b, n)
+		}
+		for _, id := range x.resets {
+			b = appendIdentity(b, id)
+		}
+	}
+	return b
+}
+
+// note returns the note in a lease of notesKey that r has just read. One that is outdated, damaged or of an unknown kind is no
+// error: without it a state only accepts no stored counts.
+func (r *reader) note(l *Lease) (n note) {
+	content := reader{b: []byte(l.RunID), shift: r.shift}
+	n.kind = content.byte()
+	if Instant(content.number(0, maxInstant, "base")) != r.base {
+		return note{}
+	}
+	switch n.kind {
+	case noteReset, noteRewrite:
+		n.key = content.identity()
+	case noteSections, noteBeginning:
+		n.sections = content.sections()
+	}
+	if content.err != nil {
+		return note{}
+	}
+	return n
+}
+
+func (r *reader) sections() Sections {
+	const anyNumber = 1<<64 - 1
+	s := make(Sections, r.number(1, maxSections, "sections"))
+	for i := range s {
+		x := &s[i]
+		x.id, x.incomplete = r.uint64(), r.bool()
+		x.start, x.end, x.mixedFrom = r.optionalInstant(), r.optionalInstant(), r.optionalInstant()
+		x.version = Version{r.number(0, anyNumber, "generation"), r.number(0, anyNumber, "holder"), r.number(0, anyNumber, "sequence")}
+		for range r.number(0, maxResets, "resets") {
+			x.resets = append(x.resets, r.identity())
+		}
+		if x.isOpen() && i < len(s)-1 {
+			r.fail("section %d of %d is open", i+1, len(s))
+		}
+	}
+	return s
+}
+
+// optionalInstant reads an instant of the sender's, and returns it as one of this node's. 0 stays 0, and nothing else becomes 0.
+func (r *reader) optionalInstant() Instant {
+	if sent := Instant(r.number(0, maxInstant, "instant")); sent > 0 {
+		return max(r.ours(sent), 1)
+	}
+	return 0
+}
+
+// notes reads the leases of notesKey in a snapshot, up to noMoreLeases, and applies the notes among them to s.
+func (r *reader) notes(s *state) {
+	for kind := r.byte(); kind != noMoreLeases; kind = r.byte() {
+		l, _ := r.leaseOf(kind)
+		n := r.note(&l)
+		s.applyNote(&n)
+	}
+}
+
+func (s *state) applyNote(n *note) {
+	switch n.kind {
+	case noteReset:
+		s.addReset(n.key)
+	case noteRewrite:
+		if h := s.history(s.find(n.key)); h.record != nil {
+			h.clear()
+		}
+	case noteSections:
+		s.sections = n.sections
+	case noteBeginning:
+		if s.sections = n.sections; s.sections.End() > 0 {
+			s.endHitsAt(s.sections.End())
+		}
+	}
+}

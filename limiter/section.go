@@ -1,0 +1,226 @@
+package limiter
+
+import (
+	"math"
+	"slices"
+)
+
+// A partition may begin while the disk with its newest counts is missing, and get that disk's state later. To add the right hits,
+// and only once, its history is divided into sections. A section starts whenever the partition begins, empty or from a disk, and
+// lasts through all handoffs and failovers until no node has the partition any more:
+//
+//	on the late disk   |------ a, version 9 ------|
+//	on the first disk  |-- a, version 5 --|
+//	living state       |-- a, version 5 --|             |---- b, open ---->
+//	after the merge    |------ a, version 9 ------|     |---- b, open ---->
+//
+// What holds:
+//   - Each entry of a history belongs to one section, and its tick tells which. For that, closing a section moves the ticks that
+//     end in the future back to the section's end, and thinning never combines entries of two sections.
+//   - A stored section replaces a closed one with the same id and a lower version, or fills a gap. So the newest version wins in
+//     any order of arrival, and a second merge of the same state changes nothing.
+//   - The open section is never replaced. A disk that has it belongs to a node that left while the partition lived on.
+//   - A section remembers which keys were reset in it. Their hits from earlier sections stay forgotten.
+//   - Sections are part of the state, so copies and disks have them. Release 0.1.0 drops them. A state that has passed through it
+//     has one section with the id 0, which may contain any hit, and so is never added to a section that it overlaps.
+
+// A Version says how far a section has come. Only nodes need it.
+type Version struct {
+	Generation uint64 // a later one has all changes of the earlier ones
+	Holder     uint64 // tells apart generations with the same number, which the two sides of a split have begun
+	Seq        uint64
+}
+
+// final is the version of a section that nothing replaces.
+var final = Version{Generation: math.MaxUint64}
+
+func (v Version) after(o Version) bool {
+	return v.Generation > o.Generation || v.Generation == o.Generation && v.Holder == o.Holder && v.Seq > o.Seq
+}
+
+func (v Version) rivals(o Version) bool { return v.Generation == o.Generation && v.Holder != o.Holder }
+
+type section struct {
+	id      uint64  // 0: its origin is not known
+	start   Instant // 0: before all hits
+	end     Instant // 0: it is open
+	version Version // at its end
+
+	incomplete bool // the partition had counts before, and began without them
+	// mixedFrom is the instant of the oldest hit that was merged from another holder during this section, or 0. A stored section
+	// that ends later may have the same hits.
+	mixedFrom Instant
+	resets    []Identity
+}
+
+func (s *section) isOpen() bool { return s.end == 0 }
+
+// Sections describe which parts of a partition's history a state has, the oldest first. A value never changes. Only nodes need them.
+type Sections []section
+
+const (
+	maxSections = 8
+	// maxResets is how many reset keys a section remembers. After more, it accepts no earlier section.
+	maxResets = 1024
+)
+
+// clone returns a copy that may be changed. A state without sections has one that is open, and of unknown origin.
+func (s Sections) clone() Sections {
+	if len(s) == 0 {
+		return Sections{{}}
+	}
+	return slices.Clone(s)
+}
+
+// boundary returns the last tick that belongs to section i; i may be -1. It is in the middle of the gap to the next section,
+// because instants shift a little whenever they move to another node.
+func (s Sections) boundary(i int) int64 {
+	switch {
+	case i < 0:
+		return math.MinInt64
+	case i == len(s)-1:
+		return math.MaxInt64
+	}
+	next := s[i+1].start
+	return (next - max(next-s[i].end, 0)/2).floorMillis()
+}
+
+// boundaryAfter returns the first boundary at or after the tick, and math.MaxInt64 if there is none.
+func (s Sections) boundaryAfter(tick int64) int64 {
+	for i := range s {
+		if b := s.boundary(i); b >= tick {
+			return b
+		}
+	}
+	return math.MaxInt64
+}
+
+// folded combines the oldest sections into one that nothing replaces, while there are too many or their hits have expired. It may
+// change s.
+func (s Sections) folded(now Instant) Sections {
+	for len(s) > 2 && (len(s) > maxSections || now.Sub(s[1].end) > MaxPer) {
+		s = s[1:]
+		s[0] = section{end: s[0].end, version: final}
+	}
+	return s
+}
+
+// IncompleteSince returns when the partition began without the counts that it had before. It returns 0 if it never did, or if
+// they have been merged since.
+func (s Sections) IncompleteSince() Instant {
+	if len(s) == 0 || !s[0].incomplete {
+		return 0
+	}
+	return s[0].start
+}
+
+// End returns the end of the last closed section, or 0 if there is none.
+func (s Sections) End() (end Instant) {
+	for i := range s {
+		end = max(end, s[i].end)
+	}
+	return end
+}
+
+// Sections returns those of p. Only nodes call it.
+func (t *Table) Sections(p PartitionID) Sections {
+	part := &t.partitions[p]
+	part.mu.Lock()
+	defer part.mu.Unlock()
+	return part.sections
+}
+
+// Sections returns those of d, which must be neither used nor released.
+func (d *Decoded) Sections() Sections {
+	if d.state == nil {
+		return nil
+	}
+	return d.state.sections
+}
+
+// Close ends the open section of a state that was read from a disk, at its last change. Call it before the state is used in any
+// other way.
+func (d *Decoded) Close(v Version) {
+	sections := d.state.sections.clone()
+	if last := &sections[len(sections)-1]; last.isOpen() {
+		last.end, last.version = max(d.state.replayed, last.start, 1), v
+	}
+	d.state.sections = sections
+	d.state.endHitsAt(sections.End())
+}
+
+// endHitsAt moves the ticks that end after the given instant back to it. No hit may be later than that instant, so none expires
+// early.
+func (s *state) endHitsAt(end Instant) {
+	var hits timeline
+	last := end.ceilMillis()
+	s.forEach(func(r *record) {
+		h := s.history(r)
+		if h.total == 0 || h.newest <= last {
+			return
+		}
+		h.copyTo(&hits, 0)
+		all := hits.entries
+		hits.entries = all[:0]
+		for _, e := range all {
+			hits.add(entry{min(e.tick, last), e.units})
+		}
+		hits.clampLastHit()
+		h.rebuild(&hits)
+	})
+}
+
+// BeginSection starts a section of p, which must be empty or have a state that was closed. id must be unique, and not 0.
+// incomplete says that p is empty although it had counts before. Only nodes call it.
+func (t *Table) BeginSection(p PartitionID, id uint64, incomplete bool, now Instant) {
+	part := &t.partitions[p]
+	part.mu.Lock()
+	defer part.mu.Unlock()
+	now = part.advanceClock(now)
+	sections := append(slices.Clone(part.sections), section{id: id, start: now, incomplete: incomplete})
+	part.setSections(noteBeginning, sections.folded(now), now)
+}
+
+// setSections replaces the sections, and records that for the copies.
+func (p *partition) setSections(kind byte, sections Sections, now Instant) {
+	p.sections = sections
+	if p.recorder != nil {
+		p.recorder.note(&note{kind: kind, sections: sections}, now)
+	}
+}
+
+// rememberReset notes in the open section that a key was reset, if hits of earlier sections could still count.
+func (p *partition) rememberReset(id Identity, now Instant) {
+	n := len(p.sections)
+	if n == 0 || now.Sub(p.sections[n-1].start) > MaxPer {
+		return
+	}
+	p.addReset(id)
+	if p.recorder != nil {
+		p.recorder.note(&note{kind: noteReset, key: id}, now)
+	}
+}
+
+func (s *state) addReset(id Identity) {
+	n := len(s.sections)
+	if n == 0 || slices.Contains(s.sections[n-1].resets, id) {
+		return
+	}
+	s.sections = s.sections.clone()
+	if last := &s.sections[n-1]; len(last.resets) < maxResets {
+		last.resets = append(slices.Clip(last.resets), id)
+	} else {
+		last.mixedFrom = 1
+	}
+}
+
+// rememberMixed notes in the open section that hits of another holder were merged. hits must not be empty.
+func (p *partition) rememberMixed(hits *timeline, now Instant) {
+	n, oldest := len(p.sections), max(min(millis(hits.entries[0].tick), hits.lastHit), 1)
+	if n == 0 || p.sections[n-1].mixedFrom != 0 && p.sections[n-1].mixedFrom <= oldest {
+		return
+	}
+	sections := p.sections.clone()
+	sections[n-1].mixedFrom = oldest
+	p.setSections(noteSections, sections, now)
+}
