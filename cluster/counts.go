@@ -13,7 +13,7 @@ import (
 type Counts struct {
 	Views    uint64 // how many views it went by, one after the other
 	Rounds   ownership.RoundCounts
-	Lost     uint64 // partitions that it began with nothing, as holder and copies were gone
+	Lost     uint64 // partitions that it began with nothing, as holder and copies were gone, or whose stored counts it dropped
 	Waited   uint64 // calls that had to wait at first, as no node with a permit was known
 	Received uint64 // calls that other nodes forwarded to this one
 	Refused  uint64 // of these, checks that were refused because this node was overloaded
@@ -66,9 +66,18 @@ func (c *counts) read() Counts {
 // Counts returns what the node has done since it started.
 func (n *Node) Counts() Counts {
 	all := n.counts.read()
-	n.do(func(m *ownership.Machine, _ limiter.Instant) { all.Rounds, all.Lost = m.Rounds(), m.LostPartitions() })
+	n.do(func(m *ownership.Machine, _ limiter.Instant) {
+		all.Rounds, all.Lost = m.Rounds(), m.LostPartitions()+m.BypassedPartitions()
+	})
 	all.RefusedPeers, all.RefusedGossip = n.transport.Refusals(), n.gossip.Refusals()
 	return all
+}
+
+// IncompletePartitions returns how many of the partitions that this node holds began without the counts that they had before, and
+// still lack them.
+func (n *Node) IncompletePartitions() (count int) {
+	n.do(func(m *ownership.Machine, _ limiter.Instant) { count = m.IncompletePartitions() })
+	return count
 }
 
 // Unreached returns the members that this node cannot connect to, each with the reason.

@@ -45,14 +45,17 @@ func viewChange(old, view *ring.View) []any {
 type losses struct {
 	next   limiter.Instant // when it looks again
 	logged [4]uint64
+
+	dropped   uint64          // partitions whose counts on this node's disk were dropped
+	droppedAt limiter.Instant // when that last grew
 }
 
 // lossesEvery lets the partitions of one failure share a line.
 const lossesEvery = time.Second
 
 // log logs by how much counts have grown. They are since the node's start: promoted are partitions that continue from this node's
-// copies, begun those that began without any count, lost those of begun that had counts before, and bypassed those that other
-// nodes began without the counts on this node's disk. It does nothing within lossesEvery of the last time that it looked. The
+// copies, begun those that began without any count, lost those of begun that had counts before, and bypassed those whose
+// counts on this node's disk were dropped. It does nothing within lossesEvery of the last time that it looked. The
 // caller holds Node.mu.
 func (l *losses) log(log *diagnosis.Log, promoted, begun, lost, bypassed uint64, now limiter.Instant) {
 	if now < l.next {
@@ -63,6 +66,9 @@ func (l *losses) log(log *diagnosis.Log, promoted, begun, lost, bypassed uint64,
 		if counts[i] > l.logged[i] {
 			log.Note(incident, "partitions", counts[i]-l.logged[i])
 		}
+	}
+	if bypassed > l.dropped {
+		l.dropped, l.droppedAt = bypassed, now
 	}
 	l.next, l.logged = now.Add(lossesEvery), counts
 }

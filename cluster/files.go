@@ -62,6 +62,8 @@ func (f *files) Replace(p limiter.PartitionID, state *limiter.Decoded, now limit
 	return began
 }
 
+func (f *files) State(p limiter.PartitionID) *limiter.Decoded { return f.found[p] }
+
 // Restore makes what an earlier process has left of p the state of p, which must be empty in the table. It does not extend the
 // leases: the caller must, by Prolong with idle, the time in which nobody could renew them. If the files lack part of the state,
 // it marks answers for p as degraded. Call it at most once for p, with Node.mu held.

@@ -57,6 +57,7 @@ func (n *Node) notes(former []peer.Former) (all []string) {
 	if !n.hasJoined() {
 		return all
 	}
+	all = append(all, n.missingCounts()...)
 	if silent := n.absences.silent(former, n.hears); len(silent) > 0 {
 		if n.MinMembers > 1 {
 			return append(all, diagnosis.Silent.Status(silent)...)
@@ -72,6 +73,21 @@ func (n *Node) notes(former []peer.Former) (all []string) {
 		effect = "decides nothing"
 	}
 	return append(all, "it reached none of the others that --join names, and "+effect+". If they run, correct --join, or open the ports for gossip, TCP and UDP: "+why)
+}
+
+// missingCounts returns a sentence for each way in which counts from a disk are missing, for as long as they would have counted.
+func (n *Node) missingCounts() (all []string) {
+	n.do(func(m *ownership.Machine, now limiter.Instant) {
+		if count := m.IncompletePartitions(); count > 0 {
+			all = append(all, fmt.Sprintf("%d of its partitions lack their earlier counts, so their keys got a new quota. "+
+				"The counts are added if a node that had them starts with its --data-dir", count))
+		}
+		if l := &n.losses; l.dropped > 0 && now.Sub(l.droppedAt) < m.LongestWindow {
+			all = append(all, fmt.Sprintf("it dropped the counts of %d partitions from its --data-dir, because other nodes "+
+				"went on without them and can't merge them. Their keys may get more than their limit", l.dropped))
+		}
+	})
+	return all
 }
 
 // UnreachedSeeds returns why this node, which has not met any other, reaches none of those that --join names. It returns "" if it has met

@@ -25,6 +25,7 @@ func (n *Node) readings() metrics.Readings {
 	}
 	s, c := n.cluster.Status(), n.cluster.Counts()
 	r.Leases, r.Members, r.CopyLag, r.Unsent = n.cluster.LeasesInUse(), s.Members, s.CopyLag, s.Unsent
+	r.Incomplete = n.cluster.IncompletePartitions()
 	disk := n.cluster.Disk()
 	r.DiskWritten, r.DiskSize, r.DiskFailures, r.DiskLag, r.DiskDamaged = disk.Written, disk.Size, disk.Failures, disk.Behind, disk.Damage != ""
 	r.Partitions = partitionStates(s.Owned, s.Held, s.Waiting, s.Copies, s.Uncopied)

@@ -79,6 +79,6 @@ var (
 	Promoted     = warning("partitions go on from this node's copies, as their holders are gone")
 	Begun        = info("counting begins: no node has counts of these partitions, as after a first start or a restart of all nodes")
 	Lost         = warning("partitions begin with nothing, as both nodes with their counts have died or are cut off")
-	Bypassed     = warning("counts on this node's disk are dropped, as other nodes have begun without them: after a stop of all nodes, start all within --bootstrap-after")
+	Bypassed     = warning("counts on this node's disk are dropped, as other nodes have begun without them and can't merge them")
 	DataRejected = warning("what a node sent of a partition cannot be taken, and will come again")
 )

@@ -16,7 +16,7 @@ const (
 	maxDecoded  = 4      // how many merges of the queue are decoded ahead
 )
 
-// partlyMerged is the Merged of all batches but the last. It names no generation, so it adds nothing to versions.
+// partlyMerged is the Merged of all batches but the last, and of all batches of a state from a disk. It names no generation, so it adds nothing to versions.
 var partlyMerged = Position{Seq: 1}
 
 // A merging is a merge under way. It is given up when it is no longer that of its partition's mergeState.
@@ -24,6 +24,7 @@ type merging struct {
 	from     string     // the node that asked for it, which may be this one
 	reply    MergeReply // for that node
 	versions []Position // what the state includes after the last batch
+	offer    *Offer     // nil unless the state comes from a disk
 
 	bytes   int
 	decode  func()      // sets other and err, maybe in another goroutine; nil once it was passed on
@@ -56,17 +57,25 @@ func (m *Machine) merge(pt *partition, from string, r *MergeRequest, offset time
 	}
 	m.trace(pt, "merges changes %d to %d of %v, and had %d", r.First, r.Last, r.Gen, has)
 	pieces, merged := m.missingWrites(pt, r, has)
-	g := &merging{from: from, reply: r.reply(false), versions: slices.Concat(merged, []Position{{r.Gen, r.Last}}, r.Versions), bytes: r.size()}
+	g := &merging{from: from, reply: r.reply(false), versions: slices.Concat(merged, []Position{{r.Gen, r.Last}}, r.Versions)}
 	if r.State == nil && r.Captured == nil && len(pieces) == 0 {
 		s.versions.add(g.versions...)
 		return true
 	}
+	return m.beginMerge(pt, g, r, pieces, offset)
+}
+
+// beginMerge makes g the merge of pt, with the state in r and the pieces, and reports whether it is done already.
+func (m *Machine) beginMerge(pt *partition, g *merging, r *MergeRequest, pieces []limiter.Piece, offset time.Duration) (done bool) {
 	request, store, now := *r, m.Store, m.now
+	g.bytes = r.size()
 	g.decode = func() {
 		request.Encode()
-		g.other, g.err = store.Decode(request.State, pieces, offset, now)
+		if g.other, g.err = store.Decode(request.State, pieces, offset, now); g.err == nil && request.Offer != nil {
+			g.other.MarkStored()
+		}
 	}
-	if s.merging = g; len(m.merges.queue) < maxDecoded && m.mergeBatch(g) {
+	if m.merges.parts[pt.id].merging = g; len(m.merges.queue) < maxDecoded && m.mergeBatch(g) {
 		return g.err == nil
 	}
 	m.merges.queue = append(m.merges.queue, g)
@@ -127,7 +136,7 @@ func (m *Machine) mergeBatch(g *merging) (ended bool) {
 	}
 	m.merges.work += batch.Work
 	merged := partlyMerged
-	if batch.Done {
+	if batch.Done && g.offer == nil {
 		merged = Position{g.reply.Gen, g.reply.Last}
 		s.versions.add(g.versions...)
 	}
@@ -139,6 +148,9 @@ func (m *Machine) mergeBatch(g *merging) (ended bool) {
 	}
 	g.other.Release()
 	s.merging = nil
+	if g.offer != nil && g.err == nil {
+		m.outnumber(pt, g.offer.Position.Gen)
+	}
 	return true
 }
 

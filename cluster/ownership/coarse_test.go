@@ -25,18 +25,17 @@ func (c *cluster) runToNextTick() {
 	c.run(dayTick - time.Duration(c.now)%dayTick + clusterStep)
 }
 
-// A side of a split that begins from a disk later sends what it has admitted since, by whole ticks. So the units on the
-// disk count twice if their tick had not ended then, and no others do.
-func TestASideFromADiskRepeatsOneTickAtMost(t *testing.T) {
+// A side of a split that begins from a disk later sends what it has admitted since, by whole ticks. The units on the
+// disk are not among them, even if their tick had not ended then.
+func TestASideFromADiskRepeatsNothing(t *testing.T) {
 	const partitions, earlier, sameTick = 7, 1, 2
 	for name, test := range map[string]struct {
 		limit uint32
 		wait  bool
-		twice uint32
 	}{
 		"ticks of a millisecond": {limit: 400},
 		"the tick has ended":     {limit: 1_000_000_000, wait: true},
-		"the tick has not ended": {limit: 1_000_000_000, twice: sameTick},
+		"the tick has not ended": {limit: 1_000_000_000},
 	} {
 		t.Run(name, func(t *testing.T) {
 			tier := dayTier(t, test.limit)
@@ -61,7 +60,7 @@ func TestASideFromADiskRepeatsOneTickAtMost(t *testing.T) {
 			c.move("b", 0)
 			c.run(5 * time.Second)
 			for p := range limiter.PartitionID(partitions) {
-				if used, want := test.limit-c.remaining(p, tier), earlier+sameTick+4+8+test.twice; used != want {
+				if used, want := test.limit-c.remaining(p, tier), uint32(earlier+sameTick+4+8); used != want {
 					t.Errorf("partition %d counts %d units, want %d", p, used, want)
 				}
 			}

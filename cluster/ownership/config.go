@@ -28,6 +28,10 @@ type Store interface {
 	Replace(p limiter.PartitionID, state *limiter.Decoded, now limiter.Instant) (began limiter.Instant)
 	Merge(p limiter.PartitionID, other *limiter.Decoded, budget int, now limiter.Instant) (limiter.Merged, error)
 
+	// Which parts of a partition's history a state has, for states on disk that come late.
+	BeginSection(p limiter.PartitionID, id uint64, incomplete bool, now limiter.Instant)
+	Sections(p limiter.PartitionID) limiter.Sections
+
 	// A holder's changes, for a copy.
 	ApplyFrom(p limiter.PartitionID, changes []byte, from, first uint64, shift time.Duration, now limiter.Instant) error
 }

@@ -12,6 +12,10 @@ func (m *core) handleSnapshot(pt *partition, p *peer, s *Snapshot) {
 		m.reportRejected(pt, p.name, err)
 		return
 	}
+	if !m.hooks.allowsSnapshot(pt, state) {
+		state.Release()
+		return
+	}
 	m.hooks.replacingState(pt)
 	began := m.Store.Replace(pt.id, state, m.now)
 	m.becomeCopy(pt, s.Position, m.now)

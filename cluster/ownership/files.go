@@ -15,7 +15,10 @@ type Files interface {
 	LastRun() LastRun
 	// Stored describes what the files have of p. ok is false if they have nothing.
 	Stored(p limiter.PartitionID) (s Stored, ok bool)
-	// Restore makes what the files have of p the state of p in the Store, which is empty. Until that state was written
+	// State returns what the files have of p, and the same value each time, until Restore, Forget or a Replace of the Store. The
+	// machine may change it.
+	State(p limiter.PartitionID) *limiter.Decoded
+	// Restore makes the result of State the state of p in the Store, which is empty. Until that state was written
 	// anew, the files must keep the old one: this process may end before. idle is for how long no node could renew a
 	// lease of p, as far as this node's files tell: since the end of the last process that had p.
 	Restore(p limiter.PartitionID, now limiter.Instant) (idle time.Duration)

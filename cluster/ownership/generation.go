@@ -31,6 +31,13 @@ func (g Generation) epoch() limiter.Epoch {
 	return limiter.Epoch(h.Sum32())%limiter.MaxEpoch + 1
 }
 
+// hash returns a number that stands for g. It is never 0.
+func (g Generation) hash() uint64 {
+	h := fnv.New64a()
+	fmt.Fprintln(h, g.Number, g.Boot, g.Name)
+	return max(h.Sum64(), 1)
+}
+
 // String returns the generation as number@name, without the boot, or "none" for the zero Generation.
 func (g Generation) String() string {
 	if g == (Generation{}) {

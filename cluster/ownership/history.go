@@ -171,7 +171,8 @@ func (m *Machine) holderIsGone(pt *partition) bool {
 	return g.Name == m.Name || !m.sameProcess(g.Name, g.Boot) || m.now.Sub(max(pt.lastAsked, m.lastWake)) > PledgeDuration
 }
 
-// isRenewing reports whether this node has frozen a partition to go on with a generation above one that it outranks.
+// isRenewing reports whether this node has frozen a partition to go on with a generation above one that it outranks, or
+// whose stored state it has merged.
 func (m *Machine) isRenewing(pt *partition) bool {
 	return pt.holding != nil && pt.holding.handoff != nil && pt.holding.handoff.to == m.Name
 }
@@ -190,7 +191,8 @@ func (m *Machine) advanceRenewal(pt *partition) {
 	if pt.round != nil {
 		m.withdrawRound(pt)
 	}
-	m.becomeHolder(pt, pt.latestGen.Number+1, Position{pt.gen, h.log.last}, true, pt.epoch)
+	number := max(pt.latestGen.Number, m.disk.parts[pt.id].mergedNumber) + 1
+	m.becomeHolder(pt, number, Position{pt.gen, h.log.last}, true, pt.epoch)
 	renewed := pt.holding
 	renewed.anyPledged = h.anyPledged
 	for _, c := range h.copies {

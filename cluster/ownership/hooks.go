@@ -8,8 +8,12 @@ import "github.com/overten/sluice/limiter"
 //	merge.go     the holder that goes on adds what the other one admitted,
 //	batches.go   a few keys at a time
 //	stored.go    a partition that no node has begins with the state on disk that has the latest generation and change,
-//	lost.go      or with none
+//	lost.go      or with none,
+//	offer.go     and gets what it lacks from disks that come later
 //	minority.go  a node that sees too few members decides nothing, and hands over
+//
+// The core begins a generation by a round or a handoff. history.go and offer.go add a third way: a holder that has met a state
+// which must not replace its own goes on with a higher number.
 //
 // To read the core alone, take each question as answered by what its comment says first, and skip the events.
 type hooks interface {
@@ -25,6 +29,8 @@ type hooks interface {
 	allowsVote(pt *partition, p *peer, r *VoteRequest, reply *VoteReply) bool
 	// allowsHandoff to a node: usual, the core's answer. No during a merge. Closed partitions and minorities need no permit.
 	allowsHandoff(pt *partition, to string, usual bool) bool
+	// allowsSnapshot to replace what this node has: yes. No while the holder lacks counts that this node has from a disk.
+	allowsSnapshot(pt *partition, state *limiter.Decoded) bool
 	// nextHolder: "", which means the owner. A minority names a node that sees enough members.
 	nextHolder(pt *partition) string
 	// keepsState, though a later generation is known: no. Yes if this node's state has the longer history.

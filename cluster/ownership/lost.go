@@ -23,11 +23,15 @@ func (m *Machine) isClosed(pt *partition) bool { return m.losses.closedUntil[pt.
 
 // beginEmpty makes this node the holder of a partition that no node has a state of. Its decisions are degraded until every window
 // has passed, also if there was no generation before: a restart of all nodes looks like a first start. This node must just have
-// won a round to Begin, and the store must have nothing of pt. The caller then calls updatePermit.
-func (m *Machine) beginEmpty(pt *partition) {
+// won the round r to Begin, and the store must have nothing of pt. The caller then calls updatePermit.
+func (m *Machine) beginEmpty(pt *partition, r *round) {
 	last := pt.latestGen.Number
 	m.histories[pt.id].began = m.now
 	m.becomeHolder(pt, last+1, Position{}, false, 0)
+	if m.Files != nil {
+		hadCounts := last > 0 || m.roundExactness(pt, r) != limiter.Undecided
+		m.Store.BeginSection(pt.id, pt.gen.hash(), hadCounts, m.now)
+	}
 	m.doubtBeginning(pt, limiter.Degraded, last > 0)
 }
 

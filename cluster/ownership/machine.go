@@ -36,7 +36,7 @@ func New(c Config) *Machine {
 		},
 		histories: make([]history, c.Partitions),
 		merges:    merges{parts: make([]mergeState, c.Partitions)},
-		disk:      disk{parts: make([]diskState, c.Partitions)},
+		disk:      disk{parts: make([]diskState, c.Partitions), offers: make(map[limiter.PartitionID]*offer)},
 		losses:    losses{closedUntil: make([]limiter.Instant, c.Partitions)},
 	}
 	m.hooks = beside{m}
@@ -154,6 +154,10 @@ func (m beside) takesStep(pt *partition) bool {
 	return true
 }
 
+func (m beside) allowsSnapshot(pt *partition, state *limiter.Decoded) bool {
+	return m.acceptsState(pt, state)
+}
+
 func (m beside) snapshotScope(pt *partition) limiter.Scope {
 	if m.restoredAge(pt) == 0 {
 		return limiter.Scope{}
@@ -231,7 +235,7 @@ func (m beside) begin(pt *partition, r *round) {
 	if m.disk.parts[pt.id].stored != nil {
 		m.beginStored(pt, r)
 	} else {
-		m.beginEmpty(pt)
+		m.beginEmpty(pt, r)
 	}
 }
 
@@ -245,7 +249,10 @@ func (m beside) generationBegins(pt *partition, parent Position, g Generation) {
 	m.setPosition(pt, Position{Gen: g})
 }
 
-func (m beside) replacingState(pt *partition) { m.saveUnmergedState(pt) }
+func (m beside) replacingState(pt *partition) {
+	m.saveUnmergedState(pt)
+	m.saveOffered(pt)
+}
 
 // stateReplaced resets what the parts beside the core know of this node's state of pt, after the snapshot s of the peer from has
 // replaced it. s and from are nil if the copy was deleted. began is what Store.Replace has returned: when the state's history
@@ -274,9 +281,12 @@ func (m beside) changesApplied(pt *partition, d *Delta) {
 
 func (m beside) copyDropped(pt *partition, c *copyProgress) { m.rememberDropped(pt, c) }
 
-func (m beside) yielding(pt *partition) { m.keepUnmerged(pt) }
+func (m beside) yielding(pt *partition) {
+	m.keepUnmerged(pt)
+	m.offerRestored(pt)
+}
 
-// evaluated advances the renewals of holdings, and sends the merge requests that are due. The core calls it after each pass over
+// evaluated advances the renewals of holdings, and sends the merge requests and offers that are due. The core calls it after each pass over
 // its partitions, and evaluates those that it enqueues.
 func (m beside) evaluated() {
 	for i := 0; m.handoffs > 0 && i < len(m.parts); i++ {
@@ -285,4 +295,5 @@ func (m beside) evaluated() {
 		}
 	}
 	m.sendMergeRequests()
+	m.sendOffers()
 }

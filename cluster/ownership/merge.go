@@ -60,15 +60,35 @@ type unmergedWrites struct {
 	recent      *limiter.Capture // the state since then; nil while it is in the store
 	state       *limiter.Capture // the whole state; nil while it is in the store
 
-	form  mergeForm       // what the next request carries
-	to    string          // the node that the last request went to
-	sent  limiter.Instant // when
-	bytes int             // its size
-	tries int             // how many requests were sent in this form
+	form mergeForm // what the next request carries
+	delivery
 
 	// earlier are the writes of an earlier holding that this node's own store refused to merge, or nil. They
 	// are sent once these are merged.
 	earlier *unmergedWrites
+}
+
+// A delivery describes the last merge request that was sent for a partition.
+type delivery struct {
+	to    string
+	sent  limiter.Instant
+	bytes int
+	tries int // how many requests were sent in the same form
+}
+
+func (d *delivery) noteSent(to string, now limiter.Instant, bytes int) {
+	d.to, d.sent, d.bytes = to, now, bytes
+	d.tries++
+}
+
+// isUnderWay reports whether the request counts against maxMergeBytes.
+func (d *delivery) isUnderWay(now limiter.Instant) bool {
+	return d.tries > 0 && now.Sub(d.sent) < mergeResend
+}
+
+// due reports whether a request should go to a node now: it got none yet, or did not answer the last one in time.
+func (d *delivery) due(to string, now limiter.Instant) bool {
+	return d.to != to || d.tries == 0 || now.Sub(d.sent) >= min(mergeResend<<min(d.tries-1, 8), maxMergeResend)
 }
 
 // forgetUnmerged forgets a partition's latest unmerged writes, which must exist, because the present holder has
@@ -191,16 +211,9 @@ func (m *Machine) sendMergeRequest(pt *partition, load *mergeLoad) {
 		load.full = true
 		return
 	}
-	u.to, u.sent, u.bytes = to, m.now, bytes
-	u.tries++
+	u.noteSent(to, m.now, bytes)
 	load.bytes += bytes
 	m.send(to, *r)
-}
-
-// due reports whether a request should go to a node now: it got none yet, or did not answer the last one in
-// time.
-func (u *unmergedWrites) due(to string, now limiter.Instant) bool {
-	return u.to != to || u.tries == 0 || now.Sub(u.sent) >= min(mergeResend<<min(u.tries-1, 8), maxMergeResend)
 }
 
 // sendMergeRequests sends the unmerged writes of all partitions to their holders, where a request is due and about maxMergeBytes
@@ -221,7 +234,7 @@ func (m *Machine) sendMergeRequests() {
 			continue
 		}
 		unmerged = append(unmerged, pt)
-		if u.tries > 0 && m.now.Sub(u.sent) < mergeResend {
+		if u.isUnderWay(m.now) {
 			loadOf(u.to).bytes += u.bytes
 		}
 		if load := loadOf(pt.holder.name); u.due(pt.holder.name, m.now) {
@@ -311,6 +324,10 @@ func (m *Machine) handleMergeRequest(pt *partition, p *peer, r *MergeRequest) {
 	if pt.role() != roleHolder || s.merging != nil {
 		return
 	}
+	if r.Offer != nil {
+		m.handleOffer(pt, p, r)
+		return
+	}
 	needsMore := s.versions.lackStartOf(r)
 	if needsMore || m.merge(pt, p.name, r, p.clockOffset.upperBound()) {
 		m.send(p.name, r.reply(needsMore))
@@ -337,9 +354,12 @@ func (m *Machine) missingWrites(pt *partition, r *MergeRequest, has uint64) (pie
 
 // handleMergeReply forgets a partition's unmerged writes once the present holder has them. If that holder
 // needs more, the next request carries more. A reply about other writes is ignored, and so is a duplicate.
-func (m *Machine) handleMergeReply(pt *partition, _ *peer, r *MergeReply) {
+func (m *Machine) handleMergeReply(pt *partition, p *peer, r *MergeReply) {
 	u := m.merges.parts[pt.id].unmerged
 	switch {
+	case r.Gen == Generation{}:
+		m.handleVerdict(pt, p, r.Verdict)
+		m.capacityFreed = true
 	case u == nil || u.gen != r.Gen:
 	case r.NeedsMore:
 		if r.First == u.request(pt.id).First { // a reply that comes twice must not count twice

@@ -229,7 +229,28 @@ type MergeRequest struct {
 	// The state, in one of two forms. To encode a large one takes long, so the driver does it while its machine handles other events.
 	Captured *limiter.Capture // as the sender's machine gives it out
 	State    []byte           // encoded
+
+	// Offer is set if the state comes from a disk. Of the other fields only Partition and the state are set then.
+	Offer *Offer
 }
+
+// An Offer describes a state from a disk, which the holder may lack.
+type Offer struct {
+	Position Position // how far the state has come; zero if the sender has held the partition since
+	HasHits  bool     // it has hits that still count
+	Whole    bool     // the request has all of the state, and not only its sections
+}
+
+// A Verdict is a holder's answer to an Offer.
+type Verdict uint8
+
+// The verdicts.
+const (
+	NoVerdict Verdict = iota // the holder is of release 0.1.0, which answers an offer as an empty request
+	Included                 // the holder has all that it needs of the state
+	Wanted                   // it needs the whole state
+	Dropped                  // it may lack hits of the state, and can't merge them
+)
 
 // Encode turns the captured state into an encoded one, in State, so that the request can be sent. It does nothing if
 // Captured is nil. A large state takes long, so drivers call Encode while the machine handles other events: from any
@@ -262,7 +283,8 @@ type MergeReply struct {
 	Partition   limiter.PartitionID
 	Gen         Generation // this and the next two are as in the request
 	First, Last uint64
-	NeedsMore   bool // nothing was merged, as changes before First are missing too
+	NeedsMore   bool    // nothing was merged, as changes before First are missing too
+	Verdict     Verdict // answers an Offer; Gen is zero then
 }
 
 // A LogSegment is a sequence of changes in a holder's log. If they came from another generation, by a merge,

@@ -116,5 +116,14 @@ func (m *Machine) CountPartitions() (held, copies int) {
 // HasUnmergedWrites reports whether this node keeps admitted requests that the present holder of their
 // partition may lack, and has not acknowledged yet. They are lost if the node ends.
 func (m *Machine) HasUnmergedWrites() bool {
-	return slices.ContainsFunc(m.merges.parts, func(s mergeState) bool { return s.unmerged != nil })
+	for i := range m.parts {
+		if m.isUnmerged(&m.parts[i]) {
+			return true
+		}
+	}
+	return false
+}
+
+func (m *Machine) isUnmerged(pt *partition) bool {
+	return m.merges.parts[pt.id].unmerged != nil || m.hasWantedOffer(pt.id)
 }

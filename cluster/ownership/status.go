@@ -28,7 +28,7 @@ func (m *Machine) Status() Status {
 		if pt.owned {
 			s.Owned++
 		}
-		if m.merges.parts[i].unmerged != nil {
+		if m.isUnmerged(pt) {
 			s.Unmerged++
 		}
 		switch {
@@ -68,8 +68,21 @@ func (m *Machine) LostPartitions() uint64 { return m.losses.count }
 // counts are not among them.
 func (m *Machine) RestoredPartitions() uint64 { return m.disk.restoredCount }
 
-// BypassedPartitions returns how often this node has forgotten a state on its disk, as another node had begun the partition without it.
-func (m *Machine) BypassedPartitions() uint64 { return m.disk.bypassedCount }
+// BypassedPartitions returns how often this node has dropped a state from its disk whose hits the holder may lack.
+func (m *Machine) BypassedPartitions() uint64 { return m.disk.droppedCount }
+
+// IncompletePartitions returns how many of the partitions that this node holds began empty although they had counts, and have not
+// got those from any disk since. It leaves out those whose missing counts would have expired.
+func (m *Machine) IncompletePartitions() (n int) {
+	for i := range m.parts {
+		if pt := &m.parts[i]; pt.holding != nil {
+			if since := m.Store.Sections(pt.id).IncompleteSince(); since > 0 && m.now.Sub(since) < m.LongestWindow {
+				n++
+			}
+		}
+	}
+	return n
+}
 
 // AwaitedMembers returns the other members that this node's files name and that it cannot reach; nil if it has no files yet.
 // waits says that it keeps partitions from beginning until they come or Config.BootstrapAfter has passed. Without files it waits

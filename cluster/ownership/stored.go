@@ -9,8 +9,8 @@ import (
 )
 
 // When all nodes have stopped, no node has any partition, and each would begin with nothing. With [Files] it begins with
-// the newest state that a node has on disk. Such a state is no copy: it counts only where a partition would begin with
-// nothing, and any living copy is better.
+// the newest state that a node has on disk. Such a state is no copy: a partition begins with it only where it would begin
+// with nothing, and any living copy is better. If the partition has begun without it, see offer.go.
 //
 //   - The node names neither the generation nor the position of such a state as its own to others.
 //   - A node with a state may start the round to begin the partition although it is not the owner. Its [VoteRequest] has the
@@ -26,13 +26,14 @@ import (
 // disk is what this node knows of its Files.
 type disk struct {
 	parts         []diskState
+	offers        map[limiter.PartitionID]*offer
 	lastRun       LastRun // zero without Files
 	awaitsHolders bool    // some partition may not have begun since this process started
 	anyBegun      bool    // some partition has
 	view          uint64  // id of the view that nameMembers last got
 	stopped       bool    // see Stop
 	restoredCount uint64  // how often it began with a state from disk, whose counts were not lost
-	bypassedCount uint64  // how often it forgot a state on disk that the holder had begun without
+	droppedCount  uint64  // how often a holder could not use a state from disk, and may lack its hits
 }
 
 // diskState is the same for one partition.
@@ -41,6 +42,8 @@ type diskState struct {
 	restored  limiter.Instant   // when this node's state, or the one that it is a copy of, came from a disk; 0: it did not
 	round     uint64            // the last round of this node that got a vote,
 	exactness limiter.Exactness // and the worst that its voters have said: see VoteReply.Stored
+
+	mergedNumber uint64 // of the generation whose stored state this node has merged last: see outnumber
 }
 
 // voidsFilesAfter is how old the history of a holder must be to make what other nodes have on disk void. A younger one
@@ -58,24 +61,20 @@ func (m *Machine) readFiles() {
 	for i := range m.parts {
 		if s, ok := m.Files.Stored(limiter.PartitionID(i)); ok {
 			m.disk.parts[i].stored = &s
+			m.offerStored(limiter.PartitionID(i), s.Position)
 		}
 	}
 }
 
 // reviewStored deletes what this node's files have of pt in two cases: the latest holder's history is older than voidsFilesAfter,
 // or that holder has begun without these files and has no higher number, so that at the next start of all nodes they would
-// replace its counts. The caller must just have recorded a holder, by learnHoldersHistory.
+// replace its counts. It waits until the offer of the state has ended. The caller must just have recorded a holder, by learnHoldersHistory.
 func (m *Machine) reviewStored(pt *partition) {
 	d := &m.disk.parts[pt.id]
-	if d.stored == nil {
+	if d.stored == nil || m.disk.offers[pt.id] != nil {
 		return
 	}
-	gen := d.stored.Position.Gen
-	bypassed := pt.latestGen != gen && pt.latestGen.Number <= gen.Number
-	if bypassed {
-		m.disk.bypassedCount++
-	}
-	if bypassed || m.histories[pt.id].latestBegan < m.now.Add(-voidsFilesAfter) {
+	if pt.hasBypassed(d.stored.Position.Gen) || m.histories[pt.id].latestBegan < m.now.Add(-voidsFilesAfter) {
 		d.stored = nil
 		m.Files.Forget(pt.id)
 	}
@@ -199,6 +198,15 @@ func (m *Machine) noteExactness(pt *partition, p *peer, v *VoteReply) {
 	d.exactness = max(d.exactness, min(v.Stored, limiter.Degraded))
 }
 
+// roundExactness returns the worst that this node's files and the voters of r say of states on disk. It is Undecided if none of
+// them has files.
+func (m *Machine) roundExactness(pt *partition, r *round) limiter.Exactness {
+	if d := &m.disk.parts[pt.id]; d.round == r.id {
+		return max(m.storedExactness(), d.exactness)
+	}
+	return m.storedExactness()
+}
+
 // allStop reports whether all members drain, and this node has Files. Then no node begins with a partition, nor takes one
 // over: the last holder's files have more of it than a copy may have.
 func (m *Machine) allStop(pt *partition) bool {
@@ -261,16 +269,15 @@ func (m *Machine) beginStored(pt *partition, r *round) {
 	d := &m.disk.parts[pt.id]
 	last, stored := pt.latestGen.Number, d.stored.Position
 	idle := m.Files.Restore(pt.id, m.now)
+	delete(m.disk.offers, pt.id)
 	d.stored, d.restored, m.histories[pt.id].began = nil, m.now, m.now
 	m.merges.parts[pt.id].versions.add(stored)
 	m.becomeHolder(pt, max(last, stored.Gen.Number)+1, Position{}, false, 0)
+	m.Store.BeginSection(pt.id, pt.gen.hash(), false, m.now)
 	if idle > 0 {
 		m.Store.Prolong(pt.id, min(idle, limiter.MaxTTL), m.now)
 	}
-	exactness := m.storedExactness()
-	if d.round == r.id {
-		exactness = max(exactness, d.exactness)
-	}
+	exactness := m.roundExactness(pt, r)
 	if last > stored.Gen.Number || exactness == limiter.Undecided {
 		exactness = limiter.Degraded // another node has held it since, or may have, as no files name the members
 	}
@@ -294,13 +301,13 @@ func (m *Machine) restoredAge(pt *partition) HistoryAge {
 // Stop withdraws all permits for good, and sends the copies the changes that they lack. A node with Files calls it before
 // it ends: all that it decided is in the Store then. CopiesAreComplete tells when the copies have it too. clean is what
 // [LastRun] may say once the Files have all of the Store: false if they also have states of a process that crashed, with
-// which no partition has begun.
+// which no partition has begun, or states that a holder has yet to merge.
 func (m *Machine) Stop(now limiter.Instant) (clean bool) {
 	m.advanceClock(now)
 	m.disk.stopped, clean = true, true
 	for i := range m.parts {
 		pt := &m.parts[i]
-		clean = clean && (m.disk.parts[i].stored == nil || pt.hasBegun() || m.disk.lastRun.Clean)
+		clean = clean && (m.disk.parts[i].stored == nil || pt.hasBegun() || m.disk.lastRun.Clean) && !m.hasWantedOffer(pt.id)
 		if pt.holding != nil {
 			m.updatePermit(pt)
 			m.logChanges(pt)

@@ -21,6 +21,7 @@ type memoryFiles struct {
 
 	// What happens to them.
 	table     *limiter.Table
+	read      map[limiter.PartitionID]*limiter.Decoded
 	forgotten map[limiter.PartitionID]bool
 	members   []string
 	positions map[limiter.PartitionID]ownership.Position
@@ -32,7 +33,7 @@ func filesOf(table *limiter.Table, partitions int, generation uint64, members ..
 		lastRun: ownership.LastRun{Members: members},
 		stored:  ownership.Stored{Written: 1000, Position: ownership.Position{Gen: ownership.Generation{Number: generation, Name: "x", Boot: 1}, Seq: 5}},
 		states:  make(map[limiter.PartitionID][]byte), forgotten: make(map[limiter.PartitionID]bool),
-		positions: make(map[limiter.PartitionID]ownership.Position),
+		positions: make(map[limiter.PartitionID]ownership.Position), read: make(map[limiter.PartitionID]*limiter.Decoded),
 	}
 	for p := range limiter.PartitionID(partitions) {
 		c, _ := table.Capture(p, limiter.Scope{})
@@ -47,12 +48,19 @@ func (f *memoryFiles) Stored(p limiter.PartitionID) (ownership.Stored, bool) {
 	return f.stored, f.states[p] != nil
 }
 
-func (f *memoryFiles) Restore(p limiter.PartitionID, now limiter.Instant) time.Duration {
-	state, err := f.table.Decode(f.states[p], nil, 0, now)
-	if err != nil {
-		panic(err)
+func (f *memoryFiles) State(p limiter.PartitionID) *limiter.Decoded {
+	if f.read[p] == nil {
+		state, err := f.table.Decode(f.states[p], nil, 0, limiter.Instant(10*limiter.MaxPer))
+		if err != nil {
+			panic(err)
+		}
+		f.read[p] = state
 	}
-	f.table.Replace(p, state, now)
+	return f.read[p]
+}
+
+func (f *memoryFiles) Restore(p limiter.PartitionID, now limiter.Instant) time.Duration {
+	f.table.Replace(p, f.State(p), now)
 	return f.idle
 }
 

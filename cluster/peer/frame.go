@@ -53,7 +53,7 @@ func appendFrame(b []byte, f *ownership.Frame) []byte {
 	m.MergeRequests = toMessages(nil, f.MergeRequests, e.setMergeRequest)
 	m.MergeReplies = toMessages(nil, f.MergeReplies, func(m *peerv1.MergeReply, r *ownership.MergeReply) {
 		m.Partition, m.Generation = uint32(r.Partition), e.generation(&r.Gen)
-		m.First, m.Last, m.NeedsMore = r.First, r.Last, r.NeedsMore
+		m.First, m.Last, m.NeedsMore, m.Verdict = r.First, r.Last, r.NeedsMore, uint32(r.Verdict)
 	})
 	m.PledgeRequests, m.PledgeReplies, m.Processes = e.requests, e.replies, e.processList()
 	return appendMessage(b, m.SizeVT(), m.MarshalToSizedBufferVT)
@@ -64,6 +64,11 @@ func appendFrame(b []byte, f *ownership.Frame) []byte {
 func (e *encoder) setMergeRequest(m *peerv1.MergeRequest, r *ownership.MergeRequest) {
 	encoded := *r
 	encoded.Encode()
+	if o := r.Offer; o != nil {
+		m.Partition = uint32(r.Partition)
+		m.Offer = &peerv1.Offer{Position: e.position(&o.Position), HasHits: o.HasHits, Whole: o.Whole, State: encoded.State}
+		return
+	}
 	m.Partition, m.Generation, m.First, m.Last = uint32(r.Partition), e.generation(&r.Gen), r.First, r.Last
 	m.Versions, m.State = toMessages(nil, r.Versions, e.setPosition), encoded.State
 	m.Changes = toMessages(nil, r.Changes, func(m *peerv1.LogSegment, s *ownership.LogSegment) {
@@ -163,12 +168,17 @@ func (d *frameDecoder) setFrame(m *peerv1.Frame) {
 	f.MergeRequests = fromMessages(nil, m.MergeRequests, d.setMergeRequest)
 	f.MergeReplies = fromMessages(nil, m.MergeReplies, func(r *ownership.MergeReply, m *peerv1.MergeReply) {
 		r.Partition, r.Gen = d.partition(m.Partition), d.generation(m.Generation)
-		r.First, r.Last, r.NeedsMore = m.First, m.Last, m.NeedsMore
+		r.First, r.Last, r.NeedsMore, r.Verdict = m.First, m.Last, m.NeedsMore, ownership.Verdict(clampUint8(m.Verdict))
 	})
 }
 
 // setMergeRequest sets r from m, with copies of all bytes. A value that is not valid sets d.err.
 func (d *frameDecoder) setMergeRequest(r *ownership.MergeRequest, m *peerv1.MergeRequest) {
+	if o := m.Offer; o != nil {
+		r.Partition, r.State = d.partition(m.Partition), bytes.Clone(o.State)
+		r.Offer = &ownership.Offer{Position: d.position(o.Position), HasHits: o.HasHits, Whole: o.Whole}
+		return
+	}
 	r.Partition, r.Gen, r.First, r.Last = d.partition(m.Partition), d.generation(m.Generation), m.First, m.Last
 	r.Versions, r.State = d.positions(m.Versions), bytes.Clone(m.State)
 	r.Changes = fromMessages(nil, m.Changes, func(s *ownership.LogSegment, m *peerv1.LogSegment) {

@@ -58,6 +58,9 @@ func maxFrameSize(f *ownership.Frame) int {
 		if r.Captured != nil {
 			n += r.Captured.Size()
 		}
+		if r.Offer != nil {
+			n += itemOverhead + generationSize(r.Offer.Position.Gen)
+		}
 		for j := range r.Changes {
 			n += changesSize(&r.Changes[j].Changes) + generationSize(r.Changes[j].Merged.Gen)
 		}

@@ -259,6 +259,9 @@ func (r *restarts) startAll(clean bool) {
 				}
 				r.had[n] = append(r.had[n], complete)
 			}
+			if !r.returned[n] {
+				r.scheduleLateCheck(n, delay)
+			}
 		}
 		ends := r.ends
 		w.schedule(w.now.add(delay), func() {

@@ -38,13 +38,13 @@ func (v *todayVersion) start(n *node, random *rand.Rand, wake func()) (machine, 
 	if w.trace != nil {
 		c.Trace = func(p limiter.PartitionID, what string) { w.logf("%s p%d: %s", n.name, p, what) }
 	}
-	if n.files != nil {
-		c.Files = todayFiles{n.files}
-	}
 	var s store
 	if w.engine {
 		e := todayEngineOf(w.partitions, w.window, wake)
 		s, m.table, c.Store = e, e.Table, todayWatched{e.Table, n}
+		if n.files != nil {
+			c.Files = todayFiles{n.files, e.Table, map[limiter.PartitionID]*limiter.Decoded{}}
+		}
 	} else {
 		naive := newNaiveStore(w.partitions, wake)
 		s, c.Store = naive, todayWatched{todayNaive{naive, map[*limiter.Decoded]state{}}, n}
@@ -125,7 +125,11 @@ func (m *todayMachine) CopyIsLeaving(p partitionID, copyAt string) bool {
 }
 
 // todayFiles makes files an ownership.Files.
-type todayFiles struct{ *files }
+type todayFiles struct {
+	*files
+	table *limiter.Table
+	read  map[limiter.PartitionID]*limiter.Decoded
+}
 
 func (f todayFiles) LastRun() ownership.LastRun {
 	members, clean := f.lastRun()
@@ -137,8 +141,22 @@ func (f todayFiles) Stored(p limiter.PartitionID) (ownership.Stored, bool) {
 	return ownership.Stored{Written: s.written, Position: ownership.Position{Gen: ownership.Generation(s.at.Gen), Seq: s.at.Seq}}, ok
 }
 
+func (f todayFiles) State(p limiter.PartitionID) *limiter.Decoded {
+	if f.read[p] == nil {
+		s, now := f.n.disk.states[partitionID(p)], f.n.local()
+		state, err := f.table.Decode(s.bytes, nil, now.Sub(s.clock.at(f.n.w.now)), limiter.Instant(now))
+		if err != nil {
+			f.n.w.fail("%s cannot read partition %d from its disk: %v", f.n.name, p, err)
+			state, _ = f.table.Decode(limiter.Sections{}.Capture(1).AppendTo(nil), nil, 0, 1) // an empty one
+		}
+		f.read[p] = state
+	}
+	return f.read[p]
+}
+
 func (f todayFiles) Restore(p limiter.PartitionID, now limiter.Instant) time.Duration {
-	return f.restore(partitionID(p), instant(now))
+	f.table.Replace(p, f.State(p), now)
+	return f.noteRestored(partitionID(p))
 }
 
 func (f todayFiles) Forget(p limiter.PartitionID) { f.forget(partitionID(p)) }

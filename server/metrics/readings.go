@@ -19,6 +19,7 @@ type Readings struct {
 	Partitions []State
 	CopyLag    time.Duration // age of the oldest change that a copy lacks
 	Unsent     int           // partitions that the node held, and with counts that no holder has merged yet
+	Incomplete int           // partitions that the node holds, and that lack the counts from before they began
 	Lock       time.Duration // longest time for which one event blocked all others of the cluster's protocol
 
 	// What is kept in --data-dir; zero without it.
@@ -30,7 +31,7 @@ type Readings struct {
 
 	Views    uint64   // views that the node has had
 	Rounds   []Rounds // elections that the node started
-	Lost     uint64   // partitions that the node began empty, as their holder and all copies were gone
+	Lost     uint64   // partitions that the node began empty, as their holder and all copies were gone, or whose stored counts it dropped
 	Waits    uint64   // calls that waited for a permit
 	Received uint64   // calls that other nodes forwarded to this one
 	Shed     uint64   // checks among Received that were refused because the node was overloaded
@@ -104,7 +105,8 @@ var (
 
 	viewsDesc       = desc("sluice_view_changes_total", "Views of the members that this node went by, one after the other.")
 	roundsDesc      = desc("sluice_rounds_total", "Rounds in which this node stood for a partition, by what for: promote (its copy becomes the holder), drop (it goes on without a copy), begin (nobody has a state), and by how they ended.", "purpose", "result")
-	lostDesc        = desc("sluice_lost_partitions_total", "Partitions that this node began with nothing, as their counts were lost with their holder and its copies.")
+	lostDesc        = desc("sluice_lost_partitions_total", "Partitions that this node began with nothing, as their counts were lost with their holder and its copies, or whose counts in its --data-dir it had to drop.")
+	incompleteDesc  = desc("sluice_incomplete_partitions", "Partitions held by this node that began without their earlier counts, and have not got them from any --data-dir since.")
 	waitsDesc       = desc("sluice_permit_waits_total", "Calls that could not go on at once, as no node was known to be permitted to decide.")
 	receivedDesc    = desc("sluice_forwards_received_total", "Calls that other nodes passed on to this one; each check of a batch is one.")
 	credentialsDesc = desc("sluice_credential_reloads_total", "New contents of a port's files of certificates, keys and tokens, by what came of them: applied, or refused (those before stay in use).", "port", "result")
@@ -120,7 +122,7 @@ func desc(name, help string, labels ...string) *prometheus.Desc {
 
 // readingDescs are the metrics that Readings.collect sends.
 var readingDescs = []*prometheus.Desc{
-	keysDesc, leasesDesc, tableTakenDesc, tableUsedDesc, tableFullDesc, displacedDesc, membersDesc, partitionsDesc, copyLagDesc, unsentDesc, lockDesc,
+	keysDesc, leasesDesc, tableTakenDesc, tableUsedDesc, tableFullDesc, displacedDesc, membersDesc, partitionsDesc, copyLagDesc, unsentDesc, incompleteDesc, lockDesc,
 	diskWrittenDesc, diskSizeDesc, diskFailuresDesc, diskLagDesc, diskDamagedDesc,
 	viewsDesc, roundsDesc, lostDesc, waitsDesc, receivedDesc, forwardsDesc, credentialsDesc, expiryDesc, renewByDesc, refusalsDesc,
 	xdsConnectedDesc, xdsSinceDesc, xdsOutdatedDesc, xdsRulesDesc, xdsWrongDesc,
@@ -143,6 +145,7 @@ func (r *Readings) collect(to chan<- prometheus.Metric) {
 	}
 	gauge(copyLagDesc, r.CopyLag.Seconds())
 	gauge(unsentDesc, float64(r.Unsent))
+	gauge(incompleteDesc, float64(r.Incomplete))
 	gauge(lockDesc, r.Lock.Seconds())
 	to <- counter(diskWrittenDesc, r.DiskWritten)
 	gauge(diskSizeDesc, float64(r.DiskSize))

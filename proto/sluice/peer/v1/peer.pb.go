@@ -1864,7 +1864,10 @@ type MergeRequest struct {
 	// The changes.
 	Changes []*LogSegment `protobuf:"bytes,6,rep,name=changes,proto3" json:"changes,omitempty"`
 	// The state instead, encoded by the engine; absent: there are changes.
-	State         []byte `protobuf:"bytes,7,opt,name=state,proto3,oneof" json:"state,omitempty"`
+	State []byte `protobuf:"bytes,7,opt,name=state,proto3,oneof" json:"state,omitempty"`
+	// A state from a disk instead. Only partition is set beside it, so release 0.1.0 sees an empty
+	// request, and answers without a verdict.
+	Offer         *Offer `protobuf:"bytes,8,opt,name=offer,proto3" json:"offer,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1948,6 +1951,86 @@ func (x *MergeRequest) GetState() []byte {
 	return nil
 }
 
+func (x *MergeRequest) GetOffer() *Offer {
+	if x != nil {
+		return x.Offer
+	}
+	return nil
+}
+
+// Offer is a state from a disk, which the holder may lack.
+type Offer struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// How far the state has come.
+	Position *Position `protobuf:"bytes,1,opt,name=position,proto3" json:"position,omitempty"`
+	// Whether it has hits that still count.
+	HasHits bool `protobuf:"varint,2,opt,name=has_hits,json=hasHits,proto3" json:"has_hits,omitempty"`
+	// Whether state is all of it, and not only the list of its sections.
+	Whole bool `protobuf:"varint,3,opt,name=whole,proto3" json:"whole,omitempty"`
+	// The state, encoded by the engine.
+	State         []byte `protobuf:"bytes,4,opt,name=state,proto3" json:"state,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Offer) Reset() {
+	*x = Offer{}
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[22]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Offer) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Offer) ProtoMessage() {}
+
+func (x *Offer) ProtoReflect() protoreflect.Message {
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[22]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Offer.ProtoReflect.Descriptor instead.
+func (*Offer) Descriptor() ([]byte, []int) {
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{22}
+}
+
+func (x *Offer) GetPosition() *Position {
+	if x != nil {
+		return x.Position
+	}
+	return nil
+}
+
+func (x *Offer) GetHasHits() bool {
+	if x != nil {
+		return x.HasHits
+	}
+	return false
+}
+
+func (x *Offer) GetWhole() bool {
+	if x != nil {
+		return x.Whole
+	}
+	return false
+}
+
+func (x *Offer) GetState() []byte {
+	if x != nil {
+		return x.State
+	}
+	return nil
+}
+
 // LogSegment is changes, perhaps those of another generation.
 type LogSegment struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1961,7 +2044,7 @@ type LogSegment struct {
 
 func (x *LogSegment) Reset() {
 	*x = LogSegment{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[22]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1973,7 +2056,7 @@ func (x *LogSegment) String() string {
 func (*LogSegment) ProtoMessage() {}
 
 func (x *LogSegment) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[22]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1986,7 +2069,7 @@ func (x *LogSegment) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogSegment.ProtoReflect.Descriptor instead.
 func (*LogSegment) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{22}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *LogSegment) GetChanges() *Changes {
@@ -2020,7 +2103,7 @@ type Changes struct {
 
 func (x *Changes) Reset() {
 	*x = Changes{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[23]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2032,7 +2115,7 @@ func (x *Changes) String() string {
 func (*Changes) ProtoMessage() {}
 
 func (x *Changes) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[23]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2045,7 +2128,7 @@ func (x *Changes) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Changes.ProtoReflect.Descriptor instead.
 func (*Changes) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{23}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *Changes) GetFirst() uint64 {
@@ -2088,14 +2171,17 @@ type MergeReply struct {
 	// Whether nothing was taken, as the sender lacks changes before first.
 	NeedsMore bool `protobuf:"varint,4,opt,name=needs_more,json=needsMore,proto3" json:"needs_more,omitempty"`
 	// The first change that the request covered.
-	First         uint64 `protobuf:"varint,5,opt,name=first,proto3" json:"first,omitempty"`
+	First uint64 `protobuf:"varint,5,opt,name=first,proto3" json:"first,omitempty"`
+	// The answer to an offer. 1: the sender has all that it needs; 2: it wants the whole state; 3: it
+	// may lack hits, and can't merge them.
+	Verdict       uint32 `protobuf:"varint,6,opt,name=verdict,proto3" json:"verdict,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *MergeReply) Reset() {
 	*x = MergeReply{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[24]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2107,7 +2193,7 @@ func (x *MergeReply) String() string {
 func (*MergeReply) ProtoMessage() {}
 
 func (x *MergeReply) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[24]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2120,7 +2206,7 @@ func (x *MergeReply) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MergeReply.ProtoReflect.Descriptor instead.
 func (*MergeReply) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{24}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *MergeReply) GetPartition() uint32 {
@@ -2158,6 +2244,13 @@ func (x *MergeReply) GetFirst() uint64 {
 	return 0
 }
 
+func (x *MergeReply) GetVerdict() uint32 {
+	if x != nil {
+		return x.Verdict
+	}
+	return 0
+}
+
 // ReplicationBatch is states and changes.
 type ReplicationBatch struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -2181,7 +2274,7 @@ type ReplicationBatch struct {
 
 func (x *ReplicationBatch) Reset() {
 	*x = ReplicationBatch{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[25]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2193,7 +2286,7 @@ func (x *ReplicationBatch) String() string {
 func (*ReplicationBatch) ProtoMessage() {}
 
 func (x *ReplicationBatch) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[25]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2206,7 +2299,7 @@ func (x *ReplicationBatch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicationBatch.ProtoReflect.Descriptor instead.
 func (*ReplicationBatch) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{25}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *ReplicationBatch) GetStamp() int64 {
@@ -2273,7 +2366,7 @@ type Snapshot struct {
 
 func (x *Snapshot) Reset() {
 	*x = Snapshot{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[26]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2285,7 +2378,7 @@ func (x *Snapshot) String() string {
 func (*Snapshot) ProtoMessage() {}
 
 func (x *Snapshot) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[26]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2298,7 +2391,7 @@ func (x *Snapshot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Snapshot.ProtoReflect.Descriptor instead.
 func (*Snapshot) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{26}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *Snapshot) GetPartition() uint32 {
@@ -2360,7 +2453,7 @@ type Delta struct {
 
 func (x *Delta) Reset() {
 	*x = Delta{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[27]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2372,7 +2465,7 @@ func (x *Delta) String() string {
 func (*Delta) ProtoMessage() {}
 
 func (x *Delta) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[27]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2385,7 +2478,7 @@ func (x *Delta) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Delta.ProtoReflect.Descriptor instead.
 func (*Delta) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{27}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *Delta) GetPartition() uint32 {
@@ -2431,7 +2524,7 @@ type Ack struct {
 
 func (x *Ack) Reset() {
 	*x = Ack{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[28]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2443,7 +2536,7 @@ func (x *Ack) String() string {
 func (*Ack) ProtoMessage() {}
 
 func (x *Ack) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[28]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2456,7 +2549,7 @@ func (x *Ack) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Ack.ProtoReflect.Descriptor instead.
 func (*Ack) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{28}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *Ack) GetPartition() uint32 {
@@ -2495,7 +2588,7 @@ type ForwardRequest struct {
 
 func (x *ForwardRequest) Reset() {
 	*x = ForwardRequest{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[29]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2507,7 +2600,7 @@ func (x *ForwardRequest) String() string {
 func (*ForwardRequest) ProtoMessage() {}
 
 func (x *ForwardRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[29]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2520,7 +2613,7 @@ func (x *ForwardRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForwardRequest.ProtoReflect.Descriptor instead.
 func (*ForwardRequest) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{29}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *ForwardRequest) GetHello() *Hello {
@@ -2606,7 +2699,7 @@ type Call struct {
 
 func (x *Call) Reset() {
 	*x = Call{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[30]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2618,7 +2711,7 @@ func (x *Call) String() string {
 func (*Call) ProtoMessage() {}
 
 func (x *Call) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[30]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2631,7 +2724,7 @@ func (x *Call) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Call.ProtoReflect.Descriptor instead.
 func (*Call) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{30}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *Call) GetId() uint64 {
@@ -2815,7 +2908,7 @@ type Meter struct {
 
 func (x *Meter) Reset() {
 	*x = Meter{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[31]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2827,7 +2920,7 @@ func (x *Meter) String() string {
 func (*Meter) ProtoMessage() {}
 
 func (x *Meter) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[31]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2840,7 +2933,7 @@ func (x *Meter) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Meter.ProtoReflect.Descriptor instead.
 func (*Meter) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{31}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *Meter) GetName() string {
@@ -2870,7 +2963,7 @@ type ForwardResponse struct {
 
 func (x *ForwardResponse) Reset() {
 	*x = ForwardResponse{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[32]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2882,7 +2975,7 @@ func (x *ForwardResponse) String() string {
 func (*ForwardResponse) ProtoMessage() {}
 
 func (x *ForwardResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[32]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2895,7 +2988,7 @@ func (x *ForwardResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForwardResponse.ProtoReflect.Descriptor instead.
 func (*ForwardResponse) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{32}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *ForwardResponse) GetHello() *Hello {
@@ -2946,7 +3039,7 @@ type Answer struct {
 
 func (x *Answer) Reset() {
 	*x = Answer{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[33]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2958,7 +3051,7 @@ func (x *Answer) String() string {
 func (*Answer) ProtoMessage() {}
 
 func (x *Answer) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[33]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2971,7 +3064,7 @@ func (x *Answer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Answer.ProtoReflect.Descriptor instead.
 func (*Answer) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{33}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *Answer) GetId() uint64 {
@@ -3073,7 +3166,7 @@ type MeterAnswer struct {
 
 func (x *MeterAnswer) Reset() {
 	*x = MeterAnswer{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[34]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3085,7 +3178,7 @@ func (x *MeterAnswer) String() string {
 func (*MeterAnswer) ProtoMessage() {}
 
 func (x *MeterAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[34]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3098,7 +3191,7 @@ func (x *MeterAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MeterAnswer.ProtoReflect.Descriptor instead.
 func (*MeterAnswer) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{34}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *MeterAnswer) GetDecision() *Decision {
@@ -3145,7 +3238,7 @@ type Decision struct {
 
 func (x *Decision) Reset() {
 	*x = Decision{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[35]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3157,7 +3250,7 @@ func (x *Decision) String() string {
 func (*Decision) ProtoMessage() {}
 
 func (x *Decision) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[35]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3170,7 +3263,7 @@ func (x *Decision) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Decision.ProtoReflect.Descriptor instead.
 func (*Decision) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{35}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *Decision) GetAllowed() bool {
@@ -3243,7 +3336,7 @@ type WindowState struct {
 
 func (x *WindowState) Reset() {
 	*x = WindowState{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[36]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3255,7 +3348,7 @@ func (x *WindowState) String() string {
 func (*WindowState) ProtoMessage() {}
 
 func (x *WindowState) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[36]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3268,7 +3361,7 @@ func (x *WindowState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WindowState.ProtoReflect.Descriptor instead.
 func (*WindowState) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{36}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *WindowState) GetLimit() uint32 {
@@ -3340,7 +3433,7 @@ type Grant struct {
 
 func (x *Grant) Reset() {
 	*x = Grant{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[37]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3352,7 +3445,7 @@ func (x *Grant) String() string {
 func (*Grant) ProtoMessage() {}
 
 func (x *Grant) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[37]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3365,7 +3458,7 @@ func (x *Grant) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Grant.ProtoReflect.Descriptor instead.
 func (*Grant) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{37}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *Grant) GetGranted() bool {
@@ -3440,7 +3533,7 @@ type StatusRequest struct {
 
 func (x *StatusRequest) Reset() {
 	*x = StatusRequest{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[38]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3452,7 +3545,7 @@ func (x *StatusRequest) String() string {
 func (*StatusRequest) ProtoMessage() {}
 
 func (x *StatusRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[38]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3465,7 +3558,7 @@ func (x *StatusRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusRequest.ProtoReflect.Descriptor instead.
 func (*StatusRequest) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{38}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{39}
 }
 
 // StatusResponse says how a node is.
@@ -3527,7 +3620,7 @@ type StatusResponse struct {
 
 func (x *StatusResponse) Reset() {
 	*x = StatusResponse{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[39]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3539,7 +3632,7 @@ func (x *StatusResponse) String() string {
 func (*StatusResponse) ProtoMessage() {}
 
 func (x *StatusResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[39]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3552,7 +3645,7 @@ func (x *StatusResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusResponse.ProtoReflect.Descriptor instead.
 func (*StatusResponse) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{39}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *StatusResponse) GetName() string {
@@ -3751,7 +3844,7 @@ type XdsStatus struct {
 
 func (x *XdsStatus) Reset() {
 	*x = XdsStatus{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[40]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3763,7 +3856,7 @@ func (x *XdsStatus) String() string {
 func (*XdsStatus) ProtoMessage() {}
 
 func (x *XdsStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[40]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3776,7 +3869,7 @@ func (x *XdsStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use XdsStatus.ProtoReflect.Descriptor instead.
 func (*XdsStatus) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{40}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *XdsStatus) GetConnected() bool {
@@ -3832,7 +3925,7 @@ type EnvoyRulesRequest struct {
 
 func (x *EnvoyRulesRequest) Reset() {
 	*x = EnvoyRulesRequest{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[41]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3844,7 +3937,7 @@ func (x *EnvoyRulesRequest) String() string {
 func (*EnvoyRulesRequest) ProtoMessage() {}
 
 func (x *EnvoyRulesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[41]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3857,7 +3950,7 @@ func (x *EnvoyRulesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EnvoyRulesRequest.ProtoReflect.Descriptor instead.
 func (*EnvoyRulesRequest) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{41}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *EnvoyRulesRequest) GetNodeId() string {
@@ -3878,7 +3971,7 @@ type EnvoyRulesResponse struct {
 
 func (x *EnvoyRulesResponse) Reset() {
 	*x = EnvoyRulesResponse{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[42]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3890,7 +3983,7 @@ func (x *EnvoyRulesResponse) String() string {
 func (*EnvoyRulesResponse) ProtoMessage() {}
 
 func (x *EnvoyRulesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[42]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3903,7 +3996,7 @@ func (x *EnvoyRulesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EnvoyRulesResponse.ProtoReflect.Descriptor instead.
 func (*EnvoyRulesResponse) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{42}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *EnvoyRulesResponse) GetResponse() []byte {
@@ -3930,7 +4023,7 @@ type FormerMember struct {
 
 func (x *FormerMember) Reset() {
 	*x = FormerMember{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[43]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3942,7 +4035,7 @@ func (x *FormerMember) String() string {
 func (*FormerMember) ProtoMessage() {}
 
 func (x *FormerMember) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[43]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3955,7 +4048,7 @@ func (x *FormerMember) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FormerMember.ProtoReflect.Descriptor instead.
 func (*FormerMember) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{43}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *FormerMember) GetName() string {
@@ -4001,7 +4094,7 @@ type Key struct {
 
 func (x *Key) Reset() {
 	*x = Key{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[44]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4013,7 +4106,7 @@ func (x *Key) String() string {
 func (*Key) ProtoMessage() {}
 
 func (x *Key) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[44]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4026,7 +4119,7 @@ func (x *Key) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Key.ProtoReflect.Descriptor instead.
 func (*Key) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{44}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *Key) GetPartition() uint32 {
@@ -4063,7 +4156,7 @@ type InspectRequest struct {
 
 func (x *InspectRequest) Reset() {
 	*x = InspectRequest{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[45]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4075,7 +4168,7 @@ func (x *InspectRequest) String() string {
 func (*InspectRequest) ProtoMessage() {}
 
 func (x *InspectRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[45]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4088,7 +4181,7 @@ func (x *InspectRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InspectRequest.ProtoReflect.Descriptor instead.
 func (*InspectRequest) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{45}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *InspectRequest) GetKey() *Key {
@@ -4138,7 +4231,7 @@ type InspectResponse struct {
 
 func (x *InspectResponse) Reset() {
 	*x = InspectResponse{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[46]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4150,7 +4243,7 @@ func (x *InspectResponse) String() string {
 func (*InspectResponse) ProtoMessage() {}
 
 func (x *InspectResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[46]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4163,7 +4256,7 @@ func (x *InspectResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InspectResponse.ProtoReflect.Descriptor instead.
 func (*InspectResponse) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{46}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *InspectResponse) GetNode() string {
@@ -4263,7 +4356,7 @@ type Entry struct {
 
 func (x *Entry) Reset() {
 	*x = Entry{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[47]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4275,7 +4368,7 @@ func (x *Entry) String() string {
 func (*Entry) ProtoMessage() {}
 
 func (x *Entry) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[47]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4288,7 +4381,7 @@ func (x *Entry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Entry.ProtoReflect.Descriptor instead.
 func (*Entry) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{47}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *Entry) GetAgeNs() int64 {
@@ -4340,7 +4433,7 @@ type Lease struct {
 
 func (x *Lease) Reset() {
 	*x = Lease{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[48]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4352,7 +4445,7 @@ func (x *Lease) String() string {
 func (*Lease) ProtoMessage() {}
 
 func (x *Lease) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[48]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4365,7 +4458,7 @@ func (x *Lease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Lease.ProtoReflect.Descriptor instead.
 func (*Lease) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{48}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *Lease) GetKey() *Key {
@@ -4472,7 +4565,7 @@ type LeasesRequest struct {
 
 func (x *LeasesRequest) Reset() {
 	*x = LeasesRequest{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[49]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4484,7 +4577,7 @@ func (x *LeasesRequest) String() string {
 func (*LeasesRequest) ProtoMessage() {}
 
 func (x *LeasesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[49]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4497,7 +4590,7 @@ func (x *LeasesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeasesRequest.ProtoReflect.Descriptor instead.
 func (*LeasesRequest) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{49}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *LeasesRequest) GetKey() *Key {
@@ -4527,7 +4620,7 @@ type LeasesResponse struct {
 
 func (x *LeasesResponse) Reset() {
 	*x = LeasesResponse{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[50]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4539,7 +4632,7 @@ func (x *LeasesResponse) String() string {
 func (*LeasesResponse) ProtoMessage() {}
 
 func (x *LeasesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[50]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4552,7 +4645,7 @@ func (x *LeasesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeasesResponse.ProtoReflect.Descriptor instead.
 func (*LeasesResponse) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{50}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *LeasesResponse) GetLeases() []*Lease {
@@ -4580,7 +4673,7 @@ type ResetRequest struct {
 
 func (x *ResetRequest) Reset() {
 	*x = ResetRequest{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[51]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4592,7 +4685,7 @@ func (x *ResetRequest) String() string {
 func (*ResetRequest) ProtoMessage() {}
 
 func (x *ResetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[51]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4605,7 +4698,7 @@ func (x *ResetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResetRequest.ProtoReflect.Descriptor instead.
 func (*ResetRequest) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{51}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *ResetRequest) GetKey() *Key {
@@ -4626,7 +4719,7 @@ type ResetResponse struct {
 
 func (x *ResetResponse) Reset() {
 	*x = ResetResponse{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[52]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4638,7 +4731,7 @@ func (x *ResetResponse) String() string {
 func (*ResetResponse) ProtoMessage() {}
 
 func (x *ResetResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[52]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4651,7 +4744,7 @@ func (x *ResetResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResetResponse.ProtoReflect.Descriptor instead.
 func (*ResetResponse) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{52}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *ResetResponse) GetFound() bool {
@@ -4672,7 +4765,7 @@ type ForgetRequest struct {
 
 func (x *ForgetRequest) Reset() {
 	*x = ForgetRequest{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[53]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4684,7 +4777,7 @@ func (x *ForgetRequest) String() string {
 func (*ForgetRequest) ProtoMessage() {}
 
 func (x *ForgetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[53]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4697,7 +4790,7 @@ func (x *ForgetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForgetRequest.ProtoReflect.Descriptor instead.
 func (*ForgetRequest) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{53}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *ForgetRequest) GetName() string {
@@ -4718,7 +4811,7 @@ type ForgetResponse struct {
 
 func (x *ForgetResponse) Reset() {
 	*x = ForgetResponse{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[54]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4730,7 +4823,7 @@ func (x *ForgetResponse) String() string {
 func (*ForgetResponse) ProtoMessage() {}
 
 func (x *ForgetResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[54]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4743,7 +4836,7 @@ func (x *ForgetResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForgetResponse.ProtoReflect.Descriptor instead.
 func (*ForgetResponse) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{54}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *ForgetResponse) GetKnown() bool {
@@ -4766,7 +4859,7 @@ type FindRequest struct {
 
 func (x *FindRequest) Reset() {
 	*x = FindRequest{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[55]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4778,7 +4871,7 @@ func (x *FindRequest) String() string {
 func (*FindRequest) ProtoMessage() {}
 
 func (x *FindRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[55]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4791,7 +4884,7 @@ func (x *FindRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindRequest.ProtoReflect.Descriptor instead.
 func (*FindRequest) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{55}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *FindRequest) GetPrefix() string {
@@ -4819,7 +4912,7 @@ type FindResponse struct {
 
 func (x *FindResponse) Reset() {
 	*x = FindResponse{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[56]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4831,7 +4924,7 @@ func (x *FindResponse) String() string {
 func (*FindResponse) ProtoMessage() {}
 
 func (x *FindResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[56]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4844,7 +4937,7 @@ func (x *FindResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindResponse.ProtoReflect.Descriptor instead.
 func (*FindResponse) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{56}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *FindResponse) GetKeys() []*FoundKey {
@@ -4868,7 +4961,7 @@ type FoundKey struct {
 
 func (x *FoundKey) Reset() {
 	*x = FoundKey{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[57]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4880,7 +4973,7 @@ func (x *FoundKey) String() string {
 func (*FoundKey) ProtoMessage() {}
 
 func (x *FoundKey) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[57]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4893,7 +4986,7 @@ func (x *FoundKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FoundKey.ProtoReflect.Descriptor instead.
 func (*FoundKey) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{57}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *FoundKey) GetKey() *Key {
@@ -4923,7 +5016,7 @@ type LimitedRequest struct {
 
 func (x *LimitedRequest) Reset() {
 	*x = LimitedRequest{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[58]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4935,7 +5028,7 @@ func (x *LimitedRequest) String() string {
 func (*LimitedRequest) ProtoMessage() {}
 
 func (x *LimitedRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[58]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4948,7 +5041,7 @@ func (x *LimitedRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LimitedRequest.ProtoReflect.Descriptor instead.
 func (*LimitedRequest) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{58}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *LimitedRequest) GetMost() uint32 {
@@ -4984,7 +5077,7 @@ type LimitedResponse struct {
 
 func (x *LimitedResponse) Reset() {
 	*x = LimitedResponse{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[59]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4996,7 +5089,7 @@ func (x *LimitedResponse) String() string {
 func (*LimitedResponse) ProtoMessage() {}
 
 func (x *LimitedResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[59]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5009,7 +5102,7 @@ func (x *LimitedResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LimitedResponse.ProtoReflect.Descriptor instead.
 func (*LimitedResponse) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{59}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *LimitedResponse) GetKeys() []*LimitedKey {
@@ -5074,7 +5167,7 @@ type LimitedKey struct {
 
 func (x *LimitedKey) Reset() {
 	*x = LimitedKey{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[60]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5086,7 +5179,7 @@ func (x *LimitedKey) String() string {
 func (*LimitedKey) ProtoMessage() {}
 
 func (x *LimitedKey) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[60]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5099,7 +5192,7 @@ func (x *LimitedKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LimitedKey.ProtoReflect.Descriptor instead.
 func (*LimitedKey) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{60}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *LimitedKey) GetIdentityHi() uint64 {
@@ -5293,7 +5386,7 @@ const file_sluice_peer_v1_peer_proto_rawDesc = "" +
 	"\x06number\x18\x02 \x01(\x04R\x06number\"C\n" +
 	"\vRemovedCopy\x12\x1c\n" +
 	"\tpartition\x18\x01 \x01(\rR\tpartition\x12\x16\n" +
-	"\x06number\x18\x02 \x01(\x04R\x06number\"\xa3\x02\n" +
+	"\x06number\x18\x02 \x01(\x04R\x06number\"\xd0\x02\n" +
 	"\fMergeRequest\x12\x1c\n" +
 	"\tpartition\x18\x01 \x01(\rR\tpartition\x12:\n" +
 	"\n" +
@@ -5303,8 +5396,14 @@ const file_sluice_peer_v1_peer_proto_rawDesc = "" +
 	"\x04last\x18\x04 \x01(\x04R\x04last\x124\n" +
 	"\bversions\x18\x05 \x03(\v2\x18.sluice.peer.v1.PositionR\bversions\x124\n" +
 	"\achanges\x18\x06 \x03(\v2\x1a.sluice.peer.v1.LogSegmentR\achanges\x12\x19\n" +
-	"\x05state\x18\a \x01(\fH\x00R\x05state\x88\x01\x01B\b\n" +
-	"\x06_state\"q\n" +
+	"\x05state\x18\a \x01(\fH\x00R\x05state\x88\x01\x01\x12+\n" +
+	"\x05offer\x18\b \x01(\v2\x15.sluice.peer.v1.OfferR\x05offerB\b\n" +
+	"\x06_state\"\x84\x01\n" +
+	"\x05Offer\x124\n" +
+	"\bposition\x18\x01 \x01(\v2\x18.sluice.peer.v1.PositionR\bposition\x12\x19\n" +
+	"\bhas_hits\x18\x02 \x01(\bR\ahasHits\x12\x14\n" +
+	"\x05whole\x18\x03 \x01(\bR\x05whole\x12\x14\n" +
+	"\x05state\x18\x04 \x01(\fR\x05state\"q\n" +
 	"\n" +
 	"LogSegment\x121\n" +
 	"\achanges\x18\x01 \x01(\v2\x17.sluice.peer.v1.ChangesR\achanges\x120\n" +
@@ -5313,7 +5412,7 @@ const file_sluice_peer_v1_peer_proto_rawDesc = "" +
 	"\x05first\x18\x01 \x01(\x04R\x05first\x12\x12\n" +
 	"\x04last\x18\x02 \x01(\x04R\x04last\x12\x19\n" +
 	"\bsince_at\x18\x03 \x01(\x03R\asinceAt\x12\x12\n" +
-	"\x04data\x18\x04 \x01(\fR\x04data\"\xaf\x01\n" +
+	"\x04data\x18\x04 \x01(\fR\x04data\"\xc9\x01\n" +
 	"\n" +
 	"MergeReply\x12\x1c\n" +
 	"\tpartition\x18\x01 \x01(\rR\tpartition\x12:\n" +
@@ -5323,7 +5422,8 @@ const file_sluice_peer_v1_peer_proto_rawDesc = "" +
 	"\x04last\x18\x03 \x01(\x04R\x04last\x12\x1d\n" +
 	"\n" +
 	"needs_more\x18\x04 \x01(\bR\tneedsMore\x12\x14\n" +
-	"\x05first\x18\x05 \x01(\x04R\x05first\"\x8e\x02\n" +
+	"\x05first\x18\x05 \x01(\x04R\x05first\x12\x18\n" +
+	"\averdict\x18\x06 \x01(\rR\averdict\"\x8e\x02\n" +
 	"\x10ReplicationBatch\x12\x14\n" +
 	"\x05stamp\x18\x01 \x01(\x03R\x05stamp\x125\n" +
 	"\tprocesses\x18\x02 \x03(\v2\x17.sluice.peer.v1.ProcessR\tprocesses\x126\n" +
@@ -5620,7 +5720,7 @@ func file_sluice_peer_v1_peer_proto_rawDescGZIP() []byte {
 }
 
 var file_sluice_peer_v1_peer_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_sluice_peer_v1_peer_proto_msgTypes = make([]protoimpl.MessageInfo, 61)
+var file_sluice_peer_v1_peer_proto_msgTypes = make([]protoimpl.MessageInfo, 62)
 var file_sluice_peer_v1_peer_proto_goTypes = []any{
 	(Purpose)(0),               // 0: sluice.peer.v1.Purpose
 	(Kind)(0),                  // 1: sluice.peer.v1.Kind
@@ -5647,45 +5747,46 @@ var file_sluice_peer_v1_peer_proto_goTypes = []any{
 	(*CopyRemoval)(nil),        // 22: sluice.peer.v1.CopyRemoval
 	(*RemovedCopy)(nil),        // 23: sluice.peer.v1.RemovedCopy
 	(*MergeRequest)(nil),       // 24: sluice.peer.v1.MergeRequest
-	(*LogSegment)(nil),         // 25: sluice.peer.v1.LogSegment
-	(*Changes)(nil),            // 26: sluice.peer.v1.Changes
-	(*MergeReply)(nil),         // 27: sluice.peer.v1.MergeReply
-	(*ReplicationBatch)(nil),   // 28: sluice.peer.v1.ReplicationBatch
-	(*Snapshot)(nil),           // 29: sluice.peer.v1.Snapshot
-	(*Delta)(nil),              // 30: sluice.peer.v1.Delta
-	(*Ack)(nil),                // 31: sluice.peer.v1.Ack
-	(*ForwardRequest)(nil),     // 32: sluice.peer.v1.ForwardRequest
-	(*Call)(nil),               // 33: sluice.peer.v1.Call
-	(*Meter)(nil),              // 34: sluice.peer.v1.Meter
-	(*ForwardResponse)(nil),    // 35: sluice.peer.v1.ForwardResponse
-	(*Answer)(nil),             // 36: sluice.peer.v1.Answer
-	(*MeterAnswer)(nil),        // 37: sluice.peer.v1.MeterAnswer
-	(*Decision)(nil),           // 38: sluice.peer.v1.Decision
-	(*WindowState)(nil),        // 39: sluice.peer.v1.WindowState
-	(*Grant)(nil),              // 40: sluice.peer.v1.Grant
-	(*StatusRequest)(nil),      // 41: sluice.peer.v1.StatusRequest
-	(*StatusResponse)(nil),     // 42: sluice.peer.v1.StatusResponse
-	(*XdsStatus)(nil),          // 43: sluice.peer.v1.XdsStatus
-	(*EnvoyRulesRequest)(nil),  // 44: sluice.peer.v1.EnvoyRulesRequest
-	(*EnvoyRulesResponse)(nil), // 45: sluice.peer.v1.EnvoyRulesResponse
-	(*FormerMember)(nil),       // 46: sluice.peer.v1.FormerMember
-	(*Key)(nil),                // 47: sluice.peer.v1.Key
-	(*InspectRequest)(nil),     // 48: sluice.peer.v1.InspectRequest
-	(*InspectResponse)(nil),    // 49: sluice.peer.v1.InspectResponse
-	(*Entry)(nil),              // 50: sluice.peer.v1.Entry
-	(*Lease)(nil),              // 51: sluice.peer.v1.Lease
-	(*LeasesRequest)(nil),      // 52: sluice.peer.v1.LeasesRequest
-	(*LeasesResponse)(nil),     // 53: sluice.peer.v1.LeasesResponse
-	(*ResetRequest)(nil),       // 54: sluice.peer.v1.ResetRequest
-	(*ResetResponse)(nil),      // 55: sluice.peer.v1.ResetResponse
-	(*ForgetRequest)(nil),      // 56: sluice.peer.v1.ForgetRequest
-	(*ForgetResponse)(nil),     // 57: sluice.peer.v1.ForgetResponse
-	(*FindRequest)(nil),        // 58: sluice.peer.v1.FindRequest
-	(*FindResponse)(nil),       // 59: sluice.peer.v1.FindResponse
-	(*FoundKey)(nil),           // 60: sluice.peer.v1.FoundKey
-	(*LimitedRequest)(nil),     // 61: sluice.peer.v1.LimitedRequest
-	(*LimitedResponse)(nil),    // 62: sluice.peer.v1.LimitedResponse
-	(*LimitedKey)(nil),         // 63: sluice.peer.v1.LimitedKey
+	(*Offer)(nil),              // 25: sluice.peer.v1.Offer
+	(*LogSegment)(nil),         // 26: sluice.peer.v1.LogSegment
+	(*Changes)(nil),            // 27: sluice.peer.v1.Changes
+	(*MergeReply)(nil),         // 28: sluice.peer.v1.MergeReply
+	(*ReplicationBatch)(nil),   // 29: sluice.peer.v1.ReplicationBatch
+	(*Snapshot)(nil),           // 30: sluice.peer.v1.Snapshot
+	(*Delta)(nil),              // 31: sluice.peer.v1.Delta
+	(*Ack)(nil),                // 32: sluice.peer.v1.Ack
+	(*ForwardRequest)(nil),     // 33: sluice.peer.v1.ForwardRequest
+	(*Call)(nil),               // 34: sluice.peer.v1.Call
+	(*Meter)(nil),              // 35: sluice.peer.v1.Meter
+	(*ForwardResponse)(nil),    // 36: sluice.peer.v1.ForwardResponse
+	(*Answer)(nil),             // 37: sluice.peer.v1.Answer
+	(*MeterAnswer)(nil),        // 38: sluice.peer.v1.MeterAnswer
+	(*Decision)(nil),           // 39: sluice.peer.v1.Decision
+	(*WindowState)(nil),        // 40: sluice.peer.v1.WindowState
+	(*Grant)(nil),              // 41: sluice.peer.v1.Grant
+	(*StatusRequest)(nil),      // 42: sluice.peer.v1.StatusRequest
+	(*StatusResponse)(nil),     // 43: sluice.peer.v1.StatusResponse
+	(*XdsStatus)(nil),          // 44: sluice.peer.v1.XdsStatus
+	(*EnvoyRulesRequest)(nil),  // 45: sluice.peer.v1.EnvoyRulesRequest
+	(*EnvoyRulesResponse)(nil), // 46: sluice.peer.v1.EnvoyRulesResponse
+	(*FormerMember)(nil),       // 47: sluice.peer.v1.FormerMember
+	(*Key)(nil),                // 48: sluice.peer.v1.Key
+	(*InspectRequest)(nil),     // 49: sluice.peer.v1.InspectRequest
+	(*InspectResponse)(nil),    // 50: sluice.peer.v1.InspectResponse
+	(*Entry)(nil),              // 51: sluice.peer.v1.Entry
+	(*Lease)(nil),              // 52: sluice.peer.v1.Lease
+	(*LeasesRequest)(nil),      // 53: sluice.peer.v1.LeasesRequest
+	(*LeasesResponse)(nil),     // 54: sluice.peer.v1.LeasesResponse
+	(*ResetRequest)(nil),       // 55: sluice.peer.v1.ResetRequest
+	(*ResetResponse)(nil),      // 56: sluice.peer.v1.ResetResponse
+	(*ForgetRequest)(nil),      // 57: sluice.peer.v1.ForgetRequest
+	(*ForgetResponse)(nil),     // 58: sluice.peer.v1.ForgetResponse
+	(*FindRequest)(nil),        // 59: sluice.peer.v1.FindRequest
+	(*FindResponse)(nil),       // 60: sluice.peer.v1.FindResponse
+	(*FoundKey)(nil),           // 61: sluice.peer.v1.FoundKey
+	(*LimitedRequest)(nil),     // 62: sluice.peer.v1.LimitedRequest
+	(*LimitedResponse)(nil),    // 63: sluice.peer.v1.LimitedResponse
+	(*LimitedKey)(nil),         // 64: sluice.peer.v1.LimitedKey
 }
 var file_sluice_peer_v1_peer_proto_depIdxs = []int32{
 	3,  // 0: sluice.peer.v1.Greeting.hello:type_name -> sluice.peer.v1.Hello
@@ -5695,7 +5796,7 @@ var file_sluice_peer_v1_peer_proto_depIdxs = []int32{
 	10, // 4: sluice.peer.v1.FramesResponse.chunk:type_name -> sluice.peer.v1.Chunk
 	3,  // 5: sluice.peer.v1.CopiesRequest.hello:type_name -> sluice.peer.v1.Hello
 	3,  // 6: sluice.peer.v1.CopiesResponse.hello:type_name -> sluice.peer.v1.Hello
-	28, // 7: sluice.peer.v1.CopiesResponse.batches:type_name -> sluice.peer.v1.ReplicationBatch
+	29, // 7: sluice.peer.v1.CopiesResponse.batches:type_name -> sluice.peer.v1.ReplicationBatch
 	10, // 8: sluice.peer.v1.CopiesResponse.chunk:type_name -> sluice.peer.v1.Chunk
 	10, // 9: sluice.peer.v1.Envelope.chunk:type_name -> sluice.peer.v1.Chunk
 	11, // 10: sluice.peer.v1.Frame.processes:type_name -> sluice.peer.v1.Process
@@ -5709,7 +5810,7 @@ var file_sluice_peer_v1_peer_proto_depIdxs = []int32{
 	22, // 18: sluice.peer.v1.Frame.copy_removals:type_name -> sluice.peer.v1.CopyRemoval
 	23, // 19: sluice.peer.v1.Frame.removed_copies:type_name -> sluice.peer.v1.RemovedCopy
 	24, // 20: sluice.peer.v1.Frame.merge_requests:type_name -> sluice.peer.v1.MergeRequest
-	27, // 21: sluice.peer.v1.Frame.merge_replies:type_name -> sluice.peer.v1.MergeReply
+	28, // 21: sluice.peer.v1.Frame.merge_replies:type_name -> sluice.peer.v1.MergeReply
 	13, // 22: sluice.peer.v1.PledgeRequest.parent:type_name -> sluice.peer.v1.Position
 	12, // 23: sluice.peer.v1.PledgeReply.latest:type_name -> sluice.peer.v1.Generation
 	0,  // 24: sluice.peer.v1.VoteRequest.purpose:type_name -> sluice.peer.v1.Purpose
@@ -5719,73 +5820,75 @@ var file_sluice_peer_v1_peer_proto_depIdxs = []int32{
 	13, // 28: sluice.peer.v1.HandoffCommit.position:type_name -> sluice.peer.v1.Position
 	12, // 29: sluice.peer.v1.MergeRequest.generation:type_name -> sluice.peer.v1.Generation
 	13, // 30: sluice.peer.v1.MergeRequest.versions:type_name -> sluice.peer.v1.Position
-	25, // 31: sluice.peer.v1.MergeRequest.changes:type_name -> sluice.peer.v1.LogSegment
-	26, // 32: sluice.peer.v1.LogSegment.changes:type_name -> sluice.peer.v1.Changes
-	13, // 33: sluice.peer.v1.LogSegment.merged:type_name -> sluice.peer.v1.Position
-	12, // 34: sluice.peer.v1.MergeReply.generation:type_name -> sluice.peer.v1.Generation
-	11, // 35: sluice.peer.v1.ReplicationBatch.processes:type_name -> sluice.peer.v1.Process
-	29, // 36: sluice.peer.v1.ReplicationBatch.snapshots:type_name -> sluice.peer.v1.Snapshot
-	30, // 37: sluice.peer.v1.ReplicationBatch.deltas:type_name -> sluice.peer.v1.Delta
-	31, // 38: sluice.peer.v1.ReplicationBatch.acks:type_name -> sluice.peer.v1.Ack
-	13, // 39: sluice.peer.v1.Snapshot.position:type_name -> sluice.peer.v1.Position
-	13, // 40: sluice.peer.v1.Snapshot.versions:type_name -> sluice.peer.v1.Position
-	26, // 41: sluice.peer.v1.Delta.changes:type_name -> sluice.peer.v1.Changes
-	13, // 42: sluice.peer.v1.Delta.merged:type_name -> sluice.peer.v1.Position
-	13, // 43: sluice.peer.v1.Ack.position:type_name -> sluice.peer.v1.Position
-	3,  // 44: sluice.peer.v1.ForwardRequest.hello:type_name -> sluice.peer.v1.Hello
-	33, // 45: sluice.peer.v1.ForwardRequest.calls:type_name -> sluice.peer.v1.Call
-	1,  // 46: sluice.peer.v1.Call.kind:type_name -> sluice.peer.v1.Kind
-	34, // 47: sluice.peer.v1.Call.meters:type_name -> sluice.peer.v1.Meter
-	3,  // 48: sluice.peer.v1.ForwardResponse.hello:type_name -> sluice.peer.v1.Hello
-	36, // 49: sluice.peer.v1.ForwardResponse.answers:type_name -> sluice.peer.v1.Answer
-	2,  // 50: sluice.peer.v1.Answer.outcome:type_name -> sluice.peer.v1.Outcome
-	38, // 51: sluice.peer.v1.Answer.decision:type_name -> sluice.peer.v1.Decision
-	39, // 52: sluice.peer.v1.Answer.windows:type_name -> sluice.peer.v1.WindowState
-	40, // 53: sluice.peer.v1.Answer.grant:type_name -> sluice.peer.v1.Grant
-	37, // 54: sluice.peer.v1.Answer.meters:type_name -> sluice.peer.v1.MeterAnswer
-	38, // 55: sluice.peer.v1.MeterAnswer.decision:type_name -> sluice.peer.v1.Decision
-	39, // 56: sluice.peer.v1.MeterAnswer.windows:type_name -> sluice.peer.v1.WindowState
-	38, // 57: sluice.peer.v1.Grant.decision:type_name -> sluice.peer.v1.Decision
-	46, // 58: sluice.peer.v1.StatusResponse.former:type_name -> sluice.peer.v1.FormerMember
-	43, // 59: sluice.peer.v1.StatusResponse.xds:type_name -> sluice.peer.v1.XdsStatus
-	47, // 60: sluice.peer.v1.InspectRequest.key:type_name -> sluice.peer.v1.Key
-	50, // 61: sluice.peer.v1.InspectResponse.history:type_name -> sluice.peer.v1.Entry
-	51, // 62: sluice.peer.v1.InspectResponse.leases:type_name -> sluice.peer.v1.Lease
-	47, // 63: sluice.peer.v1.Lease.key:type_name -> sluice.peer.v1.Key
-	47, // 64: sluice.peer.v1.LeasesRequest.key:type_name -> sluice.peer.v1.Key
-	51, // 65: sluice.peer.v1.LeasesResponse.leases:type_name -> sluice.peer.v1.Lease
-	47, // 66: sluice.peer.v1.ResetRequest.key:type_name -> sluice.peer.v1.Key
-	47, // 67: sluice.peer.v1.FindRequest.keys:type_name -> sluice.peer.v1.Key
-	60, // 68: sluice.peer.v1.FindResponse.keys:type_name -> sluice.peer.v1.FoundKey
-	47, // 69: sluice.peer.v1.FoundKey.key:type_name -> sluice.peer.v1.Key
-	63, // 70: sluice.peer.v1.LimitedResponse.keys:type_name -> sluice.peer.v1.LimitedKey
-	5,  // 71: sluice.peer.v1.PeerService.Frames:input_type -> sluice.peer.v1.FramesRequest
-	7,  // 72: sluice.peer.v1.PeerService.Copies:input_type -> sluice.peer.v1.CopiesRequest
-	32, // 73: sluice.peer.v1.PeerService.Forward:input_type -> sluice.peer.v1.ForwardRequest
-	41, // 74: sluice.peer.v1.PeerService.Status:input_type -> sluice.peer.v1.StatusRequest
-	56, // 75: sluice.peer.v1.PeerService.Forget:input_type -> sluice.peer.v1.ForgetRequest
-	48, // 76: sluice.peer.v1.PeerService.Inspect:input_type -> sluice.peer.v1.InspectRequest
-	52, // 77: sluice.peer.v1.PeerService.Leases:input_type -> sluice.peer.v1.LeasesRequest
-	58, // 78: sluice.peer.v1.PeerService.Find:input_type -> sluice.peer.v1.FindRequest
-	54, // 79: sluice.peer.v1.PeerService.Reset:input_type -> sluice.peer.v1.ResetRequest
-	61, // 80: sluice.peer.v1.PeerService.Limited:input_type -> sluice.peer.v1.LimitedRequest
-	44, // 81: sluice.peer.v1.PeerService.EnvoyRules:input_type -> sluice.peer.v1.EnvoyRulesRequest
-	6,  // 82: sluice.peer.v1.PeerService.Frames:output_type -> sluice.peer.v1.FramesResponse
-	8,  // 83: sluice.peer.v1.PeerService.Copies:output_type -> sluice.peer.v1.CopiesResponse
-	35, // 84: sluice.peer.v1.PeerService.Forward:output_type -> sluice.peer.v1.ForwardResponse
-	42, // 85: sluice.peer.v1.PeerService.Status:output_type -> sluice.peer.v1.StatusResponse
-	57, // 86: sluice.peer.v1.PeerService.Forget:output_type -> sluice.peer.v1.ForgetResponse
-	49, // 87: sluice.peer.v1.PeerService.Inspect:output_type -> sluice.peer.v1.InspectResponse
-	53, // 88: sluice.peer.v1.PeerService.Leases:output_type -> sluice.peer.v1.LeasesResponse
-	59, // 89: sluice.peer.v1.PeerService.Find:output_type -> sluice.peer.v1.FindResponse
-	55, // 90: sluice.peer.v1.PeerService.Reset:output_type -> sluice.peer.v1.ResetResponse
-	62, // 91: sluice.peer.v1.PeerService.Limited:output_type -> sluice.peer.v1.LimitedResponse
-	45, // 92: sluice.peer.v1.PeerService.EnvoyRules:output_type -> sluice.peer.v1.EnvoyRulesResponse
-	82, // [82:93] is the sub-list for method output_type
-	71, // [71:82] is the sub-list for method input_type
-	71, // [71:71] is the sub-list for extension type_name
-	71, // [71:71] is the sub-list for extension extendee
-	0,  // [0:71] is the sub-list for field type_name
+	26, // 31: sluice.peer.v1.MergeRequest.changes:type_name -> sluice.peer.v1.LogSegment
+	25, // 32: sluice.peer.v1.MergeRequest.offer:type_name -> sluice.peer.v1.Offer
+	13, // 33: sluice.peer.v1.Offer.position:type_name -> sluice.peer.v1.Position
+	27, // 34: sluice.peer.v1.LogSegment.changes:type_name -> sluice.peer.v1.Changes
+	13, // 35: sluice.peer.v1.LogSegment.merged:type_name -> sluice.peer.v1.Position
+	12, // 36: sluice.peer.v1.MergeReply.generation:type_name -> sluice.peer.v1.Generation
+	11, // 37: sluice.peer.v1.ReplicationBatch.processes:type_name -> sluice.peer.v1.Process
+	30, // 38: sluice.peer.v1.ReplicationBatch.snapshots:type_name -> sluice.peer.v1.Snapshot
+	31, // 39: sluice.peer.v1.ReplicationBatch.deltas:type_name -> sluice.peer.v1.Delta
+	32, // 40: sluice.peer.v1.ReplicationBatch.acks:type_name -> sluice.peer.v1.Ack
+	13, // 41: sluice.peer.v1.Snapshot.position:type_name -> sluice.peer.v1.Position
+	13, // 42: sluice.peer.v1.Snapshot.versions:type_name -> sluice.peer.v1.Position
+	27, // 43: sluice.peer.v1.Delta.changes:type_name -> sluice.peer.v1.Changes
+	13, // 44: sluice.peer.v1.Delta.merged:type_name -> sluice.peer.v1.Position
+	13, // 45: sluice.peer.v1.Ack.position:type_name -> sluice.peer.v1.Position
+	3,  // 46: sluice.peer.v1.ForwardRequest.hello:type_name -> sluice.peer.v1.Hello
+	34, // 47: sluice.peer.v1.ForwardRequest.calls:type_name -> sluice.peer.v1.Call
+	1,  // 48: sluice.peer.v1.Call.kind:type_name -> sluice.peer.v1.Kind
+	35, // 49: sluice.peer.v1.Call.meters:type_name -> sluice.peer.v1.Meter
+	3,  // 50: sluice.peer.v1.ForwardResponse.hello:type_name -> sluice.peer.v1.Hello
+	37, // 51: sluice.peer.v1.ForwardResponse.answers:type_name -> sluice.peer.v1.Answer
+	2,  // 52: sluice.peer.v1.Answer.outcome:type_name -> sluice.peer.v1.Outcome
+	39, // 53: sluice.peer.v1.Answer.decision:type_name -> sluice.peer.v1.Decision
+	40, // 54: sluice.peer.v1.Answer.windows:type_name -> sluice.peer.v1.WindowState
+	41, // 55: sluice.peer.v1.Answer.grant:type_name -> sluice.peer.v1.Grant
+	38, // 56: sluice.peer.v1.Answer.meters:type_name -> sluice.peer.v1.MeterAnswer
+	39, // 57: sluice.peer.v1.MeterAnswer.decision:type_name -> sluice.peer.v1.Decision
+	40, // 58: sluice.peer.v1.MeterAnswer.windows:type_name -> sluice.peer.v1.WindowState
+	39, // 59: sluice.peer.v1.Grant.decision:type_name -> sluice.peer.v1.Decision
+	47, // 60: sluice.peer.v1.StatusResponse.former:type_name -> sluice.peer.v1.FormerMember
+	44, // 61: sluice.peer.v1.StatusResponse.xds:type_name -> sluice.peer.v1.XdsStatus
+	48, // 62: sluice.peer.v1.InspectRequest.key:type_name -> sluice.peer.v1.Key
+	51, // 63: sluice.peer.v1.InspectResponse.history:type_name -> sluice.peer.v1.Entry
+	52, // 64: sluice.peer.v1.InspectResponse.leases:type_name -> sluice.peer.v1.Lease
+	48, // 65: sluice.peer.v1.Lease.key:type_name -> sluice.peer.v1.Key
+	48, // 66: sluice.peer.v1.LeasesRequest.key:type_name -> sluice.peer.v1.Key
+	52, // 67: sluice.peer.v1.LeasesResponse.leases:type_name -> sluice.peer.v1.Lease
+	48, // 68: sluice.peer.v1.ResetRequest.key:type_name -> sluice.peer.v1.Key
+	48, // 69: sluice.peer.v1.FindRequest.keys:type_name -> sluice.peer.v1.Key
+	61, // 70: sluice.peer.v1.FindResponse.keys:type_name -> sluice.peer.v1.FoundKey
+	48, // 71: sluice.peer.v1.FoundKey.key:type_name -> sluice.peer.v1.Key
+	64, // 72: sluice.peer.v1.LimitedResponse.keys:type_name -> sluice.peer.v1.LimitedKey
+	5,  // 73: sluice.peer.v1.PeerService.Frames:input_type -> sluice.peer.v1.FramesRequest
+	7,  // 74: sluice.peer.v1.PeerService.Copies:input_type -> sluice.peer.v1.CopiesRequest
+	33, // 75: sluice.peer.v1.PeerService.Forward:input_type -> sluice.peer.v1.ForwardRequest
+	42, // 76: sluice.peer.v1.PeerService.Status:input_type -> sluice.peer.v1.StatusRequest
+	57, // 77: sluice.peer.v1.PeerService.Forget:input_type -> sluice.peer.v1.ForgetRequest
+	49, // 78: sluice.peer.v1.PeerService.Inspect:input_type -> sluice.peer.v1.InspectRequest
+	53, // 79: sluice.peer.v1.PeerService.Leases:input_type -> sluice.peer.v1.LeasesRequest
+	59, // 80: sluice.peer.v1.PeerService.Find:input_type -> sluice.peer.v1.FindRequest
+	55, // 81: sluice.peer.v1.PeerService.Reset:input_type -> sluice.peer.v1.ResetRequest
+	62, // 82: sluice.peer.v1.PeerService.Limited:input_type -> sluice.peer.v1.LimitedRequest
+	45, // 83: sluice.peer.v1.PeerService.EnvoyRules:input_type -> sluice.peer.v1.EnvoyRulesRequest
+	6,  // 84: sluice.peer.v1.PeerService.Frames:output_type -> sluice.peer.v1.FramesResponse
+	8,  // 85: sluice.peer.v1.PeerService.Copies:output_type -> sluice.peer.v1.CopiesResponse
+	36, // 86: sluice.peer.v1.PeerService.Forward:output_type -> sluice.peer.v1.ForwardResponse
+	43, // 87: sluice.peer.v1.PeerService.Status:output_type -> sluice.peer.v1.StatusResponse
+	58, // 88: sluice.peer.v1.PeerService.Forget:output_type -> sluice.peer.v1.ForgetResponse
+	50, // 89: sluice.peer.v1.PeerService.Inspect:output_type -> sluice.peer.v1.InspectResponse
+	54, // 90: sluice.peer.v1.PeerService.Leases:output_type -> sluice.peer.v1.LeasesResponse
+	60, // 91: sluice.peer.v1.PeerService.Find:output_type -> sluice.peer.v1.FindResponse
+	56, // 92: sluice.peer.v1.PeerService.Reset:output_type -> sluice.peer.v1.ResetResponse
+	63, // 93: sluice.peer.v1.PeerService.Limited:output_type -> sluice.peer.v1.LimitedResponse
+	46, // 94: sluice.peer.v1.PeerService.EnvoyRules:output_type -> sluice.peer.v1.EnvoyRulesResponse
+	84, // [84:95] is the sub-list for method output_type
+	73, // [73:84] is the sub-list for method input_type
+	73, // [73:73] is the sub-list for extension type_name
+	73, // [73:73] is the sub-list for extension extendee
+	0,  // [0:73] is the sub-list for field type_name
 }
 
 func init() { file_sluice_peer_v1_peer_proto_init() }
@@ -5794,14 +5897,14 @@ func file_sluice_peer_v1_peer_proto_init() {
 		return
 	}
 	file_sluice_peer_v1_peer_proto_msgTypes[21].OneofWrappers = []any{}
-	file_sluice_peer_v1_peer_proto_msgTypes[30].OneofWrappers = []any{}
+	file_sluice_peer_v1_peer_proto_msgTypes[31].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_sluice_peer_v1_peer_proto_rawDesc), len(file_sluice_peer_v1_peer_proto_rawDesc)),
 			NumEnums:      3,
-			NumMessages:   61,
+			NumMessages:   62,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

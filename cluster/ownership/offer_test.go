@@ -1,0 +1,124 @@
+package ownership_test
+
+import (
+	"testing"
+	"time"
+
+	"github.com/overten/sluice/cluster/ownership"
+	"github.com/overten/sluice/limiter"
+)
+
+// lateCluster returns a cluster of one partition that no node runs yet. b and c have the same 6 units on their disks, of
+// generation 9. The disks of all other nodes have nothing.
+func lateCluster(t *testing.T, others ...string) (*cluster, *limiter.Tier) {
+	t.Helper()
+	c, tier := newCluster(t, 1, 1), tierOf(t, 20)
+	table, members := newTable(t, 1, tier, 6, c.now), append([]string{"b", "c"}, others...)
+	c.files = map[string]*memoryFiles{"b": filesOf(table, 1, 9, members...), "c": filesOf(table, 1, 9, members...)}
+	for _, name := range others {
+		c.files[name] = filesOf(table, 0, 0, members...)
+	}
+	c.run(time.Second)
+	return c, tier
+}
+
+func (c *cluster) wantRemaining(tier *limiter.Tier, want uint32) {
+	c.t.Helper()
+	if left := c.remaining(0, tier); left != want {
+		c.t.Errorf("%d of 20 units are left, want %d", left, want)
+	}
+}
+
+func TestLateDisksAreMergedOnce(t *testing.T) {
+	c, tier := lateCluster(t, "a")
+	c.start("a")
+	c.run(5 * time.Second)
+	c.admit("a", 0, tier, 3)
+	if n := c.up["a"].IncompletePartitions(); n != 1 {
+		t.Errorf("%d partitions are incomplete before the others start, want 1", n)
+	}
+	for _, name := range []string{"b", "c"} {
+		c.start(name)
+		c.run(5 * time.Second)
+		c.wantRemaining(tier, 20-6-3)
+	}
+	if gen := c.up[c.holder(0, 0)].Route(0).Gen; gen.Number <= 9 {
+		t.Errorf("the generation is %v, so a disk with generation 9 would win the next start", gen)
+	}
+	for name, m := range c.up {
+		if m.IncompletePartitions() > 0 || m.BypassedPartitions() > 0 {
+			t.Errorf("%s reports a loss", name)
+		}
+	}
+}
+
+// Until the holder has the state, nothing may replace it on the late node's disk.
+func TestALateNodeKeepsItsFilesUntilTheyAreMerged(t *testing.T) {
+	c, tier := lateCluster(t, "a")
+	c.start("a")
+	c.run(5 * time.Second)
+	c.tables["a"].refuses = func(limiter.PartitionID) bool { return true }
+	c.start("b")
+	c.run(2 * time.Minute)
+	if f := c.files["b"]; f.forgotten[0] || len(f.positions) > 0 || !c.up["b"].HasUnmergedWrites() {
+		t.Fatalf("b has given up its files: forgotten %v, positions %v", f.forgotten, f.positions)
+	}
+	c.tables["a"].refuses = nil
+	c.run(10 * time.Second)
+	c.wantRemaining(tier, 20-6)
+}
+
+func TestAStateIsOfferedAgainIfItsMergeWasLostWithTheHolder(t *testing.T) {
+	c, tier := lateCluster(t, "a", "d")
+	c.start("a", "d")
+	c.run(2 * time.Minute)
+	holder := c.holder(0, 0)
+	c.noReplication = true
+	c.start("b")
+	c.run(150 * time.Millisecond)
+	if c.tables[holder].merges == 0 {
+		t.Fatal("the holder has not merged yet")
+	}
+	c.kill(holder)
+	c.noReplication = false
+	c.run(10 * time.Second)
+	c.wantRemaining(tier, 20-6)
+}
+
+// Both nodes begin by themselves, and the one that began empty has the longer history.
+func TestAHolderThatYieldsOffersWhatItHadFromItsDisk(t *testing.T) {
+	c, tier := lateCluster(t, "a")
+	c.start("a")
+	c.run(5 * time.Second)
+	c.side["b"] = 1
+	c.start("b")
+	c.run(5 * time.Second)
+	c.admit("a", 0, tier, 1)
+	c.admit("b", 0, tier, 2)
+	c.move("b", 0)
+	c.run(10 * time.Second)
+	c.wantRemaining(tier, 20-6-1-2)
+}
+
+// b has counted by itself while a did too, and only returns with its disk.
+func TestCountsThatCannotBeMergedAreReported(t *testing.T) {
+	c, tier := lateCluster(t, "a", "d")
+	c.start("a")
+	c.run(11 * time.Minute) // longer than the window, so that answers are exact
+	c.side["d"] = 1
+	c.start("d")
+	c.run(5 * time.Second)
+	c.admit("d", 0, tier, 4)
+	if d := c.tables["a"].Check(keyIn(0), tier, 1, c.now); d.Exactness != limiter.Exact {
+		t.Fatalf("before: %+v", d)
+	}
+	c.files["e"] = filesOf(c.tables["d"].Table, 1, 0, "e")
+	c.files["e"].stored.Position = ownership.Position{Gen: ownership.Generation{Number: 1, Name: "d", Boot: 1}, Seq: 6}
+	c.kill("d")
+	c.start("e")
+	c.run(5 * time.Second)
+	d := c.tables[c.holder(0, 0)].Check(keyIn(0), tier, 0, c.now)
+	if dropped := c.up["e"].BypassedPartitions(); dropped != 1 || d.Exactness != limiter.Degraded || d.Remaining != 19 {
+		t.Errorf("%d partitions are reported as dropped, and the answer is %+v", dropped, d)
+	}
+}
