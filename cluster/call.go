@@ -19,8 +19,8 @@ func decideCall(t *limiter.Table, c *peer.Call, tier *limiter.Tier, now limiter.
 	case c.Kind == peer.Release && c.TTL > 0:
 		a.Settled, err = t.GiveBack(c.Ref.Key, limiter.Cost(c.Cost), c.TTL, c.Ref.Run, c.Ref.Nonce, now)
 	case c.Kind == peer.Release:
-		a.Meters = c.Meters
-		a.Released, a.Settled, err = t.SettleMeters(c.Ref, costOf(c), c.Meters, now)
+		a.Meters = slices.Clone(c.Meters)
+		a.Released, a.Settled, err = t.SettleMeters(c.Ref, costOf(c), a.Meters, now)
 	case tier == nil:
 		err = ErrUnknownTier
 	case c.Kind == peer.Acquire:

@@ -71,7 +71,7 @@ func (s *state) capture(scope Scope, base Instant) *Capture {
 			tombstones: set.tombstones.byExpiry.appendLive(nil, beforeAll),
 			resetAt:    set.resetAt,
 		}
-		c.size += set.ended.bytes + set.live.bytes + set.reservations.bytes + set.tombstones.bytes
+		c.size += int(set.ended.byExpiry.bytes + set.live.byExpiry.bytes + set.reservations.byExpiry.bytes + set.tombstones.byExpiry.bytes)
 	}
 	return c
 }

@@ -42,8 +42,9 @@ type Config struct {
 	//
 	// Deprecated: states are captured and merged in one step.
 	StepKeys int
-	// Tier returns the tier with this Ref, nil if there is none. By it a lease finds the meters of its tier: without it, a renewal does not
-	// renew what the lease has reserved of them, and a settlement counts only those that it has reserved. It is called as Wake is.
+	// Tier returns the tier with this Ref, or nil if there is none. A lease uses it to settle meters that
+	// its acquisition didn't name, and for all its meters if it was adopted or granted by an older node.
+	// It may be nil, and is called as Wake is.
 	Tier func(ref string) *Tier
 }
 

@@ -96,6 +96,7 @@
 //	table, partition, run      the calls that decide, and the lock
 //	together, acquireall       those for several keys: all are counted, or none
 //	meter, meterlease          further counts of a key, and what leases take of them
+//	meterlist, reserved        which meters a lease has named, and how much of a meter may come back
 //	pending                    what calls over several tables may give back
 //	decision, reason           the arithmetic of windows, and why a request is denied
 //	fast, prefetch             the same for most requests, and memory that is fetched ahead

@@ -19,7 +19,8 @@ import (
 type expiryList struct {
 	blocks [][]expiring
 	one    [1][]expiring // the first memory of blocks, which suffices for most keys
-	n      int           // the number of leases
+	n      int32         // the number of leases
+	bytes  uint32        // the sum of their sizes, see Lease.size
 	offset Instant       // what to add to a key: so extending all leases changes no block
 }
 
@@ -61,6 +62,7 @@ func (q *expiryList) search(key Instant, run RunHash) (block, at int) {
 func (q *expiryList) add(l *lease, expiry Instant) {
 	l.key = expiry - q.offset
 	q.n++
+	q.bytes += uint32(l.granted.size())
 	block, at := q.search(l.key, l.granted.Run)
 	if block == len(q.blocks) { // behind all others
 		if q.blocks == nil {
@@ -93,6 +95,7 @@ func (q *expiryList) split(block int) {
 // remove removes l, which must be in the list. It joins short blocks itself. leases.byRun is left to the caller.
 func (q *expiryList) remove(l *lease) {
 	q.n--
+	q.bytes -= uint32(l.granted.size())
 	block, at := q.search(l.key, l.granted.Run)
 	q.blocks[block] = slices.Delete(q.blocks[block], at, at+1)
 	if len(q.blocks[block]) == 0 {
@@ -117,6 +120,7 @@ func (q *expiryList) join(block int) {
 func (q *expiryList) replace(old, l *lease) {
 	block, at := q.search(old.key, old.granted.Run)
 	l.key = old.key
+	q.bytes += uint32(l.granted.size() - old.granted.size())
 	q.blocks[block][at].lease = l
 }
 
@@ -165,7 +169,7 @@ func (q *expiryList) next(now Instant) *lease {
 // countLive returns how many leases expire after now.
 func (q *expiryList) countLive(now Instant) int {
 	_, _, expired := q.firstLive(now)
-	return q.n - expired
+	return int(q.n) - expired
 }
 
 // live returns the leases that expire after now, the first to expire first. Until the iteration ends, the partition
@@ -202,7 +206,7 @@ func (s sharedLease) lease() Lease {
 // sharedLease.lease does that, and needs no lock.
 func (q *expiryList) appendLive(dst []sharedLease, now Instant) []sharedLease {
 	block, at, expired := q.firstLive(now)
-	dst = slices.Grow(dst, q.n-expired)
+	dst = slices.Grow(dst, int(q.n)-expired)
 	for ; block < len(q.blocks); block, at = block+1, 0 {
 		for _, e := range q.blocks[block][at:] {
 			dst = append(dst, sharedLease{expiryOf(e.key, q.offset), e.lease})

@@ -134,7 +134,7 @@ func TestExpiredLeasesAreForgottenInBatches(t *testing.T) {
 	}
 	b.now = b.now.Add(MinTTL)
 	part := &b.table.partitions[b.hasher.Key("k").Partition]
-	kept := func() int { return part.sets.sets[0].live.byExpiry.n }
+	kept := func() int { return int(part.sets.sets[0].live.byExpiry.n) }
 	if b.granted("k", "next", MinTTL); kept() != runs-expireBatch+1 {
 		t.Errorf("%d leases of %d are left after one decision", kept(), runs)
 	}

@@ -98,7 +98,7 @@ func (t *Table) Leases(p PartitionID, of *Identity, limit int, now Instant) (hel
 		if set == nil {
 			return
 		}
-		held = slices.Grow(held, min(set.live.byExpiry.n+set.reservations.byExpiry.n, limit-len(held)))
+		held = slices.Grow(held, min(int(set.live.byExpiry.n+set.reservations.byExpiry.n), limit-len(held)))
 		for _, of := range [...]*leases{&set.live, &set.reservations} {
 			for l := range of.byExpiry.live(now) {
 				if !l.granted.isListed() {

@@ -15,7 +15,7 @@ type Lease struct {
 	Run       RunHash
 	RunID     string
 	TaskID    string
-	RequestID string // of the call that acquired it
+	RequestID string // of the call that acquired it. Inside a table, the list of its meters follows: see meterlist.go
 	Tier      string // the tier's name
 	Nonce     uint64 // tells this lease from an earlier one of the same run
 	Acquired  Instant
@@ -53,9 +53,13 @@ func (l *Lease) isNamedBy(nonce uint64) bool {
 // or for what another lease has taken of a meter.
 func (l *Lease) isListed() bool { return l.RunID != "" || !l.Pending && l.Tier != "" }
 
+// isOfMeter reports whether l is the reservation that another lease has in a meter.
+func (l *Lease) isOfMeter() bool { return l.NoSlot && l.Tier == "" }
+
 // listed returns the lease as operators see it.
 func (l Lease) listed() Lease {
 	l.Tier = l.tierName()
+	l.RequestID, _ = l.splitRequestID()
 	return l
 }
 
@@ -205,7 +209,7 @@ func (s *leaseSet) inUse(now Instant) uint32 { return s.live.countLive(now) }
 type leases struct {
 	byRun    map[RunHash]*lease
 	byExpiry expiryList // the same leases
-	bytes    int        // the sum of their sizes, see Lease.size
+	byAge    *unitTree  // the sum of Lease.meterUnits, by the time of the acquisition
 	// returnable is the sum of what Lease.returnable says of each.
 	returnable uint64
 }
@@ -240,7 +244,7 @@ func (s *leases) add(granted Lease) *lease {
 	}
 	l := &lease{granted: granted}
 	s.byRun[granted.Run] = l
-	s.bytes += granted.size()
+	s.byAge = s.byAge.add(granted.Acquired, int64(granted.meterUnits()))
 	s.returnable += uint64(granted.returnable())
 	s.byExpiry.add(l, granted.Expiry)
 	return l
@@ -249,17 +253,16 @@ func (s *leases) add(granted Lease) *lease {
 // remove removes l, which must be here. It leaves no tombstone.
 func (s *leases) remove(l *lease) {
 	delete(s.byRun, l.granted.Run)
-	s.bytes -= l.granted.size()
+	s.byAge = s.byAge.add(l.granted.Acquired, -int64(l.granted.meterUnits()))
 	s.returnable -= uint64(l.granted.returnable())
 	s.byExpiry.remove(l)
 }
 
 // replaceGranted replaces l, which must be here, by a lease of the same run, perhaps with other names, and returns that. The
-// expiry stays, whatever granted.Expiry says, and Taken must be the same. l is not here afterwards. The caller records the change
+// expiry stays, whatever granted.Expiry says, and Acquired and Taken must be the same. l is not here afterwards. The caller records the change
 // for the copies.
 func (s *leases) replaceGranted(l *lease, granted Lease) *lease {
 	next := &lease{granted: granted}
-	s.bytes += granted.size() - l.granted.size()
 	s.byRun[granted.Run] = next
 	s.byExpiry.replace(l, next)
 	return next

@@ -264,7 +264,7 @@ func TestTombstonesAreBounded(t *testing.T) {
 		b.now++
 	}
 	set := b.table.partitions[ref.Key.Partition].sets.sets[0]
-	if n := set.tombstones.byExpiry.n; n != maxTombstones || len(set.tombstones.byRun) != n {
+	if n := int(set.tombstones.byExpiry.n); n != maxTombstones || len(set.tombstones.byRun) != n {
 		t.Errorf("%d tombstones, want %d", n, maxTombstones)
 	}
 	if _, ok := set.tombstones.byRun[ref.Run]; !ok {

@@ -38,7 +38,8 @@ type Merged struct {
 // this call has changed nothing, and no call has added units. The caller calls Merge again until the result is Done, never after
 // that, and then releases other. Only nodes call it.
 //
-// A batch has whole keys, all leases before any history, and ends once its work has reached budget, which must be above 0. 20,000
+// A batch has whole keys: first the reservations of meters, then the other leases, then the histories. So a lease that is
+// renewed or settled between two batches finds its reservations. A batch ends once its work has reached budget, which must be above 0. 20,000
 // take about a millisecond. Merge locks p for that time.
 //
 // Units are added at their instants; units that both holders know are counted twice, except after MarkStored. Leases are merged by their run. Of two live
@@ -119,6 +120,29 @@ func (s *state) appendLeases(dst []keyLeases) []keyLeases {
 		}
 	}
 	return dst
+}
+
+// metersFirst returns all with the keys that are meters with reservations at the front. The entries
+// of one key keep their order.
+func metersFirst(all []keyLeases) []keyLeases {
+	isMeter := map[Identity]bool{}
+	for _, k := range all {
+		if l := k.set.reservations.byExpiry.first(); l != nil && l.granted.isOfMeter() {
+			isMeter[k.id] = true
+		}
+	}
+	if len(isMeter) == 0 {
+		return all
+	}
+	var meters, others []keyLeases
+	for _, k := range all {
+		if isMeter[k.id] {
+			meters = append(meters, k)
+		} else {
+			others = append(others, k)
+		}
+	}
+	return append(meters, others...)
 }
 
 // scattered yields the records from place from on, with their places, in an order of which each part is spread evenly over all
@@ -244,7 +268,7 @@ func (s *leaseSet) acceptsTombstone(dead *Lease, present Epoch) bool {
 // s may have seen l end although the other holder renewed l later, as after a pause. If l was released, or the run has
 // had another lease since, the result is false. If l only expired in s, that renewal counts.
 //
-// If s has the same lease, with the same nonce, the result is true if l expires later, or has the names that an
+// If s has the same lease, with the same nonce, the result is true if l expires later, or has the names or the list of meters that an
 // adopted lease in s lacks. acceptsLease then completes l, whatever the result: l gets the later of the two
 // expiries, and the names from s unless the lease in s is adopted.
 func (s *leaseSet) acceptsLease(l *Lease) bool {
@@ -267,7 +291,11 @@ func (s *leaseSet) acceptsLease(l *Lease) bool {
 	}
 	later := max(own.Expiry, l.Expiry)
 	named := own.Adopted && !l.Adopted
-	accepts := named || own.Expiry < l.Expiry
+	listed := l.listsMeters() && !own.listsMeters() // own was adopted, and then acquired again
+	accepts := named || listed || own.Expiry < l.Expiry
+	if listed {
+		own.RequestID = l.RequestID
+	}
 	if !own.Adopted {
 		*l = own
 	}

@@ -34,7 +34,7 @@ type Meter struct {
 	// Decision is what this meter says by itself, also of a shadow tier. Its cost was counted only if the call as a whole was allowed. A meter
 	// that the tier lacks allows all, counts nothing, and has a Limit of 0.
 	Decision
-	Reserved uint32        // with ReasonRateLimited: the units that leases hold of it, and may give back
+	Reserved uint32        // with ReasonRateLimited: the units that leases may give back to the window with the longest wait
 	Windows  []WindowState // if the call asked for them, or a window or meter denied it
 }
 
@@ -178,7 +178,9 @@ func (s *meterTally) noteReserved() {
 		return
 	}
 	set.expire(s.ev.now, s.partition.lostLeases())
-	s.Reserved = uint32(min(set.returnable(), MaxLimit))
+	i := s.ev.slowestWindow(s.Cost)
+	units := set.reservedSince(s.ev.now-millis(s.ev.tier.windows[i].per), s.ev.now)
+	s.Reserved = uint32(min(units, uint64(s.ev.usage[i].used), MaxLimit))
 	set.shortenWait(&s.ev, s.Cost, &s.Decision)
 }
 

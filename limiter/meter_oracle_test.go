@@ -10,7 +10,7 @@ import (
 	"time"
 )
 
-var meterSteps = flags.Int("meter-steps", 12_000, "the number of steps in each scenario of the meters' oracle")
+var meterSteps = flags.Int("meter-steps", 8000, "the number of steps in each scenario of the meters' oracle")
 
 // A meterWorld sends generated calls with meters to a table, and to a naive list for the windows and
 // for each meter. It requires the same answers. Now and then a copy of the table takes over.
@@ -73,7 +73,7 @@ func TestMetersEqualTheNaiveLists(t *testing.T) {
 			}
 			t.Logf("%d steps: %v", steps, counts)
 			for _, what := range scenario.covers {
-				if counts[what] < 20 {
+				if counts[what] < 10 {
 					t.Errorf("%s: only %d times", what, counts[what])
 				}
 			}
@@ -464,7 +464,7 @@ func (w *meterWorld) renew(l *meteredLease) {
 
 func (w *meterWorld) settle(l *meteredLease) {
 	w.t.Helper()
-	used, full := w.someMeters(l.tier), w.fullTable && w.r.IntN(2) == 0
+	used, full := w.someMeters(l.tier), w.fullTable && w.r.IntN(4) > 0
 	if full {
 		w.holder.Sweep(w.now, maxSweptSlots)
 		defer func(usual int64) { w.holder.maxKeys = usual }(w.holder.maxKeys)

@@ -1,9 +1,16 @@
 package limiter
 
-import "strings"
+import (
+	"iter"
+	"strings"
+)
 
-// This file keeps what a lease has taken of meters: for each a reservation in the meter's record, with the run and the nonce of the lease.
-// They are renewed and ended with the lease, which finds them by the meters of its tier: see Config.Tier.
+// What a lease takes of a meter is a reservation in the meter's record, with the run and the nonce of
+// the lease. Reservations are renewed and ended with their lease, which finds them by its list of
+// meters (see meterlist.go). A lease without a list falls back to the meters that its tier has now.
+//
+// A listed reservation can be missing: an older node renews by the policy alone, and so may let it
+// expire. Its units are still counted then, and can't be given back.
 
 // reserve adds a reservation of the meter's cost to the meter's record, with the run, nonce and TTL of a, and records it for the
 // copies. It counts no units: the caller does that next, with conclude. The partition must be locked and have room for another
@@ -40,16 +47,31 @@ func (l *Lease) tierName() string {
 	return name
 }
 
-// metersOf returns the meters of a lease's tier; nil if it has none, or is not known any more. It is also nil without
-// Config.Tier. The caller must not change the slice.
-func (t *Table) metersOf(l *Lease) []*Tier {
+// tierOf returns the tier of a lease in the current policy, or nil if there is none.
+func (t *Table) tierOf(l *Lease) *Tier {
 	if t.tier == nil {
 		return nil
 	}
-	if tier := t.tier(l.Tier); tier != nil {
-		return tier.meters
+	return t.tier(l.Tier)
+}
+
+// reservedMeters yields the meters in which l, a lease of k, may have a reservation.
+func (t *Table) reservedMeters(k Key, l *Lease) iter.Seq[Key] {
+	return func(yield func(Key) bool) {
+		if l.listsMeters() {
+			for m := range l.meters() {
+				if m.Units > 0 && !yield(k.Meter(m.name)) {
+					return
+				}
+			}
+		} else if tier := t.tierOf(l); tier != nil {
+			for _, m := range tier.meters {
+				if !yield(k.shifted(m.shift)) {
+					return
+				}
+			}
+		}
 	}
-	return nil
 }
 
 // findReservation returns the reservation that the lease l has in the record of a meter, and the list that it is in; both are nil if there
@@ -59,41 +81,114 @@ func (p *partition) findReservation(meter Key, l *Lease, now Instant) (*leases, 
 	return of, reservation
 }
 
-// renewMeters lets the reservations of l, a lease of k, expire no earlier than at expiry. These are what l has reserved of the
-// meters of its tier; it makes none that are missing. It records the change for the copies. The caller extends l itself. p is the
-// partition of k, and must be locked.
+// renewMeters extends the reservations of l, a lease of k, to at least expiry.
 func (t *Table) renewMeters(p *partition, k Key, l *Lease, expiry, now Instant) {
-	for _, m := range t.metersOf(l) {
-		meter := k.shifted(m.shift)
-		if of, reservation := p.findReservation(meter, l, now); reservation != nil {
-			p.extend(meter.ID, of, reservation, expiry, now)
+	for meter := range t.reservedMeters(k, l) {
+		if list, reservation := p.findReservation(meter, l, now); reservation != nil {
+			p.extend(meter.ID, list, reservation, expiry, now)
 		}
 	}
 }
 
-// settleMeters ends what l, a lease of k that has just ended, has reserved of meters, and records that for the copies. Of each
-// meter in used the Cost counts in place of what was reserved; if nothing was, only for a meter of the lease's tier. Of other
-// meters the reserved units stay counted. p is the partition of k, and must be locked. Pointers to its records are void
-// afterwards.
-func (t *Table) settleMeters(p *partition, k Key, l *Lease, used Meters, now Instant) {
-	ofTier := t.metersOf(l)
+// settleMeters ends the reservations of l, a lease of k that has just ended. For each meter in used,
+// its Cost counts in place of what was reserved; other reserved units stay counted. It reports
+// whether all of used counted, and marks the meters that didn't as Degraded. It invalidates record
+// pointers.
+func (t *Table) settleMeters(p *partition, k Key, l *Lease, used Meters, now Instant) (counted bool) {
+	counted = true
 	for i := range used {
-		m, meter := &used[i], k.Meter(used[i].Name)
-		if of, reservation := p.findReservation(meter, l, now); reservation != nil {
-			p.settle(meter.ID, of.current(reservation), &m.Cost, now)
-			continue
-		}
-		for _, tier := range ofTier {
-			if tier.meter == m.Name && m.Cost > 0 {
-				p.raiseLargest(tier.maxLimit, now)
-				p.countMore(t.recordOf(p, meter.ID), uint32(min(m.Cost, MaxCost)), tier.quantum, tier.longest, now)
-			}
+		if !t.settleMeter(p, k, l, &used[i], used, now) {
+			used[i].Exactness, counted = Degraded, false
 		}
 	}
-	for _, m := range ofTier {
-		meter := k.shifted(m.shift)
-		if of, reservation := p.findReservation(meter, l, now); reservation != nil {
-			p.settle(meter.ID, of.current(reservation), nil, now)
+	for meter := range t.reservedMeters(k, l) {
+		if list, reservation := p.findReservation(meter, l, now); reservation != nil {
+			p.settle(meter.ID, list.current(reservation), nil, now)
 		}
 	}
+	if !counted {
+		// It expires just after the lease's own tombstone, so that maxTombstones doesn't drop it first.
+		p.settle(k.ID, Lease{Run: l.Run.marked(uncountedKind), Nonce: l.Nonce, Expiry: l.Expiry + 1}, nil, now)
+	}
+	return counted
+}
+
+// settleMeter counts m, which is one of used, and reports whether its Cost counts now. A meter that
+// the lease's tier doesn't limit has nothing to count, and is reported as counted.
+func (t *Table) settleMeter(p *partition, k Key, l *Lease, m *Meter, used Meters, now Instant) bool {
+	meter := k.Meter(m.Name)
+	if list, reservation := p.findReservation(meter, l, now); reservation != nil {
+		p.settle(meter.ID, list.current(reservation), &m.Cost, now)
+		return true
+	}
+	if dead := p.tombstoneIn(meter, l.Run, l.Nonce); dead != nil { // a merge has brought half of a release
+		return dead.granted.settled
+	}
+	listed, cost := l.meter(m.Name), uint32(min(m.Cost, MaxCost))
+	if cost <= listed.Units {
+		return cost == listed.Units
+	}
+	tier := t.tierOf(l)
+	var limits *Tier
+	switch {
+	case tier != nil && tier.Meter(m.Name) != nil:
+		limits = tier.Meter(m.Name)
+	case listed.name != "":
+		limits = &Tier{longest: int64(listed.Period), quantum: int64(listed.Tick), minLimit: MaxLimit}
+	default:
+		return tier != nil && l.hasAllMetersIn(tier)
+	}
+	r := t.recordToSettle(p, k, meter.ID, limits, used, now)
+	if r == nil {
+		return false
+	}
+	p.raiseLargest(limits.maxLimit, now)
+	p.countMore(r, cost-listed.Units, limits.quantum, limits.longest, now)
+	return true
+}
+
+// hasAllMetersIn reports whether tier, the result of tierOf, has every meter that limits the key of l.
+// It may lack the key's own meters if l was adopted, as a renewal names only the shared tier, or if
+// the key's own limits have changed, as the policy then falls back to the shared tier.
+func (l *Lease) hasAllMetersIn(tier *Tier) bool {
+	return !l.Adopted && (l.Tier == l.tierName() || l.Tier == tier.ref)
+}
+
+// recordToSettle returns the record of a meter of k. It makes a missing one under the same rules as a
+// check, without displacing a meter in used, and returns nil if there is no room.
+func (t *Table) recordToSettle(p *partition, k Key, id Identity, limits *Tier, used Meters, now Instant) *record {
+	if r := p.find(id); r != nil {
+		return r
+	}
+	ev := evaluation{tier: limits, now: now}
+	if t.whenFull == Displace {
+		for i := range used {
+			ev.kept = append(ev.kept, k.Meter(used[i].Name).ID)
+		}
+	}
+	t.insertKey(p, &ev, id)
+	return ev.h.record
+}
+
+// tombstoneIn returns the tombstone with this run and nonce in the record of k, or nil.
+func (p *partition) tombstoneIn(k Key, run RunHash, nonce uint64) *lease {
+	if set := p.sets.get(p.find(k.ID)); set != nil {
+		return set.tombstones.find(run, nonce)
+	}
+	return nil
+}
+
+// settledMetersBefore reports whether the release that settled the lease ref also counted the meters
+// in used, and marks them as Degraded if not. The tombstones don't say which meter failed to count,
+// so one failure marks them all.
+func (p *partition) settledMetersBefore(ref LeaseRef, used Meters) (counted bool) {
+	failed := p.tombstoneIn(ref.Key, ref.run().marked(uncountedKind), ref.Nonce) != nil
+	counted = true
+	for i := range used {
+		dead := p.tombstoneIn(ref.Key.Meter(used[i].Name), ref.run(), ref.Nonce)
+		if failed || dead != nil && !dead.granted.settled {
+			used[i].Exactness, counted = Degraded, false
+		}
+	}
+	return counted
 }

@@ -153,8 +153,9 @@ func (t *Table) grant(p *partition, a *Acquisition, ev *evaluation, g *Grant) {
 		g.Decision.Exactness = ev.exactness
 	}
 	l := Lease{
-		Run: a.run(), RunID: a.RunID, TaskID: a.TaskID, RequestID: a.RequestID, Tier: a.Tier.leaseTier(),
-		Nonce: p.epoch.stamp(a.Nonce), Acquired: ev.now, Expiry: ev.now.Add(a.TTL), NoSlot: a.NoSlot, Pending: a.Pending,
+		Run: a.run(), RunID: a.RunID, TaskID: a.TaskID, Tier: a.Tier.leaseTier(),
+		RequestID: joinRequestID(a.RequestID, a.meterList(g.Reason == ReasonNone)),
+		Nonce:     p.epoch.stamp(a.Nonce), Acquired: ev.now, Expiry: ev.now.Add(a.TTL), NoSlot: a.NoSlot, Pending: a.Pending,
 	}
 	units := Cost(0)
 	if a.Cost != nil && g.Reason == ReasonNone {
@@ -234,7 +235,8 @@ func (p *partition) rejoin(a *Acquisition, now Instant) {
 		return
 	}
 	if held.Adopted {
-		held.RunID, held.TaskID, held.RequestID, held.Adopted = a.RunID, a.TaskID, a.RequestID, false
+		held.RunID, held.TaskID, held.RequestID, held.Adopted = a.RunID, a.TaskID, joinRequestID(a.RequestID, ""), false
+		held.Tier = a.Tier.leaseTier() // which, unlike a renewal's tier, has the key's own meters
 	}
 	held.Pending = false
 	of.replaceGranted(l, held)
@@ -299,7 +301,7 @@ func (t *Table) adopt(p *partition, set *leaseSet, ref LeaseRef, ttl time.Durati
 	r := t.recordOf(p, ref.Key.ID)
 	p.raiseLargest(tier.maxLimit, now)
 	set = p.sets.getOrCreate(r)
-	l := Lease{Run: ref.run(), Tier: tier.Name(), Nonce: ref.Nonce, Acquired: now, Expiry: now.Add(ttl), Adopted: true, NoSlot: ref.NoSlot}
+	l := Lease{Run: ref.run(), Tier: tier.leaseTier(), Nonce: ref.Nonce, Acquired: now, Expiry: now.Add(ttl), Adopted: true, NoSlot: ref.NoSlot}
 	l.Taken = set.taken(tier, 0, r.retention) // what it took was lost with it
 	p.addLease(ref.Key.ID, set, l, now)
 	return ttl, nil
@@ -326,7 +328,8 @@ func (t *Table) Release(ref LeaseRef, now Instant) (bool, error) {
 }
 
 // releaseUnknown handles the release of a lease that is not live in p. It does nothing unless the lease may have been lost in a
-// crash and p.sets has room. Then it keeps a tombstone for MaxTTL and records that for the copies, so that neither a late renewal
+// crash and there is room, in p.sets and for a missing record.
+// Then it keeps a tombstone for MaxTTL and records that for the copies, so that neither a late renewal
 // nor another holder's state brings the lease back. If set.ended says that the lease has expired, its end becomes final instead:
 // that has the same effect, but the copies do not learn of it. set is what findLease has returned, which must be called before;
 // it may be nil. p must be locked. Pointers to its records may be void afterwards.
@@ -346,6 +349,9 @@ func (t *Table) releaseUnknown(p *partition, set *leaseSet, ref LeaseRef, now In
 		if _, next := set.liveOf(dead.Run); next != nil {
 			dead.Run = dead.Run.former(dead.Nonce)
 		}
+	}
+	if p.find(ref.Key.ID) == nil && t.keys.Load() >= t.maxKeys {
+		return
 	}
 	p.sets.getOrCreate(t.recordOf(p, ref.Key.ID)).addTombstone(dead)
 	if p.recorder != nil {

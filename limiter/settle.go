@@ -36,11 +36,18 @@ func (t *Table) Settle(ref LeaseRef, cost *Cost, now Instant) (released, settled
 	return t.SettleMeters(ref, cost, nil, now)
 }
 
-// SettleMeters ends the lease ref, frees its slot, and counts what the run has really used in place of what it took: cost of the
-// tier's windows, and the Cost of each meter in used, also of a meter of the lease's tier that was not reserved. If cost is nil,
-// or used lacks a meter, what was taken of it stays. used may be nil. It locks the key's partition. released is false if the
-// lease has ended before or is not known. settled says that cost and used count, by this call or by an earlier release; Settle
-// has the details. The error is ErrUndecided if the partition may not be decided for at now; nothing has changed then.
+// SettleMeters ends the lease ref, frees its slot, and counts what the run really used in place of
+// what it took: cost for the tier's windows, and the Cost of each meter in used, whether it was
+// reserved or not. If cost is nil, or used lacks a meter, what was taken stays counted.
+//
+// released is false if the lease had already ended or is unknown. settled says that cost and all of
+// used count, by this call or by an earlier release; see Settle. A meter that the acquisition named
+// is settled whatever the policy says now. A meter doesn't count if it needs a new record and the
+// table has no room, or if the acquisition didn't name it and the lease's tier is gone. Then
+// settled is false, and the meter's Exactness in used is set to Degraded, which tells the caller that
+// cost does count. Nothing else in used is changed.
+//
+// The error is ErrUndecided if the partition may not be decided for at now; nothing has changed then.
 func (t *Table) SettleMeters(ref LeaseRef, cost *Cost, used Meters, now Instant) (released, settled bool, err error) {
 	p := &t.partitions[ref.Key.Partition]
 	p.mu.Lock()
@@ -51,7 +58,7 @@ func (t *Table) SettleMeters(ref LeaseRef, cost *Cost, used Meters, now Instant)
 	}
 	set, of, l := p.findLease(ref, now)
 	if l == nil {
-		settled = set.hasSettled(ref)
+		settled = set.hasSettled(ref) && p.settledMetersBefore(ref, used)
 		t.releaseUnknown(p, set, ref, now)
 		return false, settled, nil
 	}
@@ -63,8 +70,8 @@ func (t *Table) SettleMeters(ref LeaseRef, cost *Cost, used Meters, now Instant)
 		cost = new(Cost(ended.Taken.Units))
 	}
 	p.settle(ref.Key.ID, ended, cost, now)
-	t.settleMeters(p, ref.Key, &ended, used, now)
-	return true, cost != nil, nil
+	counted := t.settleMeters(p, ref.Key, &ended, used, now)
+	return true, cost != nil && counted, nil
 }
 
 // settle ends a live lease of the key id, leaves a tombstone, and records that for the copies. ended is the lease as

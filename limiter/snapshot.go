@@ -9,7 +9,7 @@ import (
 // state of a partition, and Merge adds it to that. It is not safe for concurrent use. Only nodes need it.
 type Decoded struct {
 	state  *state      // nil after Replace and Release
-	leases []keyLeases // that Merge has not added yet: those of the snapshot, then those of changes in their order
+	leases []keyLeases // that Merge has not added yet. For each key: those of the snapshot, then those of changes in their order
 	merged uint32      // Merge has added the histories before this place: see scattered
 
 	stored, prepared bool // see MarkStored and prepareStored
@@ -39,6 +39,7 @@ func (t *Table) Decode(snapshot []byte, changes []Piece, shift time.Duration, no
 		d.Release()
 		return nil, fmt.Errorf("changes: %w", err)
 	}
+	d.leases = metersFirst(d.leases)
 	return d, nil
 }
 

@@ -3,6 +3,7 @@ package decide
 import (
 	"context"
 	"math/rand/v2"
+	"slices"
 	"strings"
 	"time"
 
@@ -64,7 +65,10 @@ func checkTTL(ttl time.Duration, at rpcerror.Field) error {
 func (c *Call) leaseResult(it *resolved, a *peer.Answer) Result {
 	asked, g := it.lease, &a.Grant
 	if asked.Kind != peer.Acquire {
-		return Result{Lease: &Lease{ExpiresIn: a.Left, Released: a.Released, Settled: a.Settled && (asked.HasCost || len(a.Meters) == 0), MetersSettled: a.Settled && len(a.Meters) > 0}}
+		return Result{Lease: &Lease{
+			ExpiresIn: a.Left, Released: a.Released,
+			Settled: costSettled(a) && (asked.HasCost || len(a.Meters) == 0), MetersSettled: a.Settled && len(a.Meters) > 0,
+		}}
 	}
 	l := &Lease{Granted: g.Granted, Reason: g.Reason, Exactness: g.Exactness, InUse: g.InUse, Limit: g.Limit, RetryAfter: retryAfter(asked, g)}
 	if g.Granted {
@@ -73,6 +77,12 @@ func (c *Call) leaseResult(it *resolved, a *peer.Answer) Result {
 		l.ExpiresIn, l.Joined = g.ExpiresIn, !limiter.SameAttempt(g.Nonce, asked.Nonce)
 	}
 	return Result{Decision: g.Decision, Windows: a.Windows, Meters: a.Meters, Lease: l}
+}
+
+// costSettled reports whether the cost of a release counts. a.Settled covers the cost and all meters.
+// If only meters failed to count, the holder has marked them: see [limiter.Table.SettleMeters].
+func costSettled(a *peer.Answer) bool {
+	return a.Settled || slices.ContainsFunc(a.Meters, func(m limiter.Meter) bool { return m.Exactness == limiter.Degraded })
 }
 
 // retryAfter returns how long the run that asked should wait after the answer g. That is the wait of its windows or, if all slots

@@ -1,0 +1,121 @@
+package limiter
+
+import (
+	"iter"
+	"strconv"
+	"strings"
+)
+
+// A lease lists the meters that its acquisition named, so that renewals and the settlement don't
+// depend on what the policy says later.
+//
+// The list is stored at the end of Lease.RequestID, after a tab:
+//
+//	req-17<TAB>"images":0:60000:1,"tokens":1000:3600000:1,
+//
+// Older nodes reject a new field or flag, but they store and replicate the request ID without
+// interpreting it. So the list survives a partition's stay on such a node, whose operators see it as
+// part of the ID. It also keeps the lease's struct from growing.
+//
+// A lease has no list if it named no meter of its tier, was adopted, or was granted by an older node.
+
+const meterListSeparator = "\t"
+
+// A leasedMeter is an entry in a lease's list of meters.
+type leasedMeter struct {
+	name string
+	// Units is what the lease reserved; with 0 it has no reservation. Period and Tick are those of the
+	// meter's windows at the time.
+	Taken
+}
+
+// meterList returns the encoded list of the meters that a names and its tier has. reserved says
+// whether their costs were taken.
+func (a *Acquisition) meterList(reserved bool) string {
+	var room [128]byte
+	list := room[:0]
+	for _, m := range a.Meters.list() {
+		limits := a.Tier.Meter(m.Name)
+		if limits == nil {
+			continue
+		}
+		if !reserved {
+			m.Cost = 0
+		}
+		list = strconv.AppendQuote(list, m.Name)
+		for _, n := range [...]int64{int64(m.Cost), limits.longest, limits.quantum} {
+			list = strconv.AppendInt(append(list, ':'), n, 10)
+		}
+		list = append(list, ',')
+	}
+	return string(list)
+}
+
+// joinRequestID returns the value of Lease.RequestID for a request ID and an encoded list of meters.
+func joinRequestID(id, meterList string) string {
+	if meterList == "" && !strings.Contains(id, meterListSeparator) {
+		return id
+	}
+	return id + meterListSeparator + meterList
+}
+
+// splitRequestID is the inverse of joinRequestID.
+func (l *Lease) splitRequestID() (id, meterList string) {
+	i := strings.LastIndex(l.RequestID, meterListSeparator)
+	if i < 0 {
+		return l.RequestID, ""
+	}
+	return l.RequestID[:i], l.RequestID[i+len(meterListSeparator):]
+}
+
+// listsMeters reports whether l has a list of meters.
+func (l *Lease) listsMeters() bool {
+	_, list := l.splitRequestID()
+	return list != ""
+}
+
+// meters yields the entries of l's list, up to the first that is malformed.
+func (l *Lease) meters() iter.Seq[leasedMeter] {
+	return func(yield func(leasedMeter) bool) {
+		for _, list := l.splitRequestID(); list != ""; {
+			m, rest, ok := cutLeasedMeter(list)
+			if !ok || !yield(m) {
+				return
+			}
+			list = rest
+		}
+	}
+}
+
+// meter returns the entry of l's list with that name, or the zero value.
+func (l *Lease) meter(name string) leasedMeter {
+	for m := range l.meters() {
+		if m.name == name {
+			return m
+		}
+	}
+	return leasedMeter{}
+}
+
+// cutLeasedMeter decodes the first entry of a list. It checks the same ranges as reader.change,
+// because the numbers come from other nodes or from disk, and end up in recorded changes.
+func cutLeasedMeter(list string) (m leasedMeter, rest string, ok bool) {
+	quoted, err := strconv.QuotedPrefix(list)
+	if err != nil {
+		return m, "", false
+	}
+	m.name, _ = strconv.Unquote(quoted)
+	numbers, rest, _ := strings.Cut(list[len(quoted):], ",")
+	numbers, ok = strings.CutPrefix(numbers, ":")
+	next := func(least, most int64) uint32 {
+		var text string
+		text, numbers, _ = strings.Cut(numbers, ":")
+		n, err := strconv.ParseInt(text, 10, 64)
+		ok = ok && err == nil && least <= n && n <= most
+		return uint32(n)
+	}
+	m.Units = next(0, MaxLimit)
+	m.Period = next(MinPer.Milliseconds(), MaxPer.Milliseconds())
+	m.Tick = next(1, MaxPer.Milliseconds()/1000)
+	return m, rest, ok
+}
