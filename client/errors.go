@@ -34,7 +34,8 @@ var (
 
 	// ErrNotSettled matches (errors.Is) the error of Settle and SettleMeters if the cost or the meters do not count, and
 	// what was reserved stays counted: the lease had ended before, the reservation was lost in a crash, the limiter refused
-	// a name or a number, or not all nodes of the limiter can do it yet. The slot is freed nonetheless, as by Release.
+	// a name or a number, or not all nodes of the limiter can do it yet. A meter that was not reserved also fails
+	// to count if the lease's tier was removed or the limiter's table is full. The slot is freed nonetheless, as by Release.
 	ErrNotSettled = errors.New("client: the cost was not settled")
 )
 

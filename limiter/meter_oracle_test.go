@@ -503,7 +503,7 @@ func (w *meterWorld) settleMeter(l *meteredLease, m Meter, full bool) bool {
 			w.counts["more"]++
 		}
 		w.lists[m.Name].settle(took, int(m.Cost), w.now)
-		return true
+		return !took.reset || int(m.Cost) >= took.units
 	}
 	if limits == nil && slices.ContainsFunc(l.named, func(named Meter) bool { return named.Name == m.Name }) {
 		limits = l.tier.Meter(m.Name)

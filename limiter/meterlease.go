@@ -113,13 +113,15 @@ func (t *Table) settleMeters(p *partition, k Key, l *Lease, used Meters, now Ins
 	return counted
 }
 
-// settleMeter counts m, which is one of used, and reports whether its Cost counts now. A meter that
-// the lease's tier doesn't limit has nothing to count, and is reported as counted.
+// settleMeter counts m, which is one of used, and reports whether its Cost now counts in place of
+// what was reserved. A meter that the lease's tier doesn't limit
+// has nothing to count, and is reported as counted.
 func (t *Table) settleMeter(p *partition, k Key, l *Lease, m *Meter, used Meters, now Instant) bool {
 	meter := k.Meter(m.Name)
 	if list, reservation := p.findReservation(meter, l, now); reservation != nil {
-		p.settle(meter.ID, list.current(reservation), &m.Cost, now)
-		return true
+		ended := list.current(reservation)
+		p.settle(meter.ID, ended, &m.Cost, now)
+		return !ended.Taken.Kept || uint32(m.Cost) >= ended.Taken.Units
 	}
 	if dead := p.tombstoneIn(meter, l.Run, l.Nonce); dead != nil { // a merge has brought half of a release
 		return dead.granted.settled

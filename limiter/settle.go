@@ -42,10 +42,13 @@ func (t *Table) Settle(ref LeaseRef, cost *Cost, now Instant) (released, settled
 //
 // released is false if the lease had already ended or is unknown. settled says that cost and all of
 // used count, by this call or by an earlier release; see Settle. A meter that the acquisition named
-// is settled whatever the policy says now. A meter doesn't count if it needs a new record and the
-// table has no room, or if the acquisition didn't name it and the lease's tier is gone. Then
-// settled is false, and the meter's Exactness in used is set to Degraded, which tells the caller that
-// cost does count. Nothing else in used is changed.
+// is settled whatever the policy says now. A meter fails to settle if
+//   - it needs a new record, and the table has no room;
+//   - the acquisition didn't name it, and the lease's tier is gone; or
+//   - the run used less than it reserved, and the rest can't be given back: see Taken.Kept.
+//
+// Then settled is false, and the meter's Exactness in used is set to Degraded, which tells the
+// caller that cost does count. Nothing else in used is changed.
 //
 // The error is ErrUndecided if the partition may not be decided for at now; nothing has changed then.
 func (t *Table) SettleMeters(ref LeaseRef, cost *Cost, used Meters, now Instant) (released, settled bool, err error) {

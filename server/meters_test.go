@@ -2,6 +2,7 @@ package server_test
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 
 	"google.golang.org/protobuf/proto"
@@ -186,6 +187,35 @@ func TestMetersOutliveTheirHolder(t *testing.T) {
 				if got := c.any(i).left(t, key(i)); got != want {
 					t.Fatalf("after change %d: %s has %v, want %v", round, key(i), got, want)
 				}
+			}
+		}
+	})
+}
+
+// Each node is asked in turn, so two of three releases are forwarded.
+func TestSettlementAfterATierIsRenamed(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		c := newNodes(t)
+		for _, name := range []string{"a", "b", "c"} {
+			c.launch(name, withMeters(t))
+		}
+		c.settle()
+		reserved, unreserved := c.any(0).reserve(t, key(0)), c.any(0).reserve(t, key(1))
+		for _, m := range c.by {
+			m.SetPolicy(parsed(t, strings.ReplaceAll(fmt.Sprintf(metersPolicy, 100), "ten", "renamed")))
+		}
+		for i := range 3 {
+			for lease, used := range map[string]units{reserved: {"tokens": 90}, unreserved: {"tokens": 90, "search": 1}} {
+				got, err := c.any(i).rpc.Release(t.Context(), &sluicev1.ReleaseRequest{LeaseId: lease, Cost: proto.Uint32(2), Meters: used})
+				want := &sluicev1.ReleaseResponse{Released: i == 0, Settled: true, MetersSettled: lease == reserved}
+				if err != nil || !proto.Equal(got, want) {
+					t.Errorf("release %d with %v: %v, %v; want %v", i, used, got, err, want)
+				}
+			}
+		}
+		for i := range 2 {
+			if got := c.any(0).left(t, key(i)); got != [3]uint32{8, 10, 1} {
+				t.Errorf("key %d has %v left", i, got)
 			}
 		}
 	})

@@ -92,8 +92,11 @@ type releaseJSON struct {
 func printRelease(w io.Writer, output outputFlag, req *sluicev1.ReleaseRequest, resp *sluicev1.ReleaseResponse) error {
 	out, meters := releaseJSON{resp.GetReleased(), resp.GetSettled(), resp.GetMetersSettled()}, meterUnits(req.GetMeters())
 	if req.Cost != nil && !out.Settled || len(meters) > 0 && !out.MetersSettled {
-		return errors.Join(output.print(w, out, func(io.Writer) {}),
-			errors.New("the cost does not count, and what was taken stays counted: the lease had ended before"))
+		problem := "the cost does not count, and what was taken stays counted: the lease had ended before"
+		if len(meters) > 0 && (out.Released || out.Settled) {
+			problem = "the lease is released, but not all meters were settled: its tier was removed, the node's table is full, or reserved units could not be returned"
+		}
+		return errors.Join(output.print(w, out, func(io.Writer) {}), errors.New(problem))
 	}
 	text := "released"
 	switch {

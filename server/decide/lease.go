@@ -171,7 +171,7 @@ func (c *Call) Release(leaseID string, cost *uint32, used limiter.Meters) (*Leas
 	defer context.AfterFunc(c.service.ended, cancel)()
 	c.ctx = ctx
 	l, err := c.askOnce(call, used)
-	if err == nil && l.Released && l.MetersSettled { // a repeated release is settled too, but ends no lease
+	if err == nil && l.Released && len(used) > 0 { // a repeated release ends no lease
 		c.recordSettled(ref, used)
 	}
 	return l, err
