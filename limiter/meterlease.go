@@ -1,9 +1,6 @@
 package limiter
 
-import (
-	"iter"
-	"strings"
-)
+import "strings"
 
 // What a lease takes of a meter is a reservation in the meter's record, with the run and the nonce of
 // the lease. Reservations are renewed and ended with their lease, which finds them by its list of
@@ -55,23 +52,20 @@ func (t *Table) tierOf(l *Lease) *Tier {
 	return t.tier(l.Tier)
 }
 
-// reservedMeters yields the meters in which l, a lease of k, may have a reservation.
-func (t *Table) reservedMeters(k Key, l *Lease) iter.Seq[Key] {
-	return func(yield func(Key) bool) {
-		if l.listsMeters() {
-			for m := range l.meters() {
-				if m.Units > 0 && !yield(k.Meter(m.name)) {
-					return
-				}
-			}
-		} else if tier := t.tierOf(l); tier != nil {
-			for _, m := range tier.meters {
-				if !yield(k.shifted(m.shift)) {
-					return
-				}
+// reservedMeters appends the meters in which l, a lease of k, may have a reservation.
+func (t *Table) reservedMeters(dst []Key, k Key, l *Lease) []Key {
+	if l.listsMeters() {
+		for m := range l.meters() {
+			if m.Units > 0 {
+				dst = append(dst, k.Meter(m.name))
 			}
 		}
+	} else if tier := t.tierOf(l); tier != nil {
+		for _, m := range tier.meters {
+			dst = append(dst, k.shifted(m.shift))
+		}
 	}
+	return dst
 }
 
 // findReservation returns the reservation that the lease l has in the record of a meter, and the list that it is in; both are nil if there
@@ -83,7 +77,8 @@ func (p *partition) findReservation(meter Key, l *Lease, now Instant) (*leases, 
 
 // renewMeters extends the reservations of l, a lease of k, to at least expiry.
 func (t *Table) renewMeters(p *partition, k Key, l *Lease, expiry, now Instant) {
-	for meter := range t.reservedMeters(k, l) {
+	var room [8]Key
+	for _, meter := range t.reservedMeters(room[:0], k, l) {
 		if list, reservation := p.findReservation(meter, l, now); reservation != nil {
 			p.extend(meter.ID, list, reservation, expiry, now)
 		}
@@ -101,7 +96,8 @@ func (t *Table) settleMeters(p *partition, k Key, l *Lease, used Meters, now Ins
 			used[i].Exactness, counted = Degraded, false
 		}
 	}
-	for meter := range t.reservedMeters(k, l) {
+	var room [8]Key
+	for _, meter := range t.reservedMeters(room[:0], k, l) {
 		if list, reservation := p.findReservation(meter, l, now); reservation != nil {
 			p.settle(meter.ID, list.current(reservation), nil, now)
 		}

@@ -290,3 +290,17 @@ func TestMetersAddNoMemoryToOtherLeases(t *testing.T) {
 		t.Errorf("a lease has %d bytes, and a set of leases %d", l, set)
 	}
 }
+
+func TestAReleaseWithoutMetersAllocatesOnlyItsTombstone(t *testing.T) {
+	table := meteredTable(t, Config{MaxKeys: 1})
+	a := &Acquisition{Key: meteredKey, Tier: meteredTier(t, false), RunID: "r", TTL: MinTTL}
+	now := Instant(0)
+	allocs := testing.AllocsPerRun(100, func() {
+		now = now.Add(MinTTL)
+		g, _ := table.Acquire(a, now)
+		released(table, LeaseRef{Key: meteredKey, Nonce: g.Nonce}, now)
+	})
+	if allocs > 4 { // the lease and the tombstone, and a block of the expiry list for each
+		t.Errorf("%v allocations", allocs)
+	}
+}
