@@ -1,5 +1,9 @@
 """Middlewares refuse what cannot work, and work together."""
 
+from collections.abc import Callable
+from typing import Any
+from uuid import UUID
+
 import flask
 import pytest
 from django.http import HttpResponse
@@ -10,7 +14,7 @@ from test_headers import MINE, limited_app, raises
 from test_offline import API_KEY, empty, get
 
 import sluice.django
-from sluice import FakeSluice, FakeSyncSluice, LimitReached, SluiceMiddleware, SluiceWSGI, Undecided, bearer
+from sluice import FakeSluice, FakeSyncSluice, Key, LimitReached, SluiceMiddleware, SluiceWSGI, Undecided, bearer
 from sluice.fastapi import RateLimit
 
 
@@ -38,7 +42,7 @@ def summary(response):
 
 def asgi(*limiters, app=empty, **options):
     for limiter in reversed(limiters):
-        app = SluiceMiddleware(app, limiter=limiter, key=bearer(), **options)
+        app = SluiceMiddleware(app, limiter=limiter, **{"key": bearer(), **options})
 
     def ask():
         status, headers, _ = get(app)
@@ -48,7 +52,8 @@ def asgi(*limiters, app=empty, **options):
 
 
 def depends(*limiters, outside=(), **options):
-    app = FastAPI(dependencies=[Depends(RateLimit(limiter, bearer(), **options)) for limiter in limiters])
+    options = {"key": bearer(), **options}
+    app = FastAPI(dependencies=[Depends(RateLimit(limiter, **options)) for limiter in limiters])
     app.add_exception_handler(HTTPException, lambda request, error: JSONResponse("no", error.status_code))
     app.get("/")(lambda: "ok")
     return asgi(*outside, app=app)
@@ -111,3 +116,32 @@ def test_errors_in_a_mounted_application():
     status, headers, _ = get(outer, MINE, "/v1/denial")
     assert (status, headers["retry-after"], headers["x-request-id"]) == (429, "60", "mine")
     assert [get(outer, path=path)[0] for path in ("/v1/outage", "/v1/bug")] == [503, 500]
+
+
+@pytest.mark.parametrize("form", [wsgi, django, asgi, depends])
+@pytest.mark.parametrize(
+    ("key", "names"),
+    [
+        (4711, ["4711"]),
+        (0, ["0"]),
+        (UUID(int=10), ["00000000-0000-0000-0000-00000000000a"]),
+        (["a", 1, Key(2)], ["a", "1", "2"]),
+    ],
+)
+def test_an_id_is_the_same_key_as_its_text(form: Callable[..., Any], key: object, names: list[str]) -> None:
+    limiter = (FakeSyncSluice if form in (wsgi, django) else FakeSluice)(limit=1)
+    ask = form(limiter, key=lambda request: key)
+    assert [ask()[0], ask()[0]] == [204 if form is asgi else 200, 429]
+    assert dict(limiter.used) == dict.fromkeys(names, 1)
+
+
+@pytest.mark.parametrize("key", [None, False, "", b"", [], ["a", None]])
+def test_a_missing_key_gets_401(key: Any) -> None:
+    handler = sluice.django.RateLimit(FakeSyncSluice(), lambda request: key)(lambda request: HttpResponse())
+    assert handler(RequestFactory().get("/")).status_code == 401
+
+
+@pytest.mark.parametrize("key", [b"abc", True, 1.5, object()])
+def test_a_key_of_another_type_is_an_error(key: object) -> None:
+    with pytest.raises(TypeError, match=f"key returned a value of type {type(key).__name__}: return a str"):
+        django(FakeSyncSluice(), key=lambda request: key)()

@@ -3,15 +3,15 @@ import { randomBytes } from 'node:crypto'
 import type { IncomingHttpHeaders, ServerResponse } from 'node:http'
 import { ietfHeadersOf, refusalOfDenial, refusalOfError, refusalOfKey, type Refusal } from './contract.js'
 import { SluiceError, Undecided } from './errors.js'
-import { isRequestId, keyOf, type Key } from './options.js'
+import { isRequestId, type Key } from './options.js'
 import type { Sluice } from './sluice.js'
 
 export interface LimitOptions<Request, Response> {
   /**
    * Returns whom a request counts for: a key, or several of which all must allow it. Without one the request is answered
-   * with 401. {@link bearer} suits most APIs.
+   * with 401. A number, such as a user ID, is the same key as its digits. {@link bearer} suits most APIs.
    */
-  key(request: Request): Answer<string | Key | (string | Key)[] | null | undefined>
+  key(request: Request): Answer<RequestKey | RequestKey[] | null | undefined>
   /** Returns true for requests that pass without being counted, as those for a health check. */
   skip?(request: Request): Answer<boolean>
   /** Writes an answer of your own to a request that may not pass. Its status and headers are set before. */
@@ -21,6 +21,11 @@ export interface LimitOptions<Request, Response> {
 }
 
 type Answer<T> = T | Promise<T>
+
+/** A key as an application has it: text, or a numeric ID. */
+export type KeyValue = string | number | bigint
+
+type RequestKey = KeyValue | (Omit<Key, 'key'> & { key: KeyValue })
 
 /** The headers for a response, and what to answer if the request may not pass. */
 export interface Verdict {
@@ -37,13 +42,13 @@ export async function decide<Request, Response>(
 ): Promise<Verdict | undefined> {
   if (await options.skip?.(request)) return undefined
   const found = await options.key(request)
-  const keys = (Array.isArray(found) ? found : [found]).map(k => k && keyOf(k))
+  const keys = (Array.isArray(found) ? found : [found]).map(requestKeyOf)
   const headers: Record<string, string> = { 'X-Request-Id': requestIdOf(received, keys) }
   const [first, ...also] = keys
-  if (!first || keys.some(k => !k || !isKey(k.key))) return refusedBy(refusalOfKey(), headers)
+  if (!first || keys.some(k => !isKey(k.key))) return refusedBy(refusalOfKey(), headers)
   try {
     const { key, ...rest } = first
-    const decision = await limiter.check(key, { ...rest, also: also as Key[], explain: options.ietf, requestId: headers['X-Request-Id'] })
+    const decision = await limiter.check(key, { ...rest, also, explain: options.ietf, requestId: headers['X-Request-Id'] })
     if (options.ietf) Object.assign(headers, ietfHeadersOf(decision))
     if (!decision.allowed) return refusedBy(refusalOfDenial(decision), headers)
     return { headers: { ...headers, ...decision.headers } }
@@ -75,16 +80,26 @@ function refusedBy(refusal: Refusal, headers: Record<string, string>): Verdict {
   return { headers: { ...headers, ...refusal.headers }, refusal }
 }
 
+function requestKeyOf(found: RequestKey | null | undefined): Key {
+  return typeof found === 'object' && found !== null ? { ...found, key: keyTextOf(found.key) } : { key: keyTextOf(found) }
+}
+
+/** Returns a string as it is, and a number as its digits. Anything else, including NaN, gives '', which is not a valid key. */
+export function keyTextOf(value: unknown): string {
+  if (typeof value === 'string') return value
+  return typeof value === 'bigint' || Number.isFinite(value) ? String(value) : ''
+}
+
 /** Clients choose their keys, so one that no key can be is their fault, and not that of the call. */
 export function isKey(key: unknown): key is string {
   return typeof key === 'string' && key !== '' && Buffer.byteLength(key) <= 256 && !/\p{Surrogate}/u.test(key)
 }
 
 /** Returns the client's own request id if it is a valid one without a key in it, as ids are logged. Otherwise a new one. */
-function requestIdOf(received: IncomingHttpHeaders, keys: (Key | '' | null | undefined)[]): string {
+function requestIdOf(received: IncomingHttpHeaders, keys: Key[]): string {
   const id = String(received['x-request-id'] ?? '')
-  const tells = (key: unknown) => typeof key === 'string' && key !== '' && (id === key || (key.length >= 16 && id.includes(key)))
-  const shown = [...String(received.authorization ?? '').split(/\s+/), String(received['x-api-key'] ?? ''), ...keys.map(k => k && k.key)]
+  const tells = (key: string) => key !== '' && (id === key || (key.length >= 16 && id.includes(key)))
+  const shown = [...String(received.authorization ?? '').split(/\s+/), String(received['x-api-key'] ?? ''), ...keys.map(k => k.key)]
   return isRequestId(id) && !shown.some(tells) ? id : randomBytes(16).toString('hex')
 }
 

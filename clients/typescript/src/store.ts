@@ -4,6 +4,7 @@ import type { Decision } from './decision.js'
 import { SluiceError, Undecided } from './errors.js'
 import { checkLimiter, identityOf } from './options.js'
 import type { Sluice, Tentative } from './sluice.js'
+import { storeKeyOf } from './storekey.js'
 
 export interface StoreOptions {
   /** The name of the limits in the policy, or limits such as `=5/15m`. Default: the policy's default, or the key's own tier. */
@@ -41,7 +42,8 @@ const prefixes = new WeakMap<Sluice, Set<string>>()
 
 /**
  * A store for `express-rate-limit`: the limiter decides, and that middleware answers. Give the middleware the `limit` and
- * `windowMs` of the tier. The store warns, once for each cause, of what it cannot do.
+ * `windowMs` of the tier. The store warns, once for each cause, of what it cannot do. A key can be any value, as with the
+ * built-in store.
  *
  *     app.use('/login', rateLimit({ store: new SluiceStore(limiter, { tier: 'login' }), limit: 5, windowMs: 60_000 }))
  */
@@ -85,16 +87,16 @@ export class SluiceStore {
   }
 
   /** Returns what a key has used, and counts nothing. Returns undefined if the client fails open and nobody decided. */
-  async get(key: string): Promise<Hits | undefined> {
-    const { decision: d } = await this.#decide(key, name => this.#check(name, 0))
+  async get(key: unknown): Promise<Hits | undefined> {
+    const { decision: d } = await this.#decide(storeKeyOf(key), name => this.#check(name, 0))
     return d.decided ? { totalHits: isBarred(d) ? this.#tooMany(d) : d.limit - d.remaining, resetTime: this.#resetOf(d) } : undefined
   }
 
   /** Counts a request. The hits are above the limit if the limiter denies it, and otherwise never above a `limit` that is a number. */
-  async increment(key: string): Promise<Hits> {
-    const hit: Hit = { key }
+  async increment(key: unknown): Promise<Hits> {
+    const hit: Hit = { key: storeKeyOf(key) }
     this.#hits?.enterWith([hit, ...(this.#hits.getStore() ?? [])]) // before any await, so that the caller keeps it
-    const { decision: d, takeBack } = await this.#decide(key, name => this.#count(name))
+    const { decision: d, takeBack } = await this.#decide(hit.key, name => this.#count(name))
     hit.takeBack = takeBack
     if (!d.allowed) return { totalHits: this.#tooMany(d), resetTime: this.#resetOf(d) }
     // The middleware skips no request that ends after resetTime, so that must not come before the request's own unit leaves.
@@ -103,7 +105,8 @@ export class SluiceStore {
   }
 
   /** Takes back what `increment` has counted for the request at hand, if anything. It never throws. */
-  async decrement(key: string): Promise<void> {
+  async decrement(value: unknown): Promise<void> {
+    const key = storeKeyOf(value)
     const hits = this.#hits?.getStore()?.filter(h => h.key === key) ?? []
     if (hits.length === 0) this.#warn('decrement takes back only what the same request has counted: use skipFailedRequests or skipSuccessfulRequests')
     const hit = hits.find(h => h.takeBack)
@@ -116,7 +119,7 @@ export class SluiceStore {
   }
 
   /** Only warns: nodes forget a count for their operators alone. */
-  resetKey(_key?: string): void {
+  resetKey(_key?: unknown): void {
     this.#warn(`resetKey does nothing, as only operators may reset a count: run sluice reset --key '${this.prefix}KEY', or use skipSuccessfulRequests to count only failures`)
   }
 

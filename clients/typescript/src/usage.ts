@@ -5,14 +5,14 @@ import { Charge } from './charge.js'
 import { Decision } from './decision.js'
 import { LimitReached, SluiceError } from './errors.js'
 import { estimateOf } from './estimate.js'
-import { isKey, setHeaders } from './http.js'
+import { isKey, keyTextOf, setHeaders, type KeyValue } from './http.js'
 import { checkLimiter, maxCost, type RunOptions } from './options.js'
 import { needOf, reserve } from './reservation.js'
 import type { Sluice } from './sluice.js'
 
 export interface UsageOptions extends Omit<RunOptions, 'signal'> {
-  /** Whom the call counts for. Without a key the answer is 401. */
-  key: string | undefined
+  /** Whom the call counts for. Without a key the answer is 401. A number is the same key as its digits. */
+  key: KeyValue | undefined
   /** What is sent to the model, in the form of OpenAI's or Anthropic's API. The estimate is made from it. */
   body: unknown
   /** The meter that counts the tokens. Default: `tokens`. */
@@ -43,7 +43,8 @@ export async function limitUsage<T>(
   ask: (signal: AbortSignal) => T | PromiseLike<T>,
 ): Promise<Counted<T>> {
   checkLimiter(limiter)
-  const { key, meter = 'tokens', run = false } = options
+  const { meter = 'tokens', run = false } = options
+  const key = keyTextOf(options.key)
   const maxAnswer = checkMaxAnswer(options.maxAnswerReservation)
   if (!isKey(key)) throw new LimitReached(new Decision({ reason: 'REASON_KEY_UNKNOWN' }))
   const request = estimateOf(options.body, pathOf(response.req))

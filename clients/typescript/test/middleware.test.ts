@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { createRequire } from 'node:module'
 import { test } from 'node:test'
 import express from 'express'
-import { AlreadyRunning, FakeSluice, LimitReached, rateLimit, Undecided, type Sluice } from '@overten/sluice'
+import { AlreadyRunning, FakeSluice, limitErrors, LimitReached, limitUsage, rateLimit, Undecided, type Sluice } from '@overten/sluice'
 import { Cluster, freePort, listen, runExample, until } from './nodes.js'
 
 const keyed = { headers: { Authorization: 'Bearer sk_live_1' } }
@@ -85,4 +85,19 @@ test('require returns only if the request may pass', async () => {
   await assert.rejects(limiter.require('a'), Undecided)
   const open = Object.assign(new FakeSluice({ fail: 'open', log }), { down: true })
   assert.equal((await open.require('a')).decided, false)
+})
+
+test('a number is the same key as its digits', async t => {
+  const limiter = new FakeSluice({ limit: 5 })
+  const keys = [4711, 0, 12n, { key: 13 }, ['a', 14], NaN, undefined, null]
+  const app = express()
+  app.get('/usage', async (_request, response) => {
+    await limitUsage(limiter, response, { key: 15, body: {} }, () => Promise.resolve({}))
+    response.end()
+  })
+  app.use(rateLimit(limiter, { key: request => keys[Number(request.query.i)] }), (_request, response) => void response.end())
+  const url = await listen(t, app.use(limitErrors))
+  const statuses = await Promise.all([...keys.map((_, i) => `/?i=${i}`), '/usage'].map(async path => (await fetch(url + path)).status))
+  assert.deepEqual(statuses, [200, 200, 200, 200, 200, 401, 401, 401, 200])
+  for (const key of ['4711', '0', '12', '13', '14', '15']) assert.equal((await limiter.check(key, { cost: 0 })).remaining, 4, key)
 })

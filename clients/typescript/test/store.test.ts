@@ -227,3 +227,57 @@ test('in an outage the option fail counts', async t => {
     assert.equal((await ask()).status, status)
   }
 })
+
+test('a store takes every key that the built-in store takes, and counts each separately', async t => {
+  const { limiter, warnings } = await start(t)
+  class Opaque {
+    readonly #id: string
+    constructor(id: string) {
+      this.#id = id
+    }
+    toString(): string {
+      return this.#id
+    }
+  }
+  const circular = (): object => {
+    const self: Record<string, unknown> = {}
+    return Object.assign(self, { self })
+  }
+  const long = 'k'.repeat(100_000)
+  const hashOfEmpty = `sluice-sha256:${createHash('sha256').update('string:', 'utf16le').digest('hex')}`
+  const keys: unknown[] = [
+    ...[4711, 0, -1.5, NaN, 2n ** 64n, 10n ** 300n, true, false, undefined, null, Symbol('s')],
+    ...['', hashOfEmpty, 'undefined', 'null', ' ', 'a\0\r\n', 'ü😀', 'ü'.repeat(129), long, `${long}2`, '\ud800', '\ud801', '\ufffd'],
+    ...[{ id: 1 }, { id: 2n }, [1, 2], new Date(1), new Date(2), Buffer.of(254), Buffer.of(255), new Opaque('a'), new Opaque('b')],
+    ...[{}, Object.create(null) as object, new Map(), circular(), circular(), () => 1],
+  ]
+  for (const store of [new SluiceStore(limiter), new SluiceStore(new FakeSluice({ limit: 10, log: logTo(warnings) }), { prefix: 'mine:' })]) {
+    store.init({ limit: 10, windowMs: 60_000, skipFailedRequests: true })
+    for (const [i, key] of keys.entries()) {
+      const hits = [(await store.increment(key)).totalHits, (await store.increment(key)).totalHits]
+      await store.decrement(key)
+      assert.deepEqual([...hits, (await store.get(key))?.totalHits], [1, 2, 1], `key ${i} with the prefix '${store.prefix}'`)
+    }
+  }
+  assert.deepEqual(warnings, [])
+})
+
+test('the names that a store counts under', async () => {
+  const limiter = new FakeSluice({ limit: 10, log: logTo([]) })
+  const store = new SluiceStore(limiter, { prefix: 'p:' })
+  const long = 'k'.repeat(256)
+  for (const [key, name] of [['ü', 'p:ü'], [4711, 'p:4711'], [12n, 'p:12'], [long, `p:${sha256(long)}`]] as const) {
+    await store.increment(key)
+    assert.equal((await limiter.check(name, { cost: 0 })).remaining, 9, name)
+  }
+  const user = { id: 1 }
+  await store.increment(user)
+  assert.equal((await store.increment({ id: 1 })).totalHits, 2, 'equal objects share a count')
+  assert.equal((await store.increment(Object.assign(user, { seen: true }))).totalHits, 3, 'an object that changes keeps its count')
+})
+
+test('keyGenerator may return a number', async t => {
+  const store = new SluiceStore(new FakeSluice({ limit: 2, log: logTo([]) }))
+  const { answers } = await serve(t, { limit: 2, store, keyGenerator: () => 4711 as unknown as string })
+  assert.equal(await answers([200, 200, 200]), '200/1 200/0 429/0')
+})

@@ -11,9 +11,8 @@ from typing import Any, TypeVar
 
 from .client import Sluice
 from .contract import Refusal
-from .decision import Keys
 from .errors import LimitReached, SluiceError
-from .http import Headers, Request, Rules, add_headers, added_headers, check_client, id_of
+from .http import Headers, Request, RequestKeys, Rules, add_headers, added_headers, check_client, id_of
 
 Message = MutableMapping[str, Any]
 Receive = Callable[[], Awaitable[Message]]
@@ -36,7 +35,7 @@ class SluiceMiddleware:
         app: App,
         *,
         limiter: Sluice,
-        key: Callable[[Request], Keys | None | Awaitable[Keys | None]],
+        key: Callable[[Request], RequestKeys | Awaitable[RequestKeys]],
         skip: Callable[[Request], bool | Awaitable[bool]] | None = None,
         refuse: Callable[[Refusal], object] | None = None,
         ietf: bool = False,

@@ -9,10 +9,10 @@ from contextlib import AsyncExitStack
 from .asgi import App, Message, Receive, Send, SluiceMiddleware, resolve, send_refusal
 from .client import Sluice
 from .contract import Refusal
-from .decision import Keys, check_meters
+from .decision import check_meters
 from .errors import LimitReached, SluiceError
 from .events import Event
-from .http import Headers, Request, add_headers
+from .http import Headers, Request, RequestKeys, add_headers
 from .json_values import MAX_BODY, parse_json
 from .sse import EventStream
 from .uploads import Uploads
@@ -34,7 +34,7 @@ class UsageMiddleware(SluiceMiddleware):
         app: App,
         *,
         limiter: Sluice,
-        key: Callable[[Request], Keys | None | Awaitable[Keys | None]],
+        key: Callable[[Request], RequestKeys | Awaitable[RequestKeys]],
         skip: Callable[[Request], bool | Awaitable[bool]] | None = None,
         refuse: Callable[[Refusal], object] | None = None,
         meter: str = "tokens",

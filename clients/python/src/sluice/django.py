@@ -14,9 +14,8 @@ from django.http.response import HttpResponseBase
 
 from .client import SyncSluice
 from .contract import Refusal
-from .decision import Keys
 from .errors import LimitReached, SluiceError
-from .http import Rules, add_headers, check_client, id_of, not_async
+from .http import RequestKeys, Rules, add_headers, check_client, id_of, not_async
 
 Handler = Callable[[HttpRequest], HttpResponseBase]
 
@@ -30,7 +29,7 @@ class RateLimit:
     def __init__(
         self,
         limiter: SyncSluice,
-        key: Callable[[HttpRequest], Keys | None],
+        key: Callable[[HttpRequest], RequestKeys],
         *,
         skip: Callable[[HttpRequest], bool] | None = None,
         refuse: Callable[[Refusal], object] | None = None,

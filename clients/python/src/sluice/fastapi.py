@@ -18,9 +18,9 @@ from fastapi.requests import HTTPConnection
 from .asgi import resolve, wrap_starlette
 from .client import Sluice
 from .contract import Refusal, bearer
-from .decision import Decision, Keys
+from .decision import Decision
 from .errors import LimitReached, SluiceError
-from .http import Rules, add_headers, added_headers, check_client, id_of
+from .http import RequestKeys, Rules, add_headers, added_headers, check_client, id_of
 
 
 class Refused(HTTPException):
@@ -38,7 +38,7 @@ class RateLimit:
     def __init__(
         self,
         limiter: Sluice,
-        key: Callable[[Request], Keys | None | Awaitable[Keys | None]],
+        key: Callable[[Request], RequestKeys | Awaitable[RequestKeys]],
         *,
         refuse: Callable[[Refusal], object] | None = None,
         ietf: bool = False,

@@ -6,18 +6,22 @@ import inspect
 import logging
 import math
 from collections.abc import Callable, Iterable, Mapping, MutableMapping
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Any, Generic, TypeVar
+from uuid import UUID
 
 from .client import Sluice, SyncSluice
 from .contract import HasHeaders, Refusal, bearer, ietf_headers, rate_limit_headers, refusal, request_id
-from .decision import Decision, Key, Keys, check_text, key_list
+from .decision import Decision, Key, check_text
 from .errors import AlreadyRunning, DeferredRequest, LimitReached, SluiceError, Undecided
 
 log = logging.getLogger("sluice")
 
 R = TypeVar("R")
 T = TypeVar("T")
+
+#: What a middleware's `key` function returns: one key, several, or None. An int or a UUID is the same key as its str().
+RequestKeys = str | int | UUID | Key | Iterable[str | int | UUID | Key] | None
 
 
 @dataclass(frozen=True)
@@ -126,10 +130,27 @@ def not_async(name: str, function: Callable[[R], T]) -> Callable[[R], T]:
     return call
 
 
+def _request_keys(keys: RequestKeys) -> list[Key]:
+    """Returns the result of a `key` function as a list. A key that is missing has empty text."""
+    several = keys if isinstance(keys, Iterable) and not isinstance(keys, (str, bytes, bytearray)) else [keys]
+    return [replace(key, key=_key_text(key.key)) if isinstance(key, Key) else Key(_key_text(key)) for key in several]
+
+
+def _key_text(value: object) -> str:
+    if isinstance(value, str):
+        return value
+    if isinstance(value, (int, UUID)) and not isinstance(value, bool):
+        return str(value)
+    if not value:
+        return ""
+    raise TypeError(f"key returned a value of type {type(value).__name__}: return a str, an int, a UUID or a Key")
+
+
 class Rules(Generic[R]):
     """How requests are limited.
 
-    key     returns a request's key, or several that it counts for, or nothing: 401. See `bearer`
+    key     returns a request's key, or several that it counts for, or nothing: 401. See `bearer`.
+            An int or a UUID, such as a user ID, is the same key as its str()
     skip    tells which requests are not limited, such as health checks
     refuse  may change the response to a request that may not pass
     ietf    adds the headers RateLimit and RateLimit-Policy of the IETF's draft
@@ -150,9 +171,9 @@ class Rules(Generic[R]):
     def skips(self, request: R) -> bool:
         return self._skip is not None and self._skip(request)
 
-    def question(self, keys: Keys | None, shown_id: str | None) -> Question:
+    def question(self, keys: RequestKeys, shown_id: str | None) -> Question:
         """Returns what to ask. Without keys the request has none that is valid: answer it with `refusal(None)`."""
-        found = key_list(keys or [])
+        found = _request_keys(keys)
         try:
             for key in found:
                 check_text("/key", key.key, 256)

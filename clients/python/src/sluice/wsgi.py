@@ -8,9 +8,8 @@ from typing import Any
 
 from .client import SyncSluice
 from .contract import Refusal
-from .decision import Keys
 from .errors import SluiceError
-from .http import Headers, Request, Rules, add_headers, check_client, not_async
+from .http import Headers, Request, RequestKeys, Rules, add_headers, check_client, not_async
 
 
 class SluiceWSGI:
@@ -24,7 +23,7 @@ class SluiceWSGI:
         app: Callable[..., Iterable[bytes]],
         *,
         limiter: SyncSluice,
-        key: Callable[[Request], Keys | None],
+        key: Callable[[Request], RequestKeys],
         skip: Callable[[Request], bool] | None = None,
         refuse: Callable[[Refusal], object] | None = None,
         ietf: bool = False,
