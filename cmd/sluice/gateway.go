@@ -92,6 +92,9 @@ func (f *gatewayFlags) serve(ctx context.Context, log *slog.Logger, hangups <-ch
 		if run.config, err = file.Load(); err != nil {
 			return err
 		}
+		if file.Empty() {
+			log.Warn("starting with the default configuration", "file", f.configFile, "reason", gateway.ErrEmpty.Error())
+		}
 	}
 	if run.options, err = f.dial.clientOptions(log); err != nil {
 		return err

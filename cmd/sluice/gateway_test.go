@@ -236,3 +236,30 @@ func TestGatewayIsNotItsOwnUpstream(t *testing.T) {
 		t.Errorf("%d %q", code, stderr)
 	}
 }
+
+func TestGatewayStartsWithAnEmptyFileAndWarns(t *testing.T) {
+	config := filepath.Join(t.TempDir(), "gateway.yaml")
+	if err := os.WriteFile(config, nil, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	cmd := process(t, "gateway", "--upstream", "http://"+takenAddress(t), "--listen", anyPort, "--config", config)
+	stderr, err := cmd.StderrPipe()
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := cmd.Start(); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = cmd.Wait() }) // it was killed with the test's context
+	warned := false
+	for lines := bufio.NewScanner(stderr); lines.Scan(); {
+		warned = warned || strings.Contains(lines.Text(), "level=WARN") && strings.Contains(lines.Text(), "the file is empty")
+		if strings.Contains(lines.Text(), "msg=ready") {
+			if !warned {
+				t.Error("the gateway did not warn of the empty file")
+			}
+			return
+		}
+	}
+	t.Error("the gateway did not start")
+}

@@ -21,7 +21,7 @@ func newGatewayCheck() *cobra.Command {
 		Short: "Check a gateway's configuration and show its routes",
 		Long: `Check reads a configuration file as a gateway would, and the policy that it names. It shows
 what each route takes and who may use it, or every problem with its line, and exits with 2
-if there is one. It asks no node.`,
+if there is one. A file that is empty, or has only comments, fails too. It asks no node.`,
 		Example: `  sluice gateway check gateway.yaml`,
 		Args: func(_ *cobra.Command, args []string) error {
 			if len(args) != 1 {
@@ -30,9 +30,13 @@ if there is one. It asks no node.`,
 			return nil
 		},
 		RunE: func(cmd *cobra.Command, args []string) error {
-			c, err := gateway.OpenConfig(args[0]).Load()
+			file := gateway.OpenConfig(args[0])
+			c, err := file.Load()
 			if err != nil {
 				return err
+			}
+			if file.Empty() {
+				return fmt.Errorf("%s: %w", args[0], gateway.ErrEmpty)
 			}
 			return printGatewayConfig(cmd.OutOrStdout(), &c)
 		},

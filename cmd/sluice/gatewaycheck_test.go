@@ -95,3 +95,23 @@ func TestGatewayCheckShowsTheUpstreamsSettings(t *testing.T) {
 		}
 	}
 }
+
+func TestGatewayCheckOfAnEmptyFile(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "gateway.yaml")
+	check := func(text string) (code int, out, stderr string) {
+		t.Helper()
+		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		return command(t, "", "gateway", "check", path)
+	}
+	for _, text := range []string{"", " \r\n\n", "# routes:\n", "---\n", "---\n# routes:\n...\n", "null\n", "~", "\uFEFF", "\uFEFF# a\r\n", "\xff\xfe", "\xff\xfe\r\x00\n\x00"} {
+		code, out, stderr := check(text)
+		if code != exitFailed || out != "" || !strings.Contains(stderr, path+": the file is empty") || !strings.Contains(stderr, "write {}") {
+			t.Errorf("%q: exit code %d\n%s%s", text, code, out, stderr)
+		}
+	}
+	if code, _, stderr := check("# the defaults\n{}\n"); code != 0 {
+		t.Errorf("{}: exit code %d\n%s", code, stderr)
+	}
+}

@@ -1,7 +1,6 @@
 package gateway
 
 import (
-	"bytes"
 	"cmp"
 	"errors"
 	"fmt"
@@ -16,6 +15,10 @@ import (
 // maxFileSize is the largest configuration file, in bytes.
 const maxFileSize = 1 << 20
 
+// ErrEmpty is the error for a configuration file that has no YAML value: only white space, comments, --- or null. A full
+// disk or a failed template leaves such a file, and the defaults would open all routes to every tier.
+var ErrEmpty = errors.New("the file is empty, so it has no routes and no policy: restore its settings, or write {} in it to use the defaults")
+
 // A ConfigFile is a configuration file and the files that it names. It notices when one of them changes. Its
 // methods must not be called at the same time.
 type ConfigFile struct {
@@ -23,6 +26,7 @@ type ConfigFile struct {
 	watch         *filewatch.Watcher
 	named, before map[string]*filewatch.Watcher // of the files that it names, and that it named at the Load before, by their paths
 	loaded        bool                          // Load has succeeded once
+	empty         bool                          // the last Load found the file empty
 	unread        string                        // why one of the files could not be read; "": both could
 }
 
@@ -37,11 +41,17 @@ func OpenConfig(path string) *ConfigFile {
 // Load returns an error for an unknown field, a field that is given twice, a value of the wrong type or out of range,
 // and a route that cannot work. The error has a line for each problem, with the file's path and, if it is known, the
 // number of the line. With an error the Config has only LimitingOff, as far as that could be read.
+//
+// An empty file gives the defaults the first time, so that a gateway can start with it: see [ConfigFile.Empty]. Once Load
+// has succeeded, an empty file gives [ErrEmpty].
 func (f *ConfigFile) Load() (Config, error) {
 	f.unread = ""
 	data, err := f.read()
 	if err != nil {
 		return Config{}, fmt.Errorf("%s: %w", f.path, err)
+	}
+	if f.empty = isEmpty(data); f.empty && f.loaded {
+		return Config{}, fmt.Errorf("%s: %w", f.path, ErrEmpty)
 	}
 	f.before, f.named = f.named, map[string]*filewatch.Watcher{}
 	c, problems := parseConfig(data, namedFiles{f.readPolicy, f.readUpstreamKey})
@@ -56,8 +66,16 @@ func (f *ConfigFile) Load() (Config, error) {
 	return c, nil
 }
 
+// Empty reports whether the file was empty when Load last read it, as [ErrEmpty] defines that.
+func (f *ConfigFile) Empty() bool { return f.empty }
+
+func isEmpty(data []byte) bool {
+	d := newDecoder()
+	return d.document(data) == nil && len(d.Problems) == 0
+}
+
 // read returns the contents of the configuration file, and notes its state for changed. It returns an error if the
-// file cannot be read, or if it is empty after it was loaded with success before.
+// file cannot be read.
 func (f *ConfigFile) read() ([]byte, error) {
 	f.watch.BeginRead()
 	data, err := textfile.Read(f.path, maxFileSize)
@@ -68,10 +86,6 @@ func (f *ConfigFile) read() ([]byte, error) {
 		}
 		f.unread = err.Error()
 		return nil, err
-	}
-	if f.loaded && len(bytes.TrimSpace(data)) == 0 {
-		// This happens when a file is written to a full disk. The defaults would open all routes to every tier.
-		return nil, errors.New("is empty, and was not before: for the defaults restart without --config")
 	}
 	return data, nil
 }

@@ -133,7 +133,7 @@ func TestReloadLeavesRequestsUnderWayAlone(t *testing.T) {
 func TestABadConfigurationIsRefused(t *testing.T) {
 	racetest.Bubble(t, func(t *testing.T) {
 		f := follow(t, setup{})
-		for i, bad := range []string{"routes: [{patern: /}]", "", "policy: missing.yaml", "policy: [a]"} {
+		for i, bad := range []string{"routes: [{patern: /}]", "", "# routes:\n", "---\n", "null", "\uFEFF", "policy: missing.yaml", "policy: [a]"} {
 			f.write(t, "gateway.yaml", bad)
 			f.hangUp()
 			f.logs.want(t, "the new configuration is refused", i+1)
