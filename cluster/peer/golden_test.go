@@ -173,6 +173,13 @@ func (busy) Limited(Measure, int) LimitedKeys {
 	return LimitedKeys{Sampled: true, Keys: []LimitedKey{{ID: goldenKey.ID, Partition: 15, TierRef: "free", Count: 16}}}
 }
 
+// timed is a node that says when it last counted a key.
+type timed struct{ Handler }
+
+func (timed) Limited(Measure, int) LimitedKeys {
+	return LimitedKeys{Keys: []LimitedKey{{ID: goldenKey.ID, TierRef: "free", Count: 16, Last: time.Second}}}
+}
+
 // operatorMessages returns the requests of operators and the answers to them, by the names of their files.
 func operatorMessages(t *testing.T) map[string]proto.Message {
 	t.Helper()
@@ -211,6 +218,9 @@ func operatorMessages(t *testing.T) map[string]proto.Message {
 	s = &service{transport: &Transport{Config: Config{Handler: busy{}}}}
 	counted, err := s.Limited(ctx, requests)
 	answer("requests_response", counted, err)
+	s = &service{transport: &Transport{Config: Config{Handler: timed{}}}}
+	counted, err = s.Limited(ctx, requests)
+	answer("requests_timed", counted, err)
 	s = &service{transport: &Transport{Config: Config{Handler: troubled{}}}}
 	status, err = s.Status(ctx, new(peerv1.StatusRequest))
 	answer("status_troubled", status, err)

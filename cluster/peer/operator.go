@@ -269,7 +269,7 @@ func (t *Transport) Limited(ctx context.Context, name string, by Measure, maxKey
 		key := LimitedKey{
 			ID: limiter.IdentityOf(k.GetIdentityHi(), k.GetIdentityLo()), Tier: k.GetTier(),
 			Partition: limiter.PartitionID(min(k.GetPartition(), math.MaxUint16)), TierRef: k.GetTierRef(),
-			Count: k.GetDenials(), Missing: k.GetMissing(), Since: clampDuration(k.GetSinceNs()),
+			Count: k.GetDenials(), Missing: k.GetMissing(), Since: clampDuration(k.GetSinceNs()), Last: clampDuration(k.GetLastNs()),
 		}
 		copy(key.SHA256[:], k.GetSha256())
 		all.Keys = append(all.Keys, key)
@@ -290,7 +290,7 @@ func (s *service) Limited(_ context.Context, req *peerv1.LimitedRequest) (*peerv
 		hi, lo := k.ID.Words()
 		m.Keys = append(m.Keys, &peerv1.LimitedKey{
 			IdentityHi: hi, IdentityLo: lo, Tier: k.Tier, Denials: k.Count, Missing: k.Missing, SinceNs: nonNegativeNanos(k.Since),
-			Sha256: hashToProto(k.SHA256), Partition: uint32(k.Partition), TierRef: k.TierRef,
+			Sha256: hashToProto(k.SHA256), Partition: uint32(k.Partition), TierRef: k.TierRef, LastNs: nonNegativeNanos(k.Last),
 		})
 	}
 	return m, nil

@@ -110,4 +110,5 @@ type LimitedKey struct {
 	Count     uint64
 	Missing   uint64
 	Since     time.Duration // since the first that was counted after a whole minute of the clock without any
+	Last      time.Duration // since the latest that was counted; 0: the node is too old to say
 }

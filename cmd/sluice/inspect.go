@@ -29,6 +29,10 @@ func newInspect() *cobra.Command {
 were admitted, which runs are under way, where the key is decided and how exact its count is. It
 counts nothing. Of many runs it lists the 50 oldest; -o json has all.
 
+A key that the policy lists has the tier named there. For any other key, inspect shows the limits
+of --tier or --limit, or else those of the key's latest request. Nodes remember that request for
+one to two minutes; after that, inspect assumes the default tier and says so.
+
 --name and --hash must fit exactly one key. Nodes find a key that the policy lists by its
 name or its sha256 once one of them had a request of it since it started. They find any key
 by its identity while anything is counted for it.
@@ -146,7 +150,7 @@ func tierLine(k keyJSON) string {
 	tier := k.Tier + textUnless(!k.OwnLimits, withOwnLimits)
 	switch k.Status {
 	case "active":
-		return tier + textUnless(!k.Shadow, asShadow) + textUnless(!k.Assumed, " (assumed: the default; if gateways name another for the key, give it by --tier)")
+		return tier + textUnless(!k.Shadow, asShadow) + textUnless(!k.Assumed, " (assumed: the key's last tier is not known, so this is the default; if its requests name another, pass --tier or --limit)")
 	case "":
 		return "unknown, as is the name, until the key's next request: ask again then, or by --key"
 	case "unknown":

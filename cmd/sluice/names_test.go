@@ -179,6 +179,15 @@ func TestAScopedKeyIsFoundByItsText(t *testing.T) {
 	identity := strings.Fields(c.says(0, `^identity`, "inspect", "--key", "sk_mueller/search"))[1]
 	c.says(0, `\n`+identity+` +- +small `, "top")
 	c.says(0, `(?s)tier +small\n.*3 per 1d +3 +0 `, "inspect", "--hash", identity)
+
+	c.says(0, `(?s)tier +small\n.*3 per 1d +3 +0 `, "inspect", "--key", "sk_mueller/search")
+	c.says(0, `(?s)tier +large\n.*10 per 1d +3 +7 `, "inspect", "--key", "sk_mueller/search", "--tier", "large")
+	c.says(0, `tier +large \(assumed`, "inspect", "--key", "sk_unused")
+	for key, want := range map[string]string{"sk_mueller/search": "<dd>small</dd>", "sk_unused": "<dd>large <small>assumed"} {
+		if page := c.page(key); !strings.Contains(page, want) {
+			t.Errorf("the page lacks %s:\n%s", want, page)
+		}
+	}
 }
 
 func TestAnUnknownTierIsSaid(t *testing.T) {

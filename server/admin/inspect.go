@@ -20,7 +20,8 @@ func (s *service) Inspect(ctx context.Context, req *adminv1.InspectRequest) (*ad
 	if err != nil {
 		return nil, err
 	}
-	resolved, err := s.resolve(ctx, names, of, req)
+	last := s.lastUseOf(ctx, names, of.key.ID)
+	resolved, assumed, err := names.resolve(of, req, last)
 	if err != nil {
 		return nil, cmp.Or(s.mistaken(ctx, names, of, req), resolveError(err))
 	}
@@ -29,7 +30,7 @@ func (s *service) Inspect(ctx context.Context, req *adminv1.InspectRequest) (*ad
 		return nil, s.clusterError(err)
 	}
 	resp := inspectResponse(of.key, st, resolved)
-	if err := s.inspectMeters(ctx, names, of.key, resolved.Tier, resp); err != nil {
+	if err := s.inspectMeters(ctx, names.meterNames(resolved.Tier, last), of.key, resolved.Tier, resp); err != nil {
 		return nil, s.clusterError(err)
 	}
 	if !resp.GetFound() {
@@ -41,8 +42,7 @@ func (s *service) Inspect(ctx context.Context, req *adminv1.InspectRequest) (*ad
 		resp.Status = adminv1.KeyStatus_KEY_STATUS_UNSPECIFIED // nobody knows whether the policy lists it
 	}
 	resp.Name, resp.Sha256, resp.Organization = of.name, of.digits(), of.organization
-	resp.TierAssumed = req.GetTier() == "" && !resolved.Known && of.organization == "" && resolved.Tier != nil &&
-		resolved.Tier == names.policy.DefaultTier()
+	resp.TierAssumed = assumed
 	return resp, nil
 }
 

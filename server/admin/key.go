@@ -79,30 +79,41 @@ func (s *service) mistaken(ctx context.Context, n *names, of subject, req keyReq
 	return nil
 }
 
-// resolve returns the tier and status of the key or organization that req names; of is what subjectOf returned for req. The
-// policy decides if req has the key's text or the policy lists the subject. Else only the identity is known, and the key counts
-// as active in the first of these: the tier of req, that of its recent requests, the default tier. The last counts only if the
-// policy lists no keys; if none applies, the result is zero. It may ask all nodes, which blocks. The error is the policy's: pass
-// it to resolveError.
-func (s *service) resolve(ctx context.Context, n *names, of subject, req keyRequest) (policy.Resolution, error) {
-	switch r := n.policy.Listed(of.sha256); {
-	case req.GetKey() != "":
-		return n.policy.Resolve(req.GetKey(), req.GetTier())
+// resolve returns the tier and status of the key or organization that req names; of is what subjectOf returned for req.
+// It takes the first of these: the policy's entry, the tier in req, the tier of the key's latest request, and the default
+// tier. Only the last is assumed. Without the key's text, the policy might list the key, so the default applies only if the
+// policy lists no keys; otherwise the result is zero. Pass the error to resolveError.
+func (n *names) resolve(of subject, req keyRequest, last lastUse) (r policy.Resolution, assumed bool, err error) {
+	switch listed := n.policy.Listed(of.sha256); {
 	case of.organization != "":
-		return n.policy.Resolve(of.organization, policy.OrganizationTier)
-	case r.Known:
-		return r, nil
+		r, err = n.policy.Resolve(of.organization, policy.OrganizationTier)
+		return r, false, err
+	case req.GetKey() != "":
+		return n.resolveText(req.GetKey(), req.GetTier(), last)
+	case listed.Known:
+		return listed, false, nil
 	case req.GetTier() != "":
 		tier, err := n.policy.OfCall(req.GetTier())
-		return policy.Resolution{Tier: tier, Status: policy.Active}, err
+		return policy.Resolution{Tier: tier, Status: policy.Active}, false, err
+	case last().Tier != nil:
+		return last(), false, nil
+	case n.policy.Keys() > 0 || n.policy.DefaultTier() == nil:
+		return policy.Resolution{}, false, nil
 	}
-	if tier := s.recentTier(ctx, n, of.key.ID); tier != nil {
-		return policy.Resolution{Tier: tier, Status: policy.Active}, nil
+	return policy.Resolution{Tier: n.policy.DefaultTier(), Status: policy.Active}, true, nil
+}
+
+// resolveText is resolve for a key whose text is known.
+func (n *names) resolveText(key, tier string, last lastUse) (r policy.Resolution, assumed bool, err error) {
+	r, err = n.policy.Resolve(key, tier)
+	if r.Known || tier != "" {
+		return r, false, err
 	}
-	if n.policy.Keys() > 0 || n.policy.DefaultTier() == nil {
-		return policy.Resolution{}, nil
+	// With require_known_keys an unlisted key is denied whatever tier it had before, unless it is a scope of a listed key.
+	if used := last(); used.Known || used.Tier != nil && !n.policy.RequireKnownKeys() {
+		return used, false, nil
 	}
-	return policy.Resolution{Tier: n.policy.DefaultTier(), Status: policy.Active}, nil
+	return r, r.Tier != nil, err
 }
 
 // resolveError returns an error of [policy.Policy.Resolve] as one that names the field, and nil for nil.

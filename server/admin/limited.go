@@ -132,31 +132,9 @@ func (n *names) tierOf(k peer.LimitedKey) *limiter.Tier {
 	return cmp.Or(n.policy.Listed(k.SHA256).Tier, tier)
 }
 
-// recentTier returns the tier with which ListLimited would show a key, or nil if no node has noted a recent request of it.
-func (s *service) recentTier(ctx context.Context, n *names, id limiter.Identity) *limiter.Tier {
-	if keys := s.recent(ctx, id.String()); len(keys) > 0 {
-		return n.tierOf(keys[0].LimitedKey)
-	}
-	return nil
-}
-
-// recent returns the keys whose identity begins with prefix, and of which a node has noted a recent request. They have their
-// counts of requests or, only if no key fits there, of denials, the largest first. It asks all nodes, blocks for twice
-// memberTimeout at most, and ignores nodes that do not answer.
-func (s *service) recent(ctx context.Context, prefix string) []ranked {
-	for _, by := range []peer.Measure{peer.Requests, peer.Denials} {
-		gatherCtx, cancel := context.WithTimeout(ctx, timeoutFor(ctx))
-		answers, _ := s.cluster.Limited(gatherCtx, by, limitedOfNode)
-		cancel()
-		if keys := slices.DeleteFunc(sumCounts(answers), func(k ranked) bool { return !strings.HasPrefix(k.ID.String(), prefix) }); len(keys) > 0 {
-			return keys
-		}
-	}
-	return nil
-}
-
 // sumCounts sums the counts of each key over all nodes, and returns the keys with the largest first. A node that does not list
-// a key may still have counted up to Unseen for it, which counts as Missing. answers is by the node's name, and is not changed.
+// a key may still have counted up to Unseen for it, which counts as Missing. A key has the tier of the node that saw it
+// last. answers is by the node's name, and is not changed.
 func sumCounts(answers map[string]peer.LimitedKeys) []ranked {
 	var unseen uint64 // sum of all nodes
 	for _, of := range answers {
@@ -175,6 +153,10 @@ func sumCounts(answers map[string]peer.LimitedKeys) []ranked {
 			if k.TierRef = ref; k.Count > before.most {
 				after.meter = meter
 			}
+			if known && lastSeen(before.LimitedKey) < lastSeen(k) {
+				k.Tier, k.TierRef, k.SHA256, k.Last = before.Tier, before.TierRef, before.SHA256, lastSeen(before.LimitedKey)
+			}
+			k.Last = lastSeen(k) // before Since changes
 			k.Count, k.Since = k.Count+before.Count, max(k.Since, before.Since)
 			k.Missing += before.Missing - of.Unseen // this node lists the key: its own bound replaces Unseen
 			after.LimitedKey = k

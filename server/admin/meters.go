@@ -15,10 +15,10 @@ import (
 
 // meterNames returns the sorted names of the meters that a key may have used: those of the policy, of tier, which may be nil, and
 // of the limits that the key's recent calls have brought. For the last it may ask all nodes, which blocks.
-func (s *service) meterNames(ctx context.Context, n *names, key limiter.Key, tier *limiter.Tier) []string {
+func (n *names) meterNames(tier *limiter.Tier, last lastUse) []string {
 	tiers := []*limiter.Tier{tier}
 	if n.callsNameMeters() {
-		tiers = append(tiers, s.recentTier(ctx, n, key.ID))
+		tiers = append(tiers, last().Tier)
 	}
 	all := n.policy.Meters()
 	for _, t := range tiers {
@@ -39,11 +39,11 @@ func (n *names) callsNameMeters() bool {
 	return allowed && n.policy.MeterBounds() == nil
 }
 
-// inspectMeters adds to resp the meters of tier, which may be nil, and the others of which something is counted for key. It also
+// inspectMeters adds to resp the named meters that tier, which may be nil, has or of which something is counted for key. It also
 // updates resp.Found and resp.Exactness. It asks the cluster for one meter after the other, and returns the cluster's first error
 // as it is; resp is incomplete then.
-func (s *service) inspectMeters(ctx context.Context, n *names, key limiter.Key, tier *limiter.Tier, resp *adminv1.InspectResponse) error {
-	for _, name := range s.meterNames(ctx, n, key, tier) {
+func (s *service) inspectMeters(ctx context.Context, meters []string, key limiter.Key, tier *limiter.Tier, resp *adminv1.InspectResponse) error {
+	for _, name := range meters {
 		of := limiter.KeyCheck{Key: key.Meter(name)}
 		if tier != nil {
 			of.Tier = tier.Meter(name)
@@ -100,9 +100,7 @@ func (s *service) findByMeters(ctx context.Context, n *names, prefix string) map
 	}
 	if len(found) == 0 && n.callsNameMeters() {
 		for _, k := range s.recent(ctx, prefix) {
-			if k.TierRef != "" { // else the partition is not known
-				found[k.ID] = n.of(limiter.Key{Partition: k.Partition, ID: k.ID}, k.SHA256)
-			}
+			found[k.ID] = n.of(limiter.Key{Partition: k.Partition, ID: k.ID}, k.SHA256)
 		}
 	}
 	return found

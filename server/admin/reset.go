@@ -28,7 +28,7 @@ func (s *service) Reset(ctx context.Context, req *adminv1.ResetRequest) (*adminv
 	counts := []string{req.GetOnly().GetMeter()}
 	if req.GetOnly() == nil {
 		tier, _ := names.policy.OfCall(req.GetTier()) // a wrong one changes nothing
-		counts = append([]string{contract.Requests}, s.meterNames(ctx, names, of.key, tier)...)
+		counts = append([]string{contract.Requests}, names.meterNames(tier, s.lastUseOf(ctx, names, of.key.ID))...)
 	}
 	forgotten, err := s.resetCounts(ctx, of.key, counts)
 	if err != nil {

@@ -54,14 +54,15 @@ keys:
 
 // fakeCluster returns the answers that the test sets, and records the keys it was asked for.
 type fakeCluster struct {
-	members func(context.Context) []member
-	inspect func(limiter.Key, *limiter.Tier) (peer.KeyStatus, error)
-	leases  []peer.LeaseStatus
-	limited map[string]peer.LimitedKeys
-	silent  map[string]error // second result of Limited and Find
-	keys    []peer.FoundKey  // first result of Find
-	found   bool
-	err     error // returned by Leases and Reset
+	members  func(context.Context) []member
+	inspect  func(limiter.Key, *limiter.Tier) (peer.KeyStatus, error)
+	leases   []peer.LeaseStatus
+	limited  map[string]peer.LimitedKeys
+	requests map[string]peer.LimitedKeys // replaces limited for peer.Requests, if set
+	silent   map[string]error            // second result of Limited and Find
+	keys     []peer.FoundKey             // first result of Find
+	found    bool
+	err      error // returned by Leases and Reset
 
 	mu    sync.Mutex
 	asked []limiter.Key
@@ -98,7 +99,10 @@ func (f *fakeCluster) Peek(_ context.Context, checks []limiter.KeyCheck, _ time.
 	return make([][]limiter.WindowState, len(checks))
 }
 
-func (f *fakeCluster) Limited(context.Context, peer.Measure, int) (map[string]peer.LimitedKeys, map[string]error) {
+func (f *fakeCluster) Limited(_ context.Context, by peer.Measure, _ int) (map[string]peer.LimitedKeys, map[string]error) {
+	if by == peer.Requests && f.requests != nil {
+		return f.requests, f.silent
+	}
 	return f.limited, f.silent
 }
 

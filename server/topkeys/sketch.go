@@ -104,7 +104,7 @@ func (s *Sketch) Add(key *Name, tier string, events uint32, at time.Time) {
 	s.rotateLocked(at)
 	s.recorded++
 	s.adaptLocked(at)
-	s.current.add(key, tier, uint64(events), func() time.Time {
+	s.current.add(key, tier, uint64(events), at, func() time.Time {
 		if i, known := s.previous.index[key.ID]; known {
 			return s.previous.counters[i].since
 		}
@@ -163,6 +163,7 @@ type Key struct {
 	Count   uint64
 	Missing uint64
 	Since   time.Time // first event after a whole minute of the clock without any
+	Last    time.Time // latest recorded event, which Tier and TierRef are from
 }
 
 // A Report lists the keys with the most events.
@@ -211,7 +212,7 @@ func (s *Sketch) report(now time.Time) Report {
 
 // key returns the key of c. elsewhere is how many more events the key may have in the other window.
 func (c *counter) key(elsewhere uint64) Key {
-	return Key{Name: c.Name, Tier: c.tier, Count: c.count - c.inherited, Missing: c.inherited + elsewhere, Since: c.since}
+	return Key{Name: c.Name, Tier: c.tier, Count: c.count - c.inherited, Missing: c.inherited + elsewhere, Since: c.since, Last: c.last}
 }
 
 func compare(a, b limiter.Identity) int {

@@ -36,8 +36,8 @@ func TestFewCountAreCountedExactly(t *testing.T) {
 	deny(1, 4, 80*time.Second)
 	r := s.Top(10, start.Add(90*time.Second))
 	want := []Key{
-		{Name: *name(1), Tier: "free", Count: 7, Since: start.Add(10 * time.Second)},
-		{Name: *name(2), Tier: "free", Count: 5, Since: start.Add(70 * time.Second)},
+		{Name: *name(1), Tier: "free", Count: 7, Since: start.Add(10 * time.Second), Last: start.Add(80 * time.Second)},
+		{Name: *name(2), Tier: "free", Count: 5, Since: start.Add(70 * time.Second), Last: start.Add(70 * time.Second)},
 	}
 	if len(r.Keys) != 2 || r.Keys[0] != want[0] || r.Keys[1] != want[1] || !r.From.Equal(start) || r.Unseen != 0 {
 		t.Errorf("%+v, want %+v", r, want)

@@ -17,6 +17,7 @@ type counter struct {
 	count     uint64
 	inherited uint64    // part of count that was there when this key took over the counter
 	since     time.Time // first event after a whole minute of the clock without any
+	last      time.Time // latest recorded event
 	heapIndex int       // index in window.order
 }
 
@@ -37,25 +38,26 @@ func (w *window) reset(began time.Time) {
 	clear(w.index)
 }
 
-// add counts n events of a key. If the key has no counter and none is free, it takes over the smallest. since returns
-// the time of the first event; add calls it only for a key that had no counter. It copies *key. The caller holds Sketch.mu.
-func (w *window) add(key *Name, tier string, n uint64, since func() time.Time) {
+// add counts n events of a key. If the key has no counter and none is free, it takes over the smallest. at is the time of the
+// events. since returns the time of the first event; add calls it only for a key that had no counter.
+// It copies *key. The caller holds Sketch.mu.
+func (w *window) add(key *Name, tier string, n uint64, at time.Time, since func() time.Time) {
 	i, known := w.index[key.ID]
 	switch {
 	case known:
 		w.counters[i].count += n
-		w.counters[i].Name, w.counters[i].tier = *key, tier
+		w.counters[i].Name, w.counters[i].tier, w.counters[i].last = *key, tier, at
 		heap.Fix(w, w.counters[i].heapIndex)
 	case len(w.counters) < maxCounters:
 		w.index[key.ID] = len(w.counters)
-		w.counters = append(w.counters, counter{Name: *key, tier: tier, count: n, since: since()})
+		w.counters = append(w.counters, counter{Name: *key, tier: tier, count: n, since: since(), last: at})
 		heap.Push(w, len(w.counters)-1)
 	default:
 		i = w.order[0]
 		c := &w.counters[i]
 		delete(w.index, c.ID)
 		w.index[key.ID] = i
-		*c = counter{Name: *key, tier: tier, count: c.count + n, inherited: c.count, since: since()}
+		*c = counter{Name: *key, tier: tier, count: c.count + n, inherited: c.count, since: since(), last: at}
 		heap.Fix(w, 0)
 	}
 }

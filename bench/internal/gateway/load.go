@@ -42,6 +42,9 @@ func Policy(window time.Duration) string {
 		Limit, window, Concurrent, reservedTier, reservedLimit, reservedWindow)
 }
 
+// defaultTier is the default tier of Policy. Calls of Inspect name it, or the node would query all others for each key's tier.
+const defaultTier = "checked"
+
 // Config says how a load reaches a cluster, and what it asks for.
 type Config struct {
 	Target        string // of the Go client

@@ -917,8 +917,9 @@ type InspectRequest struct {
 	// The API key, 1 to 256 bytes of UTF-8. It is hashed at once, and neither stored nor logged.
 	// Exactly one of key, name and hash is required.
 	Key string `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
-	// The name of the key's tier, up to 64 bytes. Empty: the default tier. A key that the
-	// directory lists has the directory's tier, whatever this says.
+	// The name of the key's tier, up to 64 bytes. Empty: the tier of the key's latest request if
+	// a node remembers it, otherwise the default tier. A key that the directory lists has the
+	// directory's tier, whatever this says.
 	Tier string `protobuf:"bytes,2,opt,name=tier,proto3" json:"tier,omitempty"`
 	// The name that the policy gives one key or organization. Nodes know a key by its name once
 	// one of them had a call for it since it started.
@@ -1021,8 +1022,8 @@ type InspectResponse struct {
 	// Whether there may be older entries than history has. Windows that reach beyond it
 	// then count less than the holder does.
 	HistoryTruncated bool `protobuf:"varint,13,opt,name=history_truncated,json=historyTruncated,proto3" json:"history_truncated,omitempty"`
-	// Whether the tier is only assumed: neither the request nor the directory names one, so it
-	// is the default tier. Gateways may name another for the key.
+	// Whether the tier is only assumed: neither the request nor the directory names one, and no
+	// node remembers a request of the key, so it is the default tier. Gateways may name another.
 	TierAssumed bool `protobuf:"varint,14,opt,name=tier_assumed,json=tierAssumed,proto3" json:"tier_assumed,omitempty"`
 	// Whether the tier is a shadow: its limits deny nothing.
 	Shadow bool `protobuf:"varint,15,opt,name=shadow,proto3" json:"shadow,omitempty"`

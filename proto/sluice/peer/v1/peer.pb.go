@@ -5160,7 +5160,9 @@ type LimitedKey struct {
 	// The partition that the key is in.
 	Partition uint32 `protobuf:"varint,8,opt,name=partition,proto3" json:"partition,omitempty"`
 	// Its tier as calls between nodes name it.
-	TierRef       string `protobuf:"bytes,9,opt,name=tier_ref,json=tierRef,proto3" json:"tier_ref,omitempty"`
+	TierRef string `protobuf:"bytes,9,opt,name=tier_ref,json=tierRef,proto3" json:"tier_ref,omitempty"`
+	// How long ago its latest event was recorded, in nanoseconds. 0: the sender does not say.
+	LastNs        uint64 `protobuf:"varint,10,opt,name=last_ns,json=lastNs,proto3" json:"last_ns,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5256,6 +5258,13 @@ func (x *LimitedKey) GetTierRef() string {
 		return x.TierRef
 	}
 	return ""
+}
+
+func (x *LimitedKey) GetLastNs() uint64 {
+	if x != nil {
+		return x.LastNs
+	}
+	return 0
 }
 
 var File_sluice_peer_v1_peer_proto protoreflect.FileDescriptor
@@ -5658,7 +5667,7 @@ const file_sluice_peer_v1_peer_proto_rawDesc = "" +
 	"\aover_ns\x18\x02 \x01(\x04R\x06overNs\x12\x16\n" +
 	"\x06unseen\x18\x03 \x01(\x04R\x06unseen\x12\x1a\n" +
 	"\brequests\x18\x04 \x01(\bR\brequests\x12\x18\n" +
-	"\asampled\x18\x05 \x01(\bR\asampled\"\x82\x02\n" +
+	"\asampled\x18\x05 \x01(\bR\asampled\"\x9b\x02\n" +
 	"\n" +
 	"LimitedKey\x12\x1f\n" +
 	"\videntity_hi\x18\x01 \x01(\x06R\n" +
@@ -5671,7 +5680,9 @@ const file_sluice_peer_v1_peer_proto_rawDesc = "" +
 	"\bsince_ns\x18\x06 \x01(\x04R\asinceNs\x12\x16\n" +
 	"\x06sha256\x18\a \x01(\fR\x06sha256\x12\x1c\n" +
 	"\tpartition\x18\b \x01(\rR\tpartition\x12\x19\n" +
-	"\btier_ref\x18\t \x01(\tR\atierRef*\\\n" +
+	"\btier_ref\x18\t \x01(\tR\atierRef\x12\x17\n" +
+	"\alast_ns\x18\n" +
+	" \x01(\x04R\x06lastNs*\\\n" +
 	"\aPurpose\x12\x17\n" +
 	"\x13PURPOSE_UNSPECIFIED\x10\x00\x12\x13\n" +
 	"\x0fPURPOSE_PROMOTE\x10\x01\x12\x10\n" +

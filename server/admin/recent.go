@@ -1,0 +1,88 @@
+package admin
+
+import (
+	"cmp"
+	"context"
+	"iter"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/overten/sluice/cluster/peer"
+	"github.com/overten/sluice/limiter"
+	"github.com/overten/sluice/limiter/policy"
+)
+
+// A key's counts don't record its tier, because each request can name another one. But every node lists the keys of the
+// last minute or two for ListLimited, with their tiers, and the functions in this file read those lists.
+
+// A lastUse returns the tier and status of a key's latest request. The result is zero if no node remembers one, or if the
+// policy no longer has that tier. The first call queries all nodes.
+type lastUse func() policy.Resolution
+
+func (s *service) lastUseOf(ctx context.Context, n *names, id limiter.Identity) lastUse {
+	return sync.OnceValue(func() policy.Resolution {
+		k, found := s.recent(ctx, id.String())[id]
+		if !found {
+			return policy.Resolution{}
+		}
+		if listed := n.policy.Listed(k.SHA256); listed.Known { // also for KEY/SCOPE, if the policy lists KEY
+			return listed
+		}
+		if tier, ok := n.policy.ByRef(k.TierRef); ok {
+			return policy.Resolution{Tier: tier, Status: policy.Active}
+		}
+		return policy.Resolution{}
+	})
+}
+
+// recent returns the latest record of each key whose identity begins with prefix. It reads the lists of both requests and
+// denials, because a busy node samples requests and may have a key only among its denials. It blocks for memberTimeout at
+// most, and ignores nodes that do not respond.
+func (s *service) recent(ctx context.Context, prefix string) map[limiter.Identity]peer.LimitedKey {
+	ctx, cancel := context.WithTimeout(ctx, timeoutFor(ctx))
+	defer cancel()
+	var requests, denials map[string]peer.LimitedKeys
+	var group sync.WaitGroup
+	group.Go(func() { requests, _ = s.cluster.Limited(ctx, peer.Requests, limitedOfNode) })
+	group.Go(func() { denials, _ = s.cluster.Limited(ctx, peer.Denials, limitedOfNode) })
+	group.Wait()
+
+	latest := make(map[limiter.Identity]peer.LimitedKey)
+	keep := func(k peer.LimitedKey) {
+		if other, found := latest[k.ID]; !found || lastSeen(k) < lastSeen(other) {
+			latest[k.ID] = k
+		}
+	}
+	for _, list := range requests {
+		for k := range withPrefix(list, prefix) {
+			keep(k)
+		}
+	}
+	for node, list := range denials {
+		for k := range withPrefix(list, prefix) {
+			// A denial is a request too, so it can only be newer than all of them if the node samples requests.
+			if _, found := latest[k.ID]; !found || requests[node].Sampled {
+				keep(k)
+			}
+		}
+	}
+	return latest
+}
+
+// withPrefix yields the keys of list whose identity begins with prefix, each with the Ref of a tier and not of a meter. It
+// skips the keys of nodes that are too old to send a tier and a partition.
+func withPrefix(list peer.LimitedKeys, prefix string) iter.Seq[peer.LimitedKey] {
+	return func(yield func(peer.LimitedKey) bool) {
+		for _, k := range list.Keys {
+			k.TierRef, _, _ = strings.Cut(k.TierRef, "#")
+			if k.TierRef != "" && strings.HasPrefix(k.ID.String(), prefix) && !yield(k) {
+				return
+			}
+		}
+	}
+}
+
+// lastSeen returns how long ago a node last counted k. For a node that is too old to say, it returns the age of the first
+// event, which is the upper limit.
+func lastSeen(k peer.LimitedKey) time.Duration { return cmp.Or(k.Last, k.Since) }
