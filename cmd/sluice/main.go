@@ -112,7 +112,7 @@ that a list of allowed names is refused.`,
 			return completeFlags(cmd.Flags())
 		},
 	}
-	root.AddCommand(newServe(), newGateway(), newDemo(), newCheck(), newAcquire(), newRelease(), newStatus(), newForget(), newTop(), newInspect(), newLeases(), newReset(), newPolicy(), newVersion())
+	root.AddCommand(newServe(), newGateway(), newDemo(), newCheck(), newAcquire(), newRelease(), newStatus(), newForget(), newTop(), newInspect(), newLeases(), newReset(), newPolicy(), newReload(), newVersion())
 	root.SetVersionTemplate("{{.Version}}\n")
 	root.InitDefaultHelpCmd()
 	if help, _, err := root.Find([]string{"help"}); err == nil {

@@ -70,7 +70,7 @@ enterprise (600, 50). Keys have the tier free unless a call names another.
 
 The files of --policy and --envoy-config are read again when they change, and on SIGHUP; those of
 certificates and tokens when they change. A wrong file is refused, and the old contents stay in
-use. Counts are kept.
+use. Counts are kept. sluice reload reads all of them at once, and fails if one is rejected.
 
 A log that nobody reads does not stop a node: lines beyond 1 MiB are lost, and counted.`,
 		Example: `  sluice serve
@@ -123,6 +123,8 @@ func (f *serveFlags) serve(cmd *cobra.Command, log *slog.Logger, hangups <-chan 
 	if f.adjust != nil {
 		f.adjust(&config)
 	}
+	reloads := listenForReloads(cmd.Context(), log) // first, so that a node that serves calls can always be reloaded
+	defer reloads.close()
 	node, err := server.Start(config)
 	if err != nil {
 		return err
@@ -131,8 +133,10 @@ func (f *serveFlags) serve(cmd *cobra.Command, log *slog.Logger, hangups <-chan 
 	var background sync.WaitGroup
 	background.Go(func() { paceCollector(running, node.TableMemory) })
 	background.Go(func() { reloadOnHangup(running, hangups, node) })
+	background.Go(func() { reloads.serve(running, node.Reload) })
 	defer background.Wait()
 	defer stop()
+	notifyStarted(log)
 	return untilDone(cmd.Context(), node)
 }
 

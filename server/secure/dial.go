@@ -58,7 +58,7 @@ func (c *Credentials) refresh() *material {
 	defer c.mu.Unlock()
 	if now := time.Now(); now.Sub(c.read) >= reloadEvery {
 		c.read = now
-		c.files.reload()
+		_, _ = c.files.reload(false) // rejected files are logged
 	}
 	return c.files.current()
 }

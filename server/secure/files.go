@@ -2,6 +2,7 @@ package secure
 
 import (
 	"bytes"
+	"errors"
 	"log/slog"
 	"slices"
 	"sync/atomic"
@@ -97,10 +98,10 @@ func (s *store) open() error {
 	return nil
 }
 
-// reload reads the files again, and reports whether it replaced anything. New contents are used once two successive calls have
-// read the same. Contents that cannot be read or used are logged and counted once, and the old ones stay. It also warns of
-// expiry. open must have succeeded. It takes no lock: the caller sees to it that calls do not overlap.
-func (s *store) reload() (changed bool) {
+// reload reads the files again, and reports whether it replaced anything. Unless immediately is set, new contents are used only
+// once two successive calls have read the same. Contents that cannot be read or used are logged and counted once, the old ones
+// stay, and rejected says why. It also warns of expiry. open must have succeeded, and calls must not overlap.
+func (s *store) reload(immediately bool) (changed bool, rejected error) {
 	now := time.Now()
 	for _, p := range s.parts {
 		contents, err := p.read()
@@ -108,7 +109,7 @@ func (s *store) reload() (changed bool) {
 			p.seen, p.seenErr, p.reported = nil, "", ""
 			continue
 		}
-		if !p.settled(contents, err) {
+		if !p.settled(contents, err) && !immediately {
 			continue
 		}
 		if err == nil {
@@ -120,6 +121,7 @@ func (s *store) reload() (changed bool) {
 			s.log.Info("certificates and tokens were read again", "port", s.name, "files", p.paths)
 			continue
 		}
+		rejected = errors.Join(rejected, err)
 		if what := err.Error(); what != p.reported {
 			p.reported = what
 			s.refused.Add(1)
@@ -128,7 +130,7 @@ func (s *store) reload() (changed bool) {
 	}
 	s.reportExpired(now)
 	s.reportExpiring(now)
-	return changed
+	return changed, rejected
 }
 
 // replace starts to use new contents of a part, or returns an error. Certificates that have expired, or are not valid yet, are

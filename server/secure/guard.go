@@ -9,6 +9,7 @@ import (
 	"log/slog"
 	"net"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 )
@@ -20,7 +21,8 @@ const reloadEvery = time.Second
 type Guard struct {
 	Port
 	protocols  []string
-	files      store         // only Watch reads them again
+	reloading  sync.Mutex // held while files is reloaded
+	files      store
 	separation *separation   // set by KeepApart; nil: none
 	epoch      atomic.Uint64 // grows when the files have changed: callers are then verified again
 	refusals   refusals
@@ -29,7 +31,7 @@ type Guard struct {
 
 // Open reads the files of a port. protocols are what its TLS offers, as "h2". The error says
 // which flag or file is wrong. Certificates that have expired are no error: they are logged. It opens no socket, and the files
-// are read again only while the caller runs [Guard.Watch].
+// are read again only by [Guard.Watch] and [Guard.Reload].
 func Open(p Port, log *slog.Logger, protocols ...string) (*Guard, error) {
 	g := &Guard{Port: p, protocols: protocols}
 	if slices.Contains(protocols, "http/1.1") { // else the handshake fails for a client that offers only HTTP/1.0, as curl -0 does
@@ -72,21 +74,28 @@ func (g *Guard) Watch(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case <-ticker.C:
-			g.reload()
+			_ = g.reload(false) // it is logged
 		}
 	}
 }
 
-// reload reads the files again, and has callers verified anew if contents were replaced. It takes the lock of the guard's
-// separation itself. Calls must not overlap.
-func (g *Guard) reload() {
+// Reload reads the files now and applies their contents, without waiting to see whether they are still being written. The error
+// says which files were rejected and why. Their old contents stay in use.
+func (g *Guard) Reload() error { return g.reload(true) }
+
+// reload reads the files again, as store.reload does, and has callers verified again if contents were replaced.
+func (g *Guard) reload(immediately bool) error {
+	g.reloading.Lock()
+	defer g.reloading.Unlock()
 	if g.separation != nil {
 		g.separation.mu.Lock()
 		defer g.separation.mu.Unlock()
 	}
-	if g.files.reload() {
+	changed, rejected := g.files.reload(immediately)
+	if changed {
 		g.epoch.Add(1)
 	}
+	return rejected
 }
 
 // Reloads returns how often new contents of the port's files were applied, and how often they were

@@ -1,0 +1,39 @@
+package main
+
+import (
+	"io"
+	"log/slog"
+	"net"
+	"os"
+	"time"
+)
+
+// notifyTimeout limits the wait for a service manager that does not read its socket.
+const notifyTimeout = 10 * time.Second
+
+// notifyStarted tells systemd that the node has started, if it runs in a unit with Type=notify. "Started" means that its files
+// are loaded and its ports are open. It cannot mean ready for calls: the first node of a cluster would then block
+// `systemctl start` until the others are up.
+func notifyStarted(log *slog.Logger) {
+	socket := os.Getenv("NOTIFY_SOCKET")
+	if socket == "" {
+		return
+	}
+	if err := sendDatagram(socket, "READY=1"); err != nil {
+		log.Warn("cannot tell systemd that the node has started: check NOTIFY_SOCKET, or set Type=exec in the unit", "error", err.Error())
+	}
+}
+
+// sendDatagram sends message to a Unix datagram socket.
+func sendDatagram(socket, message string) error {
+	conn, err := net.Dial("unixgram", socket)
+	if err != nil {
+		return err
+	}
+	defer conn.Close()
+	if err := conn.SetWriteDeadline(time.Now().Add(notifyTimeout)); err != nil {
+		return err
+	}
+	_, err = io.WriteString(conn, message)
+	return err
+}

@@ -1,0 +1,76 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"strconv"
+	"syscall"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/overten/sluice/server/envoy/rules"
+)
+
+// reloadTimeout is how long `sluice reload` waits for the node. A policy with millions of keys takes many seconds to load.
+const reloadTimeout = 90 * time.Second
+
+// newReload returns the command `sluice reload`.
+func newReload() *cobra.Command {
+	var pid int
+	cmd := &cobra.Command{
+		Use:   "reload",
+		Short: "Make a node on this machine reload its files, and report the result",
+		Long: `Reload makes a node read its policy, Envoy rules, certificates and tokens again, and waits for
+the result. If the node rejects a file, reload prints the reason and exits with 2. The node then
+keeps the old contents of that file, and applies the others.
+
+This is what systemctl reload sluice runs. It works only on Linux, as root or as the node's user,
+and needs neither the admin port nor a token.`,
+		Example: `  sluice reload --pid 4242`,
+		Args:    onlyFlags,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			if pid < 1 {
+				return errors.New("--pid: needs the process id of a node, as in: sluice reload --pid 4242")
+			}
+			ctx, cancel := context.WithTimeout(cmd.Context(), reloadTimeout)
+			defer cancel()
+			err := requestReload(ctx, pid)
+			// SIGHUP ends most programs, so it only goes to the process that systemd names, and never to a mistyped --pid.
+			if errors.Is(err, errNoReloadSocket) && os.Getenv("MAINPID") == strconv.Itoa(pid) {
+				cmd.PrintErrln("sluice: the node cannot report the result, probably because it was not restarted after an upgrade: sending SIGHUP, and checking its files here")
+				return reloadBySignal(pid)
+			}
+			if err != nil {
+				return err
+			}
+			_, err = fmt.Fprintln(cmd.OutOrStdout(), "reloaded")
+			return err
+		},
+	}
+	cmd.Flags().IntVar(&pid, "pid", 0, "process `id` of the node")
+	return cmd
+}
+
+// reloadBySignal reloads a node of a release that has no reload socket. Such a node keeps running after its package is upgraded.
+// It cannot report the result, so the error is that of the files named by the environment, which systemd gives to both processes.
+func reloadBySignal(pid int) error {
+	node, err := os.FindProcess(pid)
+	if err == nil {
+		err = node.Signal(syscall.SIGHUP)
+	}
+	if err != nil {
+		return fmt.Errorf("--pid: cannot send SIGHUP to process %d: %w", pid, err)
+	}
+	policyFile, envoyConfig := unquoted(os.Getenv("SLUICE_POLICY")), unquoted(os.Getenv("SLUICE_ENVOY_CONFIG"))
+	switch {
+	case policyFile != "":
+		err = checkPolicy(io.Discard, outputFlag{}, policyFile, envoyConfig, "")
+	case envoyConfig != "":
+		_, err = rules.Load(envoyConfig, false)
+	}
+	return err
+}

@@ -1,0 +1,221 @@
+package main
+
+import (
+	"errors"
+	"io"
+	"net"
+	"os"
+	"os/exec"
+	"os/signal"
+	"path/filepath"
+	"regexp"
+	"strconv"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/overten/sluice/internal/testwait"
+	"github.com/overten/sluice/server/secure/pkitest"
+)
+
+const (
+	acceptedPolicy = "tiers: {std: {windows: [{limit: 10}]}}"
+	rejectedPolicy = "tiers: {std: {windows: [{limt: 20}]}}"
+)
+
+// unitSetting returns the value of a setting in the Debian package's unit.
+func unitSetting(t *testing.T, name string) string {
+	t.Helper()
+	unit, err := os.ReadFile("../../deploy/debian/sluice.service")
+	if err != nil {
+		t.Fatal(err)
+	}
+	match := regexp.MustCompile(`(?m)^` + name + `=(.*)$`).FindSubmatch(unit)
+	if match == nil {
+		t.Fatalf("the unit has no %s", name)
+	}
+	return string(match[1])
+}
+
+// execReload runs the unit's ExecReload for the process pid.
+func execReload(t *testing.T, pid int) (code int, stderr string) {
+	t.Helper()
+	t.Setenv("MAINPID", strconv.Itoa(pid))
+	code, _, stderr = command(t, "", strings.Fields(os.ExpandEnv(unitSetting(t, "ExecReload")))[1:]...)
+	return code, stderr
+}
+
+// startUnit starts a node as systemd does for Type=notify, and returns the socket on which systemd would listen.
+func startUnit(t *testing.T, flags ...string) (*exec.Cmd, *net.UnixConn) {
+	t.Helper()
+	if got := unitSetting(t, "Type"); got != "notify" {
+		t.Fatalf("the unit has Type=%s, so systemd does not wait for the node", got)
+	}
+	address := &net.UnixAddr{Net: "unixgram", Name: "@" + t.TempDir()}
+	systemd, err := net.ListenUnixgram(address.Net, address)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { systemd.Close() })
+	if err := systemd.SetReadDeadline(time.Now().Add(testwait.Deadline)); err != nil {
+		t.Fatal(err)
+	}
+	node := process(t, append(services(t)["serve"], flags...)...)
+	node.Env = append(node.Env, "NOTIFY_SOCKET="+address.Name)
+	if err := node.Start(); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = node.Wait() })
+	return node, systemd
+}
+
+// expectDatagram fails the test unless the next message on conn is want.
+func expectDatagram(t *testing.T, conn *net.UnixConn, want string) {
+	t.Helper()
+	message := make([]byte, 100)
+	n, err := conn.Read(message)
+	if got := string(message[:n]); err != nil || got != want {
+		t.Fatalf("systemd got %q (%v), want %q", got, err, want)
+	}
+}
+
+func tempFile(t *testing.T, name, content string) string {
+	t.Helper()
+	return pkitest.Write(t, filepath.Join(t.TempDir(), name), []byte(content))
+}
+
+func TestStartDoesNotWaitForOtherNodes(t *testing.T) {
+	absent := listenOnLoopback(t)
+	_, systemd := startUnit(t, "--join", absent, "--min-members", "3", "--bootstrap-after", "1h")
+	expectDatagram(t, systemd, "READY=1")
+}
+
+// listenOnLoopback returns the address of a port that the test holds and never serves.
+func listenOnLoopback(t *testing.T) string {
+	t.Helper()
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { listener.Close() })
+	return listener.Addr().String()
+}
+
+func TestAFailedStartIsNotReportedAsStarted(t *testing.T) {
+	for name, flags := range map[string][]string{
+		"policy": {"--policy", tempFile(t, "policy.yaml", rejectedPolicy)},
+		"port":   {"--metrics", listenOnLoopback(t)},
+	} {
+		t.Run(name, func(t *testing.T) {
+			node, systemd := startUnit(t, flags...)
+			if err := node.Wait(); node.ProcessState.ExitCode() != exitFailed {
+				t.Fatalf("the node ended with %v", err)
+			}
+			if err := sendDatagram(systemd.LocalAddr().String(), "nothing before this"); err != nil {
+				t.Fatal(err)
+			}
+			expectDatagram(t, systemd, "nothing before this")
+		})
+	}
+}
+
+func TestReloadFailsWhileTheNodeRejectsAFile(t *testing.T) {
+	const rules = "domain: api\ndescriptors:\n- {key: user, rate_limit: {unit: minute, requests_per_unit: 5}}\n"
+	policyFile, rulesFile := tempFile(t, "policy.yaml", acceptedPolicy), tempFile(t, "rules.yaml", rules)
+	tokenFile, pair := tempFile(t, "tokens", strings.Repeat("t", 32)), pkitest.New(t, "operators").Issue("node")
+	node, systemd := startUnit(t, "--policy", policyFile, "--envoy-config", rulesFile,
+		"--admin-token-file", tokenFile, "--admin-tls-cert", pair.Cert, "--admin-tls-key", pair.Key)
+	expectDatagram(t, systemd, "READY=1")
+
+	const deleted = "(deleted)"
+	for _, c := range []struct{ name, path, content, reason string }{
+		{"invalid policy", policyFile, rejectedPolicy, "limt"},
+		{"empty policy", policyFile, "", policyFile},
+		{"missing policy", policyFile, deleted, policyFile},
+		{"one invalid rule", rulesFile, rules + "- {key: path, rate_limit: {unit: eon, requests_per_unit: 5}}\n", "eon"},
+		{"missing rules", rulesFile, deleted, rulesFile},
+		{"invalid certificate", pair.Cert, "not PEM", pair.Cert},
+		{"no token", tokenFile, "", tokenFile},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			good, err := os.ReadFile(c.path)
+			if err != nil {
+				t.Fatal(err)
+			}
+			pkitest.Write(t, c.path, []byte(c.content))
+			if c.content == deleted {
+				if err := os.Remove(c.path); err != nil {
+					t.Fatal(err)
+				}
+			}
+			for _, attempt := range []string{"first", "second"} {
+				if code, stderr := execReload(t, node.Process.Pid); code != exitFailed || !strings.Contains(stderr, c.reason) {
+					t.Errorf("the %s reload exits with %d and prints %q, want a failure that names %s", attempt, code, stderr, c.reason)
+				}
+			}
+			pkitest.Write(t, c.path, good)
+			if code, stderr := execReload(t, node.Process.Pid); code != 0 || stderr != "" {
+				t.Errorf("after the repair the reload exits with %d and prints %q", code, stderr)
+			}
+		})
+	}
+}
+
+func TestReloadOfANodeWithoutFiles(t *testing.T) {
+	node, systemd := startUnit(t, "--admin=")
+	expectDatagram(t, systemd, "READY=1")
+	t.Setenv("SLUICE_POLICY", tempFile(t, "policy.yaml", rejectedPolicy)) // as if added to the settings after the start
+	if code, stderr := execReload(t, node.Process.Pid); code != 0 || stderr != "" {
+		t.Errorf("the reload exits with %d and prints %q", code, stderr)
+	}
+}
+
+// After a package upgrade the new unit reloads a node of the old release. The test's own process stands in for that node.
+func TestReloadOfAnOlderNode(t *testing.T) {
+	hangups := make(chan os.Signal, 1)
+	signal.Notify(hangups, syscall.SIGHUP)
+	defer signal.Stop(hangups)
+	for policy, want := range map[string]int{acceptedPolicy: 0, rejectedPolicy: exitFailed} {
+		t.Setenv("SLUICE_POLICY", tempFile(t, "policy.yaml", policy))
+		if code, stderr := execReload(t, os.Getpid()); code != want {
+			t.Errorf("%s: the reload exits with %d, want %d: %s", policy, code, want, stderr)
+		}
+		select {
+		case <-hangups:
+		case <-time.After(testwait.Deadline):
+			t.Fatal("the node got no SIGHUP")
+		}
+	}
+}
+
+func TestReloadDoesNotSignalAMistypedProcess(t *testing.T) {
+	other := exec.CommandContext(t.Context(), "cat")
+	input, err := other.StdinPipe()
+	if err = errors.Join(err, other.Start()); err != nil {
+		t.Fatal(err)
+	}
+	if code, _, stderr := command(t, "", "reload", "--pid", strconv.Itoa(other.Process.Pid)); code != exitFailed {
+		t.Errorf("the reload exits with %d: %s", code, stderr)
+	}
+	if err := errors.Join(input.Close(), other.Wait()); err != nil {
+		t.Errorf("the other process: %v", err)
+	}
+}
+
+// A node that dies during a reload closes the connection without a result.
+func TestReloadFailsWithoutAResult(t *testing.T) {
+	listener, err := net.ListenUnix("unix", reloadAddress(os.Getpid()))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer listener.Close()
+	go func() {
+		if conn, err := listener.Accept(); err == nil {
+			conn.Close()
+		}
+	}()
+	if err := requestReload(t.Context(), os.Getpid()); !errors.Is(err, io.EOF) {
+		t.Errorf("the reload returns %v", err)
+	}
+}

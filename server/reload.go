@@ -1,0 +1,37 @@
+package server
+
+import (
+	"errors"
+	"fmt"
+)
+
+// Reload reads every file that the node follows, and applies it before it returns: the policy, the rules for Envoy, certificates
+// and tokens. The error has the reason for each file that the node rejects, even if it has rejected the same contents before.
+// The old contents of such a file stay in use, and the other files are applied.
+func (n *Node) Reload() error {
+	n.ReloadPolicy()
+	var errs []error
+	if n.metrics.PolicyRefused() {
+		errs = append(errs, fmt.Errorf("the node rejected its policy file, and keeps the old policy: %s", *n.policyRefusal.Load()))
+	}
+	if n.metrics.EnvoyConfigRefused() {
+		errs = append(errs, fmt.Errorf("the node rejected some or all rules of --envoy-config, and keeps the old ones in their place: %s",
+			*n.envoyRefusal.Load()))
+	}
+	return errors.Join(append(errs, n.guards.reload())...)
+}
+
+// reload reads the certificates and tokens of all ports, and returns why any were rejected.
+func (g *guards) reload() error {
+	// A port's new files may conflict with the old files of another port, so only the errors of the second pass count.
+	for _, guard := range g.all() {
+		_ = guard.Reload()
+	}
+	var errs []error
+	for _, guard := range g.all() {
+		if err := guard.Reload(); err != nil {
+			errs = append(errs, fmt.Errorf("the node rejected certificates or tokens, and keeps the old ones: %s: %w", guard.Name, err))
+		}
+	}
+	return errors.Join(errs...)
+}
