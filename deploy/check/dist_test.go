@@ -5,6 +5,7 @@ import (
 	"io/fs"
 	"os"
 	"os/exec"
+	"path"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -104,7 +105,25 @@ func TestDist(t *testing.T) {
 	root := filepath.Join(tmp, "root")
 	shell(t, dist, `dpkg-deb --raw-extract *.deb ../root`)
 	t.Run("the package has what its unit needs", func(t *testing.T) { checkPackage(t, root, version) })
-	t.Run("only a removal of the package touches a node", func(t *testing.T) { checkMaintainerScripts(t, root) })
+	t.Run("the package's life under dpkg", func(t *testing.T) { checkPackageLife(t, filepath.Join(dist, name+"_arm64.deb")) })
+	t.Run("the package installs with existing accounts", func(t *testing.T) { checkAccounts(t, filepath.Join(dist, name+"_arm64.deb")) })
+	t.Run("only a removal of the package touches a node", func(t *testing.T) { checkScriptsWithSystemd(t, root) })
+	t.Run("archives and package have the manual and the gateway files", func(t *testing.T) {
+		unpacked := t.TempDir()
+		shell(t, dist, `tar -xzf *_linux_arm64.tar.gz -C "$TO"`, "TO="+unpacked)
+		checkManual(t, os.DirFS(filepath.Join(unpacked, name+"_linux_arm64")))
+		checkManual(t, os.DirFS(filepath.Join(root, "usr/share/doc/sluice")))
+		windows, err := zip.OpenReader(filepath.Join(dist, name+"_windows_amd64.zip"))
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer windows.Close()
+		folder, err := fs.Sub(windows, name+"_windows_amd64")
+		if err != nil {
+			t.Fatal(err)
+		}
+		checkManual(t, folder)
+	})
 }
 
 // unzip returns the content of the file called name in the zip archive at path.
@@ -128,6 +147,9 @@ func checkPackage(t *testing.T, root, version string) {
 		`grep -E '^(Version|Architecture):' DEBIAN/control`:           "Version: " + version + "\nArchitecture: arm64\n",
 		`cat DEBIAN/conffiles`:                                        "/etc/needrestart/conf.d/sluice.conf\n/etc/sluice/env\n/etc/sluice/policy.yaml\n",
 		`grep -E '^(ExecStart|EnvironmentFile)=' usr/lib/systemd/*/*`: "EnvironmentFile=/etc/sluice/env\nExecStart=/usr/bin/sluice serve\n",
+		// Minimal systems leave out /usr/share/doc.
+		`find usr/share/sluice -name sluice-http.conf`: "usr/share/sluice/gateways/sluice-http.conf\n",
+		`md5sum --check --quiet DEBIAN/md5sums`:        "",
 		// It sets no address, so all are on loopback.
 		`grep '^[^#]' etc/sluice/env`: "SLUICE_POLICY=/etc/sluice/policy.yaml\n",
 	} {
@@ -137,22 +159,31 @@ func checkPackage(t *testing.T, root, version string) {
 	}
 }
 
-// checkMaintainerScripts calls the scripts in root/DEBIAN as dpkg does on a machine where systemd runs, and checks what they ask of
-// the system. The programs that would change it are stand-ins.
-func checkMaintainerScripts(t *testing.T, root string) {
-	programs := t.TempDir()
-	writeProgram(t, filepath.Join(programs, "systemctl"), "#!/bin/sh\necho \"systemctl $*\" >&3\n")
-	writeProgram(t, filepath.Join(programs, "chgrp"), "#!/bin/sh\necho \"chgrp $1\" >&3\n")
-	writeProgram(t, filepath.Join(programs, "useradd"), "#!/bin/sh\necho useradd >&3; echo sluice:x:998:997::: >> \"$DPKG_ROOT/etc/passwd\"\n")
-	shell(t, root, "mkdir -p run/systemd/system && touch etc/passwd")
-	for _, step := range []struct{ name, scripts, want string }{
-		{"install", `./postinst configure ""`, "useradd\nchgrp 997\nsystemctl daemon-reload\n"},
-		{"upgrade", `./prerm upgrade 2; ./postrm upgrade 2; ./postinst configure 1`, "systemctl daemon-reload\n"},
-		{"removal", `./prerm remove; ./postrm remove`, "systemctl disable --now sluice.service\nsystemctl daemon-reload\n"},
-	} {
-		got := shell(t, filepath.Join(root, "DEBIAN"), "exec 3>&1 >/dev/null; "+step.scripts, "DPKG_ROOT="+root, "PATH="+programs+":"+os.Getenv("PATH"))
-		if got != step.want {
-			t.Errorf("%s: %q, want %q", step.name, got, step.want)
+// relativeLink matches a link in Markdown that is neither a URL nor only an anchor. Its group is the path.
+var relativeLink = regexp.MustCompile(`\]\(([^):#]+)[)#]`)
+
+// checkManual checks that shipped has the manual and the gateway files, but not their tests, and that no page has a dead link.
+func checkManual(t *testing.T, shipped fs.FS) {
+	t.Helper()
+	for _, file := range strings.Fields(shell(t, "../..", "git ls-tree -r --name-only HEAD README.md CHANGELOG.md docs deploy/gateways")) {
+		forTests := strings.HasSuffix(file, "_test.go") || slices.Contains([]string{"doc.go", "requirements.txt"}, path.Base(file))
+		if _, err := fs.Stat(shipped, file); (err != nil) != forTests {
+			t.Errorf("%s: shipped is %t, want %t", file, err == nil, !forTests)
 		}
+	}
+	err := fs.WalkDir(shipped, ".", func(page string, _ fs.DirEntry, err error) error {
+		if err != nil || path.Ext(page) != ".md" {
+			return err
+		}
+		text, err := fs.ReadFile(shipped, page)
+		for _, link := range relativeLink.FindAllStringSubmatch(string(text), -1) {
+			if _, err := fs.Stat(shipped, path.Join(path.Dir(page), link[1])); err != nil {
+				t.Errorf("%s: the link to %s is dead", page, link[1])
+			}
+		}
+		return err
+	})
+	if err != nil {
+		t.Error(err)
 	}
 }
