@@ -162,6 +162,22 @@ func TestReloadFailsWhileTheNodeRejectsAFile(t *testing.T) {
 	}
 }
 
+// The admin port must not share a CA with the gateways' ports. That holds before and after this reload, but not halfway through.
+func TestReloadMovesACABetweenPorts(t *testing.T) {
+	first, second, third := pkitest.New(t, "first"), pkitest.New(t, "second"), pkitest.New(t, "third")
+	gatewayCA, adminCA, pair := tempFile(t, "gateways.pem", ""), tempFile(t, "admin.pem", ""), first.Issue("node")
+	pkitest.Copy(t, gatewayCA, first.File)
+	pkitest.Copy(t, adminCA, second.File)
+	node, systemd := startUnit(t, "--tls-cert", pair.Cert, "--tls-key", pair.Key, "--tls-ca", gatewayCA,
+		"--admin-tls-cert", pair.Cert, "--admin-tls-key", pair.Key, "--admin-tls-ca", adminCA)
+	expectDatagram(t, systemd, "READY=1")
+	pkitest.Copy(t, gatewayCA, second.File)
+	pkitest.Copy(t, adminCA, third.File)
+	if code, stderr := execReload(t, node.Process.Pid); code != 0 {
+		t.Errorf("the reload exits with %d: %s", code, stderr)
+	}
+}
+
 func TestReloadOfANodeWithoutFiles(t *testing.T) {
 	node, systemd := startUnit(t, "--admin=")
 	expectDatagram(t, systemd, "READY=1")

@@ -43,7 +43,7 @@ func TestExpiringCertificateIsReported(t *testing.T) {
 	}
 	reports := func() int {
 		for range 3 {
-			g.reload()
+			_ = g.reload(false)
 		}
 		return strings.Count(log.String(), "expires soon")
 	}
