@@ -58,7 +58,7 @@ func (n *Node) initEnvoyConfig(c *Config) error {
 	if !c.EnvoyRateLimit {
 		return errors.New("the configuration of envoyproxy/ratelimit needs Envoy's rate limit service, which is off")
 	}
-	n.envoy = &envoyConfig{path: c.EnvoyConfig, watch: filewatch.New(c.EnvoyConfig)}
+	n.envoy = &envoyConfig{path: c.EnvoyConfig, watch: rules.Watch(c.EnvoyConfig)}
 	config, mistakes := n.envoy.load(n.ratelimit.envoySettings(n.policy))
 	if config == nil {
 		return mistakes
@@ -134,6 +134,8 @@ func (n *Node) reloadEnvoyConfigLocked(always bool) {
 		n.envoyRefusal.Store(causes(err))
 		n.metrics.EnvoyConfigReloaded(metrics.Refused)
 		n.log.Error("the files of --envoy-config are refused: the old rules stay", "fingerprint", n.envoy.config.Fingerprint(), "error", err.Error())
+	default:
+		return // the files are still unreadable, so a rejected policy would only be rejected and logged again
 	}
 	if n.envoy.policyRefused {
 		n.envoy.policyRefused = false

@@ -25,8 +25,11 @@ func stateOf(path string) (*state, error) {
 // isPipe reports whether s is the state of a pipe. s may be nil, for no file.
 func (s *state) isPipe() bool { return s != nil && s.info.Mode()&fs.ModeNamedPipe != 0 }
 
-// same reports whether s and other are of the same file, unchanged. It returns false if one of them is nil.
+// same reports whether s and other are of the same file, unchanged, or both are nil.
 func (s *state) same(other *state) bool {
-	return s != nil && other != nil && os.SameFile(s.info, other.info) && s.info.Size() == other.info.Size() &&
+	if s == nil || other == nil {
+		return s == other
+	}
+	return os.SameFile(s.info, other.info) && s.info.Size() == other.info.Size() &&
 		s.info.ModTime().Equal(other.info.ModTime()) && s.changed.Equal(other.changed)
 }

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/overten/sluice/internal/filewatch"
 	"github.com/overten/sluice/internal/textfile"
 )
 
@@ -22,7 +23,7 @@ type File struct {
 }
 
 // Load reads the file at path or, if that is a folder, all files in it and below, but for those whose names begin with a dot, and those that
-// people and editors leave beside them: see [Parse]. The error is an [*Error] if the content is wrong; only then may there be
+// people and editors leave beside them: see [Parse]. It follows links, and reads each file once. The error is an [*Error] if the content is wrong; only then may there be
 // a Config with it.
 func Load(path string, mergeDomains bool) (*Config, error) { return Reload(nil, path, mergeDomains) }
 
@@ -31,7 +32,7 @@ func Load(path string, mergeDomains bool) (*Config, error) { return Reload(nil, 
 // mergeDomains several files may have one domain. If the content has mistakes, the error is an [*Error], and the Config has the
 // usable rules or is nil without any. After any other error the Config is nil. old is not changed.
 func Reload(old *Config, path string, mergeDomains bool) (*Config, error) {
-	files, others, err := read(path)
+	files, skipped, err := read(path)
 	if err != nil {
 		return nil, err
 	}
@@ -42,9 +43,7 @@ func Reload(old *Config, path string, mergeDomains bool) (*Config, error) {
 	if c == nil {
 		return nil, err
 	}
-	for _, other := range others {
-		c.warnings = append(c.warnings, Problem{File: other, Text: "is not read, as it seems to be a text or an editor's copy: if it has limits, name it .yaml"})
-	}
+	c.warnings = append(c.warnings, skipped...)
 	return c, err
 }
 
@@ -53,47 +52,57 @@ func isOther(name string) bool {
 	return strings.HasPrefix(name, "#") || slices.Contains([]string{".md", ".bak", ".orig", ".swp"}, filepath.Ext(name)) || strings.HasSuffix(name, "~")
 }
 
-// read returns the file at path or, for a folder, the files in it and below, up to maxSize bytes in all. others are the paths of
-// texts and editors' copies in the folder, which it does not read. It skips names that begin with a dot, and links to further
-// folders. The error names the path. More than maxSize bytes are an error. After an error the other results must not be used.
-func read(path string) (files []File, others []string, err error) {
-	info, err := os.Stat(path)
+// Watch returns a watcher for the files that [Load] reads at path.
+func Watch(path string) *filewatch.Watcher { return filewatch.NewIgnoring(path, isOther) }
+
+// whySkipped returns the warning for an entry of a folder that is not read, or "" if it is read.
+func whySkipped(kind filewatch.Kind) string {
+	switch kind {
+	case filewatch.Ignored:
+		return "is not read, as it seems to be a text or an editor's copy: if it has limits, name it .yaml"
+	case filewatch.Special:
+		return "is not read, because it is not a regular file: if it has limits, replace it with one"
+	case filewatch.Loop:
+		return "is not read, because it links to a folder above itself or above the rules: link to a folder that has only rules"
+	case filewatch.File, filewatch.Broken:
+	}
+	return ""
+}
+
+// read returns the file at path or, for a folder, the files that filewatch.List finds there. skipped
+// has a warning for each other entry. More than maxSize bytes in all are an error. Errors name the path.
+func read(path string) (files []File, skipped []Problem, err error) {
+	entries := []filewatch.Entry{{Path: path, Kind: filewatch.File}} // if it is missing, reading it says why
+	if info, err := os.Stat(path); err == nil && info.IsDir() {
+		if entries, err = filewatch.List(path, isOther); err != nil {
+			return nil, nil, withPath(failedPath(err, path), err)
+		}
+	}
 	room := int64(maxSize)
-	add := func(path string) error {
-		text, err := textfile.Read(path, room)
+	for _, e := range entries {
+		if why := whySkipped(e.Kind); why != "" {
+			skipped = append(skipped, Problem{File: e.Path, Text: why})
+			continue
+		}
+		text, err := textfile.Read(e.Path, room)
+		if err != nil && e.Kind == filewatch.Broken {
+			return nil, nil, fmt.Errorf("%w: it is a broken link, so restore its target or remove it", withPath(e.Path, err))
+		}
 		if err != nil {
-			return withPath(path, err)
+			return nil, nil, withPath(e.Path, err)
 		}
 		room -= int64(len(text))
-		files = append(files, File{path, text})
-		return nil
+		files = append(files, File{e.Path, text})
 	}
-	if err != nil || !info.IsDir() {
-		err = add(path) // which explains why there is no file
-		return files, nil, err
+	return files, skipped, nil
+}
+
+// failedPath returns the path that err names, or fallback if it names none.
+func failedPath(err error, fallback string) string {
+	if pathErr, ok := errors.AsType[*fs.PathError](err); ok {
+		return pathErr.Path
 	}
-	root := path + string(filepath.Separator) // so a link to a folder is followed
-	err = filepath.WalkDir(root, func(at string, entry fs.DirEntry, err error) error {
-		switch {
-		case err != nil:
-			return withPath(at, err)
-		case at == root:
-			return nil
-		case strings.HasPrefix(entry.Name(), ".") && entry.IsDir(): // Kubernetes keeps the versions of a ConfigMap in such folders
-			return filepath.SkipDir
-		case strings.HasPrefix(entry.Name(), ".") || entry.IsDir():
-			return nil
-		}
-		if info, err := os.Stat(at); err == nil && info.IsDir() { // a link
-			return nil
-		}
-		if isOther(entry.Name()) {
-			others = append(others, at)
-			return nil
-		}
-		return add(at)
-	})
-	return files, others, err
+	return fallback
 }
 
 // withPath returns err with path before it, once.
