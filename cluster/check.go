@@ -201,6 +201,7 @@ func (r *request) decideHere(i int) bool {
 // answer that needs the copies is sent once they have the change. Any other is sent now, but as Unknown if its permit has
 // expired.
 func (r *request) answerDecided(i int, a *peer.Answer, at limiter.Instant) {
+	r.node.trackReports(r.calls[i], a, at)
 	switch n := r.node; {
 	case n.needsCopies(r.calls[i], a):
 		r.answerOnceCopied(i, *a, at)

@@ -26,6 +26,7 @@ type Table struct {
 	lastFull    atomic.Int64 // Instant at which there was last no room for a new key; 0: never
 	displaced   atomic.Uint64
 	smallest    atomic.Uint32 // with Displace: the smallest limit that a new key has had
+	reports     ExpectedReports
 
 	sweeping       sync.Mutex // guards both below: where the next sweep begins
 	sweepPartition int

@@ -178,14 +178,14 @@ func TestQuotasByXDSAreBudgets(t *testing.T) {
 		m := c.start("a", x.with)
 		shop := shopByXDS(100, rlsv3.RateLimitUnit_DAY)
 		for _, of := range []struct {
-			user  string
-			quota bool
-			left  uint32
-		}{{"ann", false, 98}, {"bob", true, 0}} {
+			user       string
+			quota      bool
+			cost, left uint32 // of the request; after its report and one more hit
+		}{{"ann", false, 2, 97}, {"cem", false, 1, 0}, {"bob", true, 2, 0}} {
 			shop.Descriptors[0].QuotaMode = of.quota
 			x.send(shop)
 			c.awaitReady(m)
-			m.hit(t, of.user, 1)
+			m.hit(t, of.user, int(of.cost))
 			m.hit(t, of.user, 500)
 			if left, _ := m.hit(t, of.user, 1); left != of.left {
 				t.Errorf("%+v: %d are left", of, left)

@@ -34,6 +34,9 @@ type Call struct {
 	Explain bool   // Check: the answer is to have Windows
 	Peek    bool   // Check and Acquire of a call over several keys: decide, and take nothing. It is not sent for a Check
 
+	ExpectsReport bool // Check: if it is allowed, Envoy may report its real cost later. See limiter.ExpectedReports
+	ClaimsReport  bool // Check: claim one of the reports that the key expects
+
 	// Meters has the Name and the Cost of each meter that a Check or an Acquire takes, or that a Release settles. Nobody changes it.
 	Meters limiter.Meters
 
@@ -77,6 +80,8 @@ type Answer struct {
 	Left     time.Duration         // Renew: until the lease expires
 	Released bool                  // Release: there was a lease
 	Settled  bool                  // Release: the real cost counts
+
+	ReportExpected bool // Check with ClaimsReport: the key expected a report
 
 	Forwarded bool   // another node has answered. Package cluster sets it, not this one, and it is not sent
 	Undecided bool   // the call was certainly not decided, and may be sent to another node

@@ -32,6 +32,7 @@ func appendCall(b []byte, id uint64, c *Call, remaining time.Duration) []byte {
 	m := peerv1.Call{
 		Id: id, Kind: peerv1.Kind(c.Kind), Partition: uint32(key.Partition), Tier: c.Tier, Explain: c.Explain,
 		Hops: uint32(min(max(c.Hops, 0), math.MaxUint8)), RemainingUs: uint64(max(remaining.Microseconds(), 1)),
+		ExpectsReport: c.ExpectsReport, ClaimsReport: c.ClaimsReport,
 	}
 	m.IdentityHi, m.IdentityLo = key.ID.Words()
 	if c.HasCost || c.Kind == Check {
@@ -131,6 +132,7 @@ func (c *receivedCall) set(m *peerv1.Call, likelyTier string) error {
 	c.id, c.remaining = m.Id, time.Duration(min(m.RemainingUs, uint64(maxRemaining/time.Microsecond)))*time.Microsecond
 	c.Kind, c.Tier, c.Hops = Kind(m.Kind), cloneUnless(m.Tier, likelyTier), int(m.Hops)
 	c.Cost, c.HasCost, c.Explain = m.GetCost(), m.Cost != nil, m.Explain
+	c.ExpectsReport, c.ClaimsReport = m.ExpectsReport, m.ClaimsReport
 	c.RunID, c.TaskID, c.RequestID = strings.Clone(m.RunId), strings.Clone(m.TaskId), strings.Clone(m.RequestId)
 	c.TTL, c.Pending, c.Group, c.Peek = time.Duration(m.TtlNs), m.Pending, m.Group, m.Peek
 	key := limiter.Key{Partition: limiter.PartitionID(m.Partition), ID: limiter.IdentityOf(m.IdentityHi, m.IdentityLo)}

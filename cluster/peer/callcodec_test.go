@@ -39,6 +39,11 @@ var (
 		{Kind: Acquire, Key: goldenKey, Tier: "free", HasCost: true, Cost: 3, Run: limiter.RunHashOf(1, 2), Nonce: 6, TTL: time.Second, NoSlot: true, Pending: true, Group: 0x0506, Hops: 1},
 		{Kind: Acquire, Key: goldenKey, Tier: "free", Run: limiter.RunHashOf(1, 2), RunID: "r", Nonce: 6, TTL: time.Second, Pending: true, Group: 0x0506, Peek: true, Hops: 1},
 	}
+	// reportCalls are a request of Envoy, and the question whether a later call is its report.
+	reportCalls = []Call{
+		{Kind: Check, Key: goldenKey, Tier: "free", Cost: 1, HasCost: true, ExpectsReport: true, Hops: 1},
+		{Kind: Check, Key: goldenKey, Tier: "free", HasCost: true, Explain: true, ClaimsReport: true, Hops: 1},
+	}
 	// meteredCalls and meteredAnswer have meters.
 	meteredCalls = []Call{
 		{Kind: Check, Key: goldenKey, Tier: "std", HasCost: true, Meters: limiter.Meters{{Name: "search"}, {Name: "tokens", Cost: 2000}}, Hops: 1},
@@ -217,7 +222,7 @@ func TestTracesOfAnotherLengthAreIgnored(t *testing.T) {
 func TestCallIsNotLongerThanExpected(t *testing.T) {
 	c := Call{
 		Kind: Renew, Tier: "t", Cost: math.MaxUint32, HasCost: true, Explain: true, RunID: "r", TaskID: "t", RequestID: "q",
-		TTL: math.MaxInt64, Trace: new(Trace), Hops: 255,
+		ExpectsReport: true, ClaimsReport: true, TTL: math.MaxInt64, Trace: new(Trace), Hops: 255,
 		Ref: limiter.LeaseRef{
 			Key:  limiter.Key{Partition: math.MaxUint16, ID: limiter.IdentityOf(math.MaxUint64, math.MaxUint64)},
 			Tier: math.MaxUint64, Run: limiter.RunHashOf(math.MaxUint64, math.MaxUint64), Nonce: math.MaxUint64, NoSlot: true,

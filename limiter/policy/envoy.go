@@ -4,7 +4,8 @@ import (
 	"strings"
 )
 
-// Envoy says how a node treats requests of domains that its files for envoyproxy/ratelimit have, as far as those cannot say it.
+// Envoy has the settings for Envoy's rate limit service. Except for APIKeyBudgets, they apply to
+// domains that have rules in the format of envoyproxy/ratelimit.
 type Envoy struct {
 	// Charges are the rules on which each hit counts, also that of a request that is denied, and from which negative hits take
 	// units back. They are for what Envoy reports when a stream is over.
@@ -15,6 +16,9 @@ type Envoy struct {
 	MergeDomains bool
 	// Headers names the headers of answers. nil: they have those of Sluice.
 	Headers *EnvoyHeaders
+	// APIKeyBudgets lets the hits of an api_key descriptor take what is left of the key's limit if
+	// they don't fit, and the key was recently allowed a descriptor with a cost of 0 or 1.
+	APIKeyBudgets bool
 }
 
 // An EnvoyRule names a rule: its domain, and its keys and values as metrics show them, as path_/cart*.user.
@@ -32,18 +36,19 @@ func (p *Policy) Envoy() Envoy { return p.envoy }
 
 // isZero reports whether the policy says nothing about Envoy.
 func (e *Envoy) isZero() bool {
-	return len(e.Charges) == 0 && !e.Together && !e.MergeDomains && e.Headers == nil
+	return len(e.Charges) == 0 && !e.Together && !e.MergeDomains && e.Headers == nil && !e.APIKeyBudgets
 }
 
 // envoy reads f, the field envoy, and returns the zero Envoy if it is absent. The caller stores the result in the policy. If it
 // reports a problem to b, the result must not be used.
 func (b *builder) envoy(f field) Envoy {
-	m, _ := b.Mapping(f, "charges", "together", "merge_domains", "headers")
+	m, _ := b.Mapping(f, "charges", "together", "merge_domains", "headers", "api_key_budgets")
 	return Envoy{
-		Charges:      b.charges(m.Get("charges")),
-		Together:     b.Bool(m.Get("together")),
-		MergeDomains: b.Bool(m.Get("merge_domains")),
-		Headers:      b.envoyHeaders(m.Get("headers")),
+		Charges:       b.charges(m.Get("charges")),
+		Together:      b.Bool(m.Get("together")),
+		MergeDomains:  b.Bool(m.Get("merge_domains")),
+		Headers:       b.envoyHeaders(m.Get("headers")),
+		APIKeyBudgets: b.Bool(m.Get("api_key_budgets")),
 	}
 }
 
@@ -114,5 +119,8 @@ func (w fingerprintHash) envoy(e *Envoy) {
 	for _, c := range e.Charges {
 		w.text(c.Domain)
 		w.text(c.Rule)
+	}
+	if e.APIKeyBudgets { // only then, so that older nodes compute the same fingerprint without it
+		w.text("api_key_budgets")
 	}
 }

@@ -24,7 +24,7 @@ func TestEnvoy(t *testing.T) {
 		t.Error(got)
 	}
 	seen := map[string]string{p.Fingerprint(): "the first"}
-	for _, other := range []string{"  {}", "  together: true", "  merge_domains: true", "  charges: [{domain: a, rule: b}]", "  charges: [{domain: ab, rule: b}]", "  headers: {limit: a, remaining: b, reset: c}", "  headers: {}"} {
+	for _, other := range []string{"  {}", "  together: true", "  merge_domains: true", "  charges: [{domain: a, rule: b}]", "  charges: [{domain: ab, rule: b}]", "  headers: {limit: a, remaining: b, reset: c}", "  headers: {}", "  api_key_budgets: true", "  {together: true, api_key_budgets: true}"} {
 		p, err := Parse([]byte(withEnvoy(other)))
 		if err != nil {
 			t.Error(other, err)

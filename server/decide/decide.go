@@ -121,13 +121,15 @@ type resolved struct {
 	explain bool           // the windows are needed
 	period  bool
 	ofRule  bool
+
+	expectsReport bool
 }
 
 // resolve validates item, the one at the index place of the call, and overwrites *it with its key, tier and cost by the policy. A
 // key that the policy refuses is no error: it.refused says so. It takes no units. After an error *it must not be used. It changes
 // item only by resolving its Meters in place. The caller counts and logs the error.
 func (c *Call) resolve(it *resolved, item *Item, place int) (err error) {
-	*it = resolved{place: place, cost: 1, explain: item.Explain, period: item.Period}
+	*it = resolved{place: place, cost: 1, explain: item.Explain, period: item.Period, expectsReport: item.ExpectsReport}
 	if item.Rule != nil {
 		it.key, it.tier, it.cost, it.ofRule = item.Rule.Key, item.Rule.Tier, limiter.Cost(item.Cost), true
 		return nil
@@ -319,6 +321,7 @@ func (c *Call) deferredCalls(flow any) []*peer.Call {
 			call.Kind, call.Key, call.Tier, call.Of, call.Cost, call.Explain = peer.Check, d.key, d.tier.Ref(), d.tier, uint32(d.cost), d.explain
 		}
 		call.Deadline, call.Trace, call.Peek, call.Flow = deadline, trace, d.peek, flow
+		call.ExpectsReport = d.expectsReport
 		call.Meters = slices.Clone(d.meters) // the call may wait to be sent after the item's memory is used again
 		calls[i] = call
 	}
@@ -338,6 +341,9 @@ type decidedBy struct {
 // which may be empty. Follow-ups and overruled items are not counted as decisions.
 func (c *Call) record(it *resolved, item *Item, r *Result, by decidedBy) {
 	counters := c.countersOf(it.tier)
+	if it.expectsReport && r.Allowed && !by.overruled {
+		c.service.Table.Reports().Expect(it.key, c.began)
+	}
 	if why := it.liftShadow(r); why != limiter.ReasonNone && (it.lease == nil || !by.overruled) {
 		c.recordShadow(it, why)
 	}

@@ -20,6 +20,8 @@ type Item struct {
 	HasCost   bool // without a cost a check takes 1 unit, and a run none
 	Explain   bool // Result.Windows is wanted; not for a run
 	Period    bool // Result.Per is wanted; not for a run
+	// ExpectsReport says that the real cost of a check may be reported later: see [Service.ClaimReports].
+	ExpectsReport bool
 	// Meters has the Name and the Cost of each meter that the item takes, each name once. The call uses this memory for Result.Meters. A
 	// port may leave out all beyond contract.MaxMeters but one.
 	Meters limiter.Meters

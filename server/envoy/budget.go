@@ -10,12 +10,17 @@ import (
 	"github.com/overten/sluice/server/envoy/rules"
 )
 
-// A budget is a rule that is also asked with a hits_addend of 0: a request looks first, and Envoy reports its cost at the end of the
-// stream. Hits that do not fit a budget take what is left. Otherwise a budget would never run out, as Envoy ignores that answer. On
-// other rules a refused request takes nothing, or a client that retries would never pass.
+// Envoy reports the cost of a response at the end of its stream, and ignores the result. If such a
+// report doesn't fit, it must take what is left, or the limit would never be reached. But a rejected
+// request must take nothing, or a client that retries would never pass. Nothing marks a report, and
+// it may reach another node than its request. So hits that don't fit are treated as a report if:
 //
-// Nothing marks a report, and it may reach another node than its look. So a look also counts a unit for a key that stands for the
-// rule, its marker. All nodes can read that key, and it outlives reloads and restarts as all counts do.
+//   - The rule is a budget: it was recently asked with a hits_addend of 0 (a look), for any value.
+//     A look counts a unit for a key that stands for the rule, its marker. All nodes can read that
+//     key, and it outlives reloads and restarts as all counts do.
+//   - Or the same descriptor was recently allowed with a cost of 1, Envoy Gateway's default. A marker
+//     for each descriptor would double the keys and writes of all ordinary rules, so nodes remember
+//     this in a cache: see limiter.ExpectedReports.
 
 const (
 	budgetPeriod = rules.Day   // a rule is a budget for so long after a look
@@ -53,12 +58,12 @@ func (m *markers) has(marker limiter.Key, now time.Time) bool {
 	return now.Sub(m.counted[marker]) < budgetPeriod.Length()
 }
 
-// settleBudgets counts a unit for the marker of each rule that the request asks with 0 hits, if that is due. A budget is a rule
-// that is also asked with 0 hits. If a descriptor has several hits that do not fit a budget, they take what is left of it. With
-// together, which is the policy's envoy.together, the request's other budgets then count their withheld hits too. Call it after
-// decideRulings. It blocks for the limiter and updates all; after an error some hits may be counted.
+// settleBudgets marks the rules that the request looks at as budgets, and lets reports that don't
+// fit take what is left. With together, the policy's envoy.together, the request's other reports
+// then count their withheld hits too. Call it after decideRulings. After an error some hits may be
+// counted.
 func (s *rateLimit) settleBudgets(ctx context.Context, all []ruling, together bool) error {
-	overdrawn, known := false, make(map[limiter.Key]bool)
+	var rejected, withheld []*ruling
 	for i := range all {
 		r := &all[i]
 		if r.activeRule == nil || r.Unlimited || r.charge {
@@ -67,22 +72,71 @@ func (s *rateLimit) settleBudgets(ctx context.Context, all []ruling, together bo
 		if r.looks && s.markers.due(s.markerOf(r), s.Decider.Now()) {
 			s.askMarker(ctx, r, 1)
 		}
-		if r.over && r.hits > 1 && (r.left > 0 || together) && s.isBudget(ctx, r, known) {
-			overdrawn = true
-			if err := s.takeRest(ctx, r); err != nil {
-				return err
-			}
+		if r.over && r.hits > 1 && (r.left > 0 || together) {
+			rejected = append(rejected, r)
+		} else if r.withheld > 0 {
+			withheld = append(withheld, r)
 		}
 	}
-	for i := range all {
-		if r := &all[i]; overdrawn && r.withheld > 0 && s.isBudget(ctx, r, known) {
+	if len(rejected) == 0 {
+		return nil
+	}
+	known := make(map[limiter.Key]bool)
+	reports := s.findReports(ctx, rejected, known)
+	if len(reports) > 0 {
+		for _, r := range s.findReports(ctx, withheld, known) {
 			r.hits = r.withheld
-			if err := s.takeRest(ctx, r); err != nil {
-				return err
-			}
+			reports = append(reports, r)
+		}
+	}
+	for _, r := range reports {
+		if err := s.takeRest(ctx, r); err != nil {
+			return err
 		}
 	}
 	return nil
+}
+
+// findReports returns the rulings whose hits are the cost of an earlier request. known is the cache
+// of isBudget.
+func (s *rateLimit) findReports(ctx context.Context, list []*ruling, known map[limiter.Key]bool) (reports []*ruling) {
+	var others []*ruling
+	var items []decide.Item
+	for _, r := range list {
+		switch {
+		case s.isBudget(ctx, r, known):
+			reports = append(reports, r)
+		case r.Limit > 0 && max(r.hits, r.withheld) > 1:
+			others = append(others, r)
+			items = append(items, decide.Item{Rule: &decide.Rule{Key: r.key, Tier: r.tier}})
+		}
+	}
+	for i, claim := range s.claimReports(ctx, items) {
+		if claim.Expected {
+			reports = append(reports, others[i])
+		}
+	}
+	return reports
+}
+
+// claimReports is decide.Service.ClaimReports within half of the time that ctx has left.
+func (s *rateLimit) claimReports(ctx context.Context, items []decide.Item) []decide.Claim {
+	if len(items) == 0 {
+		return nil
+	}
+	ctx, cancel := withHalfTheTime(ctx)
+	defer cancel()
+	return s.Decider.ClaimReports(ctx, items)
+}
+
+// withHalfTheTime returns the context for a call that the response can do without. Envoy must get
+// that response even if the node that is called hangs.
+func withHalfTheTime(ctx context.Context) (context.Context, context.CancelFunc) {
+	deadline, ok := ctx.Deadline()
+	if !ok {
+		return ctx, func() {}
+	}
+	return context.WithTimeout(ctx, time.Until(deadline)/2)
 }
 
 // markerOf returns the marker of the ruling's rule.
@@ -115,35 +169,48 @@ func (s *rateLimit) askMarker(ctx context.Context, r *ruling, cost limiter.Cost)
 	if err != nil {
 		return false
 	}
-	if deadline, ok := ctx.Deadline(); ok { // Envoy must get that answer even if the marker's node hangs
-		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, time.Until(deadline)/2)
-		defer cancel()
-	}
+	ctx, cancel := withHalfTheTime(ctx)
+	defer cancel()
 	d, err := s.Decider.CheckRule(ctx, decide.Item{Rule: &decide.Rule{Key: s.markerOf(r), Tier: tier}, Cost: uint32(cost), Explain: true})
 	return err == nil && len(d.Windows) > 0 && d.Windows[0].Used > 0
 }
 
-// takeRest counts the hits of r, which the limiter has not counted, or what is left if that is less. In that case the ruling is
-// over its limit until the budget has units again. r must be a decided ruling of a budget with a limit above 0; if r.left is 0,
-// nothing happens. takeRest blocks for the limiter, and updates r. If others take units meanwhile it tries maxTakes times, and
-// then counts nothing and returns nil.
+// takeRest counts the hits of r, which the limiter has not counted, or what is left if that is less.
+// In that case the ruling is over its limit until the rule has units again.
 func (s *rateLimit) takeRest(ctx context.Context, r *ruling) error {
-	for try := 0; try < maxTakes && r.left > 0; try++ {
-		cost := min(r.hits, limiter.Cost(r.left))
-		d, err := s.Decider.CheckRule(ctx, decide.Item{Rule: &decide.Rule{Key: r.key, Tier: r.tier}, Cost: uint32(cost)})
-		if err != nil {
-			return err
-		}
-		r.left, r.reset = d.Remaining, d.Reset
-		if r.over = r.over || !d.Allowed || cost < r.hits; r.over {
-			r.remaining, r.wait = 0, d.Reset
-		} else {
-			r.remaining = d.Remaining
-		}
-		if d.Allowed {
-			break
-		}
+	if r.left == 0 {
+		return nil
+	}
+	last, err := s.take(ctx, &decide.Rule{Key: r.key, Tier: r.tier}, r.hits, r.left)
+	if err != nil {
+		return err
+	}
+	r.left, r.reset = last.Remaining, last.Reset
+	r.over = r.over || !last.all
+	if r.over {
+		r.remaining, r.wait = 0, last.Reset
+	} else {
+		r.remaining = last.Remaining
 	}
 	return nil
+}
+
+// taken is the last decision of take.
+type taken struct {
+	limiter.Decision
+	all bool // all hits were counted
+}
+
+// take counts hits, or what is left if that is less. left is what the key had at its last decision,
+// and is above 0. If others keep taking units meanwhile, it gives up after maxTakes attempts.
+func (s *rateLimit) take(ctx context.Context, rule *decide.Rule, hits limiter.Cost, left uint32) (last taken, err error) {
+	for try := 0; try < maxTakes && left > 0 && !last.Allowed; try++ {
+		cost := min(hits, limiter.Cost(left))
+		d, err := s.Decider.CheckRule(ctx, decide.Item{Rule: rule, Cost: uint32(cost)})
+		if err != nil {
+			return last, err
+		}
+		last, left = taken{d.Decision, d.Allowed && cost == hits}, d.Remaining
+	}
+	return last, nil
 }

@@ -26,8 +26,9 @@ const (
 // rateLimit implements Envoy's rate limit service.
 type rateLimit struct {
 	Config
-	markers markers
-	calls   sync.Pool // of *rateLimitCall
+	markers  markers
+	rejected rejectedReports
+	calls    sync.Pool // of *rateLimitCall
 }
 
 // A rateLimitCall has the memory that a call needs. Calls reuse it, as allocations would take longer than the decision.
@@ -113,6 +114,7 @@ func (s *rateLimit) byKeys(ctx context.Context, c *rateLimitCall, req *envoyv1.R
 		case !contract.ValidAPIKey(item.Key):
 			all[i] = &unknownKey
 		default:
+			item.ExpectsReport = item.Cost <= 1
 			items, positions = append(items, item), append(positions, i)
 		}
 	}
@@ -120,6 +122,9 @@ func (s *rateLimit) byKeys(ctx context.Context, c *rateLimitCall, req *envoyv1.R
 		c.results = resize(c.results, len(items))
 		if failed, err := s.decideItems(ctx, s.methodOf(req), false, items, c.results); err != nil {
 			return nil, descriptorError(err, positions[failed])
+		}
+		if err := s.settleKeyReports(ctx, items, c.results); err != nil {
+			return nil, err
 		}
 	}
 	for i, position := range positions {

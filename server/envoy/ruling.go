@@ -71,6 +71,7 @@ func (r *ruling) refuses() bool { return !r.shadow && !r.Quota && !r.charge }
 // limiter.MaxLimit, so that its hits count even above the rule's limit.
 func (r *ruling) check() (decide.Item, error) {
 	c := decide.Item{Rule: &decide.Rule{Key: r.key, Tier: r.tier}, Cost: uint32(r.hits), Explain: r.charge || r.negative || r.Limit > limiter.MaxLimit}
+	c.ExpectsReport = r.hits == 1 && !r.charge
 	var err error
 	if r.charge {
 		c.Rule.Tier, err = rules.Tier(limiter.MaxLimit, r.Unit)

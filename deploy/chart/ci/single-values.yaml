@@ -18,5 +18,6 @@ policy:
       charges: [{domain: llm, rule: user.tokens}]
       together: true
       merge_domains: true
+      api_key_budgets: true
       headers: {limit: RateLimit-Limit, remaining: RateLimit-Remaining, reset: RateLimit-Reset}
 persistence: {enabled: true, size: 10Gi, storageClass: fast}

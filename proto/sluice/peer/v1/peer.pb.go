@@ -2692,7 +2692,11 @@ type Call struct {
 	Peek bool `protobuf:"varint,23,opt,name=peek,proto3" json:"peek,omitempty"`
 	// CHECK and ACQUIRE: what the call takes of meters. RELEASE: what the run has really
 	// used of them. Up to 8. Nodes without the ability "meters" ignore it.
-	Meters        []*Meter `protobuf:"bytes,24,rep,name=meters,proto3" json:"meters,omitempty"`
+	Meters []*Meter `protobuf:"bytes,24,rep,name=meters,proto3" json:"meters,omitempty"`
+	// Only of a Check: whether Envoy may report the request's real cost later. Older nodes ignore it.
+	ExpectsReport bool `protobuf:"varint,25,opt,name=expects_report,json=expectsReport,proto3" json:"expects_report,omitempty"`
+	// Only of a Check: whether to claim one of the reports that the key expects. Older nodes ignore it.
+	ClaimsReport  bool `protobuf:"varint,26,opt,name=claims_report,json=claimsReport,proto3" json:"claims_report,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2895,6 +2899,20 @@ func (x *Call) GetMeters() []*Meter {
 	return nil
 }
 
+func (x *Call) GetExpectsReport() bool {
+	if x != nil {
+		return x.ExpectsReport
+	}
+	return false
+}
+
+func (x *Call) GetClaimsReport() bool {
+	if x != nil {
+		return x.ClaimsReport
+	}
+	return false
+}
+
 // Meter is a meter that a call names.
 type Meter struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -3032,9 +3050,11 @@ type Answer struct {
 	// are empty.
 	Meters []*MeterAnswer `protobuf:"bytes,11,rep,name=meters,proto3" json:"meters,omitempty"`
 	// Where failed: whether the node had no time for the check, which does not count.
-	Overloaded    bool `protobuf:"varint,12,opt,name=overloaded,proto3" json:"overloaded,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Overloaded bool `protobuf:"varint,12,opt,name=overloaded,proto3" json:"overloaded,omitempty"`
+	// Of a Check with claims_report: whether the key expected a report.
+	ReportExpected bool `protobuf:"varint,13,opt,name=report_expected,json=reportExpected,proto3" json:"report_expected,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *Answer) Reset() {
@@ -3147,6 +3167,13 @@ func (x *Answer) GetMeters() []*MeterAnswer {
 func (x *Answer) GetOverloaded() bool {
 	if x != nil {
 		return x.Overloaded
+	}
+	return false
+}
+
+func (x *Answer) GetReportExpected() bool {
+	if x != nil {
+		return x.ReportExpected
 	}
 	return false
 }
@@ -5461,7 +5488,7 @@ const file_sluice_peer_v1_peer_proto_rawDesc = "" +
 	"\x0eForwardRequest\x12+\n" +
 	"\x05hello\x18\x01 \x01(\v2\x15.sluice.peer.v1.HelloR\x05hello\x12\x14\n" +
 	"\x05stamp\x18\x02 \x01(\x03R\x05stamp\x12*\n" +
-	"\x05calls\x18\x03 \x03(\v2\x14.sluice.peer.v1.CallR\x05calls\"\x92\x05\n" +
+	"\x05calls\x18\x03 \x03(\v2\x14.sluice.peer.v1.CallR\x05calls\"\xde\x05\n" +
 	"\x04Call\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12(\n" +
 	"\x04kind\x18\x02 \x01(\x0e2\x14.sluice.peer.v1.KindR\x04kind\x12\x1c\n" +
@@ -5491,14 +5518,16 @@ const file_sluice_peer_v1_peer_proto_rawDesc = "" +
 	"\apending\x18\x15 \x01(\bR\apending\x12\x14\n" +
 	"\x05group\x18\x16 \x01(\x06R\x05group\x12\x12\n" +
 	"\x04peek\x18\x17 \x01(\bR\x04peek\x12-\n" +
-	"\x06meters\x18\x18 \x03(\v2\x15.sluice.peer.v1.MeterR\x06metersB\a\n" +
+	"\x06meters\x18\x18 \x03(\v2\x15.sluice.peer.v1.MeterR\x06meters\x12%\n" +
+	"\x0eexpects_report\x18\x19 \x01(\bR\rexpectsReport\x12#\n" +
+	"\rclaims_report\x18\x1a \x01(\bR\fclaimsReportB\a\n" +
 	"\x05_cost\"/\n" +
 	"\x05Meter\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04cost\x18\x02 \x01(\rR\x04cost\"p\n" +
 	"\x0fForwardResponse\x12+\n" +
 	"\x05hello\x18\x01 \x01(\v2\x15.sluice.peer.v1.HelloR\x05hello\x120\n" +
-	"\aanswers\x18\x02 \x03(\v2\x16.sluice.peer.v1.AnswerR\aanswers\"\xb7\x03\n" +
+	"\aanswers\x18\x02 \x03(\v2\x16.sluice.peer.v1.AnswerR\aanswers\"\xe0\x03\n" +
 	"\x06Answer\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x121\n" +
 	"\aoutcome\x18\x02 \x01(\x0e2\x17.sluice.peer.v1.OutcomeR\aoutcome\x124\n" +
@@ -5514,7 +5543,8 @@ const file_sluice_peer_v1_peer_proto_rawDesc = "" +
 	"\x06meters\x18\v \x03(\v2\x1b.sluice.peer.v1.MeterAnswerR\x06meters\x12\x1e\n" +
 	"\n" +
 	"overloaded\x18\f \x01(\bR\n" +
-	"overloaded\"\x96\x01\n" +
+	"overloaded\x12'\n" +
+	"\x0freport_expected\x18\r \x01(\bR\x0ereportExpected\"\x96\x01\n" +
 	"\vMeterAnswer\x124\n" +
 	"\bdecision\x18\x01 \x01(\v2\x18.sluice.peer.v1.DecisionR\bdecision\x12\x1a\n" +
 	"\breserved\x18\x02 \x01(\rR\breserved\x125\n" +

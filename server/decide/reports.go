@@ -1,0 +1,51 @@
+package decide
+
+import (
+	"context"
+
+	"github.com/overten/sluice/cluster/peer"
+	"github.com/overten/sluice/limiter"
+	"github.com/overten/sluice/limiter/policy"
+)
+
+// A Claim is the result of [Service.ClaimReports] for one item.
+type Claim struct {
+	Rule            // the item's key and tier
+	Expected bool   // the key expected a report
+	Left     uint32 // units that the key has left, also in a shadow tier; 0 if its holder didn't respond
+}
+
+// ClaimReports finds out which of the items are reports of an earlier request's cost. That is the
+// case if the key was recently allowed an item with ExpectsReport, on any node. It counts no units.
+//
+// Both this node and the key's holder remember such requests. The holder knows those that other
+// nodes received. This node's memory helps if the holder has changed or runs an older release.
+func (s *Service) ClaimReports(ctx context.Context, items []Item) []Claim {
+	c := s.beginFollowUp(ctx)
+	claims := make([]Claim, len(items))
+	for i := range items {
+		var it resolved
+		if err := c.resolve(&it, &items[i], i); err != nil || it.refused != limiter.ReasonNone {
+			continue // the policy has changed since the item was decided
+		}
+		claims[i] = Claim{Rule: Rule{it.key, it.tier}, Expected: s.Table.Reports().Claim(it.key, c.began)}
+		// With explain the call reaches the holder even if this node remembers a denial.
+		c.deferred = append(c.deferred, deferred{resolved: resolved{place: i, key: it.key, tier: it.tier, explain: true}})
+	}
+	calls := c.deferredCalls(nil)
+	for _, call := range calls {
+		call.ClaimsReport = true
+	}
+	for i, a := range s.Cluster.Ask(ctx, calls) {
+		claims[c.deferred[i].place].add(&a)
+	}
+	return claims
+}
+
+func (c *Claim) add(a *peer.Answer) {
+	c.Expected = c.Expected || a.ReportExpected
+	c.Left = a.Decision.Remaining
+}
+
+// Envoy returns the current policy's settings for Envoy.
+func (s *Service) Envoy() policy.Envoy { return s.rules.Load().policy.Envoy() }
