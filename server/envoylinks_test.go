@@ -53,3 +53,27 @@ func TestRulesInALinkedFolderAreFollowed(t *testing.T) {
 		})
 	})
 }
+
+// A node keeps trying to read an empty folder, and a policy waits for a rule that it lacks.
+func TestUnreadableRulesDoNotRepeatAPolicyError(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		dir, policyFile := t.TempDir(), filepath.Join(t.TempDir(), "policy.yaml")
+		rulesFile := filepath.Join(dir, "shop.yaml")
+		write(t, rulesFile, shopOf(10))
+		write(t, policyFile, clusterPolicy)
+		var log testlog.Log
+		newNodes(t).launch("a", func(c *server.Config) {
+			c.Cluster, c.Policy, c.PolicyFile = nil, nil, policyFile
+			c.EnvoyRateLimit, c.EnvoyConfig, c.Log = true, dir, log.Logger(slog.LevelError)
+		})
+		if err := os.Remove(rulesFile); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(time.Minute)
+		write(t, policyFile, clusterPolicy+"envoy: {charges: [{domain: shop, rule: other}]}\n")
+		time.Sleep(time.Minute)
+		if got := strings.Count(log.String(), "\n"); got != 2 {
+			t.Errorf("%d errors, want one for the rules and one for the policy:\n%s", got, log.String())
+		}
+	})
+}
