@@ -10,8 +10,9 @@ import (
 const ReportWait = time.Hour
 
 const (
-	reportBuckets    = 1 << 15
-	reportBucketSize = 8
+	reportBuckets     = 1 << 15
+	reportBucketSize  = 8
+	reportWaitSeconds = int32(ReportWait / time.Second)
 )
 
 // ExpectedReports remembers which keys were recently allowed a request whose real cost may still
@@ -46,7 +47,7 @@ func (r *ExpectedReports) Expect(k Key, now Instant) {
 	b, tag := r.bucket(k)
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	e := b.entry(tag, now)
+	e := b.entry(tag, secondOf(now))
 	e.second = secondOf(now)
 	if e.requests < math.MaxUint16 {
 		e.requests++
@@ -59,7 +60,7 @@ func (r *ExpectedReports) Claim(k Key, now Instant) bool {
 	b, tag := r.bucket(k)
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	e := b.entry(tag, now)
+	e := b.entry(tag, secondOf(now))
 	e.claimed = true
 	if e.requests == 0 {
 		return false
@@ -75,39 +76,39 @@ func (r *ExpectedReports) bucket(k Key) (b *reportBucket, tag uint32) {
 
 // entry returns the entry with the tag. If that has expired or is missing, it starts a new one,
 // which may evict another.
-func (b *reportBucket) entry(tag uint32, now Instant) *reportEntry {
-	victim := &b.entries[0]
+func (b *reportBucket) entry(tag, second uint32) *reportEntry {
+	victim, highest := 0, int32(math.MinInt32)
 	for i := range b.entries {
 		e := &b.entries[i]
-		if e.age(now) >= ReportWait {
-			*e = reportEntry{}
-		}
 		if e.tag == tag {
-			return e
+			if e.age(second) < reportWaitSeconds {
+				return e
+			}
+			victim = i
+			break
 		}
-		if e.evictedBefore(victim, now) {
-			victim = e
+		if rank := e.evictionRank(second); rank > highest {
+			victim, highest = i, rank
 		}
 	}
-	*victim = reportEntry{tag: tag, second: secondOf(now)}
-	return victim
+	b.entries[victim] = reportEntry{tag: tag, second: second}
+	return &b.entries[victim]
 }
 
-// evictedBefore orders entries for eviction: unused ones, then those without claims, and the oldest
-// first. So a flood of other keys can't hide the reports of slow responses for good.
-func (e *reportEntry) evictedBefore(other *reportEntry, now Instant) bool {
+// evictionRank is highest for unused and expired entries. Entries without claims come next, and
+// older ones before newer ones. So a flood of other keys can't hide slow responses for good.
+func (e *reportEntry) evictionRank(second uint32) int32 {
+	age := e.age(second)
 	switch {
-	case e.tag == 0 || other.tag == 0:
-		return other.tag != 0
-	case e.claimed != other.claimed:
-		return other.claimed
+	case e.tag == 0 || age >= reportWaitSeconds:
+		return math.MaxInt32
+	case e.claimed:
+		return age
 	}
-	return e.age(now) > other.age(now)
+	return age + reportWaitSeconds
 }
 
-// age may be negative, because callers read the clock before they get the lock.
-func (e *reportEntry) age(now Instant) time.Duration {
-	return time.Duration(int32(secondOf(now)-e.second)) * time.Second
-}
+// age is in seconds. It may be negative, because callers read the clock before they get the lock.
+func (e *reportEntry) age(second uint32) int32 { return int32(second - e.second) }
 
 func secondOf(now Instant) uint32 { return uint32(now.floorMillis() / 1000) }
