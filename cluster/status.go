@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"iter"
@@ -78,9 +79,10 @@ func (n *Node) notes(former []peer.Former) (all []string) {
 // missingCounts returns a sentence for each way in which counts from a disk are missing, for as long as they would have counted.
 func (n *Node) missingCounts() (all []string) {
 	n.do(func(m *ownership.Machine, now limiter.Instant) {
-		if count := m.IncompletePartitions(); count > 0 {
-			all = append(all, fmt.Sprintf("%d of its partitions lack their earlier counts, so their keys got a new quota. "+
-				"The counts are added if a node that had them starts with its --data-dir", count))
+		if count, missing := m.IncompletePartitions(); count > 0 {
+			nodes := cmp.Or(strings.Join(missing, ", "), "the nodes that had them")
+			all = append(all, fmt.Sprintf("%d partitions began without the --data-dir of %s, so counts may be missing and keys "+
+				"may get more than their limit. Start those nodes with their old files to merge the counts", count, nodes))
 		}
 		if l := &n.losses; l.dropped > 0 && now.Sub(l.droppedAt) < m.LongestWindow {
 			all = append(all, fmt.Sprintf("it dropped the counts of %d partitions from its --data-dir, because other nodes "+

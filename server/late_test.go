@@ -124,8 +124,6 @@ func TestWhatANodeCountedAloneSurvivesAStartOfAll(t *testing.T) {
 
 func TestCountsThatNoDiskBringsAreReported(t *testing.T) {
 	inLateCluster(t, func(c *lateNodes) {
-		c.by["a"].kill() // so that it takes over no partition
-		delete(c.by, "a")
 		c.stopAll()
 		for _, name := range []string{"b", "c"} {
 			if err := os.RemoveAll(filepath.Join(c.dir, name)); err != nil {

@@ -225,6 +225,9 @@ func (m beside) receiving(p *peer, msg any) bool {
 		m.learnHistory(&m.parts[msg.Partition], msg.Latest, m.beganAt(p, msg.LatestHistory))
 		m.noteExactness(&m.parts[msg.Partition], p, msg)
 	case *Frame: // a merge is right at any age, and a large request may take long each time that it is sent
+		if msg.Heartbeat != nil {
+			m.disk.absent.hear(p.name, msg.Heartbeat)
+		}
 		each(&m.core, p, msg.MergeRequests, m.handleMergeRequest)
 		each(&m.core, p, msg.MergeReplies, m.handleMergeReply)
 	}

@@ -34,8 +34,8 @@ func TestLateDisksAreMergedOnce(t *testing.T) {
 	c.start("a")
 	c.run(5 * time.Second)
 	c.admit("a", 0, tier, 3)
-	if n := c.up["a"].IncompletePartitions(); n != 1 {
-		t.Errorf("%d partitions are incomplete before the others start, want 1", n)
+	if n, missing := c.up["a"].IncompletePartitions(); n != 1 || len(missing) != 2 {
+		t.Errorf("%d partitions are incomplete without the disks of %v, want 1, and b and c", n, missing)
 	}
 	for _, name := range []string{"b", "c"} {
 		c.start(name)
@@ -46,7 +46,7 @@ func TestLateDisksAreMergedOnce(t *testing.T) {
 		t.Errorf("the generation is %v, so a disk with generation 9 would win the next start", gen)
 	}
 	for name, m := range c.up {
-		if m.IncompletePartitions() > 0 || m.BypassedPartitions() > 0 {
+		if n, _ := m.IncompletePartitions(); n > 0 || m.BypassedPartitions() > 0 {
 			t.Errorf("%s reports a loss", name)
 		}
 	}

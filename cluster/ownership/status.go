@@ -71,19 +71,6 @@ func (m *Machine) RestoredPartitions() uint64 { return m.disk.restoredCount }
 // BypassedPartitions returns how often this node has dropped a state from its disk whose hits the holder may lack.
 func (m *Machine) BypassedPartitions() uint64 { return m.disk.droppedCount }
 
-// IncompletePartitions returns how many of the partitions that this node holds began empty although they had counts, and have not
-// got those from any disk since. It leaves out those whose missing counts would have expired.
-func (m *Machine) IncompletePartitions() (n int) {
-	for i := range m.parts {
-		if pt := &m.parts[i]; pt.holding != nil {
-			if since := m.Store.Sections(pt.id).IncompleteSince(); since > 0 && m.now.Sub(since) < m.LongestWindow {
-				n++
-			}
-		}
-	}
-	return n
-}
-
 // AwaitedMembers returns the other members that this node's files name and that it cannot reach; nil if it has no files yet.
 // waits says that it keeps partitions from beginning until they come or Config.BootstrapAfter has passed. Without files it waits
 // for members that it does not know. missing may be set though waits is false.

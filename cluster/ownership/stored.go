@@ -27,6 +27,7 @@ import (
 type disk struct {
 	parts         []diskState
 	offers        map[limiter.PartitionID]*offer
+	absent        absentDisks
 	lastRun       LastRun // zero without Files
 	awaitsHolders bool    // some partition may not have begun since this process started
 	anyBegun      bool    // some partition has
@@ -43,7 +44,8 @@ type diskState struct {
 	round     uint64            // the last round of this node that got a vote,
 	exactness limiter.Exactness // and the worst that its voters have said: see VoteReply.Stored
 
-	mergedNumber uint64 // of the generation whose stored state this node has merged last: see outnumber
+	beganInDoubt limiter.Instant // when this node began the partition from its disk with degraded answers; 0: it did not
+	mergedNumber uint64          // of the generation whose stored state this node has merged last: see outnumber
 }
 
 // voidsFilesAfter is how old the history of a holder must be to make what other nodes have on disk void. A younger one
@@ -58,6 +60,7 @@ func (m *Machine) readFiles() {
 	}
 	m.disk.lastRun = m.Files.LastRun()
 	m.disk.awaitsHolders = true
+	m.expectDisks()
 	for i := range m.parts {
 		if s, ok := m.Files.Stored(limiter.PartitionID(i)); ok {
 			m.disk.parts[i].stored = &s
@@ -280,6 +283,9 @@ func (m *Machine) beginStored(pt *partition, r *round) {
 	exactness := m.roundExactness(pt, r)
 	if last > stored.Gen.Number || exactness == limiter.Undecided {
 		exactness = limiter.Degraded // another node has held it since, or may have, as no files name the members
+	}
+	if exactness == limiter.Degraded {
+		d.beganInDoubt = m.now
 	}
 	m.trace(pt, "begins with %v/%d of its files, exactness %d", stored.Gen, stored.Seq, exactness)
 	if lost := m.doubtBeginning(pt, exactness, last > 0); !lost {

@@ -43,6 +43,7 @@
 //	scenario, faults       what happens in a run, and to its nodes
 //	partial                faults that concern only a part of the network
 //	restart, disk, forks   nodes with disks, which all end at once and start again
+//	late                   what a node that starts late must bring
 //	trace                  the last lines of what happened
 //
 // The stories in testdata are scripts of single clusters, with what happens in them: see TestStories.

@@ -60,7 +60,8 @@ groups:
       - alert: SluiceDegraded
         expr: |
           sum by (job, namespace, service) (rate(sluice_decisions_total{exactness="degraded"}[2m])) > 0
-            and sum by (job, namespace, service) (sluice_lost_partitions_total + sluice_table_full) > 0
+            and (sum by (job, namespace, service) (sluice_lost_partitions_total + sluice_table_full) > 0
+              or sum by (job, namespace, service) (sluice_incomplete_partitions) > 0)
         for: 1m
         labels: {severity: ticket}
         annotations:

@@ -171,6 +171,21 @@ tests:
           - exp_labels: {severity: ticket, job: sluice}
             exp_annotations: {summary: 2 decisions a second lack counts}
 
+  - name: partitions have begun without the disk of a node
+    interval: 15s
+    input_series:
+      - {series: 'sluice_decisions_total{job="sluice",instance="a",tier="free",reason="allowed",exactness="degraded"}', values: '0+30x40'}
+      - {series: 'sluice_lost_partitions_total{job="sluice",instance="a"}', values: '0x40'}
+      - {series: 'sluice_table_full{job="sluice",instance="a"}', values: '0x40'}
+      - {series: 'sluice_incomplete_partitions{job="sluice",instance="a"}', values: '1021x20 0x20'}
+    alert_rule_test:
+      - eval_time: 4m
+        alertname: SluiceDegraded
+        exp_alerts:
+          - exp_labels: {severity: ticket, job: sluice}
+            exp_annotations: {summary: 2 decisions a second lack counts}
+      - {eval_time: 8m, alertname: SluiceDegraded, exp_alerts: []}
+
   - name: after the first start nothing is amiss
     interval: 15s
     input_series:
