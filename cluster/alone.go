@@ -45,7 +45,10 @@ func (a Alone) CheckAll(checks []limiter.KeyCheck, now limiter.Instant) ([]limit
 }
 
 // AskAll answers calls for several keys at once, whatever their deadlines.
-func (a Alone) AskAll(_ context.Context, calls []*peer.Call) []peer.Answer {
+func (a Alone) AskAll(ctx context.Context, calls []*peer.Call) []peer.Answer {
+	if isLoneRun(calls) {
+		return a.Ask(ctx, calls)
+	}
 	answers, _ := decideTogether(a.Table, calls, a.Clock())
 	return answers
 }

@@ -18,11 +18,19 @@ func decideCall(t *limiter.Table, c *peer.Call, tier *limiter.Tier, now limiter.
 		a.Left, err = t.Renew(c.Ref, c.TTL, tier, now)
 	case c.Kind == peer.Release && c.TTL > 0:
 		a.Settled, err = t.GiveBack(c.Ref.Key, limiter.Cost(c.Cost), c.TTL, c.Ref.Run, c.Ref.Nonce, now)
+	case c.Kind == peer.Release && mayCancelMeters(c) && t.CancelMeters(c.Ref, c.Meters, now):
+		a.Meters, a.Released, a.Settled = c.Meters, true, true
 	case c.Kind == peer.Release:
 		a.Meters = slices.Clone(c.Meters)
 		a.Released, a.Settled, err = t.SettleMeters(c.Ref, costOf(c), a.Meters, now)
 	case tier == nil:
 		err = ErrUnknownTier
+	case c.Kind == peer.Acquire && isPendingCheck(c):
+		check := checkOf(c, tier)
+		a.Meters = slices.Clone(c.Meters)
+		if setDecision(a, &check, t.CheckMeters(check, a.Meters, now)); a.Grant.Exactness == limiter.Undecided {
+			err = limiter.ErrUndecided
+		}
 	case c.Kind == peer.Acquire:
 		acquisition := acquisitionOf(c, tier)
 		a.Grant, err = t.Acquire(&acquisition, now)

@@ -4,7 +4,6 @@ import (
 	"slices"
 
 	"github.com/overten/sluice/cluster/peer"
-	"github.com/overten/sluice/limiter"
 )
 
 // This file decides calls over several keys for those keys that this node holds. It decides the calls of one Group in one step: if a
@@ -19,7 +18,6 @@ import (
 //     again, like any other call.
 //   - The calls come in two messages, as the first one was full.
 //   - A third node passes the calls on. Those for one holder stay together.
-//   - The table is full. Then each call is decided alone, as a key without room may pass uncounted: see limiter.Open.
 //   - This node's policy lacks the tier of a call. That call fails, and with it all that the client asked for.
 //
 // A denied group has changed nothing, so it can be asked for again. A group whose answer is lost is never sent again: the node that
@@ -58,7 +56,7 @@ func (r *request) endOfGroup(pending []int, n int) int {
 
 // decideGroup has this node's table decide in one step those calls of one Group that it can: acquisitions of a known tier, before
 // their deadline, for whose partitions it has a permit. It answers these, perhaps later, and returns the others, for the caller
-// to handle one by one. It returns all, with nothing taken, if the table is full or does not decide, or if it could decide just
+// to handle one by one. It returns all, with nothing taken, if the table does not decide, or if it could decide just
 // one that is no Peek. group and others are indexes in r.calls. It sets each call's Of.
 func (r *request) decideGroup(group []int) (others []int) {
 	n, now := r.node, r.node.Clock()
@@ -77,8 +75,7 @@ func (r *request) decideGroup(group []int) (others []int) {
 		return group
 	}
 	answers, _ := n.decideHeld(calls, now)
-	isFull := func(a peer.Answer) bool { return a.Grant.Reason == limiter.ReasonTableFull }
-	if answers == nil || slices.ContainsFunc(answers, isFull) { // and nothing has changed
+	if answers == nil { // and nothing has changed
 		return group
 	}
 	for j := range answers {

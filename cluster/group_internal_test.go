@@ -106,15 +106,15 @@ func TestAGroupHasOneTurn(t *testing.T) {
 	}
 }
 
-// A full table decides each call alone, as the node that asks may let a key without room pass uncounted.
+// A key without room denies its whole group.
 func TestAGroupInAFullTable(t *testing.T) {
 	g := newGroupTest(t)
 	for id := range uint64(10) {
 		g.decide(g.call(0, id, 1))
 	}
 	a := g.decide(g.call(1, 1, 1), g.call(1, 11, 1))
-	if !a[0].Grant.Granted || a[0].Grant.Nonce == 0 || a[1].Grant.Reason != limiter.ReasonTableFull {
+	if !a[0].Grant.Granted || a[0].Grant.Nonce != 0 || a[1].Grant.Granted || a[1].Grant.Decision.Reason != limiter.ReasonTableFull {
 		t.Errorf("got %+v", a)
 	}
-	g.expectLeft(1, 8)
+	g.expectLeft(1, 9)
 }

@@ -151,10 +151,16 @@ func startLinked(t *testing.T, nw gossip.Network, minMembers int) *linked {
 	return l
 }
 
+// eventually waits until done returns true, and fails the test if it never does.
+func (l *linked) eventually(what string, done func() bool) {
+	l.t.Helper()
+	testwait.Until(l.t, what, done)
+}
+
 // settle waits until each partition is with its owner, and copied.
 func (l *linked) settle() {
 	l.t.Helper()
-	testwait.Until(l.t, "the cluster settles", func() bool {
+	l.eventually("the cluster settles", func() bool {
 		held := 0
 		for _, n := range l.nodes {
 			s := n.Status()
@@ -177,7 +183,7 @@ func (l *linked) ask(n *Node, p int, c peer.Call) peer.Answer {
 // decided asks a node until it returns a decision. unknown is how many further calls may have been counted.
 func (l *linked) decided(n *Node, p int, c peer.Call) (a peer.Answer, unknown int) {
 	l.t.Helper()
-	testwait.Until(l.t, n.Name+" answers", func() bool {
+	l.eventually(n.Name+" answers", func() bool {
 		a = l.ask(n, p, c)
 		if a.Unknown {
 			unknown++

@@ -16,9 +16,14 @@ func metersFor(c *peer.Call, a *peer.Answer) *limiter.Meters {
 	return &a.Meters
 }
 
-// checkOf returns what the call c, a Check, asks a table for, without its meters. tier is the one that it names.
+// checkOf returns what c, a plain or pending check, asks a table for, without its meters. tier is
+// the one that it names.
 func checkOf(c *peer.Call, tier *limiter.Tier) limiter.KeyCheck {
-	return limiter.KeyCheck{Key: c.Key, Tier: tier, Cost: limiter.Cost(c.Cost), Peek: c.Peek, Explain: c.Explain}
+	check := limiter.KeyCheck{Key: c.Key, Tier: tier, Cost: limiter.Cost(c.Cost), Peek: c.Peek, Explain: c.Explain}
+	if isPendingCheck(c) {
+		check.Pending = &limiter.PendingCheck{Run: c.Run, Nonce: c.Nonce}
+	}
+	return check
 }
 
 // withMeters returns another node's answer to c with the names and costs of its meters, which do not travel. It writes to the

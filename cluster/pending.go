@@ -55,22 +55,16 @@ func (n *Node) begin(ctx context.Context, calls []*peer.Call) *pendingTry {
 	return t
 }
 
-// pendingCall returns the call that is made for c, a check or an acquisition. A check becomes a reservation. That is a pending
-// lease without a slot, with a random run and nonce. The result is a new Call, and c does not change.
+// pendingCall returns a new call that asks for what c, a check or an acquisition, asks for, and that
+// can be given back.
 func pendingCall(c *peer.Call) *peer.Call {
 	if c.Kind == peer.Acquire {
 		p := *c
 		p.Pending = true
 		return &p
 	}
-	return &peer.Call{
-		Kind: peer.Acquire, Key: c.Key, Tier: c.Tier, Of: c.Of, Cost: c.Cost, HasCost: true, Trace: c.Trace, Peek: c.Peek, Meters: c.Meters,
-		Run: limiter.RunHashOf(rand.Uint64(), rand.Uint64()), Nonce: rand.Uint64(), TTL: limiter.MinTTL, NoSlot: true, Pending: true,
-	}
+	return pendingCheckOf(c)
 }
-
-// isPendingCheck reports whether pendingCall has made c of a check. As that, it need not wait for the copies.
-func isPendingCheck(c *peer.Call) bool { return c.Pending && c.NoSlot && c.RunID == "" }
 
 // outcomeOf classifies t.answers[i], which must be there. The greatest outcome of all calls is that of the try. A check that
 // passes uncounted, as the table is full, counts as allTaken.
@@ -83,23 +77,20 @@ func (t *pendingTry) outcomeOf(i int) togetherOutcome {
 		return failed
 	case a.Undecided:
 		return notDecided
-	case a.Grant.Granted || t.isUncounted(i):
+	case a.Grant.Granted || t.calls[i].Kind == peer.Check && t.node.isUncounted(&a.Grant):
 		return allTaken
 	}
 	return denied
 }
 
-// isUncounted reports whether a check passes although its key found no room in the holder's table: see limiter.Open.
-func (t *pendingTry) isUncounted(i int) bool {
-	return t.calls[i].Kind == peer.Check && t.answers[i].Grant.Reason == limiter.ReasonTableFull && t.node.WhenFull == limiter.Open
-}
-
 // isKept reports whether the calls keep what they have taken.
 func (t *pendingTry) isKept() bool { return t.outcome == allTaken && !t.calls[0].Peek }
 
-// hasTaken reports whether a call was granted and has taken something: it has not if its holder denied another key.
+// hasTaken reports whether a call was granted and has taken something. It has not if its holder
+// denied another key, or if it joined the lease of another call.
 func (t *pendingTry) hasTaken(i int) bool {
-	return t.answers[i].Grant.Granted && t.answers[i].Grant.Nonce != 0
+	g := &t.answers[i].Grant
+	return g.Granted && g.Nonce != 0 && limiter.SameAttempt(g.Nonce, t.asked[i].Nonce)
 }
 
 // giveBack releases, with a cost of 0, the pending leases that the try has taken or may have taken, so that their units count no
@@ -127,35 +118,24 @@ func (t *pendingTry) giveBack() (returned <-chan struct{}) {
 }
 
 // finish returns the answers in the order of the calls. Each has the verdict of its own key, so one may allow although another
-// denies. Unless isKept, Remaining is as if nothing had been taken. It gives nothing back: call giveBack first, unless isKept.
+// denies. Unless isKept, the answers are as if nothing had been taken. It gives nothing back: call giveBack first, unless isKept.
 // Call it once, as it rewrites t.answers. It blocks as Ask does if a check wants its windows explained.
 func (t *pendingTry) finish(ctx context.Context) []peer.Answer {
 	for i, c := range t.calls {
-		a, g := &t.answers[i], &t.answers[i].Grant
-		if !t.isKept() && t.hasTaken(i) && g.Reason == limiter.ReasonNone {
-			g.Decision.Remaining = min(g.Decision.Remaining+t.asked[i].Cost, g.Decision.Limit)
-			for j := range a.Meters {
-				m := &a.Meters[j]
-				m.Remaining = min(m.Remaining+uint32(m.Cost), m.Limit)
-			}
+		if !t.isKept() {
+			t.undo(i)
 		}
-		if c.Kind != peer.Check {
-			continue
+		if a := &t.answers[i]; c.Kind == peer.Check {
+			a.Decision, a.Grant = t.node.decisionOf(&a.Grant), limiter.Grant{}
 		}
-		switch d := &g.Decision; {
-		case t.isUncounted(i):
-			*d = limiter.Decision{Allowed: true, Exactness: limiter.Degraded, Limit: d.Limit, Remaining: d.Limit}
-		case g.Granted && g.Reason != limiter.ReasonNone: // by a shadow tier: the caller shades it
-			d.Allowed, d.Reason = false, g.Reason
-		}
-		a.Decision, a.Grant = g.Decision, limiter.Grant{}
 	}
 	t.explain(ctx)
 	return t.answers
 }
 
-// explain adds the windows to the answers of those checks that want them. It asks the holders again, with a cost of 0, and blocks
-// as Ask does. It does nothing unless the outcome is allTaken or denied.
+// explain adds the windows to the answers of checks that want them and got none, as from a holder of
+// 0.1.0. It asks the holders again, with a cost of 0, and blocks as Ask does. It does nothing unless
+// the outcome is allTaken or denied.
 func (t *pendingTry) explain(ctx context.Context) {
 	var peeks []*peer.Call
 	var places []int

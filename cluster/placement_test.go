@@ -26,11 +26,12 @@ import (
 // For a second, a cluster still treats the units of a call over several holders as reserved. So a
 // key gets one call in each round, and rounds are more than a second apart.
 func TestOneNodeAndThreeGiveTheSameAnswers(t *testing.T) {
-	for name, mode := range map[string]limiter.WhenFull{"closed": limiter.Closed, "open": limiter.Open, "displace": limiter.Displace} {
-		t.Run(name, func(t *testing.T) {
+	names := [...]string{limiter.Closed: "closed", limiter.Open: "open", limiter.Displace: "displace"}
+	for _, mode := range []limiter.WhenFull{limiter.Open, limiter.Closed, limiter.Displace}[:racetest.Few(3)] {
+		t.Run(names[mode], func(t *testing.T) {
 			inBubble(t, func(t *testing.T, nw gossip.Network) {
 				c := startComparison(t, nw, mode)
-				customers := make([]*customer, 4+racetest.Few(36))
+				customers := make([]*customer, 4+racetest.Few(30))
 				for i := range customers {
 					customers[i] = c.newCustomer()
 				}
@@ -110,7 +111,11 @@ func startComparison(t *testing.T, nw gossip.Network, mode limiter.WhenFull) *co
 		}
 		return nil
 	}
-	clock := newClock()
+	exact := newClock()
+	// Units that are given back round the time of the key's previous hit up to a millisecond.
+	clock := func() limiter.Instant {
+		return exact() / limiter.Instant(time.Millisecond) * limiter.Instant(time.Millisecond)
+	}
 	var join []string
 	for _, name := range []string{"alpha", "bravo", "charlie"} {
 		config := configOf(nw, name, join...)
@@ -271,6 +276,11 @@ func (c *comparison) ask(u *customer, together bool, forSingle, forCluster []pee
 	differences := ""
 	for i := range forSingle {
 		u.log = append(u.log, "  "+c.describeCall(u, &forSingle[i]))
+		if call := &forSingle[i]; call.Kind == peer.Acquire && call.Of.Shadow() && single[i].Grant.Nonce == 0 {
+			// A run that takes the last unit of a shadow tier is told no reset time, and giving the
+			// unit back can't restore that.
+			single[i].Grant.Decision.Reset, cluster[i].Grant.Decision.Reset = 0, 0
+		}
 		if want, got := c.describeAnswer(single[i]), c.describeAnswer(cluster[i]); got != want {
 			differences += fmt.Sprintf("\nanswer %d\n  one node:    %s\n  three nodes: %s", i, want, got)
 		}

@@ -14,7 +14,7 @@ import (
 // Otherwise each holder decides its own keys in one step, and if all allow it each gives a lease at once: a run's lease, or for a check
 // a reservation that is forgotten soon while its units stay counted. If a key of another holder denies, this node answers, and then
 // gives these leases back. So nobody waits for a second round, and if this node ends before that, units stay counted that nobody
-// used: a key never gets more than its limit. See group.go for what a holder does.
+// used: a key never gets more than its limit. See group.go for what a holder does, and overruled.go for the answers to a denied call.
 
 // CheckAll decides checks of several keys by this node's table, which counts all of them or none. Nothing is decided, and the
 // Exactness of all is Undecided, in the cases of Check: pass the checks to AskAll then.
@@ -31,7 +31,7 @@ func (n *Node) CheckAll(checks []limiter.KeyCheck, now limiter.Instant) ([]limit
 // others gave is given back in the background. Only leases that this node granted, and whose copies it then lost, stay until they
 // expire: a retry gets them. There must be at least one call, and each must have its tier in Of.
 func (n *Node) AskAll(ctx context.Context, calls []*peer.Call) []peer.Answer {
-	if len(calls) == 1 && calls[0].Kind == peer.Acquire && !calls[0].Peek { // no other key can deny it, so it is never given back
+	if isLoneRun(calls) {
 		return n.Ask(ctx, calls)
 	}
 	if answers := n.decideAllHere(ctx, calls); answers != nil {
@@ -43,6 +43,9 @@ func (n *Node) AskAll(ctx context.Context, calls []*peer.Call) []peer.Answer {
 			return t.finish(ctx)
 		}
 		returned := t.giveBack()
+		if t.outcome == denied {
+			t.peekOverruled(ctx, returned)
+		}
 		now := n.Clock()
 		left := calls[0].Deadline.Sub(now)
 		isOpen := t.outcome == lost || t.outcome == notDecided && now >= t.until // earlier than that a node refuses to decide
@@ -54,6 +57,12 @@ func (n *Node) AskAll(ctx context.Context, calls []*peer.Call) []peer.Answer {
 		case <-time.After(left):
 		}
 	}
+}
+
+// isLoneRun reports whether calls are a single acquisition. No other key can deny that, so it is
+// never given back, and is decided like one that was not made together with others.
+func isLoneRun(calls []*peer.Call) bool {
+	return len(calls) == 1 && calls[0].Kind == peer.Acquire && !calls[0].Peek
 }
 
 // decideAllHere has this node's table decide calls together, and waits for the copies if the calls have to. It returns nil, and
@@ -104,7 +113,7 @@ func (n *Node) decideHeld(calls []*peer.Call, now limiter.Instant) (answers []pe
 // own answer may allow it although all is false.
 func decideTogether(t *limiter.Table, calls []*peer.Call, now limiter.Instant) (answers []peer.Answer, all bool) {
 	answers = make([]peer.Answer, len(calls))
-	if calls[0].Kind == peer.Check {
+	if areChecks(calls) {
 		checks := make([]limiter.KeyCheck, len(calls))
 		for i, c := range calls {
 			checks[i] = checkOf(c, c.Of)
@@ -115,7 +124,7 @@ func decideTogether(t *limiter.Table, calls []*peer.Call, now limiter.Instant) (
 			return nil, false
 		}
 		for i, d := range decisions {
-			answers[i].Decision, answers[i].Windows = d.Decision, d.Windows
+			setDecision(&answers[i], &checks[i], d)
 		}
 		return answers, all
 	}

@@ -43,7 +43,7 @@ func (p *partition) checkFast(r *record, tier *Tier, cost Cost, now Instant, d *
 }
 
 // checkMetersFast decides, counts and records a check and up to four meters, if checkFast would allow each of them. It then sets
-// the answers in meters, and d to that of the whole call. If not, or with Peek or Explain, it returns false and has counted
+// the answers in meters, and d to that of the whole call. If not, or with Peek, Explain or Pending, it returns false and has counted
 // nothing: the caller goes on with checkAllLocked. It ignores check.Meters, and calls raiseLargest itself. d must be zero but for
 // its Permit. The caller has locked p and asked mayDecide.
 func (p *partition) checkMetersFast(check *KeyCheck, meters Meters, now Instant, d *Decision) bool {
@@ -51,7 +51,7 @@ func (p *partition) checkMetersFast(check *KeyCheck, meters Meters, now Instant,
 		record *record
 		tier   *Tier
 	}
-	if check.Peek || check.Explain || len(meters) > len(found) {
+	if check.Peek || check.Explain || check.Pending != nil || len(meters) > len(found) {
 		return false
 	}
 	for i := range meters {

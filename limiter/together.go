@@ -13,6 +13,8 @@ type KeyCheck struct {
 	Peek    bool    // the cost is decided, and never counted
 	Explain bool    // KeyDecision.Windows is wanted
 	Meters  *Meters // gets their answers; nil: it names none
+	// Pending is set if the caller also asks other tables for other keys, and may give the units back.
+	Pending *PendingCheck
 }
 
 // A KeyDecision is the answer to a KeyCheck.
@@ -250,6 +252,9 @@ func (k *checkedKey) conclude(meters []meterTally, counts bool) {
 	d, allows := &k.answer.Decision, k.allows()
 	counts = counts && allows && !k.Peek
 	explain := k.Explain || !allows && len(k.named) > 0
+	if counts && k.Pending != nil {
+		k.reservePending(meters)
+	}
 	k.tally.conclude(k.Cost, d, counts)
 	if explain {
 		k.answer.Windows = k.ev.windowStates(k.Cost, d.Allowed)
