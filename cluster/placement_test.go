@@ -35,12 +35,12 @@ func TestOneNodeAndThreeGiveTheSameAnswers(t *testing.T) {
 				for i := range customers {
 					customers[i] = c.newCustomer()
 				}
-				c.play(customers, 5)
+				c.play(customers, 1+racetest.Few(4))
 				c.fillTables()
 				for _, u := range customers {
 					u.keys = append(u.keys, c.newKey(), c.newKey())
 				}
-				c.play(customers, 12)
+				c.play(customers, 2+racetest.Few(10))
 			})
 		})
 	}
@@ -263,7 +263,6 @@ func (c *comparison) compare(u *customer, together bool, calls []peer.Call) {
 // ask returns the answers of both sides, and fails the test if they differ.
 func (c *comparison) ask(u *customer, together bool, forSingle, forCluster []peer.Call) (single, cluster []peer.Answer) {
 	n := pick(c.rand, c.nodes...)
-	n.denials.forgetAll(n.Clock()) // a repeated denial may be a second out of date
 	askSingle, askCluster := c.single.Ask, n.Ask
 	if together {
 		askSingle, askCluster = c.single.AskAll, n.AskAll
