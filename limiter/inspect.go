@@ -15,7 +15,7 @@ type KeyState struct {
 	Horizon    time.Duration // for how long a hit is kept: the longest window that asked for the key
 	Leases     []Lease       // the live leases: first those with a slot, then reservations; of each the first to expire first
 	Tombstones int           // how many released leases are remembered, as they would not have expired yet
-	Reserved   uint64        // of a meter: the units that live leases have reserved
+	Reserved   uint64        // of a meter: the units in History that live leases have reserved
 }
 
 // An Entry says how many units were admitted within one tick.
@@ -33,7 +33,7 @@ func (t *Table) Inspect(k Key, now Instant) (KeyState, bool) {
 	for _, l := range live { // without the lock, as there may be many
 		if l.of.granted.isListed() {
 			ks.Leases = append(ks.Leases, l.lease().listed())
-		} else if l.of.granted.Tier == "" {
+		} else if l.of.granted.Tier == "" && now.Sub(l.of.granted.Acquired) < ks.Horizon {
 			ks.Reserved += uint64(l.of.granted.Taken.Units)
 		}
 	}

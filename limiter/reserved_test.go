@@ -77,3 +77,17 @@ func TestUnitTreeEqualsAList(t *testing.T) {
 		t.Error("an empty tree keeps nodes")
 	}
 }
+
+func TestInspectLeavesOutReservedUnitsThatHaveExpired(t *testing.T) {
+	tier := goldenTier(t, TierSpec{Name: "std", Windows: []Window{{1, time.Minute}}, Meters: []MeterSpec{{"tokens", []Window{{5000, time.Minute}}}}})
+	table, now := meteredTable(t, Config{MaxKeys: 10}), Instant(time.Hour)
+	a := &Acquisition{Key: meteredKey, Tier: tier, RunID: "r", TTL: MaxTTL, NoSlot: true, Meters: new(tokens(900))}
+	if g, err := table.Acquire(a, now); err != nil || !g.Granted {
+		t.Fatalf("%+v, %v", g, err)
+	}
+	for after, want := range map[time.Duration]uint64{59 * time.Second: 900, 61 * time.Second: 0} {
+		if state, _ := table.Inspect(meteredKey.Meter("tokens"), now.Add(after)); state.Reserved != want {
+			t.Errorf("after %v, %d units are reserved, want %d", after, state.Reserved, want)
+		}
+	}
+}

@@ -19,7 +19,7 @@ type keyJSON struct {
 	Found      bool            `json:"found"`
 	Status     string          `json:"status"`
 	Tier       string          `json:"tier,omitempty"`
-	Assumed    bool            `json:"tier_assumed"`         // the key's tier is not known, so this is the default
+	Assumed    bool            `json:"tier_assumed"`         // the key's tier is not known, so this is a guess
 	Shadow     bool            `json:"shadow,omitempty"`     // the tier's limits deny nothing
 	OwnLimits  bool            `json:"own_limits,omitempty"` // the limits are of this key alone
 	Partition  uint32          `json:"partition"`

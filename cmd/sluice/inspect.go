@@ -150,7 +150,7 @@ func tierLine(k keyJSON) string {
 	tier := k.Tier + textUnless(!k.OwnLimits, withOwnLimits)
 	switch k.Status {
 	case "active":
-		return tier + textUnless(!k.Shadow, asShadow) + textUnless(!k.Assumed, " (assumed: the key's last tier is not known, so this is the default; if its requests name another, pass --tier or --limit)")
+		return tier + textUnless(!k.Shadow, asShadow) + textUnless(!k.Assumed, " (assumed: the key's last tier is not known; if its requests name another, pass --tier or --limit)")
 	case "":
 		return "unknown, as is the name, until the key's next request: ask again then, or by --key"
 	case "unknown":

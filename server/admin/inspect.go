@@ -29,6 +29,12 @@ func (s *service) Inspect(ctx context.Context, req *adminv1.InspectRequest) (*ad
 	if err != nil {
 		return nil, s.clusterError(err)
 	}
+	if likely := names.tierKeeping(st.State, resolved.Tier); assumed && likely != resolved.Tier {
+		resolved.Tier = likely
+		if st, err = s.cluster.Inspect(ctx, of.key, likely); err != nil { // the exactness depends on the tier
+			return nil, s.clusterError(err)
+		}
+	}
 	resp := inspectResponse(of.key, st, resolved)
 	if err := s.inspectMeters(ctx, names.meterNames(resolved.Tier, last), of.key, resolved.Tier, resp); err != nil {
 		return nil, s.clusterError(err)

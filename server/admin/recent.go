@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"iter"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -34,6 +35,26 @@ func (s *service) lastUseOf(ctx context.Context, n *names, id limiter.Identity) 
 		}
 		return policy.Resolution{}
 	})
+}
+
+// tierKeeping returns a tier that explains the key's history, for when no node remembers its last request. A history is kept for
+// the longest window of the tiers that counted it. The result is guess unless only another tier has that window,
+// with a limit that allows the history.
+func (n *names) tierKeeping(state limiter.KeyState, guess *limiter.Tier) *limiter.Tier {
+	if guess == nil || len(state.History) == 0 || guess.Longest() == state.Horizon {
+		return guess
+	}
+	var units uint64
+	for _, e := range state.History {
+		units += uint64(e.Units)
+	}
+	explains := func(w limiter.Window) bool { return w.Per == state.Horizon && uint64(w.Limit) >= units }
+	for _, tier := range n.policy.Tiers() {
+		if tier.Longest() == state.Horizon && slices.ContainsFunc(tier.Windows(), explains) {
+			return tier
+		}
+	}
+	return guess
 }
 
 // recent returns the latest record of each key whose identity begins with prefix. It reads the lists of both requests and

@@ -16,7 +16,7 @@ func TestInspectShowsTheTierLastUsed(t *testing.T) {
 	const base = `
 tiers:
   free: {windows: [{limit: 60}]}
-  login: {windows: [{limit: 3}], meters: {tokens: [{limit: 9}]}}
+  login: {windows: [{limit: 3, per: 15m}], meters: {tokens: [{limit: 9}]}}
 call_limits: {}
 `
 	const withDefault = "default_tier: free\n"
@@ -35,10 +35,14 @@ call_limits: {}
 		requests, denials lists
 		want              string
 		assumed           bool
+		keptFor           time.Duration // the key's history
 	}{
 		"another tier":            {requests: lists{"a": used("login", 1)}, want: "login"},
 		"the default tier":        {requests: lists{"a": used("free", 1)}, want: "free"},
 		"forgotten":               {want: "free", assumed: true},
+		"forgotten, with hits":    {keptFor: time.Minute, want: "free", assumed: true},
+		"forgotten, kept longer":  {keptFor: 15 * time.Minute, want: "login", assumed: true},
+		"kept longer by a former": {keptFor: 15 * time.Minute, requests: lists{"a": used("free", 1)}, want: "free"},
 		"a removed tier":          {requests: lists{"a": used("gone", 1)}, want: "free", assumed: true},
 		"an explicit tier":        {tier: "free", requests: lists{"a": used("login", 1)}, want: "free"},
 		"per-request limits":      {requests: lists{"a": used("=5/1m", 1)}, want: "=5/1m"},
@@ -60,7 +64,13 @@ call_limits: {}
 				t.Fatal(err)
 			}
 			cluster := &fakeCluster{requests: lists{}, limited: lists{}}
-			cluster.inspect = func(limiter.Key, *limiter.Tier) (peer.KeyStatus, error) { return peer.KeyStatus{Age: age}, nil }
+			cluster.inspect = func(limiter.Key, *limiter.Tier) (peer.KeyStatus, error) {
+				status := peer.KeyStatus{Age: age}
+				if c.keptFor > 0 {
+					status.Found, status.State = true, limiter.KeyState{Horizon: c.keptFor, History: []limiter.Entry{{At: 1, Units: 1}}}
+				}
+				return status, nil
+			}
 			r := serve(t, cluster, p)
 			id := r.hasher.Key("k/scope").ID
 			copyWithID(cluster.requests, c.requests, id)

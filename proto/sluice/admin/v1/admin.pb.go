@@ -1023,7 +1023,8 @@ type InspectResponse struct {
 	// then count less than the holder does.
 	HistoryTruncated bool `protobuf:"varint,13,opt,name=history_truncated,json=historyTruncated,proto3" json:"history_truncated,omitempty"`
 	// Whether the tier is only assumed: neither the request nor the directory names one, and no
-	// node remembers a request of the key, so it is the default tier. Gateways may name another.
+	// node remembers a request of the key, so it is the default tier, or another one whose longest
+	// window explains how long the key's history is kept. Gateways may name another.
 	TierAssumed bool `protobuf:"varint,14,opt,name=tier_assumed,json=tierAssumed,proto3" json:"tier_assumed,omitempty"`
 	// Whether the tier is a shadow: its limits deny nothing.
 	Shadow bool `protobuf:"varint,15,opt,name=shadow,proto3" json:"shadow,omitempty"`
