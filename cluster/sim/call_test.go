@@ -16,10 +16,17 @@ type call struct {
 	// is what n's clock showed a little earlier, at readAt.
 	decide func(n *node, read limiter.Instant, readAt moment) bool
 
+	check *check // that this call is part of, or nil
+
 	node   *node // where it is, or will be next
 	hops   int   // how often it was forwarded
 	read   limiter.Instant
 	readAt moment
+
+	// What whenReplicated waits for, and whom it tells.
+	gen  generation
+	seq  uint64
+	done func(safe bool)
 }
 
 // newCall returns a call for a partition. The caller sets decide.
@@ -29,12 +36,19 @@ func (w *world) newCall(p limiter.PartitionID) call {
 
 // The steps of a call. As actions they need no memory of their own.
 type (
-	arrival   struct{ *call } // at its node
-	clockRead struct{ *call }
-	attempt   struct{ *call } // to decide it
+	arrival         struct{ *call } // at its node
+	clockRead       struct{ *call }
+	attempt         struct{ *call } // to decide it
+	replicationPoll struct{ *call }
 )
 
-func (c arrival) happen() { c.node.do(0, clockRead(c)) }
+func (c arrival) happen() {
+	if c.w.running == action(c) && !c.w.hasDue(c.w.now) {
+		clockRead(c).happen() // it would be the next event anyway
+		return
+	}
+	c.node.do(0, clockRead(c))
+}
 
 func (c clockRead) happen() {
 	c.read, c.readAt = c.node.local(), c.w.now
@@ -42,8 +56,17 @@ func (c clockRead) happen() {
 }
 
 func (c attempt) happen() {
-	if c.w.now <= c.deadline && !c.decide(c.node, c.read, c.readAt) {
+	if c.w.now > c.deadline {
+		c.recycle()
+	} else if !c.decide(c.node, c.read, c.readAt) {
 		c.forwardOrWait()
+	}
+}
+
+// recycle lets a new check reuse the memory of one that has ended. Other calls are too few to matter.
+func (c *call) recycle() {
+	if c.check != nil {
+		c.w.checks.put(c.check)
 	}
 }
 
@@ -51,6 +74,8 @@ func (c attempt) happen() {
 func (c *call) send() {
 	if n := c.w.anyNode(); n.up && n.joined {
 		c.arriveAt(n)
+	} else {
+		c.recycle()
 	}
 }
 
@@ -66,7 +91,7 @@ func (c *call) arriveAt(n *node) {
 func (c *call) forwardOrWait() {
 	w, n := c.w, c.node
 	route := n.machine.Route(c.p)
-	to := w.byName[route.Holder]
+	to := w.nodeNamed(route.Holder)
 	if c.hops < 2 && !route.Held && to != nil && to != n {
 		c.node = to
 		c.hops++
@@ -77,29 +102,28 @@ func (c *call) forwardOrWait() {
 	n.do(w.between(10*time.Millisecond, w.retryWithin), arrival{c})
 }
 
-// whenReplicated calls done once it is known what became of all that node n has decided for the call's
+// whenReplicated calls done once it is known what became of all that the call's node n has decided for the call's
 // partition so far. safe is true if every registered copy has it, or the next holder. It is false if that
 // cannot be known, or the deadline has passed. If the node ends before, done is never called.
 func (c *call) whenReplicated(n *node, done func(safe bool)) {
 	n.machine.Replicate(n.local())
-	gen := n.machine.Route(c.p).Gen
+	c.gen, c.done = n.machine.Route(c.p).Gen, done
 	n.machine.RequestAcks(c.p)
-	_, seq := n.store.permitOf(c.p)
-	var check func()
-	check = func() {
-		until, _ := n.store.permitOf(c.p)
-		r := n.machine.Route(c.p)
-		switch {
-		case r.Held && r.Gen == gen && r.Replicated >= seq && n.local() < until:
-			done(true)
-		case !r.Held || r.Gen != gen:
-			done(!r.Held && r.HandedOver == gen.Number)
-		case c.w.now > c.deadline:
-			done(false)
-		default:
-			n.after(time.Millisecond, check)
-		}
-	}
+	_, c.seq = n.store.permitOf(c.p)
 	n.flush()
-	n.after(0, check)
+	n.do(0, replicationPoll{c})
+}
+
+func (c replicationPoll) happen() {
+	n := c.node
+	switch r := n.machine.Route(c.p); {
+	case !r.Held || r.Gen != c.gen:
+		c.done(!r.Held && r.HandedOver == c.gen.Number)
+	case r.Replicated >= c.seq && n.mayDecide(int(c.p)):
+		c.done(true)
+	case c.w.now > c.deadline:
+		c.done(false)
+	default:
+		n.do(time.Millisecond, c)
+	}
 }

@@ -38,8 +38,13 @@ type check struct {
 // The answer is checked against the ledger.
 func (w *world) newCheck(k key, onAnswer func(allowed bool)) *call {
 	w.ledger.lastUID++
-	c := &check{call: w.newCall(k.p), key: k, uid: w.ledger.lastUID, onAnswer: onAnswer}
-	c.call.decide = c.decide
+	c := w.checks.get()
+	decide := c.call.decide // a method value takes an allocation, so a reused check keeps its own
+	if decide == nil {
+		decide = c.decide
+	}
+	*c = check{call: w.newCall(k.p), key: k, uid: w.ledger.lastUID, onAnswer: onAnswer}
+	c.call.decide, c.check = decide, c
 	return &c.call
 }
 
@@ -57,10 +62,14 @@ func (c *check) decide(n *node, read limiter.Instant, readAt moment) bool {
 		} else {
 			n.do(w.between(0, 300*time.Microsecond), admission{c})
 		}
+		return true
+	case v.full:
+		w.meters.checkFull(n, 1)
 	case n.local() < v.permit:
 		w.ledger.checkDenied(n, c.key, 1, readAt)
 		c.onAnswer(false)
 	}
+	c.recycle()
 	return true
 }
 
@@ -70,6 +79,7 @@ func (c *check) answerAdmitted(safe bool) {
 		c.w.ledger.checkAdmitted(c.node, c.entry, c.key)
 		c.onAnswer(true)
 	}
+	c.recycle()
 }
 
 // admission is the answer of a node that waits for no copy. The node must still have its permit.

@@ -1,6 +1,6 @@
 // Package sim runs whole clusters of ownership machines in virtual time. Nodes start, drain, crash, vanish
-// and are paused at any moment, messages are lost and networks split, while clients ask for units and hold
-// leases. Meanwhile it checks what the machines promise:
+// and are paused at any moment, messages are lost and networks split, while clients ask for units, hold
+// leases and settle meters. Meanwhile it checks what the machines promise:
 //
 //   - Of nodes that reach each other no two may decide for one partition. They have 161 ms to settle that after the connection was
 //     repaired or one woke, and longer where messages are lost.
@@ -14,12 +14,18 @@
 //   - While one direction, port or link fails, no partition is without a node that decides for longer than docs/cluster.md says: see
 //     partialFailures.
 //   - Once all leases are released none is live anywhere.
+//   - A settlement that is reported as counted counts exactly, at its holder and at every later one,
+//     whatever became of its tier in the policy. One that the holder is able to count is reported so.
+//   - A meter has the same guarantees as a key's window. Its units are reserved only while their
+//     lease may be live.
+//   - A table reports that it is full only if it is, and no settlement takes it beyond its limit on keys.
 //
 // During a split, and for a while after it, some of this need not hold: see ledger.allowErrors.
 //
 // A run is given by its seed: the same seed always gives the same run, and a failure prints it. Most seeds
 // use a naive store, which can name each unit that is lost or counted twice. The others use the limiter.Table
-// of real nodes.
+// of real nodes. Only these have meters. In most of them the policy changes, on each node at its own
+// time, and in a third the tables are too small for all keys.
 //
 // # Two versions
 //
@@ -28,7 +34,11 @@
 //
 // Only the files today_* call machines, tables and codecs. Each of their top-level names begins with "today". The script
 // testdata/base/prepare takes the same files of BASE, renames those to "base", and builds them on the packages of BASE. So no
-// change of today's code reaches the old side.
+// change of today's code reaches the old side. If the simulation needs more of a version than the
+// files of BASE offer, a folder in testdata/base that is named after the commit has replacements.
+//
+// Leases with meters move between versions too, but the old side is only checked for what it can
+// promise: see meteredRun.noteHolder.
 //
 // # Files
 //
@@ -36,9 +46,11 @@
 //	network, view          messages between nodes, and what gossip makes of the members
 //	store, naive, state    what nodes keep, in the simplest way
 //	version                what the simulation needs of a version, and which one a node runs
-//	today_*                today's version: machine, messages, naive store and limiter.Table
+//	today_*                today's version: machine, messages, naive store, limiter.Table and its meters
 //	call, checks, runs     clients: how a call finds the node that decides, units, leases
 //	reservations           clients that reserve units, and say later what they have really cost
+//	meters, policy         clients that reserve and settle meters, and the policy that changes meanwhile
+//	settlements            what nodes did with those meters, and what is checked against that
 //	ledger, leases, check  which answers clients got, and what is checked against them
 //	scenario, faults       what happens in a run, and to its nodes
 //	partial                faults that concern only a part of the network

@@ -2,6 +2,7 @@ package sim
 
 import (
 	"fmt"
+	"math"
 	"slices"
 	"time"
 )
@@ -58,6 +59,55 @@ func (l *ledger) recordAdmitted(n *node, k key, uid uint64, read moment) *entry 
 	return e
 }
 
+// recordUnits is recordAdmitted for several units. It records none unless units is positive.
+func (l *ledger) recordUnits(n *node, k key, units int, read moment) (entries []*entry) {
+	for range units {
+		l.lastUID++
+		entries = append(entries, l.recordAdmitted(n, k, l.lastUID, read))
+	}
+	return entries
+}
+
+// recordForced is recordUnits for units that count whether they fit or not. They come after all units
+// recorded so far, even if the node read its clock earlier, as a partition's time never goes back.
+func (l *ledger) recordForced(n *node, k key, units int, read moment) []*entry {
+	if es := l.byKey[k]; len(es) > 0 {
+		read = max(read, es[len(es)-1].at)
+	}
+	entries := l.recordUnits(n, k, units, read)
+	for _, e := range entries {
+		e.forced = true
+	}
+	return entries
+}
+
+// expirySlack is how late a unit or a reservation may expire before a comparison of counts fails. It
+// is generous because these comparisons are about amounts. checkDenied has the tight bound on time.
+const expirySlack = 250 * time.Millisecond
+
+// bounds returns how many units of a key a node that may decide must count now, at least and at most.
+// It may have dropped units beyond the limit.
+func (l *ledger) bounds(k key) (least, most int) {
+	now := l.w.now
+	for _, e := range l.byKey[k] {
+		if l.mustCount(e) && now.since(e.at) < l.w.window-time.Millisecond {
+			least++
+		}
+		if now.since(e.decided) < l.w.window+expirySlack && !l.wasFreed(e, now) {
+			most++
+		}
+	}
+	if l.mayCountTwice() {
+		most = math.MaxInt
+	}
+	return min(least, limit), most
+}
+
+// mayCountTwice reports whether a window may still have units from a time when the ledger was inexact.
+func (l *ledger) mayCountTwice() bool {
+	return l.inexactUntil > 0 && l.w.now < l.inexactUntil.add(2*l.w.window)
+}
+
 // checkAdmitted records that the client has the answer: its unit was admitted. It fails the run if the key
 // then has more than the limit in any window, unless the ledger is inexact at the moment. Units that did not have to fit
 // count only for those that were admitted later.
@@ -97,20 +147,21 @@ func (l *ledger) mustCount(e *entry) bool {
 // read the clock after the pause.
 func (l *ledger) checkDenied(n *node, k key, units int, read moment) {
 	l.denied++
-	if l.inexactUntil > 0 && l.w.now < l.inexactUntil.add(2*l.w.window) {
+	if l.mayCountTwice() {
 		return
 	}
 	late := l.w.net.maxLateExpiry()
 	used := 0 // units that may still count
-	for _, e := range l.byKey[k] {
+	for _, e := range slices.Backward(l.byKey[k]) {
 		if read.since(e.decided) < l.w.window+late && !l.wasFreed(e, read) {
 			used++
 		}
+		if used+units > limit {
+			return
+		}
 	}
-	if used+units <= limit {
-		l.w.fail("false denial by %s: key %d of partition %d has %d units in its window and asked for %d, limit %d; the node counts %d",
-			n.name, k.n, k.p, used, units, limit, n.store.units(k, n.local()))
-	}
+	l.w.fail("false denial by %s: key %d of partition %d has %d units in its window and asked for %d, limit %d; the node counts %d",
+		n.name, k.n, k.p, used, units, limit, n.store.units(k, n.local()))
 }
 
 // wasFreed reports whether a reservation had returned a unit by the moment at, so that it must not count any more. A unit

@@ -26,6 +26,7 @@ type network struct {
 	lastBatch      [][]moment    // when the latest replication batch arrives
 	// lastSnapshot says when the latest delayed message about a partition arrives.
 	lastSnapshot [][]map[limiter.PartitionID]moment
+	transits     pool[transit] // that have arrived
 }
 
 // init prepares a network of n nodes in which everything works.
@@ -87,13 +88,41 @@ func (k *network) sendFrame(from, to *node, f frame) {
 		}
 	}
 	for range copies {
-		k.deliver(from, to, k.delay(), func() {
-			f.deliver(sender, to)
-			if copies == 1 {
-				f.recycle(to.version)
-			}
-		})
+		k.transmit(from, k.delay(), transit{frame: f, to: to, duplicated: copies > 1})
 	}
+}
+
+// transit is a frame or a replication batch on its way. There are so many that their memory is reused.
+type transit struct {
+	frame      frame
+	duplicated bool // another transit has the same frame
+	batch      batch
+	session    int // of the link when the batch was sent
+	from, to   *node
+	sender     process
+}
+
+// transmit has t arrive after d, by the rules of deliver.
+func (k *network) transmit(from *node, d time.Duration, t transit) {
+	t.from, t.sender = from, from.process()
+	reused := k.transits.get()
+	*reused = t
+	k.w.add(k.w.now.add(d), event{action: reused, node: t.to, life: t.to.life, from: from, sentIn: from.life, flush: true})
+}
+
+func (t *transit) happen() {
+	k := &t.to.w.net
+	switch {
+	case t.frame != nil:
+		t.frame.deliver(t.sender, t.to)
+		if !t.duplicated {
+			t.frame.recycle(t.to.version)
+		}
+	case k.session[t.from.index][t.to.index] == t.session:
+		t.batch.deliver(t.sender, t.to)
+		t.batch.recycle(t.to.version)
+	}
+	k.transits.put(t)
 }
 
 // delayMerges takes the merge requests out of a frame, and delivers them later in one of their own: to encode
@@ -141,15 +170,7 @@ func (k *network) sendBatch(from, to *node, b batch) {
 
 // deliverBatch has a replication batch arrive at the moment at, unless the link is reset before.
 func (k *network) deliverBatch(from, to *node, b batch, at moment) {
-	i, j := from.index, to.index
-	session := k.session[i][j]
-	sender := from.process()
-	k.deliver(from, to, at.since(k.w.now), func() {
-		if k.session[i][j] == session {
-			b.deliver(sender, to)
-			b.recycle(to.version)
-		}
-	})
+	k.transmit(from, at.since(k.w.now), transit{batch: b, to: to, session: k.session[from.index][to.index]})
 }
 
 // delaySnapshots takes the snapshots out of a batch that arrives at the moment at, and delivers them later:

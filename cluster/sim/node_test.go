@@ -29,6 +29,7 @@ type node struct {
 	version      version
 	machine      machine
 	store        store
+	policy       policy
 	inbox        []event // what arrived while it was paused
 	storage
 
@@ -57,13 +58,14 @@ func (n *node) start(alone bool) {
 	w := n.w
 	n.life++
 	n.up, n.paused, n.draining, n.joined, n.mayStartAlone, n.view = true, false, false, false, alone, 0
-	n.stopping = false
+	n.stopping, n.policy = false, w.meters.deployed
 	n.chooseVersion()
 	n.boot++
 	n.clock = clock{origin: limiter.Instant(w.between(time.Hour, 1000*time.Hour)), ppm: w.rand.Int64N(101) - 50}
 	n.openDisk()
+	replicate := func() { n.machine.Replicate(n.local()) }
 	n.machine, n.store = n.version.start(n, rand.New(rand.NewPCG(w.rand.Uint64(), 1)), func() {
-		n.handleAfter(w.between(2*time.Millisecond, 4*time.Millisecond), func() { n.machine.Replicate(n.local()) })
+		n.handleAfter(w.between(2*time.Millisecond, 4*time.Millisecond), replicate)
 	})
 	n.lastGossip = make([]moment, len(w.nodes))
 	n.firstGossip = make([]moment, len(w.nodes))
@@ -124,19 +126,29 @@ func (n *node) deliver(it *event) {
 // scheduleTick calls the machine's Tick about every 50 ms, until this life ends. While the node is paused no
 // tick happens.
 func (n *node) scheduleTick(life int) {
-	n.w.schedule(n.w.now.add(n.w.between(45*time.Millisecond, 55*time.Millisecond)), func() {
+	n.repeat(life, 45*time.Millisecond, 55*time.Millisecond, func() {
+		n.machine.Tick(n.local())
+		n.flush()
+		if e, ok := n.store.(engine); ok {
+			e.tick()
+		}
+	})
+}
+
+// repeat calls do at random intervals from low to high until this life ends, except while the node is paused.
+func (n *node) repeat(life int, low, high time.Duration, do func()) {
+	w := n.w
+	var step func()
+	step = func() {
 		if n.life != life {
 			return
 		}
 		if !n.paused {
-			n.machine.Tick(n.local())
-			n.flush()
-			if e, ok := n.store.(engine); ok {
-				e.tick()
-			}
+			do()
 		}
-		n.scheduleTick(life)
-	})
+		w.schedule(w.now.add(w.between(low, high)), step)
+	}
+	w.schedule(w.now.add(w.between(low, high)), step)
 }
 
 // flush sends what the machine has to send after an event, and checks its invariants and permits. If a
@@ -172,7 +184,7 @@ func (n *node) flush() {
 
 // send passes both parts of a machine's message to the network. To a node of the other version they go as bytes.
 func (n *node) send(name string, f frame, b batch) {
-	to := n.w.byName[name]
+	to := n.w.nodeNamed(name)
 	if f != nil && to.version != n.version {
 		f = translate(f, n, to, to.version.decodeFrame)
 	}
@@ -238,15 +250,9 @@ func (n *node) mayDecide(p int) bool {
 
 // scheduleGossip updates the node's view every 50 to 250 ms, until this life ends.
 func (n *node) scheduleGossip(life int) {
-	n.w.schedule(n.w.now.add(n.w.between(50*time.Millisecond, 250*time.Millisecond)), func() {
-		if n.life != life {
-			return
-		}
-		if !n.paused {
-			n.updateView()
-			n.flush()
-		}
-		n.scheduleGossip(life)
+	n.repeat(life, 50*time.Millisecond, 250*time.Millisecond, func() {
+		n.updateView()
+		n.flush()
 	})
 }
 
@@ -255,7 +261,7 @@ func (n *node) scheduleGossip(life int) {
 // counts may be lost.
 func (n *node) updateView() {
 	w := n.w
-	var members []ring.Member
+	members := make([]ring.Member, 0, 12) // on the stack
 	for _, o := range w.nodes {
 		if o == n {
 			members = append(members, ring.Member{Name: n.name, Boot: n.boot, Draining: n.draining})
@@ -279,7 +285,7 @@ func (n *node) updateView() {
 		w.allowLoss() // they would begin with no state, while others have one
 	}
 	n.joined = true
-	v := w.viewOf(members)
+	v := w.viewOf(append([]ring.Member(nil), members...))
 	if v.ID() != n.view {
 		n.view = v.ID()
 		if w.trace != nil {

@@ -55,6 +55,8 @@ func (r *reservation) reserve(units int) *call {
 		switch {
 		case !v.decided:
 			return false
+		case v.full:
+			w.meters.checkFull(n, 1)
 		case !v.ok && n.local() < v.permit:
 			w.ledger.checkDenied(n, r.key, units, readAt)
 		}
@@ -65,10 +67,7 @@ func (r *reservation) reserve(units int) *call {
 		if w.chance(0.2) {
 			r.cost = units + w.rand.IntN(2*maxReserved)
 		}
-		for range units {
-			w.ledger.lastUID++
-			r.units = append(r.units, w.ledger.recordAdmitted(n, r.key, w.ledger.lastUID, readAt))
-		}
+		r.units = w.ledger.recordUnits(n, r.key, units, readAt)
 		c.whenReplicated(n, func(safe bool) {
 			if !safe {
 				return

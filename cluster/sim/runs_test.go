@@ -131,6 +131,8 @@ func (r *run) acquire(onAnswer func(granted bool)) *call {
 			l.checkLive(n, r.key, read, readAt)
 		}
 		switch {
+		case v.full:
+			w.meters.checkFull(n, 1)
 		case !v.ok && permitted:
 			l.checkDenied(n, r.key, readAt)
 		case !v.ok:

@@ -12,6 +12,7 @@ type Options struct {
 	Sleepers    bool // some clients stop for longer than their leases live, and renew them then
 	Repeats     bool // each run begins once again after its release, under the same id
 	Partial     bool // one part of the network fails for long, instead of the usual trouble
+	Meters      bool // if state is kept in limiter.Tables, clients also settle meters, the policy changes, and tables may be full
 	TwoVersions bool // nodes of the release before run beside today's, and change their version when they start again
 }
 
@@ -28,6 +29,8 @@ type Result struct {
 	Undecided int  // how often a call had to wait
 	Leases    int  // that clients got
 	Settled   int  // how many reservations got their real cost, as clients know
+	Metered   int  // how many settlements of meters counted, as clients know
+	Full      int  // how many calls were denied because a table was full
 	BothWays  bool // a node was upgraded, and one went back
 }
 
@@ -61,6 +64,9 @@ const (
 	slowSnapshotDelay   = 500 * time.Millisecond
 )
 
+// checkedKeys is how many keys of each partition clients check and reserve units of.
+const checkedKeys = 3
+
 // Run simulates a cluster for about half a minute of its time. The same seed and options always give the same
 // result.
 func Run(seed uint64, o Options) Result {
@@ -89,6 +95,9 @@ func Run(seed uint64, o Options) Result {
 	w.mergesSlowly = w.engine && seed/kinds/4%2 == 1
 	w.hangingClients, w.repeatedRuns = o.Sleepers, o.Repeats
 	w.lostClosed = seed%8 == 3
+	if o.Meters && w.engine {
+		w.meters.enable(seed)
+	}
 	if o.TwoVersions {
 		w.useTwoVersions()
 	}
@@ -113,20 +122,28 @@ func Run(seed uint64, o Options) Result {
 	case o.TwoVersions:
 		w.scheduleUpgrades(end.add(-w.between(troubleTime/2, troubleTime)), end)
 	}
-	w.scheduleChecks(w.between(3*time.Millisecond, 12*time.Millisecond), 3, end.add(calmTime))
+	w.scheduleChecks(w.between(3*time.Millisecond, 12*time.Millisecond), checkedKeys, end.add(calmTime))
 	w.scheduleRuns(w.between(30*time.Millisecond, 150*time.Millisecond), 2, end.add(calmTime-idleTime))
-	w.scheduleReservations(w.between(10*time.Millisecond, 100*time.Millisecond), 3, end.add(calmTime))
+	w.scheduleReservations(w.between(10*time.Millisecond, 100*time.Millisecond), checkedKeys, end.add(calmTime))
+	w.meters.schedule(end.add(calmTime - idleTime))
 	w.scheduleCalmCheck()
 	w.run(end)
 	w.endTrouble()
+	if w.meters.enabled {
+		// A slow merge takes a round trip for each batch, and each change of a lease may be a batch.
+		// With meters, a long partial failure can leave more of these than fit into calmTime.
+		w.schedule(end.add(calmTime/2), func() { w.mergesSlowly = false })
+	}
 	w.run(end.add(calmTime))
 	if w.failed == nil {
 		w.checkSettled()
 		w.checkNoLeases()
+		w.meters.checkNothingReserved()
 	}
 	r := Result{
 		Seed: seed, Err: w.failed, Kind: kindNames[kind], Nodes: nodes, Engine: w.engine, BothWays: w.upgrades > 0 && w.waysBack > 0,
 		Answered: w.ledger.answered, Denied: w.ledger.denied, Undecided: w.ledger.undecided, Leases: w.leases.granted, Settled: w.ledger.settled,
+		Metered: w.meters.counted, Full: w.meters.full,
 	}
 	if t != nil {
 		r.Trace = t.String()

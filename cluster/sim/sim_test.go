@@ -26,12 +26,12 @@ var (
 func TestSeeds(t *testing.T) {
 	runSeeds(t, *seeds, func(seed uint64, lines int) Result {
 		o := optionsOf(seed)
-		o.Lines, o.Engine, o.TwoVersions = lines, *force, newBaseVersion != nil
+		o.Lines, o.Engine, o.Meters, o.TwoVersions = lines, *force, true, newBaseVersion != nil
 		return Run(seed, o)
 	})
 }
 
-// optionsOf returns how TestSeeds runs a seed.
+// optionsOf returns the options that depend on the seed.
 func optionsOf(seed uint64) Options {
 	return Options{Sleepers: seed/2%2 == 1, Repeats: seed/4%2 == 1, Partial: seed%6 == 5}
 }
@@ -51,7 +51,7 @@ func runSeeds(t *testing.T, seeds uint64, run func(seed uint64, lines int) Resul
 	interrupted, stop := signal.NotifyContext(t.Context(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	var next, done, failed, bothWays atomic.Uint64
-	var answered, denied, undecided, leases, settled atomic.Int64
+	var answered, denied, undecided, leases, settled, metered, full atomic.Int64
 	next.Store(*first - 1)
 	var mu sync.Mutex
 	began := time.Now()
@@ -73,6 +73,8 @@ func runSeeds(t *testing.T, seeds uint64, run func(seed uint64, lines int) Resul
 				undecided.Add(int64(r.Undecided))
 				leases.Add(int64(r.Leases))
 				settled.Add(int64(r.Settled))
+				metered.Add(int64(r.Metered))
+				full.Add(int64(r.Full))
 				if r.BothWays {
 					bothWays.Add(1)
 				}
@@ -92,8 +94,9 @@ func runSeeds(t *testing.T, seeds uint64, run func(seed uint64, lines int) Resul
 	if left := seeds - done.Load(); interrupted.Err() != nil && left > 0 {
 		t.Errorf("interrupted: continue with -first %d -seeds %d", *first+done.Load(), left)
 	}
-	t.Logf("%s: %d units admitted, %d denied, %d waits, %d leases, %d reservations settled, %d seeds with an upgrade and a way back",
-		progress(), answered.Load(), denied.Load(), undecided.Load(), leases.Load(), settled.Load(), bothWays.Load())
+	t.Logf("%s: %d units admitted, %d denied, %d waits, %d leases, %d reservations settled, %d settlements of meters, "+
+		"%d denials by a full table, %d seeds with an upgrade and a way back",
+		progress(), answered.Load(), denied.Load(), undecided.Load(), leases.Load(), settled.Load(), metered.Load(), full.Load(), bothWays.Load())
 }
 
 // commandFor returns the command that repeats a seed.
@@ -150,7 +153,7 @@ func TestRestartsThatFoundFaults(t *testing.T) {
 // The same seed gives the same run.
 func TestSameSeedSameRun(t *testing.T) {
 	for seed := uint64(1); seed <= 20; seed++ {
-		o := Options{TwoVersions: newBaseVersion != nil}
+		o := Options{Meters: true, TwoVersions: newBaseVersion != nil}
 		one, two := Run(seed, o), Run(seed, o)
 		if one.Err != nil || two.Err != nil || one != two {
 			t.Errorf("%+v\n%+v", one, two)

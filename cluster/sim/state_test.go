@@ -196,7 +196,7 @@ const changeSize = 26
 
 // encode appends the encoded change to b.
 func (c change) encode(b []byte) []byte {
-	b = append(b, byte(c.kind), c.key)
+	b = append(slices.Grow(b, changeSize), byte(c.kind), c.key)
 	b = binary.BigEndian.AppendUint64(b, c.a)
 	b = binary.BigEndian.AppendUint64(b, c.b)
 	return binary.BigEndian.AppendUint64(b, uint64(c.at))

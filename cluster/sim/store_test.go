@@ -43,7 +43,18 @@ type engine interface {
 	reserve(k key, run, serial uint64, units int, ttl time.Duration, now limiter.Instant) decision
 	// settle ends a reservation, and says what it has cost. settled reports whether that counts, and ok whether this call did it.
 	settle(k key, run, nonce uint64, cost int, now limiter.Instant) (v decision, settled bool)
-	// tick does a step of the work that the table has put off.
+	// acquireMeters grants a lease in a tier that the node's policy has. denied has the meters that are used up.
+	acquireMeters(r request, now limiter.Instant) (v decision, denied meterSet)
+	renewMeters(r request, nonce uint64, now limiter.Instant) decision
+	// settleMeters is settle for meters. counted is what a client gets as meters_settled.
+	settleMeters(r request, nonce uint64, used costs, now limiter.Instant) (v decision, counted bool)
+	// isAdopted reports whether a lease is live, and was recreated by a renewal after it was lost.
+	isAdopted(k key, nonce uint64, now limiter.Instant) bool
+	// inspectMeter returns how many units are in a meter's window, and how many its leases have reserved.
+	inspectMeter(k key, now limiter.Instant) (units, reserved int)
+	// keys returns how many keys and meters count against the table's limit.
+	keys() int
+	// tick sweeps a part of the table in worlds with meters, so that a full table gets room again.
 	tick()
 	// save returns the state of a partition as a disk has it, and load makes that the state again.
 	save(p limiter.PartitionID) []byte
@@ -60,6 +71,7 @@ type key struct {
 type decision struct {
 	decided bool            // false: the node may not decide, and nothing has changed
 	ok      bool            // allowed, granted, renewed or released
+	full    bool            // denied because the table has no room
 	permit  limiter.Instant // until when the node may decide
 	nonce   uint64          // of the lease, from acquire
 }

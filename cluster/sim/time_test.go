@@ -30,16 +30,23 @@ func (c clock) at(t moment) limiter.Instant {
 }
 
 // eventQueue has what is to happen. Events of the same moment happen in the order in which they were scheduled.
+//
+// It is a timing wheel. Time is divided into slots of about a millisecond, and each slot maps to a
+// bucket, which it shares with slots that are whole turns of the wheel away.
 type eventQueue struct {
-	places []place  // one for each event, in the order of time: the next is the last
-	events []event  // by place.index
-	free   []uint32 // indexes of events that no place has
+	buckets [1024]*queuedEvent // each is a list in the order of time
+	slot    moment             // the present one; no event is in an earlier slot's bucket
+	free    *queuedEvent       // a list of unused elements
 }
 
-// place says when an event happens. It has no pointer, so that it is moved quickly.
-type place struct {
-	at    moment
-	index uint32 // in eventQueue.events
+// slotBits is the binary logarithm of a slot's length in nanoseconds.
+const slotBits = 20
+
+// queuedEvent is an element of a list in an eventQueue.
+type queuedEvent struct {
+	at   moment
+	next *queuedEvent
+	event
 }
 
 // event is one thing that is to happen.
@@ -76,37 +83,43 @@ func (i *event) happen() {
 // schedule has do called at the given moment, which must not be in the past.
 func (a *eventQueue) schedule(at moment, do func()) { a.add(at, event{action: function(do)}) }
 
-// add adds an event that happens at the given moment, which must not be in the past. Most events are to happen soon, so
-// the search for the place is short.
+// bucket returns the head of the list that has the events of a slot.
+func (a *eventQueue) bucket(slot moment) **queuedEvent {
+	return &a.buckets[uint64(slot)%uint64(len(a.buckets))]
+}
+
+// add adds an event that happens at the given moment, which must not be in the past.
 func (a *eventQueue) add(at moment, it event) {
-	if len(a.free) == 0 {
-		a.free = append(a.free, uint32(len(a.events)))
-		a.events = append(a.events, event{})
+	e := a.free
+	if e == nil {
+		e = new(queuedEvent)
 	}
-	index := a.free[len(a.free)-1]
-	a.free = a.free[:len(a.free)-1]
-	a.events[index] = it
-	i := len(a.places)
-	for i >= 8 && a.places[i-8].at <= at {
-		i -= 8
+	a.free = e.next
+	link := a.bucket(max(at>>slotBits, a.slot))
+	for *link != nil && (*link).at <= at {
+		link = &(*link).next
 	}
-	for i > 0 && a.places[i-1].at <= at {
-		i--
-	}
-	a.places = append(a.places, place{})
-	copy(a.places[i+1:], a.places[i:])
-	a.places[i] = place{at, index}
+	e.at, e.next, e.event = at, *link, it
+	*link = e
 }
 
 // next removes the next event and returns it and its moment, if that is no later than until. Otherwise it returns nil,
 // and the event stays. The event is valid until another is added.
 func (a *eventQueue) next(until moment) (next *event, at moment) {
-	last := len(a.places) - 1
-	if last < 0 || a.places[last].at > until {
-		return nil, 0
+	for ; ; a.slot++ {
+		head := a.bucket(a.slot)
+		if e := *head; e != nil && e.at>>slotBits <= a.slot && e.at <= until {
+			*head, e.next, a.free = e.next, a.free, e
+			return &e.event, e.at
+		}
+		if a.slot >= until>>slotBits {
+			return nil, 0
+		}
 	}
-	p := a.places[last]
-	a.places = a.places[:last]
-	a.free = append(a.free, p.index)
-	return &a.events[p.index], p.at
+}
+
+// hasDue reports whether another event is waiting at now, the moment of the one that is happening.
+func (a *eventQueue) hasDue(now moment) bool {
+	e := *a.bucket(a.slot)
+	return e != nil && e.at <= now
 }

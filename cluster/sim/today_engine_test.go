@@ -7,25 +7,32 @@ import (
 	"github.com/overten/sluice/limiter"
 )
 
-// todayEngine is the store that real nodes have, a limiter.Table, with one tier for all keys.
+// todayEngine is the store that real nodes have, a limiter.Table, with one tier for all keys that use no meters.
 type todayEngine struct {
 	*limiter.Table
-	tier *limiter.Tier // of every key
+	tier *limiter.Tier
+	node *node
 }
 
-// todayEngineOf returns an empty engine whose keys have one window, as long as per. It calls wake when there are
-// changes to replicate.
-func todayEngineOf(partitions int, per time.Duration, wake func()) todayEngine {
-	table, err1 := limiter.NewTable(limiter.Config{Partitions: partitions, MaxKeys: 1000, Shared: true, MaxBehind: maxUntaken, Wake: wake})
-	tier, err2 := limiter.NewTier(limiter.TierSpec{Name: "sim", Windows: []limiter.Window{{Limit: limit, Per: per}}, Concurrent: runLimit})
+// todayEngineOf returns an empty engine for a node. It calls wake when there are changes to replicate.
+func todayEngineOf(n *node, wake func()) todayEngine {
+	w := n.w
+	table, err1 := limiter.NewTable(limiter.Config{
+		Partitions: w.partitions, MaxKeys: w.meters.maxKeys, Shared: true, MaxBehind: maxUntaken, Wake: wake,
+		Tier: func(ref string) *limiter.Tier { return todayTierAt(n, ref) },
+	})
+	tier, err2 := limiter.NewTier(limiter.TierSpec{Name: "sim", Windows: []limiter.Window{{Limit: limit, Per: w.window}}, Concurrent: runLimit})
 	if err := errors.Join(err1, err2); err != nil {
 		panic(err) // of constants
 	}
-	return todayEngine{table, tier}
+	return todayEngine{table, tier, n}
 }
 
 // todayKey returns the key as a limiter.Table knows it.
 func todayKey(k key) limiter.Key {
+	if owner, m, ok := k.asMeter(); ok {
+		return todayKey(owner).Meter(meterNames[m])
+	}
 	return limiter.Key{Partition: limiter.PartitionID(k.p), ID: limiter.IdentityOf(uint64(k.n)+1, uint64(k.n)<<56)}
 }
 
@@ -36,13 +43,13 @@ func todayRef(k key, run, nonce uint64) limiter.LeaseRef {
 
 func (e todayEngine) check(k key, _ uint64, now instant) decision {
 	d := e.Check(todayKey(k), e.tier, 1, limiter.Instant(now))
-	return decision{decided: d.Exactness != limiter.Undecided, ok: d.Allowed, permit: instant(d.Permit)}
+	return decision{decided: d.Exactness != limiter.Undecided, ok: d.Allowed, full: d.Reason == limiter.ReasonTableFull, permit: instant(d.Permit)}
 }
 
 // acquire grants a run a lease whose nonce ends with serial, or returns the live one that it has.
 func (e todayEngine) acquire(k key, run, serial uint64, ttl time.Duration, now instant) decision {
 	g, err := e.Acquire(&limiter.Acquisition{Key: todayKey(k), Tier: e.tier, Run: limiter.RunHashOf(run, 0), TTL: ttl, Nonce: serial}, limiter.Instant(now))
-	return decision{decided: err == nil, ok: g.Granted, permit: instant(g.Permit), nonce: g.Nonce}
+	return todayGrant(g, err)
 }
 
 func (e todayEngine) renew(k key, run, nonce uint64, ttl time.Duration, now instant) decision {
@@ -60,7 +67,7 @@ func (e todayEngine) reserve(k key, run, serial uint64, units int, ttl time.Dura
 	g, err := e.Acquire(&limiter.Acquisition{
 		Key: todayKey(k), Tier: e.tier, Run: limiter.RunHashOf(run, 0), TTL: ttl, Nonce: serial, Cost: &cost, NoSlot: true,
 	}, limiter.Instant(now))
-	return decision{decided: err == nil, ok: g.Granted, permit: instant(g.Permit), nonce: g.Nonce}
+	return todayGrant(g, err)
 }
 
 func (e todayEngine) settle(k key, run, nonce uint64, cost int, now instant) (v decision, settled bool) {
@@ -68,6 +75,11 @@ func (e todayEngine) settle(k key, run, nonce uint64, cost int, now instant) (v 
 	of.NoSlot = true
 	ok, settled, err := e.Settle(of, &real, limiter.Instant(now))
 	return e.decision(k, ok, err), settled
+}
+
+// todayGrant returns the result of an Acquire.
+func todayGrant(g limiter.Grant, err error) decision {
+	return decision{decided: err == nil, ok: g.Granted, full: g.Reason == limiter.ReasonTableFull, permit: instant(g.Permit), nonce: g.Nonce}
 }
 
 // decision returns the result of a Renew or Release with that error.
@@ -81,7 +93,11 @@ func (e todayEngine) permitOf(p partitionID) (instant, uint64) {
 	return instant(until), last
 }
 
-func (e todayEngine) tick() {}
+func (e todayEngine) tick() {
+	if e.node.w.meters.enabled {
+		e.Sweep(limiter.Instant(e.node.local()), 4)
+	}
+}
 
 func (e todayEngine) save(p partitionID) []byte {
 	c, _ := e.Capture(limiter.PartitionID(p), limiter.Scope{})
@@ -108,12 +124,9 @@ func (e todayEngine) liveLeases(k key, now instant) (nonces []uint64) {
 }
 
 // units returns how many units of a key the table counts.
-func (e todayEngine) units(k key, now instant) (n int) {
-	state, _ := e.Inspect(todayKey(k), limiter.Instant(now))
-	for _, entry := range state.History {
-		n += int(entry.Units)
-	}
-	return n
+func (e todayEngine) units(k key, now instant) int {
+	units, _ := e.inspectMeter(k, now)
+	return units
 }
 
 // isMissing returns false: a limiter.Table does not know which unit came from which request.

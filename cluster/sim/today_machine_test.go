@@ -40,7 +40,7 @@ func (v *todayVersion) start(n *node, random *rand.Rand, wake func()) (machine, 
 	}
 	var s store
 	if w.engine {
-		e := todayEngineOf(w.partitions, w.window, wake)
+		e := todayEngineOf(n, wake)
 		s, m.table, c.Store = e, e.Table, todayWatched{e.Table, n}
 		if n.files != nil {
 			c.Files = todayFiles{n.files, e.Table, map[limiter.PartitionID]*limiter.Decoded{}}

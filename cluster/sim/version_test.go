@@ -109,7 +109,7 @@ func translate[M message](m M, from, to *node, decode func([]byte) (M, error)) (
 	return m
 }
 
-// A pool has messages whose memory can be used again.
+// A pool has objects whose memory can be used again.
 type pool[T any] []*T
 
 func (p *pool[T]) put(m *T) { *p = append(*p, m) }

@@ -10,10 +10,11 @@ import (
 
 // world is a simulated cluster, its clients, and what is known to be true of both.
 type world struct {
-	rand  *rand.Rand
+	dice
 	now   moment
 	until moment // the present or last call of run ends then
 	eventQueue
+	running action // that of the event which run has taken from the queue last
 	trace   *trace
 	onEvent func(string) // is called when a node starts or stops holding a partition, or leaves; or nil
 	nodes   []*node
@@ -33,8 +34,10 @@ type world struct {
 	net      network
 	ledger   ledger
 	leases   leases
+	meters   metering
 	calm     calmCheck
 	faults   faultInjector
+	checks   pool[check]           // that have ended
 	restarts *restarts             // nil: nodes have no disks
 	views    map[uint64]*ring.View // by id
 	failed   error                 // the first failure
@@ -44,29 +47,45 @@ type world struct {
 // t may be nil.
 func newWorld(seed uint64, nodes, partitions int, t *trace) *world {
 	w := &world{
-		rand: rand.New(rand.NewPCG(seed, 0x5eed)), trace: t, partitions: partitions, window: window, minMembers: 1,
+		dice: dice{rand.New(rand.NewPCG(seed, 0x5eed))}, trace: t, partitions: partitions, window: window, minMembers: 1,
 		byName: make(map[string]*node), views: make(map[uint64]*ring.View), retryWithin: 30 * time.Millisecond,
 	}
 	w.today = new(todayVersion)
 	w.net.init(w, nodes)
 	w.ledger.init(w)
 	w.leases.init(w)
+	w.meters.init(w)
 	w.calm.decided = make([]moment, partitions)
 	for i := range nodes {
-		n := &node{w: w, name: fmt.Sprintf("n%d", i+1), index: i, version: w.today}
+		n := &node{w: w, name: fmt.Sprintf("n%d", i+1), index: i, version: w.today, policy: w.meters.deployed}
 		w.nodes = append(w.nodes, n)
 		w.byName[n.name] = n
 	}
 	return w
 }
 
+// dice is a source of random choices.
+type dice struct{ rand *rand.Rand }
+
 // between returns a duration from low to high, at random.
-func (w *world) between(low, high time.Duration) time.Duration {
-	return low + time.Duration(w.rand.Int64N(int64(high-low)+1))
+func (d dice) between(low, high time.Duration) time.Duration {
+	return low + time.Duration(d.rand.Int64N(int64(high-low)+1))
 }
 
 // chance returns true with probability p.
-func (w *world) chance(p float64) bool { return w.rand.Float64() < p }
+func (d dice) chance(p float64) bool { return d.rand.Float64() < p }
+
+// nodeNamed is a faster byName for the names that machines report: those of nodes, and "" for none.
+func (w *world) nodeNamed(name string) *node {
+	if name == "" {
+		return nil
+	}
+	number := 0
+	for i := 1; i < len(name); i++ {
+		number = 10*number + int(name[i]-'0')
+	}
+	return w.nodes[number-1]
+}
 
 // anyNode returns a node at random, up or not.
 func (w *world) anyNode() *node { return w.nodes[w.rand.IntN(len(w.nodes))] }
@@ -79,7 +98,7 @@ func (w *world) run(until moment) {
 		if it == nil {
 			break
 		}
-		w.now = at
+		w.now, w.running = at, it.action
 		it.happen()
 	}
 	w.now = until
