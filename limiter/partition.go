@@ -26,7 +26,7 @@ type state struct {
 	sets      leaseSets
 	doubts    *doubts  // nil: the histories are complete
 	periods   *periods // of the table
-	sections  Sections // nil unless the partition has begun at a node with a disk
+	sections  Sections // nil unless the partition has begun in a cluster with disks
 	// replayed is the latest instant at which changes of another holder were made that this state has: entries may have
 	// been dropped that had expired then.
 	replayed Instant

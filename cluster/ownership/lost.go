@@ -28,9 +28,8 @@ func (m *Machine) beginEmpty(pt *partition, r *round) {
 	last := pt.latestGen.Number
 	m.histories[pt.id].began = m.now
 	m.becomeHolder(pt, last+1, Position{}, false, 0)
-	if m.Files != nil {
-		hadCounts := last > 0 || m.roundExactness(pt, r) != limiter.Undecided
-		m.Store.BeginSection(pt.id, pt.gen.hash(), hadCounts, m.now)
+	if anyFiles := m.roundExactness(pt, r) != limiter.Undecided; anyFiles || m.Files != nil {
+		m.Store.BeginSection(pt.id, pt.gen.hash(), anyFiles || last > 0, m.now)
 	}
 	m.doubtBeginning(pt, limiter.Degraded, last > 0)
 }
