@@ -73,8 +73,8 @@ func (n *Node) Counts() Counts {
 	return all
 }
 
-// IncompletePartitions returns how many partitions this node knows to lack counts from before a stop, or to have begun without a
-// disk that is still missing.
+// IncompletePartitions returns how many of the partitions that this node holds may lack counts, as they began without a disk that
+// is still missing.
 func (n *Node) IncompletePartitions() (count int) {
 	n.do(func(m *ownership.Machine, _ limiter.Instant) { count, _ = m.IncompletePartitions() })
 	return count

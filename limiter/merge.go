@@ -42,7 +42,9 @@ type Merged struct {
 // renewed or settled between two batches finds its reservations. A batch ends once its work has reached budget, which must be above 0. 20,000
 // take about a millisecond. Merge locks p for that time.
 //
-// Units are added at their instants; units that both holders know are counted twice, except after MarkStored. Leases are merged by their run. Of two live
+// After MarkStored it takes the sections that p lacks.
+//
+// Otherwise units are added at their instants; units that both holders know are counted twice. Leases are merged by their run. Of two live
 // leases of a run the one that expires later stays. A tombstone ends the lease with its nonce. It also ends a lease of the same run
 // with another nonce that expires earlier: the answer that granted such a lease was lost, and the run acquired another one. But such
 // a lease stays if a holder is known to have granted it after the released one, or if it was granted in the partition's present

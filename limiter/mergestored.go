@@ -3,6 +3,7 @@ package limiter
 import (
 	"math"
 	"slices"
+	"time"
 )
 
 // This file merges a state from a disk into a partition that began without it. section.go has the rules.
@@ -12,8 +13,10 @@ type Fit uint8
 
 // The results of Sections.Fit.
 const (
-	// Included means that it adds nothing, as far as the sections can tell.
+	// Included means that the living state has all of its sections.
 	Included Fit = iota
+	// Unclear means that the sections can't tell. As a rule the living state has gone on from the stored one.
+	Unclear
 	// Conflicting means that it has hits that may be missing, but they can't be told from those that are not.
 	Conflicting
 	// Missing means that a merge would add or replace a section.
@@ -26,18 +29,22 @@ func (s Sections) Fit(stored Sections) Fit { return planMerge(s, stored).fit }
 // A mergePlan says which sections of a stored state a living one takes.
 type mergePlan struct {
 	fit    Fit
+	stored Sections
 	result Sections
 	taken  []takenSection
 }
 
 type takenSection struct {
-	id     uint64
-	stored int     // its index in the stored state's sections
-	hadEnd Instant // the end of the version that it replaces, or 0
+	stored  int      // the index in the stored state's sections
+	section          // as it is there
+	had     *section // the version that it replaces, or nil
 }
 
+// clockSlack is by how much the nodes' wall clocks may disagree on how long they were stopped.
+const clockSlack = time.Minute
+
 func planMerge(living, stored Sections) *mergePlan {
-	plan := &mergePlan{result: living.clone()}
+	plan := &mergePlan{stored: stored, result: living.clone()}
 	for i, x := range stored {
 		if !x.isOpen() {
 			plan.fit = max(plan.fit, plan.take(x, i))
@@ -48,17 +55,16 @@ func planMerge(living, stored Sections) *mergePlan {
 
 // take puts x, which has the given index in the stored state, into the result if that lacks it.
 func (plan *mergePlan) take(x section, index int) Fit {
-	s, taken := plan.result, takenSection{id: x.id, stored: index}
+	s, taken := plan.result, takenSection{stored: index, section: x}
 	from := s.index(x.id)
 	to := from + 1 // x takes the place of s[from:to]
 	if from >= 0 {
-		if x.version.rivals(s[from].version) {
-			return s[from].fitOfConcurrent(&x)
+		had := s[from]
+		if fit := had.fitOfVersion(&x); fit != Missing {
+			return fit
 		}
-		if s[from].isOpen() || !x.version.after(s[from].version) {
-			return Included
-		}
-		x.start, taken.hadEnd = s[from].start, s[from].end
+		taken.had, x.start = &had, had.start
+		x.addResets(had.resets...)
 	} else {
 		for to < len(s) && s[to].start <= x.start {
 			to++
@@ -68,13 +74,28 @@ func (plan *mergePlan) take(x section, index int) Fit {
 		}
 	}
 	switch later := s[to:]; {
-	case len(later) == 0, x.id == 0 && x.end >= later[0].start:
-		return Included
+	case len(later) == 0, x.isOpaque() && x.end >= later[0].start:
+		return Unclear
 	case slices.ContainsFunc(later, func(l section) bool { return l.mayHaveMerged(&x) }):
 		return Conflicting
+	case to == 0:
+		later[0].incomplete = false // it began empty, and x has what came before
 	}
 	plan.result, plan.taken = slices.Replace(s, from, to, x), append(plan.taken, taken)
 	return Missing
+}
+
+// fitOfVersion judges x, another version of s.
+func (s *section) fitOfVersion(x *section) Fit {
+	switch {
+	case s.isOpen():
+		return Unclear
+	case x.version.rivals(s.version), x.version.after(s.version) && s.end.Sub(x.end) > clockSlack:
+		return s.fitOfConcurrent(x)
+	case x.version.after(s.version):
+		return Missing
+	}
+	return Included
 }
 
 func (s Sections) index(id uint64) int {
@@ -85,8 +106,8 @@ func (s *section) mayHaveMerged(x *section) bool { return s.mixedFrom != 0 && s.
 
 // fitOfConcurrent judges a stored section that went on at the same time as s, as on the other side of a split.
 func (s *section) fitOfConcurrent(x *section) Fit {
-	if s.id == 0 || x.id == 0 || s.mayHaveMerged(x) {
-		return Included
+	if s.isOpaque() || x.isOpaque() || s.mayHaveMerged(x) {
+		return Unclear
 	}
 	return Conflicting
 }
@@ -139,10 +160,10 @@ func (p *partition) mergeStored(other *Decoded, budget int, now Instant) (work i
 	if plan.fit != Missing {
 		return 0, true
 	}
-	lastReset := make(map[Identity]int) // the index of the section
+	lastReset := make(map[Identity]int) // by key: in which section, counted from 1
 	for i := range plan.result {
-		for _, id := range plan.result[i].resets {
-			lastReset[id] = i
+		for _, r := range plan.result[i].resets {
+			lastReset[r.key] = i + 1
 		}
 	}
 	var own, theirs timeline
@@ -159,54 +180,72 @@ func (p *partition) mergeStored(other *Decoded, budget int, now Instant) (work i
 		work += keyWork + len(own.entries) + len(theirs.entries)
 		own.dropExpired(now)
 		theirs.dropExpired(now)
-		plan.keepTaken(&theirs, other.state.sections, lastReset[r.id])
-		p.replaceHits(r.id, &own, plan.withoutReplaced(&own, lastReset[r.id]), &theirs, now)
+		kept, taken := plan.choose(r.id, &own, &theirs, lastReset[r.id])
+		p.replaceHits(r.id, &own, kept, taken, now)
 	}
-	p.setSections(noteSections, plan.result.folded(now), now)
+	p.setSections(noteSections, plan.result.folded(), now)
 	return work, true
 }
 
-// keepTaken leaves in hits, a stored history, only the entries that the living state takes. It takes none of the sections
-// before the index lastReset.
-func (plan *mergePlan) keepTaken(hits *timeline, stored Sections, lastReset int) {
-	all := hits.entries
-	hits.entries = all[:0]
+// choose returns what stays of own, the living history of a key, and what it takes of theirs, the stored one. lastReset is the
+// last section of the result in which the key was reset, counted from 1, or 0.
+func (plan *mergePlan) choose(key Identity, own, theirs *timeline, lastReset int) (kept, taken *timeline) {
+	kept, taken = &timeline{own.retention, own.lastHit, slices.Clone(own.entries)}, &timeline{theirs.retention, theirs.lastHit, nil}
+	kept.drop(math.MinInt64, plan.result.boundary(lastReset-2))
 	for _, t := range plan.taken {
 		i := plan.result.index(t.id)
-		if i < lastReset {
+		if i+1 < lastReset {
 			continue
 		}
 		// Both sides' boundaries apply: a state may have hits in a gap, from a merge that was given up.
-		after, until := max(stored.boundary(t.stored-1), plan.result.boundary(i-1)), stored.boundary(t.stored)
-		// A section may have gone on after the next one started, in a split. That part can't be replaced, only continued.
-		replaced, had, end := plan.result.boundary(i), t.hadEnd.ceilMillis(), plan.result[i].end.ceilMillis()
-		for ; len(all) > 0 && all[0].tick <= until; all = all[1:] {
-			if e := all[0]; e.tick > after && (e.tick <= replaced || had < e.tick && e.tick <= end) {
-				hits.entries = append(hits.entries, e)
-			}
+		after, until := plan.result.boundary(i-1), plan.result.boundary(i)
+		part := theirs.between(max(after, plan.stored.boundary(t.stored-1)), min(max(until, t.end.ceilMillis()), plan.stored.boundary(t.stored)))
+		if t.had != nil && !t.supersedes(key, i+1 == lastReset, own, part) {
+			continue
 		}
-	}
-	hits.clampLastHit()
-}
-
-// withoutReplaced returns hits, a living history, without the entries of the sections that are replaced and of those before the
-// index lastReset.
-func (plan *mergePlan) withoutReplaced(hits *timeline, lastReset int) *timeline {
-	kept := &timeline{hits.retention, hits.lastHit, slices.Clone(hits.entries)}
-	drop := func(after, until int64) {
-		kept.entries = slices.DeleteFunc(kept.entries, func(e entry) bool { return after < e.tick && e.tick <= until })
-	}
-	drop(math.MinInt64, plan.result.boundary(lastReset-1))
-	for _, t := range plan.taken {
-		i := plan.result.index(t.id)
-		drop(plan.result.boundary(i-1), plan.result.boundary(i))
+		if t.had != nil { // In a split a section may go on after the next one has started. That part can only be continued.
+			part.drop(until, t.had.end.ceilMillis())
+		}
+		kept.drop(after, until)
+		taken.entries = append(taken.entries, part.entries...)
 	}
 	kept.clampLastHit()
-	return kept
+	taken.clampLastHit()
+	return kept, taken
 }
 
-// sameEntry reports whether a and b are equal, apart from the few milliseconds by which instants differ between nodes.
-func sameEntry(a, b entry) bool { return a.units == b.units && max(a.tick-b.tick, b.tick-a.tick) <= 20 }
+// supersedes reports whether part, the hits that t has of a key, may replace those of t.had in own. If their generations differ,
+// t may come from the other side of a split. wasReset says that either version has reset the key.
+func (t *takenSection) supersedes(key Identity, wasReset bool, own, part *timeline) bool {
+	if t.version.Generation == t.had.version.Generation || t.id == 0 { // release 0.1.0 remembers no resets
+		return true
+	}
+	if wasReset {
+		if at := t.resetAt(key); at == 0 || t.had.end.Sub(at) < clockSlack {
+			return at != 0
+		}
+	}
+	return part.total() >= own.between(t.had.start.floorMillis()-maxJitter, t.had.end.ceilMillis()+maxJitter).total()
+}
+
+// between returns a copy of p with only the entries after one tick, up to and including another.
+func (p *timeline) between(after, until int64) *timeline {
+	outside := func(e entry) bool { return e.tick <= after || until < e.tick }
+	return &timeline{p.retention, p.lastHit, slices.DeleteFunc(slices.Clone(p.entries), outside)}
+}
+
+// drop removes the entries that between would return. The caller calls clampLastHit.
+func (p *timeline) drop(after, until int64) {
+	p.entries = slices.DeleteFunc(p.entries, func(e entry) bool { return after < e.tick && e.tick <= until })
+}
+
+// maxJitter is by how many milliseconds the same instant may differ after it has moved between nodes.
+const maxJitter = 20
+
+// sameEntry reports whether a and b are equal, apart from maxJitter.
+func sameEntry(a, b entry) bool {
+	return a.units == b.units && max(a.tick-b.tick, b.tick-a.tick) <= maxJitter
+}
 
 // replaceHits makes kept and taken the history of a key, in place of own, and records that for the copies. Most keys are the same
 // in both versions of a section, and stay as they are.

@@ -68,7 +68,7 @@ func (w *storedWorld) begin(disk *diskImage) {
 		w.holder.Replace(0, w.read(disk), w.now)
 	}
 	w.sections++
-	w.holder.BeginSection(0, w.sections, false, w.now)
+	w.holder.BeginSection(0, w.sections, false, nil, w.now)
 	w.holder.Record(0, true)
 	w.copy.Replace(0, w.decode(w.copy, w.save().bytes), w.now)
 }
@@ -77,7 +77,7 @@ func (w *storedWorld) save() *diskImage {
 	w.holder.Sweep(w.now, 1)
 	c, _ := w.holder.Capture(0, Scope{})
 	w.seq++
-	return &diskImage{c.AppendTo(nil), Version{Generation: 1, Seq: w.seq}}
+	return &diskImage{c.AppendTo(nil), Version{Generation: w.seq / 2, Seq: w.seq}}
 }
 
 func (w *storedWorld) replicate(all ...Changes) {
@@ -233,20 +233,60 @@ func TestFitOfAStoredState(t *testing.T) {
 		"before an empty beginning":          {Sections{b}, a, Missing},
 		"the same version":                   {Sections{a, b}, a, Included},
 		"a newer version":                    {Sections{a, b}, section{id: 1, start: 10, end: 22, version: v(1, 6)}, Missing},
-		"of the section that still lives":    {Sections{{id: 1, start: 10}}, a, Included},
+		"of the section that still lives":    {Sections{{id: 1, start: 10}}, a, Unclear},
 		"it went on in a split":              {Sections{b}, section{id: 1, start: 10, end: 40}, Missing},
 		"a holder has merged the same hits":  {Sections{mixed}, a, Conflicting},
 		"it began in a split":                {Sections{b}, section{id: 3, start: 35, end: 40}, Conflicting},
 		"the other side of a split":          {Sections{a, b}, section{id: 1, start: 10, end: 20, version: v(2, 9)}, Conflicting},
 		"from 0.1.0, before the beginning":   {Sections{b}, section{end: 20}, Missing},
-		"from 0.1.0, as a copy of this one":  {Sections{b}, section{end: 40}, Included},
-		"the living one came through 0.1.0":  {nil, a, Included},
-		"it came through 0.1.0, and stopped": {Sections{{end: 25}, b}, a, Included},
+		"from 0.1.0, as a copy of this one":  {Sections{b}, section{end: 40}, Unclear},
+		"the living one came through 0.1.0":  {nil, a, Unclear},
+		"it came through 0.1.0, and stopped": {Sections{{end: 25}, b}, a, Unclear},
 	} {
 		if got := test.living.Fit(Sections{test.stored}); got != test.want {
 			t.Errorf("%s: the fit is %d, want %d", name, got, test.want)
 		}
 	}
+}
+
+// A node that was cut off has a higher generation than the holder that went on without it.
+func TestTheOtherSideOfASplitErasesNoHits(t *testing.T) {
+	for _, earlier := range []time.Duration{time.Second, time.Hour} {
+		w := newStoredWorld(t, testrand.New(t), 5000)
+		w.admit(0, 2)
+		w.admit(1, 2)
+		cutOff := w.save()
+		cutOff.version.Generation = 99
+		w.now = w.now.Add(earlier)
+		w.admit(0, 10)
+		if _, err := w.holder.Reset(storedKey(1), w.now); err != nil {
+			t.Fatal(err)
+		}
+		w.begin(w.save())
+		if fit := w.holder.Sections(0).Fit(w.read(cutOff).Sections()); earlier == time.Hour && fit != Conflicting {
+			t.Errorf("the fit is %d, so the hits of the other side are dropped in silence", fit)
+		}
+		w.offer(cutOff, 1000)
+		w.want(12, 0)
+	}
+}
+
+func TestAGapOutlastsManyRestarts(t *testing.T) {
+	w := newStoredWorld(t, testrand.New(t), 5000)
+	w.admit(0, 10)
+	w.admit(1, 10)
+	disk := w.save()
+	w.begin(nil)
+	if _, err := w.holder.Reset(storedKey(1), w.now); err != nil {
+		t.Fatal(err)
+	}
+	for range 2 * maxSections {
+		w.admit(0, 1)
+		w.begin(w.save())
+	}
+	w.offer(disk, 1000)
+	w.offer(disk, 1000)
+	w.want(10+2*maxSections, 0)
 }
 
 // Release 0.1.0 may pass a note on in a later snapshot, when it has missed resets and merges.

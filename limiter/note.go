@@ -25,6 +25,7 @@ type note struct {
 	kind     byte // 0: there is no valid note
 	sections Sections
 	key      Identity
+	at       Instant // when it was made
 }
 
 // lease returns the lease that stands for the note in a snapshot or change with this base.
@@ -56,19 +57,24 @@ func (s Sections) append(b []byte) []byte {
 		x := &s[i]
 		b = append(binary.BigEndian.AppendUint64(b, x.id), boolByte(x.incomplete))
 		for _, n := range [...]uint64{
-			uint64(x.start), uint64(x.end), uint64(x.mixedFrom), x.version.Generation, x.version.Holder, x.version.Seq, uint64(len(x.resets)),
+			uint64(x.start), uint64(x.end), uint64(x.mixedFrom), x.version.Generation, x.version.Holder, x.version.Seq,
 		} {
 			b = binary.AppendUvarint(b, n)
 		}
-		for _, id := range x.resets {
-			b = appendIdentity(b, id)
+		b = binary.AppendUvarint(b, uint64(len(x.resets)))
+		for _, r := range x.resets {
+			b = binary.AppendUvarint(appendIdentity(b, r.key), uint64(r.at))
+		}
+		b = binary.AppendUvarint(b, uint64(len(x.awaited)))
+		for _, node := range x.awaited {
+			b = appendString(b, node)
 		}
 	}
 	return b
 }
 
-// note returns the note in a lease of notesKey that r has just read. One that is outdated, damaged or of an unknown kind is no
-// error: without it a state only accepts no stored counts.
+// note returns the note in a lease of notesKey that r has just read. It ignores one that is outdated, invalid or of an
+// unknown kind, as release 0.1.0 does.
 func (r *reader) note(l *Lease) (n note) {
 	content := reader{b: []byte(l.RunID), shift: r.shift}
 	n.kind = content.byte()
@@ -77,7 +83,7 @@ func (r *reader) note(l *Lease) (n note) {
 	}
 	switch n.kind {
 	case noteReset, noteRewrite:
-		n.key = content.identity()
+		n.key, n.at = content.identity(), r.ours(r.base)
 	case noteSections, noteBeginning:
 		n.sections = content.sections()
 	}
@@ -96,7 +102,10 @@ func (r *reader) sections() Sections {
 		x.start, x.end, x.mixedFrom = r.optionalInstant(), r.optionalInstant(), r.optionalInstant()
 		x.version = Version{r.number(0, anyNumber, "generation"), r.number(0, anyNumber, "holder"), r.number(0, anyNumber, "sequence")}
 		for range r.number(0, maxResets, "resets") {
-			x.resets = append(x.resets, r.identity())
+			x.resets = append(x.resets, reset{r.identity(), r.optionalInstant()})
+		}
+		for range r.number(0, maxAwaited, "nodes") {
+			x.awaited = append(x.awaited, r.string())
 		}
 		if x.isOpen() && i < len(s)-1 {
 			r.fail("section %d of %d is open", i+1, len(s))
@@ -125,7 +134,10 @@ func (r *reader) notes(s *state) {
 func (s *state) applyNote(n *note) {
 	switch n.kind {
 	case noteReset:
-		s.addReset(n.key)
+		if len(s.sections) > 0 {
+			s.sections = s.sections.clone()
+			s.sections[len(s.sections)-1].addResets(reset{n.key, n.at})
+		}
 	case noteRewrite:
 		if h := s.history(s.find(n.key)); h.record != nil {
 			h.clear()

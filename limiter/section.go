@@ -1,6 +1,7 @@
 package limiter
 
 import (
+	"cmp"
 	"math"
 	"slices"
 )
@@ -19,19 +20,22 @@ import (
 //     end in the future back to the section's end, and thinning never combines entries of two sections.
 //   - A stored section replaces a closed one with the same id and a lower version, or fills a gap. So the newest version wins in
 //     any order of arrival, and a second merge of the same state changes nothing.
-//   - The open section is never replaced. A disk that has it belongs to a node that left while the partition lived on.
+//   - A higher version may come from the other side of a split, and lack hits of the living one. So it is not taken if it ended
+//     clearly earlier, and it lowers a key's count only if it has reset that key.
+//   - The open section is never replaced. A disk that has it belongs to a node that left, or was cut off, while the partition
+//     lived on.
 //   - A section remembers which keys were reset in it. Their hits from earlier sections stay forgotten.
 //   - Sections are part of the state, so copies and disks have them. Release 0.1.0 drops them. A state that has passed through it
 //     has one section with the id 0, which may contain any hit, and so is never added to a section that it overlaps.
 
 // A Version says how far a section has come. Only nodes need it.
 type Version struct {
-	Generation uint64 // a later one has all changes of the earlier ones
+	Generation uint64 // a later one has all changes of the earlier ones, except after a split
 	Holder     uint64 // tells apart generations with the same number, which the two sides of a split have begun
 	Seq        uint64
 }
 
-// final is the version of a section that nothing replaces.
+// final is the version of a section that was combined from several. Nothing replaces it.
 var final = Version{Generation: math.MaxUint64}
 
 func (v Version) after(o Version) bool {
@@ -46,12 +50,47 @@ type section struct {
 	end     Instant // 0: it is open
 	version Version // at its end
 
-	incomplete bool // the partition had counts before, and began without them
+	incomplete bool     // counts from before it are missing, and no node is known to have them
+	awaited    []string // the nodes whose disks were missing at its start, and may have newer counts
 	// mixedFrom is the instant of the oldest hit that was merged from another holder during this section, or 0. A stored section
 	// that ends later may have the same hits.
 	mixedFrom Instant
-	resets    []Identity
+	resets    []reset // the newest first
 }
+
+// A reset is the latest reset of a key in a section.
+type reset struct {
+	key Identity
+	at  Instant
+}
+
+// resetAt returns when the key was last reset in s, or 0.
+func (s *section) resetAt(key Identity) Instant {
+	if i := slices.IndexFunc(s.resets, func(r reset) bool { return r.key == key }); i >= 0 {
+		return s.resets[i].at
+	}
+	return 0
+}
+
+// addResets remembers more resets, and forgets those whose hits would have expired. It doesn't change the memory of s.resets,
+// which other values share. If there are too many, s accepts no earlier section any more.
+func (s *section) addResets(more ...reset) {
+	all := slices.Concat(s.resets, more)
+	slices.SortStableFunc(all, func(a, b reset) int { return cmp.Compare(b.at, a.at) })
+	seen := make(map[Identity]bool, len(all))
+	s.resets = nil
+	for _, r := range all {
+		if !seen[r.key] && all[0].at.Sub(r.at) <= MaxPer {
+			seen[r.key], s.resets = true, append(s.resets, r)
+		}
+	}
+	if len(s.resets) > maxResets {
+		s.resets, s.mixedFrom = s.resets[:maxResets], beforeAllHits
+	}
+}
+
+// isOpaque reports whether s may contain the hits of other sections.
+func (s *section) isOpaque() bool { return s.id == 0 || s.version == final }
 
 func (s *section) isOpen() bool { return s.end == 0 }
 
@@ -59,9 +98,11 @@ func (s *section) isOpen() bool { return s.end == 0 }
 type Sections []section
 
 const (
-	maxSections = 8
-	// maxResets is how many reset keys a section remembers. After more, it accepts no earlier section.
-	maxResets = 1024
+	maxSections = 64
+	maxResets   = 1024 // of a section
+	maxAwaited  = 64   // the same
+
+	beforeAllHits Instant = 1
 )
 
 // clone returns a copy that may be changed. A state without sections has one that is open, and of unknown origin.
@@ -72,7 +113,7 @@ func (s Sections) clone() Sections {
 	return slices.Clone(s)
 }
 
-// boundary returns the last tick that belongs to section i; i may be -1. It is in the middle of the gap to the next section,
+// boundary returns the last tick that belongs to section i; i may be negative. It is in the middle of the gap to the next section,
 // because instants shift a little whenever they move to another node.
 func (s Sections) boundary(i int) int64 {
 	switch {
@@ -95,24 +136,33 @@ func (s Sections) boundaryAfter(tick int64) int64 {
 	return math.MaxInt64
 }
 
-// folded combines the oldest sections into one that nothing replaces, while there are too many or their hits have expired. It may
-// change s.
-func (s Sections) folded(now Instant) Sections {
-	for len(s) > 2 && (len(s) > maxSections || now.Sub(s[1].end) > MaxPer) {
-		s = s[1:]
-		s[0] = section{end: s[0].end, version: final}
+// folded combines the oldest sections while there are too many. It may change s.
+func (s Sections) folded() Sections {
+	for ; len(s) > maxSections; s = s[1:] {
+		first, second := s[0], s[1]
+		first.end, first.version = second.end, final
+		if first.mixedFrom == 0 || second.mixedFrom != 0 && second.mixedFrom < first.mixedFrom {
+			first.mixedFrom = second.mixedFrom
+		}
+		first.addResets(second.resets...)
+		s[1] = first
 	}
 	return s
 }
 
-// IncompleteSince returns when the partition began without the counts that it had before. It returns 0 if it never did, or if
-// they have been merged since.
-func (s Sections) IncompleteSince() Instant {
-	if len(s) == 0 || !s[0].incomplete {
-		return 0
+// Lacks reports whether counts may be missing from before a section that started after the given instant. awaited names the
+// nodes whose disks may have them; a name may be repeated.
+func (s Sections) Lacks(after Instant) (lacks bool, awaited []string) {
+	for i := range s {
+		if s[i].start > after {
+			lacks, awaited = lacks || s[i].incomplete, append(awaited, s[i].awaited...)
+		}
 	}
-	return s[0].start
+	return lacks || len(awaited) > 0, awaited
 }
+
+// Start returns when the last section started. There must be one.
+func (s Sections) Start() Instant { return s[len(s)-1].start }
 
 // End returns the end of the last closed section, or 0 if there is none.
 func (s Sections) End() (end Instant) {
@@ -171,14 +221,28 @@ func (s *state) endHitsAt(end Instant) {
 }
 
 // BeginSection starts a section of p, which must be empty or have a state that was closed. id must be unique, and not 0.
-// incomplete says that p is empty although it had counts before. Only nodes call it.
-func (t *Table) BeginSection(p PartitionID, id uint64, incomplete bool, now Instant) {
+// incomplete says that p is empty although it had counts before. awaited names the nodes whose disks are missing. Only nodes call it.
+func (t *Table) BeginSection(p PartitionID, id uint64, incomplete bool, awaited []string, now Instant) {
 	part := &t.partitions[p]
 	part.mu.Lock()
 	defer part.mu.Unlock()
 	now = part.advanceClock(now)
-	sections := append(slices.Clone(part.sections), section{id: id, start: now, incomplete: incomplete})
-	part.setSections(noteBeginning, sections.folded(now), now)
+	next := section{id: id, start: now, incomplete: incomplete, awaited: awaited[:min(len(awaited), maxAwaited)]}
+	part.setSections(noteBeginning, append(slices.Clone(part.sections), next).folded(), now)
+}
+
+// StopAwaiting notes that a node whose disk was missing has come back. If it has lost its files, p stays incomplete. Only nodes call it.
+func (t *Table) StopAwaiting(p PartitionID, node string, hasFiles bool, now Instant) {
+	part := &t.partitions[p]
+	part.mu.Lock()
+	defer part.mu.Unlock()
+	sections := part.sections.clone()
+	for i := range sections {
+		if s, at := &sections[i], slices.Index(sections[i].awaited, node); at >= 0 {
+			s.awaited, s.incomplete = slices.Concat(s.awaited[:at], s.awaited[at+1:]), s.incomplete || !hasFiles
+		}
+	}
+	part.setSections(noteSections, sections, part.advanceClock(now))
 }
 
 // setSections replaces the sections, and records that for the copies.
@@ -189,34 +253,21 @@ func (p *partition) setSections(kind byte, sections Sections, now Instant) {
 	}
 }
 
-// rememberReset notes in the open section that a key was reset, if hits of earlier sections could still count.
+// rememberReset notes in the open section, if there is one, that a key was reset.
 func (p *partition) rememberReset(id Identity, now Instant) {
-	n := len(p.sections)
-	if n == 0 || now.Sub(p.sections[n-1].start) > MaxPer {
+	if len(p.sections) == 0 {
 		return
 	}
-	p.addReset(id)
+	n := &note{kind: noteReset, key: id, at: now}
+	p.applyNote(n)
 	if p.recorder != nil {
-		p.recorder.note(&note{kind: noteReset, key: id}, now)
-	}
-}
-
-func (s *state) addReset(id Identity) {
-	n := len(s.sections)
-	if n == 0 || slices.Contains(s.sections[n-1].resets, id) {
-		return
-	}
-	s.sections = s.sections.clone()
-	if last := &s.sections[n-1]; len(last.resets) < maxResets {
-		last.resets = append(slices.Clip(last.resets), id)
-	} else {
-		last.mixedFrom = 1
+		p.recorder.note(n, now)
 	}
 }
 
 // rememberMixed notes in the open section that hits of another holder were merged. hits must not be empty.
 func (p *partition) rememberMixed(hits *timeline, now Instant) {
-	n, oldest := len(p.sections), max(min(millis(hits.entries[0].tick), hits.lastHit), 1)
+	n, oldest := len(p.sections), max(min(millis(hits.entries[0].tick), hits.lastHit), beforeAllHits)
 	if n == 0 || p.sections[n-1].mixedFrom != 0 && p.sections[n-1].mixedFrom <= oldest {
 		return
 	}

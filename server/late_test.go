@@ -82,15 +82,16 @@ func TestNodesThatStartLateBringTheirCounts(t *testing.T) {
 		}
 		c.stopAll() // the resets and the gap must survive that
 		c.startTogether("a")
+		if status, metric := c.reportsLoss(); !status || !metric {
+			c.t.Errorf("the missing nodes are reported: by the status %v, by a metric %v", status, metric)
+		}
 		c.startTogether("b")
 		c.startTogether("c")
 		c.checkCounts()
 		c.stopAll()
 		c.startTogether("c", "b", "a")
 		c.checkCounts()
-		if status, metric := c.reportsLoss(); status || metric {
-			c.t.Errorf("a loss is reported: by the status %v, by a metric %v", status, metric)
-		}
+		testwait.Until(c.t, "no loss is reported", func() bool { status, metric := c.reportsLoss(); return !status && !metric })
 	})
 }
 

@@ -16,8 +16,11 @@ const (
 	maxDecoded  = 4      // how many merges of the queue are decoded ahead
 )
 
-// partlyMerged is the Merged of all batches but the last, and of all batches of a state from a disk. It names no generation, so it adds nothing to versions.
+// partlyMerged is the Merged of all batches but the last. It names no generation, so it adds nothing to versions.
 var partlyMerged = Position{Seq: 1}
+
+// storedMerged is the Merged of all batches of a state from a disk. Another holder must not add them, as it may have that state too.
+var storedMerged = Position{Seq: 2}
 
 // A merging is a merge under way. It is given up when it is no longer that of its partition's mergeState.
 type merging struct {
@@ -136,7 +139,10 @@ func (m *Machine) mergeBatch(g *merging) (ended bool) {
 	}
 	m.merges.work += batch.Work
 	merged := partlyMerged
-	if batch.Done && g.offer == nil {
+	if g.offer != nil {
+		merged = storedMerged
+		m.noteStoredMerge(pt)
+	} else if batch.Done {
 		merged = Position{g.reply.Gen, g.reply.Last}
 		s.versions.add(g.versions...)
 	}
@@ -154,8 +160,8 @@ func (m *Machine) mergeBatch(g *merging) (ended bool) {
 	return true
 }
 
-// logMerged logs the changes that one call of Store.Merge has returned, and sends them to the copies. merged is partlyMerged, or
-// for the last batch the position that the merge has reached. This node must hold pt, and the caller must have called logChanges
+// logMerged logs the changes that one call of Store.Merge has returned, and sends them to the copies. merged is partlyMerged,
+// storedMerged, or for the last batch the position that the merge has reached. This node must hold pt, and the caller must have called logChanges
 // before Store.Merge.
 func (m *Machine) logMerged(pt *partition, result limiter.Merged, merged Position) {
 	for _, s := range [...]LogSegment{{Changes: result.Before}, {Changes: result.Batch, Merged: merged}} {

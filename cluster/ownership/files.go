@@ -16,7 +16,7 @@ type Files interface {
 	// Stored describes what the files have of p. ok is false if they have nothing.
 	Stored(p limiter.PartitionID) (s Stored, ok bool)
 	// State returns what the files have of p, and the same value each time, until Restore, Forget or a Replace of the Store. The
-	// machine may change it.
+	// machine may change it. It is nil if it could not be read after all.
 	State(p limiter.PartitionID) *limiter.Decoded
 	// Restore makes the result of State the state of p in the Store, which is empty. Until that state was written
 	// anew, the files must keep the old one: this process may end before. idle is for how long no node could renew a

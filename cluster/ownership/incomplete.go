@@ -1,50 +1,67 @@
 package ownership
 
 import (
-	"maps"
 	"slices"
+	"time"
 )
 
-// This file tells operators which partitions lack counts from before a stop. It changes no decision.
+// This file tells operators which partitions lack counts from before a stop. It changes no decision. The names of the missing nodes
+// are kept in the partitions' sections, so they survive handoffs and restarts.
 
-// absentDisks has the other members that this node's files name, until they are heard with files of their own. The value is true
-// once a member has come back without them: whatever files it has later are new.
-type absentDisks map[string]bool
+// missingDisks returns the other members that this node's files name, and that it doesn't hear with files of their own.
+func (m *Machine) missingDisks() []string {
+	return slices.DeleteFunc(slices.Clone(m.disk.lastRun.Members), func(name string) bool {
+		return name == m.Name || m.reachable(name) && m.peers[name].heartbeat.HasFiles
+	})
+}
 
-func (m *Machine) expectDisks() {
-	m.disk.absent = make(absentDisks)
-	for _, name := range m.disk.lastRun.Members {
-		if name != m.Name {
-			m.disk.absent[name] = false
+// lacks reports whether pt, which this node holds, may lack counts that would still matter, and whose disks may have them.
+func (m *Machine) lacks(pt *partition) (lacks bool, awaited []string) {
+	return m.Store.Sections(pt.id).Lacks(m.now.Add(-m.LongestWindow))
+}
+
+// reviewAwaited notes, once a second, which of the missing nodes have come back.
+func (m *Machine) reviewAwaited() {
+	if m.Files == nil || m.now.Sub(m.disk.awaitedReviewed) < time.Second {
+		return
+	}
+	m.disk.awaitedReviewed = m.now
+	for i := range m.parts {
+		pt := &m.parts[i]
+		if pt.role() != roleHolder {
+			continue
+		}
+		_, awaited := m.lacks(pt)
+		for _, name := range awaited {
+			if hasFiles, back := m.isBack(name); back {
+				m.Store.StopAwaiting(pt.id, name, hasFiles, m.now)
+			}
 		}
 	}
 }
 
-func (a absentDisks) hear(name string, h *Heartbeat) {
-	switch lost, absent := a[name]; {
-	case !absent || lost:
-	case h.HasFiles:
-		delete(a, name)
-	default:
-		a[name] = true
+// isBack reports whether the named node runs, and if so whether it has found files of an earlier process.
+func (m *Machine) isBack(name string) (hasFiles, back bool) {
+	if name == m.Name {
+		return m.disk.lastRun.Members != nil, true
 	}
+	if !m.reachable(name) {
+		return false, false
+	}
+	h := &m.peers[name].heartbeat
+	return h.HasFiles, h.View != 0
 }
 
-// IncompletePartitions returns how many partitions lack counts that would still matter, or may lack them. These are the ones that
-// this node holds and that began empty although they had counts, and those that it began from its disk as long as other disks
-// are missing, which may have newer counts. missing names the members of those disks.
+// IncompletePartitions returns how many of the partitions that this node holds may lack counts that would still matter, because
+// they began without the disk of some node. missing names those nodes, as far as they are known and have not come back.
 func (m *Machine) IncompletePartitions() (n int, missing []string) {
 	for i := range m.parts {
-		since := m.disk.parts[i].beganInDoubt
-		if len(m.disk.absent) == 0 {
-			since = 0
-		}
 		if pt := &m.parts[i]; pt.holding != nil {
-			since = max(since, m.Store.Sections(pt.id).IncompleteSince())
-		}
-		if since > 0 && m.now.Sub(since) < m.LongestWindow {
-			n++
+			if lacks, awaited := m.lacks(pt); lacks {
+				n, missing = n+1, append(missing, awaited...)
+			}
 		}
 	}
-	return n, slices.Sorted(maps.Keys(m.disk.absent))
+	slices.Sort(missing)
+	return n, slices.Compact(missing)
 }

@@ -29,7 +29,7 @@ func (m *Machine) beginEmpty(pt *partition, r *round) {
 	m.histories[pt.id].began = m.now
 	m.becomeHolder(pt, last+1, Position{}, false, 0)
 	if anyFiles := m.roundExactness(pt, r) != limiter.Undecided; anyFiles || m.Files != nil {
-		m.Store.BeginSection(pt.id, pt.gen.hash(), anyFiles || last > 0, m.now)
+		m.Store.BeginSection(pt.id, pt.gen.hash(), anyFiles || last > 0, m.missingDisks(), m.now)
 	}
 	m.doubtBeginning(pt, limiter.Degraded, last > 0)
 }

@@ -56,6 +56,7 @@ func (m *Machine) Tick(now limiter.Instant) {
 	m.core.Tick(now)
 	m.mergeNextBatches()
 	m.reviewView()
+	m.reviewAwaited()
 	if m.seesEnoughMembers() {
 		m.minority.lastEnough = m.now
 	}
@@ -225,9 +226,6 @@ func (m beside) receiving(p *peer, msg any) bool {
 		m.learnHistory(&m.parts[msg.Partition], msg.Latest, m.beganAt(p, msg.LatestHistory))
 		m.noteExactness(&m.parts[msg.Partition], p, msg)
 	case *Frame: // a merge is right at any age, and a large request may take long each time that it is sent
-		if msg.Heartbeat != nil {
-			m.disk.absent.hear(p.name, msg.Heartbeat)
-		}
 		each(&m.core, p, msg.MergeRequests, m.handleMergeRequest)
 		each(&m.core, p, msg.MergeReplies, m.handleMergeReply)
 	}
@@ -279,6 +277,9 @@ func (m beside) changesApplied(pt *partition, d *Delta) {
 	m.setPosition(pt, pt.position)
 	if !d.decidedBySender() {
 		m.merges.parts[pt.id].versions.add(d.Merged)
+	}
+	if d.Merged == storedMerged {
+		m.noteStoredMerge(pt)
 	}
 }
 

@@ -342,7 +342,7 @@ func (m *Machine) missingWrites(pt *partition, r *MergeRequest, has uint64) (pie
 	included := slices.Clone(m.merges.parts[pt.id].versions)
 	for i, s := range r.Changes {
 		of := mergedBy(r.Changes[i:])
-		if n, known := included.of(of.Gen); s.Last <= has || known && n >= of.Seq {
+		if n, known := included.of(of.Gen); s.Last <= has || of == storedMerged || known && n >= of.Seq {
 			continue // also if it was merged from another node
 		}
 		pieces = append(pieces, limiter.Piece{Bytes: s.Bytes, From: s.First, First: has + 1})

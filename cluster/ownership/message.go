@@ -288,7 +288,7 @@ type MergeReply struct {
 }
 
 // A LogSegment is a sequence of changes in a holder's log. If they came from another generation, by a merge,
-// Merged says up to where the state then includes that generation, or is partlyMerged. Otherwise it is zero.
+// Merged says up to where the state then includes that generation, or is partlyMerged or storedMerged. Otherwise it is zero.
 type LogSegment struct {
 	limiter.Changes
 	Merged Position

@@ -21,7 +21,7 @@ import (
 //   - Messages may be lost, repeated or late, because a second merge of a state changes nothing.
 //   - After the merge the holder begins a generation above the stored one. Otherwise a disk that still has the stored state would win
 //     the next start of all nodes.
-//   - A holder that began from its disk in a split, and yields, offers what it had from there in the same way.
+//   - A holder that yields offers what it had from disks in the same way, as the other one may or may not have that.
 //   - If the holder can't use a state that has hits it may lack, it marks its answers as degraded, and the node counts a loss.
 
 // An offer is a state that this node has from a disk, and the holder may lack.
@@ -48,6 +48,14 @@ func (m *Machine) offerStored(p limiter.PartitionID, at Position) {
 func (m *Machine) offerRestored(pt *partition) {
 	if m.disk.parts[pt.id].restored > 0 && m.disk.offers[pt.id] == nil {
 		m.disk.offers[pt.id] = &offer{Offer: Offer{HasHits: true}, sections: m.Store.Sections(pt.id), inStore: true}
+	}
+}
+
+// noteStoredMerge records that this node's state has hits from another node's disk. If this node yields, it passes those on by an
+// offer, and only the later ones as unmerged writes.
+func (m *Machine) noteStoredMerge(pt *partition) {
+	if sections := m.Store.Sections(pt.id); len(sections) > 0 && m.disk.parts[pt.id].restored == 0 {
+		m.disk.parts[pt.id].restored = sections.Start()
 	}
 }
 
@@ -153,8 +161,12 @@ func (m *Machine) judge(pt *partition, o *Offer, sections limiter.Sections) Verd
 	if fit == limiter.Missing {
 		return Wanted
 	}
+	if fit == limiter.Included {
+		m.outnumber(pt, o.Position.Gen) // in case the holder that merged it ended too early for that
+		return Included
+	}
 	seq, known := m.merges.parts[pt.id].versions.of(o.Position.Gen)
-	if !o.HasHits || known && seq >= o.Position.Seq || fit == limiter.Included && !pt.hasBypassed(o.Position.Gen) {
+	if !o.HasHits || known && seq >= o.Position.Seq || fit == limiter.Unclear && !pt.hasBypassed(o.Position.Gen) {
 		return Included
 	}
 	m.Store.Doubt(pt.id, limiter.Degraded, min(sections.End(), m.now), false)

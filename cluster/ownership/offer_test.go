@@ -1,6 +1,7 @@
 package ownership_test
 
 import (
+	"slices"
 	"testing"
 	"time"
 
@@ -68,21 +69,83 @@ func TestALateNodeKeepsItsFilesUntilTheyAreMerged(t *testing.T) {
 	c.wantRemaining(tier, 20-6)
 }
 
+// mergeWithoutTheCopy starts the given nodes, and later b. It returns the holder when that has merged the state of b, and its copy
+// has not got the merge.
+func (c *cluster) mergeWithoutTheCopy(names ...string) (holder string) {
+	c.t.Helper()
+	c.start(names...)
+	c.run(2 * time.Minute)
+	holder, c.noReplication = c.holder(0, 0), true
+	c.start("b")
+	c.run(150 * time.Millisecond)
+	if c.noReplication = false; c.tables[holder].merges == 0 {
+		c.t.Fatal("the holder has not merged yet")
+	}
+	return holder
+}
+
 func TestAStateIsOfferedAgainIfItsMergeWasLostWithTheHolder(t *testing.T) {
+	c, tier := lateCluster(t, "a", "d")
+	c.kill(c.mergeWithoutTheCopy("a", "d"))
+	c.run(10 * time.Second)
+	c.wantRemaining(tier, 20-6)
+}
+
+// The holder that wakes has the merge in its log, and the new one has merged the same state by itself.
+func TestAPausedHolderDoesNotPassAStoredStateOn(t *testing.T) {
+	c, tier := lateCluster(t, "a", "d")
+	holder := c.mergeWithoutTheCopy("a", "d")
+	paused := c.up[holder]
+	delete(c.up, holder)
+	c.run(10 * time.Second)
+	c.up[holder] = paused
+	c.run(10 * time.Second)
+	c.wantRemaining(tier, 20-6)
+}
+
+func TestBothSidesOfASplitMayHaveTheStoredState(t *testing.T) {
+	c, tier := lateCluster(t, "a")
+	c.side["c"] = 1
+	for _, name := range []string{"c", "a", "b"} {
+		c.start(name)
+		c.run(5 * time.Second)
+	}
+	c.move("c", 0)
+	c.run(10 * time.Second)
+	c.wantRemaining(tier, 20-6)
+}
+
+// The copy has the merge, but the holder dies before it has begun a higher generation.
+func TestAFailoverAfterAMergeIsNoLoss(t *testing.T) {
 	c, tier := lateCluster(t, "a", "d")
 	c.start("a", "d")
 	c.run(2 * time.Minute)
 	holder := c.holder(0, 0)
-	c.noReplication = true
+	c.tables[holder].refuses = func(limiter.PartitionID) bool {
+		c.deaf = holder // from the merge on
+		return false
+	}
 	c.start("b")
 	c.run(150 * time.Millisecond)
-	if c.tables[holder].merges == 0 {
-		t.Fatal("the holder has not merged yet")
-	}
 	c.kill(holder)
-	c.noReplication = false
 	c.run(10 * time.Second)
 	c.wantRemaining(tier, 20-6)
+	if c.up["b"].BypassedPartitions() > 0 {
+		t.Error("b reports a loss")
+	}
+}
+
+func TestAnOutdatedDiskDoesNotEndTheReport(t *testing.T) {
+	c, tier := lateCluster(t, "a")
+	c.files["d"] = filesOf(newTable(t, 1, tier, 1, c.now.Add(-time.Minute)), 1, 3, "a", "b", "c", "d")
+	for _, name := range []string{"a", "d"} {
+		c.start(name)
+		c.run(5 * time.Second)
+	}
+	c.wantRemaining(tier, 20-1)
+	if n, missing := c.up[c.holder(0, 0)].IncompletePartitions(); n != 1 || !slices.Equal(missing, []string{"b", "c"}) {
+		t.Errorf("%d partitions lack the disks of %v, want 1, and b and c", n, missing)
+	}
 }
 
 // Both nodes begin by themselves, and the one that began empty has the longer history.

@@ -25,27 +25,27 @@ import (
 
 // disk is what this node knows of its Files.
 type disk struct {
-	parts         []diskState
-	offers        map[limiter.PartitionID]*offer
-	absent        absentDisks
-	lastRun       LastRun // zero without Files
-	awaitsHolders bool    // some partition may not have begun since this process started
-	anyBegun      bool    // some partition has
-	view          uint64  // id of the view that nameMembers last got
-	stopped       bool    // see Stop
-	restoredCount uint64  // how often it began with a state from disk, whose counts were not lost
-	droppedCount  uint64  // how often a holder could not use a state from disk, and may lack its hits
+	parts           []diskState
+	offers          map[limiter.PartitionID]*offer
+	awaitedReviewed limiter.Instant // see reviewAwaited
+	lastRun         LastRun         // zero without Files
+	awaitsHolders   bool            // some partition may not have begun since this process started
+	anyBegun        bool            // some partition has
+	view            uint64          // id of the view that nameMembers last got
+	stopped         bool            // see Stop
+	restoredCount   uint64          // how often it began with a state from disk, whose counts were not lost
+	droppedCount    uint64          // how often a holder could not use a state from disk, and may lack its hits
 }
 
 // diskState is the same for one partition.
 type diskState struct {
-	stored    *Stored           // what an earlier process of this node has left of it, and may still count; or nil
-	restored  limiter.Instant   // when this node's state, or the one that it is a copy of, came from a disk; 0: it did not
+	stored   *Stored         // what an earlier process of this node has left of it, and may still count; or nil
+	restored limiter.Instant // when this node's state, or the one that it is a copy of, came from a disk; 0: it did not.
+	// A state that has merged one from a disk counts as restored at the start of its last section.
 	round     uint64            // the last round of this node that got a vote,
 	exactness limiter.Exactness // and the worst that its voters have said: see VoteReply.Stored
 
-	beganInDoubt limiter.Instant // when this node began the partition from its disk with degraded answers; 0: it did not
-	mergedNumber uint64          // of the generation whose stored state this node has merged last: see outnumber
+	mergedNumber uint64 // of the generation whose stored state this node has merged last: see outnumber
 }
 
 // voidsFilesAfter is how old the history of a holder must be to make what other nodes have on disk void. A younger one
@@ -60,9 +60,8 @@ func (m *Machine) readFiles() {
 	}
 	m.disk.lastRun = m.Files.LastRun()
 	m.disk.awaitsHolders = true
-	m.expectDisks()
 	for i := range m.parts {
-		if s, ok := m.Files.Stored(limiter.PartitionID(i)); ok {
+		if s, ok := m.Files.Stored(limiter.PartitionID(i)); ok && m.Files.State(limiter.PartitionID(i)) != nil {
 			m.disk.parts[i].stored = &s
 			m.offerStored(limiter.PartitionID(i), s.Position)
 		}
@@ -276,16 +275,13 @@ func (m *Machine) beginStored(pt *partition, r *round) {
 	d.stored, d.restored, m.histories[pt.id].began = nil, m.now, m.now
 	m.merges.parts[pt.id].versions.add(stored)
 	m.becomeHolder(pt, max(last, stored.Gen.Number)+1, Position{}, false, 0)
-	m.Store.BeginSection(pt.id, pt.gen.hash(), false, m.now)
+	m.Store.BeginSection(pt.id, pt.gen.hash(), false, m.missingDisks(), m.now)
 	if idle > 0 {
 		m.Store.Prolong(pt.id, min(idle, limiter.MaxTTL), m.now)
 	}
 	exactness := m.roundExactness(pt, r)
 	if last > stored.Gen.Number || exactness == limiter.Undecided {
 		exactness = limiter.Degraded // another node has held it since, or may have, as no files name the members
-	}
-	if exactness == limiter.Degraded {
-		d.beganInDoubt = m.now
 	}
 	m.trace(pt, "begins with %v/%d of its files, exactness %d", stored.Gen, stored.Seq, exactness)
 	if lost := m.doubtBeginning(pt, exactness, last > 0); !lost {
