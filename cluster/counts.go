@@ -13,7 +13,7 @@ import (
 type Counts struct {
 	Views    uint64 // how many views it went by, one after the other
 	Rounds   ownership.RoundCounts
-	Lost     uint64 // partitions that it began with nothing, as holder and copies were gone, or whose stored counts it dropped
+	Lost     uint64 // partitions that it began with nothing, as holder and copies were gone, or whose stored counts are lost
 	Waited   uint64 // calls that had to wait at first, as no node with a permit was known
 	Received uint64 // calls that other nodes forwarded to this one
 	Refused  uint64 // of these, checks that were refused because this node was overloaded
@@ -67,7 +67,8 @@ func (c *counts) read() Counts {
 func (n *Node) Counts() Counts {
 	all := n.counts.read()
 	n.do(func(m *ownership.Machine, _ limiter.Instant) {
-		all.Rounds, all.Lost = m.Rounds(), m.LostPartitions()+m.BypassedPartitions()
+		late := m.LateCounts()
+		all.Rounds, all.Lost = m.Rounds(), m.LostPartitions()+late.Missed+late.Dropped
 	})
 	all.RefusedPeers, all.RefusedGossip = n.transport.Refusals(), n.gossip.Refusals()
 	return all

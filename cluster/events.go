@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/overten/sluice/cluster/diagnosis"
+	"github.com/overten/sluice/cluster/ownership"
 	"github.com/overten/sluice/cluster/ring"
 	"github.com/overten/sluice/limiter"
 )
@@ -44,33 +45,34 @@ func viewChange(old, view *ring.View) []any {
 // losses has how many partitions this node had begun to hold without a handover when it last looked. Node.mu guards it.
 type losses struct {
 	next   limiter.Instant // when it looks again
-	logged [4]uint64
+	logged [7]uint64
 
-	dropped   uint64          // partitions whose counts on this node's disk were dropped
-	droppedAt limiter.Instant // when that last grew
+	late       ownership.LateCounts
+	lastStored limiter.Instant // when stored counts were last missed or dropped
 }
 
 // lossesEvery lets the partitions of one failure share a line.
 const lossesEvery = time.Second
 
 // log logs by how much counts have grown. They are since the node's start: promoted are partitions that continue from this node's
-// copies, begun those that began without any count, lost those of begun that had counts before, and bypassed those whose
-// counts on this node's disk were dropped. It does nothing within lossesEvery of the last time that it looked. The
-// caller holds Node.mu.
-func (l *losses) log(log *diagnosis.Log, promoted, begun, lost, bypassed uint64, now limiter.Instant) {
+// copies, begun those that began without any count, and lost those of begun that had counts before. It does nothing within
+// lossesEvery of the last time that it looked. The caller holds Node.mu.
+func (l *losses) log(log *diagnosis.Log, promoted, begun, lost uint64, late ownership.LateCounts, now limiter.Instant) {
 	if now < l.next {
 		return
 	}
-	counts := [...]uint64{promoted, begun - lost, lost, bypassed}
-	for i, incident := range [...]diagnosis.Incident{diagnosis.Promoted, diagnosis.Begun, diagnosis.Lost, diagnosis.Bypassed} {
+	counts := [...]uint64{promoted, begun - lost, lost, late.Awaiting, late.Merged, late.Missed, late.Dropped}
+	for i, incident := range [...]diagnosis.Incident{
+		diagnosis.Promoted, diagnosis.Begun, diagnosis.Lost, diagnosis.DiskAwaited, diagnosis.DiskMerged, diagnosis.DiskMissed, diagnosis.Bypassed,
+	} {
 		if counts[i] > l.logged[i] {
 			log.Note(incident, "partitions", counts[i]-l.logged[i])
 		}
 	}
-	if bypassed > l.dropped {
-		l.dropped, l.droppedAt = bypassed, now
+	if late.Missed > l.late.Missed || late.Dropped > l.late.Dropped {
+		l.lastStored = now
 	}
-	l.next, l.logged = now.Add(lossesEvery), counts
+	l.next, l.logged, l.late = now.Add(lossesEvery), counts, late
 }
 
 // partitionLog returns a function that logs each step of a partition, of which there are many. It is nil unless the log has debug

@@ -46,13 +46,13 @@ func TestLossesShareALine(t *testing.T) {
 	var l losses
 	logger := diagnosis.NewLog(log.Logger(slog.LevelInfo))
 	now := limiter.Instant(1)
-	l.log(logger, 0, 0, 0, 0, now)
-	l.log(logger, 3, 4, 1, 0, now.Add(lossesEvery/2))
+	l.log(logger, 0, 0, 0, ownership.LateCounts{}, now)
+	l.log(logger, 3, 4, 1, ownership.LateCounts{}, now.Add(lossesEvery/2))
 	if log.String() != "" {
 		t.Errorf("logged too early: %s", &log)
 	}
-	l.log(logger, 5, 9, 2, 4, now.Add(lossesEvery))
-	l.log(logger, 5, 9, 2, 4, now.Add(2*lossesEvery))
+	l.log(logger, 5, 9, 2, ownership.LateCounts{Dropped: 4}, now.Add(lossesEvery))
+	l.log(logger, 5, 9, 2, ownership.LateCounts{Dropped: 4}, now.Add(2*lossesEvery))
 	if got := log.String(); strings.Count(got, "\n") != 4 || !strings.Contains(got, "partitions=4") || !strings.Contains(got, "partitions=5") || !strings.Contains(got, "partitions=7") || !strings.Contains(got, "partitions=2") {
 		t.Errorf("logged is %s", got)
 	}

@@ -1,7 +1,6 @@
 package cluster
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"iter"
@@ -80,13 +79,19 @@ func (n *Node) notes(former []peer.Former) (all []string) {
 func (n *Node) missingCounts() (all []string) {
 	n.do(func(m *ownership.Machine, now limiter.Instant) {
 		if count, missing := m.IncompletePartitions(); count > 0 {
-			nodes := cmp.Or(strings.Join(missing, ", "), "the nodes that had them")
 			all = append(all, fmt.Sprintf("%d partitions began without the --data-dir of %s, so counts may be missing and keys "+
-				"may get more than their limit. Start those nodes with their old files to merge the counts", count, nodes))
+				"may get more than their limit. Start those nodes to merge their counts", count, strings.Join(missing, ", ")))
 		}
-		if l := &n.losses; l.dropped > 0 && now.Sub(l.droppedAt) < m.LongestWindow {
+		if now.Sub(n.losses.lastStored) >= m.LongestWindow {
+			return
+		}
+		if count := n.losses.late.Missed; count > 0 {
+			all = append(all, fmt.Sprintf("%d partitions may have lost counts, because a node came back without its --data-dir "+
+				"or runs a release that drops it. Their keys may get more than their limit", count))
+		}
+		if count := n.losses.late.Dropped; count > 0 {
 			all = append(all, fmt.Sprintf("it dropped the counts of %d partitions from its --data-dir, because other nodes "+
-				"went on without them and can't merge them. Their keys may get more than their limit", l.dropped))
+				"went on without them and can't merge them. Their keys may get more than their limit", count))
 		}
 	})
 	return all

@@ -38,7 +38,7 @@ func (n *Node) tickLocked(m *ownership.Machine, now limiter.Instant) {
 	m.Tick(now)
 	rounds := m.Rounds()
 	begun := rounds[ownership.Begin].Won - m.RestoredPartitions() // the journal has logged what it read
-	n.losses.log(n.incidents, rounds[ownership.Promote].Won, begun, m.LostPartitions(), m.BypassedPartitions(), now)
+	n.losses.log(n.incidents, rounds[ownership.Promote].Won, begun, m.LostPartitions(), m.LateCounts(), now)
 	for p := range n.uncopied.waiting {
 		n.recheckLocked(p)
 	}

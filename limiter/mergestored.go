@@ -78,8 +78,6 @@ func (plan *mergePlan) take(x section, index int) Fit {
 		return Unclear
 	case slices.ContainsFunc(later, func(l section) bool { return l.mayHaveMerged(&x) }):
 		return Conflicting
-	case to == 0:
-		later[0].incomplete = false // it began empty, and x has what came before
 	}
 	plan.result, plan.taken = slices.Replace(s, from, to, x), append(plan.taken, taken)
 	return Missing

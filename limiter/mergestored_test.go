@@ -68,7 +68,7 @@ func (w *storedWorld) begin(disk *diskImage) {
 		w.holder.Replace(0, w.read(disk), w.now)
 	}
 	w.sections++
-	w.holder.BeginSection(0, w.sections, false, nil, w.now)
+	w.holder.BeginSection(0, w.sections, nil, w.now)
 	w.holder.Record(0, true)
 	w.copy.Replace(0, w.decode(w.copy, w.save().bytes), w.now)
 }

@@ -55,7 +55,7 @@ func (s Sections) append(b []byte) []byte {
 	b = binary.AppendUvarint(b, uint64(len(s)))
 	for i := range s {
 		x := &s[i]
-		b = append(binary.BigEndian.AppendUint64(b, x.id), boolByte(x.incomplete))
+		b = binary.BigEndian.AppendUint64(b, x.id)
 		for _, n := range [...]uint64{
 			uint64(x.start), uint64(x.end), uint64(x.mixedFrom), x.version.Generation, x.version.Holder, x.version.Seq,
 		} {
@@ -98,7 +98,7 @@ func (r *reader) sections() Sections {
 	s := make(Sections, r.number(1, maxSections, "sections"))
 	for i := range s {
 		x := &s[i]
-		x.id, x.incomplete = r.uint64(), r.bool()
+		x.id = r.uint64()
 		x.start, x.end, x.mixedFrom = r.optionalInstant(), r.optionalInstant(), r.optionalInstant()
 		x.version = Version{r.number(0, anyNumber, "generation"), r.number(0, anyNumber, "holder"), r.number(0, anyNumber, "sequence")}
 		for range r.number(0, maxResets, "resets") {

@@ -50,8 +50,7 @@ type section struct {
 	end     Instant // 0: it is open
 	version Version // at its end
 
-	incomplete bool     // counts from before it are missing, and no node is known to have them
-	awaited    []string // the nodes whose disks were missing at its start, and may have newer counts
+	awaited []string // the nodes whose disks were missing at its start, and may have newer counts
 	// mixedFrom is the instant of the oldest hit that was merged from another holder during this section, or 0. A stored section
 	// that ends later may have the same hits.
 	mixedFrom Instant
@@ -150,15 +149,14 @@ func (s Sections) folded() Sections {
 	return s
 }
 
-// Lacks reports whether counts may be missing from before a section that started after the given instant. awaited names the
-// nodes whose disks may have them; a name may be repeated.
-func (s Sections) Lacks(after Instant) (lacks bool, awaited []string) {
+// Awaited returns the nodes whose disks are still missing from sections that started after the given instant. A name may be repeated.
+func (s Sections) Awaited(after Instant) (nodes []string) {
 	for i := range s {
 		if s[i].start > after {
-			lacks, awaited = lacks || s[i].incomplete, append(awaited, s[i].awaited...)
+			nodes = append(nodes, s[i].awaited...)
 		}
 	}
-	return lacks || len(awaited) > 0, awaited
+	return nodes
 }
 
 // Start returns when the last section started. There must be one.
@@ -221,25 +219,25 @@ func (s *state) endHitsAt(end Instant) {
 }
 
 // BeginSection starts a section of p, which must be empty or have a state that was closed. id must be unique, and not 0.
-// incomplete says that p is empty although it had counts before. awaited names the nodes whose disks are missing. Only nodes call it.
-func (t *Table) BeginSection(p PartitionID, id uint64, incomplete bool, awaited []string, now Instant) {
+// awaited names the nodes whose disks are missing. Only nodes call it.
+func (t *Table) BeginSection(p PartitionID, id uint64, awaited []string, now Instant) {
 	part := &t.partitions[p]
 	part.mu.Lock()
 	defer part.mu.Unlock()
 	now = part.advanceClock(now)
-	next := section{id: id, start: now, incomplete: incomplete, awaited: awaited[:min(len(awaited), maxAwaited)]}
+	next := section{id: id, start: now, awaited: awaited[:min(len(awaited), maxAwaited)]}
 	part.setSections(noteBeginning, append(slices.Clone(part.sections), next).folded(), now)
 }
 
-// StopAwaiting notes that a node whose disk was missing has come back. If it has lost its files, p stays incomplete. Only nodes call it.
-func (t *Table) StopAwaiting(p PartitionID, node string, hasFiles bool, now Instant) {
+// StopAwaiting notes that a node whose disk was missing has come back. Only nodes call it.
+func (t *Table) StopAwaiting(p PartitionID, node string, now Instant) {
 	part := &t.partitions[p]
 	part.mu.Lock()
 	defer part.mu.Unlock()
 	sections := part.sections.clone()
 	for i := range sections {
 		if s, at := &sections[i], slices.Index(sections[i].awaited, node); at >= 0 {
-			s.awaited, s.incomplete = slices.Concat(s.awaited[:at], s.awaited[at+1:]), s.incomplete || !hasFiles
+			s.awaited = slices.Concat(s.awaited[:at], s.awaited[at+1:])
 		}
 	}
 	part.setSections(noteSections, sections, part.advanceClock(now))

@@ -132,9 +132,10 @@ func TestCountsThatNoDiskBringsAreReported(t *testing.T) {
 			}
 		}
 		c.startTogether("a", "b", "c")
-		if status, metric := c.reportsLoss(); !status || !metric {
-			c.t.Errorf("the loss is reported: by the status %v, by a metric %v", status, metric)
-		}
+		testwait.Until(c.t, "the loss is reported for good", func() bool {
+			a := c.by["a"].Cluster()
+			return a.IncompletePartitions() == 0 && a.Counts().Lost > 0 && strings.Contains(strings.Join(a.Status().Notes, ""), "may have lost counts")
+		})
 		if d := c.any(0).check(c.t, key(0)); d.Exactness != sluicev1.Exactness_EXACTNESS_DEGRADED {
 			c.t.Errorf("the answer is %v", d)
 		}

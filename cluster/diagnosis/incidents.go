@@ -77,8 +77,11 @@ var (
 // Counts of partitions.
 var (
 	Promoted     = warning("partitions go on from this node's copies, as their holders are gone")
-	Begun        = info("counting begins: no node has counts of these partitions, as after a first start or a restart of all nodes")
+	Begun        = info("counting begins: no running node has counts of these partitions, as after a first start or a restart of all nodes")
 	Lost         = warning("partitions begin with nothing, as both nodes with their counts have died or are cut off")
+	DiskAwaited  = warning("partitions begin without the --data-dir of a node, and may lack counts until it starts: sluice status names it")
+	DiskMerged   = info("counts from the --data-dir of a node that started late were merged")
+	DiskMissed   = warning("stored counts may be lost, as a node has come back without its files or runs a release that drops them")
 	Bypassed     = warning("counts on this node's disk are dropped, as other nodes have begun without them and can't merge them")
 	DataRejected = warning("what a node sent of a partition cannot be taken, and will come again")
 )

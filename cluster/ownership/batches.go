@@ -155,6 +155,7 @@ func (m *Machine) mergeBatch(g *merging) (ended bool) {
 	g.other.Release()
 	s.merging = nil
 	if g.offer != nil && g.err == nil {
+		m.disk.lateCounts.Merged++
 		m.outnumber(pt, g.offer.Position.Gen)
 	}
 	return true

@@ -29,8 +29,8 @@ type Store interface {
 	Merge(p limiter.PartitionID, other *limiter.Decoded, budget int, now limiter.Instant) (limiter.Merged, error)
 
 	// Which parts of a partition's history a state has, for states on disk that come late.
-	BeginSection(p limiter.PartitionID, id uint64, incomplete bool, awaited []string, now limiter.Instant)
-	StopAwaiting(p limiter.PartitionID, node string, hasFiles bool, now limiter.Instant)
+	BeginSection(p limiter.PartitionID, id uint64, awaited []string, now limiter.Instant)
+	StopAwaiting(p limiter.PartitionID, node string, now limiter.Instant)
 	Sections(p limiter.PartitionID) limiter.Sections
 
 	// A holder's changes, for a copy.

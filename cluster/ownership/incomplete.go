@@ -8,6 +8,31 @@ import (
 // This file tells operators which partitions lack counts from before a stop. It changes no decision. The names of the missing nodes
 // are kept in the partitions' sections, so they survive handoffs and restarts.
 
+// LateCounts says how many partitions have had to do with a missing disk, since this node started.
+type LateCounts struct {
+	Awaiting uint64 // it began them while a disk was missing
+	Merged   uint64 // it merged a state from a disk that came late
+	Missed   uint64 // it held them when it turned out that a missing disk won't come
+	Dropped  uint64 // the holder could not use the state on this node's disk, and may lack its hits
+}
+
+// LateCounts returns them as of the latest event.
+func (m *Machine) LateCounts() LateCounts { return m.disk.lateCounts }
+
+// beginSection starts the section of the generation that this node has just begun.
+func (m *Machine) beginSection(pt *partition, awaited []string) {
+	if m.Store.BeginSection(pt.id, pt.gen.hash(), awaited, m.now); len(awaited) > 0 {
+		m.disk.lateCounts.Awaiting++
+	}
+}
+
+func (m *Machine) noteMissed(pt *partition) {
+	if d := &m.disk.parts[pt.id]; !d.missed {
+		d.missed = true
+		m.disk.lateCounts.Missed++
+	}
+}
+
 // missingDisks returns the other members that this node's files name, and that it doesn't hear with files of their own.
 func (m *Machine) missingDisks() []string {
 	return slices.DeleteFunc(slices.Clone(m.disk.lastRun.Members), func(name string) bool {
@@ -15,14 +40,14 @@ func (m *Machine) missingDisks() []string {
 	})
 }
 
-// lacks reports whether pt, which this node holds, may lack counts that would still matter, and whose disks may have them.
-func (m *Machine) lacks(pt *partition) (lacks bool, awaited []string) {
-	return m.Store.Sections(pt.id).Lacks(m.now.Add(-m.LongestWindow))
+// awaited returns the nodes whose disks may have counts that pt lacks, and that would still matter. This node must hold pt.
+func (m *Machine) awaited(pt *partition) []string {
+	return m.Store.Sections(pt.id).Awaited(m.now.Add(-m.LongestWindow))
 }
 
 // reviewAwaited notes, once a second, which of the missing nodes have come back.
 func (m *Machine) reviewAwaited() {
-	if m.Files == nil || m.now.Sub(m.disk.awaitedReviewed) < time.Second {
+	if m.now.Sub(m.disk.awaitedReviewed) < time.Second {
 		return
 	}
 	m.disk.awaitedReviewed = m.now
@@ -31,17 +56,20 @@ func (m *Machine) reviewAwaited() {
 		if pt.role() != roleHolder {
 			continue
 		}
-		_, awaited := m.lacks(pt)
-		for _, name := range awaited {
-			if hasFiles, back := m.isBack(name); back {
-				m.Store.StopAwaiting(pt.id, name, hasFiles, m.now)
+		for _, name := range m.awaited(pt) {
+			offers, back := m.isBack(name)
+			if !back {
+				continue
+			}
+			if m.Store.StopAwaiting(pt.id, name, m.now); !offers {
+				m.noteMissed(pt)
 			}
 		}
 	}
 }
 
-// isBack reports whether the named node runs, and if so whether it has found files of an earlier process.
-func (m *Machine) isBack(name string) (hasFiles, back bool) {
+// isBack reports whether the named node runs, and if so whether it offers the files of an earlier process.
+func (m *Machine) isBack(name string) (offers, back bool) {
 	if name == m.Name {
 		return m.disk.lastRun.Members != nil, true
 	}
@@ -49,15 +77,15 @@ func (m *Machine) isBack(name string) (hasFiles, back bool) {
 		return false, false
 	}
 	h := &m.peers[name].heartbeat
-	return h.HasFiles, h.View != 0
+	return h.OffersFiles, h.View != 0
 }
 
 // IncompletePartitions returns how many of the partitions that this node holds may lack counts that would still matter, because
-// they began without the disk of some node. missing names those nodes, as far as they are known and have not come back.
+// they began without the disk of a node that has not come back. missing names those nodes.
 func (m *Machine) IncompletePartitions() (n int, missing []string) {
 	for i := range m.parts {
 		if pt := &m.parts[i]; pt.holding != nil {
-			if lacks, awaited := m.lacks(pt); lacks {
+			if awaited := m.awaited(pt); len(awaited) > 0 {
 				n, missing = n+1, append(missing, awaited...)
 			}
 		}

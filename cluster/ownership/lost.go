@@ -28,8 +28,14 @@ func (m *Machine) beginEmpty(pt *partition, r *round) {
 	last := pt.latestGen.Number
 	m.histories[pt.id].began = m.now
 	m.becomeHolder(pt, last+1, Position{}, false, 0)
-	if anyFiles := m.roundExactness(pt, r) != limiter.Undecided; anyFiles || m.Files != nil {
-		m.Store.BeginSection(pt.id, pt.gen.hash(), anyFiles || last > 0, m.missingDisks(), m.now)
+	switch anyFiles, missing := m.roundExactness(pt, r) != limiter.Undecided, m.missingDisks(); {
+	case !anyFiles && m.Files == nil: // no disk will come
+	case last > 0 || !anyFiles: // a loss, which doubtBeginning counts, or a first start
+		m.beginSection(pt, nil)
+	default:
+		if m.beginSection(pt, missing); len(missing) == 0 {
+			m.noteMissed(pt)
+		}
 	}
 	m.doubtBeginning(pt, limiter.Degraded, last > 0)
 }

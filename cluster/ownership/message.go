@@ -67,6 +67,7 @@ type Heartbeat struct {
 	TooFewMembers bool            // the sender decides nothing, as it sees fewer than Config.MinMembers
 	EnoughMembers bool            // it sees enough: the opposite, and the release before reads both
 	HasFiles      bool            // an earlier process of the sender has left files
+	OffersFiles   bool            // and the sender offers them to the holders, which release 0.1.0 doesn't
 	Held          []HeldPartition // all that the sender holds, sorted by partition
 }
 

@@ -214,7 +214,7 @@ func (m *Machine) handleVerdict(pt *partition, p *peer, v Verdict) {
 func (m *Machine) endOffer(pt *partition, v Verdict) {
 	if o := m.disk.offers[pt.id]; o.HasHits && (v == Dropped || v == Wanted) {
 		m.trace(pt, "drops its stored state, at %v/%d", o.Position.Gen, o.Position.Seq)
-		m.disk.droppedCount++
+		m.disk.lateCounts.Dropped++
 	}
 	delete(m.disk.offers, pt.id)
 }

@@ -47,7 +47,7 @@ func TestLateDisksAreMergedOnce(t *testing.T) {
 		t.Errorf("the generation is %v, so a disk with generation 9 would win the next start", gen)
 	}
 	for name, m := range c.up {
-		if n, _ := m.IncompletePartitions(); n > 0 || m.BypassedPartitions() > 0 {
+		if n, _ := m.IncompletePartitions(); n > 0 || m.LateCounts().Dropped > 0 {
 			t.Errorf("%s reports a loss", name)
 		}
 	}
@@ -130,7 +130,7 @@ func TestAFailoverAfterAMergeIsNoLoss(t *testing.T) {
 	c.kill(holder)
 	c.run(10 * time.Second)
 	c.wantRemaining(tier, 20-6)
-	if c.up["b"].BypassedPartitions() > 0 {
+	if c.up["b"].LateCounts().Dropped > 0 {
 		t.Error("b reports a loss")
 	}
 }
@@ -181,7 +181,7 @@ func TestCountsThatCannotBeMergedAreReported(t *testing.T) {
 	c.start("e")
 	c.run(5 * time.Second)
 	d := c.tables[c.holder(0, 0)].Check(keyIn(0), tier, 0, c.now)
-	if dropped := c.up["e"].BypassedPartitions(); dropped != 1 || d.Exactness != limiter.Degraded || d.Remaining != 19 {
+	if dropped := c.up["e"].LateCounts().Dropped; dropped != 1 || d.Exactness != limiter.Degraded || d.Remaining != 19 {
 		t.Errorf("%d partitions are reported as dropped, and the answer is %+v", dropped, d)
 	}
 }

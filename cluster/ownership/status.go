@@ -68,9 +68,6 @@ func (m *Machine) LostPartitions() uint64 { return m.losses.count }
 // counts are not among them.
 func (m *Machine) RestoredPartitions() uint64 { return m.disk.restoredCount }
 
-// BypassedPartitions returns how often this node has dropped a state from its disk whose hits the holder may lack.
-func (m *Machine) BypassedPartitions() uint64 { return m.disk.droppedCount }
-
 // AwaitedMembers returns the other members that this node's files name and that it cannot reach; nil if it has no files yet.
 // waits says that it keeps partitions from beginning until they come or Config.BootstrapAfter has passed. Without files it waits
 // for members that it does not know. missing may be set though waits is false.

@@ -34,7 +34,7 @@ type disk struct {
 	view            uint64          // id of the view that nameMembers last got
 	stopped         bool            // see Stop
 	restoredCount   uint64          // how often it began with a state from disk, whose counts were not lost
-	droppedCount    uint64          // how often a holder could not use a state from disk, and may lack its hits
+	lateCounts      LateCounts
 }
 
 // diskState is the same for one partition.
@@ -45,6 +45,7 @@ type diskState struct {
 	round     uint64            // the last round of this node that got a vote,
 	exactness limiter.Exactness // and the worst that its voters have said: see VoteReply.Stored
 
+	missed       bool   // LateCounts.Missed has counted it
 	mergedNumber uint64 // of the generation whose stored state this node has merged last: see outnumber
 }
 
@@ -275,7 +276,7 @@ func (m *Machine) beginStored(pt *partition, r *round) {
 	d.stored, d.restored, m.histories[pt.id].began = nil, m.now, m.now
 	m.merges.parts[pt.id].versions.add(stored)
 	m.becomeHolder(pt, max(last, stored.Gen.Number)+1, Position{}, false, 0)
-	m.Store.BeginSection(pt.id, pt.gen.hash(), false, m.missingDisks(), m.now)
+	m.beginSection(pt, m.missingDisks())
 	if idle > 0 {
 		m.Store.Prolong(pt.id, min(idle, limiter.MaxTTL), m.now)
 	}

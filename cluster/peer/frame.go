@@ -84,7 +84,7 @@ func (e *encoder) heartbeatToProto(h *ownership.Heartbeat) *peerv1.Heartbeat {
 	m := &e.heartbeat
 	m.ResetVT()
 	m.View, m.JustStarted, m.Draining = h.View, h.JustStarted, h.Draining
-	m.TooFewMembers, m.EnoughMembers, m.HasFiles = h.TooFewMembers, h.EnoughMembers, h.HasFiles
+	m.TooFewMembers, m.EnoughMembers, m.HasFiles, m.OffersFiles = h.TooFewMembers, h.EnoughMembers, h.HasFiles, h.OffersFiles
 	hasHistories := slices.ContainsFunc(h.Held, func(p ownership.HeldPartition) bool { return p.History > 0 })
 	var previous ownership.HeldPartition
 	for i, p := range h.Held {
@@ -227,7 +227,7 @@ func (d *frameDecoder) heartbeatOf(m *peerv1.Heartbeat) *ownership.Heartbeat {
 	}
 	d.heartbeat = ownership.Heartbeat{
 		View: m.View, JustStarted: m.JustStarted, Draining: m.Draining,
-		TooFewMembers: m.TooFewMembers, EnoughMembers: m.EnoughMembers, HasFiles: m.HasFiles, Held: held,
+		TooFewMembers: m.TooFewMembers, EnoughMembers: m.EnoughMembers, HasFiles: m.HasFiles, OffersFiles: m.OffersFiles, Held: held,
 	}
 	return &d.heartbeat
 }

@@ -70,9 +70,9 @@ func (a todayNaive) Doubt(p limiter.PartitionID, e limiter.Exactness, since limi
 }
 
 // Only runs with disks have sections, and those use the engine.
-func (todayNaive) BeginSection(limiter.PartitionID, uint64, bool, []string, limiter.Instant) {}
-func (todayNaive) StopAwaiting(limiter.PartitionID, string, bool, limiter.Instant)           {}
-func (todayNaive) Sections(limiter.PartitionID) limiter.Sections                             { return nil }
+func (todayNaive) BeginSection(limiter.PartitionID, uint64, []string, limiter.Instant) {}
+func (todayNaive) StopAwaiting(limiter.PartitionID, string, limiter.Instant)           {}
+func (todayNaive) Sections(limiter.PartitionID) limiter.Sections                       { return nil }
 
 func (a todayNaive) Prolong(p limiter.PartitionID, d time.Duration, now limiter.Instant) {
 	a.s.prolong(partitionID(p), d, instant(now))

@@ -31,7 +31,7 @@ type Readings struct {
 
 	Views    uint64   // views that the node has had
 	Rounds   []Rounds // elections that the node started
-	Lost     uint64   // partitions that the node began empty, as their holder and all copies were gone, or whose stored counts it dropped
+	Lost     uint64   // partitions that the node began empty, as their holder and all copies were gone, or whose stored counts are lost
 	Waits    uint64   // calls that waited for a permit
 	Received uint64   // calls that other nodes forwarded to this one
 	Shed     uint64   // checks among Received that were refused because the node was overloaded
@@ -105,8 +105,8 @@ var (
 
 	viewsDesc       = desc("sluice_view_changes_total", "Views of the members that this node went by, one after the other.")
 	roundsDesc      = desc("sluice_rounds_total", "Rounds in which this node stood for a partition, by what for: promote (its copy becomes the holder), drop (it goes on without a copy), begin (nobody has a state), and by how they ended.", "purpose", "result")
-	lostDesc        = desc("sluice_lost_partitions_total", "Partitions that this node began with nothing, as their counts were lost with their holder and its copies, or whose counts in its --data-dir it had to drop.")
-	incompleteDesc  = desc("sluice_incomplete_partitions", "Partitions held by this node that may lack earlier counts, because they began without the --data-dir of a node whose counts have not been merged yet.")
+	lostDesc        = desc("sluice_lost_partitions_total", "Partitions that this node began with nothing, as their counts were lost with their holder and its copies, or whose counts in a --data-dir were lost or dropped.")
+	incompleteDesc  = desc("sluice_incomplete_partitions", "Partitions held by this node that may lack earlier counts, because they began without the --data-dir of a node that has not started since.")
 	waitsDesc       = desc("sluice_permit_waits_total", "Calls that could not go on at once, as no node was known to be permitted to decide.")
 	receivedDesc    = desc("sluice_forwards_received_total", "Calls that other nodes passed on to this one; each check of a batch is one.")
 	credentialsDesc = desc("sluice_credential_reloads_total", "New contents of a port's files of certificates, keys and tokens, by what came of them: applied, or refused (those before stay in use).", "port", "result")

@@ -1072,7 +1072,9 @@ type Heartbeat struct {
 	// difference to the one before, the first to 0. 0 ms: it covers all windows. Empty: all do.
 	HistoryMs []int64 `protobuf:"zigzag64,9,rep,packed,name=history_ms,json=historyMs,proto3" json:"history_ms,omitempty"`
 	// Whether an earlier process of the sender has left files with counts.
-	HasFiles      bool `protobuf:"varint,10,opt,name=has_files,json=hasFiles,proto3" json:"has_files,omitempty"`
+	HasFiles bool `protobuf:"varint,10,opt,name=has_files,json=hasFiles,proto3" json:"has_files,omitempty"`
+	// Whether it offers the states in them to the holders. Release 0.1.0 drops them instead.
+	OffersFiles   bool `protobuf:"varint,11,opt,name=offers_files,json=offersFiles,proto3" json:"offers_files,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1173,6 +1175,13 @@ func (x *Heartbeat) GetHistoryMs() []int64 {
 func (x *Heartbeat) GetHasFiles() bool {
 	if x != nil {
 		return x.HasFiles
+	}
+	return false
+}
+
+func (x *Heartbeat) GetOffersFiles() bool {
+	if x != nil {
+		return x.OffersFiles
 	}
 	return false
 }
@@ -5355,7 +5364,7 @@ const file_sluice_peer_v1_peer_proto_rawDesc = "" +
 	"\x0eremoved_copies\x18\v \x03(\v2\x1b.sluice.peer.v1.RemovedCopyR\rremovedCopies\x12C\n" +
 	"\x0emerge_requests\x18\f \x03(\v2\x1c.sluice.peer.v1.MergeRequestR\rmergeRequests\x12?\n" +
 	"\rmerge_replies\x18\r \x03(\v2\x1a.sluice.peer.v1.MergeReplyR\fmergeReplies\x12)\n" +
-	"\x10receives_nothing\x18\x0e \x01(\bR\x0freceivesNothing\"\xbc\x02\n" +
+	"\x10receives_nothing\x18\x0e \x01(\bR\x0freceivesNothing\"\xdf\x02\n" +
 	"\tHeartbeat\x12\x12\n" +
 	"\x04view\x18\x01 \x01(\x06R\x04view\x12!\n" +
 	"\fjust_started\x18\x02 \x01(\bR\vjustStarted\x12\x1a\n" +
@@ -5368,7 +5377,8 @@ const file_sluice_peer_v1_peer_proto_rawDesc = "" +
 	"\n" +
 	"history_ms\x18\t \x03(\x12R\thistoryMs\x12\x1b\n" +
 	"\thas_files\x18\n" +
-	" \x01(\bR\bhasFiles\"\xcb\x01\n" +
+	" \x01(\bR\bhasFiles\x12!\n" +
+	"\foffers_files\x18\v \x01(\bR\voffersFiles\"\xcb\x01\n" +
 	"\rPledgeRequest\x12\x1c\n" +
 	"\tpartition\x18\x01 \x01(\rR\tpartition\x12\x16\n" +
 	"\x06number\x18\x02 \x01(\x04R\x06number\x120\n" +
