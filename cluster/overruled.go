@@ -3,7 +3,6 @@ package cluster
 import (
 	"context"
 	"slices"
-	"time"
 
 	"github.com/overten/sluice/cluster/peer"
 	"github.com/overten/sluice/limiter"
@@ -82,11 +81,11 @@ func isTableFull(a peer.Answer) bool { return a.Grant.Decision.Reason == limiter
 // foundNoRoom reports whether the table had no room for the key or a meter of call i.
 func (t *pendingTry) foundNoRoom(i int) bool {
 	a := &t.answers[i]
-	isUncounted := func(d *limiter.Decision, cost uint32) bool {
+	countedNothing := func(d *limiter.Decision, cost uint32) bool {
 		return t.node.WhenFull == limiter.Open && a.Grant.Granted && d.Exactness == limiter.Degraded && cost > 0 && d.Remaining == d.Limit
 	}
-	return isTableFull(*a) || isUncounted(&a.Grant.Decision, t.asked[i].Cost) ||
-		slices.ContainsFunc(a.Meters, func(m limiter.Meter) bool { return isUncounted(&m.Decision, uint32(m.Cost)) })
+	return isTableFull(*a) || countedNothing(&a.Grant.Decision, t.asked[i].Cost) ||
+		slices.ContainsFunc(a.Meters, func(m limiter.Meter) bool { return countedNothing(&m.Decision, uint32(m.Cost)) })
 }
 
 // peekOverruled replaces the answers of overruledByRoom by those of peeks, which need no room.
@@ -97,12 +96,9 @@ func (t *pendingTry) peekOverruled(ctx context.Context, returned <-chan struct{}
 	if len(places) == 0 {
 		return
 	}
-	if slices.ContainsFunc(places, t.hasTaken) { // the peek must not see these units
-		select {
-		case <-returned:
-		case <-time.After(t.until.Sub(t.node.Clock())):
-			return
-		}
+	// The peeks must not see units that are still being given back.
+	if slices.ContainsFunc(places, t.hasTaken) && !awaitGiveBack(ctx, returned, t.until.Sub(t.node.Clock())) {
+		return
 	}
 	peeks := make([]*peer.Call, len(places))
 	for j, i := range places {

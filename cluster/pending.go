@@ -77,7 +77,7 @@ func (t *pendingTry) outcomeOf(i int) togetherOutcome {
 		return failed
 	case a.Undecided:
 		return notDecided
-	case a.Grant.Granted || t.calls[i].Kind == peer.Check && t.node.isUncounted(&a.Grant):
+	case a.Grant.Granted || t.calls[i].Kind == peer.Check && t.node.passesWithoutRoom(&a.Grant):
 		return allTaken
 	}
 	return denied
@@ -102,7 +102,10 @@ func (t *pendingTry) giveBack() (returned <-chan struct{}) {
 	for i, c := range t.asked {
 		if t.hasTaken(i) || t.answers[i].Unknown {
 			ref := limiter.LeaseRef{Key: c.Key, Run: c.Run, Nonce: c.Nonce, NoSlot: c.NoSlot}
-			calls = append(calls, &peer.Call{Kind: peer.Release, Key: c.Key, Ref: ref, HasCost: true, Meters: withoutCosts(c.Meters), Deadline: until})
+			calls = append(calls, &peer.Call{
+				Kind: peer.Release, Key: c.Key, Ref: ref, HasCost: true, Meters: withoutCosts(c.Meters),
+				ExpectsReport: c.ExpectsReport, Deadline: until,
+			})
 		}
 	}
 	done := make(chan struct{})
@@ -115,6 +118,18 @@ func (t *pendingTry) giveBack() (returned <-chan struct{}) {
 		t.node.Ask(context.Background(), calls)
 	}()
 	return done
+}
+
+// awaitGiveBack waits for returned, the result of giveBack, and reports whether it came before the
+// timeout and the end of ctx.
+func awaitGiveBack(ctx context.Context, returned <-chan struct{}, timeout time.Duration) bool {
+	select {
+	case <-returned:
+		return true
+	case <-ctx.Done():
+	case <-time.After(timeout):
+	}
+	return false
 }
 
 // finish returns the answers in the order of the calls. Each has the verdict of its own key, so one may allow although another
@@ -142,7 +157,7 @@ func (t *pendingTry) explain(ctx context.Context) {
 	for i, c := range t.calls {
 		if c.Explain && t.outcome <= denied && t.answers[i].Windows == nil {
 			p := *c
-			p.Cost, p.Meters = 0, withoutCosts(c.Meters)
+			p.Cost, p.Meters, p.ExpectsReport = 0, withoutCosts(c.Meters), false
 			peeks, places = append(peeks, &p), append(places, i)
 		}
 	}

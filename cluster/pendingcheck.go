@@ -16,7 +16,7 @@ import (
 func pendingCheckOf(c *peer.Call) *peer.Call {
 	return &peer.Call{
 		Kind: peer.Acquire, Key: c.Key, Tier: c.Tier, Of: c.Of, Cost: c.Cost, HasCost: true, Meters: c.Meters,
-		Explain: c.Explain, Peek: c.Peek, Trace: c.Trace,
+		Explain: c.Explain, Peek: c.Peek, ExpectsReport: c.ExpectsReport, Trace: c.Trace,
 		Run: limiter.RunHashOf(rand.Uint64(), rand.Uint64()), Nonce: rand.Uint64(), TTL: limiter.MinTTL, NoSlot: true, Pending: true,
 	}
 }
@@ -51,9 +51,9 @@ func setDecision(a *peer.Answer, check *limiter.KeyCheck, d limiter.KeyDecision)
 	}
 }
 
-// isUncounted reports whether a holder of 0.1.0 found no room for a pending check that passes all
+// passesWithoutRoom reports whether a holder of 0.1.0 found no room for a pending check that passes all
 // the same: see limiter.Open. Such a holder leaves that to the node that asked.
-func (n *Node) isUncounted(g *limiter.Grant) bool {
+func (n *Node) passesWithoutRoom(g *limiter.Grant) bool {
 	return g.Reason == limiter.ReasonTableFull && n.WhenFull == limiter.Open
 }
 
@@ -61,7 +61,7 @@ func (n *Node) isUncounted(g *limiter.Grant) bool {
 func (n *Node) decisionOf(g *limiter.Grant) limiter.Decision {
 	d := g.Decision
 	switch {
-	case n.isUncounted(g):
+	case n.passesWithoutRoom(g):
 		d = limiter.Decision{Allowed: true, Exactness: limiter.Degraded, Limit: d.Limit, Remaining: d.Limit}
 	case g.Granted && g.Reason != limiter.ReasonNone: // a holder of 0.1.0 has lifted the denial of a shadow tier
 		d.Allowed, d.Reason = false, g.Reason

@@ -18,9 +18,6 @@ type Rules struct {
 	Horizon      time.Duration                  // the longest window of any tier
 	LargestLimit uint32                         // of all windows of all tiers
 	Periods      []time.Duration                // the same; some may be there more than once
-	// MayBeEnvoyRule reports whether the tier with this Ref may be that of a rule for Envoy. It is nil
-	// if the node has no such rules.
-	MayBeEnvoyRule func(ref string) bool
 
 	changed time.Time // when the node replaced another policy by this one; zero: it started with this one
 }

@@ -3,8 +3,8 @@ package cluster
 import (
 	"context"
 	"errors"
+	"slices"
 	"sync"
-	"time"
 
 	"github.com/overten/sluice/cluster/peer"
 	"github.com/overten/sluice/limiter"
@@ -30,6 +30,9 @@ func (n *Node) CheckAll(checks []limiter.KeyCheck, now limiter.Instant) ([]limit
 // each has the verdict of its own key: the calls are allowed only if all answers say so. If a key denies or does not answer, what
 // others gave is given back in the background. Only leases that this node granted, and whose copies it then lost, stay until they
 // expire: a retry gets them. There must be at least one call, and each must have its tier in Of.
+//
+// If a call has MayBeReport, a denial waits until the units are given back, for up to half of the
+// time that is left. Otherwise the caller's next check would find them still counted.
 func (n *Node) AskAll(ctx context.Context, calls []*peer.Call) []peer.Answer {
 	if isLoneRun(calls) {
 		return n.Ask(ctx, calls)
@@ -45,6 +48,9 @@ func (n *Node) AskAll(ctx context.Context, calls []*peer.Call) []peer.Answer {
 		returned := t.giveBack()
 		if t.outcome == denied {
 			t.peekOverruled(ctx, returned)
+			if slices.ContainsFunc(calls, mayBeReport) { // the caller needs the rest of the time to count it
+				awaitGiveBack(ctx, returned, calls[0].Deadline.Sub(n.Clock())/2)
+			}
 		}
 		now := n.Clock()
 		left := calls[0].Deadline.Sub(now)
@@ -52,12 +58,11 @@ func (n *Node) AskAll(ctx context.Context, calls []*peer.Call) []peer.Answer {
 		if !isOpen || left <= 0 || ctx.Err() != nil {
 			return t.finish(ctx)
 		}
-		select {
-		case <-returned: // or the next try would be denied for what this one has taken
-		case <-time.After(left):
-		}
+		awaitGiveBack(ctx, returned, left) // or the next try would be denied for what this one has taken
 	}
 }
+
+func mayBeReport(c *peer.Call) bool { return c.MayBeReport }
 
 // isLoneRun reports whether calls are a single acquisition. No other key can deny that, so it is
 // never given back, and is decided like one that was not made together with others.

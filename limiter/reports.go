@@ -36,7 +36,8 @@ type reportEntry struct {
 	tag      uint32 // bits of the key's identity, never 0; 0 in an unused entry
 	second   uint32 // time of the latest request, or of the insertion; it wraps around
 	requests uint16 // reports that can still be claimed
-	claimed  bool   // the key is known to get reports, so it is evicted last
+	claimed  bool   // the key had hits that didn't fit
+	allowed  bool   // the key had a request. With claimed it is known to get reports
 }
 
 // Reports returns the reports that this node expects.
@@ -48,10 +49,30 @@ func (r *ExpectedReports) Expect(k Key, now Instant) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	e := b.entry(tag, secondOf(now))
-	e.second = secondOf(now)
+	e.second, e.allowed = secondOf(now), true
 	if e.requests < math.MaxUint16 {
 		e.requests++
 	}
+}
+
+// Withdraw undoes Expect for a request that was denied after all.
+func (r *ExpectedReports) Withdraw(k Key, now Instant) {
+	b, tag := r.bucket(k)
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if e := b.find(tag, secondOf(now)); e != nil && e.requests > 0 {
+		e.requests--
+		e.allowed = e.requests > 0 || e.claimed
+	}
+}
+
+// Tracks reports whether a request of the key is remembered at now, even one that was claimed.
+func (r *ExpectedReports) Tracks(k Key, now Instant) bool {
+	b, tag := r.bucket(k)
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	e := b.find(tag, secondOf(now))
+	return e != nil && e.allowed
 }
 
 // Claim reports whether the key expects a report at now. Each request can be claimed once, so one
@@ -72,6 +93,16 @@ func (r *ExpectedReports) Claim(k Key, now Instant) bool {
 func (r *ExpectedReports) bucket(k Key) (b *reportBucket, tag uint32) {
 	r.allocate.Do(func() { r.buckets = new([reportBuckets]reportBucket) })
 	return &r.buckets[k.ID.lo%reportBuckets], max(uint32(k.ID.hi), 1)
+}
+
+// find returns the entry with the tag, or nil if that has expired or is missing.
+func (b *reportBucket) find(tag, second uint32) *reportEntry {
+	for i := range b.entries {
+		if e := &b.entries[i]; e.tag == tag && e.age(second) < reportWaitSeconds {
+			return e
+		}
+	}
+	return nil
 }
 
 // entry returns the entry with the tag. If that has expired or is missing, it starts a new one,
@@ -95,13 +126,17 @@ func (b *reportBucket) entry(tag, second uint32) *reportEntry {
 	return &b.entries[victim]
 }
 
-// evictionRank is highest for unused and expired entries. Entries without claims come next, and
-// older ones before newer ones. So a flood of other keys can't hide slow responses for good.
+// evictionRank is highest for the entry to evict first. After unused and expired entries come those
+// without a request, so denied requests displace at most one other entry of a bucket. Keys with
+// both requests and claims come last, so a flood of other keys can't hide slow responses for good.
+// Within each class, older entries go first.
 func (e *reportEntry) evictionRank(second uint32) int32 {
 	age := e.age(second)
 	switch {
 	case e.tag == 0 || age >= reportWaitSeconds:
 		return math.MaxInt32
+	case !e.allowed:
+		return age + 2*reportWaitSeconds
 	case e.claimed:
 		return age
 	}

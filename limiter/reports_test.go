@@ -47,3 +47,47 @@ func TestAFloodOfKeysHidesOnlyTheFirstReport(t *testing.T) {
 		t.Error("a recent key was evicted before older ones")
 	}
 }
+
+func TestDeniedRequestsDoNotCrowdOutAllowedOnes(t *testing.T) {
+	var r ExpectedReports
+	now, next := Instant(0), 100
+	flood := func() {
+		for range 20 {
+			now = now.Add(time.Second)
+			r.Claim(keyInFirstBucket(next), now)
+			r.Expect(keyInFirstBucket(next+1), now)
+			r.Withdraw(keyInFirstBucket(next+1), now)
+			next += 2
+		}
+	}
+	for i := 1; i < reportBucketSize; i++ {
+		flood()
+		r.Expect(keyInFirstBucket(i), now)
+	}
+	flood()
+	for i := 1; i < reportBucketSize; i++ {
+		if !r.Claim(keyInFirstBucket(i), now) {
+			t.Errorf("the report of key %d is missed", i)
+		}
+	}
+}
+
+func TestWithdrawUndoesOneRequest(t *testing.T) {
+	var r ExpectedReports
+	k := keyInFirstBucket(1)
+	r.Withdraw(k, 0)
+	r.Expect(k, 0)
+	r.Withdraw(k, 0)
+	if r.Tracks(k, 0) || r.Claim(k, 0) || r.Tracks(k, 0) {
+		t.Error("a withdrawn request is remembered")
+	}
+	r.Expect(k, 0)
+	r.Expect(k, 0)
+	r.Withdraw(k, 0)
+	if first, second := r.Claim(k, 0), r.Claim(k, 0); !first || second {
+		t.Errorf("the claims after one of two requests was withdrawn are %t and %t", first, second)
+	}
+	if !r.Tracks(k, 0) || r.Tracks(k, Instant(ReportWait)) {
+		t.Error("a claimed request is not remembered for exactly ReportWait")
+	}
+}

@@ -169,7 +169,6 @@ func (n *Node) rulesLocked() cluster.Rules {
 	if n.envoy == nil {
 		return r
 	}
-	r.MayBeEnvoyRule = policy.IsCallLimits
 	for _, of := range n.envoy.config.Rules() {
 		if !of.Unlimited {
 			r.Horizon, r.LargestLimit = max(r.Horizon, of.Unit.Length()), max(r.LargestLimit, min(of.Limit, limiter.MaxLimit))

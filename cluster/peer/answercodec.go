@@ -23,7 +23,7 @@ func appendAnswer(b []byte, call callID, a *Answer) []byte {
 		switch call.kind {
 		case Check:
 			m.Decision, m.Windows = decisionToProto(&a.Decision), windowsToProto(a.Windows)
-			m.ReportExpected = a.ReportExpected
+			m.ReportExpected, m.ReportTracked = a.ReportExpected, a.ReportTracked
 		case Acquire:
 			m.Grant, m.Windows = grantToProto(&a.Grant), windowsToProto(a.Windows)
 		case Renew:
@@ -86,7 +86,7 @@ func (a *receivedAnswer) set(m *peerv1.Answer) {
 	case peerv1.Outcome_OUTCOME_DECIDED:
 		a.Decision, a.Windows = decisionOf(m.Decision), windowsOf(m.Windows)
 		a.Left, a.Released, a.Settled = clampDuration(m.LeftNs), m.Released, m.Settled
-		a.ReportExpected = m.ReportExpected
+		a.ReportExpected, a.ReportTracked = m.ReportExpected, m.ReportTracked
 		if m.Grant != nil {
 			a.Grant = grantOf(m.Grant)
 		}

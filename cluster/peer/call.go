@@ -34,8 +34,13 @@ type Call struct {
 	Explain bool   // Check: the answer is to have Windows
 	Peek    bool   // Check and Acquire of a call over several keys: decide, and take nothing. It is not sent for a Check
 
-	ExpectsReport bool // Check: if it is allowed, Envoy may report its real cost later. See limiter.ExpectedReports
+	// ExpectsReport says that Envoy may report the real cost of a plain or pending check later, if it
+	// is allowed: see limiter.ExpectedReports. The Release that gives back such a check has it too.
+	ExpectsReport bool
 	ClaimsReport  bool // Check: claim one of the reports that the key expects
+	// MayBeReport says that if a check over several keys is denied, the caller may count its units on
+	// each key separately right afterwards. It is not sent.
+	MayBeReport bool
 
 	// Meters has the Name and the Cost of each meter that a Check or an Acquire takes, or that a Release settles. Nobody changes it.
 	Meters limiter.Meters
@@ -82,6 +87,7 @@ type Answer struct {
 	Settled  bool                  // Release: the real cost counts
 
 	ReportExpected bool // Check with ClaimsReport: the key expected a report
+	ReportTracked  bool // Check with ClaimsReport: the holder remembers a request of the key, claimed or not
 
 	Forwarded bool   // another node has answered. Package cluster sets it, not this one, and it is not sent
 	Undecided bool   // the call was certainly not decided, and may be sent to another node

@@ -74,6 +74,7 @@ func goldenFiles(t *testing.T) map[string]goldenFile {
 		"forward_overload": {appendAnswer(nil, callID{id: 1, kind: Check}, &Answer{Err: ErrOverloaded}), new(peerv1.ForwardResponse)},
 		"forward_reports":  {requestOf(reportCalls), new(peerv1.ForwardRequest)},
 		"forward_reported": {appendAnswer(nil, callID{id: 1, kind: Check}, &Answer{ReportExpected: true}), new(peerv1.ForwardResponse)},
+		"forward_tracked":  {appendAnswer(nil, callID{id: 1, kind: Check}, &Answer{ReportTracked: true}), new(peerv1.ForwardResponse)},
 		"forward_groups":   {requestOf(groupedCalls), new(peerv1.ForwardRequest)},
 		"forward_settled":  {costedResponse(), new(peerv1.ForwardResponse)},
 		"frames_request":   {deterministic(t, &peerv1.FramesRequest{Hello: hello}), new(peerv1.FramesRequest)},

@@ -321,7 +321,7 @@ func (c *Call) deferredCalls(flow any) []*peer.Call {
 			call.Kind, call.Key, call.Tier, call.Of, call.Cost, call.Explain = peer.Check, d.key, d.tier.Ref(), d.tier, uint32(d.cost), d.explain
 		}
 		call.Deadline, call.Trace, call.Peek, call.Flow = deadline, trace, d.peek, flow
-		call.ExpectsReport = d.expectsReport
+		call.ExpectsReport, call.MayBeReport = d.expectsReport, d.ofRule && d.cost > 1
 		call.Meters = slices.Clone(d.meters) // the call may wait to be sent after the item's memory is used again
 		calls[i] = call
 	}

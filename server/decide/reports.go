@@ -19,7 +19,8 @@ type Claim struct {
 // case if the key was recently allowed an item with ExpectsReport, on any node. It counts no units.
 //
 // Both this node and the key's holder remember such requests. The holder knows those that other
-// nodes received. This node's memory helps if the holder has changed or runs an older release.
+// nodes received, and which of them were claimed, so its answer counts. This node's memory is used
+// only if the holder knows no request of the key: it is new, runs an older release, or is down.
 func (s *Service) ClaimReports(ctx context.Context, items []Item) []Claim {
 	c := s.beginFollowUp(ctx)
 	claims := make([]Claim, len(items))
@@ -43,7 +44,9 @@ func (s *Service) ClaimReports(ctx context.Context, items []Item) []Claim {
 }
 
 func (c *Claim) add(a *peer.Answer) {
-	c.Expected = c.Expected || a.ReportExpected
+	if a.ReportTracked {
+		c.Expected = a.ReportExpected
+	}
 	c.Left = a.Decision.Remaining
 }
 

@@ -2702,7 +2702,8 @@ type Call struct {
 	// CHECK and ACQUIRE: what the call takes of meters. RELEASE: what the run has really
 	// used of them. Up to 8. Nodes without the ability "meters" ignore it.
 	Meters []*Meter `protobuf:"bytes,24,rep,name=meters,proto3" json:"meters,omitempty"`
-	// Only of a Check: whether Envoy may report the request's real cost later. Older nodes ignore it.
+	// Of a Check, also a pending one: whether Envoy may report the request's real cost later. Of a
+	// Release: whether it gives back such a check. Older nodes ignore it.
 	ExpectsReport bool `protobuf:"varint,25,opt,name=expects_report,json=expectsReport,proto3" json:"expects_report,omitempty"`
 	// Only of a Check: whether to claim one of the reports that the key expects. Older nodes ignore it.
 	ClaimsReport  bool `protobuf:"varint,26,opt,name=claims_report,json=claimsReport,proto3" json:"claims_report,omitempty"`
@@ -3062,8 +3063,11 @@ type Answer struct {
 	Overloaded bool `protobuf:"varint,12,opt,name=overloaded,proto3" json:"overloaded,omitempty"`
 	// Of a Check with claims_report: whether the key expected a report.
 	ReportExpected bool `protobuf:"varint,13,opt,name=report_expected,json=reportExpected,proto3" json:"report_expected,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// Of a Check with claims_report: whether the node remembers any request of the key. If it doesn't,
+	// the request may have been decided by an earlier holder.
+	ReportTracked bool `protobuf:"varint,14,opt,name=report_tracked,json=reportTracked,proto3" json:"report_tracked,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Answer) Reset() {
@@ -3183,6 +3187,13 @@ func (x *Answer) GetOverloaded() bool {
 func (x *Answer) GetReportExpected() bool {
 	if x != nil {
 		return x.ReportExpected
+	}
+	return false
+}
+
+func (x *Answer) GetReportTracked() bool {
+	if x != nil {
+		return x.ReportTracked
 	}
 	return false
 }
@@ -5537,7 +5548,7 @@ const file_sluice_peer_v1_peer_proto_rawDesc = "" +
 	"\x04cost\x18\x02 \x01(\rR\x04cost\"p\n" +
 	"\x0fForwardResponse\x12+\n" +
 	"\x05hello\x18\x01 \x01(\v2\x15.sluice.peer.v1.HelloR\x05hello\x120\n" +
-	"\aanswers\x18\x02 \x03(\v2\x16.sluice.peer.v1.AnswerR\aanswers\"\xe0\x03\n" +
+	"\aanswers\x18\x02 \x03(\v2\x16.sluice.peer.v1.AnswerR\aanswers\"\x87\x04\n" +
 	"\x06Answer\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x121\n" +
 	"\aoutcome\x18\x02 \x01(\x0e2\x17.sluice.peer.v1.OutcomeR\aoutcome\x124\n" +
@@ -5554,7 +5565,8 @@ const file_sluice_peer_v1_peer_proto_rawDesc = "" +
 	"\n" +
 	"overloaded\x18\f \x01(\bR\n" +
 	"overloaded\x12'\n" +
-	"\x0freport_expected\x18\r \x01(\bR\x0ereportExpected\"\x96\x01\n" +
+	"\x0freport_expected\x18\r \x01(\bR\x0ereportExpected\x12%\n" +
+	"\x0ereport_tracked\x18\x0e \x01(\bR\rreportTracked\"\x96\x01\n" +
 	"\vMeterAnswer\x124\n" +
 	"\bdecision\x18\x01 \x01(\v2\x18.sluice.peer.v1.DecisionR\bdecision\x12\x1a\n" +
 	"\breserved\x18\x02 \x01(\rR\breserved\x125\n" +
