@@ -8,13 +8,13 @@ package limiter
 const (
 	reservationKind = iota // it takes no slot, so it is not the run of the same run_id
 	formerKind             // its run has had another lease since. The hash also has its nonce, as a run may have many of these
-	uncountedKind          // a second tombstone of a lease, which says that its settlement failed to count a meter
+	receiptKind            // a second tombstone of a lease, which says what its release did with the meters: see meterreceipt.go
 	leaseKinds
 )
 
 // marked returns h with the mark of a kind, or without it if h has it. No combination of marks equals another one.
 func (h RunHash) marked(kind int) RunHash {
-	h.hi ^= [leaseKinds]uint64{reservationKind: 0x5e77_1ed0_c057_0000, formerKind: 0xf07_3e20_0000_0000, uncountedKind: 0x0bad_c027_0000_0000}[kind]
+	h.hi ^= [leaseKinds]uint64{reservationKind: 0x5e77_1ed0_c057_0000, formerKind: 0xf07_3e20_0000_0000, receiptKind: 0x0bad_c027_0000_0000}[kind]
 	return h
 }
 

@@ -1,6 +1,9 @@
 package limiter
 
-import "strings"
+import (
+	"slices"
+	"strings"
+)
 
 // What a lease takes of a meter is a reservation in the meter's record, with the run and the nonce of
 // the lease. Reservations are renewed and ended with their lease, which finds them by its list of
@@ -52,20 +55,14 @@ func (t *Table) tierOf(l *Lease) *Tier {
 	return t.tier(l.Tier)
 }
 
-// reservedMeters appends the meters in which l, a lease of k, may have a reservation.
-func (t *Table) reservedMeters(dst []Key, k Key, l *Lease) []Key {
-	if l.listsMeters() {
-		for m := range l.meters() {
-			if m.Units > 0 {
-				dst = append(dst, k.Meter(m.name))
-			}
-		}
-	} else if tier := t.tierOf(l); tier != nil {
-		for _, m := range tier.meters {
-			dst = append(dst, k.shifted(m.shift))
+// meterKey is k.Meter(name), without the hashing if tier has that meter. tier may be nil.
+func meterKey(k Key, tier *Tier, name string) Key {
+	if tier != nil {
+		if m := tier.Meter(name); m != nil {
+			return k.shifted(m.shift)
 		}
 	}
-	return dst
+	return k.Meter(name)
 }
 
 // findReservation returns the reservation that the lease l has in the record of a meter, and the list that it is in; both are nil if there
@@ -77,56 +74,102 @@ func (p *partition) findReservation(meter Key, l *Lease, now Instant) (*leases, 
 
 // renewMeters extends the reservations of l, a lease of k, to at least expiry.
 func (t *Table) renewMeters(p *partition, k Key, l *Lease, expiry, now Instant) {
-	var room [8]Key
-	for _, meter := range t.reservedMeters(room[:0], k, l) {
+	renew := func(meter Key) {
 		if list, reservation := p.findReservation(meter, l, now); reservation != nil {
 			p.extend(meter.ID, list, reservation, expiry, now)
+		}
+	}
+	tier := t.tierOf(l)
+	if l.listsMeters() {
+		for name, reserved := range l.meterNames() {
+			if reserved {
+				renew(meterKey(k, tier, name))
+			}
+		}
+	} else if tier != nil {
+		for _, m := range tier.meters {
+			renew(k.shifted(m.shift))
 		}
 	}
 }
 
 // settleMeters ends the reservations of l, a lease of k that has just ended. For each meter in used,
-// its Cost counts in place of what was reserved; other reserved units stay counted. It reports
-// whether all of used counted, and marks the meters that didn't as Degraded. It invalidates record
-// pointers.
-func (t *Table) settleMeters(p *partition, k Key, l *Lease, used Meters, now Instant) (counted bool) {
-	counted = true
+// its Cost counts in place of what was reserved; other reserved units stay counted. It marks the
+// meters that didn't count as Degraded. It invalidates record pointers.
+func (t *Table) settleMeters(p *partition, k Key, l *Lease, used Meters, now Instant) (outcome settlement) {
+	tier := t.tierOf(l)
 	for i := range used {
-		if !t.settleMeter(p, k, l, &used[i], used, now) {
-			used[i].Exactness, counted = Degraded, false
+		if !t.settleMeter(p, k, l, tier, &used[i], used, now) {
+			used[i].Exactness, outcome.failed = Degraded, true
 		}
 	}
-	var room [8]Key
-	for _, meter := range t.reservedMeters(room[:0], k, l) {
-		if list, reservation := p.findReservation(meter, l, now); reservation != nil {
-			p.settle(meter.ID, list.current(reservation), nil, now)
+	end := func(name string) {
+		i := slices.IndexFunc(used, func(m Meter) bool { return m.Name == name })
+		if i >= 0 && used[i].Cost > 0 {
+			return
+		}
+		if !p.endUnusedMeter(meterKey(k, tier, name), name, l, i >= 0, now) {
+			outcome.partial = true
 		}
 	}
-	if !counted {
-		// It expires just after the lease's own tombstone, so that maxTombstones doesn't drop it first.
-		p.settle(k.ID, Lease{Run: l.Run.marked(uncountedKind), Nonce: l.Nonce, Expiry: l.Expiry + 1}, nil, now)
+	for name := range l.meterNames() {
+		if tier == nil || tier.Meter(name) == nil {
+			end(name)
+		}
 	}
-	return counted
+	if tier != nil {
+		for _, m := range tier.meters {
+			end(m.meter)
+		}
+	}
+	if t.tier != nil && (tier == nil || !l.hasAllMetersIn(tier)) { // there may be further meters
+		outcome.partial = true
+	}
+	return outcome
+}
+
+// endUnusedMeter ends the reservation of l in a meter of which the release reports no units, and
+// reports whether the meter has a tombstone of l. named says that the release has it with a cost of 0.
+func (p *partition) endUnusedMeter(meter Key, name string, l *Lease, named bool, now Instant) (hasTombstone bool) {
+	if list, reservation := p.findReservation(meter, l, now); reservation != nil {
+		p.settle(meter.ID, list.current(reservation), nil, now)
+		return true
+	}
+	if p.tombstoneIn(meter, l.Run, l.Nonce) == nil {
+		return false
+	}
+	if !named && l.reservedNothingOf(name) {
+		p.replaceStaleTombstone(meter, l, false, now)
+	}
+	return true
+}
+
+// replaceStaleTombstone makes the tombstone in a meter that l didn't reserve describe the release of
+// l. It is left from an attempt that was given back, whose retry has the same nonce.
+func (p *partition) replaceStaleTombstone(meter Key, l *Lease, settled bool, now Instant) {
+	p.recordEnd(meter.ID, Lease{Run: l.Run, Nonce: l.Nonce, Expiry: l.Expiry, settled: settled}, now)
 }
 
 // settleMeter counts m, which is one of used, and reports whether its Cost now counts in place of
-// what was reserved. A meter that the lease's tier doesn't limit
-// has nothing to count, and is reported as counted.
-func (t *Table) settleMeter(p *partition, k Key, l *Lease, m *Meter, used Meters, now Instant) bool {
-	meter := k.Meter(m.Name)
+// what was reserved. tier is the result of tierOf. A meter that the lease's tier doesn't limit has
+// nothing to count, and is reported as counted.
+func (t *Table) settleMeter(p *partition, k Key, l *Lease, tier *Tier, m *Meter, used Meters, now Instant) bool {
+	meter := meterKey(k, tier, m.Name)
 	if list, reservation := p.findReservation(meter, l, now); reservation != nil {
 		ended := list.current(reservation)
 		p.settle(meter.ID, ended, &m.Cost, now)
 		return !ended.Taken.Kept || uint32(m.Cost) >= ended.Taken.Units
 	}
-	if dead := p.tombstoneIn(meter, l.Run, l.Nonce); dead != nil { // a merge has brought half of a release
-		return dead.granted.settled
+	if dead := p.tombstoneIn(meter, l.Run, l.Nonce); dead != nil {
+		if !l.reservedNothingOf(m.Name) { // a merge has brought half of a release
+			return dead.granted.settled
+		}
+		p.replaceStaleTombstone(meter, l, true, now)
 	}
 	listed, cost := l.meter(m.Name), uint32(min(m.Cost, MaxCost))
 	if cost <= listed.Units {
 		return cost == listed.Units
 	}
-	tier := t.tierOf(l)
 	var limits *Tier
 	switch {
 	case tier != nil && tier.Meter(m.Name) != nil:
@@ -174,19 +217,4 @@ func (p *partition) tombstoneIn(k Key, run RunHash, nonce uint64) *lease {
 		return set.tombstones.find(run, nonce)
 	}
 	return nil
-}
-
-// settledMetersBefore reports whether the release that settled the lease ref also counted the meters
-// in used, and marks them as Degraded if not. The tombstones don't say which meter failed to count,
-// so one failure marks them all.
-func (p *partition) settledMetersBefore(ref LeaseRef, used Meters) (counted bool) {
-	failed := p.tombstoneIn(ref.Key, ref.run().marked(uncountedKind), ref.Nonce) != nil
-	counted = true
-	for i := range used {
-		dead := p.tombstoneIn(ref.Key.Meter(used[i].Name), ref.run(), ref.Nonce)
-		if failed || dead != nil && !dead.granted.settled {
-			used[i].Exactness, counted = Degraded, false
-		}
-	}
-	return counted
 }

@@ -1,7 +1,9 @@
 package limiter
 
 import (
+	"maps"
 	"slices"
+	"strconv"
 	"testing"
 	"time"
 	"unsafe"
@@ -15,14 +17,23 @@ type meteredRun struct {
 	policy *Tier // what the table finds for any ref; may be nil
 	ref    LeaseRef
 	now    Instant
+
+	pending bool   // see Acquisition.Pending
+	changes []byte // all that repeat has taken from the table
 }
 
 // startRun acquires a lease for 10 s that reserves 100 tokens, and names search with a cost of 0.
 func startRun(t *testing.T) *meteredRun {
-	r := &meteredRun{T: t, tier: meteredTier(t, false), now: Instant(time.Hour)}
-	r.policy, r.table = r.tier, r.newTable()
-	r.table.Record(0, true)
+	r := newRun(t, meteredTier(t, false))
 	r.acquire(Meters{{Name: "tokens", Cost: 100}, {Name: "search"}})
+	return r
+}
+
+// newRun returns a run that has not been acquired yet.
+func newRun(t *testing.T, tier *Tier) *meteredRun {
+	r := &meteredRun{T: t, tier: tier, policy: tier, now: Instant(time.Hour)}
+	r.table = r.newTable()
+	r.table.Record(0, true)
 	return r
 }
 
@@ -38,7 +49,7 @@ func (r *meteredRun) must(err error) {
 }
 
 func (r *meteredRun) acquire(meters Meters) {
-	a := &Acquisition{Key: meteredKey, Tier: r.tier, RunID: "r", RequestID: "req", TTL: 10 * time.Second, Nonce: 7, Meters: &meters}
+	a := &Acquisition{Key: meteredKey, Tier: r.tier, RunID: "r", RequestID: "req", TTL: 10 * time.Second, Nonce: 7, Meters: &meters, Pending: r.pending}
 	g, err := r.table.Acquire(a, r.now)
 	r.must(err)
 	r.ref = LeaseRef{Key: meteredKey, Nonce: g.Nonce}
@@ -132,6 +143,94 @@ func TestAReleaseEndsReservationsWithoutThePolicy(t *testing.T) {
 	}
 }
 
+// repeat checks what a repeated release says, on the holder and after both kinds of failover.
+func (r *meteredRun) repeat(used Meters, want bool) {
+	r.Helper()
+	installed, applied := r.newTable(), r.newTable()
+	r.must(installed.Install(0, r.snapshot(), 0, r.now))
+	r.changes = append(r.changes, r.table.Take(0).Bytes...)
+	r.must(applied.Apply(0, r.changes, 0, r.now))
+	for name, table := range map[string]*Table{"holder": r.table, "snapshot": installed, "changes": applied} {
+		if _, settled, err := table.SettleMeters(r.ref, nil, slices.Clone(used), r.now); settled != want || err != nil {
+			r.Errorf("%s: repeated with %+v, settled is %v, want %v; error %v", name, used, settled, want, err)
+		}
+	}
+}
+
+func TestARepeatedReleaseSettlesNoFurtherMeter(t *testing.T) {
+	search, unlimited := Meter{Name: "search", Cost: 2}, Meter{Name: "other", Cost: 3}
+	for name, first := range map[string]Meters{
+		"no meters":          nil,
+		"left out":           tokens(100),
+		"with a cost of 0":   {{Name: "search"}},
+		"an unlimited meter": append(tokens(100), unlimited),
+	} {
+		t.Run(name, func(t *testing.T) {
+			for _, named := range []Meters{tokens(100), append(tokens(100), Meter{Name: "search"})} {
+				r := newRun(t, meteredTier(t, false))
+				r.acquire(named)
+				_, _, err := r.table.SettleMeters(r.ref, new(Cost), slices.Clone(first), r.now)
+				r.must(err)
+				r.repeat(first, true)
+				r.repeat(Meters{search}, false)
+			}
+		})
+	}
+}
+
+func TestARepeatedReleaseOfAnUnreservedMeter(t *testing.T) {
+	used := Meters{{Name: "search", Cost: 2}, {Name: "other", Cost: 3}}
+	t.Run("in another order", func(t *testing.T) {
+		r := newRun(t, meteredTier(t, false))
+		r.acquire(Meters{{Name: "search"}})
+		r.settle(used, true, [2]uint32{0, 2})
+		r.repeat(Meters{used[1], used[0]}, true)
+		r.repeat(append(tokens(5), used...), false)
+	})
+	t.Run("after an older holder, which leaves no receipt", func(t *testing.T) {
+		r := newRun(t, meteredTier(t, false))
+		r.acquire(Meters{{Name: "search"}})
+		p := &r.table.partitions[0]
+		_, list, l := p.findLease(r.ref, r.now)
+		p.settle(meteredKey.ID, list.current(l), new(Cost), r.now)
+		r.repeat(used, true)
+	})
+}
+
+// The retry has the nonce of the attempt that was given back, and reserves nothing, because its shadow
+// tier is over the limit by then.
+func TestTheRetryOfAGivenBackRun(t *testing.T) {
+	retry := func(t *testing.T) *meteredRun {
+		r := newRun(t, meteredTier(t, true))
+		r.pending = true
+		limit := Cost(r.tier.Meter("tokens").Limit())
+		r.acquire(tokens(limit))
+		_, _, err := r.table.SettleMeters(r.ref, new(Cost), tokens(0), r.now)
+		r.must(err)
+		r.table.CheckMeters(KeyCheck{Key: meteredKey, Tier: r.tier}, tokens(5), r.now)
+		r.acquire(tokens(limit))
+		return r
+	}
+	t.Run("counts its meters", func(t *testing.T) {
+		retry(t).settle(append(tokens(30), Meter{Name: "search", Cost: 2}), true, [2]uint32{35, 2})
+	})
+	t.Run("does not take the attempt's settlement for its own", func(t *testing.T) {
+		r := retry(t)
+		r.settle(Meters{{Name: "search", Cost: 2}}, true, [2]uint32{5, 2})
+		r.repeat(tokens(30), false)
+	})
+}
+
+func TestMeterNamesAreQuotedAsByStrconv(t *testing.T) {
+	for _, name := range []string{"tokens", "a,b:0:", `a"b`, `a\b`, "a\tb", "\x7f", "\xff", "größe"} {
+		quoted := string(appendQuoted(nil, name))
+		l := Lease{RequestID: joinRequestID("req", quoted+`:5:60000:1,"z":0:60000:1,`)}
+		if got := maps.Collect(l.meterNames()); quoted != strconv.Quote(name) || !maps.Equal(got, map[string]bool{name: true, "z": false}) {
+			t.Errorf("%q is written as %s, and read as %v", name, quoted, got)
+		}
+	}
+}
+
 func TestALeaseOfAnOlderNodeFindsItsMetersByThePolicy(t *testing.T) {
 	for _, tierStays := range []bool{true, false} {
 		r := startRun(t)
@@ -221,7 +320,8 @@ func TestAMergeBringsReservationsBeforeTheirLeases(t *testing.T) {
 		done = merged.Done
 		for _, ref := range refs {
 			key, _ := to.Inspect(ref.Key, r.now)
-			if meter, _ := to.Inspect(ref.Key.Meter("tokens"), r.now); len(key.Leases) > 0 && meter.Reserved != 100 {
+			_, reservation := to.partitions[0].findReservation(ref.Key.Meter("tokens"), &Lease{Nonce: ref.Nonce}, r.now)
+			if len(key.Leases) > 0 && reservation == nil {
 				t.Fatalf("the lease of %v has arrived without its reservation", ref.Key)
 			}
 		}

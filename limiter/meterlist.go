@@ -42,13 +42,43 @@ func (a *Acquisition) meterList(reserved bool) string {
 		if !reserved {
 			m.Cost = 0
 		}
-		list = strconv.AppendQuote(list, m.Name)
+		list = appendQuoted(list, m.Name)
 		for _, n := range [...]int64{int64(m.Cost), limits.longest, limits.quantum} {
 			list = strconv.AppendInt(append(list, ':'), n, 10)
 		}
 		list = append(list, ',')
 	}
 	return string(list)
+}
+
+// appendQuoted is strconv.AppendQuote, but faster for names that need no escapes, as in policy files.
+func appendQuoted(dst []byte, name string) []byte {
+	if plainPrefix(name) < len(name) {
+		return strconv.AppendQuote(dst, name)
+	}
+	return append(append(append(dst, '"'), name...), '"')
+}
+
+// cutQuoted is the inverse of appendQuoted. It also returns the text after the name.
+func cutQuoted(text string) (name, rest string, ok bool) {
+	if inner, ok := strings.CutPrefix(text, `"`); ok {
+		if n := plainPrefix(inner); n < len(inner) && inner[n] == '"' {
+			return inner[:n], inner[n+1:], true
+		}
+	}
+	quoted, err := strconv.QuotedPrefix(text)
+	name, _ = strconv.Unquote(quoted)
+	return name, text[len(quoted):], err == nil
+}
+
+// plainPrefix returns how many bytes at the start of text are printable ASCII and need no escape.
+func plainPrefix(text string) int {
+	for i := range len(text) {
+		if c := text[i]; c < ' ' || c > '~' || c == '"' || c == '\\' {
+			return i
+		}
+	}
+	return len(text)
 }
 
 // joinRequestID returns the value of Lease.RequestID for a request ID and an encoded list of meters.
@@ -70,8 +100,7 @@ func (l *Lease) splitRequestID() (id, meterList string) {
 
 // listsMeters reports whether l has a list of meters.
 func (l *Lease) listsMeters() bool {
-	_, list := l.splitRequestID()
-	return list != ""
+	return !strings.HasSuffix(l.RequestID, meterListSeparator) && strings.Contains(l.RequestID, meterListSeparator)
 }
 
 // meters yields the entries of l's list, up to the first that is malformed.
@@ -87,6 +116,26 @@ func (l *Lease) meters() iter.Seq[leasedMeter] {
 	}
 }
 
+// meterNames yields the name of each entry of l's list, and whether it was reserved. It is much faster
+// than meters, as it neither decodes nor checks the numbers.
+func (l *Lease) meterNames() iter.Seq2[string, bool] {
+	return func(yield func(string, bool) bool) {
+		for _, list := l.splitRequestID(); list != ""; {
+			name, rest, ok := cutQuoted(list)
+			end := strings.IndexByte(rest, ',')
+			if !ok || end < 0 || !yield(name, !strings.HasPrefix(rest, ":0:")) {
+				return
+			}
+			list = rest[end+1:]
+		}
+	}
+}
+
+// reservedNothingOf reports whether l has a list, and that shows no reservation of the meter.
+func (l *Lease) reservedNothingOf(name string) bool {
+	return l.listsMeters() && l.meter(name).Units == 0
+}
+
 // meter returns the entry of l's list with that name, or the zero value.
 func (l *Lease) meter(name string) leasedMeter {
 	for m := range l.meters() {
@@ -100,12 +149,10 @@ func (l *Lease) meter(name string) leasedMeter {
 // cutLeasedMeter decodes the first entry of a list. It checks the same ranges as reader.change,
 // because the numbers come from other nodes or from disk, and end up in recorded changes.
 func cutLeasedMeter(list string) (m leasedMeter, rest string, ok bool) {
-	quoted, err := strconv.QuotedPrefix(list)
-	if err != nil {
+	if m.name, rest, ok = cutQuoted(list); !ok {
 		return m, "", false
 	}
-	m.name, _ = strconv.Unquote(quoted)
-	numbers, rest, _ := strings.Cut(list[len(quoted):], ",")
+	numbers, rest, _ := strings.Cut(rest, ",")
 	numbers, ok = strings.CutPrefix(numbers, ":")
 	next := func(least, most int64) uint32 {
 		var text string

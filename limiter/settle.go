@@ -44,7 +44,8 @@ func (t *Table) Settle(ref LeaseRef, cost *Cost, now Instant) (released, settled
 // used count, by this call or by an earlier release; see Settle. A meter that the acquisition named
 // is settled whatever the policy says now. A meter fails to settle if
 //   - it needs a new record, and the table has no room;
-//   - the acquisition didn't name it, and the lease's tier is gone; or
+//   - the acquisition didn't name it, and the lease's tier is gone;
+//   - an earlier release ended the lease without it; or
 //   - the run used less than it reserved, and the rest can't be given back: see Taken.Kept.
 //
 // Then settled is false, and the meter's Exactness in used is set to Degraded, which tells the
@@ -73,8 +74,12 @@ func (t *Table) SettleMeters(ref LeaseRef, cost *Cost, used Meters, now Instant)
 		cost = new(Cost(ended.Taken.Units))
 	}
 	p.settle(ref.Key.ID, ended, cost, now)
-	counted := t.settleMeters(p, ref.Key, &ended, used, now)
-	return true, cost != nil && counted, nil
+	outcome := t.settleMeters(p, ref.Key, &ended, used, now)
+	if cost == nil {
+		return true, false, nil
+	}
+	p.leaveReceipt(ref.Key, &ended, used, outcome, now)
+	return true, !outcome.failed, nil
 }
 
 // settle ends a live lease of the key id, leaves a tombstone, and records that for the copies. ended is the lease as
@@ -88,14 +93,21 @@ func (p *partition) settle(id Identity, ended Lease, cost *Cost, now Instant) {
 		ended.settled = true
 		ended.returned, more = taken.Units-min(taken.Units, real), real-min(taken.Units, real)
 	}
-	r := p.find(id)
-	p.endLease(r, ended, now)
-	if p.recorder != nil {
-		p.recorder.tombstone(id, &ended, now)
-	}
+	r := p.recordEnd(id, ended, now)
 	if more > 0 {
 		p.countMore(r, more, int64(taken.Tick), int64(taken.Period), now)
 	}
+}
+
+// recordEnd calls endLease on the record of id, which must exist, and records that for the copies. It
+// returns the record.
+func (p *partition) recordEnd(id Identity, dead Lease, now Instant) *record {
+	r := p.find(id)
+	p.endLease(r, dead, now)
+	if p.recorder != nil {
+		p.recorder.tombstone(id, &dead, now)
+	}
+	return r
 }
 
 // countMore counts units in r whatever its limits say, and records that for the copies. quantum and retention are the length of a tick and the
