@@ -68,6 +68,8 @@ func (d *denial) isOf(c *peer.Call) bool {
 func (d *denials) note(c *peer.Call, a *peer.Answer, asked, came limiter.Instant, direct bool) {
 	of := a.Decision
 	switch {
+	case c.Kind == peer.Release && len(c.Meters) > 0: // units may have come back even if one meter failed to settle
+		d.forget(c.Key, came)
 	case a.Unknown || a.Settled || a.Grant.Granted || of.Allowed || of.Remaining > 0 && len(c.Meters) == 0:
 		d.forget(c.Key, came)
 	case of.RetryAfter == limiter.PendingWait: // the units may come back at any moment
