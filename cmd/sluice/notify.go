@@ -1,6 +1,7 @@
 package main
 
 import (
+	"fmt"
 	"io"
 	"log/slog"
 	"net"
@@ -14,12 +15,14 @@ const notifyTimeout = 10 * time.Second
 // notifyStarted tells systemd that the node has started, if it runs in a unit with Type=notify. "Started" means that its files
 // are loaded and its ports are open. It cannot mean ready for calls: the first node of a cluster would then block
 // `systemctl start` until the others are up.
+//
+// It also names the node as the unit's main process, so that a reload reaches the node and not a wrapper that started it.
 func notifyStarted(log *slog.Logger) {
 	socket := os.Getenv("NOTIFY_SOCKET")
 	if socket == "" {
 		return
 	}
-	if err := sendDatagram(socket, "READY=1"); err != nil {
+	if err := sendDatagram(socket, fmt.Sprintf("READY=1\nMAINPID=%d", os.Getpid())); err != nil {
 		log.Warn("cannot tell systemd that the node has started: check NOTIFY_SOCKET, or set Type=exec in the unit", "error", err.Error())
 	}
 }

@@ -40,8 +40,8 @@ and needs neither the admin port nor a token.`,
 			defer cancel()
 			err := requestReload(ctx, pid)
 			// SIGHUP ends most programs, so it only goes to the process that systemd names, and never to a mistyped --pid.
-			if errors.Is(err, errNoReloadSocket) && os.Getenv("MAINPID") == strconv.Itoa(pid) {
-				cmd.PrintErrln("sluice: the node cannot report the result, probably because it was not restarted after an upgrade: sending SIGHUP, and checking its files here")
+			if cause := whyUnreachable(err); cause != "" && os.Getenv("MAINPID") == strconv.Itoa(pid) {
+				cmd.PrintErrf("sluice: the node cannot report the result, %s: sending SIGHUP, and checking its files here\n", cause)
 				return reloadBySignal(pid)
 			}
 			if err != nil {
@@ -55,7 +55,18 @@ and needs neither the admin port nor a token.`,
 	return cmd
 }
 
-// reloadBySignal reloads a node of a release that has no reload socket. Such a node keeps running after its package is upgraded.
+// whyUnreachable explains an error of requestReload that a signal can work around. It returns "" for any other.
+func whyUnreachable(err error) string {
+	switch {
+	case errors.Is(err, errNoReloadSocket):
+		return "probably because it was not restarted after an upgrade"
+	case errors.Is(err, errReloadSocketTaken):
+		return "because another process has its reload socket"
+	}
+	return ""
+}
+
+// reloadBySignal reloads a node that has no reload socket, such as an older one that keeps running after its package is upgraded.
 // It cannot report the result, so the error is that of the files named by the environment, which systemd gives to both processes.
 func reloadBySignal(pid int) error {
 	node, err := os.FindProcess(pid)

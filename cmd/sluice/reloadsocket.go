@@ -28,6 +28,9 @@ type reloadResult struct {
 // errNoReloadSocket means that a process does not listen on its reload socket.
 var errNoReloadSocket = errors.New("it is not a node, or is of an older release or in another container: check the id, or use SIGHUP")
 
+// errReloadSocketTaken means that the name of a process's reload socket belongs to another process.
+var errReloadSocketTaken = errors.New("another process has its reload socket: stop that process and restart the node, or use SIGHUP")
+
 // acceptPause is the wait after a failed accept, as when the process is out of file descriptors.
 const acceptPause = 100 * time.Millisecond
 
@@ -46,7 +49,7 @@ func listenForReloads(ctx context.Context, log *slog.Logger) reloadSocket {
 	}
 	listener, err := net.ListenUnix("unix", reloadAddress(os.Getpid()))
 	if err != nil {
-		log.Info("sluice reload cannot reach this node: use SIGHUP", "error", err.Error())
+		log.Warn("cannot open the reload socket, so sluice reload cannot reach this node: use SIGHUP, or stop the process that has the socket and restart the node", "error", err.Error())
 	}
 	return reloadSocket{listener}
 }
@@ -100,15 +103,18 @@ func requestReload(ctx context.Context, pid int) error {
 		return errors.New("reload works only on Linux: a node reads changed files by itself, and sluice status shows whether it rejected its policy")
 	}
 	conn, err := net.DialUnix("unix", nil, reloadAddress(pid))
-	if errors.Is(err, syscall.ECONNREFUSED) {
+	switch {
+	case errors.Is(err, syscall.ECONNREFUSED):
 		err = errNoReloadSocket
+	case errors.Is(err, syscall.EAGAIN): // the backlog is full, and a node would accept its connections
+		err = errReloadSocketTaken
 	}
 	if err != nil {
 		return fmt.Errorf("--pid: cannot connect to process %d: %w", pid, err)
 	}
 	defer conn.Close()
 	if peer, _, err := peerProcess(conn); err != nil || peer != pid {
-		return fmt.Errorf("--pid: another process has the socket %s: stop that process, and restart the node", reloadAddress(pid))
+		return fmt.Errorf("--pid: cannot connect to process %d at %s: %w", pid, reloadAddress(pid), errReloadSocketTaken)
 	}
 	defer context.AfterFunc(ctx, func() { _ = conn.SetReadDeadline(time.Now()) })()
 	var result reloadResult

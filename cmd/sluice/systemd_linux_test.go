@@ -1,8 +1,10 @@
 package main
 
 import (
+	"context"
 	"errors"
 	"io"
+	"log/slog"
 	"net"
 	"os"
 	"os/exec"
@@ -80,6 +82,12 @@ func expectDatagram(t *testing.T, conn *net.UnixConn, want string) {
 	}
 }
 
+// expectReady fails the test unless the node reports that it has started and is the unit's main process.
+func expectReady(t *testing.T, systemd *net.UnixConn, node *exec.Cmd) {
+	t.Helper()
+	expectDatagram(t, systemd, "READY=1\nMAINPID="+strconv.Itoa(node.Process.Pid))
+}
+
 func tempFile(t *testing.T, name, content string) string {
 	t.Helper()
 	return pkitest.Write(t, filepath.Join(t.TempDir(), name), []byte(content))
@@ -87,8 +95,8 @@ func tempFile(t *testing.T, name, content string) string {
 
 func TestStartDoesNotWaitForOtherNodes(t *testing.T) {
 	absent := listenOnLoopback(t)
-	_, systemd := startUnit(t, "--join", absent, "--min-members", "3", "--bootstrap-after", "1h")
-	expectDatagram(t, systemd, "READY=1")
+	node, systemd := startUnit(t, "--join", absent, "--min-members", "3", "--bootstrap-after", "1h")
+	expectReady(t, systemd, node)
 }
 
 // listenOnLoopback returns the address of a port that the test holds and never serves.
@@ -126,7 +134,7 @@ func TestReloadFailsWhileTheNodeRejectsAFile(t *testing.T) {
 	tokenFile, pair := tempFile(t, "tokens", strings.Repeat("t", 32)), pkitest.New(t, "operators").Issue("node")
 	node, systemd := startUnit(t, "--policy", policyFile, "--envoy-config", rulesFile,
 		"--admin-token-file", tokenFile, "--admin-tls-cert", pair.Cert, "--admin-tls-key", pair.Key)
-	expectDatagram(t, systemd, "READY=1")
+	expectReady(t, systemd, node)
 
 	const deleted = "(deleted)"
 	for _, c := range []struct{ name, path, content, reason string }{
@@ -170,7 +178,7 @@ func TestReloadMovesACABetweenPorts(t *testing.T) {
 	pkitest.Copy(t, adminCA, second.File)
 	node, systemd := startUnit(t, "--tls-cert", pair.Cert, "--tls-key", pair.Key, "--tls-ca", gatewayCA,
 		"--admin-tls-cert", pair.Cert, "--admin-tls-key", pair.Key, "--admin-tls-ca", adminCA)
-	expectDatagram(t, systemd, "READY=1")
+	expectReady(t, systemd, node)
 	pkitest.Copy(t, gatewayCA, second.File)
 	pkitest.Copy(t, adminCA, third.File)
 	if code, stderr := execReload(t, node.Process.Pid); code != 0 {
@@ -180,7 +188,7 @@ func TestReloadMovesACABetweenPorts(t *testing.T) {
 
 func TestReloadOfANodeWithoutFiles(t *testing.T) {
 	node, systemd := startUnit(t, "--admin=")
-	expectDatagram(t, systemd, "READY=1")
+	expectReady(t, systemd, node)
 	t.Setenv("SLUICE_POLICY", tempFile(t, "policy.yaml", rejectedPolicy)) // as if added to the settings after the start
 	if code, stderr := execReload(t, node.Process.Pid); code != 0 || stderr != "" {
 		t.Errorf("the reload exits with %d and prints %q", code, stderr)
@@ -202,6 +210,42 @@ func TestReloadOfAnOlderNode(t *testing.T) {
 		case <-time.After(testwait.Deadline):
 			t.Fatal("the node got no SIGHUP")
 		}
+	}
+}
+
+// The test holds the socket of its own child, which stands in for the node and ends on SIGHUP.
+func TestReloadWhenAnotherProcessHasTheSocket(t *testing.T) {
+	node := exec.CommandContext(t.Context(), "cat")
+	input, err := node.StdinPipe()
+	if err = errors.Join(err, node.Start()); err != nil {
+		t.Fatal(err)
+	}
+	listener, err := net.ListenUnix("unix", reloadAddress(node.Process.Pid))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer listener.Close()
+	if code, _, stderr := command(t, "", "reload", "--pid", strconv.Itoa(node.Process.Pid)); code != exitFailed {
+		t.Errorf("without systemd the reload exits with %d: %s", code, stderr)
+	}
+	if code, stderr := execReload(t, node.Process.Pid); code != 0 || !strings.Contains(stderr, "another process") {
+		t.Errorf("the reload exits with %d and prints %q", code, stderr)
+	}
+	if err := errors.Join(input.Close(), node.Wait()); node.ProcessState.Sys().(syscall.WaitStatus).Signal() != syscall.SIGHUP {
+		t.Errorf("the node got no SIGHUP, and ended with %v", err)
+	}
+}
+
+func TestANodeWarnsIfItsReloadSocketIsTaken(t *testing.T) {
+	listener, err := net.ListenUnix("unix", reloadAddress(os.Getpid()))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer listener.Close()
+	var log strings.Builder
+	listenForReloads(context.WithValue(t.Context(), ownProcess{}, true), slog.New(slog.NewTextHandler(&log, nil))).close()
+	if !strings.Contains(log.String(), "level=WARN") {
+		t.Errorf("the log has %q", log.String())
 	}
 }
 
