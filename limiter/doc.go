@@ -112,7 +112,8 @@
 //	recorder, dirty            what changes, for the copies
 //	capture, snapshot          how a state leaves a table, and how it enters one
 //	apply, merge               changes for a copy; what two holders admitted at the same time
-//	section, note, mergestored the counts of a disk that arrives after the partition has begun
+//	section, note              which parts of a partition's history a state has, and how that is encoded
+//	fit, mergestored           the counts of a disk that arrives after the partition has begun
 //	encoding                   all of this as bytes
 //	inspect, usage             what operators ask
 package limiter

@@ -19,7 +19,7 @@ import (
 var update = flag.Bool("update", false, "write the golden files that are missing")
 
 // normalize changes v so that it stays the same when it is encoded and decoded: empty lists become nil,
-// purposes get a valid value, and states are encoded already.
+// purposes get a valid value, states are encoded already, and offers have only their own fields.
 func normalize(v reflect.Value) {
 	switch v.Kind() {
 	case reflect.Pointer:
@@ -31,6 +31,9 @@ func normalize(v reflect.Value) {
 			normalize(v.Elem())
 		}
 	case reflect.Struct:
+		if r, ok := v.Addr().Interface().(*ownership.MergeRequest); ok && r.Offer != nil {
+			*r = ownership.MergeRequest{Partition: r.Partition, State: r.State, Offer: r.Offer}
+		}
 		for i := range v.NumField() {
 			if v.Field(i).CanSet() {
 				normalize(v.Field(i))
@@ -153,6 +156,15 @@ func storedFrame() *ownership.Frame {
 		Heartbeat:    &ownership.Heartbeat{View: 0xabcdef, HasFiles: true},
 		VoteRequests: []ownership.VoteRequest{{Partition: 3, Round: 2, Purpose: ownership.Begin, View: 9, Stored: ownership.Stored{Written: 29_000_000, Position: at}}},
 		VoteReplies:  []ownership.VoteReply{{Partition: 3, Round: 2, Granted: true, Stored: limiter.Recovering}},
+	}
+}
+
+func offersFrame() *ownership.Frame {
+	offer := &ownership.Offer{Position: ownership.Position{Gen: gen(), Seq: 300}, HasHits: true, Whole: true}
+	return &ownership.Frame{
+		Heartbeat:     &ownership.Heartbeat{View: 0xabcdef, HasFiles: true, OffersFiles: true},
+		MergeRequests: []ownership.MergeRequest{{Partition: 3, State: []byte("st"), Offer: offer}},
+		MergeReplies:  []ownership.MergeReply{{Partition: 3, Verdict: ownership.Wanted}},
 	}
 }
 

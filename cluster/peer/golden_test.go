@@ -53,6 +53,7 @@ func goldenFiles(t *testing.T) map[string]goldenFile {
 	deaf := appendFrame(nil, &ownership.Frame{ReceivesNothing: true, Heartbeat: &ownership.Heartbeat{View: 0xabcdef, TooFewMembers: true, EnoughMembers: true}})
 	histories := appendFrame(nil, historiesFrame())
 	stored := appendFrame(nil, storedFrame())
+	offers := appendFrame(nil, offersFrame())
 	restored := appendBatch(nil, &ownership.ReplicationBatch{Snapshots: []ownership.Snapshot{{Partition: 3, Position: at, State: []byte("st"), Restored: 2000}}})
 	files := map[string]goldenFile{
 		"post":             {withHello(envelopeOf([]byte("one"), []byte("two"))), new(peerv1.Envelope)},
@@ -61,6 +62,7 @@ func goldenFiles(t *testing.T) map[string]goldenFile {
 		"frame_deaf":       {deaf, new(peerv1.Frame)},
 		"frame_histories":  {histories, new(peerv1.Frame)},
 		"frame_stored":     {stored, new(peerv1.Frame)},
+		"frame_offers":     {offers, new(peerv1.Frame)},
 		"copying_restored": {restored, new(peerv1.ReplicationBatch)},
 		"copying":          {copying, new(peerv1.ReplicationBatch)},
 		"copying_closed":   {closed, new(peerv1.ReplicationBatch)},
@@ -350,6 +352,9 @@ func TestGoldenMessagesAreUnderstood(t *testing.T) {
 	}
 	if f, err := decodeFrame(goldenBytes(t, "frame_stored")); err != nil || !reflect.DeepEqual(f, storedFrame()) {
 		t.Errorf("frame_stored: %+v, %v", f, err)
+	}
+	if f, err := decodeFrame(goldenBytes(t, "frame_offers")); err != nil || !reflect.DeepEqual(f, offersFrame()) {
+		t.Errorf("frame_offers: %+v, %v", f, err)
 	}
 	if c, err := decodeBatch(goldenBytes(t, "copying_restored")); err != nil || c.Snapshots[0].Restored != 2000 {
 		t.Errorf("copying_restored: %+v, %v", c, err)
