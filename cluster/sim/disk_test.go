@@ -63,15 +63,6 @@ func (f *files) lastRun() (members []string, clean bool) {
 	return d.members, clean
 }
 
-// restore loads the state on the disk into the store, as the release before does it.
-func (f *files) restore(p limiter.PartitionID, now limiter.Instant) time.Duration {
-	w, s := f.n.w, f.n.disk.states[p]
-	if err := f.n.store.(engine).load(p, s.bytes, now.Sub(s.clock.at(w.now)), now); err != nil {
-		w.fail("%s cannot restore partition %d: %v", f.n.name, p, err)
-	}
-	return f.noteRestored(p)
-}
-
 // noteRestored tells the checks that p begins with the state on the disk, and returns for how long no node could renew a lease.
 func (f *files) noteRestored(p limiter.PartitionID) time.Duration {
 	w, s := f.n.w, f.n.disk.states[p]

@@ -138,7 +138,11 @@ func (f todayFiles) Stored(p limiter.PartitionID) (ownership.Stored, bool) {
 }
 
 func (f todayFiles) Restore(p limiter.PartitionID, now limiter.Instant) time.Duration {
-	return f.restore(partitionID(p), instant(now))
+	w, s := f.n.w, f.n.disk.states[partitionID(p)]
+	if err := f.n.store.(engine).load(partitionID(p), s.bytes, instant(now).Sub(s.clock.at(w.now)), instant(now)); err != nil {
+		w.fail("%s cannot restore partition %d: %v", f.n.name, p, err)
+	}
+	return f.noteRestored(partitionID(p))
 }
 
 func (f todayFiles) Forget(p limiter.PartitionID) { f.forget(partitionID(p)) }
