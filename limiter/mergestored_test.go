@@ -221,6 +221,28 @@ func TestARunReturnsItsUnitsAfterItsKeyWasRewritten(t *testing.T) {
 	w.want(31)
 }
 
+// The instants of a copy are late by the time that the holder's messages took.
+func TestARunFromACopysDiskReturnsItsOwnUnits(t *testing.T) {
+	w := newStoredWorld(t, testrand.New(t), 5000)
+	g, err := w.holder.Acquire(&Acquisition{Key: storedKey(0), Tier: w.tier, TTL: MaxTTL, Nonce: 1, Cost: new(Cost(5))}, w.now)
+	if err != nil {
+		t.Fatal(err)
+	}
+	c, _ := w.holder.TakeInto(nil, 0)
+	if err := w.copy.ApplyFrom(0, c.Bytes, c.First, c.First, 10*time.Millisecond, w.now); err != nil {
+		t.Fatal(err)
+	}
+	w.holder = w.copy
+	w.begin(w.save())
+	w.admit(0, 5)
+	if _, _, err := w.holder.Settle(LeaseRef{Key: storedKey(0), Nonce: g.Nonce}, new(Cost(0)), w.now); err != nil {
+		t.Fatal(err)
+	}
+	if state, _ := w.holder.Inspect(storedKey(0), w.now); len(state.History) != 1 || state.History[0].At < w.now {
+		t.Errorf("the history is %v, want only the units of %d", state.History, w.now)
+	}
+}
+
 func TestFitOfAStoredState(t *testing.T) {
 	v := func(holder, seq uint64) Version { return Version{Generation: 3, Holder: holder, Seq: seq} }
 	a := section{id: 1, start: 10, end: 20, version: v(1, 5)}

@@ -191,10 +191,26 @@ func (d *Decoded) Sections() Sections {
 func (d *Decoded) Close(v Version) {
 	sections := d.state.sections.clone()
 	if last := &sections[len(sections)-1]; last.isOpen() {
-		last.end, last.version = max(d.state.replayed, last.start, 1), v
+		last.end, last.version = max(d.state.replayed, d.state.lastAcquired(), last.start, 1), v
 	}
 	d.state.sections = sections
 	d.state.endHitsAt(sections.End())
+}
+
+// lastAcquired returns when the latest lease was granted. On a copy that may be a little after its own clock. A section must not
+// end earlier, or the lease's units would move to before the lease, and it would return those of other requests.
+func (s *state) lastAcquired() (last Instant) {
+	for _, set := range s.sets.sets {
+		if set == nil {
+			continue
+		}
+		for _, list := range [...]*leases{&set.live, &set.reservations} {
+			for _, l := range list.byRun {
+				last = max(last, l.granted.Acquired)
+			}
+		}
+	}
+	return last
 }
 
 // endHitsAt moves the ticks that end after the given instant back to it. No hit may be later than that instant, so none expires
