@@ -61,7 +61,7 @@ func (t *Table) Merge(p PartitionID, other *Decoded, budget int, now Instant) (M
 	part.raiseLargest(other.state.largest, now)
 	keys, work, mergeHistories := part.records.n, 0, part.mergeHistories
 	if other.stored {
-		part.prepareStored(other)
+		part.prepareStored(other, now)
 		mergeHistories = part.mergeStored
 	}
 	for ; len(other.leases) > 0 && work < budget; other.leases = other.leases[1:] {

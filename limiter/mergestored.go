@@ -26,7 +26,7 @@ func (d *Decoded) MarkStored() { d.stored = true }
 
 // prepareStored must be called before the first batch of a merge of a stored state. It gives other a record for each key of the
 // partition, because a key that other lacks loses its hits in the sections that are replaced.
-func (p *partition) prepareStored(other *Decoded) {
+func (p *partition) prepareStored(other *Decoded, now Instant) {
 	if other.prepared {
 		return
 	}
@@ -35,8 +35,26 @@ func (p *partition) prepareStored(other *Decoded) {
 		other.leases = nil
 		return
 	}
+	for _, l := range other.leases {
+		other.state.returnSettled(l, p.sets.get(p.find(l.id)), now)
+	}
 	other.state.records.reserve(p.records.n)
 	p.forEach(func(r *record) { other.state.findOrInsert(r.id) })
+}
+
+// returnSettled takes the units out of s, a stored state, that its leases have returned in the living one. living is the same
+// key's set there, and may be nil.
+func (s *state) returnSettled(stored keyLeases, living *leaseSet, now Instant) {
+	if living == nil {
+		return
+	}
+	for _, list := range [...]*leases{&stored.set.live, &stored.set.reservations} {
+		for l := range list.byExpiry.live(beforeAll) {
+			if dead := living.tombstones.find(l.granted.Run, l.granted.Nonce); dead != nil && dead.granted.returned > 0 {
+				s.returnUnits(s.find(stored.id), stored.set, &l.granted, dead.granted.returned, now)
+			}
+		}
+	}
 }
 
 // mergeStored is mergeHistories for a stored state. The sections change with the last batch. If the merge is given up before,

@@ -221,6 +221,23 @@ func TestARunReturnsItsUnitsAfterItsKeyWasRewritten(t *testing.T) {
 	w.want(31)
 }
 
+func TestANewerVersionDoesNotUndoASettlement(t *testing.T) {
+	w := newStoredWorld(t, testrand.New(t), 5000)
+	g, err := w.holder.Acquire(&Acquisition{Key: storedKey(0), Tier: w.tier, TTL: MaxTTL, Nonce: 1, Cost: new(Cost(100))}, w.now)
+	if err != nil {
+		t.Fatal(err)
+	}
+	older := w.save()
+	w.admit(0, 20)
+	newer := w.save()
+	w.begin(older)
+	if _, _, err := w.holder.Settle(LeaseRef{Key: storedKey(0), Nonce: g.Nonce}, new(Cost(1)), w.now); err != nil {
+		t.Fatal(err)
+	}
+	w.offer(newer, 1000)
+	w.want(21)
+}
+
 // The instants of a copy are late by the time that the holder's messages took.
 func TestARunFromACopysDiskReturnsItsOwnUnits(t *testing.T) {
 	w := newStoredWorld(t, testrand.New(t), 5000)

@@ -15,6 +15,7 @@ type ledger struct {
 
 	answered, denied, undecided int    // how many answers were yes and no, and how often a call had to wait
 	settled                     int    // how many reservations got their real cost, as clients know
+	keptUntil                   moment // reservations from before may keep their units, as a late node has them on its disk
 	inexactUntil                moment // until then units may be lost or count twice, as after a crash or in a split
 }
 
@@ -167,7 +168,7 @@ func (l *ledger) checkDenied(n *node, k key, units int, read moment) {
 // wasFreed reports whether a reservation had returned a unit by the moment at, so that it must not count any more. A unit
 // that is returned within the last millisecond of its window may stay until that is over.
 func (l *ledger) wasFreed(e *entry, at moment) bool {
-	return e.freedAt > 0 && e.freedAt <= at && e.freedAt.since(e.at) < l.w.window-time.Millisecond
+	return e.at > l.keptUntil && e.freedAt > 0 && e.freedAt <= at && e.freedAt.since(e.at) < l.w.window-time.Millisecond
 }
 
 // allowLoss allows that the units which a node admitted within a time before now are lost. With MinMembers

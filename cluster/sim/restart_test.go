@@ -247,6 +247,7 @@ func (r *restarts) startAll(clean bool) {
 				w.logf("%s is late", n.name)
 				delay = w.between(4*time.Second, 8*time.Second)
 				delete(r.returned, n)
+				w.ledger.keptUntil = w.now
 				r.exact = false
 			}
 		}
