@@ -1,6 +1,7 @@
 package server_test
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
@@ -132,14 +133,19 @@ func TestCountsThatNoDiskBringsAreReported(t *testing.T) {
 			}
 		}
 		c.startTogether("a", "b", "c")
-		testwait.Until(c.t, "the loss is reported for good", func() bool {
-			a := c.by["a"].Cluster()
-			return a.IncompletePartitions() == 0 && a.Counts().Lost > 0 && strings.Contains(strings.Join(a.Status().Notes, ""), "may have lost counts")
-		})
+		for _, m := range c.by {
+			testwait.Until(c.t, "the node reports the loss", func() bool {
+				n := m.Cluster()
+				note := fmt.Sprint(n.Counts().Lost, " partitions may have lost counts")
+				return n.IncompletePartitions() == 0 && strings.Contains(strings.Join(n.Status().Notes, ""), note)
+			})
+		}
 		if d := c.any(0).check(c.t, key(0)); d.Exactness != sluicev1.Exactness_EXACTNESS_DEGRADED {
 			c.t.Errorf("the answer is %v", d)
 		}
 		c.pass(10 * time.Minute)
-		testwait.Until(c.t, "the lost counts would have expired", func() bool { status, _ := c.reportsLoss(); return !status })
+		if status, _ := c.reportsLoss(); status {
+			c.t.Error("the status still reports the loss, although those counts would have expired")
+		}
 	})
 }
