@@ -162,7 +162,7 @@ func (d *Desk) Inspect(ctx context.Context, nodes []adminv1.AdminServiceClient) 
 func (d *Desk) inspectOne(ctx context.Context, admin adminv1.AdminServiceClient, k int) (Sight, error) {
 	for {
 		asked := d.Log.Now()
-		r, err := admin.Inspect(ctx, &adminv1.InspectRequest{Key: d.Keys.Names[k], Tier: cmp.Or(d.Tier, defaultTier)})
+		r, err := admin.Inspect(ctx, &adminv1.InspectRequest{Key: d.Keys.Names[k], Tier: cmp.Or(d.Tier, d.defaultTier)})
 		if err == nil && len(r.GetWindows()) == 1 && r.GetPlacement().GetHolder() != "" {
 			return Sight{
 				Count:     audit.Count{Asked: asked, Answered: d.Log.Now(), Used: r.GetWindows()[0].GetUsed()},

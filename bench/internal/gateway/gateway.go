@@ -25,6 +25,8 @@ type Desk struct {
 	Keys *Keys
 	Tier string // that Fill, Drain, Inspect and workers name; "": the default one
 	Log  *audit.Log
+
+	defaultTier string // Inspect names it, or the node would query all others for each key's tier
 }
 
 // Aware is a gateway with the Go client, which knows where keys are decided.

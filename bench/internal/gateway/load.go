@@ -1,6 +1,7 @@
 package gateway
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -42,15 +43,15 @@ func Policy(window time.Duration) string {
 		Limit, window, Concurrent, reservedTier, reservedLimit, reservedWindow)
 }
 
-// defaultTier is the default tier of Policy. Calls of Inspect name it, or the node would query all others for each key's tier.
-const defaultTier = "checked"
-
 // Config says how a load reaches a cluster, and what it asks for.
 type Config struct {
 	Target        string // of the Go client
 	ClientOptions []client.Option
 	Addresses     []string // for gateways without the Go client
 	DialOptions   []grpc.DialOption
+
+	// DefaultTier is the name of the cluster's default tier; "" stands for that of Policy.
+	DefaultTier string
 
 	Prefix    string // of the names of keys: the cluster must know none that begin with it
 	Keys      int
@@ -81,7 +82,7 @@ type Load struct {
 // Open connects the gateways, acquires the leases, and takes a random part of each key's limit, from minUsed units up to all.
 func Open(ctx context.Context, c Config) (_ *Load, err error) {
 	random := rand.New(rand.NewPCG(c.Seed, 0))
-	l := &Load{Desk: &Desk{Keys: NameKeys(c.Prefix, c.Keys), Log: audit.NewLog()}, config: c, located: make([]Sight, c.Keys), orphans: map[int]bool{}}
+	l := &Load{Desk: &Desk{Keys: NameKeys(c.Prefix, c.Keys), Log: audit.NewLog(), defaultTier: cmp.Or(c.DefaultTier, "checked")}, config: c, located: make([]Sight, c.Keys), orphans: map[int]bool{}}
 	if l.Circle, err = Dial(c.Addresses, c.DialOptions...); err != nil {
 		return nil, err
 	}

@@ -62,6 +62,7 @@ func load(ctx context.Context, args []string, in io.Reader, out io.Writer) error
 		Target: *nodes, ClientOptions: []client.Option{client.WithDialOptions(encryption)},
 		Addresses:   []string{*anyNode, *anyNode},
 		DialOptions: []grpc.DialOption{encryption, grpc.WithKeepaliveParams(keepalive.ClientParameters{Time: 10 * time.Second, Timeout: 2 * time.Second})},
+		DefaultTier: "trial",
 		Prefix:      *prefix, Keys: *keys, Window: window, Rate: *rate, Seed: rand.Uint64(),
 	})
 	if err != nil {
