@@ -201,11 +201,13 @@ func (r *request) decideHere(i int) bool {
 // answer that needs the copies is sent once they have the change. Any other is sent now, but as Unknown if its permit has
 // expired.
 func (r *request) answerDecided(i int, a *peer.Answer, at limiter.Instant) {
-	r.node.trackReports(r.calls[i], a, at)
-	switch n := r.node; {
+	n := r.node
+	expired := a.Err == nil && n.Clock() >= max(a.Decision.Permit, a.Grant.Permit) // another node may have decided since
+	n.trackReports(r.calls[i], a, at)                                              // after that comparison, as the first call allocates megabytes
+	switch {
 	case n.needsCopies(r.calls[i], a):
 		r.answerOnceCopied(i, *a, at)
-	case a.Err == nil && n.Clock() >= max(a.Decision.Permit, a.Grant.Permit): // another node may have decided since
+	case expired:
 		r.answer(i, peer.Answer{Unknown: true})
 	default:
 		r.answer(i, *a)
