@@ -68,14 +68,13 @@ func (n *Node) Counts() Counts {
 	all := n.counts.read()
 	n.do(func(m *ownership.Machine, _ limiter.Instant) {
 		late := m.LateCounts()
-		all.Rounds, all.Lost = m.Rounds(), m.LostPartitions()+late.Missed+late.Dropped
+		all.Rounds, all.Lost = m.Rounds(), m.LostPartitions()+late.Lost+late.Dropped
 	})
 	all.RefusedPeers, all.RefusedGossip = n.transport.Refusals(), n.gossip.Refusals()
 	return all
 }
 
-// IncompletePartitions returns how many of the partitions that this node holds may lack counts, as they began without a disk that
-// is still missing.
+// IncompletePartitions returns how many partitions may lack counts, as they began without a disk that has not been merged.
 func (n *Node) IncompletePartitions() (count int) {
 	n.do(func(m *ownership.Machine, _ limiter.Instant) { count, _ = m.IncompletePartitions() })
 	return count

@@ -78,7 +78,7 @@ func (n *Node) notes(former []peer.Former) (all []string) {
 // missingCounts returns a sentence for each way in which counts from a disk are missing, for as long as they would have counted.
 func (n *Node) missingCounts() (all []string) {
 	n.do(func(m *ownership.Machine, now limiter.Instant) {
-		if count, missing := m.IncompletePartitions(); count > 0 {
+		if count, missing := m.IncompletePartitions(); len(missing) > 0 {
 			all = append(all, fmt.Sprintf("%d partitions began without the --data-dir of %s, so counts may be missing and keys "+
 				"may get more than their limit. Start those nodes to merge their counts", count, strings.Join(missing, ", ")))
 		}

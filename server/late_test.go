@@ -134,10 +134,10 @@ func TestCountsThatNoDiskBringsAreReported(t *testing.T) {
 		}
 		c.startTogether("a", "b", "c")
 		for _, m := range c.by {
-			testwait.Until(c.t, "the node reports the loss", func() bool {
+			testwait.Until(c.t, "the node reports the loss, and waits for no other", func() bool {
 				n := m.Cluster()
-				note := fmt.Sprint(n.Counts().Lost, " partitions may have lost counts")
-				return n.IncompletePartitions() == 0 && strings.Contains(strings.Join(n.Status().Notes, ""), note)
+				notes, want := strings.Join(n.Status().Notes, ""), fmt.Sprint(n.IncompletePartitions(), " partitions may have lost counts")
+				return n.Counts().Lost > 0 && strings.Contains(notes, want) && !strings.Contains(notes, "Start those nodes")
 			})
 		}
 		if d := c.any(0).check(c.t, key(0)); d.Exactness != sluicev1.Exactness_EXACTNESS_DEGRADED {

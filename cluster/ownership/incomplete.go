@@ -13,6 +13,7 @@ type LateCounts struct {
 	Awaiting uint64 // it began them while a disk was missing
 	Merged   uint64 // it merged a state from a disk that came late
 	Missed   uint64 // it held them when it turned out that a missing disk won't come
+	Lost     uint64 // of those, the ones for which that was true of two disks, as many as have a partition, or no disk had it
 	Dropped  uint64 // the holder could not use the state on this node's disk, and may lack its hits
 }
 
@@ -26,12 +27,20 @@ func (m *Machine) beginSection(pt *partition, awaited []string) {
 	}
 }
 
-func (m *Machine) noteMissed(pt *partition) {
-	if d := &m.disk.parts[pt.id]; !d.missed {
-		d.missed = true
+// noteMissed notes that so many of the disks that may have had pt won't come.
+func (m *Machine) noteMissed(pt *partition, disks int) {
+	d := &m.disk.parts[pt.id]
+	if d.missed == 0 {
 		m.disk.lateCounts.Missed++
 	}
+	if d.missed < holderAndCopy && d.missed+disks >= holderAndCopy {
+		m.disk.lateCounts.Lost++
+	}
+	d.missed, d.missedAt = d.missed+disks, m.now
 }
+
+// holderAndCopy is how many disks have the newest state of a partition, unless the nodes were stopped one by one.
+const holderAndCopy = 2
 
 // missingDisks returns the other members that this node's files name, and that it doesn't hear with files of their own.
 func (m *Machine) missingDisks() []string {
@@ -42,7 +51,9 @@ func (m *Machine) missingDisks() []string {
 
 // awaited returns the nodes whose disks may have counts that pt lacks, and that would still matter. This node must hold pt.
 func (m *Machine) awaited(pt *partition) []string {
-	return m.Store.Sections(pt.id).Awaited(m.now.Add(-m.LongestWindow))
+	nodes := m.Store.Sections(pt.id).Awaited(m.now.Add(-m.LongestWindow))
+	slices.Sort(nodes)
+	return slices.Compact(nodes)
 }
 
 // reviewAwaited notes, once a second, which of the missing nodes have come back.
@@ -62,7 +73,7 @@ func (m *Machine) reviewAwaited() {
 				continue
 			}
 			if m.Store.StopAwaiting(pt.id, name, m.now); !offers {
-				m.noteMissed(pt)
+				m.noteMissed(pt, 1)
 			}
 		}
 	}
@@ -80,14 +91,17 @@ func (m *Machine) isBack(name string) (offers, back bool) {
 	return h.OffersFiles, h.View != 0
 }
 
-// IncompletePartitions returns how many of the partitions that this node holds may lack counts that would still matter, because
-// they began without the disk of a node that has not come back. missing names those nodes.
+// IncompletePartitions returns how many partitions may lack counts that would still matter, because they began without the disk of
+// a node. These are the ones that this node holds while that node is missing, and those that it held when the node came back without
+// the disk. missing names the nodes that have not come back.
 func (m *Machine) IncompletePartitions() (n int, missing []string) {
 	for i := range m.parts {
+		var awaited []string
 		if pt := &m.parts[i]; pt.holding != nil {
-			if awaited := m.awaited(pt); len(awaited) > 0 {
-				n, missing = n+1, append(missing, awaited...)
-			}
+			awaited = m.awaited(pt)
+		}
+		if d := &m.disk.parts[i]; len(awaited) > 0 || d.missed > 0 && m.now.Sub(d.missedAt) < m.LongestWindow {
+			n, missing = n+1, append(missing, awaited...)
 		}
 	}
 	slices.Sort(missing)

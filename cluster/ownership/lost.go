@@ -34,7 +34,7 @@ func (m *Machine) beginEmpty(pt *partition, r *round) {
 		m.beginSection(pt, nil)
 	default:
 		if m.beginSection(pt, missing); len(missing) == 0 {
-			m.noteMissed(pt)
+			m.noteMissed(pt, holderAndCopy)
 		}
 	}
 	m.doubtBeginning(pt, limiter.Degraded, last > 0)

@@ -135,6 +135,22 @@ func TestAFailoverAfterAMergeIsNoLoss(t *testing.T) {
 	}
 }
 
+// One disk is no loss as a rule, because the copy's has the same.
+func TestNodesThatComeBackWithoutTheirFilesAreReported(t *testing.T) {
+	c, _ := lateCluster(t, "a")
+	c.start("a")
+	c.run(5 * time.Second)
+	for i, name := range []string{"b", "c"} {
+		delete(c.files, name)
+		c.draining[name] = true // so that a goes on holding the partition
+		c.start(name)
+		c.run(5 * time.Second)
+		if n, _ := c.up["a"].IncompletePartitions(); n != 1 || c.up["a"].LateCounts().Lost != uint64(i) {
+			t.Errorf("after %s came back, %d partitions are incomplete, and the counts are %+v", name, n, c.up["a"].LateCounts())
+		}
+	}
+}
+
 func TestAnOutdatedDiskDoesNotEndTheReport(t *testing.T) {
 	c, tier := lateCluster(t, "a")
 	c.files["d"] = filesOf(newTable(t, 1, tier, 1, c.now.Add(-time.Minute)), 1, 3, "a", "b", "c", "d")

@@ -45,8 +45,9 @@ type diskState struct {
 	round     uint64            // the last round of this node that got a vote,
 	exactness limiter.Exactness // and the worst that its voters have said: see VoteReply.Stored
 
-	missed       bool   // LateCounts.Missed has counted it
-	mergedNumber uint64 // of the generation whose stored state this node has merged last: see outnumber
+	missed       int             // how many disks that may have had it won't come
+	missedAt     limiter.Instant // when this node last learned of one
+	mergedNumber uint64          // of the generation whose stored state this node has merged last: see outnumber
 }
 
 // voidsFilesAfter is how old the history of a holder must be to make what other nodes have on disk void. A younger one

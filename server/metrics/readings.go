@@ -19,7 +19,7 @@ type Readings struct {
 	Partitions []State
 	CopyLag    time.Duration // age of the oldest change that a copy lacks
 	Unsent     int           // partitions that the node held, and with counts that no holder has merged yet
-	Incomplete int           // partitions that may lack counts, as they began without a disk that is still missing
+	Incomplete int           // partitions that may lack counts, as they began without a disk that has not been merged
 	Lock       time.Duration // longest time for which one event blocked all others of the cluster's protocol
 
 	// What is kept in --data-dir; zero without it.
@@ -106,7 +106,7 @@ var (
 	viewsDesc       = desc("sluice_view_changes_total", "Views of the members that this node went by, one after the other.")
 	roundsDesc      = desc("sluice_rounds_total", "Rounds in which this node stood for a partition, by what for: promote (its copy becomes the holder), drop (it goes on without a copy), begin (nobody has a state), and by how they ended.", "purpose", "result")
 	lostDesc        = desc("sluice_lost_partitions_total", "Partitions that this node began with nothing, as their counts were lost with their holder and its copies, or whose counts in a --data-dir were lost or dropped.")
-	incompleteDesc  = desc("sluice_incomplete_partitions", "Partitions held by this node that may lack earlier counts, because they began without the --data-dir of a node that has not started since.")
+	incompleteDesc  = desc("sluice_incomplete_partitions", "Partitions that may lack earlier counts, because they began without the --data-dir of a node that has not started since, or has lost it.")
 	waitsDesc       = desc("sluice_permit_waits_total", "Calls that could not go on at once, as no node was known to be permitted to decide.")
 	receivedDesc    = desc("sluice_forwards_received_total", "Calls that other nodes passed on to this one; each check of a batch is one.")
 	credentialsDesc = desc("sluice_credential_reloads_total", "New contents of a port's files of certificates, keys and tokens, by what came of them: applied, or refused (those before stay in use).", "port", "result")
