@@ -197,21 +197,17 @@ func (r *request) decideHere(i int) bool {
 	return decided
 }
 
-// answerDecided gives r.calls[i] the answer a, which this node's table decided at the instant at or later. It does not block: an
-// answer that needs the copies is sent once they have the change. Any other is sent now, but as Unknown if its permit has
-// expired.
+// answerDecided gives r.calls[i] the answer a, which this node's table decided at the instant at or
+// later. It does not block. The answer waits for the copies if it needs them, or if its permit has
+// expired: only they can tell that no other node has decided since.
 func (r *request) answerDecided(i int, a *peer.Answer, at limiter.Instant) {
 	n := r.node
-	expired := a.Err == nil && n.Clock() >= max(a.Decision.Permit, a.Grant.Permit) // another node may have decided since
-	n.trackReports(r.calls[i], a, at)                                              // after that comparison, as the first call allocates megabytes
-	switch {
-	case n.needsCopies(r.calls[i], a):
+	n.trackReports(r.calls[i], a, at)
+	if n.needsCopies(r.calls[i], a) || a.Err == nil && n.Clock() >= max(a.Decision.Permit, a.Grant.Permit) {
 		r.answerOnceCopied(i, *a, at)
-	case expired:
-		r.answer(i, peer.Answer{Unknown: true})
-	default:
-		r.answer(i, *a)
+		return
 	}
+	r.answer(i, *a)
 }
 
 // forward sends the calls whose indexes are in group to the node to, which is their holder or passes them on to it. holder is ""

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"context"
 	"slices"
 	"sync"
 
@@ -75,6 +76,34 @@ func (r *request) answerOnceCopied(i int, a peer.Answer, at limiter.Instant) {
 		r.answer(i, peer.Answer{Unknown: true})
 	}
 	r.node.urgent.raise()
+}
+
+// awaitCopies is answerOnceCopied for all calls, and blocks. It replaces the answers that can't be
+// confirmed with Unknown.
+func (n *Node) awaitCopies(ctx context.Context, calls []*peer.Call, answers []peer.Answer, at limiter.Instant) {
+	var copied sync.WaitGroup
+	copied.Add(len(calls))
+	r := &request{node: n, ctx: ctx, calls: calls, answer: func(i int, a peer.Answer) {
+		answers[i] = a
+		copied.Done()
+	}}
+	for i, a := range answers {
+		r.answerOnceCopied(i, a, at)
+	}
+	copied.Wait()
+}
+
+// Confirm reports whether this node's decisions for the partitions, made at or after the instant
+// decided, may be used although their permit has expired. A busy node renews its permits late, and
+// has usually lost nothing. Confirm blocks until the copies have the decisions and no other node
+// can have taken over, at most until a tick after the deadline.
+func (n *Node) Confirm(ctx context.Context, partitions []limiter.PartitionID, decided, deadline limiter.Instant) bool {
+	calls, answers := make([]*peer.Call, len(partitions)), make([]peer.Answer, len(partitions))
+	for i, p := range partitions {
+		calls[i] = &peer.Call{Key: limiter.Key{Partition: p}, Deadline: deadline}
+	}
+	n.awaitCopies(ctx, calls, answers, decided)
+	return !slices.ContainsFunc(answers, func(a peer.Answer) bool { return a.Unknown })
 }
 
 // takeFresh removes and returns the fresh waiters.

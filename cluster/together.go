@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"sync"
 
 	"github.com/overten/sluice/cluster/peer"
 	"github.com/overten/sluice/limiter"
@@ -89,16 +88,7 @@ func (n *Node) decideAllHere(ctx context.Context, calls []*peer.Call) []peer.Ans
 	case !needsCopies && n.Clock() < max(answers[0].Decision.Permit, answers[0].Grant.Permit): // that of all
 		return answers
 	}
-	var copied sync.WaitGroup
-	copied.Add(len(calls))
-	r := &request{node: n, ctx: ctx, calls: calls, answer: func(i int, a peer.Answer) {
-		answers[i] = a
-		copied.Done()
-	}}
-	for i, a := range answers {
-		r.answerOnceCopied(i, a, now)
-	}
-	copied.Wait()
+	n.awaitCopies(ctx, calls, answers, now)
 	return answers
 }
 

@@ -97,11 +97,11 @@ func (c *Call) decideInGroups(group []resolved, items []Item, results []Result, 
 }
 
 // HasDeferred reports whether FinishEach will wait for other nodes.
-func (c *Call) HasDeferred() bool { return len(c.deferred) > 0 }
+func (c *Call) HasDeferred() bool { return len(c.deferred) > 0 || !c.isPermitted(c.permits.until) }
 
 // FinishEach is the second half of Each, for the results that StartEach had.
 func (c *Call) FinishEach(results []Result) error {
-	if !c.isPermitted(c.permits.until) {
+	if !c.isPermitted(c.permits.until) && !c.confirm(results) {
 		return paused()
 	}
 	c.ask(results, false)
@@ -218,7 +218,8 @@ func (c *Call) decideHere(it *resolved, item *Item, r *Result, now limiter.Insta
 			c.deferItem(it, item)
 			return
 		}
-		c.permits.add(it.key.Partition, r.Permit)
+		r.partition = it.key.Partition
+		c.permits.add(r.partition, r.Permit)
 	}
 	c.record(it, item, r, decidedBy{wall: wall})
 }

@@ -62,6 +62,8 @@ type Result struct {
 	DecidedAt        int64                 // in Unix nanoseconds
 	Lease            *Lease                // nil for a check
 	Err              error
+
+	partition limiter.PartitionID // of the key, if the decision was made without asking the cluster
 }
 
 // A Lease is the part of a Result that is about a run. A renewal sets only ExpiresIn, a release only Released and Settled.

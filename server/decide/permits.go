@@ -1,8 +1,10 @@
 package decide
 
 import (
+	"context"
 	"math"
 	"math/bits"
+	"slices"
 	"time"
 
 	"github.com/overten/sluice/cluster"
@@ -68,4 +70,29 @@ func (c *Call) isPermitted(permit limiter.Instant) bool {
 	}
 	now, _ := c.service.Clock()
 	return now < permit
+}
+
+// A confirmer is a Cluster that can confirm decisions after their permit: see cluster.Node.Confirm.
+type confirmer interface {
+	Confirm(ctx context.Context, partitions []limiter.PartitionID, decided, deadline limiter.Instant) bool
+}
+
+var _ confirmer = (*cluster.Node)(nil)
+
+// confirm reports whether this node's decisions among results may be returned although a permit has
+// expired. It waits for other nodes. The decisions are already counted, so a caller that got an error
+// and tried again would pay twice.
+func (c *Call) confirm(results []Result) bool {
+	node, ok := c.service.Cluster.(confirmer)
+	if !ok {
+		return false
+	}
+	var partitions []limiter.PartitionID
+	for i := range results {
+		if r := &results[i]; r.Exactness != limiter.Undecided && r.Permit != math.MaxInt64 {
+			partitions = append(partitions, r.partition)
+		}
+	}
+	slices.Sort(partitions)
+	return node.Confirm(c.ctx, slices.Compact(partitions), c.began, c.Deadline())
 }

@@ -97,8 +97,8 @@ func (c *Call) decideTogether(all []resolved, results []Result) (forwarded bool,
 
 // checkAllHere sets the results of the deferred checks, of which there must be one at least, and empties c.deferred. If this node
 // cannot decide them, it changes nothing and returns true too: c.deferred is still filled then, and the caller must call ask. It
-// waits for no other node, and records nothing. It returns false if the permit has ended: the results must not be used, though
-// they may be counted.
+// records nothing. It returns false if the permit has ended and the decisions can't be confirmed: the results must not be used,
+// though they may be counted.
 func (c *Call) checkAllHere(results []Result) bool {
 	checks := make([]limiter.KeyCheck, len(c.deferred))
 	for i := range c.deferred {
@@ -114,7 +114,8 @@ func (c *Call) checkAllHere(results []Result) bool {
 	}
 	for i := range decisions {
 		results[c.deferred[i].place] = Result{Decision: decisions[i].Decision, Windows: decisions[i].Windows, Meters: c.deferred[i].meters}
+		results[c.deferred[i].place].partition = c.deferred[i].key.Partition
 	}
 	c.deferred = nil
-	return c.isPermitted(decisions[0].Permit)
+	return c.isPermitted(decisions[0].Permit) || c.confirm(results)
 }

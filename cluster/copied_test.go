@@ -1,0 +1,51 @@
+package cluster
+
+import (
+	"testing"
+	"time"
+
+	"github.com/overten/sluice/cluster/gossip"
+	"github.com/overten/sluice/cluster/peer"
+	"github.com/overten/sluice/limiter"
+)
+
+// A decision whose permit has expired is still returned, unless another node may have taken over.
+func TestADecisionAfterItsPermit(t *testing.T) {
+	for name, replaced := range map[string]bool{"the holder stays": false, "the holder is replaced": true} {
+		t.Run(name, func(t *testing.T) {
+			inBubble(t, func(t *testing.T, nw gossip.Network) {
+				l := startLinked(t, nw, 1)
+				n, key := l.nodes[1], limiter.Key{}
+				for !n.route(key.Partition).Held {
+					key.Partition++
+				}
+				decided := n.Clock()
+				d := n.Check(key, l.tier, 1, decided)
+				if !d.Allowed {
+					t.Fatalf("the holder decides %+v", d)
+				}
+				if replaced {
+					l.net.shutPort(n.Name)
+					l.eventually("another node takes over", func() bool {
+						return l.nodes[0].route(key.Partition).Held || l.nodes[2].route(key.Partition).Held
+					})
+				}
+				time.Sleep(d.Permit.Sub(n.Clock()))
+
+				deadline := n.Clock().Add(time.Second)
+				if got := n.Confirm(t.Context(), []limiter.PartitionID{key.Partition}, decided, deadline); got == replaced {
+					t.Errorf("Confirm returns %t", got)
+				}
+				answers := make(chan peer.Answer, 1)
+				r := &request{
+					node: n, ctx: t.Context(), calls: []*peer.Call{{Kind: peer.Check, Key: key, Cost: 1, Deadline: deadline}},
+					answer: func(_ int, a peer.Answer) { answers <- a },
+				}
+				r.answerDecided(0, &peer.Answer{Decision: d}, decided)
+				if a := <-answers; a.Unknown != replaced || a.Decision.Allowed == replaced {
+					t.Errorf("the answer is %+v", a)
+				}
+			})
+		})
+	}
+}
