@@ -7,11 +7,12 @@ import "testing"
 func TestMeterSeedsThatFoundFaults(t *testing.T) {
 	full := 0
 	for seed, fault := range map[uint64]string{
-		15:  "a settlement after its tier was renamed was reported as counted, and a meter did not count",
-		39:  "the same after the tier had lost the meter that the run had reserved",
-		17:  "a release left units reserved in a meter that the tier had lost",
-		375: "a reservation expired while the policy lacked its meter, and after a rollback the settlement counted on top of it",
-		56:  "a settlement added a record to a full table",
+		15:    "a settlement after its tier was renamed was reported as counted, and a meter did not count",
+		39:    "the same after the tier had lost the meter that the run had reserved",
+		17:    "a release left units reserved in a meter that the tier had lost",
+		375:   "a reservation expired while the policy lacked its meter, and after a rollback the settlement counted on top of it",
+		56:    "a settlement added a record to a full table",
+		25117: "none: a settlement was repeated between two batches of the merge that had its units",
 	} {
 		o := optionsOf(seed)
 		o.Meters = true

@@ -132,6 +132,8 @@ func (r *meteredRun) settleAt(n *node, read limiter.Instant, readAt moment) *set
 		w.fail("%s did not count the settlement of %v, with %v", n.name, r, n.policy)
 	}
 	after := r.unitsAt(n)
+	// If another holder has settled the run too, its units may be in a batch that n has yet to merge.
+	arriveLater := len(r.settlements) > 1 && n.machine.IsMerging()
 	for m := range meterNames {
 		excess := r.recordUsed(n, m, readAt)
 		if !counted || !r.mustCount(n, m) {
@@ -139,7 +141,7 @@ func (r *meteredRun) settleAt(n *node, read limiter.Instant, readAt moment) *set
 		}
 		s.excess = append(s.excess, excess...)
 		// A history may drop units beyond its limit.
-		if len(excess) > 0 && after[m] < min(before[m]+len(excess), limit) {
+		if len(excess) > 0 && !arriveLater && after[m] < min(before[m]+len(excess), limit) {
 			w.fail("%s says that the settlement of %v counted, but %s went from %d to %d units; it has %v",
 				n.name, r, meterNames[m], before[m], after[m], n.policy)
 		}

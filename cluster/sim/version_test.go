@@ -50,6 +50,7 @@ type machine interface {
 
 	Route(p partitionID) route
 	RegisteredCopies(p partitionID) []string
+	IsMerging() bool
 	CopyIsLeaving(p partitionID, copyAt string) bool
 	CopiesAreComplete() bool
 	CountPartitions() (held, copies int)
