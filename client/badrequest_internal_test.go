@@ -8,6 +8,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/overten/sluice/client/internal/tierfield"
+	"github.com/overten/sluice/internal/racetest"
 	"github.com/overten/sluice/limiter"
 	"github.com/overten/sluice/limiter/contract"
 	"github.com/overten/sluice/limiter/policy"
@@ -15,6 +16,7 @@ import (
 
 // The client refuses the limits that nodes cannot read, with the same code, and no others.
 func TestLimitsAreReadAsNodesDo(t *testing.T) {
+	racetest.InOneGoroutine(t)
 	const (
 		window  = `(60|1000000000)/(1m|1h30m|30d|10ms|60s)`
 		windows = window + `(,` + window + `){0,4}`

@@ -15,18 +15,19 @@ import (
 
 	"github.com/overten/sluice/client"
 	"github.com/overten/sluice/client/internal/fakelimiter"
+	"github.com/overten/sluice/internal/racetest"
 )
 
 // Callers ask, cancel, panic, forget to release and close each other's client, while the limiter fails, is slow and
 // ends leases. Nothing panics, no goroutine is left, and no slot stays taken for longer than the time to live of its
 // lease.
 func TestEverythingAtRandom(t *testing.T) {
-	const callers, rounds, steps, seed = 8, 10, 125, 1
+	const callers, steps, seed = 8, 125, 1
 	bubble(t, func(t *testing.T, limiter *fakelimiter.Limiter) {
 		limiter.Units, limiter.Slots = 1_000_000, 20
 		r := &randomRun{t: t, limiter: limiter}
 		r.replace(nil)
-		for round := range uint64(rounds) {
+		for round := range uint64(2 * racetest.Few(5)) {
 			var all sync.WaitGroup
 			for i := range uint64(callers) {
 				all.Go(func() {

@@ -156,7 +156,7 @@ func (w *storedWorld) want(used ...int) {
 // of times, each key has what a node that never stopped would count.
 func TestStoredStatesAddUpInAnyOrder(t *testing.T) {
 	r := testrand.New(t)
-	for range 150 {
+	for range 10 * few(15) {
 		w := newStoredWorld(t, r, []uint32{5000, MaxLimit}[r.IntN(2)])
 		used := make([]int, 4)
 		var disks []*diskImage

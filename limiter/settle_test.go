@@ -158,6 +158,7 @@ func TestLeaseWithoutCostIsNotSettled(t *testing.T) {
 
 // A key cannot have more reservations than runs, as each takes memory until it ends.
 func TestReservationsAreBounded(t *testing.T) {
+	inOneGoroutine(t)
 	b := newLeaseTest(t, TierSpec{Windows: []Window{{MaxLimit, time.Minute}}})
 	for i := range MaxConcurrent {
 		if g, _ := b.reserve("k", fmt.Sprint(i), 1); !g.Granted {

@@ -75,6 +75,7 @@ func randomBytes(seed uint64, n int) []byte {
 // Histories that fill until their trees are three chunks high, and drain again, equal the naive list, with
 // entries of one word and of more.
 func TestDeepHistories(t *testing.T) {
+	inOneGoroutine(t)
 	tests := []struct {
 		Window
 		single bool // each entry has one unit
@@ -84,7 +85,7 @@ func TestDeepHistories(t *testing.T) {
 		{Window{10_000, 6 * time.Second}, true}, // sliding: as much leaves as comes
 		{Window{10_000, 6 * time.Second}, false},
 	}
-	for _, test := range tests[:few(len(tests))] {
+	for _, test := range tests {
 		w := test.Window
 		tier, err := NewTier(TierSpec{Name: "deep", Windows: []Window{w, {7_000, w.Per / 3}}})
 		if err != nil {

@@ -3,6 +3,7 @@
 package server
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -16,6 +17,7 @@ import (
 	"github.com/overten/sluice/cluster"
 	"github.com/overten/sluice/cluster/gossip"
 	"github.com/overten/sluice/internal/chanlock"
+	"github.com/overten/sluice/internal/testhook"
 	"github.com/overten/sluice/limiter"
 	"github.com/overten/sluice/limiter/policy"
 	"github.com/overten/sluice/server/admin"
@@ -180,7 +182,7 @@ func (c *Config) complete() (limiter.Secrets, error) {
 		return limiter.Secrets{}, err
 	}
 	if c.partitions == 0 || c.Cluster == nil {
-		c.partitions = Partitions
+		c.partitions = cmp.Or(testhook.Partitions, Partitions)
 	}
 	if c.Log == nil {
 		c.Log = slog.Default()

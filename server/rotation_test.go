@@ -21,6 +21,7 @@ import (
 	"google.golang.org/grpc/peer"
 
 	"github.com/overten/sluice/client"
+	"github.com/overten/sluice/internal/racetest"
 	"github.com/overten/sluice/internal/testlog"
 	"github.com/overten/sluice/internal/testwait"
 	adminv1 "github.com/overten/sluice/proto/sluice/admin/v1"
@@ -41,7 +42,8 @@ type load struct {
 	first         atomic.Pointer[error] // why a call failed
 }
 
-// run makes a call every 5 ms until ctx ends, and records the first error. It needs a bubble.
+// run makes a call every 5 ms, or every 30 ms under the race detector, until ctx ends. It records
+// the first error, and needs a bubble.
 func (l *load) run(ctx context.Context, call func(ctx context.Context) error) {
 	for ctx.Err() == nil {
 		within, cancel := context.WithTimeout(context.Background(), 10*time.Second)
@@ -52,7 +54,7 @@ func (l *load) run(ctx context.Context, call func(ctx context.Context) error) {
 			l.failed.Add(1)
 			l.first.CompareAndSwap(nil, &err)
 		}
-		time.Sleep(5 * time.Millisecond)
+		time.Sleep(30 * time.Millisecond / time.Duration(racetest.Few(6)))
 	}
 }
 
