@@ -44,11 +44,15 @@ func (r *restarts) noteRestored(d *disk, p limiter.PartitionID) {
 }
 
 // showsFork reports whether any disk can tell that p went on without the state that d has of it. None can if a backup has
-// replaced all that was written since.
+// replaced all that was written of p since.
 func (r *restarts) showsFork(d *disk, p limiter.PartitionID) bool {
 	at := r.forks.bypassed[fork{p, d.states[p].at.Gen}]
 	return slices.ContainsFunc(r.w.nodes, func(o *node) bool {
-		return o.disk != nil && o.disk != d && (!o.disk.isBackup || o.disk.states[p].complete >= at)
+		if o.disk == nil || o.disk == d {
+			return false
+		}
+		state, has := o.disk.states[p]
+		return has && (!o.disk.isBackup || state.complete >= at)
 	})
 }
 
