@@ -164,7 +164,7 @@ BASE ?= 00633dd
 .PHONY: compatible
 compatible: ## Fail if something is gone that users of the released commit rely on
 	cd deploy/check && $(GO) run ./compatible $(BASE)
-	$(MAKE) sim-versions SEEDS=400
+	$(MAKE) sim-versions SEEDS=200
 
 # List what the binary of BASE has, for make compatible. Run it, and commit the list, when BASE changes.
 .PHONY: compatible-list

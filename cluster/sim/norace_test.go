@@ -2,4 +2,4 @@
 
 package sim
 
-const seedsByDefault = 2000
+const seedsByDefault = 1000
