@@ -94,16 +94,20 @@ func (r *meteredRun) settle(used Meters, wantSettled bool, wantCounted [2]uint32
 			r.Errorf("release %d: released is %v, settled is %v, error %v; want settled %v", i, released, settled, err, wantSettled)
 		}
 	}
-	var counted [2]uint32
+	if counted := r.counted(); counted != wantCounted {
+		r.Errorf("%v tokens and searches count, want %v", counted, wantCounted)
+	}
+}
+
+// counted returns the tokens and searches that count.
+func (r *meteredRun) counted() (units [2]uint32) {
 	for i, name := range []string{"tokens", "search"} {
 		state, _ := r.table.Inspect(meteredKey.Meter(name), r.now)
 		for _, e := range state.History {
-			counted[i] += e.Units
+			units[i] += e.Units
 		}
 	}
-	if counted != wantCounted {
-		r.Errorf("%v tokens and searches count, want %v", counted, wantCounted)
-	}
+	return units
 }
 
 func tokens(units Cost) Meters { return Meters{{Name: "tokens", Cost: units}} }
@@ -325,6 +329,34 @@ func TestAMergeBringsReservationsBeforeTheirLeases(t *testing.T) {
 				t.Fatalf("the lease of %v has arrived without its reservation", ref.Key)
 			}
 		}
+	}
+}
+
+// A client repeats its settlement at a new holder, which is merging the former holder's in batches.
+func TestASettlementThatIsRepeatedDuringAMergeCountsOnce(t *testing.T) {
+	r := startRun(t)
+	former, holder := r.table, r.newTable()
+	former.Take(0)
+	r.must(holder.Install(0, r.snapshot(), 0, r.now))
+	r.settle(tokens(900), true, [2]uint32{900})
+	// The reservation of another run puts the meter into the first batch.
+	other := &Acquisition{Key: meteredKey, Tier: r.tier, Run: RunHash{2, 2}, TTL: MaxTTL, Nonce: 8, Meters: new(tokens(50))}
+	_, err := former.Acquire(other, r.now)
+	r.must(err)
+
+	decoded, err := holder.Decode(nil, []Piece{{Bytes: former.Take(0).Bytes}}, 0, r.now)
+	r.must(err)
+	defer decoded.Release()
+	merged, err := holder.Merge(0, decoded, 1, r.now)
+	r.must(err)
+	r.table = holder
+	r.settle(tokens(900), true, [2]uint32{100}) // the rest is in a later batch
+	for !merged.Done {
+		merged, err = holder.Merge(0, decoded, 1, r.now)
+		r.must(err)
+	}
+	if got, want := r.counted(), [2]uint32{900 + 50}; got != want {
+		t.Errorf("after the merge %v tokens and searches count, want %v", got, want)
 	}
 }
 
