@@ -16,7 +16,6 @@ import (
 
 	"github.com/overten/sluice/cluster"
 	"github.com/overten/sluice/cluster/gossip"
-	"github.com/overten/sluice/internal/chanlock"
 	"github.com/overten/sluice/internal/testhook"
 	"github.com/overten/sluice/limiter"
 	"github.com/overten/sluice/limiter/policy"
@@ -26,6 +25,7 @@ import (
 	"github.com/overten/sluice/server/httpauth"
 	"github.com/overten/sluice/server/keynames"
 	"github.com/overten/sluice/server/metrics"
+	"github.com/overten/sluice/server/reload"
 	"github.com/overten/sluice/server/rpc"
 	"github.com/overten/sluice/server/secure/securerpc"
 	"github.com/overten/sluice/server/topkeys"
@@ -101,21 +101,14 @@ type Node struct {
 	workers sync.WaitGroup     // the background goroutines
 	failed  chan error         // see Failed
 
-	metrics    *metrics.Metrics
-	topKeys    *topkeys.Sketch // of denials
-	requests   *topkeys.Sketch
-	seen       keynames.Seen
-	policyFile *policyFile    // nil: there is none
-	policyMu   chanlock.Mutex // guards policy and policyFile, and is held while the policy is replaced
-	policy     *policy.Policy
-	envoy      *envoyConfig // nil: there is none
-	xds        *xdsRules    // nil: the node gets no rules by xDS
+	metrics  *metrics.Metrics
+	topKeys  *topkeys.Sketch // of denials
+	requests *topkeys.Sketch
+	seen     keynames.Seen
+	reloader *reload.Reloader // owns the policy and the rules for Envoy; see currentPolicy
+	xds      *xdsRules        // nil: the node gets no rules by xDS
 
-	ratelimit *Ratelimit // of Config
-	unjoined  bool       // it is probably one of several replicas, and joins no other
-
-	// Why the files were refused last. Each is set before metrics reports a refusal, and means nothing while that reports none.
-	policyRefusal, envoyRefusal atomic.Pointer[string]
+	unjoined bool // it is probably one of several replicas, and joins no other
 }
 
 // Start starts a node. The error says which part of c is wrong, or what else failed; nothing is left running then.
@@ -238,7 +231,7 @@ func (n *Node) join(c *Config, secrets limiter.Secrets) (err error) {
 	if n.adminLis != nil {
 		of.Admin = advertised(n.adminLis.Addr(), of.Advertise)
 	}
-	of.Secrets, of.Rules = secrets.Fingerprint(), n.rulesLocked()
+	of.Secrets, of.Rules = secrets.Fingerprint(), n.reloader.Current().ClusterRules()
 	of.Clock = func() limiter.Instant {
 		now, _ := n.clock()
 		return now
@@ -318,9 +311,7 @@ func (n *Node) serve(c *Config, secrets limiter.Secrets) {
 	if n.adminLis != nil {
 		n.serveAdmin(ctx, c, hasher)
 	}
-	if n.policyFile != nil || n.hasEnvoyFiles() {
-		n.workers.Go(func() { n.followFiles(ctx) })
-	}
+	n.workers.Go(func() { n.reloader.FollowFiles(ctx) })
 	if n.xds != nil {
 		n.followXDS(ctx)
 	}

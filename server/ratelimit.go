@@ -12,26 +12,31 @@ type Ratelimit struct {
 
 const countsAlone = "it has no --join (SLUICE_JOIN), so it counts alone: with several replicas, each lets the whole limit pass"
 
-// initReplica takes c.Ratelimit. It warns if the node stands in for envoyproxy/ratelimit and joins no other: replicas of that service
+// initReplica warns if the node stands in for envoyproxy/ratelimit and joins no other: replicas of that service
 // count together without being told.
 func (n *Node) initReplica(c *Config) {
-	n.ratelimit = c.Ratelimit
 	n.unjoined = (c.Ratelimit != nil || c.XDS != nil) && (c.Cluster == nil || len(seeds(c.Cluster.Join)) == 0)
 	if n.unjoined {
 		n.log.Warn("this node may let too much pass", "cause", countsAlone)
 	}
 }
 
-// envoySettings returns the settings for Envoy of p, which must not be nil. Together and MergeDomains are on if p or r has them
-// on, and the headers of r count if p names none. With a nil r the result is that of p alone. p is not changed.
-func (r *Ratelimit) envoySettings(p *policy.Policy) policy.Envoy {
-	of := p.Envoy()
-	if r == nil {
-		return of
+// envoySettings returns a function that combines a policy's settings for Envoy with those of c.
+// Together and MergeDomains are on if either has them on, and the policy's headers take precedence.
+func envoySettings(c *Config) func(*policy.Policy) policy.Envoy {
+	replica, usesXDS := c.Ratelimit, c.XDS != nil
+	return func(p *policy.Policy) policy.Envoy {
+		settings := p.Envoy()
+		if replica != nil {
+			settings.Together = settings.Together || replica.Together
+			settings.MergeDomains = settings.MergeDomains || replica.MergeDomains
+			if settings.Headers == nil {
+				settings.Headers = &replica.Headers
+			}
+		}
+		if usesXDS && settings.Headers == nil {
+			settings.Headers = new(policy.EnvoyHeaders) // Envoy Gateway has the proxy add them, and clients would get them twice
+		}
+		return settings
 	}
-	of.Together, of.MergeDomains = of.Together || r.Together, of.MergeDomains || r.MergeDomains
-	if of.Headers == nil {
-		of.Headers = &r.Headers
-	}
-	return of
 }

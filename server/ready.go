@@ -96,11 +96,12 @@ func (n *Node) problems() (all []string) {
 	} else if apart := n.unreachedPeer(); apart != "" {
 		all = append(all, apart)
 	}
-	if n.metrics.PolicyRefused() {
-		all = append(all, "it refused its policy file, and keeps the policy that it had: "+*n.policyRefusal.Load())
+	policyErr, rulesErr := n.reloader.Problems()
+	if policyErr != nil {
+		all = append(all, "it refused its policy file, and keeps the policy that it had: "+causes(policyErr))
 	}
-	if n.metrics.EnvoyConfigRefused() {
-		all = append(all, "it refused the files of --envoy-config or parts of them, and keeps what it had in their place: "+*n.envoyRefusal.Load())
+	if rulesErr != nil {
+		all = append(all, "it refused the files of --envoy-config or parts of them, and keeps what it had in their place: "+causes(rulesErr))
 	}
 	if n.xds != nil {
 		all = append(all, n.xds.problems()...)

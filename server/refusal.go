@@ -9,14 +9,13 @@ import (
 const maxCauses = 3
 
 // causes returns the error of a refused file on one line, for the node's status. err has a line for each mistake. Only the first
-// maxCauses lines are kept. err must not be nil, and the result never is.
-func causes(err error) *string {
+// maxCauses lines are kept.
+func causes(err error) string {
 	lines := strings.Split(err.Error(), "\n")
 	if len(lines) > maxCauses {
 		lines = append(lines[:maxCauses], "sluice policy check lists the other mistakes")
 	}
-	text := oneLine(strings.Join(lines, "; "))
-	return &text
+	return oneLine(strings.Join(lines, "; "))
 }
 
 // oneLine returns text with a space for each character that is not printable, line breaks included. Invalid UTF-8, which protobuf

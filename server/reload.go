@@ -11,12 +11,13 @@ import (
 func (n *Node) Reload() error {
 	n.ReloadPolicy()
 	var errs []error
-	if n.metrics.PolicyRefused() {
-		errs = append(errs, fmt.Errorf("the node rejected its policy file, and keeps the old policy: %s", *n.policyRefusal.Load()))
+	policyErr, rulesErr := n.reloader.Problems()
+	if policyErr != nil {
+		errs = append(errs, fmt.Errorf("the node rejected its policy file, and keeps the old policy: %s", causes(policyErr)))
 	}
-	if n.metrics.EnvoyConfigRefused() {
+	if rulesErr != nil {
 		errs = append(errs, fmt.Errorf("the node rejected some or all rules of --envoy-config, and keeps the old ones in their place: %s",
-			*n.envoyRefusal.Load()))
+			causes(rulesErr)))
 	}
 	return errors.Join(append(errs, n.guards.reload())...)
 }

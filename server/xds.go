@@ -11,7 +11,6 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/overten/sluice/internal/address"
-	"github.com/overten/sluice/server/envoy/rules"
 	"github.com/overten/sluice/server/envoy/xds"
 	"github.com/overten/sluice/server/secure"
 	"github.com/overten/sluice/server/secure/securerpc"
@@ -32,7 +31,7 @@ type XDS struct {
 // firstAttempt is how long a new node waits for the xDS server alone.
 const firstAttempt = 3 * time.Second
 
-// initXDS validates c.XDS, which must not be nil, and sets n.xds and n.envoy, still without rules. It does not connect: followXDS
+// initXDS validates c.XDS, which must not be nil, and sets n.xds, still without rules. It does not connect: followXDS
 // does. c.Log must be set. Call it before n is shared: it takes no lock.
 func (n *Node) initXDS(c *Config) error {
 	switch _, _, err := address.Dial(c.XDS.Server, "18001"); {
@@ -56,9 +55,7 @@ func (n *Node) initXDS(c *Config) error {
 		Server: c.XDS.Server, NodeID: cmp.Or(c.XDS.NodeID, DefaultXDSNodeID), Options: options,
 		Connected: n.xds.connected, Lost: n.xds.lost, Take: func(r *xds.Response) error { return n.takeRules(r, "") },
 	}
-	n.envoy = new(envoyConfig)
-	n.envoy.config, err = rules.FromXDS(nil, nil)
-	return err
+	return n.reloader.ExpectRules()
 }
 
 // followXDS starts the goroutines that get the rules from the xDS server or, while there are none, from other members. It does
@@ -79,8 +76,8 @@ func (n *Node) followXDS(ctx context.Context) {
 
 // doWithoutServer asks the other members for their rules, until the node has any or ctx ends. Without that, a node that starts
 // while the xDS server is away would let all requests pass, or with failClosed none. It blocks, and pauses for a second between
-// attempts. With XDS.NoWait it lets the node become ready after the first attempt. It applies the rules itself, for which it
-// locks n.policyMu. n.xds must not be nil; a node without a cluster only waits.
+// attempts. With XDS.NoWait it lets the node become ready after the first attempt.
+// n.xds must not be nil; a node without a cluster only waits.
 func (n *Node) doWithoutServer(ctx context.Context) {
 	for n.rulesForEnvoy() == nil {
 		if n.cluster != nil && n.cluster.AwaitSettled(ctx) == nil {
@@ -103,12 +100,11 @@ func (n *Node) doWithoutServer(ctx context.Context) {
 
 // takeRules applies the rules of a response, unless they mean what the present ones do. member names the node that has passed the
 // response on; "": it is from the server. A member's response is ignored if the node has rules. The error says why the node has
-// refused all of r; single wrong rules are only logged. It takes n.policyMu itself. It also updates n.xds, so the caller need not
-// call took or refused. n.xds must not be nil.
+// refused all of r; single wrong rules are only logged.
 func (n *Node) takeRules(r *xds.Response, member string) error {
-	n.policyMu.Lock()
-	defer n.policyMu.Unlock()
-	before, first := n.envoy.config, n.rulesForEnvoy() == nil
+	n.xds.taking.Lock()
+	defer n.xds.taking.Unlock()
+	before, first := n.reloader.Current().Rules, n.rulesForEnvoy() == nil
 	if member != "" && !first {
 		return nil // the server was faster
 	}
@@ -118,11 +114,10 @@ func (n *Node) takeRules(r *xds.Response, member string) error {
 		return err
 	}
 	if first || c.Fingerprint() != before.Fingerprint() {
-		if err := n.activateLocked(c); err != nil {
+		if err := n.reloader.SetRules(c); err != nil {
 			n.xds.refused(err)
 			return err
 		}
-		n.rulesForEnvoy().DropOtherCounts(n.metrics)
 		n.log.Info("rules for Envoy", "from", cmp.Or(member, n.xds.client.Server), "version", r.Version(), "fingerprint", c.Fingerprint(),
 			"domains", len(c.Domains()), "rules", len(c.Rules()))
 		for _, w := range c.Warnings() {

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/overten/sluice/cluster/peer"
+	"github.com/overten/sluice/internal/chanlock"
 	"github.com/overten/sluice/server/envoy/rules"
 	"github.com/overten/sluice/server/envoy/xds"
 	"github.com/overten/sluice/server/metrics"
@@ -24,6 +25,8 @@ type xdsRules struct {
 	now       func() time.Time
 	attempted event // the first attempt has brought a response, or has failed
 	ready     event // the node has rules, or waits for them no longer
+
+	taking chanlock.Mutex // held by takeRules, as the server and another member may supply rules at the same time
 
 	mu                   sync.Mutex // guards what follows
 	isConnected          bool

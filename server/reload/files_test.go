@@ -1,4 +1,4 @@
-package server
+package reload
 
 import (
 	"log/slog"
@@ -12,27 +12,43 @@ import (
 	"github.com/overten/sluice/server/metrics"
 )
 
+// following writes a valid policy to path, and returns a Reloader that follows it.
+func following(t *testing.T, path string, log *strings.Builder) *Reloader {
+	t.Helper()
+	if err := os.WriteFile(path, []byte("tiers: {one: {windows: [{limit: 1}]}}"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	r, err := New(Config{
+		PolicyFile: path, EnvoySettings: (*policy.Policy).Envoy, Publish: func(*Snapshot) { t.Error("a snapshot is published") },
+		Metrics: metrics.New(), Log: slog.New(slog.NewTextHandler(log, nil)),
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return r
+}
+
 // A file may become readable without a change of its inode, size or time. So a policy file that cannot be read must be
-// tried again. In this test it is a folder at first.
+// tried again. In this test it is a folder for a while.
 func TestAPolicyThatCannotBeReadIsTriedAgain(t *testing.T) {
 	path, log := filepath.Join(t.TempDir(), "policy.yaml"), new(strings.Builder)
+	r := following(t, path, log)
+	if err := os.Remove(path); err != nil {
+		t.Fatal(err)
+	}
 	if err := os.Mkdir(path, 0o700); err != nil {
 		t.Fatal(err)
 	}
-	n := &Node{
-		log: slog.New(slog.NewTextHandler(log, nil)), metrics: metrics.New(),
-		policy: policy.Default(), policyFile: newPolicyFile(path),
-	}
-	n.policyFile.watch.Changed() // the first look
+	r.policyFile.watch.Changed() // the first look
 	for i := range 5 {
-		if !n.policyFile.watch.Changed() {
+		if !r.policyFile.watch.Changed() {
 			t.Errorf("look %d: the file is not tried", i)
 		}
-		n.checkPolicyFileLocked()
+		r.poll()
 	}
 	page := httptest.NewRecorder()
-	n.metrics.SetReader(func() metrics.Readings { return metrics.Readings{} })
-	n.metrics.Handler("").ServeHTTP(page, httptest.NewRequestWithContext(t.Context(), "GET", "/metrics", nil))
+	r.config.Metrics.SetReader(func() metrics.Readings { return metrics.Readings{} })
+	r.config.Metrics.Handler("").ServeHTTP(page, httptest.NewRequestWithContext(t.Context(), "GET", "/metrics", nil))
 	if !strings.Contains(page.Body.String(), `sluice_policy_reloads_total{result="refused"} 1`+"\n") {
 		t.Errorf("the refusal is not counted once:\n%s", page.Body)
 	}
@@ -46,9 +62,9 @@ func TestAPolicyThatCannotBeReadIsTriedAgain(t *testing.T) {
 	if err := os.WriteFile(path, []byte("no policy"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	n.policyFile.watch.Changed()
-	n.checkPolicyFileLocked()
-	if n.policyFile.watch.Changed() {
+	r.policyFile.watch.Changed()
+	r.poll()
+	if r.policyFile.watch.Changed() {
 		t.Error("a file that is wrong is tried again, though it is the same")
 	}
 }
@@ -56,19 +72,12 @@ func TestAPolicyThatCannotBeReadIsTriedAgain(t *testing.T) {
 // If the policy file is removed, the node keeps its policy and logs the problem once, as it could not start again.
 func TestRemovedPolicyFileIsReported(t *testing.T) {
 	path, log := filepath.Join(t.TempDir(), "policy.yaml"), new(strings.Builder)
-	if err := os.WriteFile(path, []byte("tiers: {one: {windows: [{limit: 1}]}}"), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	n := &Node{log: slog.New(slog.NewTextHandler(log, nil)), metrics: metrics.New(), policyFile: newPolicyFile(path)}
-	var err error
-	if n.policy, err = n.policyFile.load(); err != nil {
-		t.Fatal(err)
-	}
+	r := following(t, path, log)
 	if err := os.Remove(path); err != nil {
 		t.Fatal(err)
 	}
 	for range 20 {
-		n.checkPolicyFileLocked()
+		r.poll()
 	}
 	if reports := strings.Count(log.String(), "no such file"); reports != 1 {
 		t.Errorf("reported %d times, want once: %s", reports, log)

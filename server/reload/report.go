@@ -1,0 +1,85 @@
+package reload
+
+import (
+	"github.com/overten/sluice/server/envoy/rules"
+	"github.com/overten/sluice/server/metrics"
+)
+
+// An outcome is what became of a pair of candidates.
+type outcome struct {
+	before, after *Snapshot
+	problems      problems
+}
+
+// rulesChanged reports whether the rules have a new meaning.
+func (o outcome) rulesChanged() bool {
+	return o.after.Rules != o.before.Rules && o.after.Rules.Fingerprint() != o.before.Rules.Fingerprint()
+}
+
+// reportPolicy records, counts and logs what became of the policy file.
+func (r *Reloader) reportPolicy(o outcome) {
+	log, counts := r.config.Log, r.config.Metrics
+	p, err := o.after.Policy, o.problems.policy
+	r.policyFile.problem.Store(&err)
+	switch {
+	case err != nil:
+		counts.Reloaded(metrics.Refused)
+		log.Error("the policy file is refused: the old policy stays", "policy", p.Fingerprint(), "error", err.Error())
+	case p == o.before.Policy:
+		counts.Reloaded(metrics.Unchanged)
+		log.Info("the policy file means what it meant", "policy", p.Fingerprint())
+	default:
+		counts.Reloaded(metrics.Applied)
+		log.Info("the policy has changed", "policy", p.Fingerprint(), "before", o.before.Policy.Fingerprint(),
+			"tiers", len(p.Tiers()), "known_keys", p.Keys(), "overrides", p.Overrides())
+		counts.ReportLosses(log, p.Lost(o.before.Policy))
+	}
+}
+
+// reportRules records, counts and logs what became of the rule files. mistakes is the error of
+// loading them.
+func (r *Reloader) reportRules(o outcome, mistakes error) {
+	log, counts := r.config.Log, r.config.Metrics
+	if o.rulesChanged() {
+		r.logRules(o.before.Rules, o.after.Rules)
+	}
+	switch err := o.problems.rules; {
+	case err != nil:
+		r.ruleFiles.problem.Store(&err)
+		counts.EnvoyConfigReloaded(metrics.Refused)
+		log.Error("the files of --envoy-config are refused: the old rules stay", "fingerprint", o.after.Rules.Fingerprint(), "error", err.Error())
+	case mistakes != nil:
+		r.reportMistakes(mistakes)
+	case o.rulesChanged():
+		r.ruleFiles.problem.Store(nil)
+		counts.EnvoyConfigReloaded(metrics.Applied)
+	default:
+		r.ruleFiles.problem.Store(nil)
+		counts.EnvoyConfigReloaded(metrics.Unchanged)
+		log.Info("the files of --envoy-config mean what they meant", "fingerprint", o.after.Rules.Fingerprint())
+	}
+}
+
+// reportMistakes records, counts and logs that the rule files in use have invalid parts.
+func (r *Reloader) reportMistakes(mistakes error) {
+	r.ruleFiles.problem.Store(&mistakes)
+	r.config.Metrics.EnvoyConfigReloaded(metrics.Refused)
+	r.config.Log.Error("parts of the files of --envoy-config are refused: a wrong rule stays as it was or is left out, and all others count",
+		"error", mistakes.Error())
+}
+
+// logRules logs new rules from the files, and their warnings. before is nil at the start.
+func (r *Reloader) logRules(before, after *rules.Config) {
+	log := r.config.Log
+	log.Info("rules for Envoy", "path", r.ruleFiles.path, "fingerprint", after.Fingerprint(), "domains", len(after.Domains()), "rules", len(after.Rules()))
+	if before != nil {
+		for _, domain := range before.Domains() {
+			if !after.Has(domain) {
+				log.Warn("the files of --envoy-config lack a domain that they had: its requests are not limited by them any more", "domain", domain)
+			}
+		}
+	}
+	for _, w := range after.Warnings() {
+		log.Warn("the files of --envoy-config may say what is not meant", "warning", w.String())
+	}
+}
