@@ -11,4 +11,7 @@ func SetDraining(n *Node) { n.phase.Store(draining) }
 // SetNetwork makes a node use network instead of the operating system's sockets.
 func SetNetwork(c *Config, network gossip.Network) { c.network = network }
 
+// Problems returns what the node's status reports, even if it has no cluster.
+func Problems(n *Node) []string { return n.problems() }
+
 const MaxAdminDrain = maxAdminDrain

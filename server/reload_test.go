@@ -32,6 +32,7 @@ type reloadRig struct {
 	log      testlog.Log
 	policy   string // path of the policy file
 	rules    string // path of the folder
+	metrics  string // address of /metrics
 	logStart int    // length of the log after the start
 }
 
@@ -40,12 +41,12 @@ func newReloadRig(t *testing.T) *reloadRig {
 	r := &reloadRig{t: t, policy: filepath.Join(t.TempDir(), "policy.yaml"), rules: t.TempDir()}
 	write(t, r.policy, charging("user"))
 	write(t, filepath.Join(r.rules, "shop.yaml"), shopOf(10))
-	nodes := newNodes(t)
-	r.node = nodes.launch("a", withAdmin, func(c *server.Config) {
+	r.metrics = closedPort(t)
+	r.node = newNodes(t).launch("a", func(c *server.Config) {
+		c.Cluster, c.Metrics = nil, r.metrics
 		c.PolicyFile, c.EnvoyRateLimit, c.EnvoyConfig = r.policy, true, r.rules
 		c.Log = r.log.Logger(slog.LevelInfo)
 	})
-	nodes.settle()
 	r.logStart = len(r.log.String())
 	return r
 }
@@ -74,7 +75,7 @@ func (r *reloadRig) events() (string, map[string]int) {
 
 // rejected returns which files the node's status reports as rejected.
 func (r *reloadRig) rejected() string {
-	problems := strings.Join(r.node.Cluster().Status().Problems, "\n")
+	problems := strings.Join(server.Problems(r.node.Node), "\n")
 	var files []string
 	if strings.Contains(problems, "refused its policy file") {
 		files = append(files, "policy")
@@ -157,7 +158,7 @@ func TestReloadOutcomes(t *testing.T) {
 				if events != c.events {
 					t.Errorf("logged %q, want %q", events, c.events)
 				}
-				_, page := r.node.page("/metrics")
+				_, page := get(t, r.metrics, "/metrics")
 				for result, count := range counts {
 					if line := fmt.Sprintf("sluice_policy_reloads_total{result=%q} %d\n", result, count); !strings.Contains(page, line) {
 						t.Errorf("the metrics lack %s", line)
