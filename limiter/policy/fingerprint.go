@@ -67,6 +67,12 @@ func (p *Policy) computeFingerprint() string {
 	if !p.envoy.isZero() {
 		w.envoy(&p.envoy)
 	}
+	if p.keyLookup != nil {
+		w.keyLookup(p.keyLookup)
+	}
+	if p.countOrganizations {
+		w.text("count organizations")
+	}
 	w.names(p)
 	return hex.EncodeToString(w.hash.Sum(nil)[:8])
 }
@@ -99,6 +105,9 @@ func (w fingerprintHash) organizations(p *Policy) {
 	}) {
 		w.text(o.Name)
 		w.text(o.Tier.Name())
+		if o.Status != Active {
+			w.text("status " + o.Status.String())
+		}
 	}
 	for _, h := range slices.SortedFunc(maps.Keys(p.keys), func(a, b keyHash) int { return bytes.Compare(a[:], b[:]) }) {
 		if o := p.organizationOf(p.keys[h]); o != nil {

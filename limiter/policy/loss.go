@@ -38,6 +38,9 @@ func (p *Policy) Lost(before *Policy) (all []Loss) {
 	if had, has := before.Keys(), p.Keys(); 2*has < had {
 		all = append(all, Loss{PartKeys, fmt.Sprintf("%d of %d keys", had-has, had)})
 	}
+	if before.keyLookup != nil && p.keyLookup == nil {
+		all = append(all, Loss{PartKeys, "key_lookup"})
+	}
 	if before.requireKnown && !p.requireKnown {
 		all = append(all, Loss{PartRequireKnownKeys, "require_known_keys"})
 	}

@@ -76,15 +76,24 @@ func (b *builder) name(f field) string {
 func (b *builder) refuseKeysAsNames() {
 	isKey := func(word string) bool {
 		_, listed := b.policy.keys[hashOf(word)]
-		secret := (strings.HasPrefix(word, "sk_") || strings.HasPrefix(word, "sk-")) && strings.ContainsAny(word, "_0123456789")
-		return listed && len(word) >= minSecret || secret
+		return listed
 	}
 	for _, name := range b.names {
-		words := strings.FieldsFunc(name.text, func(r rune) bool { return strings.ContainsRune(` ,;:()[]"'`, r) })
-		if isKey(name.text) || slices.ContainsFunc(words, isKey) {
+		if HasKey(name.text, isKey) {
 			b.Report(name.at, "seems to have an API key in it, and logs show names: write whose key it is")
 		}
 	}
+}
+
+// HasKey reports whether a name seems to have an API key in it: a word that looks like sk_…, or one
+// that is long enough to be a secret and for which isKey is true.
+func HasKey(name string, isKey func(word string) bool) bool {
+	isSecret := func(word string) bool {
+		looksSo := (strings.HasPrefix(word, "sk_") || strings.HasPrefix(word, "sk-")) && strings.ContainsAny(word, "_0123456789")
+		return looksSo || len(word) >= minSecret && isKey(word)
+	}
+	words := strings.FieldsFunc(name, func(r rune) bool { return strings.ContainsRune(` ,;:()[]"'`, r) })
+	return isSecret(name) || slices.ContainsFunc(words, isSecret)
 }
 
 // minSecret is the length of the shortest key that counts as a secret. A shorter one, such as a customer's number, may be

@@ -19,7 +19,12 @@ type Organization struct {
 	Tier *limiter.Tier
 
 	DisplayName string // for people: the field name of the file; "": it has none
+	Status      Status // unless it is Active, none of its keys may be used
 }
+
+// CountsOrganizations reports whether /v1/auth and Envoy's external authorization count a listed
+// key's requests for its organization too.
+func (p *Policy) CountsOrganizations() bool { return p.countOrganizations }
 
 // Organizations returns how many organizations the policy has.
 func (p *Policy) Organizations() int { return len(p.organizations) }
@@ -46,7 +51,7 @@ func (p *Policy) resolveOrganization(name string) (Resolution, error) {
 	if !ok {
 		return Resolution{}, ErrUnknownOrganization
 	}
-	return Resolution{Tier: o.Tier, Status: Active}, nil
+	return Resolution{Tier: o.Tier, Status: o.Status}, nil
 }
 
 // KeyOf returns the Key under which h counts the calls that have this key and name this tier.
@@ -90,10 +95,11 @@ func (b *builder) organizations(f field) map[string]uint16 {
 			b.Report(entry, "is given twice, first on line %d", first)
 			continue
 		}
-		o := &Organization{Name: name.Value}
-		if m, ok := b.Mapping(entry, "tier", "name"); ok {
+		o := &Organization{Name: name.Value, Status: Active}
+		if m, ok := b.Mapping(entry, "tier", "name", "status"); ok {
 			b.Require(m.Get("tier"))
 			o.Tier, o.DisplayName = b.policy.byName[b.tierName(m.Get("tier"))], b.name(m.Get("name"))
+			o.Status = b.keyStatus(m.Get("status"))
 		}
 		b.policy.organizations = append(b.policy.organizations, o)
 		b.policy.organizationsByName[o.Name] = o

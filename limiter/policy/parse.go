@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"path/filepath"
 
 	"go.yaml.in/yaml/v4"
 
@@ -37,6 +38,9 @@ func Load(path string) (*Policy, error) {
 	var problems *Error
 	if errors.As(err, &problems) {
 		problems.Path = path
+	}
+	if err == nil {
+		p.keyLookup.locateFiles(filepath.Dir(path))
 	}
 	return p, err
 }

@@ -44,6 +44,10 @@ func (s Status) String() string {
 	return "unknown"
 }
 
+// Within returns the status that counts for a key with status s in an organization with the given
+// status: the more severe of the two.
+func (s Status) Within(organization Status) Status { return max(s, organization) }
+
 // A Resolution is what a policy says about one key.
 type Resolution struct {
 	Tier   *limiter.Tier // nil if and only if Status is Unknown
@@ -51,7 +55,10 @@ type Resolution struct {
 	Known  bool   // the directory lists the key
 	Index  uint32 // if it does: the key's position there, from 0 and below [Policy.Keys]
 
-	SHA256 [sha256.Size]byte // by which the directory lists the key; zero if it does not
+	// LookUp says that only the application knows the key: see [Policy.KeyLookup]. The Status is Unknown.
+	LookUp bool
+
+	SHA256 [sha256.Size]byte // by which the directory lists the key, or by which to look it up; else zero
 
 	Organization *Organization // whose limit the key's requests must fit too; nil: none
 }
@@ -84,6 +91,8 @@ type Policy struct {
 	meters              map[string]string         // the names of all meters, each by itself
 	meterBounds         map[string]limiter.Window // call_limits.meters; nil: it is absent
 	envoy               Envoy
+	keyLookup           *KeyLookup // nil: no key is looked up
+	countOrganizations  bool
 	fingerprint         string
 
 	parsed parsedLimits
@@ -132,6 +141,8 @@ func (p *Policy) add(t *limiter.Tier) {
 // key. It is [ErrNoTier] if there is no tier at all. With [OrganizationTier] as the tier, key is the name of an
 // organization, whose tier counts; if there is none the error is [ErrUnknownOrganization]. A key that must not be used is no error: look at the Status.
 //
+// For a key that the application must be asked about, the result has only LookUp and SHA256.
+//
 // Resolve allocates nothing, but for limits that no call has brought lately, and keeps no reference to key.
 func (p *Policy) Resolve(key, tier string) (Resolution, error) {
 	if tier == OrganizationTier {
@@ -145,9 +156,13 @@ func (p *Policy) Resolve(key, tier string) (Resolution, error) {
 		}
 		t = named
 	}
-	if len(p.keys) > 0 { // without a directory no key is hashed
-		if r := p.Listed(hashOf(key)); r.Known {
+	if covered := p.keyLookup.Covers(key); covered || len(p.keys) > 0 { // otherwise the hash is not needed
+		hash := hashOf(key)
+		if r := p.Listed(hash); r.Known {
 			return r, nil
+		}
+		if covered {
+			return Resolution{LookUp: true, SHA256: hash}, nil
 		}
 	}
 	switch {
@@ -165,7 +180,11 @@ func (p *Policy) Listed(hash [sha256.Size]byte) Resolution {
 	if !ok {
 		return Resolution{}
 	}
-	return Resolution{Tier: p.tierAt(e.tier), Status: e.status, Known: true, Index: e.index, SHA256: hash, Organization: p.organizationOf(e)}
+	r := Resolution{Tier: p.tierAt(e.tier), Status: e.status, Known: true, Index: e.index, SHA256: hash, Organization: p.organizationOf(e)}
+	if r.Organization != nil {
+		r.Status = r.Status.Within(r.Organization.Status)
+	}
+	return r
 }
 
 // OfCall returns the tier for what a call names: a tier of the policy, or limits for [ParseCallLimits]. The error is
@@ -232,7 +251,7 @@ func (p *Policy) Overrides() int { return len(p.overrides) }
 func (p *Policy) Tiers() []*limiter.Tier { return append([]*limiter.Tier(nil), p.tiers...) }
 
 // KeyTiers returns the tiers that keys have when calls name none, in the order of the file: those of active keys in the
-// directory, and the default tier unless unknown keys are refused. It leaves out the tiers of single keys. The caller owns
+// directory, the default tier unless unknown keys are refused, and all tiers if keys are looked up. It leaves out the tiers of single keys. The caller owns
 // the slice.
 func (p *Policy) KeyTiers() (tiers []*limiter.Tier) {
 	used := make([]bool, len(p.tiers)+len(p.overrides))
@@ -240,7 +259,7 @@ func (p *Policy) KeyTiers() (tiers []*limiter.Tier) {
 		used[e.tier] = used[e.tier] || e.status == Active
 	}
 	for i, t := range p.tiers {
-		if used[i] || t == p.defaultTier && !p.requireKnown {
+		if used[i] || p.keyLookup != nil || t == p.defaultTier && !p.requireKnown {
 			tiers = append(tiers, t)
 		}
 	}

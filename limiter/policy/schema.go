@@ -29,7 +29,8 @@ type builder struct {
 // must not be used, and may be nil. The caller looks at d.Count, and sets the fingerprint.
 func build(d *yamlfile.Decoder, root field) *Policy {
 	b := builder{Decoder: d, policy: &Policy{byName: make(map[string]*limiter.Tier)}}
-	m, ok := b.Mapping(root, "tiers", "default_tier", "keys", "require_known_keys", "call_limits", "organizations", "envoy")
+	m, ok := b.Mapping(root, "tiers", "default_tier", "keys", "require_known_keys", "call_limits", "organizations", "envoy",
+		"key_lookup", "count_organizations")
 	if !ok {
 		return nil
 	}
@@ -41,7 +42,10 @@ func build(d *yamlfile.Decoder, root field) *Policy {
 		b.policy.defaultTier = b.policy.tiers[0]
 	}
 	organizations := b.organizations(m.Get("organizations"))
-	b.keys(m.Get("keys"), defaultTier.Given() || len(b.declared) == 1 || b.declared == nil, organizations)
+	hasDefault := defaultTier.Given() || len(b.declared) == 1 || b.declared == nil
+	b.keys(m.Get("keys"), hasDefault, organizations)
+	b.policy.keyLookup = b.keyLookup(m.Get("key_lookup"), hasDefault)
+	b.policy.countOrganizations = b.Bool(m.Get("count_organizations"))
 	b.refuseKeysAsNames()
 	b.policy.requireKnown = b.Bool(m.Get("require_known_keys"))
 	b.policy.callLimits = b.callLimits(m.Get("call_limits"))
