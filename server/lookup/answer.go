@@ -1,0 +1,117 @@
+package lookup
+
+import (
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/overten/sluice/limiter"
+	"github.com/overten/sluice/limiter/policy"
+)
+
+// A Hash is the SHA-256 of an API key.
+type Hash = [sha256.Size]byte
+
+// An Answer is what the application has said about a key. The zero Answer means that it has said
+// nothing usable: the lookup is still running or has failed.
+type Answer struct {
+	Answered bool
+	// Status takes the organization's into account. It is Unknown if there is no such key.
+	Status       policy.Status
+	Tier         *limiter.Tier // may be nil unless the key is Active
+	Name         string
+	Organization policy.Organization // its Name is empty if the key has none
+}
+
+// unknownKey is the answer about a key that the application doesn't have.
+var unknownKey = Answer{Answered: true, Status: policy.Unknown}
+
+// The texts of a record. A tier is a tier's name, or limits.
+const (
+	tierText = iota
+	nameText
+	organizationText
+	organizationTierText
+	organizationNameText
+	texts
+)
+
+// A record is an entry of a response, as the cache keeps it. It names tiers and doesn't point to
+// them, so it stays right when the policy changes. Its texts share one string to save memory.
+type record struct {
+	packed                     string
+	ends                       [texts]uint16
+	status, organizationStatus policy.Status // status is Unknown in the zero record
+}
+
+func newRecord(all [texts]string, status, organizationStatus policy.Status) record {
+	r := record{packed: strings.Join(all[:], ""), status: status, organizationStatus: organizationStatus}
+	end := 0
+	for i, text := range all {
+		end += len(text)
+		r.ends[i] = uint16(end)
+	}
+	return r
+}
+
+func (r *record) exists() bool { return r.status != policy.Unknown }
+
+func (r *record) text(i int) string {
+	if i == 0 {
+		return r.packed[:r.ends[0]]
+	}
+	return r.packed[r.ends[i-1]:r.ends[i]]
+}
+
+// resolve returns what the record means under the policy p. It fails if an active key or its
+// organization has no tier that p allows. A key that may not be used needs none.
+func (r *record) resolve(p *policy.Policy) (Answer, error) {
+	a := Answer{Answered: true, Status: r.status, Name: r.text(nameText)}
+	var err, organizationErr error
+	a.Tier, err = tierOf(p, r.text(tierText))
+	if r.text(organizationText) != "" {
+		a.Organization, organizationErr = r.organization(p)
+		a.Status = a.Status.Within(a.Organization.Status)
+	}
+	switch {
+	case a.Status != policy.Active:
+	case err != nil:
+		return Answer{}, err
+	case organizationErr != nil:
+		return Answer{}, fmt.Errorf("organization: %w", organizationErr)
+	}
+	return a, nil
+}
+
+// organization returns the key's organization, also with an error. If the policy lists it, the
+// policy's tier and name win, but both sides can suspend it.
+func (r *record) organization(p *policy.Policy) (o policy.Organization, err error) {
+	if listed, ok := p.Organization(r.text(organizationText)); ok {
+		o = *listed
+		o.Status = o.Status.Within(r.organizationStatus)
+		return o, nil
+	}
+	o = policy.Organization{Name: r.text(organizationText), DisplayName: r.text(organizationNameText), Status: r.organizationStatus}
+	o.Tier, err = tierOf(p, r.text(organizationTierText))
+	return o, err
+}
+
+var errNoTier = errors.New("has neither tier nor limits: give it one of them")
+
+// tierOf returns the tier that text names or describes.
+func tierOf(p *policy.Policy, text string) (*limiter.Tier, error) {
+	if text == "" {
+		return nil, errNoTier
+	}
+	tier, err := p.OfCall(text)
+	switch {
+	case err == nil:
+		return tier, nil
+	case policy.IsCallLimits(text):
+		return nil, fmt.Errorf("limits: %w", err)
+	case policy.Showable(text):
+		return nil, fmt.Errorf("tier: the policy has no tier %s: add it, or correct the application", text)
+	}
+	return nil, errors.New("tier: the policy has no tier of this name: add it, or correct the application")
+}

@@ -1,0 +1,215 @@
+package lookup
+
+import (
+	"bytes"
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"encoding/hex"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"net"
+	"net/http"
+	"net/url"
+	"time"
+
+	"github.com/overten/sluice/limiter/policy"
+	"github.com/overten/sluice/server/secure"
+)
+
+// Limits of one request to the application.
+const (
+	MaxBatch       = 1000 // hashes
+	maxResponse    = 4 << 20
+	requestTimeout = 5 * time.Second
+)
+
+// A DialFunc opens a TCP connection to host:port.
+type DialFunc func(ctx context.Context, address string) (net.Conn, error)
+
+func dialTCP(ctx context.Context, address string) (net.Conn, error) {
+	return new(net.Dialer).DialContext(ctx, "tcp", address)
+}
+
+// A client sends requests to the application. It uses no proxy, and follows no redirect: either
+// would get the token.
+type client struct {
+	url       string
+	token     func() string // nil: none is sent
+	transport *http.Transport
+}
+
+// newClient reads the token and the CA, which are read again when their files change.
+func newClient(l *policy.KeyLookup, dial DialFunc, log *slog.Logger) (*client, error) {
+	files := secure.Dialer{CA: l.CAFile, TokenFile: l.TokenFile, Encrypted: true}
+	token, err := files.Token()
+	if err != nil {
+		return nil, fmt.Errorf("key_lookup.token_file: %w", err)
+	}
+	credentials, err := files.Open(log)
+	if err != nil {
+		return nil, fmt.Errorf("key_lookup.ca_file: %w", err)
+	}
+	if dial == nil {
+		dial = dialTCP
+	}
+	return &client{url: l.URL, token: token, transport: &http.Transport{
+		DialContext: func(ctx context.Context, _, address string) (net.Conn, error) {
+			return connect(ctx, dial, address, nil)
+		},
+		DialTLSContext: func(ctx context.Context, _, address string) (net.Conn, error) {
+			return connect(ctx, dial, address, credentials)
+		},
+		MaxIdleConnsPerHost:    maxInFlight,
+		IdleConnTimeout:        90 * time.Second,
+		MaxResponseHeaderBytes: 64 << 10,
+	}}, nil
+}
+
+// connect opens a connection, with TLS unless credentials is nil. It has its own timeout, because
+// net/http lets a dial outlive its request.
+func connect(ctx context.Context, dial DialFunc, address string, credentials *secure.Credentials) (net.Conn, error) {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	conn, err := dial(ctx, address)
+	if err != nil || credentials == nil {
+		return conn, err
+	}
+	config, _ := credentials.Dial()
+	config.MinVersion = tls.VersionTLS12
+	config.ServerName, _, _ = net.SplitHostPort(address)
+	encrypted := tls.Client(conn, config)
+	if err := encrypted.HandshakeContext(ctx); err != nil {
+		_ = conn.Close()
+		return nil, err
+	}
+	return encrypted, nil
+}
+
+// fetch asks about up to MaxBatch keys, and returns the entries of the response.
+func (c *client) fetch(ctx context.Context, hashes []Hash) (map[Hash]json.RawMessage, error) {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	req, err := http.NewRequestWithContext(ctx, http.MethodPost, c.url, bytes.NewReader(encodeRequest(hashes)))
+	if err != nil {
+		return nil, explain(ctx, err)
+	}
+	req.Header = http.Header{
+		"Content-Type": {"application/json"}, "Accept": {"application/json"}, "User-Agent": {"sluice"},
+		"Idempotency-Key": nil, // not sent: it lets net/http retry if an idle connection turns out to be closed
+	}
+	if c.token != nil {
+		req.Header.Set("Authorization", "Bearer "+c.token())
+	}
+	resp, err := c.transport.RoundTrip(req)
+	if err != nil {
+		return nil, explain(ctx, err)
+	}
+	defer func() { _ = resp.Body.Close() }()
+	if resp.StatusCode != http.StatusOK {
+		return nil, statusError(resp.StatusCode)
+	}
+	body, err := io.ReadAll(io.LimitReader(resp.Body, maxResponse+1))
+	switch {
+	case err != nil:
+		return nil, explain(ctx, err)
+	case len(body) > maxResponse:
+		return nil, fmt.Errorf("the response has more than %d MiB: return only the keys of the request", maxResponse>>20)
+	}
+	return parseResponse(body)
+}
+
+func encodeRequest(hashes []Hash) []byte {
+	b := append(make([]byte, 0, 16+len(hashes)*(2*len(Hash{})+3)), `{"sha256":[`...)
+	for i := range hashes {
+		if i > 0 {
+			b = append(b, ',')
+		}
+		b = append(hex.AppendEncode(append(b, '"'), hashes[i][:]), '"')
+	}
+	return append(b, "]}"...)
+}
+
+func statusError(status int) error {
+	hint := ", not 200"
+	switch {
+	case status == http.StatusUnauthorized || status == http.StatusForbidden:
+		hint = ": check key_lookup.token_file, and that the route needs no CSRF token"
+	case status == http.StatusNotFound || status == http.StatusMethodNotAllowed:
+		hint = ": check that key_lookup.url accepts POST, and returns 200 for unknown keys too"
+	case status/100 == 3:
+		hint = ": redirects are not followed, so put the final address into key_lookup.url"
+	}
+	return fmt.Errorf("the application responded with status %d%s", status, hint)
+}
+
+// explain returns the error of a request in words for an operator. It leaves out the URL, whose
+// query may be a secret, and whatever the other side has sent.
+func explain(ctx context.Context, err error) error {
+	if wrapped, ok := errors.AsType[*url.Error](err); ok {
+		err = wrapped.Err
+	}
+	_, unknownCA := errors.AsType[x509.UnknownAuthorityError](err)
+	_, certificate := errors.AsType[*tls.CertificateVerificationError](err)
+	_, plainText := errors.AsType[tls.RecordHeaderError](err)
+	_, network := errors.AsType[net.Error](err)
+	switch {
+	case errors.Is(ctx.Err(), context.DeadlineExceeded):
+		return errors.New("the application did not respond in time")
+	case unknownCA:
+		return fmt.Errorf("%w: name its CA in key_lookup.ca_file", err)
+	case plainText:
+		return errors.New("the application does not speak TLS on this port: check key_lookup.url")
+	case certificate, network, ctx.Err() != nil:
+		return err
+	}
+	return errors.New("the application closed the connection, or did not respond with HTTP: check key_lookup.url and the application's log")
+}
+
+// CheckFiles returns an error if the token or the CA of the policy's key_lookup can't be used.
+func CheckFiles(p *policy.Policy) error {
+	if p.KeyLookup() == nil {
+		return nil
+	}
+	_, err := newClient(p.KeyLookup(), nil, slog.New(slog.DiscardHandler))
+	return err
+}
+
+// A Report is the application's response about one key, for operators.
+type Report struct {
+	Answer           // zero if the entry is Invalid
+	Invalid error    // what is wrong with the entry
+	Ignored []string // the entry's fields that Sluice doesn't know
+}
+
+// Ask sends one request about up to MaxBatch keys, past any cache, and returns a report for each.
+// p must have a key_lookup.
+func Ask(ctx context.Context, p *policy.Policy, hashes ...Hash) ([]Report, error) {
+	c, err := newClient(p.KeyLookup(), nil, slog.New(slog.DiscardHandler))
+	if err != nil {
+		return nil, err
+	}
+	defer c.transport.CloseIdleConnections()
+	return c.report(ctx, p, hashes)
+}
+
+func (c *client) report(ctx context.Context, p *policy.Policy, hashes []Hash) ([]Report, error) {
+	entries, err := c.fetch(ctx, hashes)
+	if err != nil {
+		return nil, err
+	}
+	reports := make([]Report, len(hashes))
+	for i, hash := range hashes {
+		r, ignored, invalid := parseEntry(entries[hash], hash, p)
+		reports[i] = Report{Invalid: invalid, Ignored: ignored}
+		if r.exists() {
+			reports[i].Answer, _ = r.resolve(p) // parseEntry has tried it
+		} else if invalid == nil {
+			reports[i].Answer = unknownKey
+		}
+	}
+	return reports, nil
+}

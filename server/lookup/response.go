@@ -1,0 +1,205 @@
+package lookup
+
+import (
+	"bytes"
+	"cmp"
+	"crypto/sha256"
+	"encoding/hex"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"unicode"
+	"unicode/utf8"
+
+	"github.com/overten/sluice/limiter"
+	"github.com/overten/sluice/limiter/policy"
+)
+
+var errNoKeys = errors.New(`the response must be a JSON object such as {"keys": {}}`)
+
+// parseResponse returns the entries of a response by their hashes, still encoded. No error quotes
+// the response, which may have secrets in it.
+func parseResponse(body []byte) (map[Hash]json.RawMessage, error) {
+	var top map[string]json.RawMessage
+	if json.Unmarshal(bytes.TrimPrefix(body, []byte("\ufeff")), &top) != nil || top["keys"] == nil {
+		return nil, errNoKeys // taking it for "no such keys" would lock out every customer
+	}
+	// For no rows, SQL's JSON functions give null, and PHP gives [].
+	var entries map[string]json.RawMessage
+	var list []json.RawMessage
+	if json.Unmarshal(top["keys"], &entries) != nil && (json.Unmarshal(top["keys"], &list) != nil || len(list) > 0) {
+		return nil, errors.New("keys in the response must be an object that maps each hash to its entry")
+	}
+	byHash := make(map[Hash]json.RawMessage, len(entries))
+	for digits, entry := range entries {
+		if hash, err := hex.DecodeString(digits); err == nil && len(hash) == sha256.Size {
+			byHash[Hash(hash)] = entry
+		}
+	}
+	if len(byHash) == 0 && len(entries) > 0 {
+		return nil, errors.New("the names in keys of the response must be the hashes of the request, 64 hex digits each")
+	}
+	return byHash, nil
+}
+
+// A fields is a JSON object that is being read. It keeps the first problem.
+type fields struct {
+	values map[string]json.RawMessage // those that weren't read yet
+	path   string                     // "" or "organization."
+	err    error
+}
+
+func isNull(value json.RawMessage) bool { return value == nil || string(value) == "null" }
+
+func readFields(object json.RawMessage, path string) *fields {
+	f := &fields{path: path}
+	if json.Unmarshal(object, &f.values) != nil {
+		f.err = fmt.Errorf("%s must be a JSON object", cmp.Or(strings.TrimSuffix(path, "."), "it"))
+	}
+	return f
+}
+
+func (f *fields) fail(name, problem string) {
+	if f.err == nil {
+		f.err = fmt.Errorf("%s%s: %s", f.path, name, problem)
+	}
+}
+
+func (f *fields) take(name string) json.RawMessage {
+	value := f.values[name]
+	delete(f.values, name)
+	return value
+}
+
+// text returns a field that is a string or, as ids often are, a number; "" if it is absent or null.
+func (f *fields) text(name string) string {
+	value := f.take(name)
+	var text string
+	var number json.Number
+	switch {
+	case isNull(value), json.Unmarshal(value, &text) == nil:
+		return text
+	case json.Unmarshal(value, &number) == nil:
+		return number.String()
+	}
+	f.fail(name, "must be a string")
+	return ""
+}
+
+func (f *fields) status() policy.Status {
+	text := f.text("status")
+	for _, s := range []policy.Status{policy.Active, policy.Suspended, policy.Revoked} {
+		if strings.EqualFold(text, s.String()) {
+			return s
+		}
+	}
+	if text != "" {
+		f.fail("status", "must be active, suspended or revoked")
+	}
+	return policy.Active
+}
+
+// tier returns the field tier or the field limits.
+func (f *fields) tier() string {
+	tier, limits := f.text("tier"), f.text("limits")
+	switch {
+	case tier != "" && limits != "":
+		f.fail("tier", "is given next to limits: leave out one of them")
+	case len(tier) > limiter.MaxTierName || policy.IsCallLimits(tier):
+		f.fail("tier", "must be the name of a tier in the policy: limits go into the field limits")
+	case limits != "" && !policy.IsCallLimits(limits):
+		f.fail("limits", "must begin with an equals sign, as in =600/1m;20")
+	case len(limits) > limiter.MaxLimitsName:
+		f.fail("limits", fmt.Sprintf("has %d bytes, must have at most %d", len(limits), limiter.MaxLimitsName))
+	default:
+		return tier + limits
+	}
+	return ""
+}
+
+// name returns the field name in a form that logs and pages can show. Customers choose their names,
+// so no name makes an entry invalid: that would let a customer keep an outdated entry.
+func (f *fields) name(key Hash) string {
+	name := policy.CleanName(strings.Map(func(r rune) rune {
+		if isControl(r) {
+			return ' '
+		}
+		return r
+	}, f.text("name")))
+	if hasKey(name, key) {
+		return ""
+	}
+	if utf8.RuneCountInString(name) > policy.MaxName {
+		return policy.CleanName(string([]rune(name)[:policy.MaxName]))
+	}
+	return name
+}
+
+// id returns an organization's id.
+func (f *fields) id(key Hash) string {
+	id := f.text("id")
+	switch {
+	case id == "":
+		f.fail("id", "is required")
+	case len(id) > MaxOrganizationID:
+		f.fail("id", fmt.Sprintf("has %d bytes, must have at most %d", len(id), MaxOrganizationID))
+	case strings.ContainsFunc(id, isControl):
+		f.fail("id", "has a control character")
+	case hasKey(id, key):
+		f.fail("id", "seems to be an API key, and logs show it: use the organization's own id")
+	default:
+		return id
+	}
+	return ""
+}
+
+// MaxOrganizationID is the length of the longest id of an organization, in bytes.
+const MaxOrganizationID = 200
+
+func isControl(r rune) bool { return unicode.In(r, unicode.Cc, unicode.Bidi_Control) }
+
+func hasKey(text string, key Hash) bool {
+	return policy.HasKey(text, func(word string) bool { return sha256.Sum256([]byte(word)) == key })
+}
+
+// unread returns the paths of the fields that weren't read, except those that may be secrets.
+func (f *fields) unread() (paths []string) {
+	for _, name := range slices.Sorted(maps.Keys(f.values)) {
+		if policy.Showable(name) {
+			paths = append(paths, f.path+name)
+		}
+	}
+	return paths
+}
+
+// parseEntry reads the entry about a key. The record doesn't exist if the entry is missing or null,
+// or invalid under the policy p. ignored lists the fields that mean nothing here.
+//
+// An entry that suspends or revokes its key is never invalid, whatever else is wrong with it.
+func parseEntry(entry json.RawMessage, key Hash, p *policy.Policy) (r record, ignored []string, err error) {
+	if isNull(entry) {
+		return record{}, nil, nil
+	}
+	var all [texts]string
+	own, shared := readFields(entry, ""), &fields{}
+	status, organizationStatus := own.status(), policy.Active
+	all[tierText], all[nameText] = own.tier(), own.name(key)
+	if organization := own.take("organization"); !isNull(organization) {
+		shared = readFields(organization, "organization.")
+		organizationStatus = shared.status()
+		all[organizationText], all[organizationTierText], all[organizationNameText] = shared.id(key), shared.tier(), shared.name(key)
+	}
+	ignored = append(own.unread(), shared.unread()...)
+	status = status.Within(organizationStatus)
+	if err := cmp.Or(own.err, shared.err); err != nil && status == policy.Active {
+		return record{}, ignored, err
+	}
+	r = newRecord(all, status, organizationStatus)
+	if _, err := r.resolve(p); err != nil {
+		return record{}, ignored, err
+	}
+	return r, ignored, nil
+}

@@ -1,0 +1,145 @@
+package lookup
+
+import (
+	"encoding/binary"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/overten/sluice/limiter"
+	"github.com/overten/sluice/limiter/policy"
+)
+
+const (
+	shards         = 64
+	rejectsInShard = 1024
+	evictionSample = 8 // keys among which the one that has been idle longest is evicted
+)
+
+// An instant is the time since the worker started, by the monotonic clock.
+type instant = time.Duration
+
+// An id is the half of a hash by which a shard finds a key.
+type id [16]byte
+
+func idOf(hash *Hash) id { return id(hash[:len(id{})]) }
+
+// An entry is a key that is known, or is being looked up. The lock of its shard guards all fields
+// but hash and key, which never change.
+type entry struct {
+	hash   Hash
+	key    limiter.Key // see Config.Identify
+	record record      // the last valid answer, if there is one
+	asked  instant     // when the request for record was sent
+	used   instant
+	batch  *batch // that callers wait for; nil: none does
+
+	inUse   bool // it is in the queue of refreshes, or in a request from there
+	removed bool // its shard no longer has it
+	unknown bool // it was removed because the application doesn't have it
+}
+
+// answer returns the entry's last answer, or the zero Answer if that is no longer valid under p.
+func (e *entry) answer(p *policy.Policy, now instant) Answer {
+	if !e.record.exists() || now-e.asked > p.KeyLookup().MaxStale {
+		return Answer{}
+	}
+	a, _ := e.record.resolve(p) // after an error the key is looked up again, which reports it
+	return a
+}
+
+// A reject remembers that a key was unknown or its entry invalid.
+type reject struct {
+	id      id
+	until   instant
+	unknown bool
+}
+
+type shard struct {
+	mu      sync.Mutex // guards the rest, and the entries
+	entries map[id]*entry
+	rejects [rejectsInShard]reject // a new one overwrites the one in its slot
+}
+
+func (s *shard) rejectSlot(hash *Hash) *reject {
+	return &s.rejects[binary.LittleEndian.Uint16(hash[17:])%rejectsInShard]
+}
+
+// A table has the entries of a cache.
+type table struct {
+	shards  [shards]shard
+	known   atomic.Int64 // entries with a record
+	maxKeys int64
+}
+
+func newTable(maxKeys int) *table {
+	t := &table{maxKeys: int64(maxKeys)}
+	for i := range t.shards {
+		t.shards[i].entries = make(map[id]*entry)
+	}
+	return t
+}
+
+// lock locks and returns the shard of a key.
+func (t *table) lock(hash *Hash) *shard {
+	s := &t.shards[hash[16]%shards]
+	s.mu.Lock()
+	return s
+}
+
+// setLocked gives e, an entry of s, a record. If that makes too many known keys, it evicts another.
+func (t *table) setLocked(s *shard, e *entry, r record, asked instant) {
+	if !e.record.exists() && t.known.Add(1) > t.maxKeys {
+		t.evictLocked(s)
+	}
+	e.record, e.asked = r, asked
+}
+
+func (t *table) evictLocked(s *shard) {
+	var idlest *entry
+	sampled := 0
+	for _, e := range s.entries { // in random order
+		if !e.record.exists() || e.batch != nil {
+			continue
+		}
+		if idlest == nil || e.used < idlest.used {
+			idlest = e
+		}
+		if sampled++; sampled == evictionSample {
+			break
+		}
+	}
+	if idlest != nil {
+		t.removeLocked(s, idlest)
+	}
+}
+
+func (t *table) removeLocked(s *shard, e *entry) {
+	if e.record.exists() {
+		t.known.Add(-1)
+	}
+	e.record, e.removed = record{}, true
+	delete(s.entries, idOf(&e.hash))
+}
+
+// expire removes the idle entries of one shard that were asked for before oldest.
+func (t *table) expire(shard int, oldest instant) {
+	s := &t.shards[shard%shards]
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, e := range s.entries {
+		if !e.inUse && e.batch == nil && e.asked < oldest {
+			t.removeLocked(s, e)
+		}
+	}
+}
+
+// appendEntries appends a copy of each entry of s to list.
+func (s *shard) appendEntries(list []entry) []entry {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, e := range s.entries {
+		list = append(list, *e)
+	}
+	return list
+}
