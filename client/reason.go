@@ -17,14 +17,16 @@ const (
 	ConcurrencyLimited Reason = 2
 	// The cost is above a window's limit: no wait can help.
 	CostExceedsLimit Reason = 3
-	// The directory does not list the key, and unknown keys are refused.
+	// The application doesn't know the key, or the policy doesn't list it and rejects unknown keys.
 	KeyUnknown Reason = 4
-	// The directory lists the key as revoked.
+	// The key is revoked.
 	KeyRevoked Reason = 5
-	// The directory lists the key as suspended.
+	// The key or its organization is suspended.
 	KeySuspended Reason = 6
 	// The node holds as many keys as it may, and this one is new.
 	TableFull Reason = 7
+	// The application hasn't said yet whose key this is: its lookup is still running, or has failed.
+	LookupPending Reason = 8
 )
 
 // String returns the reason as in the API, in lower case and without its prefix: rate_limited.
@@ -46,6 +48,8 @@ func (r Reason) String() string {
 		return "key_suspended"
 	case TableFull:
 		return "table_full"
+	case LookupPending:
+		return "lookup_pending"
 	}
 	return "reason_" + strconv.Itoa(int(r))
 }

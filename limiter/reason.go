@@ -17,18 +17,27 @@ const (
 	ReasonConcurrencyLimited Reason = 2
 	// The cost is above a window's limit: no wait can help.
 	ReasonCostExceedsLimit Reason = 3
-	// The directory does not list the key, and unknown keys are refused.
+	// The application doesn't know the key, or the policy doesn't list it and rejects unknown keys.
 	ReasonKeyUnknown Reason = 4
-	// The directory lists the key as revoked.
+	// The key is revoked.
 	ReasonKeyRevoked Reason = 5
-	// The directory lists the key as suspended.
+	// The key or its organization is suspended.
 	ReasonKeySuspended Reason = 6
 	// The node holds as many keys as it may, and this one is new.
 	ReasonTableFull Reason = 7
+	// The application hasn't said yet whose key this is: its lookup is still running, or has failed.
+	ReasonLookupPending Reason = 8
 )
 
-// Reasons is how many there are, ReasonNone included.
+// Reasons is how many reasons the engine's first release had, ReasonNone included.
+//
+// Deprecated: There are more now. Use MaxReasons for an array by reason.
 const Reasons = 8
+
+// MaxReasons is above every reason, and has room for those of later releases.
+const MaxReasons = 16
+
+var _ [MaxReasons - 9]struct{} // they must fit
 
 // String returns the reason as in the API, in lower case and without its prefix: rate_limited.
 func (r Reason) String() string {
@@ -49,6 +58,8 @@ func (r Reason) String() string {
 		return "key_suspended"
 	case ReasonTableFull:
 		return "table_full"
+	case ReasonLookupPending:
+		return "lookup_pending"
 	}
 	return "reason_" + strconv.Itoa(int(r))
 }

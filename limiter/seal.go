@@ -40,6 +40,7 @@ func NewSealer(s Secrets, n int) *Sealer {
 const (
 	leaseVersion       = 1
 	reservationVersion = 2
+	pairFlag           = 0x80 // added to one of these: see [Sealer.Pair]
 )
 
 const (
@@ -47,6 +48,9 @@ const (
 	sealLen   = 16
 	// LeaseIDLen is the length of a lease id, in characters of base64url.
 	LeaseIDLen = ((leaseBody+sealLen)*8 + 5) / 6
+
+	secondBody = 2 + 16 + 8 // partition, identity and nonce of the second lease of a pair
+	pairIDLen  = ((leaseBody+secondBody+sealLen)*8 + 5) / 6
 )
 
 var leaseEncoding = base64.RawURLEncoding.Strict()
@@ -76,26 +80,70 @@ func (s *Sealer) Seal(ref LeaseRef) string {
 	return leaseEncoding.EncodeToString(b[:leaseBody+sealLen])
 }
 
+// Pair returns one id for two leases of the same run, such as those of a key and of its organization.
+// It has a few more characters than LeaseIDLen, but no more than 128. Open returns the first lease,
+// and OpenSecond the other. If one of the ids is not from Seal, Pair returns first.
+func (s *Sealer) Pair(first, second string) string {
+	a, b := s.unseal(first), s.unseal(second)
+	if len(a) != leaseBody || len(b) != leaseBody {
+		return first
+	}
+	a[0] |= pairFlag
+	a = append(append(a, b[1:19]...), b[43:]...)
+	return leaseEncoding.EncodeToString(s.mac(a, a)[:len(a)+sealLen])
+}
+
+// OpenSecond returns the second lease of an id from Pair, without its Tier. ok is false for any other id.
+func (s *Sealer) OpenSecond(id string) (ref LeaseRef, ok bool) {
+	if len(id) != pairIDLen {
+		return LeaseRef{}, false
+	}
+	b := s.unseal(id)
+	if b == nil {
+		return LeaseRef{}, false
+	}
+	copy(b[1:19], b[leaseBody:])
+	clear(b[19:27])
+	copy(b[43:leaseBody], b[leaseBody+18:])
+	return s.parse(b)
+}
+
 // Open returns the LeaseRef that a lease id names. ok is false if id was not sealed with this cluster's
 // secret, or names a partition that there is not. It does not tell whether the lease is live.
 func (s *Sealer) Open(id string) (ref LeaseRef, ok bool) {
-	if len(id) != LeaseIDLen {
+	b := s.unseal(id)
+	if b == nil {
 		return LeaseRef{}, false
+	}
+	return s.parse(b)
+}
+
+// unseal returns the bytes of an id without its seal, or nil if the id is not one of this cluster.
+func (s *Sealer) unseal(id string) []byte {
+	size, flag := leaseBody, byte(0)
+	if len(id) == pairIDLen {
+		size, flag = leaseBody+secondBody, pairFlag
+	} else if len(id) != LeaseIDLen {
+		return nil
 	}
 	b, err := leaseEncoding.DecodeString(id) // which passes over line ends
-	if err != nil || len(b) != leaseBody+sealLen || b[0] != leaseVersion && b[0] != reservationVersion {
-		return LeaseRef{}, false
+	if err != nil || len(b) != size+sealLen || b[0] != leaseVersion|flag && b[0] != reservationVersion|flag {
+		return nil
 	}
-	mac := s.mac(make([]byte, 0, sha256.Size), b[:leaseBody])
-	if !hmac.Equal(mac[:sealLen], b[leaseBody:]) {
-		return LeaseRef{}, false
+	if mac := s.mac(make([]byte, 0, sha256.Size), b[:size]); !hmac.Equal(mac[:sealLen], b[size:]) {
+		return nil
 	}
+	return b[:size]
+}
+
+// parse returns the lease that the first leaseBody bytes of an id name.
+func (s *Sealer) parse(b []byte) (ref LeaseRef, ok bool) {
 	u64 := func(at int) uint64 { return binary.BigEndian.Uint64(b[at:]) }
 	ref = LeaseRef{
 		Key:   Key{PartitionID(binary.BigEndian.Uint16(b[1:])), Identity{u64(3), u64(11)}},
 		Tier:  u64(19),
 		Run:   RunHash{u64(27), u64(35)},
-		Nonce: u64(43), NoSlot: b[0] == reservationVersion,
+		Nonce: u64(43), NoSlot: b[0]&^pairFlag == reservationVersion,
 	}
 	return ref, int(ref.Key.Partition) < s.partitions
 }

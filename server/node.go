@@ -24,6 +24,7 @@ import (
 	"github.com/overten/sluice/server/envoy"
 	"github.com/overten/sluice/server/httpauth"
 	"github.com/overten/sluice/server/keynames"
+	"github.com/overten/sluice/server/lookup"
 	"github.com/overten/sluice/server/metrics"
 	"github.com/overten/sluice/server/reload"
 	"github.com/overten/sluice/server/rpc"
@@ -85,6 +86,7 @@ type Node struct {
 	table    *limiter.Table
 	clock    rpc.Clock
 	decider  *decide.Service
+	lookups  *lookup.Cache
 	rpc      *rpc.Server
 	grpcLis  net.Listener
 	cluster  *cluster.Node    // nil: the node has no cluster
@@ -129,6 +131,10 @@ func Start(c Config) (_ *Node, err error) {
 	if err := n.initEnvoyConfig(&c); err != nil {
 		return nil, err
 	}
+	if err := lookup.CheckFiles(c.Policy); err != nil {
+		return nil, err
+	}
+	n.lookups = newLookups(&c, secrets)
 	if n.guards, err = openGuards(&c); err != nil {
 		return nil, err
 	}
@@ -275,7 +281,7 @@ func (n *Node) serve(c *Config, secrets limiter.Secrets) {
 	hasher := limiter.NewHasher(secrets, c.partitions)
 	of := decide.Config{
 		Table: n.table, Hasher: hasher, Sealer: limiter.NewSealer(secrets, c.partitions), Policy: c.Policy, Clock: n.clock, Log: c.Log,
-		Metrics: n.metrics, TopKeys: n.topKeys, Requests: n.requests, Seen: &n.seen, WhyUndecided: n.whyUndecided,
+		Metrics: n.metrics, TopKeys: n.topKeys, Requests: n.requests, Seen: &n.seen, WhyUndecided: n.whyUndecided, Lookups: n.lookups,
 	}
 	port := rpc.Config{Options: securerpc.ServerOptions(n.guards.grpc), NotReady: n.notReady}
 	if n.cluster != nil {

@@ -106,7 +106,7 @@ func (n *Node) problems() (all []string) {
 	if n.xds != nil {
 		all = append(all, n.xds.problems()...)
 	}
-	return all
+	return append(all, n.lookups.Status().Problems()...)
 }
 
 // notes returns sentences for operators about what may be a mistake or on purpose: callers in plain text, and a replica that

@@ -19,6 +19,9 @@ func (n *Node) Reload() error {
 		errs = append(errs, fmt.Errorf("the node rejected some or all rules of --envoy-config, and keeps the old ones in their place: %s",
 			causes(rulesErr)))
 	}
+	if err := n.lookups.Reload(); err != nil {
+		errs = append(errs, fmt.Errorf("the node rejected a file for key lookups, and keeps the old one if it has any: %w", err))
+	}
 	return errors.Join(append(errs, n.guards.reload())...)
 }
 

@@ -42,6 +42,7 @@ func (n *Node) Shutdown(ctx context.Context) error {
 		}
 	}
 	n.workers.Wait()
+	n.lookups.Close()
 	if n.tracer != nil {
 		n.tracer.Shutdown(ctx)
 	}

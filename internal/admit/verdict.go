@@ -81,7 +81,10 @@ func Denial(reason client.Reason, retryAfter time.Duration) (contract.Error, tim
 	switch e := contract.RunDenial(reason.String(), retryAfter); e.Code {
 	case contract.RateLimitExceeded:
 		return e, max(retryAfter, 1)
-	case contract.ServiceUnavailable: // for TableFull, and reasons that only newer nodes have
+	case contract.ServiceUnavailable: // also for TableFull, and reasons that only newer nodes have
+		if reason == client.LookupPending {
+			return e, contract.LookupRetryAfter
+		}
 		return Unavailable()
 	default:
 		return e, 0

@@ -56,8 +56,15 @@ const (
 {{- end}}
 )
 {{if .Count}}
-// Reasons is how many there are, ReasonNone included.
-const Reasons = {{len .Reasons}}
+// Reasons is how many reasons the engine's first release had, ReasonNone included.
+//
+// Deprecated: There are more now. Use MaxReasons for an array by reason.
+const Reasons = 8
+
+// MaxReasons is above every reason, and has room for those of later releases.
+const MaxReasons = 16
+
+var _ [MaxReasons - {{len .Reasons}}]struct{} // they must fit
 {{end}}
 // String returns the reason as in the API, in lower case and without its prefix: rate_limited.
 func (r Reason) String() string {

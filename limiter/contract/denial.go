@@ -5,6 +5,10 @@ import (
 	"time"
 )
 
+// LookupRetryAfter is the wait for a key whose lookup is still running or has failed. It is the
+// only 503 that doesn't use [UnavailableRetryAfter], because it concerns one key and passes quickly.
+const LookupRetryAfter = time.Second
+
 // Denial returns the error that a client gets for a denied request or run. reason is the name of a limiter's
 // reason, such as RATE_LIMITED, in any case, with or without REASON_ before it. TABLE_FULL and names that are
 // not known, which a newer limiter may have, give service_unavailable.
@@ -23,6 +27,8 @@ func Denial(reason string) Error {
 		return Error{Code: InvalidAPIKey}
 	case "KEY_SUSPENDED":
 		return Error{Code: Forbidden, Message: "The organization of this API key is suspended."}
+	case "LOOKUP_PENDING":
+		return Error{Code: ServiceUnavailable, Message: "This API key could not be verified yet. Please try again in a second."}
 	}
 	return Error{Code: ServiceUnavailable}
 }

@@ -89,7 +89,7 @@ func (w Headers) ForClient(to []Header, r *decide.Result) (_ []Header, denial co
 	default:
 		denial = contract.Denial(sluicev1.Reason(why).String())
 	}
-	if denial.Code == contract.ServiceUnavailable {
+	if denial.Code == contract.ServiceUnavailable && why != limiter.ReasonLookupPending {
 		to = slices.DeleteFunc(to, func(h Header) bool { return h.Name == contract.HeaderRetryAfter })
 		to = appendWait(to, contract.UnavailableRetryAfter(rand.Float64()))
 	}

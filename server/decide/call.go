@@ -28,12 +28,14 @@ type Call struct {
 	id       string // the request id; "" if there is none yet
 	rules    *rules // of the policy when it began: it goes by them to its end
 	began    limiter.Instant
-	wall     time.Time       // when it began
+	now      limiter.Instant // when it began, or stopped waiting for lookups
+	wall     time.Time       // the same by the wall clock
 	deadline limiter.Instant // 0 until it is needed
 	followUp bool            // see followup.go
 
 	deferred []deferred // items that the cluster is to decide
 	permits  permits    // of the decisions of this node
+	lookups  lookups
 
 	span     Span // nil: the call is not traced
 	stripe   metrics.Stripe
@@ -53,6 +55,7 @@ func (s *Service) Begin(ctx context.Context, method metrics.Method, requestID st
 	c := Call{service: s, ctx: ctx, method: method, rules: s.rules.Load(), stripe: metrics.AnyStripe(), permits: permits{until: math.MaxInt64}}
 	c.list, _, _ = listOf(method)
 	c.began, c.wall = s.Clock()
+	c.now = c.began
 	if requestID != "" && contract.ValidRequestID(requestID) {
 		c.id = requestID
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/overten/sluice/limiter"
 	"github.com/overten/sluice/limiter/contract"
 	"github.com/overten/sluice/limiter/policy"
+	"github.com/overten/sluice/server/lookup"
 )
 
 // One is Each for a single item, whose error is the call's.
@@ -82,7 +83,7 @@ func (c *Call) decideInGroups(group []resolved, items []Item, results []Result, 
 		}
 		some := group[:min(len(group), len(items)-first)]
 		for i := range some {
-			results[first+i] = Result{Err: c.resolve(&some[i], &items[first+i], first+i)}
+			results[first+i] = Result{Err: c.resolve(&some[i], &items[first+i], first+i, nil)}
 		}
 		if len(items) > 1 { // all decisions of a group have one reading of the clock: their waits are too long by what the group takes
 			c.prefetch(some)
@@ -96,13 +97,16 @@ func (c *Call) decideInGroups(group []resolved, items []Item, results []Result, 
 	return nil
 }
 
-// HasDeferred reports whether FinishEach will wait for other nodes.
+// HasDeferred reports whether FinishEach will wait for other nodes or for lookups.
 func (c *Call) HasDeferred() bool { return len(c.deferred) > 0 || !c.isPermitted(c.permits.until) }
 
 // FinishEach is the second half of Each, for the results that StartEach had.
 func (c *Call) FinishEach(results []Result) error {
 	if !c.isPermitted(c.permits.until) && !c.confirm(results) {
 		return paused()
+	}
+	if len(c.lookups.pending) > 0 {
+		c.finishDeferredLookups(results)
 	}
 	c.ask(results, false)
 	return nil
@@ -111,10 +115,11 @@ func (c *Call) FinishEach(results []Result) error {
 // resolved is an item that is valid, with what the policy says of it. It shares no text with the item.
 type resolved struct {
 	place   int               // of the item in its call
-	key     limiter.Key       // zero if refused
-	listed  [sha256.Size]byte // the key's hash in the policy's directory; zero if it is not there
+	key     limiter.Key       // zero if refused, unless it is pending
+	listed  [sha256.Size]byte // the hash of a listed or looked-up key, or of a key of a looked-up organization; else zero
 	tier    *limiter.Tier     // nil if refused and without a tier
 	lease   *peer.Call        // what the cluster is asked for a run or its lease; nil for a check
+	pending *lookup.Pending   // the lookup that the call has yet to wait for; until then the key counts as refused
 	meters  limiter.Meters    // in the memory of the item's, with names of their own
 	cost    limiter.Cost
 	refused limiter.Reason // why the policy refuses the key; ReasonNone if it does not
@@ -123,12 +128,17 @@ type resolved struct {
 	ofRule  bool
 
 	expectsReport bool
+
+	lookedUp       bool // the key or organization is the application's
+	unanswered     bool // the application has said nothing about the key
+	isOrganization bool // set only if a key or the application has named it
 }
 
 // resolve validates item, the one at the index place of the call, and overwrites *it with its key, tier and cost by the policy. A
 // key that the policy refuses is no error: it.refused says so. It takes no units. After an error *it must not be used. It changes
-// item only by resolving its Meters in place. The caller counts and logs the error.
-func (c *Call) resolve(it *resolved, item *Item, place int) (err error) {
+// item only by resolving its Meters in place. If organization is not nil, it gets that of the key, if the key has one and is not
+// pending. The caller counts and logs the error.
+func (c *Call) resolve(it *resolved, item *Item, place int, organization *policy.Organization) error {
 	*it = resolved{place: place, cost: 1, explain: item.Explain, period: item.Period, expectsReport: item.ExpectsReport}
 	if item.Rule != nil {
 		it.key, it.tier, it.cost, it.ofRule = item.Rule.Key, item.Rule.Tier, limiter.Cost(item.Cost), true
@@ -147,9 +157,21 @@ func (c *Call) resolve(it *resolved, item *Item, place int) (err error) {
 	}
 	c.rules.names.Note(item.Key, &of)
 	it.tier, it.listed, it.refused = of.Tier, of.SHA256, refusalOf(of.Status)
-	if it.refused == limiter.ReasonNone {
+	if of.LookUp {
+		c.lookUp(it, item, organization)
+	} else if organization != nil && of.Organization != nil {
+		*organization = *of.Organization
+	}
+	if it.refused == limiter.ReasonNone || it.pending != nil {
 		it.key = policy.KeyOf(&c.service.Hasher, item.countedKey(), item.Tier)
-		it.explain = it.explain || it.period && len(it.tier.Windows()) > 1 // only that says which window the limit is of
+	}
+	return c.resolveUnits(it, item)
+}
+
+// resolveUnits is the second half of resolve: it validates what the item takes, once its key and tier are set.
+func (c *Call) resolveUnits(it *resolved, item *Item) (err error) {
+	if it.period && it.refused == limiter.ReasonNone {
+		it.explainIfNeeded()
 	}
 	if len(item.Meters) > 0 {
 		if err := c.resolveMeters(it, item); err != nil {
@@ -160,9 +182,14 @@ func (c *Call) resolve(it *resolved, item *Item, place int) (err error) {
 	case item.Run != nil:
 		return c.resolveRun(it, item)
 	case item.HasCost:
-		it.cost, err = costOf(item.Cost, c.field(place), "cost")
+		it.cost, err = costOf(item.Cost, c.field(it.place), "cost")
 	}
 	return err
+}
+
+// explainIfNeeded asks for the windows if only they can tell which one the limit belongs to.
+func (it *resolved) explainIfNeeded() {
+	it.explain = it.explain || it.period && len(it.tier.Windows()) > 1
 }
 
 // refusalOf returns why the policy refuses keys with this status, ReasonNone if it does not.
@@ -182,7 +209,7 @@ func refusalOf(s policy.Status) limiter.Reason {
 // items without a key.
 func (c *Call) prefetch(all []resolved) {
 	for i := range all {
-		if it := &all[i]; it.key != (limiter.Key{}) {
+		if it := &all[i]; it.key != (limiter.Key{}) && it.pending == nil {
 			c.service.Table.Expect(it.key)
 			if len(it.meters) > 0 {
 				c.service.Table.ExpectMeters(it.key, it.tier, it.meters)
@@ -200,9 +227,9 @@ func (c *Call) decideHere(it *resolved, item *Item, r *Result, now limiter.Insta
 	case r.Err != nil:
 		c.recordFailure(item, r.Err)
 		return
-	case it.refused != limiter.ReasonNone:
+	case it.refused != limiter.ReasonNone && it.pending == nil:
 		it.refuse(r)
-	case it.lease != nil:
+	case it.lease != nil || it.pending != nil:
 		c.deferItem(it, item)
 		return
 	case len(it.meters) > 0:
@@ -227,11 +254,15 @@ func (c *Call) decideHere(it *resolved, item *Item, r *Result, now limiter.Insta
 // refuse sets r, which must be zero, to the denial of an item whose key the policy refuses, with it.refused as the reason. It
 // records nothing.
 func (it *resolved) refuse(r *Result) {
+	var wait time.Duration
+	if it.refused == limiter.ReasonLookupPending {
+		wait = contract.LookupRetryAfter
+	}
 	if r.Meters = it.meters; it.lease == nil || it.lease.HasCost || len(it.meters) > 0 {
-		r.Decision = limiter.Decision{Reason: it.refused, Exactness: limiter.Exact, Limit: limitOf(it.tier), Permit: math.MaxInt64}
+		r.Decision = limiter.Decision{Reason: it.refused, Exactness: limiter.Exact, Limit: limitOf(it.tier), Reset: wait, RetryAfter: wait, Permit: math.MaxInt64}
 	}
 	if it.lease != nil {
-		r.Lease = &Lease{Reason: it.refused, Exactness: limiter.Exact}
+		r.Lease = &Lease{Reason: it.refused, Exactness: limiter.Exact, RetryAfter: wait}
 		if it.tier != nil {
 			r.Lease.Limit = it.tier.Concurrent()
 		}
@@ -243,6 +274,7 @@ type deferred struct {
 	resolved
 	requestID string // the item's own, as it may be logged; "" if it has none
 	peek      bool   // it is decided together with a key that the policy refuses, and takes nothing
+	second    bool   // it is about the organization's part of a paired lease, and no item of the call
 }
 
 func (c *Call) deferItem(it *resolved, item *Item) {
@@ -287,7 +319,7 @@ func (c *Call) ask(results []Result, together bool) (forwarded bool) {
 			*r = Result{Decision: a.Decision, Windows: a.Windows, Meters: a.Meters}
 		}
 		switch {
-		case together:
+		case together, d.second:
 		case r.Err != nil:
 			c.recordFailure(item, r.Err)
 		case d.lease == nil || d.lease.Kind == peer.Acquire: // renewals and releases decide nothing about a request

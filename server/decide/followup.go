@@ -14,8 +14,9 @@ import (
 // traces do not have it. It blocks until the deadline of its context at most.
 
 func (s *Service) beginFollowUp(ctx context.Context) Call {
-	c := Call{service: s, ctx: ctx, rules: s.rules.Load(), permits: permits{until: math.MaxInt64}, followUp: true}
+	c := Call{service: s, ctx: ctx, rules: s.rules.Load(), permits: permits{until: math.MaxInt64}, followUp: true, lookups: lookups{wait: SkipLookups}}
 	c.began, c.wall = s.Clock()
+	c.now = c.began
 	return c
 }
 

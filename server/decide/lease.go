@@ -1,11 +1,15 @@
 package decide
 
 import (
+	"cmp"
 	"context"
 	"math/rand/v2"
 	"slices"
 	"strings"
 	"time"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 
 	"github.com/overten/sluice/cluster/peer"
 	"github.com/overten/sluice/internal/rpcerror"
@@ -39,16 +43,22 @@ func (c *Call) resolveRun(it *resolved, item *Item) (err error) {
 		return at.Named("request_cost").OutOfRange("is 0, must be from 1 to %d with without_slot", limiter.MaxCost)
 	}
 	it.lease = &peer.Call{
-		Kind: peer.Acquire, Key: it.key, Of: it.tier, Run: c.service.Hasher.Run(run.ID), RunID: run.ID, TaskID: run.TaskID,
+		Kind: peer.Acquire, Run: c.service.Hasher.Run(run.ID), RunID: run.ID, TaskID: run.TaskID,
 		Nonce: run.Attempt, TTL: run.TTL, NoSlot: run.WithoutSlot, HasCost: item.HasCost, Cost: item.Cost,
 	}
 	if run.Attempt == 0 {
 		it.lease.Nonce = rand.Uint64()
 	}
 	if it.refused == limiter.ReasonNone {
-		it.lease.Tier, it.lease.RequestID = it.tier.Ref(), strings.Clone(c.RequestID()) // the lease outlives the request's headers
+		c.bindLease(it)
 	}
 	return nil
+}
+
+// bindLease gives the acquisition of an item the item's key and tier.
+func (c *Call) bindLease(it *resolved) {
+	it.lease.Key, it.lease.Of, it.lease.Tier = it.key, it.tier, it.tier.Ref()
+	it.lease.RequestID = strings.Clone(c.RequestID()) // the lease outlives the request's headers
 }
 
 // checkTTL returns what is wrong with the time to live of a lease in the item at.
@@ -115,6 +125,7 @@ func (c *Call) Renew(renewals []Renewal, results []Result) error {
 	if err := c.setLength(len(renewals)); err != nil {
 		return err
 	}
+	var paired []int // for each second lease, the index of its renewal
 	for i := range renewals {
 		call, err := c.resolveRenewal(&renewals[i], c.field(i))
 		if results[i] = (Result{Err: err}); err != nil {
@@ -122,9 +133,41 @@ func (c *Call) Renew(renewals []Renewal, results []Result) error {
 			continue
 		}
 		c.deferred = append(c.deferred, deferred{resolved: resolved{place: i, lease: call}})
+		if c.deferSecond(renewals[i].LeaseID, call, nil, len(renewals)+len(paired)) {
+			paired = append(paired, i)
+		}
 	}
-	c.askAboutLeases(results)
+	if len(paired) == 0 {
+		c.askAboutLeases(results)
+		return nil
+	}
+	all := append(slices.Clip(results), make([]Result, len(paired))...)
+	c.askAboutLeases(all)
+	copy(results, all)
+	for j, i := range paired {
+		// If only the organization's lease is gone the run goes on, but without an answer it must try again.
+		if err := all[len(renewals)+j].Err; results[i].Err == nil && status.Code(err) == codes.Unavailable {
+			results[i] = Result{Err: err}
+			c.recordFailure(&Item{}, err)
+		}
+	}
 	return nil
+}
+
+// deferSecond defers the same renewal or release as call for the organization's lease, if leaseID is a pair. It reports whether
+// it is. The result goes to the index place.
+func (c *Call) deferSecond(leaseID string, call *peer.Call, used limiter.Meters, place int) bool {
+	ref, ok := c.service.Sealer.OpenSecond(leaseID)
+	if !ok {
+		return false
+	}
+	second := *call
+	second.Key, second.Ref = ref.Key, ref
+	if call.Kind == peer.Renew {
+		second.Tier = adoptionTier
+	}
+	c.deferred = append(c.deferred, deferred{resolved: resolved{place: place, lease: &second, meters: used}, second: true})
+	return true
 }
 
 // resolveRenewal validates r, and returns what the cluster is asked for it. at is its place in the request, for errors. A lease
@@ -170,6 +213,7 @@ func (c *Call) Release(leaseID string, cost *uint32, used limiter.Meters) (*Leas
 	defer cancel()
 	defer context.AfterFunc(c.service.ended, cancel)()
 	c.ctx = ctx
+	c.deferSecond(leaseID, call, used, 1)
 	l, err := c.askOnce(call, used)
 	if err == nil && l.Released && len(used) > 0 { // a repeated release ends no lease
 		c.recordSettled(ref, used)
@@ -177,12 +221,15 @@ func (c *Call) Release(leaseID string, cost *uint32, used limiter.Meters) (*Leas
 	return l, err
 }
 
-// askOnce has the cluster decide one release.
+// askOnce has the cluster decide one release, and the second one of its pair if that is deferred.
 func (c *Call) askOnce(call *peer.Call, used limiter.Meters) (*Lease, error) {
-	var results [1]Result
+	var results [2]Result
 	c.deferred = append(c.deferred, deferred{resolved: resolved{lease: call, meters: used}})
 	c.askAboutLeases(results[:])
-	return results[0].Lease, results[0].Err
+	if err := cmp.Or(results[0].Err, results[1].Err); err != nil {
+		return nil, err
+	}
+	return results[0].Lease, nil
 }
 
 // askAboutLeases has the cluster decide the deferred renewals or releases.

@@ -16,8 +16,13 @@ import (
 func (c *Call) resolveMeters(it *resolved, item *Item) error {
 	it.meters = item.Meters
 	return c.checkMeters(it.meters, c.field(it.place), func(name string) (string, bool) {
-		if own, ok := meterOf(it.tier, name); ok || !policy.IsCallLimits(item.Tier) {
-			return own, ok
+		switch own, ok := meterOf(it.tier, name); {
+		case ok:
+			return own, true
+		case it.lookedUp && (it.tier == nil || it.isOrganization) && c.rules.limitsNameMeters:
+			return strings.Clone(name), contract.CheckMeterName(name) == nil // the key's own limits may define it
+		case !policy.IsCallLimits(item.Tier):
+			return "", false
 		}
 		brought, _ := c.rules.policy.OfCall(item.Tier) // in whose place the directory has a tier
 		return meterOf(brought, name)

@@ -118,9 +118,13 @@ func (c *Call) meterCounts(of *metrics.Tier, name string) *metrics.Meter {
 	return of.Meter(cmp.Or(own, policy.CallLimitsLabel))
 }
 
-// nameOf returns the name that the policy gives an item's key, for the log. If there is none it returns the zero Attr, which a log leaves out.
+// nameOf returns the name of an item's key, for the log. If there is none it returns the zero Attr, which a log leaves out.
 func (c *Call) nameOf(it *resolved) slog.Attr {
-	if name := cmp.Or(c.rules.policy.KeyName(it.listed), c.rules.names.Name(it.key.ID)); name != "" {
+	name := cmp.Or(c.rules.policy.KeyName(it.listed), c.rules.names.Name(it.key.ID))
+	if it.lookedUp {
+		name = c.lookedUpName(it)
+	}
+	if name != "" {
 		return slog.String("name", name)
 	}
 	return slog.Attr{}
@@ -218,16 +222,11 @@ func (c *Call) recordUnknownMeter(name string) {
 	}
 }
 
-// loggedReasons is a power of two, so that a newer node's reason is in range too.
-const loggedReasons = 16
-
-var _ [loggedReasons - limiter.Reasons]struct{} // if this does not compile, double loggedReasons
-
 // denialLines limits how often the log has a line about a tier's denials. Metrics count them anyway, so that a denial costs one atomic
 // load here.
 type denialLines struct {
 	tier string
-	by   [loggedReasons]struct {
+	by   [limiter.MaxReasons]struct {
 		lines  throttle.Throttle
 		logged atomic.Uint64 // how many of the counted denials were in a line's number
 	}
@@ -244,7 +243,7 @@ func newDenialLines(tier string, counts *metrics.Tier) *denialLines {
 
 // due reports whether the log gets a line about a denial. Then the caller must log it.
 func (d *denialLines) due(why limiter.Reason, now time.Time) bool {
-	return d.by[why%loggedReasons].lines.Due(now, denialEvery)
+	return d.by[why%limiter.MaxReasons].lines.Due(now, denialEvery)
 }
 
 // logDenial logs a denial that was due, with the number of denials of its tier and reason since the last line. Those that are
@@ -274,6 +273,6 @@ func (c *Call) logDenial(it *resolved, item *Item, r *Result) {
 		add("run_id", it.lease.RunID)
 		add("task_id", it.lease.TaskID)
 	}
-	attrs = append(attrs, slog.Int64("denials", max(1, int64(counted-of.denials.by[why%loggedReasons].logged.Swap(counted)))))
+	attrs = append(attrs, slog.Int64("denials", max(1, int64(counted-of.denials.by[why%limiter.MaxReasons].logged.Swap(counted)))))
 	c.service.Log.LogAttrs(c.ctx, slog.LevelInfo, "denied", attrs...)
 }

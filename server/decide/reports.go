@@ -26,7 +26,7 @@ func (s *Service) ClaimReports(ctx context.Context, items []Item) []Claim {
 	claims := make([]Claim, len(items))
 	for i := range items {
 		var it resolved
-		if err := c.resolve(&it, &items[i], i); err != nil || it.refused != limiter.ReasonNone {
+		if err := c.resolve(&it, &items[i], i, nil); err != nil || it.refused != limiter.ReasonNone {
 			continue // the policy has changed since the item was decided
 		}
 		claims[i] = Claim{Rule: Rule{it.key, it.tier}, Expected: s.Table.Reports().Claim(it.key, c.began)}

@@ -15,6 +15,8 @@ type rules struct {
 	tiers     map[*limiter.Tier]tierCounters // of its tiers, and of nil
 	calls     tierCounters                   // of all limits that calls bring
 	tierNames map[uint64]string              // by the hash in lease references
+
+	limitsNameMeters bool // limits may have meters that the policy doesn't know
 }
 
 // tierCounters has the counters of a tier. A tier of the same name in the next policy keeps them.
@@ -28,6 +30,8 @@ type tierCounters struct {
 func newRules(p *policy.Policy, names *keynames.Names, sealer *limiter.Sealer, counts *metrics.Metrics, old *rules) *rules {
 	tiers := p.Tiers()
 	r := &rules{policy: p, names: names, tiers: make(map[*limiter.Tier]tierCounters, len(tiers)+1), tierNames: make(map[uint64]string, len(tiers))}
+	_, hasCallLimits := p.CallLimits()
+	r.limitsNameMeters = hasCallLimits && p.MeterBounds() == nil
 	kept := make(map[string]*denialLines)
 	if old != nil {
 		for _, of := range old.tiers {
@@ -72,14 +76,23 @@ func (r *rules) countersOf(tier *limiter.Tier) tierCounters {
 	return r.tiers[named]
 }
 
+// adoptionTier is the tier under which a lease is taken up again after a crash, if its own tier can't
+// be told. Adoption enforces no limit, so the numbers only say how a settlement is stored.
+const adoptionTier = "=1/1m"
+
 // tierOfLease returns the name of the lease's tier, "" if it is not known. If the policy has no tier with the hash of.Tier, it
 // tries limits: the text of the limits that the renewal brought, or "". These count only if they have that hash.
 func (r *rules) tierOfLease(of limiter.LeaseRef, limits string, sealer *limiter.Sealer) string {
-	if name, ok := r.tierNames[of.Tier]; ok || !policy.IsCallLimits(limits) {
+	if name, ok := r.tierNames[of.Tier]; ok {
 		return name
 	}
-	if tier, ok := r.policy.ByRef(limits); ok && sealer.Tier(tier.Name()) == of.Tier {
-		return tier.Name()
+	if policy.IsCallLimits(limits) {
+		if tier, ok := r.policy.ByRef(limits); ok && sealer.Tier(tier.Name()) == of.Tier {
+			return tier.Name()
+		}
+	}
+	if r.policy.KeyLookup() != nil { // the application may have given limits, which the caller never saw
+		return adoptionTier
 	}
 	return ""
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/overten/sluice/limiter"
 	"github.com/overten/sluice/limiter/policy"
 	"github.com/overten/sluice/server/keynames"
+	"github.com/overten/sluice/server/lookup"
 	"github.com/overten/sluice/server/metrics"
 	"github.com/overten/sluice/server/topkeys"
 )
@@ -52,6 +53,9 @@ type Config struct {
 	Seen     *keynames.Seen   // notes the listed keys that had calls; nil: nobody reads them
 	Tracer   Tracer           // makes spans of calls that their callers trace; nil: nothing is traced
 	Cluster  Cluster          // decides all calls; nil: this node does, as Table is its own
+	// Lookups knows the keys of the policy's key_lookup. The Service sets its policy, and the caller closes it. nil: the
+	// Service makes one, which the caller must close if a policy has had a key_lookup.
+	Lookups *lookup.Cache
 	// WhyUndecided returns what may have kept a call from being decided, "" if nothing is known. Its caller gets that. nil: nothing ever is.
 	WhyUndecided func() string
 }
@@ -66,10 +70,11 @@ type Service struct {
 
 	shadowLines, refusalLines, otherTierLines, meterLines throttle.Throttle
 	tierLines                                             throttle.Set
+	warnedOfOrganizations                                 atomic.Bool
 }
 
 // New returns a Service that is ready for calls. The fields of c up to Log must be set, which it does not check. It starts no
-// goroutine.
+// goroutine, though c.Lookups may.
 func New(c Config) *Service {
 	if c.Cluster == nil {
 		c.Cluster = cluster.Alone{Table: c.Table, Clock: func() limiter.Instant {
@@ -79,6 +84,9 @@ func New(c Config) *Service {
 	}
 	if c.WhyUndecided == nil {
 		c.WhyUndecided = func() string { return "" }
+	}
+	if c.Lookups == nil {
+		c.Lookups = lookup.New(lookup.Config{Log: c.Log})
 	}
 	_, wall := c.Clock()
 	c.Metrics, c.Seen = cmp.Or(c.Metrics, metrics.New()), cmp.Or(c.Seen, new(keynames.Seen))
@@ -91,6 +99,7 @@ func New(c Config) *Service {
 
 // SetPolicy has calls go by p if they begin from now on. One goroutine at a time may call it.
 func (s *Service) SetPolicy(p *policy.Policy) {
+	s.Lookups.SetPolicy(p)
 	s.rules.Store(newRules(p, keynames.New(p, s.Hasher, s.Seen), s.Sealer, s.Metrics, s.rules.Load()))
 }
 

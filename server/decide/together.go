@@ -23,11 +23,44 @@ func (c *Call) Together(items []Item, results []Result) error {
 	c.items = len(items)
 	var room [limiter.MaxTogether]resolved
 	all := room[:len(items)]
+	if err := c.resolveTogether(all, items); err != nil {
+		return err
+	}
+	return c.decideAndRecordTogether(all, results)
+}
+
+// resolveTogether resolves each item into the same index of all, and waits for lookups.
+func (c *Call) resolveTogether(all []resolved, items []Item) error {
+	var organizations [limiter.MaxTogether]policy.Organization // of the keys
+	var ids [limiter.MaxTogether]string                        // of the items that are unlisted organizations
 	for i := range all {
-		if err := c.resolve(&all[i], &items[i], i); err != nil {
+		if id, ok := c.unlistedOrganization(&items[i]); ok && id != "" {
+			ids[i] = id
+		} else if err := c.resolve(&all[i], &items[i], i, &organizations[i]); err != nil {
 			return err
 		}
 	}
+	if len(c.lookups.pending) > 0 {
+		c.awaitLookups()
+	}
+	for i := range all {
+		if all[i].pending != nil {
+			c.finishLookup(&all[i], &organizations[i])
+		}
+	}
+	for i, id := range ids {
+		if id == "" {
+			continue
+		}
+		if err := c.resolveUnlistedOrganization(all, i, &items[i], id, organizations[:]); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// decideAndRecordTogether does the work of Together for items that are resolved and not pending.
+func (c *Call) decideAndRecordTogether(all []resolved, results []Result) error {
 	forwarded, err := c.decideTogether(all, results)
 	if err != nil {
 		return err
@@ -108,7 +141,7 @@ func (c *Call) checkAllHere(results []Result) bool {
 			checks[i].Meters = &d.meters
 		}
 	}
-	decisions, _ := c.service.Cluster.CheckAll(checks, c.began)
+	decisions, _ := c.service.Cluster.CheckAll(checks, c.now)
 	if decisions[0].Exactness == limiter.Undecided {
 		return true
 	}

@@ -142,7 +142,8 @@ func (s *authz) decideRequest(ctx context.Context, id string, item decide.Item) 
 	c := s.Decider.Begin(ctx, method, id)
 	defer sendRequestID(ctx, &c, true, &err)
 	defer c.End(&err)
-	return c.One(item)
+	c.LimitLookupWait(maxLookupWait)
+	return c.WithOrganization(item)
 }
 
 // withTrace returns a context with the trace context of the client's request, if that has one, in place of that of Envoy's call.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 	"strings"
+	"time"
 
 	authv3 "github.com/envoyproxy/go-control-plane/envoy/service/auth/v3"
 	ratelimitv3 "github.com/envoyproxy/go-control-plane/envoy/service/ratelimit/v3"
@@ -102,6 +103,11 @@ func (c *Config) headers() answer.Headers {
 	return answer.Headers{Service: c.Decider, Fields: c.Fields}
 }
 
+// maxLookupWait limits how long a call waits for the lookup of a new key. Envoy's deadline is for all
+// its tries together. If each try waited for that long, Envoy would give up on all and fail open. The
+// sample configuration has 300 ms for a try.
+const maxLookupWait = 220 * time.Millisecond
+
 const requestIDKey = "x-request-id"
 
 // requestIDOf returns the request id in the metadata of a call, "" if there is none.
@@ -127,6 +133,7 @@ func sendRequestID(ctx context.Context, c *decide.Call, sent bool, err *error) {
 func (c *Config) decideItems(ctx context.Context, method metrics.Method, together bool, items []decide.Item, results []decide.Result) (failed int, err error) {
 	id := requestIDOf(ctx)
 	call := c.Decider.Begin(ctx, method, id)
+	call.LimitLookupWait(maxLookupWait)
 	defer sendRequestID(ctx, &call, id != "", &err)
 	err = func() (err error) { // the call ends here, so that the error of one item in a batch is not counted for the others
 		defer call.End(&err)

@@ -89,7 +89,7 @@ func (s *Server) setDefaults(w http.ResponseWriter) {
 	answer.Set(w.Header(), s.headers.AppendDefaults(nil))
 }
 
-// decideItem decides a check, or with item.Run an acquisition, as a call of its own in metrics and log. It blocks until about the
+// decideItem decides a check, or with item.Run an acquisition, for the key and its organization. It blocks until about the
 // deadline of ctx at most. A denial is a result. Errors are those of package rpcerror.
 func (s *Server) decideItem(ctx context.Context, requestID string, item decide.Item) (_ decide.Result, err error) {
 	method := metrics.Check
@@ -101,7 +101,7 @@ func (s *Server) decideItem(ctx context.Context, requestID string, item decide.I
 	if err := checkUTF8(item.Tier); err != nil {
 		return decide.Result{}, err
 	}
-	return c.One(item)
+	return c.WithOrganization(item)
 }
 
 // readRequest returns the parameters in the headers and the query. key is the API key. The error is one line for the caller. Even

@@ -3,6 +3,7 @@ package metrics
 import (
 	"net/http"
 	"runtime"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -58,7 +59,7 @@ func descs() []*prometheus.Desc {
 		checksDesc, acquisitionsDesc, shadowedDesc, callsDesc, requestsDesc, refusedDesc, durationDesc, tierErrorsDesc,
 		policyDesc, reloadsDesc, reloadedDesc, lossesDesc, ruleHitsDesc, nearLimitDesc, uncountedDesc, meterUnitsDesc, meterDenialsDesc,
 	}
-	return append(counts, readingDescs...)
+	return slices.Concat(counts, readingDescs, lookupDescs)
 }
 
 // Describe implements prometheus.Collector.

@@ -11,8 +11,8 @@ import (
 // Decisions are the numbers of checks and acquisitions in one tier since the node started. They are those that callers
 // of this node made, whichever node decided them.
 type Decisions struct {
-	Tier  string                  // "": keys without a tier
-	Count [limiter.Reasons]uint64 // by limiter.Reason; index 0 is for those that were allowed
+	Tier  string                     // "": keys without a tier
+	Count [limiter.MaxReasons]uint64 // by limiter.Reason; index 0 is for those that were allowed
 }
 
 // Decisions returns the counts of all tiers, sorted by name. The counts never decrease. The slice is the caller's. It locks m.mu

@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/overten/sluice/server/lookup"
 )
 
 // An Outcome is the result of a request to a gateway.
@@ -35,6 +37,7 @@ type GatewayReadings struct {
 	Reloads     []Reloads // of files of certificates and tokens
 	Expiry      []Expiry  // of certificates
 	Refusals    []Refusals
+	Lookups     *lookup.Status // nil: the policy has no key_lookup
 }
 
 // A Gateway has the metrics of one gateway. It is safe for concurrent use.
@@ -128,6 +131,9 @@ func (g *Gateway) Describe(to chan<- *prometheus.Desc) {
 	for _, d := range []*prometheus.Desc{connectionsDesc, policyDesc, reloadsDesc, reloadedDesc, lossesDesc, credentialsDesc, expiryDesc, renewByDesc, refusalsDesc} {
 		to <- d
 	}
+	for _, d := range lookupDescs {
+		to <- d
+	}
 }
 
 // Collect implements prometheus.Collector. It calls the function of SetReader.
@@ -142,5 +148,6 @@ func (g *Gateway) Collect(to chan<- prometheus.Metric) {
 		collectReloads(to, r.Reloads)
 		collectExpiry(to, r.Expiry)
 		collectRefusals(to, r.Refusals)
+		collectLookups(to, r.Lookups)
 	}
 }

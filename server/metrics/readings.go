@@ -4,6 +4,8 @@ import (
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/overten/sluice/server/lookup"
 )
 
 // Readings are values that the node keeps anyway. They are read when Prometheus collects.
@@ -41,7 +43,8 @@ type Readings struct {
 	Expiry   []Expiry  // of certificates
 	Refusals []Refusals
 
-	XDS *XDS // nil: the node gets no rules by xDS
+	XDS     *XDS           // nil: the node gets no rules by xDS
+	Lookups *lookup.Status // nil: the policy has no key_lookup
 }
 
 // Refusals is how many connections and callers a port has refused for one reason. Here and below, each string is a
@@ -165,6 +168,7 @@ func (r *Readings) collect(to chan<- prometheus.Metric) {
 	collectExpiry(to, r.Expiry)
 	collectRefusals(to, r.Refusals)
 	r.XDS.collect(gauge)
+	collectLookups(to, r.Lookups)
 	for _, f := range r.Forwards {
 		to <- counter(forwardsDesc, f.Count, f.Name)
 	}

@@ -9,12 +9,9 @@ import (
 // The sizes of the counters' arrays. They are powers of two, so that the remainder is cheap. An index is always taken as a
 // remainder, as the value may come from another node and be out of range.
 const (
-	reasons = 16
+	reasons = limiter.MaxReasons
 	degrees = 4
 )
-
-// If this does not compile, there are more reasons than counters: double the constant reasons.
-var _ [reasons - limiter.Reasons]struct{}
 
 // outcomes are counters by reason and exactness.
 type outcomes [reasons][degrees]atomic.Uint64

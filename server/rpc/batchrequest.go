@@ -32,9 +32,10 @@ func (in *streamRequest) open() error                               { return in.
 // is the field of the checks.
 type batch struct {
 	rawMessage
-	sequence  uint64 // of a stream's batch, as timeoutMs
-	timeoutMs uint32
-	estimate  int // how many checks there are, about, before they are parsed
+	sequence       uint64 // of a stream's batch, as the next two
+	timeoutMs      uint32
+	skipLookupWait bool
+	estimate       int // how many checks there are, about, before they are parsed
 	batchMemory
 }
 
@@ -77,6 +78,7 @@ func (m *batch) setField(f *wireField, number protowire.Number) {
 	if number == 3 { // only a stream's batch has others
 		f.uint64(1, &m.sequence)
 		f.uint32(2, &m.timeoutMs)
+		f.bool(4, &m.skipLookupWait)
 	}
 }
 

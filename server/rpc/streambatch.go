@@ -89,6 +89,7 @@ func (b *batches) start(batch *streamBatch) (_ *batchAnswer, err error) {
 		return nil, rpcerror.Field{Name: "timeout_ms"}.OutOfRange("is %d, must be from 0 to %d", in.timeoutMs, maxStreamTimeout)
 	}
 	answer := newBatchAnswer(2, appendUint64(nil, 1, in.sequence), len(in.items)+len(in.meters), to)
+	batch.call.SetLookupWait(in.lookupWait())
 	err = batch.call.StartEach(in.items, in.results, &batch.turn)
 	if !b.idHasKey.Load() && batch.call.RequestID() != b.id {
 		b.idHasKey.Store(true)
@@ -98,6 +99,19 @@ func (b *batches) start(batch *streamBatch) (_ *batchAnswer, err error) {
 		return nil, err
 	}
 	return answer, nil
+}
+
+// lookupWait says whether a parsed batch waits for lookups. Clients put unrelated requests into one
+// batch, and give it the longest of their timeouts. So if it waited, known keys would wait too, and a
+// caller with a shorter timeout might fail open.
+func (in *streamRequest) lookupWait() decide.LookupWait {
+	switch {
+	case in.skipLookupWait:
+		return decide.DeferLookups
+	case len(in.items) > 1:
+		return decide.SkipLookups
+	}
+	return decide.WaitForLookups
 }
 
 // finish waits for the rest of a batch that was started, and sends its answer. The error is that of sending: any other is in the

@@ -36,14 +36,16 @@ const (
 	Reason_REASON_CONCURRENCY_LIMITED Reason = 2
 	// The cost is above a window's limit: no wait can help.
 	Reason_REASON_COST_EXCEEDS_LIMIT Reason = 3
-	// The directory does not list the key, and unknown keys are refused.
+	// The application doesn't know the key, or the policy doesn't list it and rejects unknown keys.
 	Reason_REASON_KEY_UNKNOWN Reason = 4
-	// The directory lists the key as revoked.
+	// The key is revoked.
 	Reason_REASON_KEY_REVOKED Reason = 5
-	// The directory lists the key as suspended.
+	// The key or its organization is suspended.
 	Reason_REASON_KEY_SUSPENDED Reason = 6
 	// The node holds as many keys as it may, and this one is new.
 	Reason_REASON_TABLE_FULL Reason = 7
+	// The application hasn't said yet whose key this is: its lookup is still running, or has failed.
+	Reason_REASON_LOOKUP_PENDING Reason = 8
 )
 
 // Enum value maps for Reason.
@@ -57,6 +59,7 @@ var (
 		5: "REASON_KEY_REVOKED",
 		6: "REASON_KEY_SUSPENDED",
 		7: "REASON_TABLE_FULL",
+		8: "REASON_LOOKUP_PENDING",
 	}
 	Reason_value = map[string]int32{
 		"REASON_UNSPECIFIED":         0,
@@ -67,6 +70,7 @@ var (
 		"REASON_KEY_REVOKED":         5,
 		"REASON_KEY_SUSPENDED":       6,
 		"REASON_TABLE_FULL":          7,
+		"REASON_LOOKUP_PENDING":      8,
 	}
 )
 
@@ -162,7 +166,7 @@ type CheckRequest struct {
 	// 1 to 256 bytes of UTF-8. It is hashed at once and stored nowhere.
 	Key string `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
 	// The name of the key's tier, up to 64 bytes. Empty: the default tier. A key
-	// that the node's directory lists has the directory's tier, whatever this says.
+	// that the policy lists or looks up has its own tier, whatever this says.
 	//
 	// Or limits for the key, if the policy's call_limits allow them: an equals sign, one
 	// to four windows, each a limit and its period, and after a semicolon the runs at a
@@ -848,9 +852,15 @@ type CheckStreamRequest struct {
 	// that deadline, or for 5,000 if the stream has none.
 	TimeoutMs uint32 `protobuf:"varint,2,opt,name=timeout_ms,json=timeoutMs,proto3" json:"timeout_ms,omitempty"`
 	// What to decide, in this order: 0 to 100,000.
-	Checks        []*CheckRequest `protobuf:"bytes,3,rep,name=checks,proto3" json:"checks,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Checks []*CheckRequest `protobuf:"bytes,3,rep,name=checks,proto3" json:"checks,omitempty"`
+	// If the policy has key_lookup, a batch with a single check waits for the lookup of a new
+	// key, as Check does. Larger batches never wait, so that they delay no other key: a new key
+	// is denied with REASON_LOOKUP_PENDING, and Check can then wait for it. Set this field if
+	// you do that. The batch then doesn't wait whatever its size, and a key without an answer is
+	// denied even if the policy would give it the default tier.
+	SkipLookupWait bool `protobuf:"varint,4,opt,name=skip_lookup_wait,json=skipLookupWait,proto3" json:"skip_lookup_wait,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *CheckStreamRequest) Reset() {
@@ -902,6 +912,13 @@ func (x *CheckStreamRequest) GetChecks() []*CheckRequest {
 		return x.Checks
 	}
 	return nil
+}
+
+func (x *CheckStreamRequest) GetSkipLookupWait() bool {
+	if x != nil {
+		return x.SkipLookupWait
+	}
+	return false
 }
 
 // CheckStreamResponse is the answer to one CheckStreamRequest.
@@ -1891,12 +1908,13 @@ const file_sluice_v1_rate_limiter_proto_rawDesc = "" +
 	"\vCheckResult\x121\n" +
 	"\bdecision\x18\x01 \x01(\v2\x13.sluice.v1.DecisionH\x00R\bdecision\x12*\n" +
 	"\x05error\x18\x02 \x01(\v2\x12.google.rpc.StatusH\x00R\x05errorB\b\n" +
-	"\x06result\"\x80\x01\n" +
+	"\x06result\"\xaa\x01\n" +
 	"\x12CheckStreamRequest\x12\x1a\n" +
 	"\bsequence\x18\x01 \x01(\x04R\bsequence\x12\x1d\n" +
 	"\n" +
 	"timeout_ms\x18\x02 \x01(\rR\ttimeoutMs\x12/\n" +
-	"\x06checks\x18\x03 \x03(\v2\x17.sluice.v1.CheckRequestR\x06checks\"c\n" +
+	"\x06checks\x18\x03 \x03(\v2\x17.sluice.v1.CheckRequestR\x06checks\x12(\n" +
+	"\x10skip_lookup_wait\x18\x04 \x01(\bR\x0eskipLookupWait\"c\n" +
 	"\x13CheckStreamResponse\x12\x1a\n" +
 	"\bsequence\x18\x01 \x01(\x04R\bsequence\x120\n" +
 	"\aresults\x18\x02 \x03(\v2\x16.sluice.v1.CheckResultR\aresults\"\xed\x02\n" +
@@ -1965,7 +1983,7 @@ const file_sluice_v1_rate_limiter_proto_rawDesc = "" +
 	"\agranted\x18\x01 \x01(\bR\agranted\x124\n" +
 	"\aresults\x18\x02 \x03(\v2\x1a.sluice.v1.AcquireResponseR\aresults\x12)\n" +
 	"\x0eretry_after_ms\x18\x03 \x01(\rH\x00R\fretryAfterMs\x88\x01\x01B\x11\n" +
-	"\x0f_retry_after_ms*\xd9\x01\n" +
+	"\x0f_retry_after_ms*\xf4\x01\n" +
 	"\x06Reason\x12\x16\n" +
 	"\x12REASON_UNSPECIFIED\x10\x00\x12\x17\n" +
 	"\x13REASON_RATE_LIMITED\x10\x01\x12\x1e\n" +
@@ -1974,7 +1992,8 @@ const file_sluice_v1_rate_limiter_proto_rawDesc = "" +
 	"\x12REASON_KEY_UNKNOWN\x10\x04\x12\x16\n" +
 	"\x12REASON_KEY_REVOKED\x10\x05\x12\x18\n" +
 	"\x14REASON_KEY_SUSPENDED\x10\x06\x12\x15\n" +
-	"\x11REASON_TABLE_FULL\x10\a*m\n" +
+	"\x11REASON_TABLE_FULL\x10\a\x12\x19\n" +
+	"\x15REASON_LOOKUP_PENDING\x10\b*m\n" +
 	"\tExactness\x12\x19\n" +
 	"\x15EXACTNESS_UNSPECIFIED\x10\x00\x12\x13\n" +
 	"\x0fEXACTNESS_EXACT\x10\x01\x12\x18\n" +

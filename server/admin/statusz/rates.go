@@ -17,7 +17,7 @@ const (
 )
 
 // counts are numbers of decisions by limiter.Reason. Index 0 is for those that were allowed.
-type counts = [limiter.Reasons]uint64
+type counts = [limiter.MaxReasons]uint64
 
 // Rates remembers how many decisions a node made in the last ten minutes. It stores samples of the node's counters, and
 // computes rates from their differences. The zero Rates is ready. It is safe for concurrent use.
@@ -69,8 +69,8 @@ func (r *Rates) minuteStartLocked() int {
 
 // An interval is the time between two samples.
 type interval struct {
-	from, to time.Duration            // how long ago it began and ended
-	rate     [limiter.Reasons]float64 // decisions per second, by limiter.Reason
+	from, to time.Duration               // how long ago it began and ended
+	rate     [limiter.MaxReasons]float64 // decisions per second, by limiter.Reason
 }
 
 // intervals returns the intervals between the samples, the oldest first. With fewer than two samples there are none. Their ages

@@ -1,0 +1,24 @@
+// Package lookedup has the convention by which the gateway tells nodes that it has looked up its
+// keys itself. A node then doesn't wait for a lookup of its own, so a request waits for one lookup
+// at most, and a node's restart or empty cache doesn't affect the gateway's customers.
+//
+// Only callers of the gRPC API can use it. Proxies don't pass their clients' headers on as metadata.
+package lookedup
+
+import "strings"
+
+// Metadata is the name of gRPC metadata with any value. In a call that has it, the tier or limits
+// that an item names take the place of a lookup. The policy's list of keys still wins.
+const Metadata = "x-sluice-looked-up"
+
+// organizationPrefix has a space, so no valid API key begins with it.
+const organizationPrefix = "@organization "
+
+// OrganizationKey returns the key by which a call with Metadata names an organization that the
+// policy doesn't list. The item's tier is then the organization's tier or limits.
+func OrganizationKey(id string) string { return organizationPrefix + id }
+
+// OrganizationID reverses OrganizationKey. It returns false for any other key.
+func OrganizationID(key string) (id string, ok bool) {
+	return strings.CutPrefix(key, organizationPrefix)
+}

@@ -1,0 +1,163 @@
+package decide
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"google.golang.org/grpc/metadata"
+
+	"github.com/overten/sluice/internal/lookedup"
+	"github.com/overten/sluice/limiter"
+	"github.com/overten/sluice/limiter/policy"
+	"github.com/overten/sluice/server/lookup"
+)
+
+// This file has what a call does about keys that only the application knows.
+//
+// resolve never blocks. It marks an item whose lookup is running as pending, and the call waits for
+// all its lookups at once, when it no longer holds a turn. A key without an answer by then is denied.
+// That is a decision and not an error, so that no caller takes it for an outage and fails open.
+
+// A LookupWait says whether a call waits for the lookups of new keys.
+type LookupWait uint8
+
+// The choices for [Call.SetLookupWait].
+const (
+	// WaitForLookups is the default.
+	WaitForLookups LookupWait = iota
+	// SkipLookups treats a running lookup like one that has failed.
+	SkipLookups
+	// DeferLookups denies a key whose lookup is running, even if the policy would give it the default
+	// tier, because the caller asks again with a call that waits.
+	DeferLookups
+)
+
+// lookups is what a call knows about lookups.
+type lookups struct {
+	wait    LookupWait
+	longest time.Duration // 0: only the deadline limits the wait
+	pending map[lookup.Hash]*lookup.Pending
+
+	callerKnown, callerLooksUp bool
+}
+
+// SetLookupWait says whether the call waits for lookups. Call it before the call decides.
+func (c *Call) SetLookupWait(w LookupWait) { c.lookups.wait = w }
+
+// LimitLookupWait keeps the call from waiting longer than d for lookups, whatever its deadline.
+func (c *Call) LimitLookupWait(d time.Duration) { c.lookups.longest = d }
+
+// callerLooksUp reports whether the caller has looked up its keys itself: see package lookedup.
+func (c *Call) callerLooksUp() bool {
+	if l := &c.lookups; !l.callerKnown {
+		l.callerKnown, l.callerLooksUp = true, len(metadata.ValueFromIncomingContext(c.ctx, lookedup.Metadata)) > 0
+	}
+	return c.lookups.callerLooksUp
+}
+
+// lookUp sets the tier and the refusal of an item by the application's answer, or makes it pending.
+// If organization is not nil, it gets that of the key.
+func (c *Call) lookUp(it *resolved, item *Item, organization *policy.Organization) {
+	it.lookedUp = true
+	var answer lookup.Answer
+	pending := c.lookups.pending[it.listed] // so that the checks of a key stay in order if the answer arrives between them
+	if pending == nil {
+		answer, pending = c.service.Lookups.Get(c.rules.policy, item.Key, it.listed)
+	}
+	switch {
+	case item.Tier != "" && c.callerLooksUp(): // this node's own answer only gives operators the name
+		it.tier, _ = c.rules.policy.OfCall(item.Tier) // Resolve has accepted it
+		it.refused = limiter.ReasonNone
+	case pending != nil && c.lookups.wait == WaitForLookups:
+		it.pending, it.refused = pending, limiter.ReasonLookupPending
+		if c.lookups.pending == nil {
+			c.lookups.pending = make(map[lookup.Hash]*lookup.Pending)
+		}
+		c.lookups.pending[it.listed] = pending
+	case pending != nil && c.lookups.wait == DeferLookups:
+		it.refused = limiter.ReasonLookupPending
+	default:
+		c.useAnswer(it, &answer, organization)
+	}
+}
+
+func (c *Call) useAnswer(it *resolved, a *lookup.Answer, organization *policy.Organization) {
+	it.unanswered = !a.Answered
+	switch p := c.rules.policy; {
+	case a.Answered:
+		it.tier, it.refused = a.Tier, refusalOf(a.Status)
+		if organization != nil {
+			*organization = a.Organization
+		}
+	case p.KeyLookup().UseDefaultTier:
+		it.tier, it.refused = p.DefaultTier(), limiter.ReasonNone
+	default:
+		it.refused = limiter.ReasonLookupPending
+	}
+}
+
+// decisionReserve is how long before its Deadline a call stops waiting for lookups, or a third of its
+// time if that is less. The decision may need another node, and must still reach the caller.
+const decisionReserve = 40 * time.Millisecond
+
+// awaitLookups blocks until the lookups of all pending items are over, or the time for them is.
+func (c *Call) awaitLookups() {
+	total := c.Deadline().Sub(c.began)
+	wait := total - min(total/3, decisionReserve)
+	if c.lookups.longest > 0 {
+		wait = min(wait, c.lookups.longest)
+	}
+	now, _ := c.service.Clock()
+	lookup.Wait(c.ctx, wait-now.Sub(c.began), slices.Collect(maps.Values(c.lookups.pending))...)
+	c.lookups.pending = nil
+	c.now, c.wall = c.service.Clock() // units count from when they are admitted
+}
+
+// finishLookup completes a pending item with what is known of its key now.
+func (c *Call) finishLookup(it *resolved, organization *policy.Organization) {
+	answer := it.pending.Answer(c.rules.policy)
+	it.pending = nil
+	c.useAnswer(it, &answer, organization)
+	if it.refused != limiter.ReasonNone {
+		it.key = limiter.Key{}
+		return
+	}
+	it.explainIfNeeded()
+	if it.lease != nil {
+		c.bindLease(it)
+	}
+}
+
+// finishDeferredLookups waits for the deferred items that are pending. It decides those that turn out
+// to be rejected, and leaves the others in c.deferred.
+func (c *Call) finishDeferredLookups(results []Result) {
+	c.awaitLookups()
+	rest := c.deferred[:0]
+	for i := range c.deferred {
+		d := &c.deferred[i]
+		if d.pending != nil {
+			c.finishLookup(&d.resolved, nil)
+		}
+		if d.refused == limiter.ReasonNone {
+			rest = append(rest, *d)
+			continue
+		}
+		d.refuse(&results[d.place])
+		c.record(&d.resolved, &Item{RequestID: d.requestID}, &results[d.place], decidedBy{wall: c.wall})
+	}
+	c.deferred = rest
+}
+
+// lookedUpName returns the name that the application gives an item's key or organization, or "".
+func (c *Call) lookedUpName(it *resolved) string {
+	a := c.service.Lookups.Peek(it.listed)
+	switch o := a.Organization; {
+	case !it.isOrganization:
+		return a.Name
+	case o.DisplayName != "":
+		return o.DisplayName
+	default:
+		return o.Name
+	}
+}

@@ -1,0 +1,34 @@
+package metrics
+
+import (
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/overten/sluice/server/lookup"
+)
+
+var (
+	lookupRequestsDesc = desc("sluice_key_lookup_requests_total", "Requests to the application for key lookups, by result: ok or failed.", "result")
+	lookupKeysDesc     = desc("sluice_key_lookup_keys_total",
+		"Keys that were looked up or refreshed, by result: found, unknown or invalid. The result is dropped if too many new keys were waiting.", "result")
+	lookupCachedDesc  = desc("sluice_key_lookup_cached_keys", "Known keys in the cache of key lookups.")
+	lookupFailingDesc = desc("sluice_key_lookup_failing_seconds", "For how long every request to the application has failed. 0 if the last one succeeded.")
+	lookupLagDesc     = desc("sluice_key_lookup_refresh_lag_seconds", "For how long the oldest refresh of a cached key has been overdue.")
+)
+
+var lookupDescs = []*prometheus.Desc{lookupRequestsDesc, lookupKeysDesc, lookupCachedDesc, lookupFailingDesc, lookupLagDesc}
+
+// collectLookups sends the metrics of key lookups, or none if s is nil.
+func collectLookups(to chan<- prometheus.Metric, s *lookup.Status) {
+	if s == nil {
+		return
+	}
+	to <- counter(lookupRequestsDesc, s.Succeeded, "ok")
+	to <- counter(lookupRequestsDesc, s.Failed, "failed")
+	to <- counter(lookupKeysDesc, s.Found, "found")
+	to <- counter(lookupKeysDesc, s.Unknown, "unknown")
+	to <- counter(lookupKeysDesc, s.Invalid, "invalid")
+	to <- counter(lookupKeysDesc, s.Dropped, "dropped")
+	to <- prometheus.MustNewConstMetric(lookupCachedDesc, prometheus.GaugeValue, float64(s.Keys))
+	to <- prometheus.MustNewConstMetric(lookupFailingDesc, prometheus.GaugeValue, s.FailingFor.Seconds())
+	to <- prometheus.MustNewConstMetric(lookupLagDesc, prometheus.GaugeValue, s.RefreshLag.Seconds())
+}
