@@ -74,6 +74,18 @@ policy:
     nodeId: envoy-ratelimit
     # Secret with the server's ca.crt, and the nodes' tls.crt and tls.key. Empty: plain text.
     tlsSecret: ""
+  # What nodes need for the policy's key_lookup: see "Look up keys in your application" in README.md.
+  # The files appear next to the policy. The chart sets token_file and ca_file in `document`; in an
+  # existingConfigMap, write `token_file: lookup.token` and `ca_file: lookup-ca.crt` yourself.
+  lookup:
+    # Secret and key with the token that nodes send to the application. An empty name: no token.
+    token: {name: "", key: token}
+    # A Secret or a ConfigMap with the ca.crt of a private CA. Both empty: nodes trust the public CAs.
+    caSecret: ""
+    caConfigMap: ""
+    # The port that the network policy lets nodes connect to. 0: the port of key_lookup.url in `document`.
+    # Set it if you use existingConfigMap, or if the application's Service has a different targetPort.
+    port: 0
 
 # Secrets that are there already; the chart makes none. See README.md for how.
 secrets:

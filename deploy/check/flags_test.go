@@ -88,6 +88,7 @@ func TestPoliciesAreGood(t *testing.T) {
 			if err := os.WriteFile(file, []byte(c.Data["policy.yaml"]), 0o600); err != nil {
 				t.Fatal(err)
 			}
+			writeLookupFiles(t, all, filepath.Dir(file))
 			if out, err := exec.Command(binary, "policy", "check", file).CombinedOutput(); err != nil {
 				t.Errorf("%v: %s", err, out)
 			}

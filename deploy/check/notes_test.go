@@ -76,6 +76,9 @@ func TestNotesSayWhoReachesTheNodes(t *testing.T) {
 		{"secrets: {gossipKey: {name: ''}}", "Gossip is plain text: values secrets.gossipKey", "The next step"},
 		{"secrets: {gossipKey: {mode: require}}", "See whether all is well", "Gossip"},
 		{"config: {traceEndpoint: 'collector:4317'}", "value networkPolicy.extraEgress", "Prometheus"},
+		{"policy: {document: {key_lookup: {url: 'http://app'}}}", "port 80 for key lookups", "WARNING"},
+		{"policy: {existingConfigMap: a, lookup: {token: {name: b}}}", "WARNING: key lookups will fail", "ca_file"},
+		{"policy: {existingConfigMap: a, lookup: {caSecret: b, port: 8443}}", "\n  ca_file: lookup-ca.crt\n", "WARNING"},
 	} {
 		values, err := chartutil.ReadValues([]byte(test.values))
 		if err != nil {

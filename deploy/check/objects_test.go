@@ -215,7 +215,7 @@ func TestFilesAreMounted(t *testing.T) {
 			switch v := set.Spec.Template.Spec.Volumes[i]; {
 			case v.ConfigMap != nil && m.Name == "envoy": // all of its files
 				there = append(there, m.MountPath)
-			case v.ConfigMap != nil:
+			case v.ConfigMap != nil, v.Projected != nil: // the policy names the other projected files
 				there = append(there, path.Join(m.MountPath, "policy.yaml"))
 			case v.Secret != nil:
 				for _, item := range v.Secret.Items {

@@ -155,4 +155,5 @@ labels:
 {{- if not .Values.policy.existingConfigMap -}}
 {{- include "sluice.checkPolicy" .Values.policy.document -}}
 {{- end -}}
+{{- include "sluice.checkLookup" . -}}
 {{- end -}}

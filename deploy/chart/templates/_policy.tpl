@@ -20,6 +20,25 @@
 {{- if .call_limits -}}
 {{- include "sluice.checkPeriod" (dict "at" "call_limits" "per" .call_limits.per) -}}
 {{- end -}}
+{{- with .key_lookup -}}
+{{- if and (eq (.on_failure | default "") "default_tier") (not $default) (gt (len $tiers) 1) -}}
+{{- fail "policy.document.key_lookup.on_failure: is default_tier, but the policy has none: add policy.document.default_tier" -}}
+{{- end -}}
+{{- include "sluice.checkLookupPeriods" . -}}
+{{- end -}}
+{{- end -}}
+
+{{- define "sluice.checkLookupPeriods" -}}
+{{- $ttl := include "sluice.periodMillis" (.ttl | default "30s") | float64 -}}
+{{- if or (lt $ttl 999.999) (gt $ttl 86400000.001) -}}
+{{- fail (printf "policy.document.key_lookup.ttl: must be from 1s to 1d, is %s" .ttl) -}}
+{{- end -}}
+{{- with .max_stale -}}
+{{- $stale := include "sluice.periodMillis" . | float64 -}}
+{{- if or (lt (addf $stale 0.001) (mulf $ttl 2)) (gt $stale 2592000000.001) -}}
+{{- fail (printf "policy.document.key_lookup.max_stale: must be from twice the ttl to 30d, is %s" .) -}}
+{{- end -}}
+{{- end -}}
 {{- end -}}
 
 {{- define "sluice.checkWindows" -}}
@@ -29,14 +48,20 @@
 {{- end -}}
 {{- end -}}
 
-{{/* Periods are from 10 ms to 30 days. */}}
-{{- define "sluice.checkPeriod" -}}
+{{/* The milliseconds of a period such as 1h30m. */}}
+{{- define "sluice.periodMillis" -}}
 {{- $units := dict "ns" 0.000001 "us" 0.001 "µs" 0.001 "μs" 0.001 "ms" 1.0 "s" 1000.0 "m" 60000.0 "h" 3600000.0 "d" 86400000.0 -}}
 {{- $millis := 0.0 -}}
-{{- range regexFindAll "[0-9.]+[a-zµμ]+" (.per | default "1m") -1 -}}
+{{- range regexFindAll "[0-9.]+[a-zµμ]+" . -1 -}}
 {{- $unit := regexFind "[a-zµμ]+" . -}}
 {{- $millis = addf $millis (mulf (trimSuffix $unit . | float64) (get $units $unit)) -}}
 {{- end -}}
+{{- $millis -}}
+{{- end -}}
+
+{{/* Periods are from 10 ms to 30 days. */}}
+{{- define "sluice.checkPeriod" -}}
+{{- $millis := include "sluice.periodMillis" (.per | default "1m") | float64 -}}
 {{- if or (lt $millis 9.999999) (gt $millis 2592000000.001) -}}
 {{- fail (printf "policy.document.%s.per: must be from 10ms to 30d, is %s" .at .per) -}}
 {{- end -}}

@@ -55,6 +55,11 @@ spec:
     - ports:
         - {port: {{ splitList ":" . | last }}, protocol: TCP}
     {{- end }}
+    {{- with (include "sluice.lookup" . | fromYaml).port }}
+    # The application, for key lookups.
+    - ports:
+        - {port: {{ int . }}, protocol: TCP}
+    {{- end }}
     {{- with .Values.networkPolicy.extraEgress }}
     {{- toYaml . | nindent 4 }}
     {{- end }}

@@ -6,5 +6,5 @@ metadata:
   {{- include "sluice.meta" . | nindent 2 }}
 data:
   policy.yaml: |
-    {{- toYaml .Values.policy.document | nindent 4 }}
+    {{- include "sluice.policy" . | nindent 4 }}
 {{- end }}

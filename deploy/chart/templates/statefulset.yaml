@@ -172,8 +172,7 @@ spec:
             {{- end }}
       volumes:
         - name: policy
-          configMap:
-            name: {{ .Values.policy.existingConfigMap | default (printf "%s-policy" $name) }}
+          {{- include "sluice.policyVolume" . | nindent 10 }}
         {{- with .Values.policy.envoyConfigMap }}
         - name: envoy
           configMap:
