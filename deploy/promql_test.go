@@ -17,6 +17,7 @@ import (
 	"google.golang.org/grpc/codes"
 
 	"github.com/overten/sluice/limiter"
+	"github.com/overten/sluice/server/lookup"
 	"github.com/overten/sluice/server/metrics"
 )
 
@@ -35,7 +36,7 @@ func exported(t *testing.T) map[string][]string {
 	m.SetReader(func() metrics.Readings {
 		return metrics.Readings{
 			Partitions: []metrics.State{{}}, Rounds: []metrics.Rounds{{}}, Forwards: []metrics.Result{{}}, Expiry: []metrics.Expiry{{}},
-			Refusals: []metrics.Refusals{{}}, XDS: new(metrics.XDS),
+			Refusals: []metrics.Refusals{{}}, XDS: new(metrics.XDS), Lookups: new(lookup.Status),
 		}
 	})
 	gateway := metrics.NewGateway()

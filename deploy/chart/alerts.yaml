@@ -25,9 +25,15 @@ groups:
         labels: {severity: page}
         annotations:
           summary: "{{ $value | humanizePercentage }} of requests get no decision"
+      # In a flood of unknown keys, a gateway responds with 503 to those whose lookup is pending. That is no outage, so a
+      # gateway's 503s are left out while such keys can explain at least half of them.
       - alert: SluiceGatewayUndecided
         expr: |
-          sum by (job, namespace, service) (rate(sluice_gateway_requests_total{outcome="undecided"}[2m]) or rate(sluice_gateway_requests_total{code="service_unavailable"}[2m]))
+          sum by (job, namespace, service) (
+            rate(sluice_gateway_requests_total{outcome="undecided"}[2m])
+              or (rate(sluice_gateway_requests_total{code="service_unavailable"}[2m]) unless on (job, namespace, service, instance) (
+                sum by (job, namespace, service, instance) (rate(sluice_key_lookup_keys_total{result=~"unknown|dropped"}[2m]))
+                  >= sum by (job, namespace, service, instance) (rate(sluice_gateway_requests_total{code="service_unavailable"}[2m])) / 2)))
             / sum by (job, namespace, service) (rate(sluice_gateway_requests_total[2m])) > 0.01
         for: 2m
         labels: {severity: page}
@@ -57,6 +63,22 @@ groups:
         labels: {severity: page}
         annotations:
           summary: "{{ $value | humanize }} new keys a second are denied, as the table of keys is full"
+      # "for" is longer than the rate's window, so a single failed request never fires it.
+      - alert: SluiceKeyLookupFailing
+        expr: |
+          sum by (job, namespace, service, instance) (rate(sluice_key_lookup_requests_total{result="failed"}[2m]))
+            / sum by (job, namespace, service, instance) (rate(sluice_key_lookup_requests_total[2m])) > 0.25
+            or max by (job, namespace, service, instance) (sluice_key_lookup_refresh_lag_seconds) > 60
+        for: 4m
+        labels: {severity: page}
+        annotations:
+          summary: Key lookups of {{ $labels.instance }} fail or lag, so new keys may be denied and revocations arrive late
+      - alert: SluiceKeyLookupInvalid
+        expr: |
+          sum by (job, namespace, service) (increase(sluice_key_lookup_keys_total{result="invalid"}[10m])) > 0
+        labels: {severity: ticket}
+        annotations:
+          summary: The application returns invalid entries, so their keys keep an old answer or can't be verified
       - alert: SluiceDegraded
         expr: |
           sum by (job, namespace, service) (rate(sluice_decisions_total{exactness="degraded"}[2m])) > 0

@@ -403,3 +403,88 @@ tests:
           - exp_labels: {severity: ticket, job: sluice, instance: a, method: Check, code: INTERNAL}
             exp_annotations: {summary: A bug of a kept a call from being decided}
       - {eval_time: 20m, alertname: SluiceInternalError, exp_alerts: []}
+
+  - name: all lookups of a node fail, another node's refreshes lag, and half of a gateway's lookups fail
+    interval: 15s
+    input_series:
+      - {series: 'sluice_key_lookup_requests_total{job="sluice",instance="a",result="ok"}', values: '100x40 115+15x20'}
+      - {series: 'sluice_key_lookup_requests_total{job="sluice",instance="a",result="failed"}', values: '0+15x40 600x20'}
+      - {series: 'sluice_key_lookup_requests_total{job="sluice",instance="b",result="ok"}', values: '0+15x60'}
+      - {series: 'sluice_key_lookup_requests_total{job="sluice",instance="b",result="failed"}', values: '0x60'}
+      - {series: 'sluice_key_lookup_refresh_lag_seconds{job="sluice",instance="b"}', values: '90x40 0x20'}
+      - {series: 'sluice_key_lookup_requests_total{job="gateway",instance="g",result="ok"}', values: '0+15x60'}
+      - {series: 'sluice_key_lookup_requests_total{job="gateway",instance="g",result="failed"}', values: '0+15x40 600x20'}
+    alert_rule_test:
+      - {eval_time: 3m, alertname: SluiceKeyLookupFailing, exp_alerts: []}
+      - eval_time: 5m
+        alertname: SluiceKeyLookupFailing
+        exp_alerts:
+          - exp_labels: {severity: page, job: sluice, instance: a}
+            exp_annotations: {summary: "Key lookups of a fail or lag, so new keys may be denied and revocations arrive late"}
+          - exp_labels: {severity: page, job: sluice, instance: b}
+            exp_annotations: {summary: "Key lookups of b fail or lag, so new keys may be denied and revocations arrive late"}
+          - exp_labels: {severity: page, job: gateway, instance: g}
+            exp_annotations: {summary: "Key lookups of g fail or lag, so new keys may be denied and revocations arrive late"}
+      - {eval_time: 13m, alertname: SluiceKeyLookupFailing, exp_alerts: []}
+
+  - name: one failed lookup on an idle node, and an application that is down for a minute, wake nobody
+    interval: 15s
+    input_series:
+      - {series: 'sluice_key_lookup_requests_total{job="sluice",instance="a",result="ok"}', values: '0x4 1x56'}
+      - {series: 'sluice_key_lookup_requests_total{job="sluice",instance="a",result="failed"}', values: '0x4 1x56'}
+      - {series: 'sluice_key_lookup_requests_total{job="sluice",instance="b",result="ok"}', values: '0+1x4 4x3 5+1x50'}
+      - {series: 'sluice_key_lookup_requests_total{job="sluice",instance="b",result="failed"}', values: '0x4 30+30x3 120x50'}
+      - {series: 'sluice_key_lookup_refresh_lag_seconds{job="sluice",instance="b"}', values: '0x4 15+15x3 0x50'}
+    alert_rule_test:
+      - {eval_time: 2m, alertname: SluiceKeyLookupFailing, exp_alerts: []}
+      - {eval_time: 3m, alertname: SluiceKeyLookupFailing, exp_alerts: []}
+      - {eval_time: 4m, alertname: SluiceKeyLookupFailing, exp_alerts: []}
+      - {eval_time: 5m15s, alertname: SluiceKeyLookupFailing, exp_alerts: []}
+      - {eval_time: 6m, alertname: SluiceKeyLookupFailing, exp_alerts: []}
+      - {eval_time: 8m, alertname: SluiceKeyLookupFailing, exp_alerts: []}
+
+  - name: a flood of unknown keys fires nothing, though their pending lookups are denied
+    interval: 15s
+    input_series:
+      - {series: 'sluice_key_lookup_requests_total{job="gateway",instance="g",result="ok"}', values: '0+600x40'}
+      - {series: 'sluice_key_lookup_requests_total{job="gateway",instance="g",result="failed"}', values: '0x40'}
+      - {series: 'sluice_key_lookup_refresh_lag_seconds{job="gateway",instance="g"}', values: '2x40'}
+      - {series: 'sluice_key_lookup_keys_total{job="gateway",instance="g",result="unknown"}', values: '0+200000x40'}
+      - {series: 'sluice_key_lookup_keys_total{job="gateway",instance="g",result="dropped"}', values: '0+100000x40'}
+      - {series: 'sluice_key_lookup_keys_total{job="gateway",instance="g",result="invalid"}', values: '0x40'}
+      - {series: 'sluice_gateway_requests_total{job="gateway",instance="g",outcome="passed",code=""}', values: '0+1000x40'}
+      - {series: 'sluice_gateway_requests_total{job="gateway",instance="g",outcome="refused",code="service_unavailable"}', values: '0+290000x40'}
+      - {series: 'sluice_decisions_total{job="sluice",instance="a",reason="lookup_pending",exactness="exact"}', values: '0+290000x40'}
+    alert_rule_test:
+      - {eval_time: 9m, alertname: SluiceKeyLookupFailing, exp_alerts: []}
+      - {eval_time: 9m, alertname: SluiceKeyLookupInvalid, exp_alerts: []}
+      - {eval_time: 9m, alertname: SluiceGatewayUndecided, exp_alerts: []}
+      - {eval_time: 9m, alertname: SluiceTableFull, exp_alerts: []}
+
+  - name: a few unknown keys don't hide that a gateway gets no decisions
+    interval: 15s
+    input_series:
+      - {series: 'sluice_key_lookup_keys_total{job="gateway",instance="g",result="unknown"}', values: '0+100x40'}
+      - {series: 'sluice_gateway_requests_total{job="gateway",instance="g",outcome="refused",code="service_unavailable"}', values: '0+1000x40'}
+    alert_rule_test:
+      - eval_time: 5m
+        alertname: SluiceGatewayUndecided
+        exp_alerts:
+          - exp_labels: {severity: page, job: gateway}
+            exp_annotations: {summary: "100% of the requests to sluice gateway pass or fail without a decision"}
+
+  - name: the application returns an invalid entry
+    interval: 15s
+    input_series:
+      - {series: 'sluice_key_lookup_keys_total{job="sluice",instance="a",result="invalid"}', values: '0x8 1x80'}
+      - {series: 'sluice_key_lookup_keys_total{job="gateway",instance="g",result="invalid"}', values: '0x8 1x80'}
+    alert_rule_test:
+      - {eval_time: 2m, alertname: SluiceKeyLookupInvalid, exp_alerts: []}
+      - eval_time: 4m
+        alertname: SluiceKeyLookupInvalid
+        exp_alerts:
+          - exp_labels: {severity: ticket, job: sluice}
+            exp_annotations: {summary: "The application returns invalid entries, so their keys keep an old answer or can't be verified"}
+          - exp_labels: {severity: ticket, job: gateway}
+            exp_annotations: {summary: "The application returns invalid entries, so their keys keep an old answer or can't be verified"}
+      - {eval_time: 15m, alertname: SluiceKeyLookupInvalid, exp_alerts: []}

@@ -997,6 +997,12 @@ tests:
           alertname: SluiceTableFull
           exp_alerts: []
         - eval_time: 2m
+          alertname: SluiceKeyLookupFailing
+          exp_alerts: []
+        - eval_time: 2m
+          alertname: SluiceKeyLookupInvalid
+          exp_alerts: []
+        - eval_time: 2m
           alertname: SluiceDegraded
           exp_alerts: []
         - eval_time: 2m
@@ -1087,6 +1093,12 @@ tests:
           alertname: SluiceTableFull
           exp_alerts: []
         - eval_time: 5m
+          alertname: SluiceKeyLookupFailing
+          exp_alerts: []
+        - eval_time: 5m
+          alertname: SluiceKeyLookupInvalid
+          exp_alerts: []
+        - eval_time: 5m
           alertname: SluiceDegraded
           exp_alerts: []
         - eval_time: 5m
@@ -1177,6 +1189,12 @@ tests:
           alertname: SluiceTableFull
           exp_alerts: []
         - eval_time: 20m
+          alertname: SluiceKeyLookupFailing
+          exp_alerts: []
+        - eval_time: 20m
+          alertname: SluiceKeyLookupInvalid
+          exp_alerts: []
+        - eval_time: 20m
           alertname: SluiceDegraded
           exp_alerts: []
         - eval_time: 20m
@@ -1265,6 +1283,12 @@ tests:
           exp_alerts: []
         - eval_time: 39m
           alertname: SluiceTableFull
+          exp_alerts: []
+        - eval_time: 39m
+          alertname: SluiceKeyLookupFailing
+          exp_alerts: []
+        - eval_time: 39m
+          alertname: SluiceKeyLookupInvalid
           exp_alerts: []
         - eval_time: 39m
           alertname: SluiceDegraded
