@@ -14,6 +14,7 @@ import (
 	"google.golang.org/grpc/codes"
 
 	"github.com/overten/sluice/limiter"
+	"github.com/overten/sluice/server/lookup"
 )
 
 // everything returns the registry of a node with at least one value for each metric.
@@ -32,7 +33,7 @@ func everything() *prometheus.Registry {
 			Keys: 1, Leases: 2, TableTaken: 3, TableUsed: 4, Members: 5, Partitions: []State{{"held", 6}}, CopyLag: 7 * time.Millisecond,
 			Unsent: 8, Views: 9, Rounds: []Rounds{{"promote", 10, 11}}, Waits: 12, Received: 13, Forwards: []Result{{"decided", 14}},
 			Reloads: []Reloads{{"grpc", 15, 16}}, Expiry: []Expiry{{"grpc", time.Unix(18, 0), time.Unix(17, 0)}}, Refusals: []Refusals{{"grpc", "plain_text", 19}},
-			XDS: &XDS{Version: "1", Fingerprint: "0123456789abcdef"},
+			XDS: &XDS{Version: "1", Fingerprint: "0123456789abcdef"}, Lookups: new(lookup.Status),
 		}
 	})
 	return registryOf(m, "v1")
