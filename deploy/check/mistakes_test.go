@@ -155,6 +155,8 @@ func TestGoodPoliciesGoThrough(t *testing.T) {
 		"tiers: {free: {concurrent: 100000, shadow: true, max_body: 1048576}, pro: {max_body: 500kB}}",
 		"tiers: {free: null, pro: null, enterprise: null, only: {windows: [{limit: 1}]}}\ndefault_tier: null\nkeys: [{sha256: '" + hash + "'}]",
 		"call_limits: {}",
+		"tiers: {pro: {meters: {tokens: [{limit: 9, per: 1d}]}}}\ncall_limits: {meters: {tokens: {limit: 99}}}",
+		"organizations: {acme: {tier: pro, name: Acme}}\nkeys: [{sha256: '" + hash + "', name: Ann, meters: {tokens: [{limit: 9}]}}]",
 		"organizations: {acme: {tier: pro, status: suspended}}\ncount_organizations: true",
 		"key_lookup: {url: 'http://app:8080/keys?v=1', prefixes: [sk_live_, k], ttl: 1s, max_stale: 2s, on_failure: default_tier}",
 		"key_lookup: {url: 'https://app', ttl: 1d, max_stale: 30d, on_failure: deny}",

@@ -7,6 +7,7 @@
 {{- end -}}
 {{- range $name, $tier := $tiers -}}
 {{- include "sluice.checkWindows" (dict "at" (printf "tiers.%s" $name) "windows" $tier.windows) -}}
+{{- include "sluice.checkMeters" (dict "at" (printf "tiers.%s" $name) "meters" $tier.meters) -}}
 {{- end -}}
 {{- range $i, $key := .keys -}}
 {{- if and (not $key.tier) (not $default) (gt (len $tiers) 1) -}}
@@ -16,6 +17,7 @@
 {{- fail (printf "policy.document.keys[%d].tier: must be the name of a tier, and tiers has none of this name" $i) -}}
 {{- end -}}
 {{- include "sluice.checkWindows" (dict "at" (printf "keys[%d]" $i) "windows" $key.windows) -}}
+{{- include "sluice.checkMeters" (dict "at" (printf "keys[%d]" $i) "meters" $key.meters) -}}
 {{- end -}}
 {{- if .call_limits -}}
 {{- include "sluice.checkPeriod" (dict "at" "call_limits" "per" .call_limits.per) -}}
@@ -45,6 +47,15 @@
 {{- $at := .at -}}
 {{- range $i, $window := .windows -}}
 {{- include "sluice.checkPeriod" (dict "at" (printf "%s.windows[%d]" $at $i) "per" $window.per) -}}
+{{- end -}}
+{{- end -}}
+
+{{- define "sluice.checkMeters" -}}
+{{- $at := .at -}}
+{{- range $name, $windows := .meters -}}
+{{- range $i, $window := $windows -}}
+{{- include "sluice.checkPeriod" (dict "at" (printf "%s.meters.%s[%d]" $at $name $i) "per" $window.per) -}}
+{{- end -}}
 {{- end -}}
 {{- end -}}
 
