@@ -9,6 +9,7 @@ import (
 	"github.com/overten/sluice/internal/filewatch"
 	"github.com/overten/sluice/limiter/policy"
 	"github.com/overten/sluice/server/envoy/rules"
+	"github.com/overten/sluice/server/lookup"
 )
 
 // A source is the policy file, or the file or folder with the rules for Envoy.
@@ -141,6 +142,9 @@ func (r *Reloader) rulesFor(p policyCandidate) rulesCandidate {
 func (r *Reloader) readPolicy() policyCandidate {
 	r.policyFile.watch.BeginRead()
 	p, err := policy.Load(r.policyFile.path)
+	if err == nil {
+		err = lookup.CheckFiles(p) // without its token, the policy would lock out all customers
+	}
 	if unreadable(err) {
 		r.policyFile.watch.ReadFailed()
 	}

@@ -83,3 +83,27 @@ func TestRemovedPolicyFileIsReported(t *testing.T) {
 		t.Errorf("reported %d times, want once: %s", reports, log)
 	}
 }
+
+func TestAPolicyWaitsForItsLookupToken(t *testing.T) {
+	dir, log := t.TempDir(), new(strings.Builder)
+	r := following(t, filepath.Join(dir, "policy.yaml"), log)
+	published := 0
+	r.config.Publish = func(*Snapshot) { published++ }
+	for _, file := range [][2]string{
+		{"policy.yaml", "tiers: {a: {windows: [{limit: 1}]}}\nkey_lookup: {url: 'http://app', token_file: token}"},
+		{"token", "0123456789abcdef"},
+	} {
+		if published > 0 {
+			t.Fatal("the policy is used without its token")
+		}
+		if err := os.WriteFile(filepath.Join(dir, file[0]), []byte(file[1]), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		for range 3 {
+			r.poll()
+		}
+	}
+	if published != 1 || strings.Count(log.String(), "key_lookup.token_file") != 1 {
+		t.Errorf("%d policies were published, and the log is:\n%s", published, log)
+	}
+}
