@@ -164,7 +164,7 @@ func (c *Call) deferSecond(leaseID string, call *peer.Call, used limiter.Meters,
 	second := *call
 	second.Key, second.Ref = ref.Key, ref
 	if call.Kind == peer.Renew {
-		second.Tier = adoptionTier
+		c.adoptAs(&second, adoptionTier)
 	}
 	c.deferred = append(c.deferred, deferred{resolved: resolved{place: place, lease: &second, meters: used}, second: true})
 	return true
@@ -183,7 +183,15 @@ func (c *Call) resolveRenewal(r *Renewal, at rpcerror.Field) (*peer.Call, error)
 	if !ok {
 		return nil, leaseNotFound()
 	}
-	return &peer.Call{Kind: peer.Renew, Key: ref.Key, Ref: ref, TTL: r.TTL, Tier: c.rules.tierOfLease(ref, r.Limits, c.service.Sealer)}, nil
+	call := &peer.Call{Kind: peer.Renew, Key: ref.Key, Ref: ref, TTL: r.TTL}
+	c.adoptAs(call, c.rules.tierOfLease(ref, r.Limits, c.service.Sealer))
+	return call, nil
+}
+
+// adoptAs names the tier under which a renewal restores its lease, should a crash have lost that. With "" it restores none.
+func (c *Call) adoptAs(renewal *peer.Call, tier string) {
+	renewal.Tier = tier
+	renewal.Of, _ = c.rules.policy.ByRef(tier)
 }
 
 // Release ends a lease. cost is what its run has really cost, nil if the caller does not say, and used has the Name and the Cost
