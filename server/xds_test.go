@@ -230,6 +230,7 @@ func TestOperatorsSeeTheRulesByXDS(t *testing.T) {
 		}
 		x.away <- struct{}{}
 		log.Await(t, "no connection to the xDS server", "the server has ended the stream")
+		time.Sleep(time.Second) // the gauge is a duration, and virtual time may not have moved yet
 		if _, page := m.page("/metrics"); strings.Contains(page, "sluice_xds_rules_outdated_seconds 0\n") {
 			t.Error("the rules count as current before the server has sent them again")
 		}
