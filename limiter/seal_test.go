@@ -80,3 +80,32 @@ func FuzzLeaseID(f *testing.F) {
 		}
 	})
 }
+
+func TestAPairNamesTwoLeases(t *testing.T) {
+	ours, theirs := testSealers(t)
+	for _, noSlot := range []bool{false, true} {
+		first := testRef
+		first.NoSlot = noSlot
+		second := LeaseRef{Key: Key{5, Identity{8, 9}}, Tier: 11, Run: first.Run, Nonce: 12, NoSlot: noSlot}
+		id := ours.Pair(ours.Seal(first), ours.Seal(second))
+		second.Tier = 0
+		gotFirst, ok1 := ours.Open(id)
+		gotSecond, ok2 := ours.OpenSecond(id)
+		if !ok1 || !ok2 || gotFirst != first || gotSecond != second || len(id) > 128 {
+			t.Errorf("%s opens as %+v and %+v", id, gotFirst, gotSecond)
+		}
+		if _, ok := ours.OpenSecond(ours.Seal(first)); ok {
+			t.Error("a single lease has a second one")
+		}
+		if _, ok := theirs.OpenSecond(id); ok {
+			t.Error("another cluster opens the pair")
+		}
+		for i := range id {
+			changed := id[:i] + map[bool]string{true: "B", false: "A"}[id[i] == 'A'] + id[i+1:]
+			_, ok1 := ours.Open(changed)
+			if _, ok2 := ours.OpenSecond(changed); ok1 || ok2 {
+				t.Errorf("it opens with character %d changed", i)
+			}
+		}
+	}
+}

@@ -57,6 +57,7 @@ type ways struct {
 	limits ratelimitv3.RateLimitServiceClient
 	authz  authv3.AuthorizationClient
 	http   string // the address
+	client *http.Client
 }
 
 const trustedToken = "the-token-of-a-trusted-gateway"
@@ -83,9 +84,16 @@ func newWays(t *testing.T, file string) *ways {
 	}
 	m := &member{Node: n, t: t, conn: conn}
 	t.Cleanup(func() { m.end(t) })
+	return waysOf(t, m)
+}
+
+// waysOf returns the ways to ask a node that has all ports.
+func waysOf(t *testing.T, m *member) *ways {
+	transport := newTransport(t, nil)
+	t.Cleanup(transport.CloseIdleConnections)
 	w := &ways{
-		t: t, rpc: sluicev1.NewRateLimiterServiceClient(conn), limits: ratelimitv3.NewRateLimitServiceClient(conn),
-		authz: authv3.NewAuthorizationClient(conn), http: n.HTTPAddr(),
+		t: t, rpc: sluicev1.NewRateLimiterServiceClient(m.conn), limits: ratelimitv3.NewRateLimitServiceClient(m.conn),
+		authz: authv3.NewAuthorizationClient(m.conn), http: m.HTTPAddr(), client: &http.Client{Transport: transport},
 	}
 	w.all = []way{
 		{name: "Check", ask: w.check}, {name: "CheckBatch", ask: w.checkBatch}, {name: "CheckStream", ask: w.checkStream},
@@ -98,14 +106,14 @@ func newWays(t *testing.T, file string) *ways {
 var statusOf = map[sluicev1.Reason]int{
 	sluicev1.Reason_REASON_UNSPECIFIED: 200, sluicev1.Reason_REASON_RATE_LIMITED: 429, sluicev1.Reason_REASON_CONCURRENCY_LIMITED: 429,
 	sluicev1.Reason_REASON_COST_EXCEEDS_LIMIT: 422, sluicev1.Reason_REASON_KEY_UNKNOWN: 401, sluicev1.Reason_REASON_KEY_REVOKED: 401,
-	sluicev1.Reason_REASON_KEY_SUSPENDED: 403,
+	sluicev1.Reason_REASON_KEY_SUSPENDED: 403, sluicev1.Reason_REASON_LOOKUP_PENDING: 503,
 }
 
 // answerOf returns what a decision says, and reports one that contradicts itself.
 func (w *ways) answerOf(d *sluicev1.Decision, explained bool) answer {
 	a := answer{statusOf[d.GetReason()], d.GetLimit(), d.GetRemaining()}
-	isRefused := a.status == 401 || a.status == 403
-	if d.GetAllowed() != (a.status == 200) || (d.RetryAfterMs != nil) != (a.status == 429) || (len(d.GetWindows()) > 0) != (explained && !isRefused) {
+	isRefused := a.status == 401 || a.status == 403 || a.status == 503
+	if d.GetAllowed() != (a.status == 200) || (d.RetryAfterMs != nil) != (a.status == 429 || a.status == 503) || (len(d.GetWindows()) > 0) != (explained && !isRefused) {
 		w.t.Errorf("explained: %t, and the decision is %v", explained, d)
 	}
 	return a
@@ -171,7 +179,7 @@ func (w *ways) auth(r keyRequest) answer {
 		w.t.Fatal(err)
 	}
 	ask.Header = http.Header{"X-Api-Key": {r.key}, "X-Sluice-Tier": {r.tier}, "X-Sluice-Cost": {fmt.Sprint(r.cost)}, "X-Sluice-Token": {trustedToken}}
-	a, err := http.DefaultClient.Do(ask)
+	a, err := w.client.Do(ask)
 	if err != nil {
 		w.t.Fatal(err)
 	}

@@ -121,7 +121,7 @@ func TestLoadErrorsBeginWithThePath(t *testing.T) {
 	}
 	_, err = Load(bad)
 	want := bad + ": line 1: tiers: must have 1 to 1000 tiers, has 0\n" +
-		bad + ": line 2: more: unknown field; the fields here are tiers, default_tier, keys, require_known_keys, call_limits, organizations, envoy"
+		bad + ": line 2: more: unknown field; the fields here are tiers, default_tier, keys, require_known_keys, call_limits, organizations, envoy, key_lookup, count_organizations"
 	if err == nil || err.Error() != want {
 		t.Errorf("a bad file: %v\nwant %s", err, want)
 	}

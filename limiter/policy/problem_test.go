@@ -41,7 +41,7 @@ func TestProblems(t *testing.T) {
 		{"for nginx", "# limits\nhttp {\n  server {\n", "line 2: this seems to be a configuration of nginx or Caddy: a policy has tiers"},
 
 		// Fields.
-		{"unknown field", oneTier + "default: free\n", "line 2: default: unknown field; the fields here are tiers, default_tier, keys, require_known_keys, call_limits, organizations, envoy"},
+		{"unknown field", oneTier + "default: free\n", "line 2: default: unknown field; the fields here are tiers, default_tier, keys, require_known_keys, call_limits, organizations, envoy, key_lookup, count_organizations"},
 		{"field spelled otherwise", oneTier + "defaultTier: free\n", "line 2: unknown field: write default_tier"},
 		{"field of a key in capitals", keysWith("- {SHA256: " + a + "}"), "line 3: keys[0]: unknown field: write sha256\nline 3: keys[0].sha256: is required"},
 		{"no blank behind a colon", keysWith("- {sha256: " + a + ", tier:free}"), "line 3: keys[0]: unknown field: write a blank after tier:"},
@@ -51,8 +51,8 @@ func TestProblems(t *testing.T) {
 		{"unknown field of a tier", tierWith("\n    burst: 3\n    windows: [{limit: 1}]"), "line 3: tiers.free.burst: unknown field; the fields here are windows, concurrent, max_body, shadow, meters"},
 		{"unknown field of a window", tierWith("{windows: [{limit: 1}, {limit: 2, every: 1m}]}"), "line 2: tiers.free.windows[1].every: unknown field; the fields here are limit, per"},
 		{"unknown field of a key", keysWith("- {sha256: " + a + ", plan: pro}"), "line 3: keys[0]: unknown field; the fields here are sha256, tier, status, windows, concurrent, organization, name, meters"},
-		{"field that is a list", oneTier + "? [tiers]\n: 1\n", "line 2: unknown field; the fields here are tiers, default_tier, keys, require_known_keys, call_limits, organizations, envoy"},
-		{"merge key", "x: &x {limit: 1}\ntiers: {free: {windows: [{<<: *x, limit: 1}]}}\n", "line 1: x: unknown field; the fields here are tiers, default_tier, keys, require_known_keys, call_limits, organizations, envoy\n" +
+		{"field that is a list", oneTier + "? [tiers]\n: 1\n", "line 2: unknown field; the fields here are tiers, default_tier, keys, require_known_keys, call_limits, organizations, envoy, key_lookup, count_organizations"},
+		{"merge key", "x: &x {limit: 1}\ntiers: {free: {windows: [{<<: *x, limit: 1}]}}\n", "line 1: x: unknown field; the fields here are tiers, default_tier, keys, require_known_keys, call_limits, organizations, envoy, key_lookup, count_organizations\n" +
 			"line 2: tiers.free.windows[0]: unknown field: merge keys (<<) are not read here, so write the fields themselves"},
 		{"field twice", oneTier + "default_tier: free\ndefault_tier: free\n", "line 3: default_tier: is given twice, first on line 2"},
 		{"tier twice", tierWith("{windows: [{limit: 1}]}\n  pro: {windows: [{limit: 1}]}\n  'free': {windows: [{limit: 2}]}"), "line 4: tiers.free: is given twice, first on line 2"},

@@ -118,7 +118,8 @@ func (c *Cache) Get(p *policy.Policy, key string, hash Hash) (Answer, *Pending) 
 	if e == nil {
 		e = &entry{hash: hash, used: now}
 		if c.config.Identify != nil {
-			e.key = c.config.Identify(key)
+			k := c.config.Identify(key)
+			e.identity, e.partition = k.ID, k.Partition
 		}
 	}
 	if e.batch == nil && !w.enqueueLocked(s, e, now) || last.Answered && w.health.seemsDown(now-e.batch.began) {
@@ -230,7 +231,7 @@ func (c *Cache) All() iter.Seq[KnownKey] {
 			p, now := w.policy.Load(), w.now()
 			for j := range copies {
 				e := &copies[j]
-				if a := e.answer(p, now); a.Answered && !yield(KnownKey{e.hash, e.key, a}) {
+				if a := e.answer(p, now); a.Answered && !yield(KnownKey{e.hash, limiter.Key{Partition: e.partition, ID: e.identity}, a}) {
 					return
 				}
 			}

@@ -25,14 +25,16 @@ type id [16]byte
 func idOf(hash *Hash) id { return id(hash[:len(id{})]) }
 
 // An entry is a key that is known, or is being looked up. The lock of its shard guards all fields
-// but hash and key, which never change.
+// but hash, identity and partition, which never change.
 type entry struct {
-	hash   Hash
-	key    limiter.Key // see Config.Identify
-	record record      // the last valid answer, if there is one
-	asked  instant     // when the request for record was sent
-	used   instant
-	batch  *batch // that callers wait for; nil: none does
+	hash     Hash
+	identity limiter.Identity // with partition the result of Config.Identify; as a limiter.Key they would take more memory
+	record   record           // the last valid answer, if there is one
+	asked    instant          // when the request for record was sent
+	used     instant
+	batch    *batch // that callers wait for; nil: none does
+
+	partition limiter.PartitionID
 
 	inUse   bool // it is in the queue of refreshes, or in a request from there
 	removed bool // its shard no longer has it

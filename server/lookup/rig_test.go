@@ -1,0 +1,108 @@
+package lookup_test
+
+import (
+	"log/slog"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/overten/sluice/internal/memnet"
+	"github.com/overten/sluice/internal/racetest"
+	"github.com/overten/sluice/internal/testlog"
+	"github.com/overten/sluice/limiter/policy"
+	"github.com/overten/sluice/server/lookup"
+	"github.com/overten/sluice/server/lookup/lookuptest"
+)
+
+const (
+	ttl     = 30 * time.Second
+	latency = 100 * time.Millisecond
+	tiers   = `
+tiers:
+  free: {windows: [{limit: 10}]}
+  pro: {windows: [{limit: 60}]}
+call_limits: {limit: 1000, concurrent: 50}
+organizations: {listed: {tier: pro, name: From the file}}
+`
+)
+
+// A rig is a cache in front of an application that takes 100 ms, in virtual time.
+type rig struct {
+	*lookup.Cache
+	t       *testing.T
+	app     *lookuptest.App
+	network *memnet.Network
+	url     string
+	policy  *policy.Policy
+	log     testlog.Log
+}
+
+func inRig(t *testing.T, maxKeys int, test func(r *rig)) {
+	racetest.Bubble(t, func(t *testing.T) {
+		r := &rig{t: t, app: new(lookuptest.App), network: new(memnet.Network)}
+		lis, err := r.network.Listen("127.0.0.1:0")
+		if err != nil {
+			t.Fatal(err)
+		}
+		r.url = r.app.Serve(t, lis)
+		r.app.SetLatency(latency)
+		r.Cache = lookup.New(lookup.Config{Log: r.log.Logger(slog.LevelInfo), Dial: r.network.Dial, MaxKeys: maxKeys})
+		t.Cleanup(r.Close)
+		r.use(tiers, "")
+		test(r)
+	})
+}
+
+// use gives the cache a policy with these further fields of key_lookup.
+func (r *rig) use(file, fields string) {
+	r.policy = parse(r.t, file+"key_lookup: {url: '"+r.url+"', "+fields+"}")
+	r.SetPolicy(r.policy)
+}
+
+func parse(t testing.TB, file string) *policy.Policy {
+	t.Helper()
+	p, err := policy.Parse([]byte(file))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return p
+}
+
+func (r *rig) get(key string) (lookup.Answer, *lookup.Pending) {
+	res, _ := r.policy.Resolve(key, "")
+	return r.Get(r.policy, key, res.SHA256)
+}
+
+// ask returns the answer that a caller with this timeout gets, in words, and how long it waited.
+func (r *rig) ask(key string, timeout time.Duration) (string, time.Duration) {
+	began := time.Now()
+	a, pending := r.get(key)
+	if pending != nil {
+		lookup.Wait(r.t.Context(), timeout, pending)
+		a = pending.Answer(r.policy)
+	}
+	return describe(a), time.Since(began)
+}
+
+func describe(a lookup.Answer) string {
+	switch {
+	case !a.Answered:
+		return "no answer"
+	case a.Status != policy.Active:
+		return a.Status.String()
+	}
+	return a.Tier.Name()
+}
+
+// wants asks with a timeout of 200 ms. mayWait says whether the answer may take any time.
+func (r *rig) wants(key, want string, mayWait bool) {
+	r.t.Helper()
+	if got, waited := r.ask(key, 2*latency); got != want || waited > 0 && !mayWait {
+		r.t.Fatalf("%s: got %q after %v, want %q (may wait: %t)", key, got, waited, want, mayWait)
+	}
+}
+
+func pass(d time.Duration) {
+	time.Sleep(d)
+	synctest.Wait()
+}
