@@ -11,9 +11,13 @@ import (
 )
 
 // startNode starts a node for the length of the test, and returns its address for HTTP.
-func startNode(t *testing.T) string {
+func startNode(t *testing.T, change ...func(*server.Config)) string {
 	t.Helper()
-	node, err := server.Start(server.Config{GRPC: "127.0.0.1:0", HTTP: "127.0.0.1:0", MaxKeys: 10, Log: slog.New(slog.DiscardHandler)})
+	c := server.Config{GRPC: "127.0.0.1:0", HTTP: "127.0.0.1:0", MaxKeys: 10, Log: slog.New(slog.DiscardHandler)}
+	for _, f := range change {
+		f(&c)
+	}
+	node, err := server.Start(c)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -46,3 +46,6 @@ keys: []
 
 # true: a key that the directory lacks is refused as unknown.
 require_known_keys: false
+
+# To get keys, tiers and organizations from your application's database, see customers.md:
+#     key_lookup: {url: "https://app.internal/sluice/keys", token_file: lookup.token, prefixes: [sk_live_]}
