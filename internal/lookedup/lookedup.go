@@ -22,3 +22,11 @@ func OrganizationKey(id string) string { return organizationPrefix + id }
 func OrganizationID(key string) (id string, ok bool) {
 	return strings.CutPrefix(key, organizationPrefix)
 }
+
+// AddressPrefix begins the key of a client's address. It has a colon, so no key that the gateway
+// accepts from a client begins with it.
+const AddressPrefix = "ip:"
+
+// IsAddress reports whether a key in a call with Metadata is a client's address, which the
+// application is never asked about.
+func IsAddress(key string) bool { return strings.HasPrefix(key, AddressPrefix) }

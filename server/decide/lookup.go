@@ -62,7 +62,8 @@ func (c *Call) lookUp(it *resolved, item *Item, organization *policy.Organizatio
 	it.lookedUp = true
 	var answer lookup.Answer
 	pending := c.lookups.pending[it.listed] // so that the checks of a key stay in order if the answer arrives between them
-	if pending == nil {
+	isAddress := lookedup.IsAddress(item.Key) && item.Tier != "" && c.callerLooksUp()
+	if pending == nil && !isAddress {
 		answer, pending = c.service.Lookups.Get(c.rules.policy, item.Key, it.listed)
 	}
 	switch {
