@@ -14,6 +14,7 @@ const LastKnownKeys = 50_000
 
 // A LastKnown remembers the last decision about each key, so that responses without a decision can
 // have rate-limit headers too. It keeps only hashes of keys, and is safe for concurrent use.
+// A nil *LastKnown remembers nothing.
 type LastKnown struct {
 	seed maphash.Seed
 	half int // entries in each of the two maps
@@ -37,28 +38,41 @@ func NewLastKnown(size int) *LastKnown {
 // RateLimit returns the numbers of d, and remembers them. If d has none, it returns the last that
 // are known about key, or else limit.
 func (l *LastKnown) RateLimit(key string, limit uint32, d client.Decision, now time.Time) contract.RateLimit {
-	id := maphash.String(l.seed, key)
-	l.mu.Lock()
-	defer l.mu.Unlock()
 	if d.Decided() && d.Limit > 0 {
-		l.keepLocked(id, known{d.Limit, d.Remaining, now.Add(d.Reset)})
+		l.keep(key, known{d.Limit, d.Remaining, now.Add(d.Reset)})
 		return contract.RateLimit{Limit: d.Limit, Remaining: d.Remaining, Reset: d.Reset}
 	}
 	if d.Decided() && !d.Allowed {
 		return contract.RateLimit{Limit: limit}
 	}
-	k, ok := l.recent[id]
-	if !ok {
-		k, ok = l.older[id]
-	}
+	k, ok := l.find(key)
 	if !ok {
 		return contract.RateLimit{Limit: limit, Remaining: limit}
 	}
 	return contract.RateLimit{Limit: k.limit, Remaining: k.remaining, Reset: max(0, k.reset.Sub(now))}
 }
 
-// keepLocked remembers k for the key with the hash id. It may forget older entries. l.mu must be locked.
-func (l *LastKnown) keepLocked(id uint64, k known) {
+func (l *LastKnown) find(key string) (k known, ok bool) {
+	if l == nil {
+		return k, false
+	}
+	id := maphash.String(l.seed, key)
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if k, ok = l.recent[id]; !ok {
+		k, ok = l.older[id]
+	}
+	return k, ok
+}
+
+// keep remembers k for key. It may forget older entries.
+func (l *LastKnown) keep(key string, k known) {
+	if l == nil {
+		return
+	}
+	id := maphash.String(l.seed, key)
+	l.mu.Lock()
+	defer l.mu.Unlock()
 	if _, ok := l.recent[id]; !ok && len(l.recent) >= l.half {
 		l.older, l.recent = l.recent, make(map[uint64]known, l.half)
 	}
