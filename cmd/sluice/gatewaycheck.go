@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/overten/sluice/cmd/sluice/internal/gateway"
+	"github.com/overten/sluice/limiter"
 )
 
 // newGatewayCheck returns the command `sluice gateway check`.
@@ -21,7 +22,8 @@ func newGatewayCheck() *cobra.Command {
 		Short: "Check a gateway's configuration and show its routes",
 		Long: `Check reads a configuration file as a gateway would, and the policy that it names. It shows
 what each route takes and who may use it, or every problem with its line, and exits with 2
-if there is one. A file that is empty, or has only comments, fails too. It asks no node.`,
+if there is one. A file that is empty, or has only comments, fails too, and so does a policy
+whose token or CA for key lookups can't be read. It calls no node and no application.`,
 		Example: `  sluice gateway check gateway.yaml`,
 		Args: func(_ *cobra.Command, args []string) error {
 			if len(args) != 1 {
@@ -96,6 +98,9 @@ func printGatewayConfig(w io.Writer, c *gateway.Config) error {
 	}
 	if proxy := c.ProxyName(); proxy != "" {
 		fmt.Fprintf(w, "proxy for the upstream: %s\n", proxy)
+	}
+	if c.Policy.KeyLookup() != nil {
+		fmt.Fprintf(w, "keys are looked up in the application, and a new key waits for up to %s\n", limiter.FormatPeriod(c.LookupTimeout))
 	}
 	for _, m := range c.Mistakes() {
 		fmt.Fprintf(w, "warning: %s%s\n", m.Text, detailsText(m.Details))

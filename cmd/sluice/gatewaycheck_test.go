@@ -115,3 +115,26 @@ func TestGatewayCheckOfAnEmptyFile(t *testing.T) {
 		t.Errorf("{}: exit code %d\n%s", code, stderr)
 	}
 }
+
+func TestGatewayCheckReadsTheTokenForKeyLookups(t *testing.T) {
+	t.Chdir(t.TempDir())
+	write := func(name, text string) {
+		t.Helper()
+		if err := os.WriteFile(name, []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if err := os.Mkdir("files", 0o700); err != nil {
+		t.Fatal(err)
+	}
+	write("gateway.yaml", "policy: files/policy.yaml\nlookup_timeout: 2s\nroutes: [{pattern: /a, tiers: [pro]}]\n")
+	write("files/policy.yaml", "tiers: {free: {windows: [{limit: 1}]}, pro: {windows: [{limit: 2}]}}\ndefault_tier: free\n"+
+		"key_lookup: {url: 'http://127.0.0.1:1/keys', token_file: lookup.token}\n")
+	if code, _, stderr := command(t, "", "gateway", "check", "gateway.yaml"); code != exitFailed || !strings.Contains(stderr, "line 1: policy: key_lookup.token_file: ") {
+		t.Errorf("without the token: %d %s", code, stderr)
+	}
+	write("files/lookup.token", "the-token-for-key-lookups")
+	if code, out, stderr := command(t, "", "gateway", "check", "gateway.yaml"); code != 0 || !strings.Contains(out, "a new key waits for up to 2s") {
+		t.Errorf("with the token: %d %s %s", code, out, stderr)
+	}
+}

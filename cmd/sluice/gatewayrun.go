@@ -114,7 +114,7 @@ func (run *gatewayRun) follow(g *secure.Guard) {
 // g.Listen. If the port fails, that is logged and the gateway keeps serving its clients. run.clients and run.guard must be set.
 func (run *gatewayRun) serveOperators(ctx context.Context, gw *gateway.Gateway, lis net.Listener, g *secure.Guard) {
 	gw.Metrics().SetReader(func() metrics.GatewayReadings {
-		r := metrics.GatewayReadings{Connections: run.clients.Open()}
+		r := metrics.GatewayReadings{Connections: run.clients.Open(), Lookups: gw.LookupStatus()}
 		for _, guard := range []*secure.Guard{run.guard, g} {
 			applied, refused := guard.Reloads()
 			r.Reloads = append(r.Reloads, metrics.Reloads{Port: guard.Name, Applied: applied, Refused: refused})

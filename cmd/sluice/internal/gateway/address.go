@@ -5,6 +5,8 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
+
+	"github.com/overten/sluice/internal/lookedup"
 )
 
 // clientAddress returns the IP address of the client that sent r, or the zero Addr if it is not known. That is the
@@ -58,9 +60,9 @@ func contains(networks []netip.Prefix, a netip.Addr) bool {
 func addressKey(a netip.Addr) string {
 	switch {
 	case !a.IsValid():
-		return "ip:unknown" // as for a peer on a Unix socket
+		return lookedup.AddressPrefix + "unknown" // as for a peer on a Unix socket
 	case a.Is4():
-		return "ip:" + a.String()
+		return lookedup.AddressPrefix + a.String()
 	}
-	return "ip:" + netip.PrefixFrom(a, 64).Masked().String()
+	return lookedup.AddressPrefix + netip.PrefixFrom(a, 64).Masked().String()
 }

@@ -33,7 +33,7 @@ func (x *exchange) writeError(w http.ResponseWriter, e contract.Error, status in
 		status, e.Message = http.StatusGatewayTimeout, "The model did not begin its answer in time. Please ask for a stream, or for a shorter answer."
 		w.Header().Set(modelapi.HeaderShouldRetry, "false")
 	}
-	if e.Code == contract.ServiceUnavailable { // the contract's words name a longer wait than apiWait
+	if e.Code == contract.ServiceUnavailable && !x.caller.awaitsLookup() { // the contract's words name a longer wait than apiWait
 		e.Message = "The service is at capacity or under maintenance. Please try again shortly."
 	}
 	message := cmp.Or(x.rules.Refusals[e.Code].Message, e.Body().Message)

@@ -10,6 +10,7 @@ import (
 	"github.com/overten/sluice/limiter"
 	"github.com/overten/sluice/limiter/contract"
 	"github.com/overten/sluice/limiter/policy"
+	"github.com/overten/sluice/server/lookup"
 )
 
 // A caller is the API key that a request counts for, or the client's address if the request has no key.
@@ -19,9 +20,14 @@ type caller struct {
 	named   string        // tier to send to the limiter; empty: the node's default
 	tier    *limiter.Tier // nil: the policy requires keys to be listed, and does not list this one
 	status  policy.Status
-	// organization is the one that the policy's directory has for the key, whose limit the request must fit too; "": none.
-	organization string
-	sharedTier   *limiter.Tier // that of the organization
+	// organization is the key by which the limiter knows the key's organization, whose limit the request must fit too; "": none.
+	organization      string
+	organizationNamed string        // tier to send to the limiter for it
+	sharedTier        *limiter.Tier // that of the organization
+
+	lookedUp   bool        // only the application knows the key; the fields above come from exchange.lookUp
+	unverified bool        // the application has said nothing about it
+	hash       lookup.Hash // of a looked-up key
 }
 
 // tiers returns the tier of c and that of its organization, as far as it has them.
@@ -31,7 +37,7 @@ func (c caller) tiers() []*limiter.Tier {
 
 // callerOf returns the caller of req, with its tier and status in the gateway's own policy. It asks no node. Without an API
 // key the caller is the client's address, in the anonymous tier. The tier is nil for a key that the policy lacks although it
-// requires known keys.
+// requires known keys, and for one that is yet to be looked up.
 func (r *rules) callerOf(req *http.Request) caller {
 	p := r.Policy
 	key := r.keys.of(req.Header)
@@ -45,13 +51,16 @@ func (r *rules) callerOf(req *http.Request) caller {
 		}
 		return c
 	}
-	res, _ := p.Resolve(key, "") // no error: a policy without a default tier requires known keys
+	res, _ := p.Resolve(key, "") // no error: without a default tier, an unlisted key is rejected or looked up
+	if res.LookUp {
+		return caller{key: key, status: policy.Unknown, lookedUp: true, hash: res.SHA256}
+	}
 	c := caller{key: key, tier: res.Tier, status: res.Status}
 	if res.Known {
 		c.named = res.Tier.Name()
 	}
 	if res.Organization != nil {
-		c.organization, c.sharedTier = res.Organization.Name, res.Organization.Tier
+		c.organization, c.organizationNamed, c.sharedTier = res.Organization.Name, policy.OrganizationTier, res.Organization.Tier
 	}
 	return c
 }
@@ -63,6 +72,9 @@ func (x *exchange) staticRefusal(route *Route) *contract.Error {
 	r, c := x.request, x.caller
 	clear := unambiguous(r.URL) && plainMethod(r.Method) && x.rules.routes.alike(r)
 	switch {
+	case c.lookupDenial() != client.NotDenied:
+		e, _ := admit.Denial(c.lookupDenial(), 0)
+		return &e
 	case c.status == policy.Suspended:
 		e, _ := admit.Denial(client.KeySuspended, 0)
 		return &e

@@ -9,8 +9,11 @@ import (
 	"strings"
 	"time"
 
+	"google.golang.org/grpc"
+
 	"github.com/overten/sluice/client"
 	"github.com/overten/sluice/internal/address"
+	"github.com/overten/sluice/internal/lookedup"
 	"github.com/overten/sluice/internal/modelapi"
 	"github.com/overten/sluice/internal/yamlfile"
 	"github.com/overten/sluice/limiter"
@@ -40,6 +43,8 @@ type Config struct {
 	Fail      client.Policy
 	Allowance *client.Allowance
 	Timeout   time.Duration
+	// LookupTimeout (1 ms to 10 s) is how long a request waits for the lookup of a key that isn't cached.
+	LookupTimeout time.Duration
 
 	// LimitingOff is the emergency switch: no request is counted or limited, and no node is called.
 	// What the gateway rejects by its own Policy and Routes is still rejected.
@@ -124,19 +129,23 @@ const defaultAnonymousTier = "pro"
 // key of the tier pro (60 requests a minute), and there are no routes.
 func DefaultConfig() Config {
 	return Config{
-		Limiter:     "127.0.0.1:7070",
-		Fail:        client.FailClosed,
-		Timeout:     client.DefaultTimeout,
-		Policy:      policy.Default(),
-		KeyPrefixes: []string{defaultKeyPrefix},
-		Anonymous:   Anonymous{Tier: defaultAnonymousTier},
-		SyncCeiling: 300 * time.Second,
+		Limiter:       "127.0.0.1:7070",
+		Fail:          client.FailClosed,
+		Timeout:       client.DefaultTimeout,
+		LookupTimeout: time.Second,
+		Policy:        policy.Default(),
+		KeyPrefixes:   []string{defaultKeyPrefix},
+		Anonymous:     Anonymous{Tier: defaultAnonymousTier},
+		SyncCeiling:   300 * time.Second,
 	}
 }
 
 // ClientOptions returns the options for the limiter's client that follow from c.
 func (c *Config) ClientOptions() []client.Option {
-	options := []client.Option{client.WithTimeout(c.Timeout), client.WithPolicy(c.Fail)}
+	options := []client.Option{
+		client.WithTimeout(c.Timeout), client.WithPolicy(c.Fail),
+		client.WithDialOptions(grpc.WithPerRPCCredentials(lookedUpMetadata{lookedup.Metadata: "1"})),
+	}
 	if c.Allowance != nil {
 		options = append(options, client.WithAllowance(*c.Allowance))
 	}
@@ -184,12 +193,14 @@ func (c *Config) problems() []problem {
 	if c.Fail != client.FailOpen && c.Fail != client.FailClosed {
 		report("fail", "must be open or closed")
 	}
-	if c.Timeout < minTimeout || c.Timeout > maxTimeout {
-		report("timeout", "must be from %v to %v, is %v", limiter.FormatPeriod(minTimeout), limiter.FormatPeriod(maxTimeout), limiter.FormatPeriod(c.Timeout))
+	checkRange := func(field string, d, least, most time.Duration) {
+		if d < least || d > most {
+			report(field, "must be from %v to %v, is %v", limiter.FormatPeriod(least), limiter.FormatPeriod(most), limiter.FormatPeriod(d))
+		}
 	}
-	if c.SyncCeiling < minCeiling || c.SyncCeiling > maxCeiling {
-		report("sync_ceiling", "must be from %v to %v, is %v", limiter.FormatPeriod(minCeiling), limiter.FormatPeriod(maxCeiling), limiter.FormatPeriod(c.SyncCeiling))
-	}
+	checkRange("timeout", c.Timeout, minTimeout, maxTimeout)
+	checkRange("lookup_timeout", c.LookupTimeout, minTimeout, maxTimeout)
+	checkRange("sync_ceiling", c.SyncCeiling, minCeiling, maxCeiling)
 	for i, p := range c.TrustedProxies {
 		if !p.IsValid() {
 			report(yamlfile.Index("trusted_proxies", i), "must be a network such as 10.0.0.0/8")
@@ -205,7 +216,12 @@ func (c *Config) problems() []problem {
 		report("policy", "is required")
 		return found
 	}
-	if c.Policy.DefaultTier() == nil && !c.Policy.RequireKnownKeys() {
+	switch {
+	case c.Policy.DefaultTier() != nil || c.rejectsUnknownKeys():
+	case c.Policy.KeyLookup() != nil:
+		report("policy", "a key outside key_lookup.prefixes would have no tier: give the policy default_tier or require_known_keys, "+
+			"or set key_prefixes to the same prefixes")
+	default:
 		report("policy", "a key that the policy does not list would have no tier: give it default_tier, or require_known_keys")
 	}
 	switch _, err := c.Policy.OfCall(c.Anonymous.Tier); {
@@ -283,7 +299,7 @@ func (c *Config) routeProblems() []problem {
 				report(yamlfile.Index(at+".tiers", j), "must be a tier of the policy, which has no tier %q", name)
 			}
 		}
-		if d := c.Policy.DefaultTier(); len(r.Tiers) > 0 && c.Policy.Keys() == 0 && d != nil && !slices.Contains(r.Tiers, d.Name()) {
+		if d := c.Policy.DefaultTier(); len(r.Tiers) > 0 && c.Policy.Keys() == 0 && c.Policy.KeyLookup() == nil && d != nil && !slices.Contains(r.Tiers, d.Name()) {
 			report(at+".tiers", "no key could use this route: the policy lists no keys, so all have the default tier, %s", d.Name())
 		}
 	}

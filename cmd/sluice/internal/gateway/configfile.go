@@ -10,6 +10,7 @@ import (
 	"github.com/overten/sluice/internal/filewatch"
 	"github.com/overten/sluice/internal/textfile"
 	"github.com/overten/sluice/limiter/policy"
+	"github.com/overten/sluice/server/lookup"
 )
 
 // maxFileSize is the largest configuration file, in bytes.
@@ -26,6 +27,7 @@ type ConfigFile struct {
 	watch         *filewatch.Watcher
 	named, before map[string]*filewatch.Watcher // of the files that it names, and that it named at the Load before, by their paths
 	loaded        bool                          // Load has succeeded once
+	keyLookup     *policy.KeyLookup             // of the last Load that succeeded
 	empty         bool                          // the last Load found the file empty
 	unread        string                        // why one of the files could not be read; "": both could
 }
@@ -62,7 +64,7 @@ func (f *ConfigFile) Load() (Config, error) {
 	if len(errs) > 0 {
 		return Config{LimitingOff: c.LimitingOff}, errors.Join(errs...)
 	}
-	f.loaded = true
+	f.loaded, f.keyLookup = true, c.Policy.KeyLookup()
 	return c, nil
 }
 
@@ -103,11 +105,16 @@ func (f *ConfigFile) beginRead(path string) (string, *filewatch.Watcher) {
 }
 
 // readPolicy loads the policy file at the path name, and watches it from now on. A relative path starts at the folder of the
-// configuration file. If the file cannot be read, as opposed to being invalid, readPolicy also sets f.unread. Only Load may
-// call it.
+// configuration file. If the file or one that it names cannot be read, as opposed to being invalid, readPolicy also sets
+// f.unread, and changed keeps asking for another try. Only Load may call it.
 func (f *ConfigFile) readPolicy(name string) (*policy.Policy, error) {
 	path, watch := f.beginRead(name)
 	p, err := policy.Load(path)
+	// Files that the gateway already uses aren't checked: it still has their contents, and their loss
+	// must not hold up other changes.
+	if err == nil && !sameConnection(p.KeyLookup(), f.keyLookup) {
+		err = lookup.CheckFiles(p)
+	}
 	if wrong := (*policy.Error)(nil); err != nil && !errors.As(err, &wrong) {
 		watch.ReadFailed()
 		f.unread = err.Error()

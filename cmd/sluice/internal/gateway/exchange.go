@@ -92,7 +92,8 @@ func (x *exchange) serve() {
 }
 
 // classify finds the request's route, and whether it must be rejected whatever is left of its
-// limits. For a POST on a route with Usage it reads the body, which may take up to the sync ceiling.
+// limits. It waits for the lookup of a new key. For a POST on a route with Usage it reads the body,
+// which may take up to the sync ceiling.
 func (x *exchange) classify() {
 	if x.static != nil { // net/http could not read the request
 		return
@@ -102,6 +103,9 @@ func (x *exchange) classify() {
 		return
 	}
 	x.route = x.rules.routes.match(x.request)
+	if x.caller.lookedUp {
+		x.lookUp()
+	}
 	x.static = x.staticRefusal(x.route)
 	if x.static == nil && !x.unlimited() && x.route.Usage != "" && x.request.Method == http.MethodPost {
 		x.static = x.readPrompt()
@@ -116,7 +120,7 @@ func (x *exchange) beginResponse(verdict *admit.Verdict) {
 	x.writer = reply.NewWriter(x.out, x.request, &x.gateway.shutdowns)
 	h, now := x.out.Header(), time.Now()
 	h.Set(contract.HeaderRequestID, x.id)
-	limits := x.rules.known.Limits(x.key(), x.rules.limits[x.caller.named], verdict, now)
+	limits := x.limits(verdict, now)
 	x.writer.KeepHeaders(limits.Set(h, now))
 	if x.asked {
 		x.out.limits = x.limitHeaders(limits, verdict.Decision, now)
@@ -129,7 +133,7 @@ func (x *exchange) beginResponse(verdict *admit.Verdict) {
 // normally, and the caller must write nothing more.
 func (x *exchange) refuse(e contract.Error, wait time.Duration) {
 	x.refusal = e.Code
-	if x.route.API != "" {
+	if x.route.API != "" && !x.caller.awaitsLookup() {
 		wait = apiWait(x.out.Header(), e.Code, wait)
 	}
 	if wait > 0 {

@@ -3,6 +3,9 @@ package gateway
 import (
 	"crypto/tls"
 	"crypto/x509"
+
+	"github.com/overten/sluice/internal/admit"
+	"github.com/overten/sluice/server/lookup"
 )
 
 // The gateway's timeouts, for tests that assert them.
@@ -20,6 +23,16 @@ const (
 func (g *Gateway) DialUpstreamWith(dial dialFunc) {
 	g.transport = newTransport(g.upstream.Scheme, g.transport.proxy, dial)
 }
+
+// DialLookupsWith makes the gateway connect to the application with dial. Call it right after New.
+func (g *Gateway) DialLookupsWith(dial lookup.DialFunc) {
+	g.lookups.Close()
+	g.lookups = lookup.New(lookup.Config{Log: g.log, Dial: dial})
+	g.lookups.SetPolicy(g.rules.Load().Policy)
+}
+
+// RememberOnly makes the gateway keep the last numbers of so few keys. Call it before the first request.
+func (g *Gateway) RememberOnly(keys int) { g.rules.Load().known = admit.NewLastKnown(keys) }
 
 // WaitsForLeases reports whether Serve has reached its last step, in which it waits for requests
 // to settle their leases.
@@ -51,3 +64,6 @@ func (b *budget) held() int64 {
 	defer b.mu.Unlock()
 	return b.used
 }
+
+// CloseLookups ends the lookups of a gateway that isn't served.
+func (g *Gateway) CloseLookups() { g.lookups.Close() }

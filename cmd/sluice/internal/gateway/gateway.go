@@ -17,6 +17,7 @@ import (
 	"github.com/overten/sluice/internal/admit"
 	"github.com/overten/sluice/internal/admit/reply"
 	"github.com/overten/sluice/internal/throttle"
+	"github.com/overten/sluice/server/lookup"
 	"github.com/overten/sluice/server/metrics"
 )
 
@@ -39,6 +40,7 @@ type Gateway struct {
 	rules     atomic.Pointer[rules] // for new requests; each request keeps the rules that it began with
 	upstream  *url.URL
 	limiter   Limiter
+	lookups   *lookup.Cache
 	log       *slog.Logger
 	transport *upstreamTransport
 	buffers   bufferPool
@@ -64,6 +66,8 @@ type Gateway struct {
 // New returns a gateway in front of upstream, an http or https URL. If the URL has a path, it is put in front of the
 // path of each request. The error names the fields that are wrong. A nil logger means slog.Default; the gateway logs
 // no API key. The lists and maps of cfg must not change afterwards.
+//
+// If the policy has a key_lookup, the gateway runs goroutines until Serve returns.
 func New(cfg Config, upstream *url.URL, limiter Limiter, logger *slog.Logger) (*Gateway, error) {
 	if err := CheckUpstream(upstream); err != nil {
 		return nil, fmt.Errorf("gateway: upstream: %w", err)
@@ -77,6 +81,7 @@ func New(cfg Config, upstream *url.URL, limiter Limiter, logger *slog.Logger) (*
 	g := &Gateway{
 		DrainTimeout: DefaultDrainTimeout,
 		upstream:     upstream, limiter: limiter, log: logger,
+		lookups: lookup.New(lookup.Config{Log: logger}),
 		metrics: metrics.NewGateway(),
 		pending: pendingPrompts{bytes: map[string]int{}},
 	}
@@ -85,6 +90,9 @@ func New(cfg Config, upstream *url.URL, limiter Limiter, logger *slog.Logger) (*
 	rules, err := g.newRules(cfg, &rules{})
 	if err != nil {
 		return nil, err
+	}
+	if err := lookup.CheckFiles(cfg.Policy); err != nil {
+		return nil, fmt.Errorf("gateway: policy: %w", err)
 	}
 	proxy, err := chooseProxy(cfg.UpstreamProxy, upstream, logger)
 	if err != nil {
@@ -107,6 +115,7 @@ func (g *Gateway) warnOfDoubledVersion(routes []Route) {
 
 // setRules makes r the rules for new requests.
 func (g *Gateway) setRules(r *rules) {
+	g.lookups.SetPolicy(r.Policy) // first, as a request with the new rules may need the cache
 	g.rules.Store(r)
 	g.setMemory(r.Memory)
 	g.metrics.SetLimitingOff(r.LimitingOff)

@@ -23,6 +23,19 @@ func shownLimits(p *policy.Policy, addresses *limiter.Tier) map[string]uint32 {
 	return limits
 }
 
+// limits returns the numbers for the rate-limit headers of the response.
+func (x *exchange) limits(verdict *admit.Verdict, now time.Time) admit.Limits {
+	c, known := &x.caller, x.rules.known
+	limit := x.rules.limits[c.named]
+	if c.lookedUp && c.tier != nil { // it may have limits instead of one of the policy's tiers
+		limit = c.tier.Limit()
+	}
+	if c.unverified { // a flood of invented keys must not push out the numbers of customers
+		known = nil
+	}
+	return known.Limits(x.key(), limit, verdict, now)
+}
+
 // key returns the key that the request counts for. Preflights count apart from other requests.
 func (x *exchange) key() string {
 	if x.preflight {
@@ -36,7 +49,7 @@ func (x *exchange) key() string {
 func (x *exchange) limiterRequest() admit.Request {
 	req := admit.Request{Key: x.key(), Tier: x.caller.named, Cost: 1}
 	if x.caller.organization != "" {
-		req.Also = []client.CheckRequest{{Key: x.caller.organization, Tier: policy.OrganizationTier}}
+		req.Also = []client.CheckRequest{{Key: x.caller.organization, Tier: x.caller.organizationNamed}}
 	}
 	if x.static != nil || x.preflight || x.unlimited() {
 		return req
@@ -63,12 +76,14 @@ func meterLimit(tier *limiter.Tier, meter string) uint32 {
 	return 0
 }
 
-// admit decides whether the request's limits allow it. The gateway itself decides about unlimited
-// routes, preflights, and addresses that the nodes can't count.
+// admit decides whether the request's limits allow it. The gateway itself decides about keys
+// that their lookup rejects, unlimited routes, preflights, and addresses that the nodes can't count.
 func (x *exchange) admit() admit.Verdict {
 	req, asked := x.limiterRequest(), time.Now()
 	var verdict admit.Verdict
-	switch {
+	switch denial := x.caller.lookupDenial(); {
+	case denial != client.NotDenied:
+		return admit.Local(&req, client.Decision{Reason: denial, Exactness: client.Exact})
 	case x.unlimited():
 		return admit.Local(&req, client.Decision{Allowed: true}) // undecided, so the last known numbers are shown
 	case x.preflight:
@@ -88,6 +103,9 @@ func (x *exchange) admit() admit.Verdict {
 	now := time.Now()
 	x.gateway.metrics.Decided(now.Sub(asked))
 	x.comparePolicies(verdict.Decision, now)
+	if x.caller.lookedUp && verdict.Reason == client.KeyUnknown {
+		x.gateway.warn("the nodes reject a key that this gateway has looked up: give them a policy with the same key_lookup", "request_id", x.id)
+	}
 	return verdict
 }
 

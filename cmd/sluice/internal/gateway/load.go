@@ -56,7 +56,7 @@ var flagsNotFields = []string{"upstream", "listen", "admin"}
 // config stores the fields of root, which is the whole file, in c. c must have the defaults. It reports what it cannot read as
 // problems of d, but does not validate c as a whole. open reads the policy and the upstream's key, if root names their files.
 func (d *decoder) config(c *Config, root field, open namedFiles) {
-	m, _ := d.Mapping(root, "limiter", "fail", "allowance", "timeout", "limiting", "policy", "key_prefixes", "anonymous", "trusted_proxies", "cors", "refusals", "sync_ceiling", "memory", "upstream_key_file", "upstream_key_header", "upstream_proxy", "routes")
+	m, _ := d.Mapping(root, "limiter", "fail", "allowance", "timeout", "lookup_timeout", "limiting", "policy", "key_prefixes", "anonymous", "trusted_proxies", "cors", "refusals", "sync_ceiling", "memory", "upstream_key_file", "upstream_key_header", "upstream_proxy", "routes")
 	for i, p := range d.Problems {
 		if slices.Contains(flagsNotFields, p.Field) {
 			d.Problems[i].Text = "is not a field but a flag of sluice gateway: --" + p.Field
@@ -66,6 +66,7 @@ func (d *decoder) config(c *Config, root field, open namedFiles) {
 	d.failPolicy(m.Get("fail"), &c.Fail)
 	c.Allowance = d.allowance(m.Get("allowance"))
 	d.duration(m.Get("timeout"), &c.Timeout)
+	d.duration(m.Get("lookup_timeout"), &c.LookupTimeout)
 	c.LimitingOff = d.choice(m.Get("limiting"), "on", "off")
 	d.duration(m.Get("sync_ceiling"), &c.SyncCeiling)
 	d.memory(m.Get("memory"), &c.Memory)

@@ -68,6 +68,7 @@ limiter: dns:///sluice:7070
 fail: open
 allowance: {per_key: 5}
 timeout: 20ms
+lookup_timeout: 2s
 policy: policy.yaml
 key_prefixes: [ab_, sk_test_]
 cors: {origins: ["https://app.example", "http://localhost:3000"]}
@@ -102,7 +103,7 @@ routes:
 		TrustedProxies: []netip.Prefix{
 			netip.MustParsePrefix("10.0.0.0/8"), netip.MustParsePrefix("::1/128"), netip.MustParsePrefix("192.0.2.1/32"),
 		},
-		SyncCeiling: 2 * time.Minute,
+		SyncCeiling: 2 * time.Minute, LookupTimeout: 2 * time.Second,
 		Routes: []gateway.Route{
 			{Pattern: "POST /runs", Run: true, Tiers: []string{"high"}}, {Pattern: "/files/{id}"}, {Pattern: "GET /{$}", Public: true},
 		},

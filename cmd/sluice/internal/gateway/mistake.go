@@ -1,6 +1,7 @@
 package gateway
 
 import (
+	"slices"
 	"strings"
 
 	"github.com/overten/sluice/client"
@@ -39,11 +40,11 @@ func (c *Config) Mistakes() (all []Mistake) {
 				"pattern", route.Pattern, "cost", route.Cost, "tiers", strings.Join(tiers, ", "))
 		}
 	}
-	if len(c.KeyPrefixes) == 0 && !c.Policy.RequireKnownKeys() {
+	if len(c.KeyPrefixes) == 0 && !c.rejectsUnknownKeys() {
 		warn("any token counts as an API key, and each has a limit of its own: " +
 			"set key_prefixes, or require_known_keys in the policy")
 	}
-	if c.UpstreamKey != "" && !c.Policy.RequireKnownKeys() {
+	if c.UpstreamKey != "" && !c.rejectsUnknownKeys() {
 		warn("anybody can make up a key, and use the upstream with that of upstream_key_file: " +
 			"list the keys in the policy, and set require_known_keys")
 	}
@@ -56,5 +57,5 @@ func (c *Config) Mistakes() (all []Mistake) {
 		warn("the key in upstream_key_file is short, and the upstream's errors and headers are hidden whenever they contain it as a word: "+
 			"use a longer key, or remove upstream_key_file if the upstream needs none", "recommended_length", longSecret)
 	}
-	return append(all, c.usageMistakes()...)
+	return slices.Concat(all, c.lookupMistakes(), c.usageMistakes())
 }

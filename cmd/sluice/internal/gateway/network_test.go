@@ -17,6 +17,7 @@ import (
 	"github.com/overten/sluice/limiter/policy"
 	"github.com/overten/sluice/server"
 	"github.com/overten/sluice/server/decide"
+	"github.com/overten/sluice/server/lookup"
 	"github.com/overten/sluice/server/rpc"
 )
 
@@ -102,9 +103,11 @@ func startNode(t testing.TB, n network, p *policy.Policy, log *slog.Logger) stri
 	if err != nil {
 		t.Fatal(err)
 	}
+	lookups := lookup.New(lookup.Config{Log: log, Dial: n.(*memnet.Network).Dial})
+	t.Cleanup(lookups.Close)
 	decider = decide.New(decide.Config{
 		Table: table, Hasher: limiter.NewHasher(secrets, partitions), Sealer: limiter.NewSealer(secrets, partitions),
-		Policy: p, Clock: rpc.NewClock(), Log: log,
+		Policy: p, Clock: rpc.NewClock(), Log: log, Lookups: lookups,
 	})
 	port, l := rpc.NewServer(rpc.Config{Decider: decider}), listen(t, n)
 	decider.SetGate(port.Gate())

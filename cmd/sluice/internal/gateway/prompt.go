@@ -125,10 +125,10 @@ func (x *exchange) readPrompt() *contract.Error {
 	return nil
 }
 
-// promptOwner returns who the prompt's memory counts for. Keys that the policy doesn't list count
-// for the client's address, because a client can invent any number of them.
+// promptOwner returns who the prompt's memory counts for. Keys that neither the policy nor the application
+// knows count for the client's address, because a client can invent any number of them.
 func (x *exchange) promptOwner() string {
-	if x.caller.named != "" {
+	if x.caller.named != "" && !x.caller.unverified {
 		return x.caller.key
 	}
 	return addressKey(clientAddress(x.request, x.rules.TrustedProxies))

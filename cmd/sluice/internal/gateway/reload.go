@@ -39,6 +39,7 @@ func (g *Gateway) Follow(ctx context.Context, file *ConfigFile, hangups <-chan o
 			default:
 				g.reload(file)
 			}
+			g.reloadLookupFiles()
 		case <-reminder.C:
 			g.warnWhileOff()
 		case <-ticker.C:
@@ -147,7 +148,8 @@ func (g *Gateway) warnKept(fields []string) {
 // nil.
 func (c *Config) same(other *Config) bool {
 	a, b := *c, *other
-	if a.Policy.Fingerprint() != b.Policy.Fingerprint() {
+	// The fingerprint doesn't show if relative paths now start at another folder.
+	if a.Policy.Fingerprint() != b.Policy.Fingerprint() || !sameConnection(a.Policy.KeyLookup(), b.Policy.KeyLookup()) {
 		return false
 	}
 	a.Policy, b.Policy = nil, nil

@@ -134,7 +134,7 @@ func newRig(t testing.TB, s setup) *rig {
 	r.transport = &http.Transport{DialContext: r.network.DialContext, DisableCompression: true}
 	log := slog.New(slog.NewJSONHandler(r.logs, &slog.HandlerOptions{Level: slog.LevelDebug}))
 	r.node = startNode(t, r.network, cmp.Or(s.node, cfg.Policy), log)
-	r.connect(t, s.release, log)
+	r.connect(t, cfg.ClientOptions(), s.release, log)
 
 	target := s.at
 	switch {
@@ -160,8 +160,9 @@ func newRig(t testing.TB, s setup) *rig {
 	if r.gateway, err = gateway.New(cfg, u, limiter, log); err != nil {
 		t.Fatal(err)
 	}
-	if _, ok := r.network.(*memnet.Network); ok {
-		r.gateway.DialUpstreamWith(r.network.DialContext)
+	if n, ok := r.network.(*memnet.Network); ok {
+		r.gateway.DialUpstreamWith(n.DialContext)
+		r.gateway.DialLookupsWith(n.Dial)
 	}
 	if !s.unserved {
 		r.serve(t)
@@ -212,7 +213,7 @@ func (r *rig) dial(t testing.TB) net.Conn {
 }
 
 // connect sets r.client. release, if not nil, runs before each call of Release.
-func (r *rig) connect(t testing.TB, release func(), log *slog.Logger) {
+func (r *rig) connect(t testing.TB, options []client.Option, release func(), log *slog.Logger) {
 	t.Helper()
 	before := func(ctx context.Context, method string, req, res any, conn *grpc.ClientConn, call grpc.UnaryInvoker, opts ...grpc.CallOption) error {
 		if release != nil && strings.HasSuffix(method, "/Release") {
@@ -221,7 +222,7 @@ func (r *rig) connect(t testing.TB, release func(), log *slog.Logger) {
 		return call(ctx, method, req, res, conn, opts...)
 	}
 	var err error
-	r.client, err = r.newClient(client.WithLogger(log), client.WithDialOptions(grpc.WithUnaryInterceptor(before)))
+	r.client, err = r.newClient(append(options, client.WithLogger(log), client.WithDialOptions(grpc.WithUnaryInterceptor(before)))...)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -75,6 +75,7 @@ func (g *Gateway) Serve(ctx context.Context, l net.Listener) error {
 	g.serving.Lock() // waits until all requests have settled their leases
 	defer g.serving.Unlock()
 	g.transport.CloseIdleConnections()
+	g.lookups.Close()
 	return failure
 }
 

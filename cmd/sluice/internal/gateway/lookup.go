@@ -1,0 +1,127 @@
+package gateway
+
+import (
+	"context"
+	"slices"
+	"strings"
+
+	"github.com/overten/sluice/client"
+	"github.com/overten/sluice/internal/lookedup"
+	"github.com/overten/sluice/limiter/policy"
+	"github.com/overten/sluice/server/lookup"
+)
+
+// The gateway looks up keys itself, because it needs a key's tier before it calls a node: for the
+// route's tiers, max_body and the organization. It then names the tier in the call, and the nodes
+// accept that without waiting for a lookup of their own. See package lookedup.
+
+// LookupStatus returns how key lookups are going, or nil if the policy has no key_lookup.
+func (g *Gateway) LookupStatus() *lookup.Status { return g.lookups.Status() }
+
+// lookUp completes x.caller with the application's answer. For a key that isn't cached it blocks
+// for LookupTimeout at most.
+func (x *exchange) lookUp() {
+	p := x.rules.Policy
+	answer, pending := x.gateway.lookups.Get(p, x.caller.key, x.caller.hash)
+	if pending != nil {
+		lookup.Wait(x.request.Context(), x.rules.LookupTimeout, pending)
+		answer = pending.Answer(p)
+	}
+	x.caller.useAnswer(p, &answer)
+}
+
+func (c *caller) useAnswer(p *policy.Policy, a *lookup.Answer) {
+	c.unverified = !a.Answered
+	switch {
+	case a.Answered:
+		c.tier, c.status = a.Tier, a.Status
+	case p.KeyLookup().UseDefaultTier:
+		c.tier, c.status = p.DefaultTier(), policy.Active
+	}
+	if c.status != policy.Active {
+		return
+	}
+	c.named = c.tier.Name()
+	if o := &a.Organization; o.Name != "" {
+		c.organization, c.organizationNamed, c.sharedTier = o.Name, policy.OrganizationTier, o.Tier
+		if _, listed := p.Organization(o.Name); !listed {
+			c.organization, c.organizationNamed = lookedup.OrganizationKey(o.Name), o.Tier.Name()
+		}
+	}
+}
+
+// lookupDenial returns why the lookup rejects the caller, or NotDenied. The nodes must not be
+// called about such a key: they would wait for a lookup, and the call might fail open.
+func (c *caller) lookupDenial() client.Reason {
+	switch {
+	case !c.lookedUp || c.status == policy.Active:
+		return client.NotDenied
+	case c.unverified:
+		return client.LookupPending
+	case c.status == policy.Suspended:
+		return client.KeySuspended
+	case c.status == policy.Revoked:
+		return client.KeyRevoked
+	}
+	return client.KeyUnknown
+}
+
+// awaitsLookup reports whether the caller is rejected only because its key has no answer yet.
+func (c *caller) awaitsLookup() bool { return c.lookupDenial() == client.LookupPending }
+
+// reloadLookupFiles reads the token and the CA for key lookups at once.
+func (g *Gateway) reloadLookupFiles() {
+	if err := g.lookups.Reload(); err != nil {
+		g.log.Error("SIGHUP: a file for key lookups is rejected, and the old one stays in use", "error", err.Error())
+	}
+}
+
+// sameConnection reports whether a and b, which may be nil, reach the application in the same way.
+func sameConnection(a, b *policy.KeyLookup) bool {
+	if a == nil || b == nil {
+		return a == b
+	}
+	return a.URL == b.URL && a.TokenFile == b.TokenFile && a.CAFile == b.CAFile
+}
+
+// looksUpAllKeys reports whether every API key that the gateway accepts is listed or looked up.
+func (c *Config) looksUpAllKeys() bool {
+	l := c.Policy.KeyLookup()
+	if len(c.KeyPrefixes) == 0 {
+		return l.Covers("")
+	}
+	return !slices.ContainsFunc(c.KeyPrefixes, func(prefix string) bool { return !l.Covers(prefix) })
+}
+
+// rejectsUnknownKeys reports whether a key passes only if the policy or the application knows it.
+func (c *Config) rejectsUnknownKeys() bool { return c.Policy.RequireKnownKeys() || c.looksUpAllKeys() }
+
+// lookupMistakes returns the probable mistakes in how c and its policy's key_lookup fit together.
+func (c *Config) lookupMistakes() (all []Mistake) {
+	l := c.Policy.KeyLookup()
+	if l == nil {
+		return nil
+	}
+	overlaps := func(own string) bool {
+		return l.Covers(own) || slices.ContainsFunc(l.Prefixes, func(prefix string) bool { return strings.HasPrefix(prefix, own) })
+	}
+	if len(c.KeyPrefixes) > 0 && !slices.ContainsFunc(c.KeyPrefixes, overlaps) {
+		all = append(all, Mistake{Text: "no key is looked up, because none can begin with both one of key_prefixes " +
+			"and one of the policy's key_lookup.prefixes: add the policy's prefixes to key_prefixes"})
+	}
+	if l.UseDefaultTier && c.UpstreamKey != "" {
+		all = append(all, Mistake{Text: "while key lookups fail or are slow, anybody can invent a key and use the upstream " +
+			"with that of upstream_key_file: set key_lookup.on_failure to deny in the policy"})
+	}
+	return all
+}
+
+// lookedUpMetadata adds lookedup.Metadata to every call and stream of a connection. It is sent even
+// without a key_lookup, because a reload can add one while streams are open.
+type lookedUpMetadata map[string]string
+
+func (m lookedUpMetadata) GetRequestMetadata(context.Context, ...string) (map[string]string, error) {
+	return m, nil
+}
+
+func (lookedUpMetadata) RequireTransportSecurity() bool { return false }

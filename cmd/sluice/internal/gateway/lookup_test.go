@@ -1,0 +1,286 @@
+package gateway_test
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"log/slog"
+	"net"
+	"net/http"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"google.golang.org/grpc"
+
+	"github.com/overten/sluice/client"
+	"github.com/overten/sluice/cmd/sluice/internal/gateway"
+	"github.com/overten/sluice/internal/racetest"
+	"github.com/overten/sluice/internal/testwait"
+	"github.com/overten/sluice/limiter/contract"
+	"github.com/overten/sluice/server"
+	"github.com/overten/sluice/server/lookup/lookuptest"
+)
+
+func TestNewKeyWaitsForOneLookup(t *testing.T) {
+	for _, request := range []string{"GET /", "POST /run"} {
+		runInBubble(t, request, func(t *testing.T) {
+			r := newLookupRig(t, setup{}, "", "")
+			r.app.Set(customer, `{"tier": "pro"}`)
+			r.app.SetLatency(300 * time.Millisecond)
+			method, path, _ := strings.Cut(request, " ")
+			start := time.Now()
+			r.request(t, method, path, customer, nil).wantPassed(t, 60, 59)
+			r.request(t, method, path, customer, nil).wantPassed(t, 60, 58)
+			r.request(t, method, path, free, nil).wantPassed(t, 10, 9)
+			wantElapsed(t, start, 300*time.Millisecond)
+			if got := r.app.Stats().Hashes; got != 1 || r.gateway.LookupStatus().Keys != 1 {
+				t.Errorf("%d keys were looked up, and the status is %+v", got, r.gateway.LookupStatus())
+			}
+		})
+	}
+}
+
+func TestLookedUpKeyFollowsItsEntry(t *testing.T) {
+	racetest.Bubble(t, func(t *testing.T) {
+		r := newLookupRig(t, setup{}, "ttl: 2s", "")
+		change := func(entry string) {
+			r.app.Set(customer, entry)
+			time.Sleep(3 * time.Second)
+		}
+		upload := strings.Repeat("a", 2000)
+		change(`{"tier": "free"}`)
+		r.post(t, "/templates", customer, "").wantError(t, contract.Forbidden)
+		r.post(t, "/", customer, upload).wantError(t, contract.PayloadTooLarge)
+
+		change(`{"tier": "pro"}`)
+		r.post(t, "/templates", customer, upload).wantPassed(t, 60, 57)
+		r.post(t, "/search", customer, "").wantPassed(t, 60, 56)
+		r.post(t, "/search", customer, "").wantPassed(t, 60, 55)
+		r.post(t, "/search", customer, "").wantError(t, contract.RateLimitExceeded)
+
+		change(`{"limits": "=100/1m"}`)
+		r.post(t, "/", customer, upload).wantPassed(t, 100, 94)
+		r.post(t, "/templates", customer, "").wantError(t, contract.Forbidden)
+
+		change(`{"tier": "pro", "status": "suspended"}`)
+		r.post(t, "/", customer, "").wantError(t, contract.Forbidden)
+		change("")
+		r.post(t, "/", customer, "").wantError(t, contract.InvalidAPIKey)
+
+		r.logs.want(t, "the limiter decides by another policy", 0)
+		if strings.Contains(r.logs.String(), customer) {
+			t.Errorf("the log has the key:\n%s", r.logs)
+		}
+	})
+}
+
+func TestLookupRejectsKeysWithoutTheNodes(t *testing.T) {
+	for name, test := range map[string]struct {
+		entry      string
+		code       contract.Code
+		retryAfter string
+	}{
+		"unknown":                {"", contract.InvalidAPIKey, ""},
+		"revoked":                {`{"status": "revoked"}`, contract.InvalidAPIKey, ""},
+		"suspended":              {`{"status": "suspended"}`, contract.Forbidden, ""},
+		"suspended organization": {`{"tier": "pro", "organization": {"id": "o", "status": "suspended"}}`, contract.Forbidden, ""},
+		"invalid entry":          {`{"tier": "gold"}`, contract.ServiceUnavailable, "1"},
+	} {
+		for _, off := range []bool{false, true} {
+			runInBubble(t, fmt.Sprint(name, ", limiting off ", off), func(t *testing.T) {
+				r := newLookupRig(t, setup{config: func(c *gateway.Config) { c.LimitingOff = off }}, "", "default_tier: free")
+				r.app.Set(customer, test.entry)
+				for _, path := range []string{"/", "/run", "/public", "/unlimited"} {
+					got := r.post(t, path, customer, "")
+					if got.wantError(t, test.code); got.header.Get("Retry-After") != test.retryAfter {
+						t.Errorf("%s: Retry-After is %q", path, got.header.Get("Retry-After"))
+					}
+				}
+				neverSent, upload := io.Pipe()
+				defer upload.Close()
+				start := time.Now()
+				got := r.request(t, "POST", chatPath, customer, neverSent)
+				if time.Since(start) >= gateway.PromptSilence {
+					t.Error("the gateway waited for the prompt")
+				}
+				if got.wantHeaders(t); got.status != (contract.Error{Code: test.code}).Status() ||
+					got.header.Get("Retry-After") != test.retryAfter || !strings.Contains(string(got.body), `"error":{`) {
+					t.Errorf("a model's route: %d with Retry-After %q, %s", got.status, got.header.Get("Retry-After"), got.body)
+				}
+				if n := r.calls.Load(); n != 0 {
+					t.Errorf("the node was called %d times", n)
+				}
+			})
+		}
+	}
+}
+
+func TestSlowLookupDeniesAndFinishesInTheBackground(t *testing.T) {
+	racetest.Bubble(t, func(t *testing.T) {
+		r := newLookupRig(t, setup{}, "", "")
+		r.app.Set(customer, `{"tier": "pro"}`)
+		r.app.SetLatency(1500 * time.Millisecond)
+		start := time.Now()
+		got := r.post(t, "/", customer, "")
+		wantElapsed(t, start, time.Second)
+		if got.wantError(t, contract.ServiceUnavailable); got.number(t, "Retry-After") != 1 {
+			t.Errorf("Retry-After is %q", got.header.Get("Retry-After"))
+		}
+		time.Sleep(time.Second)
+		r.post(t, "/", customer, "").wantPassed(t, 60, 59)
+		wantElapsed(t, start, 2*time.Second)
+	})
+}
+
+func TestUnverifiedKeysGetTheDefaultTier(t *testing.T) {
+	racetest.Bubble(t, func(t *testing.T) {
+		r := newLookupRig(t, setup{}, "on_failure: default_tier", "default_tier: free\nrequire_known_keys: true")
+		r.gateway.RememberOnly(2)
+		r.app.Set(customer, `{"tier": "pro"}`)
+		r.post(t, "/", customer, "").wantPassed(t, 60, 59)
+		r.post(t, "/", unlisted, "").wantError(t, contract.InvalidAPIKey)
+
+		r.app.Override(lookuptest.Fail)
+		for i := range 5 {
+			key := fmt.Sprint(unlisted, i)
+			r.post(t, "/", key, "").wantPassed(t, 10, 9)
+			r.post(t, "/run", key, "").wantPassed(t, 10, 8)
+		}
+		r.post(t, "/unlimited", customer, "").wantPassed(t, 60, 59) // its numbers weren't pushed out
+		r.logs.want(t, "a key lookup failed", 1)
+	})
+}
+
+func TestUnlimitedRouteShowsLookedUpLimits(t *testing.T) {
+	racetest.Bubble(t, func(t *testing.T) {
+		r := newLookupRig(t, setup{}, "", "")
+		r.app.Set(customer, `{"limits": "=77/1m"}`)
+		r.post(t, "/unlimited", customer, "").wantPassed(t, 77, 77)
+	})
+}
+
+func TestLookedUpKeysShareTheirOrganization(t *testing.T) {
+	for name, organization := range map[string]string{
+		"listed":      `{"id": "acme", "tier": "pro"}`,
+		"with a tier": `{"id": "org 17", "tier": "team"}`,
+		"with limits": `{"id": "17", "limits": "=3/1m;1;tokens=200/1h"}`,
+	} {
+		runInBubble(t, name, func(t *testing.T) {
+			r := newLookupRig(t, setup{upstream: replying(200, `{"usage":{"total_tokens":42}}`)}, "", "")
+			for _, key := range []string{customer, colleague} {
+				r.app.Set(key, `{"tier": "pro", "organization": `+organization+`}`)
+			}
+			r.post(t, "/", customer, "").wantPassed(t, 3, 2)
+			r.post(t, chatPath, colleague, chat).wantPassed(t, 3, 1)
+			r.wantTokens(t, colleague, "pro", 42)
+			got := r.post(t, chatPath, customer, chat)
+			if left := got.number(t, "X-RateLimit-Remaining-Tokens"); left != 200-42-110 {
+				t.Errorf("the organization has %d tokens left", left)
+			}
+			r.post(t, "/", colleague, "").wantError(t, contract.RateLimitExceeded)
+		})
+	}
+}
+
+func TestLeasesWithLookedUpLimitsAreRenewed(t *testing.T) {
+	racetest.Bubble(t, func(t *testing.T) {
+		r := newLookupRig(t, setup{upstream: func(_ http.ResponseWriter, req *http.Request) {
+			if req.URL.RawQuery == "long" {
+				time.Sleep(4 * client.DefaultTTL)
+			}
+		}}, "", "")
+		for _, key := range []string{customer, colleague} {
+			r.app.Set(key, `{"limits": "=100/1m;1", "organization": {"id": "17", "limits": "=200/1m;1"}}`)
+		}
+		status := make(chan int)
+		go func() { status <- r.post(t, "/run?long", customer, "").status }()
+		time.Sleep(3 * client.DefaultTTL)
+		for _, key := range []string{customer, colleague} {
+			r.post(t, "/run", key, "").wantError(t, contract.RateLimitExceeded)
+		}
+		if got := <-status; got != 200 {
+			t.Errorf("the run ended with %d", got)
+		}
+		synctest.Wait()
+		r.post(t, "/run", colleague, "").wantPassed(t, 100, 99)
+	})
+}
+
+func TestAddressesAreNeverLookedUp(t *testing.T) {
+	racetest.Bubble(t, func(t *testing.T) {
+		const origin = "https://app.example"
+		r := newLookupRig(t, setup{config: func(c *gateway.Config) { c.CORS.Origins = []string{origin} }}, "", "")
+		r.request(t, "GET", "/public", "", nil).wantPassed(t, 5, 4)
+		r.request(t, "GET", "/", "", nil).wantError(t, contract.InvalidAPIKey)
+		r.request(t, "OPTIONS", "/", "", nil, header{"Origin", origin}, header{"Access-Control-Request-Method", "GET"}).wantPassed(t, 60, 59)
+		time.Sleep(time.Second)
+		if own, node := r.app.Stats().Hashes, r.nodeApp.Stats().Hashes; own != 0 || node != 0 {
+			t.Errorf("the gateway looked up %d addresses, and the node %d", own, node)
+		}
+	})
+}
+
+func TestWarnsIfNodesRejectLookedUpKeys(t *testing.T) {
+	racetest.Bubble(t, func(t *testing.T) {
+		r := newLookupRig(t, setup{node: testPolicy(t, "require_known_keys: true")}, "", "")
+		r.app.Set(customer, `{"tier": "pro"}`)
+		r.post(t, "/", customer, "").wantError(t, contract.InvalidAPIKey)
+		r.logs.want(t, "the nodes reject a key that this gateway has looked up", 1)
+	})
+}
+
+func TestNodeRestartsWhileTheApplicationIsDown(t *testing.T) {
+	var app lookuptest.App
+	app.Set(customer, `{"limits": "=100/1m;5", "organization": {"id": "17", "tier": "pro"}}`)
+	app.Set(colleague, `{"tier": "pro"}`)
+	p := lookupPolicy(t, app.Serve(t, listen(t, loopback{})), "", "require_known_keys: true")
+
+	// Each start gets a new port, as another process could take the old one in between.
+	var node atomic.Pointer[server.Node]
+	start := func() {
+		n, err := server.Start(server.Config{GRPC: "127.0.0.1:0", Policy: p, MaxKeys: 1000, Log: slog.New(slog.DiscardHandler)})
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() { _ = n.Shutdown(context.Background()) })
+		node.Store(n)
+	}
+	start()
+	defaults := gateway.DefaultConfig()
+	defaults.Timeout = testwait.Deadline
+	dial := grpc.WithContextDialer(func(ctx context.Context, _ string) (net.Conn, error) {
+		return loopback{}.DialContext(ctx, "tcp", node.Load().Addr())
+	})
+	limiter, err := client.New(node.Load().Addr(), append(defaults.ClientOptions(), client.WithDialOptions(dial), client.WithLogger(slog.New(slog.DiscardHandler)))...)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = limiter.Close() })
+	r := newRig(t, setup{
+		network: loopback{}, limiter: func(*client.Client) gateway.Limiter { return limiter },
+		config: func(c *gateway.Config) {
+			c.Policy, c.LookupTimeout, c.Routes = p, 10*time.Second, c.Routes[:1]
+		},
+	})
+	wantCustomersPass := func() {
+		t.Helper()
+		for _, key := range []string{customer, colleague} {
+			r.post(t, "/", key, "").wantPassed(t, 60, 59)
+			r.post(t, "/run", key, "").wantPassed(t, 60, 58)
+		}
+	}
+	wantCustomersPass()
+
+	app.Override(lookuptest.Fail)
+	old := node.Load()
+	start()
+	if err := old.Shutdown(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	testwait.Until(t, "the new node responds", func() bool { return limiter.Ready(t.Context()) == nil })
+	wantCustomersPass() // the new node has no counts, so the numbers start again
+	r.post(t, "/", unlisted, "").wantError(t, contract.ServiceUnavailable)
+}
