@@ -20,6 +20,10 @@ limiter: 127.0.0.1:7070
 fail: closed
 timeout: 50ms
 
+# If the policy has a key_lookup: how long a request waits for the lookup of a new key.
+# Then it gets 503, even with fail: open. See "Looked-up keys" in gateway.md.
+lookup_timeout: 1s
+
 # The emergency switch. Within 2 s of adding the line
 #     limiting: off
 # no request is counted or limited, and no node is called. Remove the line to switch back.
@@ -52,8 +56,8 @@ trusted_proxies: []
 
 # A file with the key that the upstream gets in place of the client's, as
 #     upstream_key_file: provider.key
-# Set require_known_keys in the policy too, or anybody can use that key. The key goes
-# into the header that the client used, unless you name the one that the upstream reads:
+# Set require_known_keys or key_lookup in the policy too, or anybody can use that key.
+# It goes into the header that the client used, unless you name the one that the upstream reads:
 #     upstream_key_header: Authorization
 
 # A proxy through which the gateway reaches the upstream, as
@@ -76,6 +80,6 @@ routes:
   - {pattern: POST /excel/generate, run: true}
   # Needs no key, and takes nothing from a limit: for the probes of a load balancer.
   - {pattern: GET /health, public: true, unlimited: true}
-  # Only for these tiers. It needs a directory of keys in the policy, else every key
+  # Only for these tiers. It needs keys or key_lookup in the policy, else every key
   # would be of the default tier:
   #     - {pattern: POST /templates, tiers: [enterprise]}
