@@ -25,15 +25,9 @@ groups:
         labels: {severity: page}
         annotations:
           summary: "{{ $value | humanizePercentage }} of requests get no decision"
-      # In a flood of unknown keys, a gateway responds with 503 to those whose lookup is pending. That is no outage, so a
-      # gateway's 503s are left out while such keys can explain at least half of them.
       - alert: SluiceGatewayUndecided
         expr: |
-          sum by (job, namespace, service) (
-            rate(sluice_gateway_requests_total{outcome="undecided"}[2m])
-              or (rate(sluice_gateway_requests_total{code="service_unavailable"}[2m]) unless on (job, namespace, service, instance) (
-                sum by (job, namespace, service, instance) (rate(sluice_key_lookup_keys_total{result=~"unknown|dropped"}[2m]))
-                  >= sum by (job, namespace, service, instance) (rate(sluice_gateway_requests_total{code="service_unavailable"}[2m])) / 2)))
+          sum by (job, namespace, service) (rate(sluice_gateway_requests_total{outcome="undecided"}[2m]) or rate(sluice_gateway_requests_total{code="service_unavailable"}[2m]))
             / sum by (job, namespace, service) (rate(sluice_gateway_requests_total[2m])) > 0.01
         for: 2m
         labels: {severity: page}

@@ -453,25 +453,13 @@ tests:
       - {series: 'sluice_key_lookup_keys_total{job="gateway",instance="g",result="dropped"}', values: '0+100000x40'}
       - {series: 'sluice_key_lookup_keys_total{job="gateway",instance="g",result="invalid"}', values: '0x40'}
       - {series: 'sluice_gateway_requests_total{job="gateway",instance="g",outcome="passed",code=""}', values: '0+1000x40'}
-      - {series: 'sluice_gateway_requests_total{job="gateway",instance="g",outcome="refused",code="service_unavailable"}', values: '0+290000x40'}
+      - {series: 'sluice_gateway_requests_total{job="gateway",instance="g",outcome="refused",code="lookup_pending"}', values: '0+290000x40'}
       - {series: 'sluice_decisions_total{job="sluice",instance="a",reason="lookup_pending",exactness="exact"}', values: '0+290000x40'}
     alert_rule_test:
       - {eval_time: 9m, alertname: SluiceKeyLookupFailing, exp_alerts: []}
       - {eval_time: 9m, alertname: SluiceKeyLookupInvalid, exp_alerts: []}
       - {eval_time: 9m, alertname: SluiceGatewayUndecided, exp_alerts: []}
       - {eval_time: 9m, alertname: SluiceTableFull, exp_alerts: []}
-
-  - name: a few unknown keys don't hide that a gateway gets no decisions
-    interval: 15s
-    input_series:
-      - {series: 'sluice_key_lookup_keys_total{job="gateway",instance="g",result="unknown"}', values: '0+100x40'}
-      - {series: 'sluice_gateway_requests_total{job="gateway",instance="g",outcome="refused",code="service_unavailable"}', values: '0+1000x40'}
-    alert_rule_test:
-      - eval_time: 5m
-        alertname: SluiceGatewayUndecided
-        exp_alerts:
-          - exp_labels: {severity: page, job: gateway}
-            exp_annotations: {summary: "100% of the requests to sluice gateway pass or fail without a decision"}
 
   - name: the application returns an invalid entry
     interval: 15s

@@ -178,7 +178,7 @@ func (x *exchange) end() {
 	}
 	aborted := p != nil && (p == any(http.ErrAbortHandler) || !x.answerBug(p)) //nolint:errorlint // a panic's value, not a wrapped error
 	x.settle()
-	x.gateway.metrics.Ended(x.outcome(aborted), string(x.refusal))
+	x.gateway.metrics.Ended(x.outcome(aborted), x.codeLabel())
 	x.logAccess(aborted)
 	if u := x.out.upload; u != nil && !u.complete.Load() && x.status != http.StatusSwitchingProtocols {
 		conn := http.NewResponseController(x.writer)

@@ -132,6 +132,7 @@ func TestSlowLookupDeniesAndFinishesInTheBackground(t *testing.T) {
 		time.Sleep(time.Second)
 		r.post(t, "/", customer, "").wantPassed(t, 60, 59)
 		wantElapsed(t, start, 2*time.Second)
+		r.wantMetric(t, `sluice_gateway_requests_total{code="lookup_pending",outcome="refused"} 1`)
 	})
 }
 

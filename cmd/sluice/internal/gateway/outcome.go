@@ -5,6 +5,7 @@ import (
 	"errors"
 	"net/http"
 
+	"github.com/overten/sluice/client"
 	"github.com/overten/sluice/limiter/contract"
 	"github.com/overten/sluice/server/metrics"
 )
@@ -27,6 +28,15 @@ func (x *exchange) outcome(aborted bool) metrics.Outcome {
 		return metrics.Undecided
 	}
 	return metrics.Passed
+}
+
+// codeLabel returns the error's code for the metrics. A pending lookup has a label of its own, so
+// that a flood of random keys doesn't look like an outage of the nodes.
+func (x *exchange) codeLabel() string {
+	if x.refusal == contract.ServiceUnavailable && x.caller.awaitsLookup() {
+		return client.LookupPending.String()
+	}
+	return string(x.refusal)
 }
 
 // clientLeft reports whether the exchange ended because the client closed its connection, or because the gateway cut
