@@ -183,9 +183,14 @@ func TestOnFailureCanGiveTheDefaultTier(t *testing.T) {
 		c.app.Set("sk_new", `{"tier": "pro"}`)
 		w.auth(keyRequest{key: "sk_revoked"})
 		c.app.Override(lookuptest.Fail)
-		time.Sleep(time.Minute)
+		time.Sleep(10 * time.Second)
+		began := time.Now()
 		during, revoked := w.auth(keyRequest{key: "sk_new", cost: 1}), w.auth(keyRequest{key: "sk_revoked"})
+		if waited := time.Since(began); waited > 0 {
+			t.Errorf("requests waited %v for an application that is down", waited)
+		}
 		c.app.Override(nil)
+		time.Sleep(time.Second)
 		if after := w.auth(keyRequest{key: "sk_new", cost: 1}); during != (answer{200, 2, 1}) || revoked.status != 401 || after != (answer{200, 6, 4}) {
 			t.Errorf("during the outage %+v and %+v, after it %+v", during, revoked, after)
 		}

@@ -156,7 +156,7 @@ type Pending struct {
 const maxFutileWaiters = 128
 
 // Wait blocks until all the lookups have finished or failed, for timeout at most, or until ctx ends.
-// In a flood of unknown keys it may return at once.
+// It may return at once in a flood of unknown keys, or while lookups fail.
 func Wait(ctx context.Context, timeout time.Duration, all ...*Pending) {
 	if len(all) == 0 || timeout <= 0 {
 		return
@@ -165,6 +165,9 @@ func Wait(ctx context.Context, timeout time.Duration, all ...*Pending) {
 	defer w.waiters.Add(-1)
 	if w.waiters.Add(1) > maxFutileWaiters && !all[0].known && w.health.waitingIsFutile() {
 		return
+	}
+	if _, failing := w.health.failing(); failing && w.settings().UseDefaultTier {
+		return // each request would be slow for the length of the outage, only to pass anyway
 	}
 	timer := time.NewTimer(timeout)
 	defer timer.Stop()
