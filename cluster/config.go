@@ -51,7 +51,9 @@ type Config struct {
 	Limited  func(most int) peer.LimitedKeys    // returns the keys that this node denied most, at most most; nil: not known
 	Requests func(most int) peer.LimitedKeys    // the same for all requests
 	Find     func(q peer.Query) []peer.FoundKey // returns the keys that match q, of those whose SHA-256 this node knows; nil: none
-	Tracer   Tracer                             // nil: nothing is traced
+
+	LookupsFailing func() bool // reports whether the last request for key_lookup failed; nil: never
+	Tracer         Tracer      // nil: nothing is traced
 
 	// For a node that gets rules for Envoy by xDS; else both are nil.
 	XDS        func() *peer.XDSStatus

@@ -23,6 +23,7 @@ func (n *Node) Status() peer.NodeStatus {
 		Name: n.Name, Boot: n.Boot(), Version: n.Version, State: peer.Joining, GRPC: n.GRPC, Peer: n.Peer, Admin: n.Admin,
 		Uptime: time.Since(n.started), Policy: n.rules.Load().Policy, Keys: n.table.Keys(), Problems: n.problems(), Former: former,
 		PlainPeers: n.transport.PlainPeers(), PolicyAge: n.rules.Load().policyAge(), Notes: n.notes(former),
+		LookupsFailing: n.LookupsFailing != nil && n.LookupsFailing(),
 	}
 	if n.XDS != nil {
 		s.XDS = n.XDS()

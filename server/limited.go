@@ -2,8 +2,22 @@ package server
 
 import (
 	"github.com/overten/sluice/cluster/peer"
+	"github.com/overten/sluice/limiter"
+	"github.com/overten/sluice/server/keynames"
 	"github.com/overten/sluice/server/topkeys"
 )
+
+// finder returns the function with which operators' calls search this node's listed and looked-up keys.
+func (n *Node) finder(hasher limiter.Hasher) func(peer.Query) []peer.FoundKey {
+	return func(q peer.Query) []peer.FoundKey {
+		return append(n.seen.Find(q), keynames.FindLookedUp(n.lookups, hasher, q)...)
+	}
+}
+
+func (n *Node) lookupsFailing() bool {
+	s := n.lookups.Status()
+	return s != nil && s.Failure != ""
+}
 
 // limited returns the keys that this node denied most often, at most limit of them.
 func (n *Node) limited(limit int) peer.LimitedKeys { return n.top(n.topKeys, limit) }

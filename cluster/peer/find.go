@@ -3,6 +3,7 @@ package peer
 import (
 	"context"
 	"crypto/sha256"
+	"time"
 
 	"github.com/overten/sluice/limiter"
 	peerv1 "github.com/overten/sluice/proto/sluice/peer/v1"
@@ -11,17 +12,40 @@ import (
 // MaxFound is how many keys a node looks for by a prefix, in its table and among the listed keys each.
 const MaxFound = 10
 
+// MaxNamed is how many looked-up keys with the same name a node returns, and how many organizations.
+const MaxNamed = 100
+
 // A Query asks a node which keys it knows.
 type Query struct {
 	Prefix string        // hex digits in lower case: keys whose identity or SHA-256 begins so; "": none
 	Keys   []limiter.Key // those of these whose SHA-256 it knows
+
+	// SearchCache applies Prefix, Keys and Name to the node's looked-up keys and their organizations.
+	// The node then reads its whole cache.
+	SearchCache bool
+	Name        limiter.Key         // a name, hashed like a key because it may be one; zero: none
+	Hashes      [][sha256.Size]byte // looked-up keys by their SHA-256, which needs no search
 }
 
 // A FoundKey is a key that matches a Query.
 type FoundKey struct {
 	Key    limiter.Key
 	SHA256 [sha256.Size]byte // by which the policy lists the key; zero: it does not, or the node does not know
+	// Answer is set for a looked-up key or organization. It is about the key that has SHA256, which
+	// for an organization is one of its keys.
+	Answer *CachedAnswer
 }
+
+// A CachedAnswer is what the application last told a node about a key.
+type CachedAnswer struct {
+	Key            Account
+	OrganizationID string // "": the key has no organization
+	Organization   Account
+	Age            time.Duration
+}
+
+// An Account is a key or an organization as the application describes it. Tier is a tier's Ref.
+type Account struct{ Name, Tier, Status string }
 
 // Find asks the node of that name for the keys that match q. It blocks until the answer has come or ctx ends. A key may be in the
 // result twice. name may be this node's. It fails at once without a connection to that node.
@@ -33,11 +57,7 @@ func (t *Transport) Find(ctx context.Context, name string, q Query) ([]FoundKey,
 	case c == nil:
 		return t.Handler.Find(q), nil
 	}
-	req := &peerv1.FindRequest{Prefix: q.Prefix}
-	for _, k := range q.Keys {
-		req.Keys = append(req.Keys, keyToProto(k))
-	}
-	m, err := c.Find(ctx, req)
+	m, err := c.Find(ctx, queryToProto(q))
 	if err != nil {
 		return nil, errorFromStatus(name, err)
 	}
@@ -47,26 +67,81 @@ func (t *Transport) Find(ctx context.Context, name string, q Query) ([]FoundKey,
 			return nil, errorFromStatus(name, err)
 		}
 		copy(found[i].SHA256[:], k.GetSha256())
+		found[i].Answer = cachedAnswerOf(k.GetAnswer())
 	}
 	return found, nil
 }
 
 // Find returns the keys that match req. Another node calls it through Transport.Find.
 func (s *service) Find(_ context.Context, req *peerv1.FindRequest) (*peerv1.FindResponse, error) {
-	q := Query{Prefix: req.GetPrefix()}
-	for _, m := range req.GetKeys() {
-		k, err := keyOf(m)
-		if err != nil {
-			return nil, err
-		}
-		q.Keys = append(q.Keys, k)
+	q, err := queryOf(req)
+	if err != nil {
+		return nil, err
 	}
 	resp := new(peerv1.FindResponse)
 	for _, k := range s.transport.Handler.Find(q) {
-		resp.Keys = append(resp.Keys, &peerv1.FoundKey{Key: keyToProto(k.Key), Sha256: hashToProto(k.SHA256)})
+		resp.Keys = append(resp.Keys, &peerv1.FoundKey{Key: keyToProto(k.Key), Sha256: hashToProto(k.SHA256), Answer: cachedAnswerToProto(k.Answer)})
 	}
 	return resp, nil
 }
+
+func queryToProto(q Query) *peerv1.FindRequest {
+	req := &peerv1.FindRequest{Prefix: q.Prefix, SearchCache: q.SearchCache}
+	for _, k := range q.Keys {
+		req.Keys = append(req.Keys, keyToProto(k))
+	}
+	for _, hash := range q.Hashes {
+		req.Hashes = append(req.Hashes, hash[:])
+	}
+	if q.Name != (limiter.Key{}) {
+		req.Name = keyToProto(q.Name)
+	}
+	return req
+}
+
+func queryOf(req *peerv1.FindRequest) (q Query, err error) {
+	q = Query{Prefix: req.GetPrefix(), SearchCache: req.GetSearchCache()}
+	for _, m := range req.GetKeys() {
+		k, err := keyOf(m)
+		if err != nil {
+			return Query{}, err
+		}
+		q.Keys = append(q.Keys, k)
+	}
+	for _, hash := range req.GetHashes() {
+		if len(hash) == sha256.Size {
+			q.Hashes = append(q.Hashes, [sha256.Size]byte(hash))
+		}
+	}
+	if req.GetName() != nil {
+		q.Name, err = keyOf(req.GetName())
+	}
+	return q, err
+}
+
+func cachedAnswerToProto(a *CachedAnswer) *peerv1.CachedAnswer {
+	if a == nil {
+		return nil
+	}
+	m := &peerv1.CachedAnswer{Key: accountToProto(a.Key), OrganizationId: a.OrganizationID, AgeNs: nonNegativeNanos(a.Age)}
+	if a.OrganizationID != "" {
+		m.Organization = accountToProto(a.Organization)
+	}
+	return m
+}
+
+func cachedAnswerOf(m *peerv1.CachedAnswer) *CachedAnswer {
+	if m == nil {
+		return nil
+	}
+	return &CachedAnswer{accountOf(m.GetKey()), m.GetOrganizationId(), accountOf(m.GetOrganization()), clampDuration(m.GetAgeNs())}
+}
+
+func accountToProto(a Account) *peerv1.Account {
+	return &peerv1.Account{Name: a.Name, Tier: a.Tier, Status: a.Status}
+}
+
+func accountOf(m *peerv1.Account) Account { return Account{m.GetName(), m.GetTier(), m.GetStatus()} }
 
 // hashToProto returns the bytes of hash, and none if it is zero.
 func hashToProto(hash [sha256.Size]byte) []byte {

@@ -120,7 +120,17 @@ func (operators) Leases(context.Context, *limiter.Key, int) ([]LeaseStatus, bool
 	return []LeaseStatus{{Node: "n1", Key: goldenKey, RunID: "r", TaskID: "t", RequestID: "q", Tier: "free", Age: time.Second, Left: time.Minute}}, true, nil
 }
 
-func (operators) Find(Query) []FoundKey { return []FoundKey{{goldenKey, [32]byte{1, 2}}} }
+func (operators) Find(Query) []FoundKey { return []FoundKey{{Key: goldenKey, SHA256: [32]byte{1, 2}}} }
+
+// lookingUp is a node that looks up keys, and whose application is down.
+type lookingUp struct{ Handler }
+
+func (lookingUp) Status() NodeStatus { return NodeStatus{Name: "n1", LookupsFailing: true} }
+
+func (lookingUp) Find(q Query) []FoundKey {
+	answer := &CachedAnswer{Account{"CI", "=60/1m", "active"}, "org_17", Account{"Acme", "company", "suspended"}, time.Second}
+	return []FoundKey{{Key: q.Name, SHA256: q.Hashes[0], Answer: answer}}
+}
 
 func (operators) Limited(Measure, int) LimitedKeys {
 	key := LimitedKey{ID: goldenKey.ID, SHA256: [32]byte{1, 2}, Tier: "free", Count: 11, Missing: 12, Since: time.Hour}
@@ -220,6 +230,13 @@ func operatorMessages(t *testing.T) map[string]proto.Message {
 	all["find_request"], all["requests_request"] = find, requests
 	found, err := s.Find(ctx, find)
 	answer("find_response", found, err)
+	s = &service{transport: &Transport{Config: Config{Handler: lookingUp{}}}}
+	find = queryToProto(Query{SearchCache: true, Name: goldenKey, Hashes: [][32]byte{{1, 2}}})
+	all["find_cached_request"] = find
+	found, err = s.Find(ctx, find)
+	answer("find_cached_response", found, err)
+	status, err = s.Status(ctx, new(peerv1.StatusRequest))
+	answer("status_lookups_failing", status, err)
 	s = &service{transport: &Transport{Config: Config{Handler: busy{}}}}
 	counted, err := s.Limited(ctx, requests)
 	answer("requests_response", counted, err)

@@ -59,7 +59,8 @@ func (t *Transport) Status(ctx context.Context, name string) (NodeStatus, error)
 		Owned: int(m.GetOwned()), Held: int(m.GetHeld()), Waiting: int(m.GetWaiting()), Copies: int(m.GetCopies()),
 		Uncopied: int(m.GetUncopied()), Unsent: int(m.GetUnsent()), CopyLag: clampDuration(m.GetCopyLagNs()),
 		Problems: m.GetProblems(), PlainPeers: m.GetPlainPeers(), PolicyAge: clampDuration(m.GetPolicyAgeNs()), Notes: m.GetNotes(),
-		XDS: xdsStatusOf(m.GetXds()),
+		LookupsFailing: m.GetLookupsFailing(),
+		XDS:            xdsStatusOf(m.GetXds()),
 	}
 	for _, f := range m.GetFormer() {
 		s.Former = append(s.Former, Former{Name: f.GetName(), GRPC: f.GetGrpc(), Gone: clampDuration(f.GetGoneNs()), Left: f.GetLeft()})
@@ -77,7 +78,8 @@ func (s *service) Status(context.Context, *peerv1.StatusRequest) (*peerv1.Status
 		Owned: uint32(n.Owned), Held: uint32(n.Held), Waiting: uint32(n.Waiting), Copies: uint32(n.Copies),
 		Uncopied: uint32(n.Uncopied), Unsent: uint32(n.Unsent), CopyLagNs: nonNegativeNanos(n.CopyLag),
 		Problems: n.Problems, PlainPeers: n.PlainPeers, PolicyAgeNs: nonNegativeNanos(n.PolicyAge), Notes: n.Notes,
-		Xds: n.XDS.toProto(),
+		LookupsFailing: n.LookupsFailing,
+		Xds:            n.XDS.toProto(),
 	}
 	for _, f := range n.Former {
 		m.Former = append(m.Former, &peerv1.FormerMember{Name: f.Name, Grpc: f.GRPC, GoneNs: nonNegativeNanos(f.Gone), Left: f.Left})

@@ -34,7 +34,9 @@ type NodeStatus struct {
 	PlainPeers []string      // nodes that are connected to it in plain text although its port takes TLS too
 	PolicyAge  time.Duration // since it replaced its policy; 0: it has the one that it started with, or does not report it
 	Notes      []string      // what operators should know though it is no problem
-	XDS        *XDSStatus    // nil: it gets no rules by xDS
+
+	LookupsFailing bool       // its last request for key_lookup failed
+	XDS            *XDSStatus // nil: it gets no rules by xDS
 }
 
 // Former is a node that was a member.

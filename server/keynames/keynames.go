@@ -4,15 +4,17 @@
 // only a call, which has the key itself, shows that the two belong together. A node notes that at the first call of each
 // listed key. Without these notes an operator could not get from a customer's name to its counts, nor back.
 //
+// For looked-up keys the node's cache of lookups has that link, and [FindLookedUp] searches it.
+//
 // This package belongs to the implementation and may change without notice.
 package keynames
 
 import (
 	"cmp"
 	"crypto/sha256"
+	"encoding/binary"
 	"encoding/hex"
 	"maps"
-	"strings"
 	"sync"
 	"sync/atomic"
 
@@ -44,7 +46,7 @@ func (s *Seen) Find(q peer.Query) (found []peer.FoundKey) {
 	}
 	if q.Prefix != "" {
 		for id, l := range s.keys {
-			if len(found) < peer.MaxFound && (HasPrefix(l.sha256, q.Prefix) || strings.HasPrefix(id.String(), q.Prefix)) {
+			if len(found) < peer.MaxFound && (HasPrefix(l.sha256, q.Prefix) || identityHasPrefix(id, q.Prefix)) {
 				add(id, l)
 			}
 		}
@@ -62,6 +64,16 @@ func HasPrefix(hash [sha256.Size]byte, prefix string) bool {
 	var digits [2 * sha256.Size]byte
 	hex.Encode(digits[:], hash[:])
 	return len(prefix) <= len(digits) && string(digits[:len(prefix)]) == prefix
+}
+
+// identityHasPrefix is HasPrefix for an identity. Unlike Identity.String it allocates nothing.
+func identityHasPrefix(id limiter.Identity, prefix string) bool {
+	const digits = 32
+	var padded [sha256.Size]byte
+	hi, lo := id.Words()
+	binary.BigEndian.PutUint64(padded[:], hi)
+	binary.BigEndian.PutUint64(padded[8:], lo)
+	return len(prefix) <= digits && HasPrefix(padded, prefix)
 }
 
 // Names notes and names the keys of one policy. It is safe for concurrent use.

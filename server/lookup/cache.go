@@ -217,8 +217,29 @@ func (c *Cache) Peek(hash Hash) Answer {
 // A KnownKey is a key in the cache, with its last answer.
 type KnownKey struct {
 	Hash Hash
-	Key  limiter.Key // see Config.Identify
+	Key  limiter.Key   // see Config.Identify
+	Age  time.Duration // since the application was asked
 	Answer
+}
+
+func (e *entry) known(a Answer, now instant) KnownKey {
+	return KnownKey{e.hash, limiter.Key{Partition: e.partition, ID: e.identity}, now - e.asked, a}
+}
+
+// Known is Peek with the key's identity and the age of its answer.
+func (c *Cache) Known(hash Hash) (KnownKey, bool) {
+	w := c.worker.Load()
+	if w == nil {
+		return KnownKey{}, false
+	}
+	s := w.table.lock(&hash)
+	defer s.mu.Unlock()
+	e, now := s.entries[idOf(&hash)], w.now()
+	if e == nil || e.hash != hash {
+		return KnownKey{}, false
+	}
+	a := e.answer(w.policy.Load(), now)
+	return e.known(a, now), a.Answered
 }
 
 // All yields the known keys in any order. It holds no lock while the caller has one.
@@ -234,7 +255,7 @@ func (c *Cache) All() iter.Seq[KnownKey] {
 			p, now := w.policy.Load(), w.now()
 			for j := range copies {
 				e := &copies[j]
-				if a := e.answer(p, now); a.Answered && !yield(KnownKey{e.hash, limiter.Key{Partition: e.partition, ID: e.identity}, a}) {
+				if a := e.answer(p, now); a.Answered && !yield(e.known(a, now)) {
 					return
 				}
 			}

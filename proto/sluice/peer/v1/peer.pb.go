@@ -3660,9 +3660,11 @@ type StatusResponse struct {
 	// What operators should know about the node though it is no problem, a sentence each.
 	Notes []string `protobuf:"bytes,24,rep,name=notes,proto3" json:"notes,omitempty"`
 	// How it gets its rules for Envoy by xDS. Absent: it does not.
-	Xds           *XdsStatus `protobuf:"bytes,25,opt,name=xds,proto3" json:"xds,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Xds *XdsStatus `protobuf:"bytes,25,opt,name=xds,proto3" json:"xds,omitempty"`
+	// Whether its last request for key_lookup failed. problems has the cause.
+	LookupsFailing bool `protobuf:"varint,26,opt,name=lookups_failing,json=lookupsFailing,proto3" json:"lookups_failing,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *StatusResponse) Reset() {
@@ -3868,6 +3870,13 @@ func (x *StatusResponse) GetXds() *XdsStatus {
 		return x.Xds
 	}
 	return nil
+}
+
+func (x *StatusResponse) GetLookupsFailing() bool {
+	if x != nil {
+		return x.LookupsFailing
+	}
+	return false
 }
 
 // XdsStatus says how a node gets its rules for Envoy by xDS.
@@ -4899,7 +4908,17 @@ type FindRequest struct {
 	// Hex digits in lower case: keys whose identity or SHA-256 begins so, up to 20. Empty: none.
 	Prefix string `protobuf:"bytes,1,opt,name=prefix,proto3" json:"prefix,omitempty"`
 	// Those of these keys whose SHA-256 the node knows.
-	Keys          []*Key `protobuf:"bytes,2,rep,name=keys,proto3" json:"keys,omitempty"`
+	Keys []*Key `protobuf:"bytes,2,rep,name=keys,proto3" json:"keys,omitempty"`
+	// Whether prefix and keys also apply to the looked-up keys in the node's cache, and to their
+	// organizations. The node then reads its whole cache. Older nodes have none, and ignore this
+	// field and the following ones.
+	SearchCache bool `protobuf:"varint,3,opt,name=search_cache,json=searchCache,proto3" json:"search_cache,omitempty"`
+	// With search_cache: the looked-up keys and organizations with this name, up to 100 of each. The
+	// name is in Unicode's NFC and hashed like an API key, because an operator may have typed a key
+	// in its place. Absent: none.
+	Name *Key `protobuf:"bytes,4,opt,name=name,proto3" json:"name,omitempty"`
+	// The looked-up keys with these SHA-256 hashes, 32 bytes each. This needs no search.
+	Hashes        [][]byte `protobuf:"bytes,5,rep,name=hashes,proto3" json:"hashes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4944,6 +4963,27 @@ func (x *FindRequest) GetPrefix() string {
 func (x *FindRequest) GetKeys() []*Key {
 	if x != nil {
 		return x.Keys
+	}
+	return nil
+}
+
+func (x *FindRequest) GetSearchCache() bool {
+	if x != nil {
+		return x.SearchCache
+	}
+	return false
+}
+
+func (x *FindRequest) GetName() *Key {
+	if x != nil {
+		return x.Name
+	}
+	return nil
+}
+
+func (x *FindRequest) GetHashes() [][]byte {
+	if x != nil {
+		return x.Hashes
 	}
 	return nil
 }
@@ -5000,8 +5040,11 @@ type FoundKey struct {
 	// The key. Required.
 	Key *Key `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
 	// The SHA-256 by which the policy's directory lists it. Empty: it does not, or the node had no
-	// call for the key.
-	Sha256        []byte `protobuf:"bytes,2,opt,name=sha256,proto3" json:"sha256,omitempty"`
+	// call for the key. With answer: that of the looked-up key that the answer is about.
+	Sha256 []byte `protobuf:"bytes,2,opt,name=sha256,proto3" json:"sha256,omitempty"`
+	// What the node has cached. If key is an organization, it is the answer about one of its keys.
+	// Absent: the key is not from the cache.
+	Answer        *CachedAnswer `protobuf:"bytes,3,opt,name=answer,proto3" json:"answer,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5050,6 +5093,150 @@ func (x *FoundKey) GetSha256() []byte {
 	return nil
 }
 
+func (x *FoundKey) GetAnswer() *CachedAnswer {
+	if x != nil {
+		return x.Answer
+	}
+	return nil
+}
+
+// CachedAnswer is what the application last told a node about a key.
+type CachedAnswer struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The key. Its status takes the organization's into account. Required.
+	Key *Account `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
+	// The id of the key's organization. Empty: it has none.
+	OrganizationId string `protobuf:"bytes,2,opt,name=organization_id,json=organizationId,proto3" json:"organization_id,omitempty"`
+	// That organization. Absent: the key has none.
+	Organization *Account `protobuf:"bytes,3,opt,name=organization,proto3" json:"organization,omitempty"`
+	// How long ago the node asked, in nanoseconds.
+	AgeNs         uint64 `protobuf:"varint,4,opt,name=age_ns,json=ageNs,proto3" json:"age_ns,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CachedAnswer) Reset() {
+	*x = CachedAnswer{}
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[59]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CachedAnswer) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CachedAnswer) ProtoMessage() {}
+
+func (x *CachedAnswer) ProtoReflect() protoreflect.Message {
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[59]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CachedAnswer.ProtoReflect.Descriptor instead.
+func (*CachedAnswer) Descriptor() ([]byte, []int) {
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{59}
+}
+
+func (x *CachedAnswer) GetKey() *Account {
+	if x != nil {
+		return x.Key
+	}
+	return nil
+}
+
+func (x *CachedAnswer) GetOrganizationId() string {
+	if x != nil {
+		return x.OrganizationId
+	}
+	return ""
+}
+
+func (x *CachedAnswer) GetOrganization() *Account {
+	if x != nil {
+		return x.Organization
+	}
+	return nil
+}
+
+func (x *CachedAnswer) GetAgeNs() uint64 {
+	if x != nil {
+		return x.AgeNs
+	}
+	return 0
+}
+
+// Account is a key or an organization as the application describes it.
+type Account struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Its name for people. Empty: it has none.
+	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	// The name of its tier, or its limits. May be empty unless it is active.
+	Tier string `protobuf:"bytes,2,opt,name=tier,proto3" json:"tier,omitempty"`
+	// "active", "suspended" or "revoked".
+	Status        string `protobuf:"bytes,3,opt,name=status,proto3" json:"status,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Account) Reset() {
+	*x = Account{}
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[60]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Account) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Account) ProtoMessage() {}
+
+func (x *Account) ProtoReflect() protoreflect.Message {
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[60]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Account.ProtoReflect.Descriptor instead.
+func (*Account) Descriptor() ([]byte, []int) {
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{60}
+}
+
+func (x *Account) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *Account) GetTier() string {
+	if x != nil {
+		return x.Tier
+	}
+	return ""
+}
+
+func (x *Account) GetStatus() string {
+	if x != nil {
+		return x.Status
+	}
+	return ""
+}
+
 // LimitedRequest asks for the keys that a node denied most.
 type LimitedRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -5063,7 +5250,7 @@ type LimitedRequest struct {
 
 func (x *LimitedRequest) Reset() {
 	*x = LimitedRequest{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[59]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5075,7 +5262,7 @@ func (x *LimitedRequest) String() string {
 func (*LimitedRequest) ProtoMessage() {}
 
 func (x *LimitedRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[59]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5088,7 +5275,7 @@ func (x *LimitedRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LimitedRequest.ProtoReflect.Descriptor instead.
 func (*LimitedRequest) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{59}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *LimitedRequest) GetMost() uint32 {
@@ -5124,7 +5311,7 @@ type LimitedResponse struct {
 
 func (x *LimitedResponse) Reset() {
 	*x = LimitedResponse{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[60]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5136,7 +5323,7 @@ func (x *LimitedResponse) String() string {
 func (*LimitedResponse) ProtoMessage() {}
 
 func (x *LimitedResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[60]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5149,7 +5336,7 @@ func (x *LimitedResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LimitedResponse.ProtoReflect.Descriptor instead.
 func (*LimitedResponse) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{60}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *LimitedResponse) GetKeys() []*LimitedKey {
@@ -5216,7 +5403,7 @@ type LimitedKey struct {
 
 func (x *LimitedKey) Reset() {
 	*x = LimitedKey{}
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[61]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5228,7 +5415,7 @@ func (x *LimitedKey) String() string {
 func (*LimitedKey) ProtoMessage() {}
 
 func (x *LimitedKey) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_peer_v1_peer_proto_msgTypes[61]
+	mi := &file_sluice_peer_v1_peer_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5241,7 +5428,7 @@ func (x *LimitedKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LimitedKey.ProtoReflect.Descriptor instead.
 func (*LimitedKey) Descriptor() ([]byte, []int) {
-	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{61}
+	return file_sluice_peer_v1_peer_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *LimitedKey) GetIdentityHi() uint64 {
@@ -5596,7 +5783,7 @@ const file_sluice_peer_v1_peer_proto_rawDesc = "" +
 	"\rexpires_in_ns\x18\a \x01(\x04R\vexpiresInNs\x12\x1e\n" +
 	"\vfrees_in_ns\x18\b \x01(\x04R\tfreesInNs\x124\n" +
 	"\bdecision\x18\t \x01(\v2\x18.sluice.peer.v1.DecisionR\bdecision\"\x0f\n" +
-	"\rStatusRequest\"\xa7\x05\n" +
+	"\rStatusRequest\"\xd0\x05\n" +
 	"\x0eStatusResponse\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04boot\x18\x02 \x01(\x06R\x04boot\x12\x18\n" +
@@ -5624,7 +5811,8 @@ const file_sluice_peer_v1_peer_proto_rawDesc = "" +
 	"plainPeers\x12\"\n" +
 	"\rpolicy_age_ns\x18\x17 \x01(\x04R\vpolicyAgeNs\x12\x14\n" +
 	"\x05notes\x18\x18 \x03(\tR\x05notes\x12+\n" +
-	"\x03xds\x18\x19 \x01(\v2\x19.sluice.peer.v1.XdsStatusR\x03xds\"\xbb\x01\n" +
+	"\x03xds\x18\x19 \x01(\v2\x19.sluice.peer.v1.XdsStatusR\x03xds\x12'\n" +
+	"\x0flookups_failing\x18\x1a \x01(\bR\x0elookupsFailing\"\xbb\x01\n" +
 	"\tXdsStatus\x12\x1c\n" +
 	"\tconnected\x18\x01 \x01(\bR\tconnected\x12\x19\n" +
 	"\bsince_ns\x18\x02 \x01(\x04R\asinceNs\x12\x18\n" +
@@ -5702,15 +5890,28 @@ const file_sluice_peer_v1_peer_proto_rawDesc = "" +
 	"\rForgetRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\"&\n" +
 	"\x0eForgetResponse\x12\x14\n" +
-	"\x05known\x18\x01 \x01(\bR\x05known\"N\n" +
+	"\x05known\x18\x01 \x01(\bR\x05known\"\xb2\x01\n" +
 	"\vFindRequest\x12\x16\n" +
 	"\x06prefix\x18\x01 \x01(\tR\x06prefix\x12'\n" +
-	"\x04keys\x18\x02 \x03(\v2\x13.sluice.peer.v1.KeyR\x04keys\"<\n" +
+	"\x04keys\x18\x02 \x03(\v2\x13.sluice.peer.v1.KeyR\x04keys\x12!\n" +
+	"\fsearch_cache\x18\x03 \x01(\bR\vsearchCache\x12'\n" +
+	"\x04name\x18\x04 \x01(\v2\x13.sluice.peer.v1.KeyR\x04name\x12\x16\n" +
+	"\x06hashes\x18\x05 \x03(\fR\x06hashes\"<\n" +
 	"\fFindResponse\x12,\n" +
-	"\x04keys\x18\x01 \x03(\v2\x18.sluice.peer.v1.FoundKeyR\x04keys\"I\n" +
+	"\x04keys\x18\x01 \x03(\v2\x18.sluice.peer.v1.FoundKeyR\x04keys\"\x7f\n" +
 	"\bFoundKey\x12%\n" +
 	"\x03key\x18\x01 \x01(\v2\x13.sluice.peer.v1.KeyR\x03key\x12\x16\n" +
-	"\x06sha256\x18\x02 \x01(\fR\x06sha256\"@\n" +
+	"\x06sha256\x18\x02 \x01(\fR\x06sha256\x124\n" +
+	"\x06answer\x18\x03 \x01(\v2\x1c.sluice.peer.v1.CachedAnswerR\x06answer\"\xb6\x01\n" +
+	"\fCachedAnswer\x12)\n" +
+	"\x03key\x18\x01 \x01(\v2\x17.sluice.peer.v1.AccountR\x03key\x12'\n" +
+	"\x0forganization_id\x18\x02 \x01(\tR\x0eorganizationId\x12;\n" +
+	"\forganization\x18\x03 \x01(\v2\x17.sluice.peer.v1.AccountR\forganization\x12\x15\n" +
+	"\x06age_ns\x18\x04 \x01(\x04R\x05ageNs\"I\n" +
+	"\aAccount\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
+	"\x04tier\x18\x02 \x01(\tR\x04tier\x12\x16\n" +
+	"\x06status\x18\x03 \x01(\tR\x06status\"@\n" +
 	"\x0eLimitedRequest\x12\x12\n" +
 	"\x04most\x18\x01 \x01(\rR\x04most\x12\x1a\n" +
 	"\brequests\x18\x02 \x01(\bR\brequests\"\xa8\x01\n" +
@@ -5783,7 +5984,7 @@ func file_sluice_peer_v1_peer_proto_rawDescGZIP() []byte {
 }
 
 var file_sluice_peer_v1_peer_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_sluice_peer_v1_peer_proto_msgTypes = make([]protoimpl.MessageInfo, 62)
+var file_sluice_peer_v1_peer_proto_msgTypes = make([]protoimpl.MessageInfo, 64)
 var file_sluice_peer_v1_peer_proto_goTypes = []any{
 	(Purpose)(0),               // 0: sluice.peer.v1.Purpose
 	(Kind)(0),                  // 1: sluice.peer.v1.Kind
@@ -5847,9 +6048,11 @@ var file_sluice_peer_v1_peer_proto_goTypes = []any{
 	(*FindRequest)(nil),        // 59: sluice.peer.v1.FindRequest
 	(*FindResponse)(nil),       // 60: sluice.peer.v1.FindResponse
 	(*FoundKey)(nil),           // 61: sluice.peer.v1.FoundKey
-	(*LimitedRequest)(nil),     // 62: sluice.peer.v1.LimitedRequest
-	(*LimitedResponse)(nil),    // 63: sluice.peer.v1.LimitedResponse
-	(*LimitedKey)(nil),         // 64: sluice.peer.v1.LimitedKey
+	(*CachedAnswer)(nil),       // 62: sluice.peer.v1.CachedAnswer
+	(*Account)(nil),            // 63: sluice.peer.v1.Account
+	(*LimitedRequest)(nil),     // 64: sluice.peer.v1.LimitedRequest
+	(*LimitedResponse)(nil),    // 65: sluice.peer.v1.LimitedResponse
+	(*LimitedKey)(nil),         // 66: sluice.peer.v1.LimitedKey
 }
 var file_sluice_peer_v1_peer_proto_depIdxs = []int32{
 	3,  // 0: sluice.peer.v1.Greeting.hello:type_name -> sluice.peer.v1.Hello
@@ -5922,36 +6125,40 @@ var file_sluice_peer_v1_peer_proto_depIdxs = []int32{
 	52, // 67: sluice.peer.v1.LeasesResponse.leases:type_name -> sluice.peer.v1.Lease
 	48, // 68: sluice.peer.v1.ResetRequest.key:type_name -> sluice.peer.v1.Key
 	48, // 69: sluice.peer.v1.FindRequest.keys:type_name -> sluice.peer.v1.Key
-	61, // 70: sluice.peer.v1.FindResponse.keys:type_name -> sluice.peer.v1.FoundKey
-	48, // 71: sluice.peer.v1.FoundKey.key:type_name -> sluice.peer.v1.Key
-	64, // 72: sluice.peer.v1.LimitedResponse.keys:type_name -> sluice.peer.v1.LimitedKey
-	5,  // 73: sluice.peer.v1.PeerService.Frames:input_type -> sluice.peer.v1.FramesRequest
-	7,  // 74: sluice.peer.v1.PeerService.Copies:input_type -> sluice.peer.v1.CopiesRequest
-	33, // 75: sluice.peer.v1.PeerService.Forward:input_type -> sluice.peer.v1.ForwardRequest
-	42, // 76: sluice.peer.v1.PeerService.Status:input_type -> sluice.peer.v1.StatusRequest
-	57, // 77: sluice.peer.v1.PeerService.Forget:input_type -> sluice.peer.v1.ForgetRequest
-	49, // 78: sluice.peer.v1.PeerService.Inspect:input_type -> sluice.peer.v1.InspectRequest
-	53, // 79: sluice.peer.v1.PeerService.Leases:input_type -> sluice.peer.v1.LeasesRequest
-	59, // 80: sluice.peer.v1.PeerService.Find:input_type -> sluice.peer.v1.FindRequest
-	55, // 81: sluice.peer.v1.PeerService.Reset:input_type -> sluice.peer.v1.ResetRequest
-	62, // 82: sluice.peer.v1.PeerService.Limited:input_type -> sluice.peer.v1.LimitedRequest
-	45, // 83: sluice.peer.v1.PeerService.EnvoyRules:input_type -> sluice.peer.v1.EnvoyRulesRequest
-	6,  // 84: sluice.peer.v1.PeerService.Frames:output_type -> sluice.peer.v1.FramesResponse
-	8,  // 85: sluice.peer.v1.PeerService.Copies:output_type -> sluice.peer.v1.CopiesResponse
-	36, // 86: sluice.peer.v1.PeerService.Forward:output_type -> sluice.peer.v1.ForwardResponse
-	43, // 87: sluice.peer.v1.PeerService.Status:output_type -> sluice.peer.v1.StatusResponse
-	58, // 88: sluice.peer.v1.PeerService.Forget:output_type -> sluice.peer.v1.ForgetResponse
-	50, // 89: sluice.peer.v1.PeerService.Inspect:output_type -> sluice.peer.v1.InspectResponse
-	54, // 90: sluice.peer.v1.PeerService.Leases:output_type -> sluice.peer.v1.LeasesResponse
-	60, // 91: sluice.peer.v1.PeerService.Find:output_type -> sluice.peer.v1.FindResponse
-	56, // 92: sluice.peer.v1.PeerService.Reset:output_type -> sluice.peer.v1.ResetResponse
-	63, // 93: sluice.peer.v1.PeerService.Limited:output_type -> sluice.peer.v1.LimitedResponse
-	46, // 94: sluice.peer.v1.PeerService.EnvoyRules:output_type -> sluice.peer.v1.EnvoyRulesResponse
-	84, // [84:95] is the sub-list for method output_type
-	73, // [73:84] is the sub-list for method input_type
-	73, // [73:73] is the sub-list for extension type_name
-	73, // [73:73] is the sub-list for extension extendee
-	0,  // [0:73] is the sub-list for field type_name
+	48, // 70: sluice.peer.v1.FindRequest.name:type_name -> sluice.peer.v1.Key
+	61, // 71: sluice.peer.v1.FindResponse.keys:type_name -> sluice.peer.v1.FoundKey
+	48, // 72: sluice.peer.v1.FoundKey.key:type_name -> sluice.peer.v1.Key
+	62, // 73: sluice.peer.v1.FoundKey.answer:type_name -> sluice.peer.v1.CachedAnswer
+	63, // 74: sluice.peer.v1.CachedAnswer.key:type_name -> sluice.peer.v1.Account
+	63, // 75: sluice.peer.v1.CachedAnswer.organization:type_name -> sluice.peer.v1.Account
+	66, // 76: sluice.peer.v1.LimitedResponse.keys:type_name -> sluice.peer.v1.LimitedKey
+	5,  // 77: sluice.peer.v1.PeerService.Frames:input_type -> sluice.peer.v1.FramesRequest
+	7,  // 78: sluice.peer.v1.PeerService.Copies:input_type -> sluice.peer.v1.CopiesRequest
+	33, // 79: sluice.peer.v1.PeerService.Forward:input_type -> sluice.peer.v1.ForwardRequest
+	42, // 80: sluice.peer.v1.PeerService.Status:input_type -> sluice.peer.v1.StatusRequest
+	57, // 81: sluice.peer.v1.PeerService.Forget:input_type -> sluice.peer.v1.ForgetRequest
+	49, // 82: sluice.peer.v1.PeerService.Inspect:input_type -> sluice.peer.v1.InspectRequest
+	53, // 83: sluice.peer.v1.PeerService.Leases:input_type -> sluice.peer.v1.LeasesRequest
+	59, // 84: sluice.peer.v1.PeerService.Find:input_type -> sluice.peer.v1.FindRequest
+	55, // 85: sluice.peer.v1.PeerService.Reset:input_type -> sluice.peer.v1.ResetRequest
+	64, // 86: sluice.peer.v1.PeerService.Limited:input_type -> sluice.peer.v1.LimitedRequest
+	45, // 87: sluice.peer.v1.PeerService.EnvoyRules:input_type -> sluice.peer.v1.EnvoyRulesRequest
+	6,  // 88: sluice.peer.v1.PeerService.Frames:output_type -> sluice.peer.v1.FramesResponse
+	8,  // 89: sluice.peer.v1.PeerService.Copies:output_type -> sluice.peer.v1.CopiesResponse
+	36, // 90: sluice.peer.v1.PeerService.Forward:output_type -> sluice.peer.v1.ForwardResponse
+	43, // 91: sluice.peer.v1.PeerService.Status:output_type -> sluice.peer.v1.StatusResponse
+	58, // 92: sluice.peer.v1.PeerService.Forget:output_type -> sluice.peer.v1.ForgetResponse
+	50, // 93: sluice.peer.v1.PeerService.Inspect:output_type -> sluice.peer.v1.InspectResponse
+	54, // 94: sluice.peer.v1.PeerService.Leases:output_type -> sluice.peer.v1.LeasesResponse
+	60, // 95: sluice.peer.v1.PeerService.Find:output_type -> sluice.peer.v1.FindResponse
+	56, // 96: sluice.peer.v1.PeerService.Reset:output_type -> sluice.peer.v1.ResetResponse
+	65, // 97: sluice.peer.v1.PeerService.Limited:output_type -> sluice.peer.v1.LimitedResponse
+	46, // 98: sluice.peer.v1.PeerService.EnvoyRules:output_type -> sluice.peer.v1.EnvoyRulesResponse
+	88, // [88:99] is the sub-list for method output_type
+	77, // [77:88] is the sub-list for method input_type
+	77, // [77:77] is the sub-list for extension type_name
+	77, // [77:77] is the sub-list for extension extendee
+	0,  // [0:77] is the sub-list for field type_name
 }
 
 func init() { file_sluice_peer_v1_peer_proto_init() }
@@ -5967,7 +6174,7 @@ func file_sluice_peer_v1_peer_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_sluice_peer_v1_peer_proto_rawDesc), len(file_sluice_peer_v1_peer_proto_rawDesc)),
 			NumEnums:      3,
-			NumMessages:   62,
+			NumMessages:   64,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

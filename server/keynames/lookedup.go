@@ -1,0 +1,118 @@
+package keynames
+
+import (
+	"maps"
+	"slices"
+
+	"golang.org/x/text/unicode/norm"
+
+	"github.com/overten/sluice/cluster/peer"
+	"github.com/overten/sluice/limiter"
+	"github.com/overten/sluice/limiter/policy"
+	"github.com/overten/sluice/server/lookup"
+)
+
+// FindLookedUp returns the keys in cache that match q, and the organizations of cached keys that do.
+// With q.SearchCache it reads the whole cache, but allocates only for the matches.
+func FindLookedUp(cache *lookup.Cache, hasher limiter.Hasher, q peer.Query) (found []peer.FoundKey) {
+	for _, hash := range q.Hashes {
+		if k, ok := cache.Known(hash); ok {
+			found = append(found, foundKey(k.Key, &k))
+		}
+	}
+	if !q.SearchCache {
+		return found
+	}
+	s := newSearch(hasher, q)
+	for k := range cache.All() {
+		s.visit(&k)
+	}
+	return slices.AppendSeq(append(found, s.keys...), maps.Values(s.organizations))
+}
+
+// A search collects the cached keys and organizations that match a query.
+type search struct {
+	hasher limiter.Hasher
+	query  peer.Query
+	wanted map[limiter.Identity]bool // query.Keys
+	most   int                       // matches by name or prefix, of keys and of organizations each
+
+	keys          []peer.FoundKey
+	organizations map[limiter.Identity]peer.FoundKey // each with the newest answer about one of its keys
+}
+
+func newSearch(hasher limiter.Hasher, q peer.Query) *search {
+	s := &search{
+		hasher: hasher, query: q, most: peer.MaxFound,
+		wanted: make(map[limiter.Identity]bool, len(q.Keys)), organizations: make(map[limiter.Identity]peer.FoundKey),
+	}
+	if q.Name != (limiter.Key{}) {
+		s.most = peer.MaxNamed
+	}
+	for _, k := range q.Keys {
+		s.wanted[k.ID] = true
+	}
+	return s
+}
+
+func (s *search) visit(k *lookup.KnownKey) {
+	byHash := s.query.Prefix != "" && HasPrefix(k.Hash, s.query.Prefix)
+	if s.wanted[k.Key.ID] || len(s.keys) < s.most && (byHash || s.matches(k.Key.ID, k.Name)) {
+		s.keys = append(s.keys, foundKey(k.Key, k))
+	}
+	if k.Organization.Name == "" {
+		return
+	}
+	key := s.hasher.Organization(k.Organization.Name)
+	if before, ok := s.organizations[key.ID]; ok {
+		if k.Age < before.Answer.Age {
+			s.organizations[key.ID] = foundKey(key, k)
+		}
+	} else if s.wanted[key.ID] || len(s.organizations) < s.most && s.matches(key.ID, k.Organization.DisplayName) {
+		s.organizations[key.ID] = foundKey(key, k)
+	}
+}
+
+// matches reports whether the query's prefix fits id, or its name fits name.
+func (s *search) matches(id limiter.Identity, name string) bool {
+	q := &s.query
+	return q.Prefix != "" && identityHasPrefix(id, q.Prefix) ||
+		q.Name != (limiter.Key{}) && name != "" && s.hasher.Key(norm.NFC.String(name)) == q.Name
+}
+
+// foundKey returns the result for key, which is k itself or its organization.
+func foundKey(key limiter.Key, k *lookup.KnownKey) peer.FoundKey {
+	answer := &peer.CachedAnswer{Key: account(k.Name, k.Tier, k.Status), Age: k.Age}
+	if o := &k.Organization; o.Name != "" {
+		answer.OrganizationID, answer.Organization = o.Name, account(o.DisplayName, o.Tier, o.Status)
+	}
+	return peer.FoundKey{Key: key, SHA256: k.Hash, Answer: answer}
+}
+
+func account(name string, tier *limiter.Tier, status policy.Status) peer.Account {
+	a := peer.Account{Name: name, Status: status.String()}
+	if tier != nil {
+		a.Tier = tier.Ref()
+	}
+	return a
+}
+
+// AnswerOf returns what an answer from another node's cache means under p. A tier that p lacks is nil.
+func AnswerOf(p *policy.Policy, cached *peer.CachedAnswer) lookup.Answer {
+	a := lookup.Answer{Answered: true, Name: cached.Key.Name, Status: statusOf(cached.Key.Status)}
+	a.Tier, _ = p.ByRef(cached.Key.Tier)
+	if o := cached.Organization; cached.OrganizationID != "" {
+		a.Organization = policy.Organization{Name: cached.OrganizationID, DisplayName: o.Name, Status: statusOf(o.Status)}
+		a.Organization.Tier, _ = p.ByRef(o.Tier)
+	}
+	return a
+}
+
+func statusOf(name string) policy.Status {
+	for _, s := range []policy.Status{policy.Active, policy.Suspended, policy.Revoked} {
+		if s.String() == name {
+			return s
+		}
+	}
+	return policy.Unknown
+}
