@@ -257,7 +257,8 @@ func (n *Node) join(c *Config, secrets limiter.Secrets) (err error) {
 		}
 		return n.notes()
 	}
-	of.Limited, of.Requests, of.Find = n.limited, n.busiest, n.seen.Find
+	of.Limited, of.Requests, of.Find = n.limited, n.busiest, n.finder(limiter.NewHasher(secrets, c.partitions))
+	of.LookupsFailing = n.lookupsFailing
 	if n.xds != nil {
 		of.XDS, of.EnvoyRules = n.xds.status, n.xds.encoded
 	}
@@ -341,7 +342,7 @@ func (n *Node) serveAdmin(ctx context.Context, c *Config, hasher limiter.Hasher)
 	n.admin = admin.NewServer(admin.Config{
 		Node: c.Cluster.Name, Partitions: c.partitions, Cluster: n.cluster, Hasher: hasher, Policy: c.Policy, Log: c.Log,
 		Metrics: n.metrics.Handler(c.Cluster.Version), Page: n.page(ctx, c.MaxKeys), NotReady: n.notReady, Health: n.rpc.Health(),
-		Forget: n.cluster.Forget, Guard: n.guards.admin, Replicas: c.Ratelimit != nil,
+		Forget: n.cluster.Forget, Guard: n.guards.admin, Replicas: c.Ratelimit != nil, Lookups: n.lookups,
 	})
 	n.workers.Go(func() { n.reportFailure(n.admin.Serve(n.adminLis)) })
 	n.guards.admin.WarnIfOpen("operators", n.adminLis.Addr())

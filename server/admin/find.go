@@ -33,7 +33,10 @@ type subject struct {
 	key          limiter.Key       // zero: no node had a call for it
 	sha256       [sha256.Size]byte // zero: the policy does not list it, or no node knows
 	name         string
-	organization string // the name under which the policy lists it; "": it is a key
+	organization string // the name under which the policy lists it, or its id in the application; "": it is a key
+
+	lookedUp bool          // the application defines it
+	cached   *cachedAnswer // the newest answer that a node has; nil: none was found
 }
 
 // names finds the keys and organizations of one policy by their hashes.
@@ -91,9 +94,20 @@ func (s subject) String() string {
 func plainName(name string) string { return norm.NFC.String(policy.CleanName(name)) }
 
 // named returns the keys and organizations that have this name, which must not be blank.
-func (n *names) named(name string) []subject {
+// With key_lookup it asks all nodes, which blocks, and also returns those that did not answer.
+func (s *service) named(ctx context.Context, n *names, name string) (fit []subject, unanswered []string) {
 	name = plainName(name)
-	return slices.DeleteFunc(n.all(), func(c subject) bool { return norm.NFC.String(c.name) != name && c.organization != name })
+	fit = n.all()
+	if n.looksUp() {
+		var found map[limiter.Identity]subject
+		found, unanswered = s.find(ctx, n, peer.Query{SearchCache: true, Name: n.hasher.Key(name), Keys: []limiter.Key{n.hasher.Organization(name)}})
+		for _, c := range found {
+			if c.lookedUp {
+				fit = append(fit, c)
+			}
+		}
+	}
+	return slices.DeleteFunc(fit, func(c subject) bool { return norm.NFC.String(c.name) != name && c.organization != name }), unanswered
 }
 
 // byName returns the one key or organization that has this name. No error repeats the name: it may be an API key. For a key it
@@ -104,13 +118,19 @@ func (s *service) byName(ctx context.Context, n *names, name string) (subject, e
 	if length := utf8.RuneCountInString(name); length == 0 || length > policy.MaxName {
 		return subject{}, field("name").OutOfRange("has %d characters, must have 1 to %d", length, policy.MaxName)
 	}
-	fit := n.named(name)
+	fit, unanswered := s.named(ctx, n, name)
 	switch {
+	case len(fit) == 0 && n.looksUp():
+		return subject{}, field("name").Invalid("no key or organization has exactly this name in the policy or in a node's cache. " +
+			cachedSince + ": ask by the key itself" + silent(unanswered))
 	case len(fit) == 0:
 		return subject{}, field("name").Invalid("no key or organization of the policy has this name" + nearest(n.all(), name))
 	case len(fit) > 1:
 		return subject{}, n.ambiguous("name", fit)
-	case fit[0].organization != "":
+	case fit[0].lookedUp && len(unanswered) > 0: // a reset must not hit another customer of the same name
+		return subject{}, field("name").Invalid("fits " + fit[0].String() + ", but a node that does not answer may know others: " +
+			"ask by that hash or organization" + silent(unanswered))
+	case fit[0].organization != "" || fit[0].lookedUp:
 		return fit[0], nil
 	}
 	found, unanswered := s.find(ctx, n, peer.Query{Prefix: fit[0].digits()})
@@ -130,7 +150,7 @@ func hashPrefix(text string) (prefix string, ok bool) {
 // prefix must be lower-case hex digits, as hashPrefix returns them. It asks all nodes, which blocks. A key that only the policy
 // knows has a zero field key.
 func (s *service) hashed(ctx context.Context, n *names, prefix string) (fit []subject, unanswered []string) {
-	found, unanswered := s.find(ctx, n, peer.Query{Prefix: prefix})
+	found, unanswered := s.find(ctx, n, peer.Query{Prefix: prefix, SearchCache: n.looksUp()})
 	if len(found) == 0 {
 		found = s.findByMeters(ctx, n, prefix)
 	}
@@ -159,6 +179,9 @@ func (s *service) byHash(ctx context.Context, n *names, text string) (subject, e
 	}
 	fit, unanswered := s.hashed(ctx, n, prefix)
 	switch {
+	case len(fit) == 0 && n.looksUp():
+		return subject{}, field("hash").Invalid("no sha256 in the policy or in a node's cache begins so, and no identity for which anything is counted. " +
+			cachedSince + ": ask by the key itself" + silent(unanswered))
 	case len(fit) == 0:
 		return subject{}, field("hash").Invalid("no sha256 in the policy begins so, and no identity for which anything is counted" + silent(unanswered))
 	case len(fit) > 1:
@@ -180,12 +203,21 @@ func (s *service) find(ctx context.Context, n *names, q peer.Query) (found map[l
 	found = make(map[limiter.Identity]subject)
 	for _, keys := range answers {
 		for _, k := range keys {
-			if found[k.Key.ID].digits() == "" {
-				found[k.Key.ID] = n.of(k.Key, k.SHA256)
+			if c := n.ofFound(k); c.outranks(found[k.Key.ID]) {
+				found[k.Key.ID] = c
 			}
 		}
 	}
 	return found, reasons(errs)
+}
+
+// outranks reports whether s says more than other, which is about the same identity or zero. Of two
+// cached answers the newer one counts.
+func (s subject) outranks(other subject) bool {
+	if s.cached != nil && other.cached != nil {
+		return s.cached.age < other.cached.age
+	}
+	return other.cached == nil && (s.cached != nil || other.digits() == "")
 }
 
 // reasons returns a line for each node's error, sorted by the node's name.
@@ -223,12 +255,23 @@ func (n *names) ambiguous(by string, fit []subject) error {
 		if tier != nil {
 			lines[i] += ", tier " + tier.Name()
 		}
+		lines[i] += c.cachedDetails()
 	}
 	slices.Sort(lines)
-	if len(lines) > maxCandidates {
-		lines = append(lines[:maxCandidates], fmt.Sprintf("and %d more, which the policy file lists", len(lines)-maxCandidates))
+	count, source := fmt.Sprint(len(fit)), "the policy file lists"
+	if slices.ContainsFunc(fit, func(c subject) bool { return c.lookedUp }) {
+		source = "the application knows"
+		if len(fit) >= peer.MaxNamed {
+			count = "at least " + count
+		}
 	}
-	return field(by).Invalid(fmt.Sprintf("fits %d; ask for one of them by its hash or as an organization:\n  %s", len(fit), strings.Join(lines, "\n  ")))
+	if len(lines) > maxCandidates {
+		// An organization often shares its name with its keys, and is the likeliest to be meant.
+		keys, _ := slices.BinarySearch(lines, "organization ")
+		lines = slices.Concat(lines[keys:], lines[:keys])
+		lines = append(lines[:maxCandidates], fmt.Sprintf("and %d more, which %s", len(lines)-maxCandidates, source))
+	}
+	return field(by).Invalid(fmt.Sprintf("fits %s; ask for one of them by its hash or as an organization:\n  %s", count, strings.Join(lines, "\n  ")))
 }
 
 // nearest returns the end of an error that suggests the subject in all whose name is most like name. Case does not count, and a

@@ -21,7 +21,7 @@ func (s *service) Inspect(ctx context.Context, req *adminv1.InspectRequest) (*ad
 		return nil, err
 	}
 	last := s.lastUseOf(ctx, names, of.key.ID)
-	resolved, assumed, err := names.resolve(of, req, last)
+	resolved, err := s.standingOf(ctx, names, &of, req, last)
 	if err != nil {
 		return nil, cmp.Or(s.mistaken(ctx, names, of, req), resolveError(err))
 	}
@@ -29,13 +29,13 @@ func (s *service) Inspect(ctx context.Context, req *adminv1.InspectRequest) (*ad
 	if err != nil {
 		return nil, s.clusterError(err)
 	}
-	if likely := names.tierKeeping(st.State, resolved.Tier); assumed && likely != resolved.Tier {
+	if likely := names.tierKeeping(st.State, resolved.Tier); resolved.assumed && !of.lookedUp && likely != resolved.Tier {
 		resolved.Tier = likely
 		if st, err = s.cluster.Inspect(ctx, of.key, likely); err != nil { // the exactness depends on the tier
 			return nil, s.clusterError(err)
 		}
 	}
-	resp := inspectResponse(of.key, st, resolved)
+	resp := inspectResponse(of.key, st, resolved.Resolution)
 	if err := s.inspectMeters(ctx, names.meterNames(resolved.Tier, last), of.key, resolved.Tier, resp); err != nil {
 		return nil, s.clusterError(err)
 	}
@@ -44,12 +44,37 @@ func (s *service) Inspect(ctx context.Context, req *adminv1.InspectRequest) (*ad
 			return nil, err
 		}
 	}
-	if req.GetKey() == "" && resolved.Tier == nil && !resolved.Known {
-		resp.Status = adminv1.KeyStatus_KEY_STATUS_UNSPECIFIED // nobody knows whether the policy lists it
+	if resolved.noStatus {
+		resp.Status = adminv1.KeyStatus_KEY_STATUS_UNSPECIFIED
+	}
+	if o := resolved.Organization; o != nil && of.organization == "" {
+		resp.MemberOf, resp.MemberOfName = o.Name, o.DisplayName
 	}
 	resp.Name, resp.Sha256, resp.Organization = of.name, of.digits(), of.organization
-	resp.TierAssumed = assumed
+	resp.TierAssumed, resp.LookedUp, resp.LookupProblem = resolved.assumed, of.lookedUp, resolved.problem
 	return resp, nil
+}
+
+// A standing is the tier and status of a subject, and how certain they are.
+type standing struct {
+	policy.Resolution
+	assumed  bool   // the tier is a guess, or may be outdated
+	noStatus bool   // nobody knows the status
+	problem  string // why the application's current answer is missing
+}
+
+// standingOf returns the standing of the subject that req names, and adds to of what the application
+// says about it. Pass the error to resolveError.
+func (s *service) standingOf(ctx context.Context, n *names, of *subject, req keyRequest, last lastUse) (standing, error) {
+	if of.lookedUp {
+		return s.lookedUpStanding(ctx, n, of, req, last)
+	}
+	r, assumed, err := n.resolve(*of, req, last)
+	if r.LookUp { // from the latest request: the application may have deleted the key since
+		of.lookedUp = true
+		return standing{Resolution: r, assumed: true, noStatus: true, problem: "no node has an answer about it in its cache. " + fromLastUse}, err
+	}
+	return standing{Resolution: r, assumed: assumed, noStatus: req.GetKey() == "" && r.Tier == nil && !r.Known}, err
 }
 
 // inspectResponse builds the response from what the key's holder knows, for the tier and status that the policy gives the key.

@@ -48,27 +48,40 @@ func (s *service) subjectOf(ctx context.Context, n *names, req keyRequest) (subj
 		return subject{}, err
 	}
 	if req.GetTier() == policy.OrganizationTier {
+		if _, listed := n.policy.Organization(raw); !listed && n.looksUp() {
+			return s.lookedUpOrganization(ctx, n, key, raw), nil
+		}
 		_, err := n.policy.Resolve(raw, policy.OrganizationTier)
 		return n.of(key, [sha256.Size]byte{}), resolveError(err)
 	}
 	r, _ := n.policy.Resolve(raw, "") // an error is about the tier of a key that is not listed
+	if r.LookUp {
+		return s.lookedUpKey(ctx, n, key, r.SHA256), nil
+	}
 	return n.of(key, r.SHA256), nil
 }
 
 // Errors for a name or a hash in the place of a key.
 var (
-	errIsName = field("key").Invalid("nothing is known of such a key, but the policy has this name: give it by --name")
-	errIsHash = field("key").Invalid("nothing is known of such a key, but a hash begins so: give it by --hash")
+	errIsName       = field("key").Invalid("nothing is known of such a key, but the policy has this name: give it by --name")
+	errIsCachedName = field("key").Invalid("nothing is known of such a key, but a customer has this name: give it by --name")
+	errIsHash       = field("key").Invalid("nothing is known of such a key, but a hash begins so: give it by --hash")
 )
 
 // mistaken returns errIsName or errIsHash if the key of req, for which nothing is counted, is rather the name or the hash of
-// another. It is not enough that it looks like a hash, as many API keys do. Else it returns nil, also if req names no key by its
+// another, and an error for an organization that nobody knows. It is not enough that it looks like a hash, as many API keys do. Else it returns nil, also if req names no key by its
 // text. of is what subjectOf returned for req. It may ask all nodes, which blocks.
 func (s *service) mistaken(ctx context.Context, n *names, of subject, req keyRequest) error {
-	if plainName(req.GetKey()) == "" || of.digits() != "" || of.organization != "" {
+	switch doubtful := of.lookedUp && of.cached == nil; {
+	case doubtful && of.organization != "":
+		return field("key").Invalid("is the name of no organization in the policy or in a node's cache, and nothing is counted for it. " + cachedSince)
+	case plainName(req.GetKey()) == "" || of.digits() != "" && !doubtful || of.organization != "":
 		return nil
 	}
-	if len(n.named(req.GetKey())) > 0 {
+	switch fit, _ := s.named(ctx, n, req.GetKey()); {
+	case len(fit) > 0 && fit[0].lookedUp:
+		return errIsCachedName
+	case len(fit) > 0:
 		return errIsName
 	}
 	if prefix, ok := hashPrefix(req.GetKey()); ok {
@@ -82,7 +95,7 @@ func (s *service) mistaken(ctx context.Context, n *names, of subject, req keyReq
 // resolve returns the tier and status of the key or organization that req names; of is what subjectOf returned for req.
 // It takes the first of these: the policy's entry, the tier in req, the tier of the key's latest request, and the default
 // tier. Only the last is assumed. Without the key's text, the policy might list the key, so the default applies only if the
-// policy lists no keys; otherwise the result is zero. Pass the error to resolveError.
+// policy neither lists nor looks up keys; otherwise the result is zero. Pass the error to resolveError.
 func (n *names) resolve(of subject, req keyRequest, last lastUse) (r policy.Resolution, assumed bool, err error) {
 	switch listed := n.policy.Listed(of.sha256); {
 	case of.organization != "":
@@ -97,7 +110,7 @@ func (n *names) resolve(of subject, req keyRequest, last lastUse) (r policy.Reso
 		return policy.Resolution{Tier: tier, Status: policy.Active}, false, err
 	case last().Tier != nil:
 		return last(), false, nil
-	case n.policy.Keys() > 0 || n.policy.DefaultTier() == nil:
+	case n.policy.Keys() > 0 || n.looksUp() || n.policy.DefaultTier() == nil:
 		return policy.Resolution{}, false, nil
 	}
 	return policy.Resolution{Tier: n.policy.DefaultTier(), Status: policy.Active}, true, nil

@@ -40,8 +40,8 @@ func (s *service) ListLeases(ctx context.Context, req *adminv1.ListLeasesRequest
 	resp := &adminv1.ListLeasesResponse{More: more}
 	names := s.names.Load()
 	var found map[limiter.Identity]subject
-	if names.policy.NamesKeys() && len(leases) > 0 {
-		var q peer.Query
+	if (names.policy.NamesKeys() || names.looksUp()) && len(leases) > 0 {
+		q := peer.Query{SearchCache: names.looksUp()}
 		for _, l := range leases {
 			q.Keys = append(q.Keys, l.Key)
 		}
@@ -49,6 +49,9 @@ func (s *service) ListLeases(ctx context.Context, req *adminv1.ListLeasesRequest
 	}
 	for _, l := range leases {
 		lease, of := leaseProto(l), names.of(l.Key, found[l.Key.ID].sha256)
+		if found[l.Key.ID].lookedUp {
+			of = found[l.Key.ID]
+		}
 		lease.Name, lease.Organization = of.name, of.organization
 		resp.Leases = append(resp.Leases, lease)
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/overten/sluice/cluster/peer"
 	"github.com/overten/sluice/limiter"
+	"github.com/overten/sluice/limiter/policy"
 	adminv1 "github.com/overten/sluice/proto/sluice/admin/v1"
 )
 
@@ -59,8 +60,13 @@ func (s *service) ListLimited(ctx context.Context, req *adminv1.ListLimitedReque
 	if err := ctx.Err(); err != nil {
 		return nil, s.clusterError(err)
 	}
-	for _, k := range all[:min(cmp.Or(n, defaultLimited), len(all))] {
-		of := names.of(limiter.Key{ID: k.ID}, k.SHA256)
+	all = all[:min(cmp.Or(n, defaultLimited), len(all))]
+	cached := s.cachedKeys(ctx, names, all)
+	for _, k := range all {
+		of := names.ofRanked(k.LimitedKey, cached)
+		if of.lookedUp && policy.IsCallLimits(k.TierRef) { // they are the customer's plan, and not those of a call
+			k.Tier = k.TierRef
+		}
 		key := &adminv1.LimitedKey{
 			Identity: k.ID.String(), Sha256: of.digits(), Name: of.name, Organization: of.organization,
 			Tier: k.Tier, Denials: k.Count, Missing: k.Missing, SinceMs: floorMillis64(k.Since), Meter: k.meter,

@@ -31,7 +31,7 @@ func (g guarded) Inspect(ctx context.Context, req *adminv1.InspectRequest) (*adm
 func (s *service) inspectText(ctx context.Context, req *adminv1.InspectRequest) (*adminv1.InspectResponse, error) {
 	resp, err := s.Inspect(ctx, req)
 	switch {
-	case errors.Is(err, errIsName):
+	case errors.Is(err, errIsName), errors.Is(err, errIsCachedName):
 		return s.Inspect(ctx, &adminv1.InspectRequest{Name: req.GetKey(), Tier: req.GetTier()})
 	case errors.Is(err, errIsHash):
 		return s.Inspect(ctx, &adminv1.InspectRequest{Hash: req.GetKey(), Tier: req.GetTier()})

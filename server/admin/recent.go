@@ -12,13 +12,14 @@ import (
 	"github.com/overten/sluice/cluster/peer"
 	"github.com/overten/sluice/limiter"
 	"github.com/overten/sluice/limiter/policy"
+	"github.com/overten/sluice/server/lookup"
 )
 
 // A key's counts don't record its tier, because each request can name another one. But every node lists the keys of the
 // last minute or two for ListLimited, with their tiers, and the functions in this file read those lists.
 
 // A lastUse returns the tier and status of a key's latest request. The result is zero if no node remembers one, or if the
-// policy no longer has that tier. The first call queries all nodes.
+// policy no longer has that tier. LookUp says that the tier came from a lookup of SHA256. The first call queries all nodes.
 type lastUse func() policy.Resolution
 
 func (s *service) lastUseOf(ctx context.Context, n *names, id limiter.Identity) lastUse {
@@ -31,7 +32,7 @@ func (s *service) lastUseOf(ctx context.Context, n *names, id limiter.Identity) 
 			return listed
 		}
 		if tier, ok := n.policy.ByRef(k.TierRef); ok {
-			return policy.Resolution{Tier: tier, Status: policy.Active}
+			return policy.Resolution{Tier: tier, Status: policy.Active, SHA256: k.SHA256, LookUp: n.looksUp() && k.SHA256 != lookup.Hash{}}
 		}
 		return policy.Resolution{}
 	})

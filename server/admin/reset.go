@@ -28,6 +28,9 @@ func (s *service) Reset(ctx context.Context, req *adminv1.ResetRequest) (*adminv
 	counts := []string{req.GetOnly().GetMeter()}
 	if req.GetOnly() == nil {
 		tier, _ := names.policy.OfCall(req.GetTier()) // a wrong one changes nothing
+		if tier == nil && of.cached != nil {          // the application's limits may have meters of their own
+			tier = of.resolution().Tier
+		}
 		counts = append([]string{contract.Requests}, names.meterNames(tier, s.lastUseOf(ctx, names, of.key.ID))...)
 	}
 	forgotten, err := s.resetCounts(ctx, of.key, counts)

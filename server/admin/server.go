@@ -20,6 +20,7 @@ import (
 	"github.com/overten/sluice/server/admin/statusz"
 	"github.com/overten/sluice/server/httpbody"
 	"github.com/overten/sluice/server/keynames"
+	"github.com/overten/sluice/server/lookup"
 	"github.com/overten/sluice/server/secure"
 	"github.com/overten/sluice/server/secure/securehttp"
 )
@@ -47,6 +48,7 @@ type Config struct {
 	Health     healthgrpc.HealthServer // follows NotReady; nil: there is no such service
 	Forget     Forgetter               // required
 	Guard      *secure.Guard           // authenticates clients; nil: all are accepted
+	Lookups    *lookup.Cache           // asks the application; nil: only the nodes' cached answers are known
 	Replicas   bool                    // nodes are replaced under new names, so one that vanished is missed only until another starts
 }
 
@@ -66,7 +68,7 @@ func NewServer(c Config) *Server {
 	s.draining, s.drain = context.WithCancel(context.Background())
 	guard := guard{log: c.Log}
 	s.grpc = grpc.NewServer(grpc.MaxRecvMsgSize(maxMessage), grpc.UnaryInterceptor(guard.unary), grpc.StreamInterceptor(s.endStreamOnShutdown))
-	s.service = &service{node: c.Node, partitions: c.Partitions, cluster: c.Cluster, hasher: c.Hasher, log: c.Log, forget: c.Forget, replicas: c.Replicas}
+	s.service = &service{node: c.Node, partitions: c.Partitions, cluster: c.Cluster, hasher: c.Hasher, log: c.Log, forget: c.Forget, replicas: c.Replicas, lookups: c.Lookups}
 	if s.service.notReady = c.NotReady; c.NotReady == nil {
 		s.service.notReady = func() string { return "" }
 	}
@@ -139,4 +141,5 @@ type service struct {
 	notReady   func() string // see Config
 	forget     Forgetter     // see Config
 	replicas   bool          // see Config
+	lookups    *lookup.Cache // see Config
 }

@@ -232,6 +232,8 @@ func (r *Report) requests(resp *adminv1.MembersResponse) string {
 		return "some requests are not answered"
 	case silent, some(adminv1.NodeState_NODE_STATE_JOINING):
 		return "some requests may not be answered"
+	case slices.ContainsFunc(resp.GetMembers(), (*adminv1.Member).GetLookupsFailing):
+		return "new keys can't be verified, as key lookups fail"
 	}
 	return "all requests are answered"
 }

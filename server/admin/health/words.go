@@ -23,8 +23,11 @@ func Wait(d time.Duration) string {
 
 // Reason returns the reason of a denial for people, as "rate limited" for rate_limited.
 func Reason(name string) string {
-	if name == limiter.ReasonConcurrencyLimited.String() {
+	switch name {
+	case limiter.ReasonConcurrencyLimited.String():
 		return "too many runs"
+	case limiter.ReasonLookupPending.String():
+		return "key not verified yet"
 	}
 	return strings.ReplaceAll(name, "_", " ")
 }

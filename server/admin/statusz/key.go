@@ -98,6 +98,9 @@ func httpCode(err error) int {
 // has no windows, resp.HorizonMs.
 func newKeyAnswer(resp *adminv1.InspectResponse) *keyAnswer {
 	a := &keyAnswer{Key: resp, Status: keyStatus[resp.GetStatus()], Exact: exactness[resp.GetExactness()]}
+	if resp.GetLookedUp() && resp.GetStatus() == adminv1.KeyStatus_KEY_STATUS_UNKNOWN {
+		a.Status = "unknown: the application has no such key, and all its requests are denied"
+	}
 	span := resp.GetHorizonMs()
 	if len(resp.GetWindows()) > 0 {
 		span = 0

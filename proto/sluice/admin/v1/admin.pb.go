@@ -84,11 +84,11 @@ func (NodeState) EnumDescriptor() ([]byte, []int) {
 	return file_sluice_admin_v1_admin_proto_rawDescGZIP(), []int{0}
 }
 
-// KeyStatus is what the directory of the policy says of a key.
+// KeyStatus is what the directory of the policy, or the application, says of a key.
 type KeyStatus int32
 
 const (
-	// Not used in answers.
+	// The status is not known.
 	KeyStatus_KEY_STATUS_UNSPECIFIED KeyStatus = 0
 	// It may be used.
 	KeyStatus_KEY_STATUS_ACTIVE KeyStatus = 1
@@ -96,7 +96,7 @@ const (
 	KeyStatus_KEY_STATUS_SUSPENDED KeyStatus = 2
 	// It is listed as revoked.
 	KeyStatus_KEY_STATUS_REVOKED KeyStatus = 3
-	// It is not listed, and keys that are not are refused.
+	// It is not listed, and keys that are not are refused. Or the application has no such key.
 	KeyStatus_KEY_STATUS_UNKNOWN KeyStatus = 4
 )
 
@@ -609,9 +609,11 @@ type Member struct {
 	// the others that it was to join, or has callers in plain text on a port that takes TLS too.
 	Notes []string `protobuf:"bytes,24,rep,name=notes,proto3" json:"notes,omitempty"`
 	// How it gets its rules for Envoy by xDS. Absent: it does not.
-	Xds           *XdsStatus `protobuf:"bytes,25,opt,name=xds,proto3" json:"xds,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Xds *XdsStatus `protobuf:"bytes,25,opt,name=xds,proto3" json:"xds,omitempty"`
+	// Whether its last request for key_lookup failed. problems has the cause.
+	LookupsFailing bool `protobuf:"varint,26,opt,name=lookups_failing,json=lookupsFailing,proto3" json:"lookups_failing,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *Member) Reset() {
@@ -819,6 +821,13 @@ func (x *Member) GetXds() *XdsStatus {
 	return nil
 }
 
+func (x *Member) GetLookupsFailing() bool {
+	if x != nil {
+		return x.LookupsFailing
+	}
+	return false
+}
+
 // XdsStatus says how a member gets its rules for Envoy by xDS.
 type XdsStatus struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -919,10 +928,10 @@ type InspectRequest struct {
 	Key string `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
 	// The name of the key's tier, up to 64 bytes. Empty: the tier of the key's latest request if
 	// a node remembers it, otherwise the default tier. A key that the directory lists has the
-	// directory's tier, whatever this says.
+	// directory's tier, and a looked-up key the application's, whatever this says.
 	Tier string `protobuf:"bytes,2,opt,name=tier,proto3" json:"tier,omitempty"`
-	// The name that the policy gives one key or organization. Nodes know a key by its name once
-	// one of them had a call for it since it started.
+	// The name that the policy or the application gives one key or organization. Nodes know a key by
+	// its name once one of them had a call for it since it started.
 	Name string `protobuf:"bytes,3,opt,name=name,proto3" json:"name,omitempty"`
 	// The beginning of one key's identity or SHA-256: 8 to 64 hex digits.
 	Hash          string `protobuf:"bytes,4,opt,name=hash,proto3" json:"hash,omitempty"`
@@ -1024,21 +1033,32 @@ type InspectResponse struct {
 	HistoryTruncated bool `protobuf:"varint,13,opt,name=history_truncated,json=historyTruncated,proto3" json:"history_truncated,omitempty"`
 	// Whether the tier is only assumed: neither the request nor the directory names one, and no
 	// node remembers a request of the key, so it is the default tier, or another one whose longest
-	// window explains how long the key's history is kept. Gateways may name another.
+	// window explains how long the key's history is kept. Gateways may name another. It is also set
+	// if there is a tier and a lookup_problem.
 	TierAssumed bool `protobuf:"varint,14,opt,name=tier_assumed,json=tierAssumed,proto3" json:"tier_assumed,omitempty"`
 	// Whether the tier is a shadow: its limits deny nothing.
 	Shadow bool `protobuf:"varint,15,opt,name=shadow,proto3" json:"shadow,omitempty"`
 	// Whether the directory has limits for this key alone, in place of those of its tier.
 	OwnLimits bool `protobuf:"varint,16,opt,name=own_limits,json=ownLimits,proto3" json:"own_limits,omitempty"`
-	// The name that the policy gives the key or organization. Empty: none.
+	// The name that the policy or the application gives the key or organization. Empty: none.
 	Name string `protobuf:"bytes,17,opt,name=name,proto3" json:"name,omitempty"`
-	// The SHA-256 by which the directory lists the key, 64 hex digits. Empty: it does not, or
+	// The SHA-256 by which the key is listed or looked up, 64 hex digits. Empty: it is neither, or
 	// the key was found by its identity and no node had a call for it since it started.
 	Sha256 string `protobuf:"bytes,18,opt,name=sha256,proto3" json:"sha256,omitempty"`
-	// If this is an organization and no key: the name under which the policy lists it.
+	// If this is an organization and no key: the name under which the policy lists it, or its id in
+	// the application.
 	Organization string `protobuf:"bytes,19,opt,name=organization,proto3" json:"organization,omitempty"`
 	// The meters of the tier, and others of which something is counted, sorted by name.
-	Meters        []*Meter `protobuf:"bytes,20,rep,name=meters,proto3" json:"meters,omitempty"`
+	Meters []*Meter `protobuf:"bytes,20,rep,name=meters,proto3" json:"meters,omitempty"`
+	// Whether the application defines the key or organization, through key_lookup.
+	LookedUp bool `protobuf:"varint,21,opt,name=looked_up,json=lookedUp,proto3" json:"looked_up,omitempty"`
+	// Why the application's current answer is not known, and where tier and status come from instead.
+	// Empty: it is known, or the key is not looked up.
+	LookupProblem string `protobuf:"bytes,22,opt,name=lookup_problem,json=lookupProblem,proto3" json:"lookup_problem,omitempty"`
+	// The id of the organization that the key belongs to. Empty: none, or not known.
+	MemberOf string `protobuf:"bytes,23,opt,name=member_of,json=memberOf,proto3" json:"member_of,omitempty"`
+	// That organization's name for people. Empty: none.
+	MemberOfName  string `protobuf:"bytes,24,opt,name=member_of_name,json=memberOfName,proto3" json:"member_of_name,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1211,6 +1231,34 @@ func (x *InspectResponse) GetMeters() []*Meter {
 		return x.Meters
 	}
 	return nil
+}
+
+func (x *InspectResponse) GetLookedUp() bool {
+	if x != nil {
+		return x.LookedUp
+	}
+	return false
+}
+
+func (x *InspectResponse) GetLookupProblem() string {
+	if x != nil {
+		return x.LookupProblem
+	}
+	return ""
+}
+
+func (x *InspectResponse) GetMemberOf() string {
+	if x != nil {
+		return x.MemberOf
+	}
+	return ""
+}
+
+func (x *InspectResponse) GetMemberOfName() string {
+	if x != nil {
+		return x.MemberOfName
+	}
+	return ""
 }
 
 // Meter is one meter of a key.
@@ -2184,8 +2232,7 @@ type LimitedKey struct {
 	// How long ago it was denied first after a whole minute of the clock without any denial,
 	// in milliseconds. If requests were counted, the same of these.
 	SinceMs uint64 `protobuf:"varint,5,opt,name=since_ms,json=sinceMs,proto3" json:"since_ms,omitempty"`
-	// The SHA-256 by which the policy's directory lists the key, 64 hex digits. Empty: it does
-	// not.
+	// The SHA-256 by which the key is listed or looked up, 64 hex digits. Empty: it is neither.
 	Sha256 string `protobuf:"bytes,6,opt,name=sha256,proto3" json:"sha256,omitempty"`
 	// As InspectResponse.name.
 	Name string `protobuf:"bytes,7,opt,name=name,proto3" json:"name,omitempty"`
@@ -2333,7 +2380,7 @@ const file_sluice_admin_v1_admin_proto_rawDesc = "" +
 	"\x04name\x18\x01 \x01(\tR\x04name\">\n" +
 	"\x0eForgetResponse\x12\x14\n" +
 	"\x05found\x18\x01 \x01(\bR\x05found\x12\x16\n" +
-	"\x06failed\x18\x02 \x03(\tR\x06failed\"\xd7\x05\n" +
+	"\x06failed\x18\x02 \x03(\tR\x06failed\"\x80\x06\n" +
 	"\x06Member\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05error\x18\x02 \x01(\tR\x05error\x120\n" +
@@ -2361,7 +2408,8 @@ const file_sluice_admin_v1_admin_proto_rawDesc = "" +
 	"plainPeers\x12\"\n" +
 	"\rpolicy_age_ms\x18\x17 \x01(\x04R\vpolicyAgeMs\x12\x14\n" +
 	"\x05notes\x18\x18 \x03(\tR\x05notes\x12,\n" +
-	"\x03xds\x18\x19 \x01(\v2\x1a.sluice.admin.v1.XdsStatusR\x03xds\"\xbb\x01\n" +
+	"\x03xds\x18\x19 \x01(\v2\x1a.sluice.admin.v1.XdsStatusR\x03xds\x12'\n" +
+	"\x0flookups_failing\x18\x1a \x01(\bR\x0elookupsFailing\"\xbb\x01\n" +
 	"\tXdsStatus\x12\x1c\n" +
 	"\tconnected\x18\x01 \x01(\bR\tconnected\x12\x19\n" +
 	"\bsince_ms\x18\x02 \x01(\x04R\asinceMs\x12\x18\n" +
@@ -2374,7 +2422,7 @@ const file_sluice_admin_v1_admin_proto_rawDesc = "" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x12\n" +
 	"\x04tier\x18\x02 \x01(\tR\x04tier\x12\x12\n" +
 	"\x04name\x18\x03 \x01(\tR\x04name\x12\x12\n" +
-	"\x04hash\x18\x04 \x01(\tR\x04hash\"\xfe\x05\n" +
+	"\x04hash\x18\x04 \x01(\tR\x04hash\"\x85\a\n" +
 	"\x0fInspectResponse\x12\x1a\n" +
 	"\bidentity\x18\x01 \x01(\tR\bidentity\x12\x14\n" +
 	"\x05found\x18\x02 \x01(\bR\x05found\x122\n" +
@@ -2402,7 +2450,11 @@ const file_sluice_admin_v1_admin_proto_rawDesc = "" +
 	"\x04name\x18\x11 \x01(\tR\x04name\x12\x16\n" +
 	"\x06sha256\x18\x12 \x01(\tR\x06sha256\x12\"\n" +
 	"\forganization\x18\x13 \x01(\tR\forganization\x12.\n" +
-	"\x06meters\x18\x14 \x03(\v2\x16.sluice.admin.v1.MeterR\x06meters\"\x97\x01\n" +
+	"\x06meters\x18\x14 \x03(\v2\x16.sluice.admin.v1.MeterR\x06meters\x12\x1b\n" +
+	"\tlooked_up\x18\x15 \x01(\bR\blookedUp\x12%\n" +
+	"\x0elookup_problem\x18\x16 \x01(\tR\rlookupProblem\x12\x1b\n" +
+	"\tmember_of\x18\x17 \x01(\tR\bmemberOf\x12$\n" +
+	"\x0emember_of_name\x18\x18 \x01(\tR\fmemberOfName\"\x97\x01\n" +
 	"\x05Meter\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x121\n" +
 	"\awindows\x18\x02 \x03(\v2\x17.sluice.admin.v1.WindowR\awindows\x12\x1a\n" +

@@ -1,0 +1,196 @@
+package admin
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/overten/sluice/cluster/peer"
+	"github.com/overten/sluice/limiter"
+	"github.com/overten/sluice/limiter/policy"
+	"github.com/overten/sluice/server/admin/health"
+	"github.com/overten/sluice/server/keynames"
+	"github.com/overten/sluice/server/lookup"
+)
+
+// Each node caches only the keys that it had requests for. So operators' calls ask all nodes and take
+// the newest answer, which makes the result the same at every node. Only Inspect also asks the
+// application, because the cached answer about an idle key can be a day old.
+
+// Sentences for errors and problems.
+const (
+	cachedSince = "Nodes cache only the keys that had a request since they started"
+	fromLastUse = "The tier is that of its latest request."
+)
+
+// A cachedAnswer is an answer of the application about the key with this hash.
+type cachedAnswer struct {
+	lookup.Answer
+	hash lookup.Hash
+	age  time.Duration
+}
+
+func (n *names) looksUp() bool { return n.policy.KeyLookup() != nil }
+
+// ofFound returns the subject for a key that a node has found. The policy wins over a cached answer.
+func (n *names) ofFound(k peer.FoundKey) subject {
+	if k.Answer == nil {
+		return n.of(k.Key, k.SHA256)
+	}
+	return n.ofCached(k.Key, &cachedAnswer{keynames.AnswerOf(n.policy, k.Answer), k.SHA256, k.Answer.Age})
+}
+
+// ofCached returns the subject with this Key, which is the key that c is about or its organization.
+func (n *names) ofCached(key limiter.Key, c *cachedAnswer) subject {
+	switch o := c.Organization; {
+	case n.organizations[key.ID] != nil:
+		return n.of(key, lookup.Hash{})
+	case o.Name != "" && n.hasher.Organization(o.Name).ID == key.ID:
+		return subject{key: key, name: o.DisplayName, organization: o.Name, lookedUp: true, cached: c}
+	case n.policy.Listed(c.hash).Known:
+		return n.of(key, c.hash)
+	}
+	return subject{key: key, sha256: c.hash, name: c.Name, lookedUp: true, cached: c}
+}
+
+// lookedUpKey returns the subject for a key that the policy leaves to the application.
+func (s *service) lookedUpKey(ctx context.Context, n *names, key limiter.Key, hash lookup.Hash) subject {
+	if found, _ := s.find(ctx, n, peer.Query{Hashes: []lookup.Hash{hash}}); found[key.ID].lookedUp {
+		return found[key.ID]
+	}
+	return subject{key: key, sha256: hash, lookedUp: true}
+}
+
+// lookedUpOrganization returns the subject for an organization that the policy doesn't list. It may
+// not exist, or no node may have one of its keys.
+func (s *service) lookedUpOrganization(ctx context.Context, n *names, key limiter.Key, id string) subject {
+	if found, _ := s.find(ctx, n, peer.Query{SearchCache: true, Keys: []limiter.Key{key}}); found[key.ID].lookedUp {
+		return found[key.ID]
+	}
+	return subject{key: key, organization: id, lookedUp: true}
+}
+
+// cachedKeys returns the cached answers for the entries of a top list, by hash. A node that has
+// counted a key has also cached it, so this needs neither a search nor the application.
+func (s *service) cachedKeys(ctx context.Context, n *names, keys []ranked) map[lookup.Hash]*cachedAnswer {
+	var q peer.Query
+	for _, k := range keys {
+		if k.SHA256 != (lookup.Hash{}) && !n.policy.Listed(k.SHA256).Known {
+			q.Hashes = append(q.Hashes, k.SHA256)
+		}
+	}
+	if len(q.Hashes) == 0 || !n.looksUp() {
+		return nil
+	}
+	found, _ := s.find(ctx, n, q) // without a node's answer some keys have no name
+	byHash := make(map[lookup.Hash]*cachedAnswer, len(found))
+	for _, c := range found {
+		byHash[c.sha256] = c.cached
+	}
+	return byHash
+}
+
+// ofRanked returns the subject for an entry of a top list. cached is the result of cachedKeys.
+func (n *names) ofRanked(k peer.LimitedKey, cached map[lookup.Hash]*cachedAnswer) subject {
+	if c := cached[k.SHA256]; c != nil {
+		return n.ofCached(limiter.Key{ID: k.ID}, c)
+	}
+	return n.of(limiter.Key{ID: k.ID}, k.SHA256)
+}
+
+// resolution returns the tier and status in s.cached, which must not be nil.
+func (s subject) resolution() policy.Resolution {
+	c := s.cached
+	if s.organization != "" {
+		return policy.Resolution{Tier: c.Organization.Tier, Status: c.Organization.Status}
+	}
+	r := policy.Resolution{Tier: c.Tier, Status: c.Status}
+	if c.Organization.Name != "" {
+		r.Organization = &c.Organization
+	}
+	return r
+}
+
+// cachedDetails returns what tells s apart from others of its name, as the end of a line.
+func (s subject) cachedDetails() (text string) {
+	if s.cached == nil {
+		return ""
+	}
+	r := s.resolution()
+	if r.Tier != nil {
+		text += ", tier " + r.Tier.Name()
+	}
+	if r.Status != policy.Active {
+		text += ", " + r.Status.String()
+	}
+	if r.Organization != nil {
+		text += ", member of " + r.Organization.Name
+	}
+	return text
+}
+
+// lookedUpStanding is standingOf for a looked-up key or organization.
+func (s *service) lookedUpStanding(ctx context.Context, n *names, of *subject, req keyRequest, last lastUse) (standing, error) {
+	if strings.Contains(req.GetKey(), "/") && of.cached == nil && of.organization == "" { // it may be KEY/SCOPE
+		if used := last(); used.Known {
+			*of = n.of(of.key, used.SHA256)
+			return standing{Resolution: used}, nil
+		} else if used.LookUp {
+			of.sha256 = used.SHA256
+		}
+	}
+	fresh, err := s.askAbout(ctx, of)
+	switch {
+	case err == nil && fresh.Status == policy.Unknown:
+		of.name, of.cached = "", nil
+		return standing{}, nil
+	case err == nil:
+		*of = n.ofCached(of.key, fresh)
+		return standing{Resolution: of.resolution()}, nil
+	case of.cached != nil:
+		r := of.resolution()
+		age := health.Ago(floorMillis64(of.cached.age))
+		return standing{Resolution: r, assumed: r.Tier != nil, problem: fmt.Sprintf("%v. Shown is the newest cached answer, from %s ago.", err, age)}, nil
+	}
+	return n.guessStanding(req, last, err)
+}
+
+// askAbout returns the application's current answer about a key, or about one key of an organization.
+func (s *service) askAbout(ctx context.Context, of *subject) (*cachedAnswer, error) {
+	hash := of.sha256
+	switch {
+	case s.lookups == nil:
+		return nil, errors.New("this node can't ask the application")
+	case of.cached != nil:
+		hash = of.cached.hash
+	case of.organization != "":
+		return nil, errors.New("the application is only asked about keys, and no node has cached a key of this organization")
+	}
+	ctx, cancel := context.WithTimeout(ctx, timeoutFor(ctx))
+	defer cancel()
+	reports, err := s.lookups.Ask(ctx, hash)
+	switch {
+	case err != nil:
+		return nil, fmt.Errorf("the lookup failed: %w", err)
+	case reports[0].Invalid != nil:
+		return nil, fmt.Errorf("the application's entry is invalid: %w", reports[0].Invalid)
+	case of.organization != "" && reports[0].Organization.Name != of.organization:
+		return nil, errors.New("the key through which nodes know this organization no longer belongs to it")
+	}
+	return &cachedAnswer{Answer: reports[0].Answer, hash: hash}, nil
+}
+
+// guessStanding returns the standing of a subject about which there is no answer at all, for the reason why.
+func (n *names) guessStanding(req keyRequest, last lastUse, why error) (st standing, err error) {
+	source := "No node has an earlier answer."
+	if tier := req.GetTier(); tier != "" && tier != policy.OrganizationTier {
+		st.Tier, err = n.policy.OfCall(tier)
+		source += " The tier is the one that you named."
+	} else if st.Tier = last().Tier; st.Tier != nil {
+		source += " " + fromLastUse
+	}
+	st.assumed, st.noStatus, st.problem = st.Tier != nil, true, why.Error()+". "+source
+	return st, err
+}
