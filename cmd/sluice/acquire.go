@@ -275,6 +275,9 @@ func grantOf(g client.Grant) grantJSON {
 func printDenial(w io.Writer, g client.Grant, withoutSlot bool) {
 	fmt.Fprintln(w, verdict(false, g.Reason)+deniedBy(g.Decision))
 	switch {
+	case g.Reason == client.LookupPending:
+		printLookupPending(w, g.RetryAfter)
+		return
 	case withoutSlot:
 		fmt.Fprintf(w, "%d of %d units left\n", g.Decision.Remaining, g.Decision.Limit)
 	case g.Reason == client.ConcurrencyLimited && g.Limit == 0:

@@ -83,7 +83,7 @@ A key in SLUICE_KEY does not show in the list of processes.`,
 	tier.add(cmd)
 	f := cmd.Flags()
 	f.Var(&keys, "key", "the API key that the request counts for; may be repeated")
-	f.StringVar(&shared, "organization", "", "the `name` of an organization in the policy that must allow the request too")
+	f.StringVar(&shared, "organization", "", "the `name` of an organization in the policy, or the id of the key's, that must allow the request too")
 	f.Var(&cost, "cost", "units that the request takes of the tier's windows; 0 looks and counts nothing")
 	meters.addFlag(cmd, "units that the request takes of a meter")
 	f.BoolVar(&explain, "explain", false, "show each window")
@@ -153,6 +153,10 @@ func windowsToJSON(windows []client.WindowState) (out []windowJSON) {
 // printDecision writes d to w as text. now is the time of the decision.
 func printDecision(w io.Writer, d client.Decision, now time.Time) {
 	fmt.Fprintln(w, verdict(d.Allowed, d.Reason)+deniedBy(d))
+	if d.Reason == client.LookupPending {
+		printLookupPending(w, d.RetryAfter)
+		return
+	}
 	rows := [][]string{{"remaining", fmt.Sprintf("%d of %d", d.Remaining, d.Limit)}}
 	for _, name := range meterNames(d) {
 		rows = append(rows, []string{name, meterText(d.Meters[name])})
@@ -170,6 +174,13 @@ func printDecision(w io.Writer, d client.Decision, now time.Time) {
 	if windows := windowRows(d); len(windows) > 0 {
 		fmt.Fprint(w, "\n", table("", slices.Insert(windows, 0, []string{"window", "used", "remaining", "grows in"})))
 	}
+}
+
+// printLookupPending explains a denial for the reason LookupPending, which has no limits to show.
+func printLookupPending(w io.Writer, retryAfter time.Duration) {
+	printWrapped(w, "", "The node has no answer from the application about this key: the lookup is still running, or has failed. "+
+		"Nothing was counted. If this persists, sluice status and sluice policy check --key show the cause.")
+	fmt.Fprintf(w, "retry after %v\n", health.Wait(retryAfter))
 }
 
 // windowRows returns a row for each window of d, first of the tier and then of meters, without a heading. The cells are the

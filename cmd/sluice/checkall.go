@@ -64,6 +64,10 @@ func explainRequest(requests []client.CheckRequest, err error) error {
 // printAll writes d, the answer to the requests, to w as text. d.Each must be in the order of requests.
 func printAll(w io.Writer, requests []client.CheckRequest, d client.AllDecision) {
 	fmt.Fprintln(w, verdict(d.Allowed, d.Tightest().Reason)+deniedBy(d.Tightest()))
+	if d.Tightest().Reason == client.LookupPending {
+		printLookupPending(w, d.Tightest().RetryAfter)
+		return
+	}
 	if d.RetryAfter > 0 {
 		fmt.Fprintf(w, "retry after %v\n", health.Wait(d.RetryAfter))
 	}

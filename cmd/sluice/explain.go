@@ -14,7 +14,7 @@ import (
 // keyJSON is a key as `inspect -o json` prints it, named as in the API.
 type keyJSON struct {
 	Identity string `json:"identity"`
-	SHA256   string `json:"sha256,omitempty"` // under which the policy file lists the key
+	SHA256   string `json:"sha256,omitempty"` // by which the key is listed or looked up
 	ownerJSON
 	Found      bool            `json:"found"`
 	Status     string          `json:"status"`
@@ -39,6 +39,11 @@ type keyJSON struct {
 	Forgotten  []string        `json:"forgotten,omitempty"` // see resetJSON
 
 	Meters []meterUsageJSON `json:"meters,omitempty"`
+
+	LookedUp      bool   `json:"looked_up,omitempty"`
+	LookupProblem string `json:"lookup_problem,omitempty"` // why the application's current answer is missing
+	MemberOf      string `json:"member_of,omitempty"`      // the id of the key's organization
+	MemberOfName  string `json:"member_of_name,omitempty"`
 }
 
 // meterUsageJSON is how much of one meter a key has used.
@@ -102,6 +107,7 @@ func keyOf(resp *adminv1.InspectResponse) keyJSON {
 		Exactness: enumName(resp.GetExactness(), "EXACTNESS_"), HorizonMS: resp.GetHorizonMs(), Truncated: resp.GetHistoryTruncated(),
 		Concurrent: resp.GetConcurrent(), Tombstones: resp.GetTombstones(),
 		Windows: []usageJSON{}, History: []admissionJSON{}, Leases: []leaseJSON{},
+		LookedUp: resp.GetLookedUp(), LookupProblem: resp.GetLookupProblem(), MemberOf: resp.GetMemberOf(), MemberOfName: resp.GetMemberOfName(),
 	}
 	for _, w := range resp.GetWindows() {
 		out.Windows = append(out.Windows, usageOf(w))

@@ -42,12 +42,21 @@ func invalidField(err error, field string) *fieldError {
 	return nil
 }
 
+// explainSubject is explainTier for operators' commands, which need no key to find an organization.
+func explainSubject(tier string, err error) error {
+	err = explainTier(tier, err)
+	if e := invalidField(err, "key"); e != nil && tier == policy.OrganizationTier {
+		e.problem = "is none of the organizations that the policy file lists, nor the id of one whose key a node has looked up since it started"
+	}
+	return err
+}
+
 // explainTier rewords the error of a request if its policy lacks the tier or the organization. tier
 // is the request's. It changes and returns err.
 func explainTier(tier string, err error) error {
 	if e := invalidField(err, "key"); e != nil && tier == policy.OrganizationTier {
 		// The message leaves out the name, which may be an API key.
-		e.flag, e.problem = "--organization", "is none of the organizations that the policy file lists"
+		e.flag, e.problem = "--organization", "is none of the organizations that the policy file lists, nor that of a looked-up --key next to it"
 	}
 	// Unless the tier is missing or looks like limits, it can only be invalid because the policy lacks it.
 	isName := tier != "" && !strings.ContainsAny(tier, "=/;")

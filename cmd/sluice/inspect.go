@@ -33,9 +33,12 @@ A key that the policy lists has the tier named there. For any other key, inspect
 of --tier or --limit, or else those of the key's latest request. Nodes remember that request for
 one to two minutes; after that, inspect assumes the default tier and says so.
 
---name and --hash must fit exactly one key. Nodes find a key that the policy lists by its
-name or its sha256 once one of them had a request of it since it started. They find any key
-by its identity while anything is counted for it.
+With key_lookup, inspect asks the application about the key. If that fails, it shows the newest
+answer that any node has cached, and says so.
+
+--name and --hash must fit exactly one key. Nodes find a listed or looked-up key by its name or
+its sha256 once one of them had a request of it since it started, and a looked-up organization
+through such a key. They find any key by its identity while anything is counted for it.
 
 With --key -, or in SLUICE_KEY, the key does not show in the list of processes.
 
@@ -59,18 +62,18 @@ that is really the name or the hash of a key is refused.`,
 				return err
 			}
 			if req.Tier != "" && named != "" {
-				return errors.New("--organization: has the tier that the policy names: leave out --tier and --limit")
+				return errors.New("--organization: has the tier that the policy or the application names: leave out --tier and --limit")
 			}
 			req.Tier += named
 			resp, err := admin.Inspect(cmd.Context(), req)
 			if err != nil {
-				return tier.rename(explainTier(req.GetTier(), err))
+				return tier.rename(explainSubject(req.GetTier(), err))
 			}
 			out := keyOf(resp)
 			if reset {
 				r, err := admin.Reset(cmd.Context(), resetRequest(req))
 				if err != nil {
-					return explainTier(req.GetTier(), err)
+					return explainSubject(req.GetTier(), err)
 				}
 				out.Reset, out.Forgotten = new(r.GetFound()), forgottenOf(r)
 			}
@@ -95,7 +98,13 @@ func (k keyJSON) print(w io.Writer) {
 	if k.SHA256 != "" {
 		printWrapped(w, "sha256     ", k.SHA256)
 	}
+	if k.MemberOf != "" {
+		printWrapped(w, "member of  ", k.MemberOf+textUnless(k.MemberOfName == "", " ("+k.MemberOfName+")"))
+	}
 	printWrapped(w, "tier       ", tierLine(k))
+	if k.LookedUp {
+		printWrapped(w, "lookup     ", cmp.Or(k.LookupProblem, "answered by the application just now"))
+	}
 	printWrapped(w, "held by    ", fmt.Sprintf("%s, partition %d, generation %s%s", dash(k.Holder), k.Partition, dash(k.Generation), waits))
 	printWrapped(w, "copied by  ", copies)
 	printWrapped(w, "exactness  ", dash(explainExactness(k.Exactness)))
@@ -148,15 +157,38 @@ func usageRows(meter string, windows []usageJSON, truncated bool) (rows [][]stri
 // are denied if the key is not active.
 func tierLine(k keyJSON) string {
 	tier := k.Tier + textUnless(!k.OwnLimits, withOwnLimits)
+	if k.LookupProblem != "" {
+		return unconfirmedTierLine(k)
+	}
 	switch k.Status {
 	case "active":
 		return tier + textUnless(!k.Shadow, asShadow) + textUnless(!k.Assumed, " (assumed: the key's last tier is not known; if its requests name another, pass --tier or --limit)")
 	case "":
 		return "unknown, as is the name, until the key's next request: ask again then, or by --key"
 	case "unknown":
+		if k.LookedUp {
+			return "none: the application has no such key, and all its requests are denied"
+		}
 		return "none: the directory does not list the key, and all its requests are denied"
 	}
-	return fmt.Sprintf("%s, but the key is %s: all its requests are denied", tier, k.Status)
+	return cmp.Or(tier, "none") + deniedAs(k)
+}
+
+// unconfirmedTierLine is tierLine for a key about which the application has not just answered.
+func unconfirmedTierLine(k keyJSON) string {
+	line := "not known"
+	if k.Tier != "" {
+		line = k.Tier + textUnless(!k.Shadow, asShadow) + " (not confirmed)"
+	}
+	return line + textUnless(k.Status == "" || k.Status == "active", deniedAs(k))
+}
+
+// deniedAs returns the end of the tier line for a key or organization that is suspended or revoked.
+func deniedAs(k keyJSON) string {
+	if k.Organization != "" {
+		return fmt.Sprintf(", but the organization is %s: all requests of its keys are denied", k.Status)
+	}
+	return fmt.Sprintf(", but the key%s is %s: all its requests are denied", textUnless(k.MemberOf == "", " or its organization"), k.Status)
 }
 
 // What follows the name of a tier if the policy has other limits for the key, or if the tier is a shadow.

@@ -17,9 +17,9 @@ type keyFlags struct{ key, name, hash, organization string }
 // add defines the flags on cmd.
 func (f *keyFlags) add(cmd *cobra.Command) {
 	cmd.Flags().StringVar(&f.key, "key", "", "the API key, or - to read it from standard input")
-	cmd.Flags().StringVar(&f.name, "name", "", "in place of a key, the name that the policy gives it or an organization; SLUICE_NAME does not set it")
+	cmd.Flags().StringVar(&f.name, "name", "", "in place of a key, its name or that of an organization; SLUICE_NAME does not set it")
 	cmd.Flags().StringVar(&f.hash, "hash", "", "in place of a key, the first 8 or more `digits` of its identity or its sha256")
-	cmd.Flags().StringVar(&f.organization, "organization", "", "in place of a key, the `name` of an organization in the policy: what its keys share")
+	cmd.Flags().StringVar(&f.organization, "organization", "", "in place of a key, the `name` of an organization in the policy, or its id: what its keys share")
 }
 
 // read returns a request for the key or organization that the flags of cmd name. It returns an error unless exactly one of --key,

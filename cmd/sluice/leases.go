@@ -31,7 +31,8 @@ func newLeases() *cobra.Command {
 If one is older than any job should be, its holder may have forgotten to release it.
 
 A key appears as its identity, the hash by which nodes know it, and with the name that the
-policy gives it. sluice inspect shows the leases of one key, and what they reserve of meters.`,
+policy or the application gives it. sluice inspect shows the leases of one key, and what they
+reserve of meters.`,
 		Example: `  sluice leases
   sluice leases --limit 5 --admin 10.0.0.2:7090 -o json`,
 		Args: onlyFlags,

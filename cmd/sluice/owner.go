@@ -7,8 +7,8 @@ import (
 
 // ownerJSON says whose a key is, or which organization it is, as -o json prints it.
 type ownerJSON struct {
-	Name         string `json:"name,omitempty"`         // that the policy gives it
-	Organization string `json:"organization,omitempty"` // under which the policy lists it; "": it is a key
+	Name         string `json:"name,omitempty"`         // that the policy or the application gives it
+	Organization string `json:"organization,omitempty"` // its name in the policy, or its id in the application; "": it is a key
 }
 
 // ownerOf returns what a message of a node says of that.

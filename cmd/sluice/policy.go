@@ -1,11 +1,13 @@
 package main
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -38,6 +40,10 @@ func newPolicyCheck() *cobra.Command {
 		Short: "Check a policy file and show what it says",
 		Long: `Check reads a policy file as a node would. It shows the tiers, or every problem with its
 line, and exits with 2 if there is one. With --key it also shows what that key may do.
+
+If the policy's key_lookup covers the key, --key sends its hash to the application and shows the
+answer. It exits with 2 if that request fails or the key's entry is invalid. Without --key, check
+never contacts the application.
 
 FILE may also be what --envoy-config of a node is: a configuration of envoyproxy/ratelimit, or
 a folder with such files. Give both to see whether they fit together.`,
@@ -74,31 +80,31 @@ a folder with such files. Give both to see whether they fit together.`,
 			if key == "" && cmd.Flags().Changed("key") {
 				return errors.New("--key: is missing: the variable that should have it may not be set")
 			}
-			return checkPolicy(cmd.OutOrStdout(), output, args[0], envoyConfig, key)
+			return checkPolicy(cmd.Context(), cmd.OutOrStdout(), output, args[0], envoyConfig, key)
 		},
 	}
 	output.add(cmd)
 	cmd.Flags().StringVar(&envoyConfig, "envoy-config", "", "`file` or folder of envoyproxy/ratelimit that nodes have beside the policy")
-	cmd.Flags().StringVar(&key, "key", "", "an API key, to show what the policy says of it, or - to read it from standard input")
+	cmd.Flags().StringVar(&key, "key", "", "an API key, to show what the policy or the application says of it, or - to read it from standard input")
 	return cmd
 }
 
 // checkPolicy writes to w what the policy file at path says, and the files of envoyproxy/ratelimit at envoyConfig, unless that is
 // "". If key is not "", it also writes what the policy says of that API key. If a file is wrong, or the policy lists the key's
 // hash with a line end, it writes nothing and returns the error. Warnings are no error. key is the raw key, not "-". The caller
-// must have called output.check.
-func checkPolicy(w io.Writer, output outputFlag, path, envoyConfig, key string) error {
+// must have called output.check. A failed lookup is part of the output, and the error is then an exitError.
+func checkPolicy(ctx context.Context, w io.Writer, output outputFlag, path, envoyConfig, key string) error {
 	p, err := policy.Load(path)
 	if err != nil {
 		return err
 	}
 	out := policyToJSON(p)
-	var ofKey policy.Resolution
+	var ofKey checkedKey
 	if key != "" {
-		if ofKey, err = resolveKey(p, key); err != nil {
+		if ofKey, err = checkKey(ctx, p, key); err != nil {
 			return err
 		}
-		out.Key = policyKeyToJSON(p, ofKey)
+		out.Key = policyKeyToJSON(ofKey)
 	}
 	var c *rules.Config
 	if envoyConfig != "" {
@@ -111,9 +117,9 @@ func checkPolicy(w io.Writer, output outputFlag, path, envoyConfig, key string) 
 		out.EnvoyConfig = new(envoyConfigToJSON(c))
 		out.EnvoyConfig.WithPolicy = c.FingerprintWith(p.Fingerprint())
 	}
-	return output.print(w, out, func(w io.Writer) {
+	err = output.print(w, out, func(w io.Writer) {
 		if key != "" {
-			printPolicyKey(w, p, ofKey)
+			printPolicyKey(w, ofKey)
 			fmt.Fprintln(w)
 		}
 		printPolicy(w, p)
@@ -123,6 +129,10 @@ func checkPolicy(w io.Writer, output outputFlag, path, envoyConfig, key string) 
 			fmt.Fprintf(w, "\nfingerprint of both, which nodes compare: %s\n", out.EnvoyConfig.WithPolicy)
 		}
 	})
+	if err == nil && ofKey.lookup.failed() {
+		return exitError(exitFailed)
+	}
+	return err
 }
 
 // newPolicyHash returns the command `sluice policy hash`.
@@ -151,6 +161,10 @@ type policyJSON struct {
 	Keys             int        `json:"keys"`
 	Overrides        int        `json:"overrides"`
 	RequireKnownKeys bool       `json:"require_known_keys"`
+
+	CountOrganizations     bool           `json:"count_organizations,omitempty"`
+	SuspendedOrganizations []string       `json:"suspended_organizations,omitempty"` // revoked ones too
+	KeyLookup              *keyLookupJSON `json:"key_lookup,omitempty"`
 
 	CallLimits  *callLimitsJSON  `json:"call_limits,omitempty"`  // nil: calls may not bring limits
 	EnvoyConfig *envoyConfigJSON `json:"envoy_config,omitempty"` // nil: not asked for
@@ -186,6 +200,8 @@ type limitJSON struct {
 // keys.
 func policyToJSON(p *policy.Policy) policyJSON {
 	out := policyJSON{Fingerprint: p.Fingerprint(), Keys: p.Keys(), Overrides: p.Overrides(), RequireKnownKeys: p.RequireKnownKeys(), Warnings: policyWarnings(p)}
+	out.CountOrganizations, out.SuspendedOrganizations = p.CountsOrganizations(), suspendedOrganizations(p)
+	out.KeyLookup = keyLookupToJSON(p.KeyLookup())
 	if t := p.DefaultTier(); t != nil {
 		out.DefaultTier = t.Name()
 	}
@@ -221,6 +237,34 @@ func limitsToJSON(t *limiter.Tier) (all []limitJSON) {
 	return all
 }
 
+// suspendedOrganizations returns the names of the organizations in p that are not active.
+func suspendedOrganizations(p *policy.Policy) (names []string) {
+	for o := range p.AllOrganizations() {
+		if o.Status != policy.Active {
+			names = append(names, o.Name)
+		}
+	}
+	return names
+}
+
+// printOrganizations writes where the organizations of p are counted, and which are suspended.
+func printOrganizations(w io.Writer, p *policy.Policy) {
+	switch {
+	case p.CountsOrganizations():
+		fmt.Fprintln(w, "/v1/auth and Envoy's external authorization count the organizations of listed keys")
+	case p.Organizations() > 0 && p.Keys() > 0:
+		fmt.Fprintln(w, "/v1/auth and Envoy's external authorization don't count the organizations of listed keys: count_organizations is off")
+	}
+	const maxShown = 10
+	names := suspendedOrganizations(p)
+	if len(names) > maxShown {
+		names = append(names[:maxShown], fmt.Sprintf("and %d more", len(names)-maxShown))
+	}
+	if len(names) > 0 {
+		fmt.Fprintf(w, "suspended or revoked organizations, whose keys are all denied: %s\n", strings.Join(names, ", "))
+	}
+}
+
 // printPolicy writes a table of the tiers of p to w. Below it follow what happens to keys that the directory does not list, which
 // limits calls may bring, warnings, and the fingerprint.
 func printPolicy(w io.Writer, p *policy.Policy) {
@@ -244,7 +288,15 @@ func printPolicy(w io.Writer, p *policy.Policy) {
 	case p.DefaultTier() == nil:
 		unknown = "served by the tier of the call, which fails if it names none, as there is no default_tier"
 	}
+	switch l := p.KeyLookup(); {
+	case l != nil && l.Prefixes == nil:
+		unknown = "looked up"
+	case l != nil:
+		unknown = "looked up if they begin with " + strings.Join(l.Prefixes, " or ") + ", and otherwise " + unknown
+	}
 	fmt.Fprintf(w, "\n%d keys in the directory, %d with limits of their own; others are %s\n", p.Keys(), p.Overrides(), unknown)
+	printKeyLookup(w, p.KeyLookup())
+	printOrganizations(w, p)
 	if most, ok := p.CallLimits(); ok {
 		fmt.Fprintf(w, "calls may bring limits of up to %d units, for periods of up to %v, and up to %d runs\n", most.Limit, limiter.FormatPeriod(most.Per), most.Concurrent)
 	}

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -9,18 +10,47 @@ import (
 
 	"github.com/overten/sluice/limiter"
 	"github.com/overten/sluice/limiter/policy"
+	"github.com/overten/sluice/server/lookup"
 )
 
 // policyKeyJSON is what a policy says of one key, as `policy check --key -o json` prints it.
 type policyKeyJSON struct {
 	Listed       bool      `json:"listed"`
-	Status       string    `json:"status"`
+	Status       string    `json:"status"`         // "": the lookup has failed
 	Tier         *tierJSON `json:"tier,omitempty"` // nil: the key has none
 	OwnLimits    bool      `json:"own_limits"`     // the limits are of this key alone
 	Organization string    `json:"organization,omitempty"`
 
 	Name             string `json:"name,omitempty"`
 	OrganizationName string `json:"organization_name,omitempty"`
+
+	OrganizationStatus string           `json:"organization_status,omitempty"`
+	OrganizationTier   *tierJSON        `json:"organization_tier,omitempty"`
+	Lookup             *keyLookupResult `json:"lookup,omitempty"` // nil: the policy has no key_lookup
+}
+
+// A checkedKey is what the policy or the application says of a key.
+type checkedKey struct {
+	policy.Resolution
+	name   string
+	lookup *keyLookupResult // nil: the policy has no key_lookup
+}
+
+// checkKey returns what p says of a raw key, and asks the application if p leaves the key to it.
+// A failed lookup is part of the result, and no error.
+func checkKey(ctx context.Context, p *policy.Policy, key string) (checkedKey, error) {
+	r, err := resolveKey(p, key)
+	k := checkedKey{Resolution: r, name: p.KeyName(r.SHA256)}
+	switch l := p.KeyLookup(); {
+	case err != nil || l == nil:
+	case r.LookUp:
+		k.ask(ctx, p)
+	case r.Known:
+		k.lookup = &keyLookupResult{Outcome: lookupListed}
+	default:
+		k.lookup = &keyLookupResult{Outcome: lookupNotCovered}
+	}
+	return k, err
 }
 
 // errHashedLineEnd is the error for a key that the file lists with a line end, as `echo` writes it.
@@ -46,47 +76,62 @@ func resolveKey(p *policy.Policy, key string) (policy.Resolution, error) {
 	return r, nil
 }
 
-// policyKeyToJSON returns r, the result of resolveKey for p, as `policy check -o json` prints it.
-func policyKeyToJSON(p *policy.Policy, r policy.Resolution) *policyKeyJSON {
-	out := &policyKeyJSON{Listed: r.Known, Status: r.Status.String(), OwnLimits: r.OwnLimits(), Name: p.KeyName(r.SHA256)}
+// policyKeyToJSON returns r as `policy check -o json` prints it.
+func policyKeyToJSON(r checkedKey) *policyKeyJSON {
+	out := &policyKeyJSON{Listed: r.Known, Status: textUnless(r.lookup.failed(), r.Status.String()), OwnLimits: r.OwnLimits(), Name: r.name, Lookup: r.lookup}
 	if r.Tier != nil {
 		out.Tier = new(tierToJSON(r.Tier))
 	}
-	if r.Organization != nil {
-		out.Organization, out.OrganizationName = r.Organization.Name, r.Organization.DisplayName
+	if o := r.Organization; o != nil {
+		out.Organization, out.OrganizationName, out.OrganizationStatus = o.Name, o.DisplayName, o.Status.String()
+		if o.Tier != nil {
+			out.OrganizationTier = new(tierToJSON(o.Tier))
+		}
 	}
 	return out
 }
 
-// printPolicyKey writes r, the result of resolveKey for p, to w as text: the key's name, status and limits, and those of its
-// organization.
-func printPolicyKey(w io.Writer, p *policy.Policy, r policy.Resolution) {
-	if name := p.KeyName(r.SHA256); name != "" {
-		fmt.Fprintf(w, "name    %s\n", name)
+// printPolicyKey writes r to w as text: the key's name, status and limits, those of its organization,
+// and how its lookup went.
+func printPolicyKey(w io.Writer, r checkedKey) {
+	if r.name != "" {
+		fmt.Fprintf(w, "name    %s\n", r.name)
 	}
-	switch {
-	case r.Known && r.Status == policy.Active:
-		fmt.Fprintln(w, "key     listed")
-	case r.Known:
-		fmt.Fprintf(w, "key     %v: all its requests are denied\n", r.Status)
-	case r.Status == policy.Unknown:
-		fmt.Fprintln(w, "key     not listed: all its requests are denied")
-	case r.Tier == nil:
-		fmt.Fprintln(w, "key     not listed: calls must name its tier")
-	default:
-		fmt.Fprintln(w, "key     not listed: it has the default tier, unless calls name another")
+	fmt.Fprintf(w, "key     %s\n", r.statusText())
+	if r.Tier != nil {
+		fmt.Fprintf(w, "tier    %s%s%s\n", r.Tier.Name(), textUnless(!r.OwnLimits(), withOwnLimits), textUnless(!r.Tier.Shadow(), asShadow))
+		fmt.Fprintf(w, "limits  %s; %d runs\n", windowsText(r.Tier), r.Tier.Concurrent())
+		printMeters(w, r.Tier)
 	}
-	if r.Tier == nil {
-		return
-	}
-	fmt.Fprintf(w, "tier    %s%s%s\n", r.Tier.Name(), textUnless(!r.OwnLimits(), withOwnLimits), textUnless(!r.Tier.Shadow(), asShadow))
-	fmt.Fprintf(w, "limits  %s; %d runs\n", windowsText(r.Tier), r.Tier.Concurrent())
-	printMeters(w, r.Tier)
-	if o := r.Organization; o != nil {
+	if o := r.Organization; o != nil && o.Tier != nil {
 		fmt.Fprintf(w, "shared  %s; %d runs, by all keys of the organization %s\n", windowsText(o.Tier), o.Tier.Concurrent(),
 			o.Name+textUnless(o.DisplayName == "", " ("+o.DisplayName+")"))
 		printMeters(w, o.Tier)
 	}
+	r.lookup.print(w)
+}
+
+// statusText says who knows the key, and whether it may be used.
+func (r checkedKey) statusText() string {
+	switch o := r.Organization; {
+	case r.lookup.failed():
+		return "not verified"
+	case r.LookUp && r.Status == policy.Unknown:
+		return "unknown to the application: all its requests are denied"
+	case r.LookUp && r.Status == policy.Active:
+		return "active, according to the application"
+	case o != nil && o.Status != policy.Active && o.Status == r.Status:
+		return fmt.Sprintf("%v with its organization %s: all its requests are denied", r.Status, o.Name)
+	case r.Known && r.Status == policy.Active:
+		return "listed"
+	case r.Known || r.LookUp:
+		return fmt.Sprintf("%v: all its requests are denied", r.Status)
+	case r.Status == policy.Unknown:
+		return "not listed: all its requests are denied"
+	case r.Tier == nil:
+		return "not listed: calls must name its tier"
+	}
+	return "not listed: it has the default tier, unless calls name another"
 }
 
 // windowsText returns the windows of t in the order of the file.
@@ -106,7 +151,7 @@ func printMeters(w io.Writer, t *limiter.Tier) {
 }
 
 // policyWarnings returns a text for each thing that is valid in p and probably a mistake, or nil: a window that never denies a
-// request, and a listed hash of an empty key.
+// request, a listed hash of an empty key, and a file of key_lookup that can't be used here.
 func policyWarnings(p *policy.Policy) (all []string) {
 	for _, tier := range p.Tiers() {
 		for _, t := range append([]*limiter.Tier{tier}, tier.Meters()...) {
@@ -122,6 +167,9 @@ func policyWarnings(p *policy.Policy) (all []string) {
 		if r, err := p.Resolve(nothing, ""); err == nil && r.Known {
 			all = append(all, "keys: "+policy.HashKey(nothing)[:12]+"… is the SHA-256 of an empty text: the command that made it got no key")
 		}
+	}
+	if err := lookup.CheckFiles(p); err != nil { // the files may exist only where the nodes run
+		all = append(all, err.Error()+"; a node that can't use this file rejects the policy")
 	}
 	return all
 }

@@ -79,7 +79,7 @@ func reloadBySignal(pid int) error {
 	policyFile, envoyConfig := unquoted(os.Getenv("SLUICE_POLICY")), unquoted(os.Getenv("SLUICE_ENVOY_CONFIG"))
 	switch {
 	case policyFile != "":
-		err = checkPolicy(io.Discard, outputFlag{}, policyFile, envoyConfig, "")
+		err = checkPolicy(context.Background(), io.Discard, outputFlag{}, policyFile, envoyConfig, "")
 	case envoyConfig != "":
 		_, err = rules.Load(envoyConfig, false)
 	}

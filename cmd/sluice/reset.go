@@ -53,7 +53,7 @@ key, as for sluice top. To be sure, name it by --meter.`,
 			}
 			resp, err := resetKey(cmd.Context(), admin, req, meter)
 			if err != nil {
-				return explainTier(req.GetTier(), err)
+				return explainSubject(req.GetTier(), err)
 			}
 			out := resetJSON{Found: resp.GetFound(), ownerJSON: ownerOf(resp), Forgotten: forgottenOf(resp)}
 			if req.GetKey() == "" {

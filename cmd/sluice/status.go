@@ -36,6 +36,7 @@ A cluster is healthy if
   - each partition is held and permitted, and has a copy if there is more than one member
   - no member has a full table of keys, has refused its policy, has wrong or old rules by xDS,
     or has counts that it cannot write to its disk
+  - with key_lookup, the application answers in time, and its entries are valid
   - no member has vanished, without leaving, in the last 24 hours. If one is gone for good, run
     sluice forget. Nodes that run as ratelimit miss one only until another has started
 

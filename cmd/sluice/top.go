@@ -28,7 +28,7 @@ type limitedJSON struct {
 // limitedKeyJSON is a key with its denials or its requests. The true number is up to Missing higher.
 type limitedKeyJSON struct {
 	Identity string `json:"identity"`
-	SHA256   string `json:"sha256,omitempty"` // under which the policy file lists the key; "": it does not list it
+	SHA256   string `json:"sha256,omitempty"` // by which the key is listed or looked up; "": it is neither
 	ownerJSON
 	Tier     string     `json:"tier"`
 	Denials  *uint64    `json:"denials,omitempty"`  // nil: requests were counted
@@ -63,8 +63,8 @@ Above 2,000 denials or 250 requests a second a node counts a sample of these, an
 Above 4,096 keys a count is a range. Not counted are checks of cost 0, keys that the policy
 refuses, and denials that a Go client answered by itself, as it knew the key's wait.
 
-A key appears as its identity, the hash by which nodes know it, and with the name and the
-beginning of the sha256 that the policy has for it. sluice inspect takes each of these.`,
+A key appears as its identity, the hash by which nodes know it, and if it is listed or looked up,
+with its name and the beginning of its sha256. sluice inspect takes each of these.`,
 		Example: `  sluice top
   sluice top --by used --watch
   sluice top --limit 5 --admin 10.0.0.2:7090 -o json`,

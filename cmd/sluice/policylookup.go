@@ -1,0 +1,120 @@
+package main
+
+import (
+	"context"
+	"encoding/hex"
+	"fmt"
+	"io"
+	"net/url"
+	"strings"
+
+	"github.com/overten/sluice/limiter"
+	"github.com/overten/sluice/limiter/policy"
+	"github.com/overten/sluice/server/lookup"
+)
+
+// keyLookupJSON is a policy's key_lookup, as `policy check -o json` prints it.
+type keyLookupJSON struct {
+	URL        string   `json:"url"` // without its query
+	TokenFile  string   `json:"token_file,omitempty"`
+	CAFile     string   `json:"ca_file,omitempty"`
+	Prefixes   []string `json:"prefixes,omitempty"`
+	TTLMS      int64    `json:"ttl_ms"`
+	MaxStaleMS int64    `json:"max_stale_ms"`
+	OnFailure  string   `json:"on_failure"`
+}
+
+// keyLookupToJSON returns nil for nil.
+func keyLookupToJSON(l *policy.KeyLookup) *keyLookupJSON {
+	if l == nil {
+		return nil
+	}
+	out := &keyLookupJSON{
+		URL: withoutQuery(l.URL), TokenFile: l.TokenFile, CAFile: l.CAFile, Prefixes: l.Prefixes,
+		TTLMS: l.TTL.Milliseconds(), MaxStaleMS: l.MaxStale.Milliseconds(), OnFailure: "deny",
+	}
+	if l.UseDefaultTier {
+		out.OnFailure = "default_tier"
+	}
+	return out
+}
+
+// withoutQuery returns a URL without its query and fragment, which may be secrets.
+func withoutQuery(address string) string {
+	u, err := url.Parse(address)
+	if err != nil {
+		return ""
+	}
+	return (&url.URL{Scheme: u.Scheme, Host: u.Host, Path: u.Path, RawPath: u.RawPath}).String()
+}
+
+// printKeyLookup writes a summary of l, or nothing if l is nil.
+func printKeyLookup(w io.Writer, l *policy.KeyLookup) {
+	if l == nil {
+		return
+	}
+	fmt.Fprintf(w, "lookups go to %s, %s\n", withoutQuery(l.URL),
+		textUnless(l.TokenFile != "", "without a token")+textUnless(l.TokenFile == "", "with the token in "+l.TokenFile))
+	fmt.Fprintf(w, "answers are refreshed every %s, and stay valid for %s if that fails; a key without an answer %s\n",
+		limiter.FormatPeriod(l.TTL), limiter.FormatPeriod(l.MaxStale),
+		textUnless(l.UseDefaultTier, "is denied")+textUnless(!l.UseDefaultTier, "gets the default tier"))
+}
+
+// The outcomes of a keyLookupResult.
+const (
+	lookupListed     = "listed"      // not asked: the policy wins
+	lookupNotCovered = "not_covered" // not asked: the key has none of the prefixes
+	lookupFound      = "found"
+	lookupUnknown    = "unknown"
+	lookupInvalid    = "invalid"
+	lookupFailed     = "failed"
+)
+
+// A keyLookupResult says how the lookup of `policy check --key` went.
+type keyLookupResult struct {
+	Outcome string   `json:"outcome"`
+	SHA256  string   `json:"sha256,omitempty"` // that the application was asked about
+	Error   string   `json:"error,omitempty"`
+	Ignored []string `json:"ignored_fields,omitempty"`
+}
+
+// ask completes k with the application's answer.
+func (k *checkedKey) ask(ctx context.Context, p *policy.Policy) {
+	k.lookup = &keyLookupResult{Outcome: lookupFound, SHA256: hex.EncodeToString(k.SHA256[:])}
+	reports, err := lookup.Ask(ctx, p, k.SHA256)
+	if err != nil {
+		k.lookup.Outcome, k.lookup.Error = lookupFailed, err.Error()
+		return
+	}
+	r := reports[0]
+	k.Tier, k.Status, k.name, k.lookup.Ignored = r.Tier, r.Status, r.Name, r.Ignored
+	switch {
+	case r.Invalid != nil:
+		k.lookup.Outcome, k.lookup.Error = lookupInvalid, r.Invalid.Error()
+	case r.Status == policy.Unknown:
+		k.lookup.Outcome = lookupUnknown
+	case r.Organization.Name != "":
+		k.Organization = &r.Organization
+	}
+}
+
+// failed reports whether the application gave no usable answer. r may be nil.
+func (r *keyLookupResult) failed() bool { return r != nil && r.Error != "" }
+
+// print writes the lines about the lookup, or nothing if r is nil.
+func (r *keyLookupResult) print(w io.Writer) {
+	if r == nil {
+		return
+	}
+	fmt.Fprintf(w, "lookup  %s\n", map[string]string{
+		lookupListed:     "not asked: the policy lists the key, and wins over the application",
+		lookupNotCovered: "not asked: the key begins with none of key_lookup.prefixes",
+		lookupFound:      "the response has an entry for " + r.SHA256,
+		lookupUnknown:    "the response has no entry for " + r.SHA256,
+		lookupInvalid:    "the application's entry is invalid: " + r.Error,
+		lookupFailed:     "the request failed: " + r.Error,
+	}[r.Outcome])
+	if len(r.Ignored) > 0 {
+		fmt.Fprintf(w, "ignored %s: Sluice knows no such field, so check the spelling\n", strings.Join(r.Ignored, ", "))
+	}
+}

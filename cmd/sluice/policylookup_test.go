@@ -1,0 +1,84 @@
+package main
+
+import (
+	"encoding/json"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/overten/sluice/client"
+	"github.com/overten/sluice/limiter/policy"
+	"github.com/overten/sluice/server/lookup/lookuptest"
+)
+
+// lookupPolicy returns an application and a policy that asks it. All secrets contain "secret".
+func lookupPolicy(t *testing.T) (*lookuptest.App, string) {
+	app, token := new(lookuptest.App), filepath.Join(t.TempDir(), "lookup.token")
+	server := httptest.NewServer(app)
+	t.Cleanup(server.Close)
+	if err := os.WriteFile(token, []byte("secret-token-0123456789\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	return app, "tiers: {free: {windows: [{limit: 10}]}, pro: {windows: [{limit: 60}], concurrent: 5}}\ndefault_tier: free\n" +
+		"organizations: {late: {tier: pro, status: suspended}}\ncount_organizations: true\n" +
+		"keys: [{sha256: " + policy.HashKey("sk_secret_listed") + "}]\n" +
+		"key_lookup: {url: '" + server.URL + "/keys?code=secret', prefixes: [sk_], token_file: '" + token + "'}\n"
+}
+
+func TestPolicyCheckShowsWhatTheApplicationAnswers(t *testing.T) {
+	app, text := lookupPolicy(t)
+	for _, c := range []struct {
+		key, entry, outcome string
+		code                int
+		want                string
+	}{
+		{"sk_secret", `{"tier": "pro", "name": "CI", "organization": {"id": "o1", "name": "Acme", "tier": "free"}}`, lookupFound, 0,
+			"name    CI\nkey     active, according to the application\ntier    pro\nlimits  60 per 1m; 5 runs\n" +
+				"shared  10 per 1m; 0 runs, by all keys of the organization o1 (Acme)\n"},
+		{"sk_secret", `{"status": "revoked", "organization": {"id": "o1"}}`, lookupFound, 0, "key     revoked: all"},
+		{"sk_secret", `{"tier": "pro", "organization": {"id": "late"}}`, lookupFound, 0, "suspended with its organization late"},
+		{"sk_secret", `{"tier": "pro", "staus": "revoked"}`, lookupFound, 0, "ignored staus:"},
+		{"sk_secret", `{"tier": "gold"}`, lookupInvalid, exitFailed, "invalid: tier: the policy has no tier gold"},
+		{"sk_secret", "", lookupUnknown, 0, "unknown to the application"},
+		{"sk_secret_listed", `{"tier": "pro"}`, lookupListed, 0, "tier    free\n"},
+		{"secret", `{"tier": "pro"}`, lookupNotCovered, 0, "none of key_lookup.prefixes"},
+		{"sk_secret", "", lookupFailed, exitFailed, "the request failed: the application responded with status 500"},
+	} {
+		if app.Set(c.key, c.entry); c.outcome == lookupFailed {
+			app.Override(lookuptest.Fail)
+		}
+		code, out, stderr := checkText(t, text, "--key", c.key)
+		jsonCode, encoded, _ := checkText(t, text, "--key", c.key, "-o", "json")
+		var got policyJSON
+		if err := json.Unmarshal([]byte(encoded), &got); err != nil || got.Key.Lookup.Outcome != c.outcome || jsonCode != c.code {
+			t.Errorf("%s: %d %v %s", c.entry, jsonCode, err, encoded)
+		}
+		if code != c.code || !strings.Contains(out, c.want) || strings.Contains(out+stderr+encoded, "secret") {
+			t.Errorf("%s: %d %s\n%s\nwant %s", c.entry, code, stderr, out, c.want)
+		}
+	}
+}
+
+func TestPolicyCheckAloneContactsNoApplication(t *testing.T) {
+	app, text := lookupPolicy(t)
+	code, out, _ := checkText(t, text)
+	for _, want := range []string{"looked up if they begin with sk_,", "/keys, with the token in", "every 30s", "authorization count the", "denied: late\n"} {
+		if code != 0 || !strings.Contains(out, want) || app.Stats().Requests > 0 {
+			t.Errorf("%d, %d requests\n%s\nwant %s", code, app.Stats().Requests, out, want)
+		}
+	}
+	code, out, _ = checkText(t, strings.Replace(text, "lookup.token", "missing.token", 1))
+	if code != 0 || !strings.Contains(out, "warning: key_lookup.token_file") {
+		t.Errorf("without the token: %d %s", code, out)
+	}
+}
+
+func TestAPendingLookupShowsNoLimits(t *testing.T) {
+	var out strings.Builder
+	printDenial(&out, client.Grant{Reason: client.LookupPending}, false)
+	if !strings.HasPrefix(out.String(), "denied: key not verified yet\nThe node has no answer") || strings.Contains(out.String(), "0 of 0") {
+		t.Error(out.String())
+	}
+}
