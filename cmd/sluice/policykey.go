@@ -112,23 +112,23 @@ func printPolicyKey(w io.Writer, r checkedKey) {
 }
 
 // statusText says who knows the key, and whether it may be used.
-func (r checkedKey) statusText() string {
-	switch o := r.Organization; {
-	case r.lookup.failed():
+func (k *checkedKey) statusText() string {
+	switch o := k.Organization; {
+	case k.lookup.failed():
 		return "not verified"
-	case r.LookUp && r.Status == policy.Unknown:
+	case k.LookUp && k.Status == policy.Unknown:
 		return "unknown to the application: all its requests are denied"
-	case r.LookUp && r.Status == policy.Active:
+	case k.LookUp && k.Status == policy.Active:
 		return "active, according to the application"
-	case o != nil && o.Status != policy.Active && o.Status == r.Status:
-		return fmt.Sprintf("%v with its organization %s: all its requests are denied", r.Status, o.Name)
-	case r.Known && r.Status == policy.Active:
+	case o != nil && o.Status != policy.Active && o.Status == k.Status:
+		return fmt.Sprintf("%v with its organization %s: all its requests are denied", k.Status, o.Name)
+	case k.Known && k.Status == policy.Active:
 		return "listed"
-	case r.Known || r.LookUp:
-		return fmt.Sprintf("%v: all its requests are denied", r.Status)
-	case r.Status == policy.Unknown:
+	case k.Known || k.LookUp:
+		return fmt.Sprintf("%v: all its requests are denied", k.Status)
+	case k.Status == policy.Unknown:
 		return "not listed: all its requests are denied"
-	case r.Tier == nil:
+	case k.Tier == nil:
 		return "not listed: calls must name its tier"
 	}
 	return "not listed: it has the default tier, unless calls name another"

@@ -195,9 +195,13 @@ func (s *service) byHash(ctx context.Context, n *names, text string) (subject, e
 }
 
 // find asks all nodes for the keys that match q. It returns these, and the nodes that did not answer, each with the reason. It
-// blocks for memberTimeout at most. n supplies the names.
+// blocks for memberTimeout at most, or searchTimeout for a search. n supplies the names.
 func (s *service) find(ctx context.Context, n *names, q peer.Query) (found map[limiter.Identity]subject, unanswered []string) {
-	ctx, cancel := context.WithTimeout(ctx, timeoutFor(ctx))
+	timeout := timeoutFor(ctx)
+	if q.SearchCache {
+		timeout = timeoutUpTo(ctx, searchTimeout)
+	}
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	answers, errs := s.cluster.Find(ctx, q)
 	found = make(map[limiter.Identity]subject)

@@ -16,13 +16,19 @@ import (
 // the call's own deadline.
 const memberTimeout = time.Second
 
+// searchTimeout replaces memberTimeout when members search their caches of looked-up keys. A busy node
+// can need more than a second for a million keys.
+const searchTimeout = 3 * time.Second
+
 // timeoutFor returns how long members have to answer: memberTimeout, or three quarters of the time until ctx ends if that is
 // less.
-func timeoutFor(ctx context.Context) time.Duration {
+func timeoutFor(ctx context.Context) time.Duration { return timeoutUpTo(ctx, memberTimeout) }
+
+func timeoutUpTo(ctx context.Context, longest time.Duration) time.Duration {
 	if deadline, ok := ctx.Deadline(); ok {
-		return min(memberTimeout, time.Until(deadline)*3/4)
+		return min(longest, time.Until(deadline)*3/4)
 	}
-	return memberTimeout
+	return longest
 }
 
 // Members returns the status of every member, sorted by name. A member that did not answer has an error instead. It blocks for
