@@ -169,7 +169,7 @@ func policyWarnings(p *policy.Policy) (all []string) {
 		}
 	}
 	if err := lookup.CheckFiles(p); err != nil { // the files may exist only where the nodes run
-		all = append(all, err.Error()+"; a node that can't use this file rejects the policy")
+		all = append(all, err.Error()+"; a node doesn't start unless it can use this file")
 	}
 	return all
 }
