@@ -182,6 +182,10 @@ func TestOnFailureCanGiveTheDefaultTier(t *testing.T) {
 		c.app.Set("sk_revoked", `{"status": "revoked"}`)
 		c.app.Set("sk_new", `{"tier": "pro"}`)
 		w.auth(keyRequest{key: "sk_revoked"})
+		time.Sleep(time.Minute)
+		if code, _ := w.authorize("sk_revoked", "wait=50ms", ""); code != 401 {
+			t.Errorf("an idle revoked key gets %d from a caller that can't wait", code)
+		}
 		c.app.Override(lookuptest.Fail)
 		time.Sleep(10 * time.Second)
 		began := time.Now()
@@ -199,7 +203,11 @@ func TestOnFailureCanGiveTheDefaultTier(t *testing.T) {
 
 func reasonsOf(results []*sluicev1.CheckResult) (all []int) {
 	for _, r := range results {
-		all = append(all, statusOf[r.GetDecision().GetReason()])
+		if r.GetError() != nil {
+			all = append(all, 400)
+		} else {
+			all = append(all, statusOf[r.GetDecision().GetReason()])
+		}
 	}
 	return all
 }
@@ -218,6 +226,7 @@ func TestAStreamMakesNoKnownKeyWait(t *testing.T) {
 		began := time.Now()
 		for i, batch := range []*sluicev1.CheckStreamRequest{
 			{Checks: []*sluicev1.CheckRequest{{Key: "sk_1"}}},
+			{Checks: []*sluicev1.CheckRequest{{Key: "sk_4", Cost: new(uint32(1 << 31))}}},
 			{Checks: []*sluicev1.CheckRequest{{Key: "sk_known"}, {Key: "sk_2"}}},
 			{Checks: []*sluicev1.CheckRequest{{Key: "sk_3"}}, SkipLookupWait: true},
 		} {
@@ -227,14 +236,14 @@ func TestAStreamMakesNoKnownKeyWait(t *testing.T) {
 			}
 		}
 		var got []string
-		for range 3 {
+		for range 4 {
 			resp, err := stream.Recv()
 			if err != nil {
 				t.Fatal(err)
 			}
 			got = append(got, fmt.Sprint(resp.GetSequence(), reasonsOf(resp.GetResults()), time.Since(began) > 0))
 		}
-		if want := []string{"1 [200 503] false", "2 [503] false", "0 [200] true"}; !slices.Equal(got, want) {
+		if want := []string{"1 [400] false", "2 [200 503] false", "3 [503] false", "0 [200] true"}; !slices.Equal(got, want) {
 			t.Errorf("sequence, statuses and whether it waited: %q, want %q", got, want)
 		}
 	})

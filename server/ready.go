@@ -112,7 +112,7 @@ func (n *Node) problems() (all []string) {
 // notes returns sentences for operators about what may be a mistake or on purpose: callers in plain text, and a replica that
 // counts alone. The node must have a cluster.
 func (n *Node) notes() []string {
-	all := n.plainTextNotes()
+	all := append(n.plainTextNotes(), n.lookups.Status().Notes()...)
 	if n.unjoined {
 		if top, _ := n.cluster.Topology(); len(top.Members) <= 1 { // others may have joined it
 			all = append(all, countsAlone)

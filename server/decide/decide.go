@@ -105,7 +105,7 @@ func (c *Call) FinishEach(results []Result) error {
 	if !c.isPermitted(c.permits.until) && !c.confirm(results) {
 		return paused()
 	}
-	if len(c.lookups.pending) > 0 {
+	if c.hasPendingItems() {
 		c.finishDeferredLookups(results)
 	}
 	c.ask(results, false)

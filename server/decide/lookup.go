@@ -79,6 +79,9 @@ func (c *Call) lookUp(it *resolved, item *Item, organization *policy.Organizatio
 	case pending != nil && c.lookups.wait == DeferLookups:
 		it.refused = limiter.ReasonLookupPending
 	default:
+		if pending != nil {
+			answer = pending.Answer(c.rules.policy)
+		}
 		c.useAnswer(it, &answer, organization)
 	}
 }
@@ -119,7 +122,9 @@ func (c *Call) awaitLookups() {
 func (c *Call) finishLookup(it *resolved, organization *policy.Organization) {
 	answer := it.pending.Answer(c.rules.policy)
 	it.pending = nil
-	c.useAnswer(it, &answer, organization)
+	if c.ctx.Err() == nil { // else the caller has left, perhaps because another node has counted its request
+		c.useAnswer(it, &answer, organization)
+	}
 	if it.refused != limiter.ReasonNone {
 		it.key = limiter.Key{}
 		return
@@ -128,6 +133,12 @@ func (c *Call) finishLookup(it *resolved, organization *policy.Organization) {
 	if it.lease != nil {
 		c.bindLease(it)
 	}
+}
+
+// hasPendingItems reports whether a deferred item waits for its lookup. An item that started a lookup
+// may have turned out to be invalid.
+func (c *Call) hasPendingItems() bool {
+	return len(c.lookups.pending) > 0 && slices.ContainsFunc(c.deferred, func(d deferred) bool { return d.pending != nil })
 }
 
 // finishDeferredLookups waits for the deferred items that are pending. It decides those that turn out

@@ -19,8 +19,11 @@ func (c *Call) resolveMeters(it *resolved, item *Item) error {
 		switch own, ok := meterOf(it.tier, name); {
 		case ok:
 			return own, true
-		case it.lookedUp && (it.tier == nil || it.isOrganization) && c.rules.limitsNameMeters:
-			return strings.Clone(name), contract.CheckMeterName(name) == nil // the key's own limits may define it
+		case it.lookedUp && c.rules.limitsNameMeters: // other customers' limits may define it, which no node can know
+			if known, ok := c.rules.policy.Meter(name); ok {
+				return known, true
+			}
+			return strings.Clone(name), contract.CheckMeterName(name) == nil
 		case !policy.IsCallLimits(item.Tier):
 			return "", false
 		}

@@ -54,7 +54,7 @@ func (c *Cache) SetPolicy(p *policy.Policy) {
 	case w == nil:
 		c.worker.Store(startWorker(&c.config, p))
 	default:
-		if old := w.policy.Swap(p).KeyLookup(); old.URL != l.URL || old.TokenFile != l.TokenFile || old.CAFile != l.CAFile {
+		if old := w.policy.Swap(p); !SameConnection(old.KeyLookup(), l) {
 			w.setClient(nil)
 		}
 		w.signal()
@@ -105,7 +105,8 @@ func (c *Cache) Get(p *policy.Policy, key string, hash Hash) (Answer, *Pending) 
 	var last Answer
 	if e != nil {
 		e.used = now
-		if last = e.answer(p, now); last.Answered && e.inUse {
+		// A new key in use awaits a retry. It must stay out of other keys' requests, which it might make fail.
+		if last = e.answer(p, now); e.inUse && (last.Answered || !e.record.exists()) {
 			return last, nil
 		}
 	}
@@ -163,10 +164,10 @@ func Wait(ctx context.Context, timeout time.Duration, all ...*Pending) {
 	}
 	w := all[0].worker
 	defer w.waiters.Add(-1)
-	if w.waiters.Add(1) > maxFutileWaiters && !all[0].known && w.health.waitingIsFutile() {
+	if w.waiters.Add(1) > maxFutileWaiters && !all[0].known && (w.health.waitingIsFutile() || w.hangs()) {
 		return
 	}
-	if _, failing := w.health.failing(); failing && w.settings().UseDefaultTier {
+	if w.settings().UseDefaultTier && w.health.seemsDown(0) {
 		return // each request would be slow for the length of the outage, only to pass anyway
 	}
 	timer := time.NewTimer(timeout)
@@ -184,7 +185,8 @@ func Wait(ctx context.Context, timeout time.Duration, all ...*Pending) {
 }
 
 // Answer returns what is known of the key now, without blocking. p is the policy that Get had. If
-// the lookup of an idle key has failed or is overdue, that is the key's last answer.
+// the lookup of an idle key has failed or is overdue, that is the key's last answer. So it is if
+// the key would otherwise get the default tier, which a revoked key must not.
 func (l *Pending) Answer(p *policy.Policy) Answer {
 	w, e := l.worker, l.entry
 	now := w.now()
@@ -193,7 +195,7 @@ func (l *Pending) Answer(p *policy.Policy) Answer {
 	switch {
 	case e.unknown:
 		return unknownKey
-	case e.batch == l.batch && !w.health.seemsDown(now-l.batch.began):
+	case e.batch == l.batch && !p.KeyLookup().UseDefaultTier && !w.health.seemsDown(now-l.batch.began):
 		return Answer{}
 	}
 	return e.answer(p, now)

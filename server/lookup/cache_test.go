@@ -156,7 +156,7 @@ func TestStatusRecoversWithoutTraffic(t *testing.T) {
 		}
 		r.app.Override(nil)
 		pass(time.Minute)
-		if s := r.Status(); s.Problems() != nil || r.app.Stats().Requests != 2 {
+		if s := r.Status(); s.Problems() != nil || r.app.Stats().Requests != 3 { // with a probe and a retry
 			t.Errorf("%+v after %d requests", s, r.app.Stats().Requests)
 		}
 	})
@@ -199,15 +199,15 @@ func TestAnInvalidEntryAffectsOnlyItsKey(t *testing.T) {
 		r.wants("bad", "no answer", false)
 		pass(2 * ttl)
 		r.wants("old", "pro", false)
-		if s := r.Status(); s.Failed != 0 || !strings.Contains(s.InvalidEntry, "no tier gold") || len(r.log.Lines("invalid entry", "no tier gold")) == 0 {
+		if s := r.Status(); s.Failed != 0 || s.Problems() != nil || !strings.Contains(s.Notes()[0], "no tier gold") || len(r.log.Lines("invalid entry", "no tier gold")) == 0 {
 			t.Errorf("%+v\n%s", s, r.log.String())
 		}
 		r.use(strings.Replace(tiers, "free:", "gold:", 1), "")
 		pass(3 * ttl)
 		r.wants("old", "gold", false)
 		r.wants("bad", "gold", true)
-		if problems := r.Status().Problems(); problems != nil {
-			t.Errorf("after the fix: %q", problems)
+		if notes := r.Status().Notes(); notes != nil {
+			t.Errorf("after the fix: %q", notes)
 		}
 	})
 }
@@ -290,22 +290,7 @@ func TestAnOverloadKeepsKnownKeysFresh(t *testing.T) {
 // A gateway has few calls in flight, and fails open if random keys hold all of them.
 func TestFewCallsWaitInAFloodButAllAtAColdStart(t *testing.T) {
 	inRig(t, 0, func(r *rig) {
-		waitersOf := func(prefix, entry string) int64 {
-			var callers sync.WaitGroup
-			var waiters atomic.Int64
-			for i := range 400 {
-				r.app.Set(fmt.Sprint(prefix, i), entry)
-				callers.Go(func() {
-					if _, waited := r.ask(fmt.Sprint(prefix, i), time.Second); waited > 0 {
-						waiters.Add(1)
-					}
-				})
-			}
-			callers.Wait()
-			pass(time.Second)
-			return waiters.Load()
-		}
-		if cold, first, later := waitersOf("real", pro), waitersOf("first", ""), waitersOf("later", ""); cold != 400 || first != 400 || later != 128 {
+		if cold, first, later := r.waitersOf("real", pro), r.waitersOf("first", ""), r.waitersOf("later", ""); cold != 400 || first != 400 || later != 128 {
 			t.Errorf("%d real keys waited, then %d and %d random ones", cold, first, later)
 		}
 	})
@@ -361,4 +346,86 @@ func TestACachedKeyIsCheap(t *testing.T) {
 			t.Errorf("a key takes %d bytes", perKey)
 		}
 	})
+}
+
+func TestAKeyThatMakesRequestsFailIsIsolated(t *testing.T) {
+	inRig(t, 0, func(r *rig) {
+		r.use(tiers, "ttl: 5s")
+		for i := range 100 {
+			r.app.Set(fmt.Sprint(i), pro)
+			r.get(fmt.Sprint(i))
+		}
+		pass(time.Second)
+		for i := range 100 {
+			r.app.Set(fmt.Sprint(i), free)
+		}
+		r.app.Set("7", "not JSON, so the application responds with 500")
+		r.app.Set("new and bad", "the same")
+		r.app.Set("new", pro)
+		r.get("new and bad")
+		r.get("new")
+		for range 80 {
+			r.get("new and bad")
+			pass(100 * time.Millisecond)
+		}
+		for i := range 100 {
+			r.wants(fmt.Sprint(i), map[bool]string{true: "pro", false: "free"}[i == 7], false)
+		}
+		r.wants("new", "pro", false)
+		r.wants("new and bad", "no answer", true)
+		if notes := r.Status().Notes(); len(notes) != 1 || !strings.Contains(notes[0], "requests fail if they have this key") {
+			t.Errorf("notes: %q", notes)
+		}
+	})
+}
+
+// Neither of these means that the application is down, so the key's old answer must not be used.
+func TestARevokedIdleKeyIsLookedUpDespiteAFloodOrOneFailure(t *testing.T) {
+	for _, disturb := range []func(r *rig){
+		func(r *rig) { r.flood(600_000, 10*time.Millisecond, func(int) {}) },
+		func(r *rig) {
+			r.app.Override(lookuptest.Fail)
+			r.wants("random", "no answer", true)
+			r.app.Override(nil)
+		},
+	} {
+		inRig(t, 0, func(r *rig) {
+			r.app.Set("idle", pro)
+			r.wants("idle", "pro", true)
+			pass(12 * ttl)
+			r.app.Set("idle", `{"status": "revoked"}`)
+			disturb(r)
+			if got, _ := r.ask("idle", 3*latency); got != "revoked" {
+				t.Errorf("got %q", got)
+			}
+		})
+	}
+}
+
+func TestFewCallsWaitWhileTheApplicationHangs(t *testing.T) {
+	inRig(t, 0, func(r *rig) {
+		r.app.Override(lookuptest.Hang)
+		r.get("first")
+		pass(time.Second)
+		if n := r.waitersOf("random", ""); n != 128 {
+			t.Errorf("%d calls waited", n)
+		}
+	})
+}
+
+// waitersOf asks about 400 new keys with this entry at once, and returns how many callers waited.
+func (r *rig) waitersOf(prefix, entry string) int64 {
+	var callers sync.WaitGroup
+	var waiters atomic.Int64
+	for i := range 400 {
+		r.app.Set(fmt.Sprint(prefix, i), entry)
+		callers.Go(func() {
+			if _, waited := r.ask(fmt.Sprint(prefix, i), time.Second); waited > 0 {
+				waiters.Add(1)
+			}
+		})
+	}
+	callers.Wait()
+	pass(time.Second)
+	return waiters.Load()
 }

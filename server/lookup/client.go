@@ -178,6 +178,14 @@ func CheckFiles(p *policy.Policy) error {
 	return err
 }
 
+// SameConnection reports whether a and b, which may be nil, reach the application in the same way.
+func SameConnection(a, b *policy.KeyLookup) bool {
+	if a == nil || b == nil {
+		return a == b
+	}
+	return a.URL == b.URL && a.TokenFile == b.TokenFile && a.CAFile == b.CAFile
+}
+
 // A Report is the application's response about one key, for operators.
 type Report struct {
 	Answer           // zero if the entry is Invalid

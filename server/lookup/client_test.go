@@ -50,6 +50,8 @@ func TestEntries(t *testing.T) {
 			`null`: "unknown",
 			`{"tier": "pro", "limits": null, "status": null, "organization": null}`:          "pro",
 			`{"limits": "=600/60s;20", "status": "ACTIVE"}`:                                  "=600/1m;20",
+			`{"tier": "pro", "organization": {"id": null, "tier": null}}`:                    "pro",
+			`{"tier": "pro", "organization": {"id": "sk-telecom-2", "tier": "pro"}}`:         "pro in sk-telecom-2 (pro, )",
 			`{"tier": "pro", "plan": 1, "sk_live_1": 1}`:                                     "pro ignoring [plan]",
 			`{"tier": "free", "organization": {"id": 17, "limits": "=5/1m", "name": "Inc"}}`: "free in 17 (=5/1m, Inc)",
 			`{"tier": "free", "organization": {"id": "listed", "tier": "free"}}`:             "free in listed (pro, From the file)",
@@ -78,7 +80,7 @@ func TestEntries(t *testing.T) {
 
 			`{"tier": "pro", "organization": {"tier": "pro"}}`:                            "invalid: organization.id: is required",
 			`{"tier": "pro", "organization": {"id": "o"}}`:                                "invalid: organization: has neither",
-			`{"tier": "pro", "organization": {"id": "` + secretKey + `", "tier": "pro"}}`: "invalid: organization.id: seems to be an API key",
+			`{"tier": "pro", "organization": {"id": "` + secretKey + `", "tier": "pro"}}`: "invalid: organization.id: is the API key",
 		} {
 			r.app.Set(secretKey, entry)
 			rep, err := r.report(secretKey)

@@ -9,7 +9,8 @@
 //	 └──5 s── unknown ◀──────────────┘
 //
 // A key in use is answered from memory. An idle key waits like a new one, but keeps its last answer
-// in case the application is down. An invalid entry counts as a failure for that key only.
+// in case the application is down. An invalid entry counts as a failure for that key only, and so
+// does a key that makes whole requests fail: see request.go.
 //
 // # Invariants
 //

@@ -38,22 +38,25 @@ type Status struct {
 	RefreshLag   time.Duration // for how long the oldest refresh has been due
 }
 
-// Problems returns a sentence for each thing that an operator should fix. s may be nil.
-func (s *Status) Problems() (all []string) {
+// Problems returns a sentence for what affects many keys, if anything does. s may be nil.
+func (s *Status) Problems() []string {
 	switch {
 	case s == nil:
-		return nil
 	case s.Failure != "":
-		all = append(all, fmt.Sprintf("key lookups have been failing for %v, so new keys can't be verified and changes don't arrive: %s",
-			s.FailingFor.Round(time.Second), s.Failure))
+		return []string{"key lookups are failing, so new keys can't be verified and changes don't arrive: " + s.Failure}
 	case s.RefreshLag > slowRefresh:
-		all = append(all, fmt.Sprintf("key lookups are %v behind, so changes arrive late: speed up the application, or raise key_lookup.ttl",
-			s.RefreshLag.Round(time.Second)))
+		return []string{fmt.Sprintf("key lookups are %v behind, so changes arrive late: speed up the application, or raise key_lookup.ttl",
+			s.RefreshLag.Round(time.Second))}
 	}
-	if s.InvalidEntry != "" {
-		all = append(all, "the application returns an invalid entry for "+s.InvalidEntry)
+	return nil
+}
+
+// Notes returns a sentence for what affects a single key, if anything does. s may be nil.
+func (s *Status) Notes() []string {
+	if s == nil || s.InvalidEntry == "" {
+		return nil
 	}
-	return all
+	return []string{"the application returns an invalid entry for " + s.InvalidEntry}
 }
 
 // health tracks how the application responds, and logs what goes wrong.
@@ -65,65 +68,63 @@ type health struct {
 	status       Status     // its counters, Failure and InvalidEntry
 	failures     int        // in a row
 	failingSince instant
-	warned       bool // of the current failures
-	probe        Hash // a key of the last request that failed
+	warned       bool    // of the current failures
+	lastGood     instant // when the newest request that succeeded was sent
 	invalidAt    instant
 	latency      time.Duration // moving average of successful requests
 	unknownShare float64       // moving average of the keys that callers waited for
 }
 
 // A tally counts what a response said about its keys.
-type tally struct {
-	found, unknown, invalid int
-	invalidKey              Hash
-	invalidErr              error
-}
+type tally struct{ found, unknown int }
 
-func (h *health) succeeded(waited, refreshed tally, took time.Duration, now instant) {
+func (h *health) succeeded(r *request, took time.Duration, waited, refreshed *tally, now instant) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if h.warned {
 		h.log.Info("key lookups work again", "failed_for", (now - h.failingSince).Round(time.Millisecond))
 	}
-	h.failures, h.warned, h.status.Failure = 0, false, ""
+	h.failures, h.warned, h.status.Failure, h.lastGood = 0, false, "", max(h.lastGood, r.asked)
 	if h.status.Succeeded++; h.status.Succeeded == 1 {
 		h.latency = took
 	}
 	h.latency += (took - h.latency) / 4
 	const weightOfPast = 100 // keys
 	h.unknownShare = (weightOfPast*h.unknownShare + float64(waited.unknown)) / float64(weightOfPast+waited.found+waited.unknown)
-	h.countLocked(&waited, now)
-	h.countLocked(&refreshed, now)
+	h.status.Found += uint64(waited.found + refreshed.found)
+	h.status.Unknown += uint64(waited.unknown + refreshed.unknown)
 }
 
-func (h *health) countLocked(t *tally, now instant) {
-	h.status.Found += uint64(t.found)
-	h.status.Unknown += uint64(t.unknown)
-	h.status.Invalid += uint64(t.invalid)
-	if t.invalid == 0 {
-		return
-	}
-	key := hex.EncodeToString(t.invalidKey[:8])
-	h.status.InvalidEntry, h.invalidAt = fmt.Sprintf("the key with hash %s: %v", key, t.invalidErr), now
-	if entries := h.invalidLines.Add(int64(t.invalid), time.Now(), warnEvery); entries > 0 {
-		h.log.Warn("the application returned an invalid entry, so its key keeps its last answer or can't be verified",
-			"sha256", key, "error", t.invalidErr.Error(), "entries", entries)
-	}
-}
-
-func (h *health) failed(err error, key Hash, now instant) {
+func (h *health) foundInvalid(key Hash, err error, now instant) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
+	digits := hex.EncodeToString(key[:8])
+	h.status.Invalid++
+	h.status.InvalidEntry, h.invalidAt = fmt.Sprintf("the key with hash %s: %v", digits, err), now
+	if entries := h.invalidLines.Count(time.Now(), warnEvery); entries > 0 {
+		h.log.Warn("the application returned an invalid entry, so its key keeps its last answer or can't be verified",
+			"sha256", digits, "error", err.Error(), "entries", entries)
+	}
+}
+
+// failed notes a failed request, and reports whether the application may be down. It isn't if a
+// later request has succeeded.
+func (h *health) failed(r *request, err error, now instant) bool {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if h.status.Failed++; r.asked < h.lastGood {
+		return false
+	}
 	if h.failures++; h.failures == 1 {
 		h.failingSince = now
 	}
-	h.status.Failed++
-	h.status.Failure, h.probe = err.Error(), key
+	h.status.Failure = err.Error()
 	if requests := h.failureLines.Count(time.Now(), warnEvery); requests > 0 {
 		h.warned = true
 		h.log.Warn("a key lookup failed: known keys keep their last answers, and new keys can't be verified",
 			"error", err.Error(), "requests", requests)
 	}
+	return true
 }
 
 func (h *health) dropped() {
@@ -132,11 +133,10 @@ func (h *health) dropped() {
 	h.status.Dropped++
 }
 
-// failing reports whether the last request failed, and returns one of its keys.
-func (h *health) failing() (key Hash, failing bool) {
+func (h *health) isFailing() bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	return h.probe, h.failures > 0
+	return h.failures > 0
 }
 
 // gap returns the least time between the starts of two requests.
@@ -148,18 +148,18 @@ func (h *health) gap() time.Duration {
 
 func (h *health) gapLocked() time.Duration {
 	gap := min(max(h.latency/maxInFlight, minGap), maxGap)
-	if h.failures > 1 { // a single failure delays nothing
+	if h.failures > 1 {
 		return min(gap<<min(h.failures-1, 8), maxBackoff)
 	}
 	return gap
 }
 
-// seemsDown reports whether the application fails, or takes clearly longer than usual for a lookup
+// seemsDown reports whether the application keeps failing, or takes clearly longer than usual for a lookup
 // that has waited for so long.
 func (h *health) seemsDown(waited time.Duration) bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	return h.failures > 0 || waited > h.gapLocked()+h.latency*3/2
+	return h.failures > 1 || waited > h.gapLocked()+h.latency*3/2
 }
 
 // waitingIsFutile reports whether most new keys wait in vain, as in a flood of random keys.

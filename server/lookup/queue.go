@@ -1,19 +1,20 @@
 package lookup
 
 import (
+	"slices"
 	"sync"
 	"time"
 )
 
 const (
-	// waitedInBatch is how many keys of a request may be ones that callers wait for. Refreshes get
-	// the rest.
-	waitedInBatch = MaxBatch * 3 / 4
+	// A request has up to batchesInRequest batches of batchSize keys. Refreshes get the rest of it.
+	batchSize        = MaxBatch / 4
+	batchesInRequest = 3
 	// maxWaiting is how many new keys may wait for a request. Further ones are not looked up.
 	maxWaiting = 50_000
 )
 
-// A batch is a group of keys that callers wait for, and that go into one request.
+// A batch is a group of keys that callers wait for, and that go into the same request.
 type batch struct {
 	entries []*entry // the queue's lock guards it until the batch is taken
 	began   instant
@@ -26,40 +27,55 @@ type refresh struct {
 	last  instant
 }
 
+// A retry is a group of keys whose request has failed.
+type retry struct {
+	entries []*entry
+	since   instant
+}
+
 // A queue has the keys that are to be looked up, each kind in the order of arrival.
 type queue struct {
 	mu        sync.Mutex // guards the rest
-	batches   []*batch
-	waiting   int       // entries in batches
-	refreshes []refresh // sorted by last
-	retries   []refresh // whose request has failed; they are due, and take turns
+	idle, new []*batch   // idle keys go first, so that a flood of new ones can't delay them
+	waiting   int        // entries in the batches
+	refreshes []refresh  // sorted by last
+	retries   []retry
+	retried   bool // the last request was a retry
 }
 
 // add puts e into a batch and returns that. If the queue is full, it returns nil, unless the key is
-// known. first reports that no other key was waiting.
-func (q *queue) add(e *entry, known bool, now instant) (b *batch, first bool) {
+// idle. first reports that no other key was waiting.
+func (q *queue) add(e *entry, idle bool, now instant) (b *batch, first bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if q.waiting >= maxWaiting && !known {
+	batches := &q.new
+	if idle {
+		batches = &q.idle
+	} else if q.waiting >= maxWaiting {
 		return nil, false
 	}
-	if n := len(q.batches); n == 0 || len(q.batches[n-1].entries) == waitedInBatch {
-		q.batches = append(q.batches, &batch{began: now, done: make(chan struct{})})
+	if n := len(*batches); n == 0 || len((*batches)[n-1].entries) == batchSize {
+		*batches = append(*batches, &batch{began: now, done: make(chan struct{})})
 	}
-	b = q.batches[len(q.batches)-1]
+	b = (*batches)[len(*batches)-1]
 	b.entries = append(b.entries, e)
 	q.waiting++
 	return b, q.waiting == 1
 }
 
-// schedule has e refreshed a TTL after now or, if its last request has failed, as soon as possible.
-func (q *queue) schedule(e *entry, now instant, failed bool) {
+// schedule has e refreshed a TTL after now.
+func (q *queue) schedule(e *entry, now instant) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if failed {
-		q.retries = append(q.retries, refresh{e, now})
-	} else {
-		q.refreshes = append(q.refreshes, refresh{e, now})
+	q.refreshes = append(q.refreshes, refresh{e, now})
+}
+
+// addRetry has entries sent again in a request of their own.
+func (q *queue) addRetry(entries []*entry, now instant) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if len(entries) > 0 {
+		q.retries = append(q.retries, retry{entries, now})
 	}
 }
 
@@ -68,7 +84,7 @@ func (q *queue) due(ttl time.Duration) (at instant, ok bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	switch {
-	case len(q.batches) > 0 || len(q.retries) > 0:
+	case q.waiting > 0 || len(q.retries) > 0:
 		return 0, true
 	case len(q.refreshes) > 0:
 		return q.refreshes[0].last + ttl, true
@@ -76,25 +92,38 @@ func (q *queue) due(ttl time.Duration) (at instant, ok bool) {
 	return 0, false
 }
 
-// take returns the keys for one request: the oldest batch, if there is one, and refreshes. It
-// includes refreshes that are nearly due, so that they share requests.
-func (q *queue) take(now instant, ttl time.Duration) (b *batch, refreshes []*entry) {
+// take returns the keys for one request, without its hashes. Retries take turns with other keys.
+// Refreshes that are nearly due are included, so that they share requests.
+func (q *queue) take(now instant, ttl time.Duration) *request {
 	q.mu.Lock()
 	defer q.mu.Unlock()
+	r := &request{asked: now}
+	othersDue := q.waiting > 0 || len(q.refreshes) > 0 && q.refreshes[0].last+ttl <= now
+	if q.retried = len(q.retries) > 0 && !(q.retried && othersDue); q.retried {
+		r.kind, r.refreshes = retryRequest, pop(&q.retries).entries
+		return r
+	}
 	room := MaxBatch
-	if len(q.batches) > 0 {
-		b = pop(&q.batches)
-		q.waiting -= len(b.entries)
-		room -= len(b.entries)
+	for _, batches := range []*[]*batch{&q.idle, &q.new} {
+		for len(*batches) > 0 && len(r.batches) < batchesInRequest {
+			b := pop(batches)
+			r.batches, room, q.waiting = append(r.batches, b), room-len(b.entries), q.waiting-len(b.entries)
+		}
 	}
 	before := now - ttl + min(ttl/10, time.Second)
-	for len(refreshes) < room && len(q.refreshes) > 0 && q.refreshes[0].last <= before {
-		refreshes = append(refreshes, pop(&q.refreshes).entry)
+	for len(r.refreshes) < room && len(q.refreshes) > 0 && q.refreshes[0].last <= before {
+		r.refreshes = append(r.refreshes, pop(&q.refreshes).entry)
 	}
-	for len(refreshes) < room && len(q.retries) > 0 {
-		refreshes = append(refreshes, pop(&q.retries).entry)
-	}
-	return b, refreshes
+	return r
+}
+
+// takeBatches removes and returns all batches.
+func (q *queue) takeBatches() []*batch {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	all := slices.Concat(q.idle, q.new)
+	q.idle, q.new, q.waiting = nil, nil, 0
+	return all
 }
 
 // lag returns for how long the oldest refresh has been due.
@@ -105,7 +134,7 @@ func (q *queue) lag(now instant, ttl time.Duration) (lag time.Duration) {
 		lag = max(lag, now-ttl-q.refreshes[0].last)
 	}
 	if len(q.retries) > 0 {
-		lag = max(lag, now-q.retries[0].last)
+		lag = max(lag, now-q.retries[0].since)
 	}
 	return lag
 }

@@ -56,10 +56,16 @@ func isNull(value json.RawMessage) bool { return value == nil || string(value) =
 
 func readFields(object json.RawMessage, path string) *fields {
 	f := &fields{path: path}
-	if json.Unmarshal(object, &f.values) != nil {
+	if !isNull(object) && json.Unmarshal(object, &f.values) != nil {
 		f.err = fmt.Errorf("%s must be a JSON object", cmp.Or(strings.TrimSuffix(path, "."), "it"))
 	}
 	return f
+}
+
+// isEmpty reports whether all values are null, as a LEFT JOIN without a match gives them.
+func (f *fields) isEmpty() bool {
+	maps.DeleteFunc(f.values, func(_ string, value json.RawMessage) bool { return isNull(value) })
+	return len(f.values) == 0
 }
 
 func (f *fields) fail(name, problem string) {
@@ -148,8 +154,8 @@ func (f *fields) id(key Hash) string {
 		f.fail("id", fmt.Sprintf("has %d bytes, must have at most %d", len(id), MaxOrganizationID))
 	case strings.ContainsFunc(id, isControl):
 		f.fail("id", "has a control character")
-	case hasKey(id, key):
-		f.fail("id", "seems to be an API key, and logs show it: use the organization's own id")
+	case sha256.Sum256([]byte(id)) == key && hasKey(id, key):
+		f.fail("id", "is the API key, and logs show it: use the organization's own id")
 	default:
 		return id
 	}
@@ -184,11 +190,11 @@ func parseEntry(entry json.RawMessage, key Hash, p *policy.Policy) (r record, ig
 		return record{}, nil, nil
 	}
 	var all [texts]string
-	own, shared := readFields(entry, ""), &fields{}
+	own := readFields(entry, "")
 	status, organizationStatus := own.status(), policy.Active
 	all[tierText], all[nameText] = own.tier(), own.name(key)
-	if organization := own.take("organization"); !isNull(organization) {
-		shared = readFields(organization, "organization.")
+	shared := readFields(own.take("organization"), "organization.")
+	if !shared.isEmpty() {
 		organizationStatus = shared.status()
 		all[organizationText], all[organizationTierText], all[organizationNameText] = shared.id(key), shared.tier(), shared.name(key)
 	}

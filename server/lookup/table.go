@@ -36,7 +36,7 @@ type entry struct {
 
 	partition limiter.PartitionID
 
-	inUse   bool // it is in the queue of refreshes, or in a request from there
+	inUse   bool // it is among the refreshes or retries, or in a request from there
 	removed bool // its shard no longer has it
 	unknown bool // it was removed because the application doesn't have it
 }

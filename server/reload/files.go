@@ -142,8 +142,10 @@ func (r *Reloader) rulesFor(p policyCandidate) rulesCandidate {
 func (r *Reloader) readPolicy() policyCandidate {
 	r.policyFile.watch.BeginRead()
 	p, err := policy.Load(r.policyFile.path)
-	if err == nil {
-		err = lookup.CheckFiles(p) // without its token, the policy would lock out all customers
+	// Without its token, a policy would lock out all customers. But the node still has the contents of files in use, so their
+	// loss must not hold up other changes.
+	if current := r.Current(); err == nil && (current == nil || !lookup.SameConnection(p.KeyLookup(), current.Policy.KeyLookup())) {
+		err = lookup.CheckFiles(p)
 	}
 	if unreadable(err) {
 		r.policyFile.watch.ReadFailed()

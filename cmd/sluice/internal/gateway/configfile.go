@@ -112,7 +112,7 @@ func (f *ConfigFile) readPolicy(name string) (*policy.Policy, error) {
 	p, err := policy.Load(path)
 	// Files that the gateway already uses aren't checked: it still has their contents, and their loss
 	// must not hold up other changes.
-	if err == nil && !sameConnection(p.KeyLookup(), f.keyLookup) {
+	if err == nil && !lookup.SameConnection(p.KeyLookup(), f.keyLookup) {
 		err = lookup.CheckFiles(p)
 	}
 	if wrong := (*policy.Error)(nil); err != nil && !errors.As(err, &wrong) {

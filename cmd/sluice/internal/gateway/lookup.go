@@ -76,14 +76,6 @@ func (g *Gateway) reloadLookupFiles() {
 	}
 }
 
-// sameConnection reports whether a and b, which may be nil, reach the application in the same way.
-func sameConnection(a, b *policy.KeyLookup) bool {
-	if a == nil || b == nil {
-		return a == b
-	}
-	return a.URL == b.URL && a.TokenFile == b.TokenFile && a.CAFile == b.CAFile
-}
-
 // looksUpAllKeys reports whether every API key that the gateway accepts is listed or looked up.
 func (c *Config) looksUpAllKeys() bool {
 	l := c.Policy.KeyLookup()

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/overten/sluice/internal/filewatch"
+	"github.com/overten/sluice/server/lookup"
 	"github.com/overten/sluice/server/metrics"
 )
 
@@ -149,7 +150,7 @@ func (g *Gateway) warnKept(fields []string) {
 func (c *Config) same(other *Config) bool {
 	a, b := *c, *other
 	// The fingerprint doesn't show if relative paths now start at another folder.
-	if a.Policy.Fingerprint() != b.Policy.Fingerprint() || !sameConnection(a.Policy.KeyLookup(), b.Policy.KeyLookup()) {
+	if a.Policy.Fingerprint() != b.Policy.Fingerprint() || !lookup.SameConnection(a.Policy.KeyLookup(), b.Policy.KeyLookup()) {
 		return false
 	}
 	a.Policy, b.Policy = nil, nil
