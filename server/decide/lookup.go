@@ -3,6 +3,7 @@ package decide
 import (
 	"maps"
 	"slices"
+	"strconv"
 	"time"
 
 	"google.golang.org/grpc/metadata"
@@ -105,9 +106,24 @@ func (c *Call) useAnswer(it *resolved, a *lookup.Answer, organization *policy.Or
 // time if that is less. The decision may need another node, and must still reach the caller.
 const decisionReserve = 40 * time.Millisecond
 
+// patienceMetadata is gRPC metadata with the milliseconds after which a caller may fail open or ask
+// another node, although its deadline is later. The Python and Node.js clients send it.
+const patienceMetadata = "x-sluice-patience-ms"
+
+// patience returns how long after the call's beginning its caller needs a decision.
+func (c *Call) patience() time.Duration {
+	total := c.Deadline().Sub(c.began)
+	for _, value := range metadata.ValueFromIncomingContext(c.ctx, patienceMetadata) {
+		if ms, err := strconv.ParseUint(value, 10, 32); err == nil {
+			total = min(total, time.Duration(ms)*time.Millisecond)
+		}
+	}
+	return total
+}
+
 // awaitLookups blocks until the lookups of all pending items are over, or the time for them is.
 func (c *Call) awaitLookups() {
-	total := c.Deadline().Sub(c.began)
+	total := c.patience()
 	wait := total - min(total/3, decisionReserve)
 	if c.lookups.longest > 0 {
 		wait = min(wait, c.lookups.longest)
