@@ -96,6 +96,7 @@ type pendingCall struct {
 	idle    bool // no try is left that could use this memory
 
 	waitingFor []*try        // without an answer so far
+	late       []*try        // overdue after minTry or more, the oldest first
 	needsTry   bool          // a try has failed or is overdue, and no further one has begun
 	failed     []*node       // could not decide; not asked again before a pause
 	wrongPorts []*node       // have answered that they do not serve the limiter
@@ -191,7 +192,9 @@ func (p *pendingCall) awaitOnlyTry() *report {
 // p.once, every node has failed. Without an error the report has the answer; with one, ignore the report. Before it returns,
 // finish cancels all tries that are unary calls.
 func (p *pendingCall) finish(r *report) (*report, *Error) {
+	var decider *node
 	defer func() {
+		p.countMisses(decider)
 		p.ended.Store(true)
 		if p.cancel != nil {
 			p.cancel(nil)
@@ -209,6 +212,9 @@ func (p *pendingCall) finish(r *report) (*report, *Error) {
 		if r != nil && r.isAnswer() {
 			p.passOverWrongPort(r)
 			if p.endsWith(r, now) {
+				if r.err == nil {
+					decider = r.node
+				}
 				return r, r.err
 			}
 			p.noteFailure(r, now)
@@ -253,7 +259,7 @@ func (p *pendingCall) wakeAt(now time.Time) time.Time {
 }
 
 // noteOverdue sets p.needsTry if a try has become overdue by now. That try continues, and its answer still counts. It marks
-// such a try, so that each counts once, and may count a miss of its node. The caller begins the next try.
+// such a try, so that each counts once. The caller begins the next try.
 func (p *pendingCall) noteOverdue(now time.Time) {
 	for _, t := range p.waitingFor {
 		if !t.overdue && !now.Before(t.overdueAt()) {

@@ -73,6 +73,9 @@ func copyOf(p *uint32) *uint32 {
 // The error is an *[Error]. If the error is not ErrUndecided (errors.Is), the request was wrong, or the limiter
 // refuses this client (see [FailOpen]).
 //
+// If the nodes look keys up in your application, the first check of a key waits for that. When the
+// timeout is too short for it, the check is denied with [LookupPending] under every Policy.
+//
 // Checks made at the same time share messages, also those with a request id. A check whose ctx has outgoing gRPC
 // metadata is sent alone, which costs several times as much; a traceparent that is not sampled does not count. The
 // comment of [Client] says when a check may be counted twice.
@@ -127,18 +130,23 @@ func (c *Client) askLimiter(ctx context.Context, s settings, req *CheckRequest, 
 			return nil
 		}
 	}
-	if e = c.sendCheck(ctx, s, req, sent, limit, d); e == nil {
+	lookingUp, e := c.sendCheck(ctx, s, req, sent, limit, d)
+	if e == nil {
 		c.outage.noteDecided()
 		c.denials.noteDecision(req, d, sent) // before the turn ends, so that the next in the queue finds a denial
 	}
 	if e = c.queues.leave(t, limit.begun, e); e != nil {
 		return c.failCheck(ctx, req, asked, e, d)
 	}
+	if lookingUp != nil { // after the turn, or calls could time out in the key's queue and fail open
+		c.awaitLookup(ctx, lookingUp, req, limit, d)
+	}
 	return nil
 }
 
-// sendCheck sets d to a node's decision about req, or returns why there is none within limit.
-func (c *Client) sendCheck(ctx context.Context, s settings, req *CheckRequest, now time.Time, limit *timeLimit, d *Decision) *Error {
+// sendCheck sets d to a node's decision about req, or returns why there is none within limit. If a
+// stream has denied req with LookupPending, it also returns the node for awaitLookup.
+func (c *Client) sendCheck(ctx context.Context, s settings, req *CheckRequest, now time.Time, limit *timeLimit, d *Decision) (lookingUp *node, _ *Error) {
 	p, ok := c.idleCalls.Get().(*pendingCall)
 	if !ok {
 		p = &pendingCall{client: c, reports: make(chan *report, reportsBuffered)}
@@ -158,14 +166,17 @@ func (c *Client) sendCheck(ctx context.Context, s settings, req *CheckRequest, n
 		if e.RequestID == "" {
 			e.RequestID = s.requestID // the node logs a check of a stream under it too
 		}
-		return e
+		return nil, e
 	}
 	*d = r.decision
+	if d.Reason == LookupPending && r.streamed {
+		lookingUp = r.node
+	}
 	if p.idle {
 		*p = pendingCall{client: c, reports: p.reports, waitingFor: p.waitingFor[:0]}
 		c.idleCalls.Put(p)
 	}
-	return nil
+	return lookingUp, nil
 }
 
 // failCheck ends a check that was made at asked and has failed with e. It sets d, which is zero, to a remembered denial or

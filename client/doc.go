@@ -62,7 +62,8 @@ package client
 //	                         key; group.go leads CheckAll and acquisitions through these steps, as check.go does a check
 //	members and who decides  members.go picks a node, watch.go learns the members, node.go and resolver.go connect to one
 //	a stream for each node   stream.go gathers checks, streamwriter.go sends them, wire.go has their bytes;
-//	                         denials.go spares a node the checks of a key that has nothing left
+//	                         denials.go spares a node the checks of a key that has nothing left; lookup.go repeats
+//	                         a check whose key the node is still looking up
 //	leases                   slot.go has the holders, renewal.go renews, release.go frees and settles; retrygate.go paces
 //	                         its retries, and unsettled.go logs what fails; lostanswer.go frees a slot that no caller
 //	                         has learned of, and shutdown.go all that are left

@@ -25,3 +25,16 @@ func StallStreams(c *Client) {
 		n.streams[i].Store(newStream(n))
 	}
 }
+
+// MaxLookupCalls is how many calls wait for key lookups at one node.
+const MaxLookupCalls = maxLookupCalls
+
+// AvoidedNodes returns how many nodes c avoids because they were silent.
+func AvoidedNodes(c *Client) (avoided int) {
+	for _, n := range c.topology.Load().nodes {
+		if n.avoidedUntil.Load() != 0 {
+			avoided++
+		}
+	}
+	return avoided
+}

@@ -43,6 +43,8 @@ type node struct {
 
 	endWatch atomic.Pointer[context.CancelFunc] // ends the subscription to its topology; nil: there is none
 
+	lookupCalls chan struct{} // has an element for each call that waits for a key lookup
+
 	nextStream atomic.Uint32 // counts up, so that streams take turns
 	streams    [maxStreams]atomic.Pointer[stream]
 
@@ -63,6 +65,7 @@ func newNode(address string, dial []grpc.DialOption) (*node, error) {
 		return nil, err
 	}
 	n := &node{address: address, names: names, conn: conn, rpc: sluicev1.NewRateLimiterServiceClient(conn), born: time.Now()}
+	n.lookupCalls = make(chan struct{}, maxLookupCalls)
 	n.state.Store(int32(connectivity.Connecting))
 	n.ctx, n.stop = context.WithCancel(context.Background())
 	conn.Connect() // so that the first call finds a connection

@@ -32,6 +32,7 @@ func TestNodeThatAnswersOthersIsNotAvoided(t *testing.T) {
 			if p.noteOverdue(now); !p.needsTry {
 				t.Error("its caller asks no other node")
 			}
+			p.countMisses(nil)
 		}
 		if n.isPromising() != answers {
 			t.Errorf("it answers others: %v, and is worth a try: %v", answers, n.isPromising())

@@ -43,6 +43,7 @@ type report struct {
 	res      any      // what the method of the call returned
 	err      *Error
 	broken   bool // err comes from this side, as the connection failed, and not from the node
+	streamed bool // decision came by a stream
 	noStream bool // the node must be asked again by a unary call
 }
 
@@ -67,7 +68,7 @@ func (t *try) sendPointer(r *report) {
 
 // sendDecision passes a copy of n's decision to the waiting caller, and allocates nothing. Call it once for each try.
 func (t *try) sendDecision(n *node, d *Decision) {
-	t.decided.node, t.decided.decision = n, *d
+	t.decided.node, t.decided.decision, t.decided.streamed = n, *d, true
 	t.sendPointer(&t.decided)
 }
 
@@ -84,12 +85,25 @@ func (t *try) overdueAt() time.Time {
 // lost returns how long this process has been delayed since the try began. The node is not to blame for that time.
 func (t *try) lost() time.Duration { return t.call.delay - t.delay }
 
-// setOverdue notes that the node has not answered by now, and counts a miss of it, unless it answers other calls or had less
-// than minTry. Call it once for each try at most.
+// setOverdue notes that the node has not answered by now. Call it once for each try at most.
 func (t *try) setOverdue(now time.Time) {
 	t.overdue = true
-	if now.Sub(t.begun)-t.lost() >= minTry && !t.node.answeredSince(t.begun) {
-		t.node.countMiss(now)
+	if now.Sub(t.begun)-t.lost() >= minTry {
+		t.call.late = append(t.call.late, t)
+	}
+}
+
+// countMisses counts a miss for each node that was late and has answered nothing since. It runs when
+// the call is over, with the node that has decided it, or nil. If that node was late too, the request
+// itself was slow, as during a key lookup, and the nodes that were asked after it are not to blame.
+func (p *pendingCall) countMisses(decider *node) {
+	for _, t := range p.late {
+		if t.node == decider {
+			return
+		}
+		if !t.node.answeredSince(t.begun) {
+			t.node.countMiss(time.Now())
+		}
 	}
 }
 

@@ -41,12 +41,12 @@ func (m *streamRequest) append(b []byte) []byte {
 		b = protowire.AppendVarint(b, uint64(check.size()))
 		b = check.append(b)
 	}
-	return b
+	return appendUint(b, 4, 1) // skip_lookup_wait: see lookup.go
 }
 
 // maxSize returns a number of bytes that is enough for the message.
 func (m *streamRequest) maxSize() int {
-	n := 2 * (1 + protowire.SizeVarint(1<<63))
+	n := 2*(1+protowire.SizeVarint(1<<63)) + 2
 	for i := range m.checks {
 		n += 1 + protowire.SizeBytes(m.checks[i].size())
 	}

@@ -20,7 +20,7 @@ import (
 func TestStreamRequestIsProtobuf(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		m := &streamRequest{sequence: rapid.Uint64().Draw(t, "sequence"), timeoutMs: rapid.Uint32().Draw(t, "timeout")}
-		want := &sluicev1.CheckStreamRequest{Sequence: m.sequence, TimeoutMs: m.timeoutMs}
+		want := &sluicev1.CheckStreamRequest{Sequence: m.sequence, TimeoutMs: m.timeoutMs, SkipLookupWait: true}
 		for range rapid.IntRange(0, 50).Draw(t, "checks") {
 			r := CheckRequest{Key: rapid.String().Draw(t, "key"), Tier: rapid.String().Draw(t, "tier"), Explain: rapid.Bool().Draw(t, "explain")}
 			if rapid.Bool().Draw(t, "costed") {

@@ -120,6 +120,8 @@ func (l *Limiter) Deny(key string, wait time.Duration) {
 
 // Refuse denies all requests and runs of key until Allow is called, for a reason that no wait can help, such as
 // client.KeySuspended.
+//
+// client.LookupPending is accepted too, and has a wait of one second, as it does on a node.
 func (l *Limiter) Refuse(key string, reason client.Reason) {
 	l.t.Helper()
 	switch reason {
@@ -127,7 +129,11 @@ func (l *Limiter) Refuse(key string, reason client.Reason) {
 		l.t.Errorf("clienttest: %v is no reason to refuse a key: see Allow, Deny and LimitRuns", reason)
 		return
 	}
-	l.change(key, func(r *rules) { r.reason, r.wait = reason, 0 })
+	var wait time.Duration
+	if reason == client.LookupPending {
+		wait = contract.LookupRetryAfter
+	}
+	l.change(key, func(r *rules) { r.reason, r.wait = reason, wait })
 }
 
 // Limit lets this many units of key pass from now on, at least 1. Further requests are denied with a RetryAfter of a

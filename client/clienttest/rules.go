@@ -73,7 +73,7 @@ func (r *rules) decide(req *sluicev1.CheckRequest, noSlot bool) *sluicev1.Decisi
 	switch {
 	case r.reason != client.NotDenied:
 		d.Remaining = 0
-		if r.reason == client.KeyUnknown {
+		if r.reason == client.KeyUnknown || r.reason == client.LookupPending {
 			d.Limit = 0 // such a key has no tier
 		}
 		refuse(d, r.reason, r.wait)
