@@ -65,8 +65,8 @@ class Clock:
 class Try:
     """A call of gRPC that a node has received."""
 
-    def __init__(self, node: str, request: Any, timeout: float) -> None:
-        self.node, self.request, self.timeout = node, request, timeout
+    def __init__(self, node: str, request: Any, timeout: float, metadata: list[tuple[str, str]]) -> None:
+        self.node, self.request, self.timeout, self.metadata = node, request, timeout, dict(metadata)
         self._code: grpc.StatusCode | None = None
         self._result: Any = None
         self._status: status_pb2.Status | None = None
@@ -121,7 +121,7 @@ class Stub:
         self.limiter = SyncSluice("a:7070,b:7070,c:7070", fail="open", timeout=timeout)
         self.engine = self.limiter._engines.get()
         for node in self.engine.nodes.all:
-            monkeypatch.setattr(node, "ask", lambda _, request, left, __, to=node.address: self._ask(to, request, left))
+            monkeypatch.setattr(node, "ask", lambda _, *call, to=node.address: self._ask(to, *call))
         clock.idle(2)  # the first calls of a process have a longer timeout
 
     def check(self, key: str = "busy", cost: int = 1) -> Future[Any]:
@@ -130,8 +130,8 @@ class Stub:
     def open_tries(self) -> list[Try]:
         return [sent for sent in self.tries if sent.code() is None]
 
-    def _ask(self, node: str, request: Any, timeout: float) -> Try:
-        sent = Try(node, request, timeout)
+    def _ask(self, node: str, request: Any, timeout: float, metadata: list[tuple[str, str]]) -> Try:
+        sent = Try(node, request, timeout, metadata)
         self.tries.append(sent)
         self.clock.call_later(timeout, lambda: sent.end(grpc.StatusCode.DEADLINE_EXCEEDED))
         return sent

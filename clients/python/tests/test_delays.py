@@ -145,3 +145,14 @@ def test_earlier_alarms_leave_no_timers_behind():
 
     assert background.run(count_timers()).result(60) == 1
     background.stop()
+
+
+@pytest.mark.parametrize("timeout, patience", [(0.05, 40), (0.9, 300)])
+def test_a_node_learns_when_to_stop_waiting_for_a_key_lookup(monkeypatch, timeout, patience):
+    stub = Stub(monkeypatch, timeout)
+    stub.check()
+    (sent,) = stub.tries
+    assert sent.timeout == pytest.approx(1)  # too late for that
+    assert int(sent.metadata["x-sluice-patience-ms"]) in (patience - 1, patience)  # rounded down
+    stub.clock.idle((patience - 1) / 1000)
+    assert stub.tries == [sent]

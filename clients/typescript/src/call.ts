@@ -144,7 +144,8 @@ class PendingCall<M extends keyof Methods> {
     this.sent = true
     // A node gives up when the time that it was told is over, which would undo an extension.
     const timeoutMs = deadline.lag.isLagging ? deadline.mostLeftMs() : leftMs
-    t.cancel = node.send(this.method, this.request, timeoutMs, requestId, (error, response) => {
+    const times = { timeoutMs, patienceMs: this.nodes.hasOther(this.excluded) ? Math.min(patienceMs, leftMs) : leftMs }
+    t.cancel = node.send(this.method, this.request, times, requestId, (error, response) => {
       if (this.outcome) return
       this.tries.delete(node)
       if (error) this.noteError(node, error)

@@ -75,6 +75,10 @@ export function refusalOfDenial(d: Denial, nowMs?: number): Refusal {
       return refuse('invalid_api_key', headers)
     case 'key_suspended':
       return refuse('forbidden', headers)
+    case 'lookup_pending': {
+      const refusal = refuse('service_unavailable', headers, 'This API key could not be verified yet. Please try again in a second.')
+      return { ...refusal, headers: { ...refusal.headers, 'Retry-After': '1' } }
+    }
   }
   return refuse('service_unavailable', headers) // a full table, or a reason that only newer nodes have
 }

@@ -10,6 +10,7 @@ export type Reason =
   | 'key_revoked'
   | 'key_suspended'
   | 'table_full'
+  | 'lookup_pending'
   | (string & {})
 
 /** One window of a tier as it stands for a key: a limit of so many units in each period. */

@@ -135,18 +135,22 @@ export class Node {
    * Makes one call, once. The node learns how long the caller waits, but grpc has no timer of its own for that: it would
    * fire before an answer is read that has arrived while this thread stood still.
    *
+   * `patienceMs` is the time until the caller may give up or ask another node. The node stops waiting for a key lookup before
+   * then, or else a new key could pass by fail-open, or be counted twice.
+   *
    * @returns a function that cancels the call
    */
   send<M extends keyof Methods>(
     method: M,
     request: Methods[M][0],
-    timeoutMs: number,
+    { timeoutMs, patienceMs }: { timeoutMs: number; patienceMs: number },
     requestId: string,
     done: (error: ServiceError | null, response?: Methods[M][1]) => void,
   ): () => void {
     const { path, requestSerialize, responseDeserialize } = methodOf(method)
     const metadata = new Metadata()
     metadata.set('grpc-timeout', `${Math.max(1, Math.ceil(timeoutMs))}m`)
+    if (patienceMs < timeoutMs) metadata.set('x-sluice-patience-ms', String(Math.max(0, Math.floor(patienceMs))))
     if (requestId) metadata.set('x-request-id', requestId)
     const token = this.credentials.token()
     if (token) metadata.set('authorization', `Bearer ${token}`)

@@ -101,7 +101,7 @@ export class Nodes {
     const node = this.all.find(n => !n.isConnected)
     if (!node) return this.all.length === 0 ? ': DNS has no address for it' : ''
     let why = ''
-    const cancel = node.send('CheckBatch', { checks: [] }, 1, '', error => (why ||= error?.details ?? '')) // grpc tells it to calls only
+    const cancel = node.send('CheckBatch', { checks: [] }, { timeoutMs: 1, patienceMs: 1 }, '', error => (why ||= error?.details ?? '')) // grpc tells it to calls only
     await afterReading()
     cancel()
     return withHint(why.replace(/^.*Last error: (Error: )?(.*?)( \(\d{4}-[^)]*\))?\. Resolution note:.*$/s, `: ${node.address}: $2`))

@@ -213,7 +213,7 @@ export class SluiceStore {
   }
 }
 
-/** Reports whether the policy refuses the key, whatever it has used. */
+/** Reports whether the policy refuses the key whatever it has used, or has not verified it yet. */
 function isBarred(d: Decision): boolean {
-  return d.reason.startsWith('key_')
+  return d.reason.startsWith('key_') || d.reason === 'lookup_pending'
 }

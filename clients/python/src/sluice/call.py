@@ -40,6 +40,9 @@ _EXPLAIN_EVERY = 10.0
 # The pause after a node could not decide. It doubles each time.
 _MIN_PAUSE = 0.002
 _MAX_PAUSE = 0.1
+# Metadata with the milliseconds until the call gives up or asks another node. A node stops waiting for a key lookup
+# before then. If it went by gRPC's later deadline, a new key could pass by fail-open, or be counted twice.
+_PATIENCE = "x-sluice-patience-ms"
 
 
 class Call:
@@ -89,15 +92,17 @@ class Call:
                     self._end(self._error or self._no_answer())
                 return
             stopwatch = Stopwatch(self._nodes.delays, begun)
+            others = len(self._nodes.all) > len(self._waiting) + len(self._failed) + 1
+            silence = min(max(left / 3, _MIN_SILENCE), _MAX_SILENCE)
+            patience = min(silence, left) if others else left
+            metadata = [*self._metadata, (_PATIENCE, str(int(1000 * patience)))]
             try:
-                call = node.ask(self._method, self._request, self._deadline.limit - begun, self._metadata)
+                call = node.ask(self._method, self._request, self._deadline.limit - begun, metadata)
             except ValueError:  # the channel is closed
                 self._end(undecided("the client is closed", "CANCELLED"))
                 return
             self._waiting[node] = call
-            others = len(self._nodes.all) > len(self._waiting) + len(self._failed)
         call.add_done_callback(lambda call: self._ended(node, call, begun))
-        silence = min(max(left / 3, _MIN_SILENCE), _MAX_SILENCE)
         if others and silence < left:
             self._call_at(begun + silence, lambda: self._silent(node, stopwatch, silence))
         else:

@@ -41,6 +41,7 @@ _DENIALS = {
     "key_unknown": ("invalid_api_key", ""),
     "key_revoked": ("invalid_api_key", ""),
     "key_suspended": ("forbidden", "The organization of this API key is suspended."),
+    "lookup_pending": ("service_unavailable", "This API key could not be verified yet. Please try again in a second."),
 }
 
 # Messages for the denials of a meter, with a place for its name.
@@ -69,7 +70,9 @@ class Refusal:
         self.headers = {"Content-Type": "application/json", "Cache-Control": "no-store", **self.headers}
         if self.status == 401:
             self.headers["WWW-Authenticate"] = 'Bearer realm="api"'
-        if self.status == 503:  # at random, so that not all clients return at once
+        if isinstance(self.cause, Decision) and self.cause.reason == "lookup_pending":
+            self.headers["Retry-After"] = "1"
+        elif self.status == 503:  # at random, so that not all clients return at once
             self.headers["Retry-After"] = str(random.randint(30, 60))
         error = {"success": False, "error": self.code, "message": self.message}
         self.body = self.body or json.dumps(error, separators=(",", ":")).encode()

@@ -107,6 +107,8 @@ class SluiceStorage(Storage, MovingWindowSupport):
                 raise SluiceError("the policy refuses the keys of this storage: use nodes without require_known_keys")
             if decision.reason == "table_full":
                 raise undecided("the node holds as many keys as it may")
+            if decision.reason == "lookup_pending":
+                raise SluiceError("nodes look up the keys of this storage: exclude them with key_lookup.prefixes")
         except Undecided:
             raise
         except SluiceError as error:

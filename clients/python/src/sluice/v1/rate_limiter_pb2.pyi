@@ -17,6 +17,7 @@ class Reason(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
     REASON_KEY_REVOKED: _ClassVar[Reason]
     REASON_KEY_SUSPENDED: _ClassVar[Reason]
     REASON_TABLE_FULL: _ClassVar[Reason]
+    REASON_LOOKUP_PENDING: _ClassVar[Reason]
 
 class Exactness(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
     __slots__ = ()
@@ -32,6 +33,7 @@ REASON_KEY_UNKNOWN: Reason
 REASON_KEY_REVOKED: Reason
 REASON_KEY_SUSPENDED: Reason
 REASON_TABLE_FULL: Reason
+REASON_LOOKUP_PENDING: Reason
 EXACTNESS_UNSPECIFIED: Exactness
 EXACTNESS_EXACT: Exactness
 EXACTNESS_RECOVERING: Exactness
@@ -156,14 +158,16 @@ class CheckResult(_message.Message):
     def __init__(self, decision: _Optional[_Union[Decision, _Mapping]] = ..., error: _Optional[_Union[_status_pb2.Status, _Mapping]] = ...) -> None: ...
 
 class CheckStreamRequest(_message.Message):
-    __slots__ = ("sequence", "timeout_ms", "checks")
+    __slots__ = ("sequence", "timeout_ms", "checks", "skip_lookup_wait")
     SEQUENCE_FIELD_NUMBER: _ClassVar[int]
     TIMEOUT_MS_FIELD_NUMBER: _ClassVar[int]
     CHECKS_FIELD_NUMBER: _ClassVar[int]
+    SKIP_LOOKUP_WAIT_FIELD_NUMBER: _ClassVar[int]
     sequence: int
     timeout_ms: int
     checks: _containers.RepeatedCompositeFieldContainer[CheckRequest]
-    def __init__(self, sequence: _Optional[int] = ..., timeout_ms: _Optional[int] = ..., checks: _Optional[_Iterable[_Union[CheckRequest, _Mapping]]] = ...) -> None: ...
+    skip_lookup_wait: bool
+    def __init__(self, sequence: _Optional[int] = ..., timeout_ms: _Optional[int] = ..., checks: _Optional[_Iterable[_Union[CheckRequest, _Mapping]]] = ..., skip_lookup_wait: bool = ...) -> None: ...
 
 class CheckStreamResponse(_message.Message):
     __slots__ = ("sequence", "results")
