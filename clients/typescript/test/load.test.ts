@@ -163,6 +163,13 @@ test('only a lagging caller tells nodes the extended timeout', async t => {
   await clock.run()
   start(1, () => limiter.check('key'))
   assert.deepEqual([...pending].map(call => call.timeoutMs), [50, 1000])
+  assert.deepEqual([...pending].map(call => call.patienceMs), [50, 50]) // a key lookup must not outlast the plain timeout
+})
+
+test('a node must stop waiting for a key lookup before another node is asked', t => {
+  const { limiter, pending } = new Rig(t, {}, 3)
+  start(1, () => limiter.check('key'))
+  assert.deepEqual([...pending].map(call => call.patienceMs), [40])
 })
 
 test('a delayed caller still tries another node when one is silent', async t => {

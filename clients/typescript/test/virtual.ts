@@ -65,6 +65,7 @@ export interface Received {
   method: string
   request: Request
   timeoutMs: number
+  patienceMs: number
   respond(response: object): void
 }
 
@@ -83,8 +84,8 @@ class PlayedNode {
     this.answeredAt = now
   }
 
-  send(method: string, request: Request, timeoutMs: number, _id: string, done: (error: null, response: object) => void): () => void {
-    const call: Received = { method, request, timeoutMs, respond: response => void (this.pending.delete(call) && done(null, response)) }
+  send(method: string, request: Request, times: Pick<Received, 'timeoutMs' | 'patienceMs'>, _id: string, done: (error: null, response: object) => void): () => void {
+    const call: Received = { method, request, ...times, respond: response => void (this.pending.delete(call) && done(null, response)) }
     this.pending.add(call)
     return () => this.pending.delete(call)
   }
