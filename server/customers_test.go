@@ -419,6 +419,9 @@ func TestCallersCanNameALookedUpOrganization(t *testing.T) {
 		if n, err := left(gateway, 2, checks...); n != 5 {
 			t.Errorf("from the gateway, at a node with an empty cache: %d left, %v", n, err)
 		}
+		if _, err := c.ways[0].rpc.Check(gateway, &sluicev1.CheckRequest{Key: "sk_a"}); err != nil || len(c.log.Lines("same policy file")) != 1 {
+			t.Errorf("no warning of a gateway that names no tier: %v", err)
+		}
 		if n, err := left(t.Context(), 1, checks...); n != 7 {
 			t.Errorf("from another caller that key must be an ordinary one: %d left, %v", n, err)
 		}
@@ -451,6 +454,9 @@ func TestCustomersKeepTheirAnswersThroughAFailoverAndRestart(t *testing.T) {
 		testwait.Until(t, "the status shows the failure", func() bool {
 			return strings.Contains(fmt.Sprint(c.by["n1"].Cluster().Status().Problems), "status 500")
 		})
-		round(c.ways[1], 0)
+		round(c.ways[2], 0) // which has never seen the keys, and takes the others' answers
+		if got := c.ways[2].auth(keyRequest{key: "sk_random", cost: 1}); got.status != 503 {
+			t.Errorf("a key that no node knows: %+v", got)
+		}
 	})
 }

@@ -134,7 +134,7 @@ func Start(c Config) (_ *Node, err error) {
 	if err := lookup.CheckFiles(c.Policy); err != nil {
 		return nil, err
 	}
-	n.lookups = newLookups(&c, secrets)
+	n.lookups = n.newLookups(&c, secrets)
 	if n.guards, err = openGuards(&c); err != nil {
 		return nil, err
 	}

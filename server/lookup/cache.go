@@ -6,6 +6,7 @@ import (
 	"errors"
 	"iter"
 	"log/slog"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -24,6 +25,8 @@ type Config struct {
 	MaxKeys int
 	// Identify returns the identity of a key, which the cache keeps for [Cache.All].
 	Identify func(key string) limiter.Key
+	// Fallback is asked about new keys whose lookup has failed.
+	Fallback Fallback
 	Dial     DialFunc // replaces TCP in tests
 }
 
@@ -156,6 +159,10 @@ type Pending struct {
 // hold their calls.
 const maxFutileWaiters = 128
 
+// minIdleWait is how long an idle key waits for even a fast application before it gets its last
+// answer, if its caller has the time. A hiccup must not let a revoked key in.
+const minIdleWait = 200 * time.Millisecond
+
 // Wait blocks until all the lookups have finished or failed, for timeout at most, or until ctx ends.
 // It may return at once in a flood of unknown keys, or while lookups fail.
 func Wait(ctx context.Context, timeout time.Duration, all ...*Pending) {
@@ -169,6 +176,10 @@ func Wait(ctx context.Context, timeout time.Duration, all ...*Pending) {
 	}
 	if w.settings().UseDefaultTier && w.health.seemsDown(0) {
 		return // each request would be slow for the length of the outage, only to pass anyway
+	}
+	if !slices.ContainsFunc(all, func(l *Pending) bool { return !l.known }) { // each has a last answer to fall back on
+		newest := slices.MaxFunc(all, func(a, b *Pending) int { return cmp.Compare(a.batch.began, b.batch.began) })
+		timeout = min(timeout, newest.batch.began+max(2*w.health.usualWait(), minIdleWait)-w.now())
 	}
 	timer := time.NewTimer(timeout)
 	defer timer.Stop()

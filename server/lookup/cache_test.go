@@ -429,3 +429,30 @@ func (r *rig) waitersOf(prefix, entry string) int64 {
 	pass(time.Second)
 	return waiters.Load()
 }
+
+func TestAnIdleKeyDoesNotWaitLongForAnApplicationThatHangs(t *testing.T) {
+	inRig(t, 0, func(r *rig) {
+		r.app.Set("a", pro)
+		r.wants("a", "pro", true)
+		pass(12 * ttl)
+		r.app.Override(lookuptest.Hang)
+		if got, waited := r.ask("a", time.Second); got != "pro" || waited > 4*latency {
+			t.Errorf("got %q after %v", got, waited)
+		}
+	})
+}
+
+func TestEachOutageIsLogged(t *testing.T) {
+	inRig(t, 0, func(r *rig) {
+		for i := range 2 {
+			r.app.Override(lookuptest.Fail)
+			r.get(fmt.Sprint(i))
+			pass(3 * time.Second)
+			r.app.Override(nil)
+			pass(3 * time.Second)
+		}
+		if len(r.log.Lines("a key lookup failed")) != 2 || len(r.log.Lines("work again")) != 2 {
+			t.Error(r.log.String())
+		}
+	})
+}

@@ -137,7 +137,7 @@ func statusError(status int) error {
 	hint := ", not 200"
 	switch {
 	case status == http.StatusUnauthorized || status == http.StatusForbidden:
-		hint = ": check key_lookup.token_file, and that the route needs no CSRF token"
+		hint = ": check that key_lookup.token_file has the token without the word Bearer, and that the route needs no CSRF token"
 	case status == http.StatusNotFound || status == http.StatusMethodNotAllowed:
 		hint = ": check that key_lookup.url accepts POST, and returns 200 for unknown keys too"
 	case status/100 == 3:

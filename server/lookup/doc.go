@@ -1,5 +1,6 @@
 // Package lookup asks the application whose an API key is, and caches the answers. Nodes and the
-// gateway share it. It knows nothing of ports or the cluster: each process asks by itself.
+// gateway share it. It knows nothing of ports or the cluster: each process asks by itself, and
+// only in an outage turns to a [Fallback] that its owner supplies.
 //
 // # States of a key
 //

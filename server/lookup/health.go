@@ -119,10 +119,11 @@ func (h *health) failed(r *request, err error, now instant) bool {
 		h.failingSince = now
 	}
 	h.status.Failure = err.Error()
-	if requests := h.failureLines.Count(time.Now(), warnEvery); requests > 0 {
+	// An outage is logged even soon after another, or the last line would say that lookups work.
+	if requests := h.failureLines.Count(time.Now(), warnEvery); requests > 0 || !h.warned && now-h.failingSince >= time.Second {
 		h.warned = true
 		h.log.Warn("a key lookup failed: known keys keep their last answers, and new keys can't be verified",
-			"error", err.Error(), "requests", requests)
+			"error", err.Error(), "requests", max(requests, 1))
 	}
 	return true
 }
@@ -159,8 +160,17 @@ func (h *health) gapLocked() time.Duration {
 func (h *health) seemsDown(waited time.Duration) bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	return h.failures > 1 || waited > h.gapLocked()+h.latency*3/2
+	return h.failures > 1 || waited > h.usualWaitLocked()
 }
+
+// usualWait returns how long a lookup takes at most while the application responds as usual.
+func (h *health) usualWait() time.Duration {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return h.usualWaitLocked()
+}
+
+func (h *health) usualWaitLocked() time.Duration { return h.gapLocked() + h.latency*3/2 }
 
 // waitingIsFutile reports whether most new keys wait in vain, as in a flood of random keys.
 func (h *health) waitingIsFutile() bool {

@@ -18,6 +18,7 @@ const (
 type batch struct {
 	entries []*entry // the queue's lock guards it until the batch is taken
 	began   instant
+	idle    bool          // its keys have a last answer
 	done    chan struct{} // closed when the entries have the outcome of the request
 }
 
@@ -55,7 +56,7 @@ func (q *queue) add(e *entry, idle bool, now instant) (b *batch, first bool) {
 		return nil, false
 	}
 	if n := len(*batches); n == 0 || len((*batches)[n-1].entries) == batchSize {
-		*batches = append(*batches, &batch{began: now, done: make(chan struct{})})
+		*batches = append(*batches, &batch{began: now, idle: idle, done: make(chan struct{})})
 	}
 	b = (*batches)[len(*batches)-1]
 	b.entries = append(b.entries, e)

@@ -90,9 +90,10 @@ func (w *worker) handleFailure(r *request, err error) {
 	}
 }
 
-// abandon wakes the callers of batches that get no response. With retry, it returns the entries that
+// abandon borrows answers for batches that get no response, and wakes their callers. With retry, it returns the entries that
 // the caller must add to the retries. Without, new keys are forgotten.
 func (w *worker) abandon(batches []*batch, retry bool) (retries []*entry) {
+	w.borrow(batches)
 	for _, b := range batches {
 		for _, e := range b.entries {
 			s := w.table.lock(&e.hash)

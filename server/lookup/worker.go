@@ -29,6 +29,7 @@ type worker struct {
 	queue   queue
 	health  health
 
+	borrowing   atomic.Bool
 	inFlight    atomic.Int32
 	silentSince atomic.Int64  // the instant since which requests have been in flight without a response
 	waiters     atomic.Int32  // calls in Wait
@@ -94,6 +95,7 @@ func (w *worker) run() {
 	defer expiry.Stop()
 	lastStart := -maxBackoff
 	for shard := 0; ; {
+		w.startBorrowing()
 		now := w.now()
 		at, due := w.nextRequest(lastStart)
 		switch {
