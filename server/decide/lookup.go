@@ -94,11 +94,22 @@ func (c *Call) useAnswer(it *resolved, a *lookup.Answer, organization *policy.Or
 		it.tier, it.refused = a.Tier, refusalOf(a.Status)
 		if organization != nil {
 			*organization = a.Organization
+		} else if a.Organization.Name != "" {
+			c.warnOfGatewayWithoutLookup()
 		}
 	case p.KeyLookup().UseDefaultTier:
 		it.tier, it.refused = p.DefaultTier(), limiter.ReasonNone
 	default:
 		it.refused = limiter.ReasonLookupPending
+	}
+}
+
+// warnOfGatewayWithoutLookup warns once if the caller is a gateway that has left a lookup to this
+// node. It can't know the key's organization then, and so doesn't count it.
+func (c *Call) warnOfGatewayWithoutLookup() {
+	if warned := &c.service.warnedOfGateway; !warned.Load() && c.callerLooksUp() && !warned.Swap(true) {
+		c.service.Log.Warn("a sluice gateway doesn't look up keys that the nodes look up, so it counts no organizations for them: " +
+			"give the gateway the same policy file")
 	}
 }
 

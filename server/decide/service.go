@@ -70,7 +70,7 @@ type Service struct {
 
 	shadowLines, refusalLines, otherTierLines, meterLines throttle.Throttle
 	tierLines                                             throttle.Set
-	warnedOfOrganizations                                 atomic.Bool
+	warnedOfOrganizations, warnedOfGateway                atomic.Bool
 }
 
 // New returns a Service that is ready for calls. The fields of c up to Log must be set, which it does not check. It starts no
