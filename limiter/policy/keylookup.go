@@ -110,8 +110,11 @@ func (b *builder) lookupURL(f field) string {
 // path reads the path of a file; "" if f is absent.
 func (b *builder) path(f field) string {
 	path, ok := b.Text(f)
-	if path = strings.TrimSpace(path); ok && path == "" {
+	switch path = strings.TrimSpace(path); {
+	case ok && path == "":
 		b.Report(f, "must be the path of a file")
+	case len(path) >= minSecret && !strings.ContainsAny(path, `./\`) && !showable(path): // later errors would print it
+		b.Report(f, "seems to be a secret and not a path: put the secret into a file, or begin the file's name with ./")
 	}
 	return path
 }
