@@ -51,7 +51,7 @@ func TestMistakesInKeyLookup(t *testing.T) {
 		"ttl: 5s": "url", "url: app.internal/keys": "url", "url: 'ftp://app'": "url", "url: 'https://me:hunter2@app'": "url",
 		"url: 'http://app', ca_file: ca.pem": "ca_file", "url: 'http://app', token_file: ''": "token_file",
 		"url: 'http://app', token_file: 0123456789abcdef0123hunter2": "token_file",
-		"url: 'http://app', ttl: 30":                                "ttl", "url: 'http://app', ttl: 10ms": "ttl", "url: 'http://app', max_stale: 59s": "max_stale",
+		"url: 'http://app', ttl: 30":                                 "ttl", "url: 'http://app', ttl: 10ms": "ttl", "url: 'http://app', max_stale: 59s": "max_stale",
 		"url: 'http://app', prefixes: []": "prefixes", "url: 'http://app', prefixes: sk_": "prefixes",
 		"url: 'http://app', prefixes: ['sk_*']": "prefixes[0]", "url: 'http://app', prefixes: [a, '']": "prefixes[1]",
 		"url: 'http://app', on_failure: open": "on_failure", "url: 'http://app', on_failure: default_tier": "on_failure",
