@@ -94,7 +94,7 @@ func TestAnIdleKeyIsLookedUpAgain(t *testing.T) {
 		r.wants("a", "pro", true)
 		pass(11 * ttl)
 		asked := r.app.Asked("a")
-		if pass(20 * ttl); asked != 10 || r.app.Asked("a") != asked {
+		if pass(20 * ttl); asked != 12 || r.app.Asked("a") != asked {
 			t.Errorf("it was asked for %d times in 11 TTLs, and %d times in 31", asked, r.app.Asked("a"))
 		}
 		r.app.Set("a", `{"status": "revoked"}`)

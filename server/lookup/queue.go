@@ -64,7 +64,11 @@ func (q *queue) add(e *entry, idle bool, now instant) (b *batch, first bool) {
 	return b, q.waiting == 1
 }
 
-// schedule has e refreshed a TTL after now.
+// refreshAfter returns how long after a lookup the next one is due. That is a little before the TTL
+// ends: after a cold start all keys are due at about the same time, and have to queue.
+func refreshAfter(ttl time.Duration) time.Duration { return ttl - min(ttl/10, 5*time.Second) }
+
+// schedule has e refreshed within a TTL of now.
 func (q *queue) schedule(e *entry, now instant) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -88,7 +92,7 @@ func (q *queue) due(ttl time.Duration) (at instant, ok bool) {
 	case q.waiting > 0 || len(q.retries) > 0:
 		return 0, true
 	case len(q.refreshes) > 0:
-		return q.refreshes[0].last + ttl, true
+		return q.refreshes[0].last + refreshAfter(ttl), true
 	}
 	return 0, false
 }
@@ -99,7 +103,7 @@ func (q *queue) take(now instant, ttl time.Duration) *request {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	r := &request{asked: now}
-	othersDue := q.waiting > 0 || len(q.refreshes) > 0 && q.refreshes[0].last+ttl <= now
+	othersDue := q.waiting > 0 || len(q.refreshes) > 0 && q.refreshes[0].last+refreshAfter(ttl) <= now
 	if q.retried = len(q.retries) > 0 && !(q.retried && othersDue); q.retried {
 		r.kind, r.refreshes = retryRequest, pop(&q.retries).entries
 		return r
@@ -111,7 +115,7 @@ func (q *queue) take(now instant, ttl time.Duration) *request {
 			r.batches, room, q.waiting = append(r.batches, b), room-len(b.entries), q.waiting-len(b.entries)
 		}
 	}
-	before := now - ttl + min(ttl/10, time.Second)
+	before := now - refreshAfter(ttl) + min(ttl/20, time.Second)
 	for len(r.refreshes) < room && len(q.refreshes) > 0 && q.refreshes[0].last <= before {
 		r.refreshes = append(r.refreshes, pop(&q.refreshes).entry)
 	}
