@@ -274,7 +274,7 @@ func TestAnOverloadKeepsKnownKeysFresh(t *testing.T) {
 		r.use(tiers, "ttl: 1s")
 		r.app.Set("a", pro)
 		r.wants("a", "pro", true)
-		pass(900 * time.Millisecond)
+		pass(800 * time.Millisecond) // the refresh is due in 100 ms
 		r.app.Set("a", free)
 		for i := range 60_000 {
 			r.get(fmt.Sprint("random-", i))
