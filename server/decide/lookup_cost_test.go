@@ -1,0 +1,78 @@
+package decide
+
+import (
+	"crypto/sha256"
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/overten/sluice/internal/memnet"
+	"github.com/overten/sluice/internal/racetest"
+	"github.com/overten/sluice/limiter"
+	"github.com/overten/sluice/limiter/policy"
+	"github.com/overten/sluice/server/lookup"
+	"github.com/overten/sluice/server/lookup/lookuptest"
+	"github.com/overten/sluice/server/metrics"
+)
+
+// newServiceWithListedKeys returns a Service that looks up keys in app. Its policy lists the key
+// "listed", and "listed-member" with an organization.
+func newServiceWithListedKeys(t *testing.T, app *lookuptest.App) *Service {
+	network := new(memnet.Network)
+	lis, err := network.Listen("127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	p, err := policy.Parse(fmt.Appendf(nil, `
+tiers:
+  pro: {windows: [{limit: 100000, per: 1m}]}
+count_organizations: true
+organizations: {acme: {tier: pro}}
+keys:
+  - {sha256: %x, tier: pro}
+  - {sha256: %x, tier: pro, organization: acme}
+key_lookup: {url: %q}
+`, sha256.Sum256([]byte("listed")), sha256.Sum256([]byte("listed-member")), app.Serve(t, lis)))
+	if err != nil {
+		t.Fatal(err)
+	}
+	now := limiter.Instant(time.Hour)
+	return newService(t, &now, func(c *Config) {
+		c.Policy, c.Lookups = p, lookup.New(lookup.Config{Log: c.Log, Dial: network.Dial, Identify: c.Hasher.Key})
+		t.Cleanup(c.Lookups.Close)
+	})
+}
+
+func TestCachedKeyAllocatesNoMoreThanListedKey(t *testing.T) {
+	racetest.InOneGoroutine(t) // the detector adds allocations
+	racetest.Bubble(t, func(t *testing.T) {
+		app := new(lookuptest.App)
+		app.Set("cached", `{"tier": "pro", "name": "Ann"}`)
+		app.Set("cached-member", `{"tier": "pro", "name": "Bob", "organization": {"id": "org_17", "tier": "pro"}}`)
+		s := newServiceWithListedKeys(t, app)
+		allocations := func(key string, withOrganization bool) float64 {
+			return testing.AllocsPerRun(100, func() { // its first run, which looks the key up, isn't counted
+				var result Result
+				var err error
+				c := s.Begin(t.Context(), metrics.Check, "")
+				if withOrganization {
+					result, err = c.WithOrganization(Item{Key: key})
+				} else {
+					result, err = c.One(Item{Key: key})
+				}
+				if c.End(&err); err != nil || result.Reason != limiter.ReasonNone {
+					t.Fatalf("%s: %v, %v", key, result.Reason, err)
+				}
+			})
+		}
+		for _, suffix := range []string{"", "-member"} {
+			for method, withOrganization := range map[string]bool{"One": false, "WithOrganization": true} {
+				listed, cached := allocations("listed"+suffix, withOrganization), allocations("cached"+suffix, withOrganization)
+				t.Logf("%s: %v allocations for listed%s, %v for cached%[3]s", method, listed, suffix, cached)
+				if cached > listed {
+					t.Errorf("%s allocates more for cached%s", method, suffix)
+				}
+			}
+		}
+	})
+}
