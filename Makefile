@@ -217,6 +217,11 @@ test-flood: install-gateways bin/clients/sluice ## Flood each gateway and middle
 bench-gateways: install-gateways ## Measure what Sluice costs each of six gateways
 	cd bench && $(GO) run ./cmd/gateways speed $(ARGS)
 
+# Measure key lookups through nginx, Envoy and sluice gateway, in about 15 minutes.
+.PHONY: bench-lookup
+bench-lookup: install-gateways
+	cd bench && $(GO) run ./cmd/gateways lookup $(ARGS)
+
 # Chromium shows the page of a node; tmux, for the pictures, what a command writes to a terminal.
 CHROMIUM = command -v chromium >/dev/null && command -v tmux >/dev/null || $(call install,chromium tmux fonts-dejavu-core)
 # Open the page of a node in Chromium, which it installs.

@@ -3,10 +3,11 @@
 //	go run ./cmd/gateways speed                  # what Sluice costs each gateway
 //	go run ./cmd/gateways speed -only nginx -before ~/sluice-main
 //	go run ./cmd/gateways flood -clients DIR     # whether a busy customer gets past its limit
+//	go run ./cmd/gateways lookup                 # whether keys from a database keep their targets
 //
 // It runs itself again in a network namespace, so it needs Linux, the program ip, and user
-// namespaces or root. It exits with 1 if a flood broke a limit or something could not be measured,
-// and then keeps the logs. bench/README.md has the method.
+// namespaces or root. It exits with 1 if a flood broke a limit, a target was missed or something
+// could not be measured, and then keeps the logs. bench/README.md has the method.
 package main
 
 import (
@@ -30,7 +31,7 @@ import (
 // The work folder and the original arguments follow. Without them it only sets up the network.
 const isolatedCommand = "isolated"
 
-// A command is speed or flood, with its flags.
+// A command is speed, flood or lookup, with its flags.
 type command interface {
 	// parse reads the flags. root is the checkout, and dir a folder for builds and logs.
 	parse(args []string, root, dir string) error
@@ -70,9 +71,9 @@ func binaries(dir string) string { return filepath.Join(dir, "bin") }
 func logs(dir string) string     { return filepath.Join(dir, "logs") }
 
 func newCommand(ctx context.Context, args []string, dir string) (command, error) {
-	commands := map[string]command{"speed": new(speedCommand), "flood": new(floodCommand)}
+	commands := map[string]command{"speed": new(speedCommand), "flood": new(floodCommand), "lookup": new(lookupCommand)}
 	if len(args) == 0 || commands[args[0]] == nil {
-		return nil, errors.New("begin with speed or flood; -h after that lists the flags")
+		return nil, errors.New("begin with speed, flood or lookup; -h after that lists the flags")
 	}
 	root, err := program.Tree(ctx)
 	if err != nil {

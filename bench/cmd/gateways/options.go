@@ -10,7 +10,7 @@ import (
 	"github.com/overten/sluice/bench/internal/stack"
 )
 
-// options are what both commands have.
+// options are what all commands have.
 type options struct {
 	root, dir   string // the checkout, and the work folder
 	only        program.Selection

@@ -26,6 +26,7 @@ type Config struct {
 	Concurrent int           // runs of a key
 	MaxKeys    int           // 0: the node's default
 	Policy     string        // a whole policy file in place of that one tier; "": none
+	Tokens     bool          // each node has a folder of its own, with the policy and a [TokenFile]
 	Env        []string      // further variables, NAME=value
 	MinMembers int           // 0: the node's default
 	Kept       bool          // each node keeps its counts on disk, see Node.DataDir
@@ -66,7 +67,13 @@ func New(c Config) (_ *Fleet, err error) {
 		if err != nil {
 			return f, err
 		}
-		f.Nodes = append(f.Nodes, &Node{Name: fmt.Sprintf("n%d", i+1), Binary: c.Binary, place: p, fleet: f, admin: admin})
+		n := &Node{Name: fmt.Sprintf("n%d", i+1), Binary: c.Binary, place: p, fleet: f, admin: admin}
+		f.Nodes = append(f.Nodes, n)
+		if c.Tokens {
+			if err := n.writeOwnFiles(policy); err != nil {
+				return f, err
+			}
+		}
 	}
 	return f, nil
 }

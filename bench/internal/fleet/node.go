@@ -45,6 +45,9 @@ type Node struct {
 // Address is where the node answers gateways.
 func (n *Node) Address() string { return n.place.grpc }
 
+// HTTPAddress is where the node answers gateways over HTTP. It is "" without Config.Standard.
+func (n *Node) HTTPAddress() string { return n.place.http }
+
 // AdminAddress is where the node answers operators, by gRPC and by HTTP.
 func (n *Node) AdminAddress() string { return n.place.admin }
 
@@ -135,7 +138,7 @@ func (n *Node) args() []string {
 	args := []string{
 		"serve", "--name", n.Name, "--grpc", n.place.grpc, "--admin", n.place.admin,
 		"--peer", n.place.peer, "--gossip", n.place.gossip,
-		"--policy", filepath.Join(c.Dir, policyFile), "--key-file", filepath.Join(c.Dir, keyFile), "--log-format", "json",
+		"--policy", filepath.Join(n.policyDir(), policyFile), "--key-file", filepath.Join(c.Dir, keyFile), "--log-format", "json",
 	}
 	args = append(args, n.joinArgs()...)
 	if c.Kept {

@@ -18,29 +18,36 @@ import (
 // A Gateway is a running Target.
 type Gateway struct {
 	target  Target
+	address string
 	program *process.Program
 	log     string // the file with its output
 	probe   []byte // a request that is always within its limit
 }
 
 // Launch starts a target. It may not listen yet: see [Gateway.Await].
-func (s *Stack) Launch(t Target) (*Gateway, error) { return s.launch(t, false) }
+func (s *Stack) Launch(t Target) (*Gateway, error) { return s.launch(t, Address, false) }
+
+// LaunchAt is Launch with another address, so that gateways can run side by side. Only Envoy and
+// `sluice gateway` can be moved.
+func (s *Stack) LaunchAt(t Target, address string) (*Gateway, error) {
+	return s.launch(t, address, false)
+}
 
 // LaunchPlain starts the program of a gateway as a plain proxy, which calls no node.
-func (s *Stack) LaunchPlain(t Target) (*Gateway, error) { return s.launch(t, true) }
+func (s *Stack) LaunchPlain(t Target) (*Gateway, error) { return s.launch(t, Address, true) }
 
-func (s *Stack) launch(t Target, plain bool) (*Gateway, error) {
+func (s *Stack) launch(t Target, address string, plain bool) (*Gateway, error) {
 	dir, err := os.MkdirTemp(s.config.Dir, t.Name+"-")
 	if err != nil {
 		return nil, err
 	}
-	line, err := t.prepare(launch{Config: s.config, dir: dir, nodes: s.nodeList(), plain: plain})
+	line, err := t.prepare(launch{Config: s.config, dir: dir, address: address, nodes: s.nodeList(), plain: plain})
 	if err != nil {
 		return nil, err
 	}
 	g := &Gateway{
-		target: t, log: filepath.Join(dir, "output.log"),
-		probe: traffic.Get(Address, "/api/probe", "Authorization: Bearer "+s.config.ProbeKey),
+		target: t, address: address, log: filepath.Join(dir, "output.log"),
+		probe: traffic.Get(address, "/api/probe", "Authorization: Bearer "+s.config.ProbeKey),
 	}
 	// Nothing else is inherited: proxy variables or those of Sluice would change what the target does.
 	env := []string{"PATH=" + os.Getenv("PATH"), "HOME=" + dir, "NODES=" + s.nodeList()}
@@ -49,6 +56,9 @@ func (s *Stack) launch(t Target, plain bool) (*Gateway, error) {
 	}
 	return g, nil
 }
+
+// PID returns the id of the gateway's first process.
+func (g *Gateway) PID() int { return g.program.PID() }
 
 // Served reports whether a request has reached the API.
 func Served(r traffic.Response) bool { return r.Status == http.StatusOK }
@@ -65,7 +75,7 @@ func (g *Gateway) Await(ctx context.Context, wanted func(traffic.Response) bool)
 		if g.program.Ended() {
 			return true, fmt.Errorf("it ended by itself: %v", g.program.Exit())
 		}
-		r, err := traffic.Once(Address, g.probe, 5*time.Second)
+		r, err := traffic.Once(g.address, g.probe, 5*time.Second)
 		if err == nil && !wanted(r) {
 			err = fmt.Errorf("the last response was %+v", r)
 		}
@@ -82,7 +92,7 @@ func (g *Gateway) Await(ctx context.Context, wanted func(traffic.Response) bool)
 func (g *Gateway) Reached(ctx context.Context) (paths map[string]int, err error) {
 	address := apiAddress
 	if g.target.app {
-		address = Address
+		address = g.address
 	}
 	ctx, cancel := context.WithTimeout(ctx, startTimeout)
 	defer cancel()
@@ -108,7 +118,7 @@ func (g *Gateway) Close() error {
 		crash = fmt.Errorf("%s ended by itself: %v; see %s", g.target.Name, g.program.Exit(), g.log)
 	}
 	return errors.Join(crash, g.program.KillGroup(), poll(context.Background(), func() (bool, error) {
-		listener, err := net.Listen("tcp", Address)
+		listener, err := net.Listen("tcp", g.address)
 		if err != nil {
 			return false, err
 		}

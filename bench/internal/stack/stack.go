@@ -2,7 +2,7 @@
 //
 // Everything listens on the addresses that the files of deploy/gateways have as shipped, so those
 // files run without being rewritten. That takes a network namespace (see [fleet.OwnLoopback]), and
-// only one Stack and one Gateway can run in it at a time.
+// only one Stack can run in it at a time. A second Gateway needs [Stack.LaunchAt].
 package stack
 
 import (
@@ -18,7 +18,7 @@ import (
 	"github.com/overten/sluice/client"
 )
 
-// Address is where every gateway listens.
+// Address is where gateways listen as shipped.
 const Address = "127.0.0.1:8080"
 
 const (
@@ -58,7 +58,7 @@ func Start(ctx context.Context, c Config) (*Stack, error) {
 	if err := os.MkdirAll(c.Dir, 0o700); err != nil {
 		return nil, err
 	}
-	nodes, err := fleet.New(fleet.Config{Binary: c.Binary, Dir: c.Dir, Nodes: nodeCount, Policy: c.Policy, Standard: true, Ready: startTimeout})
+	nodes, err := fleet.New(fleet.Config{Binary: c.Binary, Dir: c.Dir, Nodes: nodeCount, Policy: c.Policy, Tokens: true, Standard: true, Ready: startTimeout})
 	if err != nil {
 		return nil, err
 	}
@@ -120,6 +120,26 @@ func (s *Stack) StopNodes() error {
 		errs = append(errs, n.Kill())
 	}
 	return errors.Join(errs...)
+}
+
+// Nodes returns the nodes, running or not.
+func (s *Stack) Nodes() []*fleet.Node { return s.fleet.Nodes }
+
+// RestartNodes has one node after the other leave and start again, and lets the cluster settle
+// after each.
+func (s *Stack) RestartNodes(ctx context.Context) error {
+	for _, n := range s.fleet.Nodes {
+		stop, cancel := context.WithTimeout(ctx, startTimeout)
+		err := n.Stop(stop)
+		cancel()
+		if err != nil {
+			return err
+		}
+		if err := s.StartNodes(ctx); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // Crashed returns an error if a node has ended by itself.

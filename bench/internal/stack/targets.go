@@ -8,6 +8,9 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"strings"
+
+	"github.com/overten/sluice/bench/internal/fleet"
 )
 
 // embedded has a configuration without the limiter for each proxy, and the apps.
@@ -27,9 +30,10 @@ type Target struct {
 // A launch is one start of a target.
 type launch struct {
 	Config
-	dir   string // the working directory; at first it is empty
-	nodes string // the gRPC addresses, separated by commas
-	plain bool   // without the limiter
+	dir     string // the working directory; at first it is empty
+	address string // to listen on
+	nodes   string // the gRPC addresses, separated by commas
+	plain   bool   // without the limiter
 }
 
 // The targets. All fail open, except SluiceClosed.
@@ -92,8 +96,9 @@ var (
 	nginxHTTP   = regexp.MustCompile(`(?m)^http\s*\{`)
 )
 
-// adaptNginx makes the only changes to any shipped file. nginx gets as many connections as a
-// production server has, no access log, like the other gateways, and no files outside its folder.
+// adaptNginx makes the only changes to a shipped file, except for a moved listener. nginx gets as
+// many connections as a production server has, no access log, like the other gateways, and no files
+// outside its folder.
 func adaptNginx(conf string) (string, error) {
 	if !nginxEvents.MatchString(conf) || !nginxHTTP.MatchString(conf) {
 		return "", errors.New("nginx.conf needs the blocks events and http, each at the start of a line")
@@ -125,7 +130,20 @@ func envoy(l launch) ([]string, error) {
 	if len(found) == 0 {
 		return nil, fmt.Errorf("%s has no Envoy: run make bin/gateways/installed", l.Programs)
 	}
-	return []string{found[0], "-c", "envoy.yaml", "--log-level", "warn", "--disable-hot-restart"}, l.copyFiles()
+	if err := l.copyFiles(); err != nil {
+		return nil, err
+	}
+	shipped, err := os.ReadFile(filepath.Join(l.dir, "envoy.yaml"))
+	if err != nil {
+		return nil, err
+	}
+	moved := strings.Replace(string(shipped), envoyAddress(Address), envoyAddress(l.address), 1)
+	return []string{found[0], "-c", "envoy.yaml", "--log-level", "warn", "--disable-hot-restart"}, l.write("envoy.yaml", moved)
+}
+
+// envoyAddress returns host:port as envoy.yaml has it.
+func envoyAddress(address string) string {
+	return "address: " + strings.Replace(address, ":", ", port_value: ", 1)
 }
 
 // sluiceGateway prepares `sluice gateway` with further lines in its configuration. The gateway gets
@@ -136,8 +154,8 @@ func sluiceGateway(settings string) func(launch) ([]string, error) {
 		if l.plain {
 			config += "routes: [{pattern: /, public: true, unlimited: true}]\n"
 		}
-		line := []string{l.Binary, "gateway", "--listen", Address, "--upstream", "http://" + apiAddress, "--config", "gateway.yaml"}
-		return line, errors.Join(l.write("gateway.yaml", config), l.write("policy.yaml", l.Policy))
+		line := []string{l.Binary, "gateway", "--listen", l.address, "--upstream", "http://" + apiAddress, "--config", "gateway.yaml"}
+		return line, errors.Join(l.write("gateway.yaml", config), l.write("policy.yaml", l.Policy), l.write(fleet.TokenFile, fleet.Token("sluice")))
 	}
 }
 

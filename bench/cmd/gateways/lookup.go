@@ -1,0 +1,190 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/overten/sluice/bench/internal/application"
+	"github.com/overten/sluice/bench/internal/fleet"
+	"github.com/overten/sluice/bench/internal/program"
+	"github.com/overten/sluice/bench/internal/stack"
+)
+
+// lookupCommand measures key lookups through gateways that run side by side.
+type lookupCommand struct {
+	options
+	parts              program.Selection
+	rate               int // of known customers, for each gateway
+	ttl, outage, flood time.Duration
+
+	app      *application.Application
+	stack    *stack.Stack
+	gateways []*entrance
+	handed   atomic.Int64 // how many keys unusedKey has returned
+	missed   int          // targets
+}
+
+// An entrance is a gateway, or the HTTP port of a node.
+type entrance struct {
+	name, address string
+	path          string         // that is limited
+	gateway       *stack.Gateway // nil for a node
+	next          atomic.Int64   // the position of known customers in the active keys
+}
+
+// The limits of the tiers in lookupPolicy. Their window outlasts a run, so no hit expires.
+const (
+	smallLimit = 10
+	basicLimit = 10_000
+	proLimit   = 20_000
+)
+
+func (c *lookupCommand) lookupPolicy() string {
+	policy := "default_tier: small\ntiers:\n"
+	for name, limit := range map[string]int{"small": smallLimit, "basic": basicLimit, "pro": proLimit, "company": 1_000_000} {
+		policy += fmt.Sprintf("  %s: {windows: [{limit: %d, per: 1h}]}\n", name, limit)
+	}
+	policy += fmt.Sprintf("key_lookup: {url: %q, token_file: %s, prefixes: [%s], ttl: %.0fs}\n", application.URL, fleet.TokenFile, keyPrefix, c.ttl.Seconds())
+	return policy + "keys:\n" + listed(probeKey, "company")
+}
+
+func (c *lookupCommand) parse(args []string, root, dir string) error {
+	flags := c.flags("lookup", root, dir, 1000)
+	flags.Var(&c.parts, "parts", "`regexp` of the parts to run, such as 'new|restart'; default all")
+	flags.IntVar(&c.rate, "rate", 350, "requests a second of known customers, through each gateway")
+	flags.DurationVar(&c.ttl, "ttl", 30*time.Second, "the ttl of key_lookup")
+	flags.DurationVar(&c.outage, "outage", 5*time.Minute, "how long the application is down")
+	flags.DurationVar(&c.flood, "flood", time.Minute, "how long each flood of random keys lasts")
+	if err := c.parseFlags(flags, args); err != nil {
+		return err
+	}
+	if c.rate < 1 || min(c.ttl, c.outage, c.flood) < time.Second {
+		return errors.New("-rate must be positive, and -ttl, -outage and -flood at least 1s")
+	}
+	if !c.only.Has(stack.Nginx.Name) && !c.only.Has(stack.Envoy.Name) && !c.only.Has(stack.Sluice.Name) {
+		return errors.New("-only selects nothing: name nginx, envoy or sluice")
+	}
+	return nil
+}
+
+func (c *lookupCommand) build(ctx context.Context) error {
+	return c.buildSluice(ctx, "-pgo=off", "-trimpath")
+}
+
+// lookupCallers are the processes that call the application.
+func lookupCallers() []string { return []string{"n1", "n2", "n3", stack.Sluice.Name} }
+
+func (c *lookupCommand) run(ctx context.Context) (err error) {
+	if c.app, err = application.Start(ctx, c.root, logs(c.dir), lookupCallers()); err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, c.app.Close()) }()
+	if c.stack, err = stack.Start(ctx, c.stackConfig(c.version(), c.lookupPolicy())); err != nil {
+		return err
+	}
+	defer func() {
+		for _, e := range c.gateways {
+			err = errors.Join(err, e.gateway.Close())
+		}
+		err = errors.Join(err, c.stack.Close())
+	}()
+	if err := c.launchGateways(ctx); err != nil {
+		return err
+	}
+	return c.runParts(ctx)
+}
+
+func (c *lookupCommand) launchGateways(ctx context.Context) error {
+	for i, target := range []stack.Target{stack.Nginx, stack.Envoy, stack.Sluice} {
+		if !c.only.Has(target.Name) {
+			continue
+		}
+		address := fmt.Sprintf("127.0.0.1:%d", 8080+100*i)
+		g, err := c.stack.LaunchAt(target, address)
+		if err != nil {
+			return err
+		}
+		e := &entrance{name: target.Name, address: address, path: "/api/", gateway: g}
+		e.next.Store(int64(i * activeKeys / 3))
+		c.gateways = append(c.gateways, e)
+		if err := g.Await(ctx, stack.Decided); err != nil {
+			return err
+		}
+		if target.Name == stack.Sluice.Name {
+			if err := c.warmGateway(ctx, e); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+type lookupPart struct {
+	name string
+	play func(context.Context) error
+}
+
+func (c *lookupCommand) runParts(ctx context.Context) error {
+	parts := []lookupPart{{"new", c.playNewKeys}, {"changes", c.playChanges}, {"restart", c.playRestart}, {"outage", c.playOutage}}
+	for _, part := range append(parts, c.randomParts()...) {
+		if !c.parts.Has(part.name) {
+			continue
+		}
+		if err := c.warmNodes(ctx); err != nil {
+			return err
+		}
+		fmt.Printf("%s (load average %s)\n", part.name, loadAverage())
+		if err := errors.Join(part.play(ctx), ctx.Err(), c.stack.Crashed()); err != nil {
+			return fmt.Errorf("%s: %w", part.name, err)
+		}
+	}
+	if c.missed > 0 {
+		return fmt.Errorf("%d targets were missed", c.missed)
+	}
+	return nil
+}
+
+// judge prints a figure that has a target.
+func (c *lookupCommand) judge(met bool, format string, args ...any) {
+	status := "ok"
+	if !met {
+		status = "MISS"
+		c.missed++
+	}
+	fmt.Printf("  %-5s %s\n", status, fmt.Sprintf(format, args...))
+}
+
+// note prints a figure that has no target.
+func note(format string, args ...any) { fmt.Printf("        "+format+"\n", args...) }
+
+func loadAverage() string {
+	text, _ := os.ReadFile("/proc/loadavg") // it is only for the reader
+	lastMinute, _, _ := strings.Cut(string(text), " ")
+	return lastMinute
+}
+
+// unusedKey returns the number of a key in the database that Sluice has not seen, and whose
+// organization it has not seen either.
+func (c *lookupCommand) unusedKey() int {
+	return activeKeys + int(c.handed.Add(1))*application.KeysPerOrganization
+}
+
+func (c *lookupCommand) nodeEntrances() (all []*entrance) {
+	for _, n := range c.stack.Nodes() {
+		all = append(all, &entrance{name: n.Name, address: n.HTTPAddress(), path: "/v1/auth"})
+	}
+	return all
+}
+
+// sleep waits for d, or until ctx ends.
+func sleep(ctx context.Context, d time.Duration) {
+	select {
+	case <-time.After(d):
+	case <-ctx.Done():
+	}
+}
