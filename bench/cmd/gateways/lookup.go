@@ -20,12 +20,14 @@ type lookupCommand struct {
 	options
 	parts              program.Selection
 	rate               int // of known customers, for each gateway
+	active             int // keys of known customers, from the start of the database
 	ttl, outage, flood time.Duration
 
 	app      *application.Application
 	stack    *stack.Stack
 	gateways []*entrance
 	handed   atomic.Int64 // how many keys unusedKey has returned
+	warmed   time.Time    // when the nodes last got all active keys
 	missed   int          // targets
 }
 
@@ -56,7 +58,8 @@ func (c *lookupCommand) lookupPolicy() string {
 func (c *lookupCommand) parse(args []string, root, dir string) error {
 	flags := c.flags("lookup", root, dir, 1000)
 	flags.Var(&c.parts, "parts", "`regexp` of the parts to run, such as 'new|restart'; default all")
-	flags.IntVar(&c.rate, "rate", 350, "requests a second of known customers, through each gateway")
+	flags.IntVar(&c.rate, "rate", 100, "requests a second of known customers, through each gateway")
+	flags.IntVar(&c.active, "active", 100_000, "keys of known customers")
 	flags.DurationVar(&c.ttl, "ttl", 30*time.Second, "the ttl of key_lookup")
 	flags.DurationVar(&c.outage, "outage", 5*time.Minute, "how long the application is down")
 	flags.DurationVar(&c.flood, "flood", time.Minute, "how long each flood of random keys lasts")
@@ -65,6 +68,9 @@ func (c *lookupCommand) parse(args []string, root, dir string) error {
 	}
 	if c.rate < 1 || min(c.ttl, c.outage, c.flood) < time.Second {
 		return errors.New("-rate must be positive, and -ttl, -outage and -flood at least 1s")
+	}
+	if c.active < peekBatch || c.active > application.Keys/2 || c.active%peekBatch != 0 {
+		return fmt.Errorf("-active is %d, must be a multiple of %d, and at most %d", c.active, peekBatch, application.Keys/2)
 	}
 	if !c.only.Has(stack.Nginx.Name) && !c.only.Has(stack.Envoy.Name) && !c.only.Has(stack.Sluice.Name) {
 		return errors.New("-only selects nothing: name nginx, envoy or sluice")
@@ -110,7 +116,7 @@ func (c *lookupCommand) launchGateways(ctx context.Context) error {
 			return err
 		}
 		e := &entrance{name: target.Name, address: address, path: "/api/", gateway: g}
-		e.next.Store(int64(i * activeKeys / 3))
+		e.next.Store(int64(i * c.active / 3))
 		c.gateways = append(c.gateways, e)
 		if err := g.Await(ctx, stack.Decided); err != nil {
 			return err
@@ -171,7 +177,7 @@ func loadAverage() string {
 // unusedKey returns the number of a key in the database that Sluice has not seen, and whose
 // organization it has not seen either.
 func (c *lookupCommand) unusedKey() int {
-	return activeKeys + int(c.handed.Add(1))*application.KeysPerOrganization
+	return c.active + int(c.handed.Add(1))*application.KeysPerOrganization
 }
 
 func (c *lookupCommand) nodeEntrances() (all []*entrance) {

@@ -10,21 +10,10 @@ import (
 	"strconv"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"time"
 
-	"google.golang.org/grpc"
-	"google.golang.org/grpc/credentials/insecure"
-
-	"github.com/overten/sluice/bench/internal/application"
-	"github.com/overten/sluice/bench/internal/fleet"
 	"github.com/overten/sluice/bench/internal/stat"
-	"github.com/overten/sluice/bench/internal/traffic"
-	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
 )
-
-// activeKeys is how many keys, from the start of the database, belong to known customers.
-const activeKeys = 100_000
 
 // A reply is what a customer sees of one request. Without a response its status is 0.
 type reply struct {
@@ -121,107 +110,4 @@ func (c *lookupCommand) atEachGateway(f func(*entrance, *summary)) []summary {
 	}
 	all.Wait()
 	return summaries
-}
-
-// knownCustomers returns connections that together go through the active keys, again and again.
-func (e *entrance) knownCustomers(connections int) (*traffic.Pool, error) {
-	source := func() []byte { return bearer(e.path, application.Key(int(e.next.Add(1)%activeKeys))) }
-	return traffic.Connect(e.address, slices.Repeat([]traffic.Source{source}, connections))
-}
-
-// underLoad runs f while known customers use every gateway, and judges what they got. It returns
-// how many of their requests passed.
-func (c *lookupCommand) underLoad(ctx context.Context, f func() error) (passed int, err error) {
-	pools := map[*entrance]*traffic.Pool{}
-	for _, e := range c.gateways {
-		if pools[e], err = e.knownCustomers(c.rate); err != nil {
-			return 0, err
-		}
-		defer pools[e].Close()
-	}
-	load, stop := context.WithCancel(ctx)
-	go func() {
-		defer stop()
-		err = f()
-	}()
-	summaries := c.atEachGateway(func(e *entrance, s *summary) {
-		for _, x := range pools[e].Pace(load, 24*time.Hour, patience) {
-			s.add(reply{status: x.Status, counted: x.Counted}.outcome(), x.Took)
-		}
-	})
-	if ctx.Err() != nil { // f may still be running
-		return 0, ctx.Err()
-	}
-	for i, e := range c.gateways {
-		s := &summaries[i]
-		c.judge(s.only("200"), "%s, known customers (all must get 200): %v", e.name, s)
-		passed += s.outcomes["200"] + s.outcomes["uncounted"]
-	}
-	return passed, err
-}
-
-// warmGateway puts all active keys into the cache of `sluice gateway`.
-func (c *lookupCommand) warmGateway(ctx context.Context, e *entrance) error {
-	pool, err := e.knownCustomers(800)
-	if err != nil {
-		return err
-	}
-	defer pool.Close()
-	all := traffic.Tally{}
-	for end := e.next.Load() + activeKeys; e.next.Load() < end && ctx.Err() == nil; {
-		tally, _ := pool.Flood(ctx, 2*time.Second, patience)
-		for r, n := range tally {
-			all[r] += n
-		}
-	}
-	fmt.Printf("warming up %s: %v\n", e.name, all)
-	return ctx.Err()
-}
-
-// warmNodes puts all active keys into the cache of every node.
-func (c *lookupCommand) warmNodes(ctx context.Context) error {
-	for _, n := range c.stack.Nodes() {
-		if _, err := countHits(ctx, n); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-func dialNode(n *fleet.Node) (*grpc.ClientConn, error) {
-	return grpc.NewClient("passthrough:///"+n.Address(), grpc.WithTransportCredentials(insecure.NewCredentials()))
-}
-
-// countHits checks all active keys at a node without cost, and returns the sum of their counts.
-func countHits(ctx context.Context, n *fleet.Node) (int, error) {
-	const batch, callers = 1000, 4
-	conn, err := dialNode(n)
-	if err != nil {
-		return 0, err
-	}
-	defer conn.Close()
-	var hits, answered atomic.Int64
-	var calls sync.WaitGroup
-	for caller := range callers {
-		calls.Go(func() {
-			for first := caller * batch; first < activeKeys; first += callers * batch {
-				request := new(sluicev1.CheckBatchRequest)
-				for i := range batch {
-					request.Checks = append(request.Checks, &sluicev1.CheckRequest{Key: application.Key(first + i), Cost: new(uint32)})
-				}
-				response, _ := sluicev1.NewRateLimiterServiceClient(conn).CheckBatch(ctx, request) // an error leaves keys unanswered
-				for _, result := range response.GetResults() {
-					if d := result.GetDecision(); d.GetAllowed() {
-						answered.Add(1)
-						hits.Add(int64(d.GetLimit() - d.GetRemaining()))
-					}
-				}
-			}
-		})
-	}
-	calls.Wait()
-	if answered.Load() != activeKeys {
-		return 0, fmt.Errorf("%s allowed only %d of %d active keys", n.Name, answered.Load(), activeKeys)
-	}
-	return int(hits.Load()), nil
 }

@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"math/rand/v2"
 	"time"
@@ -14,7 +13,8 @@ import (
 // passed with what the nodes have counted.
 func (c *lookupCommand) playRestart(ctx context.Context) error {
 	node := c.stack.Nodes()[0]
-	before, err := countHits(ctx, node)
+	c.warmed = time.Time{}
+	before, err := c.countHits(ctx, node)
 	if err != nil {
 		return err
 	}
@@ -29,11 +29,11 @@ func (c *lookupCommand) playRestart(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	after, err := countHits(ctx, node)
+	after, err := c.countHits(ctx, node)
 	if err != nil {
 		return err
 	}
-	c.judge(after-before >= passed, "%d requests passed, and the nodes counted %d (must not be fewer)", passed, after-before)
+	c.judge(after-before >= passed, "%d requests passed with a decision, and the nodes counted %d (must not be fewer)", passed, after-before)
 	return nil
 }
 
@@ -63,14 +63,23 @@ func (c *lookupCommand) playOutage(ctx context.Context) error {
 		for i, e := range c.gateways {
 			note("%s, keys with a single request before the outage: %v", e.name, &again[i])
 		}
-		return errors.Join(err, c.app.Serve())
+		return err
 	})
 	if err != nil {
 		return err
 	}
-	sleep(ctx, 2*time.Second)
-	c.judgeSignUps(c.signUp(ctx, 5*time.Second), "after the outage")
-	return nil
+	return c.playRecovery(ctx)
+}
+
+// playRecovery brings the application back, which then gets all overdue refreshes at once.
+func (c *lookupCommand) playRecovery(ctx context.Context) error {
+	note("the application is back")
+	_, err := c.underLoad(ctx, func() error {
+		err := c.app.Serve()
+		c.judgeSignUps(c.signUp(ctx, c.ttl), "after the outage")
+		return err
+	})
+	return err
 }
 
 // judgeStrangers sends new and random keys for half of the outage.

@@ -5,10 +5,13 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"net/http"
 	"os"
 	"path/filepath"
+	"regexp"
+	"strconv"
 	"time"
 
 	"github.com/overten/sluice/bench/internal/process"
@@ -109,6 +112,32 @@ func (g *Gateway) Reached(ctx context.Context) (paths map[string]int, err error)
 	err = json.NewDecoder(response.Body).Decode(&paths)
 	return paths, err
 }
+
+// Undecided returns how many requests `sluice gateway` has passed without a decision. Its clients
+// can't tell, because such responses have rate limit headers too. For other gateways it returns 0.
+func (g *Gateway) Undecided(ctx context.Context) (int, error) {
+	if g.target.Name != Sluice.Name {
+		return 0, nil
+	}
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+gatewayAdmin+"/metrics", nil)
+	if err != nil {
+		return 0, err
+	}
+	response, err := http.DefaultClient.Do(request)
+	if err != nil {
+		return 0, err
+	}
+	defer response.Body.Close()
+	page, err := io.ReadAll(response.Body)
+	sum := 0.0
+	for _, match := range undecidedLine.FindAllSubmatch(page, -1) {
+		value, parseErr := strconv.ParseFloat(string(match[1]), 64)
+		sum, err = sum+value, errors.Join(err, parseErr)
+	}
+	return int(sum), err
+}
+
+var undecidedLine = regexp.MustCompile(`(?m)^sluice_gateway_requests_total\{.*outcome="undecided".*\} (\S+)$`)
 
 // Close kills the gateway, and waits until its port is free. It returns an error if the gateway had
 // already ended.

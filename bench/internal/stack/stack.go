@@ -22,8 +22,9 @@ import (
 const Address = "127.0.0.1:8080"
 
 const (
-	apiAddress = "127.0.0.1:9000"
-	nodeCount  = 3
+	apiAddress   = "127.0.0.1:9000"
+	gatewayAdmin = "127.0.0.1:8090" // of `sluice gateway`
+	nodeCount    = 3
 
 	// startTimeout is far more than anything takes to start, so that a slow machine is no failure.
 	startTimeout = time.Minute

@@ -154,7 +154,7 @@ func sluiceGateway(settings string) func(launch) ([]string, error) {
 		if l.plain {
 			config += "routes: [{pattern: /, public: true, unlimited: true}]\n"
 		}
-		line := []string{l.Binary, "gateway", "--listen", l.address, "--upstream", "http://" + apiAddress, "--config", "gateway.yaml"}
+		line := []string{l.Binary, "gateway", "--listen", l.address, "--upstream", "http://" + apiAddress, "--config", "gateway.yaml", "--admin", gatewayAdmin}
 		return line, errors.Join(l.write("gateway.yaml", config), l.write("policy.yaml", l.Policy), l.write(fleet.TokenFile, fleet.Token("sluice")))
 	}
 }
