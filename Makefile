@@ -217,7 +217,7 @@ test-flood: install-gateways bin/clients/sluice ## Flood each gateway and middle
 bench-gateways: install-gateways ## Measure what Sluice costs each of six gateways
 	cd bench && $(GO) run ./cmd/gateways speed $(ARGS)
 
-# Measure key lookups through nginx, Envoy and sluice gateway, in about 15 minutes.
+# Measure key lookups through nginx, Envoy and sluice gateway, in about 20 minutes.
 .PHONY: bench-lookup
 bench-lookup: install-gateways
 	cd bench && $(GO) run ./cmd/gateways lookup $(ARGS)
