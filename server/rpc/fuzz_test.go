@@ -72,7 +72,7 @@ func agree(t *testing.T, b []byte, m proto.Message) {
 	if (err == nil) != (wantErr == nil) {
 		t.Fatalf("%T: error %v, protobuf has %v", m, err, wantErr)
 	}
-	if want := translate(m); err == nil && (got.sequence != want.sequence || got.timeoutMs != want.timeoutMs || !slices.EqualFunc(got.items, want.items, sameItem)) {
+	if want := translate(m); err == nil && (got.sequence != want.sequence || got.timeoutMs != want.timeoutMs || got.skipLookupWait != want.skipLookupWait || !slices.EqualFunc(got.items, want.items, sameItem)) {
 		t.Fatalf("got %+v, protobuf has %+v", got, want)
 	}
 }
@@ -90,9 +90,10 @@ func sameItem(a, b decide.Item) bool {
 
 // parsed is what a node takes from a request with checks.
 type parsed struct {
-	sequence  uint64
-	timeoutMs uint32
-	items     []decide.Item
+	sequence       uint64
+	timeoutMs      uint32
+	skipLookupWait bool
+	items          []decide.Item
 }
 
 // parseByHand parses b as the codec does with a message of the type of kind.
@@ -107,12 +108,12 @@ func parseByHand(b []byte, kind proto.Message) (parsed, error) {
 		var in batchRequest
 		in.receive(buf)
 		err := in.open()
-		return parsed{in.sequence, in.timeoutMs, in.items}, err
+		return parsed{in.sequence, in.timeoutMs, in.skipLookupWait, in.items}, err
 	default:
 		var in streamRequest
 		in.receive(buf)
 		err := in.open()
-		return parsed{in.sequence, in.timeoutMs, in.items}, err
+		return parsed{in.sequence, in.timeoutMs, in.skipLookupWait, in.items}, err
 	}
 }
 
@@ -125,7 +126,7 @@ func translate(m proto.Message) (p parsed) {
 	case *sluicev1.CheckBatchRequest:
 		checks = m.GetChecks()
 	case *sluicev1.CheckStreamRequest:
-		p.sequence, p.timeoutMs, checks = m.GetSequence(), m.GetTimeoutMs(), m.GetChecks()
+		p.sequence, p.timeoutMs, p.skipLookupWait, checks = m.GetSequence(), m.GetTimeoutMs(), m.GetSkipLookupWait(), m.GetChecks()
 	}
 	for _, c := range checks {
 		p.items = append(p.items, api.CheckItem(c))
