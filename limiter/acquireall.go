@@ -117,9 +117,12 @@ func (t *Table) makeRoom(runs []acquiredKey) bool {
 // Call it after decide has set r.free, with the partition locked. Pointers to records are void afterwards.
 func (r *acquiredKey) insertAll(t *Table, kept []Identity) bool {
 	for i := range r.meters {
-		if m := &r.meters[i]; r.takesUnits() && m.Cost > 0 && !m.insert(t, kept) {
+		if m := &r.meters[i]; r.takesUnits() && m.Cost > 0 && !m.insertWithPeriods(t, kept) {
 			return false
 		}
+	}
+	if r.takesUnits() && r.Cost != nil && *r.Cost > 0 {
+		return r.insertWithPeriods(t, kept)
 	}
 	return r.insert(t, kept)
 }
@@ -135,7 +138,7 @@ func (r *acquiredKey) conclude(t *Table, granted bool) {
 	}
 	switch g := &r.answer.Grant; {
 	case granted && r.free:
-		t.grant(r.partition, &r.Acquisition, &r.ev, g)
+		t.grant(r.partition, &r.Acquisition, &r.ev, r.meters, g)
 		return
 	case granted:
 		r.partition.rejoin(&r.Acquisition, r.ev.now)

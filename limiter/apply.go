@@ -243,12 +243,23 @@ func (s *state) applyHits(hits []hitChange, now Instant) {
 func (s *state) applyHit(r *record, hit *hitChange, now Instant) {
 	h, expiredAt := s.history(r), min(hit.at, now)
 	h.extendRetention(hit.retention, expiredAt)
+	if hit.retention == monthRetention {
+		h.foldBefore(hit.at)
+	}
 	if room := maxTotal - h.total; room > 0 {
 		if h.add(min(hit.units, room), hit.quantum, hit.at) {
 			h.thin(s.periods.ofCopied(int64(h.retention)), s.sections, expiredAt)
 		}
-		h.trim(s.sets.get(r).unitsToKeep(s.largest))
+		h.trim(s.unitsToKeep(r))
 	}
+}
+
+// unitsToKeep returns how many units the history in r must keep.
+func (s *state) unitsToKeep(r *record) uint32 {
+	if isPeriodRetention(int64(r.retention)) {
+		return periodUnits
+	}
+	return s.sets.get(r).unitsToKeep(s.largest)
 }
 
 // extendRetention drops the entries that have expired at now by the record's retention. Then it raises that retention

@@ -24,6 +24,8 @@ type Decision struct {
 	Limit uint32
 	// Remaining is how many more units would pass now.
 	Remaining uint32
+	// ResetDate is the day at whose start Reset ends if that is the end of a calendar window's period, and otherwise 0.
+	ResetDate Date
 	// Reset is how long until Remaining next grows, in whole milliseconds, rounded up; 0 if it is as large as it
 	// gets. If RetryAfter is not 0, Reset equals it.
 	Reset time.Duration
@@ -32,7 +34,8 @@ type Decision struct {
 	Permit Instant
 	// RetryAfter is how long until this cost would pass if nothing else is admitted, in whole milliseconds,
 	// rounded up; 0 if it passed or never can. It is at most the period of the longest window. For a key that
-	// changes between tiers, one with a limit above 10,000, it may be longer by less than one tick.
+	// changes between tiers, one with a limit above 10,000, it may be longer by less than one tick. A month
+	// whose renewal day has changed may last up to 61 days.
 	RetryAfter time.Duration
 }
 
@@ -43,12 +46,13 @@ type WindowState struct {
 	Remaining  uint32        // how many more units this window lets pass
 	Reset      time.Duration // how long until Remaining grows; 0: nothing is used
 	RetryAfter time.Duration // how long this window makes the request wait; 0: not at all, or no wait helps
+	End        Date          // when the period of a calendar window ends, even if nothing is used; 0 for a sliding window
 }
 
 // A windowUsage says how much of one window is used at one instant. The zero value is that of a key without
 // history.
 type windowUsage struct {
-	oldest int64  // the tick of the oldest entry that the window counts
+	oldest int64  // the tick of the oldest entry that a sliding window counts
 	used   uint32 // units
 }
 
@@ -60,19 +64,23 @@ func (u windowUsage) remaining(w window) uint32 {
 	return w.limit - u.used
 }
 
-// wait returns how long it takes until w lets cost units pass if nothing else is admitted meanwhile, in whole
-// milliseconds, rounded up; 0 if it does now. That is when the oldest entries have left that hold what is missing. h
-// is the history that was measured. cost must not be above w's limit.
-func (u windowUsage) wait(h *history, w window, cost uint32, now Instant) time.Duration {
+// waitOf returns how long it takes until window i lets cost units pass if nothing else is admitted meanwhile, in whole
+// milliseconds, rounded up; 0 if it does now. For a sliding window that is when the oldest entries have left that hold what is
+// missing. cost must not be above the window's limit, and ev must have measured.
+func (ev *evaluation) waitOf(i int, cost uint32) time.Duration {
+	h, u, w := &ev.h, ev.usage[i], ev.tier.windows[i]
 	missing := int64(u.used) + int64(cost) - int64(w.limit)
-	if missing <= 0 {
+	switch {
+	case missing <= 0:
 		return 0
+	case w.isCalendar():
+		return ev.untilEnd(w.unit)
 	}
 	tick := u.oldest // has at least one unit
 	if missing > 1 {
 		tick = h.tickAfter(h.total - u.used + uint32(missing) - 1)
 	}
-	return roundUp(h.expiry(tick, w.per).Sub(now))
+	return roundUp(h.expiry(tick, w.per).Sub(ev.now))
 }
 
 // roundUp rounds d, which is not negative, up to whole milliseconds.
@@ -84,10 +92,11 @@ func roundUp(d time.Duration) time.Duration {
 // at one instant. The caller sets tier, h and now; applyDoubts and measure set the rest. It is valid while
 // the partition's lock is held.
 type evaluation struct {
-	tier  *Tier
-	h     history // h.record is nil for a key without history
-	now   Instant
-	usage [MaxWindows]windowUsage
+	tier     *Tier
+	h        history // h.record is nil for a key without history
+	now      Instant
+	usage    [MaxWindows]windowUsage
+	calendar calendarCounts // set by readCalendar
 	// lostPrecision says that the newest entry has left a window by the exact time of its latest hit, but not yet by
 	// its tick. When another entry follows, only the tick is known, and the window counts the entry again.
 	lostPrecision bool
@@ -101,17 +110,24 @@ type evaluation struct {
 }
 
 // measure reads how much of each window is used. It must be called before any other method but applyDoubts, and again
-// when the history was changed by other means than admit. For a key without a record it does nothing: no window is
-// used then.
+// when the history was changed by other means than admit. A key without a record has used no sliding
+// window.
 //
 // First it drops what has expired for every window that the history serves. So what a longer window finds does not
 // depend on when memory was last swept. From then on the history is also kept for the windows of this tier, even if
 // the request is denied: otherwise its wait could turn out too short. A caller that then counts nothing must call
 // partition.recordRetention, so that the copies keep the history as long.
 func (ev *evaluation) measure() {
-	if ev.h.record == nil {
-		return
+	if ev.h.record != nil {
+		ev.measureHistory()
 	}
+	if ev.tier.hasCalendar {
+		ev.measureCalendar()
+	}
+}
+
+// measureHistory sets the usage of the sliding windows. There must be a record.
+func (ev *evaluation) measureHistory() {
 	h := &ev.h
 	h.expire(ev.now)
 	ev.lostPrecision = false
@@ -125,6 +141,9 @@ func (ev *evaluation) measure() {
 	}
 	for i := range ev.tier.n {
 		per := ev.tier.windows[i].per
+		if per == noPer {
+			continue
+		}
 		ev.usage[i] = h.usage(per, ev.now)
 		ev.lostPrecision = ev.lostPrecision || ev.usage[i].used == 0 && h.newest+per > ev.now.floorMillis()
 	}
@@ -147,7 +166,7 @@ func (ev *evaluation) fits(cost uint32) bool {
 func (ev *evaluation) wait(cost uint32) time.Duration {
 	var longest time.Duration
 	for i := range ev.tier.n {
-		longest = max(longest, ev.usage[i].wait(&ev.h, ev.tier.windows[i], cost, ev.now))
+		longest = max(longest, ev.waitOf(i, cost))
 	}
 	return longest
 }
@@ -168,14 +187,14 @@ func (ev *evaluation) report(d *Decision) {
 		}
 		var grows time.Duration // how long until this window has more; 0: it has all
 		if lowest < w.limit {
-			grows = ev.usage[i].wait(&ev.h, w, lowest+1, ev.now)
+			grows = ev.waitOf(i, lowest+1)
 		}
 		if grows > longest {
 			longest, d.Limit = grows, w.limit
 		}
 	}
 	if lowest < ev.tier.minLimit {
-		d.Reset = longest
+		ev.setReset(d, longest)
 	}
 	if ev.fullTier != nil {
 		ev.limitReset(d)
@@ -236,7 +255,7 @@ func (ev *evaluation) decideAcquisition(cost *Cost, noSlot bool) Decision {
 	}
 	ev.report(&d)
 	if d.RetryAfter > 0 {
-		d.Reset = d.RetryAfter
+		ev.setReset(&d, d.RetryAfter)
 	}
 	return d
 }
@@ -250,10 +269,13 @@ func (ev *evaluation) windowStates(cost Cost, allowed bool) []WindowState {
 		w, u := ev.tier.windows[i], ev.usage[i]
 		s := WindowState{Window: ev.tier.spec.Windows[i], Used: u.used, Remaining: u.remaining(w)}
 		if s.Remaining < w.limit {
-			s.Reset = u.wait(&ev.h, w, s.Remaining+1, ev.now)
+			s.Reset = ev.waitOf(i, s.Remaining+1)
 		}
 		if units := max(uint32(cost), 1); !allowed && units <= w.limit {
-			s.RetryAfter = u.wait(&ev.h, w, units, ev.now)
+			s.RetryAfter = ev.waitOf(i, units)
+		}
+		if w.isCalendar() {
+			s.End = ev.calendar.of[w.unit].renewal
 		}
 		states[i] = s
 	}

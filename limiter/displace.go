@@ -55,7 +55,7 @@ func (t *Table) noteSmallest(tier *Tier) {
 }
 
 // leastUsed returns the key with the fewest units that count at ev.now, among the neighbours of the key id; of several the one
-// that was idle for longest. Keys with more than maxUnits are passed over, and so are those in ev.kept and those with leases,
+// that was idle for longest. Keys with more than maxUnits are passed over, and so are the families of id and ev.kept, and keys with leases,
 // also if these were released and are remembered. The neighbours are the next 16 records from where id belongs. If no key is
 // left, ok is false. It removes nothing. The partition must be locked.
 func (s *state) leastUsed(id Identity, maxUnits uint32, ev *evaluation) (least Identity, ok bool) {
@@ -64,17 +64,21 @@ func (s *state) leastUsed(id Identity, maxUnits uint32, ev *evaluation) (least I
 	if left == 0 {
 		return least, false
 	}
+	isKept := func(other Identity) bool {
+		isRelated := func(kept Identity) bool { return kept.family() == other.family() }
+		return isRelated(id) || slices.ContainsFunc(ev.kept, isRelated)
+	}
 	for i, slots := s.records.homeOf(id), s.records.slots(); left > 0; i++ {
 		r := s.records.at(i % slots)
 		if !r.occupied() {
 			continue
 		}
 		left--
-		if r.leaseSet() != 0 || r.isLong() || slices.Contains(ev.kept, r.id) { // a history beyond the record has many hits, or is swept soon
+		if r.leaseSet() != 0 || r.isLong() || isKept(r.id) { // a history beyond the record has many hits, or is swept soon
 			continue
 		}
 		h := s.history(r)
-		units := h.usage(int64(h.retention), ev.now).used
+		units := h.counted(ev.now)
 		if units < fewest || units == fewest && r.lastHit < lastHit {
 			least, ok, fewest, lastHit = r.id, true, units, r.lastHit
 		}

@@ -17,6 +17,7 @@
 // # Words
 //
 //   - A window is a limit of so many units in any period of a given length. It slides: it has no fixed beginning.
+//   - A calendar window is a limit for each day or month in UTC. It alone depends on the wall clock: see [Table.SetWallClock].
 //   - A tick is the resolution of time: a millisecond, or a thousandth of the period for limits above 10,000. A tick is
 //     named by its end.
 //   - An entry says that so many units were admitted in one tick. The entries of a key are its history.
@@ -97,6 +98,10 @@
 //	together, acquireall       those for several keys: all are counted, or none
 //	meter, meterlease          further counts of a key, and what leases take of them
 //	meterlist, reserved        which meters a lease has named, and how much of a meter may come back
+//	calendar, calendartier     dates, days and months; tiers that renew on another day
+//	calendarcount              which period a key is in, and how its windows are decided
+//	calendarrecord             how the counts of periods are stored
+//	calendarlease              how leases settle in their periods
 //	pending                    what calls over several tables may give back
 //	decision, reason           the arithmetic of windows, and why a request is denied
 //	fast, prefetch             the same for most requests, and memory that is fetched ahead

@@ -70,23 +70,24 @@ func (ds *doubts) verdict() verdict {
 	return verdict{}
 }
 
-// exactness returns how sure decisions of a tier are at now, and whether its limits must be halved, which
+// exactness returns how sure decisions of a tier without calendar windows are at now, and whether its limits must be halved, which
 // evaluation.applyDoubts does. The partition must be locked.
 func (s *state) exactness(tier *Tier, now Instant) (e Exactness, half bool) {
-	if now.Sub(s.lastDoubt) >= tier.Longest() {
+	longest := time.Duration(millis(tier.longest))
+	if now.Sub(s.lastDoubt) >= longest {
 		return Exact, false
 	}
 	if s.doubtful.exactness != 0 { // mostly so in a young partition, and the doubts are in other memory
 		return s.doubtful.exactness, s.doubtful.half
 	}
-	if d := s.doubts.active(tier.Longest(), now); d.exactness != 0 {
+	if d := s.doubts.active(longest, now); d.exactness != 0 {
 		return d.exactness, d.half
 	}
 	return Exact, false
 }
 
 // Doubt notes that the partition p may lack some of what happened before the instant since. Each tier is affected until its own
-// longest window has passed after since: until then, decisions by that tier have the Exactness e. e must be Recovering or
+// longest window has passed after since, and the periods of its calendar windows that contain since have ended: until then, decisions by that tier have the Exactness e. e must be Recovering or
 // Degraded; for any other e, Doubt does nothing. While a tier is affected by a doubt of each kind, its decisions are Degraded. A
 // second call with the same e replaces half, and replaces since if the new since is later. Replace replaces all doubts of p, so
 // call Doubt after it. Doubt locks p, and records the doubt for the copies.
@@ -115,13 +116,13 @@ func (ev *evaluation) applyDoubts(ds *doubts) {
 	if ds == nil {
 		return
 	}
-	d := ds.active(ev.tier.Longest(), ev.now)
+	d := ds.active(ev.reach(), ev.now)
 	if d.exactness == 0 {
 		return
 	}
 	ev.exactness = d.exactness
 	if d.half {
-		ev.fullTier, ev.tier, ev.halfUntil = ev.tier, ev.tier.half, d.since.Add(ev.tier.Longest())
+		ev.fullTier, ev.tier, ev.halfUntil = ev.tier, ev.tier.half, ev.forgetsAt(d.since)
 	}
 }
 
@@ -147,6 +148,6 @@ func (ev *evaluation) retryAfter(cost uint32) time.Duration {
 func (ev *evaluation) limitReset(d *Decision) {
 	wait := roundUp(ev.halfUntil.Sub(ev.now))
 	if ev.fullTier.minLimit > ev.tier.minLimit && (d.Reset == 0 || d.Reset > wait) {
-		d.Reset = wait
+		ev.setReset(d, wait)
 	}
 }

@@ -41,7 +41,7 @@ func TestDoubtLastsAsLongAsTheWindow(t *testing.T) {
 			t.Errorf("%v after: %d, want %d", c.after, e, c.want)
 		}
 	}
-	table.Sweep(since.Add(MaxPer+30*time.Second), 10)
+	table.Sweep(since.Add(CalendarMonth+30*time.Second), 10)
 	if table.partitions[0].doubts != nil {
 		t.Error("a doubt that is over is kept")
 	}

@@ -14,7 +14,7 @@ func (p *partition) checkFast(r *record, tier *Tier, cost Cost, now Instant, d *
 	}
 	var half bool
 	exactness := Exact
-	if now.Sub(p.lastDoubt) < tier.Longest() { // so that the compiler puts no call into every decision
+	if now-p.lastDoubt < millis(w.per) { // so that the compiler puts no call into every decision
 		if exactness, half = p.exactness(tier, now); half {
 			return false
 		}

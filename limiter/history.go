@@ -179,9 +179,13 @@ func (h *history) store(words []word) (grown bool) {
 }
 
 // expire drops the entries that are at least h.retention milliseconds old at now, which may be all. It updates both the view and
-// the record, and frees chunks that become empty. h must have a record.
+// the record, and frees chunks that become empty. The record of a month expires only as a whole. h must have a record.
 func (h *history) expire(now Instant) {
 	switch last := now - millis(int64(h.retention)); {
+	case int64(h.retention) == monthRetention:
+		if monthHasExpired(h.lastHit, now) {
+			h.clear()
+		}
 	case h.lastHit <= last:
 		h.clear()
 	case millis(h.oldest) <= last:

@@ -15,7 +15,7 @@ type KeyState struct {
 	Horizon    time.Duration // for how long a hit is kept: the longest window that asked for the key
 	Leases     []Lease       // the live leases: first those with a slot, then reservations; of each the first to expire first
 	Tombstones int           // how many released leases are remembered, as they would not have expired yet
-	Reserved   uint64        // of a meter: the units in History that live leases have reserved
+	Reserved   uint64        // of a meter: the units that live leases have reserved, and that a window still counts
 }
 
 // An Entry says how many units were admitted within one tick.
@@ -24,30 +24,35 @@ type Entry struct {
 	Units uint32
 }
 
-// Inspect returns what is known of a key at now, for operators: of its history the newest MaxInspected entries. It returns false
+// Inspect returns what is known of a key at now, for operators: of its history the newest MaxInspected entries. That lacks
+// what only calendar windows still count: peek with Explain for those. It returns false
 // if there is nothing, or all has expired. It locks the key's partition, and changes no decision. It needs no permit: if another
 // node decides for the partition, the answer may be out of date or empty.
 func (t *Table) Inspect(k Key, now Instant) (KeyState, bool) {
-	ks, live := t.partitions[k.Partition].inspect(k.ID, now)
+	ks, live, inPeriod := t.partitions[k.Partition].inspect(k.ID, now)
 	ks.Leases = slices.Grow(ks.Leases, len(live))
 	for _, l := range live { // without the lock, as there may be many
 		if l.of.granted.isListed() {
 			ks.Leases = append(ks.Leases, l.lease().listed())
-		} else if l.of.granted.Tier == "" && now.Sub(l.of.granted.Acquired) < ks.Horizon {
+		} else if l.of.granted.Tier == "" && (now.Sub(l.of.granted.Acquired) < ks.Horizon || l.of.granted.hasPeriods()) {
 			ks.Reserved += uint64(l.of.granted.Taken.Units)
 		}
 	}
-	return ks, len(ks.History) > 0 || ks.Reserved > 0 || len(ks.Leases) > 0 || ks.Tombstones > 0
+	return ks, inPeriod || len(ks.History) > 0 || ks.Reserved > 0 || len(ks.Leases) > 0 || ks.Tombstones > 0
 }
 
 // inspect returns what is known of a key at now. ks lacks the leases, which are in live: the caller copies them without the lock,
-// as there may be many. Both are empty if the key is not known. It locks p.mu itself.
-func (p *partition) inspect(id Identity, now Instant) (ks KeyState, live []sharedLease) {
+// as there may be many. Both are empty if the key is not known. inPeriod says that a day or month has units.
+func (p *partition) inspect(id Identity, now Instant) (ks KeyState, live []sharedLease, inPeriod bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	for unit := range calendarUnits {
+		_, latest := p.storedPeriods(nil, id, unit, now)
+		inPeriod = inPeriod || latest.end != 0
+	}
 	r := p.find(id)
 	if r == nil {
-		return KeyState{}, nil
+		return KeyState{}, nil, inPeriod
 	}
 	h := p.history(r)
 	ks.Horizon = time.Duration(r.retention) * time.Millisecond
@@ -59,7 +64,7 @@ func (p *partition) inspect(id Identity, now Instant) (ks KeyState, live []share
 		live = set.reservations.byExpiry.appendLive(set.live.byExpiry.appendLive(nil, now), now)
 		ks.Tombstones = set.tombstones.byExpiry.countLive(now)
 	}
-	return ks, live
+	return ks, live, inPeriod
 }
 
 // unitsBeforeNewest returns how many of the oldest units entriesAfter may skip and still yield at least the given number of
@@ -138,14 +143,22 @@ func (t *Table) Reset(k Key, now Instant) (found bool, err error) {
 		return false, ErrUndecided
 	}
 	p.rememberReset(k.ID, now) // even if there are no hits here: a node that is missing may have some on its disk
-	h := p.history(p.find(k.ID))
-	if h.total == 0 {
-		return false, nil
-	}
-	found = h.usage(int64(h.retention), now).used > 0
-	p.clearHistory(&h)
-	if p.recorder != nil {
-		p.recorder.reset(k.ID, now)
+	for _, id := range append(p.periodRecords(k.ID), k.ID) {
+		found = p.resetRecord(id, now) || found
 	}
 	return found, nil
+}
+
+// resetRecord empties the history of id, and reports whether any of its hits still counted.
+func (p *partition) resetRecord(id Identity, now Instant) (found bool) {
+	h := p.history(p.find(id))
+	if h.total == 0 {
+		return false
+	}
+	found = h.counted(now) > 0
+	p.clearHistory(&h)
+	if p.recorder != nil {
+		p.recorder.reset(id, now)
+	}
+	return found
 }

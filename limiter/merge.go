@@ -200,7 +200,7 @@ func (s *state) mergeHistory(r *record, theirs *timeline, now Instant) (read int
 	h.copyTo(&own, 0)
 	merged := mergeTimelines(&own, theirs)
 	merged.dropExpired(now)
-	merged.trim(s.sets.get(r).unitsToKeep(s.largest))
+	merged.trim(s.unitsToKeep(r))
 	h.rebuild(merged)
 	return len(own.entries) + len(theirs.entries)
 }
@@ -293,7 +293,7 @@ func (s *leaseSet) acceptsLease(l *Lease) bool {
 	}
 	later := max(own.Expiry, l.Expiry)
 	named := own.Adopted && !l.Adopted
-	listed := l.listsMeters() && !own.listsMeters() // own was adopted, and then acquired again
+	listed := l.hasNotes() && !own.hasNotes() // own was adopted, and then acquired again
 	accepts := named || listed || own.Expiry < l.Expiry
 	if listed {
 		own.RequestID = l.RequestID

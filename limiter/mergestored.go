@@ -15,7 +15,7 @@ func (d *Decoded) HasHits(now Instant) (found bool) {
 	d.state.forEach(func(r *record) {
 		if !found {
 			h := d.state.history(r)
-			found = h.total > 0 && h.usage(int64(h.retention), now).used > 0
+			found = h.total > 0 && h.counted(now) > 0
 		}
 	})
 	return found
@@ -67,10 +67,10 @@ func (p *partition) mergeStored(other *Decoded, budget int, now Instant) (work i
 	if plan.fit != Missing {
 		return 0, true
 	}
-	lastReset := make(map[Identity]int) // by key: in which section, counted from 1
+	lastReset := make(map[Identity]int) // by family: in which section, counted from 1
 	for i := range plan.result {
 		for _, r := range plan.result[i].resets {
-			lastReset[r.key] = i + 1
+			lastReset[r.key.family()] = i + 1
 		}
 	}
 	var own, theirs timeline
@@ -87,7 +87,7 @@ func (p *partition) mergeStored(other *Decoded, budget int, now Instant) (work i
 		work += keyWork + len(own.entries) + len(theirs.entries)
 		own.dropExpired(now)
 		theirs.dropExpired(now)
-		kept, taken := plan.choose(r.id, &own, &theirs, lastReset[r.id])
+		kept, taken := plan.choose(r.id, &own, &theirs, lastReset[r.id.family()])
 		p.replaceHits(r.id, &own, kept, taken, now)
 	}
 	p.setSections(noteSections, plan.result.folded(), now)

@@ -1,7 +1,6 @@
 package limiter
 
 import (
-	"cmp"
 	"crypto/sha256"
 	"encoding/binary"
 	"fmt"
@@ -69,7 +68,9 @@ func (ms Meters) join(d *Decision) {
 		m := &ms[i]
 		d.Exactness = max(d.Exactness, m.Exactness)
 		if !m.Allowed && (d.Allowed || d.Reason == ReasonConcurrencyLimited || d.RetryAfter > 0 && (m.RetryAfter == 0 || m.RetryAfter > d.RetryAfter)) {
-			d.Allowed, d.Reason, d.RetryAfter, d.Reset = false, m.Reason, m.RetryAfter, cmp.Or(m.RetryAfter, d.Reset)
+			if d.Allowed, d.Reason, d.RetryAfter = false, m.Reason, m.RetryAfter; m.RetryAfter > 0 {
+				d.Reset, d.ResetDate = m.RetryAfter, m.ResetDate
+			}
 		}
 	}
 }
@@ -163,6 +164,7 @@ func (t *Table) decideMeters(tallies []meterTally, k Key, tier *Tier, meters Met
 		s.ev.measure()
 		s.ev.decide(m.Cost, &m.Decision)
 		if m.Reason == ReasonRateLimited {
+			s.ev.setReset(&m.Decision, m.RetryAfter) // an acquisition joins the meters before it concludes them
 			s.noteReserved()
 		}
 	}
@@ -179,7 +181,7 @@ func (s *meterTally) noteReserved() {
 	}
 	set.expire(s.ev.now, s.partition.lostLeases())
 	i := s.ev.slowestWindow(s.Cost)
-	units := set.reservedSince(s.ev.now-millis(s.ev.tier.windows[i].per), s.ev.now)
+	units := set.reservedSince(s.ev.windowStart(i), s.ev.now)
 	s.Reserved = uint32(min(units, uint64(s.ev.usage[i].used), MaxLimit))
 	set.shortenWait(&s.ev, s.Cost, &s.Decision)
 }

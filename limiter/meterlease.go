@@ -21,7 +21,7 @@ func (s *meterTally) reserve(a *Acquisition) {
 	set := p.sets.getOrCreate(s.ev.h.record)
 	l := Lease{
 		Run: a.run(), Nonce: p.epoch.stamp(a.Nonce), Acquired: now, Expiry: now.Add(a.TTL), NoSlot: true, Pending: a.Pending,
-		Taken: set.taken(s.ev.tier, uint32(s.Cost), s.ev.h.retention),
+		Taken: set.taken(s.ev.tier, uint32(s.Cost), s.ev.h.retention), RequestID: s.ev.periodsNote(),
 	}
 	set.expireRun(l.Run, now, p.lostLeases())
 	set.replaceRun(l) // one may be left of an earlier lease of the run, whose tier had lost the meter
@@ -43,7 +43,8 @@ func (t *Tier) leaseTier() string {
 
 // tierName returns the name of the lease's tier: see Tier.leaseTier.
 func (l *Lease) tierName() string {
-	name, _, _ := strings.Cut(l.Tier, "~")
+	name, _ := CutRenewalDay(l.Tier)
+	name, _, _ = strings.Cut(name, "~")
 	return name
 }
 
@@ -155,9 +156,15 @@ func (p *partition) replaceStaleTombstone(meter Key, l *Lease, settled bool, now
 // nothing to count, and is reported as counted.
 func (t *Table) settleMeter(p *partition, k Key, l *Lease, tier *Tier, m *Meter, used Meters, now Instant) bool {
 	meter := meterKey(k, tier, m.Name)
+	var limits *Tier
+	if tier != nil {
+		limits = tier.Meter(m.Name)
+	}
 	if list, reservation := p.findReservation(meter, l, now); reservation != nil {
 		ended := list.current(reservation)
-		p.settle(meter.ID, ended, &m.Cost, now)
+		if more := p.settle(meter.ID, ended, &m.Cost, now); more > 0 {
+			t.settleInPeriods(p, meter.ID, &ended, limits, more, now)
+		}
 		return !ended.Taken.Kept || uint32(m.Cost) >= ended.Taken.Units
 	}
 	if dead := p.tombstoneIn(meter, l.Run, l.Nonce); dead != nil {
@@ -170,10 +177,8 @@ func (t *Table) settleMeter(p *partition, k Key, l *Lease, tier *Tier, m *Meter,
 	if cost <= listed.Units {
 		return cost == listed.Units
 	}
-	var limits *Tier
 	switch {
-	case tier != nil && tier.Meter(m.Name) != nil:
-		limits = tier.Meter(m.Name)
+	case limits != nil:
 	case listed.name != "":
 		limits = &Tier{longest: int64(listed.Period), quantum: int64(listed.Tick), minLimit: MaxLimit}
 	default:
@@ -185,6 +190,10 @@ func (t *Table) settleMeter(p *partition, k Key, l *Lease, tier *Tier, m *Meter,
 	}
 	p.raiseLargest(limits.maxLimit, now)
 	p.countMore(r, cost-listed.Units, limits.quantum, limits.longest, now)
+	if _, dated := l.periods(); !dated || listed.name == "" {
+		listed.periods = t.periodsNow(p, meter.ID, limits, dated, now)
+	}
+	t.countInPeriods(p, meter.ID, listed.periods, cost-listed.Units, now)
 	return true
 }
 
@@ -192,7 +201,9 @@ func (t *Table) settleMeter(p *partition, k Key, l *Lease, tier *Tier, m *Meter,
 // It may lack the key's own meters if l was adopted, as a renewal names only the shared tier, or if
 // the key's own limits have changed, as the policy then falls back to the shared tier.
 func (l *Lease) hasAllMetersIn(tier *Tier) bool {
-	return !l.Adopted && (l.Tier == l.tierName() || l.Tier == tier.ref)
+	granted, _ := CutRenewalDay(l.Tier)
+	current, _ := CutRenewalDay(tier.ref)
+	return !l.Adopted && (granted == l.tierName() || granted == current)
 }
 
 // recordToSettle returns the record of a meter of k. It makes a missing one under the same rules as a

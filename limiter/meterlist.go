@@ -7,48 +7,54 @@ import (
 )
 
 // A lease lists the meters that its acquisition named, so that renewals and the settlement don't
-// depend on what the policy says later.
+// depend on what the policy says later. If its tier has calendar windows, it also notes the periods of
+// the key, and of each meter that has such a window.
 //
-// The list is stored at the end of Lease.RequestID, after a tab:
+// These notes are stored at the end of Lease.RequestID, after a tab:
 //
 //	req-17<TAB>"images":0:60000:1,"tokens":1000:3600000:1,
+//	req-18<TAB>@0000000051345153"tokens":1000:10:1@0000000051345153,
 //
 // Older nodes reject a new field or flag, but they store and replicate the request ID without
-// interpreting it. So the list survives a partition's stay on such a node, whose operators see it as
-// part of the ID. It also keeps the lease's struct from growing.
+// interpreting it. So the notes survive a partition's stay on such a node, whose operators see them as
+// part of the ID. This also keeps the lease's struct from growing.
 //
 // A lease has no list if it named no meter of its tier, was adopted, or was granted by an older node.
 
-const meterListSeparator = "\t"
+const notesSeparator = "\t"
 
 // A leasedMeter is an entry in a lease's list of meters.
 type leasedMeter struct {
 	name string
 	// Units is what the lease reserved; with 0 it has no reservation. Period and Tick are those of the
-	// meter's windows at the time.
+	// meter's sliding windows at the time.
 	Taken
+	periods leasePeriods
 }
 
-// meterList returns the encoded list of the meters that a names and its tier has. reserved says
+// leaseNotes returns the notes of a lease that ev has decided together with meters. reserved says
 // whether their costs were taken.
-func (a *Acquisition) meterList(reserved bool) string {
+func leaseNotes(ev *evaluation, meters []meterTally, reserved bool) string {
 	var room [128]byte
-	list := room[:0]
-	for _, m := range a.Meters.list() {
-		limits := a.Tier.Meter(m.Name)
-		if limits == nil {
-			continue
-		}
-		if !reserved {
-			m.Cost = 0
-		}
-		list = appendQuoted(list, m.Name)
-		for _, n := range [...]int64{int64(m.Cost), limits.longest, limits.quantum} {
-			list = strconv.AppendInt(append(list, ':'), n, 10)
-		}
-		list = append(list, ',')
+	notes := room[:0]
+	if ev.tier.anyCalendar {
+		notes = ev.calendar.periods().append(notes)
 	}
-	return string(list)
+	for i := range meters {
+		m, units := &meters[i], int64(0)
+		if reserved {
+			units = int64(m.Cost)
+		}
+		notes = appendQuoted(notes, m.Name)
+		for _, n := range [...]int64{units, m.ev.tier.longest, m.ev.tier.quantum} {
+			notes = strconv.AppendInt(append(notes, ':'), n, 10)
+		}
+		if m.ev.tier.hasCalendar {
+			notes = m.ev.calendar.periods().append(notes)
+		}
+		notes = append(notes, ',')
+	}
+	return string(notes)
 }
 
 // appendQuoted is strconv.AppendQuote, but faster for names that need no escapes, as in policy files.
@@ -81,32 +87,43 @@ func plainPrefix(text string) int {
 	return len(text)
 }
 
-// joinRequestID returns the value of Lease.RequestID for a request ID and an encoded list of meters.
-func joinRequestID(id, meterList string) string {
-	if meterList == "" && !strings.Contains(id, meterListSeparator) {
+// joinRequestID returns the value of Lease.RequestID for a request ID and the result of leaseNotes.
+func joinRequestID(id, notes string) string {
+	if notes == "" && !strings.Contains(id, notesSeparator) {
 		return id
 	}
-	return id + meterListSeparator + meterList
+	return id + notesSeparator + notes
 }
 
 // splitRequestID is the inverse of joinRequestID.
-func (l *Lease) splitRequestID() (id, meterList string) {
-	i := strings.LastIndex(l.RequestID, meterListSeparator)
+func (l *Lease) splitRequestID() (id, notes string) {
+	i := strings.LastIndex(l.RequestID, notesSeparator)
 	if i < 0 {
 		return l.RequestID, ""
 	}
-	return l.RequestID[:i], l.RequestID[i+len(meterListSeparator):]
+	return l.RequestID[:i], l.RequestID[i+len(notesSeparator):]
+}
+
+// meterList returns the encoded list of l's meters.
+func (l *Lease) meterList() string {
+	_, notes := l.splitRequestID()
+	_, list, _ := cutPeriods(notes)
+	return list
 }
 
 // listsMeters reports whether l has a list of meters.
-func (l *Lease) listsMeters() bool {
-	return !strings.HasSuffix(l.RequestID, meterListSeparator) && strings.Contains(l.RequestID, meterListSeparator)
+func (l *Lease) listsMeters() bool { return l.meterList() != "" }
+
+// hasNotes reports whether l has a list of meters, or periods.
+func (l *Lease) hasNotes() bool {
+	_, notes := l.splitRequestID()
+	return notes != ""
 }
 
 // meters yields the entries of l's list, up to the first that is malformed.
 func (l *Lease) meters() iter.Seq[leasedMeter] {
 	return func(yield func(leasedMeter) bool) {
-		for _, list := l.splitRequestID(); list != ""; {
+		for list := l.meterList(); list != ""; {
 			m, rest, ok := cutLeasedMeter(list)
 			if !ok || !yield(m) {
 				return
@@ -120,7 +137,7 @@ func (l *Lease) meters() iter.Seq[leasedMeter] {
 // than meters, as it neither decodes nor checks the numbers.
 func (l *Lease) meterNames() iter.Seq2[string, bool] {
 	return func(yield func(string, bool) bool) {
-		for _, list := l.splitRequestID(); list != ""; {
+		for list := l.meterList(); list != ""; {
 			name, rest, ok := cutQuoted(list)
 			end := strings.IndexByte(rest, ',')
 			if !ok || end < 0 || !yield(name, !strings.HasPrefix(rest, ":0:")) {
@@ -153,6 +170,10 @@ func cutLeasedMeter(list string) (m leasedMeter, rest string, ok bool) {
 		return m, "", false
 	}
 	numbers, rest, _ := strings.Cut(rest, ",")
+	if at := strings.Index(numbers, periodsMark); at >= 0 {
+		m.periods, _, _ = cutPeriods(numbers[at:])
+		numbers = numbers[:at]
+	}
 	numbers, ok = strings.CutPrefix(numbers, ":")
 	next := func(least, most int64) uint32 {
 		var text string

@@ -52,5 +52,6 @@ func (s *leaseSet) shortenWait(ev *evaluation, cost Cost, d *Decision) {
 			return
 		}
 	}
-	d.RetryAfter, d.Reset = min(d.RetryAfter, PendingWait), min(d.Reset, PendingWait)
+	d.RetryAfter = min(d.RetryAfter, PendingWait)
+	ev.setReset(d, min(d.Reset, PendingWait))
 }

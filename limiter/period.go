@@ -6,11 +6,15 @@ import (
 	"time"
 )
 
-// FormatPeriod returns d for people, as a policy file has it: 1d, 1h30m or 500ms.
+// FormatPeriod returns d for people, as a policy file has it: 1d, 1h30m, 500ms or calendar_month.
 func FormatPeriod(d time.Duration) string {
-	const day = 24 * time.Hour
-	if d >= day && d%day == 0 {
-		return strconv.FormatInt(int64(d/day), 10) + "d"
+	switch {
+	case d == CalendarDay:
+		return "calendar_day"
+	case d == CalendarMonth:
+		return "calendar_month"
+	case d >= oneDay && d%oneDay == 0:
+		return strconv.FormatInt(int64(d/oneDay), 10) + "d"
 	}
 	s := d.String()
 	if strings.HasSuffix(s, "m0s") {

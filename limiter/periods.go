@@ -96,6 +96,9 @@ func (p *periods) noteCounted(longest int64) {
 // earlier process has admitted. A call may have brought their tier, whose shorter periods p then lacks. So ofCopied returns
 // allPeriods until the table has counted a request of a tier with such a longest period itself.
 func (p *periods) ofCopied(retention int64) []int64 {
+	if isPeriodRetention(retention) { // no sliding window reads a period record
+		return nil
+	}
 	if retention > longPeriod && !p.hasCounted(retention) {
 		return allPeriods
 	}

@@ -16,6 +16,14 @@ func (h *history) canRemove(tick int64) bool {
 	return n <= maxMoved || tick > h.oldest && n-h.findPart(span{ms: uint32(tick - h.oldest)}) <= maxMoved
 }
 
+// removeSince takes up to so many units out of those admitted since the given instant, unless that would take too long. h need
+// not have a record.
+func (h *history) removeSince(since Instant, units uint32) {
+	if tick := since.ceilMillis(); h.total > 0 && h.canRemove(tick) {
+		h.remove(tick, units)
+	}
+}
+
 // remove takes up to so many units out of the entries whose tick ends at the millisecond tick or later, the oldest first. It
 // returns how many: fewer if these entries have no more. It updates view and record, and records nothing for the copies. It takes
 // time by the number of chunks from tick on: canRemove tells whether that is quick enough.

@@ -42,8 +42,8 @@ func (ev *evaluation) slowestWindow(cost Cost) (slowest int) {
 		if units > w.limit { // the limit is halved for now
 			return i
 		}
-		wait := ev.usage[i].wait(&ev.h, w, units, ev.now)
-		if wait > longest || wait == longest && w.per < ev.tier.windows[slowest].per {
+		wait := ev.waitOf(i, units)
+		if wait > longest || wait == longest && ev.windowStart(i) > ev.windowStart(slowest) {
 			slowest, longest = i, wait
 		}
 	}

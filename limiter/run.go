@@ -148,13 +148,13 @@ func (p *partition) decideLocked(a *Acquisition, ev *evaluation, mayRetake bool)
 // shadow tier is against a, it counts no units; it calls Shade itself. It reserves no meters: the caller does, before. Call it
 // after decideLocked has returned free, with the same ev and g, and with p locked. The key must have a record, ev.h.record must
 // be its present one, and p.sets must have room.
-func (t *Table) grant(p *partition, a *Acquisition, ev *evaluation, g *Grant) {
+func (t *Table) grant(p *partition, a *Acquisition, ev *evaluation, meters []meterTally, g *Grant) {
 	if g.Exactness = ev.exactness; a.Cost != nil { // which insertKey may have changed
 		g.Decision.Exactness = ev.exactness
 	}
 	l := Lease{
 		Run: a.run(), RunID: a.RunID, TaskID: a.TaskID, Tier: a.Tier.leaseTier(),
-		RequestID: joinRequestID(a.RequestID, a.meterList(g.Reason == ReasonNone)),
+		RequestID: joinRequestID(a.RequestID, leaseNotes(ev, meters, g.Reason == ReasonNone)),
 		Nonce:     p.epoch.stamp(a.Nonce), Acquired: ev.now, Expiry: ev.now.Add(a.TTL), NoSlot: a.NoSlot, Pending: a.Pending,
 	}
 	units := Cost(0)

@@ -63,9 +63,9 @@ type reset struct {
 	at  Instant
 }
 
-// resetAt returns when the key was last reset in s, or 0.
+// resetAt returns when the key was last reset in s, or 0. A reset includes its period records.
 func (s *section) resetAt(key Identity) Instant {
-	if i := slices.IndexFunc(s.resets, func(r reset) bool { return r.key == key }); i >= 0 {
+	if i := slices.IndexFunc(s.resets, func(r reset) bool { return r.key.family() == key.family() }); i >= 0 {
 		return s.resets[i].at
 	}
 	return 0
@@ -79,7 +79,7 @@ func (s *section) addResets(more ...reset) {
 	seen := make(map[Identity]bool, len(all))
 	s.resets = nil
 	for _, r := range all {
-		if !seen[r.key] && all[0].at.Sub(r.at) <= MaxPer {
+		if !seen[r.key] && all[0].at.Sub(r.at) <= monthLifetime {
 			seen[r.key], s.resets = true, append(s.resets, r)
 		}
 	}

@@ -27,7 +27,7 @@ func (t *Table) KeepsCosts() bool { return true }
 // Settle is Release, and also says what the run has really cost, from 0 to MaxCost units. If that is less than its
 // acquisition took, it is as if the rest had never been taken: but other units may then leave a window up to one tick
 // later. If it is more, the difference is counted now, even if that exceeds a limit. If cost is nil, what was taken
-// stays.
+// stays. Calendar windows count either difference in the period of the acquisition.
 //
 // released is what Release returns. settled reports whether the cost counts: by this call or, if the lease was released
 // before, by that release. It is false for a lease that has expired or is not known, and for one that was granted beside
@@ -73,7 +73,9 @@ func (t *Table) SettleMeters(ref LeaseRef, cost *Cost, used Meters, now Instant)
 	case cost == nil && len(used) > 0: // so that the tombstone tells a repeated release that they count
 		cost = new(Cost(ended.Taken.Units))
 	}
-	p.settle(ref.Key.ID, ended, cost, now)
+	if more := p.settle(ref.Key.ID, ended, cost, now); more > 0 {
+		t.settleInPeriods(p, ref.Key.ID, &ended, t.tierOf(&ended), more, now)
+	}
 	outcome := t.settleMeters(p, ref.Key, &ended, used, now)
 	if cost == nil {
 		return true, false, nil
@@ -85,9 +87,9 @@ func (t *Table) SettleMeters(ref LeaseRef, cost *Cost, used Meters, now Instant)
 // settle ends a live lease of the key id, leaves a tombstone, and records that for the copies. ended is the lease as
 // leases.current returns it. If *cost is less than the lease took, the rest leaves the history, as far as it may be returned; if
 // it is more, the difference is counted at now, whatever the limits. If cost is nil, what was taken stays; it must be nil if
-// ended.Taken.Period is 0. The caller settles the lease's meters. p must be locked.
-func (p *partition) settle(id Identity, ended Lease, cost *Cost, now Instant) {
-	taken, more := ended.Taken, uint32(0)
+// ended.Taken.Period is 0. The caller settles the lease's meters, and passes the difference, which is the result, to settleInPeriods. p must be locked.
+func (p *partition) settle(id Identity, ended Lease, cost *Cost, now Instant) (more uint32) {
+	taken := ended.Taken
 	if cost != nil {
 		real := uint32(min(*cost, MaxCost))
 		ended.settled = true
@@ -97,6 +99,7 @@ func (p *partition) settle(id Identity, ended Lease, cost *Cost, now Instant) {
 	if more > 0 {
 		p.countMore(r, more, int64(taken.Tick), int64(taken.Period), now)
 	}
+	return more
 }
 
 // recordEnd calls endLease on the record of id, which must exist, and records that for the copies. It
@@ -142,16 +145,18 @@ func (s *state) endLease(r *record, dead Lease, now Instant) *lease {
 	return set.addTombstone(dead)
 }
 
-// returnUnits takes so many units out of the history in r, but no more than l.returnable, the oldest since l was acquired first.
+// returnUnits takes so many units out of the history in r and out of the periods of l, but no more than l.returnable, the oldest since l was acquired first.
 // It takes none if the history was reset since, if the units of l have expired at now, or if canRemove refuses. set is the key's.
 // It neither ends l nor records anything for the copies. The partition must be locked.
 func (s *state) returnUnits(r *record, set *leaseSet, l *Lease, units uint32, now Instant) {
-	if l.Acquired <= set.resetAt || l.Acquired+millis(int64(l.Taken.Period)) <= max(now, s.replayed) {
+	if l.Acquired <= set.resetAt {
 		return
 	}
-	h := s.history(r)
-	if tick := l.Acquired.ceilMillis(); h.canRemove(tick) {
-		h.remove(tick, min(units, l.returnable()))
+	units = min(units, l.returnable())
+	s.returnToPeriods(r.id, l, units)
+	if l.Acquired+millis(int64(l.Taken.Period)) > max(now, s.replayed) {
+		h := s.history(r)
+		h.removeSince(l.Acquired, units)
 	}
 }
 
@@ -182,7 +187,7 @@ func (s *leaseSet) returnable() uint64 { return s.live.returnable + s.reservatio
 
 // clearHistory forgets all hits in h, a history of the partition.
 func (s *state) clearHistory(h *history) {
-	if set := s.sets.get(h.record); set != nil && h.total > 0 {
+	if set := s.leasesOf(h.record); set != nil && h.total > 0 {
 		set.resetAt = max(set.resetAt, h.lastHit)
 	}
 	h.clear()

@@ -21,7 +21,7 @@ func (t *Tier) Shade(d *Decision) (denied Reason) {
 		d.Remaining = 0
 	}
 	if d.Remaining == 0 {
-		d.Reset = 0
+		d.Reset, d.ResetDate = 0, 0
 	}
 	return denied
 }

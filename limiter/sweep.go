@@ -51,7 +51,7 @@ func (p *partition) sweep(now Instant, from uint32, maxSlots int) (next uint32, 
 	if now >= p.permit {
 		expired -= Instant(copyGrace)
 	}
-	if p.doubts.active(MaxPer, now).exactness == 0 {
+	if p.doubts.active(CalendarMonth, now).exactness == 0 {
 		p.doubts, p.lastDoubt = nil, noDoubt
 	}
 	i := from
@@ -87,6 +87,8 @@ const copyGrace = MaxTTL
 // expired. r stays, even if it is empty then: the caller removes it.
 func (s *state) expire(r *record, now Instant) (leases int) {
 	h := s.history(r)
-	h.expire(now)
+	if h.expire(now); isPeriodRetention(int64(r.retention)) && s.isSuperseded(r) {
+		h.clear()
+	}
 	return s.sets.expire(r, now, s.lostLeases())
 }

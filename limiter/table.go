@@ -21,6 +21,7 @@ type Table struct {
 	periods     *periods               // in all partitions too
 	maxBehind   atomic.Int64           // Config.MaxBehind, or what SetMaxBehind has set instead
 	tier        func(ref string) *Tier // Config.Tier
+	unixEpoch   atomic.Int64           // see SetWallClock
 	dirty       dirtyPartitions
 	keys        atomic.Int64
 	lastFull    atomic.Int64 // Instant at which there was last no room for a new key; 0: never
@@ -84,10 +85,11 @@ func (t *Table) Explain(k Key, tier *Tier, cost Cost, now Instant) (d Decision, 
 // decision. Pointers to records of p may be void afterwards. Before, the caller locks p, asks mayDecide and calls
 // raiseLargest.
 func (t *Table) checkLocked(p *partition, id Identity, ev *evaluation, cost Cost, d *Decision) {
+	ev.readCalendar(t, &p.state, id)
 	ev.applyDoubts(p.doubts)
 	ev.measure()
 	ev.decide(cost, d)
-	if d.Allowed && cost > 0 && ev.h.record == nil && !t.insertKey(p, ev, id) {
+	if d.Allowed && cost > 0 && (ev.h.record == nil && !t.insertKey(p, ev, id) || !t.insertPeriods(p, ev, id)) {
 		t.answerFull(ev, d)
 		return
 	}
@@ -109,13 +111,16 @@ func (p *partition) conclude(id Identity, ev *evaluation, cost Cost, d *Decision
 		if d.RetryAfter > PendingWait {
 			p.sets.get(ev.h.record).shortenWait(ev, cost, d)
 		}
-		d.Reset = d.RetryAfter
+		ev.setReset(d, d.RetryAfter)
 	}
 }
 
 // admit counts cost units, 1 or more, for the key id, and records that for the copies. It does not ask whether they
-// fit: evaluation.decide does. ev must have measured the history, which has a record.
+// fit: evaluation.decide does. ev must have measured, and the records of the key and of its current periods must exist.
 func (p *partition) admit(id Identity, ev *evaluation, cost Cost) {
+	if ev.tier.hasCalendar {
+		p.admitToPeriods(id, ev, uint32(cost))
+	}
 	ev.admit(cost, p.sets.get(ev.h.record).unitsToKeep(p.largest), p.periods.with(ev.tier), p.sections)
 	if p.recorder != nil {
 		p.recorder.hit(id, uint32(cost), ev.tier.quantum, ev.tier.longest, ev.now)
@@ -134,17 +139,23 @@ func (p *partition) recordRetention(id Identity, ev *evaluation) {
 // then void. If the table holds Config.MaxKeys keys or gets no more memory, insertKey returns false and changes no record. But
 // with Displace it first tries to remove a little used key instead; if that works, ev.exactness is Degraded. p must be locked.
 func (t *Table) insertKey(p *partition, ev *evaluation, id Identity) bool {
+	if !t.claimRoom(p, ev, id) {
+		return false
+	}
+	ev.h.record = p.records.insert(id)
+	ev.h.retention = uint32(ev.tier.longest)
+	return true
+}
+
+// claimRoom is insertKey without the insertion, which the caller must do next.
+func (t *Table) claimRoom(p *partition, ev *evaluation, id Identity) bool {
 	if t.whenFull == Displace {
 		t.noteSmallest(ev.tier)
 	}
 	if t.keys.Add(1) > t.maxKeys || !t.records.hasRoom() || !t.chunks.hasRoom() {
 		t.keys.Add(-1)
 		t.lastFull.Store(int64(ev.now))
-		if !t.displace(p, ev, id) {
-			return false
-		}
+		return t.displace(p, ev, id)
 	}
-	ev.h.record = p.records.insert(id)
-	ev.h.retention = uint32(ev.tier.longest)
 	return true
 }

@@ -25,10 +25,10 @@ const (
 )
 
 // A Window is a limit of Limit units in any period of length Per, wherever the period begins. It is not tied
-// to clock minutes.
+// to clock minutes. With CalendarDay or CalendarMonth as Per, it is a limit for each day or month instead.
 type Window struct {
 	Limit uint32        // 1 to MaxLimit units
-	Per   time.Duration // MinPer to MaxPer, whole milliseconds
+	Per   time.Duration // MinPer to MaxPer in whole milliseconds, CalendarDay or CalendarMonth
 }
 
 // quantum returns the length in milliseconds of the ticks that this window needs: 1 for limits up to
@@ -47,6 +47,7 @@ func (w Window) validate() error {
 	switch {
 	case w.Limit < 1 || w.Limit > MaxLimit:
 		return fmt.Errorf("limit is %d, must be from 1 to %d", w.Limit, MaxLimit)
+	case w.IsCalendar():
 	case w.Per < MinPer || w.Per > MaxPer:
 		return fmt.Errorf("per is %v, must be from %v to %v", FormatPeriod(w.Per), FormatPeriod(MinPer), FormatPeriod(MaxPer))
 	case w.Per%time.Millisecond != 0:
@@ -72,8 +73,8 @@ type Tier struct {
 	spec     TierSpec
 	windows  [MaxWindows]window
 	n        int
-	quantum  int64  // ms: the finest of the windows
-	longest  int64  // ms: the longest period of the windows
+	quantum  int64  // ms: the finest of the sliding windows
+	longest  int64  // ms: for how long the sliding windows need a hit
 	minLimit uint32 // the least limit of the windows: no cost above it can pass
 	maxLimit uint32 // the largest
 	half     *Tier  // the same with half of each limit, rounded up
@@ -81,13 +82,25 @@ type Tier struct {
 	meters   []*Tier  // sorted by name
 	meter    string   // if this is a meter of another tier: its name, and
 	shift    Identity // see meterShift
+
+	hasCalendar  bool                 // one of the windows is a calendar window
+	anyCalendar  bool                 // the same, with the windows of the meters
+	renewsOn     uint8                // the day on which months begin
+	calendarTick [calendarUnits]int64 // ms: the quantum of the windows with each unit; 0: there is none
+	renewals     *renewals            // nil: neither the tier nor a meter has a CalendarMonth
 }
 
 // A window is a Window in the units that decisions are made in.
 type window struct {
 	limit uint32
-	per   int64 // ms
+	unit  calendarUnit // of a calendar window
+	per   int64        // ms; noPer for a calendar window
 }
+
+// noPer equals no retention, which keeps calendar windows off the fast path of sliding ones.
+const noPer = -1
+
+func (w window) isCalendar() bool { return w.per == noPer }
 
 // NewTier checks spec and returns its tier, or an error that names the wrong field and its range. It copies
 // spec.Windows, and takes DefaultRunRetryHint if RetryHint is 0.
@@ -106,6 +119,7 @@ func NewTier(spec TierSpec) (*Tier, error) {
 	if err := t.addMeters(meters); err != nil {
 		return nil, err
 	}
+	t.prepareRenewals()
 	return t, nil
 }
 
@@ -126,7 +140,7 @@ func newTier(spec TierSpec) (*Tier, error) {
 		spec.RetryHint = DefaultRunRetryHint
 	}
 	spec.Windows = append([]Window(nil), spec.Windows...)
-	t := &Tier{spec: spec, n: len(spec.Windows), quantum: spec.Windows[0].quantum(), minLimit: spec.Windows[0].Limit, ref: spec.Name}
+	t := &Tier{spec: spec, n: len(spec.Windows), minLimit: spec.Windows[0].Limit, ref: spec.Name, renewsOn: 1}
 	if spec.Variant != "" {
 		t.ref += "~" + spec.Variant
 	}
@@ -134,14 +148,29 @@ func newTier(spec TierSpec) (*Tier, error) {
 		if err := w.validate(); err != nil {
 			return nil, fmt.Errorf("windows[%d]: %w", i, err)
 		}
-		t.windows[i] = window{limit: w.Limit, per: w.Per.Milliseconds()}
-		t.quantum = min(t.quantum, w.quantum())
-		t.longest = max(t.longest, w.Per.Milliseconds())
-		t.minLimit = min(t.minLimit, w.Limit)
-		t.maxLimit = max(t.maxLimit, w.Limit)
+		t.addWindow(i, w)
+	}
+	// A key's own history counts its hits even if no sliding window reads them, and needs a valid retention.
+	t.quantum, t.longest = max(t.quantum, 1), max(t.longest, MinPer.Milliseconds())
+	if isPeriodRetention(t.longest) {
+		t.longest++
 	}
 	t.half = t.halved()
 	return t, nil
+}
+
+// addWindow makes w, which is valid, window i of a new tier.
+func (t *Tier) addWindow(i int, w Window) {
+	t.minLimit, t.maxLimit = min(t.minLimit, w.Limit), max(t.maxLimit, w.Limit)
+	if w.IsCalendar() {
+		t.addCalendarWindow(i, w)
+		return
+	}
+	t.windows[i] = window{limit: w.Limit, per: w.Per.Milliseconds()}
+	t.longest = max(t.longest, w.Per.Milliseconds())
+	if t.quantum == 0 || w.quantum() < t.quantum {
+		t.quantum = w.quantum()
+	}
 }
 
 // LargestLimit returns the largest limit of the tier's windows, in units, for Config.LargestLimit.
@@ -161,8 +190,13 @@ func (t *Tier) halved() *Tier {
 	return &h
 }
 
-// Longest returns the longest period of the tier's windows.
-func (t *Tier) Longest() time.Duration { return time.Duration(t.longest) * time.Millisecond }
+// Longest returns the longest period of the tier's windows. That of a calendar window is one day, or 31.
+func (t *Tier) Longest() (longest time.Duration) {
+	for _, w := range t.spec.Windows {
+		longest = max(longest, w.Per.Truncate(time.Millisecond))
+	}
+	return longest
+}
 
 // Name returns the tier's name.
 func (t *Tier) Name() string { return t.spec.Name }

@@ -161,6 +161,10 @@ func (p *timeline) appendLater(later *timeline) bool {
 // dropExpired removes the entries that have left a window as long as p's retention at now. Call it before rebuild
 // makes a history of p: there, ages are modulo 2³² ms.
 func (p *timeline) dropExpired(now Instant) {
+	if p.retention == monthRetention {
+		p.expireMonth(now)
+		return
+	}
 	for len(p.entries) > 1 && millis(p.entries[0].tick+p.retention) <= now {
 		p.entries = p.entries[1:]
 	}
@@ -169,11 +173,15 @@ func (p *timeline) dropExpired(now Instant) {
 	}
 }
 
-// bound removes old entries, so that a reader accepts p: those that are at least MaxPer old at now, but never the newest. If p
-// still holds more than maxTotal units, bound keeps only the newest entries that hold MaxLimit.
+// bound removes old entries, so that a reader accepts p: those that are at least MaxPer old at now, but never the newest. Those of
+// a month are folded instead. If p still holds more than maxTotal units, bound keeps only the newest entries that hold MaxLimit.
 func (p *timeline) bound(now Instant) {
-	for len(p.entries) > 1 && millis(p.entries[0].tick)+Instant(MaxPer) <= now {
-		p.entries = p.entries[1:]
+	if p.retention == monthRetention {
+		p.fold(p.lastHit.floorMillis())
+	} else {
+		for len(p.entries) > 1 && millis(p.entries[0].tick)+Instant(MaxPer) <= now {
+			p.entries = p.entries[1:]
+		}
 	}
 	if p.total() > maxTotal {
 		p.trim(MaxLimit)

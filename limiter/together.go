@@ -157,6 +157,7 @@ func (s *tally) begin(t *Table, key Key, tier *Tier, now Instant) {
 	p.raiseLargest(tier.maxLimit, now)
 	s.id, s.partition = key.ID, p
 	s.ev.tier, s.ev.h, s.ev.now = tier, p.history(p.find(key.ID)), now
+	s.ev.readCalendar(t, &p.state, key.ID)
 	s.ev.applyDoubts(p.doubts)
 }
 
@@ -175,9 +176,16 @@ func (s *tally) insert(t *Table, kept []Identity) bool {
 	return s.isNew
 }
 
-// insertToCount makes the record if it is needed to count cost. If the table has no room, d becomes the answer for that.
+// insertWithPeriods is insert for a tally that will count units, and so also needs the records of its periods. Those stay
+// after a failure or removeNew; they are empty, and Sweep removes them.
+func (s *tally) insertWithPeriods(t *Table, kept []Identity) bool {
+	s.ev.kept = kept
+	return s.insert(t, kept) && t.insertPeriods(s.partition, &s.ev, s.id)
+}
+
+// insertToCount makes the records that are needed to count cost. If the table has no room, d becomes the answer for that.
 func (s *tally) insertToCount(t *Table, kept []Identity, cost Cost, d *Decision) {
-	if cost > 0 && !s.insert(t, kept) {
+	if cost > 0 && !s.insertWithPeriods(t, kept) {
 		s.uncounted = true
 		t.answerFull(&s.ev, d)
 	}

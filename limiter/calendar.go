@@ -1,0 +1,82 @@
+package limiter
+
+import "time"
+
+// These values of Window.Per make a calendar window, whose whole limit returns at 00:00 UTC. Each is a
+// nanosecond longer than its longest period, so no sliding window has the same value.
+const (
+	CalendarDay   = oneDay + 1
+	CalendarMonth = 31*oneDay + 1 // begins on the 1st, or as [Tier.RenewingOn] says
+)
+
+const oneDay = 24 * time.Hour
+
+// IsCalendar reports whether w is a calendar window, and not a sliding one.
+func (w Window) IsCalendar() bool { return w.Per == CalendarDay || w.Per == CalendarMonth }
+
+// A Date is 00:00 UTC of a day, counted from 1 January 1970.
+type Date uint16
+
+// Time returns d in UTC.
+func (d Date) Time() time.Time { return time.Unix(int64(d)*int64(oneDay/time.Second), 0).UTC() }
+
+// SetWallClock tells the table which time it is at the instant now. Only calendar windows use that. Call
+// it before the first decision, and then regularly to follow corrections of the clock. Until the first
+// call, instant 0 is the start of 1970. It takes no lock.
+func (t *Table) SetWallClock(now Instant, wall time.Time) {
+	t.unixEpoch.Store(int64(now) - wall.UnixNano())
+}
+
+// A wallClock converts between instants and dates. It is the instant of the start of 1970.
+type wallClock Instant
+
+func (t *Table) wallClock() wallClock { return wallClock(t.unixEpoch.Load()) }
+
+// A wall clock outside these dates counts as the nearest one, so that all periods have valid dates.
+const (
+	firstDate Date = 31
+	lastDate  Date = 65_000 // in 2147
+)
+
+func (c wallClock) date(at Instant) Date {
+	return Date(min(max(at.Sub(Instant(c))/oneDay, time.Duration(firstDate)), time.Duration(lastDate)))
+}
+
+func (c wallClock) instant(d Date) Instant { return Instant(c).Add(time.Duration(d) * oneDay) }
+
+// A calendarUnit is the kind of a calendar window.
+type calendarUnit uint8
+
+const (
+	days calendarUnit = iota
+	months
+	calendarUnits
+)
+
+// A period is the days from start up to, but not including, end. The zero value means none.
+type period struct{ start, end Date }
+
+// periodAt returns the day or month that contains d. Months begin on the day renewsOn.
+func periodAt(d Date, unit calendarUnit, renewsOn uint8) period {
+	if unit == days {
+		return period{d, d + 1}
+	}
+	month := int(d) * 4800 / 146097 // 400 years have so many months and days, so this is off by one at most
+	for month++; month > 0 && renewal(month, renewsOn) > d; month-- {
+	}
+	return period{renewal(month, renewsOn), renewal(month+1, renewsOn)}
+}
+
+// renewal returns the day renewsOn of a month, or its last day if it is shorter. Months are counted from
+// January 1970.
+func renewal(month int, renewsOn uint8) Date {
+	return min(monthStarts[month]+Date(renewsOn), monthStarts[month+1]) - 1
+}
+
+// monthStarts has the first day of each month in the range of Date. It never changes.
+var monthStarts = func() (starts [2153]Date) {
+	for month := range starts {
+		starts[month] = Date(time.Date(1970, time.Month(1+month), 1, 0, 0, 0, 0, time.UTC).Unix() / int64(oneDay/time.Second))
+	}
+	return starts
+}()

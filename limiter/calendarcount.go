@@ -1,0 +1,188 @@
+package limiter
+
+import "time"
+
+// This file decides by calendar windows. calendarrecord.go stores their counts.
+//
+// The current period of a key follows from the wall clock, the renewal day, and the latest period in
+// which the key has units:
+//
+//	the latest period                     the current period
+//	none, or ended before the clock's     the clock's, with no units
+//	overlaps the clock's, or follows it   that one, until the first renewal day at or after its end
+//
+// So a clock that is behind stays in the period that another has begun, and a new renewal day extends
+// the running period. Neither starts a second one. The extension isn't stored: a new renewal day reaches
+// nodes and gateways one by one, and each switch between the old and the new day would extend it again.
+//
+// Two sides of a split may have begun different periods. All that overlap the latest one count with it.
+//
+// Tiers have no part in this: all windows of a key with the same unit share one count.
+
+// A periodCount is the state of a key's current day or month.
+type periodCount struct {
+	period
+	renewal  Date // when the allowance returns: the end, or later if the renewal day has changed
+	used     uint32
+	recorded bool // the period has a record
+	known    bool // the key has a record of some period with this unit
+}
+
+// calendarCounts has the current periods of a key. It is zero for a unit that the tier doesn't have.
+type calendarCounts struct {
+	clock wallClock
+	of    [calendarUnits]periodCount
+}
+
+// A storedPeriod is what a period record has.
+type storedPeriod struct {
+	period
+	used uint32
+}
+
+// storedPeriods appends the periods of the key id that have this unit and a record. It also returns the
+// latest one that has units, or the zero period.
+func (s *state) storedPeriods(all []storedPeriod, id Identity, unit calendarUnit, now Instant) (_ []storedPeriod, latest period) {
+	s.records.eachOfFamily(id, func(r *record) {
+		u, p := r.id.period()
+		if u != unit || !r.id.isOtherKind(id) {
+			return
+		}
+		h := s.history(r)
+		used := h.counted(now)
+		all = append(all, storedPeriod{p, used})
+		if used > 0 && (p.end > latest.end || p.end == latest.end && p.start < latest.start) {
+			latest = p
+		}
+	})
+	return all, latest
+}
+
+// currentPeriod returns the state of the day or month in which the key id counts on the date today.
+func (s *state) currentPeriod(id Identity, unit calendarUnit, renewsOn uint8, today Date, now Instant) periodCount {
+	var room [4]storedPeriod
+	stored, latest := s.storedPeriods(room[:0], id, unit, now)
+	c := periodCount{period: periodAt(today, unit, renewsOn), known: len(stored) > 0}
+	if c.renewal = c.end; latest.end > c.renewal {
+		c.renewal = periodAt(min(latest.end-1, lastDate), unit, renewsOn).end
+	}
+	if latest.end > c.start {
+		c.period = latest
+	}
+	var used uint64
+	for _, p := range stored {
+		if p.end > c.start {
+			used += uint64(p.used)
+		}
+		c.recorded = c.recorded || p.period == c.period
+	}
+	c.used = uint32(min(used, maxTotal))
+	return c
+}
+
+// readCalendar reads the current periods of the key id, if the tier has calendar windows. Call it before
+// applyDoubts and measure.
+func (ev *evaluation) readCalendar(t *Table, s *state, id Identity) {
+	if !ev.tier.hasCalendar {
+		return
+	}
+	ev.calendar.clock = t.wallClock()
+	today := ev.calendar.clock.date(ev.now)
+	for unit := range calendarUnits {
+		if ev.tier.counts(unit) {
+			ev.calendar.of[unit] = s.currentPeriod(id, unit, ev.tier.renewsOn, today, ev.now)
+		}
+	}
+}
+
+// measureCalendar sets the usage of the calendar windows.
+func (ev *evaluation) measureCalendar() {
+	for i, w := range ev.tier.windows[:ev.tier.n] {
+		if w.isCalendar() {
+			ev.usage[i] = windowUsage{used: ev.calendar.of[w.unit].used}
+		}
+	}
+}
+
+// untilEnd returns how long the current day or month still lasts, rounded up to milliseconds. It is at
+// least a millisecond, also if the wall clock is beyond lastDate.
+func (ev *evaluation) untilEnd(unit calendarUnit) time.Duration {
+	return roundUp(max(ev.calendar.clock.instant(ev.calendar.of[unit].renewal).Sub(ev.now), 1))
+}
+
+// windowStart returns the instant after which window i counts units.
+func (ev *evaluation) windowStart(i int) Instant {
+	w := ev.tier.windows[i]
+	if !w.isCalendar() {
+		return ev.now - millis(w.per)
+	}
+	return ev.calendar.clock.instant(ev.calendar.of[w.unit].start) - 1
+}
+
+// reach returns how far back from now the tier's windows count units.
+func (ev *evaluation) reach() time.Duration {
+	reach := time.Duration(millis(ev.tier.longest))
+	for _, c := range ev.calendar.of {
+		if c.end != 0 {
+			reach = max(reach, ev.now.Sub(ev.calendar.clock.instant(c.start))+1)
+		}
+	}
+	return reach
+}
+
+// forgetsAt returns when no window of the tier counts what was admitted at the given instant any more.
+func (ev *evaluation) forgetsAt(admitted Instant) Instant {
+	at := admitted + millis(ev.tier.longest)
+	for _, c := range ev.calendar.of {
+		if c.end != 0 && ev.calendar.clock.instant(c.start) <= admitted {
+			at = max(at, ev.calendar.clock.instant(c.renewal))
+		}
+	}
+	return at
+}
+
+// setReset sets d.Reset, and d.ResetDate if a current period ends then.
+func (ev *evaluation) setReset(d *Decision, wait time.Duration) {
+	d.Reset, d.ResetDate = wait, 0
+	if !ev.tier.hasCalendar {
+		return
+	}
+	for unit := range calendarUnits {
+		if date := ev.calendar.of[unit].renewal; date != 0 && wait == ev.untilEnd(unit) {
+			d.ResetDate = date
+		}
+	}
+}
+
+// insertPeriods makes the missing records of the current periods, and returns false if the table has no
+// room. A key that has a record of an earlier period always gets the next one, or a full table would turn
+// all customers away at the boundary; Sweep soon removes the earlier one. It finds ev's record again.
+func (t *Table) insertPeriods(p *partition, ev *evaluation, id Identity) bool {
+	if !ev.tier.hasCalendar {
+		return true
+	}
+	for unit := range calendarUnits {
+		c := &ev.calendar.of[unit]
+		if c.end == 0 || c.recorded {
+			continue
+		}
+		if c.known {
+			t.keys.Add(1)
+		} else if !t.claimRoom(p, ev, id) {
+			return false
+		}
+		p.records.insert(id.ofPeriod(unit, c.period))
+		ev.h.record = p.find(id)
+	}
+	return true
+}
+
+// admitToPeriods counts units in the current periods, whose records must exist.
+func (p *partition) admitToPeriods(id Identity, ev *evaluation, units uint32) {
+	for unit := range calendarUnits {
+		if c := &ev.calendar.of[unit]; c.end != 0 {
+			c.used += units
+			p.countMore(p.find(id.ofPeriod(unit, c.period)), units, ev.tier.calendarTick[unit], unit.retention(), ev.now)
+		}
+	}
+}

@@ -1,0 +1,130 @@
+package limiter
+
+import (
+	"strconv"
+	"strings"
+)
+
+// A lease belongs to the periods in which it was granted. Its settlement changes only their counts,
+// whether the run used more or less than it reserved, and whatever the date is by then.
+
+// leasePeriods are the day and the month of a lease or of one of its meters. Either may be zero.
+type leasePeriods [calendarUnits]period
+
+func (c *calendarCounts) periods() (all leasePeriods) {
+	for unit := range all {
+		all[unit] = c.of[unit].period
+	}
+	return all
+}
+
+// periodsMark begins encoded leasePeriods, which are 16 hex digits.
+const periodsMark = "@"
+
+func (all leasePeriods) append(b []byte) []byte {
+	var n uint64
+	for _, p := range all {
+		n = n<<32 | uint64(p.start)<<16 | uint64(p.end)
+	}
+	b = append(b, periodsMark...)
+	for shift := 60; shift >= 0; shift -= 4 {
+		b = append(b, "0123456789abcdef"[n>>shift&15])
+	}
+	return b
+}
+
+// cutPeriods decodes the periods at the start of text. If there are none, ok is false and rest is text.
+func cutPeriods(text string) (all leasePeriods, rest string, ok bool) {
+	const digits = 16
+	rest, ok = strings.CutPrefix(text, periodsMark)
+	if !ok || len(rest) < digits {
+		return all, text, false
+	}
+	n, err := strconv.ParseUint(rest[:digits], 16, 64)
+	if err != nil {
+		return all, text, false
+	}
+	for unit := len(all) - 1; unit >= 0; unit, n = unit-1, n>>32 {
+		all[unit] = period{Date(n >> 16), Date(n)}
+	}
+	return all, rest[digits:], true
+}
+
+// periods returns those of l. dated is false if l was adopted, or if neither its tier nor a meter of that
+// had calendar windows.
+func (l *Lease) periods() (all leasePeriods, dated bool) {
+	_, notes := l.splitRequestID()
+	all, _, dated = cutPeriods(notes)
+	return all, dated
+}
+
+// periodsNote returns the RequestID of a reservation, which has only its periods.
+func (ev *evaluation) periodsNote() string {
+	if !ev.tier.hasCalendar {
+		return ""
+	}
+	var room [24]byte
+	return string(ev.calendar.periods().append(append(room[:0], notesSeparator...)))
+}
+
+// hasPeriods reports whether a calendar window counts the units of l, a reservation.
+func (l *Lease) hasPeriods() bool {
+	all, _ := l.periods()
+	return all != leasePeriods{}
+}
+
+// returnToPeriods takes units out of the periods of l, a lease of the key id.
+func (s *state) returnToPeriods(id Identity, l *Lease, units uint32) {
+	all, _ := l.periods()
+	for unit, p := range all {
+		if p.end != 0 {
+			h := s.history(s.find(id.ofPeriod(calendarUnit(unit), p)))
+			h.removeSince(l.Acquired, units)
+		}
+	}
+}
+
+// countInPeriods counts units for the key id in the given periods, whatever the limits. It makes missing
+// records even in a full table, and so invalidates record pointers.
+func (t *Table) countInPeriods(p *partition, id Identity, all leasePeriods, units uint32, now Instant) {
+	for i, of := range all {
+		if unit := calendarUnit(i); of.end != 0 {
+			p.countMore(t.recordOf(p, id.ofPeriod(unit, of)), units, unit.coarsestTick(), unit.retention(), now)
+		}
+	}
+}
+
+// settleInPeriods counts units that l, a lease or reservation of the key or meter id, has used beyond what it
+// took. limits has the windows of that key or meter in the current policy, and may be nil.
+func (t *Table) settleInPeriods(p *partition, id Identity, l *Lease, limits *Tier, units uint32, now Instant) {
+	all, dated := l.periods()
+	if !dated {
+		all = t.periodsNow(p, id, limits, false, now)
+	}
+	t.countInPeriods(p, id, all, units, now)
+}
+
+// periodsNow returns the periods for units that a lease settles without having named any: the current
+// ones of limits, which may be nil. dated is what Lease.periods says.
+//
+// The tier of a lease that isn't dated lacks the key's renewal day, and a wrong one would extend the key's
+// month. Its units go to the latest period, or else to one of today alone, which lasts until the next
+// renewal day like any other.
+func (t *Table) periodsNow(p *partition, id Identity, limits *Tier, dated bool, now Instant) (all leasePeriods) {
+	if limits == nil || !limits.hasCalendar {
+		return all
+	}
+	today := t.wallClock().date(now)
+	for unit := range calendarUnits {
+		switch _, latest := p.storedPeriods(nil, id, unit, now); {
+		case !limits.counts(unit):
+		case dated:
+			all[unit] = p.currentPeriod(id, unit, limits.renewsOn, today, now).period
+		case latest.end > today:
+			all[unit] = latest
+		default:
+			all[unit] = period{today, today + 1}
+		}
+	}
+	return all
+}
