@@ -71,7 +71,7 @@ fuzz: ## Fuzz every target for FUZZ (30s) each
 
 SEEDS ?= 200000
 FIRST ?= 1
-SIM   ?= TestSeeds|TestRestarts|TestSameSeedSameRun
+SIM   ?= TestSeeds|TestRestarts|TestCalendars|TestSameSeedSameRun
 SIMULATE = -timeout 0 -run '^($(SIM))$$' ./cluster/sim -v -seeds $(SEEDS) -first $(FIRST) $(ARGS)
 .PHONY: sim
 sim: ## Simulate SEEDS (200000) clusters in trouble, also of two versions

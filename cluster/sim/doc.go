@@ -18,6 +18,7 @@
 //     whatever became of its tier in the policy. One that the holder is able to count is reported so.
 //   - A meter has the same guarantees as a key's window. Its units are reserved only while their
 //     lease may be live.
+//   - While wall clocks disagree and jump, a calendar window counts each unit in one period, and grants no period twice.
 //   - A table reports that it is full only if it is, and no settlement takes it beyond its limit on keys.
 //
 // During a split, and for a while after it, some of this need not hold: see ledger.allowErrors.
@@ -50,6 +51,7 @@
 //	call, checks, runs     clients: how a call finds the node that decides, units, leases
 //	reservations           clients that reserve units, and say later what they have really cost
 //	meters, policy         clients that reserve and settle meters, and the policy that changes meanwhile
+//	calendar               clients with calendar windows, and what is checked of their periods
 //	settlements            what nodes did with those meters, and what is checked against that
 //	ledger, leases, check  which answers clients got, and what is checked against them
 //	scenario, faults       what happens in a run, and to its nodes

@@ -174,10 +174,10 @@ func (l *ledger) wasFreed(e *entry, at moment) bool {
 // allowLoss allows that the units which a node admitted within a time before now are lost. With MinMembers
 // above 1 none may be, as answers wait for the copies.
 func (l *ledger) allowLoss(n *node, within time.Duration) {
-	if l.w.minMembers > 1 {
+	if l.w.calendar.noteCrash(); l.w.minMembers > 1 {
 		return
 	}
-	for _, es := range l.byKey {
+	for es := range l.allEntries {
 		for _, e := range es {
 			if e.node == n && e.life == n.life && l.w.now.since(e.at) <= within {
 				e.mayBeLost = true
@@ -189,9 +189,19 @@ func (l *ledger) allowLoss(n *node, within time.Duration) {
 	}
 }
 
+// allEntries yields the units of each key, and those of the calendar.
+func (l *ledger) allEntries(yield func([]*entry) bool) {
+	for _, es := range l.byKey {
+		if !yield(es) {
+			return
+		}
+	}
+	yield(l.w.calendar.entries(-1))
+}
+
 // forgetReturned allows that all units count again which reservations did not need.
 func (l *ledger) forgetReturned() {
-	for _, es := range l.byKey {
+	for es := range l.allEntries {
 		for _, e := range es {
 			e.freedAt = 0
 		}

@@ -70,6 +70,9 @@ func RunRestarts(seed uint64, o Options) Result {
 	w.scheduleReservations(w.between(20*time.Millisecond, 200*time.Millisecond), diskKeys, 1<<60)
 	w.scheduleRuns(w.between(80*time.Millisecond, 400*time.Millisecond), diskKeys/4, 1<<60)
 	w.hangingClients, w.repeatedRuns = w.chance(0.5), w.chance(0.5)
+	if o.Calendar {
+		w.scheduleCalendar(1<<60, 1<<60)
+	}
 	w.scheduleCalmCheck()
 	w.run(moment(5 * time.Second))
 	for range max(least, 1+w.rand.IntN(3)) {
@@ -100,6 +103,7 @@ func RunRestarts(seed uint64, o Options) Result {
 	res := Result{
 		Seed: seed, Err: w.failed, Kind: "restarting", Nodes: len(w.nodes), Engine: true, BothWays: w.upgrades > 0 && w.waysBack > 0,
 		Answered: w.ledger.answered, Denied: w.ledger.denied, Undecided: w.ledger.undecided, Leases: w.leases.granted, Settled: w.ledger.settled,
+		Periods: w.calendar.periodCount(),
 	}
 	if t != nil {
 		res.Trace = t.String()
@@ -363,6 +367,7 @@ func (r *restarts) checkBegun(n *node) {
 				r.checkCounted(n, k, es, until)
 			}
 		}
+		r.w.calendar.noteRestart(p, until)
 		for k, es := range r.w.leases.byKey {
 			if int(k.p) == p {
 				r.checkLeases(n, k, es, until)

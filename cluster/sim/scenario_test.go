@@ -13,6 +13,7 @@ type Options struct {
 	Repeats     bool // each run begins once again after its release, under the same id
 	Partial     bool // one part of the network fails for long, instead of the usual trouble
 	Meters      bool // if state is kept in limiter.Tables, clients also settle meters, the policy changes, and tables may be full
+	Calendar    bool // clients also use calendar windows, and wall clocks disagree; it needs Engine
 	TwoVersions bool // nodes of the release before run beside today's, and change their version when they start again
 }
 
@@ -31,6 +32,7 @@ type Result struct {
 	Settled   int  // how many reservations got their real cost, as clients know
 	Metered   int  // how many settlements of meters counted, as clients know
 	Full      int  // how many calls were denied because a table was full
+	Periods   int  // how many days or months had units
 	BothWays  bool // a node was upgraded, and one went back
 }
 
@@ -126,6 +128,9 @@ func Run(seed uint64, o Options) Result {
 	w.scheduleRuns(w.between(30*time.Millisecond, 150*time.Millisecond), 2, end.add(calmTime-idleTime))
 	w.scheduleReservations(w.between(10*time.Millisecond, 100*time.Millisecond), checkedKeys, end.add(calmTime))
 	w.meters.schedule(end.add(calmTime - idleTime))
+	if o.Calendar {
+		w.scheduleCalendar(end, end.add(calmTime))
+	}
 	w.scheduleCalmCheck()
 	w.run(end)
 	w.endTrouble()
@@ -143,7 +148,7 @@ func Run(seed uint64, o Options) Result {
 	r := Result{
 		Seed: seed, Err: w.failed, Kind: kindNames[kind], Nodes: nodes, Engine: w.engine, BothWays: w.upgrades > 0 && w.waysBack > 0,
 		Answered: w.ledger.answered, Denied: w.ledger.denied, Undecided: w.ledger.undecided, Leases: w.leases.granted, Settled: w.ledger.settled,
-		Metered: w.meters.counted, Full: w.meters.full,
+		Metered: w.meters.counted, Full: w.meters.full, Periods: w.calendar.periodCount(),
 	}
 	if t != nil {
 		r.Trace = t.String()

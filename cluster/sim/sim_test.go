@@ -51,7 +51,7 @@ func runSeeds(t *testing.T, seeds uint64, run func(seed uint64, lines int) Resul
 	interrupted, stop := signal.NotifyContext(t.Context(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	var next, done, failed, bothWays atomic.Uint64
-	var answered, denied, undecided, leases, settled, metered, full atomic.Int64
+	var answered, denied, undecided, leases, settled, metered, full, periods atomic.Int64
 	next.Store(*first - 1)
 	var mu sync.Mutex
 	began := time.Now()
@@ -75,6 +75,7 @@ func runSeeds(t *testing.T, seeds uint64, run func(seed uint64, lines int) Resul
 				settled.Add(int64(r.Settled))
 				metered.Add(int64(r.Metered))
 				full.Add(int64(r.Full))
+				periods.Add(int64(r.Periods))
 				if r.BothWays {
 					bothWays.Add(1)
 				}
@@ -95,8 +96,8 @@ func runSeeds(t *testing.T, seeds uint64, run func(seed uint64, lines int) Resul
 		t.Errorf("interrupted: continue with -first %d -seeds %d", *first+done.Load(), left)
 	}
 	t.Logf("%s: %d units admitted, %d denied, %d waits, %d leases, %d reservations settled, %d settlements of meters, "+
-		"%d denials by a full table, %d seeds with an upgrade and a way back",
-		progress(), answered.Load(), denied.Load(), undecided.Load(), leases.Load(), settled.Load(), metered.Load(), full.Load(), bothWays.Load())
+		"%d denials by a full table, %d calendar periods, %d seeds with an upgrade and a way back",
+		progress(), answered.Load(), denied.Load(), undecided.Load(), leases.Load(), settled.Load(), metered.Load(), full.Load(), periods.Load(), bothWays.Load())
 }
 
 // commandFor returns the command that repeats a seed.

@@ -35,6 +35,7 @@ type world struct {
 	ledger   ledger
 	leases   leases
 	meters   metering
+	calendar *calendar // nil: no client has calendar windows
 	calm     calmCheck
 	faults   faultInjector
 	checks   pool[check]           // that have ended
