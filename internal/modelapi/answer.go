@@ -59,6 +59,13 @@ func ReadAnswer(res *http.Response, req Request, removeUsage bool) *Answer {
 // stream's usage is missing or behind its text, it estimates the rest. It must not be called during
 // a Read.
 func (a *Answer) Used() (uint32, Source) {
+	tokens, source, _ := a.UsedByKind()
+	return tokens.Total(), source
+}
+
+// UsedByKind is like Used, but keeps the kinds of tokens apart. source is that of their total.
+// guessed says that the server reported only a total, which was divided by the prompt's estimate.
+func (a *Answer) UsedByKind() (tokens Usage, source Source, guessed bool) {
 	t := a.tally
 	if a.event != (event{}) {
 		t.add(&a.event)
@@ -68,9 +75,10 @@ func (a *Answer) Used() (uint32, Source) {
 	}
 	// Some servers begin a response at once, and send white space until its JSON is ready.
 	if a.interrupted() && !t.call.failed && !t.stream && a.scanner.depth == 0 && !a.scanner.closed {
-		return t.request.Prompt, Estimated
+		return Usage{Input: t.request.Prompt}, Estimated, false
 	}
-	return t.used()
+	tokens, source = t.used()
+	return tokens, source, t.guessed || t.call.guessesKinds(t.request)
 }
 
 // Seen returns an estimate from the known prompt and the output so far, for an Unknown answer.

@@ -1,5 +1,7 @@
 package modelapi
 
+import "cmp"
+
 // A call collects the events of one model call, and knows how many tokens it has used.
 //
 // A server reports usage in one of three ways: once for the whole call, as running totals on many
@@ -12,16 +14,17 @@ type call struct {
 	failed    bool
 	hasOutput bool
 
-	usage      counts // the latest numbers
+	usage      counts     // the latest numbers
+	details    cacheShare // the latest too
 	iterations iterations
-	images     int64
+	images     Usage
 	running    bool // usage has come with the output of an unfinished choice
 	summarized bool // usage has come in an event that is about no single choice
 	hasTimings bool // the server is llama.cpp
 
 	choices, finished, cutOff int64 // as in an event
 	finishedAtReport          int64 // finished, when the last usage came
-	perChoice                 struct{ reports, prompt, output int64 }
+	perChoice                 struct{ reports, prompt, cached, output int64 }
 
 	text       int64 // bytes of output
 	unreported int64 // those that came after the usage last covered them
@@ -64,7 +67,9 @@ func (c *call) add(e *event, stream bool) {
 		c.id = e.id
 	}
 	c.callsTool = c.callsTool || e.callsTool
-	c.images = max(c.images, e.images.promptTokens()+e.images.outputTokens())
+	if images := e.images.byKind(); images.sum() > c.images.sum() {
+		c.images = images
+	}
 	c.ended = c.ended || e.isLast()
 	c.failed = c.failed || e.isError()
 	c.hasOutput = c.hasOutput || e.hasOutput()
@@ -74,7 +79,7 @@ func (c *call) add(e *event, stream bool) {
 	c.cutOff += e.cutOff
 	c.text += e.textBytes()
 	c.unreported += e.textBytes()
-	if e.iterations.tokens > 0 {
+	if e.iterations.tokens.sum() > 0 {
 		c.iterations = e.iterations
 	}
 	if report := e.report(); report != (counts{}) {
@@ -87,10 +92,13 @@ func (c *call) add(e *event, stream bool) {
 func (c *call) addReport(e *event, report counts) {
 	before := c.reportedOutput()
 	c.usage.update(report)
+	details := e.details.atLeast(e.timings.cache())
+	c.details = cacheShare{cmp.Or(details.read, c.details.read), cmp.Or(details.written, c.details.written)}
 	followsChoice := c.finished > c.finishedAtReport || e.hasTimings
 	if sum := &c.perChoice; followsChoice && !c.running && sum.reports < min(c.finished, c.choices) {
 		sum.reports++
 		sum.prompt += report.promptTokens()
+		sum.cached += max(details.read, report.cacheRead)
 		sum.output += report.outputTokens()
 	}
 	c.finishedAtReport = c.finished
@@ -105,22 +113,22 @@ func (c *call) addReport(e *event, report counts) {
 
 func (c *call) reportedOutput() int64 { return max(c.usage.outputTokens(), c.perChoice.output) }
 
-func (c *call) hasReport() bool { return c.usage != (counts{}) || c.iterations.tokens > 0 }
+func (c *call) hasReport() bool { return c.usage != (counts{}) || c.iterations.tokens.sum() > 0 }
 
 // lacksChoices reports whether the usage so far covers only some of several choices.
 func (c *call) lacksChoices() bool {
 	return c.choices > 1 && (c.hasTimings && c.perChoice.reports < c.choices || c.running && !c.summarized)
 }
 
-// tokens returns how many tokens the call has used so far, and whether any of them are estimated.
-func (c *call) tokens(req Request) (tokens int64, estimated bool) {
+// tokens returns the tokens that the call has used so far, and whether their total is estimated.
+func (c *call) tokens(req Request) (tokens Usage, estimated bool) {
 	if c.failed && !c.hasOutput {
-		return 0, false
+		return Usage{}, false
 	}
 	// The choices for one prompt share it, although each reports it.
 	prompt := max(c.usage.promptTokens(), c.perChoice.prompt/int64(max(req.PerPrompt, 1)))
 	output := c.reportedOutput()
-	reported := c.withIterations(prompt + output)
+	reported := c.withIterations(c.byKind(req, prompt, output))
 	switch {
 	case c.lacksChoices():
 		prompt = max(prompt, int64(req.Prompt))
@@ -133,16 +141,40 @@ func (c *call) tokens(req Request) (tokens int64, estimated bool) {
 	default:
 		output += tokensOf(c.unreported)
 	}
-	tokens = c.withIterations(prompt + output)
-	return tokens + c.images, tokens > reported || !c.hasReport()
+	tokens = c.withIterations(c.byKind(req, prompt, output))
+	return tokens.plus(c.images), tokens.sum() > reported.sum() || !c.hasReport()
+}
+
+// byKind divides the tokens of the message itself into their kinds.
+func (c *call) byKind(req Request, prompt, output int64) Usage {
+	if prompt == 0 { // there is only a total, which outputTokens has taken for output
+		prompt = c.usage.total - min(c.usage.output, c.usage.total)
+		if c.guessesKinds(req) {
+			prompt = min(prompt, int64(req.Prompt))
+		}
+		output -= prompt
+	}
+	cache := c.details.atLeast(c.usage.cache())
+	if c.perChoice.reports > 1 {
+		cache.read = c.perChoice.cached / int64(max(req.PerPrompt, 1))
+	}
+	return usageOf(prompt, output, cache)
+}
+
+// guessesKinds reports whether the server has reported only a total for both prompt and output.
+func (c *call) guessesKinds(req Request) bool {
+	return req.Answers > 0 && c.usage.total > 0 && c.usage == counts{total: c.usage.total}
 }
 
 // withIterations returns the tokens of all iterations, given those of the message itself.
-func (c *call) withIterations(message int64) int64 {
-	if c.iterations.hasMessage {
-		return max(message, c.iterations.tokens)
+func (c *call) withIterations(message Usage) Usage {
+	switch all := c.iterations.tokens; {
+	case !c.iterations.hasMessage:
+		return message.plus(all)
+	case all.sum() > message.sum():
+		return all
 	}
-	return message + c.iterations.tokens
+	return message
 }
 
 // A tally adds up the model calls of one response.
@@ -152,8 +184,9 @@ type tally struct {
 
 	call      call  // the current one
 	calls     int   // how many came before it
-	earlier   int64 // their tokens
+	earlier   Usage // their tokens
 	estimated bool  // some of those are estimated
+	guessed   bool  // the kinds of some are a guess
 }
 
 func (t *tally) add(e *event) {
@@ -166,27 +199,28 @@ func (t *tally) add(e *event) {
 func (t *tally) nextCall() {
 	if tokens, source := t.current(); source != Unknown {
 		t.calls++
-		t.earlier = min(t.earlier+tokens, MaxTokens)
+		t.earlier = t.earlier.plus(tokens)
+		t.guessed = t.guessed || t.call.guessesKinds(t.request)
 		t.estimated = t.estimated || source == Estimated
 	}
 	t.call = call{}
 }
 
 // current returns the tokens of the current call.
-func (t *tally) current() (int64, Source) {
+func (t *tally) current() (Usage, Source) {
 	c := &t.call
 	tokens, estimated := c.tokens(t.request)
 	switch {
 	case !estimated:
 		return tokens, Reported
 	case !c.hasReport() && (!t.stream || t.calls > 0 && !c.hasOutput):
-		return 0, Unknown
+		return Usage{}, Unknown
 	}
 	return tokens, Estimated
 }
 
 // used returns the tokens of all calls.
-func (t *tally) used() (uint32, Source) {
+func (t *tally) used() (Usage, Source) {
 	tokens, source := t.current()
 	switch {
 	case t.estimated:
@@ -194,5 +228,5 @@ func (t *tally) used() (uint32, Source) {
 	case source == Unknown && t.calls > 0:
 		source = Reported
 	}
-	return bounded(t.earlier + tokens), source
+	return t.earlier.plus(tokens), source
 }

@@ -58,9 +58,13 @@ func (c counts) promptTokens() int64 {
 // outputTokens includes reasoning, which some servers count only in the total.
 func (c counts) outputTokens() int64 { return max(c.output, c.total-c.promptTokens()) }
 
+func (c counts) cache() cacheShare { return cacheShare{c.cacheRead, c.cacheWritten} }
+
+func (c counts) byKind() Usage { return usageOf(c.promptTokens(), c.outputTokens(), c.cache()) }
+
 // iterations are the model calls that Anthropic lists in usage.iterations.
 type iterations struct {
-	tokens int64
+	tokens Usage
 	// hasMessage says that the list has more than compactions, so it includes the usage's own numbers.
 	hasMessage bool
 }
@@ -72,7 +76,8 @@ type event struct {
 	done     bool   // it is OpenAI's [DONE]
 
 	hasUsage, hasTimings bool
-	usage, timings       counts // llama.cpp has timings even where it has no usage
+	usage, timings       counts     // llama.cpp has timings even where it has no usage
+	details              cacheShare // of the usage's prompt, in OpenAI's formats
 	iterations           iterations
 	images               counts // of images, which OpenAI reports apart from the usage
 
@@ -149,11 +154,14 @@ func (e *event) setID(t *token) {
 func (e *event) visitUsage(t *token, path []string) {
 	switch {
 	case len(path) == 1 && path[0] == "iterations" && t.kind == objectEnd:
-		e.iterations.tokens += e.iteration.promptTokens() + e.iteration.outputTokens()
+		e.iterations.tokens = e.iterations.tokens.plus(e.iteration.byKind())
 		e.iterations.hasMessage = e.iterations.hasMessage || !e.isCompaction
 		e.iteration, e.isCompaction = counts{}, false
 	case len(path) == 1:
 		e.usage.set(path[0], t.integer())
+		e.details.set(path[0], t.integer())
+	case len(path) == 2 && (path[0] == "prompt_tokens_details" || path[0] == "input_tokens_details"):
+		e.details.set(path[1], t.integer())
 	case len(path) == 2 && path[0] == "iterations":
 		e.iteration.set(path[1], t.integer())
 		e.isCompaction = e.isCompaction || path[1] == "type" && string(t.text) == "compaction"

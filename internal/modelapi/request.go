@@ -42,8 +42,11 @@ type Request struct {
 
 // Need returns the tokens to reserve for r. Unless maxAnswer is 0, it caps those for each answer.
 func (r Request) Need(maxAnswer uint32) Need {
-	length := min(r.AnswerLength, cmp.Or(maxAnswer, MaxTokens))
-	return Need{Prompt: r.KnownPrompt, Answers: bounded(int64(r.Prompt-r.KnownPrompt) + int64(r.Answers)*int64(length))}
+	return Need{Prompt: r.KnownPrompt, Answers: bounded(int64(r.Prompt-r.KnownPrompt) + r.answerTokens(maxAnswer))}
+}
+
+func (r Request) answerTokens(maxAnswer uint32) int64 {
+	return int64(r.Answers) * int64(min(r.AnswerLength, cmp.Or(maxAnswer, MaxTokens)))
 }
 
 // Within returns r with a Prompt of at most reserved tokens. A prompt that could not be read then
@@ -57,7 +60,7 @@ func (r Request) Within(reserved uint32) Request {
 // a body that is not a JSON object is guessed to be one file.
 func ParseRequest(urlPath string, body []byte) Request {
 	var p requestParser
-	isObject := bytes.HasPrefix(bytes.TrimLeft(body, "\ufeff"+whitespace), []byte("{")) && bytes.IndexByte(body, 0) < 0
+	isObject := BeginsAsObject(body) && bytes.IndexByte(body, 0) < 0
 	if isObject {
 		s := scanner{visit: p.visit}
 		s.write(body)

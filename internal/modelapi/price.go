@@ -1,0 +1,82 @@
+package modelapi
+
+import (
+	"errors"
+	"fmt"
+	"math/bits"
+	"regexp"
+	"strconv"
+	"strings"
+)
+
+// A Weight is how many units of a meter one token costs, in billionths. So decimal weights are
+// exact, which they would not be in floating point.
+type Weight uint64
+
+// The weight of one unit for each token, and the largest weight.
+const (
+	UnitWeight Weight = 1_000_000_000
+	MaxWeight         = MaxTokens * UnitWeight
+)
+
+const weightDecimals = 9
+
+var weightSyntax = regexp.MustCompile(`^(0|[1-9][0-9]*)?(?:\.([0-9]+))?$`)
+
+// ParseWeight reads a decimal number such as 10 or 0.25. It never rounds.
+func ParseWeight(s string) (Weight, error) {
+	parts := weightSyntax.FindStringSubmatch(s)
+	if parts == nil || s == "" {
+		return 0, errors.New("must be a number from 0 in plain decimal digits, such as 10 or 0.25")
+	}
+	fraction := strings.TrimRight(parts[2], "0")
+	if len(fraction) > weightDecimals {
+		return 0, fmt.Errorf("may have %d decimal places: multiply all weights and the meter's limits by the same factor", weightDecimals)
+	}
+	n, err := strconv.ParseUint(parts[1]+fraction+strings.Repeat("0", weightDecimals-len(fraction)), 10, 64)
+	if err != nil || Weight(n) > MaxWeight {
+		return 0, fmt.Errorf("must be %v at most", MaxWeight)
+	}
+	return Weight(n), nil
+}
+
+// String returns w as ParseWeight reads it.
+func (w Weight) String() string {
+	s := fmt.Sprintf("%d.%0*d", uint64(w/UnitWeight), weightDecimals, uint64(w%UnitWeight))
+	return strings.TrimSuffix(strings.TrimRight(s, "0"), ".")
+}
+
+// A Price has a weight for each kind of token in a [Usage].
+type Price struct{ Input, CachedInput, CacheWrite, Output Weight }
+
+// PlainPrice returns the price at which each token is one unit.
+func PlainPrice() Price { return Price{UnitWeight, UnitWeight, UnitWeight, UnitWeight} }
+
+// Units returns what u costs. The total is rounded up once, and is MaxTokens at most.
+func (p Price) Units(u Usage) uint32 {
+	tokens := [...]uint32{u.Input, u.CachedInput, u.CacheWrite, u.Output}
+	var sum Weight
+	for i, weight := range [...]Weight{p.Input, p.CachedInput, p.CacheWrite, p.Output} {
+		overflow, cost := bits.Mul64(uint64(tokens[i]), uint64(weight))
+		if overflow != 0 || Weight(cost) > MaxWeight-sum {
+			return MaxTokens
+		}
+		sum += Weight(cost)
+	}
+	return uint32((sum + UnitWeight - 1) / UnitWeight)
+}
+
+// Need is like [Request.Need], but in units. maxAnswer is still in tokens. The whole prompt counts
+// as input, because only the response says how much of it was cached.
+func (p Price) Need(r Request, maxAnswer uint32) Need {
+	prompt := p.Units(Usage{Input: r.KnownPrompt})
+	return Need{Prompt: prompt, Answers: p.Units(Usage{Input: r.Prompt, Output: bounded(r.answerTokens(maxAnswer))}) - prompt}
+}
+
+// InputTokens returns how many input tokens the units pay for, but MaxTokens at most.
+func (p Price) InputTokens(units uint32) uint32 {
+	if p.Input == 0 {
+		return MaxTokens
+	}
+	return uint32(min(Weight(units)*UnitWeight/p.Input, MaxTokens))
+}
