@@ -20,6 +20,30 @@ type Tokens struct {
 	// Limits has the smallest limit of the meter for the request's key and for each further one, as
 	// far as the caller knows them. They only save calls: the nodes report their own.
 	Limits []uint32
+	// Unweighted is the prompt's size in tokens if Need has been weighted by a price, and otherwise 0.
+	Unweighted uint32
+}
+
+// reservations are the Tokens and MoreTokens of a request. Either may be nil.
+type reservations [2]*Tokens
+
+func (r *Request) reservations() reservations { return reservations{r.Tokens, r.MoreTokens} }
+
+// of returns the Tokens that are reserved in a meter, or nil.
+func (all reservations) of(meter string) *Tokens {
+	for _, t := range all {
+		if t != nil && t.Meter == meter {
+			return t
+		}
+	}
+	return nil
+}
+
+// An ask is how many units of some Tokens to ask for from one key.
+type ask struct {
+	key    int // index in the request's checks
+	tokens *Tokens
+	units  uint32
 }
 
 // maxAsks limits the calls for one reservation. It takes one call to learn the limit, one to learn
@@ -32,13 +56,13 @@ func acquire(ctx context.Context, l Limiter, req Request) (Verdict, *Ticket) {
 	id, amounts := runID(ctx, req.RunID, req.Key), req.firstAmounts()
 	checks := req.withTokens(amounts)
 	all, err := acquireAll(ctx, l, &req, checks, id)
-	for asks := 1; asks < maxAsks && err == nil && req.refit(amounts, all); asks++ {
+	for asks := 1; asks < maxAsks && err == nil && refit(amounts, all); asks++ {
 		if all.Granted && giveBack(ctx, all, checks) != nil {
 			id = runID(ctx, "", req.Key) // the client keeps trying, and until then the run goes on
 		}
 		refitted := req.withTokens(amounts)
 		next, nextErr := acquireAll(ctx, l, &req, refitted, id)
-		if !next.Decided() && req.deniesToo(amounts, all) {
+		if !next.Decided() && deniesToo(amounts, all) {
 			break // a client that fails open must not override what the nodes have just said
 		}
 		checks, all, err = refitted, next, nextErr
@@ -47,7 +71,7 @@ func acquire(ctx context.Context, l Limiter, req Request) (Verdict, *Ticket) {
 	g := all.Tightest()
 	v := Verdict{
 		Allowed: all.Granted, Decided: all.Decided(), Reason: g.Reason, RetryAfter: all.RetryAfter, Decision: g.Decision, Err: err,
-		checks: checks, tokens: req.Tokens,
+		checks: checks, tokens: req.reservations(),
 	}
 	if err != nil {
 		return v, nil
@@ -80,55 +104,64 @@ func acquireAll(ctx context.Context, l Limiter, req *Request, checks []client.Ch
 	return group.AcquireAll(ctx, runs...)
 }
 
-// firstAmounts returns the tokens to ask for from each key, or nil without Tokens. A key that has
-// meters of its own gets 0.
-func (r *Request) firstAmounts() []uint32 {
+// firstAmounts returns the tokens to ask for, or nil without Tokens. It leaves out keys that have
+// meters of their own.
+func (r *Request) firstAmounts() []ask {
 	if r.Tokens == nil {
 		return nil
 	}
-	amounts := make([]uint32, 1+len(r.Also))
-	copy(amounts, r.Tokens.Limits)
-	for i, limit := range amounts {
-		amounts[i] = 0
-		if r.hasRequestMeters(i) {
-			amounts[i] = r.Tokens.Need.Under(limit)
+	amounts := make([]ask, 0, len(reservations{})*(1+len(r.Also)))
+	for key := range 1 + len(r.Also) {
+		for _, t := range r.reservations() {
+			if t == nil || !r.hasRequestMeters(key) {
+				continue
+			}
+			var limit uint32
+			if key < len(t.Limits) {
+				limit = t.Limits[key]
+			}
+			amounts = append(amounts, ask{key, t, t.Need.Under(limit)})
 		}
 	}
 	return amounts
 }
 
-func (r *Request) withTokens(amounts []uint32) []client.CheckRequest {
+func (r *Request) withTokens(amounts []ask) []client.CheckRequest {
 	checks := r.checks()
-	for i, amount := range amounts {
-		if amount > 0 {
-			checks[i].Meters = checks[i].Meters.And(client.Meter(r.Tokens.Meter, amount))
-		}
+	for _, a := range amounts {
+		checks[a.key].Meters = checks[a.key].Meters.And(client.Meter(a.tokens.Meter, a.units))
 	}
 	return checks
 }
 
+// stateIn returns what the decision all says about the meter, or the zero value.
+func (a ask) stateIn(all client.AllGrant) client.MeterState {
+	if a.key >= len(all.Each) {
+		return client.MeterState{}
+	}
+	return all.Each[a.key].Decision.Meters[a.tokens.Meter]
+}
+
 // refit lowers amounts according to the decision about them, and reports whether any has changed.
-func (r *Request) refit(amounts []uint32, all client.AllGrant) (changed bool) {
-	for i, asked := range amounts[:min(len(amounts), len(all.Each))] {
-		state := all.Each[i].Decision.Meters[r.Tokens.Meter]
-		amounts[i] = r.Tokens.Need.Refit(asked, modelapi.Balance{
+func refit(amounts []ask, all client.AllGrant) (changed bool) {
+	for i, a := range amounts {
+		state := a.stateIn(all)
+		amounts[i].units = a.tokens.Need.Refit(a.units, modelapi.Balance{
 			Limit:     smallestWindow(state).Limit,
 			Remaining: state.Remaining,
 			Idle:      state.Reason == client.RateLimited && state.Reserved == 0,
 		})
-		changed = changed || amounts[i] != asked
+		changed = changed || amounts[i].units != a.units
 	}
 	return changed
 }
 
 // deniesToo reports whether the decision all shows that not even amounts would fit.
-func (r *Request) deniesToo(amounts []uint32, all client.AllGrant) bool {
-	for i, amount := range amounts[:min(len(amounts), len(all.Each))] {
-		if state := all.Each[i].Decision.Meters[r.Tokens.Meter]; state.Reason != client.NotDenied && state.Remaining < amount {
-			return true
-		}
-	}
-	return false
+func deniesToo(amounts []ask, all client.AllGrant) bool {
+	return slices.ContainsFunc(amounts, func(a ask) bool {
+		state := a.stateIn(all)
+		return state.Reason != client.NotDenied && state.Remaining < a.units
+	})
 }
 
 // smallestWindow returns the window with the smallest limit. Only a denial lists the windows.

@@ -36,6 +36,8 @@ type Request struct {
 	Cost      uint32
 	Meters    client.Meters
 	Tokens    *Tokens // nil: it is not a request to a model
+	// MoreTokens are reserved in a second meter, and fitted to that meter's limits. They need Tokens.
+	MoreTokens *Tokens
 
 	// Also has further keys whose limits it must fit, which takes a GroupLimiter. A key without a
 	// Cost has that of the request, and one without Meters has its Meters and Tokens.

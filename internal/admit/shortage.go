@@ -28,8 +28,8 @@ func (v *Verdict) Shortage() Shortage {
 	soon := 10*time.Second + rand.N(10*time.Second)
 	consider := func(unit string, requested, reserved uint32, windows []client.WindowState) {
 		needed := requested
-		if v.tokens != nil && unit == v.tokens.Meter { // once the key is idle, the prompt alone must fit
-			needed = max(v.tokens.Need.Prompt, 1)
+		if tokens := v.tokens.of(unit); tokens != nil { // once the key is idle, the prompt alone must fit
+			needed = max(tokens.Need.Prompt, 1)
 		}
 		for _, w := range windows {
 			if reserved > 0 && uint64(w.Used)+uint64(needed) <= uint64(w.Limit)+uint64(reserved) {

@@ -25,14 +25,14 @@ type Verdict struct {
 	each   []client.Decision
 	cost   uint32
 	meters client.Meters
-	tokens *Tokens
+	tokens reservations
 }
 
 // Local returns the verdict for a decision that the caller has made about req without Admit.
 func Local(req *Request, d client.Decision) Verdict {
 	return Verdict{
 		Allowed: d.Allowed, Decided: d.Decided(), Reason: d.Reason, RetryAfter: d.RetryAfter, Decision: d,
-		cost: req.Cost, meters: req.Meters, tokens: req.Tokens,
+		cost: req.Cost, meters: req.Meters, tokens: req.reservations(),
 	}
 }
 
@@ -48,21 +48,21 @@ func (v *Verdict) Refusal() (e contract.Error, wait time.Duration, refused bool)
 	}
 	e, wait = Denial(v.Reason, v.RetryAfter)
 	e = contract.NameMeter(e, v.Decision.DeniedBy)
-	switch {
-	case v.tokens == nil:
+	switch tokens := v.tokens.of(v.Decision.DeniedBy); {
+	case v.tokens == reservations{}:
 	case v.Reason == client.RateLimited:
 		wait = v.Shortage().RetryAfter
-	case v.Reason == client.CostExceedsLimit && v.Decision.DeniedBy == v.tokens.Meter:
-		e = PromptTooLarge(v.tokens, v.smallestLimit())
+	case v.Reason == client.CostExceedsLimit && tokens != nil:
+		e = PromptTooLarge(tokens, v.smallestLimit(tokens.Meter))
 	}
 	return e, wait, true
 }
 
-// smallestLimit returns the smallest limit of the Tokens' meter among the keys that it denies.
-func (v *Verdict) smallestLimit() uint32 {
+// smallestLimit returns the smallest limit of a meter among the keys that it denies.
+func (v *Verdict) smallestLimit(meter string) uint32 {
 	limit := uint32(MaxCost)
 	for _, d := range v.each {
-		if state := d.Meters[v.tokens.Meter]; state.Reason == client.CostExceedsLimit {
+		if state := d.Meters[meter]; state.Reason == client.CostExceedsLimit {
 			limit = min(limit, smallestWindow(state).Limit)
 		}
 	}
@@ -71,6 +71,11 @@ func (v *Verdict) smallestLimit() uint32 {
 
 // PromptTooLarge returns the error for a prompt that exceeds a limit on its own.
 func PromptTooLarge(t *Tokens, limit uint32) contract.Error {
+	if t.Unweighted > 0 {
+		return contract.Error{Code: contract.ValidationError, Message: fmt.Sprintf(
+			"The prompt is estimated at %d tokens, which count as %d with this model. That is more than the %s limit of %d, "+
+				"so it can never pass. Please shorten it, or use a cheaper model.", t.Unweighted, t.Need.Prompt, t.Meter, limit)}
+	}
 	return contract.Error{Code: contract.ValidationError, Message: fmt.Sprintf(
 		"The prompt is estimated at %d tokens, which is more than the %s limit of %d, so it can never pass. Please shorten it.",
 		t.Need.Prompt, t.Meter, limit)}
