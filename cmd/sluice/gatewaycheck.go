@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -67,6 +68,12 @@ func printGatewayConfig(w io.Writer, c *gateway.Config) error {
 		if r.Usage != "" {
 			takes += ", the answer's usage of " + r.Usage
 		}
+		if r.Usage != "" && len(c.Models) > 0 {
+			takes += " by the model's price"
+		}
+		if r.PlainUsage != "" {
+			takes += ", and unweighted of " + r.PlainUsage
+		}
 		if r.MaxAnswerReservation > 0 {
 			takes += fmt.Sprintf(" (reserves at most %d for each answer)", r.MaxAnswerReservation)
 		}
@@ -87,12 +94,17 @@ func printGatewayConfig(w io.Writer, c *gateway.Config) error {
 		if r.Public {
 			who = "everybody"
 		}
-		if tiers := c.TiersWithout(&r, r.Usage); r.Usage != "" && len(tiers) > 0 {
-			who += fmt.Sprintf("; no limit of %s for %s", r.Usage, strings.Join(tiers, ", "))
+		for _, meter := range []string{r.Usage, r.PlainUsage} {
+			if tiers := c.TiersWithout(&r, meter); meter != "" && len(tiers) > 0 {
+				who += fmt.Sprintf("; no limit of %s for %s", meter, strings.Join(tiers, ", "))
+			}
 		}
 		rows = append(rows, []string{r.Pattern, takes, who})
 	}
 	_, err := fmt.Fprintln(w, table("", rows))
+	if len(c.Models) > 0 {
+		fmt.Fprintln(w, priceTable(c.Models))
+	}
 	if c.UpstreamKeyHeader != "" {
 		fmt.Fprintf(w, "the upstream gets its key in the header %s\n", c.UpstreamKeyHeader)
 	}
@@ -107,6 +119,15 @@ func printGatewayConfig(w io.Writer, c *gateway.Config) error {
 	}
 	_, failed := fmt.Fprintf(w, "fingerprint of the policy %s\n", c.Policy.Fingerprint())
 	return errors.Join(err, failed)
+}
+
+func priceTable(models []gateway.Model) string {
+	rows := [][]string{{"model", "input", "cached_input", "cache_write", "output", "for"}}
+	for _, m := range models {
+		p, who := m.Price, "keys of "+cmp.Or(strings.Join(m.Tiers, ", "), "all tiers")
+		rows = append(rows, []string{m.Name, p.Input.String(), p.CachedInput.String(), p.CacheWrite.String(), p.Output.String(), who})
+	}
+	return table("", rows)
 }
 
 // detailsText returns details, a name, its value, the next name and so on, as " (name value, name value)", or "" if there are

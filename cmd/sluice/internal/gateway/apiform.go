@@ -68,7 +68,7 @@ func apiWait(h http.Header, code contract.Code, wait time.Duration) time.Duratio
 // x.deniedUnit for the error's body.
 func (x *exchange) explainLimit(s admit.Shortage) (string, time.Duration) {
 	x.deniedUnit = s.Unit
-	if s.Unit == x.route.Usage {
+	if s.Unit == x.route.Usage || s.Unit == x.route.PlainUsage {
 		x.deniedUnit = "tokens"
 	}
 	for _, tier := range x.caller.tiers() { // a request without meters isn't told the period
@@ -105,11 +105,9 @@ func (x *exchange) limitHeaders(limits admit.Limits, d client.Decision, now time
 	h := http.Header{}
 	for _, m := range limits.Meters {
 		m.SetMeter(h, m.Name, now)
-		if api != "" && m.Name == cmp.Or(x.route.Usage, "tokens") {
-			api.SetLimit(h, "tokens", m.Limit, m.Remaining, m.Reset, now)
-		}
 	}
 	if api != "" {
+		x.setTokenHeaders(h, limits.Meters, now)
 		r := limits.Requests
 		for _, w := range d.Windows { // the reset of a denial may be a meter's
 			if w.Limit == r.Limit && w.Remaining == r.Remaining {

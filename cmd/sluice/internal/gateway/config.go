@@ -75,6 +75,9 @@ type Config struct {
 	// UpstreamProxy is the URL of the proxy through which the upstream is reached, or "environment"
 	// for that of HTTPS_PROXY or HTTP_PROXY. Empty: none. It may have a password, so show ProxyName.
 	UpstreamProxy string
+	// Models is the price list for routes with Usage, with up to 1000 entries. Empty: each token is
+	// one unit, and any model passes.
+	Models []Model
 	// Routes are the exceptions, up to 1000. A request that matches none of them needs a key, is open to all tiers,
 	// takes one unit and is no run.
 	Routes []Route
@@ -111,7 +114,10 @@ type Route struct {
 	// API is that of a model server, in whose form the route has errors and headers. Empty: the contract's.
 	API modelapi.API
 	// Usage names the meter that counts the tokens of a POST: see modelCall. It needs API.
+	// With Config.Models, the tokens are weighted by the model's price.
 	Usage string
+	// PlainUsage names a second meter, which counts the same tokens without weights. It needs Usage.
+	PlainUsage string
 	// MaxAnswerReservation caps the tokens that are reserved for each answer, up to 1,000,000,000.
 	// 0: no cap. It needs Usage.
 	MaxAnswerReservation uint32
@@ -232,7 +238,7 @@ func (c *Config) problems() []problem {
 	case err != nil:
 		report("anonymous.tier", "%v", err)
 	}
-	return append(found, c.routeProblems()...)
+	return slices.Concat(found, c.modelProblems(), c.routeProblems())
 }
 
 // How many prefixes of keys there may be, and how short and long each.
@@ -294,17 +300,27 @@ func (c *Config) routeProblems() []problem {
 		case r.Public && len(r.Tiers) > 0:
 			report(at+".public", "a route for certain tiers needs a key, so it cannot be public")
 		}
-		for j, name := range r.Tiers {
-			if _, ok := c.Policy.Tier(name); !ok {
-				report(yamlfile.Index(at+".tiers", j), "must be a tier of the policy, which has no tier %q", name)
-			}
+		if r.PlainUsage != "" && len(c.Models) == 0 {
+			report(at+".plain_usage", "would count the same as usage, because there are no weights: add models, or remove the field")
 		}
-		if d := c.Policy.DefaultTier(); len(r.Tiers) > 0 && c.Policy.Keys() == 0 && c.Policy.KeyLookup() == nil && d != nil && !slices.Contains(r.Tiers, d.Name()) {
-			report(at+".tiers", "no key could use this route: the policy lists no keys, so all have the default tier, %s", d.Name())
-		}
+		found = append(found, c.tierProblems(at+".tiers", "route", r.Tiers)...)
 	}
 	if _, bad := newRouteTable(c.Routes); len(bad) > 0 {
 		found = append(found, bad...)
+	}
+	return found
+}
+
+// tierProblems returns the problems of the tiers that may use a route or a model. at is their field.
+func (c *Config) tierProblems(at, what string, tiers []string) (found []problem) {
+	for i, name := range tiers {
+		if _, ok := c.Policy.Tier(name); !ok {
+			found = append(found, problem{Field: yamlfile.Index(at, i), Text: fmt.Sprintf("must be a tier of the policy, which has no tier %q", name)})
+		}
+	}
+	if d := c.Policy.DefaultTier(); len(tiers) > 0 && c.Policy.Keys() == 0 && c.Policy.KeyLookup() == nil && d != nil && !slices.Contains(tiers, d.Name()) {
+		found = append(found, problem{Field: at, Text: fmt.Sprintf(
+			"no key could use this %s: the policy lists no keys, so all have the default tier, %s", what, d.Name())})
 	}
 	return found
 }

@@ -34,12 +34,14 @@ type exchange struct {
 	preflight   bool             // it counts against the address's limit of preflights
 	static      *contract.Error  // what the request is refused with if its limit allows it; nil: it is forwarded
 	model       *modelCall       // nil: the request has no usage to settle
+	modelName   string           // as the request has it, also if it is rejected; "": unknown
 	prompt      *promptBuffer    // nil: the body is not buffered
 	earlyDenial *client.Decision // the nodes' denial before the prompt was read; nil: none
 
 	// What admit finds.
 	asked, undecided bool          // the nodes were asked, and did not decide
 	ticket           *admit.Ticket // of a run or reservation; nil once it is settled
+	settled          bool
 
 	// What forward finds.
 	ctx            context.Context // of the call of the upstream; context.Cause returns why the call was ended
@@ -107,7 +109,11 @@ func (x *exchange) classify() {
 		x.lookUp()
 	}
 	x.static = x.staticRefusal(x.route)
-	if x.static == nil && !x.unlimited() && x.route.Usage != "" && x.request.Method == http.MethodPost {
+	switch {
+	case x.static != nil || x.route.Usage == "":
+	case x.request.Method != http.MethodPost:
+		x.static = x.unpricedMethod()
+	case !x.unlimited() || x.priced(): // models are restricted even while limiting is off
 		x.static = x.readPrompt()
 	}
 }

@@ -57,12 +57,9 @@ func (x *exchange) limiterRequest() admit.Request {
 	r := x.route
 	req.Cost, req.Meters, req.Run, req.Reserve = max(r.Cost, 1), client.MetersOf(r.Meters), r.Run, r.CostHeader != ""
 	if x.model != nil {
-		req.Tokens = &admit.Tokens{Meter: r.Usage, Need: x.model.Need(r.MaxAnswerReservation)}
-		for _, tier := range x.caller.tiers() {
-			req.Tokens.Limits = append(req.Tokens.Limits, meterLimit(tier, r.Usage))
-		}
+		x.reserveTokens(&req)
 	}
-	if r.MetersOnly && (len(r.Meters) > 0 || x.model != nil) {
+	if r.MetersOnly && (len(r.Meters) > 0 || req.Tokens != nil) { // a free model counts as a request, or nothing would limit it
 		req.Cost = 0
 	}
 	return req
@@ -97,7 +94,7 @@ func (x *exchange) admit() admit.Verdict {
 		verdict = admit.Local(&req, x.rules.addresses.check(req.Key, time.Now()))
 	}
 	if verdict.Allowed && !verdict.Decided && req.Tokens != nil {
-		x.static = x.promptRefusal(req.Tokens)
+		x.static = cmp.Or(x.promptRefusal(req.Tokens), x.promptRefusal(req.MoreTokens))
 	}
 	x.asked, x.undecided = true, !verdict.Decided
 	now := time.Now()
@@ -110,8 +107,11 @@ func (x *exchange) admit() admit.Verdict {
 }
 
 // promptRefusal returns the error for a prompt above a limit of the gateway's own policy, or nil.
-// Such a prompt must not pass even while the gateway fails open.
+// Such a prompt must not pass even while the gateway fails open. tokens may be nil.
 func (x *exchange) promptRefusal(tokens *admit.Tokens) *contract.Error {
+	if tokens == nil {
+		return nil
+	}
 	for _, tier := range x.caller.tiers() {
 		if limit := meterLimit(tier, tokens.Meter); limit > 0 && tokens.Need.Prompt > limit && !tier.Shadow() {
 			return new(admit.PromptTooLarge(tokens, limit))
@@ -130,7 +130,9 @@ func (x *exchange) refusalOf(verdict *admit.Verdict) (*contract.Error, time.Dura
 	case e.Code == contract.InternalError && verdict.Err != nil:
 		x.gateway.warn("limiter refused the call", "request_id", x.id, "tier", x.caller.named, "error", x.errorText(verdict.Err))
 	case x.route.API != "" && x.asked && verdict.Reason == client.RateLimited:
-		e.Message, wait = x.explainLimit(verdict.Shortage())
+		shortage := verdict.Shortage()
+		e.Message, wait = x.explainLimit(shortage)
+		e.Message += x.weightNote(shortage.Unit)
 	case e.Code == contract.RateLimitExceeded && wait <= 0:
 		_, wait = admit.Unavailable()
 	}
@@ -140,12 +142,16 @@ func (x *exchange) refusalOf(verdict *admit.Verdict) (*contract.Error, time.Dura
 // settle settles what the request has used, and gives up its leases. Only the first call does
 // anything, so the cost and the status must be known by then. It may wait for the limiter.
 func (x *exchange) settle() {
+	if x.settled {
+		return
+	}
+	x.settled = true
+	if x.model != nil {
+		x.countTokens()
+	}
 	ticket := x.ticket
 	if ticket.Lease() == nil {
 		return
-	}
-	if x.model != nil {
-		x.countTokens()
 	}
 	x.ticket = nil
 	if message, err := ticket.Settle(x.writer.Status()); err != nil {

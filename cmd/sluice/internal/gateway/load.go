@@ -56,7 +56,7 @@ var flagsNotFields = []string{"upstream", "listen", "admin"}
 // config stores the fields of root, which is the whole file, in c. c must have the defaults. It reports what it cannot read as
 // problems of d, but does not validate c as a whole. open reads the policy and the upstream's key, if root names their files.
 func (d *decoder) config(c *Config, root field, open namedFiles) {
-	m, _ := d.Mapping(root, "limiter", "fail", "allowance", "timeout", "lookup_timeout", "limiting", "policy", "key_prefixes", "anonymous", "trusted_proxies", "cors", "refusals", "sync_ceiling", "memory", "upstream_key_file", "upstream_key_header", "upstream_proxy", "routes")
+	m, _ := d.Mapping(root, "limiter", "fail", "allowance", "timeout", "lookup_timeout", "limiting", "policy", "key_prefixes", "anonymous", "trusted_proxies", "cors", "refusals", "sync_ceiling", "memory", "upstream_key_file", "upstream_key_header", "upstream_proxy", "models", "routes")
 	for i, p := range d.Problems {
 		if slices.Contains(flagsNotFields, p.Field) {
 			d.Problems[i].Text = "is not a field but a flag of sluice gateway: --" + p.Field
@@ -97,6 +97,7 @@ func (d *decoder) config(c *Config, root field, open namedFiles) {
 	for _, f := range proxies {
 		c.TrustedProxies = append(c.TrustedProxies, d.network(f))
 	}
+	c.Models = d.models(m.Get("models"))
 	routes, _ := d.Items(m.Get("routes"))
 	for _, f := range routes {
 		c.Routes = append(c.Routes, d.route(f))
@@ -129,7 +130,7 @@ func (d *decoder) addresses(f field, to *string) {
 // route must not be used then. It checks neither the pattern's syntax nor whether the fields fit together.
 func (d *decoder) route(f field) Route {
 	var r Route
-	m, ok := d.Mapping(f, "pattern", "run", "tiers", "public", "unlimited", "cost", "cost_header", "meters", "api", "usage", "max_answer_reservation", "errors", "host")
+	m, ok := d.Mapping(f, "pattern", "run", "tiers", "public", "unlimited", "cost", "cost_header", "meters", "api", "usage", "plain_usage", "max_answer_reservation", "errors", "host")
 	if ok && !m.Get("pattern").Given() {
 		d.Report(f, "pattern is required")
 	}
@@ -138,6 +139,7 @@ func (d *decoder) route(f field) Route {
 	r.Meters = d.meters(m.Get("meters"))
 	d.text(m.Get("api"), (*string)(&r.API))
 	d.text(m.Get("usage"), &r.Usage)
+	d.text(m.Get("plain_usage"), &r.PlainUsage)
 	d.number(m.Get("max_answer_reservation"), int64(limiter.MaxCost), &r.MaxAnswerReservation)
 	r.PassErrors, r.KeepHost = d.choice(m.Get("errors"), "replace", "pass"), d.choice(m.Get("host"), "upstream", "keep")
 	if cost := m.Get("cost"); cost.Given() && cost.Value.Value == "0" && len(r.meterNames()) > 0 {

@@ -22,10 +22,7 @@ func (d *decoder) meters(f field) map[string]uint32 {
 	if !d.Is(f, yaml.MappingNode, "a mapping such as {search: 1}") {
 		return nil
 	}
-	var names []string
-	for i := 0; i < len(f.Value.Content); i += 2 {
-		names = append(names, f.Value.Content[i].Value)
-	}
+	names := namesIn(f)
 	m, _ := d.Mapping(f, names...)
 	all := make(map[string]uint32)
 	for _, name := range names {
@@ -36,11 +33,22 @@ func (d *decoder) meters(f field) map[string]uint32 {
 	return all
 }
 
-// meterNames returns the names of the meters that requests of r take from, with Usage as the last.
+// namesIn returns the names of the fields of the mapping f.
+func namesIn(f field) (names []string) {
+	for i := 0; i < len(f.Value.Content); i += 2 {
+		names = append(names, f.Value.Content[i].Value)
+	}
+	return names
+}
+
+// meterNames returns the names of the meters that requests of r take from, with those for tokens last.
 func (r *Route) meterNames() []string {
 	names := slices.Sorted(maps.Keys(r.Meters))
 	if r.Usage != "" {
 		names = append(names, r.Usage)
+	}
+	if r.PlainUsage != "" {
+		names = append(names, r.PlainUsage)
 	}
 	return names
 }
@@ -55,8 +63,10 @@ func (r *Route) meterProblems(at string) (found []problem) {
 	for i, name := range names {
 		if err := contract.CheckMeterName(name); err != nil && i < len(r.Meters) {
 			report(".meters", "%v", err)
-		} else if err != nil {
+		} else if err != nil && name == r.Usage {
 			report(".usage", "%v", err)
+		} else if err != nil {
+			report(".plain_usage", "%v", err)
 		}
 	}
 	switch _, twice := r.Meters[r.Usage]; {
@@ -66,6 +76,10 @@ func (r *Route) meterProblems(at string) (found []problem) {
 		report(".usage", "is read from the answers of a model: add api: openai, or api: anthropic")
 	case r.Usage != "" && twice:
 		report(".usage", "names a meter that is in meters too: leave it out there")
+	case r.PlainUsage != "" && r.Usage == "":
+		report(".plain_usage", "is a second meter next to that of usage: add usage, with the meter for weighted tokens")
+	case r.PlainUsage != "" && slices.Index(names, r.PlainUsage) < len(names)-1:
+		report(".plain_usage", "names a meter that is in usage or meters too: give it a meter of its own")
 	case len(names) > contract.MaxMeters:
 		report(".meters", "must be at most %d, with that of usage", contract.MaxMeters)
 	case len(names) > 0 && r.Unlimited:

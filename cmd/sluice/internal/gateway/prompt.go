@@ -102,7 +102,7 @@ func (u *promptUpload) grow(n int) error {
 // readPrompt returns the error for the client. The route must have Usage, and the caller a tier.
 func (x *exchange) readPrompt() *contract.Error {
 	x.prompt = newPromptBuffer(x.gateway.promptMemory, x.promptOwner(), http.NewResponseController(x.out))
-	c, err := x.parsePrompt()
+	c, refusal, err := x.parsePrompt()
 	if err != nil {
 		x.prompt.close()
 		if errors.Is(err, errPromptEvicted) || errors.Is(err, os.ErrDeadlineExceeded) {
@@ -117,9 +117,12 @@ func (x *exchange) readPrompt() *contract.Error {
 	if c.buffered {
 		x.request.Body = http.NoBody
 	}
-	if c.Deferred {
+	if c.Deferred && !x.unlimited() {
+		refusal = invalidRequest(modelapi.DeferredMessage)
+	}
+	if refusal != nil {
 		x.prompt.close()
-		return &contract.Error{Code: contract.InvalidRequest, Message: modelapi.DeferredMessage}
+		return refusal
 	}
 	x.model = c
 	return nil
@@ -135,8 +138,9 @@ func (x *exchange) promptOwner() string {
 }
 
 // parsePrompt reads the body into x.prompt and estimates it. Of a body that is longer than
-// modelapi.MaxRequest it reads that many bytes and one more.
-func (x *exchange) parsePrompt() (*modelCall, error) {
+// modelapi.MaxRequest it reads that many bytes and one more. refusal is set if the price list
+// rejects the request, and err if the body can't be read.
+func (x *exchange) parsePrompt() (c *modelCall, refusal *contract.Error, err error) {
 	r := x.request
 	upload := &promptUpload{exchange: x, body: r.Body, end: time.Now().Add(x.rules.SyncCeiling)}
 	defer func() { x.gateway.pending.add(x.caller.key, -upload.bytes) }()
@@ -145,14 +149,14 @@ func (x *exchange) parsePrompt() (*modelCall, error) {
 	}
 	body, err := io.ReadAll(io.LimitReader(upload, modelapi.MaxRequest+1))
 	if err = x.prompt.endUpload(body, err); err != nil {
-		return nil, err
+		return nil, nil, err
 	}
-	c := &modelCall{size: len(body), buffered: len(body) <= modelapi.MaxRequest}
-	whole := true
+	c = &modelCall{size: len(body), buffered: len(body) <= modelapi.MaxRequest, price: modelapi.PlainPrice()}
+	sent, whole := body, true
 	if coding := r.Header["Content-Encoding"]; coding != nil {
 		limit := int(min(minDecoded+maxExpansion*int64(c.size), modelapi.MaxRequest))
 		if err := cmp.Or(upload.grow(limit), upload.checkKey()); err != nil {
-			return nil, err
+			return nil, nil, err
 		}
 		defer x.prompt.claim.resize(int64(c.size))
 		body, whole = decoded(body, coding, limit)
@@ -162,13 +166,17 @@ func (x *exchange) parsePrompt() (*modelCall, error) {
 	} else {
 		c.Request = modelapi.ParsePartialRequest(r.URL.Path, body)
 	}
-	return c, nil
+	x.modelName = c.Model
+	if x.priced() {
+		refusal = x.findPrice(c, sent, body, whole)
+	}
+	return c, refusal, nil
 }
 
 // deniedEarly reports whether the nodes deny the key any request, and notes that in x.earlyDenial.
 // It takes nothing from a limit. Without a decision it returns false.
 func (x *exchange) deniedEarly() bool {
-	if x.caller.address || x.route.MetersOnly {
+	if x.caller.address || x.route.MetersOnly || x.unlimited() {
 		return false
 	}
 	check := client.CheckRequest{Key: x.caller.key, Tier: x.caller.named, Cost: client.Cost(0)}

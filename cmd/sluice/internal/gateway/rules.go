@@ -15,6 +15,7 @@ type rules struct {
 	Config
 	keys       *keyForm
 	routes     *routeTable
+	prices     priceList
 	addresses  *addressCounter   // counts addresses if the node cannot
 	preflights *addressCounter   // counts preflights, of which each request of a page may need one; nil: they are like other requests
 	limits     map[string]uint32 // see shownLimits
@@ -29,7 +30,7 @@ func (g *Gateway) newRules(cfg Config, old *rules) (*rules, error) {
 	if err := cfg.validate(); err != nil {
 		return nil, err
 	}
-	r := &rules{Config: cfg, keys: newKeyForm(cfg.KeyPrefixes)}
+	r := &rules{Config: cfg, keys: newKeyForm(cfg.KeyPrefixes), prices: newPriceList(cfg.Models)}
 	r.routes, _ = newRouteTable(cfg.Routes)          // validate found no problems
 	tier, _ := cfg.Policy.OfCall(cfg.Anonymous.Tier) // validate found it
 	var err error

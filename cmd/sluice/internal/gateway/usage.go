@@ -24,6 +24,10 @@ type modelCall struct {
 	buffered   bool             // that is the whole body; otherwise the rest passes like any upload
 	addedUsage bool             // the gateway asked for the usage of a stream, which the client must not see
 	answer     *modelapi.Answer // nil until a successful response has begun
+
+	price  modelapi.Price  // of the route's Usage
+	used   modelapi.Usage  // set by countTokens
+	source modelapi.Source // of used; "": the model has done nothing
 }
 
 // send calls the upstream with a copy of r that has the edited prompt as its body.
@@ -45,31 +49,48 @@ func (x *exchange) watchAnswer(res *http.Response) {
 
 // modelRequest returns the request's estimate, with an unreadable prompt as large as its reservation.
 func (x *exchange) modelRequest() modelapi.Request {
-	reserved, _ := x.ticket.Reserved(x.route.Usage)
-	return x.model.Within(reserved)
+	r := x.model.Request
+	for m := range x.tokenMeters {
+		reserved, _ := x.ticket.Reserved(m.name)
+		r = r.Within(m.price.InputTokens(reserved))
+	}
+	return r
 }
 
-// countTokens notes the tokens to settle in the ticket and in the metrics.
+// countTokens finds the tokens that the request has used, and notes their units in the ticket and
+// in the metrics.
 func (x *exchange) countTokens() {
-	c, meter := x.model, x.route.Usage
-	tokens, source := x.modelRequest().Prompt, modelapi.Estimated
+	c := x.model
+	var guessed bool
 	switch {
 	case c.answer != nil:
 		if errors.Is(context.Cause(x.ctx), errCeiling) {
 			c.answer.Fail()
 		}
-		tokens, source = c.answer.Used()
-	case x.ctx == nil || x.upstreamStatus != 0 || !x.clientLeft():
-		x.ticket.SetMeter(meter, 0)
+		c.used, c.source, guessed = c.answer.UsedByKind()
+	case x.ctx != nil && x.upstreamStatus == 0 && x.clientLeft():
+		c.used, c.source = modelapi.Usage{Input: x.modelRequest().Prompt}, modelapi.Estimated
+	}
+	if guessed && c.price.Input != c.price.Output {
+		c.source = modelapi.Estimated
+	}
+	if x.ticket.Lease() == nil {
 		return
 	}
-	if source == modelapi.Unknown {
-		tokens, _ = x.ticket.Reserved(meter)
+	if c.source == modelapi.Unknown {
 		x.gateway.warn("the upstream's answer has no usage: what was reserved stays counted", "request_id", x.id, "route", x.route.Pattern)
-	} else {
-		x.ticket.SetMeter(meter, tokens)
 	}
-	x.gateway.metrics.Settled(meter, string(source), tokens, source != modelapi.Reported)
+	for m := range x.tokenMeters {
+		units := m.price.Units(c.used)
+		if c.source == modelapi.Unknown {
+			units, _ = x.ticket.Reserved(m.name)
+		} else {
+			x.ticket.SetMeter(m.name, units)
+		}
+		if c.source != "" {
+			x.gateway.metrics.Settled(m.name, string(c.source), units, c.source != modelapi.Reported)
+		}
+	}
 }
 
 // A readCloser reads from one source and closes another.

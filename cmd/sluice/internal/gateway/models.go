@@ -1,0 +1,189 @@
+package gateway
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"go.yaml.in/yaml/v4"
+
+	"github.com/overten/sluice/internal/modelapi"
+	"github.com/overten/sluice/internal/yamlfile"
+)
+
+const maxModels = 1000
+
+// A Model is an entry of the price list.
+type Model struct {
+	// Name is that of a model, or a pattern in which each * stands for any text.
+	Name  string
+	Price modelapi.Price
+	// Tiers that may use the model. Empty: all.
+	Tiers []string
+}
+
+func (m *Model) isPattern() bool { return strings.Contains(m.Name, "*") }
+
+func (m *Model) isFor(tier string) bool { return len(m.Tiers) == 0 || slices.Contains(m.Tiers, tier) }
+
+// A priceList finds the entry for a model. It is empty if the configuration has no models.
+type priceList []pricedModel
+
+type pricedModel struct {
+	*Model
+	parts, lowerParts []string // of the name, between its stars
+}
+
+// newPriceList sorts models by precedence: exact names, then patterns with more characters other
+// than *, and then in the order of the file. The list points into models.
+func newPriceList(models []Model) priceList {
+	var list priceList
+	for i := range models {
+		m := &models[i]
+		list = append(list, pricedModel{m, strings.Split(m.Name, "*"), strings.Split(strings.ToLower(m.Name), "*")})
+	}
+	rank := func(m pricedModel) int {
+		if m.isPattern() {
+			return len(m.Name) - strings.Count(m.Name, "*")
+		}
+		return modelapi.MaxModelName + 1
+	}
+	slices.SortStableFunc(list, func(a, b pricedModel) int { return cmp.Compare(rank(b), rank(a)) })
+	return list
+}
+
+// find returns the entry for a model, or nil. Some servers ignore case, so a name that matches an
+// entry only in another case must not fall through to a pattern with a lower price.
+func (l priceList) find(name string) *Model {
+	lower, plain := strings.ToLower(name), isPlainName(name)
+	for _, m := range l {
+		if (plain || !m.isPattern()) && matchesParts(lower, m.lowerParts) {
+			if matchesParts(name, m.parts) {
+				return m.Model
+			}
+			break
+		}
+	}
+	return nil
+}
+
+// matchesParts reports whether name consists of parts, with any text between them.
+func matchesParts(name string, parts []string) bool {
+	rest, ok := strings.CutPrefix(name, parts[0])
+	if !ok || len(parts) == 1 {
+		return ok && rest == ""
+	}
+	for _, part := range parts[1 : len(parts)-1] {
+		if _, rest, ok = strings.Cut(rest, part); !ok {
+			return false
+		}
+	}
+	return strings.HasSuffix(rest, parts[len(parts)-1])
+}
+
+// namePunctuation may be in a name that a pattern matches. Other characters could add a second
+// model: LiteLLM splits a name at commas, and some proxies put it into a URL.
+const namePunctuation = "-._:/@+"
+
+func isPlainName(name string) bool {
+	return !strings.Contains(name, "..") && !strings.ContainsFunc(name, func(c rune) bool {
+		return c > '~' || !wordByte(byte(c)) && !strings.ContainsRune(namePunctuation, c)
+	})
+}
+
+// models returns the entries of the mapping f in the order of the file, or nil if f is absent.
+func (d *decoder) models(f field) []Model {
+	if !d.Is(f, yaml.MappingNode, "a mapping such as {large: {input: 10, output: 40}}") {
+		return nil
+	}
+	names := namesIn(f)
+	if len(names) == 0 || len(names) > maxModels {
+		d.Report(f, "must have 1 to %d models, has %d; leave it out to count plain tokens", maxModels, len(names))
+		return nil
+	}
+	byName, _ := d.Mapping(f, names...)
+	var all []Model
+	for i, name := range names {
+		if slices.Index(names, name) == i { // Mapping has reported a repeated name
+			all = append(all, d.model(name, byName.Get(name)))
+		}
+	}
+	return all
+}
+
+func (d *decoder) model(name string, f field) Model {
+	m, ok := d.Mapping(f, "input", "cached_input", "cache_write", "output", "tiers")
+	if !ok {
+		return Model{Name: name}
+	}
+	for _, required := range []string{"input", "output"} {
+		if !m.Get(required).Given() {
+			d.Report(f, "%s is required: the units that one %[1]s token costs, or 0 if it is free", required)
+		}
+	}
+	input := d.weight(m.Get("input"), 0)
+	return Model{
+		Name: name,
+		Price: modelapi.Price{
+			Input: input, CachedInput: d.weight(m.Get("cached_input"), input), CacheWrite: d.weight(m.Get("cache_write"), input),
+			Output: d.weight(m.Get("output"), 0),
+		},
+		Tiers: d.texts(m.Get("tiers"), "must name at least one tier; leave it out to allow all"),
+	}
+}
+
+// weight returns the weight in f, or fallback if f is absent. It reads the digits as they are
+// written, because YAML would make a float of them.
+func (d *decoder) weight(f field, fallback modelapi.Weight) modelapi.Weight {
+	if !f.Given() {
+		return fallback
+	}
+	w, err := modelapi.ParseWeight(f.Value.Value)
+	if err != nil {
+		d.Report(f, "%v", err)
+	}
+	return w
+}
+
+// modelProblems returns the problems of c.Models. c.Policy must not be nil.
+func (c *Config) modelProblems() (found []problem) {
+	byLowerName := map[string]string{}
+	for _, m := range c.Models {
+		at, lower := yamlfile.Join("models", m.Name), strings.ToLower(m.Name)
+		report := func(format string, args ...any) {
+			found = append(found, problem{Field: at, Text: fmt.Sprintf(format, args...)})
+		}
+		switch other, twice := byLowerName[lower]; {
+		case !modelapi.IsModelName(m.Name):
+			report("a model's name must have 1 to %d bytes of printable text, with no space at its ends", modelapi.MaxModelName)
+		case m.isPattern() && !isPlainName(strings.ReplaceAll(m.Name, "*", "x")):
+			report("a pattern may have only *, letters, digits and %s, and no two dots in a row: list other names in full", namePunctuation)
+		case twice:
+			report("differs from %q only in case, which some servers ignore: remove one of them", other)
+		}
+		byLowerName[lower] = m.Name
+		found = append(found, c.tierProblems(at+".tiers", "model", m.Tiers)...)
+	}
+	return found
+}
+
+// modelMistakes returns the probable mistakes in c.Models.
+func (c *Config) modelMistakes() (all []Mistake) {
+	if len(c.Models) > 0 && !slices.ContainsFunc(c.Routes, func(r Route) bool { return r.Usage != "" }) {
+		all = append(all, Mistake{Text: "models has no effect, because it applies only to routes with usage: add usage to the routes of your models"})
+	}
+	i := slices.IndexFunc(c.Models, func(m Model) bool { return m.Name == "*" })
+	if i < 0 {
+		return all
+	}
+	others := c.Models[i]
+	for _, m := range c.Models {
+		restricted := len(m.Tiers) > 0 && (len(others.Tiers) == 0 || slices.ContainsFunc(others.Tiers, func(t string) bool { return !m.isFor(t) }))
+		if restricted || m.Price.Input > others.Price.Input || m.Price.Output > others.Price.Output {
+			return append(all, Mistake{`the entry "*" is cheaper than a model, or open to more tiers, and applies to any other name that the upstream ` +
+				`accepts for that model: give "*" the highest price and the fewest tiers, or remove it`, []any{"model", m.Name}})
+		}
+	}
+	return all
+}
