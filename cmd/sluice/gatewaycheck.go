@@ -83,9 +83,12 @@ func printGatewayConfig(w io.Writer, c *gateway.Config) error {
 		if r.Run {
 			takes += ", and a run"
 		}
-		if r.Unlimited {
+		switch {
+		case r.ShowUsage:
+			takes = "nothing, and shows the key's usage"
+		case r.Unlimited:
 			takes = "nothing"
-		} else if c.LimitingOff {
+		case c.LimitingOff:
 			takes = "nothing while limiting is off"
 		}
 		if len(r.Tiers) > 0 {

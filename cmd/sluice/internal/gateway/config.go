@@ -121,6 +121,9 @@ type Route struct {
 	// MaxAnswerReservation caps the tokens that are reserved for each answer, up to 1,000,000,000.
 	// 0: no cap. It needs Usage.
 	MaxAnswerReservation uint32
+	// ShowUsage: the gateway itself answers, with the usage of the key and its organization. The
+	// pattern's method must be GET, and only API and Tiers may be set too.
+	ShowUsage bool
 	// PassErrors: the upstream's errors pass in any form.
 	PassErrors bool
 	// KeepHost: the upstream gets the client's header Host.
@@ -276,6 +279,7 @@ func (c *Config) routeProblems() []problem {
 	for i, r := range c.Routes {
 		at := yamlfile.Index("routes", i)
 		found = append(found, r.meterProblems(at)...)
+		found = append(found, r.showProblems(at)...)
 		if r.Unlimited && r.Run {
 			report(at+".unlimited", "a run is limited by the node, so its route cannot be unlimited")
 		}

@@ -81,6 +81,10 @@ func (g *Gateway) newExchange(w http.ResponseWriter, r *http.Request) *exchange 
 func (x *exchange) serve() {
 	defer x.end() // which settles
 	x.classify()
+	if x.route.ShowUsage && x.static == nil && !x.preflight {
+		x.showUsage()
+		return
+	}
 	verdict := x.admit()
 	x.beginResponse(&verdict)
 	if x.request.Context().Err() != nil {
@@ -88,6 +92,10 @@ func (x *exchange) serve() {
 	}
 	if e, wait := x.refusalOf(&verdict); e != nil {
 		x.refuse(*e, wait)
+		return
+	}
+	if x.route.ShowUsage {
+		x.allowUsagePreflight()
 		return
 	}
 	x.forward()
@@ -101,7 +109,7 @@ func (x *exchange) classify() {
 		return
 	}
 	if x.preflight = x.caller.address && x.rules.preflight(x.request); x.preflight {
-		x.static = x.staticRefusal(&Route{Public: true})
+		x.route, x.static = x.rules.usagePreflight(x.request), x.staticRefusal(&Route{Public: true})
 		return
 	}
 	x.route = x.rules.routes.match(x.request)

@@ -130,7 +130,7 @@ func (d *decoder) addresses(f field, to *string) {
 // route must not be used then. It checks neither the pattern's syntax nor whether the fields fit together.
 func (d *decoder) route(f field) Route {
 	var r Route
-	m, ok := d.Mapping(f, "pattern", "run", "tiers", "public", "unlimited", "cost", "cost_header", "meters", "api", "usage", "plain_usage", "max_answer_reservation", "errors", "host")
+	m, ok := d.Mapping(f, "pattern", "run", "tiers", "public", "unlimited", "cost", "cost_header", "meters", "api", "usage", "plain_usage", "max_answer_reservation", "show", "errors", "host")
 	if ok && !m.Get("pattern").Given() {
 		d.Report(f, "pattern is required")
 	}
@@ -141,6 +141,11 @@ func (d *decoder) route(f field) Route {
 	d.text(m.Get("usage"), &r.Usage)
 	d.text(m.Get("plain_usage"), &r.PlainUsage)
 	d.number(m.Get("max_answer_reservation"), int64(limiter.MaxCost), &r.MaxAnswerReservation)
+	var show string
+	if f := m.Get("show"); d.text(f, &show) && show != "usage" {
+		d.Report(f, "must be usage, is %q", show)
+	}
+	r.ShowUsage = show != ""
 	r.PassErrors, r.KeepHost = d.choice(m.Get("errors"), "replace", "pass"), d.choice(m.Get("host"), "upstream", "keep")
 	if cost := m.Get("cost"); cost.Given() && cost.Value.Value == "0" && len(r.meterNames()) > 0 {
 		r.MetersOnly = true

@@ -19,13 +19,16 @@ import (
 )
 
 // outageRig returns a model rig that fails open, and a function that cuts it off from its node.
-func outageRig(t *testing.T, allowance *client.Allowance) (r *rig, cut func()) {
+func outageRig(t *testing.T, allowance *client.Allowance, changes ...func(*gateway.Config)) (r *rig, cut func()) {
 	t.Helper()
 	limiter, options := new(struct{ gateway.Limiter }), []client.Option(nil)
 	r = modelRig(t, setup{
 		limiter: func(*client.Client) gateway.Limiter { return limiter },
 		config: func(c *gateway.Config) {
 			c.Fail, c.Allowance = client.FailOpen, allowance
+			for _, change := range changes {
+				change(c)
+			}
 			options = c.ClientOptions()
 		},
 		upstream: func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusNoContent) },

@@ -22,6 +22,8 @@ func (x *exchange) outcome(aborted bool) metrics.Outcome {
 	case aborted, x.upstreamStatus >= http.StatusInternalServerError,
 		x.refusal == contract.UpstreamError, x.refusal == contract.SyncTimeoutUpgradeAsync:
 		return metrics.UpstreamError
+	case x.route.ShowUsage && x.refusal == "":
+		return metrics.Passed
 	case x.upstreamStatus == 0:
 		return metrics.RefusedByCode
 	case x.undecided:

@@ -36,6 +36,7 @@ routes:
   - {pattern: /capped, api: openai, usage: credits, max_answer_reservation: 10}
   - {pattern: /search, meters: {search: 1}, cost: 0}
   - {pattern: /costly, cost: 5, cost_header: X-Cost}
+  - {pattern: GET /v1/usage, show: usage}
   - {pattern: /health, public: true, unlimited: true}
 `
 

@@ -18,6 +18,7 @@ type rules struct {
 	prices     priceList
 	addresses  *addressCounter   // counts addresses if the node cannot
 	preflights *addressCounter   // counts preflights, of which each request of a page may need one; nil: they are like other requests
+	usageReads *addressCounter   // counts reads of usage by key; nil: no route shows usage
 	limits     map[string]uint32 // see shownLimits
 	known      *admit.LastKnown  // the last numbers of each key, for responses without a decision
 	settled    time.Time         // when all nodes should have read the same policy
@@ -40,6 +41,9 @@ func (g *Gateway) newRules(cfg Config, old *rules) (*rules, error) {
 	r.limits, r.known = shownLimits(cfg.Policy, tier), old.known
 	if !maps.Equal(r.limits, old.limits) {
 		r.known = admit.NewLastKnown(admit.LastKnownKeys)
+	}
+	if r.usageReads, err = newUsageReads(cfg.Routes, old.usageReads); err != nil {
+		return nil, err
 	}
 	if len(cfg.CORS.Origins) > 0 {
 		r.preflights, err = old.preflights.withTier(highestTier(cfg.Policy.Tiers()))

@@ -1,0 +1,233 @@
+package gateway
+
+import (
+	"cmp"
+	"encoding/json"
+	"net/http"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/overten/sluice/client"
+	"github.com/overten/sluice/internal/admit"
+	"github.com/overten/sluice/limiter"
+	"github.com/overten/sluice/limiter/contract"
+)
+
+// usageReadsPerSecond limits how often one key may read its usage from this gateway. The route takes
+// nothing from the key's limits, so they can't keep it from flooding the nodes.
+const usageReadsPerSecond = 10
+
+// A usageReport is the response of a route with ShowUsage.
+type usageReport struct {
+	keyUsage
+	Organization *keyUsage `json:"organization,omitempty"`
+	Exact        bool      `json:"exact"` // false: the nodes may have lost earlier requests
+
+	tightest client.Decision // for the rate-limit headers
+}
+
+// add adds the decisions about the key and its organization, which were made at now.
+func (r *usageReport) add(all client.AllDecision, now time.Time) {
+	r.keyUsage.add(all.Each[0], now)
+	if len(all.Each) > 1 {
+		r.Organization = cmp.Or(r.Organization, &keyUsage{})
+		r.Organization.add(all.Each[1], now)
+	}
+	for i, d := range all.Each {
+		r.Exact = r.Exact && d.Exactness == client.Exact
+		all.Each[i].Allowed = true // so that the fewest requests left decide, and not an empty meter
+	}
+	r.tightest = all.Tightest()
+}
+
+// A keyUsage has the windows of an API key or an organization.
+type keyUsage struct {
+	Windows []windowUsage            `json:"windows"`
+	Meters  map[string][]windowUsage `json:"meters"`
+}
+
+func (u *keyUsage) add(d client.Decision, now time.Time) {
+	convert := func(windows []client.WindowState) (all []windowUsage) {
+		for _, w := range windows {
+			all = append(all, windowUsageOf(w, now))
+		}
+		return all
+	}
+	u.Windows = convert(d.Windows)
+	if u.Meters == nil {
+		u.Meters = map[string][]windowUsage{}
+	}
+	for name, m := range d.Meters {
+		if len(m.Windows) > 0 {
+			u.Meters[name] = convert(m.Windows)
+		}
+	}
+}
+
+type windowUsage struct {
+	Limit        uint32 `json:"limit"`
+	Period       string `json:"period"`
+	Used         uint32 `json:"used"`
+	Remaining    uint32 `json:"remaining"`
+	ResetSeconds int64  `json:"reset_seconds"`
+	ResetAt      string `json:"reset_at"`
+}
+
+// windowUsageOf converts a window that a node reported at now. Both resets are rounded up.
+func windowUsageOf(w client.WindowState, now time.Time) windowUsage {
+	const roundUp = time.Second - 1
+	return windowUsage{
+		Limit: w.Limit, Period: limiter.FormatPeriod(w.Per), Used: w.Used, Remaining: w.Remaining,
+		ResetSeconds: int64((w.Reset + roundUp) / time.Second),
+		ResetAt:      now.Add(w.Reset + roundUp).UTC().Format(time.RFC3339),
+	}
+}
+
+// showUsage answers with the caller's usage, in place of admit and forward.
+func (x *exchange) showUsage() {
+	report, rejected := x.readUsage()
+	verdict := admit.Local(&admit.Request{}, report.tightest)
+	x.asked = true
+	x.beginResponse(&verdict)
+	if x.request.Context().Err() != nil {
+		x.abort()
+	}
+	h := x.out.Header()
+	h.Set("Cache-Control", "no-store")
+	if rejected != nil {
+		x.refuse(rejected.Error, rejected.wait)
+		return
+	}
+	body, _ := json.Marshal(report) // can't fail: numbers and strings
+	body = append(body, '\n')
+	h.Set("Content-Type", "application/json")
+	h.Set("Content-Length", strconv.Itoa(len(body)))
+	x.answer(http.StatusOK, body)
+}
+
+// allowUsagePreflight answers a browser's preflight for a route that the upstream doesn't know.
+func (x *exchange) allowUsagePreflight() {
+	h := x.out.Header()
+	h["Access-Control-Allow-Headers"] = x.request.Header["Access-Control-Request-Headers"]
+	h.Set("Access-Control-Max-Age", "600")
+	x.answer(http.StatusNoContent, nil)
+}
+
+// answer sends a successful response that the gateway has made itself.
+func (x *exchange) answer(status int, body []byte) {
+	_ = http.NewResponseController(x.out).SetWriteDeadline(time.Now().Add(refusalTimeout))
+	x.out.own, x.status = true, status
+	x.writer.WriteHeader(status)
+	_, _ = x.writer.Write(body)
+}
+
+// A rejection is an error for the client, with the time for Retry-After.
+type rejection struct {
+	contract.Error
+	wait time.Duration
+}
+
+func reject(e contract.Error, wait time.Duration) *rejection { return &rejection{e, wait} }
+
+// readUsage returns the caller's usage. A call may name only a few meters, so it may take several.
+func (x *exchange) readUsage() (usageReport, *rejection) {
+	if x.rules.LimitingOff {
+		return usageReport{}, reject(admit.Unavailable())
+	}
+	if d := x.rules.usageReads.check(x.caller.key, time.Now()); !d.Allowed {
+		e := contract.Error{Code: contract.RateLimitExceeded, Message: "This API key reads its usage too often. Please try again in a second."}
+		return usageReport{}, reject(e, d.RetryAfter)
+	}
+	report, meters := usageReport{Exact: true}, 1
+	for _, tier := range x.caller.tiers() {
+		meters = max(meters, len(tier.Meters()))
+	}
+	for first := 0; first < meters; first += contract.MaxMeters {
+		all, err := x.peek(first)
+		if r := x.peekRejection(all, err); r != nil {
+			return usageReport{}, r
+		}
+		report.add(all, time.Now())
+	}
+	return report, nil
+}
+
+// peek asks about the caller's key and then its organization, with their meters from the index first
+// on. It takes nothing. With Explain, the client calls a node even if it remembers a denial.
+func (x *exchange) peek(first int) (client.AllDecision, error) {
+	check := func(key, named string, tier *limiter.Tier) client.CheckRequest {
+		req, meters := client.CheckRequest{Key: key, Tier: named, Cost: client.Cost(0), Explain: true}, tier.Meters()
+		for i := first; i < min(first+contract.MaxMeters, len(meters)); i++ {
+			req.Meters = req.Meters.And(client.Meter(meters[i].MeterName(), 0))
+		}
+		return req
+	}
+	c, ctx := &x.caller, x.request.Context()
+	own := check(c.key, c.named, c.tier)
+	if c.organization != "" { // nodes know a looked-up organization only in a call with one of its keys
+		return x.gateway.limiter.CheckAll(ctx, own, check(c.organization, c.organizationNamed, c.sharedTier))
+	}
+	d, err := x.gateway.limiter.Check(ctx, own)
+	return client.AllDecision{Each: []client.Decision{d}}, err
+}
+
+// peekRejection returns nil if the results of peek have current numbers. Neither the fail policy nor
+// a remembered denial may stand in for them.
+func (x *exchange) peekRejection(all client.AllDecision, err error) *rejection {
+	if err != nil {
+		r := reject(admit.Failure(err))
+		if r.Code == contract.InternalError {
+			x.warn("limiter refused the call", err)
+		}
+		return r
+	}
+	for _, d := range all.Each {
+		switch {
+		case d.Reason != client.NotDenied && d.Reason != client.RateLimited:
+			return reject(admit.Denial(d.Reason, d.RetryAfter))
+		case !d.Decided() || d.Cached || len(d.Windows) == 0:
+			return reject(admit.Unavailable())
+		}
+	}
+	return nil
+}
+
+// usagePreflight returns the route with ShowUsage that a preflight asks about, or defaultRoute.
+func (r *rules) usagePreflight(req *http.Request) *Route {
+	asked := &http.Request{Method: req.Header.Get("Access-Control-Request-Method"), Host: req.Host, URL: req.URL}
+	if r.usageReads != nil {
+		if route := r.routes.match(asked); route.ShowUsage {
+			return route
+		}
+	}
+	return defaultRoute
+}
+
+// newUsageReads returns the counter for reads of usage, or nil if no route needs one. It shares the
+// counts of old, which may be nil.
+func newUsageReads(routes []Route, old *addressCounter) (*addressCounter, error) {
+	if !slices.ContainsFunc(routes, func(r Route) bool { return r.ShowUsage }) {
+		return nil, nil //nolint:nilnil // there is nothing to count
+	}
+	tier, err := limiter.NewTier(limiter.TierSpec{Name: "usage", Windows: []limiter.Window{{Limit: usageReadsPerSecond, Per: time.Second}}})
+	if err != nil {
+		return nil, err
+	}
+	return old.withTier(tier)
+}
+
+// showProblems returns the problems of a route with ShowUsage. at is its path in the file.
+func (r *Route) showProblems(at string) []problem {
+	switch fields := strings.Fields(r.Pattern); {
+	case !r.ShowUsage:
+	case len(fields) > 0 && fields[0] != http.MethodGet:
+		return []problem{{Field: at + ".pattern", Text: "must begin with GET on a route with show, as in GET /v1/usage"}}
+	case r.Public:
+		return []problem{{Field: at + ".public", Text: "show needs a key, whose usage it shows: remove public"}}
+	case r.Run || r.Unlimited || r.Cost > 0 || r.CostHeader != "" || len(r.meterNames()) > 0 || r.PassErrors || r.KeepHost:
+		return []problem{{Field: at + ".show", Text: "is answered by the gateway and takes nothing: remove all fields except pattern, api and tiers"}}
+	}
+	return nil
+}
