@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"log/slog"
 	"net/url"
 	"os"
@@ -21,6 +22,7 @@ import (
 // gatewayFlags are the flags of `sluice gateway`.
 type gatewayFlags struct {
 	listen, upstream, configFile, admin string
+	accessLog                           string
 	clientPort, adminPort               secure.Port
 	maxConnections                      int
 	drainTimeout                        time.Duration
@@ -52,8 +54,9 @@ The flags --tls-... are for the way to the nodes, --listen-tls-... for the API's
   sluice gateway --upstream http://api.internal --listen 0.0.0.0:443 --listen-tls-cert api.pem --listen-tls-key api.key`,
 		Args: onlyFlags,
 		RunE: func(cmd *cobra.Command, _ []string) error {
+			stdout := cmd.OutOrStdout() // runService replaces it with a writer that drops lines without counting them
 			return runService(cmd, &flags.logs, func(log *slog.Logger, hangups <-chan os.Signal) error {
-				return flags.serve(cmd.Context(), log, hangups)
+				return flags.serve(cmd.Context(), stdout, log, hangups)
 			})
 		},
 	}
@@ -64,6 +67,7 @@ The flags --tls-... are for the way to the nodes, --listen-tls-... for the API's
 	f.StringVar(&flags.upstream, "upstream", "", "`URL` of the API behind the gateway")
 	f.StringVar(&flags.configFile, "config", "", "configuration `file`")
 	f.StringVar(&flags.admin, "admin", "", "`address` for operators: /livez, /readyz and /metrics (default none)")
+	f.StringVar(&flags.accessLog, "access-log", "", "`file` that gets a line of JSON for each request, or - for standard output; it is reopened after a rotation (default none)")
 	addAdminPort(f, &flags.adminPort)
 	f.IntVar(&flags.maxConnections, "max-connections", 0, "connections of clients at a time: those beyond are closed at once (default as many as the system allows)")
 	f.DurationVar(&flags.drainTimeout, "drain-timeout", gateway.DefaultDrainTimeout, "how long requests under way, and their settlements, may go on after SIGTERM")
@@ -77,7 +81,7 @@ The flags --tls-... are for the way to the nodes, --listen-tls-... for the API's
 // a flag, a file or a port cannot be used, or if requests were cut off. The gateway reads its configuration file
 // again when the file changes, and at each signal from hangups. serve blocks meanwhile. It checks the flags, and opens and closes
 // the ports, itself.
-func (f *gatewayFlags) serve(ctx context.Context, log *slog.Logger, hangups <-chan os.Signal) error {
+func (f *gatewayFlags) serve(ctx context.Context, stdout io.Writer, log *slog.Logger, hangups <-chan os.Signal) error {
 	if err := f.check(); err != nil {
 		return err
 	}
@@ -85,7 +89,7 @@ func (f *gatewayFlags) serve(ctx context.Context, log *slog.Logger, hangups <-ch
 	if err != nil {
 		return err
 	}
-	run := gatewayRun{config: gateway.DefaultConfig(), upstream: upstream, log: log, drainTimeout: f.drainTimeout}
+	run := gatewayRun{config: gateway.DefaultConfig(), upstream: upstream, log: log, drainTimeout: f.drainTimeout, accessLog: f.accessLog, stdout: stdout}
 	var file *gateway.ConfigFile
 	if f.configFile != "" {
 		file = gateway.OpenConfig(f.configFile)

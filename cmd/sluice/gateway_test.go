@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"crypto/tls"
 	"crypto/x509"
+	"errors"
 	"fmt"
 	"io"
 	"net"
@@ -130,6 +131,21 @@ func TestGatewayPorts(t *testing.T) {
 	})
 }
 
+func TestGatewayWritesTheAccessLogToStandardOutput(t *testing.T) {
+	cmd := process(t, "gateway", "--upstream", "http://"+takenAddress(t), "--listen", anyPort, "--access-log", "-")
+	stdout, err1 := cmd.StdoutPipe()
+	stderr, err2 := cmd.StderrPipe()
+	if err := errors.Join(err1, err2, cmd.Start()); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = cmd.Wait() }) // it was killed with the test's context
+	listen := find(t, stderr, regexp.MustCompile(`msg=ready listen=(\S+)`))
+	status, _ := get(t, &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}, "http://"+listen, "")
+	if line, _ := bufio.NewReader(stdout).ReadString('\n'); !strings.Contains(line, fmt.Sprintf(`"status":%d,`, status)) {
+		t.Errorf("status %d, but the line is %q", status, line)
+	}
+}
+
 func TestGatewayRefusesFlags(t *testing.T) {
 	taken, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -140,6 +156,7 @@ func TestGatewayRefusesFlags(t *testing.T) {
 		{"--drain-timeout", "-1s", "--drain-timeout: is -1s, must not be negative"},
 		{"--max-connections", "-1", "--max-connections: is -1, must not be negative"},
 		{"--listen-tls-cert", "x.pem", "--listen-tls-key: is missing"},
+		{"--access-log", t.TempDir(), "--access-log: open "},
 		{"--admin", "nowhere", "--admin: "},
 		{"--admin", taken.Addr().String(), "--admin: "},
 	} {

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"log"
 	"log/slog"
 	"net"
@@ -32,6 +33,8 @@ type gatewayRun struct {
 	credentials  *secure.Credentials // certificates of that client; nil: it speaks plain text
 	log          *slog.Logger
 	drainTimeout time.Duration
+	accessLog    string // its path, or - for stdout; "": none
+	stdout       io.Writer
 
 	clients *secure.Limited // the port for the API's clients
 	admin   string          // the address for operators; "": none
@@ -152,6 +155,14 @@ func (run *gatewayRun) serve(ctx context.Context) error {
 	if err != nil {
 		run.clients.Close()
 		return err
+	}
+	if run.accessLog != "" {
+		closeLog, err := gw.OpenAccessLog(run.accessLog, run.stdout)
+		if err != nil {
+			run.clients.Close()
+			return fmt.Errorf("--access-log: %w: name a file in a folder that this user may write to, a pipe that has a reader, or - for standard output", err)
+		}
+		defer closeLog()
 	}
 	defer captureStandardLog(gw)()
 	gw.DrainTimeout = run.drainTimeout

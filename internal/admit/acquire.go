@@ -56,9 +56,10 @@ func acquire(ctx context.Context, l Limiter, req Request) (Verdict, *Ticket) {
 	id, amounts := runID(ctx, req.RunID, req.Key), req.firstAmounts()
 	checks := req.withTokens(amounts)
 	all, err := acquireAll(ctx, l, &req, checks, id)
+	returning := false
 	for asks := 1; asks < maxAsks && err == nil && refit(amounts, all); asks++ {
 		if all.Granted && giveBack(ctx, all, checks) != nil {
-			id = runID(ctx, "", req.Key) // the client keeps trying, and until then the run goes on
+			id, returning = runID(ctx, "", req.Key), true // the client keeps trying, and until then the run goes on
 		}
 		refitted := req.withTokens(amounts)
 		next, nextErr := acquireAll(ctx, l, &req, refitted, id)
@@ -77,7 +78,10 @@ func acquire(ctx context.Context, l Limiter, req Request) (Verdict, *Ticket) {
 		return v, nil
 	}
 	if all.Granted {
-		return v, &Ticket{ctx: ctx, also: req.Also, reserved: checks[0].Meters, grants: all.Each}
+		return v, &Ticket{
+			ctx: ctx, also: req.Also, reserved: checks[0].Meters, grants: all.Each,
+			reserves: req.Reserve || req.Tokens != nil, returning: returning,
+		}
 	}
 	for _, one := range all.Each {
 		v.each = append(v.each, one.Decision)

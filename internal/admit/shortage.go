@@ -20,10 +20,7 @@ type Shortage struct {
 // above 0. If only other requests' reservations are in the way, the wait is cut to a random 10 to
 // 20 s, because most reserved units are given back.
 func (v *Verdict) Shortage() Shortage {
-	checks, each := v.checks, v.each
-	if checks == nil {
-		checks, each = []client.CheckRequest{{Cost: client.Cost(v.cost), Meters: v.meters}}, []client.Decision{v.Decision}
-	}
+	checks, each := v.decisions()
 	var longest Shortage
 	soon := 10*time.Second + rand.N(10*time.Second)
 	consider := func(unit string, requested, reserved uint32, windows []client.WindowState) {

@@ -20,6 +20,9 @@ type Ticket struct {
 	grants   []client.Grant // of the request's own key, and then of each in also
 	once     sync.Once
 
+	reserves  bool // the request's real cost or tokens are to be settled
+	returning bool // the client is still giving back an earlier reservation of the request
+
 	mu   sync.Mutex
 	cost *uint32 // nil: what was reserved stays
 	used map[string]uint32

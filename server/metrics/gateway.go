@@ -15,7 +15,7 @@ type Outcome string
 
 // Outcomes of requests.
 const (
-	Passed        Outcome = "passed"         // the upstream answered
+	Passed        Outcome = "passed"         // the upstream answered, or the gateway showed a key's usage
 	Undecided     Outcome = "undecided"      // the upstream answered, though no node could decide: the policy is fail: open
 	RefusedByCode Outcome = "refused"        // the gateway answered in place of the upstream
 	UpstreamError Outcome = "upstream_error" // the upstream failed, was too slow, or answered with a status from 500 on
@@ -46,6 +46,7 @@ type Gateway struct {
 	evictions                 *prometheus.CounterVec
 	limiter, upstream         prometheus.Histogram
 	limitingOff               prometheus.Gauge
+	droppedLines              prometheus.Counter
 	policy                    policyState
 	read                      atomic.Pointer[func() GatewayReadings] // nil until SetReader is called
 }
@@ -71,6 +72,9 @@ func NewGateway() *Gateway {
 		limitingOff: prometheus.NewGauge(prometheus.GaugeOpts{
 			Name: "sluice_gateway_limiting_off", Help: "1 while the configuration switches all limits off, else 0.",
 		}),
+		droppedLines: prometheus.NewCounter(prometheus.CounterOpts{
+			Name: "sluice_gateway_access_log_dropped_total", Help: "Lines of the access log that were dropped because its output failed or was too slow.",
+		}),
 		limiter:  seconds("sluice_gateway_limiter_duration_seconds", "How long the gateway waited for a decision."),
 		upstream: seconds("sluice_gateway_upstream_duration_seconds", "How long the upstream took until the header of its answer."),
 	}
@@ -92,6 +96,9 @@ func (g *Gateway) Settled(meter, source string, tokens uint32, missing bool) {
 		g.missing.WithLabelValues(meter, source).Inc()
 	}
 }
+
+// AccessLogDropped counts lines that are missing from the access log.
+func (g *Gateway) AccessLogDropped(lines int) { g.droppedLines.Add(float64(lines)) }
 
 // Decided records how long the gateway waited for a decision.
 func (g *Gateway) Decided(took time.Duration) { g.limiter.Observe(took.Seconds()) }
@@ -125,7 +132,7 @@ var connectionsDesc = prometheus.NewDesc("sluice_gateway_connections", "Open con
 
 // Describe implements prometheus.Collector.
 func (g *Gateway) Describe(to chan<- *prometheus.Desc) {
-	for _, c := range []prometheus.Collector{g.requests, g.tokens, g.missing, g.evictions, g.limitingOff, g.limiter, g.upstream} {
+	for _, c := range []prometheus.Collector{g.requests, g.tokens, g.missing, g.evictions, g.limitingOff, g.droppedLines, g.limiter, g.upstream} {
 		c.Describe(to)
 	}
 	for _, d := range []*prometheus.Desc{connectionsDesc, policyDesc, reloadsDesc, reloadedDesc, lossesDesc, credentialsDesc, expiryDesc, renewByDesc, refusalsDesc} {
@@ -138,7 +145,7 @@ func (g *Gateway) Describe(to chan<- *prometheus.Desc) {
 
 // Collect implements prometheus.Collector. It calls the function of SetReader.
 func (g *Gateway) Collect(to chan<- prometheus.Metric) {
-	for _, c := range []prometheus.Collector{g.requests, g.tokens, g.missing, g.evictions, g.limitingOff, g.limiter, g.upstream} {
+	for _, c := range []prometheus.Collector{g.requests, g.tokens, g.missing, g.evictions, g.limitingOff, g.droppedLines, g.limiter, g.upstream} {
 		c.Collect(to)
 	}
 	g.policy.collect(to)

@@ -29,19 +29,21 @@ type exchange struct {
 	claim   *requestClaim
 
 	// What classify finds.
-	caller      caller
-	route       *Route
-	preflight   bool             // it counts against the address's limit of preflights
-	static      *contract.Error  // what the request is refused with if its limit allows it; nil: it is forwarded
-	model       *modelCall       // nil: the request has no usage to settle
-	modelName   string           // as the request has it, also if it is rejected; "": unknown
-	prompt      *promptBuffer    // nil: the body is not buffered
-	earlyDenial *client.Decision // the nodes' denial before the prompt was read; nil: none
+	caller       caller
+	lookedUpName string // the application's name for the key
+	route        *Route
+	preflight    bool             // it counts against the address's limit of preflights
+	static       *contract.Error  // what the request is refused with if its limit allows it; nil: it is forwarded
+	model        *modelCall       // nil: the request has no usage to settle
+	modelName    string           // as the request has it, also if it is rejected; "": unknown
+	prompt       *promptBuffer    // nil: the body is not buffered
+	earlyDenial  *client.Decision // the nodes' denial before the prompt was read; nil: none
 
 	// What admit finds.
 	asked, undecided bool          // the nodes were asked, and did not decide
 	ticket           *admit.Ticket // of a run or reservation; nil once it is settled
 	settled          bool
+	receipt          receipt
 
 	// What forward finds.
 	ctx            context.Context // of the call of the upstream; context.Cause returns why the call was ended
@@ -194,6 +196,7 @@ func (x *exchange) end() {
 	x.settle()
 	x.gateway.metrics.Ended(x.outcome(aborted), x.codeLabel())
 	x.logAccess(aborted)
+	x.writeAccessLog(aborted)
 	if u := x.out.upload; u != nil && !u.complete.Load() && x.status != http.StatusSwitchingProtocols {
 		conn := http.NewResponseController(x.writer)
 		x.out.last = true // even if the upload ends just now: after a read deadline net/http cancels the connection's next request

@@ -13,6 +13,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/overten/sluice/cmd/sluice/internal/accesslog"
 	"github.com/overten/sluice/internal/address"
 	"github.com/overten/sluice/internal/admit"
 	"github.com/overten/sluice/internal/admit/reply"
@@ -44,6 +45,9 @@ type Gateway struct {
 	log       *slog.Logger
 	transport *upstreamTransport
 	buffers   bufferPool
+
+	accessLog    *accesslog.Log // nil: there is none
+	droppedLines atomic.Int64   // of accessLog
 
 	metrics *metrics.Gateway
 	ending  atomic.Bool  // Serve is stopping

@@ -89,6 +89,7 @@ func (x *exchange) admit() admit.Verdict {
 		verdict = admit.Local(&req, *x.earlyDenial)
 	default:
 		verdict, x.ticket = admit.Admit(x.request.Context(), x.gateway.limiter, req)
+		x.noteCharges(&verdict)
 	}
 	if x.nodesCannotCount(verdict.Reason, verdict.Err) {
 		verdict = admit.Local(&req, x.rules.addresses.check(req.Key, time.Now()))
@@ -154,9 +155,11 @@ func (x *exchange) settle() {
 		return
 	}
 	x.ticket = nil
-	if message, err := ticket.Settle(x.writer.Status()); err != nil {
+	message, err := ticket.Settle(x.writer.Status())
+	if err != nil {
 		x.warn(message, err)
 	}
+	x.noteSettlement(ticket, err)
 }
 
 // nodesCannotCount reports whether the caller is an address that the nodes are unable to count, because their policy requires

@@ -28,6 +28,7 @@ func (x *exchange) lookUp() {
 		answer = pending.Answer(p)
 	}
 	x.caller.useAnswer(p, &answer)
+	x.lookedUpName = answer.Name
 }
 
 func (c *caller) useAnswer(p *policy.Policy, a *lookup.Answer) {

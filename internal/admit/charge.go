@@ -1,0 +1,78 @@
+package admit
+
+import (
+	"errors"
+	"net/http"
+
+	"github.com/overten/sluice/client"
+	"github.com/overten/sluice/limiter/contract"
+)
+
+// A Charge is what the nodes have counted for one key of a request.
+type Charge struct {
+	// Units has contract.Requests, and each meter of the request that the key's tier limits.
+	Units map[string]uint32
+	// Exhausted says that one of these limits had nothing left afterwards. A shadow tier says the
+	// same if it would have denied the request, and counts nothing then.
+	Exhausted bool
+}
+
+// Charges returns what a request was charged when Admit returned v and t: for its own key, and then
+// for each further one. It returns nil if the request was denied or not decided.
+func (v *Verdict) Charges(t *Ticket) (all []Charge) {
+	if !v.Allowed || !v.Decided || v.Err != nil {
+		return nil
+	}
+	checks, each := v.decisions()
+	if t != nil {
+		each = nil
+		for _, g := range t.grants {
+			each = append(each, g.Decision)
+		}
+	}
+	for i, d := range each {
+		cost := *checks[i].Cost
+		c := Charge{Units: map[string]uint32{contract.Requests: cost}, Exhausted: cost > 0 && d.Remaining == 0}
+		for name, units := range checks[i].Meters.All() {
+			if state := d.Meters[name]; state.Limit > 0 {
+				c.Units[name], c.Exhausted = units, c.Exhausted || state.Remaining == 0
+			}
+		}
+		all = append(all, c)
+	}
+	return all
+}
+
+// decisions returns what was asked of each key and, unless a lease was granted, the decision about each.
+func (v *Verdict) decisions() ([]client.CheckRequest, []client.Decision) {
+	if v.checks == nil {
+		return []client.CheckRequest{{Cost: client.Cost(v.cost), Meters: v.meters}}, []client.Decision{v.Decision}
+	}
+	return v.checks, v.each
+}
+
+// Amend updates charges, the result of Charges, after Settle has been called with status and has
+// returned err. It reports whether the nodes are known to count the result. Otherwise charges has
+// the likely outcome: the reservation if the nodes have rejected the settlement, and the settled
+// units if the client is still trying.
+func (t *Ticket) Amend(charges []Charge, status int, err error) (confirmed bool) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.cost == nil && len(t.used) == 0 { // after a 202, a worker may settle the reservation
+		return !t.returning && !(t.reserves && status == http.StatusAccepted)
+	}
+	if err != nil && !errors.Is(err, client.ErrUndecided) {
+		return false
+	}
+	for i, c := range charges {
+		if t.cost != nil && (i == 0 || t.also[i-1].Cost == nil) {
+			c.Units[contract.Requests] = *t.cost
+		}
+		for name, units := range t.used {
+			if _, limited := c.Units[name]; limited && (i == 0 || t.also[i-1].Meters == client.Meters{}) {
+				c.Units[name] = units
+			}
+		}
+	}
+	return err == nil && !t.returning
+}
