@@ -27,7 +27,7 @@ lookup_timeout: 1s
 # The emergency switch. Within 2 s of adding the line
 #     limiting: off
 # no request is counted or limited, and no node is called. Remove the line to switch back.
-# Keys, tiers and max_body are still checked. See "First aid" in troubleshooting.md.
+# Keys, tiers, models and max_body are still checked. See "First aid" in troubleshooting.md.
 
 # The node's own policy file, by a path from this file's folder: it tells the gateway
 # the tier of each key.
@@ -72,6 +72,12 @@ sync_ceiling: 300s
 #     memory: {prompts: 256MiB, connections: 512MiB}
 # See "Memory" in gateway.md.
 
+# Prices for routes with usage, as
+#     models:
+#       large: {input: 10, cached_input: 1, output: 40, tiers: [pro]}
+#       small-*: {input: 0.1, output: 0.4}
+# Their meter then counts weighted tokens, and other models are rejected. See "Model prices" in ai.md.
+
 # What is special. All else needs a key, is open to every tier and is no run. A
 # pattern is that of Go's net/http.ServeMux; where several match, the most specific
 # counts.
@@ -80,6 +86,8 @@ routes:
   - {pattern: POST /excel/generate, run: true}
   # Needs no key, and takes nothing from a limit: for the probes of a load balancer.
   - {pattern: GET /health, public: true, unlimited: true}
+  # The gateway itself shows callers what is left of their limits:
+  #     - {pattern: GET /v1/usage, show: usage}
   # Only for these tiers. It needs keys or key_lookup in the policy, else every key
   # would be of the default tier:
   #     - {pattern: POST /templates, tiers: [enterprise]}

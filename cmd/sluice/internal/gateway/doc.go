@@ -8,6 +8,9 @@
 //	forward    calls the upstream with httputil.ReverseProxy: rewrite, receive, fail
 //	settle     reports what the request used, before the client gets the end of the response
 //
+// A route that shows usage is answered after classify: see usageroute.go. Each request ends with a line
+// in the access log, if there is one.
+//
 // A request that the limiter allows costs one unit, also if the gateway or the upstream then refuses it. Every
 // response has the X-RateLimit headers and X-Request-Id, and every error has the contract's body. The gateway
 // replaces an error of the upstream that has another body.
