@@ -131,9 +131,9 @@ func (l *Log) next(buffer []byte) (lines []byte, closing bool) {
 	if n == 0 {
 		n = bytes.IndexByte(queued, '\n') + 1
 	}
-	lines = append(buffer[:0], l.queue.Next(n)...)
-	l.writing = countLines(lines)
-	return lines, l.closing
+	buffer = append(buffer[:0], l.queue.Next(n)...)
+	l.writing = countLines(buffer)
+	return buffer, l.closing
 }
 
 func (l *Log) write(lines []byte) {
