@@ -160,6 +160,18 @@ func TestPricesWeightTheReservation(t *testing.T) {
 	})
 }
 
+func TestPricesWeightAnAbortedStream(t *testing.T) {
+	racetest.Bubble(t, func(t *testing.T) {
+		start := `data: {"type":"message_start","message":{"usage":{"input_tokens":3,"cache_read_input_tokens":500,"output_tokens":1}}}` + "\n\n"
+		r := pricedRig(t, setup{upstream: stalling(start + textEvent)})
+		body := r.open(t, pro, chatWith("large"))
+		synctest.Wait()
+		body.Close()
+		synctest.Wait()
+		r.wantUnits(t, pro, 3*10+500+(1+2)*40, 506)
+	})
+}
+
 func TestWeightedLimits(t *testing.T) {
 	racetest.Bubble(t, func(t *testing.T) {
 		r := pricedRig(t, setup{upstream: replying(200, `{"usage":{"prompt_tokens":10,"completion_tokens":10}}`)})
