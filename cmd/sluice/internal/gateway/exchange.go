@@ -29,17 +29,21 @@ type exchange struct {
 	claim   *requestClaim
 
 	// What classify finds.
-	caller      caller
-	route       *Route
-	preflight   bool             // it counts against the address's limit of preflights
-	static      *contract.Error  // what the request is refused with if its limit allows it; nil: it is forwarded
-	model       *modelCall       // nil: the request has no usage to settle
-	prompt      *promptBuffer    // nil: the body is not buffered
-	earlyDenial *client.Decision // the nodes' denial before the prompt was read; nil: none
+	caller       caller
+	lookedUpName string // the application's name for the key
+	route        *Route
+	preflight    bool             // it counts against the address's limit of preflights
+	static       *contract.Error  // what the request is refused with if its limit allows it; nil: it is forwarded
+	model        *modelCall       // nil: the request has no usage to settle
+	modelName    string           // as the request has it, also if it is rejected; "": unknown
+	prompt       *promptBuffer    // nil: the body is not buffered
+	earlyDenial  *client.Decision // the nodes' denial before the prompt was read; nil: none
 
 	// What admit finds.
 	asked, undecided bool          // the nodes were asked, and did not decide
 	ticket           *admit.Ticket // of a run or reservation; nil once it is settled
+	settled          bool
+	receipt          receipt
 
 	// What forward finds.
 	ctx            context.Context // of the call of the upstream; context.Cause returns why the call was ended
@@ -79,6 +83,10 @@ func (g *Gateway) newExchange(w http.ResponseWriter, r *http.Request) *exchange 
 func (x *exchange) serve() {
 	defer x.end() // which settles
 	x.classify()
+	if x.route.ShowUsage && x.static == nil && !x.preflight {
+		x.showUsage()
+		return
+	}
 	verdict := x.admit()
 	x.beginResponse(&verdict)
 	if x.request.Context().Err() != nil {
@@ -86,6 +94,10 @@ func (x *exchange) serve() {
 	}
 	if e, wait := x.refusalOf(&verdict); e != nil {
 		x.refuse(*e, wait)
+		return
+	}
+	if x.route.ShowUsage {
+		x.allowUsagePreflight()
 		return
 	}
 	x.forward()
@@ -99,7 +111,7 @@ func (x *exchange) classify() {
 		return
 	}
 	if x.preflight = x.caller.address && x.rules.preflight(x.request); x.preflight {
-		x.static = x.staticRefusal(&Route{Public: true})
+		x.route, x.static = x.rules.usagePreflight(x.request), x.staticRefusal(&Route{Public: true})
 		return
 	}
 	x.route = x.rules.routes.match(x.request)
@@ -107,7 +119,11 @@ func (x *exchange) classify() {
 		x.lookUp()
 	}
 	x.static = x.staticRefusal(x.route)
-	if x.static == nil && !x.unlimited() && x.route.Usage != "" && x.request.Method == http.MethodPost {
+	switch {
+	case x.static != nil || x.route.Usage == "":
+	case x.request.Method != http.MethodPost:
+		x.static = x.unpricedMethod()
+	case !x.unlimited() || x.priced(): // models are restricted even while limiting is off
 		x.static = x.readPrompt()
 	}
 }
@@ -180,6 +196,7 @@ func (x *exchange) end() {
 	x.settle()
 	x.gateway.metrics.Ended(x.outcome(aborted), x.codeLabel())
 	x.logAccess(aborted)
+	x.writeAccessLog(aborted)
 	if u := x.out.upload; u != nil && !u.complete.Load() && x.status != http.StatusSwitchingProtocols {
 		conn := http.NewResponseController(x.writer)
 		x.out.last = true // even if the upload ends just now: after a read deadline net/http cancels the connection's next request
