@@ -41,7 +41,7 @@ type Config struct {
 	Secrets  uint64                 // fingerprint of the secrets that all members share
 	Rules    Rules                  // until Node.SetRules
 	Clock    func() limiter.Instant // monotonic, and far above limiter.MaxPer from the start
-	Wall     func() time.Time       // the wall clock, by which counts in DataDir grow old; nil: time.Now
+	Wall     func() time.Time       // the wall clock, for calendar windows and the age of counts in DataDir; nil: time.Now
 	Version  string                 // of the program, for operators; may be empty
 	MaxKeys  int
 	WhenFull limiter.WhenFull

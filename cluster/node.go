@@ -107,6 +107,7 @@ func Start(c Config) (_ *Node, err error) {
 		return nil, err
 	}
 	n.table.SetPeriods(c.Rules.Periods)
+	n.readWallClock()
 	if n.DataDir != "" {
 		if n.files, err = n.restore(diskTimeout); err != nil {
 			return nil, err

@@ -27,9 +27,17 @@ func (n *Node) tick(ctx context.Context) {
 				n.pauses.refuse(n.Clock())
 				n.do((*ownership.Machine).Suspended)
 			}
+			n.readWallClock()
 			n.do(n.tickLocked)
 		}
 	}
+}
+
+// readWallClock tells the table the time of day, for calendar windows. It reads the wall clock first, so
+// that a delay between the two readings can make a period end late, but never early.
+func (n *Node) readWallClock() {
+	wall := n.Wall()
+	n.table.SetWallClock(n.Clock(), wall)
 }
 
 // tickLocked is one tick: for the machine, and for answers whose deadline has passed while they waited for the copies. It also

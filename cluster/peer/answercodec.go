@@ -2,6 +2,7 @@ package peer
 
 import (
 	"errors"
+	"math"
 	"slices"
 	"strings"
 
@@ -111,7 +112,7 @@ func (a *receivedAnswer) set(m *peerv1.Answer) {
 func decisionToProto(d *limiter.Decision) *peerv1.Decision {
 	return &peerv1.Decision{
 		Allowed: d.Allowed, Reason: uint32(d.Reason), Exactness: uint32(d.Exactness), Limit: d.Limit, Remaining: d.Remaining,
-		ResetNs: nonNegativeNanos(d.Reset), RetryAfterNs: nonNegativeNanos(d.RetryAfter),
+		ResetNs: nonNegativeNanos(d.Reset), RetryAfterNs: nonNegativeNanos(d.RetryAfter), ResetDate: uint32(d.ResetDate),
 	}
 }
 
@@ -123,20 +124,23 @@ func decisionOf(m *peerv1.Decision) limiter.Decision {
 	return limiter.Decision{
 		Allowed: m.Allowed, Reason: limiter.Reason(clampUint8(m.Reason)), Exactness: limiter.Exactness(clampUint8(m.Exactness)),
 		Limit: m.Limit, Remaining: m.Remaining, Reset: clampDuration(m.ResetNs), RetryAfter: clampDuration(m.RetryAfterNs),
+		ResetDate: dateOf(m.ResetDate),
 	}
 }
+
+func dateOf(days uint32) limiter.Date { return limiter.Date(min(days, math.MaxUint16)) }
 
 func windowsToProto(windows []limiter.WindowState) []*peerv1.WindowState {
 	return toMessages(nil, windows, func(m *peerv1.WindowState, w *limiter.WindowState) {
 		m.Limit, m.PerNs, m.Used, m.Remaining = w.Limit, nonNegativeNanos(w.Per), w.Used, w.Remaining
-		m.ResetNs, m.RetryAfterNs = nonNegativeNanos(w.Reset), nonNegativeNanos(w.RetryAfter)
+		m.ResetNs, m.RetryAfterNs, m.EndDate = nonNegativeNanos(w.Reset), nonNegativeNanos(w.RetryAfter), uint32(w.End)
 	})
 }
 
 func windowsOf(ms []*peerv1.WindowState) []limiter.WindowState {
 	return fromMessages(nil, ms, func(w *limiter.WindowState, m *peerv1.WindowState) {
 		w.Limit, w.Per, w.Used, w.Remaining = m.Limit, clampDuration(m.PerNs), m.Used, m.Remaining
-		w.Reset, w.RetryAfter = clampDuration(m.ResetNs), clampDuration(m.RetryAfterNs)
+		w.Reset, w.RetryAfter, w.End = clampDuration(m.ResetNs), clampDuration(m.RetryAfterNs), dateOf(m.EndDate)
 	})
 }
 

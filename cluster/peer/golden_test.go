@@ -75,6 +75,10 @@ func goldenFiles(t *testing.T) map[string]goldenFile {
 		"forward_metered":  {appendAnswer(nil, callID{id: 1, kind: Acquire}, &meteredAnswer), new(peerv1.ForwardResponse)},
 		"forward_overload": {appendAnswer(nil, callID{id: 1, kind: Check}, &Answer{Err: ErrOverloaded}), new(peerv1.ForwardResponse)},
 		"forward_reports":  {requestOf(reportCalls), new(peerv1.ForwardRequest)},
+		"forward_calendar": {appendAnswer(nil, callID{id: 1, kind: Check}, &Answer{
+			Decision: limiter.Decision{ResetDate: 20850},
+			Windows:  []limiter.WindowState{{Window: limiter.Window{Limit: 5, Per: limiter.CalendarMonth}, End: 20850}},
+		}), new(peerv1.ForwardResponse)},
 		"forward_reported": {appendAnswer(nil, callID{id: 1, kind: Check}, &Answer{ReportExpected: true}), new(peerv1.ForwardResponse)},
 		"forward_tracked":  {appendAnswer(nil, callID{id: 1, kind: Check}, &Answer{ReportTracked: true}), new(peerv1.ForwardResponse)},
 		"forward_groups":   {requestOf(groupedCalls), new(peerv1.ForwardRequest)},

@@ -8,7 +8,8 @@ package lookedup
 import "strings"
 
 // Metadata is the name of gRPC metadata with any value. In a call that has it, the tier or limits
-// that an item names take the place of a lookup. The policy's list of keys still wins.
+// that an item names take the place of a lookup. The policy's list of keys still wins. A tier's
+// name may be followed by the key's renewal day, as in pro@17.
 const Metadata = "x-sluice-looked-up"
 
 // organizationPrefix has a space, so no valid API key begins with it.

@@ -56,3 +56,16 @@ func NameMeter(e Error, deniedBy string) Error {
 	}
 	return e
 }
+
+// NameRenewal is [NameMeter] for a denial that lasts until the period of a calendar window ends, at the time renewal. The
+// message names that date.
+func NameRenewal(e Error, deniedBy string, renewal time.Time) Error {
+	if e.Code != RateLimitExceeded || e.Message != "" {
+		return NameMeter(e, deniedBy)
+	}
+	if deniedBy == "" {
+		deniedBy = Requests
+	}
+	e.Message = "Not enough of the " + deniedBy + " allowance is left. It renews on " + renewal.UTC().Format(time.DateOnly) + " at 00:00 UTC."
+	return e
+}

@@ -42,6 +42,7 @@ func (p *Policy) computeFingerprint() string {
 		e := p.keys[h]
 		w.hash.Write(h[:])
 		w.text(p.tierAt(e.tier).Name())
+		w.renewalDay(p.tierOf(e))
 		w.number(int64(e.status))
 		own := e.tier >= uint32(len(p.tiers))
 		if w.boolean(own); own {
@@ -105,6 +106,7 @@ func (w fingerprintHash) organizations(p *Policy) {
 	}) {
 		w.text(o.Name)
 		w.text(o.Tier.Name())
+		w.renewalDay(o.Tier)
 		if o.Status != Active {
 			w.text("status " + o.Status.String())
 		}
@@ -141,6 +143,14 @@ func (w fingerprintHash) boolean(b bool) {
 func (w fingerprintHash) text(s string) {
 	w.number(int64(len(s)))
 	w.hash.Write([]byte(s))
+}
+
+// renewalDay writes the day on which the months of t begin, and nothing if that is the 1st.
+func (w fingerprintHash) renewalDay(t *limiter.Tier) {
+	if t.RenewsOn() != 1 {
+		w.text("renews on")
+		w.number(int64(t.RenewsOn()))
+	}
 }
 
 // tier adds to the hash all that a tier means: name, windows in their order, concurrent runs, upload size, retry hint, shadow and

@@ -129,6 +129,9 @@ func parseWindow(s string, number int) (w limiter.Window, err error) {
 		return w, limitsOutOfRange("the limit of window %d must be from 1 to %d", number, limiter.MaxLimit)
 	}
 	w.Limit = uint32(n)
+	if calendarPeriod(per) != 0 {
+		return w, badLimits("window %d is a calendar window, which only the policy can have: name a tier instead", number)
+	}
 	// ParsePeriod also takes signs, fractions and shorter units, which have no place in a name.
 	if w.Per, ok = ParsePeriod(per); !ok || strings.Trim(per, "0123456789dhms") != "" {
 		return w, badLimits("the period of window %d must be whole numbers with their units, as 90s, 1h30m or 30d", number)

@@ -96,10 +96,13 @@ func (b *builder) organizations(f field) map[string]uint16 {
 			continue
 		}
 		o := &Organization{Name: name.Value, Status: Active}
-		if m, ok := b.Mapping(entry, "tier", "name", "status"); ok {
+		if m, ok := b.Mapping(entry, "tier", "name", "status", "renews_on"); ok {
 			b.Require(m.Get("tier"))
 			o.Tier, o.DisplayName = b.policy.byName[b.tierName(m.Get("tier"))], b.name(m.Get("name"))
 			o.Status = b.keyStatus(m.Get("status"))
+			if day := b.renewalDay(m.Get("renews_on")); o.Tier != nil {
+				o.Tier = o.Tier.RenewingOn(int(day))
+			}
 		}
 		b.policy.organizations = append(b.policy.organizations, o)
 		b.policy.organizationsByName[o.Name] = o

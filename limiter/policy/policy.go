@@ -64,7 +64,7 @@ type Resolution struct {
 }
 
 // OwnLimits reports whether the directory has limits for this key alone, in place of those of its tier.
-func (r Resolution) OwnLimits() bool { return r.Known && r.Tier.Ref() != r.Tier.Name() }
+func (r Resolution) OwnLimits() bool { return r.Known && r.Tier.RenewingOn(1).Ref() != r.Tier.Name() }
 
 // An entry is what the directory says about a key. It has no pointer, so that the garbage collector skips a
 // large directory.
@@ -73,6 +73,7 @@ type entry struct {
 	index        uint32 // position in the directory, and in Policy.names
 	organization uint16 // index into Policy.organizations, plus one; 0: none
 	status       Status
+	renewsOn     uint8 // 0: the entry has no renews_on
 }
 
 // A Policy is a set of tiers and a directory of keys. What it says never changes, and it is safe for concurrent use.
@@ -180,7 +181,7 @@ func (p *Policy) Listed(hash [sha256.Size]byte) Resolution {
 	if !ok {
 		return Resolution{}
 	}
-	r := Resolution{Tier: p.tierAt(e.tier), Status: e.status, Known: true, Index: e.index, SHA256: hash, Organization: p.organizationOf(e)}
+	r := Resolution{Tier: p.tierOf(e), Status: e.status, Known: true, Index: e.index, SHA256: hash, Organization: p.organizationOf(e)}
 	if r.Organization != nil {
 		r.Status = r.Status.Within(r.Organization.Status)
 	}
@@ -196,6 +197,9 @@ func (p *Policy) OfCall(named string) (*limiter.Tier, error) {
 	}
 	if t, ok := p.byName[named]; ok {
 		return t, nil
+	}
+	if name, day := limiter.CutRenewalDay(named); p.byName[name] != nil {
+		return p.byName[name].RenewingOn(day), nil
 	}
 	if strings.ContainsAny(named, "/;") { // no tier's name can have one
 		return nil, badLimits("no such tier: limits begin with an equals sign, as =60/1m")
@@ -232,9 +236,19 @@ func (p *Policy) ByRef(ref string) (*limiter.Tier, bool) {
 	if t, ok := p.byRef[ref]; ok {
 		return t, true
 	}
+	if original, day := limiter.CutRenewalDay(ref); day > 0 {
+		t, ok := p.ByRef(original)
+		if !ok {
+			return nil, false
+		}
+		return t.RenewingOn(day), true
+	}
 	name, _, _ := strings.Cut(ref, "~")
 	return p.Tier(name)
 }
+
+// tierOf returns the tier of a listed key, with its renewal day.
+func (p *Policy) tierOf(e entry) *limiter.Tier { return p.tierAt(e.tier).RenewingOn(int(e.renewsOn)) }
 
 // tierAt returns the tier that an entry's index stands for.
 func (p *Policy) tierAt(i uint32) *limiter.Tier {
@@ -291,12 +305,14 @@ func (p *Policy) Longest() (longest time.Duration) {
 	return longest
 }
 
-// Periods returns the periods of all windows, those of meters and of single keys included. Some may be there more than once. The caller
+// Periods returns the periods of all sliding windows, those of meters and of single keys included. Some may be there more than once. The caller
 // owns the slice.
 func (p *Policy) Periods() (all []time.Duration) {
 	for t := range p.limits {
 		for _, w := range t.Windows() {
-			all = append(all, w.Per)
+			if !w.IsCalendar() {
+				all = append(all, w.Per)
+			}
 		}
 	}
 	return all

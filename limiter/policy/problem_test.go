@@ -50,7 +50,7 @@ func TestProblems(t *testing.T) {
 
 		{"unknown field of a tier", tierWith("\n    burst: 3\n    windows: [{limit: 1}]"), "line 3: tiers.free.burst: unknown field; the fields here are windows, concurrent, max_body, shadow, meters"},
 		{"unknown field of a window", tierWith("{windows: [{limit: 1}, {limit: 2, every: 1m}]}"), "line 2: tiers.free.windows[1].every: unknown field; the fields here are limit, per"},
-		{"unknown field of a key", keysWith("- {sha256: " + a + ", plan: pro}"), "line 3: keys[0]: unknown field; the fields here are sha256, tier, status, windows, concurrent, organization, name, meters"},
+		{"unknown field of a key", keysWith("- {sha256: " + a + ", plan: pro}"), "line 3: keys[0]: unknown field; the fields here are sha256, tier, status, windows, concurrent, organization, name, meters, renews_on"},
 		{"field that is a list", oneTier + "? [tiers]\n: 1\n", "line 2: unknown field; the fields here are tiers, default_tier, keys, require_known_keys, call_limits, organizations, envoy, key_lookup, count_organizations"},
 		{"merge key", "x: &x {limit: 1}\ntiers: {free: {windows: [{<<: *x, limit: 1}]}}\n", "line 1: x: unknown field; the fields here are tiers, default_tier, keys, require_known_keys, call_limits, organizations, envoy, key_lookup, count_organizations\n" +
 			"line 2: tiers.free.windows[0]: unknown field: merge keys (<<) are not read here, so write the fields themselves"},
@@ -100,7 +100,7 @@ func TestProblems(t *testing.T) {
 		{"per empty", tierWith("{windows: [{limit: 1, per: }]}"), "line 2: tiers.free.windows[0].per: must be a duration with its unit, such as 1m, 500ms or 1d"},
 		{"per too short", tierWith("{windows: [{limit: 1, per: 9ms}]}"), "line 2: tiers.free.windows[0].per: must be from 10ms to 30d, is 9ms"},
 		{"per negative", tierWith("{windows: [{limit: 1, per: -1m}]}"), "line 2: tiers.free.windows[0].per: must be from 10ms to 30d, is -1m"},
-		{"per too long", tierWith("{windows: [{limit: 1, per: 31d}]}"), "line 2: tiers.free.windows[0].per: must be from 10ms to 30d, is 31d"},
+		{"per too long", tierWith("{windows: [{limit: 1, per: 32d}]}"), "line 2: tiers.free.windows[0].per: must be from 10ms to 30d, is 32d"},
 		{"per not whole milliseconds", tierWith("{windows: [{limit: 1, per: 10.5ms}]}"), "line 2: tiers.free.windows[0].per: must be whole milliseconds, is 10.5ms"},
 		{"concurrent negative", tierWith("{windows: [{limit: 1}], concurrent: -1}"), "line 2: tiers.free.concurrent: must be from 0 to 100000, is -1"},
 		{"concurrent too large", tierWith("{windows: [{limit: 1}], concurrent: 100001}"), "line 2: tiers.free.concurrent: must be from 0 to 100000, is 100001"},
@@ -130,9 +130,9 @@ func TestProblems(t *testing.T) {
 		{"call_limits empty", oneTier + "call_limits:\n", "line 2: call_limits: must be a mapping, is empty"},
 		{"call_limits a list", oneTier + "call_limits: [{limit: 1}]\n", "line 2: call_limits: must be a mapping, is a list"},
 		{"call_limits with windows", oneTier + "call_limits: {windows: []}\n", "line 2: call_limits.windows: unknown field; the fields here are limit, per, concurrent, meters"},
-		{"call_limits out of range", oneTier + "call_limits:\n  limit: 0\n  per: 31d\n  concurrent: 100001\n",
+		{"call_limits out of range", oneTier + "call_limits:\n  limit: 0\n  per: 32d\n  concurrent: 100001\n",
 			"line 3: call_limits.limit: must be from 1 to 1000000000, is 0\n" +
-				"line 4: call_limits.per: must be from 10ms to 30d, is 31d\n" +
+				"line 4: call_limits.per: must be from 10ms to 30d, is 32d\n" +
 				"line 5: call_limits.concurrent: must be from 0 to 100000, is 100001"},
 
 		{"all at once, in the order of lines", "require_known_keys: 1\ntiers:\n  free: {windows: [{limit: 0}], burst: 1}\ndefault_tier: pro\n",

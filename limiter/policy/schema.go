@@ -153,7 +153,7 @@ func (b *builder) window(f field) limiter.Window {
 		w.Limit = uint32(b.integer(limit, 1, limiter.MaxLimit))
 	}
 	if per := m.Get("per"); per.Given() {
-		w.Per = b.period(per)
+		w.Per = b.windowPeriod(per)
 	}
 	return w
 }
@@ -191,7 +191,7 @@ func (b *builder) keys(f field, hasDefault bool, organizations map[string]uint16
 	b.policy.byRef = make(map[string]*limiter.Tier)
 	lines := make(map[keyHash]int, len(items))
 	for _, item := range items {
-		m, ok := b.Mapping(item, "sha256", "tier", "status", "windows", "concurrent", "organization", "name", "meters")
+		m, ok := b.Mapping(item, "sha256", "tier", "status", "windows", "concurrent", "organization", "name", "meters", "renews_on")
 		if !ok {
 			continue
 		}
@@ -199,6 +199,7 @@ func (b *builder) keys(f field, hasDefault bool, organizations map[string]uint16
 			tier:         b.keyTier(m.Get("tier"), hasDefault),
 			status:       b.keyStatus(m.Get("status")),
 			organization: b.keyOrganization(m.Get("organization"), organizations),
+			renewsOn:     b.renewalDay(m.Get("renews_on")),
 		}
 		name := b.name(m.Get("name"))
 		sum := m.Get("sha256")
@@ -292,6 +293,8 @@ func (b *builder) period(f field) time.Duration {
 		d, ok = ParsePeriod(f.Value.Value)
 	}
 	switch {
+	case calendarPeriod(f.Value.Value) != 0:
+		b.Report(f, "must be a duration such as 1d, because per-request limits can't have calendar windows")
 	case !ok:
 		b.Report(f, "must be a duration with its unit, such as 1m, 500ms or 1d")
 	case d < limiter.MinPer || d > limiter.MaxPer:

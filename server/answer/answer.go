@@ -93,6 +93,9 @@ func (w Headers) ForClient(to []Header, r *decide.Result) (_ []Header, denial co
 		to = slices.DeleteFunc(to, func(h Header) bool { return h.Name == contract.HeaderRetryAfter })
 		to = appendWait(to, contract.UnavailableRetryAfter(rand.Float64()))
 	}
+	if r.ResetDate != 0 && wait == r.RetryAfter {
+		return to, contract.NameRenewal(denial, r.DeniedBy(), r.ResetDate.Time())
+	}
 	return to, contract.NameMeter(denial, r.DeniedBy())
 }
 

@@ -15,14 +15,14 @@ import (
 //	RateLimit-Policy: "60s";q=100;w=60     100 units in 60 s
 //	RateLimit:        "60s";a=12;w=7       12 units are available, and more of them in 7 s
 //
-// The draft has lengths in whole seconds. For a window of another length the name alone says it.
+// The draft has lengths in whole seconds. For a window of another length, and for a calendar month, the name alone says it.
 func appendFields(to []Header, windows []limiter.WindowState, wait time.Duration) []Header {
 	var policies, limits httpsfv.List
 	for _, w := range windows {
 		policy, limit := httpsfv.NewItem(name(w)), httpsfv.NewItem(name(w))
 		policy.Params.Add("q", int64(w.Limit))
-		if w.Per%time.Second == 0 {
-			policy.Params.Add("w", seconds(w.Per))
+		if w.Per%time.Second == 0 || w.Per == limiter.CalendarDay {
+			policy.Params.Add("w", int64(w.Per/time.Second))
 		}
 		limit.Params.Add("a", int64(w.Remaining))
 		if more := seconds(w.Reset); !beyondRetry(wait, more) {
@@ -40,8 +40,11 @@ func beyondRetry(wait time.Duration, after int64) bool {
 	return wait > 0 && after > seconds(wait)
 }
 
-// name returns a window's length, as 60s or 1500ms.
+// name returns a window's length, as 60s, 1500ms or calendar_month.
 func name(w limiter.WindowState) string {
+	if w.IsCalendar() {
+		return limiter.FormatPeriod(w.Per)
+	}
 	if w.Per%time.Second == 0 {
 		return strconv.FormatInt(seconds(w.Per), 10) + "s"
 	}

@@ -5,6 +5,7 @@
 package api
 
 import (
+	"math"
 	"time"
 
 	"google.golang.org/grpc/status"
@@ -29,7 +30,7 @@ func Decision(r *decide.Result) *sluicev1.Decision {
 	d := &sluicev1.Decision{
 		Allowed: r.Allowed, Limit: r.Limit, Remaining: r.Remaining, ResetUnix: r.ResetUnix, ResetAfterMs: millis(r.Reset),
 		RetryAfterMs: wait(r.RetryAfter), Reason: sluicev1.Reason(r.Reason), Exactness: sluicev1.Exactness(r.Exactness),
-		Windows: windows(r.Windows), DeniedBy: r.DeniedBy(),
+		Windows: windows(r.Windows), DeniedBy: r.DeniedBy(), CalendarReset: r.ResetDate != 0,
 	}
 	if len(r.Meters) > 0 {
 		d.Meters = make(map[string]*sluicev1.MeterState, len(r.Meters))
@@ -47,7 +48,7 @@ func meterState(r *decide.Result, m *limiter.Meter) *sluicev1.MeterState {
 	}
 	return &sluicev1.MeterState{
 		Limit: m.Limit, Remaining: m.Remaining, ResetUnix: r.ResetUnixOf(m), ResetAfterMs: millis(m.Reset), RetryAfterMs: wait(m.RetryAfter),
-		Reason: sluicev1.Reason(m.Reason), Reserved: m.Reserved, Windows: windows(m.Windows),
+		Reason: sluicev1.Reason(m.Reason), Reserved: m.Reserved, Windows: windows(m.Windows), CalendarReset: m.ResetDate != 0,
 	}
 }
 
@@ -56,9 +57,21 @@ func windows(states []limiter.WindowState) (all []*sluicev1.WindowState) {
 	for _, w := range states {
 		all = append(all, &sluicev1.WindowState{
 			Limit: w.Limit, PerMs: millis(w.Per), Used: w.Used, Remaining: w.Remaining, ResetAfterMs: millis(w.Reset), RetryAfterMs: wait(w.RetryAfter),
+			Calendar: Calendar(w.Per), EndsUnix: w.End.Time().Unix(),
 		})
 	}
 	return all
+}
+
+// Calendar returns the kind of the window with this period.
+func Calendar(per time.Duration) sluicev1.Calendar {
+	switch per {
+	case limiter.CalendarDay:
+		return sluicev1.Calendar_CALENDAR_DAY
+	case limiter.CalendarMonth:
+		return sluicev1.Calendar_CALENDAR_MONTH
+	}
+	return sluicev1.Calendar_CALENDAR_UNSPECIFIED
 }
 
 // Meters returns the costs of meters by their names as decide.Item has them. Their order is random. Of those beyond
@@ -190,7 +203,7 @@ func decideList[M, I any](list []M, translate func(M) I, method func([]I, []deci
 }
 
 // millis returns a duration in milliseconds. The engine has only whole ones.
-func millis(d time.Duration) uint32 { return uint32(d / time.Millisecond) }
+func millis(d time.Duration) uint32 { return uint32(min(d/time.Millisecond, math.MaxUint32)) }
 
 func duration(ms uint32) time.Duration { return time.Duration(ms) * time.Millisecond }
 

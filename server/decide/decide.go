@@ -381,7 +381,7 @@ func (c *Call) record(it *resolved, item *Item, r *Result, by decidedBy) {
 		c.recordShadow(it, why)
 	}
 	r.DecidedAt = by.wall.UnixNano()
-	r.ResetUnix = ceilUnix(r.DecidedAt, r.Reset)
+	r.ResetUnix = resetUnix(r.DecidedAt, &r.Decision)
 	if it.period {
 		r.Per = it.periodOf(r)
 	}

@@ -103,11 +103,15 @@ func (r *Result) DeniedBy() string {
 }
 
 // ResetUnixOf returns when the Reset of one of r's meters ends, as ResetUnix does.
-func (r *Result) ResetUnixOf(m *limiter.Meter) int64 { return ceilUnix(r.DecidedAt, m.Reset) }
+func (r *Result) ResetUnixOf(m *limiter.Meter) int64 { return resetUnix(r.DecidedAt, &m.Decision) }
 
-// ceilUnix returns the end of a wait that begins at these Unix nanoseconds, in Unix seconds, rounded up.
-func ceilUnix(from int64, wait time.Duration) int64 {
-	return (from + int64(wait+time.Second-1)) / int64(time.Second)
+// resetUnix returns when the Reset of d ends if it begins at these Unix nanoseconds, in Unix seconds, rounded up. The end of a
+// calendar window's period is exact, however long the decision took to arrive.
+func resetUnix(from int64, d *limiter.Decision) int64 {
+	if d.ResetDate != 0 {
+		return d.ResetDate.Time().Unix()
+	}
+	return (from + int64(d.Reset+time.Second-1)) / int64(time.Second)
 }
 
 // VerdictOfAll returns whether items that were decided together pass. If not it also returns the longest wait: 0 if for one of them no wait helps.

@@ -9,6 +9,7 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 	"google.golang.org/protobuf/types/known/wrapperspb"
 
+	"github.com/overten/sluice/limiter"
 	"github.com/overten/sluice/limiter/contract"
 	envoyv1 "github.com/overten/sluice/proto/sluice/envoy/v1"
 	"github.com/overten/sluice/server/answer"
@@ -89,6 +90,12 @@ func limitCode(allowed bool) envoyv1.Code {
 // unitsOf returns the length of a window as a number of days, hours, minutes or seconds, in the largest unit that divides it. If
 // no unit divides the length, or per is 0, the unit is UNSPECIFIED and times is 0.
 func unitsOf(per time.Duration) (_ envoyv1.Unit, times uint32) {
+	switch per {
+	case limiter.CalendarDay:
+		return envoyv1.Unit_UNIT_DAY, 1
+	case limiter.CalendarMonth:
+		return envoyv1.Unit_UNIT_MONTH, 1
+	}
 	for _, u := range [...]struct {
 		length time.Duration
 		unit   envoyv1.Unit

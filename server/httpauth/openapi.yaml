@@ -269,7 +269,7 @@ components:
       properties: {decision: {$ref: "#/components/schemas/Decision"}, error: {$ref: "#/components/schemas/Status"}}
     Decision:
       type: object
-      required: [allowed, limit, remaining, reset_unix, reset_after_ms, reason, exactness, windows, meters, denied_by]
+      required: [allowed, limit, remaining, reset_unix, reset_after_ms, reason, exactness, windows, meters, denied_by, calendar_reset]
       properties:
         allowed: {type: boolean}
         limit: {type: integer, description: "of the binding window, in units; 0: the key has no tier that could be told"}
@@ -282,9 +282,10 @@ components:
         windows: {type: array, items: {$ref: "#/components/schemas/WindowState"}, description: "with explain, and if a limit denied a request with meters"}
         meters: {type: object, additionalProperties: {$ref: "#/components/schemas/MeterState"}, description: "for each meter that the request named"}
         denied_by: {type: string, description: "of a request with meters: the meter that denied it, or requests for the windows"}
+        calendar_reset: {type: boolean, description: "whether reset_unix is the end of a calendar window's period, at 00:00 UTC"}
     MeterState:
       type: object
-      required: [limit, remaining, reset_unix, reset_after_ms, reason, reserved, windows]
+      required: [limit, remaining, reset_unix, reset_after_ms, reason, reserved, windows, calendar_reset]
       properties:
         limit: {type: integer, description: "of the binding window, in units; 0: the tier does not limit this meter"}
         remaining: {type: integer}
@@ -294,9 +295,10 @@ components:
         reason: {$ref: "#/components/schemas/Reason"}
         reserved: {type: integer, description: "with REASON_RATE_LIMITED: units that leases hold, and may give back"}
         windows: {type: array, items: {$ref: "#/components/schemas/WindowState"}}
+        calendar_reset: {type: boolean}
     WindowState:
       type: object
-      required: [limit, per_ms, used, remaining, reset_after_ms]
+      required: [limit, per_ms, used, remaining, reset_after_ms, calendar, ends_unix]
       properties:
         limit: {type: integer}
         per_ms: {type: integer}
@@ -304,6 +306,8 @@ components:
         remaining: {type: integer}
         reset_after_ms: {type: integer}
         retry_after_ms: {type: integer}
+        calendar: {$ref: "#/components/schemas/Calendar"}
+        ends_unix: {type: string, format: int64, example: "1801440000", description: "when the period of a calendar window ends, in Unix seconds; 0 for a sliding window"}
     AcquireResponse:
       type: object
       required: [granted, lease_id, expires_in_ms, in_use, limit, reason, exactness, joined]
@@ -348,6 +352,10 @@ components:
       description: REASON_UNSPECIFIED if it was allowed
       type: string
       enum: [REASON_UNSPECIFIED, REASON_RATE_LIMITED, REASON_CONCURRENCY_LIMITED, REASON_COST_EXCEEDS_LIMIT, REASON_KEY_UNKNOWN, REASON_KEY_REVOKED, REASON_KEY_SUSPENDED, REASON_TABLE_FULL, REASON_LOOKUP_PENDING]
+    Calendar:
+      description: CALENDAR_UNSPECIFIED for a sliding window
+      type: string
+      enum: [CALENDAR_UNSPECIFIED, CALENDAR_DAY, CALENDAR_MONTH]
     Exactness:
       type: string
       enum: [EXACTNESS_UNSPECIFIED, EXACTNESS_EXACT, EXACTNESS_RECOVERING, EXACTNESS_DEGRADED]

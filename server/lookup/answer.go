@@ -40,9 +40,10 @@ const (
 // A record is an entry of a response, as the cache keeps it. It names tiers and doesn't point to
 // them, so it stays right when the policy changes. Its texts share one string to save memory.
 type record struct {
-	packed                     string
-	ends                       [texts]uint16
-	status, organizationStatus policy.Status // status is Unknown in the zero record
+	packed                         string
+	ends                           [texts]uint16
+	status, organizationStatus     policy.Status // status is Unknown in the zero record
+	renewsOn, organizationRenewsOn uint8         // 0: the entry doesn't say
 }
 
 func newRecord(all [texts]string, status, organizationStatus policy.Status) record {
@@ -69,7 +70,7 @@ func (r *record) text(i int) string {
 func (r *record) resolve(p *policy.Policy) (Answer, error) {
 	a := Answer{Answered: true, Status: r.status, Name: r.text(nameText)}
 	var err, organizationErr error
-	a.Tier, err = tierOf(p, r.text(tierText))
+	a.Tier, err = tierOf(p, r.text(tierText), r.renewsOn)
 	if r.text(organizationText) != "" {
 		a.Organization, organizationErr = r.organization(p)
 		a.Status = a.Status.Within(a.Organization.Status)
@@ -85,7 +86,7 @@ func (r *record) resolve(p *policy.Policy) (Answer, error) {
 }
 
 // organization returns the key's organization, also with an error. If the policy lists it, the
-// policy's tier and name win, but both sides can suspend it.
+// policy's tier, name and renewal day win, but both sides can suspend it.
 func (r *record) organization(p *policy.Policy) (o policy.Organization, err error) {
 	if listed, ok := p.Organization(r.text(organizationText)); ok {
 		o = *listed
@@ -93,21 +94,21 @@ func (r *record) organization(p *policy.Policy) (o policy.Organization, err erro
 		return o, nil
 	}
 	o = policy.Organization{Name: r.text(organizationText), DisplayName: r.text(organizationNameText), Status: r.organizationStatus}
-	o.Tier, err = tierOf(p, r.text(organizationTierText))
+	o.Tier, err = tierOf(p, r.text(organizationTierText), r.organizationRenewsOn)
 	return o, err
 }
 
 var errNoTier = errors.New("has neither tier nor limits: give it one of them")
 
 // tierOf returns the tier that text names or describes.
-func tierOf(p *policy.Policy, text string) (*limiter.Tier, error) {
+func tierOf(p *policy.Policy, text string, renewsOn uint8) (*limiter.Tier, error) {
 	if text == "" {
 		return nil, errNoTier
 	}
 	tier, err := p.OfCall(text)
 	switch {
 	case err == nil:
-		return tier, nil
+		return tier.RenewingOn(int(renewsOn)), nil
 	case policy.IsCallLimits(text):
 		return nil, fmt.Errorf("limits: %w", err)
 	case policy.Showable(text):

@@ -75,7 +75,7 @@ func recordOf(a *Answer) record {
 		if t == nil {
 			return ""
 		}
-		return t.Name()
+		return policy.NameWithRenewalDay(t)
 	}
 	o := &a.Organization
 	return newRecord([texts]string{

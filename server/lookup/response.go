@@ -9,7 +9,9 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"math"
 	"slices"
+	"strconv"
 	"strings"
 	"unicode"
 	"unicode/utf8"
@@ -126,6 +128,21 @@ func (f *fields) tier() string {
 	return ""
 }
 
+// renewalDay returns the field renews_on, or 0 if it is absent. SQL's date functions give a day as 7,
+// 7.0 or "07", so all of these are accepted.
+func (f *fields) renewalDay() uint8 {
+	value := f.take("renews_on")
+	if isNull(value) {
+		return 0
+	}
+	day, err := strconv.ParseFloat(strings.Trim(string(value), `"`), 64)
+	if err != nil || day != math.Trunc(day) || day < 1 || day > limiter.MaxRenewalDay {
+		f.fail("renews_on", "must be a day of the month, from 1 to 31")
+		return 0
+	}
+	return uint8(day)
+}
+
 // name returns the field name in a form that logs and pages can show. Customers choose their names,
 // so no name makes an entry invalid: that would let a customer keep an outdated entry.
 func (f *fields) name(key Hash) string {
@@ -193,9 +210,10 @@ func parseEntry(entry json.RawMessage, key Hash, p *policy.Policy) (r record, ig
 	own := readFields(entry, "")
 	status, organizationStatus := own.status(), policy.Active
 	all[tierText], all[nameText] = own.tier(), own.name(key)
+	renewsOn, organizationRenewsOn := own.renewalDay(), uint8(0)
 	shared := readFields(own.take("organization"), "organization.")
 	if !shared.isEmpty() {
-		organizationStatus = shared.status()
+		organizationStatus, organizationRenewsOn = shared.status(), shared.renewalDay()
 		all[organizationText], all[organizationTierText], all[organizationNameText] = shared.id(key), shared.tier(), shared.name(key)
 	}
 	ignored = append(own.unread(), shared.unread()...)
@@ -204,6 +222,7 @@ func parseEntry(entry json.RawMessage, key Hash, p *policy.Policy) (r record, ig
 		return record{}, ignored, err
 	}
 	r = newRecord(all, status, organizationStatus)
+	r.renewsOn, r.organizationRenewsOn = renewsOn, organizationRenewsOn
 	if _, err := r.resolve(p); err != nil {
 		return record{}, ignored, err
 	}

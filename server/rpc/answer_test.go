@@ -65,6 +65,7 @@ func TestEveryFieldOfADecisionIsEncoded(t *testing.T) {
 	var r decide.Result
 	fill(reflect.ValueOf(&r).Elem(), new(int64))
 	m := &r.Meters[0]
+	r.Windows[0].Per = limiter.CalendarMonth
 	m.Name, m.Allowed, m.Reason, m.RetryAfter, r.Allowed = "tokens", false, r.Reason, r.RetryAfter, false
 	if got := new(sluicev1.Decision); proto.Unmarshal(appendDecision(nil, &r), got) != nil || !proto.Equal(got, api.Decision(&r)) || got.GetDeniedBy() != "tokens" {
 		t.Fatalf("a denial by hand is %v, want %v", got, api.Decision(&r))

@@ -2,6 +2,7 @@ package rpc
 
 import (
 	"context"
+	"math"
 	"time"
 	"unicode/utf8"
 	"unsafe"
@@ -12,6 +13,7 @@ import (
 	"github.com/overten/sluice/limiter"
 	"github.com/overten/sluice/limiter/contract"
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
+	"github.com/overten/sluice/server/api"
 	"github.com/overten/sluice/server/decide"
 )
 
@@ -170,6 +172,9 @@ func appendDecision(b []byte, r *decide.Result) []byte {
 	for i := range r.Windows {
 		b = appendMessage(b, 9, func(b []byte) []byte { return appendWindow(b, &r.Windows[i]) })
 	}
+	if r.ResetDate != 0 {
+		b = append(b, 12<<3, 1)
+	}
 	if len(r.Meters) == 0 {
 		return b
 	}
@@ -202,6 +207,9 @@ func appendMeter(b []byte, r *decide.Result, m *limiter.Meter) []byte {
 	for i := range m.Windows {
 		b = appendMessage(b, 8, func(b []byte) []byte { return appendWindow(b, &m.Windows[i]) })
 	}
+	if m.ResetDate != 0 {
+		b = append(b, 9<<3, 1)
+	}
 	return b
 }
 
@@ -215,8 +223,10 @@ func appendWindow(b []byte, w *limiter.WindowState) []byte {
 	if w.RetryAfter > 0 {
 		b = appendVarint(append(b, 6<<3), uint64(inMillis(w.RetryAfter)))
 	}
-	return b
+	b = appendUint32(b, 7, uint32(api.Calendar(w.Per)))
+	return appendUint64(b, 8, uint64(w.End.Time().Unix()))
 }
 
-// inMillis returns a duration in milliseconds. The engine has only whole ones.
-func inMillis(d time.Duration) uint32 { return uint32(d / time.Millisecond) }
+// inMillis returns a duration in milliseconds. The engine has only whole ones. A wait of more than 49 days, for a month that a
+// new renewal day has extended, is cut short.
+func inMillis(d time.Duration) uint32 { return uint32(min(d/time.Millisecond, math.MaxUint32)) }

@@ -24,6 +24,63 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
+// Calendar is the period of a calendar window, whose whole limit returns at 00:00 UTC.
+//
+// Its waits may be longer than the 2,592,000,000 ms of sliding windows: up to 31 days, or 61
+// after a change of the renewal day. A field in milliseconds has at most 4,294,967,295, which
+// is 49 days, so prefer reset_unix.
+type Calendar int32
+
+const (
+	// The window slides.
+	Calendar_CALENDAR_UNSPECIFIED Calendar = 0
+	// A day.
+	Calendar_CALENDAR_DAY Calendar = 1
+	// A month, from the 1st or from the key's renewal day.
+	Calendar_CALENDAR_MONTH Calendar = 2
+)
+
+// Enum value maps for Calendar.
+var (
+	Calendar_name = map[int32]string{
+		0: "CALENDAR_UNSPECIFIED",
+		1: "CALENDAR_DAY",
+		2: "CALENDAR_MONTH",
+	}
+	Calendar_value = map[string]int32{
+		"CALENDAR_UNSPECIFIED": 0,
+		"CALENDAR_DAY":         1,
+		"CALENDAR_MONTH":       2,
+	}
+)
+
+func (x Calendar) Enum() *Calendar {
+	p := new(Calendar)
+	*p = x
+	return p
+}
+
+func (x Calendar) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (Calendar) Descriptor() protoreflect.EnumDescriptor {
+	return file_sluice_v1_rate_limiter_proto_enumTypes[0].Descriptor()
+}
+
+func (Calendar) Type() protoreflect.EnumType {
+	return &file_sluice_v1_rate_limiter_proto_enumTypes[0]
+}
+
+func (x Calendar) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use Calendar.Descriptor instead.
+func (Calendar) EnumDescriptor() ([]byte, []int) {
+	return file_sluice_v1_rate_limiter_proto_rawDescGZIP(), []int{0}
+}
+
 // Reason says why a request or a run was denied.
 type Reason int32
 
@@ -85,11 +142,11 @@ func (x Reason) String() string {
 }
 
 func (Reason) Descriptor() protoreflect.EnumDescriptor {
-	return file_sluice_v1_rate_limiter_proto_enumTypes[0].Descriptor()
+	return file_sluice_v1_rate_limiter_proto_enumTypes[1].Descriptor()
 }
 
 func (Reason) Type() protoreflect.EnumType {
-	return &file_sluice_v1_rate_limiter_proto_enumTypes[0]
+	return &file_sluice_v1_rate_limiter_proto_enumTypes[1]
 }
 
 func (x Reason) Number() protoreflect.EnumNumber {
@@ -98,7 +155,7 @@ func (x Reason) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Reason.Descriptor instead.
 func (Reason) EnumDescriptor() ([]byte, []int) {
-	return file_sluice_v1_rate_limiter_proto_rawDescGZIP(), []int{0}
+	return file_sluice_v1_rate_limiter_proto_rawDescGZIP(), []int{1}
 }
 
 // Exactness says how sure an answer is.
@@ -143,11 +200,11 @@ func (x Exactness) String() string {
 }
 
 func (Exactness) Descriptor() protoreflect.EnumDescriptor {
-	return file_sluice_v1_rate_limiter_proto_enumTypes[1].Descriptor()
+	return file_sluice_v1_rate_limiter_proto_enumTypes[2].Descriptor()
 }
 
 func (Exactness) Type() protoreflect.EnumType {
-	return &file_sluice_v1_rate_limiter_proto_enumTypes[1]
+	return &file_sluice_v1_rate_limiter_proto_enumTypes[2]
 }
 
 func (x Exactness) Number() protoreflect.EnumNumber {
@@ -156,7 +213,7 @@ func (x Exactness) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Exactness.Descriptor instead.
 func (Exactness) EnumDescriptor() ([]byte, []int) {
-	return file_sluice_v1_rate_limiter_proto_rawDescGZIP(), []int{1}
+	return file_sluice_v1_rate_limiter_proto_rawDescGZIP(), []int{2}
 }
 
 // CheckRequest asks whether a request may pass.
@@ -346,7 +403,10 @@ type Decision struct {
 	// Which limit denied a request that named meters: the name of a meter, or "requests"
 	// for the tier's windows. Of several, one that no wait helps, else the one with the
 	// longest wait. Empty if it passed, or was denied for another reason.
-	DeniedBy      string `protobuf:"bytes,11,opt,name=denied_by,json=deniedBy,proto3" json:"denied_by,omitempty"`
+	DeniedBy string `protobuf:"bytes,11,opt,name=denied_by,json=deniedBy,proto3" json:"denied_by,omitempty"`
+	// Whether reset_unix is the end of a calendar window's period. It is then exactly
+	// 00:00 UTC, whatever the time of the answer.
+	CalendarReset bool `protobuf:"varint,12,opt,name=calendar_reset,json=calendarReset,proto3" json:"calendar_reset,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -458,6 +518,13 @@ func (x *Decision) GetDeniedBy() string {
 	return ""
 }
 
+func (x *Decision) GetCalendarReset() bool {
+	if x != nil {
+		return x.CalendarReset
+	}
+	return false
+}
+
 // MeterState is one meter of a key, after a request that named it.
 type MeterState struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -479,7 +546,9 @@ type MeterState struct {
 	// They may come back before retry_after_ms has passed.
 	Reserved uint32 `protobuf:"varint,7,opt,name=reserved,proto3" json:"reserved,omitempty"`
 	// Each window's own numbers, when Decision has those of the tier's windows.
-	Windows       []*WindowState `protobuf:"bytes,8,rep,name=windows,proto3" json:"windows,omitempty"`
+	Windows []*WindowState `protobuf:"bytes,8,rep,name=windows,proto3" json:"windows,omitempty"`
+	// Whether reset_unix is the end of a calendar window's period, as in Decision.
+	CalendarReset bool `protobuf:"varint,9,opt,name=calendar_reset,json=calendarReset,proto3" json:"calendar_reset,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -570,14 +639,23 @@ func (x *MeterState) GetWindows() []*WindowState {
 	return nil
 }
 
+func (x *MeterState) GetCalendarReset() bool {
+	if x != nil {
+		return x.CalendarReset
+	}
+	return false
+}
+
 // WindowState is one window of a tier as it stands for a key.
 type WindowState struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Units that may pass in each period: 1 to 1,000,000,000.
 	Limit uint32 `protobuf:"varint,1,opt,name=limit,proto3" json:"limit,omitempty"`
-	// Length of the period, in milliseconds: 10 to 2,592,000,000.
+	// Length of the period, in milliseconds: 10 to 2,592,000,000. A calendar window has that
+	// of one day, or of 31 days.
 	PerMs uint32 `protobuf:"varint,2,opt,name=per_ms,json=perMs,proto3" json:"per_ms,omitempty"`
-	// Units counted in the period that ends now. Above limit if the limit was lowered.
+	// Units counted in the period that ends now, or in the current day or month.
+	// Above limit if the limit was lowered.
 	Used uint32 `protobuf:"varint,3,opt,name=used,proto3" json:"used,omitempty"`
 	// Units that this window would let pass now: 0 to limit.
 	Remaining uint32 `protobuf:"varint,4,opt,name=remaining,proto3" json:"remaining,omitempty"`
@@ -585,7 +663,12 @@ type WindowState struct {
 	ResetAfterMs uint32 `protobuf:"varint,5,opt,name=reset_after_ms,json=resetAfterMs,proto3" json:"reset_after_ms,omitempty"`
 	// How long this window alone would make the request wait, in milliseconds.
 	// Absent if it lets the request pass, or never could.
-	RetryAfterMs  *uint32 `protobuf:"varint,6,opt,name=retry_after_ms,json=retryAfterMs,proto3,oneof" json:"retry_after_ms,omitempty"`
+	RetryAfterMs *uint32 `protobuf:"varint,6,opt,name=retry_after_ms,json=retryAfterMs,proto3,oneof" json:"retry_after_ms,omitempty"`
+	// Which kind of calendar window this is. CALENDAR_UNSPECIFIED: it slides.
+	Calendar Calendar `protobuf:"varint,7,opt,name=calendar,proto3,enum=sluice.v1.Calendar" json:"calendar,omitempty"`
+	// When the period of a calendar window ends, in Unix seconds, even if nothing is
+	// counted. 0 for a sliding window.
+	EndsUnix      int64 `protobuf:"varint,8,opt,name=ends_unix,json=endsUnix,proto3" json:"ends_unix,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -658,6 +741,20 @@ func (x *WindowState) GetResetAfterMs() uint32 {
 func (x *WindowState) GetRetryAfterMs() uint32 {
 	if x != nil && x.RetryAfterMs != nil {
 		return *x.RetryAfterMs
+	}
+	return 0
+}
+
+func (x *WindowState) GetCalendar() Calendar {
+	if x != nil {
+		return x.Calendar
+	}
+	return Calendar_CALENDAR_UNSPECIFIED
+}
+
+func (x *WindowState) GetEndsUnix() int64 {
+	if x != nil {
+		return x.EndsUnix
 	}
 	return 0
 }
@@ -1862,7 +1959,7 @@ const file_sluice_v1_rate_limiter_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\rR\x05value:\x028\x01B\a\n" +
 	"\x05_cost\"@\n" +
 	"\rCheckResponse\x12/\n" +
-	"\bdecision\x18\x01 \x01(\v2\x13.sluice.v1.DecisionR\bdecision\"\x94\x04\n" +
+	"\bdecision\x18\x01 \x01(\v2\x13.sluice.v1.DecisionR\bdecision\"\xbb\x04\n" +
 	"\bDecision\x12\x18\n" +
 	"\aallowed\x18\x01 \x01(\bR\aallowed\x12\x14\n" +
 	"\x05limit\x18\x02 \x01(\rR\x05limit\x12\x1c\n" +
@@ -1876,11 +1973,12 @@ const file_sluice_v1_rate_limiter_proto_rawDesc = "" +
 	"\awindows\x18\t \x03(\v2\x16.sluice.v1.WindowStateR\awindows\x127\n" +
 	"\x06meters\x18\n" +
 	" \x03(\v2\x1f.sluice.v1.Decision.MetersEntryR\x06meters\x12\x1b\n" +
-	"\tdenied_by\x18\v \x01(\tR\bdeniedBy\x1aP\n" +
+	"\tdenied_by\x18\v \x01(\tR\bdeniedBy\x12%\n" +
+	"\x0ecalendar_reset\x18\f \x01(\bR\rcalendarReset\x1aP\n" +
 	"\vMetersEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12+\n" +
 	"\x05value\x18\x02 \x01(\v2\x15.sluice.v1.MeterStateR\x05value:\x028\x01B\x11\n" +
-	"\x0f_retry_after_ms\"\xbc\x02\n" +
+	"\x0f_retry_after_ms\"\xe3\x02\n" +
 	"\n" +
 	"MeterState\x12\x14\n" +
 	"\x05limit\x18\x01 \x01(\rR\x05limit\x12\x1c\n" +
@@ -1891,15 +1989,18 @@ const file_sluice_v1_rate_limiter_proto_rawDesc = "" +
 	"\x0eretry_after_ms\x18\x05 \x01(\rH\x00R\fretryAfterMs\x88\x01\x01\x12)\n" +
 	"\x06reason\x18\x06 \x01(\x0e2\x11.sluice.v1.ReasonR\x06reason\x12\x1a\n" +
 	"\breserved\x18\a \x01(\rR\breserved\x120\n" +
-	"\awindows\x18\b \x03(\v2\x16.sluice.v1.WindowStateR\awindowsB\x11\n" +
-	"\x0f_retry_after_ms\"\xd0\x01\n" +
+	"\awindows\x18\b \x03(\v2\x16.sluice.v1.WindowStateR\awindows\x12%\n" +
+	"\x0ecalendar_reset\x18\t \x01(\bR\rcalendarResetB\x11\n" +
+	"\x0f_retry_after_ms\"\x9e\x02\n" +
 	"\vWindowState\x12\x14\n" +
 	"\x05limit\x18\x01 \x01(\rR\x05limit\x12\x15\n" +
 	"\x06per_ms\x18\x02 \x01(\rR\x05perMs\x12\x12\n" +
 	"\x04used\x18\x03 \x01(\rR\x04used\x12\x1c\n" +
 	"\tremaining\x18\x04 \x01(\rR\tremaining\x12$\n" +
 	"\x0ereset_after_ms\x18\x05 \x01(\rR\fresetAfterMs\x12)\n" +
-	"\x0eretry_after_ms\x18\x06 \x01(\rH\x00R\fretryAfterMs\x88\x01\x01B\x11\n" +
+	"\x0eretry_after_ms\x18\x06 \x01(\rH\x00R\fretryAfterMs\x88\x01\x01\x12/\n" +
+	"\bcalendar\x18\a \x01(\x0e2\x13.sluice.v1.CalendarR\bcalendar\x12\x1b\n" +
+	"\tends_unix\x18\b \x01(\x03R\bendsUnixB\x11\n" +
 	"\x0f_retry_after_ms\"D\n" +
 	"\x11CheckBatchRequest\x12/\n" +
 	"\x06checks\x18\x01 \x03(\v2\x17.sluice.v1.CheckRequestR\x06checks\"F\n" +
@@ -1983,7 +2084,11 @@ const file_sluice_v1_rate_limiter_proto_rawDesc = "" +
 	"\agranted\x18\x01 \x01(\bR\agranted\x124\n" +
 	"\aresults\x18\x02 \x03(\v2\x1a.sluice.v1.AcquireResponseR\aresults\x12)\n" +
 	"\x0eretry_after_ms\x18\x03 \x01(\rH\x00R\fretryAfterMs\x88\x01\x01B\x11\n" +
-	"\x0f_retry_after_ms*\xf4\x01\n" +
+	"\x0f_retry_after_ms*J\n" +
+	"\bCalendar\x12\x18\n" +
+	"\x14CALENDAR_UNSPECIFIED\x10\x00\x12\x10\n" +
+	"\fCALENDAR_DAY\x10\x01\x12\x12\n" +
+	"\x0eCALENDAR_MONTH\x10\x02*\xf4\x01\n" +
 	"\x06Reason\x12\x16\n" +
 	"\x12REASON_UNSPECIFIED\x10\x00\x12\x17\n" +
 	"\x13REASON_RATE_LIMITED\x10\x01\x12\x1e\n" +
@@ -2023,88 +2128,90 @@ func file_sluice_v1_rate_limiter_proto_rawDescGZIP() []byte {
 	return file_sluice_v1_rate_limiter_proto_rawDescData
 }
 
-var file_sluice_v1_rate_limiter_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
+var file_sluice_v1_rate_limiter_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
 var file_sluice_v1_rate_limiter_proto_msgTypes = make([]protoimpl.MessageInfo, 26)
 var file_sluice_v1_rate_limiter_proto_goTypes = []any{
-	(Reason)(0),                 // 0: sluice.v1.Reason
-	(Exactness)(0),              // 1: sluice.v1.Exactness
-	(*CheckRequest)(nil),        // 2: sluice.v1.CheckRequest
-	(*CheckResponse)(nil),       // 3: sluice.v1.CheckResponse
-	(*Decision)(nil),            // 4: sluice.v1.Decision
-	(*MeterState)(nil),          // 5: sluice.v1.MeterState
-	(*WindowState)(nil),         // 6: sluice.v1.WindowState
-	(*CheckBatchRequest)(nil),   // 7: sluice.v1.CheckBatchRequest
-	(*CheckBatchResponse)(nil),  // 8: sluice.v1.CheckBatchResponse
-	(*CheckResult)(nil),         // 9: sluice.v1.CheckResult
-	(*CheckStreamRequest)(nil),  // 10: sluice.v1.CheckStreamRequest
-	(*CheckStreamResponse)(nil), // 11: sluice.v1.CheckStreamResponse
-	(*AcquireRequest)(nil),      // 12: sluice.v1.AcquireRequest
-	(*AcquireResponse)(nil),     // 13: sluice.v1.AcquireResponse
-	(*RenewRequest)(nil),        // 14: sluice.v1.RenewRequest
-	(*LeaseRenewal)(nil),        // 15: sluice.v1.LeaseRenewal
-	(*RenewResponse)(nil),       // 16: sluice.v1.RenewResponse
-	(*LeaseRenewalResult)(nil),  // 17: sluice.v1.LeaseRenewalResult
-	(*ReleaseRequest)(nil),      // 18: sluice.v1.ReleaseRequest
-	(*ReleaseResponse)(nil),     // 19: sluice.v1.ReleaseResponse
-	(*CheckAllRequest)(nil),     // 20: sluice.v1.CheckAllRequest
-	(*CheckAllResponse)(nil),    // 21: sluice.v1.CheckAllResponse
-	(*AcquireAllRequest)(nil),   // 22: sluice.v1.AcquireAllRequest
-	(*AcquireAllResponse)(nil),  // 23: sluice.v1.AcquireAllResponse
-	nil,                         // 24: sluice.v1.CheckRequest.MetersEntry
-	nil,                         // 25: sluice.v1.Decision.MetersEntry
-	nil,                         // 26: sluice.v1.AcquireRequest.MetersEntry
-	nil,                         // 27: sluice.v1.ReleaseRequest.MetersEntry
-	(*status.Status)(nil),       // 28: google.rpc.Status
+	(Calendar)(0),               // 0: sluice.v1.Calendar
+	(Reason)(0),                 // 1: sluice.v1.Reason
+	(Exactness)(0),              // 2: sluice.v1.Exactness
+	(*CheckRequest)(nil),        // 3: sluice.v1.CheckRequest
+	(*CheckResponse)(nil),       // 4: sluice.v1.CheckResponse
+	(*Decision)(nil),            // 5: sluice.v1.Decision
+	(*MeterState)(nil),          // 6: sluice.v1.MeterState
+	(*WindowState)(nil),         // 7: sluice.v1.WindowState
+	(*CheckBatchRequest)(nil),   // 8: sluice.v1.CheckBatchRequest
+	(*CheckBatchResponse)(nil),  // 9: sluice.v1.CheckBatchResponse
+	(*CheckResult)(nil),         // 10: sluice.v1.CheckResult
+	(*CheckStreamRequest)(nil),  // 11: sluice.v1.CheckStreamRequest
+	(*CheckStreamResponse)(nil), // 12: sluice.v1.CheckStreamResponse
+	(*AcquireRequest)(nil),      // 13: sluice.v1.AcquireRequest
+	(*AcquireResponse)(nil),     // 14: sluice.v1.AcquireResponse
+	(*RenewRequest)(nil),        // 15: sluice.v1.RenewRequest
+	(*LeaseRenewal)(nil),        // 16: sluice.v1.LeaseRenewal
+	(*RenewResponse)(nil),       // 17: sluice.v1.RenewResponse
+	(*LeaseRenewalResult)(nil),  // 18: sluice.v1.LeaseRenewalResult
+	(*ReleaseRequest)(nil),      // 19: sluice.v1.ReleaseRequest
+	(*ReleaseResponse)(nil),     // 20: sluice.v1.ReleaseResponse
+	(*CheckAllRequest)(nil),     // 21: sluice.v1.CheckAllRequest
+	(*CheckAllResponse)(nil),    // 22: sluice.v1.CheckAllResponse
+	(*AcquireAllRequest)(nil),   // 23: sluice.v1.AcquireAllRequest
+	(*AcquireAllResponse)(nil),  // 24: sluice.v1.AcquireAllResponse
+	nil,                         // 25: sluice.v1.CheckRequest.MetersEntry
+	nil,                         // 26: sluice.v1.Decision.MetersEntry
+	nil,                         // 27: sluice.v1.AcquireRequest.MetersEntry
+	nil,                         // 28: sluice.v1.ReleaseRequest.MetersEntry
+	(*status.Status)(nil),       // 29: google.rpc.Status
 }
 var file_sluice_v1_rate_limiter_proto_depIdxs = []int32{
-	24, // 0: sluice.v1.CheckRequest.meters:type_name -> sluice.v1.CheckRequest.MetersEntry
-	4,  // 1: sluice.v1.CheckResponse.decision:type_name -> sluice.v1.Decision
-	0,  // 2: sluice.v1.Decision.reason:type_name -> sluice.v1.Reason
-	1,  // 3: sluice.v1.Decision.exactness:type_name -> sluice.v1.Exactness
-	6,  // 4: sluice.v1.Decision.windows:type_name -> sluice.v1.WindowState
-	25, // 5: sluice.v1.Decision.meters:type_name -> sluice.v1.Decision.MetersEntry
-	0,  // 6: sluice.v1.MeterState.reason:type_name -> sluice.v1.Reason
-	6,  // 7: sluice.v1.MeterState.windows:type_name -> sluice.v1.WindowState
-	2,  // 8: sluice.v1.CheckBatchRequest.checks:type_name -> sluice.v1.CheckRequest
-	9,  // 9: sluice.v1.CheckBatchResponse.results:type_name -> sluice.v1.CheckResult
-	4,  // 10: sluice.v1.CheckResult.decision:type_name -> sluice.v1.Decision
-	28, // 11: sluice.v1.CheckResult.error:type_name -> google.rpc.Status
-	2,  // 12: sluice.v1.CheckStreamRequest.checks:type_name -> sluice.v1.CheckRequest
-	9,  // 13: sluice.v1.CheckStreamResponse.results:type_name -> sluice.v1.CheckResult
-	26, // 14: sluice.v1.AcquireRequest.meters:type_name -> sluice.v1.AcquireRequest.MetersEntry
-	0,  // 15: sluice.v1.AcquireResponse.reason:type_name -> sluice.v1.Reason
-	1,  // 16: sluice.v1.AcquireResponse.exactness:type_name -> sluice.v1.Exactness
-	4,  // 17: sluice.v1.AcquireResponse.decision:type_name -> sluice.v1.Decision
-	15, // 18: sluice.v1.RenewRequest.leases:type_name -> sluice.v1.LeaseRenewal
-	17, // 19: sluice.v1.RenewResponse.results:type_name -> sluice.v1.LeaseRenewalResult
-	28, // 20: sluice.v1.LeaseRenewalResult.error:type_name -> google.rpc.Status
-	27, // 21: sluice.v1.ReleaseRequest.meters:type_name -> sluice.v1.ReleaseRequest.MetersEntry
-	2,  // 22: sluice.v1.CheckAllRequest.checks:type_name -> sluice.v1.CheckRequest
-	4,  // 23: sluice.v1.CheckAllResponse.decisions:type_name -> sluice.v1.Decision
-	12, // 24: sluice.v1.AcquireAllRequest.runs:type_name -> sluice.v1.AcquireRequest
-	13, // 25: sluice.v1.AcquireAllResponse.results:type_name -> sluice.v1.AcquireResponse
-	5,  // 26: sluice.v1.Decision.MetersEntry.value:type_name -> sluice.v1.MeterState
-	2,  // 27: sluice.v1.RateLimiterService.Check:input_type -> sluice.v1.CheckRequest
-	7,  // 28: sluice.v1.RateLimiterService.CheckBatch:input_type -> sluice.v1.CheckBatchRequest
-	10, // 29: sluice.v1.RateLimiterService.CheckStream:input_type -> sluice.v1.CheckStreamRequest
-	12, // 30: sluice.v1.RateLimiterService.Acquire:input_type -> sluice.v1.AcquireRequest
-	14, // 31: sluice.v1.RateLimiterService.Renew:input_type -> sluice.v1.RenewRequest
-	18, // 32: sluice.v1.RateLimiterService.Release:input_type -> sluice.v1.ReleaseRequest
-	20, // 33: sluice.v1.RateLimiterService.CheckAll:input_type -> sluice.v1.CheckAllRequest
-	22, // 34: sluice.v1.RateLimiterService.AcquireAll:input_type -> sluice.v1.AcquireAllRequest
-	3,  // 35: sluice.v1.RateLimiterService.Check:output_type -> sluice.v1.CheckResponse
-	8,  // 36: sluice.v1.RateLimiterService.CheckBatch:output_type -> sluice.v1.CheckBatchResponse
-	11, // 37: sluice.v1.RateLimiterService.CheckStream:output_type -> sluice.v1.CheckStreamResponse
-	13, // 38: sluice.v1.RateLimiterService.Acquire:output_type -> sluice.v1.AcquireResponse
-	16, // 39: sluice.v1.RateLimiterService.Renew:output_type -> sluice.v1.RenewResponse
-	19, // 40: sluice.v1.RateLimiterService.Release:output_type -> sluice.v1.ReleaseResponse
-	21, // 41: sluice.v1.RateLimiterService.CheckAll:output_type -> sluice.v1.CheckAllResponse
-	23, // 42: sluice.v1.RateLimiterService.AcquireAll:output_type -> sluice.v1.AcquireAllResponse
-	35, // [35:43] is the sub-list for method output_type
-	27, // [27:35] is the sub-list for method input_type
-	27, // [27:27] is the sub-list for extension type_name
-	27, // [27:27] is the sub-list for extension extendee
-	0,  // [0:27] is the sub-list for field type_name
+	25, // 0: sluice.v1.CheckRequest.meters:type_name -> sluice.v1.CheckRequest.MetersEntry
+	5,  // 1: sluice.v1.CheckResponse.decision:type_name -> sluice.v1.Decision
+	1,  // 2: sluice.v1.Decision.reason:type_name -> sluice.v1.Reason
+	2,  // 3: sluice.v1.Decision.exactness:type_name -> sluice.v1.Exactness
+	7,  // 4: sluice.v1.Decision.windows:type_name -> sluice.v1.WindowState
+	26, // 5: sluice.v1.Decision.meters:type_name -> sluice.v1.Decision.MetersEntry
+	1,  // 6: sluice.v1.MeterState.reason:type_name -> sluice.v1.Reason
+	7,  // 7: sluice.v1.MeterState.windows:type_name -> sluice.v1.WindowState
+	0,  // 8: sluice.v1.WindowState.calendar:type_name -> sluice.v1.Calendar
+	3,  // 9: sluice.v1.CheckBatchRequest.checks:type_name -> sluice.v1.CheckRequest
+	10, // 10: sluice.v1.CheckBatchResponse.results:type_name -> sluice.v1.CheckResult
+	5,  // 11: sluice.v1.CheckResult.decision:type_name -> sluice.v1.Decision
+	29, // 12: sluice.v1.CheckResult.error:type_name -> google.rpc.Status
+	3,  // 13: sluice.v1.CheckStreamRequest.checks:type_name -> sluice.v1.CheckRequest
+	10, // 14: sluice.v1.CheckStreamResponse.results:type_name -> sluice.v1.CheckResult
+	27, // 15: sluice.v1.AcquireRequest.meters:type_name -> sluice.v1.AcquireRequest.MetersEntry
+	1,  // 16: sluice.v1.AcquireResponse.reason:type_name -> sluice.v1.Reason
+	2,  // 17: sluice.v1.AcquireResponse.exactness:type_name -> sluice.v1.Exactness
+	5,  // 18: sluice.v1.AcquireResponse.decision:type_name -> sluice.v1.Decision
+	16, // 19: sluice.v1.RenewRequest.leases:type_name -> sluice.v1.LeaseRenewal
+	18, // 20: sluice.v1.RenewResponse.results:type_name -> sluice.v1.LeaseRenewalResult
+	29, // 21: sluice.v1.LeaseRenewalResult.error:type_name -> google.rpc.Status
+	28, // 22: sluice.v1.ReleaseRequest.meters:type_name -> sluice.v1.ReleaseRequest.MetersEntry
+	3,  // 23: sluice.v1.CheckAllRequest.checks:type_name -> sluice.v1.CheckRequest
+	5,  // 24: sluice.v1.CheckAllResponse.decisions:type_name -> sluice.v1.Decision
+	13, // 25: sluice.v1.AcquireAllRequest.runs:type_name -> sluice.v1.AcquireRequest
+	14, // 26: sluice.v1.AcquireAllResponse.results:type_name -> sluice.v1.AcquireResponse
+	6,  // 27: sluice.v1.Decision.MetersEntry.value:type_name -> sluice.v1.MeterState
+	3,  // 28: sluice.v1.RateLimiterService.Check:input_type -> sluice.v1.CheckRequest
+	8,  // 29: sluice.v1.RateLimiterService.CheckBatch:input_type -> sluice.v1.CheckBatchRequest
+	11, // 30: sluice.v1.RateLimiterService.CheckStream:input_type -> sluice.v1.CheckStreamRequest
+	13, // 31: sluice.v1.RateLimiterService.Acquire:input_type -> sluice.v1.AcquireRequest
+	15, // 32: sluice.v1.RateLimiterService.Renew:input_type -> sluice.v1.RenewRequest
+	19, // 33: sluice.v1.RateLimiterService.Release:input_type -> sluice.v1.ReleaseRequest
+	21, // 34: sluice.v1.RateLimiterService.CheckAll:input_type -> sluice.v1.CheckAllRequest
+	23, // 35: sluice.v1.RateLimiterService.AcquireAll:input_type -> sluice.v1.AcquireAllRequest
+	4,  // 36: sluice.v1.RateLimiterService.Check:output_type -> sluice.v1.CheckResponse
+	9,  // 37: sluice.v1.RateLimiterService.CheckBatch:output_type -> sluice.v1.CheckBatchResponse
+	12, // 38: sluice.v1.RateLimiterService.CheckStream:output_type -> sluice.v1.CheckStreamResponse
+	14, // 39: sluice.v1.RateLimiterService.Acquire:output_type -> sluice.v1.AcquireResponse
+	17, // 40: sluice.v1.RateLimiterService.Renew:output_type -> sluice.v1.RenewResponse
+	20, // 41: sluice.v1.RateLimiterService.Release:output_type -> sluice.v1.ReleaseResponse
+	22, // 42: sluice.v1.RateLimiterService.CheckAll:output_type -> sluice.v1.CheckAllResponse
+	24, // 43: sluice.v1.RateLimiterService.AcquireAll:output_type -> sluice.v1.AcquireAllResponse
+	36, // [36:44] is the sub-list for method output_type
+	28, // [28:36] is the sub-list for method input_type
+	28, // [28:28] is the sub-list for extension type_name
+	28, // [28:28] is the sub-list for extension extendee
+	0,  // [0:28] is the sub-list for field type_name
 }
 
 func init() { file_sluice_v1_rate_limiter_proto_init() }
@@ -2134,7 +2241,7 @@ func file_sluice_v1_rate_limiter_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_sluice_v1_rate_limiter_proto_rawDesc), len(file_sluice_v1_rate_limiter_proto_rawDesc)),
-			NumEnums:      2,
+			NumEnums:      3,
 			NumMessages:   26,
 			NumExtensions: 0,
 			NumServices:   1,

@@ -42,11 +42,11 @@ func (c *caller) useAnswer(p *policy.Policy, a *lookup.Answer) {
 	if c.status != policy.Active {
 		return
 	}
-	c.named = c.tier.Name()
+	c.named = policy.NameWithRenewalDay(c.tier)
 	if o := &a.Organization; o.Name != "" {
 		c.organization, c.organizationNamed, c.sharedTier = o.Name, policy.OrganizationTier, o.Tier
 		if _, listed := p.Organization(o.Name); !listed {
-			c.organization, c.organizationNamed = lookedup.OrganizationKey(o.Name), o.Tier.Name()
+			c.organization, c.organizationNamed = lookedup.OrganizationKey(o.Name), policy.NameWithRenewalDay(o.Tier)
 		}
 	}
 }

@@ -3278,7 +3278,9 @@ type Decision struct {
 	// Until remaining grows.
 	ResetNs uint64 `protobuf:"varint,6,opt,name=reset_ns,json=resetNs,proto3" json:"reset_ns,omitempty"`
 	// Until this cost would pass.
-	RetryAfterNs  uint64 `protobuf:"varint,7,opt,name=retry_after_ns,json=retryAfterNs,proto3" json:"retry_after_ns,omitempty"`
+	RetryAfterNs uint64 `protobuf:"varint,7,opt,name=retry_after_ns,json=retryAfterNs,proto3" json:"retry_after_ns,omitempty"`
+	// If reset_ns ends with a calendar window's period: that date, in days since 1970. Else 0.
+	ResetDate     uint32 `protobuf:"varint,8,opt,name=reset_date,json=resetDate,proto3" json:"reset_date,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3362,6 +3364,13 @@ func (x *Decision) GetRetryAfterNs() uint64 {
 	return 0
 }
 
+func (x *Decision) GetResetDate() uint32 {
+	if x != nil {
+		return x.ResetDate
+	}
+	return 0
+}
+
 // WindowState is one window of a tier as it stands for a key.
 type WindowState struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -3376,7 +3385,9 @@ type WindowState struct {
 	// Until units are left again.
 	ResetNs uint64 `protobuf:"varint,5,opt,name=reset_ns,json=resetNs,proto3" json:"reset_ns,omitempty"`
 	// How long this window makes the request wait.
-	RetryAfterNs  uint64 `protobuf:"varint,6,opt,name=retry_after_ns,json=retryAfterNs,proto3" json:"retry_after_ns,omitempty"`
+	RetryAfterNs uint64 `protobuf:"varint,6,opt,name=retry_after_ns,json=retryAfterNs,proto3" json:"retry_after_ns,omitempty"`
+	// When the period of a calendar window ends, in days since 1970. 0 for a sliding window.
+	EndDate       uint32 `protobuf:"varint,7,opt,name=end_date,json=endDate,proto3" json:"end_date,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3449,6 +3460,13 @@ func (x *WindowState) GetResetNs() uint64 {
 func (x *WindowState) GetRetryAfterNs() uint64 {
 	if x != nil {
 		return x.RetryAfterNs
+	}
+	return 0
+}
+
+func (x *WindowState) GetEndDate() uint32 {
+	if x != nil {
+		return x.EndDate
 	}
 	return 0
 }
@@ -5757,7 +5775,7 @@ const file_sluice_peer_v1_peer_proto_rawDesc = "" +
 	"\vMeterAnswer\x124\n" +
 	"\bdecision\x18\x01 \x01(\v2\x18.sluice.peer.v1.DecisionR\bdecision\x12\x1a\n" +
 	"\breserved\x18\x02 \x01(\rR\breserved\x125\n" +
-	"\awindows\x18\x04 \x03(\v2\x1b.sluice.peer.v1.WindowStateR\awindows\"\xcf\x01\n" +
+	"\awindows\x18\x04 \x03(\v2\x1b.sluice.peer.v1.WindowStateR\awindows\"\xee\x01\n" +
 	"\bDecision\x12\x18\n" +
 	"\aallowed\x18\x01 \x01(\bR\aallowed\x12\x16\n" +
 	"\x06reason\x18\x02 \x01(\rR\x06reason\x12\x1c\n" +
@@ -5765,14 +5783,17 @@ const file_sluice_peer_v1_peer_proto_rawDesc = "" +
 	"\x05limit\x18\x04 \x01(\rR\x05limit\x12\x1c\n" +
 	"\tremaining\x18\x05 \x01(\rR\tremaining\x12\x19\n" +
 	"\breset_ns\x18\x06 \x01(\x04R\aresetNs\x12$\n" +
-	"\x0eretry_after_ns\x18\a \x01(\x04R\fretryAfterNs\"\xad\x01\n" +
+	"\x0eretry_after_ns\x18\a \x01(\x04R\fretryAfterNs\x12\x1d\n" +
+	"\n" +
+	"reset_date\x18\b \x01(\rR\tresetDate\"\xc8\x01\n" +
 	"\vWindowState\x12\x14\n" +
 	"\x05limit\x18\x01 \x01(\rR\x05limit\x12\x15\n" +
 	"\x06per_ns\x18\x02 \x01(\x04R\x05perNs\x12\x12\n" +
 	"\x04used\x18\x03 \x01(\rR\x04used\x12\x1c\n" +
 	"\tremaining\x18\x04 \x01(\rR\tremaining\x12\x19\n" +
 	"\breset_ns\x18\x05 \x01(\x04R\aresetNs\x12$\n" +
-	"\x0eretry_after_ns\x18\x06 \x01(\x04R\fretryAfterNs\"\x94\x02\n" +
+	"\x0eretry_after_ns\x18\x06 \x01(\x04R\fretryAfterNs\x12\x19\n" +
+	"\bend_date\x18\a \x01(\rR\aendDate\"\x94\x02\n" +
 	"\x05Grant\x12\x18\n" +
 	"\agranted\x18\x01 \x01(\bR\agranted\x12\x16\n" +
 	"\x06reason\x18\x02 \x01(\rR\x06reason\x12\x1c\n" +

@@ -2548,6 +2548,11 @@ func (m *Decision) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.ResetDate != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.ResetDate))
+		i--
+		dAtA[i] = 0x40
+	}
 	if m.RetryAfterNs != 0 {
 		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.RetryAfterNs))
 		i--
@@ -2620,6 +2625,11 @@ func (m *WindowState) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 	if m.unknownFields != nil {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
+	}
+	if m.EndDate != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.EndDate))
+		i--
+		dAtA[i] = 0x38
 	}
 	if m.RetryAfterNs != 0 {
 		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.RetryAfterNs))
@@ -4155,6 +4165,9 @@ func (m *Decision) SizeVT() (n int) {
 	if m.RetryAfterNs != 0 {
 		n += 1 + protohelpers.SizeOfVarint(uint64(m.RetryAfterNs))
 	}
+	if m.ResetDate != 0 {
+		n += 1 + protohelpers.SizeOfVarint(uint64(m.ResetDate))
+	}
 	n += len(m.unknownFields)
 	return n
 }
@@ -4182,6 +4195,9 @@ func (m *WindowState) SizeVT() (n int) {
 	}
 	if m.RetryAfterNs != 0 {
 		n += 1 + protohelpers.SizeOfVarint(uint64(m.RetryAfterNs))
+	}
+	if m.EndDate != 0 {
+		n += 1 + protohelpers.SizeOfVarint(uint64(m.EndDate))
 	}
 	n += len(m.unknownFields)
 	return n
@@ -10671,6 +10687,25 @@ func (m *Decision) UnmarshalVTUnsafe(dAtA []byte) error {
 					break
 				}
 			}
+		case 8:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field ResetDate", wireType)
+			}
+			m.ResetDate = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.ResetDate |= uint32(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
 		default:
 			iNdEx = preIndex
 			skippy, err := protohelpers.Skip(dAtA[iNdEx:])
@@ -10832,6 +10867,25 @@ func (m *WindowState) UnmarshalVTUnsafe(dAtA []byte) error {
 				b := dAtA[iNdEx]
 				iNdEx++
 				m.RetryAfterNs |= uint64(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+		case 7:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field EndDate", wireType)
+			}
+			m.EndDate = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.EndDate |= uint32(b&0x7F) << shift
 				if b < 0x80 {
 					break
 				}

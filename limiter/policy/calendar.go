@@ -1,0 +1,57 @@
+package policy
+
+import (
+	"strings"
+	"time"
+
+	"github.com/overten/sluice/limiter"
+)
+
+// HasCalendarWindows reports whether a tier, a key or a meter has a calendar window.
+func (p *Policy) HasCalendarWindows() bool {
+	for t := range p.limits {
+		if t.HasCalendarWindows() {
+			return true
+		}
+	}
+	return false
+}
+
+// calendarPeriod returns the [limiter.Window.Per] of the calendar window with this name, or 0.
+func calendarPeriod(name string) time.Duration {
+	for _, per := range [...]time.Duration{limiter.CalendarDay, limiter.CalendarMonth} {
+		if name == limiter.FormatPeriod(per) {
+			return per
+		}
+	}
+	return 0
+}
+
+// windowPeriod reads the per of a window, which is a duration or the name of a calendar window.
+func (b *builder) windowPeriod(f field) time.Duration {
+	text := f.Value.Value
+	if per := calendarPeriod(text); per != 0 {
+		return per
+	}
+	lower := strings.ToLower(text)
+	if per, _ := ParsePeriod(text); per == limiter.CalendarMonth.Truncate(time.Hour) ||
+		strings.Contains(lower, "calendar") || strings.Contains(lower, "mo") || strings.Contains(lower, "day") {
+		b.Report(f, "must be calendar_month, calendar_day, or a duration of up to 30d, such as 1m or 1d")
+		return 0
+	}
+	return b.period(f)
+}
+
+// renewalDay reads a field renews_on. It returns 0 if f is absent.
+func (b *builder) renewalDay(f field) uint8 {
+	return uint8(b.integer(f, 1, limiter.MaxRenewalDay))
+}
+
+// NameWithRenewalDay returns the name of t, followed by @ and its renewal day unless that is 1.
+// [Policy.OfCall] finds t by it, if t is one of the policy's named tiers. Only nodes and gateways need it.
+func NameWithRenewalDay(t *limiter.Tier) string {
+	if t.RenewsOn() == 1 {
+		return t.Name()
+	}
+	return t.Ref()
+}
