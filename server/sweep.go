@@ -38,6 +38,9 @@ func (n *Node) sweep(ctx context.Context, maxKeys int) {
 			return
 		case <-ticker.C:
 			now, wall := n.clock()
+			if n.cluster == nil { // a cluster keeps its table's clock itself
+				n.table.SetWallClock(now, wall)
+			}
 			n.topKeys.Tick(wall)
 			n.requests.Tick(wall)
 			n.table.Sweep(now, sweepStep(n.table.Keys(), maxKeys))

@@ -10,8 +10,9 @@ from pathlib import Path
 
 QUERY = """
 SELECT json_object('keys', json_group_object(k.sha256, json_object(
-  'tier', k.tier, 'name', k.name, 'status', k.status,
-  'organization', json_object('id', o.id, 'tier', o.tier, 'name', o.name, 'status', o.status))))
+  'tier', k.tier, 'name', k.name, 'status', k.status, 'renews_on', strftime('%d', k.created_at),
+  'organization', json_object('id', o.id, 'tier', o.tier, 'name', o.name, 'status', o.status,
+    'renews_on', strftime('%d', o.created_at)))))
 FROM api_keys k LEFT JOIN organizations o ON o.id = k.organization_id
 WHERE k.sha256 IN (SELECT value FROM json_each(?))
 """

@@ -44,7 +44,7 @@ type Config struct {
 	Hasher limiter.Hasher
 	Sealer *limiter.Sealer
 	Policy *policy.Policy                               // at first: see SetPolicy
-	Clock  func() (now limiter.Instant, wall time.Time) // now is monotonic and for decisions, wall is for what people read
+	Clock  func() (now limiter.Instant, wall time.Time) // now is monotonic and for decisions, wall is for calendar windows and what people read
 	Log    *slog.Logger
 
 	Metrics  *metrics.Metrics // gets the counts; nil: nobody reads them
@@ -88,7 +88,8 @@ func New(c Config) *Service {
 	if c.Lookups == nil {
 		c.Lookups = lookup.New(lookup.Config{Log: c.Log})
 	}
-	_, wall := c.Clock()
+	now, wall := c.Clock()
+	c.Table.SetWallClock(now, wall)
 	c.Metrics, c.Seen = cmp.Or(c.Metrics, metrics.New()), cmp.Or(c.Seen, new(keynames.Seen))
 	c.TopKeys, c.Requests = cmp.Or(c.TopKeys, topkeys.New(wall)), cmp.Or(c.Requests, topkeys.NewSparse(wall))
 	s := &Service{Config: c}
