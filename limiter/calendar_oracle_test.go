@@ -27,21 +27,21 @@ type naiveCalendar struct {
 }
 
 func (c *naiveCalendar) renews(day time.Time, renewsOn int) bool {
-	isLast := day.AddDate(0, 0, 1).Day() == 1
-	return !c.monthly || day.Day() == renewsOn || isLast && day.Day() < renewsOn
+	n := day.Day()
+	return !c.monthly || n == renewsOn || n >= 28 && n < renewsOn && day.Add(oneDay).Day() == 1
 }
 
 // current returns the period in which units are taken, how many it has, and when they come back. It finds
 // dates by walking from day to day.
 func (c *naiveCalendar) current(wall time.Time, renewsOn int) (s naiveSpan, used int, renewal time.Time) {
-	next := func(day time.Time, step int) time.Time {
+	next := func(day time.Time, step time.Duration) time.Time {
 		for !c.renews(day, renewsOn) {
-			day = day.AddDate(0, 0, step)
+			day = day.Add(step * oneDay)
 		}
 		return day
 	}
 	today := wall.Truncate(oneDay)
-	s = naiveSpan{next(today, -1), next(today.AddDate(0, 0, 1), 1)}
+	s = naiveSpan{next(today, -1), next(today.Add(oneDay), 1)}
 	for _, u := range slices.Backward(c.taken) {
 		if u.n > 0 && used == 0 && !next(u.to, 1).After(wall) {
 			break // the latest units have come back

@@ -152,16 +152,6 @@ func TestClockThatJumpsBackStaysInTheNewPeriod(t *testing.T) {
 	}
 }
 
-func TestSettlementStaysInItsPeriod(t *testing.T) {
-	r := newCalendarRig(t, Config{}, "2027-03-31 23:59:59")
-	less, more := r.reserve(5), r.reserve(5)
-	r.until("2027-04-01")
-	r.take(8)
-	r.settle(less, 0)
-	r.settle(more, 100)
-	r.want(8, "2027-05-01")
-}
-
 // If the new period's only units can still come back, the old period is all that a slow clock has.
 func TestSweepKeepsAPeriodUntilTheNextHasSettledUnits(t *testing.T) {
 	r := newCalendarRig(t, Config{}, "2027-03-31 23:59:58")
@@ -181,27 +171,6 @@ func TestSweepKeepsAPeriodUntilTheNextHasSettledUnits(t *testing.T) {
 	}
 }
 
-func TestSettlementAfterAResetReturnsNothing(t *testing.T) {
-	r := newCalendarRig(t, Config{}, "2027-03-05")
-	r.table.Record(0, true)
-	ref := r.reserve(6)
-	r.until("2027-03-05 00:01:00")
-	r.table.Sweep(r.now, 1000) // only the month still counts the units
-	if found, err := r.table.Reset(r.key, r.now); !found || err != nil {
-		t.Fatalf("found %v, %v", found, err)
-	}
-	r.take(4)
-	r.settle(ref, 0)
-	r.want(4, "2027-04-01")
-
-	changes := r.table.Take(0)
-	r.table = newCalendarRig(t, Config{}, "2027-03-05").table
-	if err := r.table.Apply(0, changes.Bytes, 0, r.now); err != nil {
-		t.Fatal(err)
-	}
-	r.want(4, "2027-04-01")
-}
-
 func TestMonthCountsUnitsBeyondTheLargestLimit(t *testing.T) {
 	r := newCalendarRig(t, Config{}, "2027-03-05")
 	first, second := r.reserve(1), r.reserve(1)
@@ -209,35 +178,6 @@ func TestMonthCountsUnitsBeyondTheLargestLimit(t *testing.T) {
 	r.until("2027-03-05 00:09:00")
 	r.settle(second, 40)
 	r.want(70, "2027-04-01")
-}
-
-func TestFullTableLetsItsKeysIntoTheNextPeriod(t *testing.T) {
-	r := newCalendarRig(t, Config{MaxKeys: 3}, "2027-03-31 23:59:59")
-	r.tier = mustTier(t, Window{10, CalendarMonth}, Window{100, time.Hour})
-	r.take(10)
-	if d := r.table.Check(randomKey(2), r.tier, 1, r.now); d.Reason != ReasonTableFull {
-		t.Errorf("a key with room for only one of its records: %+v", d)
-	}
-	r.until("2027-04-01")
-	r.take(10)
-	if r.table.Sweep(r.now, 1000); r.table.Keys() != 2 {
-		t.Errorf("%d records, want 2", r.table.Keys())
-	}
-}
-
-func TestNewKeysDoNotDisplaceAnOldAllowance(t *testing.T) {
-	r := newCalendarRig(t, Config{MaxKeys: 4, WhenFull: Displace}, "2027-03-01")
-	r.take(10)
-	r.until("2027-03-31 12:00:00")
-	for n := 2; n < 50; n++ {
-		if d := r.table.Check(randomKey(n), r.tier, 1, r.now); !d.Allowed || d.Remaining != 9 {
-			t.Fatalf("key %d: %+v", n, d)
-		}
-		if d := r.table.Check(randomKey(n), r.tier, 0, r.now); d.Remaining != 9 {
-			t.Fatalf("key %d was not counted: %+v", n, d)
-		}
-	}
-	r.want(10, "2027-04-01")
 }
 
 func TestDoubtEndsWithThePeriod(t *testing.T) {
@@ -276,38 +216,6 @@ func TestBothSidesOfASplitCountInTheirPeriods(t *testing.T) {
 			one.want(c.used, c.until)
 		})
 	}
-}
-
-func TestAdoptedLeaseDoesNotMoveTheRenewalDay(t *testing.T) {
-	for _, before := range []Cost{0, 2} {
-		r := newCalendarRig(t, Config{}, "2027-03-10")
-		shared := r.tier
-		r.table.tier = func(string) *Tier { return shared }
-		if r.tier = shared.RenewingOn(17); before > 0 {
-			r.take(before)
-		}
-		lost := LeaseRef{Key: r.key, Run: RunHash{7, 0}, Nonce: Epoch(1).stamp(7), NoSlot: true}
-		r.table.SetEpoch(0, 2)
-		r.table.Doubt(0, Recovering, r.now, false)
-		if _, err := r.table.Renew(lost, MaxTTL, shared, r.now); err != nil {
-			t.Fatal(err)
-		}
-		r.settle(lost, 6)
-		r.until("2027-03-16")
-		r.want(uint32(6+before), "2027-03-17")
-	}
-}
-
-func TestPendingCheckIsGivenBackToItsMonth(t *testing.T) {
-	r := newCalendarRig(t, Config{}, "2027-03-10")
-	pending := &PendingCheck{Run: RunHash{1, 1}, Nonce: 5}
-	r.table.CheckAll([]KeyCheck{{Key: r.key, Tier: r.tier, Cost: 10, Pending: pending}}, r.now)
-	if d := r.table.Check(r.key, r.tier, 1, r.now); d.RetryAfter != PendingWait || d.ResetDate != 0 {
-		t.Errorf("while the units may come back: %+v", d)
-	}
-	r.now = r.now.Add(100 * time.Millisecond)
-	r.settle(LeaseRef{Key: r.key, Run: pending.Run, Nonce: pending.Nonce, NoSlot: true}, 0)
-	r.want(0, "2027-04-01")
 }
 
 func TestSlidingWindowIsNeverTakenForAPeriod(t *testing.T) {

@@ -1,6 +1,9 @@
 package limiter
 
-import "time"
+import (
+	"slices"
+	"time"
+)
 
 // This file decides by calendar windows. calendarrecord.go stores their counts.
 //
@@ -22,10 +25,10 @@ import "time"
 // A periodCount is the state of a key's current day or month.
 type periodCount struct {
 	period
-	renewal  Date // when the allowance returns: the end, or later if the renewal day has changed
+	record   period // names the record that takes new units: see longestSpan
+	renewal  Date   // when the allowance returns: the end, or later if the renewal day has changed
 	used     uint32
-	recorded bool // the period has a record
-	known    bool // the key has a record of some period with this unit
+	recorded bool // that record exists
 }
 
 // calendarCounts has the current periods of a key. It is zero for a unit that the tier doesn't have.
@@ -37,7 +40,8 @@ type calendarCounts struct {
 // A storedPeriod is what a period record has.
 type storedPeriod struct {
 	period
-	used uint32
+	used  uint32
+	isOld bool // its oldest hit is older than longestSpan
 }
 
 // storedPeriods appends the periods of the key id that have this unit and a record. It also returns the
@@ -50,7 +54,7 @@ func (s *state) storedPeriods(all []storedPeriod, id Identity, unit calendarUnit
 		}
 		h := s.history(r)
 		used := h.counted(now)
-		all = append(all, storedPeriod{p, used})
+		all = append(all, storedPeriod{p, used, used > 0 && now.Sub(millis(h.oldest)) > longestSpan})
 		if used > 0 && (p.end > latest.end || p.end == latest.end && p.start < latest.start) {
 			latest = p
 		}
@@ -62,19 +66,22 @@ func (s *state) storedPeriods(all []storedPeriod, id Identity, unit calendarUnit
 func (s *state) currentPeriod(id Identity, unit calendarUnit, renewsOn uint8, today Date, now Instant) periodCount {
 	var room [4]storedPeriod
 	stored, latest := s.storedPeriods(room[:0], id, unit, now)
-	c := periodCount{period: periodAt(today, unit, renewsOn), known: len(stored) > 0}
+	c := periodCount{period: periodAt(today, unit, renewsOn)}
 	if c.renewal = c.end; latest.end > c.renewal {
 		c.renewal = periodAt(min(latest.end-1, lastDate), unit, renewsOn).end
 	}
 	if latest.end > c.start {
 		c.period = latest
 	}
+	for c.record = c.period; slices.ContainsFunc(stored, func(p storedPeriod) bool { return p.period == c.record && p.isOld }); {
+		c.record.start++
+	}
 	var used uint64
 	for _, p := range stored {
 		if p.end > c.start {
 			used += uint64(p.used)
 		}
-		c.recorded = c.recorded || p.period == c.period
+		c.recorded = c.recorded || p.period == c.record
 	}
 	c.used = uint32(min(used, maxTotal))
 	return c
@@ -155,8 +162,7 @@ func (ev *evaluation) setReset(d *Decision, wait time.Duration) {
 }
 
 // insertPeriods makes the missing records of the current periods, and returns false if the table has no
-// room. A key that has a record of an earlier period always gets the next one, or a full table would turn
-// all customers away at the boundary; Sweep soon removes the earlier one. It finds ev's record again.
+// room. It finds the record of ev again.
 func (t *Table) insertPeriods(p *partition, ev *evaluation, id Identity) bool {
 	if !ev.tier.hasCalendar {
 		return true
@@ -166,12 +172,10 @@ func (t *Table) insertPeriods(p *partition, ev *evaluation, id Identity) bool {
 		if c.end == 0 || c.recorded {
 			continue
 		}
-		if c.known {
-			t.keys.Add(1)
-		} else if !t.claimRoom(p, ev, id) {
+		if !t.claimRoom(p, ev, id) {
 			return false
 		}
-		p.records.insert(id.ofPeriod(unit, c.period))
+		p.records.insert(id.ofPeriod(unit, c.record))
 		ev.h.record = p.find(id)
 	}
 	return true
@@ -182,7 +186,7 @@ func (p *partition) admitToPeriods(id Identity, ev *evaluation, units uint32) {
 	for unit := range calendarUnits {
 		if c := &ev.calendar.of[unit]; c.end != 0 {
 			c.used += units
-			p.countMore(p.find(id.ofPeriod(unit, c.period)), units, ev.tier.calendarTick[unit], unit.retention(), ev.now)
+			p.countMore(p.find(id.ofPeriod(unit, c.record)), units, ev.tier.calendarTick[unit], unit.retention(), ev.now)
 		}
 	}
 }

@@ -13,7 +13,7 @@ type leasePeriods [calendarUnits]period
 
 func (c *calendarCounts) periods() (all leasePeriods) {
 	for unit := range all {
-		all[unit] = c.of[unit].period
+		all[unit] = c.of[unit].record
 	}
 	return all
 }
@@ -101,6 +101,13 @@ func (t *Table) settleInPeriods(p *partition, id Identity, l *Lease, limits *Tie
 	if !dated {
 		all = t.periodsNow(p, id, limits, false, now)
 	}
+	for unit, of := range all {
+		// The units that l took are gone, as after a reset. The excess must not bring their period back,
+		// which would extend a month that has begun since with another renewal day.
+		if h := p.history(p.find(id.ofPeriod(calendarUnit(unit), of))); h.total == 0 && l.Taken.Units > 0 {
+			all[unit] = period{}
+		}
+	}
 	t.countInPeriods(p, id, all, units, now)
 }
 
@@ -108,8 +115,8 @@ func (t *Table) settleInPeriods(p *partition, id Identity, l *Lease, limits *Tie
 // ones of limits, which may be nil. dated is what Lease.periods says.
 //
 // The tier of a lease that isn't dated lacks the key's renewal day, and a wrong one would extend the key's
-// month. Its units go to the latest period, or else to one of today alone, which lasts until the next
-// renewal day like any other.
+// month. So its units count only in a period that the key has already begun. Such a lease is older than
+// the calendar window, or was lost in a crash.
 func (t *Table) periodsNow(p *partition, id Identity, limits *Tier, dated bool, now Instant) (all leasePeriods) {
 	if limits == nil || !limits.hasCalendar {
 		return all
@@ -119,11 +126,9 @@ func (t *Table) periodsNow(p *partition, id Identity, limits *Tier, dated bool, 
 		switch _, latest := p.storedPeriods(nil, id, unit, now); {
 		case !limits.counts(unit):
 		case dated:
-			all[unit] = p.currentPeriod(id, unit, limits.renewsOn, today, now).period
+			all[unit] = p.currentPeriod(id, unit, limits.renewsOn, today, now).record
 		case latest.end > today:
 			all[unit] = latest
-		default:
-			all[unit] = period{today, today + 1}
 		}
 	}
 	return all

@@ -29,6 +29,10 @@ const (
 // one. A change of the renewal day can make a month last for 61 days.
 const monthLifetime = 63 * oneDay
 
+// longestSpan is for how long after its oldest hit the record of a month takes new requests. The rest of
+// the month goes to a record whose period starts a day later, which overlaps it and so counts with it.
+const longestSpan = 29 * oneDay
+
 // periodUnits is how many units a period record keeps at least: the largest limit, after all returns.
 const periodUnits = MaxLimit + maxReturnable
 
@@ -100,6 +104,12 @@ func (s *state) periodRecords(id Identity) (ids []Identity) {
 	return ids
 }
 
+// knowsFamily reports whether a record of the family of id has hits or leases.
+func (s *state) knowsFamily(id Identity) (known bool) {
+	s.records.eachOfFamily(id, func(r *record) { known = known || !r.isEmpty() || r.leaseSet() != 0 })
+	return known
+}
+
 // leasesOf returns the leases that may return units to r, or nil. Those of a period record are its key's.
 func (s *state) leasesOf(r *record) *leaseSet {
 	set := s.sets.get(r)
@@ -156,7 +166,8 @@ func (h *history) foldBefore(at Instant) {
 }
 
 // fold moves the oldest units of a month to a later tick if they are more than the retention before the
-// tick newest. It moves them half a day further than necessary, so that it is rarely needed.
+// tick newest, and half a day further. It is a last resort, after a merge or a very long run, as decisions
+// go on in another record before that: see longestSpan. A late disk can miscount units that were moved.
 func (p *timeline) fold(newest int64) {
 	if len(p.entries) == 0 || newest-p.entries[0].tick <= monthRetention {
 		return

@@ -74,7 +74,7 @@ func (s *state) leastUsed(id Identity, maxUnits uint32, ev *evaluation) (least I
 			continue
 		}
 		left--
-		if r.leaseSet() != 0 || r.isLong() || isKept(r.id) { // a history beyond the record has many hits, or is swept soon
+		if s.leasesOf(r) != nil || r.isLong() || isKept(r.id) { // a history beyond the record has many hits, or is swept soon
 			continue
 		}
 		h := s.history(r)

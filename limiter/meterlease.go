@@ -33,9 +33,10 @@ func (s *meterTally) reserve(a *Acquisition) {
 	}
 }
 
-// leaseTier returns what a lease notes of its tier: the name, or the Ref if a key's own limits may have meters that the name does not tell.
+// leaseTier returns what a lease notes of its tier: the name, or the Ref if a key's own limits may have meters that the name does not tell, or
+// if it has a renewal day.
 func (t *Tier) leaseTier() string {
-	if len(t.meters) > 0 {
+	if len(t.meters) > 0 || t.renewsOn > 1 {
 		return t.ref
 	}
 	return t.spec.Name

@@ -148,14 +148,26 @@ func (t *Table) insertKey(p *partition, ev *evaluation, id Identity) bool {
 }
 
 // claimRoom is insertKey without the insertion, which the caller must do next.
+//
+// A full table still takes the missing records of a key that has another one in its family. Otherwise a
+// customer in the middle of a month would count as new whenever its sliding windows are empty, and at
+// each boundary.
 func (t *Table) claimRoom(p *partition, ev *evaluation, id Identity) bool {
 	if t.whenFull == Displace {
 		t.noteSmallest(ev.tier)
 	}
-	if t.keys.Add(1) > t.maxKeys || !t.records.hasRoom() || !t.chunks.hasRoom() {
-		t.keys.Add(-1)
-		t.lastFull.Store(int64(ev.now))
-		return t.displace(p, ev, id)
+	hasMemory := t.records.hasRoom() && t.chunks.hasRoom()
+	if t.keys.Add(1) <= t.maxKeys && hasMemory {
+		return true
 	}
+	t.keys.Add(-1)
+	t.lastFull.Store(int64(ev.now))
+	if t.displace(p, ev, id) {
+		return true
+	}
+	if !hasMemory || !p.knowsFamily(id) {
+		return false
+	}
+	t.keys.Add(1)
 	return true
 }

@@ -187,6 +187,7 @@ func (s *tally) insertWithPeriods(t *Table, kept []Identity) bool {
 func (s *tally) insertToCount(t *Table, kept []Identity, cost Cost, d *Decision) {
 	if cost > 0 && !s.insertWithPeriods(t, kept) {
 		s.uncounted = true
+		s.findAgain()
 		t.answerFull(&s.ev, d)
 	}
 }
@@ -202,8 +203,7 @@ func (s *tally) removeNew(t *Table) {
 
 // conclude counts cost if counts is set, and completes d.
 func (s *tally) conclude(cost Cost, d *Decision, counts bool) {
-	if !s.uncounted {
-		s.findAgain()
+	if s.findAgain(); !s.uncounted {
 		s.partition.conclude(s.id, &s.ev, cost, d, counts)
 	}
 }
