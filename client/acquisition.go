@@ -154,6 +154,7 @@ func (a *acquisition) ask(ctx context.Context, r route) (AllGrant, *Error) {
 		e = a.reqs[i].Meters.checkAnswer(&g.Each[i].Decision, g.Granted)
 	}
 	if e == nil {
+		g.extendWait()
 		return a.keepSlots(ctx, g, res.GetResults(), sent)
 	}
 	if asking.Err() != nil && ctx.Err() == nil {
@@ -230,7 +231,7 @@ func errRunning(message string) *Error {
 // readGrant returns res as a Grant without a Lease. If the run is granted the caller must add the Lease. For a nil res it returns
 // the zero Grant.
 func readGrant(res *sluicev1.AcquireResponse) Grant {
-	return Grant{
+	g := Grant{
 		Granted:    res.GetGranted(),
 		Joined:     res.GetJoined(),
 		InUse:      res.GetInUse(),
@@ -240,6 +241,10 @@ func readGrant(res *sluicev1.AcquireResponse) Grant {
 		Exactness:  Exactness(res.GetExactness()),
 		Decision:   readDecision(res.GetDecision()),
 	}
+	if g.RetryAfter == longestWait {
+		g.RetryAfter = max(g.RetryAfter, g.Decision.RetryAfter)
+	}
+	return g
 }
 
 // isComplete reports whether res has n results, each with an exactness and, if all are granted, a lease id. res may be nil.

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"hash/maphash"
+	"slices"
 	"sync"
 	"time"
 )
@@ -33,7 +34,8 @@ type Allowance struct {
 // limit. Requests that the limiter decides never count.
 //
 // Each Client counts by itself. A call of CheckAll or AcquireAll counts for its first key. A check
-// with Cost(0) and no meters needs room in the allowance, and takes nothing from it.
+// with Cost(0) and no meters needs room in the allowance, and takes nothing from it. So does a
+// read of usage: a call whose checks all have Explain, Cost(0) and 0 units of each meter.
 func WithAllowance(a Allowance) Option {
 	return func(o *options) {
 		if min(a.PerKey, a.Total) < 0 || max(a.PerKey, a.Total) > maxAllowance {
@@ -41,6 +43,21 @@ func WithAllowance(a Allowance) Option {
 		}
 		o.allowance = &a
 	}
+}
+
+// readsUsage reports whether r asks for the numbers of each window, and takes nothing.
+func (r *CheckRequest) readsUsage() bool {
+	for _, units := range r.Meters.All() {
+		if units > 0 {
+			return false
+		}
+	}
+	return r.Explain && unitsOf(r.Cost, 1) == 0
+}
+
+// readsUsage reports whether all requests of g do. Those for leases never have Explain.
+func (g *group) readsUsage() bool {
+	return !slices.ContainsFunc(g.checks, func(r CheckRequest) bool { return !r.readsUsage() })
 }
 
 // A rate is a token bucket, whose state is the time at which it is full again.

@@ -48,11 +48,11 @@ func TestLimitsAreReadAsNodesDo(t *testing.T) {
 func TestBoundsAreThoseOfNodes(t *testing.T) {
 	got := [...]any{
 		uint32(maxUnits), minTTL, maxTTL, tierfield.MinPeriod, tierfield.MaxPeriod, tierfield.MaxWindows, tierfield.MaxRuns,
-		tierfield.Organization,
+		tierfield.Organization, tierfield.MaxRenewalDay,
 	}
 	want := [...]any{
 		uint32(limiter.MaxCost), limiter.MinTTL, limiter.MaxTTL, limiter.MinPer, limiter.MaxPer, limiter.MaxWindows, limiter.MaxConcurrent,
-		policy.OrganizationTier,
+		policy.OrganizationTier, limiter.MaxRenewalDay,
 	}
 	if got != want {
 		t.Errorf("%v, want %v", got, want)

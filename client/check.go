@@ -205,6 +205,6 @@ func (c *Client) withoutDecision(ctx context.Context, req *CheckRequest, asked t
 		}
 		return d, nil
 	}
-	err := c.applyPolicy(req.Key, unitsOf(req.Cost, 1) == 0 && req.Meters.isNone(), e)
+	err := c.applyPolicy(req.Key, unitsOf(req.Cost, 1) == 0 && req.Meters.isNone() || req.readsUsage(), e)
 	return Decision{Allowed: err == nil}, err
 }

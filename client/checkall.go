@@ -144,5 +144,6 @@ func (c *Client) sendCheckAll(ctx context.Context, r route, reqs []CheckRequest)
 			return AllGrant{}, e
 		}
 	}
+	answer.extendWait()
 	return answer, nil
 }

@@ -39,6 +39,10 @@ type Decision struct {
 	// DeniedBy says which limit denied a request with Meters: the name of a meter, or "requests" for the tier's windows.
 	// Of several it is the one that refuses for longest. Empty: none did.
 	DeniedBy string `json:",omitzero"`
+	// ResetAt is set if Reset ends with the day or month of a calendar window, and is then exactly 00:00 UTC. Prefer it
+	// to the present time plus Reset, which is late by the time that the response took. If Reason is RateLimited, it is
+	// when the allowance renews that has denied the request.
+	ResetAt time.Time `json:",omitzero"`
 }
 
 // Decided reports whether the limiter decided this. If not, Allowed is what the fail policy says, and all else is zero.
@@ -51,11 +55,14 @@ func (d Decision) Final() bool { return d.Decided() && !d.Allowed && d.RetryAfte
 // A WindowState is one window of a tier as it stands for a key: a limit of so many units in each period.
 type WindowState struct {
 	Limit      uint32        // units that may pass in a period
-	Per        time.Duration // length of the period
-	Used       uint32        // units counted in the period that ends now; above Limit if that was lowered
+	Per        time.Duration // length of the period; 31 days for a CalendarMonth, however long the month is
+	Used       uint32        // units counted in the period that ends now, or in the current day or month; above Limit if that was lowered
 	Remaining  uint32        // units that this window would let pass now
 	Reset      time.Duration // how long until Remaining grows; 0: nothing is counted
 	RetryAfter time.Duration // how long this window alone makes the request wait; 0: not at all, or forever if the cost is above Limit
+
+	Calendar Calendar  `json:",omitzero"` // Sliding, unless it is a calendar window
+	EndsAt   time.Time `json:",omitzero"` // when a calendar window's period ends, even if nothing is counted; zero if it slides
 }
 
 // An Exactness says how sure an answer is.
@@ -88,9 +95,16 @@ func (e Exactness) String() string {
 	return "exactness_" + strconv.Itoa(int(e))
 }
 
-// readDecision returns d as a Decision. For nil it returns the zero Decision, which is undecided. Decisions that come
-// on a stream are read by Decision.parse: a new field must be added there too.
+// readDecision returns d as a Decision. For nil it returns the zero Decision, which is undecided.
 func readDecision(d *sluicev1.Decision) Decision {
+	out := decisionFields(d)
+	out.extendWaits()
+	return out
+}
+
+// decisionFields converts d without looking at the clock. Decisions that come on a stream are read by Decision.parse: a
+// new field must be added there too.
+func decisionFields(d *sluicev1.Decision) Decision {
 	return Decision{
 		Allowed:    d.GetAllowed(),
 		Limit:      d.GetLimit(),
@@ -102,6 +116,7 @@ func readDecision(d *sluicev1.Decision) Decision {
 		Windows:    readWindows(d.GetWindows()),
 		Meters:     readMeters(d.GetMeters()),
 		DeniedBy:   d.GetDeniedBy(),
+		ResetAt:    boundary(d.GetCalendarReset(), d.GetResetUnix()),
 	}
 }
 
@@ -122,6 +137,8 @@ func readWindow(w *sluicev1.WindowState) WindowState {
 		Remaining:  w.GetRemaining(),
 		Reset:      millis(w.GetResetAfterMs()),
 		RetryAfter: millis(w.GetRetryAfterMs()),
+		Calendar:   Calendar(w.GetCalendar()),
+		EndsAt:     boundary(w.GetEndsUnix() != 0, w.GetEndsUnix()),
 	}
 }
 

@@ -220,9 +220,15 @@ func (d *Decision) age(passed time.Duration) {
 		if m.Reason == RateLimited && m.RetryAfter == 0 { // another limit makes the request wait for longer
 			m.Reason = NotDenied
 		}
+		if m.Reset == 0 {
+			m.ResetAt = time.Time{}
+		}
 		meters[name] = m
 	}
 	d.Reset, d.Windows, d.Meters = left(d.Reset), aged(d.Windows), meters
+	if d.Reset == 0 {
+		d.ResetAt = time.Time{}
+	}
 }
 
 // leastLeft returns the smallest of d.Remaining, which counts even if d.Limit is 0, and the Remaining of each meter that has a

@@ -28,3 +28,20 @@ func TestShadowTierDeniesNobody(t *testing.T) {
 		}
 	}
 }
+
+func TestARememberedDenialHasTheRenewalOfItsOwnLimit(t *testing.T) {
+	const wait = 20 * 24 * time.Hour
+	end := time.Date(2027, time.February, 1, 0, 0, 0, 0, time.UTC)
+	cache, metered := newDenials(), CheckRequest{Key: "k", Meters: Meter("tokens", 5)}
+	cache.noteDecision(&metered, &Decision{
+		Limit: 10, Reason: RateLimited, Exactness: Exact, Reset: wait, RetryAfter: wait, ResetAt: end, DeniedBy: "tokens",
+		Windows: []WindowState{{Limit: 10, Per: time.Hour, Used: 10, RetryAfter: time.Hour}},
+		Meters:  map[string]MeterState{"tokens": {Limit: 100, Reason: RateLimited, Reset: wait, RetryAfter: wait, ResetAt: end}},
+	}, time.Now())
+	if d, _ := cache.findLasting(&metered, time.Now()); d.DeniedBy != "tokens" || !d.ResetAt.Equal(end) || !d.Meters["tokens"].ResetAt.Equal(end) {
+		t.Errorf("with the meter: %+v", d)
+	}
+	if d, ok := cache.findLasting(&CheckRequest{Key: "k"}, time.Now()); !ok || !d.ResetAt.IsZero() || d.RetryAfter > time.Hour {
+		t.Errorf("without the meter: %+v", d)
+	}
+}

@@ -107,7 +107,7 @@ func (c *Client) failGroup(ctx context.Context, g *group, asked time.Time, e *Er
 		c.denials.rememberGroup(g, denied, now)
 		return denied, nil
 	}
-	if err := c.applyPolicy(g.checks[0].Key, false, e); err != nil {
+	if err := c.applyPolicy(g.checks[0].Key, g.readsUsage(), e); err != nil {
 		return AllGrant{}, err
 	}
 	return AllGrant{Granted: true, Each: slices.Repeat([]Grant{{Granted: true}}, len(g.checks))}, nil

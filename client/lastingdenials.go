@@ -120,16 +120,19 @@ func (d *denials) updateLasting(r *CheckRequest, out *Decision, asked time.Time)
 	}
 }
 
-// windowsDenial returns a denial with d's numbers of the request windows, and this wait.
-func (d *Decision) windowsDenial(wait time.Duration) Decision {
-	return Decision{Limit: d.Limit, Remaining: d.Remaining, Reset: d.Reset, RetryAfter: wait, Reason: RateLimited, Exactness: d.Exactness}
+// windowsDenial returns a denial with d's numbers of the request windows, and this wait. resetAt is the end of
+// the wait if that is the end of a calendar window's period.
+func (d *Decision) windowsDenial(wait time.Duration, resetAt time.Time) Decision {
+	return Decision{
+		Limit: d.Limit, Remaining: d.Remaining, Reset: wait, ResetAt: resetAt, RetryAfter: wait, Reason: RateLimited, Exactness: d.Exactness,
+	}
 }
 
 // noteLastUnit stores a dormant denial, unless a real one has overtaken the response.
 func (d *denials) noteLastUnit(r *CheckRequest, out *Decision) {
 	one := CheckRequest{Key: r.Key, Tier: r.Tier, Limits: r.Limits}
 	if _, denied := d.findLasting(&one, time.Now()); !denied {
-		e := d.newLasting(&one, "", out.windowsDenial(out.Reset))
+		e := d.newLasting(&one, "", out.windowsDenial(out.Reset, out.ResetAt))
 		e.dormant = true
 		d.putLasting(e)
 	}
@@ -157,22 +160,26 @@ func (d *denials) noteDenied(r *CheckRequest, out *Decision) {
 	d.storeLasting(r, "", denial)
 	for name, m := range out.Meters {
 		if m.Reason == RateLimited && m.Reserved == 0 { // reserved units may come back at any moment
-			denial.RetryAfter, denial.DeniedBy, denial.Meters = m.RetryAfter, name, map[string]MeterState{name: m}
+			denial = out.windowsDenial(m.RetryAfter, m.ResetAt)
+			denial.DeniedBy, denial.Meters = name, map[string]MeterState{name: m}
 			denial.age(0) // the caller keeps m.Windows
 			d.storeLasting(r, name, denial)
 		}
 	}
 }
 
-// windowsWait returns how long the request windows alone make a rate-limited request wait.
-func (d *Decision) windowsWait() (wait time.Duration) {
+// windowsWait returns how long the request windows alone make a rate-limited request wait, and the end
+// of the calendar window's period if the wait lasts until then.
+func (d *Decision) windowsWait() (wait time.Duration, resetAt time.Time) {
 	if d.DeniedBy == "" || d.DeniedBy == contract.Requests {
-		return d.RetryAfter
+		return d.RetryAfter, d.ResetAt
 	}
 	for _, w := range d.Windows {
-		wait = max(wait, w.RetryAfter)
+		if w.RetryAfter > wait {
+			wait, resetAt = w.RetryAfter, w.EndsAt
+		}
 	}
-	return wait
+	return wait, resetAt
 }
 
 // storeLasting remembers that a meter, or the request windows, denied r.

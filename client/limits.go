@@ -31,7 +31,8 @@ func PerHour(n uint32) Limits { return Per(n, time.Hour) }
 // PerDay returns a limit of n units in any 24 hours.
 func PerDay(n uint32) Limits { return Per(n, 24*time.Hour) }
 
-// Per returns a limit of n units in any period of this length: 10 ms to 30 days, in whole milliseconds.
+// Per returns a limit of n units in any period of this length: 10 ms to 30 days, in whole milliseconds. For
+// calendar days and months, name a tier of the policy instead.
 func Per(n uint32, period time.Duration) Limits {
 	return Limits{"=" + strconv.FormatUint(uint64(n), 10) + "/" + spellPeriod(period)}
 }
@@ -39,6 +40,12 @@ func Per(n uint32, period time.Duration) Limits {
 // spellPeriod returns a period as a number of the largest of the units d, h, m, s and ms that it is a multiple of, such as
 // 90s. A period without whole milliseconds is written as Duration.String does, which the limiter refuses.
 func spellPeriod(d time.Duration) string {
+	switch d { // limiter.CalendarDay and CalendarMonth get their names, so that the error can say what is wrong
+	case 24*time.Hour + 1:
+		return CalendarDay.String()
+	case 31*24*time.Hour + 1:
+		return CalendarMonth.String()
+	}
 	for _, unit := range [...]struct {
 		length time.Duration
 		name   string

@@ -170,6 +170,9 @@ type MeterState struct {
 	Reason     Reason        // why this meter denies the request; NotDenied if it does not
 	Reserved   uint32        // if Reason is RateLimited: units that leases have not settled yet, and may give back before RetryAfter
 	Windows    []WindowState // each window's own numbers, if the Decision has its Windows
+
+	// ResetAt is set if Reset ends with the day or month of a calendar window, as in [Decision].
+	ResetAt time.Time `json:",omitzero"`
 }
 
 // readMeters returns the meters of a decision, or nil if it has none. Those that come on a stream are read by
@@ -183,6 +186,7 @@ func readMeters(meters map[string]*sluicev1.MeterState) map[string]MeterState {
 		out[name] = MeterState{
 			Limit: m.GetLimit(), Remaining: m.GetRemaining(), Reset: millis(m.GetResetAfterMs()), RetryAfter: millis(m.GetRetryAfterMs()),
 			Reason: Reason(m.GetReason()), Reserved: m.GetReserved(), Windows: readWindows(m.GetWindows()),
+			ResetAt: boundary(m.GetCalendarReset(), m.GetResetUnix()),
 		}
 	}
 	return out

@@ -77,6 +77,9 @@ func checkTier(tier string, limits Limits) *Error {
 	if limitsOf(text) != "" && strings.Contains(text[1:], "=") {
 		return checkMeterLimits(text)
 	}
+	if len(text) > maxTier {
+		text = tierfield.WithoutRenewalDay(text)
+	}
 	return checkText("/tier", text, maxTier)
 }
 

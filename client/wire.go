@@ -140,6 +140,7 @@ func (r *streamResult) sendTo(t *try, n *node) {
 	case !r.decision.Decided():
 		t.send(report{node: n, err: errIncomplete("Check")})
 	default:
+		r.decision.extendWaits()
 		t.sendDecision(n, &r.decision)
 	}
 }
@@ -185,10 +186,12 @@ func (r *streamResult) parse(b []byte) bool {
 	return ok
 }
 
-// parse sets the fields of d that the message b has, and leaves the others; windows and meters are added to those of
-// d. It returns false if b is not a Decision: d is then of no use. It keeps nothing of b. Decisions that do not come on a stream
-// are read by readDecision: a new field must be added there too.
+// parse sets the fields of d that the message b has, and leaves the others except ResetAt; windows and meters are added
+// to those of d. It returns false if b is not a Decision: d is then of no use. It keeps nothing of b. Decisions that do not come on a stream
+// are read by decisionFields: a new field must be added there too.
 func (d *Decision) parse(b []byte) bool {
+	var resetUnix int64
+	var isCalendar bool
 	for len(b) > 0 { // not by eachField, as this is the part that takes the time
 		var f field
 		var n int
@@ -211,6 +214,8 @@ func (d *Decision) parse(b []byte) bool {
 			d.Limit = v
 		case 3:
 			d.Remaining = v
+		case 4:
+			resetUnix = int64(f.varint)
 		case 5:
 			d.Reset = millis(v)
 		case 6:
@@ -219,8 +224,11 @@ func (d *Decision) parse(b []byte) bool {
 			d.Reason = Reason(int32(v))
 		case 8:
 			d.Exactness = Exactness(int32(v))
+		case 12:
+			isCalendar = f.varint != 0
 		}
 	}
+	d.ResetAt = boundary(isCalendar, resetUnix)
 	return true
 }
 
@@ -270,10 +278,12 @@ func (d *Decision) parseMeter(b []byte) bool {
 	return ok
 }
 
-// parse sets the fields of m that the message b has, and leaves the others; windows are added to those of m. It returns
+// parse sets the fields of m that the message b has, and leaves the others except ResetAt; windows are added to those of m. It returns
 // false if b is not a MeterState: m is then of no use.
 func (m *MeterState) parse(b []byte) bool {
-	return eachField(b, func(f field) bool {
+	var resetUnix int64
+	var isCalendar bool
+	ok := eachField(b, func(f field) bool {
 		if f.typ != protowire.VarintType {
 			return !f.is(8, protowire.BytesType) || parseWindow(&m.Windows, f.bytes)
 		}
@@ -282,6 +292,8 @@ func (m *MeterState) parse(b []byte) bool {
 			m.Limit = v
 		case 2:
 			m.Remaining = v
+		case 3:
+			resetUnix = int64(f.varint)
 		case 4:
 			m.Reset = millis(v)
 		case 5:
@@ -290,9 +302,13 @@ func (m *MeterState) parse(b []byte) bool {
 			m.Reason = Reason(int32(v))
 		case 7:
 			m.Reserved = v
+		case 9:
+			isCalendar = f.varint != 0
 		}
 		return true
 	})
+	m.ResetAt = boundary(isCalendar, resetUnix)
+	return ok
 }
 
 // A field is one field of a protobuf message.

@@ -30,7 +30,12 @@ func NewLastKnown(size int) (*LastKnown, error) {
 //   - otherwise those last remembered for key;
 //   - otherwise limit with all of it remaining.
 //
-// The header Retry-After is not among them: see [Denial].
+// The header Retry-After is not among them: see [Denial]. Pass the same now to the result's Set, so that the
+// reset of a calendar window is exactly midnight.
 func (l *LastKnown) RateLimit(key string, limit uint32, d client.Decision, now time.Time) contract.RateLimit {
-	return l.known.RateLimit(key, limit, d, now)
+	n := l.known.Numbers(key, limit, d, now)
+	if !n.ResetAt.IsZero() {
+		n.Reset = max(0, n.ResetAt.Sub(now))
+	}
+	return n.RateLimit
 }

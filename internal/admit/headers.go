@@ -25,16 +25,31 @@ func RequestID(h http.Header) string {
 	return hex.EncodeToString(b[:])
 }
 
+// Numbers describe the request windows or of a meter.
+type Numbers struct {
+	contract.RateLimit
+	ResetAt time.Time // as in client.Decision
+}
+
+// Origin returns the time to pass as now to whatever adds Reset to it. The sum is then exactly the
+// end of a calendar window's period, however long ago the node decided.
+func (l *Numbers) Origin(now time.Time) time.Time {
+	if l.ResetAt.IsZero() {
+		return now
+	}
+	return l.ResetAt.Add(-l.Reset)
+}
+
 // Limits are the numbers for the rate-limit headers of a response.
 type Limits struct {
-	Requests contract.RateLimit
+	Requests Numbers
 	Meters   []MeterLimit // of the meters that the request named and that have a limit
 	denied   bool
 }
 
 // A MeterLimit has the numbers of one meter.
 type MeterLimit struct {
-	contract.RateLimit
+	Numbers
 	Name   string
 	denies bool
 }
@@ -42,7 +57,7 @@ type MeterLimit struct {
 // Limits returns the numbers for the response to a request of key, and remembers them. Without a
 // decision they are the last that are known, or else limit for requests and zeros for meters.
 func (l *LastKnown) Limits(key string, limit uint32, v *Verdict, now time.Time) Limits {
-	limits := Limits{Requests: l.RateLimit(key, limit, v.Decision, now), denied: !v.Allowed}
+	limits := Limits{Requests: l.Numbers(key, limit, v.Decision, now), denied: !v.Allowed}
 	named := v.meters
 	for i := range v.checks {
 		named = named.And(v.checks[i].Meters)
@@ -52,8 +67,8 @@ func (l *LastKnown) Limits(key string, limit uint32, v *Verdict, now time.Time) 
 		if v.Decided && state.Limit == 0 {
 			continue
 		}
-		d := client.Decision{Limit: state.Limit, Remaining: state.Remaining, Reset: state.Reset, Exactness: v.Decision.Exactness}
-		numbers := l.RateLimit(key+"\xff"+name, 0, d, now) // no key has that byte, as keys are UTF-8
+		d := client.Decision{Limit: state.Limit, Remaining: state.Remaining, Reset: state.Reset, ResetAt: state.ResetAt, Exactness: v.Decision.Exactness}
+		numbers := l.Numbers(key+"\xff"+name, 0, d, now) // no key has that byte, as keys are UTF-8
 		limits.Meters = append(limits.Meters, MeterLimit{numbers, name, state.Reason != client.NotDenied})
 	}
 	return limits
@@ -63,12 +78,12 @@ func (l *LastKnown) Limits(key string, limit uint32, v *Verdict, now time.Time) 
 // has set tighter numbers, they stay unless this limit denies the request.
 func (l *Limits) Set(h http.Header, now time.Time) (meterHeaders []string) {
 	if l.denied || !showsTighter(h, "X-Ratelimit-Remaining", "X-Ratelimit-Reset", l.Requests, now) {
-		l.Requests.Set(h, now)
+		l.Requests.Set(h, l.Requests.Origin(now))
 	}
 	for _, m := range l.Meters {
 		limit, remaining, reset := contract.MeterHeaders(m.Name)
-		if m.denies || !showsTighter(h, remaining, reset, m.RateLimit, now) {
-			m.SetMeter(h, m.Name, now)
+		if m.denies || !showsTighter(h, remaining, reset, m.Numbers, now) {
+			m.SetMeter(h, m.Name, m.Origin(now))
 		}
 		meterHeaders = append(meterHeaders, limit, remaining, reset)
 	}
@@ -77,12 +92,12 @@ func (l *Limits) Set(h http.Header, now time.Time) (meterHeaders []string) {
 
 // showsTighter reports whether the headers with the names remaining and reset say that less is left
 // than in limit, or as much with a later reset.
-func showsTighter(h http.Header, remaining, reset string, limit contract.RateLimit, now time.Time) bool {
+func showsTighter(h http.Header, remaining, reset string, limit Numbers, now time.Time) bool {
 	shown := h.Get(remaining)
 	if shown == "" {
 		return false
 	}
 	left, err := strconv.ParseUint(shown, 10, 32)
 	until, _ := strconv.ParseInt(h.Get(reset), 10, 64)
-	return err == nil && (uint32(left) < limit.Remaining || uint32(left) == limit.Remaining && until > limit.ResetUnix(now))
+	return err == nil && (uint32(left) < limit.Remaining || uint32(left) == limit.Remaining && until > limit.ResetUnix(limit.Origin(now)))
 }

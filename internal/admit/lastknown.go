@@ -35,21 +35,22 @@ func NewLastKnown(size int) *LastKnown {
 	return &LastKnown{seed: maphash.MakeSeed(), half: size / 2, recent: map[uint64]known{}}
 }
 
-// RateLimit returns the numbers of d, and remembers them. If d has none, it returns the last that
+// Numbers returns the numbers of d, and remembers them. If d has none, it returns the last that
 // are known about key, or else limit.
-func (l *LastKnown) RateLimit(key string, limit uint32, d client.Decision, now time.Time) contract.RateLimit {
+func (l *LastKnown) Numbers(key string, limit uint32, d client.Decision, now time.Time) Numbers {
 	if d.Decided() && d.Limit > 0 {
-		l.keep(key, known{d.Limit, d.Remaining, now.Add(d.Reset)})
-		return contract.RateLimit{Limit: d.Limit, Remaining: d.Remaining, Reset: d.Reset}
+		n := Numbers{contract.RateLimit{Limit: d.Limit, Remaining: d.Remaining, Reset: d.Reset}, d.ResetAt}
+		l.keep(key, known{d.Limit, d.Remaining, n.Origin(now).Add(d.Reset)})
+		return n
 	}
 	if d.Decided() && !d.Allowed {
-		return contract.RateLimit{Limit: limit}
+		return Numbers{RateLimit: contract.RateLimit{Limit: limit}}
 	}
 	k, ok := l.find(key)
 	if !ok {
-		return contract.RateLimit{Limit: limit, Remaining: limit}
+		return Numbers{RateLimit: contract.RateLimit{Limit: limit, Remaining: limit}}
 	}
-	return contract.RateLimit{Limit: k.limit, Remaining: k.remaining, Reset: max(0, k.reset.Sub(now))}
+	return Numbers{RateLimit: contract.RateLimit{Limit: k.limit, Remaining: k.remaining, Reset: max(0, k.reset.Sub(now))}}
 }
 
 func (l *LastKnown) find(key string) (k known, ok bool) {

@@ -14,6 +14,8 @@ type Shortage struct {
 	Unit      string // the name of a meter, or contract.Requests
 	Requested uint32
 	Reserved  uint32 // the part of Used that requests in progress have reserved
+	// Renewal is the end of the window's day or month if the request must wait until then, and otherwise zero.
+	Renewal time.Time
 }
 
 // Shortage returns the window that makes a rate-limited request wait longest. Its RetryAfter is
@@ -23,26 +25,30 @@ func (v *Verdict) Shortage() Shortage {
 	checks, each := v.decisions()
 	var longest Shortage
 	soon := 10*time.Second + rand.N(10*time.Second)
-	consider := func(unit string, requested, reserved uint32, windows []client.WindowState) {
+	consider := func(d *client.Decision, unit string, requested, reserved uint32, windows []client.WindowState) {
 		needed := requested
 		if tokens := v.tokens.of(unit); tokens != nil { // once the key is idle, the prompt alone must fit
 			needed = max(tokens.Need.Prompt, 1)
 		}
 		for _, w := range windows {
+			renewal := w.EndsAt
+			if w.RetryAfter > d.RetryAfter { // the node expects room sooner, as when limits are halved for a while
+				w.RetryAfter, renewal = d.RetryAfter, time.Time{}
+			}
 			if reserved > 0 && uint64(w.Used)+uint64(needed) <= uint64(w.Limit)+uint64(reserved) {
-				w.RetryAfter = min(w.RetryAfter, soon)
+				w.RetryAfter, renewal = min(w.RetryAfter, soon), time.Time{}
 			}
 			if w.RetryAfter > longest.RetryAfter {
-				longest = Shortage{w, unit, requested, min(reserved, w.Used)}
+				longest = Shortage{w, unit, requested, min(reserved, w.Used), renewal}
 			}
 		}
 	}
 	for i, d := range each {
 		if cost := *checks[i].Cost; cost > 0 {
-			consider(contract.Requests, cost, 0, d.Windows)
+			consider(&d, contract.Requests, cost, 0, d.Windows)
 		}
 		for name, units := range checks[i].Meters.All() {
-			consider(name, units, d.Meters[name].Reserved, d.Meters[name].Windows)
+			consider(&d, name, units, d.Meters[name].Reserved, d.Meters[name].Windows)
 		}
 	}
 	if longest.RetryAfter > 0 {
@@ -50,5 +56,5 @@ func (v *Verdict) Shortage() Shortage {
 	}
 	d := v.Decision // a call without meters gets no list of windows, and so no period
 	w := client.WindowState{Limit: d.Limit, Used: d.Limit - d.Remaining, RetryAfter: max(v.RetryAfter, 1)}
-	return Shortage{w, contract.Requests, *checks[0].Cost, 0}
+	return Shortage{w, contract.Requests, *checks[0].Cost, 0, d.ResetAt}
 }

@@ -47,15 +47,18 @@ func (v *Verdict) Refusal() (e contract.Error, wait time.Duration, refused bool)
 		return e, 0, false
 	}
 	e, wait = Denial(v.Reason, v.RetryAfter)
-	e = contract.NameMeter(e, v.Decision.DeniedBy)
+	deniedBy, renewal := v.Decision.DeniedBy, v.Decision.ResetAt
 	switch tokens := v.tokens.of(v.Decision.DeniedBy); {
 	case v.tokens == reservations{}:
 	case v.Reason == client.RateLimited:
-		wait = v.Shortage().RetryAfter
+		s := v.Shortage()
+		if wait, renewal = s.RetryAfter, s.Renewal; !renewal.IsZero() {
+			deniedBy = s.Unit
+		}
 	case v.Reason == client.CostExceedsLimit && tokens != nil:
-		e = PromptTooLarge(tokens, v.smallestLimit(tokens.Meter))
+		return PromptTooLarge(tokens, v.smallestLimit(tokens.Meter)), wait, true
 	}
-	return e, wait, true
+	return contract.NameRenewal(e, deniedBy, renewal), wait, true
 }
 
 // smallestLimit returns the smallest limit of a meter among the keys that it denies.

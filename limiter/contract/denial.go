@@ -58,9 +58,9 @@ func NameMeter(e Error, deniedBy string) Error {
 }
 
 // NameRenewal is [NameMeter] for a denial that lasts until the period of a calendar window ends, at the time renewal. The
-// message names that date.
+// message names that date. If renewal is zero, as the ResetAt of a decision by a sliding window is, it is just NameMeter.
 func NameRenewal(e Error, deniedBy string, renewal time.Time) Error {
-	if e.Code != RateLimitExceeded || e.Message != "" {
+	if e.Code != RateLimitExceeded || e.Message != "" || renewal.IsZero() {
 		return NameMeter(e, deniedBy)
 	}
 	if deniedBy == "" {

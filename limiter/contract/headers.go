@@ -51,6 +51,8 @@ type RateLimit struct {
 //
 // X-RateLimit-Reset is now plus Reset, in Unix seconds. Both that and Retry-After are rounded up: a client
 // that waits for either after a denial never waits too short, and less than a second too long.
+//
+// For the reset of a calendar window to be exactly midnight, make Reset the decision's ResetAt.Sub(now).
 func (r RateLimit) Set(h http.Header, now time.Time) {
 	var room [40]byte // for all three, as one text takes one allocation
 	digits := strconv.AppendUint(room[:0], uint64(r.Limit), 10)

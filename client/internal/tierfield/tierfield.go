@@ -4,6 +4,7 @@
 package tierfield
 
 import (
+	"cmp"
 	"math"
 	"slices"
 	"strconv"
@@ -22,6 +23,7 @@ const (
 	MinPeriod, MaxPeriod = 10 * time.Millisecond, 30 * day
 	MaxWindows           = 4
 	MaxRuns              = 100_000
+	MaxRenewalDay        = 31
 )
 
 const day = 24 * time.Hour
@@ -39,13 +41,25 @@ const (
 func Check(text string) (code contract.Code, problem string) {
 	const nameChars = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789_-"
 	if limits, isLimits := strings.CutPrefix(text, "="); isLimits {
+		if strings.Contains(limits, "/calendar_") {
+			return cmp.Or(checkLimits(limits), unreadable), "only the policy can have calendar windows: add a tier with them, and name it"
+		}
 		return checkLimits(limits), "limits are written as =60/1m,1000/1h;5;tokens=100000/1m: up to 4 windows " +
 			"of 1 to 1000000000 units, each with another period of 10ms to 30d, up to 100000 runs, and each meter once"
 	}
-	if text != Organization && strings.Trim(text, nameChars) != "" {
+	if text != Organization && strings.Trim(WithoutRenewalDay(text), nameChars) != "" {
 		return contract.InvalidRequest, "no such tier: a name has letters, digits, _ and -, and limits begin with an equals sign"
 	}
 	return "", ""
+}
+
+// WithoutRenewalDay returns the name of the tier in a text such as pro@17, by which a gateway names
+// the tier and the renewal day of a key that it has looked up. It returns any other text unchanged.
+func WithoutRenewalDay(text string) string {
+	if name, day, ok := strings.Cut(text, "@"); ok && name != "" && name[0] != '=' && checkNumber(day, 1, MaxRenewalDay) == "" {
+		return name
+	}
+	return text
 }
 
 // checkLimits returns the code of the first fault in limits such as 60/1m,1000/1h;5;tokens=100000/1m, or "" if there is
