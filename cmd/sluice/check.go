@@ -112,6 +112,8 @@ type decisionJSON struct {
 
 	Meters   map[string]meterJSON `json:"meters,omitempty"`
 	DeniedBy string               `json:"denied_by,omitempty"`
+
+	CalendarReset bool `json:"calendar_reset,omitempty"`
 }
 
 // windowJSON is one window of a decisionJSON.
@@ -122,16 +124,21 @@ type windowJSON struct {
 	Remaining    uint32 `json:"remaining"`
 	ResetAfterMS int64  `json:"reset_after_ms"`
 	RetryAfterMS int64  `json:"retry_after_ms,omitempty"`
+	Calendar     string `json:"calendar,omitempty"`
+	EndsUnix     int64  `json:"ends_unix,omitempty"`
 }
 
 // toJSON returns d as -o json prints it. now is the time of the decision, from which reset_unix is computed and
-// rounded up to a second.
+// rounded up to a second, unless it is the end of a calendar window's period.
 func toJSON(d client.Decision, now time.Time) decisionJSON {
 	out := decisionJSON{
 		Allowed: d.Allowed, Limit: d.Limit, Remaining: d.Remaining,
 		ResetUnix:    now.Add(d.Reset + time.Second - 1).Unix(),
 		ResetAfterMS: d.Reset.Milliseconds(), RetryAfterMS: d.RetryAfter.Milliseconds(),
 		Exactness: d.Exactness.String(), Windows: windowsToJSON(d.Windows), Meters: metersToJSON(d), DeniedBy: d.DeniedBy,
+	}
+	if !d.ResetAt.IsZero() {
+		out.ResetUnix, out.CalendarReset = d.ResetAt.Unix(), true
 	}
 	if !d.Allowed {
 		out.Reason = d.Reason.String()
@@ -142,10 +149,14 @@ func toJSON(d client.Decision, now time.Time) decisionJSON {
 // windowsToJSON returns windows as -o json prints them, or nil if there are none.
 func windowsToJSON(windows []client.WindowState) (out []windowJSON) {
 	for _, w := range windows {
-		out = append(out, windowJSON{
+		one := windowJSON{
 			Limit: w.Limit, PerMS: w.Per.Milliseconds(), Used: w.Used, Remaining: w.Remaining,
 			ResetAfterMS: w.Reset.Milliseconds(), RetryAfterMS: w.RetryAfter.Milliseconds(),
-		})
+		}
+		if w.Calendar != client.Sliding {
+			one.Calendar, one.EndsUnix = w.Calendar.String(), w.EndsAt.Unix()
+		}
+		out = append(out, one)
 	}
 	return out
 }
@@ -162,7 +173,11 @@ func printDecision(w io.Writer, d client.Decision, now time.Time) {
 		rows = append(rows, []string{name, meterText(d.Meters[name])})
 	}
 	if d.Reset > 0 {
-		rows = append(rows, []string{"reset", fmt.Sprintf("in %v, at %s", health.Wait(d.Reset), clockTime(now.Add(d.Reset), now))})
+		at := clockTime(now.Add(d.Reset), now)
+		if !d.ResetAt.IsZero() {
+			at = d.ResetAt.Format("2006-01-02 15:04 MST")
+		}
+		rows = append(rows, []string{"reset", fmt.Sprintf("in %v, at %s", health.Wait(d.Reset), at)})
 	}
 	if d.RetryAfter > 0 {
 		rows = append(rows, []string{"retry after", health.Wait(d.RetryAfter)})
@@ -188,7 +203,7 @@ func printLookupPending(w io.Writer, retryAfter time.Duration) {
 func windowRows(d client.Decision) (rows [][]string) {
 	add := func(meter string, windows []client.WindowState) {
 		for _, w := range windows {
-			rows = append(rows, []string{meterWindowText(meter, limiter.Window{Limit: w.Limit, Per: w.Per}), fmt.Sprint(w.Used), fmt.Sprint(w.Remaining), health.Wait(w.Reset)})
+			rows = append(rows, []string{meterWindowText(meter, policyWindow(w)), fmt.Sprint(w.Used), fmt.Sprint(w.Remaining), health.Wait(w.Reset)})
 		}
 	}
 	add("", d.Windows)
@@ -196,6 +211,18 @@ func windowRows(d client.Decision) (rows [][]string) {
 		add(name, d.Meters[name].Windows)
 	}
 	return rows
+}
+
+// policyWindow returns w as the policy has it, where calendar windows have periods of their own.
+func policyWindow(w client.WindowState) limiter.Window {
+	switch w.Calendar {
+	case client.CalendarDay:
+		w.Per = limiter.CalendarDay
+	case client.CalendarMonth:
+		w.Per = limiter.CalendarMonth
+	default:
+	}
+	return limiter.Window{Limit: w.Limit, Per: w.Per}
 }
 
 // explainExactness returns e, the name of a client.Exactness. To the names of Degraded and Recovering it appends a colon and what

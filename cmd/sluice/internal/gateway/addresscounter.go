@@ -59,12 +59,19 @@ func (c *addressCounter) withTier(tier *limiter.Tier) (*addressCounter, error) {
 // concurrent use.
 func (c *addressCounter) check(key string, now time.Time) client.Decision {
 	at := limiter.Instant(now.Sub(c.origin))
+	if c.tier.HasCalendarWindows() {
+		c.table.SetWallClock(at, now)
+	}
 	c.table.Sweep(at, sweptPerCheck)
 	d := c.table.Check(c.hasher.Key(key), c.tier, 1, at)
 	c.tier.Shade(&d)
-	return client.Decision{
+	out := client.Decision{
 		Allowed: d.Allowed, Limit: d.Limit, Remaining: d.Remaining,
 		Reset: d.Reset, RetryAfter: d.RetryAfter,
 		Reason: client.Reason(d.Reason), Exactness: client.Exactness(d.Exactness),
 	}
+	if d.ResetDate != 0 {
+		out.ResetAt = d.ResetDate.Time()
+	}
+	return out
 }

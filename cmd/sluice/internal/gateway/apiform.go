@@ -71,28 +71,75 @@ func (x *exchange) explainLimit(s admit.Shortage) (string, time.Duration) {
 	if s.Unit == x.route.Usage || s.Unit == x.route.PlainUsage {
 		x.deniedUnit = "tokens"
 	}
-	for _, tier := range x.caller.tiers() { // a request without meters isn't told the period
-		for _, own := range tier.Windows() {
-			if own.Limit == s.Limit {
-				s.Per = cmp.Or(s.Per, own.Per)
-			}
-		}
-	}
 	used := fmt.Sprintf("%d used", s.Used-s.Reserved)
 	if s.Reserved > 0 {
 		used += fmt.Sprintf(", %d reserved by requests in progress", s.Reserved)
 	}
-	return fmt.Sprintf("Limit of %d %s%s: %s, %d requested. Please try again in %v.",
-		s.Limit, s.Unit, periodText(s.Per), used, s.Requested, (s.RetryAfter + time.Second - 1).Truncate(time.Second)), s.RetryAfter
+	per := x.periodOf(s)
+	numbers := fmt.Sprintf("Limit of %d %s%s: %s, %d requested.", s.Limit, s.Unit, periodText(per), used, s.Requested)
+	if s.Renewal.IsZero() {
+		return numbers + " Please try again in " + waitText(s.RetryAfter) + ".", s.RetryAfter
+	}
+	message := contract.NameRenewal(contract.Error{Code: contract.RateLimitExceeded}, s.Unit, s.Renewal).Message
+	if (limiter.Window{Per: per}).IsCalendar() { // otherwise the numbers are those of another window, with less left
+		message += " " + numbers
+	}
+	return message, s.RetryAfter
+}
+
+// periodOf returns the period of the window s as the policy has it, or 0 if that is unknown. A
+// request without meters isn't told the period, so it is that of the caller's window with this limit.
+func (x *exchange) periodOf(s admit.Shortage) (per time.Duration) {
+	if s.Per > 0 {
+		return policyPeriod(s.WindowState)
+	}
+	for _, tier := range x.caller.tiers() {
+		for _, own := range tier.Windows() {
+			if own.Limit == s.Limit && own.IsCalendar() != s.Renewal.IsZero() {
+				per = cmp.Or(per, own.Per)
+			}
+		}
+	}
+	return per
+}
+
+// policyPeriod returns the period of w as a limiter.Window has it.
+func policyPeriod(w client.WindowState) time.Duration {
+	switch w.Calendar {
+	case client.CalendarDay:
+		return limiter.CalendarDay
+	case client.CalendarMonth:
+		return limiter.CalendarMonth
+	default:
+		return w.Per
+	}
 }
 
 // periodText returns what follows a limit in a message, such as " a minute"; "" for 0.
 func periodText(per time.Duration) string {
-	usual := map[time.Duration]string{0: "", time.Second: " a second", time.Minute: " a minute", time.Hour: " an hour", 24 * time.Hour: " a day"}
+	usual := map[time.Duration]string{
+		0: "", time.Second: " a second", time.Minute: " a minute", time.Hour: " an hour", day: " a day",
+		limiter.CalendarDay: " a day", limiter.CalendarMonth: " a month",
+	}
 	if text, ok := usual[per]; ok {
 		return text
 	}
 	return " in " + limiter.FormatPeriod(per)
+}
+
+const day = 24 * time.Hour
+
+// waitText returns a wait for a message, rounded up: to seconds, as in 1m30s, or above a day to
+// hours, as in 29d 23h.
+func waitText(wait time.Duration) string {
+	if wait <= day {
+		return (wait + time.Second - 1).Truncate(time.Second).String()
+	}
+	hours := (wait + time.Hour - 1) / time.Hour
+	if hours%24 == 0 {
+		return fmt.Sprintf("%dd", hours/24)
+	}
+	return fmt.Sprintf("%dd %dh", hours/24, hours%24)
 }
 
 // limitHeaders returns the headers about limits that replace any of the upstream's: those about
@@ -104,17 +151,20 @@ func (x *exchange) limitHeaders(limits admit.Limits, d client.Decision, now time
 	}
 	h := http.Header{}
 	for _, m := range limits.Meters {
-		m.SetMeter(h, m.Name, now)
+		m.SetMeter(h, m.Name, m.Origin(now))
 	}
 	if api != "" {
 		x.setTokenHeaders(h, limits.Meters, now)
 		r := limits.Requests
 		for _, w := range d.Windows { // the reset of a denial may be a meter's
 			if w.Limit == r.Limit && w.Remaining == r.Remaining {
-				r.Reset = w.Reset
+				r.Reset, r.ResetAt = w.Reset, time.Time{}
+				if w.Reset > 0 {
+					r.ResetAt = w.EndsAt
+				}
 			}
 		}
-		api.SetLimit(h, contract.Requests, r.Limit, r.Remaining, r.Reset, now)
+		api.SetLimit(h, contract.Requests, r.Limit, r.Remaining, r.Reset, r.Origin(now))
 	}
 	return h
 }

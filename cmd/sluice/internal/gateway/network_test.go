@@ -103,11 +103,13 @@ func startNode(t testing.TB, n network, p *policy.Policy, log *slog.Logger) stri
 	if err != nil {
 		t.Fatal(err)
 	}
+	clock := rpc.NewClock()
+	table.SetWallClock(clock())
 	lookups := lookup.New(lookup.Config{Log: log, Dial: n.(*memnet.Network).Dial})
 	t.Cleanup(lookups.Close)
 	decider = decide.New(decide.Config{
 		Table: table, Hasher: limiter.NewHasher(secrets, partitions), Sealer: limiter.NewSealer(secrets, partitions),
-		Policy: p, Clock: rpc.NewClock(), Log: log, Lookups: lookups,
+		Policy: p, Clock: clock, Log: log, Lookups: lookups,
 	})
 	port, l := rpc.NewServer(rpc.Config{Decider: decider}), listen(t, n)
 	decider.SetGate(port.Gate())

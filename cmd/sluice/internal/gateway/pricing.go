@@ -129,7 +129,7 @@ func (x *exchange) setTokenHeaders(h http.Header, meters []admit.MeterLimit, now
 	name := cmp.Or(x.route.PlainUsage, x.route.Usage, "tokens")
 	for _, m := range meters {
 		if m.Name == name {
-			x.route.API.SetLimit(h, "tokens", m.Limit, m.Remaining, m.Reset, now)
+			x.route.API.SetLimit(h, "tokens", m.Limit, m.Remaining, m.Reset, m.Origin(now))
 		}
 	}
 }

@@ -75,13 +75,18 @@ type windowUsage struct {
 	ResetAt      string `json:"reset_at"`
 }
 
-// windowUsageOf converts a window that a node reported at now. Both resets are rounded up.
+// windowUsageOf converts a window that a node reported at now. Both resets are rounded up. The
+// reset of a calendar window is the end of its period, even if nothing is used.
 func windowUsageOf(w client.WindowState, now time.Time) windowUsage {
 	const roundUp = time.Second - 1
+	at := now.Add(w.Reset)
+	if !w.EndsAt.IsZero() {
+		at, w.Reset = w.EndsAt, max(0, w.EndsAt.Sub(now))
+	}
 	return windowUsage{
-		Limit: w.Limit, Period: limiter.FormatPeriod(w.Per), Used: w.Used, Remaining: w.Remaining,
+		Limit: w.Limit, Period: limiter.FormatPeriod(policyPeriod(w)), Used: w.Used, Remaining: w.Remaining,
 		ResetSeconds: int64((w.Reset + roundUp) / time.Second),
-		ResetAt:      now.Add(w.Reset + roundUp).UTC().Format(time.RFC3339),
+		ResetAt:      at.Add(roundUp).UTC().Format(time.RFC3339),
 	}
 }
 
