@@ -22,8 +22,13 @@ func resultOf(d *sluicev1.Decision) *decide.Result {
 	ms := func(n uint32) time.Duration { return time.Duration(n) * time.Millisecond }
 	r := &decide.Result{Decision: limiter.Decision{RetryAfter: ms(d.GetRetryAfterMs())}}
 	for _, w := range d.GetWindows() {
+		per := map[sluicev1.Calendar]time.Duration{
+			sluicev1.Calendar_CALENDAR_UNSPECIFIED: ms(w.GetPerMs()),
+			sluicev1.Calendar_CALENDAR_DAY:         limiter.CalendarDay,
+			sluicev1.Calendar_CALENDAR_MONTH:       limiter.CalendarMonth,
+		}[w.GetCalendar()]
 		r.Windows = append(r.Windows, limiter.WindowState{
-			Window: limiter.Window{Limit: w.GetLimit(), Per: ms(w.GetPerMs())}, Remaining: w.GetRemaining(), Reset: ms(w.GetResetAfterMs()),
+			Window: limiter.Window{Limit: w.GetLimit(), Per: per}, Remaining: w.GetRemaining(), Reset: ms(w.GetResetAfterMs()),
 		})
 	}
 	return r

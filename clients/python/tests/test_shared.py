@@ -4,6 +4,7 @@ import json
 import re
 from dataclasses import replace
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 from google.protobuf.json_format import ParseDict
@@ -33,7 +34,8 @@ def compare(want, status, headers, body):
 
 
 @pytest.mark.parametrize("case", CASES["decisions"], ids=lambda c: c["name"])
-def test_decision(case):
+def test_decision(case, monkeypatch):
+    monkeypatch.setattr("sluice.decision.time", SimpleNamespace(time=lambda: CASES["now"]))
     if "grant" in case:
         decision = read_grant(ParseDict(case["grant"], pb.AcquireResponse()))
     else:

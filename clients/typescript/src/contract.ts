@@ -1,5 +1,5 @@
 // The API contract: the headers, statuses and bodies that the clients of an API see (docs/contract.md).
-import type { Decision, Meter } from './decision.js'
+import type { Decision, Meter, Window } from './decision.js'
 import { AlreadyRunning, LimitReached, Undecided } from './errors.js'
 
 /** The response to a request that may not pass. */
@@ -37,11 +37,11 @@ function refuse(code: keyof typeof messages, headers: Record<string, string> = {
 /** Returns `X-RateLimit-*`, also of each meter, and `Retry-After` if the request was denied and waiting helps. Both waits round up. */
 export function headersOf(d: Decision, nowMs = Date.now()): Record<string, string> {
   const headers: Record<string, string> = {}
-  const add = (suffix: string, { limit, remaining, resetMs }: Decision | Meter) => {
+  const add = (suffix: string, { limit, remaining, resetMs, resetAt }: Decision | Meter) => {
     if (limit === 0) return
     headers[`X-RateLimit-Limit${suffix}`] = String(limit)
     headers[`X-RateLimit-Remaining${suffix}`] = String(remaining)
-    headers[`X-RateLimit-Reset${suffix}`] = String(Math.ceil((nowMs + resetMs) / 1000))
+    headers[`X-RateLimit-Reset${suffix}`] = String(Math.ceil((resetAt?.getTime() ?? nowMs + resetMs) / 1000))
   }
   add('', d)
   for (const [name, meter] of Object.entries(d.meters)) add(`-${name}`.replace(/-[a-z]/g, start => start.toUpperCase()), meter)
@@ -55,8 +55,7 @@ export function refusalOfDenial(d: Denial, nowMs?: number): Refusal {
   const meter = d.deniedBy === 'requests' ? '' : d.deniedBy
   switch (d.reason) {
     case 'rate_limited':
-      if (meter) return refuse('rate_limit_exceeded', headers, `Too many requests for the ${meter} limit. Please wait a moment and try again.`)
-      return refuse('rate_limit_exceeded', headers)
+      return refuse('rate_limit_exceeded', headers, limitMessage(d, meter))
     case 'concurrency_limited':
       if (!d.retryAfterMs) return refuse('forbidden', headers, 'The tier of this API key has no concurrent runs.')
       return refuse('rate_limit_exceeded', headers, 'This API key has as many concurrent runs as its tier allows. Please wait until one of them has finished.')
@@ -83,6 +82,16 @@ export function refusalOfDenial(d: Denial, nowMs?: number): Refusal {
   return refuse('service_unavailable', headers) // a full table, or a reason that only newer nodes have
 }
 
+/** Returns the message for a request that a meter, or if that is '' the tier's windows, make wait. */
+function limitMessage(d: Denial, meter: string): string {
+  const { resetAt, resetMs } = d.meters[meter] ?? d
+  // The wait is shorter than the reset if only reservations are in the way.
+  if (resetAt && (d.retryAfterMs ?? 0) >= resetMs) {
+    return `Not enough of the ${meter || 'requests'} allowance is left. It renews on ${resetAt.toISOString().slice(0, 10)} at 00:00 UTC.`
+  }
+  return meter ? `Too many requests for the ${meter} limit. Please wait a moment and try again.` : messages.rate_limit_exceeded[1]
+}
+
 /** Returns the answer to a request without a valid key. */
 export function refusalOfKey(): Refusal {
   return refuse('invalid_api_key')
@@ -102,11 +111,12 @@ export function refusalOfError(error: unknown): Refusal {
 export function ietfHeadersOf(d: Decision): Record<string, string> {
   if (d.windows.length === 0) return {}
   const seconds = (ms: number) => Math.ceil(ms / 1000)
-  const name = (perMs: number) => (perMs % 1000 === 0 ? `"${perMs / 1000}s"` : `"${perMs}ms"`)
+  const name = ({ calendar, perMs }: Window) => `"${calendar ?? (perMs % 1000 === 0 ? `${perMs / 1000}s` : `${perMs}ms`)}"`
+  const length = ({ calendar, perMs }: Window) => (perMs % 1000 === 0 && calendar !== 'calendar_month' ? `;w=${perMs / 1000}` : '')
   // By the draft Retry-After should not end before the w of any item, so a longer one is left out.
   const isShown = (ms: number) => d.retryAfterMs === undefined || seconds(ms) <= seconds(d.retryAfterMs)
   return {
-    'RateLimit-Policy': d.windows.map(w => `${name(w.perMs)};q=${w.limit}${w.perMs % 1000 === 0 ? `;w=${w.perMs / 1000}` : ''}`).join(', '),
-    RateLimit: d.windows.map(w => `${name(w.perMs)};a=${w.remaining}${isShown(w.resetMs) ? `;w=${seconds(w.resetMs)}` : ''}`).join(', '),
+    'RateLimit-Policy': d.windows.map(w => `${name(w)};q=${w.limit}${length(w)}`).join(', '),
+    RateLimit: d.windows.map(w => `${name(w)};a=${w.remaining}${isShown(w.resetMs) ? `;w=${seconds(w.resetMs)}` : ''}`).join(', '),
   }
 }

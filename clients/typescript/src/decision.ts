@@ -1,3 +1,4 @@
+import { endOf, resetAtOf, withFullWaits } from './calendar.js'
 import { headersOf } from './contract.js'
 import type * as message from './messages.js'
 
@@ -16,12 +17,17 @@ export type Reason =
 /** One window of a tier as it stands for a key: a limit of so many units in each period. */
 export interface Window {
   limit: number
+  /** 31 days for a calendar month, however long the month is. */
   perMs: number
-  /** Units counted in the period that ends now. */
+  /** Units counted in the period that ends now, or in the current day or month. */
   used: number
   remaining: number
   resetMs: number
   retryAfterMs?: number
+  /** Absent if the window slides. */
+  calendar?: 'calendar_day' | 'calendar_month' | (string & {})
+  /** When the period of a calendar window ends, even if nothing is counted. */
+  endsAt?: Date
 }
 
 /** One meter of a key, such as its tokens. The numbers are those of its window with the least left. */
@@ -30,6 +36,8 @@ export interface Meter {
   limit: number
   remaining: number
   resetMs: number
+  /** As in {@link Decision}. */
+  resetAt?: Date
   /** How long this meter alone makes the request wait. */
   retryAfterMs?: number
   /** Why this meter denies the request. Empty if it does not. */
@@ -51,7 +59,9 @@ export class Decision {
   readonly remaining: number
   /** How long until `remaining` grows. */
   readonly resetMs: number
-  /** How long until a denied request would pass, if no others come. Absent: no wait is known to help. */
+  /** If `resetMs` ends with the day or month of a calendar window: that midnight (UTC). */
+  declare readonly resetAt?: Date
+  /** How long until a denied request would pass, if no others come. Absent: no wait is known to help. It can be too long for `setTimeout`. */
   readonly retryAfterMs?: number
   /** Why it was denied. Empty if it was allowed. */
   readonly reason: Reason | ''
@@ -67,13 +77,15 @@ export class Decision {
   readonly #each: Decision[]
 
   /** @internal */
-  constructor(d: Partial<message.Decision>, each: Decision[] = []) {
+  constructor(received: Partial<message.Decision>, each: Decision[] = []) {
+    const d = withFullWaits(received)
     this.allowed = d.allowed ?? false
     this.exactness = nameOf(d.exactness ?? 0, 'EXACTNESS_') || 'undecided'
     this.decided = this.exactness !== 'undecided'
     this.limit = d.limit ?? 0
     this.remaining = d.remaining ?? 0
     this.resetMs = d.resetAfterMs ?? 0
+    if (d.calendarReset) this.resetAt = resetAtOf(d)
     if (d.retryAfterMs) this.retryAfterMs = d.retryAfterMs
     this.reason = nameOf(d.reason ?? 0, 'REASON_')
     this.windows = windowsOf(d.windows)
@@ -94,11 +106,16 @@ export class Decision {
 }
 
 function windowsOf(windows: message.WindowState[] = []): Window[] {
-  return windows.map(({ resetAfterMs, ...w }) => ({ ...w, resetMs: resetAfterMs }))
+  return windows.map(window => {
+    const { resetAfterMs, calendar = 0, endsUnix: _, ...w } = window
+    const kind = nameOf(calendar, 'CALENDAR_').replace('calendar_', '')
+    return { ...w, resetMs: resetAfterMs, ...(kind && { calendar: `calendar_${kind}`, endsAt: endOf(window) }) }
+  })
 }
 
-function meterOf({ limit = 0, remaining = 0, resetAfterMs = 0, retryAfterMs, reason = 0, reserved = 0, windows }: Partial<message.MeterState>): Meter {
-  const wait = retryAfterMs ? { retryAfterMs } : {}
+function meterOf(state: Partial<message.MeterState>): Meter {
+  const { limit = 0, remaining = 0, resetAfterMs = 0, retryAfterMs, reason = 0, reserved = 0, windows } = state
+  const wait = { ...(retryAfterMs && { retryAfterMs }), ...(state.calendarReset && { resetAt: resetAtOf(state) }) }
   return { limit, remaining, resetMs: resetAfterMs, ...wait, reason: nameOf(reason, 'REASON_'), reserved, windows: windowsOf(windows) }
 }
 
@@ -118,7 +135,8 @@ export function decisionOfRun(r: message.AcquireResponse): Partial<message.Decis
  * Returns the one of several decisions that the client of an API should see: of the key that refuses for longest, or if all
  * allow, of the key that has the least left, and each meter of the key that has the least left of it.
  */
-export function tightest(all: Partial<message.Decision>[]): Decision {
+export function tightest(received: Partial<message.Decision>[]): Decision {
+  const all = received.map(withFullWaits)
   const wait = (d: Partial<message.Decision>) => (d.allowed ? -1 : d.retryAfterMs || Infinity)
   const isTighter = (a: Partial<message.Decision>, b: Partial<message.Decision>) =>
     wait(a) === wait(b) ? (a.remaining ?? 0) < (b.remaining ?? 0) : wait(a) > wait(b)

@@ -4,6 +4,7 @@
 // as many units of that limit, because a node would deny those at least as long. It ends when its wait is over, when a node
 // shows that the limit has room again, or when this client gives units back.
 import { createHash, randomBytes } from 'node:crypto'
+import { endOf, withFullWaits } from './calendar.js'
 import type { CheckRequest, Decision, MeterState, ReleaseRequest, WindowState } from './messages.js'
 import { identityOf } from './options.js'
 
@@ -32,8 +33,9 @@ export class Denials {
   private readonly salt = randomBytes(16)
 
   /** Takes note of a node's decision, whether it allows or denies. */
-  note(request: CheckRequest, decision: Decision, sentAt: number): void {
-    if (this.byHash.size === 0 && decision.reason !== rateLimited) return
+  note(request: CheckRequest, received: Decision, sentAt: number): void {
+    if (this.byHash.size === 0 && received.reason !== rateLimited) return
+    const decision = withFullWaits(received)
     const hash = this.hashOf(identityOf(request))
     const receivedAt = performance.now()
     let denials = this.live(hash)
@@ -107,8 +109,15 @@ function repeat({ decision, limit, waitMs, receivedAt }: Denial, request: CheckR
   const retryAfterMs = Math.max(1, waitMs - ageMs)
   const agedState = <T extends Decision | MeterState>(state: T): T => ({ ...aged(state, ageMs), windows: state.windows.map(w => aged(w, ageMs)) })
   const denial = { ...agedState(decision), retryAfterMs, deniedBy: request.meters ? limit : '' }
-  if (limit === requests) return { ...denial, resetAfterMs: retryAfterMs, meters: {} }
+  if (limit === requests) return { ...denial, ...windowsReset(decision, waitMs), resetAfterMs: retryAfterMs, meters: {} }
   return { ...denial, meters: { [limit]: agedState(decision.meters[limit]!) } }
+}
+
+/** Returns where the wait of the tier's windows ends. With meters, the decision's own reset may be that of a meter. */
+function windowsReset(decision: Decision, waitMs: number): Partial<Decision> {
+  if (!decision.deniedBy) return {}
+  const renewing = decision.windows.find(w => w.retryAfterMs === waitMs && endOf(w))
+  return { calendarReset: renewing !== undefined, resetUnix: renewing?.endsUnix }
 }
 
 function aged<T extends Decision | MeterState | WindowState>(state: T, ageMs: number): T {

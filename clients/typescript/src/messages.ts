@@ -20,6 +20,9 @@ export interface WindowState {
   remaining: number
   resetAfterMs: number
   retryAfterMs?: number
+  /** As CALENDAR_MONTH. */
+  calendar?: string | number
+  endsUnix?: string | number
 }
 
 export interface MeterState {
@@ -30,6 +33,8 @@ export interface MeterState {
   reason: string | number
   reserved: number
   windows: WindowState[]
+  resetUnix?: string | number
+  calendarReset?: boolean
 }
 
 export interface Decision {
@@ -45,6 +50,8 @@ export interface Decision {
   windows: WindowState[]
   meters: Record<string, MeterState>
   deniedBy: string
+  resetUnix?: string | number
+  calendarReset?: boolean
 }
 
 export interface AcquireRequest {

@@ -88,6 +88,11 @@ function checkText(field: string, text: unknown, min: number, max: number): stri
   return text
 }
 
+function checkTier(field: string, tier: string): string {
+  if (/^=.*\/calendar_/.test(tier)) throw wrong(field, 'only the policy can have calendar windows: add a tier with them, and name it')
+  return checkText(field, tier, 0, /^=.*=/.test(tier) ? 256 : 64)
+}
+
 function checkNumber(field: string, n: unknown, min: number, max: number): number {
   const given = typeof n === 'number' ? String(n) : `of type ${typeof n}`
   if (!Number.isInteger(n) || (n as number) < min || (n as number) > max) throw wrong(field, `is ${given}, must be a whole number from ${min} to ${max}`)
@@ -118,7 +123,7 @@ export function checksOf(key: string, o: CheckOptions): CheckRequest[] {
     const meters = checkMeters(field('meters'), k.meters ?? o.meters)
     return {
       key: checkText(field('key'), k.key, 1, 256),
-      tier: checkText(field('tier'), k.tier ?? '', 0, /^=.*=/.test(k.tier ?? '') ? 256 : 64),
+      tier: checkTier(field('tier'), k.tier ?? ''),
       cost: checkCost(field('cost'), k.cost ?? o.cost ?? 1),
       explain: o.explain ?? false,
       meters,

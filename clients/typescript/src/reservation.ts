@@ -1,6 +1,6 @@
 // Reserves the tokens of a request for each of its keys.
 import type { Denial } from './contract.js'
-import type { Decision, Meter } from './decision.js'
+import type { Decision, Meter, Window } from './decision.js'
 import { LimitReached, Undecided } from './errors.js'
 import type { Estimate } from './estimate.js'
 import type { Lease } from './lease.js'
@@ -128,13 +128,11 @@ function explain(denial: Decision, meter: string, { prompt }: Need, amounts: Amo
   const waits = denial.each.map((each, i) => {
     const state = stateOf(each, meter)
     const waitMs = each.retryAfterMs ?? 0
-    if (each.deniedBy !== meter || !state || amounts[i] === undefined || !fitsWithoutReservations(state, prompt)) return waitMs
+    if (each.deniedBy !== meter || !state || amounts[i] === undefined || !state.reserved) return waitMs
     const otherLimits = [...each.windows, ...Object.values(each.meters).filter(other => other !== state)]
-    return Math.max(Math.min(waitMs, shortWaitMs), ...otherLimits.map(other => other.retryAfterMs ?? 0))
+    const isOnlyReserved = (window: Window) => window.used - state.reserved + Math.max(prompt, 1) <= window.limit
+    const ownWaits = state.windows.map(window => Math.min(window.retryAfterMs ?? 0, isOnlyReserved(window) ? shortWaitMs : Infinity))
+    return Math.min(waitMs, Math.max(0, ...ownWaits, ...otherLimits.map(other => other.retryAfterMs ?? 0)) || shortWaitMs)
   })
   return Object.assign(denial, { retryAfterMs: Math.max(...waits) })
-}
-
-function fitsWithoutReservations({ reserved, windows }: Meter, prompt: number): boolean {
-  return reserved > 0 && windows.every(window => !window.retryAfterMs || window.used - reserved + Math.max(prompt, 1) <= window.limit)
 }

@@ -198,8 +198,11 @@ export class SluiceStore {
    * A function `limit` may refuse requests that the tier has counted: only the end of all that is counted is sure to help then.
    */
   #resetOf(d: Decision, minMs = 0): Date {
-    const sureMs = this.#limit === undefined ? (d.windows.find(w => w.limit === d.limit)?.perMs ?? this.#windowMs) : 0
-    return new Date(Date.now() + Math.max(minMs, sureMs, d.allowed ? d.resetMs : (d.retryAfterMs ?? this.#windowMs)))
+    const now = Date.now()
+    const window = d.windows.find(w => w.limit === d.limit)
+    const sureAt = this.#limit === undefined ? (window?.endsAt?.getTime() ?? now + (window?.perMs ?? this.#windowMs)) : 0
+    const renewsAt = d.allowed || d.reason === 'rate_limited' ? d.resetAt?.getTime() : undefined
+    return new Date(Math.max(now + minMs, sureAt, renewsAt ?? now + (d.allowed ? d.resetMs : (d.retryAfterMs ?? this.#windowMs))))
   }
 
   #warnOfOption(option: string, given: number, ofTier: number): void {

@@ -6,6 +6,7 @@ import json
 import math
 import random
 import re
+import time
 import uuid
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
@@ -100,7 +101,17 @@ def refusal(cause: Decision | LimitReached | SluiceError | None) -> Refusal:
         code, message = "forbidden", "The tier of this API key has no concurrent runs."
     if cause.denied_by not in ("", "requests"):
         message = _METER_DENIALS.get(cause.reason, message).format(cause.denied_by)
-    return Refusal(code, message, cause, headers=rate_limit_headers(cause))
+    return Refusal(code, _renewal_message(cause) or message, cause, headers=rate_limit_headers(cause))
+
+
+def _renewal_message(denial: Decision) -> str:
+    """Returns the message for a denial that lasts until a calendar window renews, and otherwise ""."""
+    state = denial.meters.get(denial.denied_by, denial)
+    # The wait is shorter than the reset if only reservations are in the way.
+    if denial.reason != "rate_limited" or state.reset_at is None or (denial.retry_after or 0) < state.reset:
+        return ""
+    date = time.strftime("%Y-%m-%d", time.gmtime(state.reset_at))
+    return f"Not enough of the {denial.denied_by or 'requests'} allowance is left. It renews on {date} at 00:00 UTC."
 
 
 def rate_limit_headers(decision: Decision) -> dict[str, str]:
@@ -111,7 +122,8 @@ def rate_limit_headers(decision: Decision) -> dict[str, str]:
         if state.limit > 0:
             headers[f"X-RateLimit-Limit{suffix}"] = str(state.limit)
             headers[f"X-RateLimit-Remaining{suffix}"] = str(state.remaining)
-            headers[f"X-RateLimit-Reset{suffix}"] = str(math.ceil(round(decision.at + state.reset, 3)))
+            reset = state.reset_at or math.ceil(round(decision.at + state.reset, 3))
+            headers[f"X-RateLimit-Reset{suffix}"] = str(reset)
     if not decision.allowed and decision.retry_after is not None:
         headers["Retry-After"] = str(max(1, math.ceil(decision.retry_after)))
     return headers
@@ -121,8 +133,9 @@ def ietf_headers(decision: Decision) -> dict[str, str]:
     """Returns the headers of draft-ietf-httpapi-ratelimit-headers-12, with an item for each window."""
     policies, limits = [], []
     for w in decision.windows:
-        whole = w.per == int(w.per)
-        name = f'"{int(w.per)}s"' if whole else f'"{round(w.per * 1000)}ms"'
+        whole = w.per == int(w.per) and w.calendar != "calendar_month"  # months differ in length
+        length = f"{int(w.per)}s" if whole else f"{round(w.per * 1000)}ms"
+        name = f'"{w.calendar or length}"'
         policies.append(f"{name};q={w.limit}" + (f";w={int(w.per)}" if whole else ""))
         # Retry-After must not end before the w of an item, so an item that takes longer has none.
         late = decision.retry_after is not None and math.ceil(w.reset) > math.ceil(decision.retry_after)

@@ -14,6 +14,9 @@ MAX_COST = 1_000_000_000
 MAX_KEYS = 8  # in one call
 MAX_METERS = 8  # of one key in one call
 
+# The longest wait that the API's fields in milliseconds can hold, 49 days. A calendar month can last up to 61.
+_LONGEST_WAIT = (2**32 - 1) / 1000
+
 #: Units by the names of meters, as {"tokens": 2000}.
 Meters = Mapping[str, int]
 
@@ -47,10 +50,17 @@ class Window:
     """One window of a tier, as it stands for a key. Times are in seconds."""
 
     limit: int
+    #: 31 days for a calendar month, however long the month is.
     per: float
     used: int
     remaining: int
     reset: float
+    #: calendar_day or calendar_month. Empty: the window slides.
+    calendar: str = ""
+    #: When a calendar window's period ends, in Unix seconds, even if nothing is counted.
+    ends_at: int | None = None
+    #: How long this window alone makes the request wait.
+    retry_after: float | None = field(default=None, compare=False)
 
 
 @dataclass(frozen=True)
@@ -67,6 +77,7 @@ class Meter:
     #: If `reason` is rate_limited: the units that leases have reserved and not settled. They may come back early.
     reserved: int = 0
     windows: tuple[Window, ...] = ()
+    reset_at: int | None = None
 
 
 @dataclass(frozen=True)
@@ -99,6 +110,8 @@ class Decision:
     meters: Mapping[str, Meter] = field(default_factory=dict, hash=False)
     #: Which limit denied a call with meters: a meter's name, or "requests" for the tier's windows.
     denied_by: str = ""
+    #: If `reset` ends with the day or month of a calendar window: that midnight (UTC), in Unix seconds.
+    reset_at: int | None = None
 
     def __bool__(self) -> bool:
         return self.allowed
@@ -134,6 +147,10 @@ def check_requests(
         check_text(f"{at}/key", key.key, 256)
         named = check_meters(f"{at}/meters", meters if key.meters is None else key.meters)
         check_text(f"{at}/tier", key.tier, 256 if re.match("=.*=", str(key.tier)) else 64)  # limits with meters
+        if re.match("=.*/calendar_", key.tier):
+            raise SluiceError(
+                f"{at}/tier: only the policy can have calendar windows: add a tier with them, and name it"
+            )
         if not key.key:
             raise SluiceError(f"{at}/key: is required")
         if (first := names.index(key.key)) < i:
@@ -188,42 +205,73 @@ def check_text(pointer: str, text: str, most: int) -> None:
 
 
 def read_decision(message: pb.Decision) -> Decision:
+    now, reset_at = time.time(), message.reset_unix if message.calendar_reset else None
     return Decision(
         allowed=message.allowed,
         limit=message.limit,
         remaining=message.remaining,
-        reset=message.reset_after_ms / 1000,
-        retry_after=message.retry_after_ms / 1000 if message.HasField("retry_after_ms") else None,
+        reset=_seconds(message.reset_after_ms, reset_at, now),
+        retry_after=_retry_after(message, reset_at, now),
         reason=_reason(message.reason),
         exactness=_exactness(message.exactness),
-        windows=_read_windows(message.windows),
-        meters={name: _read_meter(message.meters[name]) for name in sorted(message.meters)},
+        windows=tuple(_read_window(window, now) for window in message.windows),
+        meters={name: _read_meter(message.meters[name], now) for name in sorted(message.meters)},
         denied_by=message.denied_by,
+        reset_at=reset_at,
     )
 
 
-def _read_meter(message: pb.MeterState) -> Meter:
+def _read_meter(message: pb.MeterState, now: float) -> Meter:
+    reset_at = message.reset_unix if message.calendar_reset else None
     return Meter(
         limit=message.limit,
         remaining=message.remaining,
-        reset=message.reset_after_ms / 1000,
-        retry_after=message.retry_after_ms / 1000 if message.HasField("retry_after_ms") else None,
+        reset=_seconds(message.reset_after_ms, reset_at, now),
+        retry_after=_retry_after(message, reset_at, now),
         reason=_reason(message.reason),
         reserved=message.reserved,
-        windows=_read_windows(message.windows),
+        windows=tuple(_read_window(window, now) for window in message.windows),
+        reset_at=reset_at,
     )
 
 
-def _read_windows(windows: Iterable[pb.WindowState]) -> tuple[Window, ...]:
-    return tuple(Window(w.limit, w.per_ms / 1000, w.used, w.remaining, w.reset_after_ms / 1000) for w in windows)
+def _read_window(message: pb.WindowState, now: float) -> Window:
+    ends_at = message.ends_unix or None
+    return Window(
+        limit=message.limit,
+        per=message.per_ms / 1000,
+        used=message.used,
+        remaining=message.remaining,
+        reset=_seconds(message.reset_after_ms, ends_at, now),
+        calendar=_calendar(message.calendar),
+        ends_at=ends_at,
+        retry_after=_retry_after(message, ends_at, now),
+    )
+
+
+def _seconds(ms: int, end: int | None, now: float) -> float:
+    """Returns a wait in seconds. One that was too long for the API lasts until `end`, the end of its period."""
+    wait = ms / 1000
+    return max(wait, end - now) if wait == _LONGEST_WAIT and end else wait
+
+
+def _retry_after(message: pb.Decision | pb.MeterState | pb.WindowState, end: int | None, now: float) -> float | None:
+    return _seconds(message.retry_after_ms, end, now) if message.HasField("retry_after_ms") else None
+
+
+def _longest_of(wait: float | None, decisions: Iterable[Decision]) -> float | None:
+    """Returns a call's wait, or that of its decisions if it was too long for the API."""
+    return max(_LONGEST_WAIT, *(d.retry_after or 0 for d in decisions)) if wait == _LONGEST_WAIT else wait
 
 
 def read_grant(message: pb.AcquireResponse) -> Decision:
     """Returns the answer about a run: its reason and wait, with the numbers of the units."""
+    decision = read_decision(message.decision)
+    wait = message.retry_after_ms / 1000 if message.HasField("retry_after_ms") else None
     return replace(
-        read_decision(message.decision),
+        decision,
         allowed=message.granted,
-        retry_after=message.retry_after_ms / 1000 if message.HasField("retry_after_ms") else None,
+        retry_after=_longest_of(wait, [decision]),
         reason=_reason(message.reason),
         exactness=_exactness(message.exactness),
     )
@@ -235,6 +283,7 @@ def together(each: Sequence[Decision], allowed: bool, retry_after: float | None)
         name: max((d.meters[name] for d in each if name in d.meters), key=lambda m: (m.limit > 0, _tightness(m)))
         for name in sorted({name for d in each for name in d.meters})
     }
+    retry_after = _longest_of(retry_after, each)
     return replace(max(each, key=_tightness), allowed=allowed, retry_after=retry_after, each=tuple(each), meters=meters)
 
 
@@ -251,6 +300,11 @@ def _reason(number: int) -> str:
         return pb.Reason.Name(number).removeprefix("REASON_").lower()
     except ValueError:  # of a newer node
         return f"reason_{number}"
+
+
+def _calendar(number: int) -> str:
+    known: dict[int, str] = {0: "", pb.CALENDAR_DAY: "calendar_day", pb.CALENDAR_MONTH: "calendar_month"}
+    return known.get(number, f"calendar_{number}")
 
 
 def _exactness(number: int) -> str:

@@ -14,7 +14,7 @@ from collections import OrderedDict
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
 
-from .decision import Decision, Meter, together
+from .decision import Decision, Meter, Window, together
 from .v1 import rate_limiter_pb2 as pb
 
 MAX_DENIED_KEYS = 10_000
@@ -32,6 +32,7 @@ class _Denial:
     exactness: str
     units: int  # the least cost that has to wait so long
     wait: float
+    reset_at: int | None  # the end of the wait in Unix seconds, if a calendar window renews then
     # The node decided between these two. The denial expires by the first, so that it denies nothing that would pass.
     # Retry-After counts from the second, so that no client comes back too early.
     asked_at: float
@@ -44,9 +45,9 @@ class _Denial:
         """Returns the numbers of the limit, with the waits that are left."""
         age = now - self.answered_at
         wait = max(round(self.wait - age, 3), 0.001)
-        windows = tuple(replace(w, reset=max(round(w.reset - age, 3), 0)) for w in self.state.windows)
+        windows = tuple(_aged(w, age) for w in self.state.windows)
         reserved = self.state.reserved if isinstance(self.state, Meter) else 0
-        return Meter(self.state.limit, 0, wait, wait, "rate_limited", reserved, windows)
+        return Meter(self.state.limit, 0, wait, wait, "rate_limited", reserved, windows, self.reset_at)
 
 
 class Denials:
@@ -109,6 +110,7 @@ class Denials:
             allowed=False,
             limit=windows.limit,
             reset=windows.reset,
+            reset_at=windows.reset_at,
             retry_after=states[longest].retry_after,
             reason="rate_limited",
             exactness=found[longest].exactness,
@@ -148,8 +150,14 @@ def _needs(request: pb.CheckRequest) -> dict[str, int]:
     return needs
 
 
-def _wait(state: Decision | Meter, units: int) -> tuple[int, float]:
-    """Returns the least cost for which the wait of an empty limit is known, and that wait."""
-    if state.windows:
-        return 1, max((w.reset for w in state.windows if w.remaining == 0), default=0)
-    return units, state.retry_after or 0
+def _wait(state: Decision | Meter, units: int) -> tuple[int, float, int | None]:
+    """Returns the least cost for which the wait of an empty limit is known, that wait, and its `reset_at`."""
+    if not state.windows:
+        return units, state.retry_after or 0, state.reset_at
+    longest = max((w for w in state.windows if w.remaining == 0), key=lambda w: w.reset, default=None)
+    return (1, longest.reset, longest.ends_at) if longest else (1, 0, None)
+
+
+def _aged(window: Window, age: float) -> Window:
+    wait = max(round((window.retry_after or 0) - age, 3), 0)
+    return replace(window, reset=max(round(window.reset - age, 3), 0), retry_after=wait or None)

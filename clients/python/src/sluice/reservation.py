@@ -133,19 +133,25 @@ class Reservation:
 
     def _with_early_retry(self, decision: Decision, need: Need) -> Decision:
         """Shortens the wait to 10 to 20 s if only reservations are in the way, as most of those come back soon."""
+        soon = random.uniform(10, 20)
 
-        def only_reserved(i: int, own: Decision) -> bool:
-            key, state = self._keys[i], own.meters.get(self._meter, Meter())
-            cost = self._cost if key.cost is None else key.cost
-            if [name for name, m in own.meters.items() if m.reason] != [self._meter] or own.remaining < cost:
-                return False
+        def wait_of(key: Key, own: Decision) -> float:
+            state = own.meters.get(self._meter, Meter())
+            if own.reason != "rate_limited" or not state.reserved or not state.windows:
+                return own.retry_after or 0
             least = max(need.prompt if key.meters is None else key.meters.get(self._meter, 0), 1)
-            return state.reserved > 0 and all(w.used - state.reserved + least <= w.limit for w in state.windows)
+            waits = [m.retry_after or 0 for name, m in own.meters.items() if name != self._meter]
+            if self._cost if key.cost is None else key.cost:
+                waits += [w.retry_after or 0 for w in own.windows]
+            for w in state.windows:
+                only_reserved = w.used - state.reserved + least <= w.limit
+                waits.append(min(w.retry_after or 0, soon) if only_reserved else w.retry_after or 0)
+            return max(waits)
 
-        denials = [(i, own) for i, own in enumerate(decision.each or (decision,)) if not own.allowed]
-        if decision.retry_after is None or not all(only_reserved(*denial) for denial in denials):
+        if decision.retry_after is None:
             return decision
-        return replace(decision, retry_after=min(decision.retry_after, random.uniform(10, 20)))
+        longest = max(wait_of(key, own) for key, own in zip(self._keys, decision.each or (decision,)))
+        return replace(decision, retry_after=min(decision.retry_after, longest or decision.retry_after))
 
 
 def _smallest_limit(state: Meter) -> int:
