@@ -34,6 +34,7 @@ func oneAtATime(d time.Duration) fakelimiter.Hook {
 func TestBusyKeyDelaysNoOtherKey(t *testing.T) {
 	forEachCall(t, func(t *testing.T, limiter *fakelimiter.Limiter, call callKind) {
 		limiter.Units = 1_000_000
+		limiter.Turns = make(chan struct{}, 1) // or small messages would starve a large one, which is answered as a whole
 		limiter.Before(call.method, oneAtATime(200*time.Microsecond))
 		c := newClient(t, limiter, failOpen)
 		var flooding sync.WaitGroup

@@ -52,6 +52,9 @@ type Limiter struct {
 	// Return, if set, gives units back that Decide or Grant has counted for a key. If more were used than counted, units
 	// is negative. It must not call methods of the Limiter, which is locked meanwhile.
 	Return func(key string, units int64)
+	// Turns, if set, limits by its capacity how many messages of streams are decided at a time. With a capacity of 1 they
+	// are decided in the order of their arrival, and their checks don't interleave.
+	Turns chan struct{}
 	// IgnoresCosts says that releases settle no costs, as those of older nodes.
 	IgnoresCosts bool
 	// IgnoresMeters says that calls are answered as if they named no meters, as by older nodes.

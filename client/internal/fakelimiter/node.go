@@ -199,6 +199,10 @@ func (s *service) answer(ctx context.Context, req *sluicev1.CheckStreamRequest) 
 		calls[i] = Call{Method: "Check", Stream: true, Sequence: req.GetSequence(), Node: s.node.index, RequestID: check.GetRequestId(), Request: check}
 		s.record(calls[i])
 	}
+	if s.Turns != nil {
+		s.Turns <- struct{}{}
+		defer func() { <-s.Turns }()
+	}
 	for i, check := range req.GetChecks() {
 		one, err := s.serve(ctx, calls[i], func() (any, error) { return s.Check(ctx, check) })
 		if ctx.Err() != nil {
