@@ -63,7 +63,8 @@ type Config struct {
 	PeerServer []grpc.ServerOption                        // of that port, such as credentials; may be nil
 	PeerDial   []grpc.DialOption                          // for connections to other nodes; nil: plain text
 
-	Network gossip.Network // replaces the operating system's sockets in tests; otherwise nil
+	Network   gossip.Network // replaces the operating system's sockets in tests; otherwise nil
+	Abilities []string       // tests set it to imitate another release: see peer.Config; otherwise nil
 
 	PeerCredentials credentials.TransportCredentials // of that port, unless PeerServer has some; nil: plain text
 

@@ -19,6 +19,8 @@ type Rules struct {
 	LargestLimit uint32                         // of all windows of all tiers
 	Periods      []time.Duration                // the same; some may be there more than once
 
+	CalendarWindows bool // some tier has one
+
 	changed time.Time // when the node replaced another policy by this one; zero: it started with this one
 }
 

@@ -23,7 +23,11 @@ func (n *Node) Status() peer.NodeStatus {
 		Name: n.Name, Boot: n.Boot(), Version: n.Version, State: peer.Joining, GRPC: n.GRPC, Peer: n.Peer, Admin: n.Admin,
 		Uptime: time.Since(n.started), Policy: n.rules.Load().Policy, Keys: n.table.Keys(), Problems: n.problems(), Former: former,
 		PlainPeers: n.transport.PlainPeers(), PolicyAge: n.rules.Load().policyAge(), Notes: n.notes(former),
-		LookupsFailing: n.LookupsFailing != nil && n.LookupsFailing(),
+		LookupsFailing:  n.LookupsFailing != nil && n.LookupsFailing(),
+		CalendarWindows: n.rules.Load().CalendarWindows, Wall: n.Wall(),
+	}
+	if older := n.blockingCalendars(); len(older) > 0 {
+		s.RejectsCalendars, s.Problems = true, append(s.Problems, diagnosis.CalendarsUnsupported.Status(older)...)
 	}
 	if n.XDS != nil {
 		s.XDS = n.XDS()
@@ -54,6 +58,9 @@ func (n *Node) notes(former []peer.Former) (all []string) {
 	}
 	if damage := n.Disk().Damage; damage != "" { // no problem: nothing more is lost by it, and whoever upgrades nodes need not wait
 		all = append(all, "when it started, it could not read all counts on its disk: "+damage)
+	}
+	if n.DataDir == "" && n.rules.Load().CalendarWindows {
+		all = append(all, "the policy has calendar windows, and a stop of all nodes resets their allowances: set --data-dir to keep the counts")
 	}
 	if !n.hasJoined() {
 		return all
@@ -230,9 +237,10 @@ func (n *Node) Members(ctx context.Context) iter.Seq2[peer.NodeStatus, error] {
 			all.Go(func() {
 				if m.Name == n.Name {
 					answers[i].status = n.Status()
+					answers[i].status.ClockOffset = new(peer.ClockOffset)
 					return
 				}
-				s, err := n.transport.Status(ctx, m.Name)
+				s, err := n.statusOf(ctx, m.Name)
 				if err != nil {
 					s = peer.NodeStatus{Name: m.Name, Boot: m.Boot, GRPC: m.GRPC, Peer: m.Peer, Admin: m.Admin}
 				}
@@ -246,4 +254,17 @@ func (n *Node) Members(ctx context.Context) iter.Seq2[peer.NodeStatus, error] {
 			}
 		}
 	}
+}
+
+// statusOf asks another node for its status, and compares the two wall clocks. The other node read its
+// clock at an unknown moment of the round trip, so a slow network only widens the range.
+func (n *Node) statusOf(ctx context.Context, name string) (peer.NodeStatus, error) {
+	start := n.Clock()
+	wall := n.Wall()
+	s, err := n.transport.Status(ctx, name)
+	if err == nil && !s.Wall.IsZero() {
+		ahead := s.Wall.Sub(wall) // s.Wall is rounded down to milliseconds
+		s.ClockOffset = &peer.ClockOffset{Min: ahead - n.Clock().Sub(start), Max: ahead + time.Millisecond}
+	}
+	return s, err
 }

@@ -18,7 +18,7 @@ import (
 // CheckAll decides checks of several keys by this node's table, which counts all of them or none. Nothing is decided, and the
 // Exactness of all is Undecided, in the cases of Check: pass the checks to AskAll then.
 func (n *Node) CheckAll(checks []limiter.KeyCheck, now limiter.Instant) ([]limiter.KeyDecision, bool) {
-	if n.waitsForCopies() {
+	if n.waitsForCopies() || slices.ContainsFunc(checks, func(c limiter.KeyCheck) bool { return n.mustReject(c.Tier) }) {
 		return make([]limiter.KeyDecision, len(checks)), false
 	}
 	return n.table.CheckAll(checks, now)
@@ -35,6 +35,9 @@ func (n *Node) CheckAll(checks []limiter.KeyCheck, now limiter.Instant) ([]limit
 func (n *Node) AskAll(ctx context.Context, calls []*peer.Call) []peer.Answer {
 	if isLoneRun(calls) {
 		return n.Ask(ctx, calls)
+	}
+	if answers := n.rejectAllCalls(calls); answers != nil {
+		return answers
 	}
 	if answers := n.decideAllHere(ctx, calls); answers != nil {
 		return answers

@@ -74,6 +74,13 @@ var (
 	SlowPeer      = warning("peer: a node does not keep up: messages to it were dropped")
 )
 
+// CalendarsUnsupported is about members of 0.1.0 while this node's policy has calendar windows.
+var CalendarsUnsupported = Incident{
+	slog.LevelError,
+	"calls for tiers with calendar windows fail, because not all nodes support them: upgrade these nodes, or take the calendar windows out of the policy",
+	"calls for tiers with calendar windows fail, because not all nodes support them: upgrade %s, or take the calendar windows out of the policy",
+}
+
 // Counts of partitions.
 var (
 	Promoted     = warning("partitions go on from this node's copies, as their holders are gone")

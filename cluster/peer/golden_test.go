@@ -167,6 +167,13 @@ func (noted) Status() NodeStatus {
 	return NodeStatus{Name: "n1", Notes: []string{"callers speak plain text"}}
 }
 
+// monthly is a node whose policy has calendar windows, next to one that doesn't support them.
+type monthly struct{ Handler }
+
+func (monthly) Status() NodeStatus {
+	return NodeStatus{Name: "n1", CalendarWindows: true, RejectsCalendars: true, Wall: time.UnixMilli(1_800_000_000_123)}
+}
+
 // following is a node that gets rules by xDS.
 type following struct{ Handler }
 
@@ -256,6 +263,9 @@ func operatorMessages(t *testing.T) map[string]proto.Message {
 	s = &service{transport: &Transport{Config: Config{Handler: reloaded{}}}}
 	status, err = s.Status(ctx, new(peerv1.StatusRequest))
 	answer("status_reloaded", status, err)
+	s = &service{transport: &Transport{Config: Config{Handler: monthly{}}}}
+	status, err = s.Status(ctx, new(peerv1.StatusRequest))
+	answer("status_calendar", status, err)
 	s = &service{transport: &Transport{Config: Config{Handler: noted{}}}}
 	status, err = s.Status(ctx, new(peerv1.StatusRequest))
 	answer("status_noted", status, err)

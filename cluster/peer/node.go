@@ -46,6 +46,8 @@ type node struct {
 	reachedAddr string // where this node has reached it; "": nowhere yet
 	openStreams int    // to and from it
 	ended       bool   // the Handler knows that it has ended
+
+	lacksCalendars bool // that process doesn't support calendar windows
 }
 
 // newNode returns a node without connections. Only findOrAddNodeLocked calls it, and adds the node to t.nodes. Nobody
@@ -202,7 +204,7 @@ func (n *node) addStream(h *peerv1.Hello, addr string) bool {
 	}
 	n.openStreams++
 	n.streamChanges++
-	n.ended = false
+	n.ended, n.lacksCalendars = false, lacksCalendars(h)
 	n.lastHeard.Store(int64(n.transport.Clock()))
 	return true
 }

@@ -15,12 +15,41 @@ import (
 // a node that lacks one of the first two, and stops counting meters if a member lacks the third.
 var requiredAbilities = []string{"ranks-histories", "settles-costs", "meters"}
 
+// calendarWindows is the ability to decide tiers with calendar windows, which 0.1.0 lacks.
+const calendarWindows = "calendar-windows"
+
 // abilities returns what this node announces.
 func (t *Transport) abilities() []string {
 	if t.Abilities != nil {
 		return t.Abilities
 	}
-	return requiredAbilities
+	return append(slices.Clone(requiredAbilities), calendarWindows)
+}
+
+func lacksCalendars(h *peerv1.Hello) bool { return !slices.Contains(h.GetAbilities(), calendarWindows) }
+
+// notifyIfOlder calls OlderNodeConnected if the hello of a new stream asks for that. No lock may be held.
+func (t *Transport) notifyIfOlder(h *peerv1.Hello) {
+	if t.OlderNodeConnected != nil && lacksCalendars(h) {
+		t.OlderNodeConnected()
+	}
+}
+
+// WithoutCalendarWindows returns the sorted names of the nodes that don't support calendar windows:
+// members, and other nodes that are still connected. A node counts from the hello of its latest process
+// until that process has ended.
+func (t *Transport) WithoutCalendarWindows() (names []string) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for _, n := range t.nodes {
+		n.mu.Lock()
+		if n.lacksCalendars && !n.ended && (n.openStreams > 0 || n.listed && n.boot >= n.listedBoot) {
+			names = append(names, n.name)
+		}
+		n.mu.Unlock()
+	}
+	slices.Sort(names)
+	return names
 }
 
 // isTooOld reports whether the sender of a hello runs a release older than 0.1.0.

@@ -22,7 +22,7 @@ func withoutMeters(c *Config) {
 // 0.1.0 rejects a node that lacks one of these abilities, or stops counting meters.
 func TestHelloHasWhatTheReleaseBeforeAsksFor(t *testing.T) {
 	h := new(Transport).newHello("b")
-	if want := []string{"ranks-histories", "settles-costs", "meters"}; !slices.Equal(h.GetAbilities(), want) || !h.GetSigns() {
+	if want := []string{"ranks-histories", "settles-costs", "meters", "calendar-windows"}; !slices.Equal(h.GetAbilities(), want) || !h.GetSigns() {
 		t.Errorf("the hello is %v, want signs and %q", h, want)
 	}
 }

@@ -61,6 +61,11 @@ func (t *Transport) Status(ctx context.Context, name string) (NodeStatus, error)
 		Problems: m.GetProblems(), PlainPeers: m.GetPlainPeers(), PolicyAge: clampDuration(m.GetPolicyAgeNs()), Notes: m.GetNotes(),
 		LookupsFailing: m.GetLookupsFailing(),
 		XDS:            xdsStatusOf(m.GetXds()),
+
+		CalendarWindows: m.GetCalendarWindows(), RejectsCalendars: m.GetRejectsCalendars(),
+	}
+	if m.GetWallUnixMs() != 0 {
+		s.Wall = time.UnixMilli(m.GetWallUnixMs())
 	}
 	for _, f := range m.GetFormer() {
 		s.Former = append(s.Former, Former{Name: f.GetName(), GRPC: f.GetGrpc(), Gone: clampDuration(f.GetGoneNs()), Left: f.GetLeft()})
@@ -80,6 +85,11 @@ func (s *service) Status(context.Context, *peerv1.StatusRequest) (*peerv1.Status
 		Problems: n.Problems, PlainPeers: n.PlainPeers, PolicyAgeNs: nonNegativeNanos(n.PolicyAge), Notes: n.Notes,
 		LookupsFailing: n.LookupsFailing,
 		Xds:            n.XDS.toProto(),
+
+		CalendarWindows: n.CalendarWindows, RejectsCalendars: n.RejectsCalendars,
+	}
+	if !n.Wall.IsZero() {
+		m.WallUnixMs = n.Wall.UnixMilli()
 	}
 	for _, f := range n.Former {
 		m.Former = append(m.Former, &peerv1.FormerMember{Name: f.Name, Grpc: f.GRPC, GoneNs: nonNegativeNanos(f.Gone), Left: f.Left})

@@ -37,7 +37,16 @@ type NodeStatus struct {
 
 	LookupsFailing bool       // its last request for key_lookup failed
 	XDS            *XDSStatus // nil: it gets no rules by xDS
+
+	CalendarWindows  bool      // its policy has some
+	RejectsCalendars bool      // it rejects calls for them, because another node doesn't support them
+	Wall             time.Time // its wall clock; zero: it runs 0.1.0
+	// ClockOffset compares Wall with the clock of the node that asked, which sets it. It is not sent. nil: it is not known.
+	ClockOffset *ClockOffset
 }
+
+// A ClockOffset says how far one wall clock is ahead of another: from Min to Max, which are negative if it is behind.
+type ClockOffset struct{ Min, Max time.Duration }
 
 // Former is a node that was a member.
 type Former struct {

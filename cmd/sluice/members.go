@@ -54,6 +54,22 @@ type memberJSON struct {
 	Problems   []string `json:"problems,omitempty"`    // of this member alone
 	PlainPeers []string `json:"plain_peers,omitempty"` // that dial it in plain text though it has a certificate
 	XDS        *xdsJSON `json:"xds,omitempty"`
+
+	ClockOffset *clockOffsetJSON `json:"clock_offset,omitempty"` // nil: it is not known
+}
+
+// clockOffsetJSON is the range of how far a member's wall clock is ahead of the answering node's.
+type clockOffsetJSON struct {
+	MinMS int64 `json:"min_ms"`
+	MaxMS int64 `json:"max_ms"`
+}
+
+// clockOffsetOf returns nil for nil.
+func clockOffsetOf(offset *adminv1.ClockOffset) *clockOffsetJSON {
+	if offset == nil {
+		return nil
+	}
+	return &clockOffsetJSON{offset.GetMinMs(), offset.GetMaxMs()}
 }
 
 // xdsJSON says how a member gets its rules for Envoy by xDS.
@@ -90,7 +106,7 @@ func statusOf(resp *adminv1.MembersResponse, expected int) statusJSON {
 			View: health.View(m), ViewMembers: m.GetViewMembers(), Policy: m.GetPolicy(), Keys: m.GetKeys(),
 			Owned: m.GetOwned(), Held: m.GetHeld(), Waiting: m.GetWaiting(), Copies: m.GetCopies(), Uncopied: m.GetUncopied(),
 			Unsent: m.GetUnsent(), CopyLagMS: m.GetCopyLagMs(), Problems: m.GetProblems(), PlainPeers: m.GetPlainPeers(),
-			XDS: xdsOf(m.GetXds()),
+			XDS: xdsOf(m.GetXds()), ClockOffset: clockOffsetOf(m.GetClockOffset()),
 		})
 	}
 	for _, f := range resp.GetFormer() {

@@ -146,7 +146,10 @@ func (m *member) toProto() *adminv1.Member {
 		Owned: clampUint32(m.Owned), Held: clampUint32(m.Held), Waiting: clampUint32(m.Waiting),
 		Copies: clampUint32(m.Copies), Uncopied: clampUint32(m.Uncopied), Unsent: clampUint32(m.Unsent), CopyLagMs: ceilMillis(m.CopyLag),
 		Problems: m.Problems, PlainPeers: m.PlainPeers, PolicyAgeMs: ceilMillis64(m.PolicyAge), Notes: m.Notes,
-		LookupsFailing: m.LookupsFailing,
+		LookupsFailing: m.LookupsFailing, CalendarWindows: m.CalendarWindows, RejectsCalendars: m.RejectsCalendars,
+	}
+	if offset := m.ClockOffset; offset != nil {
+		out.ClockOffset = &adminv1.ClockOffset{MinMs: offset.Min.Milliseconds(), MaxMs: offset.Max.Milliseconds()}
 	}
 	if x := m.XDS; x != nil {
 		out.Xds = &adminv1.XdsStatus{

@@ -17,7 +17,7 @@ import (
 	"github.com/overten/sluice/server/metrics"
 )
 
-// Config is the configuration of a Reloader. All fields are required, except one of the first two.
+// Config is the configuration of a Reloader. All fields are required, except one of the first two, and the last.
 type Config struct {
 	PolicyFile string
 	Policy     *policy.Policy // used if there is no PolicyFile
@@ -28,6 +28,9 @@ type Config struct {
 	Publish func(next *Snapshot)
 	Metrics *metrics.Metrics
 	Log     *slog.Logger
+	// WithoutCalendarWindows returns the sorted names of the nodes that don't support calendar windows.
+	// While there are any, a policy file that adds such windows waits. New doesn't call it.
+	WithoutCalendarWindows func() []string
 }
 
 // A Reloader holds the current Snapshot. Its methods are safe for concurrent use, except

@@ -36,6 +36,7 @@ func (s *Snapshot) ClusterRules() cluster.Rules {
 	p := s.Policy
 	r := cluster.Rules{
 		Policy: s.Fingerprint(), Horizon: p.Longest(), LargestLimit: p.LargestLimit(), Periods: p.Periods(),
+		CalendarWindows: p.HasCalendarWindows(),
 		Tier: func(ref string) *limiter.Tier {
 			tier, _ := p.ByRef(ref)
 			return tier

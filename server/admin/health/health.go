@@ -39,6 +39,7 @@ func Of(resp *adminv1.MembersResponse, expected int) Report {
 		r.holdingProblems(resp, len(answered) < len(resp.GetMembers())), copyProblems(answered, len(resp.GetMembers()) > 1),
 	)
 	r.Notes = append(plainTextNotes(answered), reports(answered, (*adminv1.Member).GetNotes)...)
+	r.checkClocks(answered)
 	r.Headline = r.headline(resp, answered)
 	return r
 }
@@ -228,7 +229,8 @@ func (r *Report) requests(resp *adminv1.MembersResponse) string {
 	switch {
 	case !silent && r.Permitted == 0:
 		return "no requests are answered"
-	case !silent && r.Permitted < resp.GetPartitions(), some(adminv1.NodeState_NODE_STATE_REFUSING), noRules:
+	case !silent && r.Permitted < resp.GetPartitions(), some(adminv1.NodeState_NODE_STATE_REFUSING), noRules,
+		slices.ContainsFunc(resp.GetMembers(), (*adminv1.Member).GetRejectsCalendars):
 		return "some requests are not answered"
 	case silent, some(adminv1.NodeState_NODE_STATE_JOINING):
 		return "some requests may not be answered"

@@ -612,8 +612,15 @@ type Member struct {
 	Xds *XdsStatus `protobuf:"bytes,25,opt,name=xds,proto3" json:"xds,omitempty"`
 	// Whether its last request for key_lookup failed. problems has the cause.
 	LookupsFailing bool `protobuf:"varint,26,opt,name=lookups_failing,json=lookupsFailing,proto3" json:"lookups_failing,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// Whether its policy has calendar windows.
+	CalendarWindows bool `protobuf:"varint,27,opt,name=calendar_windows,json=calendarWindows,proto3" json:"calendar_windows,omitempty"`
+	// Whether it rejects calls for tiers with calendar windows, because another node doesn't support
+	// them. problems names that node.
+	RejectsCalendars bool `protobuf:"varint,28,opt,name=rejects_calendars,json=rejectsCalendars,proto3" json:"rejects_calendars,omitempty"`
+	// How far its wall clock is ahead of the answering node's. Absent: one of the two runs 0.1.0.
+	ClockOffset   *ClockOffset `protobuf:"bytes,29,opt,name=clock_offset,json=clockOffset,proto3" json:"clock_offset,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Member) Reset() {
@@ -828,6 +835,83 @@ func (x *Member) GetLookupsFailing() bool {
 	return false
 }
 
+func (x *Member) GetCalendarWindows() bool {
+	if x != nil {
+		return x.CalendarWindows
+	}
+	return false
+}
+
+func (x *Member) GetRejectsCalendars() bool {
+	if x != nil {
+		return x.RejectsCalendars
+	}
+	return false
+}
+
+func (x *Member) GetClockOffset() *ClockOffset {
+	if x != nil {
+		return x.ClockOffset
+	}
+	return nil
+}
+
+// ClockOffset is the range in which the difference of two wall clocks lies. It is as wide as the
+// round trip that measured it.
+type ClockOffset struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The smallest possible difference, in milliseconds. Negative: the clock may be behind.
+	MinMs int64 `protobuf:"zigzag64,1,opt,name=min_ms,json=minMs,proto3" json:"min_ms,omitempty"`
+	// The largest possible difference, in milliseconds.
+	MaxMs         int64 `protobuf:"zigzag64,2,opt,name=max_ms,json=maxMs,proto3" json:"max_ms,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ClockOffset) Reset() {
+	*x = ClockOffset{}
+	mi := &file_sluice_admin_v1_admin_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ClockOffset) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ClockOffset) ProtoMessage() {}
+
+func (x *ClockOffset) ProtoReflect() protoreflect.Message {
+	mi := &file_sluice_admin_v1_admin_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ClockOffset.ProtoReflect.Descriptor instead.
+func (*ClockOffset) Descriptor() ([]byte, []int) {
+	return file_sluice_admin_v1_admin_proto_rawDescGZIP(), []int{6}
+}
+
+func (x *ClockOffset) GetMinMs() int64 {
+	if x != nil {
+		return x.MinMs
+	}
+	return 0
+}
+
+func (x *ClockOffset) GetMaxMs() int64 {
+	if x != nil {
+		return x.MaxMs
+	}
+	return 0
+}
+
 // XdsStatus says how a member gets its rules for Envoy by xDS.
 type XdsStatus struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -850,7 +934,7 @@ type XdsStatus struct {
 
 func (x *XdsStatus) Reset() {
 	*x = XdsStatus{}
-	mi := &file_sluice_admin_v1_admin_proto_msgTypes[6]
+	mi := &file_sluice_admin_v1_admin_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -862,7 +946,7 @@ func (x *XdsStatus) String() string {
 func (*XdsStatus) ProtoMessage() {}
 
 func (x *XdsStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_admin_v1_admin_proto_msgTypes[6]
+	mi := &file_sluice_admin_v1_admin_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -875,7 +959,7 @@ func (x *XdsStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use XdsStatus.ProtoReflect.Descriptor instead.
 func (*XdsStatus) Descriptor() ([]byte, []int) {
-	return file_sluice_admin_v1_admin_proto_rawDescGZIP(), []int{6}
+	return file_sluice_admin_v1_admin_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *XdsStatus) GetConnected() bool {
@@ -941,7 +1025,7 @@ type InspectRequest struct {
 
 func (x *InspectRequest) Reset() {
 	*x = InspectRequest{}
-	mi := &file_sluice_admin_v1_admin_proto_msgTypes[7]
+	mi := &file_sluice_admin_v1_admin_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -953,7 +1037,7 @@ func (x *InspectRequest) String() string {
 func (*InspectRequest) ProtoMessage() {}
 
 func (x *InspectRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_admin_v1_admin_proto_msgTypes[7]
+	mi := &file_sluice_admin_v1_admin_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -966,7 +1050,7 @@ func (x *InspectRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InspectRequest.ProtoReflect.Descriptor instead.
 func (*InspectRequest) Descriptor() ([]byte, []int) {
-	return file_sluice_admin_v1_admin_proto_rawDescGZIP(), []int{7}
+	return file_sluice_admin_v1_admin_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *InspectRequest) GetKey() string {
@@ -1016,9 +1100,10 @@ type InspectResponse struct {
 	Exactness Exactness `protobuf:"varint,6,opt,name=exactness,proto3,enum=sluice.admin.v1.Exactness" json:"exactness,omitempty"`
 	// The windows of the tier, in its order: one to four, or none without a tier.
 	Windows []*Window `protobuf:"bytes,7,rep,name=windows,proto3" json:"windows,omitempty"`
-	// When units were admitted, oldest first: at most the newest 1,000 entries.
+	// When units were admitted, oldest first: at most the newest 1,000 entries. It lacks the units
+	// that only calendar windows still count.
 	History []*Admission `protobuf:"bytes,8,rep,name=history,proto3" json:"history,omitempty"`
-	// For how long the history is kept, in milliseconds: the longest window that the key
+	// For how long the history is kept, in milliseconds: the longest sliding window that the key
 	// was asked for. 0 if there is none.
 	HorizonMs uint32 `protobuf:"varint,9,opt,name=horizon_ms,json=horizonMs,proto3" json:"horizon_ms,omitempty"`
 	// Live leases, the oldest first, reservations included.
@@ -1028,8 +1113,8 @@ type InspectResponse struct {
 	// Leases that were released and are remembered until they would have expired, so that
 	// no late message brings them back.
 	Tombstones uint32 `protobuf:"varint,12,opt,name=tombstones,proto3" json:"tombstones,omitempty"`
-	// Whether there may be older entries than history has. Windows that reach beyond it
-	// then count less than the holder does.
+	// Whether there may be older entries than history has. Sliding windows that reach beyond
+	// it then count less than the holder does.
 	HistoryTruncated bool `protobuf:"varint,13,opt,name=history_truncated,json=historyTruncated,proto3" json:"history_truncated,omitempty"`
 	// Whether the tier is only assumed: neither the request nor the directory names one, and no
 	// node remembers a request of the key, so it is the default tier, or another one whose longest
@@ -1058,14 +1143,18 @@ type InspectResponse struct {
 	// The id of the organization that the key belongs to. Empty: none, or not known.
 	MemberOf string `protobuf:"bytes,23,opt,name=member_of,json=memberOf,proto3" json:"member_of,omitempty"`
 	// That organization's name for people. Empty: none.
-	MemberOfName  string `protobuf:"bytes,24,opt,name=member_of_name,json=memberOfName,proto3" json:"member_of_name,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	MemberOfName string `protobuf:"bytes,24,opt,name=member_of_name,json=memberOfName,proto3" json:"member_of_name,omitempty"`
+	// The day of the month, 1 to 31, on which its calendar_month windows renew. 0: it has none.
+	RenewsOn uint32 `protobuf:"varint,25,opt,name=renews_on,json=renewsOn,proto3" json:"renews_on,omitempty"`
+	// The same for the organization in member_of.
+	MemberOfRenewsOn uint32 `protobuf:"varint,26,opt,name=member_of_renews_on,json=memberOfRenewsOn,proto3" json:"member_of_renews_on,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *InspectResponse) Reset() {
 	*x = InspectResponse{}
-	mi := &file_sluice_admin_v1_admin_proto_msgTypes[8]
+	mi := &file_sluice_admin_v1_admin_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1077,7 +1166,7 @@ func (x *InspectResponse) String() string {
 func (*InspectResponse) ProtoMessage() {}
 
 func (x *InspectResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_admin_v1_admin_proto_msgTypes[8]
+	mi := &file_sluice_admin_v1_admin_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1090,7 +1179,7 @@ func (x *InspectResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InspectResponse.ProtoReflect.Descriptor instead.
 func (*InspectResponse) Descriptor() ([]byte, []int) {
-	return file_sluice_admin_v1_admin_proto_rawDescGZIP(), []int{8}
+	return file_sluice_admin_v1_admin_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *InspectResponse) GetIdentity() string {
@@ -1261,6 +1350,20 @@ func (x *InspectResponse) GetMemberOfName() string {
 	return ""
 }
 
+func (x *InspectResponse) GetRenewsOn() uint32 {
+	if x != nil {
+		return x.RenewsOn
+	}
+	return 0
+}
+
+func (x *InspectResponse) GetMemberOfRenewsOn() uint32 {
+	if x != nil {
+		return x.MemberOfRenewsOn
+	}
+	return 0
+}
+
 // Meter is one meter of a key.
 type Meter struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1279,7 +1382,7 @@ type Meter struct {
 
 func (x *Meter) Reset() {
 	*x = Meter{}
-	mi := &file_sluice_admin_v1_admin_proto_msgTypes[9]
+	mi := &file_sluice_admin_v1_admin_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1291,7 +1394,7 @@ func (x *Meter) String() string {
 func (*Meter) ProtoMessage() {}
 
 func (x *Meter) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_admin_v1_admin_proto_msgTypes[9]
+	mi := &file_sluice_admin_v1_admin_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1304,7 +1407,7 @@ func (x *Meter) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Meter.ProtoReflect.Descriptor instead.
 func (*Meter) Descriptor() ([]byte, []int) {
-	return file_sluice_admin_v1_admin_proto_rawDescGZIP(), []int{9}
+	return file_sluice_admin_v1_admin_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *Meter) GetName() string {
@@ -1354,7 +1457,7 @@ type Placement struct {
 
 func (x *Placement) Reset() {
 	*x = Placement{}
-	mi := &file_sluice_admin_v1_admin_proto_msgTypes[10]
+	mi := &file_sluice_admin_v1_admin_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1366,7 +1469,7 @@ func (x *Placement) String() string {
 func (*Placement) ProtoMessage() {}
 
 func (x *Placement) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_admin_v1_admin_proto_msgTypes[10]
+	mi := &file_sluice_admin_v1_admin_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1379,7 +1482,7 @@ func (x *Placement) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Placement.ProtoReflect.Descriptor instead.
 func (*Placement) Descriptor() ([]byte, []int) {
-	return file_sluice_admin_v1_admin_proto_rawDescGZIP(), []int{10}
+	return file_sluice_admin_v1_admin_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *Placement) GetPartition() uint32 {
@@ -1423,21 +1526,28 @@ type Window struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Units that may pass in each period: 1 to 1,000,000,000.
 	Limit uint32 `protobuf:"varint,1,opt,name=limit,proto3" json:"limit,omitempty"`
-	// Length of the period, in milliseconds: 10 to 2,592,000,000.
+	// Length of the period, in milliseconds: 10 to 2,592,000,000. For a calendar window it is
+	// 1 or 31 days, however long the current period is.
 	PerMs uint32 `protobuf:"varint,2,opt,name=per_ms,json=perMs,proto3" json:"per_ms,omitempty"`
-	// Units counted in the period that ends now. Above limit if the limit was lowered.
+	// Units counted in the period that ends now, or in the current day or month. Above limit if
+	// the limit was lowered.
 	Used uint64 `protobuf:"varint,3,opt,name=used,proto3" json:"used,omitempty"`
 	// Units that this window would let pass now: 0 to limit.
 	Remaining uint32 `protobuf:"varint,4,opt,name=remaining,proto3" json:"remaining,omitempty"`
-	// How long until remaining grows, in milliseconds, rounded up. 0: nothing is counted.
-	ResetAfterMs  uint32 `protobuf:"varint,5,opt,name=reset_after_ms,json=resetAfterMs,proto3" json:"reset_after_ms,omitempty"`
+	// How long until remaining grows, in milliseconds, rounded up. 0: nothing is counted. It is
+	// capped at 49 days.
+	ResetAfterMs uint32 `protobuf:"varint,5,opt,name=reset_after_ms,json=resetAfterMs,proto3" json:"reset_after_ms,omitempty"`
+	// "calendar_day" or "calendar_month". Empty: it is a sliding window.
+	Calendar string `protobuf:"bytes,6,opt,name=calendar,proto3" json:"calendar,omitempty"`
+	// When the whole limit of a calendar window returns, in seconds since 1970. 0 for a sliding window.
+	EndsUnix      int64 `protobuf:"varint,7,opt,name=ends_unix,json=endsUnix,proto3" json:"ends_unix,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Window) Reset() {
 	*x = Window{}
-	mi := &file_sluice_admin_v1_admin_proto_msgTypes[11]
+	mi := &file_sluice_admin_v1_admin_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1449,7 +1559,7 @@ func (x *Window) String() string {
 func (*Window) ProtoMessage() {}
 
 func (x *Window) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_admin_v1_admin_proto_msgTypes[11]
+	mi := &file_sluice_admin_v1_admin_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1462,7 +1572,7 @@ func (x *Window) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Window.ProtoReflect.Descriptor instead.
 func (*Window) Descriptor() ([]byte, []int) {
-	return file_sluice_admin_v1_admin_proto_rawDescGZIP(), []int{11}
+	return file_sluice_admin_v1_admin_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *Window) GetLimit() uint32 {
@@ -1500,6 +1610,20 @@ func (x *Window) GetResetAfterMs() uint32 {
 	return 0
 }
 
+func (x *Window) GetCalendar() string {
+	if x != nil {
+		return x.Calendar
+	}
+	return ""
+}
+
+func (x *Window) GetEndsUnix() int64 {
+	if x != nil {
+		return x.EndsUnix
+	}
+	return 0
+}
+
 // Admission is units that were admitted at one time.
 type Admission struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1513,7 +1637,7 @@ type Admission struct {
 
 func (x *Admission) Reset() {
 	*x = Admission{}
-	mi := &file_sluice_admin_v1_admin_proto_msgTypes[12]
+	mi := &file_sluice_admin_v1_admin_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1525,7 +1649,7 @@ func (x *Admission) String() string {
 func (*Admission) ProtoMessage() {}
 
 func (x *Admission) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_admin_v1_admin_proto_msgTypes[12]
+	mi := &file_sluice_admin_v1_admin_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1538,7 +1662,7 @@ func (x *Admission) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Admission.ProtoReflect.Descriptor instead.
 func (*Admission) Descriptor() ([]byte, []int) {
-	return file_sluice_admin_v1_admin_proto_rawDescGZIP(), []int{12}
+	return file_sluice_admin_v1_admin_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *Admission) GetAgeMs() uint32 {
@@ -1589,7 +1713,7 @@ type Lease struct {
 
 func (x *Lease) Reset() {
 	*x = Lease{}
-	mi := &file_sluice_admin_v1_admin_proto_msgTypes[13]
+	mi := &file_sluice_admin_v1_admin_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1601,7 +1725,7 @@ func (x *Lease) String() string {
 func (*Lease) ProtoMessage() {}
 
 func (x *Lease) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_admin_v1_admin_proto_msgTypes[13]
+	mi := &file_sluice_admin_v1_admin_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1614,7 +1738,7 @@ func (x *Lease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Lease.ProtoReflect.Descriptor instead.
 func (*Lease) Descriptor() ([]byte, []int) {
-	return file_sluice_admin_v1_admin_proto_rawDescGZIP(), []int{13}
+	return file_sluice_admin_v1_admin_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *Lease) GetRunId() string {
@@ -1715,7 +1839,7 @@ type ListLeasesRequest struct {
 
 func (x *ListLeasesRequest) Reset() {
 	*x = ListLeasesRequest{}
-	mi := &file_sluice_admin_v1_admin_proto_msgTypes[14]
+	mi := &file_sluice_admin_v1_admin_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1727,7 +1851,7 @@ func (x *ListLeasesRequest) String() string {
 func (*ListLeasesRequest) ProtoMessage() {}
 
 func (x *ListLeasesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_admin_v1_admin_proto_msgTypes[14]
+	mi := &file_sluice_admin_v1_admin_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1740,7 +1864,7 @@ func (x *ListLeasesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListLeasesRequest.ProtoReflect.Descriptor instead.
 func (*ListLeasesRequest) Descriptor() ([]byte, []int) {
-	return file_sluice_admin_v1_admin_proto_rawDescGZIP(), []int{14}
+	return file_sluice_admin_v1_admin_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *ListLeasesRequest) GetKey() string {
@@ -1770,7 +1894,7 @@ type ListLeasesResponse struct {
 
 func (x *ListLeasesResponse) Reset() {
 	*x = ListLeasesResponse{}
-	mi := &file_sluice_admin_v1_admin_proto_msgTypes[15]
+	mi := &file_sluice_admin_v1_admin_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1782,7 +1906,7 @@ func (x *ListLeasesResponse) String() string {
 func (*ListLeasesResponse) ProtoMessage() {}
 
 func (x *ListLeasesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_admin_v1_admin_proto_msgTypes[15]
+	mi := &file_sluice_admin_v1_admin_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1795,7 +1919,7 @@ func (x *ListLeasesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListLeasesResponse.ProtoReflect.Descriptor instead.
 func (*ListLeasesResponse) Descriptor() ([]byte, []int) {
-	return file_sluice_admin_v1_admin_proto_rawDescGZIP(), []int{15}
+	return file_sluice_admin_v1_admin_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *ListLeasesResponse) GetLeases() []*Lease {
@@ -1834,7 +1958,7 @@ type ResetRequest struct {
 
 func (x *ResetRequest) Reset() {
 	*x = ResetRequest{}
-	mi := &file_sluice_admin_v1_admin_proto_msgTypes[16]
+	mi := &file_sluice_admin_v1_admin_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1846,7 +1970,7 @@ func (x *ResetRequest) String() string {
 func (*ResetRequest) ProtoMessage() {}
 
 func (x *ResetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_admin_v1_admin_proto_msgTypes[16]
+	mi := &file_sluice_admin_v1_admin_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1859,7 +1983,7 @@ func (x *ResetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResetRequest.ProtoReflect.Descriptor instead.
 func (*ResetRequest) Descriptor() ([]byte, []int) {
-	return file_sluice_admin_v1_admin_proto_rawDescGZIP(), []int{16}
+	return file_sluice_admin_v1_admin_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *ResetRequest) GetKey() string {
@@ -1916,7 +2040,7 @@ type MeterOfKey struct {
 
 func (x *MeterOfKey) Reset() {
 	*x = MeterOfKey{}
-	mi := &file_sluice_admin_v1_admin_proto_msgTypes[17]
+	mi := &file_sluice_admin_v1_admin_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1928,7 +2052,7 @@ func (x *MeterOfKey) String() string {
 func (*MeterOfKey) ProtoMessage() {}
 
 func (x *MeterOfKey) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_admin_v1_admin_proto_msgTypes[17]
+	mi := &file_sluice_admin_v1_admin_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1941,7 +2065,7 @@ func (x *MeterOfKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MeterOfKey.ProtoReflect.Descriptor instead.
 func (*MeterOfKey) Descriptor() ([]byte, []int) {
-	return file_sluice_admin_v1_admin_proto_rawDescGZIP(), []int{17}
+	return file_sluice_admin_v1_admin_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *MeterOfKey) GetKey() string {
@@ -1999,7 +2123,7 @@ type ResetResponse struct {
 
 func (x *ResetResponse) Reset() {
 	*x = ResetResponse{}
-	mi := &file_sluice_admin_v1_admin_proto_msgTypes[18]
+	mi := &file_sluice_admin_v1_admin_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2011,7 +2135,7 @@ func (x *ResetResponse) String() string {
 func (*ResetResponse) ProtoMessage() {}
 
 func (x *ResetResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_admin_v1_admin_proto_msgTypes[18]
+	mi := &file_sluice_admin_v1_admin_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2024,7 +2148,7 @@ func (x *ResetResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResetResponse.ProtoReflect.Descriptor instead.
 func (*ResetResponse) Descriptor() ([]byte, []int) {
-	return file_sluice_admin_v1_admin_proto_rawDescGZIP(), []int{18}
+	return file_sluice_admin_v1_admin_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *ResetResponse) GetFound() bool {
@@ -2075,7 +2199,7 @@ type ListLimitedRequest struct {
 
 func (x *ListLimitedRequest) Reset() {
 	*x = ListLimitedRequest{}
-	mi := &file_sluice_admin_v1_admin_proto_msgTypes[19]
+	mi := &file_sluice_admin_v1_admin_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2087,7 +2211,7 @@ func (x *ListLimitedRequest) String() string {
 func (*ListLimitedRequest) ProtoMessage() {}
 
 func (x *ListLimitedRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_admin_v1_admin_proto_msgTypes[19]
+	mi := &file_sluice_admin_v1_admin_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2100,7 +2224,7 @@ func (x *ListLimitedRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListLimitedRequest.ProtoReflect.Descriptor instead.
 func (*ListLimitedRequest) Descriptor() ([]byte, []int) {
-	return file_sluice_admin_v1_admin_proto_rawDescGZIP(), []int{19}
+	return file_sluice_admin_v1_admin_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *ListLimitedRequest) GetLimit() uint32 {
@@ -2141,7 +2265,7 @@ type ListLimitedResponse struct {
 
 func (x *ListLimitedResponse) Reset() {
 	*x = ListLimitedResponse{}
-	mi := &file_sluice_admin_v1_admin_proto_msgTypes[20]
+	mi := &file_sluice_admin_v1_admin_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2153,7 +2277,7 @@ func (x *ListLimitedResponse) String() string {
 func (*ListLimitedResponse) ProtoMessage() {}
 
 func (x *ListLimitedResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_admin_v1_admin_proto_msgTypes[20]
+	mi := &file_sluice_admin_v1_admin_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2166,7 +2290,7 @@ func (x *ListLimitedResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListLimitedResponse.ProtoReflect.Descriptor instead.
 func (*ListLimitedResponse) Descriptor() ([]byte, []int) {
-	return file_sluice_admin_v1_admin_proto_rawDescGZIP(), []int{20}
+	return file_sluice_admin_v1_admin_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *ListLimitedResponse) GetKeys() []*LimitedKey {
@@ -2251,7 +2375,7 @@ type LimitedKey struct {
 
 func (x *LimitedKey) Reset() {
 	*x = LimitedKey{}
-	mi := &file_sluice_admin_v1_admin_proto_msgTypes[21]
+	mi := &file_sluice_admin_v1_admin_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2263,7 +2387,7 @@ func (x *LimitedKey) String() string {
 func (*LimitedKey) ProtoMessage() {}
 
 func (x *LimitedKey) ProtoReflect() protoreflect.Message {
-	mi := &file_sluice_admin_v1_admin_proto_msgTypes[21]
+	mi := &file_sluice_admin_v1_admin_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2276,7 +2400,7 @@ func (x *LimitedKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LimitedKey.ProtoReflect.Descriptor instead.
 func (*LimitedKey) Descriptor() ([]byte, []int) {
-	return file_sluice_admin_v1_admin_proto_rawDescGZIP(), []int{21}
+	return file_sluice_admin_v1_admin_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *LimitedKey) GetIdentity() string {
@@ -2380,7 +2504,7 @@ const file_sluice_admin_v1_admin_proto_rawDesc = "" +
 	"\x04name\x18\x01 \x01(\tR\x04name\">\n" +
 	"\x0eForgetResponse\x12\x14\n" +
 	"\x05found\x18\x01 \x01(\bR\x05found\x12\x16\n" +
-	"\x06failed\x18\x02 \x03(\tR\x06failed\"\x80\x06\n" +
+	"\x06failed\x18\x02 \x03(\tR\x06failed\"\x99\a\n" +
 	"\x06Member\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05error\x18\x02 \x01(\tR\x05error\x120\n" +
@@ -2409,7 +2533,13 @@ const file_sluice_admin_v1_admin_proto_rawDesc = "" +
 	"\rpolicy_age_ms\x18\x17 \x01(\x04R\vpolicyAgeMs\x12\x14\n" +
 	"\x05notes\x18\x18 \x03(\tR\x05notes\x12,\n" +
 	"\x03xds\x18\x19 \x01(\v2\x1a.sluice.admin.v1.XdsStatusR\x03xds\x12'\n" +
-	"\x0flookups_failing\x18\x1a \x01(\bR\x0elookupsFailing\"\xbb\x01\n" +
+	"\x0flookups_failing\x18\x1a \x01(\bR\x0elookupsFailing\x12)\n" +
+	"\x10calendar_windows\x18\x1b \x01(\bR\x0fcalendarWindows\x12+\n" +
+	"\x11rejects_calendars\x18\x1c \x01(\bR\x10rejectsCalendars\x12?\n" +
+	"\fclock_offset\x18\x1d \x01(\v2\x1c.sluice.admin.v1.ClockOffsetR\vclockOffset\";\n" +
+	"\vClockOffset\x12\x15\n" +
+	"\x06min_ms\x18\x01 \x01(\x12R\x05minMs\x12\x15\n" +
+	"\x06max_ms\x18\x02 \x01(\x12R\x05maxMs\"\xbb\x01\n" +
 	"\tXdsStatus\x12\x1c\n" +
 	"\tconnected\x18\x01 \x01(\bR\tconnected\x12\x19\n" +
 	"\bsince_ms\x18\x02 \x01(\x04R\asinceMs\x12\x18\n" +
@@ -2422,7 +2552,7 @@ const file_sluice_admin_v1_admin_proto_rawDesc = "" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x12\n" +
 	"\x04tier\x18\x02 \x01(\tR\x04tier\x12\x12\n" +
 	"\x04name\x18\x03 \x01(\tR\x04name\x12\x12\n" +
-	"\x04hash\x18\x04 \x01(\tR\x04hash\"\x85\a\n" +
+	"\x04hash\x18\x04 \x01(\tR\x04hash\"\xd1\a\n" +
 	"\x0fInspectResponse\x12\x1a\n" +
 	"\bidentity\x18\x01 \x01(\tR\bidentity\x12\x14\n" +
 	"\x05found\x18\x02 \x01(\bR\x05found\x122\n" +
@@ -2454,7 +2584,9 @@ const file_sluice_admin_v1_admin_proto_rawDesc = "" +
 	"\tlooked_up\x18\x15 \x01(\bR\blookedUp\x12%\n" +
 	"\x0elookup_problem\x18\x16 \x01(\tR\rlookupProblem\x12\x1b\n" +
 	"\tmember_of\x18\x17 \x01(\tR\bmemberOf\x12$\n" +
-	"\x0emember_of_name\x18\x18 \x01(\tR\fmemberOfName\"\x97\x01\n" +
+	"\x0emember_of_name\x18\x18 \x01(\tR\fmemberOfName\x12\x1b\n" +
+	"\trenews_on\x18\x19 \x01(\rR\brenewsOn\x12-\n" +
+	"\x13member_of_renews_on\x18\x1a \x01(\rR\x10memberOfRenewsOn\"\x97\x01\n" +
 	"\x05Meter\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x121\n" +
 	"\awindows\x18\x02 \x03(\v2\x17.sluice.admin.v1.WindowR\awindows\x12\x1a\n" +
@@ -2467,13 +2599,15 @@ const file_sluice_admin_v1_admin_proto_rawDesc = "" +
 	"generation\x18\x03 \x01(\tR\n" +
 	"generation\x12\x16\n" +
 	"\x06copies\x18\x04 \x03(\tR\x06copies\x12\x1c\n" +
-	"\tpermitted\x18\x05 \x01(\bR\tpermitted\"\x8d\x01\n" +
+	"\tpermitted\x18\x05 \x01(\bR\tpermitted\"\xc6\x01\n" +
 	"\x06Window\x12\x14\n" +
 	"\x05limit\x18\x01 \x01(\rR\x05limit\x12\x15\n" +
 	"\x06per_ms\x18\x02 \x01(\rR\x05perMs\x12\x12\n" +
 	"\x04used\x18\x03 \x01(\x04R\x04used\x12\x1c\n" +
 	"\tremaining\x18\x04 \x01(\rR\tremaining\x12$\n" +
-	"\x0ereset_after_ms\x18\x05 \x01(\rR\fresetAfterMs\"8\n" +
+	"\x0ereset_after_ms\x18\x05 \x01(\rR\fresetAfterMs\x12\x1a\n" +
+	"\bcalendar\x18\x06 \x01(\tR\bcalendar\x12\x1b\n" +
+	"\tends_unix\x18\a \x01(\x03R\bendsUnix\"8\n" +
 	"\tAdmission\x12\x15\n" +
 	"\x06age_ms\x18\x01 \x01(\rR\x05ageMs\x12\x14\n" +
 	"\x05units\x18\x02 \x01(\rR\x05units\"\xd7\x02\n" +
@@ -2588,7 +2722,7 @@ func file_sluice_admin_v1_admin_proto_rawDescGZIP() []byte {
 }
 
 var file_sluice_admin_v1_admin_proto_enumTypes = make([]protoimpl.EnumInfo, 4)
-var file_sluice_admin_v1_admin_proto_msgTypes = make([]protoimpl.MessageInfo, 22)
+var file_sluice_admin_v1_admin_proto_msgTypes = make([]protoimpl.MessageInfo, 23)
 var file_sluice_admin_v1_admin_proto_goTypes = []any{
 	(NodeState)(0),              // 0: sluice.admin.v1.NodeState
 	(KeyStatus)(0),              // 1: sluice.admin.v1.KeyStatus
@@ -2600,59 +2734,61 @@ var file_sluice_admin_v1_admin_proto_goTypes = []any{
 	(*ForgetRequest)(nil),       // 7: sluice.admin.v1.ForgetRequest
 	(*ForgetResponse)(nil),      // 8: sluice.admin.v1.ForgetResponse
 	(*Member)(nil),              // 9: sluice.admin.v1.Member
-	(*XdsStatus)(nil),           // 10: sluice.admin.v1.XdsStatus
-	(*InspectRequest)(nil),      // 11: sluice.admin.v1.InspectRequest
-	(*InspectResponse)(nil),     // 12: sluice.admin.v1.InspectResponse
-	(*Meter)(nil),               // 13: sluice.admin.v1.Meter
-	(*Placement)(nil),           // 14: sluice.admin.v1.Placement
-	(*Window)(nil),              // 15: sluice.admin.v1.Window
-	(*Admission)(nil),           // 16: sluice.admin.v1.Admission
-	(*Lease)(nil),               // 17: sluice.admin.v1.Lease
-	(*ListLeasesRequest)(nil),   // 18: sluice.admin.v1.ListLeasesRequest
-	(*ListLeasesResponse)(nil),  // 19: sluice.admin.v1.ListLeasesResponse
-	(*ResetRequest)(nil),        // 20: sluice.admin.v1.ResetRequest
-	(*MeterOfKey)(nil),          // 21: sluice.admin.v1.MeterOfKey
-	(*ResetResponse)(nil),       // 22: sluice.admin.v1.ResetResponse
-	(*ListLimitedRequest)(nil),  // 23: sluice.admin.v1.ListLimitedRequest
-	(*ListLimitedResponse)(nil), // 24: sluice.admin.v1.ListLimitedResponse
-	(*LimitedKey)(nil),          // 25: sluice.admin.v1.LimitedKey
+	(*ClockOffset)(nil),         // 10: sluice.admin.v1.ClockOffset
+	(*XdsStatus)(nil),           // 11: sluice.admin.v1.XdsStatus
+	(*InspectRequest)(nil),      // 12: sluice.admin.v1.InspectRequest
+	(*InspectResponse)(nil),     // 13: sluice.admin.v1.InspectResponse
+	(*Meter)(nil),               // 14: sluice.admin.v1.Meter
+	(*Placement)(nil),           // 15: sluice.admin.v1.Placement
+	(*Window)(nil),              // 16: sluice.admin.v1.Window
+	(*Admission)(nil),           // 17: sluice.admin.v1.Admission
+	(*Lease)(nil),               // 18: sluice.admin.v1.Lease
+	(*ListLeasesRequest)(nil),   // 19: sluice.admin.v1.ListLeasesRequest
+	(*ListLeasesResponse)(nil),  // 20: sluice.admin.v1.ListLeasesResponse
+	(*ResetRequest)(nil),        // 21: sluice.admin.v1.ResetRequest
+	(*MeterOfKey)(nil),          // 22: sluice.admin.v1.MeterOfKey
+	(*ResetResponse)(nil),       // 23: sluice.admin.v1.ResetResponse
+	(*ListLimitedRequest)(nil),  // 24: sluice.admin.v1.ListLimitedRequest
+	(*ListLimitedResponse)(nil), // 25: sluice.admin.v1.ListLimitedResponse
+	(*LimitedKey)(nil),          // 26: sluice.admin.v1.LimitedKey
 }
 var file_sluice_admin_v1_admin_proto_depIdxs = []int32{
 	9,  // 0: sluice.admin.v1.MembersResponse.members:type_name -> sluice.admin.v1.Member
 	6,  // 1: sluice.admin.v1.MembersResponse.former:type_name -> sluice.admin.v1.FormerMember
 	0,  // 2: sluice.admin.v1.Member.state:type_name -> sluice.admin.v1.NodeState
-	10, // 3: sluice.admin.v1.Member.xds:type_name -> sluice.admin.v1.XdsStatus
-	1,  // 4: sluice.admin.v1.InspectResponse.status:type_name -> sluice.admin.v1.KeyStatus
-	14, // 5: sluice.admin.v1.InspectResponse.placement:type_name -> sluice.admin.v1.Placement
-	2,  // 6: sluice.admin.v1.InspectResponse.exactness:type_name -> sluice.admin.v1.Exactness
-	15, // 7: sluice.admin.v1.InspectResponse.windows:type_name -> sluice.admin.v1.Window
-	16, // 8: sluice.admin.v1.InspectResponse.history:type_name -> sluice.admin.v1.Admission
-	17, // 9: sluice.admin.v1.InspectResponse.leases:type_name -> sluice.admin.v1.Lease
-	13, // 10: sluice.admin.v1.InspectResponse.meters:type_name -> sluice.admin.v1.Meter
-	15, // 11: sluice.admin.v1.Meter.windows:type_name -> sluice.admin.v1.Window
-	17, // 12: sluice.admin.v1.ListLeasesResponse.leases:type_name -> sluice.admin.v1.Lease
-	21, // 13: sluice.admin.v1.ResetRequest.only:type_name -> sluice.admin.v1.MeterOfKey
-	3,  // 14: sluice.admin.v1.ListLimitedRequest.by:type_name -> sluice.admin.v1.Ranking
-	25, // 15: sluice.admin.v1.ListLimitedResponse.keys:type_name -> sluice.admin.v1.LimitedKey
-	3,  // 16: sluice.admin.v1.ListLimitedResponse.by:type_name -> sluice.admin.v1.Ranking
-	15, // 17: sluice.admin.v1.LimitedKey.window:type_name -> sluice.admin.v1.Window
-	4,  // 18: sluice.admin.v1.AdminService.Members:input_type -> sluice.admin.v1.MembersRequest
-	7,  // 19: sluice.admin.v1.AdminService.Forget:input_type -> sluice.admin.v1.ForgetRequest
-	11, // 20: sluice.admin.v1.AdminService.Inspect:input_type -> sluice.admin.v1.InspectRequest
-	18, // 21: sluice.admin.v1.AdminService.ListLeases:input_type -> sluice.admin.v1.ListLeasesRequest
-	20, // 22: sluice.admin.v1.AdminService.Reset:input_type -> sluice.admin.v1.ResetRequest
-	23, // 23: sluice.admin.v1.AdminService.ListLimited:input_type -> sluice.admin.v1.ListLimitedRequest
-	5,  // 24: sluice.admin.v1.AdminService.Members:output_type -> sluice.admin.v1.MembersResponse
-	8,  // 25: sluice.admin.v1.AdminService.Forget:output_type -> sluice.admin.v1.ForgetResponse
-	12, // 26: sluice.admin.v1.AdminService.Inspect:output_type -> sluice.admin.v1.InspectResponse
-	19, // 27: sluice.admin.v1.AdminService.ListLeases:output_type -> sluice.admin.v1.ListLeasesResponse
-	22, // 28: sluice.admin.v1.AdminService.Reset:output_type -> sluice.admin.v1.ResetResponse
-	24, // 29: sluice.admin.v1.AdminService.ListLimited:output_type -> sluice.admin.v1.ListLimitedResponse
-	24, // [24:30] is the sub-list for method output_type
-	18, // [18:24] is the sub-list for method input_type
-	18, // [18:18] is the sub-list for extension type_name
-	18, // [18:18] is the sub-list for extension extendee
-	0,  // [0:18] is the sub-list for field type_name
+	11, // 3: sluice.admin.v1.Member.xds:type_name -> sluice.admin.v1.XdsStatus
+	10, // 4: sluice.admin.v1.Member.clock_offset:type_name -> sluice.admin.v1.ClockOffset
+	1,  // 5: sluice.admin.v1.InspectResponse.status:type_name -> sluice.admin.v1.KeyStatus
+	15, // 6: sluice.admin.v1.InspectResponse.placement:type_name -> sluice.admin.v1.Placement
+	2,  // 7: sluice.admin.v1.InspectResponse.exactness:type_name -> sluice.admin.v1.Exactness
+	16, // 8: sluice.admin.v1.InspectResponse.windows:type_name -> sluice.admin.v1.Window
+	17, // 9: sluice.admin.v1.InspectResponse.history:type_name -> sluice.admin.v1.Admission
+	18, // 10: sluice.admin.v1.InspectResponse.leases:type_name -> sluice.admin.v1.Lease
+	14, // 11: sluice.admin.v1.InspectResponse.meters:type_name -> sluice.admin.v1.Meter
+	16, // 12: sluice.admin.v1.Meter.windows:type_name -> sluice.admin.v1.Window
+	18, // 13: sluice.admin.v1.ListLeasesResponse.leases:type_name -> sluice.admin.v1.Lease
+	22, // 14: sluice.admin.v1.ResetRequest.only:type_name -> sluice.admin.v1.MeterOfKey
+	3,  // 15: sluice.admin.v1.ListLimitedRequest.by:type_name -> sluice.admin.v1.Ranking
+	26, // 16: sluice.admin.v1.ListLimitedResponse.keys:type_name -> sluice.admin.v1.LimitedKey
+	3,  // 17: sluice.admin.v1.ListLimitedResponse.by:type_name -> sluice.admin.v1.Ranking
+	16, // 18: sluice.admin.v1.LimitedKey.window:type_name -> sluice.admin.v1.Window
+	4,  // 19: sluice.admin.v1.AdminService.Members:input_type -> sluice.admin.v1.MembersRequest
+	7,  // 20: sluice.admin.v1.AdminService.Forget:input_type -> sluice.admin.v1.ForgetRequest
+	12, // 21: sluice.admin.v1.AdminService.Inspect:input_type -> sluice.admin.v1.InspectRequest
+	19, // 22: sluice.admin.v1.AdminService.ListLeases:input_type -> sluice.admin.v1.ListLeasesRequest
+	21, // 23: sluice.admin.v1.AdminService.Reset:input_type -> sluice.admin.v1.ResetRequest
+	24, // 24: sluice.admin.v1.AdminService.ListLimited:input_type -> sluice.admin.v1.ListLimitedRequest
+	5,  // 25: sluice.admin.v1.AdminService.Members:output_type -> sluice.admin.v1.MembersResponse
+	8,  // 26: sluice.admin.v1.AdminService.Forget:output_type -> sluice.admin.v1.ForgetResponse
+	13, // 27: sluice.admin.v1.AdminService.Inspect:output_type -> sluice.admin.v1.InspectResponse
+	20, // 28: sluice.admin.v1.AdminService.ListLeases:output_type -> sluice.admin.v1.ListLeasesResponse
+	23, // 29: sluice.admin.v1.AdminService.Reset:output_type -> sluice.admin.v1.ResetResponse
+	25, // 30: sluice.admin.v1.AdminService.ListLimited:output_type -> sluice.admin.v1.ListLimitedResponse
+	25, // [25:31] is the sub-list for method output_type
+	19, // [19:25] is the sub-list for method input_type
+	19, // [19:19] is the sub-list for extension type_name
+	19, // [19:19] is the sub-list for extension extendee
+	0,  // [0:19] is the sub-list for field type_name
 }
 
 func init() { file_sluice_admin_v1_admin_proto_init() }
@@ -2660,14 +2796,14 @@ func file_sluice_admin_v1_admin_proto_init() {
 	if File_sluice_admin_v1_admin_proto != nil {
 		return
 	}
-	file_sluice_admin_v1_admin_proto_msgTypes[14].OneofWrappers = []any{}
+	file_sluice_admin_v1_admin_proto_msgTypes[15].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_sluice_admin_v1_admin_proto_rawDesc), len(file_sluice_admin_v1_admin_proto_rawDesc)),
 			NumEnums:      4,
-			NumMessages:   22,
+			NumMessages:   23,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

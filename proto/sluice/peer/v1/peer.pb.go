@@ -3681,8 +3681,14 @@ type StatusResponse struct {
 	Xds *XdsStatus `protobuf:"bytes,25,opt,name=xds,proto3" json:"xds,omitempty"`
 	// Whether its last request for key_lookup failed. problems has the cause.
 	LookupsFailing bool `protobuf:"varint,26,opt,name=lookups_failing,json=lookupsFailing,proto3" json:"lookups_failing,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// Whether its policy has calendar windows.
+	CalendarWindows bool `protobuf:"varint,27,opt,name=calendar_windows,json=calendarWindows,proto3" json:"calendar_windows,omitempty"`
+	// Whether it rejects calls for them, because another node lacks the ability "calendar-windows".
+	RejectsCalendars bool `protobuf:"varint,28,opt,name=rejects_calendars,json=rejectsCalendars,proto3" json:"rejects_calendars,omitempty"`
+	// Its wall clock while it handled the request, in milliseconds since 1970, rounded down. 0: it runs 0.1.0.
+	WallUnixMs    int64 `protobuf:"varint,29,opt,name=wall_unix_ms,json=wallUnixMs,proto3" json:"wall_unix_ms,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *StatusResponse) Reset() {
@@ -3895,6 +3901,27 @@ func (x *StatusResponse) GetLookupsFailing() bool {
 		return x.LookupsFailing
 	}
 	return false
+}
+
+func (x *StatusResponse) GetCalendarWindows() bool {
+	if x != nil {
+		return x.CalendarWindows
+	}
+	return false
+}
+
+func (x *StatusResponse) GetRejectsCalendars() bool {
+	if x != nil {
+		return x.RejectsCalendars
+	}
+	return false
+}
+
+func (x *StatusResponse) GetWallUnixMs() int64 {
+	if x != nil {
+		return x.WallUnixMs
+	}
+	return 0
 }
 
 // XdsStatus says how a node gets its rules for Envoy by xDS.
@@ -5804,7 +5831,7 @@ const file_sluice_peer_v1_peer_proto_rawDesc = "" +
 	"\rexpires_in_ns\x18\a \x01(\x04R\vexpiresInNs\x12\x1e\n" +
 	"\vfrees_in_ns\x18\b \x01(\x04R\tfreesInNs\x124\n" +
 	"\bdecision\x18\t \x01(\v2\x18.sluice.peer.v1.DecisionR\bdecision\"\x0f\n" +
-	"\rStatusRequest\"\xd0\x05\n" +
+	"\rStatusRequest\"\xca\x06\n" +
 	"\x0eStatusResponse\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04boot\x18\x02 \x01(\x06R\x04boot\x12\x18\n" +
@@ -5833,7 +5860,11 @@ const file_sluice_peer_v1_peer_proto_rawDesc = "" +
 	"\rpolicy_age_ns\x18\x17 \x01(\x04R\vpolicyAgeNs\x12\x14\n" +
 	"\x05notes\x18\x18 \x03(\tR\x05notes\x12+\n" +
 	"\x03xds\x18\x19 \x01(\v2\x19.sluice.peer.v1.XdsStatusR\x03xds\x12'\n" +
-	"\x0flookups_failing\x18\x1a \x01(\bR\x0elookupsFailing\"\xbb\x01\n" +
+	"\x0flookups_failing\x18\x1a \x01(\bR\x0elookupsFailing\x12)\n" +
+	"\x10calendar_windows\x18\x1b \x01(\bR\x0fcalendarWindows\x12+\n" +
+	"\x11rejects_calendars\x18\x1c \x01(\bR\x10rejectsCalendars\x12 \n" +
+	"\fwall_unix_ms\x18\x1d \x01(\x03R\n" +
+	"wallUnixMs\"\xbb\x01\n" +
 	"\tXdsStatus\x12\x1c\n" +
 	"\tconnected\x18\x01 \x01(\bR\tconnected\x12\x19\n" +
 	"\bsince_ns\x18\x02 \x01(\x04R\asinceNs\x12\x18\n" +
