@@ -8,6 +8,7 @@ import (
 	"os"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -130,6 +131,10 @@ func (s *standIn) warn(log *slog.Logger, args []string) {
 	}
 	if s.traceEndpoint == "" && !s.traces && e.isTrue("TRACING_ENABLED") {
 		log.Warn("nothing is traced, as TRACING_ENABLED asks for OTLP over HTTP: set SLUICE_TRACE_ENDPOINT to the collector's port for gRPC")
+	}
+	if calendar, _ := strconv.ParseBool(e.text("USE_CALENDAR_MONTH_RATE_LIMIT", "")); calendar {
+		log.Warn("USE_CALENDAR_MONTH_RATE_LIMIT is ignored: rules with unit: month count the last 30 days, and don't reset on the 1st. " +
+			"For calendar months, limit API keys with a policy tier that has per: calendar_month")
 	}
 	ignored := e.unread()
 	for i, arg := range args {

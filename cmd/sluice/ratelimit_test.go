@@ -105,9 +105,10 @@ func TestRatelimitTakesTheSettingsOfAnswers(t *testing.T) {
 func TestRatelimitSaysWhatItIgnores(t *testing.T) {
 	c, log := standInWith(t, "REDIS_URL=redis://:hunter2@redis REDIS_SERVICE_HOST=10.0.0.1 REDIS_PORT=tcp://10.0.0.1:6379 REDIS_PORT_6379_TCP_PROTO=tcp "+
 		"ENVOY_RATELIMIT_PORT=tcp://10.0.0.2:8081 CONFIG_TYPE=GRPC_XDS_SOTW RUNTIME_ROOT=/data DEBUG_PORT=6070 QUOTA_MODE=true GRPC_UDS=/socket "+
-		"TRACING_ENABLED=true OTEL_EXPORTER_OTLP_ENDPOINT=http://127.0.0.1:1", "-password=hunter2", "hunter2")
+		"USE_CALENDAR_MONTH_RATE_LIMIT=true TRACING_ENABLED=true OTEL_EXPORTER_OTLP_ENDPOINT=http://127.0.0.1:1", "-password=hunter2", "hunter2")
 	for _, want := range []string{
 		`ignored="DEBUG_PORT, REDIS_URL, RUNTIME_ROOT, -password, argument 2"`, "QUOTA_MODE has no effect", "GRPC_UDS has no effect", "nothing is traced",
+		"USE_CALENDAR_MONTH_RATE_LIMIT is ignored",
 	} {
 		if !strings.Contains(log, want) || strings.Contains(log, "hunter2") {
 			t.Errorf("the log must have %s, and no password:\n%s", want, log)
