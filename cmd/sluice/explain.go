@@ -3,6 +3,7 @@ package main
 import (
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"time"
 
@@ -44,6 +45,9 @@ type keyJSON struct {
 	LookupProblem string `json:"lookup_problem,omitempty"` // why the application's current answer is missing
 	MemberOf      string `json:"member_of,omitempty"`      // the id of the key's organization
 	MemberOfName  string `json:"member_of_name,omitempty"`
+
+	RenewsOn         uint32 `json:"renews_on,omitempty"` // 0: it has no calendar_month window
+	MemberOfRenewsOn uint32 `json:"member_of_renews_on,omitempty"`
 }
 
 // meterUsageJSON is how much of one meter a key has used.
@@ -61,10 +65,17 @@ type usageJSON struct {
 	Used         uint64 `json:"used"`
 	Remaining    uint32 `json:"remaining"`
 	ResetAfterMS uint32 `json:"reset_after_ms"`
+	Calendar     string `json:"calendar,omitempty"` // "": it is a sliding window
+	EndsUnix     int64  `json:"ends_unix,omitempty"`
+}
+
+// window returns the limit and the period of u.
+func (u *usageJSON) window() limiter.Window {
+	return limiter.Window{Limit: u.Limit, Per: health.Period(u.PerMS, u.Calendar)}
 }
 
 func usageOf(w *adminv1.Window) usageJSON {
-	return usageJSON{w.GetLimit(), w.GetPerMs(), w.GetUsed(), w.GetRemaining(), w.GetResetAfterMs()}
+	return usageJSON{w.GetLimit(), w.GetPerMs(), w.GetUsed(), w.GetRemaining(), w.GetResetAfterMs(), w.GetCalendar(), w.GetEndsUnix()}
 }
 
 // admissionJSON is an entry of a key's history: units that were admitted together.
@@ -108,6 +119,7 @@ func keyOf(resp *adminv1.InspectResponse) keyJSON {
 		Concurrent: resp.GetConcurrent(), Tombstones: resp.GetTombstones(),
 		Windows: []usageJSON{}, History: []admissionJSON{}, Leases: []leaseJSON{},
 		LookedUp: resp.GetLookedUp(), LookupProblem: resp.GetLookupProblem(), MemberOf: resp.GetMemberOf(), MemberOfName: resp.GetMemberOfName(),
+		RenewsOn: resp.GetRenewsOn(), MemberOfRenewsOn: resp.GetMemberOfRenewsOn(),
 	}
 	for _, w := range resp.GetWindows() {
 		out.Windows = append(out.Windows, usageOf(w))
@@ -128,12 +140,14 @@ func keyOf(resp *adminv1.InspectResponse) keyJSON {
 	return out
 }
 
-// span returns the time that the drawing of the history covers, in milliseconds: the longest window of the tier, or
-// the whole history if there is no window.
+// span returns the time that the drawing of the history covers, in milliseconds: the longest sliding window of the
+// tier, or the whole history if there is none.
 func (k *keyJSON) span() uint32 {
 	var longest uint32
 	for _, w := range k.Windows {
-		longest = max(longest, w.PerMS)
+		if w.Calendar == "" {
+			longest = max(longest, w.PerMS)
+		}
 	}
 	if longest == 0 {
 		return k.HorizonMS
@@ -147,7 +161,8 @@ const (
 )
 
 // printHistory draws when units were admitted to the key: one bar for each of historySlices equal parts of its span,
-// the oldest first. If no units were admitted in that span, it writes one line that says so. Meters are not drawn.
+// the oldest first. If no units were admitted in that span, it says so, unless the tier has a calendar window.
+// Meters are not drawn.
 func printHistory(w io.Writer, k keyJSON) {
 	span := k.span()
 	var units [historySlices]uint64 // the oldest first
@@ -160,6 +175,9 @@ func printHistory(w io.Writer, k keyJSON) {
 		units[i] += uint64(a.Units)
 		most = max(most, units[i])
 		total += uint64(a.Units)
+	}
+	if total == 0 && slices.ContainsFunc(k.Windows, func(u usageJSON) bool { return u.Calendar != "" }) {
+		return // a calendar window may count units that the history lacks
 	}
 	if total == 0 {
 		fmt.Fprintln(w, "\nhistory: nothing is counted"+textUnless(len(k.Meters) == 0, " of requests"))

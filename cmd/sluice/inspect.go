@@ -9,7 +9,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/overten/sluice/limiter"
 	adminv1 "github.com/overten/sluice/proto/sluice/admin/v1"
 	"github.com/overten/sluice/server/admin/health"
 )
@@ -99,9 +98,13 @@ func (k keyJSON) print(w io.Writer) {
 		printWrapped(w, "sha256     ", k.SHA256)
 	}
 	if k.MemberOf != "" {
-		printWrapped(w, "member of  ", k.MemberOf+textUnless(k.MemberOfName == "", " ("+k.MemberOfName+")"))
+		printWrapped(w, "member of  ", k.MemberOf+textUnless(k.MemberOfName == "", " ("+k.MemberOfName+")")+
+			textUnless(k.MemberOfRenewsOn == 0, ", which renews on "+renewalText(k.MemberOfRenewsOn)))
 	}
 	printWrapped(w, "tier       ", tierLine(k))
+	if k.RenewsOn > 0 {
+		printWrapped(w, "renews on  ", renewalText(k.RenewsOn))
+	}
 	if k.LookedUp {
 		printWrapped(w, "lookup     ", cmp.Or(k.LookupProblem, "answered by the application just now"))
 	}
@@ -138,19 +141,28 @@ func printWindows(w io.Writer, k keyJSON) {
 
 // usageRows returns a row for each of windows: the window, what is used, what remains, and how long until that grows. meter is
 // the name of their meter, or "" for the tier's own. truncated says that the node left out older entries of the history: the
-// numbers are then marked "at least" or "at most".
+// numbers of sliding windows are then marked "at least" or "at most".
 func usageRows(meter string, windows []usageJSON, truncated bool) (rows [][]string) {
-	least, most := textUnless(!truncated, "at least "), textUnless(!truncated, "at most ") // what is left out counts too
 	for _, win := range windows {
+		exact := !truncated || win.Calendar != ""
+		least, most := textUnless(exact, "at least "), textUnless(exact, "at most ") // what is left out counts too
 		grows := "-"
 		if win.ResetAfterMS > 0 {
 			grows = most + health.Wait(millis(win.ResetAfterMS))
 		}
+		if win.Calendar != "" {
+			grows = "renews " + health.Date(win.EndsUnix)
+		}
 		rows = append(rows, []string{
-			meterWindowText(meter, limiter.Window{Limit: win.Limit, Per: millis(win.PerMS)}), least + fmt.Sprint(win.Used), most + fmt.Sprint(win.Remaining), grows,
+			meterWindowText(meter, win.window()), least + fmt.Sprint(win.Used), most + fmt.Sprint(win.Remaining), grows,
 		})
 	}
 	return rows
+}
+
+// renewalText returns a renewal day for people.
+func renewalText(day uint32) string {
+	return fmt.Sprintf("day %d of the month", day) + textUnless(day <= 28, ", or the last day of a shorter one")
 }
 
 // tierLine returns the text for the line "tier" of inspect, without label and line break: the tier of the key, and why requests

@@ -13,6 +13,7 @@ import (
 
 	"github.com/overten/sluice/limiter"
 	"github.com/overten/sluice/limiter/policy"
+	"github.com/overten/sluice/server/admin/health"
 	"github.com/overten/sluice/server/envoy/rules"
 )
 
@@ -192,8 +193,13 @@ type tierJSON struct {
 
 // limitJSON is a window of a tier: so many units per so many milliseconds.
 type limitJSON struct {
-	Limit uint32 `json:"limit"`
-	PerMS int64  `json:"per_ms"`
+	Limit    uint32 `json:"limit"`
+	PerMS    int64  `json:"per_ms"`
+	Calendar string `json:"calendar,omitempty"` // "": it is a sliding window
+}
+
+func limitToJSON(w limiter.Window) limitJSON {
+	return limitJSON{w.Limit, w.Per.Milliseconds(), health.Calendar(w)}
 }
 
 // policyToJSON returns p as `policy check -o json` prints it. It has the number of keys in the directory, not the
@@ -206,11 +212,11 @@ func policyToJSON(p *policy.Policy) policyJSON {
 		out.DefaultTier = t.Name()
 	}
 	if most, ok := p.CallLimits(); ok {
-		out.CallLimits = &callLimitsJSON{limitJSON{most.Limit, most.Per.Milliseconds()}, most.Concurrent, nil}
+		out.CallLimits = &callLimitsJSON{limitJSON{Limit: most.Limit, PerMS: most.Per.Milliseconds()}, most.Concurrent, nil}
 		if bounds := p.MeterBounds(); bounds != nil {
 			out.CallLimits.Meters = make(map[string]limitJSON)
 			for name, w := range bounds {
-				out.CallLimits.Meters[name] = limitJSON{w.Limit, w.Per.Milliseconds()}
+				out.CallLimits.Meters[name] = limitToJSON(w)
 			}
 		}
 	}
@@ -232,7 +238,7 @@ func tierToJSON(t *limiter.Tier) tierJSON {
 
 func limitsToJSON(t *limiter.Tier) (all []limitJSON) {
 	for _, w := range t.Windows() {
-		all = append(all, limitJSON{w.Limit, w.Per.Milliseconds()})
+		all = append(all, limitToJSON(w))
 	}
 	return all
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/overten/sluice/limiter"
 	"github.com/overten/sluice/limiter/policy"
+	"github.com/overten/sluice/server/admin/health"
 	"github.com/overten/sluice/server/lookup"
 )
 
@@ -27,6 +28,9 @@ type policyKeyJSON struct {
 	OrganizationStatus string           `json:"organization_status,omitempty"`
 	OrganizationTier   *tierJSON        `json:"organization_tier,omitempty"`
 	Lookup             *keyLookupResult `json:"lookup,omitempty"` // nil: the policy has no key_lookup
+
+	RenewsOn             uint32 `json:"renews_on,omitempty"` // 0: it has no calendar_month window
+	OrganizationRenewsOn uint32 `json:"organization_renews_on,omitempty"`
 }
 
 // A checkedKey is what the policy or the application says of a key.
@@ -80,12 +84,12 @@ func resolveKey(p *policy.Policy, key string) (policy.Resolution, error) {
 func policyKeyToJSON(r checkedKey) *policyKeyJSON {
 	out := &policyKeyJSON{Listed: r.Known, Status: textUnless(r.lookup.failed(), r.Status.String()), OwnLimits: r.OwnLimits(), Name: r.name, Lookup: r.lookup}
 	if r.Tier != nil {
-		out.Tier = new(tierToJSON(r.Tier))
+		out.Tier, out.RenewsOn = new(tierToJSON(r.Tier)), health.RenewalDay(r.Tier)
 	}
 	if o := r.Organization; o != nil {
 		out.Organization, out.OrganizationName, out.OrganizationStatus = o.Name, o.DisplayName, o.Status.String()
 		if o.Tier != nil {
-			out.OrganizationTier = new(tierToJSON(o.Tier))
+			out.OrganizationTier, out.OrganizationRenewsOn = new(tierToJSON(o.Tier)), health.RenewalDay(o.Tier)
 		}
 	}
 	return out
@@ -102,11 +106,13 @@ func printPolicyKey(w io.Writer, r checkedKey) {
 		fmt.Fprintf(w, "tier    %s%s%s\n", r.Tier.Name(), textUnless(!r.OwnLimits(), withOwnLimits), textUnless(!r.Tier.Shadow(), asShadow))
 		fmt.Fprintf(w, "limits  %s; %d runs\n", windowsText(r.Tier), r.Tier.Concurrent())
 		printMeters(w, r.Tier)
+		printRenewal(w, r.Tier)
 	}
 	if o := r.Organization; o != nil && o.Tier != nil {
 		fmt.Fprintf(w, "shared  %s; %d runs, by all keys of the organization %s\n", windowsText(o.Tier), o.Tier.Concurrent(),
 			o.Name+textUnless(o.DisplayName == "", " ("+o.DisplayName+")"))
 		printMeters(w, o.Tier)
+		printRenewal(w, o.Tier)
 	}
 	r.lookup.print(w)
 }
@@ -150,8 +156,27 @@ func printMeters(w io.Writer, t *limiter.Tier) {
 	}
 }
 
+// printRenewal writes an indented line with the renewal day of t, if it has one.
+func printRenewal(w io.Writer, t *limiter.Tier) {
+	if day := health.RenewalDay(t); day > 0 {
+		fmt.Fprintf(w, "        renews on %s\n", renewalText(day))
+	}
+}
+
+// renewalWarnings returns a warning if listed keys or organizations have a renews_on without an effect.
+func renewalWarnings(p *policy.Policy) []string {
+	const maxShown = 3
+	unused := p.UnusedRenewalDays()
+	if len(unused) == 0 {
+		return nil
+	}
+	shown := strings.Join(unused[:min(maxShown, len(unused))], ", ")
+	return []string{shown + textUnless(len(unused) <= maxShown, fmt.Sprintf(" and %d more", len(unused)-maxShown)) +
+		": renews_on has no effect, because the limits have no calendar_month window. A key's day doesn't apply to its organization, nor the other way round"}
+}
+
 // policyWarnings returns a text for each thing that is valid in p and probably a mistake, or nil: a window that never denies a
-// request, a listed hash of an empty key, and a file of key_lookup that can't be used here.
+// request, a renews_on without an effect, a listed hash of an empty key, and a file of key_lookup that can't be used here.
 func policyWarnings(p *policy.Policy) (all []string) {
 	for _, tier := range p.Tiers() {
 		for _, t := range append([]*limiter.Tier{tier}, tier.Meters()...) {
@@ -163,6 +188,7 @@ func policyWarnings(p *policy.Policy) (all []string) {
 			}
 		}
 	}
+	all = append(all, renewalWarnings(p)...)
 	for _, nothing := range []string{"", "\n", "\r\n"} {
 		if r, err := p.Resolve(nothing, ""); err == nil && r.Known {
 			all = append(all, "keys: "+policy.HashKey(nothing)[:12]+"… is the SHA-256 of an empty text: the command that made it got no key")
@@ -183,7 +209,7 @@ func tighterWindow(windows []limiter.Window, i int) (tighter limiter.Window, fou
 		if j == i || other == w && j > i {
 			continue
 		}
-		periods := int64((w.Per + other.Per - time.Nanosecond) / other.Per) // of other, in one of w
+		periods := periodsWithin(w, other)
 		most := periods * int64(other.Limit)
 		// 10 a second and 600 a minute are a usual pair, though the second is never reached first.
 		if most < int64(w.Limit) || periods == 1 && most == int64(w.Limit) {
@@ -191,4 +217,24 @@ func tighterWindow(windows []limiter.Window, i int) (tighter limiter.Window, fou
 		}
 	}
 	return limiter.Window{}, false
+}
+
+// periodsWithin returns how many times the limit of other can be used within one period of w.
+func periodsWithin(w, other limiter.Window) int64 {
+	const shortestMonth = 28 * 24 * time.Hour
+	long, short := w.Per, other.Per
+	if w.IsCalendar() {
+		long = long.Truncate(time.Hour)
+	}
+	if other.IsCalendar() {
+		short = min(short.Truncate(time.Hour), shortestMonth)
+	}
+	periods := int64((long + short - time.Nanosecond) / short)
+	switch {
+	case w.IsCalendar() && other.Per == limiter.CalendarMonth:
+		return 1
+	case !w.IsCalendar() && other.IsCalendar():
+		return periods + 1 // a sliding window can begin just before a boundary
+	}
+	return periods
 }

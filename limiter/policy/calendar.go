@@ -47,6 +47,17 @@ func (b *builder) renewalDay(f field) uint8 {
 	return uint8(b.integer(f, 1, limiter.MaxRenewalDay))
 }
 
+// noteRenewalDay remembers the field renews_on of a key or an organization if it has no effect on tier.
+func (b *builder) noteRenewalDay(f field, tier *limiter.Tier) {
+	if f.Given() && tier != nil && tier.RenewingOn(2) == tier.RenewingOn(1) {
+		b.policy.unusedRenewalDays = append(b.policy.unusedRenewalDays, f.Path)
+	}
+}
+
+// UnusedRenewalDays returns the paths of the renews_on fields whose key or organization has no
+// calendar_month window. The caller must not change the slice.
+func (p *Policy) UnusedRenewalDays() []string { return p.unusedRenewalDays }
+
 // NameWithRenewalDay returns the name of t, followed by @ and its renewal day unless that is 1.
 // [Policy.OfCall] finds t by it, if t is one of the policy's named tiers. Only nodes and gateways need it.
 func NameWithRenewalDay(t *limiter.Tier) string {

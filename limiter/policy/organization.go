@@ -103,6 +103,7 @@ func (b *builder) organizations(f field) map[string]uint16 {
 			if day := b.renewalDay(m.Get("renews_on")); o.Tier != nil {
 				o.Tier = o.Tier.RenewingOn(int(day))
 			}
+			b.noteRenewalDay(m.Get("renews_on"), o.Tier)
 		}
 		b.policy.organizations = append(b.policy.organizations, o)
 		b.policy.organizationsByName[o.Name] = o

@@ -95,6 +95,7 @@ type Policy struct {
 	keyLookup           *KeyLookup // nil: no key is looked up
 	countOrganizations  bool
 	fingerprint         string
+	unusedRenewalDays   []string
 
 	parsed parsedLimits
 }

@@ -212,6 +212,9 @@ func (b *builder) keys(f field, hasDefault bool, organizations map[string]uint16
 			continue
 		}
 		b.addOverride(&e, h, m)
+		if e.renewsOn != 0 && int(e.tier) < len(b.policy.tiers)+len(b.policy.overrides) {
+			b.noteRenewalDay(m.Get("renews_on"), b.policy.tierAt(e.tier))
+		}
 		e.index = uint32(len(b.policy.keys))
 		if name != "" {
 			if b.policy.names == nil {

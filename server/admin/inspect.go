@@ -9,6 +9,7 @@ import (
 	"github.com/overten/sluice/limiter"
 	"github.com/overten/sluice/limiter/policy"
 	adminv1 "github.com/overten/sluice/proto/sluice/admin/v1"
+	"github.com/overten/sluice/server/admin/health"
 )
 
 // Inspect returns what the cluster knows of one key: its tier, how much of each window is used, and its leases. req names the key
@@ -29,13 +30,18 @@ func (s *service) Inspect(ctx context.Context, req *adminv1.InspectRequest) (*ad
 	if err != nil {
 		return nil, s.clusterError(err)
 	}
-	if likely := names.tierKeeping(st.State, resolved.Tier); resolved.assumed && !of.lookedUp && likely != resolved.Tier {
+	if likely := names.tierKeeping(st, resolved.Tier); resolved.assumed && !of.lookedUp && likely != resolved.Tier {
 		resolved.Tier = likely
 		if st, err = s.cluster.Inspect(ctx, of.key, likely); err != nil { // the exactness depends on the tier
 			return nil, s.clusterError(err)
 		}
 	}
 	resp := inspectResponse(of.key, st, resolved.Resolution)
+	if resolved.Tier != nil {
+		if resp.Windows, err = s.windowsOf(ctx, limiter.KeyCheck{Key: of.key, Tier: resolved.Tier}, st); err != nil {
+			return nil, s.clusterError(err)
+		}
+	}
 	if err := s.inspectMeters(ctx, names.meterNames(resolved.Tier, last), of.key, resolved.Tier, resp); err != nil {
 		return nil, s.clusterError(err)
 	}
@@ -48,7 +54,7 @@ func (s *service) Inspect(ctx context.Context, req *adminv1.InspectRequest) (*ad
 		resp.Status = adminv1.KeyStatus_KEY_STATUS_UNSPECIFIED
 	}
 	if o := resolved.Organization; o != nil && of.organization == "" {
-		resp.MemberOf, resp.MemberOfName = o.Name, o.DisplayName
+		resp.MemberOf, resp.MemberOfName, resp.MemberOfRenewsOn = o.Name, o.DisplayName, health.RenewalDay(o.Tier)
 	}
 	resp.Name, resp.Sha256, resp.Organization = of.name, of.digits(), of.organization
 	resp.TierAssumed, resp.LookedUp, resp.LookupProblem = resolved.assumed, of.lookedUp, resolved.problem
@@ -78,7 +84,7 @@ func (s *service) standingOf(ctx context.Context, n *names, of *subject, req key
 }
 
 // inspectResponse builds the response from what the key's holder knows, for the tier and status that the policy gives the key.
-// resolved.Tier may be nil: then the response has no windows. The caller adds the names and the meters.
+// resolved.Tier may be nil. The caller adds the names, the windows and the meters.
 func inspectResponse(key limiter.Key, st peer.KeyStatus, resolved policy.Resolution) *adminv1.InspectResponse {
 	resp := &adminv1.InspectResponse{
 		Identity: key.ID.String(), Found: st.Found, Status: keyStatus(resolved.Status), Exactness: adminv1.Exactness(st.Exactness),
@@ -89,16 +95,13 @@ func inspectResponse(key limiter.Key, st peer.KeyStatus, resolved policy.Resolut
 		HorizonMs: ceilMillis(st.State.Horizon), Tombstones: clampUint32(st.State.Tombstones),
 		HistoryTruncated: len(st.State.History) >= limiter.MaxInspected, // true also for a history of just this length
 	}
-	history := historyOf(st)
-	for _, a := range history {
+	for _, a := range historyOf(st) {
 		resp.History = append(resp.History, &adminv1.Admission{AgeMs: floorMillis(a.age), Units: a.units})
 	}
 	if resolved.Tier != nil {
 		resp.Tier, resp.Concurrent = resolved.Tier.Name(), resolved.Tier.Concurrent()
 		resp.Shadow, resp.OwnLimits = resolved.Tier.Shadow(), resolved.OwnLimits()
-		for _, w := range resolved.Tier.Windows() {
-			resp.Windows = append(resp.Windows, windowUsage(w, history))
-		}
+		resp.RenewsOn = health.RenewalDay(resolved.Tier)
 	}
 	for _, l := range st.State.Leases {
 		resp.Leases = append(resp.Leases, leaseProto(peer.LeaseStatus{

@@ -54,7 +54,9 @@ func (s *service) inspectMeters(ctx context.Context, meters []string, key limite
 		}
 		m := &adminv1.Meter{Name: name, Reserved: st.State.Reserved}
 		if of.Tier != nil {
-			m.Windows, m.HistoryTruncated = s.meterWindows(ctx, of, st)
+			if m.Windows, m.HistoryTruncated, err = s.meterWindows(ctx, of, st); err != nil {
+				return err
+			}
 			resp.Exactness = max(resp.GetExactness(), adminv1.Exactness(st.Exactness))
 		}
 		if st.Found || of.Tier != nil {
@@ -67,20 +69,17 @@ func (s *service) inspectMeters(ctx context.Context, meters []string, key limite
 // meterWindows returns the windows of a meter, and whether they may count too little. of has the meter's key and tier, which must
 // not be nil, and st is what Inspect returned for it. If the history in st is cut short, as a day of tokens often is, it asks the
 // holder for the sums, which blocks; truncated is true only if that fails.
-func (s *service) meterWindows(ctx context.Context, of limiter.KeyCheck, st peer.KeyStatus) (windows []*adminv1.Window, truncated bool) {
+func (s *service) meterWindows(ctx context.Context, of limiter.KeyCheck, st peer.KeyStatus) (windows []*adminv1.Window, truncated bool, err error) {
 	if truncated = len(st.State.History) >= limiter.MaxInspected; truncated {
 		for _, w := range s.cluster.Peek(ctx, []limiter.KeyCheck{of}, timeoutFor(ctx))[0] {
 			windows = append(windows, windowProto(w))
 		}
 		if len(windows) > 0 {
-			return windows, false
+			return windows, false, nil
 		}
 	}
-	history := historyOf(st)
-	for _, w := range of.Tier.Windows() {
-		windows = append(windows, windowUsage(w, history))
-	}
-	return windows, truncated
+	windows, err = s.windowsOf(ctx, of, st)
+	return windows, truncated, err
 }
 
 // findByMeters looks for keys that have only used meters, and so have no record themselves. It returns the keys whose identity

@@ -39,10 +39,21 @@ func (s *service) lastUseOf(ctx context.Context, n *names, id limiter.Identity) 
 }
 
 // tierKeeping returns a tier that explains the key's history, for when no node remembers its last request. A history is kept for
-// the longest window of the tiers that counted it. The result is guess unless only another tier has that window,
-// with a limit that allows the history.
-func (n *names) tierKeeping(state limiter.KeyState, guess *limiter.Tier) *limiter.Tier {
-	if guess == nil || len(state.History) == 0 || guess.Longest() == state.Horizon {
+// the longest sliding window of the tiers that counted it. The result is guess unless only another tier has that window,
+// with a limit that allows the history. If only a day or month still has units, the tier needs a calendar window.
+func (n *names) tierKeeping(st peer.KeyStatus, guess *limiter.Tier) *limiter.Tier {
+	state := st.State
+	if guess == nil {
+		return nil
+	}
+	if len(state.History) == 0 {
+		inPeriod := st.Found && len(state.Leases) == 0 && state.Tombstones == 0 && state.Reserved == 0
+		if i := slices.IndexFunc(n.policy.Tiers(), hasCalendarWindow); inPeriod && !hasCalendarWindow(guess) && i >= 0 {
+			return n.policy.Tiers()[i]
+		}
+		return guess
+	}
+	if longestSliding(guess) == state.Horizon {
 		return guess
 	}
 	var units uint64
@@ -51,11 +62,21 @@ func (n *names) tierKeeping(state limiter.KeyState, guess *limiter.Tier) *limite
 	}
 	explains := func(w limiter.Window) bool { return w.Per == state.Horizon && uint64(w.Limit) >= units }
 	for _, tier := range n.policy.Tiers() {
-		if tier.Longest() == state.Horizon && slices.ContainsFunc(tier.Windows(), explains) {
+		if longestSliding(tier) == state.Horizon && slices.ContainsFunc(tier.Windows(), explains) {
 			return tier
 		}
 	}
 	return guess
+}
+
+// longestSliding returns the period of the tier's longest sliding window, or 0 if it has none.
+func longestSliding(tier *limiter.Tier) (longest time.Duration) {
+	for _, w := range tier.Windows() {
+		if !w.IsCalendar() {
+			longest = max(longest, w.Per.Truncate(time.Millisecond))
+		}
+	}
+	return longest
 }
 
 // recent returns the latest record of each key whose identity begins with prefix. It reads the lists of both requests and

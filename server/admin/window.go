@@ -1,11 +1,15 @@
 package admin
 
 import (
+	"context"
+	"errors"
+	"slices"
 	"time"
 
 	"github.com/overten/sluice/cluster/peer"
 	"github.com/overten/sluice/limiter"
 	adminv1 "github.com/overten/sluice/proto/sluice/admin/v1"
+	"github.com/overten/sluice/server/admin/health"
 )
 
 // An admission is a number of units that were admitted at the same time.
@@ -25,11 +29,46 @@ func historyOf(st peer.KeyStatus) []admission {
 
 // windowProto returns a window as its holder has reported it.
 func windowProto(w limiter.WindowState) *adminv1.Window {
-	return &adminv1.Window{Limit: w.Limit, PerMs: ceilMillis(w.Per), Used: uint64(w.Used), Remaining: w.Remaining, ResetAfterMs: ceilMillis(w.Reset)}
+	out := &adminv1.Window{Limit: w.Limit, PerMs: ceilMillis(w.Per), Used: uint64(w.Used), Remaining: w.Remaining, ResetAfterMs: ceilMillis(w.Reset)}
+	if w.IsCalendar() {
+		out.PerMs, out.Calendar, out.EndsUnix = floorMillis(w.Per), health.Calendar(w.Window), w.End.Time().Unix()
+	}
+	return out
 }
 
-// windowUsage returns how much of w a key has used, and when more becomes free. history has the key's admissions, the oldest
-// first. ResetAfterMs is 0 if nothing is used.
+var errCalendarUnread = errors.New("the calendar windows can't be read, because no node decides them at the moment " +
+	"or the nodes' policies differ: sluice status shows why")
+
+// windowsOf returns the windows of a key or a meter. st is what Inspect returned for it, and check.Tier
+// must not be nil. The history lacks what only calendar windows count, so for those it asks the holder
+// as a decision would, which blocks.
+func (s *service) windowsOf(ctx context.Context, check limiter.KeyCheck, st peer.KeyStatus) (windows []*adminv1.Window, err error) {
+	var peeked []limiter.WindowState
+	if hasCalendarWindow(check.Tier) {
+		peeked = s.cluster.Peek(ctx, []limiter.KeyCheck{check}, timeoutFor(ctx))[0]
+	}
+	history := historyOf(st)
+	for _, w := range check.Tier.Windows() {
+		if !w.IsCalendar() {
+			windows = append(windows, windowUsage(w, history))
+			continue
+		}
+		i := slices.IndexFunc(peeked, func(state limiter.WindowState) bool { return state.Window == w })
+		if i < 0 {
+			return nil, errCalendarUnread
+		}
+		windows = append(windows, windowProto(peeked[i]))
+	}
+	return windows, nil
+}
+
+// hasCalendarWindow reports whether one of the tier's own windows is a calendar window. It ignores meters.
+func hasCalendarWindow(tier *limiter.Tier) bool {
+	return slices.ContainsFunc(tier.Windows(), limiter.Window.IsCalendar)
+}
+
+// windowUsage returns how much of the sliding window w a key has used, and when more becomes free. history has the key's
+// admissions, the oldest first. ResetAfterMs is 0 if nothing is used.
 func windowUsage(w limiter.Window, history []admission) *adminv1.Window {
 	for len(history) > 0 && history[0].age >= w.Per {
 		history = history[1:]

@@ -94,8 +94,8 @@ func httpCode(err error) int {
 	return http.StatusInternalServerError
 }
 
-// newKeyAnswer returns what the page shows of resp, and keeps resp. The bar chart covers the tier's longest window or, if resp
-// has no windows, resp.HorizonMs.
+// newKeyAnswer returns what the page shows of resp, and keeps resp. The bar chart covers the tier's longest sliding window or,
+// if resp has no windows, resp.HorizonMs.
 func newKeyAnswer(resp *adminv1.InspectResponse) *keyAnswer {
 	a := &keyAnswer{Key: resp, Status: keyStatus[resp.GetStatus()], Exact: exactness[resp.GetExactness()]}
 	if resp.GetLookedUp() && resp.GetStatus() == adminv1.KeyStatus_KEY_STATUS_UNKNOWN {
@@ -107,7 +107,9 @@ func newKeyAnswer(resp *adminv1.InspectResponse) *keyAnswer {
 	}
 	for _, of := range resp.GetWindows() {
 		a.Windows = append(a.Windows, newWindow(of, "", resp.GetHistoryTruncated()))
-		span = max(span, of.GetPerMs())
+		if of.GetCalendar() == "" {
+			span = max(span, of.GetPerMs())
+		}
 	}
 	for _, m := range resp.GetMeters() {
 		for _, of := range m.GetWindows() {
@@ -130,6 +132,7 @@ func newKeyAnswer(resp *adminv1.InspectResponse) *keyAnswer {
 // newWindow returns what the page shows of a window. meter names the meter that it belongs to; "": it is the tier's own.
 // truncated says that the history lacks older units, so that more may be used.
 func newWindow(of *adminv1.Window, meter string, truncated bool) window {
+	truncated = truncated && of.GetCalendar() == "" // calendar windows don't depend on the history
 	within := "in "
 	if truncated {
 		within = "within " // older units are missing from the history, and expire earlier
@@ -138,7 +141,11 @@ func newWindow(of *adminv1.Window, meter string, truncated bool) window {
 	if of.GetResetAfterMs() > 0 {
 		grows = within + health.Wait(millis(of.GetResetAfterMs()))
 	}
-	return window{of, meter, truncated, limiter.FormatPeriod(millis(of.GetPerMs())), grows, 0.8 * float64(of.GetLimit()), float64(of.GetLimit()) - 0.5}
+	if of.GetCalendar() != "" {
+		grows = "renews " + health.Date(of.GetEndsUnix())
+	}
+	per := limiter.FormatPeriod(health.Period(of.GetPerMs(), of.GetCalendar()))
+	return window{of, meter, truncated, per, grows, 0.8 * float64(of.GetLimit()), float64(of.GetLimit()) - 0.5}
 }
 
 // bars returns a bar chart of the units admitted in the last span milliseconds, the oldest first, and their sum. If
