@@ -76,6 +76,9 @@ func TestMistakesAreRefused(t *testing.T) {
 		{"policy: {document: {tiers: {'a b': {windows: [{limit: 1}]}}}}", "a b"},
 		{"policy: {document: {call_limits: {limit: 0}}}", "/policy/document/call_limits/limit"},
 		{"policy: {document: {call_limits: {per: 31d}}}", "policy.document.call_limits.per"},
+		{"policy: {document: {call_limits: {per: calendar_day}}}", "/policy/document/call_limits/per"},
+		{"policy: {document: {tiers: {free: {windows: [{limit: 1, per: calendar_week}]}}}}", "/policy/document/tiers/free/windows/0/per"},
+		{"policy: {document: {organizations: {acme: {tier: pro, renews_on: 32}}}}", "/policy/document/organizations/acme/renews_on"},
 		{"policy: {document: {call_limits: {windows: []}}}", "windows"},
 		{"policy: {document: {default_tier: gold}}", "policy.document.default_tier"},
 		{"policy: {document: {keys: [{tier: free}]}}", "/policy/document/keys/0"},
@@ -157,6 +160,8 @@ func TestGoodPoliciesGoThrough(t *testing.T) {
 		"call_limits: {}",
 		"tiers: {pro: {meters: {tokens: [{limit: 9, per: 1d}]}}}\ncall_limits: {meters: {tokens: {limit: 99}}}",
 		"organizations: {acme: {tier: pro, name: Acme}}\nkeys: [{sha256: '" + hash + "', name: Ann, meters: {tokens: [{limit: 9}]}}]",
+		"tiers: {pro: {windows: [{limit: 5, per: calendar_day}], meters: {tokens: [{limit: 9, per: calendar_month}]}}}\n" +
+			"organizations: {acme: {tier: pro, renews_on: 31}}\nkeys: [{sha256: '" + hash + "', renews_on: 1, windows: [{limit: 3, per: calendar_month}]}]",
 		"organizations: {acme: {tier: pro, status: suspended}}\ncount_organizations: true",
 		"key_lookup: {url: 'http://app:8080/keys?v=1', prefixes: [sk_live_, k], ttl: 1s, max_stale: 2s, on_failure: default_tier}",
 		"key_lookup: {url: 'https://app', ttl: 1d, max_stale: 30d, on_failure: deny}",

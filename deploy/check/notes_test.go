@@ -94,3 +94,17 @@ func TestNotesSayWhoReachesTheNodes(t *testing.T) {
 		}
 	}
 }
+
+func TestNotesAdviseVolumesForCalendarWindows(t *testing.T) {
+	const monthly = "policy: {document: {tiers: {free: {meters: {tokens: [{limit: 9, per: calendar_month}]}}}}}\n"
+	for values, want := range map[string]bool{"{}": false, monthly: true, monthly + "persistence: {enabled: true}": false} {
+		v, err := chartutil.ReadValues([]byte(values))
+		if err != nil {
+			t.Fatal(err)
+		}
+		rendered, err := render(v)
+		if notes := rendered["sluice/templates/NOTES.txt"]; err != nil || strings.Contains(notes, "resets their allowances") != want {
+			t.Errorf("%s: %v\n%s", values, err, notes)
+		}
+	}
+}

@@ -70,10 +70,12 @@
 {{- $millis -}}
 {{- end -}}
 
-{{/* Periods are from 10 ms to 30 days. */}}
+{{/* Periods are from 10 ms to 30 days. The schema says where calendar periods are allowed. */}}
 {{- define "sluice.checkPeriod" -}}
+{{- if not (hasPrefix "calendar_" (.per | default "")) -}}
 {{- $millis := include "sluice.periodMillis" (.per | default "1m") | float64 -}}
 {{- if or (lt $millis 9.999999) (gt $millis 2592000000.001) -}}
 {{- fail (printf "policy.document.%s.per: must be from 10ms to 30d, is %s" .at .per) -}}
+{{- end -}}
 {{- end -}}
 {{- end -}}
