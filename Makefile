@@ -79,12 +79,13 @@ sim: ## Simulate SEEDS (200000) clusters in trouble, also of two versions
 	$(MAKE) sim-versions
 
 # Simulate clusters in which nodes of the commit BASE run beside today's, are upgraded and go back.
-# Both versions register the same protos, and neither looks them up.
+# Then BASE opens a data directory of today's. Both versions register the same protos, and neither looks them up.
+BOTH_VERSIONS := -vet=off -ldflags '-X google.golang.org/protobuf/reflect/protoregistry.conflictPolicy=ignore'
 .PHONY: sim-versions
 sim-versions:
 	cluster/sim/testdata/base/prepare $(BASE)
-	$(GO) test -vet=off -overlay bin/testdata/base/overlay.json \
-		-ldflags '-X google.golang.org/protobuf/reflect/protoregistry.conflictPolicy=ignore' $(SIMULATE)
+	$(GO) test $(BOTH_VERSIONS) -overlay bin/testdata/base/overlay.json $(SIMULATE)
+	$(GO) test $(BOTH_VERSIONS) ./cluster/testdata/rollback
 
 .PHONY: chaos
 chaos: ## Let real nodes join, leave, die and sleep under load (ARGS=-short: a minute)
