@@ -117,13 +117,14 @@ func (ev *evaluation) untilEnd(unit calendarUnit) time.Duration {
 	return roundUp(max(ev.calendar.clock.instant(ev.calendar.of[unit].renewal).Sub(ev.now), 1))
 }
 
-// windowStart returns the instant after which window i counts units.
+// windowStart returns the instant after which window i counts units. For a calendar window it errs on the
+// early side, because a clock that was ahead may have begun the period.
 func (ev *evaluation) windowStart(i int) Instant {
 	w := ev.tier.windows[i]
 	if !w.isCalendar() {
 		return ev.now - millis(w.per)
 	}
-	return ev.calendar.clock.instant(ev.calendar.of[w.unit].start) - 1
+	return min(ev.calendar.clock.instant(ev.calendar.of[w.unit].start), ev.now).Add(-clockSlack)
 }
 
 // reach returns how far back from now the tier's windows count units.

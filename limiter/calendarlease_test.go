@@ -97,3 +97,17 @@ func TestSettlementDoesNotReviveAMonthThatWasReset(t *testing.T) {
 	r.settle(ref, 2)
 	r.want(1, "2027-03-17")
 }
+
+// Gateways let a request reserve all that is left only if Reserved is 0.
+func TestClockThatIsBehindKnowsWhatIsReserved(t *testing.T) {
+	r := newCalendarRig(t, Config{}, "2027-04-01 00:00:01")
+	tier := goldenTier(t, TierSpec{Name: "plan", Windows: r.tier.Windows(), Meters: []MeterSpec{{"tokens", r.tier.Windows()}}})
+	if g, err := r.table.Acquire(&Acquisition{Key: r.key, Tier: tier, TTL: MaxTTL, NoSlot: true, Meters: new(tokens(8))}, r.now); !g.Granted {
+		t.Fatal(g, err)
+	}
+	r.jumpTo("2027-03-31 23:59:55")
+	meters := tokens(5)
+	if r.table.CheckMeters(KeyCheck{Key: r.key, Tier: tier}, meters, r.now); meters[0].Reserved != 8 {
+		t.Errorf("%+v", meters[0])
+	}
+}

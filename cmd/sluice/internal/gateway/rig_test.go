@@ -18,10 +18,10 @@ import (
 	"testing/synctest"
 	"time"
 
-	"go.uber.org/goleak"
 	"google.golang.org/grpc"
 
 	"github.com/overten/sluice/client"
+	"github.com/overten/sluice/cluster/gossip/gossiptest"
 	"github.com/overten/sluice/cmd/sluice/internal/gateway"
 	"github.com/overten/sluice/internal/memnet"
 	"github.com/overten/sluice/internal/testlog"
@@ -30,7 +30,7 @@ import (
 	"github.com/overten/sluice/limiter/policy"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+func TestMain(m *testing.M) { gossiptest.VerifyTestMain(m) }
 
 // The keys of the tests' policy.
 const (
