@@ -211,7 +211,8 @@ func (n *Node) beginAlone(c *Config) (err error) {
 	if err != nil {
 		return err
 	}
-	now, _ := n.clock()
+	now, wall := n.clock()
+	n.table.SetWallClock(now, wall)
 	epoch := 1 + mathrand.N(limiter.MaxEpoch)
 	for p := range limiter.PartitionID(Partitions) {
 		n.table.SetEpoch(p, epoch)

@@ -40,11 +40,11 @@ type Cluster interface {
 
 // Config is the configuration of a Service. All fields up to Log are required.
 type Config struct {
-	Table  *limiter.Table
+	Table  *limiter.Table // the caller sets its wall clock
 	Hasher limiter.Hasher
 	Sealer *limiter.Sealer
 	Policy *policy.Policy                               // at first: see SetPolicy
-	Clock  func() (now limiter.Instant, wall time.Time) // now is monotonic and for decisions, wall is for calendar windows and what people read
+	Clock  func() (now limiter.Instant, wall time.Time) // now is monotonic and for decisions, wall is for what people read
 	Log    *slog.Logger
 
 	Metrics  *metrics.Metrics // gets the counts; nil: nobody reads them
@@ -88,8 +88,7 @@ func New(c Config) *Service {
 	if c.Lookups == nil {
 		c.Lookups = lookup.New(lookup.Config{Log: c.Log})
 	}
-	now, wall := c.Clock()
-	c.Table.SetWallClock(now, wall)
+	_, wall := c.Clock()
 	c.Metrics, c.Seen = cmp.Or(c.Metrics, metrics.New()), cmp.Or(c.Seen, new(keynames.Seen))
 	c.TopKeys, c.Requests = cmp.Or(c.TopKeys, topkeys.New(wall)), cmp.Or(c.Requests, topkeys.NewSparse(wall))
 	s := &Service{Config: c}
