@@ -206,7 +206,7 @@ func (f *serveFlags) config(log *slog.Logger) (c server.Config, err error) {
 	}
 	switch {
 	case f.dataDir != "" && f.keyFile == "":
-		return c, errors.New("--data-dir: it needs --key-file, as what is stored can only be used with the same secret")
+		return c, errors.New("--data-dir: it needs --key-file, as what is stored can only be used with the same secret. Make the file with: openssl rand -hex 32")
 	case f.keyFile != "":
 		if c.Secret, err = server.ReadSecret(f.keyFile); err != nil {
 			return c, fmt.Errorf("--key-file: %w", err)

@@ -58,6 +58,9 @@ func acquire(ctx context.Context, l Limiter, req Request) (Verdict, *Ticket) {
 	all, err := acquireAll(ctx, l, &req, checks, id)
 	returning := false
 	for asks := 1; asks < maxAsks && err == nil && refit(amounts, all); asks++ {
+		if waitsForRenewal(amounts, all) {
+			break // another call would get the same wait, and count as a second denial
+		}
 		if all.Granted && giveBack(ctx, all, checks) != nil {
 			id, returning = runID(ctx, "", req.Key), true // the client keeps trying, and until then the run goes on
 		}
@@ -165,6 +168,16 @@ func deniesToo(amounts []ask, all client.AllGrant) bool {
 	return slices.ContainsFunc(amounts, func(a ask) bool {
 		state := a.stateIn(all)
 		return state.Reason != client.NotDenied && state.Remaining < a.units
+	})
+}
+
+// waitsForRenewal reports whether the decision all is a denial until the end of a day or month in which
+// not even amounts would fit.
+func waitsForRenewal(amounts []ask, all client.AllGrant) bool {
+	return all.RetryAfter > 0 && slices.ContainsFunc(amounts, func(a ask) bool {
+		return slices.ContainsFunc(a.stateIn(all).Windows, func(w client.WindowState) bool {
+			return !w.EndsAt.IsZero() && w.RetryAfter >= all.RetryAfter && w.Remaining < a.units
+		})
 	})
 }
 

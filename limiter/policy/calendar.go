@@ -35,7 +35,7 @@ func (b *builder) windowPeriod(f field) time.Duration {
 	}
 	lower := strings.ToLower(text)
 	if per, _ := ParsePeriod(text); per == limiter.CalendarMonth.Truncate(time.Hour) ||
-		strings.Contains(lower, "calendar") || strings.Contains(lower, "mo") || strings.Contains(lower, "day") {
+		strings.HasSuffix(text, "M") || strings.Contains(lower, "calendar") || strings.Contains(lower, "mo") || strings.Contains(lower, "day") {
 		b.Report(f, "must be calendar_month, calendar_day, or a duration of up to 30d, such as 1m or 1d")
 		return 0
 	}

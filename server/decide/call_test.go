@@ -204,3 +204,19 @@ func TestBatchesOfAConnectionShareAFlow(t *testing.T) {
 		t.Error("a batch over HTTP has no flow of its own")
 	}
 }
+
+func TestReadingUsageIsNoDenialOfTheKey(t *testing.T) {
+	var now limiter.Instant
+	s := newService(t, &now, nil)
+	for i, step := range []struct {
+		item   Item
+		denied int // keys
+	}{{Item{Key: "k"}, 0}, {Item{Key: "k", HasCost: true, Explain: true}, 0}, {Item{Key: "k", Explain: true}, 1}} {
+		c := s.Begin(t.Context(), metrics.Check, "")
+		r, err := c.One(step.item)
+		c.End(&err)
+		if got := s.TopKeys.Top(9, s.Now()); err != nil || r.Allowed != (i == 0) || len(got.Keys) != step.denied {
+			t.Errorf("step %d: allowed %v, %v, %+v", i, r.Allowed, err, got)
+		}
+	}
+}

@@ -192,6 +192,12 @@ func (it *resolved) explainIfNeeded() {
 	it.explain = it.explain || it.period && len(it.tier.Windows()) > 1
 }
 
+// readsUsage reports whether the item only asks for the state of its windows, as a usage page does. It stands for no request.
+func (it *resolved) readsUsage() bool {
+	return it.explain && !it.period && it.cost == 0 && it.lease == nil &&
+		!slices.ContainsFunc(it.meters, func(m limiter.Meter) bool { return m.Cost > 0 })
+}
+
 // refusalOf returns why the policy refuses keys with this status, ReasonNone if it does not.
 func refusalOf(s policy.Status) limiter.Reason {
 	switch s {
@@ -394,16 +400,16 @@ func (c *Call) record(it *resolved, item *Item, r *Result, by decidedBy) {
 	} else {
 		c.tally.Add(counters.counts.Checks(c.stripe, &r.Decision))
 	}
-	if n := c.busy.Pick(c.service.Requests); n > 0 && (it.cost > 0 || it.lease != nil || len(it.meters) > 0) {
+	if n := c.busy.Pick(c.service.Requests); n > 0 && (it.cost > 0 || it.lease != nil || len(it.meters) > 0) && !it.readsUsage() {
 		c.addTo(c.service.Requests, it, "", n)
 	}
-	if why != limiter.ReasonNone {
+	if why != limiter.ReasonNone && !it.readsUsage() {
 		c.recordLimited(it, r, why)
 	}
 	if len(r.Meters) > 0 {
 		c.recordMeters(counters.counts, r, passes)
 	}
-	if !passes && !it.ofRule && counters.denials.due(why, c.wall) {
+	if !passes && !it.ofRule && !it.readsUsage() && counters.denials.due(why, c.wall) {
 		c.logDenial(it, item, r)
 	}
 	if c.span != nil {

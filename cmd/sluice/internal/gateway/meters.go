@@ -14,6 +14,7 @@ import (
 	"github.com/overten/sluice/internal/modelapi"
 	"github.com/overten/sluice/limiter"
 	"github.com/overten/sluice/limiter/contract"
+	"github.com/overten/sluice/limiter/policy"
 )
 
 // meters returns the units, by the meter's name, in a mapping such as {search: 1}. It returns nil if f is absent or no
@@ -100,6 +101,25 @@ func (c *Config) meterMistakes(r *Route) (all []Mistake) {
 			if m := t.Meter(name); m != nil && m.Limit() < r.Meters[name] && !t.Shadow() && r.isFor(t) {
 				all = append(all, Mistake{"a route takes more of a meter than a tier's smallest limit, so all its requests get 422: " +
 					"take less, or raise the limit", []any{"pattern", r.Pattern, "meter", name, "tier", t.Name()}})
+			}
+		}
+	}
+	return all
+}
+
+// misspelledMeters returns a mistake for each meter that no route takes, if its tier lacks one that a
+// route takes. Such a tier has no limit where it seems to have one. c must be valid.
+func (c *Config) misspelledMeters() (all []Mistake) {
+	var taken []string
+	for i := range c.Routes {
+		taken = append(taken, c.Routes[i].meterNames()...)
+	}
+	for _, t := range c.Policy.KeyTiers() {
+		lacking := slices.IndexFunc(taken, func(name string) bool { return t.Meter(name) == nil })
+		for _, m := range t.Meters() {
+			if lacking >= 0 && !slices.Contains(taken, m.MeterName()) && policy.Showable(m.MeterName()) {
+				all = append(all, Mistake{"a tier has a meter that no route uses, and lacks one that a route uses: " +
+					"if the name is misspelled, the tier has no such limit", []any{"tier", t.Name(), "has", m.MeterName(), "lacks", taken[lacking]}})
 			}
 		}
 	}

@@ -161,3 +161,14 @@ func TestTheUpstreamsKeyIsReadAgain(t *testing.T) {
 		}
 	})
 }
+
+func TestAMisspelledMeterOfATierIsAMistake(t *testing.T) {
+	for meters, want := range map[string]bool{"token: [{limit: 9}]": true, "tokens: [{limit: 9}], search: [{limit: 9}]": false, "": false} {
+		c := gateway.DefaultConfig()
+		c.Policy = mustParse(t, "tiers: {anonymous: {windows: [{limit: 1}], meters: {"+meters+"}}, pro: {windows: [{limit: 1}], meters: {tokens: [{limit: 9}]}}}\ndefault_tier: anonymous")
+		c.Routes = []gateway.Route{{Pattern: "/x", Meters: map[string]uint32{"tokens": 1}}}
+		if got := strings.Contains(fmt.Sprint(c.Mistakes()), "[tier anonymous has token lacks tokens]"); got != want || !want && strings.Contains(fmt.Sprint(c.Mistakes()), "misspelled") {
+			t.Errorf("%s: %v", meters, c.Mistakes())
+		}
+	}
+}

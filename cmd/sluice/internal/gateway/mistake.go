@@ -57,5 +57,5 @@ func (c *Config) Mistakes() (all []Mistake) {
 		warn("the key in upstream_key_file is short, and the upstream's errors and headers are hidden whenever they contain it as a word: "+
 			"use a longer key, or remove upstream_key_file if the upstream needs none", "recommended_length", longSecret)
 	}
-	return slices.Concat(all, c.lookupMistakes(), c.usageMistakes(), c.modelMistakes())
+	return slices.Concat(all, c.lookupMistakes(), c.misspelledMeters(), c.usageMistakes(), c.modelMistakes())
 }
