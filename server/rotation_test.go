@@ -293,7 +293,7 @@ func TestNoCallFailsWhileCertificatesAndTokensAreRotated(t *testing.T) {
 			r.addresses.Range(func(any, any) bool { n++; return true })
 			return n > 1
 		})
-		r.more(100)
+		r.more(int64(max(racetest.Few(100), 20)))
 		stop()
 		r.working.Wait()
 		r.verdict()

@@ -1,3 +1,7 @@
+//go:build !race
+
+// The race detector would take fifteen seconds for this file, and other tests run the same code concurrently.
+
 package gateway_test
 
 import (
