@@ -38,10 +38,22 @@ func (p protocol) over(conn *grpc.ClientConn) Asker {
 // Metered is the tier whose checks also take 100 of the meter tokens, and 1 of the meter search.
 const Metered = "metered"
 
+// Two tiers that add a quota to a window of a minute: as a calendar window, and as a meter of 30 days.
+const (
+	Monthly = "monthly"
+	Quota   = "quota"
+)
+
+// HasFurtherCounts reports whether the tier has meters or calendar windows, which an earlier build may not know.
+func HasFurtherCounts(tier string) bool { return tier == Metered || tier == Monthly || tier == Quota }
+
 // besidesKey returns the fields of a CheckRequest in tier, but for its key.
 func besidesKey(tier string) []byte {
 	b := text(nil, 2, tier)
-	if tier == Metered {
+	switch tier {
+	case Quota:
+		b = text(b, 6, string(number(text(nil, 1, "quota"), 2, 1)))
+	case Metered:
 		b = text(b, 6, string(number(text(nil, 1, "search"), 2, 1)))
 		b = text(b, 6, string(number(text(nil, 1, "tokens"), 2, 100)))
 	}

@@ -196,7 +196,7 @@ func (s Scenario) AgainstBefore(library bool) Scenario {
 	contenders := s.Contenders
 	s.Contenders, s.Figures = nil, nil
 	for _, c := range contenders {
-		if c.Target != "sluice" && c.Target != "gateway" && (c.Target != Table || !library) || c.Tier == ask.Metered {
+		if c.Target != "sluice" && c.Target != "gateway" && (c.Target != Table || !library) || ask.HasFurtherCounts(c.Tier) {
 			continue
 		}
 		twin := c

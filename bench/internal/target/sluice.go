@@ -24,11 +24,16 @@ tiers:
   unlimited:  {windows: [{limit: 1000000000, per: 1s}], concurrent: 50}
 `, ask.Limit)
 
-// meteredTier goes at the end of policy, but only where it is used: an earlier build may not know meters.
-var meteredTier = fmt.Sprintf(`  %s:
+// furtherTiers go at the end of policy, but only where one is used: see ask.HasFurtherCounts.
+var furtherTiers = fmt.Sprintf(`  %s:
     windows: [{limit: %d, per: 1m}]
     meters: {tokens: [{limit: 100000, per: 1m}], search: [{limit: %[2]d, per: 1m}]}
-`, ask.Metered, ask.Limit)
+  %s:
+    windows: [{limit: %[2]d, per: 1m}, {limit: 100000, per: calendar_month}]
+  %[4]s:
+    windows: [{limit: %[2]d, per: 1m}]
+    meters: {quota: [{limit: 100000, per: 30d}]}
+`, ask.Metered, ask.Limit, ask.Monthly, ask.Quota)
 
 // startNodes starts nodes by `sluice serve`, with metrics and all else that they have in production, and waits until they
 // have shared the partitions. Only a single node takes HTTP at a known address.
@@ -41,7 +46,7 @@ func (t *Target) startNodes(ctx context.Context) (err error) {
 		config.Nodes++
 	}
 	if c.Meters {
-		config.Policy, config.MaxKeys = policy+meteredTier, 3*config.MaxKeys // each meter counts as a key
+		config.Policy, config.MaxKeys = policy+furtherTiers, 3*config.MaxKeys // each meter counts as a key
 	}
 	if config.Nodes == 1 {
 		if t.HTTP, err = freeAddress(); err != nil {

@@ -24,7 +24,7 @@ type Config struct {
 	Kind   string // see Start
 	Nodes  int    // of a kind that forms clusters
 	Spare  bool   // one more node may Join
-	Meters bool   // its nodes have the tier ask.Metered
+	Meters bool   // its nodes have the tiers of ask.HasFurtherCounts
 	Keys   int    // about how many keys it will be asked for
 	Dir    string // for logs and what the processes read; must exist
 	Sluice string // the program
