@@ -44,6 +44,12 @@ func (c wallClock) date(at Instant) Date {
 
 func (c wallClock) instant(d Date) Instant { return Instant(c).Add(time.Duration(d) * oneDay) }
 
+// until returns the time from now to d, rounded up to milliseconds. It is at least a millisecond, also if
+// the wall clock is beyond lastDate.
+func (c wallClock) until(d Date, now Instant) time.Duration {
+	return roundUp(max(c.instant(d).Sub(now), 1))
+}
+
 // A calendarUnit is the kind of a calendar window.
 type calendarUnit uint8
 

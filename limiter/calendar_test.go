@@ -180,6 +180,19 @@ func TestMonthCountsUnitsBeyondTheLargestLimit(t *testing.T) {
 	r.want(70, "2027-04-01")
 }
 
+func TestDoubtOutlastsTheSlidingWindow(t *testing.T) {
+	for half, want := range map[bool]uint32{false: 8, true: 3} {
+		r := newCalendarRig(t, Config{}, "2027-03-01 01:00:00")
+		r.tier = mustTier(t, Window{60, time.Minute}, Window{10, CalendarMonth})
+		r.table.Doubt(0, Recovering, r.now, half)
+		r.take(1)
+		r.until("2027-03-02")
+		if d := r.take(1); d.Exactness != Recovering || d.Remaining != want {
+			t.Errorf("half %v: %+v", half, d)
+		}
+	}
+}
+
 func TestDoubtEndsWithThePeriod(t *testing.T) {
 	r := newCalendarRig(t, Config{}, "2027-03-01 01:00:00")
 	r.table.Doubt(0, Degraded, r.now, true)

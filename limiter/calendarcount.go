@@ -111,10 +111,9 @@ func (ev *evaluation) measureCalendar() {
 	}
 }
 
-// untilEnd returns how long the current day or month still lasts, rounded up to milliseconds. It is at
-// least a millisecond, also if the wall clock is beyond lastDate.
+// untilEnd returns how long the current day or month still lasts.
 func (ev *evaluation) untilEnd(unit calendarUnit) time.Duration {
-	return roundUp(max(ev.calendar.clock.instant(ev.calendar.of[unit].renewal).Sub(ev.now), 1))
+	return ev.calendar.clock.until(ev.calendar.of[unit].renewal, ev.now)
 }
 
 // windowStart returns the instant after which window i counts units. For a calendar window it errs on the

@@ -78,6 +78,16 @@ func (t *Tier) addCalendarWindow(i int, w Window) {
 	t.hasCalendar, t.anyCalendar = true, true
 }
 
+// slidingPart returns a tier with only the sliding window of t, if t has one such window and one calendar
+// window. Otherwise it returns nil.
+func (t *Tier) slidingPart() *Tier {
+	if t.n != 2 || t.windows[0].isCalendar() == t.windows[1].isCalendar() {
+		return nil
+	}
+	part, _ := newTier(TierSpec{Windows: slices.DeleteFunc(slices.Clone(t.spec.Windows), Window.IsCalendar)}) // the window is valid
+	return part
+}
+
 // prepareRenewals completes a new tier once it has its meters.
 func (t *Tier) prepareRenewals() {
 	monthly := t.counts(months)

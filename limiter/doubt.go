@@ -70,10 +70,9 @@ func (ds *doubts) verdict() verdict {
 	return verdict{}
 }
 
-// exactness returns how sure decisions of a tier without calendar windows are at now, and whether its limits must be halved, which
+// exactness returns how sure decisions are at now whose windows reach back for so long, and whether their limits must be halved, which
 // evaluation.applyDoubts does. The partition must be locked.
-func (s *state) exactness(tier *Tier, now Instant) (e Exactness, half bool) {
-	longest := time.Duration(millis(tier.longest))
+func (s *state) exactness(longest time.Duration, now Instant) (e Exactness, half bool) {
 	if now.Sub(s.lastDoubt) >= longest {
 		return Exact, false
 	}

@@ -83,7 +83,7 @@ func TestVerdictIsThatOfTheDoubts(t *testing.T) {
 					if want.exactness == 0 {
 						want.exactness = Exact
 					}
-					if e, half := s.exactness(tier, now); e != want.exactness || half != want.half {
+					if e, half := s.exactness(tier.Longest(), now); e != want.exactness || half != want.half {
 						t.Fatalf("%+v: a window of %v at %v is %v, halved: %v; the doubts say %+v", all, tier.Longest(), now, e, half, want)
 					}
 				}

@@ -1,5 +1,7 @@
 package limiter
 
+import "time"
+
 // checkFast decides, counts and records a request without an evaluation, which takes a third of the time and gives the same
 // answer. It handles the usual request: one that a tier with a single window allows, for a key whose history is kept for just
 // that window. For any other it returns false, has counted nothing and has not changed d: the general path must decide. p must be
@@ -15,7 +17,7 @@ func (p *partition) checkFast(r *record, tier *Tier, cost Cost, now Instant, d *
 	var half bool
 	exactness := Exact
 	if now-p.lastDoubt < millis(w.per) { // so that the compiler puts no call into every decision
-		if exactness, half = p.exactness(tier, now); half {
+		if exactness, half = p.exactness(time.Duration(millis(w.per)), now); half {
 			return false
 		}
 	}
@@ -39,6 +41,33 @@ func (p *partition) checkFast(r *record, tier *Tier, cost Cost, now Instant, d *
 	d.Allowed, d.Exactness = true, exactness
 	d.Limit, d.Remaining = w.limit, w.limit-h.total
 	d.Reset = roundUp(h.expiry(h.oldest, w.per).Sub(now))
+	return true
+}
+
+// checkCalendarFast is checkFast for a tier with one sliding window and one calendar window, and a key that has counted in
+// the current period before.
+func (t *Table) checkCalendarFast(p *partition, r *record, tier *Tier, cost Cost, now Instant, d *Decision) bool {
+	if tier.sliding == nil || r == nil {
+		return false
+	}
+	w, clock, isFirst := tier.windows[1], t.wallClock(), tier.windows[0].isCalendar()
+	if isFirst {
+		w = tier.windows[0]
+	}
+	c := p.currentPeriod(r.id, w.unit, tier.renewsOn, clock.date(now), now)
+	exactness, half := p.exactness(now.Sub(clock.instant(c.start))+1, now)
+	if half || !c.recorded || uint64(c.used)+uint64(cost) > uint64(w.limit) || !p.checkFast(r, tier.sliding, cost, now, d) {
+		return false
+	}
+	p.countMore(p.find(r.id.ofPeriod(w.unit, c.record)), uint32(cost), tier.calendarTick[w.unit], w.unit.retention(), now)
+	d.Exactness = max(d.Exactness, exactness)
+	remaining, wait := w.limit-c.used-uint32(cost), clock.until(c.renewal, now)
+	if remaining < d.Remaining || remaining == d.Remaining && (wait > d.Reset || wait == d.Reset && isFirst) {
+		d.Limit, d.Remaining, d.Reset = w.limit, remaining, wait
+	}
+	if d.Reset == wait {
+		d.ResetDate = c.renewal
+	}
 	return true
 }
 

@@ -54,7 +54,7 @@ func (t *Table) Check(k Key, tier *Tier, cost Cost, now Instant) (d Decision) {
 	}
 	p.raiseLargest(tier.maxLimit, now)
 	r := p.find(k.ID)
-	if !p.checkFast(r, tier, cost, now, &d) {
+	if !p.checkFast(r, tier, cost, now, &d) && !(tier.hasCalendar && t.checkCalendarFast(p, r, tier, cost, now, &d)) {
 		ev := evaluation{tier: tier, h: p.history(r), now: now}
 		t.checkLocked(p, k.ID, &ev, cost, &d)
 	}

@@ -87,6 +87,7 @@ type Tier struct {
 	anyCalendar  bool                 // the same, with the windows of the meters
 	renewsOn     uint8                // the day on which months begin
 	calendarTick [calendarUnits]int64 // ms: the quantum of the windows with each unit; 0: there is none
+	sliding      *Tier                // for checkCalendarFast: the sliding window alone; nil for other tiers
 	renewals     *renewals            // nil: neither the tier nor a meter has a CalendarMonth
 }
 
@@ -155,7 +156,7 @@ func newTier(spec TierSpec) (*Tier, error) {
 	if isPeriodRetention(t.longest) {
 		t.longest++
 	}
-	t.half = t.halved()
+	t.half, t.sliding = t.halved(), t.slidingPart()
 	return t, nil
 }
 
