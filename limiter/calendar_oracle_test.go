@@ -42,15 +42,37 @@ func (c *naiveCalendar) current(wall time.Time, renewsOn int) (s naiveSpan, used
 	}
 	today := wall.Truncate(oneDay)
 	s = naiveSpan{next(today, -1), next(today.Add(oneDay), 1)}
-	for _, u := range slices.Backward(c.taken) {
-		if u.n > 0 && used == 0 && !next(u.to, 1).After(wall) {
-			break // the latest units have come back
-		}
-		if u.n > 0 && (used == 0 || u.naiveSpan == s) {
-			s, used = u.naiveSpan, used+u.n
-		}
+	if latest := c.latest(); !latest.to.IsZero() && next(latest.to, 1).After(wall) {
+		s, used = latest, c.unitsIn(latest)
 	}
 	return s, used, next(s.to, 1)
+}
+
+// latest returns the period with units that ends last.
+func (c *naiveCalendar) latest() (latest naiveSpan) {
+	for _, u := range c.taken {
+		if u.n > 0 && u.to.After(latest.to) {
+			latest = u.naiveSpan
+		}
+	}
+	return latest
+}
+
+func (c *naiveCalendar) unitsIn(s naiveSpan) (units int) {
+	for _, u := range c.taken {
+		if u.naiveSpan == s {
+			units += u.n
+		}
+	}
+	return units
+}
+
+// joinLatest moves u, which a lease is about to settle, into the latest period if that overlaps its own,
+// and its own has no units. It does nothing if u is of another calendar.
+func (c *naiveCalendar) joinLatest(u *naiveUnits) {
+	if latest := c.latest(); slices.Contains(c.taken, u) && c.unitsIn(u.naiveSpan) == 0 && latest.from.Before(u.to) && u.from.Before(latest.to) {
+		u.naiveSpan = latest
+	}
 }
 
 // A naiveCount is a key's or a meter's count: its days, its months, and its hits of the last minute.
@@ -463,6 +485,9 @@ func (w *calendarWorld) settle() {
 			continue
 		}
 		for _, u := range l.taken[meter] {
+			for _, calendar := range w.counts[meter].calendars {
+				calendar.joinLatest(u)
+			}
 			u.n = units
 			w.note("settled after the boundary", !w.wall().Before(u.to))
 		}

@@ -84,14 +84,30 @@ func (s *state) returnToPeriods(id Identity, l *Lease, units uint32) {
 	}
 }
 
-// countInPeriods counts units for the key id in the given periods, whatever the limits. It makes missing
-// records even in a full table, and so invalidates record pointers.
-func (t *Table) countInPeriods(p *partition, id Identity, all leasePeriods, units uint32, now Instant) {
-	for i, of := range all {
-		if unit := calendarUnit(i); of.end != 0 {
+// countInPeriods counts units for the key id in the given periods, whatever the limits. reserved is what
+// the lease took in them. It makes missing records even in a full table, and so invalidates record pointers.
+func (t *Table) countInPeriods(p *partition, id Identity, all leasePeriods, reserved, units uint32, now Instant) {
+	for unit := range calendarUnits {
+		if of := p.periodToSettle(id, unit, all[unit], reserved, now); of.end != 0 {
 			p.countMore(t.recordOf(p, id.ofPeriod(unit, of)), units, unit.coarsestTick(), unit.retention(), now)
 		}
 	}
+}
+
+// periodToSettle returns where the excess of a lease of the period own counts, or the zero period for
+// nowhere. That is own, unless it has no units. A settlement must not begin a month next to one with
+// another renewal day, or bring back one that was reset: either would put off the key's renewal.
+func (s *state) periodToSettle(id Identity, unit calendarUnit, own period, reserved uint32, now Instant) period {
+	if own.end == 0 || s.history(s.find(id.ofPeriod(unit, own))).total > 0 {
+		return own
+	}
+	switch _, latest := s.storedPeriods(nil, id, unit, now); {
+	case latest.end != own.end && latest.start < own.end && own.start < latest.end:
+		return latest
+	case reserved > 0:
+		return period{}
+	}
+	return own
 }
 
 // settleInPeriods counts units that l, a lease or reservation of the key or meter id, has used beyond what it
@@ -101,14 +117,7 @@ func (t *Table) settleInPeriods(p *partition, id Identity, l *Lease, limits *Tie
 	if !dated {
 		all = t.periodsNow(p, id, limits, false, now)
 	}
-	for unit, of := range all {
-		// The units that l took are gone, as after a reset. The excess must not bring their period back,
-		// which would extend a month that has begun since with another renewal day.
-		if h := p.history(p.find(id.ofPeriod(calendarUnit(unit), of))); h.total == 0 && l.Taken.Units > 0 {
-			all[unit] = period{}
-		}
-	}
-	t.countInPeriods(p, id, all, units, now)
+	t.countInPeriods(p, id, all, l.Taken.Units, units, now)
 }
 
 // periodsNow returns the periods for units that a lease settles without having named any: the current

@@ -95,7 +95,7 @@ func TestSettlementDoesNotReviveAMonthThatWasReset(t *testing.T) {
 	r.take(1)
 	r.want(1, "2027-03-17")
 	r.settle(ref, 2)
-	r.want(1, "2027-03-17")
+	r.want(2, "2027-03-17")
 }
 
 // Gateways let a request reserve all that is left only if Reserved is 0.
@@ -110,4 +110,17 @@ func TestClockThatIsBehindKnowsWhatIsReserved(t *testing.T) {
 	if r.table.CheckMeters(KeyCheck{Key: r.key, Tier: tier}, meters, r.now); meters[0].Reserved != 8 {
 		t.Errorf("%+v", meters[0])
 	}
+}
+
+func TestLeaseWithoutUnitsDoesNotPutOffTheRenewal(t *testing.T) {
+	r := newCalendarRig(t, Config{}, "2027-09-01")
+	r.tier = goldenTier(t, TierSpec{Name: "plan", Windows: r.tier.Windows(), Concurrent: 1})
+	g, err := r.table.Acquire(&Acquisition{Key: r.key, Tier: r.tier, TTL: MaxTTL}, r.now)
+	if !g.Granted {
+		t.Fatal(g, err)
+	}
+	r.tier = r.tier.RenewingOn(30)
+	r.take(1)
+	r.settle(LeaseRef{Key: r.key, Nonce: g.Nonce}, 5)
+	r.want(6, "2027-09-30")
 }

@@ -63,6 +63,9 @@ func (w *world) scheduleCalendar(stopped, until moment) {
 	if w.chance(0.25) {
 		windows[0].Per, c.day = limiter.CalendarDay, periodLength
 	}
+	if w.base != nil { // the release before would trim a period's units to the largest limit
+		windows = append(windows, limiter.Window{Limit: 100 * allowance, Per: time.Second})
+	}
 	tier, err := limiter.NewTier(limiter.TierSpec{Name: "plan", Windows: windows, Meters: []limiter.MeterSpec{{Name: "tokens", Windows: windows}}})
 	if err != nil {
 		panic(err) // of constants
