@@ -381,12 +381,14 @@ func TestAKeyThatMakesRequestsFailIsIsolated(t *testing.T) {
 
 // Neither of these means that the application is down, so the key's old answer must not be used.
 func TestARevokedIdleKeyIsLookedUpDespiteAFloodOrOneFailure(t *testing.T) {
-	for _, disturb := range []func(r *rig){
+	for i, disturb := range []func(r *rig){
 		func(r *rig) { r.flood(600_000, 10*time.Millisecond, func(int) {}) },
 		func(r *rig) {
-			r.app.Override(lookuptest.Fail)
+			r.app.Override(func(w http.ResponseWriter, req *http.Request) {
+				r.app.Override(nil) // before the response, because a probe follows at once
+				lookuptest.Fail(w, req)
+			})
 			r.wants("random", "no answer", true)
-			r.app.Override(nil)
 		},
 	} {
 		inRig(t, 0, func(r *rig) {
@@ -395,8 +397,8 @@ func TestARevokedIdleKeyIsLookedUpDespiteAFloodOrOneFailure(t *testing.T) {
 			pass(12 * ttl)
 			r.app.Set("idle", `{"status": "revoked"}`)
 			disturb(r)
-			if got, _ := r.ask("idle", 3*latency); got != "revoked" {
-				t.Errorf("got %q", got)
+			if got, waited := r.ask("idle", 3*latency); got != "revoked" {
+				t.Errorf("disturbance %d: got %q after %v", i, got, waited)
 			}
 		})
 	}
