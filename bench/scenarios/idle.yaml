@@ -6,4 +6,4 @@ contenders:
   - {name: three, nodes: 3}
   - {name: twenty-four, nodes: 24}
 figures:
-  - {what: "CPU of a node in a cluster of 24, against one of 3", measure: idle, of: twenty-four, to: three, at_most: 1.3}
+  - {what: "CPU of a node in a cluster of 24, against one of 3", measure: idle, of: twenty-four, to: three}

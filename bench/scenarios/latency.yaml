@@ -1,11 +1,12 @@
-about: An open loop of 3,000 single checks a second, which each limiter can answer with ease. envoyproxy/ratelimit runs without its pipeline, which would let each call wait.
+about: An open loop of 3,000 single checks a second, which each limiter handles with ease. The limiters run as in three-nodes.yaml, except that envoyproxy/ratelimit has no pipelining, which would delay each call.
 pairs: 6
 for: 2s
-all: {open: {rate: 3000}}
+all: {open: {rate: 3000}, conns: 6, nodes: 3}
 contenders:
   - {name: sluice}
+  - {name: sluice-one-node, nodes: 1}
   - {name: sluice-for-envoy, via: ratelimit}
-  - {name: echo, target: echo}
+  - {name: echo, target: echo, nodes: 1}
   - {name: ratelimit, target: ratelimit, via: ratelimit, env: [REDIS_PIPELINE_WINDOW=0, REDIS_PIPELINE_LIMIT=0]}
   - {name: gubernator, target: gubernator, via: gubernator}
   - {name: redis_rate, target: redis, via: redis_rate}

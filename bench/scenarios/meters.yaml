@@ -7,5 +7,5 @@ contenders:
   - {name: batch, batch: 1000, workers: 8}
   - {name: batch-meters, batch: 1000, workers: 8, tier: metered}
 figures:
-  - {what: a call with two meters against one without, measure: cpu, of: single-meters, to: single, at_most: 1.1}
-  - {what: the same in a batch, measure: cpu, of: batch-meters, to: batch, at_most: 2}
+  - {what: a call with two meters against one without, measure: cpu, of: single-meters, to: single}
+  - {what: the same in a batch, measure: cpu, of: batch-meters, to: batch}

@@ -11,6 +11,8 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/redis/go-redis/v9"
+
 	"github.com/overten/sluice/bench/internal/ask"
 	"github.com/overten/sluice/bench/internal/fleet"
 )
@@ -57,8 +59,8 @@ func (t *Target) startGubernator(ctx context.Context) error {
 	return nil
 }
 
-// startRatelimit starts envoyproxy/ratelimit and a Redis for it. It sends simultaneous commands to Redis together, as its manual
-// advises for load.
+// startRatelimit starts instances of envoyproxy/ratelimit and their Redis. They pipeline concurrent commands, as the program's manual
+// recommends for high load.
 func (t *Target) startRatelimit(ctx context.Context) error {
 	c := t.config
 	if c.RatelimitFiles == "" {
@@ -74,31 +76,66 @@ func (t *Target) startRatelimit(ctx context.Context) error {
 	if err := t.startRedis(ctx); err != nil {
 		return err
 	}
-	free, err := fleet.FreeAddresses(3)
-	if err != nil {
-		return err
-	}
+	redisAddress := t.Addrs[0]
 	settings := []string{"DISABLE_STATS=true", "USE_STATSD=false", "LOG_LEVEL=error", "REDIS_PIPELINE_WINDOW=150us", "REDIS_PIPELINE_LIMIT=32"}
 	settings = append(settings, c.RatelimitEnv...)
-	env := slices.Concat(settings, []string{
-		"RUNTIME_ROOT=" + filepath.Dir(c.RatelimitFiles), "RUNTIME_APPDIRECTORY=" + filepath.Base(c.RatelimitFiles), "RUNTIME_SUBDIRECTORY=", "RUNTIME_WATCH_ROOT=false",
-		"HOST=127.0.0.1", "GRPC_HOST=127.0.0.1", "DEBUG_HOST=127.0.0.1", "GRPC_PORT=" + port(free[0]), "PORT=" + port(free[1]), "DEBUG_PORT=" + port(free[2]),
-		"BACKEND_TYPE=redis", "REDIS_SOCKET_TYPE=tcp", "REDIS_URL=" + t.Addrs[0],
-	})
-	t.Addrs, t.Settings = free[:1], strings.Join(settings, " ")+"; "+t.Settings
-	return t.launch(ctx, "ratelimit", free[0], env, filepath.Join(c.Peers, "ratelimit"))
+	t.Addrs, t.Settings = nil, strings.Join(settings, " ")+"; "+t.Settings
+	for node := range max(1, c.Nodes) {
+		free, err := fleet.FreeAddresses(3)
+		if err != nil {
+			return err
+		}
+		env := slices.Concat(settings, []string{
+			"RUNTIME_ROOT=" + filepath.Dir(c.RatelimitFiles), "RUNTIME_APPDIRECTORY=" + filepath.Base(c.RatelimitFiles), "RUNTIME_SUBDIRECTORY=", "RUNTIME_WATCH_ROOT=false",
+			"HOST=127.0.0.1", "GRPC_HOST=127.0.0.1", "DEBUG_HOST=127.0.0.1", "GRPC_PORT=" + port(free[0]), "PORT=" + port(free[1]), "DEBUG_PORT=" + port(free[2]),
+			"BACKEND_TYPE=redis", "REDIS_SOCKET_TYPE=tcp", "REDIS_URL=" + redisAddress,
+		})
+		if err := t.launch(ctx, fmt.Sprint("ratelimit-", node+1), free[0], env, filepath.Join(c.Peers, "ratelimit")); err != nil {
+			return err
+		}
+		t.Addrs = append(t.Addrs, free[0])
+	}
+	return nil
 }
 
-// startRedis starts a Redis that keeps nothing on disk.
+// startRedis starts a Redis that keeps nothing on disk. With several nodes it gets one replica, because a cluster of Sluice also
+// keeps each count twice.
 func (t *Target) startRedis(ctx context.Context) error {
-	address, err := freeAddress()
+	free, err := fleet.FreeAddresses(2)
 	if err != nil {
 		return err
 	}
+	primary, replica := free[0], free[1]
 	threads := strconv.Itoa(max(1, runtime.NumCPU()/2))
-	t.Addrs, t.Settings = []string{address}, "redis-server --save '' --appendonly no --io-threads "+threads
-	return t.launch(ctx, "redis", address, nil, "redis-server", "--bind", "127.0.0.1", "--port", port(address), "--dir", t.config.Dir,
-		"--save", "", "--appendonly", "no", "--io-threads", threads)
+	launch := func(name, address string, more ...string) error {
+		line := []string{
+			"redis-server", "--bind", "127.0.0.1", "--port", port(address), "--dir", t.config.Dir, "--dbfilename", name + ".rdb",
+			"--save", "", "--appendonly", "no", "--io-threads", threads, "--repl-diskless-sync-delay", "0",
+		}
+		return t.launch(ctx, name, address, nil, append(line, more...)...)
+	}
+	t.Addrs, t.Settings = []string{primary}, "redis-server --save '' --appendonly no --io-threads "+threads
+	if err := launch("redis", primary); err != nil || t.config.Nodes <= 1 {
+		return err
+	}
+	t.Settings += ", and one replica"
+	if err := launch("redis-replica", replica, "--replicaof", "127.0.0.1", port(primary)); err != nil {
+		return err
+	}
+	return awaitReplication(ctx, replica)
+}
+
+// awaitReplication waits until the Redis replica at address follows its primary.
+func awaitReplication(ctx context.Context, address string) error {
+	replica := redis.NewClient(&redis.Options{Addr: address, Protocol: 2})
+	defer replica.Close()
+	return poll(ctx, func() error {
+		info, err := replica.Info(ctx, "replication").Result()
+		if err == nil && !strings.Contains(info, "master_link_status:up") {
+			err = fmt.Errorf("the Redis replica at %s has not connected to its primary", address)
+		}
+		return err
+	})
 }
 
 // port returns the port of host:port.

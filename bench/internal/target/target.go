@@ -22,7 +22,7 @@ import (
 // Config says what to run.
 type Config struct {
 	Kind   string // see Start
-	Nodes  int    // of a kind that forms clusters
+	Nodes  int    // instances of a limiter; with more than one, Redis gets a replica
 	Spare  bool   // one more node may Join
 	Meters bool   // its nodes have the tiers of ask.HasFurtherCounts
 	Keys   int    // about how many keys it will be asked for
