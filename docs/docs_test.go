@@ -30,10 +30,10 @@ type timeline struct {
 	rows   [][]string
 }
 
-// allTimelines returns the timelines of limits.md, and the longer ones that it links to.
+// allTimelines returns the timelines of counting.md. It reads limits.md too, so that the policies on that page must be valid.
 func allTimelines(t *testing.T) []timeline {
 	t.Helper()
-	return slices.Concat(timelines(t, "limits.md"), timelines(t, "timelines.md"))
+	return slices.Concat(timelines(t, "limits.md"), timelines(t, "counting.md"))
 }
 
 // timelines returns the timelines of a page.
@@ -57,8 +57,8 @@ func timelines(t *testing.T, file string) []timeline {
 			shown, fence = p, nil
 		case fence != nil:
 			fence.WriteString(line + "\n")
-		case strings.HasPrefix(line, "| time |"):
-			all = append(all, timeline{line: i + 1, policy: shown, head: cells(line)})
+		case strings.HasPrefix(line, "| Time |"):
+			all = append(all, timeline{line: i + 1, policy: shown, head: cells(strings.ToLower(line))})
 			inside = true
 		case !strings.HasPrefix(line, "|"):
 			inside = false
@@ -173,7 +173,7 @@ func TestRunTimeline(t *testing.T) {
 		for _, row := range tl.rows {
 			rows++
 			r.now = start.Add(duration(t, tl.cell(row, "time")))
-			if got, want := r.call(tl.cell(row, "call")), tl.cell(row, "answer"); got != want {
+			if got, want := r.call(tl.cell(row, "call")), tl.cell(row, "result"); got != want {
 				t.Errorf("%v: got %s", row, got)
 			}
 			if got, want := r.inUse(), number(t, tl.cell(row, "in use")); got != want {
@@ -230,7 +230,7 @@ func (r *runs) acquire(run string, ttl time.Duration, task string) string {
 	case err != nil:
 		r.t.Fatal(err)
 	case !g.Granted:
-		return "denied, a slot frees itself in " + seconds(g.FreesIn)
+		return "denied, next expiry in " + seconds(g.FreesIn)
 	}
 	name := fmt.Sprintf("L%d", g.Nonce)
 	r.leases[name] = limiter.LeaseRef{Run: a.Run, Nonce: g.Nonce}

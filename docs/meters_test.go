@@ -12,7 +12,7 @@ import (
 func TestMeters(t *testing.T) {
 	rows := 0
 	for _, tl := range allTimelines(t) {
-		if !tl.has("takes") {
+		if !tl.has("costs") {
 			continue
 		}
 		table, err := limiter.NewTable(limiter.Config{Partitions: 1, MaxKeys: 2})
@@ -21,7 +21,7 @@ func TestMeters(t *testing.T) {
 		}
 		for _, row := range tl.rows {
 			rows++
-			cost, units, err := contract.ParseCost(tl.cell(row, "takes"))
+			cost, units, err := contract.ParseCost(tl.cell(row, "costs"))
 			if err != nil {
 				t.Fatalf("%v: %v", row, err)
 			}
@@ -34,7 +34,7 @@ func TestMeters(t *testing.T) {
 				got = "no: " + contract.Requests + ", " + seconds(d.RetryAfter)
 			}
 			got += fmt.Sprint(" ", d.Remaining, " ", meters[0].Remaining)
-			if got != tl.cell(row, "allowed")+" "+tl.cell(row, "remaining")+" "+tl.cell(row, "tokens") {
+			if got != tl.cell(row, "allowed")+" "+tl.cell(row, "requests left")+" "+tl.cell(row, "tokens left") {
 				t.Errorf("%v: got %s", row, got)
 			}
 		}

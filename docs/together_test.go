@@ -26,7 +26,7 @@ func TestSettledCosts(t *testing.T) {
 		for _, row := range tl.rows {
 			rows++
 			r.now = start.Add(duration(t, tl.cell(row, "time")))
-			if got, want := r.reservation(tl.cell(row, "call")), tl.cell(row, "answer"); got != want {
+			if got, want := r.reservation(tl.cell(row, "call")), tl.cell(row, "result"); got != want {
 				t.Errorf("%v: got %s", row, got)
 			}
 			d := r.table.Check(limiter.Key{}, r.tier, 0, r.now)
@@ -125,7 +125,7 @@ func TestKeysTogether(t *testing.T) {
 			want := tl.cell(row, "allowed") + " " + tl.cell(row, "retry after")
 			for _, name := range names {
 				got += fmt.Sprint(" ", table.Check(hasher.Key(name), check(name, 0).Tier, 0, now).Remaining)
-				want += " " + tl.cell(row, name+" has")
+				want += " " + tl.cell(row, "left for "+name)
 			}
 			if got != want {
 				t.Errorf("%v: got %s", row, got)

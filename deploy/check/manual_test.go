@@ -7,12 +7,14 @@ import (
 )
 
 const (
-	operations  = "../../docs/operations.md"
+	installPage = "../../docs/install.md"
 	chartReadme = chart + "/README.md"
 )
 
 // pagesOfOperators have commands for a cluster of the chart.
-var pagesOfOperators = []string{operations, "../../docs/troubleshooting.md", "../../docs/security.md", chartReadme}
+var pagesOfOperators = []string{
+	installPage, "../../docs/operations.md", "../../docs/persistence.md", "../../docs/troubleshooting.md", "../../docs/security.md", chartReadme,
+}
 
 // codeBlocks returns the blocks of a Markdown file that are in a language.
 func codeBlocks(t *testing.T, file, language string) (blocks []string) {

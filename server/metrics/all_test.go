@@ -108,12 +108,12 @@ func TestReadingsAreCollected(t *testing.T) {
 	)
 }
 
-// docs/troubleshooting.md lists every metric with its type and labels, and no others.
+// docs/metrics.md lists every metric with its type and labels, and no others.
 func TestThePageHasAllMetrics(t *testing.T) {
 	want := append(rows(t, everything()), rows(t, everythingOfGateway())...)
 	slices.Sort(want)
 	want = slices.Compact(want) // nodes and gateways share some metrics
-	page, err := os.ReadFile("../../docs/troubleshooting.md")
+	page, err := os.ReadFile("../../docs/metrics.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -126,7 +126,7 @@ func TestThePageHasAllMetrics(t *testing.T) {
 	}
 	slices.Sort(got)
 	if !slices.Equal(got, want) {
-		t.Errorf("docs/troubleshooting.md has\n%s\nand there are\n%s", strings.Join(got, "\n"), strings.Join(want, "\n"))
+		t.Errorf("docs/metrics.md has\n%s\nand there are\n%s", strings.Join(got, "\n"), strings.Join(want, "\n"))
 	}
 }
 
