@@ -164,8 +164,8 @@ func TestContributingNamesFilesThatExist(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, lives, _ := strings.Cut(string(text), "\n## The life of a check\n")
-	lives, _, _ = strings.Cut(lives, "\n## House rules\n")
+	_, lives, _ := strings.Cut(string(text), "\n## Code tour: from request to decision\n")
+	lives, _, _ = strings.Cut(lives, "\n## Coding rules\n")
 	names := filesOfRow.FindAllStringSubmatch(lives, -1)
 	if len(names) < 20 {
 		t.Errorf("it names only %d files", len(names))

@@ -30,7 +30,7 @@ func coreFiles(t *testing.T) (names []string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, list, _ := strings.Cut(string(page), "## The life of a partition")
+	_, list, _ := strings.Cut(string(page), "## Code tour: the ownership protocol")
 	list, _, _ = strings.Cut(list, "\n## ")
 	for _, m := range regexp.MustCompile("`cluster/ownership/(\\w+\\.go)`").FindAllStringSubmatch(list, -1) {
 		names = append(names, m[1])
