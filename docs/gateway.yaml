@@ -1,93 +1,112 @@
-# The configuration of a Sluice gateway:
+# Sample configuration for sluice gateway. Start the gateway with:
 #
 #     sluice gateway --upstream http://127.0.0.1:9000 --config gateway.yaml
 #
-# Each value here is what a gateway does without a file, but for `policy` and
-# `routes`: there are none by default. The file is strict: an unknown field or a value
-# out of range is an error with its line. See gateway.md.
+# The values in this file are the defaults, except for `policy` and `routes`.
+# The gateway rejects a file that has an unknown field or an invalid value, and
+# reports the line number. sluice-gateway.md explains every setting.
 
-# The node: host:port of its port for gateways, or a target that grpc knows, as
-# dns:///sluice:7070. Not a URL. Several nodes of one cluster are a list, as
+# The gRPC address of the nodes. Write host:port, or a gRPC target such as
+# dns:///sluice:7070. Don't write an http:// URL. You can also list several nodes:
 #     limiter: [sluice-0:7070, sluice-1:7070]
 limiter: 127.0.0.1:7070
 
-# What happens to a request that no node decides in time: closed rejects it with 503,
-# and open lets it pass. With open, you can limit how many pass each second, as in
+# What happens to a request when no node makes a decision in time.
+# With `closed`, the request gets 503. With `open`, the request passes.
+#
+# If you fail open, you can cap how many requests pass each second:
 #     allowance: {per_key: 10, total: 1000}
-# These are also the numbers for a field that you leave out. The other requests get 503.
-# A key may send twice its number in a burst. The timeout is extended, up to 1 s, while
-# the gateway itself is too busy to read the nodes' responses.
+# If you omit per_key or total, it gets the value shown here. A key can send a burst
+# of twice its rate. Requests beyond the allowance get 503.
 fail: closed
+
+# How long a request waits for a decision. When the gateway itself is too busy to
+# read the nodes' responses, it extends this timeout to at most 1 s.
 timeout: 50ms
 
-# If the policy has a key_lookup: how long a request waits for the lookup of a new key.
-# Then it gets 503, even with fail: open. See "Looked-up keys" in gateway.md.
+# How long a request waits for your application to look up a new key. After this
+# time, the request gets 503, even with `fail: open`. This setting applies only if
+# the policy has a key_lookup. See "Key lookups" in sluice-gateway.md.
 lookup_timeout: 1s
 
-# The emergency switch. Within 2 s of adding the line
+# To switch off all rate limits in an emergency, add this line:
 #     limiting: off
-# no request is counted or limited, and no node is called. Remove the line to switch back.
-# Keys, tiers, models and max_body are still checked. See "First aid" in troubleshooting.md.
+# Within 2 s, the gateway stops counting requests and calling the nodes. It still
+# checks keys, tiers, models and max_body. Remove the line to switch limits back on.
+# See "First aid" in troubleshooting.md.
 
-# The node's own policy file, by a path from this file's folder: it tells the gateway
-# the tier of each key.
+# The policy file, from which the gateway reads each key's tier. Use the same policy
+# as the nodes. The path is relative to the folder of this file.
 policy: policy.yaml
 
-# What API keys begin with. With [] any token is a key: see "Keys" in gateway.md first.
+# The prefixes that your API keys begin with. With [], a key can begin with anything.
+# Read "API keys" in sluice-gateway.md before you use [].
 key_prefixes: [sk_live_]
 
-# Requests without a key count for their client's address, under this tier: pro for
-# its 60 a minute. Better is a tier of their own, in the policy of node and gateway,
-# or limits such as "=60/1m".
+# Requests without a key are counted by the client's IP address, with the limits of
+# this tier. In the sample policy, `pro` allows 60 requests a minute. These requests
+# still get 401 unless their route is public.
+#
+# We recommend a separate tier for addresses. Add that tier to the policy of both the
+# nodes and the gateway. If the policy has call_limits, you can write limits such as
+# "=60/1m" instead of a tier's name.
 anonymous: {tier: pro}
 
-# Networks of proxies in front of the gateway, whose word about the client is believed, as
+# The networks of proxies that are trusted to set X-Forwarded-For and similar headers.
+# List the load balancer in front of the gateway, for example:
 #     trusted_proxies: [10.0.0.0/8, "fd00::/8"]
 trusted_proxies: []
 
-# Pages that call the API from a browser, as
+# CORS: the origins of web pages that may call your API from a browser.
 #     cors: {origins: ["https://app.example"]}
-# lets their preflights pass without a key. Without it, all pages can read refusals.
+# Preflight requests from these origins don't need a key. Without this setting, scripts
+# on any origin can read the gateway's errors, but preflights need a public route.
 
-# Own words for errors, by the contract's codes, as
+# Your own error messages. Name each entry after an error code in contract.md:
 #     refusals:
 #       rate_limit_exceeded: {message: "Too many requests. Larger plans: https://example.com/plans"}
-# In place of message, body gives the whole body, and type its media type.
+# To replace the whole response body, use `body` instead of `message`. You can set the
+# body's content type with `type`.
 
-# A file with the key that the upstream gets in place of the client's, as
+# A file with an API key that the upstream receives instead of the client's key:
 #     upstream_key_file: provider.key
-# Set require_known_keys or key_lookup in the policy too, or anybody can use that key.
-# It goes into the header that the client used, unless you name the one that the upstream reads:
+# Also set require_known_keys or key_lookup in the policy. Otherwise, anyone can use
+# your upstream account by inventing a key.
+#
+# The gateway sends your key in the same header that the client used. If the upstream
+# reads only one particular header, name that header:
 #     upstream_key_header: Authorization
 
-# A proxy through which the gateway reaches the upstream, as
+# A forward proxy for connections to the upstream:
 #     upstream_proxy: http://proxy.internal:3128
-# The word environment selects HTTPS_PROXY or HTTP_PROXY, which are otherwise ignored.
+# The gateway ignores HTTPS_PROXY and HTTP_PROXY unless you write
+# `upstream_proxy: environment`.
 
-# How long a whole answer may take, upload included. Then the client gets 408, or its
-# stream is cut off. WebSockets have no limit.
+# The maximum duration of a request, including its upload and response. After this
+# time, the gateway returns 408 or cuts off the stream. WebSockets have no time limit.
 sync_ceiling: 300s
 
-# Limits on the memory that all clients together can hold. The defaults are
+# Caps on the memory that all clients together can occupy. The defaults are:
 #     memory: {prompts: 256MiB, connections: 512MiB}
-# See "Memory" in gateway.md.
+# See "Memory" in sluice-gateway.md.
 
-# Prices for routes with usage, as
+# Prices of AI models, for routes that have `usage`:
 #     models:
 #       large: {input: 10, cached_input: 1, output: 40, tiers: [pro]}
 #       small-*: {input: 0.1, output: 0.4}
-# Their meter then counts weighted tokens, and other models are rejected. See "Model prices" in ai.md.
+# The gateway multiplies each token by its price before counting it. Requests for
+# unlisted models are rejected. See "Model prices" in ai.md.
 
-# What is special. All else needs a key, is open to every tier and is no run. A
-# pattern is that of Go's net/http.ServeMux; where several match, the most specific
-# counts.
+# Rules for particular paths. A request that matches no route needs a key, is open to
+# every tier, and counts as one request. Patterns use the syntax of Go's
+# net/http.ServeMux. If several patterns match, the most specific pattern wins.
 routes:
-  # A run: it holds one of the key's concurrent slots while it is served.
+  # Each request holds one of the key's concurrency slots until its response ends.
   - {pattern: POST /excel/generate, run: true}
-  # Needs no key, and takes nothing from a limit: for the probes of a load balancer.
+  # A health check for load balancers. It needs no key and is not counted.
   - {pattern: GET /health, public: true, unlimited: true}
-  # The gateway itself shows callers what is left of their limits:
+  # Let customers see how much of their limits they have used:
   #     - {pattern: GET /v1/usage, show: usage}
-  # Only for these tiers. It needs keys or key_lookup in the policy, else every key
-  # would be of the default tier:
+  # Restrict a route to certain tiers. The policy must have `keys` or `key_lookup`,
+  # because otherwise every key has the default tier.
   #     - {pattern: POST /templates, tiers: [enterprise]}

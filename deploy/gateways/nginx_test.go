@@ -50,7 +50,7 @@ func TestNginxCountsAddressesAndEndpoints(t *testing.T) {
 	node := startNode(t)
 	s := before(node.Addr(), node.HTTPAddr(), startAPI(t).at)
 	const scoped = "location /api/search { set $sluice_scope search; auth_request /_limit; proxy_pass http://app; }\n"
-	s.edits = []edit{{"    location /api/ {\n", nginxExample(t, "Count an address") + scoped + "    location /api/ {\n"}}
+	s.edits = []edit{{"    location /api/ {\n", nginxExample(t, "Rate limit by IP address") + scoped + "    location /api/ {\n"}}
 	g := nginx.start(t, s)
 	key := newKey()
 	for _, c := range []struct {
@@ -110,7 +110,7 @@ func TestNginxInDebiansLayout(t *testing.T) {
 		"conf.d/sluice-allowance.conf": shipped["sluice-allowance.conf"],
 		"conf.d/sluice-http.conf":      shipped["sluice-http.conf"],
 		"snippets/sluice-server.conf":  shipped["sluice-server.conf"],
-		"sites-enabled/api":            nginxExample(t, "Add it to your own nginx.conf"),
+		"sites-enabled/api":            nginxExample(t, "Add Sluice to your nginx configuration"),
 		"sites-enabled/shop": `server {
   listen localhost:` + second[len("127.0.0.1:"):] + `;
   include snippets/sluice-server.conf;
