@@ -8,10 +8,10 @@ import (
 	"testing"
 )
 
-// The list of settings in envoy-gateway.md has the variables that the program reads by the name ratelimit, and no others. … stands for any text.
+// The table of environment variables in envoy-gateway.md has the variables that the program reads by the name ratelimit, and no others. … stands for any text.
 func TestVariablesOfRatelimitAreThoseOfTheProgram(t *testing.T) {
-	_, section, _ := strings.Cut(read(t, "envoy-gateway.md"), "\n## Settings\n")
-	_, list, _ := strings.Cut(section, "\n- ")
+	_, section, _ := strings.Cut(read(t, "envoy-gateway.md"), "\n### Environment variables\n")
+	_, list, _ := strings.Cut(section, "\n| ")
 	list, _, _ = strings.Cut(list, "\n\n")
 	listed := submatches("`([A-Z][A-Z_…]+)`", list)
 	known := submatches(`"([A-Z]+_[A-Z_]*[A-Z]|HOST|PORT)"`, read(t, "../cmd/sluice/ratelimitenv.go"))

@@ -28,13 +28,13 @@ type request struct {
 
 // The rows of that table that requests show.
 const (
-	refusedRow  = "a refused request"
-	severalRow  = "headers if several rules refuse"
-	lookRow     = "`hits_addend: 0` when exactly the limit is used"
-	negativeRow = "negative hits"
+	refusedRow  = "Denied requests"
+	severalRow  = "Headers when several rules deny a request"
+	lookRow     = "`hits_addend: 0` when usage is exactly at the limit"
+	negativeRow = "Negative hits (`is_negative_hits`)"
 	largeRow    = "`requests_per_unit` above 1,000,000,000"
-	domainRow   = "domains that no file has"
-	metadataRow = "dynamic metadata"
+	domainRow   = "Domains that have no rules"
+	metadataRow = "Dynamic metadata"
 )
 
 // but says that Sluice answers these requests otherwise.

@@ -53,7 +53,7 @@ func TestEnvoyGatewayPodsAreACluster(t *testing.T) {
 	for i := range w.running {
 		w.probe(i, c.ReadinessProbe)
 	}
-	_, section, _ := strings.Cut(string(must(os.ReadFile(gatewayPage))(t)), "\n### See that it works\n")
+	_, section, _ := strings.Cut(string(must(os.ReadFile(gatewayPage))(t)), "\n### Verify the migration\n")
 	w.agree(strings.TrimPrefix(strings.Split(section, "```")[1], "sh"))
 	w.stop(w.running[:1])
 	w.stop(w.running[1:])
