@@ -411,10 +411,10 @@ func TestGatewaysShareNoPortOfTheirOwn(t *testing.T) {
 
 var testName = regexp.MustCompile("`(Test\\w+)`")
 
-// Each test that cluster.md names as what holds a bound is there.
+// Every test that design.md lists for a failure exists.
 func TestBoundsAreHeldByTests(t *testing.T) {
 	named := map[string]bool{}
-	for _, m := range testName.FindAllStringSubmatch(read(t, "cluster.md"), -1) {
+	for _, m := range testName.FindAllStringSubmatch(read(t, "design.md"), -1) {
 		named[m[1]] = true
 	}
 	if len(named) < 5 {
@@ -432,7 +432,7 @@ func TestBoundsAreHeldByTests(t *testing.T) {
 		}
 	}
 	for name := range named {
-		t.Errorf("cluster.md names %s, which no package has: if it was renamed, write its new name there", name)
+		t.Errorf("design.md names %s, which no package has: if it was renamed, write its new name there", name)
 	}
 }
 
