@@ -15,7 +15,7 @@ import (
 const untilDenied = `
     public static void main(String[] args) throws InterruptedException {
         for (int status = 0; status != 429; ) {
-            status = ask("Bearer sk_live_abc");
+            status = check("Bearer sk_live_abc");
             if (status != 503) System.out.print(status + " ");
         }
     }

@@ -16,7 +16,7 @@ func TestPythonOfThePage(t *testing.T) {
 	for i := range 11 {
 		want := "do the work; "
 		if i == 10 {
-			want = "answer 429, with Retry-After: "
+			want = "respond with 429, with Retry-After: "
 		}
 		out, err := exec.CommandContext(t.Context(), "python3", "-c", program).CombinedOutput()
 		if err != nil || !strings.HasPrefix(string(out), want) {
