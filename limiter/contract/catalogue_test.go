@@ -108,27 +108,35 @@ func TestForStatus(t *testing.T) {
 	}
 }
 
-// The table of docs/contract.md lists every code as the catalogue has it.
+// The tables of docs/contract.md together list every code once, as the catalogue has it.
 func TestDocsListTheCatalogue(t *testing.T) {
-	rows := tableRows(t, "../../docs/contract.md", []string{"code", "status", "category", "retry", "when"})
+	retryText := map[Retry]string{
+		RetryNever:   "No",
+		RetryAsync:   "As an asynchronous request",
+		RetryAfter:   "After `Retry-After`",
+		RetryBackoff: "With backoff",
+	}
+	rows := tableRows(t, "../../docs/contract.md", []string{"Code", "Status", "Category", "Retry", "Cause"})
 	var got [][]string
 	for _, row := range rows {
 		if row[4] == "" {
-			t.Errorf("%s: when it occurs is missing", row[0])
+			t.Errorf("%s: the cause is missing", row[0])
 		}
 		got = append(got, row[:4])
 	}
 	var want [][]string
 	for _, e := range Catalogue() {
-		want = append(want, []string{"`" + string(e.Code) + "`", strconv.Itoa(e.Status), e.Category, e.Retry.String()})
+		want = append(want, []string{"`" + string(e.Code) + "`", strconv.Itoa(e.Status), e.Category, retryText[e.Retry]})
 	}
+	// The page groups the codes by who sends them, so its order differs from the catalogue's.
+	slices.SortFunc(got, slices.Compare[[]string])
+	slices.SortFunc(want, slices.Compare[[]string])
 	if !slices.EqualFunc(got, want, slices.Equal[[]string]) {
 		t.Errorf("docs/contract.md has the rows\n%q\nwant\n%q", got, want)
 	}
 }
 
-// tableRows returns the cells of the first Markdown table in the file that has
-// this header.
+// tableRows returns the rows of all Markdown tables in the file that have this header.
 func tableRows(t *testing.T, file string, header []string) [][]string {
 	t.Helper()
 	text, err := os.ReadFile(file)
@@ -136,20 +144,24 @@ func tableRows(t *testing.T, file string, header []string) [][]string {
 		t.Fatal(err)
 	}
 	lines := strings.Split(string(text), "\n")
-	start := slices.IndexFunc(lines, func(l string) bool { return slices.Equal(cells(l), header) })
-	if start < 0 {
-		t.Fatalf("%s has no table with the header %q", file, header)
-	}
 	var rows [][]string
-	for _, line := range lines[start+2:] {
-		row := cells(line)
-		if row == nil {
-			break
+	for start, first := range lines {
+		if !slices.Equal(cells(first), header) {
+			continue
 		}
-		if len(row) != len(header) {
-			t.Fatalf("%s: %q has %d cells, want %d", file, line, len(row), len(header))
+		for _, line := range lines[start+2:] {
+			row := cells(line)
+			if row == nil {
+				break
+			}
+			if len(row) != len(header) {
+				t.Fatalf("%s: %q has %d cells, want %d", file, line, len(row), len(header))
+			}
+			rows = append(rows, row)
 		}
-		rows = append(rows, row)
+	}
+	if len(rows) == 0 {
+		t.Fatalf("%s has no table with the header %q", file, header)
 	}
 	return rows
 }
