@@ -1,36 +1,44 @@
 openapi: 3.1.0
 info:
-  title: Sluice for gateways over HTTP
+  title: Sluice HTTP API
   version: v1
   description: >-
-    Asks a node whether a request or a run may pass. Times are in milliseconds where the name says so. Fields are those of
-    the protobuf API in its JSON form: 64-bit numbers, such as reset_unix, are strings. The body of a request has at most
-    1 MiB.
+    Use this API to check requests against rate limits and concurrency limits.
+    A key identifies who is being limited, and a tier is a named set of limits.
+    A window is one limit, such as 60 units per minute. A request uses one unit by default.
+    A meter is an extra counter, such as for tokens.
+    A run is an in-flight request or job that counts against the concurrency limit.
+    Each run holds a lease, which is its claim on one of the key's concurrency slots.
+
+
+    The fields are the same as in the gRPC API, in protobuf's JSON encoding.
+    That encoding writes 64-bit numbers, such as reset_unix, as strings.
+    Fields whose names end in _ms are in milliseconds. A request body can be up to 1 MiB.
 servers: [{url: /, description: The node that serves this file}]
 paths:
   /v1/auth:
     get:
       operationId: auth
-      summary: Decides a request by its headers, for forward-auth gateways
-      description: A body is not read. A caller that shows a token may add a tier and a cost.
+      summary: Check a request using only its headers, for forward-auth gateways
+      description: "The node ignores the request body. A caller that sends a valid X-Sluice-Token can also set the tier and the cost."
       security: &shown [{bearer: []}, {apiKey: []}, {bearer: [], token: []}, {apiKey: [], token: []}]
       parameters: &asked
-        - {name: X-Sluice-Tier, in: header, schema: {type: string}, description: "The key's tier. It counts from callers with a token only"}
-        - {name: X-Sluice-Cost, in: header, schema: {type: string, example: "1;tokens=2000"}, description: "Units of the windows, which those of up to 8 meters may follow: each 0 to 1000000000. They count from callers with a token only"}
-        - {name: deny_status, in: query, schema: {type: string, enum: ["401", "403"]}, description: "The status of denials. What the client is to see is in X-RateLimit-Status and X-RateLimit-Body"}
-        - {name: lease, in: query, schema: {type: string, enum: ["0", "1"]}, description: "1: the request is a run, and takes a slot"}
-        - {name: wait, in: query, schema: {type: string, default: 1s}, description: "How long the node may take to decide, 10ms to 1s; then it answers 503. Any other value counts as 1s, and is logged"}
-        - {name: ttl, in: query, schema: {type: string, default: 30s}, description: "How long the run's lease lives, 1s to 10m"}
-        - {name: scoped, in: query, schema: {type: string, enum: ["0", "1"]}, description: "1: the key has the form KEY/SCOPE. It is counted as a whole, but has the tier and status of KEY"}
-        - {name: X-Sluice-Scope, in: header, schema: {type: string}, description: "SCOPE, with scoped=1. A key that does not end in it is taken as it is"}
+        - {name: X-Sluice-Tier, in: header, schema: {type: string}, description: "The key's tier. The node uses this header only if the caller sends a valid X-Sluice-Token."}
+        - {name: X-Sluice-Cost, in: header, schema: {type: string, example: "1;tokens=2000"}, description: "The request's cost, optionally followed by amounts for up to 8 meters. Each number can be from 0 to 1000000000. The node uses this header only if the caller sends a valid X-Sluice-Token."}
+        - {name: deny_status, in: query, schema: {type: string, enum: ["401", "403"]}, description: "Makes the node return this status for every denial. The status and body that the gateway should send to its client are then in the X-RateLimit-Status and X-RateLimit-Body headers."}
+        - {name: lease, in: query, schema: {type: string, enum: ["0", "1"]}, description: "Set to 1 to count the request against the key's concurrency limit."}
+        - {name: wait, in: query, schema: {type: string, default: 1s}, description: "How long the node can take to decide, from 10ms to 1s. After this time, the node responds with 503. If the value is invalid, the node logs a warning and uses 1s."}
+        - {name: ttl, in: query, schema: {type: string, default: 30s}, description: "The time to live of the run's lease, from 1s to 10m."}
+        - {name: scoped, in: query, schema: {type: string, enum: ["0", "1"]}, description: "Set to 1 if the key has the form KEY/SCOPE. Each scope then has its own count, but uses the tier and status of KEY."}
+        - {name: X-Sluice-Scope, in: header, schema: {type: string}, description: "The SCOPE part of the key, for use with scoped=1. A key that doesn't end with this scope is treated as an ordinary key."}
       responses: &decided
         "200":
-          description: "The request may pass. Each meter of the cost that the tier limits has the first three headers too, as X-RateLimit-Limit-Tokens: also on a denial, and from /v1/check and /v1/acquire"
+          description: "The request is allowed. If the request uses a meter that the tier limits, that meter gets its own Limit, Remaining and Reset headers, such as X-RateLimit-Limit-Tokens. Denials and the responses of /v1/check and /v1/acquire also have these meter headers."
           headers:
             X-RateLimit-Limit: {$ref: "#/components/headers/Limit"}
             X-RateLimit-Remaining: {$ref: "#/components/headers/Remaining"}
             X-RateLimit-Reset: {$ref: "#/components/headers/Reset"}
-            X-RateLimit-Lease: {schema: {type: string}, description: "The run's lease, with lease=1"}
+            X-RateLimit-Lease: {schema: {type: string}, description: "The ID of the run's lease. The header is sent only with lease=1."}
         "400": {$ref: "#/components/responses/Error"}
         "401": {$ref: "#/components/responses/Unauthorized"}
         "403": {$ref: "#/components/responses/Error"}
@@ -39,140 +47,140 @@ paths:
         "503": {$ref: "#/components/responses/Later"}
     post:
       operationId: authPost
-      summary: The same, for gateways that ask with POST
-      description: A body is not read. A caller that shows a token may add a tier and a cost.
+      summary: Check a request using only its headers, for gateways that send POST instead of GET
+      description: "The node ignores the request body. A caller that sends a valid X-Sluice-Token can also set the tier and the cost."
       security: *shown
       parameters: *asked
       responses: *decided
   /v1/leases/{id}:
     delete:
       operationId: endLease
-      summary: Ends a run
+      summary: End a run by releasing its lease
       security: []
       parameters: [{name: id, in: path, required: true, schema: {type: string}}]
       responses:
-        "204": {description: "The lease has ended, now or before"}
+        "204": {description: "The lease was released, or had already ended."}
         "404": {$ref: "#/components/responses/Error"}
         default: {$ref: "#/components/responses/Error"}
   /v1/check:
     post:
       operationId: check
-      summary: Decides a request; a denial is a result
+      summary: Check one request
       security: &trusted [{token: []}, {}]
       requestBody: {required: true, content: {application/json: {schema: {$ref: "#/components/schemas/CheckRequest"}}}}
       responses:
-        "200": {description: Decided, content: {application/json: {schema: {$ref: "#/components/schemas/CheckResponse"}}}}
+        "200": {description: "The node made a decision. A denial also has status 200, so read the result from the body.", content: {application/json: {schema: {$ref: "#/components/schemas/CheckResponse"}}}}
         "401": {$ref: "#/components/responses/Unauthorized"}
         default: {$ref: "#/components/responses/Error"}
   /v1/check/batch:
     post:
       operationId: checkBatch
-      summary: Decides many requests, each by itself
+      summary: Check many independent requests
       security: *trusted
       requestBody: {required: true, content: {application/json: {schema: {$ref: "#/components/schemas/CheckBatchRequest"}}}}
       responses:
-        "200": {description: "A result or an error for each, in their order", content: {application/json: {schema: {$ref: "#/components/schemas/CheckBatchResponse"}}}}
+        "200": {description: "The response has a decision or an error for each check, in request order.", content: {application/json: {schema: {$ref: "#/components/schemas/CheckBatchResponse"}}}}
         "401": {$ref: "#/components/responses/Unauthorized"}
         default: {$ref: "#/components/responses/Error"}
   /v1/check/all:
     post:
       operationId: checkAll
-      summary: Decides requests of several keys together; all are counted, or none is
+      summary: Check a request against several keys, and count it only if every key allows it
       security: *trusted
       requestBody: {required: true, content: {application/json: {schema: {$ref: "#/components/schemas/CheckAllRequest"}}}}
       responses:
-        "200": {description: Decided, content: {application/json: {schema: {$ref: "#/components/schemas/CheckAllResponse"}}}}
+        "200": {description: "The node made a decision. A denial also has status 200, so read the result from the body.", content: {application/json: {schema: {$ref: "#/components/schemas/CheckAllResponse"}}}}
         "401": {$ref: "#/components/responses/Unauthorized"}
         default: {$ref: "#/components/responses/Error"}
   /v1/acquire:
     post:
       operationId: acquire
-      summary: Takes a slot for a run
+      summary: Start a run or make a reservation
       security: *trusted
       requestBody: {required: true, content: {application/json: {schema: {$ref: "#/components/schemas/AcquireRequest"}}}}
       responses:
-        "200": {description: Decided, content: {application/json: {schema: {$ref: "#/components/schemas/AcquireResponse"}}}}
+        "200": {description: "The node made a decision. A denial also has status 200, so read the result from the body.", content: {application/json: {schema: {$ref: "#/components/schemas/AcquireResponse"}}}}
         "401": {$ref: "#/components/responses/Unauthorized"}
         default: {$ref: "#/components/responses/Error"}
   /v1/acquire/all:
     post:
       operationId: acquireAll
-      summary: Takes slots for runs of several keys, or none
+      summary: Start a run for each of several keys, but only if every key allows it
       security: *trusted
       requestBody: {required: true, content: {application/json: {schema: {$ref: "#/components/schemas/AcquireAllRequest"}}}}
       responses:
-        "200": {description: Decided, content: {application/json: {schema: {$ref: "#/components/schemas/AcquireAllResponse"}}}}
+        "200": {description: "The node made a decision. A denial also has status 200, so read the result from the body.", content: {application/json: {schema: {$ref: "#/components/schemas/AcquireAllResponse"}}}}
         "401": {$ref: "#/components/responses/Unauthorized"}
         default: {$ref: "#/components/responses/Error"}
   /v1/renew:
     post:
       operationId: renew
-      summary: Extends leases, each by itself
+      summary: Renew one or more leases
       security: *trusted
       requestBody: {required: true, content: {application/json: {schema: {$ref: "#/components/schemas/RenewRequest"}}}}
       responses:
-        "200": {description: A result or an error for each, content: {application/json: {schema: {$ref: "#/components/schemas/RenewResponse"}}}}
+        "200": {description: "The response has a new expiry time or an error for each lease, in request order.", content: {application/json: {schema: {$ref: "#/components/schemas/RenewResponse"}}}}
         "401": {$ref: "#/components/responses/Unauthorized"}
         default: {$ref: "#/components/responses/Error"}
   /v1/release:
     post:
       operationId: release
-      summary: Ends a run
+      summary: Release a lease, and optionally report the actual cost
       security: *trusted
       requestBody: {required: true, content: {application/json: {schema: {$ref: "#/components/schemas/ReleaseRequest"}}}}
       responses:
-        "200": {description: Ended, content: {application/json: {schema: {$ref: "#/components/schemas/ReleaseResponse"}}}}
+        "200": {description: "The lease was released, or had already ended.", content: {application/json: {schema: {$ref: "#/components/schemas/ReleaseResponse"}}}}
         "401": {$ref: "#/components/responses/Unauthorized"}
         default: {$ref: "#/components/responses/Error"}
   /v1/openapi.yaml:
     get:
       operationId: openapi
-      summary: This file
+      summary: Get this OpenAPI document
       security: []
-      responses: {"200": {description: This file, content: {application/yaml: {schema: {type: string}}}}}
+      responses: {"200": {description: "This OpenAPI document.", content: {application/yaml: {schema: {type: string}}}}}
   /readyz:
     get:
       operationId: ready
-      summary: Whether the node decides, for the health checks of gateways
+      summary: Check whether the node is ready to serve requests, for gateway health checks
       security: []
       responses:
-        "200": {description: It does, content: {text/plain: {schema: {type: string, const: "ok\n"}}}}
-        "503": {description: "It does not, as while it joins or drains: the text says why", content: {text/plain: {schema: {type: string}}}}
+        "200": {description: "The node is ready.", content: {text/plain: {schema: {type: string, const: "ok\n"}}}}
+        "503": {description: "The node is not ready, for example because it is joining the cluster or draining. The body gives the reason.", content: {text/plain: {schema: {type: string}}}}
   /healthcheck:
     get:
       operationId: healthcheck
-      summary: The same as /readyz, for health checks that were written for envoyproxy/ratelimit
+      summary: Check whether the node is ready, in the format that envoyproxy/ratelimit uses
       security: []
       responses:
-        "200": {description: The node decides, content: {text/plain: {schema: {type: string, const: OK}}}}
-        "500": {description: "It does not: the text says why", content: {text/plain: {schema: {type: string}}}}
+        "200": {description: "The node is ready.", content: {text/plain: {schema: {type: string, const: OK}}}}
+        "500": {description: "The node is not ready. The body gives the reason.", content: {text/plain: {schema: {type: string}}}}
   /livez:
     get:
       operationId: live
-      summary: Whether the process answers
+      summary: Check whether the process is alive
       security: []
-      responses: {"200": {description: It does, content: {text/plain: {schema: {type: string, const: "ok\n"}}}}}
+      responses: {"200": {description: "The process is alive.", content: {text/plain: {schema: {type: string, const: "ok\n"}}}}}
 components:
   securitySchemes:
-    bearer: {type: http, scheme: bearer, description: "The API key of the request that is decided"}
-    apiKey: {type: apiKey, in: header, name: X-Api-Key, description: The same in another header}
-    token: {type: apiKey, in: header, name: X-Sluice-Token, description: "A line of the node's --http-token-file. Without that file none is needed"}
+    bearer: {type: http, scheme: bearer, description: "The API key of the request that you want to check."}
+    apiKey: {type: apiKey, in: header, name: X-Api-Key, description: "The API key of the request that you want to check, as an alternative to the Authorization header."}
+    token: {type: apiKey, in: header, name: X-Sluice-Token, description: "One of the tokens in the node's --http-token-file. If the node runs without that flag, you don't need a token."}
   headers:
-    Limit: {schema: {type: integer}, description: "Units of the binding window"}
-    Remaining: {schema: {type: integer}, description: Units that would pass at once}
-    Reset: {schema: {type: integer, format: int64}, description: "When remaining next grows, in Unix seconds"}
-    RetryAfter: {schema: {type: integer, minimum: 1}, description: Seconds to wait}
-    Challenge: {schema: {type: string}, description: How a key is to be shown}
+    Limit: {schema: {type: integer}, description: "The limit of the window that has the fewest units remaining."}
+    Remaining: {schema: {type: integer}, description: "How many units the key can use right now."}
+    Reset: {schema: {type: integer, format: int64}, description: "The time at which the remaining amount next increases, in Unix seconds."}
+    RetryAfter: {schema: {type: integer, minimum: 1}, description: "How many seconds to wait before retrying."}
+    Challenge: {schema: {type: string}, description: "The authentication scheme to use."}
   responses:
     Error:
-      description: Refused, by the API contract
+      description: "The request was denied or failed. The body has an error code and a message."
       content: {application/json: {schema: {$ref: "#/components/schemas/Error"}}}
     Unauthorized:
-      description: No key or token that is good
+      description: "The API key or the token is missing or invalid."
       headers: {WWW-Authenticate: {$ref: "#/components/headers/Challenge"}}
       content: {application/json: {schema: {$ref: "#/components/schemas/Error"}}}
     Later:
-      description: Refused for a while, by the API contract
+      description: "The request can't be allowed right now. Retry after the time in Retry-After."
       headers: {Retry-After: {$ref: "#/components/headers/RetryAfter"}}
       content: {application/json: {schema: {$ref: "#/components/schemas/Error"}}}
   schemas:
@@ -181,7 +189,7 @@ components:
       required: [success, error, message]
       properties:
         success: {type: boolean, const: false}
-        error: {type: string, description: "The code, such as rate_limit_exceeded"}
+        error: {type: string, description: "The error code, such as rate_limit_exceeded."}
         message: {type: string}
     CheckRequest:
       type: object
@@ -189,11 +197,11 @@ components:
       required: [key]
       properties:
         key: {type: string, minLength: 1, maxLength: 256}
-        tier: {type: string, maxLength: 256, description: "or limits, as =60/1m,1000/1h;5;tokens=100000/1m, if the policy has call_limits"}
-        cost: {type: integer, minimum: 0, maximum: 1000000000, description: "absent: 1; 0: count nothing, and beside meters do not ask the windows"}
+        tier: {type: string, maxLength: 256, description: "The name of the key's tier. If the policy has call_limits, you can send per-request limits instead, such as =60/1m,1000/1h;5;tokens=100000/1m."}
+        cost: {type: integer, minimum: 0, maximum: 1000000000, description: "How many units the request uses. The default is 1. A cost of 0 checks the limit without counting anything. If a request has a cost of 0 and names meters, only the meters are checked."}
         explain: {type: boolean}
-        request_id: {type: string, description: "for the node's log, of a check in a batch"}
-        meters: {type: object, maxProperties: 8, additionalProperties: {type: integer, minimum: 0, maximum: 1000000000}, description: "what the request takes of meters, in the same step"}
+        request_id: {type: string, description: "An ID that identifies this check in the node's log. The field is used only for checks in a batch."}
+        meters: {type: object, maxProperties: 8, additionalProperties: {type: integer, minimum: 0, maximum: 1000000000}, description: "How many units the request uses of each meter, by meter name. The cost and the meters are counted only if all of them are within their limits."}
     CheckBatchRequest:
       type: object
       additionalProperties: false
@@ -205,27 +213,27 @@ components:
       additionalProperties: false
       required: [checks]
       properties:
-        checks: {type: array, minItems: 1, maxItems: 8, items: {$ref: "#/components/schemas/CheckRequest"}, description: "each for another key"}
+        checks: {type: array, minItems: 1, maxItems: 8, items: {$ref: "#/components/schemas/CheckRequest"}, description: "Each entry must have a different key."}
     AcquireRequest:
       type: object
       additionalProperties: false
       required: [key, run_id, ttl_ms]
       properties:
         key: {type: string, minLength: 1, maxLength: 256}
-        tier: {type: string, maxLength: 256, description: "or limits, as =60/1m,1000/1h;5;tokens=100000/1m, if the policy has call_limits"}
+        tier: {type: string, maxLength: 256, description: "The name of the key's tier. If the policy has call_limits, you can send per-request limits instead, such as =60/1m,1000/1h;5;tokens=100000/1m."}
         run_id: {type: string}
         task_id: {type: string}
         ttl_ms: {type: integer, minimum: 1000, maximum: 600000}
         request_cost: {type: integer, minimum: 0, maximum: 1000000000}
-        attempt: {type: string, format: uint64, example: "7", description: "a random number for this acquisition, the same in each of its retries"}
-        without_slot: {type: boolean, description: "a reservation: it takes request_cost units, at least 1 unless it has meters, and no slot"}
-        meters: {type: object, maxProperties: 8, additionalProperties: {type: integer, minimum: 0, maximum: 1000000000}, description: "what the lease reserves of meters, in the same step"}
+        attempt: {type: string, format: uint64, example: "7", description: "A random number that lets the node recognize retries. Send the same number when you retry the call."}
+        without_slot: {type: boolean, description: "Set to true to reserve units without counting against the concurrency limit. The call must then name meters or have a request_cost of at least 1."}
+        meters: {type: object, maxProperties: 8, additionalProperties: {type: integer, minimum: 0, maximum: 1000000000}, description: "How many units to reserve on each meter, by meter name."}
     AcquireAllRequest:
       type: object
       additionalProperties: false
       required: [runs]
       properties:
-        runs: {type: array, minItems: 1, maxItems: 8, items: {$ref: "#/components/schemas/AcquireRequest"}, description: "each for another key"}
+        runs: {type: array, minItems: 1, maxItems: 8, items: {$ref: "#/components/schemas/AcquireRequest"}, description: "Each entry must have a different key."}
     RenewRequest:
       type: object
       additionalProperties: false
@@ -239,15 +247,15 @@ components:
       properties:
         lease_id: {type: string, maxLength: 128}
         ttl_ms: {type: integer, minimum: 1000, maximum: 600000}
-        limits: {type: string, maxLength: 256, description: "the tier of the acquisition, if that was limits, as =60/1m"}
+        limits: {type: string, maxLength: 256, description: "If you acquired the lease with per-request limits, such as =60/1m, repeat those limits here."}
     ReleaseRequest:
       type: object
       additionalProperties: false
       required: [lease_id]
       properties:
         lease_id: {type: string}
-        cost: {type: integer, minimum: 0, maximum: 1000000000, description: "what the run really cost, in units; absent: what it took stays counted"}
-        meters: {type: object, maxProperties: 8, additionalProperties: {type: integer, minimum: 0, maximum: 1000000000}, description: "what the run really used of meters; of others what it reserved stays counted"}
+        cost: {type: integer, minimum: 0, maximum: 1000000000, description: "The actual cost of the work, in units. If you omit this field, the reserved cost stays counted."}
+        meters: {type: object, maxProperties: 8, additionalProperties: {type: integer, minimum: 0, maximum: 1000000000}, description: "The actual usage of each meter, by meter name. For any meter that you omit, the reserved amount stays counted."}
     CheckResponse:
       type: object
       required: [decision]
@@ -260,11 +268,11 @@ components:
       type: object
       required: [allowed, decisions]
       properties:
-        allowed: {type: boolean, description: "true: all were counted; false: none was"}
-        decisions: {type: array, items: {$ref: "#/components/schemas/Decision"}, description: "for each check, in their order: whether its own key lets it pass"}
-        retry_after_ms: {type: integer, description: "the longest wait of the keys that denied; absent if waiting does not help one of them"}
+        allowed: {type: boolean, description: "True if every key allowed the request. If the value is false, nothing was counted for any key."}
+        decisions: {type: array, items: {$ref: "#/components/schemas/Decision"}, description: "One decision for each check, in request order. Each decision reports whether that key alone would allow the request."}
+        retry_after_ms: {type: integer, description: "The longest wait among the keys that were denied. The field is absent if any of the denials can't be resolved by waiting."}
     CheckResult:
-      description: Either a decision or an error
+      description: "The result of one check. It contains either a decision or an error."
       type: object
       properties: {decision: {$ref: "#/components/schemas/Decision"}, error: {$ref: "#/components/schemas/Status"}}
     Decision:
@@ -272,28 +280,28 @@ components:
       required: [allowed, limit, remaining, reset_unix, reset_after_ms, reason, exactness, windows, meters, denied_by, calendar_reset]
       properties:
         allowed: {type: boolean}
-        limit: {type: integer, description: "of the binding window, in units; 0: the key has no tier that could be told"}
-        remaining: {type: integer, description: units that would pass now}
-        reset_unix: {type: string, format: int64, example: "1800000060", description: "when remaining next grows, in Unix seconds, as a decimal number in a string"}
+        limit: {type: integer, description: "The limit of the window that has the fewest units remaining. The value is 0 if the node couldn't determine the key's tier."}
+        remaining: {type: integer, description: "How many units the key can use right now."}
+        reset_unix: {type: string, format: int64, example: "1800000060", description: "The time at which the remaining amount next increases, in Unix seconds. The number is encoded as a string."}
         reset_after_ms: {type: integer}
-        retry_after_ms: {type: integer, description: on denials that waiting helps}
+        retry_after_ms: {type: integer, description: "How long to wait before retrying. The field is present only if the request was denied and waiting can help."}
         reason: {$ref: "#/components/schemas/Reason"}
         exactness: {$ref: "#/components/schemas/Exactness"}
-        windows: {type: array, items: {$ref: "#/components/schemas/WindowState"}, description: "with explain, and if a limit denied a request with meters"}
-        meters: {type: object, additionalProperties: {$ref: "#/components/schemas/MeterState"}, description: "for each meter that the request named"}
-        denied_by: {type: string, description: "of a request with meters: the meter that denied it, or requests for the windows"}
-        calendar_reset: {type: boolean, description: "whether reset_unix is the end of a calendar window's period, at 00:00 UTC"}
+        windows: {type: array, items: {$ref: "#/components/schemas/WindowState"}, description: "The state of each window. The list is filled if the request set explain. It is also filled if a request that named meters exceeded a limit."}
+        meters: {type: object, additionalProperties: {$ref: "#/components/schemas/MeterState"}, description: "The state of each meter that the request named."}
+        denied_by: {type: string, description: "Which limit denied a request that named meters. The value is a meter's name, or `requests` for the tier's request limit."}
+        calendar_reset: {type: boolean, description: "True if reset_unix is the time at which a daily or monthly quota renews. Quotas renew at 00:00 UTC."}
     MeterState:
       type: object
       required: [limit, remaining, reset_unix, reset_after_ms, reason, reserved, windows, calendar_reset]
       properties:
-        limit: {type: integer, description: "of the binding window, in units; 0: the tier does not limit this meter"}
+        limit: {type: integer, description: "The limit of the meter's window that has the fewest units remaining. The value is 0 if the tier doesn't limit this meter."}
         remaining: {type: integer}
         reset_unix: {type: string, format: int64, example: "1800000060"}
         reset_after_ms: {type: integer}
-        retry_after_ms: {type: integer, description: "if this meter denies, and waiting helps"}
+        retry_after_ms: {type: integer, description: "How long to wait before retrying. The field is present only if this meter denied the request and waiting can help."}
         reason: {$ref: "#/components/schemas/Reason"}
-        reserved: {type: integer, description: "with REASON_RATE_LIMITED: units that leases hold, and may give back"}
+        reserved: {type: integer, description: "How many units are reserved by unfinished work and may still be given back. The field is set only when the reason is REASON_RATE_LIMITED."}
         windows: {type: array, items: {$ref: "#/components/schemas/WindowState"}}
         calendar_reset: {type: boolean}
     WindowState:
@@ -307,53 +315,53 @@ components:
         reset_after_ms: {type: integer}
         retry_after_ms: {type: integer}
         calendar: {$ref: "#/components/schemas/Calendar"}
-        ends_unix: {type: string, format: int64, example: "1801440000", description: "when the period of a calendar window ends, in Unix seconds; 0 for a sliding window"}
+        ends_unix: {type: string, format: int64, example: "1801440000", description: "The time at which a calendar window's current day or month ends, in Unix seconds. The value is 0 for a sliding window."}
     AcquireResponse:
       type: object
       required: [granted, lease_id, expires_in_ms, in_use, limit, reason, exactness, joined]
       properties:
         granted: {type: boolean}
-        lease_id: {type: string, description: empty if denied}
+        lease_id: {type: string, description: "The ID to use when you renew or release the lease. The ID is empty if the run was denied."}
         expires_in_ms: {type: integer}
         in_use: {type: integer}
         limit: {type: integer}
-        retry_after_ms: {type: integer, description: on denials that waiting helps}
+        retry_after_ms: {type: integer, description: "How long to wait before retrying. The field is present only if the request was denied and waiting can help."}
         reason: {$ref: "#/components/schemas/Reason"}
         exactness: {$ref: "#/components/schemas/Exactness"}
-        decision: {$ref: "#/components/schemas/Decision", description: if request_cost or meters were given}
-        joined: {type: boolean, description: "whether the run had its slot already, by another acquisition: then nothing more was taken"}
+        decision: {$ref: "#/components/schemas/Decision", description: "The rate limit decision. The field is present if the call included request_cost or meters."}
+        joined: {type: boolean, description: "True if another call had already started a run with this run_id. In that case, this call used no additional slot or units."}
     AcquireAllResponse:
       type: object
       required: [granted, results]
       properties:
-        granted: {type: boolean, description: "true: all leases were granted; false: nothing was taken"}
-        results: {type: array, items: {$ref: "#/components/schemas/AcquireResponse"}, description: "for each run, in their order; without lease_id if granted is false"}
-        retry_after_ms: {type: integer, description: "the longest wait of the keys that denied; absent if waiting does not help one of them"}
+        granted: {type: boolean, description: "True if all leases were granted. If the value is false, no lease was granted and nothing was counted."}
+        results: {type: array, items: {$ref: "#/components/schemas/AcquireResponse"}, description: "One result for each run, in request order. If granted is false, every lease_id is empty."}
+        retry_after_ms: {type: integer, description: "The longest wait among the keys that were denied. The field is absent if any of the denials can't be resolved by waiting."}
     RenewResponse:
       type: object
       required: [results]
       properties: {results: {type: array, items: {$ref: "#/components/schemas/LeaseRenewalResult"}}}
     LeaseRenewalResult:
-      description: One of the two
+      description: "The result of one renewal. It contains either expires_in_ms or an error."
       type: object
       properties: {expires_in_ms: {type: integer}, error: {$ref: "#/components/schemas/Status"}}
     Status:
       type: object
       required: [code, message, details]
-      properties: {code: {type: integer, description: of gRPC}, message: {type: string}, details: {type: array, items: {type: object}}}
+      properties: {code: {type: integer, description: "The gRPC status code."}, message: {type: string}, details: {type: array, items: {type: object}}}
     ReleaseResponse:
       type: object
       required: [released, settled, meters_settled]
       properties:
-        released: {type: boolean, description: "false: it was released before, or expired"}
-        settled: {type: boolean, description: "whether the cost counts, by this call or by an earlier one"}
-        meters_settled: {type: boolean, description: "the same for the meters"}
+        released: {type: boolean, description: "True if this call released the lease. False if the lease had already been released or had expired."}
+        settled: {type: boolean, description: "True if Sluice counted the actual cost, either in this call or in an earlier release of the same lease."}
+        meters_settled: {type: boolean, description: "True if Sluice counted the actual usage of the meters, either in this call or in an earlier release of the same lease."}
     Reason:
-      description: REASON_UNSPECIFIED if it was allowed
+      description: "Why the request was denied. The value is REASON_UNSPECIFIED if the request was allowed."
       type: string
       enum: [REASON_UNSPECIFIED, REASON_RATE_LIMITED, REASON_CONCURRENCY_LIMITED, REASON_COST_EXCEEDS_LIMIT, REASON_KEY_UNKNOWN, REASON_KEY_REVOKED, REASON_KEY_SUSPENDED, REASON_TABLE_FULL, REASON_LOOKUP_PENDING]
     Calendar:
-      description: CALENDAR_UNSPECIFIED for a sliding window
+      description: "The period of a calendar window. The value is CALENDAR_UNSPECIFIED for a sliding window."
       type: string
       enum: [CALENDAR_UNSPECIFIED, CALENDAR_DAY, CALENDAR_MONTH]
     Exactness:
