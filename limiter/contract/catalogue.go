@@ -8,7 +8,7 @@ import (
 // A Code names the exact reason of an error. Clients branch on it, so no code is ever renamed.
 type Code string
 
-// The codes, in the order of the contract page.
+// The codes, by category.
 const (
 	InvalidAPIKey           Code = "invalid_api_key"
 	Forbidden               Code = "forbidden"
@@ -120,7 +120,7 @@ var catalogue = [...]Entry{
 		"This feature is not available here yet.", RetryBackoff},
 }
 
-// Catalogue returns an entry for every code, in the order of the contract page. The caller owns the slice.
+// Catalogue returns an entry for every code, ordered by category. The caller owns the slice.
 func Catalogue() []Entry { return slices.Clone(catalogue[:]) }
 
 // Lookup returns the entry of a code, and false if the contract does not have the code.
