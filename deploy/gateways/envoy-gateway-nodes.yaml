@@ -1,6 +1,8 @@
-# What the pods of Envoy Gateway's rate limit Deployment need to be one cluster: docs/envoy-gateway.md.
+# The Service and the NetworkPolicy that let the pods of Envoy Gateway's rate limit Deployment form
+# one Sluice cluster. See docs/envoy-gateway.md for the steps.
 #
-# Do not give the Service the labels that it selects: the gateway deletes every other Service that has all three.
+# Don't copy the selector's labels to the Service's own metadata. Envoy Gateway deletes any Service
+# that has all three labels, except for its own Service.
 apiVersion: v1
 kind: Service
 metadata:
@@ -8,7 +10,7 @@ metadata:
   namespace: envoy-gateway-system
 spec:
   clusterIP: None
-  # A pod becomes ready after it has found the others.
+  # Pods must be able to find each other before they can become ready.
   publishNotReadyAddresses: true
   selector:
     app.kubernetes.io/name: envoy-ratelimit
@@ -19,7 +21,9 @@ spec:
     - {name: gossip-udp, port: 7946, protocol: UDP}
     - {name: peer, port: 7071}
 ---
-# Whoever reaches port 7071 can change counts. If policies of yours restrict egress, allow the first rule's ports there too.
+# Anyone who can connect to port 7071 can change counts, so this policy opens that port only to the
+# Sluice pods. If your own policies restrict egress, also allow ports 7946 and 7071 between these
+# pods.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
@@ -43,7 +47,9 @@ spec:
         - {port: 7946, protocol: TCP}
         - {port: 7946, protocol: UDP}
         - {port: 7071, protocol: TCP}
-    # Proxies, which show a certificate, and Prometheus, wherever they run. Remove this rule if policies of yours name them.
+    # Allows the Envoy proxies (port 8081) and Prometheus (port 19001) to connect from anywhere. The
+    # proxies authenticate with client certificates. Remove this rule if your own policies already
+    # allow the proxies and Prometheus.
     - ports:
         - {port: 8081, protocol: TCP}
         - {port: 19001, protocol: TCP}

@@ -1,24 +1,28 @@
-# Values for Envoy Gateway's Helm chart: a cluster of Sluice in place of envoyproxy/ratelimit and Redis. They need
-# Kubernetes 1.30, the Secret sluice-key and envoy-gateway-nodes.yaml: docs/envoy-gateway.md.
+# These values for Envoy Gateway's Helm chart replace envoyproxy/ratelimit and Redis with a Sluice
+# cluster. You also need Kubernetes 1.30 or later, the Secret sluice-key and the objects in
+# envoy-gateway-nodes.yaml. See docs/envoy-gateway.md for the steps.
 #
-# Helm replaces lists. If your release has entries in one of the lists below, add them here.
+# Helm replaces lists instead of merging them. If your release already has entries in one of the
+# lists below, copy those entries into this file.
 global:
   images:
     ratelimit:
-      # A rateLimitDeployment.container.image of yours would win over this one.
+      # Set this to your Sluice image. If your values also set rateLimitDeployment.container.image,
+      # that value takes precedence.
       image: registry.example.com/sluice:TAG
 
 config:
   envoyGateway:
     rateLimit:
       backend:
-        # The gateway requires an address, but nothing connects to it. The nulls remove references to Redis' Secrets.
+        # Envoy Gateway requires a Redis address, but nothing connects to this address. The null
+        # values remove any references to your Redis Secrets.
         type: Redis
         redis: {url: "unused:6379", urlRef: null, tls: null}
     provider:
       type: Kubernetes
       kubernetes:
-        # Each count is on two pods, so only one pod may end at a time: in a drain, and in a rollout.
+        # Each count is stored on two pods, so drains and rollouts must stop only one pod at a time.
         rateLimitPDB: {maxUnavailable: 1, minAvailable: null}
         rateLimitDeployment:
           replicas: 3
@@ -32,15 +36,16 @@ config:
                 whenUnsatisfiable: DoNotSchedule
                 labelSelector:
                   matchLabels: {app.kubernetes.io/name: envoy-ratelimit}
-                # Only pods of one version keep apart, and tainted machines do not count. So three machines are enough for
-                # a rollout and for a drain.
+                # The constraint spreads only pods of the same version, and ignores tainted
+                # machines. Three machines are therefore enough for a rollout or a drain.
                 matchLabelKeys: [pod-template-hash]
                 nodeTaintsPolicy: Honor
             volumes:
               - name: sluice-key
                 secret: {secretName: sluice-key}
           container:
-            # docs/operations.md#size. No limit of the processor: proxies wait only 20 ms for a throttled pod.
+            # See docs/operations.md for sizing. Don't set a CPU limit. The proxies wait only 20 ms
+            # for a response, which a throttled pod would miss.
             resources:
               requests: {cpu: 500m, memory: 1Gi}
               limits: {memory: 1536Mi}
@@ -48,7 +53,8 @@ config:
               - {name: SLUICE_JOIN, value: "ratelimit-nodes:7946"}
               - {name: SLUICE_KEY_FILE, value: /etc/sluice/key}
               - {name: SLUICE_GOSSIP_KEY_FILE, value: /etc/sluice/gossip-key}
-              # Callers need a certificate of the gateway's authority, as its proxies have.
+              # Requires a client certificate from Envoy Gateway's CA. The proxies already have such
+              # a certificate.
               - {name: GRPC_CLIENT_TLS_CACERT, value: /certs/ca.crt}
               - {name: SLUICE_MAX_KEYS, value: "4000000"}
               - name: GOMEMLIMIT
@@ -59,15 +65,18 @@ config:
             type: StrategicMerge
             value:
               spec:
-                # A Deployment does not wait for a pod that is ending. This gives it the time to hand over its counts.
+                # A Deployment doesn't wait for a terminating pod before it replaces the next pod.
+                # This delay gives the terminating pod time to hand over its counts.
                 minReadySeconds: 20
                 template:
                   spec:
-                    # Variables of Services named sluice… would be taken for flags.
+                    # Kubernetes would set SLUICE_* variables for any Service whose name starts with
+                    # "sluice", and a node would read them as flags.
                     enableServiceLinks: false
                     containers:
                       - name: envoy-ratelimit
-                        # A pod that is to end still gets new connections until it is out of the Service.
+                        # A terminating pod still gets new connections until Kubernetes removes it from the
+                        # Service. This pause keeps the pod serving during that time.
                         lifecycle:
                           preStop:
                             sleep: {seconds: 5}

@@ -1,13 +1,22 @@
-# Envoy asks Sluice before each request to /api/. It runs as it is, before nodes and an API on this machine:
+# A sample Envoy configuration that rate limits /api/ with Sluice. Envoy calls a Sluice node for
+# each request, and forwards only the allowed requests to your API. You need Envoy 1.36 or later.
+#
+# The file works unchanged with three nodes and an API on this machine:
 #
 #   envoy -c envoy.yaml
 #
-# Replace the addresses of the nodes (--grpc) in the cluster "sluice", that of the API in the cluster "app", and the listener's. Names
-# work too; one that stands for all nodes is enough. Search for "fail open", "TLS" and "cost" for what else there is to choose.
-# Needs Envoy 1.36.
+# For your own setup, change these addresses:
+# - In the cluster "sluice", list the --grpc addresses of your nodes. You can also use a single DNS
+#   name that resolves to all nodes.
+# - In the cluster "app", set the address of your API.
+# - In the listener "api", set the address that Envoy should listen on.
 #
-# A request to /api/runs/ is a run too: it takes one of its key's slots, and the API gets the run's lease in X-RateLimit-Lease. The
-# API ends it with DELETE http://127.0.0.1:7080/v1/leases/LEASE; else it ends by itself, after ttl.
+# To find the other options, search this file for "fail open", "TLS" and "cost".
+#
+# Each request to /api/runs/ also starts a run, which is a job that counts against the key's
+# concurrency limit. Your API gets the run's lease ID in the X-RateLimit-Lease header. When the job
+# is done, the API ends the run with DELETE http://127.0.0.1:7080/v1/leases/LEASE. Otherwise the run
+# expires after the route's ttl.
 static_resources:
   listeners:
     - name: api
@@ -18,10 +27,16 @@ static_resources:
               typed_config:
                 "@type": type.googleapis.com/envoy.extensions.filters.network.http_connection_manager.v3.HttpConnectionManager
                 stat_prefix: api
-                use_remote_address: true # clients connect to this Envoy; behind another proxy see xff_num_trusted_hops
-                normalize_path: true # or /api//reports/ would be cheaper than /api/reports/
+                # This setting assumes that clients connect directly to Envoy. If another proxy is
+                # in front of Envoy, also set xff_num_trusted_hops.
+                use_remote_address: true
+                # Normalize paths, so that a client can't avoid the cost of /api/reports/ by
+                # requesting /api//reports/.
+                normalize_path: true
                 merge_slashes: true
-                common_http_protocol_options: {headers_with_underscores_action: DROP_HEADER} # to some APIs X_Api_Key is X-Api-Key
+                # Drop headers with underscores in their names. Some APIs read X_Api_Key as
+                # X-Api-Key, so a client could otherwise send the API a key that was not counted.
+                common_http_protocol_options: {headers_with_underscores_action: DROP_HEADER}
                 upgrade_configs: [{upgrade_type: websocket}]
                 preserve_external_request_id: true
                 early_header_mutation_extensions:
@@ -29,10 +44,11 @@ static_resources:
                     typed_config:
                       "@type": type.googleapis.com/envoy.extensions.http.early_header_mutation.header_mutation.v3.HeaderMutation
                       mutations:
-                        - remove_on_match: {key_matcher: {prefix: x-sluice-}} # these are for gateways, not for their clients
+                        - remove_on_match: {key_matcher: {prefix: x-sluice-}} # clients must not set these headers
                         - remove: x-ratelimit-lease
                         - remove: x-envoy-auth-failure-mode-allowed
-                        # A client's own id stays if it is valid. Else there is none, and Envoy makes one.
+                        # Keep the client's request ID if it is valid. Otherwise remove the ID, so that
+                        # Envoy generates a new one.
                         - append:
                             header:
                               key: x-sluice-id
@@ -41,9 +57,12 @@ static_resources:
                         - remove: x-request-id
                         - append: {header: {key: x-request-id, value: "%REQ(x-sluice-id)%"}}
                         - remove: x-sluice-id
-                local_reply_config: # what Envoy itself answers: errors in the form of the API contract
+                # Formats Envoy's own errors as JSON, as described in docs/contract.md.
+                local_reply_config:
                   mappers:
-                    - filter: # no node decided, and Envoy fails closed or the allowance is used up
+                    # Return 503 when no node made a decision, and Envoy either fails closed or has used
+                    # up the fail-open allowance.
+                    - filter:
                         and_filter:
                           filters:
                             - {status_code_filter: {comparison: {op: EQ, value: {default_value: 503, runtime_key: none}}}}
@@ -63,7 +82,7 @@ static_resources:
                         text_format_source:
                           inline_string: '{"success":false,"error":"service_unavailable","message":"The service is at capacity or under maintenance. Please try again in a minute."}'
                     - filter: {status_code_filter: {comparison: {op: GE, value: {default_value: 500, runtime_key: none}}}}
-                      status_code: 502 # the API cannot be reached, or does not answer
+                      status_code: 502 # the API is unreachable or doesn't respond
                       body_format_override:
                         content_type: application/json
                         text_format_source:
@@ -73,32 +92,46 @@ static_resources:
                     typed_config:
                       "@type": type.googleapis.com/envoy.extensions.filters.http.ext_authz.v3.ExtAuthz
                       transport_api_version: V3
-                      failure_mode_allow: true # without a decision requests pass, within the allowance (fail open); false: they get 503 (fail closed)
-                      failure_mode_allow_header_add: true # marks these requests for the allowance
+                      # What Envoy does with a request when it gets no decision from the nodes:
+                      # - true: forward the request to the API (fail open), up to the allowance in the
+                      #   next filter.
+                      # - false: return 503 (fail closed).
+                      failure_mode_allow: true
+                      failure_mode_allow_header_add: true # marks fail-open requests for the next filter
                       status_on_error: {code: ServiceUnavailable}
-                      encode_raw_headers: true # or Envoy would change keys that are not UTF-8
-                      allowed_headers: # what a node needs
+                      encode_raw_headers: true # otherwise Envoy alters keys that are not valid UTF-8
+                      allowed_headers: # send only the headers that a node needs
                         patterns: [{exact: authorization}, {exact: x-api-key}, {exact: x-request-id}, {exact: traceparent}, {exact: tracestate}]
                       grpc_service:
-                        timeout: 1s # for all tries
+                        timeout: 1s # the total for all attempts
                         envoy_grpc: {cluster_name: sluice}
-                        initial_metadata: # these set Envoy's retries; retry_policy has no effect on this call
+                        # These headers configure Envoy's retries, because retry_policy has no effect on
+                        # this call.
+                        initial_metadata:
                           - {key: x-envoy-retry-on, value: "reset,connect-failure,refused-stream"}
                           - {key: x-envoy-retry-grpc-on, value: "unavailable,deadline-exceeded,cancelled"}
-                          - {key: x-envoy-max-retries, value: "5"} # the next one may meet the same node
+                          - {key: x-envoy-max-retries, value: "5"} # a retry may go to the same node
                           - {key: x-envoy-upstream-rq-per-try-timeout-ms, value: "300"}
-                  # The allowance limits how many requests pass without a decision, and the others get 503. Without it, a customer
-                  # who overloads Envoy or the nodes escapes its limit. The numbers apply to each Envoy: max_tokens is the burst.
+                  # The fail-open allowance limits how many requests Envoy forwards without a
+                  # decision. Requests beyond the allowance get 503. Without this filter, a customer
+                  # could bypass its limit by overloading Envoy or the nodes.
+                  #
+                  # tokens_per_fill is the rate per second, and max_tokens is the burst. Each Envoy
+                  # instance counts separately.
                   - name: envoy.filters.http.local_ratelimit
                     typed_config:
                       "@type": type.googleapis.com/envoy.extensions.filters.http.local_ratelimit.v3.LocalRateLimit
                       stat_prefix: allowance
-                      descriptors: # Envoy takes from the lower rate first, so what a key's allowance rejects does not use up the total
-                        - entries: [{key: undecided, value: "true"}, {key: key}] # for each key
+                      # Envoy checks the bucket with the lower rate first, so a request that exceeds its
+                      # key's allowance doesn't count toward the total.
+                      descriptors:
+                        - entries: [{key: undecided, value: "true"}, {key: key}] # for each API key
                           token_bucket: {max_tokens: 20, tokens_per_fill: 10, fill_interval: 1s}
                         - entries: [{key: undecided, value: "true"}] # for all keys together
                           token_bucket: {max_tokens: 1000, tokens_per_fill: 1000, fill_interval: 1s}
-                      max_dynamic_descriptors: 10000 # Envoy remembers this many keys, and forgets the least recently used
+                      # Envoy tracks up to this many keys, and drops the least recently used key when it
+                      # needs room.
+                      max_dynamic_descriptors: 10000
                       always_consume_default_token_bucket: false
                       filter_enabled: {default_value: {numerator: 100}}
                       filter_enforced: {default_value: {numerator: 100}}
@@ -113,8 +146,9 @@ static_resources:
                                 typed_config:
                                   "@type": type.googleapis.com/envoy.extensions.rate_limit_descriptors.expr.v3.Descriptor
                                   descriptor_key: key
-                                  # The key as a node reads it from the two headers. Keys that are invalid or not ASCII share
-                                  # one allowance, under a name that no key has.
+                                  # This expression extracts the API key from Authorization or X-Api-Key the same way
+                                  # as a node does. All invalid and non-ASCII keys share one allowance named "no key",
+                                  # which can't be a real key.
                                   text: |
                                     'authorization' in request.headers && request.headers.authorization.matches(r'(?i)^[\s\x85\pZ]*bearer[\s\x85\pZ]')
                                       ? (request.headers.authorization.matches(r'^\W*\w+[\s\x85\pZ]+[!-+\--~]+[\s\x85\pZ]*$')
@@ -126,37 +160,45 @@ static_resources:
                                           && size(request.headers['x-api-key']) <= 256
                                         ? request.headers['x-api-key'] : 'no key')
 
-                  # The rate limit service, in place of the two filters above, is simpler to combine with limits of other kinds. But it has
-                  # no allowance, as Envoy does not mark its failures: if it fails open, a flood can escape the limit. It knows no denial
-                  # other than 429, and no key other than that of X-Api-Key: requests without this header are not limited.
+                  # Alternative 1: Envoy's rate limit service. This filter is easier to combine with
+                  # other kinds of rate limits, but it has these drawbacks:
+                  # - There is no fail-open allowance, because Envoy doesn't mark the requests that
+                  #   got no decision. If you fail open, a client can bypass its limit with a flood.
+                  # - Every denial is a 429.
+                  # - The filter reads the key only from X-Api-Key. Requests without that header are
+                  #   not limited.
+                  # To limit API keys this way, replace the two filters above with this filter:
                   # - name: envoy.filters.http.ratelimit
                   #   typed_config:
                   #     "@type": type.googleapis.com/envoy.extensions.filters.http.ratelimit.v3.RateLimit
                   #     domain: api
-                  #     failure_mode_deny: false # true: fail closed
+                  #     failure_mode_deny: false # set to true to fail closed
                   #     status_on_error: {code: ServiceUnavailable}
                   #     timeout: 1s
                   #     rate_limits: [{actions: [{request_headers: {header_name: x-api-key, descriptor_key: api_key}}]}]
-                  #     rate_limit_service: {transport_api_version: V3, grpc_service: {envoy_grpc: {cluster_name: sluice}}} # add initial_metadata, as above
+                  #     rate_limit_service: {transport_api_version: V3, grpc_service: {envoy_grpc: {cluster_name: sluice}}} # for retries, add initial_metadata as above
 
-                  # Nodes with --envoy-config need no keys: they have limits for the domain, as in ratelimit.yaml, and any descriptors.
+                  # Alternative 2: rules in the format of envoyproxy/ratelimit. These rules limit any
+                  # descriptors, such as client addresses or paths, so requests need no API key. Start
+                  # the nodes with --envoy-config and a rule file such as ratelimit.yaml.
+                  # To use such rules, replace the two active filters above with this filter:
                   # - name: envoy.filters.http.ratelimit
                   #   typed_config:
                   #     "@type": type.googleapis.com/envoy.extensions.filters.http.ratelimit.v3.RateLimit
                   #     domain: shop
-                  #     failure_mode_deny: false # true: fail closed
+                  #     failure_mode_deny: false # set to true to fail closed
                   #     status_on_error: {code: ServiceUnavailable}
                   #     timeout: 1s
                   #     rate_limits:
                   #       - {actions: [{remote_address: {}}]}
-                  #       - actions: # the path without its query: with the header :path, ?n=1 and ?n=2 would each have a limit
+                  #       - actions: # omit the query, or ?n=1 and ?n=2 would get separate limits
                   #           - extension:
                   #               name: envoy.rate_limit_descriptors.expr
                   #               typed_config:
                   #                 "@type": type.googleapis.com/envoy.extensions.rate_limit_descriptors.expr.v3.Descriptor
                   #                 descriptor_key: path
                   #                 text: request.url_path
-                  #     rate_limit_service: {transport_api_version: V3, grpc_service: {envoy_grpc: {cluster_name: sluice}}} # add initial_metadata, as above
+                  #     rate_limit_service: {transport_api_version: V3, grpc_service: {envoy_grpc: {cluster_name: sluice}}} # for retries, add initial_metadata as above
                   - name: envoy.filters.http.router
                     typed_config:
                       "@type": type.googleapis.com/envoy.extensions.filters.http.router.v3.Router
@@ -165,12 +207,15 @@ static_resources:
                     - name: api
                       domains: ["*"]
                       request_headers_to_remove: [x-envoy-auth-failure-mode-allowed]
-                      # The client gets one of each: the node's, not the API's.
+                      # Remove the API's versions of these headers, so that the client gets only the
+                      # node's values.
                       response_headers_to_remove: [x-ratelimit-limit, x-ratelimit-remaining, x-ratelimit-reset, ratelimit, ratelimit-policy]
                       response_headers_to_add:
                         - {header: {key: x-request-id, value: "%REQ(x-request-id)%"}, append_action: OVERWRITE_IF_EXISTS_OR_ADD}
                       routes:
-                        - match: # a browser's preflight, which has no key: the API answers it
+                        # CORS preflight requests have no API key, so Envoy forwards them to the API without
+                        # calling a node.
+                        - match:
                             prefix: /api/
                             headers:
                               - {name: ":method", string_match: {exact: OPTIONS}}
@@ -188,7 +233,8 @@ static_resources:
                             envoy.filters.http.ext_authz:
                               "@type": type.googleapis.com/envoy.extensions.filters.http.ext_authz.v3.ExtAuthzPerRoute
                               check_settings: {context_extensions: {lease: "1", ttl: 60s}}
-                        # Routes may have a cost of their own, or a tier of the policy:
+                        # A route can have its own cost or tier (a named set of limits).
+                        # Two example routes:
                         # - match: {prefix: /api/reports/}
                         #   route: {cluster: app, timeout: 0s}
                         #   typed_per_filter_config:
@@ -202,23 +248,27 @@ static_resources:
                         #       "@type": type.googleapis.com/envoy.extensions.filters.http.ext_authz.v3.ExtAuthzPerRoute
                         #       check_settings: {context_extensions: {tier: enterprise}}
                         - match: {prefix: /api/}
-                          route: {cluster: app, timeout: 0s} # event streams have no end
+                          route: {cluster: app, timeout: 0s} # no timeout, so that event streams can stay open
   clusters:
     - name: sluice
       type: STRICT_DNS
-      dns_lookup_family: V4_PREFERRED # localhost is often ::1 too, where nobody may listen
-      # Two checks in a row must fail: on a busy machine one that is late would do for a node, and with it for the last that is up.
-      # no_traffic_interval is 60 s by default, and the first check's successor waits for it.
+      # Prefer IPv4. "localhost" often also resolves to ::1, where the nodes may not be listening.
+      dns_lookup_family: V4_PREFERRED
+      # A node counts as down after two failed checks in a row. With a threshold of 1, a single slow
+      # check on a busy machine could remove the last healthy node. Keep no_traffic_interval short,
+      # because by default Envoy waits 60 s before the second check.
       health_checks: [{timeout: 0.3s, interval: 0.5s, no_traffic_interval: 0.5s, unhealthy_threshold: 2, healthy_threshold: 1, grpc_health_check: {}}]
-      common_lb_config: {healthy_panic_threshold: {value: 0}} # never ask nodes that are known to be dead
-      # max_requests: at most 1000 requests wait for all nodes, and further ones get no decision: overloaded nodes would answer all of
-      # them too late. Lower the number if you have more than five Envoys for each core of all nodes together.
+      common_lb_config: {healthy_panic_threshold: {value: 0}} # never call nodes that are known to be down
+      # max_requests caps the in-flight calls to all nodes together, because overloaded nodes would
+      # respond to every call too late. Requests beyond the cap fail open or closed, according to
+      # failure_mode_allow. Lower the cap if you run more than five Envoys per CPU core, counting
+      # the cores of all nodes.
       circuit_breakers: {thresholds: [{max_requests: 1000, max_pending_requests: 100000, max_retries: 100000}]}
       typed_extension_protocol_options:
         envoy.extensions.upstreams.http.v3.HttpProtocolOptions:
           "@type": type.googleapis.com/envoy.extensions.upstreams.http.v3.HttpProtocolOptions
           explicit_http_config: {http2_protocol_options: {}}
-      # TLS to the nodes, which speak 1.3 only:
+      # For TLS to the nodes, uncomment this block. Nodes accept only TLS 1.3.
       # transport_socket:
       #   name: envoy.transport_sockets.tls
       #   typed_config:

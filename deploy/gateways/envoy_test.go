@@ -20,9 +20,9 @@ var envoy = &program{
 			"--use-dynamic-base-id", "--log-level", "error")
 	},
 	failClosed: edit{"failure_mode_allow: true", "failure_mode_allow: false"},
-	tls:        uncommented("envoy.yaml", "# TLS to the nodes, which speak 1.3 only:"),
+	tls:        uncommented("envoy.yaml", "# For TLS to the nodes, uncomment this block. Nodes accept only TLS 1.3."),
 	sixAtOnce:  edit{"max_requests: 1000", "max_requests: 6"},
-	byRoute:    uncommented("envoy.yaml", "# Routes may have a cost of their own, or a tier of the policy:"),
+	byRoute:    uncommented("envoy.yaml", "# Two example routes:"),
 	smallAllowance: edit{
 		"max_tokens: 20, tokens_per_fill: 10,", "max_tokens: 5, tokens_per_fill: 2,",
 		"max_tokens: 1000, tokens_per_fill: 1000,", "max_tokens: 30, tokens_per_fill: 4,",
@@ -36,11 +36,11 @@ func TestEnvoyRateLimitService(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	start, end := strings.Index(string(file), "- name: envoy.filters.http.ext_authz\n"), strings.Index(string(file), "# The rate limit service, in place of")
+	start, end := strings.Index(string(file), "- name: envoy.filters.http.ext_authz\n"), strings.Index(string(file), "# Alternative 1:")
 	node, api := startNode(t), startAPI(t)
 	limiter := before(node.Addr(), node.HTTPAddr(), api.at)
 	limiter.edits = []edit{
-		uncommented("envoy.yaml", "# other than 429, and no key other than that of X-Api-Key: requests without this header are not limited."),
+		uncommented("envoy.yaml", "# To limit API keys this way, replace the two filters above with this filter:"),
 		{string(file[start:end]), ""},
 	}
 	g := envoy.start(t, limiter)
@@ -57,11 +57,11 @@ func TestEnvoyByTheFilesOfRatelimit(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	start, end := strings.Index(string(file), "- name: envoy.filters.http.ext_authz\n"), strings.Index(string(file), "# The rate limit service, in place of")
+	start, end := strings.Index(string(file), "- name: envoy.filters.http.ext_authz\n"), strings.Index(string(file), "# Alternative 1:")
 	node, api := startNode(t, func(c *server.Config) { c.EnvoyConfig = "ratelimit.yaml" }), startAPI(t)
 	limiter := before(node.Addr(), node.HTTPAddr(), api.at)
 	limiter.edits = []edit{
-		uncommented("envoy.yaml", "# Nodes with --envoy-config need no keys: they have limits for the domain, as in ratelimit.yaml, and any descriptors."),
+		uncommented("envoy.yaml", "# To use such rules, replace the two active filters above with this filter:"),
 		{string(file[start:end]), ""},
 	}
 	g := envoy.start(t, limiter)

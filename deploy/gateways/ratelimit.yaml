@@ -1,15 +1,17 @@
-# Limits for Envoy in the format of envoyproxy/ratelimit. A node goes by them with
+# Sample rate limit rules for Envoy, in the format of envoyproxy/ratelimit. To load them, run:
 #
 #   sluice serve --envoy-config ratelimit.yaml
 #
-# The domain and the keys are those that Envoy's configuration names: see envoy.yaml.
+# The domain and the descriptor keys must match your Envoy configuration. "Alternative 2" in
+# envoy.yaml matches this file.
 domain: shop
 descriptors:
-  # Each client's address may send 100 requests a minute.
+  # Each client IP address may send 100 requests a minute.
   - key: remote_address
     rate_limit: {unit: minute, requests_per_unit: 100}
 
-  # Each path below /api/reports/ may be asked for twice a minute by all clients together, whatever the query.
+  # Each path under /api/reports/ allows two requests a minute, shared by all clients. Requests that
+  # differ only in their query string count toward the same limit.
   - key: path
     value: /api/reports/*
     rate_limit: {unit: minute, requests_per_unit: 2}

@@ -1,19 +1,32 @@
-# Traefik asks Sluice before each request to /api/. It runs as it is, before nodes and an API on this machine. Start it in this
-# folder, which has its plugins in plugins-local/:
+# A sample Traefik configuration that rate limits /api/ with Sluice. Traefik calls a Sluice node for
+# each request, and forwards only the allowed requests to your API. You need Traefik 3.7.12 or
+# later.
+#
+# The configuration works unchanged with three nodes and an API on this machine. Start Traefik in
+# this directory, so that it finds the plugins in plugins-local/:
 #
 #   traefik --configFile=traefik-static.yaml
 #
-# Replace the listener here, and the addresses of the nodes (--http) and of the API in traefik.yaml. What else there is to choose is
-# there too: search for "fail open", "TLS" and "token". Needs Traefik 3.7.12.
+# For your own setup, change these addresses:
+# - In this file, replace 127.0.0.1:8080 with the address that Traefik should listen on.
+# - In traefik.yaml, set the --http addresses of your nodes and the address of your API.
+#
+# To find the other options, search traefik.yaml for "fail open", "TLS" and "token".
 entryPoints:
   api:
     address: 127.0.0.1:8080
     asDefault: true
     http:
       middlewares: [strip@file]
-      aliasHeadersStrategy: delete # to some APIs X_Api_Key is X-Api-Key
-      maxHeaderBytes: 12288 # a node reads 16 KiB: requests whose headers it refuses would not be counted
-  limiter: # for Traefik alone: forwardAuth itself waits 30 s for a node, knows one only, and does not fail open
+      # Drop headers with names such as X_Api_Key. Some APIs read that name as X-Api-Key, so a
+      # client could otherwise send the API a key that was not counted.
+      aliasHeadersStrategy: delete
+      # Keep this below the 16 KiB of headers that a node accepts. A node can't count a request
+      # whose headers are too large.
+      maxHeaderBytes: 12288
+  # An internal entry point through which forwardAuth calls the nodes. On its own, forwardAuth can
+  # call only one node, waits 30 s for a response, and can't fail open.
+  limiter:
     address: 127.0.0.1:7077
     http: {aliasHeadersStrategy: delete}
 providers:

@@ -1,15 +1,22 @@
-# What Traefik does with requests. traefik-static.yaml, which names this file, says how to start it.
+# Traefik's dynamic configuration for Sluice, with the routes, middlewares and services.
+# traefik-static.yaml loads this file and explains how to start Traefik.
 http:
   routers:
     api:
       rule: PathPrefix(`/api/`)
       middlewares: [limit, tell, hide]
       service: api
-    runs: # each takes a slot of its key; the API ends it with DELETE http://127.0.0.1:7080/v1/leases/ and its X-RateLimit-Lease
+    # Each request to this route starts a run, which is a job that counts against the key's
+    # concurrency limit. Your API gets the run's lease ID in the X-RateLimit-Lease header. When the
+    # job is done, the API ends the run with DELETE http://127.0.0.1:7080/v1/leases/LEASE. Otherwise
+    # the run expires after 60 s.
+    runs:
       rule: PathPrefix(`/api/runs/`)
       middlewares: [run, tell, hide]
       service: api
-    # Routes may have a cost of their own, or a tier of the policy, once the middleware "token" has a token:
+    # A route can have its own cost or tier (a named set of limits). Nodes ignore the cost and the
+    # tier unless you set a token in the "token" middleware below.
+    # Two example routes:
     # reports:
     #   rule: PathPrefix(`/api/reports/`)
     #   middlewares: [costs5, limit, tell, hide]
@@ -18,7 +25,9 @@ http:
     #   rule: PathPrefix(`/api/partners/`)
     #   middlewares: [enterprise, limit, tell, hide]
     #   service: api
-    preflights: # of browsers, which have no key: the API answers them
+    # CORS preflight requests have no API key, so Traefik forwards them to the API without calling a
+    # node.
+    preflights:
       rule: PathPrefix(`/api/`) && Method(`OPTIONS`) && HeaderRegexp(`Access-Control-Request-Method`, `.`) && !HeaderRegexp(`Authorization`, `.`) && !HeaderRegexp(`X-Api-Key`, `.`)
       service: api
     limiter:
@@ -27,7 +36,9 @@ http:
       middlewares: [answer, bound, token, again]
       service: nodes
   middlewares:
-    strip: # a client's own count for nothing
+    # Removes the X-Sluice-* headers that a client sends, so that clients can't choose their own
+    # tier or cost.
+    strip:
       headers:
         customRequestHeaders: {X-Sluice-Tier: "", X-Sluice-Cost: "", X-Sluice-Token: ""}
     costs5: {headers: {customRequestHeaders: {X-Sluice-Cost: "5"}}}
@@ -40,8 +51,12 @@ http:
         trustForwardHeader: false
         maxResponseBodySize: 65536
         authRequestHeaders: &ask [Authorization, X-Api-Key, X-Request-Id, X-Sluice-Tier, X-Sluice-Cost]
-        # The API gets these from the node. Those that the node did not send are removed.
-        # Add those of your meters, as X-RateLimit-Remaining-Search, here and to the names of the plugin ratelimitheaders.
+        # Traefik copies these headers from the node's response to the request for your API. If the
+        # node didn't send one of the headers, Traefik removes that header from the request.
+        #
+        # To send clients the header of a meter (an extra counter), such as
+        # X-RateLimit-Remaining-Search, add the header here. Also add it in lowercase to the "names"
+        # list in plugins-local/src/ratelimitheaders/headers.go.
         authResponseHeaders: &take [X-RateLimit-Limit, X-RateLimit-Remaining, X-RateLimit-Reset, RateLimit-Policy, RateLimit, X-RateLimit-Lease, X-Request-Id, X-Sluice-Tier, X-Sluice-Cost]
     run-ask:
       forwardAuth:
@@ -50,27 +65,41 @@ http:
         maxResponseBodySize: 65536
         authRequestHeaders: *ask
         authResponseHeaders: *take
-    # These repeat the denial of a key that has nothing left, so that a flood reaches neither forwardAuth nor the nodes.
+    # These middlewares remember that a key has used up its limit, and deny the key's next requests
+    # themselves. A flood from that key then doesn't reach forwardAuth or the nodes.
     limit-repeat: {plugin: {ratelimitanswers: {repeatDenialsOf: *limit}}}
     run-repeat: {plugin: {ratelimitanswers: {repeatDenialsOf: *run}}}
-    tell: # the client gets them too,
+    # Copies the node's rate limit headers to the response for the client.
+    tell:
       plugin: {ratelimitheaders: {}}
-    hide: # and none of the API's own
+    # Removes the API's versions of these headers, so that the client doesn't get duplicates.
+    hide:
       headers:
         customResponseHeaders: {X-RateLimit-Limit: "", X-RateLimit-Remaining: "", X-RateLimit-Reset: "", RateLimit-Policy: "", RateLimit: "", X-Request-Id: ""}
     answer:
       plugin:
         ratelimitanswers:
-          failOpen: true # without a decision requests pass (fail open); false: they get 503 (fail closed)
-          # When failing open, only so many requests without a decision pass, for each API key and for all keys together. The others
-          # get 503. Rates are per second. Without this line they all pass.
+          # What Traefik does with a request when it gets no decision from the nodes:
+          # - true: forward the request to the API (fail open), up to the allowance below.
+          # - false: return 503 (fail closed).
+          failOpen: true
+          # The fail-open allowance limits how many requests Traefik forwards without a decision,
+          # for each API key and for all keys together. Requests beyond the allowance get 503. The
+          # rates are in requests per second. If you remove this line, Traefik fails open without
+          # any limit.
           allowance: {keyRate: 10, keyBurst: 20, totalRate: 1000, totalBurst: 1000}
-    # At most 1500 requests wait for all nodes, and further ones get no decision: overloaded nodes would answer all of them too late.
-    # Take 500 for each node, and less if you have more than four gateways for each core of a node.
+    # Caps the in-flight calls to all nodes together, because overloaded nodes would respond to
+    # every call too late. Requests beyond the cap fail open or closed, according to failOpen. Set
+    # the cap to 500 times the number of nodes. Use a lower cap if you run more than four gateways
+    # per CPU core of a node.
     bound: {inFlightReq: {amount: 1500}}
-    token: {headers: {customRequestHeaders: {X-Sluice-Token: ""}}} # a line of the nodes' --http-token-file; the API does not see it
-    again: # another node, if one does not answer or cannot decide
-      # The calls have no body. Without maxRequestBodyBytes, Traefik allocates 2 MiB for that of each.
+    # To let routes set a cost or a tier, insert a token from the nodes' --http-token-file. Traefik
+    # doesn't forward the token to your API.
+    token: {headers: {customRequestHeaders: {X-Sluice-Token: ""}}}
+    # Retries the call on another node if a node doesn't respond or can't decide.
+    again:
+      # Calls to the nodes have no body. Without maxRequestBodyBytes, Traefik would still allocate a
+      # 2 MiB buffer for each call.
       retry: {attempts: 5, timeout: 1s, status: [502-504], maxRequestBodyBytes: 64}
   services:
     api:
@@ -84,7 +113,7 @@ http:
   serversTransports:
     nodes:
       forwardingTimeouts: {dialTimeout: 100ms, responseHeaderTimeout: 300ms}
-      # TLS to the nodes, whose addresses above then begin with https:
+      # For TLS to the nodes, change their URLs above to https:// and uncomment these lines:
       # serverName: sluice.internal
       # rootCAs: [ca.pem]
       # certificates: [{certFile: gateway.pem, keyFile: gateway.key}]

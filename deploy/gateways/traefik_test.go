@@ -18,10 +18,10 @@ var traefik = &program{
 	},
 	failClosed:     edit{"failOpen: true", "failOpen: false"},
 	smallAllowance: edit{"keyRate: 10, keyBurst: 20, totalRate: 1000, totalBurst: 1000", "keyRate: 2, keyBurst: 5, totalRate: 4, totalBurst: 30"},
-	tls: append(uncommented("traefik.yaml", "# TLS to the nodes, whose addresses above then begin with https:"),
+	tls: append(uncommented("traefik.yaml", "# For TLS to the nodes, change their URLs above to https:// and uncomment these lines:"),
 		"http://127.0.0.1:7080", "https://127.0.0.1:7080", "http://127.0.0.2:7080", "https://127.0.0.2:7080", "http://127.0.0.3:7080", "https://127.0.0.3:7080"),
 	sixAtOnce: edit{"amount: 1500", "amount: 6"},
-	byRoute: append(uncommented("traefik.yaml", `# Routes may have a cost of their own, or a tier of the policy, once the middleware "token" has a token:`),
+	byRoute: append(uncommented("traefik.yaml", "# Two example routes:"),
 		`customRequestHeaders: {X-Sluice-Token: ""}}}`, "customRequestHeaders: {X-Sluice-Token: "+routeToken+"}}}"),
 	cannot: map[string]string{
 		"pages":           "lists no pages",
