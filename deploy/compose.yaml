@@ -1,14 +1,17 @@
-# Three nodes, nginx and a small API, to try Sluice on one machine. From the repository's root:
+# A demo that runs three Sluice nodes, nginx and a small API on one machine. Don't use it in
+# production, because the cluster secret in compose/key is public.
+#
+# From the root of the repository, start the demo, send a request, list the busiest keys, and stop a
+# node:
 #
 #   docker compose -f deploy/compose.yaml up
 #   curl -i 127.0.0.1:8080/ -H 'Authorization: Bearer sk_live_abc'
 #   docker compose -f deploy/compose.yaml exec node-1 sluice top
 #   docker compose -f deploy/compose.yaml stop node-2
 #
-# The limits are in compose/policy.yaml, which the nodes read again when it changes. http://127.0.0.1:7090/statusz shows the
-# cluster. After a change of the code, add --build to up.
-#
-# It is not for production: everybody knows the secret in compose/key.
+# The status page is at http://127.0.0.1:7090/statusz. The limits are in compose/policy.yaml, and
+# the nodes reload that file when you change it. If you change Sluice's source code, add --build to
+# the first command.
 name: sluice
 
 x-node: &node
@@ -27,12 +30,13 @@ x-node: &node
     - --admin=0.0.0.0:7090
   volumes:
     - ./compose:/etc/sluice:ro
-  # Whether this node answers. It counts nothing. sluice status would fail on all nodes when one is killed.
+  # Checks that this node responds, without counting a request. `sluice status` would be the wrong
+  # check, because it fails on every node as soon as one node is killed.
   healthcheck:
     test: [CMD, /sluice, inspect, --key, healthcheck]
     interval: 2s
     start_period: 60s
-  # A node takes up to 40 s to hand its keys to the others.
+  # A node that shuts down needs up to 40 s to hand over its keys to the other nodes.
   stop_grace_period: 45s
 
 services:
@@ -55,7 +59,8 @@ services:
       - ./gateways/sluice-http.conf:/etc/nginx/sluice-http.conf:ro
       - ./gateways/sluice-server.conf:/etc/nginx/sluice-server.conf:ro
     ports: ["127.0.0.1:8080:8080"]
-    # It looks the names up when it starts, and lets requests pass while no node answers.
+    # Start nginx last. nginx resolves the host names only at startup, and it would fail open
+    # (forward requests without counting them) until a node responds.
     depends_on:
       node-1: {condition: service_healthy}
       node-2: {condition: service_healthy}

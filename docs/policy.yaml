@@ -1,22 +1,28 @@
-# The policy of a Sluice node: what each tier allows, and which key is of which
-# tier. This sample says exactly what a node does without a policy file; copy it,
-# change it, and start the node with `sluice serve --policy FILE`.
+# A sample Sluice policy. A policy defines tiers (named sets of limits, like plans) and assigns API
+# keys to them. The values in this file are the defaults that a node uses when it has no policy
+# file.
 #
-# The file is strict. An unknown field, a field given twice or a value out of
-# range is an error with its line, and the node does not start. Check a file with
-# `sluice policy check FILE`. All fields are explained in limits.md.
+# To use your own limits:
+# 1. Copy this file and edit the copy.
+# 2. Validate the copy with `sluice policy check FILE`.
+# 3. Start the node with `sluice serve --policy FILE`.
+#
+# A node doesn't start if its policy has an unknown field, a duplicate field or an out-of-range
+# value. The error message includes the line number. docs/limits.md explains all fields.
 
 tiers:
-  # A tier has a name, one to four windows, and a limit of concurrent runs.
+  # Each tier has a name and these fields:
   #
-  # A window is a limit of units in every period, wherever that period begins.
-  # A request passes if it fits all windows of its tier. `per` is 1m if absent.
-  # Two windows, a minute and a day, would be written
-  #     windows: [{limit: 60, per: 1m}, {limit: 10000, per: 1d}]
-  #
-  # concurrent: runs at a time; absent, the tier has no runs.
-  # max_body: the largest upload that a gateway lets through; absent, any.
-  # shadow: true: limits are decided and counted, and deny nothing.
+  # - windows: One to four rate limits. Each window allows `limit` requests in any period of length
+  #   `per`, which defaults to 1m. A request is allowed only if it fits in every window. This
+  #   example sets a limit per minute and a limit per day:
+  #       windows: [{limit: 60, per: 1m}, {limit: 10000, per: 1d}]
+  # - concurrent: How many runs a key may have at the same time. A run is an in-flight request or
+  #   job that counts against this concurrency limit. Without this field, the tier allows no runs.
+  # - max_body: The largest request body that `sluice gateway` accepts. Without this field, the tier
+  #   doesn't limit the size.
+  # - shadow: Set this to true for a dry run. Sluice then counts the tier's requests, but doesn't
+  #   deny requests that exceed the limits.
   free:
     windows: [{limit: 10, per: 1m}]
     concurrent: 2
@@ -30,22 +36,28 @@ tiers:
     concurrent: 50
     max_body: 200MiB
 
-# The tier of a call that names none, for a key that is not listed below. Without
-# it such a call is an error; a policy of one tier has that one as its default.
+# The tier for keys that are not listed below, unless the caller specifies a tier. Without a default
+# tier, a check that has no tier fails with an error. If the policy has only one tier, that tier is
+# the default.
 default_tier: free
 
-# The directory of keys. A key is given by its SHA-256, never in the clear:
+# The list of known API keys. List each key by its SHA-256 hash, never in plain text. To compute the
+# hash, run:
 #     printf %s "$KEY" | sha256sum
-# An entry's tier counts more than the tier that a call names. `tier` is the
-# default tier if absent; `status` is active (if absent), suspended or revoked.
+#
+# An entry's `tier` takes precedence over a tier that the caller specifies. An entry without `tier`
+# gets the default tier. `status` is active (the default), suspended or revoked. For example:
 #     - {sha256: "64 hex digits", tier: pro}
 #     - {sha256: "64 hex digits", status: revoked}
-# It may have limits of its own, in place of those of its tier:
+#
+# An entry can also override the limits of its tier:
 #     - {sha256: "64 hex digits", tier: pro, windows: [{limit: 90}], concurrent: 20}
 keys: []
 
-# true: a key that the directory lacks is refused as unknown.
+# Set this to true to reject unknown keys. With false, Sluice accepts any key, and each unknown key
+# gets its own limit.
 require_known_keys: false
 
-# To get keys, tiers and organizations from your application's database, see customers.md:
+# Sluice can also look up keys, tiers and organizations in your application. docs/customers.md
+# explains how to set up lookups. For example:
 #     key_lookup: {url: "https://app.internal/sluice/keys", token_file: lookup.token, prefixes: [sk_live_]}

@@ -1,4 +1,5 @@
-# Each API key may send 5 requests in any minute. docs/limits.md explains what else a policy can say.
+# Each API key may send 5 requests in any 60-second period. docs/limits.md explains all policy
+# settings.
 tiers:
   free:
     windows: [{limit: 5, per: 1m}]

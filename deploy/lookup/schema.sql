@@ -3,14 +3,14 @@ CREATE TABLE organizations (
   name       TEXT,
   tier       TEXT NOT NULL,
   status     TEXT NOT NULL DEFAULT 'active',
-  created_at TEXT NOT NULL DEFAULT CURRENT_TIMESTAMP  -- in UTC; its day is the billing day
+  created_at TEXT NOT NULL DEFAULT CURRENT_TIMESTAMP  -- in UTC; monthly quotas reset on this day of the month
 );
 CREATE TABLE api_keys (
-  sha256          TEXT PRIMARY KEY,  -- of the key, in lower-case hex
+  sha256          TEXT PRIMARY KEY,  -- the SHA-256 of the API key, in lowercase hex
   name            TEXT,
   tier            TEXT NOT NULL,
   status          TEXT NOT NULL DEFAULT 'active',
   created_at      TEXT NOT NULL DEFAULT CURRENT_TIMESTAMP,
   organization_id TEXT REFERENCES organizations
 );
-PRAGMA journal_mode = WAL;  -- so that lookups and writes don't block each other
+PRAGMA journal_mode = WAL;  -- lets lookups and writes run without blocking each other

@@ -1,4 +1,5 @@
-# The namespace of sluice.yaml, which lets in only pods that are as restricted as the nodes are.
+# The namespace for sluice.yaml. It enforces the "restricted" Pod Security Standard, which Sluice's
+# pods meet.
 apiVersion: v1
 kind: Namespace
 metadata:

@@ -1,6 +1,6 @@
-# The policy of `sluice demo`: the tiers of the contract, one for addresses, and a
-# directory of keys. Each key is given by its SHA-256, as in any policy; these five
-# are no secrets, so a comment says which is which.
+# The policy of `sluice demo`. It has the three default tiers, a tier for clients without an API
+# key, and a list of keys. As in any policy, the keys are listed by their SHA-256 hashes. The five
+# demo keys are public, so a comment above each entry shows the key.
 
 tiers:
   free:
@@ -15,7 +15,7 @@ tiers:
     windows: [{limit: 600, per: 1m}]
     concurrent: 50
     max_body: 200MiB
-  # What a client without a key may do, by its address.
+  # The limits for clients without an API key. These clients are counted by IP address.
   anonymous:
     windows: [{limit: 60, per: 1m}]
     max_body: 1MiB
@@ -34,8 +34,8 @@ keys:
   # sk_live_demo_revoked
   - {sha256: d2cae7fe520b5141a32ea8f10c00bacffa30d079e4b53ab97ac6a7cf2fc6561b, name: "Revoked Example", tier: free, status: revoked}
 
-  # Since every key must be known, so must the addresses of this machine, which are
-  # the only clients of the demo: ip:127.0.0.1 and ip:::/64.
+  # require_known_keys also applies to IP addresses. The demo serves only this machine, so these
+  # entries list its loopback addresses as the keys "ip:127.0.0.1" and "ip:::/64".
   - {sha256: 508cc0fe26185d71343b0aaa99a7a8c8a45392f278d5f16b37faef9bf114cc58, name: "This machine, IPv4", tier: anonymous}
   - {sha256: f9b4bb85f8e38081606882a995551e401adba940642b9c6a40366640652c62f2, name: "This machine, IPv6", tier: anonymous}
 
