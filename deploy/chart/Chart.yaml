@@ -1,12 +1,13 @@
 apiVersion: v2
 name: sluice
-description: A distributed rate limiter that is exact, as a cluster of nodes
+description: A distributed rate limiter with exact sliding windows and no database
 type: application
-# That of cmd/sluice/VERSION.
+# Keep this version equal to cmd/sluice/VERSION.
 version: 0.2.0
-# The tag of make image. In the chart that make dist writes it is the version.
+# The default image tag. `make image` uses the tag "devel". In the packaged chart, `make dist` sets
+# appVersion to the release's version.
 appVersion: devel
-# The least version, which Makefile, tests and README follow. It has the kubelet's own pause before SIGTERM (preStop.sleep): the image has
-# no shell to sleep with.
+# The image has no shell, so the pause before SIGTERM needs preStop.sleep from Kubernetes 1.30. The
+# Makefile and the tests read the minimum version from here. Update the README when you change it.
 kubeVersion: ">=1.30.0-0"
 keywords: [rate-limiting, grpc, envoy]

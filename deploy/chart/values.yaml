@@ -1,55 +1,79 @@
-# All values of the chart, with their defaults. values.schema.json refuses unknown names, and values out of range.
+# This file lists all values of the chart with their defaults. Helm rejects unknown names and
+# out-of-range values, using values.schema.json.
 
-# Nodes of the cluster, 1 to 50. Three, unless you have a reason not to: docs/operations.md.
+# The number of Sluice nodes (pods), from 1 to 50. Three is right for most clusters. See
+# docs/operations.md for sizing.
 replicas: 3
 
 image:
+  # There is no public image. Build one, push it to your registry, and set the repository here.
   repository: sluice
-  # Empty: the chart's appVersion.
+  # Defaults to the chart's appVersion.
   tag: ""
-  # sha256:…; counts more than the tag.
+  # An image digest, in the form sha256:HEX. A digest takes precedence over the tag.
   digest: ""
   pullPolicy: IfNotPresent
-  # Names of Secrets.
+  # The names of Secrets with credentials for a private registry.
   pullSecrets: []
 
-# Empty: the release's name, with the chart's if that is not in it.
+# The name of the StatefulSet, and the prefix of the other objects' names. The default is the
+# release name. If the release name doesn't contain "sluice", the chart appends "-sluice".
 fullnameOverride: ""
 
-# Flags of `sluice serve`, which `sluice serve -h` explains.
+# These values become flags of `sluice serve`. Run `sluice serve -h` for details.
 config:
   logLevel: info
   logFormat: json
-  # Keys of a node at a time, copies included, about 100 bytes each: they must fit in
-  # resources.requests.memory.
+  # The maximum number of keys in each node's memory, including replicas of other nodes' keys. A key
+  # takes about 100 bytes, and all keys must fit in resources.requests.memory.
   maxKeys: 4000000
+  # What happens to a new key when a node already has maxKeys keys:
+  # - closed: the node denies the key's requests.
+  # - open: the node allows the key's requests without counting them.
+  # - displace: the new key replaces a key that has used almost none of its limit.
   whenFull: closed
+  # What happens to a key whose counts are lost because both of its nodes failed. The setting
+  # applies until the lost counts would have expired.
+  # - open: the key gets its full limit.
+  # - half: the key gets half of its limit.
+  # - closed: checks for the key fail with an error.
   whenLost: open
-  # Above 1 a node decides only in sight of so many. More than half of the nodes: no key gets more
-  # than its limit, not even in a split.
+  # A node makes decisions only while it can reach this many nodes, counting itself. Set minMembers
+  # to a majority, such as 2 of 3, so that no key exceeds its limit in a network split. With a value
+  # above 1, each allowed request also waits for a round trip to another node.
   minMembers: 1
-  # Longer than nodes that are started together start apart.
+  # How long a starting node looks for other nodes before it starts a cluster alone. Choose a time
+  # longer than the delay between the start of the first pod and the start of the last pod.
   bootstrapAfter: 30s
-  # Nodes of another label do not mix with these: never change it in a cluster that runs. Empty:
-  # namespace/name.
+  # Nodes form a cluster only with nodes that have the same label. Never change the label of a
+  # running cluster. The default is NAMESPACE/NAME.
   label: ""
+  # Serves HTTP on port 7080. nginx, Caddy, HAProxy and Traefik need this port.
   http: true
+  # Adds the RateLimit and RateLimit-Policy headers to responses.
   httpIetfHeaders: false
+  # Serves Envoy's rate limit service on port 7070.
   envoyRateLimit: true
+  # Serves Envoy's external authorization service on port 7070.
   envoyAuthz: true
+  # The maximum number of open connections on each port of a node.
   maxConnections: 16384
-  # OpenTelemetry collector, host:port or https://host:port; empty: nothing is traced.
+  # The address of an OpenTelemetry collector, as host:port or https://host:port. Leave it empty to
+  # turn tracing off.
   traceEndpoint: ""
 
-# Flags and environment beyond these, as "--flag=value" and {name, value}.
+# Additional flags for `sluice serve`, each in the form "--flag=value".
 extraArgs: []
+# Additional environment variables, each in the form {name: NAME, value: VALUE}.
 extraEnv: []
 
-# Tiers and keys: docs/limits.md. A change reaches running nodes without a restart.
+# The policy defines the tiers (named sets of limits) and assigns keys to them. See docs/limits.md.
+# Running nodes load a changed policy without a restart.
 policy:
-  # A ConfigMap of yours with the policy as policy.yaml, in place of `document`.
+  # To manage the policy yourself, name a ConfigMap that has the policy under the key policy.yaml.
+  # The chart then ignores `document`.
   existingConfigMap: ""
-  # Your tiers are added to these; null takes one away.
+  # Helm merges your tiers with the default tiers below. To remove a default tier, set it to null.
   document:
     tiers:
       free:
@@ -65,90 +89,121 @@ policy:
         concurrent: 50
         max_body: 200MiB
     default_tier: free
-  # A ConfigMap of yours with files of envoyproxy/ratelimit, which nodes go by too: docs/envoy-gateway.md. Empty: none.
+  # Optional. A ConfigMap with rule files in the format of envoyproxy/ratelimit. Nodes enforce these
+  # rules in addition to the policy. See docs/envoy-gateway.md.
   envoyConfigMap: ""
-  # Such rules from an xDS server, in place of envoyConfigMap: docs/envoy-gateway.md. Nodes are ready once they have them.
+  # Optional. Loads the Envoy rules from an xDS server instead of from envoyConfigMap. A node
+  # becomes ready only after it has received the rules. See docs/envoy-gateway.md.
   xds:
-    # host:port. Empty: none. The network policy lets nodes reach this port; add an extraEgress if a Service maps it to another.
+    # The xDS server's address, as host:port. The network policy lets nodes connect to this port. If
+    # the server's Service has a different targetPort, allow the targetPort in
+    # networkPolicy.extraEgress.
     server: ""
+    # The xDS node ID under which the server publishes the rules.
     nodeId: envoy-ratelimit
-    # Secret with the server's ca.crt, and the nodes' tls.crt and tls.key. Empty: plain text.
+    # A Secret for TLS to the xDS server. It must contain the server's CA (ca.crt) and the nodes'
+    # client certificate (tls.crt and tls.key). Without a Secret, nodes connect in plain text.
     tlsSecret: ""
-  # What nodes need for the policy's key_lookup: see "Look up keys in your application" in README.md.
-  # The files appear next to the policy. The chart sets token_file and ca_file in `document`; in an
-  # existingConfigMap, write `token_file: lookup.token` and `ca_file: lookup-ca.crt` yourself.
+  # Settings for the policy's key_lookup. See "Look up keys in your application" in README.md.
+  #
+  # The chart mounts the token and the CA next to the policy, and sets token_file and ca_file in
+  # `document`. If you use existingConfigMap, add these two fields to key_lookup yourself:
+  #   token_file: lookup.token
+  #   ca_file: lookup-ca.crt
   lookup:
-    # Secret and key with the token that nodes send to the application. An empty name: no token.
+    # The Secret with the token that nodes send to your application, and the token's key in that
+    # Secret. If the name is empty, nodes send no token.
     token: {name: "", key: token}
-    # A Secret or a ConfigMap with the ca.crt of a private CA. Both empty: nodes trust the public CAs.
+    # If your application's certificate comes from a private CA, name a Secret or a ConfigMap that
+    # has the CA under ca.crt. By default, nodes trust the public CAs.
     caSecret: ""
     caConfigMap: ""
-    # The port that the network policy lets nodes connect to. 0: the port of key_lookup.url in `document`.
-    # Set it if you use existingConfigMap, or if the application's Service has a different targetPort.
+    # The network policy lets nodes connect to this port of your application. With 0, the chart uses
+    # the port of key_lookup.url in `document`. Set the port if you use existingConfigMap, or if the
+    # application's Service has a different targetPort.
     port: 0
 
-# Secrets that are there already; the chart makes none. See README.md for how.
+# The chart doesn't create Secrets, so create them before you install. README.md has the commands.
+# In each entry, `name` is the Secret's name and `key` is the key within the Secret.
 secrets:
-  # The cluster's secret: required.
+  # Required. The cluster secret (--key-file), which all nodes share. Changing the cluster secret
+  # resets all counts.
   clusterKey: {name: sluice-key, key: key}
-  # Encrypts gossip. An empty name: it is plain. mode turns that on and off in a running cluster, as
-  # tls.peer.mode does with TLS.
+  # The gossip key encrypts the messages that nodes use to discover each other. If the name is
+  # empty, gossip is unencrypted. Use `mode` to turn encryption on or off in a running cluster, with
+  # the same steps as for tls.peer.mode.
   gossipKey: {name: sluice-gossip-key, key: keys, mode: ""}
-  # Tokens of gateways, of HTTP callers whose tier and cost count, and of operators. Empty: none.
+  # Optional tokens that authenticate callers of the gRPC port, one token per line.
   grpcTokens: {name: "", key: tokens}
+  # Optional tokens for the HTTP port. A gateway needs such a token to set a request's tier or cost.
+  # When these tokens are set, calls to the JSON API need a token too.
   httpTokens: {name: "", key: tokens}
+  # Optional tokens that authenticate callers of the admin port.
   adminTokens: {name: "", key: tokens}
 
-# Secrets with tls.crt and tls.key. An empty secret: the port is plain text.
+# TLS for the nodes' ports. Each `secret` names a Secret with tls.crt and tls.key. A port without a
+# certificate uses plain text.
 tls:
+  # The gRPC and HTTP ports (7070 and 7080), which gateways and clients call.
   gateways:
     secret: ""
-    # Secret with ca.crt of those who may come in, which then need a certificate.
+    # To require client certificates, name a Secret that has the clients' CA under ca.crt.
     clientCA: ""
-    # Names, one of which their certificate must have. Empty: any.
+    # A client's certificate must have one of these names. An empty list accepts any name.
     allow: []
-    # accept: the ports take plain text too, while gateways change to TLS one by one. require, which is
-    # also what empty means: TLS only.
+    # Whether these ports also accept plain text once they have a certificate:
+    # - require (the default): the ports accept only TLS.
+    # - accept: the ports accept both TLS and plain text. Use this mode while you switch your
+    #   gateways to TLS one by one.
     mode: ""
-  # With a certificate nodes know each other by it: clientCA empty means ca.crt in `secret`.
-  # mode turns TLS on and off in a running cluster: accept, then dial, then require, which is also
-  # what empty means. docs/security.md has the steps.
+  # The peer port (7071), which nodes use to call each other. With TLS, nodes verify each other's
+  # certificates. If clientCA is empty, nodes use the ca.crt in `secret`.
+  #
+  # To turn TLS on in a running cluster, upgrade the release three times. Set `mode` first to
+  # accept, then to dial, and finally to require (the default). See docs/security.md for the steps.
   peer: {secret: "", clientCA: "", allow: [], mode: ""}
+  # The admin port (7090), which serves `sluice status`, the status page and the metrics.
   admin: {secret: "", clientCA: "", allow: []}
-  # A certificate for all three ports, where they have none of their own, from cert-manager. Nodes know
-  # each other by its name, NAME.NAMESPACE.svc. The issuer must put its ca.crt into the Secret.
+  # Requests a certificate from cert-manager, and uses it for each port above that has no `secret`.
+  # Nodes recognize each other by the name NAME.NAMESPACE.svc in this certificate. Choose an issuer
+  # that writes its ca.crt into the certificate's Secret.
   certManager:
     enabled: false
     issuer: {name: "", kind: Issuer, group: cert-manager.io}
     duration: 2160h
     renewBefore: 720h
-    # DNS names beyond those of the Services.
+    # Additional DNS names for the certificate. The chart adds the Services' names itself.
     extraNames: []
 
 resources:
-  # GOMEMLIMIT is requests.memory: an alert compares with it what a node takes.
+  # The chart sets GOMEMLIMIT to requests.memory. The memory alert compares a node's usage with this
+  # value.
   requests: {cpu: "1", memory: 1Gi}
-  # GOMAXPROCS is limits.cpu: a whole number, so that a node is not throttled in the middle of a
-  # tick. (A pause of 250 ms costs it its permits.)
+  # The chart sets GOMAXPROCS to limits.cpu. Use a whole number of CPUs to avoid throttling. A node
+  # that is paused for 250 ms stops making decisions until another node confirms its role.
   limits: {cpu: "2", memory: 1536Mi}
 
-# Seconds that a pod goes on serving before SIGTERM, while it is taken out of the Services.
+# How many seconds a terminating pod keeps serving before it gets SIGTERM. The delay gives
+# Kubernetes time to remove the pod from the Services.
 drainDelaySeconds: 5
-# Seconds that a node must have been ready before the next one is restarted.
+# During a rollout, how many seconds a pod must be ready before Kubernetes restarts the next pod.
 minReadySeconds: 10
 
-# Counts and leases on a volume for each node, for when all nodes stop. In a cluster that runs
-# docs/operations.md has the steps. Kubernetes keeps the volumes when the release is removed. An empty
-# class: the cluster's default.
+# Gives each node a volume for its counts and leases, so that they survive when all nodes stop. To
+# change these values in a running cluster, follow the steps for volumes in docs/operations.md.
+# Kubernetes keeps the volumes when you uninstall the release.
 persistence:
   enabled: false
   size: 2Gi
+  # Leave this empty to use the Kubernetes cluster's default storage class.
   storageClass: ""
 
+# Lets Kubernetes evict only one pod at a time, so that draining a machine loses no counts.
 podDisruptionBudget:
   enabled: true
 
-# Pods apart from each other: DoNotSchedule or ScheduleAnyway.
+# How strictly Kubernetes spreads the pods across machines and zones. DoNotSchedule requires an even
+# spread, and ScheduleAnyway only prefers it.
 spread:
   hosts: DoNotSchedule
   zones: ScheduleAnyway
@@ -162,29 +217,36 @@ podLabels: {}
 serviceAnnotations: {}
 
 networkPolicy:
-  # false: whoever reaches the pods reaches all their ports, also those between nodes.
+  # If you disable the network policy, any pod can connect to every port of the nodes, including the
+  # ports that are meant only for other nodes.
   enabled: true
-  # Who reaches the gateways' ports: "any", or a list of NetworkPolicy peers, as
-  # [{namespaceSelector: {matchLabels: {kubernetes.io/metadata.name: ingress-nginx}}}].
-  # A gateway that is left out gets no answer: it lets all requests pass, or none.
+  # Who may connect to the gRPC and HTTP ports (7070 and 7080). Use "any", or a list of
+  # NetworkPolicy peers such as:
+  #   [{namespaceSelector: {matchLabels: {kubernetes.io/metadata.name: ingress-nginx}}}]
+  # List every gateway. A gateway that can't reach the nodes either allows requests without counting
+  # them (fail open) or rejects all requests (fail closed).
   gateways: any
-  # Who may come to the operators' port, Prometheus too. By default nobody but the kubelet.
+  # Who may connect to the admin port (7090), as a list of NetworkPolicy peers. Add Prometheus here.
+  # By default, only the kubelet can connect.
   operators: []
-  # Egress rules beyond DNS and other nodes: a trace collector needs one.
+  # Additional egress rules. The chart already allows DNS and traffic between nodes. If you set
+  # config.traceEndpoint, add a rule for the trace collector.
   extraEgress: []
 
-# For the Prometheus Operator.
+# Creates a ServiceMonitor, so that the Prometheus Operator scrapes the nodes.
 serviceMonitor:
   enabled: false
   interval: 15s
   labels: {}
-  # Name in the node's certificate, where the operators' port has TLS, and the Secret with its ca.crt.
+  # If the admin port uses TLS, set serverName to a name in the nodes' certificate. Set caSecret to
+  # a Secret that has the certificate's CA under ca.crt.
   serverName: ""
   caSecret: ""
-  # Secret and key with Prometheus' token, where the port has tokens.
+  # If you set secrets.adminTokens, name the Secret and the key with the token for Prometheus.
   token: {name: "", key: token}
 
-# The alerts of docs/troubleshooting.md, for the Prometheus Operator.
+# Creates a PrometheusRule with Sluice's alerts, for the Prometheus Operator.
+# docs/troubleshooting.md explains each alert.
 prometheusRule:
   enabled: false
   labels: {}

@@ -103,7 +103,7 @@ func TestMistakesAreRefused(t *testing.T) {
 		{"secrets: {gossipKey: {name: Upper}}", "/secrets/gossipKey/name"},
 		{"secrets: {gossipKey: {secretName: a}}", "secretName"},
 		{"secrets: {gossipKey: {mode: both}}", "/secrets/gossipKey/mode"},
-		{"secrets: {gossipKey: {name: '', mode: accept}}", "secrets.gossipKey.mode: needs secrets.gossipKey.name"},
+		{"secrets: {gossipKey: {name: '', mode: accept}}", "secrets.gossipKey.mode: requires secrets.gossipKey.name"},
 		{"tls: {gateways: {clientCA: ca}}", "tls.gateways.secret"},
 		{"tls: {gateways: {secret: a, allow: [b]}}", "tls.gateways.clientCA"},
 		{"tls: {gateways: {secret: a, clientCA: ca}, peer: {secret: b, clientCA: ca}}", "tls.peer.allow"},

@@ -14,7 +14,7 @@ func notedCommands(t *testing.T, v chartutil.Values) string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, after, _ := strings.Cut(rendered["sluice/templates/NOTES.txt"], "See whether all is well:\n")
+	_, after, _ := strings.Cut(rendered["sluice/templates/NOTES.txt"], "To check the cluster's health, run:\n")
 	var commands strings.Builder
 	for line := range strings.Lines(after) {
 		if !strings.HasPrefix(line, "  ") {
@@ -56,26 +56,26 @@ func TestNotesSayWhoReachesTheNodes(t *testing.T) {
 		values      string
 		says, omits string
 	}{
-		{"{}", "Gateways reach ports 7070 and 7080 from every namespace.", "Prometheus"},
-		{"config: {http: false}", "Gateways reach port 7070 from every namespace.", "7080"},
-		{"networkPolicy: {gateways: [{podSelector: {}}]}", "Only these reach ports 7070 and 7080.", "every namespace"},
+		{"{}", "Pods in every namespace can connect to ports 7070 and 7080.", "Prometheus"},
+		{"config: {http: false}", "Pods in every namespace can connect to port 7070.", "7080"},
+		{"networkPolicy: {gateways: [{podSelector: {}}]}", "Only the following peers can connect to ports 7070 and 7080:", "every namespace"},
 		{"networkPolicy: {gateways: [{podSelector: {}}]}", "\n  - podSelector: {}\n", "every namespace"},
-		{"networkPolicy: {gateways: []}", "No gateway reaches ports 7070 and 7080", "every namespace"},
-		{"networkPolicy: {enabled: false}", "See whether all is well", "networkPolicy"},
-		{"serviceMonitor: {enabled: true}", "value networkPolicy.operators", "collector"},
-		{"{serviceMonitor: {enabled: true}, networkPolicy: {operators: [{podSelector: {}}]}}", "from every namespace", "networkPolicy.operators"},
-		{"{}", "The nodes' port is plain text: values tls.peer, and in a cluster that runs tls.peer.mode", "The next step"},
-		{"{}", "The gateways' ports are plain text: values tls.gateways, and in a cluster that runs tls.gateways.mode", "take plain text too"},
-		{"tls: {gateways: {secret: a, mode: accept}}", "names no caller that speaks it: value tls.gateways.mode=require.", "The gateways' ports are plain text"},
-		{"tls: {gateways: {secret: a}}", "See whether all is well", "The gateways' ports"},
-		{"tls: {peer: {secret: a, mode: accept}}", "The next step to turn TLS on: value tls.peer.mode=dial. To go back: no tls.peer.secret and no mode.", "The nodes' port is plain text"},
-		{"tls: {peer: {secret: a, mode: dial}}", "The next step to turn TLS on: value tls.peer.mode=require. To go back: tls.peer.mode=accept.", "The nodes' port is plain text"},
-		{"tls: {peer: {secret: a}}", "See whether all is well", "The nodes' port"},
-		{"secrets: {gossipKey: {mode: accept}}", "The next step to encrypt it: value secrets.gossipKey.mode=dial. To go back: no secrets.gossipKey.name and no mode.", "=require"},
-		{"secrets: {gossipKey: {mode: dial}}", "The next step to encrypt it: value secrets.gossipKey.mode=require. To go back: secrets.gossipKey.mode=accept.", "=dial"},
-		{"secrets: {gossipKey: {name: ''}}", "Gossip is plain text: values secrets.gossipKey", "The next step"},
-		{"secrets: {gossipKey: {mode: require}}", "See whether all is well", "Gossip"},
-		{"config: {traceEndpoint: 'collector:4317'}", "value networkPolicy.extraEgress", "Prometheus"},
+		{"networkPolicy: {gateways: []}", "No gateway can connect to ports 7070 and 7080", "every namespace"},
+		{"networkPolicy: {enabled: false}", "To check the cluster's health", "networkPolicy"},
+		{"serviceMonitor: {enabled: true}", "Add Prometheus to networkPolicy.operators", "collector"},
+		{"{serviceMonitor: {enabled: true}, networkPolicy: {operators: [{podSelector: {}}]}}", "in every namespace", "networkPolicy.operators"},
+		{"{}", "Traffic between nodes is not encrypted. To turn TLS on, set tls.peer. In a running cluster, also set tls.peer.mode", "To continue"},
+		{"{}", "Traffic from gateways is not encrypted. To turn TLS on, set tls.gateways. In a running cluster, also set tls.gateways.mode", "accept both TLS and plain text"},
+		{"tls: {gateways: {secret: a, mode: accept}}", "lists no more plain text callers, set tls.gateways.mode=require.", "Traffic from gateways is not encrypted"},
+		{"tls: {gateways: {secret: a}}", "To check the cluster's health", "from gateways"},
+		{"tls: {peer: {secret: a, mode: accept}}", "To continue turning TLS on, set tls.peer.mode=dial. To go back, clear tls.peer.secret and tls.peer.mode.", "Traffic between nodes is not encrypted"},
+		{"tls: {peer: {secret: a, mode: dial}}", "To continue turning TLS on, set tls.peer.mode=require. To go back, set tls.peer.mode=accept.", "Traffic between nodes is not encrypted"},
+		{"tls: {peer: {secret: a}}", "To check the cluster's health", "tls.peer"},
+		{"secrets: {gossipKey: {mode: accept}}", "To continue turning encryption on, set secrets.gossipKey.mode=dial. To go back, clear secrets.gossipKey.name and secrets.gossipKey.mode.", "=require"},
+		{"secrets: {gossipKey: {mode: dial}}", "To continue turning encryption on, set secrets.gossipKey.mode=require. To go back, set secrets.gossipKey.mode=accept.", "=dial"},
+		{"secrets: {gossipKey: {name: ''}}", "Gossip is not encrypted. To encrypt it, set secrets.gossipKey", "To continue"},
+		{"secrets: {gossipKey: {mode: require}}", "To check the cluster's health", "Gossip"},
+		{"config: {traceEndpoint: 'collector:4317'}", "Add a rule to networkPolicy.extraEgress", "Prometheus"},
 		{"policy: {document: {key_lookup: {url: 'http://app'}}}", "port 80 for key lookups", "WARNING"},
 		{"policy: {existingConfigMap: a, lookup: {token: {name: b}}}", "WARNING: key lookups will fail", "ca_file"},
 		{"policy: {existingConfigMap: a, lookup: {caSecret: b, port: 8443}}", "\n  ca_file: lookup-ca.crt\n", "WARNING"},
@@ -103,7 +103,7 @@ func TestNotesAdviseVolumesForCalendarWindows(t *testing.T) {
 			t.Fatal(err)
 		}
 		rendered, err := render(v)
-		if notes := rendered["sluice/templates/NOTES.txt"]; err != nil || strings.Contains(notes, "resets their allowances") != want {
+		if notes := rendered["sluice/templates/NOTES.txt"]; err != nil || strings.Contains(notes, "their quotas reset") != want {
 			t.Errorf("%s: %v\n%s", values, err, notes)
 		}
 	}

@@ -1,2 +1,2 @@
-# Nothing but the defaults.
+# The chart's default values.
 {}

@@ -1,4 +1,4 @@
-# Keys are looked up in an application that has a token and a private CA.
+# Nodes look up keys in an application that requires a token and uses a private CA.
 policy:
   document:
     key_lookup:

@@ -1,4 +1,4 @@
-# All that can be one's own: certificates, policy, places, flags.
+# A cluster with your own certificates, policy, pod placement and flags.
 replicas: 3
 image: {tag: "1.2.3", pullPolicy: Always}
 config: {minMembers: 2, whenFull: open, maxKeys: 20000000, label: staging}

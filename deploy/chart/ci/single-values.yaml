@@ -1,4 +1,4 @@
-# One node for development, as plain as can be.
+# A minimal setup with one node, for development.
 replicas: 1
 fullnameOverride: limiter
 config: {bootstrapAfter: 1s, logFormat: text, logLevel: debug, maxKeys: 100000, http: false}

@@ -1,4 +1,5 @@
-# All that protects: certificates of cert-manager, tokens, limits that hold in a split.
+# A hardened cluster with certificates from cert-manager, tokens, and limits that stay enforced in a
+# network split.
 replicas: 5
 image: {repository: sluice, digest: "sha256:0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef", pullSecrets: [pull]}
 config: {minMembers: 3, whenLost: closed, httpIetfHeaders: true, envoyRateLimit: false, envoyAuthz: false, traceEndpoint: "https://collector.observability.svc:4317"}

@@ -5,11 +5,11 @@
 - serve
 - --name=$(POD_NAME)
 - --advertise=$(POD_IP)
-# These on all addresses, so that port-forward and exec reach them as well.
+# These ports listen on all addresses, so that kubectl port-forward and exec can reach them.
 - --grpc=:7070
 - --http={{ .Values.config.http | ternary ":7080" "" }}
 - --admin=:7090
-# In brackets it may be of either family.
+# The brackets make both IPv4 and IPv6 addresses work.
 - --peer=[$(POD_IP)]:7071
 - --gossip=[$(POD_IP)]:7946
 - --join={{ $name }}-gossip.{{ .Release.Namespace }}.svc:7946

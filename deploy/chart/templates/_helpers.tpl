@@ -84,73 +84,73 @@ labels:
 {{- $tls := include "sluice.tls" . | fromYaml -}}
 {{- $requested := include "sluice.bytes" .Values.resources.requests.memory | int64 -}}
 {{- if lt (include "sluice.bytes" .Values.resources.limits.memory | int64) $requested -}}
-{{- fail "resources.limits.memory: is below resources.requests.memory" -}}
+{{- fail "resources.limits.memory: must be at least resources.requests.memory" -}}
 {{- end -}}
 {{- if lt (include "sluice.millis" .Values.resources.limits.cpu | int64) (include "sluice.millis" .Values.resources.requests.cpu | int64) -}}
-{{- fail "resources.limits.cpu: is below resources.requests.cpu" -}}
+{{- fail "resources.limits.cpu: must be at least resources.requests.cpu" -}}
 {{- end -}}
 {{- if gt (mul (int64 .Values.config.maxKeys) 100) $requested -}}
-{{- fail (printf "config.maxKeys: %d keys of 100 bytes do not fit in resources.requests.memory" (int64 .Values.config.maxKeys)) -}}
+{{- fail (printf "config.maxKeys: %d keys at 100 bytes each don't fit in resources.requests.memory. Lower config.maxKeys or request more memory" (int64 .Values.config.maxKeys)) -}}
 {{- end -}}
 {{- if gt (int .Values.config.minMembers) (int .Values.replicas) -}}
-{{- fail "config.minMembers: is above replicas: no node would ever decide" -}}
+{{- fail "config.minMembers: must not be greater than replicas, or no node could ever make a decision" -}}
 {{- end -}}
 {{- if and (gt (int .Values.replicas) 1) (eq (int .Values.config.minMembers) (int .Values.replicas)) -}}
-{{- fail "config.minMembers: is replicas: each restart would stop all decisions" -}}
+{{- fail "config.minMembers: must be less than replicas, or restarting one node would stop all decisions" -}}
 {{- end -}}
 {{- with lookup "apps/v1" "StatefulSet" .Release.Namespace (include "sluice.fullname" .) -}}
-{{- $steps := "docs/operations.md has the steps under \"Volumes for a cluster that runs\"" -}}
+{{- $steps := "To change the volumes of a running cluster, follow the steps in docs/operations.md" -}}
 {{- if ne (empty .spec.volumeClaimTemplates) (empty ($.Values.persistence).enabled) -}}
-{{- fail (printf "persistence.enabled: Kubernetes neither gives a StatefulSet volumes nor takes them away. %s" $steps) -}}
+{{- fail (printf "persistence.enabled: Kubernetes can't add volumes to an existing StatefulSet or remove them. %s" $steps) -}}
 {{- end -}}
 {{- range .spec.volumeClaimTemplates -}}
 {{- $is := include "sluice.volumeBytes" .spec.resources.requests.storage | int64 -}}
 {{- if or (ne (.spec.storageClassName | default "") $.Values.persistence.storageClass) (and $is (ne $is (include "sluice.volumeBytes" $.Values.persistence.size | int64))) -}}
-{{- fail (printf "persistence.size, persistence.storageClass: are %s and %q in this cluster, and Kubernetes never changes them. %s" .spec.resources.requests.storage (.spec.storageClassName | default "") $steps) -}}
+{{- fail (printf "persistence.size, persistence.storageClass: the existing StatefulSet has the size %s and the storage class %q, and Kubernetes can't change them. %s" .spec.resources.requests.storage (.spec.storageClassName | default "") $steps) -}}
 {{- end -}}
 {{- end -}}
 {{- end -}}
 {{- range $port, $of := $tls -}}
 {{- if and $of.clientCA (not $of.secret) -}}
-{{- fail (printf "tls.%s.clientCA: needs tls.%s.secret" $port $port) -}}
+{{- fail (printf "tls.%s.clientCA: requires tls.%s.secret" $port $port) -}}
 {{- end -}}
 {{- if and $of.allow (not $of.clientCA) -}}
-{{- fail (printf "tls.%s.allow: needs tls.%s.clientCA" $port $port) -}}
+{{- fail (printf "tls.%s.allow: requires tls.%s.clientCA" $port $port) -}}
 {{- end -}}
 {{- if and $of.mode (not $of.secret) -}}
-{{- fail (printf "tls.%s.mode: needs tls.%s.secret" $port $port) -}}
+{{- fail (printf "tls.%s.mode: requires tls.%s.secret" $port $port) -}}
 {{- end -}}
 {{- end -}}
 {{- if and (eq $tls.gateways.mode "accept") $tls.gateways.clientCA -}}
-{{- fail "tls.gateways.clientCA: needs tls.gateways.mode to be require, as callers in plain text show no certificate" -}}
+{{- fail "tls.gateways.clientCA: can't be used with tls.gateways.mode=accept, because plain text callers have no client certificate. Set the mode to require" -}}
 {{- end -}}
 {{- if and .Values.secrets.gossipKey.mode (not .Values.secrets.gossipKey.name) -}}
-{{- fail "secrets.gossipKey.mode: needs secrets.gossipKey.name" -}}
+{{- fail "secrets.gossipKey.mode: requires secrets.gossipKey.name" -}}
 {{- end -}}
 {{- range $port := list "peer" "admin" -}}
 {{- $of := get $tls $port -}}
 {{- if and $of.clientCA (eq $of.clientCA $tls.gateways.clientCA) (not $of.allow) -}}
-{{- fail (printf "tls.%s.allow: is required, as the same authority signs gateways, which could come in" $port) -}}
+{{- fail (printf "tls.%s.allow: is required, because this port trusts the same CA as tls.gateways.clientCA. Without a list of allowed names, a gateway's certificate would give access to this port" $port) -}}
 {{- end -}}
 {{- end -}}
 {{- if and .Values.tls.certManager.enabled (not .Values.tls.certManager.issuer.name) -}}
-{{- fail "tls.certManager.issuer.name: is required" -}}
+{{- fail "tls.certManager.issuer.name: is required when tls.certManager.enabled is true" -}}
 {{- end -}}
 {{- if and .Values.policy.envoyConfigMap (not .Values.config.envoyRateLimit) -}}
-{{- fail "policy.envoyConfigMap: needs config.envoyRateLimit" -}}
+{{- fail "policy.envoyConfigMap: requires config.envoyRateLimit=true" -}}
 {{- end -}}
 {{- if (.Values.policy.xds).server -}}
 {{- if .Values.policy.envoyConfigMap -}}
-{{- fail "policy.xds.server: excludes policy.envoyConfigMap, as rules have one source" -}}
+{{- fail "policy.xds.server: can't be used together with policy.envoyConfigMap, because nodes load Envoy rules from only one source" -}}
 {{- end -}}
 {{- if not .Values.config.envoyRateLimit -}}
-{{- fail "policy.xds.server: needs config.envoyRateLimit" -}}
+{{- fail "policy.xds.server: requires config.envoyRateLimit=true" -}}
 {{- end -}}
 {{- else if (.Values.policy.xds).tlsSecret -}}
-{{- fail "policy.xds.tlsSecret: needs policy.xds.server" -}}
+{{- fail "policy.xds.tlsSecret: requires policy.xds.server" -}}
 {{- end -}}
 {{- if and (not .Values.policy.existingConfigMap) (not .Values.policy.document) -}}
-{{- fail "policy.document: is required without policy.existingConfigMap" -}}
+{{- fail "policy.document: is required unless you set policy.existingConfigMap" -}}
 {{- end -}}
 {{- if not .Values.policy.existingConfigMap -}}
 {{- include "sluice.checkPolicy" .Values.policy.document -}}

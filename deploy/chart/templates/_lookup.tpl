@@ -69,10 +69,10 @@ configMap:
 {{- define "sluice.checkLookup" -}}
 {{- $lookup := include "sluice.lookup" . | fromYaml -}}
 {{- if and (.Values.policy.lookup).caSecret (.Values.policy.lookup).caConfigMap -}}
-{{- fail "policy.lookup.caSecret: is set together with policy.lookup.caConfigMap: remove one of them" -}}
+{{- fail "policy.lookup.caSecret: can't be used together with policy.lookup.caConfigMap. Remove one of the two values" -}}
 {{- end -}}
 {{- if gt (int $lookup.port) 65535 -}}
-{{- fail "policy.document.key_lookup.url: has a port above 65535" -}}
+{{- fail "policy.document.key_lookup.url: the port must be at most 65535" -}}
 {{- end -}}
 {{- with and (not .Values.policy.existingConfigMap) (.Values.policy.document).key_lookup -}}
 {{- $settings := . -}}
@@ -80,15 +80,15 @@ configMap:
 {{- $path := get $settings $field -}}
 {{- $mounted := get $lookup.files $field -}}
 {{- if and $path $mounted (ne $path $mounted) -}}
-{{- fail (printf "policy.document.key_lookup.%s: is not the file that %s provides: remove it, and the chart sets it to %s" $field $value $mounted) -}}
+{{- fail (printf "policy.document.key_lookup.%s: doesn't match the file that the chart mounts for %s. Remove this field, and the chart will set it to %s" $field $value $mounted) -}}
 {{- end -}}
 {{- /* An absolute path may be a file that something else puts into the pod, such as a secrets agent. */ -}}
 {{- if and $path (not $mounted) (not (isAbs $path)) -}}
-{{- fail (printf "policy.document.key_lookup.%s: pods have no such file: remove it, and set %s" $field $value) -}}
+{{- fail (printf "policy.document.key_lookup.%s: this file doesn't exist in the pods. Remove this field and set %s instead" $field $value) -}}
 {{- end -}}
 {{- end -}}
 {{- if and (hasPrefix "http:" .url) (or .ca_file $lookup.files.ca_file) -}}
-{{- fail "policy.document.key_lookup.url: begins with http://, so the CA has no effect: use https://, or remove the CA" -}}
+{{- fail "policy.document.key_lookup.url: starts with http://, so the CA has no effect. Use https:// or remove the CA" -}}
 {{- end -}}
 {{- end -}}
 {{- end -}}

@@ -3,7 +3,7 @@
 {{- $tiers := .tiers -}}
 {{- $default := .default_tier | default "" -}}
 {{- if and $default (not (hasKey $tiers $default)) -}}
-{{- fail "policy.document.default_tier: must be the name of a tier, and tiers has none of this name" -}}
+{{- fail "policy.document.default_tier: must be the name of a tier in policy.document.tiers" -}}
 {{- end -}}
 {{- range $name, $tier := $tiers -}}
 {{- include "sluice.checkWindows" (dict "at" (printf "tiers.%s" $name) "windows" $tier.windows) -}}
@@ -11,10 +11,10 @@
 {{- end -}}
 {{- range $i, $key := .keys -}}
 {{- if and (not $key.tier) (not $default) (gt (len $tiers) 1) -}}
-{{- fail (printf "policy.document.keys[%d].tier: is required, as the policy has no default tier" $i) -}}
+{{- fail (printf "policy.document.keys[%d].tier: is required because the policy has no default_tier" $i) -}}
 {{- end -}}
 {{- if and $key.tier (not (hasKey $tiers $key.tier)) -}}
-{{- fail (printf "policy.document.keys[%d].tier: must be the name of a tier, and tiers has none of this name" $i) -}}
+{{- fail (printf "policy.document.keys[%d].tier: must be the name of a tier in policy.document.tiers" $i) -}}
 {{- end -}}
 {{- include "sluice.checkWindows" (dict "at" (printf "keys[%d]" $i) "windows" $key.windows) -}}
 {{- include "sluice.checkMeters" (dict "at" (printf "keys[%d]" $i) "meters" $key.meters) -}}
@@ -24,7 +24,7 @@
 {{- end -}}
 {{- with .key_lookup -}}
 {{- if and (eq (.on_failure | default "") "default_tier") (not $default) (gt (len $tiers) 1) -}}
-{{- fail "policy.document.key_lookup.on_failure: is default_tier, but the policy has none: add policy.document.default_tier" -}}
+{{- fail "policy.document.key_lookup.on_failure: is set to default_tier, but the policy has no default tier. Set policy.document.default_tier" -}}
 {{- end -}}
 {{- include "sluice.checkLookupPeriods" . -}}
 {{- end -}}
@@ -33,12 +33,12 @@
 {{- define "sluice.checkLookupPeriods" -}}
 {{- $ttl := include "sluice.periodMillis" (.ttl | default "30s") | float64 -}}
 {{- if or (lt $ttl 999.999) (gt $ttl 86400000.001) -}}
-{{- fail (printf "policy.document.key_lookup.ttl: must be from 1s to 1d, is %s" .ttl) -}}
+{{- fail (printf "policy.document.key_lookup.ttl: must be between 1s and 1d, but is %s" .ttl) -}}
 {{- end -}}
 {{- with .max_stale -}}
 {{- $stale := include "sluice.periodMillis" . | float64 -}}
 {{- if or (lt (addf $stale 0.001) (mulf $ttl 2)) (gt $stale 2592000000.001) -}}
-{{- fail (printf "policy.document.key_lookup.max_stale: must be from twice the ttl to 30d, is %s" .) -}}
+{{- fail (printf "policy.document.key_lookup.max_stale: must be at least twice the ttl and at most 30d, but is %s" .) -}}
 {{- end -}}
 {{- end -}}
 {{- end -}}
@@ -75,7 +75,7 @@
 {{- if not (hasPrefix "calendar_" (.per | default "")) -}}
 {{- $millis := include "sluice.periodMillis" (.per | default "1m") | float64 -}}
 {{- if or (lt $millis 9.999999) (gt $millis 2592000000.001) -}}
-{{- fail (printf "policy.document.%s.per: must be from 10ms to 30d, is %s" .at .per) -}}
+{{- fail (printf "policy.document.%s.per: must be between 10ms and 30d, but is %s" .at .per) -}}
 {{- end -}}
 {{- end -}}
 {{- end -}}

@@ -14,7 +14,7 @@ spec:
     algorithm: ECDSA
     size: 256
     rotationPolicy: Always
-  # A node is a server to gateways, and both to other nodes.
+  # Nodes call each other, so they use this certificate both as servers and as clients.
   usages: [digital signature, server auth, client auth]
   dnsNames:
     - {{ include "sluice.nodeName" . }}

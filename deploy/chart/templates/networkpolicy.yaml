@@ -10,7 +10,7 @@ spec:
       {{- include "sluice.selector" . | nindent 6 }}
   policyTypes: [Ingress, Egress]
   ingress:
-    # Nodes among themselves.
+    # Traffic between nodes.
     - from:
         - podSelector:
             matchLabels:
@@ -19,7 +19,8 @@ spec:
         {{- include "sluice.nodePorts" . | nindent 8 }}
     {{- with .Values.networkPolicy.gateways }}
     {{- if eq (toString .) "any" }}
-    # Gateways, wherever they run. One that is kept out gets no answer: it lets all requests pass, or none.
+    # Gateways in any namespace. If you restrict this rule, list every gateway. A gateway that can't
+    # reach the nodes fails open or fails closed, depending on its configuration.
     - ports:
     {{- else }}
     # Gateways.
@@ -33,7 +34,7 @@ spec:
         {{- end }}
     {{- end }}
     {{- with .Values.networkPolicy.operators }}
-    # Operators and Prometheus.
+    # Operators and Prometheus, on the admin port.
     - from:
         {{- toYaml . | nindent 8 }}
       ports:
@@ -46,7 +47,7 @@ spec:
               {{- include "sluice.selector" . | nindent 14 }}
       ports:
         {{- include "sluice.nodePorts" . | nindent 8 }}
-    # Names, wherever they are resolved.
+    # DNS, to any server.
     - ports:
         - {port: 53, protocol: UDP}
         - {port: 53, protocol: TCP}
@@ -56,7 +57,7 @@ spec:
         - {port: {{ splitList ":" . | last }}, protocol: TCP}
     {{- end }}
     {{- with (include "sluice.lookup" . | fromYaml).port }}
-    # The application, for key lookups.
+    # Your application, for key lookups.
     - ports:
         - {port: {{ int . }}, protocol: TCP}
     {{- end }}

@@ -1,5 +1,6 @@
 {{- if .Values.podDisruptionBudget.enabled }}
-# One at a time: a holder and its copy that go together take their counts along.
+# Evict one pod at a time. Each key is stored on two nodes, and its counts are lost if both nodes
+# stop together.
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
@@ -8,10 +9,12 @@ metadata:
 spec:
   maxUnavailable: 1
   {{- if gt (int .Values.replicas) 1 }}
-  # A node that is not ready may hold counts too: it is evicted only while enough others are ready.
+  # A node that is not ready may still hold counts, so Kubernetes evicts it only while enough other
+  # nodes are ready.
   unhealthyPodEvictionPolicy: IfHealthyBudget
   {{- else }}
-  # A single node has no copy to wait for. IfHealthyBudget would never evict it while it is not ready.
+  # A single node has no replica to wait for. With IfHealthyBudget, Kubernetes could never evict the
+  # node while it is not ready.
   unhealthyPodEvictionPolicy: AlwaysAllow
   {{- end }}
   selector:

@@ -11,7 +11,7 @@ metadata:
     {{- toYaml . | nindent 4 }}
     {{- end }}
 spec:
-  # The alerts and the dashboard know nodes as job and instance.
+  # The alerts and the dashboard identify nodes by the job and instance labels.
   jobLabel: app.kubernetes.io/name
   selector:
     matchLabels:

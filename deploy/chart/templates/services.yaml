@@ -1,5 +1,5 @@
 {{- $name := include "sluice.fullname" . }}
-# For callers to whom one node is as good as another.
+# The load-balanced address of the nodes. Any node can serve a call for any key.
 apiVersion: v1
 kind: Service
 metadata:
@@ -16,7 +16,8 @@ spec:
   ports:
     {{- include "sluice.gatewayPorts" . | nindent 4 }}
 ---
-# For clients that know the ring, as the Go client: the addresses of all nodes that are ready.
+# Resolves to the addresses of all ready nodes. Use this Service for clients that choose a node
+# themselves, such as the Go client.
 apiVersion: v1
 kind: Service
 metadata:
@@ -29,7 +30,8 @@ spec:
   ports:
     {{- include "sluice.gatewayPorts" . | nindent 4 }}
 ---
-# By which nodes find each other, also before they are ready: none would ever be.
+# Nodes discover each other through this Service. It includes pods that are not ready, because a
+# node becomes ready only after it has looked for the other nodes.
 apiVersion: v1
 kind: Service
 metadata:
@@ -45,7 +47,8 @@ spec:
     - {name: gossip-udp, port: 7946, targetPort: gossip-udp, protocol: UDP}
     - {name: peer, port: 7071, targetPort: peer, appProtocol: tcp}
 ---
-# For operators and Prometheus, who want to see a node that is not ready most of all.
+# The admin port, for operators and Prometheus. This Service includes pods that are not ready, so
+# that you can diagnose them.
 apiVersion: v1
 kind: Service
 metadata:

@@ -11,7 +11,8 @@ metadata:
 spec:
   serviceName: {{ $name }}-gossip
   replicas: {{ .Values.replicas }}
-  # All at once: nodes that come up one by one would each wait for the ones before.
+  # Start all pods at once. With ordered startup, a node would wait for nodes that Kubernetes has
+  # not created yet.
   podManagementPolicy: Parallel
   minReadySeconds: {{ .Values.minReadySeconds }}
   updateStrategy:
@@ -21,7 +22,7 @@ spec:
       {{- include "sluice.selector" . | nindent 6 }}
   template:
     metadata:
-      # No versions here: nodes restart when they themselves change, and not with the chart.
+      # The pods have no version labels, so that a new chart version alone doesn't restart them.
       labels:
         {{- include "sluice.selector" . | nindent 8 }}
         app.kubernetes.io/component: rate-limiter
@@ -34,9 +35,10 @@ spec:
       {{- end }}
     spec:
       automountServiceAccountToken: false
-      # Variables of Services named sluice… would be taken for flags.
+      # Kubernetes would set SLUICE_* variables for the Services, and a node would read them as
+      # flags.
       enableServiceLinks: false
-      # The pause before SIGTERM, the 40 s that a node takes at most, and some for the kubelet.
+      # The sum of the pause before SIGTERM, up to 40 s for the node's shutdown, and a 10 s margin.
       terminationGracePeriodSeconds: {{ add .Values.drainDelaySeconds 50 }}
       securityContext:
         runAsNonRoot: true
@@ -115,7 +117,8 @@ spec:
             - {name: admin, containerPort: 7090}
             - {name: gossip, containerPort: 7946}
             - {name: gossip-udp, containerPort: 7946, protocol: UDP}
-          # Whether it lives, never whether it sees others: a restart mends no network.
+          # /livez checks only the node's own process. It ignores the connections to other nodes,
+          # because a restart can't fix a network problem.
           startupProbe:
             httpGet: {path: /livez, port: admin, scheme: {{ $scheme }}}
             periodSeconds: 1
@@ -131,8 +134,8 @@ spec:
             timeoutSeconds: 2
             failureThreshold: 2
           {{- with .Values.drainDelaySeconds }}
-          # A node closes its ports as soon as it has handed over, which may be before everybody
-          # has heard that it is going.
+          # Delay SIGTERM until Kubernetes has removed the pod from the Services. A node closes its
+          # ports as soon as it has handed over its keys, so callers could otherwise get errors.
           lifecycle:
             preStop:
               sleep:
@@ -146,7 +149,7 @@ spec:
             capabilities:
               drop: [ALL]
           volumeMounts:
-            # Folders, not single files: those would never change in a running pod.
+            # Mount whole directories. Kubernetes never updates a file that is mounted with subPath.
             - {name: policy, mountPath: /etc/sluice/policy, readOnly: true}
             {{- if .Values.policy.envoyConfigMap }}
             - {name: envoy, mountPath: /etc/sluice/envoy, readOnly: true}
