@@ -14,6 +14,7 @@ http:
       rule: PathPrefix(`/api/runs/`)
       middlewares: [run, tell, hide]
       service: api
+
     # A route can have its own cost or tier (a named set of limits). Nodes ignore the cost and the
     # tier unless you set a token in the "token" middleware below.
     # Two example routes:
@@ -25,6 +26,7 @@ http:
     #   rule: PathPrefix(`/api/partners/`)
     #   middlewares: [enterprise, limit, tell, hide]
     #   service: api
+
     # CORS preflight requests have no API key, so Traefik forwards them to the API without calling a
     # node.
     preflights:
