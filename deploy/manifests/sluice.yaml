@@ -17,7 +17,7 @@ spec:
       app.kubernetes.io/instance: sluice
   policyTypes: [Ingress, Egress]
   ingress:
-    # Nodes among themselves.
+    # Traffic between nodes.
     - from:
         - podSelector:
             matchLabels:
@@ -27,7 +27,8 @@ spec:
         - {port: 7946, protocol: TCP}
         - {port: 7946, protocol: UDP}
         - {port: 7071, protocol: TCP}
-    # Gateways, wherever they run. One that is kept out gets no answer: it lets all requests pass, or none.
+    # Gateways in any namespace. If you restrict this rule, list every gateway. A gateway that can't
+    # reach the nodes fails open or fails closed, depending on its configuration.
     - ports:
         - {port: grpc, protocol: TCP}
         - {port: http, protocol: TCP}
@@ -41,12 +42,13 @@ spec:
         - {port: 7946, protocol: TCP}
         - {port: 7946, protocol: UDP}
         - {port: 7071, protocol: TCP}
-    # Names, wherever they are resolved.
+    # DNS, to any server.
     - ports:
         - {port: 53, protocol: UDP}
         - {port: 53, protocol: TCP}
 ---
-# One at a time: a holder and its copy that go together take their counts along.
+# Evict one pod at a time. Each key is stored on two nodes, and its counts are lost if both nodes
+# stop together.
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
@@ -59,7 +61,8 @@ metadata:
     app.kubernetes.io/component: rate-limiter
 spec:
   maxUnavailable: 1
-  # A node that is not ready may hold counts too: it is evicted only while enough others are ready.
+  # A node that is not ready may still hold counts, so Kubernetes evicts it only while enough other
+  # nodes are ready.
   unhealthyPodEvictionPolicy: IfHealthyBudget
   selector:
     matchLabels:
@@ -99,7 +102,7 @@ data:
         - limit: 60
           per: 1m
 ---
-# For callers to whom one node is as good as another.
+# The load-balanced address of the nodes. Any node can serve a call for any key.
 apiVersion: v1
 kind: Service
 metadata:
@@ -119,7 +122,8 @@ spec:
     - {name: grpc, port: 7070, targetPort: grpc, appProtocol: kubernetes.io/h2c}
     - {name: http, port: 7080, targetPort: http, appProtocol: http}
 ---
-# For clients that know the ring, as the Go client: the addresses of all nodes that are ready.
+# Resolves to the addresses of all ready nodes. Use this Service for clients that choose a node
+# themselves, such as the Go client.
 apiVersion: v1
 kind: Service
 metadata:
@@ -139,7 +143,8 @@ spec:
     - {name: grpc, port: 7070, targetPort: grpc, appProtocol: kubernetes.io/h2c}
     - {name: http, port: 7080, targetPort: http, appProtocol: http}
 ---
-# By which nodes find each other, also before they are ready: none would ever be.
+# Nodes discover each other through this Service. It includes pods that are not ready, because a
+# node becomes ready only after it has looked for the other nodes.
 apiVersion: v1
 kind: Service
 metadata:
@@ -161,7 +166,8 @@ spec:
     - {name: gossip-udp, port: 7946, targetPort: gossip-udp, protocol: UDP}
     - {name: peer, port: 7071, targetPort: peer, appProtocol: tcp}
 ---
-# For operators and Prometheus, who want to see a node that is not ready most of all.
+# The admin port, for operators and Prometheus. This Service includes pods that are not ready, so
+# that you can diagnose them.
 apiVersion: v1
 kind: Service
 metadata:
@@ -195,7 +201,8 @@ metadata:
 spec:
   serviceName: sluice-gossip
   replicas: 3
-  # All at once: nodes that come up one by one would each wait for the ones before.
+  # Start all pods at once. With ordered startup, a node would wait for nodes that Kubernetes has
+  # not created yet.
   podManagementPolicy: Parallel
   minReadySeconds: 10
   updateStrategy:
@@ -206,16 +213,17 @@ spec:
       app.kubernetes.io/instance: sluice
   template:
     metadata:
-      # No versions here: nodes restart when they themselves change, and not with the chart.
+      # The pods have no version labels, so that a new chart version alone doesn't restart them.
       labels:
         app.kubernetes.io/name: sluice
         app.kubernetes.io/instance: sluice
         app.kubernetes.io/component: rate-limiter
     spec:
       automountServiceAccountToken: false
-      # Variables of Services named sluice… would be taken for flags.
+      # Kubernetes would set SLUICE_* variables for the Services, and a node would read them as
+      # flags.
       enableServiceLinks: false
-      # The pause before SIGTERM, the 40 s that a node takes at most, and some for the kubelet.
+      # The sum of the pause before SIGTERM, up to 40 s for the node's shutdown, and a 10 s margin.
       terminationGracePeriodSeconds: 55
       securityContext:
         runAsNonRoot: true
@@ -248,11 +256,11 @@ spec:
             - serve
             - --name=$(POD_NAME)
             - --advertise=$(POD_IP)
-            # These on all addresses, so that port-forward and exec reach them as well.
+            # These ports listen on all addresses, so that kubectl port-forward and exec can reach them.
             - --grpc=:7070
             - --http=:7080
             - --admin=:7090
-            # In brackets it may be of either family.
+            # The brackets make both IPv4 and IPv6 addresses work.
             - --peer=[$(POD_IP)]:7071
             - --gossip=[$(POD_IP)]:7946
             - --join=sluice-gossip.sluice.svc:7946
@@ -295,7 +303,8 @@ spec:
             - {name: admin, containerPort: 7090}
             - {name: gossip, containerPort: 7946}
             - {name: gossip-udp, containerPort: 7946, protocol: UDP}
-          # Whether it lives, never whether it sees others: a restart mends no network.
+          # /livez checks only the node's own process. It ignores the connections to other nodes,
+          # because a restart can't fix a network problem.
           startupProbe:
             httpGet: {path: /livez, port: admin, scheme: HTTP}
             periodSeconds: 1
@@ -310,8 +319,8 @@ spec:
             periodSeconds: 2
             timeoutSeconds: 2
             failureThreshold: 2
-          # A node closes its ports as soon as it has handed over, which may be before everybody
-          # has heard that it is going.
+          # Delay SIGTERM until Kubernetes has removed the pod from the Services. A node closes its
+          # ports as soon as it has handed over its keys, so callers could otherwise get errors.
           lifecycle:
             preStop:
               sleep:
@@ -329,7 +338,7 @@ spec:
             capabilities:
               drop: [ALL]
           volumeMounts:
-            # Folders, not single files: those would never change in a running pod.
+            # Mount whole directories. Kubernetes never updates a file that is mounted with subPath.
             - {name: policy, mountPath: /etc/sluice/policy, readOnly: true}
             - {name: cluster-key, mountPath: /etc/sluice/cluster-key, readOnly: true}
             - {name: gossip-key, mountPath: /etc/sluice/gossip-key, readOnly: true}
