@@ -333,7 +333,7 @@ HELM_ARGS := --kube-version $(KUBE) ../chart
 .PHONY: manifests
 manifests: ## Render the chart's defaults to deploy/manifests, for kubectl
 	@$(CHECK) $(GO) tool helm template sluice --namespace sluice $(HELM_ARGS) > ../manifests/sluice.yaml.new
-	@cd deploy/manifests && { echo '# Made by make manifests from deploy/chart: change that.'; \
+	@cd deploy/manifests && { echo '# Generated from deploy/chart. To change this file, edit the chart and run make manifests.'; \
 		sed -e '/helm.sh\/chart:/d' -e '/managed-by:/d' -e '/^# Source:/d' sluice.yaml.new; } > sluice.yaml && rm sluice.yaml.new
 
 .PHONY: test-deploy

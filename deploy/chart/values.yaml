@@ -190,7 +190,7 @@ drainDelaySeconds: 5
 minReadySeconds: 10
 
 # Gives each node a volume for its counts and leases, so that they survive when all nodes stop. To
-# change these values in a running cluster, follow the steps for volumes in docs/operations.md.
+# change these values in a running cluster, follow the steps for volumes in docs/persistence.md.
 # Kubernetes keeps the volumes when you uninstall the release.
 persistence:
   enabled: false

@@ -1,4 +1,4 @@
-# Made by make manifests from deploy/chart: change that.
+# Generated from deploy/chart. To change this file, edit the chart and run make manifests.
 ---
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy

@@ -99,7 +99,7 @@ labels:
 {{- fail "config.minMembers: must be less than replicas, or restarting one node would stop all decisions" -}}
 {{- end -}}
 {{- with lookup "apps/v1" "StatefulSet" .Release.Namespace (include "sluice.fullname" .) -}}
-{{- $steps := "To change the volumes of a running cluster, follow the steps in docs/operations.md" -}}
+{{- $steps := "To change the volumes of a running cluster, follow the steps in docs/persistence.md" -}}
 {{- if ne (empty .spec.volumeClaimTemplates) (empty ($.Values.persistence).enabled) -}}
 {{- fail (printf "persistence.enabled: Kubernetes can't add volumes to an existing StatefulSet or remove them. %s" $steps) -}}
 {{- end -}}
