@@ -385,7 +385,7 @@ func TestGatewaysShareNoPortOfTheirOwn(t *testing.T) {
 		name  string
 		files []string
 	}{
-		{"nginx", []string{"nginx.conf"}},
+		{"nginx", []string{"nginx.conf", "sluice-allowance.conf"}},
 		{"Caddy", []string{"Caddyfile"}},
 		{"HAProxy", []string{"haproxy.cfg", "haproxy.lua"}},
 		{"Traefik", []string{"traefik.yaml", "traefik-static.yaml"}},

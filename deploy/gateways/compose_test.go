@@ -178,7 +178,7 @@ func (c *composition) startNginx(name, listener string) *gateway {
 		if err != nil {
 			c.t.Fatal(err)
 		}
-		p.texts[strings.TrimPrefix(target, "/etc/nginx/")] = strings.ReplaceAll(c.onLoopback(name, string(text)), "127.0.0.1:7077", c.address(name, "7077"))
+		p.texts[strings.TrimPrefix(target, "/etc/nginx/")] = strings.ReplaceAll(c.onLoopback(name, string(text)), "127.0.0.1:7076", c.address(name, "7076"))
 	}
 	return p.start(c.t, setup{listener: listener, keepAddresses: true})
 }
