@@ -63,6 +63,11 @@ type WindowState struct {
 
 	Calendar Calendar  `json:",omitzero"` // Sliding, unless it is a calendar window
 	EndsAt   time.Time `json:",omitzero"` // when a calendar window's period ends, even if nothing is counted; zero if it slides
+
+	// WarmUp is how long the window still reaches back to a time before Sluice started without saved
+	// counts. Decisions are Degraded meanwhile. It is 0 if they are Degraded for another reason, and
+	// from nodes of 0.1.0.
+	WarmUp time.Duration `json:",omitzero"`
 }
 
 // An Exactness says how sure an answer is.
@@ -139,6 +144,7 @@ func readWindow(w *sluicev1.WindowState) WindowState {
 		RetryAfter: millis(w.GetRetryAfterMs()),
 		Calendar:   Calendar(w.GetCalendar()),
 		EndsAt:     boundary(w.GetEndsUnix() != 0, w.GetEndsUnix()),
+		WarmUp:     millis(w.GetWarmUpMs()),
 	}
 }
 

@@ -210,7 +210,7 @@ func (d *Decision) age(passed time.Duration) {
 	aged := func(windows []WindowState) []WindowState {
 		windows = slices.Clone(windows)
 		for i, w := range windows {
-			windows[i].Reset, windows[i].RetryAfter = left(w.Reset), left(w.RetryAfter)
+			windows[i].Reset, windows[i].RetryAfter, windows[i].WarmUp = left(w.Reset), left(w.RetryAfter), left(w.WarmUp)
 		}
 		return windows
 	}

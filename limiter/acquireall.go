@@ -171,6 +171,6 @@ func (r *acquiredKey) concludeMeters(granted bool) {
 	g.Exactness = max(g.Exactness, r.ev.exactness)
 	g.Decision.Exactness = g.Exactness
 	if limited && r.Windows != nil {
-		*r.Windows = r.ev.windowStates(*r.Cost, r.ev.unasked)
+		*r.Windows = r.ev.windowStates(&r.partition.state, *r.Cost, r.ev.unasked)
 	}
 }

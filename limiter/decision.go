@@ -47,6 +47,7 @@ type WindowState struct {
 	Reset      time.Duration // how long until Remaining grows; 0: nothing is used
 	RetryAfter time.Duration // how long this window makes the request wait; 0: not at all, or no wait helps
 	End        Date          // when the period of a calendar window ends, even if nothing is used; 0 for a sliding window
+	WarmUp     time.Duration // how long the window still reaches back to before a first start; 0 also after a loss or a full table
 }
 
 // A windowUsage says how much of one window is used at one instant. The zero value is that of a key without
@@ -263,11 +264,11 @@ func (ev *evaluation) decideAcquisition(cost *Cost, noSlot bool) Decision {
 // windowStates returns the state of each window after a request of this cost was decided. If the request was allowed,
 // call windowStates after admit, so that the states include its units. If not, each state says how long its window
 // makes the request wait. ev must have measured. The caller owns the result.
-func (ev *evaluation) windowStates(cost Cost, allowed bool) []WindowState {
+func (ev *evaluation) windowStates(part *state, cost Cost, allowed bool) []WindowState {
 	states := make([]WindowState, ev.tier.n)
 	for i := range states {
 		w, u := ev.tier.windows[i], ev.usage[i]
-		s := WindowState{Window: ev.tier.spec.Windows[i], Used: u.used, Remaining: u.remaining(w)}
+		s := WindowState{Window: ev.tier.spec.Windows[i], Used: u.used, Remaining: u.remaining(w), WarmUp: ev.warmUp(part, i)}
 		if s.Remaining < w.limit {
 			s.Reset = ev.waitOf(i, s.Remaining+1)
 		}

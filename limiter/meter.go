@@ -190,7 +190,7 @@ func (s *meterTally) noteReserved() {
 func (s *meterTally) conclude(counts, explain bool) {
 	s.tally.conclude(s.Cost, &s.Decision, counts)
 	if explain {
-		s.Windows = s.ev.windowStates(s.Cost, s.Allowed)
+		s.Windows = s.ev.windowStates(&s.partition.state, s.Cost, s.Allowed)
 	}
 }
 

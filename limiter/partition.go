@@ -21,6 +21,7 @@ type state struct {
 	largest   uint32    // the largest limit of any tier, in units: histories keep so many
 	doubtful  verdict   // of tiers whose longest window reaches back to lastDoubt; the zero verdict: see doubts
 	read      bool      // it belongs to a Decoded: see lease.read
+	wasFull   bool      // a new key found the table full: see firstStart
 	epoch     Epoch     // of the leases that are granted
 	chunks    chunkPool // for the longer histories
 	sets      leaseSets

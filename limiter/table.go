@@ -77,7 +77,7 @@ func (t *Table) Explain(k Key, tier *Tier, cost Cost, now Instant) (d Decision, 
 	p.raiseLargest(tier.maxLimit, now)
 	ev := evaluation{tier: tier, h: p.history(p.find(k.ID)), now: now}
 	t.checkLocked(p, k.ID, &ev, cost, &d)
-	return d, ev.windowStates(cost, d.Allowed)
+	return d, ev.windowStates(&p.state, cost, d.Allowed)
 }
 
 // checkLocked decides a request on the general path, and counts it if it is allowed. ev has the tier, the history
@@ -162,6 +162,7 @@ func (t *Table) claimRoom(p *partition, ev *evaluation, id Identity) bool {
 	}
 	t.keys.Add(-1)
 	t.lastFull.Store(int64(ev.now))
+	p.wasFull = true
 	if t.displace(p, ev, id) {
 		return true
 	}

@@ -265,7 +265,7 @@ func (k *checkedKey) conclude(meters []meterTally, counts bool) {
 	}
 	k.tally.conclude(k.Cost, d, counts)
 	if explain {
-		k.answer.Windows = k.ev.windowStates(k.Cost, d.Allowed)
+		k.answer.Windows = k.ev.windowStates(&k.partition.state, k.Cost, d.Allowed)
 	}
 	for i := range meters {
 		meters[i].conclude(counts, explain)

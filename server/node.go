@@ -217,6 +217,7 @@ func (n *Node) beginAlone(c *Config) (err error) {
 	for p := range limiter.PartitionID(Partitions) {
 		n.table.SetEpoch(p, epoch)
 		n.table.Doubt(p, limiter.Degraded, now, false)
+		n.table.NoteFirstStart(p, now)
 	}
 	n.phase.Store(ready)
 	return nil

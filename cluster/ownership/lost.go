@@ -18,6 +18,12 @@ type losses struct {
 	count       uint64            // how often this node began with no state in place of one that was lost
 }
 
+// A firstStartNoter is a Store that can tell a first start from a loss in its answers, as limiter.Table
+// does. No decision depends on it.
+type firstStartNoter interface {
+	NoteFirstStart(p limiter.PartitionID, since limiter.Instant)
+}
+
 // isClosed reports whether nobody may decide for a partition, as its counts were lost.
 func (m *Machine) isClosed(pt *partition) bool { return m.losses.closedUntil[pt.id] > m.now }
 
@@ -28,7 +34,11 @@ func (m *Machine) beginEmpty(pt *partition, r *round) {
 	last := pt.latestGen.Number
 	m.histories[pt.id].began = m.now
 	m.becomeHolder(pt, last+1, Position{}, false, 0)
-	switch anyFiles, missing := m.roundExactness(pt, r) != limiter.Undecided, m.missingDisks(); {
+	anyFiles := m.roundExactness(pt, r) != limiter.Undecided
+	if store, ok := m.Store.(firstStartNoter); ok && last == 0 && !anyFiles {
+		store.NoteFirstStart(pt.id, m.now)
+	}
+	switch missing := m.missingDisks(); {
 	case !anyFiles && m.Files == nil: // no disk will come
 	case last > 0 || !anyFiles: // a loss, which doubtBeginning counts, or a first start
 		m.beginSection(pt, nil)

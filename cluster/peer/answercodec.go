@@ -134,6 +134,7 @@ func windowsToProto(windows []limiter.WindowState) []*peerv1.WindowState {
 	return toMessages(nil, windows, func(m *peerv1.WindowState, w *limiter.WindowState) {
 		m.Limit, m.PerNs, m.Used, m.Remaining = w.Limit, nonNegativeNanos(w.Per), w.Used, w.Remaining
 		m.ResetNs, m.RetryAfterNs, m.EndDate = nonNegativeNanos(w.Reset), nonNegativeNanos(w.RetryAfter), uint32(w.End)
+		m.WarmUpNs = nonNegativeNanos(w.WarmUp)
 	})
 }
 
@@ -141,6 +142,7 @@ func windowsOf(ms []*peerv1.WindowState) []limiter.WindowState {
 	return fromMessages(nil, ms, func(w *limiter.WindowState, m *peerv1.WindowState) {
 		w.Limit, w.Per, w.Used, w.Remaining = m.Limit, clampDuration(m.PerNs), m.Used, m.Remaining
 		w.Reset, w.RetryAfter, w.End = clampDuration(m.ResetNs), clampDuration(m.RetryAfterNs), dateOf(m.EndDate)
+		w.WarmUp = clampDuration(m.WarmUpNs)
 	})
 }
 

@@ -79,6 +79,9 @@ func goldenFiles(t *testing.T) map[string]goldenFile {
 			Decision: limiter.Decision{ResetDate: 20850},
 			Windows:  []limiter.WindowState{{Window: limiter.Window{Limit: 5, Per: limiter.CalendarMonth}, End: 20850}},
 		}), new(peerv1.ForwardResponse)},
+		"forward_warm_up": {appendAnswer(nil, callID{id: 1, kind: Check}, &Answer{
+			Windows: []limiter.WindowState{{WarmUp: time.Minute}},
+		}), new(peerv1.ForwardResponse)},
 		"forward_reported": {appendAnswer(nil, callID{id: 1, kind: Check}, &Answer{ReportExpected: true}), new(peerv1.ForwardResponse)},
 		"forward_tracked":  {appendAnswer(nil, callID{id: 1, kind: Check}, &Answer{ReportTracked: true}), new(peerv1.ForwardResponse)},
 		"forward_groups":   {requestOf(groupedCalls), new(peerv1.ForwardRequest)},

@@ -6,6 +6,7 @@ import (
 	"io"
 	"log/slog"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -51,9 +52,10 @@ A key in SLUICE_KEY does not show in the list of processes.`,
 			if err != nil {
 				return err
 			}
+			text := flags.output.format == "text" // needs the windows for warmUpOf
 			var requests []client.CheckRequest
 			add := func(key, tier string) {
-				requests = append(requests, client.CheckRequest{Key: key, Tier: tier, Cost: &cost.units, Meters: client.MetersOf(meters), Explain: explain})
+				requests = append(requests, client.CheckRequest{Key: key, Tier: tier, Cost: &cost.units, Meters: client.MetersOf(meters), Explain: explain || text})
 			}
 			for i, key := range keys {
 				add(key, tiers[i])
@@ -67,7 +69,7 @@ A key in SLUICE_KEY does not show in the list of processes.`,
 			}
 			defer c.Close()
 			if len(requests) > 1 {
-				return checkAll(cmd, c, &flags, &tier, requests)
+				return checkAll(cmd, c, &flags, &tier, requests, explain)
 			}
 			req := append(requests, client.CheckRequest{})[0] // without a key the error names the flag
 			d, err := c.Check(cmd.Context(), req)
@@ -75,7 +77,7 @@ A key in SLUICE_KEY does not show in the list of processes.`,
 				return explainTier(req.Tier, tier.rename(flags.explainClient(err)))
 			}
 			now := time.Now()
-			err = flags.output.print(cmd.OutOrStdout(), toJSON(d, now), func(w io.Writer) { printDecision(w, d, now) })
+			err = flags.output.print(cmd.OutOrStdout(), toJSON(d, now), func(w io.Writer) { printDecision(w, d, explain, now) })
 			return cmp.Or(err, exitUnless(d.Allowed))
 		},
 	}
@@ -161,8 +163,8 @@ func windowsToJSON(windows []client.WindowState) (out []windowJSON) {
 	return out
 }
 
-// printDecision writes d to w as text. now is the time of the decision.
-func printDecision(w io.Writer, d client.Decision, now time.Time) {
+// printDecision writes d to w as text. now is the time of the decision. explain is --explain.
+func printDecision(w io.Writer, d client.Decision, explain bool, now time.Time) {
 	fmt.Fprintln(w, verdict(d.Allowed, d.Reason)+deniedBy(d))
 	if d.Reason == client.LookupPending {
 		printLookupPending(w, d.RetryAfter)
@@ -182,11 +184,15 @@ func printDecision(w io.Writer, d client.Decision, now time.Time) {
 	if d.RetryAfter > 0 {
 		rows = append(rows, []string{"retry after", health.Wait(d.RetryAfter)})
 	}
-	if d.Exactness != client.Exact {
-		rows = append(rows, []string{"exactness", explainExactness(d.Exactness.String())})
+	if d.Exactness == client.Exact {
+		fmt.Fprint(w, table("", rows))
+	} else { // the explanation is wrapped within the second column
+		lines := strings.TrimSuffix(table("", append(rows, []string{"exactness", "-"})), "-\n")
+		last := strings.LastIndexByte(lines, '\n') + 1
+		fmt.Fprint(w, lines[:last])
+		printWrapped(w, lines[last:], explainExactness(d.Exactness.String(), warmUpOf(d), now))
 	}
-	fmt.Fprint(w, table("", rows))
-	if windows := windowRows(d); len(windows) > 0 {
+	if windows := windowRows(d, explain); len(windows) > 0 {
 		fmt.Fprint(w, "\n", table("", slices.Insert(windows, 0, []string{"window", "used", "remaining", "grows in"})))
 	}
 }
@@ -199,8 +205,11 @@ func printLookupPending(w io.Writer, retryAfter time.Duration) {
 }
 
 // windowRows returns a row for each window of d, first of the tier and then of meters, without a heading. The cells are the
-// window, what is used, what remains, and how long until that grows. It returns nil if d has no windows, as without --explain.
-func windowRows(d client.Decision) (rows [][]string) {
+// window, what is used, what remains, and how long until that grows. Without explain it returns nil, unless a limit denied a request with meters.
+func windowRows(d client.Decision, explain bool) (rows [][]string) {
+	if !explain && d.DeniedBy == "" {
+		return nil
+	}
 	add := func(meter string, windows []client.WindowState) {
 		for _, w := range windows {
 			rows = append(rows, []string{meterWindowText(meter, policyWindow(w)), fmt.Sprint(w.Used), fmt.Sprint(w.Remaining), health.Wait(w.Reset)})
@@ -223,18 +232,6 @@ func policyWindow(w client.WindowState) limiter.Window {
 	default:
 	}
 	return limiter.Window{Limit: w.Limit, Per: w.Per}
-}
-
-// explainExactness returns e, the name of a client.Exactness. To the names of Degraded and Recovering it appends a colon and what
-// they mean.
-func explainExactness(e string) string {
-	switch e {
-	case client.Degraded.String():
-		return e + ": the history is shorter than the longest window, so earlier requests may not count"
-	case client.Recovering.String():
-		return e + ": a node failed within the longest window, and its last requests may not count"
-	}
-	return e
 }
 
 // verdict returns "allowed", or "denied" with the reason in words.

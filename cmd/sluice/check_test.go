@@ -19,7 +19,7 @@ func TestCheckShowsTheEndOfACalendarWindow(t *testing.T) {
 		t.Errorf("%+v", got)
 	}
 	var text strings.Builder
-	printDecision(&text, d, now)
+	printDecision(&text, d, true, now)
 	if got := text.String(); !strings.Contains(got, "at 2027-02-17 00:00 UTC") || !strings.Contains(got, "10 per calendar_month") {
 		t.Error(got)
 	}

@@ -25,7 +25,7 @@ type allJSON struct {
 // checkAll asks c whether one request may pass that counts for the keys of all requests, and prints the answer. The request is
 // counted for all keys or for none. There may be 1 to 8 requests. flags gives the output format. The caller closes c. The error
 // is exitError(exitDenied) after a denial. Any other error is not yet printed.
-func checkAll(cmd *cobra.Command, c *client.Client, flags *nodeFlags, tier *tierFlags, requests []client.CheckRequest) error {
+func checkAll(cmd *cobra.Command, c *client.Client, flags *nodeFlags, tier *tierFlags, requests []client.CheckRequest, explain bool) error {
 	d, err := c.CheckAll(cmd.Context(), requests...)
 	if err != nil {
 		return explainRequest(requests, tier.rename(flags.explainClient(err)))
@@ -35,7 +35,7 @@ func checkAll(cmd *cobra.Command, c *client.Client, flags *nodeFlags, tier *tier
 	for _, one := range d.Each {
 		out.Decisions = append(out.Decisions, toJSON(one, now))
 	}
-	err = flags.output.print(cmd.OutOrStdout(), out, func(w io.Writer) { printAll(w, requests, d) })
+	err = flags.output.print(cmd.OutOrStdout(), out, func(w io.Writer) { printAll(w, requests, d, explain, now) })
 	return cmp.Or(err, exitUnless(d.Allowed))
 }
 
@@ -62,7 +62,7 @@ func explainRequest(requests []client.CheckRequest, err error) error {
 }
 
 // printAll writes d, the answer to the requests, to w as text. d.Each must be in the order of requests.
-func printAll(w io.Writer, requests []client.CheckRequest, d client.AllDecision) {
+func printAll(w io.Writer, requests []client.CheckRequest, d client.AllDecision, explain bool, now time.Time) {
 	fmt.Fprintln(w, verdict(d.Allowed, d.Tightest().Reason)+deniedBy(d.Tightest()))
 	if d.Tightest().Reason == client.LookupPending {
 		printLookupPending(w, d.Tightest().RetryAfter)
@@ -80,7 +80,7 @@ func printAll(w io.Writer, requests []client.CheckRequest, d client.AllDecision)
 		for _, meter := range meterNames(one) {
 			rows = append(rows, []string{"  " + meter, "", meterText(one.Meters[meter]), health.Wait(one.Meters[meter].Reset)})
 		}
-		for _, row := range windowRows(one) {
+		for _, row := range windowRows(one, explain) {
 			windows = append(windows, append([]string{name}, row...))
 		}
 		exactness = max(exactness, one.Exactness)
@@ -90,6 +90,6 @@ func printAll(w io.Writer, requests []client.CheckRequest, d client.AllDecision)
 		fmt.Fprint(w, "\n", table("", windows))
 	}
 	if exactness != client.Exact {
-		printWrapped(w, "\nexactness  ", explainExactness(exactness.String()))
+		printWrapped(w, "\nexactness  ", explainExactness(exactness.String(), warmUpOf(d.Each...), now))
 	}
 }

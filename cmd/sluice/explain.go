@@ -48,6 +48,8 @@ type keyJSON struct {
 
 	RenewsOn         uint32 `json:"renews_on,omitempty"` // 0: it has no calendar_month window
 	MemberOfRenewsOn uint32 `json:"member_of_renews_on,omitempty"`
+
+	WarmUpMS uint32 `json:"warm_up_ms,omitempty"`
 }
 
 // meterUsageJSON is how much of one meter a key has used.
@@ -119,7 +121,7 @@ func keyOf(resp *adminv1.InspectResponse) keyJSON {
 		Concurrent: resp.GetConcurrent(), Tombstones: resp.GetTombstones(),
 		Windows: []usageJSON{}, History: []admissionJSON{}, Leases: []leaseJSON{},
 		LookedUp: resp.GetLookedUp(), LookupProblem: resp.GetLookupProblem(), MemberOf: resp.GetMemberOf(), MemberOfName: resp.GetMemberOfName(),
-		RenewsOn: resp.GetRenewsOn(), MemberOfRenewsOn: resp.GetMemberOfRenewsOn(),
+		RenewsOn: resp.GetRenewsOn(), MemberOfRenewsOn: resp.GetMemberOfRenewsOn(), WarmUpMS: resp.GetWarmUpMs(),
 	}
 	for _, w := range resp.GetWindows() {
 		out.Windows = append(out.Windows, usageOf(w))

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -110,7 +111,7 @@ func (k keyJSON) print(w io.Writer) {
 	}
 	printWrapped(w, "held by    ", fmt.Sprintf("%s, partition %d, generation %s%s", dash(k.Holder), k.Partition, dash(k.Generation), waits))
 	printWrapped(w, "copied by  ", copies)
-	printWrapped(w, "exactness  ", dash(explainExactness(k.Exactness)))
+	printWrapped(w, "exactness  ", dash(explainExactness(k.Exactness, millis(k.WarmUpMS), time.Now())))
 	printWindows(w, k)
 	printHistory(w, k)
 	printLeases(w, k)

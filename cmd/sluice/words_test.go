@@ -46,7 +46,7 @@ func TestWaitsAndReasonsForPeople(t *testing.T) {
 		719*time.Hour + 57*time.Minute + 47739*time.Millisecond: "29d23h57m47s",
 	} {
 		var out strings.Builder
-		printDecision(&out, client.Decision{Reason: client.ConcurrencyLimited, Reset: wait, RetryAfter: wait}, time.Unix(0, 0))
+		printDecision(&out, client.Decision{Reason: client.ConcurrencyLimited, Reset: wait, RetryAfter: wait}, false, time.Unix(0, 0))
 		for _, part := range []string{"denied: too many runs\n", " in " + want + ",", "retry after  " + want + "\n"} {
 			if !strings.Contains(out.String(), part) {
 				t.Errorf("%v: %q lacks %q", wait, out.String(), part)

@@ -45,6 +45,9 @@ func (s *service) Inspect(ctx context.Context, req *adminv1.InspectRequest) (*ad
 	if err := s.inspectMeters(ctx, names.meterNames(resolved.Tier, last), of.key, resolved.Tier, resp); err != nil {
 		return nil, s.clusterError(err)
 	}
+	if resp.GetExactness() == adminv1.Exactness_EXACTNESS_DEGRADED && resolved.Tier != nil {
+		resp.WarmUpMs = ceilMillis(s.warmUp(ctx, of.key, resolved.Tier, resp.GetMeters()))
+	}
 	if !resp.GetFound() {
 		if err := s.mistaken(ctx, names, of, req); err != nil {
 			return nil, err

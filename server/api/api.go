@@ -57,7 +57,7 @@ func windows(states []limiter.WindowState) (all []*sluicev1.WindowState) {
 	for _, w := range states {
 		all = append(all, &sluicev1.WindowState{
 			Limit: w.Limit, PerMs: millis(w.Per), Used: w.Used, Remaining: w.Remaining, ResetAfterMs: millis(w.Reset), RetryAfterMs: wait(w.RetryAfter),
-			Calendar: Calendar(w.Per), EndsUnix: w.End.Time().Unix(),
+			Calendar: Calendar(w.Per), EndsUnix: w.End.Time().Unix(), WarmUpMs: wait(w.WarmUp),
 		})
 	}
 	return all

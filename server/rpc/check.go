@@ -224,7 +224,8 @@ func appendWindow(b []byte, w *limiter.WindowState) []byte {
 		b = appendVarint(append(b, 6<<3), uint64(inMillis(w.RetryAfter)))
 	}
 	b = appendUint32(b, 7, uint32(api.Calendar(w.Per)))
-	return appendUint64(b, 8, uint64(w.End.Time().Unix()))
+	b = appendUint64(b, 8, uint64(w.End.Time().Unix()))
+	return appendUint32(b, 9, inMillis(w.WarmUp))
 }
 
 // inMillis returns a duration in milliseconds. The engine has only whole ones. A wait of more than 49 days, for a month that a

@@ -668,7 +668,12 @@ type WindowState struct {
 	Calendar Calendar `protobuf:"varint,7,opt,name=calendar,proto3,enum=sluice.v1.Calendar" json:"calendar,omitempty"`
 	// When the period of a calendar window ends, in Unix seconds, even if nothing is
 	// counted. 0 for a sliding window.
-	EndsUnix      int64 `protobuf:"varint,8,opt,name=ends_unix,json=endsUnix,proto3" json:"ends_unix,omitempty"`
+	EndsUnix int64 `protobuf:"varint,8,opt,name=ends_unix,json=endsUnix,proto3" json:"ends_unix,omitempty"`
+	// How long this window is still warming up, in milliseconds. Present while the window reaches
+	// back to a time before Sluice started without saved counts. Decisions are EXACTNESS_DEGRADED
+	// meanwhile. Absent if counts were lost or the key table was full since that start, and from
+	// nodes of 0.1.0.
+	WarmUpMs      *uint32 `protobuf:"varint,9,opt,name=warm_up_ms,json=warmUpMs,proto3,oneof" json:"warm_up_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -755,6 +760,13 @@ func (x *WindowState) GetCalendar() Calendar {
 func (x *WindowState) GetEndsUnix() int64 {
 	if x != nil {
 		return x.EndsUnix
+	}
+	return 0
+}
+
+func (x *WindowState) GetWarmUpMs() uint32 {
+	if x != nil && x.WarmUpMs != nil {
+		return *x.WarmUpMs
 	}
 	return 0
 }
@@ -1991,7 +2003,7 @@ const file_sluice_v1_rate_limiter_proto_rawDesc = "" +
 	"\breserved\x18\a \x01(\rR\breserved\x120\n" +
 	"\awindows\x18\b \x03(\v2\x16.sluice.v1.WindowStateR\awindows\x12%\n" +
 	"\x0ecalendar_reset\x18\t \x01(\bR\rcalendarResetB\x11\n" +
-	"\x0f_retry_after_ms\"\x9e\x02\n" +
+	"\x0f_retry_after_ms\"\xd0\x02\n" +
 	"\vWindowState\x12\x14\n" +
 	"\x05limit\x18\x01 \x01(\rR\x05limit\x12\x15\n" +
 	"\x06per_ms\x18\x02 \x01(\rR\x05perMs\x12\x12\n" +
@@ -2000,8 +2012,11 @@ const file_sluice_v1_rate_limiter_proto_rawDesc = "" +
 	"\x0ereset_after_ms\x18\x05 \x01(\rR\fresetAfterMs\x12)\n" +
 	"\x0eretry_after_ms\x18\x06 \x01(\rH\x00R\fretryAfterMs\x88\x01\x01\x12/\n" +
 	"\bcalendar\x18\a \x01(\x0e2\x13.sluice.v1.CalendarR\bcalendar\x12\x1b\n" +
-	"\tends_unix\x18\b \x01(\x03R\bendsUnixB\x11\n" +
-	"\x0f_retry_after_ms\"D\n" +
+	"\tends_unix\x18\b \x01(\x03R\bendsUnix\x12!\n" +
+	"\n" +
+	"warm_up_ms\x18\t \x01(\rH\x01R\bwarmUpMs\x88\x01\x01B\x11\n" +
+	"\x0f_retry_after_msB\r\n" +
+	"\v_warm_up_ms\"D\n" +
 	"\x11CheckBatchRequest\x12/\n" +
 	"\x06checks\x18\x01 \x03(\v2\x17.sluice.v1.CheckRequestR\x06checks\"F\n" +
 	"\x12CheckBatchResponse\x120\n" +

@@ -1148,8 +1148,11 @@ type InspectResponse struct {
 	RenewsOn uint32 `protobuf:"varint,25,opt,name=renews_on,json=renewsOn,proto3" json:"renews_on,omitempty"`
 	// The same for the organization in member_of.
 	MemberOfRenewsOn uint32 `protobuf:"varint,26,opt,name=member_of_renews_on,json=memberOfRenewsOn,proto3" json:"member_of_renews_on,omitempty"`
-	unknownFields    protoimpl.UnknownFields
-	sizeCache        protoimpl.SizeCache
+	// If exactness is EXACTNESS_DEGRADED only because Sluice started without saved counts: how long
+	// that lasts, in milliseconds. Otherwise 0, and also from nodes of 0.1.0.
+	WarmUpMs      uint32 `protobuf:"varint,27,opt,name=warm_up_ms,json=warmUpMs,proto3" json:"warm_up_ms,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *InspectResponse) Reset() {
@@ -1360,6 +1363,13 @@ func (x *InspectResponse) GetRenewsOn() uint32 {
 func (x *InspectResponse) GetMemberOfRenewsOn() uint32 {
 	if x != nil {
 		return x.MemberOfRenewsOn
+	}
+	return 0
+}
+
+func (x *InspectResponse) GetWarmUpMs() uint32 {
+	if x != nil {
+		return x.WarmUpMs
 	}
 	return 0
 }
@@ -2552,7 +2562,7 @@ const file_sluice_admin_v1_admin_proto_rawDesc = "" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x12\n" +
 	"\x04tier\x18\x02 \x01(\tR\x04tier\x12\x12\n" +
 	"\x04name\x18\x03 \x01(\tR\x04name\x12\x12\n" +
-	"\x04hash\x18\x04 \x01(\tR\x04hash\"\xd1\a\n" +
+	"\x04hash\x18\x04 \x01(\tR\x04hash\"\xef\a\n" +
 	"\x0fInspectResponse\x12\x1a\n" +
 	"\bidentity\x18\x01 \x01(\tR\bidentity\x12\x14\n" +
 	"\x05found\x18\x02 \x01(\bR\x05found\x122\n" +
@@ -2586,7 +2596,9 @@ const file_sluice_admin_v1_admin_proto_rawDesc = "" +
 	"\tmember_of\x18\x17 \x01(\tR\bmemberOf\x12$\n" +
 	"\x0emember_of_name\x18\x18 \x01(\tR\fmemberOfName\x12\x1b\n" +
 	"\trenews_on\x18\x19 \x01(\rR\brenewsOn\x12-\n" +
-	"\x13member_of_renews_on\x18\x1a \x01(\rR\x10memberOfRenewsOn\"\x97\x01\n" +
+	"\x13member_of_renews_on\x18\x1a \x01(\rR\x10memberOfRenewsOn\x12\x1c\n" +
+	"\n" +
+	"warm_up_ms\x18\x1b \x01(\rR\bwarmUpMs\"\x97\x01\n" +
 	"\x05Meter\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x121\n" +
 	"\awindows\x18\x02 \x03(\v2\x17.sluice.admin.v1.WindowR\awindows\x12\x1a\n" +

@@ -3387,7 +3387,9 @@ type WindowState struct {
 	// How long this window makes the request wait.
 	RetryAfterNs uint64 `protobuf:"varint,6,opt,name=retry_after_ns,json=retryAfterNs,proto3" json:"retry_after_ns,omitempty"`
 	// When the period of a calendar window ends, in days since 1970. 0 for a sliding window.
-	EndDate       uint32 `protobuf:"varint,7,opt,name=end_date,json=endDate,proto3" json:"end_date,omitempty"`
+	EndDate uint32 `protobuf:"varint,7,opt,name=end_date,json=endDate,proto3" json:"end_date,omitempty"`
+	// How long the window still reaches back to before the first start. Nodes of 0.1.0 leave it out.
+	WarmUpNs      uint64 `protobuf:"varint,8,opt,name=warm_up_ns,json=warmUpNs,proto3" json:"warm_up_ns,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3467,6 +3469,13 @@ func (x *WindowState) GetRetryAfterNs() uint64 {
 func (x *WindowState) GetEndDate() uint32 {
 	if x != nil {
 		return x.EndDate
+	}
+	return 0
+}
+
+func (x *WindowState) GetWarmUpNs() uint64 {
+	if x != nil {
+		return x.WarmUpNs
 	}
 	return 0
 }
@@ -5812,7 +5821,7 @@ const file_sluice_peer_v1_peer_proto_rawDesc = "" +
 	"\breset_ns\x18\x06 \x01(\x04R\aresetNs\x12$\n" +
 	"\x0eretry_after_ns\x18\a \x01(\x04R\fretryAfterNs\x12\x1d\n" +
 	"\n" +
-	"reset_date\x18\b \x01(\rR\tresetDate\"\xc8\x01\n" +
+	"reset_date\x18\b \x01(\rR\tresetDate\"\xe6\x01\n" +
 	"\vWindowState\x12\x14\n" +
 	"\x05limit\x18\x01 \x01(\rR\x05limit\x12\x15\n" +
 	"\x06per_ns\x18\x02 \x01(\x04R\x05perNs\x12\x12\n" +
@@ -5820,7 +5829,9 @@ const file_sluice_peer_v1_peer_proto_rawDesc = "" +
 	"\tremaining\x18\x04 \x01(\rR\tremaining\x12\x19\n" +
 	"\breset_ns\x18\x05 \x01(\x04R\aresetNs\x12$\n" +
 	"\x0eretry_after_ns\x18\x06 \x01(\x04R\fretryAfterNs\x12\x19\n" +
-	"\bend_date\x18\a \x01(\rR\aendDate\"\x94\x02\n" +
+	"\bend_date\x18\a \x01(\rR\aendDate\x12\x1c\n" +
+	"\n" +
+	"warm_up_ns\x18\b \x01(\x04R\bwarmUpNs\"\x94\x02\n" +
 	"\x05Grant\x12\x18\n" +
 	"\agranted\x18\x01 \x01(\bR\agranted\x12\x16\n" +
 	"\x06reason\x18\x02 \x01(\rR\x06reason\x12\x1c\n" +

@@ -2626,6 +2626,11 @@ func (m *WindowState) MarshalToSizedBufferVT(dAtA []byte) (int, error) {
 		i -= len(m.unknownFields)
 		copy(dAtA[i:], m.unknownFields)
 	}
+	if m.WarmUpNs != 0 {
+		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.WarmUpNs))
+		i--
+		dAtA[i] = 0x40
+	}
 	if m.EndDate != 0 {
 		i = protohelpers.EncodeVarint(dAtA, i, uint64(m.EndDate))
 		i--
@@ -4198,6 +4203,9 @@ func (m *WindowState) SizeVT() (n int) {
 	}
 	if m.EndDate != 0 {
 		n += 1 + protohelpers.SizeOfVarint(uint64(m.EndDate))
+	}
+	if m.WarmUpNs != 0 {
+		n += 1 + protohelpers.SizeOfVarint(uint64(m.WarmUpNs))
 	}
 	n += len(m.unknownFields)
 	return n
@@ -10886,6 +10894,25 @@ func (m *WindowState) UnmarshalVTUnsafe(dAtA []byte) error {
 				b := dAtA[iNdEx]
 				iNdEx++
 				m.EndDate |= uint32(b&0x7F) << shift
+				if b < 0x80 {
+					break
+				}
+			}
+		case 8:
+			if wireType != 0 {
+				return fmt.Errorf("proto: wrong wireType = %d for field WarmUpNs", wireType)
+			}
+			m.WarmUpNs = 0
+			for shift := uint(0); ; shift += 7 {
+				if shift >= 64 {
+					return protohelpers.ErrIntOverflow
+				}
+				if iNdEx >= l {
+					return io.ErrUnexpectedEOF
+				}
+				b := dAtA[iNdEx]
+				iNdEx++
+				m.WarmUpNs |= uint64(b&0x7F) << shift
 				if b < 0x80 {
 					break
 				}

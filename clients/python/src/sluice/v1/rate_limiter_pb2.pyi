@@ -135,7 +135,7 @@ class MeterState(_message.Message):
     def __init__(self, limit: _Optional[int] = ..., remaining: _Optional[int] = ..., reset_unix: _Optional[int] = ..., reset_after_ms: _Optional[int] = ..., retry_after_ms: _Optional[int] = ..., reason: _Optional[_Union[Reason, str]] = ..., reserved: _Optional[int] = ..., windows: _Optional[_Iterable[_Union[WindowState, _Mapping]]] = ..., calendar_reset: bool = ...) -> None: ...
 
 class WindowState(_message.Message):
-    __slots__ = ("limit", "per_ms", "used", "remaining", "reset_after_ms", "retry_after_ms", "calendar", "ends_unix")
+    __slots__ = ("limit", "per_ms", "used", "remaining", "reset_after_ms", "retry_after_ms", "calendar", "ends_unix", "warm_up_ms")
     LIMIT_FIELD_NUMBER: _ClassVar[int]
     PER_MS_FIELD_NUMBER: _ClassVar[int]
     USED_FIELD_NUMBER: _ClassVar[int]
@@ -144,6 +144,7 @@ class WindowState(_message.Message):
     RETRY_AFTER_MS_FIELD_NUMBER: _ClassVar[int]
     CALENDAR_FIELD_NUMBER: _ClassVar[int]
     ENDS_UNIX_FIELD_NUMBER: _ClassVar[int]
+    WARM_UP_MS_FIELD_NUMBER: _ClassVar[int]
     limit: int
     per_ms: int
     used: int
@@ -152,7 +153,8 @@ class WindowState(_message.Message):
     retry_after_ms: int
     calendar: Calendar
     ends_unix: int
-    def __init__(self, limit: _Optional[int] = ..., per_ms: _Optional[int] = ..., used: _Optional[int] = ..., remaining: _Optional[int] = ..., reset_after_ms: _Optional[int] = ..., retry_after_ms: _Optional[int] = ..., calendar: _Optional[_Union[Calendar, str]] = ..., ends_unix: _Optional[int] = ...) -> None: ...
+    warm_up_ms: int
+    def __init__(self, limit: _Optional[int] = ..., per_ms: _Optional[int] = ..., used: _Optional[int] = ..., remaining: _Optional[int] = ..., reset_after_ms: _Optional[int] = ..., retry_after_ms: _Optional[int] = ..., calendar: _Optional[_Union[Calendar, str]] = ..., ends_unix: _Optional[int] = ..., warm_up_ms: _Optional[int] = ...) -> None: ...
 
 class CheckBatchRequest(_message.Message):
     __slots__ = ("checks",)

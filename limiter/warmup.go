@@ -1,0 +1,38 @@
+package limiter
+
+import "time"
+
+// NoteFirstStart marks the Degraded doubt of p with the same since, given before or after, as that of a
+// first start: no counts are known to be lost. Explain then reports WindowState.WarmUp. It changes no decision.
+//
+// The mark is a Recovering doubt one nanosecond earlier, which the Degraded one always outranks. In this
+// form it follows the partition to its copies, to the disk and through nodes of 0.1.0, which would
+// reject a new kind of doubt. Any later doubt moves one of the two, and so removes the mark.
+func (t *Table) NoteFirstStart(p PartitionID, since Instant) { t.Doubt(p, Recovering, since-1, false) }
+
+// firstStart returns when the history began. ok is false if the history may lack anything but what came
+// before a first start.
+func (s *state) firstStart() (at Instant, ok bool) {
+	if s.doubts == nil || s.wasFull {
+		return 0, false
+	}
+	degraded, mark := s.doubts[0], s.doubts[1]
+	return degraded.since, degraded.exactness != 0 && mark.exactness != 0 && mark.since == degraded.since-1
+}
+
+// warmUp returns WindowState.WarmUp for window i of the tier.
+func (ev *evaluation) warmUp(s *state, i int) time.Duration {
+	start, ok := s.firstStart()
+	if !ok {
+		return 0
+	}
+	end := start.Add(ev.tier.spec.Windows[i].Per)
+	if w := ev.tier.windows[i]; w.isCalendar() {
+		period := ev.calendar.of[w.unit]
+		if period.end == 0 || ev.calendar.clock.instant(period.start) > start {
+			return 0
+		}
+		end = ev.calendar.clock.instant(period.renewal)
+	}
+	return roundUp(max(0, end.Sub(ev.now)))
+}
