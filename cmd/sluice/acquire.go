@@ -42,27 +42,29 @@ func newAcquire() *cobra.Command {
 	a.cost.meters, a.reserve.meters = &a.meters, &a.meters
 	cmd := &cobra.Command{
 		Use:   "acquire --key KEY [flags] [-- COMMAND [ARG...]]",
-		Short: "Hold a run's lease, or reserved units, while a command runs",
-		Long: `Acquire takes a lease for one run, runs the command, and releases the lease when that ends.
-While it runs the lease is renewed; the command finds its id in SLUICE_LEASE_ID.
+		Short: "Run a command within a key's concurrency limit, or reserve units for it",
+		Long: `Acquire runs a command as one run of a key. A run is an in-flight request or job that counts
+against the key's concurrency limit. Acquire takes a lease for the run, renews the lease while
+the command is running, and then releases it. The command gets the lease ID in SLUICE_LEASE_ID.
 
-With --reserve it takes units in place of a run: the most that the command can cost. At its end
-the command reports the real cost by sluice release --cost; else all of it stays counted.
---meter also reserves units of a meter, which sluice release --meter settles.
+Use --reserve when you only know the cost afterwards. Acquire then reserves that many units
+instead of starting a run. The command reports its real cost with sluice release --cost. If the
+command reports nothing, the whole reservation stays counted. For a meter, reserve units with
+--meter and report them with sluice release --meter.
 
-Without a command it prints the lease's id, and leaves the lease to whoever releases it, or
-until --ttl has passed.
+Without a command, acquire prints the lease ID and exits. The lease lasts until you release it or
+--ttl has passed.
 
-It exits as the command does, with 1 if the run is denied, or with 2 if nothing was decided.
+The exit code is that of the command. It is 1 if the run is denied, and 2 on an error.
 
-On SIGTERM, SIGINT, SIGQUIT and SIGHUP (unless under nohup) the command gets SIGTERM, and 10 s
-later SIGKILL. After SIGINT acquire releases the lease and dies by that signal, unless the command
-ended with 0. The command stays in the process group of acquire: what kills or stops that group,
-as timeout does, reaches both.
+On SIGTERM, SIGINT, SIGQUIT or SIGHUP, acquire sends SIGTERM to the command, and SIGKILL 10 seconds
+later. Under nohup, SIGHUP is ignored. After a SIGINT, acquire releases the lease and then dies
+from SIGINT, unless the command exited with 0. The command shares the process group of acquire, so
+a signal to that group (from timeout, for example) reaches both programs.
 
-On Linux, programs that the command starts get these signals too, and the lease stays until
-the last of them has ended, also in the background. Daemons, which start a session as setsid does,
-do not count. On other systems only the command itself counts.`,
+On Linux, the command's child processes get the same signals, and the lease lasts until the last
+child has exited. That includes background processes, but not daemons that start their own session
+(setsid). On other systems, acquire tracks only the command itself.`,
 		Example: `  sluice acquire --key sk_live_abc --tier pro -- ./job --fast
   sluice acquire --key sk_live_abc --run nightly --request-cost 1 -- make report
   sluice acquire --key sk_live_abc --limit 60/1m --runs 2 -- ./job
@@ -74,15 +76,15 @@ do not count. On other systems only the command itself counts.`,
 	a.flags.addForGateways(cmd)
 	a.tier.add(cmd)
 	f := cmd.Flags()
-	f.StringVar(&a.req.Key, "key", "", "the API key that the run counts for")
-	f.Uint32Var(&a.tier.runs, "runs", 0, "with --limit: how many runs the key may have at a time")
+	f.StringVar(&a.req.Key, "key", "", "API key to count the run against")
+	f.Uint32Var(&a.tier.runs, "runs", 0, "concurrency limit of the key (only with --limit)")
 	f.StringVar(&a.req.RunID, "run", "", "name of the run, unique within its key (default random)")
-	f.StringVar(&a.req.TaskID, "task", "", "task that the run belongs to, for support")
-	f.DurationVar(&a.req.TTL, "ttl", client.DefaultTTL, "how long the lease lasts if this program dies, 1s to 10m")
-	f.Var(&a.cost, "request-cost", "units of the tier's windows to take in the same step (default none)")
-	f.Var(&a.reserve, "reserve", "units to reserve in place of a run: the most that the command can cost")
-	a.meters.addFlag(cmd, "units to reserve of a meter")
-	f.BoolVar(&a.killOnLoss, "kill-on-loss", false, "end the command if its lease is lost, rather than only say so")
+	f.StringVar(&a.req.TaskID, "task", "", "ID of the task that the run belongs to, shown by sluice leases")
+	f.DurationVar(&a.req.TTL, "ttl", client.DefaultTTL, "how long the lease lasts without renewal, from 1s to 10m")
+	f.Var(&a.cost, "request-cost", "also count this many units against the key's rate limits (default none)")
+	f.Var(&a.reserve, "reserve", "reserve this many units instead of starting a run; use the command's highest possible cost")
+	a.meters.addFlag(cmd, "units to reserve on a meter")
+	f.BoolVar(&a.killOnLoss, "kill-on-loss", false, "stop the command if its lease is lost (by default, only print a warning)")
 	f.SetInterspersed(false)
 	return cmd
 }
@@ -127,7 +129,7 @@ func (a *acquisition) run(cmd *cobra.Command, args []string) error {
 	granted.Store(true)
 	defer func() {
 		if err := g.Lease.Release(cmd.Context()); err != nil {
-			fmt.Fprintln(messages, "sluice: the lease was not released, and lasts until it expires:", err)
+			fmt.Fprintln(messages, "sluice: the lease was not released, so it stays active until it expires:", err)
 		}
 	}()
 	return hold(cmd, messages, g.Lease, args, a.killOnLoss)
@@ -150,10 +152,10 @@ func (a *acquisition) complete(cmd *cobra.Command) (err error) {
 		return nil
 	}
 	if a.reserve.units == 0 && len(a.meters) == 0 {
-		return errors.New("--reserve: is 0, must be 1 or more: the most units that the command can cost")
+		return errors.New("--reserve: is 0, must be 1 or more: use the command's highest possible cost")
 	}
 	if a.req.RequestCost != nil {
-		return errors.New("--reserve: there is a --request-cost too, which is for runs: leave one out")
+		return errors.New("--reserve: can't be combined with --request-cost: remove one of the two flags")
 	}
 	a.req.RequestCost, a.req.WithoutSlot = &a.reserve.units, true
 	return nil
@@ -220,7 +222,7 @@ func hold(cmd *cobra.Command, messages io.Writer, lease *client.Lease, args []st
 		select {
 		case <-done:
 		case <-lease.Lost():
-			fmt.Fprintln(messages, "sluice: the lease is lost, another run may take its place:", lease.Err())
+			fmt.Fprintln(messages, "sluice: the lease is lost, so this run no longer counts against the concurrency limit:", lease.Err())
 			if killOnLoss {
 				cancel()
 			}
@@ -281,7 +283,7 @@ func printDenial(w io.Writer, g client.Grant, withoutSlot bool) {
 	case withoutSlot:
 		fmt.Fprintf(w, "%d of %d units left\n", g.Decision.Remaining, g.Decision.Limit)
 	case g.Reason == client.ConcurrencyLimited && g.Limit == 0:
-		fmt.Fprintln(w, "0 of 0 runs in use: the key's limits allow none. Beside --limit say how many by --runs, or take units alone by --reserve")
+		fmt.Fprintln(w, "0 of 0 runs in use: the key's concurrency limit is 0. With --limit, set it with --runs. To reserve units without a run, use --reserve")
 	default:
 		fmt.Fprintf(w, "%d of %d runs in use\n", g.InUse, g.Limit)
 	}

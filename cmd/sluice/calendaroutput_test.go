@@ -31,7 +31,7 @@ func TestInspectPrintsCalendarWindows(t *testing.T) {
 	var text strings.Builder
 	k.print(&text)
 	wantAll(t, text.String(), "acme, which renews on day 5 of the month", "renews on day 31 of the month, or the last day", "60 per 1m at least 2",
-		"100 per calendar_month 7 93 renews 2027-02-28 00:00 UTC", "2 admitted in the last 1m")
+		"100 per calendar_month 7 93 renews 2027-02-28 00:00 UTC", "2 units allowed in the last 1m")
 	encoded, err := json.Marshal(k)
 	if err != nil {
 		t.Fatal(err)

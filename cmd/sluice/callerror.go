@@ -31,7 +31,7 @@ func (f *nodeFlags) explainCall(addr string, st *status.Status) error {
 	}
 	switch st.Code() {
 	case codes.DeadlineExceeded:
-		return fmt.Errorf("%s: %s did not answer within %v: its process may be frozen or overloaded", f.flag, addr, limiter.FormatPeriod(f.timeout))
+		return fmt.Errorf("%s: %s did not respond within %v: the node may be frozen or overloaded", f.flag, addr, limiter.FormatPeriod(f.timeout))
 	case codes.InvalidArgument:
 		if pointer, problem := rpcerror.Violation(st); pointer != "" {
 			return newFieldError(rpcerror.Reason(st.Err()), pointer, problem)
@@ -64,9 +64,9 @@ func (f *nodeFlags) explainClient(err error) error {
 func (f *nodeFlags) explainConnection(addr string, code codes.Code, message string) error {
 	switch problem := address.ConnectProblem(message); {
 	case code == codes.Unimplemented, code == codes.Unavailable && errors.Is(address.Diagnose(message), address.ErrNotGRPC):
-		return fmt.Errorf("%s: %s is not a node's port for %s, which is %s by default", f.flag, addr, f.callers, f.usualPort)
+		return fmt.Errorf("%s: %s is not a node's %s port, which is %s by default", f.flag, addr, f.callers, f.usualPort)
 	case code == codes.Unavailable && problem != "":
-		return fmt.Errorf("%s: %s cannot be asked: %s", f.flag, addr, problem)
+		return fmt.Errorf("%s: %s is unreachable: %s", f.flag, addr, problem)
 	}
 	return nil
 }
@@ -78,7 +78,7 @@ func (f *nodeFlags) withCredentials(code codes.Code, message string) string {
 	case code != codes.Unauthenticated:
 		return message
 	case f.dial.TokenFile != "":
-		return fmt.Sprintf("%s: correct the file of --%stoken-file", message, f.dial.prefix)
+		return fmt.Sprintf("%s: check the token in --%stoken-file", message, f.dial.prefix)
 	}
-	return fmt.Sprintf("%s: give --%[2]stoken-file, or --%[2]stls-cert and --%[2]stls-key", message, f.dial.prefix)
+	return fmt.Sprintf("%s: pass --%[2]stoken-file, or --%[2]stls-cert and --%[2]stls-key", message, f.dial.prefix)
 }

@@ -30,22 +30,28 @@ func newCheck() *cobra.Command {
 	)
 	cmd := &cobra.Command{
 		Use:   "check",
-		Short: "Ask whether a request may pass",
-		Long: `Check asks a node whether a request may pass, and counts it if it may. With several keys, or
-a key and its organization, it passes if all of them allow it, and counts for all or for none.
+		Short: "Check a request against the limits of a key, and count it",
+		Long: `Check calls a node to decide whether a request is allowed. An allowed request is counted.
 
-With --meter, or --cost '1;tokens=2000', it also takes units of meters: all of them, or nothing.
-Beside meters --cost 0 leaves the tier's windows out.
+You can give several keys, or a key and its organization. The request is then allowed only if it
+is within the limits of every key. A denied request is not counted for any key.
 
-It exits with 0 if the request is allowed, 1 if it is denied, 2 if nothing was decided.
-A key in SLUICE_KEY does not show in the list of processes.`,
+A meter is an extra counter, such as for tokens. To count units on a meter, use --meter or
+--cost '1;tokens=2000'. To count only the meters and skip the request limits, add --cost 0.
+
+When Sluice starts without saved counts, the output says "warming up" until the key's longest
+window has passed. Limits are enforced during that time. With -o json, the exactness of these
+decisions is "degraded".
+
+The exit code is 0 if the request is allowed, 1 if it is denied, and 2 on an error.
+To keep the key out of the process list, set SLUICE_KEY instead of --key.`,
 		Example: `  sluice check --key sk_live_abc
   sluice check --key sk_live_abc --tier pro --cost 5 --explain
   sluice check --key sk_live_abc --limit 60/1m,1000/1h
   sluice check --key sk_live_abc --meter tokens=2000
   sluice check --key sk_live_abc --organization acme
   sluice check --key sk_live_abc --tier pro --key ip:203.0.113.7 --tier address
-  sluice check --key sk_live_abc --cost 0 -o json      # look, count nothing`,
+  sluice check --key sk_live_abc --cost 0 -o json      # peek without counting`,
 		Args: onlyFlags,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			tiers, err := tier.each(max(1, len(keys)))
@@ -84,11 +90,11 @@ A key in SLUICE_KEY does not show in the list of processes.`,
 	flags.addForGateways(cmd)
 	tier.add(cmd)
 	f := cmd.Flags()
-	f.Var(&keys, "key", "the API key that the request counts for; may be repeated")
-	f.StringVar(&shared, "organization", "", "the `name` of an organization in the policy, or the id of the key's, that must allow the request too")
-	f.Var(&cost, "cost", "units that the request takes of the tier's windows; 0 looks and counts nothing")
-	meters.addFlag(cmd, "units that the request takes of a meter")
-	f.BoolVar(&explain, "explain", false, "show each window")
+	f.Var(&keys, "key", "API key to count the request against (repeatable)")
+	f.StringVar(&shared, "organization", "", "also count the request against this organization: its `name` in the policy, or its ID in your application")
+	f.Var(&cost, "cost", "cost of the request in units; 0 shows the decision without counting")
+	meters.addFlag(cmd, "units to count on a meter")
+	f.BoolVar(&explain, "explain", false, "show the usage of each window")
 	return cmd
 }
 
@@ -193,14 +199,14 @@ func printDecision(w io.Writer, d client.Decision, explain bool, now time.Time) 
 		printWrapped(w, lines[last:], explainExactness(d.Exactness.String(), warmUpOf(d), now))
 	}
 	if windows := windowRows(d, explain); len(windows) > 0 {
-		fmt.Fprint(w, "\n", table("", slices.Insert(windows, 0, []string{"window", "used", "remaining", "grows in"})))
+		fmt.Fprint(w, "\n", table("", slices.Insert(windows, 0, []string{"window", "used", "remaining", "resets in"})))
 	}
 }
 
 // printLookupPending explains a denial for the reason LookupPending, which has no limits to show.
 func printLookupPending(w io.Writer, retryAfter time.Duration) {
-	printWrapped(w, "", "The node has no answer from the application about this key: the lookup is still running, or has failed. "+
-		"Nothing was counted. If this persists, sluice status and sluice policy check --key show the cause.")
+	printWrapped(w, "", "The lookup of this key in your application is still running, or has failed. "+
+		"Nothing was counted. If this persists, run sluice status or sluice policy check --key to see the cause.")
 	fmt.Fprintf(w, "retry after %v\n", health.Wait(retryAfter))
 }
 

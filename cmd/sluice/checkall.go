@@ -71,8 +71,8 @@ func printAll(w io.Writer, requests []client.CheckRequest, d client.AllDecision,
 	if d.RetryAfter > 0 {
 		fmt.Fprintf(w, "retry after %v\n", health.Wait(d.RetryAfter))
 	}
-	rows := [][]string{{"", "decision", "remaining", "grows in"}}
-	windows := [][]string{{"", "window", "used", "remaining", "grows in"}}
+	rows := [][]string{{"", "decision", "remaining", "resets in"}}
+	windows := [][]string{{"", "window", "used", "remaining", "resets in"}}
 	exactness := client.Exact
 	for i, one := range d.Each {
 		name := nameOf(requests, i)

@@ -43,14 +43,14 @@ func TestCheckSeveralKeys(t *testing.T) {
 		args []string
 		want string
 	}{
-		{[]string{"--key", "a", "--key", "b", "--tier", "pro"}, "--tier: 1 for 2 keys: give one for each"},
-		{[]string{"--key", "a", "--key", "b", "--limit", "5/1m"}, "--limit: is for one key"},
+		{[]string{"--key", "a", "--key", "b", "--tier", "pro"}, "--tier: got 1 for 2 keys: pass one --tier per key"},
+		{[]string{"--key", "a", "--key", "b", "--limit", "5/1m"}, "--limit: works only with one key"},
 		{[]string{"--key", "a", "--tier", "", "--key", "b", "--tier", "gold"}, "--tier of key 2: the node's policy has no such tier"},
 		{[]string{"--key", "a", "--tier", "", "--key", "b", "--tier", "a b"}, "--tier of key 2: the node's policy has no such tier"},
 		{[]string{"--key", "a", "--limit", "5000/1m", "--organization", "acme"}, "--limit of key 1: "},
 		{[]string{"--key", "a", "--key", "a"}, "--key of key 2: is also that of key 1"},
-		{[]string{"--key", "a", "--organization", "nobody"}, `--organization: is none of the organizations`},
-		{[]string{"--organization", "nobody"}, `--organization: is none of the organizations`},
+		{[]string{"--key", "a", "--organization", "nobody"}, `--organization: no such organization: use a name from the policy`},
+		{[]string{"--organization", "nobody"}, `--organization: no such organization: use a name from the policy`},
 		{nil, "--key: is required"},
 	} {
 		if code, _, stderr := check(c.args...); code != exitFailed || !strings.Contains(stderr, c.want) {

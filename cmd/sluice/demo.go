@@ -35,10 +35,12 @@ func newDemo() *cobra.Command {
 	)
 	cmd := &cobra.Command{
 		Use:   "demo",
-		Short: "Run a node, a gateway and a small API in one process, to try",
-		Long: `Demo runs a node, a gateway and a small API behind it on loopback, with keys that
-everybody knows. It prints what to try, and ends on SIGINT, SIGTERM, or when its terminal
-is closed. Beside it sluice top, status, inspect and check work without an address.`,
+		Short: "Try Sluice with a node, a gateway and a sample API in one process",
+		Long: `Demo runs a node, a gateway and a sample API on loopback, with well-known API keys. It prints
+commands that you can try. While the demo is running, sluice top, status, inspect and check work
+without an address flag.
+
+The demo stops on Ctrl-C, on SIGTERM, or when you close its terminal.`,
 		Example: `  sluice demo
   curl -i -H 'Authorization: Bearer sk_live_demo_free' http://127.0.0.1:8080/verify`,
 		Args: onlyFlags,
@@ -53,9 +55,9 @@ is closed. Beside it sluice top, status, inspect and check work without an addre
 		},
 	}
 	f := cmd.Flags()
-	f.StringVar(&ports.listen, "listen", "127.0.0.1:8080", "`address` of the gateway")
-	f.StringVar(&ports.grpc, "grpc", usualGRPC, "`address` of the node's port for gateways")
-	f.StringVar(&ports.admin, "admin", usualAdmin, "`address` for operators; a free port if the default is taken, and none if empty")
+	f.StringVar(&ports.listen, "listen", "127.0.0.1:8080", "listen `address` of the gateway")
+	f.StringVar(&ports.grpc, "grpc", usualGRPC, "listen `address` of the node's gRPC port")
+	f.StringVar(&ports.admin, "admin", usualAdmin, "listen `address` of the admin port, or empty to turn it off; a free port is used if the default is taken")
 	logs.add(cmd)
 	return cmd
 }
@@ -82,7 +84,7 @@ func (p *demoPorts) complete(flags *pflag.FlagSet) error {
 		}
 	}
 	if len(taken) > 0 {
-		return errors.Join(append(taken, errors.New("to run on free ports, type: "+instead))...)
+		return errors.Join(append(taken, errors.New("to use free ports, run: "+instead))...)
 	}
 	return nil
 }
@@ -121,7 +123,7 @@ func runDemo(ctx context.Context, out io.Writer, ports demoPorts, log *slog.Logg
 	}
 	go func() {
 		if err := apiServer.Serve(apiListener); !errors.Is(err, http.ErrServerClosed) {
-			log.Error("the demo's API ended", "error", err)
+			log.Error("the demo's sample API stopped", "error", err)
 		}
 	}()
 	defer func() { _ = shutdown(ctx, apiServer.Shutdown) }()
@@ -142,9 +144,15 @@ func runDemo(ctx context.Context, out io.Writer, ports demoPorts, log *slog.Logg
 // greet prints the keys of the demo and requests to try. addr is the address of the gateway. grpc and admin are the node's
 // addresses for gateways and operators. If admin is "", it leaves out the commands for operators.
 func greet(out io.Writer, addr, grpc, admin string) {
-	fmt.Fprintf(out, `An API behind Sluice is at http://%[1]s. Its keys are %[2]s (10 requests a
-minute, 2 runs at a time), %[3]s (60, 10), %[4]s (600, 50),
-%[5]s and %[6]s. Try:
+	fmt.Fprintf(out, `A sample API with Sluice in front of it is running at http://%[1]s.
+
+API keys:
+  %[2]s: 10 requests per minute, 2 concurrent runs
+  %[3]s: 60 requests per minute, 10 concurrent runs
+  %[4]s: 600 requests per minute, 50 concurrent runs
+  %[5]s and %[6]s: always rejected
+
+Try:
 
   curl -i -H 'Authorization: Bearer %[2]s' http://%[1]s/verify
   curl -i -H 'Authorization: Bearer %[2]s' http://%[1]s/excel/generate -d '{"ms": 5000}'
@@ -157,8 +165,8 @@ minute, 2 runs at a time), %[3]s (60, 10), %[4]s (600, 50),
   sluice status%[1]s
   sluice inspect --key %[2]s%[1]s
 
-The node's page is http://%[3]s/statusz
+The status page is at http://%[3]s/statusz
 `, textUnless(admin == usualAdmin, " --admin "+admin), demo.KeyFree, admin)
 	}
-	fmt.Fprintln(out, "\nCtrl-C ends it.")
+	fmt.Fprintln(out, "\nPress Ctrl-C to stop the demo.")
 }

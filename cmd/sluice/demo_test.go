@@ -37,7 +37,7 @@ func greetingOf(t *testing.T, admin string, args ...string) string {
 	t.Cleanup(func() { cancel(); <-done })
 	var greeting strings.Builder
 	for lines := bufio.NewScanner(r); lines.Scan(); {
-		if greeting.WriteString(lines.Text() + "\n"); lines.Text() == "Ctrl-C ends it." {
+		if greeting.WriteString(lines.Text() + "\n"); lines.Text() == "Press Ctrl-C to stop the demo." {
 			return greeting.String()
 		}
 	}
@@ -49,7 +49,7 @@ func greetingOf(t *testing.T, admin string, args ...string) string {
 func TestCommandsBesideTheDemo(t *testing.T) {
 	taken := takenAddress(t)
 	_, _, stderr := command(t, "", "demo", "--listen", taken, "--grpc", taken, "--admin", taken)
-	_, instead, _ := strings.Cut(stderr, "to run on free ports, type: sluice ")
+	_, instead, _ := strings.Cut(stderr, "to use free ports, run: sluice ")
 	if instead != "demo --listen=127.0.0.1:0 --grpc=127.0.0.1:0 --admin=127.0.0.1:0\n" {
 		t.Fatal(stderr)
 	}

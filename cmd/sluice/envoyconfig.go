@@ -51,7 +51,7 @@ func limitText(r *rules.Rule) string {
 // "shadow" or "quota". It returns nil for a plain rule.
 func modes(r *rules.Rule) (all []string) {
 	if r.Unit.Shortened() {
-		all = append(all, "counts in 30 days")
+		all = append(all, "sliding 30 days")
 	}
 	if r.Shadow {
 		all = append(all, "shadow")

@@ -21,7 +21,7 @@ func TestPolicyCheckKnowsEnvoyConfigurations(t *testing.T) {
 	if err := os.WriteFile(bad, []byte("domain: d\ndescriptors:\n  - {key: a, rate_limit: {unit: year, requests_per_unit: 7}}\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if code, out, _ := command(t, "", "policy", "check", bad); code != 0 || !strings.Contains(out, "7 per year  counts in 30 days") || !strings.Contains(out, "more than 7 can pass per year") {
+	if code, out, _ := command(t, "", "policy", "check", bad); code != 0 || !strings.Contains(out, "7 per year  sliding 30 days") || !strings.Contains(out, "more than 7 can pass per year") {
 		t.Errorf("exit code %d: %s", code, out)
 	}
 	if err := os.WriteFile(bad, []byte("domain: d\ndescriptors:\n  - {key: a, rate_limit: {unit: years}}\n  - {key: b, rate_limit: {unit: day}}\n"), 0o600); err != nil {

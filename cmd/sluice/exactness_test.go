@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"fmt"
+	"log/slog"
 	"regexp"
 	"strings"
 	"testing"
@@ -81,7 +82,7 @@ func TestAFullTableIsNoWarmUp(t *testing.T) {
 	}
 	for _, whenFull := range []limiter.WhenFull{limiter.Open, limiter.Closed} {
 		began := time.Now()
-		n, err := server.Start(server.Config{GRPC: anyPort, Policy: p, MaxKeys: 1, WhenFull: whenFull})
+		n, err := server.Start(server.Config{GRPC: anyPort, Policy: p, MaxKeys: 1, WhenFull: whenFull, Log: slog.New(slog.DiscardHandler)})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -182,11 +182,11 @@ func printHistory(w io.Writer, k keyJSON) {
 		return // a calendar window may count units that the history lacks
 	}
 	if total == 0 {
-		fmt.Fprintln(w, "\nhistory: nothing is counted"+textUnless(len(k.Meters) == 0, " of requests"))
+		fmt.Fprintln(w, "\nhistory: no requests are counted")
 		return
 	}
-	fmt.Fprintf(w, "\nhistory: %d admitted in the last %v%s\n", total, limiter.FormatPeriod(millis(span)),
-		textUnless(!k.Truncated, fmt.Sprintf(" (of the newest %d entries: there may be more)", len(k.History))))
+	fmt.Fprintf(w, "\nhistory: %d units allowed in the last %v%s\n", total, limiter.FormatPeriod(millis(span)),
+		textUnless(!k.Truncated, fmt.Sprintf(" (only the newest %d entries are shown)", len(k.History))))
 	label := func(i int) string { // when the slice begins
 		return "-" + health.Wait((millis(span) * time.Duration(historySlices-i) / historySlices).Round(time.Millisecond))
 	}

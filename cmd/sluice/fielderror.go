@@ -46,7 +46,7 @@ func invalidField(err error, field string) *fieldError {
 func explainSubject(tier string, err error) error {
 	err = explainTier(tier, err)
 	if e := invalidField(err, "key"); e != nil && tier == policy.OrganizationTier {
-		e.problem = "is none of the organizations that the policy file lists, nor the id of one whose key a node has looked up since it started"
+		e.problem = "no such organization in the policy or in the nodes' lookup caches. This flag takes an ID: to search by display name, use --name"
 	}
 	return err
 }
@@ -56,12 +56,12 @@ func explainSubject(tier string, err error) error {
 func explainTier(tier string, err error) error {
 	if e := invalidField(err, "key"); e != nil && tier == policy.OrganizationTier {
 		// The message leaves out the name, which may be an API key.
-		e.flag, e.problem = "--organization", "is none of the organizations that the policy file lists, nor that of a looked-up --key next to it"
+		e.flag, e.problem = "--organization", "no such organization: use a name from the policy, or pass a --key that your application assigns to this organization"
 	}
 	// Unless the tier is missing or looks like limits, it can only be invalid because the policy lacks it.
 	isName := tier != "" && !strings.ContainsAny(tier, "=/;")
 	if e := invalidField(err, "tier"); e != nil && e.code == contract.InvalidRequest && isName {
-		e.problem = "the node's policy has no such tier; upper and lower case count, and sluice status tells whether policies differ"
+		e.problem = "the node's policy has no such tier. Tier names are case-sensitive. Run sluice status to check that all nodes have the same policy"
 	}
 	return err
 }

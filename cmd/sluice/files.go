@@ -76,25 +76,25 @@ func (c content) check(data []byte) error {
 	_, notDER := x509.ParseCertificate(data)
 	switch {
 	case c == privateKey && locked:
-		return errors.New("the key has a passphrase: write it without one, by openssl pkey -in FILE -out NEW")
+		return errors.New("the key has a passphrase: remove the passphrase with openssl pkey -in FILE -out NEW")
 	case c == certificates && hasCertificate, c == privateKey && hasKey:
 		return nil
 	case len(bytes.TrimSpace(data)) == 0:
-		return fmt.Errorf("the file is empty: it must have a %s in PEM", wanted)
+		return fmt.Errorf("the file is empty: it must contain a %s in PEM format", wanted)
 	case hasCertificate:
-		return errors.New("this is a certificate: name its key")
+		return errors.New("this is a certificate, but the flag needs the private key")
 	case hasKey:
-		return errors.New("this is a key: name the certificate")
+		return errors.New("this is a private key, but the flag needs a certificate")
 	case bytes.Contains(data, []byte("-----BEGIN ")) && bytes.Contains(data, []byte(`\n`)):
 		return errors.New(`the file has \n in place of line breaks: write these, by printf %b "$PEM"`)
 	case bytes.HasPrefix(bytes.TrimSpace(data), []byte("LS0tLS1CRUdJTi")): // -----BEGIN
-		return errors.New("the file is in base64, as kubectl shows secrets: decode it by base64 -d")
+		return errors.New("the file is in base64, as kubectl prints secrets: decode it with base64 -d")
 	case notDER == nil:
-		return errors.New("this is a certificate in DER, and must be in PEM: openssl x509 -inform der -in FILE -out NEW")
+		return errors.New("this is a certificate in DER format: convert it to PEM with openssl x509 -inform der -in FILE -out NEW")
 	case kind != "" && kind != textfile.PEM:
-		return fmt.Errorf("this seems to be %s, and must have a %s in PEM", kind, wanted)
+		return fmt.Errorf("this seems to be %s, but the flag needs a %s in PEM format", kind, wanted)
 	}
-	return fmt.Errorf("the file has no %s in PEM, which begins with -----BEGIN", wanted)
+	return fmt.Errorf("the file has no %s in PEM format (starting with -----BEGIN)", wanted)
 }
 
 // checkPort checks the files of p for TLS and those in more, and that no flag lacks another that it needs. The error has a line
@@ -104,9 +104,9 @@ func checkPort(prefix, allow string, p secure.Port, more ...flagFile) error {
 	var missing error
 	switch {
 	case len(p.Allow) > 0 && p.CA == "":
-		missing = fmt.Errorf("--%stls-ca: is missing: name the authorities of the certificates whose names --%s has", prefix, allow)
+		missing = fmt.Errorf("--%stls-ca: is missing: --%s needs a CA to verify client certificates", prefix, allow)
 	case p.CA != "" && p.Cert == "" && p.Key == "":
-		missing = fmt.Errorf("--%[1]stls-cert: is missing: with --%[1]stls-ca the port needs a certificate too", prefix)
+		missing = fmt.Errorf("--%[1]stls-cert: is missing: --%[1]stls-ca also needs a server certificate", prefix)
 	}
 	return errors.Join(missing, checkCredentials(prefix, p.CA, p.Cert, p.Key, more...))
 }
@@ -118,9 +118,9 @@ func checkCredentials(prefix, ca, cert, key string, more ...flagFile) error {
 	var missing error
 	switch {
 	case cert != "" && key == "":
-		missing = fmt.Errorf("--%[1]stls-key: is missing: name the key of --%[1]stls-cert", prefix)
+		missing = fmt.Errorf("--%[1]stls-key: is missing: --%[1]stls-cert needs its private key", prefix)
 	case cert == "" && key != "":
-		missing = fmt.Errorf("--%[1]stls-cert: is missing: name the certificate of --%[1]stls-key", prefix)
+		missing = fmt.Errorf("--%[1]stls-cert: is missing: --%[1]stls-key needs its certificate", prefix)
 	}
 	files := []flagFile{{prefix + "tls-ca", ca, certificates}, {prefix + "tls-cert", cert, certificates}, {prefix + "tls-key", key, privateKey}}
 	return errors.Join(missing, checkFiles(append(files, more...)))

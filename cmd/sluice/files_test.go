@@ -50,22 +50,22 @@ func TestFilesOfOtherFlags(t *testing.T) {
 		file, want string // want is "" for a file that is right
 	}{
 		{certificates, "cert.pem", ""},
-		{certificates, "cert.der", "this is a certificate in DER, and must be in PEM: openssl x509 -inform der -in FILE -out NEW"},
+		{certificates, "cert.der", "this is a certificate in DER format: convert it to PEM with openssl x509 -inform der -in FILE -out NEW"},
 		{certificates, "one-line.pem", `the file has \n in place of line breaks: write these, by printf %b "$PEM"`},
-		{certificates, "base64.pem", "the file is in base64, as kubectl shows secrets: decode it by base64 -d"},
-		{certificates, "plain.key", "this is a key: name the certificate"},
-		{certificates, "utf16.key", "this is a key: name the certificate"},
-		{certificates, "policy.yaml", "this seems to be " + textfile.Policy + ", and must have a certificate in PEM"},
-		{certificates, "tokens", "the file has no certificate in PEM, which begins with -----BEGIN"},
-		{certificates, "empty", "the file is empty: it must have a certificate in PEM"},
+		{certificates, "base64.pem", "the file is in base64, as kubectl prints secrets: decode it with base64 -d"},
+		{certificates, "plain.key", "this is a private key, but the flag needs a certificate"},
+		{certificates, "utf16.key", "this is a private key, but the flag needs a certificate"},
+		{certificates, "policy.yaml", "this seems to be " + textfile.Policy + ", but the flag needs a certificate in PEM format"},
+		{certificates, "tokens", "the file has no certificate in PEM format (starting with -----BEGIN)"},
+		{certificates, "empty", "the file is empty: it must contain a certificate in PEM format"},
 		{certificates, "", "is a directory"},
 		{certificates, "missing", "no such file or directory"},
 		{privateKey, "plain.key", ""},
 		{privateKey, "crlf.key", ""},
 		{privateKey, "utf16.key", ""},
-		{privateKey, "locked.key", "the key has a passphrase: write it without one, by openssl pkey -in FILE -out NEW"},
-		{privateKey, "cert.pem", "this is a certificate: name its key"},
-		{privateKey, "gateway.yaml", "this seems to be " + textfile.GatewayConfig + ", and must have a key in PEM"},
+		{privateKey, "locked.key", "the key has a passphrase: remove the passphrase with openssl pkey -in FILE -out NEW"},
+		{privateKey, "cert.pem", "this is a certificate, but the flag needs the private key"},
+		{privateKey, "gateway.yaml", "this seems to be " + textfile.GatewayConfig + ", but the flag needs a key in PEM format"},
 		{tokens, "tokens", ""},
 		{tokens, "cert.pem", "this seems to be " + textfile.PEM + ", and must have tokens, one a line; " + token},
 		{tokens, "policy.yaml", "this seems to be " + textfile.Policy + ", and must have tokens, one a line; " + token},
@@ -101,8 +101,8 @@ func TestCommandsNameTheFlagOfAFile(t *testing.T) {
 	}
 	// Flags that need another.
 	for want, flag := range map[string]string{
-		"--admin-tls-ca: is missing: name the authorities of the certificates whose names --admin-allow has": "--admin-allow=ops.example",
-		"--admin-tls-cert: is missing: with --admin-tls-ca the port needs a certificate too":                 "--admin-tls-ca=" + wrong,
+		"--admin-tls-ca: is missing: --admin-allow needs a CA to verify client certificates": "--admin-allow=ops.example",
+		"--admin-tls-cert: is missing: --admin-tls-ca also needs a server certificate":                 "--admin-tls-ca=" + wrong,
 	} {
 		for _, service := range [][]string{node, gateway} {
 			if _, _, stderr := command(t, "", append(service[:len(service):len(service)], flag)...); !strings.Contains(stderr, want) {
@@ -111,7 +111,7 @@ func TestCommandsNameTheFlagOfAFile(t *testing.T) {
 		}
 	}
 	for flag, want := range map[string]string{
-		"--tls-cert": "--tls-key: is missing: name the key of --tls-cert", "--tls-key": "--tls-cert: is missing: name the certificate of --tls-key",
+		"--tls-cert": "--tls-key: is missing: --tls-cert needs its private key", "--tls-key": "--tls-cert: is missing: --tls-key needs its certificate",
 	} {
 		if _, _, stderr := command(t, "", "check", "--addr=127.0.0.1:1", "--key=k", flag, wrong); !strings.Contains(stderr, want) {
 			t.Errorf("%s alone: %s", flag, stderr)

@@ -105,7 +105,7 @@ func onlyFlags(cmd *cobra.Command, args []string) error {
 	}
 	for _, name := range []string{"name", "organization", "key"} {
 		if cmd.Flags().Changed(name) {
-			return explainFlag(cmd, fmt.Errorf("%s takes only flags: if the value of --%s has blanks, put it in quotes", cmd.Name(), name))
+			return explainFlag(cmd, fmt.Errorf("%s takes only flags: if the value of --%s has spaces, put it in quotes", cmd.Name(), name))
 		}
 	}
 	for line := range strings.Lines(cmd.Example) {
@@ -121,7 +121,7 @@ func oneOf(flag, value string, choices ...string) error {
 	if slices.Contains(choices, value) {
 		return nil
 	}
-	return fmt.Errorf("--%s: %q is none of %s", flag, value, strings.Join(choices, ", "))
+	return fmt.Errorf("--%s: %q is not one of %s", flag, value, strings.Join(choices, ", "))
 }
 
 // maxShownValue is the length up to which an error repeats a wrong number or duration. A longer one may be an API key.
@@ -255,5 +255,5 @@ func checkList(f *pflag.Flag) error {
 	if !ok || !list.given || len(list.GetSlice()) > 0 || f.Name == "join" && !list.hasText {
 		return nil
 	}
-	return fmt.Errorf("--%s: the list names nothing: fill it, or leave it out for the default", f.Name)
+	return fmt.Errorf("--%s: the list is empty: add an entry, or remove the setting to use the default", f.Name)
 }

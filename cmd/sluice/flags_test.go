@@ -44,7 +44,7 @@ func TestListsAreReadAlike(t *testing.T) {
 func TestAListThatNamesNothing(t *testing.T) {
 	for _, flag := range []string{"--join= , ", "--grpc-allow=", "--peer-allow=,"} {
 		name, _, _ := strings.Cut(flag, "=")
-		if code, _, stderr := command(t, "", "serve", "--grpc", "127.0.0.1:0", "--log-level", "none", flag); code != exitFailed || !strings.Contains(stderr, name+": the list names nothing") {
+		if code, _, stderr := command(t, "", "serve", "--grpc", "127.0.0.1:0", "--log-level", "none", flag); code != exitFailed || !strings.Contains(stderr, name+": the list is empty") {
 			t.Errorf("%q: %d %s", flag, code, stderr)
 		}
 	}
@@ -114,7 +114,7 @@ func TestValuesOfTheWrongType(t *testing.T) {
 // An error about a flag that is not on the command line says where it comes from.
 func TestErrorsNameTheVariableOfAFlag(t *testing.T) {
 	t.Setenv("SLUICE_OUTPUT", "sideways")
-	if _, _, stderr := command(t, "", "check", "--key", "k"); !strings.HasSuffix(stderr, "is none of text, json (SLUICE_OUTPUT sets --output)\n") {
+	if _, _, stderr := command(t, "", "check", "--key", "k"); !strings.HasSuffix(stderr, "is not one of text, json (SLUICE_OUTPUT sets --output)\n") {
 		t.Errorf("%q", stderr)
 	}
 	if _, _, stderr := command(t, "", "check", "--key", "k", "--output", "up"); strings.Contains(stderr, "SLUICE_OUTPUT") {
@@ -152,11 +152,11 @@ func TestArgumentsInPlaceOfFlags(t *testing.T) {
 		"check takes only flags, as in: sluice check --key sk_live_abc":               {"check", "sk_live_secret"},
 		"status takes only flags, as in: sluice status --admin 10.0.0.2:7090 -o json": {"status", "sk_live_secret"},
 		"version takes only flags: see --help":                                        {"version", "sk_live_secret"},
-		"unknown flag: --policy: the file of --config names the policy":               {"gateway", "--policy", "policy.yaml"},
+		"unknown flag: --policy: set the field policy in the --config file":               {"gateway", "--policy", "policy.yaml"},
 		"unknown flag: --polcy: did you mean --policy?":                               {"serve", "--polcy", "policy.yaml"},
 		"unknown flag: --max_keys: did you mean --max-keys?":                          {"serve", "--max_keys=5"},
-		"in -key: write --key": {"check", "-key", "sk_live_secret"},
-		"policy has the commands check and hash, as in: sluice policy check policy": {"policy", "policy.yaml"},
+		"in -key: use --key": {"check", "-key", "sk_live_secret"},
+		"policy needs a subcommand, check or hash, as in: sluice policy check policy": {"policy", "policy.yaml"},
 	} {
 		if code, _, stderr := command(t, "", args...); code == 0 || !strings.Contains(stderr, want) || strings.Contains(stderr, "secret") {
 			t.Errorf("%v: %d %s", args, code, stderr)

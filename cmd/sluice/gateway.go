@@ -35,20 +35,25 @@ func newGateway() *cobra.Command {
 	var flags gatewayFlags
 	cmd := &cobra.Command{
 		Use:   "gateway --upstream URL",
-		Short: "Run a reverse proxy that limits the requests to an API",
-		Long: `Gateway puts the API contract in front of an upstream: keys, rate limits, runs, upload
-limits, and every error in the contract's shape. It asks a node for each request.
+		Short: "Run a reverse proxy that rate limits an HTTP API",
+		Long: `Gateway is a reverse proxy that runs in front of your API (the upstream). For each request, it calls
+a Sluice node to check the API key and its limits. It enforces rate limits, concurrency limits and
+upload limits, and returns errors in the format that docs/contract.md describes.
 
-Without --config it asks the node at 127.0.0.1:7070 and knows no runs. docs/gateway.md
-explains the file. SIGTERM and SIGINT end it once the requests under way are answered;
-SIGHUP does not end it.
+Without --config, the gateway calls the node at 127.0.0.1:7070 and enforces no concurrency limits.
+The configuration file sets the nodes, the routes, and whether to fail open or fail closed when no
+node responds. See docs/sluice-gateway.md.
 
-The files of the configuration and of its policy are read again when they change, and on
-SIGHUP. What is wrong is refused, and the old configuration stays. limiter, fail,
-allowance, timeout and upstream_proxy need a restart. In an emergency, the line
-"limiting: off" in the configuration switches off all limits until you remove it.
+The gateway reloads its configuration and policy when the files change, and on SIGHUP. If a file is
+invalid, the gateway keeps the previous version. Changing these settings needs a restart: limiter,
+fail, allowance, timeout and upstream_proxy.
 
-The flags --tls-... are for the way to the nodes, --listen-tls-... for the API's clients.`,
+To turn off all limits in an emergency, add the line "limiting: off" to the configuration.
+
+On SIGTERM or SIGINT, the gateway finishes its in-flight requests and exits.
+
+The --tls-* flags secure the connections to the nodes. The --listen-tls-* flags secure the
+connections from your API's clients.`,
 		Example: `  sluice gateway --upstream http://127.0.0.1:9000
   sluice gateway --upstream http://api.internal --config gateway.yaml --listen 0.0.0.0:8080 --admin 0.0.0.0:8090
   sluice gateway --upstream http://api.internal --listen 0.0.0.0:443 --listen-tls-cert api.pem --listen-tls-key api.key`,
@@ -61,16 +66,16 @@ The flags --tls-... are for the way to the nodes, --listen-tls-... for the API's
 		},
 	}
 	f := cmd.Flags()
-	f.StringVar(&flags.listen, "listen", "127.0.0.1:8080", "`address` for the API's clients")
-	f.StringVar(&flags.clientPort.Cert, "listen-tls-cert", "", "`file` in PEM with the certificate that the API's clients see: then --listen speaks TLS, with HTTP/2; it is read again when it changes")
-	f.StringVar(&flags.clientPort.Key, "listen-tls-key", "", "`file` in PEM with its key")
+	f.StringVar(&flags.listen, "listen", "127.0.0.1:8080", "listen `address` for your API's clients")
+	f.StringVar(&flags.clientPort.Cert, "listen-tls-cert", "", "PEM `file` with the server certificate, which turns on TLS and HTTP/2 for --listen. The file is reloaded when it changes")
+	f.StringVar(&flags.clientPort.Key, "listen-tls-key", "", "PEM `file` with the private key for --listen-tls-cert")
 	f.StringVar(&flags.upstream, "upstream", "", "`URL` of the API behind the gateway")
 	f.StringVar(&flags.configFile, "config", "", "configuration `file`")
-	f.StringVar(&flags.admin, "admin", "", "`address` for operators: /livez, /readyz and /metrics (default none)")
-	f.StringVar(&flags.accessLog, "access-log", "", "`file` that gets a line of JSON for each request, or - for standard output; it is reopened after a rotation (default none)")
+	f.StringVar(&flags.admin, "admin", "", "listen `address` of the admin port, which serves /livez, /readyz and /metrics (default none)")
+	f.StringVar(&flags.accessLog, "access-log", "", "`file` for the access log (one JSON line per request), or - for standard output. The file is reopened after log rotation (default none)")
 	addAdminPort(f, &flags.adminPort)
-	f.IntVar(&flags.maxConnections, "max-connections", 0, "connections of clients at a time: those beyond are closed at once (default as many as the system allows)")
-	f.DurationVar(&flags.drainTimeout, "drain-timeout", gateway.DefaultDrainTimeout, "how long requests under way, and their settlements, may go on after SIGTERM")
+	f.IntVar(&flags.maxConnections, "max-connections", 0, "maximum number of client connections; further connections are closed immediately (default the system's limit)")
+	f.DurationVar(&flags.drainTimeout, "drain-timeout", gateway.DefaultDrainTimeout, "how long to wait after SIGTERM for in-flight requests to finish and their costs to be settled")
 	flags.dial.add(f, "")
 	flags.logs.add(cmd)
 	cmd.AddCommand(newGatewayCheck())
@@ -142,7 +147,7 @@ func parseUpstream(s string) (*url.URL, error) {
 	}
 	u, err := url.Parse(s)
 	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Hostname() == "" {
-		return nil, fmt.Errorf("--upstream: %q is no URL of an API: write one such as http://127.0.0.1:9000", address.Redact(s))
+		return nil, fmt.Errorf("--upstream: %q is not an HTTP or HTTPS URL: use a URL such as http://127.0.0.1:9000", address.Redact(s))
 	}
 	if err := gateway.CheckUpstream(u); err != nil {
 		return nil, fmt.Errorf("--upstream: %w", err)

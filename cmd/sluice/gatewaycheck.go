@@ -20,11 +20,13 @@ import (
 func newGatewayCheck() *cobra.Command {
 	return &cobra.Command{
 		Use:   "check FILE",
-		Short: "Check a gateway's configuration and show its routes",
-		Long: `Check reads a configuration file as a gateway would, and the policy that it names. It shows
-what each route takes and who may use it, or every problem with its line, and exits with 2
-if there is one. A file that is empty, or has only comments, fails too, and so does a policy
-whose token or CA for key lookups can't be read. It calls no node and no application.`,
+		Short: "Validate a gateway's configuration and show its routes",
+		Long: `Check validates a gateway's configuration file and the policy that the file refers to. It shows what
+each route costs and which keys can use the route. It doesn't call a node or your application.
+
+If the configuration is invalid, check lists each problem with its line number and exits with 2.
+A file that is empty or has only comments is invalid. Check also fails if it can't read the token
+or CA file that the policy names for key lookups.`,
 		Example: `  sluice gateway check gateway.yaml`,
 		Args: func(_ *cobra.Command, args []string) error {
 			if len(args) != 1 {
@@ -52,7 +54,7 @@ var everyPath = regexp.MustCompile(`^/(\{[^/]+\.\.\.\})?$`)
 // printGatewayConfig writes a table of the routes of c to w, and below it its settings for the upstream, its probable
 // mistakes and its policy's fingerprint. c.Policy must not be nil. An error comes from writing to w: the mistakes are only warnings.
 func printGatewayConfig(w io.Writer, c *gateway.Config) error {
-	rows := [][]string{{"route", "takes", "for"}}
+	rows := [][]string{{"route", "cost", "allowed for"}}
 	routes := c.Routes
 	if !slices.ContainsFunc(routes, func(r gateway.Route) bool { return everyPath.MatchString(r.Pattern) }) {
 		routes = append(slices.Clip(routes), gateway.Route{Pattern: "all others"})
@@ -66,19 +68,19 @@ func printGatewayConfig(w io.Writer, c *gateway.Config) error {
 			takes += fmt.Sprintf(";%s=%d", name, r.Meters[name])
 		}
 		if r.Usage != "" {
-			takes += ", the answer's usage of " + r.Usage
+			takes += ", plus the response's usage on " + r.Usage
 		}
 		if r.Usage != "" && len(c.Models) > 0 {
-			takes += " by the model's price"
+			takes += " weighted by model price"
 		}
 		if r.PlainUsage != "" {
-			takes += ", and unweighted of " + r.PlainUsage
+			takes += ", and unweighted on " + r.PlainUsage
 		}
 		if r.MaxAnswerReservation > 0 {
-			takes += fmt.Sprintf(" (reserves at most %d for each answer)", r.MaxAnswerReservation)
+			takes += fmt.Sprintf(" (reserves at most %d per response)", r.MaxAnswerReservation)
 		}
 		if r.CostHeader != "" {
-			takes += ", then what " + r.CostHeader + " says"
+			takes += ", then the value of " + r.CostHeader
 		}
 		if r.Run {
 			takes += ", and a run"
@@ -99,7 +101,7 @@ func printGatewayConfig(w io.Writer, c *gateway.Config) error {
 		}
 		for _, meter := range []string{r.Usage, r.PlainUsage} {
 			if tiers := c.TiersWithout(&r, meter); meter != "" && len(tiers) > 0 {
-				who += fmt.Sprintf("; no limit of %s for %s", meter, strings.Join(tiers, ", "))
+				who += fmt.Sprintf("; no %s limit for %s", meter, strings.Join(tiers, ", "))
 			}
 		}
 		rows = append(rows, []string{r.Pattern, takes, who})
@@ -109,13 +111,13 @@ func printGatewayConfig(w io.Writer, c *gateway.Config) error {
 		fmt.Fprintln(w, priceTable(c.Models))
 	}
 	if c.UpstreamKeyHeader != "" {
-		fmt.Fprintf(w, "the upstream gets its key in the header %s\n", c.UpstreamKeyHeader)
+		fmt.Fprintf(w, "the upstream's API key is sent in the header %s\n", c.UpstreamKeyHeader)
 	}
 	if proxy := c.ProxyName(); proxy != "" {
 		fmt.Fprintf(w, "proxy for the upstream: %s\n", proxy)
 	}
 	if c.Policy.KeyLookup() != nil {
-		fmt.Fprintf(w, "keys are looked up in the application, and a new key waits for up to %s\n", limiter.FormatPeriod(c.LookupTimeout))
+		fmt.Fprintf(w, "keys are looked up in your application, and the first request of a key waits for up to %s\n", limiter.FormatPeriod(c.LookupTimeout))
 	}
 	for _, m := range c.Mistakes() {
 		fmt.Fprintf(w, "warning: %s%s\n", m.Text, detailsText(m.Details))
@@ -125,7 +127,7 @@ func printGatewayConfig(w io.Writer, c *gateway.Config) error {
 }
 
 func priceTable(models []gateway.Model) string {
-	rows := [][]string{{"model", "input", "cached_input", "cache_write", "output", "for"}}
+	rows := [][]string{{"model", "input", "cached_input", "cache_write", "output", "allowed for"}}
 	for _, m := range models {
 		p, who := m.Price, "keys of "+cmp.Or(strings.Join(m.Tiers, ", "), "all tiers")
 		rows = append(rows, []string{m.Name, p.Input.String(), p.CachedInput.String(), p.CacheWrite.String(), p.Output.String(), who})

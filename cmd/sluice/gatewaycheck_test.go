@@ -22,11 +22,11 @@ func TestGatewayCheck(t *testing.T) {
   - {pattern: POST /chat, run: true, cost: 5, cost_header: X-Cost}
   - {pattern: /v1/, meters: {search: 2}, api: openai, usage: tokens}
 `)
-	const want = "route takes for " +
+	const want = "route cost allowed for " +
 		"GET /health nothing everybody " +
 		"POST /search 20 keys of all tiers " +
-		"POST /chat 5, then what X-Cost says, and a run keys of all tiers " +
-		"/v1/ 1;search=2, the answer's usage of tokens keys of all tiers; no limit of tokens for free " +
+		"POST /chat 5, then the value of X-Cost, and a run keys of all tiers " +
+		"/v1/ 1;search=2, plus the response's usage on tokens keys of all tiers; no tokens limit for free " +
 		"all others 1 keys of all tiers " +
 		"warning: a route costs more than a tier's smallest limit"
 	if code != 0 || stderr != "" || !strings.HasPrefix(strings.Join(strings.Fields(out), " "), want) {
@@ -53,12 +53,12 @@ func TestGatewayCheckOfAModel(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, c := range []struct{ more, has, lacks string }{
-		{"", uncounted, "no limit of tokens for std"},
-		{"  - {pattern: /v1/, api: openai}", uncounted, "no limit of tokens for std"},
-		{"  - {pattern: /, tiers: [staff]}", "no limit of tokens for staff", "warning"},
+		{"", uncounted, "no tokens limit for std"},
+		{"  - {pattern: /v1/, api: openai}", uncounted, "no tokens limit for std"},
+		{"  - {pattern: /, tiers: [staff]}", "no tokens limit for staff", "warning"},
 		{"  - {pattern: /}", uncounted, "all others"},
 		{`  - {pattern: "/{rest...}"}`, uncounted, "all others"},
-		{"  - {pattern: GET /}", "all others", "no limit of tokens for std"},
+		{"  - {pattern: GET /}", "all others", "no tokens limit for std"},
 		{"upstream_key_file: missing", "from this file's folder: no such file or directory\n", "missing"},
 	} {
 		for name, text := range map[string]string{
@@ -89,7 +89,7 @@ func TestGatewayCheckShowsTheUpstreamsSettings(t *testing.T) {
 		}
 	}
 	_, out, stderr := command(t, "", "gateway", "check", "gateway.yaml")
-	for _, want := range []string{"at most 4000 for each answer", "header api-key\n", ": http://proxy:3128\n", "upstream_key_file is short"} {
+	for _, want := range []string{"at most 4000 per response", "header api-key\n", ": http://proxy:3128\n", "upstream_key_file is short"} {
 		if !strings.Contains(out, want) || strings.Contains(out, "hush") {
 			t.Errorf("want %q and no secret:\n%s%s", want, out, stderr)
 		}
@@ -134,7 +134,7 @@ func TestGatewayCheckReadsTheTokenForKeyLookups(t *testing.T) {
 		t.Errorf("without the token: %d %s", code, stderr)
 	}
 	write("files/lookup.token", "the-token-for-key-lookups")
-	if code, out, stderr := command(t, "", "gateway", "check", "gateway.yaml"); code != 0 || !strings.Contains(out, "a new key waits for up to 2s") {
+	if code, out, stderr := command(t, "", "gateway", "check", "gateway.yaml"); code != 0 || !strings.Contains(out, "the first request of a key waits for up to 2s") {
 		t.Errorf("with the token: %d %s %s", code, out, stderr)
 	}
 }

@@ -70,8 +70,8 @@ func (f *gatewayFlags) openPorts(run *gatewayRun) (err error) {
 	}
 	if sameAddress(run.upstream, lis.Addr()) {
 		lis.Close()
-		return fmt.Errorf("--upstream: %s is this gateway's own address, so that each request would come back to it: "+
-			"name the API's, or another one in --listen", run.upstream.Redacted())
+		return fmt.Errorf("--upstream: %s is this gateway's own address, so requests would loop: "+
+			"set --upstream to your API's address, or change --listen", run.upstream.Redacted())
 	}
 	run.clients = run.guard.Listen(lis, f.maxConnections)
 	run.follow(run.guard)
@@ -137,7 +137,7 @@ func (run *gatewayRun) serveOperators(ctx context.Context, gw *gateway.Gateway, 
 	})
 	g.WarnIfOpen("operators", lis.Addr())
 	if err := probes.Serve(ctx, lis, g, gw.Metrics().Handler(programVersion()), gw.NotReady, run.log); err != nil {
-		run.log.Error("the port for operators is closed", "error", err)
+		run.log.Error("the admin port stopped serving", "error", err)
 	}
 }
 
@@ -160,7 +160,7 @@ func (run *gatewayRun) serve(ctx context.Context) error {
 		closeLog, err := gw.OpenAccessLog(run.accessLog, run.stdout)
 		if err != nil {
 			run.clients.Close()
-			return fmt.Errorf("--access-log: %w: name a file in a folder that this user may write to, a pipe that has a reader, or - for standard output", err)
+			return fmt.Errorf("--access-log: %w: use a file in a writable directory, a pipe that has a reader, or - for standard output", err)
 		}
 		defer closeLog()
 	}
@@ -213,27 +213,27 @@ func (run *gatewayRun) warnWithoutNode(ctx context.Context, limiter *client.Clie
 	if !errors.As(limiter.Ready(wait), &e) || ctx.Err() != nil {
 		return
 	}
-	meanwhile := "requests pass uncounted, as fail is open"
-	remedy := "start a node by sluice serve, or write the address of its --grpc as limiter into the file of --config; " +
-		"if it runs, make the flags --tls-... fit it"
+	meanwhile := "the gateway fails open: requests are allowed without being counted"
+	remedy := "start a node with sluice serve, or set limiter in the --config file to a node's gRPC address. " +
+		"If the node is running, check that the --tls-* flags match its TLS settings"
 	switch {
 	case run.config.LimitingOff:
-		meanwhile = "requests pass uncounted, as limiting is off"
+		meanwhile = "limiting is off: requests are allowed without being counted"
 	case !errors.Is(e, client.ErrUndecided):
 		meanwhile = "requests get 500"
 	case run.config.Fail == client.FailClosed:
-		meanwhile = "requests get 503, as fail is closed"
+		meanwhile = "the gateway fails closed: requests get 503"
 	case run.config.Allowance != nil:
-		meanwhile = "requests within the allowance pass uncounted, and the others get 503"
+		meanwhile = "requests within the fail-open allowance are allowed, and further requests get 503"
 	}
 	cause := cmp.Or(address.ConnectProblem(e.Message), e.Message)
 	if errors.Is(e, address.ErrNeedsTLS) {
-		cause = "the node speaks TLS and this client does not: add --tls or --tls-ca, or use a port without TLS"
+		cause = "the node requires TLS, but this gateway doesn't use it: add --tls or --tls-ca, or use a port without TLS"
 	}
 	if e.GRPC == codes.Unauthenticated || e.GRPC == codes.PermissionDenied {
-		remedy = "make --token-file and the flags --tls-... fit the nodes"
+		remedy = "check that --token-file and the --tls-* flags match what the nodes require"
 	}
-	run.log.Warn("no node answers this gateway", "limiter", run.config.Limiter, "cause", cause, "meanwhile", meanwhile, "remedy", remedy)
+	run.log.Warn("this gateway cannot reach any node", "limiter", run.config.Limiter, "cause", cause, "meanwhile", meanwhile, "remedy", remedy)
 }
 
 // captureStandardLog sends what the standard logger of package log gets to gw. That holds for the whole process. The caller must

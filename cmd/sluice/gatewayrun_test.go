@@ -98,10 +98,10 @@ func TestWarningWithoutANodeNamesTheFix(t *testing.T) {
 		fail client.Policy
 		want string
 	}{
-		{nil, client.FailClosed, `cause=".+meanwhile="requests get 503.*remedy="start a node`},
-		{nil, client.FailOpen, `cause=".+meanwhile="requests pass uncounted.*remedy="start a node`},
-		{needsTLS, client.FailClosed, `speaks TLS.*add --tls.*remedy=".*make the flags --tls`},
-		{needsToken, client.FailOpen, `meanwhile="requests get 500" remedy="make --token-file`},
+		{nil, client.FailClosed, `cause=".+meanwhile="the gateway fails closed: requests get 503.*remedy="start a node`},
+		{nil, client.FailOpen, `cause=".+meanwhile="the gateway fails open.*remedy="start a node`},
+		{needsTLS, client.FailClosed, `requires TLS.*add --tls.*remedy=".*check that the --tls-\* flags`},
+		{needsToken, client.FailOpen, `meanwhile="requests get 500" remedy="check that --token-file`},
 	} {
 		racetest.Bubble(t, func(t *testing.T) {
 			network, log := new(memnet.Network), new(testlog.Log)

@@ -24,33 +24,35 @@ func newInspect() *cobra.Command {
 	)
 	cmd := &cobra.Command{
 		Use:   "inspect --key KEY",
-		Short: "Show what counts against a key, and who decides for it",
-		Long: `Inspect shows all that the cluster knows of a key: what each window and meter counts, when units
-were admitted, which runs are under way, where the key is decided and how exact its count is. It
-counts nothing. Of many runs it lists the 50 oldest; -o json has all.
+		Short: "Show a key's usage and limits, and the node that holds the key",
+		Long: `Inspect shows a key's usage of each window and meter, its recent requests and its in-flight runs.
+It also shows which node holds the key, and whether the counts are exact. Inspect doesn't count as
+a request. It lists the 50 oldest runs, and -o json lists all runs.
 
-A key that the policy lists has the tier named there. For any other key, inspect shows the limits
-of --tier or --limit, or else those of the key's latest request. Nodes remember that request for
-one to two minutes; after that, inspect assumes the default tier and says so.
+If the policy lists the key, inspect shows the tier from the policy. For other keys, it uses --tier
+or --limit. Without these flags, it uses the tier of the key's latest request, which nodes remember
+for one to two minutes. After that, inspect assumes the default tier and marks it as assumed.
 
-With key_lookup, inspect asks the application about the key. If that fails, it shows the newest
-answer that any node has cached, and says so.
+If the policy has key_lookup, inspect looks the key up in your application. If the lookup fails,
+inspect reports the failure and shows the newest cached response.
 
---name and --hash must fit exactly one key. Nodes find a listed or looked-up key by its name or
-its sha256 once one of them had a request of it since it started, and a looked-up organization
-through such a key. They find any key by its identity while anything is counted for it.
+If you don't have the API key, use --name or --hash. The value must match exactly one key.
+  - A name or SHA-256 finds a key from the policy or from your application. A running node must
+    have received a request for that key.
+  - An organization from your application is found after a request for one of its keys.
+  - An identity (the hash that sluice top shows) finds any key that has counted usage.
 
-With --key -, or in SLUICE_KEY, the key does not show in the list of processes.
+To keep the key out of the process list, use --key - or set SLUICE_KEY.
 
-It exits with 0 if the key was shown, also if nothing is counted for it, and else with 2. A --key
-that is really the name or the hash of a key is refused.`,
+The exit code is 0 if the key was shown, even if it has no usage, and 2 on an error. Passing a
+key's name or hash as --key is an error.`,
 		Example: `  sluice inspect --key sk_live_abc
   sluice inspect --key sk_live_abc --tier pro -o json
   sluice inspect --name 'Acme GmbH'
   sluice inspect --hash a36fe1e25db5
   sluice inspect --organization acme
   pass show api/key | sluice inspect --key - --admin 10.0.0.2:7090
-  sluice inspect --key sk_live_abc --reset            # show it, then forget what it used`,
+  sluice inspect --key sk_live_abc --reset            # show the key, then reset its usage`,
 		Args: onlyFlags,
 		RunE: flags.withAdmin(func(cmd *cobra.Command, _ []string, admin adminv1.AdminServiceClient) error {
 			req, err := of.read(cmd)
@@ -62,7 +64,7 @@ that is really the name or the hash of a key is refused.`,
 				return err
 			}
 			if req.Tier != "" && named != "" {
-				return errors.New("--organization: has the tier that the policy or the application names: leave out --tier and --limit")
+				return errors.New("--organization: an organization gets its tier from the policy or your application: remove --tier and --limit")
 			}
 			req.Tier += named
 			resp, err := admin.Inspect(cmd.Context(), req)
@@ -83,14 +85,14 @@ that is really the name or the hash of a key is refused.`,
 	flags.addForOperators(cmd)
 	tier.add(cmd)
 	of.add(cmd)
-	cmd.Flags().BoolVar(&reset, "reset", false, "afterwards forget what was admitted to the key, so that all of its limit is free")
+	cmd.Flags().BoolVar(&reset, "reset", false, "after showing the key, reset its usage so that its full limit is available")
 	return cmd
 }
 
 // print writes k to w as text, in lines of at most lineWidth columns where the content allows.
 func (k keyJSON) print(w io.Writer) {
-	copies := cmp.Or(strings.Join(k.Copies, ", "), "none: a crash of the holder loses what is below")
-	waits := textUnless(k.Permitted, ", NOT permitted at the moment: calls wait")
+	copies := cmp.Or(strings.Join(k.Copies, ", "), "none: these counts are lost if the node crashes")
+	waits := textUnless(k.Permitted, ". This node can't decide right now, so requests wait")
 	if name := k.label(); name != "" {
 		printWrapped(w, "name       ", name)
 	}
@@ -107,10 +109,10 @@ func (k keyJSON) print(w io.Writer) {
 		printWrapped(w, "renews on  ", renewalText(k.RenewsOn))
 	}
 	if k.LookedUp {
-		printWrapped(w, "lookup     ", cmp.Or(k.LookupProblem, "answered by the application just now"))
+		printWrapped(w, "lookup     ", cmp.Or(k.LookupProblem, "your application responded just now"))
 	}
 	printWrapped(w, "held by    ", fmt.Sprintf("%s, partition %d, generation %s%s", dash(k.Holder), k.Partition, dash(k.Generation), waits))
-	printWrapped(w, "copied by  ", copies)
+	printWrapped(w, "replicas   ", copies)
 	printWrapped(w, "exactness  ", dash(explainExactness(k.Exactness, millis(k.WarmUpMS), time.Now())))
 	printWindows(w, k)
 	printHistory(w, k)
@@ -123,7 +125,7 @@ func (k keyJSON) print(w io.Writer) {
 // printWindows writes a table of the windows of k's tier and meters, if there are any. Below it a line names each meter that the
 // tier lacks, and each of which leases have reserved units.
 func printWindows(w io.Writer, k keyJSON) {
-	rows := append([][]string{{"window", "used", "remaining", "grows in"}}, usageRows("", k.Windows, k.Truncated)...)
+	rows := append([][]string{{"window", "used", "remaining", "resets in"}}, usageRows("", k.Windows, k.Truncated)...)
 	for _, m := range k.Meters {
 		rows = append(rows, usageRows(m.Name, m.Windows, m.Truncated)...)
 	}
@@ -132,10 +134,10 @@ func printWindows(w io.Writer, k keyJSON) {
 	}
 	for _, m := range k.Meters {
 		if len(m.Windows) == 0 {
-			fmt.Fprintf(w, "%s: counted by other limits, which --tier or --limit can name\n", m.Name)
+			fmt.Fprintf(w, "%s: this tier has no such meter. To see its usage, pass --tier or --limit\n", m.Name)
 		}
 		if m.Reserved > 0 {
-			fmt.Fprintf(w, "%s: %d of those used are reserved, until leases settle them\n", m.Name, m.Reserved)
+			fmt.Fprintf(w, "%s: %d of the used units are reserved by leases and not settled yet\n", m.Name, m.Reserved)
 		}
 	}
 }
@@ -163,7 +165,7 @@ func usageRows(meter string, windows []usageJSON, truncated bool) (rows [][]stri
 
 // renewalText returns a renewal day for people.
 func renewalText(day uint32) string {
-	return fmt.Sprintf("day %d of the month", day) + textUnless(day <= 28, ", or the last day of a shorter one")
+	return fmt.Sprintf("day %d of the month", day) + textUnless(day <= 28, ", or the last day of a shorter month")
 }
 
 // tierLine returns the text for the line "tier" of inspect, without label and line break: the tier of the key, and why requests
@@ -175,14 +177,14 @@ func tierLine(k keyJSON) string {
 	}
 	switch k.Status {
 	case "active":
-		return tier + textUnless(!k.Shadow, asShadow) + textUnless(!k.Assumed, " (assumed: the key's last tier is not known; if its requests name another, pass --tier or --limit)")
+		return tier + textUnless(!k.Shadow, asShadow) + textUnless(!k.Assumed, " (assumed, because the key has no recent request. To see another tier, pass --tier or --limit)")
 	case "":
-		return "unknown, as is the name, until the key's next request: ask again then, or by --key"
+		return "unknown until the key's next request. To see its tier and name now, pass --key"
 	case "unknown":
 		if k.LookedUp {
-			return "none: the application has no such key, and all its requests are denied"
+			return "none: your application doesn't know this key, so all its requests are denied"
 		}
-		return "none: the directory does not list the key, and all its requests are denied"
+		return "none: the policy doesn't list this key, so all its requests are denied"
 	}
 	return cmp.Or(tier, "none") + deniedAs(k)
 }
@@ -199,15 +201,15 @@ func unconfirmedTierLine(k keyJSON) string {
 // deniedAs returns the end of the tier line for a key or organization that is suspended or revoked.
 func deniedAs(k keyJSON) string {
 	if k.Organization != "" {
-		return fmt.Sprintf(", but the organization is %s: all requests of its keys are denied", k.Status)
+		return fmt.Sprintf(", but the organization is %s: all requests from its keys are denied", k.Status)
 	}
 	return fmt.Sprintf(", but the key%s is %s: all its requests are denied", textUnless(k.MemberOf == "", " or its organization"), k.Status)
 }
 
 // What follows the name of a tier if the policy has other limits for the key, or if the tier is a shadow.
 const (
-	withOwnLimits = ", with limits of this key alone"
-	asShadow      = " (shadow: its limits deny nothing)"
+	withOwnLimits = ", with custom limits for this key"
+	asShadow      = " (shadow: limits are not enforced)"
 )
 
 // maxPrintedLeases is how many leases of a key the text has. A tier may allow tens of thousands.
@@ -230,11 +232,11 @@ func printLeases(w io.Writer, k keyJSON) {
 		fmt.Fprintf(w, "\nruns: %d of %d\n", runs, k.Concurrent)
 	}
 	if n := len(k.Leases) - runs; n > 0 {
-		fmt.Fprintf(w, "reservations: %d%s\n", n, textUnless(reserved == 0, fmt.Sprintf(", of %d units", reserved)))
+		fmt.Fprintf(w, "reservations: %d%s\n", n, textUnless(reserved == 0, fmt.Sprintf(" (%d units)", reserved)))
 	}
 	shown := k.Leases[:min(maxPrintedLeases, len(k.Leases))]
 	fmt.Fprint(w, leaseTable("  ", shown))
 	if more := len(k.Leases) - len(shown); more > 0 {
-		fmt.Fprintf(w, "  … and %d younger ones: -o json has all\n", more)
+		fmt.Fprintf(w, "  … and %d newer leases (-o json lists all)\n", more)
 	}
 }

@@ -88,7 +88,7 @@ func TestInspectReset(t *testing.T) {
 	o := busy()
 	addr := o.serve(t)
 	code, out, _ := command(t, "", "inspect", "--admin", addr, "--key", operatedKey, "--reset")
-	if code != 0 || !strings.HasSuffix(out, "\nreset: what was admitted is forgotten\n") || o.resets.Load() != 1 {
+	if code != 0 || !strings.HasSuffix(out, "\nreset: usage cleared\n") || o.resets.Load() != 1 {
 		t.Errorf("%d, %d resets\n%s", code, o.resets.Load(), out)
 	}
 	o = busy()
@@ -113,7 +113,7 @@ func TestOrganizationsAreInspectedAndReset(t *testing.T) {
 	for _, args := range [][]string{{"inspect", "--organization", "acme", "--reset"}, {"inspect", "--key", "acme", "--tier", "@organization", "--reset"}, {"reset", "--organization", "acme"}} {
 		before := o.resets.Load()
 		code, out, stderr := command(t, "", append(args, "--admin", addr)...)
-		if code != 0 || !strings.HasSuffix(out, "reset: what was admitted is forgotten\n") || o.resets.Load() != before+1 {
+		if code != 0 || !strings.HasSuffix(out, "reset: usage cleared\n") || o.resets.Load() != before+1 {
 			t.Errorf("%v: %d %s %s", args, code, out, stderr)
 		}
 	}
@@ -122,10 +122,10 @@ func TestOrganizationsAreInspectedAndReset(t *testing.T) {
 		want string
 	}{
 		{[]string{"reset", "--key", "acme"}, "nobody holds the partition"},
-		{[]string{"reset", "--organization", "nobody"}, `--organization: is none of the organizations that the policy file lists`},
-		{[]string{"inspect", "--organization", "nobody"}, `--organization: is none of the organizations that the policy file lists`},
-		{[]string{"inspect", "--organization", "acme", "--tier", "pro"}, "leave out --tier and --limit"},
-		{[]string{"reset", "--organization", "acme", "--key", "k"}, "--organization: there is a --key too"},
+		{[]string{"reset", "--organization", "nobody"}, `--organization: no such organization in the policy or in the nodes' lookup caches. This flag takes an ID: to search by display name, use --name`},
+		{[]string{"inspect", "--organization", "nobody"}, `--organization: no such organization in the policy or in the nodes' lookup caches. This flag takes an ID: to search by display name, use --name`},
+		{[]string{"inspect", "--organization", "acme", "--tier", "pro"}, "remove --tier and --limit"},
+		{[]string{"reset", "--organization", "acme", "--key", "k"}, "--organization: can't be combined with --key"},
 		{[]string{"reset"}, "--key: is missing"},
 	} {
 		if code, _, stderr := command(t, "", append(c.args, "--admin", addr)...); code != exitFailed || !strings.Contains(stderr, c.want) {
@@ -150,7 +150,7 @@ func TestInspectTellsOwnLimitsAndShadows(t *testing.T) {
 	o := busy()
 	o.policy = "tiers: {pro: {windows: [{limit: 60, per: 1m}], shadow: true}}\nkeys: [{sha256: " + policy.HashKey(operatedKey) + ", concurrent: 3}]\n"
 	code, out, _ := command(t, "", "inspect", "--admin", o.serve(t), "--key", operatedKey)
-	if code != 0 || !strings.Contains(out, "pro, with limits of this key alone (shadow: its limits deny nothing)") {
+	if code != 0 || !strings.Contains(out, "pro, with custom limits for this key (shadow: limits are not enforced)") {
 		t.Errorf("%d\n%s", code, out)
 	}
 }
@@ -189,7 +189,7 @@ func TestInspectALongHistory(t *testing.T) {
 		o.key.State.History = append(o.key.State.History, limiter.Entry{At: limiter.Instant(1000 * time.Second), Units: 1})
 	}
 	code, out, _ := command(t, "", "inspect", "--admin", o.serve(t), "--key", operatedKey, "--tier", "pro")
-	for _, want := range []string{"at least 1000  at most 0 ", "at most 1m", "of the newest 1000 entries"} {
+	for _, want := range []string{"at least 1000  at most 0 ", "at most 1m", "only the newest 1000 entries"} {
 		if code != 0 || !strings.Contains(out, want) {
 			t.Errorf("%d, without %q\n%s", code, want, out)
 		}
@@ -205,7 +205,7 @@ func TestInspectManyRuns(t *testing.T) {
 	}
 	addr := o.serve(t)
 	code, out, stderr := command(t, "", "inspect", "--admin", addr, "--key", operatedKey, "--tier", "pro")
-	if code != 0 || strings.Count(out, "\n") > 100 || !strings.Contains(out, "runs: 40000 of 3\n") || !strings.Contains(out, `"run_0"`) || !strings.HasSuffix(out, "  … and 39950 younger ones: -o json has all\n") {
+	if code != 0 || strings.Count(out, "\n") > 100 || !strings.Contains(out, "runs: 40000 of 3\n") || !strings.Contains(out, `"run_0"`) || !strings.HasSuffix(out, "  … and 39950 newer leases (-o json lists all)\n") {
 		t.Errorf("%d %s\n%.9000s", code, stderr, out)
 	}
 	code, out, _ = command(t, "", "inspect", "--admin", addr, "--key", operatedKey, "-o", "json")

@@ -68,7 +68,7 @@ func (j *job) wait(ctx context.Context, grace time.Duration, messages io.Writer)
 		case err = <-exited:
 			poll, notice = time.After(0), time.After(noticeDelay)
 		case <-notice:
-			fmt.Fprintln(messages, "sluice: the command has ended, but not all programs that it started: the lease stays until they have")
+			fmt.Fprintln(messages, "sluice: the command has exited, but its child processes are still running: keeping the lease until they exit")
 		case <-poll:
 			if !j.running() {
 				return err

@@ -143,7 +143,7 @@ func TestTheSlotStaysForProgramsInTheBackground(t *testing.T) {
 		cmd := process(t, append(acquire, "env -i "+worker+" & exit 7")...)
 		lines, _ = startInSession(t, cmd, terminal)
 		p, _ := awaitWorker(t, lines)
-		lineAfter(t, lines, "the lease stays")
+		lineAfter(t, lines, "keeping the lease")
 		if code, _, stderr := command(t, "", append(acquire, "exit 0")...); code != exitDenied {
 			t.Errorf("terminal %v: a second run ended with %d: %s", terminal, code, stderr)
 		}

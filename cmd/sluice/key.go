@@ -17,9 +17,9 @@ type keyFlags struct{ key, name, hash, organization string }
 // add defines the flags on cmd.
 func (f *keyFlags) add(cmd *cobra.Command) {
 	cmd.Flags().StringVar(&f.key, "key", "", "the API key, or - to read it from standard input")
-	cmd.Flags().StringVar(&f.name, "name", "", "in place of a key, its name or that of an organization; SLUICE_NAME does not set it")
-	cmd.Flags().StringVar(&f.hash, "hash", "", "in place of a key, the first 8 or more `digits` of its identity or its sha256")
-	cmd.Flags().StringVar(&f.organization, "organization", "", "in place of a key, the `name` of an organization in the policy, or its id: what its keys share")
+	cmd.Flags().StringVar(&f.name, "name", "", "find a key or an organization by its name (this flag ignores SLUICE_NAME)")
+	cmd.Flags().StringVar(&f.hash, "hash", "", "find a key by the first 8 or more hex `digits` of its identity or SHA-256")
+	cmd.Flags().StringVar(&f.organization, "organization", "", "select an organization's shared limits, by its `name` in the policy or its ID in your application")
 }
 
 // read returns a request for the key or organization that the flags of cmd name. It returns an error unless exactly one of --key,
@@ -42,9 +42,9 @@ func (f *keyFlags) read(cmd *cobra.Command) (req *adminv1.InspectRequest, err er
 	}
 	switch {
 	case len(given) == 0:
-		return nil, errors.New("--key: is missing, or in its place --name, --hash or --organization")
+		return nil, errors.New("--key: is missing: pass --key, --name, --hash or --organization")
 	case len(given) > 1:
-		return nil, fmt.Errorf("--%s: there is a --%s too: ask about one after the other", given[1], given[0])
+		return nil, fmt.Errorf("--%s: can't be combined with --%s: remove one of the two flags", given[1], given[0])
 	case cmd.Flags().Lookup(given[0]).Value.String() == "":
 		return nil, fmt.Errorf("--%s: is missing", given[0])
 	case given[0] == "organization":

@@ -26,13 +26,13 @@ func newLeases() *cobra.Command {
 	)
 	cmd := &cobra.Command{
 		Use:   "leases",
-		Short: "Show the runs under way, and what is reserved",
-		Long: `Leases lists the runs under way and the reservations of units, of all keys, the oldest first.
-If one is older than any job should be, its holder may have forgotten to release it.
+		Short: "List in-flight runs and reservations",
+		Long: `Leases lists the in-flight runs and the reservations of all keys, oldest first. If a lease is older
+than your longest job, the client may have forgotten to release it.
 
-A key appears as its identity, the hash by which nodes know it, and with the name that the
-policy or the application gives it. sluice inspect shows the leases of one key, and what they
-reserve of meters.`,
+Each key is shown by its identity, which is the hash that nodes use for the key. The key's name from
+the policy or from your application is shown too. To see the leases of one key, including the meter
+units that they reserve, use sluice inspect.`,
 		Example: `  sluice leases
   sluice leases --limit 5 --admin 10.0.0.2:7090 -o json`,
 		Args: onlyFlags,
@@ -58,11 +58,11 @@ reserve of meters.`,
 // print writes leases of several keys to w as text.
 func (all leasesJSON) print(w io.Writer) {
 	if len(all.Leases) == 0 {
-		fmt.Fprintln(w, "no run is under way, and nothing is reserved")
+		fmt.Fprintln(w, "no in-flight runs or reservations")
 	}
 	fmt.Fprint(w, leaseTable("", all.Leases))
 	if all.More {
-		fmt.Fprintln(w, "\nthere are more: show them by a higher --limit")
+		fmt.Fprintln(w, "\nthere are more leases: raise --limit to show them")
 	}
 }
 

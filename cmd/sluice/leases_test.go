@@ -29,11 +29,11 @@ func TestLeases(t *testing.T) {
 	if err := json.Unmarshal([]byte(out), &got); err != nil || code != 0 || len(got.Leases) != 2 || !got.More || got.Leases[1].RequestCost != 5 || got.Leases[1].Identity != key.ID.String() {
 		t.Errorf("%d %v\n%s", code, err, out)
 	}
-	if _, out, _ := command(t, "", "leases", "--admin", addr, "--limit", "1"); !strings.HasSuffix(out, "there are more: show them by a higher --limit\n") {
+	if _, out, _ := command(t, "", "leases", "--admin", addr, "--limit", "1"); !strings.HasSuffix(out, "there are more leases: raise --limit to show them\n") {
 		t.Errorf("with a limit: %s", out)
 	}
 	o = &operated{}
-	if code, out, _ := command(t, "", "leases", "--admin", o.serve(t)); code != 0 || out != "no run is under way, and nothing is reserved\n" {
+	if code, out, _ := command(t, "", "leases", "--admin", o.serve(t)); code != 0 || out != "no in-flight runs or reservations\n" {
 		t.Errorf("without any: %d %s", code, out)
 	}
 }

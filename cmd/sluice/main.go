@@ -91,19 +91,21 @@ func newRoot() *cobra.Command {
 	root := &cobra.Command{
 		Use:   "sluice",
 		Short: "An exact, distributed rate limiter",
-		Long: `Sluice decides whether a request may pass, exactly: no key ever gets more than its
-limit in any window, and the wait that a denial names is the true one.
+		Long: `Sluice is a distributed rate limiter for APIs. It enforces rate limits, quotas and concurrency
+limits for each API key. Counts are exact, except after certain failures: see docs/cluster.md.
 
-Each flag can also be set in the environment: --max-keys as SLUICE_MAX_KEYS. Blanks and quotes
-around a value do not count. Commas or line breaks separate the entries of a list. An empty
-variable counts as not set, except that SLUICE_HTTP and SLUICE_ADMIN then turn the port off, and
-that a list of allowed names is refused.`,
-		Example: `  sluice demo                                     # node, gateway and a small API to try
-  sluice serve                                    # a node on loopback
-  sluice check --key sk_live_abc --tier pro       # may a request pass?
-  sluice acquire --key sk_live_abc -- ./job       # run a job within the key's limit of runs
-  sluice status                                   # how is the cluster?
-  sluice top                                      # which keys are limited most?`,
+You can set each flag with an environment variable, such as SLUICE_MAX_KEYS for --max-keys.
+Sluice ignores spaces and quotes around a value. Separate the entries of a list with commas or
+line breaks.
+
+An empty variable counts as not set, with two exceptions. An empty SLUICE_HTTP or SLUICE_ADMIN
+turns that port off. An empty list of allowed names, such as SLUICE_GRPC_ALLOW, is an error.`,
+		Example: `  sluice demo                                     # try a node, a gateway and a sample API
+  sluice serve                                    # run a node on loopback
+  sluice check --key sk_live_abc --tier pro       # check whether a request is allowed
+  sluice acquire --key sk_live_abc -- ./job       # run a job within the concurrency limit
+  sluice status                                   # show the health of the cluster
+  sluice top                                      # show the keys that are denied most`,
 		Version:       currentVersion().String(),
 		SilenceUsage:  true,
 		SilenceErrors: true,

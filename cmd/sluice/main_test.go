@@ -262,7 +262,7 @@ func TestPolicyCheck(t *testing.T) {
 		t.Errorf("%d %s", code, out)
 	}
 	several := write("several.yaml", "tiers:\n  gold: {windows: [{limit: 5}]}\n  iron: {windows: [{limit: 5}]}\n")
-	if code, out, _ := command(t, "", "policy", "check", several); code != 0 || !strings.Contains(out, "which fails if it names none, as there is no default_tier") {
+	if code, out, _ := command(t, "", "policy", "check", several); code != 0 || !strings.Contains(out, "required, because there is no default_tier") {
 		t.Errorf("without a default tier: %d %s", code, out)
 	}
 	for name, want := range map[string]string{

@@ -44,7 +44,7 @@ func (f *serveFlags) fitMemory(given bool, limits []memoryLimit, log *slog.Logge
 	if given {
 		for _, l := range limits {
 			if need := uint64(max(f.maxKeys, 0))*keyBytes + baseBytes; l.kills && need > l.bytes {
-				log.Warn("--max-keys does not fit in memory: the system may end this node before its table is full",
+				log.Warn("--max-keys does not fit in memory, so the system may kill this node before its key table is full: lower --max-keys or add memory",
 					"max_keys", f.maxKeys, "need_mib", need>>20, "memory_mib", l.bytes>>20, "limit", l.by)
 				return
 			}
@@ -59,9 +59,9 @@ func (f *serveFlags) fitMemory(given bool, limits []memoryLimit, log *slog.Logge
 	}
 	fit := (max(least.bytes, baseBytes) - baseBytes) / keysShare / keyBytes
 	if fit >= uint64(f.maxKeys) {
-		log.Info("--max-keys is the usual one: memory has room for it", "max_keys", f.maxKeys)
+		log.Info("using the default --max-keys, which fits in memory", "max_keys", f.maxKeys)
 		return
 	}
 	f.maxKeys = int(max(fit, minKeys))
-	log.Info("--max-keys follows the memory that there is", "max_keys", f.maxKeys, "memory_mib", least.bytes>>20, "limit", least.by)
+	log.Info("lowered --max-keys to fit the available memory", "max_keys", f.maxKeys, "memory_mib", least.bytes>>20, "limit", least.by)
 }

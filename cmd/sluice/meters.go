@@ -23,7 +23,7 @@ type meterError struct{ error }
 
 // addFlag defines --meter on cmd. Its help begins with usage.
 func (m *meterUnits) addFlag(cmd *cobra.Command, usage string) {
-	cmd.Flags().Var(m, "meter", usage+", as `name=units`, such as tokens=2000; may be repeated")
+	cmd.Flags().Var(m, "meter", usage+", as `name=units`, such as tokens=2000 (repeatable)")
 }
 
 // Set adds the meters in text, as "tokens=2000" or "tokens=2000;search=1", to m. It returns a meterError, and changes nothing, if
@@ -48,7 +48,7 @@ func (m *meterUnits) addCost(text string) (uint32, error) {
 	}
 	for name, units := range *m {
 		if _, twice := more[name]; twice {
-			return 0, meterError{errors.New("names a meter twice")}
+			return 0, meterError{errors.New("names the same meter twice")}
 		}
 		more[name] = units
 	}
@@ -128,7 +128,7 @@ func meterText(m client.MeterState) string {
 	if m.Limit == 0 {
 		return "not limited"
 	}
-	return fmt.Sprintf("%d of %d", m.Remaining, m.Limit) + textUnless(m.Reserved == 0, fmt.Sprintf(" (leases have reserved %d)", m.Reserved))
+	return fmt.Sprintf("%d of %d", m.Remaining, m.Limit) + textUnless(m.Reserved == 0, fmt.Sprintf(" (%d reserved by leases)", m.Reserved))
 }
 
 // deniedBy returns what follows the verdict of d: the limit that denied it, if it has meters.

@@ -41,7 +41,7 @@ type commandLine struct{}
 func explainFlag(cmd *cobra.Command, err error) error {
 	args, _ := cmd.Context().Value(commandLine{}).([]string)
 	if m := unknownCommand.FindStringSubmatch(err.Error()); m != nil && !mayRepeat(m[1]) {
-		return fmt.Errorf("unknown command, not repeated as it may be an API key: see %s --help", cmd.Root().Name())
+		return fmt.Errorf("unknown command (not shown, because it may be an API key): see %s --help", cmd.Root().Name())
 	}
 	typed := mistypedFlag(cmd.Flags(), args, err)
 	if typed == "" {
@@ -53,11 +53,11 @@ func explainFlag(cmd *cobra.Command, err error) error {
 	isFlag := cmd.Flags().Lookup(plain) != nil
 	switch {
 	case isFlag && name == plain:
-		return fmt.Errorf("wrong dashes in %s: write --%s", typed, name)
+		return fmt.Errorf("wrong dashes in %s: use --%s", typed, name)
 	case isFlag || mayRepeat(name):
 		return fmt.Errorf("unknown flag: %s: %s", typed, adviceForFlag(cmd, plain))
 	}
-	return fmt.Errorf("unknown flag, not repeated as it may hold an API key: %s", adviceForFlag(cmd, plain))
+	return fmt.Errorf("unknown flag (not shown, because it may contain an API key): %s", adviceForFlag(cmd, plain))
 }
 
 // mistypedFlag returns the unknown or malformed flag that caused err, with its dashes and perhaps with "=value", or "" if there
@@ -96,13 +96,13 @@ func adviceForFlag(cmd *cobra.Command, name string) string {
 		return "did you mean --" + name + "?"
 	}
 	if (name == "policy" || name == "limiter") && flags.Lookup("config") != nil {
-		return fmt.Sprintf("the file of --config names the %[1]s, in its field %[1]s", name)
+		return fmt.Sprintf("set the field %[1]s in the --config file", name)
 	}
 	if name == "version" {
-		return "write sluice --version"
+		return "use sluice --version"
 	}
 	if (name == "json" || name == "format") && flags.Lookup("output") != nil {
-		return "write -o json"
+		return "use -o json"
 	}
 	if slices.Contains(strings.Fields("id identity sha sha256"), name) && flags.Lookup("hash") != nil {
 		return "did you mean --hash?"
@@ -116,7 +116,7 @@ func adviceForFlag(cmd *cobra.Command, name string) string {
 	var advice []string
 	owners := commandsWithFlag(cmd.Root(), name)
 	if len(owners) > 0 {
-		advice = append(advice, "it belongs to sluice "+strings.Join(owners, ", "))
+		advice = append(advice, "this flag belongs to sluice "+strings.Join(owners, ", "))
 	}
 	if similar := similarFlags(flags, name, len(owners) == 0); len(similar) > 0 {
 		return strings.Join(append(advice, "did you mean --"+strings.Join(similar, " or --")+"?"), "; ")

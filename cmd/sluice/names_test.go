@@ -111,7 +111,7 @@ func TestCustomersByName(t *testing.T) {
 
 	fits(t, c.says(0, `\nMüller & Söhne +\w{12} +`+sha("sk_mueller")+` +small +2 `, "top"))
 	c.says(0, `requests\n- .* 6\nMüller & Söhne .* 5\n4711 .* 2\n`, "top", "--by", "requests")
-	c.says(0, `of window\nMüller & Söhne .* 3 \(100 %\) +3 per 1d\n4711 .* 2 \(66 %\) +3 per 1d\n- .* 6 \(60 %\) +10 per 1d\n`, "top", "--by", "used")
+	c.says(0, ` window\nMüller & Söhne .* 3 \(100 %\) +3 per 1d\n4711 .* 2 \(66 %\) +3 per 1d\n- .* 6 \(60 %\) +10 per 1d\n`, "top", "--by", "used")
 	c.says(0, `Acme Holding \(organization\) .* 1 \(10 %\)`, "top", "--by", "used")
 	c.says(0, `"report" +- +Twins +\w{12} `, "leases")
 	c.says(0, `"name": "Twins"`, "leases", "-o", "json")
@@ -131,12 +131,12 @@ func TestCustomersByName(t *testing.T) {
 	c.says(2, `the nearest is hash `+sha("sk_mueller")+`\w{4} \(Müller & Söhne\)`, "reset", "--name", "Mueller & Soehne")
 	c.says(2, `--name: no key or organization`, "reset", "--name", "sk_mueller")
 	c.says(2, `--hash: must be 8 to 64 hex digits`, "reset", "--hash", "sk_mueller")
-	c.says(2, `--organization: is none`, "reset", "--organization", "sk_mueller")
+	c.says(2, `--organization: no such organization`, "reset", "--organization", "sk_mueller")
 	c.says(2, `\(Idle\), but no node had a call for that key`, "reset", "--name", "Idle")
 	c.says(2, `--key: is missing`, "reset")
 	t.Setenv("SLUICE_KEY", "sk_quiet") // the command line comes first
-	c.says(0, `^reset: what was admitted is forgotten, for Müller & Söhne\n$`, "reset", "--name", "Müller & Söhne")
-	c.says(0, `of window\n4711 .* 2 \(66 %\)`, "top", "--by", "used")
+	c.says(0, `^reset: usage cleared, for Müller & Söhne\n$`, "reset", "--name", "Müller & Söhne")
+	c.says(0, ` window\n4711 .* 2 \(66 %\)`, "top", "--by", "used")
 
 	for _, line := range []string{`msg=denied .* name="Müller & Söhne"`, `reset a key.* name="Müller & Söhne"`} {
 		if !regexp.MustCompile(line).MatchString(c.log.String()) {
@@ -166,7 +166,7 @@ func TestNamesAndHashesInTheWrongPlace(t *testing.T) {
 			t.Errorf("the form does not find %s:\n%s", text, page)
 		}
 	}
-	c.says(0, `nothing to forget`, "reset", "--key", "0123456789abcdef") // an API key may look like a hash
+	c.says(0, `no usage to clear`, "reset", "--key", "0123456789abcdef") // an API key may look like a hash
 	c.call(1, "check", "--key", "Idle")
 	c.says(0, `10 per 1d +1 `, "inspect", "--key", "Idle") // or like a name
 	c.says(2, `has this name\n$`, "inspect", "--name", "Nobody")
@@ -193,7 +193,7 @@ func TestAScopedKeyIsFoundByItsText(t *testing.T) {
 func TestAnUnknownTierIsSaid(t *testing.T) {
 	var out strings.Builder
 	keyOf(&adminv1.InspectResponse{Found: true, HorizonMs: 60_000, History: []*adminv1.Admission{{AgeMs: 5, Units: 3}}}).print(&out)
-	if want := `(?s)tier +unknown, as is the name, until the key's next request.*--key.*3 admitted in the last 1m`; !regexp.MustCompile(want).MatchString(out.String()) {
+	if want := `(?s)tier +unknown until the key's next request.*--key.*3 units allowed in the last 1m`; !regexp.MustCompile(want).MatchString(out.String()) {
 		t.Error(&out)
 	}
 }

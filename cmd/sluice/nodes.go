@@ -31,18 +31,18 @@ type nodeFlags struct {
 
 // addForGateways defines on cmd the flags of a command that asks the port for gateways.
 func (f *nodeFlags) addForGateways(cmd *cobra.Command) {
-	f.flag, f.callers, f.usualPort = "--addr", "gateways", "7070"
-	cmd.Flags().StringVar(&f.addr, "addr", usualGRPC, "`address` of any node's port for gateways, or several of one cluster, separated by commas")
-	cmd.Flags().DurationVar(&f.timeout, "timeout", 2*time.Second, "how long to wait for an answer")
+	f.flag, f.callers, f.usualPort = "--addr", "gRPC", "7070"
+	cmd.Flags().StringVar(&f.addr, "addr", usualGRPC, "`address` of any node's gRPC port, or a comma-separated list of nodes in one cluster")
+	cmd.Flags().DurationVar(&f.timeout, "timeout", 2*time.Second, "how long to wait for a response")
 	f.output.add(cmd)
 	f.dial.add(cmd.Flags(), "")
 }
 
 // addForOperators defines on cmd the flags of a command that asks the port for operators.
 func (f *nodeFlags) addForOperators(cmd *cobra.Command) {
-	f.flag, f.callers, f.usualPort = "--admin", "operators", "7090"
-	cmd.Flags().StringVar(&f.addr, "admin", usualAdmin, "`address` of any node's port for operators, or several, separated by commas: the next is asked if one does not answer")
-	cmd.Flags().DurationVar(&f.timeout, "timeout", 5*time.Second, "how long to wait for an answer")
+	f.flag, f.callers, f.usualPort = "--admin", "admin", "7090"
+	cmd.Flags().StringVar(&f.addr, "admin", usualAdmin, "`address` of any node's admin port, or a comma-separated list to try in order")
+	cmd.Flags().DurationVar(&f.timeout, "timeout", 5*time.Second, "how long to wait for a response")
 	f.output.add(cmd)
 	f.dial.add(cmd.Flags(), "admin-")
 }

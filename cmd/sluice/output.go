@@ -9,7 +9,7 @@ import (
 	"github.com/spf13/cobra"
 )
 
-const outputUsage = "format of the output: text or json"
+const outputUsage = "output format: text or json"
 
 // outputFlag is the flag --output.
 type outputFlag struct {

@@ -23,7 +23,7 @@ func newPolicy() *cobra.Command {
 		Use: "policy", Short: "Work with policy files",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if len(args) > 0 {
-				return errors.New("policy has the commands check and hash, as in: sluice policy check policy.yaml")
+				return errors.New("policy needs a subcommand, check or hash, as in: sluice policy check policy.yaml")
 			}
 			return cmd.Help()
 		},
@@ -38,16 +38,17 @@ func newPolicyCheck() *cobra.Command {
 	var envoyConfig, key string
 	cmd := &cobra.Command{
 		Use:   "check FILE",
-		Short: "Check a policy file and show what it says",
-		Long: `Check reads a policy file as a node would. It shows the tiers, or every problem with its
-line, and exits with 2 if there is one. With --key it also shows what that key may do.
+		Short: "Validate a policy file and show its tiers",
+		Long: `Check validates a policy file and shows its tiers. If the file is invalid, check lists each problem
+with its line number and exits with 2. Add --key to see the limits of one API key.
 
-If the policy's key_lookup covers the key, --key sends its hash to the application and shows the
-answer. It exits with 2 if that request fails or the key's entry is invalid. Without --key, check
-never contacts the application.
+If the policy's key_lookup applies to that key, check sends the key's hash to your application and
+shows the response. It exits with 2 if the request fails or the key's entry is invalid. Without
+--key, check never calls your application.
 
-FILE may also be what --envoy-config of a node is: a configuration of envoyproxy/ratelimit, or
-a folder with such files. Give both to see whether they fit together.`,
+FILE can also be a configuration file or directory in the format of envoyproxy/ratelimit. To check
+that such a configuration works together with a policy, pass the policy as FILE and the
+configuration as --envoy-config.`,
 		Example: `  sluice policy check policy.yaml
   sluice policy check policy.yaml -o json
   sluice policy check policy.yaml --key sk_live_abc
@@ -64,7 +65,7 @@ a folder with such files. Give both to see whether they fit together.`,
 			}
 			if envoyConfig == "" && isEnvoyConfig(args[0]) {
 				if f := cmd.Flags().Lookup("key"); f.Changed && f.Annotations[setByVariable] == nil {
-					cmd.PrintErrln("sluice: --key is ignored, as the rules of envoyproxy/ratelimit know no API keys: it needs a policy file")
+					cmd.PrintErrln("sluice: --key is ignored, because it only works with a policy file, not with envoyproxy/ratelimit rules")
 				}
 				c, err := rules.Load(args[0], false)
 				if err != nil {
@@ -79,14 +80,14 @@ a folder with such files. Give both to see whether they fit together.`,
 				}
 			}
 			if key == "" && cmd.Flags().Changed("key") {
-				return errors.New("--key: is missing: the variable that should have it may not be set")
+				return errors.New("--key: is empty: if you passed a shell variable, check that it is set")
 			}
 			return checkPolicy(cmd.Context(), cmd.OutOrStdout(), output, args[0], envoyConfig, key)
 		},
 	}
 	output.add(cmd)
-	cmd.Flags().StringVar(&envoyConfig, "envoy-config", "", "`file` or folder of envoyproxy/ratelimit that nodes have beside the policy")
-	cmd.Flags().StringVar(&key, "key", "", "an API key, to show what the policy or the application says of it, or - to read it from standard input")
+	cmd.Flags().StringVar(&envoyConfig, "envoy-config", "", "`file` or directory with envoyproxy/ratelimit rules to check together with the policy")
+	cmd.Flags().StringVar(&key, "key", "", "show the tier and limits of this API key; - reads the key from standard input")
 	return cmd
 }
 
@@ -127,7 +128,7 @@ func checkPolicy(ctx context.Context, w io.Writer, output outputFlag, path, envo
 		if c != nil {
 			fmt.Fprintln(w)
 			printEnvoyConfig(w, c)
-			fmt.Fprintf(w, "\nfingerprint of both, which nodes compare: %s\n", out.EnvoyConfig.WithPolicy)
+			fmt.Fprintf(w, "\ncombined fingerprint of the policy and the rules, which nodes compare: %s\n", out.EnvoyConfig.WithPolicy)
 		}
 	})
 	if err == nil && ofKey.lookup.failed() {
@@ -140,7 +141,7 @@ func checkPolicy(ctx context.Context, w io.Writer, output outputFlag, path, envo
 func newPolicyHash() *cobra.Command {
 	return &cobra.Command{
 		Use:     "hash",
-		Short:   "Print the SHA-256 of the key on standard input, for the keys of a policy file",
+		Short:   "Print the SHA-256 of an API key from standard input, to list it in a policy",
 		Example: `  printf %s "$API_KEY" | sluice policy hash`,
 		Args:    onlyFlags,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -287,12 +288,12 @@ func printPolicy(w io.Writer, p *policy.Policy) {
 		}
 	}
 	fmt.Fprint(w, table("", rows))
-	unknown := "served by the tier of the call, or the default"
+	unknown := "given the tier that the request names, or the default tier"
 	switch {
 	case p.RequireKnownKeys():
-		unknown = "refused"
+		unknown = "rejected"
 	case p.DefaultTier() == nil:
-		unknown = "served by the tier of the call, which fails if it names none, as there is no default_tier"
+		unknown = "given the tier that the request names (required, because there is no default_tier)"
 	}
 	switch l := p.KeyLookup(); {
 	case l != nil && l.Prefixes == nil:
@@ -300,15 +301,15 @@ func printPolicy(w io.Writer, p *policy.Policy) {
 	case l != nil:
 		unknown = "looked up if they begin with " + strings.Join(l.Prefixes, " or ") + ", and otherwise " + unknown
 	}
-	fmt.Fprintf(w, "\n%d keys in the directory, %d with limits of their own; others are %s\n", p.Keys(), p.Overrides(), unknown)
+	fmt.Fprintf(w, "\n%d keys listed, %d with custom limits; other keys are %s\n", p.Keys(), p.Overrides(), unknown)
 	printKeyLookup(w, p.KeyLookup())
 	printOrganizations(w, p)
 	if most, ok := p.CallLimits(); ok {
-		fmt.Fprintf(w, "calls may bring limits of up to %d units, for periods of up to %v, and up to %d runs\n", most.Limit, limiter.FormatPeriod(most.Per), most.Concurrent)
+		fmt.Fprintf(w, "per-request limits can allow up to %d units, with windows of up to %v, and up to %d runs\n", most.Limit, limiter.FormatPeriod(most.Per), most.Concurrent)
 	}
 	bounds := p.MeterBounds()
 	for _, name := range slices.Sorted(maps.Keys(bounds)) {
-		fmt.Fprintf(w, "calls may bring limits of up to %d %s, for periods of up to %v\n", bounds[name].Limit, name, limiter.FormatPeriod(bounds[name].Per))
+		fmt.Fprintf(w, "per-request limits can allow up to %d %s, with windows of up to %v\n", bounds[name].Limit, name, limiter.FormatPeriod(bounds[name].Per))
 	}
 	for _, warning := range policyWarnings(p) {
 		fmt.Fprintf(w, "warning: %s\n", warning)

@@ -58,8 +58,8 @@ func checkKey(ctx context.Context, p *policy.Policy, key string) (checkedKey, er
 }
 
 // errHashedLineEnd is the error for a key that the file lists with a line end, as `echo` writes it.
-var errHashedLineEnd = errors.New("--key: the policy lists the SHA-256 of this key and a line end, which no request has: " +
-	"take the one that sluice policy hash prints")
+var errHashedLineEnd = errors.New("--key: the hash in the policy was computed with a newline after this key, so it matches no request: " +
+	"replace it with the output of sluice policy hash")
 
 // resolveKey returns what p says of key in a call that names no tier. The Tier of the result is nil if the key has none. key is
 // the raw API key. The error is errHashedLineEnd if p lists only the hash of key with a line end. A key that p refuses is no
@@ -109,7 +109,7 @@ func printPolicyKey(w io.Writer, r checkedKey) {
 		printRenewal(w, r.Tier)
 	}
 	if o := r.Organization; o != nil && o.Tier != nil {
-		fmt.Fprintf(w, "shared  %s; %d runs, by all keys of the organization %s\n", windowsText(o.Tier), o.Tier.Concurrent(),
+		fmt.Fprintf(w, "shared  %s; %d runs, for all keys of the organization %s\n", windowsText(o.Tier), o.Tier.Concurrent(),
 			o.Name+textUnless(o.DisplayName == "", " ("+o.DisplayName+")"))
 		printMeters(w, o.Tier)
 		printRenewal(w, o.Tier)
@@ -135,9 +135,9 @@ func (k *checkedKey) statusText() string {
 	case k.Status == policy.Unknown:
 		return "not listed: all its requests are denied"
 	case k.Tier == nil:
-		return "not listed: calls must name its tier"
+		return "not listed: requests must name its tier"
 	}
-	return "not listed: it has the default tier, unless calls name another"
+	return "not listed: it gets the default tier, unless a request names another tier"
 }
 
 // windowsText returns the windows of t in the order of the file.
@@ -172,7 +172,7 @@ func renewalWarnings(p *policy.Policy) []string {
 	}
 	shown := strings.Join(unused[:min(maxShown, len(unused))], ", ")
 	return []string{shown + textUnless(len(unused) <= maxShown, fmt.Sprintf(" and %d more", len(unused)-maxShown)) +
-		": renews_on has no effect, because the limits have no calendar_month window. A key's day doesn't apply to its organization, nor the other way round"}
+		": renews_on has no effect, because the limits have no calendar_month window. A key and its organization each need their own renews_on"}
 }
 
 // policyWarnings returns a text for each thing that is valid in p and probably a mistake, or nil: a window that never denies a
@@ -182,7 +182,7 @@ func policyWarnings(p *policy.Policy) (all []string) {
 		for _, t := range append([]*limiter.Tier{tier}, tier.Meters()...) {
 			for i, w := range t.Windows() {
 				if tighter, found := tighterWindow(t.Windows(), i); found {
-					all = append(all, fmt.Sprintf("tier %s: %s never denies a request, as %s is reached first",
+					all = append(all, fmt.Sprintf("tier %s: %s never denies a request, because %s is reached first",
 						t.Name(), meterWindowText(t.MeterName(), w), meterWindowText(t.MeterName(), tighter)))
 				}
 			}
@@ -191,7 +191,7 @@ func policyWarnings(p *policy.Policy) (all []string) {
 	all = append(all, renewalWarnings(p)...)
 	for _, nothing := range []string{"", "\n", "\r\n"} {
 		if r, err := p.Resolve(nothing, ""); err == nil && r.Known {
-			all = append(all, "keys: "+policy.HashKey(nothing)[:12]+"… is the SHA-256 of an empty text: the command that made it got no key")
+			all = append(all, "keys: "+policy.HashKey(nothing)[:12]+"… is the SHA-256 of an empty string: hash the key again with sluice policy hash")
 		}
 	}
 	if err := lookup.CheckFiles(p); err != nil { // the files may exist only where the nodes run

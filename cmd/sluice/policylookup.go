@@ -55,7 +55,7 @@ func printKeyLookup(w io.Writer, l *policy.KeyLookup) {
 	}
 	fmt.Fprintf(w, "lookups go to %s, %s\n", withoutQuery(l.URL),
 		textUnless(l.TokenFile != "", "without a token")+textUnless(l.TokenFile == "", "with the token in "+l.TokenFile))
-	fmt.Fprintf(w, "answers are refreshed every %s, and stay valid for %s if that fails; a key without an answer %s\n",
+	fmt.Fprintf(w, "responses are refreshed every %s, and stay valid for %s if the refresh fails; a key without a response %s\n",
 		limiter.FormatPeriod(l.TTL), limiter.FormatPeriod(l.MaxStale),
 		textUnless(l.UseDefaultTier, "is denied")+textUnless(!l.UseDefaultTier, "gets the default tier"))
 }
@@ -107,14 +107,14 @@ func (r *keyLookupResult) print(w io.Writer) {
 		return
 	}
 	fmt.Fprintf(w, "lookup  %s\n", map[string]string{
-		lookupListed:     "not asked: the policy lists the key, and wins over the application",
-		lookupNotCovered: "not asked: the key begins with none of key_lookup.prefixes",
+		lookupListed:     "skipped: the policy lists this key, and the policy takes precedence",
+		lookupNotCovered: "skipped: the key doesn't start with any of key_lookup.prefixes",
 		lookupFound:      "the response has an entry for " + r.SHA256,
 		lookupUnknown:    "the response has no entry for " + r.SHA256,
 		lookupInvalid:    "the application's entry is invalid: " + r.Error,
 		lookupFailed:     "the request failed: " + r.Error,
 	}[r.Outcome])
 	if len(r.Ignored) > 0 {
-		fmt.Fprintf(w, "ignored %s: Sluice knows no such field, so check the spelling\n", strings.Join(r.Ignored, ", "))
+		fmt.Fprintf(w, "ignored %s: unknown field, check the spelling\n", strings.Join(r.Ignored, ", "))
 	}
 }

@@ -36,14 +36,14 @@ func TestPolicyCheckShowsWhatTheApplicationAnswers(t *testing.T) {
 	}{
 		{"sk_secret", `{"tier": "pro", "name": "CI", "organization": {"id": "o1", "name": "Acme", "tier": "free"}}`, lookupFound, 0,
 			"name    CI\nkey     active, according to the application\ntier    pro\nlimits  60 per 1m; 5 runs\n" +
-				"shared  10 per 1m; 0 runs, by all keys of the organization o1 (Acme)\n"},
+				"shared  10 per 1m; 0 runs, for all keys of the organization o1 (Acme)\n"},
 		{"sk_secret", `{"status": "revoked", "organization": {"id": "o1"}}`, lookupFound, 0, "key     revoked: all"},
 		{"sk_secret", `{"tier": "pro", "organization": {"id": "late"}}`, lookupFound, 0, "suspended with its organization late"},
 		{"sk_secret", `{"tier": "pro", "staus": "revoked"}`, lookupFound, 0, "ignored staus:"},
 		{"sk_secret", `{"tier": "gold"}`, lookupInvalid, exitFailed, "invalid: tier: the policy has no tier gold"},
 		{"sk_secret", "", lookupUnknown, 0, "unknown to the application"},
 		{"sk_secret_listed", `{"tier": "pro"}`, lookupListed, 0, "tier    free\n"},
-		{"secret", `{"tier": "pro"}`, lookupNotCovered, 0, "none of key_lookup.prefixes"},
+		{"secret", `{"tier": "pro"}`, lookupNotCovered, 0, "doesn't start with any of key_lookup.prefixes"},
 		{"sk_secret", "", lookupFailed, exitFailed, "the request failed: the application responded with status 500"},
 	} {
 		if app.Set(c.key, c.entry); c.outcome == lookupFailed {
@@ -78,7 +78,7 @@ func TestPolicyCheckAloneContactsNoApplication(t *testing.T) {
 func TestAPendingLookupShowsNoLimits(t *testing.T) {
 	var out strings.Builder
 	printDenial(&out, client.Grant{Reason: client.LookupPending}, false)
-	if !strings.HasPrefix(out.String(), "denied: key not verified yet\nThe node has no answer") || strings.Contains(out.String(), "0 of 0") {
+	if !strings.HasPrefix(out.String(), "denied: key not verified yet\nThe lookup of this key") || strings.Contains(out.String(), "0 of 0") {
 		t.Error(out.String())
 	}
 }

@@ -20,9 +20,11 @@ import (
 // ratelimitName is the name of envoyproxy/ratelimit's program. By that name this program takes its place.
 const ratelimitName = "ratelimit"
 
-const ratelimitHelp = `By the name ratelimit this program is sluice serve in place of envoyproxy/ratelimit. It takes no
-arguments, and reads the environment of that service. The SLUICE_… variables of the flags in
-sluice serve --help win. Several replicas need SLUICE_JOIN and SLUICE_KEY_FILE to count together.
+const ratelimitHelp = `When this program is named ratelimit, it runs sluice serve as a replacement for envoyproxy/ratelimit.
+It takes no arguments and reads the environment variables of envoyproxy/ratelimit.
+
+The SLUICE_* variables take precedence. There is one for each flag in sluice serve --help.
+To share counts between replicas, set SLUICE_JOIN and SLUICE_KEY_FILE.
 `
 
 // A standIn is a node that takes the place of envoyproxy/ratelimit.
@@ -124,13 +126,13 @@ func (s *standIn) adjustConfig(c *server.Config) {
 func (s *standIn) warn(log *slog.Logger, args []string) {
 	e := &s.env
 	if e.isTrue("QUOTA_MODE") {
-		log.Warn("QUOTA_MODE has no effect, so each rule that is used up refuses requests: set quota_mode in the rules")
+		log.Warn("QUOTA_MODE has no effect, so every exhausted rule denies requests: set quota_mode in the rules")
 	}
 	if e.text("GRPC_UDS", "") != "" {
 		log.Warn("GRPC_UDS has no effect: point Envoy at the node's TCP port", "address", s.grpc)
 	}
 	if s.traceEndpoint == "" && !s.traces && e.isTrue("TRACING_ENABLED") {
-		log.Warn("nothing is traced, as TRACING_ENABLED asks for OTLP over HTTP: set SLUICE_TRACE_ENDPOINT to the collector's port for gRPC")
+		log.Warn("tracing is off, because Sluice doesn't support OTLP over HTTP, which TRACING_ENABLED selects: set SLUICE_TRACE_ENDPOINT to the collector's gRPC port")
 	}
 	if calendar, _ := strconv.ParseBool(e.text("USE_CALENDAR_MONTH_RATE_LIMIT", "")); calendar {
 		log.Warn("USE_CALENDAR_MONTH_RATE_LIMIT is ignored: rules with unit: month count the last 30 days, and don't reset on the 1st. " +
@@ -145,7 +147,7 @@ func (s *standIn) warn(log *slog.Logger, args []string) {
 		ignored = append(ignored, name)
 	}
 	if len(ignored) > 0 {
-		log.Warn("these settings of envoyproxy/ratelimit have no meaning here", "ignored", strings.Join(ignored, ", "))
+		log.Warn("Sluice ignores these envoyproxy/ratelimit settings", "ignored", strings.Join(ignored, ", "))
 	}
 }
 

@@ -107,7 +107,7 @@ func TestRatelimitSaysWhatItIgnores(t *testing.T) {
 		"ENVOY_RATELIMIT_PORT=tcp://10.0.0.2:8081 CONFIG_TYPE=GRPC_XDS_SOTW RUNTIME_ROOT=/data DEBUG_PORT=6070 QUOTA_MODE=true GRPC_UDS=/socket "+
 		"USE_CALENDAR_MONTH_RATE_LIMIT=true TRACING_ENABLED=true OTEL_EXPORTER_OTLP_ENDPOINT=http://127.0.0.1:1", "-password=hunter2", "hunter2")
 	for _, want := range []string{
-		`ignored="DEBUG_PORT, REDIS_URL, RUNTIME_ROOT, -password, argument 2"`, "QUOTA_MODE has no effect", "GRPC_UDS has no effect", "nothing is traced",
+		`ignored="DEBUG_PORT, REDIS_URL, RUNTIME_ROOT, -password, argument 2"`, "QUOTA_MODE has no effect", "GRPC_UDS has no effect", "tracing is off",
 		"USE_CALENDAR_MONTH_RATE_LIMIT is ignored",
 	} {
 		if !strings.Contains(log, want) || strings.Contains(log, "hunter2") {
@@ -118,7 +118,7 @@ func TestRatelimitSaysWhatItIgnores(t *testing.T) {
 		t.Error("traces go to a collector for HTTP")
 	}
 	c, log = standInWith(t, "TRACING_ENABLED=true TRACING_EXPORTER_PROTOCOL=grpc OTEL_EXPORTER_OTLP_ENDPOINT=http://127.0.0.1:1")
-	if c.Trace == nil || strings.Contains(log, "nothing is traced") {
+	if c.Trace == nil || strings.Contains(log, "tracing is off") {
 		t.Errorf("with a collector for gRPC nothing is traced:\n%s", log)
 	}
 }
@@ -132,16 +132,16 @@ func TestErrorsOfRatelimitNameVariables(t *testing.T) {
 		"SHADOW_MODE=yes":          "SHADOW_MODE: must be true or false",
 		"CONFIG_TYPE=xds":          `CONFIG_TYPE: "xds" is neither`,
 		"GRPC_PORT=grpc":           `GRPC_PORT: "grpc" is not a port`,
-		"LOG_LEVEL=loud":           `LOG_LEVEL: "loud" is none of`,
+		"LOG_LEVEL=loud":           `LOG_LEVEL: "loud" is not one of`,
 		"SLUICE_MAX_KEYS=0":        "SLUICE_MAX_KEYS: is 0",
 		"RUNTIME_ROOT=" + none:     "(set by RUNTIME_ROOT/RUNTIME_SUBDIRECTORY/RUNTIME_APPDIRECTORY)",
 		"GRPC_SERVER_USE_TLS=true": "GRPC_SERVER_TLS_CERT: is missing",
-		withTLS:                    "GRPC_SERVER_TLS_KEY: is missing: name the key of GRPC_SERVER_TLS_CERT",
+		withTLS:                    "GRPC_SERVER_TLS_KEY: is missing: GRPC_SERVER_TLS_CERT needs its private key",
 
 		withTLS + "GRPC_SERVER_TLS_KEY=" + none:                                            "GRPC_SERVER_TLS_KEY: " + none + ": no such file",
-		"LIMIT_RESPONSE_HEADERS_ENABLED=1 LIMIT_RESET_HEADER=a:b":                          "LIMIT_RESET_HEADER: must be the name of a header",
+		"LIMIT_RESPONSE_HEADERS_ENABLED=1 LIMIT_RESET_HEADER=a:b":                          "LIMIT_RESET_HEADER: must be a header name",
 		"USE_PROMETHEUS=true PROMETHEUS_ADDR=19001":                                        "PROMETHEUS_ADDR: ",
-		"SLUICE_JOIN=127.0.0.1:1 GRPC_HOST=192.0.2.1":                                      "SLUICE_JOIN: it needs SLUICE_KEY_FILE",
+		"SLUICE_JOIN=127.0.0.1:1 GRPC_HOST=192.0.2.1":                                      "SLUICE_JOIN: needs SLUICE_KEY_FILE",
 		xds + "CONFIG_GRPC_XDS_SERVER_URL=gateway:port":                                    "CONFIG_GRPC_XDS_SERVER_URL: ",
 		xds + "CONFIG_GRPC_XDS_SERVER_USE_TLS=1 CONFIG_GRPC_XDS_SERVER_TLS_CACERT=" + none: "CONFIG_GRPC_XDS_SERVER_TLS_CACERT: " + none,
 	} {

@@ -158,7 +158,7 @@ var headerName = regexp.MustCompile(`^[\w-]+$`)
 func (e *oldEnvironment) header(name, fallback string) string {
 	value := e.text(name, fallback)
 	if !headerName.MatchString(value) {
-		e.fail(name, "must be the name of a header, as "+fallback)
+		e.fail(name, "must be a header name, such as "+fallback)
 	}
 	return value
 }

@@ -23,20 +23,23 @@ func newRelease() *cobra.Command {
 	)
 	cmd := &cobra.Command{
 		Use:   "release",
-		Short: "End a lease, and say what its work has really cost",
-		Long: `Release ends a lease that sluice acquire has taken, for a run or a reservation. With --cost
-exactly so many units stay counted: what was reserved beyond them is free again at once, and what
-was used beyond the reservation is counted now. --meter does the same for a meter. Of meters that
-it does not name, all that was reserved stays counted.
+		Short: "Release a lease, and report the real cost of the work",
+		Long: `Release ends a lease that sluice acquire took for a run or a reservation.
 
-A command that sluice acquire runs needs no --lease-id, as SLUICE_LEASE_ID names its lease.`,
-		Example: `  sluice release --cost 730                     # in a command of sluice acquire --reserve 2000
+Use --cost to report what the work really cost. If the cost is below the reservation, the key gets
+the difference back immediately. If the cost is higher, the extra units are counted now.
+
+Use --meter to report the real usage of a meter. If you leave a meter out, its whole reservation
+stays counted.
+
+A command that runs under sluice acquire doesn't need --lease-id, because SLUICE_LEASE_ID is set.`,
+		Example: `  sluice release --cost 730                     # under sluice acquire --reserve 2000
   sluice release --meter tokens=730
   sluice release --lease-id "$lease"`,
 		Args: onlyFlags,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if lease == "" {
-				return errors.New("--lease-id: is missing: sluice acquire prints it, and a command that it runs has it in SLUICE_LEASE_ID")
+				return errors.New("--lease-id: is missing: pass the ID that sluice acquire printed, or set SLUICE_LEASE_ID")
 			}
 			nodes, err := flags.connect(cmd.Context())
 			if err != nil {
@@ -50,7 +53,7 @@ A command that sluice acquire runs needs no --lease-id, as SLUICE_LEASE_ID names
 			resp, err := release(cmd.Context(), sluicev1.NewRateLimiterServiceClient(nodes), req)
 			switch {
 			case status.Code(err) == codes.NotFound:
-				return errors.New("--lease-id: the cluster has given no such lease: is --addr a node of the one that did?")
+				return errors.New("--lease-id: this cluster didn't issue that lease: check the ID, and that --addr points to the right cluster")
 			case err != nil:
 				return err
 			}
@@ -58,9 +61,9 @@ A command that sluice acquire runs needs no --lease-id, as SLUICE_LEASE_ID names
 		},
 	}
 	flags.addForGateways(cmd)
-	cmd.Flags().StringVar(&lease, "lease-id", "", "the lease's id, as sluice acquire prints it")
-	cmd.Flags().Var(&cost, "cost", "units that the work has really cost (default: what was taken stays counted)")
-	meters.addFlag(cmd, "units that the work has really used of a meter")
+	cmd.Flags().StringVar(&lease, "lease-id", "", "lease ID from sluice acquire")
+	cmd.Flags().Var(&cost, "cost", "real cost of the work in units (default the reserved units)")
+	meters.addFlag(cmd, "real usage of a meter")
 	return cmd
 }
 
@@ -75,7 +78,7 @@ func release(ctx context.Context, nodes sluicev1.RateLimiterServiceClient, req *
 	if _, err := nodes.Release(ctx, &sluicev1.ReleaseRequest{LeaseId: req.GetLeaseId(), Cost: req.Cost}); err != nil {
 		return nil, err
 	}
-	return nil, fmt.Errorf("%w; the lease has ended, and what it reserved of meters stays counted", err)
+	return nil, fmt.Errorf("%w; the lease was released, but its reserved meter units stay counted", err)
 }
 
 // releaseJSON is what a release did, named as in the API.
@@ -92,20 +95,20 @@ type releaseJSON struct {
 func printRelease(w io.Writer, output outputFlag, req *sluicev1.ReleaseRequest, resp *sluicev1.ReleaseResponse) error {
 	out, meters := releaseJSON{resp.GetReleased(), resp.GetSettled(), resp.GetMetersSettled()}, meterUnits(req.GetMeters())
 	if req.Cost != nil && !out.Settled || len(meters) > 0 && !out.MetersSettled {
-		problem := "the cost does not count, and what was taken stays counted: the lease had ended before"
+		problem := "the lease had already ended, so the reported cost is ignored and the reserved units stay counted"
 		if len(meters) > 0 && (out.Released || out.Settled) {
-			problem = "the lease is released, but not all meters were settled: its tier was removed, the node's table is full, or reserved units could not be returned"
+			problem = "the lease is released, but not all meters were settled: its tier was removed, the node's key table is full, or reserved units could not be returned"
 		}
 		return errors.Join(output.print(w, out, func(io.Writer) {}), errors.New(problem))
 	}
 	text := "released"
 	switch {
 	case (req.Cost != nil || len(meters) > 0) && !resp.GetReleased():
-		text = "the lease had been settled before, and the first cost counts"
+		text = "the lease was already settled, so the first reported cost stays counted"
 	case req.Cost != nil:
 		text = fmt.Sprintf("released: %d units stay counted", req.GetCost())
 	case !resp.GetReleased():
-		text = "the lease had ended before"
+		text = "the lease had already ended"
 	}
 	if len(meters) > 0 && resp.GetReleased() {
 		text += "; settled " + meters.String()

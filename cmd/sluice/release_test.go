@@ -43,18 +43,18 @@ func TestReserveAndRelease(t *testing.T) {
 	}
 	id = strings.TrimSpace(id)
 	release("released: 5 units stay counted\n", "--lease-id", id, "--cost", "5")
-	release("settled before, and the first cost counts\n", "--lease-id", id, "--cost", "7")
-	release("the lease had ended before\n", "--lease-id", id)
+	release("already settled, so the first reported cost stays counted\n", "--lease-id", id, "--cost", "7")
+	release("the lease had already ended\n", "--lease-id", id)
 	if left := remaining(t, addr, "k"); left != 5 {
 		t.Errorf("%d units are left of 10, and 5 are used", left)
 	}
 	_, id, _ = command(t, "", "acquire", "--addr", addr, "--key", "k", "--request-cost", "1")
 	t.Setenv(leaseVariable, strings.TrimSpace(id)) // as a command has it that acquire runs
 	release("released\n")
-	release("the cost does not count, and what was taken stays counted", "--cost", "0")
-	release("--lease-id: the cluster has given no such lease", "--lease-id", "x")
+	release("the reported cost is ignored and the reserved units stay counted", "--cost", "0")
+	release("--lease-id: this cluster didn't issue that lease", "--lease-id", "x")
 	t.Setenv(leaseVariable, "")
-	release("--lease-id: is missing: sluice acquire prints it")
+	release("--lease-id: is missing: pass the ID that sluice acquire printed")
 }
 
 // An error about a field of the request names the flag that has set it.

@@ -25,16 +25,16 @@ func newReload() *cobra.Command {
 		Use:   "reload",
 		Short: "Make a node on this machine reload its files, and report the result",
 		Long: `Reload makes a node read its policy, Envoy rules, certificates and tokens again, and waits for
-the result. If the node rejects a file, reload prints the reason and exits with 2. The node then
-keeps the old contents of that file, and applies the others.
+the result. If the node rejects a file, reload prints the reason and exits with 2. The node keeps
+the previous version of the rejected file, and still applies the valid files.
 
-This is what systemctl reload sluice runs. It works only on Linux, as root or as the node's user,
-and needs neither the admin port nor a token.`,
+The command systemctl reload sluice runs this command. Reload works only on Linux. Run it as root
+or as the node's user. It doesn't need the admin port or a token.`,
 		Example: `  sluice reload --pid 4242`,
 		Args:    onlyFlags,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if pid < 1 {
-				return errors.New("--pid: needs the process id of a node, as in: sluice reload --pid 4242")
+				return errors.New("--pid: needs the process ID of a node, as in: sluice reload --pid 4242")
 			}
 			ctx, cancel := context.WithTimeout(cmd.Context(), reloadTimeout)
 			defer cancel()

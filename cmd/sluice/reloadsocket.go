@@ -26,7 +26,7 @@ type reloadResult struct {
 }
 
 // errNoReloadSocket means that a process does not listen on its reload socket.
-var errNoReloadSocket = errors.New("it is not a node, or is of an older release or in another container: check the id, or use SIGHUP")
+var errNoReloadSocket = errors.New("the process is not a node, runs an older version, or is in another container: check the process ID, or use SIGHUP")
 
 // errReloadSocketTaken means that the name of a process's reload socket belongs to another process.
 var errReloadSocketTaken = errors.New("another process has its reload socket: stop that process and restart the node, or use SIGHUP")
@@ -100,7 +100,7 @@ func respondToReload(conn *net.UnixConn, reload func() error) {
 // requestReload makes the node with the process id pid reload its files. It returns nil only if the node accepted all of them.
 func requestReload(ctx context.Context, pid int) error {
 	if runtime.GOOS != "linux" {
-		return errors.New("reload works only on Linux: a node reads changed files by itself, and sluice status shows whether it rejected its policy")
+		return errors.New("reload works only on Linux: a node reloads changed files automatically, and sluice status shows whether it rejected its policy")
 	}
 	conn, err := net.DialUnix("unix", nil, reloadAddress(pid))
 	switch {

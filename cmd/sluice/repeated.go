@@ -14,7 +14,7 @@ import (
 // some flags are repeated in the hope that all values count, and those get a warning.
 
 // oneUpstream is the advice for an operator who has several upstreams.
-const oneUpstream = "a gateway has one upstream: put a load balancer in front of your servers and name that, " +
+const oneUpstream = "a gateway has one upstream: point it at a load balancer in front of your servers, " +
 	"or run one gateway for each server (gateways that call the same nodes share their limits)"
 
 var (
@@ -55,7 +55,7 @@ func checkRepeated(f *pflag.Flag) error {
 func warnOfRepeatedSubjects(flags *pflag.FlagSet, stderr io.Writer) {
 	flags.Visit(func(f *pflag.Flag) {
 		if isReplaced(f) && subjectFlags.MatchString(f.Name) {
-			fmt.Fprintf(stderr, "warning: --%s is given more than once, and only the last counts\n", f.Name)
+			fmt.Fprintf(stderr, "warning: --%s is given more than once, so only the last value is used\n", f.Name)
 		}
 	})
 }
@@ -64,7 +64,7 @@ func warnOfRepeatedSubjects(flags *pflag.FlagSet, stderr io.Writer) {
 func warnOfRepeated(flags *pflag.FlagSet, log *slog.Logger) {
 	flags.Visit(func(f *pflag.Flag) {
 		if isReplaced(f) && serviceFlags.MatchString(f.Name) {
-			log.Warn("a flag that takes one value is given more than once, and only the last counts: remove the others", "flag", "--"+f.Name)
+			log.Warn("a flag is given more than once, so only the last value is used: remove the duplicates", "flag", "--"+f.Name)
 		}
 	})
 }

@@ -30,13 +30,14 @@ func newReset() *cobra.Command {
 	)
 	cmd := &cobra.Command{
 		Use:   "reset",
-		Short: "Forget what a key has used, so that all of its limit is free",
-		Long: `Reset makes the cluster forget the requests and the meters that it has counted for a key, or
-for an organization. Its runs go on, and keep their leases. The keys of an organization keep what
-each of them has used. --name and --hash must fit exactly one key: see sluice inspect --help.
+		Short: "Reset a key's usage, so that its full limit is available again",
+		Long: `Reset clears the counted requests and meter units of a key or an organization. In-flight runs keep
+their leases. Resetting an organization doesn't reset the usage of its individual keys.
 
-A meter that only limits in the call define is found only while nodes remember a request of the
-key, as for sluice top. To be sure, name it by --meter.`,
+The value of --name or --hash must match exactly one key. See sluice inspect --help.
+
+If a meter is defined only by per-request limits, reset finds it only for one to two minutes after
+the key's latest request. To reset such a meter reliably, name it with --meter.`,
 		Example: `  sluice reset --key sk_live_abc
   sluice reset --key sk_live_abc --meter tokens
   sluice reset --name 'Acme GmbH'
@@ -49,7 +50,7 @@ key, as for sluice top. To be sure, name it by --meter.`,
 				return err
 			}
 			if meter == "" && cmd.Flags().Changed("meter") {
-				return errors.New("--meter: is empty: name one, or leave it out to reset all")
+				return errors.New("--meter: is empty: name a meter, or remove the flag to reset all usage")
 			}
 			resp, err := resetKey(cmd.Context(), admin, req, meter)
 			if err != nil {
@@ -64,14 +65,14 @@ key, as for sluice top. To be sure, name it by --meter.`,
 				line += ", for " + cmp.Or(out.label(), out.Identity)
 			}
 			if !out.Found && meter != "" && meter != contract.Requests { // if calls may bring meters, nodes take any name
-				line += "; is --meter spelled right? sluice inspect shows the meters of a key"
+				line += ". Check the spelling of --meter: sluice inspect lists the key's meters"
 			}
 			return flags.output.printLine(cmd.OutOrStdout(), out, line)
 		}),
 	}
 	flags.addForOperators(cmd)
 	of.add(cmd)
-	cmd.Flags().StringVar(&meter, "meter", "", "`name` of the only meter to reset; requests: only the tier's windows")
+	cmd.Flags().StringVar(&meter, "meter", "", "reset only the meter with this `name`; use \"requests\" to reset only the request counts")
 	return cmd
 }
 
@@ -102,10 +103,10 @@ func forgottenOf(resp *adminv1.ResetResponse) []string {
 // forgotten is the result of forgottenOf, and may be nil.
 func resetLine(found bool, forgotten []string) string {
 	if len(forgotten) > 0 {
-		return "reset: what was admitted is forgotten (" + strings.Join(forgotten, ", ") + ")"
+		return "reset: usage cleared (" + strings.Join(forgotten, ", ") + ")"
 	}
 	if found {
-		return "reset: what was admitted is forgotten"
+		return "reset: usage cleared"
 	}
-	return "reset: there was nothing to forget"
+	return "reset: there was no usage to clear"
 }

@@ -47,15 +47,15 @@ func readGossipKeys(path string) (keys [][]byte, err error) {
 	for line := range textfile.Lines(text) {
 		key, err := base64.StdEncoding.DecodeString(line.Value)
 		if err != nil {
-			return nil, fmt.Errorf("%s: line %d is not base64; make a key with: openssl rand -base64 32", path, line.Number)
+			return nil, fmt.Errorf("%s: line %d is not base64; generate a key with: openssl rand -base64 32", path, line.Number)
 		}
 		if n := len(key); n != 16 && n != 24 && n != 32 {
-			return nil, fmt.Errorf("%s: line %d: a key has 16, 24 or 32 bytes, this one %d; make one with: openssl rand -base64 32", path, line.Number, n)
+			return nil, fmt.Errorf("%s: line %d: a gossip key must have 16, 24 or 32 bytes, but this key has %d; generate one with: openssl rand -base64 32", path, line.Number, n)
 		}
 		keys = append(keys, key)
 	}
 	if len(keys) == 0 {
-		return nil, fmt.Errorf("%s holds no key; make one with: openssl rand -base64 32", path)
+		return nil, fmt.Errorf("%s contains no key; generate one with: openssl rand -base64 32", path)
 	}
 	return keys, nil
 }
@@ -75,14 +75,14 @@ func readKey(r io.Reader) (string, error) {
 		return "", fmt.Errorf("the key on standard input must have 1 to %d bytes", limiter.MaxKeyLen)
 	}
 	if strings.ContainsAny(key, "\r\n") {
-		return "", errors.New("standard input has several lines: it must have the key alone")
+		return "", errors.New("standard input has several lines: it must contain only the key")
 	}
 	if line, cause := textfile.Check([]byte(key)); cause != "" {
 		return "", fmt.Errorf("the key on standard input, line %d: %s", line, cause)
 	}
 	for line := range textfile.Lines([]byte(key)) {
 		if line.Value != key {
-			return "", errors.New("the key on standard input has blanks or quotes around it, or a comment behind it: it must be there alone")
+			return "", errors.New("the key on standard input has spaces or quotes around it, or a comment after it: pass only the key")
 		}
 	}
 	return key, nil

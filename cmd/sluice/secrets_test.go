@@ -48,9 +48,9 @@ func TestReadGossipKeys(t *testing.T) {
 		t.Errorf("%q, %v", keys, err)
 	}
 	for content, want := range map[string]string{
-		"# none\n":               "holds no key",
+		"# none\n":               "contains no key",
 		a + "\n\nno base64":      "line 3 is not base64",
-		strings.Repeat("ab", 32): "line 1: a key has 16, 24 or 32 bytes, this one 48",
+		strings.Repeat("ab", 32): "line 1: a gossip key must have 16, 24 or 32 bytes, but this key has 48",
 	} {
 		path := file(content)
 		if _, err := readGossipKeys(path); err == nil || !strings.HasPrefix(err.Error(), path) || !strings.Contains(err.Error(), want) {
@@ -71,7 +71,7 @@ func TestPolicyHash(t *testing.T) {
 		t.Errorf("the longest key: %q", out)
 	}
 	for in, want := range map[string]string{
-		"sk_a \r\n": "blanks", `"sk_a"`: "quotes", "sk_a # mine": "comment", "# mine\nsk_a\n": "several lines", " \n": "1 to 256 bytes", "z\xfcrich": "not UTF-8",
+		"sk_a \r\n": "spaces", `"sk_a"`: "quotes", "sk_a # mine": "comment", "# mine\nsk_a\n": "several lines", " \n": "1 to 256 bytes", "z\xfcrich": "not UTF-8",
 	} {
 		if code, out, stderr := command(t, in, "policy", "hash"); code != exitFailed || out != "" || !strings.Contains(stderr, want) || strings.Contains(stderr, "sk_a") {
 			t.Errorf("%q: %d %q %q, want %q", in, code, out, stderr, want)

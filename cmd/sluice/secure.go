@@ -25,30 +25,30 @@ type portFlags struct {
 // add defines the flags on to.
 func (f *portFlags) add(to *pflag.FlagSet) {
 	addPort(to, &f.gateways, "", "gateways")
-	to.StringVar((*string)(&f.gateways.Mode), "tls-mode", "", "with --tls-cert, whether --grpc and --http take plain text too, while gateways change to TLS one by one: accept (they do) or require (TLS only, as without this flag)")
-	to.StringSliceVar(&f.gateways.Allow, "grpc-allow", nil, "`names`, DNS or URI, one of which a certificate must have to come to --grpc; *.example.com is any one label (default any)")
-	to.StringVar(&f.gateways.TokenFile, "grpc-token-file", "", "`file` with tokens, one a line, of which a caller of --grpc may show one in place of a certificate")
-	to.StringSliceVar(&f.httpAllow, "http-allow", nil, "`names`, one of which a certificate must have to come to --http (default any)")
+	to.StringVar((*string)(&f.gateways.Mode), "tls-mode", "", "require (TLS only, the default) or accept (--grpc and --http also accept plaintext, for moving gateways to TLS one at a time). Needs --tls-cert")
+	to.StringSliceVar(&f.gateways.Allow, "grpc-allow", nil, "DNS or URI `names` of the client certificates that can call --grpc. In *.example.com, the * matches one label (default any name)")
+	to.StringVar(&f.gateways.TokenFile, "grpc-token-file", "", "`file` with bearer tokens for --grpc, one per line. A caller can send a token instead of a client certificate")
+	to.StringSliceVar(&f.httpAllow, "http-allow", nil, "`names` of the client certificates that can call --http (default any name)")
 	addPort(to, &f.peer, "peer-", "other nodes")
-	to.StringVar((*string)(&f.peer.Mode), "peer-tls-mode", "", "with --peer-tls-cert, how nodes speak while TLS is turned on or off, one step after the other on all nodes: accept (dial plain text, take both), dial (dial TLS, take both) or require (TLS only, as without this flag)")
-	to.StringSliceVar(&f.peer.Allow, "peer-allow", nil, "`names`, one of which a certificate must have to be another node's (default any)")
+	to.StringVar((*string)(&f.peer.Mode), "peer-tls-mode", "", "step in turning TLS between nodes on or off: accept (connect in plaintext, accept both), dial (connect with TLS, accept both) or require (TLS only, the default). Finish each step on all nodes before the next. Needs --peer-tls-cert")
+	to.StringSliceVar(&f.peer.Allow, "peer-allow", nil, "`names` of the certificates that are accepted from other nodes (default any name)")
 	addAdminPort(to, &f.admin)
-	to.IntVar(&f.most, "max-connections", server.DefaultMaxConnections, "connections of each port at a time: those beyond are closed at once")
+	to.IntVar(&f.most, "max-connections", server.DefaultMaxConnections, "maximum number of connections on each port; further connections are closed immediately")
 }
 
 // addPort defines the flags for the certificates of the port p, with prefix before their names. whose names the
 // callers of the port in the help texts.
 func addPort(to *pflag.FlagSet, p *secure.Port, prefix, whose string) {
-	to.StringVar(&p.Cert, prefix+"tls-cert", "", "`file` in PEM with the certificate that "+whose+" see: then the port speaks TLS 1.3 only")
-	to.StringVar(&p.Key, prefix+"tls-key", "", "`file` in PEM with its key")
-	to.StringVar(&p.CA, prefix+"tls-ca", "", "`file` in PEM with the authorities that sign the certificates of "+whose+", which then must have one")
+	to.StringVar(&p.Cert, prefix+"tls-cert", "", "PEM `file` with the server certificate to present to "+whose+". The port then accepts only TLS 1.3")
+	to.StringVar(&p.Key, prefix+"tls-key", "", "PEM `file` with the private key for --"+prefix+"tls-cert")
+	to.StringVar(&p.CA, prefix+"tls-ca", "", "PEM `file` with the CA that verifies the client certificates of "+whose+". Turns on mutual TLS (mTLS)")
 }
 
 // addAdminPort defines the flags for the port for operators: certificates, permitted names and tokens.
 func addAdminPort(to *pflag.FlagSet, p *secure.Port) {
 	addPort(to, p, "admin-", "operators")
-	to.StringSliceVar(&p.Allow, "admin-allow", nil, "`names`, one of which a certificate must have to be an operator's (default any)")
-	to.StringVar(&p.TokenFile, "admin-token-file", "", "`file` with tokens, one a line, of which an operator may show one in place of a certificate")
+	to.StringSliceVar(&p.Allow, "admin-allow", nil, "`names` of the client certificates that can use the admin port (default any name)")
+	to.StringVar(&p.TokenFile, "admin-token-file", "", "`file` with bearer tokens for the admin port, one per line. An operator can send a token instead of a client certificate")
 }
 
 // ports returns the settings of the node's ports. The port for HTTP has the certificates of the port for gRPC, but
@@ -79,16 +79,16 @@ type dialFlags struct {
 func (f *dialFlags) add(to *pflag.FlagSet, prefix string) {
 	f.prefix = prefix
 	addDialer(to, &f.Dialer, prefix, "the node")
-	to.StringVar(&f.TokenFile, prefix+"token-file", "", "`file` with the token to show the node")
+	to.StringVar(&f.TokenFile, prefix+"token-file", "", "`file` with the bearer token to send to the node")
 }
 
 // addDialer defines the flags for TLS of d, with prefix before their names. server names whom d connects to in the help texts.
 func addDialer(to *pflag.FlagSet, d *secure.Dialer, prefix, server string) {
-	to.BoolVar(&d.Encrypted, prefix+"tls", false, "speak TLS to "+server+", and trust whom the system trusts")
-	to.StringVar(&d.CA, prefix+"tls-ca", "", "`file` in PEM with the authorities that sign "+server+"'s certificate: speak TLS")
-	to.StringVar(&d.Cert, prefix+"tls-cert", "", "`file` in PEM with the certificate to show "+server)
-	to.StringVar(&d.Key, prefix+"tls-key", "", "`file` in PEM with its key")
-	to.StringVar(&d.Name, prefix+"tls-name", "", "`name` in "+server+"'s certificate (default the host that is asked)")
+	to.BoolVar(&d.Encrypted, prefix+"tls", false, "connect to "+server+" with TLS, trusting the system's CAs")
+	to.StringVar(&d.CA, prefix+"tls-ca", "", "PEM `file` with the CA that verifies "+server+"'s certificate. Turns on TLS")
+	to.StringVar(&d.Cert, prefix+"tls-cert", "", "PEM `file` with the client certificate to present to "+server)
+	to.StringVar(&d.Key, prefix+"tls-key", "", "PEM `file` with the private key for --"+prefix+"tls-cert")
+	to.StringVar(&d.Name, prefix+"tls-name", "", "`name` to expect in "+server+"'s certificate (default the host in the address)")
 }
 
 // open reads the files for TLS and the token, and sets f.opened. token is nil without a file for it. An error names each flag whose

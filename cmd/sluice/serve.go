@@ -55,29 +55,33 @@ func newServe() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "serve",
 		Short: "Run a node",
-		Long: `Serve runs a node until it gets SIGTERM or SIGINT. It then hands its keys to the other nodes,
-answers the calls under way, and ends: within about a second, 40 at most.
+		Long: `Serve runs a node. On SIGTERM or SIGINT, the node hands its keys over to the other nodes, finishes
+its in-flight requests and exits. That usually takes about a second, and at most 40 seconds.
 
-Nodes that have each other's gossip addresses in --join form a cluster: they share the keys, and
-each of them answers for every key. All need the same --key-file, unless all their addresses
-are on loopback: then they use a secret that everybody knows, for development.
+To form a cluster, list the nodes' gossip addresses in --join. Every node then accepts requests for
+every key. All nodes need the same cluster secret in --key-file. For development, you can leave out
+--key-file if all addresses are on loopback. The nodes then use a well-known secret.
 
-Without --join a node starts alone, and others may join it. If it has no --key-file either, it
-makes a secret of its own: no other node can join it, and a restart voids its lease ids.
+Without --join, a node starts alone, and other nodes can join it later. A node with neither --join
+nor --key-file generates a random secret. No other node can join such a node, and its lease IDs
+become invalid when it restarts.
 
-Without --policy it has the tiers free (10 requests a minute, 2 runs), pro (60, 10) and
-enterprise (600, 50). Keys have the tier free unless a call names another.
+Without --policy, the node has three tiers. Keys get the tier free unless a request names another.
+  free         10 requests per minute,  2 concurrent runs
+  pro          60 requests per minute, 10 concurrent runs
+  enterprise  600 requests per minute, 50 concurrent runs
 
-The files of --policy and --envoy-config are read again when they change, and on SIGHUP; those of
-certificates and tokens when they change. A wrong file is refused, and the old contents stay in
-use. Counts are kept. sluice reload reads all of them at once, and fails if one is rejected.
+The node reloads the policy, Envoy rules, certificates and tokens when their files change. SIGHUP
+also reloads the policy and the Envoy rules. A reload keeps all counts. If a file is invalid, the
+node keeps using the previous version. To reload all files and see the result, run sluice reload.
 
-A log that nobody reads does not stop a node: lines beyond 1 MiB are lost, and counted.`,
+A blocked log output doesn't stall the node. The node buffers 1 MiB of log lines, then drops
+further lines and counts them.`,
 		Example: `  sluice serve
   sluice serve --policy policy.yaml --key-file /etc/sluice/key --max-keys 2000000
   SLUICE_GRPC=0.0.0.0:7070 sluice serve --log-format json
 
-  # a cluster of three on one machine
+  # a cluster of three nodes on one machine
   sluice serve --name a --join 127.0.0.1:7946,127.0.0.2:7946,127.0.0.3:7946
   sluice serve --name b --join 127.0.0.1:7946,127.0.0.2:7946,127.0.0.3:7946 \
     --grpc 127.0.0.2:7070 --http 127.0.0.2:7080 --peer 127.0.0.2:7071 --gossip 127.0.0.2:7946 --admin 127.0.0.2:7090
@@ -111,7 +115,7 @@ func (f *serveFlags) serve(cmd *cobra.Command, log *slog.Logger, hangups <-chan 
 	}
 	if len(f.join) == 0 {
 		if cmd.Flags().Changed("join") {
-			log.Warn("--join is empty: this node joins no other, and counts alone")
+			log.Warn("--join is empty, so this node runs alone and doesn't share its counts")
 		}
 		f.avoidTakenPorts(cmd.Flags(), log)
 	}
@@ -142,36 +146,36 @@ func (f *serveFlags) serve(cmd *cobra.Command, log *slog.Logger, hangups <-chan 
 
 // add defines the flags on to, except those of logs and ports.
 func (f *serveFlags) add(to *pflag.FlagSet) {
-	to.StringVar(&f.grpc, "grpc", usualGRPC, "`address` for gateways and clients that ask over gRPC")
-	to.StringVar(&f.http, "http", "127.0.0.1:7080", "`address` for gateways and clients that ask over HTTP; empty for none")
-	to.StringVar(&f.httpTokenFile, "http-token-file", "", "`file` with tokens, one a line: JSON calls on --http then need one, and at /v1/auth one lets a gateway choose tier and cost")
-	to.BoolVar(&f.httpFields, "http-ietf-headers", false, "add the headers RateLimit and RateLimit-Policy to answers over HTTP and to Envoy")
-	to.BoolVar(&f.envoyRateLimit, "envoy-ratelimit", true, "serve Envoy's rate limit service on --grpc too")
-	to.BoolVar(&f.envoyAuthz, "envoy-authz", true, "serve Envoy's external authorization on --grpc too")
-	to.StringVar(&f.envoyConfig, "envoy-config", "", "`file` or folder with rules for Envoy's rate limit service, in the format of envoyproxy/ratelimit")
+	to.StringVar(&f.grpc, "grpc", usualGRPC, "listen `address` for gRPC calls from gateways and clients")
+	to.StringVar(&f.http, "http", "127.0.0.1:7080", "listen `address` for HTTP calls from gateways and clients, or empty to turn the port off")
+	to.StringVar(&f.httpTokenFile, "http-token-file", "", "`file` with bearer tokens, one per line. JSON calls on --http then require a token. On /v1/auth, a token lets a gateway set the tier and cost")
+	to.BoolVar(&f.httpFields, "http-ietf-headers", false, "add the RateLimit and RateLimit-Policy headers to HTTP and Envoy responses")
+	to.BoolVar(&f.envoyRateLimit, "envoy-ratelimit", true, "serve Envoy's rate limit service on the gRPC port")
+	to.BoolVar(&f.envoyAuthz, "envoy-authz", true, "serve Envoy's external authorization (ext_authz) on the gRPC port")
+	to.StringVar(&f.envoyConfig, "envoy-config", "", "`file` or directory with rules for Envoy's rate limit service, in the format of envoyproxy/ratelimit")
 	f.xds.add(to)
-	to.StringVar(&f.policyFile, "policy", "", "policy `file`: tiers, and which key has which")
-	to.StringVar(&f.keyFile, "key-file", "", "`file` with the cluster's secret, at least 16 bytes")
-	to.IntVar(&f.maxKeys, "max-keys", 10_000_000, "how many keys the node may have in memory, copies included, about 100 bytes each: up to 100,000,000; the default is lower where memory is small")
-	to.StringVar(&f.whenFull, "when-full", "closed", "what becomes of new keys beyond --max-keys: open (allowed uncounted), displace (each takes the place of a key that has used next to nothing) or closed (denied)")
+	to.StringVar(&f.policyFile, "policy", "", "policy `file`, which defines the tiers and assigns keys to them")
+	to.StringVar(&f.keyFile, "key-file", "", "`file` with the cluster secret, at least 16 bytes")
+	to.IntVar(&f.maxKeys, "max-keys", 10_000_000, "size of the key table, including replicas, up to 100,000,000. Each key uses about 100 bytes. The default is lowered to fit the available memory")
+	to.StringVar(&f.whenFull, "when-full", "closed", "how to treat new keys when the key table is full: open (allow without counting), displace (evict a key with very little usage) or closed (deny)")
 
-	to.StringVar(&f.traceEndpoint, "trace-endpoint", "", "`address` of an OpenTelemetry collector (OTLP over gRPC) for calls that come with a sampled traceparent: host:port, or https://host:port for TLS (default that of OTEL_EXPORTER_OTLP_ENDPOINT)")
+	to.StringVar(&f.traceEndpoint, "trace-endpoint", "", "`address` of an OpenTelemetry collector (OTLP over gRPC): host:port, or https://host:port for TLS. Only calls with a sampled traceparent are traced (default $OTEL_EXPORTER_OTLP_ENDPOINT)")
 
-	to.StringVar(&f.name, "name", "", "unique `name` in the cluster, the same after a restart (default the host's name)")
-	to.StringVar(&f.peer, "peer", "127.0.0.1:7071", "`address` for other nodes")
-	to.StringVar(&f.gossip, "gossip", "127.0.0.1:7946", "`address` for gossip, TCP and UDP")
-	to.StringVar(&f.admin, "admin", usualAdmin, "`address` for operators: sluice status and its like, /statusz, /metrics; empty for none")
-	to.StringVar(&f.healthcheck, "healthcheck", "", "`address` of a port in plain text that only has /healthcheck: 500 until the node is ready for the first time, then 200 until SIGTERM (default none)")
-	to.StringVar(&f.metrics, "metrics", "", "`address` of a port in plain text that only has /metrics, for everybody (default none)")
-	to.StringVar(&f.advertise, "advertise", "", "`IP` or host name by which others reach this node (default that of --gossip)")
-	to.StringSliceVar(&f.join, "join", nil, "gossip `addresses` of other nodes, DNS names too, separated by commas; its own may be among them")
-	to.DurationVar(&f.bootstrapAfter, "bootstrap-after", cluster.DefaultBootstrapAfter, "with --join: start alone if no other node was reached for so long")
-	to.IntVar(&f.minMembers, "min-members", 1, "decide nothing while fewer members than this can be reached; above 1, an allowed request also waits until another node has a copy")
-	to.StringVar(&f.whenLost, "when-lost", "open", "what keys get whose counts were lost with both their node and its copy, until these would have expired: open (their full limits), half (half of them) or closed (no answer)")
-	to.StringVar(&f.gossipKeyFile, "gossip-key-file", "", "`file` with keys that encrypt gossip, one a line in base64, of 16, 24 or 32 bytes: the first encrypts, all decrypt")
-	to.StringVar((*string)(&f.gossipKeyMode), "gossip-key-mode", "", "with --gossip-key-file, how nodes speak while encryption is turned on or off, one step after the other on all nodes: accept (send plain text, take both), dial (send encrypted, take both) or require (encrypted only, as without this flag)")
-	to.StringVar(&f.dataDir, "data-dir", "", "`directory` of this node alone where counts and leases are kept for when all nodes stop; needs --key-file (default: a stop of all nodes forgets them)")
-	to.StringVar(&f.label, "label", "", "`label` of the cluster: nodes of another do not mix with it")
+	to.StringVar(&f.name, "name", "", "`name` of this node, which must be unique in the cluster and stay the same across restarts (default the hostname)")
+	to.StringVar(&f.peer, "peer", "127.0.0.1:7071", "listen `address` for calls and replication from other nodes")
+	to.StringVar(&f.gossip, "gossip", "127.0.0.1:7946", "listen `address` for gossip between nodes (TCP and UDP)")
+	to.StringVar(&f.admin, "admin", usualAdmin, "listen `address` of the admin port, which serves /statusz, /metrics and commands such as sluice status; empty turns it off")
+	to.StringVar(&f.healthcheck, "healthcheck", "", "listen `address` of a plaintext port that serves only /healthcheck. It returns 500 during startup, then 200 until SIGTERM (default none)")
+	to.StringVar(&f.metrics, "metrics", "", "listen `address` of a plaintext port that serves only /metrics, without authentication (default none)")
+	to.StringVar(&f.advertise, "advertise", "", "`IP` address or hostname that other nodes use to reach this node (default the host of --gossip)")
+	to.StringSliceVar(&f.join, "join", nil, "comma-separated gossip `addresses` or DNS names of the cluster's nodes; the list can include this node")
+	to.DurationVar(&f.bootstrapAfter, "bootstrap-after", cluster.DefaultBootstrapAfter, "how long to try the nodes in --join before starting alone")
+	to.IntVar(&f.minMembers, "min-members", 1, "minimum number of reachable nodes, including this one, needed to make decisions. Above 1, each allowed request also waits to be replicated")
+	to.StringVar(&f.whenLost, "when-lost", "open", "what a key gets after its node and its replica both fail: open (full limits), half (half the limits) or closed (checks fail with an error). Applies until the lost counts would have expired")
+	to.StringVar(&f.gossipKeyFile, "gossip-key-file", "", "`file` with gossip encryption keys of 16, 24 or 32 bytes, in base64, one per line. The first key encrypts, and every key can decrypt")
+	to.StringVar((*string)(&f.gossipKeyMode), "gossip-key-mode", "", "step in turning gossip encryption on or off: accept (send plaintext, accept both), dial (send encrypted, accept both) or require (encrypted only, the default). Finish each step on all nodes before the next. Needs --gossip-key-file")
+	to.StringVar(&f.dataDir, "data-dir", "", "`directory` for saving counts and leases, so that they survive a restart of all nodes. Each node needs its own directory. Needs --key-file (default memory only)")
+	to.StringVar(&f.label, "label", "", "`label` of the cluster; nodes with different labels don't join each other")
 }
 
 // avoidTakenPorts sets the port of f.http, f.peer, f.gossip and f.admin to 0, which means any free port, where the default is
@@ -181,7 +185,7 @@ func (f *serveFlags) add(to *pflag.FlagSet) {
 func (f *serveFlags) avoidTakenPorts(flags *pflag.FlagSet, log *slog.Logger) {
 	for name, address := range map[string]*string{"http": &f.http, "peer": &f.peer, "gossip": &f.gossip, "admin": &f.admin} {
 		if !flags.Changed(name) && errTaken(*address) != nil {
-			log.Warn("the usual port is taken: using another", "flag", "--"+name, "usual", *address)
+			log.Warn("the default port is in use, so a free port is used instead", "flag", "--"+name, "usual", *address)
 			host, _, _ := net.SplitHostPort(*address)
 			*address = net.JoinHostPort(host, "0")
 		}
@@ -206,23 +210,23 @@ func (f *serveFlags) config(log *slog.Logger) (c server.Config, err error) {
 	}
 	switch {
 	case f.dataDir != "" && f.keyFile == "":
-		return c, errors.New("--data-dir: it needs --key-file, as what is stored can only be used with the same secret. Make the file with: openssl rand -hex 32")
+		return c, errors.New("--data-dir: needs --key-file, because saved counts can only be read with the same cluster secret. Generate a secret with: openssl rand -hex 32")
 	case f.keyFile != "":
 		if c.Secret, err = server.ReadSecret(f.keyFile); err != nil {
 			return c, fmt.Errorf("--key-file: %w", err)
 		}
 		if what := probableMistake(c.Secret); what != "" {
-			log.Warn("the cluster's secret contains what is probably a mistake, and it counts: leave the file as it is until you change the secret of all nodes together",
+			log.Warn("the cluster secret probably contains a mistake, which is now part of the secret: only edit the file if you change it on all nodes at once",
 				"file", f.keyFile, "contains", what)
 		}
 	case len(f.join) > 0:
 		if open := f.beyondLoopback("peer", "gossip", "advertise", "grpc", "http", "admin"); open != "" {
-			return c, fmt.Errorf("--join: it needs --key-file, as %s is not on loopback: give all nodes the same file, made by: openssl rand -hex 32", open)
+			return c, fmt.Errorf("--join: needs --key-file, because %s is not on loopback. Give all nodes the same secret. Generate one with: openssl rand -hex 32", open)
 		}
-		log.Warn("without --key-file this cluster uses a secret that everybody knows: for development only")
+		log.Warn("without --key-file this cluster uses a well-known secret, which is only safe for development")
 		c.Secret = []byte("sluice development secret")
 	case f.beyondLoopback("peer", "gossip", "advertise") != "":
-		log.Warn("without --key-file this node has a secret of its own, and no other node can join it")
+		log.Warn("without --key-file this node uses a random secret, so no other node can join it")
 	}
 	if f.traceEndpoint != "" || trace.Wanted() {
 		c.Trace = &trace.Config{Endpoint: f.traceEndpoint}
@@ -231,7 +235,7 @@ func (f *serveFlags) config(log *slog.Logger) (c server.Config, err error) {
 		return c, err
 	}
 	if c.WhenFull == limiter.Displace && f.maxKeys < keysToDisplace {
-		log.Warn("--when-full=displace may find no key to displace in so small a table, and then the new one is denied: raise --max-keys",
+		log.Warn("the key table is too small for --when-full=displace, so new keys may be denied: raise --max-keys",
 			"max_keys", f.maxKeys, "at_least", keysToDisplace)
 	}
 	if c.XDS, err = f.xds.config(); err != nil {
@@ -252,7 +256,7 @@ func (f *serveFlags) cluster() (*cluster.Config, error) {
 	if c.Name == "" {
 		host, err := os.Hostname()
 		if err != nil {
-			return nil, fmt.Errorf("--name: the host's name is not known: %w", err)
+			return nil, fmt.Errorf("--name: is required, because the hostname can't be read: %w", err)
 		}
 		c.Name = host
 	}
@@ -317,7 +321,7 @@ func shutdown(ctx context.Context, stop func(context.Context) error) error {
 // time was up.
 func unclean(err error) error {
 	if errors.Is(err, context.DeadlineExceeded) {
-		return fmt.Errorf("calls were cut off after %v: %w", shutdownTimeout, err)
+		return fmt.Errorf("in-flight requests were cut off because the shutdown took longer than %v: %w", shutdownTimeout, err)
 	}
 	return fmt.Errorf("the shutdown was not clean: %w", err)
 }

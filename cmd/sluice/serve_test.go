@@ -62,7 +62,7 @@ func TestShutdownTellsWhatFailed(t *testing.T) {
 		t.Errorf("%v", err)
 	}
 	late := fmt.Errorf("peer: %w", context.DeadlineExceeded)
-	if err := unclean(late); !errors.Is(err, late) || !strings.Contains(err.Error(), "calls were cut off after 40s: peer: ") {
+	if err := unclean(late); !errors.Is(err, late) || !strings.Contains(err.Error(), "in-flight requests were cut off because the shutdown took longer than 40s: peer: ") {
 		t.Errorf("%v", err)
 	}
 }
@@ -73,7 +73,7 @@ func TestJoinNeedsAKeyFileBeyondLoopback(t *testing.T) {
 	if err := os.WriteFile(key, []byte("0123456789abcdef0123456789abcdef"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	const join, known, alone = "--join=127.0.0.1:1 ", "a secret that everybody knows", "no other node can join it"
+	const join, known, alone = "--join=127.0.0.1:1 ", "a well-known secret", "no other node can join it"
 	for _, c := range []struct{ args, refused, logged string }{
 		{join, "", known},
 		{join + "--peer=localhost:1 --gossip=[::1]:1 --grpc=127.0.0.2:1 --http= --admin= --advertise=::1", "", known},
@@ -95,7 +95,7 @@ func TestJoinNeedsAKeyFileBeyondLoopback(t *testing.T) {
 		}
 		var log bytes.Buffer
 		_, err := f.config(slog.New(slog.NewTextHandler(&log, nil)))
-		if (err != nil) != (c.refused != "") || err != nil && !strings.Contains(err.Error(), "needs --key-file, as "+c.refused) {
+		if (err != nil) != (c.refused != "") || err != nil && !strings.Contains(err.Error(), "needs --key-file, because "+c.refused) {
 			t.Errorf("%s: %v", c.args, err)
 		}
 		if (log.Len() > 0) != (c.logged != "") || !strings.Contains(log.String(), c.logged) {

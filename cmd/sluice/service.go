@@ -25,7 +25,7 @@ type logFlags struct {
 // add defines the flags on cmd.
 func (f *logFlags) add(cmd *cobra.Command) {
 	cmd.Flags().StringVar(&f.level, "log-level", "info", "lowest level that is logged: debug, info, warn or error")
-	cmd.Flags().StringVar(&f.format, "log-format", "text", "format of the log: text or json")
+	cmd.Flags().StringVar(&f.format, "log-format", "text", "log format: text or json")
 }
 
 // writePeriod makes a log for people show a duration as a policy file has it.
@@ -40,7 +40,7 @@ func writePeriod(_ []string, a slog.Attr) slog.Attr {
 func (f *logFlags) logger(w io.Writer) (*slog.Logger, error) {
 	var level slog.Level
 	if err := level.UnmarshalText([]byte(f.level)); err != nil {
-		return nil, fmt.Errorf("--log-level: %q is none of debug, info, warn, error", f.level)
+		return nil, fmt.Errorf("--log-level: %q is not one of debug, info, warn, error", f.level)
 	}
 	if err := oneOf("log-format", f.format, "text", "json"); err != nil {
 		return nil, err
@@ -54,7 +54,7 @@ func (f *logFlags) logger(w io.Writer) (*slog.Logger, error) {
 // reportLost logs to w how many lines were lost. It does nothing if the flags are invalid.
 func (f *logFlags) reportLost(w io.Writer, lost int) {
 	if log, err := f.logger(w); err == nil {
-		log.Warn("log lines were lost: nobody read them, or they could not be written", "lines", lost)
+		log.Warn("log lines were dropped, because the log output was blocked or failed", "lines", lost)
 	}
 }
 
@@ -76,12 +76,12 @@ func runService(cmd *cobra.Command, logs *logFlags, serve func(log *slog.Logger,
 	log, err := logs.logger(stderr)
 	if err == nil {
 		if unknown := unknownVariables(cmd.Root(), os.Environ()); len(unknown) > 0 {
-			log.Warn("environment variables that name no flag have no effect: see --help for the flags", "variables", unknown)
+			log.Warn("these environment variables match no flag and are ignored: see --help for the flags", "variables", unknown)
 		}
 		warnOfRepeated(cmd.Flags(), log)
 		if cmd.Context().Value(ownProcess{}) != nil {
 			if err := disableCoreDumps(); err != nil {
-				log.Warn("core dumps cannot be turned off, and one may contain API keys: turn them off in the system", "error", err.Error())
+				log.Warn("cannot turn off core dumps, which may contain API keys: turn them off in the operating system", "error", err.Error())
 			}
 		}
 		err = serve(log, hangups)

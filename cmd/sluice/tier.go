@@ -19,8 +19,8 @@ type tierFlags struct {
 
 // add defines the flags on cmd, without --runs.
 func (f *tierFlags) add(cmd *cobra.Command) {
-	cmd.Flags().Var(&f.tiers, "tier", "the key's tier, if the node does not know it")
-	cmd.Flags().StringSliceVar(&f.limits, "limit", nil, "`limits` in place of a tier, such as 60/1m,1000/1h or '60/1m;tokens=9000/1m', if the policy's call_limits allow them")
+	cmd.Flags().Var(&f.tiers, "tier", "tier of the key; ignored if the policy or your application assigns a tier")
+	cmd.Flags().StringSliceVar(&f.limits, "limit", nil, "per-request `limits` to use instead of a tier, such as 60/1m,1000/1h or '60/1m;tokens=9000/1m'. The policy's call_limits must allow them")
 }
 
 // text returns what a call names as its tier: the last --tier, or --limit and --runs as in "=60/1m;5", or "" without either. It
@@ -32,11 +32,11 @@ func (f *tierFlags) text() (string, error) {
 	}
 	switch {
 	case len(f.limits) == 0 && f.runs > 0:
-		return "", errors.New("--runs: counts only with --limit, as a tier has its own")
+		return "", errors.New("--runs: needs --limit, because a tier sets its own concurrency limit")
 	case len(f.limits) == 0:
 		return tier, nil
 	case tier != "":
-		return "", errors.New("--limit: there is a --tier too, and a key has either")
+		return "", errors.New("--limit: can't be combined with --tier: remove one of the two flags")
 	}
 	text := "=" + strings.TrimPrefix(strings.Join(f.limits, ","), "=") // as calls have it
 	if f.runs > 0 {
@@ -58,11 +58,11 @@ func (f *tierFlags) each(keys int) ([]string, error) {
 		tier, err := f.text()
 		return []string{tier}, err
 	case len(f.limits) > 0:
-		return nil, errors.New("--limit: is for one key; with several give each its own as --tier, such as --tier =60/1m")
+		return nil, errors.New("--limit: works only with one key. With several keys, pass each key's limits as --tier, such as --tier =60/1m")
 	case len(f.tiers) == 0:
 		return make([]string, keys), nil
 	case len(f.tiers) != keys:
-		return nil, fmt.Errorf("--tier: %d for %d keys: give one for each, in the order of the keys, and \"\" where the nodes know it", len(f.tiers), keys)
+		return nil, fmt.Errorf("--tier: got %d for %d keys: pass one --tier per key, in the same order. Use \"\" to let the node choose a key's tier", len(f.tiers), keys)
 	}
 	return f.tiers, nil
 }

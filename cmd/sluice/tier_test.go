@@ -57,7 +57,7 @@ func TestLimitsOnTheCommandLine(t *testing.T) {
 		{[]string{"--limit", "0/1m"}, "--limit: the limit of window 1 must be from 1 to 1000000000"},
 		{[]string{"--limit", "5"}, "--limit: window 1 must be a limit and a period, as 60/1m"},
 		{[]string{"--limit", "101/1m"}, "--limit: a limit is 101, and the policy's call_limits allow up to 100"},
-		{[]string{"--limit", "5/1m", "--tier", "free"}, "--limit: there is a --tier too"},
+		{[]string{"--limit", "5/1m", "--tier", "free"}, "--limit: can't be combined with --tier"},
 	} {
 		if code, _, stderr := check(c.args...); code != exitFailed || !strings.Contains(stderr, c.want) {
 			t.Errorf("%v: %d %s, want %s", c.args, code, stderr, c.want)
@@ -76,10 +76,10 @@ func TestAcquireWithLimits(t *testing.T) {
 			t.Errorf("%v: %d %s", args, code, stderr)
 		}
 	}
-	if code, stderr := acquire("--limit", "5/1m"); code != exitDenied || !strings.Contains(stderr, "0 of 0 runs in use: the key's limits allow none") {
+	if code, stderr := acquire("--limit", "5/1m"); code != exitDenied || !strings.Contains(stderr, "0 of 0 runs in use: the key's concurrency limit is 0") {
 		t.Errorf("without runs: %d %s", code, stderr)
 	}
-	if code, stderr := acquire("--runs", "1"); code != exitFailed || !strings.Contains(stderr, "--runs: counts only with --limit") {
+	if code, stderr := acquire("--runs", "1"); code != exitFailed || !strings.Contains(stderr, "--runs: needs --limit") {
 		t.Errorf("runs alone: %d %s", code, stderr)
 	}
 }

@@ -49,22 +49,25 @@ func newTop() *cobra.Command {
 	)
 	cmd := &cobra.Command{
 		Use:   "top",
-		Short: "Show which keys are limited most, send most, or are nearest to their limit",
-		Long: `Top lists keys of the last one to two minutes, from all nodes. --by says which come first:
+		Short: "Show the keys that are denied most, busiest, or closest to their limit",
+		Long: `Top ranks the keys that sent requests to any node in the last one to two minutes. Choose the order
+with --by:
 
-  denials   those denied most because of their limits, and since when: a whole minute of the
-            clock without any denial ends it. If a meter denied last, it follows the number
-  requests  those with the most requests, allowed or denied
-  used      those that have used the largest share of a window, also of a meter, among the 4,096
-            with the most requests. What is used is exact; a key without a recent request is not
-            looked at
+  denials   Keys with the most rate limit denials. "limited since" starts over after a full clock
+            minute without a denial. If a meter caused the last denial, its name follows the count.
+  requests  Keys with the most requests, allowed or denied.
+  used      Keys that have used the largest share of a limit, including the limits of meters. The
+            usage is exact. Only the 4,096 busiest keys of that period are compared.
 
-Above 2,000 denials or 250 requests a second a node counts a sample of these, and top says so.
-Above 4,096 keys a count is a range. Not counted are checks of cost 0, keys that the policy
-refuses, and denials that a Go client answered by itself, as it knew the key's wait.
+Above 2,000 denials or 250 requests per second, a node counts only a sample, and top reports that.
+With more than 4,096 active keys, top shows counts as ranges.
 
-A key appears as its identity, the hash by which nodes know it, and if it is listed or looked up,
-with its name and the beginning of its sha256. sluice inspect takes each of these.`,
+Top doesn't count checks with cost 0, or requests from keys that the policy rejects. It also doesn't
+count denials that a Go client served from its own cache.
+
+Each key is shown by its identity, which is the hash that nodes use for the key. For keys from the
+policy or from your application, top also shows the name and the start of the SHA-256. Pass any of
+these values to sluice inspect, with --name or --hash.`,
 		Example: `  sluice top
   sluice top --by used --watch
   sluice top --limit 5 --admin 10.0.0.2:7090 -o json`,
@@ -96,7 +99,7 @@ with its name and the beginning of its sha256. sluice inspect takes each of thes
 	flags.addForOperators(cmd)
 	watch.add(cmd)
 	cmd.Flags().Uint32Var(&limit, "limit", 20, "how many keys to show, 1 to 100")
-	cmd.Flags().StringVar(&by, "by", "denials", "which keys come first: denials, requests or used")
+	cmd.Flags().StringVar(&by, "by", "denials", "sort order: denials, requests or used")
 	return cmd
 }
 
@@ -128,19 +131,19 @@ func limitedOf(resp *adminv1.ListLimitedResponse, by string, now time.Time) limi
 
 // printTop writes top to w as text. now is the current time, for how long ago a key was first limited.
 func printTop(w io.Writer, top limitedJSON, now time.Time) {
-	counted, none, title, columns := "requests", "no key had a request", "most requests", []string{"requests"}
+	counted, none, title, columns := "requests", "no requests", "most requests", []string{"requests"}
 	switch top.By {
 	case "denials":
 		counted, none, title, columns = "denials", "no key was limited", "limited most", []string{"denied", "limited since"}
 	case "used":
-		none, columns = "nothing is used by any key that had a request", []string{"used", "of window"}
-		title = fmt.Sprintf("nearest to their limit, of the %d keys with most requests", top.Compared)
+		none, columns = "no usage by any key that sent a request", []string{"used", "window"}
+		title = fmt.Sprintf("closest to their limit, among the %d busiest keys", top.Compared)
 	}
 	for _, why := range top.Unanswered {
-		printWrapped(w, "", counted+" are missing of "+why)
+		printWrapped(w, "", counted+" are missing from "+why)
 	}
 	if top.Undecided > 0 {
-		fmt.Fprintf(w, "keys that are missing, as no node answered for them: %d\n", top.Undecided)
+		fmt.Fprintf(w, "keys left out because no node responded for them: %d\n", top.Undecided)
 	}
 	if top.Sampled {
 		fmt.Fprintf(w, "%s are estimated from a sample: small counts may be far too high, or missing\n", counted)

@@ -39,7 +39,7 @@ func TestTop(t *testing.T) {
 	code, out, stderr := command(t, "", "top", "--admin", addr)
 	fits(t, out)
 	for _, text := range []string{
-		"denials are missing of node-c: connection refused\n", "limited most in the last 1m34s:", "a36fe1e25db5470c81e99929b727c091  abcd00000000  long", "134217728 to 201326592",
+		"denials are missing from node-c: connection refused\n", "limited most in the last 1m34s:", "a36fe1e25db5470c81e99929b727c091  abcd00000000  long", "134217728 to 201326592",
 		"00000000000000010000000000000002  -             free", "(60m)", "(90s)",
 	} {
 		if !strings.Contains(out, text) {
@@ -90,7 +90,7 @@ func TestTopSaysWhatItLacks(t *testing.T) {
 	o := three()
 	o.silent = map[string]error{"node-c": errors.New("there is no connection")}
 	o.limited = map[string]peer.LimitedKeys{"node-a": {Sampled: true, Keys: []peer.LimitedKey{{ID: limiter.IdentityOf(1, 2), TierRef: "free", Count: 7}}}}
-	const want = "requests are missing of node-c: there is no connection\nkeys that are missing, as no node answered for them: 1\n" +
+	const want = "requests are missing from node-c: there is no connection\nkeys left out because no node responded for them: 1\n" +
 		"requests are estimated from a sample"
 	if _, out, _ := command(t, "", "top", "--admin", o.serve(t), "--by", "used"); !strings.HasPrefix(out, want) {
 		t.Errorf("%s\nwant %s", out, want)

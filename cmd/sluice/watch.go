@@ -21,8 +21,8 @@ type watchFlags struct {
 
 // add defines the flags on cmd.
 func (f *watchFlags) add(cmd *cobra.Command) {
-	cmd.Flags().BoolVarP(&f.on, "watch", "w", false, "show it again and again until interrupted; as JSON, one line each time")
-	cmd.Flags().DurationVar(&f.every, "every", 2*time.Second, "how long --watch waits in between")
+	cmd.Flags().BoolVarP(&f.on, "watch", "w", false, "refresh the output until interrupted; with -o json, print one line per refresh")
+	cmd.Flags().DurationVar(&f.every, "every", 2*time.Second, "refresh interval of --watch")
 }
 
 // run calls show with the standard output, and without --watch returns its error.

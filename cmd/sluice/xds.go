@@ -18,9 +18,9 @@ type xdsFlags struct {
 
 // add defines the flags on to.
 func (f *xdsFlags) add(to *pflag.FlagSet) {
-	to.StringVar(&f.server, "xds-server", "", "`address` of an xDS server, such as Envoy Gateway, that has the rules for Envoy's rate limit service, in place of --envoy-config")
-	to.StringVar(&f.nodeID, "xds-node-id", server.DefaultXDSNodeID, "node `id` for which the xDS server has the rules")
-	to.BoolVar(&f.wait, "xds-wait", true, "become ready only once there are rules by xDS; false: wait only for the first attempt, 3 s at most")
+	to.StringVar(&f.server, "xds-server", "", "`address` of an xDS server, such as Envoy Gateway, to get rate limit rules from instead of --envoy-config")
+	to.StringVar(&f.nodeID, "xds-node-id", server.DefaultXDSNodeID, "node `id` to send to the xDS server")
+	to.BoolVar(&f.wait, "xds-wait", true, "become ready only after receiving rules from the xDS server. If false, wait only for the first attempt, at most 3 seconds")
 	addDialer(to, &f.tls, "xds-", "the xDS server")
 }
 
@@ -29,7 +29,7 @@ func (f *xdsFlags) add(to *pflag.FlagSet) {
 func (f *xdsFlags) config() (*server.XDS, error) {
 	switch {
 	case f.server == "" && (f.tls != secure.Dialer{} || f.nodeID != "" && f.nodeID != server.DefaultXDSNodeID):
-		return nil, errors.New("--xds-server: is missing: the other flags for xDS have no effect without it")
+		return nil, errors.New("--xds-server: is missing: the other --xds-* flags need it")
 	case f.server == "":
 		return nil, nil
 	}
