@@ -19,11 +19,11 @@ help:
 	@echo 'The Makefile explains the other targets.'
 
 .PHONY: run
-run: ## Run a node on 127.0.0.1:7070 (ARGS="--policy FILE" for more)
+run: ## Run a node on 127.0.0.1:7070 (pass flags with ARGS="--policy FILE")
 	$(GO) run -pgo=off ./cmd/sluice serve $(ARGS)
 
 .PHONY: demo
-demo: ## Run a node, a gateway on 127.0.0.1:8080 and a small API, to try with curl
+demo: ## Run a node, a gateway on 127.0.0.1:8080 and a sample API to try with curl
 	$(GO) run -pgo=off ./cmd/sluice demo $(ARGS)
 
 .PHONY: build
@@ -36,14 +36,14 @@ test: ## Run all tests (ARGS=-count=1 ignores cached results)
 	$(GO) test -pgo=off $(ARGS) ./cmd/sluice ./server ./...
 
 .PHONY: check
-check: lint race stale test-bench test-python ## Lint, race detector, stale code, tests of bench and of the docs' Python
+check: lint race stale test-bench test-python ## Run the linters, the race detector, the generated-code check, and the bench and Python tests
 
 # Each of these needs a long build or a large download of its own.
 .PHONY: check-release
-check-release: build test-deploy test-browser compare-ratelimit ## Run the checks that CI leaves out, before a release
+check-release: build test-deploy test-browser compare-ratelimit ## Run the pre-release checks that CI doesn't run
 
 .PHONY: lint
-lint: ## Look for mistakes in Go and protos
+lint: ## Lint the Go code and the protos
 	$(TOOL) golangci-lint run ./...
 	cd bench && $(GO) vet ./...
 	$(TOOL) buf lint
@@ -61,7 +61,7 @@ race: ## Run the tests under the race detector
 		GORACE=atexit_sleep_ms=0 $(GO) test -race -pgo=off -vet=off -p 2 -parallel 1 $$(echo "$$packages" | grep -vE '$(IN_ONE_GOROUTINE)')
 
 .PHONY: fuzz
-fuzz: ## Fuzz every target for FUZZ (30s) each
+fuzz: ## Run each fuzz target for FUZZ (default 30s)
 	@set -e; $(GO) list ./... | while read -r package; do \
 		for target in $$($(GO) test -list '^Fuzz' $$package | grep '^Fuzz' || true); do \
 			echo "== $$package $$target"; \
@@ -74,7 +74,7 @@ FIRST ?= 1
 SIM   ?= TestSeeds|TestRestarts|TestCalendars|TestSameSeedSameRun
 SIMULATE = -timeout 0 -run '^($(SIM))$$' ./cluster/sim -v -seeds $(SEEDS) -first $(FIRST) $(ARGS)
 .PHONY: sim
-sim: ## Simulate SEEDS (200000) clusters in trouble, also of two versions
+sim: ## Simulate failures in SEEDS clusters (default 200000), including mixed-version clusters
 	$(GO) test $(SIMULATE)
 	$(MAKE) sim-versions
 
@@ -88,11 +88,11 @@ sim-versions:
 	$(GO) test $(BOTH_VERSIONS) ./cluster/testdata/rollback
 
 .PHONY: chaos
-chaos: ## Let real nodes join, leave, die and sleep under load (ARGS=-short: a minute)
+chaos: ## Add, remove, kill and pause real nodes under load (ARGS=-short takes a minute)
 	cd bench && $(GO) run ./cmd/siege chaos $(ARGS)
 
 .PHONY: rehearse
-rehearse: ## Upgrade, scale and evict real nodes under load (ARGS=-short: a minute)
+rehearse: ## Upgrade, scale and evict real nodes under load (ARGS=-short takes a minute)
 	cd bench && $(GO) run ./cmd/siege rehearse -from $(BASE) $(ARGS)
 
 # Record anew the profile that the compiler optimises by, cmd/sluice/default.pgo.
@@ -104,7 +104,7 @@ profile:
 		$(GO) tool pprof -proto -output=../cmd/sluice/default.pgo bin/profiles/*.cpu.prof
 
 .PHONY: bench
-bench: ## Measure the engine, a key's memory, and all scenarios
+bench: ## Benchmark the limiter, the memory per key, and all load scenarios
 	$(GO) test -run '^$$' -bench . -cpu 1 ./limiter
 	cd bench && $(GO) run ./cmd/bench $(ARGS)
 
@@ -135,7 +135,7 @@ bench-report:
 	cd bench && $(GO) run ./cmd/bench $(ARGS) > ../bin/bench/report.md
 
 .PHONY: proto
-proto: ## Generate the Go code of the protos
+proto: ## Generate Go code from the protos
 	$(TOOL) buf generate
 	$(GO) run ./internal/reasons
 
@@ -163,7 +163,7 @@ stale: proto proto-clients manifests
 # BASE is the latest release, 0.1.0. Whatever its users rely on must keep working.
 BASE ?= 00633dd
 .PHONY: compatible
-compatible: ## Fail if something is gone that users of the released commit rely on
+compatible: ## Check backward compatibility with the latest release
 	cd deploy/check && $(GO) run ./compatible $(BASE)
 	$(MAKE) sim-versions SEEDS=200
 
@@ -204,18 +204,18 @@ install-gateways: bin/gateways/installed
 	for p in nginx caddy haproxy ip; do command -v $$p; done | wc -l | grep -qx 4 || $(call install,nginx-light caddy haproxy iproute2)
 
 .PHONY: test-gateways
-test-gateways: install-gateways ## Run real gateways with the configurations of deploy/gateways
+test-gateways: install-gateways ## Test the sample configurations in deploy/gateways with real gateways
 	$(GO) test -pgo=off -count 1 -tags gateways ./deploy/gateways
 
 # The clients are installed as for their tests: into TEST_DIR unless it already has them, or else into a temporary folder.
 .PHONY: test-flood
-test-flood: install-gateways bin/clients/sluice ## Flood each gateway and middleware as one busy customer (ARGS=-short: 45 s)
+test-flood: install-gateways bin/clients/sluice ## Flood each gateway and middleware from one customer (ARGS=-short takes 45 s)
 	set -e; if [ -z "$$TEST_DIR" ]; then TEST_DIR=$$(mktemp -d); export TEST_DIR; trap 'rm -rf "$$TEST_DIR"' EXIT; fi; \
 		$(MAKE) --assume-old=bin/clients/sluice test-client-python test-client-typescript ARGS=--prepare; \
 		cd bench && $(GO) run ./cmd/gateways flood -binary ../bin/clients/sluice -clients "$$TEST_DIR" $(ARGS)
 
 .PHONY: bench-gateways
-bench-gateways: install-gateways ## Measure what Sluice costs each of six gateways
+bench-gateways: install-gateways ## Measure Sluice's overhead in each of six gateways
 	cd bench && $(GO) run ./cmd/gateways speed $(ARGS)
 
 # Measure key lookups through nginx, Envoy and sluice gateway, in about 20 minutes.
@@ -249,7 +249,7 @@ bin/clients/sluice:
 	$(GO) build -pgo=off -trimpath -o $@ ./cmd/sluice
 
 .PHONY: test-clients
-test-clients: test-client-python test-client-typescript test-client-java ## Lint and test the clients of other languages, with real nodes
+test-clients: test-client-python test-client-typescript test-client-java ## Lint the clients in clients/ and test them against real nodes
 
 # Run the Java of docs/code.md, which it installs.
 .PHONY: test-client-java
@@ -283,7 +283,7 @@ bin/image/ca-certificates.crt: deploy/image/go.mod
 	mkdir -p bin/image && cd deploy/image && $(GO) run ./authorities > ../../$@
 
 .PHONY: image
-image: bin/image/ca-certificates.crt ## Write the image IMAGE for each ARCH to bin/image, without Docker
+image: bin/image/ca-certificates.crt ## Build the container image for each ARCH in bin/image, without Docker
 	set -e; for arch in $(ARCH); do GO=$(GO) GOOS=linux GOARCH=$$arch deploy/image/build bin/image/sluice-$$arch; \
 		$(call archive,$(IMAGE),sluice-$$arch); done
 
@@ -297,7 +297,7 @@ load-image: bin/image/ca-certificates.crt
 PLATFORMS ?= $(foreach os,linux darwin windows,$(addprefix $(os)/,$(ARCH)))
 # Each of PLATFORMS takes minutes, as it is built with the compiler's profile.
 .PHONY: dist
-dist: ## Write archives, Debian packages, images and the chart to bin/dist
+dist: ## Build archives, Debian packages, images and the Helm chart in bin/dist
 	rm -rf bin/dist
 	GO=$(GO) deploy/dist bin/dist $(PLATFORMS)
 
@@ -331,13 +331,13 @@ HELM_ARGS := --kube-version $(KUBE) ../chart
 
 # Who applies them has no Helm, which their labels must not name.
 .PHONY: manifests
-manifests: ## Render the chart's defaults to deploy/manifests, for kubectl
+manifests: ## Render the Helm chart with its default values to deploy/manifests
 	@$(CHECK) $(GO) tool helm template sluice --namespace sluice $(HELM_ARGS) > ../manifests/sluice.yaml.new
 	@cd deploy/manifests && { echo '# Generated from deploy/chart. To change this file, edit the chart and run make manifests.'; \
 		sed -e '/helm.sh\/chart:/d' -e '/managed-by:/d' -e '/^# Source:/d' sluice.yaml.new; } > sluice.yaml && rm sluice.yaml.new
 
 .PHONY: test-deploy
-test-deploy: test-alerts test-image test-chart test-schemas ## Check chart, manifests, image, dashboard and alerts
+test-deploy: test-alerts test-image test-chart test-schemas ## Test the Helm chart, manifests, image, dashboard and alerts
 	$(CHECK) $(GO) test -vet=off -count 1 ./compatible
 
 # Lint and render the chart with each sample of values, into bin/deploy, and run real nodes as its pods. Test what make dist packs.
