@@ -90,6 +90,7 @@ func printAll(w io.Writer, requests []client.CheckRequest, d client.AllDecision,
 		fmt.Fprint(w, "\n", table("", windows))
 	}
 	if exactness != client.Exact {
-		printWrapped(w, "\nexactness  ", explainExactness(exactness.String(), warmUpOf(d.Each...), now))
+		fmt.Fprintln(w)
+		printWrapped(w, "exactness  ", explainExactness(exactness.String(), warmUpOf(d.Each...), now))
 	}
 }

@@ -14,8 +14,8 @@ func explainExactness(name string, warmUp time.Duration, now time.Time) string {
 		return "warming up until " + clockTime(now.Add(warmUp).Round(time.Second), now) +
 			". Limits are enforced, but requests from before Sluice started aren't counted."
 	case name == client.Degraded.String():
-		return name + ": some requests may not be counted. Counts were lost in a failure or restart, or the key table filled up. " +
-			"Run sluice status for details."
+		return name + ": some requests may not be counted. The usual causes are a node failure, a full key table, " +
+			"or a recent start of nodes that run 0.1.0."
 	case name == client.Recovering.String():
 		return name + ": a node failed, and the last requests that it allowed may not be counted."
 	}
