@@ -1,7 +1,10 @@
-# Alerts for Prometheus. What each means and what to do: docs/troubleshooting.md.
+# Prometheus alerting rules for Sluice. Each description says whether customers are affected and what to do
+# first. For more help, see docs/troubleshooting.md.
 #
-# A cluster is what has the same job, namespace and service; without the latter two, all that is
-# scraped as job "sluice" is one cluster. severity: page wakes somebody, ticket waits for the morning.
+# The rules treat nodes with the same job, namespace and service labels as one cluster. If your targets have
+# no namespace or service label, all targets of the job "sluice" count as one cluster.
+#
+# Alerts with "severity: page" should wake someone up. Alerts with "severity: ticket" can wait until morning.
 groups:
   - name: sluice
     rules:
@@ -10,13 +13,20 @@ groups:
         for: 2m
         labels: {severity: page}
         annotations:
-          summary: No node of Sluice can be scraped
+          summary: "Prometheus can't scrape any Sluice node"
+          description: >-
+            Customers may be affected. If all nodes are down, gateways fail open or closed, as configured. Run
+            `sluice status` first. If the nodes are healthy, check the scrape job's name, the network policy,
+            and Prometheus's certificate and token.
       - alert: SluiceNodeDown
         expr: up{job="sluice"} == 0
         for: 2m
         labels: {severity: ticket}
         annotations:
-          summary: Node {{ $labels.instance }} cannot be scraped
+          summary: "Prometheus can't scrape the Sluice node {{ $labels.instance }}"
+          description: >-
+            If only one node of a cluster is down, customers are not affected, because the other nodes take
+            over. Run `sluice status` to confirm. Then read the node's log to find out why it stopped.
       - alert: SluiceUndecided
         expr: |
           sum by (job, namespace, service) (rate(sluice_requests_total{code=~"UNAVAILABLE|DEADLINE_EXCEEDED|INTERNAL|UNKNOWN"}[2m]))
@@ -24,7 +34,10 @@ groups:
         for: 2m
         labels: {severity: page}
         annotations:
-          summary: "{{ $value | humanizePercentage }} of requests get no decision"
+          summary: "{{ $value | humanizePercentage }} of rate limit requests get no decision"
+          description: >-
+            Customers are affected. Gateways fail open or closed for these requests, as configured. Run
+            `sluice status` first. If the cluster is healthy, check whether the nodes are short of CPU.
       - alert: SluiceGatewayUndecided
         expr: |
           sum by (job, namespace, service) (rate(sluice_gateway_requests_total{outcome="undecided"}[2m]) or rate(sluice_gateway_requests_total{code="service_unavailable"}[2m]))
@@ -32,7 +45,10 @@ groups:
         for: 2m
         labels: {severity: page}
         annotations:
-          summary: "{{ $value | humanizePercentage }} of the requests to sluice gateway pass or fail without a decision"
+          summary: "{{ $value | humanizePercentage }} of requests to sluice gateway get no rate limit decision"
+          description: >-
+            Customers are affected. The gateway either returns 503 for these requests or lets them through
+            without a check. Read the gateway's log to see why it gets no decisions. Then run `sluice status`.
       - alert: SluicePartitionsUndecided
         expr: |
           sum by (job, namespace, service) (sluice_partitions{state="held"})
@@ -40,7 +56,11 @@ groups:
         for: 1m
         labels: {severity: page}
         annotations:
-          summary: Only {{ $value }} of 1,021 partitions have a holder that may decide
+          summary: "Only {{ $value }} of 1021 partitions are being served"
+          description: >-
+            Customers are probably affected. Requests for keys in the other partitions get no decision. This
+            alert also fires when Prometheus can't scrape a running node. Run `sluice status` first. Start any
+            missing nodes, and check the network between the nodes.
       - alert: SluiceSplit
         expr: |
           min by (job, namespace, service) (sluice_members)
@@ -48,7 +68,12 @@ groups:
         for: 2m
         labels: {severity: page}
         annotations:
-          summary: A node sees only {{ $value }} members, though more are up
+          summary: "The cluster is split, and a node sees only {{ $value }} of the running nodes"
+          description: >-
+            Customers may be affected. Each side of the split can give a key its full limit. A side with fewer
+            nodes than --min-members makes no decisions. Check that the nodes can reach each other on ports
+            7071 (TCP) and 7946 (TCP and UDP). Then search the logs for rejected nodes. The sides rejoin
+            automatically.
       - alert: SluiceTableFull
         expr: |
           sum by (job, namespace, service) (rate(sluice_decisions_total{reason="table_full"}[2m])) > 0
@@ -56,8 +81,12 @@ groups:
         for: 1m
         labels: {severity: page}
         annotations:
-          summary: "{{ $value | humanize }} new keys a second are denied, as the table of keys is full"
-      # "for" is longer than the rate's window, so a single failed request never fires it.
+          summary: "The key table is full, and {{ $value | humanize }} requests per second are denied as a result"
+          description: >-
+            Customers are affected. Keys that are not already in the table are denied. If the traffic is
+            legitimate, raise --max-keys and the nodes' memory. If someone is sending random keys, block the
+            sender in front of the gateway.
+      # The "for" duration is longer than the rate window, so a single failed lookup never fires this alert.
       - alert: SluiceKeyLookupFailing
         expr: |
           sum by (job, namespace, service, instance) (rate(sluice_key_lookup_requests_total{result="failed"}[2m]))
@@ -66,13 +95,21 @@ groups:
         for: 4m
         labels: {severity: page}
         annotations:
-          summary: Key lookups of {{ $labels.instance }} fail or lag, so new keys may be denied and revocations arrive late
+          summary: "Key lookups on {{ $labels.instance }} are failing or running late"
+          description: >-
+            Customers may be affected. Cached keys keep working, but new keys may be denied. Plan changes and
+            revocations are delayed. Check your application's lookup endpoint first. The log of this instance
+            shows the cause. Don't restart nodes or gateways, because a restart empties the cache of keys.
       - alert: SluiceKeyLookupInvalid
         expr: |
           sum by (job, namespace, service) (increase(sluice_key_lookup_keys_total{result="invalid"}[10m])) > 0
         labels: {severity: ticket}
         annotations:
-          summary: The application returns invalid entries, so their keys keep an old answer or can't be verified
+          summary: "Your application returned invalid entries for key lookups"
+          description: >-
+            Only the keys with invalid entries are affected. A cached key keeps its previous entry, and a new
+            key can't be verified. Find the key's hash and the invalid field in the log. A common cause is a
+            tier that is missing from the policy.
       - alert: SluiceDegraded
         expr: |
           sum by (job, namespace, service) (rate(sluice_decisions_total{exactness="degraded"}[2m])) > 0
@@ -81,21 +118,33 @@ groups:
         for: 1m
         labels: {severity: ticket}
         annotations:
-          summary: "{{ $value | humanize }} decisions a second lack counts"
+          summary: "{{ $value | humanize }} decisions per second are based on incomplete counts"
+          description: >-
+            Requests still get decisions, but some keys can exceed their limits. Either counts were lost, or
+            the key table is full. Run `sluice status`, and start any missing nodes. After a loss, the alert
+            ends when the longest window has passed.
       - alert: SluiceRecovering
         expr: |
           sum by (job, namespace, service) (rate(sluice_decisions_total{exactness="recovering"}[2m])) > 0
         for: 15m
         labels: {severity: ticket}
         annotations:
-          summary: Decisions are made from the copies of dead nodes again and again
+          summary: "Decisions have relied on counts recovered after a node failure for 15 minutes"
+          description: >-
+            Requests still get decisions, but a key can slightly exceed its limit after each node failure.
+            Check whether nodes keep crashing or freezing. With long windows, a single failure can keep this
+            alert firing until the window has passed.
       - alert: SluiceSlow
         expr: |
           histogram_quantile(0.99, sum by (job, namespace, service, le) (rate(sluice_call_duration_seconds_bucket{method=~"Check|CheckStream"}[5m]))) > 0.05
         for: 10m
         labels: {severity: ticket}
         annotations:
-          summary: One check of a hundred takes longer than {{ $value | humanizeDuration }}
+          summary: "The slowest 1% of checks take longer than {{ $value | humanizeDuration }}"
+          description: >-
+            Customers may see slower responses, and gateways may time out while they wait for a decision.
+            Check first whether the nodes are short of CPU or throttled. Then check the network between the
+            nodes, and the speed of key lookups.
       - alert: SluiceUncopied
         expr: |
           sum by (job, namespace, service) (sluice_partitions{state="uncopied"}) > 0
@@ -103,30 +152,45 @@ groups:
         for: 2m
         labels: {severity: ticket}
         annotations:
-          summary: Nobody has a copy of {{ $value }} partitions
+          summary: "{{ $value }} partitions have no replica"
+          description: >-
+            Customers are not affected yet. If a node that holds these partitions crashes, their counts can be
+            lost. Run `sluice status`, and start any missing nodes.
       - alert: SluiceCopyLag
         expr: sluice_copy_lag_seconds > 0.1
         for: 1m
         labels: {severity: ticket}
         annotations:
-          summary: Copies of what {{ $labels.instance }} holds are {{ $value | humanizeDuration }} behind; at 200 ms it stops deciding
+          summary: "The replicas of the partitions on {{ $labels.instance }} are {{ $value | humanizeDuration }} behind"
+          description: >-
+            Customers may be affected soon. When the lag reaches 200 ms, calls for these partitions have to
+            wait. Check the nodes' CPU and the network between them.
       - alert: SluiceCountsUnsent
         expr: sluice_unsent_remainders > 0
         for: 10m
         labels: {severity: ticket}
         annotations:
-          summary: Node {{ $labels.instance }} has counts that no holder has taken over
+          summary: "Node {{ $labels.instance }} has not handed over counts for partitions that it used to hold"
+          description: >-
+            Requests still get decisions, but some keys can exceed their limits until the counts arrive. Run
+            `sluice status`, and start any missing nodes.
       - alert: SluiceDataDirBehind
         expr: sluice_data_dir_lag_seconds > 30
         for: 1m
         labels: {severity: ticket}
         annotations:
-          summary: The disk of {{ $labels.instance }} has taken no counts for {{ $value | humanizeDuration }}
+          summary: "Node {{ $labels.instance }} has not written counts to disk for {{ $value | humanizeDuration }}"
+          description: >-
+            Customers are not affected yet. If all nodes stop now, recent counts can be lost. Check whether
+            the disk of --data-dir is full, read-only or slow. `sluice status` shows the error.
       - alert: SluiceDataDirDamaged
         expr: sluice_data_dir_damaged == 1
         labels: {severity: ticket}
         annotations:
-          summary: Node {{ $labels.instance }} could not read all counts on its disk when it started
+          summary: "Node {{ $labels.instance }} found damaged files in --data-dir when it started"
+          description: >-
+            Requests still get decisions. If no other node had the damaged counts, some keys can exceed their
+            limits. Run `sluice status` to see the damage, and check the node's disk.
       - alert: SluiceForwardsLost
         expr: |
           sum by (job, namespace, service, instance) (rate(sluice_forwards_total{result=~"unknown|failed"}[5m]))
@@ -134,78 +198,123 @@ groups:
         for: 5m
         labels: {severity: ticket}
         annotations:
-          summary: "{{ $value | humanizePercentage }} of the calls that {{ $labels.instance }} passes on are lost"
+          summary: "{{ $value | humanizePercentage }} of the calls that {{ $labels.instance }} forwards to other nodes fail"
+          description: >-
+            Customers may be affected, because these calls can end without a decision. Run `sluice status`,
+            and check that the nodes can reach each other on port 7071.
       - alert: SluiceMembersUnsteady
         expr: increase(sluice_view_changes_total[15m]) > 12
         for: 5m
         labels: {severity: ticket}
         annotations:
-          summary: The members that {{ $labels.instance }} sees have changed {{ $value | humanize }} times in 15 minutes
+          summary: "Node {{ $labels.instance }} saw the cluster's membership change {{ $value | humanize }} times in 15 minutes"
+          description: >-
+            Customers may see short delays. Nodes keep restarting, or they wrongly consider each other down.
+            Check for restarts first. Then check the nodes' CPU and the gossip port 7946 (TCP and UDP).
       - alert: SluiceRestarting
         expr: changes(process_start_time_seconds{job="sluice"}[30m]) > 2
         labels: {severity: ticket}
         annotations:
-          summary: Node {{ $labels.instance }} has started {{ $value }} times in half an hour
+          summary: "Node {{ $labels.instance }} has restarted {{ $value }} times in 30 minutes"
+          description: >-
+            Customers may see a short delay at each crash, while other nodes take over. Read the log of the
+            previous process. Check whether the node ran out of memory or failed a liveness probe.
       - alert: SluiceMemory
         expr: process_resident_memory_bytes{job="sluice"} / go_gc_gomemlimit_bytes > 0.9
         for: 10m
         labels: {severity: ticket}
         annotations:
-          summary: Node {{ $labels.instance }} takes {{ $value | humanizePercentage }} of its memory
+          summary: "Node {{ $labels.instance }} is using {{ $value | humanizePercentage }} of its GOMEMLIMIT"
+          description: >-
+            Customers are not affected yet, but the node may slow down or run out of memory. Give the nodes
+            more memory and raise GOMEMLIMIT, or add nodes.
       - alert: SluiceFileDescriptors
         expr: |
           sum by (job, namespace, service, instance) (increase(sluice_refused_connections_total{reason="not_accepted"}[10m])) > 0
             or sum by (job, namespace, service, instance) (process_open_fds{job="sluice"} / process_max_fds) > 0.9
         labels: {severity: page}
         annotations:
-          summary: Node {{ $labels.instance }} runs out of file descriptors, and then takes no connection
+          summary: "Node {{ $labels.instance }} is running out of file descriptors"
+          description: >-
+            Customers may be affected. A node without free file descriptors can't accept new connections.
+            Raise the open file limit (LimitNOFILE in systemd), or lower --max-connections.
       - alert: SluiceCallersRefused
         expr: |
           sum by (job, namespace, service, port, reason) (rate(sluice_refused_connections_total{reason!="not_accepted"}[5m])) > 0
         for: 10m
         labels: {severity: ticket}
         annotations:
-          summary: "Port {{ $labels.port }} goes on refusing callers: {{ $labels.reason }}"
+          summary: "The {{ $labels.port }} port keeps rejecting callers ({{ $labels.reason }})"
+          description: >-
+            Customers are affected if a rejected caller is one of your gateways. A rejected gateway fails open
+            or closed, as configured. Find the caller's address and the cause in the log. Then fix the
+            caller's certificate, token or TLS settings, or raise --max-connections.
       - alert: SluicePolicyRefused
         expr: sluice_policy_last_reload_successful == 0
         labels: {severity: ticket}
         annotations:
-          summary: The policy file of {{ $labels.instance }}, or one of --envoy-config, is refused or missing, and what it had before stays
+          summary: "The policy file or an --envoy-config file on {{ $labels.instance }} was rejected or is missing"
+          description: >-
+            The previous limits stay in effect, so customers see no change. A node can't restart with an
+            invalid policy file. Find the error in the log or in `sluice status`. Then fix the file or restore
+            the previous version.
       - alert: SluicePolicyLost
         expr: |
           sum by (job, namespace, service, instance, part) (increase(sluice_policy_losses_total{part=~"keys|require_known_keys"}[1h])) > 0
         labels: {severity: ticket}
         annotations:
-          summary: The new policy of {{ $labels.instance }} lacks {{ $labels.part }}, which the one before had
+          summary: "The new policy on {{ $labels.instance }} may be incomplete (lost: {{ $labels.part }})"
+          description: >-
+            Customers may be affected. The policy lost more than half of its keys, or it no longer sets
+            require_known_keys. Keys may get the wrong tier, and revoked keys may be accepted. If the change
+            was not intended, restore the previous policy file.
       - alert: SluiceTierErrors
         expr: |
           sum by (job, namespace, service, reason) (increase(sluice_tier_errors_total[10m])) > 0
         labels: {severity: ticket}
         annotations:
-          summary: Checks fail because of their tier or a meter ({{ $labels.reason }}); gateways may let these requests pass without a limit
+          summary: "Checks are failing because the policy doesn't allow their tier, limits or meter ({{ $labels.reason }})"
+          description: >-
+            Customers may be affected. These requests get no decision, and gateways may let them through
+            without a limit. Find the details in the nodes' logs. Then fix the caller, or add what is missing
+            to the policy.
       - alert: SluicePoliciesDiffer
         expr: |
           count by (job, namespace, service) (count by (job, namespace, service, fingerprint) (sluice_policy_info)) > 1
         for: 5m
         labels: {severity: ticket}
         annotations:
-          summary: Nodes go by {{ $value }} different policies
+          summary: "The nodes are using {{ $value }} different policies"
+          description: >-
+            Customers may get different limits depending on the node. Run `sluice status` to see which node
+            has which policy. Then deploy the same policy and --envoy-config files to every node.
       - alert: SluiceGatewayLimitingOff
         expr: sluice_gateway_limiting_off == 1
         for: 15m
         labels: {severity: ticket}
         annotations:
-          summary: Limiting is still switched off in the sluice gateway {{ $labels.instance }}
+          summary: "Rate limiting is still switched off in sluice gateway {{ $labels.instance }}"
+          description: >-
+            Requests through this gateway are neither limited nor counted. When the emergency is over, remove
+            `limiting: off` from the gateway's configuration file.
       - alert: SluiceXDSRulesOld
         expr: sluice_xds_rules_outdated_seconds > 300
         labels: {severity: ticket}
         annotations:
-          summary: The xDS server does not give {{ $labels.instance }} its rules, so it has old ones or none
+          summary: "Node {{ $labels.instance }} has not received current rules from the xDS server for over 5 minutes"
+          description: >-
+            If the node has older rules, it keeps using them. If the node has no rules, Envoy's calls to it
+            fail and customers are affected. Run `sluice status` to see which case applies. Then check the xDS
+            server and the connection to it.
       - alert: SluiceXDSRuleWrong
         expr: max by (job, namespace, service) (sluice_xds_wrong_rules) > 0
         labels: {severity: ticket}
         annotations:
-          summary: Rules of the xDS server are wrong, and stay as they were or are left out
+          summary: "The xDS server sent invalid rate limit rules"
+          description: >-
+            Only requests that match the invalid rules are affected. Each invalid rule keeps its previous
+            version, or is skipped if it is new. Run `sluice status` to see the errors, and fix the rules at
+            their source.
       - alert: SluiceCertificateExpires
         expr: |
           (sluice_certificate_expiry_timestamp_seconds - time())
@@ -213,11 +322,18 @@ groups:
         for: 5m
         labels: {severity: ticket}
         annotations:
-          summary: A certificate of port {{ $labels.port }} of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}
+          summary: "A certificate for the {{ $labels.port }} port of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}"
+          description: >-
+            Customers are not affected until the certificate expires. After that, TLS connections on this port
+            fail. Renew the certificate. If the CA certificate is the one that expires, replace the CA
+            certificate.
       - alert: SluiceInternalError
         expr: |
           increase(sluice_calls_total{code="INTERNAL"}[10m]) > 0
             or (sluice_calls_total{code="INTERNAL"} unless sluice_calls_total{code="INTERNAL"} offset 10m)
         labels: {severity: ticket}
         annotations:
-          summary: A bug of {{ $labels.instance }} kept a call from being decided
+          summary: "A call to {{ $labels.instance }} failed with an internal error"
+          description: >-
+            The failed call got no decision. This error is a bug in Sluice. Find the error in the node's log,
+            and include that log entry in a bug report.

@@ -1,4 +1,4 @@
-# Each alert fires in what it is for. That it stays quiet otherwise is healthy.yaml's to show.
+# These tests check that each alert fires when it should. healthy.yaml checks that none fires on a healthy cluster.
 rule_files: [../alerts.yaml]
 evaluation_interval: 15s
 tests:
@@ -13,12 +13,22 @@ tests:
         alertname: SluiceAbsent
         exp_alerts:
           - exp_labels: {severity: page}
-            exp_annotations: {summary: No node of Sluice can be scraped}
+            exp_annotations:
+              summary: "Prometheus can't scrape any Sluice node"
+              description: >-
+                Customers may be affected. If all nodes are down, gateways fail open or closed, as configured.
+                Run `sluice status` first. If the nodes are healthy, check the scrape job's name, the network
+                policy, and Prometheus's certificate and token.
       - eval_time: 6m
         alertname: SluiceNodeDown
         exp_alerts:
           - exp_labels: {severity: ticket, job: sluice, instance: sluice-0}
-            exp_annotations: {summary: Node sluice-0 cannot be scraped}
+            exp_annotations:
+              summary: "Prometheus can't scrape the Sluice node sluice-0"
+              description: >-
+                If only one node of a cluster is down, customers are not affected, because the other nodes
+                take over. Run `sluice status` to confirm. Then read the node's log to find out why it
+                stopped.
 
   - name: requests without a decision
     interval: 15s
@@ -30,7 +40,11 @@ tests:
         alertname: SluiceUndecided
         exp_alerts:
           - exp_labels: {severity: page, job: sluice}
-            exp_annotations: {summary: 3% of requests get no decision}
+            exp_annotations:
+              summary: "3% of rate limit requests get no decision"
+              description: >-
+                Customers are affected. Gateways fail open or closed for these requests, as configured. Run
+                `sluice status` first. If the cluster is healthy, check whether the nodes are short of CPU.
 
   - name: a few requests without one, as when a node dies, wake nobody
     interval: 15s
@@ -54,7 +68,12 @@ tests:
         alertname: SluiceGatewayUndecided
         exp_alerts:
           - exp_labels: {severity: page, job: gateway}
-            exp_annotations: {summary: 75% of the requests to sluice gateway pass or fail without a decision}
+            exp_annotations:
+              summary: "75% of requests to sluice gateway get no rate limit decision"
+              description: >-
+                Customers are affected. The gateway either returns 503 for these requests or lets them through
+                without a check. Read the gateway's log to see why it gets no decisions. Then run `sluice
+                status`.
 
   - name: limiting stays switched off in one gateway
     interval: 1m
@@ -67,7 +86,11 @@ tests:
         alertname: SluiceGatewayLimitingOff
         exp_alerts:
           - exp_labels: {severity: ticket, job: gateway, instance: a}
-            exp_annotations: {summary: Limiting is still switched off in the sluice gateway a}
+            exp_annotations:
+              summary: "Rate limiting is still switched off in sluice gateway a"
+              description: >-
+                Requests through this gateway are neither limited nor counted. When the emergency is over,
+                remove `limiting: off` from the gateway's configuration file.
 
   - name: partitions wait for permits, and one node's have no copy
     interval: 15s
@@ -84,12 +107,21 @@ tests:
         alertname: SluicePartitionsUndecided
         exp_alerts:
           - exp_labels: {severity: page, job: sluice}
-            exp_annotations: {summary: 'Only 1000 of 1,021 partitions have a holder that may decide'}
+            exp_annotations:
+              summary: "Only 1000 of 1021 partitions are being served"
+              description: >-
+                Customers are probably affected. Requests for keys in the other partitions get no decision.
+                This alert also fires when Prometheus can't scrape a running node. Run `sluice status` first.
+                Start any missing nodes, and check the network between the nodes.
       - eval_time: 4m
         alertname: SluiceUncopied
         exp_alerts:
           - exp_labels: {severity: ticket, job: sluice}
-            exp_annotations: {summary: Nobody has a copy of 521 partitions}
+            exp_annotations:
+              summary: "521 partitions have no replica"
+              description: >-
+                Customers are not affected yet. If a node that holds these partitions crashes, their counts
+                can be lost. Run `sluice status`, and start any missing nodes.
 
   - name: one node has no copies to make
     interval: 15s
@@ -114,7 +146,13 @@ tests:
         alertname: SluiceSplit
         exp_alerts:
           - exp_labels: {severity: page, job: sluice, namespace: x}
-            exp_annotations: {summary: 'A node sees only 2 members, though more are up'}
+            exp_annotations:
+              summary: "The cluster is split, and a node sees only 2 of the running nodes"
+              description: >-
+                Customers may be affected. Each side of the split can give a key its full limit. A side with
+                fewer nodes than --min-members makes no decisions. Check that the nodes can reach each other
+                on ports 7071 (TCP) and 7946 (TCP and UDP). Then search the logs for rejected nodes. The sides
+                rejoin automatically.
 
   - name: the table is full for checks
     interval: 15s
@@ -125,7 +163,12 @@ tests:
         alertname: SluiceTableFull
         exp_alerts:
           - exp_labels: {severity: page, job: sluice}
-            exp_annotations: {summary: '2 new keys a second are denied, as the table of keys is full'}
+            exp_annotations:
+              summary: "The key table is full, and 2 requests per second are denied as a result"
+              description: &TableFull >-
+                Customers are affected. Keys that are not already in the table are denied. If the traffic is
+                legitimate, raise --max-keys and the nodes' memory. If someone is sending random keys, block
+                the sender in front of the gateway.
 
   - name: the table is full for runs
     interval: 15s
@@ -136,7 +179,9 @@ tests:
         alertname: SluiceTableFull
         exp_alerts:
           - exp_labels: {severity: page, job: sluice}
-            exp_annotations: {summary: '1 new keys a second are denied, as the table of keys is full'}
+            exp_annotations:
+              summary: "The key table is full, and 1 requests per second are denied as a result"
+              description: *TableFull
 
   - name: decisions are not exact
     interval: 15s
@@ -150,13 +195,23 @@ tests:
         alertname: SluiceDegraded
         exp_alerts:
           - exp_labels: {severity: ticket, job: sluice}
-            exp_annotations: {summary: 2 decisions a second lack counts}
+            exp_annotations:
+              summary: "2 decisions per second are based on incomplete counts"
+              description: &Degraded >-
+                Requests still get decisions, but some keys can exceed their limits. Either counts were lost,
+                or the key table is full. Run `sluice status`, and start any missing nodes. After a loss, the
+                alert ends when the longest window has passed.
       - {eval_time: 10m, alertname: SluiceRecovering, exp_alerts: []}
       - eval_time: 18m
         alertname: SluiceRecovering
         exp_alerts:
           - exp_labels: {severity: ticket, job: sluice}
-            exp_annotations: {summary: Decisions are made from the copies of dead nodes again and again}
+            exp_annotations:
+              summary: "Decisions have relied on counts recovered after a node failure for 15 minutes"
+              description: >-
+                Requests still get decisions, but a key can slightly exceed its limit after each node failure.
+                Check whether nodes keep crashing or freezing. With long windows, a single failure can keep
+                this alert firing until the window has passed.
 
   - name: new keys are not counted, as the table is full and open
     interval: 15s
@@ -169,7 +224,9 @@ tests:
         alertname: SluiceDegraded
         exp_alerts:
           - exp_labels: {severity: ticket, job: sluice}
-            exp_annotations: {summary: 2 decisions a second lack counts}
+            exp_annotations:
+              summary: "2 decisions per second are based on incomplete counts"
+              description: *Degraded
 
   - name: partitions have begun without the disk of a node
     interval: 15s
@@ -183,7 +240,9 @@ tests:
         alertname: SluiceDegraded
         exp_alerts:
           - exp_labels: {severity: ticket, job: sluice}
-            exp_annotations: {summary: 2 decisions a second lack counts}
+            exp_annotations:
+              summary: "2 decisions per second are based on incomplete counts"
+              description: *Degraded
       - {eval_time: 8m, alertname: SluiceDegraded, exp_alerts: []}
 
   - name: after the first start nothing is amiss
@@ -207,7 +266,12 @@ tests:
         alertname: SluiceSlow
         exp_alerts:
           - exp_labels: {severity: ticket, job: sluice}
-            exp_annotations: {summary: One check of a hundred takes longer than 66ms}
+            exp_annotations:
+              summary: "The slowest 1% of checks take longer than 66ms"
+              description: &Slow >-
+                Customers may see slower responses, and gateways may time out while they wait for a decision.
+                Check first whether the nodes are short of CPU or throttled. Then check the network between
+                the nodes, and the speed of key lookups.
 
   - name: the batches of Go clients are slow
     interval: 15s
@@ -220,7 +284,9 @@ tests:
         alertname: SluiceSlow
         exp_alerts:
           - exp_labels: {severity: ticket, job: sluice}
-            exp_annotations: {summary: One check of a hundred takes longer than 66ms}
+            exp_annotations:
+              summary: "The slowest 1% of checks take longer than 66ms"
+              description: *Slow
 
   - name: a copy lags, and counts are not taken over
     interval: 15s
@@ -234,23 +300,39 @@ tests:
         alertname: SluiceCopyLag
         exp_alerts:
           - exp_labels: {severity: ticket, job: sluice, instance: a}
-            exp_annotations: {summary: 'Copies of what a holds are 150ms behind; at 200 ms it stops deciding'}
+            exp_annotations:
+              summary: "The replicas of the partitions on a are 150ms behind"
+              description: >-
+                Customers may be affected soon. When the lag reaches 200 ms, calls for these partitions have
+                to wait. Check the nodes' CPU and the network between them.
       - eval_time: 3m
         alertname: SluiceDataDirBehind
         exp_alerts:
           - exp_labels: {severity: ticket, job: sluice, instance: a}
-            exp_annotations: {summary: The disk of a has taken no counts for 40s}
+            exp_annotations:
+              summary: "Node a has not written counts to disk for 40s"
+              description: >-
+                Customers are not affected yet. If all nodes stop now, recent counts can be lost. Check
+                whether the disk of --data-dir is full, read-only or slow. `sluice status` shows the error.
       - eval_time: 3m
         alertname: SluiceDataDirDamaged
         exp_alerts:
           - exp_labels: {severity: ticket, job: sluice, instance: a}
-            exp_annotations: {summary: Node a could not read all counts on its disk when it started}
+            exp_annotations:
+              summary: "Node a found damaged files in --data-dir when it started"
+              description: >-
+                Requests still get decisions. If no other node had the damaged counts, some keys can exceed
+                their limits. Run `sluice status` to see the damage, and check the node's disk.
       - {eval_time: 9m, alertname: SluiceCountsUnsent, exp_alerts: []}
       - eval_time: 12m
         alertname: SluiceCountsUnsent
         exp_alerts:
           - exp_labels: {severity: ticket, job: sluice, instance: a}
-            exp_annotations: {summary: Node a has counts that no holder has taken over}
+            exp_annotations:
+              summary: "Node a has not handed over counts for partitions that it used to hold"
+              description: >-
+                Requests still get decisions, but some keys can exceed their limits until the counts arrive.
+                Run `sluice status`, and start any missing nodes.
 
   - name: forwards are lost
     interval: 15s
@@ -262,7 +344,11 @@ tests:
         alertname: SluiceForwardsLost
         exp_alerts:
           - exp_labels: {severity: ticket, job: sluice, instance: a}
-            exp_annotations: {summary: 5% of the calls that a passes on are lost}
+            exp_annotations:
+              summary: "5% of the calls that a forwards to other nodes fail"
+              description: >-
+                Customers may be affected, because these calls can end without a decision. Run `sluice
+                status`, and check that the nodes can reach each other on port 7071.
 
   - name: members come and go, a node restarts and fills its memory
     interval: 15s
@@ -276,18 +362,31 @@ tests:
         alertname: SluiceMembersUnsteady
         exp_alerts:
           - exp_labels: {severity: ticket, job: sluice, instance: a}
-            exp_annotations: {summary: The members that a sees have changed 60 times in 15 minutes}
+            exp_annotations:
+              summary: "Node a saw the cluster's membership change 60 times in 15 minutes"
+              description: >-
+                Customers may see short delays. Nodes keep restarting, or they wrongly consider each other
+                down. Check for restarts first. Then check the nodes' CPU and the gossip port 7946 (TCP and
+                UDP).
       - {eval_time: 7m, alertname: SluiceRestarting, exp_alerts: []}
       - eval_time: 10m
         alertname: SluiceRestarting
         exp_alerts:
           - exp_labels: {severity: ticket, job: sluice, instance: a}
-            exp_annotations: {summary: Node a has started 3 times in half an hour}
+            exp_annotations:
+              summary: "Node a has restarted 3 times in 30 minutes"
+              description: >-
+                Customers may see a short delay at each crash, while other nodes take over. Read the log of
+                the previous process. Check whether the node ran out of memory or failed a liveness probe.
       - eval_time: 15m
         alertname: SluiceMemory
         exp_alerts:
           - exp_labels: {severity: ticket, job: sluice, instance: a}
-            exp_annotations: {summary: Node a takes 95% of its memory}
+            exp_annotations:
+              summary: "Node a is using 95% of its GOMEMLIMIT"
+              description: >-
+                Customers are not affected yet, but the node may slow down or run out of memory. Give the
+                nodes more memory and raise GOMEMLIMIT, or add nodes.
 
   - name: no limit of memory is no full one
     interval: 15s
@@ -310,15 +409,26 @@ tests:
         alertname: SluiceFileDescriptors
         exp_alerts:
           - exp_labels: {severity: page, job: sluice, instance: a}
-            exp_annotations: {summary: 'Node a runs out of file descriptors, and then takes no connection'}
+            exp_annotations:
+              summary: "Node a is running out of file descriptors"
+              description: &FileDescriptors >-
+                Customers may be affected. A node without free file descriptors can't accept new connections.
+                Raise the open file limit (LimitNOFILE in systemd), or lower --max-connections.
           - exp_labels: {severity: page, job: sluice, instance: b}
-            exp_annotations: {summary: 'Node b runs out of file descriptors, and then takes no connection'}
+            exp_annotations:
+              summary: "Node b is running out of file descriptors"
+              description: *FileDescriptors
       - {eval_time: 8m, alertname: SluiceCallersRefused, exp_alerts: []}
       - eval_time: 12m
         alertname: SluiceCallersRefused
         exp_alerts:
           - exp_labels: {severity: ticket, job: sluice, port: grpc, reason: tls_version}
-            exp_annotations: {summary: 'Port grpc goes on refusing callers: tls_version'}
+            exp_annotations:
+              summary: "The grpc port keeps rejecting callers (tls_version)"
+              description: >-
+                Customers are affected if a rejected caller is one of your gateways. A rejected gateway fails
+                open or closed, as configured. Find the caller's address and the cause in the log. Then fix
+                the caller's certificate, token or TLS settings, or raise --max-connections.
 
   - name: rules by xDS
     interval: 1m
@@ -332,14 +442,24 @@ tests:
         alertname: SluiceXDSRulesOld
         exp_alerts:
           - exp_labels: {severity: ticket, job: sluice, instance: a}
-            exp_annotations: {summary: 'The xDS server does not give a its rules, so it has old ones or none'}
+            exp_annotations:
+              summary: "Node a has not received current rules from the xDS server for over 5 minutes"
+              description: >-
+                If the node has older rules, it keeps using them. If the node has no rules, Envoy's calls to
+                it fail and customers are affected. Run `sluice status` to see which case applies. Then check
+                the xDS server and the connection to it.
       - {eval_time: 12m, alertname: SluiceXDSRulesOld, exp_alerts: []}
       - {eval_time: 1m, alertname: SluiceXDSRuleWrong, exp_alerts: []}
       - eval_time: 100m # once for all nodes, as long as the rule is wrong
         alertname: SluiceXDSRuleWrong
         exp_alerts:
           - exp_labels: {severity: ticket, job: sluice}
-            exp_annotations: {summary: 'Rules of the xDS server are wrong, and stay as they were or are left out'}
+            exp_annotations:
+              summary: "The xDS server sent invalid rate limit rules"
+              description: >-
+                Only requests that match the invalid rules are affected. Each invalid rule keeps its previous
+                version, or is skipped if it is new. Run `sluice status` to see the errors, and fix the rules
+                at their source.
       - {eval_time: 106m, alertname: SluiceXDSRuleWrong, exp_alerts: []}
 
   - name: policies
@@ -357,26 +477,45 @@ tests:
         alertname: SluicePolicyRefused
         exp_alerts:
           - exp_labels: {severity: ticket, job: sluice, instance: a}
-            exp_annotations: {summary: 'The policy file of a, or one of --envoy-config, is refused or missing, and what it had before stays'}
+            exp_annotations:
+              summary: "The policy file or an --envoy-config file on a was rejected or is missing"
+              description: >-
+                The previous limits stay in effect, so customers see no change. A node can't restart with an
+                invalid policy file. Find the error in the log or in `sluice status`. Then fix the file or
+                restore the previous version.
       - {eval_time: 108m, alertname: SluicePolicyRefused, exp_alerts: []}
       - {eval_time: 4m, alertname: SluicePolicyLost, exp_alerts: []}
       - eval_time: 8m
         alertname: SluicePolicyLost
         exp_alerts:
           - exp_labels: {severity: ticket, job: sluice, instance: a, part: keys}
-            exp_annotations: {summary: 'The new policy of a lacks keys, which the one before had'}
+            exp_annotations:
+              summary: "The new policy on a may be incomplete (lost: keys)"
+              description: >-
+                Customers may be affected. The policy lost more than half of its keys, or it no longer sets
+                require_known_keys. Keys may get the wrong tier, and revoked keys may be accepted. If the
+                change was not intended, restore the previous policy file.
       - {eval_time: 4m, alertname: SluiceTierErrors, exp_alerts: []}
       - eval_time: 8m
         alertname: SluiceTierErrors
         exp_alerts:
           - exp_labels: {severity: ticket, job: sluice, reason: unknown}
-            exp_annotations: {summary: 'Checks fail because of their tier or a meter (unknown); gateways may let these requests pass without a limit'}
+            exp_annotations:
+              summary: "Checks are failing because the policy doesn't allow their tier, limits or meter (unknown)"
+              description: >-
+                Customers may be affected. These requests get no decision, and gateways may let them through
+                without a limit. Find the details in the nodes' logs. Then fix the caller, or add what is
+                missing to the policy.
       - {eval_time: 4m, alertname: SluicePoliciesDiffer, exp_alerts: []}
       - eval_time: 8m
         alertname: SluicePoliciesDiffer
         exp_alerts:
           - exp_labels: {severity: ticket, job: sluice}
-            exp_annotations: {summary: Nodes go by 2 different policies}
+            exp_annotations:
+              summary: "The nodes are using 2 different policies"
+              description: >-
+                Customers may get different limits depending on the node. Run `sluice status` to see which
+                node has which policy. Then deploy the same policy and --envoy-config files to every node.
 
   - name: a certificate that should have been replaced
     interval: 15s
@@ -389,7 +528,12 @@ tests:
         alertname: SluiceCertificateExpires
         exp_alerts:
           - exp_labels: {severity: ticket, job: sluice, instance: a, port: grpc}
-            exp_annotations: {summary: A certificate of port grpc of a expires in 1d 0h 0m 0s}
+            exp_annotations:
+              summary: "A certificate for the grpc port of a expires in 1d 0h 0m 0s"
+              description: >-
+                Customers are not affected until the certificate expires. After that, TLS connections on this
+                port fail. Renew the certificate. If the CA certificate is the one that expires, replace the
+                CA certificate.
 
   - name: the first internal error counts, though its series was not there before
     interval: 15s
@@ -401,7 +545,11 @@ tests:
         alertname: SluiceInternalError
         exp_alerts:
           - exp_labels: {severity: ticket, job: sluice, instance: a, method: Check, code: INTERNAL}
-            exp_annotations: {summary: A bug of a kept a call from being decided}
+            exp_annotations:
+              summary: "A call to a failed with an internal error"
+              description: >-
+                The failed call got no decision. This error is a bug in Sluice. Find the error in the node's
+                log, and include that log entry in a bug report.
       - {eval_time: 20m, alertname: SluiceInternalError, exp_alerts: []}
 
   - name: all lookups of a node fail, another node's refreshes lag, and half of a gateway's lookups fail
@@ -420,11 +568,21 @@ tests:
         alertname: SluiceKeyLookupFailing
         exp_alerts:
           - exp_labels: {severity: page, job: sluice, instance: a}
-            exp_annotations: {summary: "Key lookups of a fail or lag, so new keys may be denied and revocations arrive late"}
+            exp_annotations:
+              summary: "Key lookups on a are failing or running late"
+              description: &KeyLookupFailing >-
+                Customers may be affected. Cached keys keep working, but new keys may be denied. Plan changes
+                and revocations are delayed. Check your application's lookup endpoint first. The log of this
+                instance shows the cause. Don't restart nodes or gateways, because a restart empties the cache
+                of keys.
           - exp_labels: {severity: page, job: sluice, instance: b}
-            exp_annotations: {summary: "Key lookups of b fail or lag, so new keys may be denied and revocations arrive late"}
+            exp_annotations:
+              summary: "Key lookups on b are failing or running late"
+              description: *KeyLookupFailing
           - exp_labels: {severity: page, job: gateway, instance: g}
-            exp_annotations: {summary: "Key lookups of g fail or lag, so new keys may be denied and revocations arrive late"}
+            exp_annotations:
+              summary: "Key lookups on g are failing or running late"
+              description: *KeyLookupFailing
       - {eval_time: 13m, alertname: SluiceKeyLookupFailing, exp_alerts: []}
 
   - name: one failed lookup on an idle node, and an application that is down for a minute, wake nobody
@@ -472,7 +630,14 @@ tests:
         alertname: SluiceKeyLookupInvalid
         exp_alerts:
           - exp_labels: {severity: ticket, job: sluice}
-            exp_annotations: {summary: "The application returns invalid entries, so their keys keep an old answer or can't be verified"}
+            exp_annotations:
+              summary: "Your application returned invalid entries for key lookups"
+              description: &KeyLookupInvalid >-
+                Only the keys with invalid entries are affected. A cached key keeps its previous entry, and a
+                new key can't be verified. Find the key's hash and the invalid field in the log. A common
+                cause is a tier that is missing from the policy.
           - exp_labels: {severity: ticket, job: gateway}
-            exp_annotations: {summary: "The application returns invalid entries, so their keys keep an old answer or can't be verified"}
+            exp_annotations:
+              summary: "Your application returned invalid entries for key lookups"
+              description: *KeyLookupInvalid
       - {eval_time: 15m, alertname: SluiceKeyLookupInvalid, exp_alerts: []}
