@@ -30,7 +30,7 @@ func (n *Node) listenForProbes(c *Config) error {
 			return fmt.Errorf("--%s: %w", port.flag, address.ExplainListen(err))
 		}
 		*port.lis = secure.Limit(lis, n.guards.maxConnections, n.log)
-		n.log.Info("a port for probes", "page", "/"+port.flag, "address", lis.Addr().String())
+		n.log.Info("listening for probes", "page", "/"+port.flag, "address", lis.Addr().String())
 	}
 	return nil
 }

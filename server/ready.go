@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"strings"
 	"time"
+
+	"github.com/overten/sluice/cluster/diagnosis"
 )
 
 // The phases of a node.
@@ -38,7 +40,7 @@ func (n *Node) notReady() string {
 	case phase == joining:
 		return "joining: " + n.whyJoining()
 	case n.cluster.IsCutOff():
-		return "cut off from all other members: " + cmp.Or(n.unreachedPeer(), "nothing comes from them")
+		return "cut off from all other nodes: " + cmp.Or(n.unreachedPeer(), "no traffic arrives from them")
 	}
 	return n.awaitedRules()
 }
@@ -50,15 +52,15 @@ func (n *Node) whyUndecided() string { return cmp.Or(n.notReady(), n.unreachedPe
 // only while the node is joining.
 func (n *Node) whyJoining() string {
 	if err := n.cluster.Refusal(); err != nil {
-		return "running nodes of --join refuse this one: " + err.Error()
+		return "the running nodes in --join reject this node: " + err.Error()
 	}
 	if apart := n.unreachedPeer(); apart != "" {
-		return "it is not settled yet who decides, as " + apart
+		return "partitions are not assigned yet, because " + apart
 	}
 	if why := n.cluster.UnreachedSeeds(); why != "" {
-		return "it has reached none of the others that --join names, and starts alone after --bootstrap-after: " + why
+		return "this node has not reached any other node in --join, and will start alone after --bootstrap-after: " + why
 	}
-	return cmp.Or(n.cluster.WhyWaiting(), "it is not settled yet who decides")
+	return cmp.Or(n.cluster.WhyWaiting(), "partitions are not assigned yet")
 }
 
 // unreachedPeer returns a clause that says why this node cannot connect to another member, and how many more it cannot reach. It
@@ -72,16 +74,16 @@ func (n *Node) unreachedPeer() string {
 		return ""
 	}
 	if err := n.guards.peer.Invalid(); err != nil {
-		return "this node's certificates are not good: " + err.Error()
+		return "this node's certificates are invalid: " + err.Error()
 	}
 	m := unreached[0]
 	more := ""
 	if n := len(unreached) - 1; n > 0 {
-		more = fmt.Sprintf(" (nor to %d more)", n)
+		more = fmt.Sprintf(" (and %d more)", n)
 	}
 	remedy := ""
 	if strings.Contains(m.Reason, "i/o timeout") {
-		remedy = ". Gossip reaches it, so open this port too"
+		remedy = ". Gossip does reach that node, so check whether a firewall blocks this port"
 	}
 	return fmt.Sprintf("there is no connection to %s at %s%s: %s%s", m.Name, m.Addr, more, m.Reason, remedy)
 }
@@ -98,10 +100,10 @@ func (n *Node) problems() (all []string) {
 	}
 	policyErr, rulesErr := n.reloader.Problems()
 	if policyErr != nil {
-		all = append(all, "it refused its policy file, and keeps the policy that it had: "+causes(policyErr))
+		all = append(all, diagnosis.PolicyRejected+", so the previous policy stays in effect. Fix this before you restart the node: "+causes(policyErr))
 	}
 	if rulesErr != nil {
-		all = append(all, "it refused the files of --envoy-config or parts of them, and keeps what it had in their place: "+causes(rulesErr))
+		all = append(all, diagnosis.RulesRejected+" in whole or in part. The previous rules stay in effect for the rejected parts. Fix these errors: "+causes(rulesErr))
 	}
 	if n.xds != nil {
 		all = append(all, n.xds.problems()...)
@@ -127,7 +129,7 @@ func (n *Node) notes() []string {
 func (n *Node) awaitReady(ctx context.Context, c *Config) {
 	for ctx.Err() == nil && !n.settlesSoon(ctx) {
 		if why := n.cluster.WhyWaiting(); why != "" {
-			n.log.Info("this node decides nothing yet", "cause", why)
+			n.log.Info("this node is not making decisions yet", "cause", why)
 			break
 		}
 	}

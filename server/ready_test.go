@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net/http"
+	"path/filepath"
 	"strings"
 	"sync"
 	"testing"
@@ -14,8 +15,10 @@ import (
 	healthgrpc "google.golang.org/grpc/health/grpc_health_v1"
 	"google.golang.org/grpc/status"
 
+	"github.com/overten/sluice/cluster/diagnosis"
 	"github.com/overten/sluice/internal/testlog"
 	"github.com/overten/sluice/internal/testwait"
+	"github.com/overten/sluice/limiter"
 	adminv1 "github.com/overten/sluice/proto/sluice/admin/v1"
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
 	"github.com/overten/sluice/server"
@@ -50,7 +53,7 @@ func TestReady(t *testing.T) {
 		if status, why := waiting.probe("/readyz"); status != 503 || !strings.Contains(why, "joining") {
 			t.Errorf("before it has joined: %d %q", status, why)
 		}
-		const why = "joining: it has reached none of the others that --join names"
+		const why = "joining: this node has not reached any other node in --join"
 		waiting.saysWhyUndecided(t, why)
 		conn := dialGRPC(t, waiting.AdminAddr())
 		if _, err := adminv1.NewAdminServiceClient(conn).Inspect(t.Context(), &adminv1.InspectRequest{Key: "k", Tier: "ten"}); err == nil || !strings.Contains(err.Error(), why) {
@@ -155,7 +158,7 @@ func TestRefusedNodeDoesNotStartAlone(t *testing.T) {
 			n.Log = log.Logger(slog.LevelInfo)
 		})
 		testwait.Until(t, "the node decides whether to start alone", func() bool {
-			return strings.Contains(log.String(), "this node waits") || strings.Contains(log.String(), "starting alone")
+			return strings.Contains(log.String(), "so it is waiting") || strings.Contains(log.String(), "starting alone")
 		})
 		if text := log.String(); strings.Contains(text, "starting alone") {
 			t.Errorf("it started beside a cluster that refuses it:\n%s", text)
@@ -163,7 +166,7 @@ func TestRefusedNodeDoesNotStartAlone(t *testing.T) {
 		if status, why := refused.page("/readyz"); status != 503 || !strings.Contains(why, "key file") {
 			t.Errorf("readyz: %d %q, want 503 with the reason", status, why)
 		}
-		if _, page := refused.page("/statusz"); !strings.Contains(page, "refused is joining") || !strings.Contains(page, "refused: running nodes of --join refuse this one") {
+		if _, page := refused.page("/statusz"); !strings.Contains(page, "refused is joining") || !strings.Contains(page, "refused: the running nodes in --join reject this node") {
 			t.Errorf("its status does not give the reason: %s", page)
 		}
 		delete(c.by, "refused")
@@ -180,4 +183,26 @@ func TestASettledNodeIsReady(t *testing.T) {
 			t.Errorf("%d %s", status, why)
 		}
 	})
+}
+
+// The first line of sluice status depends on the kind of each problem, which is recognized by its wording.
+func TestProblemsAreRecognized(t *testing.T) {
+	for whenFull, want := range map[limiter.WhenFull]diagnosis.Kind{
+		limiter.Closed: diagnosis.TableDenies, limiter.Open: diagnosis.TableFull, limiter.Displace: diagnosis.TableFull,
+	} {
+		inBubble(t, func(t *testing.T) {
+			file := filepath.Join(t.TempDir(), "policy.yaml")
+			write(t, file, clusterPolicy)
+			a := newNodes(t).start("a", func(c *server.Config) { c.MaxKeys, c.WhenFull, c.PolicyFile = 5, whenFull, file })
+			for i := range 40 {
+				a.check(t, key(i))
+			}
+			write(t, file, "tiers: nonsense")
+			a.ReloadPolicy()
+			problems := a.Cluster().Status().Problems
+			if len(problems) != 2 || diagnosis.KindOf(problems[0]) != want || diagnosis.KindOf(problems[1]) != diagnosis.FileRejected {
+				t.Errorf("--when-full %v: %q are not recognized", whenFull, problems)
+			}
+		})
+	}
 }

@@ -50,7 +50,7 @@ func TestCaptures(t *testing.T) {
 	b.showsRates()
 	b.explain(shown)
 	keep(t, "statusz.png", smaller(t, get(b, chromedp.FullScreenshot(100))))
-	keep(t, "status.svg", []byte(terminal(s.inTerminal(t, "sluice status --admin "+s.Nodes[0].AdminAddress(), "\n"+s.Nodes[2].Name+" "))))
+	keep(t, "status.svg", []byte(terminal(s.inTerminal(t, "sluice status --admin "+s.Nodes[0].AdminAddress(), "partitions are available"))))
 }
 
 func keep(t *testing.T, name string, picture []byte) {

@@ -52,13 +52,13 @@ func fitsWithLongNames(t *testing.T, s *stage) {
 	}
 	for _, names := range []string{`{}`, `{
 		const set = (selector, text) => document.querySelectorAll(selector).forEach(e => e.firstChild.replaceWith(text))
-		set("#members [data-label=keys], #limited td.n, #decisions td.n", "100,000,000")
-		set("#members [data-label=lag]", "1m23.456s")
+		set("#members [data-label=Keys], #limited td.n, #decisions td.n", "100,000,000")
+		set("#members [data-label=Lag]", "1m23.456s")
 		set("#members tbody th", "n".repeat(128))
 		set("#limited tbody th", "W".repeat(200))
 		set("#limited td.text, #decisions tbody th", "t".repeat(64))
 		set("#members td.text", "v0.0.0-20260102030405-0123456789ab+dirty")
-		set("#members .addresses", "gateways sluice-0.sluice-peers.limits.svc.cluster.local:7070")
+		set("#members .addresses", "gRPC sluice-0.sluice-peers.limits.svc.cluster.local:7070")
 	}`} {
 		b.do(chromedp.Evaluate[chromedp.Void](names))
 		if cut := get(b, chromedp.Evaluate[[]string](`[document.documentElement, ...document.querySelectorAll("section, .wide")].
@@ -96,7 +96,7 @@ func showsDeadNode(t *testing.T, s *stage) {
 func (b *browser) showsThree(self string) {
 	b.t.Helper()
 	// While the machine is busy, a node may have to stop deciding for a moment. The page then says so.
-	for end := time.Now().Add(30 * time.Second); !strings.Contains(b.text("#health .well"), "healthy: 3 members, all requests are answered; in agreement"); b.do(chromedp.Reload()) {
+	for end := time.Now().Add(30 * time.Second); !strings.Contains(b.text("#health .well"), "healthy: customers are not affected. 3 nodes are serving."); b.do(chromedp.Reload()) {
 		if time.Now().After(end) {
 			b.t.Fatalf("the page says %q of the cluster", b.text("#health"))
 		}
@@ -110,7 +110,7 @@ func (b *browser) showsThree(self string) {
 			b.t.Errorf("%s has %d arcs in the ring; the legend is %q", name, b.count(".ring path."+class), b.text(".legend"))
 		}
 	}
-	if ring := b.text(".ring text"); !strings.Contains(ring, "1,021") || !strings.Contains(ring, "all with their owners") {
+	if ring := b.text(".ring text"); !strings.Contains(ring, "1,021") || !strings.Contains(ring, "none moving") {
 		b.t.Errorf("in the ring stands %q", ring)
 	}
 }
@@ -125,7 +125,7 @@ func (b *browser) showsRates() {
 		<-time.After(200 * time.Millisecond)
 		b.do(chromedp.Reload())
 	}
-	if tiers := b.text("#decisions table"); !strings.Contains(tiers, "enterprise") || !strings.Contains(tiers, "allowed") {
+	if tiers := b.text("#decisions table"); !strings.Contains(tiers, "enterprise") || !strings.Contains(strings.ToLower(tiers), "allowed") {
 		b.t.Errorf("by tier: %q", tiers)
 	}
 }
@@ -137,7 +137,7 @@ func (b *browser) showsKey(key string) {
 	for end := time.Now().Add(20 * time.Second); ; <-time.After(50 * time.Millisecond) {
 		answer := b.text("#key")
 		// The nodes are about a minute old, so either may be true of a window of a minute.
-		certain := strings.Contains(answer, "degraded: the history is shorter") || strings.Contains(answer, "exact: from the complete history")
+		certain := strings.Contains(answer, "earlier requests may be missing") || strings.Contains(answer, "history is complete")
 		explained := strings.Contains(answer, "60 per 1m") && certain
 		if explained && strings.Contains(answer, "suspended") == (key == refused) {
 			break

@@ -28,67 +28,69 @@ func (i Incident) Status(nodes []string) []string {
 
 // Joining a cluster.
 var (
-	NoMemberReached  = warning("gossip: no member was reached yet, trying on")
-	StartsAlone      = warning("no other member was reached: starting alone. If other nodes run, each key has a second limit here: correct --join, or the way to their gossip ports")
-	RefusedByCluster = Incident{level: slog.LevelError, line: "this node waits, as running nodes of --join refuse it: give it their key file, gossip keys and version, or end them"}
+	NoMemberReached  = warning("gossip: no other node has been reached yet, still trying")
+	StartsAlone      = warning("no other node was reached: starting alone. If other nodes are running, keys get their limit a second time on this node. Check --join and the gossip ports")
+	RefusedByCluster = Incident{level: slog.LevelError, line: "the running nodes in --join reject this node, so it is waiting. Give it the same --key-file, gossip keys and version as those nodes, or stop them"}
 )
 
 // Gossip.
 var (
-	RefusedMember    = warning("gossip: a node was refused and is no member")
-	NotAccepted      = warning("gossip: other nodes get no connection: if files are too many, raise the process's limit of open files")
-	MembersCorrected = warning("gossip: the list of members had to be corrected")
+	RefusedMember    = warning("gossip: a node was rejected and cannot join the cluster")
+	NotAccepted      = warning("gossip: cannot accept connections from other nodes. If the error is too many open files, raise the open file limit")
+	MembersCorrected = warning("gossip: the list of nodes was out of date and has been corrected")
 
 	UDPClosed = closedPort("UDP", "")
-	TCPClosed = closedPort("TCP", ", or a node that restarts may find no other and count alone")
+	TCPClosed = closedPort("TCP", ". Otherwise a node that restarts may not find the cluster, and count alone")
 
 	LostByGossip = Incident{
 		slog.LevelWarn,
-		"gossip has lost a node that is still heard at the port for other nodes: if it stays away, open the ports for gossip, TCP and UDP",
-		"gossip has lost %s, though heartbeats still came from there: open the ports for gossip, TCP and UDP, in both directions",
+		"gossip has lost a node that still sends heartbeats to the peer port. If the node does not come back, open the gossip ports for TCP and UDP",
+		"gossip has lost %s, although heartbeats were still arriving. Open the gossip ports for TCP and UDP in both directions",
 	}
 )
 
 func closedPort(network, risk string) Incident {
-	remedy := "open the ports for gossip for " + network + ", in both directions" + risk
+	remedy := "Open the gossip ports for " + network + " in both directions" + risk
 	return Incident{
 		slog.LevelWarn,
-		"gossip: " + network + " does not get through to a member: " + remedy,
-		"gossip by " + network + " does not get through to %s: " + remedy,
+		"gossip: " + network + " traffic does not reach a node. " + remedy,
+		"gossip over " + network + " does not reach %s. " + remedy,
 	}
 }
 
 // Nodes that vanished without a sign, and may run on the other side of a split. The second is for nodes that decide alone.
 var (
-	Silent         = Incident{status: "nothing comes from %s: down, or cut off by the network. If cut off, open the ports between nodes"}
-	SilentAndAlone = Incident{status: Silent.status + ": until then each side gives a key its whole limit"}
+	Silent         = Incident{status: "no traffic arrives from %s. The cause is either a machine that is down or a network split. Check the machines and the ports between nodes"}
+	SilentAndAlone = Incident{status: Silent.status + ". " + splitEffect}
 )
+
+const splitEffect = "During a split, each side gives every key its full limit"
 
 // Connections between nodes.
 var (
-	RefusedPeer   = warning("peer: a node is refused")
-	RefusedByPeer = warning("peer: a node refuses this one")
-	UnfitPeer     = warning("peer: a node is not fit to talk to")
-	Unreachable   = warning("peer: a member cannot be reached")
-	ReachedAgain  = info("peer: a member is reached again")
-	SlowPeer      = warning("peer: a node does not keep up: messages to it were dropped")
+	RefusedPeer   = warning("peer: rejected a connection from another node")
+	RefusedByPeer = warning("peer: another node rejects this node")
+	UnfitPeer     = warning("peer: cannot communicate with another node")
+	Unreachable   = warning("peer: a node cannot be reached")
+	ReachedAgain  = info("peer: a node is reachable again")
+	SlowPeer      = warning("peer: dropped messages to a node that is not keeping up")
 )
 
 // CalendarsUnsupported is about members of 0.1.0 while this node's policy has calendar windows.
 var CalendarsUnsupported = Incident{
 	slog.LevelError,
-	"calls for tiers with calendar windows fail, because not all nodes support them: upgrade these nodes, or take the calendar windows out of the policy",
-	"calls for tiers with calendar windows fail, because not all nodes support them: upgrade %s, or take the calendar windows out of the policy",
+	"calls for tiers with calendar windows fail, because not all nodes support them. Upgrade the listed nodes, or remove the calendar windows from the policy",
+	"calls for tiers with calendar windows fail, because not all nodes support them. Upgrade %s, or remove the calendar windows from the policy",
 }
 
 // Counts of partitions.
 var (
-	Promoted     = warning("partitions go on from this node's copies, as their holders are gone")
-	Begun        = info("counting begins: no running node has counts of these partitions, as after a first start or a restart of all nodes")
-	Lost         = warning("partitions begin with nothing, as both nodes with their counts have died or are cut off")
-	DiskAwaited  = warning("partitions begin without the --data-dir of a node, and may lack counts until it starts: sluice status names it")
+	Promoted     = warning("this node took over partitions from its replicas, because the nodes that held them are gone")
+	Begun        = info("counting begins from zero for these partitions, which is normal after a first start or a restart of all nodes")
+	Lost         = warning("partitions lost their counts, because both nodes that had the counts are down or unreachable")
+	DiskAwaited  = warning("partitions started without the --data-dir of a missing node. Counts may be incomplete until that node starts. Run sluice status to see its name")
 	DiskMerged   = info("counts from the --data-dir of a node that started late were merged")
-	DiskMissed   = warning("stored counts may be lost, as a node has come back without its files or runs a release that drops them")
-	Bypassed     = warning("counts on this node's disk are dropped, as other nodes have begun without them and can't merge them")
-	DataRejected = warning("what a node sent of a partition cannot be taken, and will come again")
+	DiskMissed   = warning("stored counts may be lost, because a node came back without its files or runs a release that drops them")
+	Bypassed     = warning("dropped the counts on this node's disk, because other nodes started without them and can't merge them")
+	DataRejected = warning("could not apply partition data from another node, which will send the data again")
 )

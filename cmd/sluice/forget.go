@@ -15,17 +15,19 @@ func newForget() *cobra.Command {
 	var flags nodeFlags
 	cmd := &cobra.Command{
 		Use:   "forget NAME",
-		Short: "Stop expecting a node back that is gone for good",
-		Long: `Forget makes all members forget a node that vanished, so that status no longer reports it
-as missing. It refuses a node that is still a member. It changes no count, and not how many
-members --min-members asks for. You may repeat it, and the node may join again.
+		Short: "Forget a node that is gone for good",
+		Long: `Tell the cluster that a node is gone for good, so that sluice status stops reporting it as down.
 
-It exits with 0 if all members have forgotten the node, else with 2, and names the others.`,
+You can't forget a node that is still in the cluster. Forgetting a node changes neither the counts
+nor --min-members. The command is safe to repeat, and a forgotten node can join again later.
+
+The exit code is 0 if every node has forgotten the node. Otherwise the exit code is 2, and the
+output lists the nodes that may still remember it.`,
 		Example: `  sluice forget node-3
   sluice forget node-3 --admin 10.0.0.2:7090`,
 		Args: func(_ *cobra.Command, args []string) error {
 			if len(args) != 1 || args[0] == "" {
-				return errors.New("forget takes the name of one node, which sluice status lists, as in: sluice forget node-3")
+				return errors.New("forget needs the name of one node from sluice status. For example: sluice forget node-3")
 			}
 			return nil
 		},
@@ -53,11 +55,11 @@ It exits with 0 if all members have forgotten the node, else with 2, and names t
 func printForgotten(w io.Writer, name string, resp *adminv1.ForgetResponse) {
 	switch {
 	case len(resp.GetFailed()) > 0:
-		fmt.Fprintln(w, "these members may still expect", name, "back:")
+		fmt.Fprintln(w, "these nodes may still report", name, "as down:")
 	case resp.GetFound():
-		fmt.Fprintln(w, name, "is forgotten")
+		fmt.Fprintln(w, name, "has been forgotten")
 	default:
-		fmt.Fprintln(w, name, "was forgotten already")
+		fmt.Fprintln(w, name, "was already forgotten")
 	}
 	for _, failed := range resp.GetFailed() {
 		printWrapped(w, "  ", failed)

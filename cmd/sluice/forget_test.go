@@ -20,17 +20,17 @@ func TestForget(t *testing.T) {
 		code int
 		want string
 	}{
-		"vanished":         {[]string{"node-d"}, nil, 0, "node-d is forgotten"},
+		"vanished":         {[]string{"node-d"}, nil, 0, "node-d has been forgotten"},
 		"as JSON":          {[]string{"node-d", "-o", "json"}, nil, 0, both},
-		"repeated":         {[]string{"earlier"}, nil, 0, "earlier was forgotten already"},
-		"member":           {[]string{"node-b"}, nil, exitFailed, "node-b is a member, and runs: stop it first"},
-		"unknown":          {[]string{"node-x"}, nil, exitFailed, "the nearest is node-d, which is gone"},
-		"near to a member": {[]string{"nod-b"}, nil, exitFailed, "the nearest is node-b, which is a member"},
-		"an API key":       {[]string{operatedKey}, nil, exitFailed, "no member knows a node of this name"},
-		"no name":          {nil, nil, exitFailed, "as in: sluice forget node-3"},
+		"repeated":         {[]string{"earlier"}, nil, 0, "earlier was already forgotten"},
+		"member":           {[]string{"node-b"}, nil, exitFailed, "node-b is still running. Stop it first"},
+		"unknown":          {[]string{"node-x"}, nil, exitFailed, "closest match is node-d, which is no longer in the cluster"},
+		"near to a member": {[]string{"nod-b"}, nil, exitFailed, "closest match is node-b, which is in the cluster"},
+		"an API key":       {[]string{operatedKey}, nil, exitFailed, "the cluster knows no node with this name"},
+		"no name":          {nil, nil, exitFailed, "For example: sluice forget node-3"},
 		"not reached": {
 			[]string{"node-d"}, map[string]error{"node-a": context.DeadlineExceeded, "node-b": errors.New("there is no connection to node-b")}, exitFailed,
-			"  node-a: no answer in time: repeat the command when that is over\n  node-b: there is no connection to node-b: repeat",
+			"  node-a: timed out. Run the command again when this is fixed\n  node-b: there is no connection to node-b. Run",
 		},
 	} {
 		o := three()

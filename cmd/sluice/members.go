@@ -18,7 +18,11 @@ type statusJSON struct {
 	Former     []formerJSON `json:"former"`          // nodes that were members lately
 	Notes      []string     `json:"notes,omitempty"` // what is no problem
 	headline   string
+	details    string
 }
+
+// vanished is the state of a former member that did not leave in good order.
+const vanished = "vanished"
 
 // formerJSON is a node that is no member any more.
 type formerJSON struct {
@@ -97,7 +101,8 @@ func statusOf(resp *adminv1.MembersResponse, expected int) statusJSON {
 	r := health.Of(resp, expected)
 	s := statusJSON{
 		Healthy: r.Healthy(), Agree: resp.GetAgree(), Problems: append([]string{}, r.Problems...), AnsweredBy: resp.GetAnsweredBy(),
-		Partitions: resp.GetPartitions(), Held: r.Held, Permitted: r.Permitted, Members: []memberJSON{}, Former: []formerJSON{}, Notes: r.Notes, headline: r.Headline,
+		Partitions: resp.GetPartitions(), Held: r.Held, Permitted: r.Permitted, Members: []memberJSON{}, Former: []formerJSON{}, Notes: r.Notes,
+		headline: r.Headline, details: r.Details,
 	}
 	for _, m := range resp.GetMembers() {
 		s.Members = append(s.Members, memberJSON{
@@ -110,7 +115,7 @@ func statusOf(resp *adminv1.MembersResponse, expected int) statusJSON {
 		})
 	}
 	for _, f := range resp.GetFormer() {
-		state := "vanished"
+		state := vanished
 		if f.GetLeft() {
 			state = "left"
 		}

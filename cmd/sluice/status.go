@@ -19,31 +19,42 @@ const (
 	exitUnhealthy   = 2
 )
 
-const statusHelp = `Status shows how all members of a cluster are. The first line says whether all is well, and
-whether all requests are answered; problems follow. The table has for each member:
+const statusHelp = `Show whether the cluster is healthy and whether customers are affected.
 
-  held      partitions that it decides for
-  waiting   of these, those that it may not decide for at the moment: calls wait
-  copies    partitions that it has a copy of, in case their holder dies
-  uncopied  held partitions of which no other member has a copy
-  lag       how far behind its copies are
-  keys      how many it has in memory
+The first line starts with "healthy" or "not healthy". Customers count as affected when requests
+get no decision, or when limits are not applied correctly. Each problem is listed below that line.
+A problem can appear for a few seconds while a node joins or leaves. This command checks only the
+nodes, so it can't detect a gateway that is unable to reach them.
 
-For a former member uptime says how long ago it left or vanished. -o json has more of each.
+Sluice divides keys into partitions, and one node makes the decisions for each partition. The
+table has these columns:
 
-A cluster is healthy if
-  - all members answer, serve and agree. They have two minutes to follow a change of the policy
-  - each partition is held and permitted, and has a copy if there is more than one member
-  - no member has a full table of keys, has refused its policy, has wrong or old rules by xDS,
-    or has counts that it cannot write to its disk
-  - with key_lookup, the application answers in time, and its entries are valid
-  - no member has vanished, without leaving, in the last 24 hours. If one is gone for good, run
-    sluice forget. Nodes that run as ratelimit miss one only until another has started
+  state         serving, joining, draining (shutting down), refusing (sees fewer nodes than
+                --min-members), left (shut down cleanly) or down
+  uptime        how long the node has been running, or how long ago it left or went down
+  partitions    how many partitions the node holds
+  waiting       partitions that the node holds but can't serve right now, so calls wait
+  replicas      partitions of other nodes that this node can take over after a crash
+  unreplicated  partitions that the node holds and that have no replica on another node
+  lag           how far the replicas of the node's partitions are behind
+  keys          how many keys the node has in memory, including replicas
 
-Nodes that have all restarted miss nobody: say with --members how many there should be.
+Use -o json for more details about each node.
 
-It exits with 0 if the cluster is healthy, 1 if no node can be asked, and 2 if it is not
-healthy. With --watch it exits with 0 when it is interrupted.`
+A cluster is healthy when all of these are true:
+  - Every node responds and is serving.
+  - The nodes agree on the membership and the policy. A new policy has two minutes to roll out.
+  - Every partition is being served. With two or more nodes, every partition also has a replica.
+  - No node reports a problem, such as a full key table, a rejected policy file, invalid or
+    outdated xDS rules, a failing disk, or key lookups that fail or run late.
+  - No node has gone down in the last 24 hours without coming back. If a node is gone for good,
+    run sluice forget. For nodes that run as ratelimit, any new node replaces one that is down.
+
+After a restart of all nodes, the cluster doesn't know how many nodes it had. Use --members to say
+how many you expect.
+
+The exit code is 0 if the cluster is healthy, 1 if no node can be reached, and 2 if the cluster is
+not healthy. With --watch, the exit code is 0 when you interrupt the command.`
 
 // newStatus returns the command `sluice status`.
 func newStatus() *cobra.Command {
@@ -54,12 +65,12 @@ func newStatus() *cobra.Command {
 	)
 	cmd := &cobra.Command{
 		Use:   "status",
-		Short: "Show how the nodes of a cluster are",
+		Short: "Show whether the cluster is healthy",
 		Long:  statusHelp,
 		Example: `  sluice status
   sluice status --admin 10.0.0.2:7090 -o json
   sluice status --watch
-  until sluice status --members 3; do sleep 1; done    # after a restart: wait for the cluster`,
+  until sluice status --members 3; do sleep 1; done    # wait for the cluster after a restart`,
 		Args: onlyFlags,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if expected < 0 {
@@ -92,7 +103,7 @@ func newStatus() *cobra.Command {
 	}
 	cmd.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error { return unreachable(cmd, explainFlag(cmd, err)) })
 	flags.addForOperators(cmd)
-	cmd.Flags().IntVar(&expected, "members", 0, "how many members there should be; 0: those that are there, and those that vanished lately")
+	cmd.Flags().IntVar(&expected, "members", 0, "how many nodes you expect (0 means the current nodes plus any that went down recently)")
 	watch.add(cmd)
 	return cmd
 }
@@ -106,20 +117,18 @@ func unreachable(cmd *cobra.Command, err error) error {
 
 // print writes the status to w as text: the verdict, the problems, and a table of present and former members.
 func (s statusJSON) print(w io.Writer) {
-	verdict, numbers, _ := strings.Cut(s.headline, "; ")
-	fmt.Fprintln(w, verdict)
-	printWrapped(w, "", numbers)
+	fmt.Fprintln(w, s.headline)
 	for _, p := range s.Problems {
 		printProblem(w, p)
 	}
 	for _, note := range s.Notes {
-		printWrapped(w, "  ", "note: "+note)
+		printWrapped(w, "  note: ", note)
 	}
 	fmt.Fprintln(w)
-	rows := [][]string{{"name", "state", "address", "uptime", "held", "waiting", "copies", "uncopied", "lag", "keys"}}
+	rows := [][]string{{"name", "state", "address", "uptime", "partitions", "waiting", "replicas", "unreplicated", "lag", "keys"}}
 	for _, m := range s.Members {
 		if m.Error != "" {
-			rows = append(rows, []string{m.Name, "no answer", dash(m.GRPC), "-", "-", "-", "-", "-", "-", "-"})
+			rows = append(rows, []string{m.Name, "no response", dash(m.GRPC), "-", "-", "-", "-", "-", "-", "-"})
 			continue
 		}
 		rows = append(rows, []string{
@@ -128,14 +137,18 @@ func (s statusJSON) print(w io.Writer) {
 		})
 	}
 	for _, f := range s.Former {
-		rows = append(rows, []string{f.Name, f.State, dash(f.GRPC), health.Ago(f.GoneMS) + " ago", "-", "-", "-", "-", "-", "-"})
+		state := f.State
+		if state == vanished {
+			state = "down"
+		}
+		rows = append(rows, []string{f.Name, state, dash(f.GRPC), health.Ago(f.GoneMS) + " ago", "-", "-", "-", "-", "-", "-"})
 	}
 	fmt.Fprint(w, table("", rows, 0, 2))
-	gap := "\n"
+	fmt.Fprintln(w)
+	printWrapped(w, "", s.details)
 	for _, m := range s.Members {
 		if m.XDS != nil {
-			fmt.Fprintf(w, "%sxDS of %s: %s\n", gap, m.Name, m.XDS.words)
-			gap = ""
+			fmt.Fprintf(w, "xDS on %s: %s\n", m.Name, m.XDS.words)
 		}
 	}
 }
@@ -147,6 +160,6 @@ var unbroken = regexp.MustCompile(`sluice forget \S+|line \d+`)
 func printProblem(w io.Writer, problem string) {
 	const glue = "\x00" // is no blank to printWrapped
 	var lines strings.Builder
-	printWrapped(&lines, "  ", unbroken.ReplaceAllStringFunc(problem, func(s string) string { return strings.ReplaceAll(s, " ", glue) }))
+	printWrapped(&lines, "  - ", unbroken.ReplaceAllStringFunc(problem, func(s string) string { return strings.ReplaceAll(s, " ", glue) }))
 	fmt.Fprint(w, strings.ReplaceAll(lines.String(), glue, " "))
 }

@@ -77,14 +77,14 @@ func TestStatusNotHealthy(t *testing.T) {
 	golden(t, "status_unhealthy.txt", out)
 
 	for name, spoil := range map[string]func(*peer.NodeStatus){
-		"2 partitions are held by nobody":                                      func(m *peer.NodeStatus) { m.Held -= 2 },
-		"1 partition is held twice":                                            func(m *peer.NodeStatus) { m.Held++ },
-		"node-a is refusing: it reaches fewer members than --min-members":      func(m *peer.NodeStatus) { m.State = peer.Refusing },
-		"members go by different views: none (node-a), 8f21c0de (node-b, node": func(m *peer.NodeStatus) { m.View = 0 },
-		"node-a holds 1 partition without a copy":                              func(m *peer.NodeStatus) { m.Uncopied = 1 },
-		"node-a has counts of 2 former holdings that nobody":                   func(m *peer.NodeStatus) { m.Unsent = 2 },
-		"node-a is not permitted to decide for 3":                              func(m *peer.NodeStatus) { m.Waiting = 3 },
-		"members have different policies: 11111111 (node-a), 00c0ffee (node-b": func(m *peer.NodeStatus) { m.Policy = "1111111122222222" },
+		"2 partitions are not held by any node":                                   func(m *peer.NodeStatus) { m.Held -= 2 },
+		"1 partition is held by two nodes":                                        func(m *peer.NodeStatus) { m.Held++ },
+		"node-a is refusing calls because it sees fewer nodes than --min-members": func(m *peer.NodeStatus) { m.State = peer.Refusing },
+		"Their views are none (node-a), 8f21c0de (node-b, node":                   func(m *peer.NodeStatus) { m.View = 0 },
+		"node-a holds 1 partition without a replica":                              func(m *peer.NodeStatus) { m.Uncopied = 1 },
+		"node-a has not yet handed over the counts of 2 partitions":               func(m *peer.NodeStatus) { m.Unsent = 2 },
+		"node-a can't make decisions for 3":                                       func(m *peer.NodeStatus) { m.Waiting = 3 },
+		"nodes have different policies: 11111111 (node-a), 00c0ffee (node-b":      func(m *peer.NodeStatus) { m.Policy = "1111111122222222" },
 	} {
 		o := three()
 		spoil(&o.members[1].NodeStatus)
@@ -174,7 +174,7 @@ func TestStatusWatch(t *testing.T) {
 		}
 	}
 	out, stderr = o.watch(t, 4, "text")
-	if n := strings.Count(out, "healthy: 3 members"); n != 2 || strings.Count(stderr, "\n") != 1 {
+	if n := strings.Count(out, "3 nodes are serving"); n != 2 || strings.Count(stderr, "\n") != 1 {
 		t.Errorf("%d of 2 pages:\n%s%s", n, out, stderr)
 	}
 	if code, _, stderr := command(t, "", "status", "--watch", "--every", "0s"); code != exitFailed || !strings.Contains(stderr, "--every") {
@@ -198,7 +198,7 @@ func TestStatusExpectsMembers(t *testing.T) {
 		t.Errorf("exit code %d though a member vanished", code)
 	}
 	golden(t, "status_vanished.txt", out)
-	if code, out, _ := command(t, "", "status", "--admin", addr, "--members", "3"); code != 0 || !strings.Contains(out, "vanished") {
+	if code, out, _ := command(t, "", "status", "--admin", addr, "--members", "3"); code != 0 || !strings.Contains(out, " down ") {
 		t.Errorf("exit code %d though there are as many as there should be: %s", code, out)
 	}
 }

@@ -15,10 +15,10 @@ func field(name string) rpcerror.Field { return rpcerror.Field{Name: name} }
 func (s *service) clusterError(err error) error {
 	why := err.Error()
 	if errors.Is(err, context.DeadlineExceeded) || errors.Is(err, context.Canceled) {
-		why = "the node that was asked did not answer in time"
+		why = "the node did not respond in time"
 	}
 	if state := s.notReady(); state != "" {
-		why += "; the node that was asked says: " + state
+		why += ". The node that you called reports: " + state
 	}
 	return rpcerror.Unavailable(why)
 }

@@ -122,14 +122,14 @@ func (s *service) byName(ctx context.Context, n *names, name string) (subject, e
 	switch {
 	case len(fit) == 0 && n.looksUp():
 		return subject{}, field("name").Invalid("no key or organization has exactly this name in the policy or in a node's cache. " +
-			cachedSince + ": ask by the key itself" + silent(unanswered))
+			cachedSince + ". Try the API key itself" + silent(unanswered))
 	case len(fit) == 0:
-		return subject{}, field("name").Invalid("no key or organization of the policy has this name" + nearest(n.all(), name))
+		return subject{}, field("name").Invalid("no key or organization in the policy has this name" + nearest(n.all(), name))
 	case len(fit) > 1:
 		return subject{}, n.ambiguous("name", fit)
 	case fit[0].lookedUp && len(unanswered) > 0: // a reset must not hit another customer of the same name
-		return subject{}, field("name").Invalid("fits " + fit[0].String() + ", but a node that does not answer may know others: " +
-			"ask by that hash or organization" + silent(unanswered))
+		return subject{}, field("name").Invalid("matches " + fit[0].String() + ", but a node that is not responding may know other matches. " +
+			"Use the hash or the organization instead of the name" + silent(unanswered))
 	case fit[0].organization != "" || fit[0].lookedUp:
 		return fit[0], nil
 	}
@@ -175,21 +175,21 @@ func (s *service) hashed(ctx context.Context, n *names, prefix string) (fit []su
 func (s *service) byHash(ctx context.Context, n *names, text string) (subject, error) {
 	prefix, ok := hashPrefix(text)
 	if !ok {
-		return subject{}, field("hash").Invalid(fmt.Sprintf("must be %d to %d hex digits: the beginning of an identity or a sha256", minPrefix, 2*sha256.Size))
+		return subject{}, field("hash").Invalid(fmt.Sprintf("must be %d to %d hex digits from the start of a key's identity or sha256", minPrefix, 2*sha256.Size))
 	}
 	fit, unanswered := s.hashed(ctx, n, prefix)
 	switch {
 	case len(fit) == 0 && n.looksUp():
-		return subject{}, field("hash").Invalid("no sha256 in the policy or in a node's cache begins so, and no identity for which anything is counted. " +
-			cachedSince + ": ask by the key itself" + silent(unanswered))
+		return subject{}, field("hash").Invalid("matches no sha256 in the policy or in a node's cache, and no identity of a key with counts. " +
+			cachedSince + ". Try the API key itself" + silent(unanswered))
 	case len(fit) == 0:
-		return subject{}, field("hash").Invalid("no sha256 in the policy begins so, and no identity for which anything is counted" + silent(unanswered))
+		return subject{}, field("hash").Invalid("matches no sha256 in the policy, and no identity of a key with counts" + silent(unanswered))
 	case len(fit) > 1:
 		return subject{}, n.ambiguous("hash", fit)
 	case fit[0].key == limiter.Key{}:
 		return subject{}, unseen("hash", fit[0], unanswered)
 	case len(unanswered) > 0 && len(prefix) < surePrefix:
-		return subject{}, field("hash").Invalid(fmt.Sprintf("must have %d digits while a node does not answer%s", surePrefix, silent(unanswered)))
+		return subject{}, field("hash").Invalid(fmt.Sprintf("must have %d digits while a node is not responding%s", surePrefix, silent(unanswered)))
 	}
 	return fit[0], nil
 }
@@ -235,15 +235,15 @@ func reasons(errs map[string]error) (all []string) {
 // silent returns the end of an error that names the nodes without an answer, or "" if there are none.
 func silent(unanswered []string) (text string) {
 	for _, why := range unanswered {
-		text += "\n  no answer of " + why
+		text += "\n  no response from " + why
 	}
 	return text
 }
 
 // unseen returns the error for a key that the policy lists, and whose identity no node knows. by is the field that names the key.
 func unseen(by string, of subject, unanswered []string) error {
-	return field(by).Invalid("the policy lists " + of.String() + ", but no node had a call for that key since it started and since the key " +
-		"is listed, so its counts cannot be found: ask again after its next request, or by the key itself or its identity" + silent(unanswered))
+	return field(by).Invalid("the policy lists " + of.String() + ", but the key's counts can't be found. No node has seen a request for the key " +
+		"since the node started or the key was listed. Try again after the key's next request, or use the API key itself or its identity" + silent(unanswered))
 }
 
 // ambiguous returns the gRPC error for a request whose field by, "name" or "hash", fits all subjects in fit. The error lists up
@@ -262,9 +262,9 @@ func (n *names) ambiguous(by string, fit []subject) error {
 		lines[i] += c.cachedDetails()
 	}
 	slices.Sort(lines)
-	count, source := fmt.Sprint(len(fit)), "the policy file lists"
+	count, source := fmt.Sprint(len(fit)), "the policy file"
 	if slices.ContainsFunc(fit, func(c subject) bool { return c.lookedUp }) {
-		source = "the application knows"
+		source = "your application"
 		if len(fit) >= peer.MaxNamed {
 			count = "at least " + count
 		}
@@ -273,9 +273,9 @@ func (n *names) ambiguous(by string, fit []subject) error {
 		// An organization often shares its name with its keys, and is the likeliest to be meant.
 		keys, _ := slices.BinarySearch(lines, "organization ")
 		lines = slices.Concat(lines[keys:], lines[:keys])
-		lines = append(lines[:maxCandidates], fmt.Sprintf("and %d more, which %s", len(lines)-maxCandidates, source))
+		lines = append(lines[:maxCandidates], fmt.Sprintf("and %d more in %s", len(lines)-maxCandidates, source))
 	}
-	return field(by).Invalid(fmt.Sprintf("fits %s; ask for one of them by its hash or as an organization:\n  %s", count, strings.Join(lines, "\n  ")))
+	return field(by).Invalid(fmt.Sprintf("has %s matches. Choose one by its hash or its organization:\n  %s", count, strings.Join(lines, "\n  ")))
 }
 
 // nearest returns the end of an error that suggests the subject in all whose name is most like name. Case does not count, and a
@@ -305,11 +305,11 @@ func nearest(all []subject, name string) string {
 	}
 	switch {
 	case !hasNames:
-		return ": it has no names, which are the field name of its keys"
+		return ". The policy defines no names. To name a key, set its name field"
 	case minDistance < 0:
 		return ""
 	}
-	return "; the nearest is " + best.String()
+	return ". The closest match is " + best.String()
 }
 
 // distance returns the Levenshtein distance of a and b.

@@ -28,11 +28,11 @@ func TestResetByHashNeverGuesses(t *testing.T) {
 		want   string // in the error; "": one is reset
 	}{
 		{"ABCDEF01", []peer.FoundKey{one, one}, nil, ""},
-		{"abcdef01", []peer.FoundKey{one, two}, nil, "fits 2; ask for one of them by its hash or as an organization:\n  hash abcdef0111111111\n  hash abcdef0122222222"},
+		{"abcdef01", []peer.FoundKey{one, two}, nil, "has 2 matches. Choose one by its hash or its organization:\n  hash abcdef0111111111\n  hash abcdef0122222222"},
 		{"abcdef0", []peer.FoundKey{one}, nil, "must be 8 to 64 hex digits"},
-		{"abcdef01", []peer.FoundKey{one}, silent, "must have 12 digits while a node does not answer\n  no answer of c: there is no connection"},
+		{"abcdef01", []peer.FoundKey{one}, silent, "must have 12 digits while a node is not responding\n  no response from c: there is no connection"},
 		{"abcdef011111", []peer.FoundKey{one}, silent, ""},
-		{"abcdef011111", nil, silent, "no identity for which anything is counted\n  no answer of c: there is no connection"},
+		{"abcdef011111", nil, silent, "no identity of a key with counts\n  no response from c: there is no connection"},
 	} {
 		t.Run(fmt.Sprint(tt.hash, len(tt.keys), len(tt.silent)), func(t *testing.T) {
 			cluster := &fakeCluster{keys: tt.keys, silent: tt.silent}

@@ -56,7 +56,7 @@ func (s *service) forgetAt(ctx context.Context, members []member, name string) (
 	for i, m := range members {
 		if err := errs[i]; err != nil {
 			why := strings.TrimPrefix(errorText(err), fmt.Sprintf("node %q: ", m.Name))
-			failed = append(failed, fmt.Sprintf("%s: %s: repeat the command when that is over", m.Name, why))
+			failed = append(failed, fmt.Sprintf("%s: %s. Run the command again when this is fixed", m.Name, why))
 		}
 	}
 	return slices.Contains(knows, true), failed
@@ -69,9 +69,9 @@ func (m *member) remembers(name string) bool {
 
 // stillMember returns the error for a node that cannot be forgotten, as it is a member.
 func stillMember(m *member) error {
-	why := m.Name + " is a member, and runs: stop it first. A node that stops in good order need not be forgotten"
+	why := m.Name + " is still running. Stop it first. You don't need to forget a node that shuts down cleanly"
 	if m.err != nil {
-		why = m.Name + " is still a member, though it does not answer: if it is down, repeat the command in some seconds, when the others have noticed"
+		why = m.Name + " is not responding, but the cluster has not marked it as down yet. Try again in a few seconds"
 	}
 	return rpcerror.New(codes.FailedPrecondition, contract.Conflict, why)
 }
@@ -79,17 +79,17 @@ func stillMember(m *member) error {
 // unknownMember returns the gRPC error NotFound for a name that no node has had. It names the nearest one, of equally near ones
 // that of a former member. It does not repeat name, which may be an API key in the wrong place.
 func unknownMember(name string, members []member) error {
-	why, minDistance := "no member knows a node of this name", math.MaxInt
+	why, minDistance := "the cluster knows no node with this name", math.MaxInt
 	consider := func(other, state string) {
 		if d := editDistance(strings.ToLower(name), strings.ToLower(other)); d < minDistance {
-			why, minDistance = "no member knows a node of this name: the nearest is "+other+", "+state, d
+			why, minDistance = "the cluster knows no node with this name. The closest match is "+other+", "+state, d
 		}
 	}
 	for _, f := range formerMembers(members) {
-		consider(f.GetName(), "which is gone")
+		consider(f.GetName(), "which is no longer in the cluster")
 	}
 	for _, m := range members {
-		consider(m.Name, "which is a member")
+		consider(m.Name, "which is in the cluster")
 	}
 	return rpcerror.New(codes.NotFound, contract.NotFound, why)
 }

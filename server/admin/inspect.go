@@ -81,7 +81,7 @@ func (s *service) standingOf(ctx context.Context, n *names, of *subject, req key
 	r, assumed, err := n.resolve(*of, req, last)
 	if r.LookUp { // from the latest request: the application may have deleted the key since
 		of.lookedUp = true
-		return standing{Resolution: r, assumed: true, noStatus: true, problem: "no node has an answer about it in its cache. " + fromLastUse}, err
+		return standing{Resolution: r, assumed: true, noStatus: true, problem: "no node has a cached lookup for this key. " + fromLastUse}, err
 	}
 	return standing{Resolution: r, assumed: assumed, noStatus: req.GetKey() == "" && r.Tier == nil && !r.Known}, err
 }

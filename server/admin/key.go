@@ -63,9 +63,9 @@ func (s *service) subjectOf(ctx context.Context, n *names, req keyRequest) (subj
 
 // Errors for a name or a hash in the place of a key.
 var (
-	errIsName       = field("key").Invalid("nothing is known of such a key, but the policy has this name: give it by --name")
-	errIsCachedName = field("key").Invalid("nothing is known of such a key, but a customer has this name: give it by --name")
-	errIsHash       = field("key").Invalid("nothing is known of such a key, but a hash begins so: give it by --hash")
+	errIsName       = field("key").Invalid("is not a known key, but it matches a name in the policy. Use --name instead")
+	errIsCachedName = field("key").Invalid("is not a known key, but it matches a customer's name. Use --name instead")
+	errIsHash       = field("key").Invalid("is not a known key, but it matches the start of a hash. Use --hash instead")
 )
 
 // mistaken returns errIsName or errIsHash if the key of req, for which nothing is counted, is rather the name or the hash of
@@ -74,7 +74,7 @@ var (
 func (s *service) mistaken(ctx context.Context, n *names, of subject, req keyRequest) error {
 	switch doubtful := of.lookedUp && of.cached == nil; {
 	case doubtful && of.organization != "":
-		return field("key").Invalid("is the name of no organization in the policy or in a node's cache, and nothing is counted for it. " + cachedSince)
+		return field("key").Invalid("matches no organization in the policy or in a node's cache, and has no counts. " + cachedSince)
 	case plainName(req.GetKey()) == "" || of.digits() != "" && !doubtful || of.organization != "":
 		return nil
 	}
@@ -136,12 +136,12 @@ func resolveError(err error) error {
 	case err == nil:
 		return nil
 	case errors.Is(err, policy.ErrNoTier):
-		return field("tier").Invalid("is required, as the policy has no default tier")
+		return field("tier").Invalid("is required, because the policy has no default tier")
 	case errors.As(err, &limits):
 		return field("tier").Invalid(limits.Text)
 	}
 	if errors.Is(err, policy.ErrUnknownOrganization) {
-		return field("key").Invalid("is the name of no organization in the policy")
+		return field("key").Invalid("matches no organization in the policy")
 	}
 	return field("tier").Invalid("no such tier")
 }

@@ -44,7 +44,7 @@ func (s *service) ListLimited(ctx context.Context, req *adminv1.ListLimitedReque
 		by = peer.Denials
 	case adminv1.Ranking_RANKING_REQUESTS, adminv1.Ranking_RANKING_USED:
 	default:
-		return nil, field("by").Invalid("is not known to this version")
+		return nil, field("by").Invalid("is not supported by this version of Sluice")
 	}
 	gatherCtx, cancel := context.WithTimeout(ctx, timeoutFor(ctx))
 	defer cancel()

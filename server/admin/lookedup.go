@@ -21,8 +21,8 @@ import (
 
 // Sentences for errors and problems.
 const (
-	cachedSince = "Nodes cache only the keys that had a request since they started"
-	fromLastUse = "The tier is that of its latest request."
+	cachedSince = "A node caches only the keys that have sent it a request since the node started"
+	fromLastUse = "The tier shown comes from the key's latest request."
 )
 
 // A cachedAnswer is an answer of the application about the key with this hash.
@@ -152,7 +152,7 @@ func (s *service) lookedUpStanding(ctx context.Context, n *names, of *subject, r
 	case of.cached != nil:
 		r := of.resolution()
 		age := health.Ago(floorMillis64(of.cached.age))
-		return standing{Resolution: r, assumed: r.Tier != nil, problem: fmt.Sprintf("%v. Shown is the newest cached answer, from %s ago.", err, age)}, nil
+		return standing{Resolution: r, assumed: r.Tier != nil, problem: fmt.Sprintf("%v. Showing the newest cached result, from %s ago.", err, age)}, nil
 	}
 	return n.guessStanding(req, last, err)
 }
@@ -162,11 +162,11 @@ func (s *service) askAbout(ctx context.Context, of *subject) (*cachedAnswer, err
 	hash := of.sha256
 	switch {
 	case s.lookups == nil:
-		return nil, errors.New("this node can't ask the application")
+		return nil, errors.New("this node can't call your application")
 	case of.cached != nil:
 		hash = of.cached.hash
 	case of.organization != "":
-		return nil, errors.New("the application is only asked about keys, and no node has cached a key of this organization")
+		return nil, errors.New("only keys can be looked up, and no node has cached a key of this organization")
 	}
 	ctx, cancel := context.WithTimeout(ctx, timeoutFor(ctx))
 	defer cancel()
@@ -177,17 +177,17 @@ func (s *service) askAbout(ctx context.Context, of *subject) (*cachedAnswer, err
 	case reports[0].Invalid != nil:
 		return nil, fmt.Errorf("the application's entry is invalid: %w", reports[0].Invalid)
 	case of.organization != "" && reports[0].Organization.Name != of.organization:
-		return nil, errors.New("the key through which nodes know this organization no longer belongs to it")
+		return nil, errors.New("the cached key that was used to find this organization no longer belongs to it")
 	}
 	return &cachedAnswer{Answer: reports[0].Answer, hash: hash}, nil
 }
 
 // guessStanding returns the standing of a subject about which there is no answer at all, for the reason why.
 func (n *names) guessStanding(req keyRequest, last lastUse, why error) (st standing, err error) {
-	source := "No node has an earlier answer."
+	source := "No node has a cached result."
 	if tier := req.GetTier(); tier != "" && tier != policy.OrganizationTier {
 		st.Tier, err = n.policy.OfCall(tier)
-		source += " The tier is the one that you named."
+		source += " The tier shown is the one that you specified."
 	} else if st.Tier = last().Tier; st.Tier != nil {
 		source += " " + fromLastUse
 	}

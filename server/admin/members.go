@@ -166,9 +166,9 @@ func (m *member) toProto() *adminv1.Member {
 // errorText returns why a member did not answer, never "".
 func errorText(err error) string {
 	if errors.Is(err, context.Canceled) || errors.Is(err, context.DeadlineExceeded) {
-		return "no answer in time"
+		return "timed out"
 	}
-	return cmp.Or(err.Error(), "no answer")
+	return cmp.Or(err.Error(), "no response")
 }
 
 var nodeStates = map[peer.NodeState]adminv1.NodeState{

@@ -61,7 +61,7 @@ func (g guard) page(next http.Handler) http.Handler {
 				id, _ := requestID(r.Context())
 				g.log.LogAttrs(r.Context(), slog.LevelError, "panic", slog.String("page", r.URL.Path), slog.String("request_id", id),
 					slog.Any("panic", p), slog.String("stack", string(debug.Stack())))
-				http.Error(w, "a fault of the node's own; see its log under request "+id, http.StatusInternalServerError)
+				http.Error(w, "internal error. Search the node's log for request "+id, http.StatusInternalServerError)
 			}
 		}()
 		next.ServeHTTP(w, r)

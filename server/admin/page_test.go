@@ -59,7 +59,7 @@ func TestPage(t *testing.T) {
 	c := &fakeCluster{members: threeUp}
 	c.inspect = func(limiter.Key, *limiter.Tier) (peer.KeyStatus, error) { return held(), nil }
 	r := serve(t, c, tiers(t), withPage)
-	if code, page := r.get(t, "/statusz"); code != 200 || !strings.Contains(page, "c does not answer: connection refused") {
+	if code, page := r.get(t, "/statusz"); code != 200 || !strings.Contains(page, "c is not responding (connection refused)") {
 		t.Errorf("%d: %s", code, page)
 	}
 	code, page := r.explain(t, "sk_live_1", "")
@@ -89,7 +89,7 @@ func TestPageThatPanics(t *testing.T) {
 	r := serve(t, &fakeCluster{members: threeUp}, tiers(t), withPage, func(c *admin.Config) {
 		c.Page.Self = func() statusz.Self { panic("a bug") }
 	})
-	if code, page := r.get(t, "/statusz"); code != 500 || strings.Contains(page, "a bug") || !strings.Contains(page, "see its log under request") {
+	if code, page := r.get(t, "/statusz"); code != 500 || strings.Contains(page, "a bug") || !strings.Contains(page, "log for request") {
 		t.Errorf("%d: %s", code, page)
 	}
 	if log := r.log.String(); !strings.Contains(log, "level=ERROR msg=panic page=/statusz") {

@@ -62,11 +62,11 @@ func (n *names) resetOf(req *adminv1.ResetRequest) (keyRequest, error) {
 	case only == nil:
 		return req, nil
 	case req.GetKey()+req.GetName()+req.GetHash() != "":
-		return nil, field("only").Invalid("names the key itself: leave key, name and hash empty beside it")
+		return nil, field("only").Invalid("already identifies the key, so the top-level key, name and hash must be empty")
 	case known || only.GetMeter() == contract.Requests:
 		return only, nil
 	case !n.callsNameMeters():
-		return nil, field("meter").Invalid("is none of " + strings.Join(append([]string{contract.Requests}, n.policy.Meters()...), ", "))
+		return nil, field("meter").Invalid("must be one of " + strings.Join(append([]string{contract.Requests}, n.policy.Meters()...), ", "))
 	}
 	if err := contract.CheckMeterName(only.GetMeter()); err != nil {
 		return nil, field("meter").Invalid(err.Error())

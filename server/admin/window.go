@@ -36,8 +36,8 @@ func windowProto(w limiter.WindowState) *adminv1.Window {
 	return out
 }
 
-var errCalendarUnread = errors.New("the calendar windows can't be read, because no node decides them at the moment " +
-	"or the nodes' policies differ: sluice status shows why")
+var errCalendarUnread = errors.New("the calendar windows can't be read. Either no node can make decisions for them right now, " +
+	"or the nodes' policies differ. Run sluice status to see the cause")
 
 // windowsOf returns the windows of a key or a meter. st is what Inspect returned for it, and check.Tier
 // must not be nil. The history lacks what only calendar windows count, so for those it asks the holder

@@ -26,9 +26,9 @@ func (r *Report) checkClocks(answered []*adminv1.Member) {
 	switch {
 	case difference == "":
 	case slices.ContainsFunc(answered, (*adminv1.Member).GetCalendarWindows):
-		r.Problems = append(r.Problems, difference+". Calendar windows renew too early or too late by that much: synchronize the clocks with NTP")
+		r.Problems = append(r.Problems, difference+". Calendar windows renew early or late by that amount. Synchronize the clocks with NTP")
 	default:
-		r.Notes = append(r.Notes, difference+". That doesn't affect sliding windows, but synchronize the clocks with NTP before you use calendar windows")
+		r.Notes = append(r.Notes, difference+". Sliding windows are not affected. Synchronize the clocks with NTP before you use calendar windows")
 	}
 }
 

@@ -15,7 +15,8 @@ import (
 
 // A Report is the judgement of one answer of AdminService.Members.
 type Report struct {
-	Headline  string   // whether all is well and all requests are answered, in one line
+	Headline  string   // whether the cluster is healthy and customers are affected, in one line
+	Details   string   // how many partitions are available, and whether the nodes agree
 	Problems  []string // the gravest first; none: the cluster is healthy. Any may appear for seconds while a node joins or leaves
 	Notes     []string // what operators should know though it is no problem
 	Held      uint32   // partitions held by the members that answered
@@ -40,7 +41,7 @@ func Of(resp *adminv1.MembersResponse, expected int) Report {
 	)
 	r.Notes = append(plainTextNotes(answered), reports(answered, (*adminv1.Member).GetNotes)...)
 	r.checkClocks(answered)
-	r.Headline = r.headline(resp, answered)
+	r.Headline, r.Details = r.headline(resp, answered, expected), r.details(resp, answered)
 	return r
 }
 
@@ -55,22 +56,26 @@ func plainTextNotes(answered []*adminv1.Member) []string {
 		return nil
 	}
 	slices.Sort(names)
-	return []string{"connections between nodes are in plain text, though there are certificates: those that come from " +
-		strings.Join(slices.Compact(names), ", ") + ". Nodes with --peer-tls-mode=require would refuse them"}
+	return []string{"connections from " + strings.Join(slices.Compact(names), ", ") + " to other nodes use plain text, although certificates are configured. " +
+		"Nodes with --peer-tls-mode=require would reject these connections"}
 }
 
-// missingMembers returns a problem for each member that should be there and is not, and one if there are fewer than expected.
-// expected is how many members there should be. With 0 each member that vanished without leaving in good order is a problem; else
-// only while there are too few.
-func missingMembers(resp *adminv1.MembersResponse, expected int) (problems []string) {
-	members := len(resp.GetMembers())
-	if members < expected {
-		problems = append(problems, fmt.Sprintf("only %d of %s there", members, countAre(uint32(expected), "expected member")))
+// awaited returns the former members that are expected back: those that did not leave in good order. If expected is
+// above 0, they are awaited only while there are fewer members than that.
+func awaited(resp *adminv1.MembersResponse, expected int) []*adminv1.FormerMember {
+	if expected > 0 && len(resp.GetMembers()) >= expected {
+		return nil
 	}
-	for _, f := range resp.GetFormer() {
-		if !f.GetLeft() && (expected == 0 || members < expected) {
-			problems = append(problems, fmt.Sprintf("%s vanished %s ago, and is not back. If it is gone for good: sluice forget %[1]s", f.GetName(), Ago(f.GetGoneMs())))
-		}
+	return slices.DeleteFunc(slices.Clone(resp.GetFormer()), (*adminv1.FormerMember).GetLeft)
+}
+
+// missingMembers returns a problem for each awaited member, and one if there are fewer members than expected.
+func missingMembers(resp *adminv1.MembersResponse, expected int) (problems []string) {
+	if members := len(resp.GetMembers()); members < expected {
+		problems = append(problems, fmt.Sprintf("the cluster has only %d of %d expected nodes. Start the missing nodes, or check their --join flag", members, expected))
+	}
+	for _, f := range awaited(resp, expected) {
+		problems = append(problems, fmt.Sprintf("%s went down %s ago. Restart it. If the node is gone for good, run: sluice forget %[1]s", f.GetName(), Ago(f.GetGoneMs())))
 	}
 	return problems
 }
@@ -87,21 +92,24 @@ func Ago(ms uint64) string {
 	return fmt.Sprintf("%ds", d/time.Second)
 }
 
+// stateAdvice continues "NAME is STATE".
+var stateAdvice = map[adminv1.NodeState]string{
+	adminv1.NodeState_NODE_STATE_JOINING:  " the cluster and makes no decisions yet. Wait for it to become ready",
+	adminv1.NodeState_NODE_STATE_REFUSING: " calls because it sees fewer nodes than --min-members. Start the missing nodes, or fix the network between the nodes",
+	adminv1.NodeState_NODE_STATE_DRAINING: ": it is handing its partitions to other nodes before it shuts down. Wait for it to exit",
+}
+
 // memberProblems returns the problems of single members: no answer, a state other than serving, and what a member reports
 // itself.
 func memberProblems(members []*adminv1.Member) (problems []string) {
 	for _, m := range members {
 		if m.GetError() != "" {
-			problems = append(problems, fmt.Sprintf("%s does not answer: %s", m.GetName(), m.GetError()))
+			problems = append(problems, fmt.Sprintf("%s is not responding (%s). Check that the node is running and that its --peer port is reachable", m.GetName(), m.GetError()))
 		}
 	}
 	for _, m := range members {
 		if m.GetError() == "" && m.GetState() != adminv1.NodeState_NODE_STATE_SERVING {
-			problem := m.GetName() + " is " + State(m)
-			if m.GetState() == adminv1.NodeState_NODE_STATE_REFUSING {
-				problem += ": it reaches fewer members than --min-members"
-			}
-			problems = append(problems, problem)
+			problems = append(problems, m.GetName()+" is "+State(m)+stateAdvice[m.GetState()])
 		}
 	}
 	return append(problems, reports(members, (*adminv1.Member).GetProblems)...)
@@ -141,20 +149,27 @@ func policySpreads(members []*adminv1.Member) bool {
 	})
 }
 
+func viewsDiffer(answered []*adminv1.Member) bool { return len(groupByValue(answered, View)) > 1 }
+
+func policiesDiffer(answered []*adminv1.Member) bool {
+	return len(groupByValue(answered, (*adminv1.Member).GetPolicy)) > 1 && !policySpreads(answered)
+}
+
 // disagreements returns a problem if the members that answered have different views or policies, or if none of them has a
 // view yet. Different policies are no problem for policyPatience after a change.
 func disagreements(answered []*adminv1.Member) (problems []string) {
-	if groups := groupByValue(answered, View); len(groups) > 1 {
-		problems = append(problems, "members go by different views: "+strings.Join(groups, ", "))
+	if viewsDiffer(answered) {
+		problems = append(problems, "the nodes disagree about who is in the cluster. Their views are "+
+			strings.Join(groupByValue(answered, View), ", ")+". If this lasts, check the network between the nodes")
 	} else if len(answered) > 0 && answered[0].GetViewId() == 0 {
-		problems = append(problems, "no member has a view yet")
+		problems = append(problems, "no node has joined the cluster yet. If this lasts, check --join")
 	}
-	if groups := groupByValue(answered, (*adminv1.Member).GetPolicy); len(groups) > 1 && !policySpreads(answered) {
-		remedy := "give all the same files of --policy and --envoy-config"
+	if policiesDiffer(answered) {
+		remedy := "Deploy the same --policy and --envoy-config files to every node"
 		if slices.ContainsFunc(answered, func(m *adminv1.Member) bool { return m.GetXds() != nil }) {
-			remedy = "give all the same file of --policy, and the same rules by xDS"
+			remedy = "Give every node the same --policy file and the same xDS rules"
 		}
-		problems = append(problems, "members have different policies: "+strings.Join(groups, ", ")+": "+remedy)
+		problems = append(problems, "the nodes have different policies: "+strings.Join(groupByValue(answered, (*adminv1.Member).GetPolicy), ", ")+". "+remedy)
 	}
 	return problems
 }
@@ -166,11 +181,13 @@ func (r *Report) holdingProblems(resp *adminv1.MembersResponse, someSilent bool)
 	all := resp.GetPartitions()
 	switch {
 	case r.Held < all && someSilent:
-		return []string{countAre(all-r.Held, "partition") + " held by nobody who answered"}
+		return []string{countAre(all-r.Held, "partition") + " not held by any responding node. Check the nodes that did not respond"}
 	case r.Held < all:
-		return []string{countAre(all-r.Held, "partition") + " held by nobody"}
+		return []string{countAre(all-r.Held, "partition") + " not held by any node, so some requests get no decision. " +
+			"If this lasts more than 10 seconds, check the network between the nodes"}
 	case r.Permitted > all:
-		return []string{countAre(r.Permitted-all, "partition") + " held twice: each node allows a key there its limit"}
+		return []string{countAre(r.Permitted-all, "partition") + " held by two nodes at once, so some keys can get twice their limit. " +
+			"If this lasts, check the network between the nodes"}
 	}
 	return nil
 }
@@ -182,62 +199,36 @@ func copyProblems(answered []*adminv1.Member, several bool) (problems []string) 
 	add := func(format string, args ...any) { problems = append(problems, fmt.Sprintf(format, args...)) }
 	for _, m := range answered {
 		if m.GetWaiting() > 0 {
-			add("%s is not permitted to decide for %d of the partitions that it holds", m.GetName(), m.GetWaiting())
+			add("%s can't make decisions for %d of its partitions right now, so calls for those keys wait. "+
+				"If this lasts, check the nodes' CPU and the network between them", m.GetName(), m.GetWaiting())
 		}
 	}
 	for _, m := range answered {
 		if m.GetUncopied() > 0 && several {
-			add("%s holds %s without a copy", m.GetName(), plural(m.GetUncopied(), "partition"))
+			add("%s holds %s without a replica, so a crash of this node would lose counts. "+
+				"If this lasts, check the other nodes", m.GetName(), plural(m.GetUncopied(), "partition"))
 		}
 		if m.GetUnsent() > 0 {
-			add("%s has counts of %s that nobody has taken over yet", m.GetName(), plural(m.GetUnsent(), "former holding"))
+			add("%s has not yet handed over the counts of %s that it used to hold. "+
+				"If this lasts, start any missing nodes", m.GetName(), plural(m.GetUnsent(), "partition"))
 		}
 	}
 	return problems
 }
 
-// headline returns the judgement in one line. Up to the first semicolon it says whether requests are answered. Scripts look for a
-// beginning such as "healthy: 3 members" or "not healthy:", so that stays first. r.Held, r.Permitted and r.Problems must be set.
-// answered has the members of resp without an error.
-func (r *Report) headline(resp *adminv1.MembersResponse, answered []*adminv1.Member) string {
-	members := plural(uint32(len(resp.GetMembers())), "member")
-	if len(answered) < len(resp.GetMembers()) {
-		members = fmt.Sprintf("%d of %s answered", len(answered), members)
+// details returns the figures behind the headline. r.Held, r.Permitted and r.Problems must be set.
+func (r *Report) details(resp *adminv1.MembersResponse, answered []*adminv1.Member) string {
+	text := fmt.Sprintf("%d of %s are available.", min(r.Permitted, resp.GetPartitions()), plural(resp.GetPartitions(), "partition"))
+	if members := len(resp.GetMembers()); len(answered) < members {
+		return fmt.Sprintf("%d of %d nodes responded. On the responding nodes, %s", len(answered), members, text)
 	}
-	agreement := "not in agreement"
-	if resp.GetAgree() && len(answered) > 0 {
-		agreement = "in agreement on view " + Short(View(answered[0]))
-	} else if policies := groupByValue(answered, (*adminv1.Member).GetPolicy); r.Healthy() && len(policies) > 1 {
-		agreement = "a new policy is on its way: " + strings.Join(policies, ", ")
+	switch policies := groupByValue(answered, (*adminv1.Member).GetPolicy); {
+	case resp.GetAgree() && len(answered) > 1:
+		text += " The nodes agree on the membership and the policy."
+	case r.Healthy() && len(policies) > 1:
+		text += " A new policy is rolling out. Policies in use: " + strings.Join(policies, ", ") + "."
 	}
-	held := fmt.Sprintf("%d of %s held, %d permitted", r.Held, plural(resp.GetPartitions(), "partition"), r.Permitted)
-	if r.Healthy() {
-		return fmt.Sprintf("healthy: %s, %s; %s; %s", members, r.requests(resp), agreement, held)
-	}
-	return fmt.Sprintf("not healthy: %s; %s, %s; %s", r.requests(resp), members, agreement, held)
-}
-
-// requests returns a clause for the headline that says whether all, some or no requests are answered. All are if each partition
-// has a holder that may decide, and each member takes calls. If a member did not answer or is joining, the clause says that some
-// may not be. r.Permitted must be set.
-func (r *Report) requests(resp *adminv1.MembersResponse) string {
-	some := func(state adminv1.NodeState) bool {
-		return slices.ContainsFunc(resp.GetMembers(), func(m *adminv1.Member) bool { return m.GetState() == state })
-	}
-	silent := slices.ContainsFunc(resp.GetMembers(), func(m *adminv1.Member) bool { return m.GetError() != "" })
-	noRules := slices.ContainsFunc(resp.GetMembers(), func(m *adminv1.Member) bool { return m.GetXds() != nil && m.GetXds().GetFingerprint() == "" })
-	switch {
-	case !silent && r.Permitted == 0:
-		return "no requests are answered"
-	case !silent && r.Permitted < resp.GetPartitions(), some(adminv1.NodeState_NODE_STATE_REFUSING), noRules,
-		slices.ContainsFunc(resp.GetMembers(), (*adminv1.Member).GetRejectsCalendars):
-		return "some requests are not answered"
-	case silent, some(adminv1.NodeState_NODE_STATE_JOINING):
-		return "some requests may not be answered"
-	case slices.ContainsFunc(resp.GetMembers(), (*adminv1.Member).GetLookupsFailing):
-		return "new keys can't be verified, as key lookups fail"
-	}
-	return "all requests are answered"
+	return text
 }
 
 // groupByValue groups members by the value that of returns for them, such as their view: "8f21c0de (a, b)". Groups are in

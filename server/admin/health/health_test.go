@@ -13,12 +13,14 @@ func member(name string, held uint32) *adminv1.Member {
 }
 
 // samePolicy is the remedy for different policies.
-const samePolicy = ": give all the same files of --policy and --envoy-config"
+const samePolicy = ". Deploy the same --policy and --envoy-config files to every node"
+
+const ofItsPartitions = " of its partitions right now, so calls for those keys wait. If this lasts, check the nodes' CPU and the network between them"
 
 func TestHealthy(t *testing.T) {
 	r := Of(&adminv1.MembersResponse{Partitions: 7, Agree: true, Members: []*adminv1.Member{member("a", 3), member("b", 4)}}, 0)
-	if want := "healthy: 2 members, all requests are answered; in agreement on view 10000000; 7 of 7 partitions held, 7 permitted"; !r.Healthy() || r.Headline != want {
-		t.Errorf("%v, %q; want %q", r.Problems, r.Headline, want)
+	if want := "7 of 7 partitions are available. The nodes agree on the membership and the policy."; !r.Healthy() || r.Details != want {
+		t.Errorf("%v, %q; want %q", r.Problems, r.Details, want)
 	}
 }
 
@@ -29,8 +31,11 @@ func TestProblemsAreInOrder(t *testing.T) {
 	draining.State, draining.Policy, draining.Waiting = adminv1.NodeState_NODE_STATE_DRAINING, "deadbeef00000000", 1
 	r := Of(&adminv1.MembersResponse{Partitions: 7, Members: []*adminv1.Member{member("a", 3), draining, silent}}, 0)
 	want := []string{
-		"c does not answer: connection refused", "b is draining", "members have different policies: 00c0ffee (a), deadbeef (b)" + samePolicy,
-		"2 partitions are held by nobody who answered", "b is not permitted to decide for 1 of the partitions that it holds",
+		"c is not responding (connection refused). Check that the node is running and that its --peer port is reachable",
+		"b is draining: it is handing its partitions to other nodes before it shuts down. Wait for it to exit",
+		"the nodes have different policies: 00c0ffee (a), deadbeef (b)" + samePolicy,
+		"2 partitions are not held by any responding node. Check the nodes that did not respond",
+		"b can't make decisions for 1" + ofItsPartitions,
 	}
 	if r.Healthy() || !slices.Equal(r.Problems, want) || r.Held != 5 || r.Permitted != 4 {
 		t.Errorf("%q, want %q; %d held, %d permitted", r.Problems, want, r.Held, r.Permitted)
@@ -43,8 +48,8 @@ func TestMembersAreExpected(t *testing.T) {
 		Partitions: 7, Agree: true, Members: []*adminv1.Member{member("a", 3), member("b", 4)},
 		Former: []*adminv1.FormerMember{{Name: "c", GoneMs: 90_000}, {Name: "d", GoneMs: 5000, Left: true}},
 	}
-	vanished := "c vanished 90s ago, and is not back. If it is gone for good: sluice forget c"
-	for expected, want := range map[int][]string{0: {vanished}, 2: nil, 3: {"only 2 of 3 expected members are there", vanished}} {
+	vanished := "c went down 90s ago. Restart it. If the node is gone for good, run: sluice forget c"
+	for expected, want := range map[int][]string{0: {vanished}, 2: nil, 3: {"the cluster has only 2 of 3 expected nodes. Start the missing nodes, or check their --join flag", vanished}} {
 		if r := Of(resp, expected); !slices.Equal(r.Problems, want) {
 			t.Errorf("%d expected: %q, want %q", expected, r.Problems, want)
 		}
@@ -56,7 +61,8 @@ func TestPartitionsThatAreHeldTwice(t *testing.T) {
 	stale := member("b", 4)
 	resp := &adminv1.MembersResponse{Partitions: 7, Agree: true, Members: []*adminv1.Member{member("a", 7), stale}}
 	for waiting, want := range map[uint32]string{
-		4: "b is not permitted to decide for 4 of the partitions that it holds", 0: "4 partitions are held twice: each node allows a key there its limit",
+		4: "b can't make decisions for 4" + ofItsPartitions,
+		0: "4 partitions are held by two nodes at once, so some keys can get twice their limit. If this lasts, check the network between the nodes",
 	} {
 		stale.Waiting = waiting
 		if r := Of(resp, 0); !slices.Equal(r.Problems, []string{want}) {
@@ -85,14 +91,14 @@ func TestPlainTextBetweenNodesIsNoted(t *testing.T) {
 	a, b := member("a", 3), member("b", 4)
 	a.PlainPeers, b.PlainPeers = []string{"b", "c"}, []string{"c"}
 	r := Of(&adminv1.MembersResponse{Partitions: 7, Agree: true, Members: []*adminv1.Member{a, b}}, 0)
-	if !r.Healthy() || len(r.Notes) != 1 || !strings.Contains(r.Notes[0], "come from b, c.") {
+	if !r.Healthy() || len(r.Notes) != 1 || !strings.Contains(r.Notes[0], "connections from b, c to") {
 		t.Errorf("problems %q, notes %q", r.Problems, r.Notes)
 	}
 }
 
 // After a change of the policy the members have two minutes to follow: Kubernetes brings them the new file one by one.
 func TestANewPolicySpreads(t *testing.T) {
-	const different = "members have different policies: deadbeef (a), 00c0ffee (b)" + samePolicy
+	const different = "the nodes have different policies: deadbeef (a), 00c0ffee (b)" + samePolicy
 	for changed, want := range map[uint64][]string{0: {different}, 1: nil, 119_999: nil, 120_000: {different}} {
 		first := member("a", 3)
 		first.Policy, first.PolicyAgeMs = "deadbeef00000000", changed
@@ -100,9 +106,9 @@ func TestANewPolicySpreads(t *testing.T) {
 		if !slices.Equal(r.Problems, want) {
 			t.Errorf("%d ms after a change: %q, want %q", changed, r.Problems, want)
 		}
-		const headline = "healthy: 2 members, all requests are answered; a new policy is on its way: deadbeef (a), 00c0ffee (b); 7 of 7 partitions held, 7 permitted"
-		if r.Healthy() && r.Headline != headline {
-			t.Errorf("%q, want %q", r.Headline, headline)
+		const details = "7 of 7 partitions are available. A new policy is rolling out. Policies in use: deadbeef (a), 00c0ffee (b)."
+		if r.Healthy() && r.Details != details {
+			t.Errorf("%q, want %q", r.Details, details)
 		}
 	}
 }
@@ -113,31 +119,7 @@ func TestARefusedPolicyDoesNotSpread(t *testing.T) {
 	first.Policy, first.PolicyAgeMs = "deadbeef00000000", 1000
 	second.Problems = []string{"it refused its policy file"}
 	r := Of(&adminv1.MembersResponse{Partitions: 7, Members: []*adminv1.Member{first, second}}, 0)
-	if want := []string{"b: it refused its policy file", "members have different policies: deadbeef (a), 00c0ffee (b)" + samePolicy}; !slices.Equal(r.Problems, want) {
+	if want := []string{"b: it refused its policy file", "the nodes have different policies: deadbeef (a), 00c0ffee (b)" + samePolicy}; !slices.Equal(r.Problems, want) {
 		t.Errorf("%q, want %q", r.Problems, want)
-	}
-}
-
-// An operator who is woken must see at once whether customers notice anything.
-func TestHeadlineSaysWhetherRequestsAreAnswered(t *testing.T) {
-	const all, some, maybe = "all requests are answered", "some requests are not answered", "some requests may not be answered"
-	for name, c := range map[string]struct {
-		change func(a, b *adminv1.Member)
-		want   string
-	}{
-		"without copies": {func(a, _ *adminv1.Member) { a.Uncopied = 1 }, all},
-		"draining":       {func(a, _ *adminv1.Member) { a.State = adminv1.NodeState_NODE_STATE_DRAINING }, all},
-		"not held":       {func(a, _ *adminv1.Member) { a.Held-- }, some},
-		"not permitted":  {func(a, _ *adminv1.Member) { a.Waiting = 1 }, some},
-		"refusing":       {func(a, b *adminv1.Member) { a.State, a.Held, b.Held = adminv1.NodeState_NODE_STATE_REFUSING, 0, 7 }, some},
-		"joining":        {func(a, b *adminv1.Member) { a.State, a.Held, b.Held = adminv1.NodeState_NODE_STATE_JOINING, 0, 7 }, maybe},
-		"silent":         {func(a, _ *adminv1.Member) { a.Error = "no answer in time" }, maybe},
-		"none permitted": {func(a, b *adminv1.Member) { a.Waiting, b.Waiting = 3, 4 }, "no requests are answered"},
-	} {
-		a, b := member("a", 3), member("b", 4)
-		c.change(a, b)
-		if r := Of(&adminv1.MembersResponse{Partitions: 7, Members: []*adminv1.Member{a, b}}, 0); !strings.HasPrefix(r.Headline, "not healthy: "+c.want+"; ") {
-			t.Errorf("%s: %q, want %q", name, r.Headline, c.want)
-		}
 	}
 }

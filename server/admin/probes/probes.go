@@ -59,7 +59,7 @@ func Serve(ctx context.Context, lis net.Listener, guard *secure.Guard, metrics h
 	mux := http.NewServeMux()
 	Handle(mux, metrics, notReady)
 	mux.HandleFunc("/", func(w http.ResponseWriter, _ *http.Request) {
-		http.Error(w, "the pages here are "+Live+", "+Ready+" and /metrics", http.StatusNotFound)
+		http.Error(w, "not found. This port serves "+Live+", "+Ready+" and /metrics", http.StatusNotFound)
 	})
 	return serve(ctx, lis, guard, mux, log)
 }

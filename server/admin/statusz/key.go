@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"net/http"
+	"slices"
 	"strings"
 	"time"
 
@@ -26,7 +27,7 @@ type keyAnswer struct {
 	Error   string // if it is not "", all other fields are empty
 	Key     *adminv1.InspectResponse
 	Status  string
-	Exact   string
+	Exact   accuracy
 	Windows []window
 
 	Runs     []run  // and reservations
@@ -66,7 +67,7 @@ func (p *page) inspectKey(w http.ResponseWriter, r *http.Request) (answer *keyAn
 	if err := r.ParseForm(); err != nil {
 		var large *http.MaxBytesError
 		if errors.As(err, &large) {
-			return &keyAnswer{Error: "the form is too large: a key has at most 256 bytes"}, http.StatusRequestEntityTooLarge
+			return &keyAnswer{Error: "the form is too large. A key can have at most 256 bytes"}, http.StatusRequestEntityTooLarge
 		}
 		// The parser's error quotes the input, which may be a part of the key.
 		return &keyAnswer{Error: "the form cannot be read"}, http.StatusBadRequest
@@ -99,7 +100,7 @@ func httpCode(err error) int {
 func newKeyAnswer(resp *adminv1.InspectResponse) *keyAnswer {
 	a := &keyAnswer{Key: resp, Status: keyStatus[resp.GetStatus()], Exact: exactness[resp.GetExactness()]}
 	if resp.GetLookedUp() && resp.GetStatus() == adminv1.KeyStatus_KEY_STATUS_UNKNOWN {
-		a.Status = "unknown: the application has no such key, and all its requests are denied"
+		a.Status = "unknown: your application doesn't know this key, so all its requests are denied"
 	}
 	span := resp.GetHorizonMs()
 	if len(resp.GetWindows()) > 0 {
@@ -129,6 +130,27 @@ func newKeyAnswer(resp *adminv1.InspectResponse) *keyAnswer {
 	return a
 }
 
+// noteWarmUp calls degraded counts "warming up" if all nodes started within one of the key's windows.
+// age is the uptime of the oldest node.
+func (a *keyAnswer) noteWarmUp(age time.Duration) {
+	beganEarlier := func(w window) bool { return age < w.elapsed() }
+	if a.Key.GetExactness() == adminv1.Exactness_EXACTNESS_DEGRADED && slices.ContainsFunc(a.Windows, beganEarlier) {
+		a.Exact = accuracy{"warming up", "The cluster started " + brief(age) + " ago, so earlier requests may be missing."}
+	}
+}
+
+// elapsed returns how far back the window reaches.
+func (w window) elapsed() time.Duration {
+	end := time.Unix(w.GetEndsUnix(), 0).UTC()
+	switch health.Period(0, w.GetCalendar()) {
+	case limiter.CalendarDay:
+		return 24*time.Hour - millis(w.GetResetAfterMs())
+	case limiter.CalendarMonth:
+		return end.Sub(end.AddDate(0, -1, 0)) - millis(w.GetResetAfterMs())
+	}
+	return millis(w.GetPerMs())
+}
+
 // newWindow returns what the page shows of a window. meter names the meter that it belongs to; "": it is the tier's own.
 // truncated says that the history lacks older units, so that more may be used.
 func newWindow(of *adminv1.Window, meter string, truncated bool) window {
@@ -137,7 +159,7 @@ func newWindow(of *adminv1.Window, meter string, truncated bool) window {
 	if truncated {
 		within = "within " // older units are missing from the history, and expire earlier
 	}
-	grows := "all of it is free"
+	grows := "nothing is used"
 	if of.GetResetAfterMs() > 0 {
 		grows = within + health.Wait(millis(of.GetResetAfterMs()))
 	}
@@ -169,7 +191,7 @@ func bars(history []*adminv1.Admission, span uint32) (all []bar, total uint64) {
 		from := millis(span) * time.Duration(slices-i) / slices
 		all = append(all, bar{
 			X: width * float64(i), Height: height * float64(n) / float64(most),
-			Title: grouped(n) + " admitted from " + health.Wait(from.Round(time.Millisecond)) + " ago on",
+			Title: grouped(n) + " allowed in the interval that began " + health.Wait(from.Round(time.Millisecond)) + " ago",
 		})
 	}
 	return all, total

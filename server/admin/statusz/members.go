@@ -2,6 +2,7 @@ package statusz
 
 import (
 	"context"
+	"time"
 
 	adminv1 "github.com/overten/sluice/proto/sluice/admin/v1"
 	"github.com/overten/sluice/server/admin/health"
@@ -12,10 +13,20 @@ type members struct {
 	Error    string // if it is not "", all other fields are empty
 	Healthy  bool
 	Headline string
+	Details  string
 	Problems []string
 	Notes    []string
 	Rows     []row
 	Former   []former
+}
+
+// age returns the uptime of the oldest node. It returns false if counts may be missing for another
+// reason than a recent start, because the cluster is not healthy or has had other members.
+func (m *members) age() (age time.Duration, ok bool) {
+	for _, r := range m.Rows {
+		age = max(age, millis(r.GetUptimeMs()))
+	}
+	return age, m.Healthy && len(m.Former) == 0
 }
 
 // former is a node that was a member.
@@ -41,7 +52,7 @@ func (p *page) members(ctx context.Context) members {
 		return members{Error: errorText(err)}
 	}
 	r := health.Of(resp, 0)
-	m := members{Healthy: r.Healthy(), Headline: r.Headline, Problems: r.Problems, Notes: r.Notes}
+	m := members{Healthy: r.Healthy(), Headline: r.Headline, Details: r.Details, Problems: r.Problems, Notes: r.Notes}
 	var self *adminv1.Member
 	for _, of := range resp.GetMembers() {
 		if of.GetName() == resp.GetAnsweredBy() {

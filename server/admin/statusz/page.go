@@ -99,14 +99,14 @@ func (p *page) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		p.write(w, r, nil, http.StatusOK)
 	case http.MethodPost:
 		if err := crossOrigin.Check(r); err != nil {
-			http.Error(w, "the form was sent by another site", http.StatusForbidden)
+			http.Error(w, "the form was submitted from another site", http.StatusForbidden)
 			return
 		}
 		answer, code := p.inspectKey(w, r)
 		p.write(w, r, answer, code)
 	default:
 		w.Header().Set("Allow", "GET, HEAD, POST")
-		http.Error(w, "only GET and POST are known here", http.StatusMethodNotAllowed)
+		http.Error(w, "this page accepts only GET, HEAD and POST", http.StatusMethodNotAllowed)
 	}
 }
 
@@ -132,13 +132,16 @@ func (p *page) write(w http.ResponseWriter, r *http.Request, answer *keyAnswer, 
 		Members: p.members(r.Context()), Ring: drawRing(owners, holders), Decisions: p.decisions(now),
 		Limited: p.limited(r.Context(), wall), Answer: answer,
 	}
+	if age, ok := c.Members.age(); ok && answer != nil {
+		answer.noteWarmUp(age)
+	}
 	if r.Method == http.MethodGet {
 		c.Refresh = refresh(r)
 	}
 	var b bytes.Buffer
 	if err := parsed.Execute(&b, c); err != nil {
-		p.log.LogAttrs(r.Context(), slog.LevelError, "the status page cannot be made", slog.String("error", err.Error()))
-		http.Error(w, "the page cannot be made: see the node's log", http.StatusInternalServerError)
+		p.log.LogAttrs(r.Context(), slog.LevelError, "could not render the status page", slog.String("error", err.Error()))
+		http.Error(w, "could not render the page. See the node's log", http.StatusInternalServerError)
 		return
 	}
 	w.Header().Set("Content-Type", "text/html; charset=utf-8")

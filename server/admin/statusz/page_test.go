@@ -129,8 +129,8 @@ func TestPageShowsVanishedMembersAndLimitedKeys(t *testing.T) {
 		Keys: []*adminv1.LimitedKey{{Identity: "a36fe1e25db5470c81e99929b727c091", Tier: "free", Denials: 12_345, Missing: 6, SinceMs: 200_000}},
 	}
 	page := r.get(t)
-	shows(t, page, "d vanished 5m ago, and is not back", "vanished 5m ago</td>", "left 61s ago</td>", "Denials are missing of c: no answer", "in the last 1m34s",
-		"<code>a36fe1e25db5470c81e99929b727c091</code>", "12,345 <small>or up to 6 more</small>", "07:56:40 <small>3m ago</small>")
+	shows(t, page, "d went down 5m ago", "went down 5m ago</td>", "left 61s ago</td>", "missing the denials from c: no answer", "in the last 1m34s",
+		"<code>a36fe1e25db5470c81e99929b727c091</code>", "12,345 <small>may be up to 6 higher</small>", "07:56:40 <small>3m ago</small>")
 	r.admin.limited = &adminv1.ListLimitedResponse{OverMs: 60_000}
 	shows(t, r.get(t), "No key was limited in the last 1m.")
 }
@@ -138,8 +138,8 @@ func TestPageShowsVanishedMembersAndLimitedKeys(t *testing.T) {
 func TestPageShowsTheCluster(t *testing.T) {
 	r := newRig()
 	page := r.get(t)
-	shows(t, page, "as of 2027-01-15 08:00:00 UTC", `<span class="pill good">ready</span>`, "1m 30s", "12,345", "of 1,000,000",
-		"healthy: 3 members, all requests are answered; in agreement on view abcdef01; 6 of 6 partitions held", "all with their owners", "33.3 %")
+	shows(t, page, "Updated 2027-01-15 08:00:00 UTC", `<span class="pill good">ready</span>`, "1m 30s", "12,345", "of 1,000,000",
+		"healthy: customers are not affected. 3 nodes are serving.", "6 of 6 partitions are available. The nodes agree", "abcdef01", "none moving", "33.3%")
 	if strings.Contains(page, "≠ <code>") {
 		t.Error("members that agree are marked")
 	}
@@ -156,13 +156,13 @@ func TestPageShowsProblems(t *testing.T) {
 	all[2] = &adminv1.Member{Name: evil, Error: evil}
 	r.owners[4] = evil
 	page := r.get(t)
-	shows(t, page, "Not ready: draining.", "not healthy", `≠ <code>deadbeef</code>`, "no answer: &lt;script&gt;", "1 held by nobody known",
-		"<title>partition 2: held by a, owned by b</title>", "<title>partition 5: no holder known, owned by c</title>")
+	shows(t, page, "Not ready: draining.", "not healthy", `≠ <code>deadbeef</code>`, "no response: &lt;script&gt;", "1 with no known holder",
+		"<title>partition 2: held by a, assigned to b</title>", "<title>partition 5: no known holder, assigned to c</title>")
 	if strings.Contains(page, "<script") {
 		t.Error("a member's name is not escaped")
 	}
 	r.admin.members = nil
-	shows(t, r.get(t), "The members are unknown: the members are &lt;gone&gt;", "all", "partitions")
+	shows(t, r.get(t), "Could not get the status of the nodes: the members are &lt;gone&gt;", "all", "partitions")
 }
 
 // Content-Security-Policy permits no scripts and no resources, and only the page's own style.
@@ -233,8 +233,8 @@ func TestKeyIsExplained(t *testing.T) {
 		t.Errorf("%d, asked for %v", resp.StatusCode, asked)
 	}
 	text := strings.Join(strings.Fields(tag.ReplaceAllString(page, " ")), " ")
-	shows(t, text, "0123456789abcdef", "c partition 4, generation 2.c.9", "a, b", "exact: from the complete history",
-		"60 per 1m 7 of 60 7 53 in 1.5s", "7 admitted in the last 1m", "1 of 10 runs, 2,000 units reserved", "&lt;run&gt; task-1 - pro - 1m 5s 2.5s",
+	shows(t, text, "0123456789abcdef", "c partition 4, generation 2.c.9", "a, b", "exact The key&#39;s history is complete.",
+		"60 per 1m 7 of 60 7 53 in 1.5s", "7 allowed in the last 1m", "1 of 10 runs in flight, 2,000 units reserved", "&lt;run&gt; task-1 - pro - 1m 5s 2.5s",
 		"chat reservation - - pro 2,000 1s 9s")
 }
 
@@ -271,7 +271,7 @@ func TestKeyAppearsNowhere(t *testing.T) {
 		"a fault":        {form("key", key), status.Error(codes.Internal, "see its log"), 500, "see its log"},
 		"too large":      {form("key", long), nil, 413, "too large"},
 		"cannot be read": {broken, nil, 400, "cannot be read"},
-		"in a URL":       {inURL, nil, 200, "Explain"},
+		"in a URL":       {inURL, nil, 200, "Inspect a key"},
 	} {
 		r := newRig()
 		r.admin.inspect = func(*adminv1.InspectRequest) (*adminv1.InspectResponse, error) { return explained(), c.err }
@@ -327,8 +327,31 @@ func TestDecisions(t *testing.T) {
 	r.now = after(7 * time.Second)
 	page := r.get(t)
 	text := strings.Join(strings.Fields(tag.ReplaceAllString(page, " ")), " ")
-	shows(t, text, "Seen for 7s, until 2s ago", "allowed 16 /s", "rate limited 2 /s", "The last 5s, by tier tier allowed rate limited denied free 30 10 25.0 % pro 50 0 0.0 %")
+	shows(t, text, "from 7s ago to 2s ago", "allowed 16 /s", "rate limited 2 /s", "Last 5s by tier Tier allowed rate limited Share denied free 30 10 25.0% pro 50 0 0.0%")
 	if strings.Contains(text, "key unknown") {
 		t.Error("a reason that never came is shown")
+	}
+}
+
+// A new cluster is warming up. In an older one, degraded counts have another cause.
+func TestKeyWithIncompleteCounts(t *testing.T) {
+	for uptimeMS, want := range map[uint64]string{
+		12_000: "warming up <small>The cluster started 12s ago, so earlier requests may be missing.",
+		90_000: "incomplete <small>Counting began recently or counts were lost",
+	} {
+		r := newRig()
+		for _, m := range r.admin.members.GetMembers() {
+			m.UptimeMs = uptimeMS
+		}
+		r.admin.inspect = func(*adminv1.InspectRequest) (*adminv1.InspectResponse, error) {
+			resp := explained()
+			resp.Exactness = adminv1.Exactness_EXACTNESS_DEGRADED
+			return resp, nil
+		}
+		_, page := r.serve(form("key", key))
+		shows(t, page, want)
+		if strings.Contains(page, "degraded") {
+			t.Errorf("after %d ms the page says degraded", uptimeMS)
+		}
 	}
 }

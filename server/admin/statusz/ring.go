@@ -111,12 +111,12 @@ func arcTitle(from, to int, holder, owner string) string {
 		fmt.Fprintf(&b, "partitions %d to %d: ", from, to-1)
 	}
 	if holder == "" {
-		b.WriteString("no holder known")
+		b.WriteString("no known holder")
 	} else {
 		b.WriteString("held by " + holder)
 	}
 	if owner != holder && owner != "" {
-		b.WriteString(", owned by " + owner)
+		b.WriteString(", assigned to " + owner)
 	}
 	return b.String()
 }

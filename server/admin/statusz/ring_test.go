@@ -23,8 +23,8 @@ func TestRing(t *testing.T) {
 	}
 	if want := []string{
 		"partitions 0 to 2: held by a m0 ", "partition 3: held by a m0 ", // no arc is more than a quarter
-		"partition 4: held by a, owned by b m0 m1", "partitions 5 to 7: held by b m1 ", "partition 8: held by b m1 ",
-		"partition 9: no holder known, owned by b none m1", "partition 10: held by c m2 ", "partition 11: no holder known none ",
+		"partition 4: held by a, assigned to b m0 m1", "partitions 5 to 7: held by b m1 ", "partition 8: held by b m1 ",
+		"partition 9: no known holder, assigned to b none m1", "partition 10: held by c m2 ", "partition 11: no known holder none ",
 	}; !slices.Equal(titles, want) {
 		t.Errorf("arcs %q,\nwant %q", titles, want)
 	}

@@ -40,15 +40,18 @@ func size(n int64) string {
 	return fmt.Sprintf("%.1f MiB", float64(n)/(1<<20))
 }
 
-var exactness = map[adminv1.Exactness]string{
-	adminv1.Exactness_EXACTNESS_UNSPECIFIED: "nothing can be decided at the moment",
-	adminv1.Exactness_EXACTNESS_EXACT:       "exact: from the complete history",
-	adminv1.Exactness_EXACTNESS_RECOVERING:  "recovering: from a copy that may lack a dead holder's last hits",
-	adminv1.Exactness_EXACTNESS_DEGRADED:    "degraded: the history is shorter than the longest window, so earlier requests may not count",
+// An accuracy says whether a key's counts are complete.
+type accuracy struct{ Word, Meaning string }
+
+var exactness = map[adminv1.Exactness]accuracy{
+	adminv1.Exactness_EXACTNESS_UNSPECIFIED: {"unavailable", "No decision can be made for this key right now."},
+	adminv1.Exactness_EXACTNESS_EXACT:       {"exact", "The key's history is complete."},
+	adminv1.Exactness_EXACTNESS_RECOVERING:  {"recovering", "A node failed, so the last requests that it allowed may be missing."},
+	adminv1.Exactness_EXACTNESS_DEGRADED:    {"incomplete", "Counting began recently or counts were lost, so earlier requests may be missing."},
 }
 
 var keyStatus = map[adminv1.KeyStatus]string{
-	adminv1.KeyStatus_KEY_STATUS_UNKNOWN:   "unknown: the directory does not list it, and all its requests are denied",
+	adminv1.KeyStatus_KEY_STATUS_UNKNOWN:   "unknown: the policy doesn't list this key, so all its requests are denied",
 	adminv1.KeyStatus_KEY_STATUS_SUSPENDED: "suspended: all its requests are denied",
 	adminv1.KeyStatus_KEY_STATUS_REVOKED:   "revoked: all its requests are denied",
 	adminv1.KeyStatus_KEY_STATUS_ACTIVE:    "active",

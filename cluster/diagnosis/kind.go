@@ -1,0 +1,66 @@
+package diagnosis
+
+import (
+	"slices"
+	"strings"
+)
+
+// A Kind classifies a problem or a note in a node's status, for the cases that the status has no field for.
+type Kind int
+
+// The kinds that KindOf recognizes.
+const (
+	Other            Kind = iota
+	FileRejected          // the policy or Envoy's rules are invalid, and the previous ones stay in effect
+	TableDenies           // the key table is full, and all new keys are denied
+	TableFull             // the key table is full, and --when-full may let new keys in
+	DiskBehind            // counts don't reach --data-dir
+	GossipPortClosed      // TCP or UDP is blocked, but the node is still a member
+	SilentPeers           // former members may still run, but this node needs --min-members to decide
+	PossibleSplit         // former members may still run and decide by themselves
+	NoSeedReached         // the node has met none of those in --join
+)
+
+// The beginnings of the problems of kind FileRejected.
+const (
+	PolicyRejected = "the policy file was rejected"
+	RulesRejected  = "the --envoy-config files were rejected"
+)
+
+// KindOf returns the kind of a problem or a note. It also knows the wording of 0.1.0, whose nodes may be members.
+func KindOf(text string) Kind {
+	begins := func(prefixes ...string) bool {
+		return slices.ContainsFunc(prefixes, func(p string) bool { return strings.HasPrefix(text, p) })
+	}
+	has := func(parts ...string) bool {
+		return slices.ContainsFunc(parts, func(p string) bool { return strings.Contains(text, p) })
+	}
+	head, _, _ := strings.Cut(text, ": ") // the rest may quote an error
+	switch {
+	case begins(PolicyRejected, RulesRejected, "it refused its policy file", "it refused the files of --envoy-config"):
+		return FileRejected
+	case begins(TCPClosed.prefix(), UDPClosed.prefix(), "gossip by TCP", "gossip by UDP"):
+		return GossipPortClosed
+	case begins(Silent.prefix(), "nothing comes from"):
+		if has(splitEffect, "each side gives a key its whole limit") {
+			return PossibleSplit
+		}
+		return SilentPeers
+	case has("--max-keys"):
+		if has("new keys are denied", "new ones are denied") {
+			return TableDenies
+		}
+		return TableFull
+	case has("--join"):
+		return NoSeedReached
+	case strings.Contains(head, "counts") && strings.Contains(head, "disk"):
+		return DiskBehind
+	}
+	return Other
+}
+
+// prefix returns what the incident's status says before the names of the nodes.
+func (i Incident) prefix() string {
+	prefix, _, _ := strings.Cut(i.status, "%s")
+	return prefix
+}

@@ -1,0 +1,127 @@
+package health
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/overten/sluice/cluster/diagnosis"
+	adminv1 "github.com/overten/sluice/proto/sluice/admin/v1"
+)
+
+// A scene is a healthy cluster of three nodes, for a test to change.
+type scene struct {
+	*adminv1.MembersResponse
+	a, b, c  *adminv1.Member
+	expected int
+}
+
+func newScene() *scene {
+	s := &scene{a: member("a", 100), b: member("b", 100), c: member("c", 100)}
+	s.MembersResponse = &adminv1.MembersResponse{Partitions: 300, Members: []*adminv1.Member{s.a, s.b, s.c}}
+	return s
+}
+
+// lose makes the last n members vanish, and gives their partitions and these notes to a.
+func (s *scene) lose(n int, notes ...string) {
+	for _, m := range s.Members[3-n:] {
+		s.a.Held += m.GetHeld()
+		s.Former = append(s.Former, &adminv1.FormerMember{Name: m.GetName(), GoneMs: 5000})
+	}
+	s.Members, s.a.Notes = s.Members[:3-n], notes
+}
+
+// An operator who is woken must see at once whether customers notice anything.
+func TestHeadlineSaysWhetherCustomersAreAffected(t *testing.T) {
+	const (
+		healthy = "healthy: customers are not affected. "
+		no      = "not healthy, but customers are not affected: "
+		maybe   = "not healthy: customers may be affected. "
+		yes     = "not healthy: customers are affected. "
+
+		joining  = adminv1.NodeState_NODE_STATE_JOINING
+		refusing = adminv1.NodeState_NODE_STATE_REFUSING
+		draining = adminv1.NodeState_NODE_STATE_DRAINING
+
+		// The wording of 0.1.0.
+		oldSilent = "nothing comes from c: down, or cut off by the network. If cut off, open the ports between nodes"
+		oldSplit  = oldSilent + ": until then each side gives a key its whole limit"
+		oldFull   = "its table of keys is full: "
+		oldKeys   = " (it has 5 keys, copies included; --max-keys is 5)"
+	)
+	silent, split := diagnosis.Silent.Status([]string{"c"})[0], diagnosis.SilentAndAlone.Status([]string{"c"})[0]
+	problem := func(text string) func(*scene) { return func(s *scene) { s.b.Problems = []string{text} } }
+	skew := func(s *scene) {
+		s.a.ClockOffset, s.b.ClockOffset = new(adminv1.ClockOffset), &adminv1.ClockOffset{MinMs: 5000, MaxMs: 5001}
+	}
+	for name, c := range map[string]struct {
+		change func(*scene)
+		want   string
+	}{
+		"all is well":       {func(*scene) {}, healthy + "3 nodes are serving."},
+		"a single new node": {func(s *scene) { s.Members, s.a.Held, s.a.Uncopied = s.Members[:1], 300, 300 }, healthy + "1 node is serving."},
+		"a node left":       {func(s *scene) { s.lose(1); s.Former[0].Left = true }, healthy + "2 nodes are serving."},
+		"clocks differ":     {skew, healthy + "3 nodes are serving."},
+
+		"a node was killed":           {func(s *scene) { s.lose(1) }, no + "c is down."},
+		"silent, with --min-members":  {func(s *scene) { s.lose(1, silent) }, no + "c is down."},
+		"the same on 0.1.0":           {func(s *scene) { s.lose(1, oldSilent) }, no + "c is down."},
+		"an expected node left":       {func(s *scene) { s.lose(1); s.Former[0].Left, s.expected = true, 3 }, no + "the cluster has only 2 of 3 expected nodes."},
+		"an expected node was killed": {func(s *scene) { s.lose(1); s.expected = 3 }, no + "c is down."},
+		"no replicas":                 {func(s *scene) { s.a.Uncopied = 1 }, no + "some counts have no replica."},
+		"draining":                    {func(s *scene) { s.a.State, s.b.State = draining, draining }, no + "a and b are shutting down."},
+		"a rejected policy":           {problem(diagnosis.PolicyRejected + ": --max-keys"), no + "b rejected a configuration file."},
+		"a rejected policy on 0.1.0":  {problem("it refused its policy file, and keeps the policy that it had: line 1"), no + "b rejected a configuration file."},
+		"a failing disk":              {problem("counts have not been saved to disk for 6s. Cause: full"), no + "b can't write counts to disk."},
+		"a failing disk on 0.1.0":     {problem("its counts have not reached the disk for 6s: a stop"), no + "b can't write counts to disk."},
+		"a closed UDP port":           {problem(diagnosis.UDPClosed.Status([]string{"a"})[0]), no + "some gossip traffic from b is blocked."},
+		"a long name":                 {func(s *scene) { s.c.Name = strings.Repeat("c", 60); s.lose(1) }, no + "1 node is down."},
+
+		"a possible split":           {func(s *scene) { s.lose(1, split) }, maybe + "c is down, or the network is split."},
+		"a possible split on 0.1.0":  {func(s *scene) { s.lose(1, oldSplit) }, maybe + "c is down, or the network is split."},
+		"two silent nodes":           {func(s *scene) { s.lose(2, silent) }, maybe + "b and c are down, or the network is split."},
+		"two nodes were killed":      {func(s *scene) { s.lose(2) }, maybe + "b and c are down, so counts may be lost."},
+		"an expected node is absent": {func(s *scene) { s.expected = 4 }, maybe + "The cluster has only 3 of 4 expected nodes."},
+		"no response":                {func(s *scene) { s.c.Error = "timed out" }, maybe + "c is not responding."},
+		"one node refuses":           {func(s *scene) { s.a.State, s.a.Held, s.b.Held = refusing, 0, 200 }, maybe + "a sees too few nodes to make decisions."},
+		"the smaller side":           {func(s *scene) { s.lose(2, silent); s.a.State = refusing }, maybe + "a sees too few nodes to make decisions."},
+		"one node joins":             {func(s *scene) { s.a.State, s.a.Held, s.b.Held = joining, 0, 200 }, maybe + "a is still joining the cluster."},
+		"it has met nobody":          {func(s *scene) { s.Members, s.a.State, s.a.Held = s.Members[:1], joining, 0 }, maybe + "a is still joining the cluster."},
+		"a replaced holder":          {func(s *scene) { s.a.Held, s.b.Waiting = 200, 100 }, maybe + "b can't make decisions for some keys."},
+		"views differ":               {func(s *scene) { s.a.ViewId++ }, maybe + "The nodes disagree about who is in the cluster."},
+		"policies differ":            {func(s *scene) { s.a.Policy = "deadbeef00000000" }, maybe + "The nodes have different policies."},
+		"clocks and calendars":       {func(s *scene) { skew(s); s.a.CalendarWindows = true }, maybe + "Clocks differ, so quotas may renew early or late."},
+		"unsent counts":              {func(s *scene) { s.a.Unsent = 1 }, maybe + "a has not handed over some counts yet."},
+		"a full table that is open":  {problem(oldFull + "requests of new ones pass uncounted" + oldKeys), maybe + "The key table is full on b."},
+		"a full table that evicts":   {problem(oldFull + "each new one displaces one, or is denied" + oldKeys), maybe + "The key table is full on b."},
+		"lost by gossip":             {problem(diagnosis.LostByGossip.Status([]string{"c"})[0]), maybe + "b reports a problem (see below)."},
+		"a problem of a new release": {problem("something else"), maybe + "b reports a problem (see below)."},
+
+		"partitions without a holder": {func(s *scene) { s.lose(1); s.a.Held = 100 }, yes + "Requests for about 33% of keys get no decision."},
+		"one partition waits":         {func(s *scene) { s.a.Waiting = 1 }, yes + "Requests for under 1% of keys get no decision."},
+		"all partitions wait":         {func(s *scene) { s.a.Waiting, s.b.Waiting, s.c.Waiting = 100, 100, 100 }, yes + "No request gets a decision."},
+		"the last node refuses":       {func(s *scene) { s.lose(2); s.a.State = refusing }, yes + "Too few nodes are up, so no request gets a decision."},
+		"two holders":                 {func(s *scene) { s.a.Held = 130 }, yes + "Limits are doubled for about 10% of keys."},
+		"a full table on 0.1.0":       {problem(oldFull + "new ones are denied" + oldKeys), yes + "New keys are denied: the key table is full on b."},
+		"failing lookups": {
+			func(s *scene) {
+				problem("key lookups are failing")(s)
+				s.b.LookupsFailing, s.c.Error = true, "timed out"
+			},
+			yes + "Key lookups are failing, so new keys can't be verified.",
+		},
+		"calendar tiers": {
+			func(s *scene) { problem("upgrade c")(s); s.b.RejectsCalendars = true },
+			yes + "Requests in tiers with calendar windows get no decision.",
+		},
+		"no xDS rules": {
+			func(s *scene) { problem("no rules")(s); s.b.Xds = new(adminv1.XdsStatus) },
+			yes + "b has no xDS rules, so Envoy's calls fail.",
+		},
+	} {
+		s := newScene()
+		c.change(s)
+		if got := Of(s.MembersResponse, s.expected).Headline; got != c.want || len(got) > maxHeadline {
+			t.Errorf("%s:\n got %q\nwant %q", name, got, c.want)
+		}
+	}
+}
