@@ -146,9 +146,11 @@ func (s statusJSON) print(w io.Writer) {
 	fmt.Fprint(w, table("", rows, 0, 2))
 	fmt.Fprintln(w)
 	printWrapped(w, "", s.details)
+	gap := "\n"
 	for _, m := range s.Members {
 		if m.XDS != nil {
-			fmt.Fprintf(w, "xDS on %s: %s\n", m.Name, m.XDS.words)
+			fmt.Fprintf(w, "%sxDS of %s: %s\n", gap, m.Name, m.XDS.words)
+			gap = ""
 		}
 	}
 }
