@@ -21,7 +21,7 @@ func TestANodeThatVanishedMayRun(t *testing.T) {
 	s.set("killed", absence{ended: true})
 	s.set("cut", absence{ended: true})
 	s.update([]gossip.Meta{{Name: "cut"}}, nil, heard, nil) // it ended before, and started again
-	if note := diagnosis.SilentAndAlone.Status(s.silent(former, heard)); len(note) != 1 || !strings.HasPrefix(note[0], "nothing comes from cut, z: ") || !strings.Contains(note[0], "its whole limit") {
+	if note := diagnosis.SilentAndAlone.Status(s.silent(former, heard)); len(note) != 1 || !strings.HasPrefix(note[0], "no traffic arrives from cut, z. ") || !strings.Contains(note[0], "its full limit") {
 		t.Errorf("%q", note)
 	}
 	if note := diagnosis.Silent.Status(s.silent(former, heard)); len(note) != 1 || strings.Contains(note[0], "limit") {

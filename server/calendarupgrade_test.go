@@ -126,7 +126,7 @@ func TestCalendarTiersFailWhileAnOlderNodeIsAMember(t *testing.T) {
 		}
 		time.Sleep(time.Second)
 		r := a.healthReport(t)
-		if !strings.Contains(r.Headline, "some requests are not answered") || !strings.Contains(strings.Join(r.Problems, "\n"), "upgrade old, or") {
+		if !strings.Contains(r.Headline, "customers are affected. Requests in tiers with calendar windows") || !strings.Contains(strings.Join(r.Problems, "\n"), "Upgrade old, or") {
 			t.Errorf("the status is %+v", r)
 		}
 		if len(log.Lines("calendar windows fail", "nodes=old")) != 1 {

@@ -53,13 +53,13 @@ func TestForget(t *testing.T) {
 				}
 			}
 		}
-		refuses("a", codes.FailedPrecondition, "a is a member")
-		refuses("node-c", codes.FailedPrecondition, "node-c is a member")
+		refuses("a", codes.FailedPrecondition, "a is still running")
+		refuses("node-c", codes.FailedPrecondition, "node-c is still running")
 		refuses("", codes.InvalidArgument, "/name: is required")
 		for range 2 {
 			c.crash("node-c")
 			c.settle()
-			refuses("Nodec", codes.NotFound, "the nearest is node-c, which is gone")
+			refuses("Nodec", codes.NotFound, "closest match is node-c, which is no longer in the cluster")
 			forgets("node-c", true)
 			forgets("node-c", false)
 			if _, page := a.page("/statusz"); strings.Contains(page, "not healthy") || strings.Contains(page, "node-c") {

@@ -101,7 +101,7 @@ func TestInspectFindsLookedUpKeysAtEveryNode(t *testing.T) {
 			r.expect(req, `[Acme|org_17|] tier=company KEY_STATUS_ACTIVE assumed=false found=true problem=""`)
 		}
 		r.expect(&adminv1.InspectRequest{Key: "sk_nobody"}, "tier= KEY_STATUS_UNKNOWN")
-		r.expect(&adminv1.InspectRequest{Key: "Acme CI"}, "give it by --name")
+		r.expect(&adminv1.InspectRequest{Key: "Acme CI"}, "Use --name instead")
 		r.expect(&adminv1.InspectRequest{Name: "Nobody"}, "in a node's cache")
 		r.expect(organizationRequest("org_18"), "no organization in the policy or in a node's cache")
 
@@ -118,7 +118,7 @@ func TestInspectFindsLookedUpKeysAtEveryNode(t *testing.T) {
 		for i := range 12 {
 			r.use(fmt.Sprint("sk_", i), `{"tier": "pro", "name": "Twin", "organization": {"id": "org_2", "name": "Twin", "tier": "company"}}`)
 		}
-		r.expect(&adminv1.InspectRequest{Name: "Twin"}, "fits 13;", "organization org_2 (Twin), tier company\n", "tier pro, member of org_2", "and 3 more")
+		r.expect(&adminv1.InspectRequest{Name: "Twin"}, "has 13 matches", "organization org_2 (Twin), tier company\n", "tier pro, member of org_2", "and 3 more")
 	})
 }
 
@@ -135,7 +135,7 @@ func TestOperatorsWhileTheApplicationIsDown(t *testing.T) {
 			r.app.Override(down)
 			r.expect(&adminv1.InspectRequest{Key: "sk_acme"}, "[Acme CI||org_17] tier=company KEY_STATUS_ACTIVE assumed=true", "the lookup failed")
 			r.expect(organizationRequest("org_17"), "[Acme|org_17|] tier=company KEY_STATUS_ACTIVE assumed=true")
-			r.expect(&adminv1.InspectRequest{Key: "sk_new"}, "tier= KEY_STATUS_UNSPECIFIED", "No node has an earlier answer")
+			r.expect(&adminv1.InspectRequest{Key: "sk_new"}, "tier= KEY_STATUS_UNSPECIFIED", "No node has a cached result")
 		}
 		for _, req := range []*adminv1.ResetRequest{{Name: "Acme CI"}, {Key: "org_17", Tier: policy.OrganizationTier}} {
 			if resp, err := r.admins[2].Reset(t.Context(), req); !resp.GetFound() || !strings.HasPrefix(resp.GetName(), "Acme") {
@@ -144,7 +144,7 @@ func TestOperatorsWhileTheApplicationIsDown(t *testing.T) {
 		}
 		r.use("sk_new", acmeEntry)
 		members, err := r.admins[2].Members(t.Context(), new(adminv1.MembersRequest))
-		if headline := health.Of(members, 0).Headline; !strings.HasPrefix(headline, "not healthy: new keys can't be verified") {
+		if headline := health.Of(members, 0).Headline; !strings.HasPrefix(headline, "not healthy: customers are affected. Key lookups are failing") {
 			t.Errorf("%s, %v", headline, err)
 		}
 	})

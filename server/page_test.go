@@ -16,7 +16,7 @@ func TestPageOfARealNode(t *testing.T) {
 		testwait.Until(t, "the page shows both nodes", func() bool {
 			a.check(t, key(1))
 			status, page := a.page("/statusz")
-			return status == 200 && strings.Contains(page, "healthy: 2 members") && strings.Contains(page, "all with their owners") &&
+			return status == 200 && strings.Contains(page, "2 nodes are serving") && strings.Contains(page, "none moving") &&
 				strings.Contains(page, `<th scope="row">ten</th>`) && !strings.Contains(page, "not ready")
 		})
 	})

@@ -64,7 +64,7 @@ func TestStatusSaysWhyAFileWasRefused(t *testing.T) {
 		if err := os.Remove(policy); err != nil {
 			t.Fatal(err)
 		}
-		if got := problems(); !strings.Contains(got, "the policy that it had: "+policy+": ") {
+		if got := problems(); !strings.Contains(got, "before you restart the node: "+policy+": ") {
 			t.Errorf("without the file: %q", got)
 		}
 	})

@@ -77,10 +77,10 @@ func (r *reloadRig) events() (string, map[string]int) {
 func (r *reloadRig) rejected() string {
 	problems := strings.Join(server.Problems(r.node.Node), "\n")
 	var files []string
-	if strings.Contains(problems, "refused its policy file") {
+	if strings.Contains(problems, "the policy file was rejected") {
 		files = append(files, "policy")
 	}
-	if strings.Contains(problems, "refused the files of --envoy-config") {
+	if strings.Contains(problems, "the --envoy-config files were rejected") {
 		files = append(files, "rules")
 	}
 	return strings.Join(files, ", ")

@@ -36,16 +36,16 @@ func TestANodeSaysWhatIsWrongWithIt(t *testing.T) {
 			t.Fatal(err)
 		}
 		b.ReloadPolicy()
-		if !said("it refused its policy file") {
+		if !said("the policy file was rejected") {
 			t.Errorf("with a policy that is none: %q", b.Cluster().Status().Problems)
 		}
 		testwait.Until(t, "the page of the other node shows both", func() bool {
 			_, page := c.by["a"].page("/statusz")
-			return strings.Contains(page, "not healthy") && strings.Contains(page, "b: its table of keys is full") && strings.Contains(page, "b: it refused")
+			return strings.Contains(page, "not healthy") && strings.Contains(page, "b: its table of keys is full") && strings.Contains(page, "b: the policy file was rejected")
 		})
 		write(t, file, clusterPolicy)
 		b.ReloadPolicy()
-		if said("refused") {
+		if said("rejected") {
 			t.Errorf("with a good policy: %q", b.Cluster().Status().Problems)
 		}
 	})
@@ -60,7 +60,7 @@ func TestWhoLeftIsShown(t *testing.T) {
 		c.stop("b")
 		testwait.Until(t, "the page shows who left", func() bool {
 			_, page := a.page("/statusz")
-			return strings.Contains(page, "healthy: 1 member") && !strings.Contains(page, "not healthy") && strings.Contains(page, "left ")
+			return strings.Contains(page, "1 node is serving") && !strings.Contains(page, "not healthy") && strings.Contains(page, "left ")
 		})
 	})
 }
@@ -81,7 +81,7 @@ func TestANewPolicyOnOneNodeIsNoIllness(t *testing.T) {
 		}
 		testwait.Until(t, "the page of the other node says that a policy is on its way", func() bool {
 			_, page := a.page("/statusz")
-			return strings.Contains(page, "healthy: 2 members, all requests are answered; a new policy is on its way") && !strings.Contains(page, "not healthy")
+			return strings.Contains(page, "A new policy is rolling out") && !strings.Contains(page, "not healthy")
 		})
 	})
 }
@@ -96,7 +96,7 @@ func TestANodeThatReachedNobodySaysSo(t *testing.T) {
 		})
 		testwait.Until(t, "the page has the note", func() bool {
 			_, page := a.page("/statusz")
-			return strings.Contains(page, "healthy: 1 member") && !strings.Contains(page, "not healthy") &&
+			return strings.Contains(page, "1 node is serving") && !strings.Contains(page, "not healthy") &&
 				strings.Contains(page, "a: it reached none of the others that --join names") && strings.Contains(page, "127.0.0.1:1")
 		})
 	})

@@ -165,7 +165,7 @@ func TestANodeNeedNotWaitForRulesByXDS(t *testing.T) {
 		m := c.start("a", newXDSServer(t).with, func(c *server.Config) { c.XDS.NoWait, c.Log = true, log.Logger(slog.LevelWarn) })
 		c.awaitReady(m)
 		log.Await(t, "Envoy's calls fail", "expects another --xds-node-id (CONFIG_GRPC_XDS_NODE_ID)")
-		c.shows(m, "/statusz", "some requests are not answered")
+		c.shows(m, "/statusz", "customers are affected")
 		if _, err := m.askShop(t); status.Code(err) != codes.Unavailable {
 			t.Errorf("without rules: %v", err)
 		}

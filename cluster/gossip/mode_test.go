@@ -56,7 +56,7 @@ func TestModesThatGoTogether(t *testing.T) {
 					if max(i-j, j-i) <= 1 {
 						testwait.Until(t, "both have joined", func() bool { return a.Joined() && b.Joined() })
 						testwait.Until(t, "each hears the other", func() bool { return hears(a, b) && hears(b, a) })
-						if a.Refusal() != nil || b.Refusal() != nil || len(log.Lines("refused")) != 0 {
+						if a.Refusal() != nil || b.Refusal() != nil || len(log.Lines("rejected")) != 0 {
 							t.Errorf("refused: %v, %v, %q", a.Refusal(), b.Refusal(), log.Lines())
 						}
 						return
@@ -122,7 +122,7 @@ func TestEncryptionIsTurnedOnAndOff(t *testing.T) {
 				}
 			}
 		}
-		if lines := log.Lines("refused"); len(lines) != 0 {
+		if lines := log.Lines("rejected"); len(lines) != 0 {
 			t.Errorf("somebody was refused:\n%s", strings.Join(lines, "\n"))
 		}
 	})

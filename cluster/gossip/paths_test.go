@@ -34,13 +34,13 @@ func TestAPortThatIsClosedForUDPOrTCP(t *testing.T) {
 				closed.Store(&b)
 				testwait.Until(t, "a says what is closed", func() bool { return len(nodes[0].Closed()) > 0 })
 				upper := strings.ToUpper(network)
-				remedy := "open the ports for gossip for " + upper + ", in both directions"
-				says := fmt.Sprintf("gossip by %s does not get through to b (%s): %s", upper, b, remedy)
+				remedy := "Open the gossip ports for " + upper + " in both directions"
+				says := fmt.Sprintf("gossip over %s does not reach b (%s). %s", upper, b, remedy)
 				if got := nodes[0].Closed(); names(nodes[0]) != "a b c" || len(got) != 1 || !strings.HasPrefix(got[0], says) {
 					t.Errorf("members %s: %q, want %q", names(nodes[0]), got, says)
 				}
 				testwait.Until(t, "so does the log", func() bool {
-					return len(log.Lines("WARN", upper+" does not get through to a member", "member=b", b, remedy)) == 1
+					return len(log.Lines("WARN", upper+" traffic does not reach a node", "member=b", b, remedy)) == 1
 				})
 				closed.Store(new(string))
 				testwait.Until(t, "all is well again", func() bool { return len(nodes[0].Closed()) == 0 })

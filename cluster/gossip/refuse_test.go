@@ -39,7 +39,7 @@ func stranger(t *testing.T, nw Network, ours, theirs func(*Config)) (a, x *testl
 	}
 	theirs(&c)
 	other := start(t, nw, c)
-	testwait.Until(t, "the cluster says whom it refuses", func() bool { return len(a.Lines("WARN", "refused")) > 0 })
+	testwait.Until(t, "the cluster says whom it refuses", func() bool { return len(a.Lines("WARN", "rejected")) > 0 })
 	during(t, 5*defaults.Rejoin, "neither takes the other for a member", func() bool {
 		known := names(nodes[0]) + names(nodes[1])
 		return !strings.Contains(known, "x") && names(other) == "x" && !other.Joined()
@@ -61,11 +61,11 @@ func TestIncompatibleNodesAreRefused(t *testing.T) {
 		t.Run(what, func(t *testing.T) {
 			inBubble(t, func(t *testing.T, nw Network) {
 				a, x := stranger(t, nw, nil, c.change)
-				if got := a.Lines("WARN", "refused", "member=x", c.says, "ours "+c.ours, "theirs "+c.x); len(got) != 1 {
+				if got := a.Lines("WARN", "rejected", "member=x", c.says, "ours "+c.ours, "theirs "+c.x); len(got) != 1 {
 					t.Errorf("the cluster says %d times what differs: %q", len(got), a.Lines())
 				}
 				testwait.Until(t, "the refused node says so too", func() bool {
-					return len(x.Lines("WARN", "refused", "member=a", c.says, "ours "+c.x, "theirs "+c.ours)) == 1
+					return len(x.Lines("WARN", "rejected", "member=a", c.says, "ours "+c.x, "theirs "+c.ours)) == 1
 				})
 			})
 		})
@@ -87,10 +87,10 @@ func TestUnreadableNodesAreRefused(t *testing.T) {
 		t.Run(what, func(t *testing.T) {
 			inBubble(t, func(t *testing.T, nw Network) {
 				a, x := stranger(t, nw, c.ours, c.theirs)
-				if got := a.Lines("WARN", "refused", "host=127.0.0.1", c.says); len(got) != 1 {
+				if got := a.Lines("WARN", "rejected", "host=127.0.0.1", c.says); len(got) != 1 {
 					t.Errorf("the cluster says %d times what differs: %q", len(got), a.Lines())
 				}
-				testwait.Until(t, "the other says that it reached nobody", func() bool { return len(x.Lines("WARN", "no member was reached")) > 0 })
+				testwait.Until(t, "the other says that it reached nobody", func() bool { return len(x.Lines("WARN", "no other node has been reached")) > 0 })
 			})
 		})
 	}
@@ -121,7 +121,7 @@ func TestConnectionWithoutDataIsNoRefusedNode(t *testing.T) {
 		t.Fatal(err)
 	}
 	testwait.Until(t, "the end of the connection is logged", func() bool { return len(log.Lines("label", "127.0.0.1")) > 0 })
-	if refused := g.Refusals(); refused["label"] != 0 || len(log.Lines("level=WARN", "refused")) != 0 {
+	if refused := g.Refusals(); refused["label"] != 0 || len(log.Lines("level=WARN", "rejected")) != 0 {
 		t.Errorf("refused %v: %q", refused, log.Lines())
 	}
 }
@@ -155,7 +155,7 @@ func TestARefusalNeedsNoKnownWords(t *testing.T) {
 			c := configOf("x", answering(t, nw, answer).Addr().String())
 			c.Log = log.Logger(slog.LevelInfo)
 			x := start(t, nw, c)
-			testwait.Until(t, "it has tried to join", func() bool { return len(log.Lines("no member was reached")) > 0 })
+			testwait.Until(t, "it has tried to join", func() bool { return len(log.Lines("no other node has been reached")) > 0 })
 			if err := x.Refusal(); (err != nil) != refused || refused && !strings.Contains(err.Error(), "new words") {
 				t.Errorf("after the answer %q the refusal is %v", answer, err)
 			}
@@ -194,7 +194,7 @@ func TestMemberlistHasTheTextsOfRefusals(t *testing.T) {
 			testwait.Until(t, "memberlist says "+r.text, func() bool {
 				if c.logged {
 					x.list.Ping("a", net.UDPAddrFromAddrPort(a.addr))
-					return len(log.Lines("refused", "host=127.0.0.1", r.reason, "cause="+r.label)) > 0
+					return len(log.Lines("rejected", "host=127.0.0.1", r.reason, "cause="+r.label)) > 0
 				}
 				answered, err := x.transport.join(x.list, a.addr)
 				return answered && err != nil && refusalIn(err.Error()) != nil && *refusalIn(err.Error()) == r
@@ -222,9 +222,9 @@ func TestAWrongPortIsNamed(t *testing.T) {
 				of.Keys, of.Log = keys, log.Logger(slog.LevelInfo)
 				g := start(t, realSockets, of)
 				testwait.Until(t, "the log names the address and the cause", func() bool {
-					return len(log.Lines("WARN", "no member was reached", l.Addr().String(), c.says)) > 0
+					return len(log.Lines("WARN", "no other node has been reached", l.Addr().String(), c.says)) > 0
 				})
-				if g.Refusal() != nil || len(log.Lines("refused")) > 0 || !strings.Contains(g.Unreached().Error(), c.says) {
+				if g.Refusal() != nil || len(log.Lines("rejected")) > 0 || !strings.Contains(g.Unreached().Error(), c.says) {
 					t.Errorf("refusal %v, unreached %v: %q", g.Refusal(), g.Unreached(), log.Lines())
 				}
 			})
@@ -257,7 +257,7 @@ func TestKeysAreExchanged(t *testing.T) {
 						testwait.Until(t, "news of one are heard by all", func() bool { return memberNamed(g, m.Name).Policy == m.Policy })
 					}
 				}
-				if got := log.Lines("refused"); len(got) != 0 {
+				if got := log.Lines("rejected"); len(got) != 0 {
 					t.Errorf("%q", got)
 				}
 			})
@@ -292,7 +292,7 @@ func TestRefusalLastsAsLongAsTheRefusing(t *testing.T) {
 				other.Log = log.Logger(slog.LevelInfo)
 				c.theirs(&other)
 				x := start(t, nw, other)
-				testwait.Until(t, "the other has tried to join", func() bool { return len(log.Lines("no member was reached")) > 0 })
+				testwait.Until(t, "the other has tried to join", func() bool { return len(log.Lines("no other node has been reached")) > 0 })
 				if err := x.Refusal(); (err != nil) != c.refused {
 					t.Fatalf("refused: %v, want %v", err, c.refused)
 				}
@@ -320,7 +320,7 @@ func TestReasonSaysWhoEncrypts(t *testing.T) {
 		if _, err := j.Write([]byte("[ERR] memberlist: " + line + "\n")); err != nil {
 			t.Fatal(err)
 		}
-		if len(log.Lines("refused", want[0], want[1], "cause=gossip_key")) != 1 {
+		if len(log.Lines("rejected", want[0], want[1], "cause=gossip_key")) != 1 {
 			t.Errorf("%s: %q, want %q", line, log.Lines(), want)
 		}
 	}

@@ -134,7 +134,7 @@ func TestSeedThatComesLate(t *testing.T) {
 		c := configOf("b", addr)
 		c.Log = log.Logger(slog.LevelInfo)
 		early := start(t, nw, c)
-		testwait.Until(t, "it says that it is alone", func() bool { return len(log.Lines("WARN", "no member was reached")) > 0 })
+		testwait.Until(t, "it says that it is alone", func() bool { return len(log.Lines("WARN", "no other node has been reached")) > 0 })
 		if early.Joined() {
 			t.Error("a node that met nobody says that it joined")
 		}

@@ -36,7 +36,7 @@ func TestMemberThatCannotBeReachedIsReported(t *testing.T) {
 		m, addr := nw.start(t, "m", 1), closing.Addr().String()
 		m.SetPeers([]Address{{Name: "other", Addr: addr, Boot: 1}})
 		testwait.Until(t, "the log names the member, its address and the cause", func() bool {
-			return len(m.log.Lines(`level=WARN msg="peer: a member cannot be reached" node=other reason="no connection to its port`)) > 0 && len(m.log.Lines("addr="+addr+` error=`)) > 0
+			return len(m.log.Lines(`level=WARN msg="peer: a node cannot be reached" node=other reason="no connection to its port`)) > 0 && len(m.log.Lines("addr="+addr+` error=`)) > 0
 		})
 		if all := m.UnreachableMembers(); len(all) != 1 || all[0].Name != "other" || all[0].Addr != addr || all[0].Reason == "" {
 			t.Errorf("unreachable members: %v", all)
@@ -52,11 +52,11 @@ func TestMemberThatIsReachedAgainIsReported(t *testing.T) {
 		addr := closing.Addr().String()
 		m := nw.start(t, "m", 1)
 		m.SetPeers([]Address{{Name: "other", Addr: addr, Boot: 1}})
-		testwait.Until(t, "the log names the member", func() bool { return len(m.log.Lines(`msg="peer: a member cannot be reached" node=other`)) > 0 })
+		testwait.Until(t, "the log names the member", func() bool { return len(m.log.Lines(`msg="peer: a node cannot be reached" node=other`)) > 0 })
 		if _, err := m.Transport.Status(t.Context(), "other"); err == nil || err.Error() != "there is no connection to other at "+addr {
 			t.Errorf("its state: %v", err)
 		}
-		const again = `level=INFO msg="peer: a member is reached again" node=other`
+		const again = `level=INFO msg="peer: a node is reachable again" node=other`
 		if lines := m.log.Lines(again); len(lines) > 0 {
 			t.Errorf("it is not reached yet: %q", lines)
 		}
@@ -79,7 +79,7 @@ func TestMemberThatSpeaksPlainTextIsReported(t *testing.T) {
 	})
 	secured.SetPeers([]Address{{Name: "plain", Addr: plain.addr, Boot: 1}})
 	testwait.Until(t, "the log names the member and the cause", func() bool {
-		return len(secured.log.Lines(`level=WARN msg="peer: a member cannot be reached" node=plain reason="`+errNoTLS.Error()+`" addr=`+plain.addr)) > 0
+		return len(secured.log.Lines(`level=WARN msg="peer: a node cannot be reached" node=plain reason="`+errNoTLS.Error()+`" addr=`+plain.addr)) > 0
 	})
 	if all := secured.UnreachableMembers(); len(all) != 1 || all[0].Name != "plain" || all[0].Reason != errNoTLS.Error() {
 		t.Errorf("unreachable members: %v", all)

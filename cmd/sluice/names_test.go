@@ -127,12 +127,12 @@ func TestCustomersByName(t *testing.T) {
 	c.says(0, `(?s)^identity +`+unlisted+`.*10 per 1d +6 `, "inspect", "--hash", unlisted[:12])
 	c.says(0, `(?s)^name +Acme Holding \(organization\)\n.*10 per 1d +1 `, "inspect", "--name", "Acme Holding")
 
-	c.says(2, `--name: fits 2.*\n(  hash \w{16} \(Twins\), tier large\n){2}$`, "reset", "--name", "Twins")
-	c.says(2, `the nearest is hash `+sha("sk_mueller")+`\w{4} \(Müller & Söhne\)`, "reset", "--name", "Mueller & Soehne")
+	c.says(2, `--name: has 2 matches.*\n(  hash \w{16} \(Twins\), tier large\n){2}$`, "reset", "--name", "Twins")
+	c.says(2, `closest match is hash `+sha("sk_mueller")+`\w{4} \(Müller & Söhne\)`, "reset", "--name", "Mueller & Soehne")
 	c.says(2, `--name: no key or organization`, "reset", "--name", "sk_mueller")
 	c.says(2, `--hash: must be 8 to 64 hex digits`, "reset", "--hash", "sk_mueller")
 	c.says(2, `--organization: no such organization`, "reset", "--organization", "sk_mueller")
-	c.says(2, `\(Idle\), but no node had a call for that key`, "reset", "--name", "Idle")
+	c.says(2, `\(Idle\), but the key.s counts can.t be found`, "reset", "--name", "Idle")
 	c.says(2, `--key: is missing`, "reset")
 	t.Setenv("SLUICE_KEY", "sk_quiet") // the command line comes first
 	c.says(0, `^reset: usage cleared, for Müller & Söhne\n$`, "reset", "--name", "Müller & Söhne")
@@ -159,10 +159,10 @@ func TestNamesAndHashesInTheWrongPlace(t *testing.T) {
 		"Müller & Söhne": "--name", "Mu\u0308ller & So\u0308hne": "--name", identity[:12]: "--hash", policy.HashKey("sk_mueller")[:12]: "--hash",
 	} {
 		for _, command := range []string{"inspect", "reset"} {
-			c.says(2, `^sluice: --key: nothing is known of such a key, but [a-z ]+: give it by `+flag+`\n$`, command, "--key", text)
+			c.says(2, `^sluice: --key: is not a known key, but it matches [a-z ]+\. Use `+flag+` instead\n$`, command, "--key", text)
 		}
 		c.says(0, `(?s)^name +Müller & Söhne\n.*3 per 1d +2 `, "inspect", flag, text)
-		if page := c.page(text); !strings.Contains(page, "<dt>identity</dt><dd><code>"+identity) {
+		if page := c.page(text); !strings.Contains(page, "<dt>Identity</dt><dd><code>"+identity) {
 			t.Errorf("the form does not find %s:\n%s", text, page)
 		}
 	}
@@ -183,7 +183,7 @@ func TestAScopedKeyIsFoundByItsText(t *testing.T) {
 	c.says(0, `(?s)tier +small\n.*3 per 1d +3 +0 `, "inspect", "--key", "sk_mueller/search")
 	c.says(0, `(?s)tier +large\n.*10 per 1d +3 +7 `, "inspect", "--key", "sk_mueller/search", "--tier", "large")
 	c.says(0, `tier +large \(assumed`, "inspect", "--key", "sk_unused")
-	for key, want := range map[string]string{"sk_mueller/search": "<dd>small</dd>", "sk_unused": "<dd>large <small>assumed"} {
+	for key, want := range map[string]string{"sk_mueller/search": "<dd>small</dd>", "sk_unused": "<dd>large <small>This tier is assumed"} {
 		if page := c.page(key); !strings.Contains(page, want) {
 			t.Errorf("the page lacks %s:\n%s", want, page)
 		}

@@ -96,10 +96,10 @@ func TestStatusNotHealthy(t *testing.T) {
 	}
 }
 
-// The exit code for a cluster that cannot be asked differs from that for one that is not healthy.
+// The exit code for a cluster that is unreachable differs from that for one that is not healthy.
 func TestStatusUnreachable(t *testing.T) {
 	code, out, stderr := command(t, "", "status", "--admin", "127.0.0.1:1")
-	if code != exitUnreachable || out != "" || !strings.Contains(stderr, "127.0.0.1:1 cannot be asked") || !strings.Contains(stderr, "refused") {
+	if code != exitUnreachable || out != "" || !strings.Contains(stderr, "127.0.0.1:1 is unreachable") || !strings.Contains(stderr, "refused") {
 		t.Errorf("%d %q %q", code, out, stderr)
 	}
 	for flag, value := range map[string]string{"-o": "xml", "--admin-token-file": "/no/such/file", "--nonsense": "nonsense", "--timeout": "soon"} {
@@ -109,7 +109,7 @@ func TestStatusUnreachable(t *testing.T) {
 	}
 	d := startDemo(t)
 	code, _, stderr = command(t, "", "status", "--admin", d.node)
-	if code != exitUnreachable || !strings.Contains(stderr, "is not a node's port for operators") {
+	if code != exitUnreachable || !strings.Contains(stderr, "is not a node's admin port") {
 		t.Errorf("the gateways' port: %d %q", code, stderr)
 	}
 }
@@ -130,7 +130,7 @@ func TestStatusAsksTheNextNode(t *testing.T) {
 			}
 		}
 		code, _, stderr := commandOn(t, network, "status", "--admin", "127.0.0.1:1, 127.0.0.1:2")
-		if code != exitUnreachable || !strings.Contains(stderr, "127.0.0.1:1 cannot be asked") || !strings.Contains(stderr, "127.0.0.1:2 cannot be asked") {
+		if code != exitUnreachable || !strings.Contains(stderr, "127.0.0.1:1 is unreachable") || !strings.Contains(stderr, "127.0.0.1:2 is unreachable") {
 			t.Errorf("%d %q", code, stderr)
 		}
 	})

@@ -154,7 +154,7 @@ func TestNoRequestFailsWhileAllIsChanged(t *testing.T) {
 	healthy := func() bool {
 		code, out, problem := command(t, "", "status", "--admin", hosts[0]+":7090,"+hosts[1]+":7090")
 		status = out + problem
-		return code == 0 && strings.Contains(out, "2 members")
+		return code == 0 && strings.Contains(out, "2 nodes are serving")
 	}
 	testwait.Until(t, "the cluster", healthy)
 

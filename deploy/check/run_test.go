@@ -213,7 +213,7 @@ func (w *world) agree(commands string) {
 		cmd := exec.Command("sh", "-c", commands)
 		cmd.Env = append(os.Environ(), "PATH="+programs+":"+os.Getenv("PATH"), "BINARY="+binary, "POD="+w.dir, "ADMIN="+w.ip(0)+":7090")
 		out, err := cmd.CombinedOutput()
-		if err == nil && strings.HasPrefix(string(out), fmt.Sprintf("healthy: %d member", *w.set.Spec.Replicas)) {
+		if err == nil && strings.HasPrefix(string(out), fmt.Sprintf("healthy: customers are not affected. %d node", *w.set.Spec.Replicas)) {
 			return
 		}
 		if time.Now().After(deadline) {

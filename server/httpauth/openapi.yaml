@@ -316,6 +316,7 @@ components:
         retry_after_ms: {type: integer}
         calendar: {$ref: "#/components/schemas/Calendar"}
         ends_unix: {type: string, format: int64, example: "1801440000", description: "The time at which a calendar window's current day or month ends, in Unix seconds. The value is 0 for a sliding window."}
+        warm_up_ms: {type: integer, description: "How long the window is still warming up after Sluice started without saved counts, in milliseconds. The field is absent at other times."}
     AcquireResponse:
       type: object
       required: [granted, lease_id, expires_in_ms, in_use, limit, reason, exactness, joined]

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"net/http"
-	"slices"
 	"strings"
 	"time"
 
@@ -99,6 +98,9 @@ func httpCode(err error) int {
 // if resp has no windows, resp.HorizonMs.
 func newKeyAnswer(resp *adminv1.InspectResponse) *keyAnswer {
 	a := &keyAnswer{Key: resp, Status: keyStatus[resp.GetStatus()], Exact: exactness[resp.GetExactness()]}
+	if left := millis(resp.GetWarmUpMs()); left > 0 {
+		a.Exact = accuracy{"warming up", "Requests from before Sluice started aren't counted. The warm-up ends in " + brief(left) + "."}
+	}
 	if resp.GetLookedUp() && resp.GetStatus() == adminv1.KeyStatus_KEY_STATUS_UNKNOWN {
 		a.Status = "unknown: your application doesn't know this key, so all its requests are denied"
 	}
@@ -128,27 +130,6 @@ func newKeyAnswer(resp *adminv1.InspectResponse) *keyAnswer {
 	a.Over = limiter.FormatPeriod(millis(span))
 	a.Bars, a.Counted = bars(resp.GetHistory(), span)
 	return a
-}
-
-// noteWarmUp calls degraded counts "warming up" if all nodes started within one of the key's windows.
-// age is the uptime of the oldest node.
-func (a *keyAnswer) noteWarmUp(age time.Duration) {
-	beganEarlier := func(w window) bool { return age < w.elapsed() }
-	if a.Key.GetExactness() == adminv1.Exactness_EXACTNESS_DEGRADED && slices.ContainsFunc(a.Windows, beganEarlier) {
-		a.Exact = accuracy{"warming up", "The cluster started " + brief(age) + " ago, so earlier requests may be missing."}
-	}
-}
-
-// elapsed returns how far back the window reaches.
-func (w window) elapsed() time.Duration {
-	end := time.Unix(w.GetEndsUnix(), 0).UTC()
-	switch health.Period(0, w.GetCalendar()) {
-	case limiter.CalendarDay:
-		return 24*time.Hour - millis(w.GetResetAfterMs())
-	case limiter.CalendarMonth:
-		return end.Sub(end.AddDate(0, -1, 0)) - millis(w.GetResetAfterMs())
-	}
-	return millis(w.GetPerMs())
 }
 
 // newWindow returns what the page shows of a window. meter names the meter that it belongs to; "": it is the tier's own.

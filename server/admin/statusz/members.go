@@ -2,7 +2,6 @@ package statusz
 
 import (
 	"context"
-	"time"
 
 	adminv1 "github.com/overten/sluice/proto/sluice/admin/v1"
 	"github.com/overten/sluice/server/admin/health"
@@ -18,15 +17,6 @@ type members struct {
 	Notes    []string
 	Rows     []row
 	Former   []former
-}
-
-// age returns the uptime of the oldest node. It returns false if counts may be missing for another
-// reason than a recent start, because the cluster is not healthy or has had other members.
-func (m *members) age() (age time.Duration, ok bool) {
-	for _, r := range m.Rows {
-		age = max(age, millis(r.GetUptimeMs()))
-	}
-	return age, m.Healthy && len(m.Former) == 0
 }
 
 // former is a node that was a member.

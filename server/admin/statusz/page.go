@@ -132,9 +132,6 @@ func (p *page) write(w http.ResponseWriter, r *http.Request, answer *keyAnswer, 
 		Members: p.members(r.Context()), Ring: drawRing(owners, holders), Decisions: p.decisions(now),
 		Limited: p.limited(r.Context(), wall), Answer: answer,
 	}
-	if age, ok := c.Members.age(); ok && answer != nil {
-		answer.noteWarmUp(age)
-	}
 	if r.Method == http.MethodGet {
 		c.Refresh = refresh(r)
 	}

@@ -333,25 +333,21 @@ func TestDecisions(t *testing.T) {
 	}
 }
 
-// A new cluster is warming up. In an older one, degraded counts have another cause.
 func TestKeyWithIncompleteCounts(t *testing.T) {
-	for uptimeMS, want := range map[uint64]string{
-		12_000: "warming up <small>The cluster started 12s ago, so earlier requests may be missing.",
-		90_000: "incomplete <small>Counting began recently or counts were lost",
+	for warmUpMS, want := range map[uint32]string{
+		48_000: "warming up <small>Requests from before Sluice started aren&#39;t counted. The warm-up ends in 48s.",
+		0:      "incomplete <small>Earlier requests may be missing.",
 	} {
 		r := newRig()
-		for _, m := range r.admin.members.GetMembers() {
-			m.UptimeMs = uptimeMS
-		}
 		r.admin.inspect = func(*adminv1.InspectRequest) (*adminv1.InspectResponse, error) {
 			resp := explained()
-			resp.Exactness = adminv1.Exactness_EXACTNESS_DEGRADED
+			resp.Exactness, resp.WarmUpMs = adminv1.Exactness_EXACTNESS_DEGRADED, warmUpMS
 			return resp, nil
 		}
 		_, page := r.serve(form("key", key))
 		shows(t, page, want)
 		if strings.Contains(page, "degraded") {
-			t.Errorf("after %d ms the page says degraded", uptimeMS)
+			t.Errorf("with a warm-up of %d ms the page says degraded", warmUpMS)
 		}
 	}
 }

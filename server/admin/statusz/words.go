@@ -47,7 +47,7 @@ var exactness = map[adminv1.Exactness]accuracy{
 	adminv1.Exactness_EXACTNESS_UNSPECIFIED: {"unavailable", "No decision can be made for this key right now."},
 	adminv1.Exactness_EXACTNESS_EXACT:       {"exact", "The key's history is complete."},
 	adminv1.Exactness_EXACTNESS_RECOVERING:  {"recovering", "A node failed, so the last requests that it allowed may be missing."},
-	adminv1.Exactness_EXACTNESS_DEGRADED:    {"incomplete", "Counting began recently or counts were lost, so earlier requests may be missing."},
+	adminv1.Exactness_EXACTNESS_DEGRADED:    {"incomplete", "Earlier requests may be missing. The usual causes are a node failure or a full key table."},
 }
 
 var keyStatus = map[adminv1.KeyStatus]string{
