@@ -223,7 +223,7 @@ func TestRefusedCredentialsMayPass(t *testing.T) {
 						t.Errorf("%v, with metadata: %+v", code, d)
 					}
 				}
-				if told := strings.Contains(log.String(), "does not decide"); told != passes {
+				if told := strings.Contains(log.String(), "limiter is unavailable"); told != passes {
 					t.Errorf("the log says %q", log.String())
 				}
 			})

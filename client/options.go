@@ -65,7 +65,7 @@ func (o *options) validate() error {
 		o.refuse(fmt.Sprintf("WithPolicy: there is no %v", o.policy))
 	}
 	if o.err == nil && o.timeout < time.Millisecond {
-		o.log.Warn("no limiter answers in so short a time: WithTimeout takes a duration, such as 50*time.Millisecond",
+		o.log.Warn("the timeout is too short for any limiter to respond: pass a duration such as 50*time.Millisecond to WithTimeout",
 			"timeout", o.timeout, "policy", o.policy.String())
 	}
 	return o.err

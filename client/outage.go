@@ -174,7 +174,7 @@ const queuedLogPause = 10 * time.Second
 // noteQueued logs that a call didn't get through a queue of this client. That is no outage.
 func (o *outage) noteQueued(now time.Time, e *Error) {
 	if o.queued.Due(now, queuedLogPause) {
-		o.log.Warn("calls arrive faster than the limiter decides them, so some are rejected", "error", e)
+		o.log.Warn("calls are arriving faster than the limiter can handle them, so some are rejected", "error", e)
 	}
 }
 
@@ -189,7 +189,7 @@ func (o *outage) logBegin(now time.Time, e *Error) bool {
 		return false
 	}
 	o.logged.Store(true)
-	o.log.Warn("limiter does not decide", "policy", o.policy.String(), "undecided", o.undecided, "error", e)
+	o.log.Warn("the limiter is unavailable", "policy", o.policy.String(), "undecided", o.undecided, "error", e)
 	return true
 }
 
@@ -211,7 +211,7 @@ func (o *outage) logEnd(now time.Time) bool {
 	if !o.logged.Load() || !o.lines.Due(now, outageLogPause) {
 		return false
 	}
-	o.log.Info("limiter decides again", "undecided", o.undecided)
+	o.log.Info("the limiter is available again", "undecided", o.undecided)
 	o.logged.Store(false)
 	o.undecided = 0
 	return true

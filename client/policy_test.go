@@ -195,7 +195,7 @@ func TestOutageIsLoggedOnce(t *testing.T) {
 			c.Check(t.Context(), client.CheckRequest{Key: key})
 		}
 		lines := strings.Split(strings.TrimSpace(log.String()), "\n")
-		if len(lines) != 2 || !strings.Contains(lines[0], "does not decide") || !strings.Contains(lines[1], "undecided=100") {
+		if len(lines) != 2 || !strings.Contains(lines[0], "limiter is unavailable") || !strings.Contains(lines[1], "undecided=100") {
 			t.Errorf("the log of one outage:\n%s", log.String())
 		}
 		if strings.Contains(log.String(), key) {

@@ -317,7 +317,7 @@ func (c *Client) reportLost(slots []*slot) {
 	for _, s := range slots {
 		args := []any{"run_id", s.runID, "error", s.err}
 		if s.runID == "" {
-			args = append(args, "remedy", "to see here which run it is, attach it by Client.AttachRun")
+			args = append(args, "remedy", "attach the lease with Client.AttachRun to see the run ID in this log line")
 		}
 		c.log.Warn("lease lost", args...)
 		c.observers.leaseLost(s.runID, s.err)

@@ -27,7 +27,7 @@ type unsettledLines struct {
 func (u *unsettledLines) Write(line []byte) (int, error) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	if strings.Contains(string(line), "not settled") {
+	if strings.Contains(string(line), "not be settled") {
 		u.lines = append(u.lines, string(line))
 	}
 	return len(line), nil

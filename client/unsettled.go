@@ -51,6 +51,6 @@ func (u *unsettledLog) flush() {
 	}
 	u.mu.Unlock()
 	if count > 0 {
-		u.log.Warn("leases were not settled, so what they reserved stays counted", "leases", count, "error", why)
+		u.log.Warn("some leases could not be settled, so their reserved cost stays counted", "leases", count, "error", why)
 	}
 }

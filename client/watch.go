@@ -94,7 +94,7 @@ func (c *Client) subscribe(n *node) (received bool, err error) {
 		timeout.Stop()
 		member, err := c.applyTopology(res)
 		if err != nil {
-			c.log.Warn("topology not understood", "node", n.address, "error", err)
+			c.log.Warn("ignoring an invalid cluster topology from a node", "node", n.address, "error", err)
 			return false, errTopology
 		}
 		if member != nil && member != sender {
@@ -160,7 +160,7 @@ func (c *Client) member(address string) *node {
 	}
 	n, err := newNode(address, c.dial)
 	if err != nil {
-		c.log.Warn("node cannot be dialed", "node", address, "error", err)
+		c.log.Warn("cannot connect to a node", "node", address, "error", err)
 		return nil
 	}
 	c.known[address] = n

@@ -82,9 +82,9 @@ func (c *Config) complete() error {
 	case c.Name == "":
 		return fmt.Errorf("name is required")
 	case c.MinMembers < 0:
-		return fmt.Errorf("--min-members: is %d, must not be negative", c.MinMembers)
+		return fmt.Errorf("--min-members: must not be negative, got %d", c.MinMembers)
 	case c.BootstrapAfter < 0:
-		return fmt.Errorf("--bootstrap-after: is %v, must not be negative", c.BootstrapAfter)
+		return fmt.Errorf("--bootstrap-after: must not be negative, got %v", c.BootstrapAfter)
 	case c.Lost > ownership.LostClosed:
 		return fmt.Errorf("lost is %d, must be open, half or closed", c.Lost)
 	}

@@ -30,7 +30,7 @@ func (n *Node) forgetMember(name string) (known bool, err error) {
 		return true, fmt.Errorf("it still counts %s as a member", name)
 	}
 	if g.Forget(name) {
-		n.Log.Info("an operator had a former member forgotten", "node", name)
+		n.Log.Info("an operator removed a former node with sluice forget", "node", name)
 	}
 	n.absences.set(name, absence{ended: true})
 	return g.Highest(name) > 0, nil

@@ -93,7 +93,7 @@ func (h *handler) ReplicationRestarted(name string) {
 
 // ProcessEnded handles that a node's process has certainly ended.
 func (h *handler) ProcessEnded(name string, boot uint64) {
-	h.Log.Info("a node's process has ended", "node", name)
+	h.Log.Info("another node's process has exited", "node", name)
 	h.ended.add(name, boot)
 	h.absences.set(name, absence{ended: true})
 	(*Node)(h).do(func(m *ownership.Machine, now limiter.Instant) { m.ProcessEnded(now, name, boot) })

@@ -48,7 +48,7 @@ func (n *Node) followMembers(ctx context.Context) {
 				continue
 			}
 			if !n.gossip.Joined() && len(n.Join) > 0 {
-				n.incidents.Note(diagnosis.StartsAlone, "join", n.Join, "after", n.BootstrapAfter, "error", cmp.Or(n.UnreachedSeeds(), "--join names no node but this one"))
+				n.incidents.Note(diagnosis.StartsAlone, "join", n.Join, "after", n.BootstrapAfter, "error", cmp.Or(n.UnreachedSeeds(), "--join lists only this node"))
 			}
 			bootstrap = true
 		}
@@ -99,7 +99,7 @@ func (n *Node) updateView() {
 	}
 	view, err := n.views.Build(list)
 	if err != nil {
-		n.Log.Error("no view can be built of the members", "error", err)
+		n.Log.Error("cannot assign partitions to the current nodes", "error", err)
 		return
 	}
 	n.transport.SetPeers(peers)
@@ -116,7 +116,7 @@ func (n *Node) setView(view *ring.View, members []gossip.Meta) (results []*copyW
 	if old != nil && old.ID() == view.ID() {
 		return nil
 	}
-	n.Log.Info("the cluster changed", viewChange(old, view)...)
+	n.Log.Info("cluster membership changed", viewChange(old, view)...)
 	n.counts.views.Add(1)
 	if n.machine == nil {
 		n.machine = n.newMachine()
@@ -164,7 +164,7 @@ func (n *Node) announce() {
 		return // it is starting, and Start announces afterwards
 	}
 	if err := g.Update(n.meta()); err != nil {
-		n.Log.Warn("the others were not told what became of this node", "error", err)
+		n.Log.Warn("could not announce this node's new state to the other nodes", "error", err)
 	}
 }
 

@@ -66,7 +66,7 @@ func (n *Node) namesake() string {
 // yield closes n.superseded, once, and logs that the younger node at the address other has this one's name. other may be "".
 func (n *Node) yield(other string) {
 	n.supersede.Do(func() {
-		n.Log.Error("another node has the name of this one, and is younger: names must be unique, so this node ends. Give each node a --name of its own",
+		n.Log.Error("this node is shutting down because a newer node has the same name: give each node a unique --name",
 			"name", n.Name, "this", n.GossipAddr(), "other", cmp.Or(other, "unknown"))
 		close(n.superseded)
 	})
@@ -88,7 +88,8 @@ func (n *Node) reportOlder() {
 		if n.gossip.Highest(n.Name) > n.Boot() {
 			return // the other is younger, and this node ends
 		}
-		n.Log.Warn("a node at another address has the name of this one, or had it until a moment ago. Of two only the younger stays, which is this one: if both should run, give each a --name of its own",
+		n.Log.Warn("an older node at another address has or recently had this node's name, and only this node will keep running. "+
+			"If both nodes should run, give each a unique --name",
 			"name", n.Name, "this", n.GossipAddr(), "other", other)
 	})
 }

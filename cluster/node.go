@@ -225,7 +225,7 @@ func (n *Node) Close(ctx context.Context) (err error) {
 		leave, cancel := context.WithTimeout(ctx, leaveTimeout)
 		defer cancel()
 		if err := n.gossip.Leave(leave); err != nil {
-			n.Log.Debug("left without a good-bye", "error", err)
+			n.Log.Debug("could not tell the other nodes that this node is leaving", "error", err)
 		}
 		n.stop()
 		n.workers.Wait()

@@ -53,7 +53,7 @@ func (n *Node) restore(patience time.Duration) (*files, error) {
 				steps = now
 				continue
 			}
-			n.Log.Error("the disk does not answer: starting without it. Counts are kept again after a restart", "dir", n.DataDir)
+			n.Log.Error("the disk is not responding, so this node is starting without it and will not save counts. Restart the node when the disk works again", "dir", n.DataDir)
 			return nil, nil
 		}
 	}
@@ -67,7 +67,7 @@ type loader struct {
 	steps atomic.Uint64      // grows while the disk answers; for all
 }
 
-var errNoState = errors.New("there are changes and no state")
+var errNoState = errors.New("the files contain changes, but not the state that they apply to")
 
 // LoadState decodes state and keeps it as what was found of p, in place of anything read before. shift is what to add to its
 // instants to make them this process's. After an error nothing is kept of p.
@@ -140,7 +140,8 @@ func (n *Node) Disk() journal.Status {
 	case n.DataDir == "":
 		return journal.Status{}
 	case n.files == nil:
-		return journal.Status{Failures: 1, Behind: time.Since(n.started), Fault: n.DataDir + ": the disk did not answer when this node started. Restart it when the disk does"}
+		return journal.Status{Failures: 1, Behind: time.Since(n.started), Fault: n.DataDir + ": the disk was not responding when this node " +
+			"started. Restart the node when the disk works again"}
 	}
 	s := n.files.Status()
 	if time.Since(n.started) > damageShown {

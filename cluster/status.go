@@ -57,10 +57,10 @@ func (n *Node) notes(former []peer.Former) (all []string) {
 		all = n.Notes()
 	}
 	if damage := n.Disk().Damage; damage != "" { // no problem: nothing more is lost by it, and whoever upgrades nodes need not wait
-		all = append(all, "when it started, it could not read all counts on its disk: "+damage)
+		all = append(all, "the node could not read all stored counts at startup: "+damage)
 	}
 	if n.DataDir == "" && n.rules.Load().CalendarWindows {
-		all = append(all, "the policy has calendar windows, and a stop of all nodes resets their allowances: set --data-dir to keep the counts")
+		all = append(all, "the policy has calendar windows, and their quotas reset if all nodes stop. Set --data-dir to keep the counts")
 	}
 	if !n.hasJoined() {
 		return all
@@ -76,30 +76,31 @@ func (n *Node) notes(former []peer.Former) (all []string) {
 	if why == "" {
 		return all
 	}
-	effect := "counts alone"
+	effect := "is counting requests on its own"
 	if n.refusing.Load() {
-		effect = "decides nothing"
+		effect = "is not making rate limit decisions"
 	}
-	return append(all, "it reached none of the others that --join names, and "+effect+". If they run, correct --join, or open the ports for gossip, TCP and UDP: "+why)
+	return append(all, "the node could not reach any other node in --join, and "+effect+". If the other nodes are running, "+
+		"fix --join or open the gossip ports for TCP and UDP. Cause: "+why)
 }
 
 // missingCounts returns a sentence for each way in which counts from a disk are missing, for as long as they would have counted.
 func (n *Node) missingCounts() (all []string) {
 	n.do(func(m *ownership.Machine, now limiter.Instant) {
 		if count, missing := m.IncompletePartitions(); len(missing) > 0 {
-			all = append(all, fmt.Sprintf("%d partitions began without the --data-dir of %s, so counts may be missing and keys "+
-				"may get more than their limit. Start those nodes to merge their counts", count, strings.Join(missing, ", ")))
+			all = append(all, fmt.Sprintf("%d partitions started without the counts in the --data-dir of %s, so their keys may exceed their limits. "+
+				"Start those nodes to merge their counts", count, strings.Join(missing, ", ")))
 		}
 		if now.Sub(n.losses.lastStored) >= m.LongestWindow {
 			return
 		}
 		if count := n.losses.late.Missed; count > 0 {
-			all = append(all, fmt.Sprintf("%d partitions may have lost counts, because a node came back without its --data-dir "+
-				"or runs a release that drops it. Their keys may get more than their limit", count))
+			all = append(all, fmt.Sprintf("%d partitions may have lost counts, so their keys may exceed their limits. "+
+				"A node came back without its --data-dir, or runs a version that discards the stored counts", count))
 		}
 		if count := n.losses.late.Dropped; count > 0 {
-			all = append(all, fmt.Sprintf("it dropped the counts of %d partitions from its --data-dir, because other nodes "+
-				"went on without them and can't merge them. Their keys may get more than their limit", count))
+			all = append(all, fmt.Sprintf("the node discarded the stored counts of %d partitions, so their keys may exceed their limits. "+
+				"The other nodes had continued without those counts and cannot merge them", count))
 		}
 	})
 	return all
@@ -137,12 +138,12 @@ const fullFor = time.Minute
 // is nil if nothing is.
 func (n *Node) problems() (all []string) {
 	if at, ever := n.table.LastFull(); n.table.Keys() >= n.MaxKeys || ever && n.Clock().Sub(at) < fullFor {
-		all = append(all, fmt.Sprintf("its table of keys is full: %s (it has %d keys, copies included; --max-keys is %d)", whenFull(n.WhenFull), n.table.Keys(), n.MaxKeys))
+		all = append(all, fmt.Sprintf("the key table is full, so %s (%d keys including replicas, --max-keys is %d)", whenFull(n.WhenFull), n.table.Keys(), n.MaxKeys))
 	}
 	all = append(all, n.diskProblems()...)
 	if n.hasJoined() { // else it is refused: see Refusal
 		if err := n.gossip.Unread(); err != nil {
-			all = append(all, "gossip with running nodes fails: "+err.Error())
+			all = append(all, "cannot gossip with the running nodes: "+err.Error())
 		}
 		all = append(all, n.gossip.Closed()...)
 	}
@@ -160,10 +161,11 @@ const diskLate = 5 * time.Second
 func (n *Node) diskProblems() (all []string) {
 	disk := n.Disk()
 	if disk.Fault == "" && disk.Behind > diskLate {
-		disk.Fault = n.DataDir + ": the disk does not answer"
+		disk.Fault = n.DataDir + ": the disk is not responding"
 	}
 	if disk.Fault != "" {
-		all = append(all, fmt.Sprintf("its counts have not reached the disk for %v: a stop of all nodes would lose those that no other disk has: %s", limiter.FormatPeriod(disk.Behind.Round(time.Second)), disk.Fault))
+		all = append(all, fmt.Sprintf("counts have not been saved to disk for %v. If all nodes stop, "+
+			"counts that are not on another node's disk are lost. Cause: %s", limiter.FormatPeriod(disk.Behind.Round(time.Second)), disk.Fault))
 	}
 	return all
 }
@@ -172,11 +174,11 @@ func (n *Node) diskProblems() (all []string) {
 func whenFull(w limiter.WhenFull) string {
 	switch w {
 	case limiter.Open:
-		return "requests of new ones pass uncounted"
+		return "requests with new keys are allowed without being counted"
 	case limiter.Displace:
-		return "each new one displaces one that has used next to nothing, or is denied if it finds none"
+		return "each new key replaces a barely used key, or is denied if there is no such key"
 	default:
-		return "new ones are denied"
+		return "requests with new keys are denied"
 	}
 }
 

@@ -29,7 +29,7 @@ func TestTheYoungerOfANameSupersedes(t *testing.T) {
 			t.Error("another node is superseded")
 		case <-time.After(2 * namesakeWait):
 		}
-		if n := len(log.Lines("names must be unique")); n != 1 {
+		if n := len(log.Lines("a newer node has the same name")); n != 1 {
 			t.Errorf("it was logged %d times", n)
 		}
 		if addresses := fmt.Sprintf("name=s this=%s other=%s", older.GossipAddr(), younger.GossipAddr()); len(log.Lines(addresses)) != 1 {

@@ -55,10 +55,10 @@ func TestAPolicyWithCalendarWindowsWaitsForTheUpgrade(t *testing.T) {
 			t.Helper()
 			time.Sleep(3 * filewatch.Interval)
 			problems := strings.Join(a.healthReport(t).Problems, "\n")
-			if !strings.Contains(problems, "upgrade "+names+", and") || a.Cluster().Status().CalendarWindows {
+			if !strings.Contains(problems, "Upgrade "+names+", and") || a.Cluster().Status().CalendarWindows {
 				t.Fatalf("the policy must wait for %s, and the problems are:\n%s", names, problems)
 			}
-			if lines := log.Lines("upgrade " + names + ", and"); len(lines) != 1 {
+			if lines := log.Lines("Upgrade " + names + ", and"); len(lines) != 1 {
 				t.Errorf("the log must name %s once:\n%s", names, log)
 			}
 			if _, err := a.rpc.Check(t.Context(), &sluicev1.CheckRequest{Key: "k", Tier: "plan"}); err != nil {
@@ -72,7 +72,7 @@ func TestAPolicyWithCalendarWindowsWaitsForTheUpgrade(t *testing.T) {
 		waitsFor("c")
 
 		write(t, path, slidingPlan+"keys: [{sha256: '"+policy.HashKey("k")+"', tier: plan, meters: {tokens: [{limit: 9, per: calendar_day}]}}]\n")
-		if err := a.Reload(); err == nil || !strings.Contains(err.Error(), "upgrade c,") {
+		if err := a.Reload(); err == nil || !strings.Contains(err.Error(), "Upgrade c,") {
 			t.Errorf("a calendar window of one key's meter: %v", err)
 		}
 		c.stop("c")

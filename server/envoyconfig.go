@@ -34,7 +34,7 @@ func (n *Node) initEnvoyConfig(c *Config) error {
 		return nil
 	}
 	if !c.EnvoyRateLimit {
-		return errors.New("the configuration of envoyproxy/ratelimit needs Envoy's rate limit service, which is off")
+		return errors.New("an envoyproxy/ratelimit configuration needs Envoy's rate limit service, which is turned off: turn on --envoy-ratelimit")
 	}
 	return n.reloader.LoadRuleFiles(c.EnvoyConfig)
 }

@@ -123,7 +123,7 @@ func TestRulesForEnvoyAreReadAgain(t *testing.T) {
 
 		write(t, filepath.Join(dir, "more.yaml"), shopOf(30)) // the domain a second time
 		m.ReloadPolicy()
-		if !limit(20)() || !strings.Contains(log.String(), "the files of --envoy-config are refused") {
+		if !limit(20)() || !strings.Contains(log.String(), "some --envoy-config rules are invalid") {
 			t.Errorf("a mistake was taken, or is not in the log:\n%s", log.String())
 		}
 		write(t, filepath.Join(dir, "more.yaml"), strings.Replace(shopOf(30), "key: user", "key: user, value: b", 1))
@@ -135,7 +135,7 @@ func TestRulesForEnvoyAreReadAgain(t *testing.T) {
 			write(t, filepath.Join(dir, file), strings.Replace(shopOf(1), "shop", file, 1))
 		}
 		m.ReloadPolicy()
-		if !strings.Contains(log.String(), "lack a domain that they had: its requests are not limited by them any more\" domain=shop") {
+		if !strings.Contains(log.String(), "a domain was removed from the --envoy-config files, so their rules no longer limit its requests\" domain=shop") {
 			t.Errorf("the log does not say that a domain is gone:\n%s", log.String())
 		}
 	})
@@ -153,7 +153,7 @@ func TestChargesAndTheirRulesChangeTogether(t *testing.T) {
 		write(t, rules, older)
 		writePolicy("user_a")
 		config := server.Config{MaxKeys: 1000, EnvoyRateLimit: true, EnvoyConfig: rules, PolicyFile: policy}
-		const missing = `envoy.charges[0]: the files of --envoy-config have no rule "user_a" in the domain "shop"; its rules are user`
+		const missing = `envoy.charges[0]: the --envoy-config files have no rule "user_a" in the domain "shop"; the domain's rules are user`
 		if _, err := server.Start(config); err == nil || !strings.HasPrefix(err.Error(), policy+": line ") || !strings.HasSuffix(err.Error(), missing) {
 			t.Error("a node starts with a charge that names no rule:", err)
 		}
@@ -177,7 +177,7 @@ func TestChargesAndTheirRulesChangeTogether(t *testing.T) {
 		expect("while the policy charges a rule that is not there yet", 20)
 		write(t, rules, older)
 		expect("when it is there", 10)
-		for _, refused := range []string{"the files of --envoy-config are refused", "the policy file is refused"} {
+		for _, refused := range []string{"rejected the --envoy-config files", "rejected the policy file"} {
 			if strings.Count(log.String(), refused) != 1 {
 				t.Errorf("not once in the log: %s\n%s", refused, log.String())
 			}

@@ -72,7 +72,7 @@ func TestAPortTakesTLSAndPlainText(t *testing.T) {
 		}
 		ask(nil)
 		for _, port := range []string{"--grpc", "--http"} {
-			if want := "callers of " + port + " spoke plain text in the last ten minutes, which --tls-mode=require refuses: 127.0.0.1"; !strings.Contains(notes(), want) {
+			if want := "these callers connected to " + port + " without TLS in the last ten minutes, and --tls-mode=require would reject them: 127.0.0.1"; !strings.Contains(notes(), want) {
 				t.Errorf("the notes lack %q: %s", want, notes())
 			}
 		}
@@ -104,7 +104,7 @@ func TestThePortForOperatorsHasNoMode(t *testing.T) {
 	pair := pkitest.New(t, "nodes").Issue("node.test")
 	port := secure.Port{Cert: pair.Cert, Key: pair.Key, Mode: secure.AcceptTLS}
 	_, err := server.Start(server.Config{GRPC: "127.0.0.1:0", MaxKeys: 1, Ports: server.Ports{Admin: port}})
-	if err == nil || !strings.HasPrefix(err.Error(), "admin: only the ports for gateways and for other nodes") {
+	if err == nil || !strings.HasPrefix(err.Error(), "admin: a TLS mode can be set only for") {
 		t.Errorf("got %v", err)
 	}
 }

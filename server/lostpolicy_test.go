@@ -38,7 +38,7 @@ func TestWhatAPolicyLostIsReported(t *testing.T) {
 
 		write(t, path, tiers)
 		a.ReloadPolicy()
-		if text := log.String(); !strings.Contains(text, `level=WARN msg="the new policy lacks what the one before had`) || !strings.Contains(text, "1 of 1 keys; require_known_keys") {
+		if text := log.String(); !strings.Contains(text, `level=WARN msg="the new policy removes keys or settings that the previous policy had`) || !strings.Contains(text, "1 of 1 keys; require_known_keys") {
 			t.Errorf("no warning: %s", text)
 		}
 		metricsHave(t, a, `sluice_policy_losses_total{part="keys"} 1`, `sluice_policy_losses_total{part="require_known_keys"} 1`)
@@ -50,7 +50,7 @@ func TestWhatAPolicyLostIsReported(t *testing.T) {
 				t.Errorf("a check in tier %s passes", tier)
 			}
 		}
-		if text := log.String(); strings.Count(text, "the policy lacks the tier that they name") != 2 || !strings.Contains(text, "tier=pro") || strings.Contains(text, "sk_live_") {
+		if text := log.String(); strings.Count(text, "their tier is not in the policy") != 2 || !strings.Contains(text, "tier=pro") || strings.Contains(text, "sk_live_") {
 			t.Errorf("want a line for the tier, and one without a name: %s", text)
 		}
 		metricsHave(t, a, `sluice_policy_losses_total{part="tiers"} 1`, `sluice_tier_errors_total{reason="unknown"} 3`)

@@ -191,7 +191,8 @@ func (c *Config) complete() (limiter.Secrets, error) {
 	}
 	if c.Secret == nil {
 		if c.Cluster != nil && c.Cluster.DataDir != "" {
-			return limiter.Secrets{}, errors.New("a data dir needs a secret: with another one at the next start, nothing in it can be used")
+			return limiter.Secrets{}, errors.New("a data directory needs a cluster secret (--key-file): without a fixed secret, " +
+				"the node cannot use its stored counts after a restart")
 		}
 		c.Secret = make([]byte, 32)
 		_, _ = rand.Read(c.Secret) // never fails
@@ -307,7 +308,7 @@ func (n *Node) serve(c *Config, secrets limiter.Secrets) {
 	n.watchCredentials(ctx)
 	n.workers.Go(func() { n.sweep(ctx, c.MaxKeys) })
 	n.workers.Go(func() { n.reportFailure(n.rpc.Serve(n.grpcLis)) })
-	n.guards.grpc.WarnIfOpen("gateways", n.grpcLis.Addr())
+	n.guards.grpc.WarnIfOpen("gRPC", n.grpcLis.Addr())
 	if n.httpLis != nil {
 		n.serveHTTP(c)
 	}
@@ -334,7 +335,7 @@ func (n *Node) serveHTTP(c *Config) {
 		NotReady: n.notReady, Guard: n.guards.http,
 	})
 	n.workers.Go(func() { n.reportFailure(n.http.Serve(n.rpc.Turns().Listen(n.httpLis))) })
-	n.guards.http.WarnIfOpen("gateways that ask over HTTP", n.httpLis.Addr())
+	n.guards.http.WarnIfOpen("HTTP", n.httpLis.Addr())
 }
 
 // serveAdmin starts the server for operators. Its status page samples counters until ctx ends. It does not block, and the server
@@ -347,8 +348,8 @@ func (n *Node) serveAdmin(ctx context.Context, c *Config, hasher limiter.Hasher)
 		Forget: n.cluster.Forget, Guard: n.guards.admin, Replicas: c.Ratelimit != nil, Lookups: n.lookups,
 	})
 	n.workers.Go(func() { n.reportFailure(n.admin.Serve(n.adminLis)) })
-	n.guards.admin.WarnIfOpen("operators", n.adminLis.Addr())
-	c.Log.Info("the status page", "url", statusURL(n.adminLis.Addr(), n.cluster.Admin, n.guards.admin.Encrypted()))
+	n.guards.admin.WarnIfOpen("admin", n.adminLis.Addr())
+	c.Log.Info("serving the status page", "url", statusURL(n.adminLis.Addr(), n.cluster.Admin, n.guards.admin.Encrypted()))
 }
 
 // watchCluster blocks until the node's part in its cluster fails or a newer node takes its name, and sends that error to Failed.

@@ -158,12 +158,12 @@ func TestAPolicyBehindLinksIsFollowed(t *testing.T) {
 		a := c.start("a", func(c *server.Config) { c.PolicyFile, c.Log = path, log.Logger(slog.LevelInfo) })
 		a.check(t, "k")
 		version(2, "tiers: {ten: {windows: [{limit: 0}]}}")
-		testwait.Until(t, "a bad file is refused", func() bool { return strings.Contains(log.String(), "the old policy stays") })
+		testwait.Until(t, "a bad file is refused", func() bool { return strings.Contains(log.String(), "keeping the previous policy") })
 		if d := a.check(t, "k"); d.Limit != 10000000 || d.Remaining != 9999998 {
 			t.Errorf("after a bad file: %v", d)
 		}
 		version(3, higher)
-		testwait.Until(t, "the policy changes", func() bool { return strings.Contains(log.String(), "the policy has changed") })
+		testwait.Until(t, "the policy changes", func() bool { return strings.Contains(log.String(), "policy reloaded") })
 		if d := a.check(t, "k"); d.Limit != 20000000 || d.Remaining != 19999997 {
 			t.Errorf("after a good one: %v", d)
 		}

@@ -38,15 +38,15 @@ type guards struct {
 // an error g must not be used.
 func openGuards(c *Config) (g guards, err error) {
 	if g.maxConnections = c.Ports.MaxConnections; g.maxConnections < 0 {
-		return g, fmt.Errorf("max connections is %d, must not be negative", g.maxConnections)
+		return g, fmt.Errorf("max connections must not be negative, got %d", g.maxConnections)
 	} else if g.maxConnections == 0 {
 		g.maxConnections = DefaultMaxConnections
 	}
 	if p := &c.Ports.Peer; p.Encrypted() && p.CA == "" {
-		return g, errors.New("peer: nodes know each other by their certificates: the file of the authority that signs them is missing")
+		return g, errors.New("peer: the CA file is missing: nodes need it to verify each other's certificates")
 	}
 	if c.Ports.Admin.Mode != "" {
-		return g, errors.New("admin: only the ports for gateways and for other nodes have a mode of TLS")
+		return g, errors.New("admin: a TLS mode can be set only for the gRPC, HTTP and peer ports")
 	}
 	for _, of := range []struct {
 		guard     **secure.Guard
@@ -113,7 +113,8 @@ func (g *guards) refusals() (all []metrics.Refusals) {
 
 // reportEnvoy counts and logs a call that Envoy's configuration makes invalid. from is Envoy's address.
 func (n *Node) reportEnvoy(from string, err error) {
-	n.guards.grpc.Refuse(secure.Invalid, from, "a request of Envoy is invalid by its configuration: Envoy may let what it asks about pass without a limit",
+	n.guards.grpc.Refuse(secure.Invalid, from, "Envoy sent an invalid request, and may be letting traffic through without rate limiting: "+
+		"fix Envoy's configuration",
 		slog.String("reason", status.Convert(err).Message()))
 }
 
@@ -153,7 +154,8 @@ func (n *Node) dialer() securerpc.DialFunc {
 func (n *Node) plainTextNotes() (notes []string) {
 	for _, g := range []*secure.Guard{n.guards.grpc, n.guards.http} {
 		if callers := g.PlainCallers(); len(callers) > 0 {
-			notes = append(notes, fmt.Sprintf("callers of --%s spoke plain text in the last ten minutes, which --tls-mode=require refuses: %s", g.Name, strings.Join(callers, ", ")))
+			notes = append(notes, fmt.Sprintf("these callers connected to --%s without TLS in the last ten minutes, and --tls-mode=require would reject them: %s",
+				g.Name, strings.Join(callers, ", ")))
 		}
 	}
 	return notes
@@ -170,7 +172,7 @@ func (n *Node) protectPeers(of *cluster.Config) {
 // authentication. c must not be nil, and n.guards must be set.
 func (n *Node) warnCluster(c *cluster.Config) {
 	if at, err := net.ResolveTCPAddr("tcp", c.Peer); err == nil {
-		n.guards.peer.WarnIfOpen("other nodes", at)
+		n.guards.peer.WarnIfOpen("peer", at)
 	}
 	at, err := net.ResolveTCPAddr("tcp", c.Gossip)
 	if err != nil || isLoopback(at) {
@@ -178,9 +180,11 @@ func (n *Node) warnCluster(c *cluster.Config) {
 	}
 	switch {
 	case len(c.GossipKeys) == 0:
-		n.log.Warn("the port for gossip is open to other machines, and neither encrypted nor authenticated", "address", c.Gossip)
+		n.log.Warn("the gossip port is reachable from other machines, and is neither encrypted nor authenticated: set --gossip-key-file, "+
+			"or restrict access to the port", "address", c.Gossip)
 	case c.GossipKeyMode.TakesPlainText():
-		n.log.Warn("the port for gossip is open to other machines, and takes plain text from everybody: when all nodes send encrypted, set --gossip-key-mode=require",
+		n.log.Warn("the gossip port is reachable from other machines, and accepts unencrypted gossip from anyone: "+
+			"once all nodes encrypt their gossip, set --gossip-key-mode=require",
 			"address", c.Gossip, "mode", string(c.GossipKeyMode))
 	}
 }

@@ -26,8 +26,8 @@ func TestANodeRefusesGatewaysAsNodes(t *testing.T) {
 	gateways := secure.Port{Cert: own.Cert, Key: own.Key, CA: a.File}
 	nodes := secure.Port{Cert: own.Cert, Key: own.Key, CA: pkitest.Write(t, filepath.Join(t.TempDir(), "ca.pem"), both)}
 	for says, ports := range map[string]server.Ports{
-		"peer: an authority of its callers signs those of grpc too":  {GRPC: gateways, Peer: nodes},
-		"admin: an authority of its callers signs those of http too": {HTTP: gateways, Admin: nodes},
+		"peer: this port trusts a CA that also signs the certificates of grpc callers":  {GRPC: gateways, Peer: nodes},
+		"admin: this port trusts a CA that also signs the certificates of http callers": {HTTP: gateways, Admin: nodes},
 	} {
 		n, err := server.Start(server.Config{GRPC: "127.0.0.1:0", MaxKeys: 1, Ports: ports})
 		if err == nil || !strings.Contains(err.Error(), says) {

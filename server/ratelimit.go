@@ -10,14 +10,15 @@ type Ratelimit struct {
 	Headers                policy.EnvoyHeaders // of answers, unless the policy names others; zero: none
 }
 
-const countsAlone = "it has no --join (SLUICE_JOIN), so it counts alone: with several replicas, each lets the whole limit pass"
+const countsAlone = "the node has no --join (SLUICE_JOIN), so it counts requests on its own. If you run several instances, " +
+	"each instance allows the full limit"
 
 // initReplica warns if the node stands in for envoyproxy/ratelimit and joins no other: replicas of that service
 // count together without being told.
 func (n *Node) initReplica(c *Config) {
 	n.unjoined = (c.Ratelimit != nil || c.XDS != nil) && (c.Cluster == nil || len(seeds(c.Cluster.Join)) == 0)
 	if n.unjoined {
-		n.log.Warn("this node may let too much pass", "cause", countsAlone)
+		n.log.Warn("this node may allow more requests than the limits", "cause", countsAlone)
 	}
 }
 

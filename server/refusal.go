@@ -13,7 +13,7 @@ const maxCauses = 3
 func causes(err error) string {
 	lines := strings.Split(err.Error(), "\n")
 	if len(lines) > maxCauses {
-		lines = append(lines[:maxCauses], "sluice policy check lists the other mistakes")
+		lines = append(lines[:maxCauses], "run sluice policy check to see the other errors")
 	}
 	return oneLine(strings.Join(lines, "; "))
 }

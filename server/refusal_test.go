@@ -43,10 +43,10 @@ func TestStatusSaysWhyAFileWasRefused(t *testing.T) {
 				{policy, "tiers:\n  KEY: {windows: 1}\n", "line 2: "},
 				{policy, "tiers:\n  KEY: {windows: [" + strings.Repeat("{limit: 1, per: 1s}, ", 40) + "]}\n", "line 2: "},
 				{policy, "tiers:\n  KEY: {windows: [{limit: 1, per: 1s}]}\ndefault_tier: ten\n", "line 3: "},
-				{policy, tiers + "a: 1\nb: 1\nc: 1\nd: 1\n", "; sluice policy check lists the other mistakes"},
-				{policy, tiers + "envoy:\n  charges:\n    - {domain: shop, rule: user_KEY}\n", `line 5: envoy.charges[0]: the files of --envoy-config have no rule "…" in the domain "shop"`},
+				{policy, tiers + "a: 1\nb: 1\nc: 1\nd: 1\n", "; run sluice policy check to see the other errors"},
+				{policy, tiers + "envoy:\n  charges:\n    - {domain: shop, rule: user_KEY}\n", `line 5: envoy.charges[0]: the --envoy-config files have no rule "…" in the domain "shop"`},
 				{rules, goodRules + "  - {key: a, rate_limit: {unit: fortnight, requests_per_unit: 1}}\n", `line 4: unit: is "fortnight", must be`},
-				{rules, goodRules + "  - {key: a, value: KEY}\n  - {key: a, value: KEY}\n", `line 5: key: "…" has its descriptor already, in ` + rules + ", line 4"},
+				{rules, goodRules + "  - {key: a, value: KEY}\n  - {key: a, value: KEY}\n", `line 5: key: "…" already has a descriptor in ` + rules + ", line 4"},
 				{rules, goodRules + "KEY: 1\n", "line 4: …: unknown field"},
 				{rules, goodRules + "  - *KEY\n", "line 4: not YAML"},
 			} {

@@ -22,7 +22,7 @@ import (
 // as if it could not decide, and logs the reason.
 func TestARefusedGatewayIsNoClientWithABadKey(t *testing.T) {
 	t.Parallel()
-	for why, names := range map[string][]string{"none of the names of --http-allow": {"another.gateway.test"}, "it shows no certificate": nil} {
+	for why, names := range map[string][]string{"no name that is listed in --http-allow": {"another.gateway.test"}, "the caller sent no certificate": nil} {
 		f := newFortress(t, false)
 		var own *pkitest.Pair
 		if names != nil {
@@ -46,7 +46,7 @@ func TestARefusedGatewayIsNoClientWithABadKey(t *testing.T) {
 				t.Errorf("%s, %q: %s %v", why, query, resp.Status, h)
 			}
 		}
-		if text := f.log.String(); strings.Count(text, "a caller is refused") != 1 || !strings.Contains(text, why) {
+		if text := f.log.String(); strings.Count(text, "rejected a caller") != 1 || !strings.Contains(text, why) {
 			t.Errorf("the log has not one line with %q:\n%s", why, text)
 		}
 	}
@@ -73,8 +73,8 @@ func TestWhoIsKeptOutIsLogged(t *testing.T) {
 	old.MinVersion, old.MaxVersion = tls.VersionTLS12, tls.VersionTLS12
 
 	f.ask(credential{tls: f.authority.Client(&other)})
-	f.log.Await(t, "none of the names of --grpc-allow")
-	f.log.Await(t, "none of the names of --admin-allow")
+	f.log.Await(t, "no name that is listed in --grpc-allow")
+	f.log.Await(t, "no name that is listed in --admin-allow")
 	if code, _ := (credential{tls: old}).get(t, f.HTTPAddr(), "/v1/auth"); code != 0 {
 		t.Errorf("TLS 1.2 at http: %d", code)
 	}
@@ -85,7 +85,7 @@ func TestWhoIsKeptOutIsLogged(t *testing.T) {
 		f.log.Await(t, port)
 	}
 	for line := range strings.Lines(f.log.String()) {
-		if strings.Contains(line, "TLS handshake failed") && !strings.Contains(line, "TLS 1.3 only") {
+		if strings.Contains(line, "TLS handshake failed") && !strings.Contains(line, "requires TLS 1.3") {
 			t.Error(line)
 		}
 	}

@@ -13,14 +13,14 @@ func (n *Node) Reload() error {
 	var errs []error
 	policyErr, rulesErr := n.reloader.Problems()
 	if policyErr != nil {
-		errs = append(errs, fmt.Errorf("the node rejected its policy file, and keeps the old policy: %s", causes(policyErr)))
+		errs = append(errs, fmt.Errorf("the node rejected its policy file and is keeping the previous policy: %s", causes(policyErr)))
 	}
 	if rulesErr != nil {
-		errs = append(errs, fmt.Errorf("the node rejected some or all rules of --envoy-config, and keeps the old ones in their place: %s",
+		errs = append(errs, fmt.Errorf("the node rejected some or all --envoy-config rules and is keeping their previous versions: %s",
 			causes(rulesErr)))
 	}
 	if err := n.lookups.Reload(); err != nil {
-		errs = append(errs, fmt.Errorf("the node rejected a file for key lookups, and keeps the old one if it has any: %w", err))
+		errs = append(errs, fmt.Errorf("the node rejected the token file or CA file for key lookups and is keeping the previous version, if there is one: %w", err))
 	}
 	return errors.Join(append(errs, n.guards.reload())...)
 }
@@ -34,7 +34,7 @@ func (g *guards) reload() error {
 	var errs []error
 	for _, guard := range g.all() {
 		if err := guard.Reload(); err != nil {
-			errs = append(errs, fmt.Errorf("the node rejected certificates or tokens, and keeps the old ones: %s: %w", guard.Name, err))
+			errs = append(errs, fmt.Errorf("the node rejected the new certificates or tokens and is keeping the previous ones: %s: %w", guard.Name, err))
 		}
 	}
 	return errors.Join(errs...)

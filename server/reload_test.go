@@ -16,13 +16,13 @@ import (
 
 // reloadEvents has a short name and the counted result for each log message about a reload.
 var reloadEvents = []struct{ message, name, result string }{
-	{"the policy has changed", "policy applied", "applied"},
-	{"the policy file means what it meant", "policy unchanged", "unchanged"},
-	{"the policy file is refused", "policy refused", "refused"},
-	{"rules for Envoy", "rules applied", "applied"},
-	{"the files of --envoy-config mean what they meant", "rules unchanged", "unchanged"},
-	{"the files of --envoy-config are refused", "rules refused", "refused"},
-	{"parts of the files of --envoy-config are refused", "rules partly refused", "refused"},
+	{"policy reloaded", "policy applied", "applied"},
+	{"policy unchanged", "policy unchanged", "unchanged"},
+	{"rejected the policy file", "policy refused", "refused"},
+	{"loaded Envoy rules", "rules applied", "applied"},
+	{"Envoy rules unchanged", "rules unchanged", "unchanged"},
+	{"rejected the --envoy-config files", "rules refused", "refused"},
+	{"some --envoy-config rules are invalid", "rules partly refused", "refused"},
 }
 
 // A reloadRig is a node that follows a policy file and a folder of rules.

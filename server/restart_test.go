@@ -71,7 +71,7 @@ func TestANodeSaysWhatIsWrongWithItsDisk(t *testing.T) {
 		if err := os.Rename(data, data+".away"); err != nil {
 			t.Fatal(err)
 		}
-		testwait.Until(t, "the status names the directory", said("its counts have not reached the disk"))
+		testwait.Until(t, "the status names the directory", said("counts have not been saved to disk"))
 		if code, _ := a.page("/readyz"); code != http.StatusOK {
 			t.Errorf("the node is not ready: %d", code)
 		}
@@ -98,7 +98,7 @@ func TestANodeSaysWhatIsWrongWithItsDisk(t *testing.T) {
 			t.Fatal(err)
 		}
 		a = c.start("a", keepIn(dir), withAdmin)
-		if s := a.Cluster().Status(); said("counts")() || !strings.Contains(strings.Join(s.Notes, "; "), last+" cannot be used from byte") {
+		if s := a.Cluster().Status(); said("counts")() || !strings.Contains(strings.Join(s.Notes, "; "), last+" is unreadable from byte") {
 			t.Errorf("with a damaged file, which is no problem any more: problems %q, notes %q", s.Problems, s.Notes)
 		}
 		if d := a.check(t, key(1)); d.Remaining != 8 || d.Exactness != sluicev1.Exactness_EXACTNESS_DEGRADED {

@@ -102,7 +102,7 @@ func (r *rotation) step(change func(i interface {
 
 	r.t.Helper()
 	before := make([]int, len(r.logs))
-	count := func(l *testlog.Log) int { return strings.Count(l.String(), "were read again") }
+	count := func(l *testlog.Log) int { return strings.Count(l.String(), "reloaded certificates and tokens") }
 	for i, log := range r.logs {
 		before[i] = count(log)
 	}
@@ -325,7 +325,7 @@ func TestNoCallFailsWhileNodesTrustDifferentAuthorities(t *testing.T) {
 			next.IssueTo(pkitest.Pair{Cert: own[name].Cert, Key: own[name].Key}, time.Hour, "node.test")
 			pkitest.Copy(t, own[name].CA, next.File)
 			if i < 2 { // it finds that the others are not as far
-				r.logs[i].Await(t, "the connection keeps those that it began with")
+				r.logs[i].Await(t, "the existing connection keeps using the previous ones")
 			}
 			r.more(20)
 		}

@@ -9,7 +9,7 @@ import (
 	"github.com/overten/sluice/limiter"
 )
 
-var errSecretShort = errors.New("the secret has fewer than 16 bytes; make one with: openssl rand -hex 32")
+var errSecretShort = errors.New("the secret has fewer than 16 bytes: generate one with openssl rand -hex 32")
 
 // ReadSecret reads a cluster's secret from a file, and removes the white space around it. All other bytes are part of
 // the secret, even quotes and a byte-order mark. This must never change, as nodes of different releases must read the

@@ -18,11 +18,11 @@ func (n *Node) Shutdown(ctx context.Context) error {
 		members, _ := n.cluster.Topology()
 		switch left := n.cluster.Drain(ctx); {
 		case left > 0 && n.cluster.DataDir != "":
-			n.log.Info("leaving with what no other node has taken: it stays on the disk", "partitions", left, "data_dir", n.cluster.DataDir)
+			n.log.Info("shutting down with partitions that no other node took over: their counts stay on disk", "partitions", left, "data_dir", n.cluster.DataDir)
 		case left > 0 && len(members.Members) <= 1:
-			n.log.Info("the only node leaves: all counts end with it")
+			n.log.Info("the only node is shutting down: all counts will be lost")
 		case left > 0:
-			n.log.Warn("leaving though not all was handed over", "partitions", left)
+			n.log.Warn("shutting down before all partitions were handed over to other nodes", "partitions", left)
 		}
 	}
 	var err error

@@ -29,7 +29,7 @@ func TestANodeSaysWhatIsWrongWithIt(t *testing.T) {
 		for i := range 40 {
 			b.check(t, key(i))
 		}
-		if !said("its table of keys is full: each new one displaces one") {
+		if !said("the key table is full, so each new key replaces a barely used key") {
 			t.Errorf("with a full table: %q", b.Cluster().Status().Problems)
 		}
 		if err := os.WriteFile(file, []byte("tiers: nonsense"), 0o600); err != nil {
@@ -41,7 +41,7 @@ func TestANodeSaysWhatIsWrongWithIt(t *testing.T) {
 		}
 		testwait.Until(t, "the page of the other node shows both", func() bool {
 			_, page := c.by["a"].page("/statusz")
-			return strings.Contains(page, "not healthy") && strings.Contains(page, "b: its table of keys is full") && strings.Contains(page, "b: the policy file was rejected")
+			return strings.Contains(page, "not healthy") && strings.Contains(page, "b: the key table is full") && strings.Contains(page, "b: the policy file was rejected")
 		})
 		write(t, file, clusterPolicy)
 		b.ReloadPolicy()
@@ -97,7 +97,7 @@ func TestANodeThatReachedNobodySaysSo(t *testing.T) {
 		testwait.Until(t, "the page has the note", func() bool {
 			_, page := a.page("/statusz")
 			return strings.Contains(page, "1 node is serving") && !strings.Contains(page, "not healthy") &&
-				strings.Contains(page, "a: it reached none of the others that --join names") && strings.Contains(page, "127.0.0.1:1")
+				strings.Contains(page, "a: the node could not reach any other node in --join") && strings.Contains(page, "127.0.0.1:1")
 		})
 	})
 }

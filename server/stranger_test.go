@@ -326,7 +326,7 @@ func TestCertificatesAreReplacedUnderLoad(t *testing.T) {
 		}()
 		first := f.shown(gateway)
 		pkitest.Write(t, f.node.Cert, []byte("no certificate"))
-		f.log.Await(t, "old ones stay")
+		f.log.Await(t, "keeping the previous ones")
 		f.authority.IssueTo(f.node, time.Hour, "node.sluice.test")
 		testwait.Until(t, "the new certificate is served", func() bool { return !bytes.Equal(f.shown(gateway), first) })
 		stop()

@@ -17,9 +17,9 @@ func openTracer(c *Config) (*trace.Tracer, error) {
 	if err == nil {
 		to := of.Endpoint
 		if to == "" {
-			to = "that of the environment"
+			to = "set by environment variables"
 		}
-		c.Log.Info("calls with a sampled traceparent are traced", "collector", to)
+		c.Log.Info("tracing is on for calls with a sampled traceparent", "collector", to)
 	}
 	return t, err
 }

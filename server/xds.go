@@ -38,9 +38,9 @@ func (n *Node) initXDS(c *Config) error {
 	case err != nil:
 		return fmt.Errorf("--xds-server: %w", err)
 	case c.EnvoyConfig != "":
-		return errors.New("--xds-server and --envoy-config exclude each other: leave one out")
+		return errors.New("--xds-server and --envoy-config cannot be used together: remove one of them")
 	case !c.EnvoyRateLimit:
-		return errors.New("--xds-server: it needs Envoy's rate limit service, which --envoy-ratelimit has turned off")
+		return errors.New("--xds-server needs Envoy's rate limit service, but --envoy-ratelimit has turned it off")
 	}
 	credentials, err := c.XDS.TLS.Open(c.Log)
 	if err != nil {
@@ -68,7 +68,7 @@ func (n *Node) followXDS(ctx context.Context) {
 			return
 		case <-n.xds.attempted.Done():
 		case <-time.After(firstAttempt):
-			n.log.Warn("Envoy's calls fail until the node has rules", "cause", n.xds.whyNoRules())
+			n.log.Warn("calls from Envoy will fail until the node receives its rules", "cause", n.xds.whyNoRules())
 		}
 		n.doWithoutServer(ctx)
 	})
@@ -118,11 +118,11 @@ func (n *Node) takeRules(r *xds.Response, member string) error {
 			n.xds.refused(err)
 			return err
 		}
-		n.log.Info("rules for Envoy", "from", cmp.Or(member, n.xds.client.Server), "version", r.Version(), "fingerprint", c.Fingerprint(),
+		n.log.Info("loaded Envoy rules", "from", cmp.Or(member, n.xds.client.Server), "version", r.Version(), "fingerprint", c.Fingerprint(),
 			"domains", len(c.Domains()), "rules", len(c.Rules()))
 		for _, w := range c.Warnings() {
 			if !slices.Contains(before.Warnings(), w) {
-				n.log.Warn("a rule of the xDS server may say what is not meant", "warning", w.String())
+				n.log.Warn("possible mistake in a rule from the xDS server", "warning", w.String())
 			}
 		}
 	}

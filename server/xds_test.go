@@ -136,7 +136,7 @@ func TestANodeWaitsForItsRulesByXDS(t *testing.T) {
 		c, x := newNodes(t), newXDSServer(t)
 		m := c.start("a", x.with)
 		c.shows(m, "/readyz", "has sent nothing for the node id envoy-ratelimit")
-		c.shows(m, "/statusz", "it has no rules for Envoy, whose calls fail", "no rules</small>", "it counts alone")
+		c.shows(m, "/statusz", "calls from Envoy are failing: the node has no Envoy rules", "no rules</small>", "it counts requests on its own")
 		if _, err := m.askShop(t); status.Code(err) != codes.Unavailable || !strings.Contains(err.Error(), x.addr) {
 			t.Errorf("without rules: %v", err)
 		}
@@ -164,7 +164,7 @@ func TestANodeNeedNotWaitForRulesByXDS(t *testing.T) {
 		var log testlog.Log
 		m := c.start("a", newXDSServer(t).with, func(c *server.Config) { c.XDS.NoWait, c.Log = true, log.Logger(slog.LevelWarn) })
 		c.awaitReady(m)
-		log.Await(t, "Envoy's calls fail", "expects another --xds-node-id (CONFIG_GRPC_XDS_NODE_ID)")
+		log.Await(t, "calls from Envoy will fail", "expects another --xds-node-id (CONFIG_GRPC_XDS_NODE_ID)")
 		c.shows(m, "/statusz", "customers are affected")
 		if _, err := m.askShop(t); status.Code(err) != codes.Unavailable {
 			t.Errorf("without rules: %v", err)
@@ -203,7 +203,7 @@ func TestOperatorsSeeTheRulesByXDS(t *testing.T) {
 		x.send(year, other)
 		x.send(other, year)
 		x.send(year)
-		if reloads, warnings := log.Lines(`msg="rules for Envoy"`), log.Lines("counts in 30 days"); len(reloads) != 2 || len(warnings) != 1 || len(log.Lines("counts alone")) != 1 {
+		if reloads, warnings := log.Lines(`msg="loaded Envoy rules"`), log.Lines("shortened to 30 days"); len(reloads) != 2 || len(warnings) != 1 || len(log.Lines("counts requests on its own")) != 1 {
 			t.Errorf("the log:\n%s", log.String())
 		}
 		c.shows(m, "/metrics", "sluice_xds_connected 1", "sluice_xds_rules_outdated_seconds 0\n", `",version="3"} 1`)
@@ -222,14 +222,14 @@ func TestOperatorsSeeTheRulesByXDS(t *testing.T) {
 		if refusal := x.send(other, other); refusal == "" || m.Cluster().Status().XDS.Mistake != refusal || m.Cluster().Status().XDS.Version != "5" {
 			t.Errorf("after the refusal %q: %+v", refusal, m.Cluster().Status().XDS)
 		}
-		c.shows(m, "/statusz", "its rules for Envoy may be old")
+		c.shows(m, "/statusz", "Envoy rules may be out of date")
 
 		x.send(other)
 		if _, page := m.page("/metrics"); strings.Contains(page, `domain="shop"`) || len(m.Cluster().Status().Problems) > 0 {
 			t.Errorf("metrics of a rule that is gone, or problems: %q", m.Cluster().Status().Problems)
 		}
 		x.away <- struct{}{}
-		log.Await(t, "no connection to the xDS server", "the server has ended the stream")
+		log.Await(t, "cannot connect to the xDS server", "the server has ended the stream")
 		time.Sleep(time.Second) // the gauge is a duration, and virtual time may not have moved yet
 		if _, page := m.page("/metrics"); strings.Contains(page, "sluice_xds_rules_outdated_seconds 0\n") {
 			t.Error("the rules count as current before the server has sent them again")
@@ -250,7 +250,7 @@ func TestANewNodeTakesTheRulesOfAMember(t *testing.T) {
 		if remaining, limit := b.hit(t, "ann", 1); remaining != 6 || limit != 10 {
 			t.Errorf("%d of %d remain", remaining, limit)
 		}
-		c.shows(a, "/statusz", "version &#34;1&#34;, from a", "b: its rules for Envoy may be old")
+		c.shows(a, "/statusz", "version &#34;1&#34;, from a", "b: the node&#39;s Envoy rules may be out of date")
 		c.awaitReady(stranger)
 		if _, err := stranger.askShop(t); status.Code(err) != codes.Unavailable {
 			t.Errorf("a node of another id has rules: %v", err)
@@ -286,10 +286,10 @@ func TestCertificatesForXDSAreReadAgain(t *testing.T) {
 
 func TestWrongSettingsForXDSAreRefused(t *testing.T) {
 	for want, c := range map[string]server.Config{
-		"--xds-server: ":       {EnvoyRateLimit: true, XDS: &server.XDS{Server: "no port"}},
-		"exclude each other":   {EnvoyRateLimit: true, EnvoyConfig: "shop.yaml", XDS: &server.XDS{Server: "127.0.0.1:1"}},
-		"--envoy-ratelimit":    {XDS: &server.XDS{Server: "127.0.0.1:1"}},
-		"TLS for --xds-server": {EnvoyRateLimit: true, XDS: &server.XDS{Server: "127.0.0.1:1", TLS: secure.Dialer{CA: "missing.pem"}}},
+		"--xds-server: ":          {EnvoyRateLimit: true, XDS: &server.XDS{Server: "no port"}},
+		"cannot be used together": {EnvoyRateLimit: true, EnvoyConfig: "shop.yaml", XDS: &server.XDS{Server: "127.0.0.1:1"}},
+		"--envoy-ratelimit":       {XDS: &server.XDS{Server: "127.0.0.1:1"}},
+		"TLS for --xds-server":    {EnvoyRateLimit: true, XDS: &server.XDS{Server: "127.0.0.1:1", TLS: secure.Dialer{CA: "missing.pem"}}},
 	} {
 		if _, err := server.Start(c); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%v, want %q", err, want)

@@ -76,11 +76,11 @@ func (x *xdsRules) lost(cause string) {
 	x.outdated, x.cause = cmp.Or(x.outdated, now), oneLine(cause)+remedyForXDS(cause)
 	if now.Sub(x.lossLogged) >= time.Minute {
 		x.lossLogged = now
-		effect := "the node keeps the rules that it has"
+		effect := "the node is keeping its current rules"
 		if x.response == nil {
-			effect = "the node fails Envoy's calls until it has rules"
+			effect = "calls from Envoy will fail until the node receives its rules"
 		}
-		x.log.Warn("no connection to the xDS server: "+effect+", and tries again", "server", x.client.Server, "cause", x.cause)
+		x.log.Warn("cannot connect to the xDS server, retrying: "+effect, "server", x.client.Server, "cause", x.cause)
 	}
 }
 
@@ -108,7 +108,7 @@ func (x *xdsRules) refused(err error) {
 	defer x.mu.Unlock()
 	why := oneLine(err.Error())
 	if why != x.refusal {
-		x.log.Error("the response of the xDS server is refused: the old rules stay", "error", why)
+		x.log.Error("rejected the xDS server's response, keeping the previous rules", "error", why)
 	}
 	x.outdated, x.refusal = cmp.Or(x.outdated, x.now()), why
 }
@@ -123,7 +123,7 @@ func (x *xdsRules) took(r *xds.Response, member, fingerprint string, err error) 
 	defer x.mu.Unlock()
 	if member == "" {
 		if !x.lossLogged.IsZero() || x.refusal != "" {
-			x.log.Info("the rules are those of the xDS server again", "server", x.client.Server)
+			x.log.Info("the rules are in sync with the xDS server again", "server", x.client.Server)
 		}
 		x.outdated, x.lossLogged, x.refusal = time.Time{}, time.Time{}, ""
 	}
@@ -132,7 +132,7 @@ func (x *xdsRules) took(r *xds.Response, member, fingerprint string, err error) 
 	if wrong := (*rules.Error)(nil); errors.As(err, &wrong) {
 		x.mistakes, x.wrong = err.Error(), len(wrong.Problems)+wrong.Omitted
 		if x.mistakes != before {
-			x.log.Error("rules of the xDS server are wrong: each stays as it was or is left out, and all others count", "error", x.mistakes)
+			x.log.Error("some rules from the xDS server are invalid: each invalid rule keeps its previous version or is skipped, and the valid rules apply", "error", x.mistakes)
 		}
 	}
 }
@@ -163,12 +163,12 @@ func (x *xdsRules) problems() (all []string) {
 	defer x.mu.Unlock()
 	switch {
 	case x.response == nil:
-		all = append(all, "it has no rules for Envoy, whose calls fail, as "+x.whyOutdatedLocked())
+		all = append(all, "calls from Envoy are failing: the node has no Envoy rules, because "+x.whyOutdatedLocked())
 	case !x.outdated.IsZero():
-		all = append(all, "its rules for Envoy may be old, as "+x.whyOutdatedLocked())
+		all = append(all, "the node's Envoy rules may be out of date, because "+x.whyOutdatedLocked())
 	}
 	if x.wrong > 0 {
-		all = append(all, "rules of the xDS server are wrong, and stay as they were or are left out: "+x.firstMistakesLocked())
+		all = append(all, "some rules from the xDS server are invalid, so they keep their previous versions or are skipped: "+x.firstMistakesLocked())
 	}
 	return all
 }
@@ -177,7 +177,7 @@ func (x *xdsRules) problems() (all []string) {
 func (x *xdsRules) firstMistakesLocked() string {
 	lines := strings.Split(x.mistakes, "\n")
 	if len(lines) > maxCauses {
-		lines = append(lines[:maxCauses], "the log has more")
+		lines = append(lines[:maxCauses], "see the log for more")
 	}
 	return oneLine(strings.Join(lines, "; "))
 }

@@ -99,7 +99,7 @@ func (c *Config) complete() error {
 		return errors.New("httplimit: Config.Key is missing")
 	}
 	if c.RunTTL < 0 || c.RunTTL > 0 && c.RunTTL < time.Second || c.RunTTL > 10*time.Minute {
-		return errors.New("httplimit: Config.RunTTL is not from 1 s to 10 min")
+		return errors.New("httplimit: Config.RunTTL must be between 1s and 10m")
 	}
 	if c.Limits == nil {
 		c.Limits = contractLimits

@@ -35,7 +35,7 @@ func New(limiter Limiter, cfg Config) (func(http.Handler) http.Handler, error) {
 		return nil, err
 	}
 	if _, ok := limiter.(admit.GroupLimiter); cfg.Also != nil && !ok {
-		return nil, errors.New("httplimit: Config.Also needs a limiter with the methods CheckAll and AcquireAll, as *client.Client has them")
+		return nil, errors.New("httplimit: Config.Also needs a limiter that has the methods CheckAll and AcquireAll, such as *client.Client")
 	}
 	m := &middleware{Config: cfg, limiter: limiter, known: admit.NewLastKnown(admit.LastKnownKeys)}
 	return func(next http.Handler) http.Handler {
@@ -117,7 +117,7 @@ func (m *middleware) admit(w *reply.Writer, r *http.Request, next http.Handler, 
 	switch e, wait, refused := verdict.Refusal(); {
 	case refused:
 		if e.Code == contract.InternalError && verdict.Err != nil {
-			m.warn(r, "limiter refused the call", withoutKey(verdict.Err, req.Key), "tier", tiersToLog(r, req.Tier, req.Also))
+			m.warn(r, "the limiter rejected the call with an error", withoutKey(verdict.Err, req.Key), "tier", tiersToLog(r, req.Tier, req.Also))
 		}
 		m.refuse(w, r, e, wait)
 	case ticket != nil:
@@ -156,9 +156,9 @@ func (m *middleware) refuseKey(w *reply.Writer, r *http.Request, tier string, er
 	e, ok := contractError(err)
 	if !ok {
 		e = contract.Error{Code: contract.InvalidAPIKey}
-		m.warn(r, "Config.Key fails, which is answered with invalid_api_key", nil, "error_type", typesOf(err))
+		m.warn(r, "Config.Key returned an error, so the request was rejected with invalid_api_key", nil, "error_type", typesOf(err))
 	} else if _, known := contract.Lookup(e.Code); !known {
-		m.warn(r, "Config.Key returned a code that the contract does not have, which is answered with internal_error", nil, "code", e.Code)
+		m.warn(r, "Config.Key returned an unknown error code, so the request was rejected with internal_error", nil, "code", e.Code)
 	}
 	limit := m.limit(tier)
 	contract.RateLimit{Limit: limit, Remaining: limit}.Set(w.Header(), time.Now())

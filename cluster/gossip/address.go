@@ -34,7 +34,7 @@ func (s *settled) resolveAddresses(ctx context.Context) error {
 			return fmt.Errorf("--advertise: %w", err)
 		}
 		if s.advertise.IsUnspecified() || s.advertise.IsMulticast() {
-			return fmt.Errorf("--advertise: %s is not an address that others can reach", s.advertise)
+			return fmt.Errorf("--advertise: other nodes cannot reach the address %s", s.advertise)
 		}
 	case ip.IsUnspecified():
 		addrs, err := net.InterfaceAddrs()
@@ -69,7 +69,7 @@ func (s *settled) oneAddress(ctx context.Context, host string) (netip.Addr, erro
 	defer cancel()
 	ips, err := s.Resolve(ctx, host)
 	if err != nil {
-		return netip.Addr{}, fmt.Errorf("%q is no IP, and no name that resolves: %w", host, err)
+		return netip.Addr{}, fmt.Errorf("%q is not an IP address, and DNS cannot resolve it: %w", host, err)
 	}
 	for _, ip := range ips {
 		if plain(ip).Is4() {
@@ -139,7 +139,7 @@ func reachable(addrs []net.Addr, six bool) (netip.Addr, error) {
 		}
 	}
 	if bestRank == 0 {
-		return netip.Addr{}, errors.New("no interface has an address that others can reach: give one")
+		return netip.Addr{}, errors.New("no network interface has an address that other nodes can reach: set the address explicitly")
 	}
 	return best, nil
 }

@@ -109,7 +109,7 @@ func (d *delegate) LocalState(bool) []byte { return d.g.roster.encodeBoots() }
 // MergeRemoteState adds the other member's boot numbers. Memberlist calls it last in an exchange.
 func (d *delegate) MergeRemoteState(b []byte, _ bool) {
 	if err := d.g.roster.mergeBoots(b); err != nil {
-		d.g.config.Log.Debug("gossip: boot numbers of a member are ignored", "error", err.Error())
+		d.g.config.Log.Debug("gossip: ignoring invalid boot numbers from a node", "error", err.Error())
 	}
 	d.g.roster.synced(false)
 }

@@ -34,7 +34,7 @@ func (m Mode) validate(keys int) error {
 		return fmt.Errorf("--gossip-key-mode is %q, must be accept, dial or require", string(m))
 	}
 	if keys == 0 {
-		return fmt.Errorf("--gossip-key-mode is %s, and there is no key: give --gossip-key-file, or leave the mode out", m)
+		return fmt.Errorf("--gossip-key-mode is %s, but there is no gossip key: set --gossip-key-file, or remove --gossip-key-mode", m)
 	}
 	return nil
 }

@@ -168,7 +168,7 @@ func (a *attempt) report(ctx context.Context) {
 	case a.reached == 0 && !a.g.Joined():
 		a.g.incidents.Report(diagnosis.NoMemberReached, "", "error", errors.Join(a.errs...).Error())
 	default:
-		a.g.config.Log.Debug("gossip: some that are missing were not reached", "error", errors.Join(a.errs...).Error())
+		a.g.config.Log.Debug("gossip: some missing nodes are still unreachable", "error", errors.Join(a.errs...).Error())
 	}
 }
 

@@ -394,13 +394,13 @@ func (r *roster) encodeBoots() []byte {
 // stays. r.mu must not be held.
 func (r *roster) mergeBoots(b []byte) error {
 	if len(b) == 0 || b[0] != bootsFormat {
-		return errors.New("boot numbers are in a format that this version does not know")
+		return errors.New("the boot numbers have a format that this version cannot read")
 	}
 	heard := make(map[string]uint64)
 	for b = b[1:]; len(b) > 0; {
 		n, used := binary.Uvarint(b)
 		if used <= 0 || n == 0 || n > MaxName || len(b) < used+int(n)+8 {
-			return errors.New("boot numbers are cut short")
+			return errors.New("the boot numbers are truncated")
 		}
 		heard[string(b[used:used+int(n)])] = binary.BigEndian.Uint64(b[used+int(n):])
 		b = b[used+int(n)+8:]

@@ -59,8 +59,8 @@ func (c *contents) interrupt(number uint64, offset int64, cause error, known boo
 }
 
 var (
-	errMissing = errors.New("the file is missing, or has lost its end")
-	errBehind  = errors.New("the disk took nothing after that, until the last process ended")
+	errMissing = errors.New("the file is missing or truncated")
+	errBehind  = errors.New("writes to the disk failed from this point until the previous process exited")
 )
 
 // addSegment adds a segment with the header h, which must not be zero, before its records are added. at is the clock of its first

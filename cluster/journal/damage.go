@@ -36,12 +36,12 @@ func (j *Journal) moveAside(files []useless) {
 		}
 		name, where, result := path(j.Dir, first.segment), "Moved to "+aside, slog.String("moved_to", aside)
 		if err != nil {
-			where, result = "It cannot be moved away: "+err.Error(), slog.Any("not_moved", err)
+			where, result = "Moving it aside failed: "+err.Error(), slog.Any("not_moved", err)
 		}
-		j.Log.Error("files of stored counts are of no use to this node: it starts without them. "+
-			"If no other node has these counts, stop all nodes, mend the cause, delete this node's new *.counts files, and move them back",
+		j.Log.Error("cannot use the count files in --data-dir, so this node is starting without them. If no other node has these counts, "+
+			"you can restore them: stop all nodes, fix the cause, delete this node's new *.counts files, and move the old files back",
 			"files", count, "first", name, "cause", first.cause, result)
-		j.noteDamage(fmt.Sprintf("%s is of no use to it: %s. %s", andMore(name, count), first.cause, where))
+		j.noteDamage(fmt.Sprintf("cannot use %s: %s. %s", andMore(name, count), first.cause, where))
 		files = others
 	}
 }
@@ -50,7 +50,7 @@ func andMore(name string, count int) string {
 	if count == 1 {
 		return name
 	}
-	return fmt.Sprintf("%s (with %d more files)", name, count-1)
+	return fmt.Sprintf("%s (and %d more files)", name, count-1)
 }
 
 // reportGaps logs the gaps, which contents.end must have completed, and calls noteDamage for those by which counts are lost. It
@@ -64,26 +64,26 @@ func (j *Journal) reportGaps(gaps []gap) {
 		case g.known:
 			continue
 		default:
-			j.Log.Warn("stored counts were damaged, but later files have them", "cause", g.cause, "file", name, "offset", g.offset)
+			j.Log.Warn("a count file is damaged, but the counts were recovered from later files", "cause", g.cause, "file", name, "offset", g.offset)
 			continue
 		}
 		if !g.since.IsZero() {
 			since = g.since.Format(time.RFC3339)
 		}
-		j.Log.Error("stored counts are incomplete: what was counted after that time is lost, unless another node has it",
+		j.Log.Error("stored counts are incomplete: the most recent counts are lost, unless another node has them",
 			"cause", g.cause, "file", name, "offset", g.offset, "since", since, "partitions", g.partitions)
-		what := fmt.Sprintf("%s cannot be used from byte %d on: %v. Check the disk", name, g.offset, g.cause)
+		what := fmt.Sprintf("%s is unreadable from byte %d: %v. Check the disk", name, g.offset, g.cause)
 		if errors.Is(g.cause, errMissing) || errors.Is(g.cause, errBehind) {
 			what = fmt.Sprintf("%s: %v", name, g.cause)
 		}
-		j.noteDamage(fmt.Sprintf("%s. What was counted since %s is lost, unless another node has it", what, since))
+		j.noteDamage(fmt.Sprintf("%s. Counts since %s are lost, unless another node has them", what, since))
 	}
 }
 
 // noteDamage keeps the sentence what, which has no final period, for Status.Damage. Only the first one is kept: later calls add a
 // hint at the log. It takes no lock, so it may be called only during Read.
 func (j *Journal) noteDamage(what string) {
-	const more = ". The log has more"
+	const more = ". See the log for more"
 	switch {
 	case j.damage == "":
 		j.damage = what

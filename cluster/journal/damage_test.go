@@ -10,7 +10,7 @@ import (
 
 // What a power failure cuts off costs the last seconds. Damage costs all that follows, and the log says so.
 func TestDamageIsToldFromACut(t *testing.T) {
-	const cut, damaged, missing = "ends early, as after a power failure", "its checksum is wrong", "the file is missing"
+	const cut, damaged, missing = "is truncated, possibly by a power failure", "the checksum does not match", "the file is missing"
 	for name, c := range map[string]struct {
 		change func(b []byte, last int) []byte // last is where the last block begins
 		want   string

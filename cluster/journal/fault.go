@@ -66,7 +66,8 @@ func (j *Journal) giveUp(err error) {
 		_ = j.syncDir(j.Dir) // the disk fails already
 	}
 	if cause != known {
-		j.Log.Error("counts are not kept on disk: if all nodes stop now, what was counted since is lost, unless another node has it on its disk. This node goes on, and writes all of it once it can",
+		j.Log.Error("cannot write counts to disk. This node keeps serving, and will write the counts when the disk recovers. "+
+			"If all nodes stop before then, counts that are not on another node's disk are lost",
 			"dir", j.Dir, "cause", cause)
 	}
 }
@@ -109,7 +110,7 @@ func (j *Journal) resume() (ok bool) {
 	}
 	j.fault = fault{}
 	j.mu.Unlock()
-	j.Log.Info("all counts are on disk again", "dir", j.Dir, "after", lasted.Round(time.Millisecond))
+	j.Log.Info("the disk has recovered, and all counts are saved again", "dir", j.Dir, "after", lasted.Round(time.Millisecond))
 	return true
 }
 
@@ -121,8 +122,8 @@ func (j *Journal) failing() bool {
 }
 
 var (
-	errDeleted = errors.New("files in it were deleted or replaced")
-	errInUse   = errors.New("another process uses it, and each node needs a directory of its own")
+	errDeleted = errors.New("files in the directory were deleted or replaced")
+	errInUse   = errors.New("another process is using this directory: give each node its own --data-dir")
 )
 
 // claim locks the directory against other processes, unless j.lock is still the lock file there: the directory may have been
@@ -225,17 +226,17 @@ func explain(dir string, err error) string {
 	case errors.Is(err, errInUse):
 		return text
 	case errors.Is(err, errDeleted):
-		return fmt.Sprintf("%s: %v. This node writes them anew", dir, errDeleted)
+		return fmt.Sprintf("%s: %v. This node is writing them again", dir, errDeleted)
 	case errors.Is(err, syscall.ENOSPC), errors.Is(err, syscall.EDQUOT):
-		return text + ". Free some there, or give it a larger disk"
+		return text + ". Free up space, or use a larger disk"
 	case errors.Is(err, fs.ErrNotExist):
-		return text + ". Create it again, for the user of this process"
+		return text + ". Create the directory again, and make it writable for the user that runs Sluice"
 	case errors.Is(err, fs.ErrPermission):
-		return text + ". Let the user of this process read and write there"
+		return text + ". Give the user that runs Sluice read and write access to the directory"
 	case errors.Is(err, syscall.EROFS):
-		return text + ". Mount it writable; a disk that became so by itself probably fails"
+		return text + ". Mount the file system as writable. If it became read-only by itself, the disk is probably failing"
 	case errors.Is(err, syscall.ENOTDIR):
-		return text + ". Name a directory"
+		return text + ". Set --data-dir to a directory"
 	}
-	return text + ". The disk probably fails: replace it"
+	return text + ". The disk is probably failing: replace it"
 }

@@ -125,12 +125,12 @@ func TestADiskThatFailedBeforeTheEnd(t *testing.T) {
 // A full or read-only disk keeps no node from starting; a directory that cannot be right does.
 func TestWhatIsWrongWithADirectory(t *testing.T) {
 	for err, want := range map[error]string{
-		&os.PathError{Op: "write", Path: "/data/1", Err: syscall.ENOSPC}: "/data: no space left on device. Free some",
-		&os.PathError{Op: "open", Path: "/data/1", Err: syscall.EACCES}:  "/data: permission denied. Let the user",
-		&os.PathError{Op: "open", Path: "/data/1", Err: syscall.ENOENT}:  "/data: no such file or directory. Create it",
-		&os.PathError{Op: "open", Path: "/data/1", Err: syscall.EROFS}:   "/data: read-only file system. Mount it writable",
-		&os.PathError{Op: "sync", Path: "/data/1", Err: syscall.EIO}:     "/data: input/output error. The disk probably fails",
-		errors.Join(errDeleted, syscall.ENOENT):                          "/data: files in it were deleted",
+		&os.PathError{Op: "write", Path: "/data/1", Err: syscall.ENOSPC}: "/data: no space left on device. Free up space",
+		&os.PathError{Op: "open", Path: "/data/1", Err: syscall.EACCES}:  "/data: permission denied. Give the user that runs Sluice",
+		&os.PathError{Op: "open", Path: "/data/1", Err: syscall.ENOENT}:  "/data: no such file or directory. Create the directory again",
+		&os.PathError{Op: "open", Path: "/data/1", Err: syscall.EROFS}:   "/data: read-only file system. Mount the file system as writable",
+		&os.PathError{Op: "sync", Path: "/data/1", Err: syscall.EIO}:     "/data: input/output error. The disk is probably failing",
+		errors.Join(errDeleted, syscall.ENOENT):                          "/data: files in the directory were deleted",
 	} {
 		if got := explain("/data", err); !strings.HasPrefix(got, want) {
 			t.Errorf("%v: %q", err, got)

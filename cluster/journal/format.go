@@ -156,7 +156,7 @@ func appendString(b []byte, s string) []byte {
 	return append(binary.AppendUvarint(b, uint64(len(s))), s...)
 }
 
-var errRecord = errors.New("a record makes no sense")
+var errRecord = errors.New("a record is invalid")
 
 // A decoder reads what append has written. After the first error its methods return zero values.
 type decoder struct {

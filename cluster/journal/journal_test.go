@@ -132,7 +132,7 @@ func TestIdleTimesAddUp(t *testing.T) {
 
 func TestADirectoryBelongsToOneProcess(t *testing.T) {
 	r := newRig(t, t.TempDir())
-	if _, err := Open(r.Config); err == nil || !strings.Contains(err.Error(), r.Dir+": another process uses it") {
+	if _, err := Open(r.Config); err == nil || !strings.Contains(err.Error(), r.Dir+": another process is using this directory") {
 		t.Errorf("a second process: %v", err)
 	}
 }

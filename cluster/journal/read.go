@@ -30,7 +30,7 @@ func (j *Journal) Read(ctx context.Context, to Loader) error {
 	began := time.Now()
 	numbers, err := list(j.Dir)
 	if err != nil {
-		j.Log.Error("the stored counts cannot be read: starting without them", "dir", j.Dir, "error", err)
+		j.Log.Error("cannot read the stored counts: starting without them", "dir", j.Dir, "error", err)
 	}
 	outdated, _ := list(filepath.Join(j.Dir, asideDir))
 	j.next = 1 + max(last(numbers), last(outdated))
@@ -42,7 +42,7 @@ func (j *Journal) Read(ctx context.Context, to Loader) error {
 	}
 	j.moveAside(c.useless)
 	if cut := c.open; cut != nil && errors.Is(cut.cause, errCut) {
-		j.Log.Warn("a file of stored counts ends early, as after a power failure: what was counted in the last seconds before it is missing",
+		j.Log.Warn("a count file is truncated, possibly by a power failure: the last few seconds of counts are missing",
 			"file", path(j.Dir, cut.segment), "offset", cut.offset)
 	}
 	_, err = os.Stat(filepath.Join(j.Dir, behindName))
@@ -64,7 +64,7 @@ func (j *Journal) Read(ctx context.Context, to Loader) error {
 		}
 	}
 	if c.records > 0 {
-		j.Log.Info("stored counts were read", "dir", j.Dir, "records", c.records, "written", c.clocks[c.life].wall, "took", time.Since(began).Round(time.Millisecond))
+		j.Log.Info("loaded stored counts", "dir", j.Dir, "records", c.records, "written", c.clocks[c.life].wall, "took", time.Since(began).Round(time.Millisecond))
 	}
 	return nil
 }
@@ -133,9 +133,9 @@ func (j *Journal) load(ctx context.Context, c *contents, now clock, to Loader) {
 		r.close()
 	}
 	if unreadable > 0 {
-		j.Log.Error("this version cannot read the stored counts of some partitions: they begin with nothing, unless another node has them",
+		j.Log.Error("this version cannot read the stored counts of some partitions: their counts start from zero, unless another node has them",
 			"dir", j.Dir, "partitions", unreadable, "error", cause)
-		j.noteDamage(fmt.Sprintf("the counts of %d partitions in %s cannot be read by this version: %v", unreadable, j.Dir, cause))
+		j.noteDamage(fmt.Sprintf("this version cannot read the counts of %d partitions in %s: %v", unreadable, j.Dir, cause))
 	}
 }
 
@@ -176,11 +176,11 @@ func (j *Journal) check(h *header) error {
 	case h.life == 0:
 		return nil
 	case h.node != j.Node:
-		return fmt.Errorf("it is of the node %q, and this is %q", h.node, j.Node)
+		return fmt.Errorf("the file belongs to node %q, but this node is %q", h.node, j.Node)
 	case h.keys != j.Keys:
-		return errors.New("it was written with another key file")
+		return errors.New("the file was written with a different cluster secret (--key-file)")
 	case h.partitions != j.Partitions:
-		return fmt.Errorf("its version divides the keys into %d partitions, this one into %d", h.partitions, j.Partitions)
+		return fmt.Errorf("the file was written by a version with %d partitions, but this version has %d", h.partitions, j.Partitions)
 	}
 	return nil
 }

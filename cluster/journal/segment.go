@@ -49,10 +49,10 @@ func list(dir string) (numbers []uint64, err error) {
 }
 
 var (
-	errForeign = errors.New("it is no file of counts, or its first bytes are damaged")
-	errNewer   = errors.New("a newer version of sluice wrote it")
-	errCut     = errors.New("it ends too early")
-	errDamaged = errors.New("its checksum is wrong")
+	errForeign = errors.New("the file is not a count file, or its header is damaged")
+	errNewer   = errors.New("the file was written by a newer version of Sluice")
+	errCut     = errors.New("the file is truncated")
+	errDamaged = errors.New("the checksum does not match")
 )
 
 // A segmentReader reads a segment block by block.

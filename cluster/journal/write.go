@@ -107,10 +107,10 @@ func (j *Journal) end(clean bool) error {
 	j.mu.Unlock()
 	err := j.sync()
 	if !ok {
-		return fmt.Errorf("not all counts are on disk: %s", j.fault.cause)
+		return fmt.Errorf("some counts were not saved to disk: %s", j.fault.cause)
 	}
 	if err != nil {
-		return fmt.Errorf("not all counts are on disk: %s", explain(j.Dir, err))
+		return fmt.Errorf("some counts were not saved to disk: %s", explain(j.Dir, err))
 	}
 	return nil
 }

@@ -51,7 +51,7 @@ func (t *Transport) logDisconnect(d *dialer, addr string, err error, disconnecte
 		d.node.warnUnreachable(s.Message(), diagnosis.RefusedByPeer, s.Message(), "addr", addr)
 	case (isStatus || isNetworkError(err)) && d.kind == frameStream && d.node.shouldBeConnected(disconnectedSince, time.Now()):
 		d.node.warnUnreachable(connectionErrorText(err), diagnosis.Unreachable,
-			"no connection to its port for other nodes: look at its --peer and --advertise, the certificates of both, and the network",
+			"cannot connect to the node's peer port: check that node's --peer and --advertise, the certificates of both nodes, and the network",
 			"addr", addr, "error", connectionErrorText(err))
 	case isStatus, isNetworkError(err):
 		t.Log.Debug("peer: a connection ended", "node", d.node.name, "addr", addr, "carries", d.kind.String(), "error", err)

@@ -36,7 +36,7 @@ func TestMemberThatCannotBeReachedIsReported(t *testing.T) {
 		m, addr := nw.start(t, "m", 1), closing.Addr().String()
 		m.SetPeers([]Address{{Name: "other", Addr: addr, Boot: 1}})
 		testwait.Until(t, "the log names the member, its address and the cause", func() bool {
-			return len(m.log.Lines(`level=WARN msg="peer: a node cannot be reached" node=other reason="no connection to its port`)) > 0 && len(m.log.Lines("addr="+addr+` error=`)) > 0
+			return len(m.log.Lines(`level=WARN msg="peer: a node cannot be reached" node=other reason="cannot connect to the node's peer port`)) > 0 && len(m.log.Lines("addr="+addr+` error=`)) > 0
 		})
 		if all := m.UnreachableMembers(); len(all) != 1 || all[0].Name != "other" || all[0].Addr != addr || all[0].Reason == "" {
 			t.Errorf("unreachable members: %v", all)

@@ -111,7 +111,7 @@ func New(c Config) *Transport {
 	peerv1.RegisterPeerServiceServer(t.server, &service{transport: t})
 	t.goroutines.Go(func() {
 		if err := t.server.Serve(c.Listener); err != nil && !errors.Is(err, grpc.ErrServerStopped) {
-			t.fail(fmt.Errorf("the port for other nodes accepts no connections: %w", err))
+			t.fail(fmt.Errorf("the peer port has stopped accepting connections: %w", err))
 		}
 	})
 	return t

@@ -45,7 +45,7 @@ func Host(s string) error {
 	}
 	host, _, _ := split(repair(s, "1"))
 	if host == "" {
-		return fmt.Errorf("%q %w: write the name or the IP address of a host", Redact(s), err)
+		return fmt.Errorf("%q %w: use a host name or an IP address", Redact(s), err)
 	}
 	return fmt.Errorf("%q %w: write %s", Redact(s), err, host)
 }
@@ -127,17 +127,17 @@ func split(s string) (host string, port uint16, err error) {
 	case strings.Contains(s, "://"):
 		return "", 0, errURL
 	case strings.ContainsFunc(strings.TrimSpace(s), unicode.IsSpace):
-		return "", 0, errors.New("has a blank in it, where a list has commas")
+		return "", 0, errors.New("contains a space (separate addresses with commas)")
 	case strings.Contains(s, "@"):
-		return "", 0, errors.New("has a user name")
+		return "", 0, errors.New("contains a user name")
 	case strings.ContainsAny(s, "/?#"):
-		return "", 0, errors.New("has a path")
+		return "", 0, errors.New("contains a path")
 	case digits(s):
 		return "", 0, errors.New("is a port without a host")
 	}
 	if ip, ok := bareIP(s); ok {
 		if ip.Is6() && !strings.HasPrefix(s, "[") {
-			return "", 0, errors.New("is an IPv6 address without brackets and port")
+			return "", 0, errors.New("is an IPv6 address without brackets and a port")
 		}
 		return "", 0, errNoPort
 	}
@@ -178,7 +178,7 @@ func parsePort(s string) (uint16, error) {
 		n, err = net.LookupPort("tcp", s)
 	}
 	if err != nil {
-		return 0, errors.New("has a port that is no number")
+		return 0, errors.New("has a port that is not a number")
 	}
 	return uint16(n), nil
 }
@@ -206,7 +206,7 @@ func checkHost(s string) error {
 	}
 	if strings.Contains(s, ":") {
 		if _, err := netip.ParseAddr(s); err != nil {
-			return errors.New("is no host")
+			return errors.New("is not a valid host")
 		}
 		return nil
 	}
@@ -214,9 +214,9 @@ func checkHost(s string) error {
 		switch {
 		case unicode.IsLetter(r), unicode.IsDigit(r), unicode.IsMark(r), strings.ContainsRune("-_.", r):
 		case unicode.IsSpace(r):
-			return errors.New("has a blank in it")
+			return errors.New("contains a space")
 		default:
-			return fmt.Errorf("has a %q in it", r)
+			return fmt.Errorf("contains %q", r)
 		}
 	}
 	return nil

@@ -28,14 +28,14 @@ func TestListen(t *testing.T) {
 		"0.0.0.0":               `"0.0.0.0" has no port: write 0.0.0.0:7070`,
 		"0.0.0.0:":              `"0.0.0.0:" has no port: write 0.0.0.0:7070`,
 		"127.0.0.1:99999":       `"127.0.0.1:99999" has a port that is not from 1 to 65535: write 127.0.0.1:7070`,
-		"127.0.0.1:-1":          `"127.0.0.1:-1" has a port that is no number: write 127.0.0.1:7070`,
+		"127.0.0.1:-1":          `"127.0.0.1:-1" has a port that is not a number: write 127.0.0.1:7070`,
 		"http://127.0.0.1:7071": `"http://127.0.0.1:7071" is a URL: write 127.0.0.1:7071`,
-		"*:7071":                `"*:7071" has a '*' in it: write :7071`,
-		"::":                    `"::" is an IPv6 address without brackets and port: write [::]:7070`,
-		"127.0.0.1:7071,":       `"127.0.0.1:7071," has a port that is no number: write 127.0.0.1:7071`,
-		`"127.0.0.1:7071"`:      `"\"127.0.0.1:7071\"" has a '"' in it: write 127.0.0.1:7071`,
-		"a b:7071":              `"a b:7071" has a blank in it, where a list has commas: write host:port, such as 127.0.0.1:7070`,
-		"$(IP):7071":            `"$(IP):7071" has a '$' in it: write host:port, such as 127.0.0.1:7070`,
+		"*:7071":                `"*:7071" contains '*': write :7071`,
+		"::":                    `"::" is an IPv6 address without brackets and a port: write [::]:7070`,
+		"127.0.0.1:7071,":       `"127.0.0.1:7071," has a port that is not a number: write 127.0.0.1:7071`,
+		`"127.0.0.1:7071"`:      `"\"127.0.0.1:7071\"" contains '"': write 127.0.0.1:7071`,
+		"a b:7071":              `"a b:7071" contains a space (separate addresses with commas): write host:port, such as 127.0.0.1:7070`,
+		"$(IP):7071":            `"$(IP):7071" contains '$': write host:port, such as 127.0.0.1:7070`,
 	} {
 		wants(t, address, Listen(address, "7070"), want)
 	}
@@ -50,7 +50,7 @@ func TestDial(t *testing.T) {
 		":7946":         `":7946" has no host: write :7946`,
 		"seed:0":        `"seed:0" has a port that is not from 1 to 65535: write seed:7946`,
 		"seed":          `"seed" has no port: write seed:7946`,
-		"seed:7946/":    `"seed:7946/" has a path: write seed:7946`,
+		"seed:7946/":    `"seed:7946/" contains a path: write seed:7946`,
 		"tcp://seed:80": `"tcp://seed:80" is a URL: write seed:80`,
 	} {
 		_, _, err := Dial(address, "7946")
@@ -62,11 +62,11 @@ func TestHost(t *testing.T) {
 	for host, want := range map[string]string{
 		"10.0.0.1": "", "fd00::1": "", "node-1.example": "",
 
-		"10.0.0.1:7946":   `"10.0.0.1:7946" is no host: write 10.0.0.1`,
+		"10.0.0.1:7946":   `"10.0.0.1:7946" is not a valid host: write 10.0.0.1`,
 		"http://10.0.0.1": `"http://10.0.0.1" is a URL: write 10.0.0.1`,
-		"[fd00::1]":       `"[fd00::1]" is no host: write fd00::1`,
-		"a b":             `"a b" has a blank in it: write the name or the IP address of a host`,
-		"":                `"" is empty: write the name or the IP address of a host`,
+		"[fd00::1]":       `"[fd00::1]" is not a valid host: write fd00::1`,
+		"a b":             `"a b" contains a space: use a host name or an IP address`,
+		"":                `"" is empty: use a host name or an IP address`,
 	} {
 		wants(t, host, Host(host), want)
 	}
@@ -82,18 +82,18 @@ func TestTarget(t *testing.T) {
 		"grpc://sluice/":          `"grpc://sluice/" is a URL: write sluice:7070`,
 		"https://sluice:7071":     `"https://sluice:7071" is a URL: write sluice:7071, and turn on TLS`,
 		"redis://:secret@sluice":  `"redis://...@sluice" is a URL: write sluice:7070`,
-		"me:secret@sluice:7070":   `"...@sluice:7070" has a user name: write sluice:7070`,
-		"sluice:7070?key=secret":  `"sluice:7070?..." has a path: write sluice:7070`,
+		"me:secret@sluice:7070":   `"...@sluice:7070" contains a user name: write sluice:7070`,
+		"sluice:7070?key=secret":  `"sluice:7070?..." contains a path: write sluice:7070`,
 		"sluice":                  `"sluice" has no port: write sluice:7070`,
 		"sluice:0":                `"sluice:0" has a port that is not from 1 to 65535: write sluice:7070`,
-		"localhost:7070/":         `"localhost:7070/" has a path: write localhost:7070`,
+		"localhost:7070/":         `"localhost:7070/" contains a path: write localhost:7070`,
 		"dns:///sluice":           `"dns:///sluice" has no port: write dns:///sluice:7070`,
-		"dns://sluice:7070":       `"dns://sluice:7070" names a DNS server and no host: write dns:///sluice:7070`,
+		"dns://sluice:7070":       `"dns://sluice:7070" has a DNS server but no host: write dns:///sluice:7070`,
 		"dns:///http://sluice:80": `"dns:///http://sluice:80" is a URL: write dns:///sluice:80`,
 		"passthrough://sluice:1":  `"passthrough://sluice:1" is empty: write passthrough:///sluice:1`,
 		"passthrough:///sluice":   `"passthrough:///sluice" has no port: write passthrough:///sluice:7070`,
-		"unix://run/sluice.sock":  `"unix://run/sluice.sock" names a host before its path: write unix:///run/sluice.sock`,
-		"unix:":                   `"unix:" names nothing to connect to`,
+		"unix://run/sluice.sock":  `"unix://run/sluice.sock" has a host in front of its path: write unix:///run/sluice.sock`,
+		"unix:":                   `"unix:" has no address to connect to`,
 	} {
 		err := Target(target, TargetOptions{UsualPort: "7070", Resolves: func(scheme string) bool { return scheme == "mine" }})
 		wants(t, target, err, want)

@@ -13,25 +13,26 @@ var connectHints = []struct {
 	hint error
 }{
 	{"name resolver error: produced zero addresses", ErrUnknownName},
-	{"connection refused", errors.New("nothing listens there: start the node, or correct the address")},
+	{"connection refused", errors.New("nothing is listening at this address: start the node, or fix the address")},
 	{"looked like an HTTP/1.1 header", ErrNotGRPC},
 	{"error reading server preface: http2: frame too large", ErrNotGRPC},
 	{"received from server: 404 (Not Found)", ErrNotGRPC}, // HTTP/2
 	{"first record does not look like a TLS handshake", ErrPlainText},
-	{"x509: certificate signed by unknown authority", errors.New("trust the authority of the server's certificate in the TLS options")},
+	{"x509: certificate signed by unknown authority", errors.New("add the CA that signed the server's certificate to the TLS options")},
 	{"x509: certificate is ", errOtherName}, // valid for ..., or not valid for any names
 	{"x509: cannot validate certificate for ", errOtherName},
-	{"handshake failed: EOF", errors.New("the server closed the connection in the TLS handshake: it may speak no TLS, or be another port")},
-	{"handshake failed: context deadline exceeded", errors.New("the port does not answer the TLS handshake: it may speak no TLS, or its process may be frozen or overloaded")},
-	{"remote error: tls: ", errors.New("the server does not accept this client's certificate, or wants one")},
-	{"use of closed network connection", errors.New("the port takes connections and does not answer: its process may be frozen or overloaded")},
+	{"handshake failed: EOF", errors.New("the server closed the connection during the TLS handshake: the port may not use TLS, or may be the wrong port")},
+	{"handshake failed: context deadline exceeded", errors.New("the TLS handshake timed out: the port may not use TLS, " +
+		"or the server may be frozen or overloaded")},
+	{"remote error: tls: ", errors.New("the server requires a client certificate, or rejected the one that this client sent")},
+	{"use of closed network connection", errors.New("the server accepts connections but does not respond: it may be frozen or overloaded")},
 	{"error reading server preface", ErrClosedAtOnce},
 	{"failed to write client preface", ErrClosedAtOnce},
 	{"write: broken pipe", ErrClosedAtOnce}, // the client was still writing when the server closed
 	{"write: connection reset by peer", ErrClosedAtOnce},
 }
 
-var errOtherName = errors.New("ask for the server by a name in its certificate, or set that name in the TLS options")
+var errOtherName = errors.New("connect with a host name that is in the server's certificate, or set that name in the TLS options")
 
 // These are the causes of a failed call that callers act on. An error of the Go client matches its
 // cause with errors.Is.

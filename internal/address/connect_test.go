@@ -70,8 +70,8 @@ func TestExplainConnect(t *testing.T) {
 		credentials credentials.TransportCredentials
 		hint        string
 	}{
-		"a port that is closed":              {closedPort(t), insecure.NewCredentials(), "nothing listens there"},
-		"a certificate of another authority": {encrypted.Listener.Addr().String(), withTLS, "trust the authority"},
+		"a port that is closed":              {closedPort(t), insecure.NewCredentials(), "nothing is listening at this address"},
+		"a certificate of another authority": {encrypted.Listener.Addr().String(), withTLS, "add the CA"},
 		"a certificate with another name":    {encrypted.Listener.Addr().String(), otherName, "set that name in the TLS options"},
 		"HTTP/2 without gRPC":                {encrypted.Listener.Addr().String(), trusting, "not gRPC"},
 		"plain text to a port with HTTP/1.1": {plainHTTP.Listener.Addr().String(), insecure.NewCredentials(), "not gRPC"},
@@ -99,11 +99,11 @@ func TestExplainConnect(t *testing.T) {
 		t.Errorf("an answer that is no frame: %q", got)
 	}
 	const rejected = `connection error: desc = "error reading server preface: remote error: tls: certificate required"`
-	if got := address.ExplainConnect(rejected); !strings.Contains(got, "client's certificate") {
+	if got := address.ExplainConnect(rejected); !strings.Contains(got, "requires a client certificate") {
 		t.Errorf("a certificate that is not accepted: %q", got)
 	}
 	const frozen = `connection error: desc = "error reading server preface: read tcp 127.0.0.1:1->127.0.0.1:2: use of closed network connection"`
-	if got := address.ExplainConnect(frozen); !strings.Contains(got, "does not answer") {
+	if got := address.ExplainConnect(frozen); !strings.Contains(got, "does not respond") {
 		t.Errorf("a server that never answers: %q", got)
 	}
 	if got := address.ExplainConnect("no such tier"); got != "no such tier" {

@@ -7,9 +7,9 @@ import (
 
 // listenHints say what to do about the usual errors of a port that cannot be opened. The first whose text is in the error applies.
 var listenHints = []struct{ text, hint string }{
-	{"address already in use", "another program has this port, or another flag names it too; end that program, or choose another port"},
-	{"cannot assign requested address", "this machine does not have this address; choose one that it has, or 0.0.0.0 for all of them"},
-	{"permission denied", "ports below 1024 are for privileged processes; choose a higher one"},
+	{"address already in use", "another program or another flag already uses this port. Stop that program, or choose another port"},
+	{"cannot assign requested address", "this machine does not have this IP address. Use one of its addresses, or 0.0.0.0 for all of them"},
+	{"permission denied", "ports below 1024 require privileges. Choose a higher port"},
 }
 
 // ExplainListen returns err, with which a port could not be opened, with the cause and the remedy behind it. If it knows

@@ -17,8 +17,8 @@ func TestExplainListen(t *testing.T) {
 	}
 	defer lis.Close()
 	for addr, want := range map[string]string{
-		lis.Addr().String(): "another program has this port",
-		"192.0.2.1:0":       "this machine does not have this address",
+		lis.Addr().String(): "another program or another flag already uses this port",
+		"192.0.2.1:0":       "this machine does not have this IP address",
 	} {
 		other, err := net.Listen("tcp", addr)
 		if err == nil {
@@ -29,7 +29,7 @@ func TestExplainListen(t *testing.T) {
 			t.Errorf("%v, want one with %q", got, want)
 		}
 	}
-	if got := address.ExplainListen(&net.OpError{Op: "listen", Err: syscall.EACCES}); !strings.Contains(got.Error(), "choose a higher one") {
+	if got := address.ExplainListen(&net.OpError{Op: "listen", Err: syscall.EACCES}); !strings.Contains(got.Error(), "Choose a higher port") {
 		t.Errorf("a port below 1024: %v", got)
 	}
 	if other := errors.New("lookup node-1: no such host"); address.ExplainListen(other) != other {

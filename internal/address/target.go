@@ -51,7 +51,7 @@ func Target(s string, o TargetOptions) error {
 	switch scheme {
 	case "dns":
 		if endpoint == "" && authority != "" {
-			return wrongTarget(s, errors.New("names a DNS server and no host"), suggest("dns:///", authority, o.UsualPort))
+			return wrongTarget(s, errors.New("has a DNS server but no host"), suggest("dns:///", authority, o.UsualPort))
 		}
 		endpoint, _, _ = strings.Cut(endpoint, "?")
 		return wrongTarget(s, o.checkEndpoint(endpoint), suggest("dns:///", endpoint, o.UsualPort))
@@ -61,11 +61,11 @@ func Target(s string, o TargetOptions) error {
 		}
 	case "unix", "unix-abstract":
 		if authority != "" {
-			return wrongTarget(s, errors.New("names a host before its path"), scheme+":///"+authority[strings.LastIndexByte(authority, '@')+1:]+"/"+endpoint)
+			return wrongTarget(s, errors.New("has a host in front of its path"), scheme+":///"+authority[strings.LastIndexByte(authority, '@')+1:]+"/"+endpoint)
 		}
 	}
 	if authority+endpoint == "" {
-		return fmt.Errorf("%q names nothing to connect to", s)
+		return fmt.Errorf("%q has no address to connect to", s)
 	}
 	return nil
 }

@@ -100,11 +100,11 @@ func (t *Ticket) Settle(status int) (message string, err error) {
 	t.once.Do(func() { err = t.release(status) })
 	switch e, _ := errors.AsType[*client.Error](err); {
 	case errors.Is(err, client.ErrNotSettled):
-		return "the real cost does not count", err
+		return "could not settle the actual cost, so the reserved cost stays counted", err
 	case err == nil, e != nil && e.Code == contract.Gone: // a worker has finished the run before its 202 was sent
 		return "", nil
 	}
-	return "the lease of a run is not released yet, or its cost not settled: the run may count until its lease expires", err
+	return "could not yet release a run's lease or settle its cost: the run may stay counted until the lease expires", err
 }
 
 func (t *Ticket) release(status int) error {

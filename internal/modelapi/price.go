@@ -27,15 +27,15 @@ var weightSyntax = regexp.MustCompile(`^(0|[1-9][0-9]*)?(?:\.([0-9]+))?$`)
 func ParseWeight(s string) (Weight, error) {
 	parts := weightSyntax.FindStringSubmatch(s)
 	if parts == nil || s == "" {
-		return 0, errors.New("must be a number from 0 in plain decimal digits, such as 10 or 0.25")
+		return 0, errors.New("must be 0 or a positive decimal number, such as 10 or 0.25")
 	}
 	fraction := strings.TrimRight(parts[2], "0")
 	if len(fraction) > weightDecimals {
-		return 0, fmt.Errorf("may have %d decimal places: multiply all weights and the meter's limits by the same factor", weightDecimals)
+		return 0, fmt.Errorf("must have at most %d decimal places: multiply all weights and the meter's limits by the same factor", weightDecimals)
 	}
 	n, err := strconv.ParseUint(parts[1]+fraction+strings.Repeat("0", weightDecimals-len(fraction)), 10, 64)
 	if err != nil || Weight(n) > MaxWeight {
-		return 0, fmt.Errorf("must be %v at most", MaxWeight)
+		return 0, fmt.Errorf("must be at most %v", MaxWeight)
 	}
 	return Weight(n), nil
 }

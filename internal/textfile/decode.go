@@ -51,7 +51,7 @@ func Check(text []byte) (line int, cause string) {
 		case r == utf8.RuneError && size == 1:
 			return line, "not UTF-8 text: save the file as UTF-8"
 		case r < ' ' && r != '\t' && r != '\n' && r != '\r', r == '\uFFFE', r == '\uFFFF':
-			return line, fmt.Sprintf("the character %U cannot be in a text file: save the file as UTF-8", r)
+			return line, fmt.Sprintf("the character %U is not allowed in a text file: save the file as UTF-8", r)
 		case r == '\n':
 			line++
 		}

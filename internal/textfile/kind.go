@@ -7,10 +7,10 @@ import (
 
 // Kinds of files that Sluice reads, as Kind returns them.
 const (
-	Policy        = "a policy, for --policy"
-	RateLimit     = "a configuration of envoyproxy/ratelimit, for --envoy-config"
-	GatewayConfig = "a configuration of sluice gateway, for its --config"
-	PEM           = "a certificate or a key in PEM"
+	Policy        = "a policy (for --policy)"
+	RateLimit     = "an envoyproxy/ratelimit configuration (for --envoy-config)"
+	GatewayConfig = "a sluice gateway configuration (for --config)"
+	PEM           = "a PEM certificate or key"
 )
 
 // kinds has what the files of each kind have in a line that is not indented. The first that a file has counts, so
@@ -22,12 +22,12 @@ var kinds = []struct {
 	{field("tiers"), Policy},
 	{field("limiter|routes|key_prefixes|sync_ceiling"), GatewayConfig},
 	{field("domain|descriptors"), RateLimit},
-	{field("apiVersion"), "a manifest of Kubernetes: of a ConfigMap take only the text in its data"},
-	{field("static_resources|dynamic_resources"), "a configuration of Envoy itself"},
-	{field("entryPoints|providers|http"), "a configuration of Traefik"},
-	{field("replicas|image"), "the values of the Helm chart, which have the policy below policy.document"},
-	{regexp.MustCompile(`(?m)^(?:frontend|backend|defaults|global)(?:[ \t][^:\n]*)?$`), "a configuration of HAProxy"},
-	{regexp.MustCompile(`(?m)^` + blockHead + blankLines + directive), "a configuration of nginx or Caddy"},
+	{field("apiVersion"), "a Kubernetes manifest (from a ConfigMap, use only the text under data)"},
+	{field("static_resources|dynamic_resources"), "an Envoy configuration"},
+	{field("entryPoints|providers|http"), "a Traefik configuration"},
+	{field("replicas|image"), "a Helm values file (the policy is under policy.document)"},
+	{regexp.MustCompile(`(?m)^(?:frontend|backend|defaults|global)(?:[ \t][^:\n]*)?$`), "an HAProxy configuration"},
+	{regexp.MustCompile(`(?m)^` + blockHead + blankLines + directive), "an nginx or Caddy configuration"},
 	{regexp.MustCompile(`(?m)^-----BEGIN `), PEM},
 }
 

@@ -10,7 +10,7 @@ import (
 func TestKind(t *testing.T) {
 	for path, want := range map[string]string{
 		"docs/policy.yaml": Policy, "docs/gateway.yaml": GatewayConfig, "deploy/gateways/ratelimit.yaml": RateLimit,
-		"deploy/gateways/envoy.yaml": "Envoy itself", "deploy/gateways/nginx.conf": "nginx", "deploy/gateways/Caddyfile": "Caddy",
+		"deploy/gateways/envoy.yaml": "an Envoy configuration", "deploy/gateways/nginx.conf": "nginx", "deploy/gateways/Caddyfile": "Caddy",
 		"deploy/gateways/haproxy.cfg": "HAProxy", "deploy/gateways/traefik.yaml": "Traefik", "deploy/gateways/traefik-static.yaml": "Traefik",
 		"deploy/chart/values.yaml": "Helm", "go.mod": "",
 	} {
@@ -55,8 +55,8 @@ func TestKindOfAFileWithAMistake(t *testing.T) {
 		"global-limit 5\n":                                                "",
 		"http: 127.0.0.1:8080\nroutes: []\n":                              GatewayConfig,
 		"domain: api.example\nlimiter: sluice:7070\n":                     GatewayConfig,
-		"server{\n\n  # ours\n  listen 80;\n}\n":                          "a configuration of nginx or Caddy",
-		":8080 {\n\treverse_proxy api:9000\n}\n":                          "a configuration of nginx or Caddy",
+		"server{\n\n  # ours\n  listen 80;\n}\n":                          "an nginx or Caddy configuration",
+		":8080 {\n\treverse_proxy api:9000\n}\n":                          "an nginx or Caddy configuration",
 	} {
 		if got, _ := Kind([]byte(text)); got != want {
 			t.Errorf("%q: %q, want %q", text, got, want)

@@ -55,7 +55,7 @@ func TestReadPipeWithoutAWriter(t *testing.T) {
 	racetest.Bubble(t, func(t *testing.T) {
 		begun := time.Now()
 		_, err := textfile.Read(namedPipe(t), textfile.SmallFile)
-		if err == nil || !strings.Contains(err.Error(), "is a pipe that nobody wrote and closed within 5s") {
+		if err == nil || !strings.Contains(err.Error(), "is a pipe that was not written and closed within 5s") {
 			t.Errorf("got %v, want an error that names the cause and the timeout", err)
 		}
 		if took, want := time.Since(begun), 5*time.Second+textfile.PipePoll; took != want {

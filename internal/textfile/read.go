@@ -68,7 +68,7 @@ func explainOpen(path string, err error) error {
 	folder, unknown := os.Getwd()
 	switch {
 	case errors.Is(err, fs.ErrPermission) && os.Geteuid() >= 0:
-		cause = fmt.Errorf("%w: user %d, who runs this program, must be able to read it", cause, os.Geteuid())
+		cause = fmt.Errorf("%w: Sluice runs as user %d, which needs read access to the file", cause, os.Geteuid())
 	case errors.Is(err, fs.ErrNotExist) && !filepath.IsAbs(path) && unknown == nil:
 		cause = fmt.Errorf("%w in %s", cause, folder)
 	}
@@ -87,7 +87,7 @@ func readNamedPipe(f *os.File, limit int64, timeout time.Duration) ([]byte, erro
 		data, err := io.ReadAll(io.LimitReader(f, limit+1))
 		switch {
 		case errors.Is(err, os.ErrDeadlineExceeded) || len(data) == 0 && time.Now().After(deadline):
-			err = fmt.Errorf("is a pipe that nobody wrote and closed within %v: name a regular file", timeout)
+			err = fmt.Errorf("is a pipe that was not written and closed within %v: use a regular file", timeout)
 			return nil, &fs.PathError{Op: "read", Path: f.Name(), Err: err}
 		case err != nil || len(data) > 0:
 			return data, err

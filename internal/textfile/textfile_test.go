@@ -51,8 +51,8 @@ func TestCheck(t *testing.T) {
 		"":             {1, ""},
 		"ä\r\n\tb\n":   {3, ""},
 		"a\nz\xfcrich": {2, "not UTF-8 text: save the file as UTF-8"},
-		"a\x00b\x00":   {1, "the character U+0000 cannot be in a text file: save the file as UTF-8"},
-		"a\n\n\uFFFE":  {3, "the character U+FFFE cannot be in a text file: save the file as UTF-8"},
+		"a\x00b\x00":   {1, "the character U+0000 is not allowed in a text file: save the file as UTF-8"},
+		"a\n\n\uFFFE":  {3, "the character U+FFFE is not allowed in a text file: save the file as UTF-8"},
 	} {
 		if line, cause := textfile.Check([]byte(text)); line != want.line || cause != want.cause {
 			t.Errorf("%q: line %d: %q; want line %d: %q", text, line, cause, want.line, want.cause)

@@ -120,7 +120,7 @@ func (d *Decoder) reportUnknown(mapping Field, i int, names []string) {
 	// YAML takes "Inc." in {name: Acme, Inc.} for a field without a value.
 	if i > 0 && n.Content[i-2].Value == "name" && slices.Contains(names, "name") && n.Style&yaml.FlowStyle != 0 && isNull(value) {
 		at.Path = Join(at.Path, "name")
-		d.Report(at, "a comma ends the name: put it in quotes")
+		d.Report(at, "the name is cut off at a comma: put it in quotes")
 		return
 	}
 	if name.Kind == yaml.ScalarNode && (d.ShowUnknown == nil || d.ShowUnknown(at.Path, name.Value)) {

@@ -39,16 +39,16 @@ func PlainNumber(value string) string {
 // the allowed names. The result begins with ": " or "; ", so the caller adds no separator.
 func FieldHint(name string, fields []string) string {
 	if name == "<<" {
-		return ": merge keys (<<) are not read here, so write the fields themselves"
+		return ": merge keys (<<) are not supported here, so write out the fields"
 	}
 	if strings.Contains(name, "\u00a0") {
-		return ": the line has a no-break space, use a blank"
+		return ": the line contains a non-breaking space, so replace it with a normal space"
 	}
 	if before, _, found := strings.Cut(name, ":"); found && slices.Contains(fields, before) {
-		return ": write a blank after " + before + ":"
+		return ": add a space after " + before + ":"
 	}
 	if len(name) == 3 && strings.Trim(name, "0123456789") == "" {
-		return ": a comma ends the value before it, so write numbers without commas"
+		return ": a comma ends the preceding value, so write numbers without commas"
 	}
 	for _, field := range fields {
 		if letters(field) == letters(name) {
@@ -71,10 +71,10 @@ var slashComment = regexp.MustCompile(`(?m)^[ \t]*/[/*]`)
 // begins with "; ", or is "".
 func syntaxHint(text []byte, err *yaml.LoadError) string {
 	if line := wrongSpace(text); line > 0 {
-		return fmt.Sprintf("; line %d has a no-break space: use a blank", line)
+		return fmt.Sprintf("; line %d contains a non-breaking space: replace it with a normal space", line)
 	}
 	if at := slashComment.FindIndex(text); at != nil && bytes.Count(text[:at[0]], []byte("\n")) < err.Mark.Line {
-		return fmt.Sprintf("; line %d has a comment with slashes: begin it with #", 1+bytes.Count(text[:at[0]], []byte("\n")))
+		return fmt.Sprintf("; line %d has a comment that starts with a slash: YAML comments start with #", 1+bytes.Count(text[:at[0]], []byte("\n")))
 	}
 	for range err.Mark.Line - 1 {
 		_, text, _ = bytes.Cut(text, []byte("\n"))
@@ -82,10 +82,10 @@ func syntaxHint(text []byte, err *yaml.LoadError) string {
 	text, _, _ = bytes.Cut(text, []byte("\n"))
 	words := bytes.TrimLeft(text, " \t")
 	if bytes.ContainsRune(text[:len(text)-len(words)], '\t') {
-		return "; the line is indented with a tab: use blanks"
+		return "; the line is indented with a tab: use spaces"
 	}
 	if bytes.HasPrefix(words, []byte("```")) {
-		return "; this line is Markdown's: remove it"
+		return "; this line is Markdown: remove it"
 	}
 	begins := err.Mark.Column // of the value, from 1
 	if err.ContextMark.Line == err.Mark.Line {

@@ -21,7 +21,7 @@ func TestPlainNumber(t *testing.T) {
 func TestHintAtACommentWithSlashes(t *testing.T) {
 	text := []byte("\n// our limits\n{\n  \"tiers\": {}\n}\n")
 	_, problem := yamlfile.Format{MaxDepth: 4}.Load(text)
-	if problem == nil || !strings.HasSuffix(problem.Text, "; line 2 has a comment with slashes: begin it with #") {
+	if problem == nil || !strings.HasSuffix(problem.Text, "; line 2 has a comment that starts with a slash: YAML comments start with #") {
 		t.Errorf("the problem is %v", problem)
 	}
 }
@@ -30,7 +30,7 @@ func TestOnlyAWrongNoBreakSpaceIsNamed(t *testing.T) {
 	const valid = "# a\u00a0comment\na: 'Acme\u00a0GmbH'\nb: Acme\u00a0AG\n"
 	for text, want := range map[string]string{
 		valid + "c:\n    d: 1\n  e: 2\n":              "",
-		valid + "c:\u00a0\n  d: 1\ne: Acme\u00a0SE\n": "line 4 has a no-break space: use a blank",
+		valid + "c:\u00a0\n  d: 1\ne: Acme\u00a0SE\n": "line 4 contains a non-breaking space: replace it with a normal space",
 	} {
 		_, problem := yamlfile.Format{MaxDepth: 4}.Load([]byte(text))
 		if problem == nil {

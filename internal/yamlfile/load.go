@@ -72,7 +72,7 @@ func (f Format) Load(data []byte) (Document, *Problem) {
 	case err == nil && f.Lenient:
 		doc.Ignored = second.Line
 	case err == nil:
-		return Document{}, &Problem{Line: second.Line, Text: "a second YAML document begins here; " + f.Name + " has one"}
+		return Document{}, &Problem{Line: second.Line, Text: "a second YAML document starts here, but " + f.Name + " must have only one"}
 	case !errors.Is(err, io.EOF) && !f.Lenient:
 		return Document{}, f.syntaxProblem(text, err)
 	}

@@ -71,7 +71,7 @@ func (b *builder) integer(f field, lo, hi int64) int64 {
 	}
 	switch {
 	case len(digits) > maxDigits && strings.Trim(digits, "0123456789") == "":
-		b.Report(f, "must be from %d to %d, is far beyond", lo, hi)
+		b.Report(f, "is out of range: must be from %d to %d", lo, hi)
 	case !ok:
 		b.Report(f, "must be a whole number in decimal digits")
 	case n < lo || n > hi:

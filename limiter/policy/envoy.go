@@ -89,7 +89,7 @@ func (b *builder) envoyHeaders(f field) *EnvoyHeaders {
 func (b *builder) headerName(f field) string {
 	name := b.requiredText(f)
 	if strings.Trim(strings.ToLower(name), "abcdefghijklmnopqrstuvwxyz0123456789-_") != "" {
-		b.Report(f, "must be the name of a header, as RateLimit-Limit")
+		b.Report(f, "must be a header name, such as RateLimit-Limit")
 	}
 	return name
 }

@@ -50,7 +50,7 @@ func TestMistakesAboutEnvoy(t *testing.T) {
 		"  charges: [{domain: '', rule: b}]": "line 3: envoy.charges[0].domain: must not be empty",
 		"  charges:\n  - {domain: a, rule: b}\n  - {domain: a, rule: b}": "line 5: envoy.charges[1]: is given twice, first on line 4",
 		"  headers: {limit: a, remaining: b}":                            "line 3: envoy.headers.reset: is required",
-		"  headers:\n    {limit: 'a b', remaining: b, reset: c}":         "line 4: envoy.headers.limit: must be the name of a header",
+		"  headers:\n    {limit: 'a b', remaining: b, reset: c}":         "line 4: envoy.headers.limit: must be a header name",
 	} {
 		if _, err := Parse([]byte(withEnvoy(text))); err == nil || !strings.HasPrefix(err.Error(), want) {
 			t.Errorf("%q:\ngot  %v\nwant %s", text, err, want)

@@ -81,7 +81,7 @@ func (b *builder) keyLookup(f field, hasDefault bool) *KeyLookup {
 	// With less than two TTLs, the answer about a key in use could expire during its refresh.
 	l.MaxStale = b.duration(m.Get("max_stale"), max(defaultMaxStale, 2*l.TTL), 2*l.TTL, maxMaxStale)
 	if l.CAFile != "" && strings.HasPrefix(l.URL, "http:") {
-		b.Report(m.Get("ca_file"), "has no effect, as the url begins with http:// and not https://")
+		b.Report(m.Get("ca_file"), "has no effect, because url starts with http:// instead of https://")
 	}
 	return l
 }
@@ -100,7 +100,7 @@ func (b *builder) lookupURL(f field) string {
 	case err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Hostname() == "" || strings.ContainsAny(u.Path, " \t"):
 		b.Report(f, "must be a URL such as https://app.internal/sluice/keys")
 	case u.User != nil:
-		b.Report(f, "must not have a user or a password: put a token into a file, and name it in token_file")
+		b.Report(f, "must not contain a user or a password: put a token in a file, and set token_file to that file")
 	default:
 		return u.String()
 	}
@@ -114,7 +114,7 @@ func (b *builder) path(f field) string {
 	case ok && path == "":
 		b.Report(f, "must be the path of a file")
 	case len(path) >= minSecret && !strings.ContainsAny(path, `./\`) && !showable(path): // later errors would print it
-		b.Report(f, "seems to be a secret and not a path: put the secret into a file, or begin the file's name with ./")
+		b.Report(f, "looks like a secret, not a path: put the secret in a file. If this is a file name, start it with ./")
 	}
 	return path
 }
@@ -123,7 +123,7 @@ func (b *builder) path(f field) string {
 func (b *builder) prefixes(f field) (all []string) {
 	items, ok := b.Items(f)
 	if ok && (len(items) < 1 || len(items) > maxPrefixes) {
-		b.Report(f, "must have 1 to %d prefixes, has %d: leave it out to look up all keys", maxPrefixes, len(items))
+		b.Report(f, "must have 1 to %d prefixes, has %d: omit the field to look up all keys", maxPrefixes, len(items))
 		return nil
 	}
 	for _, item := range items {
@@ -131,9 +131,9 @@ func (b *builder) prefixes(f field) (all []string) {
 		switch {
 		case !ok:
 		case prefix == "" || len(prefix) > limiter.MaxKeyLen || prefix != strings.TrimSpace(prefix):
-			b.Report(item, "must be how keys begin, such as sk_live_, without spaces around it")
+			b.Report(item, "must be a key prefix such as sk_live_, without leading or trailing spaces")
 		case strings.HasSuffix(prefix, "*"):
-			b.Report(item, "is a prefix and not a pattern: remove the *")
+			b.Report(item, "must be a prefix, not a pattern: remove the *")
 		default:
 			all = append(all, prefix)
 		}
@@ -150,7 +150,7 @@ func (b *builder) duration(f field, fallback, lo, hi time.Duration) time.Duratio
 	d, ok := ParsePeriod(f.Value.Value)
 	switch {
 	case !ok || f.Value.Kind != yaml.ScalarNode:
-		b.Report(f, "must be a duration with its unit, such as 30s, 5m or 1d")
+		b.Report(f, "must be a duration with a unit, such as 30s, 5m or 1d")
 	case d < lo || d > hi:
 		b.Report(f, "must be from %s to %s, is %s", limiter.FormatPeriod(lo), limiter.FormatPeriod(hi), limiter.FormatPeriod(d))
 	default:
@@ -167,7 +167,7 @@ func (b *builder) onFailure(f field, hasDefault bool) bool {
 	case value != "default_tier":
 		b.Report(f, "must be deny or default_tier")
 	case !hasDefault:
-		b.Report(f, "is default_tier, but the policy has none: add the field default_tier")
+		b.Report(f, "is default_tier, but the policy has no default tier: add default_tier to the policy")
 	default:
 		return true
 	}

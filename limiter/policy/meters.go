@@ -54,7 +54,7 @@ func checkMeterName(name string) error {
 // eachMeter calls read for each entry of f, a mapping from the names of meters, and adds the name to the policy's meters. It
 // reports and skips a name that is invalid, repeated, or beyond MaxMeters. It does nothing if f is absent.
 func (b *builder) eachMeter(f field, read func(name string, value field)) {
-	if !b.Is(f, yaml.MappingNode, "a mapping from the names of meters") {
+	if !b.Is(f, yaml.MappingNode, "a mapping with meter names as keys") {
 		return
 	}
 	if b.policy.meters == nil {
@@ -71,7 +71,7 @@ func (b *builder) eachMeter(f field, read func(name string, value field)) {
 		case lines[name] > 0:
 			b.Report(entry, "is given twice, first on line %d", lines[name])
 		case !known && len(b.policy.meters) == MaxMeters:
-			b.Report(entry, "is one name too many: all meters of a policy may have %d names together", MaxMeters)
+			b.Report(entry, "too many meters: a policy can have at most %d different meter names", MaxMeters)
 		default:
 			lines[name], b.policy.meters[name] = node.Line, name
 			read(name, entry)

@@ -77,7 +77,7 @@ func TestProblemsOfMeters(t *testing.T) {
 		many = append(many, fmt.Sprintf("m%d: [{limit: 1}]", i))
 	}
 	for meters, want := range map[string]string{
-		"[tokens]":                           "tiers.free.meters: must be a mapping from the names of meters",
+		"[tokens]":                           "tiers.free.meters: must be a mapping with meter names as keys",
 		"{Tokens: [{limit: 1}]}":             "tiers.free.meters.Tokens: a meter's name must be a small letter",
 		"{sk_live_1: [{limit: 1}]}":          "tiers.free.meters[0]: a meter's name",
 		"{requests: [{limit: 1}]}":           "no meter can have the name requests",
@@ -86,7 +86,7 @@ func TestProblemsOfMeters(t *testing.T) {
 		"{tokens: }":                         "tiers.free.meters.tokens: ",
 		"{tokens: []}":                       "must have 1 to 4 windows",
 		"{tokens: [{limit: 0}]}":             "tiers.free.meters.tokens[0].limit: ",
-		"{" + strings.Join(many, ", ") + "}": "meters.m64: is one name too many",
+		"{" + strings.Join(many, ", ") + "}": "meters.m64: too many meters",
 	} {
 		_, err := Parse([]byte(tierWith("{windows: [{limit: 1}], meters: " + meters + "}")))
 		if err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "sk_live") {

@@ -63,7 +63,7 @@ func (b *builder) name(f field) string {
 	}
 	for _, r := range name {
 		if unicode.In(r, unicode.Cc, unicode.Bidi_Control) { // these could rewrite a terminal's line
-			b.Report(f, "has the control character %U: remove it", r)
+			b.Report(f, "contains the control character %U: remove it", r)
 			return ""
 		}
 	}
@@ -80,7 +80,7 @@ func (b *builder) refuseKeysAsNames() {
 	}
 	for _, name := range b.names {
 		if HasKey(name.text, isKey) {
-			b.Report(name.at, "seems to have an API key in it, and logs show names: write whose key it is")
+			b.Report(name.at, "seems to contain an API key, and names appear in logs: use the name of the key's owner instead")
 		}
 	}
 }

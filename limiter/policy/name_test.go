@@ -34,13 +34,13 @@ func TestNamesAreTakenAsWritten(t *testing.T) {
 }
 
 func TestNamesThatAreRefused(t *testing.T) {
-	const secret = "seems to have an API key in it, and logs show names: write whose key it is"
+	const secret = "seems to contain an API key, and names appear in logs: use the name of the key's owner instead"
 	for written, want := range map[string]string{
-		`"a\e[2J"`:                            "has the control character U+001B: remove it",
-		`"a\u202eb"`:                          "has the control character U+202E: remove it",
+		`"a\e[2J"`:                            "contains the control character U+001B: remove it",
+		`"a\u202eb"`:                          "contains the control character U+202E: remove it",
 		strings.Repeat("ä", policy.MaxName+1): "must have at most 200 characters, has 201",
 		"[test]":                              "must be text, is a list: put it in quotes",
-		"Acme, Inc.":                          "a comma ends the name: put it in quotes",
+		"Acme, Inc.":                          "the name is cut off at a comma: put it in quotes",
 		namedKey:                              secret,
 		"Acme (" + namedKey + ")":             secret,
 		"sk_live_abc":                         secret,

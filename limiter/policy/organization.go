@@ -122,7 +122,7 @@ func (b *builder) keyOrganization(f field, numbers map[string]uint16) uint16 {
 	}
 	n, ok := numbers[name]
 	if !ok {
-		b.Report(f, "must be the name of an organization, and organizations has none of this name")
+		b.Report(f, "must be the name of an organization that is defined under organizations")
 	}
 	return n
 }

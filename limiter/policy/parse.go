@@ -59,7 +59,7 @@ func Parse(data []byte) (*Policy, error) {
 		}
 	}
 	if kind, line := textfile.Kind(data); kind != "" && kind != textfile.Policy {
-		return nil, &Error{Problems: []Problem{{Line: line, Text: "this seems to be " + kind + ": a policy has tiers"}}}
+		return nil, &Error{Problems: []Problem{{Line: line, Text: "this seems to be " + kind + ". A policy file must have a tiers field"}}}
 	}
 	return nil, errorOf(d)
 }
@@ -72,7 +72,7 @@ func document(d *yamlfile.Decoder, data []byte) *yaml.Node {
 		return nil
 	}
 	if separators(data) > maxSeparators {
-		d.Report(field{}, "the file has too many values: it must have at most %d commas, colons, brackets and line ends", maxSeparators)
+		d.Report(field{}, "the file has too many values: it must have at most %d commas, colons, brackets and line breaks", maxSeparators)
 		return nil
 	}
 	doc, problem := d.Format.Load(data)

@@ -73,7 +73,7 @@ func (b *builder) tiers(f field) {
 		case name.Kind != yaml.ScalarNode || !validName(name.Value):
 			b.Report(unnamed, "a tier's name must be text of 1 to %d letters, digits, _ and -", limiter.MaxTierName)
 		case name.Tag != "!!str":
-			b.Report(unnamed, "YAML takes this tier's name for a number, a date, true, false or null: put it in quotes")
+			b.Report(unnamed, "YAML reads this tier name as a number, a date, true, false or null: put it in quotes")
 		case twice:
 			b.Report(tier, "is given twice, first on line %d", first)
 		default:
@@ -175,7 +175,7 @@ func (b *builder) tierName(f field) string {
 			hint = ": write " + tier
 		}
 	}
-	b.Report(f, "must be the name of a tier, and tiers has none of this name%s", hint)
+	b.Report(f, "must be the name of a tier that is defined under tiers%s", hint)
 	return ""
 }
 
@@ -249,7 +249,7 @@ func (b *builder) keyTier(f field, hasDefault bool) uint32 {
 	case f.Given():
 		return uint32(b.declared[b.tierName(f)])
 	case !hasDefault:
-		b.Report(f, "is required, as the policy has no default tier")
+		b.Report(f, "is required, because the policy has no default tier")
 	case b.policy.defaultTier != nil: // else it has a problem of its own
 		return uint32(b.declared[b.policy.defaultTier.Name()])
 	}
@@ -299,11 +299,11 @@ func (b *builder) period(f field) time.Duration {
 	case calendarPeriod(f.Value.Value) != 0:
 		b.Report(f, "must be a duration such as 1d, because per-request limits can't have calendar windows")
 	case !ok:
-		b.Report(f, "must be a duration with its unit, such as 1m, 500ms or 1d")
+		b.Report(f, "must be a duration with a unit, such as 1m, 500ms or 1d")
 	case d < limiter.MinPer || d > limiter.MaxPer:
 		b.Report(f, "must be from %s to %s, is %s", limiter.FormatPeriod(limiter.MinPer), limiter.FormatPeriod(limiter.MaxPer), limiter.FormatPeriod(d))
 	case d%time.Millisecond != 0:
-		b.Report(f, "must be whole milliseconds, is %s", limiter.FormatPeriod(d))
+		b.Report(f, "must be a whole number of milliseconds, is %s", limiter.FormatPeriod(d))
 	}
 	return d
 }

@@ -108,8 +108,8 @@ func (c *Call) useAnswer(it *resolved, a *lookup.Answer, organization *policy.Or
 // node. It can't know the key's organization then, and so doesn't count it.
 func (c *Call) warnOfGatewayWithoutLookup() {
 	if warned := &c.service.warnedOfGateway; !warned.Load() && c.callerLooksUp() && !warned.Swap(true) {
-		c.service.Log.Warn("a sluice gateway doesn't look up keys that the nodes look up, so it counts no organizations for them: " +
-			"give the gateway the same policy file")
+		c.service.Log.Warn("a sluice gateway is not looking up keys that the nodes look up, " +
+			"so its requests don't count toward those keys' organizations: give the gateway the same policy file as the nodes")
 	}
 }
 

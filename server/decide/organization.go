@@ -58,8 +58,8 @@ func (c *Call) countsOrganization(key *resolved, o *policy.Organization) bool {
 		return true
 	}
 	if !c.service.warnedOfOrganizations.Load() && !c.service.warnedOfOrganizations.Swap(true) {
-		c.service.Log.Warn("requests through /v1/auth and Envoy's external authorization don't count for the organizations of listed keys: "+
-			"set count_organizations: true in the policy to count them", "organization", o.Name)
+		c.service.Log.Warn("requests through /v1/auth and Envoy's external authorization don't count toward the organizations of keys listed in "+
+			"the policy: set count_organizations: true in the policy to count them", "organization", o.Name)
 	}
 	return false
 }

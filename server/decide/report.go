@@ -162,7 +162,7 @@ func (c *Call) recordShadow(it *resolved, why limiter.Reason) {
 	}
 	c.countersOf(it.tier).counts.Shadowed(c.stripe, kind, why).Add(1)
 	if events := c.service.shadowLines.Count(c.wall, shadowEvery); events > 0 {
-		c.service.Log.LogAttrs(c.ctx, slog.LevelInfo, "a shadow tier would have denied", slog.String("call", call),
+		c.service.Log.LogAttrs(c.ctx, slog.LevelInfo, "a shadow tier would have denied a request", slog.String("call", call),
 			slog.String("tier", it.tier.Name()), slog.String("reason", sluicev1.Reason(why).String()),
 			slog.String("identity", it.key.ID.String()), c.nameOf(it), slog.Int64("more", events-1))
 	}
@@ -182,7 +182,8 @@ func (c *Call) CountRefusal(checks int) {
 	if client, ok := grpcpeer.FromContext(c.ctx); ok {
 		attrs = append(attrs, slog.String("client", client.Addr.String()))
 	}
-	c.service.Log.LogAttrs(c.ctx, slog.LevelWarn, "batches are refused, as their answers would come too late: a client sends too much, or nodes lack processor time",
+	c.service.Log.LogAttrs(c.ctx, slog.LevelWarn, "rejecting batches because the responses would arrive too late: "+
+		"a client is sending too many checks, or the nodes need more CPU",
 		append(attrs, slog.Int64("more", events-1))...)
 }
 
@@ -191,12 +192,15 @@ func (c *Call) CountRefusal(checks int) {
 // most for each name. A gateway that lets requests pass when their checks fail would otherwise limit no key of a removed tier,
 // and nobody would notice.
 func (c *Call) recordUnknownTier(name string) {
-	why, msg := metrics.UnknownTier, "calls fail, as the policy lacks the tier that they name: add it to the policy, or correct the gateway's configuration"
+	why, msg := metrics.UnknownTier, "calls are failing because their tier is not in the policy: add the tier to the policy, "+
+		"or fix the gateway's configuration"
 	switch {
 	case name == "":
-		why, msg = metrics.MissingTier, "calls fail, as they name no tier and the policy has no default_tier"
+		why, msg = metrics.MissingTier, "calls are failing because they specify no tier and the policy has no default_tier: set default_tier, "+
+			"or send a tier with each call"
 	case policy.IsCallLimits(name):
-		why, msg = metrics.RefusedLimits, "calls fail, as the limits that they bring are wrong, or not allowed by the policy's call_limits: their errors say which"
+		why, msg = metrics.RefusedLimits, "calls are failing because their per-request limits are invalid or not allowed by the policy's "+
+			"call_limits: see the error that the caller receives"
 	}
 	c.service.Metrics.TierFailed(why)
 	var lines *throttle.Throttle
@@ -217,7 +221,7 @@ func (c *Call) recordUnknownTier(name string) {
 func (c *Call) recordUnknownMeter(name string) {
 	c.service.Metrics.TierFailed(metrics.UnknownMeter)
 	if calls := c.service.meterLines.Count(c.wall, unknownTierEvery); calls > 0 {
-		c.service.Log.LogAttrs(c.ctx, slog.LevelWarn, "calls fail, as the policy lacks "+policy.ShowMeter(name)+", which they name: add it to a tier, or correct the caller",
+		c.service.Log.LogAttrs(c.ctx, slog.LevelWarn, "calls are failing because the policy does not define "+policy.ShowMeter(name)+": add the meter to a tier, or fix the caller",
 			slog.String("call", c.method.String()), slog.Int64("calls", calls))
 	}
 }

@@ -80,8 +80,8 @@ func (s *rateLimit) warnOfRejectedReports(ctx context.Context, items []decide.It
 			continue
 		}
 		if s.rejected.count(now) {
-			s.Decider.Log.Warn("costs for api_key descriptors keep being rejected and are not counted: if Envoy reports them "+
-				"after the response, keys can exceed their limits; set envoy.api_key_budgets: true in the policy to count them",
+			s.Decider.Log.Warn("costs for api_key descriptors are repeatedly rejected and not counted. "+
+				"If Envoy reports these costs after the response, keys can exceed their limits. To count them, set envoy.api_key_budgets: true in the policy",
 				"identity", claim.Key.ID.String(), "cost", items[i].Cost, "remaining", results[i].Remaining)
 		}
 		return

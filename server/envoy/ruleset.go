@@ -73,7 +73,8 @@ func NewRuleset(c *rules.Config, of policy.Envoy, counts *metrics.Metrics, log *
 	for _, charge := range of.Charges {
 		r := c.Rule(charge.Domain, charge.Rule)
 		if r == nil {
-			log.Warn("the policy's envoy.charges name a rule that the node lacks: correct the name, or its hits count as those of other rules",
+			log.Warn("envoy.charges in the policy refers to a rule that this node does not have: fix the rule's name, "+
+				"or the intended rule is counted like any other rule",
 				"domain", charge.Domain, "rule", charge.Rule)
 			continue
 		}
@@ -115,7 +116,8 @@ func (s *Ruleset) override(domain string, limit *envoyv1.Override, matched *acti
 	}
 	if r.Unit.Shortened() {
 		s.warnShortened.Do(func() {
-			s.log.Warn("a limit in a request counts in 30 days, the longest window, so more can pass in its period", "domain", domain, "per", r.Unit.String())
+			s.log.Warn("a limit in an Envoy request was shortened to 30 days, the longest supported window, so more requests than intended can be allowed",
+				"domain", domain, "per", r.Unit.String())
 		})
 	}
 	active := &activeRule{Rule: r, charge: matched != nil && matched.charge, counts: s.overrides[domain]}

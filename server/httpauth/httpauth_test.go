@@ -243,7 +243,7 @@ func TestRunOfATierWithoutRunsIsForbidden(t *testing.T) {
 func TestIgnoredTierIsLogged(t *testing.T) {
 	var log logText
 	r := start(t, func(c *server.Config) { c.Log = slog.New(slog.NewTextHandler(&log, nil)) })
-	lines := func() int { return strings.Count(log.String(), "do not count") }
+	lines := func() int { return strings.Count(log.String(), "from a caller are ignored") }
 	r.auth("", "X-Api-Key", key, "X-Sluice-Token", "replaced")
 	r.auth("", "X-Api-Key", key, "X-Sluice-Token", token, "X-Sluice-Tier", "pro")
 	if lines() != 0 {
@@ -252,17 +252,17 @@ func TestIgnoredTierIsLogged(t *testing.T) {
 	for range 3 {
 		r.auth("", "X-Api-Key", key, "X-Sluice-Token", "replaced", "X-Sluice-Tier", "pro")
 	}
-	if lines() != 1 || !strings.Contains(log.String(), "none of --http-token-file") {
+	if lines() != 1 || !strings.Contains(log.String(), "not in --http-token-file") {
 		t.Errorf("the log of three requests with a wrong token:\n%s", &log)
 	}
 	r.auth("", "X-Api-Key", key, "X-Sluice-Cost", "2")
-	if lines() != 2 || !strings.Contains(log.String(), "shows no X-Sluice-Token") {
+	if lines() != 2 || !strings.Contains(log.String(), "sent no X-Sluice-Token") {
 		t.Errorf("the log of another cause:\n%s", &log)
 	}
 	for range 2 {
 		r.do(http.MethodPost, "/v1/check", "{}", "X-Sluice-Token", "replaced")
 	}
-	if strings.Count(log.String(), "a caller is refused") != 1 {
+	if strings.Count(log.String(), "rejected a caller") != 1 {
 		t.Errorf("the log of two calls that need a token:\n%s", &log)
 	}
 	if strings.Contains(log.String(), "replaced") || strings.Contains(log.String(), key) {

@@ -23,7 +23,7 @@ func (s *Server) parseQuery(r *http.Request) url.Values {
 		strange = strange || !slices.Contains(parameters, name)
 	}
 	if strange {
-		s.warn(r, &s.strangeQueries, "a part of the query of /v1/auth does not count: it may have "+strings.Join(parameters, ", ")+", with & between them")
+		s.warn(r, &s.strangeQueries, "ignoring part of the /v1/auth query string: the valid parameters are "+strings.Join(parameters, ", ")+", separated by &")
 	}
 	return query
 }
@@ -77,6 +77,6 @@ func (s *Server) readWait(r *http.Request, value string) time.Duration {
 	if err == nil && wait >= minWait && wait <= decideTime {
 		return wait
 	}
-	s.warn(r, &s.badWaits, "the query of /v1/auth has a wait that is no duration from 10ms to 1s: 1s counts")
+	s.warn(r, &s.badWaits, "the wait parameter of /v1/auth is not a duration from 10ms to 1s: using 1s")
 	return decideTime
 }

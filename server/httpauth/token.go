@@ -23,7 +23,7 @@ func (s *Server) refuseToken(w http.ResponseWriter, r *http.Request) {
 	if r.Header.Get(TokenHeader) != "" {
 		e.Message = "The token in " + TokenHeader + " is none of those that this node knows."
 	}
-	s.reportToken(r, "a caller is refused", e.Message)
+	s.reportToken(r, "rejected a caller", e.Message)
 	contract.WriteError(w, e)
 }
 
@@ -34,14 +34,14 @@ func (s *Server) ignoreHeaders(r *http.Request) {
 	if valueOf(r.Header, TierHeader) == "" && valueOf(r.Header, CostHeader) == "" {
 		return
 	}
-	why := "its " + TokenHeader + " is none of --http-token-file"
+	why := "the caller's " + TokenHeader + " is not in --http-token-file"
 	switch {
 	case s.Tokens == nil:
 		why = "the node has no --http-token-file"
 	case r.Header.Get(TokenHeader) == "":
-		why = "it shows no " + TokenHeader
+		why = "the caller sent no " + TokenHeader
 	}
-	s.reportToken(r, TierHeader+" and "+CostHeader+" of a caller do not count", why)
+	s.reportToken(r, TierHeader+" and "+CostHeader+" from a caller are ignored", why)
 }
 
 // reportToken counts and logs a caller without a valid token. what is the log message, why its reason. Without a Guard it does

@@ -98,7 +98,7 @@ func (r *record) organization(p *policy.Policy) (o policy.Organization, err erro
 	return o, err
 }
 
-var errNoTier = errors.New("has neither tier nor limits: give it one of them")
+var errNoTier = errors.New("has neither tier nor limits: return one of the two")
 
 // tierOf returns the tier that text names or describes.
 func tierOf(p *policy.Policy, text string, renewsOn uint8) (*limiter.Tier, error) {
@@ -112,7 +112,7 @@ func tierOf(p *policy.Policy, text string, renewsOn uint8) (*limiter.Tier, error
 	case policy.IsCallLimits(text):
 		return nil, fmt.Errorf("limits: %w", err)
 	case policy.Showable(text):
-		return nil, fmt.Errorf("tier: the policy has no tier %s: add it, or correct the application", text)
+		return nil, fmt.Errorf("tier: the policy has no tier %s: add the tier, or fix the application", text)
 	}
-	return nil, errors.New("tier: the policy has no tier of this name: add it, or correct the application")
+	return nil, errors.New("tier: the policy has no tier with this name: add the tier, or fix the application")
 }

@@ -139,7 +139,7 @@ func TestAnswersOutlastAnOutage(t *testing.T) {
 				pass(6 * time.Second)
 				r.wants("busy", "pro", false)
 				r.wants("new", "pro", true)
-				if s := r.Status(); s.Problems() != nil || len(r.log.Lines("work again")) != 1 {
+				if s := r.Status(); s.Problems() != nil || len(r.log.Lines("working again")) != 1 {
 					t.Errorf("after the outage: %+v\n%s", s, r.log.String())
 				}
 			})
@@ -373,7 +373,7 @@ func TestAKeyThatMakesRequestsFailIsIsolated(t *testing.T) {
 		}
 		r.wants("new", "pro", false)
 		r.wants("new and bad", "no answer", true)
-		if notes := r.Status().Notes(); len(notes) != 1 || !strings.Contains(notes[0], "requests fail if they have this key") {
+		if notes := r.Status().Notes(); len(notes) != 1 || !strings.Contains(notes[0], "requests fail when they include this key") {
 			t.Errorf("notes: %q", notes)
 		}
 	})
@@ -453,7 +453,7 @@ func TestEachOutageIsLogged(t *testing.T) {
 			r.app.Override(nil)
 			pass(3 * time.Second)
 		}
-		if len(r.log.Lines("a key lookup failed")) != 2 || len(r.log.Lines("work again")) != 2 {
+		if len(r.log.Lines("a key lookup failed")) != 2 || len(r.log.Lines("working again")) != 2 {
 			t.Error(r.log.String())
 		}
 	})

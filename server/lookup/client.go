@@ -117,7 +117,7 @@ func (c *client) fetch(ctx context.Context, hashes []Hash) (map[Hash]json.RawMes
 	case err != nil:
 		return nil, explain(ctx, err)
 	case len(body) > maxResponse:
-		return nil, fmt.Errorf("the response has more than %d MiB: return only the keys of the request", maxResponse>>20)
+		return nil, fmt.Errorf("the response is larger than %d MiB: return only the requested keys", maxResponse>>20)
 	}
 	return parseResponse(body)
 }
@@ -137,7 +137,7 @@ func statusError(status int) error {
 	hint := ", not 200"
 	switch {
 	case status == http.StatusUnauthorized || status == http.StatusForbidden:
-		hint = ": check that key_lookup.token_file has the token without the word Bearer, and that the route needs no CSRF token"
+		hint = ": check that key_lookup.token_file contains the token without the word Bearer, and that the route does not require a CSRF token"
 	case status == http.StatusNotFound || status == http.StatusMethodNotAllowed:
 		hint = ": check that key_lookup.url accepts POST, and returns 200 for unknown keys too"
 	case status/100 == 3:
@@ -160,9 +160,9 @@ func explain(ctx context.Context, err error) error {
 	case errors.Is(ctx.Err(), context.DeadlineExceeded):
 		return errors.New("the application did not respond in time")
 	case unknownCA:
-		return fmt.Errorf("%w: name its CA in key_lookup.ca_file", err)
+		return fmt.Errorf("%w: set key_lookup.ca_file to the application's CA certificate", err)
 	case plainText:
-		return errors.New("the application does not speak TLS on this port: check key_lookup.url")
+		return errors.New("the application does not use TLS on this port: check key_lookup.url")
 	case certificate, network, ctx.Err() != nil:
 		return err
 	}

@@ -68,11 +68,11 @@ func TestEntries(t *testing.T) {
 			`"pro"`:                                      "invalid: it must be a JSON object",
 			`{}`:                                         "invalid: has neither tier nor limits",
 			`{"tier": "gold"}`:                           "invalid: tier: the policy has no tier gold",
-			`{"tier": "` + secretKey + `"}`:              "invalid: tier: the policy has no tier of this name",
-			`{"tier": "@organization"}`:                  "invalid: tier: the policy has no tier of this name",
+			`{"tier": "` + secretKey + `"}`:              "invalid: tier: the policy has no tier with this name",
+			`{"tier": "@organization"}`:                  "invalid: tier: the policy has no tier with this name",
 			`{"tier": "=5/1m"}`:                          "invalid: tier: must be the name",
 			`{"tier": true}`:                             "invalid: tier: must be a string",
-			`{"tier": "pro", "limits": "=5/1m"}`:         "invalid: tier: is given next to limits",
+			`{"tier": "pro", "limits": "=5/1m"}`:         "invalid: tier: cannot be combined with limits",
 			`{"limits": "5/1m"}`:                         "invalid: limits: must begin with",
 			`{"limits": "=1001/1m"}`:                     "invalid: limits: a limit is 1001",
 			`{"tier": "pro", "status": "off"}`:           "invalid: status: must be",
@@ -84,7 +84,7 @@ func TestEntries(t *testing.T) {
 
 			`{"tier": "pro", "organization": {"tier": "pro"}}`:                            "invalid: organization.id: is required",
 			`{"tier": "pro", "organization": {"id": "o"}}`:                                "invalid: organization: has neither",
-			`{"tier": "pro", "organization": {"id": "` + secretKey + `", "tier": "pro"}}`: "invalid: organization.id: is the API key",
+			`{"tier": "pro", "organization": {"id": "` + secretKey + `", "tier": "pro"}}`: "invalid: organization.id: must not be the API key",
 		} {
 			r.app.Set(secretKey, entry)
 			rep, err := r.report(secretKey)
@@ -111,7 +111,7 @@ func TestResponses(t *testing.T) {
 			{200, `{"keys": {"` + hash + `": {"tier"`, "must be a JSON object"},
 			{200, `{"keys": [{"sha256": "` + hash + `"}]}`, "must be an object"},
 			{200, `{"keys": {"\\x` + hash + `": {"tier": "pro"}}}`, "64 hex digits"},
-			{200, `{"keys": {}}` + strings.Repeat(" ", 4<<20), "more than 4 MiB"},
+			{200, `{"keys": {}}` + strings.Repeat(" ", 4<<20), "larger than 4 MiB"},
 			{204, ``, "status 204"}, {404, `secret`, "status 404"}, {401, `secret`, "token_file"}, {307, ``, "redirects are not followed"},
 		} {
 			r.app.Override(func(w http.ResponseWriter, _ *http.Request) {

@@ -43,9 +43,9 @@ func (s *Status) Problems() []string {
 	switch {
 	case s == nil:
 	case s.Failure != "":
-		return []string{"key lookups are failing, so new keys can't be verified and changes don't arrive: " + s.Failure}
+		return []string{"key lookups are failing, so new keys can't be verified and changes to known keys are not picked up: " + s.Failure}
 	case s.RefreshLag > slowRefresh:
-		return []string{fmt.Sprintf("key lookups are %v behind, so changes arrive late: speed up the application, or raise key_lookup.ttl",
+		return []string{fmt.Sprintf("key lookups are %v behind, so changes to keys are picked up late: speed up the application, or raise key_lookup.ttl",
 			s.RefreshLag.Round(time.Second))}
 	}
 	return nil
@@ -82,7 +82,7 @@ func (h *health) succeeded(r *request, took time.Duration, waited, refreshed *ta
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if h.warned {
-		h.log.Info("key lookups work again", "failed_for", (now - h.failingSince).Round(time.Millisecond))
+		h.log.Info("key lookups are working again", "failed_for", (now - h.failingSince).Round(time.Millisecond))
 	}
 	h.failures, h.warned, h.status.Failure, h.lastGood = 0, false, "", max(h.lastGood, r.asked)
 	if h.status.Succeeded++; h.status.Succeeded == 1 {
@@ -102,7 +102,7 @@ func (h *health) foundInvalid(key Hash, err error, now instant) {
 	h.status.Invalid++
 	h.status.InvalidEntry, h.invalidAt = fmt.Sprintf("the key with hash %s: %v", digits, err), now
 	if entries := h.invalidLines.Count(time.Now(), warnEvery); entries > 0 {
-		h.log.Warn("the application returned an invalid entry, so its key keeps its last answer or can't be verified",
+		h.log.Warn("the application returned an invalid entry for a key: a known key keeps its cached result, and a new key can't be verified",
 			"sha256", digits, "error", err.Error(), "entries", entries)
 	}
 }
@@ -122,7 +122,7 @@ func (h *health) failed(r *request, err error, now instant) bool {
 	// An outage is logged even soon after another, or the last line would say that lookups work.
 	if requests := h.failureLines.Count(time.Now(), warnEvery); requests > 0 || !h.warned && now-h.failingSince >= time.Second {
 		h.warned = true
-		h.log.Warn("a key lookup failed: known keys keep their last answers, and new keys can't be verified",
+		h.log.Warn("a key lookup failed: known keys keep their cached results, and new keys can't be verified",
 			"error", err.Error(), "requests", max(requests, 1))
 	}
 	return true

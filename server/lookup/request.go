@@ -80,7 +80,7 @@ func (w *worker) handleFailure(r *request, err error) {
 		w.abandon(w.queue.takeBatches(), false)
 	case r.kind == retryRequest && n == 1:
 		e := r.refreshes[0]
-		w.health.foundInvalid(e.hash, fmt.Errorf("requests fail if they have this key: %w", err), now)
+		w.health.foundInvalid(e.hash, fmt.Errorf("lookup requests fail when they include this key: %w", err), now)
 		w.apply(e, outcome{invalid: true}, r.asked, true)
 	case r.kind == retryRequest:
 		w.queue.addRetry(r.refreshes[:n/2], now)

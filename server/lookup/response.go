@@ -33,7 +33,7 @@ func parseResponse(body []byte) (map[Hash]json.RawMessage, error) {
 	var entries map[string]json.RawMessage
 	var list []json.RawMessage
 	if json.Unmarshal(top["keys"], &entries) != nil && (json.Unmarshal(top["keys"], &list) != nil || len(list) > 0) {
-		return nil, errors.New("keys in the response must be an object that maps each hash to its entry")
+		return nil, errors.New("the response's keys field must be an object that maps each hash to its entry")
 	}
 	byHash := make(map[Hash]json.RawMessage, len(entries))
 	for digits, entry := range entries {
@@ -42,7 +42,7 @@ func parseResponse(body []byte) (map[Hash]json.RawMessage, error) {
 		}
 	}
 	if len(byHash) == 0 && len(entries) > 0 {
-		return nil, errors.New("the names in keys of the response must be the hashes of the request, 64 hex digits each")
+		return nil, errors.New("the names in the response's keys field must be the hashes from the request (64 hex digits each)")
 	}
 	return byHash, nil
 }
@@ -115,9 +115,9 @@ func (f *fields) tier() string {
 	tier, limits := f.text("tier"), f.text("limits")
 	switch {
 	case tier != "" && limits != "":
-		f.fail("tier", "is given next to limits: leave out one of them")
+		f.fail("tier", "cannot be combined with limits: return only one of the two")
 	case len(tier) > limiter.MaxTierName || policy.IsCallLimits(tier):
-		f.fail("tier", "must be the name of a tier in the policy: limits go into the field limits")
+		f.fail("tier", "must be the name of a tier in the policy: put limits in the limits field")
 	case limits != "" && !policy.IsCallLimits(limits):
 		f.fail("limits", "must begin with an equals sign, as in =600/1m;20")
 	case len(limits) > limiter.MaxLimitsName:
@@ -170,9 +170,9 @@ func (f *fields) id(key Hash) string {
 	case len(id) > MaxOrganizationID:
 		f.fail("id", fmt.Sprintf("has %d bytes, must have at most %d", len(id), MaxOrganizationID))
 	case strings.ContainsFunc(id, isControl):
-		f.fail("id", "has a control character")
+		f.fail("id", "contains a control character")
 	case sha256.Sum256([]byte(id)) == key && hasKey(id, key):
-		f.fail("id", "is the API key, and logs show it: use the organization's own id")
+		f.fail("id", "must not be the API key, because it appears in logs: use the organization's own ID")
 	default:
 		return id
 	}

@@ -27,7 +27,7 @@ func handler(registry *prometheus.Registry) http.Handler {
 // registryOf returns a registry with counts, the build, the process and the Go runtime. version is that of the program.
 func registryOf(counts prometheus.Collector, version string) *prometheus.Registry {
 	info := prometheus.NewGauge(prometheus.GaugeOpts{
-		Name: "sluice_build_info", Help: "1, labeled by the version of the program and of Go.",
+		Name: "sluice_build_info", Help: "Always 1. The labels show the Sluice version and the Go version.",
 		ConstLabels: prometheus.Labels{"version": version, "go_version": runtime.Version()},
 	})
 	info.Set(1)
@@ -40,17 +40,20 @@ func registryOf(counts prometheus.Collector, version string) *prometheus.Registr
 var (
 	decisionLabels = []string{"tier", "reason", "exactness"}
 	checksDesc     = prometheus.NewDesc("sluice_decisions_total",
-		"Checks that were decided for callers of this node, by whichever node holds their key.", decisionLabels, nil)
+		"Rate limit checks that this node received and that got a decision, no matter which node holds the key.", decisionLabels, nil)
 	acquisitionsDesc = prometheus.NewDesc("sluice_acquisitions_total",
-		"Acquisitions of runs that were decided for callers of this node, by whichever node holds their key.", decisionLabels, nil)
+		"Requests to start a run that this node received and that got a decision, no matter which node holds the key.", decisionLabels, nil)
 	callsDesc = prometheus.NewDesc("sluice_calls_total",
-		"Calls of gateways that ended; of a stream each batch is one. A batch has the code of its first check that failed.", []string{"method", "code"}, nil)
+		"Completed calls from gateways and clients. Each batch on a stream counts as one call. A batch gets the code of its first failed check.",
+		[]string{"method", "code"}, nil)
 	requestsDesc = prometheus.NewDesc("sluice_requests_total",
-		"Checks, acquisitions, renewals and releases that ended, by outcome. Each check of a batch or of several keys, and each lease of a renewal, is one.", []string{"request", "code"}, nil)
+		"Completed checks, acquisitions, renewals and releases, by outcome. Each check in a batch or in a multi-key call counts separately, "+
+			"and so does each renewed lease.", []string{"request", "code"}, nil)
 	refusedDesc = prometheus.NewDesc("sluice_overload_refusals_total",
-		"Calls that were refused uncounted because the node was overloaded, by way in. Of a stream each batch is one; of Forward, the calls of other nodes, each check.", []string{"method"}, nil)
+		"Calls that the node rejected because it was overloaded, by method. They do not count against any limit. "+
+			"Each batch on a stream counts as one call. For Forward (calls from other nodes), each check counts as one call.", []string{"method"}, nil)
 	durationDesc = prometheus.NewDesc("sluice_call_duration_seconds",
-		"How long calls of gateways took, from when they were parsed until their answer was made.", []string{"method"}, nil)
+		"Duration of calls from gateways and clients, from parsing the request to building the response.", []string{"method"}, nil)
 )
 
 // descs returns all metrics of a node, except those of the build, the process and the Go runtime.

@@ -58,25 +58,25 @@ func NewGateway() *Gateway {
 	}
 	g := &Gateway{
 		requests: prometheus.NewCounterVec(prometheus.CounterOpts{
-			Name: "sluice_gateway_requests_total", Help: "Requests of clients that ended, by what became of them and the error's code.",
+			Name: "sluice_gateway_requests_total", Help: "Completed client requests, by outcome and error code.",
 		}, []string{"outcome", "code"}),
 		tokens: prometheus.NewCounterVec(prometheus.CounterOpts{
-			Name: "sluice_gateway_tokens_total", Help: "Tokens that routes with usage have counted, by where the number came from.",
+			Name: "sluice_gateway_tokens_total", Help: "Tokens counted on routes with usage, by the source of the token count.",
 		}, []string{"meter", "source"}),
 		missing: prometheus.NewCounterVec(prometheus.CounterOpts{
-			Name: "sluice_gateway_missing_usage_total", Help: "Answers without a complete usage, by what was counted in its place.",
+			Name: "sluice_gateway_missing_usage_total", Help: "Upstream responses that did not report complete token usage, by what was counted instead.",
 		}, []string{"meter", "source"}),
 		evictions: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "sluice_gateway_evictions_total", Help: "Prompts dropped and connections or streams closed because their memory limit was reached.",
 		}, []string{"memory"}),
 		limitingOff: prometheus.NewGauge(prometheus.GaugeOpts{
-			Name: "sluice_gateway_limiting_off", Help: "1 while the configuration switches all limits off, else 0.",
+			Name: "sluice_gateway_limiting_off", Help: "1 while limiting is turned off in the configuration, otherwise 0.",
 		}),
 		droppedLines: prometheus.NewCounter(prometheus.CounterOpts{
-			Name: "sluice_gateway_access_log_dropped_total", Help: "Lines of the access log that were dropped because its output failed or was too slow.",
+			Name: "sluice_gateway_access_log_dropped_total", Help: "Access log lines that were dropped because the output failed or was too slow.",
 		}),
-		limiter:  seconds("sluice_gateway_limiter_duration_seconds", "How long the gateway waited for a decision."),
-		upstream: seconds("sluice_gateway_upstream_duration_seconds", "How long the upstream took until the header of its answer."),
+		limiter:  seconds("sluice_gateway_limiter_duration_seconds", "Time that the gateway waited for a rate limit decision."),
+		upstream: seconds("sluice_gateway_upstream_duration_seconds", "Time that the upstream took to send its response headers."),
 	}
 	g.evictions.WithLabelValues(string(Prompts))
 	g.evictions.WithLabelValues(string(Connections))
@@ -128,7 +128,7 @@ func (g *Gateway) SetReader(read func() GatewayReadings) { g.read.Store(&read) }
 // version is that of the program.
 func (g *Gateway) Handler(version string) http.Handler { return handler(registryOf(g, version)) }
 
-var connectionsDesc = prometheus.NewDesc("sluice_gateway_connections", "Open connections of clients.", nil, nil)
+var connectionsDesc = prometheus.NewDesc("sluice_gateway_connections", "Open client connections.", nil, nil)
 
 // Describe implements prometheus.Collector.
 func (g *Gateway) Describe(to chan<- *prometheus.Desc) {

@@ -7,12 +7,12 @@ import (
 )
 
 var (
-	lookupRequestsDesc = desc("sluice_key_lookup_requests_total", "Requests to the application for key lookups, by result: ok or failed.", "result")
+	lookupRequestsDesc = desc("sluice_key_lookup_requests_total", "Key lookup requests to your application, by result: ok or failed.", "result")
 	lookupKeysDesc     = desc("sluice_key_lookup_keys_total",
-		"Keys that were looked up or refreshed, by result: found, unknown or invalid. The result is dropped if too many new keys were waiting.", "result")
-	lookupCachedDesc  = desc("sluice_key_lookup_cached_keys", "Known keys in the cache of key lookups.")
-	lookupFailingDesc = desc("sluice_key_lookup_failing_seconds", "For how long every request to the application has failed. 0 if the last one succeeded.")
-	lookupLagDesc     = desc("sluice_key_lookup_refresh_lag_seconds", "For how long the oldest refresh of a cached key has been overdue.")
+		"Keys that were looked up or refreshed, by result: found, unknown, invalid, or dropped (too many new keys were waiting).", "result")
+	lookupCachedDesc  = desc("sluice_key_lookup_cached_keys", "Known keys in the key lookup cache.")
+	lookupFailingDesc = desc("sluice_key_lookup_failing_seconds", "How long key lookup requests have been failing. 0 if the last request succeeded.")
+	lookupLagDesc     = desc("sluice_key_lookup_refresh_lag_seconds", "How long the most overdue cached key has been waiting for a refresh.")
 )
 
 var lookupDescs = []*prometheus.Desc{lookupRequestsDesc, lookupKeysDesc, lookupCachedDesc, lookupFailingDesc, lookupLagDesc}

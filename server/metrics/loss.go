@@ -31,7 +31,7 @@ func (p *policyState) reportLosses(log *slog.Logger, lost []policy.Loss) {
 		p.lost[l.Part].Add(1)
 		details[i] = l.Detail
 	}
-	log.Warn("the new policy lacks what the one before had: if that is a mistake, restore the file", "lost", strings.Join(details, "; "))
+	log.Warn("the new policy removes keys or settings that the previous policy had: if this is a mistake, restore the previous file", "lost", strings.Join(details, "; "))
 }
 
 // A TierError is the reason why no tier was found for a check or an acquisition, which then failed.
@@ -53,9 +53,11 @@ func (m *Metrics) TierFailed(why TierError) { m.tierErrors[why].Add(1) }
 
 var (
 	lossesDesc = prometheus.NewDesc("sluice_policy_losses_total",
-		"New policies that lack what the one before had: most keys, require_known_keys, tiers or their meters, default_tier or call_limits.", []string{"part"}, nil)
+		"Policy reloads that removed something important: most of the keys, require_known_keys, a tier, a meter, default_tier or call_limits.", []string{"part"}, nil)
 	tierErrorsDesc = prometheus.NewDesc("sluice_tier_errors_total",
-		"Checks and acquisitions that failed for want of a tier: the policy lacks the one that was named (unknown), none was named and there is no default (missing), the call brought limits that are wrong or not allowed (refused), or it named a meter that nothing defines (meter).",
+		"Checks and acquisitions that failed because no limits could be found for them, by reason: unknown (the tier is not in the policy), "+
+			"missing (the call has no tier and the policy has no default), refused (the per-request limits are invalid or not allowed), "+
+			"or meter (the meter is not defined).",
 		[]string{"reason"}, nil)
 )
 

@@ -67,10 +67,10 @@ func (t *Tier) Meter(name string) *Meter {
 
 var (
 	meterUnitsDesc = prometheus.NewDesc("sluice_meter_units_total",
-		"Units of meters that allowed checks took (checked), that leases reserved, and that releases settled. Used is checked plus settled.",
+		"Meter units, by kind: checked (used by allowed checks), reserved (by leases) or settled (on release). Total usage is checked plus settled.",
 		[]string{"tier", "meter", "kind"}, nil)
 	meterDenialsDesc = prometheus.NewDesc("sluice_meter_denials_total",
-		"Checks and acquisitions that a meter denied.", []string{"tier", "meter"}, nil)
+		"Checks and acquisitions that were denied by a meter's limit.", []string{"tier", "meter"}, nil)
 )
 
 // collectMeters sends the counts of the meters that calls of the tier have named.

@@ -88,35 +88,47 @@ type Result struct {
 func (m *Metrics) SetReader(read func() Readings) { m.read.Store(&read) }
 
 var (
-	keysDesc       = desc("sluice_keys", "Keys with history or leases that this node has in memory, copies for other nodes included.")
-	leasesDesc     = desc("sluice_leases_in_use", "Live leases of runs, of the partitions that this node holds: the sum over all nodes is that of the cluster.")
-	tableTakenDesc = desc("sluice_table_bytes", "Memory that the table of keys has taken. It is used again, and not given back.")
-	tableUsedDesc  = desc("sluice_table_used_bytes", "Of the memory that the table has taken, that in pages which hold keys.")
-	tableFullDesc  = desc("sluice_table_full", "1 if a new key found no room in the table within the last minute, else 0.")
-	displacedDesc  = desc("sluice_displaced_keys_total", "Keys that were removed from the full table to make room for new ones, as --when-full=displace allows.")
-	membersDesc    = desc("sluice_members", "Members of the view that this node goes by, itself included.")
-	partitionsDesc = desc("sluice_partitions", "Partitions by what this node is to them: owned (it should decide), held (it decides), waiting (held, and not permitted at the moment), copies (it has a complete copy), uncopied (held, and nobody has a copy).", "state")
-	copyLagDesc    = desc("sluice_copy_lag_seconds", "Age of the oldest change that a copy of this node's partitions has not acknowledged.")
-	unsentDesc     = desc("sluice_unsent_remainders", "Former holdings of this node with counts that no holder has taken over yet.")
-	lockDesc       = desc("sluice_longest_lock_seconds", "The longest time, since the start, for which one event held up all others of the cluster's protocol. Permits last 0.5 seconds.")
+	keysDesc       = desc("sluice_keys", "Keys with counts or leases in this node's memory, including replicas for other nodes.")
+	leasesDesc     = desc("sluice_leases_in_use", "Active leases in the partitions that this node holds. Sum over all nodes to get the cluster's total.")
+	tableTakenDesc = desc("sluice_table_bytes", "Memory allocated to the key table. The table reuses this memory and never releases it.")
+	tableUsedDesc  = desc("sluice_table_used_bytes", "Memory in the pages of the key table that currently contain keys.")
+	tableFullDesc  = desc("sluice_table_full", "1 if the key table had no room for a new key within the last minute, otherwise 0.")
+	displacedDesc  = desc("sluice_displaced_keys_total", "Keys evicted from the full key table to make room for new keys (--when-full=displace).")
+	membersDesc    = desc("sluice_members", "Nodes in the cluster as this node sees it, including this node.")
+	partitionsDesc = desc("sluice_partitions", "Partitions by their state on this node: owned (assigned to this node), "+
+		"held (this node is the leader), waiting (held, but waiting for a permit to make decisions), "+
+		"copies (this node has a complete replica), or uncopied (held, but without a replica).", "state")
+	copyLagDesc = desc("sluice_copy_lag_seconds", "Replication lag: the age of the oldest change to this node's partitions that a replica "+
+		"has not acknowledged.")
+	unsentDesc = desc("sluice_unsent_remainders", "Partitions that this node used to hold and whose counts it has not yet delivered to the new holder.")
+	lockDesc   = desc("sluice_longest_lock_seconds", "The longest time that one cluster protocol event has blocked all other events since "+
+		"the node started. For comparison, a permit lasts 0.5 seconds.")
 
 	diskWrittenDesc  = desc("sluice_data_dir_written_bytes_total", "Bytes written to --data-dir.")
 	diskSizeDesc     = desc("sluice_data_dir_bytes", "Size of the files in --data-dir.")
-	diskFailuresDesc = desc("sluice_data_dir_failures_total", "Writes to --data-dir that failed.")
-	diskLagDesc      = desc("sluice_data_dir_lag_seconds", "For how long the oldest change has waited to be written to --data-dir: a stop of all nodes would lose so much.")
-	diskDamagedDesc  = desc("sluice_data_dir_damaged", "1 if the node started within the last hour and could not read all counts in --data-dir, else 0.")
+	diskFailuresDesc = desc("sluice_data_dir_failures_total", "Failed writes to --data-dir.")
+	diskLagDesc      = desc("sluice_data_dir_lag_seconds", "Age of the oldest change that is not yet written to --data-dir. "+
+		"If all nodes stopped, this many seconds of counts would be lost.")
+	diskDamagedDesc = desc("sluice_data_dir_damaged", "1 if the node started within the last hour and could not read all counts in --data-dir, "+
+		"otherwise 0.")
 
-	viewsDesc       = desc("sluice_view_changes_total", "Views of the members that this node went by, one after the other.")
-	roundsDesc      = desc("sluice_rounds_total", "Rounds in which this node stood for a partition, by what for: promote (its copy becomes the holder), drop (it goes on without a copy), begin (nobody has a state), and by how they ended.", "purpose", "result")
-	lostDesc        = desc("sluice_lost_partitions_total", "Partitions that this node began with nothing, as their counts were lost with their holder and its copies, or whose counts in a --data-dir were lost or dropped.")
-	incompleteDesc  = desc("sluice_incomplete_partitions", "Partitions that may lack earlier counts, because they began without the --data-dir of a node that has not started since, or has lost it.")
-	waitsDesc       = desc("sluice_permit_waits_total", "Calls that could not go on at once, as no node was known to be permitted to decide.")
-	receivedDesc    = desc("sluice_forwards_received_total", "Calls that other nodes passed on to this one; each check of a batch is one.")
-	credentialsDesc = desc("sluice_credential_reloads_total", "New contents of a port's files of certificates, keys and tokens, by what came of them: applied, or refused (those before stay in use).", "port", "result")
-	expiryDesc      = desc("sluice_certificate_expiry_timestamp_seconds", "When the first certificate that a port uses expires, its own or that of an authority, in seconds since 1970.", "port")
-	renewByDesc     = desc("sluice_certificate_renew_by_timestamp_seconds", "When that certificate should have been replaced: a sixth of its lifetime before it expires, 14 days at most.", "port")
-	refusalsDesc    = desc("sluice_refused_connections_total", "Connections and callers that a port refused, by why.", "port", "reason")
-	forwardsDesc    = desc("sluice_forwards_total", "Calls that this node passed on to others, by what came of them: decided, undecided (certainly not, it is asked again), unknown (no answer came) or failed. Each check of a batch is one.", "result")
+	viewsDesc  = desc("sluice_view_changes_total", "Cluster membership changes that this node has applied.")
+	roundsDesc = desc("sluice_rounds_total", "Partition elections that this node started, by outcome and purpose: "+
+		"promote (make this node's replica the leader), drop (continue without a replica), or begin (start a partition that no node has counts for).", "purpose", "result")
+	lostDesc = desc("sluice_lost_partitions_total", "Partitions that lost their counts. Either the holder and all replicas failed and "+
+		"this node restarted the partition from zero, or the counts in a --data-dir were lost or discarded.")
+	incompleteDesc = desc("sluice_incomplete_partitions", "Partitions that may be missing earlier counts, "+
+		"because they started without the --data-dir of a node that is still down or has lost its files.")
+	waitsDesc       = desc("sluice_permit_waits_total", "Calls that had to wait because no node was known to have a permit for the key's partition.")
+	receivedDesc    = desc("sluice_forwards_received_total", "Calls that other nodes forwarded to this node. Each check in a batch counts as one call.")
+	credentialsDesc = desc("sluice_credential_reloads_total", "Reloads of a port's certificate, key and token files, by result: applied, "+
+		"or refused (the previous files stay in use).", "port", "result")
+	expiryDesc  = desc("sluice_certificate_expiry_timestamp_seconds", "Earliest expiry time of a port's certificate and its CA certificates, as a Unix timestamp.", "port")
+	renewByDesc = desc("sluice_certificate_renew_by_timestamp_seconds", "Time by which a port's first expiring certificate should be "+
+		"renewed, as a Unix timestamp. This is a sixth of the certificate's lifetime before expiry, and at most 14 days before.", "port")
+	refusalsDesc = desc("sluice_refused_connections_total", "Connections and callers that a port rejected, by reason.", "port", "reason")
+	forwardsDesc = desc("sluice_forwards_total", "Calls that this node forwarded to other nodes, by result: decided, undecided (not counted, "+
+		"and retried), unknown (no response) or failed. Each check in a batch counts as one call.", "result")
 )
 
 func desc(name, help string, labels ...string) *prometheus.Desc {

@@ -136,11 +136,12 @@ func (m *Metrics) KeepRules(rules map[*Rule]bool, hasDomain func(name string) bo
 
 var (
 	ruleHitsDesc = prometheus.NewDesc("sluice_envoy_hits_total",
-		"Hits that fell under a rule for Envoy, by what became of them.", []string{"domain", "rule", "result"}, nil)
+		"Envoy hits that matched a rule, by result.", []string{"domain", "rule", "result"}, nil)
 	nearLimitDesc = prometheus.NewDesc("sluice_envoy_near_limit_hits_total",
-		"Hits within the limit of a rule for Envoy that left less than a fifth of it.", []string{"domain", "rule"}, nil)
+		"Envoy hits that were within a rule's limit but left less than 20% of the limit.", []string{"domain", "rule"}, nil)
 	uncountedDesc = prometheus.NewDesc("sluice_envoy_uncounted_descriptors_total",
-		"Descriptors of Envoy that passed uncounted: no rule matches them (no_rule), or the rule takes no negative hits (negative_hits). The domain is empty for those that no file has.",
+		"Envoy descriptors that were allowed without being counted, by reason: no_rule (no rule matches) or negative_hits (the rule does not "+
+			"accept negative hits). The domain label is empty for domains that are not configured.",
 		[]string{"domain", "reason"}, nil)
 )
 

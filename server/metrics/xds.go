@@ -16,11 +16,15 @@ type XDS struct {
 }
 
 var (
-	xdsConnectedDesc = desc("sluice_xds_connected", "1 while the node has a stream to its xDS server, else 0.")
-	xdsSinceDesc     = desc("sluice_xds_connection_change_timestamp_seconds", "When the node got or lost that stream, or started, in seconds since 1970.")
-	xdsOutdatedDesc  = desc("sluice_xds_rules_outdated_seconds", "For how long the xDS server has been away, has sent nothing on a new stream, or has had its response refused. 0 while the rules are current.")
-	xdsRulesDesc     = desc("sluice_xds_rules_info", "1, labeled by the fingerprint of the rules that the node has by xDS, and the server's version of them.", "fingerprint", "version")
-	xdsWrongDesc     = desc("sluice_xds_wrong_rules", "Mistakes in the rules of the xDS server. A wrong rule stays as it was, or is left out.")
+	xdsConnectedDesc = desc("sluice_xds_connected", "1 while the node is connected to its xDS server, otherwise 0.")
+	xdsSinceDesc     = desc("sluice_xds_connection_change_timestamp_seconds", "When the node last connected to or disconnected from its xDS "+
+		"server, as a Unix timestamp. Initially the node's start time.")
+	xdsOutdatedDesc = desc("sluice_xds_rules_outdated_seconds", "How long the xDS rules may have been out of date, "+
+		"because the server is unreachable, has sent nothing since the node connected, or sent an invalid response. 0 while the rules are current.")
+	xdsRulesDesc = desc("sluice_xds_rules_info", "Always 1. The labels show the fingerprint of the node's xDS rules and the version that "+
+		"the server gave them.", "fingerprint", "version")
+	xdsWrongDesc = desc("sluice_xds_wrong_rules", "Errors in the rules from the xDS server. An invalid rule keeps its previous version, "+
+		"or is skipped if it is new.")
 )
 
 // collect passes the metrics to gauge, none if x is nil.

@@ -52,7 +52,7 @@ func TestAPolicyThatCannotBeReadIsTriedAgain(t *testing.T) {
 	if !strings.Contains(page.Body.String(), `sluice_policy_reloads_total{result="refused"} 1`+"\n") {
 		t.Errorf("the refusal is not counted once:\n%s", page.Body)
 	}
-	if logged := strings.Count(log.String(), "the old policy stays"); logged != 1 || !strings.Contains(log.String(), "is a directory") {
+	if logged := strings.Count(log.String(), "keeping the previous policy"); logged != 1 || !strings.Contains(log.String(), "is a directory") {
 		t.Errorf("logged %d times, want once: %s", logged, log)
 	}
 

@@ -13,8 +13,8 @@ import (
 type upgradeError struct{ nodes []string }
 
 func (e upgradeError) Error() string {
-	return "it adds calendar windows, which not all nodes support: upgrade " + strings.Join(e.nodes, ", ") +
-		", and the file is then applied automatically"
+	return "the new policy adds calendar windows, which some nodes don't support. Upgrade " + strings.Join(e.nodes, ", ") +
+		", and the policy will be applied automatically"
 }
 
 // checkSupport returns an upgradeError if p has to wait for other nodes.

@@ -24,13 +24,13 @@ func (r *Reloader) reportPolicy(o outcome) {
 	switch {
 	case err != nil:
 		counts.Reloaded(metrics.Refused)
-		log.Error("the policy file is refused: the old policy stays", "policy", p.Fingerprint(), "error", err.Error())
+		log.Error("rejected the policy file, keeping the previous policy", "policy", p.Fingerprint(), "error", err.Error())
 	case p == o.before.Policy:
 		counts.Reloaded(metrics.Unchanged)
-		log.Info("the policy file means what it meant", "policy", p.Fingerprint())
+		log.Info("policy unchanged", "policy", p.Fingerprint())
 	default:
 		counts.Reloaded(metrics.Applied)
-		log.Info("the policy has changed", "policy", p.Fingerprint(), "before", o.before.Policy.Fingerprint(),
+		log.Info("policy reloaded", "policy", p.Fingerprint(), "before", o.before.Policy.Fingerprint(),
 			"tiers", len(p.Tiers()), "known_keys", p.Keys(), "overrides", p.Overrides())
 		counts.ReportLosses(log, p.Lost(o.before.Policy))
 	}
@@ -47,7 +47,7 @@ func (r *Reloader) reportRules(o outcome, mistakes error) {
 	case err != nil:
 		r.ruleFiles.problem.Store(&err)
 		counts.EnvoyConfigReloaded(metrics.Refused)
-		log.Error("the files of --envoy-config are refused: the old rules stay", "fingerprint", o.after.Rules.Fingerprint(), "error", err.Error())
+		log.Error("rejected the --envoy-config files, keeping the previous rules", "fingerprint", o.after.Rules.Fingerprint(), "error", err.Error())
 	case mistakes != nil:
 		r.reportMistakes(mistakes)
 	case o.rulesChanged():
@@ -56,7 +56,7 @@ func (r *Reloader) reportRules(o outcome, mistakes error) {
 	default:
 		r.ruleFiles.problem.Store(nil)
 		counts.EnvoyConfigReloaded(metrics.Unchanged)
-		log.Info("the files of --envoy-config mean what they meant", "fingerprint", o.after.Rules.Fingerprint())
+		log.Info("Envoy rules unchanged", "fingerprint", o.after.Rules.Fingerprint())
 	}
 }
 
@@ -64,22 +64,22 @@ func (r *Reloader) reportRules(o outcome, mistakes error) {
 func (r *Reloader) reportMistakes(mistakes error) {
 	r.ruleFiles.problem.Store(&mistakes)
 	r.config.Metrics.EnvoyConfigReloaded(metrics.Refused)
-	r.config.Log.Error("parts of the files of --envoy-config are refused: a wrong rule stays as it was or is left out, and all others count",
+	r.config.Log.Error("some --envoy-config rules are invalid: each invalid rule keeps its previous version or is skipped, and the valid rules apply",
 		"error", mistakes.Error())
 }
 
 // logRules logs new rules from the files, and their warnings. before is nil at the start.
 func (r *Reloader) logRules(before, after *rules.Config) {
 	log := r.config.Log
-	log.Info("rules for Envoy", "path", r.ruleFiles.path, "fingerprint", after.Fingerprint(), "domains", len(after.Domains()), "rules", len(after.Rules()))
+	log.Info("loaded Envoy rules", "path", r.ruleFiles.path, "fingerprint", after.Fingerprint(), "domains", len(after.Domains()), "rules", len(after.Rules()))
 	if before != nil {
 		for _, domain := range before.Domains() {
 			if !after.Has(domain) {
-				log.Warn("the files of --envoy-config lack a domain that they had: its requests are not limited by them any more", "domain", domain)
+				log.Warn("a domain was removed from the --envoy-config files, so their rules no longer limit its requests", "domain", domain)
 			}
 		}
 	}
 	for _, w := range after.Warnings() {
-		log.Warn("the files of --envoy-config may say what is not meant", "warning", w.String())
+		log.Warn("possible mistake in the --envoy-config files", "warning", w.String())
 	}
 }

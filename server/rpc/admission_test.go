@@ -84,7 +84,7 @@ func TestRefusedBatchesAreLogged(t *testing.T) {
 			defer cancel()
 			_, err := r.CheckBatch(ctx, &sluicev1.CheckBatchRequest{Checks: []*sluicev1.CheckRequest{{Key: "secret-key"}}})
 			notNow.check(t, err)
-			lines := r.log.Lines("batches are refused")
+			lines := r.log.Lines("rejecting batches")
 			if len(lines) != len(want) {
 				t.Fatalf("the log has %q, want %q", lines, want)
 			}

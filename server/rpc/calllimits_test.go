@@ -81,7 +81,7 @@ func TestPolicyWithoutCallLimits(t *testing.T) {
 	if !strings.Contains(err.Error(), "call_limits") {
 		t.Errorf("the error does not name call_limits: %v", err)
 	}
-	if log := r.log.String(); !strings.Contains(log, `level=WARN msg="calls fail, as the limits that they bring`) || !strings.Contains(log, "tier=(call)") {
+	if log := r.log.String(); !strings.Contains(log, `level=WARN msg="calls are failing because their per-request limits`) || !strings.Contains(log, "tier=(call)") {
 		t.Errorf("the log does not say so: %s", log)
 	}
 	r.untouched(t)

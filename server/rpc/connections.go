@@ -64,7 +64,7 @@ func (s *connections) closeStalled(ctx context.Context, draining <-chan struct{}
 		case <-tick.C:
 			stalled := s.stalled(shutdown)
 			if shutdown && len(stalled) > 0 {
-				log.Warn("clients that took no answers were cut off", "connections", len(stalled))
+				log.Warn("disconnected clients that were not reading their responses", "connections", len(stalled))
 			}
 			for _, c := range stalled {
 				_ = c.Close()

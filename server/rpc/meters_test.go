@@ -181,7 +181,7 @@ func TestWrongMeters(t *testing.T) {
 			}
 		}
 	}
-	if log := r.log.String(); strings.Contains(strings.ToLower(log), key) || !strings.Contains(log, "as the policy lacks") {
+	if log := r.log.String(); strings.Contains(strings.ToLower(log), key) || !strings.Contains(log, "because the policy does not define") {
 		t.Errorf("the log: %s", log)
 	}
 	if ended, err := r.Release(t.Context(), &sluicev1.ReleaseRequest{LeaseId: run.GetLeaseId()}); err != nil || !ended.GetReleased() {

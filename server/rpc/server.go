@@ -161,7 +161,7 @@ func (s *Server) Shutdown(ctx context.Context) error {
 	select {
 	case <-done:
 	case <-time.After(handlersTimeout):
-		s.service.decider.Log.Warn("calls that do not end were left behind")
+		s.service.decider.Log.Warn("shutting down without waiting for calls that are stuck")
 	}
 	return ctx.Err()
 }

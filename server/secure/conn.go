@@ -55,8 +55,8 @@ func (c *conn) noteProtocol(first []byte) {
 	switch g := c.port.guard; {
 	case g == nil:
 	case !g.Encrypted() && bytes.HasPrefix(first, tlsHandshake):
-		g.Refuse(Encrypted, c.RemoteAddr().String(), "a caller gets no connection, as it speaks TLS and this port plain text",
-			slog.String("remedy", "let the caller speak plain text, or give the port a certificate"))
+		g.Refuse(Encrypted, c.RemoteAddr().String(), "rejected a connection: the caller uses TLS, but this port does not",
+			slog.String("remedy", "turn off TLS in the caller, or give this port a certificate"))
 	case g.TakesPlainText() && !g.Nodes && first[0] != handshakeRecord:
 		c.mu.Lock()
 		defer c.mu.Unlock()

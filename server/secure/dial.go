@@ -22,7 +22,7 @@ type Dialer struct {
 // nothing that must be closed. Its error names the file; log gets what is wrong with later contents.
 func (d Dialer) Open(log *slog.Logger) (*Credentials, error) {
 	if (d.Cert == "") != (d.Key == "") {
-		return nil, errors.New("a certificate and its key go together: one of the two is missing")
+		return nil, errors.New("the certificate or its private key is missing: set both or neither")
 	}
 	if d.CA == "" && d.Cert == "" && d.Name == "" && !d.Encrypted {
 		return nil, nil

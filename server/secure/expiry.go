@@ -75,6 +75,6 @@ func (s *store) reportExpiring(now time.Time) {
 		return
 	}
 	s.expiring = e.At
-	s.log.Warn("a certificate in use expires soon: replace its file, and connections go on", "port", s.name,
+	s.log.Warn("a certificate expires soon: replace its file, and Sluice will reload it without dropping connections", "port", s.name,
 		"certificate", nameOf(c), "expires", e.At.UTC())
 }

@@ -118,14 +118,14 @@ func (s *store) reload(immediately bool) (changed bool, rejected error) {
 		if err == nil {
 			changed = true
 			s.applied.Add(1)
-			s.log.Info("certificates and tokens were read again", "port", s.name, "files", p.paths)
+			s.log.Info("reloaded certificates and tokens", "port", s.name, "files", p.paths)
 			continue
 		}
 		rejected = errors.Join(rejected, err)
 		if what := err.Error(); what != p.reported {
 			p.reported = what
 			s.refused.Add(1)
-			s.log.Warn("the new certificates or tokens are of no use: the old ones stay", "port", s.name, "error", what)
+			s.log.Warn("rejected the new certificates or tokens, keeping the previous ones", "port", s.name, "error", what)
 		}
 	}
 	s.reportExpired(now)
@@ -164,7 +164,7 @@ func (s *store) reportExpired(now time.Time) {
 			what = err.Error()
 		}
 		if what != "" && what != p.expired {
-			s.log.Warn("certificates in use are not valid: connections will be refused until they are replaced", "port", s.name, "error", what)
+			s.log.Warn("the certificates in use are not valid: connections will fail until you replace them", "port", s.name, "error", what)
 		}
 		p.expired = what
 	}

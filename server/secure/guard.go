@@ -220,22 +220,23 @@ func hasName(c *x509.Certificate, allowed string) bool {
 }
 
 // WarnIfOpen logs a warning if the port lacks encryption or authentication, or takes plain text too, unless at, the address that
-// it listens on, is a loopback one. whose names its callers, such as "gateways".
-func (g *Guard) WarnIfOpen(whose string, at net.Addr) {
+// it listens on, is a loopback one. name is what the warning calls the port, such as "gRPC".
+func (g *Guard) WarnIfOpen(name string, at net.Addr) {
 	if tcp, ok := at.(*net.TCPAddr); ok && tcp.IP.IsLoopback() {
 		return
 	}
-	port := "the port for " + whose + " is open to other machines, and "
+	port := "the " + name + " port is reachable from other machines, and "
 	switch {
 	case g.TakesPlainText() && !g.Nodes:
-		g.Log().Warn(port+"takes plain text too: when sluice status names no caller that speaks it, set --tls-mode=require", "address", at.String(), "mode", string(g.Mode))
+		g.Log().Warn(port+"also accepts connections without TLS: once sluice status lists no callers without TLS, set --tls-mode=require",
+			"address", at.String(), "mode", string(g.Mode))
 	case !g.Encrypted() && !g.Authenticated():
-		g.Log().Warn(port+"neither encrypted nor authenticated", "address", at.String())
+		g.Log().Warn(port+"is neither encrypted nor authenticated: set up TLS and authentication, or restrict access to the port", "address", at.String())
 	case !g.Encrypted():
-		g.Log().Warn(port+"not encrypted: tokens and keys can be read on the way", "address", at.String())
+		g.Log().Warn(port+"is not encrypted: set up TLS, or tokens and API keys can be read in transit", "address", at.String())
 	case !g.Authenticated():
-		g.Log().Warn(port+"not authenticated", "address", at.String())
+		g.Log().Warn(port+"is not authenticated: require tokens or client certificates, or restrict access to the port", "address", at.String())
 	case g.TakesPlainText():
-		g.Log().Warn(port+"takes plain text from everybody: when all nodes dial TLS, set --"+g.Name+"-tls-mode=require", "address", at.String(), "mode", string(g.Mode))
+		g.Log().Warn(port+"accepts connections without TLS from anyone: once all nodes connect with TLS, set --"+g.Name+"-tls-mode=require", "address", at.String(), "mode", string(g.Mode))
 	}
 }

@@ -56,7 +56,8 @@ func (l *Limited) Accept() (net.Conn, error) {
 		l.open.Add(-1)
 		l.count(Full)
 		if times := l.full.Count(time.Now(), warnEvery); times > 0 {
-			l.log.Warn("a port has all the connections that it may have: more are closed",
+			l.log.Warn("a port has reached its connection limit and is closing new connections: look for a client that opens too many, "+
+				"or raise --max-connections",
 				"address", l.Addr().String(), "cause", string(Full), "connections", l.maxOpen, "closed", times)
 		}
 		_ = c.Close()
@@ -78,7 +79,8 @@ func (l *Limited) reportAcceptError(err error) {
 	}
 	l.count(NotAccepted)
 	if times := l.failed.Count(time.Now(), warnEvery); times > 0 {
-		l.log.Warn("connections cannot be accepted: new callers wait. If files are too many, raise the process's limit of open files, or lower --max-connections",
+		l.log.Warn(`cannot accept connections, so new callers have to wait. If the error is "too many open files", `+
+			"raise the open file limit or lower --max-connections",
 			"address", l.Addr().String(), "cause", string(NotAccepted), "open", l.Open(), "attempts", times, "error", err.Error())
 	}
 }

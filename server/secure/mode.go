@@ -38,9 +38,10 @@ func (p Port) validateMode() error {
 	case p.Mode != AcceptTLS && p.Mode != RequireTLS && (p.Mode != DialTLS || !p.Nodes):
 		return fmt.Errorf("%s-mode is %q, must be %s", flags, p.Mode, modes)
 	case !p.Encrypted():
-		return fmt.Errorf("%s-mode is %s, and there is no certificate: give %s-cert, or leave the mode out", flags, p.Mode, flags)
+		return fmt.Errorf("%s-mode is %s, but there is no certificate: set %s-cert, or remove the mode flag", flags, p.Mode, flags)
 	case p.Mode == AcceptTLS && !p.Nodes && p.CA != "":
-		return errors.New("--tls-mode is accept, and --tls-ca demands certificates, which callers in plain text cannot show: give --tls-ca when the mode is require")
+		return errors.New("--tls-ca cannot be used with --tls-mode=accept, because callers without TLS cannot send a client certificate: " +
+			"set --tls-ca only with --tls-mode=require")
 	}
 	return nil
 }

@@ -57,11 +57,11 @@ func (p Port) Authenticated() bool { return p.CA != "" || p.TokenFile != "" }
 func (p Port) validate() error {
 	switch {
 	case (p.Cert == "") != (p.Key == ""):
-		return errors.New("a certificate and its key go together: one of the two is missing")
+		return errors.New("the certificate or its private key is missing: set both or neither")
 	case p.CA != "" && p.Cert == "":
-		return errors.New("callers are asked for certificates by a port that has one itself: its certificate and key are missing")
+		return errors.New("the port's own certificate and key are missing: a port needs them in order to require client certificates")
 	case len(p.Allow) > 0 && p.CA == "":
-		return errors.New("names of callers are those in their certificates: the file of the authority that signs them is missing")
+		return errors.New("the CA file is missing: a list of allowed names needs a CA that verifies the callers' certificates")
 	}
 	for _, name := range p.Allow {
 		if err := validName(name); err != nil {
@@ -74,7 +74,7 @@ func (p Port) validate() error {
 // validName returns an error unless name is a URI or a DNS name, which may begin with "*." for any one label.
 func validName(name string) error {
 	if rest := strings.TrimPrefix(name, "*."); name == "" || strings.ContainsAny(rest, "* \t,") {
-		return fmt.Errorf("%q is neither a DNS name, which may begin with *., nor a URI", name)
+		return fmt.Errorf("%q must be a DNS name (optionally starting with *.) or a URI", name)
 	}
 	return nil
 }

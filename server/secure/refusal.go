@@ -41,17 +41,21 @@ var failures = []struct {
 	cause  Cause
 	remedy string
 }{
-	{"certificate has expired or is not yet valid", Expired, "renew the caller's certificate, or set its clock or this machine's"},
-	{"certificate signed by unknown authority", Untrusted, "give the caller a certificate of an authority that this port trusts, or add its authority to the port's file"},
-	{"didn't provide a certificate", NoCertificate, "give the caller a certificate and its key"},
-	{"failed to verify certificate", Untrusted, "give the caller another certificate"},
-	{"unsupported versions", OldTLS, "this port speaks TLS 1.3 only: let the caller offer it, as Envoy with tls_maximum_protocol_version: TLSv1_3 and nginx with proxy_ssl_protocols TLSv1.3"},
-	{"first record does not look like a TLS handshake", PlainText, "this port speaks TLS only: let the caller speak it too"},
-	{"HTTP request to an HTTPS server", PlainText, "this port speaks TLS only: let the caller speak HTTPS"},
-	{"remote error: tls: expired certificate", Distrusted, "the caller refuses this port's certificate, which has expired: renew it"},
+	{"certificate has expired or is not yet valid", Expired, "renew the caller's certificate, or fix the clock on the caller or on this machine"},
+	{"certificate signed by unknown authority", Untrusted, "give the caller a certificate from a CA that this port trusts, " +
+		"or add the caller's CA to this port's CA file"},
+	{"didn't provide a certificate", NoCertificate, "configure the caller with a client certificate and its key"},
+	{"failed to verify certificate", Untrusted, "give the caller a valid client certificate"},
+	{"unsupported versions", OldTLS, "this port requires TLS 1.3: enable it in the caller (Envoy: tls_maximum_protocol_version: TLSv1_3, nginx: " +
+		"proxy_ssl_protocols TLSv1.3)"},
+	{"first record does not look like a TLS handshake", PlainText, "this port requires TLS: turn on TLS in the caller"},
+	{"HTTP request to an HTTPS server", PlainText, "this port requires TLS: use HTTPS in the caller"},
+	{"remote error: tls: expired certificate", Distrusted, "the caller rejected this port's certificate because it has expired: renew the certificate"},
 	// OpenSSL sends this alert in plain text, which TLS 1.3 cannot decrypt.
-	{"local error: tls: bad record MAC", Distrusted, "the caller refuses this port: let it trust the authority of the port's certificate, and expect one of the names in that"},
-	{"remote error: tls: ", Distrusted, "the caller refuses this port: let it trust the authority of the port's certificate, and expect one of the names in that"},
+	{"local error: tls: bad record MAC", Distrusted, "the caller rejected this port's certificate: make the caller trust the certificate's CA " +
+		"and expect a name that is in the certificate"},
+	{"remote error: tls: ", Distrusted, "the caller rejected this port's certificate: make the caller trust the certificate's CA and expect a " +
+		"name that is in the certificate"},
 }
 
 // refusalEvery is the least time between two log lines about the same cause and host.
@@ -127,23 +131,23 @@ func (g *Guard) Refuse(cause Cause, from, what string, attrs ...slog.Attr) {
 // that Check had. It does not answer the caller.
 func (c *Caller) ReportRefusal(from string, state *tls.ConnectionState, token string) {
 	g := c.guard
-	cause, reason := NoCertificate, "it shows no certificate"
+	cause, reason := NoCertificate, "the caller sent no certificate"
 	var names []slog.Attr
 	switch {
 	case certified(state):
-		cause, reason = NotAllowed, "its certificate has none of the names of --"+g.Name+"-allow"
+		cause, reason = NotAllowed, "the caller's certificate has no name that is listed in --"+g.Name+"-allow"
 		names = []slog.Attr{slog.String("names", strings.Join(namesOf(state.PeerCertificates[0]), ","))}
 	case token != "" && g.TokenFile != "":
-		cause, reason = WrongToken, "its token is none of --"+g.Name+"-token-file"
+		cause, reason = WrongToken, "the caller's token is not in --"+g.Name+"-token-file"
 		if Bearer(token) != "" {
-			reason += `, and begins with "Bearer": the caller sends this word twice`
+			reason += `, and starts with "Bearer": the caller is sending that word twice`
 		}
 	case g.TokenFile != "" && g.CA == "":
-		cause, reason = NoToken, "it shows no token"
+		cause, reason = NoToken, "the caller sent no token"
 	case g.TokenFile != "":
-		cause, reason = NoToken, "it shows neither a certificate nor a token"
+		cause, reason = NoToken, "the caller sent neither a certificate nor a token"
 	}
-	g.Refuse(cause, from, "a caller is refused", append(names, slog.String("reason", reason))...)
+	g.Refuse(cause, from, "rejected a caller", append(names, slog.String("reason", reason))...)
 }
 
 // namesOf returns a certificate's DNS names and URIs, which Allow is compared with.
@@ -167,11 +171,11 @@ func (g *Guard) ReportHandshake(from, reason string) {
 	for _, f := range failures {
 		if strings.Contains(reason, f.text) {
 			if f.cause == OldTLS && g.oldestTLS() == tls.VersionTLS12 {
-				f.remedy = "this port speaks TLS 1.2 and 1.3: let the caller offer one of them"
+				f.remedy = "this port requires TLS 1.2 or 1.3: enable one of these versions in the caller"
 			}
 			cause, attrs = f.cause, append(attrs, slog.String("remedy", f.remedy))
 			break
 		}
 	}
-	g.Refuse(cause, from, "a caller gets no connection, as the TLS handshake failed", attrs...)
+	g.Refuse(cause, from, "rejected a connection: the TLS handshake failed", attrs...)
 }

@@ -37,10 +37,10 @@ func TestOpenRefuses(t *testing.T) {
 		port secure.Port
 		says string
 	}{
-		"no key":           {secure.Port{Cert: p.Cert}, "go together"},
-		"no certificate":   {secure.Port{Key: p.Key}, "go together"},
+		"no key":           {secure.Port{Cert: p.Cert}, "set both or neither"},
+		"no certificate":   {secure.Port{Key: p.Key}, "set both or neither"},
 		"only a CA":        {secure.Port{CA: a.File}, "certificate and key are missing"},
-		"names without CA": {secure.Port{Cert: p.Cert, Key: p.Key, Allow: []string{"a"}}, "authority"},
+		"names without CA": {secure.Port{Cert: p.Cert, Key: p.Key, Allow: []string{"a"}}, "the CA file is missing"},
 		"a star inside":    {secure.Port{Cert: p.Cert, Key: p.Key, CA: a.File, Allow: []string{"a.*.b"}}, `"a.*.b"`},
 		"an empty name":    {secure.Port{Cert: p.Cert, Key: p.Key, CA: a.File, Allow: []string{""}}, `""`},
 		"another's key":    {secure.Port{Cert: p.Cert, Key: other.Key}, other.Key},
@@ -201,7 +201,7 @@ func TestFilesBehindLinksAreReadAgain(t *testing.T) {
 			t.Errorf("a new token: %v", err)
 		}
 		pkitest.Write(t, filepath.Join(dir, "2", "tokens"), []byte("short\n"))
-		log.Await(t, "old ones stay")
+		log.Await(t, "keeping the previous ones")
 		if err := g.Caller().Check(nil, "the token of folder 2"); err != nil {
 			t.Errorf("while the file is bad: %v", err)
 		}
@@ -316,9 +316,9 @@ func TestTheRemedyForOldTLSFitsThePort(t *testing.T) {
 		port secure.Port
 		says string
 	}{
-		{secure.Port{}, "TLS 1.3 only"},
-		{secure.Port{Public: true}, "TLS 1.2 and 1.3"},
-		{secure.Port{LikeRatelimit: true}, "TLS 1.2 and 1.3"},
+		{secure.Port{}, "requires TLS 1.3"},
+		{secure.Port{Public: true}, "requires TLS 1.2 or 1.3"},
+		{secure.Port{LikeRatelimit: true}, "requires TLS 1.2 or 1.3"},
 	} {
 		log := new(testlog.Log)
 		g, err := secure.Open(test.port, log.Logger(slog.LevelDebug))

@@ -12,7 +12,7 @@ type separation struct {
 	inner, outer []*Guard
 }
 
-var errShared = errors.New("who could come in: name those that are allowed")
+var errShared = errors.New("so those callers could connect to both ports: list the allowed certificate names")
 
 // KeepApart returns an error that names two ports, one of each list, if the same authority signs the callers of
 // both: a caller of the outer port could then use the inner one. Inner ports with a list of allowed names are left
@@ -50,7 +50,7 @@ func (b *separation) check(g *Guard, m *material) error {
 	for _, inner := range b.inner {
 		for _, outer := range b.outer {
 			if of(inner).sharesAuthority(of(outer)) {
-				return fmt.Errorf("%s: an authority of its callers signs those of %s too, %w", inner.Name, outer.Name, errShared)
+				return fmt.Errorf("%s: this port trusts a CA that also signs the certificates of %s callers, %w", inner.Name, outer.Name, errShared)
 			}
 		}
 	}

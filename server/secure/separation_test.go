@@ -119,7 +119,7 @@ func TestNoReloadBringsAnAuthorityToBothSides(t *testing.T) {
 		if err := shown(outer, a); err == nil {
 			t.Error("a node's certificate is a gateway's after a reload of the gateways' file")
 		}
-		if logged := strings.Count(log.String(), "old ones stay"); logged != 2 || strings.Count(log.String(), "peer: an authority of its callers signs those of grpc too") != 2 {
+		if logged := strings.Count(log.String(), "keeping the previous ones"); logged != 2 || strings.Count(log.String(), "peer: this port trusts a CA that also signs the certificates of grpc callers") != 2 {
 			t.Errorf("logged %d times, want twice: %s", logged, log)
 		}
 		bundle(t, nodes, c)

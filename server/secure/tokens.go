@@ -13,7 +13,7 @@ import (
 // MinToken is the least length of a token, in bytes.
 const MinToken = 16
 
-var errNoToken = errors.New("holds no token; make one with: openssl rand -hex 32")
+var errNoToken = errors.New("contains no token: generate one with openssl rand -hex 32")
 
 // readText reads a file of certificates, keys or tokens, without a byte-order mark. Its error begins with
 // the path.
@@ -31,7 +31,7 @@ func CheckTokens(text []byte) error {
 	}
 	switch kind {
 	case textfile.PEM, textfile.Policy, textfile.RateLimit, textfile.GatewayConfig:
-		return fmt.Errorf("this seems to be %s, and must have tokens, one a line; make one with: openssl rand -hex 32", kind)
+		return fmt.Errorf("this seems to be %s, but must contain one token per line: generate a token with openssl rand -hex 32", kind)
 	}
 	return nil
 }
@@ -50,7 +50,7 @@ func parseTokens(text []byte) (tokens [][sha256.Size]byte, err error) {
 			return nil, err
 		}
 		if len(line.Value) < MinToken {
-			return nil, fmt.Errorf("line %d: a token has at least %d bytes, without a comment behind it; make one with: openssl rand -hex 32", line.Number, MinToken)
+			return nil, fmt.Errorf("line %d: a token must have at least %d bytes and no trailing comment: generate one with openssl rand -hex 32", line.Number, MinToken)
 		}
 		tokens = append(tokens, sha256.Sum256([]byte(line.Value)))
 		if line.Value != line.Text {
@@ -66,7 +66,7 @@ func parseTokens(text []byte) (tokens [][sha256.Size]byte, err error) {
 // checkToken returns an error if a token has characters that no header can carry.
 func checkToken(line textfile.Line) error {
 	if strings.ContainsFunc(line.Value, func(r rune) bool { return r < ' ' && r != '\t' || r == 0x7f }) {
-		return fmt.Errorf("line %d: the token has a control character; save the file as UTF-8, or make a new token with: openssl rand -hex 32", line.Number)
+		return fmt.Errorf("line %d: the token contains a control character: save the file as UTF-8, or generate a new token with openssl rand -hex 32", line.Number)
 	}
 	return nil
 }
@@ -83,7 +83,7 @@ func firstToken(path string) (string, error) {
 	}
 	for line := range textfile.Lines(text) {
 		if strings.ContainsFunc(line.Value, func(r rune) bool { return r < ' ' || r > '~' }) {
-			return "", fmt.Errorf("%s: line %d: the token has a character that gRPC cannot send: only printable ASCII will do", path, line.Number)
+			return "", fmt.Errorf("%s: line %d: the token contains a character that gRPC cannot send: use only printable ASCII", path, line.Number)
 		}
 		if line.Value != "" {
 			return line.Value, nil

@@ -61,11 +61,11 @@ func TestTokensStayGood(t *testing.T) {
 func TestBadTokenFiles(t *testing.T) {
 	const certificate = "-----BEGIN CERTIFICATE-----\nMIIBszCCAVmgAwIBAgIUX0000000000000000000000000000000000000000000\n-----END CERTIFICATE-----\n"
 	for name, test := range map[string]struct{ content, says string }{
-		"a comment that makes it long": {token + "\nshort # of the gateways", "line 2: a token has at least 16 bytes, without a comment behind it"},
-		"UTF-16 without a mark":        {"0\x001\x002\x003\x004\x005\x006\x007\x008\x00", "line 1: the token has a control character"},
-		"a comment alone":              {"\uFEFF# none\r\n", "holds no token"},
-		"a certificate":                {certificate, "this seems to be a certificate or a key in PEM, and must have tokens"},
-		"a certificate behind a token": {token + "\nsubject {\n" + certificate, "this seems to be a certificate or a key in PEM, and must have tokens"},
+		"a comment that makes it long": {token + "\nshort # of the gateways", "line 2: a token must have at least 16 bytes and no trailing comment"},
+		"UTF-16 without a mark":        {"0\x001\x002\x003\x004\x005\x006\x007\x008\x00", "line 1: the token contains a control character"},
+		"a comment alone":              {"\uFEFF# none\r\n", "contains no token"},
+		"a certificate":                {certificate, "this seems to be a PEM certificate or key, but must contain one token per line"},
+		"a certificate behind a token": {token + "\nsubject {\n" + certificate, "this seems to be a PEM certificate or key, but must contain one token per line"},
 		"a policy":                     {"tiers: {free: {concurrent: 1}}", "this seems to be a policy"},
 	} {
 		path := tokenFile(t, test.content)

@@ -31,7 +31,7 @@ func endpoint(s string) (string, error) {
 		return "", err
 	}
 	if scheme != "http" && scheme != "https" {
-		return "", fmt.Errorf("%q is neither host:port nor a URL with http or https: write %s", s, at)
+		return "", fmt.Errorf("%q must be host:port or an http or https URL: write %s", s, at)
 	}
 	return scheme + "://" + at, nil
 }

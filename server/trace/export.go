@@ -52,6 +52,6 @@ func (e *exporter) Shutdown(ctx context.Context) error {
 // reportLost counts lost spans, and logs how many there were if the last log line is a minute old.
 func (e *exporter) reportLost(err error, spans int) {
 	if lost := e.lost.Add(int64(spans), e.now(), reportInterval); lost > 0 {
-		e.log.Warn("spans could not be sent and are lost", "spans", lost, "error", err.Error())
+		e.log.Warn("dropped trace spans that could not be exported", "spans", lost, "error", err.Error())
 	}
 }

@@ -59,7 +59,7 @@ func New(c Config) (*Tracer, error) {
 		}
 		options = []otlptracegrpc.Option{otlptracegrpc.WithEndpointURL(at)}
 	} else if err != nil {
-		c.Log.Warn("spans will not arrive", "error", err)
+		c.Log.Warn("trace spans will not reach the collector", "error", err)
 	}
 	to, err := otlptracegrpc.New(context.Background(), options...)
 	if err != nil {
@@ -68,7 +68,7 @@ func New(c Config) (*Tracer, error) {
 	// The last option takes precedence: OTEL_RESOURCE_ATTRIBUTES overrides our attributes.
 	about, err := resource.New(context.Background(), resource.WithTelemetrySDK(), resource.WithAttributes(c.attributes()...), resource.WithFromEnv())
 	if err != nil {
-		c.Log.Warn("not all that the environment says of the traces' resource was understood", "error", err)
+		c.Log.Warn("ignoring invalid OpenTelemetry resource attributes in the environment", "error", err)
 	}
 	e := newExporter(to, c.Log)
 	batches := sdktrace.NewBatchSpanProcessor(e)

@@ -50,7 +50,7 @@ func (r *reader) place(c *Config, parent *level, domain string, levels []*level,
 	}
 	switch same := parent.children[l.name]; {
 	case same != nil: // it gets what this descriptor adds
-		r.report(l.line, fmt.Sprintf("key: %q has its descriptor already, in %s, line %d: remove one of them", hideKeys(l.name), same.file, same.line))
+		r.report(l.line, fmt.Sprintf("key: %q already has a descriptor in %s, line %d: remove one of the two", hideKeys(l.name), same.file, same.line))
 		if l = same; rule != nil && same.rule != nil {
 			rule = cmp.Or(r.old.ruleAt(domain, levels), same.rule)
 		}
@@ -90,14 +90,14 @@ func (r *reader) rule(domain string, levels []*level, f *limit, o options) *Rule
 		Shadow: o.shadow, Quota: o.quota, Metadata: o.metadata, detailed: o.detailed,
 	}
 	if rule.Unit != 0 && !f.limited {
-		r.warn(f.line, "requests_per_unit: is not given, so every request is refused")
+		r.warn(f.line, "requests_per_unit: is missing, so every request is denied")
 	}
 	for _, other := range f.replaces {
 		switch other.name {
 		case "":
-			r.report(other.line, "replaces: each item needs the name of a rule, as \"- name: read\"")
+			r.report(other.line, `replaces: each item needs the name of a rule, such as "- name: read"`)
 		case rule.Name:
-			r.report(other.line, "replaces: a rule cannot replace itself: name another")
+			r.report(other.line, "replaces: a rule cannot replace itself: name a different rule")
 		default:
 			rule.Replaces = append(rule.Replaces, other.name)
 		}
@@ -112,7 +112,7 @@ func (r *reader) unit(f *limit) Unit {
 	unit := ParseUnit(f.unit)
 	switch {
 	case f.unlimited && unit != 0:
-		r.report(f.unitLine, "unit: must not be given with unlimited: remove one of them")
+		r.report(f.unitLine, "unit: cannot be combined with unlimited: remove one of the two")
 	case f.unlimited:
 	case f.unit == "":
 		r.report(f.line, "unit: is required: "+all)
@@ -120,7 +120,8 @@ func (r *reader) unit(f *limit) Unit {
 		r.report(f.unitLine, fmt.Sprintf("unit: is %q, must be %s", hideKeys(f.unit), all))
 	default:
 		if unit = unit.Times(max(f.multiplier, 1)); unit.Shortened() {
-			r.warn(f.unitLine, fmt.Sprintf("unit: the limit counts in 30 days, the longest window, so more than %d can pass per %v", f.requests, unit))
+			r.warn(f.unitLine, fmt.Sprintf("unit: the period is shortened to 30 days, the longest supported window, "+
+				"so more than %d requests can be allowed per %v", f.requests, unit))
 		}
 		return unit
 	}
@@ -140,7 +141,7 @@ func (r *reader) warnUnused(c *Config) {
 			if !there[name{rule.Domain, other}] {
 				last := rule.levels[len(rule.levels)-1]
 				r.file = last.file
-				r.warn(last.line, fmt.Sprintf("replaces: no rule of the domain has the name %q", hideKeys(other)))
+				r.warn(last.line, fmt.Sprintf("replaces: no rule in this domain is named %q", hideKeys(other)))
 			}
 		}
 	}

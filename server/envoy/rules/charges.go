@@ -25,7 +25,7 @@ func (c *Config) CheckCharges(all []policy.EnvoyRule, path string) error {
 		default:
 			wrong.Problems = append(wrong.Problems, policy.Problem{
 				Line: charge.Line, Field: fmt.Sprintf("envoy.charges[%d]", i),
-				Text: fmt.Sprintf("the files of --envoy-config have no rule %q in the domain %q; %s",
+				Text: fmt.Sprintf("the --envoy-config files have no rule %q in the domain %q; %s",
 					hideKeys(charge.Rule), hideKeys(charge.Domain), c.rulesOf(charge.Domain)),
 			})
 		}
@@ -40,7 +40,7 @@ func (c *Config) CheckCharges(all []policy.EnvoyRule, path string) error {
 // instead.
 func (c *Config) rulesOf(domain string) string {
 	if c.domains[domain] == nil {
-		return "their domains are " + listed(c.Domains())
+		return "the defined domains are " + listed(c.Domains())
 	}
 	var paths []string
 	for _, r := range c.rules {
@@ -49,9 +49,9 @@ func (c *Config) rulesOf(domain string) string {
 		}
 	}
 	if len(paths) == 0 {
-		return "it has no rules"
+		return "the domain has no rules"
 	}
-	return "its rules are " + listed(paths)
+	return "the domain's rules are " + listed(paths)
 }
 
 // listed returns the first maxNamed names without API keys, and how many more there are.

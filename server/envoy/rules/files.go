@@ -28,7 +28,7 @@ func parseAfter(old *Config, files []File, mergeDomains bool) (*Config, error) {
 	for _, f := range files {
 		r.file = f.Path
 		if kind, line := textfile.Kind(f.Text); kind != "" && kind != textfile.RateLimit {
-			r.report(line, "this seems to be "+kind+": the files of --envoy-config have domain and descriptors")
+			r.report(line, "this seems to be "+kind+". An --envoy-config file must have the fields domain and descriptors")
 		} else if root := r.document(f.Text); root != nil {
 			r.domain(c, root, mergeDomains)
 			continue
@@ -74,7 +74,8 @@ func (r *reader) domain(c *Config, root *yaml.Node, merge bool) {
 		l = &level{name: d.domain, file: r.file, line: d.line}
 		c.domains[d.domain] = l
 	case !merge: // the rules of both files count all the same
-		r.report(d.line, fmt.Sprintf("domain: %q is also in %s, line %d: put its descriptors into one file, or set envoy.merge_domains in the policy", hideKeys(d.domain), l.file, l.line))
+		r.report(d.line, fmt.Sprintf("domain: %q is also defined in %s, line %d: put the domain's descriptors in one file, "+
+			"or set envoy.merge_domains in the policy", hideKeys(d.domain), l.file, l.line))
 	}
 	if isEmpty(d.descriptors) {
 		r.warn(d.line, fmt.Sprintf("domain: %q has no descriptors, so its requests are not limited", hideKeys(d.domain)))
@@ -117,7 +118,7 @@ func (r *reader) children(c *Config, l *level, domain string, above []*level, li
 // results are nil if a mistake leaves open which requests the item is for.
 func (r *reader) level(item *yaml.Node) (*level, *descriptor) {
 	if item.Kind != yaml.MappingNode {
-		r.report(item.Line, "descriptors: each item must be a mapping, as \"- key: user\"")
+		r.report(item.Line, `descriptors: each item must be a mapping, such as "- key: user"`)
 		return nil, nil
 	}
 	before := r.mistakes
@@ -134,11 +135,11 @@ func (r *reader) level(item *yaml.Node) (*level, *descriptor) {
 	l := newLevel(d.key, d.value)
 	l.shared, l.valueToMetric, l.file, l.line = d.shared, d.valueToMetric, r.file, item.Line
 	if d.shared && !l.wildcard {
-		r.report(item.Line, "share_threshold: needs a value with a *, as there is nothing to share otherwise")
+		r.report(item.Line, "share_threshold: applies only to a value that contains the wildcard *")
 		l.shared = false
 	}
 	if d.limit == nil && isEmpty(d.descriptors) && r.mistakes == before {
-		r.warn(item.Line, hideKeys(l.name)+": has no rate_limit, so its requests are not limited. If that is meant, write rate_limit: {unlimited: true}")
+		r.warn(item.Line, hideKeys(l.name)+": has no rate_limit, so its requests are not limited. If this is intended, add rate_limit: {unlimited: true}")
 	}
 	return l, d
 }

@@ -37,7 +37,7 @@ func Reload(old *Config, path string, mergeDomains bool) (*Config, error) {
 		return nil, err
 	}
 	if len(files) == 0 {
-		return nil, fmt.Errorf("%s: the folder has no configuration: put files there as shop.yaml, whose names do not begin with a dot", path)
+		return nil, fmt.Errorf("%s: the directory has no configuration files: add a file such as shop.yaml (names that start with a dot are ignored)", path)
 	}
 	c, err := parseAfter(old, files, mergeDomains)
 	if c == nil {
@@ -59,11 +59,12 @@ func Watch(path string) *filewatch.Watcher { return filewatch.NewIgnoring(path, 
 func whySkipped(kind filewatch.Kind) string {
 	switch kind {
 	case filewatch.Ignored:
-		return "is not read, as it seems to be a text or an editor's copy: if it has limits, name it .yaml"
+		return "was skipped, because it looks like documentation or an editor's backup: if it contains limits, rename it to end in .yaml"
 	case filewatch.Special:
-		return "is not read, because it is not a regular file: if it has limits, replace it with one"
+		return "was skipped, because it is not a regular file: if it contains limits, replace it with a regular file"
 	case filewatch.Loop:
-		return "is not read, because it links to a folder above itself or above the rules: link to a folder that has only rules"
+		return "was skipped, because it links to one of its own parent directories or to a parent of the rules directory: " +
+			"link to a directory that contains only rules"
 	case filewatch.File, filewatch.Broken:
 	}
 	return ""
@@ -86,7 +87,7 @@ func read(path string) (files []File, skipped []Problem, err error) {
 		}
 		text, err := textfile.Read(e.Path, room)
 		if err != nil && e.Kind == filewatch.Broken {
-			return nil, nil, fmt.Errorf("%w: it is a broken link, so restore its target or remove it", withPath(e.Path, err))
+			return nil, nil, fmt.Errorf("%w: the symbolic link is broken, so restore its target or remove the link", withPath(e.Path, err))
 		}
 		if err != nil {
 			return nil, nil, withPath(e.Path, err)

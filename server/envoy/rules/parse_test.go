@@ -32,20 +32,20 @@ func TestMistakesAreNamedWithTheirLine(t *testing.T) {
 		{"domain: d\nlimits: []", "line 2: limits: unknown field"},
 		{"domain: d\ndescriptors: {key: a}", "line 2: descriptors: must be a list"},
 		{"domain: d\ndescriptors:\n\t- key: a", "line 3: not YAML: found character that cannot start any token; the line is indented with a tab"},
-		{"domain: d\ntiers: {free: {}}", "line 2: this seems to be a policy, for --policy"},
+		{"domain: d\ntiers: {free: {}}", "line 2: this seems to be a policy (for --policy)"},
 		{head + "  - key: a\n    value: *\n    L", "line 4: not YAML: did not find expected alphabetic or numeric character; a value that begins with * needs quotes"},
 		{head + "  - {key: a, value: */cart, L}", "line 3: not YAML: unknown anchor '/cart' referenced; a value that begins with * needs quotes"},
 		{head + "  - value: a\n    L", "line 3: key: is required"},
-		{head + "  - key: a\n    L\n  - key: a\n    L", `line 5: key: "a" has its descriptor already, in a.yaml, line 3`},
-		{head + "  - {key: a, value: b}\n  - key: a_b", `line 4: key: "a_b" has its descriptor already`},
+		{head + "  - key: a\n    L\n  - key: a\n    L", `line 5: key: "a" already has a descriptor in a.yaml, line 3`},
+		{head + "  - {key: a, value: b}\n  - key: a_b", `line 4: key: "a_b" already has a descriptor`},
 		{head + "  - a", "line 3: descriptors: each item must be a mapping"},
 		{head + "  - key: a\n    Value: b", "line 4: Value: unknown field"},
-		{head + "  - key: a\n    value: 1.5", "line 4: value: a number with a point"},
-		{head + "  - key: a\n    value: 99999999999999999999", "line 4: value: a number with a point, an exponent or too many digits"},
+		{head + "  - key: a\n    value: 1.5", "line 4: value: numbers with a decimal point"},
+		{head + "  - key: a\n    value: 99999999999999999999", "line 4: value: numbers with a decimal point, an exponent or too many digits"},
 		{head + "  - key: a\n    value: [b]", "line 4: value: each item must be a mapping"},
 		{head + "  - key: a\n    shadow_mode: 1\n    L", "line 4: shadow_mode: must be true or false"},
 		{head + "  - key: a\n    shadow_mode: \"true\"\n    L", "line 4: shadow_mode: must be true or false"},
-		{head + "  - key: a\n    share_threshold: true\n    L", "line 3: share_threshold: needs a value with a *"},
+		{head + "  - key: a\n    share_threshold: true\n    L", "line 3: share_threshold: applies only to a value that contains the wildcard *"},
 		{head + "  - key: a\n    metadata: [1]\n    L", "line 4: metadata: must be a mapping"},
 		{head + "  - key: a\n    rate_limit: 5", "line 4: rate_limit: must be a mapping"},
 		{head + "  - key: a\n    rate_limit:\n      requests_per_unit: 5", "line 5: unit: is required"},
@@ -55,10 +55,10 @@ func TestMistakesAreNamedWithTheirLine(t *testing.T) {
 		{head + "  - key: a\n    rate_limit:\n      unit: day\n      requests_per_unit: -5", "line 6: requests_per_unit: must be a whole number"},
 		{head + "  - key: a\n    rate_limit:\n      unit: day\n      requests_per_unit: 1e3", "line 6: requests_per_unit: must be a whole number"},
 		{head + "  - key: a\n    rate_limit:\n      unit: day\n      requests_per_unit: \"5\"", "line 6: requests_per_unit: must be a whole number"},
-		{head + "  - key: a\n    rate_limit:\n      unlimited: true\n      unit: day", "line 6: unit: must not be given with unlimited"},
+		{head + "  - key: a\n    rate_limit:\n      unlimited: true\n      unit: day", "line 6: unit: cannot be combined with unlimited"},
 		{head + "  - key: a\n    rate_limit:\n      {unit: day, name: x, replaces: [{name: x}]}", "line 5: replaces: a rule cannot replace itself"},
 		{head + "  - key: a\n    rate_limit:\n      {unit: day, replaces: [{}]}", "line 5: replaces: each item needs the name"},
-		{"domain: d\ndescriptors: &a\n  - key: a\n    descriptors: *a", "line 4: the alias *a is part of what it stands for"},
+		{"domain: d\ndescriptors: &a\n  - key: a\n    descriptors: *a", "line 4: the alias *a refers to a value that contains the alias itself"},
 		{"domain: \x00", "line 1: the character U+0000"},
 	} {
 		_, err := parse(false, c.text)
@@ -122,7 +122,7 @@ domain: e
 		t.Fatal(err)
 	}
 	want := []string{
-		"a.yaml: line 8: a second YAML document", "a.yaml: line 4: requests_per_unit: has no effect here", "a.yaml: line 5: requests_per_unit: is not given",
+		"a.yaml: line 8: a second YAML document", "a.yaml: line 4: requests_per_unit: has no effect here", "a.yaml: line 5: requests_per_unit: is missing",
 		"a.yaml: line 6: b_c: has no rate_limit", `b.yaml: line 1: domain: "f" has no descriptors`, "a.yaml: line 3: replaces: no rule",
 	}
 	for i, w := range c.Warnings() {
@@ -155,7 +155,7 @@ descriptors:
 	if c.Find("d", entriesOf("a=1")) != nil || c.Find("d", entriesOf("c=1")) == nil {
 		t.Error("not only the last descriptors count")
 	}
-	want := "a.yaml: line 9: descriptors: replaces that of line 2: write it once"
+	want := "a.yaml: line 9: descriptors: overrides the same field on line 2: remove one of the two"
 	if w := c.Warnings(); len(w) != 1 || w[0].String() != want {
 		t.Errorf("%v, want %s", w, want)
 	}
@@ -163,14 +163,14 @@ descriptors:
 
 func TestADomainInTwoFiles(t *testing.T) {
 	a, b := "domain: d\ndescriptors:\n  - key: a\n    L\n", "domain: d\ndescriptors:\n  - key: b\n    L\n"
-	if _, err := parse(false, a, b); err == nil || !strings.HasPrefix(err.Error(), `b.yaml: line 1: domain: "d" is also in a.yaml, line 1`) {
+	if _, err := parse(false, a, b); err == nil || !strings.HasPrefix(err.Error(), `b.yaml: line 1: domain: "d" is also defined in a.yaml, line 1`) {
 		t.Error(err)
 	}
 	c, err := parse(true, a, b)
 	if err != nil || c.Find("d", entriesOf("a=1")) == nil || c.Find("d", entriesOf("b=1")) == nil {
 		t.Error("merged:", err)
 	}
-	if _, err := parse(true, a, a); err == nil || !strings.HasPrefix(err.Error(), `b.yaml: line 3: key: "a" has its descriptor already, in a.yaml, line 3`) {
+	if _, err := parse(true, a, a); err == nil || !strings.HasPrefix(err.Error(), `b.yaml: line 3: key: "a" already has a descriptor in a.yaml, line 3`) {
 		t.Error(err)
 	}
 }
@@ -201,7 +201,7 @@ func TestLoadReadsAFolder(t *testing.T) {
 	}
 	write("README.md", "These are our *limits*.\n")
 	write("shop.yaml~", "domain: shop\n")
-	if _, err := Load(dir, false); err == nil || !strings.Contains(err.Error(), "the folder has no configuration") {
+	if _, err := Load(dir, false); err == nil || !strings.Contains(err.Error(), "the directory has no configuration") {
 		t.Error("a folder without configurations:", err)
 	}
 	// As Kubernetes mounts a ConfigMap.
@@ -219,7 +219,7 @@ func TestLoadReadsAFolder(t *testing.T) {
 	}
 	for _, other := range []string{"README.md", "shop.yaml~"} {
 		if !slices.ContainsFunc(c.Warnings(), func(p Problem) bool {
-			return p.File == filepath.Join(dir, other) && strings.HasPrefix(p.Text, "is not read")
+			return p.File == filepath.Join(dir, other) && strings.HasPrefix(p.Text, "was skipped")
 		}) {
 			t.Errorf("no warning says that %s is not read: %v", other, c.Warnings())
 		}

@@ -66,13 +66,13 @@ type xdsItem struct {
 func (r *xdsReader) children(parent *level, above []*level, list []*rlsv3.RateLimitDescriptor) {
 	r.trail = r.trail[:len(above)]
 	if len(list) > 0 && len(above) == maxLevels {
-		r.report(0, fmt.Sprintf("descriptors: nest deeper than %d levels", maxLevels))
+		r.report(0, fmt.Sprintf("descriptors: are nested more than %d levels deep", maxLevels))
 		return
 	}
 	items := make([]xdsItem, 0, len(list))
 	for _, d := range list {
 		if d.GetKey() == "" {
-			r.report(0, "descriptors: one has no key")
+			r.report(0, "descriptors: a descriptor has no key")
 			continue
 		}
 		l := newLevel(d.GetKey(), d.GetValue())
@@ -113,7 +113,7 @@ func (r *xdsReader) merge(parent *level, levels []*level, items []xdsItem) {
 	if len(all) > 0 && !wrong {
 		rule = slices.MinFunc(all, byStrictness)
 		if len(all) > 1 && byStrictness(rule, slices.MaxFunc(all, byStrictness)) != 0 {
-			r.report(0, "has several limits, of which one counts: remove the others")
+			r.report(0, "has several different limits, but only one can apply: remove the extra limits")
 			rule = cmp.Or(r.old.ruleAt(r.domain, levels), rule)
 		}
 	}

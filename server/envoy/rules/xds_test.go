@@ -113,12 +113,12 @@ func TestAMistakeByXDSCostsItsRule(t *testing.T) {
 	}
 	old, _ := fromXDS(nil, routeWith(named("token="+secret, 5)), named("gone", 1))
 	for want, wrong := range map[string][]*xdsDescriptor{
-		" > token=…: unit: is required":      {unit(rlsv3.RateLimitUnit_UNKNOWN)},
-		` > token=…: unit: is "42", must be`: {unit(42)},
-		" > token=…: has several limits":     {named("token="+secret, 1), named("token="+secret, 2)},
-		": descriptors: one has no key":      {named("token="+secret, 5), named("=x", 1)},
-		" > a > a":                           {named("token="+secret, 5), deep},
-		" > …: unit: is required":            {named("token="+secret, 5), {Key: "x-" + secret, RateLimit: new(rlsv3.RateLimitPolicy)}},
+		" > token=…: unit: is required":            {unit(rlsv3.RateLimitUnit_UNKNOWN)},
+		` > token=…: unit: is "42", must be`:       {unit(42)},
+		" > token=…: has several different limits": {named("token="+secret, 1), named("token="+secret, 2)},
+		": descriptors: a descriptor has no key":   {named("token="+secret, 5), named("=x", 1)},
+		" > a > a":                                 {named("token="+secret, 5), deep},
+		" > …: unit: is required":                  {named("token="+secret, 5), {Key: "x-" + secret, RateLimit: new(rlsv3.RateLimitPolicy)}},
 	} {
 		c, err := fromXDS(old, routeWith(wrong...), named("other", 7))
 		if e := new(rules.Error); !errors.As(err, &e) || !strings.HasPrefix(err.Error(), "domain default/eg/http > "+xdsRoute+want) || strings.Contains(err.Error(), secret) {
@@ -154,7 +154,7 @@ func TestAllFieldsComeByXDS(t *testing.T) {
 	if !r.Shadow || !r.Quota || !r.LabelVaries() || r.Metadata["model"] != "large" || r.Unit != rules.Year || r.Replaces[0] != "b" || !c.Rule("default/eg/http", "ip").Unlimited {
 		t.Errorf("%+v", r)
 	}
-	if w := c.Warnings(); len(w) != 1 || !strings.HasPrefix(w[0].String(), "domain default/eg/http > user: unit: the limit counts in 30 days") {
+	if w := c.Warnings(); len(w) != 1 || !strings.HasPrefix(w[0].String(), "domain default/eg/http > user: unit: the period is shortened to 30 days") {
 		t.Errorf("warnings: %v", w)
 	}
 }

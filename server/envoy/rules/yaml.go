@@ -65,14 +65,14 @@ func (r *reader) document(data []byte) *yaml.Node {
 		return nil
 	}
 	if doc.Ignored > 0 {
-		r.warn(doc.Ignored, "a second YAML document begins here, and is ignored: write it into a file of its own")
+		r.warn(doc.Ignored, "a second YAML document starts here and is ignored: move it to its own file")
 	}
 	if doc.Root == nil {
 		r.report(1, "the file is empty: it must have a domain")
 		return nil
 	}
 	if alias := endless(doc.Root, nil); alias != nil {
-		r.report(alias.Line, "the alias *"+hideKeys(alias.Value)+" is part of what it stands for")
+		r.report(alias.Line, "the alias *"+hideKeys(alias.Value)+" refers to a value that contains the alias itself")
 		return nil
 	}
 	r.warnOfRepeated(doc.Root)
@@ -87,7 +87,7 @@ func (r *reader) warnOfRepeated(n *yaml.Node) {
 		for i := 0; i+1 < len(n.Content); i += 2 {
 			name := n.Content[i]
 			if line, given := lines[name.Value]; given && name.Value != "<<" {
-				r.warn(name.Line, fmt.Sprintf("%s: replaces that of line %d: write it once", hideKeys(name.Value), line))
+				r.warn(name.Line, fmt.Sprintf("%s: overrides the same field on line %d: remove one of the two", hideKeys(name.Value), line))
 			}
 			lines[name.Value] = name.Line
 		}
@@ -117,7 +117,7 @@ func endless(n *yaml.Node, around []*yaml.Node) *yaml.Node {
 func (r *reader) resolve(n *yaml.Node) *yaml.Node {
 	if r.values++; r.values > maxValues {
 		if r.values == maxValues+1 {
-			r.report(n.Line, "there are too many values up to here, with those that aliases repeat")
+			r.report(n.Line, "the file has too many values once aliases are expanded")
 		}
 		return &yaml.Node{Kind: yaml.ScalarNode, Line: n.Line}
 	}
@@ -182,7 +182,7 @@ func (r *reader) merged(n *yaml.Node) (all []*yaml.Node) {
 	}
 	for _, m := range from {
 		if m = r.resolve(m); m.Kind != yaml.MappingNode {
-			r.report(m.Line, "a merge key (<<) needs a mapping, or a list of them")
+			r.report(m.Line, "a merge key (<<) needs a mapping or a list of mappings")
 			continue
 		}
 		all = append(all, m)
@@ -212,13 +212,13 @@ func (r *reader) check(n *yaml.Node, skip ...string) {
 		case v.Kind == yaml.SequenceNode:
 			for _, item := range v.Content {
 				if item = r.resolve(item); item.Kind != yaml.MappingNode {
-					r.report(item.Line, f.name+": each item must be a mapping, as \"- key: user\"")
+					r.report(item.Line, f.name+`: each item must be a mapping, such as "- key: user"`)
 					continue
 				}
 				r.check(item)
 			}
 		case kindOf(v) == float && f.name != "requests_per_unit" && f.name != "unit_multiplier":
-			r.report(v.Line, f.name+": a number with a point, an exponent or too many digits is not taken: put it in quotes if it is text")
+			r.report(v.Line, f.name+": numbers with a decimal point, an exponent or too many digits are not supported: if the value is text, put it in quotes")
 		}
 	}
 }

@@ -101,7 +101,7 @@ func (c *clientCreds) ClientHandshake(ctx context.Context, authority string, raw
 		err := c.prepare(authority, at)
 		if err != nil && !complained {
 			complained = true
-			c.from.Log().Warn("a server does not accept the new certificates: the connection keeps those that it began with",
+			c.from.Log().Warn("a server rejected the new certificates, so the existing connection keeps using the previous ones",
 				"address", at.String(), "error", err)
 		}
 		return err == nil

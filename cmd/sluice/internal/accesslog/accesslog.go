@@ -21,8 +21,8 @@ const (
 )
 
 var (
-	errQueueFull = errors.New("the output is too slow, or nobody reads it")
-	errClosed    = errors.New("the gateway stopped before the output had taken them")
+	errQueueFull = errors.New("the output is too slow, or nothing is reading it")
+	errClosed    = errors.New("the gateway stopped before the lines were written")
 )
 
 // Hooks report a Log's trouble. They may be called from several goroutines at a time.

@@ -24,10 +24,10 @@ func (g *Gateway) OpenAccessLog(path string, stdout io.Writer) (closeLog func(),
 		Dropped: func(lines int, cause error) {
 			g.metrics.AccessLogDropped(lines)
 			g.droppedLines.Add(int64(lines))
-			g.warn("lines of the access log are dropped: check the disk of --access-log, or the reader of its pipe", "error", cause.Error())
+			g.warn("dropping access log lines: check the disk that --access-log writes to, or the process that reads the pipe", "error", cause.Error())
 		},
 		ReopenFailed: func(err error) {
-			g.warn("the access log can't be reopened, so lines still go to the rotated file: let the gateway's user write to --access-log", "error", err.Error())
+			g.warn("cannot reopen the access log, so lines still go to the rotated file: give the gateway's user write access to --access-log", "error", err.Error())
 		},
 	}
 	if path == "-" {

@@ -273,7 +273,7 @@ func TestDroppedLinesAreCounted(t *testing.T) {
 		if !strings.Contains(page.Body.String(), "\nsluice_gateway_access_log_dropped_total 3\n") {
 			t.Error("the metric is not 3")
 		}
-		r.logs.want(t, "lines of the access log are dropped", 1)
+		r.logs.want(t, "dropping access log lines", 1)
 		r.logs.want(t, "the access log is incomplete", 1)
 	})
 }

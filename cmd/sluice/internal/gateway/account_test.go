@@ -156,7 +156,7 @@ func TestShortUpstreamKeys(t *testing.T) {
 			if strings.Contains(string(res.body), key) != want.visible || (res.header.Get("Accept-Ranges") == key) != want.visible {
 				t.Errorf("header %v, body %s", res.header, res.body)
 			}
-			r.logs.want(t, "the key in upstream_key_file is", want.warnings)
+			r.logs.want(t, "the key in upstream_key_file ", want.warnings)
 		})
 	}
 }
@@ -164,12 +164,12 @@ func TestShortUpstreamKeys(t *testing.T) {
 func TestInvalidUpstreamFields(t *testing.T) {
 	const withKey = "upstream_key_file: provider.key\n"
 	for config, want := range map[string]string{
-		"upstream_key_header: api-key":                         "line 1: upstream_key_header: says where",
-		withKey + "upstream_key_header: 'Authorization: hush'": "upstream_key_header: must be only the name",
-		withKey + "upstream_key_header: hush-0123456789abcdef": "upstream_key_header: must be only the name",
-		withKey + "upstream_key_header: Bearer":                "write Authorization",
-		withKey + "upstream_key_header: Content_Length":        "upstream_key_header: names a header that",
-		withKey + "upstream_key_header: host":                  "upstream_key_header: names a header that",
+		"upstream_key_header: api-key":                         "line 1: upstream_key_header: has no effect without",
+		withKey + "upstream_key_header: 'Authorization: hush'": "upstream_key_header: must be a header name only",
+		withKey + "upstream_key_header: hush-0123456789abcdef": "upstream_key_header: must be a header name only",
+		withKey + "upstream_key_header: Bearer":                "use Authorization",
+		withKey + "upstream_key_header: Content_Length":        "upstream_key_header: this header is reserved",
+		withKey + "upstream_key_header: host":                  "upstream_key_header: this header is reserved",
 		"upstream_proxy: proxy:3128":                           "upstream_proxy: must be one",
 		"upstream_proxy: ftp://me:hush@proxy":                  "upstream_proxy: must be one",
 		"upstream_proxy: http://me:1/hush@proxy":               "upstream_proxy: must be one",
@@ -177,7 +177,7 @@ func TestInvalidUpstreamFields(t *testing.T) {
 		"upstream_proxy: http://me:hush@proxy:99999":           "upstream_proxy: must be one",
 		"upstream_proxy: ['http://me:hush@proxy']":             "upstream_proxy: must be",
 		"{upstream_proxy:http://me:hush@proxy}":                "unknown field",
-		"routes: [{pattern: /, max_answer_reservation: 5}]":    "max_answer_reservation: caps the tokens that usage",
+		"routes: [{pattern: /, max_answer_reservation: 5}]":    "max_answer_reservation: has no effect without usage",
 		"routes: [{pattern: /, max_answer_reservation: 0}]":    "max_answer_reservation: must be a whole number from 1 to 1000000000",
 	} {
 		if _, err := loadWithKey(t, config, "hush-0123456789abcdef"); err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "hush") {

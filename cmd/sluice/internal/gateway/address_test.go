@@ -58,7 +58,7 @@ func TestAnonymousWithLimits(t *testing.T) {
 			}
 		}
 		r.request(t, "GET", "/public", "", nil).wantError(t, contract.RateLimitExceeded)
-		if n := r.logs.count("the limiter's policy cannot count addresses"); n != 0 {
+		if n := r.logs.count("the nodes' policy does not allow counting by IP address"); n != 0 {
 			t.Error("the node did not count the address")
 		}
 	})
@@ -72,7 +72,7 @@ func TestAnonymousWithoutConfiguration(t *testing.T) {
 			r.request(t, "GET", "/", "", nil).wantError(t, contract.InvalidAPIKey)
 		}
 		r.request(t, "GET", "/", "", nil).wantError(t, contract.RateLimitExceeded)
-		if n := r.logs.count("the limiter's policy cannot count addresses"); n != 0 {
+		if n := r.logs.count("the nodes' policy does not allow counting by IP address"); n != 0 {
 			t.Error("the node did not count the address")
 		}
 	})
@@ -97,7 +97,7 @@ func TestNodeThatCannotCountAddresses(t *testing.T) {
 			if wait := res.number(t, contract.HeaderRetryAfter); wait != 60 {
 				t.Errorf("Retry-After is %d", wait)
 			}
-			if n := r.logs.count("the limiter's policy cannot count addresses"); n != 1 {
+			if n := r.logs.count("the nodes' policy does not allow counting by IP address"); n != 1 {
 				t.Errorf("warned %d times, want once", n)
 			}
 		})
@@ -109,7 +109,7 @@ func TestRequiringKnownKeysIsNoMistake(t *testing.T) {
 		p := testPolicy(t, "require_known_keys: true\n")
 		r := newRig(t, setup{node: p, config: func(c *gateway.Config) { c.Policy = p }})
 		r.request(t, "GET", "/", "", nil).wantError(t, contract.InvalidAPIKey)
-		if n := r.logs.count("the limiter's policy cannot count addresses"); n != 0 {
+		if n := r.logs.count("the nodes' policy does not allow counting by IP address"); n != 0 {
 			t.Errorf("warned %d times", n)
 		}
 	})

@@ -118,7 +118,7 @@ func TestTokensInAnOutage(t *testing.T) {
 func TestAnUpstreamThatEndsInV1GetsAWarning(t *testing.T) {
 	racetest.Bubble(t, func(t *testing.T) {
 		for at, want := range map[string]int{"http://model.example/v1/": 1, "http://model.example/openai": 0} {
-			if got := modelRig(t, setup{at: at}).logs.count("the upstream gets paths with /v1/v1"); got != want {
+			if got := modelRig(t, setup{at: at}).logs.count("the upstream will get paths that start with /v1/v1"); got != want {
 				t.Errorf("%s: %d warnings", at, got)
 			}
 		}

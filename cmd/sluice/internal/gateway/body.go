@@ -121,9 +121,9 @@ func (d *download) Read(b []byte) (int, error) {
 		d.exchange.ceiling.boundLastBytes(time.Now())
 	case context.Cause(d.exchange.ctx) == nil:
 		d.exchange.brokeOff = true
-		d.exchange.warn("upstream broke off its response", err)
+		d.exchange.warn("the upstream's response ended unexpectedly", err)
 	case errors.Is(context.Cause(d.exchange.ctx), errCeiling):
-		d.exchange.warn("sync ceiling reached within the response", d.exchange.ceilingError())
+		d.exchange.warn("the upstream exceeded sync_ceiling in the middle of its response", d.exchange.ceilingError())
 	}
 	return n, err
 }

@@ -228,16 +228,16 @@ func (c *Config) problems() []problem {
 	switch {
 	case c.Policy.DefaultTier() != nil || c.rejectsUnknownKeys():
 	case c.Policy.KeyLookup() != nil:
-		report("policy", "a key outside key_lookup.prefixes would have no tier: give the policy default_tier or require_known_keys, "+
+		report("policy", "keys that don't match key_lookup.prefixes would have no tier: set default_tier or require_known_keys in the policy, "+
 			"or set key_prefixes to the same prefixes")
 	default:
-		report("policy", "a key that the policy does not list would have no tier: give it default_tier, or require_known_keys")
+		report("policy", "keys that are not listed in the policy would have no tier: set default_tier or require_known_keys in the policy")
 	}
 	switch _, err := c.Policy.OfCall(c.Anonymous.Tier); {
 	case errors.Is(err, policy.ErrUnknownTier) && c.Anonymous.Tier == defaultAnonymousTier:
-		report("anonymous.tier", "is %q if absent, and the policy has no such tier: name one of its tiers", defaultAnonymousTier)
+		report("anonymous.tier", "defaults to %q, but the policy has no such tier: set it to one of the policy's tiers", defaultAnonymousTier)
 	case errors.Is(err, policy.ErrUnknownTier):
-		report("anonymous.tier", "must be a tier of the policy, which has no tier %q", c.Anonymous.Tier)
+		report("anonymous.tier", "the policy has no tier %q", c.Anonymous.Tier)
 	case err != nil:
 		report("anonymous.tier", "%v", err)
 	}
@@ -251,14 +251,14 @@ const maxKeyPrefixes, minKeyPrefix, maxKeyPrefix = 20, 2, 64
 // key has.
 func (c *Config) keyProblems() []problem {
 	if len(c.KeyPrefixes) > maxKeyPrefixes {
-		return []problem{{Field: "key_prefixes", Text: fmt.Sprintf("must be at most %d, are %d", maxKeyPrefixes, len(c.KeyPrefixes))}}
+		return []problem{{Field: "key_prefixes", Text: fmt.Sprintf("must have at most %d entries, has %d", maxKeyPrefixes, len(c.KeyPrefixes))}}
 	}
 	var found []problem
 	for i, p := range c.KeyPrefixes {
 		if len(p) < minKeyPrefix || len(p) > maxKeyPrefix || contract.KeyOf(http.Header{"X-Api-Key": {p}}) != p {
 			found = append(found, problem{
 				Field: yamlfile.Index("key_prefixes", i),
-				Text:  fmt.Sprintf("must have %d to %d of the characters of a key: letters, digits and -._~+/=", minKeyPrefix, maxKeyPrefix),
+				Text:  fmt.Sprintf("must be %d to %d characters long, and contain only letters, digits and -._~+/=", minKeyPrefix, maxKeyPrefix),
 			})
 		}
 	}
@@ -273,7 +273,7 @@ func (c *Config) routeProblems() []problem {
 		found = append(found, problem{Field: field, Text: fmt.Sprintf(format, args...)})
 	}
 	if len(c.Routes) > maxRoutes {
-		report("routes", "must be at most %d, are %d", maxRoutes, len(c.Routes))
+		report("routes", "must have at most %d entries, has %d", maxRoutes, len(c.Routes))
 		return found
 	}
 	for i, r := range c.Routes {
@@ -281,7 +281,7 @@ func (c *Config) routeProblems() []problem {
 		found = append(found, r.meterProblems(at)...)
 		found = append(found, r.showProblems(at)...)
 		if r.Unlimited && r.Run {
-			report(at+".unlimited", "a run is limited by the node, so its route cannot be unlimited")
+			report(at+".unlimited", "a route with run cannot be unlimited, because the nodes enforce the concurrency limit")
 		}
 		if r.Cost > uint32(limiter.MaxCost) {
 			report(at+".cost", "must be from 1 to %d, is %d", limiter.MaxCost, r.Cost)
@@ -290,22 +290,23 @@ func (c *Config) routeProblems() []problem {
 			report(at+".max_answer_reservation", "must be from 1 to %d, is %d", limiter.MaxCost, r.MaxAnswerReservation)
 		}
 		if r.MaxAnswerReservation > 0 && r.Usage == "" {
-			report(at+".max_answer_reservation", "caps the tokens that usage reserves: add usage to this route, or remove the field")
+			report(at+".max_answer_reservation", "has no effect without usage, because it caps the tokens that usage reserves: "+
+				"add usage to this route, or remove this field")
 		}
 		if r.CostHeader != "" && !isToken(r.CostHeader) {
 			report(at+".cost_header", "must be the name of a header, such as X-Request-Cost")
 		}
 		if r.Unlimited && (r.Cost > 0 || r.CostHeader != "") {
-			report(at+".unlimited", "takes nothing from a limit, so it excludes cost and cost_header")
+			report(at+".unlimited", "an unlimited route is not counted, so it cannot have cost or cost_header")
 		}
 		switch {
 		case r.Public && r.Run:
-			report(at+".public", "a run needs a key, so its route cannot be public")
+			report(at+".public", "a route with run cannot be public, because a run needs an API key")
 		case r.Public && len(r.Tiers) > 0:
-			report(at+".public", "a route for certain tiers needs a key, so it cannot be public")
+			report(at+".public", "a route with tiers cannot be public, because the tier comes from the API key")
 		}
 		if r.PlainUsage != "" && len(c.Models) == 0 {
-			report(at+".plain_usage", "would count the same as usage, because there are no weights: add models, or remove the field")
+			report(at+".plain_usage", "would count the same tokens as usage, because no model has weights: add models, or remove this field")
 		}
 		found = append(found, c.tierProblems(at+".tiers", "route", r.Tiers)...)
 	}
@@ -319,12 +320,12 @@ func (c *Config) routeProblems() []problem {
 func (c *Config) tierProblems(at, what string, tiers []string) (found []problem) {
 	for i, name := range tiers {
 		if _, ok := c.Policy.Tier(name); !ok {
-			found = append(found, problem{Field: yamlfile.Index(at, i), Text: fmt.Sprintf("must be a tier of the policy, which has no tier %q", name)})
+			found = append(found, problem{Field: yamlfile.Index(at, i), Text: fmt.Sprintf("the policy has no tier %q", name)})
 		}
 	}
 	if d := c.Policy.DefaultTier(); len(tiers) > 0 && c.Policy.Keys() == 0 && c.Policy.KeyLookup() == nil && d != nil && !slices.Contains(tiers, d.Name()) {
 		found = append(found, problem{Field: at, Text: fmt.Sprintf(
-			"no key could use this %s: the policy lists no keys, so all have the default tier, %s", what, d.Name())})
+			"no key could use this %s: the policy lists no keys, so every key has the default tier, %s", what, d.Name())})
 	}
 	return found
 }

@@ -18,7 +18,7 @@ const maxFileSize = 1 << 20
 
 // ErrEmpty is the error for a configuration file that has no YAML value: only white space, comments, --- or null. A full
 // disk or a failed template leaves such a file, and the defaults would open all routes to every tier.
-var ErrEmpty = errors.New("the file is empty, so it has no routes and no policy: restore its settings, or write {} in it to use the defaults")
+var ErrEmpty = errors.New("the file is empty, so it has no routes and no policy: restore its contents, or write {} in it to use the defaults")
 
 // A ConfigFile is a configuration file and the files that it names. It notices when one of them changes. Its
 // methods must not be called at the same time.
@@ -134,7 +134,7 @@ func (f *ConfigFile) readUpstreamKey(name string) (string, error) {
 	if err != nil {
 		watch.ReadFailed()
 		f.unread = err.Error()
-		return "", fmt.Errorf("must be the path of a file with the key, from this file's folder: %w", errors.Unwrap(err))
+		return "", fmt.Errorf("must be the path of the file that contains the key, relative to this file's directory: %w", errors.Unwrap(err))
 	}
 	return parseUpstreamKey(data)
 }

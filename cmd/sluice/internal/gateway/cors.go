@@ -96,9 +96,9 @@ func (c CORS) problems() []problem {
 		var text string
 		switch {
 		case origin == anyOrigin && len(c.Origins) > 1:
-			text = "* stands for all pages, and so must be the only one"
+			text = "* allows every origin, so it must be the only entry"
 		case origin != anyOrigin && !validOrigin(origin):
-			text = "must be * or an origin as browsers send it: scheme, host, and the port if it is not the scheme's, as https://app.example; is " + strconv.Quote(origin)
+			text = "must be * or an origin as browsers send it, such as https://app.example (no path, and no default port), is " + strconv.Quote(origin)
 		default:
 			continue
 		}

@@ -23,7 +23,7 @@ func (x *exchange) readCost(h http.Header) {
 	value := strings.TrimSpace(values[len(values)-1])
 	units, err := strconv.ParseUint(value, 10, 32)
 	if err != nil || units > uint64(limiter.MaxCost) {
-		x.gateway.warn("the upstream's cost is no whole number from 0 to 1000000000: what was reserved stays counted",
+		x.gateway.warn("the upstream reported a cost that is not a whole number from 0 to 1000000000, so the reserved cost stays counted",
 			"request_id", x.id, "header", x.route.CostHeader, "value", x.redact(value[:min(len(value), 40)]))
 		return
 	}

@@ -63,7 +63,7 @@ func (d *decoder) document(data []byte) *yaml.Node {
 func (d *decoder) text(f field, to *string) bool {
 	text, ok := d.Text(f)
 	if ok && text == "" {
-		d.Report(f, "must be text, is empty")
+		d.Report(f, "must not be empty")
 	}
 	if text != "" {
 		*to = text

@@ -89,8 +89,9 @@ func New(cfg Config, upstream *url.URL, limiter Limiter, logger *slog.Logger) (*
 		metrics: metrics.NewGateway(),
 		pending: pendingPrompts{bytes: map[string]int{}},
 	}
-	g.promptMemory = g.newBudget(metrics.Prompts, "the memory for prompts is full, so the oldest are dropped")
-	g.connectionMemory = g.newBudget(metrics.Connections, "the memory for idle and rejected connections is full, so the oldest are closed")
+	g.promptMemory = g.newBudget(metrics.Prompts, "the memory limit for prompts was reached, so the oldest prompts are being dropped")
+	g.connectionMemory = g.newBudget(metrics.Connections, "the memory limit for idle and rejected connections was reached, "+
+		"so the oldest connections are being closed")
 	rules, err := g.newRules(cfg, &rules{})
 	if err != nil {
 		return nil, err
@@ -113,7 +114,8 @@ func New(cfg Config, upstream *url.URL, limiter Limiter, logger *slog.Logger) (*
 func (g *Gateway) warnOfDoubledVersion(routes []Route) {
 	hasVersion := func(r Route) bool { return r.API != "" && strings.Contains(" "+r.Pattern, " /v1/") }
 	if strings.HasSuffix(strings.TrimRight(g.upstream.Path, "/"), "/v1") && slices.ContainsFunc(routes, hasVersion) {
-		g.log.Warn("the upstream gets paths with /v1/v1, because its URL's path is put in front of each request's: remove /v1 from --upstream")
+		g.log.Warn("the upstream will get paths that start with /v1/v1, because the path of --upstream is prepended to every request path: " +
+			"remove /v1 from --upstream")
 	}
 }
 
@@ -140,7 +142,7 @@ func CheckUpstream(u *url.URL) error {
 		return errors.New("must be a URL such as http://127.0.0.1:9000")
 	case u.User != nil || u.RawQuery != "" || u.Fragment != "":
 		plain := url.URL{Scheme: u.Scheme, Host: u.Host, Path: u.Path, RawPath: u.RawPath}
-		return fmt.Errorf("the URL has a user, a query or a fragment, which the API would not get: write %s", &plain)
+		return fmt.Errorf("the URL must not contain a user, a query or a fragment: use %s", &plain)
 	case u.Port() == "":
 		return address.Host(u.Hostname())
 	}

@@ -290,10 +290,10 @@ func FuzzParseConfig(f *testing.F) {
 // An upstream whose certificate has another name is explained.
 func TestWrongUpstreamIsExplained(t *testing.T) {
 	err := x509.HostnameError{Certificate: new(x509.Certificate), Host: "api.example"}
-	if got := explainUpstream(err).Error(); got != err.Error()+" (write a name of the certificate in --upstream)" {
+	if got := explainUpstream(err).Error(); got != err.Error()+" (use a host name from the upstream's certificate in --upstream)" {
 		t.Error(got)
 	}
-	if got := explainUpstream(io.EOF).Error(); !strings.Contains(got, "it may want https:// in --upstream") {
+	if got := explainUpstream(io.EOF).Error(); !strings.Contains(got, "try https:// in --upstream") {
 		t.Error(got)
 	}
 }

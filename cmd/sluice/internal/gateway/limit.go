@@ -102,7 +102,7 @@ func (x *exchange) admit() admit.Verdict {
 	x.gateway.metrics.Decided(now.Sub(asked))
 	x.comparePolicies(verdict.Decision, now)
 	if x.caller.lookedUp && verdict.Reason == client.KeyUnknown {
-		x.gateway.warn("the nodes reject a key that this gateway has looked up: give them a policy with the same key_lookup", "request_id", x.id)
+		x.gateway.warn("the nodes rejected a key that this gateway looked up successfully: give the nodes a policy with the same key_lookup settings", "request_id", x.id)
 	}
 	return verdict
 }
@@ -129,7 +129,7 @@ func (x *exchange) refusalOf(verdict *admit.Verdict) (*contract.Error, time.Dura
 	case !refused:
 		return x.static, 0
 	case e.Code == contract.InternalError && verdict.Err != nil:
-		x.gateway.warn("limiter refused the call", "request_id", x.id, "tier", x.caller.named, "error", x.errorText(verdict.Err))
+		x.gateway.warn("the limiter rejected the call with an error", "request_id", x.id, "tier", x.caller.named, "error", x.errorText(verdict.Err))
 	case x.route.API != "" && x.asked && verdict.Reason == client.RateLimited:
 		shortage := verdict.Shortage()
 		e.Message, wait = x.explainLimit(shortage)
@@ -174,8 +174,8 @@ func (x *exchange) nodesCannotCount(reason client.Reason, err error) bool {
 	}
 	expected := err == nil && x.rules.Policy.RequireKnownKeys()
 	if !expected && x.gateway.warnedAddress.Due(time.Now(), time.Minute) {
-		x.gateway.log.Warn("the limiter's policy cannot count addresses, so this gateway counts them by itself: "+
-			"give both the same policy file, with the tier of anonymous.tier",
+		x.gateway.log.Warn("the nodes' policy does not allow counting by IP address, so this gateway is counting addresses locally: "+
+			"give the gateway and the nodes the same policy file, and include the tier named in anonymous.tier",
 			"tier", x.caller.named, "request_id", x.id, "reason", reason.String(), "error", x.errorText(err))
 	}
 	return true
@@ -204,7 +204,7 @@ func (x *exchange) comparePolicies(d client.Decision, now time.Time) {
 	}
 	time.AfterFunc(policyGrace, func() {
 		if g.rules.Load() == rules {
-			g.log.Warn("the limiter decides by another policy than this gateway has: give both the same file",
+			g.log.Warn("the nodes use a different policy than this gateway: give the gateway and the nodes the same policy file",
 				"tier", t.Name(), "limit", t.Limit(), "decided_limit", d.Limit, "request_id", x.id)
 		}
 	})

@@ -178,7 +178,7 @@ func TestKeyPrefixes(t *testing.T) {
 			if h := <-seen; h.Get(test.headers[0].name) != test.headers[0].value {
 				t.Errorf("the upstream did not get the key: %v", h)
 			}
-			if n := r.logs.count("any token counts as an API key"); n != map[bool]int{true: 1, false: 0}[test.prefixes == nil] {
+			if n := r.logs.count("any token is accepted as an API key"); n != map[bool]int{true: 1, false: 0}[test.prefixes == nil] {
 				t.Errorf("warned %d times of keys without a form", n)
 			}
 		})
@@ -227,7 +227,7 @@ func TestWarnsOfAnotherPolicy(t *testing.T) {
 		for range 3 {
 			r.request(t, "GET", "/", enterprise, nil)
 		}
-		const warning = "the limiter decides by another policy"
+		const warning = "the nodes use a different policy"
 		time.Sleep(gateway.PolicyGrace - time.Nanosecond)
 		synctest.Wait()
 		r.logs.want(t, warning, 0)
@@ -246,7 +246,7 @@ func TestHalvedLimitIsNoOtherPolicy(t *testing.T) {
 		}
 		time.Sleep(gateway.PolicyGrace)
 		synctest.Wait()
-		if n := r.logs.count("the limiter decides by another policy"); n != 0 {
+		if n := r.logs.count("the nodes use a different policy"); n != 0 {
 			t.Errorf("warned %d times", n)
 		}
 	})
@@ -307,7 +307,7 @@ func TestLastKnownHeaders(t *testing.T) {
 		if got := res.number(t, contract.HeaderRemaining); got != 9 {
 			t.Errorf("remaining is %d, want 9", got)
 		}
-		if r.logs.count("limiter refused the call") != 1 || strings.Contains(r.logs.String(), free) {
+		if r.logs.count("the limiter rejected the call") != 1 || strings.Contains(r.logs.String(), free) {
 			t.Errorf("log is %s", r.logs)
 		}
 	})

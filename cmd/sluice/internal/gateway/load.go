@@ -39,9 +39,9 @@ func parseConfig(data []byte, open namedFiles) (Config, []problem) {
 		}
 	}
 	if kind, line := textfile.Kind(data); len(d.Problems) > 0 && kind != "" && kind != textfile.GatewayConfig {
-		text := "this seems to be " + kind + ": docs/gateway.md explains what --config takes"
+		text := "this seems to be " + kind + ". See docs/sluice-gateway.md for the format of --config"
 		if kind == textfile.Policy {
-			text = "this seems to be a policy: the file of --config names it in its field policy"
+			text = "this seems to be a policy: pass the gateway's configuration to --config, and set its policy field to this file"
 		}
 		return c, []problem{{Line: line, Text: text}}
 	}
@@ -59,7 +59,7 @@ func (d *decoder) config(c *Config, root field, open namedFiles) {
 	m, _ := d.Mapping(root, "limiter", "fail", "allowance", "timeout", "lookup_timeout", "limiting", "policy", "key_prefixes", "anonymous", "trusted_proxies", "cors", "refusals", "sync_ceiling", "memory", "upstream_key_file", "upstream_key_header", "upstream_proxy", "models", "routes")
 	for i, p := range d.Problems {
 		if slices.Contains(flagsNotFields, p.Field) {
-			d.Problems[i].Text = "is not a field but a flag of sluice gateway: --" + p.Field
+			d.Problems[i].Text = "is a flag of sluice gateway, not a field of this file: use --" + p.Field
 		}
 	}
 	d.addresses(m.Get("limiter"), &c.Limiter)
@@ -153,7 +153,7 @@ func (d *decoder) route(f field) Route {
 		d.number(cost, int64(limiter.MaxCost), &r.Cost)
 	}
 	d.text(m.Get("cost_header"), &r.CostHeader)
-	r.Tiers = d.texts(m.Get("tiers"), "must name at least one tier; leave it out to allow all")
+	r.Tiers = d.texts(m.Get("tiers"), "must list at least one tier: omit the field to allow all tiers")
 	return r
 }
 
@@ -176,9 +176,9 @@ func (d *decoder) choice(f field, usual, other string) bool {
 func (d *decoder) cors(f field, c *CORS) {
 	m, ok := d.Mapping(f, "origins")
 	if ok && !m.Get("origins").Given() {
-		d.Report(f, `origins is required: the pages that may call the API, or ["*"]`)
+		d.Report(f, `origins is required: list the origins that may call the API, or use ["*"]`)
 	}
-	c.Origins = d.texts(m.Get("origins"), `must name at least one origin, or "*" for all pages`)
+	c.Origins = d.texts(m.Get("origins"), `must list at least one origin, or "*" for all origins`)
 }
 
 // refusals stores the entries of the mapping f in c.Refusals, which it makes if needed. The names in f are the codes of the
@@ -230,7 +230,7 @@ func (d *decoder) duration(f field, to *time.Duration) {
 	}
 	v, ok := policy.ParsePeriod(f.Value.Value)
 	if f.Value.Kind != yaml.ScalarNode || !ok {
-		d.Report(f, "must be a duration with its unit, such as 50ms or 300s")
+		d.Report(f, "must be a duration with a unit, such as 50ms or 300s")
 		return
 	}
 	*to = v
@@ -252,7 +252,7 @@ func (d *decoder) network(f field) netip.Prefix {
 	}
 	switch {
 	case err != nil:
-		d.Report(f, "must be a network such as 10.0.0.0/8, or an address; is %q", s)
+		d.Report(f, "must be an IP address or a network such as 10.0.0.0/8, is %q", s)
 	case p.Addr().Is4In6():
 		d.Report(f, "must be written as an IPv4 network, is %q", s)
 	}

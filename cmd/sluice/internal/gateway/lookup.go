@@ -73,7 +73,7 @@ func (c *caller) awaitsLookup() bool { return c.lookupDenial() == client.LookupP
 // reloadLookupFiles reads the token and the CA for key lookups at once.
 func (g *Gateway) reloadLookupFiles() {
 	if err := g.lookups.Reload(); err != nil {
-		g.log.Error("SIGHUP: a file for key lookups is rejected, and the old one stays in use", "error", err.Error())
+		g.log.Error("SIGHUP: rejected the token file or CA file for key lookups, keeping the previous version", "error", err.Error())
 	}
 }
 
@@ -99,12 +99,12 @@ func (c *Config) lookupMistakes() (all []Mistake) {
 		return l.Covers(own) || slices.ContainsFunc(l.Prefixes, func(prefix string) bool { return strings.HasPrefix(prefix, own) })
 	}
 	if len(c.KeyPrefixes) > 0 && !slices.ContainsFunc(c.KeyPrefixes, overlaps) {
-		all = append(all, Mistake{Text: "no key is looked up, because none can begin with both one of key_prefixes " +
-			"and one of the policy's key_lookup.prefixes: add the policy's prefixes to key_prefixes"})
+		all = append(all, Mistake{Text: "no key will be looked up, because key_prefixes does not overlap with the policy's key_lookup.prefixes: " +
+			"add the policy's prefixes to key_prefixes"})
 	}
 	if l.UseDefaultTier && c.UpstreamKey != "" {
-		all = append(all, Mistake{Text: "while key lookups fail or are slow, anybody can invent a key and use the upstream " +
-			"with that of upstream_key_file: set key_lookup.on_failure to deny in the policy"})
+		all = append(all, Mistake{Text: "while key lookups are failing or slow, anyone can call the upstream with a random key, " +
+			"at the expense of the key in upstream_key_file: set key_lookup.on_failure to deny in the policy"})
 	}
 	return all
 }

@@ -70,7 +70,7 @@ func TestLookedUpKeyFollowsItsEntry(t *testing.T) {
 		change("")
 		r.post(t, "/", customer, "").wantError(t, contract.InvalidAPIKey)
 
-		r.logs.want(t, "the limiter decides by another policy", 0)
+		r.logs.want(t, "the nodes use a different policy", 0)
 		if strings.Contains(r.logs.String(), customer) {
 			t.Errorf("the log has the key:\n%s", r.logs)
 		}
@@ -229,7 +229,7 @@ func TestWarnsIfNodesRejectLookedUpKeys(t *testing.T) {
 		r := newLookupRig(t, setup{node: testPolicy(t, "require_known_keys: true")}, "", "")
 		r.app.Set(customer, `{"tier": "pro"}`)
 		r.post(t, "/", customer, "").wantError(t, contract.InvalidAPIKey)
-		r.logs.want(t, "the nodes reject a key that this gateway has looked up", 1)
+		r.logs.want(t, "the nodes rejected a key that this gateway looked up", 1)
 	})
 }
 

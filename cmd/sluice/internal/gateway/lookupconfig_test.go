@@ -26,9 +26,9 @@ func TestLookupConfiguration(t *testing.T) {
 	}{
 		"no default tier":       {},
 		"same prefixes":         {fields: "prefixes: [sk_]"},
-		"narrower prefixes":     {fields: "prefixes: [sk_live_a]", want: "outside key_lookup.prefixes would have no tier"},
+		"narrower prefixes":     {fields: "prefixes: [sk_live_a]", want: "don't match key_lookup.prefixes would have no tier"},
 		"narrower with default": {fields: "prefixes: [sk_live_a]", extra: "default_tier: free"},
-		"other prefixes":        {fields: "prefixes: [ab_]", extra: "default_tier: free", want: "no key is looked up"},
+		"other prefixes":        {fields: "prefixes: [ab_]", extra: "default_tier: free", want: "no key will be looked up"},
 		"missing token":         {fields: "token_file: missing.token", want: "policy: key_lookup.token_file: "},
 		"any token is a key":    {change: func(c *gateway.Config) { c.KeyPrefixes = nil }},
 		"upstream key":          {change: func(c *gateway.Config) { c.UpstreamKey = providerKey }},
@@ -72,7 +72,7 @@ func TestReloadAddsAndRemovesKeyLookup(t *testing.T) {
 
 		f.write(t, "policy.yaml", withLookup)
 		time.Sleep(10 * filewatch.Interval)
-		f.logs.want(t, "the new configuration is refused", 1)
+		f.logs.want(t, "rejected the new configuration", 1)
 		if len(f.logs.Lines("key_lookup.token_file", "lookup.token")) != 1 || f.gateway.LookupStatus() != nil {
 			t.Fatalf("the missing token isn't reported:\n%s", f.logs)
 		}
@@ -94,7 +94,7 @@ func TestReloadAddsAndRemovesKeyLookup(t *testing.T) {
 		}
 		f.write(t, "gateway.yaml", followedConfig+"lookup_timeout: 200ms\n")
 		f.hangUp()
-		f.logs.want(t, "SIGHUP: a file for key lookups is rejected", 1)
+		f.logs.want(t, "SIGHUP: rejected the token file or CA file for key lookups", 1)
 		app.Override(lookuptest.Hang)
 		start := time.Now()
 		f.post(t, "/", colleague, "").wantError(t, contract.ServiceUnavailable)

@@ -101,7 +101,7 @@ func TestInventedKeysDisplaceOnlyTheirOwnPrompts(t *testing.T) {
 			conn.Close()
 		}
 		r.wantPromptMemory(t, 0)
-		r.logs.want(t, "the memory for prompts is full", 1)
+		r.logs.want(t, "the memory limit for prompts was reached", 1)
 	})
 }
 

@@ -74,17 +74,17 @@ func (r *Route) meterProblems(at string) (found []problem) {
 	case r.API != "" && r.API != modelapi.OpenAI && r.API != modelapi.Anthropic:
 		report(".api", "must be openai or anthropic, is %q", r.API)
 	case r.Usage != "" && r.API == "":
-		report(".usage", "is read from the answers of a model: add api: openai, or api: anthropic")
+		report(".usage", "needs api, because token usage is read from the model's responses: add api: openai or api: anthropic")
 	case r.Usage != "" && twice:
-		report(".usage", "names a meter that is in meters too: leave it out there")
+		report(".usage", "this meter is also listed in meters: remove it from meters")
 	case r.PlainUsage != "" && r.Usage == "":
-		report(".plain_usage", "is a second meter next to that of usage: add usage, with the meter for weighted tokens")
+		report(".plain_usage", "needs usage as well: add usage, and set it to the meter for weighted tokens")
 	case r.PlainUsage != "" && slices.Index(names, r.PlainUsage) < len(names)-1:
-		report(".plain_usage", "names a meter that is in usage or meters too: give it a meter of its own")
+		report(".plain_usage", "this meter is already used in usage or meters: choose a separate meter")
 	case len(names) > contract.MaxMeters:
-		report(".meters", "must be at most %d, with that of usage", contract.MaxMeters)
+		report(".meters", "must have at most %d meters, including the meter in usage", contract.MaxMeters)
 	case len(names) > 0 && r.Unlimited:
-		report(".unlimited", "takes nothing from a limit, so it excludes meters and usage")
+		report(".unlimited", "an unlimited route is not counted, so it cannot have meters or usage")
 	}
 	return found
 }
@@ -94,13 +94,13 @@ func (r *Route) meterProblems(at string) (found []problem) {
 func (c *Config) meterMistakes(r *Route) (all []Mistake) {
 	for _, name := range r.meterNames() {
 		if _, ok := c.Policy.Meter(name); !ok {
-			all = append(all, Mistake{"a route names a meter that this policy lacks, and its requests get 500 if that of the nodes lacks it too: " +
-				"add it to the meters of a tier, and name the nodes' file in the field policy", []any{"pattern", r.Pattern, "meter", name}})
+			all = append(all, Mistake{"a route uses a meter that this policy does not define. If the nodes' policy does not define it either, " +
+				"the route's requests get 500. Add the meter to a tier, and set the policy field to the nodes' policy file", []any{"pattern", r.Pattern, "meter", name}})
 		}
 		for _, t := range c.Policy.KeyTiers() {
 			if m := t.Meter(name); m != nil && m.Limit() < r.Meters[name] && !t.Shadow() && r.isFor(t) {
-				all = append(all, Mistake{"a route takes more of a meter than a tier's smallest limit, so all its requests get 422: " +
-					"take less, or raise the limit", []any{"pattern", r.Pattern, "meter", name, "tier", t.Name()}})
+				all = append(all, Mistake{"a route uses more units of a meter than a tier's smallest limit, " +
+					"so that tier's requests to the route always get 422: use fewer units, or raise the limit", []any{"pattern", r.Pattern, "meter", name, "tier", t.Name()}})
 			}
 		}
 	}
@@ -118,8 +118,8 @@ func (c *Config) misspelledMeters() (all []Mistake) {
 		lacking := slices.IndexFunc(taken, func(name string) bool { return t.Meter(name) == nil })
 		for _, m := range t.Meters() {
 			if lacking >= 0 && !slices.Contains(taken, m.MeterName()) && policy.Showable(m.MeterName()) {
-				all = append(all, Mistake{"a tier has a meter that no route uses, and lacks one that a route uses: " +
-					"if the name is misspelled, the tier has no such limit", []any{"tier", t.Name(), "has", m.MeterName(), "lacks", taken[lacking]}})
+				all = append(all, Mistake{"a tier has a meter that no route uses, and is missing a meter that a route uses: check for a misspelled name, " +
+					"because the tier has no limit for the missing meter", []any{"tier", t.Name(), "has", m.MeterName(), "lacks", taken[lacking]}})
 			}
 		}
 	}
@@ -166,6 +166,6 @@ func (c *Config) usageMistakes() []Mistake {
 	if meter == "" || len(uncounted) == 0 {
 		return nil
 	}
-	return []Mistake{{"some paths of a model count no tokens: give them a route with usage, or name in their route's tiers who may use them",
+	return []Mistake{{"tokens are not counted on some model API paths: add a route with usage for these paths, or restrict their route with tiers",
 		[]any{"paths", strings.Join(uncounted, " ")}}}
 }

@@ -84,7 +84,7 @@ func TestNobodySeesTheUpstreamsKey(t *testing.T) {
 				t.Errorf("status %d, %s", res.status, all)
 			}
 		}
-		if r.logs.count("the upstream answers 401") == 0 {
+		if r.logs.count("the upstream returned 401") == 0 {
 			t.Error("no warning")
 		}
 	})
@@ -122,21 +122,21 @@ func TestTheFieldsOfMetersAndModels(t *testing.T) {
 	if err != nil || !reflect.DeepEqual(c.Routes, want) {
 		t.Fatalf("%+v, %v", c.Routes, err)
 	}
-	for _, text := range []string{"meter search]", "meter tokens]", "anybody can make up a key"} {
+	for _, text := range []string{"meter search]", "meter tokens]", "anyone can call the upstream with a random key"} {
 		if all := fmt.Sprint(c.Mistakes()); !strings.Contains(all, text) {
 			t.Errorf("the warnings lack %q: %s", text, all)
 		}
 	}
 	for fields, want := range map[string]string{
 		"api: gemini":                           "api: must be openai or anthropic",
-		"usage: tokens":                         "usage: is read from the answers of a model",
+		"usage: tokens":                         "usage: needs api",
 		"api: openai, usage: Tokens":            "usage: a meter's name",
-		"api: openai, usage: a, meters: {a: 1}": "usage: names a meter that is in meters too",
+		"api: openai, usage: a, meters: {a: 1}": "usage: this meter is also listed in meters",
 		"meters: {requests: 1}":                 "meters: no meter can have the name requests",
 		"meters: {a: -1}":                       "meters.a: must be a whole number",
 		"meters: {a: 1, a: 2}":                  "twice",
 		"meters: [a]":                           "meters: must be a mapping",
-		"meters: {a: 1}, unlimited: true":       "excludes meters and usage",
+		"meters: {a: 1}, unlimited: true":       "cannot have meters or usage",
 		"errors: true":                          "errors: must be",
 		"host: example.com":                     "host: must be keep or upstream",
 	} {

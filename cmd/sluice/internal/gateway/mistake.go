@@ -22,40 +22,39 @@ func (c *Config) Mistakes() (all []Mistake) {
 		warn(limitingOffWarning)
 	}
 	if c.Allowance != nil && c.Fail == client.FailClosed {
-		warn("allowance has no effect, because no request passes without a decision: set fail: open, or remove allowance")
+		warn("allowance has no effect, because the gateway fails closed: set fail: open, or remove allowance")
 	}
 	if a := c.Allowance; a != nil && a.PerKey >= a.Total {
-		warn("one key can use up the allowance of all keys: make allowance.total larger than allowance.per_key",
+		warn("a single key can use up the whole fail-open allowance: make allowance.total larger than allowance.per_key",
 			"per_key", a.PerKey, "total", a.Total)
 	}
 	for _, route := range c.Routes {
 		if method := unusualMethod(route.Pattern); method != "" {
-			warn("the method of a route is unusual: if it is misspelled, the route matches no request",
+			warn("a route has an unusual HTTP method: check the spelling, because a misspelled method matches no requests",
 				"pattern", route.Pattern, "method", method)
 		}
 		all = append(all, c.meterMistakes(&route)...)
 		if tiers := c.tiersBelowCost(&route); len(tiers) > 0 {
-			warn("a route costs more than a tier's smallest limit, so all its requests get 422: "+
-				"lower the cost, raise the limit, or name in the route's tiers who may use it",
+			warn("a route costs more than a tier's smallest limit, so that tier's requests to the route always get 422: lower the cost, "+
+				"raise the limit, or restrict the route with tiers",
 				"pattern", route.Pattern, "cost", route.Cost, "tiers", strings.Join(tiers, ", "))
 		}
 	}
 	if len(c.KeyPrefixes) == 0 && !c.rejectsUnknownKeys() {
-		warn("any token counts as an API key, and each has a limit of its own: " +
-			"set key_prefixes, or require_known_keys in the policy")
+		warn("any token is accepted as an API key and gets its own limit: set key_prefixes, or set require_known_keys in the policy")
 	}
 	if c.UpstreamKey != "" && !c.rejectsUnknownKeys() {
-		warn("anybody can make up a key, and use the upstream with that of upstream_key_file: " +
-			"list the keys in the policy, and set require_known_keys")
+		warn("anyone can call the upstream with a random key, at the expense of the key in upstream_key_file: list your keys in the policy, " +
+			"and set require_known_keys")
 	}
 	switch {
 	case c.UpstreamKey == "" || len(c.UpstreamKey) >= longSecret:
 	case c.upstreamSecret() == "":
-		warn("the key in upstream_key_file is a short placeholder, and is not kept secret: if the upstream needs no key, " +
-			"remove upstream_key_file (the upstream then gets the clients' keys); otherwise put its key into the file")
+		warn("the key in upstream_key_file looks like a short placeholder, so the gateway does not keep it secret. " +
+			"Put the upstream's real key in the file. If the upstream needs no key, remove upstream_key_file, and the upstream will get the clients' keys")
 	default:
-		warn("the key in upstream_key_file is short, and the upstream's errors and headers are hidden whenever they contain it as a word: "+
-			"use a longer key, or remove upstream_key_file if the upstream needs none", "recommended_length", longSecret)
+		warn("the key in upstream_key_file is short, and the gateway hides every upstream error or header that contains the key as a word: "+
+			"use a longer key, or remove upstream_key_file if the upstream needs no key", "recommended_length", longSecret)
 	}
 	return slices.Concat(all, c.lookupMistakes(), c.misspelledMeters(), c.usageMistakes(), c.modelMistakes())
 }

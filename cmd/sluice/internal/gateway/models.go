@@ -99,7 +99,7 @@ func (d *decoder) models(f field) []Model {
 	}
 	names := namesIn(f)
 	if len(names) == 0 || len(names) > maxModels {
-		d.Report(f, "must have 1 to %d models, has %d; leave it out to count plain tokens", maxModels, len(names))
+		d.Report(f, "must have 1 to %d models, has %d: omit the field to count unweighted tokens", maxModels, len(names))
 		return nil
 	}
 	byName, _ := d.Mapping(f, names...)
@@ -119,7 +119,7 @@ func (d *decoder) model(name string, f field) Model {
 	}
 	for _, required := range []string{"input", "output"} {
 		if !m.Get(required).Given() {
-			d.Report(f, "%s is required: the units that one %[1]s token costs, or 0 if it is free", required)
+			d.Report(f, "%s is required: set it to the number of units that one %[1]s token costs, or to 0 if such tokens are free", required)
 		}
 	}
 	input := d.weight(m.Get("input"), 0)
@@ -129,7 +129,7 @@ func (d *decoder) model(name string, f field) Model {
 			Input: input, CachedInput: d.weight(m.Get("cached_input"), input), CacheWrite: d.weight(m.Get("cache_write"), input),
 			Output: d.weight(m.Get("output"), 0),
 		},
-		Tiers: d.texts(m.Get("tiers"), "must name at least one tier; leave it out to allow all"),
+		Tiers: d.texts(m.Get("tiers"), "must list at least one tier: omit the field to allow all tiers"),
 	}
 }
 
@@ -156,11 +156,11 @@ func (c *Config) modelProblems() (found []problem) {
 		}
 		switch other, twice := byLowerName[lower]; {
 		case !modelapi.IsModelName(m.Name):
-			report("a model's name must have 1 to %d bytes of printable text, with no space at its ends", modelapi.MaxModelName)
+			report("a model name must be 1 to %d bytes of printable text, without leading or trailing spaces", modelapi.MaxModelName)
 		case m.isPattern() && !isPlainName(strings.ReplaceAll(m.Name, "*", "x")):
-			report("a pattern may have only *, letters, digits and %s, and no two dots in a row: list other names in full", namePunctuation)
+			report("a pattern may contain only *, letters, digits and %s, and no two dots in a row: write other model names in full", namePunctuation)
 		case twice:
-			report("differs from %q only in case, which some servers ignore: remove one of them", other)
+			report("differs from %q only in case, and some servers ignore case: remove one of the two", other)
 		}
 		byLowerName[lower] = m.Name
 		found = append(found, c.tierProblems(at+".tiers", "model", m.Tiers)...)
@@ -181,8 +181,9 @@ func (c *Config) modelMistakes() (all []Mistake) {
 	for _, m := range c.Models {
 		restricted := len(m.Tiers) > 0 && (len(others.Tiers) == 0 || slices.ContainsFunc(others.Tiers, func(t string) bool { return !m.isFor(t) }))
 		if restricted || m.Price.Input > others.Price.Input || m.Price.Output > others.Price.Output {
-			return append(all, Mistake{`the entry "*" is cheaper than a model, or open to more tiers, and applies to any other name that the upstream ` +
-				`accepts for that model: give "*" the highest price and the fewest tiers, or remove it`, []any{"model", m.Name}})
+			return append(all, Mistake{`the entry "*" is cheaper than a listed model or is open to more tiers, ` +
+				"so clients could get that model on those terms under another name that the upstream accepts: " +
+				`give "*" the highest price and the fewest tiers, or remove it`, []any{"model", m.Name}})
 		}
 	}
 	return all

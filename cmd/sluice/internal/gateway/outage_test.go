@@ -85,7 +85,7 @@ func TestKeyOverItsLimitStaysDeniedInAnOutage(t *testing.T) {
 func TestMistakesInTheAllowance(t *testing.T) {
 	for text, want := range map[string]string{
 		"allowance: {}":                          "no effect",
-		"fail: open\nallowance: {per_key: 1000}": "use up the allowance",
+		"fail: open\nallowance: {per_key: 1000}": "use up the whole fail-open allowance",
 		"fail: open\nallowance: {}":              "[]",
 	} {
 		c, err := load(write(t, text))

@@ -28,8 +28,8 @@ func checkPattern(pattern string) string {
 	if parts != nil && !noMethod.MatchString(parts[1]) && isClean(parts[2]) && !notInPaths.MatchString(parts[2]) && registers(http.NewServeMux(), pattern) {
 		return ""
 	}
-	return fmt.Sprintf("%q is no pattern of a route: write a path such as /admin/ for all below it, or /files/{id} for one segment, "+
-		"and before it one method in capitals if only that counts; escape signs that are meant literally, as %%2A for *", pattern)
+	return fmt.Sprintf("%q is not a valid route pattern. Use a path such as /admin/ (everything under it) or /files/{id} (one variable "+
+		"segment), optionally preceded by one uppercase method. Percent-encode special characters to match them literally, such as %%2A for *", pattern)
 }
 
 // isClean reports whether the path p has neither doubled slashes nor dot segments.

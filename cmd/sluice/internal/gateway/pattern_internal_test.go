@@ -20,7 +20,7 @@ func TestPatternsOfOtherServers(t *testing.T) {
 		"Path(`/users/{id:[0-9]+}`) && Methods(`GET`, `POST`)", "!PathPrefix(`/api`)", "", " ", "/{", "/{a}b", "/{a}/{a}",
 		"/{a...}/b", "/{$}/x",
 	} {
-		if text := checkPattern(pattern); !strings.Contains(text, "write a path such as /admin/") {
+		if text := checkPattern(pattern); !strings.Contains(text, "Use a path such as /admin/") {
 			t.Errorf("%q: %q, want that it is refused", pattern, text)
 		}
 	}

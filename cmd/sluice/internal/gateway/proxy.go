@@ -139,7 +139,7 @@ func (x *exchange) fail(err error) {
 	cause := context.Cause(x.ctx)
 	switch {
 	case errors.Is(cause, errCeiling):
-		x.warn("sync ceiling reached", x.ceilingError())
+		x.warn("the upstream did not respond within sync_ceiling", x.ceilingError())
 		x.refuse(contract.Error{Code: contract.SyncTimeoutUpgradeAsync}, 0)
 	case errors.Is(cause, errUploadTooLarge):
 		x.refuse(contract.Error{Code: contract.PayloadTooLarge}, 0)
@@ -171,13 +171,13 @@ func explainUpstream(err error) error {
 	var named x509.HostnameError
 	switch {
 	case errors.As(err, &plain):
-		return fmt.Errorf("%w (the upstream speaks plain text: write http:// in --upstream)", err)
+		return fmt.Errorf("%w (the upstream does not use TLS: use http:// in --upstream)", err)
 	case errors.As(err, &untrusted):
-		return fmt.Errorf("%w (name a file in PEM with the authority of the upstream's certificate in SSL_CERT_FILE)", err)
+		return fmt.Errorf("%w (set SSL_CERT_FILE to a PEM file that contains the upstream's CA certificate)", err)
 	case errors.As(err, &named):
-		return fmt.Errorf("%w (write a name of the certificate in --upstream)", err)
+		return fmt.Errorf("%w (use a host name from the upstream's certificate in --upstream)", err)
 	case errors.Is(err, io.EOF):
-		return fmt.Errorf("%w (the upstream closed the connection without an answer: if it always does, it may want https:// in --upstream)", err)
+		return fmt.Errorf("%w (the upstream closed the connection without responding: if this happens on every request, try https:// in --upstream)", err)
 	}
 	return err
 }

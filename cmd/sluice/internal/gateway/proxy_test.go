@@ -327,8 +327,8 @@ func TestUpstreamWithAnotherScheme(t *testing.T) {
 		encrypted.StartTLS()
 		plain.Start()
 		for at, remedy := range map[string]string{
-			encrypted.URL: "in SSL_CERT_FILE)",
-			"https://" + plain.Listener.Addr().String(): "write http:// in --upstream)",
+			encrypted.URL: "(set SSL_CERT_FILE to",
+			"https://" + plain.Listener.Addr().String(): "use http:// in --upstream)",
 		} {
 			r := newRig(t, setup{network: network, at: at})
 			r.request(t, "GET", "/", pro, nil).wantError(t, contract.UpstreamError)

@@ -72,11 +72,11 @@ func (c *Config) refusalProblems() []problem {
 		at := yamlfile.Join("refusals", string(entry.Code))
 		switch {
 		case own.Message == "" && own.Body == "":
-			report(at, "must have a message, or a body in place of the contract's")
+			report(at, "must have either a message, or a body that replaces the default error body")
 		case own.Message != "" && own.Body != "":
-			report(at, "has a message and a body: put the message into the body, and leave message out")
+			report(at, "cannot have both message and body: put the message in the body, and remove message")
 		case own.Type != "" && own.Body == "":
-			report(at+".type", "is the media type of body, which is missing")
+			report(at+".type", "sets the media type of body, but body is missing")
 		case len(own.Body) > maxErrorBody:
 			report(at+".body", "must be at most %d bytes, is %d", maxErrorBody, len(own.Body))
 		}
@@ -88,7 +88,7 @@ func (c *Config) refusalProblems() []problem {
 		}
 	}
 	if known < len(c.Refusals) {
-		report("refusals", "has a code that the contract lacks")
+		report("refusals", "has an unknown error code")
 	}
 	return found
 }

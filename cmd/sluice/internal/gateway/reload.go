@@ -34,9 +34,9 @@ func (g *Gateway) Follow(ctx context.Context, file *ConfigFile, hangups <-chan o
 		case <-hangups:
 			switch {
 			case file == nil:
-				g.log.Info("SIGHUP: there is nothing to read again, as the gateway was started without --config")
+				g.log.Info("SIGHUP: nothing to reload, because the gateway was started without --config")
 			case file.isPipe():
-				g.log.Warn("SIGHUP: the configuration cannot be read again, as it came from a pipe")
+				g.log.Warn("SIGHUP: cannot reload the configuration, because it was read from a pipe")
 			default:
 				g.reload(file)
 			}
@@ -73,7 +73,7 @@ func (g *Gateway) apply(cfg Config, err error) {
 		kept = cfg.keepFixed(&old.Config)
 		if cfg.same(&old.Config) {
 			g.metrics.Reloaded(metrics.Unchanged)
-			g.log.Info("the configuration means what it meant", "policy", cfg.Policy.Fingerprint())
+			g.log.Info("configuration unchanged", "policy", cfg.Policy.Fingerprint())
 			g.warnKept(kept)
 			return
 		}
@@ -82,7 +82,7 @@ func (g *Gateway) apply(cfg Config, err error) {
 			next.settled = time.Now().Add(policyGrace)
 			g.setRules(next)
 			g.metrics.Reloaded(metrics.Applied)
-			g.log.Info("the configuration has changed", "routes", len(cfg.Routes),
+			g.log.Info("configuration reloaded", "routes", len(cfg.Routes),
 				"policy", cfg.Policy.Fingerprint(), "before", old.Policy.Fingerprint(), "known_keys", cfg.Policy.Keys())
 			g.metrics.ReportLosses(g.log, cfg.Policy.Lost(old.Policy))
 			if old.LimitingOff && !cfg.LimitingOff {
@@ -94,7 +94,7 @@ func (g *Gateway) apply(cfg Config, err error) {
 		}
 	}
 	g.metrics.Reloaded(metrics.Refused)
-	g.log.Error("the new configuration is refused: the old one stays", "policy", old.Policy.Fingerprint(), "error", err.Error())
+	g.log.Error("rejected the new configuration, keeping the previous configuration", "policy", old.Policy.Fingerprint(), "error", err.Error())
 	if cfg.LimitingOff && !old.LimitingOff {
 		// The switch must work when a broken policy file is the cause of the emergency.
 		next := *old
@@ -106,7 +106,7 @@ func (g *Gateway) apply(cfg Config, err error) {
 
 // limitingOffWarning is logged when limiting is switched off, and then every remindEvery.
 const (
-	limitingOffWarning = "limiting is off, so no request is counted or limited: to switch it back on, remove limiting: off from the configuration"
+	limitingOffWarning = `limiting is off, so no requests are counted or limited: to turn it back on, remove "limiting: off" from the configuration`
 	remindEvery        = time.Minute
 )
 
@@ -141,7 +141,7 @@ func (c *Config) keepFixed(old *Config) (kept []string) {
 
 func (g *Gateway) warnKept(fields []string) {
 	if len(fields) > 0 {
-		g.log.Warn("some new values are refused until the gateway restarts: the old ones stay", "fields", strings.Join(fields, ", "))
+		g.log.Warn("some changed settings keep their previous values until you restart the gateway", "fields", strings.Join(fields, ", "))
 	}
 }
 

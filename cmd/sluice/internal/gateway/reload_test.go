@@ -86,7 +86,7 @@ func (f *followed) awaitPolls() {
 // wantChanges requires that the gateway has applied n new configurations.
 func (f *followed) wantChanges(t *testing.T, n int) {
 	t.Helper()
-	f.logs.want(t, "the configuration has changed", n)
+	f.logs.want(t, "configuration reloaded", n)
 }
 
 // A customer becomes enterprise while the gateway serves, then the route is closed.
@@ -136,12 +136,12 @@ func TestABadConfigurationIsRefused(t *testing.T) {
 		for i, bad := range []string{"routes: [{patern: /}]", "", "# routes:\n", "---\n", "null", "\uFEFF", "policy: missing.yaml", "policy: [a]"} {
 			f.write(t, "gateway.yaml", bad)
 			f.hangUp()
-			f.logs.want(t, "the new configuration is refused", i+1)
+			f.logs.want(t, "rejected the new configuration", i+1)
 			f.request(t, "GET", "/templates", pro, nil).wantError(t, contract.Forbidden)
 		}
 		f.write(t, "gateway.yaml", followedConfig)
 		f.hangUp()
-		f.logs.want(t, "the configuration means what it meant", 1)
+		f.logs.want(t, "configuration unchanged", 1)
 	})
 }
 
@@ -151,8 +151,8 @@ func TestWhatNeedsARestartIsRefused(t *testing.T) {
 		f := follow(t, setup{})
 		f.write(t, "gateway.yaml", strings.Replace(followedConfig, ":7070", ":7071\nfail: open\nallowance: {}\ntimeout: 1s", 1)+"cors: {origins: [\"*\"]}\n")
 		f.hangUp()
-		f.logs.want(t, "some new values are refused until the gateway restarts", 1)
-		if f.logs.count("the configuration has changed") != 1 || !strings.Contains(f.logs.String(), `"fields":"limiter, fail, allowance, timeout"`) {
+		f.logs.want(t, "some changed settings keep their previous values until you restart the gateway", 1)
+		if f.logs.count("configuration reloaded") != 1 || !strings.Contains(f.logs.String(), `"fields":"limiter, fail, allowance, timeout"`) {
 			t.Errorf("the log is\n%s", f.logs)
 		}
 	})

@@ -49,10 +49,10 @@ func (t *routeTable) add(r *Route, before []Route) string {
 	for _, other := range before {
 		pair := http.NewServeMux()
 		if registers(pair, other.Pattern) && !registers(pair, r.Pattern) {
-			return fmt.Sprintf("%q and %q match some of the same requests, and neither is the more specific", r.Pattern, other.Pattern)
+			return fmt.Sprintf("%q and %q match some of the same requests, and neither pattern is more specific", r.Pattern, other.Pattern)
 		}
 	}
-	return fmt.Sprintf("%q matches requests of another pattern, and neither is the more specific", r.Pattern)
+	return fmt.Sprintf("%q matches some of the same requests as another pattern, and neither pattern is more specific", r.Pattern)
 }
 
 // registers reports whether mux accepts pattern, and registers the pattern if so. ServeMux panics if it does not

@@ -189,7 +189,7 @@ func TestBrokenResponseFreesTheSlot(t *testing.T) {
 				t.Errorf("length %q: status %d, %q, %v; want a body that breaks off", length, res.status, res.body, res.err)
 			}
 			r.waitInUse(t, free, 0)
-			if r.logs.count("upstream broke off its response") != 1 {
+			if r.logs.count("the upstream's response ended unexpectedly") != 1 {
 				t.Errorf("length %q: log is %s", length, r.logs)
 			}
 		}
@@ -280,7 +280,7 @@ func TestWorkerFasterThanItsAnswer(t *testing.T) {
 		if res := r.request(t, "POST", "/run", free, nil); res.status != 202 {
 			t.Fatalf("status %d", res.status)
 		}
-		if strings.Contains(r.logs.String(), "run may count") {
+		if strings.Contains(r.logs.String(), "run may stay counted") {
 			t.Errorf("log is %s", r.logs)
 		}
 		if n := r.inUse(t, free); n != 0 {
@@ -300,7 +300,7 @@ func TestTheLogSaysThatASlotMayStayTaken(t *testing.T) {
 			upstream: func(http.ResponseWriter, *http.Request) { limiter.SetDown(true) },
 		})
 		r.request(t, "POST", "/run", free, nil)
-		r.logs.Await(t, "run may count until its lease expires")
+		r.logs.Await(t, "run may stay counted until the lease expires")
 	})
 }
 

@@ -58,7 +58,7 @@ func (g *Gateway) Serve(ctx context.Context, l net.Listener) error {
 	case err := <-failed: // the listener broke
 		failure = fmt.Errorf("gateway: %w", err)
 	case <-ctx.Done():
-		g.log.Info("stopping: requests under way may finish", "drain_timeout", g.DrainTimeout)
+		g.log.Info("shutting down: waiting for in-flight requests to finish", "drain_timeout", g.DrainTimeout)
 	}
 	g.ending.Store(true)
 
@@ -67,7 +67,7 @@ func (g *Gateway) Serve(ctx context.Context, l net.Listener) error {
 	_ = l.Close()
 	g.awaitLastRequests(drain)
 	if err := s.Shutdown(drain); err != nil && !errors.Is(err, net.ErrClosed) && failure == nil {
-		failure = fmt.Errorf("gateway: requests still under way after %v were cut off", limiter.FormatPeriod(g.DrainTimeout))
+		failure = fmt.Errorf("gateway: aborted the requests that were still in flight after %v", limiter.FormatPeriod(g.DrainTimeout))
 	}
 	cut()
 	_ = s.Close() // closes the connections that are still open

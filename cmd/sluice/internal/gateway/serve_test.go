@@ -104,7 +104,7 @@ func TestStopCutsOffWhatDoesNotFinish(t *testing.T) {
 		testwait.Receive(t, "the upstream has the request", started)
 		start := time.Now()
 		stop()
-		if err := <-done; err == nil || !strings.Contains(err.Error(), "cut off") {
+		if err := <-done; err == nil || !strings.Contains(err.Error(), "aborted the requests") {
 			t.Errorf("Serve returned %v", err)
 		}
 		wantElapsed(t, start, gateway.DefaultDrainTimeout)

@@ -70,9 +70,9 @@ func (x *exchange) askForUsage() (modelapi.Edit, bool) {
 }
 
 func (x *exchange) noteRejection(use modelUse, named bool) {
-	message := "the upstream rejected a request with stream_options and accepted it without: the tokens of this stream are estimated"
+	message := "the upstream rejected a request with stream_options but accepted it without them, so this stream's tokens are estimated"
 	if named {
-		message = "the upstream rejects stream_options: the tokens of this model's streams are estimated"
+		message = "the upstream rejects stream_options, so tokens are estimated for this model's streams"
 		x.gateway.rejectsOptions.add(use)
 	}
 	x.gateway.warn(message, "request_id", x.id, "model", x.redact(use.model))

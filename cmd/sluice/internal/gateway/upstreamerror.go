@@ -32,7 +32,8 @@ func fits(code contract.Code, status int) bool {
 // only if the body cannot be read.
 func (x *exchange) checkError(res *http.Response) error {
 	if res.StatusCode == http.StatusUnauthorized && x.rules.UpstreamKey != "" && !x.caller.address {
-		x.gateway.warn("the upstream answers 401: check the key in upstream_key_file, and that upstream_key_header names the header that the upstream reads", "request_id", x.id)
+		x.gateway.warn("the upstream returned 401: check the key in upstream_key_file, "+
+			"and check that upstream_key_header is the header that the upstream expects", "request_id", x.id)
 	}
 	own, err := x.mayPass(res)
 	if err != nil || own && (x.route.PassErrors || x.route.API != "") {
@@ -40,7 +41,7 @@ func (x *exchange) checkError(res *http.Response) error {
 	}
 	if !own {
 		if res.StatusCode >= 500 {
-			x.gateway.warn("upstream's error is not by the contract, and was replaced",
+			x.gateway.warn("replaced an upstream error response that was not in Sluice's error format",
 				"request_id", x.id, "status", res.StatusCode)
 		}
 		x.refusal = contract.ForStatus(res.StatusCode)

@@ -19,11 +19,11 @@ var assignment = regexp.MustCompile(`^[A-Z][A-Z_]*=[^=]`)
 func parseUpstreamKey(data []byte) (string, error) {
 	lines := slices.Collect(textfile.Lines(textfile.Decode(data)))
 	if len(lines) != 1 {
-		return "", errors.New("must have one line, with the key")
+		return "", errors.New("must contain exactly one line, with the key")
 	}
 	key := lines[0].Value
 	if key == "" || strings.ContainsFunc(key, unprintable) || strings.Contains(key, " ") || assignment.MatchString(key) {
-		return "", errors.New("must have the key alone, in ASCII: without blanks, and without Bearer or NAME= before it")
+		return "", errors.New("must contain only the key, in ASCII, without spaces and without a Bearer or NAME= prefix")
 	}
 	return key, nil
 }
@@ -55,13 +55,13 @@ func (c *Config) keyHeaderProblems() []problem {
 	case name == "":
 		return nil
 	case !isToken(name) || reveals(name, c.UpstreamKey) && len(c.UpstreamKey) >= longSecret:
-		text = "must be only the name of a header, " + examples
+		text = "must be a header name only, " + examples
 	case strings.EqualFold(name, "Bearer"):
-		text = "must be the name of a header: write Authorization, which sends the key as a Bearer token"
+		text = "must be a header name: use Authorization to send the key as a Bearer token"
 	case reservedHeaders.has(plainName(name)):
-		text = "names a header that HTTP or the gateway needs: name the one from which the upstream reads its key, " + examples
+		text = "this header is reserved by HTTP or by the gateway: use the header in which the upstream expects its key, " + examples
 	case c.UpstreamKey == "":
-		text = "says where the upstream gets the key of upstream_key_file: add upstream_key_file, or remove this field"
+		text = "has no effect without upstream_key_file: add upstream_key_file, or remove this field"
 	default:
 		return nil
 	}

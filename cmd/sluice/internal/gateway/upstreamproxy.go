@@ -79,7 +79,7 @@ func chooseProxy(setting string, upstream *url.URL, log *slog.Logger) (proxy *ur
 		proxy, err = parseProxy(setting)
 	}
 	if proxy != nil {
-		log.Info("requests reach the upstream through a proxy", "proxy", proxyName(proxy))
+		log.Info("connecting to the upstream through a proxy", "proxy", proxyName(proxy))
 	}
 	return proxy, err
 }
@@ -90,7 +90,7 @@ func environmentProxy(upstream *url.URL, log *slog.Logger) (*url.URL, error) {
 	if upstream.Scheme == "https" {
 		variable, text = "HTTPS_PROXY", env.HTTPSProxy
 	}
-	const unused = "upstream_proxy is environment, but the gateway connects to the upstream directly"
+	const unused = "upstream_proxy is set to environment, but the gateway is connecting to the upstream directly"
 	if text == "" {
 		log.Warn(unused, "cause", variable+" is not set")
 		return nil, nil
@@ -184,9 +184,9 @@ func unreachableProxy(proxy *url.URL, err error) error {
 }
 
 func refusedByProxy(proxy *url.URL, what string, status int) error {
-	fix := "check that it allows the upstream's host and port, and can reach them"
+	fix := "check that the proxy allows the upstream's host and port, and can reach them"
 	if status == http.StatusProxyAuthRequired || status == http.StatusUnauthorized {
-		fix = "put a valid user and password into its URL, as in http://USER:PASSWORD@" + proxy.Host
+		fix = "add a valid user and password to the proxy URL, as in http://USER:PASSWORD@" + proxy.Host
 	}
 	return &proxyError{proxy, fmt.Sprintf("rejected %s with status %d: %s", what, status, fix)}
 }

@@ -107,11 +107,11 @@ func TestWebSocketThroughTheProxy(t *testing.T) {
 
 func TestFailuresOfTheProxy(t *testing.T) {
 	for _, c := range []struct{ scheme, response, want string }{
-		{"http", "HTTP/1.1 407 hush", "rejected the request with status 407: put a valid user"},
-		{"https", "HTTP/1.1 407 hush", "with status 407: put a valid user"},
-		{"http", "HTTP/1.1 403 hush\r\nX-Squid-Error: ERR_ACCESS_DENIED 0", "with status 403: check that it allows"},
-		{"http", "HTTP/1.1 401 hush\r\nWWW-Authenticate: Basic realm=\"Tinyproxy\"", "with status 401: put a valid user"},
-		{"https", "HTTP/1.1 401 hush", "with status 401: put a valid user"},
+		{"http", "HTTP/1.1 407 hush", "rejected the request with status 407: add a valid user"},
+		{"https", "HTTP/1.1 407 hush", "with status 407: add a valid user"},
+		{"http", "HTTP/1.1 403 hush\r\nX-Squid-Error: ERR_ACCESS_DENIED 0", "with status 403: check that the proxy allows"},
+		{"http", "HTTP/1.1 401 hush\r\nWWW-Authenticate: Basic realm=\"Tinyproxy\"", "with status 401: add a valid user"},
+		{"https", "HTTP/1.1 401 hush", "with status 401: add a valid user"},
 		{"https", "HTTP/1.1 403 hush", "(CONNECT) to api.example:443 with status 403"},
 		{"https", "hush", "sent no HTTP response"},
 		{"http", "", "cannot be used"},

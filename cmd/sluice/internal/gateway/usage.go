@@ -78,7 +78,7 @@ func (x *exchange) countTokens() {
 		return
 	}
 	if c.source == modelapi.Unknown {
-		x.gateway.warn("the upstream's answer has no usage: what was reserved stays counted", "request_id", x.id, "route", x.route.Pattern)
+		x.gateway.warn("the upstream's response did not report token usage, so the reserved tokens stay counted", "request_id", x.id, "route", x.route.Pattern)
 	}
 	for m := range x.tokenMeters {
 		units := m.price.Units(c.used)

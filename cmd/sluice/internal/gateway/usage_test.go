@@ -52,7 +52,7 @@ func TestUsageIsSettled(t *testing.T) {
 			if !strings.Contains(page.Body.String(), "sluice_gateway_"+c.metric) {
 				t.Errorf("the metrics lack %s", c.metric)
 			}
-			if warned := r.logs.count("the upstream's answer has no usage") > 0; warned != strings.Contains(c.metric, "reservation") {
+			if warned := r.logs.count("the upstream's response did not report token usage") > 0; warned != strings.Contains(c.metric, "reservation") {
 				t.Errorf("warned: %t", warned)
 			}
 		})

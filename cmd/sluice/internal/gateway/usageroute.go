@@ -184,7 +184,7 @@ func (x *exchange) peekRejection(all client.AllDecision, err error) *rejection {
 	if err != nil {
 		r := reject(admit.Failure(err))
 		if r.Code == contract.InternalError {
-			x.warn("limiter refused the call", err)
+			x.warn("the limiter rejected the call with an error", err)
 		}
 		return r
 	}
@@ -228,11 +228,12 @@ func (r *Route) showProblems(at string) []problem {
 	switch fields := strings.Fields(r.Pattern); {
 	case !r.ShowUsage:
 	case len(fields) > 0 && fields[0] != http.MethodGet:
-		return []problem{{Field: at + ".pattern", Text: "must begin with GET on a route with show, as in GET /v1/usage"}}
+		return []problem{{Field: at + ".pattern", Text: "must start with GET on a route with show, such as GET /v1/usage"}}
 	case r.Public:
-		return []problem{{Field: at + ".public", Text: "show needs a key, whose usage it shows: remove public"}}
+		return []problem{{Field: at + ".public", Text: "a route with show cannot be public, because it shows the usage of an API key: remove public"}}
 	case r.Run || r.Unlimited || r.Cost > 0 || r.CostHeader != "" || len(r.meterNames()) > 0 || r.PassErrors || r.KeepHost:
-		return []problem{{Field: at + ".show", Text: "is answered by the gateway and takes nothing: remove all fields except pattern, api and tiers"}}
+		return []problem{{Field: at + ".show", Text: "the gateway serves this route itself and does not count it: " +
+			"remove all fields except pattern, api and tiers"}}
 	}
 	return nil
 }

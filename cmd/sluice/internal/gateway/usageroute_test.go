@@ -190,9 +190,9 @@ func TestPagesMayReadTheUsage(t *testing.T) {
 func TestWrongUsageRoutes(t *testing.T) {
 	for fields, want := range map[string]string{
 		"pattern: GET /u, show: limits":              `show: must be usage, is "limits"`,
-		"pattern: /u, show: usage":                   "pattern: must begin with GET",
-		"pattern: GET /u, show: usage, public: true": "public: show needs a key",
-		"pattern: GET /u, show: usage, cost: 2":      "show: is answered by the gateway",
+		"pattern: /u, show: usage":                   "pattern: must start with GET",
+		"pattern: GET /u, show: usage, public: true": "public: a route with show cannot be public",
+		"pattern: GET /u, show: usage, cost: 2":      "show: the gateway serves this route itself",
 	} {
 		if _, err := load(write(t, "routes: [{"+fields+"}]")); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: error %v, want %q", fields, err, want)

@@ -28,9 +28,10 @@ func (l standardLog) Write(line []byte) (int, error) {
 	text := strings.TrimSpace(string(line))
 	if strings.HasPrefix(text, "Unsolicited response received on idle HTTP channel") {
 		// The rest of the line is what the upstream sent, which may contain a key.
-		l.gateway.warn("upstream sent more than one answer to a request, and the rest is dropped: it may answer HEAD with a body")
+		l.gateway.warn("the upstream sent extra data after its response, and the gateway dropped it: " +
+			"check whether the upstream sends a body in response to HEAD")
 		return len(line), nil
 	}
-	l.gateway.warn("the standard library reports a problem", "error", l.gateway.rules.Load().keys.redact(text))
+	l.gateway.warn("Go's HTTP library reported a problem", "error", l.gateway.rules.Load().keys.redact(text))
 	return len(line), nil
 }
