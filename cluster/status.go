@@ -124,11 +124,11 @@ func (n *Node) WhyWaiting() string {
 	if !waits {
 		return ""
 	}
-	wait := "it waits until " + limiter.FormatPeriod(n.BootstrapAfter) + " after it has joined or started alone (--bootstrap-after)"
+	wait := "the node waits " + limiter.FormatPeriod(n.BootstrapAfter) + " after joining or starting alone (--bootstrap-after)"
 	if len(missing) == 0 {
-		return wait + ", as its --data-dir is new: nodes that have yet to start may have counts on their disks"
+		return wait + ", because its --data-dir is new and nodes that have not started yet may have stored counts"
 	}
-	return wait + " for former members, which may have newer counts in their --data-dir: " + strings.Join(missing, ", ")
+	return wait + " for former nodes that may have newer counts in their --data-dir: " + strings.Join(missing, ", ")
 }
 
 // fullFor is for how long a table counts as full after it had no room for a new key, as keys come and go.

@@ -148,7 +148,7 @@ func TestNodesThatSpeakDifferentlySaySo(t *testing.T) {
 					c.launch(name, speaking(authority, modes[i]), func(of *server.Config) { of.Log = logs[i].Logger(slog.LevelInfo) })
 				}
 				named := func(text string) bool {
-					return strings.Contains(text, "--peer-tls-mode") && (strings.Contains(text, "it takes only TLS") || strings.Contains(text, "it speaks plain text"))
+					return strings.Contains(text, "--peer-tls-mode") && (strings.Contains(text, "accepts only TLS") || strings.Contains(text, "accepts only plain text"))
 				}
 				testwait.Until(t, "log and status of a node name the cause", func() bool {
 					for i, name := range []string{"first", "second"} {
@@ -174,7 +174,7 @@ func TestStatusNamesNodeWithoutGossipKey(t *testing.T) {
 		}
 		testwait.Until(t, "status names the cause and the remedy", func() bool {
 			return slices.ContainsFunc(c.by["further"].Cluster().Status().Problems, func(text string) bool {
-				return strings.Contains(text, "it does not encrypt its gossip, we do: let nodes be at most one step apart: no key, --gossip-key-mode accept, dial, require")
+				return strings.Contains(text, "this node encrypts gossip, but the other node does not. Move all nodes through these stages, one stage at a time: no gossip key, then --gossip-key-mode accept, dial and require")
 			})
 		})
 	})

@@ -155,7 +155,7 @@ func TestReadyzNamesTheCertificateThatKeepsNodesApart(t *testing.T) {
 		}
 		a := c.launch("a", withAdmin, with(theirs.Issue("a.test")))
 		b := c.launch("b", withAdmin, with(ours.Issue("b.test")))
-		for m, why := range map[*member]string{a: "this node's certificates are invalid", b: "no connection to a at " + a.Cluster().PeerAddr() + ": this node refuses the certificate"} {
+		for m, why := range map[*member]string{a: "this node's certificates are invalid", b: "no connection to a at " + a.Cluster().PeerAddr() + ": this node rejected the other node's certificate"} {
 			testwait.Until(t, "/readyz says: "+why, func() bool {
 				code, text := m.page("/readyz")
 				return code == http.StatusServiceUnavailable && strings.Contains(text, why)

@@ -128,7 +128,7 @@ func (c *nodes) stopAll() {
 // New nodes with a directory wait for others that may have counts, and say so.
 func TestAFirstStartNamesItsWait(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
-		const why = "it waits until 1h after it has joined or started alone (--bootstrap-after), as its --data-dir is new"
+		const why = "the node waits 1h after joining or starting alone (--bootstrap-after), because its --data-dir is new"
 		var log testlog.Log
 		keep := keepIn(t.TempDir())
 		c := newNodes(t)

@@ -135,7 +135,7 @@ func TestANodeWaitsForItsRulesByXDS(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		c, x := newNodes(t), newXDSServer(t)
 		m := c.start("a", x.with)
-		c.shows(m, "/readyz", "has sent nothing for the node id envoy-ratelimit")
+		c.shows(m, "/readyz", "has sent nothing for the node ID envoy-ratelimit")
 		c.shows(m, "/statusz", "calls from Envoy are failing: the node has no Envoy rules", "no rules</small>", "it counts requests on its own")
 		if _, err := m.askShop(t); status.Code(err) != codes.Unavailable || !strings.Contains(err.Error(), x.addr) {
 			t.Errorf("without rules: %v", err)
@@ -164,7 +164,7 @@ func TestANodeNeedNotWaitForRulesByXDS(t *testing.T) {
 		var log testlog.Log
 		m := c.start("a", newXDSServer(t).with, func(c *server.Config) { c.XDS.NoWait, c.Log = true, log.Logger(slog.LevelWarn) })
 		c.awaitReady(m)
-		log.Await(t, "calls from Envoy will fail", "expects another --xds-node-id (CONFIG_GRPC_XDS_NODE_ID)")
+		log.Await(t, "calls from Envoy will fail", "expects a different --xds-node-id (CONFIG_GRPC_XDS_NODE_ID)")
 		c.shows(m, "/statusz", "customers are affected")
 		if _, err := m.askShop(t); status.Code(err) != codes.Unavailable {
 			t.Errorf("without rules: %v", err)
@@ -229,7 +229,7 @@ func TestOperatorsSeeTheRulesByXDS(t *testing.T) {
 			t.Errorf("metrics of a rule that is gone, or problems: %q", m.Cluster().Status().Problems)
 		}
 		x.away <- struct{}{}
-		log.Await(t, "cannot connect to the xDS server", "the server has ended the stream")
+		log.Await(t, "cannot connect to the xDS server", "the server closed the stream")
 		time.Sleep(time.Second) // the gauge is a duration, and virtual time may not have moved yet
 		if _, page := m.page("/metrics"); strings.Contains(page, "sluice_xds_rules_outdated_seconds 0\n") {
 			t.Error("the rules count as current before the server has sent them again")

@@ -54,7 +54,7 @@ func newEvent() (e event) {
 }
 
 func newXDSRules(c *XDS, log *slog.Logger, now func() time.Time) *xdsRules {
-	return &xdsRules{noWait: c.NoWait, log: log, now: now, attempted: newEvent(), ready: newEvent(), since: now(), outdated: now(), cause: "it is connecting"}
+	return &xdsRules{noWait: c.NoWait, log: log, now: now, attempted: newEvent(), ready: newEvent(), since: now(), outdated: now(), cause: "still connecting"}
 }
 
 func (x *xdsRules) connected() {
@@ -88,10 +88,10 @@ func (x *xdsRules) lost(cause string) {
 // caller adds no separator. It is "" if no setting is likely to be wrong.
 func remedyForXDS(cause string) string {
 	for _, r := range [...]struct{ sign, remedy string }{
-		{"unknown authority", "Name the server's authority in --xds-tls-ca (CONFIG_GRPC_XDS_SERVER_TLS_CACERT)"},
-		{"certificate is valid for", "Write one of these names in --xds-tls-name (CONFIG_GRPC_XDS_SERVER_TLS_SAN)"},
-		{"server preface", "If the server speaks TLS, set --xds-tls (CONFIG_GRPC_XDS_SERVER_USE_TLS) and a certificate that it trusts"},
-		{"while dialing", "If the server runs, correct --xds-server (CONFIG_GRPC_XDS_SERVER_URL) or the way to it"},
+		{"unknown authority", "Set --xds-tls-ca (CONFIG_GRPC_XDS_SERVER_TLS_CACERT) to the server's CA certificate"},
+		{"certificate is valid for", "Set --xds-tls-name (CONFIG_GRPC_XDS_SERVER_TLS_SAN) to one of these names"},
+		{"server preface", "If the server uses TLS, set --xds-tls (CONFIG_GRPC_XDS_SERVER_USE_TLS) and give the node a certificate that the server trusts"},
+		{"while dialing", "If the server is running, check --xds-server (CONFIG_GRPC_XDS_SERVER_URL) and the network"},
 	} {
 		if strings.Contains(cause, r.sign) {
 			return ". " + r.remedy
@@ -144,9 +144,10 @@ func (x *xdsRules) whyOutdatedLocked() string {
 	case !x.isConnected:
 		return fmt.Sprintf("there is no connection to the xDS server %s: %s", x.client.Server, x.cause)
 	case x.refusal != "":
-		return fmt.Sprintf("the response of the xDS server %s is refused: %s", x.client.Server, x.refusal)
+		return fmt.Sprintf("the node rejected the response from the xDS server %s: %s", x.client.Server, x.refusal)
 	}
-	return fmt.Sprintf("the xDS server %s has sent nothing for the node id %s: it has no Gateway yet, or expects another --xds-node-id (CONFIG_GRPC_XDS_NODE_ID)",
+	return fmt.Sprintf("the xDS server %s has sent nothing for the node ID %s: the server has no Gateway yet, "+
+		"or expects a different --xds-node-id (CONFIG_GRPC_XDS_NODE_ID)",
 		x.client.Server, x.client.NodeID)
 }
 
@@ -154,7 +155,7 @@ func (x *xdsRules) whyOutdatedLocked() string {
 func (x *xdsRules) whyNoRules() string {
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	return "it has no rules for Envoy yet, as " + x.whyOutdatedLocked()
+	return "the node has no Envoy rules yet, because " + x.whyOutdatedLocked()
 }
 
 // problems returns what is wrong with the rules, for operators. It returns nil if nothing is, and takes x.mu itself.

@@ -19,9 +19,9 @@ const notAccepted = "not_accepted"
 
 // Reasons if only one of two nodes encrypts.
 const (
-	onlyWeEncrypt   = "it does not encrypt its gossip, we do: " + steps
-	onlyTheyEncrypt = "it encrypts its gossip, we do not: " + steps
-	steps           = "let nodes be at most one step apart: no key, --gossip-key-mode accept, dial, require"
+	onlyWeEncrypt   = "this node encrypts gossip, but the other node does not. " + steps
+	onlyTheyEncrypt = "the other node encrypts gossip, but this node does not. " + steps
+	steps           = "Move all nodes through these stages, one stage at a time: no gossip key, then --gossip-key-mode accept, dial and require"
 )
 
 // sameKeys is the remedy if both encrypt, with different keys.
@@ -32,14 +32,14 @@ type refusalText struct{ text, label, reason string }
 
 // refusals only choose the words of the log and the label of a count. The first one that fits counts: a remote error is what the other node says of this one.
 var refusals = []refusalText{
-	{"packet failed: no installed keys could decrypt", "gossip_key", "its gossip key is none of ours, or it does not encrypt"},
-	{"remote error: no installed keys could decrypt", "gossip_key", "it does not have our gossip key: " + sameKeys},
-	{"installed keys could decrypt", "gossip_key", "its gossip key is none of ours: " + sameKeys},
+	{"packet failed: no installed keys could decrypt", "gossip_key", "the other node uses an unknown gossip key, or does not encrypt gossip"},
+	{"remote error: no installed keys could decrypt", "gossip_key", "the other node does not have this node's gossip key: " + sameKeys},
+	{"installed keys could decrypt", "gossip_key", "the other node uses an unknown gossip key: " + sameKeys},
 	{"remote error: encryption is configured", "gossip_key", onlyTheyEncrypt},
 	{"remote error: remote state is encrypted", "gossip_key", onlyWeEncrypt},
 	{"remote state is not encrypted", "gossip_key", onlyWeEncrypt},
 	{"encryption is not configured", "gossip_key", onlyTheyEncrypt},
-	{"unacceptable label", "label", "its cluster label differs from ours"},
+	{"unacceptable label", "label", "the other node has a different --label"},
 }
 
 // refusalIn returns the refusalText that a line or an error of memberlist's has, nil if it has none.

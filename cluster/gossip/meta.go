@@ -67,10 +67,10 @@ func (m Meta) encode() ([]byte, error) {
 func decodeMeta(b []byte) (Meta, error) {
 	const fixed = 2 + 2 + 4*8
 	if len(b) == 0 || b[0] != metaFormat {
-		return Meta{}, errors.New("metadata is in a format that this version does not know")
+		return Meta{}, errors.New("the gossip metadata has a format that this version cannot read")
 	}
 	if len(b) < fixed {
-		return Meta{}, errors.New("metadata is cut short")
+		return Meta{}, errors.New("the gossip metadata is truncated")
 	}
 	m := Meta{
 		Draining: b[1]&flagDraining != 0,
@@ -84,7 +84,7 @@ func decodeMeta(b []byte) (Meta, error) {
 	for _, s := range []*string{&m.Name, &m.Peer, &m.GRPC, &m.Admin} {
 		n, used := binary.Uvarint(b)
 		if used <= 0 || n > uint64(len(b)-used) {
-			return Meta{}, errors.New("metadata is cut short")
+			return Meta{}, errors.New("the gossip metadata is truncated")
 		}
 		*s = string(b[used : used+int(n)])
 		b = b[used+int(n):]
@@ -123,5 +123,5 @@ func incompatible(ours, theirs Meta) error {
 	if differ == nil {
 		return nil
 	}
-	return errors.New("it differs in " + strings.Join(differ, ", "))
+	return errors.New("the nodes differ in " + strings.Join(differ, ", "))
 }

@@ -136,8 +136,8 @@ func TestForgottenNodeIsNamed(t *testing.T) {
 		forgotten func(*Config)
 		says      string
 	}{
-		"without a key":    {in(""), "it does not encrypt its gossip, we do: let nodes be at most one step apart"},
-		"with another key": {otherKey, "it does not have our gossip key: give all nodes the same --gossip-key-file"},
+		"without a key":    {in(""), "this node encrypts gossip, but the other node does not. Move all nodes through these stages"},
+		"with another key": {otherKey, "the other node does not have this node's gossip key: give all nodes the same --gossip-key-file"},
 	} {
 		t.Run(what, func(t *testing.T) {
 			inBubble(t, func(t *testing.T, nw Network) {

@@ -79,10 +79,10 @@ func TestUnreadableNodesAreRefused(t *testing.T) {
 		ours, theirs func(*Config)
 		says         string
 	}{
-		"another key":   {encrypted, func(c *Config) { c.Keys = [][]byte{keyNew} }, "gossip key is none of ours"},
-		"no key":        {encrypted, func(c *Config) { c.Keys = nil }, "does not encrypt"},
-		"a key":         {nil, encrypted, "encrypts its gossip, we do not"},
-		"another label": {nil, func(c *Config) { c.Label = "staging" }, "label differs"},
+		"another key":   {encrypted, func(c *Config) { c.Keys = [][]byte{keyNew} }, "uses an unknown gossip key"},
+		"no key":        {encrypted, func(c *Config) { c.Keys = nil }, "the other node does not"},
+		"a key":         {nil, encrypted, "the other node encrypts gossip, but this node does not"},
+		"another label": {nil, func(c *Config) { c.Label = "staging" }, "a different --label"},
 	} {
 		t.Run(what, func(t *testing.T) {
 			inBubble(t, func(t *testing.T, nw Network) {

@@ -24,8 +24,9 @@ var (
 	errNothingSent = errors.New("the other side closed the connection without sending anything")
 
 	// Of a node that was dialled. Those who read them have given its address by --join.
-	errNoGossip = errors.New("what answers there is not gossip: --join needs the port of that node's --gossip, 7946 unless it was changed")
-	errNoAnswer = errors.New("it closed the connection without an answer: give both the same --label, and --join the port of that node's --gossip")
+	errNoGossip = errors.New("that address is not a gossip port: --join needs the other node's --gossip port (7946 by default)")
+	errNoAnswer = errors.New("the other node closed the connection without responding: check that both nodes have the same --label, " +
+		"and that --join points to the other node's --gossip port")
 )
 
 // firstOfAnswers are the first bytes that an answer of memberlist's can have: an ack, members, either of them compressed or encrypted, or

@@ -237,7 +237,7 @@ type helloHandler func(*peerv1.Hello) (boot uint64, w *silenceTimer, err error)
 func (d *dialer) acceptServer(h *peerv1.Hello, addr string) (boot uint64, err error) {
 	n := d.node
 	if h != nil && h.GetName() != n.name {
-		return 0, errors.New("at its address is node " + truncate(h.GetName()))
+		return 0, errors.New("a different node is at this address: " + truncate(h.GetName()))
 	}
 	if err := n.transport.acceptHello(h); err != nil {
 		return 0, errors.New(status.Convert(err).Message())
@@ -250,7 +250,7 @@ func (d *dialer) acceptServer(h *peerv1.Hello, addr string) (boot uint64, err er
 	return h.GetBoot(), nil
 }
 
-var errOutdatedServer = errors.New("an earlier process of the node answers there")
+var errOutdatedServer = errors.New("an earlier process of the node is still responding at this address")
 
 // handleSilence is called by the stream's timer when nothing has come for silenceTimeout. It closes the stream. If that is the
 // one for frames it closes all streams that this node has dialled to the node, as the node seems to be unreachable. The dialers

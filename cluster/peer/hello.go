@@ -71,9 +71,9 @@ func (t *Transport) checkHello(h *peerv1.Hello) error {
 	case h == nil:
 		return status.Error(codes.InvalidArgument, "hello is missing")
 	case h.GetProtocol() != Protocol:
-		return refuse("protocol", "the protocol version differs: ours is %d, theirs %d", Protocol, h.GetProtocol())
+		return refuse("protocol", "the protocol versions differ (ours %d, theirs %d)", Protocol, h.GetProtocol())
 	case h.GetCluster() != t.Cluster:
-		return refuse("key_file", "the key file differs: the fingerprint of ours is %016x, of theirs %016x", t.Cluster, h.GetCluster())
+		return refuse("key_file", "the cluster secrets (--key-file) differ (fingerprint ours %016x, theirs %016x)", t.Cluster, h.GetCluster())
 	case h.GetName() == "" || len(h.GetName()) > maxNameLength || h.GetBoot() == 0:
 		return status.Error(codes.InvalidArgument, "hello.name or hello.boot is missing")
 	case isTooOld(h):

@@ -51,12 +51,12 @@ func (c *dialedConn) Write(b []byte) (int, error) {
 
 // Errors of connections whose ends speak different languages.
 var (
-	errOnlyTLS = errors.New("it takes only TLS, and this node dials plain text: " + steps)
-	errNoTLS   = errors.New("it speaks plain text, and this node dials TLS: " + steps)
+	errOnlyTLS = errors.New("the other node accepts only TLS, but this node connects in plain text. " + steps)
+	errNoTLS   = errors.New("the other node accepts only plain text, but this node connects with TLS. " + steps)
 )
 
 // steps is the remedy for both.
-const steps = "let nodes be at most one step apart: no certificate, --peer-tls-mode accept, dial, require"
+const steps = "Move all nodes through these stages, one stage at a time: no certificate, then --peer-tls-mode accept, dial and require"
 
 // mismatch returns an error if one end of the connection speaks TLS and the other plain text. It returns nil if both
 // speak the same, or if one of them has sent nothing yet.

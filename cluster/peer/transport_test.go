@@ -302,7 +302,7 @@ func TestNodesThatDoNotFitAreRefused(t *testing.T) {
 		a, b, c := nw.start(t, "a", 1), nw.start(t, "b", 1), nw.start(t, "c", 1, withFingerprint(8))
 		a.SetPeers([]Address{{Name: "x", Addr: b.addr}, {Name: "c", Addr: c.addr}})
 		testwait.Until(t, "the reasons are logged", func() bool {
-			return len(a.log.Lines(`this is node \"b\", not \"x\"`)) == 1 && len(a.log.Lines("the key file differs")) == 1
+			return len(a.log.Lines(`this is node \"b\", not \"x\"`)) == 1 && len(a.log.Lines("the cluster secrets (--key-file) differ")) == 1
 		})
 		a.Send("x", &ownership.Message{Frame: new(ownership.Frame)})
 		twin := nw.start(t, "b", 9)

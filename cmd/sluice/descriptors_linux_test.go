@@ -41,5 +41,5 @@ func TestGatewayWithoutDescriptorsWarns(t *testing.T) {
 		}
 		defer conn.Close()
 	}
-	await(`level=WARN msg="connections cannot be accepted.*(too many open files)`)
+	await(`level=WARN msg="cannot accept connections.* error=.*(too many open files)`)
 }

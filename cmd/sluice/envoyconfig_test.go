@@ -21,7 +21,7 @@ func TestPolicyCheckKnowsEnvoyConfigurations(t *testing.T) {
 	if err := os.WriteFile(bad, []byte("domain: d\ndescriptors:\n  - {key: a, rate_limit: {unit: year, requests_per_unit: 7}}\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if code, out, _ := command(t, "", "policy", "check", bad); code != 0 || !strings.Contains(out, "7 per year  sliding 30 days") || !strings.Contains(out, "more than 7 can pass per year") {
+	if code, out, _ := command(t, "", "policy", "check", bad); code != 0 || !strings.Contains(out, "7 per year  sliding 30 days") || !strings.Contains(out, "more than 7 requests can be allowed per year") {
 		t.Errorf("exit code %d: %s", code, out)
 	}
 	if err := os.WriteFile(bad, []byte("domain: d\ndescriptors:\n  - {key: a, rate_limit: {unit: years}}\n  - {key: b, rate_limit: {unit: day}}\n"), 0o600); err != nil {
@@ -46,7 +46,7 @@ func TestPolicyCheckHoldsChargesToTheRules(t *testing.T) {
 	if err := json.Unmarshal([]byte(out), &got); err != nil || code != 0 || len(got.Tiers) != 1 || got.EnvoyConfig == nil || len(got.EnvoyConfig.Rules) != 13 || len(got.EnvoyConfig.WithPolicy) != 16 {
 		t.Errorf("exit code %d, %v: %s%s", code, err, out, stderr)
 	}
-	if code, _, stderr = check("plan.usr"); code != exitFailed || !strings.Contains(stderr, `policy.yaml: line 2: envoy.charges[0]: the files of --envoy-config have no rule "plan.usr" in the domain "shop"`) {
+	if code, _, stderr = check("plan.usr"); code != exitFailed || !strings.Contains(stderr, `policy.yaml: line 2: envoy.charges[0]: the --envoy-config files have no rule "plan.usr" in the domain "shop"`) {
 		t.Errorf("exit code %d: %s", code, stderr)
 	}
 }

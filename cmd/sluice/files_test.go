@@ -44,7 +44,7 @@ func userFiles(t *testing.T) string {
 // Whoever gives a flag another flag's file reads which flag it is, what the file seems to be, and what to give instead.
 func TestFilesOfOtherFlags(t *testing.T) {
 	dir := userFiles(t)
-	const token = "make one with: openssl rand -hex 32"
+	const token = "with openssl rand -hex 32"
 	for _, c := range []struct {
 		holds      content
 		file, want string // want is "" for a file that is right
@@ -67,8 +67,8 @@ func TestFilesOfOtherFlags(t *testing.T) {
 		{privateKey, "cert.pem", "this is a certificate, but the flag needs the private key"},
 		{privateKey, "gateway.yaml", "this seems to be " + textfile.GatewayConfig + ", but the flag needs a key in PEM format"},
 		{tokens, "tokens", ""},
-		{tokens, "cert.pem", "this seems to be " + textfile.PEM + ", and must have tokens, one a line; " + token},
-		{tokens, "policy.yaml", "this seems to be " + textfile.Policy + ", and must have tokens, one a line; " + token},
+		{tokens, "cert.pem", "this seems to be " + textfile.PEM + ", but must contain one token per line: generate a token " + token},
+		{tokens, "policy.yaml", "this seems to be " + textfile.Policy + ", but must contain one token per line: generate a token " + token},
 	} {
 		path := filepath.Join(dir, c.file)
 		err := checkFiles([]flagFile{{"some-file", path, c.holds}, {"not-set", "", c.holds}})

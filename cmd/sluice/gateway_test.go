@@ -205,7 +205,7 @@ func TestGatewayLogsForTheStandardLibrary(t *testing.T) {
 		t.Fatal(err)
 	}
 	res.Body.Close()
-	if !lines.Scan() || !strings.Contains(lines.Text(), `level=WARN msg="upstream sent more than one answer`) || strings.Contains(lines.Text(), secret) {
+	if !lines.Scan() || !strings.Contains(lines.Text(), `level=WARN msg="the upstream sent extra data after its response`) || strings.Contains(lines.Text(), secret) {
 		t.Errorf("the gateway logged %q", lines.Text())
 	}
 }

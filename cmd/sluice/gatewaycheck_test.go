@@ -59,7 +59,7 @@ func TestGatewayCheckOfAModel(t *testing.T) {
 		{"  - {pattern: /}", uncounted, "all others"},
 		{`  - {pattern: "/{rest...}"}`, uncounted, "all others"},
 		{"  - {pattern: GET /}", "all others", "no tokens limit for std"},
-		{"upstream_key_file: missing", "from this file's folder: no such file or directory\n", "missing"},
+		{"upstream_key_file: missing", "relative to this file's directory: no such file or directory\n", "missing"},
 	} {
 		for name, text := range map[string]string{
 			"gateway.yaml": routes + c.more,

@@ -135,7 +135,7 @@ func (run *gatewayRun) serveOperators(ctx context.Context, gw *gateway.Gateway, 
 		}
 		return r
 	})
-	g.WarnIfOpen("operators", lis.Addr())
+	g.WarnIfOpen("admin", lis.Addr())
 	if err := probes.Serve(ctx, lis, g, gw.Metrics().Handler(programVersion()), gw.NotReady, run.log); err != nil {
 		run.log.Error("the admin port stopped serving", "error", err)
 	}

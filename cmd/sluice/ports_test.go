@@ -32,7 +32,7 @@ func TestTakenPorts(t *testing.T) {
 				args = append(args, "--"+other, addr)
 			}
 			code, _, stderr := command(t, "", args...)
-			if code != exitFailed || !strings.Contains(stderr, "sluice: --"+port+": ") || !strings.Contains(stderr, "another program has this port") || strings.Contains(stderr, "level=ERROR") {
+			if code != exitFailed || !strings.Contains(stderr, "sluice: --"+port+": ") || !strings.Contains(stderr, "another program or another flag already uses this port") || strings.Contains(stderr, "level=ERROR") {
 				t.Errorf("%s --%s: exit code %d, %s", c.command[0], port, code, stderr)
 			}
 		}

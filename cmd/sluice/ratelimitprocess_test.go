@@ -70,7 +70,7 @@ func TestRatelimitWithFilesAndCertificatesOfCallers(t *testing.T) {
 	const headers = " RateLimit-Limit RateLimit-Remaining Again"
 	r.expect("shop", "user", "ann", "OK"+headers, "OVER_LIMIT"+headers)
 	r.expect("shop", "path", "/", "OK"+headers, "OVER_LIMIT"+headers)
-	r.log.Await(t, "counts alone")
+	r.log.Await(t, "counts requests on its own")
 	if strings.Contains(r.log.String(), "level=ERROR") {
 		t.Error("two files with one domain are a mistake")
 	}

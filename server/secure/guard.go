@@ -182,13 +182,13 @@ var (
 func (g *Guard) verifyServer(chain []*x509.Certificate) error {
 	m := g.current()
 	if m.authorities == nil || len(chain) == 0 {
-		return errors.New("it shows no certificate that could be verified")
+		return errors.New("the other node sent no certificate that could be verified")
 	}
 	if _, err := m.verify(chain, x509.ExtKeyUsageServerAuth, time.Now()); err != nil {
-		return fmt.Errorf("this node refuses the certificate of %s there: %w", nameOf(chain[0]), err)
+		return fmt.Errorf("this node rejected the other node's certificate (%s): %w", nameOf(chain[0]), err)
 	}
 	if g.allows(chain[0]) != nil {
-		return fmt.Errorf("the certificate of %s there has none of the names of --%s-allow", nameOf(chain[0]), g.Name)
+		return fmt.Errorf("the other node's certificate (%s) has no name that is listed in --%s-allow", nameOf(chain[0]), g.Name)
 	}
 	return nil
 }

@@ -71,7 +71,7 @@ func nodePairPart(cert, key string) *part {
 		}
 		for _, usage := range []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth} {
 			if _, err := m.verify(chain, usage, now); err != nil {
-				return fmt.Errorf("%s: other nodes refuse the certificate of %q: %w", cert, nameOf(chain[0]), err)
+				return fmt.Errorf("%s: other nodes would reject the certificate of %q: %w", cert, nameOf(chain[0]), err)
 			}
 		}
 		return nil
@@ -87,7 +87,7 @@ func authoritiesPart(path string) *part {
 		parse: func(m *material, contents [][]byte) error {
 			roots := parseRoots(contents[0])
 			if len(roots) == 0 {
-				return fmt.Errorf("%s holds no certificate in PEM", path)
+				return fmt.Errorf("%s contains no PEM certificate", path)
 			}
 			m.roots, m.authorities = roots, x509.NewCertPool()
 			for _, c := range roots {
@@ -103,7 +103,7 @@ func authoritiesPart(path string) *part {
 					return nil
 				}
 				if first == nil {
-					first = fmt.Errorf("%s: no authority in it is valid: %w", path, err)
+					first = fmt.Errorf("%s: the file contains no valid CA certificate: %w", path, err)
 				}
 			}
 			return first
@@ -131,7 +131,7 @@ func validAt(c *x509.Certificate, now time.Time) error {
 	case now.After(c.NotAfter):
 		return fmt.Errorf("the certificate of %q expired at %s", name, c.NotAfter.UTC().Format(time.RFC3339))
 	case now.Before(c.NotBefore):
-		return fmt.Errorf("the certificate of %q is not valid before %s: is the clock of this machine right?", name, c.NotBefore.UTC().Format(time.RFC3339))
+		return fmt.Errorf("the certificate of %q is not valid before %s: check this machine's clock", name, c.NotBefore.UTC().Format(time.RFC3339))
 	}
 	return nil
 }

@@ -125,7 +125,7 @@ func TestACertificateThatOtherNodesRefuse(t *testing.T) {
 		next.IssueTo(own, time.Hour, "node.test")
 		pass(5 * time.Second)
 		w.reloads(t, 0, 1)
-		if says := "other nodes refuse the certificate"; !strings.Contains(w.log.String(), says) {
+		if says := "other nodes would reject the certificate"; !strings.Contains(w.log.String(), says) {
 			t.Errorf("the log does not say %q: %s", says, w.log)
 		}
 		pkitest.Copy(t, trusted, a.File, next.File)
@@ -176,7 +176,7 @@ func TestGoodAuthoritiesStay(t *testing.T) {
 		if _, _, err := handshake(t, w.Guard, a.Client(&caller)); err != nil {
 			t.Errorf("a caller of the authority that was good: %v", err)
 		}
-		if !strings.Contains(w.log.String(), "no authority in it is valid") {
+		if !strings.Contains(w.log.String(), "contains no valid CA certificate") {
 			t.Errorf("the log says %s", w.log)
 		}
 		w.reloads(t, 0, 1)

@@ -45,7 +45,7 @@ func TestOpenRefuses(t *testing.T) {
 		"an empty name":    {secure.Port{Cert: p.Cert, Key: p.Key, CA: a.File, Allow: []string{""}}, `""`},
 		"another's key":    {secure.Port{Cert: p.Cert, Key: other.Key}, other.Key},
 		"no file":          {secure.Port{TokenFile: "/none/such"}, "/none/such"},
-		"a CA of nothing":  {secure.Port{Cert: p.Cert, Key: p.Key, CA: file("nothing")}, "no certificate in PEM"},
+		"a CA of nothing":  {secure.Port{Cert: p.Cert, Key: p.Key, CA: file("nothing")}, "no PEM certificate"},
 		"no token":         {secure.Port{TokenFile: file("\n# none\n")}, "no token"},
 		"a short token":    {secure.Port{TokenFile: file("0123456789abcdef\nshort\n")}, "line 2"},
 	} {

@@ -72,7 +72,7 @@ func (c *Client) Run(ctx context.Context) {
 			return
 		}
 		if errors.Is(err, io.EOF) {
-			err = errors.New("the server has ended the stream")
+			err = errors.New("the server closed the stream")
 		}
 		c.Lost(status.Convert(err).Message())
 		if answered {
@@ -127,7 +127,7 @@ func (c *Client) dial(last *Response) (*grpc.ClientConn, error) {
 		grpc.WithStreamInterceptor(last.record),
 	}, c.Options...)...)
 	if err != nil {
-		return nil, fmt.Errorf("its address: %w", err)
+		return nil, fmt.Errorf("invalid address: %w", err)
 	}
 	return conn, nil
 }

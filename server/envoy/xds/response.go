@@ -29,16 +29,16 @@ func (r *Response) Version() string { return fmt.Sprintf("%.100s", r.message.Get
 // a domain is empty or there twice.
 func (r *Response) Rules(old *rules.Config) (*rules.Config, error) {
 	if got := r.message.GetTypeUrl(); got != typeURL {
-		return nil, fmt.Errorf("it has the type %.200q, not %s", got, typeURL)
+		return nil, fmt.Errorf("the response has the type %.200q, expected %s", got, typeURL)
 	}
 	all := make([]*rlsv3.RateLimitConfig, len(r.message.GetResources()))
 	for i, resource := range r.message.GetResources() {
 		all[i] = new(rlsv3.RateLimitConfig)
 		if got := resource.GetTypeUrl(); got != typeURL {
-			return nil, fmt.Errorf("a resource has the type %.200q, not %s", got, typeURL)
+			return nil, fmt.Errorf("a resource has the type %.200q, expected %s", got, typeURL)
 		}
 		if proto.Unmarshal(resource.GetValue(), all[i]) != nil {
-			return nil, errors.New("a resource is no valid RateLimitConfig")
+			return nil, errors.New("a resource is not a valid RateLimitConfig")
 		}
 	}
 	return rules.FromXDS(old, all)
