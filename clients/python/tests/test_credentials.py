@@ -79,13 +79,13 @@ def test_errors_name_the_right_port_and_what_is_wrong_with_tls(secured, nodes, t
     for address, options, hint in [
         (plain.http, None, "speaks HTTP and not gRPC.*7070"),
         (node.http, tls, "speaks HTTP and not gRPC.*7070"),
-        (plain.admin, None, "port for gateways.*7070"),
-        (plain.peer, None, "port for gateways.*7070"),
-        (free_address(), None, "nothing listens there"),
+        (plain.admin, None, "not a node's gRPC port.*7070"),
+        (plain.peer, None, "not a node's gRPC port.*7070"),
+        (free_address(), None, "nothing is listening"),
         (plain.grpc, tls, "speaks plain text"),
         (node.grpc, None, "may want TLS"),
-        (node.grpc, TLS(folder / "clients-ca.pem", name="sluice.internal"), "trust the authority"),
-        (node.grpc, TLS(folder / "nodes-ca.pem"), "a name in its certificate"),
+        (node.grpc, TLS(folder / "clients-ca.pem", name="sluice.internal"), "the CA that signed"),
+        (node.grpc, TLS(folder / "nodes-ca.pem"), "a host name that is in"),
     ]:
         limiter = SyncSluice(address, tls=options, timeout=1)
         with pytest.raises(SluiceError, match=hint):

@@ -89,7 +89,7 @@ def test_each_way_that_an_answer_ends(served, caplog):
         ask("refuses")
     assert tokens() == 0
     ask("no-usage")
-    assert (tokens(), "has no usage" in caplog.text) == (600, True)
+    assert (tokens(), "has no token usage" in caplog.text) == (600, True)
     limiter.used_of("tokens")["sk_live_abc"] = 9950
     with pytest.raises((openai.RateLimitError, anthropic.RateLimitError)) as denial:
         ask("ok", stream=True)

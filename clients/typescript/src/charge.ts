@@ -95,7 +95,7 @@ export class Charge {
     const { lease, amount } = this.reservation
     const { tokens, unknown, unknownTokens, reported } = this.tally.end(failed)
     const keeps = unknown > 0 && !reported
-    if (keeps) this.limiter.log.warn(`sluice: run ${lease.runId}: the model's answer has no usage, so the estimate stays counted`)
+    if (keeps) this.limiter.log.warn(`sluice: run ${lease.runId}: the model's response has no token usage, so the estimate stays counted`)
     // Without a number, each key keeps what it has reserved.
     if (tokens > 0 || unknown !== 1) lease.meters = { [this.options.meter]: Math.min(Math.max(tokens + unknownTokens, keeps ? amount : 0), maxCost) }
     return lease.release()

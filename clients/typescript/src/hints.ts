@@ -5,12 +5,12 @@ const rightPort = "use the node's gRPC port, which is 7070 by default"
 /** The first hint whose pattern is in a message applies. */
 const hints: [RegExp, string][] = [
   [/Protocol error|Received HTTP status code 404/, `the port speaks HTTP and not gRPC: ${rightPort}`],
-  [/unknown service sluice\.v1\./, `the address is not that of a node's port for gateways: ${rightPort}`],
-  [/^unknown method /, 'the node has an older version, which cannot do this: upgrade all nodes'],
-  [/ECONNREFUSED/, 'nothing listens there: start the node, or correct the address'],
+  [/unknown service sluice\.v1\./, `this is the wrong port: ${rightPort}`],
+  [/^unknown method /, 'the node runs an older version that does not support this call: upgrade all nodes'],
+  [/ECONNREFUSED/, 'nothing is listening at this address: start the node, or fix the address'],
   [/wrong version number|packet length too long/, 'the port speaks plain text: leave out the option tls, or use the port that has TLS'],
-  [/self.signed certificate|unable to (verify|get local issuer)/, "name the authority of the node's certificate in tls.ca"],
-  [/altnames/, 'ask for the node by a name in its certificate, or set that name in tls.name'],
+  [/self.signed certificate|unable to (verify|get local issuer)/, "set tls.ca to the CA that signed the node's certificate"],
+  [/altnames/, 'connect with a host name that is in the certificate, or set that name in tls.name'],
   [/SSL alert number/, "the node does not accept this client's certificate, or wants one: see tls.cert and tls.key"],
   [/before secure TLS connection/, `the server closed the connection in the TLS handshake: it may speak no TLS, or be another port; ${rightPort}`],
   [/Failed to connect/, `the server closed the connection at once: it may want TLS or another client certificate, or be another port; ${rightPort}`],

@@ -53,7 +53,7 @@ export async function decide<Request, Response>(
     if (!decision.allowed) return refusedBy(refusalOfDenial(decision), headers)
     return { headers: { ...headers, ...decision.headers } }
   } catch (error) {
-    if (!(error instanceof Undecided)) limiter.log.warn(`sluice: the limiter refused a call: ${String(error)} [request ${headers['X-Request-Id']}]`)
+    if (!(error instanceof Undecided)) limiter.log.warn(`sluice: the limiter rejected a call: ${String(error)} [request ${headers['X-Request-Id']}]`)
     return refusedBy(refusalOfError(error), headers)
   }
 }

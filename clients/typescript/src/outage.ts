@@ -21,13 +21,13 @@ export class Outage {
     this.undecided++
     if (this.isLogged || performance.now() < this.notBefore) return
     this.begin(true)
-    this.log.warn(`sluice: the limiter does not decide (fail: ${this.fail}): ${why.message}`)
+    this.log.warn(`sluice: the limiter is unavailable (fail: ${this.fail}): ${why.message}`)
   }
 
   noteDecided(): void {
     if (!this.isLogged || performance.now() < this.notBefore) return
     this.begin(false)
-    this.log.info(`sluice: the limiter decides again; undecided calls: ${this.undecided}`)
+    this.log.info(`sluice: the limiter is available again; calls without a decision: ${this.undecided}`)
     this.undecided = 0
   }
 

@@ -164,7 +164,7 @@ export class Sluice {
     const takeBack = async () => {
       const release = { leaseId: answer.results[0]!.leaseId, cost: 0 }
       const { failure } = await this.ask({ call: 'release', release, identity: identityOf(runs[0]!), timeoutMs })
-      if (failure && !isUndecided(failure)) this.log.warn(`sluice: a request that is to be skipped stays counted: ${failure.message}`)
+      if (failure && !isUndecided(failure)) this.log.warn(`sluice: could not refund a skipped request, so it stays counted: ${failure.message}`)
     }
     return { decision: tightest(answer.results.map(decisionOfRun)), takeBack: answer.granted ? takeBack : undefined }
   }

@@ -31,7 +31,7 @@ test('certificates and tokens come from files', async t => {
   assert.ok((await ask({ tls, tokenFile: file('tokens') })).allowed)
   await assert.rejects(ask({ tls, tokenFile: file('wrong'), fail: 'open' }), { grpc: 'UNAUTHENTICATED' })
   await assert.rejects(ask({ tls: { ca: file('cert.pem') }, tokenFile: file('tokens') }), /altnames.*set that name in tls.name/s)
-  await assert.rejects(ask({ tls: {} }), /authority of the node's certificate in tls.ca/)
+  await assert.rejects(ask({ tls: {} }), /set tls.ca to the CA/)
   await assert.rejects(ask({}), /it may want TLS/)
   await assert.rejects(ask({ tls }, '7080'), /speaks HTTP and not gRPC.*7070/)
   assert.throws(() => new Sluice(target, { tls: { ca: file('none') } }), /tls.ca: ENOENT/)
@@ -49,8 +49,8 @@ test('a wrong port is called so, and the right one is named', async t => {
   }
   await Promise.all([
     ask(7080, /speaks HTTP and not gRPC.*7070 by default/),
-    ask(7071, /not that of a node's port for gateways.*7070 by default/),
-    ask(7090, /not that of a node's port for gateways.*7070 by default/),
+    ask(7071, /wrong port.*7070 by default/),
+    ask(7090, /wrong port.*7070 by default/),
     ask(7946, /another port.*7070 by default/),
     ask(7070, /speaks plain text: leave out the option tls/, { tls: {} }),
   ])

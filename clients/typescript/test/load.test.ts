@@ -113,7 +113,7 @@ for (const [kind, ask] of Object.entries(kinds)) {
       const late = start(1, () => ask(rig.limiter, 'key'))
       await rig.clock.run(50)
       assert.deepEqual([early, late], [{ denied: 200 }, fail === 'open' ? { open: 1 } : { Undecided: 1 }])
-      assert.match(rig.warnings.join(), /the limiter does not decide/)
+      assert.match(rig.warnings.join(), /the limiter is unavailable/)
     })
   }
 }

@@ -161,7 +161,7 @@ class Call:
             if self.future.done():
                 if self._explaining and from_node:
                     self._explaining = False
-                    log.warning("%s explains a timeout: %s", node.address, error)
+                    log.warning("a call to %s timed out: %s", node.address, error)
                 return
             self.lost = self.lost or isinstance(error, Undecided) and not _never_sent(error)
             if isinstance(error, Undecided) and code is grpc.StatusCode.DEADLINE_EXCEEDED and not from_node:

@@ -51,7 +51,7 @@ class Engine:
         """Logs that no node has decided a call, every ten seconds at most."""
         self._undecided += 1
         if time.monotonic() >= self._log_at:
-            log.warning("calls that no node has decided: %d, the last one because of: %s", self._undecided, error)
+            log.warning("calls that got no decision from any node: %d, last error: %s", self._undecided, error)
             self._undecided, self._log_at = 0, time.monotonic() + _LOG_EVERY
 
     def deadline(self) -> float:

@@ -106,15 +106,15 @@ _NOT_GRPC = "the port speaks HTTP and not gRPC: use the node's gRPC port, which 
 
 # What to do about gRPC's usual errors. The first whose text is in the message applies.
 _HINTS = {
-    "Connection refused": "nothing listens there: start the node, or correct the address",
+    "Connection refused": "nothing is listening at this address: start the node, or fix the address",
     "Trying to connect an http1.x server": _NOT_GRPC,
     "Expected SETTINGS frame as the first frame": _NOT_GRPC,
     "Received http2 header with status: 404": _NOT_GRPC,
-    "unknown service sluice.v1.": "the address is not that of a node's port for gateways, which is 7070 by default",
-    "unknown method ": "the node is of an older version, which cannot do this: upgrade all nodes",
+    "unknown service sluice.v1.": "this address is not a node's gRPC port, which is 7070 by default",
+    "unknown method ": "the node runs an older version that doesn't support this call: upgrade all nodes",
     "WRONG_VERSION_NUMBER": "the port speaks plain text: leave out tls=, or use the port that has TLS",
-    "CERTIFICATE_VERIFY_FAILED": "trust the authority of the server's certificate by TLS(ca=...)",
-    "Hostname Verification Check failed": "ask for the server by a name in its certificate, or set TLS(name=...)",
+    "CERTIFICATE_VERIFY_FAILED": "pass the CA that signed the node's certificate as TLS(ca=...)",
+    "Hostname Verification Check failed": "connect with a host name that is in the certificate, or set TLS(name=...)",
     "Handshake read failed": "the server ended the TLS handshake: it may speak no TLS, or be another port",
 }
 # A guess, for a connection that ended before its first call.

@@ -186,7 +186,7 @@ class Rules(Generic[R]):
     def refusal(self, cause: Decision | LimitReached | SluiceError | None, request_id: str) -> Refusal:
         """Returns the response to a request that may not pass, and logs faults of this program."""
         if isinstance(cause, SluiceError) and not isinstance(cause, (Undecided, AlreadyRunning, DeferredRequest)):
-            log.error("the limiter refused a call: %s [request %s]", cause, request_id)
+            log.error("the limiter rejected a call: %s [request %s]", cause, request_id)
         answer = refusal(cause)
         decision = cause.decision if isinstance(cause, LimitReached) else cause
         if isinstance(decision, Decision):

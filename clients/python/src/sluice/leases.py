@@ -217,7 +217,7 @@ class Leases:
             try:
                 await self._renew_next()
             except Exception:  # a fault of this package must not end the renewal of all leases
-                log.exception("leases were not renewed")
+                log.exception("could not renew leases")
                 await asyncio.sleep(1)
 
     async def _renew_next(self) -> None:

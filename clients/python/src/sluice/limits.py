@@ -114,7 +114,7 @@ class SluiceStorage(Storage, MovingWindowSupport):
         except SluiceError as error:
             written = re.search(r"/(\d+)/(\d+)/([a-z]+)$", key)  # as in get
             name = written.expand(r"\1 per \2 \3") if written else window
-            problem = f"the limiter refused a call with the limit {name}: {error}"
+            problem = f"the limiter rejected a call with the limit {name}: {error}"
             log.error(problem)  # a fallback to memory would hide the cause
             raise SluiceError(problem, error.code, error.status) from None
         return decision

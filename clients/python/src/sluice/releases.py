@@ -86,7 +86,7 @@ class Releases:
             answer = await asyncio.wrap_future(Call(self._nodes, "Release", request, deadline, once=once).future)
         except SluiceError as error:
             if error.status == "INVALID_ARGUMENT" and request.meters:  # the slot must come free all the same
-                log.error("the meters of run %s are not settled, what it reserved stays: %s", release.run_id, error)
+                log.error("the meters of run %s are not settled, so its reservation counts: %s", release.run_id, error)
                 request.ClearField("meters")
                 return await self.try_once(release, timeout, once)
             if error.status != "FAILED_PRECONDITION":

@@ -207,5 +207,5 @@ async def reserve_usage(
         raise
     finally:
         if usage.tokens is None:
-            log.warning("an answer has no usage, so its estimate stays counted [request %s]", request_id or "-")
+            log.warning("a response has no token usage, so its estimate stays counted [request %s]", request_id or "-")
         await usage.settle()
