@@ -80,7 +80,7 @@ func (n *Node) notes(former []peer.Former) (all []string) {
 	if n.refusing.Load() {
 		effect = "is not making rate limit decisions"
 	}
-	return append(all, "the node could not reach any other node in --join, and "+effect+". If the other nodes are running, "+
+	return append(all, diagnosis.SeedsUnreached+", and "+effect+". If the other nodes are running, "+
 		"fix --join or open the gossip ports for TCP and UDP. Cause: "+why)
 }
 
@@ -138,7 +138,7 @@ const fullFor = time.Minute
 // is nil if nothing is.
 func (n *Node) problems() (all []string) {
 	if at, ever := n.table.LastFull(); n.table.Keys() >= n.MaxKeys || ever && n.Clock().Sub(at) < fullFor {
-		all = append(all, fmt.Sprintf("the key table is full, so %s (%d keys including replicas, --max-keys is %d)", whenFull(n.WhenFull), n.table.Keys(), n.MaxKeys))
+		all = append(all, fmt.Sprintf(diagnosis.KeyTableFull+"%s (%d keys including replicas, --max-keys is %d)", whenFull(n.WhenFull), n.table.Keys(), n.MaxKeys))
 	}
 	all = append(all, n.diskProblems()...)
 	if n.hasJoined() { // else it is refused: see Refusal
@@ -164,7 +164,7 @@ func (n *Node) diskProblems() (all []string) {
 		disk.Fault = n.DataDir + ": the disk is not responding"
 	}
 	if disk.Fault != "" {
-		all = append(all, fmt.Sprintf("counts have not been saved to disk for %v. If all nodes stop, "+
+		all = append(all, fmt.Sprintf(diagnosis.CountsUnsaved+" for %v. If all nodes stop, "+
 			"counts that are not on another node's disk are lost. Cause: %s", limiter.FormatPeriod(disk.Behind.Round(time.Second)), disk.Fault))
 	}
 	return all
@@ -178,7 +178,7 @@ func whenFull(w limiter.WhenFull) string {
 	case limiter.Displace:
 		return "each new key replaces a barely used key, or is denied if there is no such key"
 	default:
-		return "requests with new keys are denied"
+		return diagnosis.NewKeysDenied
 	}
 }
 

@@ -21,10 +21,14 @@ const (
 	NoSeedReached         // the node has met none of those in --join
 )
 
-// The beginnings of the problems of kind FileRejected.
+// Nodes begin their problems and notes with these texts, so that KindOf recognizes them.
 const (
 	PolicyRejected = "the policy file was rejected"
 	RulesRejected  = "the --envoy-config files were rejected"
+	KeyTableFull   = "the key table is full, so "
+	NewKeysDenied  = "requests with new keys are denied" // follows KeyTableFull
+	CountsUnsaved  = "counts have not been saved to disk"
+	SeedsUnreached = "the node could not reach any other node in --join"
 )
 
 // KindOf returns the kind of a problem or a note. It also knows the wording of 0.1.0, whose nodes may be members.
@@ -32,28 +36,23 @@ func KindOf(text string) Kind {
 	begins := func(prefixes ...string) bool {
 		return slices.ContainsFunc(prefixes, func(p string) bool { return strings.HasPrefix(text, p) })
 	}
-	has := func(parts ...string) bool {
-		return slices.ContainsFunc(parts, func(p string) bool { return strings.Contains(text, p) })
-	}
-	head, _, _ := strings.Cut(text, ": ") // the rest may quote an error
 	switch {
 	case begins(PolicyRejected, RulesRejected, "it refused its policy file", "it refused the files of --envoy-config"):
 		return FileRejected
 	case begins(TCPClosed.prefix(), UDPClosed.prefix(), "gossip by TCP", "gossip by UDP"):
 		return GossipPortClosed
 	case begins(Silent.prefix(), "nothing comes from"):
-		if has(splitEffect, "each side gives a key its whole limit") {
+		if strings.Contains(text, splitEffect) || strings.Contains(text, "each side gives a key its whole limit") {
 			return PossibleSplit
 		}
 		return SilentPeers
-	case has("--max-keys"):
-		if has("new keys are denied", "new ones are denied") {
-			return TableDenies
-		}
+	case begins(KeyTableFull+NewKeysDenied, "its table of keys is full: new ones are denied"):
+		return TableDenies
+	case begins(KeyTableFull, "its table of keys is full"):
 		return TableFull
-	case has("--join"):
+	case begins(SeedsUnreached, "it reached none of the others that --join names"):
 		return NoSeedReached
-	case strings.Contains(head, "counts") && strings.Contains(head, "disk"):
+	case begins(CountsUnsaved, "its counts have not reached the disk"):
 		return DiskBehind
 	}
 	return Other
