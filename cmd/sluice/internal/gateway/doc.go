@@ -19,5 +19,5 @@
 // If the upstream answers 202 without a cost, the lease stays for the worker that has the id. Otherwise the gateway
 // releases it when the response ends, also if the response breaks off.
 //
-// [Config] has the settings, [ConfigFile] reads them from a file, and docs/gateway.md explains them.
+// [Config] has the settings, [ConfigFile] reads them from a file, and docs/sluice-gateway.md explains them.
 package gateway
