@@ -11,7 +11,10 @@ import (
 	"github.com/overten/sluice/limiter"
 )
 
-var errNotHeld = fmt.Errorf("this node does not hold the key's partition: %w", limiter.ErrUndecided)
+var (
+	errNotHeld = fmt.Errorf("this node does not hold the key's partition: %w", limiter.ErrUndecided)
+	errPaused  = fmt.Errorf("the key's holder makes no decisions right now: %w", limiter.ErrUndecided)
+)
 
 // maxOperatorWait is how long an operator's call waits for a partition that moves or lacks its permit.
 const maxOperatorWait = time.Second
@@ -50,12 +53,25 @@ func (n *Node) holder(k limiter.Key) (string, error) {
 
 // Inspect returns what the holder of k knows of it. The result's Exactness is that of a decision for tier, which may be nil. It
 // blocks until the answer comes or ctx ends, and retries for up to 1 s while the partition moves.
+//
+// With a tier it also retries while the holder makes no decisions, for example because its replica is behind. If that lasts, it
+// returns the status with the Exactness Undecided, because operators need the rest of it during an incident.
 func (n *Node) Inspect(ctx context.Context, k limiter.Key, tier *limiter.Tier) (peer.KeyStatus, error) {
 	name := ""
 	if tier != nil {
 		name = tier.Ref()
 	}
-	return untilDecided(ctx, func() (peer.KeyStatus, error) { return n.inspect(ctx, k, name) })
+	s, err := untilDecided(ctx, func() (peer.KeyStatus, error) {
+		s, err := n.inspect(ctx, k, name)
+		if err == nil && tier != nil && s.Exactness == limiter.Undecided {
+			err = errPaused
+		}
+		return s, err
+	})
+	if errors.Is(err, errPaused) {
+		return s, nil
+	}
+	return s, err
 }
 
 // inspect is one try of Inspect: it asks the holder of k, which may be this node, and blocks until the answer comes or ctx ends.

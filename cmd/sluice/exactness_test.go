@@ -2,18 +2,14 @@ package main
 
 import (
 	"context"
-	"encoding/json"
-	"errors"
 	"fmt"
 	"log/slog"
 	"regexp"
-	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/overten/sluice/client"
-	"github.com/overten/sluice/internal/testwait"
 	"github.com/overten/sluice/limiter"
 	"github.com/overten/sluice/limiter/policy"
 	"github.com/overten/sluice/server"
@@ -49,26 +45,10 @@ func requireWarmUp(t *testing.T, out string, earliest, latest time.Time) {
 	t.Errorf("want a warm-up until %v to %v in\n%s", earliest, latest, out)
 }
 
-// awaitHandoffs waits until each node holds the partitions that it owns. While a partition moves, inspect shows no exactness.
-func (c *twoNodes) awaitHandoffs() {
-	testwait.NoError(c.T, "the partitions have moved", func() error {
-		_, out, _ := command(c.T, "", "status", "--admin", c.admin, "-o", "json")
-		var status statusJSON
-		if err := json.Unmarshal([]byte(out), &status); err != nil {
-			return err
-		}
-		if !status.Healthy || slices.ContainsFunc(status.Members, func(m memberJSON) bool { return m.Held != m.Owned }) {
-			return errors.New(out)
-		}
-		return nil
-	})
-}
-
 // The second node gets its partitions from the first, so some of these keys have moved.
 func TestANewClusterIsWarmingUp(t *testing.T) {
 	began := time.Now()
 	c := startTwoNodesWith(t, warmUpPolicy)
-	c.awaitHandoffs()
 	lasts := func(d time.Duration, args ...string) {
 		t.Helper()
 		_, out, stderr := command(t, "", args...)

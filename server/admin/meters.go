@@ -48,7 +48,11 @@ func (s *service) inspectMeters(ctx context.Context, meters []string, key limite
 		if tier != nil {
 			of.Tier = tier.Meter(name)
 		}
-		st, err := s.cluster.Inspect(ctx, of.Key, of.Tier)
+		asked := of.Tier
+		if resp.GetExactness() == adminv1.Exactness_EXACTNESS_UNSPECIFIED {
+			asked = nil // the holder makes no decisions: don't wait for it again with each meter
+		}
+		st, err := s.cluster.Inspect(ctx, of.Key, asked)
 		if err != nil {
 			return err
 		}
