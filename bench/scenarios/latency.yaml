@@ -1,7 +1,7 @@
-about: An open loop of 3,000 single checks a second, which each limiter handles with ease. The limiters run as in three-nodes.yaml, except that envoyproxy/ratelimit has no pipelining, which would delay each call.
+about: An open loop of 1,000 single checks a second, a rate that saturates none of the limiters on two slow cores. The limiters run as in three-nodes.yaml, except that envoyproxy/ratelimit has no pipelining, which would delay each call.
 pairs: 6
 for: 2s
-all: {open: {rate: 3000}, conns: 6, nodes: 3}
+all: {open: {rate: 1000}, conns: 6, nodes: 3}
 contenders:
   - {name: sluice}
   - {name: sluice-one-node, nodes: 1}
