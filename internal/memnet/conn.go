@@ -167,7 +167,7 @@ func (p *pipe) write(b []byte) (written int, err error) {
 			return written, err
 		}
 		if p.reader.closed {
-			return written, syscall.EPIPE
+			return written, os.NewSyscallError("write", syscall.EPIPE) // callers match the text of a real socket
 		}
 		n := min(len(b)-written, BufferSize-p.buffer.Len())
 		p.buffer.Write(b[written : written+n])
