@@ -61,6 +61,9 @@ func (s *service) subjectOf(ctx context.Context, n *names, req keyRequest) (subj
 	return n.of(key, r.SHA256), nil
 }
 
+// noOrganization must keep its wording, because the command line of 0.1.0 matches it.
+const noOrganization = "is the name of no organization in the policy"
+
 // Errors for a name or a hash in the place of a key.
 var (
 	errIsName       = field("key").Invalid("is not a known key, but it matches a name in the policy. Use --name instead")
@@ -74,7 +77,7 @@ var (
 func (s *service) mistaken(ctx context.Context, n *names, of subject, req keyRequest) error {
 	switch doubtful := of.lookedUp && of.cached == nil; {
 	case doubtful && of.organization != "":
-		return field("key").Invalid("matches no organization in the policy or in a node's cache, and has no counts. " + cachedSince)
+		return field("key").Invalid(noOrganization + " or in a node's cache, and has no counts. " + cachedSince)
 	case plainName(req.GetKey()) == "" || of.digits() != "" && !doubtful || of.organization != "":
 		return nil
 	}
@@ -141,7 +144,7 @@ func resolveError(err error) error {
 		return field("tier").Invalid(limits.Text)
 	}
 	if errors.Is(err, policy.ErrUnknownOrganization) {
-		return field("key").Invalid("matches no organization in the policy")
+		return field("key").Invalid(noOrganization)
 	}
 	return field("tier").Invalid("no such tier")
 }
