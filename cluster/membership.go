@@ -141,6 +141,7 @@ func (n *Node) newMachine() *ownership.Machine {
 			n.incidents.Report(diagnosis.DataRejected, from, "node", from, "partition", p, "error", err)
 		},
 	}
+	c.FilesUnreadable = n.DataDir != "" && (n.files == nil || n.Disk().Damage != "")
 	if n.files != nil {
 		c.Store, c.Files, c.BootstrapAfter = n.files, n.files, n.BootstrapAfter
 	}

@@ -10,6 +10,18 @@ import "time"
 // reject a new kind of doubt. Any later doubt moves one of the two, and so removes the mark.
 func (t *Table) NoteFirstStart(p PartitionID, since Instant) { t.Doubt(p, Recovering, since-1, false) }
 
+// ForgetFirstStart removes the mark of NoteFirstStart, because counts from before the start are known to be
+// lost. It changes no decision.
+func (t *Table) ForgetFirstStart(p PartitionID) {
+	part := &t.partitions[p]
+	part.mu.Lock()
+	start, marked := part.firstStart()
+	part.mu.Unlock()
+	if marked {
+		t.Doubt(p, Recovering, start, false)
+	}
+}
+
 // firstStart returns when the history began. ok is false if the history may lack anything but what came
 // before a first start.
 func (s *state) firstStart() (at Instant, ok bool) {

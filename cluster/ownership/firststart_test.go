@@ -40,3 +40,17 @@ func TestOnlyAFirstStartIsAWarmUp(t *testing.T) {
 		}
 	}
 }
+
+func TestDiscardedFilesEndTheWarmUp(t *testing.T) {
+	c, tier := newCluster(t, 1, 1, "a", "b"), tierOf(t, 20)
+	c.run(5 * time.Second)
+	c.files = map[string]*memoryFiles{"c": filesOf(newTable(t, 1, tier, 11, c.now.Add(-5*time.Second)), 1, 99, "c")}
+	c.start("c")
+	c.run(5 * time.Second)
+	if dropped := c.up["c"].LateCounts().Dropped; dropped != 1 {
+		t.Fatalf("c discarded the files of %d partitions, want 1", dropped)
+	}
+	if d, windows := c.tables[c.holder(0, 0)].Explain(keyIn(0), tier, 0, c.now); d.Exactness != limiter.Degraded || windows[0].WarmUp != 0 {
+		t.Errorf("exactness %d with a warm-up of %v, want degraded without one", d.Exactness, windows[0].WarmUp)
+	}
+}

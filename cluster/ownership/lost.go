@@ -22,6 +22,7 @@ type losses struct {
 // does. No decision depends on it.
 type firstStartNoter interface {
 	NoteFirstStart(p limiter.PartitionID, since limiter.Instant)
+	ForgetFirstStart(p limiter.PartitionID)
 }
 
 // isClosed reports whether nobody may decide for a partition, as its counts were lost.
@@ -35,7 +36,7 @@ func (m *Machine) beginEmpty(pt *partition, r *round) {
 	m.histories[pt.id].began = m.now
 	m.becomeHolder(pt, last+1, Position{}, false, 0)
 	anyFiles := m.roundExactness(pt, r) != limiter.Undecided
-	if store, ok := m.Store.(firstStartNoter); ok && last == 0 && !anyFiles {
+	if store, ok := m.Store.(firstStartNoter); ok && last == 0 && !anyFiles && !m.FilesUnreadable {
 		store.NoteFirstStart(pt.id, m.now)
 	}
 	switch missing := m.missingDisks(); {

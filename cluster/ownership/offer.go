@@ -170,6 +170,9 @@ func (m *Machine) judge(pt *partition, o *Offer, sections limiter.Sections) Verd
 		return Included
 	}
 	m.Store.Doubt(pt.id, limiter.Degraded, min(sections.End(), m.now), false)
+	if store, ok := m.Store.(firstStartNoter); ok {
+		store.ForgetFirstStart(pt.id)
+	}
 	m.logChanges(pt)
 	return Dropped
 }
