@@ -84,26 +84,42 @@ func (n *Node) notes(former []peer.Former) (all []string) {
 		"fix --join or open the gossip ports for TCP and UDP. Cause: "+why)
 }
 
-// missingCounts returns a sentence for each way in which counts from a disk are missing, for as long as they would have counted.
+// missingCounts returns a sentence for each way in which counts are missing, for as long as they would have counted.
 func (n *Node) missingCounts() (all []string) {
 	n.do(func(m *ownership.Machine, now limiter.Instant) {
 		if count, missing := m.IncompletePartitions(); len(missing) > 0 {
-			all = append(all, fmt.Sprintf("%d partitions started without the counts in the --data-dir of %s, so their keys may exceed their limits. "+
-				"Start those nodes to merge their counts", count, strings.Join(missing, ", ")))
+			all = append(all, fmt.Sprintf("%d partitions started without the counts in the --data-dir of %s, %s. "+
+				"Start those nodes to merge their counts", count, strings.Join(missing, ", "), diagnosis.MayExceedLimits))
+		}
+		if count := m.LostPartitions(); count > 0 && now.Sub(n.losses.lastLost) < m.LongestWindow {
+			all = append(all, fmt.Sprintf("the counts of %d partitions were lost in a failure, %s. "+
+				"This ends when the lost counts would have expired", count, lossEffect(n.Lost)))
 		}
 		if now.Sub(n.losses.lastStored) >= m.LongestWindow {
 			return
 		}
 		if count := n.losses.late.Missed; count > 0 {
-			all = append(all, fmt.Sprintf("%d partitions may have lost counts, so their keys may exceed their limits. "+
-				"A node came back without its --data-dir, or runs a version that discards the stored counts", count))
+			all = append(all, fmt.Sprintf("%d partitions may have lost counts, %s. "+
+				"A node came back without its --data-dir, or runs a version that discards the stored counts", count, diagnosis.MayExceedLimits))
 		}
 		if count := n.losses.late.Dropped; count > 0 {
-			all = append(all, fmt.Sprintf("the node discarded the stored counts of %d partitions, so their keys may exceed their limits. "+
-				"The other nodes had continued without those counts and cannot merge them", count))
+			all = append(all, fmt.Sprintf("the node discarded the stored counts of %d partitions, %s. "+
+				"The other nodes had continued without those counts and cannot merge them", count, diagnosis.MayExceedLimits))
 		}
 	})
 	return all
+}
+
+// lossEffect returns what a loss of counts means for the keys, given the setting --when-lost.
+func lossEffect(lost ownership.Lost) string {
+	switch lost {
+	case ownership.LostHalf:
+		return diagnosis.HalfOfLimits
+	case ownership.LostClosed:
+		return "so their keys get no decisions"
+	default:
+		return diagnosis.MayExceedLimits
+	}
 }
 
 // UnreachedSeeds returns why this node, which has not met any other, reaches none of those that --join names. It returns "" if it has met

@@ -96,7 +96,7 @@ func TestANodeThatReachedNobodySaysSo(t *testing.T) {
 		})
 		testwait.Until(t, "the page has the note", func() bool {
 			_, page := a.page("/statusz")
-			return strings.Contains(page, "1 node is serving") && !strings.Contains(page, "not healthy") &&
+			return strings.Contains(page, "healthy: the nodes work, but customers may be affected") && !strings.Contains(page, "not healthy") &&
 				strings.Contains(page, "a: the node could not reach any other node in --join") && strings.Contains(page, "127.0.0.1:1")
 		})
 	})

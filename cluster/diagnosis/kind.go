@@ -19,6 +19,8 @@ const (
 	SilentPeers           // former members may still run, but this node needs --min-members to decide
 	PossibleSplit         // former members may still run and decide by themselves
 	NoSeedReached         // the node has met none of those in --join
+	CountsMissing         // counts were lost, so some keys may exceed their limits
+	LimitsHalved          // counts were lost, and --when-lost has halved the limits of those keys
 )
 
 // Nodes begin their problems and notes with these texts, so that KindOf recognizes them.
@@ -29,6 +31,12 @@ const (
 	NewKeysDenied  = "requests with new keys are denied" // follows KeyTableFull
 	CountsUnsaved  = "counts have not been saved to disk"
 	SeedsUnreached = "the node could not reach any other node in --join"
+)
+
+// Notes about lost counts contain one of these texts.
+const (
+	MayExceedLimits = "so their keys may exceed their limits"
+	HalfOfLimits    = "so their keys get half of their limits"
 )
 
 // KindOf returns the kind of a problem or a note. It also knows the wording of 0.1.0, whose nodes may be members.
@@ -54,6 +62,10 @@ func KindOf(text string) Kind {
 		return NoSeedReached
 	case begins(CountsUnsaved, "its counts have not reached the disk"):
 		return DiskBehind
+	case strings.Contains(text, MayExceedLimits):
+		return CountsMissing
+	case strings.Contains(text, HalfOfLimits):
+		return LimitsHalved
 	}
 	return Other
 }

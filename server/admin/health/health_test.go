@@ -9,7 +9,7 @@ import (
 )
 
 func member(name string, held uint32) *adminv1.Member {
-	return &adminv1.Member{Name: name, State: adminv1.NodeState_NODE_STATE_SERVING, ViewId: 1 << 60, Policy: "00c0ffee11223344", Held: held}
+	return &adminv1.Member{Name: name, State: adminv1.NodeState_NODE_STATE_SERVING, ViewId: 1 << 60, Policy: "00c0ffee11223344", Held: held, Owned: held}
 }
 
 // samePolicy is the remedy for different policies.

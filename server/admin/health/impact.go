@@ -25,6 +25,13 @@ var verdicts = [...]string{
 	affected:      "not healthy: customers are affected. ",
 }
 
+// healthyVerdicts are for a cluster without problems, in which an earlier failure may still have effects.
+var healthyVerdicts = [...]string{
+	notAffected:   "healthy: customers are not affected. ",
+	maybeAffected: "healthy: the nodes work, but customers may be affected. ",
+	affected:      "healthy: the nodes work, but customers are affected. ",
+}
+
 // maxHeadline is the width of the commands' output.
 const maxHeadline = 100
 
@@ -68,9 +75,11 @@ func joinNames(names []string) string {
 // match its beginning, which is "healthy" or "not healthy". r.Problems must be set.
 func (r *Report) headline(resp *adminv1.MembersResponse, answered []*adminv1.Member, expected int) string {
 	if r.Healthy() {
-		return "healthy: customers are not affected. " + countAre(uint32(len(answered)), "node") + " serving."
+		f := append(noteFindings(answered), finding{text: countAre(uint32(len(answered)), "node") + " serving"})[0]
+		return healthyVerdicts[f.impact] + f.text + "."
 	}
-	findings := slices.Concat(decisionFindings(resp, answered), missingFindings(resp, answered, expected), nodeFindings(answered))
+	findings := slices.Concat(decisionFindings(resp, answered), missingFindings(resp, answered, expected), nodeFindings(answered),
+		noteFindings(answered))
 	if len(findings) == 0 {
 		return finding{impact: maybeAffected, text: "See the problems below"}.line()
 	}
@@ -111,6 +120,30 @@ func anyNote(members []*adminv1.Member, kinds ...diagnosis.Kind) bool {
 	})
 }
 
+// noteFindings returns the findings about notes, the gravest first. Notes don't make a cluster unhealthy.
+func noteFindings(answered []*adminv1.Member) (all findings) {
+	if anyNote(answered, diagnosis.LimitsHalved) {
+		all.add(affected, "Some limits are halved after a failure")
+	}
+	if anyNote(answered, diagnosis.CountsMissing) {
+		all.add(maybeAffected, "Some counts were lost in a failure")
+	}
+	if anyNote(answered, diagnosis.PossibleSplit) {
+		all.add(maybeAffected, "The network may be split")
+	}
+	if anyNote(answered, diagnosis.NoSeedReached) {
+		all.add(maybeAffected, "No other node in --join can be reached")
+	}
+	return all
+}
+
+// isRebalancing reports whether partitions are moving although no node has failed.
+func isRebalancing(resp *adminv1.MembersResponse, answered []*adminv1.Member) bool {
+	failed := len(answered) < len(resp.GetMembers()) ||
+		slices.ContainsFunc(resp.GetFormer(), func(f *adminv1.FormerMember) bool { return !f.GetLeft() })
+	return !failed && slices.ContainsFunc(answered, func(m *adminv1.Member) bool { return m.GetHeld() != m.GetOwned() })
+}
+
 // decisionFindings returns the findings about keys that have no deciding node, or two.
 func decisionFindings(resp *adminv1.MembersResponse, answered []*adminv1.Member) (all findings) {
 	joining, refusing := inState(adminv1.NodeState_NODE_STATE_JOINING), inState(adminv1.NodeState_NODE_STATE_REFUSING)
@@ -124,6 +157,9 @@ func decisionFindings(resp *adminv1.MembersResponse, answered []*adminv1.Member)
 	}
 	partitions := resp.GetPartitions()
 	switch {
+	case someDecide && permitted > 0 && permitted != partitions && isRebalancing(resp, answered):
+		// The nodes respond at different moments, so a partition that moves is counted twice or not at all.
+		all.add(maybeAffected, "Keys are moving between nodes")
 	case permitted > partitions:
 		all.add(affected, "Limits are doubled for "+shareOfKeys(permitted-partitions, partitions))
 	case len(answered) < len(resp.GetMembers()): // the silent member may decide for the rest

@@ -50,6 +50,7 @@ func TestHeadlineSaysWhetherCustomersAreAffected(t *testing.T) {
 	)
 	silent, split := diagnosis.Silent.Status([]string{"c"})[0], diagnosis.SilentAndAlone.Status([]string{"c"})[0]
 	problem := func(text string) func(*scene) { return func(s *scene) { s.b.Problems = []string{text} } }
+	note := func(text string) func(*scene) { return func(s *scene) { s.b.Notes = []string{text} } }
 	skew := func(s *scene) {
 		s.a.ClockOffset, s.b.ClockOffset = new(adminv1.ClockOffset), &adminv1.ClockOffset{MinMs: 5000, MaxMs: 5001}
 	}
@@ -61,6 +62,14 @@ func TestHeadlineSaysWhetherCustomersAreAffected(t *testing.T) {
 		"a single new node": {func(s *scene) { s.Members, s.a.Held, s.a.Uncopied = s.Members[:1], 300, 300 }, healthy + "1 node is serving."},
 		"a node left":       {func(s *scene) { s.lose(1); s.Former[0].Left = true }, healthy + "2 nodes are serving."},
 		"clocks differ":     {skew, healthy + "3 nodes are serving."},
+
+		"lost counts":     {note("3 partitions, " + diagnosis.MayExceedLimits), "healthy: the nodes work, but customers may be affected. Some counts were lost in a failure."},
+		"halved limits":   {note("3 partitions, " + diagnosis.HalfOfLimits), "healthy: the nodes work, but customers are affected. Some limits are halved after a failure."},
+		"no seed reached": {note(diagnosis.SeedsUnreached), "healthy: the nodes work, but customers may be affected. No other node in --join can be reached."},
+
+		"a node is down with its counts": {func(s *scene) { s.lose(1, "3 partitions, "+diagnosis.MayExceedLimits) }, maybe + "Some counts were lost in a failure."},
+		"a handoff is counted twice":     {func(s *scene) { s.a.Held++ }, maybe + "Keys are moving between nodes."},
+		"a handoff is not counted":       {func(s *scene) { s.a.Held-- }, maybe + "Keys are moving between nodes."},
 
 		"a node was killed":           {func(s *scene) { s.lose(1) }, no + "c is down."},
 		"silent, with --min-members":  {func(s *scene) { s.lose(1, silent) }, no + "c is down."},
@@ -100,7 +109,7 @@ func TestHeadlineSaysWhetherCustomersAreAffected(t *testing.T) {
 		"one partition waits":         {func(s *scene) { s.a.Waiting = 1 }, yes + "Requests for under 1% of keys get no decision."},
 		"all partitions wait":         {func(s *scene) { s.a.Waiting, s.b.Waiting, s.c.Waiting = 100, 100, 100 }, yes + "No request gets a decision."},
 		"the last node refuses":       {func(s *scene) { s.lose(2); s.a.State = refusing }, yes + "Too few nodes are up, so no request gets a decision."},
-		"two holders":                 {func(s *scene) { s.a.Held = 130 }, yes + "Limits are doubled for about 10% of keys."},
+		"two holders":                 {func(s *scene) { s.a.Held, s.a.Owned = 130, 130 }, yes + "Limits are doubled for about 10% of keys."},
 		"a full table on 0.1.0":       {problem(oldFull + "new ones are denied" + oldKeys), yes + "New keys are denied: the key table is full on b."},
 		"failing lookups": {
 			func(s *scene) {
