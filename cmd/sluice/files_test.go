@@ -102,7 +102,7 @@ func TestCommandsNameTheFlagOfAFile(t *testing.T) {
 	// Flags that need another.
 	for want, flag := range map[string]string{
 		"--admin-tls-ca: is missing: --admin-allow needs a CA to verify client certificates": "--admin-allow=ops.example",
-		"--admin-tls-cert: is missing: --admin-tls-ca also needs a server certificate":                 "--admin-tls-ca=" + wrong,
+		"--admin-tls-cert: is missing: --admin-tls-ca also needs a server certificate":       "--admin-tls-ca=" + wrong,
 	} {
 		for _, service := range [][]string{node, gateway} {
 			if _, _, stderr := command(t, "", append(service[:len(service):len(service)], flag)...); !strings.Contains(stderr, want) {

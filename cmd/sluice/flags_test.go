@@ -152,7 +152,7 @@ func TestArgumentsInPlaceOfFlags(t *testing.T) {
 		"check takes only flags, as in: sluice check --key sk_live_abc":               {"check", "sk_live_secret"},
 		"status takes only flags, as in: sluice status --admin 10.0.0.2:7090 -o json": {"status", "sk_live_secret"},
 		"version takes only flags: see --help":                                        {"version", "sk_live_secret"},
-		"unknown flag: --policy: set the field policy in the --config file":               {"gateway", "--policy", "policy.yaml"},
+		"unknown flag: --policy: set the field policy in the --config file":           {"gateway", "--policy", "policy.yaml"},
 		"unknown flag: --polcy: did you mean --policy?":                               {"serve", "--polcy", "policy.yaml"},
 		"unknown flag: --max_keys: did you mean --max-keys?":                          {"serve", "--max_keys=5"},
 		"in -key: use --key": {"check", "-key", "sk_live_secret"},

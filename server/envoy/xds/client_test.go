@@ -142,10 +142,10 @@ func TestWhatIsNoRulesIsRefused(t *testing.T) {
 		<-r.requests
 		r.send(response(t, "1"))
 		for want, resp := range map[string]*discoveryv3.DiscoveryResponse{
-			`the response has the type "listener"`:         {TypeUrl: "listener"},
-			`a resource has the type "listener"`: {TypeUrl: typeURL, Resources: []*anypb.Any{{TypeUrl: "listener"}}},
-			"not a valid RateLimitConfig":        {TypeUrl: typeURL, Resources: []*anypb.Any{{TypeUrl: typeURL, Value: []byte{0xff}}}},
-			"a resource has no domain":           response(t, "2", new(rlsv3.RateLimitConfig)),
+			`the response has the type "listener"`: {TypeUrl: "listener"},
+			`a resource has the type "listener"`:   {TypeUrl: typeURL, Resources: []*anypb.Any{{TypeUrl: "listener"}}},
+			"not a valid RateLimitConfig":          {TypeUrl: typeURL, Resources: []*anypb.Any{{TypeUrl: typeURL, Value: []byte{0xff}}}},
+			"a resource has no domain":             response(t, "2", new(rlsv3.RateLimitConfig)),
 		} {
 			if req := r.send(resp); !strings.Contains(req.GetErrorDetail().GetMessage(), want) || req.GetVersionInfo() != "1" || req.GetResponseNonce() != resp.GetNonce() {
 				t.Errorf("%v is answered by %v", resp, req)
