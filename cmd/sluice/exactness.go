@@ -12,7 +12,7 @@ func explainExactness(name string, warmUp time.Duration, now time.Time) string {
 	switch {
 	case name == client.Degraded.String() && warmUp > 0:
 		return "warming up until " + clockTime(now.Add(warmUp).Round(time.Second), now) +
-			". Limits are enforced, but requests from before Sluice started aren't counted."
+			". This is normal after a start: only requests from before Sluice started are missing."
 	case name == client.Degraded.String():
 		return name + ": some requests may not be counted. The usual causes are a node failure, a full key table, " +
 			"or a recent start of nodes that run 0.1.0."

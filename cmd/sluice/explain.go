@@ -185,7 +185,7 @@ func printHistory(w io.Writer, k keyJSON) {
 		fmt.Fprintln(w, "\nhistory: no requests are counted")
 		return
 	}
-	fmt.Fprintf(w, "\nhistory: %d units allowed in the last %v%s\n", total, limiter.FormatPeriod(millis(span)),
+	fmt.Fprintf(w, "\nhistory: %d unit%s allowed in the last %v%s\n", total, textUnless(total == 1, "s"), limiter.FormatPeriod(millis(span)),
 		textUnless(!k.Truncated, fmt.Sprintf(" (only the newest %d entries are shown)", len(k.History))))
 	label := func(i int) string { // when the slice begins
 		return "-" + health.Wait((millis(span) * time.Duration(historySlices-i) / historySlices).Round(time.Millisecond))

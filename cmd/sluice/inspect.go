@@ -91,7 +91,7 @@ key's name or hash as --key is an error.`,
 
 // print writes k to w as text, in lines of at most lineWidth columns where the content allows.
 func (k keyJSON) print(w io.Writer) {
-	copies := cmp.Or(strings.Join(k.Copies, ", "), "none: these counts are lost if the node crashes")
+	copies := cmp.Or(strings.Join(k.Copies, ", "), "none: without --data-dir, these counts are lost if the node crashes")
 	waits := textUnless(k.Permitted, ". This node can't decide right now, so requests wait")
 	if name := k.label(); name != "" {
 		printWrapped(w, "name       ", name)
@@ -102,7 +102,8 @@ func (k keyJSON) print(w io.Writer) {
 	}
 	if k.MemberOf != "" {
 		printWrapped(w, "member of  ", k.MemberOf+textUnless(k.MemberOfName == "", " ("+k.MemberOfName+")")+
-			textUnless(k.MemberOfRenewsOn == 0, ", which renews on "+renewalText(k.MemberOfRenewsOn)))
+			textUnless(k.MemberOfRenewsOn == 0, ", which renews on "+renewalText(k.MemberOfRenewsOn))+
+			". Its limits apply too. To see them, use --organization instead of --key")
 	}
 	printWrapped(w, "tier       ", tierLine(k))
 	if k.RenewsOn > 0 {
@@ -228,6 +229,8 @@ func printLeases(w io.Writer, k keyJSON) {
 	case k.Status == "unknown" && runs == 0:
 	case k.Tier == "":
 		fmt.Fprintf(w, "\nruns: %d\n", runs)
+	case k.Concurrent == 0 && runs == 0:
+		fmt.Fprint(w, "\nruns: none, because the tier doesn't set concurrent\n")
 	default:
 		fmt.Fprintf(w, "\nruns: %d of %d\n", runs, k.Concurrent)
 	}

@@ -301,7 +301,7 @@ func printPolicy(w io.Writer, p *policy.Policy) {
 	case l != nil:
 		unknown = "looked up if they begin with " + strings.Join(l.Prefixes, " or ") + ", and otherwise " + unknown
 	}
-	fmt.Fprintf(w, "\n%d keys listed, %d with custom limits; other keys are %s\n", p.Keys(), p.Overrides(), unknown)
+	fmt.Fprintf(w, "\n%d key%s listed, %d with custom limits; other keys are %s\n", p.Keys(), textUnless(p.Keys() == 1, "s"), p.Overrides(), unknown)
 	printKeyLookup(w, p.KeyLookup())
 	printOrganizations(w, p)
 	if most, ok := p.CallLimits(); ok {
