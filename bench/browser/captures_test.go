@@ -49,8 +49,24 @@ func TestCaptures(t *testing.T) {
 	b.do(chromedp.Navigate(s.page(0)))
 	b.showsRates()
 	b.explain(shown)
-	keep(t, "statusz.png", smaller(t, get(b, chromedp.FullScreenshot(100))))
+	page := smaller(t, get(b, chromedp.FullScreenshot(100)))
+	keep(t, "statusz.png", page)
+	keep(t, "overview.png", overview(t, page))
 	keep(t, "status.svg", []byte(terminal(s.inTerminal(t, "sluice status --admin "+s.Nodes[0].AdminAddress(), "partitions are available"))))
+}
+
+// overview returns the part of the status page that the README shows, down to the end of the decisions. page is from smaller.
+func overview(t *testing.T, page []byte) []byte {
+	t.Helper()
+	full, err := png.Decode(bytes.NewReader(page))
+	if err != nil {
+		t.Fatal(err)
+	}
+	var out bytes.Buffer
+	if err := png.Encode(&out, full.(*image.Paletted).SubImage(image.Rect(0, 0, full.Bounds().Dx(), 790))); err != nil {
+		t.Fatal(err)
+	}
+	return out.Bytes()
 }
 
 func keep(t *testing.T, name string, picture []byte) {
