@@ -128,13 +128,29 @@ def test_only_a_decision_ends_the_time_for_the_first_call(nodes):
     limiter.close()
 
 
+def wait_for_takeover(survivors, keys):
+    """Waits until these nodes decide every key. It has its own client, so no other client learns of the failure."""
+    limiter = SyncSluice(",".join(node.grpc for node in survivors), timeout=2)
+
+    def all_decided():
+        try:
+            return all(limiter.check(key, cost=0).decided for key in keys)
+        except Undecided:
+            return False
+
+    with contextlib.closing(limiter):
+        wait_until(all_decided, "the other nodes don't take over the keys")
+
+
 def test_a_hung_node_is_passed_over(nodes):
+    keys = [f"key-{i}" for i in range(60)]
+
     async def main():
         async with client(nodes, timeout=2) as limiter:
             nodes.nodes[1].hang()
-            await asyncio.sleep(2)  # others take its keys over
-            for i in range(60):
-                await limiter.check(f"key-{i}")
+            await asyncio.to_thread(wait_for_takeover, nodes.nodes[::2], keys)
+            for key in keys:
+                assert (await limiter.check(key)).decided
 
     try:
         asyncio.run(main())

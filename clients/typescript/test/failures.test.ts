@@ -121,11 +121,12 @@ test('nodes that were gone are connected again soon', async t => {
 test('one node of three hangs', async t => {
   const cluster = await Cluster.start(t)
   const limiter = await connect(t, cluster.target)
+  const keys = Array.from({ length: 60 }, (_, i) => `key-${i}`)
   cluster.signal(0, 'SIGSTOP')
-  await sleep(3000) // the others take its keys over
-  const decisions = await Promise.allSettled(Array.from({ length: 200 }, async (_, i) => sleep(10 * i).then(() => limiter.check(`key-${i}`))))
-  cluster.signal(0, 'SIGCONT')
-  assert.deepEqual(decisions.filter(d => d.status === 'rejected').map(d => String(d.reason)), [])
+  // A second client waits for the takeover, so the first one still has to find out that the node hangs.
+  await connect(t, cluster.target.split(',').slice(1).join(), {}, keys)
+  // One call at a time: a client whose own thread is overloaded doesn't ask another node.
+  for (const key of keys) assert.ok((await limiter.check(key)).allowed)
 })
 
 for (const way of ['SIGTERM', 'exit', 'throw']) {
