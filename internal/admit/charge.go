@@ -3,6 +3,7 @@ package admit
 import (
 	"errors"
 	"net/http"
+	"time"
 
 	"github.com/overten/sluice/client"
 	"github.com/overten/sluice/limiter/contract"
@@ -12,9 +13,9 @@ import (
 type Charge struct {
 	// Units has contract.Requests, and each meter of the request that the key's tier limits.
 	Units map[string]uint32
-	// Exhausted says that one of these limits had nothing left afterwards. A shadow tier says the
-	// same if it would have denied the request, and counts nothing then.
-	Exhausted bool
+	// Shadowed reports that the key has reached a limit of a shadow tier. The nodes allow such a
+	// request, but don't count it if it was over the limit.
+	Shadowed bool
 }
 
 // Charges returns what a request was charged when Admit returned v and t: for its own key, and then
@@ -32,15 +33,21 @@ func (v *Verdict) Charges(t *Ticket) (all []Charge) {
 	}
 	for i, d := range each {
 		cost := *checks[i].Cost
-		c := Charge{Units: map[string]uint32{contract.Requests: cost}, Exhausted: cost > 0 && d.Remaining == 0}
+		c := Charge{Units: map[string]uint32{contract.Requests: cost}, Shadowed: cost > 0 && shadowed(d.Remaining, d.Reset)}
 		for name, units := range checks[i].Meters.All() {
 			if state := d.Meters[name]; state.Limit > 0 {
-				c.Units[name], c.Exhausted = units, c.Exhausted || state.Remaining == 0
+				c.Units[name], c.Shadowed = units, c.Shadowed || shadowed(state.Remaining, state.Reset)
 			}
 		}
 		all = append(all, c)
 	}
 	return all
+}
+
+// shadowed reports whether a limit is used up and belongs to a shadow tier. An enforced limit with
+// nothing remaining always has a time until it resets.
+func shadowed(remaining uint32, reset time.Duration) bool {
+	return remaining == 0 && reset == 0
 }
 
 // decisions returns what was asked of each key and, unless a lease was granted, the decision about each.

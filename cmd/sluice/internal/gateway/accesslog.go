@@ -84,8 +84,8 @@ func (x *exchange) noteCharges(v *admit.Verdict) {
 	}
 	r := &x.receipt
 	r.admitted, r.charges = time.Now(), v.Charges(x.ticket)
-	for i, tier := range x.caller.tiers() {
-		r.unconfirmed = r.unconfirmed || i < len(r.charges) && r.charges[i].Exhausted && tier.Shadow()
+	for _, c := range r.charges {
+		r.unconfirmed = r.unconfirmed || c.Shadowed
 	}
 }
 

@@ -200,16 +200,6 @@ func TestTheAccessLogNamesLookedUpCustomers(t *testing.T) {
 }
 
 func TestTheAccessLogSaysWhenUnitsAreUncertain(t *testing.T) {
-	wantCharges := func(t *testing.T, lines []accessLine, want string) {
-		t.Helper()
-		var got []string
-		for _, l := range lines {
-			got = append(got, fmt.Sprint(l.Charge, " ", l.Units["requests"], " ", l.Units["tokens"]))
-		}
-		if strings.Join(got, ", ") != want {
-			t.Errorf("got %q, want %s", got, want)
-		}
-	}
 	runInBubble(t, "failing open", func(t *testing.T) {
 		r, cut := outageRig(t, nil)
 		lines := r.logAccess(t)
@@ -236,16 +226,6 @@ func TestTheAccessLogSaysWhenUnitsAreUncertain(t *testing.T) {
 		lines := r.logAccess(t)
 		r.post(t, "/other", pro, "")
 		wantCharges(t, lines(), "limiting_off 0 0")
-	})
-	runInBubble(t, "a shadow tier", func(t *testing.T) {
-		r := newRig(t, setup{config: func(c *gateway.Config) {
-			c.Policy, c.Routes = mustParse(t, "tiers: {anonymous: {windows: [{limit: 2}], shadow: true}}"), nil
-		}})
-		lines := r.logAccess(t)
-		for range 3 {
-			r.post(t, "/", unlisted, "")
-		}
-		wantCharges(t, lines(), "confirmed 1 0, unconfirmed 1 0, unconfirmed 1 0")
 	})
 	runInBubble(t, "a bug", func(t *testing.T) {
 		r := newRig(t, setup{limiter: func(c *client.Client) gateway.Limiter { return &failingLimiter{Limiter: c, bug: true} }})
@@ -276,4 +256,44 @@ func TestDroppedLinesAreCounted(t *testing.T) {
 		r.logs.want(t, "dropping access log lines", 1)
 		r.logs.want(t, "the access log is incomplete", 1)
 	})
+}
+
+// wantCharges checks the charge, the requests and the tokens of each line.
+func wantCharges(t *testing.T, lines []accessLine, want string) {
+	t.Helper()
+	var got []string
+	for _, l := range lines {
+		got = append(got, fmt.Sprint(l.Charge, " ", l.Units["requests"], " ", l.Units["tokens"]))
+	}
+	if strings.Join(got, ", ") != want {
+		t.Errorf("got %q, want %s", got, want)
+	}
+}
+
+// A shadow tier doesn't count requests over its limit. The log must show that even if only the nodes
+// know that the tier is a shadow tier.
+func TestChargesOfAShadowTier(t *testing.T) {
+	const (
+		shadow    = "tiers: {anonymous: {windows: [{limit: 2}], concurrent: 5, shadow: true}}"
+		enforced  = "tiers: {anonymous: {windows: [{limit: 2}], concurrent: 5}}"
+		uncounted = "confirmed 1 0, unconfirmed 1 0, unconfirmed 1 0"
+	)
+	for _, test := range []struct{ name, node, gateway, want string }{
+		{"in both policies", shadow, shadow, uncounted},
+		{"only in the node's policy", shadow, enforced, uncounted},
+		{"only in the gateway's policy", enforced, shadow, "confirmed 1 0, confirmed 1 0, confirmed 0 0"},
+	} {
+		for _, path := range []string{"/check", "/run"} {
+			runInBubble(t, test.name+path, func(t *testing.T) {
+				r := newRig(t, setup{node: mustParse(t, test.node), config: func(c *gateway.Config) {
+					c.Policy, c.Routes = mustParse(t, test.gateway), []gateway.Route{{Pattern: "POST /run", Run: true}}
+				}})
+				lines := r.logAccess(t)
+				for range 3 {
+					r.post(t, path, unlisted, "")
+				}
+				wantCharges(t, lines(), test.want)
+			})
+		}
+	}
 }
