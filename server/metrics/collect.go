@@ -91,8 +91,9 @@ func (m *Metrics) Collect(to chan<- prometheus.Metric) {
 	}
 }
 
-// collect sends the counts of a tier, but only outcomes that occurred. Most outcomes never occur in most tiers. name is the
-// tier's, for the label.
+// collect sends the counts of the tier with this name. It leaves out outcomes that haven't occurred,
+// because most never do. The usual denials are the exception: their series start at 0, or else
+// Prometheus's rate and increase would miss the first denials after a node starts.
 func (t *Tier) collect(to chan<- prometheus.Metric, name string) {
 	t.collectMeters(to, name)
 	for call := range shadowedCalls {
@@ -106,10 +107,13 @@ func (t *Tier) collect(to chan<- prometheus.Metric, name string) {
 		for e := range degrees {
 			d := &limiter.Decision{Reason: limiter.Reason(r), Exactness: limiter.Exactness(e)}
 			labels := []string{name, d.Reason.String(), ExactnessName(d.Exactness)}
-			if n := sumStripes(func(s Stripe) *atomic.Uint64 { return t.Checks(s, d) }); n > 0 {
+			possible := name != "" && d.Exactness != limiter.Undecided // keys without a tier have no limits
+			n := sumStripes(func(s Stripe) *atomic.Uint64 { return t.Checks(s, d) })
+			if n > 0 || possible && d.Reason == limiter.ReasonRateLimited {
 				to <- counter(checksDesc, n, labels...)
 			}
-			if n := sumStripes(func(s Stripe) *atomic.Uint64 { return t.Acquisitions(s, d.Reason, d.Exactness) }); n > 0 {
+			n = sumStripes(func(s Stripe) *atomic.Uint64 { return t.Acquisitions(s, d.Reason, d.Exactness) })
+			if n > 0 || possible && d.Reason == limiter.ReasonConcurrencyLimited {
 				to <- counter(acquisitionsDesc, n, labels...)
 			}
 		}

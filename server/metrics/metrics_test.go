@@ -56,8 +56,25 @@ func TestDecisionsAreCountedByTierReasonAndExactness(t *testing.T) {
 		`sluice_decisions_total{exactness="recovering",reason="rate_limited",tier="pro"} 10`,
 		`sluice_acquisitions_total{exactness="exact",reason="concurrency_limited",tier="free"} 1`,
 	)
-	if n := strings.Count(all, "\nsluice_decisions_total"); n != 2 {
-		t.Errorf("%d series of decisions, want 2: no other outcome occurred", n)
+	if n := strings.Count(all, "\nsluice_decisions_total"); n != 7 {
+		t.Errorf("%d series of decisions, want 7: one that was allowed, and three of rate_limited for each tier", n)
+	}
+}
+
+// Prometheus sees an increase only if it has scraped the series before.
+func TestTheUsualDenialsStartAtZero(t *testing.T) {
+	m := New()
+	m.Tier("pro")
+	m.Tier("")
+	all := scrape(t, m)
+	for _, exactness := range []string{"exact", "recovering", "degraded"} {
+		holds(t, all,
+			`sluice_decisions_total{exactness="`+exactness+`",reason="rate_limited",tier="pro"} 0`,
+			`sluice_acquisitions_total{exactness="`+exactness+`",reason="concurrency_limited",tier="pro"} 0`,
+		)
+	}
+	if strings.Contains(all, `tier=""`) {
+		t.Error("keys without a tier have a series, although none was checked")
 	}
 }
 
