@@ -91,7 +91,7 @@ key's name or hash as --key is an error.`,
 
 // print writes k to w as text, in lines of at most lineWidth columns where the content allows.
 func (k keyJSON) print(w io.Writer) {
-	copies := cmp.Or(strings.Join(k.Copies, ", "), "none: without --data-dir, these counts are lost if the node crashes")
+	copies := cmp.Or(strings.Join(k.Copies, ", "), "none: a crash loses these counts, unless the node uses --data-dir")
 	waits := textUnless(k.Permitted, ". This node can't decide right now, so requests wait")
 	if name := k.label(); name != "" {
 		printWrapped(w, "name       ", name)

@@ -204,7 +204,7 @@ func (x *exchange) comparePolicies(d client.Decision, now time.Time) {
 	}
 	time.AfterFunc(policyGrace, func() {
 		if g.rules.Load() == rules {
-			g.log.Warn("the nodes use a different policy than this gateway: give the gateway and the nodes the same policy file",
+			g.log.Warn("the nodes use a different policy than this gateway: set policy in the gateway's --config file to the nodes' policy file",
 				"tier", t.Name(), "limit", t.Limit(), "decided_limit", d.Limit, "request_id", x.id)
 		}
 	})
