@@ -7,6 +7,7 @@ from flask import Flask, Response
 
 from sluice import LimitReached, SluiceError, SluiceWSGI, SyncSluice, bearer, refusal
 
+# fail="open" allows requests while no node responds. The default is to reject them.
 limiter = SyncSluice(os.environ["SLUICE"], fail="open")
 app = Flask(__name__)
 app.wsgi_app = SluiceWSGI(app.wsgi_app, limiter=limiter, key=bearer("sk_live_"))  # type: ignore[method-assign]
