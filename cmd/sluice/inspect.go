@@ -91,7 +91,7 @@ key's name or hash as --key is an error.`,
 
 // print writes k to w as text, in lines of at most lineWidth columns where the content allows.
 func (k keyJSON) print(w io.Writer) {
-	copies := cmp.Or(strings.Join(k.Copies, ", "), "none: a crash loses these counts, unless the node uses --data-dir")
+	copies := cmp.Or(strings.Join(k.Copies, ", "), "none: no other node has a copy of these counts")
 	waits := textUnless(k.Permitted, ". This node can't decide right now, so requests wait")
 	if name := k.label(); name != "" {
 		printWrapped(w, "name       ", name)
