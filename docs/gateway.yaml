@@ -68,6 +68,12 @@ trusted_proxies: []
 # To replace the whole response body, use `body` instead of `message`. You can set the
 # body's content type with `type`.
 
+# What happens to the upstream's error responses. With `replace`, the gateway replaces
+# error bodies that are not in Sluice's format, because they may contain secrets. With
+# `pass`, clients get the upstream's own status and body. A route can override this
+# setting with an `errors` field of its own.
+errors: replace
+
 # A file with an API key that the upstream receives instead of the client's key:
 #     upstream_key_file: provider.key
 # Also set require_known_keys or key_lookup in the policy. Otherwise, anyone can use

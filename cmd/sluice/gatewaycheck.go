@@ -110,6 +110,9 @@ func printGatewayConfig(w io.Writer, c *gateway.Config) error {
 	if len(c.Models) > 0 {
 		fmt.Fprintln(w, priceTable(c.Models))
 	}
+	if text := passedErrorsText(c); text != "" {
+		fmt.Fprintln(w, text)
+	}
 	if c.UpstreamKeyHeader != "" {
 		fmt.Fprintf(w, "the upstream's API key is sent in the header %s\n", c.UpstreamKeyHeader)
 	}
@@ -124,6 +127,26 @@ func printGatewayConfig(w io.Writer, c *gateway.Config) error {
 	}
 	_, failed := fmt.Fprintf(w, "fingerprint of the policy %s\n", c.Policy.Fingerprint())
 	return errors.Join(err, failed)
+}
+
+// passedErrorsText says where errors: pass applies. It returns "" if that is nowhere.
+func passedErrorsText(c *gateway.Config) string {
+	var exceptions []string
+	for _, r := range c.Routes {
+		if c.PassesErrors(&r) != c.PassErrors {
+			exceptions = append(exceptions, r.Pattern)
+		}
+	}
+	const text = "the upstream's errors are forwarded in any format"
+	switch list := strings.Join(exceptions, ", "); {
+	case c.PassErrors && list != "":
+		return text + ", except on " + list
+	case c.PassErrors:
+		return text
+	case list != "":
+		return text + " on " + list
+	}
+	return ""
 }
 
 func priceTable(models []gateway.Model) string {

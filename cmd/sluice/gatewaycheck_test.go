@@ -138,3 +138,23 @@ func TestGatewayCheckReadsTheTokenForKeyLookups(t *testing.T) {
 		t.Errorf("with the token: %d %s %s", code, out, stderr)
 	}
 }
+
+func TestGatewayCheckShowsWhereErrorsPass(t *testing.T) {
+	const routes = "routes: [{pattern: /a, errors: pass}, {pattern: /b, errors: replace}, {pattern: GET /c, show: usage}]"
+	for config, want := range map[string]string{
+		"errors: replace":         "",
+		"errors: pass":            "in any format",
+		"errors: pass\n" + routes: "in any format, except on /b",
+		routes:                    "in any format on /a",
+	} {
+		path := filepath.Join(t.TempDir(), "gateway.yaml")
+		if err := os.WriteFile(path, []byte(config), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		code, out, stderr := command(t, "", "gateway", "check", path)
+		_, rest, _ := strings.Cut(out, "the upstream's errors are forwarded ")
+		if got, _, _ := strings.Cut(rest, "\n"); code != 0 || got != want {
+			t.Errorf("%q: exit code %d, %q, want %q\n%s", config, code, got, want, stderr)
+		}
+	}
+}

@@ -63,6 +63,9 @@ type Config struct {
 	CORS CORS
 	// Refusals replace the contract's texts for errors, by the contract's codes.
 	Refusals map[contract.Code]Refusal
+	// PassErrors forwards the upstream's errors in any format, except on routes with ReplaceErrors.
+	// It also applies to requests that match no route.
+	PassErrors bool
 	// SyncCeiling is how long a request may take at the upstream, until the last byte of its response: 10 ms to 24 h.
 	SyncCeiling time.Duration
 	// Memory limits the memory that clients can hold.
@@ -124,8 +127,8 @@ type Route struct {
 	// ShowUsage: the gateway itself answers, with the usage of the key and its organization. The
 	// pattern's method must be GET, and only API and Tiers may be set too.
 	ShowUsage bool
-	// PassErrors: the upstream's errors pass in any form.
-	PassErrors bool
+	// PassErrors and ReplaceErrors override Config.PassErrors for this route. Set at most one.
+	PassErrors, ReplaceErrors bool
 	// KeepHost: the upstream gets the client's header Host.
 	KeepHost bool
 }
@@ -159,6 +162,11 @@ func (c *Config) ClientOptions() []client.Option {
 		options = append(options, client.WithAllowance(*c.Allowance))
 	}
 	return options
+}
+
+// PassesErrors reports whether the upstream's errors are forwarded in any format on route.
+func (c *Config) PassesErrors(route *Route) bool {
+	return route.PassErrors || c.PassErrors && !route.ReplaceErrors
 }
 
 // validate returns an error with one line for each problem of c, or nil. Texts that look like API keys are masked in it.

@@ -56,7 +56,7 @@ var flagsNotFields = []string{"upstream", "listen", "admin"}
 // config stores the fields of root, which is the whole file, in c. c must have the defaults. It reports what it cannot read as
 // problems of d, but does not validate c as a whole. open reads the policy and the upstream's key, if root names their files.
 func (d *decoder) config(c *Config, root field, open namedFiles) {
-	m, _ := d.Mapping(root, "limiter", "fail", "allowance", "timeout", "lookup_timeout", "limiting", "policy", "key_prefixes", "anonymous", "trusted_proxies", "cors", "refusals", "sync_ceiling", "memory", "upstream_key_file", "upstream_key_header", "upstream_proxy", "models", "routes")
+	m, _ := d.Mapping(root, "limiter", "fail", "allowance", "timeout", "lookup_timeout", "limiting", "policy", "key_prefixes", "anonymous", "trusted_proxies", "cors", "refusals", "errors", "sync_ceiling", "memory", "upstream_key_file", "upstream_key_header", "upstream_proxy", "models", "routes")
 	for i, p := range d.Problems {
 		if slices.Contains(flagsNotFields, p.Field) {
 			d.Problems[i].Text = "is a flag of sluice gateway, not a field of this file: use --" + p.Field
@@ -93,6 +93,7 @@ func (d *decoder) config(c *Config, root field, open namedFiles) {
 	}
 	d.cors(m.Get("cors"), &c.CORS)
 	d.refusals(m.Get("refusals"), c)
+	c.PassErrors = d.choice(m.Get("errors"), "replace", "pass")
 	proxies, _ := d.Items(m.Get("trusted_proxies"))
 	for _, f := range proxies {
 		c.TrustedProxies = append(c.TrustedProxies, d.network(f))
@@ -147,6 +148,7 @@ func (d *decoder) route(f field) Route {
 	}
 	r.ShowUsage = show != ""
 	r.PassErrors, r.KeepHost = d.choice(m.Get("errors"), "replace", "pass"), d.choice(m.Get("host"), "upstream", "keep")
+	r.ReplaceErrors = m.Get("errors").Given() && !r.PassErrors
 	if cost := m.Get("cost"); cost.Given() && cost.Value.Value == "0" && len(r.meterNames()) > 0 {
 		r.MetersOnly = true
 	} else {

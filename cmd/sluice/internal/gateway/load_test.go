@@ -149,6 +149,7 @@ func TestLoadConfigRefuses(t *testing.T) {
 		{"unknown field", "fail: open\nlimitr: x", "line 2: limitr: unknown field"},
 		{"unknown field of a route", "routes:\n- pattern: /\n  runs: true", "line 3: routes[0].runs: unknown field"},
 		{"unknown field of anonymous", "anonymous:\n  limit: 5", "line 2: anonymous.limit: unknown field"},
+		{"errors", "errors: keep", `line 1: errors: must be pass or replace, is "keep"`},
 		{"given twice", "fail: open\ntimeout: 1s\nfail: closed", "line 3: fail: is given twice, first on line 1"},
 		{"merge key", "routes:\n- <<: {run: true}\n  pattern: /", "line 2: routes[0].<<: unknown field"},
 		{"alias", "limiter: &a h:1\nfail: *a", "line 2: fail: must be text, is an alias"},

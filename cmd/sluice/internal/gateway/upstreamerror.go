@@ -36,7 +36,7 @@ func (x *exchange) checkError(res *http.Response) error {
 			"and check that upstream_key_header is the header that the upstream expects", "request_id", x.id)
 	}
 	own, err := x.mayPass(res)
-	if err != nil || own && (x.route.PassErrors || x.route.API != "") {
+	if err != nil || own && (x.rules.PassesErrors(x.route) || x.route.API != "") {
 		return err
 	}
 	if !own {
@@ -71,8 +71,9 @@ func (x *exchange) unavailableWait() time.Duration {
 // decoded, or is longer than maxErrorBody, passes only with PassErrors and without an upstream's key. The error is that of
 // reading the body.
 func (x *exchange) mayPass(res *http.Response) (bool, error) {
+	anyFormat := x.rules.PassesErrors(x.route)
 	if res.Request.Method == http.MethodHead {
-		return x.route.PassErrors || fits(contract.ForStatus(res.StatusCode), res.StatusCode), nil
+		return anyFormat || fits(contract.ForStatus(res.StatusCode), res.StatusCode), nil
 	}
 	raw, err := io.ReadAll(io.LimitReader(res.Body, maxErrorBody+1))
 	if err != nil {
@@ -82,10 +83,10 @@ func (x *exchange) mayPass(res *http.Response) (bool, error) {
 	text, ok := decoded(raw, res.Header["Content-Encoding"], maxErrorBody)
 	switch key := x.rules.upstreamSecret(); {
 	case !ok || len(raw) > maxErrorBody:
-		return x.route.PassErrors && key == "", nil
+		return anyFormat && key == "", nil
 	case reveals(string(text), key):
 		return false, nil
-	case x.route.PassErrors:
+	case anyFormat:
 		return true, nil
 	case x.route.API != "":
 		return modelapi.IsError(text), nil
