@@ -12,7 +12,8 @@ import (
 // the response must not have that header. Pass the Reason and RetryAfter of the Decision or Grant. For client.TableFull, and for
 // a reason that this package does not know, the results are those of [Unavailable]. For client.LookupPending they are
 // service_unavailable and one second. [contract.NameMeter] and [contract.NameRenewal] add the meter and the Decision's
-// ResetAt to the message, as the middleware does.
+// ResetAt to the message, as the middleware does. Send the wait with [contract.SetRetryAfter], which also
+// keeps SDKs from sleeping through a long wait.
 func Denial(reason client.Reason, retryAfter time.Duration) (contract.Error, time.Duration) {
 	return admit.Denial(reason, retryAfter)
 }

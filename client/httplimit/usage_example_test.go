@@ -32,7 +32,7 @@ func limitModel(limiter *client.Client, model *url.URL) (http.Handler, error) {
 			r.Out.Header = only(r.In.Header, "Content-Type", "Anthropic-Version", "Anthropic-Beta")
 		},
 		ModifyResponse: func(res *http.Response) error {
-			res.Header = only(res.Header, "Content-Type", "Retry-After") // nothing about the provider account
+			res.Header = only(res.Header, "Content-Type", "Retry-After", "X-Should-Retry") // nothing about the provider account
 			httplimit.SettleUsage(res.Request.Context(), "tokens", res)
 			return nil
 		},

@@ -18,9 +18,6 @@ const (
 	Anthropic API = "anthropic"
 )
 
-// HeaderShouldRetry, with the value false, keeps the clients of both APIs from repeating a request.
-const HeaderShouldRetry = "X-Should-Retry"
-
 var anthropicTypes = map[int]string{
 	http.StatusUnauthorized:          "authentication_error",
 	http.StatusPaymentRequired:       "billing_error",

@@ -17,6 +17,14 @@ const (
 	HeaderRequestID  = "X-Request-Id"
 )
 
+// HeaderShouldRetry is sent with the value false when [IsLongWait] is true of Retry-After. It tells
+// the OpenAI and Anthropic SDKs to return the error. Some of them would otherwise sleep for the
+// whole wait, even if that is weeks.
+const HeaderShouldRetry = "X-Should-Retry"
+
+// IsLongWait reports whether wait is above 120 seconds, which is too long for an automatic retry.
+func IsLongWait(wait time.Duration) bool { return wait > 120*time.Second }
+
 // The X-RateLimit headers as net/http has them in an http.Header.
 const (
 	limitField     = "X-Ratelimit-Limit"
@@ -45,7 +53,7 @@ type RateLimit struct {
 	RetryAfter time.Duration
 }
 
-// Set writes the X-RateLimit headers to h, and Retry-After if there is a wait. now is the wall clock. It
+// Set writes the X-RateLimit headers to h, and calls [SetRetryAfter] if there is a wait. now is the wall clock. It
 // replaces what h has. Without a wait it leaves Retry-After as it is, since a response that was let through
 // may have its own.
 //
@@ -86,13 +94,18 @@ func Spell(h http.Header) {
 	}
 }
 
-// SetRetryAfter sets Retry-After to d in whole seconds, rounded up, but at least 1.
+// SetRetryAfter sets Retry-After to d in whole seconds, rounded up, but at least 1. If d is a long
+// wait (see [IsLongWait]), it also sets X-Should-Retry to false.
 func SetRetryAfter(h http.Header, d time.Duration) {
 	seconds := int64(d / time.Second)
 	if d%time.Second > 0 {
 		seconds++
 	}
-	h.Set(HeaderRetryAfter, strconv.FormatInt(max(seconds, 1), 10))
+	values := []string{strconv.FormatInt(max(seconds, 1), 10), "false"} // one allocation for both
+	h[HeaderRetryAfter] = values[0:1:1]
+	if IsLongWait(d) {
+		h[HeaderShouldRetry] = values[1:]
+	}
 }
 
 // ceilUnix returns t in Unix seconds, rounded up.

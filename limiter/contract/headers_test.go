@@ -177,3 +177,18 @@ func TestTellsKey(t *testing.T) {
 		}
 	}
 }
+
+func TestShouldRetry(t *testing.T) {
+	for wait, want := range map[time.Duration][2]string{
+		time.Second:         {"1", ""},
+		120 * time.Second:   {"120", ""},
+		120*time.Second + 1: {"121", "false"},
+		20 * 24 * time.Hour: {"1728000", "false"},
+	} {
+		h := http.Header{}
+		RateLimit{RetryAfter: wait}.Set(h, time.Unix(0, 0))
+		if got := [2]string{h.Get("Retry-After"), h.Get("X-Should-Retry")}; got != want {
+			t.Errorf("%v: got %q, want %q", wait, got, want)
+		}
+	}
+}

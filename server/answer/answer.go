@@ -90,7 +90,9 @@ func (w Headers) ForClient(to []Header, r *decide.Result) (_ []Header, denial co
 		denial = contract.Denial(sluicev1.Reason(why).String())
 	}
 	if denial.Code == contract.ServiceUnavailable && why != limiter.ReasonLookupPending {
-		to = slices.DeleteFunc(to, func(h Header) bool { return h.Name == contract.HeaderRetryAfter })
+		to = slices.DeleteFunc(to, func(h Header) bool {
+			return h.Name == contract.HeaderRetryAfter || h.Name == contract.HeaderShouldRetry
+		})
 		to = appendWait(to, contract.UnavailableRetryAfter(rand.Float64()))
 	}
 	if r.ResetDate != 0 && wait == r.RetryAfter {
@@ -110,10 +112,14 @@ func appendNumbers(to []Header, limit, remaining uint32, resetUnix int64) []Head
 	return append(to, Header{"X-Ratelimit-Limit", text[:second]}, Header{"X-Ratelimit-Remaining", text[second:third]}, Header{"X-Ratelimit-Reset", text[third:]})
 }
 
-// appendWait appends Retry-After, unless wait is 0.
+// appendWait appends Retry-After, unless wait is 0. A long wait also gets X-Should-Retry.
 func appendWait(to []Header, wait time.Duration) []Header {
 	if wait <= 0 {
 		return to
 	}
-	return append(to, Header{contract.HeaderRetryAfter, strconv.FormatInt(seconds(wait), 10)})
+	retryAfter := Header{contract.HeaderRetryAfter, strconv.FormatInt(seconds(wait), 10)}
+	if contract.IsLongWait(wait) {
+		return append(to, retryAfter, Header{contract.HeaderShouldRetry, "false"})
+	}
+	return append(to, retryAfter)
 }

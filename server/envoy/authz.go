@@ -174,9 +174,10 @@ func denyResponse(e contract.Error, h []answer.Header) *envoyv1.CheckResponse {
 
 // headerOptions returns the headers sorted by name. Each replaces a header of the same name. It sorts h in place.
 func headerOptions(h []answer.Header) []*envoyv1.HeaderOption {
-	options := make([]*envoyv1.HeaderOption, len(h))
+	options, values := make([]*envoyv1.HeaderOption, len(h)), make([]envoyv1.HeaderOption, len(h))
 	for i, header := range new(headerList).set(h) {
-		options[i] = &envoyv1.HeaderOption{Header: header, AppendAction: int32(corev3.HeaderValueOption_OVERWRITE_IF_EXISTS_OR_ADD)}
+		values[i] = envoyv1.HeaderOption{Header: header, AppendAction: int32(corev3.HeaderValueOption_OVERWRITE_IF_EXISTS_OR_ADD)}
+		options[i] = &values[i]
 	}
 	return options
 }

@@ -170,6 +170,7 @@ components:
     Remaining: {schema: {type: integer}, description: "How many units the key can use right now."}
     Reset: {schema: {type: integer, format: int64}, description: "The time at which the remaining amount next increases, in Unix seconds."}
     RetryAfter: {schema: {type: integer, minimum: 1}, description: "How many seconds to wait before retrying."}
+    ShouldRetry: {schema: {type: string, const: "false"}, description: "Sent when Retry-After is above 120 seconds, including with deny_status and on denials from the JSON endpoints. Pass it on to your client. It tells the OpenAI and Anthropic SDKs to return the error instead of sleeping until the wait is over."}
     Challenge: {schema: {type: string}, description: "The authentication scheme to use."}
   responses:
     Error:
@@ -181,7 +182,9 @@ components:
       content: {application/json: {schema: {$ref: "#/components/schemas/Error"}}}
     Later:
       description: "The request can't be allowed right now. Retry after the time in Retry-After."
-      headers: {Retry-After: {$ref: "#/components/headers/RetryAfter"}}
+      headers:
+        Retry-After: {$ref: "#/components/headers/RetryAfter"}
+        X-Should-Retry: {$ref: "#/components/headers/ShouldRetry"}
       content: {application/json: {schema: {$ref: "#/components/schemas/Error"}}}
   schemas:
     Error:

@@ -27,10 +27,20 @@ const messages = {
   service_unavailable: [503, 'The service is at capacity or under maintenance. Please try again in a minute.'],
 } as const
 
+/** The longest wait, in seconds, after which SDKs should retry automatically. */
+const longestRetry = 120
+
+/** Sets `Retry-After`. A long wait also gets `X-Should-Retry`, or some AI SDKs would sleep through all of it. */
+function setWait(headers: Record<string, string>, seconds: number): void {
+  headers['Retry-After'] = String(seconds)
+  if (seconds > longestRetry) headers['X-Should-Retry'] = 'false'
+  else delete headers['X-Should-Retry']
+}
+
 function refuse(code: keyof typeof messages, headers: Record<string, string> = {}, message: string = messages[code][1]): Refusal {
   const all: Record<string, string> = { ...headers, 'Content-Type': 'application/json', 'Cache-Control': 'no-store' }
   if (code === 'invalid_api_key') all['WWW-Authenticate'] = 'Bearer realm="api"'
-  if (code === 'service_unavailable') all['Retry-After'] = String(30 + Math.floor(31 * Math.random())) // so that not all return at once
+  if (code === 'service_unavailable') setWait(all, 30 + Math.floor(31 * Math.random())) // so that not all return at once
   return { status: messages[code][0], headers: all, body: { success: false, error: code, message } }
 }
 
@@ -45,7 +55,7 @@ export function headersOf(d: Decision, nowMs = Date.now()): Record<string, strin
   }
   add('', d)
   for (const [name, meter] of Object.entries(d.meters)) add(`-${name}`.replace(/-[a-z]/g, start => start.toUpperCase()), meter)
-  if (!d.allowed && d.retryAfterMs) headers['Retry-After'] = String(Math.ceil(d.retryAfterMs / 1000))
+  if (!d.allowed && d.retryAfterMs) setWait(headers, Math.ceil(d.retryAfterMs / 1000))
   return headers
 }
 

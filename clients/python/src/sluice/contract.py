@@ -51,6 +51,16 @@ _METER_DENIALS = {
     "cost_exceeds_limit": "/cost: this request costs more than the tier's {} limit, so it can never pass.",
 }
 
+# The longest wait, in seconds, after which SDKs should retry automatically.
+_LONGEST_RETRY = 120
+
+
+def _set_wait(headers: dict[str, str], seconds: int) -> None:
+    """Sets Retry-After. A long wait also gets X-Should-Retry, or some AI SDKs would sleep through all of it."""
+    headers["Retry-After"] = str(seconds)
+    if seconds > _LONGEST_RETRY:
+        headers["X-Should-Retry"] = "false"
+
 
 @dataclass
 class Refusal:
@@ -101,7 +111,10 @@ def refusal(cause: Decision | LimitReached | SluiceError | None) -> Refusal:
         code, message = "forbidden", "The tier of this API key has no concurrent runs."
     if cause.denied_by not in ("", "requests"):
         message = _METER_DENIALS.get(cause.reason, message).format(cause.denied_by)
-    return Refusal(code, _renewal_message(cause) or message, cause, headers=rate_limit_headers(cause))
+    headers = rate_limit_headers(cause)
+    if code == "service_unavailable":  # Refusal replaces the wait with a short one
+        headers.pop("X-Should-Retry", None)
+    return Refusal(code, _renewal_message(cause) or message, cause, headers=headers)
 
 
 def _renewal_message(denial: Decision) -> str:
@@ -125,7 +138,7 @@ def rate_limit_headers(decision: Decision) -> dict[str, str]:
             reset = state.reset_at or math.ceil(round(decision.at + state.reset, 3))
             headers[f"X-RateLimit-Reset{suffix}"] = str(reset)
     if not decision.allowed and decision.retry_after is not None:
-        headers["Retry-After"] = str(max(1, math.ceil(decision.retry_after)))
+        _set_wait(headers, max(1, math.ceil(decision.retry_after)))
     return headers
 
 

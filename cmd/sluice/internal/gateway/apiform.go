@@ -9,13 +9,9 @@ import (
 
 	"github.com/overten/sluice/client"
 	"github.com/overten/sluice/internal/admit"
-	"github.com/overten/sluice/internal/modelapi"
 	"github.com/overten/sluice/limiter"
 	"github.com/overten/sluice/limiter/contract"
 )
-
-// longestRetry is the longest wait after which the clients of models should try again by themselves.
-const longestRetry = 120 * time.Second
 
 // between returns a random time from least to most, so that clients do not all come back at once.
 func between(least, most time.Duration) time.Duration { return least + rand.N(most-least) }
@@ -31,7 +27,7 @@ func (x *exchange) writeError(w http.ResponseWriter, e contract.Error, status in
 	}
 	if e.Code == contract.SyncTimeoutUpgradeAsync { // clients repeat a 408, and the model would work in vain again
 		status, e.Message = http.StatusGatewayTimeout, "The model did not begin its answer in time. Please ask for a stream, or for a shorter answer."
-		w.Header().Set(modelapi.HeaderShouldRetry, "false")
+		w.Header().Set(contract.HeaderShouldRetry, "false")
 	}
 	if e.Code == contract.ServiceUnavailable && !x.caller.awaitsLookup() { // the contract's words name a longer wait than apiWait
 		e.Message = "The service is at capacity or under maintenance. Please try again shortly."
@@ -51,15 +47,11 @@ type withStatus struct {
 func (w withStatus) WriteHeader(int) { w.ResponseWriter.WriteHeader(w.status) }
 
 // apiWait returns the time for Retry-After of an error with this code on a route with API. wait is the time that other routes
-// would send; 0: none. The result is a random 1 to 10 s for service_unavailable, and for rate_limit_exceeded if wait is 0; h
-// may be nil then. Otherwise it is wait, and above longestRetry apiWait sets X-Should-Retry: false in h, the response's
-// header.
-func apiWait(h http.Header, code contract.Code, wait time.Duration) time.Duration {
+// would send; 0: none. The result is a random 1 to 10 s for service_unavailable, and for rate_limit_exceeded if wait is 0.
+// Otherwise it is wait.
+func apiWait(code contract.Code, wait time.Duration) time.Duration {
 	if code == contract.ServiceUnavailable || code == contract.RateLimitExceeded && wait == 0 {
 		return between(time.Second, 10*time.Second)
-	}
-	if wait > longestRetry {
-		h.Set(modelapi.HeaderShouldRetry, "false")
 	}
 	return wait
 }

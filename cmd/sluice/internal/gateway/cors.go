@@ -33,6 +33,7 @@ const (
 // exposed are the headers that scripts may read on any answer.
 var exposed = []string{
 	contract.HeaderLimit, contract.HeaderRemaining, contract.HeaderReset, contract.HeaderRetryAfter, contract.HeaderRequestID,
+	contract.HeaderShouldRetry,
 }
 
 var exposedList = strings.Join(exposed, ", ")

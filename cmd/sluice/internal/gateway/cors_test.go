@@ -12,7 +12,7 @@ import (
 	"github.com/overten/sluice/limiter/policy"
 )
 
-const exposed = "X-RateLimit-Limit, X-RateLimit-Remaining, X-RateLimit-Reset, Retry-After, X-Request-Id"
+const exposed = "X-RateLimit-Limit, X-RateLimit-Remaining, X-RateLimit-Reset, Retry-After, X-Request-Id, X-Should-Retry"
 
 // wantCORS checks which page may read an answer. An empty origin: none.
 func (r result) wantCORS(t *testing.T, origin, credentials, expose, vary string) {
@@ -86,7 +86,7 @@ func TestPagesReadTheUpstream(t *testing.T) {
 				http.Error(w, "trace", http.StatusInternalServerError)
 			}
 		}
-		const merged = "X-Mine, retry-after, X-RateLimit-Limit, X-RateLimit-Remaining, X-RateLimit-Reset, X-Request-Id"
+		const merged = "X-Mine, retry-after, X-RateLimit-Limit, X-RateLimit-Remaining, X-RateLimit-Reset, X-Request-Id, X-Should-Retry"
 		for _, test := range []struct {
 			path                         string
 			origins                      []string

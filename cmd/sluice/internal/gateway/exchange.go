@@ -150,7 +150,7 @@ func (x *exchange) beginResponse(verdict *admit.Verdict) {
 func (x *exchange) refuse(e contract.Error, wait time.Duration) {
 	x.refusal = e.Code
 	if x.route.API != "" && !x.caller.awaitsLookup() {
-		wait = apiWait(x.out.Header(), e.Code, wait)
+		wait = apiWait(e.Code, wait)
 	}
 	if wait > 0 {
 		contract.SetRetryAfter(x.out.Header(), wait)

@@ -60,7 +60,7 @@ func (x *exchange) checkError(res *http.Response) error {
 // unavailableWait returns the time for a Retry-After that the upstream has left out.
 func (x *exchange) unavailableWait() time.Duration {
 	if x.route.API != "" {
-		return apiWait(nil, contract.ServiceUnavailable, 0)
+		return apiWait(contract.ServiceUnavailable, 0)
 	}
 	return contract.UnavailableRetryAfter(rand.Float64())
 }
