@@ -22,7 +22,8 @@
 // key, such as that of a health check, go around the middleware: see the example of [Config].
 //
 // If web pages call the API, put the middleware for CORS around this one: it must answer preflight requests, which have
-// no key, and let pages read refusals.
+// no key, and let pages read refusals. When a response has Access-Control-Allow-Origin, this middleware
+// adds the rate limit headers to Access-Control-Expose-Headers.
 //
 // # Runs
 //

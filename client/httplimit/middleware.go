@@ -59,6 +59,7 @@ type middleware struct {
 func (m *middleware) serve(out http.ResponseWriter, r *http.Request, next http.Handler) {
 	r = EnsureRequestID(out, r)
 	w := reply.NewWriter(out, r, &m.shutdowns)
+	w.KeepReadable()
 	key, tier, err := m.Key(r)
 	if contract.TellsKey(client.RequestID(r.Context()), key) { // the id is logged, and so must not have the key
 		r.Header.Del(contract.HeaderRequestID)

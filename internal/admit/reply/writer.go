@@ -40,6 +40,7 @@ type Writer struct {
 	shutdowns *Shutdowns
 
 	request *http.Request
+	cors    corsHeaders
 }
 
 // NewWriter returns the writer for the response to r. It wraps r.Body, to see how far that is read.
@@ -91,6 +92,7 @@ func (w *Writer) RestoreHeaders() {
 			h[f.name] = []string{f.value}
 		}
 	}
+	w.completeCORS(h)
 }
 
 // Unwrap returns the server's writer, for http.ResponseController.
