@@ -60,7 +60,8 @@ trusted_proxies: []
 # CORS: the origins of web pages that may call your API from a browser.
 #     cors: {origins: ["https://app.example"]}
 # Preflight requests from these origins don't need a key. Without this setting, scripts
-# on any origin can read the gateway's errors, but preflights need a public route.
+# on any origin can read the gateway's errors, and the upstream gets the preflights of
+# all origins. See "CORS" in sluice-gateway.md.
 
 # Your own error messages. Name each entry after an error code in contract.md:
 #     refusals:

@@ -7,8 +7,8 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/overten/sluice/internal/admit/reply"
 	"github.com/overten/sluice/internal/yamlfile"
-	"github.com/overten/sluice/limiter/contract"
 )
 
 // CORS says which pages may call the API from a browser.
@@ -16,7 +16,8 @@ type CORS struct {
 	// Origins are those of the pages, such as https://app.example, or * alone for all pages. These pages may read
 	// the errors that the gateway writes, and their preflights reach the upstream without a key.
 	//
-	// If Origins is empty, all pages may read these errors, and a preflight is treated like any other request.
+	// If Origins is empty, all pages may read these errors, and the upstream gets the preflights
+	// of all pages, so that it can handle CORS itself.
 	Origins []string
 }
 
@@ -31,12 +32,7 @@ const (
 )
 
 // exposed are the headers that scripts may read on any answer.
-var exposed = []string{
-	contract.HeaderLimit, contract.HeaderRemaining, contract.HeaderReset, contract.HeaderRetryAfter, contract.HeaderRequestID,
-	contract.HeaderShouldRetry,
-}
-
-var exposedList = strings.Join(exposed, ", ")
+var exposed = strings.Split(reply.Exposed, ", ")
 
 // allowPage sets the headers in h that let a page read a response, if c allows the page. h is the response's header, and origin
 // the Origin of the request, or "". Without c.Origins all pages are allowed. The gateway must have written the body of the
@@ -59,7 +55,7 @@ func (c CORS) allowPage(h http.Header, origin string) {
 // response. Names that are there stay, and are not added again.
 func exposeHeaders(h http.Header, more ...string) {
 	if len(more) == 0 && h[headerExpose] == nil { // as with every rejection
-		h[headerExpose] = []string{exposedList}
+		h[headerExpose] = []string{reply.Exposed}
 		return
 	}
 	var names []string
@@ -79,14 +75,39 @@ func exposeHeaders(h http.Header, more ...string) {
 }
 
 // preflight reports whether req is a preflight from an allowed page. With a preflight a browser asks whether the page
-// may send another request. It has no key, no body and no headers of the page. It returns false if the configuration lists no
-// origins.
+// may send another request. It has no key, no body and no headers of the page.
 func (r *rules) preflight(req *http.Request) bool {
 	origin := req.Header.Get("Origin")
-	return r.preflights != nil && req.Method == http.MethodOptions &&
-		origin != "" && req.Header.Get("Access-Control-Request-Method") != "" &&
-		req.ContentLength == 0 && len(methodOverrides(req.Header)) == 0 &&
-		(slices.Contains(r.CORS.Origins, anyOrigin) || slices.Contains(r.CORS.Origins, origin))
+	if req.Method != http.MethodOptions || origin == "" || req.Header.Get("Access-Control-Request-Method") == "" ||
+		req.ContentLength != 0 || req.Header.Get("Upgrade") != "" || len(methodOverrides(req.Header)) > 0 {
+		return false
+	}
+	if len(r.CORS.Origins) == 0 {
+		return !r.routes.match(req).Public // a public route admits preflights by its own rules
+	}
+	return slices.Contains(r.CORS.Origins, anyOrigin) || slices.Contains(r.CORS.Origins, origin)
+}
+
+// preflightRoute returns the route for a preflight. It has none of the limits of the request that
+// the browser asks about, but it must reach the same virtual host.
+func (r *rules) preflightRoute(req *http.Request) *Route {
+	asked := r.routes.match(&http.Request{Method: req.Header.Get("Access-Control-Request-Method"), Host: req.Host, URL: req.URL})
+	switch {
+	case asked.ShowUsage:
+		return asked
+	case asked.KeepHost || asked.PassErrors || asked.ReplaceErrors:
+		return &Route{KeepHost: asked.KeepHost, PassErrors: asked.PassErrors, ReplaceErrors: asked.ReplaceErrors}
+	}
+	return defaultRoute
+}
+
+// dropPreflightBody removes the body from the upstream's response to a preflight. Browsers never
+// read it, and an upstream that ignores the method would send its data to a client without a key.
+func dropPreflightBody(res *http.Response) {
+	_ = res.Body.Close()
+	res.Body, res.ContentLength, res.Trailer = http.NoBody, 0, nil
+	res.Header.Del("Content-Length")
+	res.Header.Del("Content-Encoding")
 }
 
 // problems returns a problem for each of c.Origins that is not written as browsers send it, and for * beside other origins; or

@@ -123,7 +123,9 @@ func TestPreflight(t *testing.T) {
 	}{
 		{"of a page", []string{page}, "OPTIONS", preflight, 204},
 		{"of any page", []string{"*"}, "OPTIONS", preflight, 204},
-		{"without a configuration", nil, "OPTIONS", preflight, 401},
+		{"without a configuration", nil, "OPTIONS", preflight, 204},
+		{"no preflight, without a configuration", nil, "OPTIONS", preflight[:1], 401},
+		{"an upgrade", nil, "OPTIONS", append(preflight, header{"Upgrade", "websocket"}), 401},
 		{"of another page", []string{"https://other.example"}, "OPTIONS", preflight, 401},
 		{"no preflight", []string{page}, "OPTIONS", preflight[:1], 401},
 		{"another method", []string{page}, "POST", preflight, 401},
@@ -153,6 +155,51 @@ func TestPreflight(t *testing.T) {
 			if got := r.request(t, "GET", "/", "", nil).number(t, contract.HeaderRemaining); got != 4 {
 				t.Errorf("the address has %d left, want 4", got)
 			}
+		})
+	}
+}
+
+func TestPreflightsWithoutACORSSetting(t *testing.T) {
+	racetest.Bubble(t, func(t *testing.T) {
+		r := newRig(t, setup{
+			config: func(c *gateway.Config) {
+				c.Routes = []gateway.Route{{Pattern: "POST /site", KeepHost: true}, {Pattern: "OPTIONS /public", Public: true}}
+			},
+			upstream: func(w http.ResponseWriter, r *http.Request) { // it ignores the method
+				w.Header().Set("Seen-Host", r.Host)
+				io.WriteString(w, "data")
+			},
+		})
+		for path, want := range map[string]struct {
+			limit, body string
+			keepsHost   bool
+		}{
+			"/":       {"600", "", false},
+			"/site":   {"600", "", true},
+			"/public": {"5", "data", false},
+		} {
+			res := r.request(t, "OPTIONS", path, "", nil, header{"Origin", "https://app.example"}, header{"Access-Control-Request-Method", "POST"})
+			if res.status != 200 || res.header.Get(contract.HeaderLimit) != want.limit || string(res.body) != want.body ||
+				(res.header.Get("Seen-Host") == r.address()) != want.keepsHost {
+				t.Errorf("%s: status %d, %v, %q, want %+v", path, res.status, res.header, res.body, want)
+			}
+			res.wantCORS(t, "", "", "", "") // only the upstream may allow the page
+		}
+	})
+}
+
+func TestPagesReadLimitsAfterInformationalResponses(t *testing.T) {
+	for _, informational := range []int{http.StatusContinue, http.StatusEarlyHints} {
+		runInBubble(t, http.StatusText(informational), func(t *testing.T) {
+			r := newRig(t, setup{upstream: func(w http.ResponseWriter, r *http.Request) {
+				w.WriteHeader(informational)
+				io.Copy(io.Discard, r.Body)
+				w.Header().Set("Access-Control-Allow-Origin", "*")
+				w.Header()["Access-Control-Expose-Headers"] = []string{"X-One", "X-Two"}
+			}})
+			res := r.request(t, "POST", "/", pro, strings.NewReader("upload"), header{"Expect", "100-continue"})
+			res.wantHeaders(t)
+			res.wantCORS(t, "*", "", "X-One, X-Two, "+exposed, "")
 		})
 	}
 }

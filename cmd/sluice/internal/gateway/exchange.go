@@ -111,7 +111,7 @@ func (x *exchange) classify() {
 		return
 	}
 	if x.preflight = x.caller.address && x.rules.preflight(x.request); x.preflight {
-		x.route, x.static = x.rules.usagePreflight(x.request), x.staticRefusal(&Route{Public: true})
+		x.route, x.static = x.rules.preflightRoute(x.request), x.staticRefusal(&Route{Public: true})
 		return
 	}
 	x.route = x.rules.routes.match(x.request)

@@ -17,7 +17,7 @@ type rules struct {
 	routes     *routeTable
 	prices     priceList
 	addresses  *addressCounter   // counts addresses if the node cannot
-	preflights *addressCounter   // counts preflights, of which each request of a page may need one; nil: they are like other requests
+	preflights *addressCounter   // counts preflights, of which each request of a page may need one
 	usageReads *addressCounter   // counts reads of usage by key; nil: no route shows usage
 	limits     map[string]uint32 // see shownLimits
 	known      *admit.LastKnown  // the last numbers of each key, for responses without a decision
@@ -45,9 +45,7 @@ func (g *Gateway) newRules(cfg Config, old *rules) (*rules, error) {
 	if r.usageReads, err = newUsageReads(cfg.Routes, old.usageReads); err != nil {
 		return nil, err
 	}
-	if len(cfg.CORS.Origins) > 0 {
-		r.preflights, err = old.preflights.withTier(highestTier(cfg.Policy.Tiers()))
-	}
+	r.preflights, err = old.preflights.withTier(highestTier(cfg.Policy.Tiers()))
 	return r, err
 }
 

@@ -199,17 +199,6 @@ func (x *exchange) peekRejection(all client.AllDecision, err error) *rejection {
 	return nil
 }
 
-// usagePreflight returns the route with ShowUsage that a preflight asks about, or defaultRoute.
-func (r *rules) usagePreflight(req *http.Request) *Route {
-	asked := &http.Request{Method: req.Header.Get("Access-Control-Request-Method"), Host: req.Host, URL: req.URL}
-	if r.usageReads != nil {
-		if route := r.routes.match(asked); route.ShowUsage {
-			return route
-		}
-	}
-	return defaultRoute
-}
-
 // newUsageReads returns the counter for reads of usage, or nil if no route needs one. It shares the
 // counts of old, which may be nil.
 func newUsageReads(routes []Route, old *addressCounter) (*addressCounter, error) {
