@@ -1,11 +1,13 @@
 """The contract's headers are on every answer, whoever makes it. `get` checks that no name is doubled."""
 
+import asyncio
 import gzip
 import json
 import re
 import subprocess
 import sys
 from pathlib import Path
+from typing import Any
 
 import flask
 import pytest
@@ -211,3 +213,38 @@ def test_cors_as_the_readme_has_it():
     status, headers, _ = get(app, {**origin, **API_KEY})
     assert (status, headers["access-control-allow-origin"]) == (429, origin["Origin"])
     assert "Retry-After" in headers["access-control-expose-headers"]
+    assert "X-Should-Retry" in headers["access-control-expose-headers"]
+
+
+@pytest.mark.parametrize(("wait", "expected"), [(120, ("120", None)), (120.001, ("121", "false"))])
+def test_should_retry(wait: float, expected: tuple[str, str | None]) -> None:
+    limiter, sync = FakeSluice(), FakeSyncSluice()
+    limiter.deny("k", wait)
+    sync.deny("k", wait)
+    key = {"X-Api-Key": "k"}
+    responses = [get(sluice.UsageMiddleware(empty, limiter=limiter, key=bearer()), key, method="POST")[1]]
+    for form in ("dependency", "middleware"):
+        app = limited_app(form, limiter)
+        app.get("/")(lambda: "ok")
+        responses.append(get(app, key)[1])
+    wsgi = flask.Flask(__name__)
+    wsgi.wsgi_app = SluiceWSGI(wsgi.wsgi_app, limiter=sync, key=bearer())
+    responses.append(wsgi.test_client().get("/", headers=key).headers)
+    responses.append(sluice.django.RateLimit(sync, key=bearer())(pytest.fail)(RequestFactory().get("/", headers=key)))
+    for headers in responses:
+        assert (headers.get("retry-after"), headers.get("x-should-retry")) == expected
+
+
+def test_headers_follow_early_hints() -> None:
+    sent: list[Any] = []
+
+    async def app(scope: Any, receive: Any, send: Any) -> None:
+        await send({"type": "http.response.early_hint", "links": [b"</a.css>; rel=preload"]})
+        await empty(scope, receive, send)
+
+    async def send(message: Any) -> None:
+        sent.append(message)
+
+    limited = SluiceMiddleware(app, limiter=FakeSluice(limit=5), key=lambda request: "k")
+    asyncio.run(limited({"type": "http", "method": "GET", "path": "/", "headers": []}, asyncio.Future, send))
+    assert (b"x-ratelimit-remaining", b"4") in sent[1]["headers"]

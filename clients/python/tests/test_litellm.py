@@ -7,6 +7,7 @@ import runpy
 import sys
 from pathlib import Path
 from types import SimpleNamespace
+from typing import Any
 
 import pytest
 from cluster import wait_until
@@ -136,3 +137,11 @@ def test_rejections(proxy):
     assert status(data={"prompt": "x" * 40004}) == (422, None)
     proxy(whole, {"usage": {"total_tokens": 10000}})
     assert status() == (429, "60")
+
+
+@pytest.mark.parametrize(("wait", "expected"), [(120, None), (121, "false")])
+def test_should_retry(proxy: Any, wait: int, expected: str | None) -> None:
+    sluice.Sluice("").deny("k", wait)  # the fixture's fake
+    with pytest.raises(RuntimeError) as error:
+        proxy(unseen)
+    assert error.value.args[-1].get("X-Should-Retry") == expected

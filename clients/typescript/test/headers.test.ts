@@ -1,5 +1,6 @@
 // The contract's headers are on every answer, however a route makes it.
 import assert from 'node:assert/strict'
+import { get, type IncomingMessage } from 'node:http'
 import { test } from 'node:test'
 import compress from '@fastify/compress'
 import fastifyCors from '@fastify/cors'
@@ -7,7 +8,7 @@ import compression from 'compression'
 import cors from 'cors'
 import express from 'express'
 import fastify from 'fastify'
-import { FakeSluice, limitErrors, rateLimit } from '@overten/sluice'
+import { FakeSluice, limitErrors, limitUsage, rateLimit } from '@overten/sluice'
 import * as plugin from '@overten/sluice/fastify'
 import { listen } from './nodes.js'
 
@@ -98,4 +99,37 @@ test('of two limiters the headers show the one that refuses, or has the least le
       assert.equal(await ask(), `429: 0 of ${limits[1]}`, name)
     }
   }
+})
+
+test('only a wait above 120 seconds has X-Should-Retry', async t => {
+  const limiter = new FakeSluice()
+  const app = express()
+  app.get('/', rateLimit(limiter, { key }))
+  app.get('/usage', (_request, response) => limitUsage(limiter, response, { key: 'k', body: {} }, () => undefined))
+  const url = await listen(t, app.use(limitErrors))
+  const other = fastify()
+  await other.register(plugin.rateLimit, { limiter, key })
+  t.after(() => other.close())
+  const urls = [url, url + '/usage', await other.listen({ port: 0, host: '127.0.0.1' })]
+  for (const [waitMs, ...expected] of [[120_000, '120', null], [120_001, '121', 'false']] as const) {
+    limiter.deny('k', waitMs)
+    for (const url of urls) {
+      const response = await fetch(url, { headers: { 'X-Api-Key': 'k' } })
+      await response.text()
+      assert.deepEqual([response.headers.get('Retry-After'), response.headers.get('X-Should-Retry')], expected, url)
+    }
+  }
+})
+
+test('headers follow informational responses, and stay exposed', async t => {
+  const app = express().use(cors({ exposedHeaders: 'X-RateLimit-Remaining' }), rateLimit(limiterThatDenies(), { key }))
+  app.get('/', (_request, response) => {
+    response.writeContinue()
+    response.writeEarlyHints({ link: '</a.css>; rel=preload' })
+    response.end()
+  })
+  const url = await listen(t, app)
+  const response = await new Promise<IncomingMessage>((resolve, reject) => get(url, { headers: { 'X-Api-Key': 'k' } }, resolve).on('error', reject))
+  const { headers } = response.resume()
+  assert.deepEqual([headers['x-ratelimit-remaining'], headers['access-control-expose-headers']], ['99', 'X-RateLimit-Remaining'])
 })
