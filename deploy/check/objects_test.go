@@ -267,3 +267,13 @@ func flag(c *core.Container, name string) string {
 	}
 	return ""
 }
+
+// A node responds to /livez only after it has loaded its counts. The systemd unit allows ten minutes too.
+func TestStartupProbeAllowsTimeToLoadCounts(t *testing.T) {
+	each(t, func(t *testing.T, all []object) {
+		_, container := nodes(t, all)
+		if seconds := container.StartupProbe.PeriodSeconds * container.StartupProbe.FailureThreshold; seconds != 600 {
+			t.Errorf("the startup probe allows %d s, want 600", seconds)
+		}
+	})
+}

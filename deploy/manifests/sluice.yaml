@@ -308,7 +308,8 @@ spec:
           startupProbe:
             httpGet: {path: /livez, port: admin, scheme: HTTP}
             periodSeconds: 1
-            failureThreshold: 120
+            # Allows ten minutes, because /livez responds only after the node has loaded its stored counts.
+            failureThreshold: 600
           livenessProbe:
             httpGet: {path: /livez, port: admin, scheme: HTTP}
             periodSeconds: 10
