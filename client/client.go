@@ -90,7 +90,7 @@ type Client struct {
 // the client by [Client.Shutdown] or [Client.Close].
 //
 // The target is the address of a node, host:port, or anything else that grpc can connect to, such as
-// dns:///sluice:7070. Several nodes of the same cluster are separated by commas: while one is down the others are
+// dns:///sluice-nodes:7070. Several nodes of the same cluster are separated by commas: while one is down the others are
 // asked. One address is enough, as the client learns all others from there. The port may be left out only with
 // [WithTLS] or [WithDialOptions]: it is 443 with TLS, and 7070 without.
 //

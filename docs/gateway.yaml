@@ -7,7 +7,7 @@
 # reports the line number. sluice-gateway.md explains every setting.
 
 # The gRPC address of the nodes. Write host:port, or a gRPC target such as
-# dns:///sluice:7070. Don't write an http:// URL. You can also list several nodes:
+# dns:///sluice-nodes:7070. Don't write an http:// URL. You can also list several nodes:
 #     limiter: [sluice-0:7070, sluice-1:7070]
 limiter: 127.0.0.1:7070
 

@@ -57,6 +57,8 @@ func TestNotesSayWhoReachesTheNodes(t *testing.T) {
 		says, omits string
 	}{
 		{"{}", "Pods in every namespace can connect to ports 7070 and 7080.", "Prometheus"},
+		{"{}", " sluice-nodes.limits.svc:7070\n", "sluice.limits.svc:7070"},
+		{"{}", " sluice.limits.svc.cluster.local:7080\n", "sluice-nodes.limits.svc:7080"},
 		{"config: {http: false}", "Pods in every namespace can connect to port 7070.", "7080"},
 		{"networkPolicy: {gateways: [{podSelector: {}}]}", "Only the following peers can connect to ports 7070 and 7080:", "every namespace"},
 		{"networkPolicy: {gateways: [{podSelector: {}}]}", "\n  - podSelector: {}\n", "every namespace"},

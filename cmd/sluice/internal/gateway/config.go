@@ -35,7 +35,7 @@ const (
 
 // A Config says how a gateway works. Begin with [DefaultConfig].
 type Config struct {
-	// Limiter is the node's address, host:port, or another target of gRPC such as dns:///sluice:7070, or several of
+	// Limiter is the node's address, host:port, or another target of gRPC such as dns:///sluice-nodes:7070, or several of
 	// them separated by commas. Fail says what happens to requests that no node decides, Allowance how many of them
 	// may fail open (nil: all), and Timeout (1 ms to 10 s) how long a call waits for the nodes. The limiter's client
 	// applies these, so create it with [Config.ClientOptions].
