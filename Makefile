@@ -150,7 +150,7 @@ proto-client-python:
 
 # Fail if generated code, manifests or module files are not current.
 .PHONY: stale
-stale: proto proto-clients manifests
+stale: proto proto-clients manifests nginx-conf
 	$(GO) mod tidy -diff
 	cd bench && $(GO) mod tidy -diff
 	cd deploy/check && $(GO) mod tidy -diff
@@ -159,6 +159,8 @@ stale: proto proto-clients manifests
 		{ echo 'generated code is stale: run make proto proto-clients and commit'; exit 1; }
 	@git diff --exit-code -- deploy/manifests || \
 		{ echo 'the manifests are not what the chart makes: run make manifests and commit'; exit 1; }
+	@git diff --exit-code -- deploy/gateways/sluice-server.conf || \
+		{ echo 'sluice-server.conf differs from its parts: run make nginx-conf and commit'; exit 1; }
 
 # BASE is the latest release, 0.1.0. Whatever its users rely on must keep working.
 BASE ?= 00633dd
@@ -192,16 +194,26 @@ vuln:
 test-bench:
 	cd bench && $(GO) test ./...
 
-# What a test of deploy/ needs from PyPI goes into an environment of its own. Envoy and Traefik come as wheels too.
+# What a test of deploy/ needs from PyPI goes into an environment of its own.
 PYTHON = python3 -c 'import ensurepip' || $(call install,python3-venv)
 bin/%/installed: deploy/%/requirements.txt
 	$(PYTHON)
 	python3 -m venv --clear $(@D) && $(@D)/bin/pip install -q --disable-pip-version-check -r $< && touch $@
 
-# Install nginx, Caddy, HAProxy, Envoy and Traefik, and ip for network namespaces.
-.PHONY: install-gateways
+# Install an old and a current version of nginx, Caddy, HAProxy, Envoy and Traefik, and ip for network namespaces.
+.PHONY: install-gateways system-gateways
 install-gateways: bin/gateways/installed
-	for p in nginx caddy haproxy ip; do command -v $$p; done | wc -l | grep -qx 4 || $(call install,nginx-light caddy haproxy iproute2)
+bin/gateways/installed: deploy/gateways/install deploy/gateways/requirements.txt | system-gateways
+	$(PYTHON)
+	rm -f $@ && deploy/gateways/install $(@D) && touch $@
+system-gateways:
+	for p in nginx caddy haproxy ip patchelf; do command -v $$p; done | wc -l | grep -qx 5 || \
+		$(call install,nginx-light caddy haproxy iproute2 patchelf debian-archive-keyring)
+
+# Generate the nginx file that combines three others.
+.PHONY: nginx-conf
+nginx-conf:
+	deploy/gateways/build-server-conf > deploy/gateways/sluice-server.conf
 
 .PHONY: test-gateways
 test-gateways: install-gateways ## Test the sample configurations in deploy/gateways with real gateways

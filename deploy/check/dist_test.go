@@ -166,7 +166,8 @@ var relativeLink = regexp.MustCompile(`\]\(([^):#]+)[)#]`)
 func checkManual(t *testing.T, shipped fs.FS) {
 	t.Helper()
 	for _, file := range strings.Fields(shell(t, "../..", "git ls-tree -r --name-only HEAD README.md CHANGELOG.md docs deploy/gateways")) {
-		forTests := strings.HasSuffix(file, "_test.go") || slices.Contains([]string{"doc.go", "requirements.txt"}, path.Base(file))
+		forTests := strings.HasSuffix(file, "_test.go") || strings.Contains(file, "/testdata/") ||
+			slices.Contains([]string{"doc.go", "requirements.txt", "install", "build-server-conf"}, path.Base(file))
 		if _, err := fs.Stat(shipped, file); (err != nil) != forTests {
 			t.Errorf("%s: shipped is %t, want %t", file, err == nil, !forTests)
 		}
