@@ -1,6 +1,5 @@
 # A sample Traefik configuration that rate limits /api/ with Sluice. Traefik calls a Sluice node for
-# each request, and forwards only the allowed requests to your API. You need Traefik 3.7.12 or
-# later.
+# each request, and forwards only the allowed requests to your API. You need Traefik 3.7 or later.
 #
 # The configuration works unchanged with three nodes and an API on this machine. Start Traefik in
 # this directory, so that it finds the plugins in plugins-local/:
@@ -11,24 +10,19 @@
 # - In this file, replace 127.0.0.1:8080 with the address that Traefik should listen on.
 # - In traefik.yaml, set the --http addresses of your nodes and the address of your API.
 #
+# To add limits to an existing site, see docs/gateway.md. The folder simple/ has a shorter setup.
 # To find the other options, search traefik.yaml for "fail open", "TLS" and "token".
 entryPoints:
   api:
     address: 127.0.0.1:8080
-    asDefault: true
+    asDefault: true # keeps routers that name no entry point off the internal one
     http:
       middlewares: [strip@file]
-      # Drop headers with names such as X_Api_Key. Some APIs read that name as X-Api-Key, so a
-      # client could otherwise send the API a key that was not counted.
-      aliasHeadersStrategy: delete
-      # Keep this below the 16 KiB of headers that a node accepts. A node can't count a request
-      # whose headers are too large.
-      maxHeaderBytes: 12288
   # An internal entry point through which forwardAuth calls the nodes. On its own, forwardAuth can
   # call only one node, waits 30 s for a response, and can't fail open.
   limiter:
     address: 127.0.0.1:7077
-    http: {aliasHeadersStrategy: delete}
+    forwardedHeaders: {trustedIPs: [127.0.0.1]} # keeps X-Forwarded-Method, to recognize CORS preflights
 providers:
   file: {filename: traefik.yaml}
 experimental:

@@ -2,6 +2,7 @@
 # traefik-static.yaml loads this file and explains how to start Traefik.
 http:
   routers:
+    # List your own authentication and CORS middlewares before "limit", and "retry" after "hide".
     api:
       rule: PathPrefix(`/api/`)
       middlewares: [limit, tell, hide]
@@ -27,14 +28,10 @@ http:
     #   middlewares: [enterprise, limit, tell, hide]
     #   service: api
 
-    # CORS preflight requests have no API key, so Traefik forwards them to the API without calling a
-    # node.
-    preflights:
-      rule: PathPrefix(`/api/`) && Method(`OPTIONS`) && HeaderRegexp(`Access-Control-Request-Method`, `.`) && !HeaderRegexp(`Authorization`, `.`) && !HeaderRegexp(`X-Api-Key`, `.`)
-      service: api
     limiter:
       entryPoints: [limiter]
       rule: Path(`/v1/auth`)
+      priority: 1000000000 # no other router may answer in place of the nodes
       middlewares: [answer, bound, token, again]
       service: nodes
   middlewares:
@@ -52,7 +49,7 @@ http:
         address: &limit http://127.0.0.1:7077/v1/auth?deny_status=403&wait=200ms
         trustForwardHeader: false
         maxResponseBodySize: 65536
-        authRequestHeaders: &ask [Authorization, X-Api-Key, X-Request-Id, X-Sluice-Tier, X-Sluice-Cost]
+        authRequestHeaders: &ask [Authorization, X-Api-Key, X-Request-Id, X-Sluice-Tier, X-Sluice-Cost, Access-Control-Request-Method]
         # Traefik copies these headers from the node's response to the request for your API. If the
         # node didn't send one of the headers, Traefik removes that header from the request.
         #
@@ -71,7 +68,8 @@ http:
     # themselves. A flood from that key then doesn't reach forwardAuth or the nodes.
     limit-repeat: {plugin: {ratelimitanswers: {repeatDenialsOf: *limit}}}
     run-repeat: {plugin: {ratelimitanswers: {repeatDenialsOf: *run}}}
-    # Copies the node's rate limit headers to the response for the client.
+    # Copies the node's rate limit headers to the response for the client. It also drops request
+    # headers with names such as X_Api_Key, which some APIs read as X-Api-Key.
     tell:
       plugin: {ratelimitheaders: {}}
     # Removes the API's versions of these headers, so that the client doesn't get duplicates.

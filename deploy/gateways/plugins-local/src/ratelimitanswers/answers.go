@@ -63,6 +63,14 @@ type answerer struct {
 }
 
 func (a *answerer) serve(w http.ResponseWriter, r *http.Request) {
+	if isPreflight(r.Header) {
+		w.WriteHeader(http.StatusOK)
+		return
+	}
+	if isTooLarge(r.Header) {
+		w.WriteHeader(http.StatusRequestHeaderFieldsTooLarge)
+		return
+	}
 	askedAt := clock()
 	req := readRequest(r, r.Host+r.URL.RequestURI()) // first, as later middlewares change the headers
 	if remembered.hasAny(askedAt) && repeatDenial(w, req, behindForwardAuth, askedAt) {

@@ -16,6 +16,9 @@ const (
 	// A request that follows a denial within floodGap is part of a flood, which shares rechecks in the last second too.
 	floodGap = 50 * time.Millisecond
 
+	// longestRetry is in seconds. Nodes tell SDKs not to sleep through a longer wait.
+	longestRetry = 120
+
 	// At most denialSets*denialWays denials are remembered. In a full set, a new one replaces the one that ends first.
 	denialSets = 4096
 	denialWays = 4
@@ -79,7 +82,7 @@ func newDenial(req *request, h http.Header, body string, askedAt, now time.Durat
 		knownAt: now, sharedUntil: later(now+floodGap, certainUntil), endsAt: now + wait,
 		recheckAt: []time.Duration{recheckAt, recheckAt},
 	}
-	for _, name := range []string{"Date", "Content-Length", "Retry-After", "X-Request-Id"} {
+	for _, name := range []string{"Date", "Content-Length", "Retry-After", "X-Should-Retry", "X-Request-Id"} {
 		d.header.Del(name)
 	}
 	return d
@@ -92,7 +95,11 @@ func (d *denial) write(w http.ResponseWriter, req *request, now time.Duration) {
 		h[name] = values
 	}
 	passed := int((now - d.knownAt) / time.Second)
-	h.Set("Retry-After", strconv.Itoa(int((d.endsAt-d.knownAt)/time.Second)-passed))
+	wait := int((d.endsAt-d.knownAt)/time.Second) - passed
+	h.Set("Retry-After", strconv.Itoa(wait))
+	if wait > longestRetry {
+		h.Set("X-Should-Retry", "false")
+	}
 	h.Set("X-Request-Id", req.id())
 	if passed > 0 && d.header.Get("Ratelimit") != "" {
 		h.Set("Ratelimit", countDown(d.header.Get("Ratelimit"), passed))

@@ -13,6 +13,9 @@ const (
 	turnQueues  = 4096 // keys share a queue by their hash, which only makes them wait for each other
 
 	statusClientClosedRequest = 499 // as Traefik logs it
+
+	// exposed lists the headers that scripts may read, if CORS lets them read the response.
+	exposed = "X-RateLimit-Limit, X-RateLimit-Remaining, X-RateLimit-Reset, RateLimit, RateLimit-Policy, Retry-After, X-Should-Retry, X-Request-Id"
 )
 
 // newTurns returns the queues. A request has its turn while it has a value in its key's channel.
@@ -43,6 +46,10 @@ func newRepeater(forwardAuth http.Handler, address string) (http.Handler, error)
 }
 
 func (p *repeater) serve(w http.ResponseWriter, r *http.Request) {
+	if r.Header.Get("Origin") != "" {
+		// The name is in lowercase so that a CORS middleware doesn't replace this list with its own.
+		w.Header()["access-control-expose-headers"] = []string{exposed}
+	}
 	crowded := inRepeaters.Add(1) > callsPerKey
 	defer inRepeaters.Add(-1)
 	now := clock()

@@ -1,6 +1,7 @@
 package ratelimitanswers
 
 import (
+	"bytes"
 	"crypto/rand"
 	"encoding/base32"
 	"hash/maphash"
@@ -30,6 +31,22 @@ func readRequest(r *http.Request, target string) *request {
 	key := parseKey(strings.Join(h["Authorization"], ","), strings.Join(h["X-Api-Key"], ","))
 	route := target + "\n" + h.Get("X-Sluice-Tier") + "\n" + h.Get("X-Sluice-Cost") + "\n" + h.Get("X-Sluice-Token")
 	return &request{header: h, key: key, keyHash: maphash.String(seed, key), route: route}
+}
+
+// isPreflight reports whether forwardAuth's call is for a CORS preflight, which has no key and passes uncounted.
+func isPreflight(h http.Header) bool {
+	return h.Get("X-Forwarded-Method") == http.MethodOptions && h.Get("Access-Control-Request-Method") != "" &&
+		len(h["Authorization"])+len(h["X-Api-Key"]) == 0
+}
+
+// maxHeaderBytes is below the 16 KiB that a node accepts.
+const maxHeaderBytes = 15 << 10
+
+// isTooLarge reports whether a node might close the connection on reading the headers, which would look like an outage.
+func isTooLarge(h http.Header) bool {
+	text := new(bytes.Buffer)
+	_ = h.Write(text) // a buffer never fails
+	return text.Len() > maxHeaderBytes
 }
 
 // parseKey returns the API key that a node finds in the two headers, or "" if there is no valid one. A plugin cannot import

@@ -5,6 +5,7 @@ package ratelimitheaders
 import (
 	"context"
 	"net/http"
+	"strings"
 )
 
 // names are the headers that the client gets. Traefik removes what a client sends under these names, if
@@ -21,11 +22,71 @@ func CreateConfig() *Config { return new(Config) }
 // New returns a handler that sets the headers and then calls next.
 func New(_ context.Context, next http.Handler, _ *Config, _ string) (http.Handler, error) {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		dropAliases(r.Header)
+		header := w.Header()
 		for _, name := range names {
 			if v := r.Header.Get(name); v != "" {
-				w.Header()[name] = []string{v}
+				header[name] = []string{v}
 			}
 		}
-		next.ServeHTTP(w, r)
+		if strings.EqualFold(r.Header.Get("Upgrade"), "websocket") {
+			next.ServeHTTP(w, r) // the proxy needs the connection, which a keeper can't hand over
+			return
+		}
+		r.Header.Del("Upgrade") // an h2c upgrade would open a tunnel that bypasses the rate limit
+		next.ServeHTTP(&keeper{next: w, kept: header.Clone()}, r)
 	}), nil
+}
+
+// dropAliases removes headers with names such as X_Api_Key or X.Api.Key. WSGI, CGI and PHP read them as X-Api-Key, so a client
+// could otherwise send the API a key that was not counted.
+func dropAliases(h http.Header) {
+	for name := range h {
+		if strings.ContainsAny(name, "_.!#$%&'*+^`|~") {
+			delete(h, name)
+		}
+	}
+}
+
+// A keeper restores the response headers after a 1xx response, such as 100 Continue, because Go's reverse proxy clears them then.
+//
+// The interpreter hides a Flush method from the proxy, so a keeper flushes by itself to keep streams moving.
+type keeper struct {
+	next    http.ResponseWriter
+	kept    http.Header
+	cleared bool
+}
+
+func (k *keeper) Header() http.Header { return k.next.Header() }
+
+func (k *keeper) WriteHeader(status int) {
+	if status < http.StatusOK {
+		k.cleared = true
+		k.next.WriteHeader(status)
+		return
+	}
+	header := k.next.Header()
+	if k.cleared {
+		for name, values := range k.kept {
+			if len(header[name]) == 0 {
+				header[name] = values
+			}
+		}
+	}
+	// A gRPC error without a body must end with its headers, which a flush would prevent.
+	isStream := header.Get("Content-Length") == "" && header.Get("Grpc-Status") == ""
+	k.next.WriteHeader(status)
+	if isStream {
+		k.flush()
+	}
+}
+
+func (k *keeper) Write(data []byte) (int, error) {
+	n, err := k.next.Write(data)
+	k.flush()
+	return n, err
+}
+
+func (k *keeper) flush() {
+	_ = http.NewResponseController(k.next).Flush() // the next Write reports a broken connection
 }
