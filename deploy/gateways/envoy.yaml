@@ -10,6 +10,7 @@
 #   name that resolves to all nodes.
 # - In the cluster "app", set the address of your API.
 # - In the listener "api", set the address that Envoy should listen on.
+# - If your API is not under /api/, change both limited_prefixes and the routes.
 #
 # To find the other options, search this file for "fail open", "TLS" and "cost".
 #
@@ -34,30 +35,9 @@ static_resources:
                 # requesting /api//reports/.
                 normalize_path: true
                 merge_slashes: true
-                # Drop headers with underscores in their names. Some APIs read X_Api_Key as
-                # X-Api-Key, so a client could otherwise send the API a key that was not counted.
-                common_http_protocol_options: {headers_with_underscores_action: DROP_HEADER}
                 upgrade_configs: [{upgrade_type: websocket}]
                 preserve_external_request_id: true
-                early_header_mutation_extensions:
-                  - name: envoy.http.early_header_mutation.header_mutation
-                    typed_config:
-                      "@type": type.googleapis.com/envoy.extensions.http.early_header_mutation.header_mutation.v3.HeaderMutation
-                      mutations:
-                        - remove_on_match: {key_matcher: {prefix: x-sluice-}} # clients must not set these headers
-                        - remove: x-ratelimit-lease
-                        - remove: x-envoy-auth-failure-mode-allowed
-                        # Keep the client's request ID if it is valid. Otherwise remove the ID, so that
-                        # Envoy generates a new one.
-                        - append:
-                            header:
-                              key: x-sluice-id
-                              value: "%CEL(size(request.headers['x-request-id']) <= 128 && request.headers['x-request-id'].matches('^[A-Za-z0-9._-]+$') ? request.headers['x-request-id'] : '')%"
-                            append_action: OVERWRITE_IF_EXISTS_OR_ADD
-                        - remove: x-request-id
-                        - append: {header: {key: x-request-id, value: "%REQ(x-sluice-id)%"}}
-                        - remove: x-sluice-id
-                # Formats Envoy's own errors as JSON, as described in docs/contract.md.
+                # Formats Envoy's own errors on limited paths as JSON, as described in docs/contract.md.
                 local_reply_config:
                   mappers:
                     # Return 503 when no node made a decision, and Envoy either fails closed or has used
@@ -65,6 +45,10 @@ static_resources:
                     - filter:
                         and_filter:
                           filters:
+                            - &limited
+                              metadata_filter:
+                                matcher: {filter: sluice, path: [{key: limited}], value: {bool_match: true}}
+                                match_if_key_not_found: false
                             - {status_code_filter: {comparison: {op: EQ, value: {default_value: 503, runtime_key: none}}}}
                             - or_filter:
                                 filters:
@@ -81,17 +65,78 @@ static_resources:
                         content_type: application/json
                         text_format_source:
                           inline_string: '{"success":false,"error":"service_unavailable","message":"The service is at capacity or under maintenance. Please try again in a minute."}'
-                    - filter: {status_code_filter: {comparison: {op: GE, value: {default_value: 500, runtime_key: none}}}}
+                    - filter:
+                        and_filter:
+                          filters:
+                            - *limited
+                            - {response_flag_filter: {flags: [UH, UF, UO, UT, UC, UR, URX, UPE, LR]}}
                       status_code: 502 # the API is unreachable or doesn't respond
                       body_format_override:
                         content_type: application/json
                         text_format_source:
                           inline_string: '{"success":false,"error":"upstream_error","message":"A service that this request depends on has failed. Please try again shortly."}'
                 http_filters:
+                  # Selects the requests to limit. The next two filters and the mappers above leave all
+                  # other requests alone. Keep this filter first.
+                  - name: sluice.select
+                    typed_config:
+                      "@type": type.googleapis.com/envoy.extensions.filters.http.lua.v3.Lua
+                      default_source_code:
+                        inline_string: |
+                          -- The paths to limit, as clients send them, in lowercase.
+                          local limited_prefixes = {"/api/"}
+
+                          local function is_limited(headers)
+                            local path = (headers:get(":path") or ""):lower():gsub("%%2f", "/"):gsub("//+", "/")
+                            for _, prefix in ipairs(limited_prefixes) do
+                              if path:sub(1, #prefix) == prefix then return true end
+                            end
+                            return false
+                          end
+
+                          -- CORS preflight requests have no API key, so they pass without a call to a node.
+                          local function is_preflight(headers)
+                            return headers:get(":method") == "OPTIONS" and headers:get("access-control-request-method") ~= nil
+                              and not headers:get("authorization") and not headers:get("x-api-key")
+                          end
+
+                          -- Some APIs read X_Api_Key as X-Api-Key, so a client could use such a name to send
+                          -- the API a key that was not counted.
+                          local function drop_reserved(headers)
+                            local names = {"x-ratelimit-lease"}
+                            for name in pairs(headers) do
+                              if name:find("[_.]") or name:find("^x%-sluice%-") then names[#names + 1] = name end
+                            end
+                            for _, name in ipairs(names) do headers:remove(name) end
+                          end
+
+                          function envoy_on_request(request)
+                            local headers, metadata = request:headers(), request:streamInfo():dynamicMetadata()
+                            headers:remove("x-envoy-auth-failure-mode-allowed")
+                            if not is_limited(headers) then return metadata:set("sluice", "skip", true) end
+                            metadata:set("sluice", "limited", true)
+                            if is_preflight(headers) then metadata:set("sluice", "skip", true) end
+                            if headers:get("origin") then metadata:set("sluice", "browser", true) end
+                            drop_reserved(headers)
+                            local id = headers:get("x-request-id") or ""
+                            if #id > 128 or not id:find("^[%w._-]+$") then
+                              headers:replace("x-request-id", request:timestampString(EnvoyTimestampResolution.MICROSECOND) .. "-" .. math.random(1e9))
+                            end
+                          end
+
+                          -- Scripts that may read a response (CORS) may also read its rate limit headers.
+                          function envoy_on_response(response)
+                            local metadata = response:streamInfo():dynamicMetadata():get("sluice")
+                            if metadata and metadata.browser then
+                              response:headers():add("access-control-expose-headers", "X-RateLimit-Limit, X-RateLimit-Remaining, X-RateLimit-Reset, RateLimit, RateLimit-Policy, Retry-After, X-Should-Retry, X-Request-Id")
+                            end
+                          end
+                  # Put your own filters for CORS and authentication here.
                   - name: envoy.filters.http.ext_authz
                     typed_config:
                       "@type": type.googleapis.com/envoy.extensions.filters.http.ext_authz.v3.ExtAuthz
                       transport_api_version: V3
+                      filter_enabled_metadata: {filter: sluice, path: [{key: skip}], value: {bool_match: true}, invert: true}
                       # What Envoy does with a request when it gets no decision from the nodes:
                       # - true: forward the request to the API (fail open), up to the allowance in the
                       #   next filter.
@@ -167,6 +212,7 @@ static_resources:
                   # - Every denial is a 429.
                   # - The filter reads the key only from X-Api-Key. Requests without that header are
                   #   not limited.
+                  # - The filter ignores limited_prefixes, and applies to all routes.
                   # To limit API keys this way, replace the two filters above with this filter:
                   # - name: envoy.filters.http.ratelimit
                   #   typed_config:
@@ -207,28 +253,14 @@ static_resources:
                     - name: api
                       domains: ["*"]
                       request_headers_to_remove: [x-envoy-auth-failure-mode-allowed]
-                      # Remove the API's versions of these headers, so that the client gets only the
-                      # node's values.
-                      response_headers_to_remove: [x-ratelimit-limit, x-ratelimit-remaining, x-ratelimit-reset, ratelimit, ratelimit-policy]
-                      response_headers_to_add:
-                        - {header: {key: x-request-id, value: "%REQ(x-request-id)%"}, append_action: OVERWRITE_IF_EXISTS_OR_ADD}
                       routes:
-                        # CORS preflight requests have no API key, so Envoy forwards them to the API without
-                        # calling a node.
-                        - match:
-                            prefix: /api/
-                            headers:
-                              - {name: ":method", string_match: {exact: OPTIONS}}
-                              - {name: access-control-request-method, present_match: true}
-                              - {name: authorization, present_match: false}
-                              - {name: x-api-key, present_match: false}
-                          route: {cluster: app}
-                          typed_per_filter_config:
-                            envoy.filters.http.ext_authz:
-                              "@type": type.googleapis.com/envoy.extensions.filters.http.ext_authz.v3.ExtAuthzPerRoute
-                              disabled: true
                         - match: {prefix: /api/runs/}
                           route: {cluster: app, timeout: 0s}
+                          # Replace the API's versions of these headers, so that the client gets only the
+                          # node's values.
+                          response_headers_to_remove: &api_limits [x-ratelimit-limit, x-ratelimit-remaining, x-ratelimit-reset, ratelimit, ratelimit-policy]
+                          response_headers_to_add: &request_id
+                            - {header: {key: x-request-id, value: "%REQ(x-request-id)%"}, append_action: OVERWRITE_IF_EXISTS_OR_ADD}
                           typed_per_filter_config:
                             envoy.filters.http.ext_authz:
                               "@type": type.googleapis.com/envoy.extensions.filters.http.ext_authz.v3.ExtAuthzPerRoute
@@ -237,18 +269,24 @@ static_resources:
                         # Two example routes:
                         # - match: {prefix: /api/reports/}
                         #   route: {cluster: app, timeout: 0s}
+                        #   response_headers_to_remove: *api_limits
+                        #   response_headers_to_add: *request_id
                         #   typed_per_filter_config:
                         #     envoy.filters.http.ext_authz:
                         #       "@type": type.googleapis.com/envoy.extensions.filters.http.ext_authz.v3.ExtAuthzPerRoute
                         #       check_settings: {context_extensions: {cost: "5"}}
                         # - match: {prefix: /api/partners/}
                         #   route: {cluster: app, timeout: 0s}
+                        #   response_headers_to_remove: *api_limits
+                        #   response_headers_to_add: *request_id
                         #   typed_per_filter_config:
                         #     envoy.filters.http.ext_authz:
                         #       "@type": type.googleapis.com/envoy.extensions.filters.http.ext_authz.v3.ExtAuthzPerRoute
                         #       check_settings: {context_extensions: {tier: enterprise}}
                         - match: {prefix: /api/}
                           route: {cluster: app, timeout: 0s} # no timeout, so that event streams can stay open
+                          response_headers_to_remove: *api_limits
+                          response_headers_to_add: *request_id
   clusters:
     - name: sluice
       type: STRICT_DNS
@@ -267,7 +305,10 @@ static_resources:
       typed_extension_protocol_options:
         envoy.extensions.upstreams.http.v3.HttpProtocolOptions:
           "@type": type.googleapis.com/envoy.extensions.upstreams.http.v3.HttpProtocolOptions
-          explicit_http_config: {http2_protocol_options: {}}
+          # Pings close the connection to a hung node. Behind a single address, such as a Kubernetes
+          # Service, the health checks may reach another node and never notice. Nodes allow one ping
+          # every 10 s.
+          explicit_http_config: {http2_protocol_options: {connection_keepalive: {interval: 11s, timeout: 2s}}}
       # For TLS to the nodes, uncomment this block. Nodes accept only TLS 1.3.
       # transport_socket:
       #   name: envoy.transport_sockets.tls
