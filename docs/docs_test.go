@@ -361,17 +361,31 @@ func TestGatewayPageNamesWhatTheFilesHave(t *testing.T) {
 	page := read(t, "gateway.md")
 	for file, settings := range map[string][]string{
 		"nginx.conf":          {"$sluice_fail", "$sluice_origins", "sluice-tls.conf", "/api/runs/"},
-		"Caddyfile":           {"import api", "handle_errors", "tls_", "/api/runs/"},
+		"Caddyfile":           {"import rate_limit", "import only_in_outage", "handle_errors", "tls_", "/api/runs/"},
 		"haproxy.cfg":         {"SLUICE_FAIL_CLOSED", "default-server ssl"},
 		"traefik.yaml":        {"failOpen", "serversTransports", "/api/runs/"},
 		"envoy.yaml":          {"failure_mode_allow", "transport_socket", "/api/runs/", "1.36"},
-		"traefik-static.yaml": {"3.7.12"},
+		"traefik-static.yaml": {"3.7"},
 	} {
 		text := read(t, filepath.Join("..", "deploy", "gateways", file))
 		for _, setting := range append(settings, "127.0.0.1:") {
 			if !strings.Contains(page, setting) || !strings.Contains(strings.ReplaceAll(text, "address: 127.0.0.1, port_value: ", "127.0.0.1:"), setting) {
 				t.Errorf("%q is not both in gateway.md and in %s", setting, file)
 			}
+		}
+	}
+}
+
+func TestGatewayPageListsTheTestedVersions(t *testing.T) {
+	page := read(t, "gateway.md")
+	pins := regexp.MustCompile(`([a-z]+)[a-z-]*==([\d.]+)`).FindAllStringSubmatch(
+		read(t, "../deploy/gateways/install")+read(t, "../deploy/gateways/requirements.txt"), -1)
+	if len(pins) == 0 {
+		t.Fatal("deploy/gateways pins no versions")
+	}
+	for _, pin := range pins {
+		if !regexp.MustCompile(`(?im)^\| ` + pin[1] + `.* ` + regexp.QuoteMeta(pin[2]) + ` \|`).MatchString(page) {
+			t.Errorf("gateway.md doesn't list %s", pin[0])
 		}
 	}
 }

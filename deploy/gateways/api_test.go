@@ -35,6 +35,8 @@ type received struct {
 // startAPI starts an API. All its answers have an X-Request-Id and limits of its own.
 //
 //	?status=403          answers with that status
+//	?hints               sends 103 Early Hints first
+//	?readable            allows every origin, with CORS headers
 //	/api/hangup/...      takes the request, and closes the connection
 //	/api/events          sends an event at once, and another on request; with ?whole in no chunks, as simple servers do
 //	/api/socket          a WebSocket that echoes
@@ -82,8 +84,12 @@ func (a *api) requests(path string) []received {
 
 func (a *api) echo(w http.ResponseWriter, r *http.Request) {
 	got := a.record(r)
+	if r.URL.Query().Has("hints") {
+		w.WriteHeader(http.StatusEarlyHints)
+	}
 	if r.URL.Query().Has("readable") {
 		w.Header().Set("Access-Control-Allow-Origin", "*")
+		w.Header().Set("Access-Control-Expose-Headers", "X-Total")
 	}
 	if code, err := strconv.Atoi(r.URL.Query().Get("status")); err == nil {
 		w.WriteHeader(code)

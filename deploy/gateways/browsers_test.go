@@ -2,7 +2,11 @@
 
 package gateways_test
 
-import "testing"
+import (
+	"slices"
+	"strings"
+	"testing"
+)
 
 // A browser asks without the key whether its page may send a request. That passes, whether the gateway answers or the API;
 // an OPTIONS with a key counts like all else.
@@ -14,6 +18,7 @@ func passesPreflights(t *testing.T, g *gateway) {
 		}
 	}
 	g.send(t, "OPTIONS", "/api/items", "", "").wants(t, 401)
+	g.send(t, "GET", "/api/items", "", "", "Access-Control-Request-Method", "GET", "X-Forwarded-Method", "OPTIONS").wants(t, 401)
 	for _, header := range []string{"Authorization", "X-Api-Key"} {
 		key := newKey()
 		if header == "Authorization" {
@@ -40,9 +45,28 @@ func letsPagesReadDenials(t *testing.T, g *gateway) {
 		}{{"", listed, 200}, {"?readable", "*", 200}, {"", listed, 429}} {
 			a := g.send(t, "GET", "/api/items"+c.query, key, "", "Origin", origin)
 			a.wants(t, c.status, "Access-Control-Allow-Origin", c.page)
-			if exposed := a.header.Get("Access-Control-Expose-Headers"); (exposed != "") != (listed != "" && c.page == listed) {
-				t.Errorf("%s, %d: the page may read %q", origin, a.status, exposed)
-			}
+			a.exposes(t, "X-RateLimit-Remaining", "Retry-After")
+		}
+	}
+}
+
+// If the API allows an origin, its scripts can read the rate limit headers as well as the API's.
+func exposesHeadersNextToTheAPIs(t *testing.T, g *gateway) {
+	for _, expect := range [][]string{nil, {"Expect", "100-continue"}} {
+		a := g.send(t, "POST", "/api/items?readable", newKey(), "some body", append(expect, "Origin", "https://other.example")...)
+		a.wants(t, 200, "Access-Control-Allow-Origin", "*")
+		a.exposes(t, "X-Total", "X-RateLimit-Limit", "X-RateLimit-Remaining", "X-RateLimit-Reset", "X-Request-Id")
+	}
+}
+
+// exposes fails the test unless Access-Control-Expose-Headers lists the names.
+func (a answer) exposes(t *testing.T, names ...string) {
+	t.Helper()
+	list := strings.Join(a.header.Values("Access-Control-Expose-Headers"), ",")
+	exposed := strings.Split(strings.ToLower(strings.ReplaceAll(list, " ", "")), ",")
+	for _, name := range names {
+		if !slices.Contains(exposed, strings.ToLower(name)) {
+			t.Errorf("a response with status %d exposes %q, but not %s", a.status, list, name)
 		}
 	}
 }

@@ -13,14 +13,14 @@ import (
 var caddy = &program{
 	name:  "caddy",
 	files: []string{"Caddyfile"},
-	command: func(_ *testing.T, folder string) *exec.Cmd {
-		c := exec.Command("caddy", "run", "--adapter", "caddyfile", "--config", filepath.Join(folder, "Caddyfile"))
+	command: func(path, folder string) *exec.Cmd {
+		c := exec.Command(path, "run", "--adapter", "caddyfile", "--config", filepath.Join(folder, "Caddyfile"))
 		c.Env = append(os.Environ(), "HOME="+folder, "XDG_DATA_HOME="+folder, "XDG_CONFIG_HOME="+folder)
 		return c
 	},
-	failClosed: edit{"import api # fail open", "import unavailable # fail open"},
+	failClosed: edit{"import only_in_outage # fail open", "import unavailable # fail open"},
 	tls:        edit{"# tls_", "tls_"},
-	sixAtOnce:  edit{"max_conns_per_host 128", "max_conns_per_host 6", "1500ms", "300ms"}, // the others wait for their turn
+	sixAtOnce:  edit{"max_conns_per_host 128", "max_conns_per_host 6", "700ms", "300ms", "lb_try_duration 1s", "lb_try_duration 200ms", "1000.0", "200.0"}, // the others wait for their turn
 	byRoute:    edit{"# vars", "vars"},
 	cannot: map[string]string{
 		"pages":                  "its file lists none: preflights are the API's to answer",

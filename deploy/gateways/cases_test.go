@@ -11,6 +11,7 @@ var cases = []struct {
 }{
 	{"contract", followsContract},
 	{"API's answers are untouched", leavesAnswersAlone},
+	{"long waits", stopsRetriesOfLongWaits},
 
 	{"clients steer nothing", clientsSteerNothing},
 	{"other spellings", countsOtherSpellings},
@@ -23,22 +24,19 @@ var cases = []struct {
 	{"host", passesHost},
 	{"uploads", passesUploads},
 	{"refused upload", refusesUploads},
+	{"1xx responses", keepsHeadersAfter1xx},
 	{"WebSocket", passesWebSockets},
 	{"other upgrades", passesNoOtherUpgrades},
 	{"event stream", passesEventsAtOnce},
 
 	{"preflights", passesPreflights},
 	{"pages", letsPagesReadDenials},
+	{"API's own CORS", exposesHeadersNextToTheAPIs},
 	{"runs", startsRuns},
 }
 
 func TestGateways(t *testing.T) {
-	for _, p := range programs {
-		t.Run(p.name, func(t *testing.T) {
-			t.Parallel()
-			p.runCases(t)
-		})
-	}
+	inBothVersions(t, programs, func(t *testing.T, p *program) { p.runCases(t) })
 }
 
 func (p *program) runCases(t *testing.T) {

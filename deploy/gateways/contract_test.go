@@ -21,7 +21,7 @@ func followsContract(t *testing.T, g *gateway) {
 	g.send(t, "POST", "/api/items", key, "some body").says(t, 429, limited,
 		"Content-Type", "application/json", "Retry-After", "60", "Cache-Control", "no-store",
 		"X-RateLimit-Limit", "2", "X-RateLimit-Remaining", "0", "X-RateLimit-Reset", "1800000060",
-		"RateLimit-Policy", `"60s";q=2;w=60`, "RateLimit", `"60s";a=0;w=60`, "WWW-Authenticate", "")
+		"RateLimit-Policy", `"60s";q=2;w=60`, "RateLimit", `"60s";a=0;w=60`, "WWW-Authenticate", "", "X-Should-Retry", "")
 
 	for _, none := range []string{"", "caf\xe9", strings.Repeat("k", 257)} {
 		g.send(t, "GET", "/api/items", none, "").says(t, 401, noSuchKey, "Content-Type", "application/json", "Retry-After", "",
@@ -36,5 +36,13 @@ func leavesAnswersAlone(t *testing.T, g *gateway) {
 		a := g.send(t, "GET", fmt.Sprintf("/api/items?status=%d", status), newKey(), "")
 		a.wants(t, status, "Retry-After", "", "X-RateLimit-Remaining", "1")
 		a.received(t)
+	}
+}
+
+// Some SDKs sleep for any Retry-After, unless X-Should-Retry tells them not to.
+func stopsRetriesOfLongWaits(t *testing.T, g *gateway) {
+	g.send(t, "GET", "/api/items", daily, "").wants(t, 200, "X-Should-Retry", "")
+	for range 2 { // the second denial may be a remembered one
+		g.send(t, "GET", "/api/items", daily, "").wants(t, 429, "X-Should-Retry", "false")
 	}
 }

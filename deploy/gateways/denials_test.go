@@ -4,6 +4,7 @@ package gateways_test
 
 import (
 	"fmt"
+	"maps"
 	"net/http"
 	"net/http/httptest"
 	"net/http/httputil"
@@ -41,6 +42,7 @@ func TestRememberedDenials(t *testing.T) {
 				{"deny no other route", deniesNoOtherRoute},
 				{"are rechecked", rechecksDenials},
 				{"outlive an outage", deniesInOutage},
+				{"count down to a retry", countsDownToARetry},
 				{"end with their wait", endsDenials},
 			} {
 				node.fails.Store(false)
@@ -226,18 +228,7 @@ func TestReleasedConfigurationsWork(t *testing.T) {
 	for p := range remembering {
 		t.Run(p.name, func(t *testing.T) {
 			t.Parallel()
-			released := *p
-			released.texts = p.read(t)
-			for name := range released.texts {
-				if strings.HasSuffix(name, ".cfg") || strings.HasSuffix(name, ".yaml") {
-					text, err := exec.Command("git", "show", beforeAllowance+":./"+name).Output()
-					if err != nil {
-						t.Fatal(err)
-					}
-					released.texts[name] = string(text)
-				}
-			}
-			g, node := released.startRelayed(t)
+			g, node := p.configuredAsIn(t, beforeAllowance).startRelayed(t)
 			followsContract(t, g)
 			repeatsDenials(t, g, node)
 			node.fails.Store(true)
@@ -247,4 +238,53 @@ func TestReleasedConfigurationsWork(t *testing.T) {
 			}
 		})
 	}
+}
+
+// The configuration of the latest release passes the basic cases with today's script and plugins.
+func TestLatestReleasedConfigurationsWork(t *testing.T) {
+	for p := range remembering {
+		t.Run(p.name, func(t *testing.T) {
+			t.Parallel()
+			released := p.configuredAsIn(t, releases(t)[1])
+			if p == haproxy {
+				released.cannot = maps.Clone(p.cannot)
+				released.cannot["API's own CORS"] = "that takes a rule which the configuration of 0.2.0 lacks"
+			}
+			released.runCases(t)
+		})
+	}
+}
+
+// configuredAsIn returns the program with the configuration of a commit, and today's script or plugins.
+func (p *program) configuredAsIn(t *testing.T, commit string) *program {
+	t.Helper()
+	released := *p
+	released.texts = p.read(t)
+	for name := range released.texts {
+		if strings.HasSuffix(name, ".cfg") || strings.HasSuffix(name, ".yaml") {
+			text, err := exec.Command("git", "show", commit+":./"+name).Output()
+			if err != nil {
+				t.Fatal(err)
+			}
+			released.texts[name] = string(text)
+		}
+	}
+	return &released
+}
+
+// A remembered denial has X-Should-Retry only while the rest of its wait is long.
+func countsDownToARetry(t *testing.T, g *gateway, node *relay) {
+	node.wait.Store(121)
+	key := newKey()
+	g.exhaust(t, key)
+	node.fails.Store(true)
+	testwait.Until(t, "the wait is down to two minutes", func() bool {
+		a := g.send(t, "GET", "/api/items", key, "")
+		if a.header.Get("Retry-After") == "121" {
+			a.wants(t, 429, "X-Should-Retry", "false")
+			return false
+		}
+		a.wants(t, 429, "X-Should-Retry", "")
+		return true
+	})
 }

@@ -3,20 +3,24 @@
 package gateways_test
 
 import (
+	"io"
+	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"testing"
 
+	"github.com/overten/sluice/internal/testwait"
 	"github.com/overten/sluice/server"
 )
 
 var envoy = &program{
 	name:  "envoy",
 	files: []string{"envoy.yaml"},
-	command: func(t *testing.T, _ string) *exec.Cmd {
-		return exec.Command(installed(t, "lib/python3*/site-packages/envoy/_bin/envoy"), "-c", "envoy.yaml", "--concurrency", "1",
+	command: func(path, _ string) *exec.Cmd {
+		return exec.Command(path, "-c", "envoy.yaml", "--concurrency", "1",
 			"--use-dynamic-base-id", "--log-level", "error")
 	},
 	failClosed: edit{"failure_mode_allow: true", "failure_mode_allow: false"},
@@ -92,4 +96,47 @@ func TestReferenceClient(t *testing.T) {
 			t.Errorf("%d: %v: %s, want %s", i, err, out, want)
 		}
 	}
+}
+
+// Behind a Kubernetes Service, an open connection stays with a hung node while new connections,
+// including those of the health checks, reach a healthy one.
+func TestEnvoyLeavesAHungConnection(t *testing.T) {
+	t.Parallel()
+	service, hangOpenConnections := startService(t, startNode(t).Addr())
+	g := envoy.start(t, before(service, service, startAPI(t).at))
+	decided := func() bool { return counted(g.send(t, "GET", "/api/items", newKey(), "").header) }
+	testwait.Until(t, "requests are decided", decided)
+	hangOpenConnections()
+	if decided() {
+		t.Fatal("a request was decided on a hung connection")
+	}
+	testwait.Until(t, "requests are decided again", decided)
+}
+
+// startService relays connections to a node. After a call of hang, those that are open stay silent.
+func startService(t *testing.T, node string) (address string, hang func()) {
+	lis := listen(t)
+	t.Cleanup(func() { lis.Close() })
+	var hangs atomic.Int32
+	relay := func(caller net.Conn, hangsBefore int32) {
+		defer caller.Close()
+		conn, err := net.Dial("tcp", node)
+		if err != nil {
+			return
+		}
+		defer conn.Close()
+		go func() { _, _ = io.Copy(caller, conn) }()
+		for data := make([]byte, 4096); err == nil; {
+			var n int
+			if n, err = caller.Read(data); hangs.Load() == hangsBefore {
+				_, _ = conn.Write(data[:n])
+			}
+		}
+	}
+	go func() {
+		for caller, err := lis.Accept(); err == nil; caller, err = lis.Accept() {
+			go relay(caller, hangs.Load())
+		}
+	}()
+	return lis.Addr().String(), func() { hangs.Add(1) }
 }

@@ -3,6 +3,8 @@
 package gateways_test
 
 import (
+	"bufio"
+	"cmp"
 	"fmt"
 	"io"
 	"net"
@@ -23,8 +25,8 @@ import (
 var haproxy = &program{
 	name:  "haproxy",
 	files: []string{"haproxy.cfg", "haproxy.lua"},
-	command: func(_ *testing.T, folder string) *exec.Cmd {
-		return exec.Command("haproxy", "-f", filepath.Join(folder, "haproxy.cfg"))
+	command: func(path, folder string) *exec.Cmd {
+		return exec.Command(path, "-f", filepath.Join(folder, "haproxy.cfg"))
 	},
 	failClosed:     edit{"SLUICE_FAIL_CLOSED 0", "SLUICE_FAIL_CLOSED 1"},
 	smallAllowance: edit{"KEY_RATE 10", "KEY_RATE 2", "KEY_BURST 20", "KEY_BURST 5", "TOTAL_RATE 1000", "TOTAL_RATE 4", "TOTAL_BURST 1000", "TOTAL_BURST 30"},
@@ -110,9 +112,9 @@ func TestHAProxyReloadAppliesChangedSettings(t *testing.T) {
 			var file string
 			control := freeAddress(t)
 			p := *haproxy
-			p.command = func(_ *testing.T, folder string) *exec.Cmd {
+			p.command = func(path, folder string) *exec.Cmd {
 				file = filepath.Join(folder, "haproxy.cfg")
-				master := exec.Command("haproxy", "-W", "-S", control, "-f", file)
+				master := exec.Command(path, "-W", "-S", control, "-f", file)
 				master.Env = append(os.Environ(), tt.env...)
 				return master
 			}
@@ -146,5 +148,64 @@ func TestHAProxyReloadAppliesChangedSettings(t *testing.T) {
 				t.Errorf("%d of 3 requests passed, want %d to %d", passed, tt.passed, most)
 			}
 		})
+	}
+}
+
+// HAProxy calls the nodes through a listener of its own, which stops accepting at the global maxconn.
+func TestHAProxyAtItsMaxconn(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		frontend string
+		status   int
+		warns    bool
+	}{
+		"with room for the calls": {"maxconn 19", http.StatusUnauthorized, false},
+		"without room":            {"", http.StatusServiceUnavailable, true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			node := startNode(t)
+			s := before(node.Addr(), node.HTTPAddr(), startAPI(t).at)
+			s.edits = []edit{
+				{"\nglobal\n", "\nglobal\n  maxconn 40\n  nbthread 1\n", "maxconn 4000", c.frontend + "\n  backlog 100"},
+				{"and may_keep_socket()", "and false"}, // each call needs a new connection, as after a pause
+				{"  default_backend", "  http-request return status 200 hdr Clients %[fe_conn] content-type text/plain string ok if { path /clients }\n  default_backend"},
+			}
+			var g *gateway
+			t.Cleanup(func() { // runs after HAProxy has ended
+				if g != nil && strings.Contains(g.log.String(), "Set maxconn in each frontend") != c.warns {
+					t.Errorf("want a warning: %t, got the log %s", c.warns, g.log)
+				}
+			})
+			g = haproxy.start(t, s)
+			get := g.connect(t)
+			get("/clients")
+			for range 45 {
+				g.connect(t)
+			}
+			full := cmp.Or(strings.TrimPrefix(c.frontend, "maxconn "), "40")
+			testwait.Until(t, "the frontend is full", func() bool { return get("/clients").header.Get("Clients") == full })
+			get("/api/items").wants(t, c.status)
+		})
+	}
+}
+
+// connect opens a connection for the rest of the test. It returns a function that sends a request
+// without a key on that connection.
+func (g *gateway) connect(t *testing.T) func(path string) answer {
+	t.Helper()
+	conn, err := net.Dial("tcp", strings.TrimPrefix(g.url, "http://"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { conn.Close() })
+	responses := bufio.NewReader(conn)
+	return func(path string) answer {
+		fmt.Fprintf(conn, "GET %s HTTP/1.1\r\nHost: api\r\n\r\n", path)
+		resp, err := http.ReadResponse(responses, nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer resp.Body.Close()
+		return answer{status: resp.StatusCode, header: resp.Header}
 	}
 }

@@ -8,7 +8,7 @@ import "testing"
 func TestMetersByRoute(t *testing.T) {
 	for p, meter := range map[*program]edit{
 		nginx:   {"$sluice_cost 5", `$sluice_cost "0;search=1"`, "# auth_request_set", "auth_request_set", "# add_header", "add_header"},
-		caddy:   {"cost 5", `cost "0;search=1"`, " # add your meters' headers, such as", ""},
+		caddy:   {"cost 5", `cost "0;search=1"`, "# sluice_search", "sluice_search", "# @search", "@search", "# header @search", "header @search", "# \t", "\t", "# }", "}"},
 		haproxy: {"int(5)", "str(0;search=1)", "# http-after-response", "http-after-response"},
 	} {
 		t.Run(p.name, func(t *testing.T) {

@@ -91,7 +91,7 @@ func TestNginxAllowanceByRoute(t *testing.T) {
 // Replacing sluice-http.conf and sluice-server.conf does not turn the allowance on.
 func TestNginxHasNoAllowanceAfterAnUpgrade(t *testing.T) {
 	t.Parallel()
-	c, key := newTally(upgradedNginx(t).startUndecided(t)), newKey()
+	c, key := newTally(upgradedNginx(t, beforeAllowance).startUndecided(t)), newKey()
 	for range 5 * keyAllowance.burst {
 		c.request(t, "POST", "X-Api-Key", key)
 	}

@@ -6,7 +6,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"regexp"
 	"strings"
 	"testing"
 )
@@ -15,11 +14,15 @@ var nginx = &program{
 	name: "nginx",
 	files: []string{
 		"nginx.conf", "sluice-http.conf", "sluice-server.conf", "sluice-location.conf",
+		"sluice-site.conf", "sluice-limit.conf", "sluice-headers.conf",
 		"sluice-allowance.conf", "sluice-tls.conf", "sluice-meters.conf",
 	},
-	command: func(_ *testing.T, folder string) *exec.Cmd {
-		return exec.Command("nginx", "-p", folder, "-c", filepath.Join(folder, "nginx.conf"), "-e", "stderr", "-g",
-			"daemon off; pid "+filepath.Join(folder, "pid")+";")
+	command: func(path, folder string) *exec.Cmd {
+		global := "daemon off; pid " + filepath.Join(folder, "pid") + ";"
+		if os.Geteuid() == 0 {
+			global += "user root;" // the default user may have no access to the test's folders
+		}
+		return exec.Command(path, "-c", filepath.Join(folder, "nginx.conf"), "-e", "stderr", "-g", global)
 	},
 	failClosed:     edit{"set $sluice_fail open;", "set $sluice_fail closed;"},
 	tls:            edit{"# set $sluice_scheme", "set $sluice_scheme", "# proxy_ssl_", "proxy_ssl_"},
@@ -50,7 +53,7 @@ func TestNginxCountsAddressesAndEndpoints(t *testing.T) {
 	node := startNode(t)
 	s := before(node.Addr(), node.HTTPAddr(), startAPI(t).at)
 	const scoped = "location /api/search { set $sluice_scope search; auth_request /_limit; proxy_pass http://app; }\n"
-	s.edits = []edit{{"    location /api/ {\n", nginxExample(t, "Rate limit by IP address") + scoped + "    location /api/ {\n"}}
+	s.edits = []edit{{"    location /api/ {\n", nginxExample(t, "Rate limit by IP address") + scoped + "    location /api/ {\n", "snippets/", ""}}
 	g := nginx.start(t, s)
 	key := newKey()
 	for _, c := range []struct {
@@ -110,6 +113,9 @@ func TestNginxInDebiansLayout(t *testing.T) {
 		"conf.d/sluice-allowance.conf": shipped["sluice-allowance.conf"],
 		"conf.d/sluice-http.conf":      shipped["sluice-http.conf"],
 		"snippets/sluice-server.conf":  shipped["sluice-server.conf"],
+		"conf.d/sluice-headers.conf":   shipped["sluice-headers.conf"],
+		"snippets/sluice-site.conf":    shipped["sluice-site.conf"],
+		"snippets/sluice-limit.conf":   shipped["sluice-limit.conf"],
 		"sites-enabled/api":            nginxExample(t, "Add Sluice to your nginx configuration"),
 		"sites-enabled/shop": `server {
   listen localhost:` + second[len("127.0.0.1:"):] + `;
@@ -159,25 +165,22 @@ func TestNginxInDebiansLayout(t *testing.T) {
 	sharesAllowanceAmongSpellings(t, api)
 }
 
-// Users who have merged the nginx.conf of the released commit into their own need not change it.
+// Users who have merged the nginx.conf of a release into their own need not change it.
 func TestReleasedNginxConf(t *testing.T) {
 	t.Parallel()
-	upgradedNginx(t).runCases(t)
+	for _, commit := range releases(t) {
+		t.Run(commit, func(t *testing.T) { upgradedNginx(t, commit).runCases(t) })
+	}
 }
 
-// upgradedNginx returns nginx with the operator's files of the released commit, and today's
+// upgradedNginx returns nginx with the operator's files of a release, and today's
 // sluice-http.conf and sluice-server.conf.
-func upgradedNginx(t *testing.T) *program {
+func upgradedNginx(t *testing.T, commit string) *program {
 	t.Helper()
-	makefile, err := os.ReadFile("../../Makefile")
-	if err != nil {
-		t.Fatal(err)
-	}
-	base := regexp.MustCompile(`(?m)^BASE \?= (\w+)`).FindSubmatch(makefile)[1]
 	released := *nginx
 	released.texts = map[string]string{}
 	for _, name := range nginx.files {
-		if text, err := exec.Command("git", "show", string(base)+":./"+name).Output(); err == nil {
+		if text, err := exec.Command("git", "show", commit+":./"+name).Output(); err == nil {
 			released.texts[name] = string(text)
 		} else if name == "nginx.conf" {
 			t.Fatal(err)

@@ -31,6 +31,7 @@ import (
 const (
 	suspended  = "sk_live_suspended"
 	large      = "sk_live_large"             // a key of the tier enterprise
+	daily      = "sk_live_daily"             // a key with one request a day
 	routeToken = "a-line-of-http-token-file" // stands in the files for the token by which a route sets cost and tier
 )
 
@@ -44,11 +45,13 @@ func startNode(t *testing.T, change ...func(*server.Config)) *server.Node {
 tiers:
   free: {windows: [{limit: 2, per: 1m}], concurrent: 1, meters: {search: [{limit: 1, per: 1m}]}}
   enterprise: {windows: [{limit: 100, per: 1m}], concurrent: 1}
+  daily: {windows: [{limit: 1, per: 1d}]}
 default_tier: free
 keys:
   - {sha256: "%s", status: suspended}
   - {sha256: "%s", tier: enterprise}
-`, policy.HashKey(suspended), policy.HashKey(large)))
+  - {sha256: "%s", tier: daily}
+`, policy.HashKey(suspended), policy.HashKey(large), policy.HashKey(daily)))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -17,7 +17,7 @@
 //     (address: HOST, port_value: PORT). Any other port of 127.0.0.1 is one that the gateway has for itself, and is
 //     replaced by a free one.
 //  2. Describe it as a program. What users change by hand, such as comments that they uncomment for TLS, is an [edit].
-//     Envoy and Traefik are found by [installed].
+//     Add two versions of it to the script "install", and a site for [TestExistingSite] to testdata/site.
 //  3. What it cannot do goes into its field cannot, with the reason.
 package gateways_test
 
@@ -44,8 +44,10 @@ var programs = []*program{nginx, caddy, haproxy, envoy, traefik}
 type program struct {
 	name    string
 	files   []string
-	texts   map[string]string                           // by their names, in place of files
-	command func(t *testing.T, folder string) *exec.Cmd // starts it with the copies of the files that folder has
+	texts   map[string]string                   // by their names, in place of files
+	command func(path, folder string) *exec.Cmd // starts it with the copies of the files that folder has
+	path    string                              // of the executable; by default, the current version
+	sluice  string                              // in the simple setup, the path of the sluice executable
 
 	failClosed edit // for a configuration that fails open
 	// tls makes it speak TLS to the nodes. Beside the files lie ca.pem, with the nodes' authority, and the gateway's own
@@ -74,7 +76,8 @@ type setup struct {
 	edits      []edit
 	beside     map[string]string // files to copy into the gateway's folder, by their names there
 
-	keepAddresses bool // the files already have the addresses of this test
+	sluiceGateway string // its address in the simple setup, which start sets
+	keepAddresses bool   // the files already have the addresses of this test
 }
 
 // The host and port of an address, as host:port or in Envoy's YAML.
@@ -96,12 +99,18 @@ func (p *program) start(t *testing.T, s setup) *gateway {
 	if s.listener == "" {
 		s.listener = freeAddress(t)
 	}
-	folder := t.TempDir()
+	if p.sluice != "" {
+		s.sluiceGateway = startSluiceGateway(t, p.sluice, s)
+	}
+	path, folder := p.path, t.TempDir()
+	if path == "" {
+		path = installed(t, "current", p.name)
+	}
 	p.write(t, folder, s)
 	for name, from := range s.beside {
 		pkitest.Copy(t, filepath.Join(folder, name), from)
 	}
-	cmd := p.command(t, folder)
+	cmd := p.command(path, folder)
 	cmd.Dir = folder
 	g := &gateway{program: p, url: "http://" + s.listener, log: new(strings.Builder)}
 	cmd.Stdout, cmd.Stderr = g.log, g.log
@@ -194,6 +203,8 @@ func (s *setup) replacement(t *testing.T, host, port string, own map[string]stri
 		return s.api
 	case "8080":
 		return s.listener
+	case "8081":
+		return s.sluiceGateway
 	}
 	if own[at] == "" {
 		own[at] = freeAddress(t)
@@ -246,18 +257,4 @@ func (p *program) can(t *testing.T, name string) bool {
 		t.Logf("%s: not %q: %s", p.name, name, why)
 	}
 	return why == ""
-}
-
-// installed returns a file that make test-gateways installed, by a pattern below bin/gateways.
-func installed(t *testing.T, pattern string) string {
-	t.Helper()
-	found, err := filepath.Glob("../../bin/gateways/" + pattern)
-	if err != nil || len(found) != 1 {
-		t.Fatalf("bin/gateways/%s: %q, %v: run make test-gateways", pattern, found, err)
-	}
-	path, err := filepath.Abs(found[0])
-	if err != nil {
-		t.Fatal(err)
-	}
-	return path
 }

@@ -7,14 +7,13 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"testing"
 )
 
 var traefik = &program{
 	name:  "traefik",
 	files: append([]string{"traefik-static.yaml", "traefik.yaml"}, traefikPlugins()...),
-	command: func(t *testing.T, _ string) *exec.Cmd {
-		return exec.Command(installed(t, "bin/traefik"), "--configFile=traefik-static.yaml")
+	command: func(path, _ string) *exec.Cmd {
+		return exec.Command(path, "--configFile=traefik-static.yaml")
 	},
 	failClosed:     edit{"failOpen: true", "failOpen: false"},
 	smallAllowance: edit{"keyRate: 10, keyBurst: 20, totalRate: 1000, totalBurst: 1000", "keyRate: 2, keyBurst: 5, totalRate: 4, totalBurst: 30"},

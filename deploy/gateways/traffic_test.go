@@ -66,6 +66,18 @@ func passesUploads(t *testing.T, g *gateway) {
 	}
 }
 
+// Proxies that are written in Go clear the response's headers when they forward a 1xx response.
+func keepsHeadersAfter1xx(t *testing.T, g *gateway) {
+	requests := map[string][]string{"/api/items": {"Expect", "100-continue"}}
+	if g.name != "nginx" { // before 1.29, nginx takes a 103 for the final response
+		requests["/api/items?hints"] = nil
+	}
+	for path, headers := range requests {
+		a := g.send(t, "POST", path, newKey(), "some body", append(headers, "X-Request-Id", "client-7")...)
+		a.wants(t, 200, "X-RateLimit-Limit", "2", "X-RateLimit-Remaining", "1", "X-Request-Id", "client-7")
+	}
+}
+
 // A client that uploads beyond its limit reads why it is refused.
 func refusesUploads(t *testing.T, g *gateway) {
 	key := newKey()

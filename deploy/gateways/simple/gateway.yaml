@@ -1,0 +1,26 @@
+# The configuration of sluice gateway for the simple setup, in which Caddy, HAProxy or Traefik
+# forwards your API's requests to it. Run one next to each instance of your proxy:
+#
+#   sluice gateway --listen 127.0.0.1:8081 --upstream http://127.0.0.1:9000 --config gateway.yaml
+#
+# --upstream is your API. docs/sluice-gateway.md describes all settings.
+limiter: [127.0.0.1:7070, 127.0.0.2:7070, 127.0.0.3:7070] # the --grpc addresses of your nodes
+# If the nodes have a policy file, uncomment these lines:
+# policy: policy.yaml     # the same file
+# anonymous: {tier: free} # one of its tiers, for requests without a key
+
+trusted_proxies: [127.0.0.1/32] # your proxy, which sends the client's address
+key_prefixes: []                # API keys can begin with anything
+errors: pass                    # clients get your API's own error bodies
+cors: {origins: ["*"]}          # forward CORS preflights, so that your API can answer them
+sync_ceiling: 24h               # the longest that a response, such as an event stream, can last
+
+# If no node decides within the timeout, forward the request, up to the allowance of requests a
+# second. To return 503 instead, set "fail: closed" and remove the allowance.
+timeout: 1s
+fail: open
+allowance: {per_key: 10, total: 1000}
+
+# "host: keep" sends your API the client's Host header. Repeat it in each route that you add.
+routes:
+  - {pattern: /, host: keep}

@@ -1,0 +1,113 @@
+//go:build gateways
+
+package gateways_test
+
+import (
+	"encoding/json"
+	"net"
+	"net/http"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+)
+
+// simplePrograms returns the proxies with the files of simple/, which forward to sluice gateway.
+func simplePrograms(t *testing.T) (simple []*program) {
+	t.Helper()
+	sluice := buildSluice(t)
+	for _, p := range []program{*caddy, *haproxy, *traefik} {
+		p.sluice, p.texts = sluice, map[string]string{}
+		for _, name := range p.files {
+			if text, err := os.ReadFile(filepath.Join("simple", name)); err == nil {
+				p.texts[name] = string(text)
+			}
+		}
+		simple = append(simple, &p)
+	}
+	return simple
+}
+
+// startSluiceGateway starts sluice gateway for the simple setup, and returns its address.
+func startSluiceGateway(t *testing.T, sluice string, s setup) string {
+	t.Helper()
+	s.listener, s.edits = freeAddress(t), nil
+	s.sluiceGateway = s.listener
+	p := &program{name: "sluice gateway", path: sluice, files: []string{"simple/gateway.yaml"}}
+	p.command = func(path, _ string) *exec.Cmd {
+		cmd := exec.Command(path, "gateway", "--listen", s.listener, "--upstream", "http://"+s.api, "--config", p.files[0])
+		cmd.Env = environment()
+		return cmd
+	}
+	p.start(t, s)
+	return s.listener
+}
+
+func TestSimpleSetup(t *testing.T) {
+	t.Parallel()
+	inBothVersions(t, simplePrograms(t), func(t *testing.T, p *program) {
+		node, api := startNode(t), startAPI(t)
+		g := p.startWithoutKeysInLog(t, before(node.Addr(), node.HTTPAddr(), api.at))
+		g.api = api
+		for name, run := range map[string]func(*testing.T, *gateway){
+			"client's address":    passesClientAddress,
+			"API's errors":        leavesAnswersAlone,
+			"two keys":            countsTheKeyThatTheAPIGets,
+			"nothing is repeated": repeatsNothing,
+			"host":                passesHost,
+			"uploads":             passesUploads,
+			"WebSocket":           passesWebSockets,
+			"other upgrades":      passesNoOtherUpgrades,
+			"event stream":        passesEventsAtOnce,
+			"1xx responses":       keepsHeadersAfter1xx,
+			"preflights":          passesPreflights,
+			"API's own CORS":      exposesHeadersNextToTheAPIs,
+			"long waits":          stopsRetriesOfLongWaits,
+		} {
+			t.Run(name, func(t *testing.T) { run(t, g) })
+		}
+	})
+}
+
+// The API learns where a request came from, whatever the client claims.
+func passesClientAddress(t *testing.T, g *gateway) {
+	const address = "127.0.0.9"
+	dialer := net.Dialer{LocalAddr: &net.TCPAddr{IP: net.ParseIP(address)}}
+	client := http.Client{Transport: &http.Transport{DialContext: dialer.DialContext, DisableKeepAlives: true}}
+	r, err := http.NewRequestWithContext(t.Context(), "GET", g.url+"/api/items", nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	r.Header = http.Header{
+		"X-Api-Key": {"without-a-prefix"}, "X-Forwarded-For": {"203.0.113.7"},
+		"X-Forwarded-Proto": {"https"}, "X-Forwarded-Host": {"other.example"},
+	}
+	resp, err := client.Do(r)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer resp.Body.Close()
+	var seen received
+	if err := json.NewDecoder(resp.Body).Decode(&seen); err != nil {
+		t.Fatal(err)
+	}
+	got := slices.Concat(seen.Header["X-Forwarded-For"], seen.Header["X-Forwarded-Proto"], seen.Header["X-Forwarded-Host"])
+	if want := []string{address + ", 127.0.0.1", "http", strings.TrimPrefix(g.url, "http://")}; !slices.Equal(got, want) {
+		t.Errorf("the API got %q, want %q", got, want)
+	}
+}
+
+// The manual's snippets for the simple setup are parts of the files that the tests run.
+func TestManualShowsTheSimpleFiles(t *testing.T) {
+	for proxy, file := range map[string]string{"Caddy": "Caddyfile", "HAProxy": "haproxy.cfg", "Traefik": "traefik.yaml"} {
+		texts := (&program{files: []string{"../../docs/gateway.md", "simple/" + file}}).read(t)
+		snippet := regexp.MustCompile(`(?s)\*\*` + proxy + "\\.\\*\\*.*?```\\w*\n(.+?)```").FindStringSubmatch(texts["../../docs/gateway.md"])
+		words := func(text string) string { return strings.Join(strings.Fields(text), " ") }
+		if snippet == nil || !strings.Contains(words(texts["simple/"+file]), words(snippet[1])) {
+			t.Errorf("simple/%s lacks the manual's snippet %q", file, snippet)
+		}
+	}
+}

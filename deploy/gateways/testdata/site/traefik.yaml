@@ -1,0 +1,40 @@
+# Traefik serves no files, so the test runs a file server.
+{{define "middlewares"}}{{if .Sample}}, limit, tell, hide{{end}}{{end}}
+http:
+  routers:
+    pages: {rule: PathPrefix(`/`), middlewares: [cors], service: pages}
+    old: {rule: Path(`/old`), priority: 100, middlewares: [cors, to-new], service: pages}
+    static: {rule: PathPrefix(`/static/`), middlewares: [cors, error-page], service: files}
+    broken: {rule: PathPrefix(`/broken/`), middlewares: [cors, error-page], service: broken}
+    admin: {rule: PathPrefix(`/admin/`), middlewares: [password], service: pages}
+    internal: {rule: PathPrefix(`/internal/`), middlewares: [office], service: pages}
+
+    api: {rule: PathPrefix(`/api/`), middlewares: [cors, error-page{{template "middlewares" .}}], service: api}
+    api-admin: {rule: PathPrefix(`/api/admin/`), middlewares: [password{{template "middlewares" .}}], service: api}
+    api-internal: {rule: PathPrefix(`/api/internal/`), middlewares: [office{{template "middlewares" .}}], service: api}
+    v1:
+      rule: PathPrefix(`/v1/`)
+      middlewares: [cors, to-items{{template "middlewares" .}}]
+      service: api
+{{if .Sample}}
+      entryPoints: [site, limiter] # as if asDefault were missing; this rule also matches /v1/auth
+    {{copy "traefik.yaml" "limiter:\n" "\n  middlewares:"}}
+{{end}}
+  middlewares:
+    cors: {headers: {accessControlAllowOriginList: ["https://shop.example"], accessControlExposeHeaders: [{{.Exposed}}]}}
+    to-new: {replacePath: {path: /new}}
+    to-items: {replacePath: {path: /api/items}}
+    error-page: {errors: {status: ["404", "502"], service: files, query: /static/error.html}}
+    password: {basicAuth: {usersFile: {{.Root}}/passwords}}
+    office: {ipAllowList: {sourceRange: [192.0.2.0/24]}}
+{{if .Sample}}
+    {{copy "traefik.yaml" "strip:" "\n  services:"}}
+{{end}}
+  services:
+    api: {loadBalancer: {servers: [{url: "http://{{.API}}"}]}}
+    pages: {loadBalancer: {servers: [{url: "http://127.0.0.1:9000"}]}}
+    broken: {loadBalancer: {servers: [{url: "http://127.0.0.1:9001"}]}}
+    files: {loadBalancer: {servers: [{url: "{{.FileServer}}"}]}}
+{{if .Sample}}
+    {{copy "traefik.yaml" "nodes:\n      loadBalancer" ""}}
+{{end}}
