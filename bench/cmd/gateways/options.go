@@ -69,6 +69,6 @@ func (o *options) buildSluice(ctx context.Context, flags ...string) error {
 
 func (o *options) stackConfig(v stack.Version, policy string) stack.Config {
 	return stack.Config{
-		Version: v, Dir: logs(o.dir), Programs: filepath.Join(o.root, "bin", "gateways"), Policy: policy, ProbeKey: probeKey,
+		Version: v, Dir: logs(o.dir), Programs: filepath.Join(o.root, "bin", "gateways", "current"), Policy: policy, ProbeKey: probeKey,
 	}
 }

@@ -23,8 +23,9 @@ type Gateway struct {
 	target  Target
 	address string
 	program *process.Program
-	log     string // the file with its output
-	probe   []byte // a request that is always within its limit
+	log     string   // the file with its output
+	probe   []byte   // a request that is always within its limit
+	behind  *Gateway // in the simple setup, the `sluice gateway` that it forwards to
 }
 
 // Launch starts a target. It may not listen yet: see [Gateway.Await].
@@ -38,6 +39,22 @@ func (s *Stack) LaunchAt(t Target, address string) (*Gateway, error) {
 
 // LaunchPlain starts the program of a gateway as a plain proxy, which calls no node.
 func (s *Stack) LaunchPlain(t Target) (*Gateway, error) { return s.launch(t, Address, true) }
+
+// LaunchSimple starts the simple setup of a target: `sluice gateway`, and the target in front of it.
+func (s *Stack) LaunchSimple(t Target) (*Gateway, error) {
+	simple := *s
+	simple.config.Files = filepath.Join(s.config.Files, "simple")
+	behind, err := simple.LaunchAt(Target{Name: Sluice.Name, prepare: behindProxy}, behindAddress)
+	if err != nil {
+		return nil, err
+	}
+	g, err := simple.Launch(t)
+	if err != nil {
+		return nil, errors.Join(err, behind.Close())
+	}
+	g.behind = behind
+	return g, nil
+}
 
 func (s *Stack) launch(t Target, address string, plain bool) (*Gateway, error) {
 	dir, err := os.MkdirTemp(s.config.Dir, t.Name+"-")
@@ -145,6 +162,9 @@ func (g *Gateway) Close() error {
 	var crash error
 	if g.program.Ended() {
 		crash = fmt.Errorf("%s ended by itself: %v; see %s", g.target.Name, g.program.Exit(), g.log)
+	}
+	if g.behind != nil {
+		crash = errors.Join(crash, g.behind.Close())
 	}
 	return errors.Join(crash, g.program.KillGroup(), poll(context.Background(), func() (bool, error) {
 		listener, err := net.Listen("tcp", g.address)

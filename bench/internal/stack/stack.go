@@ -22,9 +22,10 @@ import (
 const Address = "127.0.0.1:8080"
 
 const (
-	apiAddress   = "127.0.0.1:9000"
-	gatewayAdmin = "127.0.0.1:8090" // of `sluice gateway`
-	nodeCount    = 3
+	apiAddress    = "127.0.0.1:9000"
+	behindAddress = "127.0.0.1:8081" // of `sluice gateway` in the simple setup
+	gatewayAdmin  = "127.0.0.1:8090" // of `sluice gateway`
+	nodeCount     = 3
 
 	// startTimeout is far more than anything takes to start, so that a slow machine is no failure.
 	startTimeout = time.Minute
@@ -40,7 +41,7 @@ type Version struct {
 type Config struct {
 	Version
 	Dir      string // for logs and copies of the files; it is created if necessary
-	Programs string // the Python environment that has Envoy and Traefik: bin/gateways
+	Programs string // the folder with the gateways' executables: bin/gateways/current
 	Clients  string // the TEST_DIR in which the tests of clients/ were prepared; only apps need it
 	Policy   string // the text of the nodes' policy file
 	ProbeKey string // a key that Policy always allows, to find out whether a gateway is ready

@@ -20,8 +20,9 @@ var embedded embed.FS
 
 // A Target is something that limits requests to an API: a gateway, or an app with a middleware.
 type Target struct {
-	Name string
-	app  bool // it is the API itself
+	Name   string
+	Simple bool // it has a simple setup, in which it only forwards to `sluice gateway`
+	app    bool // it is the API itself
 
 	// prepare writes what the target needs into the launch's folder, and returns its command line.
 	prepare func(launch) ([]string, error)
@@ -39,9 +40,9 @@ type launch struct {
 // The targets. All fail open, except SluiceClosed.
 var (
 	Nginx        = Target{Name: "nginx", prepare: nginx}
-	Caddy        = Target{Name: "caddy", prepare: caddy}
-	HAProxy      = Target{Name: "haproxy", prepare: haproxy}
-	Traefik      = Target{Name: "traefik", prepare: traefik}
+	Caddy        = Target{Name: "caddy", Simple: true, prepare: caddy}
+	HAProxy      = Target{Name: "haproxy", Simple: true, prepare: haproxy}
+	Traefik      = Target{Name: "traefik", Simple: true, prepare: traefik}
 	Envoy        = Target{Name: "envoy", prepare: envoy}
 	Sluice       = Target{Name: "sluice", prepare: sluiceGateway("fail: open\n")}
 	SluiceClosed = Target{Name: "sluice-closed", prepare: sluiceGateway("fail: closed\n")}
@@ -60,6 +61,8 @@ func (l launch) copyFiles() error {
 	}
 	return os.CopyFS(l.dir, os.DirFS(l.Files))
 }
+
+func (l launch) program(name string) string { return filepath.Join(l.Programs, name) }
 
 func (l launch) copyEmbedded(folder string) error {
 	files, err := fs.Sub(embedded, folder)
@@ -87,7 +90,7 @@ func nginx(l launch) ([]string, error) {
 		return nil, err
 	}
 	// The workers stay root, which may be the only user in the namespace.
-	line := []string{"nginx", "-p", l.dir, "-c", file, "-e", "stderr", "-g", "daemon off; user root; pid nginx.pid;"}
+	line := []string{l.program("nginx"), "-p", l.dir, "-c", file, "-e", "stderr", "-g", "daemon off; user root; pid nginx.pid;"}
 	return line, l.write("nginx.conf", adapted)
 }
 
@@ -112,24 +115,18 @@ func adaptNginx(conf string) (string, error) {
 }
 
 func caddy(l launch) ([]string, error) {
-	return []string{"caddy", "run", "--config", "Caddyfile"}, l.copyFiles()
+	return []string{l.program("caddy"), "run", "--config", "Caddyfile"}, l.copyFiles()
 }
 
 func haproxy(l launch) ([]string, error) {
-	return []string{"haproxy", "-f", "haproxy.cfg"}, l.copyFiles()
+	return []string{l.program("haproxy"), "-f", "haproxy.cfg"}, l.copyFiles()
 }
 
 func traefik(l launch) ([]string, error) {
-	program := filepath.Join(l.Programs, "bin", "traefik")
-	return []string{program, "--configFile=traefik-static.yaml"}, l.copyFiles()
+	return []string{l.program("traefik"), "--configFile=traefik-static.yaml"}, l.copyFiles()
 }
 
 func envoy(l launch) ([]string, error) {
-	// The wheel's bin/envoy is a Python wrapper of this program.
-	found, _ := filepath.Glob(filepath.Join(l.Programs, "lib", "*", "site-packages", "envoy", "_bin", "envoy"))
-	if len(found) == 0 {
-		return nil, fmt.Errorf("%s has no Envoy: run make bin/gateways/installed", l.Programs)
-	}
 	if err := l.copyFiles(); err != nil {
 		return nil, err
 	}
@@ -138,7 +135,7 @@ func envoy(l launch) ([]string, error) {
 		return nil, err
 	}
 	moved := strings.Replace(string(shipped), envoyAddress(Address), envoyAddress(l.address), 1)
-	return []string{found[0], "-c", "envoy.yaml", "--log-level", "warn", "--disable-hot-restart"}, l.write("envoy.yaml", moved)
+	return []string{l.program("envoy"), "-c", "envoy.yaml", "--log-level", "warn", "--disable-hot-restart"}, l.write("envoy.yaml", moved)
 }
 
 // envoyAddress returns host:port as envoy.yaml has it.
@@ -154,9 +151,23 @@ func sluiceGateway(settings string) func(launch) ([]string, error) {
 		if l.plain {
 			config += "routes: [{pattern: /, public: true, unlimited: true}]\n"
 		}
-		line := []string{l.Binary, "gateway", "--listen", l.address, "--upstream", "http://" + apiAddress, "--config", "gateway.yaml", "--admin", gatewayAdmin}
-		return line, errors.Join(l.write("gateway.yaml", config), l.write("policy.yaml", l.Policy), l.write(fleet.TokenFile, fleet.Token("sluice")))
+		return l.sluiceGatewayWith(config)
 	}
+}
+
+// behindProxy prepares the `sluice gateway` of the simple setup. The shipped file gets the nodes'
+// policy, as its comments advise.
+func behindProxy(l launch) ([]string, error) {
+	config, err := os.ReadFile(filepath.Join(l.Files, "gateway.yaml"))
+	if err != nil {
+		return nil, err
+	}
+	return l.sluiceGatewayWith(string(config) + "policy: policy.yaml\n")
+}
+
+func (l launch) sluiceGatewayWith(config string) ([]string, error) {
+	line := []string{l.Binary, "gateway", "--listen", l.address, "--upstream", "http://" + apiAddress, "--config", "gateway.yaml", "--admin", gatewayAdmin}
+	return line, errors.Join(l.write("gateway.yaml", config), l.write("policy.yaml", l.Policy), l.write(fleet.TokenFile, fleet.Token("sluice")))
 }
 
 func goApp(command string) func(launch) ([]string, error) {
