@@ -7,7 +7,7 @@
 # reports the line number. sluice-gateway.md explains every setting.
 
 # The gRPC address of the nodes. Write host:port, or a gRPC target such as
-# dns:///sluice-nodes:7070. Don't write an http:// URL. You can also list several nodes:
+# dns:///sluice:7070. Don't write an http:// URL. You can also list several nodes:
 #     limiter: [sluice-0:7070, sluice-1:7070]
 limiter: 127.0.0.1:7070
 
@@ -60,8 +60,7 @@ trusted_proxies: []
 # CORS: the origins of web pages that may call your API from a browser.
 #     cors: {origins: ["https://app.example"]}
 # Preflight requests from these origins don't need a key. Without this setting, scripts
-# on any origin can read the gateway's errors, and the upstream gets the preflights of
-# all origins. See "CORS" in sluice-gateway.md.
+# on any origin can read the gateway's errors, but preflights need a public route.
 
 # Your own error messages. Name each entry after an error code in contract.md:
 #     refusals:

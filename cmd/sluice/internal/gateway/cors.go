@@ -16,8 +16,7 @@ type CORS struct {
 	// Origins are those of the pages, such as https://app.example, or * alone for all pages. These pages may read
 	// the errors that the gateway writes, and their preflights reach the upstream without a key.
 	//
-	// If Origins is empty, all pages may read these errors, and the upstream gets the preflights
-	// of all pages, so that it can handle CORS itself.
+	// If Origins is empty, all pages may read these errors, and a preflight is treated like any other request.
 	Origins []string
 }
 
@@ -82,9 +81,6 @@ func (r *rules) preflight(req *http.Request) bool {
 		req.ContentLength != 0 || req.Header.Get("Upgrade") != "" || len(methodOverrides(req.Header)) > 0 {
 		return false
 	}
-	if len(r.CORS.Origins) == 0 {
-		return !r.routes.match(req).Public // a public route admits preflights by its own rules
-	}
 	return slices.Contains(r.CORS.Origins, anyOrigin) || slices.Contains(r.CORS.Origins, origin)
 }
 
@@ -99,15 +95,6 @@ func (r *rules) preflightRoute(req *http.Request) *Route {
 		return &Route{KeepHost: asked.KeepHost, PassErrors: asked.PassErrors, ReplaceErrors: asked.ReplaceErrors}
 	}
 	return defaultRoute
-}
-
-// dropPreflightBody removes the body from the upstream's response to a preflight. Browsers never
-// read it, and an upstream that ignores the method would send its data to a client without a key.
-func dropPreflightBody(res *http.Response) {
-	_ = res.Body.Close()
-	res.Body, res.ContentLength, res.Trailer = http.NoBody, 0, nil
-	res.Header.Del("Content-Length")
-	res.Header.Del("Content-Encoding")
 }
 
 // problems returns a problem for each of c.Origins that is not written as browsers send it, and for * beside other origins; or

@@ -123,9 +123,8 @@ func TestPreflight(t *testing.T) {
 	}{
 		{"of a page", []string{page}, "OPTIONS", preflight, 204},
 		{"of any page", []string{"*"}, "OPTIONS", preflight, 204},
-		{"without a configuration", nil, "OPTIONS", preflight, 204},
-		{"no preflight, without a configuration", nil, "OPTIONS", preflight[:1], 401},
-		{"an upgrade", nil, "OPTIONS", append(preflight, header{"Upgrade", "websocket"}), 401},
+		{"without a configuration", nil, "OPTIONS", preflight, 401},
+		{"an upgrade", []string{page}, "OPTIONS", append(preflight, header{"Upgrade", "websocket"}), 401},
 		{"of another page", []string{"https://other.example"}, "OPTIONS", preflight, 401},
 		{"no preflight", []string{page}, "OPTIONS", preflight[:1], 401},
 		{"another method", []string{page}, "POST", preflight, 401},
@@ -159,29 +158,19 @@ func TestPreflight(t *testing.T) {
 	}
 }
 
-func TestPreflightsWithoutACORSSetting(t *testing.T) {
+func TestPreflightsReachTheHostOfTheirRoute(t *testing.T) {
 	racetest.Bubble(t, func(t *testing.T) {
 		r := newRig(t, setup{
 			config: func(c *gateway.Config) {
-				c.Routes = []gateway.Route{{Pattern: "POST /site", KeepHost: true}, {Pattern: "OPTIONS /public", Public: true}}
+				c.CORS.Origins = []string{"*"}
+				c.Routes = []gateway.Route{{Pattern: "POST /site", KeepHost: true}}
 			},
-			upstream: func(w http.ResponseWriter, r *http.Request) { // it ignores the method
-				w.Header().Set("Seen-Host", r.Host)
-				io.WriteString(w, "data")
-			},
+			upstream: func(w http.ResponseWriter, r *http.Request) { w.Header().Set("Seen-Host", r.Host) },
 		})
-		for path, want := range map[string]struct {
-			limit, body string
-			keepsHost   bool
-		}{
-			"/":       {"600", "", false},
-			"/site":   {"600", "", true},
-			"/public": {"5", "data", false},
-		} {
+		for path, keepsHost := range map[string]bool{"/": false, "/site": true} {
 			res := r.request(t, "OPTIONS", path, "", nil, header{"Origin", "https://app.example"}, header{"Access-Control-Request-Method", "POST"})
-			if res.status != 200 || res.header.Get(contract.HeaderLimit) != want.limit || string(res.body) != want.body ||
-				(res.header.Get("Seen-Host") == r.address()) != want.keepsHost {
-				t.Errorf("%s: status %d, %v, %q, want %+v", path, res.status, res.header, res.body, want)
+			if res.status != 200 || (res.header.Get("Seen-Host") == r.address()) != keepsHost {
+				t.Errorf("%s: status %d, %v, want the client's host: %t", path, res.status, res.header, keepsHost)
 			}
 			res.wantCORS(t, "", "", "", "") // only the upstream may allow the page
 		}

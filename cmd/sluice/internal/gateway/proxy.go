@@ -124,9 +124,6 @@ func (x *exchange) receive(res *http.Response) error {
 			return err
 		}
 	}
-	if x.preflight && res.StatusCode < 400 {
-		dropPreflightBody(res)
-	}
 	if x.model != nil && res.StatusCode < 300 {
 		x.watchAnswer(res)
 	}

@@ -17,7 +17,7 @@ type rules struct {
 	routes     *routeTable
 	prices     priceList
 	addresses  *addressCounter   // counts addresses if the node cannot
-	preflights *addressCounter   // counts preflights, of which each request of a page may need one
+	preflights *addressCounter   // counts preflights, of which each request of a page may need one; nil: they are like other requests
 	usageReads *addressCounter   // counts reads of usage by key; nil: no route shows usage
 	limits     map[string]uint32 // see shownLimits
 	known      *admit.LastKnown  // the last numbers of each key, for responses without a decision
@@ -45,7 +45,9 @@ func (g *Gateway) newRules(cfg Config, old *rules) (*rules, error) {
 	if r.usageReads, err = newUsageReads(cfg.Routes, old.usageReads); err != nil {
 		return nil, err
 	}
-	r.preflights, err = old.preflights.withTier(highestTier(cfg.Policy.Tiers()))
+	if len(cfg.CORS.Origins) > 0 {
+		r.preflights, err = old.preflights.withTier(highestTier(cfg.Policy.Tiers()))
+	}
 	return r, err
 }
 
