@@ -162,8 +162,8 @@ stale: proto proto-clients manifests nginx-conf
 	@git diff --exit-code -- deploy/gateways/sluice-server.conf || \
 		{ echo 'sluice-server.conf differs from its parts: run make nginx-conf and commit'; exit 1; }
 
-# BASE is the latest release, 0.1.0. Whatever its users rely on must keep working.
-BASE ?= 00633dd
+# BASE is the latest release, 0.2.0. Whatever its users rely on must keep working.
+BASE ?= a6f9c3d4
 .PHONY: compatible
 compatible: ## Check backward compatibility with the latest release
 	cd deploy/check && $(GO) run ./compatible $(BASE)
