@@ -20,6 +20,12 @@ type LateCounts struct {
 // LateCounts returns them as of the latest event.
 func (m *Machine) LateCounts() LateCounts { return m.disk.lateCounts }
 
+// BypassedPartitions returns how often this node has dropped a state on its disk, because the holder
+// had begun the partition without that state and could not merge it.
+//
+// Deprecated: use the Dropped field of [Machine.LateCounts].
+func (m *Machine) BypassedPartitions() uint64 { return m.disk.lateCounts.Dropped }
+
 // beginSection starts the section of the generation that this node has just begun.
 func (m *Machine) beginSection(pt *partition, awaited []string) {
 	if m.Store.BeginSection(pt.id, pt.gen.hash(), awaited, m.now); len(awaited) > 0 {
