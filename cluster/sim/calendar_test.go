@@ -63,9 +63,6 @@ func (w *world) scheduleCalendar(stopped, until moment) {
 	if w.chance(0.25) {
 		windows[0].Per, c.day = limiter.CalendarDay, periodLength
 	}
-	if w.base != nil { // the release before would trim a period's units to the largest limit
-		windows = append(windows, limiter.Window{Limit: 100 * allowance, Per: time.Second})
-	}
 	tier, err := limiter.NewTier(limiter.TierSpec{Name: "plan", Windows: windows, Meters: []limiter.MeterSpec{{Name: "tokens", Windows: windows}}})
 	if err != nil {
 		panic(err) // of constants
@@ -218,9 +215,8 @@ func (c *calendar) checkCounts(n *node, table *limiter.Table, p limiter.Partitio
 	return end, fits
 }
 
-// isExact reports whether no unit can have been counted twice, or kept although it was returned. The
-// release before doesn't know which periods a lease returns units to.
-func (c *calendar) isExact() bool { return c.w.ledger.inexactUntil == 0 && c.w.base == nil }
+// isExact reports whether no unit can have been counted twice, or kept although it was returned.
+func (c *calendar) isExact() bool { return c.w.ledger.inexactUntil == 0 }
 
 // bounds returns how many units the period that ends on the given date must have, how many it may have,
 // and the end of the latest period that must have any.

@@ -38,8 +38,8 @@
 // change of today's code reaches the old side. If the simulation needs more of a version than the
 // files of BASE offer, a folder in testdata/base that is named after the commit has replacements.
 //
-// Leases with meters move between versions too, but the old side is only checked for what it can
-// promise: see meteredRun.noteHolder.
+// Both versions must keep the same promises. Only today's nodes get calls for calendar windows, but the
+// old side must carry those counts exactly.
 //
 // # Files
 //

@@ -12,8 +12,8 @@ const lateMergeTime = 4 * time.Second
 // twice. It must be called when all nodes are down, after r.had was set for n.
 func (r *restarts) scheduleLateCheck(n *node, delay time.Duration) {
 	w, ends, stopped := r.w, r.ends, r.w.now
-	// Such counts are dropped by the release before, and by a node without a disk that begins by itself.
-	if w.base != nil || n.disk.isBackup || slices.ContainsFunc(w.nodes, func(o *node) bool { return o.disk == nil }) {
+	// Such counts are dropped by a node without a disk that begins by itself.
+	if n.disk.isBackup || slices.ContainsFunc(w.nodes, func(o *node) bool { return o.disk == nil }) {
 		return
 	}
 	onDisk := make(map[*entry]bool)

@@ -98,8 +98,7 @@ type meteredRun struct {
 	// a reason that docs/cluster.md allows: see noteHolder.
 	unsure bool
 	// tierHad has the meters that the tier had when the lease was granted.
-	tierHad       meterSet
-	grantedByBase bool // by a node of the previous release
+	tierHad meterSet
 
 	tries       int           // to settle
 	settlements []*settlement // each time that a node ended the lease; more than one after a failure
@@ -201,7 +200,7 @@ func (r *meteredRun) renew() {
 			r.checkEnded(n, v)
 			return true
 		}
-		r.noteHolder(n)
+		r.noteLive()
 		w.leases.recordExtended(r.key, e.nonce, r.ttl)
 		c.whenReplicated(n, func(safe bool) {
 			if safe {

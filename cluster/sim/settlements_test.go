@@ -48,7 +48,6 @@ func (m *metering) checkFull(n *node, records int) {
 func (r *meteredRun) recordGrant(n *node, nonce uint64, readAt moment) {
 	w := r.w
 	r.lease, r.tierHad = w.leases.recordExtended(r.key, nonce, r.ttl), n.policy.meters
-	r.grantedByBase = n.isBase()
 	for m, cost := range r.costs {
 		if r.tierHad[m] {
 			r.reserved[m] = w.ledger.recordUnits(n, r.key.meter(m), cost, readAt)
@@ -79,19 +78,12 @@ func (r *meteredRun) checkEnded(n *node, v decision) {
 	}
 }
 
-// noteHolder records that node n found the lease live. The run becomes unsure if the lease may have
-// come back by an adoption or a merge. It also does if n's policy lacks a reserved meter, and the
-// previous release runs n or granted the lease: that release finds a lease's meters only through the
-// policy, and its leases do not list them.
-func (r *meteredRun) noteHolder(n *node) {
+// noteLive records that a node found the lease live. The run becomes unsure if the lease may have
+// come back by an adoption or a merge.
+func (r *meteredRun) noteLive() {
 	w := r.w
 	if w.now >= r.lease.liveUntil || w.leases.lastLoss >= r.lease.grantedAt || w.leases.inexact() {
 		r.unsure = true
-	}
-	for m, units := range r.reserved {
-		if (n.isBase() || r.grantedByBase) && len(units) > 0 && !n.policy.limits(r.tier, m) {
-			r.unsure = true
-		}
 	}
 }
 
@@ -123,9 +115,9 @@ func (r *meteredRun) settleAt(n *node, read limiter.Instant, readAt moment) *set
 		return s
 	}
 	r.lease.releaseSeen, r.unsure = true, r.unsure || adopted
-	r.noteHolder(n)
+	r.noteLive()
 	r.settlements = append(r.settlements, s)
-	if now := e.keys(); now > max(keys, r.maxKeys) && !n.isBase() {
+	if now := e.keys(); now > max(keys, r.maxKeys) {
 		w.fail("the release of %v took %s from %d to %d keys, limit %d", r, n.name, keys, now, r.maxKeys)
 	}
 	if !counted && r.canCount(n) {
@@ -184,7 +176,7 @@ func (r *meteredRun) mustCount(n *node, m int) bool {
 	case len(r.reserved[m]) > 0:
 		return true
 	}
-	return n.policy.tier != r.tier && r.tierHad[m] && !n.isBase() // a tier that is gone may have limited it
+	return n.policy.tier != r.tier && r.tierHad[m] // a tier that is gone may have limited it
 }
 
 // recordUsed records that node n may have settled meter m: the reserved units that the run did not use

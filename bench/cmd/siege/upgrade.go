@@ -22,7 +22,8 @@ func upgrade(atATime int) play {
 	return func(ctx context.Context, s *stage) error {
 		u := &upgrader{stage: s, atATime: atATime}
 		for _, step := range []func(context.Context) error{
-			u.beginJobs, u.switchTo(s.options.binary), u.reserveMeters, u.switchTo(s.options.previous), u.switchTo(s.options.binary), u.settleMeters, u.settleJobs,
+			u.beginJobs, u.reserveMeters, u.switchTo(s.options.binary), u.settleMeters,
+			u.reserveMeters, u.switchTo(s.options.previous), u.switchTo(s.options.binary), u.settleMeters, u.settleJobs,
 		} {
 			if err := step(ctx); err != nil {
 				return err
@@ -41,6 +42,7 @@ type upgrader struct {
 	jobs    [followedKeys]string // by key: the lease of its run
 	used    [followedKeys]uint32 // by key: the units that its settled runs have cost
 	metered [followedKeys]string // by key with meters: the lease of its run
+	tokens  uint32               // what the settled runs of each key with meters have cost
 }
 
 // These are per-request limits, so that the nodes need no policy for them. No key reaches them.
@@ -116,12 +118,13 @@ func (u *upgrader) reserveMeters(ctx context.Context) (err error) {
 	return err
 }
 
-// settleMeters ends these runs, which the earlier build has held meanwhile, and gives tokens back.
+// settleMeters ends these runs, which the earlier build has granted or held, and gives tokens back.
 func (u *upgrader) settleMeters(ctx context.Context) (err error) {
 	for k := 0; k < followedKeys && err == nil; k++ {
 		end := &sluicev1.ReleaseRequest{LeaseId: u.metered[k], Meters: map[string]uint32{meter: meterCost}}
-		err = u.release(ctx, k, meteredCheck(k), end, meterLimit-meterReserve, meterLimit-meterCost)
+		err = u.release(ctx, k, meteredCheck(k), end, meterLimit-u.tokens-meterReserve, meterLimit-u.tokens-meterCost)
 	}
+	u.tokens += meterCost
 	return err
 }
 

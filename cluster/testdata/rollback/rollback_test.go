@@ -64,7 +64,7 @@ func runReleased(t *testing.T, dir string, at time.Duration, use func(*oldlimite
 	n := must(oldcluster.Start(oldcluster.Config{
 		Name: "a", Partitions: 1, Peer: "127.0.0.1:0", Gossip: "127.0.0.1:0", Secrets: 1, MaxKeys: 100, DataDir: dir,
 		BootstrapAfter: time.Millisecond, Log: slog.New(slog.DiscardHandler),
-		Rules: oldcluster.Rules{Tier: func(string) *oldlimiter.Tier { return nil }, Horizon: time.Hour, LargestLimit: 1000},
+		Rules: oldcluster.Rules{Tier: func(string) *oldlimiter.Tier { return nil }, Horizon: 31 * 24 * time.Hour, LargestLimit: 1000},
 		Clock: func() oldlimiter.Instant { return oldlimiter.Instant(origin + time.Since(start)) },
 		Wall:  func() time.Time { return january.Add(at + time.Since(start)) },
 	}))
@@ -82,8 +82,8 @@ func runReleased(t *testing.T, dir string, at time.Duration, use func(*oldlimite
 	}
 }
 
-// The month's hits span more than the 30 days that the released version can keep, and a reservation that
-// names its periods is still live.
+// The month's hits span more than the 30 days of the longest sliding window, and a reservation that
+// names its periods is still live. The released version must continue the quotas exactly.
 func TestTheReleaseReadsFilesWithCalendarWindows(t *testing.T) {
 	const day, last = 24 * time.Hour, 30*24*time.Hour + 22*time.Hour
 	dir, hour := t.TempDir(), limiter.Window{Limit: 100, Per: time.Hour}
@@ -115,17 +115,25 @@ func TestTheReleaseReadsFilesWithCalendarWindows(t *testing.T) {
 			}
 		}
 		wantLeft("the key without calendar windows", hourly, 93)
-		wantLeft("the key that had them", monthly, 70)
+		wantLeft("the key that has them", monthly, 70)
 		ref := oldlimiter.LeaseRef{Key: keyOf(monthly), Run: oldlimiter.RunHashOf(5, 6), Nonce: grant.Nonce, NoSlot: true}
 		if released, settled, err := table.SettleMeters(ref, new(oldlimiter.Cost(5)), nil, now); !released || !settled || err != nil {
 			t.Errorf("the reservation: released %t, settled %t, %v", released, settled, err)
 		}
 		wantLeft("after the settlement", monthly, 85)
+
+		quota := must(oldlimiter.NewTier(oldlimiter.TierSpec{Name: "plan", Windows: []oldlimiter.Window{
+			{Limit: 100, Per: time.Hour}, {Limit: 500, Per: oldlimiter.CalendarDay}, {Limit: 1000, Per: oldlimiter.CalendarMonth},
+		}}))
+		if _, windows := table.Explain(keyOf(monthly), quota, 0, now); len(windows) != 3 || windows[1].Used != 15 || windows[2].Used != 35 {
+			t.Errorf("after the rollback, the windows are %+v", windows)
+		}
+		table.Check(keyOf(monthly), quota, 3, now)
 	})
 
 	runToday(t, dir, last+2*time.Minute, func(table *limiter.Table, now limiter.Instant) {
 		_, windows := table.Explain(monthly, plan, 0, now)
-		if len(windows) != 3 || windows[0].Used != 15 || windows[2].Used != 35 {
+		if len(windows) != 3 || windows[0].Used != 18 || windows[1].Used != 18 || windows[2].Used != 38 {
 			t.Errorf("after the second upgrade, the windows are %+v", windows)
 		}
 	})
