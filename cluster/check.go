@@ -18,10 +18,10 @@ const maxHops = 2
 var ErrUnknownTier = errors.New("the deciding node has no such tier")
 
 // Check decides a check by this node's table, which counts it if it is allowed. Nothing is decided, and the Exactness is
-// Undecided, if another node holds the key's partition, if this node has no permit for it, if the answer must wait for
-// the copies, or if the call is to fail: pass the check to Ask then. The caller may use the decision until its Permit.
+// Undecided, if another node holds the key's partition, if this node has no permit for it, or if the answer must wait
+// for the copies: pass the check to Ask then. The caller may use the decision until its Permit.
 func (n *Node) Check(k limiter.Key, tier *limiter.Tier, cost limiter.Cost, now limiter.Instant) limiter.Decision {
-	if n.waitsForCopies() || n.mustReject(tier) {
+	if n.waitsForCopies() {
 		return limiter.Decision{}
 	}
 	return n.table.Check(k, tier, cost, now)
@@ -29,7 +29,7 @@ func (n *Node) Check(k limiter.Key, tier *limiter.Tier, cost limiter.Cost, now l
 
 // Explain is Check, and also returns the state of each window of the tier; nil if nothing was decided.
 func (n *Node) Explain(k limiter.Key, tier *limiter.Tier, cost limiter.Cost, now limiter.Instant) (limiter.Decision, []limiter.WindowState) {
-	if n.waitsForCopies() || n.mustReject(tier) {
+	if n.waitsForCopies() {
 		return limiter.Decision{}, nil
 	}
 	return n.table.Explain(k, tier, cost, now)
@@ -37,7 +37,7 @@ func (n *Node) Explain(k limiter.Key, tier *limiter.Tier, cost limiter.Cost, now
 
 // CheckMeters is Check for a check with meters, which get their answers.
 func (n *Node) CheckMeters(check limiter.KeyCheck, meters limiter.Meters, now limiter.Instant) limiter.KeyDecision {
-	if n.waitsForCopies() || n.mustReject(check.Tier) {
+	if n.waitsForCopies() {
 		return limiter.KeyDecision{}
 	}
 	return n.table.CheckMeters(check, meters, now)
@@ -118,7 +118,7 @@ type request struct {
 func (r *request) try(pending []int) (waiting []int) {
 	var forward map[string][]int // by holder
 	now := r.node.Clock()
-	for _, i := range r.decideGroups(r.rejectCalendarCalls(pending)) {
+	for _, i := range r.decideGroups(pending) {
 		switch next, holder := r.take(i, now); next {
 		case wait:
 			waiting = append(waiting, i)

@@ -45,7 +45,6 @@ type Node struct {
 	denials  denials
 	detours  detours
 	busy     overloaded
-	older    olderNodes
 	retrying atomic.Int64 // requests of which calls wait
 
 	// Changes on their way to the copies: see replication.go.
@@ -135,7 +134,7 @@ func Start(c Config) (_ *Node, err error) {
 	n.transport = peer.New(peer.Config{
 		Name: c.Name, Listener: lis, Cluster: c.Secrets, Handler: (*handler)(n), Log: c.Log, Clock: c.Clock,
 		ServerOptions: c.PeerServer, DialOptions: c.PeerDial, Dial: c.dialer(),
-		ForgetMember: n.forgetMember, OwnEnvoyRules: c.EnvoyRules, OlderNodeConnected: n.updateOlderNodes, Abilities: c.Abilities,
+		ForgetMember: n.forgetMember, OwnEnvoyRules: c.EnvoyRules, Abilities: c.Abilities,
 	})
 	n.mu.Unlock()
 	n.transport.SetBoot(n.Boot())

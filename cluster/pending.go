@@ -77,7 +77,7 @@ func (t *pendingTry) outcomeOf(i int) togetherOutcome {
 		return failed
 	case a.Undecided:
 		return notDecided
-	case a.Grant.Granted || t.calls[i].Kind == peer.Check && t.node.passesWithoutRoom(&a.Grant):
+	case a.Grant.Granted:
 		return allTaken
 	}
 	return denied
@@ -134,38 +134,15 @@ func awaitGiveBack(ctx context.Context, returned <-chan struct{}, timeout time.D
 
 // finish returns the answers in the order of the calls. Each has the verdict of its own key, so one may allow although another
 // denies. Unless isKept, the answers are as if nothing had been taken. It gives nothing back: call giveBack first, unless isKept.
-// Call it once, as it rewrites t.answers. It blocks as Ask does if a check wants its windows explained.
-func (t *pendingTry) finish(ctx context.Context) []peer.Answer {
+// Call it once, as it rewrites t.answers.
+func (t *pendingTry) finish() []peer.Answer {
 	for i, c := range t.calls {
 		if !t.isKept() {
 			t.undo(i)
 		}
 		if a := &t.answers[i]; c.Kind == peer.Check {
-			a.Decision, a.Grant = t.node.decisionOf(&a.Grant), limiter.Grant{}
+			a.Decision, a.Grant = a.Grant.Decision, limiter.Grant{}
 		}
 	}
-	t.explain(ctx)
 	return t.answers
-}
-
-// explain adds the windows to the answers of checks that want them and got none, as from a holder of
-// 0.1.0. It asks the holders again, with a cost of 0, and blocks as Ask does. It does nothing unless
-// the outcome is allTaken or denied.
-func (t *pendingTry) explain(ctx context.Context) {
-	var peeks []*peer.Call
-	var places []int
-	for i, c := range t.calls {
-		if c.Explain && t.outcome <= denied && t.answers[i].Windows == nil {
-			p := *c
-			p.Cost, p.Meters, p.ExpectsReport = 0, withoutCosts(c.Meters), false
-			peeks, places = append(peeks, &p), append(places, i)
-		}
-	}
-	for j, a := range t.node.Ask(ctx, peeks) {
-		of := &t.answers[places[j]]
-		of.Windows = a.Windows
-		for m := range a.Meters {
-			of.Meters[m].Windows = a.Meters[m].Windows
-		}
-	}
 }

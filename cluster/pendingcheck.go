@@ -8,9 +8,8 @@ import (
 	"github.com/overten/sluice/limiter"
 )
 
-// A check over several holders travels as the acquisition of a reservation, which is the form that
-// 0.1.0 sends and understands. This file converts between the two forms. The holder decides it as a
-// check: see limiter.PendingCheck. A holder of 0.1.0 decides it as a reservation.
+// A check over several holders travels as the acquisition of a reservation. This file converts
+// between the two forms. The holder decides it as a check: see limiter.PendingCheck.
 
 // pendingCheckOf returns the call that is sent for the check c.
 func pendingCheckOf(c *peer.Call) *peer.Call {
@@ -49,22 +48,4 @@ func setDecision(a *peer.Answer, check *limiter.KeyCheck, d limiter.KeyDecision)
 	if check.Pending.Counted {
 		a.Grant.Nonce = check.Pending.Nonce
 	}
-}
-
-// passesWithoutRoom reports whether a holder of 0.1.0 found no room for a pending check that passes all
-// the same: see limiter.Open. Such a holder leaves that to the node that asked.
-func (n *Node) passesWithoutRoom(g *limiter.Grant) bool {
-	return g.Reason == limiter.ReasonTableFull && n.WhenFull == limiter.Open
-}
-
-// decisionOf returns the decision of a pending check that got the answer g.
-func (n *Node) decisionOf(g *limiter.Grant) limiter.Decision {
-	d := g.Decision
-	switch {
-	case n.passesWithoutRoom(g):
-		d = limiter.Decision{Allowed: true, Exactness: limiter.Degraded, Limit: d.Limit, Remaining: d.Limit}
-	case g.Granted && g.Reason != limiter.ReasonNone: // a holder of 0.1.0 has lifted the denial of a shadow tier
-		d.Allowed, d.Reason = false, g.Reason
-	}
-	return d
 }

@@ -102,28 +102,3 @@ func TestAJoinedReservationKeepsItsMeters(t *testing.T) {
 	p.giveBack(first)
 	p.expectLeft(1, 9, 80)
 }
-
-// A holder of 0.1.0 reports a full table and a shadow tier's denial in the Reason of its Grant.
-func TestAnswersOfOlderHoldersToPendingChecks(t *testing.T) {
-	full := limiter.Decision{Reason: limiter.ReasonTableFull, Exactness: limiter.Degraded, Limit: 10}
-	for name, c := range map[string]struct {
-		mode  limiter.WhenFull
-		grant limiter.Grant
-		want  limiter.Decision
-	}{
-		"closed": {limiter.Closed, limiter.Grant{Reason: limiter.ReasonTableFull, Decision: full}, full},
-		"open": {
-			limiter.Open, limiter.Grant{Reason: limiter.ReasonTableFull, Decision: full},
-			limiter.Decision{Allowed: true, Exactness: limiter.Degraded, Limit: 10, Remaining: 10},
-		},
-		"shadow": {
-			limiter.Closed, limiter.Grant{Granted: true, Reason: limiter.ReasonRateLimited, Decision: limiter.Decision{Allowed: true, Limit: 10}},
-			limiter.Decision{Reason: limiter.ReasonRateLimited, Limit: 10},
-		},
-	} {
-		n := &Node{Config: Config{WhenFull: c.mode}}
-		if got := n.decisionOf(&c.grant); got != c.want {
-			t.Errorf("%s: got %+v, want %+v", name, got, c.want)
-		}
-	}
-}

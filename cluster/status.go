@@ -26,9 +26,6 @@ func (n *Node) Status() peer.NodeStatus {
 		LookupsFailing:  n.LookupsFailing != nil && n.LookupsFailing(),
 		CalendarWindows: n.rules.Load().CalendarWindows, Wall: n.Wall(),
 	}
-	if older := n.blockingCalendars(); len(older) > 0 {
-		s.RejectsCalendars, s.Problems = true, append(s.Problems, diagnosis.CalendarsUnsupported.Status(older)...)
-	}
 	if n.XDS != nil {
 		s.XDS = n.XDS()
 	}
@@ -280,7 +277,7 @@ func (n *Node) statusOf(ctx context.Context, name string) (peer.NodeStatus, erro
 	start := n.Clock()
 	wall := n.Wall()
 	s, err := n.transport.Status(ctx, name)
-	if err == nil && !s.Wall.IsZero() {
+	if err == nil {
 		ahead := s.Wall.Sub(wall) // s.Wall is rounded down to milliseconds
 		s.ClockOffset = &peer.ClockOffset{Min: ahead - n.Clock().Sub(start), Max: ahead + time.Millisecond}
 	}

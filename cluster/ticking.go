@@ -28,7 +28,6 @@ func (n *Node) tick(ctx context.Context) {
 				n.do((*ownership.Machine).Suspended)
 			}
 			n.readWallClock()
-			n.followOlderNodes()
 			n.do(n.tickLocked)
 		}
 	}

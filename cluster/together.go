@@ -18,7 +18,7 @@ import (
 // CheckAll decides checks of several keys by this node's table, which counts all of them or none. Nothing is decided, and the
 // Exactness of all is Undecided, in the cases of Check: pass the checks to AskAll then.
 func (n *Node) CheckAll(checks []limiter.KeyCheck, now limiter.Instant) ([]limiter.KeyDecision, bool) {
-	if n.waitsForCopies() || slices.ContainsFunc(checks, func(c limiter.KeyCheck) bool { return n.mustReject(c.Tier) }) {
+	if n.waitsForCopies() {
 		return make([]limiter.KeyDecision, len(checks)), false
 	}
 	return n.table.CheckAll(checks, now)
@@ -36,16 +36,13 @@ func (n *Node) AskAll(ctx context.Context, calls []*peer.Call) []peer.Answer {
 	if isLoneRun(calls) {
 		return n.Ask(ctx, calls)
 	}
-	if answers := n.rejectAllCalls(calls); answers != nil {
-		return answers
-	}
 	if answers := n.decideAllHere(ctx, calls); answers != nil {
 		return answers
 	}
 	for {
 		t := n.begin(ctx, calls)
 		if t.isKept() {
-			return t.finish(ctx)
+			return t.finish()
 		}
 		returned := t.giveBack()
 		if t.outcome == denied {
@@ -58,7 +55,7 @@ func (n *Node) AskAll(ctx context.Context, calls []*peer.Call) []peer.Answer {
 		left := calls[0].Deadline.Sub(now)
 		isOpen := t.outcome == lost || t.outcome == notDecided && now >= t.until // earlier than that a node refuses to decide
 		if !isOpen || left <= 0 || ctx.Err() != nil {
-			return t.finish(ctx)
+			return t.finish()
 		}
 		awaitGiveBack(ctx, returned, left) // or the next try would be denied for what this one has taken
 	}

@@ -9,8 +9,8 @@ import (
 // the lease. Reservations are renewed and ended with their lease, which finds them by its list of
 // meters (see meterlist.go). A lease without a list falls back to the meters that its tier has now.
 //
-// A listed reservation can be missing: an older node renews by the policy alone, and so may let it
-// expire. Its units are still counted then, and can't be given back.
+// A listed reservation can be missing from the files of release 0.1.0, which renewed by the policy
+// alone and so could let it expire. Its units are still counted then, and can't be given back.
 
 // reserve adds a reservation of the meter's cost to the meter's record, with the run, nonce and TTL of a, and records it for the
 // copies. It counts no units: the caller does that next, with conclude. The partition must be locked and have room for another

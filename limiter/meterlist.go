@@ -15,11 +15,10 @@ import (
 //	req-17<TAB>"images":0:60000:1,"tokens":1000:3600000:1,
 //	req-18<TAB>@0000000051345153"tokens":1000:10:1@0000000051345153,
 //
-// Older nodes reject a new field or flag, but they store and replicate the request ID without
-// interpreting it. So the notes survive a partition's stay on such a node, whose operators see them as
-// part of the ID. This also keeps the lease's struct from growing.
+// This form needs no new field or flag, which existing readers of states and files would reject. It
+// also keeps the lease's struct from growing.
 //
-// A lease has no list if it named no meter of its tier, was adopted, or was granted by an older node.
+// A lease has no list if it named no meter of its tier, was adopted, or was granted by release 0.1.0.
 
 const notesSeparator = "\t"
 

@@ -2,11 +2,11 @@ package limiter
 
 import "encoding/binary"
 
-// Snapshots and changes carry sections in notes. Release 0.1.0 must be able to read both, and rejects anything that it doesn't
+// Snapshots and changes carry sections in notes. Their format has no field for that, and readers reject anything that they don't
 // know. So a note is encoded as a lease that has long expired, of the key notesKey, with the content in its RunID.
 //
-// That release may pass such a lease on after the note has become outdated. The content therefore repeats the base of the snapshot
-// or change that it was written for, and is ignored in any other.
+// Files that release 0.1.0 wrote may have such a lease after the note has become outdated. The content therefore repeats the base
+// of the snapshot or change that it was written for, and is ignored in any other.
 
 // notesKey is no real key's identity, as those are hashes.
 var notesKey = Identity{0, 0x736c75696365}

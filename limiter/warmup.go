@@ -6,7 +6,7 @@ import "time"
 // first start: no counts are known to be lost. Explain then reports WindowState.WarmUp. It changes no decision.
 //
 // The mark is a Recovering doubt one nanosecond earlier, which the Degraded one always outranks. In this
-// form it follows the partition to its copies, to the disk and through nodes of 0.1.0, which would
+// form it follows the partition to its copies and to the disk, whose existing readers would
 // reject a new kind of doubt. Any later doubt moves one of the two, and so removes the mark.
 func (t *Table) NoteFirstStart(p PartitionID, since Instant) { t.Doubt(p, Recovering, since-1, false) }
 

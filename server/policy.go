@@ -13,20 +13,13 @@ func (n *Node) initPolicy(c *Config) (err error) {
 	}
 	n.reloader, err = reload.New(reload.Config{
 		PolicyFile: c.PolicyFile, Policy: c.Policy, EnvoySettings: envoySettings(c),
-		Publish: n.publish, Metrics: n.metrics, Log: n.log, WithoutCalendarWindows: n.withoutCalendarWindows,
+		Publish: n.publish, Metrics: n.metrics, Log: n.log,
 	})
 	if err != nil {
 		return err
 	}
 	c.Policy = n.currentPolicy()
 	return nil
-}
-
-func (n *Node) withoutCalendarWindows() []string {
-	if n.cluster == nil {
-		return nil
-	}
-	return n.cluster.WithoutCalendarWindows()
 }
 
 // currentPolicy returns the policy in use. It never blocks, and any goroutine may call it.

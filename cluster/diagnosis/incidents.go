@@ -76,7 +76,9 @@ var (
 	SlowPeer      = warning("peer: dropped messages to a node that is not keeping up")
 )
 
-// CalendarsUnsupported is about members of 0.1.0 while this node's policy has calendar windows.
+// CalendarsUnsupported is never reported.
+//
+// Deprecated: every release that can be a member supports calendar windows.
 var CalendarsUnsupported = Incident{
 	slog.LevelError,
 	"calls for tiers with calendar windows fail, because not all nodes support them. Upgrade the listed nodes, or remove the calendar windows from the policy",

@@ -39,28 +39,28 @@ const (
 	HalfOfLimits    = "so their keys get half of their limits"
 )
 
-// KindOf returns the kind of a problem or a note. It also knows the wording of 0.1.0, whose nodes may be members.
+// KindOf returns the kind of a problem or a note.
 func KindOf(text string) Kind {
 	begins := func(prefixes ...string) bool {
 		return slices.ContainsFunc(prefixes, func(p string) bool { return strings.HasPrefix(text, p) })
 	}
 	switch {
-	case begins(PolicyRejected, RulesRejected, "it refused its policy file", "it refused the files of --envoy-config"):
+	case begins(PolicyRejected, RulesRejected):
 		return FileRejected
-	case begins(TCPClosed.prefix(), UDPClosed.prefix(), "gossip by TCP", "gossip by UDP"):
+	case begins(TCPClosed.prefix(), UDPClosed.prefix()):
 		return GossipPortClosed
-	case begins(Silent.prefix(), "nothing comes from"):
-		if strings.Contains(text, splitEffect) || strings.Contains(text, "each side gives a key its whole limit") {
+	case begins(Silent.prefix()):
+		if strings.Contains(text, splitEffect) {
 			return PossibleSplit
 		}
 		return SilentPeers
-	case begins(KeyTableFull+NewKeysDenied, "its table of keys is full: new ones are denied"):
+	case begins(KeyTableFull + NewKeysDenied):
 		return TableDenies
-	case begins(KeyTableFull, "its table of keys is full"):
+	case begins(KeyTableFull):
 		return TableFull
-	case begins(SeedsUnreached, "it reached none of the others that --join names"):
+	case begins(SeedsUnreached):
 		return NoSeedReached
-	case begins(CountsUnsaved, "its counts have not reached the disk"):
+	case begins(CountsUnsaved):
 		return DiskBehind
 	case strings.Contains(text, MayExceedLimits):
 		return CountsMissing

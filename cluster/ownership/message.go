@@ -67,7 +67,7 @@ type Heartbeat struct {
 	TooFewMembers bool            // the sender decides nothing, as it sees fewer than Config.MinMembers
 	EnoughMembers bool            // it sees enough: the opposite, and the release before reads both
 	HasFiles      bool            // an earlier process of the sender has left files
-	OffersFiles   bool            // and the sender offers them to the holders, which release 0.1.0 doesn't
+	OffersFiles   bool            // and the sender offers them to the holders: equal to HasFiles, but 0.2.0 reads both
 	Held          []HeldPartition // all that the sender holds, sorted by partition
 }
 
@@ -247,7 +247,7 @@ type Verdict uint8
 
 // The verdicts.
 const (
-	NoVerdict Verdict = iota // the holder is of release 0.1.0, which answers an offer as an empty request
+	NoVerdict Verdict = iota // the reply is not about an Offer
 	Included                 // the holder has all that it needs of the state
 	Wanted                   // it needs the whole state
 	Dropped                  // it may lack hits of the state, and can't merge them

@@ -198,8 +198,6 @@ func (m *Machine) handleVerdict(pt *partition, p *peer, v Verdict) {
 		return
 	}
 	switch {
-	case v == NoVerdict && o.HasHits && pt.hasBypassed(o.Position.Gen):
-		m.endOffer(pt, Dropped)
 	case v == Wanted:
 		if !o.Whole {
 			o.Whole, o.tries, o.mergedAt = true, 0, 0

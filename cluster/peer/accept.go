@@ -97,7 +97,6 @@ func (t *Transport) acceptStream(ctx context.Context, kind streamKind, h *peerv1
 		n.mu.Unlock()
 	}
 	t.mu.Unlock()
-	t.notifyIfOlder(h)
 	if !added {
 		t.forgetIfUnused(n)
 		return nil, nil, errOutdatedClient

@@ -245,7 +245,6 @@ func (d *dialer) acceptServer(h *peerv1.Hello, addr string) (boot uint64, err er
 	if !n.addStream(h, addr) {
 		return 0, errOutdatedServer
 	}
-	n.transport.notifyIfOlder(h)
 	n.logReached(addr)
 	return h.GetBoot(), nil
 }

@@ -69,9 +69,8 @@
 //
 // A new field needs nothing if older nodes may ignore it. Anything else needs an ability: a name
 // that a node announces in its hello. Nodes must use the new feature only while no member lacks the
-// ability, as [Transport.WithoutCalendarWindows] shows. An older node may still join later, and it
-// loses its copy of a partition if it gets a kind of change or lease that it doesn't know. So states
-// and changes must stay readable for it.
+// ability. An older node may still join later, and it loses its copy of a partition if it gets a
+// kind of change or lease that it doesn't know. So states and changes must stay readable for it.
 //
 // This package belongs to the implementation and may change without notice.
 package peer

@@ -77,7 +77,7 @@ func (t *Transport) checkHello(h *peerv1.Hello) error {
 	case h.GetName() == "" || len(h.GetName()) > maxNameLength || h.GetBoot() == 0:
 		return status.Error(codes.InvalidArgument, "hello.name or hello.boot is missing")
 	case isTooOld(h):
-		err := fmt.Errorf("node %q runs a release older than 0.1.0: %w", h.GetName(), ErrOldRelease)
+		err := fmt.Errorf("node %q runs a release older than %s: %w", h.GetName(), previousRelease, ErrOldRelease)
 		t.failIfNewcomer(h, err)
 		return refuse("protocol", "%v", err)
 	case h.GetName() == t.Name:

@@ -47,7 +47,6 @@ type node struct {
 	openStreams int    // to and from it
 	ended       bool   // the Handler knows that it has ended
 
-	lacksCalendars bool // that process doesn't support calendar windows
 }
 
 // newNode returns a node without connections. Only findOrAddNodeLocked calls it, and adds the node to t.nodes. Nobody
@@ -204,7 +203,7 @@ func (n *node) addStream(h *peerv1.Hello, addr string) bool {
 	}
 	n.openStreams++
 	n.streamChanges++
-	n.ended, n.lacksCalendars = false, lacksCalendars(h)
+	n.ended = false
 	n.lastHeard.Store(int64(n.transport.Clock()))
 	return true
 }

@@ -9,50 +9,25 @@ import (
 )
 
 // This file has what nodes need to work with other releases. A cluster is upgraded one release at a
-// time, so this release works with 0.1.0 and rejects everything older.
+// time, so this release works with the previous one and rejects everything older.
 
-// requiredAbilities are those of 0.1.0. This node must keep announcing them, because 0.1.0 rejects
-// a node that lacks one of the first two, and stops counting meters if a member lacks the third.
-var requiredAbilities = []string{"ranks-histories", "settles-costs", "meters"}
+// previousRelease is the oldest release whose nodes can be members.
+const previousRelease = "0.2.0"
 
-// calendarWindows is the ability to decide tiers with calendar windows, which 0.1.0 lacks.
-const calendarWindows = "calendar-windows"
+// requiredAbilities are those of previousRelease. This node must keep announcing them, because that
+// release rejects a node that lacks one of the first three, and fails calls for tiers with calendar
+// windows if a member lacks the fourth.
+var requiredAbilities = []string{"ranks-histories", "settles-costs", "meters", "calendar-windows"}
 
 // abilities returns what this node announces.
 func (t *Transport) abilities() []string {
 	if t.Abilities != nil {
 		return t.Abilities
 	}
-	return append(slices.Clone(requiredAbilities), calendarWindows)
+	return slices.Clone(requiredAbilities)
 }
 
-func lacksCalendars(h *peerv1.Hello) bool { return !slices.Contains(h.GetAbilities(), calendarWindows) }
-
-// notifyIfOlder calls OlderNodeConnected if the hello of a new stream asks for that. No lock may be held.
-func (t *Transport) notifyIfOlder(h *peerv1.Hello) {
-	if t.OlderNodeConnected != nil && lacksCalendars(h) {
-		t.OlderNodeConnected()
-	}
-}
-
-// WithoutCalendarWindows returns the sorted names of the nodes that don't support calendar windows:
-// members, and other nodes that are still connected. A node counts from the hello of its latest process
-// until that process has ended.
-func (t *Transport) WithoutCalendarWindows() (names []string) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	for _, n := range t.nodes {
-		n.mu.Lock()
-		if n.lacksCalendars && !n.ended && (n.openStreams > 0 || n.listed && n.boot >= n.listedBoot) {
-			names = append(names, n.name)
-		}
-		n.mu.Unlock()
-	}
-	slices.Sort(names)
-	return names
-}
-
-// isTooOld reports whether the sender of a hello runs a release older than 0.1.0.
+// isTooOld reports whether the sender of a hello runs a release older than previousRelease.
 func isTooOld(h *peerv1.Hello) bool {
 	return slices.ContainsFunc(requiredAbilities, func(a string) bool { return !slices.Contains(h.GetAbilities(), a) })
 }
@@ -75,7 +50,7 @@ func (t *Transport) failIfNewcomer(h *peerv1.Hello, err error) {
 }
 
 // ErrOldRelease is the error of a node that meets one of a release that is too old.
-var ErrOldRelease = errors.New("a cluster is upgraded one release at a time, so upgrade all nodes to 0.1.0 first, or stop that node")
+var ErrOldRelease = errors.New("a cluster is upgraded one release at a time, so upgrade all nodes to " + previousRelease + " first, or stop that node")
 
 // ErrCannotForget is never returned.
 //
@@ -86,3 +61,8 @@ var ErrCannotForget = errors.New("its version cannot forget a member")
 //
 // Deprecated: every release that can be a member counts meters.
 func (t *Transport) WithoutMeters() (names []string) { return nil }
+
+// WithoutCalendarWindows returns no names.
+//
+// Deprecated: every release that can be a member supports calendar windows.
+func (t *Transport) WithoutCalendarWindows() (names []string) { return nil }

@@ -14,12 +14,12 @@ import (
 	peerv1 "github.com/overten/sluice/proto/sluice/peer/v1"
 )
 
-// withoutMeters makes a node announce what the release before 0.1.0 does.
-func withoutMeters(c *Config) {
-	c.Abilities = []string{"ranks-histories", "settles-costs", "direct-calls"}
+// tooOld makes a node announce what 0.1.0 does.
+func tooOld(c *Config) {
+	c.Abilities = []string{"ranks-histories", "settles-costs", "meters"}
 }
 
-// 0.1.0 rejects a node that lacks one of these abilities, or stops counting meters.
+// 0.2.0 rejects a node that lacks one of these abilities, or fails calls for calendar windows.
 func TestHelloHasWhatTheReleaseBeforeAsksFor(t *testing.T) {
 	h := new(Transport).newHello("b")
 	if want := []string{"ranks-histories", "settles-costs", "meters", "calendar-windows"}; !slices.Equal(h.GetAbilities(), want) || !h.GetSigns() {
@@ -27,12 +27,30 @@ func TestHelloHasWhatTheReleaseBeforeAsksFor(t *testing.T) {
 	}
 }
 
+func TestTheErrorNamesTheOldNodeAndTheReleaseThatItNeeds(t *testing.T) {
+	inBubble(t, func(t *testing.T, nw *network) {
+		const want = `node "old" runs a release older than 0.2.0: a cluster is upgraded one release at a time, ` +
+			"so upgrade all nodes to 0.2.0 first, or stop that node"
+		a := nw.start(t, "a", 1)
+		hello := nw.start(t, "old", 1).newHello("a")
+		for release, abilities := range map[string][]string{
+			"0.1.0":        {"ranks-histories", "settles-costs", "meters"},
+			"before 0.1.0": {"ranks-histories", "settles-costs", "direct-calls"},
+		} {
+			hello.Abilities = abilities
+			if err := a.checkHello(hello); err == nil || err.Error() != want {
+				t.Errorf("%s: %v", release, err)
+			}
+		}
+	})
+}
+
 // Whichever node dials, the log of this one has the remedy. The older node gets it with the refusal.
 func TestEarlierReleasesAreRefused(t *testing.T) {
 	inBubble(t, func(t *testing.T, nw *network) {
 		remedy := ErrOldRelease.Error()
 		for _, dialsOld := range []bool{false, true} {
-			a, old := nw.start(t, "a", 1), nw.start(t, "old", 1, withoutMeters)
+			a, old := nw.start(t, "a", 1), nw.start(t, "old", 1, tooOld)
 			if dialsOld {
 				a.SetPeers([]Address{{Name: "old", Addr: old.addr}})
 			} else {
@@ -52,7 +70,7 @@ func TestOnlyANewcomerEndsBesideAnEarlierRelease(t *testing.T) {
 	inBubble(t, func(t *testing.T, nw *network) {
 		first, newcomer, inCluster := nw.start(t, "first", 1), nw.start(t, "newcomer", 3), nw.start(t, "in-cluster", 3)
 		connectAll(t, inCluster, nw.start(t, "b", 1))
-		old := nw.start(t, "old", 2, withoutMeters)
+		old := nw.start(t, "old", 2, tooOld)
 		old.SetPeers([]Address{{Name: "first", Addr: first.addr}, {Name: "newcomer", Addr: newcomer.addr}, {Name: "in-cluster", Addr: inCluster.addr}})
 		for m, ends := range map[*member]bool{first: false, newcomer: true, inCluster: false} {
 			testwait.Until(t, m.name+" refuses the older node", func() bool { return m.Refusals()["protocol"] > 0 })
@@ -68,7 +86,7 @@ func TestOnlyANewcomerEndsBesideAnEarlierRelease(t *testing.T) {
 // One stray old node must not end a member that restarts, even if its hello is the first to arrive.
 func TestARestartingMemberStaysBesideAStrayOldNode(t *testing.T) {
 	inBubble(t, func(t *testing.T, nw *network) {
-		restarted, old := nw.start(t, "restarted", 3), nw.start(t, "old", 2, withoutMeters)
+		restarted, old := nw.start(t, "restarted", 3), nw.start(t, "old", 2, tooOld)
 		old.SetPeers([]Address{{Name: "restarted", Addr: restarted.addr}})
 		testwait.Until(t, "the old node is rejected", func() bool { return restarted.Refusals()["protocol"] > 0 })
 		connectAll(t, restarted, nw.start(t, "b", 1))

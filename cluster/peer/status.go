@@ -39,8 +39,8 @@ type NodeStatus struct {
 	XDS            *XDSStatus // nil: it gets no rules by xDS
 
 	CalendarWindows  bool      // its policy has some
-	RejectsCalendars bool      // it rejects calls for them, because another node doesn't support them
-	Wall             time.Time // its wall clock; zero: it runs 0.1.0
+	RejectsCalendars bool      // it rejects calls for them, because another node doesn't support them; only 0.2.0 sets it
+	Wall             time.Time // its wall clock
 	// ClockOffset compares Wall with the clock of the node that asked, which sets it. It is not sent. nil: it is not known.
 	ClockOffset *ClockOffset
 }
@@ -121,5 +121,5 @@ type LimitedKey struct {
 	Count     uint64
 	Missing   uint64
 	Since     time.Duration // since the first that was counted after a whole minute of the clock without any
-	Last      time.Duration // since the latest that was counted; 0: the node is too old to say
+	Last      time.Duration // since the latest that was counted
 }

@@ -37,8 +37,9 @@ type Config struct {
 
 	Abilities []string // what this node announces; nil: those of this release. Tests set it to imitate another one
 
-	// OlderNodeConnected is called when a stream begins with a node that WithoutCalendarWindows lists, before the stream
-	// carries anything else. It may be nil.
+	// OlderNodeConnected is never called.
+	//
+	// Deprecated: every release that can be a member supports calendar windows.
 	OlderNodeConnected func()
 	// ForgetMember makes this node forget a former member: see Transport.Forget. It is required.
 	ForgetMember func(name string) (known bool, err error)

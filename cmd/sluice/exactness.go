@@ -14,8 +14,7 @@ func explainExactness(name string, warmUp time.Duration, now time.Time) string {
 		return "warming up until " + clockTime(now.Add(warmUp).Round(time.Second), now) +
 			". This is normal after a start: only requests from before Sluice started are missing."
 	case name == client.Degraded.String():
-		return name + ": some requests may not be counted. The usual causes are a node failure, a full key table, " +
-			"or a recent start of nodes that run 0.1.0."
+		return name + ": some requests may not be counted. The usual causes are a node failure or a full key table."
 	case name == client.Recovering.String():
 		return name + ": a node failed, and the last requests that it allowed may not be counted."
 	}

@@ -96,7 +96,7 @@ func TestAFullTableIsNoWarmUp(t *testing.T) {
 	}
 }
 
-// A key that has lost its counts, or that a node of 0.1.0 holds, has no WarmUp.
+// A key that has lost its counts has no WarmUp.
 func TestOneDegradedKeyIsNotHiddenByAWarmUp(t *testing.T) {
 	warming := client.Decision{Exactness: client.Degraded, Windows: []client.WindowState{{WarmUp: time.Minute}}}
 	for exactness, want := range map[client.Exactness]time.Duration{client.Exact: time.Minute, client.Degraded: 0, client.Recovering: 0} {

@@ -159,10 +159,9 @@ func sumCounts(answers map[string]peer.LimitedKeys) []ranked {
 			if k.TierRef = ref; k.Count > before.most {
 				after.meter = meter
 			}
-			if known && lastSeen(before.LimitedKey) < lastSeen(k) {
-				k.Tier, k.TierRef, k.SHA256, k.Last = before.Tier, before.TierRef, before.SHA256, lastSeen(before.LimitedKey)
+			if known && before.Last < k.Last {
+				k.Tier, k.TierRef, k.SHA256, k.Last = before.Tier, before.TierRef, before.SHA256, before.Last
 			}
-			k.Last = lastSeen(k) // before Since changes
 			k.Count, k.Since = k.Count+before.Count, max(k.Since, before.Since)
 			k.Missing += before.Missing - of.Unseen // this node lists the key: its own bound replaces Unseen
 			after.LimitedKey = k

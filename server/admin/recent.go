@@ -1,7 +1,6 @@
 package admin
 
 import (
-	"cmp"
 	"context"
 	"iter"
 	"slices"
@@ -93,7 +92,7 @@ func (s *service) recent(ctx context.Context, prefix string) map[limiter.Identit
 
 	latest := make(map[limiter.Identity]peer.LimitedKey)
 	keep := func(k peer.LimitedKey) {
-		if other, found := latest[k.ID]; !found || lastSeen(k) < lastSeen(other) {
+		if other, found := latest[k.ID]; !found || k.Last < other.Last {
 			latest[k.ID] = k
 		}
 	}
@@ -114,7 +113,7 @@ func (s *service) recent(ctx context.Context, prefix string) map[limiter.Identit
 }
 
 // withPrefix yields the keys of list whose identity begins with prefix, each with the Ref of a tier and not of a meter. It
-// skips the keys of nodes that are too old to send a tier and a partition.
+// skips keys without a tier.
 func withPrefix(list peer.LimitedKeys, prefix string) iter.Seq[peer.LimitedKey] {
 	return func(yield func(peer.LimitedKey) bool) {
 		for _, k := range list.Keys {
@@ -125,7 +124,3 @@ func withPrefix(list peer.LimitedKeys, prefix string) iter.Seq[peer.LimitedKey] 
 		}
 	}
 }
-
-// lastSeen returns how long ago a node last counted k. For a node that is too old to say, it returns the age of the first
-// event, which is the upper limit.
-func lastSeen(k peer.LimitedKey) time.Duration { return cmp.Or(k.Last, k.Since) }

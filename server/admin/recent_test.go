@@ -51,8 +51,6 @@ call_limits: {}
 		"denied after the sample": {requests: lists{"a": sampled}, denials: lists{"a": used("login", 1)}, want: "login"},
 		"denied before it":        {requests: lists{"a": sampled}, denials: lists{"a": used("login", 3)}, want: "free"},
 		"the latest of all nodes": {requests: lists{"a": used("free", 2), "b": used("login", 1), "c": used("free", 3)}, want: "login"},
-		"an older node":           {requests: lists{"a": used("login", 0)}, want: "login"},
-		"an older node and a new": {requests: lists{"a": used("login", 1), "b": used("free", 0)}, want: "login"},
 		"no default tier":         {policy: "\n", requests: lists{"a": used("login", 1)}, want: "login"},
 		"a listed key":            {policy: withDefault + listing("k/scope"), requests: lists{"a": used("free", 1)}, want: "login"},
 		"a key no longer listed":  {policy: "require_known_keys: true\n", requests: lists{"a": used("login", 1)}},

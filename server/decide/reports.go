@@ -20,7 +20,7 @@ type Claim struct {
 //
 // Both this node and the key's holder remember such requests. The holder knows those that other
 // nodes received, and which of them were claimed, so its answer counts. This node's memory is used
-// only if the holder knows no request of the key: it is new, runs an older release, or is down.
+// only if the holder knows no request of the key: it is new, or it is down.
 func (s *Service) ClaimReports(ctx context.Context, items []Item) []Claim {
 	c := s.beginFollowUp(ctx)
 	claims := make([]Claim, len(items))

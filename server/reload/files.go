@@ -72,12 +72,12 @@ func (r *Reloader) FollowFiles(ctx context.Context) {
 	}
 }
 
-// poll applies the files that have changed, and a policy file that was waiting for an upgrade.
-// Unreadable files are read again at each poll, but the same error is reported only once.
+// poll applies the files that have changed. Unreadable files are read again at each poll, but the
+// same error is reported only once.
 func (r *Reloader) poll() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.policyFile != nil && (r.policyFile.watch.Changed() || r.olderNodesChanged()) {
+	if r.policyFile != nil && r.policyFile.watch.Changed() {
 		if p := r.readPolicy(); !r.policyFile.stillUnreadable(p.err) {
 			r.offerPolicy(p)
 		}
@@ -149,9 +149,6 @@ func (r *Reloader) readPolicy() policyCandidate {
 	}
 	if unreadable(err) {
 		r.policyFile.watch.ReadFailed()
-	}
-	if err == nil {
-		err = r.checkSupport(p)
 	}
 	return policyCandidate{policy: p, err: err}
 }

@@ -28,8 +28,9 @@ type Config struct {
 	Publish func(next *Snapshot)
 	Metrics *metrics.Metrics
 	Log     *slog.Logger
-	// WithoutCalendarWindows returns the sorted names of the nodes that don't support calendar windows.
-	// While there are any, a policy file that adds such windows waits. New doesn't call it.
+	// WithoutCalendarWindows is never called.
+	//
+	// Deprecated: every release that can be a member supports calendar windows.
 	WithoutCalendarWindows func() []string
 }
 

@@ -227,7 +227,7 @@ func missingFindings(resp *adminv1.MembersResponse, answered []*adminv1.Member, 
 // nodeFindings returns the findings about what the responding members report.
 func nodeFindings(answered []*adminv1.Member) (all findings) {
 	noRules := func(m *adminv1.Member) bool { return m.GetXds() != nil && m.GetXds().GetFingerprint() == "" }
-	if slices.ContainsFunc(answered, (*adminv1.Member).GetRejectsCalendars) {
+	if slices.ContainsFunc(answered, (*adminv1.Member).GetRejectsCalendars) { // only nodes of 0.2.0 report this
 		all.add(affected, "Requests in tiers with calendar windows get no decision")
 	}
 	all.about(answered, noRules, affected, "%s [has|have] no xDS rules, so Envoy's calls fail")

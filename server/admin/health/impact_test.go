@@ -42,11 +42,8 @@ func TestHeadlineSaysWhetherCustomersAreAffected(t *testing.T) {
 		refusing = adminv1.NodeState_NODE_STATE_REFUSING
 		draining = adminv1.NodeState_NODE_STATE_DRAINING
 
-		// The wording of 0.1.0.
-		oldSilent = "nothing comes from c: down, or cut off by the network. If cut off, open the ports between nodes"
-		oldSplit  = oldSilent + ": until then each side gives a key its whole limit"
-		oldFull   = "its table of keys is full: "
-		oldKeys   = " (it has 5 keys, copies included; --max-keys is 5)"
+		full = diagnosis.KeyTableFull
+		keys = " (5 keys including replicas, --max-keys is 5)"
 	)
 	silent, split := diagnosis.Silent.Status([]string{"c"})[0], diagnosis.SilentAndAlone.Status([]string{"c"})[0]
 	problem := func(text string) func(*scene) { return func(s *scene) { s.b.Problems = []string{text} } }
@@ -73,20 +70,16 @@ func TestHeadlineSaysWhetherCustomersAreAffected(t *testing.T) {
 
 		"a node was killed":           {func(s *scene) { s.lose(1) }, no + "c is down."},
 		"silent, with --min-members":  {func(s *scene) { s.lose(1, silent) }, no + "c is down."},
-		"the same on 0.1.0":           {func(s *scene) { s.lose(1, oldSilent) }, no + "c is down."},
 		"an expected node left":       {func(s *scene) { s.lose(1); s.Former[0].Left, s.expected = true, 3 }, no + "the cluster has only 2 of 3 expected nodes."},
 		"an expected node was killed": {func(s *scene) { s.lose(1); s.expected = 3 }, no + "c is down."},
 		"no replicas":                 {func(s *scene) { s.a.Uncopied = 1 }, no + "some counts have no replica."},
 		"draining":                    {func(s *scene) { s.a.State, s.b.State = draining, draining }, no + "a and b are shutting down."},
 		"a rejected policy":           {problem(diagnosis.PolicyRejected + ": --max-keys"), no + "b rejected a configuration file."},
-		"a rejected policy on 0.1.0":  {problem("it refused its policy file, and keeps the policy that it had: line 1"), no + "b rejected a configuration file."},
 		"a failing disk":              {problem("counts have not been saved to disk for 6s. Cause: full"), no + "b can't write counts to disk."},
-		"a failing disk on 0.1.0":     {problem("its counts have not reached the disk for 6s: a stop"), no + "b can't write counts to disk."},
 		"a closed UDP port":           {problem(diagnosis.UDPClosed.Status([]string{"a"})[0]), no + "some gossip traffic from b is blocked."},
 		"a long name":                 {func(s *scene) { s.c.Name = strings.Repeat("c", 60); s.lose(1) }, no + "1 node is down."},
 
 		"a possible split":           {func(s *scene) { s.lose(1, split) }, maybe + "c is down, or the network is split."},
-		"a possible split on 0.1.0":  {func(s *scene) { s.lose(1, oldSplit) }, maybe + "c is down, or the network is split."},
 		"two silent nodes":           {func(s *scene) { s.lose(2, silent) }, maybe + "b and c are down, or the network is split."},
 		"two nodes were killed":      {func(s *scene) { s.lose(2) }, maybe + "b and c are down, so counts may be lost."},
 		"an expected node is absent": {func(s *scene) { s.expected = 4 }, maybe + "The cluster has only 3 of 4 expected nodes."},
@@ -100,8 +93,8 @@ func TestHeadlineSaysWhetherCustomersAreAffected(t *testing.T) {
 		"policies differ":            {func(s *scene) { s.a.Policy = "deadbeef00000000" }, maybe + "The nodes have different policies."},
 		"clocks and calendars":       {func(s *scene) { skew(s); s.a.CalendarWindows = true }, maybe + "Clocks differ, so quotas may renew early or late."},
 		"unsent counts":              {func(s *scene) { s.a.Unsent = 1 }, maybe + "a has not handed over some counts yet."},
-		"a full table that is open":  {problem(oldFull + "requests of new ones pass uncounted" + oldKeys), maybe + "The key table is full on b."},
-		"a full table that evicts":   {problem(oldFull + "each new one displaces one, or is denied" + oldKeys), maybe + "The key table is full on b."},
+		"a full table that is open":  {problem(full + "requests with new keys are allowed without being counted" + keys), maybe + "The key table is full on b."},
+		"a full table that evicts":   {problem(full + "each new key replaces a barely used key, or is denied" + keys), maybe + "The key table is full on b."},
 		"lost by gossip":             {problem(diagnosis.LostByGossip.Status([]string{"c"})[0]), maybe + "b reports a problem (see below)."},
 		"a problem of a new release": {problem("something else"), maybe + "b reports a problem (see below)."},
 
@@ -110,7 +103,7 @@ func TestHeadlineSaysWhetherCustomersAreAffected(t *testing.T) {
 		"all partitions wait":         {func(s *scene) { s.a.Waiting, s.b.Waiting, s.c.Waiting = 100, 100, 100 }, yes + "No request gets a decision."},
 		"the last node refuses":       {func(s *scene) { s.lose(2); s.a.State = refusing }, yes + "Too few nodes are up, so no request gets a decision."},
 		"two holders":                 {func(s *scene) { s.a.Held, s.a.Owned = 130, 130 }, yes + "Limits are doubled for about 10% of keys."},
-		"a full table on 0.1.0":       {problem(oldFull + "new ones are denied" + oldKeys), yes + "New keys are denied: the key table is full on b."},
+		"a full table that denies":    {problem(full + diagnosis.NewKeysDenied + keys), yes + "New keys are denied: the key table is full on b."},
 		"failing lookups": {
 			func(s *scene) {
 				problem("key lookups are failing")(s)

@@ -615,9 +615,9 @@ type Member struct {
 	// Whether its policy has calendar windows.
 	CalendarWindows bool `protobuf:"varint,27,opt,name=calendar_windows,json=calendarWindows,proto3" json:"calendar_windows,omitempty"`
 	// Whether it rejects calls for tiers with calendar windows, because another node doesn't support
-	// them. problems names that node.
+	// them. problems names that node. Only nodes of 0.2.0 set it.
 	RejectsCalendars bool `protobuf:"varint,28,opt,name=rejects_calendars,json=rejectsCalendars,proto3" json:"rejects_calendars,omitempty"`
-	// How far its wall clock is ahead of the answering node's. Absent: one of the two runs 0.1.0.
+	// How far its wall clock is ahead of the answering node's. Absent: it is not known.
 	ClockOffset   *ClockOffset `protobuf:"bytes,29,opt,name=clock_offset,json=clockOffset,proto3" json:"clock_offset,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1149,7 +1149,7 @@ type InspectResponse struct {
 	// The same for the organization in member_of.
 	MemberOfRenewsOn uint32 `protobuf:"varint,26,opt,name=member_of_renews_on,json=memberOfRenewsOn,proto3" json:"member_of_renews_on,omitempty"`
 	// If exactness is EXACTNESS_DEGRADED only because Sluice started without saved counts: how long
-	// that lasts, in milliseconds. Otherwise 0, and also from nodes of 0.1.0.
+	// that lasts, in milliseconds. Otherwise 0.
 	WarmUpMs      uint32 `protobuf:"varint,27,opt,name=warm_up_ms,json=warmUpMs,proto3" json:"warm_up_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

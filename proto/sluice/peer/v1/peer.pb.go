@@ -1073,7 +1073,7 @@ type Heartbeat struct {
 	HistoryMs []int64 `protobuf:"zigzag64,9,rep,packed,name=history_ms,json=historyMs,proto3" json:"history_ms,omitempty"`
 	// Whether an earlier process of the sender has left files with counts.
 	HasFiles bool `protobuf:"varint,10,opt,name=has_files,json=hasFiles,proto3" json:"has_files,omitempty"`
-	// Whether it offers the states in them to the holders. Release 0.1.0 drops them instead.
+	// Whether it offers the states in them to the holders. Equal to has_files, but 0.2.0 reads both.
 	OffersFiles   bool `protobuf:"varint,11,opt,name=offers_files,json=offersFiles,proto3" json:"offers_files,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1874,8 +1874,7 @@ type MergeRequest struct {
 	Changes []*LogSegment `protobuf:"bytes,6,rep,name=changes,proto3" json:"changes,omitempty"`
 	// The state instead, encoded by the engine; absent: there are changes.
 	State []byte `protobuf:"bytes,7,opt,name=state,proto3,oneof" json:"state,omitempty"`
-	// A state from a disk instead. Only partition is set beside it, so release 0.1.0 sees an empty
-	// request, and answers without a verdict.
+	// A state from a disk instead. Only partition is set beside it.
 	Offer         *Offer `protobuf:"bytes,8,opt,name=offer,proto3" json:"offer,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2700,12 +2699,12 @@ type Call struct {
 	// Only of an Acquire with a group: whether to take nothing.
 	Peek bool `protobuf:"varint,23,opt,name=peek,proto3" json:"peek,omitempty"`
 	// CHECK and ACQUIRE: what the call takes of meters. RELEASE: what the run has really
-	// used of them. Up to 8. Nodes without the ability "meters" ignore it.
+	// used of them. Up to 8.
 	Meters []*Meter `protobuf:"bytes,24,rep,name=meters,proto3" json:"meters,omitempty"`
 	// Of a Check, also a pending one: whether Envoy may report the request's real cost later. Of a
-	// Release: whether it gives back such a check. Older nodes ignore it.
+	// Release: whether it gives back such a check.
 	ExpectsReport bool `protobuf:"varint,25,opt,name=expects_report,json=expectsReport,proto3" json:"expects_report,omitempty"`
-	// Only of a Check: whether to claim one of the reports that the key expects. Older nodes ignore it.
+	// Only of a Check: whether to claim one of the reports that the key expects.
 	ClaimsReport  bool `protobuf:"varint,26,opt,name=claims_report,json=claimsReport,proto3" json:"claims_report,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -3388,7 +3387,7 @@ type WindowState struct {
 	RetryAfterNs uint64 `protobuf:"varint,6,opt,name=retry_after_ns,json=retryAfterNs,proto3" json:"retry_after_ns,omitempty"`
 	// When the period of a calendar window ends, in days since 1970. 0 for a sliding window.
 	EndDate uint32 `protobuf:"varint,7,opt,name=end_date,json=endDate,proto3" json:"end_date,omitempty"`
-	// How long the window still reaches back to before the first start. Nodes of 0.1.0 leave it out.
+	// How long the window still reaches back to before the first start.
 	WarmUpNs      uint64 `protobuf:"varint,8,opt,name=warm_up_ns,json=warmUpNs,proto3" json:"warm_up_ns,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -3693,8 +3692,9 @@ type StatusResponse struct {
 	// Whether its policy has calendar windows.
 	CalendarWindows bool `protobuf:"varint,27,opt,name=calendar_windows,json=calendarWindows,proto3" json:"calendar_windows,omitempty"`
 	// Whether it rejects calls for them, because another node lacks the ability "calendar-windows".
+	// Only nodes of 0.2.0 set it.
 	RejectsCalendars bool `protobuf:"varint,28,opt,name=rejects_calendars,json=rejectsCalendars,proto3" json:"rejects_calendars,omitempty"`
-	// Its wall clock while it handled the request, in milliseconds since 1970, rounded down. 0: it runs 0.1.0.
+	// Its wall clock while it handled the request, in milliseconds since 1970, rounded down.
 	WallUnixMs    int64 `protobuf:"varint,29,opt,name=wall_unix_ms,json=wallUnixMs,proto3" json:"wall_unix_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -4964,8 +4964,7 @@ type FindRequest struct {
 	// Those of these keys whose SHA-256 the node knows.
 	Keys []*Key `protobuf:"bytes,2,rep,name=keys,proto3" json:"keys,omitempty"`
 	// Whether prefix and keys also apply to the looked-up keys in the node's cache, and to their
-	// organizations. The node then reads its whole cache. Older nodes have none, and ignore this
-	// field and the following ones.
+	// organizations. The node then reads its whole cache.
 	SearchCache bool `protobuf:"varint,3,opt,name=search_cache,json=searchCache,proto3" json:"search_cache,omitempty"`
 	// With search_cache: the looked-up keys and organizations with this name, up to 100 of each. The
 	// name is in Unicode's NFC and hashed like an API key, because an operator may have typed a key
@@ -5449,7 +5448,7 @@ type LimitedKey struct {
 	Partition uint32 `protobuf:"varint,8,opt,name=partition,proto3" json:"partition,omitempty"`
 	// Its tier as calls between nodes name it.
 	TierRef string `protobuf:"bytes,9,opt,name=tier_ref,json=tierRef,proto3" json:"tier_ref,omitempty"`
-	// How long ago its latest event was recorded, in nanoseconds. 0: the sender does not say.
+	// How long ago its latest event was recorded, in nanoseconds. At least 1.
 	LastNs        uint64 `protobuf:"varint,10,opt,name=last_ns,json=lastNs,proto3" json:"last_ns,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
