@@ -164,9 +164,11 @@ stale: proto proto-clients manifests nginx-conf
 
 # BASE is the latest release, 0.2.0. Whatever its users rely on must keep working.
 BASE ?= a6f9c3d4
+# EARLIER has the releases before BASE: 0.1.0. Their nodes can't join a cluster, but everything else must keep working.
+EARLIER ?= 00633dd
 .PHONY: compatible
-compatible: ## Check backward compatibility with the latest release
-	cd deploy/check && $(GO) run ./compatible $(BASE)
+compatible: ## Check backward compatibility with all releases
+	cd deploy/check && $(GO) run ./compatible $(BASE) $(EARLIER)
 	$(MAKE) sim-versions SEEDS=200
 
 # List what the binary of BASE has, for make compatible. Run it, and commit the list, when BASE changes.

@@ -2,9 +2,14 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	gobuild "go/build"
 	"go/types"
+	"io/fs"
 	"maps"
+	"os"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -13,62 +18,104 @@ import (
 	"golang.org/x/tools/go/packages"
 )
 
-const module = "github.com/overten/sluice/"
-
-// public has the packages that users compile against, each with a regular expression for its public names. Empty means all
-// exported names.
-var public = map[string]string{
-	"client": "", "client/clienttest": "", "client/httplimit": "",
-	"limiter": "", "limiter/contract": "", "limiter/policy": "", "server": "",
-
-	// These belong to the implementation, but server.Config is made of a few of their types.
-	"cluster": "Config", "cluster/ownership": "Lost.*", "server/rpc": "Clock", "server/secure": "Port", "server/trace": "Config",
-}
-
-// goBreaks returns a line for each change of a public package, between the folders released and today, that can keep a user's
-// code from compiling.
+// goBreaks returns a line for each change of an importable package, between the folders released and
+// today, that can keep a user's code from compiling.
 func goBreaks(ctx context.Context, released, today string) (breaks []string, err error) {
-	was, err := load(ctx, released)
+	// oldsource updates only the root module's requirements, so Go may have to update the others.
+	was, err := load(ctx, released, "-mod=mod")
 	if err != nil {
 		return nil, err
 	}
-	is, err := load(ctx, today)
+	is, err := load(ctx, today, "-mod=readonly")
 	if err != nil {
 		return nil, err
 	}
-	for _, path := range slices.Sorted(maps.Keys(public)) {
-		isPublic := regexp.MustCompile(`^\(?\*?(` + public[path] + `)\b`)
+	for _, path := range slices.Sorted(maps.Keys(was)) {
+		prefix := "package " + strings.TrimPrefix(path, "github.com/overten/sluice/") + ": "
+		if is[path] == nil {
+			breaks = append(breaks, prefix+"removed")
+			continue
+		}
 		for _, change := range apidiff.Changes(was[path], is[path]).Changes {
-			if !change.Compatible && (public[path] == "" || isPublic.MatchString(change.Message)) {
-				breaks = append(breaks, fmt.Sprintf("package %s: %s", path, change.Message))
+			if !change.Compatible {
+				breaks = append(breaks, prefix+change.Message)
 			}
 		}
 	}
 	return breaks, nil
 }
 
-// load returns the public packages of the module in dir, by their keys in public. A missing package is an error.
-func load(ctx context.Context, dir string) (map[string]*types.Package, error) {
-	var paths []string
-	for path := range public {
-		paths = append(paths, module+path)
-	}
-	found, err := packages.Load(&packages.Config{
-		Context: ctx, Dir: dir, BuildFlags: []string{"-trimpath"},
-		Mode: packages.NeedName | packages.NeedImports | packages.NeedExportFile | packages.NeedTypes,
-	}, paths...)
+// permanentBreaks returns the goBreaks between two releases that can't be undone without breaking the
+// latest one. A removed name is not among them, because it can be added again.
+func permanentBreaks(ctx context.Context, earlier, latest string) ([]string, error) {
+	breaks, err := goBreaks(ctx, earlier, latest)
+	return slices.DeleteFunc(breaks, func(line string) bool { return strings.HasSuffix(line, ": removed") }), err
+}
+
+// load returns the importable packages of all modules under root, by import path.
+func load(ctx context.Context, root, modFlag string) (map[string]*types.Package, error) {
+	modules, err := importable(root)
 	if err != nil {
 		return nil, err
 	}
 	all := make(map[string]*types.Package)
-	for _, p := range found {
-		if len(p.Errors) > 0 {
-			return nil, fmt.Errorf("package %s in %s: %w", p.ID, dir, p.Errors[0])
+	for module, dirs := range modules {
+		found, err := packages.Load(&packages.Config{
+			Context: ctx, Dir: module, BuildFlags: []string{"-trimpath", modFlag},
+			Mode: packages.NeedName | packages.NeedImports | packages.NeedExportFile | packages.NeedTypes,
+		}, dirs...)
+		if err != nil {
+			return nil, err
 		}
-		all[strings.TrimPrefix(p.PkgPath, module)] = p.Types
+		for _, p := range found {
+			if len(p.Errors) > 0 {
+				return nil, fmt.Errorf("package %s in %s: %w", p.ID, module, p.Errors[0])
+			}
+			all[p.PkgPath] = p.Types
+		}
+	}
+	if len(all) == 0 {
+		return nil, fmt.Errorf("%s has no importable packages", root)
 	}
 	return all, nil
 }
+
+// importable returns the folders of the packages that another module can import, by the folder of
+// their module. It only reads files. Running go list would download the dependencies of modules that
+// have nothing but commands, such as the other rate limiters in bench/peers.
+func importable(root string) (map[string][]string, error) {
+	root, err := filepath.Abs(root)
+	if err != nil {
+		return nil, err
+	}
+	modules := make(map[string][]string)
+	moduleOf := make(map[string]string)
+	err = filepath.WalkDir(root, func(dir string, entry fs.DirEntry, err error) error {
+		if err != nil || !entry.IsDir() {
+			return err
+		}
+		if dir != root && skipped.MatchString(entry.Name()) {
+			return fs.SkipDir
+		}
+		module := moduleOf[filepath.Dir(dir)]
+		if _, err := os.Stat(filepath.Join(dir, "go.mod")); err == nil {
+			module = dir
+		}
+		moduleOf[dir] = module
+		p, err := gobuild.ImportDir(dir, 0)
+		if _, empty := errors.AsType[*gobuild.NoGoError](err); empty {
+			return nil
+		}
+		if err == nil && !p.IsCommand() && len(p.GoFiles)+len(p.CgoFiles) > 0 {
+			modules[module] = append(modules[module], dir)
+		}
+		return err
+	})
+	return modules, err
+}
+
+// skipped matches the folders that Go keeps private or ignores, and those with build output.
+var skipped = regexp.MustCompile(`^(internal|testdata|vendor|[._].*|bin|node_modules)$`)
 
 // position is the line and column in a message of buf. Other changes move them, so accepted.txt has none.
 var position = regexp.MustCompile(`:\d+:\d+:`)

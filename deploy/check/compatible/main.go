@@ -2,11 +2,14 @@
 // changed. Additions pass. So would breaks listed in accepted.txt, but that file must stay empty.
 // Run it in deploy/check:
 //
-//	go run ./compatible [-record] COMMIT
+//	go run ./compatible COMMIT [EARLIER...]
+//	go run ./compatible -record COMMIT
 //
-// apidiff compares the exported Go API, and buf the protos. For the rest, the file COMMIT.txt lists what the released binary
+// COMMIT is the latest release, and EARLIER are the releases before it. Each is compared with this checkout.
+//
+// apidiff compares the Go API of every importable package, and buf the protos. The file COMMIT.txt lists what the released binary
 // has: commands, flags, configuration files, routes, gRPC services and metrics. Today's binary must have every line of it.
-// -record writes that file.
+// -record writes that file. Finally, today's node must work with the release's data directory and command line.
 package main
 
 import (
@@ -29,37 +32,58 @@ func main() {
 	log.SetFlags(0)
 	record := flag.Bool("record", false, "write the list of what the binary of COMMIT has")
 	flag.Parse()
-	if flag.NArg() != 1 {
-		log.Fatal("usage: compatible [-record] COMMIT")
+	if flag.NArg() == 0 || *record && flag.NArg() > 1 {
+		log.Fatal("usage: compatible COMMIT [EARLIER...] | compatible -record COMMIT")
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
-	err := run(ctx, flag.Arg(0), *record)
+	err := run(ctx, flag.Args(), *record)
 	stop()
 	if err != nil {
 		log.Fatal(err)
 	}
 }
 
-// run compares this checkout with a commit, and returns the breaks as an error. With record it only writes the commit's list.
-func run(ctx context.Context, commit string, record bool) error {
-	const root = "../.."
-	released, err := os.MkdirTemp("", "released")
+// checkout is the root of today's sources, seen from deploy/check.
+const checkout = "../.."
+
+// run compares this checkout with commits, of which the first is the latest release, and returns the breaks as an error.
+// With record it only writes their lists.
+func run(ctx context.Context, commits []string, record bool) error {
+	scratch, err := os.MkdirTemp("", "released")
 	if err != nil {
 		return err
 	}
-	defer func() { _ = os.RemoveAll(released) }()
-	if err := extract(ctx, root, commit, released); err != nil {
-		return err
-	}
-	listFile := filepath.Join("compatible", commit+".txt")
-	if record {
-		lines, err := list(ctx, released, released)
+	defer func() { _ = os.RemoveAll(scratch) }()
+	for _, commit := range slices.Compact(commits) {
+		released := filepath.Join(scratch, commit)
+		if err := extract(ctx, checkout, commit, released); err != nil {
+			return err
+		}
+		if record {
+			err = writeList(ctx, commit, released)
+		} else {
+			err = check(ctx, commit, released, filepath.Join(scratch, commits[0]))
+		}
 		if err != nil {
 			return err
 		}
-		return os.WriteFile(listFile, []byte(strings.Join(lines, "\n")+"\n"), 0o644)
 	}
-	recorded, err := readLines(listFile)
+	return nil
+}
+
+func listFile(commit string) string { return filepath.Join("compatible", commit+".txt") }
+
+func writeList(ctx context.Context, commit, released string) error {
+	lines, err := list(ctx, released, released)
+	if err != nil {
+		return err
+	}
+	return os.WriteFile(listFile(commit), []byte(strings.Join(lines, "\n")+"\n"), 0o644)
+}
+
+// check compares this checkout with a commit, whose sources are in the folder released. The folder latest has the latest release.
+func check(ctx context.Context, commit, released, latest string) error {
+	recorded, err := readLines(listFile(commit))
 	if err != nil {
 		return fmt.Errorf("%w; make compatible-list BASE=%s writes it", err, commit)
 	}
@@ -67,11 +91,25 @@ func run(ctx context.Context, commit string, record bool) error {
 	if err != nil {
 		return err
 	}
-	breaks, err := compare(ctx, released, root, recorded)
+	if released != latest {
+		permanent, err := permanentBreaks(ctx, released, latest)
+		if err != nil {
+			return err
+		}
+		for _, line := range permanent {
+			fmt.Printf("changed by a release after %s: %s\n", commit, line)
+		}
+		accepted = append(accepted, permanent...)
+	}
+	breaks, err := compare(ctx, released, checkout, recorded)
 	if err != nil {
 		return err
 	}
-	if breaks = without(breaks, accepted); len(breaks) > 0 {
+	inUpgrade, err := upgradeBreaks(ctx, released, checkout)
+	if err != nil {
+		inUpgrade = []string{"the upgrade of a node failed: " + err.Error()}
+	}
+	if breaks = without(append(breaks, inUpgrade...), accepted); len(breaks) > 0 {
 		return fmt.Errorf("%s\n\nUsers of %s rely on these. Keep them, and add what is new next to them", strings.Join(breaks, "\n"), commit)
 	}
 	fmt.Println("compatible with", commit)

@@ -12,6 +12,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"syscall"
 	"time"
 
 	"github.com/prometheus/common/expfmt"
@@ -36,27 +37,13 @@ type node struct{ GRPC, HTTP, Admin string }
 // listNode runs a node of the binary in the folder scratch, and returns a line for each of its metrics, routes and gRPC services.
 // The folder released has the released sources.
 func listNode(ctx context.Context, binary, released, scratch string) (lines []string, err error) {
-	if err := os.WriteFile(filepath.Join(scratch, "policy.yaml"), []byte(policyText), 0o644); err != nil {
-		return nil, err
-	}
-	ctx, kill := context.WithTimeout(ctx, 2*time.Minute)
-	defer kill()
-	const free = "127.0.0.1:0"
-	cmd := exec.CommandContext(ctx, binary, "serve", "--policy", "policy.yaml", "--log-format", "json",
-		"--grpc", free, "--http", free, "--admin", free, "--gossip", free, "--peer", free)
-	cmd.Dir = scratch
-	log, err := cmd.StderrPipe()
+	ctx, cancel := context.WithTimeout(ctx, 2*time.Minute)
+	defer cancel()
+	n, stop, err := startNode(ctx, binary, scratch, policyText)
 	if err != nil {
 		return nil, err
 	}
-	if err := cmd.Start(); err != nil {
-		return nil, err
-	}
-	defer func() { kill(); _ = cmd.Wait() }()
-	n, err := awaitReady(log)
-	if err != nil {
-		return nil, err
-	}
+	defer stop()
 	metrics, err := n.metrics(ctx) // first, because the node counts the other requests
 	if err != nil {
 		return nil, err
@@ -67,6 +54,35 @@ func listNode(ctx context.Context, binary, released, scratch string) (lines []st
 	}
 	services, err := n.services(ctx)
 	return slices.Concat(metrics, routes, services), err
+}
+
+// startNode runs a node on loopback in the folder dir, and waits until it is ready. stop shuts the node
+// down gracefully. The node is killed when ctx ends.
+func startNode(ctx context.Context, binary, dir, policy string, flags ...string) (n node, stop func(), err error) {
+	if err := os.WriteFile(filepath.Join(dir, "policy.yaml"), []byte(policy), 0o644); err != nil {
+		return node{}, nil, err
+	}
+	const free = "127.0.0.1:0"
+	cmd := exec.CommandContext(ctx, binary, "serve", "--policy", "policy.yaml", "--log-format", "json",
+		"--grpc", free, "--http", free, "--admin", free, "--gossip", free, "--peer", free)
+	cmd.Args, cmd.Dir = append(cmd.Args, flags...), dir
+	log, err := cmd.StderrPipe()
+	if err != nil {
+		return node{}, nil, err
+	}
+	if err := cmd.Start(); err != nil {
+		return node{}, nil, err
+	}
+	stop = func() {
+		_ = cmd.Process.Signal(syscall.SIGTERM)
+		_, _ = io.Copy(io.Discard, log)
+		_ = cmd.Wait()
+	}
+	if n, err = awaitReady(log); err != nil {
+		stop()
+		return node{}, nil, err
+	}
+	return n, stop, nil
 }
 
 // awaitReady reads a node's log until the node is ready. If the log ends before that, the error contains it.
