@@ -34,6 +34,7 @@ var edits = []edit{
 const reported = `
 package limiter/contract: ParseFailedTask: removed
 package limiter/policy: Default: changed from func() *Policy to func(...int) *Policy
+package server/admin/probes: Live: value changed from "/livez" to "/alive"
 proto/sluice/v1/rate_limiter.proto: Field "4" with name "explain" on message "CheckRequest" changed type from "bool" to "string".
 proto/sluice/v1/rate_limiter.proto: Previously present field "3" with name "run_id" on message "AcquireRequest" was deleted.
 proto/sluice/v1/rate_limiter.proto: Field "4" with name "explain" on message "CheckRequest" changed type from "bool" to "string". See https://developers.google.com/protocol-buffers/docs/proto3#updating for wire compatibility rules.
