@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -83,13 +84,14 @@ func (a answer) received(t *testing.T) received {
 func (a answer) fromAPI() bool { return strings.HasPrefix(a.body, `{"Method"`) }
 
 // wants fails the test unless the answer has this status and these headers, names and values in turn, each at most once.
+// A header whose value is "" must be absent.
 func (a answer) wants(t *testing.T, status int, headers ...string) {
 	t.Helper()
 	if a.status != status {
 		t.Errorf("got %d %.300q, want %d", a.status, a.body, status)
 	}
 	for i := 0; i < len(headers); i += 2 {
-		if got := a.header.Values(headers[i]); len(got) > 1 || a.header.Get(headers[i]) != headers[i+1] {
+		if got := a.header.Values(headers[i]); len(got) > 1 || slices.Contains(got, "") || a.header.Get(headers[i]) != headers[i+1] {
 			t.Errorf("%s is %q, want %q", headers[i], got, headers[i+1])
 		}
 	}

@@ -172,7 +172,7 @@ func (c *composition) exec(name string, args ...string) error {
 // nginx answers at the address listener.
 func (c *composition) startNginx(name, listener string) *gateway {
 	p := *nginx
-	p.path = installed(t, "current", nginx.name)
+	p.path = installed(c.t, "current", nginx.name)
 	p.name, p.texts = name, map[string]string{}
 	for target, source := range c.mounts(name) {
 		text, err := os.ReadFile(source)

@@ -83,13 +83,13 @@ static_resources:
                       "@type": type.googleapis.com/envoy.extensions.filters.http.lua.v3.Lua
                       default_source_code:
                         inline_string: |
-                          -- The paths to limit, as clients send them, in lowercase.
+                          -- The paths to limit, as clients send them.
                           local limited_prefixes = {"/api/"}
 
                           local function is_limited(headers)
                             local path = (headers:get(":path") or ""):lower():gsub("%%2f", "/"):gsub("//+", "/")
                             for _, prefix in ipairs(limited_prefixes) do
-                              if path:sub(1, #prefix) == prefix then return true end
+                              if path:sub(1, #prefix) == prefix:lower() then return true end
                             end
                             return false
                           end

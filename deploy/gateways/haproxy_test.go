@@ -189,6 +189,14 @@ func TestHAProxyAtItsMaxconn(t *testing.T) {
 	}
 }
 
+// The rules for costs and runs can't match a path that url_dec fails on.
+func TestHAProxyRejectsInvalidEscapes(t *testing.T) {
+	t.Parallel()
+	node := startNode(t)
+	g := haproxy.start(t, before(node.Addr(), node.HTTPAddr(), freeAddress(t)))
+	g.connect(t)("/api/runs/100%").wants(t, http.StatusBadRequest, "Content-Type", "application/json")
+}
+
 // connect opens a connection for the rest of the test. It returns a function that sends a request
 // without a key on that connection.
 func (g *gateway) connect(t *testing.T) func(path string) answer {

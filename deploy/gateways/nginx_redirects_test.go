@@ -33,6 +33,19 @@ func TestNginxInternalRedirects(t *testing.T) {
 	})
 }
 
+func TestNginxKeepsAMetersHeaderAfterARedirect(t *testing.T) {
+	t.Parallel()
+	s, node := newSite(t), startNode(t)
+	s.Sample = true
+	nodes := before(node.Addr(), node.HTTPAddr(), startAPI(t).at)
+	nodes.edits = []edit{{
+		"# auth_request_set $search", "auth_request_set $search", "# add_header X-", "add_header X-",
+		"location /v1/ {", `location /v1/ { set $sluice_cost "1;search=1"; set $sluice_token ` + routeToken + `;
+			auth_request_set $search_left $search_left$upstream_http_x_ratelimit_remaining_search;`,
+	}}
+	s.servedBy(t, *nginx).start(t, nodes).send(t, "GET", "/v1/items", newKey(), "").wants(t, 200, "X-RateLimit-Remaining-Search", "0")
+}
+
 // A request that is within its limit must still pass the site's own auth_request, or its "satisfy any".
 func TestNginxKeepsOwnAuthentication(t *testing.T) {
 	t.Parallel()
@@ -42,14 +55,17 @@ func TestNginxKeepsOwnAuthentication(t *testing.T) {
 		nodes := before(node.Addr(), node.HTTPAddr(), startAPI(t).at)
 		nodes.edits = []edit{{"location /api/ {", nginxExample(t, "Keep your own authentication") + `
 			satisfy any; allow 192.0.2.0/24; deny all;
-			auth_request /session;
+			auth_request /session; auth_request_set $user $cookie_session;
 			location = /session { if ($cookie_session) { return 204; } return 401; }
 			location /in-one-step/ {`, "snippets/", ""}}
 		g, key := s.servedBy(t, *p).start(t, nodes), newKey()
 		g.send(t, "GET", "/in-one-step/", key, "").wants(t, 403)
 		g.send(t, "GET", "/api/items", key, "").wants(t, 401)
 		for _, status := range []int{200, 200, 429} {
-			g.send(t, "POST", "/api/items", key, "some body", "Cookie", "session=1").wants(t, status)
+			a := g.send(t, "POST", "/api/items", key, "some body", "Cookie", "session=bob", "Remote-User", "alice")
+			if a.wants(t, status); a.fromAPI() && a.received(t).Header.Get("Remote-User") != "bob" {
+				t.Errorf("the API got %v", a.received(t).Header)
+			}
 		}
 	})
 }

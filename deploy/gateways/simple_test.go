@@ -34,7 +34,8 @@ func simplePrograms(t *testing.T) (simple []*program) {
 // startSluiceGateway starts sluice gateway for the simple setup, and returns its address.
 func startSluiceGateway(t *testing.T, sluice string, s setup) string {
 	t.Helper()
-	s.listener, s.edits = freeAddress(t), nil
+	s.edits = []edit{{"timeout: 300ms", "timeout: 1s"}} // as long as the samples wait for all their attempts
+	s.listener = freeAddress(t)
 	s.sluiceGateway = s.listener
 	p := &program{name: "sluice gateway", path: sluice, files: []string{"simple/gateway.yaml"}}
 	p.command = func(path, _ string) *exec.Cmd {

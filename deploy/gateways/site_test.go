@@ -127,6 +127,7 @@ func leavesOtherRoutesAlone(t *testing.T, g, original *gateway) {
 		{"/page", 200, nil},
 		{"/page", 200, []string{"Cookie", strings.Repeat("c", 7000), "X-Long", strings.Repeat("l", 7000)}},
 		{"/page?status=500", 500, nil},
+		{"/docs/api/", 200, nil},
 		{"/old", 200, nil},
 		{"/static/hello.txt", 200, nil},
 		{"/static/missing", 404, nil},
@@ -176,6 +177,7 @@ func keepsRewritesAndCORS(t *testing.T, g *gateway) {
 }
 
 func countsOnce(t *testing.T, g *gateway) {
+	g.countPassed(t, "/%61pi/items", newKey())
 	for _, path := range []string{"/api/items", "/v1/items"} {
 		key := newKey()
 		g.send(t, "GET", "/page", key, "").wants(t, 200)

@@ -34,6 +34,7 @@ http:
       priority: 1000000000 # no other router may answer in place of the nodes
       middlewares: [answer, bound, token, again]
       service: nodes
+      observability: {accessLogs: false}
   middlewares:
     # Removes the X-Sluice-* headers that a client sends, so that clients can't choose their own
     # tier or cost.

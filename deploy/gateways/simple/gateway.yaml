@@ -17,7 +17,7 @@ sync_ceiling: 24h               # the longest that a response, such as an event 
 
 # If no node decides within the timeout, forward the request, up to the allowance of requests a
 # second. To return 503 instead, set "fail: closed" and remove the allowance.
-timeout: 1s
+timeout: 300ms
 fail: open
 allowance: {per_key: 10, total: 1000}
 
