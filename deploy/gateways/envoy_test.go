@@ -103,7 +103,10 @@ func TestReferenceClient(t *testing.T) {
 func TestEnvoyLeavesAHungConnection(t *testing.T) {
 	t.Parallel()
 	service, hangOpenConnections := startService(t, startNode(t).Addr())
-	g := envoy.start(t, before(service, service, startAPI(t).at))
+	s := before(service, service, startAPI(t).at)
+	const endpoint = "- endpoint: {address: {socket_address: {address: "
+	s.edits = []edit{{endpoint + "127.0.0.2", "# ", endpoint + "127.0.0.3", "# "}}
+	g := envoy.start(t, s)
 	decided := func() bool { return counted(g.send(t, "GET", "/api/items", newKey(), "").header) }
 	testwait.Until(t, "requests are decided", decided)
 	hangOpenConnections()
