@@ -23,7 +23,11 @@ const domain = "sluice"
 // New returns a gRPC error with reason in its ErrorInfo, and with further details.
 func New(code codes.Code, reason contract.Code, message string, details ...protoadapt.MessageV1) error {
 	info := &errdetails.ErrorInfo{Reason: strings.ToUpper(string(reason)), Domain: domain}
-	st, err := status.New(code, message).WithDetails(append([]protoadapt.MessageV1{info}, details...)...)
+	return withDetails(code, message, append([]protoadapt.MessageV1{info}, details...)...)
+}
+
+func withDetails(code codes.Code, message string, details ...protoadapt.MessageV1) error {
+	st, err := status.New(code, message).WithDetails(details...)
 	if err != nil { // only if a detail cannot be marshaled
 		return status.Error(code, message)
 	}
@@ -32,18 +36,26 @@ func New(code codes.Code, reason contract.Code, message string, details ...proto
 
 // Reason returns the reason that New has given err, "" for any other error.
 func Reason(err error) contract.Code {
+	return contract.Code(strings.ToLower(infoOf(err).GetReason()))
+}
+
+// infoOf returns the ErrorInfo that this package has given err, or nil.
+func infoOf(err error) *errdetails.ErrorInfo {
 	for _, d := range status.Convert(err).Details() {
 		if info, ok := d.(*errdetails.ErrorInfo); ok && info.GetDomain() == domain {
-			return contract.Code(strings.ToLower(info.GetReason()))
+			return info
 		}
 	}
-	return ""
+	return nil
 }
 
 // Unavailable returns the error for a call that was not decided. It asks the caller to try again after a random delay of less than a second.
 func Unavailable(why string) error {
-	delay := time.Duration(rand.Int64N(int64(time.Second)))
-	return New(codes.Unavailable, contract.ServiceUnavailable, why, &errdetails.RetryInfo{RetryDelay: durationpb.New(delay)})
+	return New(codes.Unavailable, contract.ServiceUnavailable, why, randomRetryDelay())
+}
+
+func randomRetryDelay() *errdetails.RetryInfo {
+	return &errdetails.RetryInfo{RetryDelay: durationpb.New(rand.N(time.Second))}
 }
 
 // Internal returns the error for a bug of the node. Only the log says what happened, under requestID.

@@ -70,7 +70,7 @@ func expired(batch bool) error {
 func paused() error { return rpcerror.Unavailable("the node was paused while it decided") }
 
 // Overloaded returns the error for checks that a node has no time for.
-func Overloaded() error { return rpcerror.Unavailable("the node is overloaded: nothing was decided") }
+func Overloaded() error { return rpcerror.Overloaded() }
 
 func leaseNotFound() error {
 	return rpcerror.New(codes.NotFound, contract.NotFound, "there is no such lease")

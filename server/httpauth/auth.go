@@ -28,6 +28,10 @@ const (
 	StatusHeader = "X-RateLimit-Status" // answer with deny_status: the denial's real status
 )
 
+// OverloadedHeader has the value 1 in a 503 response if the node rejected the request because of
+// overload. The request was not counted.
+const OverloadedHeader = "X-Sluice-Overloaded"
+
 // defaultTTL is how long a lease lives if the query has no ttl.
 const defaultTTL = 30 * time.Second
 

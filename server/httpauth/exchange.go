@@ -100,6 +100,9 @@ func (s *Server) contractError(w http.ResponseWriter, err error) contract.Error 
 	switch e.Code {
 	case contract.ServiceUnavailable:
 		contract.SetRetryAfter(w.Header(), contract.UnavailableRetryAfter(mathrand.Float64()))
+		if rpcerror.IsOverloaded(err) {
+			w.Header().Set(OverloadedHeader, "1")
+		}
 	case contract.InternalError:
 		s.Log.LogAttrs(context.Background(), slog.LevelError, "call failed",
 			slog.String("request_id", w.Header().Get(contract.HeaderRequestID)), slog.String("error", st.Message()))
