@@ -68,6 +68,7 @@ var rules = []struct {
 	{"", "", module + "server/secure/pkitest", "certificates of tests are for tests"},
 	{"", "", module + "internal/racetest", "it is for tests"},
 	{"", "", module + "server/lookup/lookuptest", "it is for tests"},
+	{"", "", module + "server/internal/admission/admissiontest", "it is for tests"},
 	{"", "", module + "internal/testlog", "it is for tests"},
 	{"", "", module + "internal/testrand", "it is for tests"},
 	{"", "internal/testlog cluster/gossip/gossiptest", module + "internal/testwait", "it is for tests"},

@@ -1,0 +1,172 @@
+package admission
+
+import (
+	"runtime"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/overten/sluice/cluster"
+)
+
+// costPerYield is the part of a round's budget for which it allows one more turn of reading. The node
+// can then read, and reject, 16 times as many calls as it starts.
+const costPerYield = 4 * callCost
+
+// A Controller admits the calls of one node, on all of its ports. It is safe for concurrent use.
+type Controller struct {
+	poller Poller
+	lag    lagMeter
+
+	// What is left of the current round. There is no budget while a job is queued.
+	budget, yields atomic.Int64
+	overloaded     atomic.Bool  // when the round started
+	round          atomic.Int64 // pace.round
+	full           atomic.Bool  // the queue was full when the round started
+	pacing         atomic.Bool  // a goroutine runs pace; changed under mu
+
+	mu        sync.Mutex // guards what follows, and all flows
+	queue     queue
+	nextRound chan struct{} // closed when it starts; nil if nobody waits for that
+}
+
+// New returns a Controller whose rounds end when poller.Poll returns.
+func New(poller Poller) *Controller {
+	c := &Controller{poller: poller}
+	c.lag.init(c.endRoundSoon)
+	c.startRoundLocked(time.Now())
+	return c
+}
+
+// Close closes the poller. Calls are still admitted afterwards.
+func (c *Controller) Close() { c.poller.Close() }
+
+// IsOverloaded reports whether the node was overloaded when it last got a call.
+func (c *Controller) IsOverloaded() bool { return c.overloaded.Load() }
+
+// Queued returns how many calls are waiting.
+func (c *Controller) Queued() int {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.queue.backlog.calls
+}
+
+func costOf(checks int) int { return callCost + max(checks-1, 0) }
+
+// Submit asks for the admission of a call with so many checks, whose message takes so many bytes.
+// It doesn't block, and returns false if the call is rejected at once. Call [Request.Wait] before
+// working on the call.
+func (c *Controller) Submit(r *Request, checks, bytes int, now time.Time) bool {
+	r.controller = c
+	size := backlog{cost: costOf(checks), calls: 1, bytes: bytes}
+	if c.overloaded.Load() || isSlow(time.Duration(c.round.Load()), r.Timeout) || r.IsStale(now) || !c.spend(size.cost) {
+		r.rejected = !c.submitBusy(r, size, now)
+	}
+	return !r.rejected
+}
+
+func (c *Controller) submitBusy(r *Request, size backlog, now time.Time) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	accepted, quiet := c.queue.judge(r, size, now)
+	c.overloaded.Store(c.queue.isOverloaded(now))
+	if !accepted {
+		return false
+	}
+	r.job = &job{request: r, cost: size.cost, quiet: quiet, changed: make(chan struct{}, 1)}
+	if c.budget.Add(-int64(size.cost)) >= 0 {
+		r.job.maxWait = c.queue.maxWait(r.job)
+		r.job.grant(size.cost)
+	} else {
+		c.queue.push(r.job, size)
+		c.startPacingLocked()
+	}
+	return true
+}
+
+// spend takes cost from the round's budget, if there is enough.
+func (c *Controller) spend(cost int) bool {
+	rest := c.budget.Add(-int64(cost))
+	if rest < minRoundCalls*callCost { // so that a node with time to spare has the next budget before it needs it
+		c.endRoundSoon()
+	}
+	return rest >= 0
+}
+
+// Turn returns the turn of a batch that needs no admission. It only yields now and then.
+func (c *Controller) Turn() cluster.Turn { return &Request{controller: c} }
+
+// AwaitRead blocks until a connection that has used up its turn may read on. While the queue is
+// full, floods wait in their sockets, where they take less memory.
+func (c *Controller) AwaitRead() {
+	for c.yield(); c.full.Load(); {
+		c.awaitRound()
+	}
+}
+
+// yield lets other goroutines run. If goroutines that always have more to do just called
+// runtime.Gosched, the round would not end.
+func (c *Controller) yield() {
+	if c.yields.Add(-1) >= 0 {
+		runtime.Gosched()
+	} else {
+		c.awaitRound()
+	}
+}
+
+func (c *Controller) awaitRound() {
+	c.mu.Lock()
+	if c.nextRound == nil {
+		c.nextRound = make(chan struct{})
+	}
+	next := c.nextRound
+	c.startPacingLocked()
+	c.mu.Unlock()
+	<-next
+}
+
+func (c *Controller) endRoundSoon() {
+	if !c.pacing.Load() {
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		c.startPacingLocked()
+	}
+}
+
+func (c *Controller) startPacingLocked() {
+	if !c.pacing.Swap(true) {
+		c.queue.pace.began = time.Now()
+		c.lag.startPolling(c.queue.pace.began)
+		go c.pace()
+	}
+}
+
+// pace starts a round after each poll, until the node has caught up.
+func (c *Controller) pace() {
+	for again := true; again; {
+		c.poller.Poll()
+		c.mu.Lock()
+		now := time.Now()
+		lagging := c.lag.polled(c.queue.pace.began, now)
+		again = lagging || !c.queue.isEmpty()
+		c.startRoundLocked(now)
+		if !again {
+			c.lag.stopPolling()
+			c.pacing.Store(false)
+		}
+		c.mu.Unlock()
+	}
+}
+
+func (c *Controller) startRoundLocked(now time.Time) {
+	processors := runtime.GOMAXPROCS(0) // changes with a container's CPU limit
+	c.budget.Store(int64(c.queue.startRound(processors, now)))
+	c.overloaded.Store(c.queue.isOverloaded(now))
+	c.round.Store(int64(c.queue.pace.round))
+	c.full.Store(c.queue.backlog.calls >= maxCalls)
+	c.yields.Store(int64(c.queue.budget / costPerYield))
+	if c.nextRound != nil {
+		close(c.nextRound)
+		c.nextRound = nil
+	}
+}

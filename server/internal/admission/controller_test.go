@@ -1,0 +1,63 @@
+package admission
+
+import (
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/overten/sluice/cluster"
+	"github.com/overten/sluice/internal/racetest"
+)
+
+// Rounds of the real poller take no virtual time, so nothing may be rejected.
+func TestAnIdleNodeStartsEverythingAndKeepsNothing(t *testing.T) {
+	for _, closed := range []bool{false, true} {
+		racetest.Bubble(t, func(t *testing.T) {
+			c := New(NewPoller())
+			defer c.Close()
+			if closed {
+				c.Close()
+			}
+			var flows [7]Flow
+			var calls sync.WaitGroup
+			for i := range 2 * maxCalls {
+				r := &Request{Context: t.Context(), Flow: &flows[i%len(flows)], Arrived: time.Now(), Timeout: 10 * ms}
+				checks := 1 + i%100/99*10_000
+				c.Submit(r, checks, 100, time.Now())
+				if i%3 == 0 {
+					continue // gRPC may end a call before its handler runs
+				}
+				calls.Go(func() {
+					if !r.Wait() {
+						t.Errorf("call %d was rejected", i)
+					}
+					for range checks / cluster.TurnCalls / (i % 3) { // some batches end early
+						r.Share()
+					}
+					r.Leave()
+					r.End(true)
+				})
+			}
+			c.AwaitRead()
+			calls.Wait()
+			synctest.Wait()
+			if c.Queued() != 0 || c.queue.backlog != (backlog{}) || c.queue.pace.inFlight.Load() != 0 || c.pacing.Load() {
+				t.Errorf("left behind: %+v, %d in flight", c.queue.backlog, c.queue.pace.inFlight.Load())
+			}
+		})
+	}
+}
+
+func TestAnIdleNodeRejectsACallThatHasWaitedInItsSocket(t *testing.T) {
+	racetest.Bubble(t, func(t *testing.T) {
+		c := New(NewPoller())
+		defer c.Close()
+		for _, waited := range []time.Duration{80 * ms, 95 * ms, 80 * ms} {
+			r := &Request{Context: t.Context(), Flow: new(Flow), Arrived: time.Now().Add(-waited), Timeout: 100 * ms}
+			if got, want := c.Submit(r, 1, 0, time.Now()) && r.Wait(), waited == 80*ms; got != want {
+				t.Errorf("after %v: admitted is %v", waited, got)
+			}
+		}
+	})
+}

@@ -1,0 +1,58 @@
+package admission
+
+import (
+	"sync/atomic"
+	"time"
+)
+
+// rejectionHalfLife is how quickly a flow's rejections are forgotten.
+const rejectionHalfLife = 100 * time.Millisecond
+
+// A Flow has the calls of one caller. A busy node shares its time equally between flows. The zero
+// value is ready to use.
+type Flow struct {
+	reportedAt atomic.Int64 // Unix time of the last call that may have reported a cost
+	flooding   atomic.Int32 // from 0 to maxFlooding; see NoteKey
+
+	// Guarded by Controller.mu.
+	jobs     fifo[*job] // except for the quiet ones
+	backlog  backlog
+	rejected int // cost
+	halvedAt time.Time
+}
+
+// excess returns how much more the flow has recently asked for than it got.
+func (f *Flow) excess(now time.Time) int {
+	if halvings := now.Sub(f.halvedAt) / rejectionHalfLife; halvings > 0 {
+		f.rejected >>= halvings
+		f.halvedAt = now
+	}
+	return f.backlog.cost + f.rejected
+}
+
+const (
+	reportMemory = 10 * 60 // seconds
+
+	// A flow carries a flood if more than one call in floodRatio is for a key that was just denied.
+	floodRatio  = 8
+	maxFlooding = 16 * floodRatio
+)
+
+// NoteReport says that a call of the flow may report the cost of a request that has already run.
+func (f *Flow) NoteReport(now time.Time) { f.reportedAt.Store(now.Unix()) }
+
+// NoteKey says whether a call of the flow is for a key that was just denied.
+func (f *Flow) NoteKey(denied bool) {
+	score := f.flooding.Load() - 1
+	if denied {
+		score += floodRatio
+	}
+	f.flooding.Store(min(max(score, 0), maxFlooding)) // a lost update doesn't matter
+}
+
+// NeedsParsing reports whether the flow carries reports or a flood of denied keys. Those calls are
+// decided even if they are rejected, so a port must look into each call. That doubles the cost of a
+// rejection, and a few denials among other traffic are not worth it.
+func (f *Flow) NeedsParsing(now time.Time) bool {
+	return now.Unix()-f.reportedAt.Load() <= reportMemory || f.flooding.Load() > maxFlooding/2
+}

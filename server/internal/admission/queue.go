@@ -1,0 +1,121 @@
+package admission
+
+import "time"
+
+// Work is measured in checks of a batch.
+const (
+	callCost = 32            // of a call with one check, most of which is spent on the protocol
+	quantum  = 16 * callCost // that a flow gets before it is the next one's turn
+)
+
+// A backlog is an amount of queued work.
+type backlog struct{ cost, calls, bytes int }
+
+func (b *backlog) add(other backlog) {
+	b.cost += other.cost
+	b.calls += other.calls
+	b.bytes += other.bytes
+}
+
+// A queue has the jobs that wait for a later round. Flows take turns, and each has its jobs started
+// in order. The jobs of quiet flows come before that, so that a gateway doesn't have to share
+// equally with any number of floods.
+//
+// A canceled job stays in its list, without a cost, until it reaches the front.
+type queue struct {
+	quiet   fifo[*job]
+	flows   fifo[*Flow] // those with jobs
+	backlog backlog
+
+	typical float64 // the excess of the flow that the average call comes from
+
+	tolerance    tolerance
+	nearlyLateAt time.Time
+	rejectedAt   time.Time
+	pace         pace
+	budget       int // of the current round
+}
+
+func (q *queue) isEmpty() bool { return q.quiet.len() == 0 && q.flows.len() == 0 }
+
+// push queues a job that judge has accepted.
+func (q *queue) push(j *job, size backlog) {
+	f := j.request.Flow
+	q.adjust(j, size)
+	if j.quiet {
+		q.quiet.push(j)
+		return
+	}
+	if f.jobs.len() == 0 {
+		q.flows.push(f)
+	}
+	f.jobs.push(j)
+}
+
+// cancel stops counting what is left of a job.
+func (q *queue) cancel(j *job) { q.adjust(j, backlog{-j.left.cost, -j.left.calls, -j.left.bytes}) }
+
+func (q *queue) adjust(j *job, by backlog) {
+	j.request.Flow.backlog.add(by)
+	j.left.add(by)
+	q.backlog.add(by)
+}
+
+// startRound gives the budget of a new round to queued jobs, and returns the rest of it.
+func (q *queue) startRound(processors int, now time.Time) (rest int) {
+	q.pace.endRound(q.budget, !q.isEmpty(), now)
+	q.tolerance.raise(now, q.rejectedAt)
+	budget := processors * q.tolerance.roundCalls() * callCost
+	if q.isEmpty() && !q.isOverloaded(now) {
+		budget *= 2 // saves polls
+	}
+	rest = budget - q.serve(&q.quiet, budget*3/4, now)
+	for rest > 0 && q.flows.len() > 0 {
+		f := q.flows.pop()
+		rest -= q.serve(&f.jobs, min(rest, quantum), now)
+		if f.jobs.len() > 0 {
+			q.flows.push(f)
+		}
+	}
+	rest -= q.serve(&q.quiet, rest, now)
+	q.budget = budget
+	return rest
+}
+
+// serve grants up to budget to the first jobs of a list, and returns how much it has granted. A
+// batch that needs more stays at the front.
+func (q *queue) serve(jobs *fifo[*job], budget int, now time.Time) (granted int) {
+	for granted < budget && jobs.len() > 0 {
+		j := jobs.front()
+		switch {
+		case j.left.cost == 0:
+		case j.granted.Load() == 0 && !q.mayStart(j, now):
+			q.noteRejection(j.request.Flow, j.left.cost, now)
+			j.reject()
+		default:
+			part := min(j.left.cost, budget-granted)
+			granted += part
+			q.adjust(j, backlog{cost: -part})
+			if j.grant(part); j.left.cost > 0 {
+				continue
+			}
+		}
+		q.cancel(j)
+		jobs.pop()
+	}
+	return granted
+}
+
+// A fifo is a first-in, first-out list.
+type fifo[T any] struct{ items []T }
+
+func (f *fifo[T]) len() int    { return len(f.items) }
+func (f *fifo[T]) front() T    { return f.items[0] }
+func (f *fifo[T]) push(item T) { f.items = append(f.items, item) }
+
+func (f *fifo[T]) pop() T {
+	item := f.items[0]
+	clear(f.items[:1])
+	f.items = f.items[1:]
+	return item
+}

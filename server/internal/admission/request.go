@@ -1,0 +1,124 @@
+package admission
+
+import (
+	"context"
+	"time"
+
+	"github.com/overten/sluice/cluster"
+)
+
+// DefaultTimeout is the timeout of a call whose caller has named none.
+const DefaultTimeout = 5 * time.Second
+
+const (
+	// yieldAfter is how many checks a batch decides before it lets other goroutines run.
+	yieldAfter = 8 * cluster.TurnCalls
+	// A batch that started this long ago no longer waits for other flows, because its decisions must
+	// be returned before the node's permit ends.
+	longestShared = 50 * time.Millisecond
+)
+
+// A Request is what a port knows about a call when it arrives. It is also the call's context, so
+// that it reaches package decide through any handler. The fields must not change once it is in use.
+// Except for those of the context, only one goroutine at a time may call its methods.
+type Request struct {
+	context.Context
+	Flow    *Flow
+	Arrived time.Time     // at the socket
+	Timeout time.Duration // from Arrived
+	// Sequential says that the connection carries one call at a time. Such a call is rejected only
+	// after it has waited, because an early rejection would just bring the next call sooner.
+	Sequential bool
+
+	claimed, rejected bool
+	decided           int32       // checks
+	controller        *Controller // nil until it is submitted
+	job               *job        // nil unless the node was busy
+}
+
+type requestKey struct{}
+
+// Deadline returns when the caller gives up. The context may end later than that, because gRPC
+// starts its timer only when it reads the call.
+func (r *Request) Deadline() (time.Time, bool) { return r.Arrived.Add(r.Timeout), true }
+
+// Value implements context.Context.
+func (r *Request) Value(key any) any {
+	if key == (requestKey{}) {
+		return r
+	}
+	return r.Context.Value(key)
+}
+
+// Claim returns the Request in ctx, or nil if there is none. It returns each Request only once, so
+// a request that takes several decisions can be rejected only before the first.
+func Claim(ctx context.Context) *Request {
+	r, ok := ctx.Value(requestKey{}).(*Request)
+	if !ok || r.claimed {
+		return nil
+	}
+	r.claimed = true
+	return r
+}
+
+// IsStale reports whether the call has waited so long that even an idle node would be too late.
+func (r *Request) IsStale(now time.Time) bool {
+	return now.Sub(r.Arrived) > shareOf(r.Timeout, maxShare)
+}
+
+// IsSubmitted reports whether the request was passed to [Controller.Submit].
+func (r *Request) IsSubmitted() bool { return r.controller != nil }
+
+// FoundBusy reports whether the node was busy when the request was submitted. Only then can Wait block.
+func (r *Request) FoundBusy() bool { return r.job != nil || r.rejected }
+
+// Wait blocks until a submitted request may start. It returns false if the request is rejected.
+func (r *Request) Wait() bool {
+	if r.rejected {
+		return false
+	}
+	if r.job == nil {
+		return time.Since(r.Arrived) <= shareOf(r.Timeout, maxShare)
+	}
+	<-r.job.changed
+	r.job.started = time.Now()
+	if r.rejected = r.job.rejected.Load() || r.job.started.Sub(r.Arrived) > r.job.maxWait; r.rejected {
+		r.Leave()
+		return false
+	}
+	r.job.inFlight = true
+	r.controller.queue.pace.inFlight.Add(1)
+	return true
+}
+
+// Share implements [cluster.Turn] for a batch that has started.
+func (r *Request) Share() {
+	r.decided += cluster.TurnCalls
+	for j := r.job; j != nil && !j.has(int(r.decided)) && time.Since(j.started) < longestShared; {
+		<-j.changed
+	}
+	if r.decided%yieldAfter == 0 {
+		r.controller.yield()
+	}
+}
+
+// Leave takes the rest of a request out of the queue. It may be called more than once.
+func (r *Request) Leave() {
+	if j := r.job; j != nil && !j.has(j.cost) {
+		r.controller.mu.Lock()
+		defer r.controller.mu.Unlock()
+		r.controller.queue.cancel(j)
+	}
+}
+
+// End says that the call is over, or waits for something other than the cluster. Call it if Wait has
+// returned true. answered says that the call has a decision. Further calls do nothing.
+func (r *Request) End(answered bool) {
+	if j := r.job; j != nil && j.inFlight {
+		j.inFlight = false
+		now := time.Now()
+		r.controller.mu.Lock()
+		defer r.controller.mu.Unlock()
+		r.controller.queue.end(j, answered, now)
+	}
+}

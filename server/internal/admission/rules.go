@@ -1,0 +1,134 @@
+package admission
+
+import "time"
+
+// This file has the rules by which a queue rejects calls.
+
+// Limits on what is queued.
+const (
+	maxFlowBytes = 64 << 20 // of requests; further ones are rejected
+	maxBytes     = 256 << 20
+
+	// With more calls than these, further ones wait where renewals can't overtake them: a gRPC
+	// connection is nearly out of streams, or the node stops reading floods.
+	maxFlowCalls = 384
+	maxCalls     = 4096
+)
+
+// A node is overloaded from a rejection until calmAfter has passed without another one, and also
+// when calls have been queued for overloadAfter without a break.
+const (
+	overloadAfter = 500 * time.Millisecond
+	calmAfter     = time.Second
+)
+
+// A flow is quiet if the typical excess is quietRatio times its own. The typical excess is an average
+// over about typicalCalls calls.
+const (
+	quietRatio   = 4
+	typicalCalls = 64
+)
+
+const (
+	roundsPerCall  = 4    // that a started call needs, on this node and on others
+	slowRoundRatio = 50   // rounds are slow if fewer than this many fit into a timeout
+	nearlyLate     = 0.8  // share of the timeout
+	inFlightShare  = 0.25 // of the timeout, that the average call may take on a congested node
+)
+
+func (q *queue) isOverloaded(now time.Time) bool {
+	return q.pace.busy >= overloadAfter || now.Sub(q.rejectedAt) < calmAfter
+}
+
+// judge says whether an arriving call is accepted, and whether its flow is quiet.
+func (q *queue) judge(r *Request, size backlog, now time.Time) (accepted, quiet bool) {
+	q.tolerance.raise(now, q.rejectedAt)
+	if (r.Flow.backlog.calls >= maxFlowCalls || q.backlog.calls >= maxCalls) && q.pace.busy > r.Timeout {
+		q.tolerance.lower(now)
+	}
+	excess := float64(r.Flow.excess(now) + size.cost)
+	q.typical += (excess - q.typical) * min(float64(size.cost)/(typicalCalls*callCost), 1)
+	quiet = excess*quietRatio <= q.typical && size.cost <= quantum
+	fits := r.Flow.backlog.bytes+size.bytes <= maxFlowBytes && q.backlog.bytes+size.bytes <= maxBytes
+	if accepted = fits && !r.IsStale(now) && (quiet || q.hasTimeFor(r, size.cost, now)); !accepted {
+		q.noteRejection(r.Flow, size.cost, now)
+	}
+	return accepted, quiet
+}
+
+func (q *queue) noteRejection(f *Flow, cost int, now time.Time) {
+	f.rejected += cost
+	q.rejectedAt = now
+}
+
+// hasTimeFor reports whether an arriving call of a flow that isn't quiet will probably be in time.
+func (q *queue) hasTimeFor(r *Request, cost int, now time.Time) bool {
+	wait := now.Sub(r.Arrived)
+	if r.Sequential {
+		return wait <= q.tolerance.atStart(r.Timeout)
+	}
+	if q.backlog.cost >= q.budget { // else the next round has room for it
+		wait += q.expectedWait(r.Flow.backlog.cost+cost, now)
+	}
+	return wait <= q.tolerance.onArrival(r.Timeout) && !q.isCongested(r.Timeout, now)
+}
+
+// expectedWait estimates how long the node needs to do so much work for one flow. It returns 0 unless
+// the node is overloaded: at the start of a burst, the node is busy reading and seems slow.
+func (q *queue) expectedWait(cost int, now time.Time) time.Duration {
+	if !q.isOverloaded(now) {
+		return 0
+	}
+	// Meanwhile each other flow gets as much, or all that it has.
+	return q.pace.timeFor(max(min(cost*q.flows.len(), q.backlog.cost), cost))
+}
+
+// isCongested reports whether started calls take too long because the node is short of CPU time. Each
+// of a call's trips between nodes then waits for a processor. A shorter queue doesn't help with that,
+// but fewer calls in flight do.
+//
+// If rounds are fast, calls are slow for some other reason, such as a frozen peer.
+func (q *queue) isCongested(timeout time.Duration, now time.Time) bool {
+	struggling := q.isOverloaded(now) || now.Sub(q.nearlyLateAt) < paceMemory
+	limit := max(q.pace.endsIn(shareOf(timeout, inFlightShare)), q.budget/callCost)
+	return struggling && isSlow(q.pace.round, timeout) && int(q.pace.inFlight.Load()) > limit
+}
+
+func isSlow(round, timeout time.Duration) bool { return round*slowRoundRatio > timeout }
+
+// mayStart reports whether a job that has reached the front is still in time, and sets its maxWait.
+func (q *queue) mayStart(j *job, now time.Time) bool {
+	r := j.request
+	wait := now.Sub(r.Arrived)
+	if j.cost > quantum && q.flows.len() > 0 { // a long batch that has to share its rounds
+		wait += q.expectedWait(j.cost, now)
+	}
+	abandoned := r.Err() != nil
+	if abandoned || r.IsStale(now) || wait+roundsPerCall*q.pace.round > r.Timeout {
+		q.tolerance.lower(now)
+	}
+	j.maxWait = q.maxWait(j)
+	return !abandoned && wait <= j.maxWait
+}
+
+// maxWait returns the longest wait after which a job may still start.
+func (q *queue) maxWait(j *job) time.Duration {
+	if j.quiet {
+		return shareOf(j.request.Timeout, maxShare)
+	}
+	return q.tolerance.atStart(j.request.Timeout)
+}
+
+// end notes the end of a job that has started.
+func (q *queue) end(j *job, answered bool, now time.Time) {
+	q.pace.inFlight.Add(-1)
+	q.pace.recent++
+	took := now.Sub(j.request.Arrived)
+	if !answered || took < shareOf(j.request.Timeout, nearlyLate) {
+		return
+	}
+	q.nearlyLateAt = now
+	if j.started.Sub(j.request.Arrived) > took/8 { // else waiting was not the cause
+		q.tolerance.lower(now)
+	}
+}

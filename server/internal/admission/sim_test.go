@@ -1,0 +1,213 @@
+package admission
+
+import (
+	"context"
+	"math/rand/v2"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/overten/sluice/internal/testrand"
+)
+
+// A sim is a node in virtual time, with a real queue. In each round it reads all that has arrived, and
+// then does the work that the queue grants. Both take CPU time.
+type sim struct {
+	t          *testing.T
+	random     *rand.Rand
+	queue      queue
+	processors int
+	callTime   time.Duration // of a served call with one check; a rejection takes a sixth of it
+	trips      int           // rounds that a started call waits for other nodes
+	// The node is stopped for stopFor, once in stopEvery.
+	stopEvery, stopFor time.Duration
+
+	now, stopped time.Time
+	rounds       int
+	callers      []*caller
+	calls        []*simCall // accepted, and not ended
+}
+
+// A caller sends calls on one flow: at a rate, or whenever it has fewer than window in flight.
+type caller struct {
+	flow       Flow
+	rate       float64 // calls a second
+	window     int
+	checks     int
+	timeout    time.Duration
+	givesUp    time.Duration // if that is earlier than the timeout that it sends
+	remote     time.Duration // that a started call waits without using the CPU
+	sequential bool
+
+	next     time.Time
+	inFlight int
+	outcomes
+}
+
+type outcomes struct {
+	inTime, late, rejected int // late calls were charged
+	slowest                time.Duration
+}
+
+func (o outcomes) sent() int { return o.inTime + o.late + o.rejected }
+
+type simCall struct {
+	*job
+	context.Context
+	sim       *sim
+	caller    *caller
+	worked    int64
+	doneRound int
+	doneAt    time.Time
+}
+
+func (c *simCall) Err() error {
+	if c.caller.givesUp > 0 && c.sim.now.Sub(c.request.Arrived) > c.caller.givesUp {
+		return context.Canceled
+	}
+	return nil
+}
+
+func newSim(t *testing.T) *sim {
+	start := time.Unix(1e9, 0)
+	s := &sim{t: t, random: testrand.New(t), processors: 1, callTime: 100 * time.Microsecond, trips: 2, now: start, stopped: start}
+	s.queue.pace.began = start
+	return s
+}
+
+// capacity returns how many calls of so many checks the node can serve in a second, without stops.
+func (s *sim) capacity(checks int) float64 {
+	return float64(s.processors) * callCost / float64(costOf(checks)) / s.callTime.Seconds()
+}
+
+// add adds callers that share the rate.
+func (s *sim) add(count int, rate float64, timeout time.Duration, changes ...func(*caller)) (added []*caller) {
+	for range count {
+		c := &caller{rate: rate / float64(count), checks: 1, timeout: timeout, next: s.now}
+		for _, change := range changes {
+			change(c)
+		}
+		added = append(added, c)
+	}
+	s.callers = append(s.callers, added...)
+	return added
+}
+
+func total(callers []*caller) (sum outcomes) {
+	for _, c := range callers {
+		sum = outcomes{sum.inTime + c.inTime, sum.late + c.late, sum.rejected + c.rejected, max(sum.slowest, c.slowest)}
+	}
+	return sum
+}
+
+func (s *sim) use(cpu time.Duration) {
+	s.now = s.now.Add(cpu / time.Duration(s.processors))
+	if s.stopEvery > 0 && s.now.Sub(s.stopped) >= s.stopEvery {
+		s.stopped, s.now = s.now, s.now.Add(s.stopFor)
+	}
+}
+
+// run has the callers send for so long, and then removes them. Their calls may still be in flight.
+func (s *sim) run(d time.Duration) {
+	for end := s.now.Add(d); s.now.Before(end); {
+		s.round()
+	}
+	s.callers = nil
+}
+
+// finish ends all calls, and checks that they have left nothing behind.
+func (s *sim) finish() {
+	for len(s.calls) > 0 {
+		s.round()
+	}
+	if q := &s.queue; q.backlog != (backlog{}) || !q.isEmpty() || q.pace.inFlight.Load() != 0 {
+		s.t.Errorf("left behind: %+v, %d in flight", q.backlog, q.pace.inFlight.Load())
+	}
+}
+
+func (s *sim) round() {
+	s.rounds++
+	polled := s.now
+	for _, i := range s.random.Perm(len(s.callers)) {
+		c := s.callers[i]
+		for range c.window - c.inFlight {
+			s.arrive(c, polled)
+		}
+		for c.rate > 0 && !c.next.After(polled) {
+			s.arrive(c, c.next)
+			c.next = c.next.Add(time.Duration((0.5 + s.random.Float64()) / c.rate * float64(time.Second)))
+		}
+	}
+	if rest := s.queue.startRound(s.processors, s.now); rest > 0 && !s.queue.isEmpty() {
+		s.t.Fatal("a job waits although the round has budget left")
+	}
+	s.calls = slices.DeleteFunc(s.calls, s.work)
+	s.recount()
+	if s.now.Equal(polled) {
+		s.use(200 * time.Microsecond) // idle
+	}
+}
+
+func (s *sim) arrive(from *caller, at time.Time) {
+	s.use(s.callTime / 6)
+	c := &simCall{Context: context.Background(), sim: s, caller: from}
+	r := &Request{Context: c, Flow: &from.flow, Arrived: at, Timeout: from.timeout, Sequential: from.sequential}
+	size := backlog{cost: costOf(from.checks), calls: 1}
+	accepted, quiet := s.queue.judge(r, size, s.now)
+	if !accepted {
+		from.rejected++
+		return
+	}
+	c.job = &job{request: r, cost: size.cost, quiet: quiet}
+	s.queue.push(c.job, size)
+	s.calls = append(s.calls, c)
+	from.inFlight++
+}
+
+// work does what the queue has granted to a call, and reports whether the call has ended.
+func (s *sim) work(c *simCall) (ended bool) {
+	if c.rejected.Load() {
+		if c.worked > 0 {
+			s.t.Fatal("a call was rejected after it had started")
+		}
+		c.caller.rejected++
+		c.caller.inFlight--
+		return true
+	}
+	if granted := c.granted.Load(); granted > c.worked {
+		cpu := s.callTime * time.Duration(granted-c.worked) / callCost
+		if c.worked == 0 {
+			c.started = s.now
+			s.queue.pace.inFlight.Add(1)
+			cpu -= s.callTime / 6
+		}
+		s.use(cpu)
+		c.worked, c.doneRound, c.doneAt = granted, s.rounds+s.trips, s.now.Add(c.caller.remote)
+	}
+	if !c.has(c.cost) || s.rounds < c.doneRound || s.now.Before(c.doneAt) {
+		return false
+	}
+	took := s.now.Sub(c.request.Arrived)
+	inTime := took <= c.caller.timeout && c.Err() == nil
+	s.queue.end(c.job, inTime, s.now)
+	if c.caller.inFlight--; inTime {
+		c.caller.inTime++
+		c.caller.slowest = max(c.caller.slowest, took)
+	} else {
+		c.caller.late++
+	}
+	return true
+}
+
+// recount compares the queue's total with the calls.
+func (s *sim) recount() {
+	var want backlog
+	for _, c := range s.calls {
+		if left := c.cost - int(c.worked); left > 0 {
+			want.add(backlog{cost: left, calls: 1})
+		}
+	}
+	if s.queue.backlog != want {
+		s.t.Fatalf("the queue counts %+v, and has %+v", s.queue.backlog, want)
+	}
+}
