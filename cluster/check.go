@@ -91,11 +91,15 @@ func (n *Node) decide(ctx context.Context, calls []*peer.Call, answer func(i int
 	r := &request{node: n, ctx: ctx, calls: calls, answer: answer}
 	pending := make([]int, 0, len(calls))
 	for i, c := range calls {
-		if refuses || int(c.Key.Partition) >= n.Partitions {
+		switch {
+		case refuses || int(c.Key.Partition) >= n.Partitions:
 			answer(i, peer.Answer{Undecided: true})
-			continue
+		case arrivedTooLate(c, now):
+			n.counts.refused.Add(1)
+			answer(i, peer.Answer{Err: ErrOverloaded})
+		default:
+			pending = append(pending, i)
 		}
-		pending = append(pending, i)
 	}
 	changed := n.routesChanged.Load()
 	if waiting := r.tryInTurn(pending); len(waiting) > 0 {

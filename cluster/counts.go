@@ -16,7 +16,7 @@ type Counts struct {
 	Lost     uint64 // partitions that it began with nothing, as holder and copies were gone, or whose stored counts are lost
 	Waited   uint64 // calls that had to wait at first, as no node with a permit was known
 	Received uint64 // calls that other nodes forwarded to this one
-	Refused  uint64 // of these, checks that were refused because this node was overloaded
+	Refused  uint64 // of these, checks and acquisitions that were rejected because this node was overloaded
 	// Forwarded has the calls that this node forwarded and that came back, by outcome.
 	Forwarded struct{ Decided, Undecided, Unknown, Failed uint64 }
 	// RefusedPeers and RefusedGossip count the connections of other nodes that this one refused at its two ports, by reason. There
@@ -126,3 +126,6 @@ func (n *Node) Placement() (owners, holders []string) {
 	}
 	return owners, holders
 }
+
+// Refused returns Counts().Refused, and takes no lock.
+func (n *Node) Refused() uint64 { return n.counts.refused.Load() }

@@ -8,7 +8,7 @@ import (
 	"github.com/overten/sluice/limiter"
 )
 
-// ErrOverloaded is returned for a check that was refused, and not counted, because the node would have decided it too late.
+// ErrOverloaded is returned for a check or acquisition that was rejected, and not counted, because the node would have decided it too late.
 var ErrOverloaded = peer.ErrOverloaded
 
 // A Gate makes calls take turns with all else that the node decides.
@@ -29,7 +29,7 @@ type Turn interface {
 // up nobody.
 const TurnCalls = 64
 
-// SetGate sets the Gate for calls that other nodes forward, and for those of Ask. Without one nothing is refused.
+// SetGate sets the Gate for calls that other nodes forward, and for those of Ask.
 func (n *Node) SetGate(g Gate) { n.gate.Store(&g) }
 
 // tryInTurn blocks until the calls have their turn at the Gate, answers or forwards those that it can, and leaves the turn.
@@ -57,6 +57,12 @@ func (r *request) tryInTurn(pending []int) (waiting []int) {
 		turn.Share()
 	}
 	return append(waiting, r.try(pending)...)
+}
+
+// arrivedTooLate reports whether a forwarded call was delayed so long that its answer would probably
+// miss the deadline. Renewals and releases are useful even then.
+func arrivedTooLate(c *peer.Call, now limiter.Instant) bool {
+	return (c.Kind == peer.Check || c.Kind == peer.Acquire) && c.ReturnTime > 0 && c.Deadline.Sub(now) < c.ReturnTime
 }
 
 // refuseChecks answers the checks among pending with ErrOverloaded, and returns the other calls, unanswered. Both are indexes in

@@ -21,6 +21,7 @@ const (
 	NoSeedReached         // the node has met none of those in --join
 	CountsMissing         // counts were lost, so some keys may exceed their limits
 	LimitsHalved          // counts were lost, and --when-lost has halved the limits of those keys
+	Overloaded            // the node rejects calls for lack of CPU time
 )
 
 // Nodes begin their problems and notes with these texts, so that KindOf recognizes them.
@@ -30,6 +31,7 @@ const (
 	KeyTableFull   = "the key table is full, so "
 	NewKeysDenied  = "requests with new keys are denied" // follows KeyTableFull
 	CountsUnsaved  = "counts have not been saved to disk"
+	NodeOverloaded = "the node is overloaded"
 	SeedsUnreached = "the node could not reach any other node in --join"
 )
 
@@ -60,6 +62,8 @@ func KindOf(text string) Kind {
 		return TableFull
 	case begins(SeedsUnreached):
 		return NoSeedReached
+	case begins(NodeOverloaded):
+		return Overloaded
 	case begins(CountsUnsaved):
 		return DiskBehind
 	case strings.Contains(text, MayExceedLimits):

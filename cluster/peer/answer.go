@@ -21,6 +21,7 @@ type answerSender struct {
 	transport *Transport
 	wake      signal                // for Forward: there is something to send
 	offset    ownership.ClockOffset // of the other node's clock, by the stamps on this stream; only receiveCalls uses it
+	delays    delays                // only receiveCalls uses it
 
 	mu      sync.Mutex   // guards encoded
 	encoded []rawMessage // each is a ForwardResponse
@@ -134,6 +135,7 @@ func (s *answerSender) decide(ctx context.Context, stamp limiter.Instant, receiv
 	now := s.transport.Clock()
 	s.offset.Observe(stamp, now)
 	sent := stamp.Add(s.offset.Min())
+	returnTime := s.delays.observe(now.Sub(sent), now)
 	calls := make([]*Call, 0, len(received))
 	ids := make([]callID, 0, len(received))
 	for i := range received {
@@ -143,6 +145,7 @@ func (s *answerSender) decide(ctx context.Context, stamp limiter.Instant, receiv
 			s.add(id, &Answer{Undecided: true})
 			continue
 		}
+		c.ReturnTime = returnTime
 		calls, ids = append(calls, &c.Call), append(ids, id)
 	}
 	if len(calls) > 0 {

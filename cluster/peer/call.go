@@ -66,13 +66,16 @@ type Call struct {
 	Trace    *Trace          // nil: nobody traces the call
 	Hops     int             // how often the call was forwarded, this time included; 0 to 255
 	Deadline limiter.Instant // by the clock of the node that has the Call: nobody waits for the answer afterwards
+	// ReturnTime estimates how long the answer to a forwarded call will be delayed on its way to the
+	// client. The Transport sets it for the Handler. It is not sent.
+	ReturnTime time.Duration
 }
 
 // A Trace names the span of a trace that a call belongs to, as in W3C's traceparent: 16 bytes for the trace's
 // id, 8 for the span's, and one of flags.
 type Trace [16 + 8 + 1]byte
 
-// ErrOverloaded is the error for a check that was refused, and not counted, because the node would have decided it too late.
+// ErrOverloaded is the error for a check or acquisition that was rejected, and not counted, because the node would have decided it too late.
 var ErrOverloaded = errors.New("the node that decides is overloaded: nothing was decided")
 
 // An Answer is what became of a Call. The call was decided unless one of Undecided, Unknown and Err is set.
