@@ -1,6 +1,9 @@
 package server
 
-import "github.com/overten/sluice/cluster/gossip"
+import (
+	"github.com/overten/sluice/cluster/gossip"
+	"github.com/overten/sluice/server/internal/admission"
+)
 
 // SetPartitions has a node of a cluster divide the keys into n partitions.
 func SetPartitions(c *Config, n int) { c.partitions = n }
@@ -10,6 +13,9 @@ func SetDraining(n *Node) { n.phase.Store(draining) }
 
 // SetNetwork makes a node use network instead of the operating system's sockets.
 func SetNetwork(c *Config, network gossip.Network) { c.network = network }
+
+// SetAdmission gives a node its admission controller.
+func SetAdmission(c *Config, controller *admission.Controller) { c.admission = controller }
 
 // Problems returns what the node's status reports, even if it has no cluster.
 func Problems(n *Node) []string { return n.problems() }

@@ -23,12 +23,12 @@ import (
 	"github.com/overten/sluice/server/decide"
 	"github.com/overten/sluice/server/envoy"
 	"github.com/overten/sluice/server/httpauth"
+	"github.com/overten/sluice/server/internal/admission"
 	"github.com/overten/sluice/server/keynames"
 	"github.com/overten/sluice/server/lookup"
 	"github.com/overten/sluice/server/metrics"
 	"github.com/overten/sluice/server/reload"
 	"github.com/overten/sluice/server/rpc"
-	"github.com/overten/sluice/server/secure/securerpc"
 	"github.com/overten/sluice/server/topkeys"
 	"github.com/overten/sluice/server/trace"
 )
@@ -75,8 +75,9 @@ type Config struct {
 	Healthcheck string
 	Metrics     string // address, host:port, of a port in plain text that only has /metrics; "": none
 
-	partitions int            // of a cluster in tests; 0: Partitions
-	network    gossip.Network // replaces the operating system's sockets in tests; otherwise nil
+	partitions int                   // of a cluster in tests; 0: Partitions
+	admission  *admission.Controller // of a slow node in tests; otherwise nil
+	network    gossip.Network        // replaces the operating system's sockets in tests; otherwise nil
 }
 
 // A Node is a running node. Its methods are safe for concurrent use. End it with [Node.Shutdown].
@@ -106,6 +107,7 @@ type Node struct {
 	metrics  *metrics.Metrics
 	topKeys  *topkeys.Sketch // of denials
 	requests *topkeys.Sketch
+	overload overloadWatch
 	seen     keynames.Seen
 	reloader *reload.Reloader // owns the policy and the rules for Envoy; see currentPolicy
 	xds      *xdsRules        // nil: the node gets no rules by xDS
@@ -286,8 +288,9 @@ func (n *Node) serve(c *Config, secrets limiter.Secrets) {
 	of := decide.Config{
 		Table: n.table, Hasher: hasher, Sealer: limiter.NewSealer(secrets, c.partitions), Policy: c.Policy, Clock: n.clock, Log: c.Log,
 		Metrics: n.metrics, TopKeys: n.topKeys, Requests: n.requests, Seen: &n.seen, WhyUndecided: n.whyUndecided, Lookups: n.lookups,
+		Admission: c.admission,
 	}
-	port := rpc.Config{Options: securerpc.ServerOptions(n.guards.grpc), NotReady: n.notReady}
+	port := rpc.Config{Guard: n.guards.grpc, NotReady: n.notReady}
 	if n.cluster != nil {
 		of.Cluster, port.Topology = n.cluster, topology{n.cluster}
 	}
@@ -298,7 +301,6 @@ func (n *Node) serve(c *Config, secrets limiter.Secrets) {
 	n.decider = decide.New(of)
 	port.Decider = n.decider
 	n.rpc = rpc.NewServer(port)
-	n.decider.SetGate(n.rpc.Gate())
 	if n.cluster != nil {
 		n.cluster.SetGate(n.rpc.Gate())
 	}
@@ -334,7 +336,8 @@ func (n *Node) serveHTTP(c *Config) {
 		Decider: n.decider, Log: c.Log, Tokens: n.guards.tokens, Fields: c.HTTPFields,
 		NotReady: n.notReady, Guard: n.guards.http,
 	})
-	n.workers.Go(func() { n.reportFailure(n.http.Serve(n.rpc.Turns().Listen(n.httpLis))) })
+	turns := n.rpc.Turns()
+	n.workers.Go(func() { n.reportFailure(n.http.Serve(turns.Listen(turns.PaceAccepts(n.httpLis)))) })
 	n.guards.http.WarnIfOpen("HTTP", n.httpLis.Addr())
 }
 

@@ -108,6 +108,8 @@ func (n *Node) problems() (all []string) {
 	if n.xds != nil {
 		all = append(all, n.xds.problems()...)
 	}
+	now, _ := n.clock()
+	all = append(all, n.overload.problems(now)...)
 	return append(all, n.lookups.Status().Problems()...)
 }
 

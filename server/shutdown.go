@@ -43,6 +43,7 @@ func (n *Node) Shutdown(ctx context.Context) error {
 	}
 	n.workers.Wait()
 	n.lookups.Close()
+	n.decider.Admission.Close()
 	if n.tracer != nil {
 		n.tracer.Shutdown(ctx)
 	}

@@ -27,7 +27,7 @@ func sweepStep(keys, maxKeys int) int {
 	return min(sweepKeys, (2*keys+limiter.PageRecords*min(keys, Partitions)+Partitions)/sweepSteps+1)
 }
 
-// sweep removes idle keys from the table, and moves the time windows of n.topKeys and n.requests on. It blocks until ctx ends.
+// sweep removes idle keys from the table, and updates n.topKeys, n.requests and n.overload. It blocks until ctx ends.
 // maxKeys is the capacity of the table: the sweep is faster when that is almost reached.
 func (n *Node) sweep(ctx context.Context, maxKeys int) {
 	ticker := time.NewTicker(sweepEvery)
@@ -43,6 +43,7 @@ func (n *Node) sweep(ctx context.Context, maxKeys int) {
 			}
 			n.topKeys.Tick(wall)
 			n.requests.Tick(wall)
+			n.overload.observe(n.rejectedCalls(), now)
 			n.table.Sweep(now, sweepStep(n.table.Keys(), maxKeys))
 		}
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/overten/sluice/internal/rpcerror"
 	"github.com/overten/sluice/limiter"
 	"github.com/overten/sluice/limiter/contract"
+	"github.com/overten/sluice/server/internal/admission"
 	"github.com/overten/sluice/server/metrics"
 	"github.com/overten/sluice/server/topkeys"
 )
@@ -28,10 +29,13 @@ type Call struct {
 	id       string // the request id; "" if there is none yet
 	rules    *rules // of the policy when it began: it goes by them to its end
 	began    limiter.Instant
-	now      limiter.Instant // when it began, or stopped waiting for lookups
+	now      limiter.Instant // when it began, or stopped waiting for admission or lookups
 	wall     time.Time       // the same by the wall clock
 	deadline limiter.Instant // 0 until it is needed
 	followUp bool            // see followup.go
+
+	request  *admission.Request // nil: the call needs no admission
+	rejected bool
 
 	deferred []deferred // items that the cluster is to decide
 	permits  permits    // of the decisions of this node
@@ -72,7 +76,8 @@ func (c *Call) End(err *error) {
 		*err = Panicked(c.service.Log, c.method.String(), c.RequestID(), p)
 	}
 	code := status.Code(*err)
-	if *err != nil && c.method != metrics.CheckStream { // the port logs the error that ends a stream
+	// The port logs the error that ends a stream, and CountRefusal logs rejections.
+	if *err != nil && c.method != metrics.CheckStream && !c.rejected {
 		LogFailure(c.ctx, c.service.Log, "call failed", c.method.String(), c.RequestID(), *err)
 	}
 	if c.span != nil {
@@ -84,6 +89,9 @@ func (c *Call) End(err *error) {
 	c.tally.Flush()
 	if code == codes.OK {
 		code = c.failure
+	}
+	if c.request != nil {
+		c.request.End(code == codes.OK)
 	}
 	now, _ := c.service.Clock()
 	c.service.Metrics.Called(c.stripe, c.method, code, now.Sub(c.began))
@@ -115,8 +123,8 @@ func (c *Call) Began() limiter.Instant { return c.began }
 
 // How long a call waits for its decision.
 const (
-	defaultWait = 5 * time.Second // if its caller gave no deadline
-	longestWait = time.Hour       // as nodes send each other no later deadline
+	defaultWait = admission.DefaultTimeout // if its caller gave no deadline
+	longestWait = time.Hour                // as nodes send each other no later deadline
 )
 
 // Deadline returns until when the call is to be decided, by the node's clock. Unless SetTimeout was called, the first call fixes

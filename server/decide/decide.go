@@ -31,16 +31,23 @@ func (c *Call) One(item Item) (Result, error) {
 // shortly after the Deadline. An item that is wrong or was not decided has an error in its result. If Each itself returns one, no
 // result may be used, though items may have been counted. results must be as long as items. The caller still ends the call.
 func (c *Call) Each(items []Item, results []Result) error {
+	if err := c.admit(items); err != nil {
+		return err
+	}
 	var turn cluster.Turn
+	if c.request != nil {
+		turn = c.request
+	}
 	if gate := c.service.gate; gate != nil && len(items) >= cluster.TurnCalls && len(items) <= MaxBatch && items[0].Rule == nil {
 		if turn = gate.Enter(len(items), c.Deadline()); turn == nil {
 			c.CountRefusal(len(items))
-			return Overloaded()
+			return c.service.rejections.errorAt(c.wall)
 		}
 	}
 	if err := c.StartEach(items, results, turn); err != nil {
 		return err
 	}
+	defer c.noteDenials(items, results)
 	return c.FinishEach(results)
 }
 
@@ -73,7 +80,7 @@ func (c *Call) decideMany(items []Item, results []Result, turn cluster.Turn) err
 // The only error is that the call's context has ended: earlier groups stay counted. The caller validates the number of items
 // before, leaves turn, and has FinishEach decide the deferred items.
 func (c *Call) decideInGroups(group []resolved, items []Item, results []Result, turn cluster.Turn) error {
-	now, wall := c.began, c.wall
+	now, wall := c.now, c.wall
 	for first := 0; first < len(items); first += len(group) {
 		if turn != nil && first > 0 {
 			turn.Share()
@@ -313,7 +320,7 @@ func (c *Call) ask(results []Result, together bool) (forwarded bool) {
 		switch {
 		case c.list != "" && !together && d.lease == nil && !d.ofRule && errors.Is(a.Err, cluster.ErrOverloaded):
 			if overloaded == nil {
-				overloaded = Overloaded()
+				overloaded = c.service.rejections.errorAt(c.wall)
 				c.CountRefusal(c.items)
 			}
 			*r = Result{Err: overloaded}
@@ -381,7 +388,7 @@ type decidedBy struct {
 func (c *Call) record(it *resolved, item *Item, r *Result, by decidedBy) {
 	counters := c.countersOf(it.tier)
 	if it.expectsReport && r.Allowed && !by.overruled {
-		c.service.Table.Reports().Expect(it.key, c.began)
+		c.service.Table.Reports().Expect(it.key, c.now)
 	}
 	if why := it.liftShadow(r); why != limiter.ReasonNone && (it.lease == nil || !by.overruled) {
 		c.recordShadow(it, why)

@@ -22,6 +22,9 @@ type Item struct {
 	Period    bool // Result.Per is wanted; not for a run
 	// ExpectsReport says that the real cost of a check may be reported later: see [Service.ClaimReports].
 	ExpectsReport bool
+	// MayBeReport says that the cost may be that of a request that has already run. An overloaded node
+	// still counts it.
+	MayBeReport bool
 	// Meters has the Name and the Cost of each meter that the item takes, each name once. The call uses this memory for Result.Meters. A
 	// port may leave out all beyond contract.MaxMeters but one.
 	Meters limiter.Meters

@@ -123,6 +123,9 @@ const patienceMetadata = "x-sluice-patience-ms"
 
 // patience returns how long after the call's beginning its caller needs a decision.
 func (c *Call) patience() time.Duration {
+	if c.request != nil {
+		c.request.End(false) // a slow lookup is no sign of overload
+	}
 	total := c.Deadline().Sub(c.began)
 	for _, value := range metadata.ValueFromIncomingContext(c.ctx, patienceMetadata) {
 		if ms, err := strconv.ParseUint(value, 10, 32); err == nil {

@@ -20,6 +20,16 @@ func (c *Call) WithOrganization(item Item) (Result, error) {
 	if p := c.rules.policy; p.KeyLookup() == nil && p.Organizations() == 0 {
 		return c.One(item)
 	}
+	items := []Item{item}
+	if err := c.admit(items); err != nil {
+		return Result{}, err
+	}
+	result, err := c.decideWithOrganization(item)
+	c.noteDenials(items, []Result{result})
+	return result, err
+}
+
+func (c *Call) decideWithOrganization(item Item) (Result, error) {
 	if c.ctx.Err() != nil {
 		return Result{}, expired(false)
 	}

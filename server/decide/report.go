@@ -7,7 +7,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	grpcpeer "google.golang.org/grpc/peer"
 	"google.golang.org/grpc/status"
 
 	"github.com/overten/sluice/internal/throttle"
@@ -166,25 +165,6 @@ func (c *Call) recordShadow(it *resolved, why limiter.Reason) {
 			slog.String("tier", it.tier.Name()), slog.String("reason", sluicev1.Reason(why).String()),
 			slog.String("identity", it.key.ID.String()), c.nameOf(it), slog.Int64("more", events-1))
 	}
-}
-
-// CountRefusal counts one batch that the node had no time for, wholly or in part. checks is its length, which End then counts as
-// the call's items. At most once in refusalEvery it logs the address of the client: while a node is overloaded, that is mostly
-// the one that sends too much. It does not end the call.
-func (c *Call) CountRefusal(checks int) {
-	c.items = checks
-	c.service.Metrics.Refused(c.method)
-	events := c.service.refusalLines.Count(c.wall, refusalEvery)
-	if events == 0 {
-		return
-	}
-	attrs := []slog.Attr{slog.String("call", c.method.String())}
-	if client, ok := grpcpeer.FromContext(c.ctx); ok {
-		attrs = append(attrs, slog.String("client", client.Addr.String()))
-	}
-	c.service.Log.LogAttrs(c.ctx, slog.LevelWarn, "rejecting batches because the responses would arrive too late: "+
-		"a client is sending too many checks, or the nodes need more CPU",
-		append(attrs, slog.Int64("more", events-1))...)
 }
 
 // recordUnknownTier counts and logs an item that fails as the policy lacks the tier name, or refuses such limits, or as the item

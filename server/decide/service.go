@@ -3,6 +3,7 @@ package decide
 import (
 	"cmp"
 	"context"
+	"hash/maphash"
 	"log/slog"
 	"sync/atomic"
 	"time"
@@ -12,6 +13,7 @@ import (
 	"github.com/overten/sluice/internal/throttle"
 	"github.com/overten/sluice/limiter"
 	"github.com/overten/sluice/limiter/policy"
+	"github.com/overten/sluice/server/internal/admission"
 	"github.com/overten/sluice/server/keynames"
 	"github.com/overten/sluice/server/lookup"
 	"github.com/overten/sluice/server/metrics"
@@ -58,15 +60,20 @@ type Config struct {
 	Lookups *lookup.Cache
 	// WhyUndecided returns what may have kept a call from being decided, "" if nothing is known. Its caller gets that. nil: nothing ever is.
 	WhyUndecided func() string
+	// Admission decides when calls start, and rejects them under overload. nil: the Service makes one.
+	Admission *admission.Controller
 }
 
 // A Service decides for all ports of a node. Its methods are safe for concurrent use.
 type Service struct {
 	Config
 	rules atomic.Pointer[rules]
-	gate  cluster.Gate    // nil: no batch waits or is refused
+	gate  cluster.Gate    // of SetGate; usually nil
 	ended context.Context // ends with CutOff
 	end   context.CancelFunc
+
+	rejections rejections
+	denied     deniedKeys
 
 	shadowLines, refusalLines, otherTierLines, meterLines throttle.Throttle
 	tierLines                                             throttle.Set
@@ -91,7 +98,10 @@ func New(c Config) *Service {
 	_, wall := c.Clock()
 	c.Metrics, c.Seen = cmp.Or(c.Metrics, metrics.New()), cmp.Or(c.Seen, new(keynames.Seen))
 	c.TopKeys, c.Requests = cmp.Or(c.TopKeys, topkeys.New(wall)), cmp.Or(c.Requests, topkeys.NewSparse(wall))
-	s := &Service{Config: c}
+	if c.Admission == nil {
+		c.Admission = admission.New(admission.NewPoller())
+	}
+	s := &Service{Config: c, rejections: newRejections(), denied: deniedKeys{seed: maphash.MakeSeed()}}
 	s.ended, s.end = context.WithCancel(context.Background())
 	s.SetPolicy(c.Policy)
 	return s
@@ -104,6 +114,8 @@ func (s *Service) SetPolicy(p *policy.Policy) {
 }
 
 // SetGate has Each wait at g before it decides many items, unless they are rules. Call it before the first call begins.
+//
+// Deprecated: Config.Admission makes batches wait.
 func (s *Service) SetGate(g cluster.Gate) { s.gate = g }
 
 // CutOff ends the releases that outlive their callers. A node calls it when its shutdown waits for calls no longer.

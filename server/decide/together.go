@@ -21,11 +21,15 @@ func (c *Call) Together(items []Item, results []Result) error {
 		return err
 	}
 	c.items = len(items)
+	if err := c.admit(items); err != nil {
+		return err
+	}
 	var room [limiter.MaxTogether]resolved
 	all := room[:len(items)]
 	if err := c.resolveTogether(all, items); err != nil {
 		return err
 	}
+	defer c.noteDenials(items, results)
 	return c.decideAndRecordTogether(all, results)
 }
 

@@ -121,7 +121,7 @@ func requestIDOf(ctx context.Context) string {
 // sendRequestID tells Envoy the request id of a call that has failed, or that came with one. It is in the trailer: Envoy can retry an error
 // only if that is in the first header of the answer, and gRPC puts it there only if no other metadata was sent. Defer it before c.End.
 func sendRequestID(ctx context.Context, c *decide.Call, sent bool, err *error) {
-	if sent || *err != nil {
+	if sent || *err != nil && !c.Rejected() {
 		_ = grpc.SetTrailer(ctx, metadata.Pairs(requestIDKey, c.RequestID()))
 	}
 }
@@ -148,6 +148,9 @@ func (c *Config) decideItems(ctx context.Context, method metrics.Method, togethe
 	}()
 	for i := 0; err == nil && i < len(results); i++ {
 		failed, err = i, results[i].Err
+		if c.Decider.IsRejection(err) && slices.ContainsFunc(results, func(r decide.Result) bool { return !c.Decider.IsRejection(r.Err) }) {
+			err = rpcerror.Unavailable("another node had no time for one descriptor; the others may have been counted")
+		}
 	}
 	return failed, err
 }

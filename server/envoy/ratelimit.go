@@ -114,7 +114,7 @@ func (s *rateLimit) byKeys(ctx context.Context, c *rateLimitCall, req *envoyv1.R
 		case !contract.ValidAPIKey(item.Key):
 			all[i] = &unknownKey
 		default:
-			item.ExpectsReport = item.Cost <= 1
+			item.ExpectsReport, item.MayBeReport = item.Cost <= 1, item.Cost > 1
 			items, positions = append(items, item), append(positions, i)
 		}
 	}

@@ -72,6 +72,7 @@ func (r *ruling) refuses() bool { return !r.shadow && !r.Quota && !r.charge }
 func (r *ruling) check() (decide.Item, error) {
 	c := decide.Item{Rule: &decide.Rule{Key: r.key, Tier: r.tier}, Cost: uint32(r.hits), Explain: r.charge || r.negative || r.Limit > limiter.MaxLimit}
 	c.ExpectsReport = r.hits == 1 && !r.charge
+	c.MayBeReport = r.hits > 1 || r.hits == 1 && r.charge || r.negative
 	var err error
 	if r.charge {
 		c.Rule.Tier, err = rules.Tier(limiter.MaxLimit, r.Unit)

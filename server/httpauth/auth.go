@@ -65,10 +65,12 @@ func (s *Server) auth(w http.ResponseWriter, r *http.Request) {
 		identify(w, r, a.item.Key) // the request id may hold the key without its scope
 	}
 	var result decide.Result
+	ctx := s.arrival(r, a.item.Key, a.wait)
+	deadline, _ := ctx.Deadline()
 	if a.lease {
-		result, err = s.admitRun(withTrace(r), w, a)
+		result, err = s.admitRun(ctx, deadline, w, a)
 	} else {
-		timed := &timeout{Context: withTrace(r), deadline: time.Now().Add(a.wait)}
+		timed := &timeout{Context: ctx, deadline: deadline}
 		defer timed.cancel()
 		result, err = s.decideItem(timed, valueOf(w.Header(), contract.HeaderRequestID), a.item)
 	}

@@ -95,14 +95,16 @@ func checkUTF8(text string) error {
 // internal errors. Their cause is not in the result. err must not be nil. It only sets headers in w: the caller writes the
 // answer.
 func (s *Server) contractError(w http.ResponseWriter, err error) contract.Error {
+	if s.Decider.IsRejection(err) {
+		w.Header()[OverloadedHeader] = []string{"1"}
+		contract.SetRetryAfter(w.Header(), contract.UnavailableRetryAfter(mathrand.Float64()))
+		return contract.Error{Code: contract.ServiceUnavailable}
+	}
 	st := status.Convert(err)
 	e := contract.Error{Code: cmp.Or(rpcerror.Reason(err), contract.InternalError)}
 	switch e.Code {
 	case contract.ServiceUnavailable:
 		contract.SetRetryAfter(w.Header(), contract.UnavailableRetryAfter(mathrand.Float64()))
-		if rpcerror.IsOverloaded(err) {
-			w.Header().Set(OverloadedHeader, "1")
-		}
 	case contract.InternalError:
 		s.Log.LogAttrs(context.Background(), slog.LevelError, "call failed",
 			slog.String("request_id", w.Header().Get(contract.HeaderRequestID)), slog.String("error", st.Message()))

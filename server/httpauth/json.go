@@ -87,7 +87,8 @@ func asJSON[M any, P message[M], R proto.Message](s *Server, kind metrics.Method
 		if keys := keysOf(req); len(keys) > 0 {
 			identify(w, r, keys...)
 		}
-		ctx, cancel := context.WithTimeout(withTrace(r), decideTime) // after the upload, which may take longer
+		arrival := s.arrival(r, "", decideTime) // after the upload, which may take longer
+		ctx, cancel := context.WithDeadline(arrival, arrival.Arrived.Add(decideTime))
 		defer cancel()
 		resp, err := func() (_ R, err error) {
 			c := s.Decider.Begin(ctx, kind, valueOf(w.Header(), contract.HeaderRequestID))

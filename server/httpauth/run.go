@@ -20,16 +20,17 @@ import (
 // admitRun decides a request that is a run: it takes a slot and the request's cost, or neither. ctx is the request's. Only this
 // answer can tell the gateway of the lease. So if the gateway has gone, or the node does not know what was decided, admitRun
 // returns an error and frees the slot: else the key would lack it for the lease's whole time to live. The cost stays counted, as
-// the gateway may have let the request pass. It blocks for about a.wait at most, and frees in the background. It only reads the
+// the gateway may have let the request pass. It blocks until about the deadline at most, and frees in the background. It only reads the
 // request id from w: the caller answers. A denial is no error. Without an error the result has a Lease.
-func (s *Server) admitRun(ctx context.Context, w http.ResponseWriter, a *authRequest) (decide.Result, error) {
+func (s *Server) admitRun(ctx context.Context, deadline time.Time, w http.ResponseWriter, a *authRequest) (decide.Result, error) {
 	item, requestID := a.item, valueOf(w.Header(), contract.HeaderRequestID)
 	item.Run = &decide.Run{ID: rand.Text(), TTL: a.ttl}
 	detached := context.WithoutCancel(ctx) // so that the node learns the answer
-	timed, cancel := context.WithTimeout(detached, a.wait)
+	timed, cancel := context.WithDeadline(detached, deadline)
 	defer cancel()
 	r, err := s.decideItem(timed, requestID, item)
 	switch {
+	case s.Decider.IsRejection(err): // no slot was taken
 	case status.Code(err) == codes.Unavailable:
 		go s.free(detached, requestID, item, "")
 	case err == nil && r.Lease.Granted && httpbody.HasHungUp(ctx):

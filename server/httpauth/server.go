@@ -3,6 +3,7 @@ package httpauth
 import (
 	"context"
 	_ "embed"
+	"hash/maphash"
 	"log/slog"
 	mathrand "math/rand/v2"
 	"net"
@@ -52,6 +53,7 @@ type Server struct {
 	badWaits       throttle.Throttle
 	strangeQueries throttle.Throttle
 	date           dateCache
+	flows          flows
 }
 
 //go:embed openapi.yaml
@@ -60,6 +62,7 @@ var openAPI []byte
 // NewServer returns a Server. It accepts connections once you call [Server.Serve]. End it with [Server.Shutdown].
 func NewServer(c Config) *Server {
 	s := &Server{Config: c, headers: answer.Headers{Service: c.Decider, Fields: c.Fields}}
+	s.flows.seed = maphash.MakeSeed()
 	s.http = &http.Server{
 		Handler: s.pages(), MaxHeaderBytes: maxHeader,
 		ReadHeaderTimeout: 5 * time.Second, ReadTimeout: 10 * time.Second, WriteTimeout: 10 * time.Second, IdleTimeout: 2 * time.Minute,
@@ -95,7 +98,7 @@ func (s *Server) pages() http.Handler {
 	mux.HandleFunc("/", notFound(mux))
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		// Nearly all requests are these, and mux takes a while to find their handler. With RawPath the path may be another one, as /v1%2Fauth is.
-		if r.URL.Path == "/v1/auth" && r.URL.RawPath == "" && r.Method == http.MethodGet {
+		if r.URL.Path == "/v1/auth" && r.URL.RawPath == "" && (r.Method == http.MethodGet || r.Method == http.MethodHead) {
 			s.auth(w, r)
 			return
 		}
@@ -139,7 +142,7 @@ func notFound(mux *http.ServeMux) http.HandlerFunc {
 
 // Serve accepts connections on lis until Shutdown is called, and then returns nil. It closes lis.
 func (s *Server) Serve(lis net.Listener) error {
-	return securehttp.Serve(s.http, s.Guard, httpbody.Listen(lis))
+	return securehttp.Serve(s.http, s.Guard, httpbody.Listen(sheddingListener{lis, s.Decider.Admission}))
 }
 
 // Shutdown stops accepting requests, and blocks until those under way are answered. If ctx ends first, Shutdown closes

@@ -2,7 +2,7 @@ package httpbody
 
 import (
 	"context"
-	"net/http"
+	"net"
 	"syscall"
 
 	"golang.org/x/sys/unix"
@@ -12,20 +12,28 @@ import (
 // the end of the connection, which is later than a node decides: so HasHungUp also asks the system, for a connection from Listen.
 // It does not block.
 func HasHungUp(ctx context.Context) bool {
-	closed := ctx.Err() != nil
-	addr, ok := ctx.Value(http.LocalAddrContextKey).(localAddr)
-	if closed || !ok {
-		return closed
+	if ctx.Err() != nil {
+		return true
 	}
-	socket, ok := addr.conn.Conn.(syscall.Conn)
+	_, hungUp := PeekAfterHangUp(ConnOf(ctx), nil)
+	return hungUp
+}
+
+// PeekAfterHangUp reports whether the client has closed conn. If so, unread is a part of buf with the
+// first bytes that are still to be read. It does not block.
+func PeekAfterHangUp(conn net.Conn, buf []byte) (unread []byte, hungUp bool) {
+	socket, ok := conn.(syscall.Conn)
 	if !ok {
-		return false
+		return nil, false
 	}
 	if raw, err := socket.SyscallConn(); err == nil {
 		_ = raw.Control(func(fd uintptr) {
 			ready, _ := unix.Poll([]unix.PollFd{{Fd: int32(fd), Events: unix.POLLRDHUP}}, 0)
-			closed = ready > 0
+			if hungUp = ready > 0; hungUp && len(buf) > 0 {
+				n, _, _ := unix.Recvfrom(int(fd), buf, unix.MSG_PEEK)
+				unread = buf[:max(n, 0)]
+			}
 		})
 	}
-	return closed
+	return unread, hungUp
 }

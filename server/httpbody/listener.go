@@ -56,6 +56,15 @@ func Below(c net.Conn) net.Conn {
 	return c
 }
 
+// ConnOf returns what the connection of a request was made of, given the request's context. It
+// returns nil if the connection is not from Listen.
+func ConnOf(ctx context.Context) net.Conn {
+	if addr, ok := ctx.Value(http.LocalAddrContextKey).(localAddr); ok {
+		return addr.conn.Conn
+	}
+	return nil
+}
+
 // lingerAfter has the connection of a request linger when it is closed.
 func lingerAfter(ctx context.Context) {
 	if addr, ok := ctx.Value(http.LocalAddrContextKey).(net.Addr); ok {

@@ -83,6 +83,14 @@ func (m *Metrics) Refused(method Method) { m.refused[method].Add(1) }
 // Refusals returns how many calls of a method were refused because the node was overloaded.
 func (m *Metrics) Refusals(method Method) uint64 { return m.refused[method].Load() }
 
+// AllRefusals returns the sum of Refusals for all methods.
+func (m *Metrics) AllRefusals() (sum uint64) {
+	for i := range m.refused {
+		sum += m.refused[i].Load()
+	}
+	return sum
+}
+
 // bucket returns the index of the bucket for a duration. Negative durations are in the first.
 func bucket(d time.Duration) int {
 	return min(bits.Len64(uint64(max(d, 0))/shortest), bucketCount-1)

@@ -1,100 +1,72 @@
 package rpc
 
 import (
-	"runtime"
-	"sync"
+	"context"
+	"strings"
+	"time"
 
-	"github.com/overten/sluice/cluster"
-	"github.com/overten/sluice/limiter"
+	"google.golang.org/grpc/tap"
+
+	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
+	"github.com/overten/sluice/server/internal/admission"
+	"github.com/overten/sluice/server/metrics"
 )
 
-// admission makes batches wait for their turn in a queue. They wait for processor time alone: a running batch must not wait for
-// its client or for other nodes.
-//
-// Long batches let other goroutines run now and then, also if no batch waits. These read connections, so that batches
-// wait here, and not in sockets where their age is not known.
-type admission struct {
-	mu    sync.Mutex
-	queue queue
-}
-
-// letRun is after how many checks other goroutines run while no batch waits.
-const letRun = 4 * cluster.TurnCalls
-
-// enter waits until a job may run. It returns false if the job is refused; otherwise leave must be called.
-func (a *admission) enter(j *job, now limiter.Instant) bool {
-	a.mu.Lock()
-	state := a.queue.arrive(j, now)
-	a.mu.Unlock()
-	return j.await(state, now)
-}
-
-// hold is called for a job that must not run yet. It returns false if the job is refused; otherwise release or drop must be called.
-func (a *admission) hold(j *job, now limiter.Instant) bool {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	return a.queue.hold(j, now)
-}
-
-// release is enter for a job that was held.
-func (a *admission) release(j *job, now limiter.Instant) bool {
-	a.mu.Lock()
-	state := a.queue.release(j, now)
-	a.mu.Unlock()
-	return j.await(state, now)
-}
-
-// drop forgets a job that was held.
-func (a *admission) drop(j *job) {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	a.queue.drop(j)
-}
-
-// await returns whether a job in this state runs, once that is settled.
-func (j *job) await(s state, now limiter.Instant) bool {
-	j.now = now
-	if s == waiting {
-		return j.awaitTurn()
+// admittedAs returns the method under which metrics have a unary call that an overloaded node may
+// reject. ok is false for all other calls.
+func admittedAs(fullName string) (method metrics.Method, ok bool) {
+	switch fullName {
+	case sluicev1.RateLimiterService_Check_FullMethodName:
+		return metrics.Check, true
+	case sluicev1.RateLimiterService_CheckAll_FullMethodName:
+		return metrics.CheckAll, true
+	case sluicev1.RateLimiterService_CheckBatch_FullMethodName:
+		return metrics.CheckBatch, true
+	case sluicev1.RateLimiterService_Acquire_FullMethodName:
+		return metrics.Acquire, true
+	case sluicev1.RateLimiterService_AcquireAll_FullMethodName:
+		return metrics.AcquireAll, true
 	}
-	return s == running
+	return metrics.Check, strings.HasPrefix(fullName, "/envoy.service.")
 }
 
-func (j *job) awaitTurn() bool {
-	if j.blocks != nil {
-		j.blocks()
+// tap notes when a call arrived, or rejects it. gRPC calls it from the goroutine that reads the
+// connection, right after the call's headers, so it must not block.
+func (s *service) tap(ctx context.Context, info *tap.Info) (context.Context, error) {
+	method, ok := admittedAs(info.FullMethodName)
+	conn := connOf(ctx)
+	if !ok || conn == nil {
+		return ctx, nil
 	}
-	return <-j.turn
+	if _, hasDeadline := ctx.Deadline(); method == metrics.CheckBatch && !hasDeadline {
+		return ctx, nil // its default timeout starts after the upload
+	}
+	now := time.Now()
+	r := &admission.Request{Context: ctx, Flow: &conn.flow, Arrived: conn.arrival(), Timeout: timeoutOf(ctx, now)}
+	if method == metrics.CheckBatch { // its handler knows its size
+		return r, nil
+	}
+	if s.admission.Submit(r, 1, 0, now) || conn.flow.NeedsParsing(now) && !r.IsStale(now) {
+		return r, nil
+	}
+	return nil, s.decider.Reject(ctx, method, now)
 }
 
-// share lets other connections have their turn. Call it for a running job after each cluster.TurnCalls checks, with j.now up to
-// date. It may block until the job's next turn, but the job is never refused. It counts these checks as decided, and takes a.mu
-// itself.
-func (a *admission) share(j *job) {
-	a.mu.Lock()
-	alone := len(a.queue.turns) == 0
-	keepsRunning := a.queue.yield(j, cluster.TurnCalls, j.now)
-	a.mu.Unlock()
-	if !keepsRunning {
-		j.awaitTurn()
+func timeoutOf(ctx context.Context, now time.Time) time.Duration {
+	if deadline, ok := ctx.Deadline(); ok {
+		return deadline.Sub(now)
 	}
-	if j.decided += cluster.TurnCalls; !alone || j.decided%letRun == 0 {
-		runtime.Gosched()
-	}
+	return admission.DefaultTimeout
 }
 
-// leave ends a job that was running.
-func (a *admission) leave(j *job) {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	a.queue.end(j, j.now)
-}
-
-// flowOf returns the flow of the batches that came by a connection. c is nil if the server does not know it: then
-// each batch has a flow of its own.
-func flowOf(c *fairConn) *flow {
-	if c == nil {
-		return new(flow)
+// untappedRequest returns the request of a batch that tap has not seen, such as one in a stream.
+func untappedRequest(ctx context.Context) *admission.Request {
+	now := time.Now()
+	r := &admission.Request{Context: ctx, Arrived: now, Timeout: timeoutOf(ctx, now)}
+	if conn := connOf(ctx); conn != nil {
+		r.Flow, r.Arrived = &conn.flow, now.Add(-conn.socket.Delay())
+	} else {
+		r.Flow = new(admission.Flow)
 	}
-	return &c.flow
+	return r
 }

@@ -41,7 +41,7 @@ func TestAnOverloadedNodeRefusesBatchesUncounted(t *testing.T) {
 			return resp.GetResults()
 		}
 
-		end := r.server.service.occupy(time.Minute)
+		end := r.cpu.Overload()
 		_, err = r.CheckBatch(ctx, &sluicev1.CheckBatchRequest{Checks: checks})
 		notNow.check(t, err)
 		for i, result := range answer() {
@@ -77,10 +77,10 @@ func TestAnOverloadedNodeRefusesBatchesUncounted(t *testing.T) {
 func TestRefusedBatchesAreLogged(t *testing.T) {
 	racetest.Bubble(t, func(t *testing.T) {
 		r := serveInMemory(t, small)
-		defer r.server.service.occupy(time.Minute)()
+		defer r.cpu.Overload()()
 		refuse := func(want ...string) {
 			t.Helper()
-			ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
+			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 			defer cancel()
 			_, err := r.CheckBatch(ctx, &sluicev1.CheckBatchRequest{Checks: []*sluicev1.CheckRequest{{Key: "secret-key"}}})
 			notNow.check(t, err)
@@ -103,8 +103,12 @@ func TestRefusedBatchesAreLogged(t *testing.T) {
 
 // Protobuf allows fields in any order, and of two values the last counts.
 func TestARefusedBatchHasItsSequenceWhereverThatStands(t *testing.T) {
-	r := serve(t, small)
-	defer r.server.service.occupy(time.Minute)()
+	racetest.Bubble(t, testSequenceOfRefusedBatch)
+}
+
+func testSequenceOfRefusedBatch(t *testing.T) {
+	r := serveInMemory(t, small)
+	defer r.cpu.Overload()()
 	stream := r.stream(t, t.Context())
 	for _, checks := range []int{1, 3000} { // in one frame, and in several
 		for _, first := range []uint64{0, 3} {

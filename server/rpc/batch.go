@@ -2,10 +2,12 @@ package rpc
 
 import (
 	"context"
+	"time"
 
 	"google.golang.org/grpc/mem"
 
 	"github.com/overten/sluice/server/decide"
+	"github.com/overten/sluice/server/internal/admission"
 )
 
 // checkBatch decides each check of a CheckBatchRequest, and returns the encoded response, which grpc frees. It blocks for its
@@ -17,18 +19,23 @@ func (s *service) checkBatch(ctx context.Context, c *decide.Call, in *batchReque
 	if err != nil {
 		return nil, err
 	}
-	t := s.newTurn(flowOf(to), work{in.estimate, in.size()}, c.Deadline())
-	if !s.admission.enter(&t.job, c.Began()) {
+	r := admission.Claim(ctx)
+	if r == nil {
+		r = untappedRequest(ctx)
+	}
+	// Clients send an empty batch as a health check.
+	admitted := in.size() == 0 || s.admission.Submit(r, in.estimate, in.size(), time.Now()) && c.Await(r)
+	if !admitted {
 		whole := in.cursor()
 		c.CountRefusal(whole.items(1))
 		return nil, s.refusals.pick().err
 	}
-	defer t.Leave() // if StartEach has not
+	defer r.Leave() // if StartEach has not
 	if err := in.open(); err != nil {
 		return nil, err
 	}
 	answer := newBatchAnswer(1, nil, len(in.items)+len(in.meters), to)
-	if err = c.StartEach(in.items, in.results, t); err == nil {
+	if err = c.StartEach(in.items, in.results, r); err == nil {
 		err = c.FinishEach(in.results)
 	}
 	if err != nil {

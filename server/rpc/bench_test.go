@@ -102,8 +102,8 @@ func benchmarkBatch(b *testing.B, keys, hits int, tier string, apart time.Durati
 		*in = streamRequest{}
 		in.receive(mem.SliceBuffer(requests[i%len(requests)]))
 		c := s.decider.Begin(b.Context(), metrics.CheckStream, "")
-		turn := s.newTurn(new(flow), work{checks: in.estimate}, c.Deadline())
-		if !s.admission.enter(&turn.job, c.Began()) {
+		turn := untappedRequest(b.Context())
+		if !s.admission.Submit(turn, in.estimate, 0, time.Now()) || !c.Await(turn) {
 			b.Fatal("a batch is refused")
 		}
 		if err := in.open(); err != nil {

@@ -5,7 +5,6 @@ import (
 	"slices"
 	"testing"
 	"testing/synctest"
-	"time"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -14,32 +13,15 @@ import (
 	"github.com/overten/sluice/limiter"
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
 	"github.com/overten/sluice/server/decide"
+	"github.com/overten/sluice/server/internal/admission/admissiontest"
 	"github.com/overten/sluice/server/metrics"
 )
 
-// occupy makes a node overloaded until release is called: its only worker is busy, another batch waits, and a check takes so long.
-func (s *service) occupy(perCheck time.Duration) (release func()) {
-	s.admission.mu.Lock()
-	defer s.admission.mu.Unlock()
-	q := &s.admission.queue
-	q.workers = 1
-	jobs := []*job{{flow: new(flow), deadline: 1 << 62}, {flow: new(flow), deadline: 1 << 62}}
-	for _, j := range jobs {
-		q.arrive(j, 0)
-	}
-	q.busy, q.perCheck = overloadAfter, perCheck
-	return func() {
-		for _, j := range jobs {
-			s.admission.leave(j)
-		}
-	}
-}
-
 // serveBusy serves a stream on a node that is overloaded until release is called.
-func serveBusy(t *testing.T, s *batchStream, perCheck time.Duration) (r *rig, of *service, release func(), ended <-chan error) {
+func serveBusy(t *testing.T, s *batchStream, occupy func(*admissiontest.Node) func()) (r *rig, of *service, release func(), ended <-chan error) {
 	c, r := newConfig(t, small, limiter.Config{MaxKeys: 1000})
 	of = newService(decide.New(c))
-	release = of.occupy(perCheck)
+	release = occupy(r.cpu)
 	over := make(chan error, 1)
 	ctx, cancel := context.WithCancel(s.ctx)
 	s.ctx = ctx
@@ -53,9 +35,8 @@ func serveBusy(t *testing.T, s *batchStream, perCheck time.Duration) (r *rig, of
 // unused reports an error if a queue still has work.
 func (s *service) unused(t *testing.T) {
 	t.Helper()
-	q := &s.admission.queue
-	if q.all != (work{}) || q.held+q.active+len(q.turns) > 0 {
-		t.Errorf("work %v is left, %d batches are held, %d flows active", q.all, q.held, q.active)
+	if n := s.admission.Queued(); n > 0 {
+		t.Errorf("%d batches are still queued", n)
 	}
 }
 
@@ -69,7 +50,7 @@ func TestABusyNodeReadsStreamsAhead(t *testing.T) {
 				Sequence: uint64(i), TimeoutMs: timeout, Checks: []*sluicev1.CheckRequest{{Key: "k"}, {Key: "k"}},
 			}))
 		}
-		r, of, release, ended := serveBusy(t, s, time.Second)
+		r, of, release, ended := serveBusy(t, s, (*admissiontest.Node).Overload)
 		sequences := func() (all []uint64) {
 			for _, answer := range s.sent {
 				all = append(all, answer.GetSequence())
@@ -126,7 +107,7 @@ func TestABusyNodeReadsABoundedNumberOfChecks(t *testing.T) {
 				ctx, cancel := context.WithCancel(t.Context())
 				defer cancel()
 				s := &batchStream{ctx: ctx, batches: batchesOf(t, 2*maxUnanswered, 1000)}
-				r, of, release, ended := serveBusy(t, s, 0)
+				r, of, release, ended := serveBusy(t, s, (*admissiontest.Node).Stall)
 				synctest.Wait()
 				if s.received != maxUnanswered {
 					t.Errorf("%d batches were read, want %d", s.received, maxUnanswered)
@@ -152,7 +133,7 @@ func TestAWrongBatchEndsAStreamThatIsReadAhead(t *testing.T) {
 			return wire(t, &sluicev1.CheckStreamRequest{TimeoutMs: timeout, Checks: []*sluicev1.CheckRequest{{Key: key}}})
 		}
 		s := &batchStream{ctx: t.Context(), batches: [][]byte{one("first", 600_000), one("second", 600_001), one("third", 600_000)}}
-		r, of, release, ended := serveBusy(t, s, time.Second)
+		r, of, release, ended := serveBusy(t, s, (*admissiontest.Node).Stall)
 		synctest.Wait()
 		if s.received != 3 {
 			t.Errorf("%d batches were read, want 3", s.received)

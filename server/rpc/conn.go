@@ -5,17 +5,20 @@ import (
 	"io"
 	"net"
 	"sync/atomic"
+	"time"
 
 	"google.golang.org/grpc/peer"
 
+	"github.com/overten/sluice/server/internal/admission"
 	"github.com/overten/sluice/server/turns"
 )
 
 // A fairListener accepts connections as fairConn. The server must read from them without a buffer of its own.
 type fairListener struct {
 	net.Listener
-	all   *connections
-	turns *turns.Scheduler
+	all       *connections
+	turns     *turns.Scheduler
+	admission *admission.Controller
 }
 
 // Accept waits for the next connection, adds it to l.all, and returns it as a *fairConn. Closing that removes it again.
@@ -24,7 +27,7 @@ func (l fairListener) Accept() (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	c := &fairConn{Conn: conn, all: l.all}
+	c := &fairConn{Conn: conn, all: l.all, socket: l.admission.NewSocket(conn)}
 	c.reader, c.remote = l.turns.NewReader(socketReader{c}), &clientAddr{conn.RemoteAddr(), c}
 	l.all.add(c)
 	return c, nil
@@ -38,7 +41,8 @@ type fairConn struct {
 	net.Conn
 	all    *connections // has this one until it is closed
 	remote *clientAddr
-	reader *turns.Reader
+	socket *admission.Socket
+	reader *turns.Reader // of socket
 
 	writes       atomic.Uint64 // starts and ends of writes: odd during one
 	seenWrites   uint64        // writes at the last read
@@ -46,19 +50,22 @@ type fairConn struct {
 
 	written atomic.Int64 // bytes
 	unread  unread
-	flow    flow // of its batches
+	flow    admission.Flow
 }
 
 // Read reads through a buffer. It may wait for the connection's turn, and for up to maxReadPause
 // while a write is blocked.
 func (c *fairConn) Read(p []byte) (int, error) { return c.reader.Read(p) }
 
+// arrival returns when the bytes arrived that Read has just returned.
+func (c *fairConn) arrival() time.Time { return c.socket.Arrival(c.reader.Buffered()) }
+
 // A socketReader fills the buffer of a connection.
 type socketReader struct{ conn *fairConn }
 
 func (r socketReader) Read(p []byte) (int, error) {
 	r.conn.awaitWrite()
-	return r.conn.Conn.Read(p)
+	return r.conn.socket.Read(p)
 }
 
 // WrapTLS returns the connection that grpc must use in place of plain, a TLS connection on top of

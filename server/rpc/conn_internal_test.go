@@ -10,7 +10,6 @@ import (
 	"github.com/overten/sluice/internal/racetest"
 	"github.com/overten/sluice/server/decide"
 	"github.com/overten/sluice/server/secure/securerpc"
-	"github.com/overten/sluice/server/turns"
 )
 
 var _ securerpc.TLSWrapper = (*fairConn)(nil)
@@ -51,7 +50,7 @@ func (l one) Accept() (net.Conn, error) { return l.conn, nil }
 
 func accept(t *testing.T, conn net.Conn) *fairConn {
 	t.Helper()
-	c, err := fairListener{one{conn: conn}, new(connections), turns.NewScheduler()}.Accept()
+	c, err := Listen(one{conn: conn}).Accept()
 	if err != nil {
 		t.Fatal(err)
 	}

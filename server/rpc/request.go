@@ -51,7 +51,7 @@ func unary[I any, P request[I], R any](method metrics.Method, handle func(*servi
 			id, hasID := requestIDOf(ctx)
 			c := s.decider.Begin(ctx, method, id)
 			defer func() {
-				if hasID || err != nil {
+				if hasID || err != nil && !c.Rejected() { // the log has no line for a single rejection
 					sendRequestID(ctx, c.RequestID())
 				}
 			}()

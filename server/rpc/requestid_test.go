@@ -12,6 +12,7 @@ import (
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/overten/sluice/internal/racetest"
 	"github.com/overten/sluice/limiter"
 	"github.com/overten/sluice/limiter/contract"
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
@@ -148,9 +149,11 @@ func TestStreamSendsRequestIDOnce(t *testing.T) {
 }
 
 // The log has a stream that fails once, whatever ends it, and not the batches that an overloaded node refuses.
-func TestAStreamThatFailsIsLoggedOnce(t *testing.T) {
-	r := serve(t, small)
-	defer r.server.service.occupy(time.Minute)()
+func TestAStreamThatFailsIsLoggedOnce(t *testing.T) { racetest.Bubble(t, testLogOfFailedStream) }
+
+func testLogOfFailedStream(t *testing.T) {
+	r := serveInMemory(t, small)
+	defer r.cpu.Overload()()
 	stream := r.stream(t, metadata.AppendToOutgoingContext(t.Context(), requestIDKey, "abc"))
 	sendBatch(t, stream, &sluicev1.CheckStreamRequest{TimeoutMs: 1000, Checks: []*sluicev1.CheckRequest{{Key: "k"}}})
 	if resp, err := stream.Recv(); err != nil || resp.GetResults()[0].GetError() == nil {

@@ -25,6 +25,7 @@ import (
 	"github.com/overten/sluice/limiter/policy"
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
 	"github.com/overten/sluice/server/decide"
+	"github.com/overten/sluice/server/internal/admission/admissiontest"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -82,6 +83,7 @@ func (c *handClock) hold() (held <-chan struct{}, release func()) {
 
 // rig is a server and a client of it.
 type rig struct {
+	cpu *admissiontest.Node
 	sluicev1.RateLimiterServiceClient
 	conn   *grpc.ClientConn
 	server *Server
@@ -115,7 +117,7 @@ func testSecrets(t testing.TB, secret string) limiter.Secrets {
 // newConfig returns a Config whose clock stands still, and the rig that it belongs to.
 func newConfig(t testing.TB, file string, table limiter.Config) (decide.Config, *rig) {
 	t.Helper()
-	r := &rig{clock: &handClock{}, log: new(testlog.Log)}
+	r := &rig{clock: &handClock{}, log: new(testlog.Log), cpu: admissiontest.New()}
 	table.Partitions = partitions
 	var err error
 	if r.table, err = limiter.NewTable(table); err != nil {
@@ -124,7 +126,7 @@ func newConfig(t testing.TB, file string, table limiter.Config) (decide.Config, 
 	secrets := testSecrets(t, "the secret of the cluster")
 	return decide.Config{
 		Table: r.table, Hasher: limiter.NewHasher(secrets, partitions), Sealer: limiter.NewSealer(secrets, partitions),
-		Policy: parsePolicy(t, file), Clock: r.clock.read,
+		Policy: parsePolicy(t, file), Clock: r.clock.read, Admission: r.cpu.Controller,
 		Log: r.log.Logger(slog.LevelDebug),
 	}, r
 }

@@ -16,6 +16,9 @@ import (
 	"github.com/overten/sluice/cluster"
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
 	"github.com/overten/sluice/server/decide"
+	"github.com/overten/sluice/server/internal/admission"
+	"github.com/overten/sluice/server/secure"
+	"github.com/overten/sluice/server/secure/securerpc"
 	"github.com/overten/sluice/server/turns"
 )
 
@@ -35,7 +38,10 @@ const (
 // Config says what a Server serves. Decider is required.
 type Config struct {
 	Decider *decide.Service
-	Options []grpc.ServerOption // in addition, such as credentials; interceptors are not run; may be nil
+	Guard   *secure.Guard // encrypts the port and authenticates its callers; nil: it is open
+	// Options takes the place of Guard. Interceptors are not run. The options may include the server's
+	// only tap handle, so a server with Options does without its own and rejects only batches.
+	Options []grpc.ServerOption
 	// NotReady returns why the node is not ready for calls, "" if it is. Health checks follow it. nil: they follow SetServing.
 	NotReady func() string
 	Topology Topology // for clients that ask the deciding node directly; nil: there is no such service
@@ -59,9 +65,12 @@ type Server struct {
 // nothing: add further services, then call [Server.Serve], and end it with [Server.Shutdown].
 func NewServer(c Config) *Server {
 	service := newService(c.Decider)
+	if len(c.Options) == 0 {
+		c.Options = securerpc.ServerOptionsWithTap(c.Guard, service.tap)
+	}
 	options := append(Options(), grpc.StreamInterceptor(service.endReflection))
 	s := &Server{grpc: grpc.NewServer(append(options, c.Options...)...), health: health.NewServer(), service: service}
-	s.turns = turns.NewScheduler()
+	s.turns = turns.NewPacedScheduler(service.admission.AwaitRead)
 	_, s.alone = c.Decider.Cluster.(cluster.Alone)
 	s.named, s.notReady = []string{""}, c.NotReady
 	s.RegisterService(describe(), s.service)
@@ -119,7 +128,7 @@ func Options() []grpc.ServerOption {
 
 // Listen returns a listener for a server with Options. Its connections take turns as those of Serve do.
 func Listen(lis net.Listener) net.Listener {
-	return fairListener{lis, new(connections), turns.NewScheduler()}
+	return fairListener{lis, new(connections), turns.NewScheduler(), admission.New(admission.NewPoller())}
 }
 
 // Turns returns the scheduler of the server's connections, which the node's other ports share.
@@ -132,7 +141,7 @@ func (s *Server) Serve(lis net.Listener) error {
 	defer stop()
 	go s.followReadiness(ctx)
 	go s.open.closeStalled(ctx, s.service.draining, s.service.decider.Log)
-	err := s.grpc.Serve(fairListener{s.turns.PaceAccepts(lis), &s.open, s.turns})
+	err := s.grpc.Serve(fairListener{s.turns.PaceAccepts(lis), &s.open, s.turns, s.service.admission})
 	if errors.Is(err, grpc.ErrServerStopped) {
 		return nil
 	}

@@ -2,7 +2,6 @@ package rpc
 
 import (
 	"context"
-	"runtime"
 	"sync"
 	"time"
 
@@ -12,6 +11,7 @@ import (
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
 	"github.com/overten/sluice/server/api"
 	"github.com/overten/sluice/server/decide"
+	"github.com/overten/sluice/server/internal/admission"
 	"github.com/overten/sluice/server/metrics"
 )
 
@@ -33,7 +33,7 @@ func NewClock() Clock {
 // service answers the calls of gateways.
 type service struct {
 	decider   *decide.Service
-	admission admission
+	admission *admission.Controller
 	refusals  refusals
 
 	draining chan struct{} // closed when the server shuts down
@@ -43,8 +43,7 @@ type service struct {
 }
 
 func newService(decider *decide.Service) *service {
-	s := &service{decider: decider, refusals: newRefusals(), draining: make(chan struct{})}
-	s.admission.queue.workers = runtime.GOMAXPROCS(0)
+	s := &service{decider: decider, admission: decider.Admission, refusals: newRefusals(), draining: make(chan struct{})}
 	s.cut, s.cutOff = context.WithCancel(context.Background())
 	return s
 }

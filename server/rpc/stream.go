@@ -34,7 +34,6 @@ const answerTimeout = 2 * time.Second
 func checkStream(srv any, stream grpc.ServerStream) (err error) {
 	s := srv.(*service)
 	b := batches{service: s, stream: stream, fewer: make(chan struct{}, 1), over: make(chan error, 1)}
-	b.blocks = b.readAhead
 	c := beginStream(stream.Context(), s.decider.Log, metrics.CheckStream.String())
 	b.id = c.id
 	defer c.end(&err)
@@ -63,7 +62,6 @@ type batches struct {
 	*service
 	stream grpc.ServerStream
 	over   chan error // receives why the stream ends
-	blocks func()     // readAhead
 
 	id       string      // the request id
 	idHasKey atomic.Bool // the id contains the key of a check
@@ -156,6 +154,15 @@ func (b *batches) awaitFewer() error {
 	return nil
 }
 
+// A state says what happens to a batch that was received.
+type state int
+
+const (
+	running state = iota
+	waiting
+	refused
+)
+
 // place begins the call of a received batch, and says what the caller must do. running: call decide. refused: call answerRefused.
 // waiting: another goroutine now owns the batch, so receive into a new one. If open is false, the stream has ended and the
 // request is freed. It takes b.mu itself.
@@ -166,15 +173,14 @@ func (b *batches) place(batch *streamBatch) (s state, open bool) {
 		batch.request.free()
 		return refused, false
 	}
-	batch.arrive(b)
+	accepted := batch.arrive(b)
 	b.waiting.Add(batch.weight)
-	if b.ahead && b.admission.hold(&batch.turn.job, batch.call.Began()) {
-		batch.held = true
+	if b.ahead && accepted {
 		b.held = append(b.held, batch)
 		return waiting, true
 	}
 	b.begun.Add(1)
-	if b.ahead {
+	if !accepted {
 		return refused, true
 	}
 	return running, true
@@ -260,7 +266,7 @@ func (b *batches) end(err error) {
 func (b *batches) stop() {
 	b.mu.Lock()
 	for _, batch := range b.held {
-		b.admission.drop(&batch.turn.job)
+		batch.turn.Leave()
 		batch.request.free()
 	}
 	b.held, b.ended = nil, true

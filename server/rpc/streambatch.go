@@ -5,43 +5,46 @@ import (
 
 	"github.com/overten/sluice/internal/rpcerror"
 	"github.com/overten/sluice/server/decide"
+	"github.com/overten/sluice/server/internal/admission"
 	"github.com/overten/sluice/server/metrics"
 )
 
 // maxStreamTimeout bounds timeout_ms, in milliseconds.
 const maxStreamTimeout = 600_000
 
+// The stream is read ahead while a batch of more checks than readAheadAbove is decided.
+const readAheadAbove = 256
+
 // A streamBatch is one batch of a stream.
 type streamBatch struct {
 	request streamRequest
 	call    decide.Call
-	turn    turn
-	held    bool  // it was read while the one before was decided
+	turn    *admission.Request
 	weight  int64 // that it adds to batches.waiting until it is answered
 }
 
-// arrive begins the call of a batch that was received: its caller's timeout counts from now. by is its stream. It also sets the
-// batch's weight and job, but does not enter the queue. Only place calls it, with by.mu held.
-func (s *streamBatch) arrive(by *batches) {
-	in, ctx := &s.request, by.stream.Context()
-	s.call = by.decider.Begin(ctx, metrics.CheckStream, by.loggedID())
-	if in.timeoutMs > 0 {
-		s.call.SetTimeout(time.Duration(in.timeoutMs) * time.Millisecond)
+// arrive begins the call of a batch that was received, and submits it for admission. by is its stream.
+func (s *streamBatch) arrive(by *batches) (accepted bool) {
+	in, r := &s.request, untappedRequest(by.stream.Context())
+	if timeout := time.Duration(in.timeoutMs) * time.Millisecond; timeout > 0 {
+		if _, hasDeadline := r.Context.Deadline(); !hasDeadline || timeout < r.Timeout {
+			r.Timeout = timeout
+		}
 	}
-	s.held, s.weight = false, int64(in.estimate+batchWeight)
-	s.turn = turn{service: by.service, job: job{
-		flow: flowOf(connOf(ctx)), work: work{in.estimate, in.size()}, deadline: s.call.Deadline(), turn: s.turn.job.turn, blocks: by.blocks,
-	}}
+	s.call = by.decider.Begin(r, metrics.CheckStream, by.loggedID())
+	s.call.Deadline() // fixes it now, as the batch may wait for the one before it
+	s.weight, s.turn = int64(in.estimate+batchWeight), r
+	return by.admission.Submit(r, in.estimate, in.size(), time.Now())
 }
 
 // answer waits for the batch's turn, decides it and sends its results, or a refusal. If other nodes decide a part, the answer is
 // sent in the background. The batch must be counted in b.begun; answer ends its call and frees its request, so the caller may
 // reuse it. An error must end the stream. The caller must not hold b.mu.
 func (b *batches) answer(batch *streamBatch) error {
-	if batch.turn.job.work.checks > letRun {
+	if batch.turn.FoundBusy() || batch.request.estimate > readAheadAbove {
 		b.readAhead()
 	}
-	if !b.admit(batch) {
+	if !batch.call.Await(batch.turn) {
 		return b.answerRefused(batch)
 	}
 	answer, err := b.start(batch)
@@ -60,15 +63,6 @@ func (b *batches) answer(batch *streamBatch) error {
 		_ = b.finish(&later, answer) // if that cannot be sent the stream has ended, which its reader finds out
 	}()
 	return nil
-}
-
-// admit waits until a batch may run. It returns false if the batch is refused.
-func (b *batches) admit(batch *streamBatch) bool {
-	if batch.held {
-		now, _ := b.decider.Clock()
-		return b.admission.release(&batch.turn.job, now)
-	}
-	return b.admission.enter(&batch.turn.job, batch.call.Began())
 }
 
 // start decides what this node decides of a batch that was admitted, and returns its answer, still without results. An error, a
@@ -90,7 +84,7 @@ func (b *batches) start(batch *streamBatch) (_ *batchAnswer, err error) {
 	}
 	answer := newBatchAnswer(2, appendUint64(nil, 1, in.sequence), len(in.items)+len(in.meters), to)
 	batch.call.SetLookupWait(in.lookupWait())
-	err = batch.call.StartEach(in.items, in.results, &batch.turn)
+	err = batch.call.StartEach(in.items, in.results, batch.turn)
 	if !b.idHasKey.Load() && batch.call.RequestID() != b.id {
 		b.idHasKey.Store(true)
 	}

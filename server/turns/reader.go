@@ -1,9 +1,6 @@
 package turns
 
-import (
-	"io"
-	"time"
-)
+import "io"
 
 // The buffer of a Reader starts small, as most connections are quiet, and doubles whenever a read
 // fills it.
@@ -51,12 +48,14 @@ func (r *Reader) Read(p []byte) (int, error) {
 	return n, nil
 }
 
+// Buffered returns how many bytes were read from the socket and not handed out yet.
+func (r *Reader) Buffered() int { return r.w - r.r }
+
 // beforeRead counts a read, and first waits for the next turn if the current one is used up.
 func (r *Reader) beforeRead() {
 	if r.left == 0 {
-		began := time.Now()
 		r.account.awaitTurn()
-		r.turn = r.account.nextTurn(r.turn, time.Since(began))
+		r.turn = r.account.nextTurn()
 		r.left = r.turn
 	}
 	r.left--

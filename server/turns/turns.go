@@ -1,7 +1,8 @@
-// Package turns shares a node's CPU time between its connections.
+// Package turns shares the reading of sockets between a node's connections. It is the first stage of
+// admission (docs/design.md#admission).
 //
-// A request runs as soon as it is read, so a connection that always has more to read would hold up
-// all others. Each connection therefore reads in turns, and yields the processor between them.
+// Even a rejected request takes time to read, so a connection that always has more would hold up all
+// others. Each connection therefore reads in turns, and yields the processor between them.
 //
 // Equal turns are not enough: next to 50 flooding connections, a gateway would get a 51st of the
 // node. What tells the two apart is that the node regularly catches up with a gateway's requests,
@@ -20,7 +21,6 @@ package turns
 
 import (
 	"runtime"
-	"time"
 
 	"github.com/overten/sluice/internal/chanlock"
 )
@@ -31,16 +31,12 @@ import (
 const (
 	request = 4 // grpc reads a header and a payload for each of two frames
 
-	minTurn = 4 * request
-	maxTurn = 512 * request
+	minTurn = 64 * request
 
 	earnedCredit = 32 * request   // a connection keeps its credit if no more is waiting on average
 	maxCredit    = 4096 * request // enough for a gateway's backlog after a pause of a few seconds
 	creditShare  = 16             // a turn is at least credit/creditShare
 )
-
-// A node is busy if a connection waits longer than this for its turn.
-const longWait = time.Millisecond
 
 // A Scheduler gives turns to the connections of one node, on all of its ports.
 type Scheduler struct {
@@ -49,7 +45,10 @@ type Scheduler struct {
 }
 
 // NewScheduler returns a Scheduler. It starts no goroutine.
-func NewScheduler() *Scheduler { return &Scheduler{yield: runtime.Gosched} }
+func NewScheduler() *Scheduler { return NewPacedScheduler(runtime.Gosched) }
+
+// NewPacedScheduler returns a Scheduler whose connections call yield between their turns.
+func NewPacedScheduler(yield func()) *Scheduler { return &Scheduler{yield: yield} }
 
 // An account has the credit of one connection. Only the goroutine that reads uses it.
 type account struct {
@@ -70,12 +69,5 @@ func (a *account) awaitTurn() {
 	a.scheduler.yield()
 }
 
-// nextTurn returns the length of a turn, given that of the last one and the wait between them.
-// Long turns take less CPU time, and short ones keep the waits short on a busy node.
-func (a *account) nextTurn(last int, waited time.Duration) int {
-	next := min(last*2, maxTurn)
-	if waited > longWait {
-		next = last / 2
-	}
-	return max(next, minTurn, a.credit/creditShare)
-}
+// nextTurn returns the length of the connection's next turn.
+func (a *account) nextTurn() int { return max(minTurn, a.credit/creditShare) }

@@ -215,25 +215,6 @@ func TestAGatewayThatFloodsLosesItsPriority(t *testing.T) {
 	})
 }
 
-func TestTurnsGrowOnAnIdleNodeAndShrinkOnABusyOne(t *testing.T) {
-	for _, c := range []struct {
-		credit, last int
-		waited       time.Duration
-		want         int
-	}{
-		{0, minTurn, 0, 2 * minTurn},
-		{0, maxTurn, longWait, maxTurn},
-		{0, maxTurn, longWait + 1, maxTurn / 2},
-		{0, minTurn, time.Second, minTurn},
-		{maxCredit, minTurn, time.Second, maxCredit / creditShare},
-	} {
-		a := account{credit: c.credit}
-		if got := a.nextTurn(c.last, c.waited); got != c.want {
-			t.Errorf("%+v: got %d", c, got)
-		}
-	}
-}
-
 func TestAReaderReturnsTheBytesOfItsSocket(t *testing.T) {
 	content := make([]byte, 5*maxBuffer+1)
 	for i := range content {

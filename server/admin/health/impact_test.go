@@ -104,6 +104,7 @@ func TestHeadlineSaysWhetherCustomersAreAffected(t *testing.T) {
 		"the last node refuses":       {func(s *scene) { s.lose(2); s.a.State = refusing }, yes + "Too few nodes are up, so no request gets a decision."},
 		"two holders":                 {func(s *scene) { s.a.Held, s.a.Owned = 130, 130 }, yes + "Limits are doubled for about 10% of keys."},
 		"a full table that denies":    {problem(full + diagnosis.NewKeysDenied + keys), yes + "New keys are denied: the key table is full on b."},
+		"overload":                    {problem(diagnosis.NodeOverloaded + " and has rejected 9 calls"), yes + "b is overloaded."},
 		"failing lookups": {
 			func(s *scene) {
 				problem("key lookups are failing")(s)

@@ -39,6 +39,24 @@ func ServerOptions(g *secure.Guard) []grpc.ServerOption {
 	return options
 }
 
+// ServerOptionsWithTap is ServerOptions for a server that needs a tap handle of its own, because grpc
+// allows only one. next gets the calls of accepted callers. If g is nil, the port is open.
+func ServerOptionsWithTap(g *secure.Guard, next tap.ServerInHandle) []grpc.ServerOption {
+	switch {
+	case g == nil:
+		return []grpc.ServerOption{grpc.InTapHandle(next)}
+	case !g.Authenticated():
+		return append(ServerOptions(g), grpc.InTapHandle(next))
+	}
+	both := func(ctx context.Context, info *tap.Info) (context.Context, error) {
+		if _, err := admit(ctx, info); err != nil {
+			return nil, err
+		}
+		return next(ctx, info)
+	}
+	return []grpc.ServerOption{grpc.InTapHandle(both), grpc.Creds(&serverCreds{guard: g})}
+}
+
 // serverCreds implement credentials.TransportCredentials for a port.
 type serverCreds struct{ guard *secure.Guard }
 

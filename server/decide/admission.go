@@ -1,0 +1,170 @@
+package decide
+
+import (
+	"context"
+	"hash/maphash"
+	"log/slog"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"google.golang.org/grpc/codes"
+	grpcpeer "google.golang.org/grpc/peer"
+
+	"github.com/overten/sluice/cluster"
+	"github.com/overten/sluice/limiter"
+	"github.com/overten/sluice/server/internal/admission"
+	"github.com/overten/sluice/server/metrics"
+)
+
+// admit blocks until the node has time for the call's items, or returns the error of a rejection.
+func (c *Call) admit(items []Item) error {
+	if c.followUp {
+		return nil
+	}
+	r := admission.Claim(c.ctx)
+	if r == nil {
+		return nil
+	}
+	if !r.IsSubmitted() {
+		c.service.Admission.Submit(r, len(items), 0, time.Now())
+	}
+	if essential := c.isEssential(r, items); c.Await(r) || essential {
+		return nil
+	}
+	c.CountRefusal(len(items))
+	return c.service.rejections.errorAt(c.wall)
+}
+
+// Await blocks until the call may start, and returns false if it is rejected. Only a port that
+// submits a batch before parsing it needs to call Await.
+func (c *Call) Await(r *admission.Request) bool {
+	if c.request = r; !r.FoundBusy() {
+		return r.Wait()
+	}
+	c.Deadline() // fixes it, while the call's beginning is still the present
+	admitted := r.Wait()
+	c.now, c.wall = c.service.Clock() // units count from when they are admitted
+	return admitted
+}
+
+// isEssential reports whether a call is decided even if it is rejected, and tells its flow. Nobody
+// would repeat the report of a cost, and a gateway that fails open would let a flooding key pass.
+func (c *Call) isEssential(r *admission.Request, items []Item) bool {
+	var report, denied bool
+	for i := 0; i < len(items) && len(items) < cluster.TurnCalls; i++ {
+		report = report || items[i].MayBeReport
+		denied = denied || r.FoundBusy() && items[i].Run == nil && c.service.denied.has(&items[i], c.wall)
+	}
+	if report {
+		r.Flow.NoteReport(r.Arrived)
+	}
+	if r.FoundBusy() {
+		r.Flow.NoteKey(denied)
+	}
+	return report || denied
+}
+
+// noteDenials remembers the denied items while the node is busy.
+func (c *Call) noteDenials(items []Item, results []Result) {
+	if c.request == nil || !c.request.FoundBusy() || len(items) >= cluster.TurnCalls {
+		return
+	}
+	for i := range items {
+		if r := &results[i]; r.Err == nil && r.Lease == nil && r.Reason != limiter.ReasonNone && !r.Allowed {
+			c.service.denied.add(&items[i], c.wall)
+		}
+	}
+}
+
+// deniedKeys has the keys that were denied in this second or the last. A key can displace another,
+// which a flooding key gets over with its next denial.
+type deniedKeys struct {
+	seed  maphash.Seed
+	slots [1024]atomic.Uint64 // a key's hash plus the Unix time of its denial
+}
+
+func (d *deniedKeys) find(item *Item) (slot *atomic.Uint64, hash uint64) {
+	if item.Rule != nil {
+		hash = maphash.Comparable(d.seed, item.Rule.Key)
+	} else {
+		hash = maphash.String(d.seed, item.Key)
+	}
+	return &d.slots[hash%uint64(len(d.slots))], hash
+}
+
+func (d *deniedKeys) add(item *Item, now time.Time) {
+	slot, hash := d.find(item)
+	slot.Store(hash + uint64(now.Unix()))
+}
+
+func (d *deniedKeys) has(item *Item, now time.Time) bool {
+	slot, hash := d.find(item)
+	return hash+uint64(now.Unix())-slot.Load() <= 1
+}
+
+// rejections has errors with different retry delays. Making one takes longer than a check.
+type rejections [64]error
+
+func newRejections() (all rejections) {
+	for i := range all {
+		all[i] = Overloaded()
+	}
+	return all
+}
+
+// errorAt returns the same error for some milliseconds, so that HTTP/2 can compress it.
+func (r *rejections) errorAt(now time.Time) error {
+	return r[uint64(now.UnixMilli())/16%uint64(len(r))]
+}
+
+// IsRejection reports whether a call failed with err because a node is overloaded. It is much faster
+// than reading the error's details.
+func (s *Service) IsRejection(err error) bool {
+	return err != nil && slices.Contains(s.rejections[:], err)
+}
+
+// Reject counts a call that a port rejects before it begins, and returns the error for its caller.
+func (s *Service) Reject(ctx context.Context, method metrics.Method, now time.Time) error {
+	stripe := metrics.AnyStripe()
+	s.Metrics.Called(stripe, method, codes.Unavailable, 0)
+	if list, _, _ := listOf(method); list != "" {
+		s.Metrics.Part(stripe, method, codes.Unavailable).Add(1) // it has at least one item
+	}
+	s.countRejection(ctx, method, now)
+	return s.rejections.errorAt(now)
+}
+
+// CountRefusal counts the call as one that the node had no time for, wholly or in part. checks is
+// how many items it has. It does not end the call.
+func (c *Call) CountRefusal(checks int) {
+	if c.list != "" {
+		c.items = checks
+	}
+	c.rejected = true
+	c.service.countRejection(c.ctx, c.method, c.wall)
+}
+
+// Rejected reports whether CountRefusal was called.
+func (c *Call) Rejected() bool { return c.rejected }
+
+// countRejection also logs the client's address now and then. On an overloaded node, that is most
+// often the client that sends too much.
+func (s *Service) countRejection(ctx context.Context, method metrics.Method, now time.Time) {
+	s.Metrics.Refused(method)
+	events := s.refusalLines.Count(now, refusalEvery)
+	if events == 0 {
+		return
+	}
+	attrs := []slog.Attr{slog.String("call", method.String())}
+	if client, ok := grpcpeer.FromContext(ctx); ok {
+		attrs = append(attrs, slog.String("client", client.Addr.String()))
+	}
+	what := "calls"
+	if method == metrics.CheckBatch || method == metrics.CheckStream {
+		what = "batches"
+	}
+	s.Log.LogAttrs(ctx, slog.LevelWarn, "rejecting "+what+" because the responses would arrive too late: "+
+		"a client is sending too many checks, or the nodes need more CPU",
+		append(attrs, slog.Int64("more", events-1))...)
+}

@@ -1,0 +1,37 @@
+package httpauth
+
+import (
+	"hash/maphash"
+	"net/http"
+	"strings"
+	"time"
+
+	"github.com/overten/sluice/server/httpbody"
+	"github.com/overten/sluice/server/internal/admission"
+)
+
+// flowsPerHost is how many flows the requests from one IP address are spread over, by their keys.
+// A flooding key then delays few others, even if they all come through one proxy.
+const flowsPerHost = 8
+
+// flows assigns requests to flows. A connection can't be a flow here, because a flooding gateway
+// just opens more of them.
+type flows struct {
+	seed maphash.Seed
+	all  [8192]admission.Flow
+}
+
+func (f *flows) of(remoteAddr, key string) *admission.Flow {
+	host := remoteAddr[:strings.LastIndexByte(remoteAddr, ':')+1]
+	index := maphash.String(f.seed, host) + maphash.String(f.seed, key)%flowsPerHost
+	return &f.all[index%uint64(len(f.all))]
+}
+
+// arrival returns the context of a request that has been read to its end, and whose caller waits for
+// timeout. key may be empty.
+func (s *Server) arrival(r *http.Request, key string, timeout time.Duration) *admission.Request {
+	return &admission.Request{
+		Context: withTrace(r), Flow: s.flows.of(r.RemoteAddr, key), Sequential: r.ProtoMajor == 1,
+		Arrived: s.Decider.Admission.Arrival(httpbody.ConnOf(r.Context())), Timeout: timeout,
+	}
+}

@@ -1,0 +1,65 @@
+package server
+
+import (
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/overten/sluice/cluster/diagnosis"
+	"github.com/overten/sluice/limiter"
+)
+
+// The status calls a node overloaded if it has rejected calls for overloadLasts, without a longer
+// break. A single pause of the process doesn't do that. It says so until overloadShownFor later.
+const (
+	overloadLasts    = time.Second
+	overloadShownFor = 10 * time.Second
+)
+
+// An overloadWatch follows the number of rejected calls. It is safe for concurrent use.
+type overloadWatch struct {
+	mu             sync.Mutex // guards all fields
+	total          uint64
+	current, shown overloadPeriod
+}
+
+type overloadPeriod struct {
+	first, last limiter.Instant // of its rejections
+	rejected    uint64
+}
+
+// observe notes how many calls the node has rejected since it started.
+func (w *overloadWatch) observe(total uint64, now limiter.Instant) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if total == w.total {
+		return
+	}
+	if now.Sub(w.current.last) >= overloadLasts {
+		w.current = overloadPeriod{first: now}
+	}
+	w.current.rejected += total - w.total
+	w.current.last, w.total = now, total
+	if now.Sub(w.current.first) >= overloadLasts {
+		w.shown = w.current
+	}
+}
+
+func (w *overloadWatch) problems(now limiter.Instant) []string {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.shown.rejected == 0 || now.Sub(w.shown.last) > overloadShownFor {
+		return nil
+	}
+	return []string{fmt.Sprintf("%s and has rejected %d calls in %v. Give the nodes more CPU, or add nodes. "+
+		"To find a flooding key, run sluice top --by requests",
+		diagnosis.NodeOverloaded, w.shown.rejected, w.shown.last.Sub(w.shown.first).Round(time.Second))}
+}
+
+// rejectedCalls returns how many calls of clients and of other nodes this node has had no time for.
+func (n *Node) rejectedCalls() uint64 {
+	if n.cluster == nil {
+		return n.metrics.AllRefusals()
+	}
+	return n.metrics.AllRefusals() + n.cluster.Refused()
+}

@@ -1,0 +1,34 @@
+package server
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/overten/sluice/cluster/diagnosis"
+	"github.com/overten/sluice/limiter"
+)
+
+func TestStatusReportsLastingOverloadOnly(t *testing.T) {
+	var w overloadWatch
+	now, total := limiter.Instant(time.Hour), uint64(0)
+	run := func(d time.Duration, perSweep uint64) []string {
+		for range d / sweepEvery {
+			now, total = now.Add(sweepEvery), total+perSweep
+			w.observe(total, now)
+		}
+		return w.problems(now)
+	}
+	for range 5 {
+		if got := append(run(200*time.Millisecond, 500), run(2*time.Second, 0)...); got != nil {
+			t.Fatalf("after a pause: %q", got)
+		}
+	}
+	got := run(3*time.Second, 10)
+	if len(got) != 1 || diagnosis.KindOf(got[0]) != diagnosis.Overloaded || !strings.Contains(got[0], "600 calls in 3s") {
+		t.Errorf("during an overload: %q", got)
+	}
+	if run(overloadShownFor, 0) == nil || run(sweepEvery, 0) != nil {
+		t.Errorf("the problem must be shown for exactly %v after the last rejection", overloadShownFor)
+	}
+}

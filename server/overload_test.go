@@ -1,0 +1,230 @@
+package server_test
+
+import (
+	"context"
+	"net/http"
+	"runtime"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	commonv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/common/ratelimit/v3"
+	authv3 "github.com/envoyproxy/go-control-plane/envoy/service/auth/v3"
+	ratelimitv3 "github.com/envoyproxy/go-control-plane/envoy/service/ratelimit/v3"
+	"google.golang.org/grpc/codes"
+	healthv1 "google.golang.org/grpc/health/grpc_health_v1"
+	"google.golang.org/grpc/status"
+
+	"github.com/overten/sluice/cluster/diagnosis"
+	"github.com/overten/sluice/internal/rpcerror"
+	"github.com/overten/sluice/limiter/policy"
+	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
+	"github.com/overten/sluice/server"
+	"github.com/overten/sluice/server/httpauth"
+	"github.com/overten/sluice/server/internal/admission/admissiontest"
+)
+
+// A slowNode is one of two nodes in virtual time. It starts at most 1,600 calls a second.
+type slowNode struct {
+	*member
+	cpu  *admissiontest.Node
+	http *http.Client
+}
+
+func onSlowNode(t *testing.T, test func(*testing.T, *slowNode)) {
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
+	inBubble(t, func(t *testing.T) {
+		p, err := policy.Parse([]byte(`{tiers: {t: {windows: [{limit: 100000, per: 1h}], concurrent: 5000}}, default_tier: t}`))
+		if err != nil {
+			t.Fatal(err)
+		}
+		n, c := &slowNode{cpu: admissiontest.New()}, newNodes(t)
+		n.member = c.start("a", func(c *server.Config) {
+			c.Policy, c.HTTP, c.EnvoyRateLimit, c.EnvoyAuthz = p, "127.0.0.1:0", true, true
+			server.SetAdmission(c, n.cpu.Controller)
+		})
+		c.start("b", func(c *server.Config) { c.Policy = p })
+		transport := newTransport(t, nil)
+		transport.MaxIdleConnsPerHost = 10_000
+		n.http = &http.Client{Transport: transport}
+		n.cpu.SetRound(40 * time.Millisecond)
+		test(t, n)
+		n.cpu.SetRound(0)
+		time.Sleep(time.Second)
+	})
+}
+
+// surge makes 2,000 calls a second for two seconds. They must be served or rejected, and not time out.
+func surge(t *testing.T, call func(ctx context.Context, i int) error) (served, rejected int) {
+	var calls sync.WaitGroup
+	var ok, overloaded atomic.Int64
+	for i := range 4000 {
+		time.Sleep(time.Second / 2000)
+		calls.Go(func() {
+			ctx, cancel := context.WithTimeout(t.Context(), 400*time.Millisecond)
+			defer cancel()
+			switch err := call(ctx, i); {
+			case err == nil:
+				ok.Add(1)
+			case rpcerror.IsOverloaded(err):
+				overloaded.Add(1)
+			default:
+				t.Errorf("call %d: %v", i, err)
+			}
+		})
+	}
+	calls.Wait()
+	return int(ok.Load()), int(overloaded.Load())
+}
+
+// take counts so many units for a key, and returns how many it has used.
+func (n *slowNode) take(key string, cost uint32) int {
+	resp, err := n.rpc.Check(n.t.Context(), &sluicev1.CheckRequest{Key: key, Cost: &cost})
+	if err != nil {
+		n.t.Fatal(err)
+	}
+	return int(resp.GetDecision().GetLimit() - resp.GetDecision().GetRemaining())
+}
+
+func (n *slowNode) shouldRateLimit(ctx context.Context, key string, cost uint32) error {
+	_, err := ratelimitv3.NewRateLimitServiceClient(n.conn).ShouldRateLimit(ctx, &ratelimitv3.RateLimitRequest{
+		Domain: "api", HitsAddend: cost,
+		Descriptors: []*commonv3.RateLimitDescriptor{{Entries: []*commonv3.RateLimitDescriptor_Entry{{Key: "api_key", Value: key}}}},
+	})
+	return err
+}
+
+// send makes an HTTP request for a key. It returns a rejection as its gRPC error.
+func (n *slowNode) send(method, path, key string) error {
+	body := ""
+	if method == http.MethodPost {
+		body = `{"key": "` + key + `"}`
+	}
+	req, err := http.NewRequestWithContext(n.t.Context(), method, "http://"+n.HTTPAddr()+path, strings.NewReader(body))
+	if err != nil {
+		return err
+	}
+	req.Header = http.Header{"X-Api-Key": {key}, "Content-Type": {"application/json"}}
+	resp, err := n.http.Do(req)
+	if err != nil {
+		return err
+	}
+	defer resp.Body.Close()
+	switch {
+	case resp.StatusCode == http.StatusServiceUnavailable && resp.Header.Get(httpauth.OverloadedHeader) == "1":
+		return rpcerror.Overloaded()
+	case resp.StatusCode >= http.StatusMultipleChoices:
+		return status.Error(codes.Unknown, resp.Status)
+	}
+	return nil
+}
+
+func errorOnly[T any](_ T, err error) error { return err }
+
+func TestAnOverloadedNodeCountsOnlyWhatItServes(t *testing.T) {
+	const keys = 10
+	for name, call := range map[string]func(ctx context.Context, n *slowNode, key, run string) error{
+		"Check": func(ctx context.Context, n *slowNode, key, _ string) error {
+			return errorOnly(n.rpc.Check(ctx, &sluicev1.CheckRequest{Key: key}))
+		},
+		"CheckAll": func(ctx context.Context, n *slowNode, key, _ string) error {
+			return errorOnly(n.rpc.CheckAll(ctx, &sluicev1.CheckAllRequest{Checks: []*sluicev1.CheckRequest{{Key: key}, {Key: "other"}}}))
+		},
+		"Acquire": func(ctx context.Context, n *slowNode, key, run string) error {
+			return errorOnly(n.rpc.Acquire(ctx, &sluicev1.AcquireRequest{Key: key, RunId: run, TtlMs: 60_000, RequestCost: new(uint32(1))}))
+		},
+		"Envoy's rate limit service": func(ctx context.Context, n *slowNode, key, _ string) error { return n.shouldRateLimit(ctx, key, 1) },
+		"ext_authz": func(ctx context.Context, n *slowNode, key, _ string) error {
+			request := &authv3.AttributeContext_Request{Http: &authv3.AttributeContext_HttpRequest{Headers: map[string]string{"x-api-key": key}}}
+			return errorOnly(authv3.NewAuthorizationClient(n.conn).Check(ctx, &authv3.CheckRequest{Attributes: &authv3.AttributeContext{Request: request}}))
+		},
+		"auth": func(_ context.Context, n *slowNode, key, _ string) error {
+			return n.send(http.MethodHead, "/v1/auth?wait=400ms", key)
+		},
+		"auth with a lease": func(_ context.Context, n *slowNode, key, _ string) error {
+			return n.send(http.MethodGet, "/v1/auth?wait=400ms&lease=1&deny_status=403", key)
+		},
+		"JSON": func(_ context.Context, n *slowNode, key, _ string) error {
+			return n.send(http.MethodPost, "/v1/check", key)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			onSlowNode(t, func(t *testing.T, n *slowNode) {
+				served, rejected := surge(t, func(ctx context.Context, i int) error { return call(ctx, n, key(i%keys), key(i)) })
+				counted := 0
+				for i := range keys {
+					counted += n.take(key(i), 0)
+				}
+				if served < 600 || rejected == 0 || counted != served {
+					t.Errorf("%d calls were served, %d rejected and %d counted", served, rejected, counted)
+				}
+			})
+		})
+	}
+}
+
+func TestLeasesAndHealthChecksDoNotQueue(t *testing.T) {
+	onSlowNode(t, func(t *testing.T, n *slowNode) {
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		var leases []string
+		for i := range 10 {
+			grant, err := n.rpc.Acquire(ctx, &sluicev1.AcquireRequest{Key: key(i), RunId: "run", TtlMs: 60_000})
+			if err != nil {
+				t.Fatal(err)
+			}
+			leases = append(leases, grant.GetLeaseId())
+		}
+		defer n.cpu.Stall()()
+		for _, id := range leases {
+			renewed, err := n.rpc.Renew(ctx, &sluicev1.RenewRequest{Leases: []*sluicev1.LeaseRenewal{{LeaseId: id, TtlMs: 60_000}}})
+			if err != nil || renewed.GetResults()[0].GetError() != nil {
+				t.Errorf("Renew: %v, %v", renewed, err)
+			}
+			if released, err := n.rpc.Release(ctx, &sluicev1.ReleaseRequest{LeaseId: id}); !released.GetReleased() {
+				t.Errorf("Release: %v, %v", released, err)
+			}
+		}
+		for name, err := range map[string]error{
+			"gRPC health":    errorOnly(healthv1.NewHealthClient(n.conn).Check(ctx, &healthv1.HealthCheckRequest{})),
+			"an empty batch": errorOnly(n.rpc.CheckBatch(ctx, &sluicev1.CheckBatchRequest{})),
+			"/readyz":        n.send(http.MethodGet, "/readyz", ""),
+			"DELETE":         n.send(http.MethodDelete, "/v1/leases/"+leases[0], ""),
+		} {
+			if err != nil {
+				t.Errorf("%s: %v", name, err)
+			}
+		}
+	})
+}
+
+// Envoy fails open for a rejected call, and never repeats a report.
+func TestAnOverloadedNodeDecidesFloodingKeysAndReports(t *testing.T) {
+	for name, c := range map[string]struct{ usedBefore, cost, every, usedAfter int }{
+		"a flooding key": {usedBefore: 100_000, cost: 1, every: 2, usedAfter: 100_000},
+		"reports":        {cost: 7, every: 100, usedAfter: 40 * 7},
+	} {
+		t.Run(name, func(t *testing.T) {
+			onSlowNode(t, func(t *testing.T, n *slowNode) {
+				n.take("special", uint32(c.usedBefore))
+				_, rejected := surge(t, func(ctx context.Context, i int) error {
+					if i%c.every != 0 {
+						return n.shouldRateLimit(ctx, key(i), 1)
+					}
+					if err := n.shouldRateLimit(ctx, "special", uint32(c.cost)); err != nil {
+						t.Errorf("call %d: %v", i, err)
+					}
+					return nil
+				})
+				if used := n.take("special", 0); rejected == 0 || used != c.usedAfter {
+					t.Errorf("%d other calls were rejected, and the key has used %d", rejected, used)
+				}
+				if got := server.Problems(n.Node); len(got) != 1 || diagnosis.KindOf(got[0]) != diagnosis.Overloaded {
+					t.Errorf("the status has %q", got)
+				}
+			})
+		})
+	}
+}
