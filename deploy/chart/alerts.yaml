@@ -38,6 +38,16 @@ groups:
           description: >-
             Customers are affected. Gateways fail open or closed for these requests, as configured. Run
             `sluice status` first. If the cluster is healthy, check whether the nodes are short of CPU.
+      - alert: SluiceOverloaded
+        expr: |
+          sum by (job, namespace, service, instance) (rate(sluice_overload_refusals_total[1m])) > 1
+        for: 2m
+        labels: {severity: page}
+        annotations:
+          summary: "{{ $labels.instance }} is overloaded and rejects {{ $value | humanize }} calls a second"
+          description: >-
+            Customers are affected. Gateways fail open or closed for the rejected requests, as configured.
+            Give the nodes more CPU, or add nodes. To find a flooding key, run `sluice top --by requests`.
       - alert: SluiceGatewayUndecided
         expr: |
           sum by (job, namespace, service) (rate(sluice_gateway_requests_total{outcome="undecided"}[2m]) or rate(sluice_gateway_requests_total{code="service_unavailable"}[2m]))

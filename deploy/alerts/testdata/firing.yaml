@@ -55,6 +55,23 @@ tests:
       - {eval_time: 4m, alertname: SluiceUndecided, exp_alerts: []}
       - {eval_time: 6m, alertname: SluiceUndecided, exp_alerts: []}
 
+  - name: one node is overloaded, and another was paused once
+    interval: 15s
+    input_series:
+      - {series: 'sluice_overload_refusals_total{job="sluice",instance="a",method="Check"}', values: '0+3000x40'}
+      - {series: 'sluice_overload_refusals_total{job="sluice",instance="a",method="Forward"}', values: '0+150x40'}
+      - {series: 'sluice_overload_refusals_total{job="sluice",instance="b",method="Check"}', values: '0x17 5000x22'}
+    alert_rule_test:
+      - eval_time: 5m
+        alertname: SluiceOverloaded
+        exp_alerts:
+          - exp_labels: {severity: page, job: sluice, instance: a}
+            exp_annotations:
+              summary: "a is overloaded and rejects 210 calls a second"
+              description: >-
+                Customers are affected. Gateways fail open or closed for the rejected requests, as configured.
+                Give the nodes more CPU, or add nodes. To find a flooding key, run `sluice top --by requests`.
+
   - name: gateways reach no node
     interval: 15s
     input_series:
