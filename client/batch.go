@@ -30,7 +30,7 @@ type Result struct {
 //
 // Each check is decided by itself, so some may be allowed, others denied, and others fail: look at the Err of each
 // Result. Checks of the same key are decided in their order, except for those that a node could not decide at once,
-// which are sent again.
+// which are sent again. Checks that an overloaded node rejects are not sent again.
 //
 // CheckBatch blocks for the client's timeout ([WithTimeout]) at most. The default of 50 ms is too short for thousands of
 // checks: give them seconds by [WithCallTimeout]. Checks without an answer in time may have been counted all the same.
@@ -202,7 +202,10 @@ func (b *batch) askNode(part []int, partition int) {
 	for j, i := range part {
 		result := res.GetResults()[j]
 		b.results[i].Decision, b.errs[i] = b.read(i, result)
-		if codes.Code(result.GetError().GetCode()) == codes.Unavailable {
+		switch e := b.errs[i]; {
+		case e != nil && e.overloaded:
+			b.client.noteOutcome(b.ctx, b.asked, e)
+		case codes.Code(result.GetError().GetCode()) == codes.Unavailable:
 			b.unavailable = append(b.unavailable, i)
 		}
 	}

@@ -67,6 +67,7 @@ func invoke[Req, Res any](ctx context.Context, c *Client, r route, method rpc[Re
 //	try ── answer ─────────────────────────────────▶ returned
 //	  ├── connection failed ─ another node, at once ─▶ try   (no node is left: after a pause)
 //	  ├── UNAVAILABLE ─ a short pause ───────────────▶ try   at another node if there is one
+//	  ├── overloaded ────────────────────────────────▶ returned, unless a try in flight gets an answer
 //	  └── no answer when due ─ another node ─────────▶ try   and the first answer counts
 type pendingCall struct {
 	client    *Client
@@ -109,7 +110,8 @@ type pendingCall struct {
 	retryOf    *report // why needsTry was last set: the node, and its error unless it is only late
 	lastErr    *Error  // of the last try that failed
 	lastFailed *node   // the node of that try
-	sent       bool    // a server may have seen a try that has ended
+	sent       bool    // a server may have carried out a try that has ended
+	rejection  *Error  // from an overloaded node; no further try begins once it is set
 }
 
 // anywhere stands for the partition of a request without a key, or of any key while the partitions are not known.
@@ -224,8 +226,11 @@ func (p *pendingCall) finish(r *report) (*report, *Error) {
 			return nil, errClosed()
 		case p.ctx.Err() != nil || !now.Before(p.deadline):
 			return nil, p.timeoutError()
+		case p.rejection != nil && len(p.waitingFor) == 0:
+			p.rejection.sent = p.sent
+			return nil, p.rejection
 		}
-		if p.needsTry && !now.Before(p.notBefore) && !p.startTry(now) && len(p.failed) > 0 {
+		if p.needsTry && p.rejection == nil && !now.Before(p.notBefore) && !p.startTry(now) && len(p.failed) > 0 {
 			if !p.once {
 				p.askFailedNodesAgain(now)
 			} else if len(p.waitingFor) == 0 {
@@ -289,7 +294,7 @@ func (p *pendingCall) passOverWrongPort(r *report) {
 // removes its try from p.waitingFor. With an error, endsWith also sets r.err.sent and r.err.unanswered if another try may have
 // reached a server.
 func (p *pendingCall) endsWith(r *report, now time.Time) bool {
-	if r.broken || r.err != nil && r.err.GRPC == codes.Unavailable {
+	if r.broken || r.err != nil && (r.err.overloaded || r.err.GRPC == codes.Unavailable) {
 		return false
 	}
 	if r.err != nil && r.err.GRPC == codes.DeadlineExceeded && p.delay > 0 && now.Before(p.deadline) {
@@ -307,9 +312,13 @@ func (p *pendingCall) endsWith(r *report, now time.Time) bool {
 // is called. If the node answered that it cannot decide, and p.once is not set, noteFailure also sets p.notBefore: the
 // caller must not call startTry earlier. But if r.noStream is set, startTry may ask the same node again at once, by a
 // unary call. r.err must not be nil. noteFailure removes the try from p.waitingFor and sets p.needsTry, but neither waits nor
-// begins a try.
+// begins a try. For the rejection of an overloaded node it sets p.rejection instead.
 func (p *pendingCall) noteFailure(r *report, now time.Time) {
 	p.stopWaitingFor(r.node)
+	if r.err.overloaded { // another node would only forward the call to the same holder
+		p.rejection, p.lastErr, p.lastFailed = r.err, r.err, r.node
+		return
+	}
 	p.needsTry, p.retryOf = true, r
 	p.sent = p.sent || r.err.sent || !r.broken
 	if r.noStream { // the same node is asked again

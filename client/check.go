@@ -104,6 +104,9 @@ func (c *Client) checkDenied(ctx context.Context, s settings, req *CheckRequest,
 		c.slowDown(ctx, limit, now)
 		return nil
 	}
+	if probe != nil { // if every probe takes the last unit, only this cache denies the flood
+		c.denials.noteDeniedKey(req, probe.decision.Reason)
+	}
 	err := c.askLimiter(ctx, s, req, now, limit, d)
 	if probe != nil {
 		c.denials.endProbe(probe, d, now, time.Now())
@@ -199,11 +202,15 @@ func (c *Client) withoutDecision(ctx context.Context, req *CheckRequest, asked t
 		return Decision{}, err
 	}
 	now := time.Now()
+	closed := c.denials.failsClosed(req, e, now)
 	if d, ok := c.lastingDenial(req, e, now); ok {
 		if d.leastLeft() == 0 {
 			c.denials.remember(req, &d, now) // so that only one caller a second waits for the nodes
 		}
 		return d, nil
+	}
+	if closed {
+		return Decision{}, e
 	}
 	err := c.applyPolicy(req.Key, unitsOf(req.Cost, 1) == 0 && req.Meters.isNone() || req.readsUsage(), e)
 	return Decision{Allowed: err == nil}, err

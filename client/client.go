@@ -40,6 +40,8 @@ import (
 //     counts. A node that answers other calls meanwhile always has 500 ms. After three such failures in a row a node is
 //     avoided, and asked once a second whether it answers again.
 //
+// The client doesn't retry a call that an overloaded node has rejected: see [ErrOverloaded].
+//
 // If an answer is lost, both nodes may have counted the request. So a key can lose the units of that request, but never
 // gets more than its limit. A run never takes two slots.
 type Client struct {

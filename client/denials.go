@@ -59,6 +59,9 @@ type denials struct {
 
 	lasting      [denialSets]lastingSet
 	lastingUntil atomic.Int64 // when the last of them ends, from born on
+
+	deniedKeys      [deniedKeySets]deniedKeySet // see deniedkeys.go
+	overloadedUntil atomic.Int64                // from born on
 }
 
 type denialSet [denialWays]atomic.Pointer[denial]
@@ -309,6 +312,9 @@ func (d *denials) endProbe(probe *denial, answer *Decision, asked, now time.Time
 // key are outdated. d may be nil. The caller may change r and out afterwards.
 func (d *denials) noteDecision(r *CheckRequest, out *Decision, asked time.Time) {
 	d.updateLasting(r, out, asked)
+	if !out.Allowed {
+		d.noteDeniedKey(r, out.Reason)
+	}
 	if out.Allowed || out.leastLeft() > 0 {
 		d.noteCounted(r.Key, asked)
 	} else {

@@ -41,6 +41,9 @@
 // and those whose time runs out there fail with ErrUndecided under every policy, unless the nodes have stopped answering.
 // While the process is busy, a repeated denial is returned up to half a second late, which slows the flood down.
 //
+// A node that is overloaded rejects calls at once ([ErrOverloaded]). The client doesn't retry them.
+// The [Policy] applies, except that a key that was recently denied doesn't fail open.
+//
 // # Meters
 //
 // A tier may have further counts, such as tokens. A request names what it takes of them by [Meters], and passes only if
@@ -67,5 +70,5 @@ package client
 //	leases                   slot.go has the holders, renewal.go renews, release.go frees and settles; retrygate.go paces
 //	                         its retries, and unsettled.go logs what fails; lostanswer.go frees a slot that no caller
 //	                         has learned of, and shutdown.go all that are left
-//	an outage                outage.go has the fail policy and the log; badrequest.go, lastingdenials.go and allowance.go
-//	                         say what must not pass by it
+//	an outage                outage.go has the fail policy and the log; badrequest.go, lastingdenials.go, deniedkeys.go
+//	                         and allowance.go say what must not pass by it

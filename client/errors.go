@@ -24,6 +24,11 @@ var (
 	// canceled the call. The same call may succeed later, unless the error matches ErrClosed too.
 	ErrUndecided = errors.New("client: the limiter did not decide")
 
+	// ErrOverloaded matches (errors.Is) the error of a call that a node rejected because it is
+	// overloaded. The error matches ErrUndecided too. The node counted nothing, and the client
+	// doesn't retry the call.
+	ErrOverloaded = errors.New("client: the limiter is overloaded")
+
 	// ErrRunning matches (errors.Is) the error of a call for a run that is going on already and that this call must
 	// not join: because of NoJoin, which Start and Run always set, or because the run has another tier or task.
 	ErrRunning = errors.New("client: the run is going on already")
@@ -63,6 +68,7 @@ type Error struct {
 	unanswered bool  // a node other than the one that sent this error may have carried the request out
 	unsendable bool  // the request is wrong and no node has seen it, so that this says nothing about the limiter
 	wrongPort  bool  // the server is no node's port for gateways
+	overloaded bool  // a node rejected the call because it is overloaded
 	queued     bool  // the call didn't get through a queue of this client although nodes answer, so this is no outage
 }
 
@@ -76,11 +82,11 @@ func (e *Error) Error() string {
 	return b.String()
 }
 
-// Is reports whether target is ErrUndecided or ErrRunning and e is that. errors.Is calls it, and finds ErrClosed and
-// the errors of contexts by Unwrap.
+// Is reports whether target is ErrUndecided, ErrOverloaded or ErrRunning and e is that. errors.Is
+// calls it, and finds ErrClosed and the errors of contexts by Unwrap.
 func (e *Error) Is(target error) bool {
 	return target == ErrUndecided && undecided(e.GRPC) || target == ErrRunning && e.Code == contract.Conflict ||
-		e.diagnosis != nil && errors.Is(e.diagnosis, target)
+		target == ErrOverloaded && e.overloaded || e.diagnosis != nil && errors.Is(e.diagnosis, target)
 }
 
 // Unwrap returns context.DeadlineExceeded, context.Canceled or ErrClosed if that is what ended the call, ErrNotSettled
@@ -103,6 +109,7 @@ func undecided(c codes.Code) bool {
 func readError(st *status.Status) *Error {
 	e := &Error{Code: codeOf(st.Code()), GRPC: st.Code(), Message: st.Message()}
 	e.Field, _ = rpcerror.Violation(st)
+	e.overloaded = rpcerror.IsOverloaded(st.Err())
 	for _, detail := range st.Details() {
 		switch d := detail.(type) {
 		case *errdetails.ErrorInfo:

@@ -80,6 +80,9 @@ func (c *Client) askInTurn(ctx context.Context, g *group, r route, ask func(rout
 		if g.takes[i] != slotOnly && (answer.Granted || e != nil && e.sent) {
 			c.denials.noteCounted(g.checks[i].Key, sent)
 		}
+		if e == nil && !answer.Each[i].Granted {
+			c.denials.noteDeniedKey(&g.checks[i], answer.Each[i].Reason)
+		}
 		if g.takes[i] != slotOnly && e == nil {
 			c.denials.updateLasting(&g.checks[i], &answer.Each[i].Decision, sent)
 		}
@@ -98,7 +101,9 @@ func (c *Client) failGroup(ctx context.Context, g *group, asked time.Time, e *Er
 	}
 	now := time.Now()
 	denied := AllGrant{Each: make([]Grant, len(g.checks))}
+	closed := false
 	for i := range g.checks {
+		closed = c.denials.failsClosed(&g.checks[i], e, now) || closed
 		if d, ok := c.lastingDenial(&g.checks[i], e, now); ok && g.takes[i] != slotOnly {
 			denied.Each[i], denied.RetryAfter = grantOf(d), max(denied.RetryAfter, d.RetryAfter)
 		}
@@ -106,6 +111,9 @@ func (c *Client) failGroup(ctx context.Context, g *group, asked time.Time, e *Er
 	if denied.RetryAfter > 0 {
 		c.denials.rememberGroup(g, denied, now)
 		return denied, nil
+	}
+	if closed {
+		return AllGrant{}, e
 	}
 	if err := c.applyPolicy(g.checks[0].Key, g.readsUsage(), e); err != nil {
 		return AllGrant{}, err

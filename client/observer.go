@@ -20,6 +20,7 @@ type Observer struct {
 
 	// Outage is called with an error when the limiter stops deciding, and with nil when it decides again: once a second
 	// at most. There is no call before the first outage, so a gauge should start with "decides".
+	// A rejection by an overloaded node (ErrOverloaded) is not an outage.
 	Outage func(why error)
 
 	// LeaseLost is called when a run loses its slot before it was released, but not because of Close or Shutdown.

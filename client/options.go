@@ -115,7 +115,7 @@ func WithLogger(l *slog.Logger) Option {
 //
 // If a call gets no decision, a remembered denial takes the place of the fail policy until its wait is over. It then covers
 // every request of the tier that needs at least as much of the same limit. Up to 65,536 denials are kept, by hashes of
-// their keys.
+// their keys. With this option, a denied key also fails open when an overloaded node rejects its call.
 func WithoutDenyCache() Option { return func(o *options) { o.denials = false } }
 
 // WithTLS encrypts the connections to the nodes, which are plain text otherwise. Each node's certificate must be valid

@@ -32,6 +32,10 @@ import (
 // [WithoutDenyCache]). Nor does a call pass that timed out in a queue of this client while the nodes were answering.
 // [WithAllowance] limits how many other requests pass.
 //
+// The policy also applies to calls that an overloaded node rejects ([ErrOverloaded]). But while nodes
+// reject calls, a key that they have recently denied doesn't fail open, even after its wait is over.
+// That ends when the key has had no denial and no rejected call for ten seconds.
+//
 // A context whose deadline passes during the call follows the policy. If clients of your API can choose that deadline,
 // do not serve the request once its context has ended.
 type Policy int
@@ -67,7 +71,8 @@ func (p Policy) String() string {
 //
 //  1. unlessOutage returns errors that the caller must get under every policy.
 //  2. lastingDenial denies a key that is known to be over its limit.
-//  3. applyPolicy lets the request pass, or returns the error.
+//  3. applyPolicy lets the request pass, or returns the error. It is skipped for a key that
+//     denials.failsClosed reports.
 
 // unlessOutage returns nil if a call failed only because it got no decision, and otherwise the
 // error for its caller. The call was made at asked and has failed with e. refusal is the error with
@@ -134,6 +139,10 @@ func (c *Client) noteOutcome(ctx context.Context, asked time.Time, e *Error) {
 	switch outage := e != nil && c.isOutage(ctx, e); {
 	case e != nil && e.queued:
 		c.outage.noteQueued(time.Now(), e)
+	case e != nil && e.overloaded:
+		now := time.Now()
+		c.denials.noteRejection(now)
+		c.outage.noteRejection(now, e)
 	case e == nil || !outage && !e.unsendable:
 		c.outage.noteDecided()
 	case outage && !isAbandoned(ctx, asked):
@@ -155,6 +164,9 @@ type outage struct {
 	lines  throttle.Throttle
 	queued throttle.Throttle // of the lines about calls that a queue has rejected
 
+	overloadLines throttle.Throttle
+	rejected      atomic.Int64 // calls that overloaded nodes have rejected since the last such line
+
 	mu        sync.Mutex // guards the rest, and changes of logged
 	undecided int        // calls since the last log line that says that the limiter decides
 }
@@ -168,12 +180,22 @@ func (o *outage) noteUndecided(now time.Time, e *Error) {
 	}
 }
 
-// queuedLogPause is the least time between two log lines about calls that a queue has rejected.
-const queuedLogPause = 10 * time.Second
+// rejectionLogPause is the least time between two log lines about calls that a queue or an
+// overloaded node has rejected.
+const rejectionLogPause = 10 * time.Second
+
+// noteRejection logs that an overloaded node rejected a call. That neither begins nor ends an outage.
+func (o *outage) noteRejection(now time.Time, e *Error) {
+	o.rejected.Add(1)
+	if o.overloadLines.Due(now, rejectionLogPause) {
+		o.log.Warn("the limiter is overloaded and is rejecting calls: give the nodes more CPU, or add nodes",
+			"policy", o.policy.String(), "rejected", o.rejected.Swap(0), "error", e)
+	}
+}
 
 // noteQueued logs that a call didn't get through a queue of this client. That is no outage.
 func (o *outage) noteQueued(now time.Time, e *Error) {
-	if o.queued.Due(now, queuedLogPause) {
+	if o.queued.Due(now, rejectionLogPause) {
 		o.log.Warn("calls are arriving faster than the limiter can handle them, so some are rejected", "error", e)
 	}
 }

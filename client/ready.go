@@ -41,7 +41,7 @@ func (c *Client) Ready(ctx context.Context) error {
 	for {
 		e := c.askAnyNode(ctx, time.Until(end))
 		switch {
-		case e == nil:
+		case e == nil, e.overloaded:
 			return nil
 		case last != nil && e.GRPC == codes.DeadlineExceeded:
 			return last // which says more than that the time is over

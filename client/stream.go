@@ -128,6 +128,7 @@ func (s *stream) read(wire grpc.ClientStream) error {
 		if m == nil {
 			continue
 		}
+		res.explainRejections()
 		complete := len(res.results) == len(m.tries)
 		for i, t := range m.tries {
 			switch {
@@ -137,6 +138,21 @@ func (s *stream) read(wire grpc.ClientStream) error {
 			default:
 				t.send(report{node: s.node, err: errIncomplete("CheckStream")})
 			}
+		}
+	}
+}
+
+// explainRejections gives each check of a rejected message the full error. To save time, an
+// overloaded node sends that only for the first few checks, and a bare status code for the others.
+func (m *streamResponse) explainRejections() {
+	var rejection *Error
+	for i := range m.results {
+		switch e := m.results[i].err; {
+		case e == nil:
+		case e.overloaded:
+			rejection = e
+		case rejection != nil && e.GRPC == rejection.GRPC && e.Message == "":
+			*e = *rejection
 		}
 	}
 }

@@ -162,7 +162,7 @@ func (p *pendingCall) askUnary(t *try) {
 	} else {
 		r.decision, r.err = checkUnary(ctx, n, p.check.CheckRequest)
 	}
-	if r.err == nil || !undecided(r.err.GRPC) && !r.err.unsendable {
+	if r.err == nil || r.err.overloaded || !undecided(r.err.GRPC) && !r.err.unsendable {
 		n.noteAnswer(time.Now())
 	}
 	if r.err != nil {
