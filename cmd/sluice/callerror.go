@@ -14,6 +14,9 @@ import (
 	"github.com/overten/sluice/limiter"
 )
 
+// errOverloaded says "a node", because the rejection may come from the key's holder.
+var errOverloaded = errors.New("a node is overloaded and rejected the call: try again, or run sluice status to see which node needs more CPU")
+
 // A callError is the error of a call to one node. Its text is for people, and status.Convert returns what gRPC said.
 type callError struct {
 	error
@@ -28,6 +31,9 @@ func (e callError) GRPCStatus() *status.Status { return e.status }
 func (f *nodeFlags) explainCall(addr string, st *status.Status) error {
 	if err := f.explainConnection(addr, st.Code(), st.Message()); err != nil {
 		return err
+	}
+	if rpcerror.IsOverloaded(st.Err()) {
+		return fmt.Errorf("%s: %w", addr, errOverloaded)
 	}
 	switch st.Code() {
 	case codes.DeadlineExceeded:
@@ -46,6 +52,8 @@ func (f *nodeFlags) explainCall(addr string, st *status.Status) error {
 func (f *nodeFlags) explainClient(err error) error {
 	e, ok := errors.AsType[*client.Error](err)
 	switch {
+	case errors.Is(err, client.ErrOverloaded):
+		return errOverloaded
 	case !ok || e.Message == "":
 		return err
 	case e.Field != "":
