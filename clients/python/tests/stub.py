@@ -11,7 +11,7 @@ from typing import Any
 
 import grpc
 import pytest
-from google.rpc import status_pb2
+from google.rpc import error_details_pb2, status_pb2
 
 from sluice import SyncSluice
 from sluice.fake import _Limiter
@@ -77,6 +77,15 @@ class Try:
 
     def deny(self) -> None:
         self._answer(reason=pb.REASON_RATE_LIMITED, retry_after_ms=60_000)
+
+    def reject(self) -> None:
+        """Responds as an overloaded node does."""
+        self._code = grpc.StatusCode.UNAVAILABLE
+        self._status = status_pb2.Status(code=self._code.value[0], message="the node is overloaded")
+        self._status.details.add().Pack(
+            error_details_pb2.ErrorInfo(domain="sluice", reason="SERVICE_UNAVAILABLE", metadata={"cause": "overloaded"})
+        )
+        self._ended.set_result(None)
 
     def end(self, code: grpc.StatusCode, message_of_node: str = "") -> None:
         if self._code is None:

@@ -6,7 +6,7 @@ from .client import Sluice, SyncSluice
 from .contract import Refusal, bearer, refusal
 from .credentials import TLS
 from .decision import Decision, Key, Meter, Window
-from .errors import AlreadyRunning, LimitReached, SluiceError, Undecided
+from .errors import AlreadyRunning, LimitReached, Overloaded, SluiceError, Undecided
 from .fake import FakeSluice, FakeSyncSluice
 from .held import Lease, SyncLease
 from .usage import Usage, reserve_usage
@@ -22,6 +22,7 @@ __all__ = [
     "Lease",
     "LimitReached",
     "Meter",
+    "Overloaded",
     "Refusal",
     "Sluice",
     "SluiceError",

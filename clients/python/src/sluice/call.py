@@ -3,6 +3,7 @@
 try ── answer ──────────────────────────────▶ done
   ├── connection failed ─ another node, now ─▶ try    (no node is left: after a pause)
   ├── UNAVAILABLE ─ a short pause ───────────▶ try    at another node if there is one
+  ├── overloaded ────────────────────────────▶ done   unless a try in flight gets an answer
   └── silence ─ another node ────────────────▶ try    and the first answer counts
 
 Silence and the timeout are measured without the delays of this process. Each try gives gRPC the latest time to which
@@ -22,7 +23,7 @@ from typing import Any
 import grpc
 
 from .deadline import Deadline, Stopwatch
-from .errors import SluiceError, Undecided, from_call, undecided
+from .errors import Overloaded, SluiceError, Undecided, from_call, undecided
 from .nodes import Node, Nodes
 
 log = logging.getLogger("sluice")
@@ -68,6 +69,7 @@ class Call:
         self._failed: set[Node] = set()  # not asked again before a pause
         self._pause = 0.0
         self._error: SluiceError | None = None  # of the last try that failed
+        self._rejection: Overloaded | None = None  # no further try begins once it is set
         self._timed = False  # an alarm is set for the deadline
         self._explaining = False  # the call has timed out, and its tries stay open
         nodes.calls.add(self)
@@ -79,6 +81,10 @@ class Call:
         begun = time.monotonic()
         with self._lock:
             if self.future.done():
+                return
+            if self._rejection is not None:
+                if not self._waiting:
+                    self._end(self._rejection)
                 return
             left = self._deadline.left(begun)
             node = self._nodes.pick({*self._waiting, *self._failed}) if left > 0 else None
@@ -162,6 +168,12 @@ class Call:
                 if self._explaining and from_node:
                     self._explaining = False
                     log.warning("a call to %s timed out: %s", node.address, error)
+                return
+            if isinstance(error, Overloaded):  # another node would only forward the call to the same holder
+                node.note_answer()
+                self._error = self._rejection = error
+                if not self._waiting:
+                    self._end(error)
                 return
             self.lost = self.lost or isinstance(error, Undecided) and not _never_sent(error)
             if isinstance(error, Undecided) and code is grpc.StatusCode.DEADLINE_EXCEEDED and not from_node:

@@ -14,7 +14,7 @@ from .credentials import TLS, Credentials, Path
 from .deadline import Deadline
 from .decision import Decision, Key, Keys, Meters, check_requests, key_list
 from .engine import Engine, Engines
-from .errors import KeyBusy, LimitReached, Undecided
+from .errors import KeyBusy, LimitReached, Overloaded, Undecided
 from .held import Lease, SyncLease
 from .jobs import Acquisition, Check, LimiterJob, Run
 from .leases import Slot
@@ -60,9 +60,10 @@ class _Client:
     def _pass(self, error: Undecided, job: LimiterJob | None = None) -> Decision:
         """Returns the decision if no node made one, or raises the error."""
         self._engines.get().note_undecided(error)
+        closed = job is not None and job.fails_closed()
         if job is not None and (denial := job.remembered()) is not None:
             return denial
-        if self._open and not isinstance(error, KeyBusy):
+        if self._open and not closed and not isinstance(error, KeyBusy):
             return Decision(allowed=True)
         raise error
 
@@ -83,6 +84,8 @@ class Sluice(_Client):
         """
         try:
             await wait_for(self._ping(timeout), Future.cancel)
+        except Overloaded:
+            pass  # a node has answered
         except Undecided as error:
             self._pass(error)
 
@@ -212,6 +215,8 @@ class SyncSluice(_Client):
         """
         try:
             self._ping(timeout).result()
+        except Overloaded:
+            pass  # a node has answered
         except Undecided as error:
             self._pass(error)
 

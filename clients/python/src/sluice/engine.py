@@ -13,7 +13,8 @@ from concurrent.futures import TimeoutError as NotInTime
 from .background import Background
 from .credentials import Credentials
 from .denials import MAX_DENIED_KEYS, Denials
-from .errors import SluiceError
+from .denied_keys import DeniedKeys
+from .errors import Overloaded, SluiceError
 from .leases import Leases
 from .nodes import Nodes
 from .queues import Queues
@@ -41,6 +42,7 @@ class Engine:
         self.nodes = Nodes(addresses, credentials, self.background)
         self.queues = Queues(self.nodes.delays)
         self.denials = Denials(denied_keys)
+        self.denied_keys = DeniedKeys(denied_keys, self.denials.hash)
         self.leases = Leases(self.nodes, self.background, self.denials, timeout)
         self.ended = False
         self._undecided = 0  # since the last line of the log
@@ -48,7 +50,9 @@ class Engine:
         _engines.append(self)
 
     def note_undecided(self, error: SluiceError) -> None:
-        """Logs that no node has decided a call, every ten seconds at most."""
+        """Notes that no node has decided a call, and logs that every ten seconds at most."""
+        if isinstance(error, Overloaded):
+            self.denied_keys.note_rejection(time.monotonic())
         self._undecided += 1
         if time.monotonic() >= self._log_at:
             log.warning("calls that got no decision from any node: %d, last error: %s", self._undecided, error)

@@ -59,6 +59,13 @@ class Undecided(SluiceError):
     """
 
 
+class Overloaded(Undecided):
+    """A node rejected the call because it is overloaded. It counted nothing, and the client doesn't retry the call.
+
+    With fail="open" the request passes instead, unless its key was recently denied.
+    """
+
+
 class KeyBusy(Undecided):
     """The key has more calls waiting than this client can send in time. This is no outage, so it never fails open."""
 
@@ -148,6 +155,8 @@ def from_status(status: status_pb2.Status) -> SluiceError:
         info = error_details_pb2.ErrorInfo()
         if detail.Unpack(info) and info.domain == "sluice":
             code = info.reason.lower()
+            if name in UNDECIDED and info.metadata.get("cause") == "overloaded":
+                return Overloaded(status.message, code, name)
     if name in UNDECIDED:
         return Undecided(status.message, code, name)
     if code == "conflict":

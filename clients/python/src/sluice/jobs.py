@@ -66,11 +66,16 @@ class LimiterJob(Job):
         """Returns the remembered denial that stands in if no node decides."""
         return self.engine.denials.find(self.requests, time.monotonic())
 
+    def fails_closed(self) -> bool:
+        """Reports whether the call must not fail open, because the nodes are overloaded and have denied its key."""
+        return self.engine.denied_keys.fails_closed(self.requests, time.monotonic())
+
     def _room(self, decisions: Iterable[pb.Decision]) -> int:
         return min((d.remaining // max(request.cost, 1) for request, d in zip(self.requests, decisions)), default=0)
 
     def _note(self, decision: Decision) -> Decision:
         self.engine.denials.note(self.requests, decision, self.deadline.begun, time.monotonic())
+        self.engine.denied_keys.note(self.requests, decision, time.monotonic())
         return decision
 
 

@@ -20,7 +20,7 @@ from .call import Call
 from .deadline import MAX_EXTENDED, Deadline
 from .decision import Key, check_text, require_meters
 from .denials import Denials
-from .errors import AlreadyRunning, SluiceError, Undecided, from_status, incomplete, undecided
+from .errors import AlreadyRunning, Overloaded, SluiceError, Undecided, from_status, incomplete, undecided
 from .nodes import Nodes
 from .releases import FAILOVER_TIME, MAX_LEASE_EXTENSION, Release, Releases
 from .v1 import rate_limiter_pb2 as pb
@@ -113,8 +113,10 @@ class Leases:
         # Older nodes refuse AcquireAll, and with Acquire they would take a slot for a reservation.
         single = len(runs) == 1 and not runs[0].without_slot
         call = None
+        resumes = False  # this call takes over from one whose response was lost
         try:
             for run in runs:
+                resumes = resumes or (run.key, run.run_id) in self._orphans
                 run.attempt = await self._attempt(run, deadline)
             sent_at = time.monotonic()
             request = runs[0] if single else pb.AcquireAllRequest(runs=runs)
@@ -126,8 +128,9 @@ class Leases:
             ):
                 raise incomplete("Acquire")
         except SluiceError as error:
+            maybe_granted = resumes if isinstance(error, Overloaded) else isinstance(error, Undecided)
             for run in runs:
-                if run.attempt and (call is None or call.lost or isinstance(error, Undecided)):
+                if run.attempt and (call is None or call.lost or maybe_granted):
                     self._settle(run)
             raise
         slots = [_slot(*each, sent_at) for each in zip(runs, results, keys)] if answer.granted else []

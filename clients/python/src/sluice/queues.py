@@ -24,7 +24,7 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from .deadline import Deadline, DelayMonitor, Stopwatch
-from .errors import KeyBusy, Undecided, undecided
+from .errors import KeyBusy, Overloaded, Undecided, undecided
 
 # A key may have as many calls in flight as would pass by its last response, within these limits. So a flood above the
 # limit is held back early, and a short hiccup does not put a key that is within its limit into the queue.
@@ -173,7 +173,7 @@ class Queues:
     def _fail(self, waiter: _Waiter, error: BaseException | None) -> None:
         # Responses in the first half of the wait don't count: an outage may have begun since.
         answering = self._answered_at > (waiter.job.deadline.begun + time.monotonic()) / 2
-        if answering and isinstance(error, Undecided):
+        if answering and isinstance(error, Undecided) and not isinstance(error, Overloaded):
             error = KeyBusy(_TIME_RAN_OUT)
         _resolve(waiter.future, error)
 
