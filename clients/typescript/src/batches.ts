@@ -2,7 +2,7 @@
 // so without batches a busy key that is within its limit could run out of time in its own queue.
 import { call, type CallOptions, type Outcome } from './call.js'
 import type { Deadline } from './deadline.js'
-import { isUndecided, overloaded } from './errors.js'
+import { isUndecided, keyBusy } from './errors.js'
 import type { CheckRequest, Methods } from './messages.js'
 import type { Nodes } from './nodes.js'
 import { identityOf } from './options.js'
@@ -33,8 +33,8 @@ export class Batches {
     if (decision) return { answer: { decision }, maybeDone: false }
     const failure = ofBatch ?? (error ? failureOfStatus(error) : incomplete('CheckBatch'))
     // If the first check has waited so long that the batch had too little time, none of the checks may fail open.
-    if (isUndecided(failure) && isCrowdedOut(batch.deadline)) return { failure: overloaded, maybeDone: true }
-    const mayRetry = error && failure.grpc === 'UNAVAILABLE' && options.deadline.leftMs() > 0
+    if (isUndecided(failure) && isCrowdedOut(batch.deadline)) return { failure: keyBusy, maybeDone: true }
+    const mayRetry = error && failure.grpc === 'UNAVAILABLE' && !failure.isRejection && options.deadline.leftMs() > 0
     return mayRetry ? call(this.nodes, 'Check', request, options) : { failure, maybeDone: true }
   }
 

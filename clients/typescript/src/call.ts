@@ -3,6 +3,7 @@
 //	try ── answer ─────────────────────────────────▶ returned
 //	  ├── connection failed ─ another node, at once ─▶ try
 //	  ├── UNAVAILABLE ─ a short pause ───────────────▶ try   at another node if there is one
+//	  ├── overloaded ────────────────────────────────▶ returned, unless a try in flight gets an answer
 //	  └── no answer in time ─ another node too ──────▶ try   and the first answer counts
 //
 // Lag of this thread is never held against a node: it causes neither a second try, which could count the request twice, nor a miss.
@@ -62,7 +63,8 @@ class PendingCall<M extends keyof Methods> {
   private readonly failed = new Set<Node>() // not asked again before a pause
   private outcome: Outcome<Methods[M][1]> | undefined
   private lastFailure: Failure | undefined
-  private sent = false
+  private rejection: Failure | undefined // from an overloaded node; no further try begins once it is set
+  private sent = 0 // tries that a node may have carried out
   private notBefore = 0 // when the next try may begin
   private pauseMs = 0
   private wake: () => void = () => {}
@@ -94,7 +96,7 @@ class PendingCall<M extends keyof Methods> {
     await afterReading()
     if (this.outcome || this.options.deadline.leftMs() > 0) return
     const failure = this.lastFailure ?? (await this.noAnswer(performance.now()))
-    this.outcome ??= { failure, maybeDone: this.sent }
+    this.outcome ??= { failure, maybeDone: this.sent > 0 }
   }
 
   /** Begins a try if one is due, and returns when to look again unless something happens before. */
@@ -107,12 +109,16 @@ class PendingCall<M extends keyof Methods> {
         if (t.node.answeredAt < t.begun.at) t.node.countMiss(now)
       }
     }
+    if (this.rejection) {
+      if (this.tries.size === 0) this.outcome = { failure: this.rejection, maybeDone: this.sent > 0 }
+      return Infinity
+    }
     if (now < this.notBefore) return this.notBefore
     const node = this.nodes.pick(this.excluded, now)
     if (node) return this.dueOf(this.begin(node), now)
     if (this.failed.size > 0 && this.tries.size === 0) {
       if (this.options.once) {
-        this.outcome = { failure: this.lastFailure!, maybeDone: this.sent }
+        this.outcome = { failure: this.lastFailure!, maybeDone: this.sent > 0 }
         return now
       }
       this.failed.clear()
@@ -141,7 +147,7 @@ class PendingCall<M extends keyof Methods> {
     const patienceMs = Math.min(maxTryMs, Math.max(minTryMs, leftMs / 3))
     const t: Try = { node, begun: deadline.lag.mark(), patienceMs, overdue: false, cancel: () => {} }
     this.tries.set(node, t)
-    this.sent = true
+    this.sent++
     // A node gives up when the time that it was told is over, which would undo an extension.
     const timeoutMs = deadline.lag.isLagging ? deadline.mostLeftMs() : leftMs
     const times = { timeoutMs, patienceMs: this.nodes.hasOther(this.excluded) ? Math.min(patienceMs, leftMs) : leftMs }
@@ -163,6 +169,12 @@ class PendingCall<M extends keyof Methods> {
     const failure = failureOf(error)
     const byNode = failure.info !== '' // else the connection has failed
     if (byNode) node.noteAnswer(now)
+    if (failure.isRejection) {
+      // Another node would only forward the call to the same holder.
+      this.lastFailure = this.rejection = failure
+      this.sent--
+      return
+    }
     const another = error.code === status.UNAVAILABLE || (!byNode && isUndecided(failure) && error.code !== status.DEADLINE_EXCEEDED)
     if (!another) {
       this.outcome = { failure, maybeDone: isUndecided(failure) || this.tries.size + this.failed.size > 0 }
@@ -185,7 +197,7 @@ class PendingCall<M extends keyof Methods> {
       if (!t.overdue && this.elapsedOf(t) >= minTryMs && t.node.answeredAt < t.begun.at) t.node.countMiss(now)
     }
     const within = `within ${Math.round(this.options.deadline.timeoutMs)} ms`
-    const message = this.sent ? `no answer ${within}` : `no node was connected ${within}${await this.nodes.whyNotConnected()}`
+    const message = this.sent > 0 ? `no answer ${within}` : `no node was connected ${within}${await this.nodes.whyNotConnected()}`
     return { grpc: 'DEADLINE_EXCEEDED', message, info: '' }
   }
 

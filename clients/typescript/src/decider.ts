@@ -3,6 +3,7 @@
 import { Batches } from './batches.js'
 import { call, type CallOptions, type Outcome } from './call.js'
 import type { Denials } from './denials.js'
+import { DeniedKeys } from './deniedkeys.js'
 import { isUndecided, type Failure } from './errors.js'
 import type { Leases } from './leases.js'
 import type { AcquireAllResponse, AcquireRequest, AcquireResponse, CheckAllResponse, CheckRequest, Decision } from './messages.js'
@@ -19,6 +20,7 @@ export class Decider {
   /** Whether any node has responded to a call so far. */
   hasResponded = false
   private readonly batches: Batches
+  private readonly deniedKeys = new DeniedKeys(key => this.denials.hashOf(identityOf(key)))
 
   constructor(
     private readonly nodes: Nodes,
@@ -37,8 +39,9 @@ export class Decider {
       isDenial: response => !response.allowed,
     })
     if (!failure) return { answer }
+    const failsClosed = this.failsClosed(checks, failure)
     const decisions = this.recall(checks, failure)
-    return decisions ? { answer: { allowed: false, decisions }, inPlaceOf: failure } : { failure }
+    return decisions ? { answer: { allowed: false, decisions }, inPlaceOf: failure } : { failure: { ...failure, failsClosed } }
   }
 
   async acquire(runs: AcquireRequest[], options: CallOptions, letExpire?: boolean): Promise<Result<'acquire'>> {
@@ -49,8 +52,16 @@ export class Decider {
       isDenial: response => !response.granted && !response.results.some(r => r.joined),
     })
     if (!failure) return { answer }
+    const failsClosed = this.failsClosed(runs, failure)
     const decisions = this.recall(runs.map(checkOf), failure)
-    return decisions ? { answer: { granted: false, results: decisions.map(resultOfRun) }, inPlaceOf: failure } : { failure }
+    return decisions ? { answer: { granted: false, results: decisions.map(resultOfRun) }, inPlaceOf: failure } : { failure: { ...failure, failsClosed } }
+  }
+
+  /** Returns what stands in for a decision about a check that is not sent, because the call before it got none. */
+  recallCheck(check: CheckRequest): Result<'recall'> {
+    const rejection = this.deniedKeys.rejectionFor([check])
+    const denial = this.denials.recall(check)
+    return rejection && !denial ? { failure: { ...rejection, failsClosed: true } } : { answer: { denial } }
   }
 
   /** Returns the result of a call as it is sent to the application. */
@@ -66,7 +77,10 @@ export class Decider {
     if (decisions && decisions.length !== checks.length) return { failure: incomplete('Check') }
     const result = this.resultOf(outcome)
     if (decisions?.some((d, i) => lacksMeters(checks[i]!, d))) return { failure: olderNode }
-    decisions?.forEach((d, i) => this.denials.note(checks[i]!, d, sentAt))
+    decisions?.forEach((d, i) => {
+      this.denials.note(checks[i]!, d, sentAt)
+      if (!d.allowed) this.deniedKeys.noteDenial(checks[i]!, d.reason)
+    })
     return result
   }
 
@@ -81,10 +95,16 @@ export class Decider {
   private async sendRuns(runs: AcquireRequest[], options: CallOptions, letExpire?: boolean): Promise<Result<'acquire'>> {
     const sentAt = performance.now()
     const outcome = await this.leases.acquire(runs, options, letExpire)
-    outcome.answer?.results.forEach(({ decision, joined }, i) => {
+    outcome.answer?.results.forEach(({ decision, joined, granted, reason }, i) => {
+      if (!granted) this.deniedKeys.noteDenial(runs[i]!, reason)
       if (decision && !joined) this.denials.note(checkOf(runs[i]!), decision, sentAt)
     })
     return this.resultOf(outcome)
+  }
+
+  private failsClosed(keys: Key[], failure: Failure): boolean {
+    if (failure.isRejection) this.deniedKeys.noteRejection(failure)
+    return isUndecided(failure) && this.deniedKeys.rejectionFor(keys) !== undefined
   }
 
   /** Returns a decision for each key if nobody decided and at least one of the keys has a remembered denial. */

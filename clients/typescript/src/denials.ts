@@ -9,7 +9,7 @@ import type { CheckRequest, Decision, MeterState, ReleaseRequest, WindowState } 
 import { identityOf } from './options.js'
 
 /** Beyond these numbers, the key or limit that was denied longest ago is forgotten. */
-const maxKeys = 10_000
+export const maxKeys = 10_000
 const maxPerKey = 4
 
 /** Stands for the tier's windows among the names of meters. No meter can have this name. */
@@ -71,7 +71,8 @@ export class Denials {
     return longest && repeat(longest, request)
   }
 
-  private hashOf(identity: string): string {
+  /** Returns the salted hash under which a key is stored. */
+  hashOf(identity: string): string {
     return createHash('sha256').update(this.salt).update(identity).digest('base64')
   }
 

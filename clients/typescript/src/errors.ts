@@ -9,12 +9,16 @@ export interface Failure {
   /** ErrorInfo.reason of the node, such as VALIDATION_ERROR. Empty: no node has sent one. */
   info: string
   /** The client has rejected the call itself, because its key has too many. Such a call never fails open. */
-  isOverload?: boolean
+  isKeyBusy?: boolean
+  /** A node has rejected the call because it is overloaded. */
+  isRejection?: boolean
+  /** The call must not fail open, because the nodes are overloaded and have recently denied its key. */
+  failsClosed?: boolean
 }
 
 export const closed: Failure = { grpc: 'CANCELLED', message: 'the client is closed', info: '' }
 export const aborted: Failure = { grpc: 'CANCELLED', message: 'the caller has aborted the call', info: '' }
-export const overloaded: Failure = { grpc: 'UNAVAILABLE', message: 'too many calls for this key are waiting in the client', info: '', isOverload: true }
+export const keyBusy: Failure = { grpc: 'UNAVAILABLE', message: 'too many calls for this key are waiting in the client', info: '', isKeyBusy: true }
 
 const undecided = new Set(['UNAVAILABLE', 'DEADLINE_EXCEEDED', 'CANCELLED', 'ABORTED', 'INTERNAL', 'UNKNOWN', 'DATA_LOSS'])
 
@@ -76,9 +80,18 @@ export class SluiceError extends Error {
  * Nobody decided: no node answered in time, or those that did could not decide. The same call may succeed later. A failed TLS
  * handshake, as with a missing, expired or untrusted certificate, is such an outage too: with `fail: 'open'` the request passes.
  *
- * It is also thrown, even with `fail: 'open'`, if one key has more calls than the client can send in time.
+ * It is also thrown, even with `fail: 'open'`, if one key has more calls than the client can send in time, or if the nodes
+ * are overloaded and have recently denied the key.
  */
-export class Undecided extends SluiceError {}
+export class Undecided extends SluiceError {
+  /** A node rejected the call because it is overloaded. It counted nothing, and the client doesn't retry the call. */
+  readonly overloaded: boolean
+
+  constructor(failure: Failure) {
+    super(failure)
+    this.overloaded = failure.isRejection ?? false
+  }
+}
 
 /** A run with the same id is going on already. */
 export class AlreadyRunning extends SluiceError {}

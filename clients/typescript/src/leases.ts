@@ -90,7 +90,8 @@ export class Leases {
     const outcome = await asking
     const answer = outcome.answer
     if (!answer) {
-      if (outcome.maybeDone) runs.forEach(run => this.adopt(run))
+      // A rejected call has taken nothing, but the earlier call that it continues may have.
+      if (outcome.maybeDone || (outcome.failure?.isRejection && earlier.length > 0)) runs.forEach(run => this.adopt(run))
       return outcome
     }
     const joined = answer.results.some(r => r.joined)

@@ -1,14 +1,15 @@
 import type { SluiceOptions } from './options.js'
 import type { Failure } from './errors.js'
 
-/** How often it is logged that a key has too many calls. */
-const overloadEveryMs = 10_000
+/** How often it is logged that a key has too many calls, or that the nodes are overloaded. */
+const rejectedEveryMs = 10_000
 
 /** Logs when the limiter stops deciding and when it decides again, once a second at most. */
 export class Outage {
   private isLogged = false
   private undecided = 0
   private notBefore = 0
+  private keyBusyNotBefore = 0
   private overloadNotBefore = 0
 
   constructor(
@@ -17,7 +18,8 @@ export class Outage {
   ) {}
 
   noteUndecided(why: Failure): void {
-    if (why.isOverload) return this.noteOverload()
+    if (why.isKeyBusy) return this.noteKeyBusy()
+    if (why.isRejection) return this.noteRejection()
     this.undecided++
     if (this.isLogged || performance.now() < this.notBefore) return
     this.begin(true)
@@ -31,10 +33,16 @@ export class Outage {
     this.undecided = 0
   }
 
-  private noteOverload(): void {
-    if (performance.now() < this.overloadNotBefore) return
-    this.overloadNotBefore = performance.now() + overloadEveryMs
+  private noteKeyBusy(): void {
+    if (performance.now() < this.keyBusyNotBefore) return
+    this.keyBusyNotBefore = performance.now() + rejectedEveryMs
     this.log.warn('sluice: a key has more calls than the client can send in time, so some of them are rejected')
+  }
+
+  private noteRejection(): void {
+    if (performance.now() < this.overloadNotBefore) return
+    this.overloadNotBefore = performance.now() + rejectedEveryMs
+    this.log.warn(`sluice: the limiter is overloaded and is rejecting calls (fail: ${this.fail}): give the nodes more CPU, or add nodes`)
   }
 
   private begin(isOut: boolean): void {

@@ -6,7 +6,7 @@
 //   - no node has responded for its whole timeout: that is an outage, and the option `fail` applies.
 //   - it has used up the extended timeout although nodes respond: it is rejected, and never fails open.
 import { extendedMs, type Deadline } from './deadline.js'
-import { aborted, isUndecided, overloaded, type Failure } from './errors.js'
+import { aborted, isUndecided, keyBusy, type Failure } from './errors.js'
 import type { LagMonitor, Mark } from './lag.js'
 import { afterReading } from './nodes.js'
 
@@ -61,7 +61,7 @@ export class KeyQueues {
     if (queue.inFlight >= minInFlight) this.busy.add(queue)
     // In an outage this overtakes calls that have too little time left, and so finds out when the nodes are back.
     if (this.hasRoom(queue)) return this.send(queue, job, false)
-    if (queue.waiting.size >= maxWaiting) return Promise.resolve({ failure: overloaded })
+    if (queue.waiting.size >= maxWaiting) return Promise.resolve({ failure: keyBusy })
     return new Promise<Result<unknown>>(resolve => {
       const waiter: Waiter = { job, signature: job.signature(), resolve }
       queue.waiting.add(waiter)
@@ -90,7 +90,7 @@ export class KeyQueues {
 
   private async sendAfterWait(queue: Queue, job: Job<unknown>): Promise<Result<unknown>> {
     const result = await this.send(queue, job, true)
-    return result.failure && isUndecided(result.failure) && isCrowdedOut(job.deadline) ? { failure: overloaded } : result
+    return result.failure && isUndecided(result.failure) && isCrowdedOut(job.deadline) ? { failure: keyBusy } : result
   }
 
   /**
@@ -105,7 +105,7 @@ export class KeyQueues {
       deadline.restart(this.lastResponse)
       const leftMs = deadline.leftMs()
       if (isCrowdedOut(deadline) && (this.hasRoom(queue) || leftMs <= 0)) {
-        waiter.resolve({ failure: overloaded })
+        waiter.resolve({ failure: keyBusy })
       } else if (performance.now() + leftMs <= readAt) {
         waiter.resolve({ failure: timeoutOf(deadline) })
       } else if (this.hasRoom(queue) && leftMs >= Math.min(deadline.timeoutMs / 2, lastMomentsMs)) {

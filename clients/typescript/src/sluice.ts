@@ -69,7 +69,7 @@ export class Sluice {
    */
   async ready(timeoutMs = 10_000): Promise<void> {
     const { failure } = await this.ask({ call: 'ready', timeoutMs })
-    if (failure) this.pass(failure, 1)
+    if (failure && !failure.isRejection) this.pass(failure, 1)
   }
 
   /** Counts one request and returns the decision if it may pass. Otherwise throws {@link LimitReached}. */
@@ -170,12 +170,13 @@ export class Sluice {
   }
 
   /**
-   * Returns the remembered denial of one request, if there is one. It calls no node.
+   * Returns the remembered denial of one request, if there is one. It calls no node. It throws if the request must not fail open.
    *
    * @internal
    */
   async recall(key: string, tier: string | undefined): Promise<Decision | undefined> {
-    const { answer } = await this.ask({ call: 'recall', check: checksOf(key, { tier })[0]! })
+    const { answer, failure } = await this.ask({ call: 'recall', check: checksOf(key, { tier })[0]! })
+    if (failure?.failsClosed) throw errorOf(failure)
     return answer?.denial && new Decision(answer.denial)
   }
 
@@ -245,7 +246,7 @@ export class Sluice {
   private pass(failure: Failure, keys: number): Decision {
     if (!isUndecided(failure)) throw errorOf(failure)
     this.outage.noteUndecided(failure)
-    if (!this.isOpen || failure.isOverload) throw errorOf(failure)
+    if (!this.isOpen || failure.isKeyBusy || failure.failsClosed) throw errorOf(failure)
     return tightest(Array.from({ length: keys }, () => ({ allowed: true })))
   }
 }

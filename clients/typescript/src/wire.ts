@@ -10,9 +10,14 @@ const format = { longs: String, enums: String, defaults: true, arrays: true }
 const protos = loadSync('sluice/v1/rate_limiter.proto', { ...format, includeDirs: [join(__dirname, '..', 'proto')] })
 const service = protos['sluice.v1.RateLimiterService'] as ServiceDefinition
 const statusType = protos['google.rpc.Status'] as MessageTypeDefinition<object, Status>
-const errorInfo = fromJSON({ nested: { ErrorInfo: { fields: { reason: { type: 'string', id: 1 }, domain: { type: 'string', id: 2 } } } } }, format)[
-  'ErrorInfo'
-] as MessageTypeDefinition<object, { reason: string; domain: string }>
+const errorInfoFields = { reason: { type: 'string', id: 1 }, domain: { type: 'string', id: 2 }, metadata: { keyType: 'string', type: 'string', id: 3 } }
+const errorInfo = fromJSON({ nested: { ErrorInfo: { fields: errorInfoFields } } }, format)['ErrorInfo'] as MessageTypeDefinition<object, ErrorInfo>
+
+interface ErrorInfo {
+  reason: string
+  domain: string
+  metadata: Record<string, string>
+}
 
 /** Returns how a call is sent: its path, and the functions between messages and bytes. */
 export function methodOf(name: keyof Methods): MethodDefinition<object, object> {
@@ -22,23 +27,23 @@ export function methodOf(name: keyof Methods): MethodDefinition<object, object> 
 /** Returns the failure that a node, or grpc itself, has reported for a call. */
 export function failureOf(error: ServiceError): Failure {
   const details = error.metadata?.get('grpc-status-details-bin')[0]
-  const info = Buffer.isBuffer(details) ? infoOf(statusType.deserialize(details)) : ''
-  return { grpc: status[error.code] ?? 'UNKNOWN', message: info ? error.details : withHint(error.details), info }
+  const cause = Buffer.isBuffer(details) ? causeOf(statusType.deserialize(details)) : { info: '' }
+  return { grpc: status[error.code] ?? 'UNKNOWN', message: cause.info ? error.details : withHint(error.details), ...cause }
 }
 
 /** Returns the failure in a status that a node has sent about one lease, or one check of a batch. */
 export function failureOfStatus(st: Status): Failure {
-  return { grpc: status[st.code] ?? 'UNKNOWN', message: st.message, info: infoOf(st) }
+  return { grpc: status[st.code] ?? 'UNKNOWN', message: st.message, ...causeOf(st) }
 }
 
-function infoOf(st: Status): string {
+function causeOf(st: Status): Pick<Failure, 'info' | 'isRejection'> {
   for (const detail of st.details) {
     if (detail.type_url.endsWith('/google.rpc.ErrorInfo')) {
       const info = errorInfo.deserialize(detail.value)
-      return info.domain === 'sluice' ? info.reason : ''
+      if (info.domain === 'sluice') return { info: info.reason, isRejection: info.metadata['cause'] === 'overloaded' }
     }
   }
-  return ''
+  return { info: '' }
 }
 
 /** Reports whether a decision lacks the meters of its request. It is none then: an older node has made it, which counts no meters. */

@@ -56,7 +56,7 @@ async function handle(c: Call, number: number): Promise<Result<keyof Calls>> {
       return decider.acquire(c.runs, { deadline, requestId: c.requestId }, c.letExpire).finally(() => abortable.delete(number))
     }
     case 'recall':
-      return { answer: { denial: denials.recall(c.check) } }
+      return decider.recallCheck(c.check)
     case 'ready': // its timeout is the caller's own deadline, so it is not extended
       return decider.resultOf(await call(nodes, 'CheckBatch', { checks: [] }, { deadline: new Deadline(lag, c.timeoutMs, c.timeoutMs) }))
     case 'attach': {

@@ -67,6 +67,28 @@ export interface Received {
   timeoutMs: number
   patienceMs: number
   respond(response: object): void
+  /** Responds as an overloaded node does. */
+  reject(): void
+}
+
+/** Encodes a protobuf field with a string or a message of fewer than 128 bytes. */
+function field(number: number, ...parts: (string | Buffer)[]): Buffer {
+  const content = Buffer.concat(parts.map(part => Buffer.from(part)))
+  return Buffer.concat([Buffer.from([(number << 3) | 2, content.length]), content])
+}
+
+const errorInfo = {
+  type_url: 'type.googleapis.com/google.rpc.ErrorInfo',
+  value: Buffer.concat([field(1, 'SERVICE_UNAVAILABLE'), field(2, 'sluice'), field(3, field(1, 'cause'), field(2, 'overloaded'))]),
+}
+
+/** The status with which an overloaded node rejects a check of a batch. */
+export const rejection = { code: 14, message: 'the node is overloaded: nothing was decided', details: [errorInfo] }
+
+const rejectedCall = {
+  code: rejection.code,
+  details: rejection.message,
+  metadata: new Map([['grpc-status-details-bin', [field(3, field(1, errorInfo.type_url), field(2, errorInfo.value))]]]),
 }
 
 /** Stands in for the class Node, and records what the client holds against it. */
@@ -84,8 +106,9 @@ class PlayedNode {
     this.answeredAt = now
   }
 
-  send(method: string, request: Request, times: Pick<Received, 'timeoutMs' | 'patienceMs'>, _id: string, done: (error: null, response: object) => void): () => void {
-    const call: Received = { method, request, ...times, respond: response => void (this.pending.delete(call) && done(null, response)) }
+  send(method: string, request: Request, times: Pick<Received, 'timeoutMs' | 'patienceMs'>, _id: string, done: (error: object | null, response?: object) => void): () => void {
+    const end: typeof done = (error, response) => void (this.pending.delete(call) && done(error, response))
+    const call: Received = { method, request, ...times, respond: response => end(null, response), reject: () => end(rejectedCall) }
     this.pending.add(call)
     return () => this.pending.delete(call)
   }
@@ -110,6 +133,7 @@ interface Call {
   call: string
   timeoutMs: number
   requestId: string
+  check: object
   checks: object[]
   runs: object[]
 }
@@ -130,8 +154,9 @@ export class Rig {
     const nodes = { pick, hasOther: pick, onChange: () => () => {} }
     const lag = make<{ during(work: () => Promise<object>): Promise<object> }>('lag', 'LagMonitor')
     const parts = [nodes, make('leases', 'Leases', nodes, lag, () => {}), make('queues', 'KeyQueues', lag), make('denials', 'Denials')]
-    const decider = make<Record<string, (requests: object[], options: object) => Promise<object>>>('decider', 'Decider', ...parts)
-    const ask = ({ call, checks, runs, timeoutMs, requestId }: Call, signal?: AbortSignal) => {
+    const decider = make<Record<string, (requests: object, options?: object) => Promise<object>>>('decider', 'Decider', ...parts)
+    const ask = ({ call, check, checks, runs, timeoutMs, requestId }: Call, signal?: AbortSignal) => {
+      if (call === 'recall') return decider['recallCheck']!(check)
       const deadline = make<{ abort(): void }>('deadline', 'Deadline', lag, timeoutMs)
       signal?.addEventListener('abort', () => deadline.abort())
       return lag.during(() => decider[call]!(checks ?? runs, { deadline, requestId }))
