@@ -297,10 +297,9 @@ static_resources:
       # because by default Envoy waits 60 s before the second check.
       health_checks: [{timeout: 0.3s, interval: 0.5s, no_traffic_interval: 0.5s, unhealthy_threshold: 2, healthy_threshold: 1, grpc_health_check: {}}]
       common_lb_config: {healthy_panic_threshold: {value: 0}} # never call nodes that are known to be down
-      # max_requests caps the in-flight calls to all nodes together, because overloaded nodes would
-      # respond to every call too late. Requests beyond the cap fail open or closed, according to
-      # failure_mode_allow. Lower the cap if you run more than five Envoys per CPU core, counting
-      # the cores of all nodes.
+      # max_requests caps the in-flight calls to all nodes together, so that requests don't pile up
+      # in Envoy while the nodes hang. Requests beyond the cap fail open or closed, according to
+      # failure_mode_allow.
       circuit_breakers: {thresholds: [{max_requests: 1000, max_pending_requests: 100000, max_retries: 100000}]}
       typed_extension_protocol_options:
         envoy.extensions.upstreams.http.v3.HttpProtocolOptions:

@@ -89,10 +89,9 @@ http:
           # rates are in requests per second. If you remove this line, Traefik fails open without
           # any limit.
           allowance: {keyRate: 10, keyBurst: 20, totalRate: 1000, totalBurst: 1000}
-    # Caps the in-flight calls to all nodes together, because overloaded nodes would respond to
-    # every call too late. Requests beyond the cap fail open or closed, according to failOpen. Set
-    # the cap to 500 times the number of nodes. Use a lower cap if you run more than four gateways
-    # per CPU core of a node.
+    # Caps the in-flight calls to all nodes together, so that Traefik reuses a limited pool of
+    # connections. Requests beyond the cap fail open or closed, according to failOpen. Set the cap
+    # to 500 times the number of nodes.
     bound: {inFlightReq: {amount: 1500}}
     # To let routes set a cost or a tier, insert a token from the nodes' --http-token-file. Traefik
     # doesn't forward the token to your API.

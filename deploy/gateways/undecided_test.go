@@ -71,8 +71,8 @@ func failsClosed(t *testing.T, g *gateway) {
 		"Content-Type", "application/json", "Retry-After", "30", "Cache-Control", "no-store")
 }
 
-// Of many requests at once only as many wait for nodes as the file allows: more would have every decision of an overloaded node come too
-// late. The others get none. A gateway sends each of the six up to four times in a second, and a slow limiter may see the last begin
+// Of many requests at once only as many wait for nodes as the file allows: that limits the gateway's connections.
+// The others get none. A gateway sends each of the six up to four times in a second, and a slow limiter may see the last begin
 // before any has ended: 24. Without a bound all 60 wait.
 func TestRequestsAtOnceAreBounded(t *testing.T) {
 	for _, p := range programs {
