@@ -308,6 +308,23 @@ static_resources:
           # Service, the health checks may reach another node and never notice. Nodes allow one ping
           # every 10 s.
           explicit_http_config: {http2_protocol_options: {connection_keepalive: {interval: 11s, timeout: 2s}}}
+          # Stops Envoy from retrying a call that an overloaded node has rejected, which would add to
+          # the load. Envoy doesn't retry a response that has the header x-envoy-ratelimited.
+          http_filters:
+            - name: sluice.overload
+              typed_config:
+                "@type": type.googleapis.com/envoy.extensions.filters.http.lua.v3.Lua
+                default_source_code:
+                  inline_string: |
+                    function envoy_on_response(response)
+                      local headers = response:headers()
+                      if headers:get("grpc-message") == "the node is overloaded: nothing was decided" then
+                        headers:replace("x-envoy-ratelimited", "true")
+                      end
+                    end
+            - name: envoy.filters.http.upstream_codec
+              typed_config:
+                "@type": type.googleapis.com/envoy.extensions.filters.http.upstream_codec.v3.UpstreamCodec
       # For TLS to the nodes, uncomment this block. Nodes accept only TLS 1.3.
       # transport_socket:
       #   name: envoy.transport_sockets.tls
