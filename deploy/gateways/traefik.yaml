@@ -32,7 +32,7 @@ http:
       entryPoints: [limiter]
       rule: Path(`/v1/auth`)
       priority: 1000000000 # no other router may answer in place of the nodes
-      middlewares: [answer, bound, token, again]
+      middlewares: [answer, bound, token, again, overload]
       service: nodes
       observability: {accessLogs: false}
   middlewares:
@@ -101,6 +101,9 @@ http:
       # Calls to the nodes have no body. Without maxRequestBodyBytes, Traefik would still allocate a
       # 2 MiB buffer for each call.
       retry: {attempts: 5, timeout: 1s, status: [502-504], maxRequestBodyBytes: 64}
+    # Stops "again" from retrying a call that an overloaded node has rejected, which would add to
+    # the load.
+    overload: {plugin: {ratelimitanswers: {stopOverloadRetries: true}}}
   services:
     api:
       loadBalancer:
@@ -113,6 +116,7 @@ http:
   serversTransports:
     nodes:
       forwardingTimeouts: {dialTimeout: 100ms, responseHeaderTimeout: 300ms}
+      maxIdleConnsPerHost: 500 # by default, Traefik closes all but two idle connections to a node
       # For TLS to the nodes, change their URLs above to https:// and uncomment these lines:
       # serverName: sluice.internal
       # rootCAs: [ca.pem]

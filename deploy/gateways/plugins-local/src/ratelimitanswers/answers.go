@@ -25,6 +25,10 @@ type Config struct {
 	// RepeatDenialsOf is the address of a forwardAuth middleware. If it is set, this middleware goes in front of that one, and
 	// only repeats the denials that were remembered behind that address.
 	RepeatDenialsOf string
+
+	// If StopOverloadRetries is set, this middleware goes behind the retry middleware, and only keeps that one from retrying
+	// the calls that an overloaded node has rejected.
+	StopOverloadRetries bool
 }
 
 // CreateConfig returns the settings that Traefik fills.
@@ -34,6 +38,9 @@ func CreateConfig() *Config { return new(Config) }
 func New(_ context.Context, next http.Handler, c *Config, name string) (http.Handler, error) {
 	if c.RepeatDenialsOf != "" {
 		return newRepeater(next, c.RepeatDenialsOf)
+	}
+	if c.StopOverloadRetries {
+		return stopOverloadRetries(next), nil
 	}
 	if err := c.Allowance.check(); err != nil {
 		return nil, err
@@ -101,14 +108,16 @@ func (a *answerer) serve(w http.ResponseWriter, r *http.Request) {
 		answer(w, node.Code, h, node.Body.String())
 	case r.Context().Err() != nil:
 		w.WriteHeader(statusClientClosedRequest) // a client that has gone takes nothing from the allowance
+	case h.Get(overloadedHeader) != "":
+		a.serveUndecided(w, req) // the node doesn't hang, so a key's requests keep taking turns
 	default:
+		lastUndecided.Store(int64(clock()))
 		a.serveUndecided(w, req)
 	}
 }
 
 func (a *answerer) serveUndecided(w http.ResponseWriter, req *request) {
 	now := clock()
-	lastUndecided.Store(int64(now))
 	if d := remembered.find(req, now); d != nil {
 		d.write(w, req, now)
 		return

@@ -16,7 +16,7 @@ var (
 
 	turns         = newTurns()
 	inRepeaters   = new(atomic.Int64) // how many requests are in or behind a repeater
-	lastUndecided = new(atomic.Int64) // when a call last got no decision
+	lastUndecided = new(atomic.Int64) // when a call last got no decision, other than by a rejection
 
 	bucketsMu     sync.Mutex
 	bucketsByName = map[string]*buckets{}

@@ -1,0 +1,24 @@
+package ratelimitanswers
+
+import (
+	"net/http"
+	"net/http/httptest"
+)
+
+// overloadedHeader marks the 503 with which an overloaded node rejects a call.
+const overloadedHeader = "X-Sluice-Overloaded"
+
+// stopOverloadRetries changes the status of a rejection to 429, because Traefik's retry middleware
+// looks only at the status. The API's client never sees this status.
+func stopOverloadRetries(nodes http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		node := httptest.NewRecorder()
+		node.HeaderMap = w.Header() //nolint:staticcheck // an interpreted loop that copies the headers is slow
+		nodes.ServeHTTP(node, r)
+		if node.Code == http.StatusServiceUnavailable && node.Header().Get(overloadedHeader) != "" {
+			node.Code = http.StatusTooManyRequests
+		}
+		w.WriteHeader(node.Code)
+		_, _ = node.Body.WriteTo(w)
+	})
+}
