@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -142,4 +143,17 @@ func startService(t *testing.T, node string) (address string, hang func()) {
 		}
 	}()
 	return lis.Addr().String(), func() { hangs.Add(1) }
+}
+
+// rateLimitServiceWithRetries returns the manual's steps for using the rate limit service.
+func rateLimitServiceWithRetries(t *testing.T) []edit {
+	t.Helper()
+	file := envoy.read(t)["envoy.yaml"]
+	start, end := strings.Index(file, "- name: envoy.filters.http.ext_authz\n"), strings.Index(file, "# Alternative 1:")
+	metadata := strings.Join(regexp.MustCompile(`\{key: x-envoy-.*\}`).FindAllString(file, -1), ", ")
+	return []edit{
+		uncommented("envoy.yaml", "# To limit API keys this way, replace the two filters above with this filter:"),
+		{file[start:end], ""},
+		{"grpc_service: {", "grpc_service: {initial_metadata: [" + metadata + "], "},
+	}
 }

@@ -29,6 +29,9 @@ var nginx = &program{
 	sixAtOnce:      edit{"max_conns=250", "max_conns=1"},
 	byRoute:        edit{"# set $sluice_t", "set $sluice_t", "# set $sluice_cost", "set $sluice_cost"},
 	smallAllowance: edit{"rate=10r/s", "rate=2r/s", "burst=20 ", "burst=5 ", "rate=1000r/s", "rate=4r/s", "burst=1000 ", "burst=30 "},
+	cannot: map[string]string{
+		"a rejection ends a failover": "only proxy_next_upstream avoids the nodes that a request has tried, and it can't read headers",
+	},
 }
 
 // nginxExample returns the first lines for nginx below a heading of docs/gateway.md.
