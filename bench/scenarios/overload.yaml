@@ -31,3 +31,15 @@ figures:
   - {what: "% of the checks of a client beside that fail", measure: bystander, of: batch-3, at_most: 1}
   - {what: "stream, three times as much: % of the capacity answered in time", measure: in_time, of: stream-3, at_least: 80}
   - {what: "% of the checks of a client beside that fail", measure: bystander, of: stream-3, at_most: 1}
+surge:
+  paths: [check, acquire, ratelimit, auth]
+  nodes: 3
+  busy_loops: 3
+  deadline: 100ms
+  for: 4s
+  phases:
+    - {name: 0.5x, times: 0.5, at_least: 49.5}
+    - {name: 1x, times: 1, at_least: 80}
+    - {name: 2x, times: 2, at_least: 80}
+    - {name: 3x, times: 3, at_least: 50}
+    - {name: 0.5x again, times: 0.5, at_least: 47.5}

@@ -19,32 +19,40 @@ type build struct {
 
 // build sets b.today, and b.other if -before is set. It builds what is missing into b.dir.
 func (b *bench) build(ctx context.Context) error {
-	root, err := program.Tree(ctx)
-	if err != nil {
-		return err
-	}
 	self, err := os.Executable()
 	if err != nil {
 		return err
 	}
 	b.today = build{sluice: filepath.Join(b.dir, "sluice"), bench: self}
 	if b.before != "" {
-		if b.other, err = b.buildOther(ctx, root); err != nil {
+		if b.other, err = b.buildOther(ctx); err != nil {
 			return fmt.Errorf("-before: %w", err)
 		}
+	}
+	if b.binary != "" {
+		b.today.sluice, err = exec.LookPath(b.binary)
+		return err
+	}
+	root, err := program.Tree(ctx)
+	if err != nil {
+		return err
 	}
 	return program.BuildSluice(ctx, root, b.today.sluice, "-trimpath")
 }
 
 // buildOther returns the build that -before names. Of a checkout it builds sluice, and the bench of
-// the tree root against the checkout's packages. So both builds are measured by the same code, and use the same module versions.
-func (b *bench) buildOther(ctx context.Context, root string) (build, error) {
+// this tree against the checkout's packages. So both builds are measured by the same code, and use the same module versions.
+func (b *bench) buildOther(ctx context.Context) (build, error) {
 	path, err := filepath.Abs(b.before)
 	if err != nil {
 		return build{}, err
 	}
 	if info, err := os.Stat(path); err != nil || !info.IsDir() {
 		return build{sluice: path, bench: b.today.bench}, err
+	}
+	root, err := program.Tree(ctx)
+	if err != nil {
+		return build{}, err
 	}
 	other := build{sluice: filepath.Join(b.dir, "sluice-before"), bench: filepath.Join(b.dir, "bench-before")}
 	source, modfile := filepath.Join(b.dir, "source-before"), filepath.Join(b.dir, "go.mod")

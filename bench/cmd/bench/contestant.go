@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/overten/sluice/bench/internal/ask"
+	"github.com/overten/sluice/bench/internal/process"
 	"github.com/overten/sluice/bench/internal/scenario"
 	"github.com/overten/sluice/bench/internal/target"
 )
@@ -18,8 +19,8 @@ import (
 type contestant struct {
 	scenario.Contender
 	build     build
-	target    *target.Target // nil for a table, which has a new process in each turn
-	generator *child         // nil: there is no load
+	target    *target.Target  // nil for a table, which has a new process in each turn
+	generator *process.Worker // nil: there is no load
 }
 
 // start starts the target of a contender, and its load generator.
@@ -45,8 +46,8 @@ func (b *bench) start(ctx context.Context, contender scenario.Contender) (*conte
 	if err != nil || c.Via == "none" {
 		return c, err
 	}
-	if c.generator, err = startChild(ctx, c.build.bench, generateCommand); err == nil {
-		err = c.generator.call(assignment{Contender: contender, Addrs: c.target.Addrs, HTTP: c.target.HTTP}, new(struct{}))
+	if c.generator, err = process.StartWorker(ctx, c.build.bench, generateCommand); err == nil {
+		err = c.generator.Call(assignment{Contender: contender, Addrs: c.target.Addrs, HTTP: c.target.HTTP}, new(struct{}))
 	}
 	if err != nil {
 		return nil, errors.Join(err, c.close())
@@ -57,7 +58,7 @@ func (b *bench) start(ctx context.Context, contender scenario.Contender) (*conte
 // close ends the contestant's processes.
 func (c *contestant) close() error {
 	if c.generator != nil {
-		c.generator.stop()
+		c.generator.Stop()
 	}
 	if c.target == nil {
 		return nil
@@ -72,7 +73,7 @@ func (c *contestant) warmUp(ctx context.Context, period time.Duration) (float64,
 	}
 	if c.Open.Times > 0 && c.generator != nil {
 		// The capacity counts, so it is that of a warm target. A throttled one would still be growing its heap.
-		if err := c.generator.call(order{For: period}, new(loadResult)); err != nil {
+		if err := c.generator.Call(order{For: period}, new(loadResult)); err != nil {
 			return 0, err
 		}
 	}
@@ -91,7 +92,7 @@ func (c *contestant) load(ctx context.Context, o order) (r loadResult, err error
 	ctx, cancel := context.WithCancel(ctx)
 	throttled := make(chan error)
 	go func() { throttled <- c.target.Throttle(ctx, c.Cores) }()
-	err = c.generator.call(o, &r)
+	err = c.generator.Call(o, &r)
 	cancel()
 	return r, errors.Join(err, <-throttled)
 }
@@ -170,12 +171,12 @@ func (c *contestant) sample(ctx context.Context, period time.Duration, capacity 
 
 // sampleTable fills a table in a new process, and returns its measures.
 func (c *contestant) sampleTable(ctx context.Context) (s sample, err error) {
-	table, err := startChild(ctx, c.build.bench, tableCommand)
+	table, err := process.StartWorker(ctx, c.build.bench, tableCommand)
 	if err != nil {
 		return nil, err
 	}
-	defer table.stop()
-	err = table.call(c.Contender, &s)
+	defer table.Stop()
+	err = table.Call(c.Contender, &s)
 	return s, err
 }
 

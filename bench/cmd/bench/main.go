@@ -4,6 +4,7 @@
 //	go run ./cmd/bench                           # all scenarios
 //	go run ./cmd/bench -only '^unary$' -pairs 3  # one, and less sure
 //	go run ./cmd/bench -before ~/sluice-main     # what a change gains
+//	go run ./cmd/bench -surge check              # overload three nodes with one kind of call
 //
 // It exits with 0 whatever it measured, and with 1 if it could not measure. bench/README.md has the method.
 package main
@@ -24,12 +25,15 @@ import (
 	"github.com/overten/sluice/bench/internal/markdown"
 	"github.com/overten/sluice/bench/internal/program"
 	"github.com/overten/sluice/bench/internal/scenario"
+	"github.com/overten/sluice/bench/internal/surge"
 	"github.com/overten/sluice/bench/internal/target"
 )
 
 // options are the program's flags.
 type options struct {
 	scenarios, peers, profiles, before string
+	binary                             string
+	surge                              surgeOptions
 	only                               *regexp.Regexp
 	pairs                              int
 	period, warmUp                     time.Duration
@@ -51,6 +55,8 @@ func runAsChild() bool {
 		program.ExitOn(target.Serve(os.Args[2:]))
 	case generateCommand:
 		program.ExitOn(generate(os.Stdin, os.Stdout))
+	case surge.GenerateCommand:
+		program.ExitOn(surge.Generate(context.Background(), os.Stdin, os.Stdout))
 	case tableCommand:
 		program.ExitOn(measureTable(os.Stdin, os.Stdout))
 	default:
@@ -70,6 +76,8 @@ func parse(args []string, usage io.Writer) (o options, err error) {
 	flags.StringVar(&o.peers, "peers", "bin", "`directory` with the programs of other limiters")
 	flags.StringVar(&o.profiles, "profiles", "", "write the nodes' CPU profiles of the last turn into this `directory`")
 	flags.StringVar(&o.before, "before", "", "compare only with another Sluice at this `path`: a binary, or a checkout, whose Go packages are compared too")
+	flags.StringVar(&o.binary, "binary", "", "measure the sluice binary at this `path` instead of building one")
+	o.surge.define(flags)
 	if err := flags.Parse(args); err != nil {
 		return o, err
 	}
@@ -78,6 +86,9 @@ func parse(args []string, usage io.Writer) (o options, err error) {
 	}
 	if o.pairs < 0 || o.period < 0 || o.warmUp < 0 {
 		return o, errors.New("-pairs, -for and -warmup must not be negative")
+	}
+	if o.surge.deadline < 0 || o.surge.conns < 0 || o.surge.capacity < 0 {
+		return o, errors.New("-deadline, -conns and -capacity must not be negative")
 	}
 	if flags.NArg() > 0 {
 		return o, fmt.Errorf("%q is not a flag", flags.Arg(0))
@@ -92,6 +103,9 @@ func run(ctx context.Context, o options, report, progress io.Writer) (err error)
 	if err != nil {
 		return err
 	}
+	if all, err = o.surge.narrow(all); err != nil {
+		return err
+	}
 	b := &bench{options: o, progress: progress}
 	if b.dir, err = os.MkdirTemp("", "sluice-bench-"); err != nil {
 		return err
@@ -102,20 +116,27 @@ func run(ctx context.Context, o options, report, progress io.Writer) (err error)
 	}
 	markdown.Heading(ctx, report, "bench "+strings.Join(os.Args[1:], " "))
 	for _, s := range all {
-		if o.before != "" {
-			s = s.AgainstBefore(b.other.bench != b.today.bench)
+		if err := b.reportScenario(ctx, s, report); err != nil {
+			return fmt.Errorf("%s: %w", s.Name, cmp.Or(ctx.Err(), err))
 		}
-		if len(s.Contenders) == 0 {
-			continue
-		}
-		s.Pairs, s.For, s.WarmUp = cmp.Or(o.pairs, s.Pairs), cmp.Or(o.period, s.For), cmp.Or(o.warmUp, s.WarmUp)
+	}
+	return nil
+}
+
+// reportScenario measures the contenders and then the surges of a scenario.
+func (b *bench) reportScenario(ctx context.Context, s scenario.Scenario, report io.Writer) error {
+	if b.before != "" {
+		s = s.AgainstBefore(b.other.bench != b.today.bench)
+	}
+	s.Pairs, s.For, s.WarmUp = cmp.Or(b.pairs, s.Pairs), cmp.Or(b.period, s.For), cmp.Or(b.warmUp, s.WarmUp)
+	if len(s.Contenders) > 0 {
 		out, err := b.measure(ctx, s)
 		if err != nil {
-			return fmt.Errorf("%s: %w", s.Name, cmp.Or(ctx.Err(), err))
+			return err
 		}
 		out.write(report)
 	}
-	return nil
+	return b.reportSurges(ctx, s, report)
 }
 
 // tidy removes dir with the servers' logs. After an error it keeps dir, and adds its path to the error.

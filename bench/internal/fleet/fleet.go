@@ -11,6 +11,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"sync"
 	"time"
 
 	adminv1 "github.com/overten/sluice/proto/sluice/admin/v1"
@@ -28,6 +29,7 @@ type Config struct {
 	Policy     string        // a whole policy file in place of that one tier; "": none
 	Tokens     bool          // each node has a folder of its own, with the policy and a [TokenFile]
 	Env        []string      // further variables, NAME=value
+	Wrapper    []string      // a command that replaces itself with the node, such as taskset; nil: none
 	MinMembers int           // 0: the node's default
 	Kept       bool          // each node keeps its counts on disk, see Node.DataDir
 	Network    *Network      // nil: all nodes are on loopback, and keep their addresses
@@ -86,11 +88,11 @@ func (c Config) newPlace(nth int) (place, error) {
 	if c.Network != nil {
 		return c.Network.attach()
 	}
-	free, err := FreeAddresses(4)
+	free, err := FreeAddresses(5)
 	if err != nil {
 		return place{}, err
 	}
-	return place{grpc: free[0], admin: free[1], peer: free[2], gossip: free[3]}, nil
+	return place{grpc: free[0], admin: free[1], peer: free[2], gossip: free[3], http: free[4]}, nil
 }
 
 const (
@@ -115,6 +117,17 @@ func (f *Fleet) Answering() (nodes []*Node) {
 		}
 	}
 	return nodes
+}
+
+// Each calls f for all nodes at the same time, and returns their errors when all calls have returned.
+func Each(nodes []*Node, f func(*Node) error) error {
+	errs := make([]error, len(nodes))
+	var calls sync.WaitGroup
+	for i, n := range nodes {
+		calls.Go(func() { errs[i] = f(n) })
+	}
+	calls.Wait()
+	return errors.Join(errs...)
 }
 
 // CPU returns the processor time that all nodes have used. Do not call it while a node is being started or

@@ -4,9 +4,12 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"math"
 	"net/http"
+	"os"
 	"strconv"
 	"strings"
+	"time"
 )
 
 // Page returns a page of the node's port for operators, such as /metrics. It blocks until all of it has come.
@@ -25,6 +28,17 @@ func (n *Node) Page(ctx context.Context, path string) (string, error) {
 		err = fmt.Errorf("%s: %s: %s", n.Name, path, resp.Status)
 	}
 	return string(b), err
+}
+
+// Profile records each node's CPU profile for period, rounded up to seconds, in the file prefix-NODE.cpu.prof.
+func (f *Fleet) Profile(ctx context.Context, prefix string, period time.Duration) error {
+	return Each(f.Answering(), func(n *Node) error {
+		profile, err := n.Page(ctx, fmt.Sprintf("/debug/pprof/profile?seconds=%.0f", math.Ceil(period.Seconds())))
+		if err != nil {
+			return err
+		}
+		return os.WriteFile(prefix+"-"+n.Name+".cpu.prof", []byte(profile), 0o600)
+	})
 }
 
 // Counter returns the sum of a counter over all nodes that answer, whatever its labels. A node's counters begin

@@ -8,6 +8,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"sync/atomic"
@@ -45,7 +46,8 @@ type Node struct {
 // Address is where the node answers gateways.
 func (n *Node) Address() string { return n.place.grpc }
 
-// HTTPAddress is where the node answers gateways over HTTP. It is "" without Config.Standard.
+// HTTPAddress is where the node answers gateways over HTTP, unless Config.Env names another address.
+// It is "" with Config.Network.
 func (n *Node) HTTPAddress() string { return n.place.http }
 
 // AdminAddress is where the node answers operators, by gRPC and by HTTP.
@@ -115,7 +117,7 @@ func (n *Node) launch() error {
 		}
 		line = []string{"ip", "netns", "exec", n.place.namespace} // ip replaces itself by the node, so that its process id is the node's
 	}
-	line = append(append(line, n.Binary), n.args()...)
+	line = slices.Concat(line, n.fleet.config.Wrapper, []string{n.Binary}, n.args())
 	host, _, _ := net.SplitHostPort(n.place.grpc)
 	// In the environment, so that Config.Env can name another address.
 	env := append(os.Environ(), "SLUICE_HTTP="+cmp.Or(n.place.http, net.JoinHostPort(host, "0")))

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"strconv"
 	"syscall"
 	"time"
 )
@@ -40,6 +41,11 @@ func LaunchIn(dir string, line, env []string, log string) (*Program, error) {
 		close(done)
 	}()
 	return p, nil
+}
+
+// OnCore returns a command line that runs line on only one core, with the same process id.
+func OnCore(core int, line ...string) []string {
+	return append([]string{"taskset", "-c", strconv.Itoa(core)}, line...)
 }
 
 // PID is the process's id.

@@ -16,6 +16,7 @@ import (
 	"go.yaml.in/yaml/v4"
 
 	"github.com/overten/sluice/bench/internal/ask"
+	"github.com/overten/sluice/bench/internal/surge"
 	"github.com/overten/sluice/limiter"
 )
 
@@ -30,6 +31,8 @@ type Scenario struct {
 	All        Contender   `yaml:"all"` // the values of fields that a contender leaves out
 	Contenders []Contender `yaml:"contenders"`
 	Figures    []Figure    `yaml:"figures"`
+
+	Surge *surge.Plan `yaml:"surge"` // measured after the contenders; nil: none
 }
 
 // A Contender is a target and its load.
@@ -104,6 +107,13 @@ var Measures = []Measure{
 	{"resident", "bytes/key"},
 	{"reached", "denials/key/s"}, // that nodes decided for an abusive key
 	{"in_time", "in time %"},     // answers of an open loop, against the capacity
+	{"served", "served %"},       // this and the next six are measured only in the phases of a surge
+	{"rejected", "rejected %"},
+	{"timed_out", "timed out %"},
+	{"overcharged", "charged without a response %"},
+	{"lost", "counts lost"},
+	{"late", "sent late %"},
+	{"generator", "generator CPU %"},
 	{"bystander", "bystander failed %"},
 	{"idle", "% of a core/node"},
 	{"decision", "longest decision µs"},
@@ -159,6 +169,11 @@ func Parse(name string, text []byte) (Scenario, error) {
 func (s *Scenario) check() error {
 	if s.Pairs < 1 || s.For <= 0 || s.WarmUp <= 0 || len(s.Contenders) == 0 {
 		return errors.New("pairs, for and warm_up must be above 0, and contenders must not be empty")
+	}
+	if s.Surge != nil {
+		if err := s.Surge.Validate(); err != nil {
+			return fmt.Errorf("surge: %w", err)
+		}
 	}
 	known := map[string]bool{"": true}
 	for _, c := range s.Contenders {

@@ -2,14 +2,11 @@ package target
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"math"
 	"os"
 	"path/filepath"
 	"regexp"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/overten/sluice/bench/internal/ask"
@@ -58,7 +55,7 @@ func (t *Target) startNodes(ctx context.Context) (err error) {
 		return err
 	}
 	nodes := t.fleet.Nodes[:c.Nodes]
-	if err := each(nodes, func(n *fleet.Node) error { return n.Start(ctx) }); err != nil {
+	if err := fleet.Each(nodes, func(n *fleet.Node) error { return n.Start(ctx) }); err != nil {
 		return err
 	}
 	for _, n := range nodes {
@@ -114,24 +111,7 @@ func (t *Target) Profile(ctx context.Context, prefix string, period time.Duratio
 	if t.fleet == nil {
 		return nil
 	}
-	return each(t.fleet.Answering(), func(n *fleet.Node) error {
-		profile, err := n.Page(ctx, fmt.Sprintf("/debug/pprof/profile?seconds=%.0f", math.Ceil(period.Seconds())))
-		if err != nil {
-			return err
-		}
-		return os.WriteFile(prefix+"-"+n.Name+".cpu.prof", []byte(profile), 0o600)
-	})
-}
-
-// each calls f for all nodes at the same time, and returns their errors when all calls have returned.
-func each(nodes []*fleet.Node, f func(*fleet.Node) error) error {
-	errs := make([]error, len(nodes))
-	var calls sync.WaitGroup
-	for i, n := range nodes {
-		calls.Go(func() { errs[i] = f(n) })
-	}
-	calls.Wait()
-	return errors.Join(errs...)
+	return t.fleet.Profile(ctx, prefix, period)
 }
 
 // collection finds the milliseconds of processor time in a line of GODEBUG=gctrace=1, without those of idle processors (6.2):
