@@ -4,7 +4,6 @@ import (
 	"context"
 	"hash/maphash"
 	"log/slog"
-	"slices"
 	"sync/atomic"
 	"time"
 
@@ -12,6 +11,7 @@ import (
 	grpcpeer "google.golang.org/grpc/peer"
 
 	"github.com/overten/sluice/cluster"
+	"github.com/overten/sluice/internal/rpcerror"
 	"github.com/overten/sluice/limiter"
 	"github.com/overten/sluice/server/internal/admission"
 	"github.com/overten/sluice/server/metrics"
@@ -33,7 +33,7 @@ func (c *Call) admit(items []Item) error {
 		return nil
 	}
 	c.CountRefusal(len(items))
-	return c.service.rejections.errorAt(c.wall)
+	return errRejected
 }
 
 // Await blocks until the call may start, and returns false if it is rejected. Only a port that
@@ -103,25 +103,13 @@ func (d *deniedKeys) has(item *Item, now time.Time) bool {
 	return hash+uint64(now.Unix())-slot.Load() <= 1
 }
 
-// rejections has errors with different retry delays. Making one takes longer than a check.
-type rejections [64]error
-
-func newRejections() (all rejections) {
-	for i := range all {
-		all[i] = Overloaded()
-	}
-	return all
-}
-
-// errorAt returns the same error for some milliseconds, so that HTTP/2 can compress it.
-func (r *rejections) errorAt(now time.Time) error {
-	return r[uint64(now.UnixMilli())/16%uint64(len(r))]
-}
+// errRejected is the error of a rejected call. It is made once, because that takes longer than a check.
+var errRejected = rpcerror.OverloadedWithoutDelay()
 
 // IsRejection reports whether a call failed with err because a node is overloaded. It is much faster
 // than reading the error's details.
-func (s *Service) IsRejection(err error) bool {
-	return err != nil && slices.Contains(s.rejections[:], err)
+func IsRejection(err error) bool {
+	return err == errRejected //nolint:errorlint // errors.Is would compare the details
 }
 
 // Reject counts a call that a port rejects before it begins, and returns the error for its caller.
@@ -132,7 +120,7 @@ func (s *Service) Reject(ctx context.Context, method metrics.Method, now time.Ti
 		s.Metrics.Part(stripe, method, codes.Unavailable).Add(1) // it has at least one item
 	}
 	s.countRejection(ctx, method, now)
-	return s.rejections.errorAt(now)
+	return errRejected
 }
 
 // CountRefusal counts the call as one that the node had no time for, wholly or in part. checks is

@@ -41,7 +41,7 @@ func (c *Call) Each(items []Item, results []Result) error {
 	if gate := c.service.gate; gate != nil && len(items) >= cluster.TurnCalls && len(items) <= MaxBatch && items[0].Rule == nil {
 		if turn = gate.Enter(len(items), c.Deadline()); turn == nil {
 			c.CountRefusal(len(items))
-			return c.service.rejections.errorAt(c.wall)
+			return Overloaded()
 		}
 	}
 	if err := c.StartEach(items, results, turn); err != nil {
@@ -320,7 +320,7 @@ func (c *Call) ask(results []Result, together bool) (forwarded bool) {
 		switch {
 		case c.list != "" && !together && d.lease == nil && !d.ofRule && errors.Is(a.Err, cluster.ErrOverloaded):
 			if overloaded == nil {
-				overloaded = c.service.rejections.errorAt(c.wall)
+				overloaded = Overloaded()
 				c.CountRefusal(c.items)
 			}
 			*r = Result{Err: overloaded}

@@ -51,7 +51,7 @@ func (c *Call) errorOf(a *peer.Answer, place int) error {
 	case a.Unknown:
 		return rpcerror.Unavailable("the node that decides did not say what it decided")
 	case errors.Is(a.Err, peer.ErrOverloaded) && c.request != nil: // else an earlier step may have counted
-		return c.service.rejections.errorAt(c.wall)
+		return errRejected
 	case errors.Is(a.Err, limiter.ErrConflict):
 		return c.field(place).Named("run_id").Conflict(limiter.ErrConflict.Error())
 	case errors.Is(a.Err, limiter.ErrGone):

@@ -72,8 +72,7 @@ type Service struct {
 	ended context.Context // ends with CutOff
 	end   context.CancelFunc
 
-	rejections rejections
-	denied     deniedKeys
+	denied deniedKeys
 
 	shadowLines, refusalLines, otherTierLines, meterLines throttle.Throttle
 	tierLines                                             throttle.Set
@@ -101,7 +100,7 @@ func New(c Config) *Service {
 	if c.Admission == nil {
 		c.Admission = admission.New(admission.NewPoller())
 	}
-	s := &Service{Config: c, rejections: newRejections(), denied: deniedKeys{seed: maphash.MakeSeed()}}
+	s := &Service{Config: c, denied: deniedKeys{seed: maphash.MakeSeed()}}
 	s.ended, s.end = context.WithCancel(context.Background())
 	s.SetPolicy(c.Policy)
 	return s

@@ -148,7 +148,7 @@ func (c *Config) decideItems(ctx context.Context, method metrics.Method, togethe
 	}()
 	for i := 0; err == nil && i < len(results); i++ {
 		failed, err = i, results[i].Err
-		if c.Decider.IsRejection(err) && slices.ContainsFunc(results, func(r decide.Result) bool { return !c.Decider.IsRejection(r.Err) }) {
+		if rpcerror.IsOverloaded(err) && slices.ContainsFunc(results, func(r decide.Result) bool { return !rpcerror.IsOverloaded(r.Err) }) {
 			err = rpcerror.Unavailable("another node had no time for one descriptor; the others may have been counted")
 		}
 	}

@@ -16,6 +16,7 @@ import (
 
 	"github.com/overten/sluice/internal/rpcerror"
 	"github.com/overten/sluice/limiter/contract"
+	"github.com/overten/sluice/server/decide"
 )
 
 // exchange is a ResponseWriter that keeps what was found in the request's headers, as to look for a key in all of their spellings takes a while.
@@ -95,7 +96,7 @@ func checkUTF8(text string) error {
 // internal errors. Their cause is not in the result. err must not be nil. It only sets headers in w: the caller writes the
 // answer.
 func (s *Server) contractError(w http.ResponseWriter, err error) contract.Error {
-	if s.Decider.IsRejection(err) {
+	if decide.IsRejection(err) {
 		w.Header()[OverloadedHeader] = []string{"1"}
 		contract.SetRetryAfter(w.Header(), contract.UnavailableRetryAfter(mathrand.Float64()))
 		return contract.Error{Code: contract.ServiceUnavailable}

@@ -30,7 +30,7 @@ func (s *Server) admitRun(ctx context.Context, deadline time.Time, w http.Respon
 	defer cancel()
 	r, err := s.decideItem(timed, requestID, item)
 	switch {
-	case s.Decider.IsRejection(err): // no slot was taken
+	case decide.IsRejection(err): // no slot was taken
 	case status.Code(err) == codes.Unavailable:
 		go s.free(detached, requestID, item, "")
 	case err == nil && r.Lease.Granted && httpbody.HasHungUp(ctx):
