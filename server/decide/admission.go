@@ -27,7 +27,7 @@ func (c *Call) admit(items []Item) error {
 		return nil
 	}
 	if !r.IsSubmitted() {
-		c.service.Admission.Submit(r, len(items), 0, time.Now())
+		c.service.Admission.Submit(r, len(items), 0, c.service.Admission.Now())
 	}
 	if essential := c.isEssential(r, items); c.Await(r) || essential {
 		return nil

@@ -41,8 +41,9 @@ func (s *service) tap(ctx context.Context, info *tap.Info) (context.Context, err
 	if _, hasDeadline := ctx.Deadline(); method == metrics.CheckBatch && !hasDeadline {
 		return ctx, nil // its default timeout starts after the upload
 	}
-	now := time.Now()
+	now := s.admission.Now()
 	r := &admission.Request{Context: ctx, Flow: &conn.flow, Arrived: conn.arrival(), Timeout: timeoutOf(ctx, now)}
+	r.BesideFloods = conn.reader.BesideFloods()
 	if method == metrics.CheckBatch { // its handler knows its size
 		return r, nil
 	}
@@ -65,6 +66,7 @@ func untappedRequest(ctx context.Context) *admission.Request {
 	r := &admission.Request{Context: ctx, Arrived: now, Timeout: timeoutOf(ctx, now)}
 	if conn := connOf(ctx); conn != nil {
 		r.Flow, r.Arrived = &conn.flow, now.Add(-conn.socket.Delay())
+		r.BesideFloods = conn.reader.BesideFloods()
 	} else {
 		r.Flow = new(admission.Flow)
 	}

@@ -27,7 +27,7 @@ func (l fairListener) Accept() (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	c := &fairConn{Conn: conn, all: l.all, socket: l.admission.NewSocket(conn)}
+	c := &fairConn{Conn: conn, all: l.all, admission: l.admission, socket: l.admission.NewSocket(conn)}
 	c.reader, c.remote = l.turns.NewReader(socketReader{c}), &clientAddr{conn.RemoteAddr(), c}
 	l.all.add(c)
 	return c, nil
@@ -39,10 +39,12 @@ func (l fairListener) Accept() (net.Conn, error) {
 // One goroutine at a time may read, and one may write, as grpc does.
 type fairConn struct {
 	net.Conn
-	all    *connections // has this one until it is closed
-	remote *clientAddr
-	socket *admission.Socket
-	reader *turns.Reader // of socket
+	all       *connections // has this one until it is closed
+	admission *admission.Controller
+	remote    *clientAddr
+	socket    *admission.Socket
+	reader    *turns.Reader // of socket
+	reads     uint
 
 	writes       atomic.Uint64 // starts and ends of writes: odd during one
 	seenWrites   uint64        // writes at the last read
@@ -53,9 +55,20 @@ type fairConn struct {
 	flow    admission.Flow
 }
 
-// Read reads through a buffer. It may wait for the connection's turn, and for up to maxReadPause
-// while a write is blocked.
-func (c *fairConn) Read(p []byte) (int, error) { return c.reader.Read(p) }
+// Read reads through a buffer. It may wait for the connection's turn, for room in the queue, and for
+// up to maxReadPause while a write is blocked.
+func (c *fairConn) Read(p []byte) (int, error) {
+	c.countRead()
+	return c.reader.Read(p)
+}
+
+// countRead tells the admission controller about the connection's reads now and then.
+func (c *fairConn) countRead() {
+	const readsPerCall, calls = 4, 16
+	if c.reads++; c.reads%(readsPerCall*calls) == 0 {
+		c.admission.NoteRead(&c.flow, calls)
+	}
+}
 
 // arrival returns when the bytes arrived that Read has just returned.
 func (c *fairConn) arrival() time.Time { return c.socket.Arrival(c.reader.Buffered()) }
@@ -71,15 +84,19 @@ func (r socketReader) Read(p []byte) (int, error) {
 // WrapTLS returns the connection that grpc must use in place of plain, a TLS connection on top of
 // c. Package securerpc calls it after the handshake.
 func (c *fairConn) WrapTLS(plain net.Conn) net.Conn {
-	return &decryptedConn{plain, c.reader.Decrypted(plain)}
+	return &decryptedConn{plain, c, c.reader.Decrypted(plain)}
 }
 
 type decryptedConn struct {
 	net.Conn
+	raw    *fairConn
 	reader io.Reader
 }
 
-func (c *decryptedConn) Read(p []byte) (int, error) { return c.reader.Read(p) }
+func (c *decryptedConn) Read(p []byte) (int, error) {
+	c.raw.countRead()
+	return c.reader.Read(p)
+}
 
 func (c *fairConn) Write(p []byte) (int, error) {
 	c.writes.Add(1)

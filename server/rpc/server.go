@@ -70,7 +70,7 @@ func NewServer(c Config) *Server {
 	}
 	options := append(Options(), grpc.StreamInterceptor(service.endReflection))
 	s := &Server{grpc: grpc.NewServer(append(options, c.Options...)...), health: health.NewServer(), service: service}
-	s.turns = turns.NewPacedScheduler(service.admission.AwaitRead)
+	s.turns = turns.NewPacedScheduler(service.admission.Yield)
 	_, s.alone = c.Decider.Cluster.(cluster.Alone)
 	s.named, s.notReady = []string{""}, c.NotReady
 	s.RegisterService(describe(), s.service)

@@ -1,6 +1,9 @@
 package turns
 
-import "io"
+import (
+	"io"
+	"sync/atomic"
+)
 
 // The buffer of a Reader starts small, as most connections are quiet, and doubles whenever a read
 // fills it.
@@ -17,8 +20,9 @@ type Reader struct {
 	r, w   int // buf[r:w] is unread
 
 	account    account
-	turn, left int  // reads of the current turn, and how many of them are left
-	encrypted  bool // turns are taken by the reader that Decrypted returned
+	turn, left int         // reads of the current turn, and how many of them are left
+	encrypted  bool        // turns are taken by the reader that Decrypted returned
+	keepsUp    atomic.Bool // it had credit left at the last read from the socket
 }
 
 // NewReader returns a Reader for the connection socket.
@@ -51,6 +55,13 @@ func (r *Reader) Read(p []byte) (int, error) {
 // Buffered returns how many bytes were read from the socket and not handed out yet.
 func (r *Reader) Buffered() int { return r.w - r.r }
 
+// BesideFloods reports whether this connection has credit while several others wait without any. Any
+// goroutine may call it.
+func (r *Reader) BesideFloods() bool {
+	const several = 3 // fewer take only a small part of the node
+	return r.account.scheduler.floods.Load() >= several && r.keepsUp.Load()
+}
+
 // beforeRead counts a read, and first waits for the next turn if the current one is used up.
 func (r *Reader) beforeRead() {
 	if r.left == 0 {
@@ -66,6 +77,7 @@ func (r *Reader) beforeRead() {
 // new turn.
 func (r *Reader) readSocket(p []byte) (int, error) {
 	n, err := r.socket.Read(p)
+	r.keepsUp.Store(r.account.credit > 0)
 	if n < len(p) {
 		r.account.earn()
 		r.left = r.turn

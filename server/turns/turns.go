@@ -21,6 +21,7 @@ package turns
 
 import (
 	"runtime"
+	"sync/atomic"
 
 	"github.com/overten/sluice/internal/chanlock"
 )
@@ -40,8 +41,9 @@ const (
 
 // A Scheduler gives turns to the connections of one node, on all of its ports.
 type Scheduler struct {
-	yield func()         // lets other goroutines run
-	queue chanlock.Mutex // of connections without credit; first come, first served
+	yield  func()         // lets other goroutines run
+	queue  chanlock.Mutex // of connections without credit; first come, first served
+	floods atomic.Int32   // connections in queue
 }
 
 // NewScheduler returns a Scheduler. It starts no goroutine.
@@ -63,6 +65,8 @@ func (a *account) spend(reads int) { a.credit = max(a.credit-reads, 0) }
 // awaitTurn blocks until the connection's next turn.
 func (a *account) awaitTurn() {
 	if a.credit == 0 {
+		a.scheduler.floods.Add(1)
+		defer a.scheduler.floods.Add(-1)
 		a.scheduler.queue.Lock()
 		defer a.scheduler.queue.Unlock()
 	}

@@ -215,6 +215,26 @@ func TestAGatewayThatFloodsLosesItsPriority(t *testing.T) {
 	})
 }
 
+func TestOnlyAGatewayIsBesideFloods(t *testing.T) {
+	racetest.Bubble(t, func(t *testing.T) {
+		var readers []*Reader
+		p := func(s *Scheduler, socket net.Conn) (io.Reader, int) {
+			readers = append(readers, s.NewReader(socket))
+			return readers[len(readers)-1], requestBytes / request
+		}
+		n := newBusyNode()
+		n.connect(p, steady)
+		time.Sleep(time.Second)
+		alone := readers[0].BesideFloods()
+		n.connectFloods(p, 10)
+		time.Sleep(time.Second)
+		if gateway, flood := readers[0].BesideFloods(), readers[1].BesideFloods(); alone || !gateway || flood {
+			t.Errorf("the gateway alone: %v, next to floods: %v; a flood: %v", alone, gateway, flood)
+		}
+		n.runFor(0)
+	})
+}
+
 func TestAReaderReturnsTheBytesOfItsSocket(t *testing.T) {
 	content := make([]byte, 5*maxBuffer+1)
 	for i := range content {

@@ -9,9 +9,8 @@ import (
 	"github.com/overten/sluice/cluster"
 )
 
-// costPerYield is the part of a round's budget for which it allows one more turn of reading. The node
-// can then read, and reject, 16 times as many calls as it starts.
-const costPerYield = 4 * callCost
+// roundYields is how often Yield returns within a round, for each processor.
+const roundYields = 2
 
 // A Controller admits the calls of one node, on all of its ports. It is safe for concurrent use.
 type Controller struct {
@@ -20,10 +19,14 @@ type Controller struct {
 
 	// What is left of the current round. There is no budget while a job is queued.
 	budget, yields atomic.Int64
-	overloaded     atomic.Bool  // when the round started
-	round          atomic.Int64 // pace.round
-	full           atomic.Bool  // the queue was full when the round started
-	pacing         atomic.Bool  // a goroutine runs pace; changed under mu
+
+	read atomic.Int64 // calls, in this round
+
+	// Copies of the queue's state, so that a node with time to spare takes no lock.
+	overloaded, full atomic.Bool
+	round            atomic.Int64
+
+	pacing atomic.Bool // a goroutine runs pace; changed under mu
 
 	mu        sync.Mutex // guards what follows, and all flows
 	queue     queue
@@ -50,6 +53,9 @@ func (c *Controller) Queued() int {
 	defer c.mu.Unlock()
 	return c.queue.backlog.calls
 }
+
+// Now is a faster time.Now, for measuring durations only.
+func (c *Controller) Now() time.Time { return c.lag.now() }
 
 func costOf(checks int) int { return callCost + max(checks-1, 0) }
 
@@ -79,6 +85,7 @@ func (c *Controller) submitBusy(r *Request, size backlog, now time.Time) bool {
 		r.job.grant(size.cost)
 	} else {
 		c.queue.push(r.job, size)
+		c.full.Store(c.queue.isFull())
 		c.startPacingLocked()
 	}
 	return true
@@ -96,17 +103,25 @@ func (c *Controller) spend(cost int) bool {
 // Turn returns the turn of a batch that needs no admission. It only yields now and then.
 func (c *Controller) Turn() cluster.Turn { return &Request{controller: c} }
 
-// AwaitRead blocks until a connection that has used up its turn may read on. While the queue is
-// full, floods wait in their sockets, where they take less memory.
-func (c *Controller) AwaitRead() {
-	for c.yield(); c.full.Load(); {
+// NoteRead says that a port has read about so many calls of a flow, or other frames that took as long.
+// It blocks while the queue is full and the flow has many calls in it, so
+// that floods wait in their sockets, where they take less memory.
+func (c *Controller) NoteRead(f *Flow, calls int) {
+	c.read.Add(int64(calls))
+	for c.full.Load() && c.pauses(f) {
 		c.awaitRound()
 	}
 }
 
-// yield lets other goroutines run. If goroutines that always have more to do just called
+func (c *Controller) pauses(f *Flow) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.queue.pauses(f)
+}
+
+// Yield lets other goroutines run. If goroutines that always have more to do just called
 // runtime.Gosched, the round would not end.
-func (c *Controller) yield() {
+func (c *Controller) Yield() {
 	if c.yields.Add(-1) >= 0 {
 		runtime.Gosched()
 	} else {
@@ -160,11 +175,11 @@ func (c *Controller) pace() {
 
 func (c *Controller) startRoundLocked(now time.Time) {
 	processors := runtime.GOMAXPROCS(0) // changes with a container's CPU limit
-	c.budget.Store(int64(c.queue.startRound(processors, now)))
+	c.budget.Store(int64(c.queue.startRound(processors, int(c.read.Swap(0)), now)))
 	c.overloaded.Store(c.queue.isOverloaded(now))
 	c.round.Store(int64(c.queue.pace.round))
-	c.full.Store(c.queue.backlog.calls >= maxCalls)
-	c.yields.Store(int64(c.queue.budget / costPerYield))
+	c.full.Store(c.queue.isFull())
+	c.yields.Store(int64(processors * roundYields))
 	if c.nextRound != nil {
 		close(c.nextRound)
 		c.nextRound = nil

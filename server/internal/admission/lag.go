@@ -31,6 +31,8 @@ func (m *lagMeter) init(stalled func()) {
 	m.beatDue.Store(never)
 }
 
+func (m *lagMeter) now() time.Time { return m.origin.Add(time.Since(m.origin)) }
+
 func (m *lagMeter) offset(t time.Time) int64 { return int64(t.Sub(m.origin)) }
 
 // read returns the lag. known is false for the first call after an idle time, and for a moment after it.

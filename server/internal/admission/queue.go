@@ -8,6 +8,16 @@ const (
 	quantum  = 16 * callCost // that a flow gets before it is the next one's turn
 )
 
+const (
+	// A node with time to spare takes the budget of idleRounds at once, as each poll costs CPU time.
+	idleRounds = 8
+	fastRound  = time.Millisecond
+
+	// A round starts at least one call for so many that were read, so that a flood can't keep the node
+	// busy with reading alone.
+	readsPerCall = 8
+)
+
 // A backlog is an amount of queued work.
 type backlog struct{ cost, calls, bytes int }
 
@@ -26,10 +36,12 @@ type queue struct {
 	quiet   fifo[*job]
 	flows   fifo[*Flow] // those with jobs
 	backlog backlog
+	active  int   // flows with a backlog
+	weight  int64 // of the backlog; see weigh
 
-	typical float64 // the excess of the flow that the average call comes from
+	typical float64 // the weighted excess of the flow that the average call comes from
 
-	tolerance    tolerance
+	tolerances   tolerances
 	nearlyLateAt time.Time
 	rejectedAt   time.Time
 	pace         pace
@@ -56,20 +68,21 @@ func (q *queue) push(j *job, size backlog) {
 func (q *queue) cancel(j *job) { q.adjust(j, backlog{-j.left.cost, -j.left.calls, -j.left.bytes}) }
 
 func (q *queue) adjust(j *job, by backlog) {
-	j.request.Flow.backlog.add(by)
+	own := &j.request.Flow.backlog
+	q.active += min(own.calls+by.calls, 1) - min(own.calls, 1)
+	q.weight += weigh(by.cost, j.request.Timeout)
+	own.add(by)
 	j.left.add(by)
 	q.backlog.add(by)
 }
 
-// startRound gives the budget of a new round to queued jobs, and returns the rest of it.
-func (q *queue) startRound(processors int, now time.Time) (rest int) {
+// startRound gives the budget of a new round to queued jobs, and returns the rest of it. read is how
+// many calls the node has read in the last round.
+func (q *queue) startRound(processors, read int, now time.Time) (rest int) {
 	q.pace.endRound(q.budget, !q.isEmpty(), now)
-	q.tolerance.raise(now, q.rejectedAt)
-	budget := processors * q.tolerance.roundCalls() * callCost
-	if q.isEmpty() && !q.isOverloaded(now) {
-		budget *= 2 // saves polls
-	}
-	rest = budget - q.serve(&q.quiet, budget*3/4, now)
+	q.tolerances.raise(now, q.rejectedAt)
+	budget := q.nextBudget(processors, read, now)
+	rest = budget - q.serve(&q.quiet, budget/2, now)
 	for rest > 0 && q.flows.len() > 0 {
 		f := q.flows.pop()
 		rest -= q.serve(&f.jobs, min(rest, quantum), now)
@@ -80,6 +93,14 @@ func (q *queue) startRound(processors int, now time.Time) (rest int) {
 	rest -= q.serve(&q.quiet, rest, now)
 	q.budget = budget
 	return rest
+}
+
+func (q *queue) nextBudget(processors, read int, now time.Time) int {
+	calls := processors * q.tolerances.roundCalls()
+	if q.isEmpty() && !q.isOverloaded(now) && q.pace.round < fastRound {
+		calls *= idleRounds
+	}
+	return max(calls, read/readsPerCall) * callCost
 }
 
 // serve grants up to budget to the first jobs of a list, and returns how much it has granted. A

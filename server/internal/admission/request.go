@@ -29,6 +29,9 @@ type Request struct {
 	// Sequential says that the connection carries one call at a time. Such a call is rejected only
 	// after it has waited, because an early rejection would just bring the next call sooner.
 	Sequential bool
+	// BesideFloods says that the node keeps up with this connection, but can't even read all that others
+	// send. Rejecting the call early would not help, and its retries would make its caller a flood too.
+	BesideFloods bool
 
 	claimed, rejected bool
 	decided           int32       // checks
@@ -98,7 +101,7 @@ func (r *Request) Share() {
 		<-j.changed
 	}
 	if r.decided%yieldAfter == 0 {
-		r.controller.yield()
+		r.controller.Yield()
 	}
 }
 

@@ -12,7 +12,10 @@ const (
 	// With more calls than these, further ones wait where renewals can't overtake them: a gRPC
 	// connection is nearly out of streams, or the node stops reading floods.
 	maxFlowCalls = 384
-	maxCalls     = 4096
+	maxCalls     = 1024
+
+	// While the queue is full, the node reads no flow that has more calls than this in it.
+	floodCalls = 48
 )
 
 // A node is overloaded from a rejection until calmAfter has passed without another one, and also
@@ -42,19 +45,35 @@ func (q *queue) isOverloaded(now time.Time) bool {
 
 // judge says whether an arriving call is accepted, and whether its flow is quiet.
 func (q *queue) judge(r *Request, size backlog, now time.Time) (accepted, quiet bool) {
-	q.tolerance.raise(now, q.rejectedAt)
-	if (r.Flow.backlog.calls >= maxFlowCalls || q.backlog.calls >= maxCalls) && q.pace.busy > r.Timeout {
-		q.tolerance.lower(now)
+	q.tolerances.of(r).raise(now, q.rejectedAt)
+	if (r.Flow.backlog.calls >= maxFlowCalls || q.pauses(r.Flow)) && q.pace.busy > r.Timeout {
+		q.tolerances.of(r).lower(now)
 	}
-	excess := float64(r.Flow.excess(now) + size.cost)
-	q.typical += (excess - q.typical) * min(float64(size.cost)/(typicalCalls*callCost), 1)
-	quiet = excess*quietRatio <= q.typical && size.cost <= quantum
+	quiet = q.isQuiet(r, size.cost, now)
 	fits := r.Flow.backlog.bytes+size.bytes <= maxFlowBytes && q.backlog.bytes+size.bytes <= maxBytes
-	if accepted = fits && !r.IsStale(now) && (quiet || q.hasTimeFor(r, size.cost, now)); !accepted {
+	if accepted = fits && !r.IsStale(now) && (quiet || r.BesideFloods || q.hasTimeFor(r, size.cost, now)); !accepted {
 		q.noteRejection(r.Flow, size.cost, now)
 	}
 	return accepted, quiet
 }
+
+// isQuiet reports whether an arriving call is small, and its flow asks for much less than others.
+// Work is weighted by its timeout, so that patient floods don't hold up a gateway that can't wait.
+func (q *queue) isQuiet(r *Request, cost int, now time.Time) bool {
+	excess := float64(weigh(r.Flow.excess(now)+cost, r.Timeout))
+	q.typical += (excess - q.typical) * min(float64(cost)/(typicalCalls*callCost), 1)
+	queued := float64(q.weight) / float64(max(q.active, 1)) // includes floods that aren't being read
+	return cost <= quantum && excess*quietRatio <= max(q.typical, queued)
+}
+
+func weigh(cost int, timeout time.Duration) int64 {
+	return int64(cost) * min(max(timeout, 100*time.Millisecond), DefaultTimeout).Milliseconds()
+}
+
+func (q *queue) isFull() bool { return q.backlog.calls >= maxCalls+q.budget/callCost }
+
+// pauses reports whether the node should stop reading a flow's calls for now.
+func (q *queue) pauses(f *Flow) bool { return q.isFull() && f.jobs.len() > floodCalls }
 
 func (q *queue) noteRejection(f *Flow, cost int, now time.Time) {
 	f.rejected += cost
@@ -65,12 +84,12 @@ func (q *queue) noteRejection(f *Flow, cost int, now time.Time) {
 func (q *queue) hasTimeFor(r *Request, cost int, now time.Time) bool {
 	wait := now.Sub(r.Arrived)
 	if r.Sequential {
-		return wait <= q.tolerance.atStart(r.Timeout)
+		return wait <= q.tolerances.of(r).atStart(r.Timeout)
 	}
 	if q.backlog.cost >= q.budget { // else the next round has room for it
 		wait += q.expectedWait(r.Flow.backlog.cost+cost, now)
 	}
-	return wait <= q.tolerance.onArrival(r.Timeout) && !q.isCongested(r.Timeout, now)
+	return wait <= q.tolerances.of(r).onArrival(r.Timeout) && !q.isCongested(r.Timeout, now)
 }
 
 // expectedWait estimates how long the node needs to do so much work for one flow. It returns 0 unless
@@ -105,7 +124,7 @@ func (q *queue) mayStart(j *job, now time.Time) bool {
 	}
 	abandoned := r.Err() != nil
 	if abandoned || r.IsStale(now) || wait+roundsPerCall*q.pace.round > r.Timeout {
-		q.tolerance.lower(now)
+		q.tolerances.of(r).lower(now)
 	}
 	j.maxWait = q.maxWait(j)
 	return !abandoned && wait <= j.maxWait
@@ -113,10 +132,10 @@ func (q *queue) mayStart(j *job, now time.Time) bool {
 
 // maxWait returns the longest wait after which a job may still start.
 func (q *queue) maxWait(j *job) time.Duration {
-	if j.quiet {
+	if j.quiet || j.request.BesideFloods {
 		return shareOf(j.request.Timeout, maxShare)
 	}
-	return q.tolerance.atStart(j.request.Timeout)
+	return q.tolerances.of(j.request).atStart(j.request.Timeout)
 }
 
 // end notes the end of a job that has started.
@@ -129,6 +148,6 @@ func (q *queue) end(j *job, answered bool, now time.Time) {
 	}
 	q.nearlyLateAt = now
 	if j.started.Sub(j.request.Arrived) > took/8 { // else waiting was not the cause
-		q.tolerance.lower(now)
+		q.tolerances.of(j.request).lower(now)
 	}
 }

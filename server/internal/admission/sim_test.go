@@ -23,6 +23,7 @@ type sim struct {
 	stopEvery, stopFor time.Duration
 
 	now, stopped time.Time
+	read         int // calls, in this round
 	rounds       int
 	callers      []*caller
 	calls        []*simCall // accepted, and not ended
@@ -120,13 +121,14 @@ func (s *sim) finish() {
 	for len(s.calls) > 0 {
 		s.round()
 	}
-	if q := &s.queue; q.backlog != (backlog{}) || !q.isEmpty() || q.pace.inFlight.Load() != 0 {
+	if q := &s.queue; q.backlog != (backlog{}) || q.active != 0 || q.weight != 0 || !q.isEmpty() || q.pace.inFlight.Load() != 0 {
 		s.t.Errorf("left behind: %+v, %d in flight", q.backlog, q.pace.inFlight.Load())
 	}
 }
 
 func (s *sim) round() {
 	s.rounds++
+	s.read = 0
 	polled := s.now
 	for _, i := range s.random.Perm(len(s.callers)) {
 		c := s.callers[i]
@@ -138,7 +140,7 @@ func (s *sim) round() {
 			c.next = c.next.Add(time.Duration((0.5 + s.random.Float64()) / c.rate * float64(time.Second)))
 		}
 	}
-	if rest := s.queue.startRound(s.processors, s.now); rest > 0 && !s.queue.isEmpty() {
+	if rest := s.queue.startRound(s.processors, s.read, s.now); rest > 0 && !s.queue.isEmpty() {
 		s.t.Fatal("a job waits although the round has budget left")
 	}
 	s.calls = slices.DeleteFunc(s.calls, s.work)
@@ -150,6 +152,7 @@ func (s *sim) round() {
 
 func (s *sim) arrive(from *caller, at time.Time) {
 	s.use(s.callTime / 6)
+	s.read++
 	c := &simCall{Context: context.Background(), sim: s, caller: from}
 	r := &Request{Context: c, Flow: &from.flow, Arrived: at, Timeout: from.timeout, Sequential: from.sequential}
 	size := backlog{cost: costOf(from.checks), calls: 1}

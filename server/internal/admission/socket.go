@@ -42,15 +42,15 @@ type kernel interface {
 
 // NewSocket returns a Socket for conn.
 func (c *Controller) NewSocket(conn net.Conn) *Socket {
-	now := time.Now()
+	now := c.Now()
 	return &Socket{conn: conn, system: kernelOf(conn), lag: &c.lag, looked: now, span: span{from: now, to: now}}
 }
 
 // Read implements io.Reader.
 func (s *Socket) Read(p []byte) (int, error) {
-	began := time.Now()
+	began := s.lag.now()
 	n, err := s.conn.Read(p)
-	now := time.Now()
+	now := s.lag.now()
 	if s.offset+int64(n) > s.span.end {
 		s.measure(n, n == len(p), now.Sub(began), now)
 	}
@@ -92,7 +92,7 @@ func (s *Socket) Delay() time.Duration { return time.Duration(s.delay.Load()) }
 // Arrival returns when the current request arrived on a connection that carries one request at a
 // time. conn may be nil.
 func (c *Controller) Arrival(conn net.Conn) time.Time {
-	now := time.Now()
+	now := c.Now()
 	if lag, known := c.lag.read(now); !known || lag > minWait {
 		return now.Add(-kernelOf(conn).sinceLastArrival())
 	}

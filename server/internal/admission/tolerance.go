@@ -1,6 +1,9 @@
 package admission
 
-import "time"
+import (
+	"math/bits"
+	"time"
+)
 
 // Shares of its timeout that a call may wait before the node starts on it.
 const (
@@ -55,12 +58,6 @@ func (t *tolerance) raise(now, lastRejection time.Time) {
 	t.raisedAt = now
 }
 
-// roundCalls returns how many calls a round starts for each processor. Long rounds save system
-// calls, and short ones speed up each of a started call's trips between nodes.
-func (t *tolerance) roundCalls() int {
-	return max(int(maxRoundCalls*t.share()/maxShare), minRoundCalls)
-}
-
 // onArrival returns the longest expected wait with which a call is queued.
 func (t *tolerance) onArrival(timeout time.Duration) time.Duration {
 	return shareOf(timeout, t.share())
@@ -74,4 +71,29 @@ func (t *tolerance) atStart(timeout time.Duration) time.Duration {
 
 func shareOf(timeout time.Duration, share float64) time.Duration {
 	return max(time.Duration(share*float64(timeout)), minWait)
+}
+
+// tolerances has a tolerance for timeouts below 40 ms, one for those below 160 ms, and so on. That
+// calls with a short timeout are late says nothing about calls with a long one.
+type tolerances [5]tolerance
+
+func (all *tolerances) of(r *Request) *tolerance {
+	class := bits.Len64(uint64(max(r.Timeout, 0)/(20*time.Millisecond))) / 2
+	return &all[min(class, len(all)-1)]
+}
+
+func (all *tolerances) raise(now, lastRejection time.Time) {
+	for i := range all {
+		all[i].raise(now, lastRejection)
+	}
+}
+
+// roundCalls returns how many calls a round starts for each processor. Long rounds save system
+// calls, and short ones speed up each of a started call's trips between nodes.
+func (all *tolerances) roundCalls() int {
+	lowest := maxShare
+	for i := range all {
+		lowest = min(lowest, all[i].share())
+	}
+	return max(int(maxRoundCalls*lowest/maxShare), minRoundCalls)
 }
