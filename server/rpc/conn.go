@@ -29,6 +29,7 @@ func (l fairListener) Accept() (net.Conn, error) {
 	}
 	c := &fairConn{Conn: conn, all: l.all, admission: l.admission, socket: l.admission.NewSocket(conn)}
 	c.reader, c.remote = l.turns.NewReader(socketReader{c}), &clientAddr{conn.RemoteAddr(), c}
+	c.flow.Opened = time.Now()
 	l.all.add(c)
 	return c, nil
 }
@@ -44,7 +45,6 @@ type fairConn struct {
 	remote    *clientAddr
 	socket    *admission.Socket
 	reader    *turns.Reader // of socket
-	reads     uint
 
 	writes       atomic.Uint64 // starts and ends of writes: odd during one
 	seenWrites   uint64        // writes at the last read
@@ -58,16 +58,8 @@ type fairConn struct {
 // Read reads through a buffer. It may wait for the connection's turn, for room in the queue, and for
 // up to maxReadPause while a write is blocked.
 func (c *fairConn) Read(p []byte) (int, error) {
-	c.countRead()
+	c.admission.AwaitRoom(&c.flow)
 	return c.reader.Read(p)
-}
-
-// countRead tells the admission controller about the connection's reads now and then.
-func (c *fairConn) countRead() {
-	const readsPerCall, calls = 4, 16
-	if c.reads++; c.reads%(readsPerCall*calls) == 0 {
-		c.admission.NoteRead(&c.flow, calls)
-	}
 }
 
 // arrival returns when the bytes arrived that Read has just returned.
@@ -84,19 +76,15 @@ func (r socketReader) Read(p []byte) (int, error) {
 // WrapTLS returns the connection that grpc must use in place of plain, a TLS connection on top of
 // c. Package securerpc calls it after the handshake.
 func (c *fairConn) WrapTLS(plain net.Conn) net.Conn {
-	return &decryptedConn{plain, c, c.reader.Decrypted(plain)}
+	return &decryptedConn{plain, c.reader.Decrypted(plain)}
 }
 
 type decryptedConn struct {
 	net.Conn
-	raw    *fairConn
 	reader io.Reader
 }
 
-func (c *decryptedConn) Read(p []byte) (int, error) {
-	c.raw.countRead()
-	return c.reader.Read(p)
-}
+func (c *decryptedConn) Read(p []byte) (int, error) { return c.reader.Read(p) }
 
 func (c *fairConn) Write(p []byte) (int, error) {
 	c.writes.Add(1)

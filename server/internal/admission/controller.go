@@ -20,8 +20,6 @@ type Controller struct {
 	// What is left of the current round. There is no budget while a job is queued.
 	budget, yields atomic.Int64
 
-	read atomic.Int64 // calls, in this round
-
 	// Copies of the queue's state, so that a node with time to spare takes no lock.
 	overloaded, full atomic.Bool
 	round            atomic.Int64
@@ -37,7 +35,7 @@ type Controller struct {
 func New(poller Poller) *Controller {
 	c := &Controller{poller: poller}
 	c.lag.init(c.endRoundSoon)
-	c.startRoundLocked(time.Now())
+	c.startRoundLocked(0, time.Now())
 	return c
 }
 
@@ -84,7 +82,7 @@ func (c *Controller) submitBusy(r *Request, size backlog, now time.Time) bool {
 		r.job.maxWait = c.queue.maxWait(r.job)
 		r.job.grant(size.cost)
 	} else {
-		c.queue.push(r.job, size)
+		c.queue.push(r.job, size, now)
 		c.full.Store(c.queue.isFull())
 		c.startPacingLocked()
 	}
@@ -103,11 +101,9 @@ func (c *Controller) spend(cost int) bool {
 // Turn returns the turn of a batch that needs no admission. It only yields now and then.
 func (c *Controller) Turn() cluster.Turn { return &Request{controller: c} }
 
-// NoteRead says that a port has read about so many calls of a flow, or other frames that took as long.
-// It blocks while the queue is full and the flow has many calls in it, so
-// that floods wait in their sockets, where they take less memory.
-func (c *Controller) NoteRead(f *Flow, calls int) {
-	c.read.Add(int64(calls))
+// AwaitRoom blocks while the queue is full and the flow has many calls in it. A port calls it before
+// it reads on, so that floods wait in their sockets, where they take less memory.
+func (c *Controller) AwaitRoom(f *Flow) {
 	for c.full.Load() && c.pauses(f) {
 		c.awaitRound()
 	}
@@ -159,12 +155,12 @@ func (c *Controller) startPacingLocked() {
 // pace starts a round after each poll, until the node has caught up.
 func (c *Controller) pace() {
 	for again := true; again; {
-		c.poller.Poll()
+		cpu := c.poller.Poll()
 		c.mu.Lock()
 		now := time.Now()
 		lagging := c.lag.polled(c.queue.pace.began, now)
 		again = lagging || !c.queue.isEmpty()
-		c.startRoundLocked(now)
+		c.startRoundLocked(cpu, now)
 		if !again {
 			c.lag.stopPolling()
 			c.pacing.Store(false)
@@ -173,9 +169,9 @@ func (c *Controller) pace() {
 	}
 }
 
-func (c *Controller) startRoundLocked(now time.Time) {
+func (c *Controller) startRoundLocked(cpu time.Duration, now time.Time) {
 	processors := runtime.GOMAXPROCS(0) // changes with a container's CPU limit
-	c.budget.Store(int64(c.queue.startRound(processors, int(c.read.Swap(0)), now)))
+	c.budget.Store(int64(c.queue.startRound(processors, cpu, now)))
 	c.overloaded.Store(c.queue.isOverloaded(now))
 	c.round.Store(int64(c.queue.pace.round))
 	c.full.Store(c.queue.isFull())

@@ -39,7 +39,7 @@ func TestAnIdleNodeStartsEverythingAndKeepsNothing(t *testing.T) {
 					r.End(true)
 				})
 			}
-			c.NoteRead(&flows[0], 1)
+			c.AwaitRoom(&flows[0])
 			calls.Wait()
 			synctest.Wait()
 			if c.Queued() != 0 || c.queue.backlog != (backlog{}) || c.queue.pace.inFlight.Load() != 0 || c.pacing.Load() {

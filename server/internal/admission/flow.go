@@ -11,15 +11,29 @@ const rejectionHalfLife = 100 * time.Millisecond
 // A Flow has the calls of one caller. A busy node shares its time equally between flows. The zero
 // value is ready to use.
 type Flow struct {
+	// Opened is when the flow's connection was opened. It is zero if the flow is not one connection.
+	Opened time.Time
+
 	reportedAt atomic.Int64 // Unix time of the last call that may have reported a cost
 	flooding   atomic.Int32 // from 0 to maxFlooding; see NoteKey
 
 	// Guarded by Controller.mu.
-	jobs     fifo[*job] // except for the quiet ones
-	backlog  backlog
-	rejected int // cost
-	halvedAt time.Time
+	jobs       fifo[*job] // except for the quiet ones
+	backlog    backlog
+	rejected   int       // cost
+	caughtUpAt time.Time // when it last had no backlog
+	floodedAt  time.Time // when it last had a long backlog among many flows
+	halvedAt   time.Time
 }
+
+// isSteady reports whether the node has kept up with the flow for some time, and until recently. That
+// tells a gateway with a backlog from a flood.
+func (f *Flow) isSteady(now time.Time) bool {
+	established := !f.Opened.IsZero() && f.caughtUpAt.Sub(f.Opened) > 2*time.Second
+	return established && !f.hasFlooded(now) && now.Sub(f.caughtUpAt) < time.Second
+}
+
+func (f *Flow) hasFlooded(now time.Time) bool { return now.Sub(f.floodedAt) < 30*time.Second }
 
 // excess returns how much more the flow has recently asked for than it got.
 func (f *Flow) excess(now time.Time) int {

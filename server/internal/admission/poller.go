@@ -4,12 +4,14 @@ import (
 	"os"
 	"runtime"
 	"syscall"
+	"time"
 )
 
 // A Poller tells a [Controller] when a round ends.
 type Poller interface {
-	// Poll blocks until the process has looked at its sockets. Only one goroutine calls it at a time.
-	Poll()
+	// Poll blocks until the process has looked at its sockets, and returns the CPU time that it has used
+	// meanwhile. Only one goroutine calls it at a time.
+	Poll() time.Duration
 	// Close frees the poller's resources. Poll must still return afterwards.
 	Close()
 }
@@ -33,7 +35,13 @@ func NewPoller() Poller {
 	return p
 }
 
-func (p *pipePoller) Poll() {
+func (p *pipePoller) Poll() time.Duration {
+	before := cpuTime()
+	p.await()
+	return cpuTime() - before
+}
+
+func (p *pipePoller) await() {
 	if p.raw == nil {
 		runtime.Gosched()
 		return

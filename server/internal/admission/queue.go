@@ -13,10 +13,15 @@ const (
 	idleRounds = 8
 	fastRound  = time.Millisecond
 
-	// A round starts at least one call for so many that were read, so that a flood can't keep the node
-	// busy with reading alone.
-	readsPerCall = 8
+	// Calls get a share of the CPU next to other work that never ends, such as reading floods or
+	// collecting garbage. A round's CPU time beyond slowestCall for each call has gone to such work, and
+	// the next round starts one more call for each usualCall of it.
+	slowestCall = 400 * time.Microsecond
+	usualCall   = 50 * time.Microsecond
 )
+
+// Among manyFlows, an equal share may be too little for a gateway.
+const manyFlows = 8
 
 // A backlog is an amount of queued work.
 type backlog struct{ cost, calls, bytes int }
@@ -28,7 +33,7 @@ func (b *backlog) add(other backlog) {
 }
 
 // A queue has the jobs that wait for a later round. Flows take turns, and each has its jobs started
-// in order. The jobs of quiet flows come before that, so that a gateway doesn't have to share
+// in order. The jobs of quiet and steady flows come before that, so that a gateway doesn't have to share
 // equally with any number of floods.
 //
 // A canceled job stays in its list, without a cost, until it reaches the front.
@@ -51,10 +56,13 @@ type queue struct {
 func (q *queue) isEmpty() bool { return q.quiet.len() == 0 && q.flows.len() == 0 }
 
 // push queues a job that judge has accepted.
-func (q *queue) push(j *job, size backlog) {
+func (q *queue) push(j *job, size backlog, now time.Time) {
 	f := j.request.Flow
+	if f.backlog.calls == 0 {
+		f.caughtUpAt = now
+	}
 	q.adjust(j, size)
-	if j.quiet {
+	if j.quiet || q.flows.len() >= manyFlows && size.cost <= quantum && f.isSteady(now) {
 		q.quiet.push(j)
 		return
 	}
@@ -62,6 +70,9 @@ func (q *queue) push(j *job, size backlog) {
 		q.flows.push(f)
 	}
 	f.jobs.push(j)
+	if q.flows.len() >= manyFlows && f.jobs.len() > floodCalls {
+		f.floodedAt = now
+	}
 }
 
 // cancel stops counting what is left of a job.
@@ -76,13 +87,17 @@ func (q *queue) adjust(j *job, by backlog) {
 	q.backlog.add(by)
 }
 
-// startRound gives the budget of a new round to queued jobs, and returns the rest of it. read is how
-// many calls the node has read in the last round.
-func (q *queue) startRound(processors, read int, now time.Time) (rest int) {
+// startRound gives the budget of a new round to queued jobs, and returns the rest of it. cpu is the
+// CPU time that the last round has taken.
+func (q *queue) startRound(processors int, cpu time.Duration, now time.Time) (rest int) {
 	q.pace.endRound(q.budget, !q.isEmpty(), now)
 	q.tolerances.raise(now, q.rejectedAt)
-	budget := q.nextBudget(processors, read, now)
-	rest = budget - q.serve(&q.quiet, budget/2, now)
+	budget := q.nextBudget(processors, cpu, now)
+	forQuiet := budget * 3 / 4
+	if q.isFull() { // floods make the rounds long, and the other flows must not fall behind for that
+		forQuiet = 4 * budget
+	}
+	rest = max(budget-q.serve(&q.quiet, forQuiet, now), budget/4)
 	for rest > 0 && q.flows.len() > 0 {
 		f := q.flows.pop()
 		rest -= q.serve(&f.jobs, min(rest, quantum), now)
@@ -95,12 +110,13 @@ func (q *queue) startRound(processors, read int, now time.Time) (rest int) {
 	return rest
 }
 
-func (q *queue) nextBudget(processors, read int, now time.Time) int {
+func (q *queue) nextBudget(processors int, cpu time.Duration, now time.Time) int {
 	calls := processors * q.tolerances.roundCalls()
 	if q.isEmpty() && !q.isOverloaded(now) && q.pace.round < fastRound {
-		calls *= idleRounds
+		return idleRounds * calls * callCost
 	}
-	return max(calls, read/readsPerCall) * callCost
+	otherWork := max(cpu-time.Duration(q.budget/callCost)*slowestCall, 0)
+	return min(calls+int(otherWork/usualCall), idleRounds*calls) * callCost
 }
 
 // serve grants up to budget to the first jobs of a list, and returns how much it has granted. A

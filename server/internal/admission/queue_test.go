@@ -135,6 +135,30 @@ func TestAGatewayGetsMoreThanAnEqualShareNextToManyFloods(t *testing.T) {
 	wantAllServed(t, "the gateway", gateway)
 }
 
+func TestAGatewayWorksOffItsBacklogNextToManyFloods(t *testing.T) {
+	s := newSim(t)
+	s.stopEvery, s.stopFor = time.Second, 100*ms
+	gateway := s.add(1, 0.1*s.capacity(1), DefaultTimeout)
+	s.run(2500 * ms)
+	s.callers = gateway
+	s.add(50, 0, DefaultTimeout, func(c *caller) { c.window = 50 })
+	s.run(4 * time.Second)
+	s.finish()
+	wantAllServed(t, "the gateway", gateway)
+	if got := total(gateway).slowest; got > 400*ms {
+		t.Errorf("a call took %v", got)
+	}
+}
+
+func TestOtherWorkDoesNotStarveCalls(t *testing.T) {
+	s := newSim(t)
+	s.otherWork = 20 * ms
+	callers := s.add(4, 0.3*s.capacity(1), time.Second)
+	s.run(5 * time.Second)
+	s.finish()
+	wantAllServed(t, "the callers", callers)
+}
+
 // floodWithBatches has eight callers send batches of 1,000 checks, next to one with small batches.
 func (s *sim) floodWithBatches(load float64, d time.Duration) (flood, small []*caller) {
 	s.trips = 0
@@ -187,7 +211,7 @@ func TestQueuedBytesAreLimited(t *testing.T) {
 		r := &Request{Flow: new(Flow), Arrived: now, Timeout: time.Hour}
 		for range 10 {
 			if accepted, _ := q.judge(r, size, now); accepted {
-				q.push(&job{request: r}, size)
+				q.push(&job{request: r}, size, now)
 			}
 		}
 		if got := r.Flow.backlog.calls; got != want {

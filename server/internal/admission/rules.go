@@ -63,7 +63,7 @@ func (q *queue) isQuiet(r *Request, cost int, now time.Time) bool {
 	excess := float64(weigh(r.Flow.excess(now)+cost, r.Timeout))
 	q.typical += (excess - q.typical) * min(float64(cost)/(typicalCalls*callCost), 1)
 	queued := float64(q.weight) / float64(max(q.active, 1)) // includes floods that aren't being read
-	return cost <= quantum && excess*quietRatio <= max(q.typical, queued)
+	return cost <= quantum && !r.Flow.hasFlooded(now) && excess*quietRatio <= max(q.typical, queued)
 }
 
 func weigh(cost int, timeout time.Duration) int64 {

@@ -19,11 +19,12 @@ type sim struct {
 	processors int
 	callTime   time.Duration // of a served call with one check; a rejection takes a sixth of it
 	trips      int           // rounds that a started call waits for other nodes
+	otherWork  time.Duration // CPU time in each round
 	// The node is stopped for stopFor, once in stopEvery.
 	stopEvery, stopFor time.Duration
 
 	now, stopped time.Time
-	read         int // calls, in this round
+	cpu          time.Duration // used in this round
 	rounds       int
 	callers      []*caller
 	calls        []*simCall // accepted, and not ended
@@ -85,6 +86,7 @@ func (s *sim) capacity(checks int) float64 {
 func (s *sim) add(count int, rate float64, timeout time.Duration, changes ...func(*caller)) (added []*caller) {
 	for range count {
 		c := &caller{rate: rate / float64(count), checks: 1, timeout: timeout, next: s.now}
+		c.flow.Opened = s.now
 		for _, change := range changes {
 			change(c)
 		}
@@ -102,6 +104,7 @@ func total(callers []*caller) (sum outcomes) {
 }
 
 func (s *sim) use(cpu time.Duration) {
+	s.cpu += cpu
 	s.now = s.now.Add(cpu / time.Duration(s.processors))
 	if s.stopEvery > 0 && s.now.Sub(s.stopped) >= s.stopEvery {
 		s.stopped, s.now = s.now, s.now.Add(s.stopFor)
@@ -128,7 +131,7 @@ func (s *sim) finish() {
 
 func (s *sim) round() {
 	s.rounds++
-	s.read = 0
+	s.use(s.otherWork)
 	polled := s.now
 	for _, i := range s.random.Perm(len(s.callers)) {
 		c := s.callers[i]
@@ -140,9 +143,10 @@ func (s *sim) round() {
 			c.next = c.next.Add(time.Duration((0.5 + s.random.Float64()) / c.rate * float64(time.Second)))
 		}
 	}
-	if rest := s.queue.startRound(s.processors, s.read, s.now); rest > 0 && !s.queue.isEmpty() {
+	if rest := s.queue.startRound(s.processors, s.cpu, s.now); rest > 0 && !s.queue.isEmpty() {
 		s.t.Fatal("a job waits although the round has budget left")
 	}
+	s.cpu = 0
 	s.calls = slices.DeleteFunc(s.calls, s.work)
 	s.recount()
 	if s.now.Equal(polled) {
@@ -152,7 +156,6 @@ func (s *sim) round() {
 
 func (s *sim) arrive(from *caller, at time.Time) {
 	s.use(s.callTime / 6)
-	s.read++
 	c := &simCall{Context: context.Background(), sim: s, caller: from}
 	r := &Request{Context: c, Flow: &from.flow, Arrived: at, Timeout: from.timeout, Sequential: from.sequential}
 	size := backlog{cost: costOf(from.checks), calls: 1}
@@ -162,7 +165,7 @@ func (s *sim) arrive(from *caller, at time.Time) {
 		return
 	}
 	c.job = &job{request: r, cost: size.cost, quiet: quiet}
-	s.queue.push(c.job, size)
+	s.queue.push(c.job, size, s.now)
 	s.calls = append(s.calls, c)
 	from.inFlight++
 }

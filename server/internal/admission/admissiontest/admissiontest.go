@@ -23,12 +23,13 @@ type poller struct {
 
 func (p *poller) Close() {}
 
-func (p *poller) Poll() {
+func (p *poller) Poll() time.Duration {
 	runtime.Gosched()
 	time.Sleep(time.Duration(p.round.Load()))
 	if until := p.stalled.Load(); until != nil {
 		<-*until
 	}
+	return 0
 }
 
 // New returns an idle node.

@@ -7,3 +7,5 @@ import "time"
 func (rawSocket) unread() int { return 0 }
 
 func (rawSocket) sinceLastArrival() time.Duration { return 0 }
+
+func cpuTime() time.Duration { return 0 }
