@@ -2,6 +2,7 @@ package server_test
 
 import (
 	"context"
+	"net"
 	"net/http"
 	"runtime"
 	"strings"
@@ -48,12 +49,35 @@ func onSlowNode(t *testing.T, test func(*testing.T, *slowNode)) {
 		c.start("b", func(c *server.Config) { c.Policy = p })
 		transport := newTransport(t, nil)
 		transport.MaxIdleConnsPerHost = 10_000
+		transport.DialContext = dialAhead(t, n.HTTPAddr(), 2000)
 		n.http = &http.Client{Transport: transport}
 		n.cpu.SetRound(40 * time.Millisecond)
 		test(t, n)
 		n.cpu.SetRound(0)
 		time.Sleep(time.Second)
 	})
+}
+
+// dialAhead returns a dial function that first hands out connections that the node has already accepted.
+// On the in-memory network, a node can't see how long a request has waited before that.
+func dialAhead(t *testing.T, address string, count int) func(context.Context, string, string) (net.Conn, error) {
+	dial, ready := dialer(t), make(chan net.Conn, count)
+	for range count {
+		conn, err := dial(t.Context(), address)
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() { conn.Close() })
+		ready <- conn
+	}
+	close(ready)
+	time.Sleep(time.Millisecond)
+	return func(ctx context.Context, _, _ string) (net.Conn, error) {
+		if conn, ok := <-ready; ok {
+			return conn, nil
+		}
+		return dial(ctx, address)
+	}
 }
 
 // surge makes 2,000 calls a second for two seconds. They must be served or rejected, and not time out.

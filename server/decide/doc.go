@@ -17,6 +17,7 @@
 //	ask         has the cluster decide all deferred items at once, and puts the answers in their places
 //	record      counts, logs and traces a result
 //
+// Before that, admission.go makes checks and acquisitions wait on a busy node, or rejects them.
 // lookup.go adds keys that only the application knows, and organization.go counts a key's organization with it.
 //
 // A denial is a result. Errors are those of package rpcerror, and name fields as the messages of sluice.v1 do.

@@ -31,7 +31,7 @@ func (f *flows) of(remoteAddr, key string) *admission.Flow {
 // timeout. key may be empty.
 func (s *Server) arrival(r *http.Request, key string, timeout time.Duration) *admission.Request {
 	return &admission.Request{
-		Context: withTrace(r), Flow: s.flows.of(r.RemoteAddr, key), Sequential: r.ProtoMajor == 1,
+		Context: withTrace(r), Flow: s.flows.of(r.RemoteAddr, key), RejectLate: r.ProtoMajor == 1,
 		Arrived: s.Decider.Admission.Arrival(httpbody.ConnOf(r.Context())), Timeout: timeout,
 	}
 }

@@ -27,7 +27,7 @@ paths:
         - {name: X-Sluice-Cost, in: header, schema: {type: string, example: "1;tokens=2000"}, description: "The request's cost, optionally followed by amounts for up to 8 meters. Each number can be from 0 to 1000000000. The node uses this header only if the caller sends a valid X-Sluice-Token."}
         - {name: deny_status, in: query, schema: {type: string, enum: ["401", "403"]}, description: "Makes the node return this status for every denial. The status and body that the gateway should send to its client are then in the X-RateLimit-Status and X-RateLimit-Body headers."}
         - {name: lease, in: query, schema: {type: string, enum: ["0", "1"]}, description: "Set to 1 to count the request against the key's concurrency limit."}
-        - {name: wait, in: query, schema: {type: string, default: 1s}, description: "How long the node can take to decide, from 10ms to 1s. After this time, the node responds with 503. If the value is invalid, the node logs a warning and uses 1s."}
+        - {name: wait, in: query, schema: {type: string, default: 1s}, description: "How long the node can take to decide after the request has arrived, from 10ms to 1s. After this time, the node responds with 503. If the value is invalid, the node logs a warning and uses 1s."}
         - {name: ttl, in: query, schema: {type: string, default: 30s}, description: "The time to live of the run's lease, from 1s to 10m."}
         - {name: scoped, in: query, schema: {type: string, enum: ["0", "1"]}, description: "Set to 1 if the key has the form KEY/SCOPE. Each scope then has its own count, but uses the tier and status of KEY."}
         - {name: X-Sluice-Scope, in: header, schema: {type: string}, description: "The SCOPE part of the key, for use with scoped=1. A key that doesn't end with this scope is treated as an ordinary key."}
@@ -185,6 +185,7 @@ components:
       headers:
         Retry-After: {$ref: "#/components/headers/RetryAfter"}
         X-Should-Retry: {$ref: "#/components/headers/ShouldRetry"}
+        X-Sluice-Overloaded: {description: "1 in a 503 response if an overloaded node rejected the request. The request was not counted.", schema: {type: string}}
       content: {application/json: {schema: {$ref: "#/components/schemas/Error"}}}
   schemas:
     Error:

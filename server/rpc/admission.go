@@ -47,7 +47,8 @@ func (s *service) tap(ctx context.Context, info *tap.Info) (context.Context, err
 	if method == metrics.CheckBatch { // its handler knows its size
 		return r, nil
 	}
-	if s.admission.Submit(r, 1, 0, now) || conn.flow.NeedsParsing(now) && !r.IsStale(now) {
+	r.RejectLate = conn.flow.NeedsParsing(now)
+	if s.admission.Submit(r, 1, 0, now) || r.RejectLate && !r.IsStale(now) {
 		return r, nil
 	}
 	return nil, s.decider.Reject(ctx, method, now)

@@ -25,131 +25,218 @@ tests:
         - series: process_max_fds{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2"}
           values: 20000x160
         - series: process_open_fds{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0"}
-          values: 31x160
+          values: 32x160
         - series: process_open_fds{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1"}
-          values: 31x160
+          values: 32x160
         - series: process_open_fds{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2"}
-          values: 31x160
+          values: 32x160
         - series: process_resident_memory_bytes{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0"}
-          values: 4.4453888e+07 5.0122752e+07 5.523456e+07 5.8699776e+07 6.1321216e+07
-            4.4453888e+07 5.0122752e+07 5.523456e+07 5.8699776e+07 6.1321216e+07 4.4453888e+07
-            5.0122752e+07 5.523456e+07 5.8699776e+07 6.1321216e+07 4.4453888e+07 5.0122752e+07
-            5.523456e+07 5.8699776e+07 6.1321216e+07 4.4453888e+07 5.0122752e+07 5.523456e+07
-            5.8699776e+07 6.1321216e+07 4.4453888e+07 5.0122752e+07 5.523456e+07 5.8699776e+07
-            6.1321216e+07 4.4453888e+07 5.0122752e+07 5.523456e+07 5.8699776e+07 6.1321216e+07
-            4.4453888e+07 5.0122752e+07 5.523456e+07 5.8699776e+07 6.1321216e+07 4.4453888e+07
-            5.0122752e+07 5.523456e+07 5.8699776e+07 6.1321216e+07 4.4453888e+07 5.0122752e+07
-            5.523456e+07 5.8699776e+07 6.1321216e+07 4.4453888e+07 5.0122752e+07 5.523456e+07
-            5.8699776e+07 6.1321216e+07 4.4453888e+07 5.0122752e+07 5.523456e+07 5.8699776e+07
-            6.1321216e+07 4.4453888e+07 5.0122752e+07 5.523456e+07 5.8699776e+07 6.1321216e+07
-            4.4453888e+07 5.0122752e+07 5.523456e+07 5.8699776e+07 6.1321216e+07 4.4453888e+07
-            5.0122752e+07 5.523456e+07 5.8699776e+07 6.1321216e+07 4.4453888e+07 5.0122752e+07
-            5.523456e+07 5.8699776e+07 6.1321216e+07 4.4453888e+07 5.0122752e+07 5.523456e+07
-            5.8699776e+07 6.1321216e+07 4.4453888e+07 5.0122752e+07 5.523456e+07 5.8699776e+07
-            6.1321216e+07 4.4453888e+07 5.0122752e+07 5.523456e+07 5.8699776e+07 6.1321216e+07
-            4.4453888e+07 5.0122752e+07 5.523456e+07 5.8699776e+07 6.1321216e+07 4.4453888e+07
-            5.0122752e+07 5.523456e+07 5.8699776e+07 6.1321216e+07 4.4453888e+07 5.0122752e+07
-            5.523456e+07 5.8699776e+07 6.1321216e+07 4.4453888e+07 5.0122752e+07 5.523456e+07
-            5.8699776e+07 6.1321216e+07 4.4453888e+07 5.0122752e+07 5.523456e+07 5.8699776e+07
-            6.1321216e+07 4.4453888e+07 5.0122752e+07 5.523456e+07 5.8699776e+07 6.1321216e+07
-            4.4453888e+07 5.0122752e+07 5.523456e+07 5.8699776e+07 6.1321216e+07 4.4453888e+07
-            5.0122752e+07 5.523456e+07 5.8699776e+07 6.1321216e+07 4.4453888e+07 5.0122752e+07
-            5.523456e+07 5.8699776e+07 6.1321216e+07 4.4453888e+07 5.0122752e+07 5.523456e+07
-            5.8699776e+07 6.1321216e+07 4.4453888e+07 5.0122752e+07 5.523456e+07 5.8699776e+07
-            6.1321216e+07 4.4453888e+07 5.0122752e+07 5.523456e+07 5.8699776e+07 6.1321216e+07
-            4.4453888e+07 5.0122752e+07 5.523456e+07 5.8699776e+07 6.1321216e+07
+          values: 5.3018624e+07 5.7606144e+07 6.0227584e+07 6.4159744e+07 6.7698688e+07
+            5.3018624e+07 5.7606144e+07 6.0227584e+07 6.4159744e+07 6.7698688e+07
+            5.3018624e+07 5.7606144e+07 6.0227584e+07 6.4159744e+07 6.7698688e+07
+            5.3018624e+07 5.7606144e+07 6.0227584e+07 6.4159744e+07 6.7698688e+07
+            5.3018624e+07 5.7606144e+07 6.0227584e+07 6.4159744e+07 6.7698688e+07
+            5.3018624e+07 5.7606144e+07 6.0227584e+07 6.4159744e+07 6.7698688e+07
+            5.3018624e+07 5.7606144e+07 6.0227584e+07 6.4159744e+07 6.7698688e+07
+            5.3018624e+07 5.7606144e+07 6.0227584e+07 6.4159744e+07 6.7698688e+07
+            5.3018624e+07 5.7606144e+07 6.0227584e+07 6.4159744e+07 6.7698688e+07
+            5.3018624e+07 5.7606144e+07 6.0227584e+07 6.4159744e+07 6.7698688e+07
+            5.3018624e+07 5.7606144e+07 6.0227584e+07 6.4159744e+07 6.7698688e+07
+            5.3018624e+07 5.7606144e+07 6.0227584e+07 6.4159744e+07 6.7698688e+07
+            5.3018624e+07 5.7606144e+07 6.0227584e+07 6.4159744e+07 6.7698688e+07
+            5.3018624e+07 5.7606144e+07 6.0227584e+07 6.4159744e+07 6.7698688e+07
+            5.3018624e+07 5.7606144e+07 6.0227584e+07 6.4159744e+07 6.7698688e+07
+            5.3018624e+07 5.7606144e+07 6.0227584e+07 6.4159744e+07 6.7698688e+07
+            5.3018624e+07 5.7606144e+07 6.0227584e+07 6.4159744e+07 6.7698688e+07
+            5.3018624e+07 5.7606144e+07 6.0227584e+07 6.4159744e+07 6.7698688e+07
+            5.3018624e+07 5.7606144e+07 6.0227584e+07 6.4159744e+07 6.7698688e+07
+            5.3018624e+07 5.7606144e+07 6.0227584e+07 6.4159744e+07 6.7698688e+07
+            5.3018624e+07 5.7606144e+07 6.0227584e+07 6.4159744e+07 6.7698688e+07
+            5.3018624e+07 5.7606144e+07 6.0227584e+07 6.4159744e+07 6.7698688e+07
+            5.3018624e+07 5.7606144e+07 6.0227584e+07 6.4159744e+07 6.7698688e+07
+            5.3018624e+07 5.7606144e+07 6.0227584e+07 6.4159744e+07 6.7698688e+07
+            5.3018624e+07 5.7606144e+07 6.0227584e+07 6.4159744e+07 6.7698688e+07
+            5.3018624e+07 5.7606144e+07 6.0227584e+07 6.4159744e+07 6.7698688e+07
+            5.3018624e+07 5.7606144e+07 6.0227584e+07 6.4159744e+07 6.7698688e+07
+            5.3018624e+07 5.7606144e+07 6.0227584e+07 6.4159744e+07 6.7698688e+07
+            5.3018624e+07 5.7606144e+07 6.0227584e+07 6.4159744e+07 6.7698688e+07
+            5.3018624e+07 5.7606144e+07 6.0227584e+07 6.4159744e+07 6.7698688e+07
+            5.3018624e+07 5.7606144e+07 6.0227584e+07 6.4159744e+07 6.7698688e+07
+            5.3018624e+07 5.7606144e+07 6.0227584e+07 6.4159744e+07 6.7698688e+07
         - series: process_resident_memory_bytes{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1"}
-          values: 4.3204608e+07 4.9393664e+07 5.3850112e+07 5.8503168e+07 6.060032e+07
-            4.3204608e+07 4.9393664e+07 5.3850112e+07 5.8503168e+07 6.060032e+07 4.3204608e+07
-            4.9393664e+07 5.3850112e+07 5.8503168e+07 6.060032e+07 4.3204608e+07 4.9393664e+07
-            5.3850112e+07 5.8503168e+07 6.060032e+07 4.3204608e+07 4.9393664e+07 5.3850112e+07
-            5.8503168e+07 6.060032e+07 4.3204608e+07 4.9393664e+07 5.3850112e+07 5.8503168e+07
-            6.060032e+07 4.3204608e+07 4.9393664e+07 5.3850112e+07 5.8503168e+07 6.060032e+07
-            4.3204608e+07 4.9393664e+07 5.3850112e+07 5.8503168e+07 6.060032e+07 4.3204608e+07
-            4.9393664e+07 5.3850112e+07 5.8503168e+07 6.060032e+07 4.3204608e+07 4.9393664e+07
-            5.3850112e+07 5.8503168e+07 6.060032e+07 4.3204608e+07 4.9393664e+07 5.3850112e+07
-            5.8503168e+07 6.060032e+07 4.3204608e+07 4.9393664e+07 5.3850112e+07 5.8503168e+07
-            6.060032e+07 4.3204608e+07 4.9393664e+07 5.3850112e+07 5.8503168e+07 6.060032e+07
-            4.3204608e+07 4.9393664e+07 5.3850112e+07 5.8503168e+07 6.060032e+07 4.3204608e+07
-            4.9393664e+07 5.3850112e+07 5.8503168e+07 6.060032e+07 4.3204608e+07 4.9393664e+07
-            5.3850112e+07 5.8503168e+07 6.060032e+07 4.3204608e+07 4.9393664e+07 5.3850112e+07
-            5.8503168e+07 6.060032e+07 4.3204608e+07 4.9393664e+07 5.3850112e+07 5.8503168e+07
-            6.060032e+07 4.3204608e+07 4.9393664e+07 5.3850112e+07 5.8503168e+07 6.060032e+07
-            4.3204608e+07 4.9393664e+07 5.3850112e+07 5.8503168e+07 6.060032e+07 4.3204608e+07
-            4.9393664e+07 5.3850112e+07 5.8503168e+07 6.060032e+07 4.3204608e+07 4.9393664e+07
-            5.3850112e+07 5.8503168e+07 6.060032e+07 4.3204608e+07 4.9393664e+07 5.3850112e+07
-            5.8503168e+07 6.060032e+07 4.3204608e+07 4.9393664e+07 5.3850112e+07 5.8503168e+07
-            6.060032e+07 4.3204608e+07 4.9393664e+07 5.3850112e+07 5.8503168e+07 6.060032e+07
-            4.3204608e+07 4.9393664e+07 5.3850112e+07 5.8503168e+07 6.060032e+07 4.3204608e+07
-            4.9393664e+07 5.3850112e+07 5.8503168e+07 6.060032e+07 4.3204608e+07 4.9393664e+07
-            5.3850112e+07 5.8503168e+07 6.060032e+07 4.3204608e+07 4.9393664e+07 5.3850112e+07
-            5.8503168e+07 6.060032e+07 4.3204608e+07 4.9393664e+07 5.3850112e+07 5.8503168e+07
-            6.060032e+07 4.3204608e+07 4.9393664e+07 5.3850112e+07 5.8503168e+07 6.060032e+07
-            4.3204608e+07 4.9393664e+07 5.3850112e+07 5.8503168e+07 6.060032e+07
+          values: 5.1372032e+07 5.6221696e+07 6.0153856e+07 6.3299584e+07 6.6445312e+07
+            5.1372032e+07 5.6221696e+07 6.0153856e+07 6.3299584e+07 6.6445312e+07
+            5.1372032e+07 5.6221696e+07 6.0153856e+07 6.3299584e+07 6.6445312e+07
+            5.1372032e+07 5.6221696e+07 6.0153856e+07 6.3299584e+07 6.6445312e+07
+            5.1372032e+07 5.6221696e+07 6.0153856e+07 6.3299584e+07 6.6445312e+07
+            5.1372032e+07 5.6221696e+07 6.0153856e+07 6.3299584e+07 6.6445312e+07
+            5.1372032e+07 5.6221696e+07 6.0153856e+07 6.3299584e+07 6.6445312e+07
+            5.1372032e+07 5.6221696e+07 6.0153856e+07 6.3299584e+07 6.6445312e+07
+            5.1372032e+07 5.6221696e+07 6.0153856e+07 6.3299584e+07 6.6445312e+07
+            5.1372032e+07 5.6221696e+07 6.0153856e+07 6.3299584e+07 6.6445312e+07
+            5.1372032e+07 5.6221696e+07 6.0153856e+07 6.3299584e+07 6.6445312e+07
+            5.1372032e+07 5.6221696e+07 6.0153856e+07 6.3299584e+07 6.6445312e+07
+            5.1372032e+07 5.6221696e+07 6.0153856e+07 6.3299584e+07 6.6445312e+07
+            5.1372032e+07 5.6221696e+07 6.0153856e+07 6.3299584e+07 6.6445312e+07
+            5.1372032e+07 5.6221696e+07 6.0153856e+07 6.3299584e+07 6.6445312e+07
+            5.1372032e+07 5.6221696e+07 6.0153856e+07 6.3299584e+07 6.6445312e+07
+            5.1372032e+07 5.6221696e+07 6.0153856e+07 6.3299584e+07 6.6445312e+07
+            5.1372032e+07 5.6221696e+07 6.0153856e+07 6.3299584e+07 6.6445312e+07
+            5.1372032e+07 5.6221696e+07 6.0153856e+07 6.3299584e+07 6.6445312e+07
+            5.1372032e+07 5.6221696e+07 6.0153856e+07 6.3299584e+07 6.6445312e+07
+            5.1372032e+07 5.6221696e+07 6.0153856e+07 6.3299584e+07 6.6445312e+07
+            5.1372032e+07 5.6221696e+07 6.0153856e+07 6.3299584e+07 6.6445312e+07
+            5.1372032e+07 5.6221696e+07 6.0153856e+07 6.3299584e+07 6.6445312e+07
+            5.1372032e+07 5.6221696e+07 6.0153856e+07 6.3299584e+07 6.6445312e+07
+            5.1372032e+07 5.6221696e+07 6.0153856e+07 6.3299584e+07 6.6445312e+07
+            5.1372032e+07 5.6221696e+07 6.0153856e+07 6.3299584e+07 6.6445312e+07
+            5.1372032e+07 5.6221696e+07 6.0153856e+07 6.3299584e+07 6.6445312e+07
+            5.1372032e+07 5.6221696e+07 6.0153856e+07 6.3299584e+07 6.6445312e+07
+            5.1372032e+07 5.6221696e+07 6.0153856e+07 6.3299584e+07 6.6445312e+07
+            5.1372032e+07 5.6221696e+07 6.0153856e+07 6.3299584e+07 6.6445312e+07
+            5.1372032e+07 5.6221696e+07 6.0153856e+07 6.3299584e+07 6.6445312e+07
+            5.1372032e+07 5.6221696e+07 6.0153856e+07 6.3299584e+07 6.6445312e+07
         - series: process_resident_memory_bytes{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2"}
-          values: 4.4392448e+07 5.0454528e+07 5.4939648e+07 5.900288e+07 6.0444672e+07
-            4.4392448e+07 5.0454528e+07 5.4939648e+07 5.900288e+07 6.0444672e+07 4.4392448e+07
-            5.0454528e+07 5.4939648e+07 5.900288e+07 6.0444672e+07 4.4392448e+07 5.0454528e+07
-            5.4939648e+07 5.900288e+07 6.0444672e+07 4.4392448e+07 5.0454528e+07 5.4939648e+07
-            5.900288e+07 6.0444672e+07 4.4392448e+07 5.0454528e+07 5.4939648e+07 5.900288e+07
-            6.0444672e+07 4.4392448e+07 5.0454528e+07 5.4939648e+07 5.900288e+07 6.0444672e+07
-            4.4392448e+07 5.0454528e+07 5.4939648e+07 5.900288e+07 6.0444672e+07 4.4392448e+07
-            5.0454528e+07 5.4939648e+07 5.900288e+07 6.0444672e+07 4.4392448e+07 5.0454528e+07
-            5.4939648e+07 5.900288e+07 6.0444672e+07 4.4392448e+07 5.0454528e+07 5.4939648e+07
-            5.900288e+07 6.0444672e+07 4.4392448e+07 5.0454528e+07 5.4939648e+07 5.900288e+07
-            6.0444672e+07 4.4392448e+07 5.0454528e+07 5.4939648e+07 5.900288e+07 6.0444672e+07
-            4.4392448e+07 5.0454528e+07 5.4939648e+07 5.900288e+07 6.0444672e+07 4.4392448e+07
-            5.0454528e+07 5.4939648e+07 5.900288e+07 6.0444672e+07 4.4392448e+07 5.0454528e+07
-            5.4939648e+07 5.900288e+07 6.0444672e+07 4.4392448e+07 5.0454528e+07 5.4939648e+07
-            5.900288e+07 6.0444672e+07 4.4392448e+07 5.0454528e+07 5.4939648e+07 5.900288e+07
-            6.0444672e+07 4.4392448e+07 5.0454528e+07 5.4939648e+07 5.900288e+07 6.0444672e+07
-            4.4392448e+07 5.0454528e+07 5.4939648e+07 5.900288e+07 6.0444672e+07 4.4392448e+07
-            5.0454528e+07 5.4939648e+07 5.900288e+07 6.0444672e+07 4.4392448e+07 5.0454528e+07
-            5.4939648e+07 5.900288e+07 6.0444672e+07 4.4392448e+07 5.0454528e+07 5.4939648e+07
-            5.900288e+07 6.0444672e+07 4.4392448e+07 5.0454528e+07 5.4939648e+07 5.900288e+07
-            6.0444672e+07 4.4392448e+07 5.0454528e+07 5.4939648e+07 5.900288e+07 6.0444672e+07
-            4.4392448e+07 5.0454528e+07 5.4939648e+07 5.900288e+07 6.0444672e+07 4.4392448e+07
-            5.0454528e+07 5.4939648e+07 5.900288e+07 6.0444672e+07 4.4392448e+07 5.0454528e+07
-            5.4939648e+07 5.900288e+07 6.0444672e+07 4.4392448e+07 5.0454528e+07 5.4939648e+07
-            5.900288e+07 6.0444672e+07 4.4392448e+07 5.0454528e+07 5.4939648e+07 5.900288e+07
-            6.0444672e+07 4.4392448e+07 5.0454528e+07 5.4939648e+07 5.900288e+07 6.0444672e+07
-            4.4392448e+07 5.0454528e+07 5.4939648e+07 5.900288e+07 6.0444672e+07
+          values: 5.2670464e+07 5.7389056e+07 5.9486208e+07 6.2500864e+07 6.6433024e+07
+            5.2670464e+07 5.7389056e+07 5.9486208e+07 6.2500864e+07 6.6433024e+07
+            5.2670464e+07 5.7389056e+07 5.9486208e+07 6.2500864e+07 6.6433024e+07
+            5.2670464e+07 5.7389056e+07 5.9486208e+07 6.2500864e+07 6.6433024e+07
+            5.2670464e+07 5.7389056e+07 5.9486208e+07 6.2500864e+07 6.6433024e+07
+            5.2670464e+07 5.7389056e+07 5.9486208e+07 6.2500864e+07 6.6433024e+07
+            5.2670464e+07 5.7389056e+07 5.9486208e+07 6.2500864e+07 6.6433024e+07
+            5.2670464e+07 5.7389056e+07 5.9486208e+07 6.2500864e+07 6.6433024e+07
+            5.2670464e+07 5.7389056e+07 5.9486208e+07 6.2500864e+07 6.6433024e+07
+            5.2670464e+07 5.7389056e+07 5.9486208e+07 6.2500864e+07 6.6433024e+07
+            5.2670464e+07 5.7389056e+07 5.9486208e+07 6.2500864e+07 6.6433024e+07
+            5.2670464e+07 5.7389056e+07 5.9486208e+07 6.2500864e+07 6.6433024e+07
+            5.2670464e+07 5.7389056e+07 5.9486208e+07 6.2500864e+07 6.6433024e+07
+            5.2670464e+07 5.7389056e+07 5.9486208e+07 6.2500864e+07 6.6433024e+07
+            5.2670464e+07 5.7389056e+07 5.9486208e+07 6.2500864e+07 6.6433024e+07
+            5.2670464e+07 5.7389056e+07 5.9486208e+07 6.2500864e+07 6.6433024e+07
+            5.2670464e+07 5.7389056e+07 5.9486208e+07 6.2500864e+07 6.6433024e+07
+            5.2670464e+07 5.7389056e+07 5.9486208e+07 6.2500864e+07 6.6433024e+07
+            5.2670464e+07 5.7389056e+07 5.9486208e+07 6.2500864e+07 6.6433024e+07
+            5.2670464e+07 5.7389056e+07 5.9486208e+07 6.2500864e+07 6.6433024e+07
+            5.2670464e+07 5.7389056e+07 5.9486208e+07 6.2500864e+07 6.6433024e+07
+            5.2670464e+07 5.7389056e+07 5.9486208e+07 6.2500864e+07 6.6433024e+07
+            5.2670464e+07 5.7389056e+07 5.9486208e+07 6.2500864e+07 6.6433024e+07
+            5.2670464e+07 5.7389056e+07 5.9486208e+07 6.2500864e+07 6.6433024e+07
+            5.2670464e+07 5.7389056e+07 5.9486208e+07 6.2500864e+07 6.6433024e+07
+            5.2670464e+07 5.7389056e+07 5.9486208e+07 6.2500864e+07 6.6433024e+07
+            5.2670464e+07 5.7389056e+07 5.9486208e+07 6.2500864e+07 6.6433024e+07
+            5.2670464e+07 5.7389056e+07 5.9486208e+07 6.2500864e+07 6.6433024e+07
+            5.2670464e+07 5.7389056e+07 5.9486208e+07 6.2500864e+07 6.6433024e+07
+            5.2670464e+07 5.7389056e+07 5.9486208e+07 6.2500864e+07 6.6433024e+07
+            5.2670464e+07 5.7389056e+07 5.9486208e+07 6.2500864e+07 6.6433024e+07
+            5.2670464e+07 5.7389056e+07 5.9486208e+07 6.2500864e+07 6.6433024e+07
         - series: process_start_time_seconds{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0"}
-          values: 1.79790881774e+09x160
+          values: 1.79847021631e+09x160
         - series: process_start_time_seconds{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1"}
-          values: 1.79790881774e+09x160
+          values: 1.79847021631e+09x160
         - series: process_start_time_seconds{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2"}
-          values: 1.79790881775e+09x160
+          values: 1.79847021631e+09x160
         - series: sluice_acquisitions_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",exactness="degraded",reason="allowed",tier="pro"}
           values: 10+7.5x160
+        - series: sluice_acquisitions_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",exactness="degraded",reason="concurrency_limited",tier="(call)"}
+          values: 0+0x160
+        - series: sluice_acquisitions_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",exactness="degraded",reason="concurrency_limited",tier="enterprise"}
+          values: 0+0x160
+        - series: sluice_acquisitions_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",exactness="degraded",reason="concurrency_limited",tier="free"}
+          values: 0+0x160
+        - series: sluice_acquisitions_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",exactness="degraded",reason="concurrency_limited",tier="pro"}
+          values: 0+0x160
         - series: sluice_acquisitions_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",exactness="exact",reason="allowed",tier="pro"}
           values: 0+2.75x160
+        - series: sluice_acquisitions_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",exactness="exact",reason="concurrency_limited",tier="(call)"}
+          values: 0+0x160
+        - series: sluice_acquisitions_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",exactness="exact",reason="concurrency_limited",tier="enterprise"}
+          values: 0+0x160
+        - series: sluice_acquisitions_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",exactness="exact",reason="concurrency_limited",tier="free"}
+          values: 0+0x160
+        - series: sluice_acquisitions_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",exactness="exact",reason="concurrency_limited",tier="pro"}
+          values: 0+0x160
+        - series: sluice_acquisitions_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",exactness="recovering",reason="concurrency_limited",tier="(call)"}
+          values: 0+0x160
+        - series: sluice_acquisitions_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",exactness="recovering",reason="concurrency_limited",tier="enterprise"}
+          values: 0+0x160
+        - series: sluice_acquisitions_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",exactness="recovering",reason="concurrency_limited",tier="free"}
+          values: 0+0x160
+        - series: sluice_acquisitions_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",exactness="recovering",reason="concurrency_limited",tier="pro"}
+          values: 0+0x160
         - series: sluice_acquisitions_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",exactness="degraded",reason="allowed",tier="pro"}
           values: 10+7.5x160
+        - series: sluice_acquisitions_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",exactness="degraded",reason="concurrency_limited",tier="(call)"}
+          values: 0+0x160
+        - series: sluice_acquisitions_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",exactness="degraded",reason="concurrency_limited",tier="enterprise"}
+          values: 0+0x160
+        - series: sluice_acquisitions_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",exactness="degraded",reason="concurrency_limited",tier="free"}
+          values: 0+0x160
+        - series: sluice_acquisitions_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",exactness="degraded",reason="concurrency_limited",tier="pro"}
+          values: 0+0x160
         - series: sluice_acquisitions_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",exactness="exact",reason="allowed",tier="pro"}
           values: 0+2.5x160
+        - series: sluice_acquisitions_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",exactness="exact",reason="concurrency_limited",tier="(call)"}
+          values: 0+0x160
+        - series: sluice_acquisitions_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",exactness="exact",reason="concurrency_limited",tier="enterprise"}
+          values: 0+0x160
+        - series: sluice_acquisitions_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",exactness="exact",reason="concurrency_limited",tier="free"}
+          values: 0+0x160
+        - series: sluice_acquisitions_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",exactness="exact",reason="concurrency_limited",tier="pro"}
+          values: 0+0x160
+        - series: sluice_acquisitions_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",exactness="recovering",reason="concurrency_limited",tier="(call)"}
+          values: 0+0x160
+        - series: sluice_acquisitions_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",exactness="recovering",reason="concurrency_limited",tier="enterprise"}
+          values: 0+0x160
+        - series: sluice_acquisitions_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",exactness="recovering",reason="concurrency_limited",tier="free"}
+          values: 0+0x160
+        - series: sluice_acquisitions_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",exactness="recovering",reason="concurrency_limited",tier="pro"}
+          values: 0+0x160
         - series: sluice_acquisitions_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",exactness="degraded",reason="allowed",tier="pro"}
           values: 10+7.5x160
+        - series: sluice_acquisitions_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",exactness="degraded",reason="concurrency_limited",tier="(call)"}
+          values: 0+0x160
+        - series: sluice_acquisitions_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",exactness="degraded",reason="concurrency_limited",tier="enterprise"}
+          values: 0+0x160
+        - series: sluice_acquisitions_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",exactness="degraded",reason="concurrency_limited",tier="free"}
+          values: 0+0x160
+        - series: sluice_acquisitions_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",exactness="degraded",reason="concurrency_limited",tier="pro"}
+          values: 0+0x160
         - series: sluice_acquisitions_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",exactness="exact",reason="allowed",tier="pro"}
           values: 0+2.5x160
-        - series: sluice_build_info{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",go_version="go1.26.8",version="devel"}
+        - series: sluice_acquisitions_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",exactness="exact",reason="concurrency_limited",tier="(call)"}
+          values: 0+0x160
+        - series: sluice_acquisitions_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",exactness="exact",reason="concurrency_limited",tier="enterprise"}
+          values: 0+0x160
+        - series: sluice_acquisitions_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",exactness="exact",reason="concurrency_limited",tier="free"}
+          values: 0+0x160
+        - series: sluice_acquisitions_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",exactness="exact",reason="concurrency_limited",tier="pro"}
+          values: 0+0x160
+        - series: sluice_acquisitions_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",exactness="recovering",reason="concurrency_limited",tier="(call)"}
+          values: 0+0x160
+        - series: sluice_acquisitions_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",exactness="recovering",reason="concurrency_limited",tier="enterprise"}
+          values: 0+0x160
+        - series: sluice_acquisitions_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",exactness="recovering",reason="concurrency_limited",tier="free"}
+          values: 0+0x160
+        - series: sluice_acquisitions_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",exactness="recovering",reason="concurrency_limited",tier="pro"}
+          values: 0+0x160
+        - series: sluice_build_info{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",go_version="go1.26.8",version="0.3.0"}
           values: 1x160
-        - series: sluice_build_info{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",go_version="go1.26.8",version="devel"}
+        - series: sluice_build_info{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",go_version="go1.26.8",version="0.3.0"}
           values: 1x160
-        - series: sluice_build_info{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",go_version="go1.26.8",version="devel"}
+        - series: sluice_build_info{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",go_version="go1.26.8",version="0.3.0"}
           values: 1x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",method="Acquire",le="+Inf"}
           values: 10+10.25x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",method="Acquire",le="0.000524288"}
-          values: 1+2x160
+          values: 1+1.25x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",method="Acquire",le="0.001048576"}
-          values: 10+10x160
+          values: 8+7.5x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",method="Acquire",le="0.002097152"}
-          values: 10+10.25x160
+          values: 9+8.25x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",method="Acquire",le="0.004194304"}
-          values: 10+10.25x160
+          values: 9+9.25x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",method="Acquire",le="0.008388608"}
-          values: 10+10.25x160
+          values: 10+10x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",method="Acquire",le="0.016777216"}
           values: 10+10.25x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",method="Acquire",le="0.033554432"}
@@ -173,21 +260,21 @@ tests:
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",method="Check",le="+Inf"}
           values: 90+90x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",method="Check",le="0.000131072"}
-          values: 0+4.75x160
+          values: 0+5.25x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",method="Check",le="0.000262144"}
-          values: 0+5.5x160
+          values: 0+5.25x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",method="Check",le="0.000524288"}
-          values: 35+44.5x160
+          values: 25+33.5x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",method="Check",le="0.001048576"}
-          values: 85+86.75x160
+          values: 73+76.25x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",method="Check",le="0.002097152"}
-          values: 86+88.25x160
+          values: 80+83.75x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",method="Check",le="0.004194304"}
-          values: 89+89.5x160
+          values: 88+88.25x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",method="Check",le="0.008388608"}
-          values: 89+90x160
+          values: 90+89.75x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",method="Check",le="0.016777216"}
-          values: 89+90x160
+          values: 90+90x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",method="Check",le="0.033554432"}
           values: 90+90x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",method="Check",le="0.067108864"}
@@ -205,19 +292,19 @@ tests:
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",method="Check",le="4.294967296"}
           values: 90+90x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",method="Check",le="6.5536e-05"}
-          values: 0+0.25x160
+          values: 0+4.5x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",method="Check",le="8.589934592"}
           values: 90+90x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",method="Acquire",le="+Inf"}
           values: 10+10x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",method="Acquire",le="0.000524288"}
-          values: 4+3.5x160
+          values: 1+1x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",method="Acquire",le="0.001048576"}
-          values: 10+9.75x160
+          values: 8+8.25x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",method="Acquire",le="0.002097152"}
-          values: 10+10x160
+          values: 9+9.25x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",method="Acquire",le="0.004194304"}
-          values: 10+10x160
+          values: 9+9.75x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",method="Acquire",le="0.008388608"}
           values: 10+10x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",method="Acquire",le="0.016777216"}
@@ -243,19 +330,19 @@ tests:
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",method="Check",le="+Inf"}
           values: 90+90.25x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",method="Check",le="0.000131072"}
-          values: 0+7x160
+          values: 0+7.75x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",method="Check",le="0.000262144"}
-          values: 0+7.25x160
+          values: 0+7.75x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",method="Check",le="0.000524288"}
-          values: 30+42.75x160
+          values: 26+35.75x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",method="Check",le="0.001048576"}
-          values: 87+86.75x160
+          values: 76+75x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",method="Check",le="0.002097152"}
-          values: 90+88x160
+          values: 81+83.5x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",method="Check",le="0.004194304"}
-          values: 90+89.75x160
+          values: 88+88.75x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",method="Check",le="0.008388608"}
-          values: 90+89.75x160
+          values: 90+90.25x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",method="Check",le="0.016777216"}
           values: 90+90.25x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",method="Check",le="0.033554432"}
@@ -275,19 +362,19 @@ tests:
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",method="Check",le="4.294967296"}
           values: 90+90.25x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",method="Check",le="6.5536e-05"}
-          values: 0+0.25x160
+          values: 0+5.5x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",method="Check",le="8.589934592"}
           values: 90+90.25x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",method="Acquire",le="+Inf"}
           values: 10+10x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",method="Acquire",le="0.000524288"}
-          values: 8+5.75x160
+          values: 6+3x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",method="Acquire",le="0.001048576"}
-          values: 10+9.5x160
+          values: 10+9.25x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",method="Acquire",le="0.002097152"}
-          values: 10+9.75x160
+          values: 10+9.25x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",method="Acquire",le="0.004194304"}
-          values: 10+10x160
+          values: 10+9.25x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",method="Acquire",le="0.008388608"}
           values: 10+10x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",method="Acquire",le="0.016777216"}
@@ -311,43 +398,43 @@ tests:
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",method="Acquire",le="8.589934592"}
           values: 10+10x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",method="Check",le="+Inf"}
-          values: 90+90x160
+          values: 90+90.25x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",method="Check",le="0.000131072"}
-          values: 0+9x160
+          values: 0+8.25x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",method="Check",le="0.000262144"}
-          values: 0+9x160
+          values: 0+8.5x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",method="Check",le="0.000524288"}
-          values: 37+50x160
+          values: 30+40x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",method="Check",le="0.001048576"}
-          values: 89+86x160
+          values: 78+78.25x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",method="Check",le="0.002097152"}
-          values: 90+88x160
+          values: 86+84.75x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",method="Check",le="0.004194304"}
-          values: 90+89.5x160
+          values: 89+89.25x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",method="Check",le="0.008388608"}
-          values: 90+90x160
+          values: 90+90.25x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",method="Check",le="0.016777216"}
-          values: 90+90x160
+          values: 90+90.25x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",method="Check",le="0.033554432"}
-          values: 90+90x160
+          values: 90+90.25x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",method="Check",le="0.067108864"}
-          values: 90+90x160
+          values: 90+90.25x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",method="Check",le="0.134217728"}
-          values: 90+90x160
+          values: 90+90.25x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",method="Check",le="0.268435456"}
-          values: 90+90x160
+          values: 90+90.25x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",method="Check",le="0.536870912"}
-          values: 90+90x160
+          values: 90+90.25x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",method="Check",le="1.073741824"}
-          values: 90+90x160
+          values: 90+90.25x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",method="Check",le="2.147483648"}
-          values: 90+90x160
+          values: 90+90.25x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",method="Check",le="4.294967296"}
-          values: 90+90x160
+          values: 90+90.25x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",method="Check",le="6.5536e-05"}
-          values: 0+0.5x160
+          values: 0+6.75x160
         - series: sluice_call_duration_seconds_bucket{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",method="Check",le="8.589934592"}
-          values: 90+90x160
+          values: 90+90.25x160
         - series: sluice_call_duration_seconds_count{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",method="Acquire"}
           values: 10+10.25x160
         - series: sluice_call_duration_seconds_count{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",method="AcquireAll"}
@@ -385,7 +472,7 @@ tests:
         - series: sluice_call_duration_seconds_count{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",method="AcquireAll"}
           values: 0+0x160
         - series: sluice_call_duration_seconds_count{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",method="Check"}
-          values: 90+90x160
+          values: 90+90.25x160
         - series: sluice_call_duration_seconds_count{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",method="CheckAll"}
           values: 0+0x160
         - series: sluice_call_duration_seconds_count{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",method="CheckBatch"}
@@ -397,11 +484,11 @@ tests:
         - series: sluice_call_duration_seconds_count{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",method="Renew"}
           values: 0+0x160
         - series: sluice_call_duration_seconds_sum{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",method="Acquire"}
-          values: 0.006280145+0.00651449975x160
+          values: 0.013110732+0.015179877500000001x160
         - series: sluice_call_duration_seconds_sum{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",method="AcquireAll"}
           values: 0+0x160
         - series: sluice_call_duration_seconds_sum{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",method="Check"}
-          values: 0.083957853+0.053169577249999996x160
+          values: 0.08719012+0.07688639450000001x160
         - series: sluice_call_duration_seconds_sum{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",method="CheckAll"}
           values: 0+0x160
         - series: sluice_call_duration_seconds_sum{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",method="CheckBatch"}
@@ -413,11 +500,11 @@ tests:
         - series: sluice_call_duration_seconds_sum{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",method="Renew"}
           values: 0+0x160
         - series: sluice_call_duration_seconds_sum{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",method="Acquire"}
-          values: 0.005474287+0.006156839999999999x160
+          values: 0.010878323+0.01020168175x160
         - series: sluice_call_duration_seconds_sum{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",method="AcquireAll"}
           values: 0+0x160
         - series: sluice_call_duration_seconds_sum{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",method="Check"}
-          values: 0.055079629+0.05757303075x160
+          values: 0.082916247+0.076585871x160
         - series: sluice_call_duration_seconds_sum{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",method="CheckAll"}
           values: 0+0x160
         - series: sluice_call_duration_seconds_sum{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",method="CheckBatch"}
@@ -429,11 +516,11 @@ tests:
         - series: sluice_call_duration_seconds_sum{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",method="Renew"}
           values: 0+0x160
         - series: sluice_call_duration_seconds_sum{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",method="Acquire"}
-          values: 0.004865989+0.0059041482499999996x160
+          values: 0.005790645+0.009301548000000001x160
         - series: sluice_call_duration_seconds_sum{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",method="AcquireAll"}
           values: 0+0x160
         - series: sluice_call_duration_seconds_sum{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",method="Check"}
-          values: 0.051580902+0.05044594875000001x160
+          values: 0.069938953+0.069115821x160
         - series: sluice_call_duration_seconds_sum{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",method="CheckAll"}
           values: 0+0x160
         - series: sluice_call_duration_seconds_sum{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",method="CheckBatch"}
@@ -455,7 +542,7 @@ tests:
         - series: sluice_calls_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",code="OK",method="Acquire"}
           values: 10+10x160
         - series: sluice_calls_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",code="OK",method="Check"}
-          values: 90+90x160
+          values: 90+90.25x160
         - series: sluice_copy_lag_seconds{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0"}
           values: "0x160"
         - series: sluice_copy_lag_seconds{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1"}
@@ -542,28 +629,88 @@ tests:
           values: 0+0x160
         - series: sluice_decisions_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",exactness="degraded",reason="allowed",tier="free"}
           values: 90+52.5x160
+        - series: sluice_decisions_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",exactness="degraded",reason="rate_limited",tier="(call)"}
+          values: 0+0x160
+        - series: sluice_decisions_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",exactness="degraded",reason="rate_limited",tier="enterprise"}
+          values: 0+0x160
         - series: sluice_decisions_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",exactness="degraded",reason="rate_limited",tier="free"}
-          values: 0+14.75x160
-        - series: sluice_decisions_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",exactness="exact",reason="allowed",tier="free"}
           values: 0+15x160
+        - series: sluice_decisions_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",exactness="degraded",reason="rate_limited",tier="pro"}
+          values: 0+0x160
+        - series: sluice_decisions_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",exactness="exact",reason="allowed",tier="free"}
+          values: 0+16x160
+        - series: sluice_decisions_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",exactness="exact",reason="rate_limited",tier="(call)"}
+          values: 0+0x160
+        - series: sluice_decisions_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",exactness="exact",reason="rate_limited",tier="enterprise"}
+          values: 0+0x160
         - series: sluice_decisions_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",exactness="exact",reason="rate_limited",tier="free"}
-          values: 0+7.75x160
+          values: 0+6.5x160
+        - series: sluice_decisions_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",exactness="exact",reason="rate_limited",tier="pro"}
+          values: 0+0x160
+        - series: sluice_decisions_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",exactness="recovering",reason="rate_limited",tier="(call)"}
+          values: 0+0x160
+        - series: sluice_decisions_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",exactness="recovering",reason="rate_limited",tier="enterprise"}
+          values: 0+0x160
+        - series: sluice_decisions_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",exactness="recovering",reason="rate_limited",tier="free"}
+          values: 0+0x160
+        - series: sluice_decisions_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",exactness="recovering",reason="rate_limited",tier="pro"}
+          values: 0+0x160
         - series: sluice_decisions_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",exactness="degraded",reason="allowed",tier="free"}
           values: 90+52.5x160
+        - series: sluice_decisions_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",exactness="degraded",reason="rate_limited",tier="(call)"}
+          values: 0+0x160
+        - series: sluice_decisions_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",exactness="degraded",reason="rate_limited",tier="enterprise"}
+          values: 0+0x160
         - series: sluice_decisions_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",exactness="degraded",reason="rate_limited",tier="free"}
-          values: 0+14.25x160
+          values: 0+14.75x160
+        - series: sluice_decisions_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",exactness="degraded",reason="rate_limited",tier="pro"}
+          values: 0+0x160
         - series: sluice_decisions_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",exactness="exact",reason="allowed",tier="free"}
-          values: 0+15.75x160
+          values: 0+14.75x160
+        - series: sluice_decisions_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",exactness="exact",reason="rate_limited",tier="(call)"}
+          values: 0+0x160
+        - series: sluice_decisions_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",exactness="exact",reason="rate_limited",tier="enterprise"}
+          values: 0+0x160
         - series: sluice_decisions_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",exactness="exact",reason="rate_limited",tier="free"}
-          values: 0+7.75x160
+          values: 0+8.25x160
+        - series: sluice_decisions_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",exactness="exact",reason="rate_limited",tier="pro"}
+          values: 0+0x160
+        - series: sluice_decisions_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",exactness="recovering",reason="rate_limited",tier="(call)"}
+          values: 0+0x160
+        - series: sluice_decisions_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",exactness="recovering",reason="rate_limited",tier="enterprise"}
+          values: 0+0x160
+        - series: sluice_decisions_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",exactness="recovering",reason="rate_limited",tier="free"}
+          values: 0+0x160
+        - series: sluice_decisions_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",exactness="recovering",reason="rate_limited",tier="pro"}
+          values: 0+0x160
         - series: sluice_decisions_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",exactness="degraded",reason="allowed",tier="free"}
           values: 90+52.5x160
+        - series: sluice_decisions_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",exactness="degraded",reason="rate_limited",tier="(call)"}
+          values: 0+0x160
+        - series: sluice_decisions_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",exactness="degraded",reason="rate_limited",tier="enterprise"}
+          values: 0+0x160
         - series: sluice_decisions_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",exactness="degraded",reason="rate_limited",tier="free"}
-          values: 0+14.5x160
+          values: 0+14.75x160
+        - series: sluice_decisions_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",exactness="degraded",reason="rate_limited",tier="pro"}
+          values: 0+0x160
         - series: sluice_decisions_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",exactness="exact",reason="allowed",tier="free"}
-          values: 0+14.5x160
+          values: 0+15.25x160
+        - series: sluice_decisions_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",exactness="exact",reason="rate_limited",tier="(call)"}
+          values: 0+0x160
+        - series: sluice_decisions_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",exactness="exact",reason="rate_limited",tier="enterprise"}
+          values: 0+0x160
         - series: sluice_decisions_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",exactness="exact",reason="rate_limited",tier="free"}
-          values: 0+8.5x160
+          values: 0+7.75x160
+        - series: sluice_decisions_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",exactness="exact",reason="rate_limited",tier="pro"}
+          values: 0+0x160
+        - series: sluice_decisions_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",exactness="recovering",reason="rate_limited",tier="(call)"}
+          values: 0+0x160
+        - series: sluice_decisions_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",exactness="recovering",reason="rate_limited",tier="enterprise"}
+          values: 0+0x160
+        - series: sluice_decisions_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",exactness="recovering",reason="rate_limited",tier="free"}
+          values: 0+0x160
+        - series: sluice_decisions_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",exactness="recovering",reason="rate_limited",tier="pro"}
+          values: 0+0x160
         - series: sluice_displaced_keys_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0"}
           values: 0+0x160
         - series: sluice_displaced_keys_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1"}
@@ -600,24 +747,30 @@ tests:
           values: 0+0x160
         - series: sluice_forwards_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",result="unknown"}
           values: 0+0x160
+        - series: sluice_incomplete_partitions{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0"}
+          values: "0x160"
+        - series: sluice_incomplete_partitions{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1"}
+          values: "0x160"
+        - series: sluice_incomplete_partitions{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2"}
+          values: "0x160"
         - series: sluice_keys{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0"}
           values: 75x160
         - series: sluice_keys{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1"}
-          values: 53 52 52 52 53 53 52 52 52 53 53 52 52 52 53 53 52 52 52 53 53 52
-            52 52 53 53 52 52 52 53 53 52 52 52 53 53 52 52 52 53 53 52 52 52 53 53
-            52 52 52 53 53 52 52 52 53 53 52 52 52 53 53 52 52 52 53 53 52 52 52 53
-            53 52 52 52 53 53 52 52 52 53 53 52 52 52 53 53 52 52 52 53 53 52 52 52
-            53 53 52 52 52 53 53 52 52 52 53 53 52 52 52 53 53 52 52 52 53 53 52 52
-            52 53 53 52 52 52 53 53 52 52 52 53 53 52 52 52 53 53 52 52 52 53 53 52
-            52 52 53 53 52 52 52 53 53 52 52 52 53 53 52 52 52 53
+          values: 53 52 52 51 53 53 52 52 51 53 53 52 52 51 53 53 52 52 51 53 53 52
+            52 51 53 53 52 52 51 53 53 52 52 51 53 53 52 52 51 53 53 52 52 51 53 53
+            52 52 51 53 53 52 52 51 53 53 52 52 51 53 53 52 52 51 53 53 52 52 51 53
+            53 52 52 51 53 53 52 52 51 53 53 52 52 51 53 53 52 52 51 53 53 52 52 51
+            53 53 52 52 51 53 53 52 52 51 53 53 52 52 51 53 53 52 52 51 53 53 52 52
+            51 53 53 52 52 51 53 53 52 52 51 53 53 52 52 51 53 53 52 52 51 53 53 52
+            52 51 53 53 52 52 51 53 53 52 52 51 53 53 52 52 51 53
         - series: sluice_keys{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2"}
-          values: 71 70 71 71 71 71 70 71 71 71 71 70 71 71 71 71 70 71 71 71 71 70
-            71 71 71 71 70 71 71 71 71 70 71 71 71 71 70 71 71 71 71 70 71 71 71 71
-            70 71 71 71 71 70 71 71 71 71 70 71 71 71 71 70 71 71 71 71 70 71 71 71
-            71 70 71 71 71 71 70 71 71 71 71 70 71 71 71 71 70 71 71 71 71 70 71 71
-            71 71 70 71 71 71 71 70 71 71 71 71 70 71 71 71 71 70 71 71 71 71 70 71
-            71 71 71 70 71 71 71 71 70 71 71 71 71 70 71 71 71 71 70 71 71 71 71 70
-            71 71 71 71 70 71 71 71 71 70 71 71 71 71 70 71 71 71
+          values: 71 70 71 71 70 71 70 71 71 70 71 70 71 71 70 71 70 71 71 70 71 70
+            71 71 70 71 70 71 71 70 71 70 71 71 70 71 70 71 71 70 71 70 71 71 70 71
+            70 71 71 70 71 70 71 71 70 71 70 71 71 70 71 70 71 71 70 71 70 71 71 70
+            71 70 71 71 70 71 70 71 71 70 71 70 71 71 70 71 70 71 71 70 71 70 71 71
+            70 71 70 71 71 70 71 70 71 71 70 71 70 71 71 70 71 70 71 71 70 71 70 71
+            71 70 71 70 71 71 70 71 70 71 71 70 71 70 71 71 70 71 70 71 71 70 71 70
+            71 71 70 71 70 71 71 70 71 70 71 71 70 71 70 71 71 70
         - series: sluice_leases_in_use{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0"}
           values: "0x160"
         - series: sluice_leases_in_use{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1"}
@@ -625,37 +778,63 @@ tests:
         - series: sluice_leases_in_use{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2"}
           values: 4x160
         - series: sluice_longest_lock_seconds{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0"}
-          values: 0.018387237x160
+          values: 0.003882174x160
         - series: sluice_longest_lock_seconds{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1"}
-          values: 0.021405055x160
+          values: 0.003060206 0.004695025 0.004695025 0.004695025 0.004695025 0.003060206
+            0.004695025 0.004695025 0.004695025 0.004695025 0.003060206 0.004695025
+            0.004695025 0.004695025 0.004695025 0.003060206 0.004695025 0.004695025
+            0.004695025 0.004695025 0.003060206 0.004695025 0.004695025 0.004695025
+            0.004695025 0.003060206 0.004695025 0.004695025 0.004695025 0.004695025
+            0.003060206 0.004695025 0.004695025 0.004695025 0.004695025 0.003060206
+            0.004695025 0.004695025 0.004695025 0.004695025 0.003060206 0.004695025
+            0.004695025 0.004695025 0.004695025 0.003060206 0.004695025 0.004695025
+            0.004695025 0.004695025 0.003060206 0.004695025 0.004695025 0.004695025
+            0.004695025 0.003060206 0.004695025 0.004695025 0.004695025 0.004695025
+            0.003060206 0.004695025 0.004695025 0.004695025 0.004695025 0.003060206
+            0.004695025 0.004695025 0.004695025 0.004695025 0.003060206 0.004695025
+            0.004695025 0.004695025 0.004695025 0.003060206 0.004695025 0.004695025
+            0.004695025 0.004695025 0.003060206 0.004695025 0.004695025 0.004695025
+            0.004695025 0.003060206 0.004695025 0.004695025 0.004695025 0.004695025
+            0.003060206 0.004695025 0.004695025 0.004695025 0.004695025 0.003060206
+            0.004695025 0.004695025 0.004695025 0.004695025 0.003060206 0.004695025
+            0.004695025 0.004695025 0.004695025 0.003060206 0.004695025 0.004695025
+            0.004695025 0.004695025 0.003060206 0.004695025 0.004695025 0.004695025
+            0.004695025 0.003060206 0.004695025 0.004695025 0.004695025 0.004695025
+            0.003060206 0.004695025 0.004695025 0.004695025 0.004695025 0.003060206
+            0.004695025 0.004695025 0.004695025 0.004695025 0.003060206 0.004695025
+            0.004695025 0.004695025 0.004695025 0.003060206 0.004695025 0.004695025
+            0.004695025 0.004695025 0.003060206 0.004695025 0.004695025 0.004695025
+            0.004695025 0.003060206 0.004695025 0.004695025 0.004695025 0.004695025
+            0.003060206 0.004695025 0.004695025 0.004695025 0.004695025 0.003060206
+            0.004695025 0.004695025 0.004695025 0.004695025
         - series: sluice_longest_lock_seconds{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2"}
-          values: 0.004419563 0.008520709 0.008520709 0.008520709 0.008520709 0.004419563
-            0.008520709 0.008520709 0.008520709 0.008520709 0.004419563 0.008520709
-            0.008520709 0.008520709 0.008520709 0.004419563 0.008520709 0.008520709
-            0.008520709 0.008520709 0.004419563 0.008520709 0.008520709 0.008520709
-            0.008520709 0.004419563 0.008520709 0.008520709 0.008520709 0.008520709
-            0.004419563 0.008520709 0.008520709 0.008520709 0.008520709 0.004419563
-            0.008520709 0.008520709 0.008520709 0.008520709 0.004419563 0.008520709
-            0.008520709 0.008520709 0.008520709 0.004419563 0.008520709 0.008520709
-            0.008520709 0.008520709 0.004419563 0.008520709 0.008520709 0.008520709
-            0.008520709 0.004419563 0.008520709 0.008520709 0.008520709 0.008520709
-            0.004419563 0.008520709 0.008520709 0.008520709 0.008520709 0.004419563
-            0.008520709 0.008520709 0.008520709 0.008520709 0.004419563 0.008520709
-            0.008520709 0.008520709 0.008520709 0.004419563 0.008520709 0.008520709
-            0.008520709 0.008520709 0.004419563 0.008520709 0.008520709 0.008520709
-            0.008520709 0.004419563 0.008520709 0.008520709 0.008520709 0.008520709
-            0.004419563 0.008520709 0.008520709 0.008520709 0.008520709 0.004419563
-            0.008520709 0.008520709 0.008520709 0.008520709 0.004419563 0.008520709
-            0.008520709 0.008520709 0.008520709 0.004419563 0.008520709 0.008520709
-            0.008520709 0.008520709 0.004419563 0.008520709 0.008520709 0.008520709
-            0.008520709 0.004419563 0.008520709 0.008520709 0.008520709 0.008520709
-            0.004419563 0.008520709 0.008520709 0.008520709 0.008520709 0.004419563
-            0.008520709 0.008520709 0.008520709 0.008520709 0.004419563 0.008520709
-            0.008520709 0.008520709 0.008520709 0.004419563 0.008520709 0.008520709
-            0.008520709 0.008520709 0.004419563 0.008520709 0.008520709 0.008520709
-            0.008520709 0.004419563 0.008520709 0.008520709 0.008520709 0.008520709
-            0.004419563 0.008520709 0.008520709 0.008520709 0.008520709 0.004419563
-            0.008520709 0.008520709 0.008520709 0.008520709
+          values: 0.002763851 0.002763851 0.003339699 0.003339699 0.003339699 0.002763851
+            0.002763851 0.003339699 0.003339699 0.003339699 0.002763851 0.002763851
+            0.003339699 0.003339699 0.003339699 0.002763851 0.002763851 0.003339699
+            0.003339699 0.003339699 0.002763851 0.002763851 0.003339699 0.003339699
+            0.003339699 0.002763851 0.002763851 0.003339699 0.003339699 0.003339699
+            0.002763851 0.002763851 0.003339699 0.003339699 0.003339699 0.002763851
+            0.002763851 0.003339699 0.003339699 0.003339699 0.002763851 0.002763851
+            0.003339699 0.003339699 0.003339699 0.002763851 0.002763851 0.003339699
+            0.003339699 0.003339699 0.002763851 0.002763851 0.003339699 0.003339699
+            0.003339699 0.002763851 0.002763851 0.003339699 0.003339699 0.003339699
+            0.002763851 0.002763851 0.003339699 0.003339699 0.003339699 0.002763851
+            0.002763851 0.003339699 0.003339699 0.003339699 0.002763851 0.002763851
+            0.003339699 0.003339699 0.003339699 0.002763851 0.002763851 0.003339699
+            0.003339699 0.003339699 0.002763851 0.002763851 0.003339699 0.003339699
+            0.003339699 0.002763851 0.002763851 0.003339699 0.003339699 0.003339699
+            0.002763851 0.002763851 0.003339699 0.003339699 0.003339699 0.002763851
+            0.002763851 0.003339699 0.003339699 0.003339699 0.002763851 0.002763851
+            0.003339699 0.003339699 0.003339699 0.002763851 0.002763851 0.003339699
+            0.003339699 0.003339699 0.002763851 0.002763851 0.003339699 0.003339699
+            0.003339699 0.002763851 0.002763851 0.003339699 0.003339699 0.003339699
+            0.002763851 0.002763851 0.003339699 0.003339699 0.003339699 0.002763851
+            0.002763851 0.003339699 0.003339699 0.003339699 0.002763851 0.002763851
+            0.003339699 0.003339699 0.003339699 0.002763851 0.002763851 0.003339699
+            0.003339699 0.003339699 0.002763851 0.002763851 0.003339699 0.003339699
+            0.003339699 0.002763851 0.002763851 0.003339699 0.003339699 0.003339699
+            0.002763851 0.002763851 0.003339699 0.003339699 0.003339699 0.002763851
+            0.002763851 0.003339699 0.003339699 0.003339699
         - series: sluice_lost_partitions_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0"}
           values: 0+0x160
         - series: sluice_lost_partitions_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1"}
@@ -859,9 +1038,9 @@ tests:
         - series: sluice_requests_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",code="OK",request="acquire"}
           values: 10+10x160
         - series: sluice_requests_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",code="OK",request="check"}
-          values: 90+90x160
+          values: 90+90.25x160
         - series: sluice_rounds_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",purpose="begin",result="withdrawn"}
-          values: 1029+0x160
+          values: 1430+0x160
         - series: sluice_rounds_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",purpose="begin",result="won"}
           values: 335+0x160
         - series: sluice_rounds_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",purpose="drop",result="withdrawn"}
@@ -873,7 +1052,7 @@ tests:
         - series: sluice_rounds_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",purpose="promote",result="won"}
           values: 0+0x160
         - series: sluice_rounds_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",purpose="begin",result="withdrawn"}
-          values: 1249+0x160
+          values: 1236+0x160
         - series: sluice_rounds_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",purpose="begin",result="won"}
           values: 358+0x160
         - series: sluice_rounds_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",purpose="drop",result="withdrawn"}
@@ -885,7 +1064,7 @@ tests:
         - series: sluice_rounds_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",purpose="promote",result="won"}
           values: 0+0x160
         - series: sluice_rounds_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",purpose="begin",result="withdrawn"}
-          values: 1393+0x160
+          values: 1396+0x160
         - series: sluice_rounds_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",purpose="begin",result="won"}
           values: 328+0x160
         - series: sluice_rounds_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",purpose="drop",result="withdrawn"}
@@ -911,50 +1090,56 @@ tests:
         - series: sluice_table_used_bytes{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0"}
           values: 589824x160
         - series: sluice_table_used_bytes{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1"}
-          values: 417792 409600 409600 409600 417792 417792 409600 409600 409600 417792
-            417792 409600 409600 409600 417792 417792 409600 409600 409600 417792
-            417792 409600 409600 409600 417792 417792 409600 409600 409600 417792
-            417792 409600 409600 409600 417792 417792 409600 409600 409600 417792
-            417792 409600 409600 409600 417792 417792 409600 409600 409600 417792
-            417792 409600 409600 409600 417792 417792 409600 409600 409600 417792
-            417792 409600 409600 409600 417792 417792 409600 409600 409600 417792
-            417792 409600 409600 409600 417792 417792 409600 409600 409600 417792
-            417792 409600 409600 409600 417792 417792 409600 409600 409600 417792
-            417792 409600 409600 409600 417792 417792 409600 409600 409600 417792
-            417792 409600 409600 409600 417792 417792 409600 409600 409600 417792
-            417792 409600 409600 409600 417792 417792 409600 409600 409600 417792
-            417792 409600 409600 409600 417792 417792 409600 409600 409600 417792
-            417792 409600 409600 409600 417792 417792 409600 409600 409600 417792
-            417792 409600 409600 409600 417792 417792 409600 409600 409600 417792
-            417792 409600 409600 409600 417792 417792 409600 409600 409600 417792
+          values: 417792 409600 409600 401408 417792 417792 409600 409600 401408 417792
+            417792 409600 409600 401408 417792 417792 409600 409600 401408 417792
+            417792 409600 409600 401408 417792 417792 409600 409600 401408 417792
+            417792 409600 409600 401408 417792 417792 409600 409600 401408 417792
+            417792 409600 409600 401408 417792 417792 409600 409600 401408 417792
+            417792 409600 409600 401408 417792 417792 409600 409600 401408 417792
+            417792 409600 409600 401408 417792 417792 409600 409600 401408 417792
+            417792 409600 409600 401408 417792 417792 409600 409600 401408 417792
+            417792 409600 409600 401408 417792 417792 409600 409600 401408 417792
+            417792 409600 409600 401408 417792 417792 409600 409600 401408 417792
+            417792 409600 409600 401408 417792 417792 409600 409600 401408 417792
+            417792 409600 409600 401408 417792 417792 409600 409600 401408 417792
+            417792 409600 409600 401408 417792 417792 409600 409600 401408 417792
+            417792 409600 409600 401408 417792 417792 409600 409600 401408 417792
+            417792 409600 409600 401408 417792 417792 409600 409600 401408 417792
+            417792 409600 409600 401408 417792 417792 409600 409600 401408 417792
         - series: sluice_table_used_bytes{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2"}
-          values: 540672 532480 540672 540672 540672 540672 532480 540672 540672 540672
-            540672 532480 540672 540672 540672 540672 532480 540672 540672 540672
-            540672 532480 540672 540672 540672 540672 532480 540672 540672 540672
-            540672 532480 540672 540672 540672 540672 532480 540672 540672 540672
-            540672 532480 540672 540672 540672 540672 532480 540672 540672 540672
-            540672 532480 540672 540672 540672 540672 532480 540672 540672 540672
-            540672 532480 540672 540672 540672 540672 532480 540672 540672 540672
-            540672 532480 540672 540672 540672 540672 532480 540672 540672 540672
-            540672 532480 540672 540672 540672 540672 532480 540672 540672 540672
-            540672 532480 540672 540672 540672 540672 532480 540672 540672 540672
-            540672 532480 540672 540672 540672 540672 532480 540672 540672 540672
-            540672 532480 540672 540672 540672 540672 532480 540672 540672 540672
-            540672 532480 540672 540672 540672 540672 532480 540672 540672 540672
-            540672 532480 540672 540672 540672 540672 532480 540672 540672 540672
-            540672 532480 540672 540672 540672 540672 532480 540672 540672 540672
-            540672 532480 540672 540672 540672 540672 532480 540672 540672 540672
+          values: 540672 532480 540672 540672 532480 540672 532480 540672 540672 532480
+            540672 532480 540672 540672 532480 540672 532480 540672 540672 532480
+            540672 532480 540672 540672 532480 540672 532480 540672 540672 532480
+            540672 532480 540672 540672 532480 540672 532480 540672 540672 532480
+            540672 532480 540672 540672 532480 540672 532480 540672 540672 532480
+            540672 532480 540672 540672 532480 540672 532480 540672 540672 532480
+            540672 532480 540672 540672 532480 540672 532480 540672 540672 532480
+            540672 532480 540672 540672 532480 540672 532480 540672 540672 532480
+            540672 532480 540672 540672 532480 540672 532480 540672 540672 532480
+            540672 532480 540672 540672 532480 540672 532480 540672 540672 532480
+            540672 532480 540672 540672 532480 540672 532480 540672 540672 532480
+            540672 532480 540672 540672 532480 540672 532480 540672 540672 532480
+            540672 532480 540672 540672 532480 540672 532480 540672 540672 532480
+            540672 532480 540672 540672 532480 540672 532480 540672 540672 532480
+            540672 532480 540672 540672 532480 540672 532480 540672 540672 532480
+            540672 532480 540672 540672 532480 540672 532480 540672 540672 532480
+        - series: sluice_tier_errors_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",reason="meter"}
+          values: 0+0x160
         - series: sluice_tier_errors_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",reason="missing"}
           values: 0+0x160
         - series: sluice_tier_errors_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",reason="refused"}
           values: 0+0x160
         - series: sluice_tier_errors_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-0",reason="unknown"}
           values: 0+0x160
+        - series: sluice_tier_errors_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",reason="meter"}
+          values: 0+0x160
         - series: sluice_tier_errors_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",reason="missing"}
           values: 0+0x160
         - series: sluice_tier_errors_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",reason="refused"}
           values: 0+0x160
         - series: sluice_tier_errors_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-1",reason="unknown"}
+          values: 0+0x160
+        - series: sluice_tier_errors_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",reason="meter"}
           values: 0+0x160
         - series: sluice_tier_errors_total{job="sluice",namespace="default",service="sluice-admin",instance="sluice-2",reason="missing"}
           values: 0+0x160
@@ -985,6 +1170,9 @@ tests:
           alertname: SluiceUndecided
           exp_alerts: []
         - eval_time: 2m
+          alertname: SluiceOverloaded
+          exp_alerts: []
+        - eval_time: 2m
           alertname: SluiceGatewayUndecided
           exp_alerts: []
         - eval_time: 2m
@@ -1081,6 +1269,9 @@ tests:
           alertname: SluiceUndecided
           exp_alerts: []
         - eval_time: 5m
+          alertname: SluiceOverloaded
+          exp_alerts: []
+        - eval_time: 5m
           alertname: SluiceGatewayUndecided
           exp_alerts: []
         - eval_time: 5m
@@ -1177,6 +1368,9 @@ tests:
           alertname: SluiceUndecided
           exp_alerts: []
         - eval_time: 20m
+          alertname: SluiceOverloaded
+          exp_alerts: []
+        - eval_time: 20m
           alertname: SluiceGatewayUndecided
           exp_alerts: []
         - eval_time: 20m
@@ -1271,6 +1465,9 @@ tests:
           exp_alerts: []
         - eval_time: 39m
           alertname: SluiceUndecided
+          exp_alerts: []
+        - eval_time: 39m
+          alertname: SluiceOverloaded
           exp_alerts: []
         - eval_time: 39m
           alertname: SluiceGatewayUndecided

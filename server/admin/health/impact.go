@@ -165,6 +165,8 @@ func decisionFindings(resp *adminv1.MembersResponse, answered []*adminv1.Member)
 	case len(answered) < len(resp.GetMembers()): // the silent member may decide for the rest
 	case someDecide && permitted == 0:
 		all.add(affected, "No request gets a decision")
+	case someDecide && permitted > partitions*9/10 && slices.ContainsFunc(answered, hasProblem(diagnosis.Overloaded)):
+		// An overloaded node renews a few permits late, and the overload affects many more keys.
 	case someDecide && permitted < partitions:
 		all.add(affected, "Requests for "+shareOfKeys(partitions-permitted, partitions)+" get no decision")
 	case someDecide, slices.ContainsFunc(answered, joining):

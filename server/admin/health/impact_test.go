@@ -100,6 +100,7 @@ func TestHeadlineSaysWhetherCustomersAreAffected(t *testing.T) {
 
 		"partitions without a holder": {func(s *scene) { s.lose(1); s.a.Held = 100 }, yes + "Requests for about 33% of keys get no decision."},
 		"one partition waits":         {func(s *scene) { s.a.Waiting = 1 }, yes + "Requests for under 1% of keys get no decision."},
+		"overload delays a permit":    {func(s *scene) { s.a.Waiting, s.a.Problems = 1, []string{diagnosis.NodeOverloaded} }, yes + "a is overloaded."},
 		"all partitions wait":         {func(s *scene) { s.a.Waiting, s.b.Waiting, s.c.Waiting = 100, 100, 100 }, yes + "No request gets a decision."},
 		"the last node refuses":       {func(s *scene) { s.lose(2); s.a.State = refusing }, yes + "Too few nodes are up, so no request gets a decision."},
 		"two holders":                 {func(s *scene) { s.a.Held, s.a.Owned = 130, 130 }, yes + "Limits are doubled for about 10% of keys."},

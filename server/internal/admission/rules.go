@@ -83,7 +83,7 @@ func (q *queue) noteRejection(f *Flow, cost int, now time.Time) {
 // hasTimeFor reports whether an arriving call of a flow that isn't quiet will probably be in time.
 func (q *queue) hasTimeFor(r *Request, cost int, now time.Time) bool {
 	wait := now.Sub(r.Arrived)
-	if r.Sequential {
+	if r.RejectLate {
 		return wait <= q.tolerances.of(r).atStart(r.Timeout)
 	}
 	if q.backlog.cost >= q.budget { // else the next round has room for it

@@ -157,7 +157,7 @@ func (s *sim) round() {
 func (s *sim) arrive(from *caller, at time.Time) {
 	s.use(s.callTime / 6)
 	c := &simCall{Context: context.Background(), sim: s, caller: from}
-	r := &Request{Context: c, Flow: &from.flow, Arrived: at, Timeout: from.timeout, Sequential: from.sequential}
+	r := &Request{Context: c, Flow: &from.flow, Arrived: at, Timeout: from.timeout, RejectLate: from.sequential}
 	size := backlog{cost: costOf(from.checks), calls: 1}
 	accepted, quiet := s.queue.judge(r, size, s.now)
 	if !accepted {

@@ -112,7 +112,6 @@ func startNode(t testing.TB, n network, p *policy.Policy, log *slog.Logger) stri
 		Policy: p, Clock: clock, Log: log, Lookups: lookups,
 	})
 	port, l := rpc.NewServer(rpc.Config{Decider: decider}), listen(t, n)
-	decider.SetGate(port.Gate())
 	served := make(chan error, 1)
 	go func() { served <- port.Serve(l) }()
 	t.Cleanup(func() {

@@ -54,32 +54,33 @@ func (n *Node) Stall() (resume func()) {
 	}
 }
 
-// Overload is Stall for a node that has seen thousands of callers compete for slow rounds. It expects
-// a call to wait for about ten seconds, and a batch for longer. Call it in a synctest bubble.
+// Overload is Stall for a node with slow rounds and thousands of waiting callers. It expects a single
+// check to wait for three seconds, and a long batch for over a minute. Call it in a synctest bubble.
 func (n *Node) Overload() (resume func()) {
 	n.SetRound(100 * time.Millisecond)
-	hogs := make([]*admission.Request, 3000*runtime.GOMAXPROCS(0))
-	for i := range hogs {
-		hogs[i] = n.submitHog()
-	}
-	time.Sleep(time.Second + time.Millisecond)
-	end := n.Stall()
+	hog := n.submitHog()
+	time.Sleep(3*time.Second + time.Millisecond)
+	until := make(chan struct{})
+	n.poller.stalled.Store(&until)
 	time.Sleep(100 * time.Millisecond)
-	for range 2000 { // now small calls are typical, and no longer count as quiet
-		n.Submit(&admission.Request{Flow: new(admission.Flow)}, 1, 0, time.Now())
+	hog.Leave()
+	others := make([]admission.Request, 1000*runtime.GOMAXPROCS(0))
+	for i := range others {
+		others[i] = admission.Request{Context: context.Background(), Flow: new(admission.Flow), Arrived: time.Now(), RejectLate: true}
+		n.Submit(&others[i], 800, 0, time.Now())
 	}
 	return func() {
-		for _, hog := range hogs {
-			hog.Leave()
+		for i := range others {
+			others[i].Leave()
 		}
 		n.SetRound(0)
-		end()
+		close(until)
 	}
 }
 
 // submitHog queues a batch that uses up the budget of many rounds.
 func (n *Node) submitHog() *admission.Request {
 	r := &admission.Request{Context: context.Background(), Flow: new(admission.Flow), Arrived: time.Now(), Timeout: 10_000 * time.Hour}
-	n.Submit(r, 1<<20, 0, r.Arrived)
+	n.Submit(r, 1<<24, 0, r.Arrived)
 	return r
 }
