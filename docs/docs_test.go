@@ -434,7 +434,7 @@ func TestBoundsAreHeldByTests(t *testing.T) {
 	if len(named) < 5 {
 		t.Fatalf("only %d tests are named", len(named))
 	}
-	for _, pattern := range []string{"../limiter/*_test.go", "../server/*_test.go", "../server/*/*_test.go", "../cluster/*_test.go", "../cluster/*/*_test.go"} {
+	for _, pattern := range []string{"../limiter/*_test.go", "../server/*_test.go", "../server/*/*_test.go", "../server/internal/*/*_test.go", "../cluster/*_test.go", "../cluster/*/*_test.go"} {
 		files, err := filepath.Glob(pattern)
 		if err != nil || len(files) == 0 {
 			t.Fatalf("%s: %d files, %v", pattern, len(files), err)

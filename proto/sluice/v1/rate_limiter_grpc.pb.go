@@ -43,6 +43,10 @@ const (
 // google.rpc.RetryInfo where a retry helps, and a google.rpc.BadRequest where
 // a field is at fault.
 //
+// An overloaded node rejects checks and acquisitions with UNAVAILABLE, and with
+// the metadata cause=overloaded in the ErrorInfo. They are not counted. Retry
+// them at most once. Such a rejection may lack the request id.
+//
 // A caller may send the metadata x-request-id (1 to 128 characters of
 // [A-Za-z0-9._-]); anything else is replaced. It is returned as header metadata
 // when the caller sent one or when the call failed.
@@ -177,6 +181,10 @@ func (c *rateLimiterServiceClient) AcquireAll(ctx context.Context, in *AcquireAl
 // error code of the HTTP contract in upper case, its domain is "sluice"), a
 // google.rpc.RetryInfo where a retry helps, and a google.rpc.BadRequest where
 // a field is at fault.
+//
+// An overloaded node rejects checks and acquisitions with UNAVAILABLE, and with
+// the metadata cause=overloaded in the ErrorInfo. They are not counted. Retry
+// them at most once. Such a rejection may lack the request id.
 //
 // A caller may send the metadata x-request-id (1 to 128 characters of
 // [A-Za-z0-9._-]); anything else is replaced. It is returned as header metadata
