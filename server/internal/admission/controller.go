@@ -10,7 +10,7 @@ import (
 )
 
 // roundYields is how often Yield returns within a round, for each processor.
-const roundYields = 2
+const roundYields = 4
 
 // A Controller admits the calls of one node, on all of its ports. It is safe for concurrent use.
 type Controller struct {

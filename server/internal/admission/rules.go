@@ -36,7 +36,7 @@ const (
 	roundsPerCall  = 4    // that a started call needs, on this node and on others
 	slowRoundRatio = 50   // rounds are slow if fewer than this many fit into a timeout
 	nearlyLate     = 0.8  // share of the timeout
-	inFlightShare  = 0.25 // of the timeout, that the average call may take on a congested node
+	inFlightShare  = 0.35 // of the timeout, that the average call may take on a congested node
 )
 
 func (q *queue) isOverloaded(now time.Time) bool {

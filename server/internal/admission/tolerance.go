@@ -8,7 +8,7 @@ import (
 // Shares of its timeout that a call may wait before the node starts on it.
 const (
 	maxShare = 7.0 / 8
-	minShare = 1.0 / 16
+	minShare = 1.0 / 10
 
 	// The share is multiplied by shareDecrease when a call has waited too long, at most once in
 	// decreaseEvery.
@@ -23,7 +23,7 @@ const (
 )
 
 // How many calls a round starts for each processor.
-const minRoundCalls, maxRoundCalls = 16, 32
+const minRoundCalls, maxRoundCalls = 24, 32
 
 // minWait is a wait that is never a reason to reject a call. An idle machine has such delays too.
 const minWait = 5 * time.Millisecond
