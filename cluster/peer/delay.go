@@ -21,9 +21,12 @@ type delays struct {
 // single pause it won't.
 func (d *delays) observe(delay time.Duration, now limiter.Instant) time.Duration {
 	passed := min(max(now.Sub(d.at), 0), delayMemory)
-	delay = min(delay, delayMemory/2) // more is a pause or a backlog, which answers don't go through
+	if min(passed, delay) >= delayMemory/2 { // the first message after a pause
+		delay = 0
+	}
+	delay = min(delay, delayMemory/2) // more is a backlog, which answers don't go through
 	// In a gap between messages, the delay is known only for as long as this one has waited.
-	delayed := float64(delay) * float64(min(passed, delay))
+	delayed := float64(delay) * float64(min(passed, delay, delayMemory/8))
 	d.usual += time.Duration((delayed - float64(d.usual)*float64(passed)) / float64(delayMemory))
 	d.at = now
 	return min(3*d.usual, 3*delay/2)

@@ -18,6 +18,9 @@ func TestOnlyUsualDelaysAreExpectedOnTheWayBack(t *testing.T) {
 		}
 		return returnTime
 	}
+	if got := receive(1, 200*ms, 200*ms) + receive(10, 0, 150*ms); got != 0 {
+		t.Errorf("after a pause: %v", got)
+	}
 	if got := receive(1, time.Minute, 20*ms); got != 6*ms {
 		t.Errorf("after one delay: %v", got)
 	}

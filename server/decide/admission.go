@@ -32,6 +32,9 @@ func (c *Call) admit(items []Item) error {
 	if essential := c.isEssential(r, items); c.Await(r) || essential {
 		return nil
 	}
+	if r.WasPaused() {
+		return Stale()
+	}
 	c.CountRefusal(len(items))
 	return errRejected
 }

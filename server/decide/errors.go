@@ -71,6 +71,9 @@ func expired(batch bool) error {
 // paused returns the error for a decision that came after its permit, when another node may have decided already.
 func paused() error { return rpcerror.Unavailable("the node was paused while it decided") }
 
+// Stale returns the error for a call that became too old during a pause of the node.
+func Stale() error { return rpcerror.Unavailable("the node was paused: nothing was decided") }
+
 // Overloaded returns the error for checks that a node has no time for.
 func Overloaded() error { return rpcerror.Overloaded() }
 

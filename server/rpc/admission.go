@@ -48,7 +48,7 @@ func (s *service) tap(ctx context.Context, info *tap.Info) (context.Context, err
 		return r, nil
 	}
 	r.RejectLate = conn.flow.NeedsParsing(now)
-	if s.admission.Submit(r, 1, 0, now) || r.RejectLate && !r.IsStale(now) {
+	if s.admission.Submit(r, 1, 0, now) || r.RejectLate && !r.IsStale(now) || r.WasPaused() {
 		return r, nil
 	}
 	return nil, s.decider.Reject(ctx, method, now)

@@ -25,6 +25,9 @@ func (s *service) checkBatch(ctx context.Context, c *decide.Call, in *batchReque
 	}
 	// Clients send an empty batch as a health check.
 	admitted := in.size() == 0 || s.admission.Submit(r, in.estimate, in.size(), time.Now()) && c.Await(r)
+	if !admitted && r.WasPaused() {
+		return nil, decide.Stale()
+	}
 	if !admitted {
 		whole := in.cursor()
 		c.CountRefusal(whole.items(1))

@@ -22,10 +22,13 @@ const detailed = 8
 // refusals differ in their times.
 type refusals [64]refusal
 
+func newRefusal(err error) refusal {
+	return refusal{err, failedResult(err), failedResult(status.Error(status.Code(err), ""))}
+}
+
 func newRefusals() (all refusals) {
 	for i := range all {
-		err := decide.Overloaded()
-		all[i] = refusal{err, failedResult(err), failedResult(status.Error(status.Code(err), ""))}
+		all[i] = newRefusal(decide.Overloaded())
 	}
 	return all
 }

@@ -147,8 +147,12 @@ func (b *batches) answerRefused(batch *streamBatch) error {
 		return err
 	}
 	refusal := b.refusals.pick()
+	if batch.turn.WasPaused() {
+		refusal = new(newRefusal(decide.Stale()))
+	} else {
+		batch.call.CountRefusal(checks)
+	}
 	err = refusal.err
-	batch.call.CountRefusal(checks)
 	batch.call.End(&err)
 	return b.send(refusal.answer(whole.sequence, checks, to))
 }

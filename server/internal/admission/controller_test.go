@@ -61,3 +61,20 @@ func TestAnIdleNodeRejectsACallThatHasWaitedInItsSocket(t *testing.T) {
 		}
 	})
 }
+
+func TestOnePauseIsNoOverload(t *testing.T) {
+	racetest.Bubble(t, func(t *testing.T) {
+		c := New(NewPoller())
+		defer c.Close()
+		for i, step := range []struct {
+			after  time.Duration
+			paused bool
+		}{{0, true}, {5 * ms, true}, {200 * ms, false}, {900 * ms, false}, {time.Minute, true}} {
+			time.Sleep(step.after)
+			r := &Request{Context: t.Context(), Flow: new(Flow), Arrived: time.Now().Add(-300 * ms), Timeout: 250 * ms}
+			if accepted := c.Submit(r, 1, 0, time.Now()); accepted || r.WasPaused() != step.paused {
+				t.Errorf("call %d: accepted is %v, paused is %v", i, accepted, r.WasPaused())
+			}
+		}
+	})
+}

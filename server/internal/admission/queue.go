@@ -48,6 +48,7 @@ type queue struct {
 
 	tolerances   tolerances
 	nearlyLateAt time.Time
+	resumedAt    time.Time // the first rejection after what may have been a pause
 	rejectedAt   time.Time
 	pace         pace
 	budget       int // of the current round
@@ -127,7 +128,7 @@ func (q *queue) serve(jobs *fifo[*job], budget int, now time.Time) (granted int)
 		switch {
 		case j.left.cost == 0:
 		case j.granted.Load() == 0 && !q.mayStart(j, now):
-			q.noteRejection(j.request.Flow, j.left.cost, now)
+			q.noteRejection(j.request, j.left.cost, now)
 			j.reject()
 		default:
 			part := min(j.left.cost, budget-granted)

@@ -94,6 +94,18 @@ func (r *Request) Wait() bool {
 	return true
 }
 
+// WasPaused reports whether a rejected request became late in a pause of the node, and not through
+// overload. Its caller should then try another node.
+func (r *Request) WasPaused() bool {
+	c := r.controller
+	if c.overloaded.Load() {
+		return false
+	}
+	c.mu.Lock() // the round that rejected the request may not have published its state yet
+	defer c.mu.Unlock()
+	return !c.overloaded.Load()
+}
+
 // Share implements [cluster.Turn] for a batch that has started.
 func (r *Request) Share() {
 	r.decided += cluster.TurnCalls

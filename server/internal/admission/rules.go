@@ -52,7 +52,7 @@ func (q *queue) judge(r *Request, size backlog, now time.Time) (accepted, quiet 
 	quiet = q.isQuiet(r, size.cost, now)
 	fits := r.Flow.backlog.bytes+size.bytes <= maxFlowBytes && q.backlog.bytes+size.bytes <= maxBytes
 	if accepted = fits && !r.IsStale(now) && (quiet || r.BesideFloods || q.hasTimeFor(r, size.cost, now)); !accepted {
-		q.noteRejection(r.Flow, size.cost, now)
+		q.noteRejection(r, size.cost, now)
 	}
 	return accepted, quiet
 }
@@ -75,9 +75,17 @@ func (q *queue) isFull() bool { return q.backlog.calls >= maxCalls+q.budget/call
 // pauses reports whether the node should stop reading a flow's calls for now.
 func (q *queue) pauses(f *Flow) bool { return q.isFull() && f.jobs.len() > floodCalls }
 
-func (q *queue) noteRejection(f *Flow, cost int, now time.Time) {
-	f.rejected += cost
-	q.rejectedAt = now
+// noteRejection makes the node overloaded, unless a single pause explains the rejection: the call has
+// waited for long although few are queued, and that has only just begun to happen.
+func (q *queue) noteRejection(r *Request, cost int, now time.Time) {
+	r.Flow.rejected += cost
+	if now.Sub(q.resumedAt) >= calmAfter {
+		q.resumedAt = now
+	}
+	paused := now.Sub(r.Arrived) > r.Timeout/4 && q.backlog.calls < minRoundCalls && now.Sub(q.resumedAt) < longestRound
+	if !paused || q.isOverloaded(now) {
+		q.rejectedAt = now
+	}
 }
 
 // hasTimeFor reports whether an arriving call of a flow that isn't quiet will probably be in time.
