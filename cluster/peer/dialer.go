@@ -156,11 +156,7 @@ func (d *dialer) connectOnce(ctx context.Context, addr string) (reached bool, er
 		return boot, silence, err
 	}
 	if d.kind != callStream { // forwardCalls does this by itself, as it first waits for answers
-		d.node.transport.goroutines.Go(func() {
-			if waitForGoAway(ctx, conn) {
-				cancel()
-			}
-		})
+		d.node.transport.goroutines.Go(func() { cancelAfterGoAway(ctx, conn, cancel) })
 	}
 	client := peerv1.NewPeerServiceClient(conn)
 	switch d.kind {
@@ -192,6 +188,18 @@ func waitForGoAway(ctx context.Context, conn *grpc.ClientConn) bool {
 		}
 	}
 	return conn.WaitForStateChange(ctx, connectivity.Ready)
+}
+
+// cancelAfterGoAway ends a stream whose server has asked for a new connection. A server that is closing
+// asks for that too, before its last messages, so it first gets the time to end the stream itself.
+func cancelAfterGoAway(ctx context.Context, conn *grpc.ClientConn, cancel context.CancelFunc) {
+	if waitForGoAway(ctx, conn) {
+		select {
+		case <-time.After(flushTimeout):
+			cancel()
+		case <-ctx.Done():
+		}
+	}
 }
 
 var errConnectionUsed = errors.New("the connection has ended")
