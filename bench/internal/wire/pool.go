@@ -8,12 +8,20 @@ import (
 	"time"
 )
 
+// maxDials limits concurrent dials. They don't wait for the server's process, so there are only more
+// if this process is short of CPU time, and then all of them would time out.
+const maxDials = 16
+
 // A Pool is a Client with keep-alive HTTP/1.1 connections. Like nginx, it reuses the connection
 // that was used last, connects if none is idle, and closes a connection when its call times out.
+//
+// A call that has no connection after half of its time counts as timed out, and is not sent. Otherwise
+// a pool that has once fallen behind would lose a connection with every call, however fast the server is.
 type Pool struct {
 	dialer  net.Dialer
 	address string
 	slots   chan struct{} // has an element for each connection in use
+	dials   chan struct{} // and for each that is being opened
 
 	mu   sync.Mutex // guards idle
 	idle []*httpConn
@@ -22,7 +30,7 @@ type Pool struct {
 // NewPool returns an empty pool of at most size connections. Further calls wait for a connection.
 func NewPool(dialer net.Dialer, address string, size int) *Pool {
 	dialer.KeepAlive = -1 // saves system calls on each new connection
-	return &Pool{dialer: dialer, address: address, slots: make(chan struct{}, size)}
+	return &Pool{dialer: dialer, address: address, slots: make(chan struct{}, size), dials: make(chan struct{}, maxDials)}
 }
 
 // Fill opens all connections of a new pool. It sends call over each of them, because a node soon
@@ -42,7 +50,8 @@ func (p *Pool) Fill(ctx context.Context, call Call) error {
 
 // Send implements Client.
 func (p *Pool) Send(call Call) {
-	go func() { call.finish(p.roundTrip(&call)) }()
+	sendBy := call.Deadline.Add(-time.Until(call.Deadline) / 2)
+	go func() { call.finish(p.roundTrip(&call, sendBy)) }()
 }
 
 // Close implements Client.
@@ -52,23 +61,37 @@ func (p *Pool) Close() {
 	}
 }
 
-func (p *Pool) roundTrip(call *Call) (_ Outcome, err error) {
-	select {
-	case p.slots <- struct{}{}:
-		defer func() { <-p.slots }()
-	case <-time.After(time.Until(call.Deadline)):
+func (p *Pool) roundTrip(call *Call, sendBy time.Time) (_ Outcome, err error) {
+	if !acquire(p.slots, sendBy) {
 		return TimedOut, nil
 	}
-	if time.Until(call.Deadline) <= 0 { // sending it would only cost a connection
-		return TimedOut, nil
-	}
+	defer func() { <-p.slots }()
 	conn := p.takeIdle()
 	if conn == nil {
-		if conn, err = p.dial(context.Background(), call.Deadline); err != nil {
+		if !acquire(p.dials, sendBy) {
+			return TimedOut, nil
+		}
+		if conn = p.takeIdle(); conn == nil {
+			conn, err = p.dial(context.Background(), call.Deadline)
+		}
+		if <-p.dials; err != nil {
 			return Failed, err
 		}
 	}
+	if time.Until(sendBy) <= 0 {
+		p.putIdle(conn)
+		return TimedOut, nil
+	}
 	return p.use(conn, call)
+}
+
+func acquire(semaphore chan<- struct{}, by time.Time) bool {
+	select {
+	case semaphore <- struct{}{}:
+		return true
+	case <-time.After(time.Until(by)):
+		return false
+	}
 }
 
 // use makes the call, and then closes the connection or adds it to the idle ones.
@@ -77,14 +100,18 @@ func (p *Pool) use(conn *httpConn, call *Call) (Outcome, error) {
 	if err != nil || response.last {
 		_ = conn.socket.Close()
 	} else {
-		p.mu.Lock()
-		p.idle = append(p.idle, conn)
-		p.mu.Unlock()
+		p.putIdle(conn)
 	}
 	if err != nil {
 		return Failed, err
 	}
 	return response.outcome(call)
+}
+
+func (p *Pool) putIdle(conn *httpConn) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.idle = append(p.idle, conn)
 }
 
 // takeIdle returns nil if no connection is idle.

@@ -71,6 +71,16 @@ func TestPoolReplacesConnections(t *testing.T) {
 	sendCopies(t, pool, auth("last", testwait.Deadline), 3)(Served)
 }
 
+func TestALateCallCostsNoConnection(t *testing.T) {
+	pool, _ := filledPool(t, 1)
+	for range 10 {
+		outcome, err := pool.roundTrip(new(auth("last", testwait.Deadline)), time.Now())
+		if outcome != TimedOut || err != nil || len(pool.idle) != 1 {
+			t.Fatalf("got %v and %v, with %d idle connections", outcome, err, len(pool.idle))
+		}
+	}
+}
+
 func TestWaitIsTheTimeLeft(t *testing.T) {
 	var now time.Time
 	for left, want := range map[time.Duration]string{time.Millisecond: "10ms", 72500 * time.Microsecond: "73ms", time.Minute: "1000ms"} {
