@@ -336,8 +336,7 @@ func (n *Node) serveHTTP(c *Config) {
 		Decider: n.decider, Log: c.Log, Tokens: n.guards.tokens, Fields: c.HTTPFields,
 		NotReady: n.notReady, Guard: n.guards.http,
 	})
-	turns := n.rpc.Turns()
-	n.workers.Go(func() { n.reportFailure(n.http.Serve(turns.Listen(turns.PaceAccepts(n.httpLis)))) })
+	n.workers.Go(func() { n.reportFailure(n.http.Serve(n.rpc.Turns().Listen(n.httpLis))) })
 	n.guards.http.WarnIfOpen("HTTP", n.httpLis.Addr())
 }
 

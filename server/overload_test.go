@@ -35,6 +35,10 @@ type slowNode struct {
 }
 
 func onSlowNode(t *testing.T, test func(*testing.T, *slowNode)) {
+	onSlowNodeWith(t, func(*testing.T, *server.Config) {}, test)
+}
+
+func onSlowNodeWith(t *testing.T, change func(*testing.T, *server.Config), test func(*testing.T, *slowNode)) {
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
 	inBubble(t, func(t *testing.T) {
 		p, err := policy.Parse([]byte(`{tiers: {t: {windows: [{limit: 100000, per: 1h}], concurrent: 5000}}, default_tier: t}`))
@@ -45,6 +49,7 @@ func onSlowNode(t *testing.T, test func(*testing.T, *slowNode)) {
 		n.member = c.start("a", func(c *server.Config) {
 			c.Policy, c.HTTP, c.EnvoyRateLimit, c.EnvoyAuthz = p, "127.0.0.1:0", true, true
 			server.SetAdmission(c, n.cpu.Controller)
+			change(t, c)
 		})
 		c.start("b", func(c *server.Config) { c.Policy = p })
 		transport := newTransport(t, nil)

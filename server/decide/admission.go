@@ -29,7 +29,8 @@ func (c *Call) admit(items []Item) error {
 	if !r.IsSubmitted() {
 		c.service.Admission.Submit(r, len(items), 0, c.service.Admission.Now())
 	}
-	if essential := c.isEssential(r, items); c.Await(r) || essential {
+	// At the start of a flood, the key is first denied while the call waits.
+	if essential := c.isEssential(r, items); c.Await(r) || essential || c.hasDeniedKey(items) {
 		return nil
 	}
 	if r.WasPaused() {
@@ -54,10 +55,9 @@ func (c *Call) Await(r *admission.Request) bool {
 // isEssential reports whether a call is decided even if it is rejected, and tells its flow. Nobody
 // would repeat the report of a cost, and a gateway that fails open would let a flooding key pass.
 func (c *Call) isEssential(r *admission.Request, items []Item) bool {
-	var report, denied bool
+	report, denied := false, r.FoundBusy() && c.hasDeniedKey(items)
 	for i := 0; i < len(items) && len(items) < cluster.TurnCalls; i++ {
 		report = report || items[i].MayBeReport
-		denied = denied || r.FoundBusy() && items[i].Run == nil && c.service.denied.has(&items[i], c.wall)
 	}
 	if report {
 		r.Flow.NoteReport(r.Arrived)
@@ -66,6 +66,16 @@ func (c *Call) isEssential(r *admission.Request, items []Item) bool {
 		r.Flow.NoteKey(denied)
 	}
 	return report || denied
+}
+
+// hasDeniedKey reports whether a small call checks a key that was just denied.
+func (c *Call) hasDeniedKey(items []Item) bool {
+	for i := 0; i < len(items) && len(items) < cluster.TurnCalls; i++ {
+		if items[i].Run == nil && c.service.denied.has(&items[i], c.wall) {
+			return true
+		}
+	}
+	return false
 }
 
 // noteDenials remembers the denied items while the node is busy.
@@ -124,6 +134,17 @@ func (s *Service) Reject(ctx context.Context, method metrics.Method, now time.Ti
 	}
 	s.countRejection(ctx, method, now)
 	return errRejected
+}
+
+// RejectEarly reports whether a port should reject a single call for key without parsing it, and
+// counts the rejection. Otherwise the call goes through admission as usual.
+func (s *Service) RejectEarly(r *admission.Request, method metrics.Method, key string) bool {
+	now := s.Admission.Now()
+	if s.denied.has(&Item{Key: key}, s.Now()) && !r.IsStale(now) || !s.Admission.Rejects(r, now) {
+		return false
+	}
+	_ = s.Reject(r.Context, method, now)
+	return true
 }
 
 // CountRefusal counts the call as one that the node had no time for, wholly or in part. checks is

@@ -31,7 +31,14 @@ func (f *flows) of(remoteAddr, key string) *admission.Flow {
 // timeout. key may be empty.
 func (s *Server) arrival(r *http.Request, key string, timeout time.Duration) *admission.Request {
 	return &admission.Request{
-		Context: withTrace(r), Flow: s.flows.of(r.RemoteAddr, key), RejectLate: r.ProtoMajor == 1,
+		Context: withTrace(r), Flow: s.flows.of(r.RemoteAddr, key),
 		Arrived: s.Decider.Admission.Arrival(httpbody.ConnOf(r.Context())), Timeout: timeout,
+	}
+}
+
+// holdBack slows down an HTTP/1 connection whose request the node had no time for.
+func (s *Server) holdBack(r *http.Request, request *admission.Request) {
+	if r.ProtoMajor == 1 {
+		s.Decider.Admission.HoldBack(request, admission.Parsed)
 	}
 }

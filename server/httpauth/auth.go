@@ -50,6 +50,7 @@ type authRequest struct {
 // auth serves /v1/auth. It decides a request of the gateway's client by the headers that the gateway passes on. w must be the
 // *exchange that wrap makes. It blocks for the decision, and always writes the answer: 200 lets the request pass.
 func (s *Server) auth(w http.ResponseWriter, r *http.Request) {
+	noteParsed(r)
 	a, err := s.readRequest(r, w.(*exchange).key)
 	if err != nil {
 		s.setDefaults(w)
@@ -74,6 +75,7 @@ func (s *Server) auth(w http.ResponseWriter, r *http.Request) {
 		defer timed.cancel()
 		result, err = s.decideItem(timed, valueOf(w.Header(), contract.HeaderRequestID), a.item)
 	}
+	s.holdBack(r, ctx)
 	if err != nil {
 		s.writeFailure(w, a, err)
 		return
@@ -124,7 +126,7 @@ func (s *Server) readRequest(r *http.Request, key string) (*authRequest, error) 
 		return a, err
 	}
 	if query.Get("scoped") == "1" {
-		a.splitScope(valueOf(r.Header, ScopeHeader))
+		a.item.Key, a.item.Scope = cutScope(key, valueOf(r.Header, ScopeHeader))
 	}
 	if !s.trusted(r) {
 		s.ignoreHeaders(r)
@@ -141,14 +143,15 @@ func (s *Server) readRequest(r *http.Request, key string) (*authRequest, error) 
 	return a, nil
 }
 
-// splitScope takes the scope off a key of the form KEY/SCOPE, and leaves any other key as it is.
+// cutScope splits a key of the form KEY/SCOPE, and returns any other key as it is, with no scope.
 // Gateways send that form so that nodes that know no scopes use the same count. Only the query may
 // turn this on: some gateways pass on all headers, and their clients could choose a new count for
 // every request.
-func (a *authRequest) splitScope(scope string) {
-	if key, ok := strings.CutSuffix(a.item.Key, "/"+scope); ok && key != "" && scope != "" {
-		a.item.Key, a.item.Scope = key, scope
+func cutScope(whole, named string) (key, scope string) {
+	if key, ok := strings.CutSuffix(whole, "/"+named); ok && key != "" && named != "" {
+		return key, named
 	}
+	return whole, ""
 }
 
 // apiKeyOf returns the API key in the headers, "" if there is no valid one. It reads Authorization: Bearer and X-Api-Key, in any

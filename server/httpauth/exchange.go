@@ -55,10 +55,18 @@ func identify(w http.ResponseWriter, r *http.Request, keys ...string) {
 	if id == "" {
 		id = valueOf(r.Header, contract.HeaderRequestID)
 	}
-	if !contract.ValidRequestID(id) || slices.ContainsFunc(keys, func(key string) bool { return contract.TellsKey(id, key) }) {
+	if usableID(id, keys...) == "" {
 		id = rand.Text()
 	}
 	w.Header()[contract.HeaderRequestID] = []string{id}
+}
+
+// usableID returns a request id, or "" if it is invalid or reveals one of the keys.
+func usableID(id string, keys ...string) string {
+	if !contract.ValidRequestID(id) || slices.ContainsFunc(keys, func(key string) bool { return contract.TellsKey(id, key) }) {
+		return ""
+	}
+	return id
 }
 
 // valueOf returns the first value of a header, "" if there is none. In contrast to h.Get it takes only a canonical name, and spends no time on

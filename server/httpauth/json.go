@@ -95,6 +95,7 @@ func asJSON[M any, P message[M], R proto.Message](s *Server, kind metrics.Method
 			defer c.End(&err)
 			return method(&c, w.Header(), req)
 		}()
+		s.holdBack(r, arrival)
 		if err != nil {
 			e := s.contractError(w, err)
 			if status.Code(err) == codes.Unavailable { // the caller is a program of the operators, and not a client of their API

@@ -1,23 +1,21 @@
 package httpauth
 
 import (
-	"bytes"
 	"net"
-	"slices"
 
 	"github.com/overten/sluice/server/httpbody"
 	"github.com/overten/sluice/server/internal/admission"
 )
 
-// A sheddingListener closes connections whose clients gave up before an overloaded node accepted
+// A discardingListener closes connections whose clients gave up before an overloaded node accepted
 // them. An HTTP/1 client reconnects after every timeout, and serving all those connections would keep
 // the node overloaded long after a surge.
-type sheddingListener struct {
+type discardingListener struct {
 	net.Listener
 	admission *admission.Controller
 }
 
-func (l sheddingListener) Accept() (net.Conn, error) {
+func (l discardingListener) Accept() (net.Conn, error) {
 	for {
 		conn, err := l.Listener.Accept()
 		if err != nil || !l.admission.IsOverloaded() || !isAbandoned(conn) {
@@ -30,8 +28,7 @@ func (l sheddingListener) Accept() (net.Conn, error) {
 // isAbandoned reports whether the client has hung up, and has sent nothing that is still useful, such
 // as the release of a lease.
 func isAbandoned(conn net.Conn) bool {
-	const tlsHandshake = "\x16"
+	const tlsHandshake = 0x16
 	sent, hungUp := httpbody.PeekAfterHangUp(conn, make([]byte, 16))
-	begins := func(prefix string) bool { return bytes.HasPrefix(sent, []byte(prefix)) }
-	return hungUp && (len(sent) == 0 || slices.ContainsFunc([]string{"GET /v1/auth", "HEAD /v1/auth", tlsHandshake}, begins))
+	return hungUp && (len(sent) == 0 || sent[0] == tlsHandshake || isForAuth(sent))
 }

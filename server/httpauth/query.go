@@ -70,13 +70,19 @@ func (a *authRequest) readQuery(q url.Values) error {
 // decideTime. Any other gives decideTime too, and a warning in the log that names the caller of r. An error would not help: the
 // gateway's clients cannot correct the query, and might even pass without a limit.
 func (s *Server) readWait(r *http.Request, value string) time.Duration {
+	wait, ok := parseWait(value)
+	if !ok {
+		s.warn(r, &s.badWaits, "the wait parameter of /v1/auth is not a duration from 10ms to 1s: using 1s")
+	}
+	return wait
+}
+
+func parseWait(value string) (wait time.Duration, ok bool) {
 	if value == "" {
-		return decideTime
+		return decideTime, true
 	}
-	wait, err := time.ParseDuration(value)
-	if err == nil && wait >= minWait && wait <= decideTime {
-		return wait
+	if wait, err := time.ParseDuration(value); err == nil && wait >= minWait && wait <= decideTime {
+		return wait, true
 	}
-	s.warn(r, &s.badWaits, "the wait parameter of /v1/auth is not a duration from 10ms to 1s: using 1s")
-	return decideTime
+	return decideTime, false
 }

@@ -21,6 +21,7 @@ import (
 	"github.com/overten/sluice/server/metrics"
 	"github.com/overten/sluice/server/secure"
 	"github.com/overten/sluice/server/secure/securehttp"
+	"github.com/overten/sluice/server/turns"
 )
 
 // Limits of what one caller can make the node keep in memory, and for how long.
@@ -28,6 +29,8 @@ const (
 	maxHeader  = 16 << 10    // bytes of a request's header
 	maxBody    = 1 << 20     // bytes of a JSON request
 	decideTime = time.Second // for the limiter's answer
+
+	headerTimeout = 5 * time.Second
 )
 
 // Config is the configuration of a Server. Decider and Log are required.
@@ -65,11 +68,12 @@ func NewServer(c Config) *Server {
 	s.flows.seed = maphash.MakeSeed()
 	s.http = &http.Server{
 		Handler: s.pages(), MaxHeaderBytes: maxHeader,
-		ReadHeaderTimeout: 5 * time.Second, ReadTimeout: 10 * time.Second, WriteTimeout: 10 * time.Second, IdleTimeout: 2 * time.Minute,
+		ReadHeaderTimeout: headerTimeout, ReadTimeout: 10 * time.Second, WriteTimeout: 10 * time.Second, IdleTimeout: 2 * time.Minute,
 		ErrorLog: slog.NewLogLogger(c.Log.Handler(), slog.LevelDebug), // these are mistakes of callers
 	}
 	securehttp.Protect(s.http, c.Guard, s.refuseCaller, probes.Live, probes.Ready, probes.Healthcheck)
 	s.http.Handler = httpbody.Handler(s.wrap(s.http.Handler))
+	addSheddingConns(s.http)
 	return s
 }
 
@@ -142,7 +146,14 @@ func notFound(mux *http.ServeMux) http.HandlerFunc {
 
 // Serve accepts connections on lis until Shutdown is called, and then returns nil. It closes lis.
 func (s *Server) Serve(lis net.Listener) error {
-	return securehttp.Serve(s.http, s.Guard, httpbody.Listen(sheddingListener{lis, s.Decider.Admission}))
+	perTurn := turns.WithoutHandshakes
+	if s.Guard != nil && s.Guard.Encrypted() {
+		perTurn = turns.WithHandshakes
+	}
+	lis = discardingListener{lis, s.Decider.Admission}
+	lis = turns.NewPacedScheduler(s.Decider.Admission.Yield).PaceAccepts(lis, perTurn)
+	lis = securehttp.Listen(s.http, s.Guard, httpbody.Listen(lis))
+	return securehttp.Serve(s.http, nil, sheddingListener{lis, s})
 }
 
 // Shutdown stops accepting requests, and blocks until those under way are answered. If ctx ends first, Shutdown closes

@@ -59,7 +59,13 @@ func Below(c net.Conn) net.Conn {
 // ConnOf returns what the connection of a request was made of, given the request's context. It
 // returns nil if the connection is not from Listen.
 func ConnOf(ctx context.Context) net.Conn {
-	if addr, ok := ctx.Value(http.LocalAddrContextKey).(localAddr); ok {
+	local, _ := ctx.Value(http.LocalAddrContextKey).(net.Addr)
+	return ConnAt(local)
+}
+
+// ConnAt is ConnOf for a connection's local address.
+func ConnAt(local net.Addr) net.Conn {
+	if addr, ok := local.(localAddr); ok {
 		return addr.conn.Conn
 	}
 	return nil

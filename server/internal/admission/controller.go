@@ -28,6 +28,7 @@ type Controller struct {
 
 	mu        sync.Mutex // guards what follows, and all flows
 	queue     queue
+	held      heldResponses
 	nextRound chan struct{} // closed when it starts; nil if nobody waits for that
 }
 
@@ -87,6 +88,19 @@ func (c *Controller) submitBusy(r *Request, size backlog, now time.Time) bool {
 		c.startPacingLocked()
 	}
 	return true
+}
+
+// Rejects reports whether an overloaded node rejects a single call at once. If not, the call still
+// has to be submitted.
+func (c *Controller) Rejects(r *Request, now time.Time) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if !c.queue.isOverloaded(now) {
+		return false
+	}
+	accepted, _ := c.queue.judge(r, backlog{cost: callCost, calls: 1}, now)
+	r.rejected = !accepted
+	return r.rejected
 }
 
 // spend takes cost from the round's budget, if there is enough.
@@ -159,7 +173,7 @@ func (c *Controller) pace() {
 		c.mu.Lock()
 		now := time.Now()
 		lagging := c.lag.polled(c.queue.pace.began, now)
-		again = lagging || !c.queue.isEmpty()
+		again = lagging || !c.queue.isEmpty() || c.held.len() > 0
 		c.startRoundLocked(cpu, now)
 		if !again {
 			c.lag.stopPolling()
@@ -176,6 +190,7 @@ func (c *Controller) startRoundLocked(cpu time.Duration, now time.Time) {
 	c.round.Store(int64(c.queue.pace.round))
 	c.full.Store(c.queue.isFull())
 	c.yields.Store(int64(processors * roundYields))
+	c.held.startRound(processors * heldBudget)
 	if c.nextRound != nil {
 		close(c.nextRound)
 		c.nextRound = nil

@@ -26,8 +26,8 @@ type Request struct {
 	Flow    *Flow
 	Arrived time.Time     // at the socket
 	Timeout time.Duration // from Arrived
-	// RejectLate has the call wait in the queue before it is rejected. It is for calls that are no cheaper
-	// to reject early, such as those of HTTP/1. An early rejection would only bring the next call sooner.
+	// RejectLate has the call wait in the queue before it is rejected. It is for gRPC calls that are parsed
+	// either way. An early rejection would only bring the next call sooner.
 	RejectLate bool
 	// BesideFloods says that the node keeps up with this connection, but can't even read all that others
 	// send. Rejecting the call early would not help, and its retries would make its caller a flood too.

@@ -90,10 +90,11 @@ func (s *Socket) Arrival(buffered int) time.Time { return s.span.arrival(s.offse
 func (s *Socket) Delay() time.Duration { return time.Duration(s.delay.Load()) }
 
 // Arrival returns when the current request arrived on a connection that carries one request at a
-// time. conn may be nil.
+// time. conn may be nil. On an overloaded node, the request may also have waited for its connection to
+// be accepted, which the lag doesn't show.
 func (c *Controller) Arrival(conn net.Conn) time.Time {
 	now := c.Now()
-	if lag, known := c.lag.read(now); !known || lag > minWait {
+	if lag, known := c.lag.read(now); !known || lag > minWait || c.IsOverloaded() {
 		return now.Add(-kernelOf(conn).sinceLastArrival())
 	}
 	return now

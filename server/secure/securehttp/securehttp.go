@@ -56,16 +56,22 @@ const unavailable = "HTTP/1.0 503 Service Unavailable\r\n\r\nClient sent an HTTP
 // closes lis. g is the guard that Protect had. A TLS handshake may take as long as the server waits for a request's header. g may
 // be nil. For a port with TLS, s must have a ReadHeaderTimeout or a ReadTimeout: otherwise every handshake fails.
 func Serve(s *http.Server, g *secure.Guard, lis net.Listener) error {
-	if g != nil && g.Encrypted() {
-		lis = TLSPort{
-			Config: g.TLS(), TakesPlainText: g.TakesPlainText(), Timeout: cmp.Or(s.ReadHeaderTimeout, s.ReadTimeout),
-			Failed: g.ReportHandshake, RefuseHTTP: func(net.Addr) []byte { return []byte(unavailable) },
-		}.Listen(lis)
-	}
-	if err := s.Serve(lis); !errors.Is(err, http.ErrServerClosed) {
+	if err := s.Serve(Listen(s, g, lis)); !errors.Is(err, http.ErrServerClosed) {
 		return err
 	}
 	return nil
+}
+
+// Listen returns the listener that [Serve] accepts from. If g has TLS, its connections have finished
+// their handshakes.
+func Listen(s *http.Server, g *secure.Guard, lis net.Listener) net.Listener {
+	if g == nil || !g.Encrypted() {
+		return lis
+	}
+	return TLSPort{
+		Config: g.TLS(), TakesPlainText: g.TakesPlainText(), Timeout: cmp.Or(s.ReadHeaderTimeout, s.ReadTimeout),
+		Failed: g.ReportHandshake, RefuseHTTP: func(net.Addr) []byte { return []byte(unavailable) },
+	}.Listen(lis)
 }
 
 // admit returns a handler that passes requests of accepted clients, and for open paths, to next, and others to refuse. open has

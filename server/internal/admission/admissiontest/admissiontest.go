@@ -78,6 +78,30 @@ func (n *Node) Overload() (resume func()) {
 	}
 }
 
+// Saturate has the node reject on arrival every call with a timeout of 50 ms, because too many calls
+// are in flight. Its rounds go on. Call it in a synctest bubble.
+func (n *Node) Saturate() (resume func()) {
+	n.SetRound(20 * time.Millisecond)
+	done := make(chan struct{})
+	go func() {
+		for {
+			select {
+			case <-done:
+				return
+			case <-time.After(10 * time.Millisecond):
+			}
+			// A stale call keeps the node overloaded, and the other one never ends.
+			for _, age := range []time.Duration{time.Second, 0} {
+				r := &admission.Request{Context: context.Background(), Flow: new(admission.Flow), Arrived: time.Now().Add(-age), Timeout: 100 * time.Millisecond}
+				_ = n.Submit(r, 1, 0, time.Now()) && r.Wait()
+			}
+			n.Yield()
+		}
+	}()
+	time.Sleep(3 * time.Second)
+	return func() { close(done) }
+}
+
 // submitHog queues a batch that uses up the budget of many rounds.
 func (n *Node) submitHog() *admission.Request {
 	r := &admission.Request{Context: context.Background(), Flow: new(admission.Flow), Arrived: time.Now(), Timeout: 10_000 * time.Hour}

@@ -1,0 +1,103 @@
+package httpauth
+
+import (
+	"bytes"
+	"strings"
+	"time"
+
+	"github.com/overten/sluice/limiter/contract"
+)
+
+// A rawRequest has what a rejection needs to know about a request for /v1/auth.
+type rawRequest struct {
+	head       bool
+	key        string // without its scope
+	id         string
+	wait       time.Duration
+	denyStatus bool
+	scoped     bool
+	lease      bool
+}
+
+// isOneAuthHeader reports whether data is the complete header of a request for /v1/auth, with nothing
+// after it.
+func isOneAuthHeader(data []byte) bool {
+	return isForAuth(data) && bytes.Index(data, []byte("\n\r\n")) == len(data)-3 && !bytes.Contains(data, []byte("\n\n"))
+}
+
+func isForAuth(data []byte) bool {
+	return bytes.HasPrefix(data, []byte("GET /v1/auth")) || bytes.HasPrefix(data, []byte("HEAD /v1/auth"))
+}
+
+// scanRequest reads a header that isOneAuthHeader has accepted. It returns false for anything but an
+// ordinary keep-alive request with one valid key and no body, so that net/http handles all the rest.
+func scanRequest(header string) (r rawRequest, ok bool) {
+	line, fields, _ := strings.Cut(header, "\n")
+	method, rest, _ := strings.Cut(line, " ")
+	target, version, _ := strings.Cut(rest, " ")
+	path, query, _ := strings.Cut(target, "?")
+	r.head = method == "HEAD"
+	ok = path == "/v1/auth" && version == "HTTP/1.1\r" && r.scanQuery(query) && r.scanFields(fields)
+	return r, ok
+}
+
+func (r *rawRequest) scanQuery(query string) bool {
+	if strings.ContainsAny(query, "%+;") {
+		return false
+	}
+	r.wait, _ = parseWait(parameter(query, "wait"))
+	r.denyStatus = parameter(query, "deny_status") != ""
+	r.scoped = parameter(query, "scoped") == "1"
+	r.lease = parameter(query, "lease") == "1"
+	return true
+}
+
+// parameter returns the first value for name in a query that has no escapes.
+func parameter(query, name string) string {
+	for pair := range strings.SplitSeq(query, "&") {
+		if found, value, _ := strings.Cut(pair, "="); found == name {
+			return value
+		}
+	}
+	return ""
+}
+
+func (r *rawRequest) scanFields(fields string) bool {
+	var authorization, apiKey, scope string
+	for line := range strings.Lines(strings.TrimSuffix(fields, "\r\n")) {
+		name, value, ok := strings.Cut(line, ":")
+		value = strings.Trim(value, " \t\r\n")
+		switch {
+		case !ok || strings.ContainsAny(name, " \t") || isNamed(name, "Transfer-Encoding"):
+			return false
+		case isNamed(name, "Content-Length"):
+			ok = value == "0"
+		case isNamed(name, "Connection"):
+			ok = strings.EqualFold(value, "keep-alive")
+		case isNamed(name, "Authorization"):
+			ok = setOnce(&authorization, value)
+		case isNamed(name, "X-Api-Key"):
+			ok = setOnce(&apiKey, value)
+		case strings.EqualFold(name, ScopeHeader):
+			ok = setOnce(&scope, value)
+		case strings.EqualFold(name, contract.HeaderRequestID):
+			ok = setOnce(&r.id, value)
+		}
+		if !ok {
+			return false
+		}
+	}
+	whole := contract.APIKey(authorization, apiKey)
+	if r.key = whole; r.scoped {
+		r.key, _ = cutScope(whole, scope)
+	}
+	r.id = usableID(r.id, whole, r.key)
+	return r.key != ""
+}
+
+// setOnce returns false if the field is repeated or empty.
+func setOnce(field *string, value string) bool {
+	first := *field == ""
+	*field = value
+	return first && value != ""
+}
