@@ -39,6 +39,6 @@ func (s *Server) arrival(r *http.Request, key string, timeout time.Duration) *ad
 // holdBack slows down an HTTP/1 connection whose request the node had no time for.
 func (s *Server) holdBack(r *http.Request, request *admission.Request) {
 	if r.ProtoMajor == 1 {
-		s.Decider.Admission.HoldBack(request, admission.Parsed)
+		s.Decider.Admission.HoldResponse(request, admission.ParsedHTTP)
 	}
 }

@@ -53,6 +53,7 @@ func (c *sheddingConn) Read(p []byte) (int, error) {
 		}
 		if !since.IsZero() && time.Since(since) > maxShedding || !c.shed(p[:n]) {
 			c.position.Store(afterHeader)
+			c.server.Decider.Admission.HoldIfBehind()
 			return n, nil
 		}
 		if since.IsZero() {
@@ -89,7 +90,7 @@ func (c *sheddingConn) shed(header []byte) bool {
 	if !decider.RejectEarly(&request, method, r.key) {
 		return false
 	}
-	decider.Admission.HoldBack(&request, admission.Unparsed)
+	decider.Admission.HoldResponse(&request, admission.UnparsedHTTP)
 	c.response = c.server.appendRejection(c.response[:0], &r)
 	return true
 }

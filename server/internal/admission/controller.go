@@ -24,11 +24,13 @@ type Controller struct {
 	overloaded, full atomic.Bool
 	round            atomic.Int64
 
+	delayedUntil atomic.Int64 // a lagMeter.offset, before which a request may have been held back
+
 	pacing atomic.Bool // a goroutine runs pace; changed under mu
 
 	mu        sync.Mutex // guards what follows, and all flows
 	queue     queue
-	held      heldResponses
+	held      heldConns
 	nextRound chan struct{} // closed when it starts; nil if nobody waits for that
 }
 

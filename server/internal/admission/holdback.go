@@ -2,46 +2,47 @@ package admission
 
 import "time"
 
-// An HTTP/1 connection sends its next request as soon as it has a response. If a node rejected
-// requests at once, thousands of sockets would always be readable, and the messages of other nodes
-// would wait behind them until partitions fail over. So the node holds those responses back.
+// If a node rejected calls as fast as they came, thousands of sockets could be readable all the time.
+// The messages of other nodes would wait behind them until partitions failed over. So connections
+// are held back, and only a limited number of them go on in each round.
 
-// What a held response costs, together with the request that will follow it.
+// What it costs to let a connection go on.
 const (
-	Unparsed = callCost / 4 // the port rejects requests without parsing them
-	Parsed   = callCost
+	UnparsedHTTP = callCost / 4 // a response, and the next request, without net/http
+	ParsedHTTP   = callCost
+	readCost     = callCost
 )
 
-// heldBudget is what the held responses of one round may cost, for each processor.
+// heldBudget is what one round spends on that, for each processor.
 const heldBudget = 32 * callCost
 
 // holdTime returns how long a response is held at least. It leaves time for a slow round, because a
 // caller that times out closes its connection, and a new one costs more than a rejection.
 func holdTime(timeout time.Duration) time.Duration { return min(timeout/2, timeout-longestRound) }
 
-type heldResponse struct {
+type heldConn struct {
 	cost     int
 	released chan struct{}
 }
 
-// heldResponses are those that wait for a later round, in order.
-type heldResponses struct {
-	fifo[heldResponse]
-	budget int // left in this round; used up if any response waits
+// heldConns are those that wait for a later round, in order.
+type heldConns struct {
+	fifo[heldConn]
+	budget int // left in this round; used up if any connection waits
 }
 
-// add returns a channel that is closed when a response may be sent, or nil if that is now.
-func (h *heldResponses) add(cost int) <-chan struct{} {
+// add returns a channel that is closed when a connection may go on, or nil if that is now.
+func (h *heldConns) add(cost int) <-chan struct{} {
 	if h.budget > 0 {
 		h.budget -= cost
 		return nil
 	}
 	released := make(chan struct{})
-	h.push(heldResponse{cost, released})
+	h.push(heldConn{cost, released})
 	return released
 }
 
-func (h *heldResponses) startRound(budget int) {
+func (h *heldConns) startRound(budget int) {
 	for h.budget = budget; h.budget > 0 && h.len() > 0; {
 		next := h.pop()
 		h.budget -= next.cost
@@ -49,18 +50,37 @@ func (h *heldResponses) startRound(budget int) {
 	}
 }
 
-// HoldBack blocks until the response to a rejected HTTP/1 request may be sent, also if the request
-// was decided after all. It returns at once for any other request. cost is Parsed or Unparsed.
-func (c *Controller) HoldBack(r *Request, cost int) {
-	if !r.rejected || !c.IsOverloaded() {
-		return
+// farBehind is the lag from which every read is held back. Doing that any earlier would make calls
+// late that can still be served.
+const farBehind = 60 * time.Millisecond
+
+// HoldIfBehind reports whether the node hasn't looked at all of its sockets for a long time, and may
+// then block. Call it between reading from a connection and working on what was read, as [Socket] does.
+func (c *Controller) HoldIfBehind() bool {
+	if !c.lag.pollIsOlderThan(farBehind) {
+		return false
 	}
-	time.Sleep(time.Until(r.Arrived.Add(holdTime(r.Timeout))))
+	c.hold(readCost)
+	c.delayedUntil.Store(c.lag.offset(c.Now().Add(calmAfter)))
+	return true
+}
+
+func (c *Controller) hold(cost int) {
 	c.mu.Lock()
 	released := c.held.add(cost)
 	c.startPacingLocked()
 	c.mu.Unlock()
 	if released != nil {
 		<-released
+	}
+}
+
+// HoldResponse blocks until the response to a rejected HTTP/1 request may be sent, even if the request
+// was decided after all. Until then, the connection can't send another one. HoldResponse returns at once
+// for a request that was admitted.
+func (c *Controller) HoldResponse(r *Request, cost int) {
+	if r.rejected && c.IsOverloaded() {
+		time.Sleep(time.Until(r.Arrived.Add(holdTime(r.Timeout))))
+		c.hold(cost)
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/overten/sluice/internal/racetest"
@@ -20,7 +21,7 @@ func (p slowPoller) Poll() time.Duration {
 }
 
 func TestRejectionsAreHeldAndThenSpreadOverRounds(t *testing.T) {
-	for _, cost := range []int{Parsed, Unparsed} {
+	for _, cost := range []int{ParsedHTTP, UnparsedHTTP} {
 		racetest.Bubble(t, func(t *testing.T) {
 			const rounds, round = 5, 2 * ms
 			c := New(slowPoller{round})
@@ -33,11 +34,11 @@ func TestRejectionsAreHeldAndThenSpreadOverRounds(t *testing.T) {
 			defer responses.Wait()
 			for range rounds * perRound {
 				responses.Go(func() {
-					c.HoldBack(&Request{Arrived: time.Now(), Timeout: 600 * ms, rejected: true}, cost)
+					c.HoldResponse(&Request{Arrived: time.Now(), Timeout: 600 * ms, rejected: true}, cost)
 					sent.Add(1)
 				})
 			}
-			c.HoldBack(&Request{Arrived: time.Now(), Timeout: 600 * ms}, cost) // was admitted, so takes no time
+			c.HoldResponse(&Request{Arrived: time.Now(), Timeout: 600 * ms}, cost) // was admitted, so takes no time
 			time.Sleep(300*ms - round/2)
 			for i := range rounds + 1 {
 				if got := int(sent.Load()); got != i*perRound {
@@ -48,3 +49,41 @@ func TestRejectionsAreHeldAndThenSpreadOverRounds(t *testing.T) {
 		})
 	}
 }
+
+func TestReadsAreHeldOnlyInALongRound(t *testing.T) {
+	racetest.Bubble(t, func(t *testing.T) {
+		poller := make(manualPoller)
+		c := New(poller)
+		defer close(poller)
+		perRound := runtime.GOMAXPROCS(0) * heldBudget / readCost
+		var done atomic.Int64
+		read := func() {
+			for range 3 * perRound {
+				go func() {
+					c.HoldIfBehind()
+					done.Add(1)
+				}()
+			}
+		}
+		wantDone := func(when string, rounds int) {
+			if synctest.Wait(); int(done.Swap(0)) != rounds*perRound {
+				t.Errorf("%s: want %d reads to go on", when, rounds*perRound)
+			}
+		}
+		c.endRoundSoon()
+		time.Sleep(farBehind)
+		read()
+		wantDone("in a short round", 3)
+		time.Sleep(ms)
+		read()
+		wantDone("in a long round", 1)
+		poller <- 0
+		wantDone("in the next round", 1)
+	})
+}
+
+// A manualPoller ends a round for each value that it gets.
+type manualPoller chan time.Duration
+
+func (manualPoller) Close()                {}
+func (p manualPoller) Poll() time.Duration { return <-p }

@@ -68,6 +68,12 @@ func (m *lagMeter) startPolling(now time.Time) {
 
 func (m *lagMeter) stopPolling() { m.polledTo.Store(never) }
 
+// pollIsOlderThan reports whether the node is busy, and began its last complete poll so long ago.
+func (m *lagMeter) pollIsOlderThan(age time.Duration) bool {
+	polledTo := m.polledTo.Load()
+	return polledTo != never && m.offset(m.now())-polledTo > int64(age)
+}
+
 // polled notes a complete poll, and reports whether the node was lagging.
 func (m *lagMeter) polled(began, now time.Time) (lagging bool) {
 	return m.offset(now)-m.polledTo.Swap(m.offset(began)) > int64(minWait)

@@ -15,6 +15,7 @@ type Socket struct {
 	conn   net.Conn
 	system kernel
 	lag    *lagMeter
+	hold   func() bool
 
 	offset int64     // bytes that were read
 	span   span      // includes the last read
@@ -43,10 +44,10 @@ type kernel interface {
 // NewSocket returns a Socket for conn.
 func (c *Controller) NewSocket(conn net.Conn) *Socket {
 	now := c.Now()
-	return &Socket{conn: conn, system: kernelOf(conn), lag: &c.lag, looked: now, span: span{from: now, to: now}}
+	return &Socket{conn: conn, system: kernelOf(conn), lag: &c.lag, hold: c.HoldIfBehind, looked: now, span: span{from: now, to: now}}
 }
 
-// Read implements io.Reader.
+// Read implements io.Reader. It may hold the connection back.
 func (s *Socket) Read(p []byte) (int, error) {
 	began := s.lag.now()
 	n, err := s.conn.Read(p)
@@ -55,6 +56,9 @@ func (s *Socket) Read(p []byte) (int, error) {
 		s.measure(n, n == len(p), now.Sub(began), now)
 	}
 	s.offset += int64(n)
+	if s.hold() {
+		now = s.lag.now()
+	}
 	s.delay.Store(int64(now.Sub(s.Arrival(n / 2))))
 	return n, err
 }
@@ -90,11 +94,12 @@ func (s *Socket) Arrival(buffered int) time.Time { return s.span.arrival(s.offse
 func (s *Socket) Delay() time.Duration { return time.Duration(s.delay.Load()) }
 
 // Arrival returns when the current request arrived on a connection that carries one request at a
-// time. conn may be nil. On an overloaded node, the request may also have waited for its connection to
-// be accepted, which the lag doesn't show.
+// time. conn may be nil.
 func (c *Controller) Arrival(conn net.Conn) time.Time {
 	now := c.Now()
-	if lag, known := c.lag.read(now); !known || lag > minWait || c.IsOverloaded() {
+	// The lag doesn't show that a request was held back, or waited for its connection to be accepted.
+	delayed := c.IsOverloaded() || c.lag.offset(now) < c.delayedUntil.Load()
+	if lag, known := c.lag.read(now); delayed || !known || lag > minWait {
 		return now.Add(-kernelOf(conn).sinceLastArrival())
 	}
 	return now
