@@ -17,8 +17,9 @@ type delays struct {
 }
 
 // observe notes the delay of a message that arrives now, and returns the Call.ReturnTime of its calls.
-// If delays are usual, the nodes are short of CPU time and the way back will be slow too. After a
-// single pause it won't.
+// If delays are usual, the nodes are short of CPU time and the way back will be slow too, even if this
+// message was fast. After a single pause it won't. An answer waits twice: for the other node to read it,
+// and then to pass it on.
 func (d *delays) observe(delay time.Duration, now limiter.Instant) time.Duration {
 	passed := min(max(now.Sub(d.at), 0), delayMemory)
 	if min(passed, delay) >= delayMemory/2 { // the first message after a pause
@@ -29,5 +30,5 @@ func (d *delays) observe(delay time.Duration, now limiter.Instant) time.Duration
 	delayed := float64(delay) * float64(min(passed, delay, delayMemory/8))
 	d.usual += time.Duration((delayed - float64(d.usual)*float64(passed)) / float64(delayMemory))
 	d.at = now
-	return min(3*d.usual, 3*delay/2)
+	return 2 * (d.usual + min(d.usual, delay))
 }
