@@ -212,6 +212,6 @@ func (c *Client) withoutDecision(ctx context.Context, req *CheckRequest, asked t
 	if closed {
 		return Decision{}, e
 	}
-	err := c.applyPolicy(req.Key, unitsOf(req.Cost, 1) == 0 && req.Meters.isNone() || req.readsUsage(), e)
+	err := c.applyPolicy(ctx, req.Key, unitsOf(req.Cost, 1) == 0 && req.Meters.isNone() || req.readsUsage(), e)
 	return Decision{Allowed: err == nil}, err
 }

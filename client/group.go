@@ -115,7 +115,7 @@ func (c *Client) failGroup(ctx context.Context, g *group, asked time.Time, e *Er
 	if closed {
 		return AllGrant{}, e
 	}
-	if err := c.applyPolicy(g.checks[0].Key, g.readsUsage(), e); err != nil {
+	if err := c.applyPolicy(ctx, g.checks[0].Key, g.readsUsage(), e); err != nil {
 		return AllGrant{}, err
 	}
 	return AllGrant{Granted: true, Each: slices.Repeat([]Grant{{Granted: true}}, len(g.checks))}, nil

@@ -17,6 +17,7 @@ var may = []string{
 	module + "limiter/contract",
 	module + "internal/address",
 	module + "internal/admit",
+	module + "internal/failopen",
 	module + "internal/modelapi",
 	module + "internal/rpcerror",
 	module + "internal/throttle",

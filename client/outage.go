@@ -12,6 +12,7 @@ import (
 
 	"google.golang.org/grpc/codes"
 
+	"github.com/overten/sluice/internal/failopen"
 	"github.com/overten/sluice/internal/throttle"
 	"github.com/overten/sluice/limiter/contract"
 )
@@ -96,12 +97,12 @@ func (c *Client) lastingDenial(r *CheckRequest, e *Error, now time.Time) (Decisi
 }
 
 // applyPolicy returns nil if a request of key, whose call failed with e, passes without a decision.
-// It counts the request against the allowance, unless it is a peek.
-func (c *Client) applyPolicy(key string, peek bool, e *Error) error {
+// It counts the request against the allowance, unless it is a peek or is rejected anyway.
+func (c *Client) applyPolicy(ctx context.Context, key string, peek bool, e *Error) error {
 	if c.policy == FailClosed || e.queued {
 		return e
 	}
-	if !c.allowances.take(key, peek) {
+	if !c.allowances.take(key, peek || failopen.IsRejected(ctx)) {
 		over := *e
 		over.Message += "; the allowance for requests without a decision is used up"
 		if !undecided(e.GRPC) { // FailOpenRefused treats a refusal as an outage

@@ -7,6 +7,7 @@ import (
 
 	"github.com/overten/sluice/client"
 	"github.com/overten/sluice/internal/admit"
+	"github.com/overten/sluice/internal/failopen"
 	"github.com/overten/sluice/limiter"
 	"github.com/overten/sluice/limiter/contract"
 	"github.com/overten/sluice/limiter/policy"
@@ -88,7 +89,11 @@ func (x *exchange) admit() admit.Verdict {
 	case x.earlyDenial != nil:
 		verdict = admit.Local(&req, *x.earlyDenial)
 	default:
-		verdict, x.ticket = admit.Admit(x.request.Context(), x.gateway.limiter, req)
+		ctx := x.request.Context()
+		if x.static != nil {
+			ctx = failopen.WithRejected(ctx)
+		}
+		verdict, x.ticket = admit.Admit(ctx, x.gateway.limiter, req)
 		x.noteCharges(&verdict)
 	}
 	if x.nodesCannotCount(verdict.Reason, verdict.Err) {

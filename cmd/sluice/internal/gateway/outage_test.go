@@ -111,3 +111,18 @@ func TestAllowanceLimitsWhatFailsOpen(t *testing.T) {
 		r.request(t, "GET", "/other", "", nil, header{"Authorization", "bearer  " + free}).wantError(t, contract.ServiceUnavailable)
 	})
 }
+
+func TestRejectedRequestsLeaveTheAllowanceToCustomers(t *testing.T) {
+	racetest.Bubble(t, func(t *testing.T) {
+		r, cut := outageRig(t, &client.Allowance{Total: 2})
+		cut()
+		for range 10 {
+			r.request(t, "GET", "/other", "", nil).wantError(t, contract.InvalidAPIKey)
+		}
+		for i, want := range []int{http.StatusNoContent, http.StatusNoContent, http.StatusServiceUnavailable} {
+			if got := r.request(t, "GET", "/other", pro, nil); got.status != want {
+				t.Errorf("request %d of the customer: %d, want %d", i, got.status, want)
+			}
+		}
+	})
+}

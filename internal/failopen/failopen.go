@@ -1,0 +1,16 @@
+// Package failopen lets the gateway tell its client about requests that it rejects whatever the limiter
+// says, such as those with an unknown key. The nodes count them, but during an outage they must not use up
+// the fail-open allowance that all customers share.
+package failopen
+
+import "context"
+
+type rejectedKey struct{}
+
+// WithRejected marks the context of a call whose request won't reach the API.
+func WithRejected(ctx context.Context) context.Context {
+	return context.WithValue(ctx, rejectedKey{}, true)
+}
+
+// IsRejected reports whether ctx has the mark of [WithRejected].
+func IsRejected(ctx context.Context) bool { return ctx.Value(rejectedKey{}) != nil }
