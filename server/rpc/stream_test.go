@@ -2,6 +2,8 @@ package rpc
 
 import (
 	"context"
+	"errors"
+	"io"
 	"testing"
 
 	"google.golang.org/grpc"
@@ -93,7 +95,10 @@ func TestStreamError(t *testing.T) {
 	s := r.stream(t, t.Context())
 	sendBatch(t, s, &sluicev1.CheckStreamRequest{Sequence: 1, Checks: []*sluicev1.CheckRequest{{Key: "k"}}})
 	sendBatch(t, s, &sluicev1.CheckStreamRequest{Sequence: 2, TimeoutMs: 600_001, Checks: []*sluicev1.CheckRequest{{Key: "k"}}})
-	sendBatch(t, s, &sluicev1.CheckStreamRequest{Sequence: 3, Checks: []*sluicev1.CheckRequest{{Key: "k"}}})
+	// Send returns io.EOF if the second batch has already ended the stream.
+	if err := s.Send(&sluicev1.CheckStreamRequest{Sequence: 3, Checks: []*sluicev1.CheckRequest{{Key: "k"}}}); err != nil && !errors.Is(err, io.EOF) {
+		t.Fatal(err)
+	}
 	if resp, err := s.Recv(); err != nil || resp.GetSequence() != 1 {
 		t.Fatalf("%v, %v", resp, err)
 	}
