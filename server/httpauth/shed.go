@@ -49,6 +49,9 @@ func (c *sheddingConn) Read(p []byte) (int, error) {
 			if n > 0 {
 				c.position.Store(anywhere)
 			}
+			if mayNeedAdmission(p[:n]) {
+				c.server.Decider.Admission.HoldIfBehind()
+			}
 			return n, err
 		}
 		if !since.IsZero() && time.Since(since) > maxShedding || !c.shed(p[:n]) {
