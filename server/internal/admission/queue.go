@@ -1,6 +1,9 @@
 package admission
 
-import "time"
+import (
+	"slices"
+	"time"
+)
 
 // Work is measured in checks of a batch.
 const (
@@ -50,6 +53,7 @@ type queue struct {
 	nearlyLateAt time.Time
 	resumedAt    time.Time // the first rejection after what may have been a pause
 	rejectedAt   time.Time
+	storm        storm
 	pace         pace
 	budget       int // of the current round
 }
@@ -108,7 +112,33 @@ func (q *queue) startRound(processors int, cpu time.Duration, now time.Time) (re
 	}
 	rest -= q.serve(&q.quiet, rest, now)
 	q.budget = budget
+	q.flows.items = slices.DeleteFunc(q.flows.items, func(f *Flow) bool {
+		q.rejectOverdue(&f.jobs, now)
+		return f.jobs.len() == 0
+	})
 	return rest
+}
+
+// rejectOverdue rejects the first jobs of a list while they have waited too long. By their flow's next
+// turn, their callers may have timed out.
+func (q *queue) rejectOverdue(jobs *fifo[*job], now time.Time) {
+	for jobs.len() > 0 {
+		j := jobs.front()
+		if j.left.cost > 0 {
+			if j.granted.Load() > 0 || now.Sub(j.request.Arrived) <= q.maxWait(j) {
+				return
+			}
+			q.noteWait(j.request, now.Sub(j.request.Arrived), now)
+			q.reject(j, now)
+		}
+		q.cancel(j)
+		jobs.pop()
+	}
+}
+
+func (q *queue) reject(j *job, now time.Time) {
+	q.noteRejection(j.request, j.left.cost, now)
+	j.reject()
 }
 
 func (q *queue) nextBudget(processors int, cpu time.Duration, now time.Time) int {
@@ -128,8 +158,7 @@ func (q *queue) serve(jobs *fifo[*job], budget int, now time.Time) (granted int)
 		switch {
 		case j.left.cost == 0:
 		case j.granted.Load() == 0 && !q.mayStart(j, now):
-			q.noteRejection(j.request, j.left.cost, now)
-			j.reject()
+			q.reject(j, now)
 		default:
 			part := min(j.left.cost, budget-granted)
 			granted += part

@@ -219,3 +219,20 @@ func TestQueuedBytesAreLimited(t *testing.T) {
 		}
 	}
 }
+
+func TestARejectionDoesNotWaitForItsFlowsTurn(t *testing.T) {
+	s := newSim(t)
+	callers := s.add(200, 0, 400*time.Millisecond, func(c *caller) { c.checks = 500 })
+	for _, c := range callers {
+		s.arrive(c, s.now)
+	}
+	// These flows are ahead in the order of turns, and keep the node busy for seconds.
+	for _, call := range s.calls[:199] {
+		call.request.Timeout = time.Minute
+	}
+	s.callTime = time.Millisecond
+	s.run(400 * time.Millisecond)
+	if last := callers[199]; last.rejected != 1 {
+		t.Errorf("at its deadline: %+v", last.outcomes)
+	}
+}

@@ -32,8 +32,12 @@ type Request struct {
 	// BesideFloods says that the node keeps up with this connection, but can't even read all that others
 	// send. Rejecting the call early would not help, and its retries would make its caller a flood too.
 	BesideFloods bool
+	// Multiplexed says that this is a single call on an HTTP/2 connection, which [Controller.HoldResponse]
+	// can't slow down.
+	Multiplexed bool
 
 	claimed, rejected bool
+	inStorm           bool
 	decided           int32       // checks
 	controller        *Controller // nil until it is submitted
 	job               *job        // nil unless the node was busy

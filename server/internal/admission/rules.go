@@ -49,10 +49,13 @@ func (q *queue) judge(r *Request, size backlog, now time.Time) (accepted, quiet 
 	if (r.Flow.backlog.calls >= maxFlowCalls || q.pauses(r.Flow)) && q.pace.busy > r.Timeout {
 		q.tolerances.of(r).lower(now)
 	}
+	r.inStorm = r.Multiplexed && q.storm.isOn(now) && r.Flow.backlog.calls < maxFlowCalls
 	quiet = q.isQuiet(r, size.cost, now)
 	fits := r.Flow.backlog.bytes+size.bytes <= maxFlowBytes && q.backlog.bytes+size.bytes <= maxBytes
 	if accepted = fits && !r.IsStale(now) && (quiet || r.BesideFloods || q.hasTimeFor(r, size.cost, now)); !accepted {
 		q.noteRejection(r, size.cost, now)
+	} else if r.Multiplexed {
+		q.storm.accepted++
 	}
 	return accepted, quiet
 }
@@ -79,6 +82,9 @@ func (q *queue) pauses(f *Flow) bool { return q.isFull() && f.jobs.len() > flood
 // waited for long although few are queued, and that has only just begun to happen.
 func (q *queue) noteRejection(r *Request, cost int, now time.Time) {
 	r.Flow.rejected += cost
+	if r.Multiplexed {
+		q.storm.noteRejection(r, now)
+	}
 	if now.Sub(q.resumedAt) >= calmAfter {
 		q.resumedAt = now
 	}
@@ -91,8 +97,8 @@ func (q *queue) noteRejection(r *Request, cost int, now time.Time) {
 // hasTimeFor reports whether an arriving call of a flow that isn't quiet will probably be in time.
 func (q *queue) hasTimeFor(r *Request, cost int, now time.Time) bool {
 	wait := now.Sub(r.Arrived)
-	if r.RejectLate {
-		return wait <= q.tolerances.of(r).atStart(r.Timeout)
+	if r.RejectLate || r.inStorm {
+		return wait <= q.tolerated(r)
 	}
 	if q.backlog.cost >= q.budget { // else the next round has room for it
 		wait += q.expectedWait(r.Flow.backlog.cost+cost, now)
@@ -130,12 +136,16 @@ func (q *queue) mayStart(j *job, now time.Time) bool {
 	if j.cost > quantum && q.flows.len() > 0 { // a long batch that has to share its rounds
 		wait += q.expectedWait(j.cost, now)
 	}
-	abandoned := r.Err() != nil
-	if abandoned || r.IsStale(now) || wait+roundsPerCall*q.pace.round > r.Timeout {
+	q.noteWait(r, wait, now)
+	j.maxWait = q.maxWait(j)
+	return r.Err() == nil && wait <= j.maxWait
+}
+
+// noteWait lowers the tolerance if a call leaves the queue with too little time left.
+func (q *queue) noteWait(r *Request, wait time.Duration, now time.Time) {
+	if r.Err() != nil || r.IsStale(now) || wait+roundsPerCall*q.pace.round > r.Timeout {
 		q.tolerances.of(r).lower(now)
 	}
-	j.maxWait = q.maxWait(j)
-	return !abandoned && wait <= j.maxWait
 }
 
 // maxWait returns the longest wait after which a job may still start.
@@ -143,7 +153,15 @@ func (q *queue) maxWait(j *job) time.Duration {
 	if j.quiet || j.request.BesideFloods {
 		return shareOf(j.request.Timeout, maxShare)
 	}
-	return q.tolerances.of(j.request).atStart(j.request.Timeout)
+	return q.tolerated(j.request)
+}
+
+// tolerated is maxWait for a call that isn't preferred to others.
+func (q *queue) tolerated(r *Request) time.Duration {
+	if r.inStorm {
+		return shareOf(r.Timeout, stormShare)
+	}
+	return q.tolerances.of(r).atStart(r.Timeout)
 }
 
 // end notes the end of a job that has started.

@@ -157,7 +157,7 @@ func (s *sim) round() {
 func (s *sim) arrive(from *caller, at time.Time) {
 	s.use(s.callTime / 6)
 	c := &simCall{Context: context.Background(), sim: s, caller: from}
-	r := &Request{Context: c, Flow: &from.flow, Arrived: at, Timeout: from.timeout, RejectLate: from.sequential}
+	r := &Request{Context: c, Flow: &from.flow, Arrived: at, Timeout: from.timeout, RejectLate: from.sequential, Multiplexed: from.checks == 1}
 	size := backlog{cost: costOf(from.checks), calls: 1}
 	accepted, quiet := s.queue.judge(r, size, s.now)
 	if !accepted {
@@ -175,6 +175,9 @@ func (s *sim) work(c *simCall) (ended bool) {
 	if c.rejected.Load() {
 		if c.worked > 0 {
 			s.t.Fatal("a call was rejected after it had started")
+		}
+		if c.request.inStorm { // it would otherwise have been rejected on arrival
+			s.use(s.callTime / 6)
 		}
 		c.caller.rejected++
 		c.caller.inFlight--
