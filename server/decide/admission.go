@@ -27,6 +27,7 @@ func (c *Call) admit(items []Item) error {
 		return nil
 	}
 	if !r.IsSubmitted() {
+		r.Acquires = len(items) > 0 && items[0].Run != nil
 		c.service.Admission.Submit(r, len(items), 0, c.service.Admission.Now())
 	}
 	// At the start of a flood, the key is first denied while the call waits.

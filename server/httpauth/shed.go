@@ -88,7 +88,7 @@ func (c *sheddingConn) shed(header []byte) bool {
 	}
 	request := admission.Request{
 		Context: context.Background(), Flow: c.server.flows.of(c.remote, r.key),
-		Arrived: decider.Admission.Arrival(c.socket), Timeout: r.wait,
+		Arrived: decider.Admission.Arrival(c.socket), Timeout: r.wait, Acquires: r.lease,
 	}
 	if !decider.RejectEarly(&request, method, r.key) {
 		return false

@@ -47,6 +47,7 @@ func (s *service) tap(ctx context.Context, info *tap.Info) (context.Context, err
 	if method == metrics.CheckBatch { // its handler knows its size
 		return r, nil
 	}
+	r.Acquires = method == metrics.Acquire || method == metrics.AcquireAll
 	r.RejectLate, r.Multiplexed = conn.flow.NeedsParsing(now), true
 	if s.admission.Submit(r, 1, 0, now) || r.RejectLate && !r.IsStale(now) || r.WasPaused() {
 		return r, nil

@@ -38,7 +38,8 @@ type Controller struct {
 func New(poller Poller) *Controller {
 	c := &Controller{poller: poller}
 	c.lag.init(c.endRoundSoon)
-	c.startRoundLocked(0, time.Now())
+	c.queue.pace.began = time.Now()
+	c.startRoundLocked(0, c.queue.pace.began)
 	return c
 }
 
@@ -60,12 +61,19 @@ func (c *Controller) Now() time.Time { return c.lag.now() }
 
 func costOf(checks int) int { return callCost + max(checks-1, 0) }
 
+func (r *Request) cost(checks int) int {
+	if r.Acquires {
+		return costOf(checks) + callCost
+	}
+	return costOf(checks)
+}
+
 // Submit asks for the admission of a call with so many checks, whose message takes so many bytes.
 // It doesn't block, and returns false if the call is rejected at once. Call [Request.Wait] before
 // working on the call.
 func (c *Controller) Submit(r *Request, checks, bytes int, now time.Time) bool {
 	r.controller = c
-	size := backlog{cost: costOf(checks), calls: 1, bytes: bytes}
+	size := backlog{cost: r.cost(checks), calls: 1, bytes: bytes}
 	if c.overloaded.Load() || isSlow(time.Duration(c.round.Load()), r.Timeout) || r.IsStale(now) || !c.spend(size.cost) {
 		r.rejected = !c.submitBusy(r, size, now)
 	}
@@ -100,7 +108,7 @@ func (c *Controller) Rejects(r *Request, now time.Time) bool {
 	if !c.queue.isOverloaded(now) {
 		return false
 	}
-	accepted, _ := c.queue.judge(r, backlog{cost: callCost, calls: 1}, now)
+	accepted, _ := c.queue.judge(r, backlog{cost: r.cost(1), calls: 1}, now)
 	r.rejected = !accepted
 	return r.rejected
 }

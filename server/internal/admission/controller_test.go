@@ -78,3 +78,23 @@ func TestOnePauseIsNoOverload(t *testing.T) {
 		}
 	})
 }
+
+func TestARoundStartsHalfAsManyAcquisitionsAsChecks(t *testing.T) {
+	started := func(acquires bool) (calls int) {
+		racetest.Bubble(t, func(t *testing.T) {
+			c := New(NewPoller())
+			defer c.Close()
+			c.pacing.Store(true) // the round never ends
+			for ; ; calls++ {
+				r := &Request{Context: t.Context(), Flow: new(Flow), Arrived: time.Now(), Timeout: time.Second, Acquires: acquires}
+				if c.Submit(r, 1, 0, time.Now()); r.FoundBusy() {
+					return
+				}
+			}
+		})
+		return calls
+	}
+	if checks, acquisitions := started(false), started(true); checks == 0 || checks != 2*acquisitions {
+		t.Errorf("%d checks, %d acquisitions", checks, acquisitions)
+	}
+}

@@ -26,6 +26,9 @@ type Request struct {
 	Flow    *Flow
 	Arrived time.Time     // at the socket
 	Timeout time.Duration // from Arrived
+	// Acquires says that the call asks for a lease. That costs about as much as a second call, because
+	// the response waits for the replica.
+	Acquires bool
 	// RejectLate has the call wait in the queue before it is rejected. It is for gRPC calls that are parsed
 	// either way. An early rejection would only bring the next call sooner.
 	RejectLate bool
