@@ -26,7 +26,7 @@ var (
 
 	// ErrOverloaded matches (errors.Is) the error of a call that a node rejected because it is
 	// overloaded. The error matches ErrUndecided too. The node counted nothing, and the client
-	// doesn't retry the call.
+	// doesn't retry the call. If the client had first tried another node, that try may have been counted.
 	ErrOverloaded = errors.New("client: the limiter is overloaded")
 
 	// ErrRunning matches (errors.Is) the error of a call for a run that is going on already and that this call must

@@ -6,7 +6,9 @@ import (
 	"errors"
 	"log/slog"
 	"slices"
+	"strconv"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -227,6 +229,43 @@ func TestRejectionWithoutDetailsInAStream(t *testing.T) {
 		got := callKinds["Check"].flood(t, c, cluster.Key(0), 30)
 		if calls := len(cluster.Calls("Check")); got.rejected != 30 || calls != 30 || bare.Load() == 0 {
 			t.Errorf("%+v after %d calls, of which %d got no details", got, calls, bare.Load())
+		}
+	})
+}
+
+func TestAnOverloadedNodeGetsFewerMessages(t *testing.T) {
+	bubble(t, func(t *testing.T, limiter *fakelimiter.Limiter) {
+		limiter.Units = 1000
+		c := newClient(t, limiter, client.WithTimeout(time.Second))
+		// messages returns how many carry 100 checks, which are 2 ms apart, to a slow node.
+		messages := func() int {
+			limiter.Before("Check", func(context.Context, proto.Message) error {
+				time.Sleep(10 * time.Millisecond)
+				return nil
+			})
+			var callers sync.WaitGroup
+			for i := range 100 {
+				callers.Go(func() { mustCheck(t, c, strconv.Itoa(i)) })
+				time.Sleep(2 * time.Millisecond)
+			}
+			callers.Wait()
+			calls, arrivals := limiter.Calls("Check"), map[time.Time]bool{}
+			for _, call := range calls[len(calls)-100:] {
+				arrivals[call.Time] = true
+			}
+			return len(arrivals)
+		}
+		mustCheck(t, c, "k")
+		before := messages()
+		limiter.Before("Check", reject)
+		for range 10 { // on each of the client's streams
+			_, err := c.Check(t.Context(), client.CheckRequest{Key: "k"})
+			wantOverloaded(t, err)
+		}
+		during := messages()
+		pass(11 * time.Second)
+		if after := messages(); before != 100 || during > before/4 || after != 100 {
+			t.Errorf("%d messages before the rejection, %d right after it, and %d later", before, during, after)
 		}
 	})
 }

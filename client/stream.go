@@ -34,6 +34,8 @@ type stream struct {
 	queued   *message   // the next to be written; nil: nothing waits
 	sent     map[uint64]*message
 	lastSent uint64 // sequence of the last message that was sent; 0: none was
+
+	rejectedAt time.Time // when the node last said that it is overloaded
 }
 
 // A message is the tries whose checks travel together. It has the one timer that all of them need.
@@ -128,7 +130,9 @@ func (s *stream) read(wire grpc.ClientStream) error {
 		if m == nil {
 			continue
 		}
-		res.explainRejections()
+		if res.explainRejections() {
+			s.noteRejection()
+		}
 		complete := len(res.results) == len(m.tries)
 		for i, t := range m.tries {
 			switch {
@@ -142,9 +146,15 @@ func (s *stream) read(wire grpc.ClientStream) error {
 	}
 }
 
+func (s *stream) noteRejection() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.rejectedAt = time.Now()
+}
+
 // explainRejections gives each check of a rejected message the full error. To save time, an
 // overloaded node sends that only for the first few checks, and a bare status code for the others.
-func (m *streamResponse) explainRejections() {
+func (m *streamResponse) explainRejections() (found bool) {
 	var rejection *Error
 	for i := range m.results {
 		switch e := m.results[i].err; {
@@ -155,6 +165,7 @@ func (m *streamResponse) explainRejections() {
 			*e = *rejection
 		}
 	}
+	return rejection != nil
 }
 
 // takeSent removes the message with this sequence, which was just answered, from s, stops its timer and returns it. From

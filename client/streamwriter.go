@@ -14,6 +14,11 @@ const (
 	enoughChecks = 64
 	maxWait      = time.Millisecond
 
+	// For overloadMemory after a rejection, a message waits for an eighth of its callers' time, up to
+	// overloadWait. A node's work depends more on the number of messages than on that of checks.
+	overloadWait   = 20 * time.Millisecond
+	overloadMemory = 10 * time.Second
+
 	// After such a wait the callers that just got their answers run first, as many of them ask again at once: the
 	// writer yields the processor up to maxYields times, as long as each time brings minPerYield further checks. One
 	// yield takes as long as all goroutines that are ready. Without the yields a message has a fifth to a quarter fewer
@@ -25,8 +30,8 @@ const (
 	maxBatchTimeout = 10 * time.Minute
 )
 
-// write sends the queued messages, one after the other. If mustWait says so, it first waits for an answer, for maxWait
-// at most. It blocks until the stream has ended, or has retired and sent its last message. ended gets the result of
+// write sends the queued messages, one after the other. If beginWait says so, it first waits for an answer.
+// It blocks until the stream has ended, or has retired and sent its last message. ended gets the result of
 // read, and must have room for it: write leaves it there for the caller. write locks s.mu as needed, and calls CloseSend itself
 // after the last message. Only run may call it, once.
 func (s *stream) write(wire grpc.ClientStream, ended chan error) {
@@ -41,8 +46,8 @@ func (s *stream) write(wire grpc.ClientStream, ended chan error) {
 			return
 		}
 		runtime.Gosched() // callers that are about to ask join this message
-		if s.mustWait() {
-			timer.Reset(maxWait)
+		if wait := s.beginWait(); wait > 0 {
+			timer.Reset(wait)
 			select {
 			case <-s.proceed:
 			case <-timer.C:
@@ -73,14 +78,25 @@ func (s *stream) wakeWriter() {
 	}
 }
 
-// mustWait reports whether the queued message is to wait for the answer to the one before. It locks s.mu, and does not wait
-// itself. If it returns true, the next call of proceedLocked sends an element to s.proceed, and the writer must call endWait
-// after its wait.
-func (s *stream) mustWait() bool {
+// beginWait returns how long the queued message may wait for the answer to the one before. Unless
+// that is 0, proceedLocked signals s.proceed, and the writer must call endWait after its wait.
+func (s *stream) beginWait() time.Duration {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.awaiting = s.sent[s.lastSent] != nil && s.queued != nil && len(s.queued.tries) < enoughChecks && !s.closed
-	return s.awaiting
+	if !s.awaiting {
+		return 0
+	}
+	if s.rejectedAt.IsZero() || time.Since(s.rejectedAt) > overloadMemory {
+		return maxWait
+	}
+	now, wait := time.Now(), overloadWait
+	for _, t := range s.queued.tries {
+		if t != nil {
+			wait = min(wait, t.call.limit.left(now)/8)
+		}
+	}
+	return max(wait, maxWait)
 }
 
 // proceedLocked ends the writer's wait for an answer, if it waits. It does not block. s.mu must be locked.
@@ -91,7 +107,7 @@ func (s *stream) proceedLocked() {
 	}
 }
 
-// endWait ends the wait that mustWait has announced: it clears s.awaiting and empties s.proceed for the next. The writer must
+// endWait ends the wait that beginWait has announced: it clears s.awaiting and empties s.proceed for the next. The writer must
 // call it after each such wait, whatever ended that. It locks s.mu, and does not block.
 func (s *stream) endWait() {
 	s.mu.Lock()
