@@ -41,6 +41,15 @@ func (c *Call) admit(items []Item) error {
 	return errRejected
 }
 
+// rejectIfOverloaded is for a single call that has run out of time with nothing counted. On an
+// overloaded node that is a rejection too, or callers would take it for an outage and retry.
+func (c *Call) rejectIfOverloaded() bool {
+	if !c.rejected && c.list == "" && c.request != nil && c.service.Admission.IsOverloaded() {
+		c.CountRefusal(1)
+	}
+	return c.rejected && c.list == ""
+}
+
 // Await blocks until the call may start, and returns false if it is rejected. Only a port that
 // submits a batch before parsing it needs to call Await.
 func (c *Call) Await(r *admission.Request) bool {

@@ -86,7 +86,7 @@ func (c *Call) decideInGroups(group []resolved, items []Item, results []Result, 
 			turn.Share()
 		}
 		if c.ctx.Err() != nil {
-			return expired(c.list != "" && items[0].Rule == nil)
+			return c.expired(c.list != "" && items[0].Rule == nil)
 		}
 		some := group[:min(len(group), len(items)-first)]
 		for i := range some {

@@ -46,6 +46,8 @@ func (c *Call) errorOf(a *peer.Answer, place int) error {
 		text := "no node decided within the deadline"
 		if why := c.service.WhyUndecided(); why != "" {
 			text += "; the node that was asked says: " + why
+		} else if c.rejectIfOverloaded() {
+			return errRejected
 		}
 		return rpcerror.Unavailable(text)
 	case a.Unknown:
@@ -61,7 +63,10 @@ func (c *Call) errorOf(a *peer.Answer, place int) error {
 }
 
 // expired returns the error for a call whose caller waits no longer. Of a batch a part may have been decided.
-func expired(batch bool) error {
+func (c *Call) expired(batch bool) error {
+	if c.rejectIfOverloaded() {
+		return errRejected
+	}
 	if batch {
 		return rpcerror.Unavailable("the call ended before all of it was decided")
 	}

@@ -31,7 +31,7 @@ func (c *Call) WithOrganization(item Item) (Result, error) {
 
 func (c *Call) decideWithOrganization(item Item) (Result, error) {
 	if c.ctx.Err() != nil {
-		return Result{}, expired(false)
+		return Result{}, c.expired(false)
 	}
 	var (
 		both         [2]resolved

@@ -15,7 +15,7 @@ import (
 // caller still ends the call.
 func (c *Call) Together(items []Item, results []Result) error {
 	if c.ctx.Err() != nil {
-		return expired(false)
+		return c.expired(false)
 	}
 	if err := c.checkTogether(items); err != nil {
 		return err

@@ -1,0 +1,51 @@
+package decide
+
+import (
+	"context"
+	"testing"
+	"time"
+
+	"github.com/overten/sluice/internal/racetest"
+	"github.com/overten/sluice/limiter"
+	"github.com/overten/sluice/server/internal/admission"
+	"github.com/overten/sluice/server/internal/admission/admissiontest"
+	"github.com/overten/sluice/server/metrics"
+)
+
+func TestACallThatRunsOutOfTimeOnAnOverloadedNodeIsRejected(t *testing.T) {
+	for _, test := range []struct {
+		overloaded, expired bool
+		outage              string
+		rejected            bool
+	}{
+		{},
+		{expired: true},
+		{overloaded: true, rejected: true},
+		{overloaded: true, expired: true, rejected: true},
+		{overloaded: true, outage: "a peer is unreachable"},
+	} {
+		racetest.Bubble(t, func(t *testing.T) {
+			now, node := limiter.Instant(time.Hour), admissiontest.New()
+			defer time.Sleep(time.Second) // for the last rounds
+			defer node.SetRound(0)
+			s := newService(t, &now, func(c *Config) {
+				c.Cluster, c.Admission = new(flowRecorder), node.Controller
+				c.WhyUndecided = func() string { return test.outage }
+			})
+			if test.overloaded {
+				defer node.Saturate()()
+			}
+			ctx, cancel := context.WithCancel(t.Context())
+			defer cancel()
+			if test.expired {
+				cancel()
+			}
+			r := &admission.Request{Context: ctx, Flow: new(admission.Flow), Arrived: time.Now(), Timeout: time.Second}
+			c := s.Begin(r, metrics.Check, "")
+			_, err := c.One(Item{Key: "key", MayBeReport: true}) // which always gets past the queue
+			if c.End(&err); err == nil || IsRejection(err) != test.rejected || c.Rejected() != test.rejected {
+				t.Errorf("%+v: %v", test, err)
+			}
+		})
+	}
+}
