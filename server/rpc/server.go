@@ -141,7 +141,7 @@ func (s *Server) Serve(lis net.Listener) error {
 	defer stop()
 	go s.followReadiness(ctx)
 	go s.open.closeStalled(ctx, s.service.draining, s.service.decider.Log)
-	err := s.grpc.Serve(fairListener{s.turns.PaceAccepts(lis, turns.WithHandshakes), &s.open, s.turns, s.service.admission})
+	err := s.grpc.Serve(fairListener{s.turns.PaceAccepts(lis), &s.open, s.turns, s.service.admission})
 	if errors.Is(err, grpc.ErrServerStopped) {
 		return nil
 	}

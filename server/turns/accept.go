@@ -11,7 +11,12 @@ const (
 // PaceAccepts returns a listener that takes turns with the open connections. A burst of new ones
 // then waits in the kernel. Otherwise all their handshakes would be in the runtime's queue at once,
 // ahead of every request. Only one goroutine may call Accept.
-func (s *Scheduler) PaceAccepts(lis net.Listener, perTurn int) net.Listener {
+func (s *Scheduler) PaceAccepts(lis net.Listener) net.Listener {
+	return s.PaceAcceptsBy(lis, WithHandshakes)
+}
+
+// PaceAcceptsBy is PaceAccepts with the given number of connections in each turn.
+func (s *Scheduler) PaceAcceptsBy(lis net.Listener, perTurn int) net.Listener {
 	return &pacedListener{Listener: lis, scheduler: s, perTurn: perTurn}
 }
 

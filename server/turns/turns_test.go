@@ -257,7 +257,7 @@ func TestABurstOfConnectionsIsAcceptedInTurns(t *testing.T) {
 		const turns = 10
 		n := newBusyNode()
 		n.connectFloods(ports["gRPC"], 50)
-		lis, began := n.PaceAccepts(oneConn{}, WithHandshakes), time.Now()
+		lis, began := n.PaceAccepts(oneConn{}), time.Now()
 		for range turns*WithHandshakes + 1 {
 			_, _ = lis.Accept()
 		}
