@@ -262,7 +262,7 @@ func TestAnOverloadedNodeGetsFewerMessages(t *testing.T) {
 			_, err := c.Check(t.Context(), client.CheckRequest{Key: "k"})
 			wantOverloaded(t, err)
 		}
-		during := messages()
+		during := messages() // about one in 20 ms on each of two streams
 		pass(11 * time.Second)
 		if after := messages(); before != 100 || during > before/4 || after != 100 {
 			t.Errorf("%d messages before the rejection, %d right after it, and %d later", before, during, after)

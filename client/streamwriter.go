@@ -92,7 +92,7 @@ func (s *stream) beginWait() time.Duration {
 	}
 	now, wait := time.Now(), overloadWait
 	for _, t := range s.queued.tries {
-		if t != nil {
+		if t != nil && !t.call.ended.Load() {
 			wait = min(wait, t.call.limit.left(now)/8)
 		}
 	}
