@@ -35,6 +35,7 @@ surge:
   paths: [check, acquire, ratelimit, auth]
   nodes: 3
   busy_loops: 3
+  http_busy_loops: 7
   deadline: 100ms
   for: 4s
   phases:

@@ -75,7 +75,7 @@ func (b *bench) reportSurges(ctx context.Context, s scenario.Scenario, report io
 
 // measureSurge returns the outcome of today's build, and then that of the other build if -before is set.
 func (b *bench) measureSurge(ctx context.Context, s scenario.Scenario, path surge.Path) ([]*surgeOutcome, error) {
-	config := surge.Config{Plan: b.overridden(*s.Surge), Path: path, Sluice: b.today.sluice, Dir: b.dir}
+	config := surge.Config{Plan: b.overridden(s.Surge.On(path)), Path: path, Sluice: b.today.sluice, Dir: b.dir}
 	name := s.Name + "-" + string(path)
 	outcomes := []*surgeOutcome{newSurgeOutcome(name, config)}
 	if b.before != "" {

@@ -15,6 +15,9 @@ type Plan struct {
 	For       time.Duration `yaml:"for"`        // the length of a phase
 	Phases    []Phase       `yaml:"phases"`
 
+	// HTTPBusyLoops replaces BusyLoops for an HTTP path unless it is 0. The load generator can send
+	// fewer calls there, so it needs slower nodes.
+	HTTPBusyLoops int `yaml:"http_busy_loops"`
 	// Conns is the number of connections to all nodes together. 0 means 12 for gRPC, and for HTTP
 	// as many as calls can be in flight.
 	Conns int `yaml:"conns"`
@@ -34,8 +37,8 @@ func (p Plan) Validate() error {
 	if p.Nodes < 1 || p.Deadline <= 0 || p.For <= 0 || len(p.Phases) == 0 || len(p.Paths) == 0 {
 		return errors.New("nodes, deadline and for must be above 0, and paths and phases must not be empty")
 	}
-	if p.BusyLoops < 0 || p.Conns < 0 || p.Capacity < 0 {
-		return errors.New("busy_loops, conns and capacity must not be negative")
+	if p.BusyLoops < 0 || p.HTTPBusyLoops < 0 || p.Conns < 0 || p.Capacity < 0 {
+		return errors.New("busy_loops, http_busy_loops, conns and capacity must not be negative")
 	}
 	taken := map[string]bool{"": true, ControlPhase: true}
 	for _, phase := range p.Phases {
@@ -50,6 +53,14 @@ func (p Plan) Validate() error {
 		}
 	}
 	return nil
+}
+
+// On returns the plan with the BusyLoops of a path.
+func (p Plan) On(path Path) Plan {
+	if path == Auth {
+		p.BusyLoops = cmp.Or(p.HTTPBusyLoops, p.BusyLoops)
+	}
+	return p
 }
 
 // rates returns the calls a second of each phase.
