@@ -191,3 +191,20 @@ func TestHTTPCallersThatSendAgainAtOnceAreSlowedDown(t *testing.T) {
 		}
 	})
 }
+
+func TestARequestThatIsInvalidAfterQueuingLeavesNothingBehind(t *testing.T) {
+	onSlowNode(t, func(t *testing.T, n *slowNode) {
+		c := n.connect(nil)
+		time.AfterFunc(100*time.Millisecond, n.cpu.Stall())
+		if got := c.exchange(authRequest("GET", "wait=1s&lease=maybe", "k")); got.status != http.StatusBadRequest {
+			t.Errorf("the invalid request: %+v", got)
+		}
+		time.Sleep(2 * time.Second) // the next request must not inherit the deadline
+		if got := c.exchange(authRequest("GET", "wait=1s", "k")); got.status != http.StatusOK {
+			t.Errorf("the next request: %+v", got)
+		}
+		if queued, used := n.cpu.Queued(), n.take("k", 0); queued != 0 || used != 1 {
+			t.Errorf("%d calls are queued, and the key has used %d", queued, used)
+		}
+	})
+}

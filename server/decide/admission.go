@@ -44,10 +44,14 @@ func (c *Call) admit(items []Item) error {
 // rejectIfOverloaded is for a single call that has run out of time with nothing counted. On an
 // overloaded node that is a rejection too, or callers would take it for an outage and retry.
 func (c *Call) rejectIfOverloaded() bool {
-	if !c.rejected && c.list == "" && c.request != nil && c.service.Admission.IsOverloaded() {
+	if !c.rejected && c.list == "" && c.isOnOverloadedNode() {
 		c.CountRefusal(1)
 	}
 	return c.rejected && c.list == ""
+}
+
+func (c *Call) isOnOverloadedNode() bool {
+	return c.request != nil && c.service.Admission.IsOverloaded()
 }
 
 // Await blocks until the call may start, and returns false if it is rejected. Only a port that
@@ -146,11 +150,11 @@ func (s *Service) Reject(ctx context.Context, method metrics.Method, now time.Ti
 	return errRejected
 }
 
-// RejectEarly reports whether a port should reject a single call for key without parsing it, and
-// counts the rejection. Otherwise the call goes through admission as usual.
+// RejectEarly reports whether a port should respond to a rejected single call for key without parsing
+// it, and counts the rejection. Otherwise the call's handler must run as usual.
 func (s *Service) RejectEarly(r *admission.Request, method metrics.Method, key string) bool {
 	now := s.Admission.Now()
-	if s.denied.has(&Item{Key: key}, s.Now()) && !r.IsStale(now) || !s.Admission.Rejects(r, now) {
+	if s.denied.has(&Item{Key: key}, s.Now()) && !r.IsStale(now) || r.WasPaused() {
 		return false
 	}
 	_ = s.Reject(r.Context, method, now)

@@ -14,15 +14,18 @@ import (
 
 func TestACallThatRunsOutOfTimeOnAnOverloadedNodeIsRejected(t *testing.T) {
 	for _, test := range []struct {
-		overloaded, expired bool
-		outage              string
-		rejected            bool
+		overloaded, expired, batch bool
+		outage                     string
+		rejected                   bool
 	}{
 		{},
 		{expired: true},
 		{overloaded: true, rejected: true},
 		{overloaded: true, expired: true, rejected: true},
 		{overloaded: true, outage: "a peer is unreachable"},
+		{batch: true},
+		{batch: true, overloaded: true, rejected: true},
+		{batch: true, overloaded: true, outage: "a peer is unreachable"},
 	} {
 		racetest.Bubble(t, func(t *testing.T) {
 			now, node := limiter.Instant(time.Hour), admissiontest.New()
@@ -41,9 +44,13 @@ func TestACallThatRunsOutOfTimeOnAnOverloadedNodeIsRejected(t *testing.T) {
 				cancel()
 			}
 			r := &admission.Request{Context: ctx, Flow: new(admission.Flow), Arrived: time.Now(), Timeout: time.Second}
-			c := s.Begin(r, metrics.Check, "")
+			method, isRejection := metrics.Check, IsRejection
+			if test.batch {
+				method, isRejection = metrics.CheckStream, func(err error) bool { return err.Error() == Overloaded().Error() }
+			}
+			c := s.Begin(r, method, "")
 			_, err := c.One(Item{Key: "key", MayBeReport: true}) // which always gets past the queue
-			if c.End(&err); err == nil || IsRejection(err) != test.rejected || c.Rejected() != test.rejected {
+			if c.End(&err); err == nil || isRejection(err) != test.rejected || c.Rejected() != test.rejected {
 				t.Errorf("%+v: %v", test, err)
 			}
 		})

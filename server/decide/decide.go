@@ -313,12 +313,16 @@ func (c *Call) ask(results []Result, together bool) (forwarded bool) {
 	}
 	wall := c.service.Now()
 	var overloaded error // the same for all checks of a batch that are refused
+	// Checks that run out of time are rejections too, unless an outage explains that.
+	lateFromOverload := c.list != "" && c.isOnOverloadedNode() &&
+		slices.ContainsFunc(answers, func(a peer.Answer) bool { return a.Undecided }) && c.service.WhyUndecided() == ""
 	for i := range answers {
 		d, a := &c.deferred[i], &answers[i]
 		r, item := &results[d.place], &Item{RequestID: d.requestID}
 		forwarded = forwarded || a.Forwarded
+		rejected := errors.Is(a.Err, cluster.ErrOverloaded) || a.Undecided && lateFromOverload
 		switch {
-		case c.list != "" && !together && d.lease == nil && !d.ofRule && errors.Is(a.Err, cluster.ErrOverloaded):
+		case c.list != "" && !together && d.lease == nil && !d.ofRule && rejected:
 			if overloaded == nil {
 				overloaded = Overloaded()
 				c.CountRefusal(c.items)

@@ -50,7 +50,7 @@ type authRequest struct {
 // auth serves /v1/auth. It decides a request of the gateway's client by the headers that the gateway passes on. w must be the
 // *exchange that wrap makes. It blocks for the decision, and always writes the answer: 200 lets the request pass.
 func (s *Server) auth(w http.ResponseWriter, r *http.Request) {
-	noteParsed(r)
+	ctx := noteParsed(r)
 	a, err := s.readRequest(r, w.(*exchange).key)
 	if err != nil {
 		s.setDefaults(w)
@@ -66,7 +66,11 @@ func (s *Server) auth(w http.ResponseWriter, r *http.Request) {
 		identify(w, r, a.item.Key) // the request id may hold the key without its scope
 	}
 	var result decide.Result
-	ctx := s.arrival(r, a.item.Key, a.wait)
+	if ctx == nil {
+		ctx = s.arrival(r, a.item.Key, a.wait)
+	} else {
+		ctx.Context = withTrace(r)
+	}
 	deadline, _ := ctx.Deadline()
 	if a.lease {
 		result, err = s.admitRun(ctx, deadline, w, a)

@@ -25,17 +25,19 @@ const (
 // connection that seems silent.
 const maxShedding = headerTimeout / 2
 
-// A sheddingConn rejects requests for /v1/auth before net/http sees them. That halves the cost of a
-// rejection, which would otherwise be too close to that of a decision to help an overloaded node.
+// A sheddingConn queues and rejects requests for /v1/auth before net/http sees them. That halves the
+// cost of a rejection, which would otherwise be too close to that of a decision to help an overloaded
+// node. Waiting is also cheaper here than in a handler.
 //
 // It takes only a request that arrives whole and alone, while net/http is between requests. It passes
 // on everything else unchanged.
 type sheddingConn struct {
 	net.Conn
-	server   *Server
-	position atomic.Int32 // net/http also reads while a handler runs
+	server    *Server
+	position  atomic.Int32                      // net/http also reads while a handler runs
+	submitted atomic.Pointer[admission.Request] // for the header of the last read, if any
 
-	// Set when the node is first overloaded.
+	// Set when the node is first busy.
 	remote   string
 	socket   net.Conn // below TLS
 	response []byte
@@ -45,6 +47,9 @@ func (c *sheddingConn) Read(p []byte) (int, error) {
 	var since time.Time // of the first rejection
 	for {
 		n, err := c.Conn.Read(p)
+		if n > 0 {
+			c.submitted.Store(nil)
+		}
 		if err != nil || !isOneAuthHeader(p[:n]) {
 			if n > 0 {
 				c.position.Store(anywhere)
@@ -56,7 +61,9 @@ func (c *sheddingConn) Read(p []byte) (int, error) {
 		}
 		if !since.IsZero() && time.Since(since) > maxShedding || !c.shed(p[:n]) {
 			c.position.Store(afterHeader)
-			c.server.Decider.Admission.HoldIfBehind()
+			if c.submitted.Load() == nil {
+				c.server.Decider.Admission.HoldIfBehind()
+			}
 			return n, nil
 		}
 		if since.IsZero() {
@@ -69,10 +76,11 @@ func (c *sheddingConn) Read(p []byte) (int, error) {
 	}
 }
 
-// shed reports whether a request is rejected, and if so prepares c.response.
+// shed reports whether a request is rejected, and if so prepares c.response. It blocks while the
+// request is queued.
 func (c *sheddingConn) shed(header []byte) bool {
 	decider := c.server.Decider
-	if !decider.Admission.IsOverloaded() || c.position.Load() != betweenRequests {
+	if !decider.Admission.IsBusy() || c.position.Load() != betweenRequests {
 		return false
 	}
 	r, ok := scanRequest(string(header))
@@ -86,16 +94,30 @@ func (c *sheddingConn) shed(header []byte) bool {
 	if r.lease {
 		method = metrics.Acquire
 	}
-	request := admission.Request{
+	request := &admission.Request{
 		Context: context.Background(), Flow: c.server.flows.of(c.remote, r.key),
 		Arrived: decider.Admission.Arrival(c.socket), Timeout: r.wait, Acquires: r.lease,
 	}
-	if !decider.RejectEarly(&request, method, r.key) {
+	if c.awaitTurn(request) || !decider.RejectEarly(request, method, r.key) {
+		c.submitted.Store(request)
 		return false
 	}
-	decider.Admission.HoldResponse(&request, admission.UnparsedHTTP)
+	decider.Admission.HoldResponse(request, admission.UnparsedHTTP)
 	c.response = c.server.appendRejection(c.response[:0], &r)
 	return true
+}
+
+// awaitTurn submits a request, and reports whether it may go on.
+func (c *sheddingConn) awaitTurn(request *admission.Request) bool {
+	controller := c.server.Decider.Admission
+	if !controller.Submit(request, 1, 0, controller.Now()) || !request.AwaitTurn() {
+		return false
+	}
+	_, hungUp := httpbody.PeekAfterHangUp(c.socket, nil)
+	if hungUp {
+		request.Abandon()
+	}
+	return !hungUp
 }
 
 func (c *sheddingConn) respond() error {
@@ -157,8 +179,13 @@ func addSheddingConns(s *http.Server) {
 
 // noteParsed tells a request's connection that net/http has parsed its header. net/http reads only
 // when it needs more, so that header ended in the last read.
-func noteParsed(r *http.Request) {
-	if c, ok := r.Context().Value(sheddingConnKey{}).(*sheddingConn); ok && r.Body == http.NoBody {
-		c.position.CompareAndSwap(afterHeader, betweenRequests)
+//
+// It returns what the connection has submitted for admission, or nil.
+func noteParsed(r *http.Request) *admission.Request {
+	c, ok := r.Context().Value(sheddingConnKey{}).(*sheddingConn)
+	if !ok || r.Body != http.NoBody {
+		return nil
 	}
+	c.position.CompareAndSwap(afterHeader, betweenRequests)
+	return c.submitted.Swap(nil)
 }

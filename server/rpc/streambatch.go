@@ -26,6 +26,7 @@ type streamBatch struct {
 // arrive begins the call of a batch that was received, and submits it for admission. by is its stream.
 func (s *streamBatch) arrive(by *batches) (accepted bool) {
 	in, r := &s.request, untappedRequest(by.stream.Context())
+	r.Streamed = true
 	if timeout := time.Duration(in.timeoutMs) * time.Millisecond; timeout > 0 {
 		if _, hasDeadline := r.Context.Deadline(); !hasDeadline || timeout < r.Timeout {
 			r.Timeout = timeout

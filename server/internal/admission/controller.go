@@ -49,6 +49,9 @@ func (c *Controller) Close() { c.poller.Close() }
 // IsOverloaded reports whether the node was overloaded when it last got a call.
 func (c *Controller) IsOverloaded() bool { return c.overloaded.Load() }
 
+// IsBusy reports whether a call that arrives now may have to wait, or be rejected.
+func (c *Controller) IsBusy() bool { return c.overloaded.Load() || c.budget.Load() < callCost }
+
 // Queued returns how many calls are waiting.
 func (c *Controller) Queued() int {
 	c.mu.Lock()
@@ -62,8 +65,11 @@ func (c *Controller) Now() time.Time { return c.lag.now() }
 func costOf(checks int) int { return callCost + max(checks-1, 0) }
 
 func (r *Request) cost(checks int) int {
-	if r.Acquires {
+	switch {
+	case r.Acquires:
 		return costOf(checks) + callCost
+	case r.Streamed:
+		return costOf(checks) - callCost + messageCost
 	}
 	return costOf(checks)
 }
@@ -98,19 +104,6 @@ func (c *Controller) submitBusy(r *Request, size backlog, now time.Time) bool {
 		c.startPacingLocked()
 	}
 	return true
-}
-
-// Rejects reports whether an overloaded node rejects a single call at once. If not, the call still
-// has to be submitted.
-func (c *Controller) Rejects(r *Request, now time.Time) bool {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if !c.queue.isOverloaded(now) {
-		return false
-	}
-	accepted, _ := c.queue.judge(r, backlog{cost: r.cost(1), calls: 1}, now)
-	r.rejected = !accepted
-	return r.rejected
 }
 
 // spend takes cost from the round's budget, if there is enough.

@@ -33,6 +33,10 @@ func (f *Flow) isSteady(now time.Time) bool {
 	return established && !f.hasFlooded(now) && now.Sub(f.caughtUpAt) < time.Second
 }
 
+func (f *Flow) hasLongBacklog() bool {
+	return f.jobs.len() > floodCalls && f.backlog.cost > floodCalls*callCost
+}
+
 func (f *Flow) hasFlooded(now time.Time) bool { return now.Sub(f.floodedAt) < 30*time.Second }
 
 // excess returns how much more the flow has recently asked for than it got.

@@ -54,5 +54,10 @@ func (p *pace) timeFor(cost int) time.Duration {
 	return time.Duration(float64(cost) / p.cost * p.seconds * float64(time.Second))
 }
 
+// workIn is the inverse of timeFor.
+func (p *pace) workIn(d time.Duration) int {
+	return int(p.cost * d.Seconds() / max(p.seconds, longestRound.Seconds())) // a few rounds prove little
+}
+
 // endsIn returns how many jobs the node ends in so much time.
 func (p *pace) endsIn(d time.Duration) int { return int(p.recent * d.Seconds() / paceMemory.Seconds()) }

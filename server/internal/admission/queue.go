@@ -7,14 +7,19 @@ import (
 
 // Work is measured in checks of a batch.
 const (
-	callCost = 32            // of a call with one check, most of which is spent on the protocol
-	quantum  = 16 * callCost // that a flow gets before it is the next one's turn
+	callCost    = 32            // of a call with one check, most of which is spent on the protocol
+	messageCost = callCost / 4  // of a stream's message with one check
+	quantum     = 16 * callCost // that a flow gets before it is the next one's turn
 )
 
 const (
 	// A node with time to spare takes the budget of idleRounds at once, as each poll costs CPU time.
 	idleRounds = 8
 	fastRound  = time.Millisecond
+
+	// A busy node that rejects nothing lets its rounds last for busyRound. Shorter ones would cost it
+	// capacity, because it reads and writes fewer calls at once.
+	busyRound = 4 * time.Millisecond
 
 	// Calls get a share of the CPU next to other work that never ends, such as reading floods or
 	// collecting garbage. A round's CPU time beyond slowestCall for each call has gone to such work, and
@@ -75,7 +80,7 @@ func (q *queue) push(j *job, size backlog, now time.Time) {
 		q.flows.push(f)
 	}
 	f.jobs.push(j)
-	if q.flows.len() >= manyFlows && f.jobs.len() > floodCalls {
+	if q.flows.len() >= manyFlows && f.hasLongBacklog() {
 		f.floodedAt = now
 	}
 }
@@ -147,7 +152,11 @@ func (q *queue) nextBudget(processors int, cpu time.Duration, now time.Time) int
 		return idleRounds * calls * callCost
 	}
 	otherWork := max(cpu-time.Duration(q.budget/callCost)*slowestCall, 0)
-	return min(calls+int(otherWork/usualCall), idleRounds*calls) * callCost
+	budget := (calls + int(otherWork/usualCall)) * callCost
+	if now.Sub(q.rejectedAt) >= calmAfter && q.pace.round < 2*busyRound {
+		budget = max(budget, q.pace.workIn(busyRound))
+	}
+	return min(budget, idleRounds*calls*callCost)
 }
 
 // serve grants up to budget to the first jobs of a list, and returns how much it has granted. A

@@ -150,6 +150,26 @@ func TestAGatewayWorksOffItsBacklogNextToManyFloods(t *testing.T) {
 	}
 }
 
+// The stream sends more messages than any flood gets calls served, but they take less CPU time.
+func TestAStreamOfSingleChecksIsServedNextToFloods(t *testing.T) {
+	s := newSim(t)
+	s.stopEvery, s.stopFor = 100*ms, 75*ms
+	s.add(8, 0, time.Second, func(c *caller) { c.window = 80 })
+	stream := s.add(1, 0.3*s.capacity(1)/4, time.Second, func(c *caller) { c.streamed = true })
+	s.run(10 * time.Second)
+	s.finish()
+	wantAllServed(t, "the stream", stream)
+}
+
+func TestABusyNodeSpendsLittleOnEndingRounds(t *testing.T) {
+	s := newSim(t)
+	s.callTime, s.otherWork, s.trips = 20*time.Microsecond, 200*time.Microsecond, 0
+	callers := s.add(8, 0, time.Second, func(c *caller) { c.window = 32 })
+	s.run(2 * time.Second)
+	s.finish()
+	wantServed(t, callers, 0.9*2*s.capacity(1))
+}
+
 func TestOtherWorkDoesNotStarveCalls(t *testing.T) {
 	s := newSim(t)
 	s.otherWork = 20 * ms

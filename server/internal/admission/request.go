@@ -29,6 +29,8 @@ type Request struct {
 	// Acquires says that the call asks for a lease. That costs about as much as a second call, because
 	// the response waits for the replica.
 	Acquires bool
+	// Streamed says that this is a message of a stream, which costs much less than a call.
+	Streamed bool
 	// RejectLate has the call wait in the queue before it is rejected. It is for gRPC calls that are parsed
 	// either way. An early rejection would only bring the next call sooner.
 	RejectLate bool
@@ -82,23 +84,47 @@ func (r *Request) IsSubmitted() bool { return r.controller != nil }
 // FoundBusy reports whether the node was busy when the request was submitted. Only then can Wait block.
 func (r *Request) FoundBusy() bool { return r.job != nil || r.rejected }
 
-// Wait blocks until a submitted request may start. It returns false if the request is rejected.
+// Wait blocks until a submitted request may start, and starts it. It returns false if the request is
+// rejected.
 func (r *Request) Wait() bool {
+	if !r.AwaitTurn() {
+		return false
+	}
+	if r.job != nil {
+		r.job.inFlight = true
+		r.controller.queue.pace.inFlight.Add(1)
+	}
+	return true
+}
+
+// AwaitTurn is Wait for a port that has yet to parse the call. The request doesn't start, so the port
+// may drop it, or replace its Context.
+func (r *Request) AwaitTurn() bool {
 	if r.rejected {
 		return false
 	}
 	if r.job == nil {
 		return time.Since(r.Arrived) <= shareOf(r.Timeout, maxShare)
 	}
-	<-r.job.changed
+	if r.job.started.IsZero() {
+		<-r.job.changed
+	}
 	r.job.started = time.Now()
 	if r.rejected = r.job.rejected.Load() || r.job.started.Sub(r.Arrived) > r.job.maxWait; r.rejected {
 		r.Leave()
-		return false
 	}
-	r.job.inFlight = true
-	r.controller.queue.pace.inFlight.Add(1)
-	return true
+	return !r.rejected
+}
+
+// Abandon rejects a request after AwaitTurn, because its caller has given up without ending its context.
+func (r *Request) Abandon() {
+	r.rejected = true
+	c, now := r.controller, time.Now()
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.queue.tolerances.of(r).lower(now)
+	c.queue.noteRejection(r, r.cost(1), now)
+	c.overloaded.Store(c.queue.isOverloaded(now))
 }
 
 // WasPaused reports whether a rejected request became late in a pause of the node, and not through

@@ -76,7 +76,7 @@ func weigh(cost int, timeout time.Duration) int64 {
 func (q *queue) isFull() bool { return q.backlog.calls >= maxCalls+q.budget/callCost }
 
 // pauses reports whether the node should stop reading a flow's calls for now.
-func (q *queue) pauses(f *Flow) bool { return q.isFull() && f.jobs.len() > floodCalls }
+func (q *queue) pauses(f *Flow) bool { return q.isFull() && f.hasLongBacklog() }
 
 // noteRejection makes the node overloaded, unless a single pause explains the rejection: the call has
 // waited for long although few are queued, and that has only just begun to happen.

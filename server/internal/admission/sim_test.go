@@ -40,6 +40,7 @@ type caller struct {
 	givesUp    time.Duration // if that is earlier than the timeout that it sends
 	remote     time.Duration // that a started call waits without using the CPU
 	sequential bool
+	streamed   bool
 
 	next     time.Time
 	inFlight int
@@ -157,8 +158,9 @@ func (s *sim) round() {
 func (s *sim) arrive(from *caller, at time.Time) {
 	s.use(s.callTime / 6)
 	c := &simCall{Context: context.Background(), sim: s, caller: from}
-	r := &Request{Context: c, Flow: &from.flow, Arrived: at, Timeout: from.timeout, RejectLate: from.sequential, Multiplexed: from.checks == 1}
-	size := backlog{cost: costOf(from.checks), calls: 1}
+	r := &Request{Context: c, Flow: &from.flow, Arrived: at, Timeout: from.timeout, RejectLate: from.sequential, Streamed: from.streamed}
+	r.Multiplexed = from.checks == 1 && !from.streamed
+	size := backlog{cost: r.cost(from.checks), calls: 1}
 	accepted, quiet := s.queue.judge(r, size, s.now)
 	if !accepted {
 		from.rejected++

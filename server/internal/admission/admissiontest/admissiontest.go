@@ -55,7 +55,7 @@ func (n *Node) Stall() (resume func()) {
 }
 
 // Overload is Stall for a node with slow rounds and thousands of waiting callers. It expects a single
-// check to wait for three seconds, and a long batch for over a minute. Call it in a synctest bubble.
+// check to wait for several seconds, and a long batch for over a minute. Call it in a synctest bubble.
 func (n *Node) Overload() (resume func()) {
 	n.SetRound(100 * time.Millisecond)
 	hog := n.submitHog()
@@ -64,10 +64,10 @@ func (n *Node) Overload() (resume func()) {
 	n.poller.stalled.Store(&until)
 	time.Sleep(100 * time.Millisecond)
 	hog.Leave()
-	others := make([]admission.Request, 1000*runtime.GOMAXPROCS(0))
+	others := make([]admission.Request, 4000*runtime.GOMAXPROCS(0))
 	for i := range others {
 		others[i] = admission.Request{Context: context.Background(), Flow: new(admission.Flow), Arrived: time.Now(), RejectLate: true}
-		n.Submit(&others[i], 800, 0, time.Now())
+		n.Submit(&others[i], 180, 0, time.Now())
 	}
 	return func() {
 		for i := range others {
