@@ -8,6 +8,8 @@ import (
 	"os/exec"
 	"path/filepath"
 	"testing"
+
+	"github.com/overten/sluice/internal/testwait"
 )
 
 var caddy = &program{
@@ -50,6 +52,18 @@ func TestCaddyFailsOpenOnlyInAnOutage(t *testing.T) {
 	}
 	failsOpen(t, g)
 	g.send(t, "GET", "/api/items", "", "", "X-Api-Key", newKey()).wants(t, 200) // Caddy itself hides only Authorization in its log
+}
+
+func TestCaddyTriesAnotherNodeIfOneDoesNotRespond(t *testing.T) {
+	inBothVersions(t, []*program{caddy}, func(t *testing.T, p *program) {
+		withoutLastResort := edit{"1000.0 >", "0.0 >"} // which may call the same node again
+		g, nodes := p.startWithMockNodes(t, withoutLastResort)
+		nodes.set(func(node int, _ callCounts) error { return errorIf(node == 0, errNoResponse) })
+		testwait.Until(t, "a call goes to the broken node", func() bool {
+			g.sendNewKey(t).wants(t, 200, "X-RateLimit-Remaining", "1")
+			return nodes.seen().failed > 0
+		})
+	})
 }
 
 // Nodes that accept connections but never respond are an outage too.

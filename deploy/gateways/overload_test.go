@@ -3,6 +3,7 @@
 package gateways_test
 
 import (
+	"errors"
 	"net/http"
 	"net/http/httptest"
 	"net/http/httputil"
@@ -184,6 +185,9 @@ func (g *gateway) sendNewKey(t *testing.T) answer {
 // A behavior returns the error for a call to a mock node, or nil if the call gets a decision.
 type behavior func(node int, earlier callCounts) error
 
+// errNoResponse makes a mock node close an HTTP connection without a response.
+var errNoResponse = errors.New("no response")
+
 func rejectAll(int, callCounts) error { return rpcerror.Overloaded() }
 
 func rejectHalf(node int, earlier callCounts) error {
@@ -272,6 +276,9 @@ func (m *mockNodes) serveHTTP(t *testing.T, node int, target string) (address st
 		if err == nil {
 			proxy.ServeHTTP(w, r)
 			return
+		}
+		if errors.Is(err, errNoResponse) {
+			panic(http.ErrAbortHandler)
 		}
 		w.Header().Set("Retry-After", "45")
 		if rpcerror.IsOverloaded(err) {
