@@ -150,14 +150,18 @@ func (s *Service) Reject(ctx context.Context, method metrics.Method, now time.Ti
 	return errRejected
 }
 
+// MustDecide reports whether a single call for key is decided even if it is rejected.
+func (s *Service) MustDecide(r *admission.Request, key string) bool {
+	return s.denied.has(&Item{Key: key}, s.Now()) && !r.IsStale(s.Admission.Now())
+}
+
 // RejectEarly reports whether a port should respond to a rejected single call for key without parsing
 // it, and counts the rejection. Otherwise the call's handler must run as usual.
 func (s *Service) RejectEarly(r *admission.Request, method metrics.Method, key string) bool {
-	now := s.Admission.Now()
-	if s.denied.has(&Item{Key: key}, s.Now()) && !r.IsStale(now) || r.WasPaused() {
+	if s.MustDecide(r, key) || r.WasPaused() {
 		return false
 	}
-	_ = s.Reject(r.Context, method, now)
+	_ = s.Reject(r.Context, method, s.Admission.Now())
 	return true
 }
 

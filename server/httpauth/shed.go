@@ -61,7 +61,7 @@ func (c *sheddingConn) Read(p []byte) (int, error) {
 		}
 		if !since.IsZero() && time.Since(since) > maxShedding || !c.shed(p[:n]) {
 			c.position.Store(afterHeader)
-			if c.submitted.Load() == nil {
+			if c.submitted.Load() == nil { // else it has just waited for its turn
 				c.server.Decider.Admission.HoldIfBehind()
 			}
 			return n, nil
@@ -97,6 +97,9 @@ func (c *sheddingConn) shed(header []byte) bool {
 	request := &admission.Request{
 		Context: context.Background(), Flow: c.server.flows.of(c.remote, r.key),
 		Arrived: decider.Admission.Arrival(c.socket), Timeout: r.wait, Acquires: r.lease,
+	}
+	if decider.MustDecide(request, r.key) { // it could become stale in the queue, and be rejected
+		return false
 	}
 	if c.awaitTurn(request) || !decider.RejectEarly(request, method, r.key) {
 		c.submitted.Store(request)
