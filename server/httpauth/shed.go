@@ -27,7 +27,7 @@ const maxShedding = headerTimeout / 2
 
 // A sheddingConn queues and rejects requests for /v1/auth before net/http sees them. That halves the
 // cost of a rejection, which would otherwise be too close to that of a decision to help an overloaded
-// node. Waiting is also cheaper here than in a handler.
+// node.
 //
 // It takes only a request that arrives whole and alone, while net/http is between requests. It passes
 // on everything else unchanged.
