@@ -33,7 +33,7 @@ func (s *Server) arrival(r *http.Request, key string, timeout time.Duration) *ad
 	return &admission.Request{
 		Context: withTrace(r), Flow: s.flows.of(r.RemoteAddr, key),
 		Arrived: s.Decider.Admission.Arrival(httpbody.ConnOf(r.Context())), Timeout: timeout,
-		Multiplexed: r.ProtoMajor > 1,
+		RejectLate: r.ProtoMajor > 1, // holdBack can't slow such a connection down
 	}
 }
 

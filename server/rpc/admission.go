@@ -48,8 +48,10 @@ func (s *service) tap(ctx context.Context, info *tap.Info) (context.Context, err
 		return r, nil
 	}
 	r.Acquires = method == metrics.Acquire || method == metrics.AcquireAll
-	r.RejectLate, r.Multiplexed = conn.flow.NeedsParsing(now), true
-	if s.admission.Submit(r, 1, 0, now) || r.RejectLate && !r.IsStale(now) || r.WasPaused() {
+	r.RejectLate = conn.flow.NeedsParsing(now)
+	accepted := s.admission.Submit(r, 1, 0, now)
+	conn.socket.NoteCall(!accepted)
+	if accepted || r.RejectLate && !r.IsStale(now) || r.WasPaused() {
 		return r, nil
 	}
 	return nil, s.decider.Reject(ctx, method, now)

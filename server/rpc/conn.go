@@ -55,9 +55,10 @@ type fairConn struct {
 	flow    admission.Flow
 }
 
-// Read reads through a buffer. It may wait for the connection's turn, for room in the queue, and for
-// up to maxReadPause while a write is blocked.
+// Read reads through a buffer. It may wait for the connection's turn, for a later round, for room in
+// the queue, and for up to maxReadPause while a write is blocked.
 func (c *fairConn) Read(p []byte) (int, error) {
+	c.socket.HoldAfterRejections()
 	c.admission.AwaitRoom(&c.flow)
 	return c.reader.Read(p)
 }

@@ -2,15 +2,17 @@ package admission
 
 import "time"
 
-// If a node rejected calls as fast as they came, thousands of sockets could be readable all the time.
-// The messages of other nodes would wait behind them until partitions failed over. So connections
-// are held back, and only a limited number of them go on in each round.
+// If a node rejected calls as fast as they came, its rounds would grow with the flood. Started calls
+// would miss their deadlines, and the messages of other nodes would wait until partitions failed over.
+// So connections are held back, and only a limited number of them go on in each round.
 
 // What it costs to let a connection go on.
 const (
 	UnparsedHTTP = callCost / 4 // a response, and the next request, without net/http
 	ParsedHTTP   = callCost
 	readCost     = callCost
+
+	rejectionCost = callCost / 4 // of a gRPC call, right after its headers
 )
 
 // heldBudget is what one round spends on that, for each processor.
@@ -48,6 +50,41 @@ func (h *heldConns) startRound(budget int) {
 		h.budget -= next.cost
 		close(next.released)
 	}
+}
+
+const (
+	// A gRPC connection is held back after this many rejections.
+	rejectionsPerTurn = 16
+	// A gRPC connection with this many calls in its socket will soon be out of streams.
+	crowdedCalls = 256
+)
+
+// A rejectionMeter counts the calls of one gRPC connection. The zero value is ready to use.
+type rejectionMeter struct {
+	rejected         int // since the connection was last held back
+	calls, lastCalls int // since its socket was last emptied, and in the period before that
+}
+
+func (m *rejectionMeter) noteCall(rejected bool) {
+	m.calls++
+	if rejected {
+		m.rejected++
+	}
+}
+
+func (m *rejectionMeter) noteEmptied() { m.calls, m.lastCalls = 0, m.calls }
+
+// take returns the cost for which the connection must now be held back, or 0. A crowded connection
+// gets further in each round, because its renewals would otherwise have to wait for a free stream.
+func (m *rejectionMeter) take() (cost int) {
+	if m.rejected < rejectionsPerTurn {
+		return 0
+	}
+	cost, m.rejected = m.rejected*rejectionCost, 0
+	if max(m.calls, m.lastCalls) >= crowdedCalls {
+		return cost / 4
+	}
+	return cost
 }
 
 // farBehind is the lag from which every read is held back. Doing that any earlier would make calls

@@ -82,6 +82,46 @@ func TestReadsAreHeldOnlyInALongRound(t *testing.T) {
 	})
 }
 
+func TestAConnectionIsHeldAfterItsRejections(t *testing.T) {
+	for name, c := range map[string]struct {
+		callsPerRead, rejectEvery, perRound int
+	}{
+		"a flood":                     {100, 1, heldBudget / rejectionCost},
+		"half of the calls rejected":  {100, 2, 2 * heldBudget / rejectionCost},
+		"a connection out of streams": {512, 1, 4 * heldBudget / rejectionCost},
+	} {
+		t.Run(name, func(t *testing.T) {
+			defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
+			racetest.Bubble(t, func(t *testing.T) {
+				poller := make(manualPoller)
+				socket := New(poller).NewSocket(nil)
+				var calls atomic.Int64
+				var reader sync.WaitGroup
+				defer time.Sleep(time.Second) // for the last round
+				defer reader.Wait()
+				defer close(poller)
+				reader.Go(func() {
+					for i := range 10_000 {
+						if i%c.callsPerRead == 0 {
+							socket.meter.noteEmptied()
+						}
+						socket.HoldAfterRejections()
+						socket.NoteCall(i%c.rejectEvery == 0)
+						calls.Add(1)
+					}
+				})
+				for round := range 5 {
+					synctest.Wait()
+					if got := int(calls.Swap(0)); round > 1 && got != c.perRound {
+						t.Errorf("round %d read %d calls, want %d", round, got, c.perRound)
+					}
+					poller <- 0
+				}
+			})
+		})
+	}
+}
+
 // A manualPoller ends a round for each value that it gets.
 type manualPoller chan time.Duration
 

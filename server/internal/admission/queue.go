@@ -58,7 +58,6 @@ type queue struct {
 	nearlyLateAt time.Time
 	resumedAt    time.Time // the first rejection after what may have been a pause
 	rejectedAt   time.Time
-	storm        storm
 	pace         pace
 	budget       int // of the current round
 }

@@ -43,6 +43,19 @@ func TestASurgeIsServedAtCapacity(t *testing.T) {
 	}
 }
 
+// The flood's backlog after each stop would make a round long enough to miss the deadline.
+func TestAQuietCallerIsServedNextToAFarLargerFlood(t *testing.T) {
+	for _, load := range []float64{4, 5.5} {
+		s := newSim(t)
+		s.stopEvery, s.stopFor = 500*ms, 40*ms
+		s.add(8, load*s.capacity(1), 100*ms)
+		quiet := s.add(1, 100, 100*ms)
+		s.run(3 * time.Second)
+		s.finish()
+		wantAllServed(t, "the quiet caller", quiet)
+	}
+}
+
 func TestANodeAdaptsWhenItLosesCPUTime(t *testing.T) {
 	s := newSim(t)
 	rate := 0.7 * s.capacity(1)
@@ -122,6 +135,19 @@ func TestSequentialCallersAreSlowedDownByTheirRejections(t *testing.T) {
 	s.finish()
 	wantServed(t, flood, 0.5*3*s.capacity(1))
 	wantAllServed(t, "the quiet caller", quiet)
+}
+
+// A round starts 24 calls and rejects at most 128, so over half of its time goes to served calls.
+func TestCallersThatSendAgainAtOnceAreServed(t *testing.T) {
+	for _, window := range []int{100, 200, 250} {
+		s := newSim(t)
+		callers := s.add(4, 0, 100*time.Millisecond, func(c *caller) { c.window = window })
+		s.run(5 * time.Second)
+		s.finish()
+		if got := total(callers); float64(got.inTime) < 0.5*5*s.capacity(1) || got.late > got.sent()/100 {
+			t.Errorf("%d calls in flight on each connection: %+v", window, got)
+		}
+	}
 }
 
 func TestAGatewayGetsMoreThanAnEqualShareNextToManyFloods(t *testing.T) {

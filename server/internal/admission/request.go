@@ -31,18 +31,15 @@ type Request struct {
 	Acquires bool
 	// Streamed says that this is a message of a stream, which costs much less than a call.
 	Streamed bool
-	// RejectLate has the call wait in the queue before it is rejected. It is for gRPC calls that are parsed
+	// RejectLate has the call wait in the queue before it is rejected. It is for HTTP/2 calls that are parsed
 	// either way. An early rejection would only bring the next call sooner.
 	RejectLate bool
 	// BesideFloods says that the node keeps up with this connection, but can't even read all that others
 	// send. Rejecting the call early would not help, and its retries would make its caller a flood too.
 	BesideFloods bool
-	// Multiplexed says that this is a single call on an HTTP/2 connection, which [Controller.HoldResponse]
-	// can't slow down.
-	Multiplexed bool
 
 	claimed, rejected bool
-	inStorm           bool
+	fillsRound        bool        // see queue.hasTimeFor
 	decided           int32       // checks
 	controller        *Controller // nil until it is submitted
 	job               *job        // nil unless the node was busy

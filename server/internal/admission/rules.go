@@ -36,6 +36,7 @@ const (
 	roundsPerCall  = 4    // that a started call needs, on this node and on others
 	slowRoundRatio = 50   // rounds are slow if fewer than this many fit into a timeout
 	nearlyLate     = 0.8  // share of the timeout
+	fillShare      = 0.6  // of the timeout, that a call may have waited to fill a round
 	inFlightShare  = 0.35 // of the timeout, that the average call may take on a congested node
 )
 
@@ -49,13 +50,10 @@ func (q *queue) judge(r *Request, size backlog, now time.Time) (accepted, quiet 
 	if (r.Flow.backlog.calls >= maxFlowCalls || q.pauses(r.Flow)) && q.pace.busy > r.Timeout {
 		q.tolerances.of(r).lower(now)
 	}
-	r.inStorm = r.Multiplexed && q.storm.isOn(now) && r.Flow.backlog.calls < maxFlowCalls
 	quiet = q.isQuiet(r, size.cost, now)
 	fits := r.Flow.backlog.bytes+size.bytes <= maxFlowBytes && q.backlog.bytes+size.bytes <= maxBytes
 	if accepted = fits && !r.IsStale(now) && (quiet || r.BesideFloods || q.hasTimeFor(r, size.cost, now)); !accepted {
 		q.noteRejection(r, size.cost, now)
-	} else if r.Multiplexed {
-		q.storm.accepted++
 	}
 	return accepted, quiet
 }
@@ -82,9 +80,6 @@ func (q *queue) pauses(f *Flow) bool { return q.isFull() && f.hasLongBacklog() }
 // waited for long although few are queued, and that has only just begun to happen.
 func (q *queue) noteRejection(r *Request, cost int, now time.Time) {
 	r.Flow.rejected += cost
-	if r.Multiplexed {
-		q.storm.noteRejection(r, now)
-	}
 	if now.Sub(q.resumedAt) >= calmAfter {
 		q.resumedAt = now
 	}
@@ -95,15 +90,27 @@ func (q *queue) noteRejection(r *Request, cost int, now time.Time) {
 }
 
 // hasTimeFor reports whether an arriving call of a flow that isn't quiet will probably be in time.
+//
+// If the next round has room left, it takes a call that has waited for longer than the tolerance.
+// Callers that send again after each rejection always have a backlog in their sockets, and would
+// otherwise get nothing but rejections.
 func (q *queue) hasTimeFor(r *Request, cost int, now time.Time) bool {
 	wait := now.Sub(r.Arrived)
-	if r.RejectLate || r.inStorm {
+	if r.RejectLate {
 		return wait <= q.tolerated(r)
 	}
-	if q.backlog.cost >= q.budget { // else the next round has room for it
+	limit := q.tolerances.of(r).onArrival(r.Timeout)
+	if q.backlog.cost >= q.budget {
 		wait += q.expectedWait(r.Flow.backlog.cost+cost, now)
+	} else if r.fillsRound = wait > limit; r.fillsRound {
+		limit = q.fillLimit(r.Timeout) - q.pace.round
 	}
-	return wait <= q.tolerances.of(r).onArrival(r.Timeout) && !q.isCongested(r.Timeout, now)
+	return wait <= limit && !q.isCongested(r.Timeout, now)
+}
+
+// fillLimit returns the longest wait after which a call may start in a round that has room left.
+func (q *queue) fillLimit(timeout time.Duration) time.Duration {
+	return min(shareOf(timeout, fillShare), timeout-roundsPerCall*q.pace.round)
 }
 
 // expectedWait estimates how long the node needs to do so much work for one flow. It returns 0 unless
@@ -158,10 +165,11 @@ func (q *queue) maxWait(j *job) time.Duration {
 
 // tolerated is maxWait for a call that isn't preferred to others.
 func (q *queue) tolerated(r *Request) time.Duration {
-	if r.inStorm {
-		return shareOf(r.Timeout, stormShare)
+	limit := q.tolerances.of(r).atStart(r.Timeout)
+	if r.fillsRound {
+		return max(limit, q.fillLimit(r.Timeout))
 	}
-	return q.tolerances.of(r).atStart(r.Timeout)
+	return limit
 }
 
 // end notes the end of a job that has started.

@@ -10,7 +10,7 @@ import (
 	"github.com/overten/sluice/internal/testrand"
 )
 
-// A sim is a node in virtual time, with a real queue. In each round it reads all that has arrived, and
+// A sim is a node in virtual time, with a real queue. In each round it reads what has arrived, and
 // then does the work that the queue grants. Both take CPU time.
 type sim struct {
 	t          *testing.T
@@ -27,6 +27,7 @@ type sim struct {
 	cpu          time.Duration // used in this round
 	rounds       int
 	callers      []*caller
+	readable     fifo[*caller]
 	calls        []*simCall // accepted, and not ended
 }
 
@@ -43,6 +44,8 @@ type caller struct {
 	streamed   bool
 
 	next     time.Time
+	socket   []time.Time // when the unread calls arrived
+	meter    rejectionMeter
 	inFlight int
 	outcomes
 }
@@ -122,7 +125,7 @@ func (s *sim) run(d time.Duration) {
 
 // finish ends all calls, and checks that they have left nothing behind.
 func (s *sim) finish() {
-	for len(s.calls) > 0 {
+	for len(s.calls) > 0 || s.readable.len() > 0 {
 		s.round()
 	}
 	if q := &s.queue; q.backlog != (backlog{}) || q.active != 0 || q.weight != 0 || !q.isEmpty() || q.pace.inFlight.Load() != 0 {
@@ -135,15 +138,9 @@ func (s *sim) round() {
 	s.use(s.otherWork)
 	polled := s.now
 	for _, i := range s.random.Perm(len(s.callers)) {
-		c := s.callers[i]
-		for range c.window - c.inFlight {
-			s.arrive(c, polled)
-		}
-		for c.rate > 0 && !c.next.After(polled) {
-			s.arrive(c, c.next)
-			c.next = c.next.Add(time.Duration((0.5 + s.random.Float64()) / c.rate * float64(time.Second)))
-		}
+		s.send(s.callers[i])
 	}
+	s.read()
 	if rest := s.queue.startRound(s.processors, s.cpu, s.now); rest > 0 && !s.queue.isEmpty() {
 		s.t.Fatal("a job waits although the round has budget left")
 	}
@@ -155,11 +152,41 @@ func (s *sim) round() {
 	}
 }
 
+// send puts the calls that are due into the caller's socket.
+func (s *sim) send(c *caller) {
+	wasEmpty := len(c.socket) == 0
+	for range c.window - c.inFlight - len(c.socket) {
+		c.socket = append(c.socket, s.now)
+	}
+	for c.rate > 0 && !c.next.After(s.now) {
+		c.socket = append(c.socket, c.next)
+		c.next = c.next.Add(time.Duration((0.5 + s.random.Float64()) / c.rate * float64(time.Second)))
+	}
+	if wasEmpty && len(c.socket) > 0 {
+		s.readable.push(c)
+	}
+}
+
+// read reads the sockets in turns, until they are empty or the round has had enough rejections.
+func (s *sim) read() {
+	for budget := s.processors * heldBudget; budget > 0 && s.readable.len() > 0; {
+		c, cost := s.readable.pop(), 0
+		for c.meter.lastCalls = len(c.socket); cost == 0 && len(c.socket) > 0; c.socket = c.socket[1:] {
+			rejected := c.rejected
+			s.arrive(c, c.socket[0])
+			c.meter.rejected += c.rejected - rejected
+			cost = c.meter.take()
+		}
+		if budget -= cost; len(c.socket) > 0 {
+			s.readable.push(c)
+		}
+	}
+}
+
 func (s *sim) arrive(from *caller, at time.Time) {
 	s.use(s.callTime / 6)
 	c := &simCall{Context: context.Background(), sim: s, caller: from}
 	r := &Request{Context: c, Flow: &from.flow, Arrived: at, Timeout: from.timeout, RejectLate: from.sequential, Streamed: from.streamed}
-	r.Multiplexed = from.checks == 1 && !from.streamed
 	size := backlog{cost: r.cost(from.checks), calls: 1}
 	accepted, quiet := s.queue.judge(r, size, s.now)
 	if !accepted {
@@ -178,7 +205,7 @@ func (s *sim) work(c *simCall) (ended bool) {
 		if c.worked > 0 {
 			s.t.Fatal("a call was rejected after it had started")
 		}
-		if c.request.inStorm { // it would otherwise have been rejected on arrival
+		if c.request.fillsRound { // it would otherwise have been rejected on arrival
 			s.use(s.callTime / 6)
 		}
 		c.caller.rejected++

@@ -15,7 +15,8 @@ type Socket struct {
 	conn   net.Conn
 	system kernel
 	lag    *lagMeter
-	hold   func() bool
+	node   *Controller
+	meter  rejectionMeter
 
 	offset int64     // bytes that were read
 	span   span      // includes the last read
@@ -44,7 +45,7 @@ type kernel interface {
 // NewSocket returns a Socket for conn.
 func (c *Controller) NewSocket(conn net.Conn) *Socket {
 	now := c.Now()
-	return &Socket{conn: conn, system: kernelOf(conn), lag: &c.lag, hold: c.HoldIfBehind, looked: now, span: span{from: now, to: now}}
+	return &Socket{conn: conn, system: kernelOf(conn), lag: &c.lag, node: c, looked: now, span: span{from: now, to: now}}
 }
 
 // Read implements io.Reader. It may hold the connection back.
@@ -55,12 +56,26 @@ func (s *Socket) Read(p []byte) (int, error) {
 	if s.offset+int64(n) > s.span.end {
 		s.measure(n, n == len(p), now.Sub(began), now)
 	}
+	if n < len(p) {
+		s.meter.noteEmptied()
+	}
 	s.offset += int64(n)
-	if s.hold() {
+	if s.node.HoldIfBehind() {
 		now = s.lag.now()
 	}
 	s.delay.Store(int64(now.Sub(s.Arrival(n / 2))))
 	return n, err
+}
+
+// NoteCall counts a single call whose headers were just read. Only the goroutine that reads may call it.
+func (s *Socket) NoteCall(rejected bool) { s.meter.noteCall(rejected) }
+
+// HoldAfterRejections blocks until a later round if the connection has had several calls rejected,
+// and this round has had enough rejections. Only the goroutine that reads may call it.
+func (s *Socket) HoldAfterRejections() {
+	if cost := s.meter.take(); cost > 0 {
+		s.node.hold(cost)
+	}
 }
 
 // measure starts a span with n bytes that were just read, and with all that are still in the socket.
