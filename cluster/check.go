@@ -94,7 +94,7 @@ func (n *Node) decide(ctx context.Context, calls []*peer.Call, answer func(i int
 		switch {
 		case refuses || int(c.Key.Partition) >= n.Partitions:
 			answer(i, peer.Answer{Undecided: true})
-		case arrivedTooLate(c, now):
+		case n.arrivedTooLate(c, now):
 			n.counts.refused.Add(1)
 			answer(i, peer.Answer{Err: ErrOverloaded})
 		default:

@@ -61,8 +61,15 @@ func (r *request) tryInTurn(pending []int) (waiting []int) {
 
 // arrivedTooLate reports whether a forwarded call was delayed so long that its answer would probably
 // miss the deadline. Renewals and releases are useful even then.
-func arrivedTooLate(c *peer.Call, now limiter.Instant) bool {
-	return (c.Kind == peer.Check || c.Kind == peer.Acquire) && c.ReturnTime > 0 && c.Deadline.Sub(now) < c.ReturnTime
+func (n *Node) arrivedTooLate(c *peer.Call, now limiter.Instant) bool {
+	if c.Kind != peer.Check && c.Kind != peer.Acquire || c.ReturnTime == 0 {
+		return false
+	}
+	needed := c.ReturnTime
+	if n.waitsForCopies() || c.Kind == peer.Acquire && !isPendingCheck(c) {
+		needed *= 2 // the answer first waits for a round trip to the copy
+	}
+	return c.Deadline.Sub(now) < needed
 }
 
 // refuseChecks answers the checks among pending with ErrOverloaded, and returns the other calls, unanswered. Both are indexes in

@@ -177,11 +177,11 @@ func TestAHolderRejectsCallsWhoseAnswersWouldBeLate(t *testing.T) {
 	}
 	const left = 20 * time.Millisecond
 	for _, kind := range []peer.Kind{peer.Check, peer.Acquire, peer.Renew, peer.Release} {
-		for _, returnTime := range []time.Duration{left, left + 1} {
+		for _, returnTime := range []time.Duration{left / 2, left/2 + 1, left, left + 1} {
 			n, rejected := holderOf(t, tier), false
 			call := &peer.Call{Kind: kind, Of: tier, Cost: 1, Hops: 1, Deadline: n.Clock().Add(left), ReturnTime: returnTime}
 			(*handler)(n).Decide(t.Context(), []*peer.Call{call}, func(_ int, a peer.Answer) { rejected = errors.Is(a.Err, ErrOverloaded) })
-			want := returnTime > left && (kind == peer.Check || kind == peer.Acquire)
+			want := kind == peer.Check && returnTime > left || kind == peer.Acquire && returnTime > left/2
 			if rejected != want || int(n.Refused()) != count(want) || rejected && n.table.Keys() > 0 {
 				t.Errorf("kind %d, %v for the way back: rejected is %v, %d keys", kind, returnTime, rejected, n.table.Keys())
 			}
