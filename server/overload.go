@@ -63,3 +63,9 @@ func (n *Node) rejectedCalls() uint64 {
 	}
 	return n.metrics.AllRefusals() + n.cluster.Refused()
 }
+
+// nodeLoad is the triage.Node of a node that serves.
+type nodeLoad struct{ *Node }
+
+func (n nodeLoad) IsOverloaded() bool { return n.decider.Admission.IsOverloaded() }
+func (n nodeLoad) Yield()             { n.decider.Admission.Yield() }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/overten/sluice/cluster"
 	"github.com/overten/sluice/internal/address"
+	"github.com/overten/sluice/server/internal/triage"
 	"github.com/overten/sluice/server/metrics"
 	"github.com/overten/sluice/server/secure"
 	"github.com/overten/sluice/server/secure/securerpc"
@@ -131,6 +132,9 @@ func (n *Node) listen(at string, g *secure.Guard) (net.Listener, error) {
 	lis, err := n.listenTCP(at)
 	if err != nil {
 		return nil, fmt.Errorf("--%s: %w", g.Name, address.ExplainListen(err))
+	}
+	if g == n.guards.http {
+		lis = triage.Listen(lis, nodeLoad{n})
 	}
 	return g.Listen(lis, n.guards.maxConnections), nil
 }

@@ -29,11 +29,6 @@ func isForAuth(data []byte) bool {
 	return bytes.HasPrefix(data, []byte("GET /v1/auth")) || bytes.HasPrefix(data, []byte("HEAD /v1/auth"))
 }
 
-// mayNeedAdmission reports whether data begins like a check or an acquisition.
-func mayNeedAdmission(data []byte) bool {
-	return isForAuth(data) || bytes.HasPrefix(data, []byte("POST /v1/check")) || bytes.HasPrefix(data, []byte("POST /v1/acquire"))
-}
-
 // scanRequest reads a header that isOneAuthHeader has accepted. It returns false for anything but an
 // ordinary keep-alive request with one valid key and no body, so that net/http handles all the rest.
 func scanRequest(header string) (r rawRequest, ok bool) {

@@ -150,7 +150,6 @@ func (s *Server) Serve(lis net.Listener) error {
 	if s.Guard != nil && s.Guard.Encrypted() {
 		perTurn = turns.WithHandshakes
 	}
-	lis = discardingListener{lis, s.Decider.Admission}
 	lis = turns.NewPacedScheduler(s.Decider.Admission.Yield).PaceAcceptsBy(lis, perTurn)
 	lis = securehttp.Listen(s.http, s.Guard, httpbody.Listen(lis))
 	return securehttp.Serve(s.http, nil, sheddingListener{lis, s})

@@ -10,6 +10,7 @@ import (
 
 	"github.com/overten/sluice/server/httpbody"
 	"github.com/overten/sluice/server/internal/admission"
+	"github.com/overten/sluice/server/internal/triage"
 	"github.com/overten/sluice/server/metrics"
 	"github.com/overten/sluice/server/secure"
 )
@@ -54,7 +55,7 @@ func (c *sheddingConn) Read(p []byte) (int, error) {
 			if n > 0 {
 				c.position.Store(anywhere)
 			}
-			if mayNeedAdmission(p[:n]) {
+			if triage.NeedsAdmission(p[:n]) {
 				c.server.Decider.Admission.HoldIfBehind()
 			}
 			return n, err
@@ -116,7 +117,7 @@ func (c *sheddingConn) awaitTurn(request *admission.Request) bool {
 	if !controller.Submit(request, 1, 0, controller.Now()) || !request.AwaitTurn() {
 		return false
 	}
-	_, hungUp := httpbody.PeekAfterHangUp(c.socket, nil)
+	hungUp := httpbody.IsClosedByClient(c.socket)
 	if hungUp {
 		request.Abandon()
 	}
