@@ -28,6 +28,14 @@ const (
 	usualCall   = 50 * time.Microsecond
 )
 
+// The rejection of a queued call wakes its handler. When the tolerance falls, a thousand of them can be
+// due at once, which would stall the node long enough to lose its permits. So each takes a part of the
+// round's budget, and a round rejects only maxOverdue more for each processor.
+const (
+	lateRejectionCost = callCost / 4
+	maxOverdue        = 96
+)
+
 // Among manyFlows, an equal share may be too little for a gateway.
 const manyFlows = 8
 
@@ -116,28 +124,31 @@ func (q *queue) startRound(processors int, cpu time.Duration, now time.Time) (re
 	}
 	rest -= q.serve(&q.quiet, rest, now)
 	q.budget = budget
+	overdue := processors * maxOverdue
 	q.flows.items = slices.DeleteFunc(q.flows.items, func(f *Flow) bool {
-		q.rejectOverdue(&f.jobs, now)
+		overdue -= q.rejectOverdue(&f.jobs, overdue, now)
 		return f.jobs.len() == 0
 	})
 	return rest
 }
 
-// rejectOverdue rejects the first jobs of a list while they have waited too long. By their flow's next
-// turn, their callers may have timed out.
-func (q *queue) rejectOverdue(jobs *fifo[*job], now time.Time) {
-	for jobs.len() > 0 {
+// rejectOverdue rejects up to limit of the first jobs of a list while they have waited too long. By
+// their flow's next turn, their callers may have timed out.
+func (q *queue) rejectOverdue(jobs *fifo[*job], limit int, now time.Time) (rejected int) {
+	for rejected < limit && jobs.len() > 0 {
 		j := jobs.front()
 		if j.left.cost > 0 {
 			if j.granted.Load() > 0 || now.Sub(j.request.Arrived) <= q.maxWait(j) {
-				return
+				break
 			}
 			q.noteWait(j.request, now.Sub(j.request.Arrived), now)
 			q.reject(j, now)
+			rejected++
 		}
 		q.cancel(j)
 		jobs.pop()
 	}
+	return rejected
 }
 
 func (q *queue) reject(j *job, now time.Time) {
@@ -158,18 +169,19 @@ func (q *queue) nextBudget(processors int, cpu time.Duration, now time.Time) int
 	return min(budget, idleRounds*calls*callCost)
 }
 
-// serve grants up to budget to the first jobs of a list, and returns how much it has granted. A
+// serve starts or rejects the first jobs of a list, and returns how much of budget that has used. A
 // batch that needs more stays at the front.
-func (q *queue) serve(jobs *fifo[*job], budget int, now time.Time) (granted int) {
-	for granted < budget && jobs.len() > 0 {
+func (q *queue) serve(jobs *fifo[*job], budget int, now time.Time) (used int) {
+	for used < budget && jobs.len() > 0 {
 		j := jobs.front()
 		switch {
 		case j.left.cost == 0:
 		case j.granted.Load() == 0 && !q.mayStart(j, now):
 			q.reject(j, now)
+			used += min(lateRejectionCost, budget-used)
 		default:
-			part := min(j.left.cost, budget-granted)
-			granted += part
+			part := min(j.left.cost, budget-used)
+			used += part
 			q.adjust(j, backlog{cost: -part})
 			if j.grant(part); j.left.cost > 0 {
 				continue
@@ -178,7 +190,7 @@ func (q *queue) serve(jobs *fifo[*job], budget int, now time.Time) (granted int)
 		q.cancel(j)
 		jobs.pop()
 	}
-	return granted
+	return used
 }
 
 // A fifo is a first-in, first-out list.

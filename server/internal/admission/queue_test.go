@@ -282,3 +282,21 @@ func TestARejectionDoesNotWaitForItsFlowsTurn(t *testing.T) {
 		t.Errorf("at its deadline: %+v", last.outcomes)
 	}
 }
+
+func TestALongQueueIsRejectedOverSeveralRounds(t *testing.T) {
+	s := newSim(t)
+	callers := s.add(4, 0, time.Second)
+	for i := range 1000 {
+		s.arrive(callers[i%len(callers)], s.now)
+	}
+	s.now, s.cpu = s.now.Add(time.Second), 0
+	for len(s.calls) > 0 {
+		before := total(callers).rejected
+		if s.round(); total(callers).rejected-before > 250 {
+			t.Fatalf("one round has rejected %d calls", total(callers).rejected-before)
+		}
+	}
+	if got := total(callers); got.rejected != 1000 || s.rounds > 10 {
+		t.Errorf("after %d rounds: %+v", s.rounds, got)
+	}
+}
