@@ -56,6 +56,24 @@ func TestAQuietCallerIsServedNextToAFarLargerFlood(t *testing.T) {
 	}
 }
 
+func TestALastingSurgeMostlyHasAShortQueue(t *testing.T) {
+	for _, timeout := range []time.Duration{500 * ms, time.Second, DefaultTimeout} {
+		s := newSim(t)
+		flood := s.add(4, 2*s.capacity(1), timeout)
+		s.run(timeout + time.Second)
+		short := 0
+		for range 100 {
+			s.callers = flood
+			if s.run(100 * ms); s.queue.backlog.calls <= int(2*shortQueue.Seconds()*s.capacity(1)) {
+				short++
+			}
+		}
+		if short < 75 {
+			t.Errorf("with a timeout of %v, the queue was short in %d of 100 samples", timeout, short)
+		}
+	}
+}
+
 func TestANodeAdaptsWhenItLosesCPUTime(t *testing.T) {
 	s := newSim(t)
 	rate := 0.7 * s.capacity(1)

@@ -101,7 +101,12 @@ func (q *queue) hasTimeFor(r *Request, cost int, now time.Time) bool {
 	}
 	limit := q.tolerances.of(r).onArrival(r.Timeout)
 	if q.backlog.cost >= q.budget {
-		wait += q.expectedWait(r.Flow.backlog.cost+cost, now)
+		queued := q.expectedWait(r.Flow.backlog.cost+cost, now)
+		single := !r.Streamed && cost == r.cost(1)
+		if single && queued > shortQueue && q.tolerances.of(r).needsShortQueue(now, q.rejectedAt) {
+			return false
+		}
+		wait += queued
 	} else if r.fillsRound = wait > limit; r.fillsRound {
 		limit = q.fillLimit(r.Timeout) - q.pace.round
 	}

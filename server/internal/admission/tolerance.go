@@ -22,6 +22,15 @@ const (
 	recoverAfter = 150 * time.Millisecond
 )
 
+// A lasting overload gains nothing from a long queue, whose goroutines make every call more expensive.
+// So once the tolerance has fallen by half, single calls are queued for at most shortQueue, however long
+// their timeout is. That ends after shortQueueFor, because a longer queue may be all that callers need
+// who wait for their responses.
+const (
+	shortQueue    = 25 * time.Millisecond
+	shortQueueFor = 2500 * time.Millisecond
+)
+
 // How many calls a round starts for each processor.
 const minRoundCalls, maxRoundCalls = 24, 32
 
@@ -36,15 +45,25 @@ const minWait = 5 * time.Millisecond
 type tolerance struct {
 	lowered             float64 // maxShare minus the current share
 	loweredAt, raisedAt time.Time
+	halvedAt            time.Time // when it was last lowered to half of maxShare or less
 }
 
 func (t *tolerance) share() float64 { return maxShare - t.lowered }
 
 // lower says that a call has waited too long.
 func (t *tolerance) lower(now time.Time) {
-	if now.Sub(t.loweredAt) >= decreaseEvery {
-		t.lowered, t.loweredAt, t.raisedAt = maxShare-max(t.share()*shareDecrease, minShare), now, now
+	if now.Sub(t.loweredAt) < decreaseEvery {
+		return
 	}
+	t.lowered, t.loweredAt, t.raisedAt = maxShare-max(t.share()*shareDecrease, minShare), now, now
+	if t.share() <= maxShare/2 {
+		t.halvedAt = now
+	}
+}
+
+// needsShortQueue reports whether single calls may be queued only for shortQueue.
+func (t *tolerance) needsShortQueue(now, lastRejection time.Time) bool {
+	return now.Sub(t.halvedAt) < shortQueueFor && now.Sub(lastRejection) < recoverAfter
 }
 
 // raise lets the tolerance recover for the time since it last changed.
