@@ -30,7 +30,7 @@ const (
 
 // The rejection of a queued call wakes its handler. When the tolerance falls, a thousand of them can be
 // due at once, which would stall the node long enough to lose its permits. So each takes a part of the
-// round's budget, and a round rejects only maxOverdue more for each processor.
+// round's budget, and a round usually rejects only maxOverdue more for each processor.
 const (
 	lateRejectionCost = callCost / 4
 	maxOverdue        = 96
@@ -132,13 +132,16 @@ func (q *queue) startRound(processors int, cpu time.Duration, now time.Time) (re
 	return rest
 }
 
-// rejectOverdue rejects up to limit of the first jobs of a list while they have waited too long. By
-// their flow's next turn, their callers may have timed out.
+// rejectOverdue rejects the first jobs of a list while they have waited too long. By their flow's next
+// turn, their callers may have timed out. Beyond limit, it leaves those that can wait for another round.
 func (q *queue) rejectOverdue(jobs *fifo[*job], limit int, now time.Time) (rejected int) {
-	for rejected < limit && jobs.len() > 0 {
+	for jobs.len() > 0 {
 		j := jobs.front()
 		if j.left.cost > 0 {
 			if j.granted.Load() > 0 || now.Sub(j.request.Arrived) <= q.maxWait(j) {
+				break
+			}
+			if rejected >= limit && !q.isAboutToBeStale(j.request, now) {
 				break
 			}
 			q.noteWait(j.request, now.Sub(j.request.Arrived), now)
@@ -149,6 +152,12 @@ func (q *queue) rejectOverdue(jobs *fifo[*job], limit int, now time.Time) (rejec
 		jobs.pop()
 	}
 	return rejected
+}
+
+// isAboutToBeStale reports whether a rejection is still useful now, and may not be in the next round.
+// A call for a flooding key is decided even if it is rejected, but not once it is stale.
+func (q *queue) isAboutToBeStale(r *Request, now time.Time) bool {
+	return !r.IsStale(now) && r.IsStale(now.Add(2*q.pace.round))
 }
 
 func (q *queue) reject(j *job, now time.Time) {
