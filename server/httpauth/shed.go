@@ -99,7 +99,9 @@ func (c *sheddingConn) shed(header []byte) bool {
 		Context: context.Background(), Flow: c.server.flows.of(c.remote, r.key),
 		Arrived: decider.Admission.Arrival(c.socket), Timeout: r.wait, Acquires: r.lease,
 	}
-	if decider.MustDecide(request, r.key) { // it could become stale in the queue, and be rejected
+	if decider.MustDecide(request, r.key) {
+		decider.Admission.Bypass(request)
+		c.submitted.Store(request)
 		return false
 	}
 	if c.awaitTurn(request) || !decider.RejectEarly(request, method, r.key) {

@@ -112,11 +112,18 @@ func (c *Controller) hold(cost int) {
 	}
 }
 
+// Bypass replaces Submit for an HTTP/1 request that is decided even if it is rejected. The request
+// counts as rejected, but waits only once, for its turn in HoldResponse. With a wait in the queue too,
+// the denials of a flooding key would come so late that its gateway fails open.
+func (c *Controller) Bypass(r *Request) { r.controller, r.rejected, r.bypassed = c, true, true }
+
 // HoldResponse blocks until the response to a rejected HTTP/1 request may be sent, even if the request
 // was decided after all. Until then, the connection can't send another one. HoldResponse returns at once
 // for a request that was admitted.
 func (c *Controller) HoldResponse(r *Request, cost int) {
-	if r.rejected && c.IsOverloaded() {
+	if r.bypassed {
+		c.hold(cost)
+	} else if r.rejected && c.IsOverloaded() {
 		time.Sleep(time.Until(r.Arrived.Add(holdTime(r.Timeout))))
 		c.hold(cost)
 	}

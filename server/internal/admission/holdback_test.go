@@ -50,6 +50,26 @@ func TestRejectionsAreHeldAndThenSpreadOverRounds(t *testing.T) {
 	}
 }
 
+func TestADenialWaitsOnlyForItsTurn(t *testing.T) {
+	racetest.Bubble(t, func(t *testing.T) {
+		const round = 2 * ms
+		c, began := New(slowPoller{round}), time.Now()
+		c.queue.rejectedAt = began
+		c.overloaded.Store(true)
+		defer time.Sleep(time.Second) // for the last round
+		for range 3 * runtime.GOMAXPROCS(0) * heldBudget / ParsedHTTP {
+			r := &Request{Arrived: time.Now(), Timeout: 600 * ms}
+			if c.Bypass(r); r.Wait() || c.Queued() > 0 {
+				t.Fatal("the request was admitted or queued")
+			}
+			c.HoldResponse(r, ParsedHTTP)
+		}
+		if took := time.Since(began); took != 2*round {
+			t.Errorf("the denials of three rounds took %v", took)
+		}
+	})
+}
+
 func TestReadsAreHeldOnlyInALongRound(t *testing.T) {
 	racetest.Bubble(t, func(t *testing.T) {
 		poller := make(manualPoller)

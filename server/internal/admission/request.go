@@ -39,6 +39,7 @@ type Request struct {
 	BesideFloods bool
 
 	claimed, rejected bool
+	bypassed          bool        // see Controller.Bypass
 	fillsRound        bool        // see queue.hasTimeFor
 	decided           int32       // checks
 	controller        *Controller // nil until it is submitted
