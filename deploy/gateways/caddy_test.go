@@ -20,6 +20,8 @@ var caddy = &program{
 		c.Env = append(os.Environ(), "HOME="+folder, "XDG_DATA_HOME="+folder, "XDG_CONFIG_HOME="+folder)
 		return c
 	},
+	lateListener: "127.0.0.1:7078", // Caddy starts its servers one after the other, in any order
+
 	failClosed: edit{"import only_in_outage # fail open", "import unavailable # fail open"},
 	tls:        edit{"# tls_", "tls_"},
 	sixAtOnce:  edit{"max_conns_per_host 128", "max_conns_per_host 6", "700ms", "300ms", "lb_try_duration 1s", "lb_try_duration 200ms", "1000.0", "200.0"}, // the others wait for their turn

@@ -49,6 +49,10 @@ type program struct {
 	path    string                              // of the executable; by default, the current version
 	sluice  string                              // in the simple setup, the path of the sluice executable
 
+	// lateListener is an address that the gateway has for itself, and may open only after it has begun to
+	// serve its clients.
+	lateListener string
+
 	failClosed edit // for a configuration that fails open
 	// tls makes it speak TLS to the nodes. Beside the files lie ca.pem, with the nodes' authority, and the gateway's own
 	// gateway.pem and gateway.key. The certificates of all nodes have the name sluice.internal.
@@ -106,7 +110,7 @@ func (p *program) start(t *testing.T, s setup) *gateway {
 	if path == "" {
 		path = installed(t, "current", p.name)
 	}
-	p.write(t, folder, s)
+	own := p.write(t, folder, s)
 	for name, from := range s.beside {
 		pkitest.Copy(t, filepath.Join(folder, name), from)
 	}
@@ -133,6 +137,9 @@ func (p *program) start(t *testing.T, s setup) *gateway {
 			t.Fatal(p.name, " ended")
 		default:
 		}
+		if late := own[p.lateListener]; late != "" && !isListening(late) {
+			return false
+		}
 		resp, err := http.Get(g.url + "/api/")
 		if err != nil {
 			return false
@@ -141,6 +148,14 @@ func (p *program) start(t *testing.T, s setup) *gateway {
 		return resp.StatusCode != http.StatusNotFound // Traefik listens before it has its routes
 	})
 	return g
+}
+
+func isListening(address string) bool {
+	conn, err := net.Dial("tcp", address)
+	if err == nil {
+		conn.Close()
+	}
+	return err == nil
 }
 
 // read returns the texts of the program's files, by their names.
@@ -160,10 +175,11 @@ func (p *program) read(t *testing.T) map[string]string {
 	return texts
 }
 
-// write puts the program's files into the folder, first edited, then with other addresses.
-func (p *program) write(t *testing.T, folder string, s setup) {
+// write puts the program's files into the folder, first edited, then with other addresses. It returns
+// the free addresses that replace those which the gateway has for itself.
+func (p *program) write(t *testing.T, folder string, s setup) (own map[string]string) {
 	t.Helper()
-	own := map[string]string{} // free addresses for ports that the gateway has for itself
+	own = map[string]string{}
 	texts := p.read(t)
 	for _, e := range s.edits {
 		e.apply(t, texts)
@@ -185,6 +201,7 @@ func (p *program) write(t *testing.T, folder string, s setup) {
 			t.Fatal(err)
 		}
 	}
+	return own
 }
 
 // replacement returns what stands for an address of the files.
