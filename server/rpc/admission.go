@@ -50,7 +50,7 @@ func (s *service) tap(ctx context.Context, info *tap.Info) (context.Context, err
 	r.Acquires = method == metrics.Acquire || method == metrics.AcquireAll
 	r.RejectLate = conn.flow.NeedsParsing(now)
 	accepted := s.admission.Submit(r, 1, 0, now)
-	conn.socket.NoteCall(!accepted)
+	conn.socket.NoteCall(r, now)
 	if accepted || r.RejectLate && !r.IsStale(now) || r.WasPaused() {
 		return r, nil
 	}

@@ -12,7 +12,7 @@ const (
 	ParsedHTTP   = callCost
 	readCost     = callCost
 
-	rejectionCost = callCost / 4 // of a gRPC call, right after its headers
+	rejectionCost = callCost / 2 // of a gRPC call, right after its headers
 )
 
 // heldBudget is what one round spends on that, for each processor.
@@ -57,32 +57,44 @@ const (
 	rejectionsPerTurn = 16
 	// A gRPC connection with this many calls in its socket will soon be out of streams.
 	crowdedCalls = 256
+	// A gRPC connection is behind if its calls have waited in the socket for this share of their timeout,
+	// or for behindWait.
+	behindShare = 0.4
+	behindWait  = 40 * time.Millisecond
 )
 
 // A rejectionMeter counts the calls of one gRPC connection. The zero value is ready to use.
 type rejectionMeter struct {
-	rejected         int // since the connection was last held back
-	calls, lastCalls int // since its socket was last emptied, and in the period before that
+	rejected         int  // since the connection was last held back
+	calls, lastCalls int  // since its socket was last emptied, and in the period before that
+	behind           bool // at the last rejection
 }
 
-func (m *rejectionMeter) noteCall(rejected bool) {
+func (m *rejectionMeter) noteCall(r *Request, now time.Time) {
 	m.calls++
-	if rejected {
+	if r.rejected {
 		m.rejected++
+		m.behind = now.Sub(r.Arrived) > min(shareOf(r.Timeout, behindShare), behindWait)
 	}
 }
 
 func (m *rejectionMeter) noteEmptied() { m.calls, m.lastCalls = 0, m.calls }
 
-// take returns the cost for which the connection must now be held back, or 0. A crowded connection
-// gets further in each round, because its renewals would otherwise have to wait for a free stream.
+// take returns the cost for which the connection must now be held back, or 0.
+//
+// Holding back slows down callers that wait for their responses, which leaves more time for served
+// calls. Callers that send at a fixed rate only fall behind, so such a connection gets further in each
+// round. A crowded one gets furthest, because its renewals would have to wait for a free stream.
 func (m *rejectionMeter) take() (cost int) {
 	if m.rejected < rejectionsPerTurn {
 		return 0
 	}
 	cost, m.rejected = m.rejected*rejectionCost, 0
-	if max(m.calls, m.lastCalls) >= crowdedCalls {
-		return cost / 4
+	switch {
+	case max(m.calls, m.lastCalls) >= crowdedCalls:
+		return cost / 8
+	case m.behind:
+		return cost / 2
 	}
 	return cost
 }

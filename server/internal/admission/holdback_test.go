@@ -105,10 +105,13 @@ func TestReadsAreHeldOnlyInALongRound(t *testing.T) {
 func TestAConnectionIsHeldAfterItsRejections(t *testing.T) {
 	for name, c := range map[string]struct {
 		callsPerRead, rejectEvery, perRound int
+		waited, timeout                     time.Duration
 	}{
-		"a flood":                     {100, 1, heldBudget / rejectionCost},
-		"half of the calls rejected":  {100, 2, 2 * heldBudget / rejectionCost},
-		"a connection out of streams": {512, 1, 4 * heldBudget / rejectionCost},
+		"a flood":                        {100, 1, 64, 30 * ms, 100 * ms},
+		"half of the calls rejected":     {100, 2, 128, 0, 100 * ms},
+		"a flood that is behind":         {100, 1, 128, 30 * ms, 50 * ms},
+		"a patient flood that is behind": {100, 1, 128, 50 * ms, DefaultTimeout},
+		"a connection out of streams":    {512, 1, 512, 0, 100 * ms},
 	} {
 		t.Run(name, func(t *testing.T) {
 			defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
@@ -126,13 +129,14 @@ func TestAConnectionIsHeldAfterItsRejections(t *testing.T) {
 							socket.meter.noteEmptied()
 						}
 						socket.HoldAfterRejections()
-						socket.NoteCall(i%c.rejectEvery == 0)
+						now := time.Now()
+						socket.NoteCall(&Request{Arrived: now.Add(-c.waited), Timeout: c.timeout, rejected: i%c.rejectEvery == 0}, now)
 						calls.Add(1)
 					}
 				})
-				for round := range 5 {
+				for round := range 8 { // it takes four to see that a connection is crowded
 					synctest.Wait()
-					if got := int(calls.Swap(0)); round > 1 && got != c.perRound {
+					if got := int(calls.Swap(0)); round > 4 && got != c.perRound {
 						t.Errorf("round %d read %d calls, want %d", round, got, c.perRound)
 					}
 					poller <- 0

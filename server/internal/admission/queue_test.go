@@ -155,14 +155,13 @@ func TestSequentialCallersAreSlowedDownByTheirRejections(t *testing.T) {
 	wantAllServed(t, "the quiet caller", quiet)
 }
 
-// A round starts 24 calls and rejects at most 128, so over half of its time goes to served calls.
 func TestCallersThatSendAgainAtOnceAreServed(t *testing.T) {
 	for _, window := range []int{100, 200, 250} {
 		s := newSim(t)
 		callers := s.add(4, 0, 100*time.Millisecond, func(c *caller) { c.window = window })
 		s.run(5 * time.Second)
 		s.finish()
-		if got := total(callers); float64(got.inTime) < 0.5*5*s.capacity(1) || got.late > got.sent()/100 {
+		if got := total(callers); float64(got.inTime) < 0.6*5*s.capacity(1) || got.late > got.sent()/100 {
 			t.Errorf("%d calls in flight on each connection: %+v", window, got)
 		}
 	}

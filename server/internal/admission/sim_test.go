@@ -172,9 +172,8 @@ func (s *sim) read() {
 	for budget := s.processors * heldBudget; budget > 0 && s.readable.len() > 0; {
 		c, cost := s.readable.pop(), 0
 		for c.meter.lastCalls = len(c.socket); cost == 0 && len(c.socket) > 0; c.socket = c.socket[1:] {
-			rejected := c.rejected
+			c.meter.calls = 0
 			s.arrive(c, c.socket[0])
-			c.meter.rejected += c.rejected - rejected
 			cost = c.meter.take()
 		}
 		if budget -= cost; len(c.socket) > 0 {
@@ -189,7 +188,8 @@ func (s *sim) arrive(from *caller, at time.Time) {
 	r := &Request{Context: c, Flow: &from.flow, Arrived: at, Timeout: from.timeout, RejectLate: from.sequential, Streamed: from.streamed}
 	size := backlog{cost: r.cost(from.checks), calls: 1}
 	accepted, quiet := s.queue.judge(r, size, s.now)
-	if !accepted {
+	r.rejected = !accepted
+	if from.meter.noteCall(r, s.now); r.rejected {
 		from.rejected++
 		return
 	}

@@ -67,8 +67,9 @@ func (s *Socket) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// NoteCall counts a single call whose headers were just read. Only the goroutine that reads may call it.
-func (s *Socket) NoteCall(rejected bool) { s.meter.noteCall(rejected) }
+// NoteCall counts a single call that was just read and submitted. Only the goroutine that reads may
+// call it.
+func (s *Socket) NoteCall(r *Request, now time.Time) { s.meter.noteCall(r, now) }
 
 // HoldAfterRejections blocks until a later round if the connection has had several calls rejected,
 // and this round has had enough rejections. Only the goroutine that reads may call it.
