@@ -229,6 +229,36 @@ func TestLeasesAndHealthChecksDoNotQueue(t *testing.T) {
 	})
 }
 
+// Once the flood has used up the connection's streams, a renewal waits behind it in the client.
+func TestALeaseOutlivesAPatientFloodOnItsConnection(t *testing.T) {
+	for _, ttl := range []time.Duration{2 * time.Second, 4 * time.Second} {
+		onSlowNode(t, func(t *testing.T, n *slowNode) {
+			ttlMs := uint32(ttl.Milliseconds())
+			grant, err := n.rpc.Acquire(t.Context(), &sluicev1.AcquireRequest{Key: "job", RunId: "run", TtlMs: ttlMs})
+			if err != nil {
+				t.Fatal(err)
+			}
+			var calls sync.WaitGroup
+			defer calls.Wait()
+			calls.Go(func() {
+				for i := range 3000 * 4 {
+					time.Sleep(time.Second / 3000)
+					calls.Go(func() { _, _ = n.rpc.Check(t.Context(), &sluicev1.CheckRequest{Key: key(i % 10)}) })
+				}
+			})
+			renewal := &sluicev1.RenewRequest{Leases: []*sluicev1.LeaseRenewal{{LeaseId: grant.GetLeaseId(), TtlMs: ttlMs}}}
+			for began := time.Now(); time.Since(began) < 4*time.Second; {
+				time.Sleep(ttl / 2)
+				sent := time.Now()
+				renewed, err := n.rpc.Renew(t.Context(), renewal)
+				if took := time.Since(sent); err != nil || renewed.GetResults()[0].GetError() != nil || took >= ttl/2 {
+					t.Errorf("with a TTL of %v, Renew returned %v, %v after %v", ttl, renewed, err, took)
+				}
+			}
+		})
+	}
+}
+
 // Envoy fails open for a rejected call, and never repeats a report.
 func TestAnOverloadedNodeDecidesFloodingKeysAndReports(t *testing.T) {
 	for name, c := range map[string]struct{ usedBefore, cost, every, usedAfter int }{

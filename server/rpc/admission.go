@@ -7,6 +7,7 @@ import (
 
 	"google.golang.org/grpc/tap"
 
+	"github.com/overten/sluice/limiter"
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
 	"github.com/overten/sluice/server/internal/admission"
 	"github.com/overten/sluice/server/metrics"
@@ -62,6 +63,27 @@ func timeoutOf(ctx context.Context, now time.Time) time.Duration {
 		return deadline.Sub(now)
 	}
 	return admission.DefaultTimeout
+}
+
+// noteLeases tells the flow of a request about the leases that it acquires or renews.
+func noteLeases(ctx context.Context, request any) {
+	switch r := request.(type) {
+	case *sluicev1.AcquireRequest:
+		noteTTLs(ctx, r)
+	case *sluicev1.AcquireAllRequest:
+		noteTTLs(ctx, r.GetRuns()...)
+	case *sluicev1.RenewRequest:
+		noteTTLs(ctx, r.GetLeases()...)
+	}
+}
+
+func noteTTLs[L interface{ GetTtlMs() uint32 }](ctx context.Context, leases ...L) {
+	conn := connOf(ctx)
+	for _, lease := range leases {
+		if ttl := time.Duration(lease.GetTtlMs()) * time.Millisecond; conn != nil && ttl >= limiter.MinTTL {
+			conn.flow.NoteLease(ttl)
+		}
+	}
 }
 
 // untappedRequest returns the request of a batch that tap has not seen, such as one in a stream.

@@ -72,7 +72,8 @@ type message[M any] interface {
 
 // generated makes a method of the service from a function of package api.
 func generated[M any, P message[M], R any](method metrics.Method, handle func(*decide.Call, P) (R, error)) grpc.MethodDesc {
-	return unary(method, func(_ *service, _ context.Context, c *decide.Call, in *generatedRequest[M, P]) (R, error) {
+	return unary(method, func(_ *service, ctx context.Context, c *decide.Call, in *generatedRequest[M, P]) (R, error) {
+		noteLeases(ctx, &in.message)
 		return handle(c, &in.message)
 	})
 }

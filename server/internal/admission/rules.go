@@ -47,12 +47,15 @@ func (q *queue) isOverloaded(now time.Time) bool {
 // judge says whether an arriving call is accepted, and whether its flow is quiet.
 func (q *queue) judge(r *Request, size backlog, now time.Time) (accepted, quiet bool) {
 	q.tolerances.of(r).raise(now, q.rejectedAt)
-	if (r.Flow.backlog.calls >= maxFlowCalls || q.pauses(r.Flow)) && q.pace.busy > r.Timeout {
+	blocked := r.Flow.backlog.calls >= maxFlowCalls || q.pauses(r.Flow)
+	delaysRenewals := blocked && r.Flow.endangersLeases(q.pace.busy)
+	if delaysRenewals || blocked && q.pace.busy > r.Timeout {
 		q.tolerances.of(r).lower(now)
 	}
 	quiet = q.isQuiet(r, size.cost, now)
 	fits := r.Flow.backlog.bytes+size.bytes <= maxFlowBytes && q.backlog.bytes+size.bytes <= maxBytes
-	if accepted = fits && !r.IsStale(now) && (quiet || r.BesideFloods || q.hasTimeFor(r, size.cost, now)); !accepted {
+	accepted = fits && !delaysRenewals && !r.IsStale(now) && (quiet || r.BesideFloods || q.hasTimeFor(r, size.cost, now))
+	if !accepted {
 		q.noteRejection(r, size.cost, now)
 	}
 	return accepted, quiet
