@@ -224,11 +224,11 @@ func (r *request) forward(to, holder string, group []int) {
 	if len(group) >= TurnCalls && n.busy.refuses(to, sent) {
 		group = r.refuseChecks(group)
 	}
-	calls := make([]*peer.Call, len(group))
+	calls, copies := make([]*peer.Call, len(group)), make([]peer.Call, len(group))
 	for j, i := range group {
-		c := *r.calls[i]
-		c.Hops++
-		calls[j] = &c
+		copies[j] = *r.calls[i]
+		copies[j].Hops++
+		calls[j] = &copies[j]
 	}
 	spans := n.traceForward(calls, to)
 	n.transport.Forward(r.ctx, to, calls, func(j int, a peer.Answer) {

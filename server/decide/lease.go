@@ -217,10 +217,7 @@ func (c *Call) Release(leaseID string, cost *uint32, used limiter.Meters) (*Leas
 		return nil, err
 	}
 	c.Deadline() // that of the caller counts, and its cancellation does not
-	ctx, cancel := context.WithCancel(context.WithoutCancel(c.ctx))
-	defer cancel()
-	defer context.AfterFunc(c.service.ended, cancel)()
-	c.ctx = ctx
+	c.ctx = detached{c.service.ended, context.WithoutCancel(c.ctx)}
 	c.deferSecond(leaseID, call, used, 1)
 	l, err := c.askOnce(call, used)
 	if err == nil && l.Released && len(used) > 0 { // a repeated release ends no lease
@@ -228,6 +225,14 @@ func (c *Call) Release(leaseID string, cost *uint32, used limiter.Meters) (*Leas
 	}
 	return l, err
 }
+
+// A detached context has the values of a call, but ends only with the service.
+type detached struct {
+	context.Context // of the service
+	values          context.Context
+}
+
+func (d detached) Value(key any) any { return d.values.Value(key) }
 
 // askOnce has the cluster decide one release, and the second one of its pair if that is deferred.
 func (c *Call) askOnce(call *peer.Call, used limiter.Meters) (*Lease, error) {

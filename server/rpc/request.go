@@ -3,6 +3,7 @@ package rpc
 import (
 	"context"
 	stdencoding "encoding"
+	"sync"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/encoding"
@@ -34,22 +35,33 @@ type request[I any] interface {
 	free()
 }
 
+// A unaryCall has the memory of one call, which later calls reuse.
+type unaryCall[I any] struct {
+	request I
+	call    decide.Call
+}
+
 // unary makes a method of the service from a handler. In contrast to a generated method it also counts and logs a request that
 // does not parse, and names the field at fault. Before handle runs, unary begins the call; afterwards it ends the call and frees
 // the request, so the result must not share the request's memory. Interceptors are not run. method gives the method its name, and
 // its label in metrics. handle gets only requests without a fault, and returns a protobuf message or an encoded mem.Buffer.
 func unary[I any, P request[I], R any](method metrics.Method, handle func(*service, context.Context, *decide.Call, P) (R, error)) grpc.MethodDesc {
+	pool := sync.Pool{New: func() any { return new(unaryCall[I]) }}
 	return grpc.MethodDesc{
 		MethodName: method.String(),
 		Handler: func(srv any, ctx context.Context, decode func(any) error, _ grpc.UnaryServerInterceptor) (_ any, err error) {
-			s := srv.(*service)
-			in := P(new(I))
-			defer in.free()
+			s, memory := srv.(*service), pool.Get().(*unaryCall[I])
+			in, c := P(&memory.request), &memory.call
+			defer func() {
+				in.free()
+				*memory = unaryCall[I]{}
+				pool.Put(memory)
+			}()
 			if err := decode(in); err != nil {
 				return nil, err
 			}
 			id, hasID := requestIDOf(ctx)
-			c := s.decider.Begin(ctx, method, id)
+			*c = s.decider.Begin(ctx, method, id)
 			defer func() {
 				if hasID || err != nil && !c.Rejected() { // the log has no line for a single rejection
 					sendRequestID(ctx, c.RequestID())
@@ -59,7 +71,7 @@ func unary[I any, P request[I], R any](method metrics.Method, handle func(*servi
 			if err := in.fault(); err != nil {
 				return nil, err
 			}
-			return handle(s, ctx, &c, in)
+			return handle(s, ctx, c, in)
 		},
 	}
 }

@@ -41,7 +41,7 @@ func TestASpanIsToldOfItsCall(t *testing.T) {
 }
 
 // checkAllocs is how many allocations a check without tracing makes, not counting those of grpc.
-const checkAllocs = 6
+const checkAllocs = 5
 
 func TestTracingThatIsOffTakesNoMemory(t *testing.T) {
 	for name, c := range map[string]*decide.Config{"without a tracer": {}, "of a call that is not traced": {Tracer: &oneSpan{off: true}}} {
