@@ -172,7 +172,9 @@ func (c *Controller) startPacingLocked() {
 // pace starts a round after each poll, until the node has caught up.
 func (c *Controller) pace() {
 	for again := true; again; {
-		cpu := c.poller.Poll()
+		// On Linux, reading the CPU time ends the process's time slice early. That costs capacity, but
+		// on a shared core it also shortens the waits of started calls. So only an overloaded node does it.
+		cpu := c.poller.Poll(c.IsOverloaded())
 		c.mu.Lock()
 		now := time.Now()
 		lagging := c.lag.polled(c.queue.pace.began, now)

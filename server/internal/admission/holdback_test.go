@@ -15,7 +15,7 @@ type slowPoller struct{ round time.Duration }
 
 func (slowPoller) Close() {}
 
-func (p slowPoller) Poll() time.Duration {
+func (p slowPoller) Poll(bool) time.Duration {
 	time.Sleep(p.round)
 	return 0
 }
@@ -149,5 +149,5 @@ func TestAConnectionIsHeldAfterItsRejections(t *testing.T) {
 // A manualPoller ends a round for each value that it gets.
 type manualPoller chan time.Duration
 
-func (manualPoller) Close()                {}
-func (p manualPoller) Poll() time.Duration { return <-p }
+func (manualPoller) Close()                    {}
+func (p manualPoller) Poll(bool) time.Duration { return <-p }

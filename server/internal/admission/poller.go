@@ -9,9 +9,9 @@ import (
 
 // A Poller tells a [Controller] when a round ends.
 type Poller interface {
-	// Poll blocks until the process has looked at its sockets, and returns the CPU time that it has used
-	// meanwhile. Only one goroutine calls it at a time.
-	Poll() time.Duration
+	// Poll blocks until the process has looked at its sockets. With measure, it returns the CPU time that
+	// the process has used meanwhile, and otherwise 0. Only one goroutine calls it at a time.
+	Poll(measure bool) time.Duration
 	// Close frees the poller's resources. Poll must still return afterwards.
 	Close()
 }
@@ -35,7 +35,11 @@ func NewPoller() Poller {
 	return p
 }
 
-func (p *pipePoller) Poll() time.Duration {
+func (p *pipePoller) Poll(measure bool) time.Duration {
+	if !measure {
+		p.await()
+		return 0
+	}
 	before := cpuTime()
 	p.await()
 	return cpuTime() - before

@@ -105,7 +105,7 @@ func (q *queue) adjust(j *job, by backlog) {
 }
 
 // startRound gives the budget of a new round to queued jobs, and returns the rest of it. cpu is the
-// CPU time that the last round has taken.
+// CPU time that the last round has taken, or 0 if it wasn't measured.
 func (q *queue) startRound(processors int, cpu time.Duration, now time.Time) (rest int) {
 	q.pace.endRound(q.budget, !q.isEmpty(), now)
 	q.tolerances.raise(now, q.rejectedAt)

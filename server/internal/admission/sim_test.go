@@ -136,11 +136,13 @@ func (s *sim) finish() {
 func (s *sim) round() {
 	s.rounds++
 	s.use(s.otherWork)
-	polled := s.now
+	polled, measured := s.now, s.queue.isOverloaded(s.now)
 	for _, i := range s.random.Perm(len(s.callers)) {
 		s.send(s.callers[i])
 	}
-	s.read()
+	if s.read(); !measured {
+		s.cpu = 0
+	}
 	if rest := s.queue.startRound(s.processors, s.cpu, s.now); rest > 0 && !s.queue.isEmpty() {
 		s.t.Fatal("a job waits although the round has budget left")
 	}

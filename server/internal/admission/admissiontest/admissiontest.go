@@ -23,7 +23,7 @@ type poller struct {
 
 func (p *poller) Close() {}
 
-func (p *poller) Poll() time.Duration {
+func (p *poller) Poll(bool) time.Duration {
 	runtime.Gosched()
 	time.Sleep(time.Duration(p.round.Load()))
 	if until := p.stalled.Load(); until != nil {
