@@ -27,7 +27,7 @@ keys:
 // answers runs a command for gateways, and requires its exit code and that its output matches pattern.
 func (c *twoNodes) answers(code int, pattern string, args ...string) string {
 	c.Helper()
-	got, stdout, stderr := command(c.T, "", append(args, "--addr", c.addr)...)
+	got, stdout, stderr := c.commandAtAddr(args)
 	if got != code || !regexp.MustCompile(pattern).MatchString(stdout+stderr) {
 		c.Errorf("%v: exit code %d, want %d and %s in\n%s", args, got, code, pattern, stdout+stderr)
 	}

@@ -14,11 +14,16 @@ import (
 	"strings"
 	"testing"
 
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
 	"github.com/overten/sluice/cluster"
 	"github.com/overten/sluice/internal/testlog"
 	"github.com/overten/sluice/internal/testwait"
 	"github.com/overten/sluice/limiter/policy"
 	adminv1 "github.com/overten/sluice/proto/sluice/admin/v1"
+	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
 	"github.com/overten/sluice/server"
 )
 
@@ -78,11 +83,26 @@ func startTwoNodesWith(t *testing.T, policyText string) *twoNodes {
 	return c
 }
 
+// commandAtAddr runs a command for gateways, whose calls all go to the node at addr. Its client could
+// otherwise learn the topology before its first call, and then choose the other node.
+func (c *twoNodes) commandAtAddr(args []string) (code int, stdout, stderr string) {
+	withoutTopology := grpc.WithChainStreamInterceptor(func(
+		ctx context.Context, desc *grpc.StreamDesc, conn *grpc.ClientConn, method string, next grpc.Streamer, options ...grpc.CallOption,
+	) (grpc.ClientStream, error) {
+		if method == sluicev1.TopologyService_Watch_FullMethodName {
+			return nil, status.Error(codes.Unimplemented, "no topology")
+		}
+		return next(ctx, desc, conn, method, options...)
+	})
+	ctx := context.WithValue(c.Context(), dialOptionsKey{}, []grpc.DialOption{withoutTopology})
+	return commandWith(ctx, "", append(args, "--addr", c.addr))
+}
+
 // call runs a command for gateways so many times. It may be denied.
 func (c *twoNodes) call(times int, args ...string) {
 	c.Helper()
 	for range times {
-		if code, _, stderr := command(c.T, "", append(args, "--addr", c.addr)...); code > 1 {
+		if code, _, stderr := c.commandAtAddr(args); code > 1 {
 			c.Fatalf("%v: %s", args, stderr)
 		}
 	}
