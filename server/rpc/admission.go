@@ -49,6 +49,7 @@ func (s *service) tap(ctx context.Context, info *tap.Info) (context.Context, err
 		return r, nil
 	}
 	r.Acquires = method == metrics.Acquire || method == metrics.AcquireAll
+	r.SocketBacklog = conn.socket.Backlog()
 	r.RejectLate = conn.flow.NeedsParsing(now)
 	accepted := s.admission.Submit(r, 1, 0, now)
 	conn.socket.NoteCall(r, now)
@@ -74,6 +75,9 @@ func noteLeases(ctx context.Context, request any) {
 		noteTTLs(ctx, r.GetRuns()...)
 	case *sluicev1.RenewRequest:
 		noteTTLs(ctx, r.GetLeases()...)
+		if conn := connOf(ctx); conn != nil {
+			conn.flow.NoteRenewal()
+		}
 	}
 }
 

@@ -23,6 +23,6 @@
 //   - Every limit on waiting is a share of the call's own timeout.
 //
 // queue.go has the order in which calls start, and rules.go has the reasons to reject one. They and
-// their parts (flow.go, pace.go and tolerance.go) use no clock and no goroutines.
+// their parts (flow.go, pace.go, renewals.go and tolerance.go) use no clock and no goroutines.
 // holdback.go keeps rounds short, by limiting what each round spends on rejections and on reading.
 package admission

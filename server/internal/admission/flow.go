@@ -17,6 +17,7 @@ type Flow struct {
 	reportedAt atomic.Int64 // Unix time of the last call that may have reported a cost
 	flooding   atomic.Int32 // from 0 to maxFlooding; see NoteKey
 	leaseTTL   atomic.Int64 // the shortest that was noted, or 0
+	renews     atomic.Bool  // a renewal was noted
 
 	// Guarded by Controller.mu.
 	jobs       fifo[*job] // except for the quiet ones
@@ -25,6 +26,7 @@ type Flow struct {
 	caughtUpAt time.Time // when it last had no backlog
 	floodedAt  time.Time // when it last had a long backlog among many flows
 	halvedAt   time.Time
+	blockage   blockage
 }
 
 // isSteady reports whether the node has kept up with the flow for some time, and until recently. That
@@ -47,21 +49,6 @@ func (f *Flow) excess(now time.Time) int {
 		f.halvedAt = now
 	}
 	return f.backlog.cost + f.rejected
-}
-
-// NoteLease says that the flow's connection acquires or renews a lease.
-func (f *Flow) NoteLease(ttl time.Duration) {
-	for old := f.leaseTTL.Load(); old == 0 || int64(ttl) < old; old = f.leaseTTL.Load() {
-		f.leaseTTL.CompareAndSwap(old, int64(ttl))
-	}
-}
-
-// endangersLeases reports whether a lease could expire if the flow's calls block its connection any
-// longer. The node can't see how many calls wait in the client, ahead of a renewal. In a surge, they
-// take several times as long to serve as they took to pile up.
-func (f *Flow) endangersLeases(blocked time.Duration) bool {
-	ttl := time.Duration(f.leaseTTL.Load())
-	return ttl > 0 && blocked > ttl/8
 }
 
 const (

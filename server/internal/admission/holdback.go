@@ -80,6 +80,9 @@ func (m *rejectionMeter) noteCall(r *Request, now time.Time) {
 
 func (m *rejectionMeter) noteEmptied() { m.calls, m.lastCalls = 0, m.calls }
 
+// backlog returns how many calls have recently been in the socket at once.
+func (m *rejectionMeter) backlog() int { return max(m.calls, m.lastCalls) }
+
 // take returns the cost for which the connection must now be held back, or 0.
 //
 // Holding back slows down callers that wait for their responses, which leaves more time for served
@@ -91,7 +94,7 @@ func (m *rejectionMeter) take() (cost int) {
 	}
 	cost, m.rejected = m.rejected*rejectionCost, 0
 	switch {
-	case max(m.calls, m.lastCalls) >= crowdedCalls:
+	case m.backlog() >= crowdedCalls:
 		return cost / 8
 	case m.behind:
 		return cost / 2

@@ -122,22 +122,6 @@ func TestCallersThatWaitForResponsesAreNotRejected(t *testing.T) {
 	wantAllServed(t, "some seconds after a pause", callers)
 }
 
-func TestABurstMayFillAConnectionUnlessItsLeasesAreShort(t *testing.T) {
-	for ttl, wantRejections := range map[time.Duration]bool{0: false, time.Minute: false, 4 * time.Second: true} {
-		s := newSim(t)
-		burst := s.add(1, 0, DefaultTimeout, func(c *caller) { c.window = 512 })
-		if ttl > 0 {
-			burst[0].flow.NoteLease(ttl)
-			burst[0].flow.NoteLease(time.Hour)
-		}
-		s.run(2 * time.Second)
-		s.finish()
-		if got := total(burst); (got.rejected > 0) != wantRejections || got.late > 0 {
-			t.Errorf("with a TTL of %v: %+v", ttl, got)
-		}
-	}
-}
-
 func TestWaitingForOthersIsNoOverload(t *testing.T) {
 	for name, remote := range map[string]time.Duration{"a distant peer": 5 * ms, "a failover": 90 * ms, "a frozen peer": 101 * ms} {
 		s := newSim(t)

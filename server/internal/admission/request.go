@@ -26,6 +26,8 @@ type Request struct {
 	Flow    *Flow
 	Arrived time.Time     // at the socket
 	Timeout time.Duration // from Arrived
+	// SocketBacklog is how many gRPC calls have recently been in the connection's socket at once.
+	SocketBacklog int
 	// Acquires says that the call asks for a lease. That costs about as much as a second call, because
 	// the response waits for the replica.
 	Acquires bool

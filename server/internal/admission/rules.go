@@ -48,7 +48,7 @@ func (q *queue) isOverloaded(now time.Time) bool {
 func (q *queue) judge(r *Request, size backlog, now time.Time) (accepted, quiet bool) {
 	q.tolerances.of(r).raise(now, q.rejectedAt)
 	blocked := r.Flow.backlog.calls >= maxFlowCalls || q.pauses(r.Flow)
-	delaysRenewals := blocked && r.Flow.endangersLeases(q.pace.busy)
+	delaysRenewals := r.delaysRenewals(blocked, now)
 	if delaysRenewals || blocked && q.pace.busy > r.Timeout {
 		q.tolerances.of(r).lower(now)
 	}

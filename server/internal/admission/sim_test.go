@@ -47,6 +47,7 @@ type caller struct {
 	socket   []time.Time // when the unread calls arrived
 	meter    rejectionMeter
 	inFlight int
+	unread   time.Duration // the longest time in the socket, which a renewal would wait too
 	outcomes
 }
 
@@ -188,6 +189,7 @@ func (s *sim) arrive(from *caller, at time.Time) {
 	s.use(s.callTime / 6)
 	c := &simCall{Context: context.Background(), sim: s, caller: from}
 	r := &Request{Context: c, Flow: &from.flow, Arrived: at, Timeout: from.timeout, RejectLate: from.sequential, Streamed: from.streamed}
+	r.SocketBacklog, from.unread = from.meter.backlog(), max(from.unread, s.now.Sub(at))
 	size := backlog{cost: r.cost(from.checks), calls: 1}
 	accepted, quiet := s.queue.judge(r, size, s.now)
 	r.rejected = !accepted

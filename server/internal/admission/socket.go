@@ -71,6 +71,10 @@ func (s *Socket) Read(p []byte) (int, error) {
 // call it.
 func (s *Socket) NoteCall(r *Request, now time.Time) { s.meter.noteCall(r, now) }
 
+// Backlog returns how many calls have recently been in the socket at once. Only the goroutine that
+// reads may call it.
+func (s *Socket) Backlog() int { return s.meter.backlog() }
+
 // HoldAfterRejections blocks until a later round if the connection has had several calls rejected,
 // and this round has had enough rejections. Only the goroutine that reads may call it.
 func (s *Socket) HoldAfterRejections() {
