@@ -3,8 +3,10 @@ package main
 import (
 	"context"
 	"os"
+	"runtime"
 	"runtime/debug"
 	"runtime/metrics"
+	"strings"
 	"time"
 )
 
@@ -46,6 +48,14 @@ func paceCollector(ctx context.Context, table func() int64) {
 			return
 		case <-tick.C:
 		}
+	}
+}
+
+// sampleFewerAllocations has the heap profile take a sample every 4 MiB. Go's default of 512 KiB costs
+// a busy node 1% of its CPU time. GODEBUG=memprofilerate=N takes precedence.
+func sampleFewerAllocations() {
+	if !strings.Contains(os.Getenv("GODEBUG"), "memprofilerate=") {
+		runtime.MemProfileRate = 4 << 20
 	}
 }
 

@@ -39,6 +39,7 @@ func main() {
 	}
 	if cmd, _, err := root.Find(os.Args[1:]); err == nil && (cmd.Name() == "serve" || cmd.Name() == ratelimitName) {
 		_ = slack.Take() // restarts this program with coarser timers; after an error the node only takes more CPU time
+		sampleFewerAllocations()
 	}
 	finish := bufferLibraryLogs()
 	ignored := signal.Ignored(os.Interrupt) // as in a script's background

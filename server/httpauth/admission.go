@@ -29,8 +29,8 @@ func (f *flows) of(remoteAddr, key string) *admission.Flow {
 
 // arrival returns the context of a request that has been read to its end, and whose caller waits for
 // timeout. key may be empty.
-func (s *Server) arrival(r *http.Request, key string, timeout time.Duration) *admission.Request {
-	return &admission.Request{
+func (s *Server) arrival(r *http.Request, key string, timeout time.Duration) admission.Request {
+	return admission.Request{
 		Context: withTrace(r), Flow: s.flows.of(r.RemoteAddr, key),
 		Arrived: s.Decider.Admission.Arrival(httpbody.ConnOf(r.Context())), Timeout: timeout,
 		RejectLate: r.ProtoMajor > 1, // holdBack can't slow such a connection down

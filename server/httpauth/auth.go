@@ -15,6 +15,7 @@ import (
 	"github.com/overten/sluice/server/answer"
 	"github.com/overten/sluice/server/api"
 	"github.com/overten/sluice/server/decide"
+	"github.com/overten/sluice/server/internal/admission"
 	"github.com/overten/sluice/server/metrics"
 )
 
@@ -45,6 +46,10 @@ type authRequest struct {
 	ttl        time.Duration // of the lease
 	wait       time.Duration // how long the decision may take
 	denyStatus int           // HTTP status of all denials; 0: each has its own
+
+	// The contexts of the decision. They are here to save two allocations.
+	arrival admission.Request
+	timed   timeout
 }
 
 // auth serves /v1/auth. It decides a request of the gateway's client by the headers that the gateway passes on. w must be the
@@ -67,7 +72,8 @@ func (s *Server) auth(w http.ResponseWriter, r *http.Request) {
 	}
 	var result decide.Result
 	if ctx == nil {
-		ctx = s.arrival(r, a.item.Key, a.wait)
+		a.arrival = s.arrival(r, a.item.Key, a.wait)
+		ctx = &a.arrival
 	} else {
 		ctx.Context = withTrace(r)
 	}
@@ -75,9 +81,9 @@ func (s *Server) auth(w http.ResponseWriter, r *http.Request) {
 	if a.lease {
 		result, err = s.admitRun(ctx, deadline, w, a)
 	} else {
-		timed := &timeout{Context: ctx, deadline: deadline}
-		defer timed.cancel()
-		result, err = s.decideItem(timed, valueOf(w.Header(), contract.HeaderRequestID), a.item)
+		a.timed = timeout{Context: ctx, deadline: deadline}
+		defer a.timed.cancel()
+		result, err = s.decideItem(&a.timed, valueOf(w.Header(), contract.HeaderRequestID), a.item)
 	}
 	s.holdBack(r, ctx)
 	if err != nil {
@@ -158,19 +164,14 @@ func cutScope(whole, named string) (key, scope string) {
 	return whole, ""
 }
 
-// apiKeyOf returns the API key in the headers, "" if there is no valid one. It reads Authorization: Bearer and X-Api-Key, in any
-// case and also with underscores.
+// apiKeyOf returns the API key in a request's headers, or "" if there is no valid one. It reads
+// Authorization: Bearer and X-Api-Key. The latter may have underscores: see isNamed.
 func apiKeyOf(h http.Header) string {
-	var authorization, apiKey []string
-	for name, values := range h {
-		switch {
-		case isNamed(name, "Authorization"):
-			authorization = both(authorization, values)
-		case isNamed(name, "X-Api-Key"):
-			apiKey = both(apiKey, values)
-		}
+	var apiKey []string
+	for _, name := range [...]string{"X-Api-Key", "X-Api_key", "X_api-Key", "X_api_key"} { // as net/http spells them
+		apiKey = both(apiKey, h[name])
 	}
-	return contract.APIKey(strings.Join(authorization, ","), strings.Join(apiKey, ",")) // so that two keys in one request are no valid key
+	return contract.APIKey(strings.Join(h["Authorization"], ","), strings.Join(apiKey, ",")) // two keys in one request are no valid key
 }
 
 // both returns the values of a and b, and changes neither.
@@ -178,7 +179,7 @@ func both(a, b []string) []string {
 	if a == nil {
 		return b
 	}
-	return slices.Concat(a, b)
+	return append(slices.Clip(a), b...)
 }
 
 // isNamed reports whether a header has a name, but for case. Underscores count as hyphens: a CGI application behind the gateway sees no

@@ -3,7 +3,6 @@ package httpauth
 import (
 	"cmp"
 	"context"
-	"crypto/rand"
 	"log/slog"
 	mathrand "math/rand/v2"
 	"net/http"
@@ -56,9 +55,24 @@ func identify(w http.ResponseWriter, r *http.Request, keys ...string) {
 		id = valueOf(r.Header, contract.HeaderRequestID)
 	}
 	if usableID(id, keys...) == "" {
-		id = rand.Text()
+		id = newRequestID()
 	}
 	w.Header()[contract.HeaderRequestID] = []string{id}
+}
+
+// newRequestID returns 26 random letters and digits. A request ID is no secret, so it doesn't need
+// crypto/rand, which is slower.
+func newRequestID() string {
+	const alphabet = "ABCDEFGHIJKLMNOPQRSTUVWXYZ234567"
+	var id [26]byte
+	var bits uint64
+	for i := range id {
+		if i%12 == 0 {
+			bits = mathrand.Uint64()
+		}
+		id[i], bits = alphabet[bits%32], bits/32
+	}
+	return string(id[:])
 }
 
 // usableID returns a request id, or "" if it is invalid or reveals one of the keys.

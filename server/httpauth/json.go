@@ -88,14 +88,14 @@ func asJSON[M any, P message[M], R proto.Message](s *Server, kind metrics.Method
 			identify(w, r, keys...)
 		}
 		arrival := s.arrival(r, "", decideTime) // after the upload, which may take longer
-		ctx, cancel := context.WithDeadline(arrival, arrival.Arrived.Add(decideTime))
+		ctx, cancel := context.WithDeadline(&arrival, arrival.Arrived.Add(decideTime))
 		defer cancel()
 		resp, err := func() (_ R, err error) {
 			c := s.Decider.Begin(ctx, kind, valueOf(w.Header(), contract.HeaderRequestID))
 			defer c.End(&err)
 			return method(&c, w.Header(), req)
 		}()
-		s.holdBack(r, arrival)
+		s.holdBack(r, &arrival)
 		if err != nil {
 			e := s.contractError(w, err)
 			if status.Code(err) == codes.Unavailable { // the caller is a program of the operators, and not a client of their API

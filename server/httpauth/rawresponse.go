@@ -1,7 +1,6 @@
 package httpauth
 
 import (
-	"crypto/rand"
 	mathrand "math/rand/v2"
 	"strconv"
 
@@ -18,7 +17,7 @@ var (
 // appendRejection appends the same response that writeFailure sends for a rejection.
 func (s *Server) appendRejection(b []byte, r *rawRequest) []byte {
 	if r.id == "" {
-		r.id = rand.Text()
+		r.id = newRequestID()
 	}
 	retryAfter := contract.UnavailableRetryAfter(mathrand.Float64())
 	headers := append(make([]answer.Header, 0, 8),

@@ -31,6 +31,21 @@ func admittedAs(fullName string) (method metrics.Method, ok bool) {
 	return metrics.Check, strings.HasPrefix(fullName, "/envoy.service.")
 }
 
+// A tappedCall is the context of a call that tap has seen.
+type tappedCall struct {
+	admission.Request
+	hasRequestID bool
+}
+
+type tappedKey struct{}
+
+func (c *tappedCall) Value(key any) any {
+	if key == (tappedKey{}) {
+		return c
+	}
+	return c.Request.Value(key)
+}
+
 // tap notes when a call arrived, or rejects it. gRPC calls it from the goroutine that reads the
 // connection, right after the call's headers, so it must not block.
 func (s *service) tap(ctx context.Context, info *tap.Info) (context.Context, error) {
@@ -43,10 +58,12 @@ func (s *service) tap(ctx context.Context, info *tap.Info) (context.Context, err
 		return ctx, nil // its default timeout starts after the upload
 	}
 	now := s.admission.Now()
-	r := &admission.Request{Context: ctx, Flow: &conn.flow, Arrived: conn.arrival(), Timeout: timeoutOf(ctx, now)}
+	call := &tappedCall{hasRequestID: info.Header[requestIDKey] != nil}
+	r := &call.Request
+	*r = admission.Request{Context: ctx, Flow: &conn.flow, Arrived: conn.arrival(), Timeout: timeoutOf(ctx, now)}
 	r.BesideFloods = conn.reader.BesideFloods()
 	if method == metrics.CheckBatch { // its handler knows its size
-		return r, nil
+		return call, nil
 	}
 	r.Acquires = method == metrics.Acquire || method == metrics.AcquireAll
 	r.SocketBacklog = conn.socket.Backlog()
@@ -54,7 +71,7 @@ func (s *service) tap(ctx context.Context, info *tap.Info) (context.Context, err
 	accepted := s.admission.Submit(r, 1, 0, now)
 	conn.socket.NoteCall(r, now)
 	if accepted || r.RejectLate && !r.IsStale(now) || r.WasPaused() {
-		return r, nil
+		return call, nil
 	}
 	return nil, s.decider.Reject(ctx, method, now)
 }

@@ -3,6 +3,7 @@ package rpc
 import (
 	"context"
 	"math"
+	"slices"
 	"time"
 	"unicode/utf8"
 	"unsafe"
@@ -27,8 +28,18 @@ func (s *service) check(_ context.Context, c *decide.Call, in *checkRequest) (me
 	if err != nil {
 		return nil, err
 	}
-	answer := appendMessage(make([]byte, 0, resultBytes*(1+len(r.Meters))), 1, func(b []byte) []byte { return appendDecision(b, &r) })
-	return mem.SliceBuffer(answer), nil
+	response := new(checkResponse)
+	room := slices.Grow(response.room[:0], resultBytes*(1+len(r.Meters)))
+	response.SliceBuffer = appendMessage(room, 1, func(b []byte) []byte { return appendDecision(b, &r) })
+	response.buffers[0] = response
+	return response, nil
+}
+
+// A checkResponse is an encoded CheckResponse, with all that grpc needs to send it in one allocation.
+type checkResponse struct {
+	mem.SliceBuffer
+	buffers [1]mem.Buffer // has the response itself
+	room    [resultBytes]byte
 }
 
 // checkRequest is a CheckRequest.

@@ -150,8 +150,11 @@ func newCodec() codec { return codec{encoding.GetCodecV2("proto")} }
 
 // Marshal returns the bytes of v.
 func (c codec) Marshal(v any) (mem.BufferSlice, error) {
-	if b, ok := v.(mem.Buffer); ok {
-		return mem.BufferSlice{b}, nil
+	switch v := v.(type) {
+	case *checkResponse:
+		return v.buffers[:], nil
+	case mem.Buffer:
+		return mem.BufferSlice{v}, nil
 	}
 	return c.CodecV2.Marshal(v)
 }

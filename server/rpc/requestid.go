@@ -15,6 +15,9 @@ const requestIDKey = "x-request-id"
 
 // requestIDOf returns the request id that a caller has sent, valid or not.
 func requestIDOf(ctx context.Context) (id string, sent bool) {
+	if call, ok := ctx.Value(tappedKey{}).(*tappedCall); ok && !call.hasRequestID {
+		return "", false // the search below compares the name of every header
+	}
 	if ids := metadata.ValueFromIncomingContext(ctx, requestIDKey); len(ids) > 0 {
 		return ids[0], true
 	}
