@@ -18,6 +18,7 @@ import (
 	"github.com/overten/sluice/server/api"
 	"github.com/overten/sluice/server/decide"
 	"github.com/overten/sluice/server/httpbody"
+	"github.com/overten/sluice/server/internal/deadline"
 	"github.com/overten/sluice/server/metrics"
 	"github.com/overten/sluice/server/secure"
 	"github.com/overten/sluice/server/secure/securehttp"
@@ -151,7 +152,7 @@ func (s *Server) Serve(lis net.Listener) error {
 		perTurn = turns.WithHandshakes
 	}
 	lis = turns.NewPacedScheduler(s.Decider.Admission.Yield).PaceAcceptsBy(lis, perTurn)
-	lis = securehttp.Listen(s.http, s.Guard, httpbody.Listen(lis))
+	lis = securehttp.Listen(s.http, s.Guard, httpbody.Listen(deadline.Listen(lis)))
 	return securehttp.Serve(s.http, nil, sheddingListener{lis, s})
 }
 
