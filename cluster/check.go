@@ -3,6 +3,7 @@ package cluster
 import (
 	"context"
 	"errors"
+	"slices"
 	"sync"
 
 	"github.com/overten/sluice/cluster/ownership"
@@ -120,25 +121,30 @@ type request struct {
 // try answers or forwards each call in pending, which has indexes in r.calls. It returns those for which it can do neither yet:
 // the caller must pass them to tryLater. It waits for no other node. The caller must not hold Node.mu.
 func (r *request) try(pending []int) (waiting []int) {
-	var forward map[string][]int // by holder
+	type share struct {
+		holder string
+		calls  []int
+	}
+	forward := make([]share, 0, 4) // a map would be the largest allocation of a forwarded call
 	now := r.node.Clock()
 	for _, i := range r.decideGroups(pending) {
 		switch next, holder := r.take(i, now); next {
 		case wait:
 			waiting = append(waiting, i)
 		case toHolder:
-			if forward == nil {
-				forward = make(map[string][]int)
+			at := slices.IndexFunc(forward, func(s share) bool { return s.holder == holder })
+			if at < 0 {
+				at, forward = len(forward), append(forward, share{holder: holder})
 			}
-			forward[holder] = append(forward[holder], i)
+			forward[at].calls = append(forward[at].calls, i)
 		}
 	}
-	for holder, group := range forward {
-		if apart := r.node.transport.UnreachableFor(holder); apart > 0 {
-			waiting = append(waiting, r.detour(holder, group, apart)...)
+	for _, s := range forward {
+		if apart := r.node.transport.UnreachableFor(s.holder); apart > 0 {
+			waiting = append(waiting, r.detour(s.holder, s.calls, apart)...)
 			continue
 		}
-		r.forward(holder, holder, group)
+		r.forward(s.holder, s.holder, s.calls)
 	}
 	return waiting
 }

@@ -4,6 +4,7 @@ import (
 	"hash/maphash"
 	"net/http"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/overten/sluice/server/httpbody"
@@ -18,13 +19,17 @@ const flowsPerHost = 8
 // just opens more of them.
 type flows struct {
 	seed maphash.Seed
-	all  [8192]admission.Flow
+	all  [8192]atomic.Pointer[admission.Flow] // made when needed, as the garbage collector scans each one
 }
 
 func (f *flows) of(remoteAddr, key string) *admission.Flow {
 	host := remoteAddr[:strings.LastIndexByte(remoteAddr, ':')+1]
 	index := maphash.String(f.seed, host) + maphash.String(f.seed, key)%flowsPerHost
-	return &f.all[index%uint64(len(f.all))]
+	slot := &f.all[index%uint64(len(f.all))]
+	if slot.Load() == nil {
+		slot.CompareAndSwap(nil, new(admission.Flow))
+	}
+	return slot.Load()
 }
 
 // arrival returns the context of a request that has been read to its end, and whose caller waits for
