@@ -22,7 +22,19 @@ type rawRequest struct {
 // isOneAuthHeader reports whether data is the complete header of a request for /v1/auth, with nothing
 // after it.
 func isOneAuthHeader(data []byte) bool {
-	return isForAuth(data) && bytes.Index(data, []byte("\n\r\n")) == len(data)-3 && !bytes.Contains(data, []byte("\n\n"))
+	if !isForAuth(data) {
+		return false
+	}
+	for {
+		switch end := bytes.IndexByte(data, '\n'); {
+		case end <= 0: // an incomplete line, or an empty one without "\r"
+			return false
+		case end == 1 && data[0] == '\r':
+			return len(data) == 2
+		default:
+			data = data[end+1:]
+		}
+	}
 }
 
 func isForAuth(data []byte) bool {

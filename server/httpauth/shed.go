@@ -51,7 +51,7 @@ func (c *sheddingConn) Read(p []byte) (int, error) {
 		if n > 0 {
 			c.submitted.Store(nil)
 		}
-		if err != nil || !c.server.Decider.Admission.IsBusy() || !isOneAuthHeader(p[:n]) {
+		if err != nil || !isOneAuthHeader(p[:n]) {
 			if n > 0 {
 				c.position.Store(anywhere)
 			}
@@ -81,7 +81,7 @@ func (c *sheddingConn) Read(p []byte) (int, error) {
 // request is queued.
 func (c *sheddingConn) shed(header []byte) bool {
 	decider := c.server.Decider
-	if c.position.Load() != betweenRequests {
+	if !decider.Admission.IsBusy() || c.position.Load() != betweenRequests {
 		return false
 	}
 	r, ok := scanRequest(string(header))
