@@ -64,3 +64,31 @@ func TestAnswersThoughTheBodyNeverComes(t *testing.T) {
 		}
 	})
 }
+
+func TestAMethodWhoseBodyNeverComesGetsAnError(t *testing.T) {
+	racetest.Bubble(t, func(t *testing.T) {
+		s := newServer(t, io.Discard, func(alone cluster.Alone) decide.Cluster { return alone })
+		network := new(memnet.Network)
+		lis, err := network.Listen("127.0.0.1:0")
+		if err != nil {
+			t.Fatal(err)
+		}
+		go func() { _ = s.Serve(lis) }()
+		defer func() { _ = s.Shutdown(t.Context()) }()
+		conn, err := network.Dial(t.Context(), lis.Addr().String())
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer conn.Close()
+		begun := time.Now()
+		fmt.Fprint(conn, "POST /v1/check HTTP/1.1\r\nHost: n\r\nContent-Type: application/json\r\nContent-Length: 5\r\n\r\n")
+		resp, err := http.ReadResponse(bufio.NewReader(conn), nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer resp.Body.Close()
+		if took := time.Since(begun); resp.StatusCode != http.StatusBadRequest || took.Round(time.Second) != 10*time.Second {
+			t.Errorf("got %s after %v, want 400 after 10s", resp.Status, took)
+		}
+	})
+}

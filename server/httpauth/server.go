@@ -69,8 +69,9 @@ func NewServer(c Config) *Server {
 	s.flows.seed = maphash.MakeSeed()
 	s.http = &http.Server{
 		Handler: s.pages(), MaxHeaderBytes: maxHeader,
-		ReadHeaderTimeout: headerTimeout, ReadTimeout: 10 * time.Second, WriteTimeout: 10 * time.Second, IdleTimeout: 2 * time.Minute,
-		ErrorLog: slog.NewLogLogger(c.Log.Handler(), slog.LevelDebug), // these are mistakes of callers
+		ReadHeaderTimeout: headerTimeout, ReadTimeout: 10 * time.Second, IdleTimeout: 2 * time.Minute,
+		WriteTimeout: 20 * time.Second,                                    // counts from the header, so it includes the wait for the body
+		ErrorLog:     slog.NewLogLogger(c.Log.Handler(), slog.LevelDebug), // these are mistakes of callers
 	}
 	securehttp.Protect(s.http, c.Guard, s.refuseCaller, probes.Live, probes.Ready, probes.Healthcheck)
 	s.http.Handler = httpbody.Handler(s.wrap(s.http.Handler))
