@@ -52,7 +52,7 @@ func paceCollector(ctx context.Context, table func() int64) {
 }
 
 // sampleFewerAllocations has the heap profile take a sample every 4 MiB. Go's default of 512 KiB costs
-// a busy node 1% of its CPU time. GODEBUG=memprofilerate=N takes precedence.
+// a busy node up to 1% of its CPU time. GODEBUG=memprofilerate=N takes precedence.
 func sampleFewerAllocations() {
 	if !strings.Contains(os.Getenv("GODEBUG"), "memprofilerate=") {
 		runtime.MemProfileRate = 4 << 20

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"net"
 	"net/http"
 	"testing"
 	"time"
@@ -14,8 +15,27 @@ import (
 	"github.com/overten/sluice/internal/racetest"
 	"github.com/overten/sluice/internal/testwait"
 	"github.com/overten/sluice/server/decide"
+	"github.com/overten/sluice/server/httpauth"
 	"github.com/overten/sluice/server/secure"
 )
+
+// serveInMemory runs s until the test ends, and returns a function that connects to it.
+func serveInMemory(t *testing.T, s *httpauth.Server) (dial func() net.Conn) {
+	network := new(memnet.Network)
+	lis, err := network.Listen("127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	go func() { _ = s.Serve(lis) }()
+	t.Cleanup(func() { _ = s.Shutdown(t.Context()) })
+	return func() net.Conn {
+		conn, err := network.Dial(t.Context(), lis.Addr().String())
+		if err != nil {
+			t.Fatal(err)
+		}
+		return conn
+	}
+}
 
 // A request may announce a body and never send it. The answer must come at once, as the request has already been
 // counted.
@@ -27,13 +47,7 @@ func TestAnswersThoughTheBodyNeverComes(t *testing.T) {
 		}
 		s := newServer(t, io.Discard, func(alone cluster.Alone) decide.Cluster { return alone })
 		s.Tokens = tokens
-		network := new(memnet.Network)
-		lis, err := network.Listen("127.0.0.1:0")
-		if err != nil {
-			t.Fatal(err)
-		}
-		go func() { _ = s.Serve(lis) }()
-		defer func() { _ = s.Shutdown(t.Context()) }()
+		dial := serveInMemory(t, s)
 		for request, want := range map[string]int{
 			"GET /v1/auth":                200,
 			"GET /v1/auth?lease=1":        200,
@@ -44,10 +58,7 @@ func TestAnswersThoughTheBodyNeverComes(t *testing.T) {
 			"POST /v1/check":              401, // for want of a token
 			"GET /v1/auth?deny_status=99": 400,
 		} {
-			conn, err := network.Dial(t.Context(), lis.Addr().String())
-			if err != nil {
-				t.Fatal(err)
-			}
+			conn := dial()
 			begun := time.Now()
 			_ = conn.SetDeadline(begun.Add(testwait.Deadline))
 			fmt.Fprintf(conn, "%s HTTP/1.1\r\nHost: n\r\nX-Api-Key: %s\r\nContent-Length: 5\r\n\r\n", request, request[:3])
@@ -68,17 +79,7 @@ func TestAnswersThoughTheBodyNeverComes(t *testing.T) {
 func TestAMethodWhoseBodyNeverComesGetsAnError(t *testing.T) {
 	racetest.Bubble(t, func(t *testing.T) {
 		s := newServer(t, io.Discard, func(alone cluster.Alone) decide.Cluster { return alone })
-		network := new(memnet.Network)
-		lis, err := network.Listen("127.0.0.1:0")
-		if err != nil {
-			t.Fatal(err)
-		}
-		go func() { _ = s.Serve(lis) }()
-		defer func() { _ = s.Shutdown(t.Context()) }()
-		conn, err := network.Dial(t.Context(), lis.Addr().String())
-		if err != nil {
-			t.Fatal(err)
-		}
+		conn := serveInMemory(t, s)()
 		defer conn.Close()
 		begun := time.Now()
 		fmt.Fprint(conn, "POST /v1/check HTTP/1.1\r\nHost: n\r\nContent-Type: application/json\r\nContent-Length: 5\r\n\r\n")
