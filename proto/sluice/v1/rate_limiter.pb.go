@@ -24,6 +24,60 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
+// Subject says whether an API key or its organization is the cause of a denial.
+type Subject int32
+
+const (
+	// The request was allowed, a limit denied a key that has no organization, or the node is of
+	// 0.2.0 or earlier.
+	Subject_SUBJECT_UNSPECIFIED Subject = 0
+	// The key's own limit or status.
+	Subject_SUBJECT_KEY Subject = 1
+	// The organization's limit or status.
+	Subject_SUBJECT_ORGANIZATION Subject = 2
+)
+
+// Enum value maps for Subject.
+var (
+	Subject_name = map[int32]string{
+		0: "SUBJECT_UNSPECIFIED",
+		1: "SUBJECT_KEY",
+		2: "SUBJECT_ORGANIZATION",
+	}
+	Subject_value = map[string]int32{
+		"SUBJECT_UNSPECIFIED":  0,
+		"SUBJECT_KEY":          1,
+		"SUBJECT_ORGANIZATION": 2,
+	}
+)
+
+func (x Subject) Enum() *Subject {
+	p := new(Subject)
+	*p = x
+	return p
+}
+
+func (x Subject) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (Subject) Descriptor() protoreflect.EnumDescriptor {
+	return file_sluice_v1_rate_limiter_proto_enumTypes[0].Descriptor()
+}
+
+func (Subject) Type() protoreflect.EnumType {
+	return &file_sluice_v1_rate_limiter_proto_enumTypes[0]
+}
+
+func (x Subject) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use Subject.Descriptor instead.
+func (Subject) EnumDescriptor() ([]byte, []int) {
+	return file_sluice_v1_rate_limiter_proto_rawDescGZIP(), []int{0}
+}
+
 // Calendar is the period of a calendar window, whose whole limit returns at 00:00 UTC.
 //
 // Its waits may be longer than the 2,592,000,000 ms of sliding windows: up to 31 days, or 61
@@ -65,11 +119,11 @@ func (x Calendar) String() string {
 }
 
 func (Calendar) Descriptor() protoreflect.EnumDescriptor {
-	return file_sluice_v1_rate_limiter_proto_enumTypes[0].Descriptor()
+	return file_sluice_v1_rate_limiter_proto_enumTypes[1].Descriptor()
 }
 
 func (Calendar) Type() protoreflect.EnumType {
-	return &file_sluice_v1_rate_limiter_proto_enumTypes[0]
+	return &file_sluice_v1_rate_limiter_proto_enumTypes[1]
 }
 
 func (x Calendar) Number() protoreflect.EnumNumber {
@@ -78,7 +132,7 @@ func (x Calendar) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Calendar.Descriptor instead.
 func (Calendar) EnumDescriptor() ([]byte, []int) {
-	return file_sluice_v1_rate_limiter_proto_rawDescGZIP(), []int{0}
+	return file_sluice_v1_rate_limiter_proto_rawDescGZIP(), []int{1}
 }
 
 // Reason says why a request or a run was denied.
@@ -142,11 +196,11 @@ func (x Reason) String() string {
 }
 
 func (Reason) Descriptor() protoreflect.EnumDescriptor {
-	return file_sluice_v1_rate_limiter_proto_enumTypes[1].Descriptor()
+	return file_sluice_v1_rate_limiter_proto_enumTypes[2].Descriptor()
 }
 
 func (Reason) Type() protoreflect.EnumType {
-	return &file_sluice_v1_rate_limiter_proto_enumTypes[1]
+	return &file_sluice_v1_rate_limiter_proto_enumTypes[2]
 }
 
 func (x Reason) Number() protoreflect.EnumNumber {
@@ -155,7 +209,7 @@ func (x Reason) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Reason.Descriptor instead.
 func (Reason) EnumDescriptor() ([]byte, []int) {
-	return file_sluice_v1_rate_limiter_proto_rawDescGZIP(), []int{1}
+	return file_sluice_v1_rate_limiter_proto_rawDescGZIP(), []int{2}
 }
 
 // Exactness says how sure an answer is.
@@ -200,11 +254,11 @@ func (x Exactness) String() string {
 }
 
 func (Exactness) Descriptor() protoreflect.EnumDescriptor {
-	return file_sluice_v1_rate_limiter_proto_enumTypes[2].Descriptor()
+	return file_sluice_v1_rate_limiter_proto_enumTypes[3].Descriptor()
 }
 
 func (Exactness) Type() protoreflect.EnumType {
-	return &file_sluice_v1_rate_limiter_proto_enumTypes[2]
+	return &file_sluice_v1_rate_limiter_proto_enumTypes[3]
 }
 
 func (x Exactness) Number() protoreflect.EnumNumber {
@@ -213,7 +267,7 @@ func (x Exactness) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Exactness.Descriptor instead.
 func (Exactness) EnumDescriptor() ([]byte, []int) {
-	return file_sluice_v1_rate_limiter_proto_rawDescGZIP(), []int{2}
+	return file_sluice_v1_rate_limiter_proto_rawDescGZIP(), []int{3}
 }
 
 // CheckRequest asks whether a request may pass.
@@ -230,6 +284,9 @@ type CheckRequest struct {
 	// time, if any, as "=60/1m,1000/1h;5". Older nodes know no such tier. Meters follow,
 	// each after a semicolon, as "=60/1m;5;tokens=100000/1m,2000000/1d": then the text
 	// may have 256 bytes.
+	//
+	// Or "@organization": key is then the ID of an organization that the policy lists, or
+	// that a node has looked up with one of its keys.
 	Tier string `protobuf:"bytes,2,opt,name=tier,proto3" json:"tier,omitempty"`
 	// Units that the request takes, 0 to 1,000,000,000. Absent: 1. 0: a peek, which
 	// decides and reports as for a cost of 1 but counts nothing. Beside meters, 0 leaves
@@ -246,7 +303,11 @@ type CheckRequest struct {
 	// room for one unit, and nothing is taken of it. A tier that lacks a meter does not
 	// limit it; a name that neither the policy nor the call's limits have is an error.
 	// Older nodes ignore this field: take a decision without meters as none.
-	Meters        map[string]uint32 `protobuf:"bytes,6,rep,name=meters,proto3" json:"meters,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
+	Meters map[string]uint32 `protobuf:"bytes,6,rep,name=meters,proto3" json:"meters,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
+	// The ID of the key's organization, if the key has no limits of its own: up to 200 bytes.
+	// Nodes read it only from a gateway that has looked up the key itself, and tier is then the
+	// organization's. For all other callers they find the organization themselves.
+	Organization  string `protobuf:"bytes,7,opt,name=organization,proto3" json:"organization,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -321,6 +382,13 @@ func (x *CheckRequest) GetMeters() map[string]uint32 {
 		return x.Meters
 	}
 	return nil
+}
+
+func (x *CheckRequest) GetOrganization() string {
+	if x != nil {
+		return x.Organization
+	}
+	return ""
 }
 
 // CheckResponse is the answer to a CheckRequest.
@@ -407,8 +475,18 @@ type Decision struct {
 	// Whether reset_unix is the end of a calendar window's period. It is then exactly
 	// 00:00 UTC, whatever the time of the answer.
 	CalendarReset bool `protobuf:"varint,12,opt,name=calendar_reset,json=calendarReset,proto3" json:"calendar_reset,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	// Whose limit or status denied the request.
+	Subject Subject `protobuf:"varint,13,opt,name=subject,proto3,enum=sluice.v1.Subject" json:"subject,omitempty"`
+	// Present if retry_after_ms is provisional: it was cut to 250, because the units in the way
+	// belong to a call about several keys that another node may still deny. This is the wait if
+	// they stay counted. Don't cache a provisional denial, except for use in an outage. Absent
+	// from nodes of 0.2.0 and earlier.
+	FullRetryAfterMs *uint32 `protobuf:"varint,14,opt,name=full_retry_after_ms,json=fullRetryAfterMs,proto3,oneof" json:"full_retry_after_ms,omitempty"`
+	// If the request must wait for the end of a calendar window's period: the kind of that
+	// window, which may be a meter's. Otherwise, and from nodes of 0.2.0, CALENDAR_UNSPECIFIED.
+	DeniedCalendar Calendar `protobuf:"varint,15,opt,name=denied_calendar,json=deniedCalendar,proto3,enum=sluice.v1.Calendar" json:"denied_calendar,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *Decision) Reset() {
@@ -525,6 +603,27 @@ func (x *Decision) GetCalendarReset() bool {
 	return false
 }
 
+func (x *Decision) GetSubject() Subject {
+	if x != nil {
+		return x.Subject
+	}
+	return Subject_SUBJECT_UNSPECIFIED
+}
+
+func (x *Decision) GetFullRetryAfterMs() uint32 {
+	if x != nil && x.FullRetryAfterMs != nil {
+		return *x.FullRetryAfterMs
+	}
+	return 0
+}
+
+func (x *Decision) GetDeniedCalendar() Calendar {
+	if x != nil {
+		return x.DeniedCalendar
+	}
+	return Calendar_CALENDAR_UNSPECIFIED
+}
+
 // MeterState is one meter of a key, after a request that named it.
 type MeterState struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -549,8 +648,10 @@ type MeterState struct {
 	Windows []*WindowState `protobuf:"bytes,8,rep,name=windows,proto3" json:"windows,omitempty"`
 	// Whether reset_unix is the end of a calendar window's period, as in Decision.
 	CalendarReset bool `protobuf:"varint,9,opt,name=calendar_reset,json=calendarReset,proto3" json:"calendar_reset,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	// Present if retry_after_ms is provisional, as in Decision.
+	FullRetryAfterMs *uint32 `protobuf:"varint,10,opt,name=full_retry_after_ms,json=fullRetryAfterMs,proto3,oneof" json:"full_retry_after_ms,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *MeterState) Reset() {
@@ -644,6 +745,13 @@ func (x *MeterState) GetCalendarReset() bool {
 		return x.CalendarReset
 	}
 	return false
+}
+
+func (x *MeterState) GetFullRetryAfterMs() uint32 {
+	if x != nil && x.FullRetryAfterMs != nil {
+		return *x.FullRetryAfterMs
+	}
+	return 0
 }
 
 // WindowState is one window of a tier as it stands for a key.
@@ -1115,7 +1223,9 @@ type AcquireRequest struct {
 	WithoutSlot bool `protobuf:"varint,8,opt,name=without_slot,json=withoutSlot,proto3" json:"without_slot,omitempty"`
 	// Units to reserve of the key's meters in the same step, as in CheckRequest. Release
 	// settles each by itself.
-	Meters        map[string]uint32 `protobuf:"bytes,9,rep,name=meters,proto3" json:"meters,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
+	Meters map[string]uint32 `protobuf:"bytes,9,rep,name=meters,proto3" json:"meters,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
+	// The ID of the key's organization, as in CheckRequest.
+	Organization  string `protobuf:"bytes,10,opt,name=organization,proto3" json:"organization,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1213,6 +1323,13 @@ func (x *AcquireRequest) GetMeters() map[string]uint32 {
 	return nil
 }
 
+func (x *AcquireRequest) GetOrganization() string {
+	if x != nil {
+		return x.Organization
+	}
+	return ""
+}
+
 // AcquireResponse is the answer to an AcquireRequest.
 type AcquireResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1240,7 +1357,13 @@ type AcquireResponse struct {
 	// Whether the run had its slot already, by another acquisition than this one:
 	// then nothing more was taken, and somebody else works on the run. Older nodes
 	// leave it out.
-	Joined        bool `protobuf:"varint,10,opt,name=joined,proto3" json:"joined,omitempty"`
+	Joined bool `protobuf:"varint,10,opt,name=joined,proto3" json:"joined,omitempty"`
+	// Whose limit or status denied the run.
+	Subject Subject `protobuf:"varint,11,opt,name=subject,proto3,enum=sluice.v1.Subject" json:"subject,omitempty"`
+	// Only in AcquireAllResponse, in the result for an organization: one lease ID that stands for
+	// both this lease and that of the first run. Give it to a worker that finishes the run. Empty
+	// if the two differ in run_id, request_cost or without_slot, and from nodes of 0.2.0.
+	PairedLeaseId string `protobuf:"bytes,12,opt,name=paired_lease_id,json=pairedLeaseId,proto3" json:"paired_lease_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1343,6 +1466,20 @@ func (x *AcquireResponse) GetJoined() bool {
 		return x.Joined
 	}
 	return false
+}
+
+func (x *AcquireResponse) GetSubject() Subject {
+	if x != nil {
+		return x.Subject
+	}
+	return Subject_SUBJECT_UNSPECIFIED
+}
+
+func (x *AcquireResponse) GetPairedLeaseId() string {
+	if x != nil {
+		return x.PairedLeaseId
+	}
+	return ""
 }
 
 // RenewRequest extends leases.
@@ -1727,6 +1864,10 @@ func (x *ReleaseResponse) GetMetersSettled() bool {
 }
 
 // CheckAllRequest asks whether requests of several keys may all pass.
+//
+// A key that has no limits of its own counts for its organization. The costs of several such
+// keys of one organization add up. If the call also names that organization, it is charged
+// once, with the larger of the two amounts. All these checks get the same decision.
 type CheckAllRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The requests: 1 to 8, each for another key.
@@ -1840,6 +1981,10 @@ func (x *CheckAllResponse) GetRetryAfterMs() uint32 {
 }
 
 // AcquireAllRequest asks for a lease of each of several keys.
+//
+// Keys that have no limits of their own each get a lease of their organization. If the call also
+// names that organization, its run shares the lease of the first of these keys. Release both lease
+// IDs as usual: the lease is settled once.
 type AcquireAllRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The leases: 1 to 8, each for another key, with a run_id, a ttl_ms and a
@@ -1957,7 +2102,7 @@ var File_sluice_v1_rate_limiter_proto protoreflect.FileDescriptor
 
 const file_sluice_v1_rate_limiter_proto_rawDesc = "" +
 	"\n" +
-	"\x1csluice/v1/rate_limiter.proto\x12\tsluice.v1\x1a\x17google/rpc/status.proto\"\x87\x02\n" +
+	"\x1csluice/v1/rate_limiter.proto\x12\tsluice.v1\x1a\x17google/rpc/status.proto\"\xab\x02\n" +
 	"\fCheckRequest\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x12\n" +
 	"\x04tier\x18\x02 \x01(\tR\x04tier\x12\x17\n" +
@@ -1965,13 +2110,14 @@ const file_sluice_v1_rate_limiter_proto_rawDesc = "" +
 	"\aexplain\x18\x04 \x01(\bR\aexplain\x12\x1d\n" +
 	"\n" +
 	"request_id\x18\x05 \x01(\tR\trequestId\x12;\n" +
-	"\x06meters\x18\x06 \x03(\v2#.sluice.v1.CheckRequest.MetersEntryR\x06meters\x1a9\n" +
+	"\x06meters\x18\x06 \x03(\v2#.sluice.v1.CheckRequest.MetersEntryR\x06meters\x12\"\n" +
+	"\forganization\x18\a \x01(\tR\forganization\x1a9\n" +
 	"\vMetersEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\rR\x05value:\x028\x01B\a\n" +
 	"\x05_cost\"@\n" +
 	"\rCheckResponse\x12/\n" +
-	"\bdecision\x18\x01 \x01(\v2\x13.sluice.v1.DecisionR\bdecision\"\xbb\x04\n" +
+	"\bdecision\x18\x01 \x01(\v2\x13.sluice.v1.DecisionR\bdecision\"\xf3\x05\n" +
 	"\bDecision\x12\x18\n" +
 	"\aallowed\x18\x01 \x01(\bR\aallowed\x12\x14\n" +
 	"\x05limit\x18\x02 \x01(\rR\x05limit\x12\x1c\n" +
@@ -1986,11 +2132,15 @@ const file_sluice_v1_rate_limiter_proto_rawDesc = "" +
 	"\x06meters\x18\n" +
 	" \x03(\v2\x1f.sluice.v1.Decision.MetersEntryR\x06meters\x12\x1b\n" +
 	"\tdenied_by\x18\v \x01(\tR\bdeniedBy\x12%\n" +
-	"\x0ecalendar_reset\x18\f \x01(\bR\rcalendarReset\x1aP\n" +
+	"\x0ecalendar_reset\x18\f \x01(\bR\rcalendarReset\x12,\n" +
+	"\asubject\x18\r \x01(\x0e2\x12.sluice.v1.SubjectR\asubject\x122\n" +
+	"\x13full_retry_after_ms\x18\x0e \x01(\rH\x01R\x10fullRetryAfterMs\x88\x01\x01\x12<\n" +
+	"\x0fdenied_calendar\x18\x0f \x01(\x0e2\x13.sluice.v1.CalendarR\x0edeniedCalendar\x1aP\n" +
 	"\vMetersEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12+\n" +
 	"\x05value\x18\x02 \x01(\v2\x15.sluice.v1.MeterStateR\x05value:\x028\x01B\x11\n" +
-	"\x0f_retry_after_ms\"\xe3\x02\n" +
+	"\x0f_retry_after_msB\x16\n" +
+	"\x14_full_retry_after_ms\"\xaf\x03\n" +
 	"\n" +
 	"MeterState\x12\x14\n" +
 	"\x05limit\x18\x01 \x01(\rR\x05limit\x12\x1c\n" +
@@ -2002,8 +2152,11 @@ const file_sluice_v1_rate_limiter_proto_rawDesc = "" +
 	"\x06reason\x18\x06 \x01(\x0e2\x11.sluice.v1.ReasonR\x06reason\x12\x1a\n" +
 	"\breserved\x18\a \x01(\rR\breserved\x120\n" +
 	"\awindows\x18\b \x03(\v2\x16.sluice.v1.WindowStateR\awindows\x12%\n" +
-	"\x0ecalendar_reset\x18\t \x01(\bR\rcalendarResetB\x11\n" +
-	"\x0f_retry_after_ms\"\xd0\x02\n" +
+	"\x0ecalendar_reset\x18\t \x01(\bR\rcalendarReset\x122\n" +
+	"\x13full_retry_after_ms\x18\n" +
+	" \x01(\rH\x01R\x10fullRetryAfterMs\x88\x01\x01B\x11\n" +
+	"\x0f_retry_after_msB\x16\n" +
+	"\x14_full_retry_after_ms\"\xd0\x02\n" +
 	"\vWindowState\x12\x14\n" +
 	"\x05limit\x18\x01 \x01(\rR\x05limit\x12\x15\n" +
 	"\x06per_ms\x18\x02 \x01(\rR\x05perMs\x12\x12\n" +
@@ -2033,7 +2186,7 @@ const file_sluice_v1_rate_limiter_proto_rawDesc = "" +
 	"\x10skip_lookup_wait\x18\x04 \x01(\bR\x0eskipLookupWait\"c\n" +
 	"\x13CheckStreamResponse\x12\x1a\n" +
 	"\bsequence\x18\x01 \x01(\x04R\bsequence\x120\n" +
-	"\aresults\x18\x02 \x03(\v2\x16.sluice.v1.CheckResultR\aresults\"\xed\x02\n" +
+	"\aresults\x18\x02 \x03(\v2\x16.sluice.v1.CheckResultR\aresults\"\x91\x03\n" +
 	"\x0eAcquireRequest\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x12\n" +
 	"\x04tier\x18\x02 \x01(\tR\x04tier\x12\x15\n" +
@@ -2043,11 +2196,13 @@ const file_sluice_v1_rate_limiter_proto_rawDesc = "" +
 	"\frequest_cost\x18\x06 \x01(\rH\x00R\vrequestCost\x88\x01\x01\x12\x18\n" +
 	"\aattempt\x18\a \x01(\x04R\aattempt\x12!\n" +
 	"\fwithout_slot\x18\b \x01(\bR\vwithoutSlot\x12=\n" +
-	"\x06meters\x18\t \x03(\v2%.sluice.v1.AcquireRequest.MetersEntryR\x06meters\x1a9\n" +
+	"\x06meters\x18\t \x03(\v2%.sluice.v1.AcquireRequest.MetersEntryR\x06meters\x12\"\n" +
+	"\forganization\x18\n" +
+	" \x01(\tR\forganization\x1a9\n" +
 	"\vMetersEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\rR\x05value:\x028\x01B\x0f\n" +
-	"\r_request_cost\"\x8f\x03\n" +
+	"\r_request_cost\"\xe5\x03\n" +
 	"\x0fAcquireResponse\x12\x18\n" +
 	"\agranted\x18\x01 \x01(\bR\agranted\x12\x19\n" +
 	"\blease_id\x18\x02 \x01(\tR\aleaseId\x12\"\n" +
@@ -2059,7 +2214,9 @@ const file_sluice_v1_rate_limiter_proto_rawDesc = "" +
 	"\texactness\x18\b \x01(\x0e2\x14.sluice.v1.ExactnessR\texactness\x124\n" +
 	"\bdecision\x18\t \x01(\v2\x13.sluice.v1.DecisionH\x01R\bdecision\x88\x01\x01\x12\x16\n" +
 	"\x06joined\x18\n" +
-	" \x01(\bR\x06joinedB\x11\n" +
+	" \x01(\bR\x06joined\x12,\n" +
+	"\asubject\x18\v \x01(\x0e2\x12.sluice.v1.SubjectR\asubject\x12&\n" +
+	"\x0fpaired_lease_id\x18\f \x01(\tR\rpairedLeaseIdB\x11\n" +
 	"\x0f_retry_after_msB\v\n" +
 	"\t_decision\"?\n" +
 	"\fRenewRequest\x12/\n" +
@@ -2099,7 +2256,11 @@ const file_sluice_v1_rate_limiter_proto_rawDesc = "" +
 	"\agranted\x18\x01 \x01(\bR\agranted\x124\n" +
 	"\aresults\x18\x02 \x03(\v2\x1a.sluice.v1.AcquireResponseR\aresults\x12)\n" +
 	"\x0eretry_after_ms\x18\x03 \x01(\rH\x00R\fretryAfterMs\x88\x01\x01B\x11\n" +
-	"\x0f_retry_after_ms*J\n" +
+	"\x0f_retry_after_ms*M\n" +
+	"\aSubject\x12\x17\n" +
+	"\x13SUBJECT_UNSPECIFIED\x10\x00\x12\x0f\n" +
+	"\vSUBJECT_KEY\x10\x01\x12\x18\n" +
+	"\x14SUBJECT_ORGANIZATION\x10\x02*J\n" +
 	"\bCalendar\x12\x18\n" +
 	"\x14CALENDAR_UNSPECIFIED\x10\x00\x12\x10\n" +
 	"\fCALENDAR_DAY\x10\x01\x12\x12\n" +
@@ -2143,90 +2304,94 @@ func file_sluice_v1_rate_limiter_proto_rawDescGZIP() []byte {
 	return file_sluice_v1_rate_limiter_proto_rawDescData
 }
 
-var file_sluice_v1_rate_limiter_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
+var file_sluice_v1_rate_limiter_proto_enumTypes = make([]protoimpl.EnumInfo, 4)
 var file_sluice_v1_rate_limiter_proto_msgTypes = make([]protoimpl.MessageInfo, 26)
 var file_sluice_v1_rate_limiter_proto_goTypes = []any{
-	(Calendar)(0),               // 0: sluice.v1.Calendar
-	(Reason)(0),                 // 1: sluice.v1.Reason
-	(Exactness)(0),              // 2: sluice.v1.Exactness
-	(*CheckRequest)(nil),        // 3: sluice.v1.CheckRequest
-	(*CheckResponse)(nil),       // 4: sluice.v1.CheckResponse
-	(*Decision)(nil),            // 5: sluice.v1.Decision
-	(*MeterState)(nil),          // 6: sluice.v1.MeterState
-	(*WindowState)(nil),         // 7: sluice.v1.WindowState
-	(*CheckBatchRequest)(nil),   // 8: sluice.v1.CheckBatchRequest
-	(*CheckBatchResponse)(nil),  // 9: sluice.v1.CheckBatchResponse
-	(*CheckResult)(nil),         // 10: sluice.v1.CheckResult
-	(*CheckStreamRequest)(nil),  // 11: sluice.v1.CheckStreamRequest
-	(*CheckStreamResponse)(nil), // 12: sluice.v1.CheckStreamResponse
-	(*AcquireRequest)(nil),      // 13: sluice.v1.AcquireRequest
-	(*AcquireResponse)(nil),     // 14: sluice.v1.AcquireResponse
-	(*RenewRequest)(nil),        // 15: sluice.v1.RenewRequest
-	(*LeaseRenewal)(nil),        // 16: sluice.v1.LeaseRenewal
-	(*RenewResponse)(nil),       // 17: sluice.v1.RenewResponse
-	(*LeaseRenewalResult)(nil),  // 18: sluice.v1.LeaseRenewalResult
-	(*ReleaseRequest)(nil),      // 19: sluice.v1.ReleaseRequest
-	(*ReleaseResponse)(nil),     // 20: sluice.v1.ReleaseResponse
-	(*CheckAllRequest)(nil),     // 21: sluice.v1.CheckAllRequest
-	(*CheckAllResponse)(nil),    // 22: sluice.v1.CheckAllResponse
-	(*AcquireAllRequest)(nil),   // 23: sluice.v1.AcquireAllRequest
-	(*AcquireAllResponse)(nil),  // 24: sluice.v1.AcquireAllResponse
-	nil,                         // 25: sluice.v1.CheckRequest.MetersEntry
-	nil,                         // 26: sluice.v1.Decision.MetersEntry
-	nil,                         // 27: sluice.v1.AcquireRequest.MetersEntry
-	nil,                         // 28: sluice.v1.ReleaseRequest.MetersEntry
-	(*status.Status)(nil),       // 29: google.rpc.Status
+	(Subject)(0),                // 0: sluice.v1.Subject
+	(Calendar)(0),               // 1: sluice.v1.Calendar
+	(Reason)(0),                 // 2: sluice.v1.Reason
+	(Exactness)(0),              // 3: sluice.v1.Exactness
+	(*CheckRequest)(nil),        // 4: sluice.v1.CheckRequest
+	(*CheckResponse)(nil),       // 5: sluice.v1.CheckResponse
+	(*Decision)(nil),            // 6: sluice.v1.Decision
+	(*MeterState)(nil),          // 7: sluice.v1.MeterState
+	(*WindowState)(nil),         // 8: sluice.v1.WindowState
+	(*CheckBatchRequest)(nil),   // 9: sluice.v1.CheckBatchRequest
+	(*CheckBatchResponse)(nil),  // 10: sluice.v1.CheckBatchResponse
+	(*CheckResult)(nil),         // 11: sluice.v1.CheckResult
+	(*CheckStreamRequest)(nil),  // 12: sluice.v1.CheckStreamRequest
+	(*CheckStreamResponse)(nil), // 13: sluice.v1.CheckStreamResponse
+	(*AcquireRequest)(nil),      // 14: sluice.v1.AcquireRequest
+	(*AcquireResponse)(nil),     // 15: sluice.v1.AcquireResponse
+	(*RenewRequest)(nil),        // 16: sluice.v1.RenewRequest
+	(*LeaseRenewal)(nil),        // 17: sluice.v1.LeaseRenewal
+	(*RenewResponse)(nil),       // 18: sluice.v1.RenewResponse
+	(*LeaseRenewalResult)(nil),  // 19: sluice.v1.LeaseRenewalResult
+	(*ReleaseRequest)(nil),      // 20: sluice.v1.ReleaseRequest
+	(*ReleaseResponse)(nil),     // 21: sluice.v1.ReleaseResponse
+	(*CheckAllRequest)(nil),     // 22: sluice.v1.CheckAllRequest
+	(*CheckAllResponse)(nil),    // 23: sluice.v1.CheckAllResponse
+	(*AcquireAllRequest)(nil),   // 24: sluice.v1.AcquireAllRequest
+	(*AcquireAllResponse)(nil),  // 25: sluice.v1.AcquireAllResponse
+	nil,                         // 26: sluice.v1.CheckRequest.MetersEntry
+	nil,                         // 27: sluice.v1.Decision.MetersEntry
+	nil,                         // 28: sluice.v1.AcquireRequest.MetersEntry
+	nil,                         // 29: sluice.v1.ReleaseRequest.MetersEntry
+	(*status.Status)(nil),       // 30: google.rpc.Status
 }
 var file_sluice_v1_rate_limiter_proto_depIdxs = []int32{
-	25, // 0: sluice.v1.CheckRequest.meters:type_name -> sluice.v1.CheckRequest.MetersEntry
-	5,  // 1: sluice.v1.CheckResponse.decision:type_name -> sluice.v1.Decision
-	1,  // 2: sluice.v1.Decision.reason:type_name -> sluice.v1.Reason
-	2,  // 3: sluice.v1.Decision.exactness:type_name -> sluice.v1.Exactness
-	7,  // 4: sluice.v1.Decision.windows:type_name -> sluice.v1.WindowState
-	26, // 5: sluice.v1.Decision.meters:type_name -> sluice.v1.Decision.MetersEntry
-	1,  // 6: sluice.v1.MeterState.reason:type_name -> sluice.v1.Reason
-	7,  // 7: sluice.v1.MeterState.windows:type_name -> sluice.v1.WindowState
-	0,  // 8: sluice.v1.WindowState.calendar:type_name -> sluice.v1.Calendar
-	3,  // 9: sluice.v1.CheckBatchRequest.checks:type_name -> sluice.v1.CheckRequest
-	10, // 10: sluice.v1.CheckBatchResponse.results:type_name -> sluice.v1.CheckResult
-	5,  // 11: sluice.v1.CheckResult.decision:type_name -> sluice.v1.Decision
-	29, // 12: sluice.v1.CheckResult.error:type_name -> google.rpc.Status
-	3,  // 13: sluice.v1.CheckStreamRequest.checks:type_name -> sluice.v1.CheckRequest
-	10, // 14: sluice.v1.CheckStreamResponse.results:type_name -> sluice.v1.CheckResult
-	27, // 15: sluice.v1.AcquireRequest.meters:type_name -> sluice.v1.AcquireRequest.MetersEntry
-	1,  // 16: sluice.v1.AcquireResponse.reason:type_name -> sluice.v1.Reason
-	2,  // 17: sluice.v1.AcquireResponse.exactness:type_name -> sluice.v1.Exactness
-	5,  // 18: sluice.v1.AcquireResponse.decision:type_name -> sluice.v1.Decision
-	16, // 19: sluice.v1.RenewRequest.leases:type_name -> sluice.v1.LeaseRenewal
-	18, // 20: sluice.v1.RenewResponse.results:type_name -> sluice.v1.LeaseRenewalResult
-	29, // 21: sluice.v1.LeaseRenewalResult.error:type_name -> google.rpc.Status
-	28, // 22: sluice.v1.ReleaseRequest.meters:type_name -> sluice.v1.ReleaseRequest.MetersEntry
-	3,  // 23: sluice.v1.CheckAllRequest.checks:type_name -> sluice.v1.CheckRequest
-	5,  // 24: sluice.v1.CheckAllResponse.decisions:type_name -> sluice.v1.Decision
-	13, // 25: sluice.v1.AcquireAllRequest.runs:type_name -> sluice.v1.AcquireRequest
-	14, // 26: sluice.v1.AcquireAllResponse.results:type_name -> sluice.v1.AcquireResponse
-	6,  // 27: sluice.v1.Decision.MetersEntry.value:type_name -> sluice.v1.MeterState
-	3,  // 28: sluice.v1.RateLimiterService.Check:input_type -> sluice.v1.CheckRequest
-	8,  // 29: sluice.v1.RateLimiterService.CheckBatch:input_type -> sluice.v1.CheckBatchRequest
-	11, // 30: sluice.v1.RateLimiterService.CheckStream:input_type -> sluice.v1.CheckStreamRequest
-	13, // 31: sluice.v1.RateLimiterService.Acquire:input_type -> sluice.v1.AcquireRequest
-	15, // 32: sluice.v1.RateLimiterService.Renew:input_type -> sluice.v1.RenewRequest
-	19, // 33: sluice.v1.RateLimiterService.Release:input_type -> sluice.v1.ReleaseRequest
-	21, // 34: sluice.v1.RateLimiterService.CheckAll:input_type -> sluice.v1.CheckAllRequest
-	23, // 35: sluice.v1.RateLimiterService.AcquireAll:input_type -> sluice.v1.AcquireAllRequest
-	4,  // 36: sluice.v1.RateLimiterService.Check:output_type -> sluice.v1.CheckResponse
-	9,  // 37: sluice.v1.RateLimiterService.CheckBatch:output_type -> sluice.v1.CheckBatchResponse
-	12, // 38: sluice.v1.RateLimiterService.CheckStream:output_type -> sluice.v1.CheckStreamResponse
-	14, // 39: sluice.v1.RateLimiterService.Acquire:output_type -> sluice.v1.AcquireResponse
-	17, // 40: sluice.v1.RateLimiterService.Renew:output_type -> sluice.v1.RenewResponse
-	20, // 41: sluice.v1.RateLimiterService.Release:output_type -> sluice.v1.ReleaseResponse
-	22, // 42: sluice.v1.RateLimiterService.CheckAll:output_type -> sluice.v1.CheckAllResponse
-	24, // 43: sluice.v1.RateLimiterService.AcquireAll:output_type -> sluice.v1.AcquireAllResponse
-	36, // [36:44] is the sub-list for method output_type
-	28, // [28:36] is the sub-list for method input_type
-	28, // [28:28] is the sub-list for extension type_name
-	28, // [28:28] is the sub-list for extension extendee
-	0,  // [0:28] is the sub-list for field type_name
+	26, // 0: sluice.v1.CheckRequest.meters:type_name -> sluice.v1.CheckRequest.MetersEntry
+	6,  // 1: sluice.v1.CheckResponse.decision:type_name -> sluice.v1.Decision
+	2,  // 2: sluice.v1.Decision.reason:type_name -> sluice.v1.Reason
+	3,  // 3: sluice.v1.Decision.exactness:type_name -> sluice.v1.Exactness
+	8,  // 4: sluice.v1.Decision.windows:type_name -> sluice.v1.WindowState
+	27, // 5: sluice.v1.Decision.meters:type_name -> sluice.v1.Decision.MetersEntry
+	0,  // 6: sluice.v1.Decision.subject:type_name -> sluice.v1.Subject
+	1,  // 7: sluice.v1.Decision.denied_calendar:type_name -> sluice.v1.Calendar
+	2,  // 8: sluice.v1.MeterState.reason:type_name -> sluice.v1.Reason
+	8,  // 9: sluice.v1.MeterState.windows:type_name -> sluice.v1.WindowState
+	1,  // 10: sluice.v1.WindowState.calendar:type_name -> sluice.v1.Calendar
+	4,  // 11: sluice.v1.CheckBatchRequest.checks:type_name -> sluice.v1.CheckRequest
+	11, // 12: sluice.v1.CheckBatchResponse.results:type_name -> sluice.v1.CheckResult
+	6,  // 13: sluice.v1.CheckResult.decision:type_name -> sluice.v1.Decision
+	30, // 14: sluice.v1.CheckResult.error:type_name -> google.rpc.Status
+	4,  // 15: sluice.v1.CheckStreamRequest.checks:type_name -> sluice.v1.CheckRequest
+	11, // 16: sluice.v1.CheckStreamResponse.results:type_name -> sluice.v1.CheckResult
+	28, // 17: sluice.v1.AcquireRequest.meters:type_name -> sluice.v1.AcquireRequest.MetersEntry
+	2,  // 18: sluice.v1.AcquireResponse.reason:type_name -> sluice.v1.Reason
+	3,  // 19: sluice.v1.AcquireResponse.exactness:type_name -> sluice.v1.Exactness
+	6,  // 20: sluice.v1.AcquireResponse.decision:type_name -> sluice.v1.Decision
+	0,  // 21: sluice.v1.AcquireResponse.subject:type_name -> sluice.v1.Subject
+	17, // 22: sluice.v1.RenewRequest.leases:type_name -> sluice.v1.LeaseRenewal
+	19, // 23: sluice.v1.RenewResponse.results:type_name -> sluice.v1.LeaseRenewalResult
+	30, // 24: sluice.v1.LeaseRenewalResult.error:type_name -> google.rpc.Status
+	29, // 25: sluice.v1.ReleaseRequest.meters:type_name -> sluice.v1.ReleaseRequest.MetersEntry
+	4,  // 26: sluice.v1.CheckAllRequest.checks:type_name -> sluice.v1.CheckRequest
+	6,  // 27: sluice.v1.CheckAllResponse.decisions:type_name -> sluice.v1.Decision
+	14, // 28: sluice.v1.AcquireAllRequest.runs:type_name -> sluice.v1.AcquireRequest
+	15, // 29: sluice.v1.AcquireAllResponse.results:type_name -> sluice.v1.AcquireResponse
+	7,  // 30: sluice.v1.Decision.MetersEntry.value:type_name -> sluice.v1.MeterState
+	4,  // 31: sluice.v1.RateLimiterService.Check:input_type -> sluice.v1.CheckRequest
+	9,  // 32: sluice.v1.RateLimiterService.CheckBatch:input_type -> sluice.v1.CheckBatchRequest
+	12, // 33: sluice.v1.RateLimiterService.CheckStream:input_type -> sluice.v1.CheckStreamRequest
+	14, // 34: sluice.v1.RateLimiterService.Acquire:input_type -> sluice.v1.AcquireRequest
+	16, // 35: sluice.v1.RateLimiterService.Renew:input_type -> sluice.v1.RenewRequest
+	20, // 36: sluice.v1.RateLimiterService.Release:input_type -> sluice.v1.ReleaseRequest
+	22, // 37: sluice.v1.RateLimiterService.CheckAll:input_type -> sluice.v1.CheckAllRequest
+	24, // 38: sluice.v1.RateLimiterService.AcquireAll:input_type -> sluice.v1.AcquireAllRequest
+	5,  // 39: sluice.v1.RateLimiterService.Check:output_type -> sluice.v1.CheckResponse
+	10, // 40: sluice.v1.RateLimiterService.CheckBatch:output_type -> sluice.v1.CheckBatchResponse
+	13, // 41: sluice.v1.RateLimiterService.CheckStream:output_type -> sluice.v1.CheckStreamResponse
+	15, // 42: sluice.v1.RateLimiterService.Acquire:output_type -> sluice.v1.AcquireResponse
+	18, // 43: sluice.v1.RateLimiterService.Renew:output_type -> sluice.v1.RenewResponse
+	21, // 44: sluice.v1.RateLimiterService.Release:output_type -> sluice.v1.ReleaseResponse
+	23, // 45: sluice.v1.RateLimiterService.CheckAll:output_type -> sluice.v1.CheckAllResponse
+	25, // 46: sluice.v1.RateLimiterService.AcquireAll:output_type -> sluice.v1.AcquireAllResponse
+	39, // [39:47] is the sub-list for method output_type
+	31, // [31:39] is the sub-list for method input_type
+	31, // [31:31] is the sub-list for extension type_name
+	31, // [31:31] is the sub-list for extension extendee
+	0,  // [0:31] is the sub-list for field type_name
 }
 
 func init() { file_sluice_v1_rate_limiter_proto_init() }
@@ -2256,7 +2421,7 @@ func file_sluice_v1_rate_limiter_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_sluice_v1_rate_limiter_proto_rawDesc), len(file_sluice_v1_rate_limiter_proto_rawDesc)),
-			NumEnums:      3,
+			NumEnums:      4,
 			NumMessages:   26,
 			NumExtensions: 0,
 			NumServices:   1,

@@ -7,6 +7,12 @@ from typing import ClassVar as _ClassVar, Iterable as _Iterable, Mapping as _Map
 
 DESCRIPTOR: _descriptor.FileDescriptor
 
+class Subject(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
+    __slots__ = ()
+    SUBJECT_UNSPECIFIED: _ClassVar[Subject]
+    SUBJECT_KEY: _ClassVar[Subject]
+    SUBJECT_ORGANIZATION: _ClassVar[Subject]
+
 class Calendar(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
     __slots__ = ()
     CALENDAR_UNSPECIFIED: _ClassVar[Calendar]
@@ -31,6 +37,9 @@ class Exactness(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
     EXACTNESS_EXACT: _ClassVar[Exactness]
     EXACTNESS_RECOVERING: _ClassVar[Exactness]
     EXACTNESS_DEGRADED: _ClassVar[Exactness]
+SUBJECT_UNSPECIFIED: Subject
+SUBJECT_KEY: Subject
+SUBJECT_ORGANIZATION: Subject
 CALENDAR_UNSPECIFIED: Calendar
 CALENDAR_DAY: Calendar
 CALENDAR_MONTH: Calendar
@@ -49,7 +58,7 @@ EXACTNESS_RECOVERING: Exactness
 EXACTNESS_DEGRADED: Exactness
 
 class CheckRequest(_message.Message):
-    __slots__ = ("key", "tier", "cost", "explain", "request_id", "meters")
+    __slots__ = ("key", "tier", "cost", "explain", "request_id", "meters", "organization")
     class MetersEntry(_message.Message):
         __slots__ = ("key", "value")
         KEY_FIELD_NUMBER: _ClassVar[int]
@@ -63,13 +72,15 @@ class CheckRequest(_message.Message):
     EXPLAIN_FIELD_NUMBER: _ClassVar[int]
     REQUEST_ID_FIELD_NUMBER: _ClassVar[int]
     METERS_FIELD_NUMBER: _ClassVar[int]
+    ORGANIZATION_FIELD_NUMBER: _ClassVar[int]
     key: str
     tier: str
     cost: int
     explain: bool
     request_id: str
     meters: _containers.ScalarMap[str, int]
-    def __init__(self, key: _Optional[str] = ..., tier: _Optional[str] = ..., cost: _Optional[int] = ..., explain: bool = ..., request_id: _Optional[str] = ..., meters: _Optional[_Mapping[str, int]] = ...) -> None: ...
+    organization: str
+    def __init__(self, key: _Optional[str] = ..., tier: _Optional[str] = ..., cost: _Optional[int] = ..., explain: bool = ..., request_id: _Optional[str] = ..., meters: _Optional[_Mapping[str, int]] = ..., organization: _Optional[str] = ...) -> None: ...
 
 class CheckResponse(_message.Message):
     __slots__ = ("decision",)
@@ -78,7 +89,7 @@ class CheckResponse(_message.Message):
     def __init__(self, decision: _Optional[_Union[Decision, _Mapping]] = ...) -> None: ...
 
 class Decision(_message.Message):
-    __slots__ = ("allowed", "limit", "remaining", "reset_unix", "reset_after_ms", "retry_after_ms", "reason", "exactness", "windows", "meters", "denied_by", "calendar_reset")
+    __slots__ = ("allowed", "limit", "remaining", "reset_unix", "reset_after_ms", "retry_after_ms", "reason", "exactness", "windows", "meters", "denied_by", "calendar_reset", "subject", "full_retry_after_ms", "denied_calendar")
     class MetersEntry(_message.Message):
         __slots__ = ("key", "value")
         KEY_FIELD_NUMBER: _ClassVar[int]
@@ -98,6 +109,9 @@ class Decision(_message.Message):
     METERS_FIELD_NUMBER: _ClassVar[int]
     DENIED_BY_FIELD_NUMBER: _ClassVar[int]
     CALENDAR_RESET_FIELD_NUMBER: _ClassVar[int]
+    SUBJECT_FIELD_NUMBER: _ClassVar[int]
+    FULL_RETRY_AFTER_MS_FIELD_NUMBER: _ClassVar[int]
+    DENIED_CALENDAR_FIELD_NUMBER: _ClassVar[int]
     allowed: bool
     limit: int
     remaining: int
@@ -110,10 +124,13 @@ class Decision(_message.Message):
     meters: _containers.MessageMap[str, MeterState]
     denied_by: str
     calendar_reset: bool
-    def __init__(self, allowed: bool = ..., limit: _Optional[int] = ..., remaining: _Optional[int] = ..., reset_unix: _Optional[int] = ..., reset_after_ms: _Optional[int] = ..., retry_after_ms: _Optional[int] = ..., reason: _Optional[_Union[Reason, str]] = ..., exactness: _Optional[_Union[Exactness, str]] = ..., windows: _Optional[_Iterable[_Union[WindowState, _Mapping]]] = ..., meters: _Optional[_Mapping[str, MeterState]] = ..., denied_by: _Optional[str] = ..., calendar_reset: bool = ...) -> None: ...
+    subject: Subject
+    full_retry_after_ms: int
+    denied_calendar: Calendar
+    def __init__(self, allowed: bool = ..., limit: _Optional[int] = ..., remaining: _Optional[int] = ..., reset_unix: _Optional[int] = ..., reset_after_ms: _Optional[int] = ..., retry_after_ms: _Optional[int] = ..., reason: _Optional[_Union[Reason, str]] = ..., exactness: _Optional[_Union[Exactness, str]] = ..., windows: _Optional[_Iterable[_Union[WindowState, _Mapping]]] = ..., meters: _Optional[_Mapping[str, MeterState]] = ..., denied_by: _Optional[str] = ..., calendar_reset: bool = ..., subject: _Optional[_Union[Subject, str]] = ..., full_retry_after_ms: _Optional[int] = ..., denied_calendar: _Optional[_Union[Calendar, str]] = ...) -> None: ...
 
 class MeterState(_message.Message):
-    __slots__ = ("limit", "remaining", "reset_unix", "reset_after_ms", "retry_after_ms", "reason", "reserved", "windows", "calendar_reset")
+    __slots__ = ("limit", "remaining", "reset_unix", "reset_after_ms", "retry_after_ms", "reason", "reserved", "windows", "calendar_reset", "full_retry_after_ms")
     LIMIT_FIELD_NUMBER: _ClassVar[int]
     REMAINING_FIELD_NUMBER: _ClassVar[int]
     RESET_UNIX_FIELD_NUMBER: _ClassVar[int]
@@ -123,6 +140,7 @@ class MeterState(_message.Message):
     RESERVED_FIELD_NUMBER: _ClassVar[int]
     WINDOWS_FIELD_NUMBER: _ClassVar[int]
     CALENDAR_RESET_FIELD_NUMBER: _ClassVar[int]
+    FULL_RETRY_AFTER_MS_FIELD_NUMBER: _ClassVar[int]
     limit: int
     remaining: int
     reset_unix: int
@@ -132,7 +150,8 @@ class MeterState(_message.Message):
     reserved: int
     windows: _containers.RepeatedCompositeFieldContainer[WindowState]
     calendar_reset: bool
-    def __init__(self, limit: _Optional[int] = ..., remaining: _Optional[int] = ..., reset_unix: _Optional[int] = ..., reset_after_ms: _Optional[int] = ..., retry_after_ms: _Optional[int] = ..., reason: _Optional[_Union[Reason, str]] = ..., reserved: _Optional[int] = ..., windows: _Optional[_Iterable[_Union[WindowState, _Mapping]]] = ..., calendar_reset: bool = ...) -> None: ...
+    full_retry_after_ms: int
+    def __init__(self, limit: _Optional[int] = ..., remaining: _Optional[int] = ..., reset_unix: _Optional[int] = ..., reset_after_ms: _Optional[int] = ..., retry_after_ms: _Optional[int] = ..., reason: _Optional[_Union[Reason, str]] = ..., reserved: _Optional[int] = ..., windows: _Optional[_Iterable[_Union[WindowState, _Mapping]]] = ..., calendar_reset: bool = ..., full_retry_after_ms: _Optional[int] = ...) -> None: ...
 
 class WindowState(_message.Message):
     __slots__ = ("limit", "per_ms", "used", "remaining", "reset_after_ms", "retry_after_ms", "calendar", "ends_unix", "warm_up_ms")
@@ -197,7 +216,7 @@ class CheckStreamResponse(_message.Message):
     def __init__(self, sequence: _Optional[int] = ..., results: _Optional[_Iterable[_Union[CheckResult, _Mapping]]] = ...) -> None: ...
 
 class AcquireRequest(_message.Message):
-    __slots__ = ("key", "tier", "run_id", "task_id", "ttl_ms", "request_cost", "attempt", "without_slot", "meters")
+    __slots__ = ("key", "tier", "run_id", "task_id", "ttl_ms", "request_cost", "attempt", "without_slot", "meters", "organization")
     class MetersEntry(_message.Message):
         __slots__ = ("key", "value")
         KEY_FIELD_NUMBER: _ClassVar[int]
@@ -214,6 +233,7 @@ class AcquireRequest(_message.Message):
     ATTEMPT_FIELD_NUMBER: _ClassVar[int]
     WITHOUT_SLOT_FIELD_NUMBER: _ClassVar[int]
     METERS_FIELD_NUMBER: _ClassVar[int]
+    ORGANIZATION_FIELD_NUMBER: _ClassVar[int]
     key: str
     tier: str
     run_id: str
@@ -223,10 +243,11 @@ class AcquireRequest(_message.Message):
     attempt: int
     without_slot: bool
     meters: _containers.ScalarMap[str, int]
-    def __init__(self, key: _Optional[str] = ..., tier: _Optional[str] = ..., run_id: _Optional[str] = ..., task_id: _Optional[str] = ..., ttl_ms: _Optional[int] = ..., request_cost: _Optional[int] = ..., attempt: _Optional[int] = ..., without_slot: bool = ..., meters: _Optional[_Mapping[str, int]] = ...) -> None: ...
+    organization: str
+    def __init__(self, key: _Optional[str] = ..., tier: _Optional[str] = ..., run_id: _Optional[str] = ..., task_id: _Optional[str] = ..., ttl_ms: _Optional[int] = ..., request_cost: _Optional[int] = ..., attempt: _Optional[int] = ..., without_slot: bool = ..., meters: _Optional[_Mapping[str, int]] = ..., organization: _Optional[str] = ...) -> None: ...
 
 class AcquireResponse(_message.Message):
-    __slots__ = ("granted", "lease_id", "expires_in_ms", "in_use", "limit", "retry_after_ms", "reason", "exactness", "decision", "joined")
+    __slots__ = ("granted", "lease_id", "expires_in_ms", "in_use", "limit", "retry_after_ms", "reason", "exactness", "decision", "joined", "subject", "paired_lease_id")
     GRANTED_FIELD_NUMBER: _ClassVar[int]
     LEASE_ID_FIELD_NUMBER: _ClassVar[int]
     EXPIRES_IN_MS_FIELD_NUMBER: _ClassVar[int]
@@ -237,6 +258,8 @@ class AcquireResponse(_message.Message):
     EXACTNESS_FIELD_NUMBER: _ClassVar[int]
     DECISION_FIELD_NUMBER: _ClassVar[int]
     JOINED_FIELD_NUMBER: _ClassVar[int]
+    SUBJECT_FIELD_NUMBER: _ClassVar[int]
+    PAIRED_LEASE_ID_FIELD_NUMBER: _ClassVar[int]
     granted: bool
     lease_id: str
     expires_in_ms: int
@@ -247,7 +270,9 @@ class AcquireResponse(_message.Message):
     exactness: Exactness
     decision: Decision
     joined: bool
-    def __init__(self, granted: bool = ..., lease_id: _Optional[str] = ..., expires_in_ms: _Optional[int] = ..., in_use: _Optional[int] = ..., limit: _Optional[int] = ..., retry_after_ms: _Optional[int] = ..., reason: _Optional[_Union[Reason, str]] = ..., exactness: _Optional[_Union[Exactness, str]] = ..., decision: _Optional[_Union[Decision, _Mapping]] = ..., joined: bool = ...) -> None: ...
+    subject: Subject
+    paired_lease_id: str
+    def __init__(self, granted: bool = ..., lease_id: _Optional[str] = ..., expires_in_ms: _Optional[int] = ..., in_use: _Optional[int] = ..., limit: _Optional[int] = ..., retry_after_ms: _Optional[int] = ..., reason: _Optional[_Union[Reason, str]] = ..., exactness: _Optional[_Union[Exactness, str]] = ..., decision: _Optional[_Union[Decision, _Mapping]] = ..., joined: bool = ..., subject: _Optional[_Union[Subject, str]] = ..., paired_lease_id: _Optional[str] = ...) -> None: ...
 
 class RenewRequest(_message.Message):
     __slots__ = ("leases",)
