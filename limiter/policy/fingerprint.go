@@ -116,6 +116,9 @@ func (w fingerprintHash) organizations(p *Policy) {
 			w.hash.Write(h[:])
 			w.text(o.Name)
 		}
+		if p.keys[h].organizationOnly {
+			w.text(OrganizationTier)
+		}
 	}
 }
 

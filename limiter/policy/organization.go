@@ -13,7 +13,7 @@ import (
 // MaxOrganizations is the largest number of organizations in a policy.
 const MaxOrganizations = 65_535
 
-// An Organization has a limit that all its keys share, beside those of their own. Keys of the directory name theirs.
+// An Organization has limits that all its keys share. A key may have limits of its own as well.
 type Organization struct {
 	Name string // by which keys and calls name it
 	Tier *limiter.Tier
@@ -39,7 +39,7 @@ func (p *Policy) Organization(name string) (*Organization, bool) {
 }
 
 // OrganizationTier is what a call names as its tier if its key is the name of an organization in the policy, and no API
-// key. No policy can have such a tier, so older nodes refuse the call.
+// key. In the policy file it is the tier of a key that has only its organization's limits.
 const OrganizationTier = "@organization"
 
 // ErrUnknownOrganization is an error of [Policy.Resolve]: the call's key is the name of no organization.
@@ -110,6 +110,23 @@ func (b *builder) organizations(f field) map[string]uint16 {
 		lines[o.Name], numbers[o.Name] = name.Line, uint16(len(b.policy.organizations))
 	}
 	return numbers
+}
+
+// useOrganizationTier gives e the tier and the billing day of its organization, and reports the fields
+// of m, the key's entry in the file, that would give the key limits of its own.
+func (b *builder) useOrganizationTier(e *entry, m mapping) {
+	e.organizationOnly = true
+	if f := m.Get("organization"); !f.Given() {
+		b.Report(f, "is required, because the key's tier is %s", OrganizationTier)
+	}
+	for _, name := range []string{"windows", "concurrent", "meters", "renews_on"} {
+		if f := m.Get(name); f.Given() {
+			b.Report(f, "cannot be set, because a key with the tier %s has only its organization's limits: remove it, or give the key a tier", OrganizationTier)
+		}
+	}
+	if o := b.policy.organizationOf(*e); o != nil && o.Tier != nil { // else a problem was reported
+		e.tier, e.renewsOn = uint32(b.declared[o.Tier.Name()]), uint8(o.Tier.RenewsOn())
+	}
 }
 
 // keyOrganization returns the value for entry.organization of the organization that a key's field f names. It returns 0 if f is

@@ -61,6 +61,9 @@ type Resolution struct {
 	SHA256 [sha256.Size]byte // by which the directory lists the key, or by which to look it up; else zero
 
 	Organization *Organization // whose limit the key's requests must fit too; nil: none
+	// OrganizationOnly says that the key has no limits of its own. Its requests count only for the
+	// Organization, and Tier is the organization's.
+	OrganizationOnly bool
 }
 
 // OwnLimits reports whether the directory has limits for this key alone, in place of those of its tier.
@@ -74,6 +77,8 @@ type entry struct {
 	organization uint16 // index into Policy.organizations, plus one; 0: none
 	status       Status
 	renewsOn     uint8 // 0: the entry has no renews_on
+
+	organizationOnly bool // tier and renewsOn are then the organization's
 }
 
 // A Policy is a set of tiers and a directory of keys. What it says never changes, and it is safe for concurrent use.
@@ -182,7 +187,10 @@ func (p *Policy) Listed(hash [sha256.Size]byte) Resolution {
 	if !ok {
 		return Resolution{}
 	}
-	r := Resolution{Tier: p.tierOf(e), Status: e.status, Known: true, Index: e.index, SHA256: hash, Organization: p.organizationOf(e)}
+	r := Resolution{
+		Tier: p.tierOf(e), Status: e.status, Known: true, Index: e.index, SHA256: hash,
+		Organization: p.organizationOf(e), OrganizationOnly: e.organizationOnly,
+	}
 	if r.Organization != nil {
 		r.Status = r.Status.Within(r.Organization.Status)
 	}

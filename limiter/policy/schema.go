@@ -196,10 +196,13 @@ func (b *builder) keys(f field, hasDefault bool, organizations map[string]uint16
 			continue
 		}
 		e := entry{
-			tier:         b.keyTier(m.Get("tier"), hasDefault),
 			status:       b.keyStatus(m.Get("status")),
 			organization: b.keyOrganization(m.Get("organization"), organizations),
-			renewsOn:     b.renewalDay(m.Get("renews_on")),
+		}
+		if tier := m.Get("tier"); tier.Given() && tier.Value.Value == OrganizationTier {
+			b.useOrganizationTier(&e, m)
+		} else {
+			e.tier, e.renewsOn = b.keyTier(tier, hasDefault), b.renewalDay(m.Get("renews_on"))
 		}
 		name := b.name(m.Get("name"))
 		sum := m.Get("sha256")
@@ -212,7 +215,7 @@ func (b *builder) keys(f field, hasDefault bool, organizations map[string]uint16
 			continue
 		}
 		b.addOverride(&e, h, m)
-		if e.renewsOn != 0 && int(e.tier) < len(b.policy.tiers)+len(b.policy.overrides) {
+		if m.Get("renews_on").Given() && int(e.tier) < len(b.policy.tiers)+len(b.policy.overrides) {
 			b.noteRenewalDay(m.Get("renews_on"), b.policy.tierAt(e.tier))
 		}
 		e.index = uint32(len(b.policy.keys))

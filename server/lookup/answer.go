@@ -22,6 +22,9 @@ type Answer struct {
 	Tier         *limiter.Tier // may be nil unless the key is Active
 	Name         string
 	Organization policy.Organization // its Name is empty if the key has none
+	// OrganizationOnly says that the key has no limits of its own. Its requests count only for the
+	// Organization, and Tier is the organization's.
+	OrganizationOnly bool
 }
 
 // unknownKey is the answer about a key that the application doesn't have.
@@ -66,7 +69,8 @@ func (r *record) text(i int) string {
 }
 
 // resolve returns what the record means under the policy p. It fails if an active key or its
-// organization has no tier that p allows. A key that may not be used needs none.
+// organization has no tier that p allows. A key needs none if it may not be used, or if it has an
+// organization.
 func (r *record) resolve(p *policy.Policy) (Answer, error) {
 	a := Answer{Answered: true, Status: r.status, Name: r.text(nameText)}
 	var err, organizationErr error
@@ -74,6 +78,9 @@ func (r *record) resolve(p *policy.Policy) (Answer, error) {
 	if r.text(organizationText) != "" {
 		a.Organization, organizationErr = r.organization(p)
 		a.Status = a.Status.Within(a.Organization.Status)
+		if tier := r.text(tierText); tier == "" || tier == policy.OrganizationTier {
+			a.Tier, a.OrganizationOnly, err = a.Organization.Tier, true, nil
+		}
 	}
 	switch {
 	case a.Status != policy.Active:

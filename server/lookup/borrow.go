@@ -77,9 +77,12 @@ func recordOf(a *Answer) record {
 		}
 		return policy.NameWithRenewalDay(t)
 	}
-	o := &a.Organization
+	o, own := &a.Organization, a.Tier
+	if a.OrganizationOnly {
+		own = nil
+	}
 	return newRecord([texts]string{
-		tierText: name(a.Tier), nameText: a.Name,
+		tierText: name(own), nameText: a.Name,
 		organizationText: o.Name, organizationTierText: name(o.Tier), organizationNameText: o.DisplayName,
 	}, a.Status, o.Status)
 }
