@@ -16,7 +16,7 @@ func (n *Node) newLookups(c *Config, secrets limiter.Secrets) *lookup.Cache {
 	hasher := limiter.NewHasher(secrets, c.partitions)
 	of := lookup.Config{Log: c.Log, MaxKeys: max(c.MaxKeys, lookup.DefaultMaxKeys), Identify: hasher.Key}
 	if c.Cluster != nil {
-		of.Fallback = n.answersOfPeers
+		of.Fallback, of.Members = n.answersOfPeers, n.membersAtPeers
 	}
 	if c.network != nil {
 		of.Dial = c.network.Dial
@@ -26,14 +26,25 @@ func (n *Node) newLookups(c *Config, secrets limiter.Secrets) *lookup.Cache {
 
 // answersOfPeers is the node's lookup.Fallback. Proxies spread a customer's requests over all nodes,
 // so in an outage of the application each node needs the answer that any of them has.
-func (n *Node) answersOfPeers(ctx context.Context, p *policy.Policy, hashes []lookup.Hash) (all []lookup.KnownKey) {
-	byNode, _ := n.cluster.Find(ctx, peer.Query{Hashes: hashes}) // a node that doesn't respond has no answers to add
+func (n *Node) answersOfPeers(ctx context.Context, p *policy.Policy, hashes []lookup.Hash) []lookup.KnownKey {
+	keys, _ := n.cachedAtPeers(ctx, p, peer.Query{Hashes: hashes}) // a node that doesn't respond has no answers to add
+	return keys
+}
+
+// membersAtPeers is the node's lookup.MemberSource.
+func (n *Node) membersAtPeers(ctx context.Context, p *policy.Policy, organizations []lookup.Hash) ([]lookup.KnownKey, bool) {
+	return n.cachedAtPeers(ctx, p, peer.Query{MembersOf: organizations})
+}
+
+// cachedAtPeers returns the cached keys that match q on any node, and whether every node has responded.
+func (n *Node) cachedAtPeers(ctx context.Context, p *policy.Policy, q peer.Query) (keys []lookup.KnownKey, complete bool) {
+	byNode, errs := n.cluster.Find(ctx, q)
 	for _, found := range byNode {
 		for _, k := range found {
 			if k.Answer != nil {
-				all = append(all, lookup.KnownKey{Hash: k.SHA256, Age: k.Answer.Age, Answer: keynames.AnswerOf(p, k.Answer)})
+				keys = append(keys, lookup.KnownKey{Hash: k.SHA256, Key: k.Key, Age: k.Answer.Age, Answer: keynames.AnswerOf(p, k.Answer)})
 			}
 		}
 	}
-	return all
+	return keys, len(errs) == 0 && len(byNode) > 0
 }

@@ -25,6 +25,7 @@ type Query struct {
 	SearchCache bool
 	Name        limiter.Key         // a name, hashed like a key because it may be one; zero: none
 	Hashes      [][sha256.Size]byte // looked-up keys by their SHA-256, which needs no search
+	MembersOf   [][sha256.Size]byte // a few looked-up keys of each organization whose ID has this SHA-256; no search either
 }
 
 // A FoundKey is a key that matches a Query.
@@ -42,6 +43,8 @@ type CachedAnswer struct {
 	OrganizationID string // "": the key has no organization
 	Organization   Account
 	Age            time.Duration
+	// OrganizationOnly says that the key has no limits of its own.
+	OrganizationOnly bool
 }
 
 // An Account is a key or an organization as the application describes it. Tier is a tier's Ref.
@@ -93,6 +96,9 @@ func queryToProto(q Query) *peerv1.FindRequest {
 	for _, hash := range q.Hashes {
 		req.Hashes = append(req.Hashes, hash[:])
 	}
+	for _, hash := range q.MembersOf {
+		req.MembersOf = append(req.MembersOf, hash[:])
+	}
 	if q.Name != (limiter.Key{}) {
 		req.Name = keyToProto(q.Name)
 	}
@@ -108,22 +114,29 @@ func queryOf(req *peerv1.FindRequest) (q Query, err error) {
 		}
 		q.Keys = append(q.Keys, k)
 	}
-	for _, hash := range req.GetHashes() {
-		if len(hash) == sha256.Size {
-			q.Hashes = append(q.Hashes, [sha256.Size]byte(hash))
-		}
-	}
+	q.Hashes, q.MembersOf = hashesOf(req.GetHashes()), hashesOf(req.GetMembersOf())
 	if req.GetName() != nil {
 		q.Name, err = keyOf(req.GetName())
 	}
 	return q, err
 }
 
+func hashesOf(list [][]byte) (hashes [][sha256.Size]byte) {
+	for _, hash := range list {
+		if len(hash) == sha256.Size {
+			hashes = append(hashes, [sha256.Size]byte(hash))
+		}
+	}
+	return hashes
+}
+
 func cachedAnswerToProto(a *CachedAnswer) *peerv1.CachedAnswer {
 	if a == nil {
 		return nil
 	}
-	m := &peerv1.CachedAnswer{Key: accountToProto(a.Key), OrganizationId: a.OrganizationID, AgeNs: nonNegativeNanos(a.Age)}
+	m := &peerv1.CachedAnswer{
+		Key: accountToProto(a.Key), OrganizationId: a.OrganizationID, AgeNs: nonNegativeNanos(a.Age), OrganizationOnly: a.OrganizationOnly,
+	}
 	if a.OrganizationID != "" {
 		m.Organization = accountToProto(a.Organization)
 	}
@@ -134,7 +147,10 @@ func cachedAnswerOf(m *peerv1.CachedAnswer) *CachedAnswer {
 	if m == nil {
 		return nil
 	}
-	return &CachedAnswer{accountOf(m.GetKey()), m.GetOrganizationId(), accountOf(m.GetOrganization()), clampDuration(m.GetAgeNs())}
+	return &CachedAnswer{
+		Key: accountOf(m.GetKey()), OrganizationID: m.GetOrganizationId(), Organization: accountOf(m.GetOrganization()),
+		Age: clampDuration(m.GetAgeNs()), OrganizationOnly: m.GetOrganizationOnly(),
+	}
 }
 
 func accountToProto(a Account) *peerv1.Account {

@@ -135,7 +135,7 @@ type lookingUp struct{ Handler }
 func (lookingUp) Status() NodeStatus { return NodeStatus{Name: "n1", LookupsFailing: true} }
 
 func (lookingUp) Find(q Query) []FoundKey {
-	answer := &CachedAnswer{Account{"CI", "=60/1m", "active"}, "org_17", Account{"Acme", "company", "suspended"}, time.Second}
+	answer := &CachedAnswer{Account{"CI", "=60/1m", "active"}, "org_17", Account{"Acme", "company", "suspended"}, time.Second, false}
 	return []FoundKey{{Key: q.Name, SHA256: q.Hashes[0], Answer: answer}}
 }
 

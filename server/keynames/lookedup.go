@@ -20,6 +20,11 @@ func FindLookedUp(cache *lookup.Cache, hasher limiter.Hasher, q peer.Query) (fou
 			found = append(found, foundKey(k.Key, &k))
 		}
 	}
+	for _, organization := range q.MembersOf {
+		for _, k := range cache.Members(organization) {
+			found = append(found, foundKey(k.Key, &k))
+		}
+	}
 	if !q.SearchCache {
 		return found
 	}
@@ -82,7 +87,7 @@ func (s *search) matches(id limiter.Identity, name string) bool {
 
 // foundKey returns the result for key, which is k itself or its organization.
 func foundKey(key limiter.Key, k *lookup.KnownKey) peer.FoundKey {
-	answer := &peer.CachedAnswer{Key: account(k.Name, k.Tier, k.Status), Age: k.Age}
+	answer := &peer.CachedAnswer{Key: account(k.Name, k.Tier, k.Status), Age: k.Age, OrganizationOnly: k.OrganizationOnly}
 	if o := &k.Organization; o.Name != "" {
 		answer.OrganizationID, answer.Organization = o.Name, account(o.DisplayName, o.Tier, o.Status)
 	}
@@ -99,7 +104,7 @@ func account(name string, tier *limiter.Tier, status policy.Status) peer.Account
 
 // AnswerOf returns what an answer from another node's cache means under p. A tier that p lacks is nil.
 func AnswerOf(p *policy.Policy, cached *peer.CachedAnswer) lookup.Answer {
-	a := lookup.Answer{Answered: true, Name: cached.Key.Name, Status: statusOf(cached.Key.Status)}
+	a := lookup.Answer{Answered: true, Name: cached.Key.Name, Status: statusOf(cached.Key.Status), OrganizationOnly: cached.OrganizationOnly}
 	a.Tier, _ = p.ByRef(cached.Key.Tier)
 	if o := cached.Organization; cached.OrganizationID != "" {
 		a.Organization = policy.Organization{Name: cached.OrganizationID, DisplayName: o.Name, Status: statusOf(o.Status)}

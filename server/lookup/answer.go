@@ -68,6 +68,15 @@ func (r *record) text(i int) string {
 	return r.packed[r.ends[i-1]:r.ends[i]]
 }
 
+// describedOrganization returns the ID of the key's organization if the record has all that a call
+// about the organization needs, and otherwise "". The entry of a revoked key may leave out the tier.
+func (r *record) describedOrganization() string {
+	if r.text(organizationTierText) == "" && r.organizationStatus == policy.Active {
+		return ""
+	}
+	return r.text(organizationText)
+}
+
 // resolve returns what the record means under the policy p. It fails if an active key or its
 // organization has no tier that p allows. A key needs none if it may not be used, or if it has an
 // organization.

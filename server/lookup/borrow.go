@@ -65,7 +65,7 @@ func (w *worker) borrow(batches []*batch) {
 func (w *worker) keepBorrowed(hash Hash, r record, asked instant) {
 	s := w.table.lock(&hash)
 	defer s.mu.Unlock()
-	if e := s.entries[idOf(&hash)]; e != nil && (!e.record.exists() || asked > e.asked) {
+	if e, _ := s.find(&hash); e != nil && (!e.record.exists() || asked > e.asked) {
 		w.table.setLocked(s, e, r, asked)
 	}
 }

@@ -27,7 +27,9 @@ type Config struct {
 	Identify func(key string) limiter.Key
 	// Fallback is asked about new keys whose lookup has failed.
 	Fallback Fallback
-	Dial     DialFunc // replaces TCP in tests
+	// Members is asked about organizations of which the cache has no key.
+	Members MemberSource
+	Dial    DialFunc // replaces TCP in tests
 }
 
 // A Cache looks up keys, and keeps the answers fresh. It takes no memory and runs no goroutine while
@@ -104,7 +106,10 @@ func (c *Cache) Get(p *policy.Policy, key string, hash Hash) (Answer, *Pending) 
 	now := w.now()
 	s := w.table.lock(&hash)
 	defer s.mu.Unlock()
-	e := s.entries[idOf(&hash)]
+	e, taken := s.find(&hash)
+	if taken {
+		return Answer{}, nil
+	}
 	var last Answer
 	if e != nil {
 		e.used = now
@@ -113,7 +118,7 @@ func (c *Cache) Get(p *policy.Policy, key string, hash Hash) (Answer, *Pending) 
 			return last, nil
 		}
 	}
-	if r := s.rejectSlot(&hash); now < r.until && r.id == idOf(&hash) {
+	if r := s.rejection(&hash, now); r != nil {
 		if r.unknown {
 			return unknownKey, nil
 		}
@@ -129,7 +134,7 @@ func (c *Cache) Get(p *policy.Policy, key string, hash Hash) (Answer, *Pending) 
 	if e.batch == nil && !w.enqueueLocked(s, e, now) || last.Answered && w.health.seemsDown(now-e.batch.began) {
 		return last, nil
 	}
-	return Answer{}, &Pending{worker: w, entry: e, batch: e.batch, known: last.Answered}
+	return Answer{}, &Pending{worker: w, entry: e, began: e.batch.began, done: e.batch.done, known: last.Answered}
 }
 
 // enqueueLocked has e looked up, and adds it to its shard s. It returns false if too many keys wait.
@@ -139,19 +144,21 @@ func (w *worker) enqueueLocked(s *shard, e *entry, now instant) bool {
 		w.health.dropped()
 		return false
 	}
-	e.batch, s.entries[idOf(&e.hash)] = b, e
+	e.batch, s.entries[slotOf(&e.hash)] = b, e
 	if first {
 		w.signal()
 	}
 	return true
 }
 
-// A Pending is a lookup that had not finished when Get returned.
+// A Pending is a lookup that had not finished when Get or GetOrganization returned.
 type Pending struct {
 	worker *worker
-	entry  *entry
-	batch  *batch
-	known  bool // the key is idle, and not new
+	entry  *entry  // nil for an organization
+	search *search // nil for a key
+	began  instant
+	done   chan struct{}
+	known  bool // there is a last answer to fall back on
 }
 
 // maxFutileWaiters is how many calls may wait for new keys while most of them wait in vain. Gateways
@@ -174,18 +181,19 @@ func Wait(ctx context.Context, timeout time.Duration, all ...*Pending) {
 	if w.waiters.Add(1) > maxFutileWaiters && !all[0].known && (w.health.waitingIsFutile() || w.hangs()) {
 		return
 	}
-	if w.settings().UseDefaultTier && w.health.seemsDown(0) {
+	needsOtherCaches := slices.ContainsFunc(all, func(l *Pending) bool { return l.search != nil })
+	if w.settings().UseDefaultTier && w.health.seemsDown(0) && !needsOtherCaches {
 		return // each request would be slow for the length of the outage, only to pass anyway
 	}
 	if !slices.ContainsFunc(all, func(l *Pending) bool { return !l.known }) { // each has a last answer to fall back on
-		newest := slices.MaxFunc(all, func(a, b *Pending) int { return cmp.Compare(a.batch.began, b.batch.began) })
-		timeout = min(timeout, newest.batch.began+max(2*w.health.usualWait(), minIdleWait)-w.now())
+		newest := slices.MaxFunc(all, func(a, b *Pending) int { return cmp.Compare(a.began, b.began) })
+		timeout = min(timeout, newest.began+w.health.idleWait()-w.now())
 	}
 	timer := time.NewTimer(timeout)
 	defer timer.Stop()
 	for _, pending := range all {
 		select {
-		case <-pending.batch.done:
+		case <-pending.done:
 			continue
 		case <-timer.C:
 		case <-ctx.Done():
@@ -199,6 +207,9 @@ func Wait(ctx context.Context, timeout time.Duration, all ...*Pending) {
 // the lookup of an idle key has failed or is overdue, that is the key's last answer. So it is if
 // the key would otherwise get the default tier, which a revoked key must not.
 func (l *Pending) Answer(p *policy.Policy) Answer {
+	if l.search != nil {
+		return l.organizationAnswer(p)
+	}
 	w, e := l.worker, l.entry
 	now := w.now()
 	s := w.table.lock(&e.hash)
@@ -206,7 +217,7 @@ func (l *Pending) Answer(p *policy.Policy) Answer {
 	switch {
 	case e.unknown:
 		return unknownKey
-	case e.batch == l.batch && !p.KeyLookup().UseDefaultTier && !w.health.seemsDown(now-l.batch.began):
+	case e.batch != nil && e.batch.done == l.done && !p.KeyLookup().UseDefaultTier && !w.health.seemsDown(now-l.began):
 		return Answer{}
 	}
 	return e.answer(p, now)
@@ -221,7 +232,7 @@ func (c *Cache) Peek(hash Hash) Answer {
 	}
 	s := w.table.lock(&hash)
 	defer s.mu.Unlock()
-	if e := s.entries[idOf(&hash)]; e != nil {
+	if e, _ := s.find(&hash); e != nil {
 		return e.answer(w.policy.Load(), w.now())
 	}
 	return Answer{}
@@ -247,10 +258,11 @@ func (c *Cache) Known(hash Hash) (KnownKey, bool) {
 	}
 	s := w.table.lock(&hash)
 	defer s.mu.Unlock()
-	e, now := s.entries[idOf(&hash)], w.now()
-	if e == nil || e.hash != hash {
+	e, _ := s.find(&hash)
+	if e == nil {
 		return KnownKey{}, false
 	}
+	now := w.now()
 	a := e.answer(w.policy.Load(), now)
 	return e.known(a, now), a.Answered
 }

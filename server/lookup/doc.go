@@ -1,6 +1,7 @@
 // Package lookup asks the application whose an API key is, and caches the answers. Nodes and the
 // gateway share it. It knows nothing of ports or the cluster: each process asks by itself, and
-// only in an outage turns to a [Fallback] that its owner supplies.
+// only in an outage turns to a [Fallback] that its owner supplies. Organizations are known through
+// their keys, also those in other caches: see organization.go.
 //
 // # States of a key
 //
@@ -24,7 +25,7 @@
 //
 // # Locks
 //
-// A shard's lock comes before the queue's. Neither is held during a request.
+// A shard's lock comes before the queue's and the member index's. None is held during a request.
 //
 // This package belongs to the implementation and may change without notice.
 package lookup

@@ -163,6 +163,14 @@ func (h *health) seemsDown(waited time.Duration) bool {
 	return h.failures > 1 || waited > h.usualWaitLocked()
 }
 
+// isOverdue reports whether a caller gets the last answer in place of a lookup that has taken so long.
+func (h *health) isOverdue(waited time.Duration) bool {
+	return h.seemsDown(0) || waited >= h.idleWait()
+}
+
+// idleWait returns for how long a lookup is awaited if there is a last answer to fall back on.
+func (h *health) idleWait() time.Duration { return max(2*h.usualWait(), minIdleWait) }
+
 // usualWait returns how long a lookup takes at most while the application responds as usual.
 func (h *health) usualWait() time.Duration {
 	h.mu.Lock()

@@ -221,6 +221,9 @@ func parseEntry(entry json.RawMessage, key Hash, p *policy.Policy) (r record, ig
 	if err := cmp.Or(own.err, shared.err); err != nil && status == policy.Active {
 		return record{}, ignored, err
 	}
+	if _, err := tierOf(p, all[organizationTierText], 0); status != policy.Active && (err != nil || shared.err != nil) {
+		all[organizationTierText] = "" // so that calls about the organization don't rely on this entry
+	}
 	r = newRecord(all, status, organizationStatus)
 	r.renewsOn, r.organizationRenewsOn = renewsOn, organizationRenewsOn
 	if _, err := r.resolve(p); err != nil {

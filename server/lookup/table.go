@@ -2,6 +2,7 @@ package lookup
 
 import (
 	"encoding/binary"
+	"hash/maphash"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -19,13 +20,13 @@ const (
 // An instant is the time since the worker started, by the monotonic clock.
 type instant = time.Duration
 
-// An id is the half of a hash by which a shard finds a key.
+// An id is the half of a hash by which a shard remembers a rejected key.
 type id [16]byte
 
 func idOf(hash *Hash) id { return id(hash[:len(id{})]) }
 
 // An entry is a key that is known, or is being looked up. The lock of its shard guards all fields
-// but hash, identity and partition, which never change.
+// but the links, and hash, identity and partition, which never change.
 type entry struct {
 	hash     Hash
 	identity limiter.Identity // with partition the result of Config.Identify; as a limiter.Key they would take more memory
@@ -33,6 +34,8 @@ type entry struct {
 	asked    instant          // when the request for record was sent
 	used     instant
 	batch    *batch // that callers wait for; nil: none does
+
+	previous, next *entry // links in the memberIndex
 
 	partition limiter.PartitionID
 
@@ -58,26 +61,47 @@ type reject struct {
 }
 
 type shard struct {
-	mu      sync.Mutex // guards the rest, and the entries
-	entries map[id]*entry
+	mu      sync.Mutex             // guards the rest, and the entries
+	entries map[uint64]*entry      // by slotOf
 	rejects [rejectsInShard]reject // a new one overwrites the one in its slot
+}
+
+// slotOf returns a key's place in shard.entries. It is only a part of the hash, to save memory.
+func slotOf(hash *Hash) uint64 { return binary.LittleEndian.Uint64(hash[:]) }
+
+// find returns the entry of a key, or nil. taken says that another key has its slot. That happens
+// to one pair of keys in 2^70, and the second key can't be cached then.
+func (s *shard) find(hash *Hash) (e *entry, taken bool) {
+	if e = s.entries[slotOf(hash)]; e != nil && e.hash != *hash {
+		return nil, true
+	}
+	return e, false
 }
 
 func (s *shard) rejectSlot(hash *Hash) *reject {
 	return &s.rejects[binary.LittleEndian.Uint16(hash[17:])%rejectsInShard]
 }
 
+// rejection returns what s remembers about a key that was recently unknown or invalid, or nil.
+func (s *shard) rejection(hash *Hash, now instant) *reject {
+	if r := s.rejectSlot(hash); now < r.until && r.id == idOf(hash) {
+		return r
+	}
+	return nil
+}
+
 // A table has the entries of a cache.
 type table struct {
 	shards  [shards]shard
+	members memberIndex
 	known   atomic.Int64 // entries with a record
 	maxKeys int64
 }
 
 func newTable(maxKeys int) *table {
-	t := &table{maxKeys: int64(maxKeys)}
+	t := &table{maxKeys: int64(maxKeys), members: memberIndex{first: make(map[uint64]*entry), seed: maphash.MakeSeed()}}
 	for i := range t.shards {
-		t.shards[i].entries = make(map[id]*entry)
+		t.shards[i].entries = make(map[uint64]*entry)
 	}
 	return t
 }
@@ -94,7 +118,7 @@ func (t *table) setLocked(s *shard, e *entry, r record, asked instant) {
 	if !e.record.exists() && t.known.Add(1) > t.maxKeys {
 		t.evictLocked(s)
 	}
-	e.record, e.asked = r, asked
+	t.members.set(e, r, asked)
 }
 
 func (t *table) evictLocked(s *shard) {
@@ -120,8 +144,9 @@ func (t *table) removeLocked(s *shard, e *entry) {
 	if e.record.exists() {
 		t.known.Add(-1)
 	}
-	e.record, e.removed = record{}, true
-	delete(s.entries, idOf(&e.hash))
+	t.members.set(e, record{}, e.asked)
+	e.removed = true
+	delete(s.entries, slotOf(&e.hash))
 }
 
 // expire removes the idle entries of one shard that were asked for before oldest.
@@ -136,12 +161,12 @@ func (t *table) expire(shard int, oldest instant) {
 	}
 }
 
-// appendEntries appends a copy of each entry of s to list.
+// appendEntries appends a copy of each entry of s to list, with the fields that a KnownKey needs.
 func (s *shard) appendEntries(list []entry) []entry {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, e := range s.entries {
-		list = append(list, *e)
+		list = append(list, entry{hash: e.hash, identity: e.identity, partition: e.partition, record: e.record, asked: e.asked})
 	}
 	return list
 }

@@ -33,6 +33,8 @@ type worker struct {
 	inFlight    atomic.Int32
 	silentSince atomic.Int64  // the instant since which requests have been in flight without a response
 	waiters     atomic.Int32  // calls in Wait
+	searches    atomic.Int32  // that are running
+	wantCopies  chan *search  // see copyMembers
 	wake        chan struct{} // has room for one element; tells run to look at the queue
 	ctx         context.Context
 	cancel      context.CancelFunc
@@ -48,6 +50,10 @@ func startWorker(c *Config, p *policy.Policy) *worker {
 	w.policy.Store(p)
 	w.ctx, w.cancel = context.WithCancel(context.Background())
 	w.tasks.Go(w.run)
+	if c.Members != nil {
+		w.wantCopies = make(chan *search, 2*maxSearches)
+		w.tasks.Go(w.copyMembers)
+	}
 	return w
 }
 

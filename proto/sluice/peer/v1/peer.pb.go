@@ -5092,7 +5092,11 @@ type FindRequest struct {
 	// in its place. Absent: none.
 	Name *Key `protobuf:"bytes,4,opt,name=name,proto3" json:"name,omitempty"`
 	// The looked-up keys with these SHA-256 hashes, 32 bytes each. This needs no search.
-	Hashes        [][]byte `protobuf:"bytes,5,rep,name=hashes,proto3" json:"hashes,omitempty"`
+	Hashes [][]byte `protobuf:"bytes,5,rep,name=hashes,proto3" json:"hashes,omitempty"`
+	// The SHA-256 hashes of organizations' IDs, 32 bytes each. For each, the node returns the cached
+	// key with the newest answer, and up to seven more if that answer is older than the ttl. This
+	// needs no search. Nodes of 0.2.0 ignore it.
+	MembersOf     [][]byte `protobuf:"bytes,6,rep,name=members_of,json=membersOf,proto3" json:"members_of,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5158,6 +5162,13 @@ func (x *FindRequest) GetName() *Key {
 func (x *FindRequest) GetHashes() [][]byte {
 	if x != nil {
 		return x.Hashes
+	}
+	return nil
+}
+
+func (x *FindRequest) GetMembersOf() [][]byte {
+	if x != nil {
+		return x.MembersOf
 	}
 	return nil
 }
@@ -5284,9 +5295,11 @@ type CachedAnswer struct {
 	// That organization. Absent: the key has none.
 	Organization *Account `protobuf:"bytes,3,opt,name=organization,proto3" json:"organization,omitempty"`
 	// How long ago the node asked, in nanoseconds.
-	AgeNs         uint64 `protobuf:"varint,4,opt,name=age_ns,json=ageNs,proto3" json:"age_ns,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	AgeNs uint64 `protobuf:"varint,4,opt,name=age_ns,json=ageNs,proto3" json:"age_ns,omitempty"`
+	// Whether the key has no limits of its own. Its tier is then the organization's.
+	OrganizationOnly bool `protobuf:"varint,5,opt,name=organization_only,json=organizationOnly,proto3" json:"organization_only,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *CachedAnswer) Reset() {
@@ -5345,6 +5358,13 @@ func (x *CachedAnswer) GetAgeNs() uint64 {
 		return x.AgeNs
 	}
 	return 0
+}
+
+func (x *CachedAnswer) GetOrganizationOnly() bool {
+	if x != nil {
+		return x.OrganizationOnly
+	}
+	return false
 }
 
 // Account is a key or an organization as the application describes it.
@@ -6083,24 +6103,27 @@ const file_sluice_peer_v1_peer_proto_rawDesc = "" +
 	"\rForgetRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\"&\n" +
 	"\x0eForgetResponse\x12\x14\n" +
-	"\x05known\x18\x01 \x01(\bR\x05known\"\xb2\x01\n" +
+	"\x05known\x18\x01 \x01(\bR\x05known\"\xd1\x01\n" +
 	"\vFindRequest\x12\x16\n" +
 	"\x06prefix\x18\x01 \x01(\tR\x06prefix\x12'\n" +
 	"\x04keys\x18\x02 \x03(\v2\x13.sluice.peer.v1.KeyR\x04keys\x12!\n" +
 	"\fsearch_cache\x18\x03 \x01(\bR\vsearchCache\x12'\n" +
 	"\x04name\x18\x04 \x01(\v2\x13.sluice.peer.v1.KeyR\x04name\x12\x16\n" +
-	"\x06hashes\x18\x05 \x03(\fR\x06hashes\"<\n" +
+	"\x06hashes\x18\x05 \x03(\fR\x06hashes\x12\x1d\n" +
+	"\n" +
+	"members_of\x18\x06 \x03(\fR\tmembersOf\"<\n" +
 	"\fFindResponse\x12,\n" +
 	"\x04keys\x18\x01 \x03(\v2\x18.sluice.peer.v1.FoundKeyR\x04keys\"\x7f\n" +
 	"\bFoundKey\x12%\n" +
 	"\x03key\x18\x01 \x01(\v2\x13.sluice.peer.v1.KeyR\x03key\x12\x16\n" +
 	"\x06sha256\x18\x02 \x01(\fR\x06sha256\x124\n" +
-	"\x06answer\x18\x03 \x01(\v2\x1c.sluice.peer.v1.CachedAnswerR\x06answer\"\xb6\x01\n" +
+	"\x06answer\x18\x03 \x01(\v2\x1c.sluice.peer.v1.CachedAnswerR\x06answer\"\xe3\x01\n" +
 	"\fCachedAnswer\x12)\n" +
 	"\x03key\x18\x01 \x01(\v2\x17.sluice.peer.v1.AccountR\x03key\x12'\n" +
 	"\x0forganization_id\x18\x02 \x01(\tR\x0eorganizationId\x12;\n" +
 	"\forganization\x18\x03 \x01(\v2\x17.sluice.peer.v1.AccountR\forganization\x12\x15\n" +
-	"\x06age_ns\x18\x04 \x01(\x04R\x05ageNs\"I\n" +
+	"\x06age_ns\x18\x04 \x01(\x04R\x05ageNs\x12+\n" +
+	"\x11organization_only\x18\x05 \x01(\bR\x10organizationOnly\"I\n" +
 	"\aAccount\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04tier\x18\x02 \x01(\tR\x04tier\x12\x16\n" +
