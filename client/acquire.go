@@ -66,6 +66,12 @@ type Grant struct {
 	Exactness Exactness
 	// Decision about the units, if RequestCost or Meters were given; otherwise zero.
 	Decision Decision
+	// Subject says whether the key or its organization is the cause of a denial.
+	Subject Subject `json:",omitzero"`
+	// PairedLeaseID is set only by AcquireAll, in the Grant of an organization. It is one lease ID that stands
+	// for this Lease and that of the first request, for a worker that finishes the run. It is empty if
+	// the two requests differ in RunID, RequestCost or WithoutSlot, and from nodes of 0.2.0.
+	PairedLeaseID string `json:"-"`
 }
 
 // Decided reports whether the limiter decided this. If not, Granted is what the fail policy says.

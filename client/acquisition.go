@@ -240,6 +240,9 @@ func readGrant(res *sluicev1.AcquireResponse) Grant {
 		Reason:     Reason(res.GetReason()),
 		Exactness:  Exactness(res.GetExactness()),
 		Decision:   readDecision(res.GetDecision()),
+
+		Subject:       Subject(res.GetSubject()),
+		PairedLeaseID: res.GetPairedLeaseId(),
 	}
 	if g.RetryAfter == longestWait {
 		g.RetryAfter = max(g.RetryAfter, g.Decision.RetryAfter)

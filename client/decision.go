@@ -4,6 +4,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/overten/sluice/limiter/contract"
 	sluicev1 "github.com/overten/sluice/proto/sluice/v1"
 )
 
@@ -31,6 +32,14 @@ type Decision struct {
 	// Cached says that the client has repeated an earlier denial. That is about a second old at most, unless the nodes
 	// have stopped answering. See [WithoutDenyCache].
 	Cached bool
+	// Subject says whether the key or its organization is the cause of a denial.
+	Subject Subject `json:",omitzero"`
+	// DeniedCalendar is CalendarDay or CalendarMonth if the request must wait until such a quota renews,
+	// at ResetAt. Otherwise, and from nodes of 0.2.0, it is Sliding.
+	DeniedCalendar Calendar `json:",omitzero"`
+	// FullRetryAfter is set if RetryAfter is provisional. The units in the way then belong to a call about
+	// several keys that another node may still deny, and this is the wait if they stay counted.
+	FullRetryAfter time.Duration `json:",omitzero"`
 	// Windows are the numbers of each window, in the order of the tier, if CheckRequest.Explain asked for them, or if
 	// a limit denied a request with Meters.
 	Windows []WindowState
@@ -51,6 +60,19 @@ func (d Decision) Decided() bool { return d.Exactness != Undecided }
 // Final reports whether the request was denied and no wait is known to help, as when its cost is above the limit or its
 // key is revoked. The same request would only be denied again.
 func (d Decision) Final() bool { return d.Decided() && !d.Allowed && d.RetryAfter <= 0 }
+
+// A Subject says whether an API key or its organization is the cause of a denial. Pass it to
+// [contract.Explain] for a message that says so.
+type Subject = contract.Subject
+
+// The subjects. Their numbers are those of the API.
+const (
+	// NoSubject means that the request was allowed, that a limit denied a key without an organization,
+	// or that the node is of 0.2.0 or earlier.
+	NoSubject           = contract.NoSubject
+	KeySubject          = contract.KeySubject
+	OrganizationSubject = contract.OrganizationSubject
+)
 
 // A WindowState is one window of a tier as it stands for a key: a limit of so many units in each period.
 type WindowState struct {
@@ -122,6 +144,10 @@ func decisionFields(d *sluicev1.Decision) Decision {
 		Meters:     readMeters(d.GetMeters()),
 		DeniedBy:   d.GetDeniedBy(),
 		ResetAt:    boundary(d.GetCalendarReset(), d.GetResetUnix()),
+
+		Subject:        Subject(d.GetSubject()),
+		DeniedCalendar: Calendar(d.GetDeniedCalendar()),
+		FullRetryAfter: millis(d.GetFullRetryAfterMs()),
 	}
 }
 

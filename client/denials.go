@@ -23,7 +23,7 @@ const (
 	fewUnits = 16
 
 	// pendingWait is the wait of a denial for units that may come back at any moment, as another key may yet deny the
-	// request that took them.
+	// request that took them. Nodes of 0.2.0 mark such a provisional wait in no other way.
 	pendingWait = 250 * time.Millisecond
 
 	// At most denialSets*denialWays denials are remembered. If more than denialWays fall into the same set, they
@@ -220,6 +220,7 @@ func (d *Decision) age(passed time.Duration) {
 	meters := maps.Clone(d.Meters)
 	for name, m := range d.Meters {
 		m.Reset, m.RetryAfter, m.Windows = left(m.Reset), left(m.RetryAfter), aged(m.Windows)
+		m.FullRetryAfter = left(m.FullRetryAfter)
 		if m.Reason == RateLimited && m.RetryAfter == 0 { // another limit makes the request wait for longer
 			m.Reason = NotDenied
 		}
@@ -288,16 +289,18 @@ func awaitProbe(ctx context.Context, find func(now time.Time) *denial, limit *ti
 // the others are denied too. If few units are left, one of the others becomes the next probe. Otherwise all of them ask the
 // limiter.
 func (d *denials) endProbe(probe *denial, answer *Decision, asked, now time.Time) {
-	allowed := answer.Decided() && answer.Allowed // and not only by the fail policy
+	allowed := answer.Decided() && answer.Allowed                                 // and not only by the fail policy
+	tookLast := answer.Meters == nil && answer.Remaining == 0 && answer.Reset > 0 // a shadow tier has no Reset then
 	var next *denial
 	switch {
-	case allowed && probe.about.group == 0 && answer.Meters == nil && answer.Remaining == 0 && answer.Reset > 0: // a shadow tier has no Reset then
+	case allowed && probe.about.group == 0 && tookLast && answer.ResetAt.IsZero(): // only a node can say which quota is used up
 		denied := *answer
-		denied.Allowed, denied.Reason, denied.RetryAfter = false, RateLimited, answer.Reset
+		denied.Allowed, denied.Reason, denied.RetryAfter, denied.Subject = false, RateLimited, answer.Reset, probe.decision.Subject
 		d.store(newDenial(probe.key, probe.about, denied, asked, now))
 	case allowed && answer.leastLeft() < fewUnits:
 		// It is not valid any more, so no caller repeats it: the first that finds it is the next probe.
 		next = &denial{key: probe.key, about: probe.about, validUntil: now, probed: make(chan struct{})}
+		next.decision.Subject = probe.decision.Subject
 		next.outdated.Store(true)
 	}
 	set := &d.sets[probe.key%denialSets]
@@ -336,7 +339,7 @@ func (d *denials) remember(r *CheckRequest, out *Decision, asked time.Time) {
 
 // isRememberable reports whether d is a denial that holds until its wait is over.
 func (d *Decision) isRememberable() bool {
-	return d.Decided() && !d.Allowed && d.Reason == RateLimited && d.RetryAfter > 0 && d.RetryAfter != pendingWait
+	return d.Decided() && !d.Allowed && d.Reason == RateLimited && d.RetryAfter > 0 && d.FullRetryAfter == 0 && d.RetryAfter != pendingWait
 }
 
 // storeUnlessChanged stores e, the answer to a call that was sent at asked. If the key's units have changed since, e is

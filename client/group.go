@@ -123,7 +123,7 @@ func (c *Client) failGroup(ctx context.Context, g *group, asked time.Time, e *Er
 
 // grantOf returns a grant without a slot that says what d does.
 func grantOf(d Decision) Grant {
-	return Grant{Granted: d.Allowed, RetryAfter: d.RetryAfter, Reason: d.Reason, Exactness: d.Exactness, Decision: d}
+	return Grant{Granted: d.Allowed, RetryAfter: d.RetryAfter, Reason: d.Reason, Exactness: d.Exactness, Decision: d, Subject: d.Subject}
 }
 
 // groupSubject returns what calls must have in common to get the same denial: their keys, tiers,

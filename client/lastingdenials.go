@@ -1,6 +1,8 @@
 package client
 
 import (
+	"cmp"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -24,8 +26,9 @@ type lastingDenial struct {
 	known time.Time // when the decision arrived
 
 	// dormant marks the wait of a request that took the last unit. It denies nothing until a denial
-	// confirms it whose own wait is pendingWait: nodes report only that much just after a call about
-	// several keys, and the true wait would be lost if an outage followed.
+	// confirms it whose own wait is pendingWait. It is only for nodes of 0.2.0, which send no
+	// FullRetryAfter: just after a call about several keys they report pendingWait, and the true wait
+	// would be lost if an outage followed.
 	dormant bool
 }
 
@@ -120,19 +123,79 @@ func (d *denials) updateLasting(r *CheckRequest, out *Decision, asked time.Time)
 	}
 }
 
-// windowsDenial returns a denial with d's numbers of the request windows, and this wait. resetAt is the end of
-// the wait if that is the end of a calendar window's period.
-func (d *Decision) windowsDenial(wait time.Duration, resetAt time.Time) Decision {
-	return Decision{
-		Limit: d.Limit, Remaining: d.Remaining, Reset: wait, ResetAt: resetAt, RetryAfter: wait, Reason: RateLimited, Exactness: d.Exactness,
+// A shortage is what one limit of a key, its request windows or a meter, has said in a denial.
+type shortage struct {
+	meter string // empty for the request windows
+	wait  time.Duration
+
+	// These are set if the wait lasts until the end of a calendar window's period.
+	renewal  time.Time
+	calendar Calendar
+	left     uint32 // in that window
+}
+
+// withWindow returns s with the numbers of the calendar window that causes its wait, if windows has that.
+func (s shortage) withWindow(windows []WindowState) shortage {
+	for _, w := range windows {
+		if !w.EndsAt.IsZero() && w.RetryAfter > 0 && (w.EndsAt.Equal(s.renewal) || w.RetryAfter == s.wait) {
+			s.renewal, s.calendar, s.left = w.EndsAt, w.Calendar, w.Remaining
+			break
+		}
 	}
+	return s
+}
+
+// windowsShortage returns how the request windows alone limit a rate-limited request.
+func (d *Decision) windowsShortage() (s shortage) {
+	if d.DeniedBy == "" || d.DeniedBy == contract.Requests && d.FullRetryAfter == 0 {
+		// Without a list of the windows, Remaining may be that of a sliding window with even less left.
+		s = shortage{wait: cmp.Or(d.FullRetryAfter, d.RetryAfter), renewal: d.ResetAt, calendar: d.DeniedCalendar, left: d.Remaining}
+	} else {
+		for _, w := range d.Windows {
+			s.wait = max(s.wait, w.RetryAfter)
+		}
+	}
+	return s.withWindow(d.Windows)
+}
+
+// shortage returns how the meter with this name limits a request. It returns false if the meter has
+// room, or may have it at any moment because reserved units come back.
+func (m *MeterState) shortage(name string) (shortage, bool) {
+	isOverdrawn := func(w WindowState) bool {
+		return w.EndsAt.Equal(m.ResetAt) && !w.EndsAt.IsZero() && uint64(w.Used) >= uint64(w.Limit)+uint64(m.Reserved)
+	}
+	if m.Reason != RateLimited || m.Reserved > 0 && !slices.ContainsFunc(m.Windows, isOverdrawn) {
+		return shortage{}, false
+	}
+	s := shortage{meter: name, wait: cmp.Or(m.FullRetryAfter, m.RetryAfter), renewal: m.ResetAt, left: m.Remaining}
+	return s.withWindow(m.Windows), true
+}
+
+// denialFor returns the denial that s alone causes, with d's numbers of the request windows.
+func (d *Decision) denialFor(s shortage) Decision {
+	denial := Decision{
+		Limit: d.Limit, Remaining: d.Remaining, Reset: s.wait, ResetAt: s.renewal, RetryAfter: s.wait,
+		Reason: RateLimited, Exactness: d.Exactness, Subject: d.Subject,
+	}
+	if !s.renewal.IsZero() && (d.DeniedCalendar != Sliding || d.Subject != NoSubject) { // nodes of 0.2.0 send neither
+		denial.DeniedCalendar = s.calendar
+	}
+	if s.meter != "" {
+		m := d.Meters[s.meter]
+		if m.FullRetryAfter > 0 {
+			m.Reset, m.ResetAt, m.RetryAfter, m.FullRetryAfter = s.wait, s.renewal, s.wait, 0
+		}
+		denial.DeniedBy, denial.Meters = s.meter, map[string]MeterState{s.meter: m}
+		denial.age(0) // the caller keeps m.Windows
+	}
+	return denial
 }
 
 // noteLastUnit stores a dormant denial, unless a real one has overtaken the response.
 func (d *denials) noteLastUnit(r *CheckRequest, out *Decision) {
 	one := CheckRequest{Key: r.Key, Tier: r.Tier, Limits: r.Limits}
 	if _, denied := d.findLasting(&one, time.Now()); !denied {
-		e := d.newLasting(&one, "", out.windowsDenial(out.Reset, out.ResetAt))
+		e := d.newLasting(&one, "", out.denialFor(shortage{wait: out.Reset, renewal: out.ResetAt}))
 		e.dormant = true
 		d.putLasting(e)
 	}
@@ -153,40 +216,28 @@ func (d *denials) confirmDormant(r *CheckRequest) {
 
 // noteDenied stores a denial for each limit that has denied r.
 func (d *denials) noteDenied(r *CheckRequest, out *Decision) {
-	denial := out.windowsDenial(out.windowsWait())
-	if denial.RetryAfter == pendingWait && out.Remaining == 0 {
+	windows := out.windowsShortage()
+	if windows.wait == pendingWait && out.Remaining == 0 {
 		d.confirmDormant(r)
 	}
-	d.storeLasting(r, "", denial)
+	d.storeLasting(r, out, windows)
 	for name, m := range out.Meters {
-		if m.Reason == RateLimited && m.Reserved == 0 { // reserved units may come back at any moment
-			denial = out.windowsDenial(m.RetryAfter, m.ResetAt)
-			denial.DeniedBy, denial.Meters = name, map[string]MeterState{name: m}
-			denial.age(0) // the caller keeps m.Windows
-			d.storeLasting(r, name, denial)
+		if s, ok := m.shortage(name); ok {
+			d.storeLasting(r, out, s)
 		}
 	}
 }
 
-// windowsWait returns how long the request windows alone make a rate-limited request wait, and the end
-// of the calendar window's period if the wait lasts until then.
-func (d *Decision) windowsWait() (wait time.Duration, resetAt time.Time) {
-	if d.DeniedBy == "" || d.DeniedBy == contract.Requests {
-		return d.RetryAfter, d.ResetAt
+// storeLasting remembers that s is one reason for out, the denial of r.
+func (d *denials) storeLasting(r *CheckRequest, out *Decision, s shortage) {
+	if r.unitsNeeded(s.meter) == 0 || s.wait <= 0 || s.wait == pendingWait {
+		return
 	}
-	for _, w := range d.Windows {
-		if w.RetryAfter > wait {
-			wait, resetAt = w.RetryAfter, w.EndsAt
-		}
+	e := d.newLasting(r, s.meter, out.denialFor(s))
+	if !s.renewal.IsZero() { // nothing comes back before then, so smaller requests wait just as long
+		e.units = s.left + 1
 	}
-	return wait, resetAt
-}
-
-// storeLasting remembers that a meter, or the request windows, denied r.
-func (d *denials) storeLasting(r *CheckRequest, meter string, denial Decision) {
-	if r.unitsNeeded(meter) > 0 && denial.RetryAfter > 0 && denial.RetryAfter != pendingWait {
-		d.putLasting(d.newLasting(r, meter, denial))
-	}
+	d.putLasting(e)
 }
 
 func (d *denials) newLasting(r *CheckRequest, meter string, denial Decision) *lastingDenial {

@@ -173,6 +173,8 @@ type MeterState struct {
 
 	// ResetAt is set if Reset ends with the day or month of a calendar window, as in [Decision].
 	ResetAt time.Time `json:",omitzero"`
+	// FullRetryAfter is set if RetryAfter is provisional, as in [Decision].
+	FullRetryAfter time.Duration `json:",omitzero"`
 }
 
 // readMeters returns the meters of a decision, or nil if it has none. Those that come on a stream are read by
@@ -186,7 +188,7 @@ func readMeters(meters map[string]*sluicev1.MeterState) map[string]MeterState {
 		out[name] = MeterState{
 			Limit: m.GetLimit(), Remaining: m.GetRemaining(), Reset: millis(m.GetResetAfterMs()), RetryAfter: millis(m.GetRetryAfterMs()),
 			Reason: Reason(m.GetReason()), Reserved: m.GetReserved(), Windows: readWindows(m.GetWindows()),
-			ResetAt: boundary(m.GetCalendarReset(), m.GetResetUnix()),
+			ResetAt: boundary(m.GetCalendarReset(), m.GetResetUnix()), FullRetryAfter: millis(m.GetFullRetryAfterMs()),
 		}
 	}
 	return out

@@ -226,6 +226,12 @@ func (d *Decision) parse(b []byte) bool {
 			d.Exactness = Exactness(int32(v))
 		case 12:
 			isCalendar = f.varint != 0
+		case 13:
+			d.Subject = Subject(v)
+		case 14:
+			d.FullRetryAfter = millis(v)
+		case 15:
+			d.DeniedCalendar = Calendar(int32(v))
 		}
 	}
 	d.ResetAt = boundary(isCalendar, resetUnix)
@@ -304,6 +310,8 @@ func (m *MeterState) parse(b []byte) bool {
 			m.Reserved = v
 		case 9:
 			isCalendar = f.varint != 0
+		case 10:
+			m.FullRetryAfter = millis(v)
 		}
 		return true
 	})
